@@ -298,7 +298,8 @@ def options(r: Release) -> None:
     assert sorted((b["address"], b["rack"]) for b in brokers) == [(f"kafka-{n}.outside.test:9095", ZONE) for n in range(2)]
     assert "log.retention.bytes=10000000000" in r.admin("config describe --broker 0 --all")
     assert any(q.startswith(f"/logs/{NAMESPACE}/{r.name}/") and "=testkey/" in q and "/test-1/" in q for q in requests), requests
-    assert json.dumps(r.api(rules)["spec"]).count('"https://wiki.test/seedlog/runbooks.md#') == (CHART / "../../monitoring/rules.yaml").read_text().count("- alert:")
+    alerts = (CHART / "../../monitoring/rules.yaml").read_text().count("- alert:")
+    assert json.dumps(r.api(rules)["spec"]).count('"https://wiki.test/seedlog/runbooks.md#') == alerts
     selector = ",".join(f"{name}={value}" for name, value in r.api(monitor)["spec"]["selector"]["matchLabels"].items())
     assert len(r.api(f"pods?labelSelector={selector}")["items"]) == 5
 
@@ -339,7 +340,8 @@ def bad_values(r: Release) -> None:
         "external.enabled=true,auth.enabled=true,external.host=a.test": "its own address",
         "bucket.backup=true": "needs bucket.name",
         "bucket.region=test-1": "needs bucket.name",
-        "auth.enabled=true,auth.users[0].name=a,auth.users[0].acls[0].resource=cluster,auth.users[0].acls[0].operations={all},auth.users[0].acls[0].host=a.test": "does not match pattern",
+        "auth.enabled=true,auth.users[0].name=a,auth.users[0].acls[0].resource=cluster,"
+        "auth.users[0].acls[0].operations={all},auth.users[0].acls[0].host=a.test": "does not match pattern",
         r"settings.log\.retention\.ms=9223372036854775807": "would round",
         r"settings.controller\.quorum\.voters=0@a.test:9093": "the chart controls",
         r"mirrorSources.old.bootstrapServers=a.test:9092,mirrorSources.old.settings.sasl\.jaas\.config=x": "stored in a ConfigMap",

@@ -59,7 +59,11 @@ def broker(work: Path) -> Iterator[str]:
     (work / "server.properties").write_text("\n".join(settings))
     subprocess.run([SEEDLOG, "storage", "format", "--config", work / "server.properties", "--cluster-id", "registry"], check=True)
     health = [SEEDLOG, "cluster", "health", "-b", address]
-    with running(work / "broker.log", [SEEDLOG, "start", "server.properties"], lambda: subprocess.run(health, capture_output=True, check=False).returncode == 0):
+
+    def is_healthy() -> bool:
+        return subprocess.run(health, capture_output=True, check=False).returncode == 0
+
+    with running(work / "broker.log", [SEEDLOG, "start", "server.properties"], is_healthy):
         yield address
 
 

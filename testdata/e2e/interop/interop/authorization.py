@@ -102,7 +102,8 @@ def declarations(directory: Path) -> None:
             exported = directory / f"{kind}.yaml"
             exported.write_text(seedlog(server, "admin", "export"))
             seedlog(server, "admin", f"apply -f {exported} --dry-run --prune")
-            exported.write_text("topics: [{name: orders, partitions: 4, settings: {retention.ms: null}}]\nacls: []\nquotas: [{user: shop, producer_byte_rate: null}]")
+            changed_file = "topics: [{name: orders, partitions: 4, settings: {retention.ms: null}}]\nacls: []\nquotas: [{user: shop, producer_byte_rate: null}]"
+            exported.write_text(changed_file)
             outputs.append(changes + seedlog(server, "admin", f"apply -f {exported} --prune") + seedlog(server, "admin", "export --skip settings,topics"))
     expect(outputs[0] == outputs[1], "\n".join(outputs))
 

@@ -73,7 +73,8 @@ def parser() -> argparse.ArgumentParser:
     names = [f"  {name}: {', '.join(part.workloads)}" for name, part in COMPARISONS.items()]
     names.append("  mirror: beside MirrorMaker 2, and not by default")
     names.append("  disruptions: with slow syncs, and not by default")
-    epilog = "\n".join(["parts and their workloads:", *names, f"  {', '.join([*PARTITIONS, 'crowd', *bench_backup.WORKLOADS])}: Seedlog only, and not by default"])
+    seedlog_only = ", ".join([*PARTITIONS, "crowd", *bench_backup.WORKLOADS])
+    epilog = "\n".join(["parts and their workloads:", *names, f"  {seedlog_only}: Seedlog only, and not by default"])
     p = argparse.ArgumentParser(prog="bench", description=__doc__, epilog=epilog, formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("names", nargs="*", metavar="NAME", help="parts or workloads to run (default: the whole comparison)")
     p.add_argument("--rounds", type=int, default=3, help="measured rounds of each workload (default 3)")

@@ -121,7 +121,9 @@ class Cluster:
 
 
 @contextmanager
-def start(directory: Path, binary: Path | None, size: int, extra: Iterable[str] = (), cluster_id: str = CLUSTER_ID, node: type[BenchNode] = BenchNode) -> Iterator[Cluster]:
+def start(
+    directory: Path, binary: Path | None, size: int, extra: Iterable[str] = (), cluster_id: str = CLUSTER_ID, node: type[BenchNode] = BenchNode
+) -> Iterator[Cluster]:
     """Starts Seedlog, or Kafka if binary is None. Apart from replication, prompt deletion and extra, all settings are the defaults."""
     settings = [
         f"offsets.topic.replication.factor={size}",

@@ -36,7 +36,8 @@ class SlowNode(BenchNode):
 def tls_settings(directory: Path) -> list[str]:
     directory.mkdir()
     key, certificate = directory / "key.pem", directory / "ca.pem"
-    run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=bench", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate])
+    subject = ["-subj", "/CN=bench", "-addext", "subjectAltName=IP:127.0.0.1"]
+    run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", *subject, "-keyout", key, "-out", certificate])
     (directory / "server.pem").write_text(key.read_text() + certificate.read_text())
     trust = ["ssl.truststore.type=PEM", f"ssl.truststore.location={certificate}"]
     (directory / "client.properties").write_text("\n".join(["security.protocol=SSL", *trust, ""]))

@@ -217,4 +217,5 @@ def failover(p: Pair) -> Iterator[Row]:
     for cluster in (p.seedlog, p.kafka):
         cluster.create("failover", 3)
     for name, controller in (("a leader", False), ("the active controller", True)):
-        yield row(f"3 nodes, kill -9 of {name}", "seconds", p.alternate(partial(Cluster.failover, topic="failover", controller=controller), warm_up=False), float)
+        kill = partial(Cluster.failover, topic="failover", controller=controller)
+        yield row(f"3 nodes, kill -9 of {name}", "seconds", p.alternate(kill, warm_up=False), float)

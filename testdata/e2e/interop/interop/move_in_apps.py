@@ -162,7 +162,8 @@ class Queue(Application):
 
     def start(self, site: Site) -> None:
         if not self.jobs:
-            until("start offsets of the share group", lambda: site.nodes[0].succeeds("group", "seek", "workers", "--share", "--topic", "jobs", "--to", "start"), 120, poll=2)
+            seek = ["group", "seek", "workers", "--share", "--topic", "jobs", "--to", "start"]
+            until("start offsets of the share group", lambda: site.nodes[0].succeeds(*seek), 120, poll=2)
         super().start(site)
 
     def work(self) -> None:

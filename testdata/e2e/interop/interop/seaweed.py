@@ -48,7 +48,8 @@ class SeaweedFS(Server):
         return ["remote.log.storage.system.enable=true", *(f"remote.storage.s3.{name}={value}" for name, value in names.items())]
 
     def curl(self, *args: str, key: str = KEY) -> list[str]:
-        return ["curl", "--noproxy", "*", "-sSf", "--http1.1", "--cacert", str(self.certificate), "--aws-sigv4", "aws:amz:us-east-1:s3", "-u", f"{key}:{SECRET}", *args]
+        signing = ["--aws-sigv4", "aws:amz:us-east-1:s3", "-u", f"{key}:{SECRET}"]
+        return ["curl", "--noproxy", "*", "-sSf", "--http1.1", "--cacert", str(self.certificate), *signing, *args]
 
     def accepts_put(self, path: str, key: str = KEY) -> bool:
         return subprocess.run(self.curl("-X", "PUT", f"{self.url}/{path}", key=key), capture_output=True, check=False).returncode == 0

@@ -28,7 +28,8 @@ func (a *actor) defineGroups() {
 		a.vars["$subscription."+letters] = subscription.AppendTo(nil)
 	}
 	for partition := range int32(2) {
-		assignment := kmsg.ConsumerMemberAssignment{Version: 3, Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: prefix + "a", Partitions: []int32{partition}}}}
+		assigned := []kmsg.ConsumerMemberAssignmentTopic{{Topic: prefix + "a", Partitions: []int32{partition}}}
+		assignment := kmsg.ConsumerMemberAssignment{Version: 3, Topics: assigned}
 		a.vars[fmt.Sprint("$assignment.", partition)] = assignment.AppendTo(nil)
 	}
 }
@@ -203,7 +204,8 @@ func (a *actor) learnJoin(req *kmsg.JoinGroupRequest, resp kmsg.Response) {
 // sync lets the leader send the assignment first, if the request would otherwise wait for that.
 func (a *actor) sync(req *kmsg.SyncGroupRequest) fields {
 	group, leader := a.describeClassic(req.Group).Groups[0], a.get("leader", req.Group)
-	isFollower := req.MemberID != leader && slices.ContainsFunc(group.Members, func(m kmsg.DescribeGroupsResponseGroupMember) bool { return m.MemberID == req.MemberID })
+	isSender := func(m kmsg.DescribeGroupsResponseGroupMember) bool { return m.MemberID == req.MemberID }
+	isFollower := req.MemberID != leader && slices.ContainsFunc(group.Members, isSender)
 	f := fields{}
 	if group.State == "CompletingRebalance" && isFollower {
 		generation := number(a.get("generation", req.Group, a.aliases[leader][:1]))
@@ -255,7 +257,8 @@ func (a *actor) showNewGroups(commit fields) {
 
 func (a *actor) deleteGroups() {
 	for _, group := range groupNames {
-		members := fmt.Sprintf(`{MemberID:$member.%s.m} {InstanceID:s} {MemberID:#c} {MemberID:#d} {MemberID:#nobody} {InstanceID:e} {InstanceID:nobody}`, group)
+		members := fmt.Sprintf(`{MemberID:$member.%s.m} {InstanceID:s} {MemberID:#c} {MemberID:#d} {MemberID:#nobody} {InstanceID:e} {InstanceID:nobody}`,
+			group)
 		a.do(kmsg.LeaveGroup, 5, a.resolve(`Group:~`+group+` Members:[`+members+`]`))
 	}
 	a.do(kmsg.DeleteGroups, 2, `Groups:[~g ~h ~none '']`)

@@ -73,7 +73,8 @@ var sequences = rapid.Custom(func(t *rapid.T) sequence {
 // readEverything compares the final state.
 func (g *generator) readEverything() {
 	for _, topic := range g.topics {
-		g.add(kmsg.Fetch, 12, 12, `IsolationLevel:%d Topics:[{Topic:~%s Partitions:[%s]}]`, g.between(0, 1), topic, repeat(2, `<{Partition:%d FetchOffset:$start.`+topic+`.%[1]d PartitionMaxBytes:1000000}>`))
+		partitions := repeat(2, `<{Partition:%d FetchOffset:$start.`+topic+`.%[1]d PartitionMaxBytes:1000000}>`)
+		g.add(kmsg.Fetch, 12, 12, `IsolationLevel:%d Topics:[{Topic:~%s Partitions:[%s]}]`, g.between(0, 1), topic, partitions)
 		g.add(kmsg.DescribeProducers, 0, 0, `Topics:[{Topic:~%s Partitions:[0 1]}]`, topic)
 	}
 	g.add(kmsg.OffsetFetch, 9, 9, `RequireStable:%v Groups:[<{Group:~g}> <{Group:~h}>]`, g.oneIn(2))
@@ -135,7 +136,8 @@ func (g *generator) named(topic string, withID bool) string {
 	if !withID {
 		return fmt.Sprintf(`Topic:~%s %s`, topic, g.mistake(`Topic:~none-`+topic, `Topic:~bad/`+topic))
 	}
-	return fmt.Sprintf(`Topic:~%s TopicID:$id-%[1]s %s`, topic, g.mistake(`Topic:~none-`+topic+` TopicID:none-`+topic, `TopicID:$old-`+topic, `Topic:~bad/`+topic))
+	mistake := g.mistake(`Topic:~none-`+topic+` TopicID:none-`+topic, `TopicID:$old-`+topic, `Topic:~bad/`+topic)
+	return fmt.Sprintf(`Topic:~%s TopicID:$id-%[1]s %s`, topic, mistake)
 }
 
 // partitions draws the field Topics of a request, with an element for each of a few partitions.

@@ -14,7 +14,9 @@ var classicOperations = []operation{joinGroup, joinAndSync, syncGroup, classicHe
 
 // The members of the consumer protocol are #c and #d, and #e and #f, which share an instance ID. The range assignor
 // sorts members, and # comes before every generated ID.
-var consumerOperations = []operation{joinConsumer, joinConsumer, consumerHeartbeat, consumerHeartbeat, consumerHeartbeat, leaveConsumer, commitAsConsumer, fetchOffsets}
+var consumerOperations = []operation{
+	joinConsumer, joinConsumer, consumerHeartbeat, consumerHeartbeat, consumerHeartbeat, leaveConsumer, commitAsConsumer, fetchOffsets,
+}
 
 func (g *generator) classicGroup() string {
 	if g.sharedGroups {
@@ -68,7 +70,8 @@ func (g *generator) join(group, member string) {
 	if !g.sharedGroups { // a consumer group would take this for another member
 		mistakes = append(mistakes, `MemberID:nobody`)
 	}
-	g.add(kmsg.JoinGroup, low, 9, `Group:~%s MemberID:$member.%[1]s.%s %s SessionTimeoutMillis:60000 RebalanceTimeoutMillis:60000 ProtocolType:consumer Protocols:[%s] %s`,
+	g.add(kmsg.JoinGroup, low, 9,
+		`Group:~%s MemberID:$member.%[1]s.%s %s SessionTimeoutMillis:60000 RebalanceTimeoutMillis:60000 ProtocolType:consumer Protocols:[%s] %s`,
 		group, member, static, protocols, g.mistake(mistakes...))
 }
 
@@ -87,7 +90,8 @@ func (g *generator) sync(group, member string) {
 	assign := func(to string, partition int) string {
 		return fmt.Sprintf(`{MemberID:$member.%s.%s MemberAssignment:$assignment.%d}`, group, to, partition)
 	}
-	g.add(kmsg.SyncGroup, 0, 5, `%s %s ProtocolType:consumer Protocol:$protocol.%s GroupAssignment:[<%s> <%s>] %s`, g.group(group), g.asClassicMember(group, member),
+	g.add(kmsg.SyncGroup, 0, 5, `%s %s ProtocolType:consumer Protocol:$protocol.%s GroupAssignment:[<%s> <%s>] %s`,
+		g.group(group), g.asClassicMember(group, member),
 		group, assign("m", 0), assign("s", 1), g.mistake(`Protocol:other`, `ProtocolType:other`, `GroupAssignment:[{MemberID:nobody MemberAssignment:x}]`))
 }
 
@@ -103,7 +107,9 @@ func leaveGroup(g *generator) {
 		g.add(kmsg.LeaveGroup, 0, 2, `%s %s`, g.group(group), pick(g, dynamic, static))
 		return
 	}
-	g.add(kmsg.LeaveGroup, 3, 5, `%s Members:[%s]`, g.group(group), some(g, []string{dynamic, pick(g, static+` InstanceID:s`, `InstanceID:s`, static)}, func(member string) string {
+	groupField := g.group(group)
+	members := []string{dynamic, pick(g, static+` InstanceID:s`, `InstanceID:s`, static)}
+	g.add(kmsg.LeaveGroup, 3, 5, `%s Members:[%s]`, groupField, some(g, members, func(member string) string {
 		return fmt.Sprintf(`{%s %s}`, member, g.mistake(`MemberID:nobody`, `InstanceID:nobody`, `InstanceID:s`, `MemberID:#c`, `InstanceID:e`))
 	}))
 }

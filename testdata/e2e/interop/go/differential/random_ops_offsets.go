@@ -22,7 +22,8 @@ func (g *generator) committer(group string) string {
 // committed draws the field Topics of a commit.
 func (g *generator) committed() string {
 	return g.partitions(true, func(_ string, partition int) string {
-		return fmt.Sprintf(`{Partition:%d Offset:%d %s %s}`, partition, g.between(0, 99), g.sometimes(`Metadata:m`, `LeaderEpoch:0`, `Metadata:''`, `LeaderEpoch:5`),
+		return fmt.Sprintf(`{Partition:%d Offset:%d %s %s}`, partition, g.between(0, 99),
+			g.sometimes(`Metadata:m`, `LeaderEpoch:0`, `Metadata:''`, `LeaderEpoch:5`),
 			g.mistake(`Offset:-1`, `Offset:-5`, `Metadata:$long`, `LeaderEpoch:-5`))
 	})
 }
@@ -40,7 +41,8 @@ func fetchOffsets(g *generator) {
 		g.add(kmsg.OffsetFetch, 2, 7, `%s %s`, stable, g.group(pick(g, g.groups...)))
 	default:
 		g.add(kmsg.OffsetFetch, 8, 10, `%s Groups:[%s %s]`, stable, some(g, g.groups, func(group string) string {
-			member := fmt.Sprintf(`MemberID:#%s MemberEpoch:$generation.%s.%[1]s %[3]s`, pick(g, "c", "d"), group, g.mistake(`MemberEpoch:1`, `MemberEpoch:-1`, `MemberID:''`))
+			member := fmt.Sprintf(`MemberID:#%s MemberEpoch:$generation.%s.%[1]s %[3]s`, pick(g, "c", "d"), group,
+				g.mistake(`MemberEpoch:1`, `MemberEpoch:-1`, `MemberID:''`))
 			return fmt.Sprintf(`{Group:~%s %s %s}`, group, g.sometimes(member), g.sometimes(g.partitionNumbers(true)))
 		}), g.mistake(`{Group:~none}`, `{Group:''}`))
 	}

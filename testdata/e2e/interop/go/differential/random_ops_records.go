@@ -69,7 +69,8 @@ func fetchInSession(g *generator) {
 	}
 	topic := pick(g, g.topics...)
 	forgotten := fmt.Sprintf(`ForgottenTopics:[{Topic:~%s TopicID:$id-%[1]s Partitions:[%d]}]`, topic, g.between(0, 1))
-	g.add(kmsg.Fetch, low, high, `IsolationLevel:%d SessionID:$session SessionEpoch:$sessionEpoch %s %s`, g.between(0, 1), g.sometimes(g.fetched(), g.fetched(), forgotten),
+	g.add(kmsg.Fetch, low, high, `IsolationLevel:%d SessionID:$session SessionEpoch:$sessionEpoch %s %s`, g.between(0, 1),
+		g.sometimes(g.fetched(), g.fetched(), forgotten),
 		g.mistake(`SessionEpoch:0`, `SessionEpoch:-1`, `SessionEpoch:$sessionEpoch+1`))
 }
 

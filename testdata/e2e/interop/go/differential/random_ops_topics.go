@@ -92,7 +92,8 @@ func readMetadata(g *generator) {
 		}))
 		return
 	}
-	g.add(kmsg.Metadata, 0, 13, `%s Topics:[%s]`, g.sometimes(`AllowAutoTopicCreation:true`, `IncludeTopicAuthorizedOperations:true`, `IncludeClusterAuthorizedOperations:true`),
+	g.add(kmsg.Metadata, 0, 13, `%s Topics:[%s]`,
+		g.sometimes(`AllowAutoTopicCreation:true`, `IncludeTopicAuthorizedOperations:true`, `IncludeClusterAuthorizedOperations:true`),
 		some(g, g.topics, func(topic string) string { return fmt.Sprintf(`{Topic:~%s %s}`, topic, g.mistake(`Topic:~bad/`+topic)) }))
 }
 
@@ -104,7 +105,8 @@ func describeTopicPartitions(g *generator) {
 
 func (g *generator) topicResources(fields func() string) string {
 	return "Resources:[" + some(g, g.topics, func(topic string) string {
-		return fmt.Sprintf(`{ResourceType:2 ResourceName:~%s %s %s}`, topic, fields(), g.mistake(`ResourceName:~none-`+topic, `ResourceName:~bad/`+topic, `ResourceType:0`))
+		return fmt.Sprintf(`{ResourceType:2 ResourceName:~%s %s %s}`, topic, fields(),
+			g.mistake(`ResourceName:~none-`+topic, `ResourceName:~bad/`+topic, `ResourceType:0`))
 	}) + "]"
 }
 

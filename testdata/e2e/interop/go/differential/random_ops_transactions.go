@@ -42,7 +42,8 @@ func produceTransactional(g *generator) {
 	if !g.secondProtocol() {
 		low, high = 3, 11
 		if !g.oneIn(g.mistakeOdds) {
-			g.add(kmsg.AddPartitionsToTxn, 0, 3, `%s Topics:[%s]`, g.owner(txn), some(g, g.topics, func(topic string) string { return `{Topic:~` + topic + ` Partitions:[0 <1>]}` }))
+			withPartitions := func(topic string) string { return `{Topic:~` + topic + ` Partitions:[0 <1>]}` }
+			g.add(kmsg.AddPartitionsToTxn, 0, 3, `%s Topics:[%s]`, g.owner(txn), some(g, g.topics, withPartitions))
 		}
 	}
 	g.add(kmsg.Produce, low, high, `TransactionID:~%s Acks:-1 %s %s`, txn, g.batches("by="+txn), g.mistake(`Acks:1`, `TransactionID:~none`, `TransactionID:~y`))
@@ -74,5 +75,6 @@ func describeTransactions(g *generator) {
 func listTransactions(g *generator) {
 	g.add(kmsg.ListTransactions, 0, 2, `ProducerIDFilters:[$producer.x %s] %s %s`, g.sometimes(`$producer.y`),
 		g.sometimes(`StateFilters:[Ongoing]`, `StateFilters:[Empty CompleteAbort]`, `StateFilters:[CompleteCommit nope]`),
-		g.sometimes(`TransactionalIDPattern:~x`, `TransactionalIDPattern:~.*`, `DurationFilterMillis:3600000`, `TransactionalIDPattern:''`, `TransactionalIDPattern:(`))
+		g.sometimes(`TransactionalIDPattern:~x`, `TransactionalIDPattern:~.*`, `DurationFilterMillis:3600000`,
+			`TransactionalIDPattern:''`, `TransactionalIDPattern:(`))
 }

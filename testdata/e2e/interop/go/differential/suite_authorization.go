@@ -29,9 +29,12 @@ listener.name.controller.plain.sasl.jaas.config=` + plainUsers
 )
 
 var authorizationAllowed = []allowance{
-	{"AlterShareGroupOffsets v0: broker, no TOPIC*", "*TopicID: seedlog=set:false kafka=set:true", "Kafka reveals the id of a topic that the client may not see."},
-	{"DescribeDelegationToken v3: controller*", "ErrorCode: seedlog=* kafka=UNKNOWN_SERVER_ERROR", "A Kafka controller lists this API but fails it for everyone."},
-	{"DescribeUserSCRAMCredentials v0: controller*", "ErrorCode: seedlog=* kafka=UNKNOWN_SERVER_ERROR", "A Kafka controller lists this API but fails it for everyone."},
+	{"AlterShareGroupOffsets v0: broker, no TOPIC*", "*TopicID: seedlog=set:false kafka=set:true",
+		"Kafka reveals the id of a topic that the client may not see."},
+	{"DescribeDelegationToken v3: controller*", "ErrorCode: seedlog=* kafka=UNKNOWN_SERVER_ERROR",
+		"A Kafka controller lists this API but fails it for everyone."},
+	{"DescribeUserSCRAMCredentials v0: controller*", "ErrorCode: seedlog=* kafka=UNKNOWN_SERVER_ERROR",
+		"A Kafka controller lists this API but fails it for everyone."},
 }
 
 func user(name string) login { return login{user: name, password: "pw"} }
@@ -51,10 +54,11 @@ const (
 	unknownID        = ` Topics:[{TopicID:none Partitions:[{Partition:0}]}]`
 	partitionLists   = ` Topics:[{Topic:~a Partitions:[0]} {Topic:~none Partitions:[0]}]`
 	staleProducer    = `TransactionalID:~x ProducerID:999999 `
-	configResources  = `Resources:[{ResourceType:2 ResourceName:~a} {ResourceType:2 ResourceName:~none} {ResourceType:4 ResourceName:1} {ResourceType:32 ResourceName:~g}]`
-	anyACL           = `ResourceType:1 ResourcePatternType:1 Operation:1 PermissionType:1 `
-	staleBroker      = `BrokerID:1 BrokerEpoch:999999`
-	withOperations   = ` IncludeClusterAuthorizedOperations:true IncludeTopicAuthorizedOperations:true`
+	configResources  = `Resources:[{ResourceType:2 ResourceName:~a} {ResourceType:2 ResourceName:~none} ` +
+		`{ResourceType:4 ResourceName:1} {ResourceType:32 ResourceName:~g}]`
+	anyACL         = `ResourceType:1 ResourcePatternType:1 Operation:1 PermissionType:1 `
+	staleBroker    = `BrokerID:1 BrokerEpoch:999999`
+	withOperations = ` IncludeClusterAuthorizedOperations:true IncludeTopicAuthorizedOperations:true`
 )
 
 var brokerCalls = []apiCall{
@@ -113,7 +117,8 @@ var brokerCalls = []apiCall{
 	{kmsg.ShareGroupHeartbeat, 1, `GroupID:~queue MemberID:other MemberEpoch:1 SubscribedTopicNames:[~a]`, ""},
 	{kmsg.ShareGroupDescribe, 1, `GroupIDs:[~queue] IncludeAuthorizedOperations:true`, "Members GroupEpoch AssignmentEpoch"},
 	{kmsg.ShareFetch, 2, fetchIdle, ""},
-	{kmsg.ShareAcknowledge, 2, `GroupID:~idle MemberID:m ShareSessionEpoch:-1 Topics:[{TopicID:$id-empty Partitions:[{AcknowledgementBatches:[{AcknowledgeTypes:[1]}]}]}]`, ""},
+	{kmsg.ShareAcknowledge, 2,
+		`GroupID:~idle MemberID:m ShareSessionEpoch:-1 Topics:[{TopicID:$id-empty Partitions:[{AcknowledgementBatches:[{AcknowledgeTypes:[1]}]}]}]`, ""},
 	{kmsg.DescribeShareGroupOffsets, 1, `Groups:[{GroupID:~queue} {GroupID:~none` + partitionLists + `}]`, ""},
 	{kmsg.AlterShareGroupOffsets, 0, `GroupID:~reset Topics:[{Topic:~a Partitions:[{}]} {Topic:~none Partitions:[{}]}]`, ""},
 	{kmsg.DeleteShareGroupOffsets, 0, `GroupID:~idle Topics:[{Topic:~a} {Topic:~none}]`, ""},
@@ -136,7 +141,8 @@ var sharedCalls = []apiCall{
 	{kmsg.RenewDelegationToken, 2, `HMAC:none`, ""},
 	{kmsg.ExpireDelegationToken, 2, `HMAC:none`, ""},
 	{kmsg.DescribeDelegationToken, 3, ``, ""},
-	{kmsg.CreateTopics, 6, `ValidateOnly:true Topics:[{Topic:~new NumPartitions:1 ReplicationFactor:1} {Topic:~a NumPartitions:1 ReplicationFactor:1}]`, "Configs"},
+	{kmsg.CreateTopics, 6,
+		`ValidateOnly:true Topics:[{Topic:~new NumPartitions:1 ReplicationFactor:1} {Topic:~a NumPartitions:1 ReplicationFactor:1}]`, "Configs"},
 	{kmsg.DeleteTopics, 6, `Topics:[{Topic:~none}]`, ""},
 	{kmsg.DeleteTopics, 6, `Topics:[{TopicID:none}]`, ""},
 	{kmsg.DescribeACLs, 3, anyACL + `Principal:'User:none'`, ""},

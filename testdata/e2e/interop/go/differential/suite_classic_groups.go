@@ -15,7 +15,10 @@ func classicGroups(p *pair) {
 	const offset = ` Topics:[{Topic:~p TopicID:$id-p Partitions:[{Offset:7 LeaderEpoch:0 Metadata:m}]}] `
 	p.send("one", kmsg.FindCoordinator, 0, `CoordinatorKey:~g`)
 	p.send("several", kmsg.FindCoordinator, 6, `CoordinatorKeys:[a b '']`)
-	for _, x := range []string{"Group:''", "SessionTimeoutMillis:10", "MemberID:nobody", "Group:~g2 Protocols:[]", "Group:~g3 ProtocolType:''", "MemberID:''", "MemberID:$member", "ProtocolType:y"} {
+	for _, x := range []string{
+		"Group:''", "SessionTimeoutMillis:10", "MemberID:nobody", "Group:~g2 Protocols:[]", "Group:~g3 ProtocolType:''",
+		"MemberID:''", "MemberID:$member", "ProtocolType:y",
+	} {
 		p.send(x, kmsg.JoinGroup, 9, join+x)
 	}
 	p.send("before sync", kmsg.DescribeGroups, 5, `Groups:[~g]`)
@@ -36,7 +39,8 @@ func classicGroups(p *pair) {
 	}
 	for version := int16(2); version <= 10; version++ {
 		p.send("no members", kmsg.OffsetCommit, version, `Group:~s`+offset)
-		p.send("what was committed", kmsg.OffsetFetch, version, `Group:~s Topics:[{Topic:~p Partitions:[0 1 99]}] Groups:[{Group:~s Topics:[{Topic:~p TopicID:$id-p Partitions:[0 1 99]}]}]`)
+		p.send("what was committed", kmsg.OffsetFetch, version,
+			`Group:~s Topics:[{Topic:~p Partitions:[0 1 99]}] Groups:[{Group:~s Topics:[{Topic:~p TopicID:$id-p Partitions:[0 1 99]}]}]`)
 	}
 	p.send("all", kmsg.OffsetFetch, 7, `Group:~s`)
 	p.send("all", kmsg.OffsetFetch, 10, `Groups:[{Group:~g} {Group:~none}]`)

@@ -8,7 +8,8 @@ func cluster(p *pair) {
 	p.create("p", 1, "")
 	p.send("bad software name", kmsg.ApiVersions, 3, `ClientSoftwareName:'a b' ClientSoftwareVersion:1`)
 	for _, x := range []string{"", "ClusterID:other NodeID:1", "ClusterID:other", "NodeID:1"} {
-		p.send("expects "+x, kmsg.ApiVersions, 5, `ClientSoftwareName:a ClientSoftwareVersion:1 `+x, "ApiKeys", "SupportedFeatures", "FinalizedFeatures", "FinalizedFeaturesEpoch")
+		p.send("expects "+x, kmsg.ApiVersions, 5, `ClientSoftwareName:a ClientSoftwareVersion:1 `+x,
+			"ApiKeys", "SupportedFeatures", "FinalizedFeatures", "FinalizedFeaturesEpoch")
 	}
 	for _, c := range everyTokenCall {
 		p.send("on a plaintext listener", c.key, c.version, c.body)

@@ -49,7 +49,8 @@ func (b *broker) configs(kind int, name string) map[string]configEntry {
 }
 
 func (b *broker) alter(kind int, resource string, op int, name, value string) fields {
-	return flatten(b.do(kmsg.IncrementalAlterConfigs, 1, fmt.Sprintf(`Resources:[{ResourceType:%d ResourceName:'%s' Configs:[{Name:%s Op:%d Value:'%s'}]}]`, kind, resource, name, op, value)))
+	request := fmt.Sprintf(`Resources:[{ResourceType:%d ResourceName:'%s' Configs:[{Name:%s Op:%d Value:'%s'}]}]`, kind, resource, name, op, value)
+	return flatten(b.do(kmsg.IncrementalAlterConfigs, 1, request))
 }
 
 // tryEach takes a space-separated list of name=value settings. It applies each one to the resource, reads it
@@ -57,7 +58,8 @@ func (b *broker) alter(kind int, resource string, op int, name, value string) fi
 func (p *pair) tryEach(kind int, resource string, op int, list string) {
 	for _, setting := range strings.Fields(list) {
 		name, value, _ := strings.Cut(setting, "=")
-		p.compare(fmt.Sprintf("IncrementalAlterConfigs v1: %v '%s' %v %s", kmsg.ConfigResourceType(kind), resource, kmsg.IncrementalAlterConfigOp(op), setting), func(b *broker) fields {
+		title := fmt.Sprintf("IncrementalAlterConfigs v1: %v '%s' %v %s", kmsg.ConfigResourceType(kind), resource, kmsg.IncrementalAlterConfigOp(op), setting)
+		p.compare(title, func(b *broker) fields {
 			f := b.alter(kind, resource, op, name, value)
 			b.settle()
 			if e := b.configs(kind, resource)[name]; e.Value != nil && e.Source < kmsg.ConfigSourceStaticBrokerConfig {

@@ -43,9 +43,11 @@ func consumerGroups(p *pair) {
 	migration(p)
 	p.tryEach(groupResource, "~c", opSet, `consumer.session.timeout.ms=50000 consumer.session.timeout.ms=1000 consumer.session.timeout.ms=x
 		consumer.heartbeat.interval.ms=6000 consumer.heartbeat.interval.ms=20000 consumer.assignment.interval.ms=-1 no.such=1`)
-	p.change("heartbeat interval", kmsg.IncrementalAlterConfigs, 1, `Resources:[{ResourceType:32 ResourceName:~c Configs:[{Name:consumer.heartbeat.interval.ms Value:7000}]}]`)
+	p.change("heartbeat interval", kmsg.IncrementalAlterConfigs, 1,
+		`Resources:[{ResourceType:32 ResourceName:~c Configs:[{Name:consumer.heartbeat.interval.ms Value:7000}]}]`)
 	p.beat("with a group config", `Group:~c MemberID:a`+joinFields)
-	p.send("group", kmsg.DescribeConfigs, 4, `IncludeSynonyms:true Resources:[{ResourceType:32 ResourceName:~c ConfigNames:[consumer.heartbeat.interval.ms consumer.session.timeout.ms]}]`)
+	p.send("group", kmsg.DescribeConfigs, 4,
+		`IncludeSynonyms:true Resources:[{ResourceType:32 ResourceName:~c ConfigNames:[consumer.heartbeat.interval.ms consumer.session.timeout.ms]}]`)
 }
 
 // beat sends a heartbeat and then describes its group.
@@ -102,14 +104,17 @@ func reconciliation(p *pair) {
 	p.beat("a has revoked", a+"MemberEpoch:2"+owning("0 1"))
 	p.beat("a missed the response", a+joinFields+"MemberEpoch:2"+owning("0 1"))
 	p.beat("b receives", b+"MemberEpoch:3")
-	for _, x := range []string{"MemberEpoch:2", "MemberEpoch:2" + owning("2"), "MemberEpoch:1", "MemberEpoch:4", "MemberEpoch:3 MemberID:x", "MemberEpoch:3 InstanceID:i"} {
+	for _, x := range []string{
+		"MemberEpoch:2", "MemberEpoch:2" + owning("2"), "MemberEpoch:1", "MemberEpoch:4", "MemberEpoch:3 MemberID:x", "MemberEpoch:3 InstanceID:i",
+	} {
 		p.send("fenced: "+x, kmsg.ConsumerGroupHeartbeat, 1, a+x)
 	}
 	for _, member := range []string{"a", "b", "x", "''"} {
 		for _, epoch := range []int{-1, 1, 2, 3, 4} {
 			name := fmt.Sprintf("member %s, epoch %d", member, epoch)
 			for _, version := range []int16{8, 9, 10} {
-				p.send(name, kmsg.OffsetCommit, version, fmt.Sprintf(`Group:~g MemberID:%s Generation:%d Topics:[{Topic:~p TopicID:$id-p Partitions:[{Offset:7}]}]`, member, epoch))
+				request := fmt.Sprintf(`Group:~g MemberID:%s Generation:%d Topics:[{Topic:~p TopicID:$id-p Partitions:[{Offset:7}]}]`, member, epoch)
+				p.send(name, kmsg.OffsetCommit, version, request)
 			}
 			p.send(name, kmsg.OffsetFetch, 9, fmt.Sprintf(`Groups:[{Group:~g MemberID:%s MemberEpoch:%d}]`, member, epoch))
 		}

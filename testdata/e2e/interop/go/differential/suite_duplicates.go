@@ -32,7 +32,8 @@ func duplicates(p *pair) {
 	p.send("group twice", kmsg.DescribeGroups, 5, `Groups:[~g ~g]`)
 	p.send("group twice", kmsg.OffsetFetch, 8, `Groups:[{Group:~g} {Group:~g}]`)
 	p.send("member twice", kmsg.LeaveGroup, 5, `Group:~g Members:[{MemberID:m} {MemberID:m}]`)
-	p.send("feature twice", kmsg.UpdateFeatures, 2, `ValidateOnly:true FeatureUpdates:`+twice(`{Feature:eligible.leader.replicas.version MaxVersionLevel:1 UpgradeType:1}`))
+	const update = `{Feature:eligible.leader.replicas.version MaxVersionLevel:1 UpgradeType:1}`
+	p.send("feature twice", kmsg.UpdateFeatures, 2, `ValidateOnly:true FeatureUpdates:`+twice(update))
 }
 
 func twice(element string) string { return "[" + element + " " + element + "]" }
@@ -95,6 +96,7 @@ func duplicateConfigs(p *pair) {
 	}
 	p.send("setting twice", kmsg.DescribeConfigs, 4, `Resources:[{`+resource+`ConfigNames:[retention.ms retention.ms]}]`)
 	p.send("resource twice", kmsg.DescribeConfigs, 4, `Resources:`+twice(`{`+resource+`ConfigNames:[retention.ms]}`))
-	p.send("resource twice with different settings", kmsg.DescribeConfigs, 4, `Resources:[{`+resource+`ConfigNames:[retention.ms]} {`+resource+`ConfigNames:[segment.ms]}]`)
+	p.send("resource twice with different settings", kmsg.DescribeConfigs, 4,
+		`Resources:[{`+resource+`ConfigNames:[retention.ms]} {`+resource+`ConfigNames:[segment.ms]}]`)
 	p.send("type twice", kmsg.ListConfigResources, 1, `ResourceTypes:[4 4]`)
 }

@@ -45,7 +45,8 @@ func largeRequests(p *pair) {
 		p.send("10,000 names", c.key, c.version, c.list+":["+repeat(10_000, strings.Replace(c.element, "NAME", "'"+name+"'", 1))+"]")
 	}
 	p.send("4,000 valid topics", kmsg.CreateTopics, 4, `ValidateOnly:true Topics:[`+repeat(4000, `{Topic:~t%d NumPartitions:1 ReplicationFactor:1}`)+`]`)
-	p.change("more than 10,000 partitions", kmsg.CreateTopics, 4, `ValidateOnly:true Topics:[`+repeat(3, `{Topic:~t%d NumPartitions:4000 ReplicationFactor:1}`)+`]`)
+	p.change("more than 10,000 partitions", kmsg.CreateTopics, 4,
+		`ValidateOnly:true Topics:[`+repeat(3, `{Topic:~t%d NumPartitions:4000 ReplicationFactor:1}`)+`]`)
 	p.create("p", 1, `{Name:max.message.bytes Value:30000000}`)
 	p.produce("20 MB", 9, "p", 0, batch(records(nil, 20_000_000, 0)))
 	p.fetch("20 MB", 12, "", "p", "")

@@ -122,7 +122,8 @@ func (r *randomRun) check(name string, q sequence, flags string) result {
 		smallest = next
 		return next.steps
 	})
-	fmt.Printf("DIFF %s, shrunk from %d steps to %d:\n%v  the last step (%s) differs in\n", name, len(first.steps), len(smallest.steps), smallest.steps, smallest.situation)
+	fmt.Printf("DIFF %s, shrunk from %d steps to %d:\n%v  the last step (%s) differs in\n",
+		name, len(first.steps), len(smallest.steps), smallest.steps, smallest.situation)
 	for _, line := range smallest.differences[:min(printedMax, len(smallest.differences))] {
 		fmt.Println("   ", line)
 	}

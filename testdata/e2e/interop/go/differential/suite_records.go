@@ -27,7 +27,8 @@ func produceAndFetch(p *pair) {
 
 func (p *pair) produce(name string, version int16, topic string, partition int, b []byte) {
 	p.set("$batch", b)
-	p.send(name, kmsg.Produce, version, fmt.Sprintf(`Acks:-1 Topics:[{Topic:~%s TopicID:$id-%[1]s Partitions:[{Partition:%d Records:$batch}]}]`, topic, partition))
+	request := fmt.Sprintf(`Acks:-1 Topics:[{Topic:~%s TopicID:$id-%[1]s Partitions:[{Partition:%d Records:$batch}]}]`, topic, partition)
+	p.send(name, kmsg.Produce, version, request)
 }
 
 func produces(p *pair) {
@@ -102,7 +103,8 @@ func produces(p *pair) {
 }
 
 func (p *pair) fetch(name string, version int16, top, topic, partition string) {
-	p.send(name, kmsg.Fetch, version, fmt.Sprintf(`ReplicaID:-1 %s Topics:[{Topic:~%s TopicID:$id-%[2]s Partitions:[{PartitionMaxBytes:100000 %s}]}]`, top, topic, partition))
+	request := fmt.Sprintf(`ReplicaID:-1 %s Topics:[{Topic:~%s TopicID:$id-%[2]s Partitions:[{PartitionMaxBytes:100000 %s}]}]`, top, topic, partition)
+	p.send(name, kmsg.Fetch, version, request)
 }
 
 func reads(p *pair) {
@@ -114,7 +116,8 @@ func reads(p *pair) {
 		p.fetch(x, 12, "", "p", x)
 	}
 	for _, top := range []string{"MaxBytes:1", "IsolationLevel:1", "MinBytes:99999 MaxWaitMillis:50", "ReplicaID:-2", "ReplicaID:7", "Rack:a",
-		"SessionEpoch:0", "SessionID:$session SessionEpoch:1", "SessionID:$session SessionEpoch:9", "SessionID:$session SessionEpoch:-1", "SessionID:$session SessionEpoch:2"} {
+		"SessionEpoch:0", "SessionID:$session SessionEpoch:1", "SessionID:$session SessionEpoch:9",
+		"SessionID:$session SessionEpoch:-1", "SessionID:$session SessionEpoch:2"} {
 		p.fetch(top, 12, top, "p", "FetchOffset:27")
 	}
 	for _, topic := range []string{"none", "stamp", "zstd", "raw", "isr"} {

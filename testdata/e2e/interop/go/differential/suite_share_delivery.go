@@ -9,7 +9,8 @@ import (
 var shareDeliveryAllowed = []allowance{
 	{"ShareFetch v2: poison: it is archived", "Topics[0].*kafka=", "Seedlog answers each partition that a request names. Kafka leaves out those without news."},
 	{"ShareAcknowledge v2: sessions: GroupID:''", "Topics[0].*kafka=", "The same, for a partition without acknowledgements."},
-	{"ShareFetch v2: sessions: GroupID:''", "*ErrorCode: seedlog=NONE|OFFSET_NOT_AVAILABLE kafka=UNKNOWN_SERVER_ERROR", "Kafka fails to read the state of a group without a name. Seedlog answers NONE, or OFFSET_NOT_AVAILABLE once it has found no state."},
+	{"ShareFetch v2: sessions: GroupID:''", "*ErrorCode: seedlog=NONE|OFFSET_NOT_AVAILABLE kafka=UNKNOWN_SERVER_ERROR",
+		"Kafka fails to read the state of a group without a name. Seedlog answers NONE, or OFFSET_NOT_AVAILABLE once it has found no state."},
 }
 
 // These are the values of AcknowledgeTypes in ShareFetch and ShareAcknowledge requests.

@@ -142,7 +142,8 @@ func shareOffsets(p *pair) {
 		for version := range int16(2) {
 			p.send(name, kmsg.DescribeShareGroupOffsets, version, `Groups:[{GroupID:~g} {GroupID:~new} {GroupID:~none}]`)
 		}
-		p.send(name+", by topic", kmsg.DescribeShareGroupOffsets, 1, `Groups:[{GroupID:~g Topics:[{Topic:~p Partitions:[0 2 9]} {Topic:~none Partitions:[0]}]} {GroupID:~new Topics:[]}]`)
+		p.send(name+", by topic", kmsg.DescribeShareGroupOffsets, 1,
+			`Groups:[{GroupID:~g Topics:[{Topic:~p Partitions:[0 2 9]} {Topic:~none Partitions:[0]}]} {GroupID:~new Topics:[]}]`)
 	}
 	p.produce("three records", 9, "p", 0, batch())
 	p.send("members", kmsg.AlterShareGroupOffsets, 0, `GroupID:~g`+alter)

@@ -11,7 +11,8 @@ var shareStateAllowed = []allowance{
 	{"settings of __share_group_state", "retention.bytes*", "Seedlog keeps a broker's log.retention.bytes from deleting share state."},
 	{"*after a delayed release", "*DeliveryState: seedlog=2 kafka=0", "In Kafka a release with a higher delivery count undoes an acceptance."},
 	{"*after a repeated initialization", "*", "Seedlog takes an initialization in the same state epoch for a duplicate, once a leader has written."},
-	{"ReadShareGroupStateSummary *", "*LeaderEpoch: seedlog=3 kafka=0", "Seedlog stores the leader's fence in the snapshot of an initialization. Kafka keeps it only in memory."},
+	{"ReadShareGroupStateSummary *", "*LeaderEpoch: seedlog=3 kafka=0",
+		"Seedlog stores the leader's fence in the snapshot of an initialization. Kafka keeps it only in memory."},
 	{"*a range that ends before it begins", "*ErrorCode: seedlog=INVALID_REQUEST kafka=*", "Kafka does not validate state batches."},
 }
 
@@ -45,7 +46,8 @@ func shareState(p *pair) {
 	write("an old state epoch", `StateEpoch:1 LeaderEpoch:3 StartOffset:99`)
 	write("higher epochs", `StateEpoch:7 LeaderEpoch:7 StartOffset:5`)
 	write("two ranges", current+`StartOffset:5 DeliveryCompleteCount:3 StateBatches:[`+stateBatch(5, 14, 0, 1)+stateBatch(20, 22, 2, 1)+`]`)
-	write("overlaps", current+`StartOffset:5 DeliveryCompleteCount:2 StateBatches:[`+stateBatch(8, 9, 4, 1)+stateBatch(13, 19, 0, 2)+stateBatch(23, 24, 2, 1)+`]`)
+	overlapping := stateBatch(8, 9, 4, 1) + stateBatch(13, 19, 0, 2) + stateBatch(23, 24, 2, 1)
+	write("overlaps", current+`StartOffset:5 DeliveryCompleteCount:2 StateBatches:[`+overlapping+`]`)
 	write("a start offset inside a range", current+`StartOffset:9 DeliveryCompleteCount:6`)
 	write("a lower start offset", current+`StartOffset:6 DeliveryCompleteCount:9 StateBatches:[`+stateBatch(6, 10, 4, 1)+`]`)
 	request("without the count", kmsg.WriteShareGroupState, 0, current+`StartOffset:11`)

@@ -99,7 +99,9 @@ func invalidThreads(p *pair) {
 	} {
 		p.sendThread(x, 1, a+joining(counting)+x)
 	}
-	for _, x := range []string{noTasks + "RebalanceTimeoutMillis:1", "MemberEpoch:-3", "MemberEpoch:-2", "MemberEpoch:-1", "MemberEpoch:1", "MemberEpoch:1 ActiveTasks:[]"} {
+	for _, x := range []string{
+		noTasks + "RebalanceTimeoutMillis:1", "MemberEpoch:-3", "MemberEpoch:-2", "MemberEpoch:-1", "MemberEpoch:1", "MemberEpoch:1 ActiveTasks:[]",
+	} {
 		p.sendThread("without a topology: "+x, 0, a+x)
 	}
 	for _, x := range []string{
@@ -212,10 +214,12 @@ func internalTopics(p *pair) {
 func streamsStatuses(p *pair) {
 	p.thread("not copartitioned", `Group:~w MemberID:a`+joining(`{SubtopologyID:0 SourceTopics:[~in ~narrow] CopartitionGroups:[{SourceTopics:[0 1]}]}`))
 	p.sendThread("initial delay", 1, `Group:~delayed MemberID:a`+joining(counting))
-	p.change("tags", kmsg.IncrementalAlterConfigs, 1, `Resources:[{ResourceType:32 ResourceName:~t Configs:[{Name:streams.rack.aware.assignment.tags Value:zone}]}]`)
+	p.change("tags", kmsg.IncrementalAlterConfigs, 1,
+		`Resources:[{ResourceType:32 ResourceName:~t Configs:[{Name:streams.rack.aware.assignment.tags Value:zone}]}]`)
 	p.thread("missing tags", `Group:~t MemberID:a`+joining(`{SubtopologyID:0 SourceTopics:[~in ~narrow]}`)+"UserEndpoint:{Host:h Port:1}")
 	p.sendThread("missing tags", 0, `Group:~t MemberID:a MemberEpoch:2`)
-	p.thread("stale topology", `Group:~t MemberID:b RebalanceTimeoutMillis:60000 Topology:{Subtopologies:[`+counting+`]} ClientTags:[{Key:zone Value:z}]`+noTasks)
+	p.thread("stale topology",
+		`Group:~t MemberID:b RebalanceTimeoutMillis:60000 Topology:{Subtopologies:[`+counting+`]} ClientTags:[{Key:zone Value:z}]`+noTasks)
 }
 
 func streamsConversion(p *pair) {

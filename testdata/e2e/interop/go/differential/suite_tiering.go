@@ -109,7 +109,8 @@ func configList(settings string) (list string) {
 }
 
 func (p *pair) setTopic(settings string) {
-	p.change(settings, kmsg.IncrementalAlterConfigs, 1, fmt.Sprintf(`Resources:[{ResourceType:%d ResourceName:~x Configs:[%s]}]`, topicResource, configList(settings)))
+	request := fmt.Sprintf(`Resources:[{ResourceType:%d ResourceName:~x Configs:[%s]}]`, topicResource, configList(settings))
+	p.change(settings, kmsg.IncrementalAlterConfigs, 1, request)
 }
 
 func listOffset(time int64) string {

@@ -94,7 +94,12 @@ func createToken(p *pair, as string, version int16, name, body string) {
 }
 
 func describeTokens(p *pair, name string) {
-	for _, owners := range []string{``, `Owners:[]`, `Owners:[{PrincipalType:User PrincipalName:limited}]`, `Owners:[{PrincipalType:User PrincipalName:admin}]`} {
+	for _, owners := range []string{
+		``,
+		`Owners:[]`,
+		`Owners:[{PrincipalType:User PrincipalName:limited}]`,
+		`Owners:[{PrincipalType:User PrincipalName:admin}]`,
+	} {
 		p.send(name+" "+owners, kmsg.DescribeDelegationToken, 3, owners, tokenTimes...)
 	}
 }

@@ -29,7 +29,9 @@ func topics(p *pair) {
 		"Topics:[{Topic:~auto}] AllowAutoTopicCreation:true", "Topics:[{Topic:~a.b}] IncludeTopicAuthorizedOperations:true"} {
 		p.send(x, kmsg.Metadata, 12, x)
 	}
-	for _, x := range []string{"Count:3", "Count:3", "Count:1", "Count:5 Assignment:[{Replicas:[1]}]", "Count:4 Assignment:[{Replicas:[9]}]", "Topic:~none Count:2"} {
+	for _, x := range []string{
+		"Count:3", "Count:3", "Count:1", "Count:5 Assignment:[{Replicas:[1]}]", "Count:4 Assignment:[{Replicas:[9]}]", "Topic:~none Count:2",
+	} {
 		p.change(x, kmsg.CreatePartitions, 3, `Topics:[{Topic:~a.b `+x+`}]`)
 	}
 	for _, x := range []string{"ResponsePartitionLimit:2", "ResponsePartitionLimit:0", "Cursor:{Topic:~a.b Partition:2}", "Cursor:{Topic:~a.b Partition:9}",

@@ -80,12 +80,14 @@ func must[V any](v V, err error) V {
 
 func main() {
 	workloads := map[string]func(*options) result{
-		"produce": produce, "crowd": crowd, "send": clientProduce, "consume": clientConsume, "commit": clientCommit, "share": share, "tail": tail, "trickle": trickle,
+		"produce": produce, "crowd": crowd, "send": clientProduce, "consume": clientConsume, "commit": clientCommit,
+		"share": share, "tail": tail, "trickle": trickle,
 		"failover": failover, "resume": resume, "reassign": reassign, "sustain": sustain, "append": appendFiles, "copy": copyBacklog,
 		"steady": steady, "purge": purge, "storm": storm,
 	}
 	if len(os.Args) < 2 || workloads[os.Args[1]] == nil {
-		gen.Fatal(fmt.Errorf("usage: load produce|crowd|send|consume|commit|share|tail|failover|resume|reassign|sustain|trickle|append|copy|steady|purge|storm [flags]"))
+		const usage = "usage: load produce|crowd|send|consume|commit|share|tail|failover|resume|reassign|sustain|trickle|append|copy|steady|purge|storm [flags]"
+		gen.Fatal(fmt.Errorf(usage))
 	}
 	o := options{ctx: context.Background()}
 	f := flag.NewFlagSet(os.Args[1], flag.ExitOnError)

@@ -81,13 +81,16 @@ func (s *shareRound) consume(c *wire.Conn, member string, end time.Time) (t tall
 		got := &resp.Topics[0].Partitions[0]
 		gen.Fatal(kerr.ErrorForCode(got.ErrorCode))
 		gen.Fatal(kerr.ErrorForCode(got.AcknowledgeErrorCode))
-		if len(got.AcquiredRecords) > 0 || !s.atEnd.Load() && time.Now().Before(end) { // do not count a final empty response, whose long wait would distort the rate
+		// Do not count a final empty response, whose long wait would distort the rate.
+		if len(got.AcquiredRecords) > 0 || !s.atEnd.Load() && time.Now().Before(end) {
 			s.accepted.Add(held)
 			s.lastAt.Store(time.Now().UnixNano())
 		}
 		held, *acks = 0, (*acks)[:0]
 		for _, a := range got.AcquiredRecords {
-			*acks = append(*acks, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{FirstOffset: a.FirstOffset, LastOffset: a.LastOffset, AcknowledgeTypes: accept})
+			*acks = append(*acks, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{
+				FirstOffset: a.FirstOffset, LastOffset: a.LastOffset, AcknowledgeTypes: accept,
+			})
 			held += a.LastOffset - a.FirstOffset + 1
 			if a.LastOffset+1 == s.records {
 				s.atEnd.Store(true)

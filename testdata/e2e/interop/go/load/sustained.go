@@ -24,7 +24,9 @@ func sustain(o *options) result {
 		pace(o.rate, end, func(start time.Time) {
 			producer.Produce(o.ctx, &kgo.Record{Partition: int32(sent % o.partitions), Value: value}, func(_ *kgo.Record, err error) {
 				gen.Fatal(err)
-				t.bytes, t.latencies = t.bytes+int64(len(value)), append(t.latencies, time.Since(start)) // no lock is needed, because franz-go runs callbacks one at a time
+				// No lock is needed, because franz-go runs callbacks one at a time.
+				t.bytes += int64(len(value))
+				t.latencies = append(t.latencies, time.Since(start))
 			})
 			sent++
 		})

@@ -46,7 +46,11 @@ func (o *options) client(opts ...kgo.Opt) *kgo.Client {
 
 func (o *options) compression() kgo.CompressionCodec {
 	codec, ok := map[string]kgo.CompressionCodec{
-		"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+		"none":   kgo.NoCompression(),
+		"gzip":   kgo.GzipCompression(),
+		"snappy": kgo.SnappyCompression(),
+		"lz4":    kgo.Lz4Compression(),
+		"zstd":   kgo.ZstdCompression(),
 	}[o.codec]
 	if !ok {
 		gen.Fatal(fmt.Errorf("unknown codec %q", o.codec))

@@ -22,10 +22,10 @@ import (
 )
 
 const (
-	partitions = 4
-	patience   = 2 * time.Minute
-	// markerPatience is the wait for transaction markers. The transaction of a stopped producer stays open for longer.
-	markerPatience = 20 * time.Second
+	partitions  = 4
+	waitTimeout = 2 * time.Minute
+	// markerTimeout is the wait for transaction markers. The transaction of a stopped producer stays open for longer.
+	markerTimeout = 20 * time.Second
 )
 
 var ctx = context.Background()
@@ -151,7 +151,7 @@ func (c cluster) move() {
 // read prints the records from the log start offset to the last stable offset.
 func (c cluster) read() {
 	var starts, stable kadm.ListedOffsets
-	late := time.Now().Add(markerPatience)
+	late := time.Now().Add(markerTimeout)
 	await("the offsets are listed", func() error {
 		var ends kadm.ListedOffsets
 		var errs [3]error
@@ -171,7 +171,7 @@ func (c cluster) read() {
 	})
 	cl := must(kgo.NewClient(c.seeds, kgo.ConsumePartitions(unread.KOffsets()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 		kgo.KeepControlRecords(), kgo.FetchMaxWait(100*time.Millisecond)))
-	limited, cancel := context.WithTimeout(ctx, patience)
+	limited, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	out := bufio.NewWriter(os.Stdout)
 	for len(unread) > 0 {
@@ -210,10 +210,10 @@ func differ(a, b kadm.ListedOffsets) (err error) {
 }
 
 func await(what string, ready func() error) {
-	late := time.Now().Add(patience)
+	late := time.Now().Add(waitTimeout)
 	for err := ready(); err != nil; err = ready() {
 		if time.Now().After(late) {
-			log.Fatalf("waited %v until %s: %v", patience, what, err)
+			log.Fatalf("waited %v until %s: %v", waitTimeout, what, err)
 		}
 		time.Sleep(200 * time.Millisecond)
 	}
