@@ -127,7 +127,8 @@ image_archive() {
     format=docker # OCI's format has no health check
   fi
   sed -n '/^FROM scratch/,$p' "$1" >"$dir/context/Dockerfile"
-  buildah "${storage[@]}" build -q --format "$format" --pull-never --network none --platform "linux/$2" --build-context "build=$dir/build" -t "$4" "${@:6}" "$dir/context"
+  buildah "${storage[@]}" build -q --format "$format" --pull-never --network none --platform "linux/$2" \
+    --build-context "build=$dir/build" -t "$4" "${@:6}" "$dir/context"
   buildah "${storage[@]}" push -q --rm "$4" "docker-archive:$5:$4"
 }
 
