@@ -23,7 +23,8 @@ import (
 // withoutModel lists the pure packages that have no model, by reason.
 var withoutModel = map[string][]string{
 	"formats and settings, which keep no state of a protocol": words(`
-		storage/record storage/record/internal/gunzip storage/index node/meta node/config node/event node/sasl node/health node/mirror node/internal/mirroring/link
+		storage/record storage/record/internal/gunzip storage/index node/meta node/config node/event node/sasl node/health
+		node/mirror node/internal/mirroring/link
 		node/internal/backup/catalog/... node/internal/tiering/remotelog node/internal/logs/batchtrim node/internal/rpc/... node/internal/tagged`),
 	"they judge runs, and are no part of the broker":           words(`checker/...`),
 	"each rule is one comparison, which a model would repeat":  words(`storage/destroy`),
@@ -189,7 +190,8 @@ func TestEveryCommandOfACoreHasAGenerator(t *testing.T) {
 			}); i >= 0 {
 				used[excused[i]] = true
 			} else {
-				show(t, []problem{{c.from, "no model runs " + c.name + "; instead: add a generator and its check (docs/internals/simulation-extending.md, Models)"}})
+				text := "no model runs " + c.name + "; instead: add a generator and its check (docs/internals/simulation-extending.md, Models)"
+				show(t, []problem{{c.from, text}})
 			}
 		}
 	}

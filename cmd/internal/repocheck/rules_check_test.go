@@ -277,7 +277,8 @@ func (w *walker) globals(f *ast.File) {
 				}
 				why := w.mutable(v.Type(), map[types.Type]bool{})
 				if why != "" && varExceptions[w.path+"."+id.Name] == "" {
-					w.report(id, "package-level variable %s is %s; instead: a field of what the host makes, for all nodes of a World would share it", id.Name, why)
+					w.report(id, "package-level variable %s is %s; instead: a field of what the host makes, for all nodes of a World would share it",
+						id.Name, why)
 				} else if !isError(v.Type()) {
 					w.unchanged(v)
 				}

@@ -44,7 +44,8 @@ var needsNoDecision = map[string][]string{
 		storage.replacement.Close storage.writer.replaceEmpty storage.writer.writeBatches
 		metadir.ListSnapshots quorum.downloader.fetchChunks quorum.downloader.discard offline.makeEmptyDir bucket.Probe restore.progress.saveUnsynced`),
 	"caches and ballast": words(`
-		tiering.ageCache.save tiering.newChunkCache tiering.chunkCache.writeFile tiering.chunkCache.removeLeftovers space.Guard.ShrinkBallast space.Guard.removeBallast`),
+		tiering.ageCache.save tiering.newChunkCache tiering.chunkCache.writeFile tiering.chunkCache.removeLeftovers
+		space.Guard.ShrinkBallast space.Guard.removeBallast`),
 	"a damaged segment, for its repaired copy": words(`repair.Repairer.replaceSegment repair.Repairer.replaceUnloaded`),
 	"what an earlier step has decided to remove": words(`
 		folder.Trash.UnlinkDue folder.Trash.removeLogDir folder.FinishSwaps storage.Dir.discover storage.replacement.swap

@@ -137,7 +137,8 @@ func lengths(t *testing.T, pkg *packages.Package, path string) (out []problem) {
 			}
 			n := pkg.Fset.Position(fn.End()).Line - pkg.Fset.Position(fn.Pos()).Line + 1
 			if n > maxFuncLines && lengthExceptions[path+"."+fn.Name.Name] == "" {
-				out = append(out, problem{pkg.Fset.Position(fn.Pos()), fmt.Sprintf("%s has %d lines, more than %d; instead: a function for each step", fn.Name.Name, n, maxFuncLines)})
+				message := fmt.Sprintf("%s has %d lines, more than %d; instead: a function for each step", fn.Name.Name, n, maxFuncLines)
+				out = append(out, problem{pkg.Fset.Position(fn.Pos()), message})
 			}
 		}
 	}

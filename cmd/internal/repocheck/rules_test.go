@@ -7,12 +7,16 @@ var pure = []string{
 	"node/internal/backup/catalog/...", "node/internal/backup/records/plan", "node/internal/rpc/backuprpc", "node/internal/logs/batchtrim",
 	"node/quorum/internal/lineage", "node/quorum/internal/clones", "node/internal/failure/insync",
 	"node/placement", "node/internal/retry", "node/internal/tiering/remotelog", "node/internal/tiering/plan",
-	"node/internal/security/acl", "node/internal/limits/quota", "node/internal/limits/topicpolicy", "node/internal/rpc/logreport", "node/internal/rpc/identity", "node/internal/rpc/removal", "node/internal/failure/stall", "node/health",
+	"node/internal/security/acl", "node/internal/limits/quota", "node/internal/limits/topicpolicy",
+	"node/internal/rpc/logreport", "node/internal/rpc/identity", "node/internal/rpc/removal", "node/internal/failure/stall", "node/health",
 	"node/api/internal/refused", "node/mirror", "node/internal/mirroring/link", "node/internal/mirroring/plan",
-	"node/internal/tagged", "wheel", "storage/destroy", "storage/record", "storage/record/internal/gunzip", "storage/index", "storage/epoch", "storage/producer", "storage/internal/cleanup/policy", "storage/internal/recovery/decision",
+	"node/internal/tagged", "wheel", "storage/destroy", "storage/record", "storage/record/internal/gunzip",
+	"storage/index", "storage/epoch", "storage/producer", "storage/internal/cleanup/policy", "storage/internal/recovery/decision",
 	"node/internal/share/sharestate", "node/internal/share/sharegroup", "node/internal/share/delivery",
 	"node/partition", "node/raft", "node/meta", "node/controller", "node/group", "node/txn",
-	"node/event", "node/config", "node/sasl", "node/internal/groups/assignor", "node/internal/groups/consumer", "node/internal/groups/membership", "node/internal/groups/streams", "node/internal/groups/unread", "checker", "checker/...",
+	"node/event", "node/config", "node/sasl",
+	"node/internal/groups/assignor", "node/internal/groups/consumer", "node/internal/groups/membership",
+	"node/internal/groups/streams", "node/internal/groups/unread", "checker", "checker/...",
 }
 
 // waiting lists the packages of class T, whose code runs in tasks and may wait.
@@ -26,11 +30,14 @@ var waiting = []string{
 	"storage/internal/read", "storage/internal/recovery", "storage/internal/repair", "storage/internal/segment", "storage/internal/space",
 	"clock/task", "storage", "storage/checkpoint", "node", "node/conn", "node/api",
 	"node/replica", "node/internal/logs/cleaner", "node/quorum", "node/peer", "node/coord", "node/coord/hosted", "node/control",
-	"node/internal/security/authn", "node/internal/security/audit", "node/internal/rpc/envelope", "node/internal/limits/throttle", "node/internal/limits/turnstile",
+	"node/internal/security/authn", "node/internal/security/audit", "node/internal/rpc/envelope",
+	"node/internal/limits/throttle", "node/internal/limits/turnstile",
 	"node/internal/rpc/txnrpc", "node/internal/rpc/producersync", "node/internal/logs/dirmove", "node/internal/logs/repairer", "node/internal/logs/scrubber",
-	"node/internal/rpc/peerpool", "node/internal/share/sharerpc", "node/internal/share/sharelag", "node/internal/share/sharefetch", "node/internal/share/deadletter",
+	"node/internal/rpc/peerpool",
+	"node/internal/share/sharerpc", "node/internal/share/sharelag", "node/internal/share/sharefetch", "node/internal/share/deadletter",
 	"node/internal/share/pause",
-	"node/internal/bucket", "node/internal/backup/metadata", "node/internal/backup/records", "node/internal/backup/rebuild", "node/restore", "node/internal/failure/stuck", "node/internal/logs/setaside",
+	"node/internal/bucket", "node/internal/backup/metadata", "node/internal/backup/records", "node/internal/backup/rebuild", "node/restore",
+	"node/internal/failure/stuck", "node/internal/logs/setaside",
 }
 
 // In the packages of these three lists, only the imports are checked.
