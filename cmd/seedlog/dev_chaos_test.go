@@ -87,7 +87,7 @@ func TestFaultsCannotBeInjectedIntoStart(t *testing.T) {
 			return fs.SkipDir
 		case path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") || strings.HasPrefix(name, devChaos):
 			return nil
-		case name == "cmd/seedlog/internal/server/testcontainer_settings.go": // the test image has the defaults of package testbed
+		case name == "cmd/seedlog/internal/container/testcontainer_settings.go": // the test image has the defaults of package testbed
 			return nil
 		}
 		source, err := os.ReadFile(filepath.Join(root, name))
@@ -103,10 +103,10 @@ func TestFaultsCannotBeInjectedIntoStart(t *testing.T) {
 				t.Errorf("%s imports %s, which only %s*.go may", name, imported.Path.Value, devChaos)
 			}
 		}
-		if strings.Contains(string(source), "chaos.RunCluster") && name != "cmd/seedlog/internal/server/dev.go" {
+		if strings.Contains(string(source), "chaos.RunCluster") && name != "cmd/seedlog/internal/dev/dev.go" {
 			t.Errorf("%s calls RunCluster, which only `seedlog dev` may", name)
 		}
-		if strings.Contains(string(source), ".runWithFaults") && name != "cmd/seedlog/internal/server/testcontainer.go" {
+		if strings.Contains(string(source), ".runWithFaults") && name != "cmd/seedlog/internal/container/testcontainer.go" {
 			t.Errorf("%s calls runWithFaults, which only `seedlog testcontainer` may", name)
 		}
 		return nil

@@ -6,14 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"seedlog/cmd/seedlog/internal/inprocess"
 	"seedlog/cmd/seedlog/internal/logs"
 	"seedlog/cmd/seedlog/internal/produce"
-	"seedlog/cmd/seedlog/internal/server"
 )
 
 func TestLogDumpTakesDirectories(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	err := server.RunInProcess(dir, func(addr string) error {
+	err := inprocess.Run(dir, func(addr string) error {
 		c := produce.Command()
 		c.SetIn(strings.NewReader("hello\n"))
 		c.SetOut(new(bytes.Buffer))

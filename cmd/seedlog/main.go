@@ -13,18 +13,22 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/cluster"
 	"seedlog/cmd/seedlog/internal/consume"
+	"seedlog/cmd/seedlog/internal/container"
+	"seedlog/cmd/seedlog/internal/dev"
 	"seedlog/cmd/seedlog/internal/devchaos"
 	"seedlog/cmd/seedlog/internal/fixture"
 	"seedlog/cmd/seedlog/internal/groups"
 	"seedlog/cmd/seedlog/internal/kubernetes"
 	"seedlog/cmd/seedlog/internal/logs"
 	"seedlog/cmd/seedlog/internal/mirrors"
+	"seedlog/cmd/seedlog/internal/nodeflags"
 	"seedlog/cmd/seedlog/internal/produce"
 	"seedlog/cmd/seedlog/internal/quota"
 	"seedlog/cmd/seedlog/internal/recovery"
 	"seedlog/cmd/seedlog/internal/registry"
-	"seedlog/cmd/seedlog/internal/server"
 	"seedlog/cmd/seedlog/internal/settings"
+	"seedlog/cmd/seedlog/internal/start"
+	"seedlog/cmd/seedlog/internal/storagecmd"
 	"seedlog/cmd/seedlog/internal/subjects"
 	"seedlog/cmd/seedlog/internal/topic"
 	"seedlog/cmd/seedlog/internal/transaction"
@@ -48,17 +52,17 @@ func main() {
   seedlog consume orders -o start -e          read it back`,
 	}
 	root.SetVersionTemplate("{{.Version}}\n")
-	quorum := cluster.QuorumCommand(new(server.NodeFlags))
+	quorum := cluster.QuorumCommand(new(nodeflags.Flags))
 	quorum.AddCommand(recovery.Command())
 	root.AddCommand(
-		server.StartCommand(),
-		server.DevCommand(),
-		devchaos.TestCommand(server.DevCommand()),
-		server.ContainerCommand(),
-		server.TestContainerCommand(),
+		start.Command(),
+		dev.Command(),
+		devchaos.TestCommand(dev.Command()),
+		container.Command(),
+		container.TestContainerCommand(),
 		fixture.Command(version),
 		kubernetes.Command(),
-		server.StorageCommand(),
+		storagecmd.Command(),
 		cluster.Command(),
 		quorum,
 		cluster.FeatureCommand(),

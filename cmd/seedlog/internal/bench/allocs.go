@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"runtime"
 
+	"seedlog/cmd/seedlog/internal/inprocess"
 	"seedlog/cmd/seedlog/internal/rig"
-	"seedlog/cmd/seedlog/internal/server"
 )
 
 // allocs measures the allocations of each Produce and Fetch request. The count covers the whole process,
@@ -18,7 +18,7 @@ func (r *limitsRun) allocs() error {
 		return err
 	}
 	defer remove()
-	return server.RunInProcess(dir, func(addr string) error {
+	return inprocess.Run(dir, func(addr string) error {
 		c, err := rig.Dial(addr)
 		if err != nil {
 			return err

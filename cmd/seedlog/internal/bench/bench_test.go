@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"seedlog/cmd/seedlog/internal/inprocess"
 	"seedlog/cmd/seedlog/internal/rig"
-	"seedlog/cmd/seedlog/internal/server"
 )
 
 func TestHistogramErrorIsAtMostOnePartIn32(t *testing.T) {
@@ -108,7 +108,7 @@ func TestBenchClusterMeasuresEverything(t *testing.T) {
 
 func TestLoadToolsReadWhatTheyWrote(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	err := server.RunInProcess(dir, func(addr string) error {
+	err := inprocess.Run(dir, func(addr string) error {
 		var out bytes.Buffer
 		produce, consume := benchProduceCommand(), benchConsumeCommand()
 		produce.SetOut(&out)

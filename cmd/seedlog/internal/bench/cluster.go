@@ -20,8 +20,8 @@ import (
 	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/port"
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/dev"
 	"seedlog/cmd/seedlog/internal/rig"
-	"seedlog/cmd/seedlog/internal/server"
 )
 
 type clusterBenchFlags struct {
@@ -100,7 +100,7 @@ func (r *clusterBench) start(dir string) error {
 	if err != nil {
 		return err
 	}
-	f := server.DevFlags{Nodes: 3, Dir: dir, Port: at}
+	f := dev.Flags{Nodes: 3, Dir: dir, Port: at}
 	self, err := os.Executable()
 	if err != nil {
 		return err

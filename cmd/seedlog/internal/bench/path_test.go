@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"seedlog/clock/task"
+	"seedlog/cmd/seedlog/internal/inprocess"
 	"seedlog/cmd/seedlog/internal/rig"
-	"seedlog/cmd/seedlog/internal/server"
 	"seedlog/disk"
 	"seedlog/node"
 	"seedlog/storage/record"
@@ -51,7 +51,7 @@ func withTopic(b *testing.B, settings [][2]string, run func(c *rig.Conn, topic s
 		b.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
-	err = server.RunInProcess(filepath.Join(dir, "data"), func(addr string) error {
+	err = inprocess.Run(filepath.Join(dir, "data"), func(addr string) error {
 		c, err := rig.Dial(addr)
 		if err != nil {
 			return err
@@ -168,7 +168,7 @@ func benchSync(b *testing.B, dir string, delay time.Duration) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			err = server.RunInProcess(filepath.Join(dir, fmt.Sprint("data-", w.size, "-", w.inFlight, "-", b.N)), func(addr string) error {
+			err = inprocess.Run(filepath.Join(dir, fmt.Sprint("data-", w.size, "-", w.inFlight, "-", b.N)), func(addr string) error {
 				c, err := rig.Dial(addr)
 				if err != nil {
 					return err

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"seedlog/cmd/seedlog/internal/server"
+	"seedlog/cmd/seedlog/internal/datadir"
 )
 
 // The keys of the identity ConfigMap.
@@ -25,7 +25,7 @@ type member struct {
 	identity ref
 	pod      string
 	pods     []string // all pods; only the first may create the cluster
-	volume   server.Volume
+	volume   datadir.Volume
 }
 
 // prepare makes one attempt to give the pod a volume of the recorded cluster. The node may start once prepare

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"seedlog/cmd/seedlog/internal/server"
+	"seedlog/cmd/seedlog/internal/datadir"
 	"seedlog/node/config"
 	"seedlog/node/quorum"
 )
@@ -33,7 +33,7 @@ func install(t *testing.T) installation {
 			"controller.listener.names": "CONTROLLER", "controller.quorum.bootstrap.servers": controller.Addr().String(),
 		})
 		must(t, err)
-		in.pods = append(in.pods, &member{api, ref{"ConfigMap", "identity"}, name, names, server.Volume{Config: cfg, Output: io.Discard}})
+		in.pods = append(in.pods, &member{api, ref{"ConfigMap", "identity"}, name, names, datadir.Volume{Config: cfg, Output: io.Discard}})
 	}
 	in.expect(0, "have not reported an empty volume: s-1, s-2")
 	in.expect(1, "s-0 has not created")

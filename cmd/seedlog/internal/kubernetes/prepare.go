@@ -12,11 +12,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/cmd/seedlog/internal/server"
+	"seedlog/cmd/seedlog/internal/datadir"
+	"seedlog/cmd/seedlog/internal/nodeflags"
 )
 
 type prepareFlags struct {
-	server.NodeFlags
+	nodeflags.Flags
 	pod, podsFile, identity            string
 	outputDir, secret, node, rackLabel string
 	hold                               bool
@@ -81,7 +82,7 @@ func (f *prepareFlags) member(c *cobra.Command, api *apiClient) (*member, error)
 		return nil, fmt.Errorf("%s does not list the pod %s: add brokers with the chart's value \"replicas\", not with kubectl scale", f.podsFile, f.pod)
 	}
 	cfg, err := f.Load(slog.New(slog.DiscardHandler)) // the node logs the warnings when it starts
-	m.volume = server.Volume{Config: cfg, Output: c.OutOrStdout()}
+	m.volume = datadir.Volume{Config: cfg, Output: c.OutOrStdout()}
 	return m, err
 }
 

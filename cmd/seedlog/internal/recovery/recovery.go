@@ -15,7 +15,7 @@ import (
 	"seedlog/clock/live"
 	"seedlog/clock/task"
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/cmd/seedlog/internal/server"
+	"seedlog/cmd/seedlog/internal/nodeflags"
 	"seedlog/disk"
 	"seedlog/disk/osfs"
 	"seedlog/node"
@@ -35,7 +35,7 @@ func Command() *cobra.Command {
 
 // onNode loads a stopped node's settings from the flags, and passes that node and the real disk to the work
 // function.
-func onNode(c *cobra.Command, f *server.NodeFlags, work func(*task.T, disk.Disk, quorum.StoppedNode) error) error {
+func onNode(c *cobra.Command, f *nodeflags.Flags, work func(*task.T, disk.Disk, quorum.StoppedNode) error) error {
 	cfg, err := f.Load(slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil)))
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func onNode(c *cobra.Command, f *server.NodeFlags, work func(*task.T, disk.Disk,
 }
 
 func exportCommand() *cobra.Command {
-	var f server.NodeFlags
+	var f nodeflags.Flags
 	var output string
 	c := &cobra.Command{
 		Use:   "export",
@@ -94,7 +94,7 @@ func lastRecord(p quorum.LogPosition) string {
 }
 
 func applyCommand() *cobra.Command {
-	var f server.NodeFlags
+	var f nodeflags.Flags
 	var file string
 	var o quorum.ApplyOptions
 	c := &cobra.Command{

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"seedlog/cmd/seedlog/internal/server"
+	"seedlog/cmd/seedlog/internal/inprocess"
 	"seedlog/node/placement"
 )
 
@@ -157,7 +157,7 @@ func serve(t *testing.T) string {
 	dir, ready, ended := t.TempDir(), make(chan string), make(chan error, 1)
 	go func() {
 		defer close(ready)
-		ended <- server.RunInProcess(dir, func(addr string) error {
+		ended <- inprocess.Run(dir, func(addr string) error {
 			ready <- addr
 			<-t.Context().Done()
 			return nil
