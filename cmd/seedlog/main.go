@@ -25,11 +25,11 @@ import (
 	"seedlog/cmd/seedlog/internal/produce"
 	"seedlog/cmd/seedlog/internal/quota"
 	"seedlog/cmd/seedlog/internal/recovery"
-	"seedlog/cmd/seedlog/internal/registry"
+	"seedlog/cmd/seedlog/internal/registrycmd"
+	"seedlog/cmd/seedlog/internal/schemacmd"
 	"seedlog/cmd/seedlog/internal/settings"
 	"seedlog/cmd/seedlog/internal/start"
 	"seedlog/cmd/seedlog/internal/storagecmd"
-	"seedlog/cmd/seedlog/internal/subjects"
 	"seedlog/cmd/seedlog/internal/topic"
 	"seedlog/cmd/seedlog/internal/transaction"
 	"seedlog/cmd/seedlog/internal/ui"
@@ -78,8 +78,8 @@ func main() {
 		produce.Command(),
 		consume.Command(),
 		groups.Command(),
-		registry.Command(),
-		subjects.Command(),
+		registrycmd.Command(),
+		schemacmd.Command(),
 		ui.Command(),
 		logs.Command(),
 		verify.Command(),

@@ -15,7 +15,7 @@ import (
 
 	"seedlog/cmd/internal/declared"
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/cmd/seedlog/internal/schemas"
+	"seedlog/cmd/seedlog/internal/serde"
 	"seedlog/cmd/seedlog/internal/settings"
 )
 
@@ -25,7 +25,7 @@ const exitDifferent = 3
 type flags struct {
 	cli.ClientFlags
 	files                       []string
-	registry                    schemas.Flag
+	registry                    serde.Flag
 	dryRun, prune, resetSecrets bool
 }
 

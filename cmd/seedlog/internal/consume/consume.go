@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/cmd/seedlog/internal/schemas"
+	"seedlog/cmd/seedlog/internal/serde"
 )
 
 type consumeFlags struct {
@@ -30,7 +30,7 @@ type consumeFlags struct {
 	fromBeginning, exitAtEnd bool
 	isolation, shareGroup    string
 	timeoutMs                uint32
-	registry                 schemas.Flag
+	registry                 serde.Flag
 	filter                   filter
 
 	from, to   position // parsed from offset and until

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"seedlog/cmd/seedlog/internal/schemas"
+	"seedlog/cmd/seedlog/internal/serde"
 )
 
 // reasonsMax is how many different reasons for raw output the command prints for keys, and again for values.
@@ -17,30 +17,30 @@ const reasonsMax = 20
 
 // recordDecoder decodes records with a schema registry, and warns of those that it cannot decode.
 type recordDecoder struct {
-	decoder  *schemas.Decoder
+	decoder  *serde.Decoder
 	warnings io.Writer
-	reasons  map[schemas.Part][]string // those that were printed
-	raw      int                       // keys and values that were not decoded
+	reasons  map[serde.Part][]string // those that were printed
+	raw      int                     // keys and values that were not decoded
 }
 
-func newRecordDecoder(decoder *schemas.Decoder, warnings io.Writer) *recordDecoder {
-	return &recordDecoder{decoder: decoder, warnings: warnings, reasons: map[schemas.Part][]string{}}
+func newRecordDecoder(decoder *serde.Decoder, warnings io.Writer) *recordDecoder {
+	return &recordDecoder{decoder: decoder, warnings: warnings, reasons: map[serde.Part][]string{}}
 }
 
 // decodedPart is a key or a value. Without a schema, its bytes are raw.
 type decodedPart struct {
 	bytes  []byte
-	schema *schemas.Schema
+	schema *serde.Schema
 	reason string
 }
 
 // decode is not interrupted by a signal, because the remaining records would then be printed raw and committed.
-func (d *recordDecoder) decode(r *kgo.Record, part schemas.Part, data []byte) decodedPart {
+func (d *recordDecoder) decode(r *kgo.Record, part serde.Part, data []byte) decodedPart {
 	decoded, err := d.decoder.ForTopic(r.Topic).Decode(context.Background(), part, data, r.Headers...)
 	switch {
 	case err == nil:
 		return decodedPart{bytes: decoded.JSON, schema: &decoded.Schema}
-	case data == nil, part == schemas.Key && errors.Is(err, schemas.ErrNoSchemaID):
+	case data == nil, part == serde.Key && errors.Is(err, serde.ErrNoSchemaID):
 		return decodedPart{bytes: data}
 	}
 	reason := err.Error()
@@ -56,18 +56,18 @@ func (d *recordDecoder) decode(r *kgo.Record, part schemas.Part, data []byte) de
 func (d *recordDecoder) withLayout(layout printer) printer {
 	return func(to []byte, r *kgo.Record) []byte {
 		shown := *r
-		shown.Key, shown.Value = d.decode(r, schemas.Key, r.Key).bytes, d.decode(r, schemas.Value, r.Value).bytes
+		shown.Key, shown.Value = d.decode(r, serde.Key, r.Key).bytes, d.decode(r, serde.Value, r.Value).bytes
 		return layout(to, &shown)
 	}
 }
 
 func (d *recordDecoder) appendJSON(to []byte, r *kgo.Record) []byte {
-	return appendParts(to, r, d.decode(r, schemas.Key, r.Key), d.decode(r, schemas.Value, r.Value))
+	return appendParts(to, r, d.decode(r, serde.Key, r.Key), d.decode(r, serde.Value, r.Value))
 }
 
 // summarize counts the raw keys and values, unless each has had its own warning.
 func (d *recordDecoder) summarize() {
-	if d.raw > len(d.reasons[schemas.Key])+len(d.reasons[schemas.Value]) {
+	if d.raw > len(d.reasons[serde.Key])+len(d.reasons[serde.Value]) {
 		fmt.Fprintf(d.warnings, "Warning: %d keys and values were shown raw. --format json has the reason for each.\n", d.raw)
 	}
 }

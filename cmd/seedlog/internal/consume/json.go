@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"seedlog/cmd/seedlog/internal/schemas"
+	"seedlog/cmd/seedlog/internal/serde"
 )
 
 // consumedRecord is one line of the output with --format json.
@@ -20,10 +20,10 @@ type consumedRecord struct {
 	Headers   []jsonPair `json:"headers,omitempty"`
 
 	// With --schema-registry, a key or value may have its schema, or the reason why it was not decoded.
-	KeySchema   *schemas.Schema `json:"keySchema,omitempty"`
-	ValueSchema *schemas.Schema `json:"valueSchema,omitempty"`
-	KeyError    string          `json:"keyError,omitempty"`
-	ValueError  string          `json:"valueError,omitempty"`
+	KeySchema   *serde.Schema `json:"keySchema,omitempty"`
+	ValueSchema *serde.Schema `json:"valueSchema,omitempty"`
+	KeyError    string        `json:"keyError,omitempty"`
+	ValueError  string        `json:"valueError,omitempty"`
 }
 
 type jsonPair struct {

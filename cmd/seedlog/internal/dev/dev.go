@@ -19,7 +19,7 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/devchaos"
 	"seedlog/cmd/seedlog/internal/embeddedregistry"
-	"seedlog/cmd/seedlog/internal/schemas"
+	"seedlog/cmd/seedlog/internal/serde"
 	"seedlog/cmd/seedlog/internal/ui"
 	"seedlog/net/tcp"
 	"seedlog/node/config"
@@ -39,8 +39,8 @@ type Flags struct {
 	applyPaths []string
 	declared   *declared.File // nil without --apply
 
-	registry    schemas.Flag
-	decoder     *schemas.Decoder // for the console
+	registry    serde.Flag
+	decoder     *serde.Decoder // for the console
 	ownRegistry embeddedregistry.Registry
 }
 

@@ -9,14 +9,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/cmd/seedlog/internal/schemas"
+	"seedlog/cmd/seedlog/internal/serde"
 )
 
 // recordEncoder encodes the keys and values of `seedlog produce` with the schemas of a registry.
 type recordEncoder struct {
-	registry                 schemas.Flag
+	registry                 serde.Flag
 	keySubject, valueSubject string
-	key, value               *schemas.Encoder // nil for a part that is written as it is
+	key, value               *serde.Encoder // nil for a part that is written as it is
 }
 
 func (e *recordEncoder) register(c *cobra.Command) {
@@ -39,10 +39,10 @@ func (e *recordEncoder) load(ctx context.Context, c *cobra.Command, connection *
 		e.valueSubject = topic + "-value"
 	}
 	if e.keySubject != "" {
-		e.key, err = schemas.NewEncoder(ctx, servers, e.keySubject)
+		e.key, err = serde.NewEncoder(ctx, servers, e.keySubject)
 	}
 	if e.valueSubject != "" && err == nil {
-		e.value, err = schemas.NewEncoder(ctx, servers, e.valueSubject)
+		e.value, err = serde.NewEncoder(ctx, servers, e.valueSubject)
 	}
 	return err
 }
@@ -59,7 +59,7 @@ func (e *recordEncoder) encode(r *kgo.Record) (err error) {
 	}
 	// A deserializer would prefer the schema in a header, which a record from `consume` may have, to the new prefix.
 	r.Headers = slices.DeleteFunc(slices.Clone(r.Headers), func(h kgo.RecordHeader) bool {
-		return h.Key == schemas.Key.Header() && e.key != nil || h.Key == schemas.Value.Header() && e.value != nil
+		return h.Key == serde.Key.Header() && e.key != nil || h.Key == serde.Value.Header() && e.value != nil
 	})
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/cmd/seedlog/internal/schemas"
+	"seedlog/cmd/seedlog/internal/serde"
 )
 
 // DefaultAddress is where the console listens unless a flag says otherwise.
@@ -26,7 +26,7 @@ const (
 // Command returns `seedlog ui`.
 func Command() *cobra.Command {
 	var f cli.ClientFlags
-	var registry schemas.Flag
+	var registry serde.Flag
 	var tokenFile string
 	cfg := Config{Cluster: &f}
 	c := &cobra.Command{

@@ -13,7 +13,7 @@ import (
 
 	"seedlog/cmd/internal/testkit/timeline"
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/cmd/seedlog/internal/schemas"
+	"seedlog/cmd/seedlog/internal/serde"
 	"seedlog/net/tcp"
 )
 
@@ -40,7 +40,7 @@ type Config struct {
 	// Dial, if set, opens the connections to the brokers.
 	Dial dialFunc
 	// Decoder is nil without a schema registry.
-	Decoder *schemas.Decoder
+	Decoder *serde.Decoder
 }
 
 // Console is a web console. It sends nothing to the cluster until the first page is requested.

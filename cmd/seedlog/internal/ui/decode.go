@@ -7,7 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"seedlog/cmd/seedlog/internal/schemas"
+	"seedlog/cmd/seedlog/internal/serde"
 )
 
 // decodeMaxTime is how long a page may wait for the schema registry and decode records.
@@ -16,16 +16,16 @@ const decodeMaxTime = pageTimeout / 2
 var errDecodeTime = errors.New("the page ran out of time; reload it")
 
 // decodeFunc decodes the keys and values of one page. It is nil without a schema registry.
-type decodeFunc func(r *kgo.Record, part schemas.Part, data []byte) (schemas.Decoded, error)
+type decodeFunc func(r *kgo.Record, part serde.Part, data []byte) (serde.Decoded, error)
 
-func newDecodeFunc(ctx context.Context, decoder *schemas.Decoder) (decodeFunc, context.CancelFunc) {
+func newDecodeFunc(ctx context.Context, decoder *serde.Decoder) (decodeFunc, context.CancelFunc) {
 	if decoder == nil {
 		return nil, func() {}
 	}
 	ctx, cancel := context.WithTimeout(ctx, decodeMaxTime)
-	return func(r *kgo.Record, part schemas.Part, data []byte) (schemas.Decoded, error) {
+	return func(r *kgo.Record, part serde.Part, data []byte) (serde.Decoded, error) {
 		if ctx.Err() != nil {
-			return schemas.Decoded{}, errDecodeTime
+			return serde.Decoded{}, errDecodeTime
 		}
 		return decoder.ForTopic(r.Topic).Decode(ctx, part, data, r.Headers...)
 	}, cancel
@@ -39,17 +39,17 @@ type shownRecord struct {
 
 // decoding is zero if none was attempted.
 type decoding struct {
-	schemas.Decoded
+	serde.Decoded
 	err error
 }
 
 func (decode decodeFunc) record(r *kgo.Record) shownRecord {
 	shown := shownRecord{Record: r}
 	if decode != nil && r.Key != nil {
-		shown.key.Decoded, shown.key.err = decode(r, schemas.Key, r.Key)
+		shown.key.Decoded, shown.key.err = decode(r, serde.Key, r.Key)
 	}
 	if decode != nil && r.Value != nil {
-		shown.value.Decoded, shown.value.err = decode(r, schemas.Value, r.Value)
+		shown.value.Decoded, shown.value.err = decode(r, serde.Value, r.Value)
 	}
 	return shown
 }
@@ -59,7 +59,7 @@ func (r shownRecord) decodedContains(text []byte) bool {
 }
 
 // failed reports whether the data seems to have a schema, but was not decoded.
-func (d decoding) failed() bool { return d.err != nil && !errors.Is(d.err, schemas.ErrNoSchemaID) }
+func (d decoding) failed() bool { return d.err != nil && !errors.Is(d.err, serde.ErrNoSchemaID) }
 
 // payload returns the raw data together with its decoded form.
 func (d decoding) payload(raw []byte, maxBytes int) payload {

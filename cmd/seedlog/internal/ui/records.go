@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/cmd/seedlog/internal/schemas"
+	"seedlog/cmd/seedlog/internal/serde"
 )
 
 // The limits of one page of records. Its partitions share the bytes equally.
@@ -32,10 +32,10 @@ const readersMax = 4
 // browser loads the pages that show records.
 type browser struct {
 	readers semaphore
-	decoder *schemas.Decoder // nil without a schema registry
+	decoder *serde.Decoder // nil without a schema registry
 }
 
-func newBrowser(decoder *schemas.Decoder) browser {
+func newBrowser(decoder *serde.Decoder) browser {
 	return browser{make(semaphore, readersMax), decoder}
 }
 

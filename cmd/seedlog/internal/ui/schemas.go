@@ -10,7 +10,7 @@ import (
 
 	"seedlog/cmd/internal/registry/catalog"
 	"seedlog/cmd/internal/registry/client"
-	"seedlog/cmd/seedlog/internal/schemas"
+	"seedlog/cmd/seedlog/internal/serde"
 )
 
 // shownSchemaMaxBytes limits the text of a schema on a page, and in a comparison.
@@ -84,7 +84,7 @@ func (s schemaPages) loadSubject(ctx context.Context, p *page) (any, error) {
 		}
 	}
 	if len(v.Text) <= shownSchemaMaxBytes { // a longer one has a notice, and takes long to parse
-		warnings, err := schemas.Warnings(ctx, s.registry, v, view.Numbers[:max(at, 0)])
+		warnings, err := serde.Warnings(ctx, s.registry, v, view.Numbers[:max(at, 0)])
 		p.unknown("whether the schema has unsafe changes", err)
 		for _, warning := range warnings {
 			p.notice("Warning: " + warning)
@@ -94,7 +94,7 @@ func (s schemaPages) loadSubject(ctx context.Context, p *page) (any, error) {
 }
 
 func readable(p *page, text string) string {
-	text = strings.TrimSuffix(schemas.Readable(text), "\n") + "\n"
+	text = strings.TrimSuffix(serde.Readable(text), "\n") + "\n"
 	if len(text) > shownSchemaMaxBytes {
 		p.notice("A schema is too long to be shown whole. `seedlog schema get` prints it.")
 		text = clip(text, shownSchemaMaxBytes) + "\n"

@@ -1,4 +1,4 @@
-package schemas
+package serde
 
 import (
 	"crypto/tls"
@@ -130,10 +130,11 @@ func enumSchema(symbol string) string {
 }
 
 func TestTheSubjectSelectsTheContext(t *testing.T) {
+	const inFarContext = `{"subject": ":.far:a-value", "schema": "\"E\"", "references": [{"name": "E", "subject": "e", "version": 1}]}`
 	d := decoderOf(t, serveByURI(t, map[string]string{
 		"/schemas/ids/1":                            enumSchema("DEFAULT"),
 		"/schemas/ids/1?subject=a-key":              enumSchema("KEY"),
-		"/schemas/ids/1?subject=a-value":            `{"subject": ":.far:a-value", "schema": "\"E\"", "references": [{"name": "E", "subject": "e", "version": 1}]}`,
+		"/schemas/ids/1?subject=a-value":            inFarContext,
 		"/subjects/:.far:e/versions/1?deleted=true": enumSchema("FAR"),
 	}), nil)
 	for _, c := range []struct {
@@ -148,8 +149,9 @@ func TestTheSubjectSelectsTheContext(t *testing.T) {
 }
 
 func TestANameMeansItsFirstVersion(t *testing.T) {
+	const twoVersions = `{"schema": "\"E\"", "references": [{"name": "E", "subject": "e", "version": 1}, {"name": "E", "subject": "e", "version": 2}]}`
 	d := decoderOf(t, serveByURI(t, map[string]string{
-		"/schemas/ids/1":                      `{"schema": "\"E\"", "references": [{"name": "E", "subject": "e", "version": 1}, {"name": "E", "subject": "e", "version": 2}]}`,
+		"/schemas/ids/1":                      twoVersions,
 		"/subjects/e/versions/1?deleted=true": enumSchema("FIRST"),
 	}), nil)
 	if got, err := d.Decode(t.Context(), Value, framed(1, "\x00")); string(got.JSON) != `"FIRST"` {

@@ -1,4 +1,4 @@
-package schemas
+package serde
 
 import (
 	"bytes"
@@ -117,13 +117,16 @@ func TestEncodings(t *testing.T) {
 		{typeAvro, avroPair, "\x36\x06foo", `{"b":27,"a":"foo"}`},
 		{typeAvro, `"null"`, "", `null`},
 		{typeAvro, `"bytes"`, "foo", `"Zm9v"`},
-		{typeAvro, `{"type":"record","name":"R","fields":[{"name":"default","type":"string","default":null},{"name":"d","type":{"type":"bytes","logicalType":"decimal"},"default":0}]}`,
+		{typeAvro,
+			`{"type":"record","name":"R","fields":[{"name":"default","type":"string","default":null},{"name":"d","type":{"type":"bytes","logicalType":"decimal"},"default":0}]}`,
 			"\x02x\x06foo", `{"default":"x","d":"Zm9v"}`},
 		{typeAvro, `{"type":"array","items":"long"}`, "\x03\x04\x06\x36\x00", `[3,27]`},
-		{typeAvro, `{"type":"record","name":"a.b-c.R","fields":[{"name":"x-y","type":{"type":"record","name":"E","fields":[]}},{"name":"z","type":"E"}]}`, "", `{"x-y":{},"z":{}}`},
+		{typeAvro, `{"type":"record","name":"a.b-c.R","fields":[{"name":"x-y","type":{"type":"record","name":"E","fields":[]}},{"name":"z","type":"E"}]}`,
+			"", `{"x-y":{},"z":{}}`},
 		{typeAvro, `{"type":"fixed","name":"U","size":16,"logicalType":"uuid"}`, "0123456789abcdef", `"30313233-3435-3637-3839-616263646566"`},
 		{typeAvro, `{"type":"fixed","name":"F","size":16}`, "0123456789abcdef", `"MDEyMzQ1Njc4OWFiY2RlZg=="`},
-		{typeAvro, `{"type":"fixed","name":"D","size":12,"logicalType":"duration"}`, "\x01\x00\x00\x00\x02\x00\x00\x00\x03\x00\x00\x00", `{"days":2,"milliseconds":3,"months":1}`},
+		{typeAvro, `{"type":"fixed","name":"D","size":12,"logicalType":"duration"}`,
+			"\x01\x00\x00\x00\x02\x00\x00\x00\x03\x00\x00\x00", `{"days":2,"milliseconds":3,"months":1}`},
 		{typeAvro, `{"type":"fixed","name":"M","size":1,"logicalType":"decimal","precision":2,"scale":2}`, "\x0a", `0.10`},
 		{typeAvro, `{"type":"long","logicalType":"other"}`, "\x02", `1`},
 		{typeProtobuf, `message A { required int32 a = 1; optional group G = 2 { optional int32 b = 3; } extensions 9; } extend A { optional int32 e = 9; }`,
@@ -131,10 +134,12 @@ func TestEncodings(t *testing.T) {
 		{typeProtobuf, `edition = "2023"; message A { A next = 1; int32 n = 2; }`, "\x00\x0a\x02\x10\x00", `{"next":{"n":0}}`},
 		{typeProtobuf, `syntax = "proto3"; message A { repeated MEntry m = 1; message MEntry { option map_entry = true; string key = 1; int32 value = 2; } }`,
 			"\x02\x00\x0a\x05\x0a\x01k\x10\x01", `{"m":{"k":1}}`},
-		{typeProtobuf, `syntax = "proto3"; message A { map<int32, int32> m = 1; message B { int32 b = 1; } message C { int32 c = 2; } }`, "\x04\x00\x02\x10\x96\x01", `{"c":150}`},
+		{typeProtobuf, `syntax = "proto3"; message A { map<int32, int32> m = 1; message B { int32 b = 1; } message C { int32 c = 2; } }`,
+			"\x04\x00\x02\x10\x96\x01", `{"c":150}`},
 		{typeProtobuf, `syntax = "proto3"; message A { E e = 1; enum E { option allow_alias = true; X = 0; Y = 1; Z = 1; } }`, "\x00\x08\x01", `{"e":"Y"}`},
 		{typeProtobuf, `syntax = "proto3"; import "confluent/meta.proto"; import "confluent/type/decimal.proto";
-			message A { confluent.type.Decimal d = 1 [(confluent.field_meta) = { params: [{ key: "scale", value: "2" }] }]; }`, "\x00\x0a\x02\x18\x02", `{"d":{"scale":2}}`},
+			message A { confluent.type.Decimal d = 1 [(confluent.field_meta) = { params: [{ key: "scale", value: "2" }] }]; }`,
+			"\x00\x0a\x02\x18\x02", `{"d":{"scale":2}}`},
 		{typeJSON, "", "{\n \"a\": 1.10 }", `{"a":1.10}`},
 	} {
 		if got := decodeWith(t, c.schemaType, c.schema, c.data); got != c.want {

@@ -1,5 +1,6 @@
-// Package registry holds the command that runs a schema registry.
-package registry
+// Package registrycmd holds the commands for a schema registry's operator: `seedlog registry`, which runs one as a
+// process, and `seedlog registry skip-ids`. The server itself is package cmd/internal/registry.
+package registrycmd
 
 import (
 	"cmp"
@@ -46,9 +47,10 @@ Karapace once that registry has stopped.
 
 With --logins, the cluster verifies the user and password of each request, and the user's ACLs on the
 topic decide who reads and writes. Without that flag, an address besides loopback needs --allow-anonymous.`,
-		Example: "  seedlog registry\n  seedlog registry -b broker:9093 --command-config registry.properties --listen 0.0.0.0:8081 --logins --tls-cert tls.crt --tls-key tls.key",
-		Args:    cobra.NoArgs,
-		RunE:    func(c *cobra.Command, _ []string) error { return f.run(c) },
+		Example: "  seedlog registry\n" +
+			"  seedlog registry -b broker:9093 --command-config registry.properties --listen 0.0.0.0:8081 --logins --tls-cert tls.crt --tls-key tls.key",
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
 	f.RegisterConnection(c)
 	c.Flags().StringVar(&f.listen, "listen", "127.0.0.1:"+registry.DefaultPort, "host:port to listen on")

@@ -1,9 +1,10 @@
-// Package schemas turns keys and values in Confluent's wire format into JSON, with the Avro, Protobuf or JSON
-// Schema definitions of a schema registry.
+// Package serde serializes and deserializes keys and values for `seedlog produce`, `seedlog consume` and the console. It
+// converts between JSON and Confluent's wire format, with the Avro, Protobuf or JSON Schema definitions of any registry.
+// It has no command of its own. Package schemacmd shares its flag --schema-registry and its warnings about schemas.
 //
 // Neither the records nor the registry are trusted to be well-formed. The time and memory for one record are
 // bounded, and so are the cache and the time spent on a registry that does not help.
-package schemas
+package serde
 
 import (
 	"context"

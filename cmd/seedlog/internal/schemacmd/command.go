@@ -1,5 +1,6 @@
-// Package subjects holds the commands that read and register the schemas of a registry.
-package subjects
+// Package schemacmd holds the commands of `seedlog schema`, which list, get, register and check schemas. They are
+// clients of a registry's REST API, and the registry need not be Seedlog's. Package registrycmd runs a registry.
+package schemacmd
 
 import (
 	"cmp"
@@ -17,7 +18,7 @@ import (
 	"seedlog/cmd/internal/registry/client"
 	"seedlog/cmd/internal/schema"
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/cmd/seedlog/internal/schemas"
+	"seedlog/cmd/seedlog/internal/serde"
 )
 
 // exitIncompatible is the exit code of a check that has found a problem, as for a difference in `apply --dry-run`.
@@ -47,7 +48,8 @@ func Command() *cobra.Command {
 		}),
 		newCommand(register, (*invocation).registerSource, &cobra.Command{
 			Use: "register SUBJECT FILE", Short: "Register a schema, unless the subject has it",
-			Example: "  seedlog schema register orders-value order.avsc\n  seedlog schema register orders-value order.proto --reference money.proto=money", Args: cobra.ExactArgs(2),
+			Example: "  seedlog schema register orders-value order.avsc\n  seedlog schema register orders-value order.proto --reference money.proto=money",
+			Args:    cobra.ExactArgs(2),
 		}),
 		newCommand(check, (*invocation).registerSource, &cobra.Command{
 			Use: "check SUBJECT FILE", Short: "Check whether a subject would accept a schema; the exit code is 3 if it is incompatible",
@@ -56,7 +58,7 @@ func Command() *cobra.Command {
 }
 
 func newCommand(run func(context.Context, *invocation, []string) error, addFlags func(*invocation), c *cobra.Command) *cobra.Command {
-	in, urls := &invocation{c: c}, new(schemas.Flag)
+	in, urls := &invocation{c: c}, new(serde.Flag)
 	c.Flags().StringVar(&urls.URLs, "schema-registry", "http://127.0.0.1:"+registry.DefaultPort, "URLs of the registry, separated by commas")
 	in.RegisterConfig(c, "command-config", "", "file with the registry's client properties, for TLS and logins")
 	in.RegisterFormat(c)
@@ -157,7 +159,7 @@ func (in *invocation) printSchema(asJSON any, text string) error {
 				return utf8.RuneError
 			}
 			return r
-		}, schemas.Readable(text))
+		}, serde.Readable(text))
 	}
 	return in.Print(in.c, asJSON, "%s\n", strings.TrimSuffix(text, "\n"))
 }
@@ -170,7 +172,7 @@ func (in *invocation) read(ctx context.Context, file string) (d catalog.Definiti
 	for _, text := range in.references {
 		name, target, _ := strings.Cut(text, "=")
 		r := catalog.Reference{Name: name}
-		r.Subject, r.Version = schemas.SplitVersion(target)
+		r.Subject, r.Version = serde.SplitVersion(target)
 		if r.Name == "" || r.Subject == "" {
 			return d, cli.Usagef("--reference %q: write NAME=SUBJECT or NAME=SUBJECT@VERSION", text)
 		}
@@ -231,7 +233,7 @@ func (in *invocation) printAccepted(ctx context.Context, v catalog.Version, resu
 	}
 	var warnings []string
 	if err == nil {
-		warnings, err = schemas.Warnings(ctx, in.registry, v, earlier)
+		warnings, err = serde.Warnings(ctx, in.registry, v, earlier)
 	}
 	if err != nil {
 		warnings = append(warnings, fmt.Sprint("the schema was not checked for unsafe changes: ", err))
