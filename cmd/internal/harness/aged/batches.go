@@ -63,7 +63,7 @@ func pipeline(ctx context.Context, address string, to []partition, batches [][]b
 		return err
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
 	defer cancel()
 	context.AfterFunc(ctx, func() { conn.Close() })
 	cl, req := rawclient.NewSize(conn, "aged", 64<<10), &kmsg.ProduceRequest{Version: 9, Acks: 1, TimeoutMillis: 120_000}

@@ -36,13 +36,13 @@ func expect(t *testing.T, name string, err error, text string) {
 	}
 }
 
-func TestBookJudgesEachReader(t *testing.T) {
-	b := newBook("group")
-	s := b.next("a", partition{"hot", 2})
-	b.settle(acknowledged, s)
+func TestHistoryChecksEachReader(t *testing.T) {
+	h := newHistory("group")
+	s := h.next("a", partition{"hot", 2})
+	h.settle(acknowledged, s)
 	read := sight(s.record())
-	expect(t, "unread", b.check([]sighting{read}), "the ledger of group is wrong")
-	b.saw("group", read)
-	expect(t, "read", b.check([]sighting{read}), "")
-	expect(t, "lost later", b.check(nil), "the ledger of the final reader is wrong")
+	expect(t, "unread", h.check([]sighting{read}), "the ledger of group is wrong")
+	h.saw("group", read)
+	expect(t, "read", h.check([]sighting{read}), "")
+	expect(t, "lost later", h.check(nil), "the ledger of the final reader is wrong")
 }

@@ -40,7 +40,8 @@ func (l *memoryLimit) newWrapper(id int) ([]string, error) {
 	own, err := os.ReadFile("/proc/self/cgroup")
 	v1 := regexp.MustCompile(`(?m)^\d+:memory:(.*)$`).FindSubmatch(own)
 	if v1 == nil {
-		return []string{"systemd-run", "--quiet", "--no-ask-password", "--collect", "--scope", "-p", fmt.Sprint("MemoryMax=", l.bytes), "-p", "MemorySwapMax=0"}, err
+		memoryMax := fmt.Sprint("MemoryMax=", l.bytes)
+		return []string{"systemd-run", "--quiet", "--no-ask-password", "--collect", "--scope", "-p", memoryMax, "-p", "MemorySwapMax=0"}, err
 	}
 	group := fmt.Sprintf("/sys/fs/cgroup/memory%s/seedlog-%d-%d", v1[1], os.Getpid(), id)
 	if err := os.Mkdir(group, 0o755); err != nil {

@@ -25,7 +25,7 @@ var groups = map[string][]kgo.Opt{"classic-group": nil, "consumer-group": {kgo.S
 // load is the clients that run during all steps. They use the hot and the quiet topic.
 type load struct {
 	*site
-	book             *book
+	history          *history
 	start            kadm.Offsets // of the first records
 	fail             context.CancelCauseFunc
 	writing          context.Context // once it ends, the writers finish their turn
@@ -35,7 +35,7 @@ type load struct {
 
 // startLoad passes a client's fatal error to fail, which must end ctx.
 func startLoad(ctx context.Context, s *site, fail context.CancelCauseFunc) (*load, error) {
-	l := &load{site: s, book: newBook("classic-group", "consumer-group"), fail: fail}
+	l := &load{site: s, history: newHistory("classic-group", "consumer-group"), fail: fail}
 	err := await(ctx, "the groups' first offsets", time.Second, func() error {
 		ends, err := s.admin.ListEndOffsets(ctx, hotTopic, quietTopic)
 		l.start, err = ends.Offsets(), cmp.Or(err, ends.Error())
@@ -75,12 +75,12 @@ func (l *load) produce(ctx context.Context, writer string) {
 	defer cl.Close()
 	for backoff.Sleep(l.writing, 100*time.Millisecond) {
 		for _, p := range layout(0) {
-			s, began := l.book.next(writer, p), time.Now()
+			s, began := l.history.next(writer, p), time.Now()
 			cl.Produce(ctx, s.record(), func(_ *kgo.Record, err error) {
 				l.report("the idempotent producer", err)
 				if err == nil {
-					l.book.settle(acknowledged, s)
-					l.book.waited("produce", began)
+					l.history.settle(acknowledged, s)
+					l.history.waited("produce", began)
 				}
 			})
 		}
@@ -90,28 +90,28 @@ func (l *load) produce(ctx context.Context, writer string) {
 
 // produceOnce writes one record with a new producer, optionally after one that is too large.
 func (l *load) produceOnce(ctx context.Context, writer string, p partition, afterRejection bool) error {
-	defer l.book.waited("new producer", time.Now())
+	defer l.history.waited("new producer", time.Now())
 	cl := l.client(ctx, kgo.StopProducerOnDataLossDetected())
 	defer cl.Close()
 	if afterRejection {
-		large := l.book.next(writer, p).record()
+		large := l.history.next(writer, p).record()
 		large.Value = append(large.Value, make([]byte, recordBytesMax)...)
-		l.book.settle(withdrawn, sight(large).stamp)
+		l.history.settle(withdrawn, sight(large).stamp)
 		if err := loadgen.Produce(ctx, cl, large); !errors.Is(err, kerr.MessageTooLarge) {
 			return fmt.Errorf("a record that is too large got: %v", err)
 		}
 	}
-	s := l.book.next(writer, p)
+	s := l.history.next(writer, p)
 	err := loadgen.Produce(ctx, cl, s.record())
 	if err == nil {
-		l.book.settle(acknowledged, s)
+		l.history.settle(acknowledged, s)
 	}
 	return err
 }
 
 // transact writes to every partition in each transaction, and aborts every fourth.
 func (l *load) transact(ctx context.Context, id string) {
-	cl := l.client(ctx, kgo.TransactionalID(id), kgo.TransactionTimeout(patience))
+	cl := l.client(ctx, kgo.TransactionalID(id), kgo.TransactionTimeout(operationTimeout))
 	defer cl.Close()
 	for i := 0; backoff.Sleep(l.writing, 250*time.Millisecond); i++ {
 		l.report("the transactional producer "+id, l.transaction(ctx, cl, id, i%4 != 3))
@@ -119,20 +119,20 @@ func (l *load) transact(ctx context.Context, id string) {
 }
 
 func (l *load) transaction(ctx context.Context, cl *kgo.Client, id string, commit bool) error {
-	defer l.book.waited("transaction", time.Now())
+	defer l.history.waited("transaction", time.Now())
 	if err := cl.BeginTransaction(); err != nil {
 		return err
 	}
 	var stamps []stamp
 	var records []*kgo.Record
 	for _, p := range layout(0) {
-		s := l.book.next(id, p)
+		s := l.history.next(id, p)
 		stamps, records = append(stamps, s), append(records, s.record())
 	}
 	result, err := withdrawn, loadgen.Produce(ctx, cl, records...)
 	if err == nil && commit {
 		if err = cl.EndTransaction(ctx, kgo.TryCommit); err == nil {
-			l.book.settle(acknowledged, stamps...)
+			l.history.settle(acknowledged, stamps...)
 			return nil
 		} else if ofNetwork(err) {
 			result = unknown
@@ -141,7 +141,7 @@ func (l *load) transaction(ctx context.Context, cl *kgo.Client, id string, commi
 	if err != nil && !errors.Is(err, kerr.TransactionAbortable) && !ofNetwork(err) {
 		return err
 	}
-	l.book.settle(result, stamps...)
+	l.history.settle(result, stamps...)
 	for {
 		err = cl.EndTransaction(ctx, kgo.TryAbort)
 		if !ofNetwork(err) || !backoff.Sleep(ctx, retryPause) {
@@ -165,14 +165,14 @@ func (l *load) consume(ctx context.Context, group string) {
 		for backoff.Sleep(ctx, 250*time.Millisecond) {
 			began := time.Now()
 			l.report(group, fatalForConsumer(cl.CommitUncommittedOffsets(ctx)))
-			l.book.waited("offset commit", began)
+			l.history.waited("offset commit", began)
 		}
 	})
 	for ctx.Err() == nil {
 		fetches := cl.PollFetches(ctx)
 		fetches.EachError(func(_ string, _ int32, err error) { l.report(group, fatalForConsumer(err)) })
 		for r := range fetches.RecordsAll() {
-			l.book.saw(group, sight(r))
+			l.history.saw(group, sight(r))
 		}
 	}
 }
@@ -192,17 +192,17 @@ func fatalForConsumer(err error) error {
 func (l *load) finish(ctx context.Context) error {
 	l.stopWriting()
 	l.writers.Wait()
-	drained := l.book.drain(ctx)
+	drained := l.history.drain(ctx)
 	again, err := l.readAgain(ctx)
 	if err != nil {
 		return errors.Join(drained, fmt.Errorf("reading all records again: %w", err))
 	}
-	log.Printf("%d records were sent, and %d are visible", l.book.count, len(again))
-	return errors.Join(drained, l.book.check(again))
+	log.Printf("%d records were sent, and %d are visible", l.history.count, len(again))
+	return errors.Join(drained, l.history.check(again))
 }
 
 func (l *load) readAgain(ctx context.Context) (read []sighting, err error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
 	defer cancel()
 	cl := l.client(ctx, kgo.ConsumePartitions(l.start.KOffsets()), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
 	defer cl.Close()

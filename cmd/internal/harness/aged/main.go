@@ -2,6 +2,9 @@
 // real clients with a ledger, the run then upgrades the nodes, rolls them twice, kills one, moves replicas, empties a
 // disk and sends rejected records. It repeats that with an empty cluster and with the last release, and prints the
 // longest wait and the peak memory of each step.
+//
+// Aged tests the cost of stored state, with a few clients that retry. Memoryload tests the memory of requests in flight,
+// with hundreds of connections to one new node.
 package main
 
 import (

@@ -23,7 +23,7 @@ func (l *load) sendRejected(ctx context.Context) error {
 // produceBehindRejection sends what librdkafka does if a batch is in flight behind a rejected one. That batch leaves a gap
 // in the sequence, so it is refused too, and sent again in a new epoch. With a real client, that would depend on timing.
 func (l *load) produceBehindRejection(ctx context.Context, writer string, p partition) error {
-	defer l.book.waited("behind a rejection", time.Now())
+	defer l.history.waited("behind a rejection", time.Now())
 	id, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, l.raw)
 	if err != nil {
 		return err
@@ -36,7 +36,7 @@ func (l *load) produceBehindRejection(ctx context.Context, writer string, p part
 		padding  int
 		want     error
 	}{{0, 0, 0, nil}, {0, 1, recordBytesMax, kerr.MessageTooLarge}, {0, 2, 0, kerr.OutOfOrderSequenceNumber}, {1, 0, 0, nil}} {
-		s := l.book.next(writer, p)
+		s := l.history.next(writer, p)
 		encoded := batch(id.ProducerID, b.epoch, b.sequence, time.Now(), append(s.record().Value, make([]byte, b.padding)...))
 		var got error
 		err := await(ctx, "a final answer", retryPause, func() error {
@@ -51,9 +51,9 @@ func (l *load) produceBehindRejection(ctx context.Context, writer string, p part
 		} else if !errors.Is(got, b.want) {
 			return fmt.Errorf("sequence %d of epoch %d got %v instead of %v", b.sequence, b.epoch, got, b.want)
 		} else if got == nil {
-			l.book.settle(acknowledged, s)
+			l.history.settle(acknowledged, s)
 		} else {
-			l.book.settle(withdrawn, s)
+			l.history.settle(withdrawn, s)
 		}
 	}
 	return nil

@@ -71,7 +71,7 @@ func (r *run) run(ctx context.Context, state string) (err error) {
 	}()
 	for range 2 { // the clients connect and join their groups
 		backoff.Sleep(ctx, time.Second)
-		if err := r.load.book.drain(ctx); err != nil {
+		if err := r.load.history.drain(ctx); err != nil {
 			return err
 		}
 	}
@@ -115,10 +115,10 @@ func (r *run) startCopy(ctx context.Context, state string) error {
 
 func (r *run) measure(ctx context.Context, name string, do func(*run, context.Context) error) error {
 	r.step = name
-	r.load.book.takeWaits()
+	r.load.history.takeWaits()
 	began := time.Now()
 	err := do(r, ctx)
-	m, waits := measurement{memory: r.meter.take()}, r.load.book.takeWaits()
+	m, waits := measurement{memory: r.meter.take()}, r.load.history.takeWaits()
 	var kinds []string
 	for _, kind := range slices.Sorted(maps.Keys(waits)) {
 		w := waits[kind]
@@ -142,7 +142,7 @@ func (r *run) disturb(ctx context.Context, c cause, act func() error) error {
 	if err := r.watch(ctx, c, act); err != nil {
 		return err
 	}
-	return r.watch(ctx, cause{}, func() error { return r.load.book.drain(ctx) })
+	return r.watch(ctx, cause{}, func() error { return r.load.history.drain(ctx) })
 }
 
 // watch judges the cluster's health while act runs, and afterwards until there are no findings.
@@ -178,7 +178,7 @@ func (r *run) watch(ctx context.Context, c cause, act func() error) error {
 		}
 		if healedFor > 0 && len(findings) == 0 {
 			return nil
-		} else if healedFor > patience {
+		} else if healedFor > operationTimeout {
 			return errors.New("the cluster stays unhealthy")
 		} else if healedFor > 0 {
 			backoff.Sleep(ctx, time.Second)

@@ -39,7 +39,7 @@ func newSite(ctx context.Context, dir string) (*site, context.Context, func() er
 	s := &site{nodes: nodes}
 	s.raw = s.client(ctx)
 	s.admin = kadm.NewClient(s.raw)
-	s.admin.SetTimeoutMillis(int32(patience.Milliseconds()))
+	s.admin.SetTimeoutMillis(int32(operationTimeout.Milliseconds()))
 	go func() {
 		for backoff.Sleep(ctx, time.Second) {
 			if err := nodes.Each((*cluster.Node).Crashed); err != nil {
@@ -58,7 +58,7 @@ func newSite(ctx context.Context, dir string) (*site, context.Context, func() er
 func (s *site) client(ctx context.Context, opts ...kgo.Opt) *kgo.Client {
 	cl, err := kgo.NewClient(slices.Concat([]kgo.Opt{
 		kgo.WithContext(ctx), kgo.SeedBrokers(s.nodes.Addresses()...), kgo.MetadataMinAge(retryPause), kgo.RequestRetries(math.MaxInt32),
-		kgo.RetryTimeout(patience), kgo.RetryBackoffFn(func(int) time.Duration { return retryPause }), kgo.UnknownTopicRetries(-1),
+		kgo.RetryTimeout(operationTimeout), kgo.RetryBackoffFn(func(int) time.Duration { return retryPause }), kgo.UnknownTopicRetries(-1),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.AlwaysRetryEOF(), // otherwise a node that is killed during a connection's first request counts as demanding SASL
 	}, opts)...)
@@ -128,7 +128,9 @@ func (s *site) reassign(ctx context.Context, plan kadm.AlterPartitionAssignments
 					return fmt.Errorf("%s-%d has the replicas %v and the ISR %v", topic, index, p.Replicas, p.ISR)
 				}
 				for _, n := range s.nodes {
-					if _, err := os.Stat(fmt.Sprint(n.Data(), "/", topic, "-", index)); !slices.Contains(replicas, int32(n.ID)) && !errors.Is(err, os.ErrNotExist) {
+					_, err := os.Stat(fmt.Sprint(n.Data(), "/", topic, "-", index))
+					removed := errors.Is(err, os.ErrNotExist)
+					if !removed && !slices.Contains(replicas, int32(n.ID)) {
 						return fmt.Errorf("%s still has %s-%d", n.Name, topic, index)
 					}
 				}

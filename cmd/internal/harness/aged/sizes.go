@@ -73,7 +73,8 @@ func (s sizes) fitKafka() error {
 		return err
 	}
 	if files.Max < uint64(s.segments+others) {
-		return fmt.Errorf("for %d segments, Kafka needs %d open files, but the hard limit is %d: raise it, or lower -segments", s.segments, s.segments+others, files.Max)
+		return fmt.Errorf("for %d segments, Kafka needs %d open files, but the hard limit is %d: raise it, or lower -segments",
+			s.segments, s.segments+others, files.Max)
 	}
 	return nil
 }

@@ -56,7 +56,7 @@ func (r *run) killController(ctx context.Context) error {
 		return fmt.Errorf("the quorum has no leader: %+v", resp)
 	}
 	n := r.nodes[resp.Topics[0].Partitions[0].LeaderID-1]
-	return r.replace(ctx, n, func() error { return cmp.Or(n.Kill(), r.load.book.drain(ctx)) })
+	return r.replace(ctx, n, func() error { return cmp.Or(n.Kill(), r.load.history.drain(ctx)) })
 }
 
 func (r *run) emptyDisk(ctx context.Context) error {

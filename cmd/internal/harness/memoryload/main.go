@@ -1,5 +1,8 @@
 // Memoryload checks that a broker with little memory survives a heavy load over TLS, and answers every request. Its
 // arguments are the command that runs the seedlog binary under a memory limit; see .ci/memory.
+//
+// Memoryload tests the memory of requests in flight: hundreds of connections, which never retry, load one new node without
+// faults. Aged also limits memory, but tests the cost of stored state in a cluster that is restarted and upgraded.
 package main
 
 import (
