@@ -1,5 +1,5 @@
-// Package access holds the command that copies another cluster's ACLs and quotas. It only reads the source, and
-// only adds to the destination.
+// Package access holds the command `seedlog mirror copy-access`, which copies another cluster's ACLs and quotas. It only
+// reads the source, and only adds to the destination.
 package access
 
 import (

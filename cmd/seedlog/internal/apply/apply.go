@@ -1,4 +1,5 @@
-// Package apply holds the commands that make a cluster match a file, and that write that file.
+// Package apply holds `seedlog apply`, which makes a cluster match a file, and `seedlog export`, which writes that file.
+// Package declared parses the file and plans the changes.
 package apply
 
 import (

@@ -1,5 +1,5 @@
-// Package checklist compares a cluster with the conditions of the contract in docs/durability.md, and advises
-// on its setup. It decides from Facts alone, and sends no request.
+// Package checklist decides the findings of `seedlog cluster check`. It compares a cluster with the conditions of the
+// contract in docs/durability.md, and advises on its setup. It decides from Facts alone, and sends no request.
 package checklist
 
 import (

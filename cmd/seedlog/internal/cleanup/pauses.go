@@ -1,4 +1,5 @@
-// Package cleanup holds the commands for the pause of cleanup that follows a restore or a forced promotion.
+// Package cleanup holds the commands of `seedlog cluster cleanup`. They show and end the pause of cleanup that follows a
+// restore or a forced promotion.
 package cleanup
 
 import (

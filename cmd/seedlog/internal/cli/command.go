@@ -1,4 +1,5 @@
-// Package cli holds what all subcommands share: connection flags, output and exit codes.
+// Package cli holds what all subcommands share: connection flags, properties files, the parsing of times, common requests
+// for topics and offsets, output and exit codes.
 package cli
 
 import (

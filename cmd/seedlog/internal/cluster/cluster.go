@@ -1,4 +1,5 @@
-// Package cluster holds the commands for brokers, features and the metadata quorum.
+// Package cluster holds the commands of `seedlog cluster`, `seedlog quorum` and `seedlog feature`. They report a cluster's
+// health, disks and backup, and manage its brokers, voters and feature levels.
 package cluster
 
 import (

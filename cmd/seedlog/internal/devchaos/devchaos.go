@@ -1,5 +1,5 @@
-// Package devchaos is the part of the seedlog command that injects faults: `seedlog dev --chaos`, and the faults of the
-// test image. The packages dev and container prepare the nodes, and this package runs them inside the process.
+// Package devchaos injects the faults of `seedlog test`, `seedlog dev --chaos` and the test image. The packages dev and
+// container prepare the nodes, and this package runs them inside the process.
 package devchaos
 
 import (

@@ -1,5 +1,6 @@
 // Package image reads a node's settings from the variables and mounted files of two container images:
-// apache/kafka and bitnami/kafka. It writes nothing, and its errors never quote a value.
+// apache/kafka and bitnami/kafka. It writes nothing, and its errors never quote a value. Package container
+// runs the node.
 package image
 
 import (

@@ -1,4 +1,5 @@
-// Package logs holds the commands that read the files of a data directory.
+// Package logs holds `seedlog log dump`, which prints the files of a data directory, and `seedlog log repair`, which
+// repairs a damaged log of a stopped node.
 package logs
 
 import (

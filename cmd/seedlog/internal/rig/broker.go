@@ -1,4 +1,5 @@
-// Package rig runs broker processes and drives them over raw connections, for benchmarks and tests.
+// Package rig is the load driver of `seedlog bench` and of tests. It starts broker processes, measures their CPU time,
+// and sends them Produce and Fetch requests over raw connections.
 package rig
 
 import (

@@ -1,4 +1,5 @@
-// Package settings holds the commands that read and change dynamic settings.
+// Package settings holds the commands of `seedlog config`, which read and change a running cluster's dynamic settings.
+// Package nodeflags reads the settings that a node starts with.
 package settings
 
 import (

@@ -1,4 +1,5 @@
-// Package verify runs a workload against a Kafka endpoint and checks the clients' history.
+// Package verify holds the command `seedlog verify`, which runs a workload against a Kafka endpoint and checks the
+// clients' history.
 package verify
 
 import (
