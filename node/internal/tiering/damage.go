@@ -15,8 +15,8 @@ const (
 	// lostAfter is how many consecutive downloads must find an object missing or damaged before it is reported as
 	// lost. One is not enough, because a single response from the store may be wrong.
 	lostAfter = 10
-	// suspectTTL is how long a suspect is kept after its last failure, unless it counts as lost. A partition
-	// tracks only one suspect, so this makes room for another.
+	// suspectTTL is how long after its last failure another suspect may replace one that does not count as lost.
+	// A partition tracks only one.
 	suspectTTL = task.Timeout(10 * time.Second)
 )
 
@@ -45,7 +45,7 @@ func (p *Partition) noteDownload(now clock.Instant, key chunkKey, from, to int64
 	if x != nil {
 		obsolete := x.to <= start || x.key.at != key.at
 		readable := x.key == key && err == nil
-		mayExpire := x.key != key && x.lost == nil
+		mayExpire := x.key != key && x.lost == nil && isLoss(err)
 		if obsolete || readable || mayExpire && now.Sub(x.last) > suspectTTL.In(p.m.tasks.Runtime()) {
 			x = nil
 		}
