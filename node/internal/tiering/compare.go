@@ -4,6 +4,7 @@ package tiering
 // proof, because older disks reuse epochs if they start without a quorum recovery.
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"seedlog/node/internal/tiering/plan"
 	"seedlog/node/internal/tiering/remotelog"
 	"seedlog/storage"
+	"seedlog/storage/record"
 )
 
 // errUnreadableCopy has the text of errOnlyLocal, but starts no repair at once. A repair finds damage inside an object
@@ -22,21 +24,24 @@ var errUnreadableCopy = errors.New(errOnlyLocal.Error())
 
 func (p *Partition) offsetsToCompare(s *cachedManifest, l plan.Log, end int64) []int64 {
 	p.mu.Lock()
-	firstSeen := p.firstSeen
+	inherited := p.firstSeen + 1 // Partition.finishUpload may add one more upload of an earlier process
 	p.mu.Unlock()
-	return plan.OffsetsToCompare(&s.Manifest, l, firstSeen, end)
+	return plan.OffsetsToCompare(&s.Manifest, l, inherited, end)
 }
 
 // confirmSameRecords returns errDiverged if the store has other records than the local log at one of the offsets.
 func (p *Partition) confirmSameRecords(t *task.T, v view, s *cachedManifest, offsets []int64) error {
 	for _, offset := range offsets {
+		e := s.From(offset)[0]
+		if p.hasLastBatch(t, v.at, e) {
+			continue
+		}
 		local, err := p.replica.Log().ReadInto(t, offset, 1, storage.ToLogEnd, true, nil)
 		if errors.Is(err, storage.ErrOffsetOutOfRange) || errors.Is(err, storage.ErrCorrupt) {
 			continue // the batch was deleted, or its removal repairs the log
 		} else if err != nil {
 			return err
 		}
-		e := s.From(offset)[0]
 		remote, err := p.settledChunk(t, v.at, e, offset)
 		if bucket.IsLost(err) {
 			if fresh, readErr := p.refresh(t, v); readErr != nil || !slices.Contains(fresh.Entries, e) {
@@ -51,6 +56,22 @@ func (p *Partition) confirmSameRecords(t *task.T, v view, s *cachedManifest, off
 		}
 	}
 	return nil
+}
+
+// hasLastBatch reports whether the local log has the last batch of the remote segment e. That is the usual case, and needs
+// only the batch's header, which has its offsets and CRC. The result false proves nothing, because the download is not verified.
+func (p *Partition) hasLastBatch(t *task.T, at remotelog.Location, e remotelog.Entry) bool {
+	if lost := p.lostOffsets(at); lost.From < e.End && e.Base < lost.To {
+		return false // only a verified download shows that a lost object is back
+	}
+	local, err := p.replica.Log().ReadInto(t, e.End-1, 1, storage.ToLogEnd, true, nil)
+	pos := e.Bytes - int64(len(local))
+	if err != nil || len(local) < record.HeaderSize || pos < 0 {
+		return false
+	}
+	header := make([]byte, record.HeaderSize)
+	n, err := ReadRange(t, p.m.env.Objects, at.Key(remotelog.SegmentObject, e.Base, e.ID), pos, header)
+	return err == nil && bytes.Equal(header[:n], local[:record.HeaderSize])
 }
 
 // settledChunk downloads the chunk of e that has the offset. Its errors are those of [bucket.Settle].

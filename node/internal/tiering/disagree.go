@@ -134,8 +134,8 @@ func (p *Partition) holdsOnlyCopy(t *task.T, v view, s *cachedManifest, end int6
 		return true, nil // the writer of s is no evidence here, because an elected replica has already fenced the manifest
 	}
 	err := p.confirmStored(t, v, s, l.LocalStart, min(l.End, end))
-	if offsets := p.offsetsToCompare(s, l, min(l.End, end)); err == nil && len(offsets) > 0 {
-		err = p.confirmSameRecords(t, v, s, offsets[len(offsets)-1:]) // the partition waits for this, and the last batch differs if any does
+	if err == nil {
+		err = p.confirmSameRecords(t, v, s, p.offsetsToCompare(s, l, min(l.End, end)))
 	}
 	if errors.Is(err, errOnlyLocal) || errors.Is(err, errDiverged) || errors.Is(err, errUnreadableCopy) {
 		return true, nil

@@ -62,7 +62,7 @@ type Partition struct {
 	gaps         []gap // known offset ranges without records, the most recently noted last
 	restart      *restartRequest
 	wroteIn      int32 // the last leader epoch in which this process began a manifest change, or -1
-	firstSeen    int64 // the sequence number of the first manifest that this process saw, or 0
+	firstSeen    int64 // the sequence number of the first manifest that this process saw, or saw after a rebuild, or 0
 	failure      error // the error of the latest background work, or nil; see finish
 	failingSince clock.Instant
 	suspect      *suspect
@@ -157,6 +157,7 @@ func (p *Partition) publish(s cachedManifest) *cachedManifest {
 			s.Manifest, s.version = old.Manifest, old.version
 		} else if s.ID.Sequence >= old.ID.Sequence+remotelog.RebuildStep { // the manifest was rebuilt, so the known gaps and failures may concern objects that it no longer lists
 			p.gaps, p.suspect = nil, nil
+			p.firstSeen = s.ID.Sequence // a rebuild can give old records new sequence numbers
 		}
 		s.readInEpoch, s.readAtLocalStart = max(s.readInEpoch, old.readInEpoch), max(s.readAtLocalStart, old.readAtLocalStart)
 	}

@@ -10,18 +10,19 @@ import (
 )
 
 // OffsetsToCompare returns the offsets at which the local log l must match the remote log m before the local segments
-// below end are removed. There is one for each remote segment that may come from another history. Two histories never
-// join again, so it is the segment's last offset at which both logs have the same leader epoch.
+// below end are removed. There is one for each remote segment that may come from another history. A segment comes from
+// one history, so it is the segment's last offset at which both logs have the same leader epoch. A match says nothing about
+// earlier segments, because a leader may have added its own uploads to those of another history.
 //
-// Disks are put back only while the node is stopped. Such a segment was therefore already in the first manifest that the
-// process saw, whose sequence number is firstSeen. A segment with the offsets, size and largest timestamp of a local
+// Disks are put back only while the node is stopped. Such a segment was therefore uploaded before the process started,
+// and its sequence number is at most inherited. A segment with the offsets, size and largest timestamp of a local
 // one needs no comparison.
-func OffsetsToCompare(m *remotelog.Manifest, l Log, firstSeen, end int64) (offsets []int64) {
+func OffsetsToCompare(m *remotelog.Manifest, l Log, inherited, end int64) (offsets []int64) {
 	for _, e := range m.From(l.LocalStart) {
 		if max(e.Base, l.LocalStart) >= end {
 			break
 		}
-		if e.ID.Sequence > firstSeen || e.Bytes == 0 || e.IsGap() || isLocal(e, l.Segments) {
+		if e.ID.Sequence > inherited || e.Bytes == 0 || e.IsGap() || isLocal(e, l.Segments) {
 			continue
 		}
 		from, to := max(e.Base, l.LocalStart), min(e.End, end)

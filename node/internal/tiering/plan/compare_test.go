@@ -20,10 +20,10 @@ func TestOnlyUnknownSegmentsFromBeforeTheStartAreCompared(t *testing.T) {
 	l := Log{Segments: []Segment{{End: 10, Size: 100, NewestMs: 7}, {Base: 10, End: 20, Size: 100, NewestMs: 8}, {Base: 20, End: 25}, {Base: 25, End: 40}}}
 	l.EpochAt = m.EpochAt
 	for _, c := range []struct {
-		firstSeen, end int64
+		inherited, end int64
 		want           []int64
 	}{{4, 40, []int64{19, 29, 39}}, {4, 25, []int64{19, 24}}, {2, 40, []int64{19}}, {4, 10, nil}} {
-		if got := OffsetsToCompare(m, l, c.firstSeen, c.end); !slices.Equal(got, c.want) {
+		if got := OffsetsToCompare(m, l, c.inherited, c.end); !slices.Equal(got, c.want) {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}
