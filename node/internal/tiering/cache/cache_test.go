@@ -47,7 +47,11 @@ func await(t *task.T, c *Cache[int, int], key int, s Source[int]) (int, error) {
 
 func TestEveryReaderMakesProgressWithinTheLimits(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		limits := Limits{Bytes: rapid.Int64Range(1, 60).Draw(rt, "bytes"), Loaders: rapid.IntRange(1, 4).Draw(rt, "loaders"), Queued: rapid.IntRange(1, 6).Draw(rt, "queued")}
+		limits := Limits{
+			Bytes:   rapid.Int64Range(1, 60).Draw(rt, "bytes"),
+			Loaders: rapid.IntRange(1, 4).Draw(rt, "loaders"),
+			Queued:  rapid.IntRange(1, 6).Draw(rt, "queued"),
+		}
 		readers := rapid.SliceOfN(rapid.SliceOfN(rapid.IntRange(1, 20), 1, 8), 1, 6).Draw(rt, "keys")
 		broken := ""
 		simulate(rt, rapid.Uint64().Draw(rt, "seed"), func(t *task.T) {
