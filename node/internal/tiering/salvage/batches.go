@@ -27,7 +27,9 @@ func batches(data []byte) iter.Seq[batch] {
 				x.Header, err = record.ParseHeader(x.raw)
 				x.intact = err == nil && record.CheckCRC(x.raw) == nil
 			} else if m, err := record.ParseMessage(x.raw); err == nil {
-				x.Header = record.Header{BaseOffset: m.Offset, LeaderEpoch: record.NoLeaderEpoch, MaxTimestamp: m.Timestamp, ProducerID: record.NoProducerID, Count: 1}
+				x.Header = record.Header{
+					BaseOffset: m.Offset, LeaderEpoch: record.NoLeaderEpoch, MaxTimestamp: m.Timestamp, ProducerID: record.NoProducerID, Count: 1,
+				}
 				x.intact = m.Valid()
 			}
 			rest = rest[size:]

@@ -86,7 +86,8 @@ func (b *builder) endOpen(l *lateTxns) (err error) {
 		m, found := search.found[id]
 		l.end(id, l.next, found && m.offset < b.Cut.Offset)
 	}
-	if search.reached >= b.Cut.Offset || l.next >= b.end { // no marker below the cut is lost, or the loss lies above the remote log and Rebuild's caller reports it
+	if search.reached >= b.Cut.Offset || l.next >= b.end {
+		// No marker below the cut is lost, or the loss lies above the remote log and Rebuild's caller reports it.
 		return nil
 	}
 	// A commit marker may be among the lost offsets, so report the transactions aborted at l.next as undecided.

@@ -171,7 +171,8 @@ func (b *builder) addOutcomes(i int) error {
 			}
 		}
 		if aborted {
-			p.index.Aborted = append(p.index.Aborted, index.Txn{ProducerID: txn.ProducerID, FirstOffset: txn.FirstOffset, LastOffset: end.offset, LastStableOffset: txn.FirstOffset})
+			entry := index.Txn{ProducerID: txn.ProducerID, FirstOffset: txn.FirstOffset, LastOffset: end.offset, LastStableOffset: txn.FirstOffset}
+			p.index.Aborted = append(p.index.Aborted, entry)
 		}
 	}
 	return nil

@@ -211,7 +211,8 @@ func TestEverythingReadableIsListed(t *testing.T) {
 				withLog(t, func(l *remoteLog) {
 					c.damage(l)
 					damageManifest(l)
-					if got := l.rebuild(l.copying()); got != c.want || (len(l.unreadable) == 0) != (state == "current" && (name == "nothing" || name == "failed upload")) {
+					allReadable := state == "current" && (name == "nothing" || name == "failed upload")
+					if got := l.rebuild(l.copying()); got != c.want || (len(l.unreadable) == 0) != allReadable {
 						t.Errorf("the copy is %s, want %s; unreadable: %q", got, c.want, l.unreadable)
 					}
 					for range 2 { // an interrupted restore rebuilds the manifest again
