@@ -135,7 +135,8 @@ func walkRecords(b []byte, from, since int64, visit func(r *record.Record, leade
 				each(it.Record())
 			}
 			err = it.Err()
-			if err != nil && h.Codec() != record.None { // Produce may accept a compressed batch without decoding it (see record.ValidateHeader), so use a placeholder
+			if err != nil && h.Codec() != record.None {
+				// Produce may accept a compressed batch without decoding it (see record.ValidateHeader), so use a placeholder.
 				each(new(record.StandIn(&h, from)))
 				err = nil
 			}

@@ -160,7 +160,9 @@ func (c *chunkCache) current(now clock.Instant) *cache.Cache[chunkKey, *chunk] {
 var errNoDisk = fmt.Errorf("%w: no log directory takes the cache's files", ErrPending)
 
 // source returns a chunk's cache key and loader. once is true if only one consumer is expected to read the chunk.
-func (c *chunkCache) source(p *Partition, into *cache.Cache[chunkKey, *chunk], at remotelog.Location, e remotelog.Entry, want remotelog.Chunk, once bool) (chunkKey, cache.Source[*chunk]) {
+func (c *chunkCache) source(
+	p *Partition, into *cache.Cache[chunkKey, *chunk], at remotelog.Location, e remotelog.Entry, want remotelog.Chunk, once bool,
+) (chunkKey, cache.Source[*chunk]) {
 	load := func(t *task.T) (*chunk, error) {
 		var b []byte
 		x := new(chunk)

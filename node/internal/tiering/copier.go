@@ -100,7 +100,8 @@ func (p *Partition) rollIdle(t *task.T) error {
 	if t.Now().Sub(c.appendedAt) < millis(p.m.config().TaskIntervalMs)/2 || p.replica.Settings().Tiering.CopyDisabled || log.Dir().Full() {
 		return nil
 	}
-	if t.Now().Sub(c.appendedAt).Milliseconds() > p.replica.Settings().SegmentMs { // RollIfExpired goes by record timestamps, which may be in the future, so go by the idle time too
+	if t.Now().Sub(c.appendedAt).Milliseconds() > p.replica.Settings().SegmentMs {
+		// RollIfExpired goes by record timestamps, which may be in the future, so go by the idle time too.
 		return log.Roll(t)
 	}
 	return log.RollIfExpired(t)

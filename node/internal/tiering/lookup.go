@@ -69,7 +69,9 @@ func (p *Partition) UploadedEnd(t *task.T, until clock.Instant) (end int64, err 
 
 // lookUp runs a search over both tiers, and repeats it if their boundary moves. search receives the remote
 // entries with offsets in [start, local start).
-func (p *Partition) lookUp(t *task.T, until clock.Instant, search func(s *cachedManifest, remote []remotelog.Entry, start int64) (storage.TimeOffset, error)) (storage.TimeOffset, error) {
+func (p *Partition) lookUp(
+	t *task.T, until clock.Instant, search func(s *cachedManifest, remote []remotelog.Entry, start int64) (storage.TimeOffset, error),
+) (storage.TimeOffset, error) {
 	for {
 		l, found := p.offsets(), noRecord()
 		var s *cachedManifest
@@ -131,7 +133,9 @@ func (p *Partition) MaxTimestamp(t *task.T, until clock.Instant) (storage.TimeOf
 
 // firstAtTime returns the first record in the given remote segments with offset >= start and timestamp >=
 // since.
-func (p *Partition) firstAtTime(t *task.T, until clock.Instant, s *cachedManifest, remote []remotelog.Entry, start, since int64) (found storage.TimeOffset, err error) {
+func (p *Partition) firstAtTime(
+	t *task.T, until clock.Instant, s *cachedManifest, remote []remotelog.Entry, start, since int64,
+) (found storage.TimeOffset, err error) {
 	found = noRecord()
 	for i := 0; i < len(remote) && since >= 0 && err == nil; i++ {
 		err = p.walk(t, until, s, remote[i], start, &since, func(r *record.Record, leaderEpoch int32) int64 {
@@ -144,7 +148,9 @@ func (p *Partition) firstAtTime(t *task.T, until clock.Instant, s *cachedManifes
 
 // walk calls walkRecords on the chunks of the remote segment e that hold offsets >= start. It skips chunks
 // whose MaxTimestamp is below *since, a value that the visit callback may update.
-func (p *Partition) walk(t *task.T, until clock.Instant, s *cachedManifest, e remotelog.Entry, start int64, since *int64, visit func(*record.Record, int32) int64) error {
+func (p *Partition) walk(
+	t *task.T, until clock.Instant, s *cachedManifest, e remotelog.Entry, start int64, since *int64, visit func(*record.Record, int32) int64,
+) error {
 	if e.MaxTimestamp < *since {
 		return nil
 	}

@@ -155,7 +155,8 @@ func (p *Partition) publish(s cachedManifest) *cachedManifest {
 	if old != nil && old.Location == s.Location {
 		if old.ID.Sequence > s.ID.Sequence {
 			s.Manifest, s.version = old.Manifest, old.version
-		} else if s.ID.Sequence >= old.ID.Sequence+remotelog.RebuildStep { // the manifest was rebuilt, so the known gaps and failures may concern objects that it no longer lists
+		} else if s.ID.Sequence >= old.ID.Sequence+remotelog.RebuildStep {
+			// The manifest was rebuilt, so the known gaps and failures may concern objects that it no longer lists.
 			p.gaps, p.suspect = nil, nil
 			p.firstSeen = s.ID.Sequence // a rebuild can give old records new sequence numbers
 		}
@@ -184,7 +185,11 @@ func (p *Partition) offsets() plan.Log {
 	log := p.replica.Log()
 	local := log.LocalStartOffset() // read before Offsets; if the log start offset overtakes this value meanwhile, the max below corrects that
 	o := log.Offsets()
-	return plan.Log{Start: o.LogStart, LocalStart: max(local, o.LogStart), LastStable: o.LastStable, HighWatermark: o.HighWatermark, End: o.LogEnd, EpochAt: log.EpochAt}
+	return plan.Log{
+		Start: o.LogStart, LocalStart: max(local, o.LogStart),
+		LastStable: o.LastStable, HighWatermark: o.HighWatermark, End: o.LogEnd,
+		EpochAt: log.EpochAt,
+	}
 }
 
 // describe returns the log's offsets and segments.

@@ -16,8 +16,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// rebuildPatience is how long a rebuild repeats a failed request, before it gives up all that it has read.
-const rebuildPatience = task.Timeout(15 * time.Second)
+// rebuildRetryTimeout is how long a rebuild repeats a failed request, before it gives up all that it has read.
+const rebuildRetryTimeout = task.Timeout(15 * time.Second)
 
 // rebuildIfAllowed replaces the manifest with one that lists only readable objects, if
 // remote.storage.repair.enable is set and the remote log is known to be incomplete. The evidence is either a
@@ -32,7 +32,8 @@ func (p *Partition) rebuildIfAllowed(t *task.T, v view, failure error) (rebuilt 
 		return false, nil
 	}
 	x := p.newChange(v, cmp.Or(p.known(v.at), new(cachedManifest)))
-	store := bucket.NewRetrier(t.Runtime(), bucket.Patience{Outage: rebuildPatience.In(t.Runtime()), Remedy: "the repair will begin again"}).Wrap(p.m.env.Objects)
+	policy := bucket.Patience{Outage: rebuildRetryTimeout.In(t.Runtime()), Remedy: "the repair will begin again"}
+	store := bucket.NewRetrier(t.Runtime(), policy).Wrap(p.m.env.Objects)
 	spec := salvage.Spec{Store: store, At: v.at, ID: x.next.ID, Suspect: suspect, Leader: &salvage.Log{Start: l.Start, LocalStart: l.LocalStart, End: l.End}}
 	if v.Recovers { // before recovery, the local records may differ from the remote ones, so do not offer them as replacements
 		spec.Leader.End = l.LocalStart

@@ -153,7 +153,8 @@ func (p *Partition) restartAfter(t *task.T, s *cachedManifest, end int64, produc
 // only the store knows.
 func (p *Partition) recover(t *task.T, v view) error {
 	s, err := p.fence(t, v)
-	if errors.Is(err, errDiverged) || errors.Is(err, errLostPartition) { // lead without changing the local or the remote log; Partition.maintain reports the error
+	if errors.Is(err, errDiverged) || errors.Is(err, errLostPartition) {
+		// Lead without changing the local or the remote log; Partition.maintain reports the error.
 		p.replica.Recovered(t, v.LeaderEpoch, v.at.Generation)
 		return nil
 	} else if err != nil {
