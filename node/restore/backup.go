@@ -282,7 +282,8 @@ func (c *cluster) wanted(spec *Spec, m *remotelog.Manifest) bool {
 
 // selects reports whether the restore includes the topic with the given name.
 func (s *Spec) selects(topic string) bool {
-	return len(s.Topics) == 0 || slices.ContainsFunc(s.Topics, func(selector string) bool { return selector == topic || strings.HasPrefix(selector, topic+"@") })
+	namesTopic := func(selector string) bool { return selector == topic || strings.HasPrefix(selector, topic+"@") }
+	return len(s.Topics) == 0 || slices.ContainsFunc(s.Topics, namesTopic)
 }
 
 // dropUnselected removes the topics that the spec does not select, except __consumer_offsets.

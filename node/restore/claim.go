@@ -68,7 +68,8 @@ func claimOwn(t *task.T, spec *Spec) (claim, error) {
 	case owner.ClusterID == id && owner.RestoreID == "":
 		return claim{}, errOldID(id)
 	case owner.ClusterID == id && owner.InstanceID != "" && !spec.Join:
-		return claim{}, fmt.Errorf("the restored cluster %q has already started: add this node to it with --join, or restore it again with --from and a new cluster ID", id)
+		return claim{}, fmt.Errorf(
+			"the restored cluster %q has already started: add this node to it with --join, or restore it again with --from and a new cluster ID", id)
 	case owner.ClusterID == id:
 		return claim{owner, version, recorded}, nil
 	case spec.Join:

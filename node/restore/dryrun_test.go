@@ -88,7 +88,8 @@ func TestRecordsInBothTiersCountOnce(t *testing.T) {
 		}}}
 		c.Topics[1].Partitions = both
 		// The metadata lacks this topic, and no later backup has recorded its deletion.
-		c.Topics = append(c.Topics, catalog.Topic{ID: gone, Name: "gone", Replicas: 1, Partitions: both, Settings: []catalog.Setting{{Name: "remote.storage.enable", Value: "true"}}})
+		tiering := []catalog.Setting{{Name: "remote.storage.enable", Value: "true"}}
+		c.Topics = append(c.Topics, catalog.Topic{ID: gone, Name: "gone", Replicas: 1, Partitions: both, Settings: tiering})
 	})
 	want := int64(len(pack))
 	if r, err := w.preview(func(s *restore.Spec) { s.Topics = []string{"gone@1"} }); err != nil || r.Partitions[0].Bytes != want {
@@ -102,7 +103,8 @@ func TestRecordsInBothTiersCountOnce(t *testing.T) {
 	}
 	w.store.Set(packKey(packs), pack)
 	for _, r := range []*restore.Report{w.mustRestore(3, dry), w.mustRestore(3)} {
-		if len(r.Recoverable) != 1 || r.Recoverable[0].Name != "gone@1" || r.Recoverable[0].Bytes != want || r.Partitions[0].Bytes != want || warns(r, `"gone"`) {
+		recoverable := len(r.Recoverable) == 1 && r.Recoverable[0].Name == "gone@1" && r.Recoverable[0].Bytes == want
+		if !recoverable || r.Partitions[0].Bytes != want || warns(r, `"gone"`) {
 			t.Errorf("both topics have %d bytes: %+v", want, r)
 		}
 	}
@@ -111,7 +113,8 @@ func TestRecordsInBothTiersCountOnce(t *testing.T) {
 func TestDeletingTheOnlyBackedUpTopicEnablesNoBackupOfAll(t *testing.T) {
 	w := newWorld(t, 1).backUp()
 	w.editCatalog(func(c *catalog.Catalog) {
-		c.Topics = []catalog.Topic{{ID: meta.UUID{6, 6}, Name: "gone", Settings: []catalog.Setting{{Name: "remote.storage.backup.records.enable", Value: "true"}}}}
+		optIn := []catalog.Setting{{Name: "remote.storage.backup.records.enable", Value: "true"}}
+		c.Topics = []catalog.Topic{{ID: meta.UUID{6, 6}, Name: "gone", Settings: optIn}}
 	})
 	if r := w.mustRestore(1); len(r.Recoverable) != 1 || warns(r, "broker default") {
 		t.Errorf("%+v", r)

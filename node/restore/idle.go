@@ -46,7 +46,9 @@ func (c *cluster) stopBackup(b *recordBackup, node *config.Config) {
 	}
 	if b.exists() || c.settingsOn(node).Backup().Enabled {
 		c.setDefault(config.BackupRecords, new("false"))
-		c.warnf("The new cluster makes no backup of records, whatever its nodes' files say. To begin one, run seedlog config alter --broker-defaults -c %s=true.", config.BackupRecords)
+		c.warnf(
+			"The new cluster makes no backup of records, whatever its nodes' files say. To begin one, run seedlog config alter --broker-defaults -c %s=true.",
+			config.BackupRecords)
 	}
 	if len(optedIn) > 0 {
 		c.warnf("These topics no longer have their own %s=true: %s.", config.BackupRecords, someNames(optedIn))

@@ -100,7 +100,8 @@ func (w *replicaWriter) agreeOnLosses(t *task.T) error {
 		}
 		if !slices.Equal(slices.DeleteFunc(slices.Clone(own.Lost), unshared), slices.DeleteFunc(slices.Clone(other.Lost), unshared)) {
 			return fmt.Errorf("this node and node %d could not read the same objects, so their replicas would differ: check the store and run the "+
-				"command again, or restore all nodes with another cluster ID; if the cluster runs, empty this node's directories and format it instead", other.Node)
+				"command again, or restore all nodes with another cluster ID; if the cluster runs, empty this node's directories and format it instead",
+				other.Node)
 		}
 	}
 	all.Nodes = append(all.Nodes, own)

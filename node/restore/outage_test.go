@@ -267,7 +267,9 @@ func TestADryRunCountsOnlyWhatComesBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := w.mustRestore(3); !slices.Equal(dryRun.Partitions, got.Partitions) || !slices.Equal(dryRun.Lost, got.Lost) || !slices.Contains(got.Partitions, want) {
+	got := w.mustRestore(3)
+	asPredicted := slices.Equal(dryRun.Partitions, got.Partitions) && slices.Equal(dryRun.Lost, got.Lost)
+	if !asPredicted || !slices.Contains(got.Partitions, want) {
 		t.Errorf("the dry run has %+v, the restore %+v, want %+v", dryRun, got, want)
 	}
 }

@@ -113,7 +113,8 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	}
 	c.report.addBackup(b, spec)
 	if !b.exists() && b.newerPacks == 0 && c.expectsCatalog(spec) {
-		c.report.lossf("The backup of records is enabled, but there is no readable %s. It was deleted, or the first backup has not finished.", catalog.LatestKey)
+		c.report.lossf("The backup of records is enabled, but there is no readable %s. It was deleted, or the first backup has not finished.",
+			catalog.LatestKey)
 	}
 	c.keepRecovered(spec)
 	c.keepRetention(c.retention, spec.Config)
@@ -312,10 +313,12 @@ func (p *plan) check(spec *Spec) (*meta.Image, error) {
 			problems = append(problems, fmt.Errorf("the restore of another node has placed replicas on broker %d: use the same --brokers on every node", id))
 		}
 	}
-	if spec.Config.Alone() && slices.ContainsFunc(p.Report.Brokers, func(id int32) bool { return id != spec.Config.NodeID }) {
-		problems = append(problems, fmt.Errorf("the replicas are on brokers %v, but this node is alone: pass --brokers %d", p.Report.Brokers, spec.Config.NodeID))
-	} else if self := spec.Config.NodeID; spec.Config.IsBroker && spec.Brokers == nil && !spec.Join && len(p.Report.Brokers) > 0 && !slices.Contains(p.Report.Brokers, self) {
-		problems = append(problems, fmt.Errorf("the replicas are on brokers %v, and this is broker %d: name all new brokers with --brokers", p.Report.Brokers, self))
+	self, brokers := spec.Config.NodeID, p.Report.Brokers
+	expectsReplicas := spec.Config.IsBroker && spec.Brokers == nil && !spec.Join
+	if spec.Config.Alone() && slices.ContainsFunc(brokers, func(id int32) bool { return id != self }) {
+		problems = append(problems, fmt.Errorf("the replicas are on brokers %v, but this node is alone: pass --brokers %d", brokers, self))
+	} else if expectsReplicas && len(brokers) > 0 && !slices.Contains(brokers, self) {
+		problems = append(problems, fmt.Errorf("the replicas are on brokers %v, and this is broker %d: name all new brokers with --brokers", brokers, self))
 	}
 	return image, errors.Join(problems...)
 }

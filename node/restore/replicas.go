@@ -129,7 +129,10 @@ func (w *replicaWriter) localReplicas(dirs []*storage.Dir) (list []localReplica)
 			}
 			emptiest := slices.Index(used, slices.Min(used))
 			used[emptiest] += 1 + extentBytes(from)
-			list = append(list, localReplica{topic, i, from, prefixes[replica.Key{Topic: entry.ID, Partition: i}], dirs[emptiest], logConfig, mirrors(overrides), 0})
+			list = append(list, localReplica{
+				topic: topic, index: i, from: from, tiered: prefixes[replica.Key{Topic: entry.ID, Partition: i}],
+				dir: dirs[emptiest], config: logConfig, mirror: mirrors(overrides),
+			})
 		}
 	}
 	return list

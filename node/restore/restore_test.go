@@ -178,7 +178,8 @@ func TestNodesAgreeUnderFaults(t *testing.T) {
 		for node := int32(1); node <= 3; node++ {
 			w.start(node, func(tk *task.T, spec restore.Spec) {
 				_, err := restore.Run(tk, spec)
-				for errors.Is(err, objstore.ErrDenied) { // the simulated credentials expired, so run the restore again, as an operator would after renewing them
+				for errors.Is(err, objstore.ErrDenied) {
+					// The simulated credentials expired, so run the restore again, as an operator would after renewing them.
 					_, err = restore.Run(tk, spec)
 				}
 				if err != nil {
@@ -233,7 +234,10 @@ func TestAnInterruptedRestoreContinues(t *testing.T) {
 
 func TestLateWritesOfTheOldClusterFail(t *testing.T) {
 	w := newWorld(t, 1)
-	keys := []string{bucket.MetadataKey, bucket.OffsetsKey(1), remotelog.Location{Topic: orders}.ManifestKey(), remotelog.Location{Topic: orders, Partition: 1}.ManifestKey()}
+	keys := []string{
+		bucket.MetadataKey, bucket.OffsetsKey(1),
+		remotelog.Location{Topic: orders}.ManifestKey(), remotelog.Location{Topic: orders, Partition: 1}.ManifestKey(),
+	}
 	w.start(1, func(tk *task.T, spec restore.Spec) {
 		var versions []objstore.Version
 		for _, key := range keys {
@@ -244,7 +248,8 @@ func TestLateWritesOfTheOldClusterFail(t *testing.T) {
 			t.Error(err)
 		}
 		for i, key := range keys {
-			if _, err := spec.Objects.Put(tk, key, objstore.Bytes("late"), objstore.IfVersion(versions[i]), clock.Never); !errors.Is(err, objstore.ErrPrecondition) {
+			_, err := spec.Objects.Put(tk, key, objstore.Bytes("late"), objstore.IfVersion(versions[i]), clock.Never)
+			if !errors.Is(err, objstore.ErrPrecondition) {
 				t.Errorf("%s: %v", key, err)
 			}
 		}
@@ -267,7 +272,8 @@ func TestAfterTheRestoredClusterHasStarted(t *testing.T) {
 	}
 	// The restored cluster is lost before its first backup.
 	w.mustRestore(3, func(s *restore.Spec) { s.From, s.Format.ClusterID = "new", "newer" })
-	if image, offsets := w.read(3); image.NextProducerID() != 5000+2<<32 || image.Partition(orders, 0).LeaderEpoch != 2007 || !slices.Equal(offsets, wantOffsets) {
+	image, offsets := w.read(3)
+	if image.NextProducerID() != 5000+2<<32 || image.Partition(orders, 0).LeaderEpoch != 2007 || !slices.Equal(offsets, wantOffsets) {
 		t.Errorf("the second restore: producer ID %d, offsets %q", image.NextProducerID(), offsets)
 	}
 }

@@ -19,7 +19,8 @@ import (
 func TestShareGroupsComeBackWithTheirStartOffsets(t *testing.T) {
 	w := newWorld(t, 1)
 	start := func(topic string, id meta.UUID, partition int32, offset int64) group.CommittedOffset {
-		return group.CommittedOffset{Key: group.OffsetKey{Group: "queue", Topic: topic, Partition: partition}, Offset: group.Offset{Offset: offset, TopicID: id}}
+		key := group.OffsetKey{Group: "queue", Topic: topic, Partition: partition}
+		return group.CommittedOffset{Key: key, Offset: group.Offset{Offset: offset, TopicID: id}}
 	}
 	shares := metadata.OffsetRecords([]group.CommittedOffset{start("orders", orders, 0, 70), start("orders", orders, 1, 5), start("plain", meta.UUID{8}, 0, 1)})
 	w.store.Set(bucket.OffsetsKey(0), bucket.Encode(bucket.Backup{Stamp: bucket.Stamp{Owner: oldOwner}, Shares: shares}))

@@ -25,7 +25,8 @@ func (w *world) boot() (all []node.Stats) {
 		w.sim.Run(nil, time.Second)
 		all = nil
 		for id := int32(1); id <= 3; id++ {
-			if s, ok := w.machine(id).Incarnation().Node.Stats(); ok && inSync(s.Metadata) && !strings.Contains(fmt.Sprint(s.ObjectStore.Unusable), "not been checked") {
+			s, ok := w.machine(id).Incarnation().Node.Stats()
+			if ok && inSync(s.Metadata) && !strings.Contains(fmt.Sprint(s.ObjectStore.Unusable), "not been checked") {
 				all = append(all, s)
 			}
 		}

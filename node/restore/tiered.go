@@ -50,7 +50,8 @@ func (r tieredRestore) run(t *task.T, c *cluster) (manifests []storedManifest, e
 	} else {
 		how.Verify = r.spec.Verify || total <= verifiedBytes
 		if !how.Verify {
-			c.warnf("The tiered records exceed %d GiB, so only the sizes of their objects are checked. The flag --verify checks the contents.", verifiedBytes>>30)
+			c.warnf("The tiered records exceed %d GiB, so only the sizes of their objects are checked. The flag --verify checks the contents.",
+				verifiedBytes>>30)
 		}
 	}
 	var done task.Int64
@@ -111,7 +112,8 @@ func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec, earlie
 	}
 	// A partition that the restore need not copy or extend can stay as it is, because nothing is lost that way.
 	if errors.Is(err, bucket.ErrUnreadable) && r.spec.Source == nil && p.topic.backup == nil {
-		p.unreadable, p.notes = true, []string{fmt.Sprintf("The partition is left as it is, and may have no leader until the store serves its objects: %v.", err)}
+		p.unreadable = true
+		p.notes = []string{fmt.Sprintf("The partition is left as it is, and may have no leader until the store serves its objects: %v.", err)}
 		p.losses = p.notes
 		return salvage.Result{}, nil
 	} else if err != nil {
@@ -133,7 +135,8 @@ func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec, earlie
 	}
 	m := &result.Manifest
 	m.TopicName = p.topic.name
-	if m.Empty() && len(extents) > 0 && extents[0].Base < m.Start { // the backup still has records that the remote log has deleted, so lower the log start to include them
+	if m.Empty() && len(extents) > 0 && extents[0].Base < m.Start {
+		// The backup still has records that the remote log has deleted, so lower the log start to include them.
 		m.Start, m.End, m.Epochs = extents[0].Base, extents[0].Base, nil
 	}
 	p.manifest, p.notes, p.losses = *m, result.Notes, result.Losses

@@ -75,7 +75,10 @@ func newWorld(t *testing.T, seed uint64, more ...meta.Body) *world {
 	add(&meta.ProducerIdsRecord{BrokerID: 1, NextProducerID: 5000},
 		&meta.UserScramCredentialRecord{Name: "alice", Mechanism: 1, Salt: []byte("secret")},
 		&meta.ClientQuotaRecord{Entity: []meta.QuotaEntity{{Type: "user"}}, QuotaName: "producer_byte_rate", Value: 1000},
-		&meta.AccessControlEntryRecord{ID: meta.UUID{9}, ResourceType: 2, ResourceName: "orders", PatternType: 3, Principal: "User:alice", Host: "*", Operation: 3, PermissionType: 3})
+		&meta.AccessControlEntryRecord{
+			ID: meta.UUID{9}, ResourceType: 2, ResourceName: "orders", PatternType: 3,
+			Principal: "User:alice", Host: "*", Operation: 3, PermissionType: 3,
+		})
 	add(more...)
 	image, _, err := meta.Empty().Apply(append(records, meta.InstanceIDRecord(oldOwner.InstanceID)), backupOffset, 1)
 	if err != nil {
