@@ -27,7 +27,7 @@ const (
 
 // retryRequests makes the stores of spec repeat failed requests.
 func retryRequests(t *task.T, spec *Spec) *bucket.Retrier {
-	r := bucket.NewRetrier(t.Runtime(), bucket.Patience{
+	r := bucket.NewRetrier(t.Runtime(), bucket.RetryPolicy{
 		Outage: outageLimit, Refusal: refusalLimit, Remedy: "run the same command again when it works", Waiting: spec.Waiting,
 	})
 	spec.Objects, spec.Source = r.Wrap(spec.Objects), r.Wrap(spec.Source)

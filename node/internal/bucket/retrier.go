@@ -13,11 +13,11 @@ import (
 	"seedlog/node/internal/retry"
 )
 
-// noticeEvery is the time between two calls of Patience.Waiting.
+// noticeEvery is the time between two calls of RetryPolicy.Waiting.
 const noticeEvery = task.Timeout(15 * time.Second)
 
-// Patience says for how long a Retrier repeats a request.
-type Patience struct {
+// RetryPolicy says for how long a Retrier repeats a request.
+type RetryPolicy struct {
 	// Outage applies while the store fails or does not respond, and Refusal while it denies access.
 	Outage, Refusal time.Duration
 	// Remedy ends the error after an outage.
@@ -29,7 +29,7 @@ type Patience struct {
 // Retrier repeats the failed requests of one piece of work. Once it has given up, it fails all later requests, so
 // that the wait does not multiply.
 type Retrier struct {
-	policy Patience
+	policy RetryPolicy
 
 	mu       task.Mutex
 	answered bool // a request has had a definite answer
@@ -41,7 +41,7 @@ type Retrier struct {
 }
 
 // NewRetrier returns a Retrier that has seen no request.
-func NewRetrier(rt task.Runtime, p Patience) *Retrier {
+func NewRetrier(rt task.Runtime, p RetryPolicy) *Retrier {
 	r := &Retrier{policy: p}
 	r.mu.Init(rt, "bucket.Retrier")
 	return r

@@ -32,7 +32,7 @@ func (p *Partition) rebuildIfAllowed(t *task.T, v view, failure error) (rebuilt 
 		return false, nil
 	}
 	x := p.newChange(v, cmp.Or(p.known(v.at), new(cachedManifest)))
-	policy := bucket.Patience{Outage: rebuildRetryTimeout.In(t.Runtime()), Remedy: "the repair will begin again"}
+	policy := bucket.RetryPolicy{Outage: rebuildRetryTimeout.In(t.Runtime()), Remedy: "the repair will begin again"}
 	store := bucket.NewRetrier(t.Runtime(), policy).Wrap(p.m.env.Objects)
 	spec := salvage.Spec{Store: store, At: v.at, ID: x.next.ID, Suspect: suspect, Leader: &salvage.Log{Start: l.Start, LocalStart: l.LocalStart, End: l.End}}
 	if v.Recovers { // before recovery, the local records may differ from the remote ones, so do not offer them as replacements
