@@ -78,7 +78,8 @@ func (e *Env) openAny(t *task.T) *Conn {
 	r := e.Routes
 	conn := e.openBy(t, e.anyBroker(), t.Now().Add(e.DialTimeout()))
 	if conn == nil && r.Connected != "" {
-		if conn = e.open(t, r.Connected); conn == nil {
+		conn = e.open(t, r.Connected)
+		if conn == nil {
 			r.Connected = ""
 		}
 	}

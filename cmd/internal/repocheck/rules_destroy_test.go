@@ -18,7 +18,8 @@ import (
 // destructive lists the functions that remove records without calling destroy.Check themselves.
 var destructive = words(`
 	disk.Disk.Remove disk.File.Truncate checkpoint.Remove files.Active.Truncate segment.Segment.Truncate
-	folder.Folder.Discard folder.Folder.DiscardAll folder.Folder.discardHandle folder.Folder.SwapCleaned folder.Trash.AddFolder folder.Trash.add
+	folder.Folder.Discard folder.Folder.DiscardAfter folder.Folder.DiscardAll
+	folder.Folder.discardHandle folder.Folder.SwapCleaned folder.Trash.AddFolder folder.Trash.add
 	logview.Log.Replace logview.Log.RaiseStart storage.logView.Replace storage.logView.RaiseStart storage.replacement.retire
 	repair.Repairer.CutUnloaded storage.writer.cutUnloaded
 	storage.Log.TruncateTo storage.Log.TruncateFullyAt storage.writer.truncateTo storage.writer.truncateFiles storage.writer.truncateFully
