@@ -123,7 +123,9 @@ func (p *Producer) Flush(t *task.T, most int) {
 func (p *Producer) complete(b *batch, code int16, offset int64, now clock.Instant) {
 	q, r := b.queue, p.react(kmsg.Produce, code)
 	b.inFlight, b.retryAt = false, now.Add(backoff)
-	if r == sequence && (p.retriesTooLate(b) || p.retriesForgotten(b)) {
+	if r == sequence && p.mayBeForgotten(b) && p.mayHaveLeftLocalLog(b) {
+		// The leader cannot recognize this retry, and Kafka cannot either. The contract excludes that case, so the
+		// model ends the producer, which leaves the outcomes of its batches unknown.
 		p.Close()
 		return
 	}
@@ -161,27 +163,23 @@ func (p *Producer) complete(b *batch, code int16, offset int64, now clock.Instan
 	}
 }
 
-// retriesTooLate reports whether a leader may refuse the retry of a stored batch: it remembers only five batches, and
-// does not search the object store. A Java producer would then store the batch twice. The contract excludes that case,
-// so the model ends such a producer, which leaves the outcomes of its batches unknown.
-func (p *Producer) retriesTooLate(b *batch) bool {
-	if b.overtaken < inFlightMax || p.Library.drains || p.TransactionalID != "" {
+// mayBeForgotten reports whether a stored batch may be missing from the leader's producer state. A leader remembers
+// five batches, and only a Java producer sends an older retry. Faults can also remove the snapshots.
+func (p *Producer) mayBeForgotten(b *batch) bool {
+	if len(b.sends) == 0 {
 		return false
 	}
-	return p.Env.Rec.TopicConfigs(b.queue.Topic.Name)["remote.storage.enable"] == "true"
+	tooOld := b.overtaken >= inFlightMax && !p.Library.drains && p.TransactionalID == ""
+	return tooOld || p.History.MayHaveForgotten != nil && p.History.MayHaveForgotten(b.sends[0].Call)
 }
 
-// retriesForgotten reports whether a stored batch may be in no snapshot and no local segment. The contract excludes
-// that case too.
-func (p *Producer) retriesForgotten(b *batch) bool {
-	h := p.History
-	if h.MayHaveForgotten == nil || len(b.sends) == 0 || !h.MayHaveForgotten(b.sends[0].Call) {
-		return false
-	}
+// mayHaveLeftLocalLog reports whether tiering or a DeleteRecords may have removed a stored batch from the segments
+// that the leader searches.
+func (p *Producer) mayHaveLeftLocalLog(b *batch) bool {
 	deletes := func(op *contract.Op) bool {
 		return op.Kind == contract.Delete && op.Partition == b.sends[0].Partition && op.Call >= b.sends[0].Call
 	}
-	return slices.ContainsFunc(h.ops, deletes) || p.Env.Rec.TopicConfigs(b.queue.Topic.Name)["remote.storage.enable"] == "true"
+	return slices.ContainsFunc(p.History.ops, deletes) || p.Env.Rec.TopicConfigs(b.queue.Topic.Name)["remote.storage.enable"] == "true"
 }
 
 func (p *Producer) finish(b *batch, ok bool, offset int64) {
