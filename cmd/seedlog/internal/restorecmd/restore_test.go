@@ -21,7 +21,7 @@ func TestRestoreRefusesBadFlagsBeforeItWrites(t *testing.T) {
 		"--from old --deleted":               "restore into another store",
 		"--from old --at 90m":                "restore into another store",
 		"--source-dir old --topic=":          "--topic is empty",
-		"--source-dir old --at yesterday":    "a time such as",
+		"--source-dir old --at lunchtime":    "a time such as",
 		"--source-dir old --at 1970-01-01":   "a time such as",
 		"--source-dir old --source-prefix p": "none of the others can be",
 		"--source-prefix old":                "for a directory, use --source-dir",
