@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -122,10 +123,11 @@ func (p *parser) once(n *yaml.Node, key, what string) {
 	p.declared[key] = n.Line
 }
 
-var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
+// topicName is compiled on first use, because its long repetition would slow down the start of every command.
+var topicName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`) })
 
 func checkTopicName(name string) error {
-	if !topicName.MatchString(name) || name == "." || name == ".." {
+	if !topicName().MatchString(name) || name == "." || name == ".." {
 		return fmt.Errorf("%.300q is not a topic's name: use up to 249 ASCII letters, digits, dots, underscores and hyphens", name)
 	}
 	return nil

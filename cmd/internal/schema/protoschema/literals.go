@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"unicode"
 	"unicode/utf8"
 
@@ -19,12 +20,13 @@ func stringScalar(text string) scalar {
 	return scalar(`"` + stringEscapes.Replace(strings.ToValidUTF8(text, "\uFFFD")) + `"`)
 }
 
-var bareWord = regexp.MustCompile(`^([A-Za-z_]\w{0,999}|0|[1-9]\d{0,17})$`)
+// bareWord is compiled on first use, because its long repetition would slow down the start of every command.
+var bareWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^([A-Za-z_]\w{0,999}|0|[1-9]\d{0,17})$`) })
 
 // bareDefault returns the default of a field that is no string, such as bytes. Confluent's registry drops its quotes.
 // They stay here if the value could not be read without them.
 func bareDefault(escaped string) scalar {
-	if bareWord.MatchString(escaped) {
+	if bareWord().MatchString(escaped) {
 		return scalar(escaped)
 	}
 	return scalar(`"` + escaped + `"`)

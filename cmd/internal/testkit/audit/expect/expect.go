@@ -16,6 +16,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // Expectation says that each record of the topic Input has a record with the same ID in an output topic.
@@ -88,7 +89,8 @@ func split(text string, separator byte) (parts []string) {
 	return append(parts, text[start:])
 }
 
-var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
+// topicName is compiled on first use, because its long repetition would slow down the start of every command.
+var topicName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`) })
 
 // Check returns an error unless the expectation is valid.
 func (e Expectation) Check() error {
@@ -98,7 +100,7 @@ func (e Expectation) Check() error {
 	topics := e.Topics()
 	for i, topic := range topics {
 		switch {
-		case !topicName.MatchString(topic.Name):
+		case !topicName().MatchString(topic.Name):
 			return fmt.Errorf("%q is not a valid topic name", topic.Name)
 		case i > 0 && topic.Name == e.Input:
 			return fmt.Errorf("an expectation needs two topics, and both are %q", e.Input)
