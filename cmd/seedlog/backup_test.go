@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -110,7 +111,7 @@ func TestADemandedBackupReplacesLostObjects(t *testing.T) {
 	d := startDev(t, 1, "-1s", "remote.log.storage.system.enable=true", "remote.storage.dir="+store, "remote.storage.backup.interval.ms=3600000", backupEnabled)
 	d.must("", "topic", "create", "orders")
 	d.must("", "cluster", "backup")
-	early, _ := os.ReadDir(filepath.Join(store, "records", "catalogs"))
+	early, _ := filepath.Glob(filepath.Join(store, "records", "catalogs", "*"))
 	d.must(numbered(0, 100), "produce", "orders")
 	d.must("", "cluster", "backup")
 	verify := func(more ...string) (string, string, int) {
@@ -120,7 +121,9 @@ func TestADemandedBackupReplacesLostObjects(t *testing.T) {
 	for _, pattern := range []string{newest, "packs/*", "catalog*", "*", "nothing"} {
 		lost, _ := filepath.Glob(filepath.Join(store, "records", pattern))
 		if pattern == newest {
-			lost = append(lost[len(early):], filepath.Join(store, "records", "catalog"))
+			// Compare by name, because the second backup may have thinned out the early catalogs.
+			lost = slices.DeleteFunc(lost, func(path string) bool { return slices.Contains(early, path) })
+			lost = append(lost, filepath.Join(store, "records", "catalog"))
 		}
 		for _, path := range lost {
 			if err := os.RemoveAll(path); err != nil {
