@@ -15,7 +15,11 @@ func TestMain(m *testing.M) {
 		return
 	}
 	os.Setenv(runAsProgram, "1") // child processes inherit the variable, so they run main instead of the tests
-	// The parallel tests mostly wait for timeouts and other processes, so run four even on fewer cores.
-	_ = flag.Set("test.parallel", "4")
+	// The parallel tests mostly wait for timeouts and other processes, so run eight even on fewer cores.
+	parallel := "8"
+	if os.Getenv("SEEDLOG_FULL") != "" {
+		parallel = "4" // the full sizes, here and in the packages that run meanwhile, leave less CPU time
+	}
+	_ = flag.Set("test.parallel", parallel)
 	os.Exit(m.Run())
 }

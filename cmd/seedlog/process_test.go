@@ -45,6 +45,8 @@ func runSeedlog(t *testing.T, stdin string, args ...string) (out, errs string, c
 	var o, e strings.Builder
 	cmd := seedlogCommand(ctx, t, args...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &o, &e
+	// Most commands then end before their first garbage collection. A GOGC in the environment comes later, and wins.
+	cmd.Env = append([]string{"GOGC=400"}, os.Environ()...)
 	var exit *exec.ExitError
 	if err := cmd.Run(); err != nil && !errors.As(err, &exit) {
 		t.Fatal(err)
