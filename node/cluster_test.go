@@ -341,7 +341,11 @@ func (c *cluster) client(opts ...kgo.Opt) *kgo.Client {
 	c.t.Helper()
 	// Retry unknown topics without limit, because a broker may not yet know a topic that another broker has
 	// created.
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.brokers()...), kgo.RetryTimeout(stepTimeout), kgo.UnknownTopicRetries(-1)}, opts...)...)
+	usual := []kgo.Opt{
+		kgo.SeedBrokers(c.brokers()...), kgo.RetryTimeout(stepTimeout), kgo.UnknownTopicRetries(-1),
+		kgo.MetadataMinAge(100 * time.Millisecond), // by default, a client may need five seconds to find a new leader
+	}
+	cl, err := kgo.NewClient(append(usual, opts...)...)
 	if err != nil {
 		c.t.Fatal(err)
 	}

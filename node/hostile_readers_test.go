@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"fmt"
+	"os"
 	"runtime"
 	"testing"
 	"time"
@@ -64,8 +65,11 @@ func TestClientsThatNeverRead(t *testing.T) {
 // The node closes such connections, whether or not their responses fit into the kernel's buffers. A stalled write
 // has 30 seconds, so this test runs beside others and measures no memory.
 func TestClientsThatNeverReadAreDisconnected(t *testing.T) {
+	if os.Getenv("SEEDLOG_FULL") == "" {
+		t.Skip("NOT TESTED: waits 30 seconds; set SEEDLOG_FULL=1, as .ci/run does")
+	}
 	t.Parallel()
-	clients, sink := testSize(12, 60), newBadClientEvents(t)
+	clients, sink := 60, newBadClientEvents(t)
 	r := startWithLargeRecords(t, &sink.events)
 	defer r.stop()
 	r.sendWithoutReading(clients)

@@ -37,8 +37,8 @@ const stepTimeout = 2 * time.Minute
 
 // TestMain checks for leaked goroutines. It retries, because an exiting goroutine may have to wait for a CPU.
 func TestMain(m *testing.M) {
-	// Run six tests at once even with fewer cores, because the parallel tests mostly wait for their clusters.
-	_ = flag.Set("test.parallel", "6")
+	// Run many tests at once even with fewer cores, because the parallel tests mostly wait for their clusters.
+	_ = flag.Set("test.parallel", fmt.Sprint(testSize(12, 6)))
 	code := m.Run()
 	if code == 0 {
 		err := goleak.Find()
@@ -443,6 +443,7 @@ func breakDir(t *testing.T, path string) {
 // A directory that is unreadable at startup is reported once and stays offline while the others serve. Once
 // the directory is readable again, a restart brings it back online.
 func TestADirectoryThatCannotBeReadIsOfflineFromTheStart(t *testing.T) {
+	t.Parallel()
 	dirs, settings := lostDirs(t)
 	r := start(t, "", settings, nil)
 	r.createTopic("t", 4, nil)

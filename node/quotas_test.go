@@ -21,6 +21,7 @@ func (w *raw) setDefaultQuota(entityType, name string, value float64) {
 }
 
 func TestRequestTimeIsThrottledForAtMostOneWindow(t *testing.T) {
+	t.Parallel()
 	w := withACLs(t, 0)
 	w.setDefaultQuota("client-id", "request_percentage", 1e-9)
 	began := time.Now()

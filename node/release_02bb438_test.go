@@ -86,6 +86,7 @@ func TestOpensDataOfTheSixthRelease(t *testing.T) { testExtendedRelease(t, sixth
 // Release 0.4.0 records a DeleteRecords in the metadata log. Without their checkpoints of the log start offset,
 // the replicas know of the deletion only from that record.
 func TestAppliesDeletionsThatTheFourthReleaseRecorded(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"single", "single-killed"} {
 		t.Run(name, func(t *testing.T) {
 			dir := unpackRelease(t, fourthData, name)

@@ -12,6 +12,7 @@ import (
 )
 
 func TestStreamsTopicsAreNotCreatedAgainRightAfterAFailure(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	q := newWorkQueue(t, dir, map[string]string{"group.streams.max.heartbeat.interval.ms": "40000", "group.streams.heartbeat.interval.ms": "40000"})
 	defer q.stop()
