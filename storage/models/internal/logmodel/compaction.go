@@ -158,6 +158,7 @@ type keyedModel struct {
 	appending bool       // the last append has not returned, or has failed
 
 	producersExpired bool // see compactAsKafka
+	pointLost        bool // the recovery point was lost, and the log has not loaded since
 }
 
 // inherit fills an empty log with messages of formats 0 and 1, as a follower of Kafka gets them. They have no leader

@@ -10,6 +10,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/sim/model"
 	"seedlog/storage"
+	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
@@ -171,7 +172,11 @@ func (k *keyedModel) playLoss(r lossRound) {
 		k.producersExpired = true
 	}
 	mayLose := func(kind string) bool { return k.m.t.Enabled("lose " + kind) }
-	logtest.Lose(k.m.d, logFolder, k.m.t.Rand, mayLose, func(name string) { k.m.t.Logf("lose %s", name) })
+	k.pointLost = r.Copied
+	logtest.Lose(k.m.d, logFolder, k.m.t.Rand, mayLose, func(name string) {
+		k.m.t.Logf("lose %s", name)
+		k.pointLost = k.pointLost || name == checkpoint.RecoveryPointFile || name == layout.NewLogMarker
+	})
 	if r.Copied {
 		logtest.LoseAll(k.m.d, logFolder)
 	}

@@ -3,10 +3,13 @@ package logmodel
 // This file keeps the log of a keyedModel open while disk calls fail.
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 
 	"seedlog/clock/task"
 	"seedlog/storage"
+	"seedlog/storage/checkpoint"
 )
 
 // session is the open log of a [keyedModel] in one simulated process.
@@ -22,17 +25,40 @@ type session struct {
 
 // load opens or creates the log. It starts again after each failure.
 func (s *session) load() {
+	var refused bool
 	load := func() {
 		s.dir = s.m.openDir(s.t, s.env, logDir)
-		s.l = must(s.dir.Open(s.t, "a", [16]byte{1}, 0, s.loadCfg))
-		check(s.l.Err())
+		l, err := s.dir.Open(s.t, "a", [16]byte{1}, 0, s.loadCfg)
+		refused = errors.Is(err, storage.ErrCorrupt) && s.mayRefuseTornTail()
+		if !refused {
+			s.l = must(l, err)
+			check(s.l.Err())
+		}
 	}
-	for !s.m.try(s.t, "load", load) || s.l.Err() != nil {
+	for !s.m.try(s.t, "load", load) || refused || s.l.Err() != nil {
 		s.close()
+		if refused {
+			s.restorePoint()
+			refused = false
+		}
 	}
+	s.pointLost = false
 	s.l.SetConfig(s.cfg)
 	s.adoptEnd(s.l.LogEndOffset())
 	check(s.l.Survey(s.t)) // a failed read may have made a segment suspect
+}
+
+// mayRefuseTornTail reports whether a failed sync may have torn the tail of a log that has no recovery point. Recovery
+// cannot tell that from damage to synced records, so it keeps the bytes and leaves the log offline.
+func (k *keyedModel) mayRefuseTornTail() bool {
+	return k.pointLost && k.m.mayLoseUnsynced && len(k.unsynced) > 0
+}
+
+// restorePoint stores the end of the synced records as the recovery point. The log must then load with all of them.
+func (k *keyedModel) restorePoint() {
+	k.m.t.Logf("restore the recovery point")
+	k.m.d.WriteFile(logDir+"/"+checkpoint.RecoveryPointFile, fmt.Appendf(nil, "0\n1\na 0 %d\n", k.unsynced[0].end))
+	k.pointLost = false
 }
 
 func (s *session) close() {
