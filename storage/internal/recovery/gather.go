@@ -127,6 +127,7 @@ func (c *contents) readDurableEnd(t *task.T, e *decision.Evidence) error {
 			return err
 		}
 		e.Tail = decision.Tail{Offset: tail.Offset, Invalid: tail.Pos < c.segments[n-1].Size(), WholeBatch: tail.WholeBatch}
+		e.Tail.Jump = decision.Jump{Expected: tail.GapFrom, Base: tail.GapTo, End: tail.Offset, Next: -1}
 	}
 	if !c.has(layout.SegmentPointFile) {
 		return nil

@@ -15,6 +15,8 @@ import (
 type Tail struct {
 	Offset, Pos int64
 	WholeBatch  bool // the tail may start with a batch that is complete but corrupt
+	// GapFrom and GapTo are the offsets that are skipped directly before the last intact batch, or both 0.
+	GapFrom, GapTo int64
 }
 
 // FindTail returns where the segment's last intact batch ends. After a bad batch, it searches for the next
@@ -39,7 +41,11 @@ func (s *Segment) FindTail(t *task.T) (tail Tail, err error) {
 			}
 			switch {
 			case err == nil && follows:
-				tail, pos = Tail{Offset: b.NextOffset(), Pos: b.End()}, b.End()-1
+				next := Tail{Offset: b.NextOffset(), Pos: b.End()}
+				if pos == tail.Pos && b.Magic == record.MagicV2 && b.BaseOffset > tail.Offset {
+					next.GapFrom, next.GapTo = tail.Offset, b.BaseOffset
+				}
+				tail, pos = next, b.End()-1
 			case err != nil && !errors.Is(err, ErrBadBatch):
 				return err
 			}

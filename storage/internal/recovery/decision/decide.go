@@ -123,6 +123,12 @@ func (p *Plan) inferPoint() int64 {
 	if p.Tail.Invalid && notTorn {
 		return max(reached, p.Tail.Offset+1)
 	}
+	// The CRC does not cover the base offset. If that of the last batch is damaged, the point is where the batch
+	// should end, so that the scan finds the damage as it does with a stored point.
+	j, compacted := p.Tail.Jump, p.Compact || p.Cleaned > 0
+	if !compacted && oneBitApart(j.Base, j.Expected) && !p.Accepts(j) {
+		return j.Expected + j.End - j.Base
+	}
 	return p.Tail.Offset
 }
 

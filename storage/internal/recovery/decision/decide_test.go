@@ -99,7 +99,7 @@ func TestDecide(t *testing.T) {
 		{"no recovery point", noPoint, 27, "start=0 point=27 inferred"},
 		{"no recovery point, and a torn write", all(noPoint, func(e *Evidence) { e.Tail.Invalid = true }), 27, "start=0 point=27 inferred"},
 		{"no recovery point, and a corrupt batch",
-			all(noPoint, func(e *Evidence) { e.Tail = Tail{27, true, true} }), 27, "start=0 point=28 inferred damaged=[27,28)"},
+			all(noPoint, func(e *Evidence) { e.Tail = Tail{Offset: 27, Invalid: true, WholeBatch: true} }), 27, "start=0 point=28 inferred damaged=[27,28)"},
 		{"no recovery point, and a later snapshot",
 			all(noPoint, func(e *Evidence) { e.Tail.Invalid, e.Snapshots = true, []int64{30} }), 27, "start=0 point=30 inferred damaged=[27,30)"},
 		{"no recovery point yet", isNew, 3, "start=0 point=0"},

@@ -87,6 +87,7 @@ type Tail struct {
 	Offset     int64 // the offset after that batch
 	Invalid    bool  // more bytes follow
 	WholeBatch bool  // they may begin with a batch that is complete but corrupt
+	Jump       Jump  // describes that batch if it follows an offset gap; otherwise Base equals Expected
 }
 
 // Traces says which of the files that only Seedlog writes are in the folder.
