@@ -13,6 +13,7 @@ import (
 	"seedlog/node/internal/bucket"
 	"seedlog/node/internal/tiering"
 	"seedlog/node/internal/tiering/remotelog"
+	"seedlog/storage/record"
 )
 
 // windowShare limits the downloads that are running or waiting for their turn to this fraction of all bytes, plus one
@@ -120,11 +121,11 @@ func (d *downloader) schedule() []rebuild.Download {
 
 // split finds the intact batches in the bytes of a damaged extent.
 func (d *downloader) split(it rebuild.Item, data []byte) {
-	minEpoch := int32(0)
+	previousEpoch := int32(record.NoLeaderEpoch)
 	if it.Extent > 0 {
-		minEpoch = d.logs[it.Log][it.Extent-1].LastEpoch
+		previousEpoch = d.logs[it.Log][it.Extent-1].LastEpoch
 	}
-	parts := rebuild.Split(d.logs[it.Log][it.Extent], data, minEpoch)
+	parts := rebuild.Split(d.logs[it.Log][it.Extent], data, previousEpoch)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.splits[it] = parts

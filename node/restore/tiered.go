@@ -14,6 +14,7 @@ import (
 	"seedlog/node/internal/bucket"
 	"seedlog/node/internal/tiering/remotelog"
 	"seedlog/node/internal/tiering/salvage"
+	"seedlog/storage/record"
 )
 
 // verifiedBytes is the size up to which a restore always reads and checks all tiered records. Above that size it
@@ -203,7 +204,7 @@ func (r extentReader) read(t *task.T, offsets salvage.Range, visit func(salvage.
 			e := extents[it.Extent]
 			parts, data := []catalog.Extent{e}, verified[i]
 			if e.Stale {
-				parts, data = rebuild.Split(e, damaged[i], 0), damaged[i]
+				parts, data = rebuild.Split(e, damaged[i], record.NoLeaderEpoch), damaged[i]
 			}
 			for _, part := range parts {
 				if !part.Stale && !visit(salvage.Range{From: part.Base, To: part.End}, data[part.Pos-e.Pos:][:part.Bytes]) {

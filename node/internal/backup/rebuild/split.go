@@ -12,17 +12,18 @@ type foundBatch struct {
 }
 
 // Split divides an extent whose bytes fail their checksum into intact parts and damaged parts. The damaged
-// parts have Stale set. data holds the extent's bytes, and may end early. minEpoch is the leader epoch of the
-// log before the extent.
+// parts have Stale set. data holds the extent's bytes, and may end early. previousEpoch is the leader epoch of the
+// log before the extent, or record.NoLeaderEpoch if that is unknown.
 //
 // A batch's own checksum does not cover its base offset and leader epoch. Split therefore keeps a batch only
 // if those fields fit between the neighboring batches.
-func Split(e catalog.Extent, data []byte, minEpoch int32) (parts []catalog.Extent) {
+func Split(e catalog.Extent, data []byte, previousEpoch int32) (parts []catalog.Extent) {
 	batches, bytes := scan(data)
 	// If all batches have valid checksums, the damage is in a field that those checksums do not cover, such as a
-	// base offset. A gap between offsets may then be that damage rather than the result of compaction.
-	gapsAllowed := bytes < int(e.Bytes)
-	next, pos := e.Base, 0
+	// base offset. A gap between offsets may then be that damage rather than the result of compaction. So may a leader
+	// epoch that neither neighbor has.
+	damageFound := bytes < int(e.Bytes)
+	next, pos, minEpoch := e.Base, 0, max(previousEpoch, 0)
 	lose := func(end int64) {
 		if end > next {
 			parts = append(parts, catalog.Extent{Base: next, End: end, Pack: e.Pack, MaxTimestamp: record.NoTimestamp, LastEpoch: minEpoch, Stale: true})
@@ -30,17 +31,20 @@ func Split(e catalog.Extent, data []byte, minEpoch int32) (parts []catalog.Exten
 		}
 	}
 	for i, b := range batches {
-		limit, maxEpoch := e.End, e.LastEpoch
+		limit, nextEpoch := e.End, e.LastEpoch
 		if i+1 < len(batches) {
-			limit, maxEpoch = batches[i+1].BaseOffset, min(max(batches[i+1].LeaderEpoch, minEpoch), e.LastEpoch)
+			limit, nextEpoch = batches[i+1].BaseOffset, batches[i+1].LeaderEpoch
 		}
+		maxEpoch := min(max(nextEpoch, minEpoch), e.LastEpoch)
+		epochTrusted := damageFound || b.LeaderEpoch == previousEpoch || b.LeaderEpoch == nextEpoch || b.LeaderEpoch == e.LastEpoch
+		previousEpoch = b.LeaderEpoch
 		adjoinsPrevious, afterGap := b.BaseOffset == next, b.BaseOffset > next
 		adjoinsNext := b.NextOffset() == limit && (afterGap || b.pos == 0)
 		betweenGaps := afterGap && b.NextOffset() < limit
-		placed := adjoinsPrevious || adjoinsNext || gapsAllowed && betweenGaps
+		placed := adjoinsPrevious || adjoinsNext || damageFound && betweenGaps
 		endFits := next < b.NextOffset() && b.NextOffset() <= e.End
 		epochFits := minEpoch <= b.LeaderEpoch && b.LeaderEpoch <= maxEpoch
-		if !placed || !endFits || !epochFits {
+		if !placed || !endFits || !epochFits || !epochTrusted {
 			continue
 		}
 		if b.pos > pos {
@@ -61,7 +65,7 @@ func Split(e catalog.Extent, data []byte, minEpoch int32) (parts []catalog.Exten
 
 // IntactBytes returns the size of the batches that Split keeps.
 func IntactBytes(e catalog.Extent, data []byte) (bytes uint32) {
-	for _, part := range Split(e, data, 0) {
+	for _, part := range Split(e, data, record.NoLeaderEpoch) {
 		bytes += part.Bytes
 	}
 	return bytes

@@ -33,3 +33,29 @@ func TestAFlippedBitLosesOnlyItsBatch(t *testing.T) {
 		}
 	}
 }
+
+// A log's first extent may continue a remote log, whose last epoch Split does not know.
+func TestADamagedEpochIsNotKeptInAFirstExtent(t *testing.T) {
+	for _, epoch := range []int32{4, 7} {
+		var data []byte
+		for base := int64(10); base < 14; base++ {
+			at := len(data)
+			data, _ = record.AppendBatch(data, record.NewOptions(base), nil, record.Record{})
+			record.Stamp(data[at:], base, epoch)
+		}
+		extent := catalog.Extent{Base: 10, End: 14, Pack: 1, Bytes: uint32(len(data)), LastEpoch: epoch}
+		for bit := range 8 * len(data) {
+			damaged, kept := slices.Clone(data), 0
+			damaged[bit/8] ^= 1 << (bit % 8)
+			for _, p := range Split(extent, damaged, record.NoLeaderEpoch) {
+				if !bytes.Equal(damaged[p.Pos:][:p.Bytes], data[p.Pos:][:p.Bytes]) {
+					t.Fatalf("epoch %d, bit %d: the damage is kept in %+v", epoch, bit, p)
+				}
+				kept += int(p.Bytes)
+			}
+			if kept < len(data)/2 {
+				t.Fatalf("epoch %d, bit %d: more is lost than the damaged batch and the one before it", epoch, bit)
+			}
+		}
+	}
+}
