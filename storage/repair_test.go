@@ -366,3 +366,15 @@ func TestSalvageTakesNoValueForABatch(t *testing.T) {
 		expect("given up", must(Salvage(tk, env, l.Path(), false))[0].Damage, Damage{20, 23})
 	})
 }
+
+// A truncation reads the first batch only for its timestamp. Damage there must not fail the directory.
+func TestATruncationLeavesADamagedFirstBatchToTheRepair(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(t *task.T, env Env) {
+		l := newReplica(t, env, 1)
+		must(l.Append(t, 3, numberedBatch(20), Client))
+		m.rot(l, 0, 9, 1) // the batch's length
+		check(l.TruncateTo(t, 20))
+		expect("damage", fmt.Sprint(findDamage(t, l)), fmt.Sprint([]Damage{{0, 1}}))
+	})
+}

@@ -85,7 +85,8 @@ func (s *Segment) reindex(t *task.T, kept keptIndexes, intervalBytes int32) erro
 	if s.Size() == 0 {
 		s.createdMs = t.UnixMilli()
 	} else if kept.last.Position > 0 {
-		if err := s.Resume(t); err != nil {
+		// Resume reads the first batch, which the caller has not verified. Without its timestamp, the segment ages by the clock.
+		if err := s.Resume(t); err != nil && !IsDamage(err) {
 			return err
 		}
 	}
