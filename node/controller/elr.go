@@ -98,13 +98,25 @@ func (c *change) lastKnown(leader int32) (list []int32) {
 	// replacedBroker has lost its log, so list all other replicas ahead of it: their logs may be longer.
 	if leader < 0 && slices.Contains(list, c.replacedBroker) {
 		for _, b := range c.replicas {
-			if c.acceptable(b) || lastMemberInDoubt(p) || !neverHadLog(p, b) { // the election waits for every member, even a dead one
+			awaited := lastMemberInDoubt(p) || !neverHadLog(p, b) && !c.othersSuffice() // the election waits for every member, even a dead one
+			if c.acceptable(b) || awaited {
 				add(b)
 			}
 		}
 		list = append(without(list, c.replacedBroker), c.replacedBroker)
 	}
 	return list
+}
+
+// othersSuffice reports whether an election can do without the replicas that are down, although replacedBroker has
+// reported a new directory. A broker that sends log reports does that only for a log that it has found, such as the source
+// of a move to a directory that has failed. At worst that log is an old copy, so the rule of awaitAllReplicas applies:
+// another replica must be known to have had all committed records.
+func (c *change) othersSuffice() bool {
+	p := c.partition
+	dir, _ := p.Dir(c.replacedBroker)
+	foundLog := dir != meta.DirLost && !c.sendsNoReports(c.replacedBroker)
+	return foundLog && len(without(slices.Concat(p.ELR, p.LastKnownELR), c.replacedBroker)) > 0
 }
 
 // elrBegins returns the records to write when the ELR feature is enabled. The feature requires the same

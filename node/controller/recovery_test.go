@@ -375,3 +375,18 @@ func TestNoIncompleteReplicaIsElectedBesideAnUnusableLog(t *testing.T) {
 		o.wantLeader(1) // it was out of sync, but has all that broker 2 has
 	})
 }
+
+// Broker 3 was moving its log to a directory that failed, and reports the source again. Broker 1 does not return.
+func TestAFailedMoveWaitsForADeadReplicaOnlyIfNoOtherWasComplete(t *testing.T) {
+	for inSync, want := range map[string]int32{"2": 2, "1": -1} {
+		o := newOutage(t, minISR(inSync), nil)
+		for _, dir := range []meta.UUID{{8, 3}, o.state.image.Broker(3).LogDirs[0]} {
+			records, _ := o.state.assignDir(3, dir, o.state.image.Topic("t").ID, 0)
+			o.append(records)
+		}
+		o.restart(3, 4, 8)
+		o.restart(2, 4, 9)
+		o.wait()
+		o.wantLeader(want)
+	}
+}
