@@ -378,3 +378,24 @@ func TestATruncationLeavesADamagedFirstBatchToTheRepair(t *testing.T) {
 		expect("damage", fmt.Sprint(findDamage(t, l)), fmt.Sprint([]Damage{{0, 1}}))
 	})
 }
+
+// Unlike machine.rot, FlipBits leaves the segment in the page cache.
+func TestATruncationLeavesCachedDamageToTheRepair(t *testing.T) {
+	for batch := range int64(20) {
+		m := newMachine(t, 1)
+		m.boot(func(t *task.T, env Env) {
+			l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{SegmentBytes: 1 << 20, IndexIntervalBytes: 1000}))
+			for range 20 {
+				must(l.Append(t, 0, plainBatch(), Client))
+			}
+			check(l.Flush(t))
+			m.d.FlipBits(layout.SegmentName(lossFolder, 0, layout.LogSuffix), batch*int64(len(plainBatch()))+9, 1) // the batch's length
+			err := l.TruncateTo(t, 18)
+			ensure(err == nil || batch < 18 && errors.Is(err, ErrCorrupt), "batch %d: %v", batch, err)
+			check(errors.Join(l.Err(), l.Dir().Err()))
+			if batch < 18 {
+				expect("damage", fmt.Sprint(findDamage(t, l)), fmt.Sprint([]Damage{{batch, batch + 1}}))
+			}
+		})
+	}
+}

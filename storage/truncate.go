@@ -476,12 +476,16 @@ func (w *writer) checkBeforeCut(t *task.T, segs []*segment.Segment, offset int64
 		return nil
 	}
 	first := max(segment.Floor(segs, min(offset, w.HighWatermark())), 0)
-	for _, s := range segs[first : segment.Floor(segs, offset)+1] {
-		if s.Base >= offset || !s.Doubtful() && s.Cached(t, 0, s.Size()) {
+	last := segment.Floor(segs, offset)
+	for _, s := range segs[first : last+1] {
+		cached := !s.Doubtful() && s.Cached(t, 0, s.Size())
+		if s.Base >= offset || cached && s != segs[last] {
 			continue
 		}
 		from := s.Base
-		if !s.Doubtful() && w.canUndo(t, segs, offset) { // then only the indexes are rebuilt
+		// With an undo, only the indexes are rebuilt. The batches that they need are verified even in a cached segment,
+		// because read-ahead caches damaged bytes too, and meeting those later would fail the directory.
+		if !s.Doubtful() && w.canUndo(t, segs, offset) || cached {
 			from = s.TruncationReadsFrom(t, offset)
 		}
 		err := w.folder.WalkVerified(t, s, from, new([]byte), func(_ *segment.Scanner, b *segment.Batch) (bool, error) { return b.NextOffset() < offset, nil })
