@@ -109,8 +109,8 @@ func (c *change) lastKnown(leader int32) (list []int32) {
 }
 
 // othersSuffice reports whether an election can do without the replicas that are down, although replacedBroker has
-// reported a new directory. A broker that sends log reports does that only for a log that it has found, such as the source
-// of a move to a directory that has failed. At worst that log is an old copy, so the rule of awaitAllReplicas applies:
+// reported a new directory. A broker that sends log reports does that only for a log that it has found or fetched, such as
+// the source of a failed move. At worst that log is an old copy, so the rule of awaitAllReplicas applies:
 // another replica must be known to have had all committed records.
 func (c *change) othersSuffice() bool {
 	p := c.partition

@@ -176,8 +176,10 @@ func (p *Producer) mayBeForgotten(b *batch) bool {
 // mayHaveLeftLocalLog reports whether tiering or a DeleteRecords may have removed a stored batch from the segments
 // that the leader searches.
 func (p *Producer) mayHaveLeftLocalLog(b *batch) bool {
+	send := b.sends[0]
+	lowest := p.History.lowestOffset(send)
 	deletes := func(op *contract.Op) bool {
-		return op.Kind == contract.Delete && op.Partition == b.sends[0].Partition && op.Call >= b.sends[0].Call
+		return op.Kind == contract.Delete && op.Partition == send.Partition && op.Call >= send.Call && op.Offset > lowest
 	}
 	return slices.ContainsFunc(p.History.ops, deletes) || p.Env.Rec.TopicConfigs(b.queue.Topic.Name)["remote.storage.enable"] == "true"
 }
