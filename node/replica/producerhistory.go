@@ -241,8 +241,8 @@ func (p *Partition) askISR(t *task.T, reg partition.Registration, request func(*
 }
 
 // searchRetried asks the ISR for a producer's last batches, if this replica may have forgotten the given one with a
-// lost snapshot and has not found it in its log. It reports whether the append should be tried again. If not, and a
-// member has not responded, the error is retriable.
+// lost snapshot and has not found it in its log. It reports whether the append should be tried again. If not, the
+// error is retriable while a replica may still remember the batch: one that has not responded, or is out of sync.
 func (p *Partition) searchRetried(t *task.T, epoch int32, batch []byte) (found bool, failure error) {
 	history := storage.ProducerHistory{Log: p.log}
 	below, lacks := history.MayLack(batch)
@@ -250,8 +250,11 @@ func (p *Partition) searchRetried(t *task.T, epoch int32, batch []byte) (found b
 		return false, nil
 	}
 	p.mu.Lock()
-	isr := p.reg.ISR
+	isr, replicas := p.reg.ISR, len(p.reg.Replicas)-p.reg.Adding
 	p.mu.Unlock()
+	if len(isr) < replicas {
+		failure = fmt.Errorf("%w: waiting for the producer state of a replica that is out of sync", producer.ErrUnconfirmed)
+	}
 	h, _ := record.ParseHeader(batch) // MayLack has parsed it
 	q := producersync.Query{
 		Topic: p.topic, TopicID: p.key.Topic, Partition: p.key.Partition, LeaderEpoch: epoch, Offset: below, Excerpt: true, ProducerID: h.ProducerID,

@@ -225,7 +225,7 @@ func retriesAfterLostSnapshots(r *harness.Run) {
 		s.Stop(4)
 		s.restartWithout(5, ".producers") // the remaining .snapshot file has only the producer's last batch
 		s.AwaitLeader(s.topic, 5)
-		s.send(5, -1, 4, kerr.OutOfOrderSequenceNumber) // its segment is deleted
+		s.send(5, -1, 4, kerr.NotEnoughReplicas) // its segment is deleted, and only node 4 remembers it
 		s.Start(4)
 		s.AwaitISR(s.topic, 2)
 		s.Wait(time.Second)
