@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 # The severity of each kind of fault: the application sees errors, must replace its producer, or is misled.
 SEVERITY = {
-    "node down": 0,  # a client reports that the stopped node refuses connections; that depends only on which request was next
+    "node down": 0,  # a client reports that it cannot reach the stopped node; that depends only on which request was next
     "errors": 1,
     "stopped": 2,
     "lost": 3,
@@ -18,6 +18,9 @@ SEVERITY = {
     "partly committed": 3,
     "never sent": 3,
 }
+# How clients say that a node does not answer. The last ones may also mean that a running node has closed a connection.
+REFUSED = ("connection refused",)
+UNREACHABLE = (*REFUSED, "run out of available brokers", "broker not connected", "Connection error", "Closed connection")
 Faults = dict[str, str]  # an example of each kind
 
 
@@ -47,19 +50,21 @@ class Promises:
     orders_sends: bool = True  # sends that are in flight together keep their order
 
 
-def judge(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promises) -> Faults:
+def judge(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promises, node_stops: bool = False) -> Faults:
     """Returns the faults of one producer. Stored has each partition's committed records in the order of the log."""
     found: dict[str, list[str]] = defaultdict(list)
-    for kind, example in (*_availability(rounds), *_contents(rounds, stored, promises), *_order(rounds, stored, promises)):
+    for kind, example in (*_availability(rounds, node_stops), *_contents(rounds, stored, promises), *_order(rounds, stored, promises)):
         found[kind].append(example)
     return {kind: f"{found[kind][0]} (1 of {len(found[kind])})" for kind in SEVERITY if kind in found}
 
 
-def _availability(rounds: Sequence[Round]) -> Iterator[tuple[str, str]]:
+def _availability(rounds: Sequence[Round], node_stops: bool) -> Iterator[tuple[str, str]]:
     failed = [r for r in rounds if r.errors or set(r.acked) != set(r.values)]
     for r in failed:
-        kind = "node down" if r.errors and all("connection refused" in e for e in r.errors) else "errors"
-        yield "stopped" if failed[-1] is rounds[-1] else kind, r.errors[0] if r.errors else "a record without an outcome"
+        errors = r.errors or ["a record without an outcome"]
+        unexplained = [e for e in errors if not any(text in e for text in (UNREACHABLE if node_stops else REFUSED))]
+        kind = "errors" if unexplained else "node down"
+        yield "stopped" if failed[-1] is rounds[-1] else kind, (unexplained or errors)[0]
 
 
 def _contents(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promises) -> Iterator[tuple[str, str]]:

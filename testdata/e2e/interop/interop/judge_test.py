@@ -50,6 +50,11 @@ class JudgeTest(unittest.TestCase):
             with self.subTest(rounds=rounds, log=log, promises=promises):
                 self.assertEqual(list(judge(rounds, [Stored(0, *record) for record in enumerate(log)], promises)), kinds)
 
+    def test_a_closed_connection_is_a_fault_unless_the_node_stops(self) -> None:
+        rounds, stored = [Round([[1]], errors=["Closed connection"]), acked([2])], [Stored(0, 0, 2)]
+        self.assertEqual(list(judge(rounds, stored, PLAIN)), ["errors"])
+        self.assertEqual(list(judge(rounds, stored, PLAIN, node_stops=True)), ["node down"])
+
     def test_partitions_have_no_common_order(self) -> None:
         self.assertEqual(judge([acked([1]), acked([2])], [Stored(0, 0, 2), Stored(1, 0, 1)], PLAIN), {})
 

@@ -166,7 +166,8 @@ def case(r: Run) -> None:
     A `read_committed` consumer reads the topics, and its records are compared with what each producer was told. There are three levels of faults:
     *errors*, after which the producer continues; a producer that has *stopped*, because it fails or hangs for a minute; and records that are
     *lost*, *duplicated*, *reordered*, at a *wrong offset*, *aborted but visible* or *partly committed*.
-    A refused connection to the stopped node is no fault, if the producer continues. franz-go, for example, reports one if its next request ends a transaction.
+    A failed connection to the stopped node is no fault, if the producer continues. franz-go, for example, reports one if its next request ends a transaction.
+    KafkaJS cannot continue after that, so its driver then creates a new producer.
     A check fails if a mode reaches a higher level on Seedlog than on Kafka. The result names every fault of both.
     """
     parts = r.select([c.name for c in CLIENTS] + [e.name for e in EVENTS]) if r.parts else QUICK if r.quick else []
@@ -216,7 +217,7 @@ def go_through(event: Event, clients: list[Client], nodes: list[Node]) -> Cells:
     print(f"-- {event.name} on {broker}: {sum(map(len, stored.values()))} records in {time.monotonic() - began:.0f} s", flush=True)
     result = {}
     for ledger, (client, mode) in zip(ledgers, cells.values(), strict=True):
-        faults = judge(ledger.rounds, stored[ledger.topic], client.promises)
+        faults = judge(ledger.rounds, stored[ledger.topic], client.promises, node_stops=event.cause is restart)
         result[client.name, mode] = Cell(ledger.version, faults)
         for kind, example in faults.items():
             print(f"   {client.name}, {mode}: {kind}: {example[:300]}", flush=True)

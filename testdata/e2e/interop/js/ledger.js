@@ -25,9 +25,20 @@ function createPartitioner() {
   };
 }
 
+let lookupError = "";
+
+/**
+ * Notes why a search for the coordinator has failed. KafkaJS only logs that.
+ * @param {import("kafkajs").LogEntry} entry
+ */
+function noteLookupError({ log }) {
+  if (log.message === "Tried to find group coordinator") lookupError = String(log.error);
+}
+
 /** @param {unknown} error */
 function describe(error) {
-  return JSON.stringify(String(error));
+  const text = String(error);
+  return JSON.stringify(text.endsWith("Failed to find group coordinator") ? `${text}: ${lookupError}` : text);
 }
 
 /**
@@ -54,9 +65,10 @@ async function send(sender, records) {
 }
 
 async function main() {
-  const kafka = new Kafka({ brokers: brokers.split(","), logLevel: logLevel.NOTHING, retry });
+  const kafka = new Kafka({ brokers: brokers.split(","), logLevel: logLevel.DEBUG, logCreator: () => noteLookupError, retry });
   const idempotent = process.env.LEDGER_IDEMPOTENT !== "false";
-  const producer = kafka.producer({ idempotent, transactionalId, createPartitioner, retry });
+  const options = { idempotent, transactionalId, createPartitioner, retry };
+  let producer = kafka.producer(options);
   await producer.connect();
   console.log(`ok ${version}`);
   /** @type {import("kafkajs").Transaction | undefined} */
@@ -70,7 +82,14 @@ async function main() {
       else await Promise.all(sends.map((records) => send(transaction ?? producer, records)));
       console.log("ok");
     } catch (error) {
-      console.log(`error ${describe(error)}`);
+      const text = describe(error);
+      if (/Connection error|Closed connection/.test(text)) {
+        // KafkaJS does not retry the end of a transaction, and then refuses every later one.
+        transaction = undefined;
+        producer = kafka.producer(options);
+        await producer.connect();
+      }
+      console.log(`error ${text}`);
     }
   }
   process.exit();
