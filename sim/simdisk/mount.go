@@ -187,9 +187,6 @@ func (m *Mount) Open(t *task.T, path string, mode disk.Mode) (disk.File, error) 
 		if err != nil {
 			return err
 		}
-		if n.hidden() {
-			return disk.ErrNotExist
-		}
 		n.open++
 		f = &file{m: m, n: n, path: path, writable: mode != disk.Read}
 		m.files = append(m.files, f)
@@ -208,6 +205,10 @@ func (m *Mount) openNode(path string, mode disk.Mode) (*inode, error) {
 	}
 	d := m.d
 	n := d.resolve(path)
+	var hidden *inode
+	if n.hidden() {
+		hidden, n = n, nil
+	}
 	switch {
 	case n != nil && n.isDir:
 		return nil, disk.ErrIsDir
@@ -227,6 +228,9 @@ func (m *Mount) openNode(path string, mode disk.Mode) (*inode, error) {
 		}
 		if err := d.mayCreate(path); err != nil {
 			return nil, err
+		}
+		if hidden != nil {
+			d.unlink(dir, name, hidden)
 		}
 		n = d.newInode(false)
 		n.mtime = m.rt.UnixMilli()

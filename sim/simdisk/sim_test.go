@@ -215,3 +215,13 @@ func TestSparseFilesCostNothing(t *testing.T) {
 		}
 	})
 }
+
+func TestAHiddenFileCanBeCreatedAgain(t *testing.T) {
+	m := newMachine(t, 1, Config{})
+	m.d.WriteFile("/data/f", []byte("old"))
+	m.d.Hide("/data/f")
+	m.boot(t, func(t *task.T, d *Mount) { must(d.Open(t, "/data/f", disk.Create)) })
+	if size, ok := m.d.Size("/data/f"); !ok || size != 0 {
+		t.Errorf("the new file has %d bytes; it exists: %t", size, ok)
+	}
+}
