@@ -8,6 +8,7 @@ package refused
 import (
 	"encoding/binary"
 	"hash/fnv"
+	"math"
 	"time"
 
 	"seedlog/clock"
@@ -36,7 +37,18 @@ type Batches struct {
 
 type refusal struct {
 	sequence, next int32 // the base sequences of the batch and of its successor
-	until          clock.Instant
+	// furthest is the base sequence after the latest of the refused batches. It differs from next if the client has
+	// retried an earlier batch before it read the other errors.
+	furthest int32
+	// retried means that such a retry has arrived. The refusal then counts only if the retry is refused too.
+	retried bool
+	until   clock.Instant
+}
+
+// reachesBeyond reports whether a later batch than h was refused.
+func (r refusal) reachesBeyond(h *record.Header) bool {
+	distance := record.SubSequence(r.furthest, h.LastSequence())
+	return 1 < distance && distance < math.MaxInt32/2
 }
 
 // Holds reports whether there are refusals, possibly expired ones.
@@ -50,12 +62,17 @@ func (b *Batches) Add(p Partition, h *record.Header, until clock.Instant) {
 	if b.last == nil || len(b.last) >= batchesMax {
 		b.last = map[uint64]refusal{}
 	}
-	b.last[key(p, h)] = refusal{h.BaseSequence, record.AddSequence(h.LastSequence(), 1), until}
+	k, next := key(p, h), record.AddSequence(h.LastSequence(), 1)
+	r := refusal{sequence: h.BaseSequence, next: next, furthest: next, until: until}
+	if old, ok := b.last[k]; ok && old.reachesBeyond(h) {
+		r.furthest = old.furthest
+	}
+	b.last[k] = r
 	b.until = max(b.until, until)
 }
 
-// Before returns the base sequence of the refused batch that h directly follows. In any case it forgets
-// the last refusal of h's producer in p.
+// Before returns the base sequence of the last refused batch, if h directly follows that or the latest refused
+// batch. In any case the refusal does not count again.
 func (b *Batches) Before(p Partition, h *record.Header, now clock.Instant) (sequence int32, ok bool) {
 	if now >= b.until {
 		b.last = nil
@@ -63,7 +80,15 @@ func (b *Batches) Before(p Partition, h *record.Header, now clock.Instant) (sequ
 	k := key(p, h)
 	r, ok := b.last[k]
 	delete(b.last, k)
-	return r.sequence, ok && r.next == h.BaseSequence && now < r.until
+	if !ok || now >= r.until {
+		return 0, false
+	}
+	follows := !r.retried && (h.BaseSequence == r.next || h.BaseSequence == r.furthest)
+	if r.reachesBeyond(h) {
+		r.retried = true
+		b.last[k] = r
+	}
+	return r.sequence, follows
 }
 
 // key is a hash, so that the memory does not depend on the length of topic names. A collision costs at

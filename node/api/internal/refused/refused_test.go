@@ -50,3 +50,23 @@ func TestRefusalsAreBoundedAndFreed(t *testing.T) {
 		t.Error("expired refusals are kept")
 	}
 }
+
+// A Java producer retries its oldest batch, and may send a new one before it has read the errors of those in between.
+func TestARefusedRetryKeepsTheLaterRefusals(t *testing.T) {
+	batch := func(sequence int32) *record.Header { return &record.Header{ProducerID: 7, BaseSequence: sequence} }
+	for _, c := range []struct{ reachesReplica, refused bool }{{false, true}, {true, true}, {true, false}} {
+		var b Batches
+		for sequence := range int32(3) {
+			b.Add(Partition{}, batch(sequence), 100)
+		}
+		if c.reachesReplica {
+			b.Before(Partition{}, batch(0), 0)
+		}
+		if c.refused {
+			b.Add(Partition{}, batch(0), 100)
+		}
+		if sequence, ok := b.Before(Partition{}, batch(3), 0); ok != c.refused || ok && sequence != 0 || b.Holds() {
+			t.Errorf("%+v: got %d, %t; refusals are left: %t", c, sequence, ok, b.Holds())
+		}
+	}
+}
