@@ -5,9 +5,13 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from sequences import Batch, out_of_order, reused
+
 # The severity of each kind of fault: the application sees errors, must replace its producer, or is misled.
 SEVERITY = {
     "node down": 0,  # a client reports that it cannot reach the stopped node; that depends only on which request was next
+    "refused for a wrong sequence": 0,  # for this kind and the next, the client's own batches prove that the broker had no choice
+    "lost by a reused sequence": 0,
     "errors": 1,
     "stopped": 2,
     "lost": 3,
@@ -21,6 +25,9 @@ SEVERITY = {
 # How clients say that a node does not answer. The last ones may also mean that a running node has closed a connection.
 REFUSED = ("connection refused",)
 UNREACHABLE = (*REFUSED, "run out of available brokers", "broker not connected", "Connection error", "Closed connection")
+# Sarama opens its circuit breaker after three failed searches for a leader.
+STOPPING = (*UNREACHABLE, "circuit breaker is open")
+OUT_OF_ORDER = "out of order sequence number"
 Faults = dict[str, str]  # an example of each kind
 
 
@@ -38,6 +45,8 @@ class Round:
     transaction: str | None = None  # committed, aborted or unknown
     acked: dict[int, tuple[int, int]] = field(default_factory=dict)  # partition and offset; the offset may be -1
     errors: list[str] = field(default_factory=list)
+    failed: dict[int, str] = field(default_factory=dict)  # the errors that belong to a record
+    batches: list[Batch] = field(default_factory=list)  # in the order of sending, if the driver reports them
 
     @property
     def values(self) -> list[int]:
@@ -48,27 +57,33 @@ class Round:
 class Promises:
     idempotent: bool = True
     orders_sends: bool = True  # sends that are in flight together keep their order
+    keeps_sequences: bool = True  # sequence numbers stay right when a node stops
 
 
 def judge(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promises, node_stops: bool = False) -> Faults:
     """Returns the faults of one producer. Stored has each partition's committed records in the order of the log."""
     found: dict[str, list[str]] = defaultdict(list)
-    for kind, example in (*_availability(rounds, node_stops), *_contents(rounds, stored, promises), *_order(rounds, stored, promises)):
+    batches = [b for r in rounds if not r.transaction for b in r.batches] if node_stops and not promises.keeps_sequences else []
+    failures = _availability(rounds, stored, batches, node_stops)
+    for kind, example in (*failures, *_contents(rounds, stored, batches, promises), *_order(rounds, stored, promises)):
         found[kind].append(example)
     return {kind: f"{found[kind][0]} (1 of {len(found[kind])})" for kind in SEVERITY if kind in found}
 
 
-def _availability(rounds: Sequence[Round], node_stops: bool) -> Iterator[tuple[str, str]]:
+def _availability(rounds: Sequence[Round], stored: Sequence[Stored], batches: Sequence[Batch], node_stops: bool) -> Iterator[tuple[str, str]]:
+    copies = Counter(s.value for s in stored)
     failed = [r for r in rounds if r.errors or set(r.acked) != set(r.values)]
     for r in failed:
         errors = r.errors or ["a record without an outcome"]
-        unexplained = [e for e in errors if not any(text in e for text in (UNREACHABLE if node_stops else REFUSED))]
-        kind = "errors" if unexplained else "node down"
-        yield "stopped" if failed[-1] is rounds[-1] else kind, (unexplained or errors)[0]
+        unexplained = [e for e in errors if not any(text in e for text in (STOPPING if node_stops else REFUSED))]
+        deserved = [e for value, e in r.failed.items() if OUT_OF_ORDER in e and out_of_order(value, copies, batches)]
+        unexplained = list(Counter(unexplained) - Counter(deserved))
+        kind = "errors" if unexplained else "refused for a wrong sequence" if deserved else "node down"
+        yield "stopped" if failed[-1] is rounds[-1] else kind, (unexplained or deserved or errors)[0]
 
 
-def _contents(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promises) -> Iterator[tuple[str, str]]:
-    copies, places = Counter(s.value for s in stored), set(stored)
+def _contents(rounds: Sequence[Round], stored: Sequence[Stored], batches: Sequence[Batch], promises: Promises) -> Iterator[tuple[str, str]]:
+    copies, places = Counter(s.value for s in stored), {(s.partition, s.offset): s.value for s in stored}
     for value in copies.keys() - {value for r in rounds for value in r.values}:
         yield "never sent", f"record {value}"
     for r in rounds:
@@ -84,8 +99,8 @@ def _contents(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promi
             for value, (partition, offset) in r.acked.items():
                 where = f"record {value}, acknowledged at offset {offset} of partition {partition}"
                 if not copies[value]:
-                    yield "lost", where
-                elif offset >= 0 and Stored(partition, offset, value) not in places:
+                    yield "lost by a reused sequence" if reused(value, places.get((partition, offset)), batches) else "lost", where
+                elif offset >= 0 and places.get((partition, offset)) != value:
                     yield "wrong offset", where
 
 

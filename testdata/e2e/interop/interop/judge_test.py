@@ -3,8 +3,10 @@
 import unittest
 
 from judge import Promises, Round, Stored, judge, worse
+from sequences import Batch
 
 PLAIN, AT_LEAST_ONCE, UNORDERED = Promises(), Promises(idempotent=False), Promises(orders_sends=False)
+MISNUMBERS = Promises(keeps_sequences=False)
 
 
 def acked(*sends: list[int], transaction: str | None = None) -> Round:
@@ -50,10 +52,38 @@ class JudgeTest(unittest.TestCase):
             with self.subTest(rounds=rounds, log=log, promises=promises):
                 self.assertEqual(list(judge(rounds, [Stored(0, *record) for record in enumerate(log)], promises)), kinds)
 
-    def test_a_closed_connection_is_a_fault_unless_the_node_stops(self) -> None:
-        rounds, stored = [Round([[1]], errors=["Closed connection"]), acked([2])], [Stored(0, 0, 2)]
-        self.assertEqual(list(judge(rounds, stored, PLAIN)), ["errors"])
-        self.assertEqual(list(judge(rounds, stored, PLAIN, node_stops=True)), ["node down"])
+    def test_an_unavailable_node_is_a_fault_unless_the_node_stops(self) -> None:
+        for error in "Closed connection", "circuit breaker is open":
+            rounds, stored = [Round([[1]], errors=[error]), acked([2])], [Stored(0, 0, 2)]
+            self.assertEqual(list(judge(rounds, stored, PLAIN)), ["errors"])
+            self.assertEqual(list(judge(rounds, stored, PLAIN, node_stops=True)), ["node down"])
+
+    def test_a_loss_is_the_clients_only_if_it_reused_a_sequence(self) -> None:
+        first, second = Batch(0, 7, 1, 0, [1]), Batch(0, 7, 1, 0, [2])
+        for batch, log, kind in [
+            (second, [1], "lost by a reused sequence"),
+            (second, [2], "lost"),  # the broker lost the first record, and used its offset again
+            (second, [], "lost"),
+            (second._replace(partition=1), [1], "lost"),
+            (second._replace(producer_id=8), [1], "lost"),
+            (second._replace(epoch=2), [1], "lost"),
+            (second._replace(sequence=1), [1], "lost"),
+            (second._replace(values=[2, 3]), [1], "lost"),
+        ]:
+            with self.subTest(batch=batch, log=log):
+                rounds = [Round([[1, 2]], acked={1: (0, 0), 2: (0, 0)}, batches=[first, batch])]
+                stored = [Stored(0, *record) for record in enumerate(log)]
+                self.assertEqual(list(judge(rounds, stored, MISNUMBERS, node_stops=True)), [kind])
+                self.assertEqual(list(judge(rounds, stored, MISNUMBERS)), ["lost"])
+                self.assertEqual(list(judge(rounds, stored, PLAIN, node_stops=True)), ["lost"])
+
+    def test_a_refusal_is_the_clients_only_if_its_sequence_was_wrong(self) -> None:
+        error, wrong = "The broker received an out of order sequence number", "refused for a wrong sequence"
+        for epoch, sequence, kind in (0, 0, "errors"), (0, 1, "errors"), (1, 0, "errors"), (0, 2, wrong), (1, 1, wrong):
+            with self.subTest(epoch=epoch, sequence=sequence):
+                batches = [Batch(0, 7, 0, 0, [1]), Batch(0, 7, epoch, sequence, [2])]
+                rounds = [Round([[1, 2]], acked={1: (0, 0)}, errors=[error], failed={2: error}, batches=batches), acked([3])]
+                self.assertEqual(list(judge(rounds, [Stored(0, 0, 1), Stored(0, 1, 3)], MISNUMBERS, node_stops=True)), [kind])
 
     def test_partitions_have_no_common_order(self) -> None:
         self.assertEqual(judge([acked([1]), acked([2])], [Stored(0, 0, 2), Stored(1, 0, 1)], PLAIN), {})

@@ -8,6 +8,7 @@ The producer is idempotent unless $LEDGER_IDEMPOTENT is "false". The driver answ
 
 Each word after "send" is one send, and an empty key is null. The driver starts all the sends without waiting. Before
 it answers, it prints "acked VALUE PARTITION OFFSET" or "failed VALUE MESSAGE" for each record.
+It may also print "batch PARTITION PRODUCER_ID EPOCH SEQUENCE VALUE..." for each batch that it writes to a connection.
 """
 
 import subprocess
@@ -19,6 +20,7 @@ from itertools import count, islice
 from pathlib import Path
 
 from judge import Round
+from sequences import Batch
 from world import HERE, tail
 
 SENDS = {"keyless": 1, "concurrent": 8, "transactional": 2}  # in flight together, by mode
@@ -91,7 +93,10 @@ class Ledger:
             match line.split():
                 case ["acked", value, partition, offset]:
                     r.acked[int(value)] = int(partition), int(offset)
-                case ["failed", _, *message]:
+                case ["batch", partition, producer_id, epoch, sequence, *values]:
+                    r.batches.append(Batch(int(partition), int(producer_id), int(epoch), int(sequence), list(map(int, values))))
+                case ["failed", value, *message]:
+                    r.failed[int(value)] = " ".join(message)
                     r.errors.append(" ".join(message))
                 case ["error", *message]:
                     r.errors.append(" ".join(message))

@@ -60,7 +60,7 @@ CLIENTS = [
     Client("franz-go", ["go/ledger"], [GO, "franz-go"]),
     Client("kafkajs", ["js"], ["env", f"NODE_PATH={WORK}/js/node_modules", "node", "js/ledger.js"], Promises(orders_sends=False)),
     Client("sarama", ["go/ledger"], [GO, "sarama"]),
-    Client("sarama-old", [f"sarama/{OLD_SARAMA}"], [f"{GO}-sarama-{OLD_SARAMA}", "sarama"]),
+    Client("sarama-old", [f"sarama/{OLD_SARAMA}"], [f"{GO}-sarama-{OLD_SARAMA}", "sarama"], Promises(keeps_sequences=False)),
     Client("kafka-go", ["go/ledger"], [GO, "kafka-go"], Promises(idempotent=False)),
     Client("aiokafka", ["python/aiokafka"], [*PYTHON, "aiokafka"]),
     Client("kafka-python", ["python/kafka-python"], [*PYTHON, "kafka-python"]),
@@ -168,6 +168,8 @@ def case(r: Run) -> None:
     *lost*, *duplicated*, *reordered*, at a *wrong offset*, *aborted but visible* or *partly committed*.
     A failed connection to the stopped node is no fault, if the producer continues. franz-go, for example, reports one if its next request ends a transaction.
     KafkaJS cannot continue after that, so its driver then creates a new producer.
+    In the restart, Sarama 1.45 may send wrong sequence numbers, so its driver reports each batch that it sends. If the batches prove that a record was
+    *lost by a reused sequence* or *refused for a wrong sequence*, the result says so, but that fault has no level.
     A check fails if a mode reaches a higher level on Seedlog than on Kafka. The result names every fault of both.
     """
     parts = r.select([c.name for c in CLIENTS] + [e.name for e in EVENTS]) if r.parts else QUICK if r.quick else []

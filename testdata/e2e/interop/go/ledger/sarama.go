@@ -2,6 +2,7 @@ package main
 
 import (
 	"log"
+	"net"
 
 	"github.com/IBM/sarama"
 )
@@ -16,6 +17,8 @@ func openSarama(o options) (producer, error) {
 	c := sarama.NewConfig()
 	c.Version = sarama.MaxVersion
 	c.Net.MaxOpenRequests = 1 // idempotence requires it
+	c.Net.Proxy.Enable = true
+	c.Net.Proxy.Dialer = &tapDialer{net.Dialer{Timeout: c.Net.DialTimeout}}
 	c.Metadata.Retry.Max = retries
 	c.Producer.Idempotent = o.idempotent
 	c.Producer.RequiredAcks = sarama.WaitForAll

@@ -1,0 +1,41 @@
+"""Finds, in the batches that a producer sent, the records that every broker must drop or refuse because of their sequence numbers."""
+
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
+
+
+class Batch(NamedTuple):
+    partition: int
+    producer_id: int
+    epoch: int
+    sequence: int
+    values: list[int]
+
+    @property
+    def span(self) -> tuple[int, int]:
+        return self.sequence, self.sequence + len(self.values)
+
+
+def _last_attempt(value: int, batches: Sequence[Batch]) -> list[Batch]:
+    """Returns the batches of one partition and epoch, up to the last batch that has the record."""
+    for i, last in reversed(list(enumerate(batches))):
+        if value in last.values:
+            return [b for b in batches[: i + 1] if (b.partition, b.producer_id, b.epoch) == (last.partition, last.producer_id, last.epoch)]
+    return []
+
+
+def reused(value: int, holder: int | None, batches: Sequence[Batch]) -> bool:
+    """Reports whether a record was sent as an exact retry of holder, the record that is stored at its acknowledged offset."""
+    match _last_attempt(value, batches):
+        case [*earlier, last]:
+            return any(b.span == last.span and b.values[last.values.index(value)] == holder for b in earlier)
+    return False
+
+
+def out_of_order(value: int, copies: Mapping[int, int], batches: Sequence[Batch]) -> bool:
+    """Reports whether a record's batch neither continued nor repeated the stored batches of its epoch."""
+    match _last_attempt(value, batches):
+        case [*earlier, last]:
+            spans = [b.span for b in earlier if all(map(copies.get, b.values))]
+            return last.span not in spans and last.sequence != max((end for _, end in spans), default=0)
+    return False
