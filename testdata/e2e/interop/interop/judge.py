@@ -25,8 +25,8 @@ SEVERITY = {
 # How clients say that a node does not answer. The last ones may also mean that a running node has closed a connection.
 REFUSED = ("connection refused",)
 UNREACHABLE = (*REFUSED, "run out of available brokers", "broker not connected", "Connection error", "Closed connection")
-# Sarama opens its circuit breaker after three failed searches for a leader.
-STOPPING = (*UNREACHABLE, "circuit breaker is open")
+# A node gives up its coordinators before it stops. Sarama opens its circuit breaker after three failed searches for a leader.
+STOPPING = (*UNREACHABLE, "KafkaJSProtocolError: This is not the correct coordinator", "circuit breaker is open")
 OUT_OF_ORDER = "out of order sequence number"
 Faults = dict[str, str]  # an example of each kind
 

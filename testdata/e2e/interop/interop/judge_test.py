@@ -53,7 +53,7 @@ class JudgeTest(unittest.TestCase):
                 self.assertEqual(list(judge(rounds, [Stored(0, *record) for record in enumerate(log)], promises)), kinds)
 
     def test_an_unavailable_node_is_a_fault_unless_the_node_stops(self) -> None:
-        for error in "Closed connection", "circuit breaker is open":
+        for error in "Closed connection", "circuit breaker is open", "KafkaJSProtocolError: This is not the correct coordinator for this group":
             rounds, stored = [Round([[1]], errors=[error]), acked([2])], [Stored(0, 0, 2)]
             self.assertEqual(list(judge(rounds, stored, PLAIN)), ["errors"])
             self.assertEqual(list(judge(rounds, stored, PLAIN, node_stops=True)), ["node down"])

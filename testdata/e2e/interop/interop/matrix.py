@@ -167,7 +167,7 @@ def case(r: Run) -> None:
     *errors*, after which the producer continues; a producer that has *stopped*, because it fails or hangs for a minute; and records that are
     *lost*, *duplicated*, *reordered*, at a *wrong offset*, *aborted but visible* or *partly committed*.
     A failed connection to the stopped node is no fault, if the producer continues. franz-go, for example, reports one if its next request ends a transaction.
-    KafkaJS cannot continue after that, so its driver then creates a new producer.
+    KafkaJS also reports NOT_COORDINATOR from a node that is stopping. It cannot continue after either error, so its driver then creates a new producer.
     In the restart, Sarama 1.45 may send wrong sequence numbers, so its driver reports each batch that it sends. If the batches prove that a record was
     *lost by a reused sequence* or *refused for a wrong sequence*, the result says so, but that fault has no level.
     A check fails if a mode reaches a higher level on Seedlog than on Kafka. The result names every fault of both.

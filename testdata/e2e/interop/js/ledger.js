@@ -83,7 +83,8 @@ async function main() {
       console.log("ok");
     } catch (error) {
       const text = describe(error);
-      if (/Connection error|Closed connection/.test(text)) {
+      const onlyNodeStops = !brokers.includes(",") && text.includes("not the correct coordinator");
+      if (onlyNodeStops || /Connection error|Closed connection/.test(text)) {
         // KafkaJS does not retry the end of a transaction, and then refuses every later one.
         transaction = undefined;
         producer = kafka.producer(options);
