@@ -41,6 +41,7 @@ func (o order) resolved() refused.Partition {
 func (o order) noteRefusal(now clock.Instant, producerExpirationMs int64) {
 	h, err := record.ParseHeader(o.part.Records)
 	if err == nil && kerr.IsRetriable(kerr.ErrorForCode(o.part.Code)) {
+		o.caller.refused.Move(o.requested(), o.resolved(), &h)
 		o.caller.refused.Add(o.resolved(), &h, now.Add(min(refused.Lifetime, millis(producerExpirationMs))))
 	}
 }

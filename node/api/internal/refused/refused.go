@@ -71,6 +71,14 @@ func (b *Batches) Add(p Partition, h *record.Header, until clock.Instant) {
 	b.until = max(b.until, until)
 }
 
+// Move carries the refusal of h's producer over from a topic's name to its ID, once the topic is known.
+func (b *Batches) Move(from, to Partition, h *record.Header) {
+	if r, ok := b.last[key(from, h)]; ok {
+		delete(b.last, key(from, h))
+		b.last[key(to, h)] = r
+	}
+}
+
 // Before returns the base sequence of the last refused batch, if h directly follows that or the latest refused
 // batch. In any case the refusal does not count again.
 func (b *Batches) Before(p Partition, h *record.Header, now clock.Instant) (sequence int32, ok bool) {

@@ -70,3 +70,15 @@ func TestARefusedRetryKeepsTheLaterRefusals(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusalsFollowATopicFromItsNameToItsID(t *testing.T) {
+	batch := func(sequence int32) *record.Header { return &record.Header{ProducerID: 7, BaseSequence: sequence} }
+	name, id := Partition{Topic: []byte("orders")}, Partition{Topic: make([]byte, 16)}
+	var b Batches
+	b.Add(name, batch(2), 100)
+	b.Move(name, id, batch(0))
+	b.Add(id, batch(0), 100)
+	if sequence, ok := b.Before(id, batch(3), 0); !ok || sequence != 0 || b.Holds() {
+		t.Errorf("got %d, %t; refusals are left: %t", sequence, ok, b.Holds())
+	}
+}
