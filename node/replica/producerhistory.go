@@ -31,6 +31,8 @@ const (
 	historyQueries = 128
 	// historyTimeout is how long a Produce request waits for one follower to send its producer state.
 	historyTimeout = 2 * time.Second
+	// absentReplicaTimeout is how long a forgotten retry waits for a replica that is out of sync.
+	absentReplicaTimeout = 5 * time.Minute //fixed: follows librdkafka's delivery timeout, which is not shortened
 )
 
 func (p *Partition) historyQuery(epoch int32) (q producersync.Query, missing bool) {
@@ -104,6 +106,20 @@ type historySearch struct {
 	next    int32         // one more than the partition epoch whose ISR members were last asked for their producer state
 	giveUp  clock.Instant // when Produce requests stop failing because an ISR member has not responded; 0 if not set yet
 	pending bool          // completeHistory is running
+
+	absentIn    int32         // one more than the partition epoch in which a retry last waited for a replica that is out of sync
+	absentSince clock.Instant // when that wait began
+}
+
+// awaitsAbsent reports whether a forgotten retry still waits for a replica that is out of sync.
+func (h *historySearch) awaitsAbsent(reg partition.Registration, now clock.Instant, timeout time.Duration) bool {
+	if len(reg.ISR) == len(reg.Replicas) {
+		return false
+	}
+	if h.absentIn != reg.PartitionEpoch+1 {
+		h.absentIn, h.absentSince = reg.PartitionEpoch+1, now
+	}
+	return now < h.absentSince.Add(timeout)
 }
 
 // historyRounds lets the Produce requests that wait for a partition's producer state share one transfer.
@@ -249,10 +265,13 @@ func (p *Partition) searchRetried(t *task.T, epoch int32, batch []byte) (found b
 	if !lacks || p.env.dial == nil {
 		return false, nil
 	}
+	// The wait ends well before the producer expires, because the retry would then be stored again.
+	timeout := min(absentReplicaTimeout, time.Duration(p.log.Config().ProducerExpirationMs/2)*time.Millisecond)
+	now := t.Now()
 	p.mu.Lock()
-	isr, replicas := p.reg.ISR, len(p.reg.Replicas)-p.reg.Adding
+	isr, awaited := p.reg.ISR, p.history.awaitsAbsent(p.reg, now, timeout)
 	p.mu.Unlock()
-	if len(isr) < replicas {
+	if awaited {
 		failure = fmt.Errorf("%w: waiting for the producer state of a replica that is out of sync", producer.ErrUnconfirmed)
 	}
 	h, _ := record.ParseHeader(batch) // MayLack has parsed it

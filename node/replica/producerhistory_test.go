@@ -10,6 +10,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/internal/rpc/producersync"
+	"seedlog/node/partition"
 	"seedlog/storage"
 )
 
@@ -84,5 +85,20 @@ func TestAPartitionWhoseProducerStateTimesOutLetsOthersGoFirst(t *testing.T) {
 			slow = ""
 			c.until("the first topic has its producer state", first)
 		})
+	}
+}
+
+func TestAForgottenRetryWaitsForAnAbsentReplicaOnlyForAWhile(t *testing.T) {
+	var h historySearch
+	for _, step := range []struct {
+		epoch int32
+		isr   []int32
+		now   clock.Instant
+		want  bool
+	}{{0, []int32{1, 2}, 0, false}, {1, []int32{1}, 50, true}, {1, []int32{1}, 59, true}, {1, []int32{1}, 60, false}, {3, []int32{1}, 70, true}} {
+		reg := partition.Registration{PartitionEpoch: step.epoch, Replicas: []int32{1, 2}, ISR: step.isr}
+		if got := h.awaitsAbsent(reg, step.now, 10*time.Nanosecond); got != step.want {
+			t.Errorf("%+v: got %t", step, got)
+		}
 	}
 }
