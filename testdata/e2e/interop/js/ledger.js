@@ -65,7 +65,12 @@ async function send(sender, records) {
 }
 
 async function main() {
-  const kafka = new Kafka({ brokers: brokers.split(","), logLevel: logLevel.DEBUG, logCreator: () => noteLookupError, retry });
+  const kafka = new Kafka({
+    brokers: brokers.split(","),
+    logLevel: logLevel.DEBUG,
+    logCreator: () => noteLookupError,
+    retry,
+  });
   const idempotent = process.env.LEDGER_IDEMPOTENT !== "false";
   const options = { idempotent, transactionalId, createPartitioner, retry };
   let producer = kafka.producer(options);
