@@ -24,6 +24,7 @@ type end struct {
 	local, remote string
 	in, out       *pipe
 	misled        bool // see Write.Misled
+	blocked       bool // see Write.Blocked
 
 	shutDown bool // closed by its own side: by Close, a failed write, or a kill
 	vanished bool // closed without notifying the peer
@@ -183,6 +184,7 @@ func (e *end) room(t *task.T, until clock.Instant) (int, error) {
 		if late {
 			return 0, e.err("write", net.ErrTimeout)
 		}
+		e.blocked = true
 		late = e.park(t, &e.writer, until) == task.TimedOut
 	}
 }

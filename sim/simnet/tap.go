@@ -13,6 +13,8 @@ type Write struct {
 	Response bool
 	// Misled is set if the sender dialled another machine's name; see [Net.Misresolve].
 	Misled bool
+	// Blocked is set for [Net.Watch] if these bytes had to wait until the receiver read earlier ones.
+	Blocked bool
 	// Head is the first part of the written bytes. It is valid only until the callback that received this Write
 	// returns.
 	Head []byte

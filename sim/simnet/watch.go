@@ -6,6 +6,9 @@ func (n *Net) Watch(fn func(Write)) { n.watch = fn }
 
 func (e *end) sent(b []byte) {
 	if e.n.watch != nil {
-		e.n.watch(e.describe(b))
+		w := e.describe(b)
+		w.Blocked = e.blocked
+		e.n.watch(w)
 	}
+	e.blocked = false
 }

@@ -86,6 +86,9 @@ func (t *Tap) sent(w simnet.Write) {
 	s := &c.requests
 	if w.Response {
 		s = &c.responses
+		if w.Blocked && len(s.buf) == 0 && len(c.pending) > 0 {
+			c.pending[0].Due = t.world.Now() // the response was ready, but the client had not read the earlier ones
+		}
 	}
 	for rest := w.Head; len(rest) > 0 && !s.broken; {
 		if len(s.buf) == 0 {
