@@ -25,6 +25,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -87,7 +88,7 @@ func main() {
 	}
 	if len(os.Args) < 2 || workloads[os.Args[1]] == nil {
 		const usage = "usage: load produce|crowd|send|consume|commit|share|tail|failover|resume|reassign|sustain|trickle|append|copy|steady|purge|storm [flags]"
-		gen.Fatal(fmt.Errorf(usage))
+		gen.Fatal(errors.New(usage))
 	}
 	o := options{ctx: context.Background()}
 	f := flag.NewFlagSet(os.Args[1], flag.ExitOnError)
