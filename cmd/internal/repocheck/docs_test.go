@@ -65,6 +65,8 @@ func TestBrokenMarkdownLinksAreReported(t *testing.T) {
 			"`[code](ignored.md)` [e](gone.md) ![f](gone.png) [g](docs/a.md#comment)\n")},
 		"docs/a.md": {Data: []byte("# Raise `kraft.version`\n## Steps\n## Steps\n```sh\n# comment\n```\n" +
 			"[a](../README.md) [b](#steps) [c](#steps-2)\n")},
+		"env/pyvenv.cfg":    {},
+		"env/lib/README.md": {Data: []byte("[a](not-installed.md)\n")},
 	}
 	want := []string{
 		"README.md: link to gone.md: no such file",
@@ -84,7 +86,7 @@ func brokenLinks(t *testing.T, files fs.FS) (problems []string) {
 		switch {
 		case err != nil || name == ".":
 			return err
-		case entry.IsDir() && (strings.HasPrefix(entry.Name(), ".") || entry.Name() == "node_modules"):
+		case entry.IsDir() && (strings.HasPrefix(entry.Name(), ".") || holdsInstalledPackages(files, name)):
 			return fs.SkipDir
 		case path.Ext(name) != ".md":
 			return nil

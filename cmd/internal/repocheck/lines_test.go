@@ -101,7 +101,7 @@ func longLinesBelow(repo fs.FS, dir string) (out []problem, err error) {
 			return err
 		}
 		hidden := strings.HasPrefix(entry.Name(), ".") && name != ".ci"
-		if entry.IsDir() && (hidden || entry.Name() == "node_modules" || slices.Contains(outputDirs, name)) {
+		if entry.IsDir() && (hidden || holdsInstalledPackages(repo, name) || slices.Contains(outputDirs, name)) {
 			return fs.SkipDir
 		}
 		if !entry.Type().IsRegular() || slices.Contains(exempt, name) {
@@ -112,6 +112,12 @@ func longLinesBelow(repo fs.FS, dir string) (out []problem, err error) {
 		return err
 	})
 	return out, err
+}
+
+// holdsInstalledPackages reports whether a directory is that of npm, or a Python virtual environment, which can have any name.
+func holdsInstalledPackages(repo fs.FS, dir string) bool {
+	_, err := fs.Stat(repo, path.Join(dir, "pyvenv.cfg"))
+	return err == nil || path.Base(dir) == "node_modules"
 }
 
 // readSource returns the text of a source file or script, and "" for any other file.
@@ -198,6 +204,8 @@ func TestLineLimitCoversOnlyOurSourceFiles(t *testing.T) {
 		"a/page.md":           "",
 		"a/node_modules/m.js": "",
 		"a/.work/w.py":        "",
+		"env/pyvenv.cfg":      "",
+		"env/lib/pytest.py":   "",
 		"dist/d.js":           "",
 	} {
 		repo[name] = &fstest.MapFile{Data: []byte(firstLine + "\n" + strings.Repeat("x", 161))}
