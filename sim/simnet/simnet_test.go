@@ -513,3 +513,30 @@ func TestSameSeedSameTrace(t *testing.T) {
 		t.Error("two seeds, one trace")
 	}
 }
+
+func TestOnlyBytesThatWaitedForTheReceiverAreBlocked(t *testing.T) {
+	cfg := simnet.Calm()
+	w := newWorld(t, cfg)
+	var blocked []byte
+	w.n.Watch(func(x simnet.Write) {
+		if x.Blocked {
+			blocked = append(blocked, x.Head...)
+		}
+	})
+	w.run(func(t *task.T) error {
+		server, client, err := w.connect(t)
+		if err != nil {
+			return err
+		}
+		w.g.Go("slow reader", func(t *task.T) {
+			t.Sleep(t.Now().Add(time.Second))
+			if _, err := expect(t, client, cfg.Window, time.Minute); err != nil {
+				w.Error(err)
+			}
+		})
+		return errors.Join(send(t, server, string(make([]byte, cfg.Window))), send(t, server, "waits"), send(t, server, "fits"))
+	})
+	if string(blocked) != "waits" {
+		t.Errorf("the blocked bytes are %.20q", blocked)
+	}
+}

@@ -4,9 +4,12 @@ import (
 	"encoding/binary"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/clock"
+	"seedlog/clock/task"
 	"seedlog/sim"
 	"seedlog/sim/sched"
 	"seedlog/sim/simnet"
@@ -44,6 +47,31 @@ func TestResponsesFindTheirRequestsInAnyPieces(t *testing.T) {
 		w.Close()
 		if len(codes) != 2 || codes["flexible"] != 25 || codes["plain"] != 27 {
 			t.Fatalf("in pieces of %d bytes, the codes are %v", size, codes)
+		}
+	}
+}
+
+// A full window explains a late response only if it held back the first byte.
+func TestAResponseIsNotDueWhileTheWindowIsFull(t *testing.T) {
+	response := frame([]byte{0, 0, 0, 1}, new(kmsg.HeartbeatResponse).AppendTo(nil))
+	for _, c := range []struct {
+		firstBlocked, restBlocked bool
+		want                      time.Duration
+	}{{false, false, time.Second}, {true, false, 0}, {false, true, time.Second}} {
+		w := sim.New(1, sched.Calm(), simnet.Calm(), nil)
+		tap, took := New(w), time.Duration(-1)
+		tap.OnResponse(func(x *Exchange) { took = x.Answered.Sub(x.Due).Round(time.Second) })
+		g := task.NewGroup(w.Sched.World(), "case")
+		g.Go("exchange", func(t *task.T) {
+			tap.sent(simnet.Write{Head: kmsg.NewRequestFormatter().AppendRequest(nil, new(kmsg.HeartbeatRequest), 1)})
+			t.Sleep(t.Now().Add(time.Second))
+			tap.sent(simnet.Write{Head: response[:1], Response: true, Blocked: c.firstBlocked})
+			tap.sent(simnet.Write{Head: response[1:], Response: true, Blocked: c.restBlocked})
+		})
+		w.Sched.Run(func() bool { return g.Len() == 0 }, clock.Never)
+		w.Close()
+		if took != c.want {
+			t.Errorf("%+v: the response took %v", c, took)
 		}
 	}
 }
