@@ -2,11 +2,13 @@ package storage
 
 import (
 	"fmt"
+	"os"
 	"testing"
 
 	"seedlog/clock/live"
 	"seedlog/clock/task"
 	"seedlog/disk/osfs"
+	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/logtest"
 	"seedlog/storage/producer"
 )
@@ -74,6 +76,45 @@ func BenchmarkCleanStartOf300Logs(b *testing.B) {
 			b.StopTimer()
 			check(d.CloseClean(t, 1))
 			b.StartTimer()
+		}
+	})
+}
+
+// A truncation removes the last batch of a cached segment of 64 MiB. It can undo the batch's producer state only if
+// the batch is above the high watermark. "check" is the part that looks for damage beforehand.
+func BenchmarkTruncation(b *testing.B) {
+	for _, kb := range []int{1, 16, 512} {
+		for _, state := range []string{"undo", "replay"} {
+			for _, part := range []string{"check", "whole"} {
+				b.Run(fmt.Sprintf("%dKB/%s/%s", kb, state, part), func(b *testing.B) { benchTruncation(b, kb, state == "replay", part == "whole") })
+			}
+		}
+	}
+}
+
+func benchTruncation(b *testing.B, batchKB int, replay, whole bool) {
+	benchLog(b, Config{SegmentBytes: 256 << 20}, func(t *task.T, l *Log) {
+		add := func(commit bool) {
+			must(l.Append(t, 0, logtest.Batch(1, batchKB*1000, t.UnixMilli(), idempotent(7, 0, int32(l.LogEndOffset()))), Client))
+			if commit {
+				l.SetHighWatermark(l.LogEndOffset())
+			}
+		}
+		for l.Size() < 64<<20 {
+			add(true)
+		}
+		end := l.LogEndOffset()
+		add(replay)
+		check(l.Flush(t))
+		must(os.ReadFile(layout.SegmentName(l.Path(), 0, layout.LogSuffix))) // fills the page cache
+		for b.Loop() {
+			if whole {
+				check(l.TruncateTo(t, end))
+				add(replay)
+			} else {
+				check(l.enter(t).checkBeforeCut(t, *l.segs.Load(), end))
+				l.gate.Leave(t)
+			}
 		}
 	})
 }

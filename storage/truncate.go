@@ -485,6 +485,8 @@ func (w *writer) checkBeforeCut(t *task.T, segs []*segment.Segment, offset int64
 		from := s.Base
 		// With an undo, only the indexes are rebuilt. The batches that they need are verified even in a cached segment,
 		// because read-ahead caches damaged bytes too, and meeting those later would fail the directory.
+		// canUndo must run even if the segment is cached, because it loads the indexes of a sealed segment. Without
+		// them, TruncationReadsFrom returns the base offset, and the whole segment is verified.
 		if !s.Doubtful() && w.canUndo(t, segs, offset) || cached {
 			from = s.TruncationReadsFrom(t, offset)
 		}
