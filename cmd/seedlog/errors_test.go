@@ -225,7 +225,6 @@ func TestInvalidArgumentsAreUsageErrors(t *testing.T) {
 		"unknown flag":              {"cluster", "health", "--nope"},
 		"invalid argument":          {"topic", "create", "orders", "-p", "x"},
 		"needs an argument":         {"topic", "create", "orders", "-p"},
-		"accepts at most 1":         {"topic", "create", "orders", "payments"},
 		"none of the others can be": {"storage", "format", "--standalone", "--no-initial-controllers", "--data-dir", t.TempDir()},
 	} {
 		expectError(t, 2, args, want)
@@ -254,4 +253,20 @@ func TestAMissingBrokerTopicOrPartitionReportsOneError(t *testing.T) {
 	}
 	expectError(t, 1, []string{"consume", "orders", "-p", "0,7", "-b", b.Addr}, "no partition orders-7")
 	expectError(t, 1, []string{"consume", "orders", "-p", "7", "-e", "-b", b.Addr}, "no partition orders-7")
+}
+
+func TestMissingAndUnexpectedArgumentsAreNamed(t *testing.T) {
+	for command, want := range map[string]string{
+		"mirror remove-pattern":        "missing PATTERN; usage: seedlog mirror remove-pattern PATTERN",
+		"schema register":              "missing SUBJECT and FILE;",
+		"schema check orders-value":    "missing FILE;",
+		"group seek --to start":        "missing GROUP;",
+		"group delete":                 "missing GROUP;",
+		"topic create orders payments": `unexpected argument "payments"; usage: seedlog topic create TOPIC`,
+		"storage restore shop-1":       `unexpected argument "shop-1"; usage: seedlog storage restore`,
+		"apply topics.yaml":            "put -f before each file",
+		"registry skip":                `unknown command "skip"`,
+	} {
+		expectError(t, 2, strings.Fields(command), want)
+	}
 }

@@ -31,6 +31,7 @@ func (e *ExitError) Unwrap() error { return e.Err }
 // ErrInterrupted, the code of an ExitError, and 1 for any other failure.
 func Execute(root *cobra.Command) int {
 	root.SilenceUsage, root.SilenceErrors = true, true
+	explainArguments(root)
 	began := false // set once the arguments have been validated; any error before that is a usage error
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		err := cmp.Or(c.ValidateRequiredFlags(), c.ValidateFlagGroups(), checkRepeatedFlags(c, os.Args[1:]))
