@@ -116,6 +116,9 @@ schemas:
 		if !strings.Contains(string(page), want) {
 			t.Errorf("%s lacks %s:\n%s", path, want, page)
 		}
+		if strings.HasPrefix(path, "/schema") && strings.Contains(string(page), "is incomplete") {
+			t.Errorf("%s calls itself incomplete:\n%s", path, page)
+		}
 	}
 }
 

@@ -48,6 +48,8 @@ type subjectView struct {
 	// Previous is the number of the version before, or 0. Difference leads from that version to this one.
 	Previous          int
 	Lines, Difference []schemaLine
+	// Warnings describes the changes that the registry accepts, although a consumer may misread records after them.
+	Warnings []string
 }
 
 // schemaLine is a line of a schema, with the CSS class that colors it.
@@ -84,11 +86,8 @@ func (s schemaPages) loadSubject(ctx context.Context, p *page) (any, error) {
 		}
 	}
 	if len(v.Text) <= shownSchemaMaxBytes { // a longer one has a notice, and takes long to parse
-		warnings, err := serde.Warnings(ctx, s.registry, v, view.Numbers[:max(at, 0)])
+		view.Warnings, err = serde.Warnings(ctx, s.registry, v, view.Numbers[:max(at, 0)])
 		p.unknown("whether the schema has unsafe changes", err)
-		for _, warning := range warnings {
-			p.notice("Warning: " + warning)
-		}
 	}
 	return view, nil
 }
