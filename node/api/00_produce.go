@@ -19,6 +19,7 @@ package api
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -32,6 +33,7 @@ import (
 	"seedlog/node/internal/rpc/txnrpc"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
+	"seedlog/node/partition"
 	"seedlog/node/replica"
 	"seedlog/storage"
 	"seedlog/storage/record"
@@ -223,10 +225,11 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 		op.hint(found, p)
 		return
 	}
+	onlyIn := anyLeaderEpoch
 	if op.refusals.Load() != 0 {
 		now := t.Now()
 		op.mu.Lock()
-		order{c, topic, found, p}.keep(now, part)
+		onlyIn = order{c, topic, found, p}.keep(now, part)
 		op.mu.Unlock()
 	}
 	if op.producers.refused {
@@ -268,7 +271,10 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 		}
 		return
 	}
-	done, epoch, err := part.Append(t, batch, storage.Client, op.Acks == acksAll)
+	done, epoch, err := part.AppendIn(t, onlyIn, batch, storage.Client, op.Acks == acksAll)
+	if errors.Is(err, partition.ErrFencedLeaderEpoch) { // producers send no leader epoch, and do not expect this error
+		err = fmt.Errorf("%s: %w in epoch %d", part, replica.ErrNotLeader, onlyIn)
+	}
 	if err != nil {
 		p.Fail(errorCode(err), err.Error())
 		op.hint(found, p)

@@ -46,21 +46,29 @@ func (o order) noteRefusal(now clock.Instant, producerExpirationMs int64) {
 	}
 }
 
-// keep tells the replica if the batch directly follows a refused one.
-func (o order) keep(now clock.Instant, to *replica.Partition) {
+// anyLeaderEpoch lets a replica append in whichever epoch it leads.
+const anyLeaderEpoch int32 = -1
+
+// keep tells the replica if the batch directly follows a refused one. The replica remembers that only for its current
+// leader epoch, so keep returns the epoch in which the batch may be appended. Enlisting has already chosen the epoch
+// of a transactional batch.
+func (o order) keep(now clock.Instant, to *replica.Partition) (leaderEpoch int32) {
 	if !o.caller.refused.Holds() {
-		return
+		return anyLeaderEpoch
 	}
 	h, err := record.ParseHeader(o.part.Records)
 	if err != nil {
-		return
+		return anyLeaderEpoch
 	}
 	sequence, ok := o.caller.refused.Before(o.resolved(), &h, now)
 	if !ok {
 		sequence, ok = o.caller.refused.Before(o.requested(), &h, now)
 	}
-	if ok {
-		h.BaseSequence = sequence
-		to.NoteRefused(record.AppendEmptyBatch(nil, h))
+	if !ok {
+		return anyLeaderEpoch
 	}
+	h.BaseSequence = sequence
+	_, leaderEpoch = to.Leader() // before the note, so that a change in between fails the append
+	to.NoteRefused(record.AppendEmptyBatch(nil, h))
+	return leaderEpoch
 }
