@@ -3,6 +3,7 @@ package backups
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -98,7 +99,7 @@ type result struct {
 	report *restore.Report
 	// damaged means that objects of the backup may have been missing or damaged.
 	damaged bool
-	// expiring means that the running cluster may have removed the objects of deleted records during the restore.
+	// expiring means that the running cluster may have removed the objects of deleted records before the restore read them.
 	expiring bool
 }
 
@@ -119,6 +120,19 @@ func (s *Scenario) byPartition(list []restore.Lost) map[string][]backup.Range {
 		ranges[name] = append(ranges[name], backup.Range{Start: l.Start, End: l.End})
 	}
 	return ranges
+}
+
+// lacksOnlyExpiredTopics reports whether all of a restore's losses are in tiered topics that were deleted longer ago
+// than the backup keeps them. Their segments are swept on time, while the last catalog may still list them.
+func (s *Scenario) lacksOnlyExpiredTopics(x *result, h *backup.History) bool {
+	for _, l := range x.report.Lost {
+		tiered := slices.ContainsFunc(x.report.Partitions, func(p restore.Partition) bool { return p.Topic == l.Topic && p.Tiered })
+		topic := h.Topics[s.apps.OriginalName(l.Topic)]
+		if !tiered || topic == nil || topic.DeleteCall == 0 || x.Read.To+h.Skew < topic.DeleteCall+h.Keep {
+			return false
+		}
+	}
+	return len(x.report.Lost) > 0 && len(x.report.OtherLosses) == 0
 }
 
 // judge compares the restored contents with the restore's report and with the applications' history.
@@ -145,7 +159,9 @@ func (s *Scenario) judge(x *result) {
 		log.End = p.End // leave out the markers that the restore has appended
 		x.Logs[name], x.Starts[name] = log, p.Start
 	}
-	v.Merge(backup.Check(s.history(x.base), &x.Restore))
+	history := s.history(x.base)
+	v.Merge(backup.Check(history, &x.Restore))
+	x.expiring = x.expiring || s.lacksOnlyExpiredTopics(x, history)
 	if !x.damaged && len(x.report.Unreadable) > 0 && !(x.expiring && v.Excuse(checker.RestoredRecords, checker.ExpiredDeletion)) {
 		v.Failf(checker.BackupComplete, "restore", "cannot read %v, although nobody else has changed the bucket", x.report.Unreadable)
 	}
