@@ -399,3 +399,34 @@ func TestATruncationLeavesCachedDamageToTheRepair(t *testing.T) {
 		})
 	}
 }
+
+// A truncation that cannot undo the producer state replays batches far below the truncation point.
+func TestATruncationReplaysNoCachedDamage(t *testing.T) {
+	batch := func(sequence int32) []byte {
+		return logtest.Batch(1, 100, 1_700_000_000_000, idempotent(7, 0, sequence))
+	}
+	for field, at := range map[string]int{"length": 9, "magic": 16, "producer ID": 50} {
+		for _, base := range []int64{0, 20} {
+			t.Run(fmt.Sprint(field, " in segment ", base), func(t *testing.T) {
+				m := newMachine(t, 1)
+				m.boot(func(t *task.T, env Env) {
+					l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{SegmentBytes: 1 << 20, IndexIntervalBytes: 200}))
+					for sequence := range int32(1100) { // more than the producer state can undo
+						if sequence == 20 {
+							check(l.Roll(t))
+						}
+						must(l.Append(t, 0, batch(sequence), Client))
+					}
+					check(l.Flush(t))
+					m.d.FlipBits(layout.SegmentName(lossFolder, base, layout.LogSuffix), int64(3*len(batch(0))+at), 8)
+					err := l.TruncateTo(t, 38)
+					check(errors.Join(l.Dir().Err(), l.Err()))
+					expect("producers", len(l.Producers()), 1)
+					expectErr("the truncation", err, ErrCorrupt)
+					expect("log end", l.LogEndOffset(), int64(1100))
+					expect("damage", fmt.Sprint(findDamage(t, l)), fmt.Sprint([]Damage{{base + 3, base + 4}}))
+				})
+			})
+		}
+	}
+}

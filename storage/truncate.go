@@ -470,24 +470,23 @@ func (w *writer) removeFront(t *task.T, segs []*segment.Segment, n int) error {
 }
 
 // checkBeforeCut returns ErrCorrupt if a truncation to the offset would rebuild indexes or producer
-// state from damaged batches.
+// state from damaged batches. It verifies cached batches too, because read-ahead caches damaged bytes,
+// and meeting those after the files have changed would fail the directory.
 func (w *writer) checkBeforeCut(t *task.T, segs []*segment.Segment, offset int64) error {
 	if w.topic == MetadataTopic || offset < segs[0].Base || offset >= w.LogEndOffset() {
 		return nil
 	}
 	first := max(segment.Floor(segs, min(offset, w.HighWatermark())), 0)
 	last := segment.Floor(segs, offset)
+	// canUndo also loads the indexes of a sealed segment. Without them, TruncationReadsFrom returns the base offset.
+	undo := w.canUndo(t, segs, offset)
 	for _, s := range segs[first : last+1] {
-		cached := !s.Doubtful() && s.Cached(t, 0, s.Size())
-		if s.Base >= offset || cached && s != segs[last] {
+		indexesOnly := undo && !s.Doubtful() // an undo replays nothing, and only the last segment is indexed again
+		if s.Base >= offset || indexesOnly && s != segs[last] {
 			continue
 		}
 		from := s.Base
-		// With an undo, only the indexes are rebuilt. The batches that they need are verified even in a cached segment,
-		// because read-ahead caches damaged bytes too, and meeting those later would fail the directory.
-		// canUndo must run even if the segment is cached, because it loads the indexes of a sealed segment. Without
-		// them, TruncationReadsFrom returns the base offset, and the whole segment is verified.
-		if !s.Doubtful() && w.canUndo(t, segs, offset) || cached {
+		if indexesOnly {
 			from = s.TruncationReadsFrom(t, offset)
 		}
 		err := w.folder.WalkVerified(t, s, from, new([]byte), func(_ *segment.Scanner, b *segment.Batch) (bool, error) { return b.NextOffset() < offset, nil })
