@@ -106,7 +106,8 @@ func (p *partition) checkSettings(ctx context.Context) (mirrored bool, err error
 func (p *partition) checkValues(settings map[string]string) error {
 	for name, want := range map[string]string{"cleanup.policy": "compact", "unclean.leader.election.enable": "false"} {
 		if value, known := settings[name]; known && value != want {
-			return refusef("the topic %s can lose schemas, because it has %s=%s: set it to %s", p.topic, name, value, want)
+			return refusef("the topic %s can lose schemas, because it has %s=%s: set it to %s, but only if the topic holds nothing but schemas",
+				p.topic, name, value, want)
 		}
 	}
 	if ms, err := strconv.ParseInt(settings["producer.id.expiration.ms"], 10, 64); err == nil && ms < expirationMin.Milliseconds() {
