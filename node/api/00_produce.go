@@ -226,10 +226,11 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 		return
 	}
 	onlyIn := anyLeaderEpoch
+	var notLeading error
 	if op.refusals.Load() != 0 {
 		now := t.Now()
 		op.mu.Lock()
-		onlyIn = order{c, topic, found, p}.keep(now, part)
+		onlyIn, notLeading = order{c, topic, found, p}.keep(now, part)
 		op.mu.Unlock()
 	}
 	if op.producers.refused {
@@ -269,6 +270,11 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 			op.recordErrors += len(p.RecordErrors)
 			op.mu.Unlock()
 		}
+		return
+	}
+	if notLeading != nil {
+		p.Fail(errorCode(notLeading), notLeading.Error())
+		op.hint(found, p)
 		return
 	}
 	done, epoch, err := part.AppendIn(t, onlyIn, batch, storage.Client, op.Acks == acksAll)

@@ -50,25 +50,25 @@ func (o order) noteRefusal(now clock.Instant, producerExpirationMs int64) {
 const anyLeaderEpoch int32 = -1
 
 // keep tells the replica if the batch directly follows a refused one. The replica remembers that only for its current
-// leader epoch, so keep returns the epoch in which the batch may be appended. Enlisting has already chosen the epoch
-// of a transactional batch.
-func (o order) keep(now clock.Instant, to *replica.Partition) (leaderEpoch int32) {
+// leader epoch, so keep returns the epoch in which the batch may be appended, or an error if the replica does not
+// lead. Enlisting has already chosen the epoch of a transactional batch.
+func (o order) keep(now clock.Instant, to *replica.Partition) (leaderEpoch int32, err error) {
 	if !o.caller.refused.Holds() {
-		return anyLeaderEpoch
+		return anyLeaderEpoch, nil
 	}
 	h, err := record.ParseHeader(o.part.Records)
 	if err != nil {
-		return anyLeaderEpoch
+		return anyLeaderEpoch, nil
 	}
 	sequence, ok := o.caller.refused.Before(o.resolved(), &h, now)
 	if !ok {
 		sequence, ok = o.caller.refused.Before(o.requested(), &h, now)
 	}
 	if !ok {
-		return anyLeaderEpoch
+		return anyLeaderEpoch, nil
 	}
 	h.BaseSequence = sequence
-	_, leaderEpoch = to.Leader() // before the note, so that a change in between fails the append
+	leaderEpoch, err = to.LeaderEpoch(anyLeaderEpoch) // before the note, so that a change in between fails the append
 	to.NoteRefused(record.AppendEmptyBatch(nil, h))
-	return leaderEpoch
+	return leaderEpoch, err
 }

@@ -12,6 +12,7 @@ var Scenarios = []harness.Scenario{
 	{Name: "acks-table", Doc: "five combinations of acks and min.insync.replicas give the specified results", Run: acksTable},
 	{Name: "uncommitted-duplicate", Doc: "the response to an old retry waits until the batch is committed", Run: uncommittedDuplicate},
 	{Name: "overtaken-first-batch", Doc: "KAFKA-15591: later batches of a new producer do not lock out its first", Run: overtakenFirstBatch},
+	{Name: "elected-during-produce", Doc: "a batch does not overtake a refused one if its broker becomes the leader meanwhile", Run: electedDuringProduce},
 	{
 		Name: "gap-at-replaced-leader",
 		Doc:  "a leader that was replaced unknowingly reports no sequence gap, and one that cannot find out says so",
