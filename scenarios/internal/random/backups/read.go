@@ -128,7 +128,7 @@ func (s *Scenario) lacksOnlyExpiredTopics(x *result, h *backup.History) bool {
 	for _, l := range x.report.Lost {
 		tiered := slices.ContainsFunc(x.report.Partitions, func(p restore.Partition) bool { return p.Topic == l.Topic && p.Tiered })
 		topic := h.Topics[s.apps.OriginalName(l.Topic)]
-		if !tiered || topic == nil || topic.DeleteCall == 0 || x.Read.To+h.Skew < topic.DeleteCall+h.Keep {
+		if !tiered || topic == nil || topic.DeleteCall == 0 || x.Read.From+h.Skew < topic.DeleteCall+h.Keep {
 			return false
 		}
 	}
