@@ -161,7 +161,7 @@ func (s *Scenario) judge(x *result) {
 	}
 	history := s.history(x.base)
 	v.Merge(backup.Check(history, &x.Restore))
-	x.expiring = x.expiring || s.lacksOnlyExpiredTopics(x, history)
+	x.expiring = x.expiring || x.Deleted && s.lacksOnlyExpiredTopics(x, history)
 	if !x.damaged && len(x.report.Unreadable) > 0 && !(x.expiring && v.Excuse(checker.RestoredRecords, checker.ExpiredDeletion)) {
 		v.Failf(checker.BackupComplete, "restore", "cannot read %v, although nobody else has changed the bucket", x.report.Unreadable)
 	}
