@@ -166,6 +166,8 @@ func TestAWideGapAtTheLogStartIsNoMissingSegment(t *testing.T) {
 		record.Stamp(b, far, 2)
 		must(l.AppendFollower(t, b))
 		check(l.Flush(t))
+		earliest, _ := l.epochs.Earliest() // after a move to another directory, only the epochs may show the log start
+		expect("the start of the first epoch", earliest.Start, int64(far-1))
 	})
 	m.boot(func(t *task.T, env Env) {
 		l := loadReplica(t, env, 1)

@@ -202,6 +202,10 @@ func (w *writer) replaceEmpty(t *task.T, base int64) error {
 		if err := w.Dir().CheckpointLogStarts(t); err != nil {
 			return w.failed(t, err)
 		}
+		// Trim the epochs too, because they move with the folder, and the checkpoint does not.
+		if err := w.applyStart(t, base); err != nil {
+			return err
+		}
 	}
 	if err := w.folder.Discard(t, gone, true); err != nil {
 		return w.failed(t, err)
