@@ -84,6 +84,7 @@ def _availability(rounds: Sequence[Round], stored: Sequence[Stored], batches: Se
 
 def _contents(rounds: Sequence[Round], stored: Sequence[Stored], batches: Sequence[Batch], promises: Promises) -> Iterator[tuple[str, str]]:
     copies, places = Counter(s.value for s in stored), {(s.partition, s.offset): s.value for s in stored}
+    records = set(stored)  # a recreated topic has two records at some places
     for value in copies.keys() - {value for r in rounds for value in r.values}:
         yield "never sent", f"record {value}"
     for r in rounds:
@@ -100,7 +101,7 @@ def _contents(rounds: Sequence[Round], stored: Sequence[Stored], batches: Sequen
                 where = f"record {value}, acknowledged at offset {offset} of partition {partition}"
                 if not copies[value]:
                     yield "lost by a reused sequence" if reused(value, places.get((partition, offset)), batches) else "lost", where
-                elif offset >= 0 and places.get((partition, offset)) != value:
+                elif offset >= 0 and Stored(partition, offset, value) not in records:
                     yield "wrong offset", where
 
 

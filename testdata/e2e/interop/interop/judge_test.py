@@ -85,6 +85,10 @@ class JudgeTest(unittest.TestCase):
                 rounds = [Round([[1, 2]], acked={1: (0, 0)}, errors=[error], failed={2: error}, batches=batches), acked([3])]
                 self.assertEqual(list(judge(rounds, [Stored(0, 0, 1), Stored(0, 1, 3)], MISNUMBERS, node_stops=True)), [kind])
 
+    def test_a_recreated_topic_uses_its_offsets_again(self) -> None:
+        rounds = [Round([[1]], acked={1: (0, 0)}), Round([[2]], acked={2: (0, 0)})]
+        self.assertEqual(judge(rounds, [Stored(0, 0, 1), Stored(0, 0, 2)], PLAIN), {})
+
     def test_partitions_have_no_common_order(self) -> None:
         self.assertEqual(judge([acked([1]), acked([2])], [Stored(0, 0, 2), Stored(1, 0, 1)], PLAIN), {})
 
