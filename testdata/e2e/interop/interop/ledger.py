@@ -28,6 +28,7 @@ RECORDS = 3  # of a send; with one more partition, a send that is partitioned ag
 VALUE_SIZE = 100  # a batch of 512 bytes has four records, so that a round takes several requests
 PAUSE = 0.1
 BACKOFF = 1.6  # after errors; the last round must come after two of kafka-go's refreshes of up to 6 s, because the first may use a dead connection
+SPARE_ROUNDS = 8  # with BACKOFF, they outlast Sarama's circuit breaker, which stays open for 10 s however soon the node is back
 
 
 class Ended(Exception):
@@ -47,8 +48,8 @@ class Ledger:
             self.process = subprocess.Popen(arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True, cwd=HERE)
 
     def play(self, rounds: int, go: threading.Event) -> None:
-        """Plays rounds until go is set, and then the given number."""
-        while rounds and not self.ended:
+        """Plays rounds until go is set, and then the given number. If the last one fails, it plays up to SPARE_ROUNDS more."""
+        while not self.ended and (rounds > 0 or (rounds > -SPARE_ROUNDS and self.rounds[-1].errors)):
             rounds -= go.is_set()
             sends, records = (1, 1) if self.single else (SENDS[self.mode], RECORDS)
             self.single = False
