@@ -10,7 +10,8 @@ from sequences import Batch, out_of_order, reused
 # The severity of each kind of fault: the application sees errors, must replace its producer, or is misled.
 SEVERITY = {
     "node down": 0,  # a client reports that it cannot reach the stopped node; that depends only on which request was next
-    "refused for a wrong sequence": 0,  # for this kind and the next, the client's own batches prove that the broker had no choice
+    "refused for a wrong sequence": 0,  # for this kind and the next two, the client's own batches show that the broker had no choice
+    "stopped by a wrong sequence": 0,
     "lost by a reused sequence": 0,
     "errors": 1,
     "stopped": 2,
@@ -28,6 +29,7 @@ UNREACHABLE = (*REFUSED, "run out of available brokers", "broker not connected",
 # A node gives up its coordinators before it stops. Sarama opens its circuit breaker after three failed searches for a leader.
 STOPPING = (*UNREACHABLE, "KafkaJSProtocolError: This is not the correct coordinator", "circuit breaker is open")
 OUT_OF_ORDER = "out of order sequence number"
+MISORDERED = "message out of sequence added to a batch"  # Sarama has noticed its own wrong sequence before sending it
 Faults = dict[str, str]  # an example of each kind
 
 
@@ -57,29 +59,35 @@ class Round:
 class Promises:
     idempotent: bool = True
     orders_sends: bool = True  # sends that are in flight together keep their order
-    keeps_sequences: bool = True  # sequence numbers stay right when a node stops
+    keeps_sequences: bool = True  # sequence numbers stay right and in order when sends are retried
 
 
 def judge(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promises, node_stops: bool = False) -> Faults:
     """Returns the faults of one producer. Stored has each partition's committed records in the order of the log."""
     found: dict[str, list[str]] = defaultdict(list)
-    batches = [b for r in rounds if not r.transaction for b in r.batches] if node_stops and not promises.keeps_sequences else []
+    batches = [] if promises.keeps_sequences else [b for r in rounds for b in r.batches]
+    may_reuse = node_stops and not any(r.transaction for r in rounds)
     failures = _availability(rounds, stored, batches, node_stops)
-    for kind, example in (*failures, *_contents(rounds, stored, batches, promises), *_order(rounds, stored, promises)):
+    for kind, example in (*failures, *_contents(rounds, stored, batches if may_reuse else [], promises), *_order(rounds, stored, promises)):
         found[kind].append(example)
     return {kind: f"{found[kind][0]} (1 of {len(found[kind])})" for kind in SEVERITY if kind in found}
 
 
 def _availability(rounds: Sequence[Round], stored: Sequence[Stored], batches: Sequence[Batch], node_stops: bool) -> Iterator[tuple[str, str]]:
-    copies = Counter(s.value for s in stored)
+    copies = Counter(s.value for s in stored) + Counter(value for r in rounds if r.transaction for value in r.acked)  # aborted records are stored too
     failed = [r for r in rounds if r.errors or set(r.acked) != set(r.values)]
     for r in failed:
         errors = r.errors or ["a record without an outcome"]
         unexplained = [e for e in errors if not any(text in e for text in (STOPPING if node_stops else REFUSED))]
         deserved = [e for value, e in r.failed.items() if OUT_OF_ORDER in e and out_of_order(value, copies, batches)]
+        deserved += [e for e in r.failed.values() if batches and MISORDERED in e]
+        if deserved and r.transaction:  # Sarama's transactions do not recover reliably from that, so later errors say nothing about the broker
+            yield "stopped by a wrong sequence" if failed[-1] is rounds[-1] else "refused for a wrong sequence", deserved[0]
+            return
         unexplained = list(Counter(unexplained) - Counter(deserved))
         kind = "errors" if unexplained else "refused for a wrong sequence" if deserved else "node down"
-        yield "stopped" if failed[-1] is rounds[-1] else kind, (unexplained or deserved or errors)[0]
+        stopped = failed[-1] is rounds[-1] and (kind == "errors" or r is rounds[-1])
+        yield "stopped" if stopped else kind, (unexplained or deserved or errors)[0]
 
 
 def _contents(rounds: Sequence[Round], stored: Sequence[Stored], batches: Sequence[Batch], promises: Promises) -> Iterator[tuple[str, str]]:

@@ -85,6 +85,18 @@ class JudgeTest(unittest.TestCase):
                 rounds = [Round([[1, 2]], acked={1: (0, 0)}, errors=[error], failed={2: error}, batches=batches), acked([3])]
                 self.assertEqual(list(judge(rounds, [Stored(0, 0, 1), Stored(0, 1, 3)], MISNUMBERS, node_stops=True)), [kind])
 
+    def test_a_stop_is_the_clients_only_if_it_sent_its_batches_out_of_order(self) -> None:
+        error = "The broker received an out of order sequence number"
+        first, second = Batch(0, 7, 0, 0, [1]), Batch(0, 7, 0, 1, [2])
+        for batches, promises, kind in [
+            ([first, second, first], MISNUMBERS, "stopped by a wrong sequence"),
+            ([first, first, second], MISNUMBERS, "stopped"),
+            ([first, second, first], PLAIN, "stopped"),
+        ]:
+            with self.subTest(batches=batches, promises=promises):
+                rounds = [Round([[1, 2]], "aborted", {1: (0, 0)}, [error], {2: error}, batches), Round([[3]], "aborted", errors=["no answer in time"])]
+                self.assertEqual(list(judge(rounds, [], promises)), [kind])
+
     def test_a_recreated_topic_uses_its_offsets_again(self) -> None:
         rounds = [Round([[1]], acked={1: (0, 0)}), Round([[2]], acked={2: (0, 0)})]
         self.assertEqual(judge(rounds, [Stored(0, 0, 1), Stored(0, 0, 2)], PLAIN), {})

@@ -168,8 +168,9 @@ def case(r: Run) -> None:
     *lost*, *duplicated*, *reordered*, at a *wrong offset*, *aborted but visible* or *partly committed*.
     A failed connection to the stopped node is no fault, if the producer continues. franz-go, for example, reports one if its next request ends a transaction.
     KafkaJS also reports NOT_COORDINATOR from a node that is stopping. It cannot continue after either error, so its driver then creates a new producer.
-    In the restart, Sarama 1.45 may send wrong sequence numbers, so its driver reports each batch that it sends. If the batches prove that a record was
-    *lost by a reused sequence* or *refused for a wrong sequence*, the result says so, but that fault has no level.
+    Sarama 1.45 may retry with wrong sequence numbers or in the wrong order, so its driver reports each batch that it sends. If the batches or Sarama's own
+    assertion show that a record was *refused for a wrong sequence*, the result says so, but that fault has no level. The same holds for a transactional
+    producer that was *stopped by a wrong sequence*, and in the restart for a record that was *lost by a reused sequence*.
     A check fails if a mode reaches a higher level on Seedlog than on Kafka. The result names every fault of both.
     """
     parts = r.select([c.name for c in CLIENTS] + [e.name for e in EVENTS]) if r.parts else QUICK if r.quick else []

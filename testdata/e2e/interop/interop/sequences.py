@@ -1,7 +1,10 @@
 """Finds, in the batches that a producer sent, the records that every broker must drop or refuse because of their sequence numbers."""
 
 from collections.abc import Mapping, Sequence
+from itertools import takewhile
 from typing import NamedTuple
+
+REMEMBERED = 5  # a broker recognizes a retry of this many batches by its sequence numbers alone
 
 
 class Batch(NamedTuple):
@@ -33,9 +36,14 @@ def reused(value: int, holder: int | None, batches: Sequence[Batch]) -> bool:
 
 
 def out_of_order(value: int, copies: Mapping[int, int], batches: Sequence[Batch]) -> bool:
-    """Reports whether a record's batch neither continued nor repeated the stored batches of its epoch."""
+    """Reports whether a record's batch neither continued nor repeated the stored batches of its epoch.
+
+    A batch that the producer sent again afterwards does not count as stored, because it had failed.
+    """
     match _last_attempt(value, batches):
         case [*earlier, last]:
-            spans = [b.span for b in earlier if all(map(copies.get, b.values))]
-            return last.span not in spans and last.sequence != max((end for _, end in spans), default=0)
+            retried = {v for b in takewhile(lambda b: b is not last, reversed(batches)) for v in b.values}
+            stored = [b for b in earlier if all(map(copies.get, b.values)) and retried.isdisjoint(b.values)]
+            repeats = last in stored or last.span in [b.span for b in stored[-REMEMBERED:]]
+            return not repeats and last.sequence != max((b.span[1] for b in stored), default=0)
     return False
