@@ -194,11 +194,12 @@ func (w *writer) replaceEmpty(t *task.T, base int64) error {
 	}
 	w.mu.Unlock()
 	gone.Unpin(t) // the segment has left the log, so nothing else would unpin it after a failure
+	// This also syncs the new segment's name. The old name may be all that holds the log end, so it must not go first.
+	if err := w.syncSnapshot(t, base); err != nil {
+		return err
+	}
 	if raisesStart {
 		// The leader epochs may begin below base. Without the new log start, recovery would take the old segment for lost.
-		if err := w.syncSnapshot(t, base); err != nil {
-			return err
-		}
 		if err := w.Dir().CheckpointLogStarts(t); err != nil {
 			return w.failed(t, err)
 		}

@@ -81,3 +81,31 @@ func TestAnInterruptedTruncationLeavesNoHoleBeforeAWideGap(t *testing.T) {
 		})
 	}
 }
+
+// The name of an empty segment behind a wide gap is all that holds the log end.
+func TestAnEmptySegmentStaysUntilItsReplacementIsDurable(t *testing.T) {
+	const far = int64(1 << 33)
+	for seed := range uint64(100) {
+		m, cfg := newMachine(t, seed), Config{Compact: true, SegmentBytes: 1 << 20}
+		m.boot(func(t *task.T, env Env) {
+			l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, cfg))
+			follow := func(offset int64) error {
+				_, err := l.AppendFollower(t, logtest.KeyedBatch(1, func(o *record.Options) { o.BaseOffset, o.LeaderEpoch = offset, 0 }, "a=1"))
+				return err
+			}
+			check(follow(0))
+			check(follow(far))
+			check(l.TruncateTo(t, far))
+			check(l.Flush(t))
+			check(l.Dir().CheckpointRecoveryPoints(t))
+			index := layout.SegmentName(lossFolder, 0, layout.OffsetsSuffix)
+			m.d.Arm(&simdisk.Injection{Fault: simdisk.SyncError, Match: func(path string) bool { return path == index }})
+			ensure(follow(2*far) != nil, "the append was not interrupted")
+		})
+		m.d.PowerLoss()
+		m.load(cfg, func(t *task.T, l *Log) {
+			check(l.Err())
+			ensure(l.LogEndOffset() >= far, "seed %d: the log ends at %d", seed, l.LogEndOffset())
+		})
+	}
+}
