@@ -76,18 +76,22 @@ def judge(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promises,
 def _availability(rounds: Sequence[Round], stored: Sequence[Stored], batches: Sequence[Batch], node_stops: bool) -> Iterator[tuple[str, str]]:
     copies = Counter(s.value for s in stored) + Counter(value for r in rounds if r.transaction for value in r.acked)  # aborted records are stored too
     failed = [r for r in rounds if r.errors or set(r.acked) != set(r.values)]
-    for r in failed:
+    upset = False  # Sarama's transactions do not recover reliably from a wrong sequence, so their errors say nothing until one succeeds
+    for r in rounds:
+        if r not in failed:
+            upset = False
+            continue
         errors = r.errors or ["a record without an outcome"]
-        unexplained = [e for e in errors if not any(text in e for text in (STOPPING if node_stops else REFUSED))]
-        deserved = [e for value, e in r.failed.items() if OUT_OF_ORDER in e and out_of_order(value, copies, batches)]
-        deserved += [e for e in r.failed.values() if batches and MISORDERED in e]
-        if deserved and r.transaction:  # Sarama's transactions do not recover reliably from that, so later errors say nothing about the broker
-            yield "stopped by a wrong sequence" if failed[-1] is rounds[-1] else "refused for a wrong sequence", deserved[0]
-            return
-        unexplained = list(Counter(unexplained) - Counter(deserved))
-        kind = "errors" if unexplained else "refused for a wrong sequence" if deserved else "node down"
-        stopped = failed[-1] is rounds[-1] and (kind == "errors" or r is rounds[-1])
-        yield "stopped" if stopped else kind, (unexplained or deserved or errors)[0]
+        deserved = [e for value, e in r.failed.items() if (OUT_OF_ORDER in e and out_of_order(value, copies, batches)) or (batches and MISORDERED in e)]
+        unexplained = [e for e in Counter(errors) - Counter(deserved) if not any(text in e for text in (STOPPING if node_stops else REFUSED))]
+        upset |= bool(deserved and r.transaction) and set(unexplained).isdisjoint(r.failed.values())
+        if upset:
+            kind = "stopped by a wrong sequence" if r is rounds[-1] else "refused for a wrong sequence"
+        elif r is rounds[-1] or (unexplained and failed[-1] is rounds[-1]):
+            kind = "stopped"
+        else:
+            kind = "errors" if unexplained else "refused for a wrong sequence" if deserved else "node down"
+        yield kind, (unexplained or deserved or errors)[0]
 
 
 def _contents(rounds: Sequence[Round], stored: Sequence[Stored], batches: Sequence[Batch], promises: Promises) -> Iterator[tuple[str, str]]:

@@ -95,7 +95,14 @@ class JudgeTest(unittest.TestCase):
         ]:
             with self.subTest(batches=batches, promises=promises):
                 rounds = [Round([[1, 2]], "aborted", {1: (0, 0)}, [error], {2: error}, batches), Round([[3]], "aborted", errors=["no answer in time"])]
-                self.assertEqual(list(judge(rounds, [], promises)), [kind])
+                self.assertEqual(list(judge(rounds, [], promises))[-1], kind)
+                rounds.insert(1, Round([[4]], "aborted", {4: (0, 2)}))  # the producer has recovered in between
+                self.assertIn("stopped", judge(rounds, [], promises))
+
+    def test_a_wrong_refusal_is_not_excused_by_the_batch_behind_it(self) -> None:
+        error = "The broker received an out of order sequence number"
+        rounds = [Round([[1, 2]], "aborted", {}, [error, error], {1: error, 2: error}, [Batch(0, 7, 0, 0, [1]), Batch(0, 7, 0, 1, [2])])]
+        self.assertEqual(list(judge(rounds, [], MISNUMBERS)), ["stopped"])
 
     def test_a_recreated_topic_uses_its_offsets_again(self) -> None:
         rounds = [Round([[1]], acked={1: (0, 0)}), Round([[2]], acked={2: (0, 0)})]

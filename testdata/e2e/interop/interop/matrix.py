@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from harness import Check, Run
 from judge import Faults, Promises, Stored, judge, worse
@@ -171,6 +171,7 @@ def case(r: Run) -> None:
     Sarama 1.45 may retry with wrong sequence numbers or in the wrong order, so its driver reports each batch that it sends. If the batches or Sarama's own
     assertion show that a record was *refused for a wrong sequence*, the result says so, but that fault has no level. The same holds for a transactional
     producer that was *stopped by a wrong sequence*, and in the restart for a record that was *lost by a reused sequence*.
+    After such a refusal in a transaction, no error counts until a transaction succeeds. These exceptions apply only to the last two events.
     A check fails if a mode reaches a higher level on Seedlog than on Kafka. The result names every fault of both.
     """
     parts = r.select([c.name for c in CLIENTS] + [e.name for e in EVENTS]) if r.parts else QUICK if r.quick else []
@@ -220,7 +221,8 @@ def go_through(event: Event, clients: list[Client], nodes: list[Node]) -> Cells:
     print(f"-- {event.name} on {broker}: {sum(map(len, stored.values()))} records in {time.monotonic() - began:.0f} s", flush=True)
     result = {}
     for ledger, (client, mode) in zip(ledgers, cells.values(), strict=True):
-        faults = judge(ledger.rounds, stored[ledger.topic], client.promises, node_stops=event.cause is restart)
+        promises = client.promises if event.busy else replace(client.promises, keeps_sequences=True)
+        faults = judge(ledger.rounds, stored[ledger.topic], promises, node_stops=event.cause is restart)
         result[client.name, mode] = Cell(ledger.version, faults)
         for kind, example in faults.items():
             print(f"   {client.name}, {mode}: {kind}: {example[:300]}", flush=True)
