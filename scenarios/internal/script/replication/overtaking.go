@@ -38,7 +38,7 @@ func electedDuringProduce(r *harness.Run) {
 // produceAcrossElection sends two batches to node 4 just before it leads the topic. It leads by the time that it has
 // validated the second batch.
 func produceAcrossElection(s *script.Script, topic string, elect func()) {
-	elected := false
+	elected, delayed := false, false
 	s.On("leader-began", func(server *harness.Server) {
 		if server.ID == 4 && !elected {
 			elected = true
@@ -55,11 +55,14 @@ func produceAcrossElection(s *script.Script, topic string, elect func()) {
 		}
 		send(0, kerr.NotLeaderForPartition, "the first batch")
 		stallAt(s, time.Second, "api.produceOp", "storage.Log")
+		sent := t.Now()
 		send(1, kerr.NotLeaderForPartition, "the second batch")
+		delayed = t.Now() >= sent.Add(time.Second)
 		t.Sleep(t.Now().Add(time.Second))
 		send(0, nil, "the first retry")
 		send(1, nil, "the second retry")
 	})
+	s.Until("the second batch was delayed", time.Second, func() bool { return delayed })
 }
 
 // stallAt waits for node 4 to take the named locks in order, and delays the task that takes the last one.
