@@ -23,6 +23,7 @@ SEVERITY = {
     "partly committed": 3,
     "never sent": 3,
 }
+MISLED = SEVERITY["lost"]
 # How clients say that a node does not answer. The last ones may also mean that a running node has closed a connection.
 REFUSED = ("connection refused",)
 UNREACHABLE = (*REFUSED, "run out of available brokers", "broker not connected", "Connection error", "Closed connection")
@@ -60,6 +61,7 @@ class Promises:
     idempotent: bool = True
     orders_sends: bool = True  # sends that are in flight together keep their order
     keeps_sequences: bool = True  # sequence numbers stay right and in order when sends are retried
+    keeps_records: bool = True  # the client's retries lose, duplicate and reorder nothing
 
 
 def judge(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promises, node_stops: bool = False) -> Faults:
@@ -131,6 +133,10 @@ def _order(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promises
             last_round[s.partition], last_value[sequence] = i, s.value
 
 
-def worse(seedlog: Faults, kafka: Faults) -> bool:
-    """Reports whether Seedlog has a fault that is more severe than all of Kafka's."""
-    return max(map(SEVERITY.__getitem__, seedlog), default=0) > max(map(SEVERITY.__getitem__, kafka), default=0)
+def worse(seedlog: Faults, kafka: Faults, promises: Promises) -> bool:
+    """Reports whether Seedlog has a fault that is more severe than all of Kafka's.
+
+    Wrong records on Kafka count only if the client is known to cause them. Otherwise they are Kafka's own fault, and excuse nothing.
+    """
+    allowed = [SEVERITY[kind] for kind in kafka if SEVERITY[kind] < MISLED or not promises.keeps_records]
+    return max(map(SEVERITY.__getitem__, seedlog), default=0) > max(allowed, default=0)

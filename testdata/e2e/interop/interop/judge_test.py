@@ -122,7 +122,12 @@ class JudgeTest(unittest.TestCase):
             (["errors", "lost"], ["duplicated"], False),
         ]:
             with self.subTest(seedlog=seedlog, kafka=kafka):
-                self.assertEqual(worse(dict.fromkeys(seedlog, ""), dict.fromkeys(kafka, "")), expected)
+                self.assertEqual(worse(dict.fromkeys(seedlog, ""), dict.fromkeys(kafka, ""), Promises(keeps_records=False)), expected)
+
+    def test_a_loss_by_kafka_itself_excuses_nothing(self) -> None:
+        for kind in "errors", "stopped", "lost", "aborted but visible":
+            self.assertTrue(worse({kind: ""}, {"lost": ""}, PLAIN), kind)
+        self.assertFalse(worse({"stopped": ""}, {"stopped": "", "lost": ""}, PLAIN))
 
 
 if __name__ == "__main__":

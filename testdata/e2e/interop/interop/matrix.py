@@ -58,7 +58,7 @@ CLIENTS = [
     Client("java-old", ["java", OLD_JAVA], [*JAVA, "-cp", f"{WORK}/java/classes:{WORK / OLD_JAVA}/*", "Ledger"]),
     Client("librdkafka", ["python/confluent-kafka"], [*PYTHON, "confluent-kafka"]),
     Client("franz-go", ["go/ledger"], [GO, "franz-go"]),
-    Client("kafkajs", ["js"], ["env", f"NODE_PATH={WORK}/js/node_modules", "node", "js/ledger.js"], Promises(orders_sends=False)),
+    Client("kafkajs", ["js"], ["env", f"NODE_PATH={WORK}/js/node_modules", "node", "js/ledger.js"], Promises(orders_sends=False, keeps_records=False)),
     Client("sarama", ["go/ledger"], [GO, "sarama"]),
     Client("sarama-old", [f"sarama/{OLD_SARAMA}"], [f"{GO}-sarama-{OLD_SARAMA}", "sarama"], Promises(keeps_sequences=False)),
     Client("kafka-go", ["go/ledger"], [GO, "kafka-go"], Promises(idempotent=False)),
@@ -173,6 +173,7 @@ def case(r: Run) -> None:
     producer that was *stopped by a wrong sequence*, and in the restart for a record that was *lost by a reused sequence*.
     After such a refusal in a transaction, no error counts until a transaction succeeds. These exceptions apply only to the last two events.
     A check fails if a mode reaches a higher level on Seedlog than on Kafka. The result names every fault of both.
+    Kafka itself can lose a transaction's records in a restart, so the third level on Kafka counts only for KafkaJS, which causes such faults on any broker.
     """
     parts = r.select([c.name for c in CLIENTS] + [e.name for e in EVENTS]) if r.parts else QUICK if r.quick else []
     clients = [c for c in CLIENTS if c.name in parts] or CLIENTS
@@ -251,7 +252,7 @@ def compare(event: Event, client: Client, seedlog: Cells, kafka: Cells) -> Check
     notes, failed = [], False
     for mode in client.modes:
         ours, theirs = seedlog[client.name, mode].faults, kafka[client.name, mode].faults
-        failed |= worse(ours, theirs)
+        failed |= worse(ours, theirs, client.promises)
         if ours.keys() != theirs.keys():
             notes.append(f"{mode}: {', '.join(ours) or 'no fault'} on Seedlog, {', '.join(theirs) or 'no fault'} on Kafka")
         elif ours:
