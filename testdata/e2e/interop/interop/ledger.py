@@ -42,6 +42,7 @@ class Ledger:
         self.values = count()
         self.ended = self.stuck = False
         self.single = False  # the next round has only one record
+        self.turn = threading.Lock()  # held during a round; another holder keeps the producer idle
         self.log = directory / f"{topic}.err"
         arguments = [*map(str, argv), brokers, topic, *([topic] if mode == "transactional" else [])]
         with self.log.open("w") as log:
@@ -51,20 +52,25 @@ class Ledger:
         """Plays rounds until go is set, and then the given number. If the last one fails, it plays up to SPARE_ROUNDS more."""
         while not self.ended and (rounds > 0 or (rounds > -SPARE_ROUNDS and self.rounds[-1].errors)):
             rounds -= go.is_set()
-            sends, records = (1, 1) if self.single else (SENDS[self.mode], RECORDS)
-            self.single = False
-            r = Round([list(islice(self.values, records)) for _ in range(sends)])
-            self.rounds.append(r)
-            try:
-                self.version = self.version or self.answer(r)
-                if self.mode == "transactional":
-                    self.transact(r, commit=len(self.rounds) % 3 != 2)
-                else:
-                    self.send(r)
-            except Ended as e:
-                r.errors.append(str(e))
-                self.ended = True
+            with self.turn:
+                r = self.play_round()
             time.sleep(BACKOFF if r.errors else PAUSE)
+
+    def play_round(self) -> Round:
+        sends, records = (1, 1) if self.single else (SENDS[self.mode], RECORDS)
+        self.single = False
+        r = Round([list(islice(self.values, records)) for _ in range(sends)])
+        self.rounds.append(r)
+        try:
+            self.version = self.version or self.answer(r)
+            if self.mode == "transactional":
+                self.transact(r, commit=len(self.rounds) % 3 != 2)
+            else:
+                self.send(r)
+        except Ended as e:
+            r.errors.append(str(e))
+            self.ended = True
+        return r
 
     def transact(self, r: Round, commit: bool) -> None:
         r.transaction = "aborted"  # until a commit is requested

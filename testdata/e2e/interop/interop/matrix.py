@@ -5,7 +5,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
 
 from harness import Check, Run
@@ -17,7 +17,7 @@ from world import HERE, JAVA, SEEDLOG, WORK, Kafka, expect, java, need, run
 ROUNDS = 9  # before and after the event
 START_SECONDS = 180  # for the rounds before the event
 RECOVERY_SECONDS = 60  # for the rounds after it
-RESTARTS = 2
+BUSY_RESTARTS = 2
 LEADER_CHANGES = 12
 SETTINGS = [
     "auto.create.topics.enable=false",
@@ -91,6 +91,16 @@ class Topics:
                 behind[0].kill()
             time.sleep(0.1)
 
+    @contextmanager
+    def idle(self) -> Iterator[None]:
+        """Keeps the producers between two rounds during the block. Kills those that hang."""
+        with ExitStack() as turns:
+            for ledger in self.ledgers:
+                while not ledger.turn.acquire(timeout=RECOVERY_SECONDS):
+                    ledger.kill()
+                turns.callback(ledger.turn.release)
+            yield
+
 
 def recreate(topics: Topics) -> None:
     """Each producer learns the new topic ID with one record in flight.
@@ -104,11 +114,16 @@ def recreate(topics: Topics) -> None:
 
 
 def restart(topics: Topics) -> None:
+    """A producer learns of a stop from a request that fails, or from an idle connection that closes.
+
+    While it sends, the speed of the stop decides which. The last stop finds the producers idle, so that both brokers meet the second case.
+    """
     (node,) = topics.nodes
     node.clean_exit = 0 if node.binary else Kafka.clean_exit
-    for _ in range(RESTARTS):
+    for i in range(BUSY_RESTARTS + 1):
         topics.await_progress()
-        node.stop()
+        with nullcontext() if i < BUSY_RESTARTS else topics.idle():
+            node.stop()
         time.sleep(1)  # every producer finds the broker down
         node.start().await_health()
 
@@ -160,7 +175,7 @@ def case(r: Run) -> None:
     | emptied | DeleteRecords moves each log start offset to the end. |
     | emptied-expired | Both, as when retention has deleted the records of an idle topic. |
     | recreated | The topics are deleted, and created with new IDs. Each producer then begins with a single record. |
-    | restart | The only node stops cleanly and starts twice, while the producers send. |
+    | restart | The only node stops cleanly and starts twice, while the producers send. A third stop finds them idle, and they resume before the start. |
     | leader-change | On three nodes, every leader and transaction coordinator changes twelve times, while the producers send. |
 
     A `read_committed` consumer reads the topics, and its records are compared with what each producer was told. There are three levels of faults:
