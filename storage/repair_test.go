@@ -430,3 +430,36 @@ func TestATruncationReplaysNoCachedDamage(t *testing.T) {
 		}
 	}
 }
+
+// Without an intact producer snapshot, the replay begins in an earlier segment than the one that is truncated.
+func TestATruncationWithoutItsSnapshotLeavesEarlierDamageToTheRepair(t *testing.T) {
+	for _, snapshot := range []string{"intact", "lost", "damaged"} {
+		t.Run(snapshot, func(t *testing.T) {
+			m := newMachine(t, 1)
+			m.boot(func(t *task.T, env Env) {
+				l := newReplica(t, env, 1)
+				check(l.Roll(t))
+				for i := range 5 {
+					must(l.Append(t, 3, numberedBatch(i), Client))
+				}
+				l.SetHighWatermark(25)
+				check(l.Flush(t))
+				want, end := ErrCorrupt, int64(25)
+				switch path := layout.SegmentName(l.Path(), 20, layout.SnapshotSuffix); snapshot {
+				case "intact":
+					want, end = nil, 23
+				case "lost":
+					m.d.RemoveFile(path)
+				case "damaged":
+					m.d.FlipBits(path, 3, 1)
+				}
+				m.rot(l, 3, 9, 1) // the batch's length
+				err := l.TruncateTo(t, 23)
+				check(errors.Join(l.Dir().Err(), l.Err()))
+				expectErr("the truncation", err, want)
+				expect("log end", l.LogEndOffset(), end)
+				expect("damage", fmt.Sprint(findDamage(t, l)), fmt.Sprint([]Damage{{3, 4}}))
+			})
+		})
+	}
+}

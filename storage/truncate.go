@@ -480,6 +480,9 @@ func (w *writer) checkBeforeCut(t *task.T, segs []*segment.Segment, offset int64
 	last := segment.Floor(segs, offset)
 	// canUndo also loads the indexes of a sealed segment. Without them, TruncationReadsFrom returns the base offset.
 	undo := w.canUndo(t, segs, offset)
+	if !undo {
+		first = w.folder.ReplayStart(t, segs[:first+1])
+	}
 	for _, s := range segs[first : last+1] {
 		indexesOnly := undo && !s.Doubtful() // an undo replays nothing, and only the last segment is indexed again
 		if s.Base >= offset || indexesOnly && s != segs[last] {

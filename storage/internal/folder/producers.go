@@ -71,6 +71,17 @@ func (f *Folder) LoadProducers(t *task.T, segs []*segment.Segment, end, hw int64
 	return state, f.catchUp(t, segs, state, end)
 }
 
+// ReplayStart returns the index of the last segment that begins with an intact producer snapshot, or 0.
+// LoadProducers replays no earlier segment, if the high watermark is in the last one.
+func (f *Folder) ReplayStart(t *task.T, segs []*segment.Segment) int {
+	for i := len(segs) - 1; i > 0; i-- {
+		if _, err := f.ReadProducers(t, segs[i].Base); err == nil {
+			return i
+		}
+	}
+	return 0
+}
+
 // replayToSnapshot applies the batches below the snapshot at offset to state, and then drops the producers that
 // the snapshot lacks, because they had expired.
 func (f *Folder) replayToSnapshot(t *task.T, segs []*segment.Segment, state *producer.State, offset int64) error {
