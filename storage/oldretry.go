@@ -262,6 +262,15 @@ func (h ProducerHistory) MayLack(batch []byte) (below int64, may bool) {
 	return l.hw.offset, abridged && len(e.Batches()) < producer.BatchesKept
 }
 
+// ExpiresSoon reports whether a producer has been idle for half of producer.id.expiration.ms.
+func (h ProducerHistory) ExpiresSoon(t *task.T, id int64) bool {
+	l := h.Log
+	nowMs, limitMs := t.UnixMilli(), l.Config().ProducerExpirationMs/2
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.producers.Idle(id, nowMs, limitMs)
+}
+
 // Excerpt returns a state with the committed batches that the log remembers of one producer. committed is the
 // leader's high watermark, which may be ahead of this replica's.
 func (h ProducerHistory) Excerpt(id, committed int64) *producer.State {

@@ -265,16 +265,15 @@ func (p *Partition) searchRetried(t *task.T, epoch int32, batch []byte) (found b
 	if !lacks || p.env.dial == nil {
 		return false, nil
 	}
-	// The wait ends well before the producer expires, because the retry would then be stored again.
-	timeout := min(absentReplicaTimeout, time.Duration(p.log.Config().ProducerExpirationMs/2)*time.Millisecond)
+	h, _ := record.ParseHeader(batch) // MayLack has parsed it
 	now := t.Now()
 	p.mu.Lock()
-	isr, awaited := p.reg.ISR, p.history.awaitsAbsent(p.reg, now, timeout)
+	isr, awaited := p.reg.ISR, p.history.awaitsAbsent(p.reg, now, absentReplicaTimeout)
 	p.mu.Unlock()
-	if awaited {
+	// The wait ends well before the producer expires, because the retry would then be stored again.
+	if awaited && !history.ExpiresSoon(t, h.ProducerID) {
 		failure = fmt.Errorf("%w: waiting for the producer state of a replica that is out of sync", producer.ErrUnconfirmed)
 	}
-	h, _ := record.ParseHeader(batch) // MayLack has parsed it
 	q := producersync.Query{
 		Topic: p.topic, TopicID: p.key.Topic, Partition: p.key.Partition, LeaderEpoch: epoch, Offset: below, Excerpt: true, ProducerID: h.ProducerID,
 	}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -12,6 +13,8 @@ import (
 	"seedlog/node/internal/rpc/producersync"
 	"seedlog/node/partition"
 	"seedlog/storage"
+	"seedlog/storage/producer"
+	"seedlog/storage/record"
 )
 
 // historyRemote answers queries for producer state from the logs of broker 3, except those that it lets time out.
@@ -101,4 +104,32 @@ func TestAForgottenRetryWaitsForAnAbsentReplicaOnlyForAWhile(t *testing.T) {
 			t.Errorf("%+v: got %t", step, got)
 		}
 	}
+}
+
+func TestAForgottenRetryStopsWaitingBeforeItsProducerExpires(t *testing.T) {
+	inCluster(t, 2, map[string]string{"producer.id.expiration.ms": "60000"}, func(c *cluster) {
+		batch := func(sequence int32) []byte {
+			o := record.NewOptions(0)
+			o.ProducerID, o.ProducerEpoch, o.BaseSequence = 7, 0, sequence
+			return must(record.AppendBatch(nil, o, nil, record.Record{Timestamp: c.tk.UnixMilli()}))
+		}
+		c.isolated[2] = true
+		k := c.create(1, 1, 2)
+		c.elect(k, -1, 1)
+		c.publish()
+		log, retry := c.part(1, k).Log(), batch(0)
+		must(log.Append(c.tk, 1, batch(0), storage.Client))
+		must(log.Append(c.tk, 1, batch(1), storage.Client))
+		state := must(storage.ProducerHistory{Log: log}.Export(c.tk, 2))
+		log.SetConfig(storage.Config{Tiered: true, ProducerExpirationMs: 60000})
+		check(log.RestartAfter(c.tk, storage.RemotePrefix{End: 2, Producers: producer.Abridge(state.FullSnapshot())}))
+
+		for i, want := range []error{producer.ErrUnconfirmed, producer.ErrUnconfirmed, producer.ErrOutOfOrder} {
+			c.elect(k, 1, 1) // each partition epoch begins a new wait
+			c.publish(1)
+			_, _, err := c.part(1, k).Append(c.tk, retry, storage.Client, false)
+			expect(fmt.Sprintf("after %d s, %q is %q", 20*i, err, want), errors.Is(err, want), true)
+			c.tk.Sleep(c.tk.Now().Add(20 * time.Second))
+		}
+	})
 }

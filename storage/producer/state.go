@@ -353,6 +353,12 @@ func (s *State) Expire(nowMs, expirationMs int64) int {
 	return len(s.removeIf(func(e *Entry) bool { return e.expired(nowMs, expirationMs) }))
 }
 
+// Idle reports whether a producer has no open transaction, and has appended nothing for at least limitMs.
+func (s *State) Idle(id, nowMs, limitMs int64) bool {
+	e := s.entries.get(id)
+	return e == nil || e.expired(nowMs, limitMs)
+}
+
 // Shrunk reports whether s has forgotten a producer since it was created or restored.
 func (s *State) Shrunk() bool { return s.shrunk }
 
