@@ -463,3 +463,24 @@ func TestATruncationWithoutItsSnapshotLeavesEarlierDamageToTheRepair(t *testing.
 		})
 	}
 }
+
+func TestALostSnapshotIsNotRebuiltFromCachedDamage(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(t *task.T, env Env) {
+		l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{}))
+		for sequence := range int32(3) {
+			check(l.Roll(t))
+			must(l.Append(t, 0, logtest.Batch(1, 100, t.UnixMilli(), idempotent(7, 0, sequence)), Client))
+		}
+		l.SetHighWatermark(3)
+		check(l.Dir().CloseClean(t, 1))
+	})
+	m.d.RemoveFile(layout.SegmentName(lossFolder, 1, layout.SnapshotSuffix))
+	m.d.FlipBits(layout.SegmentName(lossFolder, 0, layout.LogSuffix), 22, 0x10) // the attribute "transactional"
+	m.boot(func(t *task.T, env Env) {
+		l := must(openDir(t, env, lossDir).Load(t, func(string, [16]byte) Config { return Config{} }, nil))[0]
+		expect("snapshots", fmt.Sprint(must(l.folder.Snapshots(t))), "[2 3]")
+		_, err := l.folder.ProducersAt(t, 1)
+		expectErr("the state after the damaged batch", err, segment.ErrBadBatch)
+	})
+}

@@ -7,6 +7,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/storage/epoch"
+	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/segment"
 )
 
@@ -223,7 +224,8 @@ func (w *writer) afterTruncation(t *task.T, end int64) error {
 	if undone {
 		return nil
 	}
-	state, err := w.folder.LoadProducers(t, *w.segs.Load(), end, hw)
+	segs := *w.segs.Load()
+	state, err := w.folder.LoadProducers(t, folder.Replay{Segments: segs, Verified: len(segs)}, end, hw) // checkBeforeCut has verified them
 	if err != nil {
 		return w.failed(t, err)
 	}

@@ -219,7 +219,7 @@ func (x *compaction) keepProducers(t *task.T, uncleanable int64) error {
 		}
 		state, err := x.folder.ProducersBefore(t, uncleanable, v.Segments[0].Base)
 		if err == nil {
-			err = folder.ReplayProducers(t, v.Segments, state, state.End(), uncleanable, nil)
+			err = folder.Replay{Segments: v.Segments}.Apply(t, state, uncleanable)
 		}
 		if x.Log.Snapshot().Generation != v.Generation {
 			continue

@@ -2,7 +2,6 @@ package folder
 
 import (
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -10,7 +9,6 @@ import (
 	"seedlog/clock/task"
 	"seedlog/storage/internal/segment"
 	"seedlog/storage/producer"
-	"seedlog/storage/record"
 )
 
 // LoadProducers restores the producer state at the given end offset, from the newest intact producer snapshot
@@ -22,15 +20,15 @@ import (
 //
 // Batches below the log start offset are replayed too, because a producer's state outlives its batches
 // (KIP-360).
-func (f *Folder) LoadProducers(t *task.T, segs []*segment.Segment, end, hw int64) (*producer.State, error) {
+func (f *Folder) LoadProducers(t *task.T, r Replay, end, hw int64) (*producer.State, error) {
 	offsets, err := f.Snapshots(t)
 	if err != nil {
 		return nil, err
 	}
-	bases := baseOffsets(segs)
+	bases := baseOffsets(r.Segments)
 	remove := producer.StraySnapshots(offsets, bases)
 	if slices.ContainsFunc(offsets, func(o int64) bool { return o > hw && o <= end }) {
-		decided, err := noMarkers(t, segs, hw, end)
+		decided, err := r.noMarkers(t, hw, end)
 		if err != nil {
 			return nil, err
 		}
@@ -51,7 +49,7 @@ func (f *Folder) LoadProducers(t *task.T, segs []*segment.Segment, end, hw int64
 			skipped = max(skipped, o)
 			continue
 		}
-		err := f.loadSnapshot(t, segs, o, state)
+		err := f.loadSnapshot(t, r.Segments, o, state)
 		if err == nil {
 			break
 		}
@@ -64,11 +62,11 @@ func (f *Folder) LoadProducers(t *task.T, segs []*segment.Segment, end, hw int64
 		return nil, err
 	}
 	if skipped > state.End() {
-		if err := f.replayToSnapshot(t, segs, state, skipped); err != nil {
+		if err := f.replayToSnapshot(t, r, state, skipped); err != nil {
 			return nil, err
 		}
 	}
-	return state, f.catchUp(t, segs, state, end)
+	return state, f.catchUp(t, r, state, end)
 }
 
 // ReplayStart returns the index of the last segment that begins with an intact producer snapshot, or 0.
@@ -84,7 +82,7 @@ func (f *Folder) ReplayStart(t *task.T, segs []*segment.Segment) int {
 
 // replayToSnapshot applies the batches below the snapshot at offset to state, and then drops the producers that
 // the snapshot lacks, because they had expired.
-func (f *Folder) replayToSnapshot(t *task.T, segs []*segment.Segment, state *producer.State, offset int64) error {
+func (f *Folder) replayToSnapshot(t *task.T, r Replay, state *producer.State, offset int64) error {
 	stored, err := f.ReadProducers(t, offset)
 	if errors.Is(err, producer.ErrSnapshot) {
 		return nil
@@ -92,7 +90,7 @@ func (f *Folder) replayToSnapshot(t *task.T, segs []*segment.Segment, state *pro
 		return err
 	}
 	census := stored.Census()
-	if err := ReplayProducers(t, segs, state, state.End(), offset, nil); err != nil {
+	if err := r.Apply(t, state, offset); err != nil {
 		return err
 	}
 	state.Forget(census, math.MaxInt64)
@@ -110,88 +108,10 @@ func (f *Folder) NoProducers(t *task.T, offset int64) *producer.State {
 }
 
 // catchUp applies the batches in [state.End(), end) to state, and then drops the producers that have expired.
-func (f *Folder) catchUp(t *task.T, segs []*segment.Segment, state *producer.State, end int64) error {
-	err := ReplayProducers(t, segs, state, state.End(), end, nil)
+func (f *Folder) catchUp(t *task.T, r Replay, state *producer.State, end int64) error {
+	err := r.Apply(t, state, end)
 	state.Expire(t.UnixMilli(), f.owner.Settings().ProducerExpirationMs)
 	return err
-}
-
-// noMarkers reports whether no transaction ended in [from, end).
-func noMarkers(t *task.T, segs []*segment.Segment, from, end int64) (bool, error) {
-	none := true
-	err := walkFrom(t, segs, from, end, func(_ *segment.Segment, _ *segment.Scanner, b *segment.Batch) error {
-		none = none && !b.IsControl()
-		return nil
-	})
-	return none, err
-}
-
-// ReplayProducers applies the batches in [from, end) to the state. It calls onDone for each completed
-// transaction.
-func ReplayProducers(
-	t *task.T, segs []*segment.Segment, state *producer.State, from, end int64, onDone func(s *segment.Segment, done producer.Completed) error,
-) error {
-	err := walkFrom(t, segs, from, end, func(s *segment.Segment, sc *segment.Scanner, b *segment.Batch) error {
-		return ReplayBatch(t, sc, b, s, state, onDone)
-	})
-	if err == nil {
-		state.SetEnd(end)
-	}
-	return err
-}
-
-// walkFrom calls fn for each batch that overlaps the offsets [from, end).
-func walkFrom(t *task.T, segs []*segment.Segment, from, end int64, fn func(s *segment.Segment, sc *segment.Scanner, b *segment.Batch) error) error {
-	for i := max(segment.Floor(segs, from), 0); i < len(segs) && from < end; i++ {
-		s := segs[i]
-		var buf []byte
-		pos, err := s.Floor(t, from-1, &buf)
-		if err != nil {
-			return err
-		}
-		err = segment.ExtentOf(segs, i).WalkTrusting(t, pos, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
-			if b.LastOffset() < from {
-				return true, nil
-			}
-			if b.BaseOffset >= end {
-				return false, nil
-			}
-			return true, fn(s, sc, b)
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// ReplayBatch applies one batch of s to the state.
-func ReplayBatch(
-	t *task.T, sc *segment.Scanner, b *segment.Batch, s *segment.Segment, state *producer.State, onDone func(s *segment.Segment, done producer.Completed) error,
-) error {
-	if b.Magic < record.MagicV2 {
-		return nil
-	}
-	if !b.HasProducerID() {
-		_, _, err := state.Replay(&b.Header, nil)
-		return err
-	}
-	var whole []byte
-	if b.IsControl() {
-		var err error
-		if whole, err = sc.Bytes(t, b); err != nil {
-			return err
-		}
-	}
-	state.SetClock(s.AppendedBy(b, t.UnixMilli()))
-	done, ok, err := state.Replay(&b.Header, whole)
-	if err != nil {
-		return fmt.Errorf("%w at position %d: %w", segment.ErrBadBatch, b.Pos, err)
-	}
-	if !ok || onDone == nil {
-		return nil
-	}
-	return onDone(s, done)
 }
 
 // ProducersBefore returns the producer state in the newest intact snapshot at or below offset. If there is
@@ -228,7 +148,7 @@ func (f *Folder) ProducersAt(t *task.T, at int64) (*producer.State, error) {
 	if err != nil {
 		return nil, err
 	}
-	return state, f.catchUp(t, segs, state, at)
+	return state, f.catchUp(t, Replay{Segments: segs}, state, at)
 }
 
 // NewestProducers returns the producer state in the newest intact snapshot, or an empty state if none is

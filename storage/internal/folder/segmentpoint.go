@@ -124,18 +124,18 @@ func (f *Folder) WithdrawSegmentPoint(t *task.T, upTo int64) error {
 
 // ResumeProducers is like LoadProducers, but starts from the producer state in the segment point p. The
 // folder's producer snapshots must already have been listed.
-func (f *Folder) ResumeProducers(t *task.T, segs []*segment.Segment, p *SegmentPoint, end int64) (*producer.State, error) {
+func (f *Folder) ResumeProducers(t *task.T, r Replay, p *SegmentPoint, end int64) (*producer.State, error) {
 	state, err := p.ProducerState()
 	if err != nil {
 		return nil, err
 	}
 	state.Upgrade(t.UnixMilli())
-	if stray := producer.StraySnapshots(f.ListedSnapshots(), baseOffsets(segs)); len(stray) > 0 {
+	if stray := producer.StraySnapshots(f.ListedSnapshots(), baseOffsets(r.Segments)); len(stray) > 0 {
 		if err := f.RemoveSnapshots(t, func(o int64) bool { return slices.Contains(stray, o) }); err != nil {
 			return nil, err
 		}
 	}
-	return state, ReplayProducers(t, segs, state, state.End(), end, nil)
+	return state, r.Apply(t, state, end)
 }
 
 func baseOffsets(segs []*segment.Segment) []int64 {

@@ -183,10 +183,11 @@ func (f *finisher) restoreProducers(t *task.T) (err error) {
 			return err
 		}
 	}
+	replay := folder.Replay{Segments: f.Segments, Verified: len(f.checked)}
 	if f.resumed != nil {
-		f.Producers, err = f.log.Folder.ResumeProducers(t, f.Segments, &f.found.point, f.End)
+		f.Producers, err = f.log.Folder.ResumeProducers(t, replay, &f.found.point, f.End)
 	} else {
-		f.Producers, err = f.log.Folder.LoadProducers(t, f.Segments, f.End, max(f.plan.HighWatermark, f.Start, f.Segments[0].Base))
+		f.Producers, err = f.log.Folder.LoadProducers(t, replay, f.End, max(f.plan.HighWatermark, f.Start, f.Segments[0].Base))
 	}
 	if err != nil {
 		return err

@@ -57,7 +57,7 @@ func restoreSnapshots(t *task.T, log *Log, segs []*segment.Segment) error {
 			state, err = f.NewestProducers(t, segs, have[:n])
 		}
 		if err == nil {
-			err = folder.ReplayProducers(t, segs[:i], state, state.End(), s.Base, nil)
+			err = folder.Replay{Segments: segs[:i]}.Apply(t, state, s.Base)
 		}
 		if errors.Is(err, segment.ErrBadBatch) {
 			break

@@ -128,5 +128,5 @@ func (x *txnIndexer) advanceTo(t *task.T, segs []*segment.Segment, i int) error 
 			return err
 		}
 	}
-	return folder.ReplayProducers(t, segs[:i], x.replayed, x.replayed.End(), base, nil)
+	return folder.Replay{Segments: segs[:i]}.Apply(t, x.replayed, base)
 }

@@ -108,7 +108,7 @@ func (s *Segment) Shadow(t *task.T) *Segment {
 // (see Shadow).
 func (s *Segment) Rebuild(t *task.T, intervalBytes int32) (*Segment, error) {
 	shadow := s.Shadow(t)
-	err := ExtentOf([]*Segment{s}, 0).WalkTrusting(t, 0, func(_ *Scanner, b *Batch) (bool, error) {
+	err := ExtentOf([]*Segment{s}, 0).Replay(t, 0, false, func(_ *Scanner, b *Batch) (bool, error) {
 		shadow.Note(b, intervalBytes)
 		return true, nil
 	})

@@ -178,11 +178,12 @@ func (x *Extent) Walk(t *task.T, offset int64, buf *[]byte, visit Visitor) error
 	})
 }
 
-// WalkTrusting is like Segment.Walk, but verifies the batches unless they are in the page cache.
-func (x Extent) WalkTrusting(t *task.T, pos int64, visit Visitor) error {
-	cached, v := x.Segment.Cached(t, pos, x.Size-pos), x.Verifier(x.Segment.Base)
+// Replay is like Segment.Walk, but verifies the batches. If the caller has just verified them, it skips that for
+// batches in the page cache. The cache alone proves nothing, because read-ahead also loads damaged bytes.
+func (x Extent) Replay(t *task.T, pos int64, verified bool, visit Visitor) error {
+	trusted, v := verified && x.Segment.Cached(t, pos, x.Size-pos), x.Verifier(x.Segment.Base)
 	return x.Segment.Walk(t, pos, x.Size, ReplayChunk, func(sc *Scanner, b *Batch) (bool, error) {
-		if !cached {
+		if !trusted {
 			if err := v.Verify(t, sc, b); err != nil {
 				return false, err
 			}
