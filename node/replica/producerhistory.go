@@ -270,8 +270,7 @@ func (p *Partition) searchRetried(t *task.T, epoch int32, batch []byte) (found b
 	p.mu.Lock()
 	isr, awaited := p.reg.ISR, p.history.awaitsAbsent(p.reg, now, absentReplicaTimeout)
 	p.mu.Unlock()
-	// The wait ends well before the producer expires, because the retry would then be stored again.
-	if awaited && !history.ExpiresSoon(t, h.ProducerID) {
+	if awaited {
 		failure = fmt.Errorf("%w: waiting for the producer state of a replica that is out of sync", producer.ErrUnconfirmed)
 	}
 	q := producersync.Query{
@@ -299,6 +298,9 @@ func (p *Partition) searchRetried(t *task.T, epoch int32, batch []byte) (found b
 		if !lacks {
 			return true, nil
 		}
+	}
+	if history.ExpiresSoon(t, h.ProducerID) {
+		return false, nil // a retry that outlasted its producer would be stored again
 	}
 	return false, failure
 }
