@@ -108,7 +108,12 @@ func (f *finisher) advance(t *task.T, links []*link.Link) (delays []event.Event)
 			}
 		}
 	}
-	if waiting := (resumer{f.broker}).raise(t, last, all, until); waiting != "" {
+	groups := resumer{f.broker}
+	waiting := groups.raise(t, last, all, until)
+	if waiting == "" {
+		waiting = groups.endUnusedPauses(t, last, all, until)
+	}
+	if waiting != "" {
 		for _, l := range last {
 			delays = append(delays, promotionDelayed{l.Name, waiting})
 		}

@@ -1,10 +1,11 @@
 package manager
 
 // A promotion must leave each group where it skips no input; see package unread. The copied offsets may be much older
-// than the source's, and the log start may have passed them. Queries with a [Resumption] have two uses:
+// than the source's, and the log start may have passed them. Queries with a [Resumption] have three uses:
 //
 //	before a forced promotion  the coordinators name the groups below the log start, and the topics that have groups
 //	before any promotion ends  the coordinators raise the offsets to the log start
+//	before a forced one ends   the coordinators name the topics that have groups again, which keep their pause of cleanup
 
 import (
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/health"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
@@ -92,9 +94,12 @@ func (r resumer) prepare(t *task.T, links []*link.Link, pauseMs int64, until clo
 		change.PauseMs = -1
 		if id, old := r.Image().NodeBelow(meta.MirrorFeature, 3); old && pauseMs >= 0 {
 			result.Omissions = append(result.Omissions, fmt.Sprintf(unpausedText, id))
-		} else if pause := l.CleanupPause(r.Config(), pauseMs); pause.LengthMs > 0 && groups.Consumed[l.Name] {
+		} else if pause := l.CleanupPause(r.Config(), pauseMs); pause.LengthMs > 0 {
+			// A topic without groups is paused too, because its first offset can be copied until the promotion begins.
 			change.PauseMs = pause.LengthMs
-			result.Notes = append(result.Notes, fmt.Sprintf(pausedText, time.Duration(pause.LengthMs)*time.Millisecond))
+		}
+		if change.PauseMs > 0 && groups.Consumed[l.Name] {
+			result.Notes = append(result.Notes, fmt.Sprintf(pausedText, time.Duration(change.PauseMs)*time.Millisecond))
 			result.Notes = append(result.Notes, groups.Crowded...)
 		}
 		if result.Waiting == "" {
@@ -109,6 +114,24 @@ func (r resumer) prepare(t *task.T, links []*link.Link, pauseMs int64, until clo
 // raise has the coordinators raise the offsets to the log starts. It returns why they could not, or "".
 func (r resumer) raise(t *task.T, links []*link.Link, all reports, until clock.Instant) (waiting string) {
 	_, waiting = r.ask(t, links, raiseCopies, logStarts(links, all), until)
+	return waiting
+}
+
+// endUnusedPauses ends the pause of cleanup in the topics for which no group has offsets. The copying of offsets must
+// have ended. It returns why the coordinators could not answer, or "".
+func (r resumer) endUnusedPauses(t *task.T, links []*link.Link, all reports, until clock.Instant) (waiting string) {
+	paused := filter(links, func(l *link.Link) bool { return slices.ContainsFunc(l.Partitions, (*meta.Partition).CleanupPaused) })
+	groups, waiting := r.ask(t, paused, compareCopies, logStarts(paused, all), until)
+	var unused []string
+	for _, l := range paused {
+		if !groups.Consumed[l.Name] {
+			unused = append(unused, l.Name)
+		}
+	}
+	if waiting == "" && len(unused) > 0 {
+		// A failure does not delay the promotion, because the pause also ends by its time.
+		r.Replicas.CleanupPauses(t, health.CleanupRequest{Resume: unused})
+	}
 	return waiting
 }
 
