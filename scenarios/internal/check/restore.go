@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -21,6 +22,7 @@ import (
 	"seedlog/node/restore"
 	"seedlog/scenarios/internal/clients/wire"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/observers/ledger"
 	"seedlog/sim"
 	"seedlog/sim/sched"
 	"seedlog/sim/simdisk"
@@ -151,11 +153,21 @@ func (x *restoredNode) restore(t *task.T, rt *sched.Runtime, logs []*remote.Log)
 	for _, log := range logs {
 		got := bounds[partitionOf(log)]
 		continuedByBackup := x.r.Settings[config.BackupRecords] != "" && got[1] > log.End
-		if got[0] != log.Start || got[1] != log.End && !continuedByBackup && !x.uploadEndsAt(log, got[1]) {
+		startFits := got[0] == log.Start || got[0] < log.Start && backupTurnedOff(x.r)
+		endFits := got[1] == log.End || continuedByBackup || x.uploadEndsAt(log, got[1])
+		if !startFits || !endFits {
 			return fmt.Errorf("%s is reported as %v, but its manifest has [%d %d]", partitionOf(log), got, log.Start, log.End)
 		}
 	}
 	return nil
+}
+
+// backupTurnedOff reports whether the run began with a backup of records, and ended without one. Such a backup keeps the
+// records that the cluster has deleted since, and a restore returns them.
+func backupTurnedOff(r *harness.Run) bool {
+	return r.Settings[config.BackupRecords] == "true" && slices.ContainsFunc(r.BrokerNodes, func(s *harness.Server) bool {
+		return s.Image() != nil && !ledger.Settings(s, s.Image()).Backup().Enabled
+	})
 }
 
 // uploadEndsAt reports whether the store has a segment from the end of log's manifest to the given offset. The run
