@@ -1,5 +1,6 @@
 """Compares what a producer was told with what a consumer read, and Seedlog's faults with Kafka's."""
 
+import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
@@ -13,6 +14,7 @@ SEVERITY = {
     "refused for a wrong sequence": 0,  # for this kind and the next two, the client's own batches show that the broker had no choice
     "stopped by a wrong sequence": 0,
     "lost by a reused sequence": 0,
+    "hangs after dropping a request": 0,  # on any broker, if the stop has closed kafka-python's idle connection to its coordinator
     "errors": 1,
     "stopped": 2,
     "lost": 3,
@@ -24,6 +26,7 @@ SEVERITY = {
     "never sent": 3,
 }
 MISLED = SEVERITY["lost"]
+OF_WRONG_RETRIES = {"lost", "duplicated", "reordered", "wrong offset", "partly committed"}
 # How clients say that a node does not answer. The last ones may also mean that a running node has closed a connection.
 REFUSED = ("connection refused",)
 UNREACHABLE = (*REFUSED, "run out of available brokers", "broker not connected", "Connection error", "Closed connection")
@@ -31,6 +34,7 @@ UNREACHABLE = (*REFUSED, "run out of available brokers", "broker not connected",
 STOPPING = (*UNREACHABLE, "KafkaJSProtocolError: This is not the correct coordinator", "circuit breaker is open")
 OUT_OF_ORDER = "out of order sequence number"
 MISORDERED = "message out of sequence added to a batch"  # Sarama has noticed its own wrong sequence before sending it
+DROPPED = re.compile(r"no answer in time: .*find a node to send a transactional request to.*Node coordinator-\d+ not ready")
 Faults = dict[str, str]  # an example of each kind
 
 
@@ -89,6 +93,8 @@ def _availability(rounds: Sequence[Round], stored: Sequence[Stored], batches: Se
         upset |= bool(deserved and r.transaction) and set(unexplained).isdisjoint(r.failed.values())
         if upset:
             kind = "stopped by a wrong sequence" if r is rounds[-1] else "refused for a wrong sequence"
+        elif node_stops and all(map(DROPPED.match, errors)):
+            kind = "hangs after dropping a request"
         elif r is rounds[-1] or (unexplained and failed[-1] is rounds[-1]):
             kind = "stopped"
         else:
@@ -138,5 +144,7 @@ def worse(seedlog: Faults, kafka: Faults, promises: Promises) -> bool:
 
     Wrong records on Kafka count only if the client is known to cause them. Otherwise they are Kafka's own fault, and excuse nothing.
     """
-    allowed = [SEVERITY[kind] for kind in kafka if SEVERITY[kind] < MISLED or not promises.keeps_records]
-    return max(map(SEVERITY.__getitem__, seedlog), default=0) > max(allowed, default=0)
+    by_client = set() if promises.keeps_records else OF_WRONG_RETRIES
+    by_broker = {kind for kind, level in SEVERITY.items() if level == MISLED} - by_client
+    allowed = max((SEVERITY[kind] for kind in kafka.keys() - by_broker), default=0)
+    return any(kind in by_broker or SEVERITY[kind] > allowed for kind in seedlog)

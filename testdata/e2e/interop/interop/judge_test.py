@@ -111,6 +111,17 @@ class JudgeTest(unittest.TestCase):
     def test_partitions_have_no_common_order(self) -> None:
         self.assertEqual(judge([acked([1]), acked([2])], [Stored(0, 0, 2), Stored(1, 0, 1)], PLAIN), {})
 
+    def test_only_a_logged_drop_explains_a_hang(self) -> None:
+        logged = "Got an exception when trying to find a node to send a transactional request to. KafkaConnectionError: Node coordinator-1 not ready"
+        for error, node_stops, kind in [
+            (f"no answer in time: {logged}", True, "hangs after dropping a request"),
+            (f"no answer in time: {logged}", False, "stopped"),
+            (f"no answer in time: {logged.replace('coordinator-', '')}", True, "stopped"),
+            (f"exit 1: {logged}", True, "stopped"),
+            ("no answer in time: ", True, "stopped"),
+        ]:
+            self.assertEqual(list(judge([Round([[1]], "aborted", errors=[error])], [], PLAIN, node_stops)), [kind], error)
+
     def test_worse(self) -> None:
         for seedlog, kafka, expected in [
             ([], [], False),
@@ -120,6 +131,8 @@ class JudgeTest(unittest.TestCase):
             (["stopped"], ["errors"], True),
             (["lost"], ["errors", "stopped"], True),
             (["errors", "lost"], ["duplicated"], False),
+            (["aborted but visible"], ["duplicated", "aborted but visible"], True),
+            (["errors"], ["hangs after dropping a request"], True),
         ]:
             with self.subTest(seedlog=seedlog, kafka=kafka):
                 self.assertEqual(worse(dict.fromkeys(seedlog, ""), dict.fromkeys(kafka, ""), Promises(keeps_records=False)), expected)

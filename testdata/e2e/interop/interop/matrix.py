@@ -17,7 +17,7 @@ from world import HERE, JAVA, SEEDLOG, WORK, Kafka, expect, java, need, run
 ROUNDS = 9  # before and after the event
 START_SECONDS = 180  # for the rounds before the event
 RECOVERY_SECONDS = 60  # for the rounds after it
-BUSY_RESTARTS = 2
+RESTARTS = 2
 LEADER_CHANGES = 12
 SETTINGS = [
     "auto.create.topics.enable=false",
@@ -113,16 +113,12 @@ def recreate(topics: Topics) -> None:
         ledger.single = True
 
 
-def restart(topics: Topics) -> None:
-    """A producer learns of a stop from a request that fails, or from an idle connection that closes.
-
-    While it sends, the speed of the stop decides which. The last stop finds the producers idle, so that both brokers meet the second case.
-    """
+def restart(topics: Topics, idle: bool = False) -> None:
     (node,) = topics.nodes
     node.clean_exit = 0 if node.binary else Kafka.clean_exit
-    for i in range(BUSY_RESTARTS + 1):
+    for _ in range(1 if idle else RESTARTS):
         topics.await_progress()
-        with nullcontext() if i < BUSY_RESTARTS else topics.idle():
+        with topics.idle() if idle else nullcontext():
             node.stop()
         time.sleep(1)  # every producer finds the broker down
         node.start().await_health()
@@ -141,6 +137,11 @@ class Event:
     nodes: int = 1
     busy: bool = False  # the producers send during the event
     deletes: bool = False
+    node_stops: bool = False
+
+    def promises(self, client: Client) -> Promises:
+        """The known bugs of clients need a retry, which only a busy event causes."""
+        return client.promises if self.busy else replace(client.promises, keeps_sequences=True, keeps_records=True)
 
 
 EVENTS = [
@@ -148,7 +149,8 @@ EVENTS = [
     Event("emptied", lambda topics: topics.do("empty"), deletes=True),
     Event("emptied-expired", lambda topics: topics.do("expire") + topics.do("empty"), deletes=True),
     Event("recreated", recreate, deletes=True),
-    Event("restart", restart, busy=True),
+    Event("restart", restart, busy=True, node_stops=True),
+    Event("idle-restart", lambda topics: restart(topics, idle=True), busy=True, node_stops=True),
     Event("leader-change", change_leaders, nodes=3, busy=True),
 ]
 # In these events the producers are idle, so that the results do not depend on timing.
@@ -175,7 +177,8 @@ def case(r: Run) -> None:
     | emptied | DeleteRecords moves each log start offset to the end. |
     | emptied-expired | Both, as when retention has deleted the records of an idle topic. |
     | recreated | The topics are deleted, and created with new IDs. Each producer then begins with a single record. |
-    | restart | The only node stops cleanly and starts twice, while the producers send. A third stop finds them idle, and they resume before the start. |
+    | restart | The only node stops cleanly and starts twice, while the producers send. |
+    | idle-restart | The node stops while the producers are idle. They send again before it starts. |
     | leader-change | On three nodes, every leader and transaction coordinator changes twelve times, while the producers send. |
 
     A `read_committed` consumer reads the topics, and its records are compared with what each producer was told. There are three levels of faults:
@@ -185,10 +188,11 @@ def case(r: Run) -> None:
     KafkaJS also reports NOT_COORDINATOR from a node that is stopping. It cannot continue after either error, so its driver then creates a new producer.
     Sarama 1.45 may retry with wrong sequence numbers or in the wrong order, so its driver reports each batch that it sends. If the batches or Sarama's own
     assertion show that a record was *refused for a wrong sequence*, the result says so, but that fault has no level. The same holds for a transactional
-    producer that was *stopped by a wrong sequence*, and in the restart for a record that was *lost by a reused sequence*.
-    After such a refusal in a transaction, no error counts until a transaction succeeds. These exceptions apply only to the last two events.
+    producer that was *stopped by a wrong sequence*, and in a restart for a record that was *lost by a reused sequence*.
+    After such a refusal in a transaction, no error counts until a transaction succeeds. These exceptions apply only to the last three events.
+    kafka-python *hangs after dropping a request* if it cannot connect to its coordinator. In a restart, that fault has no level if the client logs the cause.
     A check fails if a mode reaches a higher level on Seedlog than on Kafka. The result names every fault of both.
-    Kafka itself can lose a transaction's records in a restart, so the third level on Kafka counts only for KafkaJS, which causes such faults on any broker.
+    Kafka itself can lose records in a restart, so the third level counts on Kafka only for KafkaJS, whose retries lose, duplicate and reorder records.
     """
     parts = r.select([c.name for c in CLIENTS] + [e.name for e in EVENTS]) if r.parts else QUICK if r.quick else []
     clients = [c for c in CLIENTS if c.name in parts] or CLIENTS
@@ -237,8 +241,7 @@ def go_through(event: Event, clients: list[Client], nodes: list[Node]) -> Cells:
     print(f"-- {event.name} on {broker}: {sum(map(len, stored.values()))} records in {time.monotonic() - began:.0f} s", flush=True)
     result = {}
     for ledger, (client, mode) in zip(ledgers, cells.values(), strict=True):
-        promises = client.promises if event.busy else replace(client.promises, keeps_sequences=True)
-        faults = judge(ledger.rounds, stored[ledger.topic], promises, node_stops=event.cause is restart)
+        faults = judge(ledger.rounds, stored[ledger.topic], event.promises(client), node_stops=event.node_stops)
         result[client.name, mode] = Cell(ledger.version, faults)
         for kind, example in faults.items():
             print(f"   {client.name}, {mode}: {kind}: {example[:300]}", flush=True)
@@ -267,7 +270,7 @@ def compare(event: Event, client: Client, seedlog: Cells, kafka: Cells) -> Check
     notes, failed = [], False
     for mode in client.modes:
         ours, theirs = seedlog[client.name, mode].faults, kafka[client.name, mode].faults
-        failed |= worse(ours, theirs, client.promises)
+        failed |= worse(ours, theirs, event.promises(client))
         if ours.keys() != theirs.keys():
             notes.append(f"{mode}: {', '.join(ours) or 'no fault'} on Seedlog, {', '.join(theirs) or 'no fault'} on Kafka")
         elif ours:

@@ -4,6 +4,7 @@ usage: ledger_driver.py confluent-kafka|kafka-python|aiokafka BROKERS TOPIC [TRA
 """
 
 import asyncio
+import logging
 import os
 import sys
 import threading
@@ -56,6 +57,9 @@ class KafkaPython:
     def __init__(self, brokers: str, transactional_id: str | None) -> None:
         import kafka
 
+        dropped = logging.StreamHandler()  # the judge needs the warning with which the client drops a request for its coordinator
+        dropped.addFilter(lambda entry: "Node coordinator-" in entry.getMessage())
+        logging.getLogger("kafka.producer.sender").addHandler(dropped)
         self.version: str = kafka.__version__
         self.producer = kafka.KafkaProducer(bootstrap_servers=brokers, enable_idempotence=IDEMPOTENT, transactional_id=transactional_id, batch_size=512)
         if transactional_id:
