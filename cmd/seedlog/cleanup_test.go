@@ -2,8 +2,6 @@ package main
 
 import (
 	"fmt"
-	"log/slog"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -77,28 +75,6 @@ func TestAForcedPromotionPausesCleanupForTheChosenTime(t *testing.T) {
 	to.expect(2, "", "mirror promote clicks --cleanup-pause 72h", "needs --force")
 	to.expect(0, "", "mirror promote clicks --force --cleanup-pause 72h", "cleanup pauses for 72h")
 	to.shows("cluster cleanup status --format json", "259200000", "billing")
-}
-
-// A group's first offset can be copied while the promotion begins, so only its end can tell that a topic needs no pause.
-func TestAForcedPromotionPausesATopicWithoutGroupsUntilItEnds(t *testing.T) {
-	t.Parallel()
-	log, err := os.Create(filepath.Join(t.TempDir(), "node.log"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { log.Close() })
-	source := seedlogtest.Start(t).Brokers()[0]
-	target := seedlogtest.Start(t, seedlogtest.Setting("mirror.source.old.bootstrap.servers", source),
-		seedlogtest.Logger(slog.New(slog.NewTextHandler(log, nil))))
-	from, to := shell{t, source}, shell{t, target.Brokers()[0]}
-	from.expect(0, "", "topic create clicks", "")
-	to.expect(0, "", "mirror create clicks --source old", "")
-	to.expect(0, "", "mirror promote clicks --force", "")
-	to.prints("cluster cleanup status", "Cleanup is not paused.\n")
-	eventually(t, "the end of the pause is logged", func() bool {
-		text, _ := os.ReadFile(log.Name())
-		return strings.Contains(string(text), "cleanup-resumed")
-	})
 }
 
 func TestCleanupStatusFailsIfATopicsGroupsAreHidden(t *testing.T) {

@@ -108,12 +108,7 @@ func (f *finisher) advance(t *task.T, links []*link.Link) (delays []event.Event)
 			}
 		}
 	}
-	groups := resumer{f.broker}
-	waiting := groups.raise(t, last, all, until)
-	if waiting == "" {
-		waiting = groups.endUnusedPauses(t, last, all, until)
-	}
-	if waiting != "" {
+	if waiting := (resumer{f.broker}).raise(t, last, all, until); waiting != "" {
 		for _, l := range last {
 			delays = append(delays, promotionDelayed{l.Name, waiting})
 		}

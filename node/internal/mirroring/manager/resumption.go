@@ -1,11 +1,10 @@
 package manager
 
 // A promotion must leave each group where it skips no input; see package unread. The copied offsets may be much older
-// than the source's, and the log start may have passed them. Queries with a [Resumption] have three uses:
+// than the source's, and the log start may have passed them. Queries with a [Resumption] have two uses:
 //
 //	before a forced promotion  the coordinators name the groups below the log start, and the topics that have groups
 //	before any promotion ends  the coordinators raise the offsets to the log start
-//	before a forced one ends   the coordinators name the topics that have groups again, which keep their pause of cleanup
 
 import (
 	"fmt"
@@ -15,7 +14,6 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/node/health"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
@@ -76,9 +74,14 @@ type resumer struct{ *broker }
 
 // prepare returns the change that forces the promotion of each mirror, and what the operator must know of its groups.
 // A result's Waiting is set if a broker has not answered.
-func (r resumer) prepare(t *task.T, links []*link.Link, pauseMs int64, until clock.Instant) (changes []link.Change, results map[string]*mirror.Topic) {
+func (r resumer) prepare(
+	t *task.T, links []*link.Link, pauseMs int64, dryRun bool, until clock.Instant,
+) (changes []link.Change, results map[string]*mirror.Topic) {
 	all := r.gather(t, links, until)
 	groups, waiting := r.ask(t, links, compareCopies, logStarts(links, all), until)
+	if waiting == "" && pauseMs >= 0 && !dryRun {
+		r.findLateGroups(t, links, all, groups, until)
+	}
 	results = map[string]*mirror.Topic{}
 	for _, l := range links {
 		change, result := l.Change(link.ForcePromote), &mirror.Topic{Waiting: waiting}
@@ -94,12 +97,9 @@ func (r resumer) prepare(t *task.T, links []*link.Link, pauseMs int64, until clo
 		change.PauseMs = -1
 		if id, old := r.Image().NodeBelow(meta.MirrorFeature, 3); old && pauseMs >= 0 {
 			result.Omissions = append(result.Omissions, fmt.Sprintf(unpausedText, id))
-		} else if pause := l.CleanupPause(r.Config(), pauseMs); pause.LengthMs > 0 {
-			// A topic without groups is paused too, because its first offset can be copied until the promotion begins.
+		} else if pause := l.CleanupPause(r.Config(), pauseMs); pause.LengthMs > 0 && groups.Consumed[l.Name] {
 			change.PauseMs = pause.LengthMs
-		}
-		if change.PauseMs > 0 && groups.Consumed[l.Name] {
-			result.Notes = append(result.Notes, fmt.Sprintf(pausedText, time.Duration(change.PauseMs)*time.Millisecond))
+			result.Notes = append(result.Notes, fmt.Sprintf(pausedText, time.Duration(pause.LengthMs)*time.Millisecond))
 			result.Notes = append(result.Notes, groups.Crowded...)
 		}
 		if result.Waiting == "" {
@@ -111,27 +111,31 @@ func (r resumer) prepare(t *task.T, links []*link.Link, pauseMs int64, until clo
 	return changes, results
 }
 
+// findLateGroups pauses the mirrors that are ready but have no groups, and looks for groups again. Otherwise a topic's
+// first offset could be copied after the decision not to pause its cleanup. In doubt, a topic counts as consumed.
+func (r resumer) findLateGroups(t *task.T, links []*link.Link, all reports, groups *Resumed, until clock.Instant) {
+	links = filter(links, func(l *link.Link) bool {
+		waits := slices.ContainsFunc(all.partitions(l), func(p mirror.Partition) bool { return p.LogStart < 0 })
+		return l.State == mirror.Mirroring && !groups.Consumed[l.Name] && !waits
+	})
+	var stops []link.Change
+	for _, l := range links {
+		stops = append(stops, l.Change(link.Pause))
+	}
+	r.propose(t, stops, until)
+	seen := r.Image() // it shows which changes succeeded, and the coordinators wait for it
+	late, failure := r.ask(t, links, compareCopies, logStarts(links, all), until)
+	groups.add(late)
+	for _, l := range links {
+		if failure != "" || link.StateOf(seen, l.Name) == mirror.Mirroring {
+			groups.Consumed[l.Name] = true
+		}
+	}
+}
+
 // raise has the coordinators raise the offsets to the log starts. It returns why they could not, or "".
 func (r resumer) raise(t *task.T, links []*link.Link, all reports, until clock.Instant) (waiting string) {
 	_, waiting = r.ask(t, links, raiseCopies, logStarts(links, all), until)
-	return waiting
-}
-
-// endUnusedPauses ends the pause of cleanup in the topics for which no group has offsets. The copying of offsets must
-// have ended. It returns why the coordinators could not answer, or "".
-func (r resumer) endUnusedPauses(t *task.T, links []*link.Link, all reports, until clock.Instant) (waiting string) {
-	paused := filter(links, func(l *link.Link) bool { return slices.ContainsFunc(l.Partitions, (*meta.Partition).CleanupPaused) })
-	groups, waiting := r.ask(t, paused, compareCopies, logStarts(paused, all), until)
-	var unused []string
-	for _, l := range paused {
-		if !groups.Consumed[l.Name] {
-			unused = append(unused, l.Name)
-		}
-	}
-	if waiting == "" && len(unused) > 0 {
-		// A failure does not delay the promotion, because the pause also ends by its time.
-		r.Replicas.CleanupPauses(t, health.CleanupRequest{Resume: unused})
-	}
 	return waiting
 }
 
