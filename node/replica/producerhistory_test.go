@@ -107,15 +107,21 @@ func TestAForgottenRetryWaitsForAnAbsentReplicaOnlyForAWhile(t *testing.T) {
 }
 
 func TestAForgottenRetryStopsWaitingBeforeItsProducerExpires(t *testing.T) {
-	inCluster(t, 2, map[string]string{"producer.id.expiration.ms": "60000"}, func(c *cluster) {
+	t.Run("a replica out of sync", func(t *testing.T) { retryUntilRefused(t, 1) })
+	t.Run("a silent ISR member", func(t *testing.T) { retryUntilRefused(t, 1, 2) })
+}
+
+func retryUntilRefused(t *testing.T, isr ...int32) {
+	inCluster(t, 2, map[string]string{"producer.id.expiration.ms": "60000", "replica.lag.time.max.ms": "600000"}, func(c *cluster) {
 		batch := func(sequence int32) []byte {
 			o := record.NewOptions(0)
 			o.ProducerID, o.ProducerEpoch, o.BaseSequence = 7, 0, sequence
 			return must(record.AppendBatch(nil, o, nil, record.Record{Timestamp: c.tk.UnixMilli()}))
 		}
 		c.isolated[2] = true
+		c.brokers[1].m.env.dial = func(string) Remote { return historyRemote{c, func(_, _ string) bool { return true }} }
 		k := c.create(1, 1, 2)
-		c.elect(k, -1, 1)
+		c.elect(k, -1, isr...)
 		c.publish()
 		log, retry := c.part(1, k).Log(), batch(0)
 		must(log.Append(c.tk, 1, batch(0), storage.Client))
@@ -125,7 +131,7 @@ func TestAForgottenRetryStopsWaitingBeforeItsProducerExpires(t *testing.T) {
 		check(log.RestartAfter(c.tk, storage.RemotePrefix{End: 2, Producers: producer.Abridge(state.FullSnapshot())}))
 
 		for i, want := range []error{producer.ErrUnconfirmed, producer.ErrUnconfirmed, producer.ErrOutOfOrder} {
-			c.elect(k, 1, 1) // each partition epoch begins a new wait
+			c.elect(k, 1, isr...) // each partition epoch begins a new wait
 			c.publish(1)
 			_, _, err := c.part(1, k).Append(c.tk, retry, storage.Client, false)
 			expect(fmt.Sprintf("after %d s, %q is %q", 20*i, err, want), errors.Is(err, want), true)
