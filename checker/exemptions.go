@@ -191,7 +191,7 @@ var exemptions = [numExemptions]struct {
 	RestoredMarker: {"restored-marker", OneKey, Markers, "marker-has-previous-epoch",
 		"Before it leads, a replica restores a marker from the remote log. That has the outcome, but not whether the coordinator bumped the producer epoch."},
 	ReplacedCoordinator: {"replaced-coordinator", TimeWindow, Generations, "generation-not-persisted",
-		"Until it learns of its successor, a group coordinator repeats its last generation. It can commit nothing."},
+		"Until it learns of its successor, a group coordinator repeats its last generation and offsets. It can commit nothing."},
 	UnreplicatedRecords: {"unreplicated-records", OneKey, Contract, "old-folder-stays-eligible",
 		"The damaged node cannot repair this partition, and no other replica may lead it. The operator moves the folder away or restores its topic ID, as the contract says."},
 	FutureDeletion: {"future-deletion", OneRange, SettledTiers, "failed-uploads-stay",

@@ -330,6 +330,7 @@ func (m *Member) load(t *task.T) (bool, error) {
 		return true, nil
 	}
 	invoke := int64(m.Rec.Stamp())
+	replaced := !m.Rec.coordinates(m.Group, m.conn.addr)
 	req := &kmsg.OffsetFetchRequest{Version: int16(1 + m.Rand.IntN(7)), Group: m.Group}
 	for _, o := range m.owned {
 		sameTopic := func(rt kmsg.OffsetFetchRequestTopic) bool { return rt.Topic == o.topic.Name }
@@ -346,6 +347,9 @@ func (m *Member) load(t *task.T) (bool, error) {
 		return false, nil
 	}
 	ret := int64(m.Rec.Stamp())
+	if replaced && m.Rec.Excuse(checker.OffsetOrder, checker.ReplacedCoordinator) {
+		invoke = 0 // each offset must still be one that the group has had
+	}
 	for _, rt := range r.Topics {
 		for _, rp := range rt.Partitions {
 			if rp.ErrorCode != 0 {
