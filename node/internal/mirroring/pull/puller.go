@@ -227,11 +227,10 @@ func (u *Puller) followLogStarts(t *task.T, running []*partition) {
 		p := running[i]
 		s, o := u.state(p), p.local.Log().Offsets()
 		to := min(s.sourceStart, o.HighWatermark)
-		if to <= o.LogStart || !s.copying || !s.link.FollowsLogStart() || !p.local.Leads(p.epoch) {
+		if to <= o.LogStart || !s.copying || !s.link.FollowsLogStart() {
 			return nil
 		}
-		_, m, _ := p.local.Log().PlanDeleteRecords(t, to) // m is nil after an error
-		return m
+		return p.local.PlanStart(t, to)
 	}, func(t *task.T, i int, stored storage.StoredStart) {
 		_ = stored.Apply(t)
 		running[i].local.LogStartMoved()
