@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"math"
 	"slices"
 
 	"seedlog/checker"
@@ -249,6 +250,22 @@ func (r *Replicas) Leader(name string) int32 {
 		}
 	}
 	return leader
+}
+
+// ReplacedAt returns the event number at which another node first led the named partition in a later epoch than
+// all of this node's. It returns 0 if none has, or if this node has never led.
+func (r *Replicas) ReplacedAt(name string, node int32) (at uint64) {
+	p := r.parts[name]
+	if p == nil {
+		return 0
+	}
+	last := r.LedBefore(name, p.id, node, math.MaxUint64)
+	for epoch, t := range p.began { //order: the earliest
+		if last >= 0 && epoch > last && (at == 0 || t.at < at) {
+			at = t.at
+		}
+	}
+	return at
 }
 
 // term records which node led one leader epoch and when it began, as passed to [Replicas.Began].

@@ -8,6 +8,7 @@
 package linear
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -137,6 +138,9 @@ type OffsetOp struct {
 	Commit         bool
 	Unknown        bool
 	Offset         int64 // the offset that was committed or fetched; -1 if a fetch found none
+	// ReplacedAt is set if a fetch went to a coordinator that had a successor since that time. The fetch may then
+	// return the offset of that time.
+	ReplacedAt int64
 
 	// If fallback is not nil, this is not a client's operation. It marks a fault that was allowed to lose records,
 	// after which the committed offset may be any of the values in *fallback.
@@ -163,6 +167,8 @@ func CheckOffsets(ops []OffsetOp) checker.Verdict {
 		// because the read after it has several valid results.
 		if o.excused || o.fallback != nil {
 			v.Excuse(checker.OffsetOrder, checker.LossWindow)
+		} else if o.ReplacedAt != 0 {
+			v.Excuse(checker.OffsetOrder, checker.ReplacedCoordinator)
 		}
 	}
 	return v
@@ -208,7 +214,7 @@ func offsetsProblem(ops []OffsetOp) problem {
 		if o.Unknown && (!o.Commit || unread) || o.excused {
 			continue
 		}
-		h = append(h, operation(o.Client, o, o.Invoke, o.Return, o.Unknown))
+		h = append(h, operation(o.Client, o, cmp.Or(o.ReplacedAt, o.Invoke), o.Return, o.Unknown))
 	}
 	return problem{model, h, "committed offsets"}
 }

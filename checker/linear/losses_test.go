@@ -38,3 +38,18 @@ func TestOffsetsAreJudgedAroundALoss(t *testing.T) {
 		}
 	}
 }
+
+func TestAReplacedCoordinatorMayReturnOnlyItsLastOffsetOrALaterOne(t *testing.T) {
+	for offset, valid := range map[int64]bool{-1: false, 5: false, 7: true, 9: true, 999: false} {
+		ops := []OffsetOp{
+			{Invoke: 11, Return: 12, Commit: true, Offset: 5},
+			{Invoke: 30, Return: 31, Commit: true, Offset: 7},
+			{Invoke: 50, Return: 51, Commit: true, Offset: 9},
+			{Invoke: 60, Return: 61, Offset: offset, ReplacedAt: 40},
+		}
+		earlier := func(string) checker.Losses { return checker.Losses{{First: 10, At: 15, Last: 20}} }
+		if v := CheckOffsets(WithLosses(ops, earlier)); v.OK() != valid {
+			t.Errorf("offset %d: accepted is %t", offset, v.OK())
+		}
+	}
+}

@@ -330,7 +330,10 @@ func (m *Member) load(t *task.T) (bool, error) {
 		return true, nil
 	}
 	invoke := int64(m.Rec.Stamp())
-	replaced := !m.Rec.coordinates(m.Group, m.conn.addr)
+	var replacedAt int64
+	if m.Rec.ReplacedAt != nil {
+		replacedAt = int64(m.Rec.ReplacedAt(m.Group, m.conn.addr))
+	}
 	req := &kmsg.OffsetFetchRequest{Version: int16(1 + m.Rand.IntN(7)), Group: m.Group}
 	for _, o := range m.owned {
 		sameTopic := func(rt kmsg.OffsetFetchRequestTopic) bool { return rt.Topic == o.topic.Name }
@@ -347,9 +350,6 @@ func (m *Member) load(t *task.T) (bool, error) {
 		return false, nil
 	}
 	ret := int64(m.Rec.Stamp())
-	if replaced && m.Rec.Excuse(checker.OffsetOrder, checker.ReplacedCoordinator) {
-		invoke = 0 // each offset must still be one that the group has had
-	}
 	for _, rt := range r.Topics {
 		for _, rp := range rt.Partitions {
 			if rp.ErrorCode != 0 {
@@ -360,7 +360,7 @@ func (m *Member) load(t *task.T) (bool, error) {
 					o.next = max(rp.Offset, 0)
 					m.Rec.Offset(linear.OffsetOp{
 						Client: m.ID, Group: m.Group, Topic: rt.Topic, Partition: rp.Partition,
-						Invoke: invoke, Return: ret, Offset: rp.Offset,
+						Invoke: invoke, Return: ret, Offset: rp.Offset, ReplacedAt: replacedAt,
 					})
 				}
 			}

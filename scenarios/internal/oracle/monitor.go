@@ -38,7 +38,7 @@ func NewMonitor(r *Oracle, voters []cluster.Voter) *Monitor {
 		g.logs = append(g.logs, make(map[string]*watched))
 	}
 	r.Rec.OnTold, r.Rec.OnPoll, r.Rec.Leads, r.Rec.LedIn = g.onResponse, g.polled, g.leads, g.ledIn
-	r.Rec.Coordinates = g.coordinates
+	r.Rec.Coordinates, r.Rec.ReplacedAt = g.coordinates, g.replacedAt
 	r.Rec.Reelected = g.reelected
 	return g
 }

@@ -67,9 +67,21 @@ func (g *Monitor) leads(log int, addr string) bool {
 // coordinates reports whether the broker at addr is the latest leader of the group's partition of
 // __consumer_offsets. It implements [client.Recorder.Coordinates].
 func (g *Monitor) coordinates(group, addr string) bool {
-	index := coord.Partition(group, max(g.r.partitions[coord.Topic], 1))
-	leader := g.Replicas.Leader(fmt.Sprintf("%s-%d", coord.Topic, index))
+	leader := g.Replicas.Leader(g.offsetsLog(group))
 	return leader >= 0 && g.addr(leader) == addr
+}
+
+// replacedAt implements [client.Recorder.ReplacedAt].
+func (g *Monitor) replacedAt(group, addr string) history.Stamp {
+	i := slices.IndexFunc(g.r.nodes, func(s *Node) bool { return s.Addr() == addr })
+	if i < 0 {
+		return 0
+	}
+	return history.Stamp(g.Replicas.ReplacedAt(g.offsetsLog(group), g.r.nodes[i].ID))
+}
+
+func (g *Monitor) offsetsLog(group string) string {
+	return fmt.Sprintf("%s-%d", coord.Topic, coord.Partition(group, max(g.r.partitions[coord.Topic], 1)))
 }
 
 // ledIn returns the newest epoch in which the broker at addr had become the log's leader before the given
