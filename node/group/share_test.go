@@ -60,6 +60,17 @@ func TestShareGroupDeletionSurvivesFailuresAndLeavesNothing(t *testing.T) {
 	h.Expect("what is left", fmt.Sprint(h.States, h.Shard.Dump(), h.Shard.WithShareState(), h.Shard.Bytes()), "map[]map[] 0")
 }
 
+func TestAFirstStartOffsetIsListedWhileItIsWritten(t *testing.T) {
+	h := grouptest.NewShareHost(consumerHost(t).Host)
+	count := func(initializing bool) int {
+		return len(h.Ask(group.SharePartitions{Ticket: h.Ticket("partitions"), All: true, Initializing: initializing}).([]sharestate.Key))
+	}
+	h.Alter(7, 0, 1)
+	h.Expect("initializing and initialized during the job", []int{count(true), count(false)}, "[2 0]")
+	h.Complete()
+	h.Expect("after the job", []int{count(true), count(false)}, "[0 2]")
+}
+
 func TestAlteredOffsetsOvercomeStateThatAnEarlierGroupLeft(t *testing.T) {
 	h := grouptest.NewShareHost(consumerHost(t).Host)
 	key := sharestate.Key{Group: "g", Topic: grouptest.TopicT}

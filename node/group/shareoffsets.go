@@ -19,6 +19,8 @@ type SharePartitions struct {
 	Ticket Ticket
 	Group  string
 	All    bool
+	// Initializing requests the share-partitions whose state is still being written instead.
+	Initializing bool
 }
 
 // ShareAlter sets start offsets of an empty share group, which it creates if needed. The reply is a
@@ -54,12 +56,16 @@ type ShareReply struct {
 
 func (c SharePartitions) handleShare(s *Shard) {
 	ids := []string{c.Group}
-	if c.All {
+	if c.All && c.Initializing {
+		ids = sortedKeys(s.groups) // a group joins withShareState only after its first job
+	} else if c.All {
 		ids = sortedKeys(s.withShareState)
 	}
 	var keys []sharestate.Key
 	for _, id := range ids {
-		if g := s.shareGroup(id); g != nil {
+		if g := s.shareGroup(id); g != nil && c.Initializing {
+			keys = append(keys, g.Initializing()...)
+		} else if g != nil {
 			keys = append(keys, g.Initialized()...)
 		}
 	}

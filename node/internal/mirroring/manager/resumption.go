@@ -79,7 +79,8 @@ func (r resumer) prepare(
 ) (changes []link.Change, results map[string]*mirror.Topic) {
 	all := r.gather(t, links, until)
 	groups, waiting := r.ask(t, links, compareCopies, logStarts(links, all), until)
-	if waiting == "" && pauseMs >= 0 && !dryRun {
+	oldNode, unsupported := r.Image().NodeBelow(meta.MirrorFeature, 3)
+	if waiting == "" && pauseMs >= 0 && !unsupported && !dryRun {
 		r.findLateGroups(t, links, all, groups, until)
 	}
 	results = map[string]*mirror.Topic{}
@@ -95,8 +96,8 @@ func (r resumer) prepare(
 			result.Notes = append(result.Notes, fmt.Sprintf(ownText, id))
 		}
 		change.PauseMs = -1
-		if id, old := r.Image().NodeBelow(meta.MirrorFeature, 3); old && pauseMs >= 0 {
-			result.Omissions = append(result.Omissions, fmt.Sprintf(unpausedText, id))
+		if unsupported && pauseMs >= 0 {
+			result.Omissions = append(result.Omissions, fmt.Sprintf(unpausedText, oldNode))
 		} else if pause := l.CleanupPause(r.Config(), pauseMs); pause.LengthMs > 0 && groups.Consumed[l.Name] {
 			change.PauseMs = pause.LengthMs
 			result.Notes = append(result.Notes, fmt.Sprintf(pausedText, time.Duration(pause.LengthMs)*time.Millisecond))

@@ -13,6 +13,7 @@ import (
 	"seedlog/node/internal/groups/unread"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/mirroring/source"
+	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
 )
 
@@ -23,6 +24,11 @@ func (r resumer) serve(t *task.T, links []*link.Link, q *Resumption, report *Rep
 	mirrors := map[string]*link.Link{}
 	for _, l := range links {
 		mirrors[l.Name] = l
+	}
+	if q.Step == compareCopies { // this comes first, so that a share-partition that is initialized meanwhile is not missed
+		if code := r.noteInitializing(t, q.Offsets, out); code != 0 {
+			return fmt.Errorf("the share groups: %w", kerr.ErrorForCode(code))
+		}
 	}
 	for i := int32(0); coordinators.Partition(i) != nil; i++ {
 		if leader := coordinators.Partitions[i].Leader; leader == meta.NoLeader {
@@ -48,6 +54,21 @@ func (r resumer) serve(t *task.T, links []*link.Link, q *Resumption, report *Rep
 		out.Crowded = r.crowdedDirs(t)
 	}
 	return nil
+}
+
+// noteInitializing marks those of the topics as consumed for which a share group's start offset is still being written.
+func (r resumer) noteInitializing(t *task.T, topics byPartition, out *Resumed) (code int16) {
+	lists, code := r.Groups.All(t, func(k group.Ticket) group.Command {
+		return group.SharePartitions{Ticket: k, All: true, Initializing: true}
+	})
+	for _, list := range lists {
+		for _, key := range list.([]sharestate.Key) {
+			if topic := r.Image().TopicByID(key.Topic); topic != nil && topics[topic.Name] != nil {
+				out.Consumed[topic.Name] = true
+			}
+		}
+	}
+	return code
 }
 
 // noteOwn adds the groups whose offsets in the given topics are no copies. Only the source could tell whether they skip records.

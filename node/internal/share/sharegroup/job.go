@@ -60,6 +60,14 @@ func (g *Group) Initialized() (keys []sharestate.Key) {
 	return keys
 }
 
+// Initializing is like Initialized, but lists the share-partitions whose state is still being written.
+func (g *Group) Initializing() (keys []sharestate.Key) {
+	for _, id := range g.topics.ids() {
+		keys = append(keys, g.keys(id, g.topics[id].initializing)...)
+	}
+	return keys
+}
+
 func (g *Group) keys(topic meta.UUID, partitions []int32) (keys []sharestate.Key) {
 	for _, index := range partitions {
 		keys = append(keys, sharestate.Key{Group: g.ID, Topic: topic, Partition: index})
