@@ -2,6 +2,7 @@ package libclient
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -123,7 +124,7 @@ func (p *Producer) Flush(t *task.T, most int) {
 func (p *Producer) complete(b *batch, code int16, offset int64, now clock.Instant) {
 	q, r := b.queue, p.react(kmsg.Produce, code)
 	b.inFlight, b.retryAt = false, now.Add(backoff)
-	if r == sequence && p.mayBeForgotten(b) && p.mayHaveLeftLocalLog(b) {
+	if r == sequence && p.mayBeForgotten(b) && (p.mayHaveLeftLocalLog(b) || p.mayBeCompacted(b)) {
 		// The leader cannot recognize this retry, and Kafka cannot either. The contract excludes that case, so the
 		// model ends the producer, which leaves the outcomes of its batches unknown.
 		p.Close()
@@ -182,6 +183,20 @@ func (p *Producer) mayHaveLeftLocalLog(b *batch) bool {
 		return op.Kind == contract.Delete && op.Partition == send.Partition && op.Call >= send.Call && op.Offset > lowest
 	}
 	return slices.ContainsFunc(p.History.ops, deletes) || p.Env.Rec.TopicConfigs(b.queue.Topic.Name)["remote.storage.enable"] == "true"
+}
+
+// mayBeCompacted reports whether compaction may have removed a record of a stored batch, so that its retry has no
+// equal in the log. That takes a tombstone, or a later record with the same key.
+func (p *Producer) mayBeCompacted(b *batch) bool {
+	if !strings.Contains(p.Env.Rec.TopicConfigs(b.queue.Topic.Name)["cleanup.policy"], "compact") {
+		return false
+	}
+	return slices.ContainsFunc(b.sends, func(send *contract.Op) bool {
+		replaces := func(op *contract.Op) bool {
+			return op != send && op.Kind == contract.Send && op.Partition == send.Partition && op.Call >= send.Call && op.Record.Key == send.Record.Key
+		}
+		return send.Record.Tombstone || slices.ContainsFunc(p.History.ops, replaces)
+	})
 }
 
 func (p *Producer) finish(b *batch, ok bool, offset int64) {
