@@ -61,6 +61,8 @@ func runShare(t *model.T) {
 	}
 	initialized, _ := h.Ask(group.SharePartitions{Ticket: h.Ticket("partitions"), Group: "g"}).([]sharestate.Key)
 	h.Advance(time.Minute)
+	initializing, _ := h.Ask(group.SharePartitions{Ticket: h.Ticket("partitions"), All: true, Initializing: true}).([]sharestate.Key)
+	h.Expect("partitions that are still initializing", initializing, "[]")
 	h.Expect("unfinished jobs", h.Jobs, "[]")
 	h.Expect("unanswered requests", h.Open, "map[]")
 	h.Expect("stored partitions", len(h.States), fmt.Sprint(len(initialized)))

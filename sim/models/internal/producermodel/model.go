@@ -255,6 +255,9 @@ func (m *machine) transfer() {
 		m.t.Fatalf("the merge gives %+v, want %+v", merged.Entries(), m.s.Entries())
 	}
 	idle := m.s.Expiring(m.now+1000, 1000)
+	for _, e := range m.s.Entries() {
+		m.t.Same("a producer is idle if it would expire", m.s.Idle(e.ProducerID, m.now+1000, 1000), slices.Contains(idle, e.ProducerID))
+	}
 	m.s.Expire(m.now+1000, 1000)
 	census, err := producer.DecodeCensus(m.s.Census().Encode())
 	if got := merged.Forget(census, 1<<40); err != nil || !slices.Equal(got, idle) {
