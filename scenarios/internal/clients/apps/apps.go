@@ -78,6 +78,7 @@ func New(r *harness.Run, rng *rand.Rand, spec Spec) *Apps {
 	a.history.MayHaveForgotten = func(sent time.Duration) bool {
 		return a.r.BlackBox != nil && sent < time.Duration(a.r.BlackBox.ForgottenBefore)
 	}
+	a.watchCompaction()
 	if spec.Calm {
 		a.history.OnError = a.judgeCalmError
 	}

@@ -63,6 +63,7 @@ func (a *Apps) MoveTo(site *harness.Run) {
 		topic.ID = site.BlackBox.Image.Topic(topic.Name).ID
 	}
 	a.r, a.move = site, move{firstOp: len(a.history.Ops())}
+	a.watchCompaction()
 	for _, s := range site.Servers {
 		a.move.bootstrap = append(a.move.bootstrap, s.Addr())
 	}

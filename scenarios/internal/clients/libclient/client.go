@@ -31,7 +31,18 @@ type History struct {
 	// MayHaveForgotten, if set, reports whether faults may have removed a batch that was sent at the given time from
 	// the producer snapshots of all in-sync replicas.
 	MayHaveForgotten func(sent time.Duration) bool
-	ops              []*contract.Op
+	// Compacted, if set, reports whether compaction has removed a record of a batch, and the broker at addr has no
+	// complete copy of that batch.
+	Compacted func(addr string, id BatchID) bool
+	ops       []*contract.Op
+}
+
+// BatchID identifies a producer's batch in one cluster.
+type BatchID struct {
+	Partition string
+	Producer  int64
+	Epoch     int16
+	Sequence  int32
 }
 
 // Begin records the start of an operation, and returns its entry in the history.

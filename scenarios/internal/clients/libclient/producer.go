@@ -2,7 +2,6 @@ package libclient
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -124,7 +123,7 @@ func (p *Producer) Flush(t *task.T, most int) {
 func (p *Producer) complete(b *batch, code int16, offset int64, now clock.Instant) {
 	q, r := b.queue, p.react(kmsg.Produce, code)
 	b.inFlight, b.retryAt = false, now.Add(backoff)
-	if r == sequence && p.mayBeForgotten(b) && (p.mayHaveLeftLocalLog(b) || p.mayBeCompacted(b)) {
+	if r == sequence && p.mayBeForgotten(b) && (p.mayHaveLeftLocalLog(b) || p.wasCompacted(b)) {
 		// The leader cannot recognize this retry, and Kafka cannot either. The contract excludes that case, so the
 		// model ends the producer, which leaves the outcomes of its batches unknown.
 		p.Close()
@@ -185,10 +184,11 @@ func (p *Producer) mayHaveLeftLocalLog(b *batch) bool {
 	return slices.ContainsFunc(p.History.ops, deletes) || p.Env.Rec.TopicConfigs(b.queue.Topic.Name)["remote.storage.enable"] == "true"
 }
 
-// mayBeCompacted reports whether compaction may have removed a record of a stored batch, so that its retry has no
-// equal in the log. That takes a tombstone, or a later record with the same key.
-func (p *Producer) mayBeCompacted(b *batch) bool {
-	if !strings.Contains(p.Env.Rec.TopicConfigs(b.queue.Topic.Name)["cleanup.policy"], "compact") {
+// wasCompacted reports whether compaction has removed a record of a stored batch, so that its retry has no
+// equal in the log. The removal counts only if a tombstone, or a later record with the same key, explains it.
+func (p *Producer) wasCompacted(b *batch) bool {
+	id := BatchID{b.sends[0].Partition, b.queue.id, b.queue.epoch, b.sequence}
+	if p.History.Compacted == nil || !p.History.Compacted(b.sentTo, id) {
 		return false
 	}
 	return slices.ContainsFunc(b.sends, func(send *contract.Op) bool {
