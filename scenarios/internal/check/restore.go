@@ -78,6 +78,8 @@ type restoredNode struct {
 	machine *sim.Machine
 	config  *config.Config
 	conn    *peer.Client
+	// bounds holds the start and end offsets that the restore has reported, by partition.
+	bounds map[string][2]int64
 }
 
 // run runs fn as a task in g, and advances the simulation until fn returns. It returns fn's error, or another
@@ -116,7 +118,7 @@ func (x *restoredNode) restoreAndRead(logs []*remote.Log) (err error) {
 		x.conn = peer.NewClient(peer.Env{RT: t.Runtime(), Net: network, ClientID: "consumer"}, "consumer")
 		defer x.conn.Close()
 		for _, log := range logs {
-			if err := x.read(t, log); err != nil {
+			if err := errors.Join(x.checkEarlierStart(t, log), x.read(t, log)); err != nil {
 				return fmt.Errorf("%s: %w", partitionOf(log), err)
 			}
 		}
@@ -146,14 +148,14 @@ func (x *restoredNode) restore(t *task.T, rt *sched.Runtime, logs []*remote.Log)
 	if err != nil {
 		return err
 	}
-	bounds := map[string][2]int64{}
+	x.bounds = map[string][2]int64{}
 	for _, p := range report.Partitions {
-		bounds[fmt.Sprintf("%s-%d", p.Topic, p.Partition)] = [2]int64{p.Start, p.End}
+		x.bounds[fmt.Sprintf("%s-%d", p.Topic, p.Partition)] = [2]int64{p.Start, p.End}
 	}
 	for _, log := range logs {
-		got := bounds[partitionOf(log)]
+		got := x.bounds[partitionOf(log)]
 		continuedByBackup := x.r.Settings[config.BackupRecords] != "" && got[1] > log.End
-		startFits := got[0] == log.Start || got[0] < log.Start && backupTurnedOff(x.r)
+		startFits := got[0] == log.Start || got[0] < log.Start && backupTurnedOff(x.r) // checkEarlierStart bounds it
 		endFits := got[1] == log.End || continuedByBackup || x.uploadEndsAt(log, got[1])
 		if !startFits || !endFits {
 			return fmt.Errorf("%s is reported as %v, but its manifest has [%d %d]", partitionOf(log), got, log.Start, log.End)
@@ -168,6 +170,31 @@ func backupTurnedOff(r *harness.Run) bool {
 	return r.Settings[config.BackupRecords] == "true" && slices.ContainsFunc(r.BrokerNodes, func(s *harness.Server) bool {
 		return s.Image() != nil && !ledger.Settings(s, s.Image()).Backup().Enabled
 	})
+}
+
+// checkEarlierStart checks a restored log that begins below its manifest's start. The old cluster's store must still
+// hold the first offset, in a backup pack, or else in or after a segment that awaits its deletion.
+func (x *restoredNode) checkEarlierStart(t *task.T, log *remote.Log) error {
+	store, start := x.r.World.Store, x.bounds[partitionOf(log)][0]
+	remains := func(s *remote.Segment) bool {
+		_, stored := store.Object(s.Key(log.Location))
+		return stored && s.Base <= start
+	}
+	if start >= log.Start || slices.ContainsFunc(log.Segments, remains) {
+		return nil
+	}
+	batches, err := x.fetch(t, log, start)
+	if err != nil {
+		return fmt.Errorf("offset %d: %w", start, err)
+	}
+	holdsFirst := func(key string) bool {
+		pack, _ := store.Object(key)
+		return bytes.Contains(pack, batches[0].Raw)
+	}
+	if batches[0].Base > start || !slices.ContainsFunc(store.Keys("records/packs/"), holdsFirst) {
+		return fmt.Errorf("the log begins at offset %d, which the backup does not hold, and its manifest at %d", start, log.Start)
+	}
+	return nil
 }
 
 // uploadEndsAt reports whether the store has a segment from the end of log's manifest to the given offset. The run
