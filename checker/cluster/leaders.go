@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"math"
 	"slices"
 
 	"seedlog/checker"
@@ -253,15 +252,14 @@ func (r *Replicas) Leader(name string) int32 {
 }
 
 // ReplacedAt returns the event number at which another node first led the named partition in a later epoch than
-// all of this node's. It returns 0 if none has, or if this node has never led.
-func (r *Replicas) ReplacedAt(name string, node int32) (at uint64) {
+// the given one. It returns 0 if none has.
+func (r *Replicas) ReplacedAt(name string, node, after int32) (at uint64) {
 	p := r.parts[name]
 	if p == nil {
 		return 0
 	}
-	last := r.LedBefore(name, p.id, node, math.MaxUint64)
 	for epoch, t := range p.began { //order: the earliest
-		if last >= 0 && epoch > last && (at == 0 || t.at < at) {
+		if t.node != node && epoch > after && (at == 0 || t.at < at) {
 			at = t.at
 		}
 	}

@@ -46,7 +46,8 @@ type Recorder struct {
 	OffsetsSynced bool
 	// Coordinates, if set, reports whether the committed metadata makes the broker at addr a group's coordinator.
 	Coordinates func(group, addr string) bool
-	// ReplacedAt, if set, returns when another broker succeeded the one at addr as a group's coordinator, or 0.
+	// ReplacedAt, if set, returns when another broker succeeded the one at addr as a group's coordinator. It returns 0
+	// if none has, or if the broker at addr has resigned or learned of that.
 	ReplacedAt func(group, addr string) history.Stamp
 	// GroupLosses, if set, returns the permitted data losses of the __consumer_offsets partition that stores a
 	// group. A loss is permitted if Kafka's guarantees allow it, as in an unclean election. The function must not

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"seedlog/node/coord"
 	"seedlog/node/event"
 	"seedlog/node/quorum"
 	"seedlog/node/replica"
@@ -28,6 +29,14 @@ func (s *Node) HandleEvent(e event.Event) {
 	case "quorum-voter-added", "quorum-voter-removed", "quorum-voter-updated", "quorum-version-raised":
 		if e, ok := e.(quorum.Noted); ok && s.r.Monitor != nil {
 			s.r.Monitor.voters(s, e.Note)
+		}
+	case "group-shard-loaded":
+		if e, ok := e.(coord.ShardLoaded); ok {
+			delete(s.resigned, shardTerm{e.Partition, e.Epoch}) // a shard that has failed is loaded again in the same epoch
+		}
+	case "group-shard-ended":
+		if e, ok := e.(coord.ShardEnded); ok && e.Err == nil {
+			s.resigned[shardTerm{e.Partition, e.Epoch}] = true
 		}
 	case "follower-began":
 		if e, ok := e.(replica.FollowerBegan); ok && s.r.Monitor != nil {

@@ -57,12 +57,18 @@ type Node struct {
 	images []*meta.Image
 	// movedTo holds the log directories to which the process has moved replicas, by partition.
 	movedTo map[string]string
+	// resigned holds the terms that the process's group coordinator has stopped serving.
+	resigned map[shardTerm]bool
 }
+
+// shardTerm is one leader epoch of a partition of __consumer_offsets.
+type shardTerm struct{ partition, epoch int32 }
 
 // AddNode starts to watch a machine. Node ids count from 1.
 func (r *Oracle) AddNode(m *sim.Machine) *Node {
 	s := &Node{Machine: m, r: r, ID: int32(len(r.nodes) + 1), movedTo: make(map[string]string), recoveredFrom: make(map[string]int)}
 	s.deletedAt, s.Segments = map[string]history.Stamp{}, disklog.NewReader(m.Disk)
+	s.resigned = map[shardTerm]bool{}
 	r.nodes = append(r.nodes, s)
 	s.Recovery = newRecovery(s)
 	s.Disk.OnReuse(func(path, what string) {
@@ -92,6 +98,7 @@ func (s *Node) BeforeBoot(cfg *config.Config) {
 		s.bootedAt = c.Quorum.Committed()
 	}
 	clear(s.movedTo)
+	clear(s.resigned)
 	s.Recovery.beforeBoot()
 }
 

@@ -74,14 +74,35 @@ func (g *Monitor) coordinates(group, addr string) bool {
 // replacedAt implements [client.Recorder.ReplacedAt].
 func (g *Monitor) replacedAt(group, addr string) history.Stamp {
 	i := slices.IndexFunc(g.r.nodes, func(s *Node) bool { return s.Addr() == addr })
-	if i < 0 {
+	if i < 0 || !g.r.nodes[i].Up() {
 		return 0
 	}
-	return history.Stamp(g.Replicas.ReplacedAt(g.offsetsLog(group), g.r.nodes[i].ID))
+	s := g.r.nodes[i]
+	epoch, ok := s.coordinatorEpoch(g.offsetsPartition(group))
+	if !ok {
+		return 0
+	}
+	return history.Stamp(g.Replicas.ReplacedAt(g.offsetsLog(group), s.ID, epoch))
+}
+
+// coordinatorEpoch returns the leader epoch in which the process may still take itself for the coordinator of a
+// partition of __consumer_offsets: its own metadata says so, and it has not resigned.
+func (s *Node) coordinatorEpoch(partition int32) (epoch int32, ok bool) {
+	for _, image := range s.images {
+		p := image.Topic(coord.Topic).Partition(partition)
+		if p != nil && p.Leader == s.ID && !s.resigned[shardTerm{partition, p.LeaderEpoch}] {
+			return p.LeaderEpoch, true
+		}
+	}
+	return 0, false
+}
+
+func (g *Monitor) offsetsPartition(group string) int32 {
+	return coord.Partition(group, max(g.r.partitions[coord.Topic], 1))
 }
 
 func (g *Monitor) offsetsLog(group string) string {
-	return fmt.Sprintf("%s-%d", coord.Topic, coord.Partition(group, max(g.r.partitions[coord.Topic], 1)))
+	return fmt.Sprintf("%s-%d", coord.Topic, g.offsetsPartition(group))
 }
 
 // ledIn returns the newest epoch in which the broker at addr had become the log's leader before the given
