@@ -132,11 +132,16 @@ func (c mirrorChange) fence(l *link.Link, state mirror.State) []meta.Record {
 	return records
 }
 
-// pauseCleanup returns the records that give each partition the pause of a forced promotion.
+// pauseCleanup returns the records that give each partition the pause of a forced promotion. A partition keeps the
+// pause of a restore if that lasts longer.
 func (c mirrorChange) pauseCleanup(l *link.Link) (records []meta.Record) {
 	pause := l.CleanupPause(c.s.brokerConfig(), c.PauseMs)
 	for id, p := range l.Partitions {
-		if pause.LengthMs > 0 {
+		leftMs := p.Removals.Pause.LengthMs
+		if untilMs := p.Removals.Pause.UntilMs; untilMs != 0 {
+			leftMs = max(untilMs-c.in.UnixMs, 0)
+		}
+		if pause.LengthMs > leftMs {
 			change := meta.RemovalsChange{PartitionID: int32(id), TopicID: l.ID, Removals: p.Removals}
 			change.Removals.Pause = pause
 			records = append(records, meta.Record{Body: &meta.NoOpRecord{Change: change}})

@@ -93,3 +93,22 @@ func TestClientsCannotChangeAMirrorsState(t *testing.T) {
 		t.Errorf("the topic keeps %v", left)
 	}
 }
+
+func TestAForcedPromotionNeverShortensAPause(t *testing.T) {
+	const nowMs, chosenMs = 5000, 100
+	for old, replaced := range map[meta.CleanupPause]bool{
+		{}:                                    true,
+		{LengthMs: 99}:                        true,
+		{LengthMs: 101}:                       false,
+		{LengthMs: 900, UntilMs: nowMs + 99}:  true,
+		{LengthMs: 900, UntilMs: nowMs + 101}: false,
+	} {
+		w, current := mirrorWorld(t)
+		w.partition("t").Removals.Pause = old
+		c := mirrorChange{s: w.state, Change: link.Change{PauseMs: chosenMs}}
+		c.in.UnixMs = nowMs
+		if got := len(c.pauseCleanup(current())) > 0; got != replaced {
+			t.Errorf("%+v: replaced is %t", old, got)
+		}
+	}
+}
