@@ -13,7 +13,6 @@ import (
 	"seedlog/node/internal/groups/unread"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/mirroring/source"
-	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
 )
 
@@ -25,11 +24,6 @@ func (r resumer) serve(t *task.T, links []*link.Link, q *Resumption, report *Rep
 	for _, l := range links {
 		mirrors[l.Name] = l
 	}
-	if q.Step == compareCopies { // this comes first, so that a share-partition that is initialized meanwhile is not missed
-		if code := r.noteInitializing(t, q.Offsets, out); code != 0 {
-			return fmt.Errorf("the share groups: %w", kerr.ErrorForCode(code))
-		}
-	}
 	for i := int32(0); coordinators.Partition(i) != nil; i++ {
 		if leader := coordinators.Partitions[i].Leader; leader == meta.NoLeader {
 			return fmt.Errorf("%s-%d has no leader, so its groups cannot be checked", meta.OffsetsTopic, i)
@@ -39,9 +33,9 @@ func (r resumer) serve(t *task.T, links []*link.Link, q *Resumption, report *Rep
 		offsets, code := r.Groups.Export(t, i)
 		if code == 0 && q.Step == compareCopies { // a share group needs no raise, because it continues at the log start by itself
 			out.noteOwn(offsets, q.Offsets)
-			var starts []group.CommittedOffset
-			starts, code = r.ShareStarts(t, i)
-			offsets = append(offsets, starts...)
+			code = r.noteInitializing(t, i, q.Offsets, out) // this comes first, so that a share-partition that is initialized meanwhile is not missed
+			starts, failed := r.ShareStarts(t, i)
+			offsets, code = append(offsets, starts...), cmp.Or(code, failed)
 		}
 		if code == 0 {
 			code = r.compare(t, offsets, mirrors, q, out)
@@ -57,15 +51,11 @@ func (r resumer) serve(t *task.T, links []*link.Link, q *Resumption, report *Rep
 }
 
 // noteInitializing marks those of the topics as consumed for which a share group's start offset is still being written.
-func (r resumer) noteInitializing(t *task.T, topics byPartition, out *Resumed) (code int16) {
-	lists, code := r.Groups.All(t, func(k group.Ticket) group.Command {
-		return group.SharePartitions{Ticket: k, All: true, Initializing: true}
-	})
-	for _, list := range lists {
-		for _, key := range list.([]sharestate.Key) {
-			if topic := r.Image().TopicByID(key.Topic); topic != nil && topics[topic.Name] != nil {
-				out.Consumed[topic.Name] = true
-			}
+func (r resumer) noteInitializing(t *task.T, partition int32, topics byPartition, out *Resumed) (code int16) {
+	keys, code := r.Groups.InitializingShares(t, partition)
+	for _, key := range keys {
+		if topic := r.Image().TopicByID(key.Topic); topic != nil && topics[topic.Name] != nil {
+			out.Consumed[topic.Name] = true
 		}
 	}
 	return code
