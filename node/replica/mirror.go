@@ -129,26 +129,5 @@ func (m Mirrored) Sync(t *task.T) error {
 	return m.syncTo(t, m.log.LogEndOffset())
 }
 
-// PlanStart plans to delete the records below an offset. It returns nil if that fails, or if m.Epoch has ended.
-func (m Mirrored) PlanStart(t *task.T, to int64) *storage.StartMove {
-	m.role.Enter(t) // so that a promotion's epoch sees every move that was planned
-	defer m.role.Leave(t)
-	if !m.Leads(m.Epoch) {
-		return nil
-	}
-	_, move, _ := m.log.PlanDeleteRecords(t, to)
-	return move
-}
-
-// Offsets returns the log's offsets. During a promotion, the log start includes the deletions in progress, because
-// the groups' offsets are raised to it.
-func (m Mirrored) Offsets(state mirror.State) storage.Offsets {
-	o := m.log.Offsets()
-	if state == mirror.Promoting {
-		o.LogStart = m.log.PlannedLogStart()
-	}
-	return o
-}
-
 // LogStartMoved wakes the fetches that report the log start offset.
 func (m Mirrored) LogStartMoved() { m.notifyWaiters() }

@@ -81,7 +81,10 @@ func New(env Env) *Manager {
 	for _, c := range env.Sources {
 		s := &sourceTasks{Cluster: c, topics: newTopicFollower(m.broker, c), offsets: newOffsetCopier(m.broker, c)}
 		s.promoter = newPromoter(s.topics)
-		s.puller = pull.New(pull.Env{RT: env.RT, Self: env.Self, Events: env.Events, Source: c, Replicas: env.Replicas, Throttle: throttle, Propose: m.propose})
+		s.puller = pull.New(pull.Env{
+			RT: env.RT, Self: env.Self, Events: env.Events, Source: c, Replicas: env.Replicas, Throttle: throttle,
+			Controller: env.Controller, Propose: m.propose,
+		})
 		m.sources = append(m.sources, s)
 	}
 	return m

@@ -12,6 +12,7 @@ package pull
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"seedlog/clock"
@@ -32,18 +33,21 @@ const (
 	// lookupMax is the timeout of a metadata or offset request to the source. It is short because all partitions
 	// without a fetcher wait for that request.
 	lookupMax = task.Timeout(10 * time.Second)
+	// deletionMax is how long the controller may take to record deletions. It is short for the same reason.
+	deletionMax = task.Timeout(2 * time.Second)
 	// stalledAfter is how long a partition may make no progress before that is reported.
 	stalledAfter = task.Timeout(time.Minute)
 )
 
 // Env holds the dependencies of a Puller.
 type Env struct {
-	RT       task.Runtime
-	Self     int32
-	Events   event.Sink
-	Source   *source.Cluster
-	Replicas *replica.Manager
-	Throttle *Throttle
+	RT         task.Runtime
+	Self       int32
+	Events     event.Sink
+	Source     *source.Cluster
+	Replicas   *replica.Manager
+	Throttle   *Throttle
+	Controller replica.Controller
 	// Propose sends changes to the controller, and returns the error of each.
 	Propose func(t *task.T, changes []link.Change, until clock.Instant) []*mirror.Error
 }
@@ -222,18 +226,25 @@ func topicsOf(parts []*partition) (topics []string) {
 
 // followLogStarts deletes the records that the source has deleted, with one checkpoint for each log directory. A
 // failed deletion is repeated by the next call.
+//
+// The controller records each deletion first, so that every later leader has the same log start. A promotion relies on
+// that when it raises the groups' offsets to the log start.
 func (u *Puller) followLogStarts(t *task.T, running []*partition) {
-	storage.RaiseLogStarts(t, len(running), func(t *task.T, i int) *storage.StartMove {
-		p := running[i]
+	var deletions []*replica.Deletion
+	for _, p := range running {
 		s, o := u.state(p), p.local.Log().Offsets()
-		to := min(s.sourceStart, o.HighWatermark)
-		if to <= o.LogStart || !s.copying || !s.link.FollowsLogStart() {
-			return nil
+		if to := min(s.sourceStart, o.HighWatermark); to > o.LogStart && s.copying && s.link.FollowsLogStart() {
+			deletions = append(deletions, &replica.Deletion{Partition: p.local.Partition, LeaderEpoch: p.epoch, LogStart: to})
 		}
-		return p.local.PlanStart(t, to)
+	}
+	replica.RecordDeletions(t, u.env.Controller, deletions, t.Deadline(deletionMax))
+	deletions = slices.DeleteFunc(deletions, func(d *replica.Deletion) bool { return d.Err != nil })
+	storage.RaiseLogStarts(t, len(deletions), func(t *task.T, i int) *storage.StartMove {
+		move, _ := deletions[i].Plan(t) // move is nil after an error
+		return move
 	}, func(t *task.T, i int, stored storage.StoredStart) {
 		_ = stored.Apply(t)
-		running[i].local.LogStartMoved()
+		replica.Mirrored{Partition: deletions[i].Partition}.LogStartMoved()
 	})
 }
 
