@@ -6,14 +6,19 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from exchanges import Answer, Exchanges
 from sequences import Batch, out_of_order, reused
 
+BY_CLIENT = " by the client"
 # The severity of each kind of fault: the application sees errors, must replace its producer, or is misled.
 SEVERITY = {
     "node down": 0,  # a client reports that it cannot reach the stopped node; that depends only on which request was next
+    "coordinator moved": 0,  # the same for KafkaJS and a move of its coordinator, because it does not retry EndTxn
     "refused for a wrong sequence": 0,  # for this kind and the next two, the client's own batches show that the broker had no choice
     "stopped by a wrong sequence": 0,
     "lost by a reused sequence": 0,
+    # For these kinds, the batches and their answers show that the broker was right.
+    **{kind + BY_CLIENT: 0 for kind in ("lost", "duplicated", "reordered", "wrong offset", "partly committed")},
     "hangs after dropping a request": 0,  # on any broker, if the stop has closed kafka-python's idle connection to its coordinator
     "errors": 1,
     "stopped": 2,
@@ -26,12 +31,12 @@ SEVERITY = {
     "never sent": 3,
 }
 MISLED = SEVERITY["lost"]
-OF_WRONG_RETRIES = {"lost", "duplicated", "reordered", "wrong offset", "partly committed"}
 # How clients say that a node does not answer. The last ones may also mean that a running node has closed a connection.
 REFUSED = ("connection refused",)
 UNREACHABLE = (*REFUSED, "run out of available brokers", "broker not connected", "Connection error", "Closed connection")
+MOVED = ("KafkaJSProtocolError: This is not the correct coordinator", "KafkaJSProtocolError: The coordinator is loading")
 # A node gives up its coordinators before it stops. Sarama opens its circuit breaker after three failed searches for a leader.
-STOPPING = (*UNREACHABLE, "KafkaJSProtocolError: This is not the correct coordinator", "circuit breaker is open")
+STOPPING = (*UNREACHABLE, *MOVED, "circuit breaker is open")
 OUT_OF_ORDER = "out of order sequence number"
 MISORDERED = "message out of sequence added to a batch"  # Sarama has noticed its own wrong sequence before sending it
 DROPPED = re.compile(r"no answer in time: .*find a node to send a transactional request to.*Node coordinator-\d+ not ready")
@@ -54,6 +59,7 @@ class Round:
     errors: list[str] = field(default_factory=list)
     failed: dict[int, str] = field(default_factory=dict)  # the errors that belong to a record
     batches: list[Batch] = field(default_factory=list)  # in the order of sending, if the driver reports them
+    answers: dict[int, Answer] = field(default_factory=dict)  # by the number of the batch among those of all rounds
 
     @property
     def values(self) -> list[int]:
@@ -73,13 +79,18 @@ def judge(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promises,
     found: dict[str, list[str]] = defaultdict(list)
     batches = [] if promises.keeps_sequences else [b for r in rounds for b in r.batches]
     may_reuse = node_stops and not any(r.transaction for r in rounds)
-    failures = _availability(rounds, stored, batches, node_stops)
-    for kind, example in (*failures, *_contents(rounds, stored, batches if may_reuse else [], promises), *_order(rounds, stored, promises)):
-        found[kind].append(example)
+    reported = [] if promises.keeps_records else rounds
+    wire = Exchanges([b for r in reported for b in r.batches], {i: a for r in reported for i, a in r.answers.items()})
+    in_sequence = wire.stored_in_sequence(stored)
+    if not in_sequence:  # the broker is wrong or the report is incomplete, so it explains nothing
+        wire = Exchanges([], {})
+    failures = _availability(rounds, stored, batches, wire, node_stops)
+    for kind, example in (*failures, *_contents(rounds, stored, batches if may_reuse else [], wire, promises), *_order(rounds, stored, promises)):
+        found[kind + BY_CLIENT if in_sequence and kind in ("duplicated", "reordered") else kind].append(example)
     return {kind: f"{found[kind][0]} (1 of {len(found[kind])})" for kind in SEVERITY if kind in found}
 
 
-def _availability(rounds: Sequence[Round], stored: Sequence[Stored], batches: Sequence[Batch], node_stops: bool) -> Iterator[tuple[str, str]]:
+def _availability(rounds: Sequence[Round], stored: Sequence[Stored], batches: Sequence[Batch], wire: Exchanges, node_stops: bool) -> Iterator[tuple[str, str]]:
     copies = Counter(s.value for s in stored) + Counter(value for r in rounds if r.transaction for value in r.acked)  # aborted records are stored too
     failed = [r for r in rounds if r.errors or set(r.acked) != set(r.values)]
     upset = False  # Sarama's transactions do not recover reliably from a wrong sequence, so their errors say nothing until one succeeds
@@ -89,22 +100,30 @@ def _availability(rounds: Sequence[Round], stored: Sequence[Stored], batches: Se
             continue
         errors = r.errors or ["a record without an outcome"]
         deserved = [e for value, e in r.failed.items() if (OUT_OF_ORDER in e and out_of_order(value, copies, batches)) or (batches and MISORDERED in e)]
+        deserved += [e for send in r.sends if wire.refused_rightly(send) for value, e in r.failed.items() if value in send and OUT_OF_ORDER in e]
         unexplained = [e for e in Counter(errors) - Counter(deserved) if not any(text in e for text in (STOPPING if node_stops else REFUSED))]
-        upset |= bool(deserved and r.transaction) and set(unexplained).isdisjoint(r.failed.values())
+        upset |= bool(batches and deserved and r.transaction) and set(unexplained).isdisjoint(r.failed.values())
         if upset:
             kind = "stopped by a wrong sequence" if r is rounds[-1] else "refused for a wrong sequence"
         elif node_stops and all(map(DROPPED.match, errors)):
             kind = "hangs after dropping a request"
         elif r is rounds[-1] or (unexplained and failed[-1] is rounds[-1]):
             kind = "stopped"
+        elif wire.all and unexplained and all(any(text in e for text in MOVED) for e in unexplained):
+            kind = "coordinator moved"
         else:
             kind = "errors" if unexplained else "refused for a wrong sequence" if deserved else "node down"
         yield kind, (unexplained or deserved or errors)[0]
 
 
-def _contents(rounds: Sequence[Round], stored: Sequence[Stored], batches: Sequence[Batch], promises: Promises) -> Iterator[tuple[str, str]]:
+def _contents(rounds: Sequence[Round], stored: Sequence[Stored], batches: Sequence[Batch], wire: Exchanges, promises: Promises) -> Iterator[tuple[str, str]]:
     copies, places = Counter(s.value for s in stored), {(s.partition, s.offset): s.value for s in stored}
     records = set(stored)  # a recreated topic has two records at some places
+    aborted = {value for r in rounds if r.transaction in ("aborted", "unknown") and not any(map(copies.get, r.values)) for value in r.values}
+
+    def blame(kind: str, *values: int) -> str:
+        return kind + BY_CLIENT if all(wire.kept(value, places, aborted) for value in values) else kind
+
     for value in copies.keys() - {value for r in rounds for value in r.values}:
         yield "never sent", f"record {value}"
     for r in rounds:
@@ -115,14 +134,14 @@ def _contents(rounds: Sequence[Round], stored: Sequence[Stored], batches: Sequen
             yield from (("aborted but visible", f"record {value}") for value in visible)
         elif r.transaction == "unknown":
             if visible and not r.acked.keys() <= set(visible):
-                yield "partly committed", f"records {visible} of {r.values}"
+                yield blame("partly committed", *r.acked), f"records {visible} of {r.values}"
         else:
             for value, (partition, offset) in r.acked.items():
                 where = f"record {value}, acknowledged at offset {offset} of partition {partition}"
                 if not copies[value]:
-                    yield "lost by a reused sequence" if reused(value, places.get((partition, offset)), batches) else "lost", where
+                    yield "lost by a reused sequence" if reused(value, places.get((partition, offset)), batches) else blame("lost", value), where
                 elif offset >= 0 and Stored(partition, offset, value) not in records:
-                    yield "wrong offset", where
+                    yield blame("wrong offset", value), where
 
 
 def _order(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promises) -> Iterator[tuple[str, str]]:
@@ -139,12 +158,7 @@ def _order(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promises
             last_round[s.partition], last_value[sequence] = i, s.value
 
 
-def worse(seedlog: Faults, kafka: Faults, promises: Promises) -> bool:
-    """Reports whether Seedlog has a fault that is more severe than all of Kafka's.
-
-    Wrong records on Kafka count only if the client is known to cause them. Otherwise they are Kafka's own fault, and excuse nothing.
-    """
-    by_client = set() if promises.keeps_records else OF_WRONG_RETRIES
-    by_broker = {kind for kind, level in SEVERITY.items() if level == MISLED} - by_client
-    allowed = max((SEVERITY[kind] for kind in kafka.keys() - by_broker), default=0)
-    return any(kind in by_broker or SEVERITY[kind] > allowed for kind in seedlog)
+def worse(seedlog: Faults, kafka: Faults) -> bool:
+    """Reports whether Seedlog has a fault that is more severe than all of Kafka's. Wrong records on Kafka excuse nothing."""
+    allowed = max((SEVERITY[kind] for kind in kafka if SEVERITY[kind] < MISLED), default=0)
+    return any(SEVERITY[kind] > allowed for kind in seedlog)

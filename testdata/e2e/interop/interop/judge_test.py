@@ -2,6 +2,7 @@
 
 import unittest
 
+from exchanges import Answer
 from judge import Promises, Round, Stored, judge, worse
 from sequences import Batch
 
@@ -130,17 +131,62 @@ class JudgeTest(unittest.TestCase):
             (["errors"], ["errors"], False),
             (["stopped"], ["errors"], True),
             (["lost"], ["errors", "stopped"], True),
-            (["errors", "lost"], ["duplicated"], False),
+            (["errors", "lost"], ["duplicated"], True),
             (["aborted but visible"], ["duplicated", "aborted but visible"], True),
             (["errors"], ["hangs after dropping a request"], True),
         ]:
             with self.subTest(seedlog=seedlog, kafka=kafka):
-                self.assertEqual(worse(dict.fromkeys(seedlog, ""), dict.fromkeys(kafka, ""), Promises(keeps_records=False)), expected)
+                self.assertEqual(worse(dict.fromkeys(seedlog, ""), dict.fromkeys(kafka, "")), expected)
 
     def test_a_loss_by_kafka_itself_excuses_nothing(self) -> None:
         for kind in "errors", "stopped", "lost", "aborted but visible":
-            self.assertTrue(worse({kind: ""}, {"lost": ""}, PLAIN), kind)
-        self.assertFalse(worse({"stopped": ""}, {"stopped": "", "lost": ""}, PLAIN))
+            self.assertTrue(worse({kind: ""}, {"lost": ""}), kind)
+        self.assertFalse(worse({"stopped": ""}, {"stopped": "", "lost": ""}))
+
+
+class ExchangesTest(unittest.TestCase):
+    """An exchange is a batch's sequence and records, and the error code and offset of its answer. Code 6 is NOT_LEADER_OR_FOLLOWER."""
+
+    def kinds(self, rounds: list[Round], exchanges: list[tuple[int, list[int], int, int]], log: list[int]) -> list[str]:
+        rounds[0].batches = [Batch(0, 7, 0, sequence, values) for sequence, values, _, _ in exchanges]
+        rounds[0].answers = {i: Answer(code, offset) for i, (_, _, code, offset) in enumerate(exchanges)}
+        return list(judge(rounds, [Stored(0, *record) for record in enumerate(log)], Promises(keeps_records=False)))
+
+    def test_wrong_records_are_the_clients_only_if_the_broker_kept_its_answers(self) -> None:
+        first, second = (0, [1], 0, 0), (1, [2], 0, 1)
+        for exchanges, log, kind in [
+            ([first, second], [1], "lost"),
+            ([], [1], "lost"),
+            ([(1, [2], 6, -1)], [1], "lost"),  # the report lacks a stored record
+            ([first], [1], "lost by the client"),
+            ([first, (1, [2], 6, -1)], [1], "lost by the client"),
+            ([first, (0, [2], 0, 0)], [1], "lost by the client"),
+            ([first, (0, [2], 0, 0)], [2], "lost"),
+            ([first, (1, [2], 0, 0)], [1], "lost"),
+            ([first, second, (2, [2], 0, 2)], [1, 2, 2], "duplicated by the client"),
+            ([first, second, (1, [2], 0, 2)], [1, 2, 2], "duplicated"),
+            ([first, second, (2, [2], 45, -1)], [1, 2, 2], "duplicated"),
+            ([(0, [2], 0, 0), (1, [1], 0, 1)], [2, 1], "reordered by the client"),
+            ([(0, [1], 0, 1), (1, [2], 0, 0)], [2, 1], "reordered"),
+        ]:
+            with self.subTest(exchanges=exchanges, log=log):
+                self.assertEqual(self.kinds([acked([1, 2])], exchanges, log), [kind])
+
+    def test_a_moved_coordinator_is_no_fault_if_the_producer_continues(self) -> None:
+        moved = Round([[2]], "unknown", errors=["KafkaJSProtocolError: This is not the correct coordinator for this group"])
+        self.assertEqual(self.kinds([acked([1]), moved, acked([3])], [(0, [1], 0, 0), (1, [3], 0, 1)], [1, 3]), ["coordinator moved"])
+        self.assertEqual(self.kinds([acked([1]), moved], [(0, [1], 0, 0)], [1]), ["stopped"])
+
+    def test_an_aborted_record_can_hold_a_reused_sequence(self) -> None:
+        for second, kind in ((0, [2], 0, 0), "lost by the client"), ((1, [2], 0, 2), "lost"):
+            rounds = [acked([1], transaction="aborted"), acked([2], transaction="committed")]
+            self.assertEqual(self.kinds(rounds, [(0, [1], 0, 0), second], []), [kind])
+
+    def test_the_broker_must_accept_the_next_batch_and_a_retry(self) -> None:
+        error = "The broker received an out of order sequence number"
+        for sequence, kind in (0, "errors"), (1, "errors"), (2, "refused for a wrong sequence"):
+            rounds = [acked([1]), Round([[2]], errors=[error], failed={2: error}), acked([3])]
+            self.assertEqual(self.kinds(rounds, [(0, [1], 0, 0), (sequence, [2], 45, -1), (1, [3], 0, 1)], [1, 3]), [kind])
 
 
 if __name__ == "__main__":

@@ -8,7 +8,8 @@ The producer is idempotent unless $LEDGER_IDEMPOTENT is "false". The driver answ
 
 Each word after "send" is one send, and an empty key is null. The driver starts all the sends without waiting. Before
 it answers, it prints "acked VALUE PARTITION OFFSET" or "failed VALUE MESSAGE" for each record.
-It may also print "batch PARTITION PRODUCER_ID EPOCH SEQUENCE VALUE..." for each batch that it writes to a connection.
+It may also print "batch PARTITION PRODUCER_ID EPOCH SEQUENCE VALUE..." for each batch that it writes to a connection,
+and "answer NUMBER ERROR_CODE OFFSET" for the response to it. The batches are numbered from 0.
 """
 
 import subprocess
@@ -19,6 +20,7 @@ from contextlib import suppress
 from itertools import count, islice
 from pathlib import Path
 
+from exchanges import Answer
 from judge import Round
 from sequences import Batch
 from world import HERE, tail
@@ -102,6 +104,8 @@ class Ledger:
                     r.acked[int(value)] = int(partition), int(offset)
                 case ["batch", partition, producer_id, epoch, sequence, *values]:
                     r.batches.append(Batch(int(partition), int(producer_id), int(epoch), int(sequence), list(map(int, values))))
+                case ["answer", number, code, offset]:
+                    r.answers[int(number)] = Answer(int(code), int(offset))
                 case ["failed", value, *message]:
                     r.failed[int(value)] = " ".join(message)
                     r.errors.append(" ".join(message))

@@ -185,14 +185,16 @@ def case(r: Run) -> None:
     *errors*, after which the producer continues; a producer that has *stopped*, because it fails or hangs for a minute; and records that are
     *lost*, *duplicated*, *reordered*, at a *wrong offset*, *aborted but visible* or *partly committed*.
     A failed connection to the stopped node is no fault, if the producer continues. franz-go, for example, reports one if its next request ends a transaction.
-    KafkaJS also reports NOT_COORDINATOR from a node that is stopping. It cannot continue after either error, so its driver then creates a new producer.
+    KafkaJS also reports that its *coordinator moved* or is loading. It cannot continue after these errors, so its driver then creates a new producer.
     Sarama 1.45 may retry with wrong sequence numbers or in the wrong order, so its driver reports each batch that it sends. If the batches or Sarama's own
     assertion show that a record was *refused for a wrong sequence*, the result says so, but that fault has no level. The same holds for a transactional
     producer that was *stopped by a wrong sequence*, and in a restart for a record that was *lost by a reused sequence*.
-    After such a refusal in a transaction, no error counts until a transaction succeeds. These exceptions apply only to the last three events.
+    After such a refusal in a transaction, no error counts until a transaction succeeds.
+    KafkaJS's retries skip records and renumber them, so its driver reports each batch and its answer. A fault is *by the client*, and has no level,
+    if the broker has kept what it accepted, in the order of the sequence numbers. These exceptions apply only to the last three events.
     kafka-python *hangs after dropping a request* if it cannot connect to its coordinator. In a restart, that fault has no level if the client logs the cause.
     A check fails if a mode reaches a higher level on Seedlog than on Kafka. The result names every fault of both.
-    Kafka itself can lose records in a restart, so the third level counts on Kafka only for KafkaJS, whose retries lose, duplicate and reorder records.
+    Kafka itself can lose records in a restart, so the third level on Kafka excuses nothing.
     """
     parts = r.select([c.name for c in CLIENTS] + [e.name for e in EVENTS]) if r.parts else QUICK if r.quick else []
     clients = [c for c in CLIENTS if c.name in parts] or CLIENTS
@@ -270,7 +272,7 @@ def compare(event: Event, client: Client, seedlog: Cells, kafka: Cells) -> Check
     notes, failed = [], False
     for mode in client.modes:
         ours, theirs = seedlog[client.name, mode].faults, kafka[client.name, mode].faults
-        failed |= worse(ours, theirs, event.promises(client))
+        failed |= worse(ours, theirs)
         if ours.keys() != theirs.keys():
             notes.append(f"{mode}: {', '.join(ours) or 'no fault'} on Seedlog, {', '.join(theirs) or 'no fault'} on Kafka")
         elif ours:

@@ -15,6 +15,11 @@ class Batch(NamedTuple):
     values: list[int]
 
     @property
+    def stream(self) -> tuple[int, int, int]:
+        """The batches of a stream share their sequence numbers."""
+        return self.partition, self.producer_id, self.epoch
+
+    @property
     def span(self) -> tuple[int, int]:
         return self.sequence, self.sequence + len(self.values)
 
@@ -23,7 +28,7 @@ def _last_attempt(value: int, batches: Sequence[Batch]) -> list[Batch]:
     """Returns the batches of one partition and epoch, up to the last batch that has the record."""
     for i, last in reversed(list(enumerate(batches))):
         if value in last.values:
-            return [b for b in batches[: i + 1] if (b.partition, b.producer_id, b.epoch) == (last.partition, last.producer_id, last.epoch)]
+            return [b for b in batches[: i + 1] if b.stream == last.stream]
     return []
 
 

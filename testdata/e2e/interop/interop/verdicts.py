@@ -87,8 +87,9 @@ def application(directory: Path, mode: str, names: list[str]) -> None:
     for topic, *numbers in map(str.split, run([WORK / "bin" / "matrix", "read", brokers, *clients]).splitlines()):
         stored[topic].append(Stored(*map(int, numbers)))
     expect(all(stored.values()), f"no records in {[topic for topic, records in stored.items() if not records]}")
-    # The judge looks for duplicates only if the client promises to have none.
-    faults = {ledger.topic: judge(ledger.rounds, stored[ledger.topic], replace(clients[ledger.topic].promises, idempotent=True)) for ledger in ledgers}
+    # The judge looks for duplicates only if the client promises to have none. The report must also cover the faults that a client causes.
+    promises = {topic: replace(client.promises, idempotent=True, keeps_records=True) for topic, client in clients.items()}
+    faults = {ledger.topic: judge(ledger.rounds, stored[ledger.topic], promises[ledger.topic]) for ledger in ledgers}
     (directory / f"{mode}.json").write_text(json.dumps(faults))
 
 

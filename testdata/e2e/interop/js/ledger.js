@@ -25,6 +25,33 @@ function createPartitioner() {
   };
 }
 
+/** @typedef {{partition: number, firstSequence: number, messages: Message[]}} Batch */
+/** @typedef {{producerId: string, producerEpoch: number, topicData: {partitions: Batch[]}[]}} ProduceRequest */
+/** @typedef {{topics: {partitions: {partition: number, errorCode: number, baseOffset: string}[]}[]}} ProduceResponse */
+
+/** Prints each batch and the broker's answer to it. KafkaJS has no event for them, so this wraps its codec of Produce. */
+function reportBatches() {
+  const codec = require(require.resolve("kafkajs/src/protocol/requests/produce"));
+  const { protocol } = codec;
+  let sent = 0;
+  codec.protocol = (/** @type {unknown} */ version) => (/** @type {ProduceRequest} */ request) => {
+    const numbers = new Map();
+    for (const { partition, firstSequence, messages } of request.topicData.flatMap((t) => t.partitions)) {
+      numbers.set(partition, sent++);
+      const values = messages.map((m) => m.value).join(" ");
+      console.log(`batch ${partition} ${request.producerId} ${request.producerEpoch} ${firstSequence} ${values}`);
+    }
+    const exchange = protocol(version)(request);
+    const parse = (/** @type {ProduceResponse} */ response) => {
+      for (const p of response.topics.flatMap((t) => t.partitions)) {
+        console.log(`answer ${numbers.get(p.partition)} ${p.errorCode} ${p.baseOffset}`);
+      }
+      return exchange.response.parse(response);
+    };
+    return { ...exchange, response: { ...exchange.response, parse } };
+  };
+}
+
 let lookupError = "";
 
 /**
@@ -65,6 +92,7 @@ async function send(sender, records) {
 }
 
 async function main() {
+  reportBatches();
   const kafka = new Kafka({
     brokers: brokers.split(","),
     logLevel: logLevel.DEBUG,
@@ -88,8 +116,7 @@ async function main() {
       console.log("ok");
     } catch (error) {
       const text = describe(error);
-      const onlyNodeStops = !brokers.includes(",") && text.includes("not the correct coordinator");
-      if (onlyNodeStops || /Connection error|Closed connection/.test(text)) {
+      if (/Connection error|Closed connection|not the correct coordinator|coordinator is loading/.test(text)) {
         // KafkaJS does not retry the end of a transaction, and then refuses every later one.
         transaction = undefined;
         producer = kafka.producer(options);
