@@ -6,7 +6,8 @@ from typing import NamedTuple
 
 from sequences import REMEMBERED, Batch
 
-NONE, OUT_OF_ORDER_SEQUENCE_NUMBER = 0, 45
+NONE, NOT_ENOUGH_REPLICAS, OUT_OF_ORDER_SEQUENCE_NUMBER = 0, 19, 45
+REFUSALS = (NOT_ENOUGH_REPLICAS, OUT_OF_ORDER_SEQUENCE_NUMBER)  # a batch with one of these errors is not stored
 
 
 class Answer(NamedTuple):
@@ -28,7 +29,7 @@ class Exchanges:
         """The log has its records in the order of their sequence numbers, and no number twice."""
         last: dict[int, tuple[int, ...]] = defaultdict(tuple)
         for partition, _, value in stored:
-            batches = (b for b, a in (self.all[i] for i in self.numbers[value]) if b.partition == partition and a.code != OUT_OF_ORDER_SEQUENCE_NUMBER)
+            batches = (b for b, a in (self.all[i] for i in self.numbers[value]) if b.partition == partition and a.code not in REFUSALS)
             sent = [(b.producer_id, b.epoch, b.sequence + b.values.index(value)) for b in batches]
             later = [number for number in sent if number > last[partition]]
             if not later:
@@ -42,7 +43,9 @@ class Exchanges:
             batch, answer = self.all[i]
             index = batch.values.index(value)
             holder = places.get((batch.partition, answer.offset + index))
-            originals = [b.values[index] for b, _ in self._before(i) if b.span == batch.span]
+            earlier = self._before(i)
+            remembered = len({b.span for b, a in earlier if a.code == NONE and b.span > batch.span}) < REMEMBERED
+            originals = [b.values[index] for b, a in earlier if remembered and b.span == batch.span and (a.code != NONE or a == answer)]
             hidden = holder is None and any(original in aborted for original in originals)
             if answer.code == NONE and holder not in (value, *originals) and not hidden:
                 return False
@@ -64,4 +67,4 @@ class Exchanges:
 
     def _before(self, i: int) -> list[tuple[Batch, Answer]]:
         """Returns the earlier batches of the same partition and epoch that may have been stored."""
-        return [(b, a) for b, a in self.all[:i] if b.stream == self.all[i][0].stream and a.code != OUT_OF_ORDER_SEQUENCE_NUMBER]
+        return [(b, a) for b, a in self.all[:i] if b.stream == self.all[i][0].stream and a.code not in REFUSALS]

@@ -35,6 +35,7 @@ MISLED = SEVERITY["lost"]
 REFUSED = ("connection refused",)
 UNREACHABLE = (*REFUSED, "run out of available brokers", "broker not connected", "Connection error", "Closed connection")
 MOVED = ("KafkaJSProtocolError: This is not the correct coordinator", "KafkaJSProtocolError: The coordinator is loading")
+MOVES = 12  # of each coordinator in one event; each may cost KafkaJS a transaction
 # A node gives up its coordinators before it stops. Sarama opens its circuit breaker after three failed searches for a leader.
 STOPPING = (*UNREACHABLE, *MOVED, "circuit breaker is open")
 OUT_OF_ORDER = "out of order sequence number"
@@ -93,6 +94,7 @@ def judge(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promises,
 def _availability(rounds: Sequence[Round], stored: Sequence[Stored], batches: Sequence[Batch], wire: Exchanges, node_stops: bool) -> Iterator[tuple[str, str]]:
     copies = Counter(s.value for s in stored) + Counter(value for r in rounds if r.transaction for value in r.acked)  # aborted records are stored too
     failed = [r for r in rounds if r.errors or set(r.acked) != set(r.values)]
+    moves = 0
     upset = False  # Sarama's transactions do not recover reliably from a wrong sequence, so their errors say nothing until one succeeds
     for r in rounds:
         if r not in failed:
@@ -109,8 +111,8 @@ def _availability(rounds: Sequence[Round], stored: Sequence[Stored], batches: Se
             kind = "hangs after dropping a request"
         elif r is rounds[-1] or (unexplained and failed[-1] is rounds[-1]):
             kind = "stopped"
-        elif wire.all and unexplained and all(any(text in e for text in MOVED) for e in unexplained):
-            kind = "coordinator moved"
+        elif wire.all and moves < MOVES and unexplained and all(any(text in e for text in MOVED) for e in unexplained):
+            kind, moves = "coordinator moved", moves + 1
         else:
             kind = "errors" if unexplained else "refused for a wrong sequence" if deserved else "node down"
         yield kind, (unexplained or deserved or errors)[0]

@@ -176,9 +176,10 @@ class ExchangesTest(unittest.TestCase):
         moved = Round([[2]], "unknown", errors=["KafkaJSProtocolError: This is not the correct coordinator for this group"])
         self.assertEqual(self.kinds([acked([1]), moved, acked([3])], [(0, [1], 0, 0), (1, [3], 0, 1)], [1, 3]), ["coordinator moved"])
         self.assertEqual(self.kinds([acked([1]), moved], [(0, [1], 0, 0)], [1]), ["stopped"])
+        self.assertIn("errors", self.kinds([acked([1]), *[moved] * 13, acked([3])], [(0, [1], 0, 0), (1, [3], 0, 1)], [1, 3]))
 
     def test_an_aborted_record_can_hold_a_reused_sequence(self) -> None:
-        for second, kind in ((0, [2], 0, 0), "lost by the client"), ((1, [2], 0, 2), "lost"):
+        for second, kind in ((0, [2], 0, 0), "lost by the client"), ((1, [2], 0, 2), "lost"), ((0, [2], 0, 2), "lost"):
             rounds = [acked([1], transaction="aborted"), acked([2], transaction="committed")]
             self.assertEqual(self.kinds(rounds, [(0, [1], 0, 0), second], []), [kind])
 

@@ -9,7 +9,7 @@ from contextlib import ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass, field, replace
 
 from harness import Check, Run
-from judge import Faults, Promises, Stored, judge, worse
+from judge import MOVES, Faults, Promises, Stored, judge, worse
 from ledger import SENDS, Ledger
 from nodes import Node, running_cluster
 from world import HERE, JAVA, SEEDLOG, WORK, Kafka, expect, java, need, run
@@ -18,7 +18,6 @@ ROUNDS = 9  # before and after the event
 START_SECONDS = 180  # for the rounds before the event
 RECOVERY_SECONDS = 60  # for the rounds after it
 RESTARTS = 2
-LEADER_CHANGES = 12
 SETTINGS = [
     "auto.create.topics.enable=false",
     "auto.leader.rebalance.enable=false",
@@ -125,7 +124,7 @@ def restart(topics: Topics, idle: bool = False) -> None:
 
 
 def change_leaders(topics: Topics) -> None:
-    for _ in range(LEADER_CHANGES):
+    for _ in range(MOVES):
         topics.await_progress()
         topics.do("move", "__transaction_state")
 

@@ -8,6 +8,7 @@ const { version } = require("kafkajs/package.json");
 
 const [brokers, topic, transactionalId] = process.argv.slice(2);
 const retry = { retries: 1000, maxRetryTime: 1000 }; // outlasts a restart
+const unavailable = /Connection error|Closed connection|not the correct coordinator|coordinator is loading/;
 
 /**
  * The default partitioner. It notes its choice, because a response has only one offset for each partition.
@@ -43,8 +44,10 @@ function reportBatches() {
     }
     const exchange = protocol(version)(request);
     const parse = (/** @type {ProduceResponse} */ response) => {
-      for (const p of response.topics.flatMap((t) => t.partitions)) {
-        console.log(`answer ${numbers.get(p.partition)} ${p.errorCode} ${p.baseOffset}`);
+      const answers = response.topics.flatMap((t) => t.partitions);
+      for (const [partition, number] of numbers) {
+        const answer = answers.find((a) => a.partition === partition); // KafkaJS takes a missing answer for a success
+        console.log(`answer ${number} ${answer?.errorCode ?? 0} ${answer?.baseOffset ?? -1}`);
       }
       return exchange.response.parse(response);
     };
@@ -91,6 +94,23 @@ async function send(sender, records) {
   }
 }
 
+/**
+ * Returns a new producer. KafkaJS does not retry InitProducerId if the node stops meanwhile.
+ * @param {Kafka} kafka
+ * @param {import("kafkajs").ProducerConfig} options
+ */
+async function connect(kafka, options) {
+  for (;;) {
+    const producer = kafka.producer(options);
+    try {
+      await producer.connect();
+      return producer;
+    } catch (error) {
+      if (!unavailable.test(describe(error))) throw error;
+    }
+  }
+}
+
 async function main() {
   reportBatches();
   const kafka = new Kafka({
@@ -101,8 +121,7 @@ async function main() {
   });
   const idempotent = process.env.LEDGER_IDEMPOTENT !== "false";
   const options = { idempotent, transactionalId, createPartitioner, retry };
-  let producer = kafka.producer(options);
-  await producer.connect();
+  let producer = await connect(kafka, options);
   console.log(`ok ${version}`);
   /** @type {import("kafkajs").Transaction | undefined} */
   let transaction;
@@ -116,11 +135,10 @@ async function main() {
       console.log("ok");
     } catch (error) {
       const text = describe(error);
-      if (/Connection error|Closed connection|not the correct coordinator|coordinator is loading/.test(text)) {
+      if (unavailable.test(text)) {
         // KafkaJS does not retry the end of a transaction, and then refuses every later one.
         transaction = undefined;
-        producer = kafka.producer(options);
-        await producer.connect();
+        producer = await connect(kafka, options);
       }
       console.log(`error ${text}`);
     }
