@@ -45,6 +45,15 @@ func TestCheck(t *testing.T) {
 		h.Topics["in"] = &Topic{DeleteCall: 20 * time.Second, DeleteReturn: 21 * time.Second}
 	}
 	undelete := func(_ *History, r *Restore) { r.Deleted = true }
+	purge := func(h *History, r *Restore) {
+		h.Topics["in"] = &Topic{Purged: true}
+		h.Ops = append(h.Ops, contract.Op{Kind: contract.Delete, Partition: "in-0", Offset: 1, Call: 20 * time.Second, Return: 21 * time.Second, OK: true})
+		r.Logs["in-0"], r.Complete = Log{Range: Range{1, 1}}, 2*time.Second
+		clear(r.Offsets)
+	}
+	name := func(_ *History, r *Restore) { r.Gone = map[Position][]Range{position: {{0, 1}}} }
+	overtake := func(_ *History, r *Restore) { r.Overtaken = true }
+	expire := func(h *History, _ *Restore) { h.Keep = time.Second }
 	type edits = []func(*History, *Restore)
 	for _, c := range []struct {
 		name, without string
@@ -65,7 +74,11 @@ func TestCheck(t *testing.T) {
 		{"listed loss", "c", edits{func(_ *History, r *Restore) { r.Unreadable = map[string][]Range{"out-1": {{0, 1}}} }}, ""},
 		{"deleted topic returns", "", edits{calm, deleteTopic}, "topic was deleted"},
 		{"deleted topic is not recovered", "a", edits{calm, deleteTopic, undelete}, "was committed at"},
-		{"deleted topic has expired", "a", edits{calm, deleteTopic, undelete, func(h *History, _ *Restore) { h.Keep = time.Second }}, ""},
+		{"deleted topic has expired", "a", edits{calm, deleteTopic, undelete, expire}, ""},
+		{"input expires during a slow rehearsal", "b c", edits{purge, name, overtake, expire}, ""},
+		{"expired input is not named", "b c", edits{purge, overtake, expire}, "skips offset 0"},
+		{"input is gone before it expires", "b c", edits{purge, name, overtake}, "skips offset 0"},
+		{"input is gone from a timely restore", "b c", edits{purge, name, expire}, "skips offset 0"},
 	} {
 		h, r := example()
 		for name, log := range r.Logs {
