@@ -277,7 +277,7 @@ func (f *fetcher) apply(t *task.T, x *exchange, p *partition, r *kmsg.FetchRespo
 	if failure == nil {
 		bytes, failure = f.copy(t, p, s.link, r, x.sentMs)
 	}
-	f.publish(t, p, r, failure == nil, bytes > 0 || idle || p.caughtUp)
+	f.publish(t, p, r, failure, bytes > 0 || idle || p.caughtUp)
 	return bytes, failure
 }
 
@@ -340,8 +340,8 @@ func (f *fetcher) checkGap(t *task.T, p *partition, l *link.Link) *plan.Failure 
 }
 
 // publish updates p.shared, which status reports read, after a Fetch from the mirror's log end offset.
-func (f *fetcher) publish(t *task.T, p *partition, r *kmsg.FetchResponseTopicPartition, copied, progressed bool) {
-	now := t.Now()
+func (f *fetcher) publish(t *task.T, p *partition, r *kmsg.FetchResponseTopicPartition, failure *plan.Failure, progressed bool) {
+	now, copied := t.Now(), failure == nil
 	f.puller.mu.Lock()
 	s := &p.shared
 	s.copiedEnd, s.sourceCurrent = p.end, p.isCurrent(r.HighWatermark)
@@ -349,7 +349,10 @@ func (f *fetcher) publish(t *task.T, p *partition, r *kmsg.FetchResponseTopicPar
 	began := copied && !s.copying && noteworthy
 	s.sourceEnd, s.caughtUpMs = r.HighWatermark, max(s.caughtUpMs, p.freshness.Last.AtMs)
 	if copied {
-		s.copying, s.failure, s.sourceStart, s.unconfirmed = !s.recalled, nil, r.LogStartOffset, p.unconfirmed
+		s.copying, s.failure, s.unconfirmed = !s.recalled, nil, p.unconfirmed
+	}
+	if copied || isLocal(failure) {
+		s.sourceStart = r.LogStartOffset
 	}
 	if copied && progressed {
 		s.progressAt, s.pause = now, 0

@@ -98,6 +98,12 @@ func (s *sharedState) doubted(rt task.Runtime, now clock.Instant) bool {
 	return s.copying && s.doubt != nil && now.Sub(s.doubtedAt) > stalledAfter.In(rt)
 }
 
+// followsStart reports whether the records below sourceStart are to be deleted. A failure stops that, because the mirror may
+// then be the only copy. A local failure does not, because a full disk needs those deletions.
+func (s *sharedState) followsStart() bool {
+	return s.active && s.sourceStart > 0 && (s.copying || isLocal(s.failure)) && s.link.FollowsLogStart()
+}
+
 func (s *sharedState) recall() {
 	if s.fetcher != nil {
 		s.recalled, s.copying, s.fetcher.inbox.recalls = true, false, true
@@ -109,6 +115,8 @@ func newPartition(l *link.Link, key replica.Key, epoch int32) *partition {
 }
 
 func localFailure(err error) *plan.Failure { return plan.Failf(mirror.Offline, "%v", err) }
+
+func isLocal(f *plan.Failure) bool { return f != nil && f.Condition == mirror.Offline }
 
 // attach sets p.local to this broker's replica of the partition. It fails unless that replica is the leader in
 // p.epoch.

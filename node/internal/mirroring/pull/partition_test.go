@@ -3,7 +3,10 @@ package pull
 import (
 	"testing"
 
+	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/mirroring/plan"
+	"seedlog/node/mirror"
+	"seedlog/storage"
 )
 
 func TestTheHighWatermarkOfANewLeaderIsNotCurrentAtOnce(t *testing.T) {
@@ -22,6 +25,19 @@ func TestTheHighWatermarkOfANewLeaderIsNotCurrentAtOnce(t *testing.T) {
 		p := partition{route: route, leaderEnd: c.end, sourceEpoch: c.sourceEpoch}
 		if got := p.isCurrent(c.highWatermark); got != c.current {
 			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}
+
+func TestAFullDiskDoesNotStopTheDeletions(t *testing.T) {
+	for failure, want := range map[*plan.Failure]bool{
+		localFailure(storage.ErrFull):                true,
+		plan.Failf(mirror.Diverged, "other records"): false,
+		plan.Failf(mirror.Unreachable, "no answer"):  false,
+	} {
+		s := sharedState{link: new(link.Link), active: true, sourceStart: 7, failure: failure}
+		if s.followsStart() != want {
+			t.Errorf("%s: deleting is %t", failure.Condition, !want)
 		}
 	}
 }

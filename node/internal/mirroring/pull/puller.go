@@ -169,8 +169,8 @@ func (u *Puller) Run(t *task.T) {
 			t.Go("mirror download", func(t *task.T) { u.runDownload(t, p) })
 		}
 		due, running, next := u.sort(t.Now())
-		if len(running) > 0 && t.Now() >= followAt {
-			u.followLogStarts(t, running)
+		if len(running)+len(due) > 0 && t.Now() >= followAt {
+			u.followLogStarts(t)
 			followAt = t.Now().Add(u.env.Source.MetadataMaxAge)
 		}
 		if len(running) > 0 {
@@ -229,11 +229,18 @@ func topicsOf(parts []*partition) (topics []string) {
 //
 // The controller records each deletion first, so that every later leader has the same log start. A promotion relies on
 // that when it raises the groups' offsets to the log start.
-func (u *Puller) followLogStarts(t *task.T, running []*partition) {
+func (u *Puller) followLogStarts(t *task.T) {
+	u.mu.Lock()
+	all := u.all
+	u.mu.Unlock()
 	var deletions []*replica.Deletion
-	for _, p := range running {
-		s, o := u.state(p), p.local.Log().Offsets()
-		if to := min(s.sourceStart, o.HighWatermark); to > o.LogStart && s.copying && s.link.FollowsLogStart() {
+	for _, p := range all {
+		s := u.state(p)
+		if !s.followsStart() {
+			continue
+		}
+		o := p.local.Log().Offsets()
+		if to := min(s.sourceStart, o.HighWatermark); to > o.LogStart {
 			deletions = append(deletions, &replica.Deletion{Partition: p.local.Partition, LeaderEpoch: p.epoch, LogStart: to})
 		}
 	}
