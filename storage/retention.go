@@ -33,6 +33,13 @@ func (l *Log) PlanLogStart(t *task.T, to int64) *StartMove {
 	return newStartMove(l, m)
 }
 
+// PlannedLogStart returns the log start offset that the log will have once the moves in progress are applied.
+func (l *Log) PlannedLogStart() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return logStartToStore(l)
+}
+
 // planStart plans to raise the log start offset to the given offset. The directory's next log start checkpoint
 // will store that value, but readers do not see it yet.
 func (w *writer) planStart(t *task.T, to int64) (*logview.Move, error) {

@@ -129,5 +129,15 @@ func (m Mirrored) Sync(t *task.T) error {
 	return m.syncTo(t, m.log.LogEndOffset())
 }
 
+// Offsets returns the log's offsets. During a promotion, the log start includes what the mirror's own retention is
+// about to delete, because the groups' offsets are raised to it.
+func (m Mirrored) Offsets(state mirror.State) storage.Offsets {
+	o := m.log.Offsets()
+	if state == mirror.Promoting {
+		o.LogStart = m.log.PlannedLogStart()
+	}
+	return o
+}
+
 // LogStartMoved wakes the fetches that report the log start offset.
 func (m Mirrored) LogStartMoved() { m.notifyWaiters() }

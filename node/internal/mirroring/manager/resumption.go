@@ -101,6 +101,9 @@ func (r resumer) prepare(
 		} else if pause := l.CleanupPause(r.Config(), pauseMs); pause.LengthMs > 0 && groups.Consumed[l.Name] {
 			change.PauseMs = pause.LengthMs
 			result.Notes = append(result.Notes, fmt.Sprintf(pausedText, time.Duration(pause.LengthMs)*time.Millisecond))
+			if slices.ContainsFunc(l.Partitions, (*meta.Partition).CleanupPaused) {
+				result.Notes = append(result.Notes, "the pause that a restore has begun stays in effect if it lasts longer")
+			}
 			result.Notes = append(result.Notes, groups.Crowded...)
 		}
 		if result.Waiting == "" {
