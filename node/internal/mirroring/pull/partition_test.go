@@ -41,3 +41,16 @@ func TestAFullDiskDoesNotStopTheDeletions(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAWholeSegmentFreesSpace(t *testing.T) {
+	segments := []storage.SegmentInfo{{BaseOffset: 0}, {BaseOffset: 5}}
+	for _, c := range []struct {
+		segments int
+		start    int64
+		want     bool
+	}{{2, 4, false}, {2, 5, true}, {1, 8, false}, {1, 9, true}} {
+		if freesSegment(segments[:c.segments], 9, c.start) != c.want {
+			t.Errorf("%+v: got the opposite", c)
+		}
+	}
+}

@@ -239,8 +239,11 @@ func (u *Puller) followLogStarts(t *task.T) {
 		if !s.followsStart() {
 			continue
 		}
-		o := p.local.Log().Offsets()
-		if to := min(s.sourceStart, o.HighWatermark); to > o.LogStart {
+		log := p.local.Log()
+		o, hasRoom := log.Offsets(), s.copying && !log.Dir().Full()
+		to := min(s.sourceStart, o.HighWatermark)
+		// A full disk may also hold the metadata log, whose reserve must not go to deletions that free nothing.
+		if to > o.LogStart && (hasRoom || freesSegment(log.Segments(), o.LogEnd, to)) {
 			deletions = append(deletions, &replica.Deletion{Partition: p.local.Partition, LeaderEpoch: p.epoch, LogStart: to})
 		}
 	}
@@ -253,6 +256,14 @@ func (u *Puller) followLogStarts(t *task.T) {
 		_ = stored.Apply(t)
 		replica.Mirrored{Partition: deletions[i].Partition}.LogStartMoved()
 	})
+}
+
+// freesSegment reports whether a log's first segment has no record at or above the given log start.
+func freesSegment(segments []storage.SegmentInfo, end, start int64) bool {
+	if len(segments) > 1 {
+		end = segments[1].BaseOffset
+	}
+	return end <= start
 }
 
 // backOff returns p to the Puller's ownership, and schedules the next attempt to copy it. It records f as p's
