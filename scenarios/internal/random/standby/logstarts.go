@@ -13,17 +13,17 @@ import (
 // logStarts checks that a promotion knows the log start of every replica, even of one that is down. Otherwise the
 // election of that replica would leave the raised offsets of groups out of range.
 type logStarts struct {
-	standby *harness.Run
+	*observer
 	// highest has the highest log start offset of any replica, from before the end of the promotion.
 	highest map[logKey]int64
 	// ownCleanup has the topics that were promoted or have had their own retention, which each replica applies by itself.
 	ownCleanup map[meta.UUID]bool
 }
 
-func watchLogStarts(standby *harness.Run) {
-	w := &logStarts{standby, map[logKey]int64{}, map[meta.UUID]bool{}}
-	standby.Observe(w.noteMove)
-	standby.OnFact(func(_ *harness.Server, fact any) {
+func watchLogStarts(o *observer) {
+	w := &logStarts{o, map[logKey]int64{}, map[meta.UUID]bool{}}
+	o.standby.Observe(w.noteMove)
+	o.standby.OnFact(func(_ *harness.Server, fact any) {
 		if f, ok := fact.(quorum.Publishing); ok {
 			w.check(f.Image)
 		}
@@ -31,8 +31,8 @@ func watchLogStarts(standby *harness.Run) {
 }
 
 func (w *logStarts) noteMove(s *harness.Server, e event.Event) {
-	if move, ok := e.(event.Storage); ok && move.Kind == "log-start-moved" && s.Image() != nil {
-		if topic := s.Image().Topic(move.Topic); topic != nil {
+	if move, ok := e.(event.Storage); ok && move.Kind == "log-start-moved" && w.images[s] != nil {
+		if topic := w.images[s].Topic(move.Topic); topic != nil {
 			key := logKey{topic: topic.ID, partition: move.Partition}
 			w.highest[key] = max(w.highest[key], move.Offset)
 		}

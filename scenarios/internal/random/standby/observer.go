@@ -52,7 +52,7 @@ func observe(s *Scenario) *observer {
 	s.checker.Standby = o.standbyCopies
 	s.source.OnFact(o.sourceFact)
 	s.standby.OnFact(o.standbyFact)
-	watchLogStarts(s.standby)
+	watchLogStarts(o)
 	s.source.Wire().OnRequest(o.request)
 	if s.standby.SASL != nil {
 		watchForPassword(s.standby)
