@@ -39,18 +39,13 @@ func (c *checker) adviseOnSpareReplicas() {
 }
 
 func (c *checker) adviseOnRacks() {
-	rackOf, all := map[int32]string{}, []int32{}
+	racks := Racks{Of: map[int32]string{}}
+	names := map[string]bool{}
 	for _, b := range c.Brokers {
-		rackOf[b.ID], all = b.Rack, append(all, b.ID)
+		racks.Of[b.ID] = b.Rack
+		names[b.Rack] = true
 	}
-	racksOf := func(brokers []int32) int {
-		var racks []string
-		for _, id := range brokers {
-			racks = append(racks, rackOf[id])
-		}
-		slices.Sort(racks)
-		return len(slices.Compact(racks))
-	}
+
 	rebalance := c.Connection.Command("cluster rebalance")
 	remedy := fmt.Sprintf("Run the brokers in %d racks or zones. Set broker.rack in each server.properties, restart one broker at a time, and run `%s`.",
 		needReplicas, rebalance)
@@ -61,8 +56,7 @@ func (c *checker) adviseOnRacks() {
 		})
 		return
 	}
-	racks := racksOf(all)
-	if racks < needReplicas {
+	if len(names) < needReplicas {
 		message := fmt.Sprintf("The brokers are in fewer than %d racks, so one rack holds most replicas of a partition", needReplicas)
 		c.add(Finding{Check: "racks", Level: Advice, Message: message, Remedy: remedy})
 	}
@@ -71,7 +65,7 @@ func (c *checker) adviseOnRacks() {
 		Remedy: "Move their replicas.", Commands: []string{rebalance},
 	}
 	for _, t := range c.Topics {
-		if slices.ContainsFunc(t.Partitions, func(replicas []int32) bool { return racksOf(replicas) < min(len(replicas), racks) }) {
+		if slices.ContainsFunc(t.Partitions, racks.CouldSpread) {
 			f.Topics = append(f.Topics, t.Name)
 		}
 	}

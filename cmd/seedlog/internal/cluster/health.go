@@ -40,6 +40,8 @@ type Health struct {
 	Warnings []string `json:"warnings"`
 	// ELRWarning repeats the warning that replicated partitions have no eligible leader replicas.
 	ELRWarning string `json:"eligibleLeaderReplicasWarning,omitempty"`
+	// UnderSpread lists the partitions that span fewer zones than they could. Warnings names the first of them.
+	UnderSpread []string `json:"underSpreadPartitions"`
 
 	Damaged          []DamagedReplica `json:"damagedReplicas"`
 	FullDirs         []string         `json:"fullLogDirs"`      // each entry has the form "broker:path"
@@ -86,7 +88,7 @@ With the backup of records, the command prints the age of the oldest record with
 if that age exceeds three backup intervals plus 10 seconds.
 After a restore that lost records, it fails until you accept the loss.
 For an offline partition it names the brokers that the election waits for. Warnings do not change the
-exit code.`,
+exit code. One of them names the partitions that span fewer zones (broker.rack) than they could.`,
 		Example: "  seedlog cluster health --format json",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -144,7 +146,8 @@ func (s *State) checkHealth(ctx context.Context, cl *kgo.Client) (*Health, error
 	if warning := checklist.ELRWarning(s.levels, s.connection); warning != "" && s.replicated() {
 		h.Warnings, h.ELRWarning = append(h.Warnings, warning), warning
 	}
-	leaderless, err := h.readPartitions(ctx, cl, s)
+	adding := s.readAdding(ctx, cl)
+	leaderless, err := h.readPartitions(ctx, cl, s, adding)
 	if err != nil {
 		return nil, err
 	}
@@ -152,6 +155,7 @@ func (s *State) checkHealth(ctx context.Context, cl *kgo.Client) (*Health, error
 	h.Warnings = append(h.Warnings, move.ThrottleWarnings(ctx, cl)...)
 	h.readPauses(ctx, cl)
 	h.readDisks(ctx, cl, s.usable(h.Unreachable))
+	h.checkSpread(s, adding)
 	h.addReports(h.reports)
 	h.readSetAside(ctx, cl, s.usable(h.Unreachable))
 	h.readElections(ctx, cl, leaderless)
@@ -172,8 +176,7 @@ func (h *Health) readPauses(ctx context.Context, cl *kgo.Client) {
 }
 
 // readPartitions classifies all partitions, and returns the topics that have offline partitions.
-func (h *Health) readPartitions(ctx context.Context, cl *kgo.Client, s *State) (leaderless []string, err error) {
-	adding := s.readAdding(ctx, cl)
+func (h *Health) readPartitions(ctx context.Context, cl *kgo.Client, s *State, adding map[string]map[int32][]int32) (leaderless []string, err error) {
 	minISR, err := cli.MinISR(ctx, cl, s.withShortISR())
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
 		h.Warnings = append(h.Warnings, fmt.Sprintf("Under-replicated partitions may also be below min.insync.replicas. Could not read %v", err))

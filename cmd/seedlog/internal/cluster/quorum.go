@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"slices"
 	"text/tabwriter"
 	"time"
@@ -36,6 +37,8 @@ type quorumState struct {
 	at int64
 	// reports are the health reports that the leader has collected from all nodes.
 	reports []health.Report
+	// addresses has the host:port of each voter's controller listener, if the leader lists it.
+	addresses map[int32]string
 }
 
 type quorumReplica struct {
@@ -111,8 +114,19 @@ func readQuorum(ctx context.Context, cl *kgo.Client) (*quorumState, error) {
 	q.add(p.CurrentVoters, "follower")
 	q.add(p.Observers, "observer")
 	q.measure()
+	q.addresses = voterAddresses(resp.Nodes)
 	q.reports, _ = health.AllReports.Get(&resp.UnknownTags, health.ResponseMaxBytes)
 	return q, nil
+}
+
+func voterAddresses(nodes []kmsg.DescribeQuorumResponseNode) map[int32]string {
+	addresses := map[int32]string{}
+	for _, n := range nodes {
+		if len(n.Listeners) > 0 {
+			addresses[n.NodeID] = net.JoinHostPort(n.Listeners[0].Host, fmt.Sprint(n.Listeners[0].Port))
+		}
+	}
+	return addresses
 }
 
 func (q *quorumState) add(states []kmsg.DescribeQuorumResponseTopicPartitionReplicaState, status string) {

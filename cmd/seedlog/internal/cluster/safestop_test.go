@@ -37,7 +37,8 @@ func TestRisksOfStoppingBroker1(t *testing.T) {
 		"none to spare, one behind":   {ids{1, 2}, ids{1}, 2, "offline unavoidable=false"},
 	} {
 		topics := kadm.TopicDetails{"t": {Topic: "t", Partitions: kadm.PartitionDetails{0: {Topic: "t", Replicas: c.replicas, ISR: c.isr}}}}
-		if got := summarize(partitionRisks(1, topics, map[string]int{"t": c.minISR}, nil, ids{1, 2, 3})); got != c.want {
+		facts := stopFacts{topics: topics, minISR: map[string]int{"t": c.minISR}, usableBrokers: ids{1, 2, 3}}
+		if got := summarize(facts.risks(ids{1})); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
@@ -56,8 +57,35 @@ func TestRisksOfStoppingController1(t *testing.T) {
 		{ids{1, 2}, ids{2}, "quorum unavoidable=true"},
 		{ids{1}, nil, "quorum unavoidable=true"},
 	} {
-		if got := summarize(quorumRisk(1, c.voters, c.live)); got != c.want {
+		facts := stopFacts{voters: c.voters, liveVoters: c.live}
+		if got := summarize(facts.risks(ids{1})); got != c.want {
 			t.Errorf("voters %v, of which %v live: %q, want %q", c.voters, c.live, got, c.want)
+		}
+	}
+}
+
+func TestRisksOfStoppingNodes1And4Together(t *testing.T) {
+	for name, c := range map[string]struct {
+		replicas, isr, voters, live ids
+		want                        string
+	}{
+		"one replica on them":         {replicas: ids{1, 2, 3}, isr: ids{1, 2, 3}},
+		"no replica on them":          {replicas: ids{2, 3}, isr: ids{2}},
+		"two of four replicas":        {replicas: ids{1, 2, 3, 4}, isr: ids{1, 2, 3, 4}},
+		"two of three replicas":       {replicas: ids{1, 2, 4}, isr: ids{1, 2, 4}, want: "under-min-isr unavoidable=true"},
+		"all replicas":                {replicas: ids{4, 1}, isr: ids{4, 1}, want: "offline unavoidable=true"},
+		"another replica out of sync": {replicas: ids{2, 3, 4}, isr: ids{2, 4}, want: "under-min-isr unavoidable=false"},
+		"one of three voters":         {voters: ids{1, 2, 3}, live: ids{2, 3}},
+		"two of five voters":          {voters: ids{1, 2, 3, 4, 5}, live: ids{2, 3, 5}},
+		"two of three voters":         {voters: ids{1, 2, 4}, live: ids{2, 4}, want: "quorum unavoidable=true"},
+		"another voter is down":       {voters: ids{1, 2, 3, 4, 5}, live: ids{2, 3}, want: "quorum unavoidable=false"},
+	} {
+		facts := stopFacts{
+			topics: kadm.TopicDetails{"t": {Topic: "t", Partitions: kadm.PartitionDetails{0: {Topic: "t", Replicas: c.replicas, ISR: c.isr}}}},
+			minISR: map[string]int{"t": 2}, usableBrokers: ids{1, 2, 3, 4}, voters: c.voters, liveVoters: c.live,
+		}
+		if got := summarize(facts.risks(ids{1, 4})); got != c.want {
+			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}
 }
