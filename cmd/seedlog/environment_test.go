@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"seedlog/cmd/internal/harness/testca"
@@ -66,6 +67,36 @@ func TestAContainerAppliesItsFileAndCreatesItsTopics(t *testing.T) {
 	eventually(t, "the file is applied", func() bool { return n.logged("apply-finished") })
 	n.expect(n.login("shop", "s3cret-2"), "topic list --format json", "", 0, "[\n  \"a\"\n]")
 	n.expect(n.plainLogin("admin", "s3cret"), "topic describe a", "", 0, "cleanup.policy=compact")
+}
+
+func TestAPlaceholderStopsOnlyAContainerWithoutData(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	s := shell{t, fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1))}
+	start := func(users string) *devNodeProcess {
+		n := new(devNodeProcess)
+		cmd := seedlogCommand(context.Background(), t, "container", "--apply", write(t, filepath.Join(dir, "cluster.yaml"), "users: "+users))
+		cmd.Env = append(os.Environ(), "KAFKA_LOG_DIRS="+filepath.Join(dir, "data"), "KAFKA_LISTENERS=PLAINTEXT://"+s.addr)
+		cmd.Stderr = &n.stderr
+		n.Process = launch(t, cmd)
+		return n
+	}
+	const withPlaceholders = `[{name: shop, password: "${SHOP}"}, {name: new, password: "${NEW}"}]`
+
+	if code, line := start(withPlaceholders).awaitExit(); code != 1 || !strings.Contains(line, "looks like a variable") {
+		t.Fatalf("a new container ends with %d: %s", code, line)
+	}
+	for _, users := range []string{"[{name: shop, password: $uperSecret}]", withPlaceholders} {
+		n := start(users)
+		eventually(t, "the file is applied", func() bool { return strings.Contains(n.stderr.String(), "apply-finished") })
+		requireText(t, n.stderr.String(), "apply-warning")
+		if listed := s.words("user list"); !strings.Contains(listed, "shop") || strings.Contains(listed, "new") {
+			t.Errorf("%s gives the users %s", users, listed)
+		}
+		if err := n.Terminate(waitTimeout); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 func TestJVMOptionsGiveTheJAASFileAndTheTrustStore(t *testing.T) {

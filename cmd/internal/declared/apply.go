@@ -137,7 +137,7 @@ func (f *File) Apply(ctx context.Context, broker kmsg.Requestor, o Options) (*Pl
 	if err != nil {
 		return done, err
 	}
-	done.Conflicts = slices.Concat(f.Overridden, done.Conflicts, conflicts)
+	done.Conflicts = append(done.Conflicts, conflicts...)
 	for _, step := range steps {
 		if err := step.apply(ctx, o.Registry); err != nil {
 			return done, step.errorf("schema %s: %w", printable(step.Subject), err)

@@ -36,7 +36,7 @@ func (f *File) AddCreateTopics(list, separator string) error {
 		if i := slices.IndexFunc(f.Topics, func(other Topic) bool { return other.Name == t.Name }); i < 0 {
 			f.Topics = append(f.Topics, t)
 		} else if !reflect.DeepEqual(f.Topics[i], t) {
-			f.Overridden = append(f.Overridden, t.errorf("%.300q is ignored, because %s already declares that topic", entry, f.Topics[i].Place))
+			f.Warnings = append(f.Warnings, t.errorf("%.300q is ignored, because %s already declares that topic", entry, f.Topics[i].Place))
 		}
 	}
 	return nil

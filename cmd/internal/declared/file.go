@@ -26,8 +26,8 @@ type File struct {
 	HasACLs  bool // the file has the section, which may be empty
 	Quotas   []Quota
 	Schemas  []Schema
-	// Overridden describes the declarations that others with precedence have replaced. Apply reports them among the conflicts.
-	Overridden []error
+	// Warnings names the declarations that are left out, or that may not mean what their author wanted. They never stop Apply.
+	Warnings []error
 }
 
 // Place says where something is declared, such as "cluster.yaml:12".

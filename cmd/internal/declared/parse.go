@@ -30,48 +30,93 @@ const (
 // ReadFiles reads and checks files and the secrets that they refer to, and merges all their YAML documents.
 // The path "-" stands for stdin, unless that is nil.
 func ReadFiles(paths []string, stdin io.Reader) (*File, error) {
-	var documents []*File
+	return (&reader{stdin: stdin}).readFiles(paths)
+}
+
+// ReadFilesAtStart is like ReadFiles, for the start of a cluster. If the cluster has data, it must not stay down because of a
+// guess, so a probable placeholder is only a warning. If that is a password or a sensitive setting, the result leaves out
+// the user or the setting, because the placeholder's text would be a secret that anyone can guess.
+func ReadFilesAtStart(paths []string, hasData bool) (*File, error) {
+	f, err := (&reader{hasData: hasData}).readFiles(paths)
+	if err == nil || !hasData || len(paths) < 2 {
+		return f, err
+	}
+
+	// Up to 0.6.0, the last --apply replaced the earlier ones, so a cluster may have run with files that do not fit together.
+	last := paths[len(paths)-1]
+	f, lastErr := ReadFilesAtStart([]string{last}, true)
+	if lastErr != nil {
+		return nil, err
+	}
+	f.Warnings = append(f.Warnings, fmt.Errorf("only %s is applied, because the files cannot be applied as one: %w", last, err))
+	return f, nil
+}
+
+// reader collects the YAML documents of several files.
+type reader struct {
+	stdin   io.Reader
+	hasData bool
+
+	documents     []*File
+	warnings      []error
+	doubtfulUsers []string // their passwords are probably placeholders
+}
+
+func (r *reader) readFiles(paths []string) (*File, error) {
 	var errs []error
 	for i, path := range paths {
-		if slices.Contains(paths[:i], path) {
-			continue // a pipe can be read only once
+		if !slices.Contains(paths[:i], path) { // a pipe can be read only once
+			errs = append(errs, r.readFile(path))
 		}
-		some, err := readFile(path, stdin)
-		documents, errs = append(documents, some...), append(errs, err)
 	}
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	return merge(documents)
+	return r.merged()
 }
 
-func readFile(path string, stdin io.Reader) ([]*File, error) {
-	if path == "-" && stdin != nil {
-		return parseDocuments(stdin, "standard input", ".")
+func (r *reader) readFile(path string) error {
+	if path == "-" && r.stdin != nil {
+		return r.read(r.stdin, "standard input", ".")
 	}
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer f.Close()
-	return parseDocuments(f, path, filepath.Dir(path))
+	return r.read(f, path, filepath.Dir(path))
 }
 
-// parseDocuments returns the documents of a stream. Errors call it by the given name, and paths in it are relative to dir.
-func parseDocuments(r io.Reader, name, dir string) (documents []*File, err error) {
-	text, err := readText(r, fileMaxBytes)
+// read adds the documents of a stream. Errors call it by the given name, and paths in it are relative to dir.
+func (r *reader) read(stream io.Reader, name, dir string) error {
+	text, err := readText(stream, fileMaxBytes)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+		return fmt.Errorf("%s: %w", name, err)
 	}
-	p := parser{walker: walker{name: name}, dir: dir}
+	p := parser{walker: walker{name: name, hasData: r.hasData}, dir: dir}
 	roots, err := p.documents(text)
+	if err != nil {
+		return err
+	}
+
+	for _, root := range roots {
+		r.documents = append(r.documents, p.document(root))
+	}
+	r.warnings = append(r.warnings, p.warnings...)
+	r.doubtfulUsers = append(r.doubtfulUsers, p.doubtfulUsers...)
+	return p.err()
+}
+
+func (r *reader) merged() (*File, error) {
+	f, err := merge(r.documents)
 	if err != nil {
 		return nil, err
 	}
-	for _, root := range roots {
-		documents = append(documents, p.document(root))
-	}
-	return documents, p.err()
+
+	// Users are left out only after the merge, because another document may declare the same user without a password.
+	f.Users = slices.DeleteFunc(f.Users, func(u User) bool { return slices.Contains(r.doubtfulUsers, u.Name) })
+	f.Warnings = r.warnings
+	return f, nil
 }
 
 func (p *parser) document(root *yaml.Node) *File {
@@ -113,6 +158,8 @@ type parser struct {
 	walker
 	dir      string
 	declared map[string]int // the line of each topic, user and quota of the current document
+
+	doubtfulUsers []string
 }
 
 // once reports a second declaration with the same key.
@@ -150,6 +197,8 @@ func (p *parser) topic(n *yaml.Node) Topic {
 func (p *parser) settings(n *yaml.Node) (all []Setting) {
 	for _, entry := range p.pairs(n, 0) {
 		s := Setting{Place: p.place(entry.key), Name: p.text(entry.key)}
+		doubtsBefore := p.doubts
+
 		switch value := resolve(entry.value); {
 		case isNull(value) && value.Value == "":
 			p.failf(entry.key, `%s has no value: write null for its default, or "" for empty text`, printable(s.Name))
@@ -164,6 +213,12 @@ func (p *parser) settings(n *yaml.Node) (all []Setting) {
 			s.Value = new(strings.Join(items, ","))
 		default:
 			s.Value = new(p.settingText(value))
+		}
+
+		// The cluster judges the value of any other setting. With s.Secret, the value is that of a file or a variable.
+		if p.doubts > doubtsBefore && secretName.MatchString(s.Name) && !s.Secret {
+			p.warnf(entry.key, "%s is left as it is", printable(s.Name))
+			continue
 		}
 		all = append(all, s)
 	}
@@ -231,7 +286,12 @@ func (p *parser) user(n *yaml.Node) User {
 	if password := resolve(fields["password"]); password != nil && password.Kind == yaml.MappingNode {
 		u.Password = p.secret(password)
 	} else if password != nil {
+		doubtsBefore := p.doubts
 		u.Password = p.required(n, fields, "password")
+		if p.doubts > doubtsBefore {
+			p.warnf(password, "user %s is neither created nor changed", printable(u.Name))
+			p.doubtfulUsers = append(p.doubtfulUsers, u.Name)
+		}
 	}
 	if strings.ContainsAny(u.Password, "\n\x00") {
 		p.failf(fields["password"], "the password must be one line")

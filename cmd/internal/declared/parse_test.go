@@ -13,11 +13,11 @@ import (
 )
 
 func parse(r io.Reader, name, dir string) (*File, error) {
-	documents, err := parseDocuments(r, name, dir)
-	if err != nil {
+	var documents reader
+	if err := documents.read(r, name, dir); err != nil {
 		return nil, err
 	}
-	return merge(documents)
+	return documents.merged()
 }
 
 func TestEncodingsGiveTheSameFile(t *testing.T) {
@@ -69,7 +69,6 @@ func TestErrorsNameTheirLine(t *testing.T) {
 		"acls:\n- {principal: 'User:a', resource: group, deny: y}":             "neither true nor false",
 		"quotas:\n- {producer_byte_rate: 1}":                                   "f:2: name a user",
 		"quotas:\n- {user: a, producer_byte_rate: .nan}":                       "f:2: producer_byte_rate must be a number above 0",
-		"settings:\n  <<: {a: 1}\n  <<: {a: 2}":                                "f:3: a is given by two <<",
 		"settings: &a {<<: *a}":                                                "nested more than",
 
 		"topics:\n- name: a.b\n- name: a_b": "f:3: topic a_b, or one that differs only in dots and underscores, is already declared in line 2",
@@ -96,7 +95,7 @@ func TestCreateTopicsVariable(t *testing.T) {
 	if diff := cmp.Diff(want, f.Topics); diff != "" {
 		t.Error(diff)
 	}
-	if got := fmt.Sprint(f.Overridden); len(f.Overridden) != 2 || !strings.Contains(got, `"a:5:2" is ignored`) {
+	if got := fmt.Sprint(f.Warnings); len(f.Warnings) != 2 || !strings.Contains(got, `"a:5:2" is ignored`) {
 		t.Errorf("got the warnings %s, want those for declared:1:1 and a:5:2", got)
 	}
 	for _, list := range []string{"a", "a:1", "a:x:1", "a:1:0", "a b:1:1", "a:1:1:compact:more"} {

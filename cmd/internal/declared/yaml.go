@@ -26,9 +26,13 @@ const (
 // A value keeps the text that the file has: 1.10 and 010 do not become 1.1 and 8. All methods accept a nil node,
 // which stands for a missing field.
 type walker struct {
-	name    string
-	errs    []error
-	visited int
+	name           string
+	errs, warnings []error
+	visited        int
+
+	// hasData is set if the file is for the start of a cluster that has data. A guess must not prevent that start.
+	hasData bool
+	doubts  int // counts the reads of probable placeholders
 }
 
 // documents returns the root of each YAML document in text that is not empty.
@@ -73,13 +77,19 @@ func lineOfProblem(text []byte, problem string) int {
 func (w *walker) place(n *yaml.Node) Place { return Place(fmt.Sprintf("%s:%d", w.name, n.Line)) }
 
 func (w *walker) failf(n *yaml.Node, format string, args ...any) {
-	if len(w.errs) > errorsMax {
-		return
+	w.errs = appendNew(w.errs, w.place(n).errorf(format, args...))
+}
+
+func (w *walker) warnf(n *yaml.Node, format string, args ...any) {
+	w.warnings = appendNew(w.warnings, w.place(n).errorf(format, args...))
+}
+
+// appendNew appends err, unless the list is full or has the same text. A value may be read several times.
+func appendNew(list []error, err error) []error {
+	if len(list) > errorsMax || slices.ContainsFunc(list, func(other error) bool { return other.Error() == err.Error() }) {
+		return list
 	}
-	err := w.place(n).errorf(format, args...)
-	if !slices.ContainsFunc(w.errs, func(other error) bool { return other.Error() == err.Error() }) { // a value may be read several times
-		w.errs = append(w.errs, err)
-	}
+	return append(list, err)
 }
 
 func (w *walker) err() error {
@@ -158,7 +168,7 @@ func (w *walker) pairs(n *yaml.Node, depth int) (all []pair) {
 		for _, p := range w.pairs(other.value, depth+1) {
 			name := p.key.Value
 			if first, ok := taken[name]; ok && first.key != other.key && !sameNode(first.value, p.value) {
-				w.failf(other.key, "%s is given by two <<: write <<: [*a, *b], where the first one wins", printable(name))
+				w.warnf(other.key, "%s is given by two <<, and the first one applies: write <<: [*a, *b]", printable(name))
 			} else if !seen[name] {
 				all, seen[name], taken[name] = append(all, p), true, pair{other.key, p.value}
 			}

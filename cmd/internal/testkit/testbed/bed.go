@@ -85,6 +85,10 @@ func (b *Bed) Apply(ctx context.Context, file *declared.File) (*declared.Plan, e
 		return nil, err
 	}
 	defer client.Close()
+
+	for _, warning := range file.Warnings {
+		b.log.Warn("apply-warning", "detail", warning.Error())
+	}
 	file.Fit(len(b.brokers))
 	return file.ApplyAtStart(ctx, client, b.registryURL)
 }

@@ -77,6 +77,8 @@ func (f *flags) run(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	warn(c.ErrOrStderr(), file.Warnings)
+
 	o := declared.Options{ResetSecrets: f.resetSecrets}
 	if o.Registry, err = f.registry.Client(&f.ClientFlags); err != nil {
 		return err
@@ -130,11 +132,16 @@ func (f *flags) print(c *cobra.Command, p *declared.Plan) error {
 }
 
 // WarnAtStart prints the warnings for the result of [declared.File.ApplyAtStart].
-func WarnAtStart(w io.Writer, done *declared.Plan) {
-	for _, conflict := range done.Conflicts {
-		fmt.Fprintln(w, "Warning:", conflict)
-	}
+func WarnAtStart(w io.Writer, file *declared.File, done *declared.Plan) {
+	warn(w, file.Warnings)
+	warn(w, done.Conflicts)
 	warnNoEffect(w, done)
+}
+
+func warn(w io.Writer, warnings []error) {
+	for _, warning := range warnings {
+		fmt.Fprintln(w, "Warning:", warning)
+	}
 }
 
 // warnNoEffect warns once about each changed setting that Seedlog ignores.

@@ -124,9 +124,8 @@ func formatVolume(w io.Writer, cfg *config.Config, in *image.Inputs, wait time.D
 		}
 		formatter.Records = append(formatter.Records, meta.Record{Body: credential})
 	}
-	_, err := os.Stat(filepath.Join(cfg.MetadataLogDir, checkpoint.MetaPropertiesFile))
 	joins := cfg.IsController && len(cfg.Voters) == 0 && len(cfg.BootstrapServers) > 0 && in.InitialControllers == ""
-	if errors.Is(err, os.ErrNotExist) && joins && !datadir.QuorumListens(cfg, wait) {
+	if !isFormatted(cfg) && joins && !datadir.QuorumListens(cfg, wait) {
 		// Neither way of formatting is safe. If formatted without voters, the node could never start a new quorum. If
 		// formatted as the only voter, it could start a second quorum while the real one is merely unreachable.
 		return fmt.Errorf("this controller has no voters, and no quorum answers at %s, so nothing was formatted: "+
@@ -134,4 +133,10 @@ func formatVolume(w io.Writer, cfg *config.Config, in *image.Inputs, wait time.D
 			strings.Join(cfg.BootstrapServers, ","))
 	}
 	return formatter.Format(w, cfg)
+}
+
+// isFormatted reports whether the node has been started or formatted before. An inaccessible file counts as present.
+func isFormatted(cfg *config.Config) bool {
+	_, err := os.Stat(filepath.Join(cfg.MetadataLogDir, checkpoint.MetaPropertiesFile))
+	return !errors.Is(err, os.ErrNotExist)
 }

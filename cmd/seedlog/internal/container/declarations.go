@@ -59,12 +59,12 @@ func (d *declarations) load(cfg *config.Config) error {
 	if len(paths) == 0 && strings.TrimSpace(topics) == "" || !cfg.IsBroker {
 		return nil
 	}
-	file, err := declared.ReadFiles(paths, nil)
+	file, err := declared.ReadFilesAtStart(paths, isFormatted(cfg))
 	if err != nil {
 		return err
 	}
 	if path := os.Getenv("SEEDLOG_APPLY"); path != "" && !slices.Contains(paths, path) {
-		file.Overridden = append(file.Overridden, fmt.Errorf("SEEDLOG_APPLY=%s is ignored, because --apply replaces it: repeat --apply to use both", path))
+		file.Warnings = append(file.Warnings, fmt.Errorf("SEEDLOG_APPLY=%s is ignored, because --apply replaces it: repeat --apply to use both", path))
 	}
 	if err := file.AddCreateTopics(topics, os.Getenv(declared.CreateTopicsVariable+"_SEPARATOR")); err != nil {
 		return err
@@ -173,7 +173,7 @@ func (d *declarations) fitIfAlone(ctx context.Context, cl kmsg.Requestor, log *s
 
 func (d *declarations) finish(done *declared.Plan, log *slog.Logger) {
 	var warnings strings.Builder
-	apply.WarnAtStart(&warnings, done)
+	apply.WarnAtStart(&warnings, d.file, done)
 	for line := range strings.Lines(warnings.String()) {
 		log.Warn("apply-warning", "detail", strings.TrimSpace(strings.TrimPrefix(line, "Warning: ")))
 	}

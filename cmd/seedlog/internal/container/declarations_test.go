@@ -29,7 +29,7 @@ func TestAContainerLoadsOrReportsEachFile(t *testing.T) {
 		if err := errors.Join(c.ParseFlags(strings.Fields(flags)), d.load(cfg)); err != nil {
 			t.Fatal(err)
 		}
-		if got := fmt.Sprint(len(d.file.Topics), d.file.Overridden); !strings.HasPrefix(got, want) {
+		if got := fmt.Sprint(len(d.file.Topics), d.file.Warnings); !strings.HasPrefix(got, want) {
 			t.Errorf("%q: the number of topics and the warnings are %s, want %s", flags, got, want)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"seedlog/cmd/internal/declared"
+	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/devchaos"
 	"seedlog/cmd/seedlog/internal/embeddedregistry"
@@ -114,7 +115,9 @@ func (f *Flags) run(c *cobra.Command) (err error) {
 	}
 	paths := slices.DeleteFunc(slices.Clone(f.applyPaths), func(path string) bool { return path == "" }) // an empty value names no file
 	if len(paths) > 0 {
-		if f.declared, err = declared.ReadFiles(paths, nil); err != nil {
+		// A program under test always gets a new cluster.
+		hasData := c.Flags().NArg() == 0 && isFormatted(localnode.Dir(f.Dir, 1))
+		if f.declared, err = declared.ReadFilesAtStart(paths, hasData); err != nil {
 			return err
 		}
 	}

@@ -69,7 +69,7 @@ func (f *Flags) applyDeclared(ctx context.Context, stderr *syncPrinter, brokers 
 	defer cl.Close()
 	done, err := f.declared.ApplyAtStart(ctx, cl, f.ownRegistry.URL)
 	var warnings strings.Builder
-	apply.WarnAtStart(&warnings, done)
+	apply.WarnAtStart(&warnings, f.declared, done)
 	stderr.printf("%s", &warnings)
 	return err
 }

@@ -50,7 +50,7 @@ type rule struct {
 func (u user) declare(f *declared.File) {
 	for _, other := range f.Users {
 		if other.Name == u.Name && other.Password != "" && other.Password != u.password {
-			f.Overridden = append(f.Overridden, fmt.Errorf("user %q is declared twice, and gets the password of its last entry in auth.users", u.Name))
+			f.Warnings = append(f.Warnings, fmt.Errorf("user %q is declared twice, and gets the password of its last entry in auth.users", u.Name))
 		}
 	}
 	f.Users = slices.DeleteFunc(f.Users, func(other declared.User) bool { return other.Name == u.Name })
@@ -157,7 +157,8 @@ type userSync struct {
 func newUserSync(ctx context.Context, api *apiClient, usersPath, applyPath string) (s *userSync, err error) {
 	s = &userSync{api: api, file: new(declared.File), hasUsers: usersPath != ""}
 	if applyPath != "" {
-		if s.file, err = declared.ReadFiles([]string{applyPath}, nil); err != nil {
+		// The hook runs after the nodes have started, and its failure would fail or roll back an upgrade.
+		if s.file, err = declared.ReadFilesAtStart([]string{applyPath}, true); err != nil {
 			return nil, err
 		}
 	}
@@ -210,7 +211,7 @@ func (s *userSync) apply(ctx context.Context, cl *kgo.Client, prune func(princip
 	if err != nil {
 		return err
 	}
-	apply.WarnAtStart(s.warnings, done)
+	apply.WarnAtStart(s.warnings, s.file, done)
 	return s.file.Await(ctx, cli.Bootstrap(cl), o)
 }
 
