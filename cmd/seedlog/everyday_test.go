@@ -31,6 +31,8 @@ func TestConsumeSelectsRecords(t *testing.T) {
 		"-o 1h -e -g byTime":           numbers(3, 4),
 		"-o 1 --until 3":               numbers(2, 3),
 		"-o start --until -1":          numbers(1, 3),
+		"--from-beginning -o 0 -e":     numbers(1, 4),
+		"-o end --from-beginning -e":   numbers(1, 4),
 		"-o 2 --until 900":             numbers(3, 4),
 		"-o start -e -k a":             "1\n3\n",
 		"-o start -n 2 -k b -k c":      "2\n4\n",
@@ -62,8 +64,10 @@ func TestConsumeSelectsRecords(t *testing.T) {
 		}
 	}
 	s.expect(1, "", "consume t missing -e", "missing")
-	s.expect(1, "", fmt.Sprint("consume t -e -o ", time.Now().Unix()), "if you mean a time")
-	s.expect(2, "", "consume t --from-beginning -o 2", "exclude each other")
+	s.expect(1, "", fmt.Sprint("consume t -e -o ", time.Now().Add(-time.Hour).Unix()), "if you mean a time")
+	s.expect(0, "", fmt.Sprint("consume t -e -o ", time.Now().Add(time.Hour).Unix()), "no records in t from")
+	s.expect(0, "", fmt.Sprint("consume t -o start --until ", time.Now().Add(-time.Hour).Unix()), "Warning: --until stops at the end")
+	s.expect(0, "", "consume t --from-beginning -o 2 -e", "Warning: --offset 2 is ignored")
 	s.expect(2, "", "consume t -g g -k a", "do not work in a group")
 	s.expect(2, "", "consume t --until soon", "--until is")
 	s.prints("consume u -o start --until "+time.Now().Add(2*time.Second).Format(time.RFC3339), "5\n")
@@ -122,4 +126,13 @@ func TestDevRefusesPortsThatAreInUse(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, 1, "-1s")
 	expectError(t, 1, []string{"dev", "--nodes", "1", "--port", fmt.Sprint(d.port), "--data-dir", t.TempDir()}, "is in use")
+}
+
+func TestProduceTellsLinesFromADocument(t *testing.T) {
+	t.Parallel()
+	b, _ := runningBroker(t)
+	s := shell{t, b.Addr}
+	s.expect(1, "a:1\nb:2\n", "produce t -f %k:%v", "all lines would become one record")
+	s.expect(0, "a:limits:\n  cpu: 2\n", "produce t -f %k:%v", "Warning: -f does not end")
+	s.prints("consume t -o start -e -f %k=%v", "a=limits:\n  cpu: 2\n")
 }

@@ -65,8 +65,11 @@ func TestGroupCommands(t *testing.T) {
 	expect("group describe g", 0, `>=0 .* MEMBER t 1 0 0 0 0s - Warning: the lag leaves out \[t-0\]`)
 	expect("group describe g --format json", 0, `"lagPartial": true`)
 	expect("group seek g --to start --dry-run", 0, `no committed offset in \[t-0\]`)
-	expect(fmt.Sprint("group seek g --to ", time.Now().UnixMilli()), 1, "if you mean a time")
+	expect(fmt.Sprint("group seek g --dry-run --topic t --to ", time.Now().Add(-3*time.Hour).UnixMilli()), 1, "if you mean a time")
+	expect(fmt.Sprint("group seek g --dry-run --topic t --to ", time.Now().UnixMilli()), 0, "t 0 - 5")
 	expect("group list --state stabel", 2, "use one of")
+	expect("group list --state empty,stabel", 0, `g consumer Empty .* Warning: --state "stabel" matches no group`)
+	expect("group list --state unknown --format json", 0, `^\[\]$`)
 	expect("group delete none g", 1, "Deleted group g.* group none: GROUP_ID_NOT_FOUND")
 	expect("group list --format json", 0, `^\[\]$`)
 }

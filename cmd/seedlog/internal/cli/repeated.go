@@ -11,14 +11,29 @@ import (
 )
 
 var (
-	// textOptions are the flags of type string that say how a command works. All others name what it works on.
-	textOptions = []string{
-		"acks", "compression", "data-dir", "dir", "election-type", "format", "http", "input-format", "isolation-level", "junit", "key", "listen",
-		"log-format", "login-mechanism", "memory-dir", "null-marker", "offset", "output", "output-dir", "prefix", "registry", "release-version",
-		"type", "ui", "until",
+	// inputFlags name one of the things that a command works on, so two values ask for work on both. Each has the commands that
+	// could not work on two, where a second value can only be meant to replace the first. All other flags are options.
+	inputFlags = map[string][]string{
+		"topic":                  {"produce", "registry"},
+		"partition":              {"produce"},
+		"group":                  {"consume"},
+		"source":                 {"mirror create"},
+		"broker":                 nil,
+		"broker-logger":          nil,
+		"check":                  nil,
+		"client-id":              nil,
+		"controller-id":          nil,
+		"entity-name":            nil,
+		"entity-type":            nil,
+		"id":                     nil,
+		"ip":                     nil,
+		"mechanism":              nil,
+		"pattern":                nil,
+		"reassignment-json-file": nil,
+		"start-offset":           nil,
+		"user":                   nil,
+		"version":                {"schema get"},
 	}
-	// numericInputs are the other flags that name what a command works on.
-	numericInputs = []string{"broker", "controller-id", "id", "offset", "partition", "start-offset", "version"}
 	// flagAliases maps the second name of a flag to its first.
 	flagAliases = map[string]string{"max-messages": "num"}
 	// settingFlags are the repeatable flags whose values are name=value.
@@ -60,6 +75,9 @@ func assignments(flag *pflag.Flag, text string) (all []assignment) {
 	if _, repeatable := flag.Value.(pflag.SliceValue); !repeatable {
 		return []assignment{{"--" + cmp.Or(flagAliases[flag.Name], flag.Name), text}}
 	}
+	if flag.Name == "add-scram" {
+		return scramAssignment(text)
+	}
 	if !slices.Contains(settingFlags, flag.Name) {
 		return nil
 	}
@@ -75,12 +93,21 @@ func assignments(flag *pflag.Flag, text string) (all []assignment) {
 	return all
 }
 
-func namesInput(c *cobra.Command, flag *pflag.Flag) bool {
-	if flag.Value.Type() != "string" {
-		return slices.Contains(numericInputs, flag.Name)
+var scramUser = regexp.MustCompile(`^\s*([\w-]+)\s*=\s*\[(?:.*,)?\s*name\s*=\s*"?([^",\]]*)`)
+
+// scramAssignment takes a value of --add-scram as the assignment of a credential to a mechanism and a user.
+func scramAssignment(text string) []assignment {
+	m := scramUser.FindStringSubmatch(text)
+	if m == nil {
+		return nil // the command reports a malformed value
 	}
-	isLayout := c.Name() == "produce" && flag.Name == "input" // the --input of dev is a command to run
-	return !isLayout && !slices.Contains(textOptions, flag.Name)
+	return []assignment{{"the " + m[1] + " credential of " + Cell(m[2]), text}}
+}
+
+func namesInput(c *cobra.Command, flag *pflag.Flag) bool {
+	exceptions, isInput := inputFlags[flag.Name]
+	path := strings.TrimPrefix(c.CommandPath(), c.Root().Name()+" ")
+	return isInput && !slices.ContainsFunc(exceptions, func(command string) bool { return strings.HasPrefix(path, command) })
 }
 
 var listEntry = regexp.MustCompile(`(\[[^\]]*\]|[^,])+`)

@@ -89,6 +89,7 @@ func parseUnixTime(text string) (time.Time, bool) {
 
 // CheckOffset refuses an offset that reads as a recent time and is beyond the end of all partitions of the topics. A bare
 // number is an offset wherever one is allowed, so a timestamp would otherwise silently mean the end of the log.
+// It accepts the number if all records are older than that time, because both readings then mean the end.
 func CheckOffset(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails, offset int64) error {
 	now := time.Now()
 	at, ok := ParseTime(strconv.FormatInt(offset, 10), now)
@@ -103,7 +104,21 @@ func CheckOffset(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails, 
 			}
 		}
 	}
+	if !mayHaveRecordsSince(ctx, cl, topics, at) {
+		return nil
+	}
 	return fmt.Errorf("offset %d is beyond the end of the log: if you mean a time, write %s", offset, at.UTC().Format(time.RFC3339Nano))
+}
+
+func mayHaveRecordsSince(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails, at time.Time) bool {
+	for _, partitions := range OffsetsAt(ctx, cl, topics, at.UnixMilli()) {
+		for _, first := range partitions {
+			if first.Err != nil || first.Offset >= 0 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 var (

@@ -82,8 +82,8 @@ func Command() *cobra.Command {
 func (f *consumeFlags) parse(c *cobra.Command) (err error) {
 	now := time.Now()
 	f.hasTimeout = c.Flags().Changed("timeout-ms")
-	if f.fromBeginning && !c.Flags().Changed("offset") {
-		f.offset = "start"
+	if f.fromBeginning {
+		f.startAtBeginning(c)
 	}
 	if f.from, err = parsePosition("offset", f.offset, now); err != nil {
 		return err
@@ -93,8 +93,6 @@ func (f *consumeFlags) parse(c *cobra.Command) (err error) {
 	}
 	f.exitAtEnd = f.exitAtEnd || f.until != ""
 	switch {
-	case f.fromBeginning && f.from.kind != atStart:
-		return cli.Usagef("--from-beginning and --offset %s exclude each other", f.offset)
 	case f.from.kind == atTime && f.to.kind == atTime && f.to.time.Before(f.from.time):
 		return cli.Usagef("--until %s is before --offset %s", f.until, f.offset)
 	case f.group != "" && len(f.partitions) > 0:
@@ -105,6 +103,16 @@ func (f *consumeFlags) parse(c *cobra.Command) (err error) {
 		return cli.Usagef("--isolation-level is %q: use read_committed or read_uncommitted", f.isolation)
 	}
 	return f.checkShareFlags(c)
+}
+
+// startAtBeginning lets --from-beginning replace --offset, as when a wrapper script passes one of them.
+func (f *consumeFlags) startAtBeginning(c *cobra.Command) {
+	given, _ := parsePosition("offset", f.offset, time.Now())
+	agrees := given.kind == atStart || given.kind == atOffset && given.offset == 0
+	if c.Flags().Changed("offset") && !agrees {
+		c.PrintErrf("Warning: --offset %s is ignored, because --from-beginning is given.\n", f.offset)
+	}
+	f.offset = "start"
 }
 
 // printer appends a formatted record to a buffer.
@@ -295,7 +303,12 @@ func (f *consumeFlags) check(ctx context.Context, cl *kgo.Client, names []string
 			}
 		}
 	}
-	return cmp.Or(cli.CheckOffset(ctx, cl, topics, f.from.offset), cli.CheckOffset(ctx, cl, topics, f.to.offset))
+
+	// A large --until skips no record, and is also a way to say "to the end".
+	if err := cli.CheckOffset(ctx, cl, topics, f.to.offset); err != nil {
+		fmt.Fprintf(notes, "Warning: --until stops at the end of the log, because %v\n", err)
+	}
+	return cli.CheckOffset(ctx, cl, topics, f.from.offset)
 }
 
 // listTopics returns the metadata of the named topics, or the error of the first one that has an error.

@@ -49,6 +49,7 @@ type remaining struct {
 	until         time.Time // a partition ends before its first record of this time or later; zero for none
 	spans         map[topicPartition]*span
 	finished      kadm.TopicsSet   // since the last pauseFinished
+	outage        bool             // the last skipGaps could not reach a leader or the group's coordinator
 	skipped       error            // names the partitions that had no leader at the start
 	lost          map[string]error // by partition: the first records that left the log before they were read
 	notes         io.Writer
@@ -177,6 +178,8 @@ func (m *remaining) skipGaps(ctx context.Context, hasRecords func() bool) (moved
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return false, err
 	}
+	m.outage = err != nil || b.unavailable() != nil
+
 	for p, s := range m.spans {
 		s.obstacle = cmp.Or(err, b.errorOf(p.topic, p.partition))
 		if s.obstacle != nil || hasRecords() || ctx.Err() != nil {

@@ -17,8 +17,8 @@ import (
 const (
 	// stallCheckEvery is how often the command checks for --timeout-ms and for stalled partitions.
 	stallCheckEvery = 500 * time.Millisecond
-	// A read with an end says what it waits for after stallNoteAfter without progress. It fails after stallMax, unless
-	// --timeout-ms is given.
+	// A read with an end says what it waits for after stallNoteAfter without progress. It fails if reachable leaders
+	// deliver nothing for stallMax, unless --timeout-ms is given.
 	stallNoteAfter = 10 * time.Second
 	stallMax       = 2 * time.Minute
 )
@@ -38,6 +38,7 @@ type reader struct {
 	lastRecord        time.Time // when the last record was written out, or the read began
 	lastProgress      time.Time // like lastRecord, but any other move of a position counts too
 	lastNote          time.Time
+	lastOutage        time.Time // when a leader or the group was last found unavailable
 	throttledUntilMs  atomic.Int64
 }
 
@@ -126,7 +127,8 @@ func (r *reader) printOne(record *kgo.Record) {
 	}
 }
 
-// checkStall looks for the reason why a read with an end gets no records. It fails if there is no progress for stallMax.
+// checkStall looks for the reason why a read with an end gets no records. It fails if there is no progress for stallMax,
+// apart from outages. An outage has no limit, because the read can be completed once the cluster is back.
 func (r *reader) checkStall(ctx context.Context) error {
 	if r.left == nil || time.Since(r.lastRecord) < stallCheckEvery {
 		return nil
@@ -136,16 +138,27 @@ func (r *reader) checkStall(ctx context.Context) error {
 		return nil
 	}
 	moved, err := r.left.skipGaps(ctx, func() bool { return r.consumer.BufferedFetchRecords() > 0 })
+	if r.left.outage || r.awaitsGroup() {
+		r.lastOutage = time.Now()
+	}
+	givesUp := !r.hasTimeout && time.Since(r.lastOutage) >= stallMax
+
 	switch stalled := time.Since(r.lastProgress); {
 	case moved || err != nil:
 		r.lastProgress = time.Now()
-	case stalled >= stallMax && !r.hasTimeout:
+	case stalled >= stallMax && givesUp:
 		return fmt.Errorf("no progress for %v (--timeout-ms sets another limit), and %w", stallMax, r.left.unread())
 	case stalled >= stallNoteAfter && r.lastNote.Before(r.lastProgress):
 		r.lastNote = time.Now()
 		fmt.Fprintf(r.notes, "Waiting, because %v.\n", r.left.unread())
 	}
 	return err
+}
+
+// awaitsGroup reports whether the consumer has yet to join its group, as during a rebalance that waits for another member.
+func (r *reader) awaitsGroup() bool {
+	_, generation := r.consumer.GroupMetadata()
+	return r.group != "" && generation < 0
 }
 
 // poll waits briefly for records. If the client can recover from an error, poll prints a warning instead of

@@ -25,17 +25,11 @@ var (
 // AppendScramRecords appends a credential record for each value of --add-scram. Its errors do not quote the
 // values, because those contain passwords.
 func AppendScramRecords(records []meta.Record, arguments []string) ([]meta.Record, error) {
-	seen := map[string]string{} // the argument for each mechanism and user
 	for i, argument := range arguments {
 		credential, err := parseScram(argument)
 		if err != nil {
 			return nil, cli.Usagef("--add-scram number %d: %v", i+1, err)
 		}
-		key := fmt.Sprint(credential.Mechanism, " ", credential.Name)
-		if first, ok := seen[key]; ok && first != argument {
-			return nil, cli.Usagef("--add-scram number %d: this user and mechanism are given more than once", i+1)
-		}
-		seen[key] = argument
 		records = append(records, meta.Record{Body: credential})
 	}
 	return records, nil
@@ -57,8 +51,8 @@ func parseScram(argument string) (*meta.UserScramCredentialRecord, error) {
 		if f == nil {
 			return nil, errors.New("the fields are name, password, salt, saltedpassword and iterations; quote a value that has a comma")
 		}
-		if first, ok := fields[f[1]]; ok && first != f[2]+f[3] {
-			return nil, fmt.Errorf("%s is given more than once: use one --add-scram for each user", f[1])
+		if first, ok := fields[f[1]]; ok && f[1] == "name" && first != f[2]+f[3] {
+			return nil, errors.New("name is given more than once: use one --add-scram for each user")
 		}
 		fields[f[1]], rest = f[2]+f[3], rest[len(f[0]):]
 	}

@@ -55,16 +55,22 @@ func List(ctx context.Context, cl *kgo.Client, types, states []string, warnings 
 
 // The names in Kafka's GroupState and GroupType.
 var (
-	groupStates = []string{"Empty", "Stable", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "NotReady", "Dead"}
-	groupTypes  = []string{"classic", "consumer", typeShare, typeStreams}
+	groupStates = []string{"Empty", "Stable", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "NotReady", "Dead", "Unknown"}
+	groupTypes  = []string{"classic", "consumer", typeShare, typeStreams, "unknown"}
 )
 
-// checkNames refuses a mistyped filter, for which brokers would return an empty list.
-func checkNames(flag string, given, known []string) error {
-	for _, name := range given {
-		if !slices.ContainsFunc(known, func(k string) bool { return strings.EqualFold(k, strings.TrimSpace(name)) }) {
-			return cli.Usagef("--%s %q: use one of %s", flag, name, strings.Join(known, ", "))
-		}
+// checkNames refuses a filter without any known name, for which brokers would return an empty list. Beside a known name, an
+// unknown one gets a warning, because a script may also name the states of another release.
+func checkNames(warnings io.Writer, flag string, given, known []string) error {
+	unknown := slices.DeleteFunc(slices.Clone(given), func(name string) bool {
+		return slices.ContainsFunc(known, func(k string) bool { return strings.EqualFold(k, strings.TrimSpace(name)) })
+	})
+	switch len(unknown) {
+	case 0:
+	case len(given):
+		return cli.Usagef("--%s %q: use one of %s", flag, unknown[0], strings.Join(known, ", "))
+	default:
+		fmt.Fprintf(warnings, "Warning: --%s %q matches no group: use one of %s.\n", flag, unknown[0], strings.Join(known, ", "))
 	}
 	return nil
 }
@@ -79,7 +85,8 @@ func listCommand() *cobra.Command {
 		Example: "  seedlog group list --state empty",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if err := errors.Join(checkNames("state", states, groupStates), checkNames("type", types, groupTypes)); err != nil {
+			warnings := c.ErrOrStderr()
+			if err := errors.Join(checkNames(warnings, "state", states, groupStates), checkNames(warnings, "type", types, groupTypes)); err != nil {
 				return err
 			}
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 
@@ -20,6 +21,9 @@ func lacksLineEnd(layout string) bool {
 	return literals[len(literals)-1] == "" || !strings.ContainsAny(strings.Join(literals, ""), "\n\x00")
 }
 
+// indentation marks a text as one document, such as YAML or JSON, even if each of its lines matches a layout such as %k:%v.
+var indentation = regexp.MustCompile(`\n[ \t]+\S`)
+
 // checkLineEnd handles a record from input with newlines, whose layout lacks a line end. It refuses a record that has
 // swallowed lines which are all records themselves. Any other text may be one document, and gets a warning.
 func (in *input) checkLineEnd(r *kgo.Record) error {
@@ -31,7 +35,7 @@ func (in *input) checkLineEnd(r *kgo.Record) error {
 		return nil
 	}
 	_, rest, _ := bytes.Cut(bytes.TrimSpace(last), []byte("\n"))
-	if len(in.terminator) == 0 && len(in.verbs) > 1 && linesMatch(rest, in.layout) {
+	if len(in.terminator) == 0 && len(in.verbs) > 1 && !indentation.Match(last) && linesMatch(rest, in.layout) {
 		return errors.New(`-f does not end in \n, so all lines would become one record: add \n, or write one record with -f %v and --key`)
 	}
 	in.spansLines = false
