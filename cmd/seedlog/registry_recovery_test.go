@@ -165,6 +165,14 @@ func TestARegistryMayStartEarlyOnAStandby(t *testing.T) {
 	standby.await("/subjects", `["lost","order","third"]`)
 }
 
+func TestAStandbyKeepsItsOwnSchemasIfTheSourceHasNone(t *testing.T) {
+	_, _, from, to := startMirroring(t, 1)
+	requireText(t, to.startRegistry().register("own"), `"id":1,`)
+	from.expect(0, "", "topic create orders", "")
+	to.expect(0, "", "mirror create --pattern .* --source old", "")
+	to.expect(0, "", "mirror promote --source old", "Promoted topic orders")
+}
+
 func TestAStandbyWithItsOwnSchemas(t *testing.T) {
 	_, _, from, to := startMirroring(t, 1)
 	standby, used := to.startRegistry(), schemaIDs{}

@@ -69,7 +69,7 @@ func (f *promoteFlags) checkApplications(ctx context.Context, c *cobra.Command, 
 		delete(local, t.Name)
 	}
 	displacing := f.matchedByPatterns(local.Names(), selected)
-	if slices.Contains(displacing, schemasTopic) {
+	if slices.Contains(displacing, schemasTopic) && !sourcesLackSchemas(ctx, cl, selected.Topics) {
 		return fmt.Errorf("nothing was promoted: %s matches a mirror pattern, but is this cluster's own topic, so a registry here can decode the mirrored "+
 			"records with the wrong schemas. Save and delete that topic and restart the registry, or add --exclude %[1]s to promote anyway", schemasTopic)
 	}
@@ -87,6 +87,27 @@ func (f *promoteFlags) checkApplications(ctx context.Context, c *cobra.Command, 
 		c.PrintErrf("Warning: the mirror %s is not selected. A registry here refuses new schemas until you promote it.\n", schemasTopic)
 	}
 	return nil
+}
+
+// sourcesLackSchemas reports whether each source of the topics answers that it has no registry's topic. No mirrored record then
+// has a schema ID that this cluster's own registry could mistake.
+func sourcesLackSchemas(ctx context.Context, cl *kgo.Client, topics []mirror.Topic) bool {
+	ctx, cancel := context.WithTimeout(ctx, cli.ListTimeout)
+	defer cancel()
+
+	asked := map[string]bool{}
+	for _, t := range topics {
+		if asked[t.Source] {
+			continue
+		}
+		asked[t.Source] = true
+
+		there, err := send(ctx, cli.Bootstrap(cl), mirror.Request{Action: mirror.Match, Source: t.Source, Pattern: schemasTopic})
+		if err != nil || len(there.Topics) > 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // matchedByPatterns returns the names that the command's flags select, and that a pattern of a selected source would have mirrored.
