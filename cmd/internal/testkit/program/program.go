@@ -76,6 +76,8 @@ type Config struct {
 	Kills  int
 	// Restart starts a program again that fails after it has connected.
 	Restart bool
+	// AnyShutdownCode lets a service pass that exits with an error after the final SIGTERM. The report then only names that.
+	AnyShutdownCode bool
 	// Timeout limits the whole run, with its restarts.
 	Timeout time.Duration
 	// Wait is how long a service may make no progress after the faults have ended.
@@ -170,6 +172,9 @@ func (s *supervisor) complete(r *Result) {
 	}
 	if s.wrapped.Load() {
 		r.Unchecked = append(r.Unchecked, "the program's exit code at its shutdown: its wrapper ended first; in a script, start the program with exec")
+	}
+	if failure := s.shutdownFailure.Load(); failure != nil {
+		r.Unchecked = append(r.Unchecked, fmt.Sprintf("why the program failed at its shutdown: %v; `seedlog test` fails such a seed", *failure))
 	}
 	if s.woken.Load() {
 		r.Unchecked = append(r.Unchecked, "a long stall of send_offsets_to_transaction (librdkafka#5511): the test closed an idle connection to end it; "+

@@ -52,6 +52,8 @@ type supervisor struct {
 	lingered, wrapped atomic.Bool
 	// woken is set if a connection was closed to end a stall of librdkafka.
 	woken atomic.Bool
+	// shutdownFailure is the error that Config.AnyShutdownCode has excused.
+	shutdownFailure atomic.Pointer[error]
 }
 
 func newSupervisor(cluster *testcluster.Cluster, cfg Config) *supervisor {
@@ -154,6 +156,9 @@ func (s *supervisor) runInstance(ctx context.Context, instance int) error {
 		case final && hung && s.aimed():
 			return errHung
 		case final && (err == nil || terminated || ending != faultplan.Nothing):
+			return nil
+		case final && s.AnyShutdownCode:
+			s.shutdownFailure.Store(&err)
 			return nil
 		case final:
 			return fmt.Errorf("%w at its shutdown: %w", errFailed, err)

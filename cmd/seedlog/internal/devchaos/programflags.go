@@ -74,6 +74,8 @@ func (f *programFlags) check(c *cobra.Command, seed int) error {
 	if _, err := exec.LookPath(f.command[0]); err != nil {
 		return cli.Usagef("cannot run the program: %v", err)
 	}
+	// Many services exit with 1 on SIGTERM. Only a run that asks for the program's own faults or for a check judges that.
+	f.AnyShutdownCode = !f.test && !f.Checked && f.faults == noFaults
 	return cmp.Or(f.checkFaults(), f.checkParallel(c), f.checkSeeds(c))
 }
 
