@@ -19,19 +19,22 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// The archives in secondData to sixthData hold the same data as those in releaseData, plus the data that
+// The archives in secondData to seventhData hold the same data as those in releaseData, plus the data that
 // these constants describe. writeExtendedRelease writes the additional data.
 const (
 	secondData = "../testdata/fixtures/release-02bb438" // written by release 0.2.0
 	thirdData  = "../testdata/fixtures/release-917d19a" // written by release 0.3.0
 	secondPort = 25510                                  // the lowest port of the archived cluster, in which each node uses two ports
 
-	fourthData = "../testdata/fixtures/release-10b03ac6" // written by release 0.4.0
-	fifthData  = "../testdata/fixtures/release-133931f2" // written by release 0.5.0
-	sixthData  = "../testdata/fixtures/release-fcc0c2de" // written by release 0.6.0
-	fourthPort = 16510
-	fifthPort  = 16520
-	sixthPort  = 16530
+	fourthData  = "../testdata/fixtures/release-10b03ac6" // written by release 0.4.0
+	fifthData   = "../testdata/fixtures/release-133931f2" // written by release 0.5.0
+	sixthData   = "../testdata/fixtures/release-fcc0c2de" // written by release 0.6.0
+	seventhData = "../testdata/fixtures/release-4d81c33e" // written by release 0.7.0
+
+	fourthPort  = 16510
+	fifthPort   = 16520
+	sixthPort   = 16530
+	seventhPort = 16540
 
 	// The topic "prices" is compacted. Round r writes priceOf(key, r) for each key.
 	priceKeys, priceRounds = 5, 12
@@ -83,6 +86,8 @@ func TestOpensDataOfTheFifthRelease(t *testing.T) { testExtendedRelease(t, fifth
 
 func TestOpensDataOfTheSixthRelease(t *testing.T) { testExtendedRelease(t, sixthData, sixthPort) }
 
+func TestOpensDataOfTheSeventhRelease(t *testing.T) { testExtendedRelease(t, seventhData, seventhPort) }
+
 // Release 0.4.0 records a DeleteRecords in the metadata log. Without their checkpoints of the log start offset,
 // the replicas know of the deletion only from that record.
 func TestAppliesDeletionsThatTheFourthReleaseRecorded(t *testing.T) {
@@ -131,8 +136,8 @@ func testExtendedRelease(t *testing.T, folder string, port int) {
 	t.Run("three-nodes", func(t *testing.T) {
 		dir, settings := open(t, "three-nodes")
 		settings["listener.security.protocol.map"] = "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT"
-		if folder == sixthData {
-			// The `seedlog dev` of this release stops its brokers without fencing them. They start at new addresses here, so
+		if folder == sixthData || folder == seventhData {
+			// The `seedlog dev` of these releases stops its brokers without fencing them. They start at new addresses here, so
 			// they can register only after their old sessions have expired. This is Kafka's default.
 			settings["broker.session.timeout.ms"] = "9000"
 		}

@@ -15,11 +15,12 @@ import (
 )
 
 var (
-	secondBinary = flag.String("second-release-binary", "", "regenerate "+secondData+" with this seedlog binary")
-	thirdBinary  = flag.String("third-release-binary", "", "regenerate "+thirdData+" with this seedlog binary")
-	fourthBinary = flag.String("fourth-release-binary", "", "regenerate "+fourthData+" with this seedlog binary")
-	fifthBinary  = flag.String("fifth-release-binary", "", "regenerate "+fifthData+" with this seedlog binary")
-	sixthBinary  = flag.String("sixth-release-binary", "", "regenerate "+sixthData+" with this seedlog binary")
+	secondBinary  = flag.String("second-release-binary", "", "regenerate "+secondData+" with this seedlog binary")
+	thirdBinary   = flag.String("third-release-binary", "", "regenerate "+thirdData+" with this seedlog binary")
+	fourthBinary  = flag.String("fourth-release-binary", "", "regenerate "+fourthData+" with this seedlog binary")
+	fifthBinary   = flag.String("fifth-release-binary", "", "regenerate "+fifthData+" with this seedlog binary")
+	sixthBinary   = flag.String("sixth-release-binary", "", "regenerate "+sixthData+" with this seedlog binary")
+	seventhBinary = flag.String("seventh-release-binary", "", "regenerate "+seventhData+" with this seedlog binary")
 )
 
 func TestWriteSecondReleaseData(t *testing.T) {
@@ -55,6 +56,13 @@ func TestWriteSixthReleaseData(t *testing.T) {
 		t.Skip("regenerates test data; needs -sixth-release-binary")
 	}
 	writeExtendedRelease(t, *sixthBinary, sixthData, sixthPort)
+}
+
+func TestWriteSeventhReleaseData(t *testing.T) {
+	if *seventhBinary == "" {
+		t.Skip("regenerates test data; needs -seventh-release-binary")
+	}
+	writeExtendedRelease(t, *seventhBinary, seventhData, seventhPort)
 }
 
 // writeExtendedRelease is like writeRelease, and also stores users, ACLs, a compacted topic,

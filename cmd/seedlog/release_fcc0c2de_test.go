@@ -77,6 +77,12 @@ func TestWriteSixthReleaseBackupAndMirror(t *testing.T) {
 	if *sixthBinary == "" {
 		t.Skip("regenerates test data; needs -sixth-release-binary")
 	}
+	writeBackupWithSchemas(t, sixthData)
+	writeLiftedRetention(t)
+	writeArchivedMirror(t, sixthData)
+}
+
+func writeBackupWithSchemas(t *testing.T, folder string) {
 	bucket := t.TempDir()
 	d := startDev(t, 1, "-1s", lastingBackup(bucket)...)
 	d.writeArchivedTopics()
@@ -90,9 +96,7 @@ func TestWriteSixthReleaseBackupAndMirror(t *testing.T) {
 		d.must("", "cluster", "backup")
 		node.Kill()
 	}
-	pack(t, sixthData+"backup.zip", map[string]string{"bucket": bucket, "data": d.node(1).Data()})
-	writeLiftedRetention(t)
-	writeArchivedMirror(t, sixthData)
+	pack(t, folder+"backup.zip", map[string]string{"bucket": bucket, "data": d.node(1).Data()})
 }
 
 // writeLiftedRetention archives a restored node. Its restore has lifted the retention of "clicks", which a group has read half of.
@@ -141,12 +145,16 @@ func (d *devCluster) checkArchivedEpochs() {
 	}
 }
 
-// A killed node is upgraded, or restored from its bucket. It keeps its schemas and leader epochs, and continues the backup.
 func TestContinuesTheSchemasEpochsAndBackupOfTheSixthRelease(t *testing.T) {
+	testBackupWithSchemas(t, sixthData)
+}
+
+// A killed node is upgraded, or restored from its bucket. It keeps its schemas and leader epochs, and continues the backup.
+func testBackupWithSchemas(t *testing.T, folder string) {
 	t.Parallel()
 	for _, how := range []string{"upgraded", "restored"} {
 		t.Run(how, func(t *testing.T) {
-			d, bucket := resumeArchivedBackup(t, sixthData, how, func(string) {})
+			d, bucket := resumeArchivedBackup(t, folder, how, func(string) {})
 			d.checkArchivedTopics(29)
 			d.checkArchivedEpochs()
 			startArchivedRegistry(t, d).checkAndExtend(d.shell(), how == "restored")
