@@ -1,0 +1,63 @@
+// Command differences judges a run of an earlier release's tests against newer code, for .ci/last-release. It reads the output of
+// `go test -json`, and fails unless a list of corrected results explains each message of each failed test.
+//
+// It judges messages and not whole tests, because one test checks many commands, and a correction of one must not hide the others.
+package main
+
+import (
+	"flag"
+	"fmt"
+	"io"
+	"os"
+)
+
+func main() {
+	list := flag.String("corrected", "", "the file that lists the corrected results")
+	source := flag.String("source", "", "the root of the tests' source code")
+	flag.Parse()
+
+	if err := run(*list, *source, flag.Args(), os.Stdin, os.Stdout); err != nil {
+		fmt.Fprintln(os.Stderr, "differences:", err)
+		os.Exit(1)
+	}
+}
+
+// run prints the differences. Each of the packages must have run a test.
+func run(list, source string, packages []string, events io.Reader, out io.Writer) error {
+	corrections, err := readCorrections(list)
+	if err != nil {
+		return err
+	}
+	r, err := readResults(events, os.DirFS(source))
+	if err != nil {
+		return err
+	}
+	for _, name := range packages {
+		if r.ran[name] == 0 {
+			r.failures = append(r.failures, failure{name, "no test has run"})
+		}
+	}
+
+	unexplained := 0
+	for _, f := range r.failures {
+		if c := corrections.find(f); c != nil {
+			fmt.Fprintf(out, "corrected: %s: %s\n", f.test, c.wrongResult)
+			continue
+		}
+		unexplained++
+		fmt.Fprintf(out, "DIFFERS: %s: %.4000s\n", f.test, f.message)
+	}
+	for _, c := range corrections {
+		if !c.used { // no error, because some differences depend on timing
+			fmt.Fprintf(out, "not needed in this run: %s | %s\n", c.test, c.text)
+		}
+	}
+	for _, name := range packages {
+		fmt.Fprintf(out, "%s: %d tests\n", name, r.ran[name])
+	}
+
+	if unexplained > 0 {
+		return fmt.Errorf("%d results differ from the release: restore them, or name the release's wrong result in %s", unexplained, list)
+	}
+	return nil
+}
