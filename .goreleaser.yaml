@@ -16,7 +16,7 @@ archives:
     format_overrides:
       - goos: windows
         formats: [zip]
-    files: [LICENSE, README.md, CHANGELOG.md, CONTRIBUTING.md, SECURITY.md, docs, deploy, .github/workflows]
+    files: [LICENSE, THIRD_PARTY_NOTICES, README.md, CHANGELOG.md, CONTRIBUTING.md, SECURITY.md, docs, deploy, .github/workflows]
 
 nfpms:
   - formats: [deb]
@@ -33,6 +33,8 @@ nfpms:
         type: config|noreplace
       - src: LICENSE
         dst: /usr/share/doc/seedlog/copyright
+      - src: THIRD_PARTY_NOTICES
+        dst: /usr/share/doc/seedlog/THIRD_PARTY_NOTICES
     scripts:
       postinstall: deploy/debian/postinst
       preremove: deploy/debian/prerm

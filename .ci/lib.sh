@@ -114,12 +114,15 @@ need_unpacked() {
 
 # image_archive DOCKERFILE ARCHITECTURE BINARY NAME ARCHIVE [BUILDAH_ARGUMENT...] builds the final stage of a Dockerfile into
 # an archive for `docker load`. A directory with the binary replaces the Go stage, so no image is pulled and no foreign
-# architecture is emulated. The caller sets $work to a temporary directory.
+# architecture is emulated. The caller sets $work to a temporary directory, and is in the root of the revision's checkout.
 image_archive() {
   local dir storage=(--root "${work:?}/images" --runroot "$work/run" --storage-driver vfs) format=oci
   dir=$(mktemp -d -p "$work")
   install -D "$3" "$dir/build/out/seedlog"
   install -D -m 644 -t "$dir/build/etc/ssl/certs" /etc/ssl/certs/ca-certificates.crt
+  install -D -m 644 -t "$dir/build/usr/share/doc/ca-certificates" /usr/share/doc/ca-certificates/copyright
+  install -D -m 644 -t "$dir/build/src" LICENSE
+  if grep -q THIRD_PARTY_NOTICES "$1"; then install -m 644 -t "$dir/build/src" THIRD_PARTY_NOTICES; fi # older revisions have none
   install -d "$dir/build/out/kafka/data" "$dir/context"
   install -d -m 1777 "$dir/build/out/root/tmp"
   if [ -x "${1%/*}/assemble" ]; then

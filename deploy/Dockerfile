@@ -10,6 +10,8 @@ RUN CGO_ENABLED=0 go build -trimpath -pgo=cmd/seedlog/release.pgo -ldflags="-s -
 FROM scratch
 COPY --from=build /out/root/ /
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
+COPY --from=build /usr/share/doc/ca-certificates/copyright /usr/share/doc/ca-certificates/
+COPY --from=build /src/LICENSE /src/THIRD_PARTY_NOTICES /usr/share/doc/seedlog/
 COPY --from=build /out/seedlog /usr/bin/seedlog
 # The user ID and the data directory are those of the apache/kafka image.
 COPY --from=build --chown=1000:1000 /out/kafka /var/lib/kafka

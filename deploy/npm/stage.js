@@ -29,7 +29,7 @@ stage("library", sources, {
 });
 
 // Without the fields os and cpu, a project can have the binaries of all its developers as devDependencies.
-stage("binary", [binary], {
+stage("binary", [binary, path.join(__dirname, "../../THIRD_PARTY_NOTICES")], {
   name: `@seedlog/${platform}`,
   version,
   description: `The Seedlog binary for ${platform}`,

@@ -74,7 +74,8 @@ class BinaryHook(BuildHookInterface):  # type: ignore[type-arg]  # the parameter
         binary.chmod(0o755)
         if version != "editable":
             build_data["force_include"][str(binary)] = f"seedlog/bin/{binary.name}"
-            build_data["force_include"][str(REPOSITORY / "LICENSE")] = "seedlog/LICENSE"
+            for name in ("LICENSE", "THIRD_PARTY_NOTICES"):
+                build_data["force_include"][str(REPOSITORY / name)] = f"seedlog/{name}"
         build_data["pure_python"] = False
         build_data["tag"] = f"py3-none-{WHEEL_PLATFORMS[platform]}"
 

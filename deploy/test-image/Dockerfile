@@ -1,5 +1,5 @@
 # The image for tests, which the Kafka modules of Testcontainers can start. Do not use it in production.
-# Build from the repository root: docker build -f deploy/test-image/Dockerfile -t seedlog-test:0.7.0 .
+# Build from the repository root: docker build -f deploy/test-image/Dockerfile -t seedlog-test:0.8.0 .
 FROM golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
@@ -11,6 +11,8 @@ RUN CGO_ENABLED=0 go build -trimpath -pgo=cmd/seedlog/release.pgo -ldflags="-s -
 FROM scratch
 COPY --from=build /out/root/ /
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
+COPY --from=build /usr/share/doc/ca-certificates/copyright /usr/share/doc/ca-certificates/
+COPY --from=build /src/LICENSE /src/THIRD_PARTY_NOTICES /usr/share/doc/seedlog/
 COPY --from=build /out/seedlog /usr/bin/seedlog
 ENV PATH=/usr/bin:/bin BASH_ENV=/etc/confluent/docker/bash-config
 USER 1000:1000
