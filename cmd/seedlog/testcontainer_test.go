@@ -162,6 +162,24 @@ func TestTheTestContainerFitsAProductionFileToOneNode(t *testing.T) {
 	}
 }
 
+func TestTheTestContainerAddsTheDeclaredReplicasWhenABrokerJoinsLate(t *testing.T) {
+	t.Parallel()
+	file := write(t, filepath.Join(t.TempDir(), "cluster.yaml"), "settings: {topic.policy.min.replication.factor: 2}\ntopics: [{name: jobs, replicas: 2}]")
+	first := newTestContainer(t, "SEEDLOG_APPLY="+file, "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1")
+	first.start()
+	s := shell{t, first.address}
+	s.expect(0, "wash\n", "produce jobs", "")
+	s.expect(0, "", "topic describe jobs", "Replicas: [1]")
+
+	voters := slices.IndexFunc(first.variables, func(v string) bool { return strings.HasPrefix(v, "KAFKA_CONTROLLER_QUORUM_VOTERS=") })
+	port := freePorts(t, 2)
+	newTestContainer(t, first.variables[voters], "KAFKA_NODE_ID=2", "KAFKA_PROCESS_ROLES=broker", "KAFKA_CREATE_TOPICS=",
+		fmt.Sprintf("KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:%d,BROKER://127.0.0.1:%d", port, port+1)).start()
+	s.await("", "topic describe jobs", "Isr: [1 2]")
+	s.await("", "config describe --broker-defaults", "topic.policy.min.replication.factor=2")
+	s.prints("consume jobs -o start -e", "wash\n")
+}
+
 func TestTheTestContainerTakesTheVariablesOfTheDotNetModule(t *testing.T) {
 	t.Parallel()
 	c := newTestContainer(t, "KAFKA_ZOOKEEPER_CONNECT=localhost:2181")

@@ -39,6 +39,7 @@ type declarations struct {
 
 	file    *declared.File // nil if there is nothing to apply
 	applied atomic.Bool
+	lowered *loweredReplicas // nil unless the file was fitted to one broker
 }
 
 func (d *declarations) register(c *cobra.Command) {
@@ -108,10 +109,22 @@ func (d *declarations) applyOnceServing(ctx context.Context, n *node.Node, log *
 			return nil
 		}
 	}
-	if err := d.apply(ctx, log, (&net.Dialer{Timeout: 10 * time.Second}).DialContext); err != nil || ctx.Err() != nil || d.ready == nil {
+
+	dial := (&net.Dialer{Timeout: 10 * time.Second}).DialContext
+	if err := d.apply(ctx, log, dial); err != nil || ctx.Err() != nil || d.ready == nil {
 		return err
 	}
-	return d.ready()
+	if err := d.ready(); err != nil || d.lowered == nil {
+		return err
+	}
+
+	cl, err := d.client.open(dial)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	d.lowered.restore(ctx, cl, log)
+	return nil
 }
 
 // apply returns when the file is applied or refused, or when ctx ends.
@@ -166,9 +179,8 @@ func (d *declarations) fitIfAlone(ctx context.Context, cl kmsg.Requestor, log *s
 			return
 		}
 	}
-	d.file.Fit(1)
-	log.Warn("apply-warning", "detail", "the declared topics get one replica, because this is the only broker; "+
-		"if others will join, set KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR to more than 1")
+	d.lowered = lowerReplicas(d.file)
+	log.Warn("apply-warning", "detail", "the declared topics get one replica, because this is the only broker; they get the others if more brokers join")
 }
 
 func (d *declarations) finish(done *declared.Plan, log *slog.Logger) {
