@@ -2,6 +2,7 @@
 // `go test -json`, and fails unless a list of corrected results explains each message of each failed test.
 //
 // It judges messages and not whole tests, because one test checks many commands, and a correction of one must not hide the others.
+// The output of t.Log looks like that of t.Error, so the tests must not call it.
 package main
 
 import (
@@ -13,22 +14,21 @@ import (
 
 func main() {
 	list := flag.String("corrected", "", "the file that lists the corrected results")
-	source := flag.String("source", "", "the root of the tests' source code")
 	flag.Parse()
 
-	if err := run(*list, *source, flag.Args(), os.Stdin, os.Stdout); err != nil {
+	if err := run(*list, flag.Args(), os.Stdin, os.Stdout); err != nil {
 		fmt.Fprintln(os.Stderr, "differences:", err)
 		os.Exit(1)
 	}
 }
 
 // run prints the differences. Each of the packages must have run a test.
-func run(list, source string, packages []string, events io.Reader, out io.Writer) error {
+func run(list string, packages []string, events io.Reader, out io.Writer) error {
 	corrections, err := readCorrections(list)
 	if err != nil {
 		return err
 	}
-	r, err := readResults(events, os.DirFS(source))
+	r, err := readResults(events)
 	if err != nil {
 		return err
 	}

@@ -28,7 +28,7 @@ func TestEachFailureNeedsItsOwnCorrection(t *testing.T) {
 		"no difference":           {[]event{{"pass", "m/p", "TestA", ""}}, ""},
 		"a listed difference":     {append(failed("TestA", corrected), failed("", "FAIL\n")...), ""},
 		"a listed one in a child": {append(failed("TestA/x/y", corrected), failed("TestA")...), ""},
-		"a log beside it":         {failed("TestA", "    a_test.go:1: a note\n", corrected), ""},
+		"other output beside it":  {failed("TestA", "    level=INFO msg=serving\n", corrected), ""},
 		"a second difference":     {failed("TestA", corrected, "    a_test.go:2: other\n"), "DIFFERS: TestA: a_test.go:2: other"},
 		"another test":            {failed("TestAB", corrected), "DIFFERS: TestAB"},
 		"no message":              {failed("TestA"), "DIFFERS: TestA"},
@@ -40,11 +40,7 @@ func TestEachFailureNeedsItsOwnCorrection(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			var events, out strings.Builder
-			err := errors.Join(
-				os.Mkdir(filepath.Join(dir, "p"), 0o755),
-				os.WriteFile(filepath.Join(dir, "p", "a_test.go"), []byte("t.Log(x)\nt.Error(x)\n"), 0o644),
-				os.WriteFile(filepath.Join(dir, "list"), []byte(list), 0o644),
-			)
+			err := os.WriteFile(filepath.Join(dir, "list"), []byte(list), 0o644)
 			for _, e := range c.events {
 				err = errors.Join(err, json.NewEncoder(&events).Encode(e))
 			}
@@ -52,7 +48,7 @@ func TestEachFailureNeedsItsOwnCorrection(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			err = run(filepath.Join(dir, "list"), dir, []string{"m/p"}, strings.NewReader(events.String()), &out)
+			err = run(filepath.Join(dir, "list"), []string{"m/p"}, strings.NewReader(events.String()), &out)
 			if (err == nil) != (c.want == "") || !strings.Contains(out.String(), c.want) {
 				t.Errorf("got %v, want %q in:\n%s", err, c.want, &out)
 			}

@@ -5,12 +5,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"io/fs"
 	"maps"
-	"path"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -24,7 +21,6 @@ type testID struct{ pkg, name string }
 
 // results collects the events of several packages.
 type results struct {
-	source   fs.FS
 	ran      map[string]int // the number of tests of each package that have passed or failed
 	failures []failure
 
@@ -32,8 +28,8 @@ type results struct {
 	hasFailedChild map[testID]bool
 }
 
-func readResults(events io.Reader, source fs.FS) (*results, error) {
-	r := &results{source: source, ran: map[string]int{}, running: map[testID][]string{}, hasFailedChild: map[testID]bool{}}
+func readResults(events io.Reader) (*results, error) {
+	r := &results{ran: map[string]int{}, running: map[testID][]string{}, hasFailedChild: map[testID]bool{}}
 	for decoder := json.NewDecoder(events); decoder.More(); {
 		var e event
 		if err := decoder.Decode(&e); err != nil {
@@ -75,7 +71,7 @@ func (r *results) add(e event) {
 
 func (r *results) fail(id testID) {
 	output := strings.Join(r.running[id], "")
-	messages := r.errorMessages(id.pkg, output)
+	messages := testMessage.FindAllString(output, -1)
 
 	// A panic keeps later tests from starting, so it needs its own explanation.
 	if _, stack, panicked := strings.Cut(output, "\npanic: "); panicked {
@@ -85,7 +81,7 @@ func (r *results) fail(id testID) {
 		messages = []string{output}
 	}
 	for _, message := range messages {
-		r.failures = append(r.failures, failure{cmp.Or(id.name, id.pkg), message})
+		r.failures = append(r.failures, failure{cmp.Or(id.name, id.pkg), strings.TrimSpace(message)})
 	}
 
 	// A subtest's name may have slashes of its own, so any prefix can be its parent. The package has the empty name.
@@ -97,26 +93,5 @@ func (r *results) fail(id testID) {
 	}
 }
 
-// testMessage matches what t.Error and t.Log print: a place, and a text whose further lines are indented more deeply.
-var testMessage = regexp.MustCompile(`(?m)^ {4}(\w+\.go):(\d+): .*(?:\n {8}.*)*`)
-
-// errorMessages returns the messages in a test's output, apart from those of t.Log. Only the source code tells the two apart.
-func (r *results) errorMessages(pkg, output string) (messages []string) {
-	_, dir, _ := strings.Cut(pkg, "/")
-	for _, m := range testMessage.FindAllStringSubmatch(output, -1) {
-		if !r.isLogCall(path.Join(dir, m[1]), m[2]) {
-			messages = append(messages, strings.TrimSpace(m[0]))
-		}
-	}
-	return messages
-}
-
-var logCall = regexp.MustCompile(`\.Logf?\(`)
-
-// isLogCall returns false if the line cannot be read, so that its message counts as an error.
-func (r *results) isLogCall(file, line string) bool {
-	text, err := fs.ReadFile(r.source, file)
-	lines := strings.Split(string(text), "\n")
-	number, _ := strconv.Atoi(line)
-	return err == nil && number >= 1 && number <= len(lines) && logCall.MatchString(lines[number-1])
-}
+// testMessage matches what t.Error prints: a place, and a text whose further lines are indented more deeply.
+var testMessage = regexp.MustCompile(`(?m)^ {4}\w+\.go:\d+: .*(?:\n {8}.*)*`)
