@@ -23,17 +23,24 @@ type Rigor int
 const (
 	// Lenient accepts whatever some registry may have stored, as long as its data can be read.
 	Lenient Rigor = iota
-	// Strict refuses an invalid schema. It is for a schema that is about to be registered, but not for its references.
+	// Strict refuses what Confluent's registry refuses. It is for a schema that is about to be registered, but not for its references.
 	Strict
+	// Standard is like Strict, but follows the specification where Confluent's registry refuses a valid schema. A new schema
+	// must pass one of the two.
+	Standard
 )
 
 // Schema is a parsed schema with its references. It is safe for concurrent use.
 type Schema interface {
-	// Text returns the form that the registry stores and returns, without the text of the references. It is the form
-	// of Confluent's registry. Normalizing also removes differences such as the order of properties.
+	// Text returns the form that Confluent's registry stores and returns, without the text of the references.
+	// Normalizing also removes differences such as the order of properties.
 	Text(normalize bool) string
-	// CheckNormalizable fails if a new schema must not be stored as Text(true).
+	// Stored returns the form that Seedlog's registry stores. It is Text, unless that would lose a part of the schema, such as a default.
+	Stored(normalize bool) string
+	// CheckNormalizable fails if Confluent's registry refuses to normalize a new schema.
 	CheckNormalizable() error
+	// CheckStorable fails if a new schema must not be stored as Stored(true). It demands less than CheckNormalizable.
+	CheckStorable() error
 	// Format returns the text for the API's parameter "format", or an error if the type has no such format.
 	Format(name string) (string, error)
 	// LookupKey is equal for spellings of one schema, and only if they decode all data alike. It may change between releases.
@@ -41,7 +48,10 @@ type Schema interface {
 	// Problems says why this schema is not compatible with data that was written with another schema of the same type.
 	// The result is empty if Confluent's registry accepts the pair, and has at most ProblemsMax entries.
 	Problems(writer Schema) []Problem
-	// Risks says why this schema may misread or refuse the writer's data, although there are no Problems.
+	// Reads reports whether a comparison by meaning shows that this schema reads the writer's data. Confluent's rules compare
+	// spellings, so they have Problems with some safe changes. The registry accepts a pair that passes either comparison.
+	Reads(writer Schema) bool
+	// Risks says why this schema may misread or refuse the writer's data, although the registry accepts the pair.
 	Risks(writer Schema) []Problem
 	// ToJSON decodes the data that follows the schema ID in Confluent's wire format, into JSON on one line.
 	ToJSON(data []byte) ([]byte, error)
@@ -55,8 +65,11 @@ type Indexed interface {
 	NormalizingMovesMessages() bool
 	// NormalizedLookupKey is the LookupKey with the indexes of Text(true).
 	NormalizedLookupKey() string
-	// Serialized returns the descriptor, which has the order of the declarations but not their spelling.
-	Serialized() string
+	// TopLevelKey is like LookupKey, but leaves out whether maps and groups count in the indexes of nested messages. With
+	// equal keys, records of a top-level type decode alike, and records of a nested type may not.
+	TopLevelKey() string
+	// OrderKey covers the order of the declarations, which LookupKey leaves out. A file and its generated classes have the same one.
+	OrderKey() string
 	// JavaText returns what Java's clients print after parsing Text(false). It differs for a descriptor with a group, which becomes a message.
 	JavaText() string
 	// WithMapsRestored returns a copy for Problems, in which a list of entries that Karapace has made of a map is a map.

@@ -15,18 +15,24 @@ import (
 type candidate struct {
 	Definition
 	parsed    schema.Schema
-	textHash  [sha256.Size]byte
 	normalize bool
+	// printed is the hash of the text that Confluent's registry would store. lossy is set if its normalizing has lost something.
+	printed [sha256.Size]byte
+	lossy   bool
 
 	given       Definition
 	givenParsed schema.Schema
 	// own has the stored text and references that the request prefers to all others.
 	own Definition
-	// key and orderKey are those of `parsed`, and looseKey is that of the given text. Most requests need none.
-	key, orderKey, looseKey func() string
+	// key and orderKey are those of `parsed`, and the others are those of the given text. Most requests need none.
+	key, orderKey, looseKey, topLevelKey func() string
 
 	// contract is as given. inherited is that of a new version.
 	contract, inherited contract
+	// onlyContract is set if the request has no text, and so changes only the contract of the last version.
+	onlyContract bool
+	// beyondConfluent is set by checkValid if Confluent's registry would refuse the schema.
+	beyondConfluent bool
 	// storeErr is why the candidate cannot be stored, even by an import.
 	storeErr error
 }
@@ -49,16 +55,16 @@ func (c *Catalog) newCandidate(subject string, d Definition, normalize bool) (n 
 	}
 	n = &candidate{Definition: d, parsed: parsed, given: d, givenParsed: parsed, own: d}
 	n.contract, n.storeErr = parseContract(d.Metadata, d.RuleSet)
-	n.inherited = c.inherit(subject, n.contract)
+	n.inherited = c.inherit(subject, n.contract, newest(c.subjects[subject], false))
 	// A serializer that has not asked for normalizing writes the message indexes of its own text.
 	messages, indexed := parsed.(schema.Indexed)
 	n.normalize = normalize || c.EffectiveConfig(subject).normalizes() && (!indexed || !messages.NormalizingMovesMessages())
-	n.Text = parsed.Text(n.normalize)
+	n.Text = parsed.Stored(n.normalize)
 	if n.normalize {
 		n.References = normalizeReferences(d.References)
 		n.own = n.Definition
 		if !normalize && !c.nearestConfig(subject).normalizes() { // Confluent's registry has not normalized in this subject
-			n.own.Text, n.own.References = parsed.Text(false), d.References
+			n.own.Text, n.own.References = parsed.Stored(false), d.References
 		}
 		if again, err := c.Parse(&n.Definition, schema.Lenient); err != nil {
 			n.storeErr = invalidSchema(&d, err)
@@ -66,14 +72,19 @@ func (c *Catalog) newCandidate(subject string, d Definition, normalize bool) (n 
 			n.parsed = again
 		}
 	}
-	n.textHash = sha256.Sum256([]byte(n.Text))
+
+	printed := parsed.Text(n.normalize)
+	n.printed = sha256.Sum256([]byte(printed))
+	n.lossy = n.normalize && printed != n.Text
+
 	n.key = sync.OnceValue(n.parsed.LookupKey)
-	n.orderKey = sync.OnceValue(func() string { return orderKey(n.parsed) })
+	n.orderKey = sync.OnceValue(func() string { return orderKey(d.Type, n.parsed) })
+	n.topLevelKey = sync.OnceValue(func() string { return topLevelKey(parsed) })
 	n.looseKey = sync.OnceValue(func() string {
 		if indexed && n.normalize {
 			return messages.NormalizedLookupKey()
 		}
-		return looseKey(d.Type, parsed)
+		return SpellingKey(d.Type, parsed)
 	})
 	return n, nil
 }
@@ -115,12 +126,30 @@ func (c *Catalog) checkValid(subject string, n *candidate) error {
 			return Errorf(InvalidSchema, "The schema refers to version %d of the subject %q, which is deleted or missing.", r.Version, r.Subject)
 		}
 	}
-	_, err := c.Parse(&n.given, schema.Strict)
-	if err == nil && n.normalize && c.EffectiveConfig(subject).validatesNames() {
-		err = n.givenParsed.CheckNormalizable()
+
+	if _, err := c.Parse(&n.given, schema.Strict); err != nil {
+		if _, standardErr := c.Parse(&n.given, schema.Standard); standardErr != nil {
+			return invalidSchema(&n.given, err)
+		}
+		n.beyondConfluent = true
 	}
-	if err != nil {
+
+	if err := n.checkNormalizing(c.EffectiveConfig(subject).ValidateNames); err != nil {
 		return invalidSchema(&n.given, err)
 	}
 	return n.storeErr
+}
+
+// checkNormalizing makes all of Confluent's checks only if the config asks for them, because they refuse schemas that work.
+func (n *candidate) checkNormalizing(validateNames *bool) error {
+	switch {
+	case !n.normalize, validateNames != nil && !*validateNames:
+		return nil
+	case validateNames != nil:
+		return n.givenParsed.CheckNormalizable()
+	case n.givenParsed.CheckNormalizable() == nil:
+		return nil
+	}
+	n.beyondConfluent = true
+	return n.givenParsed.CheckStorable()
 }

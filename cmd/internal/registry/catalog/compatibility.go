@@ -48,11 +48,14 @@ func (c *Catalog) Check(subject string, number int, d Definition, normalize bool
 	if err != nil {
 		return nil, err
 	}
-	if number == AllVersions && c.registered(subject, n, Registration{}) != nil {
-		return nil, nil // a registration would return that version
+	if number == AllVersions && c.nearlyRegistered(subject, n) != nil {
+		return nil, nil // a registration would succeed, because the subject has the schema
 	}
 	if err := c.checkValid(subject, n); err != nil {
 		return nil, err
+	}
+	if number == AllVersions && c.earlierTwin(subject, n) != nil {
+		return nil, nil
 	}
 	return c.problems(subject, n, others), nil
 }
@@ -91,9 +94,9 @@ func (c *Catalog) problems(subject string, n *candidate, others []*stored) (prob
 		if err != nil {
 			return []string{fmt.Sprintf("compatibility cannot be decided, because version %d cannot be parsed: %.400v", v.Number, err)}
 		}
-		problems = level.compare(n.parsed, old, v)
+		problems = level.compare(n, old, v)
 		if messages, ok := old.(schema.Indexed); ok && v.foreign && len(problems) > 0 { // Karapace may have rewritten its maps
-			if restored, err := messages.WithMapsRestored(); err == nil && len(level.compare(n.parsed, restored, v)) == 0 {
+			if restored, err := messages.WithMapsRestored(); err == nil && len(level.compare(n, restored, v)) == 0 {
 				problems = nil
 			}
 		}
@@ -105,12 +108,24 @@ func (c *Catalog) problems(subject string, n *candidate, others []*stored) (prob
 	return problems
 }
 
-func (l Level) compare(parsed, old schema.Schema, v *stored) (problems []string) {
+func (l Level) compare(n *candidate, old schema.Schema, v *stored) (problems []string) {
 	if l.Backward() {
-		problems = describe(problems, parsed.Problems(old), "the new schema (the reader) cannot read data of version %d (the writer)", v)
+		problems = describe(problems, n.unreadable(n.parsed, old), "the new schema (the reader) cannot read data of version %d (the writer)", v)
 	}
 	if l.Forward() {
-		problems = describe(problems, old.Problems(parsed), "version %d (the reader) cannot read data of the new schema (the writer)", v)
+		problems = describe(problems, n.unreadable(old, n.parsed), "version %d (the reader) cannot read data of the new schema (the writer)", v)
+	}
+	return problems
+}
+
+// unreadable returns the problems that Confluent's rules find, unless the change is safe in spite of them.
+func (n *candidate) unreadable(reader, writer schema.Schema) []schema.Problem {
+	problems := reader.Problems(writer)
+	switch {
+	case len(problems) == 0 && !n.beyondConfluent, reader.Reads(writer):
+		return nil
+	case len(problems) == 0:
+		return reader.Risks(writer) // an unsafe change passes only where Confluent's registry lets it
 	}
 	return problems
 }
@@ -120,7 +135,7 @@ type checkKey [sha256.Size]byte
 
 func (c *Catalog) checkKey(n *candidate, level Level) *checkKey {
 	hash := sha256.New()
-	fmt.Fprintf(hash, "%s %s %x", level, n.Type, n.textHash)
+	fmt.Fprintf(hash, "%s %s %t %x", level, n.Type, n.beyondConfluent, sha256.Sum256([]byte(n.Text)))
 	for _, r := range n.References {
 		fmt.Fprintf(hash, " %q %d", r.Name, c.find(r.Subject, r.Version).ID) // checkValid has found them
 	}

@@ -23,10 +23,16 @@ type Config struct {
 	OverrideMetadata json.RawMessage `json:"overrideMetadata,omitempty"`
 	DefaultRuleSet   json.RawMessage `json:"defaultRuleSet,omitempty"`
 	OverrideRuleSet  json.RawMessage `json:"overrideRuleSet,omitempty"`
+	// TopLevelMessagesOnly is the operator's word that no Protobuf record has a nested message as its type. A producer then
+	// also finds a version in which nested messages have other indexes. Only Seedlog has this option.
+	TopLevelMessagesOnly *bool `json:"topLevelMessagesOnly,omitempty"`
 }
 
-func (c Config) normalizes() bool     { return c.Normalize != nil && *c.Normalize }
-func (c Config) validatesNames() bool { return c.ValidateNames == nil || *c.ValidateNames }
+func (c Config) normalizes() bool { return c.Normalize != nil && *c.Normalize }
+
+func (c Config) ignoresNestedIndexes() bool {
+	return c.TopLevelMessagesOnly != nil && *c.TopLevelMessagesOnly
+}
 
 func (c Config) changesContracts() bool {
 	return len(c.DefaultMetadata)+len(c.OverrideMetadata)+len(c.DefaultRuleSet)+len(c.OverrideRuleSet) > 0
@@ -50,10 +56,12 @@ func (c *Catalog) nearestConfig(subject string) Config {
 	return c.configs[""].config()
 }
 
-// EffectiveConfig returns the options that apply to a subject. Its own config takes only the level and Normalize from the registry's.
+// EffectiveConfig returns the options that apply to a subject. Its own config takes only the level, Normalize and
+// TopLevelMessagesOnly from the registry's.
 func (c *Catalog) EffectiveConfig(subject string) Config {
 	config, global := c.nearestConfig(subject), c.nearestConfig("")
 	config.Level, config.Normalize = cmp.Or(config.Level, global.Level, DefaultLevel), cmp.Or(config.Normalize, global.Normalize)
+	config.TopLevelMessagesOnly = cmp.Or(config.TopLevelMessagesOnly, global.TopLevelMessagesOnly)
 	return config
 }
 
@@ -91,6 +99,9 @@ func (c *Catalog) SetConfig(subject string, change Options) (Config, []Record, e
 		if name == "compatibilityLevel" && compact(change["compatibility"]) != nil {
 			continue // the client has read the config and set a new level in it
 		}
+		if isPlaceholder(name, change) {
+			continue
+		}
 		if err := options.set(name, compact(change[name])); err != nil {
 			return Config{}, nil, err
 		}
@@ -104,6 +115,23 @@ func (c *Catalog) SetConfig(subject string, change Options) (Config, []Record, e
 	return config, []Record{{key{Type: keyConfig, Subject: subject}.bytes(), encode(options)}}, nil
 }
 
+// isPlaceholder reports whether a request has "" or false for an option that cannot have this value. Clients that send all
+// fields of a struct write an option so if it is not set.
+func isPlaceholder(name string, change Options) bool {
+	value := string(compact(change[name]))
+	switch name {
+	case "compatibility":
+		return value == `""` && len(change) > 1
+	case "validateNames":
+		return value == `""`
+	case "alias", "compatibilityGroup":
+		return value == "false"
+	case "defaultMetadata", "overrideMetadata", "defaultRuleSet", "overrideRuleSet":
+		return value == `""` || value == "false"
+	}
+	return false
+}
+
 // set checks and stores one option of a request. A nil value removes it.
 func (o Options) set(name string, value json.RawMessage) (err error) {
 	var given Config
@@ -112,7 +140,7 @@ func (o Options) set(name string, value json.RawMessage) (err error) {
 	}
 	var parsed contract
 	switch name {
-	case "normalize", "validateNames", "compatibilityGroup":
+	case "normalize", "validateNames", "compatibilityGroup", "topLevelMessagesOnly":
 	case "compatibility":
 		name, value = "compatibilityLevel", json.RawMessage(strings.ToUpper(string(value)))
 		if len(value) > 0 && !slices.Contains(Levels(), Level(strings.Trim(string(value), `"`))) {

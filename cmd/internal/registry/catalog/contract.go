@@ -25,16 +25,27 @@ type metadata struct {
 	Tags       map[string]set    `json:"tags,omitempty"`
 	Properties map[string]scalar `json:"properties,omitempty"`
 	Sensitive  set               `json:"sensitive,omitempty"`
+	unknown    unknownFields
 }
 
-// scalar is a string that JSON may also give as a number or a boolean.
+func (m *metadata) UnmarshalJSON(text []byte) error {
+	type known metadata
+	return m.unknown.decode(text, (*known)(m))
+}
+
+func (m metadata) MarshalJSON() ([]byte, error) {
+	type known metadata
+	return m.unknown.encode(known(m)), nil
+}
+
+// scalar is a string that JSON may also give as a number or a boolean. Null is the empty string.
 type scalar string
 
 func (s *scalar) UnmarshalJSON(text []byte) error {
 	switch text[0] {
-	case '"':
+	case '"', 'n':
 		return json.Unmarshal(text, (*string)(s))
-	case '{', '[', 'n':
+	case '{', '[':
 		return errors.New("the value of a property or a parameter must be a string")
 	}
 	*s = scalar(text)
@@ -59,7 +70,7 @@ func (s *set) UnmarshalJSON(text []byte) error {
 
 // parseContract returns what it has understood even with an error, because the topic may have any JSON in these fields.
 func parseContract(metadata, rules json.RawMessage) (c contract, err error) {
-	metadataErr, rulesErr := decodeKnownFields(metadata, &c.metadata), decodeKnownFields(rules, &c.rules)
+	metadataErr, rulesErr := decodePart(metadata, &c.metadata), decodePart(rules, &c.rules)
 	c.rules.setDefaults()
 	if metadataErr != nil {
 		return c, Errorf(InvalidSchema, "Invalid metadata: %.400v", metadataErr)
@@ -75,13 +86,11 @@ func storedContract(metadata, rules json.RawMessage) contract {
 	return c
 }
 
-func decodeKnownFields(text json.RawMessage, into any) error {
+func decodePart(text json.RawMessage, into any) error {
 	if len(text) == 0 {
 		return nil
 	}
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.DisallowUnknownFields()
-	return d.Decode(into)
+	return json.Unmarshal(text, into)
 }
 
 // Property returns a property of the metadata.
@@ -125,7 +134,7 @@ func (c contract) numbered(number int) contract {
 
 func (c contract) unnumbered() contract {
 	if _, found := c.property(versionProperty); found {
-		c.metadata = &metadata{c.metadata.Tags, maps.Clone(c.metadata.Properties), c.metadata.Sensitive}
+		c.metadata = &metadata{c.metadata.Tags, maps.Clone(c.metadata.Properties), c.metadata.Sensitive, c.metadata.unknown}
 		delete(c.metadata.Properties, versionProperty)
 	}
 	return c
@@ -140,7 +149,12 @@ func (c contract) or(other contract) contract {
 func (c contract) overlay(top contract) contract {
 	merged := top.or(c)
 	if a, b := c.metadata, top.metadata; a != nil && b != nil {
-		merged.metadata = &metadata{overlayMap(a.Tags, b.Tags), overlayMap(a.Properties, b.Properties), newSet(slices.Concat(a.Sensitive, b.Sensitive))}
+		merged.metadata = &metadata{
+			Tags:       overlayMap(a.Tags, b.Tags),
+			Properties: overlayMap(a.Properties, b.Properties),
+			Sensitive:  newSet(slices.Concat(a.Sensitive, b.Sensitive)),
+			unknown:    overlayMap(a.unknown, b.unknown),
+		}
 	}
 	if c.rules != nil && top.rules != nil {
 		merged.rules = c.rules.overlay(top.rules)
@@ -155,11 +169,11 @@ func overlayMap[V any](bottom, top map[string]V) map[string]V {
 	return merged
 }
 
-// inherit returns the contract of a subject's next version. A part that the request lacks comes from the last version.
-// The result lies between the config's defaults and its overrides.
-func (c *Catalog) inherit(subject string, given contract) contract {
-	if last := newest(c.subjects[subject], false); last != nil {
-		given = given.or(last.contract)
+// inherit returns the contract of a subject's next version. A part that the request lacks comes from another version,
+// which is usually the last one, and may be nil. The result lies between the config's defaults and its overrides.
+func (c *Catalog) inherit(subject string, given contract, from *stored) contract {
+	if from != nil {
+		given = given.or(from.contract)
 	}
 	config := c.EffectiveConfig(subject)
 	defaults, overrides := storedContract(config.DefaultMetadata, config.DefaultRuleSet), storedContract(config.OverrideMetadata, config.OverrideRuleSet)

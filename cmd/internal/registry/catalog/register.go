@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+	"crypto/md5"
 	"math"
 	"slices"
 	"strings"
@@ -18,65 +19,117 @@ type Registration struct {
 // Register returns the version of a subject that has the schema, and the records that create it if it is new.
 func (c *Catalog) Register(subject string, r Registration, normalize bool) (Version, []Record, error) {
 	r.ID = max(r.ID, 0)
-	if last := newest(c.subjects[subject], false); last != nil && strings.TrimSpace(r.Text) == "" && r.ID == 0 {
-		r.Type, r.Text, r.References = last.Type, last.Text, last.References // only the metadata or the rules change
+	last := newest(c.subjects[subject], false)
+	onlyContract := last != nil && strings.TrimSpace(r.Text) == "" && r.ID == 0
+	if onlyContract {
+		r.Type, r.Text, r.References = last.Type, last.Text, last.References
 	}
 	n, err := c.newCandidate(subject, r.Definition, normalize)
 	if err != nil {
 		return Version{}, nil, err
 	}
+	n.onlyContract = onlyContract
+
 	if known := c.registered(subject, n, r); known != nil {
 		return known.Version, nil, nil
 	}
+
+	v, records, err := c.create(subject, n, r)
+	if err != nil && r.ID == 0 && r.Version <= 0 && !onlyContract {
+		// A producer needs only an ID that decodes its records, so it is not refused while the subject has one.
+		if near := c.nearlyRegistered(subject, n); near != nil {
+			return near.Version, nil, nil
+		}
+	}
+	return v, records, err
+}
+
+// create returns a new version and its records.
+func (c *Catalog) create(subject string, n *candidate, r Registration) (v Version, records []Record, err error) {
 	if err := c.checkWritable(subject); err != nil {
 		return Version{}, nil, err
 	}
-	v := Version{Subject: subject, Number: 1, Definition: n.Definition}
+
+	v = Version{Subject: subject, Number: 1, Definition: n.Definition}
 	if last := newest(c.subjects[subject], true); last != nil {
 		v.Number = last.Number + 1
 	}
+
+	var twin *stored
 	if c.EffectiveMode(subject) == Import {
 		err = c.completeImport(&v, n, r)
 	} else {
-		err = c.completeNew(&v, n, r)
+		if r.Version == 0 && !n.onlyContract {
+			twin = c.earlierTwin(subject, n)
+		}
+		err = c.completeNew(&v, n, r, twin)
 	}
-	switch {
-	case err != nil:
+	if err == nil {
+		err = c.setGUID(&v, r.ID > 0)
+	}
+	if err != nil {
 		return Version{}, nil, err
-	case v.ID > math.MaxInt32 || v.Number > math.MaxInt32:
-		return Version{}, nil, Errorf(NotPermitted, "An ID or a version cannot exceed %d.", math.MaxInt32)
 	}
-	guid := v.GUID()
-	v.MD5 = guid[:]
-	if other := newest(c.byGUID[guid], true); other != nil && r.ID == 0 && !other.sameSource(&v.Definition) {
-		return Version{}, nil, Errorf(InvalidSchema,
-			"The schema would have the GUID of the %s schema %d. Change its text or its metadata.", other.SchemaType(), other.ID)
+
+	created := []Version{v}
+	if twin != nil {
+		// The producer of an earlier version needs an ID of its own, but its schema must not become the last one.
+		// So the last version follows it again, with the ID that it has.
+		again := newest(c.subjects[subject], false).Version
+		again.Number = v.Number + 1
+		created = append(created, again)
 	}
-	return v, []Record{v.record()}, nil
+	for _, version := range created {
+		if version.ID > math.MaxInt32 || version.Number > math.MaxInt32 {
+			return Version{}, nil, Errorf(NotPermitted, "An ID or a version cannot exceed %d.", math.MaxInt32)
+		}
+		records = append(records, version.record())
+	}
+	return v, records, nil
 }
 
-// completeNew checks a new version, and chooses its ID.
-func (c *Catalog) completeNew(v *Version, n *candidate, r Registration) error {
+// setGUID gives a new version the GUID of Confluent's registry, unless another schema has it. That GUID does not cover the
+// type, and a text can be valid both as Avro and as JSON Schema.
+func (c *Catalog) setGUID(v *Version, imported bool) error {
+	usual := v.GUID()
+	for _, guid := range []GUID{usual, md5.Sum(append(usual[:], v.SchemaType()...))} {
+		if other := newest(c.byGUID[guid], true); imported || other == nil || other.sameSource(&v.Definition) {
+			v.MD5 = guid[:]
+			return nil
+		}
+	}
+	return Errorf(InvalidSchema, "The schema would have the GUID of another schema. Change its text or its metadata.")
+}
+
+// completeNew checks a new version, and chooses its ID. If the version repeats a twin, it takes that one's contract, and
+// is not compared with the later versions.
+func (c *Catalog) completeNew(v *Version, n *candidate, r Registration, twin *stored) error {
 	if r.ID != 0 {
 		return Errorf(NotPermitted, "Subject %s is not in import mode, so the registry chooses the ID.", v.Subject)
 	}
 	if r.Version > 0 && r.Version != v.Number {
 		return Errorf(InvalidSchema, "The next version of the subject %q is %d, not %d.", v.Subject, v.Number, r.Version)
 	}
-	if _, numbered := n.inherited.property(versionProperty); numbered || r.Version != 0 {
-		n.inherited = n.inherited.numbered(v.Number)
+
+	inherited, others := n.inherited, visible(c.subjects[v.Subject], false)
+	if twin != nil {
+		inherited, others = c.inherit(v.Subject, n.contract, twin), nil
 	}
-	v.Metadata, v.RuleSet = n.inherited.encode()
+	if _, numbered := inherited.property(versionProperty); numbered || r.Version != 0 {
+		inherited = inherited.numbered(v.Number)
+	}
+	v.Metadata, v.RuleSet = inherited.encode()
+
 	if err := c.checkValid(v.Subject, n); err != nil {
 		return err
 	}
-	if problems := c.problems(v.Subject, n, visible(c.subjects[v.Subject], false)); len(problems) > 0 {
+	if problems := c.problems(v.Subject, n, others); len(problems) > 0 {
 		return Errorf(Incompatible, "Schema being registered is incompatible with an earlier schema for subject %q, whose compatibility is %s: %s",
 			v.Subject, c.EffectiveConfig(v.Subject).Level, strings.Join(problems, "; "))
 	}
 	v.ID = c.highestID + 1
 	for _, other := range slices.Backward(c.byGUID[v.hash()]) {
-		if other.sameSource(&v.Definition) && other.contract.equal(n.inherited) {
+		if other.sameSource(&v.Definition) && other.contract.equal(inherited) {
 			v.ID, v.Definition = other.ID, other.Definition
 			break
 		}
@@ -97,7 +150,7 @@ func (c *Catalog) completeImport(v *Version, n *candidate, r Registration) error
 	v.ID, v.Number = r.ID, cmp.Or(max(r.Version, 0), v.Number)
 	v.Metadata, v.RuleSet = n.contract.encode()
 	if other := newest(c.byID[v.ID], true); other != nil {
-		s := search{catalog: c, candidate: n, contracts: []contract{n.contract.or(other.contract)}}
+		s := search{catalog: c, candidate: n, reach: reachNear, contracts: []contract{n.contract.or(other.contract)}}
 		if s.among([]*stored{other}) == nil {
 			return Errorf(NotPermitted, "The ID %d belongs to another schema, version %d of the subject %q.", v.ID, other.Number, other.Subject)
 		}

@@ -3,7 +3,6 @@ package catalog
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -14,6 +13,17 @@ type ruleSet struct {
 	Domain    []rule `json:"domainRules,omitempty"`
 	Encoding  []rule `json:"encodingRules,omitempty"`
 	EnableAt  string `json:"enableAt,omitempty"` // from clients after 8.1
+	unknown   unknownFields
+}
+
+func (s *ruleSet) UnmarshalJSON(text []byte) error {
+	type known ruleSet
+	return s.unknown.decode(text, (*known)(s))
+}
+
+func (s ruleSet) MarshalJSON() ([]byte, error) {
+	type known ruleSet
+	return s.unknown.encode(known(s)), nil
 }
 
 type rule struct {
@@ -28,6 +38,17 @@ type rule struct {
 	OnSuccess string            `json:"onSuccess,omitempty"`
 	OnFailure string            `json:"onFailure,omitempty"`
 	Disabled  bool              `json:"disabled"`
+	unknown   unknownFields
+}
+
+func (r *rule) UnmarshalJSON(text []byte) error {
+	type known rule
+	return r.unknown.decode(text, (*known)(r))
+}
+
+func (r rule) MarshalJSON() ([]byte, error) {
+	type known rule
+	return r.unknown.encode(known(r)), nil
 }
 
 // all returns the rules in the order of their phases. The set may be nil.
@@ -49,28 +70,21 @@ func (s *ruleSet) setDefaults() {
 	}
 }
 
-var ruleName = regexp.MustCompile(`^[\pL_][\pL\p{Nd}_-]*$`)
-
-const ruleNameMaxBytes = 256
-
+// check refuses a rule that no serializer would run as it is meant.
 func (s *ruleSet) check() error {
-	seen := map[string]bool{}
 	for i, r := range s.all() {
 		modes := []string{"WRITEREAD", "WRITE", "READ"}
 		if i < len(s.Migration) {
 			modes = []string{"UPDOWN", "UPGRADE", "DOWNGRADE"}
 		}
 		switch {
-		case seen[r.Name] || len(r.Name) > ruleNameMaxBytes || !ruleName.MatchString(r.Name):
-			return fmt.Errorf("each rule needs its own name of up to %d letters, digits, _ and -, unlike %q", ruleNameMaxBytes, r.Name)
 		case r.Type == "" || r.Kind != "TRANSFORM" && r.Kind != "CONDITION":
-			return fmt.Errorf("the rule %s needs a type, and the kind TRANSFORM or CONDITION", r.Name)
+			return fmt.Errorf("the rule %q needs a type, and the kind TRANSFORM or CONDITION", r.Name)
 		case !slices.Contains(modes, r.Mode):
-			return fmt.Errorf("the rule %s needs one of the modes %v", r.Name, modes)
+			return fmt.Errorf("the rule %q needs one of the modes %v", r.Name, modes)
 		case r.Mode != modes[0] && strings.Contains(r.OnSuccess+r.OnFailure, ","):
-			return fmt.Errorf("the rule %s has an action for each direction, which needs the mode %s", r.Name, modes[0])
+			return fmt.Errorf("the rule %q has an action for each direction, which needs the mode %s", r.Name, modes[0])
 		}
-		seen[r.Name] = true
 	}
 	return nil
 }
@@ -83,7 +97,13 @@ func (s *ruleSet) overlay(top *ruleSet) *ruleSet {
 		}
 		return append(slices.DeleteFunc(slices.Clone(bottom), func(r rule) bool { return replaced[r.Name] }), top...)
 	}
-	return &ruleSet{phase(s.Migration, top.Migration), phase(s.Domain, top.Domain), phase(s.Encoding, top.Encoding), cmp.Or(top.EnableAt, s.EnableAt)}
+	return &ruleSet{
+		Migration: phase(s.Migration, top.Migration),
+		Domain:    phase(s.Domain, top.Domain),
+		Encoding:  phase(s.Encoding, top.Encoding),
+		EnableAt:  cmp.Or(top.EnableAt, s.EnableAt),
+		unknown:   overlayMap(s.unknown, top.unknown),
+	}
 }
 
 // HasRule reports whether the definition has a rule of a type, such as ENCRYPT.

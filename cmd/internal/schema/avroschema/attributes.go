@@ -31,7 +31,7 @@ func (b *builder) attributes(node members, reserved []string, at place) (a attri
 		a.doc = doc
 	}
 	aliases, ok := stringList(node.get("aliases"))
-	if b.strict && !ok && node.has("aliases") {
+	if b.strict && !ok && b.isSet(node, "aliases") {
 		return a, at.errorf(`"aliases" must be an array of strings`)
 	}
 	for _, alias := range aliases {
@@ -43,6 +43,11 @@ func (b *builder) attributes(node members, reserved []string, at place) (a attri
 	return a, nil
 }
 
+// isSet takes null for a missing attribute, because some generators write it so. Java's Avro does not.
+func (b *builder) isSet(node members, attribute string) bool {
+	return node.get(attribute) != nil || b.asJava && node.has(attribute)
+}
+
 func (b *builder) fieldAttributes(node members, s *shape, at place) (attributes, error) {
 	a, err := b.attributes(node, fieldReserved, at)
 	if err != nil {
@@ -52,14 +57,14 @@ func (b *builder) fieldAttributes(node members, s *shape, at place) (attributes,
 	switch order := strings.ToLower(order); {
 	case order == "descending", order == "ignore":
 		a.order = order
-	case b.strict && order != "ascending" && node.has("order"):
+	case b.strict && order != "ascending" && b.isSet(node, "order"):
 		return a, at.errorf(`"order" must be ascending, descending or ignore`)
 	}
 	a.hasDefault, a.defaultValue = node.has("default"), node.get("default")
 	if text, quoted := a.defaultValue.(string); quoted && s.isFloat() {
 		if f, ok := parseJavaDouble(text); ok {
 			a.defaultValue = javaFloat(f, 64)
-		} else if b.strict {
+		} else if b.asJava {
 			return a, at.errorf("the default %.200q is not a number", text)
 		}
 	}

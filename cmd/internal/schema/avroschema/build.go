@@ -17,7 +17,8 @@ type builder struct {
 	conflict    bool // whether the build failed because two definitions of a name differ
 
 	// Of the current source:
-	strict  bool
+	strict  bool // whether it must be valid
+	asJava  bool // whether Java's Avro must accept it too
 	own     map[string]*shape
 	forward map[string]*shape // types that are used, but not defined yet
 }
@@ -34,13 +35,16 @@ func (p place) child(name string) place { return place{p.to(name), p.namespace} 
 func (b *builder) build(sources []schema.Source, texts []string, rigor schema.Rigor) (_ *parsed, err error) {
 	b.referenced = map[string]*shape{}
 	roots, last := make([]*shape, len(texts)), len(texts)-1
+	referenced := 0
 	for i, text := range texts {
-		b.strict = rigor == schema.Strict && i == last
+		referenced = len(b.definitions)
+		b.strict = rigor != schema.Lenient && i == last
+		b.asJava = rigor == schema.Strict && i == last
 		if roots[i], err = b.source(text); err != nil {
 			return nil, inSource(sources, i, err)
 		}
 	}
-	return &parsed{sources, roots[last], roots[:last], b.definitions, b.shadowing}, nil
+	return &parsed{sources, roots[last], roots[:last], b.definitions, referenced, b.shadowing}, nil
 }
 
 // source returns the shape of a text, and keeps its named types for later sources.
@@ -101,7 +105,7 @@ func (b *builder) byName(name string, at place) (*shape, error) {
 	}
 	full := join(split(name, at.namespace))
 	if s := cmp.Or(b.own[full], b.referenced[full], b.forward[full], b.own[name], b.referenced[name]); s != nil {
-		if b.strict && s.name != full && !s.complete {
+		if b.asJava && s.name != full && !s.complete {
 			return nil, at.errorf("the type %s needs a namespace, because it contains itself within the namespace %s", name, at.namespace)
 		}
 		return s, nil
@@ -120,7 +124,7 @@ func (b *builder) collection(kind, property string, node members, at place) (*sh
 	}
 	s := unnamed(kind, node)
 	err := s.checkIntegers(at.path)
-	if b.strict && err != nil {
+	if b.asJava && err != nil {
 		return nil, err
 	}
 	s.items, err = b.shape(node.get(property), at.child(anyItem))

@@ -50,6 +50,8 @@ func (b *builder) define(simple string, node members, at place) (*shape, error) 
 		return nil, at.errorf("%s is the name of a primitive type", name)
 	case own != nil && (b.shadowing || !own.complete):
 		return nil, at.errorf("the type %s is defined twice", name)
+	case b.strict && b.shadowing && b.referenced[name] != nil:
+		return nil, at.errorf("the type %s is already defined in a reference", name)
 	}
 	s, err := newType(name, at)
 	s = cmp.Or(b.forward[name], s)
@@ -137,7 +139,7 @@ func (b *builder) record(s *shape, node members, at place) error {
 	if !ok {
 		return at.errorf(`the %s needs "fields", an array`, s)
 	}
-	if err := s.checkIntegers(at.path); b.strict && err != nil {
+	if err := s.checkIntegers(at.path); b.asJava && err != nil {
 		return err
 	}
 	s.fields = make([]field, 0, len(fields))

@@ -9,7 +9,14 @@ import (
 )
 
 // normalized follows the parameter "normalize" of Confluent's registry.
-var normalized = style{normalizes: true, ofType: normalizedType, ofField: normalizedField}
+var normalized = style{normalizes: true, adopts: true, ofType: normalizedType, ofField: normalizedField}
+
+// normalizedWithoutLoss keeps the names and defaults, because a reader needs them for the data of other versions.
+var normalizedWithoutLoss = style{normalizes: true, ofType: normalizedType, ofField: func(f field) attributes {
+	a := normalizedField(f)
+	a.hasDefault = f.hasDefault
+	return a
+}}
 
 func normalizedType(s *shape) attributes {
 	a, first := s.attributes, s.logicalProperties()

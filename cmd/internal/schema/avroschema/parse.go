@@ -22,13 +22,14 @@ type parsed struct {
 	root           *shape
 	referenceRoots []*shape // the outermost type of each reference
 	definitions    []*shape // the named types of all sources
+	referenced     int      // how many of the definitions come from the references
 	conflicting    bool     // whether two sources define a name differently
 }
 
 // Parse parses the last of the sources. A name may be defined several times, if the definitions are equal.
 //
-// Lenient also accepts sources that define a name differently. The name then means a source's own definition, or else
-// the first one.
+// Lenient also accepts sources that define a name differently, and Standard accepts references that do. The name then
+// means a source's own definition, or else the first one.
 func Parse(sources []schema.Source, rigor schema.Rigor) (schema.Schema, error) {
 	p, err := parseSources(slices.Clone(sources), rigor)
 	if err != nil {
@@ -50,12 +51,12 @@ func parseSources(sources []schema.Source, rigor schema.Rigor) (p *parsed, err e
 		}
 	}
 	end := len(strings.TrimRight(texts[last], " \t\r\n"))
-	if rigor == schema.Strict && sources[last].Text[end:] != texts[last][end:] {
+	if rigor != schema.Lenient && sources[last].Text[end:] != texts[last][end:] {
 		return nil, errors.New("a comment must not follow the schema")
 	}
 	b := &builder{}
 	p, err = b.build(sources, texts, rigor)
-	if b.conflict && rigor == schema.Lenient {
+	if b.conflict && rigor != schema.Strict {
 		return (&builder{shadowing: true}).build(sources, texts, rigor)
 	}
 	return p, err

@@ -24,8 +24,13 @@ var promotions = map[string][]string{
 
 // resolve applies the section "Schema Resolution" of the specification. A problem within a named type is reported
 // once, with the shortest path through records.
-func resolve(reader, writer *shape) comparison {
-	c := comparison{seen: map[pair]bool{}}
+func resolve(reader, writer *shape) (c comparison) {
+	c.run(reader, writer)
+	return c
+}
+
+func (c *comparison) run(reader, writer *shape) {
+	c.seen = map[pair]bool{}
 	c.compare(reader, writer, nil)
 	for len(c.records) > 0 && c.step(1) {
 		next := c.records[0]
@@ -35,7 +40,6 @@ func resolve(reader, writer *shape) comparison {
 	if c.steps > comparisonStepsMax {
 		c.report(nil, tooComplex)
 	}
-	return c
 }
 
 type pair struct{ reader, writer *shape }
@@ -46,6 +50,9 @@ type placedPair struct {
 }
 
 type comparison struct {
+	// asSpecified is set to depart from Confluent's registry, which drops the leading dot of an alias.
+	asSpecified bool
+
 	seen     map[pair]bool // of named types
 	records  []placedPair  // whose fields are still to be compared
 	steps    int
@@ -108,12 +115,12 @@ func (c *comparison) branchFor(union, writer *shape) *shape {
 
 func (c *comparison) matches(reader, writer *shape) bool {
 	c.step(1 + len(reader.aliases))
-	return reader.matches(writer)
+	return reader.matches(writer, c.asSpecified)
 }
 
-// matches compares the kinds and names of two types that are not unions. As in Java's Avro, a type in a namespace cannot
-// have an alias without one.
-func (s *shape) matches(writer *shape) bool {
+// matches compares the kinds and names of two types that are not unions. For Confluent's registry, a type in a namespace
+// cannot have an alias without one. The specification writes such an alias with a leading dot.
+func (s *shape) matches(writer *shape, asSpecified bool) bool {
 	if s.kind != writer.kind {
 		return slices.Contains(promotions[writer.kind], s.kind)
 	}
@@ -122,7 +129,7 @@ func (s *shape) matches(writer *shape) bool {
 	switch {
 	case name == writerName:
 		return true
-	case namespace != "" && writerSpace == "":
+	case namespace != "" && writerSpace == "" && !asSpecified:
 		return false
 	}
 	return slices.ContainsFunc(s.aliases, func(alias string) bool {
@@ -158,7 +165,9 @@ func (c *comparison) fields(reader, writer *shape, at *path) {
 		if !c.step(1 + len(f.aliases)) {
 			return
 		}
-		if written := writer.fieldsFor(f); len(written) > 0 {
+		if c.asSpecified && writer.isAmbiguousFor(f) {
+			c.report(at.to(f.name), "the name and the aliases of the reader's field match several fields of the writer")
+		} else if written := writer.fieldsFor(f); len(written) > 0 {
 			c.compare(f.shape, written[0], at.to(f.name))
 		} else if !f.hasDefault {
 			c.report(at.to(f.name), "the reader's field has no default, and the writer lacks it")
@@ -176,6 +185,13 @@ func (s *shape) fieldsFor(reader field) (types []*shape) {
 		}
 	}
 	return types
+}
+
+// isAmbiguousFor reports whether a reader's field matches several fields of a writer's record. Readers then fail, or
+// fill the field from the wrong one. An alias that repeats the field's own name does no harm.
+func (s *shape) isAmbiguousFor(reader field) bool {
+	reader.aliases = slices.DeleteFunc(slices.Clone(reader.aliases), func(alias string) bool { return alias == reader.name })
+	return len(s.fieldsFor(reader)) > 1
 }
 
 func (c *comparison) symbols(reader, writer *shape, at *path) {

@@ -15,11 +15,22 @@ import (
 // In rare cases that text would mean another schema, for example if two references give a name different definitions.
 // Text then returns the source unchanged.
 func (p *parsed) Text(normalize bool) string {
-	style := asGiven
 	if normalize {
-		style = normalized
+		return p.text(normalized)
 	}
-	text, last := style.print(p.root, p.referenceRoots...), len(p.sources)-1
+	return p.text(asGiven)
+}
+
+// Stored is like Text, but normalizing drops no default and changes no name.
+func (p *parsed) Stored(normalize bool) string {
+	if normalize {
+		return p.text(normalizedWithoutLoss)
+	}
+	return p.text(asGiven)
+}
+
+func (p *parsed) text(st style) string {
+	text, last := st.print(p.root, p.referenceRoots...), len(p.sources)-1
 	if given := p.sources[last].Text; text != given && p.checkPrinted(text, p.sources[:last]) != nil {
 		return given
 	}
@@ -63,8 +74,10 @@ type style struct {
 	compared bool
 	// anonymous leaves out the names of types.
 	anonymous bool
-	// normalizes sorts aliases, and moves a type without a namespace into the enclosing one, as Confluent does.
+	// normalizes sorts aliases.
 	normalizes bool
+	// adopts moves a type without a namespace into the enclosing one, as Confluent's normalizing does.
+	adopts bool
 }
 
 var asGiven = style{
@@ -132,7 +145,7 @@ func (p printer) definition(s *shape, enclosing string) (m members) {
 	switch {
 	case p.anonymous:
 		namespace, simple = "", ""
-	case p.normalizes && namespace == "":
+	case p.adopts && namespace == "":
 		namespace = enclosing
 	}
 	m.add("type", kind)

@@ -39,6 +39,31 @@ func (p *parsed) CheckNormalizable() error {
 	return nil
 }
 
+var (
+	// Java's Avro has long allowed all letters, so Kafka Connect writes them for the columns of a database.
+	usualName = regexp.MustCompile(`^[\pL_][\pL\p{Nd}_]*$`)
+	// It has long left namespaces unchecked. Connectors put the names of servers and topics in them, and reflection puts
+	// a $ after an enclosing class.
+	usualNamespace = regexp.MustCompile(`^([\pL\p{Nd}_$-]+(\.[\pL\p{Nd}_$-]+)*)?$`)
+)
+
+// CheckStorable demands only names that Avro's libraries write. An invalid default is a risk where a reader needs it.
+func (p *parsed) CheckStorable() error {
+	own := p.definitions[p.referenced:]
+	for _, s := range own {
+		namespace, simple := split(s.name, "")
+		if !usualNamespace.MatchString(namespace) {
+			return fmt.Errorf("the %s cannot be normalized: %.200q is not a valid namespace", s, namespace)
+		}
+		for _, name := range append([]string{simple}, s.names...) {
+			if !usualName.MatchString(name) {
+				return fmt.Errorf("the %s cannot be normalized: %.200q is not a valid name: use letters, digits and _, and no digit first", s, name)
+			}
+		}
+	}
+	return nil
+}
+
 func (f field) checkNormalizable() error {
 	if f.shape.kind == "union" && len(f.shape.branches) == 0 {
 		return f.at.errorf("the union is empty")

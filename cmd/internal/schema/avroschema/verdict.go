@@ -20,6 +20,17 @@ func (p *parsed) Problems(writer schema.Schema) []schema.Problem {
 	return resolve(p.root, w.root).problems
 }
 
+// Reads applies the specification's schema resolution, and fails for any risk.
+func (p *parsed) Reads(writer schema.Schema) bool {
+	w, ok := writer.(*parsed)
+	if !ok {
+		return false
+	}
+	c := comparison{asSpecified: true}
+	c.run(p.root, w.root)
+	return len(c.problems) == 0 && len(c.risks) == 0
+}
+
 // Risks returns the changes that Confluent's registry accepts, although a reader fails on them or gets other values.
 func (p *parsed) Risks(writer schema.Schema) []schema.Problem {
 	w, ok := writer.(*parsed)
@@ -67,7 +78,7 @@ func (v *verdict) reads(reader, writer *shape, at *path) bool {
 		return !slices.ContainsFunc(writer.branches, func(branch *shape) bool { return !v.reads(reader, branch, at) })
 	case reader.kind == "union":
 		return v.anyBranchReads(reader, writer, at)
-	case !reader.matches(writer):
+	case !reader.matches(writer, false):
 		return false
 	case reader.items != nil:
 		return v.reads(reader.items, writer.items, at.to(anyItem))

@@ -37,7 +37,10 @@ func (ps *problems) add(more problems) {
 // If warn is set, it reports the first case, and the second one if the reader adds alternatives.
 type comparison struct {
 	equality
-	warn    bool
+	warn bool
+	// checksNewOneOf reports the second case where the writer has no oneOf.
+	checksNewOneOf bool
+
 	answers map[question]*answer
 	// proven lists the questions without problems, in the order of their answers.
 	proven []question
@@ -54,8 +57,10 @@ type answer struct {
 	used     bool
 }
 
-func compare(reader, writer *node, warn bool) []schema.Problem {
-	c := &comparison{equality: equality{new(meter), map[pair]bool{}}, warn: warn, answers: map[question]*answer{}}
+func (c *comparison) run(reader, writer *node) []schema.Problem {
+	c.equality = equality{new(meter), map[pair]bool{}}
+	c.answers = map[question]*answer{}
+
 	found := slices.Clone(c.covers(reader, c.narrow(anyValue, writer)))
 	if c.exhausted() {
 		found = problem("%s, because the combinations of $ref, allOf, anyOf and oneOf take too much work to compare", undecided)

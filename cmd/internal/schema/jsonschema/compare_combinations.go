@@ -8,7 +8,8 @@ func (c *comparison) coversCombinations(r *node, w written) (found problems) {
 	}
 	found.add(c.coversChoice("anyOf", r.anyOf, w))
 	found.add(c.coversChoice("oneOf", r.oneOf, w))
-	if c.warn && c.addsOverlap(r.oneOf, w) {
+	checksOverlap := c.warn || c.checksNewOneOf && !w.has(func(n *node) bool { return len(n.oneOf) > 0 })
+	if checksOverlap && c.addsOverlap(r.oneOf, w) {
 		found.add(problem("the reader's oneOf has more alternatives, and refuses a value that fits two of them: use anyOf, or tell them apart"))
 	}
 	if r.not != nil && !c.excludes(w, r.not) {
@@ -36,14 +37,17 @@ func (c *comparison) addsOverlap(branches []*node, w written) bool {
 	return false
 }
 
-// isEmpty reports whether it is certain that no value fits, for its type, its enum or a required property.
+// isEmpty reports whether it is certain that no value fits, for its type, its enum or a required property. Unless the
+// comparison warns, a property with a default counts as required, because pydantic writes the tag of a union so.
 func (c *comparison) isEmpty(w written) bool {
 	hasNoValue := func(w written) bool {
 		values, finite := w.candidates()
 		return finite && c.spend(len(values)) && !slices.ContainsFunc(values, func(value any) bool { return c.mayAllow(w, value) })
 	}
 	return hasNoValue(w) || w.kinds == kindObject && w.has(func(n *node) bool {
-		return slices.ContainsFunc(n.required, func(name string) bool { return c.spend(len(w.nodes)) && hasNoValue(c.property(w, name)) })
+		conflicts := func(name string) bool { return c.spend(len(w.nodes)) && hasNoValue(c.property(w, name)) }
+		defaultConflicts := func(m member) bool { return c.spend(1) && m.schema.hasDefault && conflicts(m.name) }
+		return slices.ContainsFunc(n.required, conflicts) || !c.warn && slices.ContainsFunc(n.properties, defaultConflicts)
 	})
 }
 

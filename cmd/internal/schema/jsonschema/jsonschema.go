@@ -1,8 +1,8 @@
 // Package jsonschema implements JSON Schema in the drafts 4, 6, 7, 2019-09 and 2020-12.
 //
-// A schema has two forms. Its graph of nodes has the meaning that the specification gives it, and serves to validate data
-// and to find risks. Its outline has the structure that Confluent's registry sees, and decides whether the schema is
-// accepted and compatible. All walks count their steps, because a few references can stand for exponential work.
+// A schema has two forms. Its graph of nodes has the meaning that the specification gives it, and serves to validate data,
+// to prove that a change is safe and to find risks. Its outline has the structure that Confluent's registry sees, and gives
+// that registry's verdicts. All walks count their steps, because a few references can stand for exponential work.
 package jsonschema
 
 import (
@@ -49,10 +49,14 @@ func Parse(sources []schema.Source, rigor schema.Rigor) (schema.Schema, error) {
 		root:       sync.OnceValues(func() (*node, error) { return buildGraph(own) }),
 		outline:    sync.OnceValues(func() (*outline, error) { return buildOutline(own) }),
 	}
-	if rigor == schema.Strict {
-		if _, err := p.outline(); err != nil {
-			return nil, err
-		}
+	switch rigor {
+	case schema.Strict:
+		_, err = p.outline()
+	case schema.Standard:
+		err = checkStandard(own)
+	}
+	if err != nil {
+		return nil, err
 	}
 	return p, nil
 }
@@ -63,6 +67,9 @@ func (p *parsed) Text(normalize bool) string {
 	}
 	return canonical(p.text, true)
 }
+
+// Stored is Text, which loses nothing.
+func (p *parsed) Stored(normalize bool) string { return p.Text(normalize) }
 
 // LookupKey is equal for schemas that have the same Text, and the same Text in each reference that they use.
 func (p *parsed) LookupKey() string {
@@ -83,6 +90,9 @@ func (p *parsed) LookupKey() string {
 
 // CheckNormalizable never fails, because normalizing only sorts names.
 func (p *parsed) CheckNormalizable() error { return nil }
+
+// CheckStorable never fails either.
+func (p *parsed) CheckStorable() error { return nil }
 
 // Format returns the text for the parameter "format" of the registry's API. A JSON schema has only the default format.
 func (p *parsed) Format(name string) (string, error) {
@@ -112,10 +122,20 @@ func (p *parsed) Problems(writer schema.Schema) []schema.Problem {
 	return p.compareMeaning(w, false)
 }
 
-// Risks says why this schema may refuse data of a writer with which it has no Problems.
+// Reads reports whether this schema allows every document that the writer allows. It has the exceptions of a comparison,
+// but a oneOf that the writer lacks must not have overlapping alternatives.
+func (p *parsed) Reads(writer schema.Schema) bool {
+	w, ok := writer.(*parsed)
+	return ok && len(p.compareWith(w, comparison{checksNewOneOf: true})) == 0
+}
+
+// Risks says why this schema may refuse data of a writer that the registry accepts.
 func (p *parsed) Risks(writer schema.Schema) []schema.Problem {
 	w, ok := writer.(*parsed)
-	if !ok || p.sameSources(w) || len(p.Problems(w)) > 0 {
+	if !ok || p.sameSources(w) {
+		return nil
+	}
+	if len(p.Problems(w)) > 0 && !p.Reads(w) {
 		return nil
 	}
 	return p.compareMeaning(w, true)
@@ -126,6 +146,10 @@ func (p *parsed) sameSources(w *parsed) bool {
 }
 
 func (p *parsed) compareMeaning(w *parsed, warn bool) []schema.Problem {
+	return p.compareWith(w, comparison{warn: warn})
+}
+
+func (p *parsed) compareWith(w *parsed, c comparison) []schema.Problem {
 	readerRoot, err := p.root()
 	if err != nil {
 		return []schema.Problem{{Path: "/", Reason: undecided + " for the reader's schema: " + err.Error()}}
@@ -134,7 +158,7 @@ func (p *parsed) compareMeaning(w *parsed, warn bool) []schema.Problem {
 	if err != nil {
 		return []schema.Problem{{Path: "/", Reason: undecided + " for the writer's schema: " + err.Error()}}
 	}
-	return compare(readerRoot, writerRoot, warn)
+	return c.run(readerRoot, writerRoot)
 }
 
 // ToJSON does not validate a document against its schema, because it is readable either way.

@@ -19,9 +19,10 @@ const (
 type pattern struct {
 	text   string
 	digest [sha256.Size]byte // of the text, to compare it in constant time
-	// regexp is nil if there is a failure.
-	regexp  *regexp.Regexp
-	failure string
+	// regexp is nil if there is a failure. malformed means that the engines of other languages would fail too.
+	regexp    *regexp.Regexp
+	failure   string
+	malformed bool
 	// prefix is the start of every text that matches.
 	prefix       string
 	instructions int
@@ -42,6 +43,7 @@ func (ps *patterns) compile(text string) *pattern {
 		p.failure = err.Error()
 		if cause, ok := errors.AsType[*syntax.Error](err); ok {
 			p.failure = cause.Code.String()
+			p.malformed = isMalformed(text, cause.Code)
 		}
 	}
 	if ps.byText == nil {
@@ -102,6 +104,15 @@ func instructions(tree *syntax.Regexp) int {
 		size *= max(tree.Min, tree.Max, 1)
 	}
 	return size
+}
+
+// isMalformed recognizes unbalanced brackets. JavaScript has the classes [] and [^], which Go takes to be unfinished.
+func isMalformed(text string, code syntax.ErrorCode) bool {
+	switch code {
+	case syntax.ErrMissingBracket, syntax.ErrMissingParen, syntax.ErrUnexpectedParen, syntax.ErrTrailingBackslash:
+		return !strings.Contains(text, "[]") && !strings.Contains(text, "[^]")
+	}
+	return false
 }
 
 // withGoEscapes turns \u00e9 into \x{00e9}.

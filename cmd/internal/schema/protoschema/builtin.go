@@ -61,7 +61,7 @@ var builtInSymbols = sync.OnceValue(func() symbols {
 	}
 	for file := range protoregistry.GlobalFiles.RangeFiles {
 		if strings.HasPrefix(file.Path(), "google/protobuf/") {
-			all.addFile(treeOfDescriptor(protodesc.ToFileDescriptorProto(file)))
+			all.addFile(descriptorReader{}.file(protodesc.ToFileDescriptorProto(file)))
 		}
 	}
 	return all

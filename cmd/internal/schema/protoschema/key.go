@@ -17,11 +17,52 @@ var _ schema.Indexed = (*Schema)(nil)
 
 // LookupKey is equal for the spellings of a schema that give each message the same indexes and the same encoding,
 // such as a .proto file and the descriptor of its generated class. It is not stable across releases.
-func (s *Schema) LookupKey() string { return s.key(false) }
+func (s *Schema) LookupKey() string { return s.key(s.messageIndexes(s.tree, false)) }
 
 // NormalizedLookupKey is the LookupKey of a request that asks for normalizing. It has the message indexes of
 // Text(true). Compare it with the LookupKey of a stored schema, whose indexes are always those of its own text.
-func (s *Schema) NormalizedLookupKey() string { return s.key(!s.countsEntries) }
+func (s *Schema) NormalizedLookupKey() string {
+	return s.key(s.messageIndexes(s.tree, !s.countsEntries))
+}
+
+// TopLevelKey is equal for a .proto file and the descriptor of its generated class, even if a nested message follows a map.
+func (s *Schema) TopLevelKey() string { return s.key(s.messageNames(s.tree)) }
+
+// OrderKey leaves out what printing changes: the places of oneofs and groups among the fields, and of public imports among
+// the others. It also leaves out the order of nested messages, which the other keys cover.
+func (s *Schema) OrderKey() string {
+	if s.unusable != nil {
+		return ""
+	}
+	file := proto.CloneOf(s.canonical)
+	if len(file.PublicDependency)+len(file.WeakDependency) > 0 {
+		sortImports(file)
+	}
+	for _, element := range elements(file) {
+		takeUninterpreted(element)
+		dropEmptyOptions(element)
+		if m, ok := element.(*descriptorpb.DescriptorProto); ok {
+			sortBy(m.Field, printedPlace)
+			renumberOneofs(m)
+			sortBy(m.NestedType, (*descriptorpb.DescriptorProto).GetName)
+			sortExtensions(m.Extension)
+		}
+	}
+	sortExtensions(file.Extension) // a descriptor is printed with one block for each extended message
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(serialize(file))))
+}
+
+// printedPlace orders the fields of a message as the printer does.
+func printedPlace(field *descriptorpb.FieldDescriptorProto) int {
+	group := 0
+	if isGroup(field) {
+		group = 1
+	}
+	if inOneof(field) {
+		return 2 + 2*int(field.GetOneofIndex()) + group
+	}
+	return group
+}
 
 // NormalizingMovesMessages says whether a message has other indexes in Text(true) than in Text(false). Such a schema may
 // be normalized only if its serializer has asked for that, because only then does it write the new indexes.
@@ -42,9 +83,20 @@ func (s *Schema) messageIndexes(parent *decl, skipEntries bool) (indexes []strin
 	return indexes
 }
 
-func (s *Schema) key(skipEntries bool) string {
+// messageNames lists the messages that can be the type of a record, in their order.
+func (s *Schema) messageNames(parent *decl) (names []string) {
+	for _, m := range parent.all(kindMessage) {
+		if m.asMap == nil && !s.files.groups[m.scope] {
+			names = append(names, m.scope)
+			names = append(names, s.messageNames(m)...)
+		}
+	}
+	return names
+}
+
+func (s *Schema) key(messages []string) string {
 	hash := sha256.New()
-	fmt.Fprintln(hash, s.messageIndexes(s.tree, skipEntries))
+	fmt.Fprintln(hash, messages)
 	for _, path := range slices.Sorted(maps.Keys(s.files.references)) {
 		fmt.Fprintf(hash, "%q %x\n", path, s.files.references[path])
 	}

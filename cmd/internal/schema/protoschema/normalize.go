@@ -16,7 +16,9 @@ type normalizer struct {
 	symbols symbols
 	// keepEntries leaves the entry types of maps declared.
 	keepEntries bool
-	nameBytes   int
+	// lossless keeps what has a meaning: the digits of a number, an enum's first value, and the order of its aliases.
+	lossless  bool
+	nameBytes int
 	// err is the first type that is not defined, or a limit.
 	err error
 }
@@ -45,17 +47,22 @@ func (n *normalizer) decl(source *decl) *decl {
 			d.add(n.decl(child))
 		}
 	}
-	d.children = arranged(&d)
+	d.children = n.arranged(&d)
 	return &d
 }
 
 // arranged returns the children of a declaration in their normal order.
-func arranged(d *decl) []*decl {
+func (n *normalizer) arranged(d *decl) []*decl {
 	numbered := d.all(kindField, kindGroup, kindEnumValue)
-	if d.kind == kindEnum {
+	switch {
+	case d.kind != kindEnum:
+		sortBy(numbered, numberOf)
+	case !n.lossless:
 		sortBy(numbered, nameOf)
+		sortBy(numbered, numberOf)
+	case len(numbered) > 0:
+		sortBy(numbered[1:], numberOf)
 	}
-	sortBy(numbered, numberOf)
 	oneofs := d.all(kindOneof)
 	for _, oneof := range oneofs {
 		if fields := oneof.all(kindField, kindGroup); len(fields) > 0 {
@@ -214,7 +221,19 @@ func (n *normalizer) value(scope string, v value) value {
 		sortBy(members, func(m member) string { return m.name })
 		return members
 	}
-	return scalar(normalNumber(string(v.(scalar))))
+	written := string(v.(scalar))
+	normal := normalNumber(written)
+	if n.lossless && isRounded(written, normal) {
+		return v
+	}
+	return scalar(normal)
+}
+
+func isRounded(written, normal string) bool {
+	_, isInteger := new(big.Int).SetString(written, 0)
+	before, _ := strconv.ParseFloat(written, 64) // 0 for a word or a string, which normalizing leaves alone
+	after, _ := strconv.ParseFloat(normal, 64)
+	return !isInteger && before != after
 }
 
 // normalNumber writes a number in decimal, with at most three digits after the point, and leaves other scalars alone.

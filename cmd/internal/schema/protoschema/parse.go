@@ -38,6 +38,8 @@ type Schema struct {
 	references       []schema.Source
 	tree             *decl
 	text, normalized string
+	// source is what the tree was made from.
+	source *sourceFile
 	// countsEntries says that normalizing must keep the entry types of maps, because the serializer counts them anyway.
 	countsEntries bool
 
@@ -51,6 +53,9 @@ type Schema struct {
 func Parse(sources []schema.Source, rigor schema.Rigor) (schema.Schema, error) {
 	if len(sources) == 0 {
 		return nil, errors.New("there is no schema")
+	}
+	if rigor == schema.Standard {
+		rigor = schema.Strict // Confluent's rules refuse no valid file
 	}
 	references, text := sources[:len(sources)-1], sources[len(sources)-1].Text
 	s, err := compile(references, text)
@@ -80,6 +85,10 @@ func compile(references []schema.Source, text string) (*Schema, error) {
 		return nil, err
 	}
 	s.tree = source.tree
+	s.source = source
+	if source.exactTree != nil {
+		symbols{}.addFile(source.exactTree) // sets the scopes
+	}
 	s.files.symbols.addFile(s.tree)
 	s.root, err = s.files.add(source.descriptor)
 	// Only linking checks that the names in a descriptor can be printed.
@@ -197,6 +206,9 @@ func (s *Schema) checkPrinted(text string, rigor schema.Rigor) error {
 
 // CheckNormalizable fails if Text(true) must not be stored, because it is too large or cannot be read again.
 func (s *Schema) CheckNormalizable() error { return s.checkPrinted(s.normalized, schema.Strict) }
+
+// CheckStorable is like CheckNormalizable for Stored(true).
+func (s *Schema) CheckStorable() error { return s.checkPrinted(s.Stored(true), schema.Strict) }
 
 // CheckUsable fails for a schema that Confluent's registry accepts although it is not valid Protobuf, such as one with
 // the same number for two fields. Such a schema has a text and can be compared, but converts no data.

@@ -119,10 +119,12 @@ func (p *printer) body(d *decl) {
 	p.write(" {")
 	section(p, 1, d.all(kindReserved), p.decl)
 	section(p, 1, d.options, p.optionStatement)
+	typesBefore, typesAfter := d.splitTypes()
+	section(p, 1, typesBefore, p.decl)
 	for _, k := range []kind{kindField, kindOneof, kindGroup, kindExtensions, kindExtend, kindMethod} {
 		section(p, 1, d.all(k), p.decl)
 	}
-	section(p, 1, d.all(kindMessage, kindEnum), p.decl)
+	section(p, 1, typesAfter, p.decl)
 	p.write("}")
 }
 

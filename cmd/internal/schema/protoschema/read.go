@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/bufbuild/protocompile/ast"
@@ -27,12 +28,17 @@ func fromBase64(text string) (data []byte, ok bool) {
 
 // sourceFile is a source that is within the limits. Its descriptor has the standard options interpreted, and is not linked.
 type sourceFile struct {
-	tree       *decl
+	tree *decl
+	// exactTree is set for a text with a string that Confluent's registry may misread. It has the strings of protoc.
+	exactTree  *decl
 	descriptor *descriptorpb.FileDescriptorProto
 	// binary says that the source is a descriptor, and ownName is the name of the file in it.
 	binary  bool
 	ownName string
 }
+
+// misreadEscape matches a byte beyond ASCII, and a Unicode escape.
+var misreadEscape = regexp.MustCompile(`\\([23][0-7]{2}|[xX][89a-fA-F]|[uU])`)
 
 func (f *files) read(source schema.Source) (_ *sourceFile, err error) {
 	var file *descriptorpb.FileDescriptorProto
@@ -52,9 +58,12 @@ func (f *files) read(source schema.Source) (_ *sourceFile, err error) {
 	result := &sourceFile{descriptor: file, binary: binary, ownName: file.GetName()}
 	file.Name = &source.Name
 	if binary {
-		result.tree = treeOfDescriptor(file)
+		result.tree = descriptorReader{}.file(file)
 	} else {
-		result.tree = treeOfText(text)
+		result.tree = textReader{file: text}.tree()
+		if misreadEscape.MatchString(source.Text) {
+			result.exactTree = textReader{file: text, exact: true}.tree()
+		}
 	}
 	for scope, element := range elements(file) {
 		field, _ := element.(*descriptorpb.FieldDescriptorProto)

@@ -21,15 +21,29 @@ func (s *Schema) Risks(writer schema.Schema) []schema.Problem {
 	case other.unusable != nil:
 		return []schema.Problem{{Path: "/", Reason: "the writer is not valid Protobuf: " + other.unusable.Error()}}
 	}
+	risks := s.compareEncodings(other)
+	for _, refused := range s.Problems(writer) {
+		risks = slices.DeleteFunc(risks, func(p schema.Problem) bool { return strings.HasPrefix(p.Path+"/", refused.Path+"/") })
+	}
+	return risks
+}
+
+// Reads reports whether this schema has the writer's package and messages, and decodes each of their fields that it has.
+func (s *Schema) Reads(writer schema.Schema) bool {
+	other, ok := writer.(*Schema)
+	if !ok || s.unusable != nil || other.unusable != nil {
+		return false
+	}
+	return s.recordFile().Package() == other.recordFile().Package() && len(s.compareEncodings(other)) == 0
+}
+
+func (s *Schema) compareEncodings(other *Schema) []schema.Problem {
 	c := comparison{reader: s.recordFile(), writer: other.recordFile(), seen: map[[2]protoreflect.MessageDescriptor]bool{}}
 	c.declarations(nil, c.reader.Messages(), c.writer.Messages())
 	for _, w := range other.files.extensions {
 		if r := s.files.extended[keyOf(w)]; r != nil && w.ContainingMessage().ParentFile().Package() != "google.protobuf" {
 			c.field(&path{name: "[" + string(r.FullName()) + "]"}, r, w)
 		}
-	}
-	for _, refused := range s.Problems(writer) {
-		c.problems = slices.DeleteFunc(c.problems, func(p schema.Problem) bool { return strings.HasPrefix(p.Path+"/", refused.Path+"/") })
 	}
 	return c.problems
 }

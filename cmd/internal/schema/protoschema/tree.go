@@ -43,6 +43,8 @@ type decl struct {
 	// fieldOptions has the options in the brackets of a group, which is both a field and a message.
 	fieldOptions []option
 	children     []*decl
+	// leading is the number of nested messages that are printed before the fields.
+	leading int
 
 	// symbols.add sets the rest.
 	file *decl

@@ -8,14 +8,19 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
+	"google.golang.org/protobuf/types/dynamicpb"
 )
 
 // descriptorReader turns a descriptor into declarations. The entry type of a map stays a message, and so keeps its index.
-type descriptorReader struct{ syntax string }
+type descriptorReader struct {
+	syntax string
+	// types has the definitions of custom options. Without it, they are dropped.
+	types *dynamicpb.Types
+}
 
-func treeOfDescriptor(file *descriptorpb.FileDescriptorProto) *decl {
-	r := descriptorReader{file.GetSyntax()}
-	root := &decl{kind: kindFile, name: file.GetPackage(), label: r.syntax, options: printedOptions(file, "file")}
+func (r descriptorReader) file(file *descriptorpb.FileDescriptorProto) *decl {
+	r.syntax = file.GetSyntax()
+	root := &decl{kind: kindFile, name: file.GetPackage(), label: r.syntax, options: r.options(file, "file")}
 	if r.syntax == "editions" {
 		root.label = strings.TrimPrefix(file.GetEdition().String(), "EDITION_")
 	}
@@ -27,12 +32,12 @@ func treeOfDescriptor(file *descriptorpb.FileDescriptorProto) *decl {
 			root.children[i].kind = kindPublic
 		}
 	}
-	r.types(root, file.MessageType, file.EnumType, file.Extension)
+	r.declare(root, file.MessageType, file.EnumType, file.Extension)
 	stream := map[bool]string{true: "stream"}
 	for _, s := range file.Service {
-		service := root.add(&decl{kind: kindService, name: s.GetName(), options: printedOptions(s, "")})
+		service := root.add(&decl{kind: kindService, name: s.GetName(), options: r.options(s, "")})
 		for _, m := range s.Method {
-			method := service.add(&decl{kind: kindMethod, name: m.GetName(), options: printedOptions(m, "")})
+			method := service.add(&decl{kind: kindMethod, name: m.GetName(), options: r.options(m, "")})
 			method.add(&decl{kind: kindField, label: stream[m.GetClientStreaming()], typeName: m.GetInputType()})
 			method.add(&decl{kind: kindField, label: stream[m.GetServerStreaming()], typeName: m.GetOutputType()})
 		}
@@ -40,16 +45,16 @@ func treeOfDescriptor(file *descriptorpb.FileDescriptorProto) *decl {
 	return root
 }
 
-func (r descriptorReader) types(
+func (r descriptorReader) declare(
 	parent *decl, messages []*descriptorpb.DescriptorProto, enums []*descriptorpb.EnumDescriptorProto, extensions []*descriptorpb.FieldDescriptorProto,
 ) {
 	for _, m := range messages {
 		parent.add(r.message(m))
 	}
 	for _, e := range enums {
-		enum := parent.add(&decl{kind: kindEnum, name: e.GetName(), options: printedOptions(e, "enum")})
+		enum := parent.add(&decl{kind: kindEnum, name: e.GetName(), options: r.options(e, "enum")})
 		for _, v := range e.Value {
-			enum.add(&decl{kind: kindEnumValue, name: v.GetName(), number: int64(v.GetNumber()), options: printedOptions(v, "enum_value")})
+			enum.add(&decl{kind: kindEnumValue, name: v.GetName(), number: int64(v.GetNumber()), options: r.options(v, "enum_value")})
 		}
 		for _, numbers := range e.ReservedRange {
 			enum.add(&decl{kind: kindReserved, spans: oneSpan(numbers.GetStart(), numbers.GetEnd())})
@@ -65,7 +70,7 @@ func (r descriptorReader) types(
 }
 
 func (r descriptorReader) message(m *descriptorpb.DescriptorProto) *decl {
-	d := &decl{kind: kindMessage, name: m.GetName(), options: printedOptions(m, "message")}
+	d := &decl{kind: kindMessage, name: m.GetName(), options: r.options(m, "message")}
 	alternatives := map[int32][]*decl{}
 	for _, field := range m.Field {
 		if inOneof(field) {
@@ -76,7 +81,7 @@ func (r descriptorReader) message(m *descriptorpb.DescriptorProto) *decl {
 	}
 	for i, oneof := range m.OneofDecl {
 		if fields := alternatives[int32(i)]; fields != nil {
-			d.add(&decl{kind: kindOneof, name: oneof.GetName(), options: printedOptions(oneof, ""), children: fields})
+			d.add(&decl{kind: kindOneof, name: oneof.GetName(), options: r.options(oneof, ""), children: fields})
 		}
 	}
 	for _, numbers := range m.ReservedRange {
@@ -84,9 +89,9 @@ func (r descriptorReader) message(m *descriptorpb.DescriptorProto) *decl {
 	}
 	r.reserveNames(d, m.ReservedName)
 	for _, numbers := range m.ExtensionRange {
-		d.add(&decl{kind: kindExtensions, spans: oneSpan(numbers.GetStart(), numbers.GetEnd()-1), options: printedOptions(numbers, "")})
+		d.add(&decl{kind: kindExtensions, spans: oneSpan(numbers.GetStart(), numbers.GetEnd()-1), options: r.options(numbers, "")})
 	}
-	r.types(d, m.NestedType, m.EnumType, m.Extension)
+	r.declare(d, m.NestedType, m.EnumType, m.Extension)
 	return d
 }
 
@@ -104,7 +109,7 @@ func (r descriptorReader) reserveNames(parent *decl, names []string) {
 }
 
 func (r descriptorReader) field(f *descriptorpb.FieldDescriptorProto) *decl {
-	d := &decl{kind: kindField, name: f.GetName(), typeName: f.GetTypeName(), number: int64(f.GetNumber()), options: printedOptions(f, "field")}
+	d := &decl{kind: kindField, name: f.GetName(), typeName: f.GetTypeName(), number: int64(f.GetNumber()), options: r.options(f, "field")}
 	if d.typeName == "" {
 		d.typeName = protoreflect.Kind(f.GetType()).String()
 	}
@@ -126,6 +131,10 @@ func (r descriptorReader) field(f *descriptorpb.FieldDescriptorProto) *decl {
 		d.options = append(d.options, option{name: "json_name", value: stringScalar(f.GetJsonName())})
 	}
 	return d
+}
+
+func (r descriptorReader) options(element proto.Message, prefix string) []option {
+	return append(printedOptions(element, prefix), r.customOptions(element)...)
 }
 
 // standardOptions are those that Confluent's registry keeps of a descriptor, in the order in which it prints them.

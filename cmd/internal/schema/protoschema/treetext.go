@@ -5,21 +5,26 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/bufbuild/protocompile/ast"
 )
 
 // textReader turns the syntax tree of .proto text into declarations.
-type textReader struct{ file *ast.FileNode }
+type textReader struct {
+	file *ast.FileNode
+	// exact reads the escapes in a string as protoc does, and not as Confluent's registry.
+	exact bool
+}
 
-func treeOfText(file *ast.FileNode) *decl {
-	root := &decl{kind: kindFile}
+func (r textReader) tree() *decl {
+	file, root := r.file, &decl{kind: kindFile}
 	if file.Syntax != nil {
 		root.label = file.Syntax.Syntax.AsString()
 	} else if file.Edition != nil {
 		root.label = file.Edition.Edition.AsString()
 	}
-	textReader{file}.fill(root, file)
+	r.fill(root, file)
 	return root
 }
 
@@ -152,9 +157,20 @@ func (r textReader) value(node ast.ValueNode) value {
 		}
 		return items
 	case ast.StringValueNode:
-		return stringScalar(r.tokens(n, unquote))
+		return r.stringValue(n)
 	}
 	return scalar(r.tokens(node, withoutPlus))
+}
+
+func (r textReader) stringValue(n ast.StringValueNode) scalar {
+	switch text := n.AsString(); {
+	case !r.exact:
+		return stringScalar(r.tokens(n, unquote))
+	case utf8.ValidString(text):
+		return stringScalar(text)
+	default:
+		return scalar(quote(text))
+	}
 }
 
 // tokens joins the converted tokens of a node, such as a sign and a number.
