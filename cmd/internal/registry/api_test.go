@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -79,10 +80,9 @@ func TestTheAPI(t *testing.T) {
 		{"PUT /config", `{"compatibility":"NONE","validateFields":true}`, 422, "not supported"},
 		{"GET /subjects/orders/versions/1?findTags=PII", "", 422, "findTags"},
 		{"DELETE /subjects/orders?permanent=yes", "", 422, "permanent"},
-		{"GET /schemas/ids/1?format=yaml", "", 422, "format"},
 		{"GET /subjects?deleted_only=True&limit=-1", "", 200, "[]"},
-		{"POST /subjects/bad/versions", `{"schema":"\"int\"","propagateSchemaTags":true}`, 422, "Tags"},
-		{"POST /subjects/bad/versions", `{"schema":"\"int\"","metadata":{"owner":"x"}}`, 422, "Invalid metadata"},
+		{"POST /subjects/bad/versions", `{"schema":"\"int\"","schemaTagsToAdd":[{}]}`, 422, "Tags"},
+		{"POST /subjects/bad/versions", `{"schema":"\"int\"","metadata":{"properties":["x"]}}`, 422, "Invalid metadata"},
 		{"POST /subjects/bad/versions", `{"schema":"\"int\"","ruleSet":{"domainRules":[{"name":"a"}]}}`, 422, "42210"},
 		{"GET /v1/metadata/id", "", 200, `{"scope":{"clusters":{"kafka-cluster":"`},
 		{"GET /config/other", "", 404, "40408"},
@@ -123,6 +123,34 @@ func TestTheAPI(t *testing.T) {
 	}
 }
 
+func TestWhatTheRegistryDoesNotNeedIsIgnored(t *testing.T) {
+	t.Parallel()
+	r := startInstance(t, seedlogtest.Start(t, seedlogtest.InMemory()))
+	r.expect(t, "POST /subjects/a/versions", `{"schemaType":"JSON","schema":"{}","propagateSchemaTags":true}`, 200, `"id":1,`)
+	r.expect(t, "POST /subjects/b/versions",
+		`{"schemaType":"JSON","schema":"{\"$ref\":\"a\"}","references":[{"name":"a","subject":"a","version":1}]}`, 200, `"id":2,`)
+	r.expect(t, "POST /subjects/gone/versions", order(id), 200, `"id":3,`)
+	r.expect(t, "DELETE /subjects/gone?permanent=0", "", 200, "[1]")
+	r.expect(t, "PUT /config", `{"compatibility":"","normalize":false,"alias":false,"defaultMetadata":""}`, 200, `{"normalize":false`)
+
+	for _, c := range []struct{ request, ignored, want string }{
+		{"GET /subjects?deleted=1", "deleted", `["a","b"]`},
+		{"GET /subjects?_=1700000000", "_", `["a","b"]`},
+		{"GET /subjects?limit=all", "limit", `["a","b"]`},
+		{"GET /subjects?deleted=TRUE&note=100%", "", `["a","b","gone"]`},
+		{"GET /schemas/ids/1?format=yaml", "format", `"schema":"{}"`},
+		{"GET /schemas/ids/2?format=resolved", "format", `"references":[`},
+	} {
+		response := r.call(c.request, "")
+		if response.Code != 200 || !strings.Contains(response.Body.String(), c.want) || response.Header().Get(rest.IgnoredHeader) != c.ignored {
+			t.Errorf("%s: got %d %v %s", c.request, response.Code, response.Header(), response.Body)
+		}
+	}
+
+	r.expect(t, "POST /subjects/c/versions", order(`{"name":"id","type":"int","confluent:tags":["PII"]}`), 200, `"id":4,`)
+	r.expect(t, "POST /subjects/c/versions", `{"propagateSchemaTags":true,`+order(id)[1:], 422, "Tags")
+}
+
 func TestAWebPageCannotChangeTheRegistry(t *testing.T) {
 	t.Parallel()
 	request, response := httptest.NewRequest("POST", "/subjects/a/versions", strings.NewReader(order(id))), httptest.NewRecorder()
@@ -136,7 +164,12 @@ func TestAWebPageCannotChangeTheRegistry(t *testing.T) {
 func TestALoopbackRegistryChecksTheHost(t *testing.T) {
 	t.Parallel()
 	url := seedlogtest.Start(t, seedlogtest.InMemory(), seedlogtest.SchemaRegistry()).SchemaRegistryURL()
+	hostname, err := os.Hostname()
+	if err != nil {
+		t.Fatal(err)
+	}
 	for host, want := range map[string]int{
+		hostname + ":8081": 200, hostname + ".": 200, hostname + ".example.com": 403,
 		"localhost:1": 200, "[::1]:1": 200, "0.0.0.0:8081": 200, "192.0.2.1": 200, "registry.localhost:1": 200,
 		"example.com": 403, "localhost.example.com:8081": 403, "127.0.0.1.example.com": 403, "notlocalhost": 403,
 	} {

@@ -35,7 +35,7 @@ type Config struct {
 	Topic string
 	// Logins may be nil.
 	Logins *rest.Logins
-	// Hosts lists the names that the Host header may have on a loopback listener, besides those of loopback.
+	// Hosts lists the names that the Host header may have on a loopback listener, besides those of loopback and of the machine.
 	Hosts []string
 	Log   *slog.Logger
 }
@@ -63,7 +63,7 @@ func Start(cfg Config, listener net.Listener) *Registry {
 		MaxHeaderBytes: 64 << 10, ErrorLog: slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug),
 	}
 	if address, ok := listener.Addr().(*net.TCPAddr); ok && address.IP.IsLoopback() {
-		r.server.Handler = rest.OnlyHosts(cfg.Hosts, r.server.Handler)
+		r.server.Handler = rest.OnlyHosts(append(machineNames(), cfg.Hosts...), r.server.Handler)
 	}
 	r.running.Go(func() { r.store.Run(ctx) })
 	r.running.Go(func() {

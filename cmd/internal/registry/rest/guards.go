@@ -2,12 +2,10 @@ package rest
 
 import (
 	"context"
-	"maps"
 	"net"
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 
 	"seedlog/cmd/internal/registry/catalog"
@@ -18,7 +16,7 @@ import (
 // web site points its own name at a registry on loopback to read it. No site can have the names by which containers reach their host.
 func OnlyHosts(names []string, next http.Handler) http.HandlerFunc {
 	names = append([]string{"localhost", "host.docker.internal", "host.containers.internal", "host.testcontainers.internal"}, names...)
-	withoutPort := func(host string) string { return (&url.URL{Host: host}).Hostname() }
+	withoutPort := func(host string) string { return strings.TrimSuffix((&url.URL{Host: host}).Hostname(), ".") }
 	return func(w http.ResponseWriter, r *http.Request) {
 		host := withoutPort(r.Host)
 		// Health checks over HTTP/1.0 send no Host, and browsers resolve *.localhost without DNS.
@@ -30,37 +28,6 @@ func OnlyHosts(names []string, next http.Handler) http.HandlerFunc {
 		const message = "The registry does not serve this host name. Use an IP address, or allow the name with `seedlog registry --allow-host`."
 		respond(w, r, http.StatusForbidden, catalog.Errorf(codeForbidden, message))
 	}
-}
-
-// checkParameters refuses a parameter that asks for something which the registry does not do. It does not look at the path,
-// because clients send the same parameters with several kinds of request.
-func checkParameters(query url.Values) error {
-	for _, name := range slices.Sorted(maps.Keys(query)) {
-		for _, value := range query[name] {
-			if value != "" && !isSupported(name, strings.ToLower(value)) {
-				return catalog.Errorf(http.StatusUnprocessableEntity, "The parameter %.80q is not supported with the value %.80q.", name, value)
-			}
-		}
-	}
-	return nil
-}
-
-// isSupported also knows deleted_only and reference_format, which Confluent's Python client sends.
-func isSupported(name, value string) bool {
-	switch name {
-	case "subject", "subjectPrefix", "contextPrefix", "key", "value", "ruleType":
-		return true
-	case "aliases", "defaultToGlobal", "deleted", "deletedOnly", "deleted_only", "fetchMaxId", "force", "latestOnly", "normalize", "permanent", "verbose":
-		return value == "true" || value == "false"
-	case "offset", "limit":
-		_, err := strconv.Atoi(value)
-		return err == nil
-	case "format":
-		return slices.Contains([]string{"default", "resolved", "serialized", "ignore_extensions"}, value)
-	case "referenceFormat", "reference_format":
-		return value == "qualified" // a subject of the default context is its own qualified form
-	}
-	return value == "false"
 }
 
 // usualSchemaMaxBytes is about the default of max.message.bytes.

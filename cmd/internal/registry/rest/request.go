@@ -27,15 +27,14 @@ type request struct {
 	version, id int
 	body        []byte
 	given       catalog.Registration // the body of a POST
+	// propagatesTags is set if the body asks for the tags of the last version.
+	propagatesTags bool
+	responseHeader http.Header
 }
 
 func parseRequest(w http.ResponseWriter, r *http.Request) (req *request, err error) {
-	req = &request{Request: r}
-	// Go drops a parameter with a semicolon, which is an ordinary character for Confluent's registry.
-	if req.query, err = url.ParseQuery(strings.ReplaceAll(r.URL.RawQuery, ";", "%3B")); err != nil {
-		return nil, catalog.Errorf(http.StatusBadRequest, "The parameters cannot be read: %v", err)
-	}
-	if err := checkParameters(req.query); err != nil {
+	req = &request{Request: r, responseHeader: w.Header()}
+	if req.query, err = parseQuery(r.URL.RawQuery, w.Header()); err != nil {
 		return nil, err
 	}
 	if name := r.PathValue("subject"); name != "" {
@@ -121,11 +120,14 @@ func (r *request) registration() (catalog.Registration, error) {
 		PropagateTags bool              `json:"propagateSchemaTags"`
 	}
 	err := r.decode(&body)
-	if err == nil && (len(body.TagsToAdd)+len(body.TagsToRemove) > 0 || body.PropagateTags) {
-		err = catalog.Errorf(catalog.InvalidSchema, "Tags are not supported.")
+	if err == nil && len(body.TagsToAdd)+len(body.TagsToRemove) > 0 {
+		err = errTags
 	}
+	r.propagatesTags = body.PropagateTags
 	return body.Registration, err
 }
+
+var errTags = catalog.Errorf(catalog.InvalidSchema, "Tags are not supported.")
 
 // page applies the parameters offset and limit to a list.
 func page[T any](r *request, all []T) []T {

@@ -27,7 +27,15 @@ func bodyOf(r *request, c *catalog.Catalog, v catalog.Version) (body versionBody
 		Subject: v.Subject, Number: v.Number, ID: &v.ID, GUID: v.GUID().String(), Definition: v.Definition, TimestampMs: v.TimestampMs, Deleted: &v.Deleted,
 	}
 	body.Type = v.SchemaType()
-	body.Text, err = formatted(c, &v.Definition, strings.ToLower(r.query.Get("format")))
+
+	format := strings.ToLower(r.query.Get("format"))
+	body.Text, err = formatted(c, &v.Definition, format)
+	if err != nil && format == "resolved" { // the response has the references, so the client can still resolve them
+		body.Text, err = v.Text, nil
+		if !slices.Contains(r.responseHeader.Values(IgnoredHeader), "format") {
+			r.responseHeader.Add(IgnoredHeader, "format")
+		}
+	}
 	return body, err
 }
 

@@ -88,9 +88,18 @@ func register(r *request, c *catalog.Catalog) (any, []catalog.Record, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	if len(records) > 0 && r.propagatesTags && mayHaveTags(c, r.subject) {
+		return nil, nil, errTags // the new version would lack them
+	}
 	body, err := bodyOf(r, c, v)
 	body.Subject = ""
 	return body.brief(), records, err
+}
+
+// mayHaveTags looks in the text of the last version for the property of Avro and JSON Schema, and for the option of Protobuf.
+func mayHaveTags(c *catalog.Catalog, subject string) bool {
+	last, _ := c.Version(subject, catalog.Latest, false) // a missing subject has no text
+	return strings.Contains(last.Text, "confluent:tags") || strings.Contains(last.Text, "_meta)") && strings.Contains(last.Text, "tags")
 }
 
 func checkCompatibility(r *request, c *catalog.Catalog) (any, error) {
