@@ -83,6 +83,17 @@ schemas:
 	expectSchemaCommand(t, 0, "Warning: this schema (the reader) may misread", "", "schema", "check", "prices", decimal("3"), registry)
 	expectSchemaCommand(t, 0, "version 2", "", "schema", "register", "prices", decimal("3"), registry)
 
+	state := func(text string) string { return write(t, filepath.Join(dir, "state.json"), text) }
+	expectSchemaCommand(t, 0, "Confluent's registry would refuse this schema", "", "schema", "check", "states", state(`{"pattern":"(?P<a>x)"}`), registry)
+	expectSchemaCommand(t, 0, "version 1", "", "schema", "register", "states", state(`{"const":"new"}`), registry)
+	expectSchemaCommand(t, 0, "Confluent's registry would refuse the change", "", "schema", "check", "states", state(`{"enum":["new","paid"]}`), registry)
+
+	for _, fields := range []string{"O a = 1; O b = 2;", "O a = 1; O b = 2; O c = 3;", "O b = 2; O a = 1;"} {
+		file := write(t, filepath.Join(dir, "o.proto"), `syntax = "proto3"; message O {`+fields+"}")
+		expectSchemaCommand(t, 0, "version", "", "schema", "register", "reverted", file, registry)
+	}
+	expectSchemaCommand(t, 0, `"repeats": 1`, "", "schema", "duplicates", "--format", "json", registry)
+
 	guid := md5.Sum([]byte(`{"type":"record","name":"Money","fields":[{"name":"cents","type":"long"}]}`))
 	producer, err := kgo.NewClient(kgo.SeedBrokers(urls[0]), kgo.AllowAutoTopicCreation())
 	if err != nil {

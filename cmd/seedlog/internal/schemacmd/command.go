@@ -54,6 +54,10 @@ func Command() *cobra.Command {
 		newCommand(check, (*invocation).registerSource, &cobra.Command{
 			Use: "check SUBJECT FILE", Short: "Check whether a subject would accept a schema; the exit code is 3 if it is incompatible",
 			Example: "  seedlog schema check orders-value order.avsc", Args: cobra.ExactArgs(2),
+		}),
+		newCommand(listDuplicates, nil, &cobra.Command{
+			Use: "duplicates [SUBJECT]", Short: "List the versions that repeat an earlier one, and so hide a newer schema",
+			Example: "  seedlog schema duplicates\n  seedlog schema duplicates orders-value", Args: cobra.MaximumNArgs(1),
 		}))
 }
 
