@@ -247,7 +247,23 @@ func TestRefusedAppends(t *testing.T) {
 	})
 }
 
-func TestLoadingIsAnError(t *testing.T) {
+func TestARequestWaitsForAShortLoad(t *testing.T) {
+	inBoth(t, func(w *world) {
+		w.lead(1)
+		w.want("commit", w.commit(1), int16(0))
+		w.boot()
+		w.log.blockReads(true)
+		w.c.Lead(0, 2, w.log)
+		w.tasks.Go("slow disk", func(t *task.T) {
+			t.Sleep(t.Now().Add(10 * time.Millisecond))
+			w.log.blockReads(false)
+		})
+		w.want("fetch", w.fetch(), int64(1))
+		w.close()
+	})
+}
+
+func TestALongLoadIsAnError(t *testing.T) {
 	inBoth(t, func(w *world) {
 		w.lead(1)
 		w.want("commit", w.commit(1), int16(0))

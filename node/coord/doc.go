@@ -14,7 +14,7 @@
 //	   <------------------------- replies           / before is committed
 //
 // A shard loads by replaying its partition up to the log end at the start of its leadership. Requests
-// meanwhile get COORDINATOR_LOAD_IN_PROGRESS. Replies and actions also wait until that offset is committed, so
+// wait for a short load, and get COORDINATOR_LOAD_IN_PROGRESS during a long one. Replies and actions also wait until that offset is committed, so
 // they never depend on a record that can be rolled back. When this broker loses the partition, the shard ends
 // and waiting requests get NOT_COORDINATOR.
 //

@@ -53,6 +53,7 @@ func (c *host) Lead(partition, epoch int32, log Log) {
 		return
 	}
 	s := &mailbox{name: fmt.Sprintf("%s coordinator %d", c.kind, partition), partition: partition, epoch: epoch}
+	s.holdUntil = c.rt.Now().Add(shortLoad.In(c.rt))
 	s.mu.Init(c.rt, "coord.shard")
 	c.shards[partition] = s
 	c.mu.Unlock()

@@ -1,6 +1,8 @@
 package coord
 
 import (
+	"time"
+
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/storage/record"
@@ -15,6 +17,11 @@ const (
 	phaseEnded
 )
 
+// shortLoad is for how long after the start of a load the requests wait for it. Most loads take milliseconds, and a
+// refused request costs its client a back-off, or even its group membership. Requests during a longer load are refused,
+// so that they do not time out and block their connections.
+const shortLoad = task.Timeout(2 * time.Second)
+
 // mailbox is the part of a [shard] that other tasks use: they submit requests to it, and they stop it.
 type mailbox struct {
 	name      string // names the shard's task
@@ -24,7 +31,8 @@ type mailbox struct {
 	mu            task.Mutex
 	task          *task.T // nil until the task starts
 	phase         phase
-	failure       error // the error that ended the shard
+	holdUntil     clock.Instant // the end of shortLoad
+	failure       error         // the error that ended the shard
 	stopped       bool
 	requests      []*op
 	notifications []command // commands that have no reply
@@ -60,7 +68,7 @@ const (
 func (m *mailbox) do(o *op) (any, int16) {
 	t, read := o.t, o.read
 	m.mu.Lock()
-	if code := m.refusal(); code != 0 {
+	if code := m.refusal(t.Now); code != 0 {
 		m.mu.Unlock()
 		return nil, code
 	}
@@ -79,7 +87,17 @@ func (m *mailbox) do(o *op) (any, int16) {
 			m.mu.Unlock()
 			return nil, CodeNotCoordinator
 		}
+		until := clock.Never
+		if state == opQueued && m.phase == phaseLoading {
+			until = m.holdUntil
+		}
+		if until != clock.Never && t.Now() >= until {
+			m.abandon(o)
+			m.mu.Unlock()
+			return nil, CodeLoadInProgress
+		}
 		m.mu.Unlock()
+
 		if state == opDone {
 			return msg, code
 		}
@@ -90,17 +108,17 @@ func (m *mailbox) do(o *op) (any, int16) {
 		if t.Stopping() {
 			t.ParkHard()
 		} else {
-			t.Park(clock.Never)
+			t.Park(until)
 		}
 	}
 }
 
-// refusal returns the error code for a new request, or 0 if the shard is serving. mu must be held.
-func (m *mailbox) refusal() int16 {
+// refusal returns the error code for a new request, or 0 if the request may be queued. mu must be held.
+func (m *mailbox) refusal(now func() clock.Instant) int16 {
 	switch {
 	case m.stopped || m.phase == phaseEnded:
 		return CodeNotCoordinator
-	case m.phase == phaseLoading:
+	case m.phase == phaseLoading && now() >= m.holdUntil:
 		return CodeLoadInProgress
 	}
 	return 0
