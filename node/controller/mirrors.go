@@ -28,6 +28,7 @@ func (s *State) changeMirrors(r *kmsg.AlterPartitionRequest, changes []link.Chan
 		return Decision{Response: resp}
 	}
 	in.Caller, in.Charge = acl.Subject{}, nil // skip ACL and quota checks: the sending broker has authorized the operator
+	in.loads = s.clusterLoads()
 	var records []meta.Record
 	results, taken := make([]*mirror.Error, len(changes)), &collisionIndex{}
 	for i, c := range changes {

@@ -14,6 +14,7 @@ import (
 // createPartitions adds partitions to topics.
 func (s *State) createPartitions(r *kmsg.CreatePartitionsRequest, in Input) Decision {
 	resp := r.ResponseKind().(*kmsg.CreatePartitionsResponse)
+	in.loads = s.clusterLoads()
 	var records []meta.Record
 	named := make(map[string]int, len(r.Topics))
 	for i := range r.Topics {
@@ -93,7 +94,7 @@ func (s *State) moreAssignments(t *meta.Topic, req kmsg.CreatePartitionsRequestT
 	have, factor := len(t.Partitions), len(t.Partitions[0].Replicas)
 	additional := int(req.Count) - have
 	if req.Assignment == nil {
-		return s.place(have, additional, factor, in.placementRand(t.Name))
+		return s.place(t.Name, t.Partitions, additional, factor, in)
 	}
 	if len(req.Assignment) != additional {
 		return nil, failf(kerr.InvalidReplicaAssignment, "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",

@@ -38,6 +38,7 @@ type State struct {
 	static    *config.Config // the settings of this process
 	image     *meta.Image
 	sessions  map[int32]*session
+	loads     loads // nil until clusterLoads is first called
 
 	// dynamic caches the result of brokerConfig. dynamicOf holds the cluster-wide overrides that it was computed
 	// from.
@@ -84,6 +85,9 @@ type Input struct {
 	// Charge reports whether the client's quota allows creating or deleting the given number of partitions. If
 	// Charge is nil, there is no limit.
 	Charge func(partitions int) bool
+
+	// loads has the brokers' loads during a request that creates partitions, including those that it has placed so far.
+	loads loads
 }
 
 // Decision is the result of a command.
@@ -166,6 +170,9 @@ func (s *State) Replay(records []meta.Record, offset int64, epoch int32) (*meta.
 		return nil, err
 	}
 	s.image = next
+	if s.loads != nil {
+		s.loads.update(delta)
+	}
 	return delta, nil
 }
 

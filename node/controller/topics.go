@@ -106,6 +106,7 @@ type newTopic struct {
 
 func (s *State) createTopics(r *kmsg.CreateTopicsRequest, in Input) Decision {
 	resp := r.ResponseKind().(*kmsg.CreateTopicsResponse)
+	in.loads = s.clusterLoads()
 	var records []meta.Record
 	// Validate each topic against an image that includes the request's earlier topics, so that these cannot
 	// collide with each other.
@@ -269,7 +270,7 @@ func (s *State) assignments(req *kmsg.CreateTopicsRequestTopic, in Input) ([][]i
 	if partitions > maxRecordsPerRequest {
 		return nil, failf(kerr.PolicyViolation, "Unable to perform excessively large batch operation.")
 	}
-	return s.place(0, int(partitions), int(factor), in.placementRand(req.Topic))
+	return s.place(req.Topic, nil, int(partitions), int(factor), in)
 }
 
 func (s *State) manualAssignments(req *kmsg.CreateTopicsRequestTopic) ([][]int32, *apiError) {
