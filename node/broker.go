@@ -9,8 +9,10 @@ import (
 	"seedlog/node/coord/hosted"
 	"seedlog/node/group"
 	"seedlog/node/internal/failure/stuck"
+	"seedlog/node/internal/handover"
 	"seedlog/node/internal/limits/throttle"
 	"seedlog/node/internal/mirroring/manager"
+	"seedlog/node/internal/redirect"
 	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/internal/rpc/peerpool"
 	"seedlog/node/internal/rpc/txnrpc"
@@ -36,6 +38,7 @@ type brokerRole struct {
 	groups      *coord.Coordinator
 	txns        *txnrpc.Broker
 	peers       *peerpool.Pool // connections of the request handlers
+	clients     *redirect.Clients
 	shares      *shareGroups
 	mirrors     *manager.Manager
 	shards      *hosted.Listener // loads and unloads each coordinator partition's state as its leadership moves
@@ -56,7 +59,9 @@ func newBrokerRole(s *services, h *handles) *brokerRole {
 		env: e, quorum: s.quorum, router: s.routers.lifecycle, watchdog: b.impairments.watchdog, objects: b.objects,
 		clusterID: s.dirs.identity.ClusterID, dirs: s.dirs.all, advertised: s.listeners.advertised(e.cfg.AdvertisedBrokers()),
 		logReports: func(limit int) ([]logreport.Report, bool) { return b.replicas.LogReports(limit) },
+		handOver:   func() handover.Report { return b.replicas.HandOverReport() },
 	})
+	b.clients = redirect.New(e.RT)
 	b.replicas = b.newReplicaManager()
 	h.setReplicas(b.replicas)
 	b.producers = newProducerLimit(e, b.replicas)
@@ -93,6 +98,7 @@ func (b *brokerRole) newReplicaManager() *replica.Manager {
 		Incarnation:         b.lifecycle.incarnation,
 		Placed:              func(k replica.Key) { b.assigner.announce(k) },
 		Created:             func(t *task.T, k replica.Key) { b.shards.LogCreated(t, k) },
+		Prepared:            b.lifecycle.heartbeatNow,
 		Tiering: replica.TieringEnv{
 			Objects: b.objects.guarded(), Disk: e.Disk, ClusterID: b.dirs.identity.ClusterID, Rand: e.Rand("tiering"), Backup: laterBackup{b},
 		},
@@ -184,6 +190,7 @@ func (b *brokerRole) serve() {
 	d.StoreProblem, d.Watchdog, d.CheckSecurity = b.objects.problem, b.impairments.watchdog, b.security.authn.Check
 	d.Backup, d.BackupHealth, d.AwaitBackup = b.backup.serve, b.backup.health, b.backup.await
 	d.Producers, d.Peers = b.producers, b.peers
+	d.Clients = b.clients
 	b.producers.Recount()
 	b.serving = task.NewGroup(b.env.RT, "serving")
 	b.service.Store(api.New(d, api.Broker))

@@ -11,6 +11,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/control"
 	"seedlog/node/internal/failure/watchdog"
+	"seedlog/node/internal/handover"
 	"seedlog/node/internal/retry"
 	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/meta"
@@ -42,6 +43,7 @@ type lifecycleDeps struct {
 	dirs       []*openDir
 	advertised []config.Listener
 	logReports func(limit int) (reports []logreport.Report, more bool)
+	handOver   func() handover.Report
 }
 
 // brokerLifecycle keeps a broker registered with the active controller and sends its heartbeats:
@@ -160,9 +162,9 @@ func (b *brokerLifecycle) becomeReady() {
 
 // metadataChanged triggers a heartbeat if the metadata shows this broker as fenced or unregistered, or one of
 // its partitions as leaderless. Recovery from each of these states then need not wait for the next regular
-// heartbeat.
+// heartbeat. Neither need another broker's controlled shutdown, which ends when all brokers report that they have read it.
 func (b *brokerLifecycle) metadataChanged(d *meta.Delta) {
-	if lostLeader(d, b.env.cfg.NodeID) {
+	if lostLeader(d, b.env.cfg.NodeID) || beginsShutdown(d) {
 		b.due.Raise()
 	}
 	if !slices.Contains(d.Brokers, b.env.cfg.NodeID) || !b.unfenced.IsSet() {
@@ -183,6 +185,13 @@ func (b *brokerLifecycle) metadataChanged(d *meta.Delta) {
 	b.due.Raise()
 }
 
+func beginsShutdown(d *meta.Delta) bool {
+	return slices.ContainsFunc(d.Brokers, func(id int32) bool {
+		b := d.To.Broker(id)
+		return b != nil && b.InControlledShutdown && !b.Fenced
+	})
+}
+
 // lostLeader reports whether the delta leaves one of the broker's replicated partitions without a leader. To
 // elect a leader, the controller may then need the broker to report where its log ends.
 func lostLeader(d *meta.Delta, broker int32) bool {
@@ -199,9 +208,9 @@ func lostLeader(d *meta.Delta, broker int32) bool {
 
 // controlledShutdown asks the controller to move leadership away, and waits until it has. It gives up
 // if no response arrives within the time that electing another controller would take.
-func (b *brokerLifecycle) controlledShutdown(t *task.T) {
+func (b *brokerLifecycle) controlledShutdown(t *task.T) (moved bool) {
 	if !b.unfenced.IsSet() {
-		return
+		return false
 	}
 	began := t.Now()
 	b.mu.Lock()
@@ -218,10 +227,10 @@ func (b *brokerLifecycle) controlledShutdown(t *task.T) {
 		switch {
 		case b.mayShutDown.IsSet():
 			b.env.reportStage("leadership moved", took, "")
-			return
+			return true
 		case t.Now() >= until:
 			b.env.reportStage("leadership not moved", took, "controlled shutdown timed out")
-			return
+			return false
 		}
 		b.mayShutDown.Wait(t, until)
 	}

@@ -47,6 +47,9 @@ type Host struct {
 	Loggers event.Loggers
 	// Format lets the node of a single-node cluster format its log directories if all of them are empty.
 	Format bool
+	// StopsPromptly makes a stopping broker close its ports as soon as its leaderships have moved. Otherwise it keeps
+	// answering for up to five seconds, until its clients have learned of the move. Test clusters set it.
+	StopsPromptly bool
 	// Security is needed for TLS and OAUTHBEARER; otherwise it may be nil.
 	Security SecurityProvider
 	// ReadSettings reads the node's properties that begin with a prefix again, and resolves their config providers.

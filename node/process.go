@@ -204,15 +204,11 @@ func (p *process) leaderMoved() {
 }
 
 // stop shuts down the parts that have started, in reverse order. If clean is set, a broker first tries a last
-// backup and gives up its leaderships, and finally marks its directories as cleanly shut down.
+// backup, gives up its leaderships and redirects its clients, and finally marks its directories as cleanly shut down.
 func (p *process) stop(t *task.T, clean bool) error {
 	cleanBroker := clean && p.broker != nil
 	if cleanBroker {
-		p.broker.backup.leave(t, func() {
-			if p.env.cfg.ControlledShutdown && !p.env.state.last.IsSet() {
-				p.broker.lifecycle.controlledShutdown(t)
-			}
-		})
+		p.broker.depart(t)
 	}
 	p.listeners.close(brokerListener)
 	if p.broker != nil {

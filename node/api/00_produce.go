@@ -15,7 +15,8 @@ package api
 //
 // With acks=0 there is no response, and an error closes the connection. With acks=1 the response follows the
 // append, and with acks=all it waits for the high watermark to pass the batch. If flush.messages requires a
-// sync, both also wait for the sync.
+// sync, both also wait for the sync. Just before a planned leader change, acks=1 also waits for the followers; see
+// package handover.
 
 import (
 	"errors"
@@ -30,6 +31,7 @@ import (
 	"seedlog/node/api/internal/wire"
 	"seedlog/node/conn"
 	"seedlog/node/internal/limits/quota"
+	"seedlog/node/internal/redirect"
 	"seedlog/node/internal/rpc/txnrpc"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
@@ -78,6 +80,7 @@ type produceOp struct {
 	pending      task.Int64 // where Ready begins in Parts; any value is valid
 	producers    newProducers
 	logsDeadline clock.Instant // the end of newLogsWait; set only with acks=0
+	client       *redirect.Client
 
 	// The appends of a request overlap once one of them has waited for a sync. They take mu only after a failure.
 	caller     *caller
@@ -96,7 +99,15 @@ type appendState struct {
 	part     *replica.Partition // the replica to wait for, or nil if the result is final
 	required int64              // the offset up to which the log must be committed or synced
 	epoch    int32              // the leader epoch of the append
-	onlySync bool               // wait only for the leader's sync, not for the high watermark (acks=1)
+
+	// With acks=1, the response waits for these instead of the high watermark.
+	mustSync  bool          // the leader's sync
+	heldUntil clock.Instant // if not 0, the followers' fetches, until this time
+}
+
+// onlyHeld reports whether a write with acks=1 lacks nothing but its release by a hold.
+func (a *appendState) onlyHeld() bool {
+	return a.heldUntil != 0 && (!a.mustSync || a.part.Synced(a.required))
 }
 
 func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
@@ -109,6 +120,7 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 		return
 	}
 	op.image, op.listener, op.admin = s.Image(), r.Conn.Listener(), clientID(r) == adminClient
+	op.client = s.noteUse(r, redirect.Leader)
 	c := callerOf(r)
 	if c.Restricted() {
 		op.authorize(c)
@@ -286,7 +298,7 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 		op.hint(found, p)
 		return
 	}
-	op.appended(p, part, &done, epoch)
+	op.appended(t, p, part, &done, epoch)
 }
 
 // target returns the local replica to which p's batch is to be appended, or the error code with which to
@@ -328,14 +340,20 @@ func (op *produceOp) hint(found *meta.Topic, p *producePart) {
 
 // appended stores the offsets of an appended batch in p, and notes whether the response must wait until the
 // batch is committed or synced.
-func (op *produceOp) appended(p *producePart, part *replica.Partition, done *storage.AppendInfo, epoch int32) {
+func (op *produceOp) appended(t *task.T, p *producePart, part *replica.Partition, done *storage.AppendInfo, epoch int32) {
 	p.BaseOffset, p.AppendTimeMs, p.LogStart = done.BaseOffset, done.LogAppendTimeMs, done.LogStartOffset
 	p.State.required, p.State.epoch = done.LastOffset+1, epoch
 	switch {
 	case op.Acks == acksAll:
 		p.State.part = part
-	case op.Acks == acksLeader && done.MustSync:
-		p.State.part, p.State.onlySync = part, true
+	case op.Acks == acksLeader:
+		p.State.mustSync = done.MustSync
+		if until := part.HeldUntil(); until != 0 && t.Now() < until {
+			p.State.heldUntil = until
+		}
+		if p.State.mustSync || p.State.heldUntil != 0 {
+			p.State.part = part
+		}
 	}
 }
 
@@ -357,8 +375,21 @@ func (op *produceOp) finish(t *task.T) {
 		}
 	}
 	op.reply.ReleaseBody()
-	until := t.Now().Add(millis(int64(max(op.TimeoutMs, 0))))
-	op.s.Replicas.Purgatory().Watch(&op.delayed, op, until, op.watch...)
+	op.s.Replicas.Purgatory().Watch(&op.delayed, op, op.deadline(t.Now()), op.watch...)
+}
+
+// deadline returns until when the request may wait. The request's timeout does not apply to a hold, because Kafka
+// would not time such a write out.
+func (op *produceOp) deadline(now clock.Instant) clock.Instant {
+	until, timeout := now, now.Add(millis(int64(max(op.TimeoutMs, 0))))
+	for i := range op.Parts {
+		state := &op.Parts[i].State
+		if op.Acks == acksAll || state.mustSync {
+			until = max(until, timeout)
+		}
+		until = max(until, state.heldUntil)
+	}
+	return until
 }
 
 // finishUnacknowledged ends an acks=0 request. Closing the connection is the only way to report an error.
@@ -398,7 +429,13 @@ func produceOutcome(p *producePart) (code int16, done bool) {
 	if p.State.part == nil {
 		return p.Code, true
 	}
-	if p.State.onlySync && p.State.part.Leads(p.State.epoch) {
+	if p.State.heldUntil != 0 {
+		released, err := p.State.part.Released(p.State.required, p.State.epoch)
+		if err != nil || !released || !p.State.mustSync {
+			return errorCode(err), released
+		}
+	}
+	if p.State.mustSync && p.State.part.Leads(p.State.epoch) {
 		return 0, p.State.part.Synced(p.State.required)
 	}
 	done, err := p.State.part.CommittedTo(p.State.required, p.State.epoch)
@@ -418,10 +455,15 @@ func (op *produceOp) Complete(expired bool) {
 		p := &op.Parts[i]
 		code, done := produceOutcome(p)
 		switch {
+		case !done && p.State.onlyHeld():
+			// The hold has ended and this broker still leads, so the write is acknowledged like any other with acks=1.
 		case !done:
 			p.Code = kerr.RequestTimedOut.Code
 		case code != 0:
 			p.Code = code
+		}
+		if moved(p.Code) {
+			op.client.Redirected(redirect.Leader)
 		}
 	}
 	op.reply.SendBody(op.Encode(op.reply.Buffer(), op.hints.endpoints))
@@ -432,7 +474,7 @@ func (op *produceOp) recycle() {
 	op.Clear()
 	clear(op.watch)
 	op.reply, op.image, op.hints.endpoints = nil, nil, op.hints.endpoints[:0]
-	op.recordErrors = 0
+	op.recordErrors, op.client = 0, nil
 	op.held.release()
 	if max(cap(op.Parts), cap(op.Topics)) <= keepParts {
 		op.pool.put(op)

@@ -90,6 +90,6 @@ func (op *produceOp) appendTxn(t *task.T, p *producePart, batch []byte) {
 			p.Fail(errorCode(err), err.Error())
 			return
 		}
-		op.appended(p, w.Partition, &done, w.LeaderEpoch)
+		op.appended(t, p, w.Partition, &done, w.LeaderEpoch)
 	}
 }

@@ -18,10 +18,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/api/internal/fetchsession"
 	"seedlog/node/api/internal/wire"
 	"seedlog/node/conn"
+	"seedlog/node/internal/redirect"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
@@ -46,6 +48,7 @@ type fetchOp struct {
 	withheld     int64 // the bytes of the fragments that the last read has dropped; as in Kafka, they count toward min_bytes
 
 	caller        *caller
+	client        *redirect.Client
 	deniedReplica bool // the request has a replica id, but its principal lacks CLUSTER_ACTION
 	overQuota     bool // the client is so far over its quota that it gets no records
 	remote        bool // the last read found records in tiered storage
@@ -57,6 +60,7 @@ type fetchOp struct {
 	watch            []*replica.Watchers
 	need             int64 // the bytes by which the last read fell short of min_bytes
 	woken            task.Signal
+	newsAt           clock.Instant // for a follower, the last news that the deadline accounts for
 	wokenInitialized bool
 }
 
@@ -74,7 +78,7 @@ func (s *Service) fetchPartitions(t *task.T, r *conn.Request, reply *conn.Reply)
 		return
 	}
 	op.listener = r.Conn.Listener()
-	op.caller = callerOf(r)
+	op.caller, op.client = callerOf(r), s.noteUse(r, redirect.Leader)
 	op.authorizeReplica()
 	op.limitToQuota(t)
 	op.out.Reset(r.Version)
@@ -85,11 +89,15 @@ func (s *Service) fetchPartitions(t *task.T, r *conn.Request, reply *conn.Reply)
 	}
 	op.selectRequested()
 	deadline := r.Received.Add(millis(min(int64(max(op.MaxWaitMs, 0)), op.waitMaxMs())))
-	for !op.read(t) && t.Now() < op.respondBy(r.Received, deadline) {
+	for !op.read(t) {
+		until := min(op.respondBy(r.Received, deadline), op.limitByNews(r.Received))
+		if t.Now() >= until {
+			break
+		}
 		op.releaseResults()
 		op.releaseFrame(r, reply)
 		r.Conn.Flush(t)
-		if !op.wait(t, op.respondBy(r.Received, deadline)) {
+		if !op.wait(t, until) {
 			op.closeSession()
 			reply.Close("stopping")
 			return // op may still be in the purgatory, so it must not be recycled
@@ -348,6 +356,9 @@ func (op *fetchOp) fail(target *fetchsession.Target, result *wire.FetchResult, c
 	result.Data.Release()
 	result.Code = code
 	result.HighWatermark, result.LastStable, result.LogStart = -1, -1, -1
+	if moved(code) {
+		op.client.Redirected(redirect.Leader)
+	}
 	if op.Version < 16 || !op.s.givesHint(code) {
 		return
 	}
@@ -396,7 +407,8 @@ func (op *fetchOp) recycle() {
 		op.results[i].Reset()
 	}
 	op.targets = op.targets[:0]
-	op.Rack, op.unknownTopic, op.caller = nil, "", nil
+	op.Rack, op.unknownTopic = nil, ""
+	op.caller, op.client = nil, nil
 	if cap(op.rackCopy) > keepParts {
 		op.rackCopy = nil
 	}

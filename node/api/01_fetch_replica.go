@@ -39,8 +39,11 @@ func (op *fetchOp) authorizeReplica() {
 	op.deniedReplica = op.fromReplica() && op.caller.authorizeNode() != 0
 }
 
-// anyReplica reports whether the client may read from a follower.
-func (op *fetchOp) anyReplica() bool { return !op.fromReplica() && op.Version >= 11 }
+// anyReplica reports whether the client may read from a follower. A broker that is about to close its port sends such
+// clients back to the leader.
+func (op *fetchOp) anyReplica() bool {
+	return !op.fromReplica() && op.Version >= 11 && !op.s.handedOver(op.image)
+}
 
 // checkReplica rejects a broker that is not a follower of the partition, or whose broker epoch is stale.
 func (op *fetchOp) checkReplica(part *replica.Partition, target *fetchsession.Target) error {

@@ -6,6 +6,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/replica"
 )
 
 // releaseResults unpins the file ranges of a read that will not be sent.
@@ -32,6 +33,24 @@ func (op *fetchOp) releaseFrame(r *conn.Request, reply *conn.Reply) {
 	reply.ReleaseBody()
 }
 
+// news returns what may end a follower's wait early, or nil if the request is a consumer's.
+func (op *fetchOp) news() *replica.FollowerNews {
+	if !op.fromReplica() {
+		return nil
+	}
+	return op.s.Replicas.FollowerNews()
+}
+
+// limitByNews returns when the request must be answered because of the news so far. Later news ends the next wait.
+func (op *fetchOp) limitByNews(received clock.Instant) clock.Instant {
+	news := op.news()
+	if news == nil {
+		return clock.Never
+	}
+	op.newsAt = news.At()
+	return news.WaitUntil(received)
+}
+
 // wait parks until there may be enough to read, or the deadline. It reports false if the
 // node stops.
 func (op *fetchOp) wait(t *task.T, deadline clock.Instant) bool {
@@ -39,9 +58,12 @@ func (op *fetchOp) wait(t *task.T, deadline clock.Instant) bool {
 		deadline = min(deadline, t.Now().Add(remoteRetry))
 	}
 	if s := op.session; s != nil {
-		return s.Wait(t, op.s.Replicas.Purgatory(), op.targets, op.need, deadline)
+		return s.Wait(t, op.s.Replicas.Purgatory(), op.targets, op.need, deadline, op.news(), op.newsAt)
 	}
 	op.watch = op.watch[:0]
+	if news := op.news(); news != nil {
+		op.watch = append(op.watch, &news.Changed)
+	}
 	for i := range op.targets {
 		if p := op.targets[i].Replica; p != nil {
 			op.watch = append(op.watch, &p.Appended)
@@ -55,6 +77,9 @@ func (op *fetchOp) wait(t *task.T, deadline clock.Instant) bool {
 // Ready implements replica.Operation. It reports whether enough bytes have become readable since the last
 // read, or a partition must be read again for another reason.
 func (op *fetchOp) Ready() bool {
+	if news := op.news(); news != nil && news.At() != op.newsAt {
+		return true
+	}
 	more := int64(0)
 	for i := range op.targets {
 		gained, now := op.targets[i].Gained()

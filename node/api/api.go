@@ -172,7 +172,7 @@ func (s *Service) Serve(t *task.T, r *conn.Request, reply *conn.Reply) {
 		s.respond(t, r, reply, denied)
 	} else if a, ok := s.attempt(r); ok && c.Can(acl.ClusterAction, acl.Cluster()) {
 		s.handleOnce(t, e, r, req, reply, a)
-	} else if resp := e.handle(s, t, r, req); resp == nil {
+	} else if resp := s.handleInRole(t, e, r, req); resp == nil {
 		reply.None()
 	} else {
 		s.respond(t, r, reply, resp)

@@ -12,6 +12,7 @@ import (
 	"seedlog/node/internal/limits/quota"
 	"seedlog/node/internal/limits/throttle"
 	"seedlog/node/internal/limits/turnstile"
+	"seedlog/node/internal/redirect"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/internal/security/audit"
 	"seedlog/node/internal/share/sharefetch"
@@ -33,6 +34,7 @@ type caller struct {
 	topics map[string]acl.Operations // the permitted operations by topic, cached until Subject.ACLs changes
 	shares *sharefetch.Connection    // nil until the client's first request as a share consumer
 
+	redirects *redirect.Client // nil until the client's first request to a leader or a coordinator
 	refused   refused.Batches
 	producers throttle.ProducerClient
 	work      turnstile.Meter // the CPU cost of the current request

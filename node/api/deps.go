@@ -17,6 +17,7 @@ import (
 	"seedlog/node/internal/limits/throttle"
 	"seedlog/node/internal/logs/setaside"
 	"seedlog/node/internal/mirroring/manager"
+	"seedlog/node/internal/redirect"
 	"seedlog/node/internal/rpc/peerpool"
 	"seedlog/node/internal/rpc/txnrpc"
 	"seedlog/node/internal/security/audit"
@@ -60,6 +61,8 @@ type Deps struct {
 	Loggers event.Loggers
 	// Peers reaches the leaders of automatically created topics. It may be nil; then only this broker counts as ready.
 	Peers *peerpool.Pool
+	// Clients tracks which clients a stopping broker must wait for. It may be nil.
+	Clients *redirect.Clients
 	// Txns may be nil; then transactions are not served.
 	Txns *txnrpc.Broker
 	// ShareState may be nil; then no share coordinator is available.

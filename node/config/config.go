@@ -178,6 +178,12 @@ func (c *Config) lookup(name string) (string, Source, bool) {
 	return "", SourceDefault, false
 }
 
+// IsSet reports whether a broker setting has been given a value, even if that equals its default.
+func (c *Config) IsSet(name string) bool {
+	_, _, set := c.lookup(name)
+	return set
+}
+
 // text is the value of a setting, or its default.
 func (c *Config) text(name string) string {
 	if v, _, ok := c.lookup(name); ok {

@@ -9,7 +9,9 @@ func replicationDefs() []*Def {
 		def("default.replication.factor", Int, "1", "The replication factor of an automatically created topic.").between(1, 32767),
 		def("follower.replication.throttled.rate", Long, maxLong, "How fast a follower fetches throttled replicas, in bytes a second.").
 			atLeast(0).dynamic(PerBroker),
-		def("leader.imbalance.check.interval.seconds", Long, "300", "How often leadership is checked for balance, in seconds.").atLeast(1),
+		def("leader.imbalance.check.interval.seconds", Long, "300",
+			"How often leadership is checked for balance, in seconds. Unless this is set, a broker that is back in sync is also checked after 10 s.").
+			atLeast(1),
 		def("leader.imbalance.per.broker.percentage", Int, "10", "How many of a broker's partitions may be led elsewhere, in percent."),
 		def("leader.replication.throttled.rate", Long, maxLong, "How fast a leader sends throttled replicas, in bytes a second.").atLeast(0).dynamic(PerBroker),
 		def("min.insync.replicas", Int, "1", "The default of the topic setting.").atLeast(1).dynamic(ClusterWide),

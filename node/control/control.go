@@ -26,6 +26,7 @@ import (
 	"seedlog/node/controller"
 	"seedlog/node/event"
 	"seedlog/node/internal/failure/stall"
+	"seedlog/node/internal/handover"
 	"seedlog/node/internal/security/audit"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
@@ -79,12 +80,16 @@ type Host struct {
 	clock stall.Clock // the time passed to h.state; it stops while this task is stalled, so that a stall does not expire broker sessions
 	term  quorum.Term
 	next  int64 // the offset of the next record
+
+	deferred deferredCommands
 }
 
 // command is one call of Propose.
 type command struct {
 	req     kmsg.Request
 	decided task.Event
+	// handOver is the state of the command while it is deferred. Only the controller task uses it.
+	handOver handover.Wait
 
 	// The controller task fills in these fields before it sets the event c.decided.
 	call   audit.Call
@@ -230,11 +235,11 @@ func (h *Host) activate() {
 	h.activated.Raise()
 }
 
-// deactivate stops accepting commands, and fails the queued ones with err.
+// deactivate stops accepting commands, and fails the queued and deferred ones with err.
 func (h *Host) deactivate(err error) {
 	h.mu.Lock()
-	queue := h.queue
-	h.queue, h.active = nil, false
+	queue := slices.Concat(h.deferred, h.queue)
+	h.queue, h.deferred, h.active = nil, nil, false
 	h.mu.Unlock()
 	h.arrived.Raise()
 	h.activated.Raise()
@@ -290,7 +295,8 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 		if !h.leads() {
 			return quorum.ErrNotLeader
 		}
-		now, queue := h.now(t), h.take()
+		now := h.now(t)
+		queue := append(h.deferred.takeDue(h.state, now), h.take()...)
 		for i, c := range queue {
 			if err := h.decide(t, c); err != nil {
 				for _, rest := range queue[i+1:] {
@@ -314,7 +320,7 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 		if err := h.append(t, removals); err != nil {
 			return err
 		}
-		expires = min(expires, sweepAt)
+		expires = min(expires, sweepAt, h.deferred.deadline())
 		if len(queue) == 0 && len(records) == 0 {
 			h.arrived.Wait(t, seen, h.clock.Idle(t.Now(), expires))
 		}
@@ -360,6 +366,7 @@ func (h *Host) decide(t *task.T, c *command) error {
 	case *kmsg.UpdateFeaturesRequest, *kmsg.AlterConfigsRequest, *kmsg.IncrementalAlterConfigsRequest:
 		in.KRaftVersion, in.Voters = h.q.KRaftVersion(), h.q.OtherVoters()
 	}
+	c.handOver.Limit, in.HandOver = handOverLimit(req), &c.handOver
 	c.call = h.auditCall(c.req)
 	resp, raised, err := h.decideAndAppend(t, req, in, &c.call)
 	switch {
@@ -369,6 +376,8 @@ func (h *Host) decide(t *task.T, c *command) error {
 		c.fail(ErrUnsettled)
 	case err != nil:
 		c.fail(translate(err))
+	case resp == nil:
+		h.deferred = append(h.deferred, c)
 	default:
 		c.resp, c.epoch, c.offset = resp, h.term.Epoch, h.next-1
 		c.decided.Set()
@@ -378,11 +387,15 @@ func (h *Host) decide(t *task.T, c *command) error {
 
 // decideAndAppend has the controller decide req, and appends the resulting records. Records may depend on
 // their offset, so req is decided again if the quorum has meanwhile written a voter change at h.next. The bool
-// result reports whether this call raised kraft.version, which may have happened even if err is not nil.
+// result reports whether this call raised kraft.version, which may have happened even if err is not nil. The response
+// and the error are both nil if the command is deferred.
 func (h *Host) decideAndAppend(t *task.T, req kmsg.Request, in controller.Input, call *audit.Call) (resp kmsg.Response, raised bool, err error) {
 	for {
 		in.NextOffset, in.Now = h.next, h.now(t)
 		d := h.state.Decide(req, in)
+		if d.Response == nil { // the command is deferred, and the records only announce it
+			return nil, false, h.append(t, d.Records)
+		}
 		call.Response, call.Records = d.Response, d.Records
 		if len(d.Records) > 0 || d.KRaftVersion > in.KRaftVersion {
 			h.Audit.Start(*call)

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock"
+	"seedlog/node/internal/handover"
 	"seedlog/node/meta"
 	"seedlog/node/partition"
 )
@@ -43,6 +44,9 @@ type session struct {
 	heartbeatAt, impairmentChangedAt clock.Instant
 	// resumedAt is when the broker resumed heartbeats after a gap in which others reported it as unreachable.
 	resumedAt clock.Instant
+	// handOver is the report in the broker's last heartbeat. ignoresNotices is set if that heartbeat had none.
+	handOver       handover.Report
+	ignoresNotices bool
 }
 
 func newSession(epoch int64) *session {

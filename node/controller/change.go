@@ -27,6 +27,8 @@ type change struct {
 	election election
 	// acceptable reports whether a broker may lead now.
 	acceptable func(broker int32) bool
+	// behind lists brokers that may lack records which were acknowledged with acks=1. Any other replica is elected first.
+	behind []int32
 	// defaultDir returns the ID of the log directory to record for a new replica on the given broker.
 	defaultDir func(broker int32) meta.UUID
 	// uncleanlyStopped is a broker that may have lost the tail of its log, or -1.
@@ -119,12 +121,14 @@ func isNoOp(r *meta.PartitionChangeRecord) bool {
 		r.Directories == nil && r.LeaderRecoveryState == meta.RecoveryUnchanged
 }
 
-// brokerEvent describes a change in a broker's state that affects the partitions it hosts. Each field is a
-// broker ID, or -1 if it does not apply.
+// brokerEvent describes a change in a broker's state that affects the partitions it hosts. A broker ID
+// is -1 if it does not apply.
 type brokerEvent struct {
 	removed int32 // the broker that leaves every ISR
 	added   int32 // the broker that may be elected leader from now on
 	unclean int32 // the broker that stopped uncleanly, and so leaves every ISR and ELR
+	// behind lists the followers that have not caught up with a broker that stops; see change.behind.
+	behind []int32
 }
 
 // partitionUpdates returns the records that apply e to each partition for which match is true.
@@ -143,7 +147,7 @@ func (s *State) partitionUpdates(e brokerEvent, match func(*meta.Partition) bool
 func (s *State) appendUpdate(to []meta.Record, t *meta.Topic, id int32, e brokerEvent) []meta.Record {
 	p := t.Partitions[id]
 	c := s.newChange(t, id)
-	c.uncleanlyStopped = e.unclean
+	c.uncleanlyStopped, c.behind = e.unclean, e.behind
 	c.isr = without(p.ISR, e.removed, e.unclean)
 	c.acceptable = func(b int32) bool {
 		leaves := b == e.removed || b == e.unclean

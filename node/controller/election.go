@@ -47,6 +47,11 @@ func (c *change) leader() (broker int32, unclean bool) {
 		return c.partition.Leader, false
 	}
 	for _, b := range c.replicas {
+		if c.mayBeElected(b) && !slices.Contains(c.behind, b) {
+			return b, false
+		}
+	}
+	for _, b := range c.replicas {
 		if c.mayBeElected(b) {
 			return b, false
 		}

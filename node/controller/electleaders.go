@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/internal/handover"
 	"seedlog/node/meta"
 )
 
@@ -14,13 +15,13 @@ const (
 )
 
 // electLeaders holds preferred or unclean elections for the listed partitions, or for all if the list is null.
-func (s *State) electLeaders(r *kmsg.ElectLeadersRequest) Decision {
+func (s *State) electLeaders(r *kmsg.ElectLeadersRequest, in Input) Decision {
 	resp := r.ResponseKind().(*kmsg.ElectLeadersResponse)
 	if r.ElectionType != preferredElectionType && r.ElectionType != uncleanElectionType {
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return Decision{Response: resp}
 	}
-	e := electionRequest{State: s, kind: r.ElectionType, elected: make(map[*meta.Partition]bool)}
+	e := electionRequest{State: s, kind: r.ElectionType, wait: in.HandOver, elected: make(map[*meta.Partition]bool)}
 	if r.Topics == nil {
 		resp.Topics = e.all()
 	}
@@ -39,6 +40,7 @@ func (s *State) electLeaders(r *kmsg.ElectLeadersRequest) Decision {
 type electionRequest struct {
 	*State
 	kind    int8
+	wait    *handover.Wait
 	elected map[*meta.Partition]bool // the partitions already handled, since a request may name a topic twice
 	records []meta.Record
 }
@@ -82,7 +84,7 @@ func (e *electionRequest) elect(t *meta.Topic, id int32) *apiError {
 	c := e.newChange(t, id)
 	if e.kind == preferredElectionType {
 		c.election = electPreferred
-		if !c.mayBeElected(c.replicas[0]) {
+		if !c.mayBeElected(c.replicas[0]) || !e.wait.Admits(t.ID, id) {
 			return failf(kerr.PreferredLeaderNotAvailable, "")
 		}
 	} else {

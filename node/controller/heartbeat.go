@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock"
+	"seedlog/node/internal/handover"
 	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/meta"
 )
@@ -79,6 +80,8 @@ func (s *State) renewSession(b *meta.Broker, r *kmsg.BrokerHeartbeatRequest, now
 		s.sessions[b.ID] = x
 	}
 	x.heard, x.until, x.offset = true, now.Add(s.sessionTimeout()), r.CurrentMetadataOffset
+	report, listens := handover.DecodeReport(r)
+	x.handOver, x.ignoresNotices = report, !listens
 	return x
 }
 
@@ -152,7 +155,8 @@ func (s *State) unfence(b *meta.Broker) []meta.Record {
 // beginShutdown returns the records that put b into controlled shutdown and remove it from its leaderships and
 // ISRs.
 func (s *State) beginShutdown(b *meta.Broker) []meta.Record {
-	records := s.partitionUpdates(brokerEvent{removed: b.ID, added: -1, unclean: -1}, inISR(b.ID))
+	report, _ := s.handOverReport(b.ID)
+	records := s.partitionUpdates(brokerEvent{removed: b.ID, added: -1, unclean: -1, behind: report.Behind}, inISR(b.ID))
 	return append([]meta.Record{s.registrationChange(b, 0, 1)}, records...)
 }
 

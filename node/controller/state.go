@@ -21,6 +21,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/node/config"
+	"seedlog/node/internal/handover"
 	"seedlog/node/internal/limits/topicpolicy"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/security/acl"
@@ -50,6 +51,7 @@ type State struct {
 	// defaults holds the default topic settings according to s.static.
 	defaults   config.Topic
 	timers     timers
+	balancer   leaderBalancer
 	rebalancer rebalancer
 	tokens     tokens
 	// minISRSetAt is the offset of the last record that may have raised a min.insync.replicas.
@@ -85,6 +87,9 @@ type Input struct {
 	// Charge reports whether the client's quota allows creating or deleting the given number of partitions. If
 	// Charge is nil, there is no limit.
 	Charge func(partitions int) bool
+	// HandOver, if set, lets Decide defer a command that replaces a running leader; see Decision.Response. Each command
+	// needs its own.
+	HandOver *handover.Wait
 
 	// loads has the brokers' loads during a request that creates partitions, including those that it has placed so far.
 	loads loads
@@ -94,7 +99,9 @@ type Input struct {
 type Decision struct {
 	// Records must be appended as one batch, or not at all. Even if there are none, the response must wait until
 	// all earlier records are committed, because it may depend on them.
-	Records  []meta.Record
+	Records []meta.Record
+	// Response is nil if the command is deferred. The caller then appends the records, and calls Decide again with the
+	// same Input.HandOver once [State.HandedOver] is true.
 	Response kmsg.Response
 	// KRaftVersion, if above Input.KRaftVersion, is a level that the quorum must adopt first (or only validate,
 	// with ValidateOnly). The caller then calls Decide again with that level. If the quorum rejects the level, the
@@ -129,7 +136,9 @@ func (s *State) Decide(req kmsg.Request, in Input) Decision {
 		if changes, ok := link.Changes(r); ok {
 			return s.changeMirrors(r, changes, in)
 		}
-		return s.alterPartition(r, in.UnixMs)
+		d := s.alterPartition(r, in.UnixMs)
+		s.noteReturns(d.Records, in.Now)
+		return d
 	case *kmsg.AssignReplicasToDirsRequest:
 		return s.assignReplicasToDirs(r)
 	case *kmsg.ControllerRegistrationRequest:
@@ -151,9 +160,9 @@ func (s *State) Decide(req kmsg.Request, in Input) Decision {
 	case *kmsg.AlterClientQuotasRequest:
 		return s.alterClientQuotas(r)
 	case *kmsg.ElectLeadersRequest:
-		return s.electLeaders(r)
+		return s.announced(s.electLeaders(r, in), in)
 	case *kmsg.AlterPartitionAssignmentsRequest:
-		return s.alterReassignments(r)
+		return s.announced(s.alterReassignments(r), in)
 	case *kmsg.ListPartitionReassignmentsRequest:
 		return s.listReassignments(r)
 	case *kmsg.UpdateFeaturesRequest:

@@ -120,6 +120,9 @@ func (b *builder) apply(body Body) error {
 func (b *builder) applyOther(body Body) error {
 	switch r := body.(type) {
 	case *NoOpRecord:
+		if r.HandOver != (HandOverNotice{}) {
+			b.delta.HandOvers = append(b.delta.HandOvers, r.HandOver)
+		}
 		return b.removals(r.Change)
 	case *RegisterControllerRecord:
 		b.controllers = withKey(b.controllers, r.ControllerID, r)

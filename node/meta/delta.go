@@ -22,6 +22,8 @@ type Delta struct {
 	Brokers []int32
 	// Configs lists the resources whose configuration changed, sorted by type and name.
 	Configs []ConfigResource
+	// HandOvers holds the notices of planned leader changes, in the order of the log. They change nothing in the image.
+	HandOvers []HandOverNotice
 	// Features is set if a finalized feature level changed.
 	Features bool
 	// ProducerIDs is set if a block of producer IDs was allocated.

@@ -34,16 +34,18 @@ func (r *FeatureLevelRecord) walk(c *codec) {
 	c.tags()
 }
 
-// NoOpRecord only advances the metadata offset, unless Change is set. Change is a tagged field that only
-// Seedlog knows; see [RemovalsChange].
+// NoOpRecord only advances the metadata offset, unless one of its fields is set. These are tagged fields that only
+// Seedlog knows; see [RemovalsChange] and [HandOverNotice].
 type NoOpRecord struct {
-	Change RemovalsChange `json:",omitzero"`
+	Change   RemovalsChange `json:",omitzero"`
+	HandOver HandOverNotice `json:",omitzero"`
 }
 
 func (*NoOpRecord) Key() int16        { return 20 }
 func (*NoOpRecord) MaxVersion() int16 { return 0 }
 func (r *NoOpRecord) walk(c *codec) {
-	c.tags(tag{uint64(tagged.StoredRemovals), r.Change != RemovalsChange{}, func() { r.Change.walk(c) }})
+	c.tags(tag{uint64(tagged.StoredRemovals), r.Change != RemovalsChange{}, func() { r.Change.walk(c) }},
+		tag{uint64(tagged.StoredHandOver), r.HandOver != HandOverNotice{}, func() { r.HandOver.walk(c) }})
 }
 
 // BeginTransactionRecord opens a metadata transaction (KIP-868). The records that follow apply only when it

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"seedlog/clock"
@@ -20,6 +21,11 @@ type FollowerFetch struct {
 
 // Has reports whether a broker is one of the followers.
 func (l *Leader) Has(id int32) bool { return l.find(id) != nil }
+
+// AwaitsFirstFetch reports whether some follower has not fetched in this leader epoch.
+func (l *Leader) AwaitsFirstFetch() bool {
+	return slices.ContainsFunc(l.followers, func(f follower) bool { return !f.known })
+}
 
 func (l *Leader) find(id int32) *follower {
 	for i := range l.followers {
@@ -110,13 +116,13 @@ func (l *Leader) InSync(id int32) bool { return l.inISR(id) }
 
 // CanJoin reports whether a follower outside the ISR has reached both the high watermark and the start of this
 // epoch. The high watermark alone is not enough: on a new leader it may be below what the previous leader had
-// committed.
+// committed. During a hold the follower could be elected at once, so it also needs the records that the hold has released.
 func (l *Leader) CanJoin(id int32) bool {
 	f := l.find(id)
 	if f == nil || l.inMaximalISR(id) {
 		return false
 	}
-	return f.known && f.endOffset >= l.hw && f.endOffset >= l.epochStart
+	return f.known && f.endOffset >= max(l.hw, l.epochStart, l.hold.replicated)
 }
 
 // RequireLogStart lets a follower join the ISR only once its log start offset is at least offset. Otherwise a

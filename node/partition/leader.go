@@ -47,6 +47,7 @@ type Leader struct {
 	epochStart int64
 	logStart   int64 // the lowest log start offset with which a follower may join the ISR; see RequireLogStart
 	hw         int64
+	hold       hold
 }
 
 // follower is what the leader learned from a replica's fetches in this leader epoch.

@@ -9,6 +9,7 @@
 //	backlog      queues new replicas whose logs are created in the background
 //	fetcherPool  assigns each follower to a fetcher, which replicates from one broker
 //	isrKeeper    sends the ISR changes of this broker's leaders to the controller
+//	holdKeeper   prepares leaders for planned leader changes
 //	dirMoves     moves replicas between log directories
 //	maintenance  runs checkpoints, cleanup, scrubbing, repair and tiering
 //	logReporter  describes the logs of leaderless partitions to the controller

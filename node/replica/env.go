@@ -29,6 +29,8 @@ type brokerEnv struct {
 	image     task.Published[meta.Image] // the newest metadata; only the reconciler stores it
 
 	historyTurns historyTurns
+	news         FollowerNews
+	heldUntil    task.Int64 // the end of the hold of all partitions, once the broker stops; see Partition.HeldUntil
 
 	sent, received             throttle // leader.replication.throttled.rate and follower.replication.throttled.rate
 	copiesSent, copiesReceived throttle // limit the replication traffic of the replicas that reassignments are adding
@@ -45,6 +47,7 @@ func newBrokerEnv(env Env) *brokerEnv {
 		e.brokerEpoch = func() int64 { return -1 }
 	}
 	e.image.Init(e.rt, meta.Empty())
+	e.news.Changed.Init(e.rt)
 	e.sent.init(e.rt)
 	e.received.init(e.rt)
 	e.copiesSent.init(e.rt)

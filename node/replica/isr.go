@@ -27,6 +27,7 @@ type Controller interface {
 type isrKeeper struct {
 	env        *brokerEnv
 	partitions func() []*Partition
+	holds      *holdKeeper
 	arrived    task.Signal
 	stalls     leaderStalls
 
@@ -37,8 +38,8 @@ type isrKeeper struct {
 // unsettledPause is the delay before a proposal with an unknown outcome is sent again.
 const unsettledPause = 50 * time.Millisecond
 
-func newISRKeeper(env *brokerEnv, partitions func() []*Partition) *isrKeeper {
-	k := &isrKeeper{env: env, partitions: partitions}
+func newISRKeeper(env *brokerEnv, partitions func() []*Partition, holds *holdKeeper) *isrKeeper {
+	k := &isrKeeper{env: env, partitions: partitions, holds: holds}
 	k.stalls.mu.Init(env.rt, "replica.leaderStalls")
 	k.stalls.last = map[int32]leaderStall{}
 	k.mu.Init(env.rt, "replica.isrKeeper")
@@ -149,6 +150,7 @@ func (k *isrKeeper) propose(t *task.T, batch []*Partition) (again []*Partition) 
 			wanted = append(wanted, partitionProposal{p, proposal})
 		}
 	}
+	k.holdLeavers(t, batch)
 	if len(wanted) == 0 {
 		return nil
 	}
@@ -173,6 +175,14 @@ func (k *isrKeeper) propose(t *task.T, batch []*Partition) (again []*Partition) 
 		}
 	}
 	return again
+}
+
+// holdLeavers begins the holds of the leaders whose next ISR change may complete a reassignment that removes them.
+func (k *isrKeeper) holdLeavers(t *task.T, batch []*Partition) {
+	leavers := slices.DeleteFunc(slices.Clone(batch), func(p *Partition) bool { return !p.needsHold(t.Now()) })
+	if len(leavers) > 0 {
+		k.holds.begin(t, heldPartitions{partitions: leavers})
+	}
 }
 
 func (k *isrKeeper) request(wanted []partitionProposal, epoch int64) *kmsg.AlterPartitionRequest {

@@ -139,6 +139,9 @@ func (p *Partition) proposal(t *task.T, lagMax time.Duration, ownEpoch int64) (p
 	if t.Now() < p.proposeAfter {
 		return partition.Proposal{}, false
 	}
+	if p.mayEndReassignment() && !(p.holdLasts(now) && p.leader.HoldReady()) {
+		return partition.Proposal{}, false // isrKeeper.holdLeavers begins the hold, and the partition is queued again when that is ready
+	}
 	what, ok := p.leader.Propose(end, lagMax, p.standings(), ownEpoch, now)
 	if !ok && p.handingOver == p.leader {
 		p.handingOver = nil

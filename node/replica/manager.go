@@ -7,6 +7,7 @@ import (
 	"seedlog/node/event"
 	"seedlog/node/health"
 	"seedlog/node/internal/failure/watchdog"
+	"seedlog/node/internal/handover"
 	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/meta"
 	"seedlog/storage"
@@ -42,6 +43,8 @@ type Env struct {
 	Placed func(Key)
 	// Created, if set, is called when a retried log creation succeeds.
 	Created func(*task.T, Key)
+	// Prepared, if set, is called when the result of Manager.HandOverReport answers a new notice. It must not wait.
+	Prepared func()
 
 	Tiering TieringEnv
 
@@ -66,6 +69,7 @@ type Manager struct {
 	backlog     *backlog
 	fetchers    *fetcherPool
 	isr         *isrKeeper
+	holds       *holdKeeper
 	moves       *dirMoves
 	maintenance *maintenance
 	reporter    logReporter
@@ -75,12 +79,14 @@ type Manager struct {
 func NewManager(env Env) *Manager {
 	e := newBrokerEnv(env)
 	c := newCatalog(e.rt)
+	holds := newHoldKeeper(e, c, env.Prepared)
 	m := &Manager{
 		env:         e,
 		catalog:     c,
 		backlog:     newBacklog(e.rt, e.self),
 		fetchers:    newFetcherPool(e),
-		isr:         newISRKeeper(e, c.all),
+		isr:         newISRKeeper(e, c.all, holds),
+		holds:       holds,
 		moves:       newDirMoves(e, c),
 		maintenance: newMaintenance(e, c.all, env.Tiering),
 		reporter:    logReporter{catalog: c},
@@ -103,6 +109,7 @@ func (m *Manager) Start() {
 	m.maintenance.startRepairs(m.reconciler)
 	m.reconciler.start()
 	group.Go("purgatory", m.env.purgatory.Run)
+	group.Go("holds", m.holds.run)
 	if m.env.controller != nil {
 		group.Go("isr changes", m.isr.run)
 	}
@@ -136,7 +143,20 @@ func (m *Manager) Close(t *task.T) {
 
 // MetadataChanged implements quorum.Listener. It creates and removes replicas, and changes their roles
 // and settings.
-func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) { m.reconciler.apply(t, d) }
+func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) {
+	m.reconciler.apply(t, d)
+	m.holds.metadataChanged(t, d)
+}
+
+// PrepareStop gets this broker's leaders ready for their replacement. It waits, for a limited time, until their
+// followers have all acknowledged records.
+func (m *Manager) PrepareStop(t *task.T) { m.holds.prepareStop(t) }
+
+// HandOverReport returns what the next heartbeat must tell the controller about planned leader changes.
+func (m *Manager) HandOverReport() handover.Report { return m.holds.lastReport() }
+
+// FollowerNews returns what limits the wait of a follower's fetch.
+func (m *Manager) FollowerNews() *FollowerNews { return &m.env.news }
 
 // AwaitLogs waits until this broker has created the logs of a topic's new replicas, or until the deadline.
 func (m *Manager) AwaitLogs(t *task.T, topic meta.UUID, until clock.Instant) {

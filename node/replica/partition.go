@@ -91,6 +91,9 @@ type Partition struct {
 
 	proposeAfter clock.Instant // delays the next proposal after a rejection
 
+	heldUntil task.Int64 // the end of the last hold, as a clock.Instant; see HeldUntil
+	holdSpent bool       // the leader change for which the hold began has happened
+
 	handingOver   *partition.Leader // set to p.leader when this broker wants to hand its leadership to another replica
 	handOverAfter clock.Instant
 
@@ -298,9 +301,13 @@ func (p *Partition) ownEnd() int64 {
 func (p *Partition) advanceHighWatermark() bool {
 	p.mu.Lock()
 	moved := p.leader != nil && p.raiseHighWatermark()
+	released := p.advanceHold()
 	p.mu.Unlock()
+
 	if moved {
 		p.notifyWaiters()
+	} else if released {
+		p.env.purgatory.Check(&p.Committed)
 	}
 	return moved
 }
@@ -350,12 +357,19 @@ func (p *Partition) CommittedTo(required int64, epoch int32) (done bool, err err
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if now, err := p.leaderEpoch(-1); err != nil {
+	if err := p.checkStillLeads(epoch); err != nil {
 		return true, err
-	} else if now != epoch {
-		return true, fmt.Errorf("%s: %w: appended in epoch %d, now leading in %d", p, ErrNotLeader, epoch, now)
 	}
 	return p.leader.CommittedAndEnough(required, p.minInSync())
+}
+
+// checkStillLeads returns an error unless this broker leads in the epoch of an append. The caller holds mu.
+func (p *Partition) checkStillLeads(epoch int32) error {
+	now, err := p.leaderEpoch(-1)
+	if err == nil && now != epoch {
+		return fmt.Errorf("%s: %w: appended in epoch %d, now leading in %d", p, ErrNotLeader, epoch, now)
+	}
+	return err
 }
 
 // ByName orders partitions by topic name and index.

@@ -89,6 +89,7 @@ func (r *reconciler) apply(t *task.T, d *meta.Delta) {
 // to be fenced.
 func (r *reconciler) brokersChanged() {
 	r.fetchers.wakeAll()
+	r.env.news.publish(r.env.rt.Now(), r.env.purgatory) // a follower that has just been unfenced joins the ISR at its next fetch
 	for _, p := range r.catalog.all() {
 		// A fenced broker no longer holds the high or low watermark back, so delayed operations may now complete.
 		// advanceHighWatermark checks them if the high watermark moves. If it does not move, check them here.
@@ -148,6 +149,21 @@ func (r *reconciler) assignAll(t *task.T, image *meta.Image, work []assignment) 
 		tasks = 1
 	}
 	task.Spread(t, "assign", tasks, task.DiskTasks, len(work), func(t *task.T, i int) { r.assign(t, image, work[i]) })
+
+	if slices.ContainsFunc(work, r.awaitsFollower) {
+		r.env.news.publish(t.Now(), r.env.purgatory)
+	}
+}
+
+// awaitsFollower reports whether this broker leads the partition, and a follower has not fetched it in this leader epoch.
+func (r *reconciler) awaitsFollower(a assignment) bool {
+	p, err := r.catalog.lookup(a.key())
+	if err != nil {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.leader != nil && p.leader.AwaitsFirstFetch()
 }
 
 // assign creates or removes one replica, or changes its role, to match the metadata.

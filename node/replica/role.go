@@ -90,6 +90,7 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 	// An earlier leader may have acknowledged a DeleteRecords, which followers must apply before they join the
 	// ISR.
 	p.leader.RequireLogStart(p.log.LogStartOffset())
+	p.resumeHold(start, t.Now())
 	p.reg = reg
 	p.raiseHighWatermark() // consumers must not see the stale high watermark from the checkpoint
 	p.mu.Unlock()
@@ -119,6 +120,7 @@ func (p *Partition) follow(t *task.T, reg partition.Registration) {
 	began := reg.LeaderEpoch > p.reg.LeaderEpoch
 	led := p.leader != nil
 	p.leader, p.reg = nil, reg
+	p.holdSpent = p.holdSpent || led
 	p.mu.Unlock()
 	p.notifyWaiters()
 	if led {

@@ -369,7 +369,7 @@ func (p *Producer) outcome(t *task.T, l *brokerConn, o *outgoing, code int16, ba
 	switch {
 	case code == 0:
 		p.settle(o, history.OK, base, l.addr)
-	case !p.Idempotent && definite(code, p.Acks == -1 || o.to.topic.Synced):
+	case !p.Idempotent && definite(code, p.Acks == -1 || o.to.topic.Synced || base >= 0): // a held write has its offset in the error
 		p.settle(o, history.Failed, -1, l.addr)
 	case !p.Idempotent:
 		o.to.remove(o)

@@ -6,7 +6,7 @@ import "strings"
 var pure = []string{
 	"node/internal/backup/catalog/...", "node/internal/backup/records/plan", "node/internal/rpc/backuprpc", "node/internal/logs/batchtrim",
 	"node/quorum/internal/lineage", "node/quorum/internal/clones", "node/internal/failure/insync",
-	"node/placement", "node/internal/retry", "node/internal/tiering/remotelog", "node/internal/tiering/plan",
+	"node/placement", "node/internal/handover", "node/internal/retry", "node/internal/tiering/remotelog", "node/internal/tiering/plan",
 	"node/internal/security/acl", "node/internal/limits/quota", "node/internal/limits/topicpolicy",
 	"node/internal/rpc/logreport", "node/internal/rpc/identity", "node/internal/rpc/removal", "node/internal/failure/stall", "node/health",
 	"node/api/internal/refused", "node/mirror", "node/internal/mirroring/link", "node/internal/mirroring/plan",
@@ -22,7 +22,7 @@ var pure = []string{
 // waiting lists the packages of class T, whose code runs in tasks and may wait.
 var waiting = []string{
 	"node/quorum/internal/metadir", "node/quorum/internal/offline",
-	"node/api/internal/wire", "node/api/internal/fetchsession",
+	"node/api/internal/wire", "node/api/internal/fetchsession", "node/internal/redirect",
 	"node/internal/mirroring/source", "node/internal/mirroring/pull", "node/internal/mirroring/manager",
 	"node/internal/failure/failover", "node/internal/failure/watchdog", "node/internal/tiering", "node/internal/tiering/cache",
 	"node/internal/tiering/salvage", "storage/internal/hotwindow",

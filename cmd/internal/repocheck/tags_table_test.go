@@ -5,7 +5,7 @@ package repocheck
 var releasedTags = map[string]uint32{
 	"ChecksStart": 10000, "HandOver": 10000, "Damage": 10000, "DirFull": 10000, "ShareStamp": 10000,
 	"Remote": 10001, "StoreProblem": 10001, "KeepShareState": 10001,
-	"Impairment": 10002, "StreamsUsed": 10003, "StoreUsed": 10004, "LogHistories": 10010, "MetadataEnd": 10010,
+	"Impairment": 10002, "StreamsUsed": 10003, "StoreUsed": 10004, "HandOverReport": 10005, "LogHistories": 10010, "MetadataEnd": 10010,
 	"MarkerAttempt": 10020, "ProducerState": 10021, "ProducerCensus": 10022, "ProducerExcerpt": 10023, "OpenOnly": 10024,
 	"QuorumProcess": 10030, "CatchingUp": 10031, "OwnReport": 10040, "AllReports": 10041, "SetAside": 10042, "CleanupPauses": 10043,
 	"Removals": 10050, "WritableMoves": 10050, "MirrorCommand": 10070, "MirrorChanges": 10071, "MirrorQuery": 10072,
@@ -13,7 +13,7 @@ var releasedTags = map[string]uint32{
 	"Predecessor": 0x5eed, "LogReports": 0x5eed, "QuorumGeneration": 0x5eed,
 
 	"StoredAdvanced": 10000, "StoredStamp": 10001, "StoredRemovals": 10050, "StoredUncleanEpoch": 10051,
-	"StoredBumpedBy": 10060, "StoredMirrored": 10070,
+	"StoredHandOver": 10052, "StoredBumpedBy": 10060, "StoredMirrored": 10070,
 }
 
 // publicTags lists the only private tags that are also declared outside package tagged, each with its field. They

@@ -28,6 +28,8 @@ const (
 	// StoreUsed reports whether the broker has used the object store. It has one byte, which is 1 for true. The
 	// broker sends it only if meta.Image.UsedStore says otherwise.
 	StoreUsed Bytes = 10004 // BrokerHeartbeat request
+	// HandOverReport says which planned leader changes the broker is ready for. See handover.Report.
+	HandOverReport Bytes = 10005 // BrokerHeartbeat request
 	// LogHistories holds the leader epochs of the logs in LogReports. See package logreport.
 	LogHistories Bytes = 10010 // BrokerHeartbeat request
 	// MetadataEnd holds the int64 end offset of the metadata log that the broker found on its disk. The offset shows
@@ -98,6 +100,8 @@ const (
 	StoredRemovals Bytes = 10050 // NoOpRecord/PartitionRecord
 	// StoredUncleanEpoch holds the int32 leader epoch of the last unclean election.
 	StoredUncleanEpoch Bytes = 10051 // PartitionRecord
+	// StoredHandOver announces a planned leader change. See meta.HandOverNotice.
+	StoredHandOver Bytes = 10052 // NoOpRecord
 	// StoredBumpedBy holds the int64 producer ID and the int16 epoch that asked for the last epoch bump.
 	StoredBumpedBy Bytes = 10060 // TransactionLogValue
 	// StoredMirrored says that the offset was copied from a mirror's source.

@@ -29,6 +29,7 @@ type Session struct {
 	active    []*Partition // the partitions that the next request reads even if they have not changed
 	lastOrder uint64       // the largest Partition.order so far
 	woken     task.Signal  // wakes the Fetch request that is waiting for data
+	news      replica.Subscription
 
 	mu       task.Mutex
 	epoch    int32
@@ -267,10 +268,28 @@ func (s *Session) activate(view View, now clock.Instant) []*Partition {
 }
 
 // Wait parks until `need` bytes may have become readable since the targets' last read, the session is evicted,
-// or the deadline passes. It returns false if the node stops.
-func (s *Session) Wait(t *task.T, purgatory *replica.Purgatory, targets []Target, need int64, deadline clock.Instant) bool {
+// or the deadline passes. If news is not nil, the wait also ends when there is any other than that of the time newsAt.
+// Wait returns false if the node stops.
+func (s *Session) Wait(
+	t *task.T, purgatory *replica.Purgatory, targets []Target, need int64, deadline clock.Instant, news *replica.FollowerNews, newsAt clock.Instant,
+) bool {
 	seen := s.woken.Generation()
+	if news != nil {
+		s.news.Subscribe(&news.Changed, waker{&s.woken})
+		defer s.news.Cancel()
+		if news.At() != newsAt {
+			return true
+		}
+	}
 	return s.expect(targets, need) || purgatory.Park(t, &s.woken, seen, deadline) != task.Stopping
+}
+
+// waker is a replica.Subscriber that raises a signal.
+type waker struct{ signal *task.Signal }
+
+func (w waker) Changed() (keep bool) {
+	w.signal.Raise()
+	return false
 }
 
 // expect arranges for s.woken to be raised once at least `need` bytes have become readable since the targets'

@@ -15,6 +15,7 @@ import (
 	"seedlog/node/controller"
 	"seedlog/node/internal/controllertest"
 	"seedlog/node/internal/failure/insync"
+	"seedlog/node/internal/handover"
 	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/meta"
 	"seedlog/sim/model"
@@ -113,6 +114,7 @@ func (m *machine) heartbeat(id int32, change func(*kmsg.BrokerHeartbeatRequest))
 		q.Version, q.OfflineLogDirs = 2, m.nodes[id].broken
 		if m.reports {
 			logreport.Attach(q, m.logReports(id))
+			handover.Report{Notice: m.image.Offset, Behind: []int32{id%brokers + 1}}.Attach(q)
 		}
 		if change != nil {
 			change(q)

@@ -2,6 +2,7 @@ package controllermodel
 
 import (
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -10,6 +11,7 @@ import (
 	"seedlog/node/controller"
 	"seedlog/node/event"
 	"seedlog/node/internal/controllertest"
+	"seedlog/node/internal/handover"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 	"seedlog/sim/model"
@@ -90,7 +92,22 @@ func (w *world) countEvent(e event.Event) {
 }
 
 func (w *world) do(req kmsg.Request) kmsg.Response {
-	d := w.state.Decide(req, controller.Input{NextOffset: int64(len(w.log)), Now: w.now, UnixMs: w.unixMs(), Rand: w.t.Rand, Caller: w.caller})
+	wait := &handover.Wait{Limit: time.Millisecond}
+	decide := func() controller.Decision {
+		in := controller.Input{NextOffset: int64(len(w.log)), Now: w.now, UnixMs: w.unixMs(), Rand: w.t.Rand, Caller: w.caller, HandOver: wait}
+		return w.state.Decide(req, in)
+	}
+
+	d := decide()
+	if d.Response == nil { // the leaders stay silent, which must delay the command only until the limit
+		before := w.image
+		w.append(d.Records)
+		if _, changes := w.image.Since(before); !changes.Empty() || w.state.HandedOver(wait, w.now) {
+			w.t.Fatalf("a deferred command has changed the metadata, or does not wait")
+		}
+		w.now = wait.Deadline()
+		d = decide()
+	}
 	w.written = len(d.Records)
 	w.append(d.Records)
 	return d.Response

@@ -26,6 +26,7 @@ type leader struct {
 	epochStart int64
 	logStart   int64 // the offset below which DeleteRecords has deleted in this epoch
 	followers  [3]follower
+	hold       hold
 	pending    *partition.Proposal
 	respond    func() // delivers the controller's response; nil if none is on its way
 }
@@ -98,6 +99,7 @@ func (l *leader) fetched(id int32, offset int64) {
 	case offset >= f.leaderEnd:
 		f.caughtUpAt = max(f.caughtUpAt, f.fetchedAt)
 	}
+	l.hold.excused[id] = l.hold.excused[id] || offset < l.heldEnd(id)
 	f.offset, f.brokerEpoch, f.leaderEnd, f.fetchedAt = offset, x.BrokerEpoch, x.LeaderEnd, x.Now
 	if l.m.t.OneIn(8, "late fetch of the previous process") { // a fetch with an old broker epoch must change nothing
 		x.BrokerEpoch, x.Offset = x.BrokerEpoch-1, x.LeaderEnd
@@ -138,6 +140,7 @@ func (l *leader) advance() {
 	done, err := l.core.CommittedAndEnough(l.n.end(), m.minISR)
 	m.expect("the last record is acknowledged", done && err == nil, enough && hw == l.n.end())
 	m.expect("low watermark", l.core.LowWatermark(hw, m), l.lowWatermark(hw))
+	l.advanceHold()
 }
 
 // lowWatermark is the lowest log start offset of the replicas that are alive or electable (KIP-107).
@@ -188,7 +191,7 @@ func (l *leader) propose() bool {
 		if slices.Contains(l.reg.ISR, id) {
 			return id != l.n.id && !l.keepsUp(id)
 		}
-		return !l.eligible(id) || l.followers[id].offset < max(l.n.hw, l.epochStart) || l.followers[id].logStart < l.logStart
+		return !l.eligible(id) || l.followers[id].offset < max(l.n.hw, l.epochStart, l.released()) || l.followers[id].logStart < l.logStart
 	})
 	p, ok := l.core.Propose(l.n.end(), lagMax, m, m.brokers[l.n.id].Epoch, m.now)
 	m.expect("an ISR is proposed", ok, l.pending == nil && !slices.Equal(want, l.reg.ISR))
@@ -271,6 +274,8 @@ func (l *leader) inspect() {
 			nearest = max(nearest, f.offset)
 		}
 	}
+	silent := func(id int32) bool { return id != l.n.id && l.followers[id].offset < 0 }
+	m.expect("a follower has yet to fetch", l.core.AwaitsFirstFetch(), slices.ContainsFunc(l.reg.Replicas, silent))
 	records, _ := l.core.FollowerLag(l.n.end(), m.now)
 	_, pending := l.core.Pending()
 	m.expect("lagging members, maximal ISR, lag, pending proposal and full ISR",

@@ -66,6 +66,7 @@ func run(t *model.T) {
 		"stall":    {Weight: 1, Do: onLeader(func(n *replica) { n.leader.stall() })},
 		"delete":   {Weight: 1, Do: onLeader(func(n *replica) { n.leader.requireLogStart() })},
 		"resign":   {Weight: 1, Do: onLeader(func(n *replica) { n.leader.handOver() })},
+		"hold":     {Weight: 2, Do: onLeader(func(n *replica) { n.leader.stepHold() })},
 		"inspect":  {Weight: 2, Do: onLeader(func(n *replica) { n.leader.inspect() })},
 		"wait":     {Weight: 3, Do: func() { m.now = m.now.Add(lagMax / 2) }},
 		"elect":    {Weight: 1, Do: onAny(func(n *replica) { m.elect(n.id) })},

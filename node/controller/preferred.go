@@ -1,0 +1,174 @@
+package controller
+
+import (
+	"slices"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/node/internal/handover"
+	"seedlog/node/meta"
+)
+
+// returnDelay is how long after a broker's return to an ISR it gets its leaderships back. The delay lets its other
+// replicas catch up, so that clients see one change instead of many.
+const returnDelay = 10 * time.Second //fixed: a pure core has no runtime
+
+// leaderBalancer is the state of auto.leader.rebalance.enable, which moves leadership back to the preferred replicas.
+//
+// As in Kafka, a periodic pass covers all brokers. Its default interval of five minutes would leave a restarted broker
+// idle for long, so a broker that is back in sync also gets a pass of its own. A shorter interval would not do: it
+// would keep electing a broker that has given a partition up because its disk is full.
+type leaderBalancer struct {
+	checkAt clock.Instant // the next periodic pass
+
+	// returned has the brokers that have rejoined an ISR since the last pass for such brokers. returnAt is the next one.
+	returned map[int32]bool
+	returnAt clock.Instant
+
+	// The pass in progress elects these brokers. wait is nil between passes.
+	brokers map[int32]bool
+	wait    *handover.Wait
+	full    bool // the pass has found more than electionsAtOnce partitions
+}
+
+func (s *State) startBalancer(now clock.Instant) {
+	s.balancer = leaderBalancer{checkAt: clock.Never, returnAt: clock.Never}
+	if s.brokerConfig().AutoLeaderRebalance {
+		s.balancer.checkAt = now.Add(s.balanceInterval())
+	}
+
+	// The previous controller may have stopped before a pass that was due, as it does in a rolling restart.
+	for b := range s.image.Brokers() {
+		s.noteReturn(b.ID, now)
+	}
+}
+
+func (s *State) balanceInterval() time.Duration {
+	return time.Duration(s.brokerConfig().LeaderImbalanceCheckMs) * time.Millisecond
+}
+
+// noteReturns schedules a pass for each broker that the records add to the ISR of a partition that it should lead.
+func (s *State) noteReturns(records []meta.Record, now clock.Instant) {
+	for _, r := range records {
+		change, ok := r.Body.(*meta.PartitionChangeRecord)
+		if !ok {
+			continue
+		}
+		p := s.image.Partition(change.TopicID, change.PartitionID)
+		if preferred := p.Replicas[0]; slices.Contains(change.ISR, preferred) && !slices.Contains(p.ISR, preferred) {
+			s.noteReturn(preferred, now)
+		}
+	}
+}
+
+// noteReturn schedules a pass for a broker, unless the operator has chosen when leaders are balanced.
+func (s *State) noteReturn(broker int32, now clock.Instant) {
+	if cfg := s.brokerConfig(); !cfg.AutoLeaderRebalance || cfg.IsSet("leader.imbalance.check.interval.seconds") {
+		return
+	}
+	b := &s.balancer
+	if b.returned == nil {
+		b.returned, b.returnAt = map[int32]bool{}, now.Add(returnDelay)
+	}
+	b.returned[broker] = true
+}
+
+// next returns when to call balanceLeaders at the latest. A heartbeat can let a pass go on sooner.
+func (b *leaderBalancer) next() clock.Instant {
+	if b.wait != nil {
+		return b.wait.Deadline()
+	}
+	return min(b.checkAt, b.returnAt)
+}
+
+// balanceLeaders takes the next step of a pass, if one is due, and returns the records.
+func (s *State) balanceLeaders(now clock.Instant) []meta.Record {
+	b := &s.balancer
+	if b.wait == nil {
+		s.beginPass(now)
+	}
+	if b.wait == nil || !s.HandedOver(b.wait, now) {
+		return nil
+	}
+
+	records := s.preferredElections()
+	b.full = b.full || len(records) >= electionsAtOnce
+	if notices := b.wait.Announce(s.image, records, s.handOverReport, now); len(notices) > 0 {
+		return notices
+	}
+
+	b.wait = nil
+	if b.full && len(records) > 0 {
+		b.wait = &handover.Wait{Limit: handover.WaitMax} // the pass goes on with the next partitions
+	}
+	b.full = false
+	if len(records) == 0 {
+		return s.balanceLeaders(now) // the other kind of pass may be due too
+	}
+	return records
+}
+
+// beginPass chooses the brokers of a pass, if one is due.
+func (s *State) beginPass(now clock.Instant) {
+	b, cfg := &s.balancer, s.brokerConfig()
+	percentage := int64(cfg.LeaderImbalancePercentage)
+	switch {
+	case now >= b.checkAt:
+		b.brokers, b.checkAt = s.imbalanced(percentage), now.Add(s.balanceInterval())
+	case now >= b.returnAt:
+		if !cfg.IsSet("leader.imbalance.per.broker.percentage") {
+			percentage = 0 // the last few partitions of a broker that catches up slowly must return too
+		}
+		b.brokers = s.imbalanced(percentage)
+		for broker := range b.brokers { //order: a set
+			b.brokers[broker] = b.brokers[broker] && b.returned[broker]
+		}
+		b.returned, b.returnAt = nil, clock.Never
+	default:
+		return
+	}
+	b.wait = &handover.Wait{Limit: handover.WaitMax}
+}
+
+// preferredElections returns the records that move partitions back to the brokers of the current pass.
+func (s *State) preferredElections() (records []meta.Record) {
+	b := &s.balancer
+	for t := range s.image.Topics() {
+		for id, p := range t.Partitions {
+			preferred := p.Replicas[0]
+			if p.Leader == preferred || !b.brokers[preferred] || len(records) >= electionsAtOnce || !b.wait.Admits(t.ID, int32(id)) {
+				continue
+			}
+
+			// Nobody has asked for this election, so it is not worth the records that a slow replica lacks. The next
+			// periodic pass tries again.
+			report, _ := s.handOverReport(p.Leader)
+			behind := b.wait.Answered(p.Leader, report) && slices.Contains(report.Behind, preferred)
+
+			if c := s.newChange(t, int32(id)); c.mayBeElected(preferred) && !behind && !s.impairedLeader(p, preferred) {
+				c.election = electPreferred
+				records = s.appendChange(records, c)
+			}
+		}
+	}
+	return records
+}
+
+// imbalanced returns the brokers whose imbalance exceeds the given percentage. A broker's imbalance is the
+// share of its preferred partitions that it does not lead.
+func (s *State) imbalanced(percentage int64) map[int32]bool {
+	preferred, elsewhere := make(map[int32]int64), make(map[int32]int64)
+	for t := range s.image.Topics() {
+		for _, p := range t.Partitions {
+			preferred[p.Replicas[0]]++
+			if p.Leader != p.Replicas[0] {
+				elsewhere[p.Replicas[0]]++
+			}
+		}
+	}
+	out := make(map[int32]bool)
+	for broker, n := range elsewhere { //order: a set
+		out[broker] = n*100 > preferred[broker]*percentage
+	}
+	return out
+}

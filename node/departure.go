@@ -1,0 +1,51 @@
+package node
+
+import (
+	"time"
+
+	"seedlog/clock/task"
+)
+
+const (
+	// redirectMax is how long after the start of its departure a broker waits for its clients at most. Docker kills a
+	// container 10 s after asking it to stop, and the logs must be synced by then.
+	redirectMax = task.Timeout(5 * time.Second)
+	// redirectPoll is how often the broker checks its clients meanwhile.
+	redirectPoll = 50 * time.Millisecond
+)
+
+// depart is the part of a clean stop in which the broker still serves, so that the stop costs its clients nothing. The
+// broker moves its leaderships to other brokers, and then sends its clients after them.
+func (b *brokerRole) depart(t *task.T) {
+	until, moved := t.Deadline(redirectMax), false
+	b.backup.leave(t, func() {
+		if !b.env.cfg.ControlledShutdown || b.env.state.last.IsSet() {
+			return
+		}
+		b.clients.BeginStop()
+		b.replicas.PrepareStop(t) // the followers must have the acknowledged records before one of them is elected
+		moved = b.lifecycle.controlledShutdown(t)
+	})
+	if !moved || b.env.StopsPromptly {
+		return
+	}
+
+	for t.Now() < until && b.clients.Expected(t.Now()) && b.othersServe() {
+		if !t.Sleep(min(until, t.Now().Add(redirectPoll))) {
+			return
+		}
+	}
+}
+
+// othersServe reports whether clients have another broker to go to.
+func (b *brokerRole) othersServe() bool {
+	if b.env.state.last.IsSet() {
+		return false
+	}
+	for other := range b.env.image.Load().Brokers() {
+		if other.ID != b.env.cfg.NodeID && other.Active() {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,82 @@
+package partition
+
+import "seedlog/clock"
+
+// hold is the state of a leader that is about to be replaced as planned; see package handover. During a hold, a write
+// with acks=1 is acknowledged only once every follower that could be elected has fetched it.
+//
+// For example, the log ends at 100 when the hold begins, and the followers are at 100 and 90. The next write gets
+// offset 100. The hold is ready when the second follower reaches 100, and the write is acknowledged when both reach 101.
+//
+// The high watermark cannot serve for this. It stands still while the ISR is below min.insync.replicas, and waits for a
+// slow follower for all of replica.lag.time.max.ms. Neither may block a write with acks=1.
+type hold struct {
+	active bool
+	until  clock.Instant
+	// start is the high watermark at the beginning. An ISR member has that much even before its first fetch.
+	start int64
+	// mark is the log end at the beginning. The records below it may have been acknowledged without waiting.
+	mark int64
+	// replicated is the offset below which writes may be acknowledged. A follower is below it only if the leader has
+	// stopped waiting for that follower, or if the follower is outside the ISR.
+	replicated int64
+}
+
+// BeginHold begins a hold that lasts until the given time, and replaces any earlier one. logEnd must include every
+// record that was appended without regard to the hold.
+func (l *Leader) BeginHold(logEnd int64, until clock.Instant) {
+	l.hold = hold{active: true, until: until, start: l.hw, mark: logEnd, replicated: l.hw}
+}
+
+// Holds reports whether a hold has begun, and AdvanceHold has not ended it.
+func (l *Leader) Holds() bool { return l.hold.active }
+
+// AdvanceHold notes the followers' progress, or ends the hold if its time is over. It reports whether the result of
+// Released may have changed. ownEnd is as in AdvanceHighWatermark.
+func (l *Leader) AdvanceHold(ownEnd int64, w Surroundings) (changed bool) {
+	if w.Now >= l.hold.until {
+		l.hold = hold{}
+		return true
+	}
+
+	least := ownEnd
+	for i := range l.followers {
+		f := &l.followers[i]
+		counts := l.inMaximalISR(f.id) || l.awaited(f, ownEnd, w)
+		if end := l.heldEnd(f); counts && end >= l.hold.replicated {
+			least = min(least, end)
+		}
+	}
+	changed = least > l.hold.replicated
+	l.hold.replicated = max(l.hold.replicated, least)
+	return changed
+}
+
+// heldEnd returns how much of the log a follower is known to have.
+func (l *Leader) heldEnd(f *follower) int64 {
+	if !f.known {
+		return l.hold.start
+	}
+	return f.endOffset
+}
+
+// Released reports whether a write with acks=1 that ends at the given offset may be acknowledged.
+func (l *Leader) Released(end int64) bool { return !l.hold.active || end <= l.hold.replicated }
+
+// HoldReady reports whether the followers have every record that was acknowledged before the hold.
+func (l *Leader) HoldReady() bool { return l.Released(l.hold.mark) }
+
+// SkipLaggards makes the hold ready without the followers that are still behind, so that they no longer delay writes.
+// It returns those of them that could be elected. The caller must then call AdvanceHold.
+func (l *Leader) SkipLaggards() (behind []int32) {
+	if l.HoldReady() {
+		return nil
+	}
+	for i := range l.followers {
+		if f := &l.followers[i]; l.inMaximalISR(f.id) && l.heldEnd(f) < l.hold.mark {
+			behind = append(behind, f.id)
+		}
+	}
+	l.hold.replicated = l.hold.mark
+	return behind
+}

@@ -1,0 +1,191 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/node/internal/handover"
+	"seedlog/node/meta"
+)
+
+const (
+	// holdMax is how long a hold lasts if the leader stays. It must cover the wait for the followers, the controller's
+	// decision and its way back to this broker, because a write that is acknowledged after the hold can be lost.
+	holdMax    = task.Timeout(10 * time.Second)
+	catchUpMax = task.Timeout(handover.CatchUpMax)
+)
+
+// holdKeeper prepares this broker's leaders for planned leader changes; package handover has the overview. It begins
+// their holds, waits until their followers have caught up, and then lets the change go ahead:
+//
+//	the controller's notice  --> begin --> queue --> await --> a heartbeat reports the notice
+//	a reassignment's end     --> begin --> queue --> await --> isrKeeper proposes the last ISR
+//	the broker stops         --> prepareStop: begin, await --> a heartbeat asks for the shutdown
+type holdKeeper struct {
+	env     *brokerEnv
+	catalog *catalog
+	answer  func() // has a heartbeat sent at once; may be nil
+	arrived task.Signal
+
+	mu     task.Mutex
+	queue  []heldPartitions
+	report handover.Report
+}
+
+// heldPartitions are leaders whose holds began together.
+type heldPartitions struct {
+	partitions []*Partition
+	until      clock.Instant // when to stop waiting for their followers
+	notice     int64         // the ID of the controller's notice, or 0 if the leaders complete reassignments
+}
+
+func newHoldKeeper(env *brokerEnv, c *catalog, answer func()) *holdKeeper {
+	k := &holdKeeper{env: env, catalog: c, answer: answer}
+	k.mu.Init(env.rt, "replica.holdKeeper")
+	k.arrived.Init(env.rt, "replica.holdKeeper.arrived")
+	return k
+}
+
+// metadataChanged begins the holds that the controller has asked this broker for.
+func (k *holdKeeper) metadataChanged(t *task.T, d *meta.Delta) {
+	var held heldPartitions
+	for _, n := range d.HandOvers {
+		if n.Leader != k.env.self {
+			continue
+		}
+		held.notice = n.ID
+		if p, err := k.catalog.lookup(Key{n.TopicID, n.PartitionID}); err == nil {
+			held.partitions = append(held.partitions, p)
+		}
+	}
+	if held.notice != 0 {
+		k.begin(t, held)
+	}
+}
+
+// begin begins the holds, and queues the wait for the followers.
+func (k *holdKeeper) begin(t *task.T, held heldPartitions) {
+	end := t.Deadline(holdMax)
+	for _, p := range held.partitions {
+		p.beginHold(end)
+	}
+	held.until = t.Deadline(catchUpMax)
+
+	k.mu.Lock()
+	k.queue = append(k.queue, held)
+	k.mu.Unlock()
+	k.arrived.Raise()
+}
+
+// run finishes the queued holds until t's group stops. It keeps their order, because the ID in a report also answers
+// all earlier notices.
+func (k *holdKeeper) run(t *task.T) {
+	for !t.Stopping() {
+		seen := k.arrived.Generation()
+		k.mu.Lock()
+		queue := k.queue
+		k.queue = nil
+		k.mu.Unlock()
+
+		for _, held := range queue {
+			k.finish(t, held)
+		}
+		k.arrived.Wait(t, seen, clock.Never)
+	}
+}
+
+func (k *holdKeeper) finish(t *task.T, held heldPartitions) {
+	behind := k.await(t, held.partitions, held.until)
+	if held.notice == 0 {
+		for _, p := range held.partitions {
+			p.isr.enqueue(p)
+		}
+		return
+	}
+
+	k.mu.Lock()
+	k.report = handover.Report{Notice: held.notice, Behind: behind}
+	k.mu.Unlock()
+	if k.answer != nil {
+		k.answer()
+	}
+}
+
+// prepareStop begins the holds of all leaders, and waits for their followers.
+func (k *holdKeeper) prepareStop(t *task.T) {
+	// This broker can be elected until the controller learns of the stop. So publish the hold for those new leaders
+	// first, and list the partitions afterwards.
+	end := t.Deadline(holdMax)
+	k.env.heldUntil.Store(int64(end))
+	partitions := k.catalog.all()
+	for _, p := range partitions {
+		p.beginHold(end)
+	}
+
+	behind := k.await(t, partitions, t.Deadline(catchUpMax))
+	k.mu.Lock()
+	k.report.Behind = behind
+	k.mu.Unlock()
+}
+
+// await waits until the holds are ready, and returns the followers that were still behind at the deadline.
+func (k *holdKeeper) await(t *task.T, partitions []*Partition, until clock.Instant) (behind []int32) {
+	late := 0
+	for _, p := range partitions {
+		if p.holdReady() {
+			continue
+		}
+		wait := &holdWait{p: p}
+		wait.done.Init(k.env.rt, "replica.holdWait")
+		k.env.purgatory.Watch(&wait.delayed, wait, until, &p.Committed)
+		if wait.done.Wait(t, clock.Never) == task.Stopping {
+			return nil
+		}
+
+		if laggards := p.skipLaggards(); len(laggards) > 0 {
+			behind = append(behind, laggards...)
+			late++
+		}
+	}
+
+	slices.Sort(behind)
+	behind = slices.Compact(behind)
+	if late > 0 {
+		k.env.emit(followersBehind{partitions: late, brokers: behind})
+	}
+	return behind
+}
+
+func (k *holdKeeper) lastReport() handover.Report {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.report
+}
+
+// holdWait is an [Operation] that waits until a partition's hold is ready.
+type holdWait struct {
+	delayed Delayed
+	p       *Partition
+	done    task.Event
+}
+
+func (w *holdWait) Ready() bool   { return w.p.holdReady() }
+func (w *holdWait) Complete(bool) { w.done.Set() }
+
+// followersBehind reports that in-sync followers did not catch up before a planned leader change. If one of them is
+// elected, records that were acknowledged with acks=1 are lost.
+type followersBehind struct {
+	partitions int
+	brokers    []int32
+}
+
+func (followersBehind) Name() string       { return "followers-behind" }
+func (followersBehind) Level() event.Level { return event.Warn }
+func (e followersBehind) Fields(f *event.Fields) {
+	f.Int("partitions", int64(e.partitions))
+	f.Str("brokers", fmt.Sprint(e.brokers))
+}

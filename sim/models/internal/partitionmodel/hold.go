@@ -1,0 +1,80 @@
+package partitionmodel
+
+import (
+	"slices"
+
+	"seedlog/clock"
+	"seedlog/node/partition"
+)
+
+// hold is what the model knows of a leader's hold, which precedes a planned leader change.
+type hold struct {
+	active bool
+	until  clock.Instant
+	// start is the high watermark at the beginning, and mark the log end.
+	start, mark int64
+	// excused is set for a follower that was skipped for being slow, or that has lost records.
+	excused [3]bool
+}
+
+// stepHold begins a hold, or gives up on the followers that keep the current one from being ready.
+func (l *leader) stepHold() {
+	if !l.hold.active || l.m.t.OneIn(2, "begin again") {
+		l.hold = hold{active: true, until: l.m.now.Add(3 * lagMax), start: l.n.hw, mark: l.n.end()}
+		for id, f := range l.followers {
+			l.hold.excused[id] = f.offset >= 0 && f.offset < l.n.hw
+		}
+		l.core.BeginHold(l.hold.mark, l.hold.until)
+		return
+	}
+
+	ready := l.core.HoldReady()
+	behind := l.core.SkipLaggards()
+	for _, id := range l.reg.Replicas {
+		lags := !ready && id != l.n.id && l.inMaximalISR(id) && l.heldEnd(id) < l.hold.mark
+		l.m.expect("the follower is reported as behind", slices.Contains(behind, id), lags)
+		l.hold.excused[id] = l.hold.excused[id] || lags
+	}
+	l.m.expect("the hold is ready without its laggards", l.core.HoldReady(), true)
+}
+
+func (l *leader) heldEnd(id int32) int64 {
+	if l.followers[id].offset < 0 {
+		return l.hold.start
+	}
+	return l.followers[id].offset
+}
+
+// released returns the offset up to which a hold lets writes be acknowledged, or 0 without a hold.
+func (l *leader) released() (end int64) {
+	for l.hold.active && end < l.n.end() && l.core.Released(end+1) {
+		end++
+	}
+	return end
+}
+
+// advanceHold checks that a hold releases a record only if every follower that can be elected has it, and at the latest
+// when all followers have it.
+func (l *leader) advanceHold() {
+	if !l.hold.active {
+		return
+	}
+	l.core.AdvanceHold(l.n.end(), partition.Surroundings{Brokers: l.m, LagMax: lagMax, Now: l.m.now})
+	l.hold.active = l.m.now < l.hold.until
+	l.m.expect("the hold lasts", l.core.Holds(), l.hold.active)
+	if !l.hold.active {
+		return
+	}
+
+	everywhere := l.n.end()
+	for _, id := range l.reg.Replicas {
+		if id == l.n.id {
+			continue
+		}
+		everywhere = min(everywhere, l.heldEnd(id))
+		if l.inMaximalISR(id) && !l.hold.excused[id] {
+			l.m.expect("an electable follower has the released records", l.heldEnd(id) >= l.released(), true)
+		}
+	}
+	l.m.expect("records that all followers have are released", l.released() >= everywhere, true)
+}
