@@ -94,6 +94,8 @@ const (
 	WritesResume            = "R13"
 	CordonsObeyed           = "R14"
 	AutomaticMovesPermitted = "R15"
+	BudgetsKept             = "R16"
+	ClientsRedirected       = "R17"
 	SegmentsRoll            = "S2"
 	FilesMatchKafka         = "S3"
 	TimeLookupExact         = "S4"

@@ -161,6 +161,8 @@ var invariants = map[string]struct{ name, statement string }{
 	WritesResume:            {"", "Writes resume soon after a partial failure, with few elections. An isolated or stalled broker sends its clients away."},
 	CordonsObeyed:           {"", "A cordoned broker or log directory gets no new replica."},
 	AutomaticMovesPermitted: {"", "The controller moves replicas only as its settings allow, yields to operators, and in the end fills every broker."},
+	BudgetsKept:             {"", "Without faults, each write, delivery, commit and transaction ends within its budget, also during planned work."},
+	ClientsRedirected:       {"", "A stopping broker redirects its active clients before it closes its port, and their new coordinator does not refuse them."},
 	SegmentsRoll:            {"", "A segment rolls at segment.bytes, at segment.ms or when an index is full."},
 	FilesMatchKafka:         {"", "A reference workload of 20,000 records produces the same file sizes and index entries as in Kafka."},
 	TimeLookupExact:         {"", "A lookup by time returns the first record with that timestamp or a later one."},

@@ -58,9 +58,13 @@ type Shape struct {
 	// Controllers is how many of the nodes are controller-only. They are the last nodes, and are voters.
 	Controllers int
 	Racks       int
-	Dynamic     bool
-	Voting      Voting
-	Features    []client.Feature
+	// Zones has the rack of each broker. It replaces Racks, which gives racks of equal sizes.
+	Zones []string
+	// Latency is that of the disks. Nil selects the default.
+	Latency  simdisk.Latency
+	Dynamic  bool
+	Voting   Voting
+	Features []client.Feature
 	// Builds has each node's build. It is empty if all run the newest.
 	Builds []Build
 	ELR    int16
@@ -95,9 +99,13 @@ func (r *Run) StartCluster(sh Shape) bool {
 		if sh.Skew != nil {
 			cp = sh.Skew()
 		}
-		s := r.addServer(fmt.Sprintf("%s%d", cmp.Or(r.prefix, "b"), i+1), simdisk.Config{}, cp)
+		s := r.addServer(fmt.Sprintf("%s%d", cmp.Or(r.prefix, "b"), i+1), simdisk.Config{Latency: sh.Latency}, cp)
 		if sh.Racks > 0 {
 			s.Rack = fmt.Sprintf("rack%d", i%sh.Racks)
+		} else if i < len(sh.Zones) {
+			s.Rack = sh.Zones[i]
+		}
+		if s.Rack != "" {
 			s.Settings["broker.rack"] = s.Rack
 		}
 		if c.Mixed {
@@ -260,6 +268,16 @@ func (c *Cluster) Partitions() []*cluster.Partition {
 		return b.partitions()
 	}
 	return slices.Clone(c.r.Monitor.Quorum.State.Partitions)
+}
+
+// Unfenced reports whether the committed metadata has a broker as registered and not fenced.
+func (c *Cluster) Unfenced(s *Server) bool {
+	if box := c.r.BlackBox; box != nil {
+		b := box.Image.Broker(s.ID)
+		return b != nil && !b.Fenced
+	}
+	b := c.r.Monitor.Quorum.State.Broker(s.ID)
+	return b != nil && !b.Fenced
 }
 
 // Partition returns the partition with the given name, such as "orders-0", or nil.

@@ -19,7 +19,10 @@ type Part struct {
 
 var parts = []Part{
 	// The check of the durability contract.
-	{scenarios.Contract, 15, 180},
+	{scenarios.Contract, 13, 180},
+
+	// Planned work without faults.
+	{"maintenance", 4, 400},
 
 	// Model-based tests of the broker's state machines, which do no I/O.
 	{"model-raft", 2.5, 17},
@@ -75,8 +78,8 @@ var parts = []Part{
 	{"mishaps", 1.5, 130},
 
 	// Scenarios that combine many features.
-	{scenarios.Cluster, 5.5, 1200},
-	{scenarios.Swarm, 4, 360},
+	{scenarios.Cluster, 4.5, 1200},
+	{scenarios.Swarm, 3, 360},
 }
 
 // Expand returns all parts of the mix if name is [Name], and otherwise one part that gives the named scenario

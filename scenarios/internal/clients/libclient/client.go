@@ -28,6 +28,8 @@ type History struct {
 	OnReturn func(*contract.Op)
 	// OnError, if set, is called for each request that fails. err is nil if there was no response.
 	OnError func(client string, key kmsg.Key, err *kerr.Error)
+	// OnOutcome, if set, is called for each request with the broker's address and the response's error code.
+	OnOutcome func(client, addr string, key kmsg.Key, answered bool, code int16)
 	// MayHaveForgotten, if set, reports whether faults may have removed a batch that was sent at the given time from
 	// the producer snapshots of all in-sync replicas.
 	MayHaveForgotten func(sent time.Duration) bool
@@ -91,6 +93,8 @@ type Client struct {
 	Settled bool
 	// Sessions makes a consumer use fetch sessions.
 	Sessions bool
+	// FetchWait is fetch.max.wait.ms. Zero selects 200 ms.
+	FetchWait time.Duration
 
 	conns        map[string]*client.Conn
 	coordinators map[coordinator]string
@@ -207,7 +211,7 @@ func (c *Client) try(t *task.T, to destination, req kmsg.Request) (kmsg.Response
 	if resp != nil {
 		c.code = wiretap.FirstError(resp)
 	}
-	r := c.react(key, c.code)
+	r := c.react(addr, key, c.code)
 	switch r {
 	case fatal:
 		c.die(key, c.code)
@@ -221,7 +225,8 @@ func (c *Client) try(t *task.T, to destination, req kmsg.Request) (kmsg.Response
 	return resp, r
 }
 
-func (c *Client) react(key kmsg.Key, code int16) reaction {
+func (c *Client) react(addr string, key kmsg.Key, code int16) reaction {
+	c.noteOutcome(addr, key, code)
 	switch {
 	case code == 0 || c.closed || c.History == nil || c.History.OnError == nil:
 	case code == noResponse:
@@ -230,6 +235,12 @@ func (c *Client) react(key kmsg.Key, code int16) reaction {
 		c.History.OnError(c.Name, key, kerr.TypedErrorForCode(code))
 	}
 	return c.Library.react(key, code)
+}
+
+func (c *Client) noteOutcome(addr string, key kmsg.Key, code int16) {
+	if !c.closed && c.History != nil && c.History.OnOutcome != nil {
+		c.History.OnOutcome(c.Name, addr, key, code != noResponse, code)
+	}
 }
 
 // connect dials addr unless a connection is open, and reports whether there is one now.

@@ -1,6 +1,8 @@
 package libclient
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -148,7 +150,7 @@ func (c *Client) ReadAll(t *task.T, p Partition, replica string) []contract.Reco
 // fetch sends one Fetch to the broker whose address is replica, or to the leader if replica is "".
 func (c *Client) fetch(t *task.T, at *Cursor, replica string) ([]contract.Record, reaction) {
 	req, asked := wire.Fetch(0, at.Topic.Name, at.Topic.ID, at.Index, at.Offset)
-	req.MaxWaitMillis, req.MinBytes, req.IsolationLevel = 200, 1, at.isolation()
+	req.MaxWaitMillis, req.MinBytes, req.IsolationLevel = cmp.Or(int32(c.FetchWait.Milliseconds()), 200), 1, at.isolation()
 	if replica == "" {
 		replica = c.leader(at, &asked.CurrentLeaderEpoch)(t)
 	}

@@ -54,6 +54,7 @@ func (l *link) send(t *task.T) {
 		if conn == nil {
 			var err error
 			if l.conn, err = client.Dial(t, l.p.Env.Net, l.addr, l.p.Name, until); err != nil {
+				l.p.noteOutcome(l.addr, kmsg.Produce, noResponse)
 				l.p.Env.Outdated()
 				return
 			}

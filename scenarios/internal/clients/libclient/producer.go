@@ -11,6 +11,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/clients/wire"
 )
 
 // Producer is an idempotent or transactional producer. Its batches never expire, because the faults
@@ -121,7 +122,7 @@ func (p *Producer) Flush(t *task.T, most int) {
 
 // complete handles the response to a batch.
 func (p *Producer) complete(b *batch, code int16, offset int64, now clock.Instant) {
-	q, r := b.queue, p.react(kmsg.Produce, code)
+	q, r := b.queue, p.react(b.sentTo, kmsg.Produce, code)
 	b.inFlight, b.retryAt = false, now.Add(backoff)
 	if r == sequence && p.mayBeForgotten(b) && (p.mayHaveLeftLocalLog(b) || p.wasCompacted(b)) {
 		// The leader cannot recognize this retry, and Kafka cannot either. The contract excludes that case, so the
@@ -238,4 +239,20 @@ func (p *Producer) purge() {
 		}
 	}
 	p.finished.Raise()
+}
+
+// WriteToLeader makes one attempt to write a record with acks=1 and without a producer ID, and reports whether it was
+// acknowledged. A failed attempt may have stored the record, so a retry needs a record with another ID.
+func (c *Client) WriteToLeader(t *task.T, to Partition, r contract.Record) bool {
+	r.Offset = -1
+	op := c.begin(contract.Op{Kind: contract.Send, Partition: to.String(), Record: r})
+	spec := client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}
+	req := &kmsg.ProduceRequest{Acks: 1, TimeoutMillis: int32(c.Env.RequestTimeout.Milliseconds())}
+	wire.AddProduce(req, to.Topic.Name, to.Topic.ID, to.Index, client.Encode(spec, []client.Record{{Timestamp: t.UnixMilli(), Value: []byte(r.ID)}}))
+
+	resp, reaction := c.try(t, c.leader(&Cursor{Partition: to}, new(int32)), req)
+	if reaction == succeed {
+		_, op.Record.Offset = outcome(resp.(*kmsg.ProduceResponse), to)
+	}
+	return c.end(op, reaction == succeed)
 }

@@ -53,7 +53,7 @@ func (o *Operator) replaceBroker() bool {
 }
 
 func (o *Operator) hosted(s *harness.Server) []*cluster.Partition {
-	return slices.DeleteFunc(slices.Clone(o.metadata().Partitions), func(p *cluster.Partition) bool { return !slices.Contains(p.Replicas, s.ID) })
+	return slices.DeleteFunc(o.partitions(), func(p *cluster.Partition) bool { return !slices.Contains(p.Replicas, s.ID) })
 }
 
 // drain requests the reassignment of s's replicas to other brokers, and reports whether s already hosts none.

@@ -9,11 +9,15 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// replaceController removes one voter and adds it back, following "Remove a controller" and "Add a controller"
-// in cluster.md. It first converts a static quorum to a dynamic one.
 func (o *Operator) replaceController() bool {
 	s := o.Run.Servers[o.Rand.IntN(len(o.Run.Servers))]
-	if !s.Voter || !o.convertQuorum() {
+	return s.Voter && o.RenewController(s)
+}
+
+// RenewController removes a voter and adds it back, following "Remove a controller" and "Add a controller"
+// in cluster.md. It first converts a static quorum to a dynamic one.
+func (o *Operator) RenewController(s *harness.Server) bool {
+	if !o.convertQuorum() {
 		return false
 	}
 	dir, ok := s.DirectoryID(s.Recovery.LogDirs[0])
@@ -79,7 +83,7 @@ func (o *Operator) removeVoter(s *harness.Server, dir [16]byte) bool {
 		return false
 	}
 	resp, ok := o.call(&kmsg.RemoveRaftVoterRequest{ClusterID: new(harness.ClusterID), VoterID: s.ID, VoterDirectoryID: dir}).(*kmsg.RemoveRaftVoterResponse)
-	if ok && resp.ErrorCode == 0 {
+	if ok && resp.ErrorCode == 0 && o.Run.Monitor != nil {
 		o.Run.Monitor.VoterChanged(s.ID, dir, false)
 	}
 	return ok && resp.ErrorCode == 0
@@ -98,7 +102,7 @@ func (o *Operator) addVoter(s *harness.Server, dir [16]byte) bool {
 		Version: int16(o.Rand.IntN(2)), ClusterID: new(harness.ClusterID), TimeoutMillis: 2000, VoterID: s.ID, VoterDirectoryID: dir, AckWhenCommitted: true,
 		Listeners: []kmsg.AddRaftVoterRequestListener{{Name: "CONTROLLER", Host: s.Name, Port: 9093}},
 	}).(*kmsg.AddRaftVoterResponse)
-	if ok && resp.ErrorCode == 0 {
+	if ok && resp.ErrorCode == 0 && o.Run.Monitor != nil {
 		o.Run.Monitor.VoterChanged(s.ID, dir, true)
 	}
 	return ok && (resp.ErrorCode == 0 || resp.ErrorCode == kerr.DuplicateVoter.Code)

@@ -34,22 +34,22 @@ func Rebalance() Procedure {
 // brokers several could end up cordoned at once.
 func Decommission(s *harness.Server) Procedure {
 	return Procedure{Name: "decommission", Follow: func(o *Operator) bool {
-		cordon := func(value *string) bool {
-			return o.retry(func() bool {
-				return o.setBrokerConfig(o.anyServer(), strconv.Itoa(int(s.ID)), config.CordonedLogDirs, value)
-			})
-		}
 		defer o.throttleMoves()()
-		return cordon(new(config.CordonAll)) && o.retry(func() bool {
-			brokers, partitions := PlacementOf(o.Run)
-			brokers = slices.DeleteFunc(brokers, func(b placement.Broker) bool { return b.ID == s.ID })
-			for i, p := range partitions {
-				partitions[i].Fixed = p.Topic == UnmovedTopic || !slices.Contains(p.Replicas, s.ID)
-			}
-			o.startMoves(placement.Compute(brokers, partitions, placement.Options{}).Moves)
-			return len(o.hosted(s)) == 0
-		}) && o.sleep(harness.LogUniform(o.Rand, stepTimeout/100, stepTimeout/3)) && cordon(nil)
+		return o.decommission(s) && o.sleep(harness.LogUniform(o.Rand, stepTimeout/100, stepTimeout/3)) && o.cordonBroker(s, nil)
 	}}
+}
+
+// decommission cordons a broker, and moves its replicas to the others.
+func (o *Operator) decommission(s *harness.Server) bool {
+	return o.cordonBroker(s, new(config.CordonAll)) && o.retry(func() bool {
+		brokers, partitions := PlacementOf(o.Run)
+		brokers = slices.DeleteFunc(brokers, func(b placement.Broker) bool { return b.ID == s.ID })
+		for i, p := range partitions {
+			partitions[i].Fixed = p.Topic == UnmovedTopic || !slices.Contains(p.Replicas, s.ID)
+		}
+		o.startMoves(placement.Compute(brokers, partitions, placement.Options{}).Moves)
+		return len(o.hosted(s)) == 0
+	})
 }
 
 // Resize does what `seedlog topic alter --replication-factor` does: it raises the replication factor of a
@@ -76,16 +76,17 @@ func Resize() Procedure {
 // PlacementOf builds the input of the reassignment planner from the committed metadata. Partitions that are
 // being moved or have no leader are marked as unmovable.
 func PlacementOf(r *harness.Run) (brokers []placement.Broker, partitions []placement.Partition) {
-	r.Monitor.Refresh()
-	state := r.Monitor.Quorum.State
+	if r.Monitor != nil {
+		r.Monitor.Refresh()
+	}
 	for _, s := range r.BrokerNodes {
 		broker := placement.Broker{ID: s.ID, Rack: s.Rack}
-		if b := state.Broker(s.ID); b == nil || b.Fenced {
+		if !r.Cluster.Unfenced(s) {
 			broker.State = placement.Closed
 		}
 		brokers = append(brokers, broker)
 	}
-	for _, p := range state.Partitions {
+	for _, p := range r.Cluster.Partitions() {
 		partitions = append(partitions, placement.Partition{
 			Topic: p.Topic, Index: p.Index, Replicas: without(p.Replicas, p.Removing), Lagging: without(p.Replicas, p.ISR),
 			Fixed: p.Leader < 0 || moving(p) || p.Topic == UnmovedTopic,
@@ -100,7 +101,7 @@ func without(list, some []int32) []int32 {
 
 func moving(p *cluster.Partition) bool { return len(p.Adding)+len(p.Removing) > 0 }
 
-func (o *Operator) nothingMoves() bool { return !slices.ContainsFunc(o.metadata().Partitions, moving) }
+func (o *Operator) nothingMoves() bool { return !slices.ContainsFunc(o.partitions(), moving) }
 
 // startMoves requests the reassignments, and reports whether a response arrived. The controller may have
 // refused some of them.

@@ -14,6 +14,7 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/clients/dial"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/sim"
 )
 
 // Procedure is one of the operational procedures that the manual in docs/ describes.
@@ -75,6 +76,14 @@ func (o *Operator) metadata() *cluster.State {
 	return o.Run.Monitor.Quorum.State
 }
 
+// partitions returns a copy of the list of the cluster's partitions.
+func (o *Operator) partitions() []*cluster.Partition {
+	if o.Run.Monitor != nil {
+		o.Run.Monitor.Refresh()
+	}
+	return o.Run.Cluster.Partitions()
+}
+
 // leader returns the leader of a topic's partition 0, or a random server if no leader is known.
 func (o *Operator) leader(topic *client.Topic) *harness.Server {
 	if o.Run.Cluster != nil {
@@ -105,12 +114,18 @@ func (o *Operator) await(done func() bool) {
 // whileStopped stops a node cleanly, calls work(), and starts the node again. Nothing else starts the node
 // meanwhile. The result is true if the node stopped cleanly and work() returned true.
 func (o *Operator) whileStopped(s *harness.Server, work func() bool) bool {
-	inc, held := s.Incarnation(), false
+	inc := s.Incarnation()
 	if !s.Ready() || s.Stopping() || o.Run.Stopping {
 		return false
 	}
 	o.Run.NoteFault(s.Name, "an operator stops the node")
 	s.Stop()
+	return o.onceStopped(s, inc, work)
+}
+
+// onceStopped is the part of whileStopped that follows the request to stop the process inc.
+func (o *Operator) onceStopped(s *harness.Server, inc *sim.Incarnation, work func() bool) bool {
+	held := false
 	o.await(func() bool { return s.Incarnation() != inc || !s.Up() })
 	o.onMachine(func() {
 		ended, err := inc.Ended()
