@@ -65,8 +65,8 @@ type Indexed interface {
 	NormalizingMovesMessages() bool
 	// NormalizedLookupKey is the LookupKey with the indexes of Text(true).
 	NormalizedLookupKey() string
-	// TopLevelKey is like LookupKey, but leaves out whether maps and groups count in the indexes of nested messages. With
-	// equal keys, records of a top-level type decode alike, and records of a nested type may not.
+	// TopLevelKey is like LookupKey, but leaves out whether maps and groups count in the indexes of nested messages, and
+	// the texts of the references. With equal keys and references, records of a top-level type decode alike, and those of a nested type may not.
 	TopLevelKey() string
 	// OrderKey covers the order of the declarations, which LookupKey leaves out. A file and its generated classes have the same one.
 	OrderKey() string

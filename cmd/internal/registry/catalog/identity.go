@@ -74,5 +74,35 @@ func (c *Catalog) identify(v *stored) *identity {
 	return id
 }
 
+// sameImports reports whether two lists of Protobuf references have the same file under each path, at any depth. A path that
+// only one of them has is a built-in file or is not imported, provided that the importing files are the same.
+func (c *Catalog) sameImports(a, b []Reference) bool {
+	keysOfA, keysOfB := map[string]string{}, map[string]string{}
+	c.addImportKeys(keysOfA, a)
+	c.addImportKeys(keysOfB, b)
+
+	for path, key := range keysOfA {
+		if other, inBoth := keysOfB[path]; inBoth && (key == "" || key != other) {
+			return false
+		}
+	}
+	return true
+}
+
+// addImportKeys takes the first version that it meets under a path, as Sources does. The key of a missing version is empty.
+func (c *Catalog) addImportKeys(keys map[string]string, references []Reference) {
+	for _, r := range references {
+		if _, seen := keys[r.Name]; seen {
+			continue
+		}
+
+		keys[r.Name] = ""
+		if v := c.find(r.Subject, r.Version); v != nil {
+			keys[r.Name] = c.identify(v).topLevelKey
+			c.addImportKeys(keys, v.References)
+		}
+	}
+}
+
 // legacy reports whether Seedlog 0.6.0 has written the version. It printed schemas differently, and inherited no contracts.
 func (v *stored) legacy() bool { return !v.foreign && v.MD5 == nil }

@@ -36,6 +36,8 @@ type search struct {
 	completed func(*stored) contract
 	// ignoresEntries lets the indexes of nested messages differ by the entry types of maps.
 	ignoresEntries bool
+	// acceptsCopies lets the references name other subjects or versions, if those have the same files. It needs ignoresEntries.
+	acceptsCopies bool
 }
 
 func (c *Catalog) newSearch(n *candidate, r reach) search {
@@ -139,6 +141,10 @@ func (s search) isOtherSpelling(v *stored) bool {
 
 // isSpelling goes beyond Confluent's registry, which compares only the printed texts of Protobuf and JSON schemas.
 func (s search) isSpelling(v *stored) bool {
+	if s.acceptsCopies {
+		return s.catalog.identify(v).topLevelKey == s.topLevelKey() && s.catalog.sameImports(v.References, s.given.References)
+	}
+
 	missing := func(r Reference) bool { return !slices.Contains(v.References, r) }
 	if len(v.References) != len(s.given.References) || slices.ContainsFunc(s.given.References, missing) {
 		return false
@@ -237,10 +243,14 @@ func (c *Catalog) nearlyRegistered(subject string, n *candidate) *stored {
 	return c.registrationSearch(subject, n, reachNear).in(subject, visible(c.subjects[subject], false))
 }
 
-// earlierTwin returns a version before the last one that differs from the candidate only in the indexes of nested messages, or nil.
+// earlierTwin returns a version before the last one that has the candidate's .proto file, or nil. The two may differ in the
+// indexes of nested messages, and in the subjects of their imports, because a serializer registers its own copy of each import.
 func (c *Catalog) earlierTwin(subject string, n *candidate) *stored {
 	versions := visible(c.subjects[subject], false)
-	if twin := c.registrationSearch(subject, n, reachNear).amongTwins(versions); twin != newest(versions, false) {
+	s := c.registrationSearch(subject, n, reachNear)
+	s.acceptsCopies = true
+
+	if twin := s.amongTwins(versions); twin != newest(versions, false) {
 		return twin
 	}
 	return nil

@@ -103,6 +103,56 @@ func TestAProducerWithOtherIndexesGetsItsOwnIDButIsNotTheLatest(t *testing.T) {
 	}
 }
 
+// A serializer registers each import under its path, whereas a pipeline may choose other subjects.
+func TestAProducerWithCopiesOfTheImportsIsNotTheLatest(t *testing.T) {
+	// order registers the imports in subjects with a prefix. It returns a file that imports money.proto, which imports unit.proto.
+	order := func(c *Catalog, prefix, unit, added string) Definition {
+		d := Definition{Type: schema.Protobuf}
+		for _, file := range [][2]string{
+			{"unit.proto", "message Unit {" + unit + "}"},
+			{"money.proto", `import "unit.proto"; message Money { Unit unit = 1; }`},
+		} {
+			d.Text = `syntax = "proto3"; ` + file[1]
+			v, records, err := c.Register(prefix+file[0], Registration{Definition: d}, false)
+			commit(t, c, records, err)
+			d.References = []Reference{{Name: file[0], Subject: v.Subject, Version: v.Number}}
+		}
+		d.Text = `syntax = "proto3"; import "money.proto"; message O { Money price = 1; }` + added
+		return d
+	}
+
+	const declaredEntry = "repeated TagsEntry tags = 1; message TagsEntry { option map_entry = true; string key = 1; string value = 2; } message Line {}"
+	for _, producer := range []struct {
+		prefix, unit string
+		refused      bool
+	}{
+		{prefix: "copy-", unit: nestedAfterMap},
+		{unit: declaredEntry},
+		{prefix: "copy-", unit: nestedAfterMap + "int32 more = 2;", refused: true}, // a new schema, which lacks Note
+	} {
+		c := New()
+		register(t, c, order(c, "", nestedAfterMap, ""), false)
+		second := register(t, c, order(c, "", nestedAfterMap, "message Note {}"), false)
+
+		d := order(c, producer.prefix, producer.unit, "")
+		if producer.refused {
+			if _, _, err := c.Register("s", Registration{Definition: d}, false); err == nil {
+				t.Errorf("%+v is not compared with the last version", producer)
+			}
+			continue
+		}
+
+		for range 2 {
+			if v := register(t, c, d, false); v.Number != 3 || v.References[0] != d.References[0] {
+				t.Errorf("%+v gets %+v", producer, v)
+			}
+			if latest, _ := c.Version("s", Latest, false); latest.ID != second.ID || latest.Number != 4 {
+				t.Errorf("after %+v, the latest version is %+v", producer, latest)
+			}
+		}
+	}
+}
+
 func TestOtherIndexesAreFoundOnlyWithTheOption(t *testing.T) {
 	for _, scope := range []string{"", "s"} {
 		c, producer := pipeline(t, protobuf(nestedAfterMap)), generated(t, protobuf(nestedAfterMap))

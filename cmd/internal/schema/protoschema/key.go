@@ -17,16 +17,19 @@ var _ schema.Indexed = (*Schema)(nil)
 
 // LookupKey is equal for the spellings of a schema that give each message the same indexes and the same encoding,
 // such as a .proto file and the descriptor of its generated class. It is not stable across releases.
-func (s *Schema) LookupKey() string { return s.key(s.messageIndexes(s.tree, false)) }
+func (s *Schema) LookupKey() string {
+	return s.key(s.messageIndexes(s.tree, false), s.files.references)
+}
 
 // NormalizedLookupKey is the LookupKey of a request that asks for normalizing. It has the message indexes of
 // Text(true). Compare it with the LookupKey of a stored schema, whose indexes are always those of its own text.
 func (s *Schema) NormalizedLookupKey() string {
-	return s.key(s.messageIndexes(s.tree, !s.countsEntries))
+	return s.key(s.messageIndexes(s.tree, !s.countsEntries), s.files.references)
 }
 
 // TopLevelKey is equal for a .proto file and the descriptor of its generated class, even if a nested message follows a map.
-func (s *Schema) TopLevelKey() string { return s.key(s.messageNames(s.tree)) }
+// It covers the paths of the imports, but not their contents.
+func (s *Schema) TopLevelKey() string { return s.key(s.messageNames(s.tree), nil) }
 
 // OrderKey leaves out what printing changes: the places of oneofs and groups among the fields, and of public imports among
 // the others. It also leaves out the order of nested messages, which the other keys cover.
@@ -94,11 +97,11 @@ func (s *Schema) messageNames(parent *decl) (names []string) {
 	return names
 }
 
-func (s *Schema) key(messages []string) string {
+func (s *Schema) key(messages []string, references map[string][sha256.Size]byte) string {
 	hash := sha256.New()
 	fmt.Fprintln(hash, messages)
-	for _, path := range slices.Sorted(maps.Keys(s.files.references)) {
-		fmt.Fprintf(hash, "%q %x\n", path, s.files.references[path])
+	for _, path := range slices.Sorted(maps.Keys(references)) {
+		fmt.Fprintf(hash, "%q %x\n", path, references[path])
 	}
 	if s.unusable != nil || s.files.repaired[rootPath] { // no descriptor says all that the text does
 		fmt.Fprint(hash, s.text)
