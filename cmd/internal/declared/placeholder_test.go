@@ -96,6 +96,26 @@ users: [{name: doubtful}]`, "@", value)
 	}
 }
 
+func TestEachUserThatIsLeftOutIsNamed(t *testing.T) {
+	const users = 3 * errorsMax
+	text := "users:\n"
+	for i := range users {
+		text += fmt.Sprintf("- {name: u%d, password: '${SHOP}'}\n", i)
+	}
+	path := filepath.Join(t.TempDir(), "f")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	f, err := ReadFilesAtStart([]string{path}, true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if named := strings.Count(fmt.Sprint(f.Warnings), "is neither created nor changed"); named != users {
+		t.Errorf("the warnings name %d of %d users", named, users)
+	}
+}
+
 func TestAClusterWithDataStartsWithTheLastOfContradictingFiles(t *testing.T) {
 	var paths []string
 	for _, partitions := range []string{"1", "2"} {

@@ -28,6 +28,7 @@ const (
 type walker struct {
 	name           string
 	errs, warnings []error
+	reported       map[string]bool // the texts of both
 	visited        int
 
 	// hasData is set if the file is for the start of a cluster that has data. A guess must not prevent that start.
@@ -77,18 +78,26 @@ func lineOfProblem(text []byte, problem string) int {
 func (w *walker) place(n *yaml.Node) Place { return Place(fmt.Sprintf("%s:%d", w.name, n.Line)) }
 
 func (w *walker) failf(n *yaml.Node, format string, args ...any) {
-	w.errs = appendNew(w.errs, w.place(n).errorf(format, args...))
+	if len(w.errs) <= errorsMax {
+		w.errs = w.appendNew(w.errs, w.place(n).errorf(format, args...))
+	}
 }
 
+// warnf has no limit, because a warning may be the only sign that a declaration is left out.
 func (w *walker) warnf(n *yaml.Node, format string, args ...any) {
-	w.warnings = appendNew(w.warnings, w.place(n).errorf(format, args...))
+	w.warnings = w.appendNew(w.warnings, w.place(n).errorf(format, args...))
 }
 
-// appendNew appends err, unless the list is full or has the same text. A value may be read several times.
-func appendNew(list []error, err error) []error {
-	if len(list) > errorsMax || slices.ContainsFunc(list, func(other error) bool { return other.Error() == err.Error() }) {
+// appendNew appends err, unless its text has been reported. A value may be read several times.
+func (w *walker) appendNew(list []error, err error) []error {
+	if w.reported[err.Error()] {
 		return list
 	}
+
+	if w.reported == nil {
+		w.reported = map[string]bool{}
+	}
+	w.reported[err.Error()] = true
 	return append(list, err)
 }
 
