@@ -135,6 +135,7 @@ func TestWhatTheRegistryDoesNotNeedIsIgnored(t *testing.T) {
 
 	for _, c := range []struct{ request, ignored, want string }{
 		{"GET /subjects?deleted=1", "deleted", `["a","b"]`},
+		{"GET /subjects?permanent=1", "permanent", `["a","b"]`},
 		{"GET /subjects?_=1700000000", "_", `["a","b"]`},
 		{"GET /subjects?limit=all", "limit", `["a","b"]`},
 		{"GET /subjects?deleted=TRUE&note=100%", "", `["a","b","gone"]`},

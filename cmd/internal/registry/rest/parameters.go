@@ -20,10 +20,10 @@ const ignoredMax = 20
 // parseQuery returns the parameters that have an effect, and names the others in the header. Like Confluent's registry, it
 // ignores an unknown parameter, and takes every value of a flag besides "true" for false. It does not look at the path,
 // because clients send the same parameters with several kinds of request.
-func parseQuery(raw string, header http.Header) (url.Values, error) {
+func parseQuery(r *http.Request, header http.Header) (url.Values, error) {
 	query := url.Values{}
 	// url.ParseQuery would drop a parameter with a semicolon, which is an ordinary character for Confluent's registry.
-	for pair := range strings.SplitSeq(raw, "&") {
+	for pair := range strings.SplitSeq(r.URL.RawQuery, "&") {
 		name, value, _ := strings.Cut(pair, "=")
 		name, _ = url.QueryUnescape(name) // an unreadable name is unknown
 		value, err := url.QueryUnescape(value)
@@ -38,7 +38,7 @@ func parseQuery(raw string, header http.Header) (url.Values, error) {
 		switch {
 		case value == "" || isSupported(name, value):
 			continue
-		case misleadsIfIgnored(name, value):
+		case misleadsIfIgnored(r.Method, name, value):
 			return nil, catalog.Errorf(http.StatusUnprocessableEntity, "The parameter %.80q is not supported with the value %.80q.", name, value)
 		case len(header.Values(IgnoredHeader)) < ignoredMax:
 			header.Add(IgnoredHeader, url.QueryEscape(name[:min(len(name), 80)]))
@@ -70,12 +70,12 @@ func isSupported(name, value string) bool {
 
 // misleadsIfIgnored reports whether a success would tell the client something false: that a schema has no tags, such as
 // those of personal data, or that a soft deletion was permanent.
-func misleadsIfIgnored(name, value string) bool {
+func misleadsIfIgnored(method, name, value string) bool {
 	switch name {
 	case "findTags":
 		return value != "false"
 	case "permanent":
-		return slices.Contains([]string{"1", "t", "y", "yes", "on"}, value)
+		return method == http.MethodDelete && slices.Contains([]string{"1", "t", "y", "yes", "on"}, value)
 	}
 	return false
 }

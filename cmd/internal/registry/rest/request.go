@@ -34,7 +34,7 @@ type request struct {
 
 func parseRequest(w http.ResponseWriter, r *http.Request) (req *request, err error) {
 	req = &request{Request: r, responseHeader: w.Header()}
-	if req.query, err = parseQuery(r.URL.RawQuery, w.Header()); err != nil {
+	if req.query, err = parseQuery(r, w.Header()); err != nil {
 		return nil, err
 	}
 	if name := r.PathValue("subject"); name != "" {
