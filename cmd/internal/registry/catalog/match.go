@@ -18,9 +18,7 @@ type reach int
 const (
 	// reachSame finds a version that a new one would only repeat.
 	reachSame reach = iota
-	// reachNear also finds a version that a new one would improve, such as by a default that Confluent's normalizing has dropped.
-	reachNear
-	// reachAny finds every spelling that decodes alike.
+	// reachAny finds every spelling that decodes alike, such as one with another order, or one whose default Confluent's normalizing has dropped.
 	reachAny
 )
 
@@ -130,13 +128,12 @@ func (s search) isSpellingInOrder(v *stored) bool {
 	return s.isSpelling(v) && s.catalog.identify(v).orderKey == s.orderKey()
 }
 
-// isOtherSpelling ignores the order. For a registration, another order is a new version, unless the request or the version was sorted.
+// isOtherSpelling ignores the order. With reachSame, another order is another schema, unless the request or the version was sorted.
 func (s search) isOtherSpelling(v *stored) bool {
 	if !s.isSpelling(v) {
 		return false
 	}
-	anyOrder := s.reach == reachAny || s.normalize || s.reach == reachNear && v.foreign
-	return anyOrder || v.legacy() || s.catalog.identify(v).rewritten
+	return s.reach == reachAny || s.normalize || v.legacy() || s.catalog.identify(v).rewritten
 }
 
 // isSpelling goes beyond Confluent's registry, which compares only the printed texts of Protobuf and JSON schemas.
@@ -224,15 +221,15 @@ func (c *Catalog) registered(subject string, n *candidate, r Registration) *stor
 	versions = slices.DeleteFunc(versions, func(v *stored) bool { return r.ID > 0 && v.ID != r.ID })
 	versions = slices.DeleteFunc(versions, func(v *stored) bool { return r.Version > 0 && v.Number != r.Version })
 	if r.ID > 0 {
-		return c.newSearch(n, reachNear).among(versions)
+		return c.newSearch(n, reachAny).among(versions)
 	}
 
 	if same := c.registrationSearch(subject, n, reachSame).in(subject, versions); same != nil {
 		return same
 	}
 
-	// A better text may follow the last version. After an earlier version, it would hide those in between.
-	if near := c.registrationSearch(subject, n, reachNear).in(subject, versions); near != last || r.Version > 0 {
+	// Another spelling may follow the last version. After an earlier version, it would hide those in between.
+	if near := c.registrationSearch(subject, n, reachAny).in(subject, versions); near != last || r.Version > 0 {
 		return near
 	}
 	return nil
@@ -240,14 +237,14 @@ func (c *Catalog) registered(subject string, n *candidate, r Registration) *stor
 
 // nearlyRegistered returns a version that serves a registration which cannot make a new one, or nil.
 func (c *Catalog) nearlyRegistered(subject string, n *candidate) *stored {
-	return c.registrationSearch(subject, n, reachNear).in(subject, visible(c.subjects[subject], false))
+	return c.registrationSearch(subject, n, reachAny).in(subject, visible(c.subjects[subject], false))
 }
 
 // earlierTwin returns a version before the last one that has the candidate's .proto file, or nil. The two may differ in the
 // indexes of nested messages, and in the subjects of their imports, because a serializer registers its own copy of each import.
 func (c *Catalog) earlierTwin(subject string, n *candidate) *stored {
 	versions := visible(c.subjects[subject], false)
-	s := c.registrationSearch(subject, n, reachNear)
+	s := c.registrationSearch(subject, n, reachAny)
 	s.acceptsCopies = true
 
 	if twin := s.amongTwins(versions); twin != newest(versions, false) {

@@ -150,7 +150,7 @@ func (c *Catalog) completeImport(v *Version, n *candidate, r Registration) error
 	v.ID, v.Number = r.ID, cmp.Or(max(r.Version, 0), v.Number)
 	v.Metadata, v.RuleSet = n.contract.encode()
 	if other := newest(c.byID[v.ID], true); other != nil {
-		s := search{catalog: c, candidate: n, reach: reachNear, contracts: []contract{n.contract.or(other.contract)}}
+		s := search{catalog: c, candidate: n, reach: reachAny, contracts: []contract{n.contract.or(other.contract)}}
 		if s.among([]*stored{other}) == nil {
 			return Errorf(NotPermitted, "The ID %d belongs to another schema, version %d of the subject %q.", v.ID, other.Number, other.Subject)
 		}

@@ -83,6 +83,26 @@ func TestANormalizingProducerFindsAnUnsortedVersion(t *testing.T) {
 	}
 }
 
+func TestAProducerFindsAnEarlierVersionThatAPipelineHasNormalized(t *testing.T) {
+	object := func(members string) Definition { return Definition{Type: schema.JSON, Text: "{" + members + "}"} }
+	for _, versions := range [][]Definition{
+		{protobuf("O b = 2; O a = 1;"), protobuf("O b = 2; O a = 1; O c = 3;")},
+		{object(`"type":"string","maxLength":1`), object(`"type":"string","maxLength":2`)},
+	} {
+		c := New()
+		for _, d := range versions {
+			register(t, c, d, true)
+		}
+
+		if v := register(t, c, versions[0], false); v.Number != 1 || c.Size().Versions != 2 {
+			t.Errorf("%s gives version %d", versions[0].Text, v.Number)
+		}
+		if v := register(t, c, versions[1], false); v.Number != 3 { // as in Confluent's registry, because it hides nothing
+			t.Errorf("%s gives version %d", versions[1].Text, v.Number)
+		}
+	}
+}
+
 const nestedAfterMap = "map<string, string> tags = 1; message Line {}"
 
 func TestAProducerWithOtherIndexesGetsItsOwnIDButIsNotTheLatest(t *testing.T) {
