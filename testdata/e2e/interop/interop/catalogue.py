@@ -18,6 +18,7 @@ import migration
 import mirroring
 import monitoring
 import move_in
+import roll
 import security
 import share_groups
 import streams_groups
@@ -30,6 +31,7 @@ from harness import Case
 CASES = [
     Case("clients", clients.case, ["go/franz"], quick=True),
     Case("matrix", matrix.case, ["kafka", "go/matrix"], quick=True),
+    Case("matrix-roll", roll.case, ["kafka", "go/matrix"]),
     Case("verdicts", verdicts.case, ["go/matrix"]),
     Case("differential", differential.case, ["kafka", "go/differential"], quick=True),
     Case("kafka-tools", tools.case, ["kafka"], quick=True),

@@ -1,25 +1,21 @@
 """Compares what a producer was told with what a consumer read, and Seedlog's faults with Kafka's."""
 
-import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from exchanges import Answer, Exchanges
-from sequences import Batch, out_of_order, reused
+from sequences import Batch, out_of_order
 
 BY_CLIENT = " by the client"
 # The severity of each kind of fault: the application sees errors, must replace its producer, or is misled.
 SEVERITY = {
-    "node down": 0,  # a client reports that it cannot reach the stopped node; that depends only on which request was next
-    "coordinator moved": 0,  # the same for KafkaJS and a move of its coordinator, because it does not retry EndTxn
-    "refused for a wrong sequence": 0,  # for this kind and the next two, the client's own batches show that the broker had no choice
+    "coordinator moved": 0,  # KafkaJS reports that if its next request is EndTxn, which it does not retry
+    "refused for a wrong sequence": 0,  # for this kind and the next, the client's own batches show that the broker had no choice
     "stopped by a wrong sequence": 0,
-    "lost by a reused sequence": 0,
     # For these kinds, the batches and their answers show that the broker was right.
     **{kind + BY_CLIENT: 0 for kind in ("lost", "duplicated", "reordered", "wrong offset", "partly committed")},
-    "hangs after dropping a request": 0,  # on any broker, if the stop has closed kafka-python's idle connection to its coordinator
     "errors": 1,
     "stopped": 2,
     "lost": 3,
@@ -31,16 +27,10 @@ SEVERITY = {
     "never sent": 3,
 }
 MISLED = SEVERITY["lost"]
-# How clients say that a node does not answer. The last ones may also mean that a running node has closed a connection.
-REFUSED = ("connection refused",)
-UNREACHABLE = (*REFUSED, "run out of available brokers", "broker not connected", "Connection error", "Closed connection")
 MOVED = ("KafkaJSProtocolError: This is not the correct coordinator", "KafkaJSProtocolError: The coordinator is loading")
 MOVES = 12  # of each coordinator in one event; each may cost KafkaJS a transaction
-# A node gives up its coordinators before it stops. Sarama opens its circuit breaker after three failed searches for a leader.
-STOPPING = (*UNREACHABLE, *MOVED, "circuit breaker is open")
 OUT_OF_ORDER = "out of order sequence number"
 MISORDERED = "message out of sequence added to a batch"  # Sarama has noticed its own wrong sequence before sending it
-DROPPED = re.compile(r"no answer in time: .*find a node to send a transactional request to.*Node coordinator-\d+ not ready")
 Faults = dict[str, str]  # an example of each kind
 
 
@@ -75,23 +65,27 @@ class Promises:
     keeps_records: bool = True  # the client's retries lose, duplicate and reorder nothing
 
 
-def judge(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promises, node_stops: bool = False) -> Faults:
+def judge(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promises) -> Faults:
     """Returns the faults of one producer. Stored has each partition's committed records in the order of the log."""
     found: dict[str, list[str]] = defaultdict(list)
     batches = [] if promises.keeps_sequences else [b for r in rounds for b in r.batches]
-    may_reuse = node_stops and not any(r.transaction for r in rounds)
     reported = [] if promises.keeps_records else rounds
     wire = Exchanges([b for r in reported for b in r.batches], {i: a for r in reported for i, a in r.answers.items()})
     in_sequence = wire.stored_in_sequence(stored)
     if not in_sequence:  # the broker is wrong or the report is incomplete, so it explains nothing
         wire = Exchanges([], {})
-    failures = _availability(rounds, stored, batches, wire, node_stops)
-    for kind, example in (*failures, *_contents(rounds, stored, batches if may_reuse else [], wire, promises), *_order(rounds, stored, promises)):
+    for kind, example in (*_availability(rounds, stored, batches, wire), *wrong_records(rounds, stored, promises, wire)):
         found[kind + BY_CLIENT if in_sequence and kind in ("duplicated", "reordered") else kind].append(example)
     return {kind: f"{found[kind][0]} (1 of {len(found[kind])})" for kind in SEVERITY if kind in found}
 
 
-def _availability(rounds: Sequence[Round], stored: Sequence[Stored], batches: Sequence[Batch], wire: Exchanges, node_stops: bool) -> Iterator[tuple[str, str]]:
+def wrong_records(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promises, wire: Exchanges | None = None) -> Iterator[tuple[str, str]]:
+    """Yields the kind and a description of each record that contradicts what one producer was told."""
+    yield from _contents(rounds, stored, wire or Exchanges([], {}), promises)
+    yield from _order(rounds, stored, promises)
+
+
+def _availability(rounds: Sequence[Round], stored: Sequence[Stored], batches: Sequence[Batch], wire: Exchanges) -> Iterator[tuple[str, str]]:
     copies = Counter(s.value for s in stored) + Counter(value for r in rounds if r.transaction for value in r.acked)  # aborted records are stored too
     failed = [r for r in rounds if r.errors or set(r.acked) != set(r.values)]
     moves = 0
@@ -103,22 +97,20 @@ def _availability(rounds: Sequence[Round], stored: Sequence[Stored], batches: Se
         errors = r.errors or ["a record without an outcome"]
         deserved = [e for value, e in r.failed.items() if (OUT_OF_ORDER in e and out_of_order(value, copies, batches)) or (batches and MISORDERED in e)]
         deserved += [e for send in r.sends if wire.refused_rightly(send) for value, e in r.failed.items() if value in send and OUT_OF_ORDER in e]
-        unexplained = [e for e in Counter(errors) - Counter(deserved) if not any(text in e for text in (STOPPING if node_stops else REFUSED))]
+        unexplained = list(Counter(errors) - Counter(deserved))
         upset |= bool(batches and deserved and r.transaction) and set(unexplained).isdisjoint(r.failed.values())
         if upset:
             kind = "stopped by a wrong sequence" if r is rounds[-1] else "refused for a wrong sequence"
-        elif node_stops and all(map(DROPPED.match, errors)):
-            kind = "hangs after dropping a request"
         elif r is rounds[-1] or (unexplained and failed[-1] is rounds[-1]):
             kind = "stopped"
         elif wire.all and moves < MOVES and unexplained and all(any(text in e for text in MOVED) for e in unexplained):
             kind, moves = "coordinator moved", moves + 1
         else:
-            kind = "errors" if unexplained else "refused for a wrong sequence" if deserved else "node down"
+            kind = "errors" if unexplained else "refused for a wrong sequence"
         yield kind, (unexplained or deserved or errors)[0]
 
 
-def _contents(rounds: Sequence[Round], stored: Sequence[Stored], batches: Sequence[Batch], wire: Exchanges, promises: Promises) -> Iterator[tuple[str, str]]:
+def _contents(rounds: Sequence[Round], stored: Sequence[Stored], wire: Exchanges, promises: Promises) -> Iterator[tuple[str, str]]:
     copies, places = Counter(s.value for s in stored), {(s.partition, s.offset): s.value for s in stored}
     records = set(stored)  # a recreated topic has two records at some places
     aborted = {value for r in rounds if r.transaction in ("aborted", "unknown") and not any(map(copies.get, r.values)) for value in r.values}
@@ -139,9 +131,9 @@ def _contents(rounds: Sequence[Round], stored: Sequence[Stored], batches: Sequen
                 yield blame("partly committed", *r.acked), f"records {visible} of {r.values}"
         else:
             for value, (partition, offset) in r.acked.items():
-                where = f"record {value}, acknowledged at offset {offset} of partition {partition}"
+                where = f"record {value}" + (f", acknowledged at offset {offset} of partition {partition}" if offset >= 0 else "")
                 if not copies[value]:
-                    yield "lost by a reused sequence" if reused(value, places.get((partition, offset)), batches) else blame("lost", value), where
+                    yield blame("lost", value), where
                 elif offset >= 0 and Stored(partition, offset, value) not in records:
                     yield blame("wrong offset", value), where
 

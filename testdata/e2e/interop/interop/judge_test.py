@@ -37,7 +37,7 @@ class JudgeTest(unittest.TestCase):
             ([failed(1), acked([2])], [2], PLAIN, ["errors"]),
             ([failed(1), acked([2])], [2, 1], PLAIN, ["errors"]),
             ([failed(1), acked([2])], [1, 1, 2], PLAIN, ["errors", "duplicated"]),
-            ([Round([[1]], errors=["dial tcp: connection refused"]), acked([2])], [2], PLAIN, ["node down"]),
+            ([Round([[1]], errors=["dial tcp: connection refused"]), acked([2])], [2], PLAIN, ["errors"]),
             ([acked([1]), Round([[2]], errors=["dial tcp: connection refused"])], [1], PLAIN, ["stopped"]),
             ([acked([1]), failed(2)], [1], PLAIN, ["stopped"]),
             ([failed(1), acked([2]), failed(3)], [2], PLAIN, ["stopped"]),
@@ -53,38 +53,13 @@ class JudgeTest(unittest.TestCase):
             with self.subTest(rounds=rounds, log=log, promises=promises):
                 self.assertEqual(list(judge(rounds, [Stored(0, *record) for record in enumerate(log)], promises)), kinds)
 
-    def test_an_unavailable_node_is_a_fault_unless_the_node_stops(self) -> None:
-        for error in "Closed connection", "circuit breaker is open", "KafkaJSProtocolError: This is not the correct coordinator for this group":
-            rounds, stored = [Round([[1]], errors=[error]), acked([2])], [Stored(0, 0, 2)]
-            self.assertEqual(list(judge(rounds, stored, PLAIN)), ["errors"])
-            self.assertEqual(list(judge(rounds, stored, PLAIN, node_stops=True)), ["node down"])
-
-    def test_a_loss_is_the_clients_only_if_it_reused_a_sequence(self) -> None:
-        first, second = Batch(0, 7, 1, 0, [1]), Batch(0, 7, 1, 0, [2])
-        for batch, log, kind in [
-            (second, [1], "lost by a reused sequence"),
-            (second, [2], "lost"),  # the broker lost the first record, and used its offset again
-            (second, [], "lost"),
-            (second._replace(partition=1), [1], "lost"),
-            (second._replace(producer_id=8), [1], "lost"),
-            (second._replace(epoch=2), [1], "lost"),
-            (second._replace(sequence=1), [1], "lost"),
-            (second._replace(values=[2, 3]), [1], "lost"),
-        ]:
-            with self.subTest(batch=batch, log=log):
-                rounds = [Round([[1, 2]], acked={1: (0, 0), 2: (0, 0)}, batches=[first, batch])]
-                stored = [Stored(0, *record) for record in enumerate(log)]
-                self.assertEqual(list(judge(rounds, stored, MISNUMBERS, node_stops=True)), [kind])
-                self.assertEqual(list(judge(rounds, stored, MISNUMBERS)), ["lost"])
-                self.assertEqual(list(judge(rounds, stored, PLAIN, node_stops=True)), ["lost"])
-
     def test_a_refusal_is_the_clients_only_if_its_sequence_was_wrong(self) -> None:
         error, wrong = "The broker received an out of order sequence number", "refused for a wrong sequence"
         for epoch, sequence, kind in (0, 0, "errors"), (0, 1, "errors"), (1, 0, "errors"), (0, 2, wrong), (1, 1, wrong):
             with self.subTest(epoch=epoch, sequence=sequence):
                 batches = [Batch(0, 7, 0, 0, [1]), Batch(0, 7, epoch, sequence, [2])]
                 rounds = [Round([[1, 2]], acked={1: (0, 0)}, errors=[error], failed={2: error}, batches=batches), acked([3])]
-                self.assertEqual(list(judge(rounds, [Stored(0, 0, 1), Stored(0, 1, 3)], MISNUMBERS, node_stops=True)), [kind])
+                self.assertEqual(list(judge(rounds, [Stored(0, 0, 1), Stored(0, 1, 3)], MISNUMBERS)), [kind])
 
     def test_a_stop_is_the_clients_only_if_it_sent_its_batches_out_of_order(self) -> None:
         error = "The broker received an out of order sequence number"
@@ -112,17 +87,6 @@ class JudgeTest(unittest.TestCase):
     def test_partitions_have_no_common_order(self) -> None:
         self.assertEqual(judge([acked([1]), acked([2])], [Stored(0, 0, 2), Stored(1, 0, 1)], PLAIN), {})
 
-    def test_only_a_logged_drop_explains_a_hang(self) -> None:
-        logged = "Got an exception when trying to find a node to send a transactional request to. KafkaConnectionError: Node coordinator-1 not ready"
-        for error, node_stops, kind in [
-            (f"no answer in time: {logged}", True, "hangs after dropping a request"),
-            (f"no answer in time: {logged}", False, "stopped"),
-            (f"no answer in time: {logged.replace('coordinator-', '')}", True, "stopped"),
-            (f"exit 1: {logged}", True, "stopped"),
-            ("no answer in time: ", True, "stopped"),
-        ]:
-            self.assertEqual(list(judge([Round([[1]], "aborted", errors=[error])], [], PLAIN, node_stops)), [kind], error)
-
     def test_worse(self) -> None:
         for seedlog, kafka, expected in [
             ([], [], False),
@@ -133,7 +97,7 @@ class JudgeTest(unittest.TestCase):
             (["lost"], ["errors", "stopped"], True),
             (["errors", "lost"], ["duplicated"], True),
             (["aborted but visible"], ["duplicated", "aborted but visible"], True),
-            (["errors"], ["hangs after dropping a request"], True),
+            (["errors"], ["coordinator moved"], True),
         ]:
             with self.subTest(seedlog=seedlog, kafka=kafka):
                 self.assertEqual(worse(dict.fromkeys(seedlog, ""), dict.fromkeys(kafka, "")), expected)

@@ -44,7 +44,6 @@ class Ledger:
         self.values = count()
         self.ended = self.stuck = False
         self.single = False  # the next round has only one record
-        self.turn = threading.Lock()  # held during a round; another holder keeps the producer idle
         self.log = directory / f"{topic}.err"
         arguments = [*map(str, argv), brokers, topic, *([topic] if mode == "transactional" else [])]
         with self.log.open("w") as log:
@@ -54,8 +53,7 @@ class Ledger:
         """Plays rounds until go is set, and then the given number. If the last one fails, it plays up to SPARE_ROUNDS more."""
         while not self.ended and (rounds > 0 or (rounds > -SPARE_ROUNDS and self.rounds[-1].errors)):
             rounds -= go.is_set()
-            with self.turn:
-                r = self.play_round()
+            r = self.play_round()
             time.sleep(BACKOFF if r.errors else PAUSE)
 
     def play_round(self) -> Round:

@@ -5,19 +5,18 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
-from contextlib import ExitStack, contextmanager, nullcontext
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
 
 from harness import Check, Run
 from judge import MOVES, Faults, Promises, Stored, judge, worse
 from ledger import SENDS, Ledger
 from nodes import Node, running_cluster
-from world import HERE, JAVA, SEEDLOG, WORK, Kafka, expect, java, need, run
+from world import HERE, JAVA, SEEDLOG, WORK, expect, java, need, run
 
 ROUNDS = 9  # before and after the event
 START_SECONDS = 180  # for the rounds before the event
 RECOVERY_SECONDS = 60  # for the rounds after it
-RESTARTS = 2
 SETTINGS = [
     "auto.create.topics.enable=false",
     "auto.leader.rebalance.enable=false",
@@ -30,7 +29,8 @@ REPLICATED = [
     "transaction.state.log.min.isr=2",
     "offsets.topic.replication.factor=3",
     "min.insync.replicas=2",
-    # Many processes share a busy machine.
+]
+BUSY_MACHINE = [
     "broker.session.timeout.ms=30000",
     "controller.quorum.fetch.timeout.ms=10000",
     "controller.quorum.request.timeout.ms=10000",
@@ -90,16 +90,6 @@ class Topics:
                 behind[0].kill()
             time.sleep(0.1)
 
-    @contextmanager
-    def idle(self) -> Iterator[None]:
-        """Keeps the producers between two rounds during the block. Kills those that hang."""
-        with ExitStack() as turns:
-            for ledger in self.ledgers:
-                while not ledger.turn.acquire(timeout=RECOVERY_SECONDS):
-                    ledger.kill()
-                turns.callback(ledger.turn.release)
-            yield
-
 
 def recreate(topics: Topics) -> None:
     """Each producer learns the new topic ID with one record in flight.
@@ -110,17 +100,6 @@ def recreate(topics: Topics) -> None:
     topics.do("recreate")
     for ledger in topics.ledgers:
         ledger.single = True
-
-
-def restart(topics: Topics, idle: bool = False) -> None:
-    (node,) = topics.nodes
-    node.clean_exit = 0 if node.binary else Kafka.clean_exit
-    for _ in range(1 if idle else RESTARTS):
-        topics.await_progress()
-        with topics.idle() if idle else nullcontext():
-            node.stop()
-        time.sleep(1)  # every producer finds the broker down
-        node.start().await_health()
 
 
 def change_leaders(topics: Topics) -> None:
@@ -136,7 +115,6 @@ class Event:
     nodes: int = 1
     busy: bool = False  # the producers send during the event
     deletes: bool = False
-    node_stops: bool = False
 
     def promises(self, client: Client) -> Promises:
         """The known bugs of clients need a retry, which only a busy event causes."""
@@ -148,8 +126,6 @@ EVENTS = [
     Event("emptied", lambda topics: topics.do("empty"), deletes=True),
     Event("emptied-expired", lambda topics: topics.do("expire") + topics.do("empty"), deletes=True),
     Event("recreated", recreate, deletes=True),
-    Event("restart", restart, busy=True, node_stops=True),
-    Event("idle-restart", lambda topics: restart(topics, idle=True), busy=True, node_stops=True),
     Event("leader-change", change_leaders, nodes=3, busy=True),
 ]
 # In these events the producers are idle, so that the results do not depend on timing.
@@ -176,24 +152,22 @@ def case(r: Run) -> None:
     | emptied | DeleteRecords moves each log start offset to the end. |
     | emptied-expired | Both, as when retention has deleted the records of an idle topic. |
     | recreated | The topics are deleted, and created with new IDs. Each producer then begins with a single record. |
-    | restart | The only node stops cleanly and starts twice, while the producers send. |
-    | idle-restart | The node stops while the producers are idle. They send again before it starts. |
     | leader-change | On three nodes, every leader and transaction coordinator changes twelve times, while the producers send. |
 
     A `read_committed` consumer reads the topics, and its records are compared with what each producer was told. There are three levels of faults:
     *errors*, after which the producer continues; a producer that has *stopped*, because it fails or hangs for a minute; and records that are
     *lost*, *duplicated*, *reordered*, at a *wrong offset*, *aborted but visible* or *partly committed*.
-    A failed connection to the stopped node is no fault, if the producer continues. franz-go, for example, reports one if its next request ends a transaction.
-    KafkaJS also reports that its *coordinator moved* or is loading. It cannot continue after these errors, so its driver then creates a new producer.
-    Sarama 1.45 may retry with wrong sequence numbers or in the wrong order, so its driver reports each batch that it sends. If the batches or Sarama's own
-    assertion show that a record was *refused for a wrong sequence*, the result says so, but that fault has no level. The same holds for a transactional
-    producer that was *stopped by a wrong sequence*, and in a restart for a record that was *lost by a reused sequence*.
-    After such a refusal in a transaction, no error counts until a transaction succeeds.
-    KafkaJS's retries skip records and renumber them, so its driver reports each batch and its answer. A fault is *by the client*, and has no level,
-    if the broker has kept what it accepted, in the order of the sequence numbers. These exceptions apply only to the last three events.
-    kafka-python *hangs after dropping a request* if it cannot connect to its coordinator. In a restart, that fault has no level if the client logs the cause.
+    The leader changes have exceptions for two clients, because their own retries go wrong on any broker:
+
+    - KafkaJS reports that its *coordinator moved* or is loading. It cannot continue after these errors, so its driver then creates a new producer.
+    - KafkaJS's retries skip records and renumber them, so its driver reports each batch and its answer. A fault is *by the client*, and has no level,
+      if the broker has kept what it accepted, in the order of the sequence numbers.
+    - Sarama 1.45 may retry with wrong sequence numbers or in the wrong order, so its driver reports each batch that it sends. If the batches or Sarama's own
+      assertion show that a record was *refused for a wrong sequence*, the result says so, but that fault has no level. The same holds for a transactional
+      producer that was *stopped by a wrong sequence*. After such a refusal in a transaction, no error counts until a transaction succeeds.
+
     A check fails if a mode reaches a higher level on Seedlog than on Kafka. The result names every fault of both.
-    Kafka itself can lose records in a restart, so the third level on Kafka excuses nothing.
+    The third level on Kafka excuses nothing. The case `matrix-roll` has the restarts.
     """
     parts = r.select([c.name for c in CLIENTS] + [e.name for e in EVENTS]) if r.parts else QUICK if r.quick else []
     clients = [c for c in CLIENTS if c.name in parts] or CLIENTS
@@ -206,7 +180,7 @@ def case(r: Run) -> None:
         for name, binary in ("seedlog", SEEDLOG), ("kafka", None):
             directory = r.directory / f"{name}-{size}"
             nodes = [Node(directory, i + 1, binary) for i in range(size)]
-            with running_cluster(nodes, SETTINGS + (REPLICATED if size > 1 else [])):
+            with running_cluster(nodes, SETTINGS + (REPLICATED + BUSY_MACHINE if size > 1 else [])):
                 results.append([go_through(event, clients, nodes) for event in chosen])
         for event, seedlog, kafka in zip(chosen, *results, strict=True):
             for client in clients:
@@ -242,7 +216,7 @@ def go_through(event: Event, clients: list[Client], nodes: list[Node]) -> Cells:
     print(f"-- {event.name} on {broker}: {sum(map(len, stored.values()))} records in {time.monotonic() - began:.0f} s", flush=True)
     result = {}
     for ledger, (client, mode) in zip(ledgers, cells.values(), strict=True):
-        faults = judge(ledger.rounds, stored[ledger.topic], event.promises(client), node_stops=event.node_stops)
+        faults = judge(ledger.rounds, stored[ledger.topic], event.promises(client))
         result[client.name, mode] = Cell(ledger.version, faults)
         for kind, example in faults.items():
             print(f"   {client.name}, {mode}: {kind}: {example[:300]}", flush=True)

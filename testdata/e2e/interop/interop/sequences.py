@@ -1,4 +1,4 @@
-"""Finds, in the batches that a producer sent, the records that every broker must drop or refuse because of their sequence numbers."""
+"""Finds, in the batches that a producer sent, the records that every broker must refuse because of their sequence numbers."""
 
 from collections.abc import Mapping, Sequence
 from itertools import takewhile
@@ -30,14 +30,6 @@ def _last_attempt(value: int, batches: Sequence[Batch]) -> list[Batch]:
         if value in last.values:
             return [b for b in batches[: i + 1] if b.stream == last.stream]
     return []
-
-
-def reused(value: int, holder: int | None, batches: Sequence[Batch]) -> bool:
-    """Reports whether a record was sent as an exact retry of holder, the record that is stored at its acknowledged offset."""
-    match _last_attempt(value, batches):
-        case [*earlier, last]:
-            return any(b.span == last.span and b.values[last.values.index(value)] == holder for b in earlier)
-    return False
 
 
 def out_of_order(value: int, copies: Mapping[int, int], batches: Sequence[Batch]) -> bool:

@@ -29,9 +29,7 @@ public final class Ledger {
         if (args.length > 2) {
             producer.initTransactions();
         }
-        Properties build = new Properties();
-        build.load(KafkaProducer.class.getResourceAsStream("/kafka/kafka-version.properties"));
-        System.out.println("ok " + build.getProperty("version"));
+        System.out.println("ok " + version());
         for (Scanner in = new Scanner(System.in); in.hasNextLine(); ) {
             String[] words = in.nextLine().split(" ", 2);
             try {
@@ -65,7 +63,13 @@ public final class Ledger {
         reported.acquire(records.length);
     }
 
-    private static String describe(Exception e) {
+    static String version() throws IOException {
+        Properties build = new Properties();
+        build.load(KafkaProducer.class.getResourceAsStream("/kafka/kafka-version.properties"));
+        return build.getProperty("version");
+    }
+
+    static String describe(Exception e) {
         return (e + (e.getCause() == null ? "" : ": " + e.getCause())).replace('\n', ' ');
     }
 }

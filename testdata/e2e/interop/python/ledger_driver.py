@@ -4,7 +4,6 @@ usage: ledger_driver.py confluent-kafka|kafka-python|aiokafka BROKERS TOPIC [TRA
 """
 
 import asyncio
-import logging
 import os
 import sys
 import threading
@@ -18,6 +17,8 @@ Outcome = Callable[[], tuple[int, int]]
 
 
 class Producer(Protocol):
+    """With defaults=True, a producer has only the settings that it needs. Otherwise it is idempotent, and sends small batches at once."""
+
     version: str
 
     def send(self, topic: str, key: bytes | None, value: bytes) -> Outcome: ...
@@ -26,11 +27,12 @@ class Producer(Protocol):
 
 
 class Confluent:
-    def __init__(self, brokers: str, transactional_id: str | None) -> None:
+    def __init__(self, brokers: str, transactional_id: str | None, defaults: bool = False) -> None:
         import confluent_kafka
 
         self.version: str = confluent_kafka.libversion()[0]
-        config = {"bootstrap.servers": brokers, "enable.idempotence": IDEMPOTENT, "linger.ms": 0, "batch.size": 512}
+        tuning = {} if defaults else {"enable.idempotence": IDEMPOTENT, "linger.ms": 0, "batch.size": 512}
+        config = {"bootstrap.servers": brokers, **tuning}
         self.producer = confluent_kafka.Producer(config | ({"transactional.id": transactional_id} if transactional_id else {}))
         if transactional_id:
             self.producer.init_transactions()
@@ -54,14 +56,12 @@ class Confluent:
 
 
 class KafkaPython:
-    def __init__(self, brokers: str, transactional_id: str | None) -> None:
+    def __init__(self, brokers: str, transactional_id: str | None, defaults: bool = False) -> None:
         import kafka
 
-        dropped = logging.StreamHandler()  # the judge needs the warning with which the client drops a request for its coordinator
-        dropped.addFilter(lambda entry: "Node coordinator-" in entry.getMessage())
-        logging.getLogger("kafka.producer.sender").addHandler(dropped)
         self.version: str = kafka.__version__
-        self.producer = kafka.KafkaProducer(bootstrap_servers=brokers, enable_idempotence=IDEMPOTENT, transactional_id=transactional_id, batch_size=512)
+        tuning = {} if defaults else {"enable_idempotence": IDEMPOTENT, "batch_size": 512}
+        self.producer = kafka.KafkaProducer(bootstrap_servers=brokers, transactional_id=transactional_id, **tuning)
         if transactional_id:
             self.producer.init_transactions()
 
@@ -76,11 +76,12 @@ class KafkaPython:
 class Aiokafka:
     """Its event loop runs in a thread, so that the producer stays alive between commands."""
 
-    def __init__(self, brokers: str, transactional_id: str | None) -> None:
+    def __init__(self, brokers: str, transactional_id: str | None, defaults: bool = False) -> None:
         import aiokafka
 
         async def start() -> Any:
-            producer = aiokafka.AIOKafkaProducer(bootstrap_servers=brokers, enable_idempotence=IDEMPOTENT, transactional_id=transactional_id)
+            tuning = {} if defaults else {"enable_idempotence": IDEMPOTENT}
+            producer = aiokafka.AIOKafkaProducer(bootstrap_servers=brokers, transactional_id=transactional_id, **tuning)
             await producer.start()
             return producer
 
@@ -98,6 +99,9 @@ class Aiokafka:
 
     def transact(self, verb: str) -> None:
         self.wait(getattr(self.producer, f"{verb}_transaction")())
+
+
+LIBRARIES: dict[str, Callable[..., Producer]] = {"confluent-kafka": Confluent, "kafka-python": KafkaPython, "aiokafka": Aiokafka}
 
 
 def position(metadata: Any) -> tuple[int, int]:
@@ -120,8 +124,7 @@ def send(producer: Producer, topic: str, records: list[str]) -> None:
 
 
 def main(library: str, brokers: str, topic: str, transactional_id: str | None = None) -> None:
-    libraries: dict[str, Callable[[str, str | None], Producer]] = {"confluent-kafka": Confluent, "kafka-python": KafkaPython, "aiokafka": Aiokafka}
-    producer = libraries[library](brokers, transactional_id)
+    producer = LIBRARIES[library](brokers, transactional_id)
     print("ok", producer.version)
     for line in sys.stdin:
         verb, *records = line.replace(",", " ").split()

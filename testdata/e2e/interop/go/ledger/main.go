@@ -8,9 +8,10 @@ import (
 	"fmt"
 	"log"
 	"os"
-	"runtime/debug"
 	"strings"
 	"sync"
+
+	"seedlog-interop/version"
 )
 
 // A producer is one library's producer.
@@ -39,7 +40,7 @@ var libraries = map[string]struct {
 	"kafka-go": {"github.com/segmentio/kafka-go", openSegmentio},
 }
 
-// retries outlasts a restart, for the libraries that give up after a few attempts by default.
+// retries outlasts the restarts of `seedlog dev --chaos`, for the libraries that give up after a few attempts by default.
 const retries = 1000
 
 // pending counts the records that have not been reported.
@@ -55,7 +56,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	fmt.Println("ok", version(library.module))
+	fmt.Println("ok", version.Of(library.module))
 	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
 		if err := execute(p, strings.Fields(in.Text())); err != nil {
 			fmt.Printf("error %q\n", err)
@@ -97,15 +98,4 @@ func report(value []byte, partition int32, offset int64, err error) {
 		fmt.Printf("acked %s %d %d\n", value, partition, offset)
 	}
 	pending.Done()
-}
-
-func version(module string) string {
-	if info, ok := debug.ReadBuildInfo(); ok {
-		for _, d := range info.Deps {
-			if d.Path == module {
-				return strings.TrimPrefix(d.Version, "v")
-			}
-		}
-	}
-	return "unknown"
 }

@@ -1,6 +1,7 @@
 // Matrix causes the events of the client matrix, verifies that they happened, and reads the topics.
 //
 //	matrix create|expire|empty|recreate|move|read|producers BROKERS TOPIC...
+//	matrix fence BROKERS TRANSACTIONAL_ID...
 //
 // Read prints "TOPIC PARTITION OFFSET VALUE" for each committed record. Producers prints the topic of each active producer.
 package main
@@ -42,6 +43,7 @@ func main() {
 	c := cluster{must(kadm.NewOptClient(seeds, kgo.MetadataMinAge(10*time.Millisecond))), seeds, os.Args[3:]}
 	map[string]func(){
 		"create": c.create, "expire": c.expire, "empty": c.empty, "recreate": c.recreate, "move": c.move, "read": c.read,
+		"fence": func() { c.fence(os.Args[3:]) },
 		"producers": func() {
 			for _, p := range must(c.producers()) {
 				fmt.Println(p.Topic)
@@ -146,6 +148,18 @@ func (c cluster) move() {
 		})
 		return err
 	})
+}
+
+// fence ends the open transactions of the IDs, as the start of a new producer does.
+func (c cluster) fence(ids []string) {
+	for _, id := range ids {
+		await(id+" is fenced", func() error {
+			cl := must(kgo.NewClient(c.seeds, kgo.TransactionalID(id)))
+			defer cl.Close()
+			_, _, err := cl.ProducerID(ctx)
+			return err
+		})
+	}
 }
 
 // read prints the records from the log start offset to the last stable offset.

@@ -1,0 +1,81 @@
+// The rolling restart's driver for KafkaJS. interop/application.py describes its protocol.
+// usage: application.js BROKERS
+const readline = require("node:readline");
+const { Kafka, Partitioners } = require("kafkajs");
+const { version } = require("kafkajs/package.json");
+
+/** @typedef {{producer: import("kafkajs").Producer, topic: string, transaction?: import("kafkajs").Transaction}} Sender */
+
+/** @type {Map<string, Sender>} */
+const senders = new Map();
+
+/**
+ * Returns a client that shares nothing with the others, and logs to standard error.
+ * @param {string} name
+ */
+function client(name) {
+  const logCreator = () => (/** @type {import("kafkajs").LogEntry} */ entry) => {
+    console.error(name, JSON.stringify(entry.log));
+  };
+  return new Kafka({ brokers: process.argv[2].split(","), logCreator });
+}
+
+/**
+ * @param {string} name
+ * @param {unknown} error
+ */
+function fail(name, error) {
+  console.log(`${name} error ${JSON.stringify(String(error))}`);
+}
+
+/**
+ * @param {string} name
+ * @param {string} topic
+ * @param {string | undefined} transactionalId
+ */
+async function open(name, topic, transactionalId) {
+  // KafkaJS's manual requires the other two settings for transactions.
+  const transactional = transactionalId ? { transactionalId, idempotent: true, maxInFlightRequests: 1 } : {};
+  const producer = client(name).producer({ createPartitioner: Partitioners.DefaultPartitioner, ...transactional });
+  await producer.connect();
+  senders.set(name, { producer, topic });
+}
+
+/**
+ * @param {string} name
+ * @param {string} topic
+ */
+async function join(name, topic) {
+  const consumer = client(name).consumer({ groupId: topic });
+  consumer.on(consumer.events.CRASH, ({ payload }) => fail(name, payload.error));
+  await consumer.connect();
+  await consumer.subscribe({ topic, fromBeginning: true });
+  await consumer.run({ eachMessage: async ({ message }) => console.log(`${name} read ${message.value}`) });
+}
+
+/** @param {string[]} words */
+async function execute([name, verb, argument, transactionalId]) {
+  if (verb === "join") return join(name, argument);
+  if (verb === "open") return open(name, argument, transactionalId);
+
+  const sender = /** @type {Sender} */ (senders.get(name));
+  const { producer, topic, transaction } = sender;
+  if (verb === "begin") sender.transaction = await producer.transaction();
+  else if (verb === "commit") await transaction?.commit();
+  else if (verb === "abort") await transaction?.abort();
+  else await (transaction ?? producer).send({ topic, messages: [{ key: argument, value: argument }] });
+}
+
+async function main() {
+  console.log(`client version ${version}`);
+  for await (const line of readline.createInterface({ input: process.stdin })) {
+    const words = line.split(" ");
+    execute(words).then(
+      () => console.log(`${words[0]} ok`),
+      (error) => fail(words[0], error),
+    );
+  }
+  process.exit();
+}
+
+main();
