@@ -29,6 +29,9 @@ func (s *shard[K]) load(t *task.T) error {
 	}
 	start, end := s.log.Bounds()
 	began := t.Now()
+	if task.Buggify(t.Runtime(), "slow-coordinator-load") { // as with far more state than a run can build up
+		t.Sleep(began.Add(200 * time.Millisecond))
+	}
 	l := loader[K]{s: s, inflate: new(record.Decompressor)}
 	for next := start; next < end; {
 		if s.ending(t) {

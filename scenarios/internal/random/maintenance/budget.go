@@ -73,7 +73,7 @@ func (d *day) now() time.Duration { return time.Duration(d.r.World.Now()) }
 func (w *stopwatch) check(client string, op operation, began time.Duration) {
 	allowed, when := op.budget, "in a steady cluster"
 	if began < w.changedAt+unnoticed {
-		allowed, when = allowed.plus(move), "during planned work"
+		allowed, when = allowed.plus(move).plus(budget{pauses: w.load}), "during planned work"
 	} else {
 		w.r.World.Probe("steady-operation")
 	}

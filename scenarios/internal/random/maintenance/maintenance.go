@@ -27,6 +27,8 @@ type day struct {
 	// waits for one fails the run.
 	stretched bool
 	busy      bool
+	// load is how much longer a coordinator takes to load its state than reading it would.
+	load time.Duration
 }
 
 // longPoll is the length of the stretched long polls and heartbeat intervals.
@@ -50,8 +52,8 @@ func Run(r *harness.Run) {
 	watchZones(r)
 
 	a := newApplications(d, rng)
-	r.Description = fmt.Sprintf("round-trip=%v disk-call=%v stretched=%v busy=%v zones=%v; %s; %v; %s",
-		d.roundTrip, d.diskCall, d.stretched, d.busy, shape.Zones, r.Cluster.Text, r.TopicText, &a.Clients)
+	r.Description = fmt.Sprintf("round-trip=%v disk-call=%v stretched=%v busy=%v load=%v zones=%v; %s; %v; %s",
+		d.roundTrip, d.diskCall, d.stretched, d.busy, d.load, shape.Zones, r.Cluster.Text, r.TopicText, &a.Clients)
 	if !r.Verdict.OK() || !r.BlackBox.AwaitSteady() {
 		r.CollectClientFailures()
 		return
@@ -97,6 +99,11 @@ func (d *day) configure(rng *rand.Rand) {
 	network := simnet.Calm()
 	network.LatencyMinNs, network.LatencyMaxNs = int64(d.roundTrip*2/5), int64(d.roundTrip/2)
 	r.World.Net.SetConfig(network)
+
+	if rng.IntN(3) == 0 {
+		d.load = 200 * time.Millisecond
+		r.World.Sched.Hooks().Buggify = func(name string) bool { return name == "slow-coordinator-load" }
+	}
 
 	r.Set("min.insync.replicas", "2")
 	r.Set("transaction.state.log.num.partitions", "2")
