@@ -7,9 +7,12 @@ import (
 )
 
 const (
-	// redirectMax is how long after the start of its departure a broker waits for its clients at most. Docker kills a
-	// container 10 s after asking it to stop, and the logs must be synced by then.
+	// redirectMax is how long a broker waits for its clients at most, once its leaderships have moved.
 	redirectMax = task.Timeout(5 * time.Second)
+	// departureMax shortens that wait after a slow hand-over. Docker kills a container 10 s after asking it to stop, and
+	// the logs must be synced by then. Busy clients still get redirectMin.
+	departureMax = task.Timeout(7 * time.Second)
+	redirectMin  = task.Timeout(time.Second)
 	// redirectPoll is how often the broker checks its clients meanwhile.
 	redirectPoll = 50 * time.Millisecond
 )
@@ -17,7 +20,7 @@ const (
 // depart is the part of a clean stop in which the broker still serves, so that the stop costs its clients nothing. The
 // broker moves its leaderships to other brokers, and then sends its clients after them.
 func (b *brokerRole) depart(t *task.T) {
-	until, moved := t.Deadline(redirectMax), false
+	latest, moved := t.Deadline(departureMax), false
 	b.backup.leave(t, func() {
 		if !b.env.cfg.ControlledShutdown || b.env.state.last.IsSet() {
 			return
@@ -30,6 +33,7 @@ func (b *brokerRole) depart(t *task.T) {
 		return
 	}
 
+	until := max(min(t.Deadline(redirectMax), latest), t.Deadline(redirectMin))
 	for t.Now() < until && b.clients.Expected(t.Now()) && b.othersServe() {
 		if !t.Sleep(min(until, t.Now().Add(redirectPoll))) {
 			return

@@ -91,7 +91,7 @@ func (op *fetchOp) confirmRead(t *task.T, target *fetchsession.Target, result *w
 // throttled reports whether the replication throttle currently forbids sending the partition's data to the
 // requesting follower.
 func (op *fetchOp) throttled(t *task.T, target *fetchsession.Target) bool {
-	return op.fromReplica() && target.Replica.Throttled(t, op.ReplicaID)
+	return op.fromReplica() && target.Replica.Throttled(t, op.ReplicaID) && !target.Replica.KeepsUp(op.ReplicaID, target.Request.Offset)
 }
 
 // chargeReplication charges the bytes sent to a follower to the replication throttles.

@@ -143,9 +143,10 @@ func TestABrokerThatIsBackInSyncRegainsItsLeaderships(t *testing.T) {
 		w.pass(0, handover.Report{Notice: w.lastNotice().ID, Behind: behind})
 		if slices.Contains(behind, 1) {
 			w.wantLeader(2)
-		} else {
-			w.wantLeader(1)
+			w.pass(10*time.Second, handover.Report{})
+			w.pass(0, handover.Report{Notice: w.lastNotice().ID})
 		}
+		w.wantLeader(1)
 	}
 }
 

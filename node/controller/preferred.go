@@ -24,6 +24,8 @@ type leaderBalancer struct {
 	// returned has the brokers that have rejoined an ISR since the last pass for such brokers. returnAt is the next one.
 	returned map[int32]bool
 	returnAt clock.Instant
+	// retryDelay is how long the last pass put off the brokers that were behind, or 0 if it put off none.
+	retryDelay time.Duration
 
 	// The pass in progress elects these brokers. wait is nil between passes.
 	brokers map[int32]bool
@@ -39,7 +41,7 @@ func (s *State) startBalancer(now clock.Instant) {
 
 	// The previous controller may have stopped before a pass that was due, as it does in a rolling restart.
 	for b := range s.image.Brokers() {
-		s.noteReturn(b.ID, now)
+		s.noteReturn(b.ID, now.Add(returnDelay))
 	}
 }
 
@@ -56,21 +58,36 @@ func (s *State) noteReturns(records []meta.Record, now clock.Instant) {
 		}
 		p := s.image.Partition(change.TopicID, change.PartitionID)
 		if preferred := p.Replicas[0]; slices.Contains(change.ISR, preferred) && !slices.Contains(p.ISR, preferred) {
-			s.noteReturn(preferred, now)
+			s.noteReturn(preferred, now.Add(returnDelay))
 		}
 	}
 }
 
-// noteReturn schedules a pass for a broker, unless the operator has chosen when leaders are balanced.
-func (s *State) noteReturn(broker int32, now clock.Instant) {
+// noteReturn schedules a pass for a broker, no later than the given time. It does nothing if the operator has chosen when
+// leaders are balanced.
+func (s *State) noteReturn(broker int32, at clock.Instant) {
 	if cfg := s.brokerConfig(); !cfg.AutoLeaderRebalance || cfg.IsSet("leader.imbalance.check.interval.seconds") {
 		return
 	}
 	b := &s.balancer
 	if b.returned == nil {
-		b.returned, b.returnAt = map[int32]bool{}, now.Add(returnDelay)
+		b.returned = map[int32]bool{}
 	}
-	b.returned[broker] = true
+	b.returned[broker], b.returnAt = true, min(b.returnAt, at)
+}
+
+// retryLater schedules another pass for brokers that were behind. Each attempt may hold up writes while the leaders wait
+// for a broker, so the delay doubles for as long as one stays behind.
+func (s *State) retryLater(behind []int32, now clock.Instant) {
+	b := &s.balancer
+	if len(behind) == 0 {
+		b.retryDelay = 0
+		return
+	}
+	b.retryDelay = min(max(2*b.retryDelay, returnDelay), s.balanceInterval())
+	for _, broker := range behind {
+		s.noteReturn(broker, now.Add(b.retryDelay))
+	}
 }
 
 // next returns when to call balanceLeaders at the latest. A heartbeat can let a pass go on sooner.
@@ -91,12 +108,13 @@ func (s *State) balanceLeaders(now clock.Instant) []meta.Record {
 		return nil
 	}
 
-	records := s.preferredElections()
+	records, putOff := s.preferredElections()
 	b.full = b.full || len(records) >= electionsAtOnce
 	if notices := b.wait.Announce(s.image, records, s.handOverReport, now); len(notices) > 0 {
 		return notices
 	}
 
+	s.retryLater(putOff, now)
 	b.wait = nil
 	if b.full && len(records) > 0 {
 		b.wait = &handover.Wait{Limit: handover.WaitMax} // the pass goes on with the next partitions
@@ -130,8 +148,9 @@ func (s *State) beginPass(now clock.Instant) {
 	b.wait = &handover.Wait{Limit: handover.WaitMax}
 }
 
-// preferredElections returns the records that move partitions back to the brokers of the current pass.
-func (s *State) preferredElections() (records []meta.Record) {
+// preferredElections returns the records that move partitions back to the brokers of the current pass. It also
+// returns the brokers for which it has left out a partition because they are behind.
+func (s *State) preferredElections() (records []meta.Record, putOff []int32) {
 	b := &s.balancer
 	for t := range s.image.Topics() {
 		for id, p := range t.Partitions {
@@ -140,10 +159,12 @@ func (s *State) preferredElections() (records []meta.Record) {
 				continue
 			}
 
-			// Nobody has asked for this election, so it is not worth the records that a slow replica lacks. The next
-			// periodic pass tries again.
+			// Nobody has asked for this election, so it is not worth the records that a slow replica lacks.
 			report, _ := s.handOverReport(p.Leader)
 			behind := b.wait.Answered(p.Leader, report) && slices.Contains(report.Behind, preferred)
+			if behind && !slices.Contains(putOff, preferred) {
+				putOff = append(putOff, preferred)
+			}
 
 			if c := s.newChange(t, int32(id)); c.mayBeElected(preferred) && !behind && !s.impairedLeader(p, preferred) {
 				c.election = electPreferred
@@ -151,7 +172,7 @@ func (s *State) preferredElections() (records []meta.Record) {
 			}
 		}
 	}
-	return records
+	return records, putOff
 }
 
 // imbalanced returns the brokers whose imbalance exceeds the given percentage. A broker's imbalance is the

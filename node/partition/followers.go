@@ -114,6 +114,17 @@ func (l *Leader) inISR(id int32) bool {
 // count.
 func (l *Leader) InSync(id int32) bool { return l.inISR(id) }
 
+// KeepsUp reports whether the high watermark waits for a follower, or will do so after its fetch from the given offset.
+// Throttling such a follower would stop all commits. ownEnd is as in AdvanceHighWatermark.
+func (l *Leader) KeepsUp(id int32, offset, ownEnd int64, w Surroundings) bool {
+	f := l.find(id)
+	if f == nil {
+		return false
+	}
+	catchesUp := f.known && offset >= f.lastLeaderEnd && f.eligible(w.Brokers)
+	return l.inMaximalISR(id) || l.awaited(f, ownEnd, w) || catchesUp
+}
+
 // CanJoin reports whether a follower outside the ISR has reached both the high watermark and the start of this
 // epoch. The high watermark alone is not enough: on a new leader it may be below what the previous leader had
 // committed. During a hold the follower could be elected at once, so it also needs the records that the hold has released.

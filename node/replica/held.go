@@ -91,14 +91,16 @@ func (p *Partition) advanceHold() bool {
 	return p.leader.AdvanceHold(p.ownEnd(), w)
 }
 
-// mayEndReassignment reports whether the next ISR change adds a follower while a reassignment is removing this leader.
-// The controller may then complete the reassignment, and elect another leader. The caller holds mu.
+// mayEndReassignment reports whether the next ISR change adds a follower, and leaves no new replica outside the ISR,
+// while a reassignment is removing this leader. The controller may then elect another leader. The caller holds mu.
 func (p *Partition) mayEndReassignment() bool {
 	state := p.brokers.state
 	if state == nil || !slices.Contains(state.RemovingReplicas, p.env.self) {
 		return false
 	}
-	return slices.ContainsFunc(state.Replicas, func(id int32) bool { return p.leader.Joins(id, p.standings()) })
+	joins := func(id int32) bool { return p.leader.Joins(id, p.standings()) }
+	copying := func(id int32) bool { return !p.leader.InSync(id) && !joins(id) }
+	return slices.ContainsFunc(state.Replicas, joins) && !slices.ContainsFunc(state.AddingReplicas, copying)
 }
 
 // holdLasts reports whether a hold leaves enough time for a decision of the controller. The caller holds mu.

@@ -39,6 +39,14 @@ func (p *Partition) Throttled(t *task.T, follower int32) bool {
 	return !p.InSync(follower) && p.env.sent.exceeded(p.env.config().LeaderThrottledRate, t.Now())
 }
 
+// KeepsUp reports whether commits wait for a follower that fetches from the given offset, because it is in the ISR or
+// about to join. A throttle must then spare the follower.
+func (p *Partition) KeepsUp(follower int32, offset int64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.leader != nil && p.leader.KeepsUp(follower, offset, p.ownEnd(), p.surroundings())
+}
+
 // SentToFollower counts bytes sent to a follower against the leader throttle.
 func (p *Partition) SentToFollower(t *task.T, bytes int64) {
 	if bytes > 0 && p.Settings().LeaderThrottled.Has(p.key.Partition, p.env.self) {

@@ -159,13 +159,14 @@ func (o *operator) moveLeader() bool {
 	return o.Reassign(p, append(slices.Clone(p.Replicas[1:]), p.Replicas[0])) && o.ElectPreferred()
 }
 
-// replaceReplica moves the leader's replica to another broker of its zone, if there is one.
+// replaceReplica moves the leader's replica to another broker of its zone, if there is one. It often throttles the copy.
 func (o *operator) replaceReplica() bool {
 	p := o.anyPartition()
 	for _, i := range o.Rand.Perm(len(o.Run.BrokerNodes)) {
 		if s := o.Run.BrokerNodes[i]; s.Rack == o.Run.Servers[p.Leader-1].Rack && !slices.Contains(p.Replicas, s.ID) {
 			target := slices.Clone(p.Replicas)
 			target[slices.Index(target, p.Leader)] = s.ID
+			defer o.ThrottleMoves(200, 2000)() // so low that the first fetch exceeds it
 			return o.Reassign(p, target)
 		}
 	}

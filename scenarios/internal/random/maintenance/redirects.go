@@ -10,7 +10,7 @@ import (
 )
 
 // activeWithin is the longest pause after which a client can still expect an answer from a broker that has served it.
-// A broker stays for five seconds from the start of its stop, and may serve during the first of those.
+// A broker stays for five seconds after its hand-over. The margin covers the way of the next request.
 const activeWithin = 3500 * time.Millisecond
 
 // redirects checks that planned work shows itself to clients only by errors which say where to go.

@@ -24,7 +24,7 @@ func Rebalance() Procedure {
 			partitions[i].Bytes = harness.LogUniform[int64](o.Rand, 1, 1<<20)
 		}
 		moves := placement.Compute(brokers, partitions, placement.Options{Balance: true}).Moves
-		defer o.throttleMoves()()
+		defer o.ThrottleMoves(20_000, 1<<20)()
 		return len(moves) > 0 && o.retry(func() bool { return o.startMoves(moves) }) && o.retry(o.nothingMoves)
 	}}
 }
@@ -34,7 +34,7 @@ func Rebalance() Procedure {
 // brokers several could end up cordoned at once.
 func Decommission(s *harness.Server) Procedure {
 	return Procedure{Name: "decommission", Follow: func(o *Operator) bool {
-		defer o.throttleMoves()()
+		defer o.ThrottleMoves(20_000, 1<<20)()
 		return o.decommission(s) && o.sleep(harness.LogUniform(o.Rand, stepTimeout/100, stepTimeout/3)) && o.cordonBroker(s, nil)
 	}}
 }
@@ -68,7 +68,7 @@ func Resize() Procedure {
 			})
 		}
 		factor := int(max(topic.Replication, 1))
-		defer o.throttleMoves()()
+		defer o.ThrottleMoves(20_000, 1<<20)()
 		return factor < len(o.Run.BrokerNodes) && resize(factor+1) && resize(factor)
 	}}
 }
@@ -122,13 +122,14 @@ func (o *Operator) startMoves(moves []placement.Move) bool {
 	return ok && resp.ErrorCode == 0
 }
 
-// throttleMoves sets the reassignment throttle half of the time, and returns a function that removes it.
-func (o *Operator) throttleMoves() (remove func()) {
+// ThrottleMoves sets the reassignment throttle half of the time, to a rate between the given bytes per second. It returns
+// a function that removes the throttle.
+func (o *Operator) ThrottleMoves(least, most int64) (remove func()) {
 	const name = "reassignment.throttled.rate.override"
 	if o.Rand.IntN(2) == 0 {
 		return func() {}
 	}
-	o.setBrokerConfig(o.anyServer(), "", name, new(strconv.FormatInt(harness.LogUniform[int64](o.Rand, 20_000, 1<<20), 10)))
+	o.setBrokerConfig(o.anyServer(), "", name, new(strconv.FormatInt(harness.LogUniform(o.Rand, least, most), 10)))
 	return func() { o.setBrokerConfig(o.anyServer(), "", name, nil) }
 }
 

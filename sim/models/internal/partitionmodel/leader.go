@@ -90,6 +90,10 @@ func (l *leader) fetched(id int32, offset int64) {
 	x := partition.FollowerFetch{Replica: id, BrokerEpoch: l.m.brokers[id].Epoch, Offset: offset, LeaderEnd: l.n.end(), Now: l.m.now}
 	x.LogStart = model.Range(l.m.t, "log start offset", 0, offset)
 	f.logStart = x.LogStart
+	spared := l.core.KeepsUp(id, offset, x.LeaderEnd, partition.Surroundings{Brokers: l.m, LagMax: lagMax, Now: x.Now})
+	if waitedFor := l.inMaximalISR(id) || l.keepsUp(id) && l.eligible(id); waitedFor {
+		l.m.expect("a throttle spares the follower that commits wait for", spared, true)
+	}
 	l.core.FollowerFetched(x)
 	switch {
 	case offset == x.LeaderEnd:
