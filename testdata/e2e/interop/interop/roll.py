@@ -28,6 +28,9 @@ RECOVERY_SECONDS = 15  # for a producer whose attempts fail
 HANG_SECONDS = 60  # for an answer, and for the group to read the rest
 
 SETTINGS = [*REPLICATED, "transaction.state.log.num.partitions=6", "offsets.topic.num.partitions=6"]
+# Seedlog returns a node's leaderships about 10 s after it is back in sync. With its default of five minutes, Kafka would return
+# most of them after the run, and its clients would see only half as many moves.
+KAFKA_SETTINGS = ["leader.imbalance.check.interval.seconds=10"]
 LOGS = WORK / "roll"
 # Linux divides the CPU between sessions first. With a session for each node and each client, none of them can starve another.
 OWN_SESSION = "setsid"
@@ -81,7 +84,8 @@ class Result:
 def case(r: Run) -> None:
     """Three nodes are restarted one at a time, twice each, while all clients run with their default settings. Seedlog and Kafka follow the same
     timetable: a node gets SIGTERM every 35 s, and starts 8 s later. The next one waits longer if the cluster has not been healthy for 15 s.
-    Kafka runs first, and where it needs longer, Seedlog's roll waits just as long.
+    Kafka runs first, and where it needs longer, Seedlog's roll waits just as long. Kafka checks the balance of leaders every 10 s, so that
+    leaderships return to a node before the next one stops, as on Seedlog.
 
     Each client has five plain producers that pause for 0.1 to 3 s between records, and five transactional ones that pause for 1 to 5 s between
     transactions of two records. kafka-go has ten plain ones instead. A group of two members reads the plain records. A producer waits for each
@@ -129,7 +133,7 @@ def go_through_rolls(clients: list[Client], timetable: list[Restart], directory:
 
     with ExitStack() as cleanup:
         cleanup.callback(keep_logs, nodes, logs)
-        cleanup.enter_context(running_cluster(nodes, SETTINGS))
+        cleanup.enter_context(running_cluster(nodes, SETTINGS if binary else [*SETTINGS, *KAFKA_SETTINGS]))
         matrix("create", topics)
         since = run_applications(applications, partial(roll, nodes, timetable))
 
