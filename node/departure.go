@@ -10,9 +10,8 @@ const (
 	// redirectMax is how long a broker waits for its clients at most, once its leaderships have moved.
 	redirectMax = task.Timeout(5 * time.Second)
 	// departureMax shortens that wait after a slow hand-over. Docker kills a container 10 s after asking it to stop, and
-	// the logs must be synced by then. Busy clients still get redirectMin.
-	departureMax = task.Timeout(7 * time.Second)
-	redirectMin  = task.Timeout(time.Second)
+	// the logs must be synced by then.
+	departureMax = task.Timeout(8 * time.Second)
 	// redirectPoll is how often the broker checks its clients meanwhile.
 	redirectPoll = 50 * time.Millisecond
 )
@@ -33,7 +32,7 @@ func (b *brokerRole) depart(t *task.T) {
 		return
 	}
 
-	until := max(min(t.Deadline(redirectMax), latest), t.Deadline(redirectMin))
+	until := min(t.Deadline(redirectMax), latest)
 	for t.Now() < until && b.clients.Expected(t.Now()) && b.othersServe() {
 		if !t.Sleep(min(until, t.Now().Add(redirectPoll))) {
 			return

@@ -30,7 +30,8 @@ type leaderBalancer struct {
 	// The pass in progress elects these brokers. wait is nil between passes.
 	brokers map[int32]bool
 	wait    *handover.Wait
-	full    bool // the pass has found more than electionsAtOnce partitions
+	full    bool    // the pass has found more than electionsAtOnce partitions
+	putOff  []int32 // the brokers for which the pass has left out a partition because they are behind
 }
 
 func (s *State) startBalancer(now clock.Instant) {
@@ -76,18 +77,21 @@ func (s *State) noteReturn(broker int32, at clock.Instant) {
 	b.returned[broker], b.returnAt = true, min(b.returnAt, at)
 }
 
-// retryLater schedules another pass for brokers that were behind. Each attempt may hold up writes while the leaders wait
+// retryLater schedules another pass for the brokers that were behind. Each attempt may hold up writes while the leaders wait
 // for a broker, so the delay doubles for as long as one stays behind.
-func (s *State) retryLater(behind []int32, now clock.Instant) {
+func (s *State) retryLater(now clock.Instant) {
 	b := &s.balancer
-	if len(behind) == 0 {
-		b.retryDelay = 0
+	if len(b.putOff) == 0 {
+		if b.returned == nil { // otherwise this was a periodic pass, and a retry may still be ahead
+			b.retryDelay = 0
+		}
 		return
 	}
 	b.retryDelay = min(max(2*b.retryDelay, returnDelay), s.balanceInterval())
-	for _, broker := range behind {
+	for _, broker := range b.putOff {
 		s.noteReturn(broker, now.Add(b.retryDelay))
 	}
+	b.putOff = nil
 }
 
 // next returns when to call balanceLeaders at the latest. A heartbeat can let a pass go on sooner.
@@ -108,13 +112,13 @@ func (s *State) balanceLeaders(now clock.Instant) []meta.Record {
 		return nil
 	}
 
-	records, putOff := s.preferredElections()
+	records := s.preferredElections()
 	b.full = b.full || len(records) >= electionsAtOnce
 	if notices := b.wait.Announce(s.image, records, s.handOverReport, now); len(notices) > 0 {
 		return notices
 	}
 
-	s.retryLater(putOff, now)
+	s.retryLater(now)
 	b.wait = nil
 	if b.full && len(records) > 0 {
 		b.wait = &handover.Wait{Limit: handover.WaitMax} // the pass goes on with the next partitions
@@ -149,8 +153,8 @@ func (s *State) beginPass(now clock.Instant) {
 }
 
 // preferredElections returns the records that move partitions back to the brokers of the current pass. It also
-// returns the brokers for which it has left out a partition because they are behind.
-func (s *State) preferredElections() (records []meta.Record, putOff []int32) {
+// adds to the brokers that the pass has put off.
+func (s *State) preferredElections() (records []meta.Record) {
 	b := &s.balancer
 	for t := range s.image.Topics() {
 		for id, p := range t.Partitions {
@@ -162,8 +166,8 @@ func (s *State) preferredElections() (records []meta.Record, putOff []int32) {
 			// Nobody has asked for this election, so it is not worth the records that a slow replica lacks.
 			report, _ := s.handOverReport(p.Leader)
 			behind := b.wait.Answered(p.Leader, report) && slices.Contains(report.Behind, preferred)
-			if behind && !slices.Contains(putOff, preferred) {
-				putOff = append(putOff, preferred)
+			if behind && !slices.Contains(b.putOff, preferred) {
+				b.putOff = append(b.putOff, preferred)
 			}
 
 			if c := s.newChange(t, int32(id)); c.mayBeElected(preferred) && !behind && !s.impairedLeader(p, preferred) {
@@ -172,7 +176,7 @@ func (s *State) preferredElections() (records []meta.Record, putOff []int32) {
 			}
 		}
 	}
-	return records, putOff
+	return records
 }
 
 // imbalanced returns the brokers whose imbalance exceeds the given percentage. A broker's imbalance is the

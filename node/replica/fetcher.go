@@ -71,6 +71,8 @@ type followedPartition struct {
 	// fromStart is set if the log was empty at some time in this epoch, so that all of its records came from the
 	// current leader. restartIfOutdated then accepts gaps in the fetched offsets.
 	fromStart bool
+	// awaitedUntil is how long the leader's high watermark may wait for this replica, because it has caught up.
+	awaitedUntil clock.Instant
 
 	// noHistoryAt keeps a futile query for producer state from being repeated. If the leader had no complete
 	// producer state at the queried offset, noHistoryAt is that offset plus 1. It is initially 0.
@@ -308,8 +310,12 @@ const fetchVersion = 17
 const throttlePause = 100 * time.Millisecond
 
 // throttled reports whether a replication throttle forbids fetching the replica now. Only replicas that are
-// behind the leader's high watermark are throttled.
+// behind the leader's high watermark are throttled. A replica that has just caught up can be behind again before the
+// leader begins to wait for it. It is spared, because throttling it would stop all commits.
 func (f *fetcher) throttled(x *followedPartition, now clock.Instant) bool {
+	if now < x.awaitedUntil {
+		return false
+	}
 	if rate, limited := x.p.copyRate(f.env.self); limited && x.p.behind() && f.env.copiesReceived.exceeded(rate, now) {
 		return true
 	}

@@ -63,8 +63,12 @@ func (f *fetcher) applyAll(t *task.T, bytes int) {
 // applyOne applies f.fetched[i].
 func (f *fetcher) applyOne(t *task.T, i int) {
 	p := &f.fetched[i]
-	if len(p.response.RecordBatches) > 0 {
+	hasRecords := len(p.response.RecordBatches) > 0
+	if hasRecords {
 		p.x.turn = 0
 	}
 	p.step = f.handlePartition(t, p.x, p.response)
+	if hasRecords && !p.x.p.behind() {
+		p.x.awaitedUntil = t.Now().Add(millis(f.env.config().ReplicaLagTimeMaxMs))
+	}
 }
