@@ -41,6 +41,8 @@ type Apps struct {
 	partitions []libclient.Partition
 	// recreated is a topic that is deleted and created again, or nil.
 	recreated *client.Topic
+	// mayWriteLate is set if a request for the deleted topic may still reach the new one.
+	mayWriteLate bool
 	// retention is the retention time of the topic "events".
 	retention time.Duration
 	// named counts the unique names that Apps.name has returned.
@@ -196,6 +198,13 @@ func (a *Apps) ReadAll(t *task.T, env *client.Env) {
 	if a.recreated != nil {
 		a.createAgain(t, env)
 		partitions = append(slices.Clip(partitions), libclient.Partition{Topic: a.recreated})
+		if a.mayWriteLate { // every partition with a send in the history must take one after the faults
+			producer := &libclient.Producer{Client: p.newClient()}
+			producer.Start(t)
+			producer.Send(t, libclient.Partition{Topic: a.recreated}, t.UnixMilli(), contract.Record{ID: "after-the-recreation"})
+			producer.Flush(t, 0)
+			producer.Close()
+		}
 	}
 	for _, part := range partitions {
 		for _, id := range a.r.Cluster.Partition(part.String()).Replicas {

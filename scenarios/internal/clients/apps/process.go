@@ -260,6 +260,9 @@ func (p *process) deleteRecords(t *task.T, of libclient.Partition) {
 
 // recreate fills a topic, deletes it and creates it again. The deleted topic's records are left out of the
 // history, so the checker reports any consumer that reads one.
+//
+// A request that the producer has abandoned can still arrive after the topic is created again. Without a topic ID it
+// is a valid write to the new topic, in Kafka too. The history then has the send, with an unknown outcome.
 func (p *process) recreate(t *task.T) {
 	producer := &libclient.Producer{Client: p.newClient()}
 	producer.History = &libclient.History{Now: p.history.Now, OnReturn: p.note}
@@ -268,6 +271,13 @@ func (p *process) recreate(t *task.T) {
 	producer.Flush(t, 0)
 	producer.Close()
 	p.sleep(t, time.Second, 8*time.Second)
+	if producer.AbandonedByName {
+		p.mayWriteLate = true
+		for _, send := range producer.History.Ops() {
+			send.OK, send.Record.Offset = false, -1
+			p.history.Begin(send)
+		}
+	}
 	p.newClient().DeleteTopic(t, p.recreated)
 	p.createAgain(t, &p.env)
 }

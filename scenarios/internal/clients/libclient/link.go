@@ -118,6 +118,9 @@ func outcome(resp *kmsg.ProduceResponse, of Partition) (code int16, offset int64
 	panic("libclient: a Produce response omits " + of.String())
 }
 
+// produceByID is the first version of Produce that names a topic by its ID.
+const produceByID = 13
+
 func (l *link) disconnect(t *task.T, conn *client.Conn) {
 	if l.conn != conn {
 		return
@@ -126,6 +129,9 @@ func (l *link) disconnect(t *task.T, conn *client.Conn) {
 		for _, b := range r.batches {
 			l.p.complete(b, noResponse, -1, t.Now())
 		}
+	}
+	if len(l.inFlight) > 0 && l.p.Library.apis[kmsg.Produce].version < produceByID {
+		l.p.AbandonedByName = true
 	}
 	l.conn, l.inFlight = nil, nil
 	l.p.abandon(conn, kmsg.Produce)

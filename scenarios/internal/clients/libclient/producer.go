@@ -25,6 +25,8 @@ type Producer struct {
 	// Edit, if set, may change a record before it is queued. It must keep the ID, which is the key of the first header
 	// or else the value. It returns the record's contract.Op.Expires.
 	Edit func(t *task.T, to Partition, r *client.Record) (expires time.Duration)
+	// AbandonedByName is set once the producer has given up on a request that names its topics by name alone.
+	AbandonedByName bool
 
 	identity
 	queues []*queue
