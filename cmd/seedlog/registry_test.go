@@ -88,10 +88,20 @@ schemas:
 	expectSchemaCommand(t, 0, "version 1", "", "schema", "register", "states", state(`{"const":"new"}`), registry)
 	expectSchemaCommand(t, 0, "Confluent's registry would refuse the change", "", "schema", "check", "states", state(`{"enum":["new","paid"]}`), registry)
 
-	for _, fields := range []string{"O a = 1; O b = 2;", "O a = 1; O b = 2; O c = 3;", "O b = 2; O a = 1;"} {
+	for _, fields := range []string{"O a = 1; O b = 2;", "O a = 1; O b = 2; O c = 3;"} {
 		file := write(t, filepath.Join(dir, "o.proto"), `syntax = "proto3"; message O {`+fields+"}")
 		expectSchemaCommand(t, 0, "version", "", "schema", "register", "reverted", file, registry)
 	}
+
+	browser := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	// Without its version number, the registration would find version 1.
+	repeat := `{"schemaType":"PROTOBUF","version":3,"schema":"syntax = \"proto3\"; message O {O a = 1; O b = 2;}"}`
+	address := strings.TrimPrefix(registry, "--schema-registry=")
+	registered, err := browser.Post(address+"/subjects/reverted/versions", "application/json", strings.NewReader(repeat))
+	if err != nil {
+		t.Fatal(err)
+	}
+	registered.Body.Close()
 	expectSchemaCommand(t, 0, `"repeats": 1`, "", "schema", "duplicates", "--format", "json", registry)
 
 	guid := md5.Sum([]byte(`{"type":"record","name":"Money","fields":[{"name":"cents","type":"long"}]}`))
@@ -109,7 +119,6 @@ schemas:
 		expectSchemaCommand(t, 0, want, "", "consume", "tips", "-o", "start", "-e", brokers, registry)
 	}
 
-	browser := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	for path, want := range map[string]string{
 		"/schemas":                     `href="/schema?subject=orders-value"`,
 		"/schema?subject=orders-value": `<span class="added">&#43;      &#34;default&#34;: &#34;&lt;b&gt;&#34;`,

@@ -33,6 +33,7 @@ var (
 		"start-offset":           nil,
 		"user":                   nil,
 		"version":                {"schema get"},
+		"zone":                   nil,
 	}
 	// flagAliases maps the second name of a flag to its first.
 	flagAliases = map[string]string{"max-messages": "num"}
