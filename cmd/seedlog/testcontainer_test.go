@@ -50,6 +50,11 @@ func (c *testContainer) command(args ...string) *exec.Cmd {
 func (c *testContainer) start() *exec.Cmd {
 	node := c.command("testcontainer")
 	node.Stderr = &c.log
+	c.t.Cleanup(func() {
+		if c.t.Failed() {
+			c.t.Logf("the log of the node at %s:\n%s", c.address, &c.log)
+		}
+	})
 	out, err := node.StdoutPipe()
 	if err != nil || node.Start() != nil {
 		c.t.Fatal("cannot start the node: ", err)
@@ -170,6 +175,7 @@ func TestTheTestContainerAddsTheDeclaredReplicasWhenABrokerJoinsLate(t *testing.
 	s := shell{t, first.address}
 	s.expect(0, "wash\n", "produce jobs", "")
 	s.expect(0, "", "topic describe jobs", "Replicas: [1]")
+	time.Sleep(2 * time.Second) // the node looks for other brokers each second, and its first look is to find none
 
 	voters := slices.IndexFunc(first.variables, func(v string) bool { return strings.HasPrefix(v, "KAFKA_CONTROLLER_QUORUM_VOTERS=") })
 	port := freePorts(t, 2)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/internal/declared"
@@ -47,13 +48,12 @@ func (l *loweredReplicas) restore(ctx context.Context, cl *kgo.Client, log *slog
 }
 
 func (l *loweredReplicas) restoreSome(ctx context.Context, cl *kgo.Client) error {
-	admin := kadm.NewClient(cl)
-	cluster, err := admin.BrokerMetadata(ctx)
+	brokers, err := listBrokers(ctx, cl)
 	if err != nil {
 		return err
 	}
-	brokers := cluster.Brokers.NodeIDs()
 
+	admin := kadm.NewClient(cl)
 	for i, t := range slices.Backward(l.topics) {
 		if int(t.Replicas) > len(brokers) {
 			continue
@@ -73,6 +73,23 @@ func (l *loweredReplicas) restoreSome(ctx context.Context, cl *kgo.Client) error
 	}
 	l.settings = nil
 	return nil
+}
+
+// listBrokers asks the cluster for its brokers. kadm would answer from the client's cache, which can be five minutes old.
+func listBrokers(ctx context.Context, cl *kgo.Client) ([]int32, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{} // nil would ask for all topics
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+
+	var ids []int32
+	for _, b := range resp.Brokers {
+		ids = append(ids, b.NodeID)
+	}
+	slices.Sort(ids)
+	return ids, nil
 }
 
 // addReplicas starts the reassignments that give each partition of t its declared number of replicas. It keeps those that exist.
