@@ -15,6 +15,7 @@ import bench_disk
 import bench_disruptions
 import bench_kafka
 import bench_mirror
+import bench_network
 import bench_partitions
 import bench_recovery
 import bench_report
@@ -67,12 +68,14 @@ PARTITIONS = {
     "partitions-written": (bench_partitions.written, 3_000),
     "partitions-mirrored": (bench_mirror.idle, 5_000),
 }
+OTHER_PARTS = ["mirror", "crowd", "disruptions", "network"]
 
 
 def parser() -> argparse.ArgumentParser:
     names = [f"  {name}: {', '.join(part.workloads)}" for name, part in COMPARISONS.items()]
     names.append("  mirror: beside MirrorMaker 2, and not by default")
     names.append("  disruptions: with slow syncs, and not by default")
+    names.append(f"  network: {', '.join(bench_network.WORKLOADS)}; with a delay, and not by default")
     seedlog_only = ", ".join([*PARTITIONS, "crowd", *bench_backup.WORKLOADS])
     epilog = "\n".join(["parts and their workloads:", *names, f"  {seedlog_only}: Seedlog only, and not by default"])
     p = argparse.ArgumentParser(prog="bench", description=__doc__, epilog=epilog, formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -83,6 +86,7 @@ def parser() -> argparse.ArgumentParser:
     p.add_argument("--catch-up-gb", type=float, default=1, metavar="GB", help="data that an empty follower copies (default 1)")
     p.add_argument("--disk-gb", type=float, default=bench_disk.beyond_memory_gb(), metavar="GB", help="data of disk-limit (default: 1.25 times the memory)")
     p.add_argument("--partitions", type=int, help="partitions (default 10,000 on three nodes, 100,000 on one, 3,000 written or disrupted, and 5,000 mirrored)")
+    p.add_argument("--round-trip", type=float, action="append", metavar="MS", help="round-trip time of the part network; may be repeated (default 2 and 40)")
     p.add_argument("--memory-dir", default="/dev/shm", help="tmpfs with 4 GiB free (default /dev/shm)")
     p.add_argument("--dir", default="/var/tmp", help="directory on disk with room for --disk-gb (default /var/tmp)")
     p.add_argument("--json", type=Path, metavar="FILE", help="save each result in FILE, beside the other workloads that it has")
@@ -100,10 +104,10 @@ def arguments() -> tuple[argparse.Namespace, dict[str, list[Row]]]:
     """Also returns the results of earlier runs, by workload."""
     p = parser()
     args = p.parse_intermixed_args()
-    if unknown := set(args.names) - {*COMPARISONS, *WORKLOADS, *PARTITIONS, *bench_backup.WORKLOADS, "mirror", "crowd", "disruptions"}:
+    if unknown := set(args.names) - {*COMPARISONS, *WORKLOADS, *PARTITIONS, *bench_backup.WORKLOADS, *bench_network.WORKLOADS, *OTHER_PARTS}:
         p.error(f"unknown names {sorted(unknown)}; --help lists them")
-    if args.rounds < 1 or min(args.recovery_gb, args.catch_up_gb, args.disk_gb) <= 0:
-        p.error("--rounds, --recovery-gb, --catch-up-gb and --disk-gb must be positive")
+    if args.rounds < 1 or min(args.recovery_gb, args.catch_up_gb, args.disk_gb, *args.round_trip or []) <= 0:
+        p.error("--rounds, --recovery-gb, --catch-up-gb, --disk-gb and --round-trip must be positive")
     if args.no_run and (args.names or not args.json):
         p.error("--no-run needs --json, and takes no names")
     try:
@@ -174,6 +178,25 @@ def disruptions(args: argparse.Namespace) -> None:
         print("\n" + bench_report.table(list(rows)), end="", flush=True)
 
 
+def network(args: argparse.Namespace, names: list[str]) -> None:
+    need("seedlog", "go/load", "kafka")
+    options = bench_kafka.Options(args.rounds, min(args.warm_up, bench_network.WARM_UP_MAX_SECONDS), args.recovery_gb, args.catch_up_gb, args.disk_gb)
+    rows: list[Row] = []
+
+    def collect(measured: Iterable[Row]) -> None:
+        for row in measured:
+            print(row.markdown(), file=sys.stderr)
+            rows.append(row)
+
+    if lines := [name for name in names if name in bench_network.DELAYED]:
+        with tempfile.TemporaryDirectory(prefix="seedlog-bench-", dir=args.memory_dir) as directory:
+            collect(bench_network.delayed(Path(directory), lines, args.round_trip or [2, 40], options))
+    if bench_network.LAGGING in names:
+        with tempfile.TemporaryDirectory(prefix="seedlog-bench-", dir=args.dir) as directory:
+            collect(bench_network.lagging(Path(directory), options))
+    print("\n" + bench_report.table(rows), end="", flush=True)
+
+
 def main() -> None:
     args, results = arguments()
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # unwind, so that brokers are stopped
@@ -188,6 +211,8 @@ def main() -> None:
         mirror(args)
     if "disruptions" in args.names:
         disruptions(args)
+    if names := [name for name in bench_network.WORKLOADS if name in args.names or "network" in args.names]:
+        network(args, names)
     if "crowd" in args.names:
         crowd(args)
     for name in args.names:

@@ -2,7 +2,7 @@
 
 import json
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -122,7 +122,8 @@ class Cluster:
 
 @contextmanager
 def start(
-    directory: Path, binary: Path | None, size: int, extra: Iterable[str] = (), cluster_id: str = CLUSTER_ID, node: type[BenchNode] = BenchNode
+    directory: Path, binary: Path | None, size: int, extra: Iterable[str] = (), cluster_id: str = CLUSTER_ID,
+    node: Callable[[Path, int, Path | None], BenchNode] = BenchNode,
 ) -> Iterator[Cluster]:
     """Starts Seedlog, or Kafka if binary is None. Apart from replication, prompt deletion and extra, all settings are the defaults."""
     settings = [

@@ -47,6 +47,9 @@ class Node(Server):
             return False
         return True
 
+    def await_port(self) -> None:
+        wait_for_port(self.port, self.process, TIMEOUT)
+
     def await_health(self) -> None:
         until(f"healthy cluster at node {self.id}", lambda: self.succeeds("cluster", "health"), self.health_timeout, poll=0.1)
 
@@ -66,6 +69,6 @@ def running_cluster(nodes: list[Node], settings: Iterable[str], dynamic: bool = 
             n.spawn()
             running.callback(n.kill)
         for n in nodes:
-            wait_for_port(n.port, n.process, TIMEOUT)
+            n.await_port()
             n.await_health()
         yield nodes

@@ -20,7 +20,7 @@ func (o *options) producer(opts ...kgo.Opt) *kgo.Client {
 // partitions round-robin.
 func tail(o *options) result {
 	producer, ends := o.atSource().producer(), o.endOffsets(o.client())
-	consumer, began := o.client(kgo.ConsumePartitions(ends.KOffsets())), time.Now()
+	consumer, began := o.client(kgo.ConsumePartitions(ends.KOffsets()), kgo.Rack(o.rack)), time.Now()
 	defer consumer.Close() // closing the consumer also ends its fetch session on the broker
 	sent := 0
 	send := func(start time.Time) {

@@ -17,17 +17,20 @@
 //	load resume   [flags]   waits until each partition of a starting broker has acknowledged a record
 //	load reassign [flags]   moves the topic to -replicas and waits until they are in sync
 //	load copy     [flags]   continues the suspended -victim and waits until it has copied the topic from -source
+//	load create   [flags]   creates the topic on -replicas
+//	load drain    [flags]   discards the bytes of a stream, until its standard input ends
+//	load stream   [flags]   sends a plain TCP stream to each of -peers, without a broker
 //
 // The first three do not encode or decode records during the round, so that the broker is the
-// bottleneck. The topic must exist.
+// bottleneck. Except for "create", the topic must exist.
 package main
 
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -44,11 +47,13 @@ type options struct {
 	brokers, topic, codec   string
 	source, ca              string
 	pids, replicas, dir     string
+	rack, peers, settings   string
+	idle                    int
 	connections, inFlight   int
 	batchBytes, recordBytes int
 	maxBytes                int64
 	rate                    float64
-	duration                time.Duration
+	duration, ramp          time.Duration
 	partitions              int
 	partition, victim       int
 	noAcks                  bool
@@ -84,11 +89,10 @@ func main() {
 		"produce": produce, "crowd": crowd, "send": clientProduce, "consume": clientConsume, "commit": clientCommit,
 		"share": share, "tail": tail, "trickle": trickle,
 		"failover": failover, "resume": resume, "reassign": reassign, "sustain": sustain, "append": appendFiles, "copy": copyBacklog,
-		"steady": steady, "purge": purge, "storm": storm,
+		"steady": steady, "purge": purge, "storm": storm, "create": create, "drain": drain, "stream": stream,
 	}
 	if len(os.Args) < 2 || workloads[os.Args[1]] == nil {
-		const usage = "usage: load produce|crowd|send|consume|commit|share|tail|failover|resume|reassign|sustain|trickle|append|copy|steady|purge|storm [flags]"
-		gen.Fatal(errors.New(usage))
+		gen.Fatal(fmt.Errorf("usage: load %s [flags]", strings.Join(slices.Sorted(maps.Keys(workloads)), "|")))
 	}
 	o := options{ctx: context.Background()}
 	f := flag.NewFlagSet(os.Args[1], flag.ExitOnError)
@@ -97,7 +101,11 @@ func main() {
 	f.StringVar(&o.ca, "ca", "", "certificate to trust; the franz-go clients then use TLS")
 	f.StringVar(&o.topic, "topic", "", "topic")
 	f.StringVar(&o.pids, "pids", "", "broker processes whose CPU time is measured, separated by commas")
-	f.StringVar(&o.replicas, "replicas", "", "broker ids for reassign, separated by commas")
+	f.StringVar(&o.replicas, "replicas", "", "broker ids for create and reassign, separated by commas")
+	f.StringVar(&o.settings, "settings", "", "name=value pairs for create, separated by commas")
+	f.StringVar(&o.peers, "peers", "", "address that drain listens on, or those that stream sends to, separated by commas")
+	f.StringVar(&o.rack, "rack", "", "client.rack of the consumer of tail")
+	f.IntVar(&o.idle, "idle", 0, "idle connections to open before those of produce")
 	f.StringVar(&o.dir, "dir", "", "directory that append writes to")
 	f.StringVar(&o.codec, "codec", "none", "compression of produced batches")
 	f.BoolVar(&o.noAcks, "no-acks", false, "send uses acks=0")
@@ -108,6 +116,7 @@ func main() {
 	f.Int64Var(&o.maxBytes, "max-bytes", 1<<30, "produce ends early after this many bytes")
 	f.Float64Var(&o.rate, "rate", 0, "operations a second")
 	f.DurationVar(&o.duration, "duration", 2*time.Second, "length of the round")
+	f.DurationVar(&o.ramp, "ramp", 0, "length of an unmeasured round of produce or stream, in which TCP's windows open")
 	f.IntVar(&o.partitions, "partitions", 1, "partitions of the topic")
 	f.IntVar(&o.partition, "partition", 0, "first partition that failover writes to")
 	f.IntVar(&o.victim, "victim", 0, "process that failover kills, or that copy continues")
@@ -141,6 +150,15 @@ func (o *options) measure(workers ...func(end time.Time) tally) result {
 	r.P50Ms, r.P99Ms = latencies[len(latencies)/2].Seconds()*1000, latencies[len(latencies)*99/100].Seconds()*1000
 	r.P999Ms, r.MaxMs = latencies[len(latencies)*999/1000].Seconds()*1000, latencies[len(latencies)-1].Seconds()*1000
 	return r
+}
+
+// rampUp runs the workers for the time of the -ramp flag, without measuring them.
+func (o *options) rampUp(workers ...worker) {
+	if o.ramp > 0 {
+		ramp := *o
+		ramp.duration = o.ramp
+		ramp.measure(workers...)
+	}
 }
 
 func (o *options) brokerCPU() (seconds float64) {

@@ -29,6 +29,7 @@ func (o *options) eachConnection(prepare func(cl *kgo.Client, i int) (worker, er
 		})
 	}
 	cl.Close()
+	o.rampUp(workers...)
 	return o.measure(workers...)
 }
 
@@ -117,6 +118,9 @@ func (o *options) produceRequest(partition int32, batch []byte) kmsg.Request {
 }
 
 func produce(o *options) result {
+	closeIdle := o.openIdle()
+	defer closeIdle()
+
 	rng := rand.New(rand.NewPCG(1, 2))
 	batches := make([][]byte, max(1, min(16, (1<<20)/max(o.batchBytes, 1))))
 	for i := range batches {

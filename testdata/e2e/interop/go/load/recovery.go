@@ -33,10 +33,7 @@ func resume(o *options) result {
 // reassign moves every partition to the brokers in the -replicas flag, and measures the time until every
 // partition's ISR consists of those brokers.
 func reassign(o *options) result {
-	var replicas []int32
-	for id := range strings.SplitSeq(o.replicas, ",") {
-		replicas = append(replicas, int32(must(strconv.Atoi(id))))
-	}
+	replicas := o.replicaIDs()
 	var plan kadm.AlterPartitionAssignmentsReq
 	for p := range int32(o.partitions) {
 		plan.Assign(o.topic, p, replicas)
@@ -48,6 +45,13 @@ func reassign(o *options) result {
 		gen.Fatal(must(admin.AlterPartitionAssignments(o.ctx, plan)).Error())
 		retry(func() error { return o.checkISR(admin, replicas) })
 	})
+}
+
+func (o *options) replicaIDs() (ids []int32) {
+	for id := range strings.SplitSeq(o.replicas, ",") {
+		ids = append(ids, int32(must(strconv.Atoi(id))))
+	}
+	return ids
 }
 
 func (o *options) checkISR(admin *kadm.Client, want []int32) error {
