@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/pprof"
+	"runtime"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -14,6 +15,12 @@ import (
 	"seedlog/net/tcp"
 	"seedlog/node"
 	"seedlog/node/config"
+)
+
+// The sampling of the mutex and block profiles, which Go leaves empty by default. Each sample costs a stack trace.
+const (
+	mutexSampleEvery = 5                     // contended unlocks
+	blockSampleEvery = 10 * time.Millisecond // of waiting
 )
 
 // Serve serves n's metrics and health checks over HTTP until the returned server is closed. It may be called
@@ -28,6 +35,10 @@ func (m *Metrics) Serve(rt *live.Runtime, n *node.Node, cfg config.Monitoring, l
 	state.shareLags.read = func() []node.SharePartitionLag { return readShareLags(rt, n, cfg.MetricsMaxSeries) }
 	state.hotWindows.read = func() []hotWindow { return readHotWindows(rt, n) }
 	m.registry.MustRegister(state)
+	if cfg.Pprof {
+		runtime.SetMutexProfileFraction(mutexSampleEvery)
+		runtime.SetBlockProfileRate(int(blockSampleEvery))
+	}
 	errorLog := slog.NewLogLogger(log.Handler(), slog.LevelWarn)
 	server := &http.Server{
 		Addr: ln.Addr().String(), Handler: m.routes(n, cfg.Pprof, errorLog), ErrorLog: errorLog,
