@@ -1,5 +1,7 @@
 package net
 
+import "time"
+
 // Buffers holds the sizes of a socket's buffers, in bytes. A size of 0 leaves the choice to the operating
 // system.
 type Buffers struct {
@@ -16,4 +18,16 @@ func (b Buffers) Apply(c Conn) {
 	if s, ok := c.(BufferSetter); ok && b != (Buffers{}) {
 		s.SetBuffers(b)
 	}
+}
+
+// BufferTuner is implemented by a Conn whose buffers can change between a fixed size and one that the operating
+// system chooses. Its methods do not wait, and may be called during a Read or a Write. Only one task may call them at a time.
+type BufferTuner interface {
+	BufferSetter
+	// ResetBuffers undoes SetBuffers(b), so that those buffers can grow again.
+	ResetBuffers(b Buffers)
+	// QueuedBytes returns how many bytes both buffers hold now. It returns 0 if that is unknown.
+	QueuedBytes() int
+	// RoundTrip returns the shortest round-trip time that the connection has seen. It returns 0 if that is unknown.
+	RoundTrip() time.Duration
 }

@@ -12,6 +12,28 @@ func (s *server) audit() {
 				requestName(r.Key, r.Version), c.id, s.cfg.Name)
 		}
 	}
+	s.auditSockets()
+}
+
+// auditSockets asserts that no more clients have large socket buffers than the pool has places, and that no other
+// node has small ones.
+func (s *server) auditSockets() {
+	tuned := 0
+	for _, c := range s.conns {
+		if c.socket == nil {
+			continue
+		}
+		if c.socket.state == socketTuned {
+			tuned++
+		}
+		if c.socket.state == socketFixed && c.origin == FromNode {
+			task.Violated(s.rt, "assertion", "connection %d of %s is another node's and has small socket buffers", c.id, s.cfg.Name)
+		}
+	}
+	if s.sockets != nil && (tuned > s.sockets.places || tuned != len(s.sockets.tuned)) {
+		task.Violated(s.rt, "assertion", "%d clients of %s have large socket buffers, and %d of %d places are taken",
+			tuned, s.cfg.Name, len(s.sockets.tuned), s.sockets.places)
+	}
 }
 
 // audit asserts that no frame waits for memory while the overflow buffer is free. The frame's own retry after

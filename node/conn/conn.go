@@ -19,6 +19,7 @@ type Conn struct {
 
 	s             *server
 	nc            net.Conn
+	socket        *socket // nil if the socket's buffers need no limit
 	id            int64
 	index         int // the index in s.conns
 	idle          time.Duration
@@ -108,6 +109,7 @@ func (c *Conn) serve(t *task.T, size int, key, version int16) error {
 	if err := c.classify(t, size, key, version); err != nil {
 		return err
 	}
+	c.s.sockets.noteRequest(t, c.socket, c.origin, size)
 	if err := c.acquireSlot(t); err != nil {
 		return err
 	}

@@ -48,8 +48,8 @@ type Config struct {
 	FrameMaxBytes int32
 	// Buffers are socket.send.buffer.bytes and socket.receive.buffer.bytes.
 	Buffers net.Buffers
-	// SocketBytes, if not 0, is the memory for the socket buffers that the kernel sizes. Further connections get
-	// small buffers of a fixed size. A size in Buffers takes precedence.
+	// SocketBytes, if not 0, is the memory for the socket buffers that the kernel sizes. Further busy clients get
+	// small buffers of a fixed size (see socketPool). A size in Buffers takes precedence.
 	SocketBytes int64
 	// IdleMaxMs is connections.max.idle.ms (600,000). A connection is closed after this long without a complete
 	// request or a response, unless a reply is pending.

@@ -29,6 +29,7 @@ type server struct {
 
 	holdBytes int
 	logins    turnstile.Turnstile
+	sockets   *socketPool
 
 	mu          task.Mutex
 	conns       []*Conn
@@ -52,6 +53,7 @@ func Serve(t *task.T, cfg Config, ln net.Listener, svc Service) {
 	}
 	s.mu.Init(t.Runtime(), "conn.server")
 	s.logins.Init(s.rt)
+	s.sockets = newSocketPool(s.rt, &s.cfg)
 	s.cfg.Gauge.server.Store(s)
 	task.Audit(s.rt, s.audit)
 	s.group.Go("accept-"+cfg.Name, s.accept)
@@ -91,7 +93,7 @@ func (s *server) accept(t *task.T) {
 	for s.awaitRoom(t) {
 		nc, err := s.ln.Accept(t)
 		if err == nil {
-			s.sizeBuffers(nc)
+			s.cfg.Buffers.Apply(nc)
 			s.paceAccepts(t)
 			s.open(t, nc)
 			continue
@@ -112,12 +114,13 @@ func (s *server) accept(t *task.T) {
 
 // open starts a connection's reading task.
 func (s *server) open(t *task.T, nc net.Conn) {
+	socket := s.sockets.track(nc) // before TLS wraps the connection
 	if s.cfg.Security != nil {
 		if tls := s.cfg.Security().TLS; tls != nil {
 			nc = tls.Server(nc)
 		}
 	}
-	c := &Conn{s: s, nc: nc, idle: time.Duration(s.cfg.IdleMaxMs) * time.Millisecond}
+	c := &Conn{s: s, nc: nc, socket: socket, idle: time.Duration(s.cfg.IdleMaxMs) * time.Millisecond}
 	c.mu.Init(t.Runtime(), "conn.Conn")
 	c.principal, c.session = Anonymous, session{expires: clock.Never, deadline: clock.Never}
 	c.active = t.Now()
@@ -155,6 +158,8 @@ func (s *server) open(t *task.T, nc net.Conn) {
 
 // closed removes c, which has closed, from s.conns.
 func (s *server) closed(c *Conn) {
+	s.sockets.exempt(c.socket)
+
 	ip := addrIP(c.nc.RemoteAddr())
 	s.mu.Lock()
 	last := len(s.conns) - 1

@@ -96,6 +96,7 @@ func (c *Conn) writeBatch(t *task.T) error {
 	if now, least := t.Now(), c.idle+transferTime(c.outBytes); c.writeUntil.Sub(now) < least {
 		c.writeUntil = now.Add(least + c.idle/8)
 	}
+	c.s.sockets.noteTraffic(t, c.socket, c.outBytes)
 	err := c.nc.Write(t, c.out, c.writeUntil)
 	clear(c.out)
 	c.out = c.out[:0]

@@ -1,6 +1,7 @@
 package simnet
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"time"
@@ -23,8 +24,9 @@ type end struct {
 	id            uint64 // twice the connection's number, plus one on the accepting side
 	local, remote string
 	in, out       *pipe
-	misled        bool // see Write.Misled
-	blocked       bool // see Write.Blocked
+	buffers       net.Buffers // the sizes that SetBuffers has fixed
+	misled        bool        // see Write.Misled
+	blocked       bool        // see Write.Blocked
 
 	shutDown bool // closed by its own side: by Close, a failed write, or a kill
 	vanished bool // closed without notifying the peer
@@ -178,7 +180,7 @@ func (e *end) room(t *task.T, until clock.Instant) (int, error) {
 		if err := e.usable(); err != nil {
 			return 0, err
 		}
-		if room := e.n.cfg.Window - e.out.size(); room > 0 {
+		if room := e.window() - e.out.size(); room > 0 {
 			return room, nil
 		}
 		if late {
@@ -304,3 +306,33 @@ func (e *end) forget() {
 
 // Ended implements net.CloseDetector.
 func (e *end) Ended() bool { return e.shutDown || e.eof || e.broken }
+
+// SetBuffers implements net.BufferSetter.
+func (e *end) SetBuffers(b net.Buffers) {
+	e.buffers.Send = cmp.Or(b.Send, e.buffers.Send)
+	e.buffers.Receive = cmp.Or(b.Receive, e.buffers.Receive)
+}
+
+// ResetBuffers implements net.BufferTuner.
+func (e *end) ResetBuffers(b net.Buffers) {
+	if b.Send > 0 {
+		e.buffers.Send = 0
+	}
+	if b.Receive > 0 {
+		e.buffers.Receive = 0
+	}
+}
+
+// QueuedBytes implements net.BufferTuner.
+func (e *end) QueuedBytes() int { return e.in.arrived + e.out.size() }
+
+// RoundTrip implements net.BufferTuner.
+func (e *end) RoundTrip() time.Duration {
+	return time.Duration(e.n.cfg.LatencyMinNs + e.n.cfg.LatencyMaxNs)
+}
+
+// window returns how many bytes may be between a write on this side and the peer's read.
+func (e *end) window() int {
+	window := e.n.cfg.Window
+	return min(window, cmp.Or(e.buffers.Send, window), cmp.Or(e.peer.buffers.Receive, window))
+}
