@@ -65,10 +65,11 @@ func (l *logDirs) open(t *task.T, descriptorsPerDir int) error {
 	for _, path := range dirPaths(l.env.cfg) {
 		metadata := path == l.env.cfg.MetadataLogDir
 		cfg := storage.DirConfig{
-			BallastBytes:    ballastBytes,
-			ReserveBytes:    reserveBytes,
-			DescriptorLimit: descriptorsPerDir,
-			ColdReadPercent: l.env.cfg.ColdReadPercent,
+			BallastBytes:     ballastBytes,
+			ReserveBytes:     reserveBytes,
+			DescriptorLimit:  descriptorsPerDir,
+			ColdReadPercent:  l.env.cfg.ColdReadPercent,
+			ColdReadOnDemand: l.env.cfg.ColdReadOnDemand,
 		}
 		cfg.SyncBytes, cfg.SyncMs = l.env.cfg.BackgroundSyncBytes, l.env.cfg.BackgroundSyncMs
 		env.Rand = l.env.Rand("storage " + path)

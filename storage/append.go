@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"seedlog/clock/task"
+	"seedlog/storage/internal/read"
 	"seedlog/storage/internal/segment"
 	"seedlog/storage/producer"
 	"seedlog/storage/record"
@@ -301,9 +302,11 @@ func (w *writer) write(t *task.T, batches []byte, cfg *Config) (err error) {
 	s := w.active()
 	at := s.Size()
 	reporter{w.Log}.writing(batches)
+	began := t.Now()
 	if err := w.writeBatches(t, s, batches, at); err != nil {
 		return err
 	}
+	w.noteLive(t, read.LiveWrite, began)
 	// The directory may have gone offline during the write. The batches must then stay invisible.
 	if err := w.Err(); err != nil {
 		return err

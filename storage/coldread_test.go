@@ -61,3 +61,53 @@ func TestASegmentThatCannotBeOpenedDoesNotCountAsCached(t *testing.T) {
 		check(d.Close(tk))
 	})
 }
+
+func TestByDefaultColdConsumersYieldOnlyToLiveCallsThatTheyDelay(t *testing.T) {
+	for name, c := range map[string]struct {
+		slowOp simdisk.Op
+		config Config
+		yields bool
+	}{
+		"nothing":                    {simdisk.OpRead, Config{}, false},
+		"writes":                     {simdisk.OpWrite, Config{}, true},
+		"syncs under flush.messages": {simdisk.OpSync, Config{FlushMessages: 1}, true},
+		"syncs in the background":    {simdisk.OpSync, Config{}, false},
+	} {
+		m := newMachine(t, 1)
+		m.boot(func(tk *task.T, env Env) {
+			d := must(OpenDir(tk, env, "/data/logs", DirConfig{ColdReadPercent: 25, ColdReadOnDemand: true}))
+			old, live := must(d.Create(tk, "old", [16]byte{1}, 0, Config{})), must(d.Create(tk, "live", [16]byte{2}, 0, c.config))
+			for range 200 {
+				must(old.Append(tk, 0, logtest.Batch(1, 50_000, 0, nil), Client))
+			}
+			old.SetHighWatermark(200)
+			m.d.AddFlaw(layout.SegmentName(old.Path(), 0, layout.LogSuffix), 0, nil) // see above
+			m.d.HoldFor(c.slowOp, 50*time.Millisecond, func(string) bool { return true })
+
+			consumers := tk.Group().Sub("consumers")
+			for range 2 {
+				consumers.Go("consumer", func(tk *task.T) {
+					var f Fetched
+					defer f.Release()
+					for tk.Sleep(tk.Now().Add(time.Millisecond)) {
+						check(old.Read(tk, 0, 1000, ToHighWatermark, true, &f))
+					}
+				})
+			}
+
+			var f Fetched
+			defer f.Release()
+			for range 10 {
+				tk.Sleep(tk.Now().Add(10 * time.Millisecond))
+				offset := must(live.Append(tk, 0, plainBatch(), Client)).BaseOffset
+				check(live.Flush(tk))
+				check(live.Read(tk, offset, 1000, ToLogEnd, true, &f))
+			}
+			consumers.Stop()
+			consumers.Wait(tk)
+
+			_, delay := d.ColdReads()
+			ensure(delay > time.Millisecond == c.yields, "with a delay of %s, the replay waits for %v", name, delay)
+		})
+	}
+}

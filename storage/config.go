@@ -110,6 +110,9 @@ type DirConfig struct {
 	// ColdReadPercent is log.cold.read.max.percent: the share of time that consumers may spend on reads that miss
 	// the page cache, while other clients read at the log end. 0 means no limit.
 	ColdReadPercent int
+	// ColdReadOnDemand applies that limit only as far as those reads delay appends, their syncs or reads near the
+	// log end, and never so that a consumer cannot catch up.
+	ColdReadOnDemand bool
 	// A background sync starts after SyncBytes (log.background.sync.bytes) have been appended in the directory, or
 	// SyncMs (log.background.sync.ms) after an append. A value of 0 disables that trigger.
 	SyncBytes, SyncMs int64

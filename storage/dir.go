@@ -141,7 +141,7 @@ func newDir(env Env, path string, cfg DirConfig) *Dir {
 	d.env.Disk = d.space.Init(env.RT, env.Disk, path, space.Limits{BallastBytes: cfg.BallastBytes, ReserveBytes: cfg.ReserveBytes}, guardedDir{d})
 	d.decompressors.Init(env.RT)
 	d.appends.Init(env.RT)
-	d.reader.Init(env.RT, &d.mu, cfg.ColdReadPercent)
+	d.reader.Init(env.RT, &d.mu, read.Limit{Percent: cfg.ColdReadPercent, OnDemand: cfg.ColdReadOnDemand})
 	d.SetRecoveryThreads(cfg.RecoveryThreads)
 	d.mu.Init(env.RT, "storage.Dir")
 	d.checkpoints.Init(env.RT, "storage.Dir.checkpoints")

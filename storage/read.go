@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"time"
 
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/read"
 )
 
 // Read finds the batches from offset on, and stores their file ranges in f. The ranges are pinned: their file
@@ -116,8 +118,13 @@ func (f *Fetched) copyTo(t *task.T, dst *[]byte) error {
 	return nil
 }
 
+// noteLive tells the throttle of cold reads about a disk call that clients have waited for.
+func (l *Log) noteLive(t *task.T, call read.LiveCall, began clock.Instant) {
+	l.Dir().reader.Throttle.NoteLive(t, call, began)
+}
+
 // ColdReads returns the total bytes read from outside the page cache, and how long those reads were delayed in
-// favor of reads at the log end.
+// favor of live traffic.
 func (d *Dir) ColdReads() (bytes int64, delay time.Duration) {
 	return d.reader.ColdTotals()
 }

@@ -175,12 +175,15 @@ func (v *readView) locate(t *task.T, s *segment.Segment, offset, n int64, bound 
 	if n > 0 && !v.metadata {
 		now, cold := t.Now(), s.IsCold(t, p.pos, reach, tail)
 		switch {
-		case cold && !segment.NearTail(v.segs, s, p.pos):
-			return v.reader().Cold(t, v.folder, s, offset, n, at.Limit, !f.copied && bound <= ToLastStable)
-		case cold || s.Distrusts(offset, now):
+		case cold && !segment.NearTail(t.Runtime(), v.segs, s, p.pos):
+			return v.readCold(t, s, offset, n, at.Limit, !f.copied && bound <= ToLastStable)
+		case cold:
+			defer v.reader().Throttle.NoteLive(t, read.LiveRead, now)
+			return v.reader().Verify(t, v.folder, s, offset, n, at.Limit)
+		case s.Distrusts(offset, now):
 			return v.reader().Verify(t, v.folder, s, offset, n, at.Limit)
 		case tail:
-			v.reader().NoteTail(now)
+			v.reader().Throttle.NoteTail(now)
 		}
 	}
 	if tail {
@@ -188,6 +191,19 @@ func (v *readView) locate(t *task.T, s *segment.Segment, offset, n int64, bound 
 	}
 	b, _, err := s.FindFrom(t, p.pos, offset, at.Limit, &f.scratch)
 	return read.Span{Pos: b.Pos, Size: b.Bytes, Limit: at.Limit}, v.folder.Suspect(s, offset, err)
+}
+
+// readCold is the part of locate for old data that is not in the page cache.
+func (v *readView) readCold(t *task.T, s *segment.Segment, offset, n, limit int64, consumer bool) (read.Span, error) {
+	if !consumer {
+		return v.reader().Cold(t, v.folder, s, offset, n, limit)
+	}
+
+	rt, now := t.Runtime(), t.Now()
+	v.mu.Lock()
+	behindSchedule := v.offsets.laggards.Note(rt, now, offset, v.offsets.leo.offset)
+	v.mu.Unlock()
+	return v.reader().ColdThrottled(t, v.folder, s, offset, n, limit, behindSchedule)
 }
 
 // pin adds the file range [pos, pos+n) of s to f, which keeps the file open. It returns errMoved if the log

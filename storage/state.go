@@ -3,6 +3,7 @@ package storage
 import (
 	"seedlog/storage/epoch"
 	"seedlog/storage/internal/logview"
+	"seedlog/storage/internal/read"
 	"seedlog/storage/internal/segment"
 	"seedlog/storage/producer"
 )
@@ -37,6 +38,7 @@ type offsetState struct {
 	hw          position
 	lso         position // the position of the last stable offset, if known
 	recent      recentPositions
+	laggards    read.Laggards
 	truncations int64 // the log's "generation"; a read or sync is retried if this count changes while it runs
 	audited     int64 // truncations+1 as of Audit's last StateRestored report, so that Audit reports once per generation
 }

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"slices"
 
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/read"
 	"seedlog/storage/internal/segment"
 )
 
@@ -40,6 +42,7 @@ type syncOwner interface {
 	errLocked() error
 	failed(t *task.T, err error) error
 	observe(e Event)
+	noteLive(t *task.T, call read.LiveCall, began clock.Instant)
 }
 
 // indexSyncs numbers the requests to include the active segment's indexes in a sync.
@@ -182,10 +185,15 @@ func (s *syncer) syncOnce(t *task.T) error {
 	segs := *s.segs.Load()
 	path := s.folder.HeldPath()
 	indexes := s.indexSyncs
+	flushMessages := s.service.cfg.FlushMessages
 	s.mu.Unlock()
 
 	summaries := s.folder.SummarizeSealed(segs, sealed, to) // built before the sync, so that they cover only synced data
+	began := t.Now()
 	err := s.folder.SyncFiles(t, segs, sealed, from, path)
+	if flushMessages > 0 && to-from >= flushMessages { // producers wait for this sync
+		s.owner.noteLive(t, read.LiveSync, began)
+	}
 	if active := segs[len(segs)-1]; err == nil && indexes.pending() {
 		err = cmp.Or(active.SyncIndexes(t), active.SyncTxns(t))
 	}

@@ -6,6 +6,7 @@ type Integrity struct {
 	ScrubBytesPerSecond int64 // 0 switches the scrubber off
 	ScrubIntervalMs     int64
 	ColdReadPercent     int
+	ColdReadOnDemand    bool  // log.cold.read.max.percent is not set
 	BackgroundSyncBytes int64 // appended bytes that trigger a background sync; 0 switches this trigger off
 	BackgroundSyncMs    int64 // the delay from an append to its background sync; 0 switches this trigger off
 }
@@ -18,7 +19,8 @@ func integrityDefs() []*Def {
 		def("log.background.sync.ms", Long, "30000",
 			"How long after an append a log directory syncs it and advances its recovery point, in milliseconds. 0 switches that off.").
 			atLeast(0).internal(),
-		def("log.cold.read.max.percent", Int, "25", "The share of time that consumers may spend reading from a disk while others read at the tail.").
+		def("log.cold.read.max.percent", Int, "25", "The share of time that consumers may spend reading from a disk while others read at the tail. "+
+			"Unless it is set, it applies only as far as those reads delay live traffic.").
 			between(1, 100).internal(),
 		def("log.scrub.interval.ms", Long, "30000", "The pause between two verifications of a log, in milliseconds.").
 			atLeast(100).dynamic(ClusterWide).internal(),
@@ -28,10 +30,12 @@ func integrityDefs() []*Def {
 }
 
 func (c *Config) resolveIntegrity() error {
+	_, coldReadPercentSet := c.static["log.cold.read.max.percent"]
 	c.Integrity = Integrity{
 		ScrubBytesPerSecond: c.num("log.scrub.max.bytes.per.second"),
 		ScrubIntervalMs:     c.millis("log.scrub.interval.ms"),
 		ColdReadPercent:     int(c.num("log.cold.read.max.percent")),
+		ColdReadOnDemand:    !coldReadPercentSet,
 		BackgroundSyncBytes: c.num("log.background.sync.bytes"),
 		BackgroundSyncMs:    c.num("log.background.sync.ms"),
 	}

@@ -2,63 +2,43 @@
 // consumers.
 //
 // A read is cold if its bytes are not in the page cache. Cold reads are verified, since the device may have
-// damaged the data. They also read ahead, drop the pages that they have passed, and are throttled while other
-// clients read at the log end (the tail). Cached data is sent unverified, unless a client asks for the same
+// damaged the data. They also read ahead, drop the pages that they have passed, and give way to live
+// traffic (see [Throttle]). Cached data is sent unverified, unless a client asks for the same
 // offset again, as it does after a CRC error.
 package read
 
 import (
 	"time"
 
-	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/segment"
 )
 
-const (
-	// tailActiveFor is how long cold reads stay throttled after a read at the log end.
-	tailActiveFor = time.Second
-	// coldPauseMax bounds the pause after one cold read.
-	coldPauseMax = 100 * time.Millisecond
-	// spareBuffersMax is how many buffers for verified reads a directory keeps.
-	spareBuffersMax = 8
-)
+// spareBuffersMax is how many buffers for verified reads a directory keeps.
+const spareBuffersMax = 8
 
 // Reader verifies and scans batches for the reads of one log directory, and throttles cold reads.
 type Reader struct {
-	coldPercent time.Duration
+	Throttle Throttle
 
-	turn      task.Gate
-	notBefore clock.Instant // earliest start of the next throttled read; guarded by Reader.turn
-	tailUntil task.Int64    // the clock.Instant until which cold reads are throttled
-
-	bytes, delayNanos task.Int64
+	bytes task.Int64
 
 	mu           *task.Mutex // the directory's mutex; guards the fields below
 	spareBuffers [][]byte
 }
 
-// Init prepares a reader. While cold reads are throttled, they may keep the disk busy for coldPercent percent
-// of the time. 0 means no limit.
-func (r *Reader) Init(rt task.Runtime, mu *task.Mutex, coldPercent int) {
-	r.mu, r.coldPercent = mu, time.Duration(coldPercent)
-	r.turn.Init(rt, "storage.Dir.cold")
+// Init prepares a reader.
+func (r *Reader) Init(rt task.Runtime, mu *task.Mutex, limit Limit) {
+	r.mu = mu
+	r.Throttle.init(rt, limit)
 }
 
 // ColdTotals returns the bytes of all cold reads so far, and the total time by which throttling has delayed
 // them.
 func (r *Reader) ColdTotals() (bytes int64, delay time.Duration) {
-	return r.bytes.Load(), time.Duration(r.delayNanos.Load())
-}
-
-// NoteTail records a read at the log end, which throttles cold reads for tailActiveFor. It updates r.tailUntil
-// at most once a millisecond, because all cores share that field.
-func (r *Reader) NoteTail(now clock.Instant) {
-	if until := now.Add(tailActiveFor); until.Sub(clock.Instant(r.tailUntil.Load())) >= time.Millisecond {
-		r.tailUntil.Store(int64(until))
-	}
+	return r.bytes.Load(), time.Duration(r.Throttle.delayNanos.Load())
 }
 
 // Span is the byte range of a segment that a read covers.
@@ -88,25 +68,23 @@ func (r *Reader) Verify(t *task.T, f *folder.Folder, s *segment.Segment, offset,
 	return at, err
 }
 
-// Cold is like Verify, for data that is not in the page cache. A consumer's read (consumer is true) is
-// throttled while other clients are reading at the log end: such reads run one at a time, with pauses that
-// leave the disk idle. Reads by followers and coordinators are never throttled.
-func (r *Reader) Cold(t *task.T, f *folder.Folder, s *segment.Segment, offset, n, limit int64, consumer bool) (Span, error) {
-	percent := r.coldPercent
-	arrived := t.Now()
-	paced := consumer && percent > 0 && percent < 100 && int64(arrived) < r.tailUntil.Load()
-	if paced {
-		r.turn.Enter(t)
-		defer r.turn.Leave(t)
-		t.Sleep(r.notBefore)
-		began := t.Now()
-		r.delayNanos.Add(int64(began.Sub(arrived)))
-		defer func() { r.notBefore = t.Now().Add(min(t.Now().Sub(began)*(100-percent)/percent, coldPauseMax)) }()
-	}
+// Cold is like Verify, for data that is not in the page cache. It is for followers and coordinators, which are
+// never throttled.
+func (r *Reader) Cold(t *task.T, f *folder.Folder, s *segment.Segment, offset, n, limit int64) (Span, error) {
+	return r.cold(t, f, s, offset, n, limit, false)
+}
+
+// ColdThrottled is like Cold, for a consumer. The argument behindSchedule is the result of [Laggards.Note].
+func (r *Reader) ColdThrottled(t *task.T, f *folder.Folder, s *segment.Segment, offset, n, limit int64, behindSchedule bool) (at Span, err error) {
+	r.Throttle.run(t, min(n, limit), behindSchedule, func(throttled bool) { at, err = r.cold(t, f, s, offset, n, limit, throttled) })
+	return at, err
+}
+
+func (r *Reader) cold(t *task.T, f *folder.Folder, s *segment.Segment, offset, n, limit int64, throttled bool) (Span, error) {
 	at, err := r.Verify(t, f, s, offset, n, limit)
 	if read := at.Limit - at.Pos; read > 0 {
 		r.bytes.Add(read)
-		if !paced { // extra read-ahead would keep the disk busy during a throttled read's pause
+		if !throttled { // extra read-ahead would keep the disk busy during a throttled read's pause
 			s.Advise(t, disk.WillNeed, at.Limit, min(read, segment.ReadAheadBytes, limit-at.Limit))
 		}
 		s.DropBehind(t, at.Pos, read)

@@ -96,12 +96,13 @@ func (s *Segment) Distrusts(offset int64, now clock.Instant) bool {
 
 // NearTail reports whether position pos of s is within ReadAheadBytes of the log end, so that caught-up
 // readers may soon need the data there. segs lists the log's segments.
-func NearTail(segs []*Segment, s *Segment, pos int64) bool {
+func NearTail(rt task.Runtime, segs []*Segment, s *Segment, pos int64) bool {
+	near := task.Knob[int64](rt, "segment.nearTailBytes", 1, ReadAheadBytes)
 	behind := s.Size() - pos
-	for i := len(segs) - 1; segs[i] != s && behind <= ReadAheadBytes; i-- {
+	for i := len(segs) - 1; segs[i] != s && behind <= near; i-- {
 		behind += segs[i].Size()
 	}
-	return behind <= ReadAheadBytes
+	return behind <= near
 }
 
 // Advise tells the kernel how a part of the .log will be used.
