@@ -175,7 +175,7 @@ func (v *readView) locate(t *task.T, s *segment.Segment, offset, n int64, bound 
 	if n > 0 && !v.metadata {
 		now, cold := t.Now(), s.IsCold(t, p.pos, reach, tail)
 		switch {
-		case cold && !segment.NearTail(t.Runtime(), v.segs, s, p.pos):
+		case cold && !segment.NearTail(v.segs, s, p.pos), !tail && segment.EvictedInSimulation(t.Runtime(), v.segs, s, p.pos):
 			return v.readCold(t, s, offset, n, at.Limit, !f.copied && bound <= ToLastStable)
 		case cold:
 			defer v.reader().Throttle.NoteLive(t, read.LiveRead, now)

@@ -42,7 +42,7 @@ func drawKnobs(r *harness.Run, rng *rand.Rand) {
 	if memory := r.Rand("memory limit"); memory.IntN(3) == 0 {
 		r.Set("memory.limit.bytes", strconv.Itoa(128<<20<<memory.IntN(4)))
 	}
-	if cold := r.Rand("cold reads"); cold.IntN(3) == 0 {
+	if cold := r.Rand("cold reads"); cold.IntN(2) == 0 {
 		r.Set("log.cold.read.max.percent", strconv.Itoa(10+cold.IntN(91)))
 	}
 	maybe(1, "offsets.topic.num.partitions", 1+rng.Int64N(4))

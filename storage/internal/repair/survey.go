@@ -38,7 +38,7 @@ func Scrub(t *task.T, log logview.Log, offset, maxBytes int64, buf *[]byte) (nex
 		}
 		return bytes < maxBytes, nil
 	})
-	if cold && !segment.NearTail(t.Runtime(), v.Segments, s, pos) {
+	if cold && !segment.NearTail(v.Segments, s, pos) {
 		s.DropBehind(t, pos+bytes, bytes)
 	}
 	return next, bytes

@@ -96,13 +96,23 @@ func (s *Segment) Distrusts(offset int64, now clock.Instant) bool {
 
 // NearTail reports whether position pos of s is within ReadAheadBytes of the log end, so that caught-up
 // readers may soon need the data there. segs lists the log's segments.
-func NearTail(rt task.Runtime, segs []*Segment, s *Segment, pos int64) bool {
-	near := task.Knob[int64](rt, "segment.nearTailBytes", 1, ReadAheadBytes)
+func NearTail(segs []*Segment, s *Segment, pos int64) bool {
+	return withinOfEnd(ReadAheadBytes, segs, s, pos)
+}
+
+// EvictedInSimulation is always false in production. Simulated logs are too short for a replay from the disk, so some
+// seeds treat all but their last bytes as old and evicted.
+func EvictedInSimulation(rt task.Runtime, segs []*Segment, s *Segment, pos int64) bool {
+	cached := task.Knob[int64](rt, "segment.cachedBytes", 1, ReadAheadBytes)
+	return cached < ReadAheadBytes && !withinOfEnd(cached, segs, s, pos)
+}
+
+func withinOfEnd(bytes int64, segs []*Segment, s *Segment, pos int64) bool {
 	behind := s.Size() - pos
-	for i := len(segs) - 1; segs[i] != s && behind <= near; i-- {
+	for i := len(segs) - 1; segs[i] != s && behind <= bytes; i-- {
 		behind += segs[i].Size()
 	}
-	return behind <= near
+	return behind <= bytes
 }
 
 // Advise tells the kernel how a part of the .log will be used.
