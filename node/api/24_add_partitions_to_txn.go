@@ -18,6 +18,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/internal/rpc/txnrpc"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/txn"
 )
@@ -31,16 +32,17 @@ func (s *Service) addPartitionsToTxn(t *task.T, r *conn.Request, req *kmsg.AddPa
 		if resp.ErrorCode != 0 {
 			return resp
 		}
-		for i := range req.Transactions {
-			resp.Transactions = append(resp.Transactions, s.addToTxn(t, callerOf(r), req.Version, &req.Transactions[i]))
-		}
+		resp.Transactions = make([]kmsg.AddPartitionsToTxnResponseTransaction, len(req.Transactions))
+		txnrpc.EachTransaction(t, len(req.Transactions), func(t *task.T, i int) {
+			resp.Transactions[i] = s.addToTxn(t, map[string]int16{}, req.Version, &req.Transactions[i])
+		})
 		return resp
 	}
 	tx := kmsg.AddPartitionsToTxnRequestTransaction{TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch}
 	for _, topic := range req.Topics {
 		tx.Topics = append(tx.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic(topic))
 	}
-	for _, topic := range s.addToTxn(t, callerOf(r), req.Version, &tx).Topics {
+	for _, topic := range s.addToTxn(t, deniedInTxn(callerOf(r), &tx), req.Version, &tx).Topics {
 		out := kmsg.AddPartitionsToTxnResponseTopic{Topic: topic.Topic}
 		for _, p := range topic.Partitions {
 			out.Partitions = append(out.Partitions, kmsg.AddPartitionsToTxnResponseTopicPartition(p))
@@ -50,7 +52,10 @@ func (s *Service) addPartitionsToTxn(t *task.T, r *conn.Request, req *kmsg.AddPa
 	return resp
 }
 
-func (s *Service) addToTxn(t *task.T, c *caller, version int16, tx *kmsg.AddPartitionsToTxnRequestTransaction) kmsg.AddPartitionsToTxnResponseTransaction {
+// addToTxn handles one transaction of a request. denied has the error codes of the topics that the sender may not add.
+func (s *Service) addToTxn(
+	t *task.T, denied map[string]int16, version int16, tx *kmsg.AddPartitionsToTxnRequestTransaction,
+) kmsg.AddPartitionsToTxnResponseTransaction {
 	add := txn.Add{
 		ID: tx.TransactionalID, Producer: txn.Producer{ID: tx.ProducerID, Epoch: tx.ProducerEpoch},
 		VerifyOnly: tx.VerifyOnly, V2: version >= addPartitionsFromBrokers,
@@ -61,10 +66,6 @@ func (s *Service) addToTxn(t *task.T, c *caller, version int16, tx *kmsg.AddPart
 	add.Partitions = txn.Sorted(add.Partitions)
 	image := s.Image()
 	unknown := func(p txn.Partition) bool { return image.Topic(p.Topic).Partition(p.Index) == nil }
-	denied := map[string]int16{}
-	if version < addPartitionsFromBrokers {
-		denied = deniedInTxn(c, tx)
-	}
 	if !tx.VerifyOnly {
 		s.refuseMirrors(t, denied, image, tx)
 	}

@@ -4,7 +4,8 @@ package config
 func transactionDefs() []*Def {
 	return []*Def{
 		def("add.partitions.to.txn.retry.backoff.max.ms", Int, "100",
-			"How long a request waits for its producer's previous transaction to complete, in milliseconds.").
+			"How long a request waits for its producer's previous transaction to complete, in milliseconds. "+
+				"Unless this is set, the wait lasts until at least 3 s after that transaction's commit or abort.").
 			atLeast(0),
 		def("add.partitions.to.txn.retry.backoff.ms", Int, "20", "").
 			atLeast(1).noEffect("a waiting request continues as soon as the previous transaction completes"),

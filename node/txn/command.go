@@ -19,6 +19,9 @@ type Config struct {
 	IDExpirationMs int64
 	// PrepareWaitMs is how long a command waits for the markers of the previous transaction.
 	PrepareWaitMs int64
+	// MarkersDueMs is how long after its decision a transaction's markers are expected at the latest. Until then, a
+	// command waits for them even beyond PrepareWaitMs.
+	MarkersDueMs int64
 	// WritesMissingMarkers is set if the caller carries out Effects.Inspect and Effects.Missing.
 	WritesMissingMarkers bool
 }

@@ -120,6 +120,19 @@ func TestNextTransactionWaitsForTheMarkers(t *testing.T) {
 	h.do(end(Producer{7, 0}, true, NoProducerID), Failed(kerr.ProducerFenced.Code))
 }
 
+func TestTheWaitForMarkersIsLongUntilTheyAreOverdue(t *testing.T) {
+	h := newHost(t, 0)
+	h.shard.SetConfig(Config{Version: Version2, IDExpirationMs: 60_000, PrepareWaitMs: 100, MarkersDueMs: 3000})
+	h.do(add(Producer{7, 0}), Result{})
+	h.do(end(Producer{7, 0}, true, NoProducerID), granted(7, 1))
+	h.wait(500)
+	h.do(add(Producer{7, 1}))
+	h.wait(2499)
+	h.wait(1, Failed(kerr.ConcurrentTransactions.Code))
+	h.do(add(Producer{7, 1}))
+	h.wait(100, Failed(kerr.ConcurrentTransactions.Code))
+}
+
 func TestCommitAtTheLastEpochChangesTheProducerID(t *testing.T) {
 	h, old := newHost(t, 32766), Producer{7, 32766}
 	h.do(add(old), Result{})

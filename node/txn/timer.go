@@ -18,8 +18,12 @@ type waiter struct {
 	until   clock.Instant
 }
 
+// awaitMarkers makes a command wait until e's transaction is complete. Between zones that takes longer than PrepareWaitMs,
+// and some clients pause for seconds after a refusal. But once the markers are overdue the wait is short, because each
+// waiting command occupies a connection between two brokers.
 func (s *Shard) awaitMarkers(e *entry, k Ticket, c Command) {
-	e.waiters = append(e.waiters, waiter{k, c, s.after(s.cfg.PrepareWaitMs)})
+	until := max(s.after(s.cfg.PrepareWaitMs), s.endOf(e.updateMs, s.cfg.MarkersDueMs))
+	e.waiters = append(e.waiters, waiter{k, c, until})
 	s.setTimer(e)
 }
 

@@ -53,6 +53,9 @@ func New(env Env, name string) *Pool {
 	return p
 }
 
+// Connections returns how many requests to one broker can be in progress at once.
+func (p *Pool) Connections() int { return p.limit }
+
 // Do sends an idempotent request and passes the response to the callback, which must not retain it. If the
 // error wraps peer.ErrUnsent, the other broker did not process the request.
 func (p *Pool) Do(t *task.T, broker int32, req kmsg.Request, until clock.Instant, read func(kmsg.Response)) error {

@@ -50,6 +50,8 @@ type Broker struct {
 	self int32
 	// An AddPartitionsToTxn request may wait for a WriteTxnMarkers request, so the two must not share connections.
 	enlistments, markers *peerpool.Pool
+	sharedEnlistments    *sharedRequests[enlistment]
+	sharedMarkers        *sharedRequests[marker]
 	lister               *lister
 	// serial is the counter that gives each WriteTxnMarkers request its serial number; see attempt. It need not
 	// be persisted: a restart raises the coordinator epoch, which leaders compare before the serial number.
@@ -61,6 +63,8 @@ func New(env Env) *Broker {
 	b := &Broker{env: env, self: env.Config().NodeID}
 	peers := peerpool.Env{RT: env.RT, Config: env.Config, Image: env.Image, Dial: env.Dial}
 	b.enlistments, b.markers = peerpool.New(peers, "transaction verification"), peerpool.New(peers, "transaction markers")
+	b.sharedEnlistments = newSharedRequests(env.RT, b.enlistments.Connections(), b.requestEnlistments)
+	b.sharedMarkers = newSharedRequests(env.RT, b.markers.Connections(), b.requestMarkers)
 	b.lister = newLister(peers)
 	b.Coordinator = coord.NewTxn(coord.TxnEnv{
 		RT: env.RT, Tasks: env.Tasks, Events: env.Events, Config: b.coreConfig, SendMarkers: b.SendMarkers, Inspect: b.inspect, Replicated: b.replicated,
@@ -78,7 +82,7 @@ func (b *Broker) coreConfig() txn.Config {
 	c := b.env.Config()
 	return txn.Config{
 		Version: b.env.Image().Feature(meta.TransactionVersionFeature), IDExpirationMs: c.TxnIDExpirationMs, PrepareWaitMs: c.TxnPrepareWaitMs,
-		WritesMissingMarkers: true,
+		MarkersDueMs: c.TxnMarkersDueMs, WritesMissingMarkers: true,
 	}
 }
 

@@ -98,26 +98,46 @@ func (b *Broker) addPartitions(t *task.T, add txn.Add, minEpoch int32) func(txn.
 	if state.Leader == b.self {
 		return b.Coordinator.Decide(t, add.ID, add).CodeOf
 	}
-	codes := partitionCodes{missing: kerr.CoordinatorNotAvailable.Code}
+
+	add.Partitions = txn.Sorted(add.Partitions)
+	c := &call[enlistment]{part: enlistmentOf(add), producer: add.ID, bytes: len(add.ID) + encodedBytes(add.Partitions)}
+	c.codes.missing = kerr.CoordinatorNotAvailable.Code
+	if !b.sharedEnlistments.do(t, state.Leader, c) {
+		return txn.Failed(kerr.CoordinatorNotAvailable.Code).CodeOf
+	}
+	return c.codes.of
+}
+
+// enlistment is one transaction's part of an AddPartitionsToTxn request.
+type enlistment = kmsg.AddPartitionsToTxnRequestTransaction
+
+func enlistmentOf(add txn.Add) enlistment {
+	tx := enlistment{TransactionalID: add.ID, ProducerID: add.Producer.ID, ProducerEpoch: add.Producer.Epoch, VerifyOnly: add.VerifyOnly}
+	for topic, indexes := range txn.ByTopic(add.Partitions) {
+		tx.Topics = append(tx.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: topic, Partitions: indexes})
+	}
+	return tx
+}
+
+// requestEnlistments sends one AddPartitionsToTxn request to another broker.
+func (b *Broker) requestEnlistments(t *task.T, coordinator int32, calls []*call[enlistment]) {
+	req := &kmsg.AddPartitionsToTxnRequest{Version: 5}
+	for _, c := range calls {
+		req.Transactions = append(req.Transactions, c.part)
+	}
+
 	// The error can be ignored: if the request fails, every partition gets codes.missing.
-	_ = b.enlistments.Do(t, state.Leader, addRequest(add), t.Deadline(requestTimeout), func(resp kmsg.Response) {
+	_ = b.enlistments.Do(t, coordinator, req, t.Deadline(requestTimeout), func(resp kmsg.Response) {
 		for _, tx := range resp.(*kmsg.AddPartitionsToTxnResponse).Transactions {
+			c := callFor(calls, tx.TransactionalID)
+			if c == nil {
+				continue
+			}
 			for _, topic := range tx.Topics {
 				for _, p := range topic.Partitions {
-					codes.set(topic.Topic, p.Partition, p.ErrorCode)
+					c.codes.set(topic.Topic, p.Partition, p.ErrorCode)
 				}
 			}
 		}
 	})
-	return codes.of
-}
-
-func addRequest(add txn.Add) kmsg.Request {
-	tx := kmsg.AddPartitionsToTxnRequestTransaction{
-		TransactionalID: add.ID, ProducerID: add.Producer.ID, ProducerEpoch: add.Producer.Epoch, VerifyOnly: add.VerifyOnly,
-	}
-	for topic, indexes := range txn.ByTopic(txn.Sorted(add.Partitions)) {
-		tx.Topics = append(tx.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: topic, Partitions: indexes})
-	}
-	return &kmsg.AddPartitionsToTxnRequest{Version: 5, Transactions: []kmsg.AddPartitionsToTxnRequestTransaction{tx}}
 }

@@ -2,6 +2,7 @@ package txnrpc
 
 import (
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -103,32 +104,61 @@ func (b *Broker) deliverAll(t *task.T, m txn.Markers, coordinatorEpoch int32, de
 	senders.Stop()
 }
 
+// marker is one transaction's part of a WriteTxnMarkers request.
+type marker = kmsg.WriteTxnMarkersRequestMarker
+
 func (b *Broker) deliver(t *task.T, m txn.Markers, coordinatorEpoch int32, d *delivery) {
-	marker := kmsg.WriteTxnMarkersRequestMarker{
+	part := marker{
 		ProducerID: m.Producer.ID, ProducerEpoch: m.Producer.Epoch, Committed: m.Commit,
 		CoordinatorEpoch: coordinatorEpoch, TransactionVersion: int8(m.Version),
 	}
 	for topic, indexes := range txn.ByTopic(d.partitions) {
-		marker.Topics = append(marker.Topics, kmsg.WriteTxnMarkersRequestMarkerTopic{Topic: topic, Partitions: indexes})
+		part.Topics = append(part.Topics, kmsg.WriteTxnMarkersRequestMarkerTopic{Topic: topic, Partitions: indexes})
 	}
 	if m.Version < txn.Version2 {
-		b.stamp(&marker)
+		b.stamp(&part)
 	}
-	req := &kmsg.WriteTxnMarkersRequest{Version: 2, Markers: []kmsg.WriteTxnMarkersRequestMarker{marker}}
-	d.codes.missing = kerr.LeaderNotAvailable.Code
+
+	c := &call[marker]{part: part, producer: producerKey(part.ProducerID), bytes: encodedBytes(d.partitions)}
+	c.codes.missing = kerr.LeaderNotAvailable.Code
+	d.codes = c.codes
 	delayInSimulation(t, "txn-slow-marker")
 	if d.leader == b.self {
-		d.read(b.WriteMarkers(t, req))
-	} else if d.leader >= 0 && b.markers.Do(t, d.leader, req, t.Deadline(requestTimeout), d.read) != nil {
-		d.codes.missing = kerr.NetworkException.Code
+		b.requestMarkers(t, d.leader, []*call[marker]{c})
+	} else if d.leader < 0 || !b.sharedMarkers.do(t, d.leader, c) {
+		return
+	}
+	d.codes = c.codes
+}
+
+func producerKey(id int64) string { return strconv.FormatInt(id, 10) }
+
+// requestMarkers sends one WriteTxnMarkers request to a leader, which may be this broker.
+func (b *Broker) requestMarkers(t *task.T, leader int32, calls []*call[marker]) {
+	req := &kmsg.WriteTxnMarkersRequest{Version: 2}
+	for _, c := range calls {
+		req.Markers = append(req.Markers, c.part)
+	}
+
+	read := func(resp kmsg.Response) { readMarkerCodes(calls, resp.(*kmsg.WriteTxnMarkersResponse)) }
+	if leader == b.self {
+		read(b.WriteMarkers(t, req))
+	} else if b.markers.Do(t, leader, req, t.Deadline(requestTimeout), read) != nil {
+		for _, c := range calls {
+			c.codes.missing = kerr.NetworkException.Code
+		}
 	}
 }
 
-func (d *delivery) read(resp kmsg.Response) {
-	for _, m := range resp.(*kmsg.WriteTxnMarkersResponse).Markers {
+func readMarkerCodes(calls []*call[marker], resp *kmsg.WriteTxnMarkersResponse) {
+	for _, m := range resp.Markers {
+		c := callFor(calls, producerKey(m.ProducerID))
+		if c == nil {
+			continue
+		}
 		for _, topic := range m.Topics {
 			for _, p := range topic.Partitions {
-				d.codes.set(topic.Topic, p.Partition, p.ErrorCode)
+				c.codes.set(topic.Topic, p.Partition, p.ErrorCode)
 			}
 		}
 	}

@@ -40,9 +40,7 @@ func (b *Broker) WriteMarkers(t *task.T, req *kmsg.WriteTxnMarkersRequest) *kmsg
 	task.OverlapByKey(t, "append markers", len(direct),
 		func(i int) *replica.Partition { return direct[i].part },
 		func(t *task.T, i int) { *direct[i].code = direct[i].append(t) })
-	for _, w := range offsets {
-		*w.code = b.writeToGroups(t, w, until)
-	}
+	EachTransaction(t, len(offsets), func(t *task.T, i int) { *offsets[i].code = b.writeToGroups(t, offsets[i], until) })
 	for _, w := range direct {
 		if *w.code == 0 {
 			*w.code = b.awaitCommit(t, w, until)
