@@ -22,7 +22,7 @@ import (
 // still has the log's offsets.
 func (l *Log) Read(t *task.T, offset int64, max int32, bound Bound, minOne bool, f *Fetched) error {
 	f.Release()
-	f.FirstBatchIncomplete = false
+	f.FirstBatchIncomplete, f.Full = false, false
 	f.Aborted = f.Aborted[:0]
 	if err := l.ownErr(); err != nil {
 		return err

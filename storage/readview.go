@@ -100,6 +100,9 @@ func (v *readView) fetch(t *task.T, offset, max int64, bound Bound, minOne bool,
 		}
 		if consumer {
 			err = v.pinVisible(t, s, at, offset, n, f)
+		} else if f.WholeBatches && n >= size {
+			f.Full = max < v.limit(s)-pos
+			err = v.pinWhole(t, s, at, offset, n, f)
 		} else {
 			err = v.pin(t, s, pos, n, f)
 		}
@@ -230,6 +233,21 @@ func (v *readView) pin(t *task.T, s *segment.Segment, pos, n int64, f *Fetched) 
 	f.Ranges = append(f.Ranges, r)
 	f.Size += n
 	return nil
+}
+
+// pinWhole is like pin, but leaves out a last batch that does not fit into n bytes. It sets f.End.
+func (v *readView) pinWhole(t *task.T, s *segment.Segment, at read.Span, offset, n int64, f *Fetched) error {
+	if s.Base == v.bound.base && at.Pos+n == v.bound.pos {
+		f.End = v.bound.offset
+		return v.pin(t, s, at.Pos, n, f)
+	}
+
+	last, err := s.LastWithin(t, at.Pos, at.Pos+n, at.Limit, &f.scratch)
+	if err != nil {
+		return v.folder.Suspect(s, offset, err)
+	}
+	f.End = last.NextOffset()
+	return v.pin(t, s, at.Pos, last.End()-at.Pos, f)
 }
 
 // pinVisible is like pin, but omits the empty batches that are withheld from consumers. The first batch must

@@ -60,6 +60,13 @@ type Fetched struct {
 	FirstBatchIncomplete bool
 	Aborted              []AbortedTxn
 
+	// If the caller sets WholeBatches, a read for a follower cuts no batch short, and sets the next two fields.
+	WholeBatches bool
+	// End is the offset after the last batch in Ranges, if there is one.
+	End int64
+	// Full is set if the size limit has ended the read.
+	Full bool
+
 	HighWatermark    int64
 	LastStableOffset int64
 	LogStartOffset   int64

@@ -20,6 +20,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/net"
 	"seedlog/node/api/internal/fetchsession"
 	"seedlog/node/api/internal/wire"
 	"seedlog/node/conn"
@@ -54,6 +55,10 @@ type fetchOp struct {
 	remote        bool // the last read found records in tiered storage
 	loading       bool // the last read found no records, and a download from tiered storage is pending
 
+	// These are set only for the newest request of a follower's pipeline.
+	receivedAt clock.Instant
+	windowFull bool
+
 	// The following fields are used while the request waits.
 	rackCopy         []byte // a copy of the request's rack ID, because the frame is released before the wait
 	delayed          replica.Delayed
@@ -81,6 +86,13 @@ func (s *Service) fetchPartitions(t *task.T, r *conn.Request, reply *conn.Reply)
 	op.caller, op.client = callerOf(r), s.noteUse(r, redirect.Leader)
 	op.authorizeReplica()
 	op.limitToQuota(t)
+	op.windowFull = false
+	op.Pipelined = op.Pipelined && op.mayPipeline() && !fetchsession.IsFull(&op.FetchRequest)
+	if op.Pipelined {
+		op.submitToPipeline(t, r, reply)
+		return
+	}
+
 	op.out.Reset(r.Version)
 	if code := op.openSession(t.Now()); code != 0 {
 		op.out.Code = code
@@ -88,7 +100,11 @@ func (s *Service) fetchPartitions(t *task.T, r *conn.Request, reply *conn.Reply)
 		return
 	}
 	op.selectRequested()
-	deadline := r.Received.Add(millis(min(int64(max(op.MaxWaitMs, 0)), op.waitMaxMs())))
+	deadline := r.Received.Add(millis(op.waitMs()))
+	if op.OffersPipelining && op.mayPipeline() && op.session != nil {
+		op.out.Pipelining = true
+		deadline = r.Received // the follower waits in its pipeline instead
+	}
 	for !op.read(t) {
 		until := min(op.respondBy(r.Received, deadline), op.limitByNews(r.Received))
 		if t.Now() >= until {
@@ -114,6 +130,9 @@ func (s *Service) fetchPartitions(t *task.T, r *conn.Request, reply *conn.Reply)
 	op.send(t, r, reply)
 }
 
+// waitMs returns how long the request may wait.
+func (op *fetchOp) waitMs() int64 { return min(int64(max(op.MaxWaitMs, 0)), op.waitMaxMs()) }
+
 // selectRequested fills op.targets with the requested partitions, unless the request uses a fetch session.
 func (op *fetchOp) selectRequested() {
 	if op.session != nil {
@@ -134,17 +153,27 @@ func (op *fetchOp) read(t *task.T) bool {
 	op.image = op.s.Image()
 	empty := len(op.Parts) == 0
 	if op.session != nil {
-		op.targets = op.session.AppendActive(op.targets[:0], op.view(), t.Now())
+		op.targets = op.session.AppendActive(op.targets[:0], op.view(), op.heardAt(t))
 		empty = op.session.Len() == 0
 	}
 	for len(op.results) < len(op.targets) {
 		op.results = append(op.results, wire.FetchResult{})
 	}
 	left := int64(max(min(op.MaxBytes, op.s.Config().FetchMaxBytes), 0))
-	got, failed := int64(0), false
+	got, urgent := int64(0), false
 	op.remote, op.loading, op.withheld = false, false, 0
+	read := 0
 	for i := range op.targets {
-		target, result := &op.targets[i], &op.results[i]
+		// A pipeline reads several times for each response, so it leaves out the partitions that only wait for room.
+		if op.Pipelined && left == 0 && !op.targets[i].Changed {
+			continue
+		}
+		if read < i {
+			op.targets[read] = op.targets[i]
+		}
+		target, result := &op.targets[read], &op.results[read]
+		read++
+
 		result.Reset()
 		code := op.resolve(target, result)
 		if code == 0 {
@@ -154,22 +183,47 @@ func (op *fetchOp) read(t *task.T) bool {
 		if code != 0 {
 			op.fail(target, result, code)
 		}
-		failed = failed || code != 0 || result.Diverges || result.HasPreferred
+		urgent = op.urgent(target, result) || urgent
+
 		got += result.Data.Size
+		if result.Data.Full && left <= int64(target.Request.MaxBytes) {
+			left = 0 // the response lacks only the part of a batch
+		}
 		left = max(left-result.Data.Size, 0)
 	}
+	clear(op.targets[read:])
+	op.targets = op.targets[:read]
+
 	op.need = int64(min(op.MinBytes, op.MaxBytes, op.s.Config().FetchMaxBytes)) - got - op.withheld
 	op.loading = op.loading && got == 0
-	if op.loading {
+	if op.loading || op.windowFull {
 		op.need = max(op.need, 1)
 	}
-	return failed || op.need <= 0 || empty || op.remote
+	return urgent || op.need <= 0 || empty || op.remote
+}
+
+// urgent reports whether a result must be sent at once, whatever min_bytes is.
+func (op *fetchOp) urgent(target *fetchsession.Target, result *wire.FetchResult) bool {
+	if result.Code != 0 || result.Diverges || result.HasPreferred {
+		return true
+	}
+	if !op.fromReplica() || target.Cached == nil {
+		return false
+	}
+	return target.AwaitOffsets(result) || result.Data.Full
 }
 
 // resolve looks up the target's topic and its local replica. It returns the partition's error code, or 0.
 func (op *fetchOp) resolve(target *fetchsession.Target, result *wire.FetchResult) int16 {
 	target.Replica, target.Loading = nil, false
 	result.Index = target.Request.Index
+	target.From = target.Request.Offset
+	if op.Pipelined {
+		target.From = target.Cached.Sent.From(target.Request.Offset)
+		target.Unacknowledged = target.From > target.Request.Offset
+	}
+	result.From = target.From
+
 	var topic *meta.Topic
 	if op.Version >= 13 {
 		result.ID = target.Request.ID
@@ -213,6 +267,9 @@ func (op *fetchOp) resolve(target *fetchsession.Target, result *wire.FetchResult
 	}
 	if err != nil {
 		return errorCode(err)
+	}
+	if !leads {
+		op.s.Replicas.ReadAtFollower(part)
 	}
 	target.Replica, target.Epoch, target.Leads = part, epoch, leads
 	return 0
@@ -260,7 +317,7 @@ func (op *fetchOp) readOne(t *task.T, target *fetchsession.Target, result *wire.
 		limit /= 8
 	}
 	known := op.diverged(target, result)
-	target.Throttled = op.throttled(t, target)
+	target.Throttled = op.windowFull || op.throttled(t, target)
 	if target.Throttled {
 		limit, minOne = 0, false
 	}
@@ -268,10 +325,13 @@ func (op *fetchOp) readOne(t *task.T, target *fetchsession.Target, result *wire.
 	if err != nil {
 		return errorCode(err)
 	}
-	if result.Diverges {
+	// Thousands of a follower's partitions may wait for room in a response, so the log is not searched for them.
+	noRoom := op.fromReplica() && limit == 0 && !minOne && target.From <= target.Replica.Log().LogEndOffset()
+	if result.Diverges || noRoom {
 		err = op.readOffsets(target, result)
 	} else {
-		err = target.Replica.Log().Read(t, target.Request.Offset, limit, bound, minOne, &result.Data)
+		result.Data.WholeBatches = op.Pipelined
+		err = target.Replica.Log().Read(t, target.From, limit, bound, minOne, &result.Data)
 		if errors.Is(err, storage.ErrOffsetOutOfRange) {
 			err = op.checkOutOfRange(target, result, err)
 		} else if err == storage.ErrNotLocal {
@@ -329,9 +389,9 @@ func boundOffset(b storage.Bound, f *storage.Fetched) int64 {
 func (op *fetchOp) checkOutOfRange(target *fetchsession.Target, result *wire.FetchResult, err error) error {
 	log := target.Replica.Log()
 	switch {
-	case target.Request.Offset < log.LogStartOffset():
+	case target.From < log.LogStartOffset():
 		return err
-	case target.Request.Offset <= log.LogEndOffset():
+	case target.From <= log.LogEndOffset():
 		return op.readOffsets(target, result)
 	case !target.Leads && target.Replica.CommittedElsewhere(target.Request.Offset):
 		return errOffsetNotAvailable
@@ -346,7 +406,7 @@ func (op *fetchOp) readOffsets(target *fetchsession.Target, result *wire.FetchRe
 	result.Data.Release()
 	result.Data.HighWatermark, result.Data.LastStableOffset, result.Data.LogStartOffset = o.HighWatermark, o.LastStable, o.LogStart
 	result.Data.LogEndOffset, result.Data.SyncedEnd, result.Data.NextOffset = o.LogEnd, o.SyncedEnd, o.Next
-	if target.Request.Offset < o.LogStart {
+	if target.From < o.LogStart {
 		return storage.ErrOffsetOutOfRange
 	}
 	return nil
@@ -387,32 +447,43 @@ func (op *fetchOp) selectResults() {
 
 func (op *fetchOp) send(t *task.T, r *conn.Request, reply *conn.Reply) {
 	op.out.ThrottleMs = op.s.throttle(t, r, op.chargeQuota(t))
+	reply.Send(op.encode(reply))
+	op.recycle()
+}
+
+// encode returns op.out as the parts of a reply.
+func (op *fetchOp) encode(reply *conn.Reply) []net.Part {
 	if op.Version >= 16 {
 		op.out.Endpoints = op.hints.endpoints
 	}
 	buf, parts := op.out.Encode(reply.Buffer(), reply.Parts())
 	reply.Keep(buf)
-	reply.Send(parts)
-	op.recycle()
+	return parts
+}
+
+// forgetResults clears the targets and the results of the last read.
+func (op *fetchOp) forgetResults() {
+	for i := range op.targets {
+		op.results[i].Reset()
+	}
+	clear(op.targets)
+	clear(op.out.Results)
+	op.targets = op.targets[:0]
+	op.hints.endpoints = op.hints.endpoints[:0]
 }
 
 // recycle clears op and returns it to its pool, unless its slices have grown too large to keep.
 func (op *fetchOp) recycle() {
 	clear(op.Parts)
 	clear(op.Forgotten)
-	clear(op.targets)
 	clear(op.watch)
-	clear(op.out.Results)
-	for i := range op.targets {
-		op.results[i].Reset()
-	}
-	op.targets = op.targets[:0]
+	op.forgetResults()
 	op.Rack, op.unknownTopic = nil, ""
 	op.caller, op.client = nil, nil
 	if cap(op.rackCopy) > keepParts {
 		op.rackCopy = nil
 	}
-	op.image, op.hints.endpoints, op.out.Endpoints = nil, op.hints.endpoints[:0], nil
+	op.image, op.out.Endpoints = nil, nil
 	op.held.release()
 	if max(cap(op.Parts), cap(op.Forgotten), cap(op.results)) <= keepParts {
 		op.pool.put(op)

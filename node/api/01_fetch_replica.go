@@ -13,6 +13,7 @@ package api
 import (
 	"errors"
 
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/api/internal/fetchsession"
 	"seedlog/node/api/internal/wire"
@@ -82,16 +83,30 @@ func (op *fetchOp) confirmRead(t *task.T, target *fetchsession.Target, result *w
 	err := target.Replica.FollowerFetched(target.Epoch, partition.FollowerFetch{
 		Replica: op.ReplicaID, BrokerEpoch: op.ReplicaEpoch,
 		Offset: target.Request.Offset, LogStart: target.Request.LogStart,
-		LeaderEnd: boundOffset(op.bound(target), &result.Data), Now: t.Now(),
+		LeaderEnd: boundOffset(op.bound(target), &result.Data), Now: op.heardAt(t),
 	})
+	if op.Pipelined && err == nil {
+		if at, ok := target.Cached.Sent.CaughtUp(target.Request.Offset); ok {
+			target.Replica.FollowerCaughtUp(target.Epoch, op.ReplicaID, at)
+		}
+	}
 	result.Data.HighWatermark = target.Replica.Log().HighWatermark() // reread it: recording the follower's progress may have advanced it
 	return err
+}
+
+// heardAt returns the time for which a read shows the client's position. The requests of a pipeline can outlive their
+// follower by many waits, so there it is the arrival of the newest one.
+func (op *fetchOp) heardAt(t *task.T) clock.Instant {
+	if op.Pipelined {
+		return op.receivedAt
+	}
+	return t.Now()
 }
 
 // throttled reports whether the replication throttle currently forbids sending the partition's data to the
 // requesting follower.
 func (op *fetchOp) throttled(t *task.T, target *fetchsession.Target) bool {
-	return op.fromReplica() && target.Replica.Throttled(t, op.ReplicaID) && !target.Replica.KeepsUp(op.ReplicaID, target.Request.Offset)
+	return op.fromReplica() && target.Replica.Throttled(t, op.ReplicaID) && !target.Replica.KeepsUp(op.ReplicaID, target.From)
 }
 
 // chargeReplication charges the bytes sent to a follower to the replication throttles.

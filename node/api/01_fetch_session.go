@@ -53,7 +53,11 @@ func (op *fetchOp) view() fetchsession.View {
 // changes.
 func (op *fetchOp) idle(target *fetchsession.Target, result *wire.FetchResult) bool {
 	switch {
-	case result.Code != 0, result.Diverges, result.HasPreferred, target.Request.Offset < target.End:
+	case result.Code != 0, result.Diverges, result.HasPreferred:
+		return false
+	case target.Unacknowledged:
+		return target.Cached.Sent.From(target.From) >= target.End // the acknowledgement names the partition again
+	case target.Request.Offset < target.End:
 		return false
 	case op.fromReplica():
 		// Keep reading until the follower is in the ISR and everything is committed. Reading the partition for a

@@ -34,6 +34,7 @@ type caller struct {
 	topics map[string]acl.Operations // the permitted operations by topic, cached until Subject.ACLs changes
 	shares *sharefetch.Connection    // nil until the client's first request as a share consumer
 
+	pipeline  *fetchPipeline   // nil until a follower's first pipelined Fetch
 	redirects *redirect.Client // nil until the client's first request to a leader or a coordinator
 	refused   refused.Batches
 	producers throttle.ProducerClient

@@ -1,5 +1,7 @@
 package config
 
+import "seedlog/node/internal/rpc/pipelining"
+
 // replicationDefs are the broker settings of replication and leader election.
 func replicationDefs() []*Def {
 	return []*Def{
@@ -23,7 +25,12 @@ func replicationDefs() []*Def {
 		def("replica.alter.log.dirs.io.max.bytes.per.second", Long, maxLong, "How fast replicas are moved between directories, in bytes a second.").
 			atLeast(0).dynamic(PerBroker),
 		def("replica.fetch.backoff.ms", Int, "1000", "How long a follower pauses after a failed fetch of a partition, in milliseconds.").atLeast(0),
-		def("replica.fetch.max.bytes", Int, "1048576", "The most data of one partition in a follower's fetch, in bytes.").atLeast(0),
+		def("replica.fetch.max.bytes", Int, "1048576",
+			"The most data of one partition in a follower's fetch, in bytes. Unless this is set, a partition that is not throttled may fill the response.").
+			atLeast(0),
+		def("replica.fetch.max.in.flight", Int, "16",
+			"How many fetches a follower keeps waiting at a Seedlog leader, so that new records need not wait for the next one. 1 turns this off.").
+			between(1, pipelining.DepthMax),
 		def("replica.fetch.min.bytes", Int, "1", "How much data a follower's fetch waits for, in bytes."),
 		def("replica.fetch.response.max.bytes", Int, "10485760", "The most data in a follower's fetch, in bytes.").atLeast(0),
 		def("replica.fetch.wait.max.ms", Int, "500", "How long a follower's fetch waits for data, in milliseconds."),

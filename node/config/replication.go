@@ -21,6 +21,10 @@ type Replication struct {
 	ReplicaFetchBackoffMs        int32
 	ReplicaSocketTimeoutMs       int32
 	NumReplicaFetchers           int32 // per source broker
+	// ReplicaFetchMaxInFlight is the depth of a follower's pipeline of Fetch requests. 1 turns pipelining off.
+	ReplicaFetchMaxInFlight int32
+	// ReplicaFetchFillsResponse lets a partition that is not throttled exceed ReplicaFetchMaxBytes, which the user has not set.
+	ReplicaFetchFillsResponse bool
 	// RackAware means that consumers are directed to a replica in their rack.
 	RackAware bool
 
@@ -52,6 +56,8 @@ func (c *Config) resolveReplication() error {
 	c.ReplicaFetchBackoffMs = int32(c.num("replica.fetch.backoff.ms"))
 	c.ReplicaSocketTimeoutMs = int32(c.num("replica.socket.timeout.ms"))
 	c.NumReplicaFetchers = int32(c.num("num.replica.fetchers"))
+	c.ReplicaFetchMaxInFlight = int32(c.num("replica.fetch.max.in.flight"))
+	c.ReplicaFetchFillsResponse = !c.IsSet("replica.fetch.max.bytes")
 	c.RackAware = c.text("replica.selector.class") == RackAwareSelector
 	c.AutoLeaderRebalance = c.flag("auto.leader.rebalance.enable")
 	c.LeaderImbalanceCheckMs = min(c.num("leader.imbalance.check.interval.seconds"), foreverMs/1000) * 1000

@@ -26,6 +26,7 @@ type Conn struct {
 	in            input
 	client        *string // the client ID in the most recent request
 	writerStarted bool    // the writing task was started
+	overlaps      bool    // the last request has called Overlap
 
 	slot slotState
 
@@ -119,6 +120,10 @@ func (c *Conn) serve(t *task.T, size int, key, version int16) error {
 	if key == keyProduce {
 		limit, bytes = c.s.cfg.PipelineMax-1, max(c.s.cfg.PipelineBytes-int64(size), 0)
 	}
+	if key == keyFetch && c.overlaps {
+		limit, bytes = c.s.cfg.PipelineMax-1, c.s.cfg.PipelineBytes
+	}
+	c.overlaps = false
 	// As an exception, a small Fetch does not wait for earlier responses that are only being delayed so that
 	// several can be sent in one write (see hold.go). Their requests have finished, so the client cannot observe
 	// the difference.
@@ -137,6 +142,10 @@ func (c *Conn) serve(t *task.T, size int, key, version int16) error {
 	}
 	c.s.svc.Serve(t, &r.req, r)
 	late := c.served(r)
+	if c.overlaps {
+		c.leaveToWriter(late)
+		return nil
+	}
 	if !late && c.hold(r, key, size) {
 		return nil
 	}
@@ -147,11 +156,35 @@ func (c *Conn) serve(t *task.T, size int, key, version int16) error {
 	if key != keyProduce {
 		return c.await(t, 0, 0)
 	}
+	c.leaveToWriter(late)
+	return nil
+}
+
+// Overlap lets the connection serve the next request, if that is a Fetch, before the current one has its response. The
+// reading task then writes nothing, because the client may not read until its own write has ended. Only the task that
+// runs Serve may call Overlap.
+func (c *Conn) Overlap(t *task.T) {
+	c.Flush(t)
+	c.overlaps = true
+}
+
+// leaveToWriter has the writing task send the current request's response. late says that the reply is still open, so
+// that its completion will wake that task.
+func (c *Conn) leaveToWriter(late bool) {
 	if !c.writerStarted {
 		c.writerStarted = true
 		c.s.group.Go(c.s.taskName("writer", c.id), c.write)
 	}
-	return nil
+	if late {
+		return
+	}
+
+	c.mu.Lock()
+	writer := c.writer
+	c.mu.Unlock()
+	if writer != nil { // otherwise the task has yet to begin, and then looks for replies
+		writer.Wake()
+	}
 }
 
 // begin parses the header and puts a reply in the queue.

@@ -19,8 +19,8 @@
 //
 // Kafka serves one request of a connection at a time, and clients rely on that. Here a waiting Produce does
 // not block later Produce requests, up to a limit on their number and bytes. Any other request starts when all
-// earlier replies are complete, and nothing more is read until its own reply is complete. Responses are
-// written in request order.
+// earlier replies are complete, and nothing more is read until its own reply is complete. The exception
+// is a follower's pipelined Fetch ([Conn.Overlap]). Responses are written in request order.
 //
 // # Writing
 //

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 
+	"seedlog/clock/task"
 	"seedlog/net"
 )
 
@@ -31,6 +32,7 @@ type Reply struct {
 	large       bool  // the response is large enough to count against the memory for unread responses, Budget.unread
 	budget      *Budget
 	owner       string
+	written     bool // the task that completes the reply writes it too
 
 	// Conn.mu guards the following fields. A reply can be written once it is complete and Serve has returned.
 	state  int
@@ -64,6 +66,17 @@ func (r *Reply) Send(parts []net.Part) {
 		r.budget.unread.add(holding{r, r.req.Conn, r.owner, max(held, cap(r.buf))})
 	}
 	r.complete(replySend)
+}
+
+// Write is like Send, but t writes the response itself unless another task is writing, and so may wait. That saves waking
+// another task. The request must have called [Conn.Overlap].
+func (r *Reply) Write(t *task.T, parts []net.Part) {
+	c := r.req.Conn
+	r.written = true
+	r.Send(parts)
+	if err := c.flush(t); err != nil {
+		c.shut(err)
+	}
 }
 
 // SendBody completes the reply with b as the response body, and keeps b's memory for a later call of Buffer to
@@ -118,6 +131,8 @@ func (r *Reply) complete(state int) {
 		panic("conn: second reply to " + requestName(r.req.Key, r.req.Version))
 	}
 	r.state = state
+	written := r.written
+	r.written = false
 	if !r.served {
 		c.mu.Unlock()
 		return // the reading task handles the completed reply when Serve returns
@@ -129,7 +144,7 @@ func (r *Reply) complete(state int) {
 	switch {
 	case dead:
 		c.retire(r)
-	case first:
+	case first && !written:
 		if waiting != nil {
 			waiting.Wake()
 		}

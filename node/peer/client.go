@@ -80,6 +80,8 @@ type Client struct {
 	identified  bool
 	correlation int32
 	out, in     []byte
+	rest        []byte // the bytes in c.in after the last frame
+	scratch     []byte
 	parts       [1]net.Part
 }
 
@@ -217,6 +219,9 @@ func (c *Client) exchange(t *task.T, conn net.Conn, clientID string, req kmsg.Re
 	if err != nil {
 		return nil, err
 	}
+	if len(c.rest) > 0 {
+		return nil, fmt.Errorf("%w: %d bytes after the end of the response", ErrProtocol, len(c.rest))
+	}
 	return decode(frame, req, c.correlation)
 }
 
@@ -235,6 +240,7 @@ func (c *Client) connect(t *task.T, addr string, until clock.Instant) (net.Conn,
 	if err != nil {
 		return nil, err
 	}
+	c.rest = nil
 	c.env.Buffers.Apply(conn)
 	conn = c.encrypt(conn, addr)
 	c.mu.Lock()

@@ -21,11 +21,14 @@ const (
 	// readMin is the smallest step by which the read buffer grows. It grows only as bytes arrive, so that a large
 	// size prefix alone allocates little.
 	readMin = 4 << 10
+	// readAheadMax limits the bytes that are read beyond a frame, because the next read must move them.
+	readAheadMax = 16 << 10
 )
 
 // read reads one frame and returns it without its size prefix. The result points into c.in.
 func (c *Client) read(t *task.T, conn net.Conn, until clock.Instant) ([]byte, error) {
-	c.in = reuse(c.in)
+	c.in = append(reuse(c.in), c.rest...)
+	c.rest = nil
 	if err := c.fill(t, conn, sizeBytes, until); err != nil {
 		return nil, err
 	}
@@ -37,10 +40,13 @@ func (c *Client) read(t *task.T, conn net.Conn, until clock.Instant) ([]byte, er
 	if err := c.fill(t, conn, whole, until); err != nil {
 		return nil, err
 	}
-	if len(c.in) > whole {
-		return nil, fmt.Errorf("%w: %d bytes after the end of the response", ErrProtocol, len(c.in)-whole)
-	}
-	return c.in[sizeBytes:], nil
+	c.rest = c.in[whole:]
+	return c.in[sizeBytes:whole], nil
+}
+
+// hasFrame reports whether a whole frame follows the last one that was read.
+func (c *Client) hasFrame() bool {
+	return len(c.rest) >= sizeBytes && int64(len(c.rest)-sizeBytes) >= int64(binary.BigEndian.Uint32(c.rest))
 }
 
 // fill reads until c.in has n bytes.
@@ -49,7 +55,7 @@ func (c *Client) fill(t *task.T, conn net.Conn, n int, until clock.Instant) erro
 		if len(c.in) == cap(c.in) {
 			c.in = slices.Grow(c.in, max(readMin, min(cap(c.in), n-len(c.in))))
 		}
-		got, err := conn.Read(t, c.in[len(c.in):cap(c.in)], until)
+		got, err := conn.Read(t, c.in[len(c.in):min(cap(c.in), n+readAheadMax)], until)
 		c.in = c.in[:len(c.in)+got]
 		if errors.Is(err, io.EOF) {
 			return fmt.Errorf("%w after %d bytes of a response", net.ErrReset, len(c.in))

@@ -1,44 +1,66 @@
 package replica
 
-// catchUpTurns makes the replicas of one fetcher take turns while they catch up. A response is applied before the next
-// request is sent, and each old segment in it costs a roll. So thousands of them would delay the in-sync replicas of
-// the same fetcher, and their acks=all writes, for seconds.
+import (
+	"slices"
+
+	"seedlog/clock"
+)
+
+// Each source has two fetchers, each with its own connection. One has the replicas that commits wait for. The other has
+// those that are catching up, and is connected only while there are any. Their large responses take many round trips,
+// and each old segment costs a roll, so in one response they would delay the acks=all writes of the others.
 //
-// The replicas queue up, and each request admits some of them. An admitted replica stays in the fetch session until it
-// has received records, so the leader's rotation serves it even if the responses are full. Only the fetcher's task
-// may use a catchUpTurns.
-type catchUpTurns struct {
-	request, last catchUpTurn // the current request, and the latest that is promised to a replica
-	promised      int         // to how many replicas "last" is promised
-	size          int         // how many replicas a request admits
-	asked         int         // how many replicas have asked for their turn in this request
+// A replica moves in two steps. Its fetcher adds it to the other one, and goes on fetching it. The other fetcher
+// removes it from the first when it requests it. A plain fetcher can do that only once its waiting request has ended,
+// and commits must not wait for that.
+
+// newFetchers returns the two fetchers of a source.
+func newFetchers(env *brokerEnv, s source) (inSync, catchUp *fetcher) {
+	inSync = newFetcher(env, s)
+	s.catchUp = true
+	catchUp = newFetcher(env, s)
+	inSync.other, catchUp.other = catchUp, inSync
+	catchUp.mu = inSync.mu
+	return inSync, catchUp
 }
 
-// catchUpTurn is the number of the first request that may have a replica. It is 0 for a replica that is not in the queue.
-type catchUpTurn int64
-
-// catchUpRequests is about the most requests that a replica waits for. It bounds the work of building requests, each
-// of which visits all waiting replicas.
-const catchUpRequests = 64
-
-// begin starts a request that admits about this many replicas.
-func (c *catchUpTurns) begin(replicas int) {
-	c.size, c.asked = max(replicas, c.asked/catchUpRequests), 0
-	c.request++
-	if c.last < c.request {
-		c.last, c.promised = c.request, 0
+// belongsToOther reports whether the replica should move to the source's other fetcher.
+func (f *fetcher) belongsToOther(x *followedPartition, now clock.Instant) bool {
+	behind := x.p.behind()
+	if f.source.catchUp {
+		caughtUp := x.answered && !behind
+		return caughtUp || x.p.inISR()
 	}
+	return behind && now >= x.awaitedUntil && !x.p.inISR()
 }
 
-// take reports whether a replica that is behind may be fetched in this request, and queues it if necessary. The caller
-// resets its turn once it has received records.
-func (c *catchUpTurns) take(own *catchUpTurn) bool {
-	c.asked++
-	if *own == 0 {
-		if c.promised >= max(c.size, c.asked/catchUpRequests) {
-			c.last, c.promised = c.last+1, 0
-		}
-		*own, c.promised = c.last, c.promised+1
+// handOver is the first step of a move.
+func (f *fetcher) handOver(x *followedPartition) {
+	x.leaving = true
+	next := &followedPartition{f: f.other, p: x.p, epoch: x.epoch, replaces: x, replicaProgress: x.replicaProgress}
+
+	f.mu.Lock()
+	if f.parts[x.p.key] == x { // otherwise the replica has been dropped, or has a new leader epoch
+		f.other.put(x.p.key, next)
 	}
-	return *own <= c.request
+	f.mu.Unlock()
+	f.other.changed.Raise()
+}
+
+// takeOver is the second step of a move.
+func (f *fetcher) takeOver(x *followedPartition) {
+	f.mu.Lock()
+	if f.other.parts[x.p.key] == x.replaces {
+		f.other.put(x.p.key, nil)
+	}
+	f.mu.Unlock()
+	f.other.changed.Raise()
+	x.replaces = nil
+}
+
+// inISR reports whether the newest metadata has this replica in the ISR.
+func (p *Partition) inISR() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Contains(p.reg.ISR, p.env.self)
 }

@@ -1,40 +1,43 @@
 package replica
 
 import (
-	"slices"
 	"testing"
+	"time"
+
+	"seedlog/clock/task"
 )
 
-// Every replica stays behind. Like Kafka, the leader serves its session in order until the response is full, and moves
-// the served partitions to the end.
-func TestEveryReplicaThatCatchesUpGetsItsShare(t *testing.T) {
-	const admitted = 21
-	for _, c := range []struct{ behind, fit, requests, mostServed int }{
-		{1, 10, 3, 1}, {21, 100, 3, 21}, {63, 10, 30, 10}, {63, 1, 200, 1}, {1000, 10, 300, 10}, {1000, 1000, 150, admitted}, {6400, 6400, 400, 100},
-	} {
-		var queue catchUpTurns
-		var session []int
-		turns, served := make([]catchUpTurn, c.behind), make([]int, c.behind)
-		for range c.requests {
-			queue.begin(admitted)
-			for i := range turns {
-				if wanted, at := queue.take(&turns[i]), slices.Index(session, i); wanted && at < 0 {
-					session = append(session, i)
-				} else if !wanted && at >= 0 {
-					session = slices.Delete(session, at, at+1)
-				}
-			}
-			n := min(c.fit, len(session))
-			for _, i := range session[:n] {
-				turns[i], served[i] = 0, served[i]+1
-			}
-			session = append(session[n:], session[:n]...)
-			if n > c.mostServed {
-				t.Fatalf("%+v: a response has %d replicas", c, n)
-			}
+func TestAReplicaCatchesUpOnAConnectionOfItsOwn(t *testing.T) {
+	inCluster(t, 2, map[string]string{"replica.fetch.max.bytes": "1"}, func(c *cluster) {
+		inSync, behind := c.create(1, 1, 2), c.create(2, 1, 2)
+		c.elect(behind, 1, 1)
+		c.publish(1)
+		c.produce(1, behind, 300)
+		c.publish(2)
+
+		f := c.part(2, behind).fetchedBy
+		c.until("the copy has begun", func() bool { return c.part(2, behind).Log().LogEndOffset() > 0 })
+		expect("the fetcher of the in-sync replicas has only them", f.find(inSync) != nil && f.find(behind) == nil, true)
+
+		c.until("the replica has moved", func() bool { return f.find(behind) != nil && f.other.empty() })
+		expect("its log end then", c.part(2, behind).Log().LogEndOffset(), int64(300))
+		c.produce(1, behind, 3)
+		c.caughtUp(behind, 1, 2)
+		c.expectSameLogs(behind, 1, 2)
+	})
+}
+
+func TestAFollowersReadersAreGoneOnlyIfRecordsStayUnread(t *testing.T) {
+	inCluster(t, 1, nil, func(c *cluster) {
+		var r followerReaders
+		commitAfter := func(tk *task.T, d time.Duration) {
+			tk.Sleep(tk.Now().Add(d))
+			r.committed(tk.Runtime())
 		}
-		if least, most := slices.Min(served), slices.Max(served); least < 2 || most > 2*least {
-			t.Errorf("%+v: the replicas are served between %d and %d times", c, least, most)
-		}
-	}
+		expect("the first read is news", r.read() && !r.read(), true)
+		commitAfter(c.tk, 2*readersPatience)
+		expect("readers of an idle partition", r.any(), true)
+		commitAfter(c.tk, 2*readersPatience)
+		expect("readers that have left records unread", r.any(), false)
+	})
 }

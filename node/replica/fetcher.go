@@ -1,12 +1,12 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock"
@@ -28,13 +28,15 @@ import (
 //	   \-- after a pause, if the request failed or there is nothing to fetch
 //
 // A failing partition does not delay the others. A request within a session visits only the partitions that
-// were in the last response, changed locally, or are paused.
+// were in the last response, changed locally, or are paused. With a leader that accepts it, a fetchPipeline repeats
+// these steps with several requests in flight.
 type fetcher struct {
 	env     *brokerEnv
 	source  source
+	other   *fetcher // the source's other fetcher; see catchup.go
 	changed task.Signal
 
-	mu     task.Mutex
+	mu     *task.Mutex // shared with f.other
 	parts  map[Key]*followedPartition
 	dirty  []Key  // the partitions that were added, dropped or changed since the last request
 	remote Remote // the connection to the source broker; nil while there is nothing to fetch
@@ -42,9 +44,8 @@ type fetcher struct {
 	dialed int64
 	closed bool
 
-	// Only the fetcher's task uses the remaining fields.
+	// Only the fetcher's task uses the remaining fields, or the task that has the turn in its fetchPipeline.
 	session   fetchSession
-	turns     catchUpTurns
 	req       kmsg.FetchRequest
 	revisit   []Key                      // partitions to examine for the next request, because they were in the last response or are paused
 	lacking   []*followedPartition       // the partitions left out of the last request because their logs lack producer state
@@ -53,6 +54,9 @@ type fetcher struct {
 	responses int64                      // the number of Fetch responses so far
 	failures  int                        // consecutive failed requests
 	retryAt   clock.Instant              // the earliest time of the next request
+
+	outside, moved []*followedPartition // the partitions whose fetch offsets are out of range, or in tiered storage
+	plainUntil     clock.Instant        // until when the fetcher does not pipeline
 
 	applyStep func(*task.T, int) // applyOne, bound once so that a response allocates nothing for it
 }
@@ -63,11 +67,25 @@ type followedPartition struct {
 	f         *fetcher
 	p         *Partition
 	epoch     int32
-	requested position      // the position in the last request
+	requested position      // the position from which the next response continues
 	retryAt   clock.Instant // the earliest time of the next fetch
-	turn      catchUpTurn
-	failures  int  // consecutive failures
-	abandoned bool // if set, the partition is not fetched again until the metadata changes
+	abandoned bool          // if set, the partition is not fetched again until the metadata changes
+	answered  bool          // a response has been appended, so the leader's high watermark is known
+	// outOfStep is set if a response was not applied as the leader assumes. The partition then leaves the session for
+	// one request, so that the leader forgets what it has sent.
+	outOfStep bool
+
+	leaving  bool               // the other fetcher has been given the replica
+	replaces *followedPartition // the other fetcher's entry for the replica, until this fetcher has taken over
+
+	replicaProgress
+	subscription Subscription
+	lastResponse int64 // the number of the last response that had the partition; see fetcher.responses
+}
+
+// replicaProgress is the part of a followedPartition that moves with the replica to the source's other fetcher.
+type replicaProgress struct {
+	failures int // consecutive failures
 	// fromStart is set if the log was empty at some time in this epoch, so that all of its records came from the
 	// current leader. restartIfOutdated then accepts gaps in the fetched offsets.
 	fromStart bool
@@ -76,10 +94,8 @@ type followedPartition struct {
 
 	// noHistoryAt keeps a futile query for producer state from being repeated. If the leader had no complete
 	// producer state at the queried offset, noHistoryAt is that offset plus 1. It is initially 0.
-	noHistoryAt  int64
-	census       censusState
-	subscription Subscription
-	lastResponse int64 // the number of the last response that had the partition; see fetcher.responses
+	noHistoryAt int64
+	census      censusState
 }
 
 // Changed implements Subscriber. It marks the partition as dirty and ends the subscription, which the fetcher
@@ -94,35 +110,67 @@ func (x *followedPartition) Changed() (keep bool) {
 func newFetcher(env *brokerEnv, s source) *fetcher {
 	f := &fetcher{env: env, source: s, parts: map[Key]*followedPartition{}, requested: map[Key]*followedPartition{}}
 	f.applyStep = f.applyOne
+	f.mu = new(task.Mutex)
 	f.mu.Init(env.rt, "replica.fetcher")
 	f.changed.Init(env.rt, "replica.fetcher.changed")
 	return f
 }
 
-// add starts fetching the partition in the leader epoch.
+// add starts fetching the partition in the leader epoch. A replica outside the ISR begins with f.other, which catches up.
 func (f *fetcher) add(p *Partition, epoch int32) {
+	to := f
+	if !p.inISR() {
+		to = f.other
+	}
+
 	f.mu.Lock()
-	if x := f.parts[p.key]; x != nil && x.epoch == epoch && x.p == p {
+	if x := cmp.Or(f.parts[p.key], f.other.parts[p.key]); x != nil && x.epoch == epoch && x.p == p {
 		f.mu.Unlock()
 		return
 	}
-	f.parts[p.key] = &followedPartition{f: f, p: p, epoch: epoch}
+	to.other.put(p.key, nil)
+	to.put(p.key, &followedPartition{f: to, p: p, epoch: epoch})
 	stuck.Resolve(f.env.events, p.refusal(0, nil))
-	f.dirty = append(f.dirty, p.key)
 	f.mu.Unlock()
-	f.changed.Raise()
+	f.raiseBoth()
 }
 
-// drop stops fetching the partition.
+// drop makes f and f.other stop fetching the partition.
 func (f *fetcher) drop(p *Partition) {
 	f.mu.Lock()
-	if x := f.parts[p.key]; x != nil && x.p == p {
-		delete(f.parts, p.key)
+	if x := cmp.Or(f.parts[p.key], f.other.parts[p.key]); x != nil && x.p == p {
+		f.put(p.key, nil)
+		f.other.put(p.key, nil)
 		stuck.Resolve(f.env.events, p.refusal(0, nil))
-		f.dirty = append(f.dirty, p.key)
 	}
 	f.mu.Unlock()
+	f.raiseBoth()
+}
+
+// reexamine makes f and f.other look at a partition for their next requests.
+func (f *fetcher) reexamine(k Key) {
+	f.mu.Lock()
+	f.put(k, f.parts[k])
+	f.other.put(k, f.other.parts[k])
+	f.mu.Unlock()
+	f.raiseBoth()
+}
+
+// put sets the entry of a partition, or removes it if x is nil. The caller holds mu.
+func (f *fetcher) put(k Key, x *followedPartition) {
+	if x != nil {
+		f.parts[k] = x
+	} else if f.parts[k] != nil {
+		delete(f.parts, k)
+	} else {
+		return
+	}
+	f.dirty = append(f.dirty, k)
+}
+
+func (f *fetcher) raiseBoth() {
 	f.changed.Raise()
+	f.other.changed.Raise()
 }
 
 func (f *fetcher) empty() bool {
@@ -199,13 +247,13 @@ func (f *fetcher) run(t *task.T) {
 			f.fetchHistories(t)
 			continue
 		}
-		more := f.buildRequest(t)
+		more := f.buildRequest(t, anyChange)
 		if len(f.requested) == 0 {
 			f.session.reset() // buildRequest has updated the session for a request that will not be sent.
 			f.changed.Wait(t, seen, more)
 			continue
 		}
-		f.fetch(t)
+		f.fetch(t, more)
 	}
 	f.disconnect()
 }
@@ -226,137 +274,55 @@ func (f *fetcher) disconnect() {
 	f.resolveFailure()
 }
 
-// buildRequest fills f.req with the partitions that can be fetched now. It returns the earliest time at which
-// a paused partition resumes.
-func (f *fetcher) buildRequest(t *task.T) (more clock.Instant) {
-	cfg, req := f.env.config(), &f.req
-	more = clock.Never
-	f.session.begin(req)
-	f.turns.begin(2*int(cfg.ReplicaFetchResponseMaxBytes/max(cfg.ReplicaFetchMaxBytes, 1)) + 1) // enough to fill a response
-	due := f.due()
-	f.revisit = due[:0]
-	synced := false
-	for i, k := range due {
-		x := f.find(k)
-		if !synced && x != nil && x.p.mustSync() {
-			f.syncAll(t, due[i:])
-			synced = true
-		}
-		at, retryAt, ok := f.fetchable(t, x)
-		if ok {
-			x.requested, f.requested[k] = at, x
-			f.session.include(req, k, sessionPartition{position: at, leaderEpoch: x.epoch, maxBytes: cfg.ReplicaFetchMaxBytes})
-			continue
-		}
-		delete(f.requested, k)
-		f.session.exclude(req, k)
-		if retryAt != clock.Never {
-			more, f.revisit = min(more, retryAt), append(f.revisit, k)
-		}
+// fetch sends f.req to the leader, either alone or as the beginning of a pipeline, and applies the responses. more is
+// when a partition that f.req lacks is due.
+func (f *fetcher) fetch(t *task.T, more clock.Instant) {
+	var pipeline *fetchPipeline
+	if more > t.Now() {
+		pipeline = f.beginPipeline(t)
 	}
-	req.Version = fetchVersion
-	req.ReplicaID = -1
-	req.ReplicaState = kmsg.NewFetchRequestReplicaState()
-	req.ReplicaState.ID, req.ReplicaState.Epoch = f.env.self, f.env.brokerEpoch()
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = cfg.ReplicaFetchWaitMaxMs, cfg.ReplicaFetchMinBytes, cfg.ReplicaFetchResponseMaxBytes
-	if more != clock.Never {
-		req.MaxWaitMillis = min(req.MaxWaitMillis, int32(max(more.Sub(t.Now()).Milliseconds(), 1)))
-	}
-	return more
-}
 
-// syncAll overlaps the syncs that Partition.position would make one by one.
-func (f *fetcher) syncAll(t *task.T, keys []Key) {
-	task.Overlap(t, "sync fetched", len(keys), func(t *task.T, i int) {
-		if x := f.find(keys[i]); x != nil && !x.abandoned {
-			_, _ = x.p.position(t, x.epoch) // fetchable gets the error again
-		}
-	})
-}
+	var err error
+	if pipeline != nil {
+		err = pipeline.run(t)
+	} else {
+		err = f.fetchOnce(t)
+	}
 
-// fetchable returns the position to fetch a partition from, or else when to try again. x is nil for
-// a partition that was dropped.
-func (f *fetcher) fetchable(t *task.T, x *followedPartition) (at position, retryAt clock.Instant, ok bool) {
-	now := t.Now()
-	switch {
-	case x == nil, x.abandoned:
-		return at, clock.Never, false
-	case x.retryAt > now:
-		return at, x.retryAt, false
-	case f.throttled(x, now), x.p.behind() && !f.turns.take(&x.turn):
-		return at, now.Add(throttlePause), false // an earlier request examines it again
-	}
-	x.subscription.Subscribe(&x.p.Appended, x)
-	at, err := x.p.position(t, x.epoch)
-	if err == nil && x.lacksHistory() {
-		f.lacking = append(f.lacking, x)
-		return at, now, false
-	}
-	if err == nil {
-		return at, clock.Never, true
-	}
-	f.giveUp(x, err)
-	if x.abandoned {
-		return at, clock.Never, false
-	}
-	return at, now.Add(f.pause(1)), false
-}
-
-// fetchVersion is the version of the Fetch requests that followers send. It supports topic IDs, the diverging
-// epoch and the ReplicaState tagged field.
-const fetchVersion = 17
-
-// throttlePause is how long a throttled replica waits before it checks the rate again.
-const throttlePause = 100 * time.Millisecond
-
-// throttled reports whether a replication throttle forbids fetching the replica now. Only replicas that are
-// behind the leader's high watermark are throttled. A replica that has just caught up can be behind again before the
-// leader begins to wait for it. It is spared, because throttling it would stop all commits.
-func (f *fetcher) throttled(x *followedPartition, now clock.Instant) bool {
-	if now < x.awaitedUntil {
-		return false
-	}
-	if rate, limited := x.p.copyRate(f.env.self); limited && x.p.behind() && f.env.copiesReceived.exceeded(rate, now) {
-		return true
-	}
-	if !x.p.Settings().FollowerThrottled.Has(x.p.key.Partition, f.env.self) || !x.p.behind() {
-		return false
-	}
-	return f.env.received.exceeded(f.env.config().FollowerThrottledRate, now)
-}
-
-// fetch sends f.req to the leader and applies the response.
-func (f *fetcher) fetch(t *task.T) {
-	resp, err := f.do(t, &f.req)
-	r, _ := resp.(*kmsg.FetchResponse)
-	if err == nil {
-		err = f.accept(r)
-	}
+	outside, moved := f.outside, f.moved
+	f.outside, f.moved = nil, nil
 	if err != nil {
 		f.failed(t, err)
 		return
 	}
-	f.resolveFailure()
-	f.failures, f.retryAt = 0, 0
-	var outside, moved []*followedPartition
-	parts, bytes := f.requestedIn(r)
-	moveLogStarts(t, parts)
-	f.applyAll(t, bytes)
-	for _, p := range parts {
-		f.revisit = append(f.revisit, p.x.p.key)
-		if p.step == partition.AskOffsets {
-			outside = append(outside, p.x)
-		} else if p.x.movedToRemote(p.response.ErrorCode) {
-			moved = append(moved, p.x)
-		}
-	}
-	clear(parts)
 	if len(outside) > 0 {
 		f.handleOutOfRange(t, outside)
 	}
 	if len(moved) > 0 {
 		f.restartFromRemote(t, moved)
 	}
+}
+
+// fetchOnce sends f.req as a plain request, and applies the response.
+func (f *fetcher) fetchOnce(t *task.T) error {
+	if f.offersPipelining(t.Now()) {
+		tagged.Pipelining.Set(&f.req.UnknownTags, nil)
+	} else {
+		f.req.UnknownTags = kmsg.Tags{}
+	}
+	resp, err := f.do(t, &f.req)
+	if err != nil {
+		return err
+	}
+	r := resp.(*kmsg.FetchResponse)
+	if err := f.session.errorOf(r); err != nil {
+		return err
+	}
+
+	_, f.session.pipelines = tagged.Pipelining.Get(&r.UnknownTags)
+	f.session.advance(r.SessionID)
+	f.apply(t, r, nil, false)
+	return nil
 }
 
 // do sends a request to the leader's address in the newest metadata.
@@ -377,30 +343,16 @@ func (f *fetcher) do(t *task.T, req kmsg.Request) (kmsg.Response, error) {
 	}
 	peer.Expect(remote, f.source.broker)
 	f.env.watchdog.RequestBegan(f.source.broker)
-	resp, err := remote.Do(t, addr, req, t.Now().Add(millis(int64(f.env.config().ReplicaSocketTimeoutMs))))
+	resp, err := remote.Do(t, addr, req, f.socketDeadline(t))
 	f.env.watchdog.RequestEnded(f.source.broker, err)
 	return resp, err
 }
 
-var (
-	errNoAddress = errors.New("the metadata has no address for the leader")
-	errSession   = errors.New("the leader does not know the fetch session")
-)
-
-// accept updates the fetch session from a response, and returns the response's top-level error.
-func (f *fetcher) accept(r *kmsg.FetchResponse) error {
-	switch r.ErrorCode {
-	case 0:
-		f.session.advance(r.SessionID)
-		return nil
-	case kerr.FetchSessionIDNotFound.Code, kerr.InvalidFetchSessionEpoch.Code, kerr.FetchSessionTopicIDError.Code:
-		if r.ErrorCode == kerr.FetchSessionIDNotFound.Code {
-			f.session.id = 0
-		}
-		return errSession
-	}
-	return kerr.ErrorForCode(r.ErrorCode)
+func (f *fetcher) socketDeadline(t *task.T) clock.Instant {
+	return t.Now().Add(millis(int64(f.env.config().ReplicaSocketTimeoutMs)))
 }
+
+var errNoAddress = errors.New("the metadata has no address for the leader")
 
 // failed resets the fetch session and backs off. A first failure that is only a session error is retried at
 // once.
@@ -513,79 +465,4 @@ func (f *fetcher) abandon(x *followedPartition, why FetchRefused) {
 
 func (p *Partition) refusal(code int16, err error) FetchRefused {
 	return FetchRefused{Topic: p.topic, Partition: p.key.Partition, Code: code, Err: err}
-}
-
-// These special timestamps ask ListOffsets for the end and the start of a log.
-const (
-	latestTimestamp   = -1
-	earliestTimestamp = -2
-)
-
-// handleOutOfRange queries the leader's log start and end for the partitions that got OFFSET_OUT_OF_RANGE, and
-// adjusts their logs.
-func (f *fetcher) handleOutOfRange(t *task.T, outside []*followedPartition) {
-	starts, err := f.listOffsets(t, outside, earliestTimestamp)
-	var ends map[Key]int64
-	if err == nil {
-		ends, err = f.listOffsets(t, outside, latestTimestamp)
-	}
-	if err != nil {
-		f.failed(t, err)
-	}
-	task.Overlap(t, "out of range", len(outside), func(t *task.T, i int) {
-		x := outside[i]
-		start, ok1 := starts[x.p.key]
-		end, ok2 := ends[x.p.key]
-		step := partition.RetryLater
-		var failure error
-		if ok1 && ok2 {
-			step, failure = x.p.applyLeaderOffsets(t, x.epoch, x.requested, start, end)
-			if failure == nil && step == partition.AskAgain && x.p.log.LogEndOffset() == x.requested.offset {
-				step = partition.RetryLater // the local log is unchanged, so an immediate retry would fail again
-			}
-		}
-		f.scheduleNext(t, x, step, failure, kerr.OffsetOutOfRange.Code)
-	})
-}
-
-// listOffsets sends ListOffsets to the leader. The result omits partitions that failed.
-func (f *fetcher) listOffsets(t *task.T, of []*followedPartition, timestamp int64) (map[Key]int64, error) {
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version, req.ReplicaID = 7, f.env.self
-	if timestamp == earliestLocalTimestamp {
-		req.Version = 8
-	}
-	asked := map[string][]*followedPartition{}
-	for _, x := range of {
-		if asked[x.p.topic] == nil {
-			topic := kmsg.NewListOffsetsRequestTopic()
-			topic.Topic = x.p.topic
-			req.Topics = append(req.Topics, topic)
-		}
-		asked[x.p.topic] = append(asked[x.p.topic], x)
-		for i := range req.Topics {
-			if req.Topics[i].Topic == x.p.topic {
-				p := kmsg.NewListOffsetsRequestTopicPartition()
-				p.Partition, p.CurrentLeaderEpoch, p.Timestamp = x.p.key.Partition, x.epoch, timestamp
-				req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
-			}
-		}
-	}
-	resp, err := f.do(t, req)
-	if err != nil {
-		return nil, err
-	}
-	out := map[Key]int64{}
-	r := resp.(*kmsg.ListOffsetsResponse)
-	for i := range r.Topics {
-		for j := range r.Topics[i].Partitions {
-			p := &r.Topics[i].Partitions[j]
-			for _, x := range asked[r.Topics[i].Topic] {
-				if x.p.key.Partition == p.Partition && p.ErrorCode == 0 && p.Offset >= 0 {
-					out[x.p.key] = p.Offset
-				}
-			}
-		}
-	}
-	return out, nil
 }

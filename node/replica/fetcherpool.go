@@ -25,9 +25,17 @@ type Remote interface {
 type source struct {
 	broker int32
 	index  int32
+	// catchUp tells the second fetcher from the first; see catchup.go.
+	catchUp bool
 }
 
-func (s source) String() string { return fmt.Sprintf("fetcher-%d-of-broker-%d", s.index, s.broker) }
+func (s source) String() string {
+	name := fmt.Sprintf("fetcher-%d-of-broker-%d", s.index, s.broker)
+	if s.catchUp {
+		name += "-catch-up"
+	}
+	return name
+}
 
 // sourceOf picks the fetcher for partition k. It hashes k, to spread one leader's partitions over the given
 // number of fetchers.
@@ -36,7 +44,7 @@ func sourceOf(leader int32, k Key, fetchers int32) source {
 	for _, b := range k.Topic {
 		h = h*31 + uint32(b)
 	}
-	return source{leader, int32(h % uint32(max(fetchers, 1)))}
+	return source{broker: leader, index: int32(h % uint32(max(fetchers, 1)))}
 }
 
 // fetcherPool owns the fetchers. It assigns a fetcher to each follower replica, and stores that fetcher in
@@ -47,7 +55,7 @@ type fetcherPool struct {
 
 	mu       task.Mutex // also guards Partition.fetchedBy; never held together with a fetcher's mu
 	bySource map[source]*fetcher
-	ordered  []*fetcher // the values of bySource, in the order of creation
+	ordered  []*fetcher // the values of bySource and their fetchers for catching up, in the order of creation
 }
 
 func newFetcherPool(env *brokerEnv) *fetcherPool {
@@ -97,12 +105,24 @@ func (fp *fetcherPool) fetcher(s source) *fetcher {
 	defer fp.mu.Unlock()
 	f := fp.bySource[s]
 	if f == nil {
-		f = newFetcher(fp.env, s)
+		f, _ = newFetchers(fp.env, s)
 		fp.bySource[s] = f
-		fp.ordered = append(fp.ordered, f)
-		fp.env.group.Go(s.String(), f.run)
+		for _, each := range []*fetcher{f, f.other} {
+			fp.ordered = append(fp.ordered, each)
+			fp.env.group.Go(each.source.String(), each.run)
+		}
 	}
 	return f
+}
+
+// reexamine makes p's fetcher send p's state to the leader.
+func (fp *fetcherPool) reexamine(p *Partition) {
+	fp.mu.Lock()
+	f := p.fetchedBy
+	fp.mu.Unlock()
+	if f != nil {
+		f.reexamine(p.key)
+	}
 }
 
 // wakeAll makes every fetcher read the metadata again.

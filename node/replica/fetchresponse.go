@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/node/internal/rpc/pipelining"
 	"seedlog/node/partition"
 )
 
@@ -29,18 +30,61 @@ func (p fetchedPartition) beginsEpoch() bool {
 	return len(p.response.RecordBatches) > 0 && p.x.requested.lastEpoch < p.x.epoch
 }
 
-// requestedIn returns the partitions of r that the fetcher asked for, each at most once, and the size of their
-// records. The result is valid until the next call.
-func (f *fetcher) requestedIn(r *kmsg.FetchResponse) (parts []fetchedPartition, bytes int) {
+// apply applies a response without a top-level error, and returns the size of its records. A pipelined response comes with
+// the offsets from which it continues.
+func (f *fetcher) apply(t *task.T, r *kmsg.FetchResponse, starts pipelining.Starts, pipelined bool) (bytes int) {
+	f.resolveFailure()
+	f.failures, f.retryAt = 0, 0
+	parts, bytes := f.requestedIn(r, starts, pipelined)
+	moveLogStarts(t, parts)
+	f.applyAll(t, bytes)
+
+	for _, p := range parts {
+		x := p.x
+		f.revisit = append(f.revisit, x.p.key)
+		if p.step == partition.Append {
+			o := x.p.log.Offsets()
+			x.requested.offset, x.requested.lastEpoch = o.LogEnd, o.LatestEpoch
+			x.answered = true
+			continue
+		}
+
+		// The leader goes on after a response that was dropped. After a plain one, that affects only the high watermark.
+		x.outOfStep = pipelined || p.step == partition.AwaitMetadata
+		if p.step == partition.AskOffsets {
+			f.outside = append(f.outside, x)
+		} else if x.movedToRemote(p.response.ErrorCode) {
+			f.moved = append(f.moved, x)
+		}
+	}
+	clear(parts)
+	return bytes
+}
+
+// requestedIn returns the partitions of r that the fetcher can apply, each at most once, and the size of all records.
+// The result is valid until the next call.
+func (f *fetcher) requestedIn(r *kmsg.FetchResponse, starts pipelining.Starts, pipelined bool) (parts []fetchedPartition, bytes int) {
 	parts = f.fetched[:0]
 	f.responses++
+	n := 0
 	for i := range r.Topics {
 		topic := &r.Topics[i]
 		for j := range topic.Partitions {
 			p := &topic.Partitions[j]
-			if x := f.requested[Key{topic.TopicID, p.Partition}]; x != nil && x.lastResponse != f.responses {
+			start := starts.At(n)
+			n++
+			bytes += len(p.RecordBatches)
+
+			x := f.requested[Key{topic.TopicID, p.Partition}]
+			switch {
+			case x == nil, x.lastResponse == f.responses, x.outOfStep:
+			case x.leaving && f.find(x.p.key) != x: // an append now would make the other fetcher's response stale
+			case pipelined && start != x.requested.offset:
+				x.outOfStep = true
+				f.revisit = append(f.revisit, x.p.key)
+			default:
 				x.lastResponse = f.responses
-				parts, bytes = append(parts, fetchedPartition{x: x, response: p}), bytes+len(p.RecordBatches)
+				parts = append(parts, fetchedPartition{x: x, response: p})
 			}
 		}
 	}
@@ -64,9 +108,6 @@ func (f *fetcher) applyAll(t *task.T, bytes int) {
 func (f *fetcher) applyOne(t *task.T, i int) {
 	p := &f.fetched[i]
 	hasRecords := len(p.response.RecordBatches) > 0
-	if hasRecords {
-		p.x.turn = 0
-	}
 	p.step = f.handlePartition(t, p.x, p.response)
 	if hasRecords && !p.x.p.behind() {
 		p.x.awaitedUntil = t.Now().Add(millis(f.env.config().ReplicaLagTimeMaxMs))

@@ -1,6 +1,9 @@
 package replica
 
 import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -12,6 +15,7 @@ import (
 type fetchSession struct {
 	id, epoch int32
 	sent      map[Key]sessionPartition // the partitions in the leader's copy of the session
+	pipelines bool                     // the leader has accepted an offer to pipeline
 }
 
 // sessionPartition holds the values that were last sent to the leader for a partition.
@@ -19,11 +23,15 @@ type sessionPartition struct {
 	position
 	leaderEpoch int32
 	maxBytes    int32
+	// highWatermark is sent only if hasReaders is set. It makes the leader respond as soon as its own is higher.
+	hasReaders    bool
+	highWatermark int64
 }
 
 // reset makes the next request a full one.
 func (s *fetchSession) reset() {
 	s.epoch = 0
+	s.pipelines = false
 	clear(s.sent)
 }
 
@@ -40,6 +48,20 @@ func (s *fetchSession) advance(id int32) {
 		s.epoch++
 	}
 	s.id = id
+}
+
+var errSession = errors.New("the leader does not know the fetch session")
+
+// errorOf returns the top-level error of a response.
+func (s *fetchSession) errorOf(r *kmsg.FetchResponse) error {
+	switch r.ErrorCode {
+	case kerr.FetchSessionIDNotFound.Code:
+		s.id = 0
+		return errSession
+	case kerr.InvalidFetchSessionEpoch.Code, kerr.FetchSessionTopicIDError.Code:
+		return errSession
+	}
+	return kerr.ErrorForCode(r.ErrorCode)
 }
 
 // begin sets the session ID and epoch in req, and clears its partition lists.
@@ -67,6 +89,9 @@ func (s *fetchSession) include(req *kmsg.FetchRequest, k Key, part sessionPartit
 	p.Partition, p.CurrentLeaderEpoch = k.Partition, part.leaderEpoch
 	p.FetchOffset, p.LastFetchedEpoch, p.LogStartOffset = part.offset, part.lastEpoch, part.logStart
 	p.PartitionMaxBytes = part.maxBytes
+	if part.hasReaders {
+		p.HighWatermark = part.highWatermark
+	}
 	topic.Partitions = append(topic.Partitions, p)
 }
 

@@ -30,6 +30,8 @@ type position struct {
 	logStart  int64
 }
 
+func (a position) sameEnd(b position) bool { return a.offset == b.offset && a.lastEpoch == b.lastEpoch }
+
 // position returns the position of the follower's next fetch, or errStaleFetch if it does not follow in the
 // given leader epoch. With flush.messages=1 it syncs the log first, because the leader may commit all records
 // below the fetch offset.
@@ -170,6 +172,7 @@ func (p *Partition) appendFetched(t *task.T, epoch int32, local partition.Replic
 	}
 	p.leaderHW.Store(a.HighWatermark)
 	if hw := partition.FollowerHighWatermark(local, a.HighWatermark); hw > local.HighWatermark {
+		p.readers.committed(p.env.rt)
 		p.log.SetHighWatermark(hw)
 	}
 	return partition.Append, nil

@@ -67,6 +67,7 @@ type Partition struct {
 	expiry         expiryState
 	leaderHW       task.Int64 // the high watermark in the leader's last response
 	fetchedBy      *fetcher   // the fetcher that replicates this partition, or nil; guarded by fetcherPool.mu
+	readers        followerReaders
 
 	reloading task.Int64 // 1 while a repaired log returns to service
 	replaced  task.Int64 // 1 while the log is an empty replacement for one in a lost log directory; see replacesLost

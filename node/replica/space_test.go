@@ -56,6 +56,7 @@ func TestAMoveWaitsForSpaceAndGivesItBack(t *testing.T) {
 		// test.
 		cfg, throttled := *p.env.config(), true
 		cfg.ReplicaFetchMaxBytes, cfg.ReplicaFetchBackoffMs = 1, 100
+		cfg.ReplicaFetchFillsResponse = false
 		group := task.NewGroup(c.tk.Runtime(), "moves")
 		var moves dirmove.Replica
 		moves.Init(dirmove.New(c.tk.Runtime(), dirmove.Env{

@@ -50,6 +50,8 @@ const (
 	QuorumProcess Bytes = 10030 // Vote/BeginQuorumEpoch/EndQuorumEpoch/Fetch/UpdateRaftVoter request/response
 	// CatchingUp says that the voter is still catching up. See raft.Fetch.CatchingUp and raft.Reply.Provisional.
 	CatchingUp Flag = 10031 // Fetch request, Vote response
+	// Pipelining lets a follower keep several requests in flight. See package pipelining.
+	Pipelining Bytes = 10032 // Fetch request/response
 	// OwnReport holds the sender's health report.
 	OwnReport JSON = 10040 // Fetch request, DescribeLogDirs response
 	// AllReports holds the health reports of all nodes.

@@ -1,6 +1,8 @@
 package segment
 
 import (
+	"cmp"
+
 	"seedlog/clock/task"
 	"seedlog/storage/index"
 )
@@ -14,14 +16,22 @@ func (s *Segment) Floor(t *task.T, offset int64, buf *[]byte) (int64, error) {
 		return 0, nil
 	}
 	want := int32(min(rel, 1<<31-1))
+	return s.floor(t, buf,
+		func(key int64) bool { return int32(key>>32) <= want },
+		func(page []byte) int { return index.FloorOffset(page, want) })
+}
+
+// floor returns the position in the last index entry that is not beyond a target, or 0 if there is none. pageFits tests
+// the key of a page's first entry, and search finds the entry within a page.
+func (s *Segment) floor(t *task.T, buf *[]byte, pageFits func(key int64) bool, search func(page []byte) int) (int64, error) {
 	s.mu.Lock()
-	p := s.offsets.FloorPage(func(key int64) bool { return int32(key>>32) <= want })
+	p := s.offsets.FloorPage(pageFits)
 	if p < 0 {
 		s.mu.Unlock()
 		return 0, nil
 	}
 	if page, ok := s.offsets.Page(p); ok {
-		e := index.OffsetAt(page, index.FloorOffset(page, want))
+		e := index.OffsetAt(page, search(page))
 		s.mu.Unlock()
 		return int64(e.Position), nil
 	}
@@ -32,11 +42,43 @@ func (s *Segment) Floor(t *task.T, offset int64, buf *[]byte) (int64, error) {
 		return 0, err
 	}
 	*buf = page
-	i := index.FloorOffset(page, want)
+	i := search(page)
 	if i < 0 {
 		return 0, nil // the segment was truncated meanwhile; the caller retries
 	}
 	return int64(index.OffsetAt(page, i).Position), nil
+}
+
+// LastWithin returns the last batch that lies within the positions [from, to). The batch at from must fit. The
+// argument "limit" is where the readable batches end.
+func (s *Segment) LastWithin(t *task.T, from, to, limit int64, buf *[]byte) (Batch, error) {
+	// An indexed batch may reach beyond `to`. The search then continues before that batch.
+	for before := to; ; {
+		start, err := s.floor(t, buf,
+			func(key int64) bool { return key&(1<<32-1) < before },
+			func(page []byte) int { return index.FloorPosition(page, int32(before-1)) })
+		if err != nil || start < from || start >= before {
+			start = from // the index is only a shortcut
+		}
+
+		var last Batch
+		err = s.Walk(t, start, limit, LookupChunk, func(_ *Scanner, b *Batch) (bool, error) {
+			if b.End() <= to {
+				last = *b
+			}
+			return b.End() < to, nil
+		})
+		switch {
+		case last.Bytes > 0:
+			return last, nil // a later batch that is damaged fails the next read
+		case start == from:
+			return last, cmp.Or(err, ErrBadBatch)
+		case err != nil:
+			before = from
+		default:
+			before = start
+		}
+	}
 }
 
 // Above returns an upper bound for the offsets stored before the given byte position: the last offset of the

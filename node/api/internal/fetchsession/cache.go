@@ -106,7 +106,7 @@ func hasLongName(q *wire.FetchRequest) bool {
 
 // Release ends a request's use of its session. `targets` lists the partitions that the request read last.
 func (c *Cache) Release(s *Session, targets []Target) {
-	s.finish(targets)
+	s.Finish(targets)
 	c.release(s)
 }
 

@@ -9,6 +9,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/api/internal/wire"
+	"seedlog/node/internal/rpc/pipelining"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
 )
@@ -43,6 +44,8 @@ type Session struct {
 	readAt  clock.Instant
 	serving bool  // the current request has begun to read the partitions
 	need    int64 // if positive, the number of bytes that the current request is waiting for
+
+	interrupted bool // see Interrupt
 }
 
 // ID returns the session id.
@@ -80,6 +83,8 @@ type partitionKey struct {
 type Partition struct {
 	// TopicName is the name that the topic ID had when it was last found. It is empty in a session without IDs.
 	TopicName string
+	// Sent is what the responses of a follower's pipeline have had.
+	Sent pipelining.Progress
 
 	session      *Session
 	key          partitionKey
@@ -88,6 +93,7 @@ type Partition struct {
 	at           int    // index in session.parts, -1 once the client has removed it
 	order        uint64 // partitions are read in ascending order of this number
 	subscription replica.Subscription
+	changed      bool // see Target.Changed
 
 	// session.mu guards the following fields.
 	marked, active bool
@@ -147,7 +153,7 @@ func (s *Session) mark(p *Partition) {
 	}
 	p.marked = true
 	s.marked = append(s.marked, p)
-	if !p.active && p.last.Replica != nil && s.view.ReplicaID >= 0 {
+	if !p.active && p.last.Replica != nil && !p.last.Unacknowledged && s.view.ReplicaID >= 0 {
 		p.last.Replica.FollowerCaughtUp(p.last.Epoch, s.view.ReplicaID, s.readAt)
 	}
 }
@@ -179,6 +185,9 @@ func (s *Session) update(q *wire.FetchRequest) {
 		}
 		if s.replica && part.request.CurrentEpoch != p.CurrentEpoch {
 			part.hw = -1 // resend the high watermark: a follower discards responses from an earlier leader epoch
+		}
+		if !q.Pipelined || q.Pipeline.First {
+			part.Sent = pipelining.Progress{} // no response is under way, so the request's offset is the one to read from
 		}
 		part.request = *p
 		part.request.Name = nil
@@ -239,7 +248,8 @@ func (s *Session) close() {
 // it yields all partitions.
 func (s *Session) AppendActive(targets []Target, view View, now clock.Instant) []Target {
 	for _, p := range s.activate(view, now) {
-		targets = append(targets, Target{Request: &p.request, Cached: p, Topic: p.key.topic})
+		targets = append(targets, Target{Request: &p.request, Cached: p, Topic: p.key.topic, Changed: p.changed})
+		p.changed = false
 	}
 	return targets
 }
@@ -257,6 +267,7 @@ func (s *Session) activate(view View, now clock.Instant) []*Partition {
 			s.active = append(s.active, p)
 		}
 		p.marked, p.active, p.counted = false, true, 0
+		p.changed = true
 	}
 	clear(s.marked)
 	s.marked = s.marked[:0]
@@ -281,7 +292,20 @@ func (s *Session) Wait(
 			return true
 		}
 	}
-	return s.expect(targets, need) || purgatory.Park(t, &s.woken, seen, deadline) != task.Stopping
+	goesOn := s.expect(targets, need) || purgatory.Park(t, &s.woken, seen, deadline) != task.Stopping
+
+	s.mu.Lock()
+	s.interrupted = false
+	s.mu.Unlock()
+	return goesOn
+}
+
+// Interrupt ends the Wait that is in progress, or else the next one. Any task may call it.
+func (s *Session) Interrupt() {
+	s.mu.Lock()
+	s.interrupted = true
+	s.mu.Unlock()
+	s.woken.Raise()
 }
 
 // waker is a replica.Subscriber that raises a signal.
@@ -301,12 +325,12 @@ func (s *Session) expect(targets []Target, need int64) bool {
 		targets[i].Cached.last = targets[i].LastRead
 	}
 	s.need = need
-	return s.evicted || slices.ContainsFunc(s.marked, s.countGain)
+	return s.evicted || s.interrupted || slices.ContainsFunc(s.marked, s.countGain)
 }
 
-// finish ends a request. Targets that were idle become inactive, so later requests skip them until they
-// change.
-func (s *Session) finish(targets []Target) {
+// Finish ends the work on one response. Targets that were idle become inactive, so later reads skip them until they
+// change. [Cache.Release] includes it.
+func (s *Session) Finish(targets []Target) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range targets {

@@ -227,7 +227,7 @@ func wantActive(t *testing.T, s *Session, view View, want ...int32) {
 		got = append(got, p.key.index)
 		targets = append(targets, Target{Cached: p, Idle: p.key.index != 3})
 	}
-	s.finish(targets)
+	s.Finish(targets)
 	if !slices.Equal(got, want) {
 		t.Errorf("the request reads partitions %v, want %v", got, want)
 	}

@@ -146,6 +146,7 @@ func TestFetchRequestsDecodeAsKmsgEncodesThem(t *testing.T) {
 		rp := kmsg.NewFetchRequestTopicPartition()
 		rp.Partition, rp.CurrentLeaderEpoch, rp.FetchOffset, rp.LastFetchedEpoch = 3, 4, 4730, 2
 		rp.LogStartOffset, rp.PartitionMaxBytes = 1, 1<<19
+		rp.HighWatermark = 4700
 		rp.ReplicaDirectoryID, rp.UnknownTags = [16]byte{5}, someTags()
 		rt.UnknownTags, req.UnknownTags = someTags(), someTags()
 		req.ClusterID, req.ReplicaState.ID, req.ReplicaState.Epoch = new("cluster"), 6, 66
@@ -167,6 +168,10 @@ func TestFetchRequestsDecodeAsKmsgEncodesThem(t *testing.T) {
 func checkFetchRequest(t *testing.T, version int16, got *FetchRequest) {
 	t.Helper()
 	want := FetchPart{FetchKey: FetchKey{Index: 3}, Offset: 4730, MaxBytes: 1 << 19, CurrentEpoch: -1, LastFetchedEpoch: -1, LogStart: -1}
+	want.HighWatermark = kmsg.NewFetchRequestTopicPartition().HighWatermark
+	if version >= 18 {
+		want.HighWatermark = 4700
+	}
 	if version >= 5 {
 		want.LogStart = 1
 	}

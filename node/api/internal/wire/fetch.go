@@ -1,9 +1,12 @@
 package wire
 
 import (
+	"math"
+
 	"github.com/twmb/franz-go/pkg/kbin"
 
 	"seedlog/net"
+	"seedlog/node/internal/rpc/pipelining"
 	"seedlog/node/internal/tagged"
 	"seedlog/storage"
 )
@@ -22,6 +25,10 @@ type FetchRequest struct {
 	Parts         []FetchPart
 	Forgotten     []FetchKey
 	Rack          []byte // the consumer's rack
+
+	OffersPipelining bool
+	Pipelined        bool // the request belongs to a pipeline, which Pipeline describes
+	Pipeline         pipelining.Request
 }
 
 // FetchKey names a partition as the request does: by name, or from version 13 by id.
@@ -42,7 +49,11 @@ type FetchPart struct {
 	LastFetchedEpoch int32 // -1 if absent
 	LogStart         int64
 	MaxBytes         int32
+	HighWatermark    int64 // a follower's own high watermark, or AnyHighWatermark
 }
+
+// AnyHighWatermark is the high watermark of a request that does not wait for a newer one.
+const AnyHighWatermark = math.MaxInt64
 
 // Decode reads a request body, reusing q's slices.
 func (q *FetchRequest) Decode(body []byte, version int16) error {
@@ -75,9 +86,15 @@ func (q *FetchRequest) Decode(body []byte, version int16) error {
 	if version >= 11 {
 		q.Rack = r.text()
 	}
+	q.OffersPipelining, q.Pipelined = false, false
 	r.tags(func(tag uint32, v *reader) {
-		if tag == 1 && version >= 15 {
+		switch {
+		case version < 15:
+		case tag == 1:
 			q.ReplicaID, q.ReplicaEpoch = v.Int32(), v.Int64()
+		case tag == uint32(tagged.Pipelining):
+			q.Pipeline, q.Pipelined = pipelining.ParseRequest(v.Src)
+			q.OffersPipelining = !q.Pipelined
 		}
 	})
 	return r.err()
@@ -99,7 +116,7 @@ func (q *FetchRequest) decodeTopic(r *reader) error {
 		return ErrTooManyPartitions
 	}
 	for range n {
-		p := FetchPart{FetchKey: key, CurrentEpoch: -1, LastFetchedEpoch: -1, LogStart: -1}
+		p := FetchPart{FetchKey: key, CurrentEpoch: -1, LastFetchedEpoch: -1, LogStart: -1, HighWatermark: AnyHighWatermark}
 		p.Index = r.Int32()
 		if q.Version >= 9 {
 			p.CurrentEpoch = max(r.Int32(), -1) // as in Kafka, every negative epoch is an absent one
@@ -112,7 +129,11 @@ func (q *FetchRequest) decodeTopic(r *reader) error {
 			p.LogStart = r.Int64()
 		}
 		p.MaxBytes = r.Int32()
-		r.tags(nil)
+		r.tags(func(tag uint32, v *reader) {
+			if tag == 1 && q.Version >= 18 {
+				p.HighWatermark = v.Int64()
+			}
+		})
 		q.Parts = append(q.Parts, p)
 	}
 	r.tags(nil)
@@ -139,6 +160,7 @@ type FetchResult struct {
 	ID    [16]byte // from version 13
 	Index int32
 	Code  int16
+	From  int64 // the offset from which the partition was read
 
 	HighWatermark, LastStable, LogStart int64
 	Data                                storage.Fetched
@@ -161,6 +183,7 @@ type FetchResult struct {
 func (p *FetchResult) Reset() {
 	p.Data.Release()
 	data := p.Data
+	data.Full = false
 	*p = FetchResult{Data: data, HighWatermark: -1, LastStable: -1, LogStart: -1}
 }
 
@@ -184,6 +207,8 @@ type FetchResponse struct {
 	ThrottleMs int32
 	Results    []*FetchResult
 	Endpoints  []Endpoint
+	// Pipelining accepts a follower's offer to pipeline, or answers a request of its pipeline.
+	Pipelining bool
 	insertions []insertion
 }
 
@@ -227,12 +252,25 @@ func (f *FetchResponse) Encode(buf []byte, parts []net.Part) ([]byte, []net.Part
 		w.NoTags()
 		i += n
 	}
-	if f.Version >= 16 {
+	switch {
+	case f.Pipelining: // a follower takes endpoints from the metadata
+		f.encodeStarts(&w)
+	case f.Version >= 16:
 		w.endpointTags(f.Endpoints)
-	} else {
+	default:
 		w.NoTags()
 	}
 	return w.Buf, f.assemble(w.Buf, parts)
+}
+
+// encodeStarts writes tagged.Pipelining as the response's only tagged field.
+func (f *FetchResponse) encodeStarts(w *Writer) {
+	w.uvarint(1)
+	w.uvarint(uint32(tagged.Pipelining))
+	w.uvarint(uint32(8 * len(f.Results)))
+	for _, p := range f.Results {
+		w.Buf = pipelining.Starts(w.Buf).Append(p.From)
+	}
 }
 
 // topics counts the runs of consecutive results that have the same topic.

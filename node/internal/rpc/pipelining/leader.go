@@ -1,0 +1,125 @@
+package pipelining
+
+import (
+	"slices"
+	"time"
+
+	"seedlog/clock"
+)
+
+const (
+	// windowShares is into how many responses a full window is divided. The follower then applies one while the others
+	// are under way.
+	windowShares = 4
+	// unappliedMax bounds Window.unapplied. A follower that keeps to the protocol stays far below it.
+	unappliedMax = 16 * DepthMax
+
+	// WorthwhileBytes is the size from which a response costs little more than its records.
+	WorthwhileBytes = 64 << 10
+	// Below a round trip of nearby, another response costs more CPU than it saves time.
+	nearby = 500 * time.Microsecond
+	// roundTripAge is how long the shortest round trip counts, because routes change.
+	roundTripAge = time.Second
+)
+
+// Window has the responses that a follower has not applied yet, and decides what the leader may send after them.
+type Window struct {
+	applied   uint32
+	unapplied []response // oldest first
+	bytes     int64      // the sum over unapplied
+
+	roundTrip  time.Duration // the shortest recent time from a response to its acknowledgement
+	measuredAt clock.Instant
+}
+
+type response struct {
+	bytes  int64
+	sentAt clock.Instant
+}
+
+// Sent records a response with this many bytes of records.
+func (w *Window) Sent(bytes int64, now clock.Instant) {
+	if len(w.unapplied) == unappliedMax {
+		w.remove(1)
+	}
+	w.unapplied = append(w.unapplied, response{bytes, now})
+	w.bytes += bytes
+}
+
+// Acknowledge takes a request of the pipeline, which has arrived at the given time.
+func (w *Window) Acknowledge(r Request, at clock.Instant) {
+	if r.First {
+		w.remove(len(w.unapplied))
+		w.applied = 0
+	}
+	n := int(min(r.Applied-w.applied, uint32(len(w.unapplied))))
+	if n == 0 {
+		return
+	}
+
+	took := at.Sub(w.unapplied[n-1].sentAt)
+	if w.roundTrip == 0 || took <= w.roundTrip || at.Sub(w.measuredAt) > roundTripAge {
+		w.roundTrip, w.measuredAt = took, at
+	}
+	w.remove(n)
+}
+
+func (w *Window) remove(n int) {
+	for _, r := range w.unapplied[:n] {
+		w.bytes -= r.bytes
+	}
+	w.unapplied = slices.Delete(w.unapplied, 0, n)
+	w.applied += uint32(n)
+}
+
+// Room returns the size limit of the next response, or 0 if the window is full. Records in flight delay every later one,
+// so together they may have only the given size, which is that of a plain response.
+func (w *Window) Room(size int32) int32 {
+	share := max(size/windowShares, 1)
+	if w.bytes > 0 && w.bytes+int64(share) > int64(size) {
+		return 0
+	}
+	return share
+}
+
+// Gathers reports whether fewer than WorthwhileBytes should wait for the next acknowledgement. Sending ahead helps only
+// while the earlier records are on their way. If they have had time to return, then the brokers are the bottleneck, and
+// many small responses would slow them further.
+func (w *Window) Gathers(now clock.Instant) bool {
+	i := slices.IndexFunc(w.unapplied, func(r response) bool { return r.bytes > 0 })
+	if i < 0 || w.roundTrip == 0 {
+		return false
+	}
+	return w.roundTrip < nearby || now.Sub(w.unapplied[i].sentAt) > w.roundTrip+w.roundTrip/4
+}
+
+// Progress is what the leader has sent of one partition. The zero value stands for nothing.
+type Progress struct {
+	next int64
+	// If logEnd is not 0, a response at the time logEndAt has had all records up to that log end.
+	logEnd   int64
+	logEndAt clock.Instant
+}
+
+// From returns the offset of the next read, given the offset that the follower has acknowledged.
+func (p *Progress) From(acknowledged int64) int64 { return max(p.next, acknowledged) }
+
+// Sent records a response with the records below next, at a time when the follower could read up to logEnd.
+func (p *Progress) Sent(next, logEnd int64, now clock.Instant) {
+	p.next = next
+	if next >= logEnd && p.logEnd == 0 {
+		p.logEnd = logEnd
+		p.logEndAt = now
+	}
+}
+
+// CaughtUp returns when the follower was caught up, if its acknowledgement proves that. Kafka's rule is that a fetch
+// reaches the log end of the previous one. Under steady load a pipelined request never does, because the next response
+// has left by then. So the acknowledgement of a response that reached the log end counts instead.
+func (p *Progress) CaughtUp(acknowledged int64) (at clock.Instant, ok bool) {
+	if p.logEnd == 0 || acknowledged < p.logEnd {
+		return 0, false
+	}
+	p.logEnd = 0
+	return p.logEndAt, true
+}

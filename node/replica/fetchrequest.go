@@ -1,0 +1,162 @@
+package replica
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+)
+
+// requestScope says what a request may change in the fetch session.
+type requestScope bool
+
+const (
+	anyChange requestScope = false
+	// onlyAcknowledge is for a pipeline with responses under way. The request may advance and remove partitions. A
+	// partition that needs more is left out, and is due at once.
+	onlyAcknowledge requestScope = true
+)
+
+// buildRequest fills f.req with the partitions that can be fetched now. It returns the earliest time at which
+// a paused partition resumes.
+func (f *fetcher) buildRequest(t *task.T, scope requestScope) (more clock.Instant) {
+	cfg, req := f.env.config(), &f.req
+	more = clock.Never
+	f.session.begin(req)
+	due := f.due()
+	f.revisit = due[:0]
+	synced := false
+	for i, k := range due {
+		x := f.find(k)
+		if !synced && x != nil && x.p.mustSync() {
+			f.syncAll(t, due[i:])
+			synced = true
+			f.plainUntil = t.Now().Add(plainPause) // one sync for a large response is faster than one for each small one
+		}
+		at, retryAt, ok := f.fetchable(t, x, scope)
+		if ok {
+			x.requested, f.requested[k] = at, x
+			f.session.include(req, k, f.parameters(t, x))
+			continue
+		}
+		delete(f.requested, k)
+		f.session.exclude(req, k)
+		if retryAt != clock.Never {
+			more, f.revisit = min(more, retryAt), append(f.revisit, k)
+		}
+	}
+	req.Version = fetchVersion
+	req.ReplicaID = -1
+	req.ReplicaState = kmsg.NewFetchRequestReplicaState()
+	req.ReplicaState.ID, req.ReplicaState.Epoch = f.env.self, f.env.brokerEpoch()
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = cfg.ReplicaFetchWaitMaxMs, cfg.ReplicaFetchMinBytes, cfg.ReplicaFetchResponseMaxBytes
+	if more != clock.Never {
+		req.MaxWaitMillis = min(req.MaxWaitMillis, int32(max(more.Sub(t.Now()).Milliseconds(), 1)))
+	}
+	return more
+}
+
+// syncAll overlaps the syncs that Partition.position would make one by one.
+func (f *fetcher) syncAll(t *task.T, keys []Key) {
+	task.Overlap(t, "sync fetched", len(keys), func(t *task.T, i int) {
+		if x := f.find(keys[i]); x != nil && !x.abandoned {
+			_, _ = x.p.position(t, x.epoch) // fetchable gets the error again
+		}
+	})
+}
+
+// parameters returns what the request says about a partition.
+func (f *fetcher) parameters(t *task.T, x *followedPartition) sessionPartition {
+	cfg := f.env.config()
+	part := sessionPartition{position: x.requested, leaderEpoch: x.epoch, maxBytes: cfg.ReplicaFetchMaxBytes}
+	if f.source.catchUp && x.p.mayBeThrottled(f.source.broker) {
+		f.plainUntil = t.Now().Add(plainPause) // a throttle overshoots by all that is in flight
+	} else if cfg.ReplicaFetchFillsResponse {
+		part.maxBytes = max(part.maxBytes, cfg.ReplicaFetchResponseMaxBytes/f.competing())
+	}
+
+	if x.p.readers.any() {
+		part.hasReaders = true
+		part.highWatermark = x.p.log.HighWatermark()
+	}
+	return part
+}
+
+// competing returns how many partitions probably have more records than fit into a response. Replicas that catch up share
+// it, so that one with a small backlog does not wait for a whole response for each of the others.
+func (f *fetcher) competing() int32 {
+	if !f.source.catchUp {
+		return 1
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return int32(max(len(f.parts), 1))
+}
+
+// fetchable returns the position to fetch a partition from, or else when to try again. x is nil for
+// a partition that was dropped.
+func (f *fetcher) fetchable(t *task.T, x *followedPartition, scope requestScope) (at position, retryAt clock.Instant, ok bool) {
+	now := t.Now()
+	if x == nil || x.abandoned {
+		return at, clock.Never, false
+	}
+	outOfStep := x.outOfStep
+	x.outOfStep = false // the partition now leaves the session
+	switch {
+	case x.retryAt > now:
+		return at, x.retryAt, false
+	case outOfStep, scope == onlyAcknowledge && f.requested[x.p.key] != x:
+		return at, now, false
+	case f.throttled(x, now):
+		return at, now.Add(throttlePause), false // an earlier request examines it again
+	}
+
+	if x.replaces != nil {
+		f.takeOver(x)
+	}
+	x.subscription.Subscribe(&x.p.Appended, x)
+	at, err := x.p.position(t, x.epoch)
+	switch {
+	case err != nil:
+		f.giveUp(x, err)
+		if x.abandoned {
+			return at, clock.Never, false
+		}
+		return at, now.Add(f.pause(1)), false
+	case x.lacksHistory():
+		f.lacking = append(f.lacking, x)
+		return at, now, false
+	case scope == onlyAcknowledge && !at.sameEnd(x.requested): // something other than the pipeline has changed the log
+		return at, now, false
+	}
+
+	if !x.leaving && f.belongsToOther(x, now) {
+		f.handOver(x)
+	}
+	return at, clock.Never, true
+}
+
+// fetchVersion is the version of the Fetch requests that followers send. It supports topic IDs, the diverging
+// epoch, the ReplicaState tagged field and the follower's high watermark.
+const fetchVersion = 18
+
+// throttlePause is how long a throttled replica waits before it checks the rate again.
+const throttlePause = 100 * time.Millisecond
+
+// throttled reports whether a replication throttle forbids fetching the replica now. Only replicas that are
+// behind the leader's high watermark are throttled. A replica that has just caught up can be behind again before the
+// leader begins to wait for it. It is spared, because throttling it would stop all commits.
+func (f *fetcher) throttled(x *followedPartition, now clock.Instant) bool {
+	if now < x.awaitedUntil {
+		return false
+	}
+	if rate, limited := x.p.copyRate(f.env.self); limited && x.p.behind() && f.env.copiesReceived.exceeded(rate, now) {
+		return true
+	}
+	if !x.p.Settings().FollowerThrottled.Has(x.p.key.Partition, f.env.self) || !x.p.behind() {
+		return false
+	}
+	return f.env.received.exceeded(f.env.config().FollowerThrottledRate, now)
+}
