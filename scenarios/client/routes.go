@@ -98,6 +98,15 @@ func (r *Routes) addrOf(id int32) string {
 	return ""
 }
 
+// BrokerAddr returns a broker's address. If the broker is unknown, it returns "" and has the metadata refreshed.
+func (e *Env) BrokerAddr(id int32) string {
+	addr := e.Routes.addrOf(id)
+	if addr == "" {
+		e.Outdated()
+	}
+	return addr
+}
+
 // Leader returns the address and epoch of a partition's cached leader, or "" if no leader is known. A client
 // whose e.Routes is nil uses only one broker, so Leader then returns e.Addr.
 func (e *Env) Leader(topic *Topic, index int32) (addr string, epoch int32) {

@@ -109,6 +109,9 @@ func drawClusterKnobs(r *harness.Run, rng *rand.Rand, sh harness.Shape) {
 	set(6, "controller.quorum.fetch.snapshot.max.bytes", 1000, 1<<20)
 	set(3, "leader.imbalance.check.interval.seconds", 1, 20)
 	set(2, "unclean.leader.election.interval.ms", 500, 10_000)
+	if rng := r.Rand("pipelining"); rng.IntN(3) == 0 {
+		r.Set("replica.fetch.max.in.flight", strconv.FormatInt(harness.LogUniform[int64](rng, 1, 30), 10))
+	}
 	drawFailureTimeouts(r)
 	if sh.Strict {
 		r.Set("min.insync.replicas", "2")

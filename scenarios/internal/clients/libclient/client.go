@@ -95,6 +95,8 @@ type Client struct {
 	Sessions bool
 	// FetchWait is fetch.max.wait.ms. Zero selects 200 ms.
 	FetchWait time.Duration
+	// Rack is client.rack, with which a consumer reads from the closest replica.
+	Rack string
 
 	conns        map[string]*client.Conn
 	coordinators map[coordinator]string

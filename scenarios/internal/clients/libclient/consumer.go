@@ -31,6 +31,8 @@ type Cursor struct {
 	consumed bool
 	// validatedIn is the epoch of the last leader that has confirmed the position.
 	validatedIn int32
+	// preferred is the address of the follower to which the leader has sent the consumer, until a fetch fails.
+	preferred string
 }
 
 // leader returns a destination that finds the leader of the cursor's partition, and stores its leader epoch in
@@ -152,15 +154,24 @@ func (c *Client) fetch(t *task.T, at *Cursor, replica string) ([]contract.Record
 	req, asked := wire.Fetch(0, at.Topic.Name, at.Topic.ID, at.Index, at.Offset)
 	req.MaxWaitMillis, req.MinBytes, req.IsolationLevel = cmp.Or(int32(c.FetchWait.Milliseconds()), 200), 1, at.isolation()
 	if replica == "" {
-		replica = c.leader(at, &asked.CurrentLeaderEpoch)(t)
+		req.Rack = c.Rack
+		leader := c.leader(at, &asked.CurrentLeaderEpoch)(t)
+		replica = cmp.Or(at.preferred, leader)
 	}
 	s := c.session(replica)
 	s.prepare(req, position{at.Partition, at.Offset, asked.CurrentLeaderEpoch})
 	resp, r := c.try(t, func(*task.T) string { return replica }, req)
 	fetched, _ := resp.(*kmsg.FetchResponse)
 	s.update(fetched)
+	if r != succeed && at.preferred != "" {
+		at.preferred = ""
+		return nil, reroute // only the leader can say that the offset is out of range
+	}
 	if r != succeed || req.SessionEpoch > 0 && len(fetched.Topics) == 0 {
 		return nil, r
+	}
+	if id := fetched.Topics[0].Partitions[0].PreferredReadReplica; id >= 0 {
+		at.preferred = c.Env.BrokerAddr(id)
 	}
 	records, intact := at.advance(&fetched.Topics[0].Partitions[0])
 	if !intact {

@@ -76,6 +76,11 @@ func newApplications(d *day, rng *rand.Rand) *applications {
 		a.partitions = append(a.partitions, orders...)
 		a.add(rng, "transactions", func(t *task.T, app *application) { app.transact(t, orders[0], events[0]) })
 	}
+	if rng.IntN(5) == 0 {
+		done := a.createTopic("done", 1, 3)
+		a.partitions = append(a.partitions, done...)
+		a.add(rng, "deleter", func(t *task.T, app *application) { app.writeAndDelete(t, done[0]) })
+	}
 	return a
 }
 
@@ -215,14 +220,36 @@ func (a *application) consume(t *task.T, from libclient.Partition) {
 	if a.stretched {
 		c.FetchWait = longPoll
 	}
+	op := delivery
+	if a.zones != nil {
+		c.Rack, op = a.zones[a.env.Rand.IntN(len(a.zones))], followerDelivery
+	}
 
 	for !a.env.Enough() && c.Alive() && !t.Stopping() {
 		for _, r := range c.Receive(t, at) {
 			if sent, timed := a.sentAt[r.ID]; timed {
-				a.check(a.env.Name, delivery, sent)
+				a.check(a.env.Name, op, sent)
 			}
 		}
 	}
+}
+
+// writeAndDelete deletes each record as soon as it is written, as Kafka Streams does in its repartition topics.
+func (a *application) writeAndDelete(t *task.T, p libclient.Partition) {
+	producer := a.newProducer(t, "")
+	defer producer.Close()
+	deleter := &libclient.Deleter{Client: a.newClient(), Partition: p}
+	deleter.Library = libclient.Java
+	defer deleter.Close()
+
+	a.pause = quietPause
+	written := int64(0)
+	a.rounds(t, deletion, func() {
+		producer.Send(t, p, t.UnixMilli(), contract.Record{ID: a.name("r")})
+		producer.Flush(t, 0)
+		written++
+		deleter.Delete(t, written)
+	})
 }
 
 // commitOffsets is the only member of a group. Planned work must never cost it its membership.

@@ -12,12 +12,15 @@ import (
 // budget is how long an operation may take.
 type budget struct {
 	roundTrips, diskCalls int
+	// replications counts the waits for followers among the round trips. Without pipelining, each takes up to one
+	// more, because the follower may just have been sent other records.
+	replications int
 	// pauses is the time for the back-offs of clients and brokers between retries.
 	pauses time.Duration
 }
 
 func (b budget) plus(o budget) budget {
-	return budget{b.roundTrips + o.roundTrips, b.diskCalls + o.diskCalls, b.pauses + o.pauses}
+	return budget{b.roundTrips + o.roundTrips, b.diskCalls + o.diskCalls, b.replications + o.replications, b.pauses + o.pauses}
 }
 
 // operation is a kind of thing that an application waits for.
@@ -27,15 +30,21 @@ type operation struct {
 	budget
 }
 
-// A write that waits for the followers takes one round trip of the client and one of a follower. It takes up to a third
-// if the follower has just been sent other records. A transaction has one write and one offset, and is committed
-// only after its predecessor's markers.
+// A write that waits for the followers takes one round trip of the client and one of a follower. A consumer needs a
+// third if it has just been sent other records, and a follower half a round trip more to learn the high watermark.
+//
+// A transaction has one write and one offset. Under protocol 1, each is added to the transaction (two round trips), and
+// then verified and written (three). The commit takes two, and so do the markers of the transaction before. The rest
+// is for new connections between the brokers.
 var (
-	leaderWrite = operation{"a write with acks=1", budget{roundTrips: 1, diskCalls: 1}}
-	write       = operation{"a write with acks=all", budget{roundTrips: 3, diskCalls: 2}}
-	delivery    = operation{"the delivery of a record", budget{roundTrips: 4, diskCalls: 2}}
-	commit      = operation{"an offset commit", budget{roundTrips: 3, diskCalls: 2}}
-	transaction = operation{"a transaction", budget{roundTrips: 28, diskCalls: 10, pauses: 250 * time.Millisecond}}
+	leaderWrite      = operation{"a write with acks=1", budget{roundTrips: 1, diskCalls: 1}}
+	write            = operation{"a write with acks=all", budget{roundTrips: 2, replications: 1, diskCalls: 2}}
+	delivery         = operation{"the delivery of a record", budget{roundTrips: 3, replications: 1, diskCalls: 2}}
+	followerDelivery = operation{"the delivery of a record by the closest replica", budget{roundTrips: 4, replications: 2, diskCalls: 2}}
+	commit           = operation{"an offset commit", budget{roundTrips: 2, replications: 1, diskCalls: 2}}
+	transaction      = operation{"a transaction", budget{roundTrips: 18, replications: 8, diskCalls: 10}}
+	// A deletion is recorded in the metadata, so it also gets the budget of a move.
+	deletion = operation{"a write and its deletion", budget{roundTrips: 8, replications: 2, diskCalls: 10}}
 )
 
 // move is what an operation may take in addition if a leader or a coordinator has moved. The client is refused, pauses,
@@ -76,6 +85,10 @@ func (w *stopwatch) check(client string, op operation, began time.Duration) {
 		allowed, when = allowed.plus(move).plus(budget{pauses: w.load}), "during planned work"
 	} else {
 		w.r.World.Probe("steady-operation")
+	}
+
+	if !w.pipelined {
+		allowed.roundTrips += allowed.replications
 	}
 
 	// Scheduling costs the nodes a little simulated time too.

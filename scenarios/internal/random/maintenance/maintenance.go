@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"seedlog/clock/task"
+	"seedlog/node/config"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/sim/simdisk"
 	"seedlog/sim/simnet"
@@ -27,6 +28,10 @@ type day struct {
 	// waits for one fails the run.
 	stretched bool
 	busy      bool
+	// pipelined is false if the followers fetch as they do from Kafka and earlier releases.
+	pipelined bool
+	// zones has the zone of each broker if consumers read from the closest replica.
+	zones []string
 	// load is how much longer a coordinator takes to load its state than reading it would.
 	load time.Duration
 }
@@ -40,9 +45,12 @@ func Run(r *harness.Run) {
 	d := &day{
 		r: r, roundTrip: harness.LogUniform(rng, 500*time.Microsecond, 80*time.Millisecond),
 		diskCall:  harness.LogUniform(rng, 200*time.Microsecond, 5*time.Millisecond),
-		stretched: rng.IntN(2) == 0, busy: rng.IntN(3) > 0,
+		stretched: rng.IntN(2) == 0, busy: rng.IntN(3) > 0, pipelined: rng.IntN(5) > 0,
 	}
 	shape := drawShape(rng, d)
+	if rng.IntN(3) > 0 {
+		d.zones = shape.Zones
+	}
 	d.configure(rng)
 	r.UseBlackBox()
 	if !r.StartCluster(shape) {
@@ -52,8 +60,8 @@ func Run(r *harness.Run) {
 	watchZones(r)
 
 	a := newApplications(d, rng)
-	r.Description = fmt.Sprintf("round-trip=%v disk-call=%v stretched=%v busy=%v load=%v zones=%v; %s; %v; %s",
-		d.roundTrip, d.diskCall, d.stretched, d.busy, d.load, shape.Zones, r.Cluster.Text, r.TopicText, &a.Clients)
+	r.Description = fmt.Sprintf("round-trip=%v disk-call=%v stretched=%v busy=%v pipelined=%v load=%v zones=%v; %s; %v; %s",
+		d.roundTrip, d.diskCall, d.stretched, d.busy, d.pipelined, d.load, shape.Zones, r.Cluster.Text, r.TopicText, &a.Clients)
 	if !r.Verdict.OK() || !r.BlackBox.AwaitSteady() {
 		r.CollectClientFailures()
 		return
@@ -108,6 +116,12 @@ func (d *day) configure(rng *rand.Rand) {
 	r.Set("min.insync.replicas", "2")
 	r.Set("transaction.state.log.num.partitions", "2")
 	r.Set("log.index.size.max.bytes", "4096")
+	if !d.pipelined {
+		r.Set("replica.fetch.max.in.flight", "1")
+	}
+	if d.zones != nil {
+		r.Set("replica.selector.class", config.RackAwareSelector)
+	}
 	if !d.stretched {
 		return
 	}
