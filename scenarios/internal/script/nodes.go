@@ -17,13 +17,16 @@ var LoseAll = simdisk.Power{None: 1}
 func (s *Script) Node(id int32) *harness.Server { return s.Servers[id-1] }
 
 // Disconnect cuts the network between node id and the other given nodes, in both directions. It then waits
-// until their pending requests have expired, so that none is served later.
+// until their pending requests have expired, and resets their connections, so that no request is served later.
 func (s *Script) Disconnect(id int32, from ...int32) {
 	for _, o := range from {
 		s.World.Net.Partition(s.Node(id).Name, s.Node(o).Name)
 		s.World.Net.Partition(s.Node(o).Name, s.Node(id).Name)
 	}
 	s.Wait(time.Second)
+	for _, o := range from { // a follower's pipeline would expire only one request at a time
+		s.World.Net.ResetAll(s.Node(id).Name, s.Node(o).Name)
+	}
 }
 
 // Reconnect heals all network partitions.

@@ -233,6 +233,7 @@ func patientLeader(r *harness.Run) {
 func slowFollower(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "2000")
 	r.Set("replica.fetch.max.bytes", "1") // each Fetch returns only one batch
+	r.Set("replica.fetch.max.in.flight", "2")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("slow", []int32{4, 5})
 		s.Produce(4, topic, -1, 10, nil)
