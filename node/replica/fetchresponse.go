@@ -79,7 +79,7 @@ func (f *fetcher) requestedIn(r *kmsg.FetchResponse, starts pipelining.Starts, p
 			switch {
 			case x == nil, x.lastResponse == f.responses, x.outOfStep:
 			case x.leaving && f.find(x.p.key) != x: // an append now would make the other fetcher's response stale
-			case pipelined && start != x.requested.offset:
+			case pipelined && (start != x.requested.offset || task.Buggify(f.env.rt, "pipelined-answer-dropped")):
 				x.outOfStep = true
 				f.revisit = append(f.revisit, x.p.key)
 			default:

@@ -122,7 +122,6 @@ func (b *Broker) deliver(t *task.T, m txn.Markers, coordinatorEpoch int32, d *de
 	c := &call[marker]{part: part, producer: producerKey(part.ProducerID), bytes: encodedBytes(d.partitions)}
 	c.codes.missing = kerr.LeaderNotAvailable.Code
 	d.codes = c.codes
-	delayInSimulation(t, "txn-slow-marker")
 	if d.leader == b.self {
 		b.requestMarkers(t, d.leader, []*call[marker]{c})
 	} else if d.leader < 0 || !b.sharedMarkers.do(t, d.leader, c) {
@@ -140,6 +139,7 @@ func (b *Broker) requestMarkers(t *task.T, leader int32, calls []*call[marker]) 
 		req.Markers = append(req.Markers, c.part)
 	}
 
+	delayInSimulation(t, "txn-slow-marker")
 	read := func(resp kmsg.Response) { readMarkerCodes(calls, resp.(*kmsg.WriteTxnMarkersResponse)) }
 	if leader == b.self {
 		read(b.WriteMarkers(t, req))

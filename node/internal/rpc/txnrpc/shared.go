@@ -91,7 +91,7 @@ func (s *sharedRequests[Q]) enter(broker int32, c *call[Q]) bool {
 		s.brokers[broker] = q
 	}
 
-	if q.sending == s.connections {
+	if q.sending == s.connections || (q.sending > 0 && task.Buggify(s.rt, "txn-slow-marker")) {
 		q.waiting = append(q.waiting, c)
 		return false
 	}

@@ -48,7 +48,7 @@ type application struct {
 
 func newApplications(d *day, rng *rand.Rand) *applications {
 	a := &applications{stopwatch: newStopwatch(d), sentAt: map[string]time.Duration{}}
-	redirects := &redirects{day: d, servedAt: map[use]time.Duration{}}
+	redirects := &redirects{stopwatch: a.stopwatch, servedAt: map[use]time.Duration{}}
 	a.history = libclient.History{Now: d.now, OnOutcome: redirects.note, OnReturn: func(op *contract.Op) {
 		d.r.NoteOperation(func() timeline.Entry {
 			return timeline.Entry{Actor: op.Client, Partition: op.Partition, Group: op.Group, Text: op.String()}
@@ -75,6 +75,11 @@ func newApplications(d *day, rng *rand.Rand) *applications {
 		orders := a.createTopic("orders", 1, 3)
 		a.partitions = append(a.partitions, orders...)
 		a.add(rng, "transactions", func(t *task.T, app *application) { app.transact(t, orders[0], events[0]) })
+	}
+	if d.zones != nil && d.pipelined && rng.IntN(2) == 0 { // a plain follower cannot tell its leader of a new reader at once
+		quiet := a.createTopic("quiet", 1, 3)
+		a.partitions = append(a.partitions, quiet...)
+		a.add(rng, "late-reader", func(t *task.T, app *application) { app.writeAndReadOnce(t, quiet[0]) })
 	}
 	if rng.IntN(5) == 0 {
 		done := a.createTopic("done", 1, 3)
@@ -231,6 +236,27 @@ func (a *application) consume(t *task.T, from libclient.Partition) {
 				a.check(a.env.Name, op, sent)
 			}
 		}
+	}
+}
+
+// writeAndReadOnce writes a partition's only record, and then starts a consumer of the closest replica. No later record
+// brings that replica the high watermark.
+func (a *application) writeAndReadOnce(t *task.T, p libclient.Partition) {
+	producer := a.newProducer(t, "")
+	defer producer.Close()
+	sleep(t, a.env.Rand, quietPause, 2*quietPause)
+	producer.Send(t, p, t.UnixMilli(), contract.Record{ID: a.name("r")})
+	producer.Flush(t, 0)
+
+	c, at := a.newClient(), &libclient.Cursor{Partition: p}
+	defer c.Close()
+	c.Rack, c.FetchWait = a.zones[a.env.Rand.IntN(len(a.zones))], longPoll
+	began := a.now()
+	for at.Offset == 0 && c.Alive() && !t.Stopping() {
+		c.Poll(t, at)
+	}
+	if at.Offset > 0 {
+		a.check(a.env.Name, firstRead, began)
 	}
 }
 

@@ -43,6 +43,8 @@ var (
 	followerDelivery = operation{"the delivery of a record by the closest replica", budget{roundTrips: 4, replications: 2, diskCalls: 2}}
 	commit           = operation{"an offset commit", budget{roundTrips: 2, replications: 1, diskCalls: 2}}
 	transaction      = operation{"a transaction", budget{roundTrips: 18, replications: 8, diskCalls: 10}}
+	// A new consumer connects to a broker for the metadata, to the leader and to the closest replica.
+	firstRead = operation{"a new consumer's first read", budget{roundTrips: 14, diskCalls: 2}}
 	// A deletion is recorded in the metadata, so it also gets the budget of a move.
 	deletion = operation{"a write and its deletion", budget{roundTrips: 8, replications: 2, diskCalls: 10}}
 )

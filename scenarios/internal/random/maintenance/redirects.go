@@ -15,7 +15,7 @@ const activeWithin = 3500 * time.Millisecond
 
 // redirects checks that planned work shows itself to clients only by errors which say where to go.
 type redirects struct {
-	*day
+	*stopwatch
 	// servedAt has the time of each use's last request, if that succeeded.
 	servedAt map[use]time.Duration
 }
@@ -52,6 +52,8 @@ func (c *redirects) note(client, addr string, key kmsg.Key, answered bool, code 
 	case code == kerr.CoordinatorLoadInProgress.Code && key != kmsg.TxnOffsetCommit:
 		// TxnOffsetCommit also gets this error in place of the transaction coordinator's NOT_COORDINATOR.
 		c.r.Rec.Failf(checker.ClientsRedirected, client, "%s is refused by %s during a short load", key.Name(), addr)
+	case code == kerr.ConcurrentTransactions.Code && c.now() > c.changedAt+unnoticed:
+		c.r.Rec.Failf(checker.BudgetsKept, client, "%s is refused by %s in a steady cluster, while the last transaction completes", key.Name(), addr)
 	case code == 0:
 		c.servedAt[u] = c.now()
 	}
