@@ -49,11 +49,12 @@ func TestARestorePausesCleanupAndPrintsWhatItChanges(t *testing.T) {
 	}
 
 	s := startRehearsal(t, "--source-dir", store).shell()
-	s.shows("cluster health", "Healthy", "tombstones skip [clicks]")
+	s.shows("cluster health", "Healthy", "tombstones skip [clicks unread]")
 	s.shows("cluster cleanup status", "LAG billing Empty clicks 6 retired Empty clicks 9")
 	s.shows("topic describe clicks", "retention.ms=600000")
 	s.expect(0, "", "topic alter clicks -c retention.ms=1", "")
 	s.expect(0, "", "topic alter unread -c retention.ms=1", "")
+	s.expect(0, "", "cluster cleanup resume unread", "")
 	s.awaitExpiry("unread")
 	s.prints("consume clicks -o start -e", numbered(0, 10))
 	s.expect(2, "", "cluster cleanup resume", "--all")
@@ -73,8 +74,10 @@ func TestAForcedPromotionPausesCleanupForTheChosenTime(t *testing.T) {
 		return strings.Contains(out, "clicks")
 	})
 	to.expect(2, "", "mirror promote clicks --cleanup-pause 72h", "needs --force")
-	to.expect(0, "", "mirror promote clicks --force --cleanup-pause 72h", "cleanup pauses for 72h")
-	to.shows("cluster cleanup status --format json", "259200000", "billing")
+	from.expect(0, "", "topic create groupless", "")
+	to.expect(0, "", "mirror create groupless --source old", "")
+	to.expect(0, "", "mirror promote clicks groupless --force --cleanup-pause 3d", "cleanup pauses for 72h")
+	to.shows("cluster cleanup status --format json", "259200000", "billing", "groupless")
 }
 
 func TestCleanupStatusFailsIfATopicsGroupsAreHidden(t *testing.T) {

@@ -22,6 +22,8 @@ func (c *Coordinator) SharePartitions(t *task.T, partition int32) (keys []shares
 }
 
 // InitializingShares is like SharePartitions, but returns the share-partitions whose state is still being written.
+//
+// Deprecated: the broker no longer needs it.
 func (c *Coordinator) InitializingShares(t *task.T, partition int32) (keys []sharestate.Key, code int16) {
 	return c.sharePartitions(t, partition, true)
 }

@@ -134,7 +134,7 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 		return nil, err
 	}
 	committed, shares := c.keepOffsets(offsets.committed), c.keepOffsets(offsets.shares)
-	c.pauseCleanup(spec, slices.Concat(committed, shares), t.UnixMilli())
+	c.pauseCleanup(spec, t.UnixMilli())
 	p.Offsets, p.Shares = metadata.OffsetRecords(committed), metadata.OffsetRecords(shares)
 	for _, r := range c.records() {
 		p.Metadata = append(p.Metadata, bucket.Record{Value: meta.AppendRecord(nil, r)})

@@ -13,28 +13,21 @@ import (
 	"seedlog/node/meta"
 )
 
-// pauseCleanup gives a pause to each topic for which a group has offsets. A topic also gets one if retention would
-// empty a partition at once, which can happen if the restore comes long after the backup.
-func (c *cluster) pauseCleanup(spec *Spec, offsets []group.CommittedOffset, nowMs int64) {
-	consumed := map[string]bool{}
-	for _, o := range offsets {
-		consumed[o.Key.Topic] = true
-	}
+// pauseCleanup gives a pause to each topic that has a retention of its own. It warns if retention would empty a
+// partition, which can happen if the restore comes long after the backup.
+func (c *cluster) pauseCleanup(spec *Spec, nowMs int64) {
 	defaults := c.settingsOn(spec.Config)
 	for _, t := range c.sorted() {
 		followsSource := mirrors(t.settings) && !config.OwnsRetention(t.settings[link.LocalSetting])
-		if followsSource || t.name == meta.OffsetsTopic {
+		if followsSource || t.name == meta.OffsetsTopic || t.name == meta.ShareStateTopic {
 			continue
 		}
 		s, when := defaults.Topic(t.settings), "once the cluster runs"
-		expired := t.expiredPartitions(&s, nowMs)
-		if consumed[t.name] || expired > 0 {
-			t.pause = unread.Pause(spec.CleanupPauseMs, s.RetentionMs)
-		}
+		t.pause = unread.Pause(spec.CleanupPauseMs, s.RetentionMs)
 		if t.pause.LengthMs > 0 {
 			c.report.Paused, when = append(c.report.Paused, Paused{t.name, t.pause.LengthMs}), "when the pause of cleanup ends"
 		}
-		if expired > 0 {
+		if expired := t.expiredPartitions(&s, nowMs); expired > 0 {
 			c.warnf("All records of %d partitions of %s are older than retention.ms=%d, and are deleted %s. To keep them, give the topic retention.ms=-1.",
 				expired, t.name, s.RetentionMs, when)
 		}

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -80,11 +79,11 @@ const Flag = "cleanup-pause"
 
 // RegisterFlag adds the flag. It stores milliseconds as brokers take them: 0 for the default, and -1 for no pause.
 func RegisterFlag(c *cobra.Command, ms *int64) {
-	const usage = "the `duration` for which cleanup skips the topics that have groups, or 0; the default is retention.ms, from 1h to 24h"
+	const usage = "the `duration` for which cleanup skips the recovered topics, such as 72h or 3d, or 0; the default is retention.ms, from 1h to 24h"
 	c.Flags().Func(Flag, usage, func(text string) error {
-		length, err := time.ParseDuration(text)
-		if err != nil || length < 0 {
-			return errors.New("use a duration such as 90m or 72h, or 0 for no pause")
+		length, ok := cli.ParseDuration(text)
+		if !ok {
+			return errors.New("use a duration such as 90m, 72h or 3d, or 0 for no pause")
 		}
 		*ms = length.Milliseconds()
 		if *ms == 0 {

@@ -39,6 +39,17 @@ var (
 	isoAge    = regexp.MustCompile(`^P(\d+[DW])?(?:T((?:[\d.]+[HMS])+))?$`)
 )
 
+// ParseDuration parses a length of time that is not negative. Besides the forms of time.ParseDuration, it accepts
+// days and weeks, as in 3d or 1d12h.
+func ParseDuration(text string) (time.Duration, bool) {
+	if ageInDays.MatchString(text) && text[0] != '-' {
+		return parseAge(text)
+	}
+
+	length, err := time.ParseDuration(text)
+	return length, err == nil && length >= 0
+}
+
 // ageMaxDays keeps an age within the range of a time.Duration.
 const ageMaxDays = 99_999
 

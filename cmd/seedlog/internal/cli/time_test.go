@@ -42,3 +42,18 @@ func TestParseTime(t *testing.T) {
 		}
 	}
 }
+
+func TestParseDuration(t *testing.T) {
+	for text, want := range map[string]time.Duration{
+		"0": 0, "72h": 72 * time.Hour, "+90m": 90 * time.Minute, "3d": 3 * day, "1d12h": 36 * time.Hour, "2w": 14 * day,
+	} {
+		if got, ok := ParseDuration(text); !ok || got != want {
+			t.Errorf("%q is %v, %t", text, got, ok)
+		}
+	}
+	for _, text := range []string{"", "3", "-1h", "-3d", "now", "3d ago", "99999w"} {
+		if got, ok := ParseDuration(text); ok {
+			t.Errorf("%q is accepted as %v", text, got)
+		}
+	}
+}

@@ -36,8 +36,8 @@ func promoteCommand() *cobra.Command {
 
 Stop the topics' producers and consumers on the source first. The command waits until all records and group
 offsets are copied, no transaction is open, and the source has been quiet for a few seconds. Each topic is
-promoted as soon as it is ready. If you interrupt the command, the other topics keep copying, but --force
-may leave some paused. The command warns of the records, settings and groups that stay behind.
+promoted as soon as it is ready. If you interrupt the command, the other topics keep copying. The command
+warns of the records, settings and groups that stay behind.
 
 The command refuses a topic in which a group may have skipped records, because its members were running here
 before its offsets were copied. --keep-offsets lets such a group continue from where it is.
@@ -46,8 +46,8 @@ before its offsets were copied. --keep-offsets lets such a group continue from w
 with 1 if something blocks it.
 
 --force needs no source. It gives the age of each copy, gives up the records that were not copied, and aborts
-and lists open transactions. It names the groups whose unread records are gone. It pauses cleanup in the topics
-that have groups, so that those can catch up; see "seedlog cluster cleanup".`,
+and lists open transactions. It names the groups whose unread records are gone. It pauses cleanup in the topics,
+so that their readers can catch up; see "seedlog cluster cleanup".`,
 		Example: `  seedlog mirror promote --source old --dry-run
   seedlog mirror promote orders payments
   seedlog mirror promote --source primary --force`,

@@ -57,7 +57,7 @@ Such a cluster neither mirrors nor backs up until you ask it to.
 and fails where that would. If the store fails, the command waits for three minutes. If a restore fails or is
 interrupted, run it again, and it continues.
 
-Cleanup pauses in the topics that have groups, so that those can catch up; see "seedlog cluster cleanup".
+Cleanup pauses in the restored topics, so that their readers can catch up; see "seedlog cluster cleanup".
 The report lists every setting that the restore changes, with its old value.
 
 Records in missing or damaged objects are left out, unless you pass --strict. "seedlog cluster health" then

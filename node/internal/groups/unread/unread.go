@@ -2,7 +2,8 @@
 //
 // The group resumes at an offset from before the disaster, and possibly long after it. If retention passes that offset
 // first, a consumer with auto.offset.reset=latest skips even the records that are left. If compaction removes a
-// tombstone first, the consumer keeps a deleted key. So the group's topics get a [meta.CleanupPause].
+// tombstone first, the consumer keeps a deleted key. So every recovered topic gets a [meta.CleanupPause], even
+// one without groups, because a reader may keep its offsets elsewhere.
 package unread
 
 import (

@@ -3,7 +3,7 @@ package manager
 // A promotion must leave each group where it skips no input; see package unread. The copied offsets may be much older
 // than the source's, and the log start may have passed them. Queries with a [Resumption] have two uses:
 //
-//	before a forced promotion  the coordinators name the groups below the log start, and the topics that have groups
+//	before a forced promotion  the coordinators name the groups below the log start
 //	before any promotion ends  the coordinators raise the offsets to the log start
 
 import (
@@ -57,7 +57,7 @@ type Resumption struct {
 type Resumed struct {
 	// Gone describes the groups below the log start, by topic.
 	Gone map[string][]string
-	// Consumed has the topics for which a group has offsets.
+	// Consumed has all topics of the query, because a broker of Seedlog 0.7 pauses the cleanup of only these.
 	Consumed map[string]bool
 	// Own has the groups with offsets that were committed on this cluster, by topic.
 	Own map[string][]string
@@ -74,15 +74,10 @@ type resumer struct{ *broker }
 
 // prepare returns the change that forces the promotion of each mirror, and what the operator must know of its groups.
 // A result's Waiting is set if a broker has not answered.
-func (r resumer) prepare(
-	t *task.T, links []*link.Link, pauseMs int64, dryRun bool, until clock.Instant,
-) (changes []link.Change, results map[string]*mirror.Topic) {
+func (r resumer) prepare(t *task.T, links []*link.Link, pauseMs int64, until clock.Instant) (changes []link.Change, results map[string]*mirror.Topic) {
 	all := r.gather(t, links, until)
 	groups, waiting := r.ask(t, links, compareCopies, logStarts(links, all), until)
 	oldNode, unsupported := r.Image().NodeBelow(meta.MirrorFeature, 3)
-	if waiting == "" && pauseMs >= 0 && !unsupported && !dryRun {
-		r.findLateGroups(t, links, all, groups, until)
-	}
 	results = map[string]*mirror.Topic{}
 	for _, l := range links {
 		change, result := l.Change(link.ForcePromote), &mirror.Topic{Waiting: waiting}
@@ -98,7 +93,7 @@ func (r resumer) prepare(
 		change.PauseMs = -1
 		if unsupported && pauseMs >= 0 {
 			result.Omissions = append(result.Omissions, fmt.Sprintf(unpausedText, oldNode))
-		} else if pause := l.CleanupPause(r.Config(), pauseMs); pause.LengthMs > 0 && groups.Consumed[l.Name] {
+		} else if pause := l.CleanupPause(r.Config(), pauseMs); pause.LengthMs > 0 {
 			change.PauseMs = pause.LengthMs
 			result.Notes = append(result.Notes, fmt.Sprintf(pausedText, time.Duration(pause.LengthMs)*time.Millisecond))
 			if slices.ContainsFunc(l.Partitions, (*meta.Partition).CleanupPaused) {
@@ -113,28 +108,6 @@ func (r resumer) prepare(
 		}
 	}
 	return changes, results
-}
-
-// findLateGroups pauses the mirrors that are ready but have no groups, and looks for groups again. Otherwise a topic's
-// first offset could be copied after the decision not to pause its cleanup. In doubt, a topic counts as consumed.
-func (r resumer) findLateGroups(t *task.T, links []*link.Link, all reports, groups *Resumed, until clock.Instant) {
-	links = filter(links, func(l *link.Link) bool {
-		waits := slices.ContainsFunc(all.partitions(l), func(p mirror.Partition) bool { return p.LogStart < 0 })
-		return l.State == mirror.Mirroring && !groups.Consumed[l.Name] && !waits
-	})
-	var stops []link.Change
-	for _, l := range links {
-		stops = append(stops, l.Change(link.Pause))
-	}
-	r.propose(t, stops, until)
-	seen := r.Image() // it shows which changes succeeded, and the coordinators wait for it
-	late, failure := r.ask(t, links, compareCopies, logStarts(links, all), until)
-	groups.add(late)
-	for _, l := range links {
-		if failure != "" || link.StateOf(seen, l.Name) == mirror.Mirroring {
-			groups.Consumed[l.Name] = true
-		}
-	}
 }
 
 // raise has the coordinators raise the offsets to the log starts. It returns why they could not, or "".
@@ -198,6 +171,5 @@ func (r *Resumed) add(more *Resumed) {
 	for topic, ids := range more.Own { //order: each is changed by itself
 		r.Own[topic] = distinct(append(r.Own[topic], ids...))
 	}
-	maps.Copy(r.Consumed, more.Consumed)
 	r.Crowded = distinct(append(r.Crowded, more.Crowded...))
 }

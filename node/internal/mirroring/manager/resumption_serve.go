@@ -23,6 +23,7 @@ func (r resumer) serve(t *task.T, links []*link.Link, q *Resumption, report *Rep
 	mirrors := map[string]*link.Link{}
 	for _, l := range links {
 		mirrors[l.Name] = l
+		out.Consumed[l.Name] = true
 	}
 	for i := int32(0); coordinators.Partition(i) != nil; i++ {
 		if leader := coordinators.Partitions[i].Leader; leader == meta.NoLeader {
@@ -33,9 +34,8 @@ func (r resumer) serve(t *task.T, links []*link.Link, q *Resumption, report *Rep
 		offsets, code := r.Groups.Export(t, i)
 		if code == 0 && q.Step == compareCopies { // a share group needs no raise, because it continues at the log start by itself
 			out.noteOwn(offsets, q.Offsets)
-			code = r.noteInitializing(t, i, q.Offsets, out) // this comes first, so that a share-partition that is initialized meanwhile is not missed
 			starts, failed := r.ShareStarts(t, i)
-			offsets, code = append(offsets, starts...), cmp.Or(code, failed)
+			offsets, code = append(offsets, starts...), failed
 		}
 		if code == 0 {
 			code = r.compare(t, offsets, mirrors, q, out)
@@ -48,17 +48,6 @@ func (r resumer) serve(t *task.T, links []*link.Link, q *Resumption, report *Rep
 		out.Crowded = r.crowdedDirs(t)
 	}
 	return nil
-}
-
-// noteInitializing marks those of the topics as consumed for which a share group's start offset is still being written.
-func (r resumer) noteInitializing(t *task.T, partition int32, topics byPartition, out *Resumed) (code int16) {
-	keys, code := r.Groups.InitializingShares(t, partition)
-	for _, key := range keys {
-		if topic := r.Image().TopicByID(key.Topic); topic != nil && topics[topic.Name] != nil {
-			out.Consumed[topic.Name] = true
-		}
-	}
-	return code
 }
 
 // noteOwn adds the groups whose offsets in the given topics are no copies. Only the source could tell whether they skip records.
@@ -108,7 +97,6 @@ func (r resumer) compare(t *task.T, offsets []group.CommittedOffset, mirrors map
 				raised[at.Group] = append(raised[at.Group], group.SourceOffset{TopicID: l.ID, Partition: at.Partition, LogStart: start})
 			}
 		}
-		out.Consumed[l.Name] = true
 	}
 	for topic, text := range gone.Texts() {
 		if n := len(out.Gone[topic]); n < findingsMax {

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/checker/backup"
 	"seedlog/clock/task"
 	"seedlog/node/health"
 	"seedlog/node/restore"
@@ -18,12 +17,11 @@ import (
 // expiringTopic has a retention of seconds, so a restore pauses its cleanup for an hour.
 const expiringTopic, expiringPartition = "expiring", "expiring-0"
 
-// checkCleanup restarts a restored spare machine within its pause of cleanup. Retention must not remove a group's
-// unread records, because with auto.offset.reset=latest the group would skip the remaining records too. After the
-// pause, the topic's own retention must remove them all.
+// checkCleanup restarts a restored spare machine within its pause of cleanup. Retention must not remove any record,
+// whether or not the topic has a group. After the pause, the topic's own retention must remove them all.
 func (s *Scenario) checkCleanup(x *trial) {
-	offset, reads := x.Offsets[backup.Position{Group: "laggard", Partition: expiringPartition}]
-	if !reads || !s.ok() || len(x.Logs[expiringPartition].Records) == 0 {
+	restored := x.Logs[expiringPartition]
+	if !s.ok() || len(restored.Records) == 0 {
 		return
 	}
 	m := x.cmd.machine
@@ -36,9 +34,9 @@ func (s *Scenario) checkCleanup(x *trial) {
 		return
 	}
 	s.wait(2 * time.Second)
-	if start := s.read(m).Logs[expiringPartition].Start; s.ok() && start > offset {
-		s.r.Failf(checker.RestoreConsistent, expiringPartition, "%s: retention has moved the log start to %d, past the group's offset %d",
-			x.name, start, offset)
+	if start := s.read(m).Logs[expiringPartition].Start; s.ok() && start > restored.Start {
+		s.r.Failf(checker.RestoreConsistent, expiringPartition, "%s: retention has moved the log start from %d to %d during the pause",
+			x.name, restored.Start, start)
 	}
 	if unlimited := s.checkChanges(x); unlimited || !s.ok() {
 		return
