@@ -194,8 +194,11 @@ func (k *keeper) deleteExpired(t *task.T, hurry func() bool) error {
 	// Objects stay for at least two intervals, because a restore may still be reading the previous catalog.
 	sinceMs := t.UnixMilli() - max(c.KeepMs, 2*interval.Milliseconds())
 	var keys []string
+	needed := plan.LastBeforeDeletions(c, k.copies)
 	for _, name := range plan.ExpiredCopies(k.copies, sinceMs) {
-		keys = append(keys, name.Key())
+		if !needed[name.WrittenMs] {
+			keys = append(keys, name.Key())
+		}
 	}
 	for _, pack := range plan.ExpiredPacks(k.planner.Storable(), sinceMs) {
 		keys = append(keys, pack.Name.Key())

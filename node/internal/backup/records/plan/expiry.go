@@ -72,6 +72,21 @@ func ExpiredCopies(copies []catalog.CopyName, sinceMs int64) (expired []catalog.
 	return expired
 }
 
+// LastBeforeDeletions returns the times at which the last catalog before each of c's deleted topics was written. Only
+// that catalog has the topic's last group offsets, so its copies must stay for as long as c lists the topic.
+func LastBeforeDeletions(c *catalog.Catalog, copies []catalog.CopyName) map[int64]bool {
+	times := map[int64]bool{}
+	for _, t := range c.Topics {
+		for i := len(copies) - 1; i >= 0 && t.DeletedMs != 0; i-- {
+			if copies[i].WrittenMs < t.DeletedMs {
+				times[copies[i].WrittenMs] = true
+				break
+			}
+		}
+	}
+	return times
+}
+
 // Reconcile compares the catalog with a listing of the packs in the store. It marks the extents of missing packs
 // as stale, and returns how many extents it marked. It adds the leftovers of failed uploads to the catalog as
 // unused packs, so that they are deleted in time.

@@ -141,6 +141,14 @@ func TestADayOfCatalogsIsThinnedOut(t *testing.T) {
 	}
 }
 
+func TestTheLastCatalogBeforeEachDeletionIsNeeded(t *testing.T) {
+	copies := []catalog.CopyName{{Sequence: 1, WrittenMs: 10}, {Sequence: 2, WrittenMs: 20}, {Sequence: 3, WrittenMs: 30}, {Sequence: 4, WrittenMs: 40}}
+	c := &catalog.Catalog{Topics: []catalog.Topic{{}, {DeletedMs: 5}, {DeletedMs: 20}, {DeletedMs: 35}}}
+	if got := LastBeforeDeletions(c, copies); len(got) != 2 || !got[10] || !got[30] {
+		t.Errorf("the catalogs of %v are needed", got)
+	}
+}
+
 func TestTheRetentionOfOlderMetadataErasesNothing(t *testing.T) {
 	c := newCluster(0, 1000)
 	c.backUp(10, 0)
