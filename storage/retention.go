@@ -104,6 +104,11 @@ func (l *Log) PlanRetention(t *task.T) (*StartMove, error) {
 	return nil, nil
 }
 
+// RetainedFrom returns the log start offset that the given retention.ms and retention.bytes would set. It changes nothing.
+func (l *Log) RetainedFrom(t *task.T, ms, bytes int64) int64 {
+	return cleanup.RetainedFrom(t, logView{l}, ms, bytes)
+}
+
 func (view logView) RaiseStart(t *task.T, v logview.Snapshot, to int64) (*logview.Move, error) {
 	l := view.l
 	w := l.enter(t)

@@ -52,7 +52,7 @@ func TestCheck(t *testing.T) {
 		clear(r.Offsets)
 	}
 	name := func(_ *History, r *Restore) { r.Gone = map[Position][]Range{position: {{0, 1}}} }
-	overtake := func(_ *History, r *Restore) { r.Overtaken = true }
+	lose := func(_ *History, r *Restore) { r.Unreadable = map[string][]Range{"in-0": {{0, 1}}} }
 	expire := func(h *History, _ *Restore) { h.Keep = time.Second }
 	type edits = []func(*History, *Restore)
 	for _, c := range []struct {
@@ -75,10 +75,8 @@ func TestCheck(t *testing.T) {
 		{"deleted topic returns", "", edits{calm, deleteTopic}, "topic was deleted"},
 		{"deleted topic is not recovered", "a", edits{calm, deleteTopic, undelete}, "was committed at"},
 		{"deleted topic has expired", "a", edits{calm, deleteTopic, undelete, expire}, ""},
-		{"input expires during a slow rehearsal", "b c", edits{purge, name, overtake, expire}, ""},
-		{"expired input is not named", "b c", edits{purge, overtake, expire}, "skips offset 0"},
-		{"input is gone before it expires", "b c", edits{purge, name, overtake}, "skips offset 0"},
-		{"input is gone from a timely restore", "b c", edits{purge, name, expire}, "skips offset 0"},
+		{"expired input is listed as lost", "b c", edits{purge, name, lose, expire}, ""},
+		{"expired input is only named", "b c", edits{purge, name, expire}, "skips offset 0"},
 	} {
 		h, r := example()
 		for name, log := range r.Logs {

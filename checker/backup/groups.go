@@ -94,9 +94,5 @@ func (j *judge) skips(in Input, source *write) bool {
 	// then write it again.
 	purged := j.topic(in.Partition).Purged && in.Record.Offset < j.r.Logs[in.Partition].Start && j.due(source.committed()) != never
 	named := slices.ContainsFunc(j.r.Gone[in.Position], func(r Range) bool { return r.contains(in.Record.Offset) })
-	expired := j.r.Overtaken && j.deletableAt(source) <= j.r.Read.To+j.h.Skew-j.h.Keep
-	if purged && named && expired && j.Excuse(checker.RestoredRecords, checker.ExpiredDeletion) {
-		return false
-	}
 	return purged && !j.unreadable(source) || in.Record.Offset < j.r.Offsets[in.Position] && !named
 }

@@ -88,9 +88,6 @@ type Restore struct {
 	Topics []string
 	// Deleted means that deleted topics and records were restored too.
 	Deleted bool
-	// Overtaken means that a slow restore read tiered segments from the bucket of a running cluster, which removes them
-	// History.Keep after their deletion.
-	Overtaken bool
 	// Unreadable holds, by partition, the offsets that the report lists as lost. The caller leaves it empty
 	// unless objects were missing or damaged.
 	Unreadable map[string][]Range

@@ -24,6 +24,8 @@ type Topic struct {
 	ExactRetention    bool
 	LocalRetentionMs  int64
 	FileDeleteDelayMs int64
+	// Mirror is set until a mirror is promoted. Only its leader applies retention, after the controller has recorded the deletion.
+	Mirror bool
 
 	DeleteRetentionMs  int64
 	MinCompactionLagMs int64
@@ -106,7 +108,8 @@ func (c *Config) Topic(overrides map[string]string) Topic {
 	if t.Tiering.Enabled {
 		t.CleanupCompact = false // A tiered topic is never compacted. Both are enabled only if a broker default changed later.
 	}
-	if state := overrides["mirror.state"]; state != "" && state != "promoted" && !OwnsRetention(overrides["mirror.local.configs"]) {
+	t.Mirror = overrides["mirror.state"] != "" && overrides["mirror.state"] != "promoted"
+	if t.Mirror && !OwnsRetention(overrides["mirror.local.configs"]) {
 		t.RetentionMs, t.RetentionBytes = -1, -1 // the mirror follows its source's log start, which no inherited limit can know
 	}
 	if t.FlushMs == 0 {

@@ -37,6 +37,9 @@ func logConfig(c *config.Config, t *config.Topic) storage.Config {
 		Tiered:               t.Tiering.Enabled,
 		TierGeneration:       t.Tiering.Generation,
 	}
+	if t.Mirror {
+		lc.RetentionMs, lc.RetentionBytes = -1, -1 // see maintenance.expireMirrors
+	}
 	if t.LogAppendTime {
 		lc.TimestampType = storage.LogAppendTime
 	}

@@ -36,7 +36,9 @@ type activator interface {
 
 func newMaintenance(env *brokerEnv, partitions func() []*Partition, tiers TieringEnv) *maintenance {
 	m := &maintenance{env: env, partitions: partitions}
-	m.cleaner = cleaner.New(env.rt, cleaner.Env{Config: env.config, Replicas: m.cleanables, Emit: env.emit, Failures: env.events})
+	m.cleaner = cleaner.New(env.rt, cleaner.Env{
+		Config: env.config, Replicas: m.cleanables, ExpireMirrors: m.expireMirrors, Emit: env.emit, Failures: env.events,
+	})
 	m.pauses = newCleanupPauses(env, partitions)
 	m.tiers = m.newTiers(tiers)
 	return m

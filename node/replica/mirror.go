@@ -129,8 +129,9 @@ func (m Mirrored) Sync(t *task.T) error {
 	return m.syncTo(t, m.log.LogEndOffset())
 }
 
-// Offsets returns the log's offsets. During a promotion, the log start includes what the mirror's own retention is
-// about to delete, because the groups' offsets are raised to it.
+// Offsets returns the log's offsets.
+//
+// Deprecated: Use [storage.Log.Offsets]. A promotion's leader has applied all deletions before it leads.
 func (m Mirrored) Offsets(state mirror.State) storage.Offsets {
 	o := m.log.Offsets()
 	if state == mirror.Promoting {

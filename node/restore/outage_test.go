@@ -200,6 +200,25 @@ func TestARepeatedRestoreTellsDeletedOffsetsFromLostOnes(t *testing.T) {
 	}
 }
 
+func TestTieredRecordsThatVanishAfterTheCutAreLost(t *testing.T) {
+	for cutMs, want := range map[int64]string{1: "[{orders 0 5 20}]", 0: "[]"} {
+		w := newWorld(t, 1).backUp()
+		w.editCatalog(func(c *catalog.Catalog) {
+			c.CutMs = cutMs
+			c.Topics[1].Partitions[0].Start = 5 // the store has only the offsets from 20 on
+		})
+
+		r, err := w.preview()
+		if err != nil || fmt.Sprint(r.Lost) != want {
+			t.Fatalf("cut at %d: %+v, %v", cutMs, r, err)
+		}
+		_, err = w.restore(3, func(s *restore.Spec) { s.Strict = true })
+		if errors.Is(err, restore.ErrIncomplete) != (cutMs != 0) {
+			t.Errorf("cut at %d: a strict restore returns %v", cutMs, err)
+		}
+	}
+}
+
 // sweep deletes objects just before the first of them is read.
 type sweep struct {
 	objstore.Store

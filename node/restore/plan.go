@@ -92,7 +92,8 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	}
 	contents := b.contents(c, spec)
 	if why != checking { // before verify, which marks a partly damaged extent as stale
-		if err := b.measure(t, c, logs); err != nil {
+		verifies := why == previewing && spec.Verify && spec.AtMs == 0
+		if err := errors.Join(b.measure(t, c, logs), b.findVanished(t, c, logs, verifies)); err != nil {
 			return nil, err
 		}
 	}

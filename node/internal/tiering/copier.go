@@ -176,6 +176,9 @@ func (p *Partition) applyRetention(t *task.T, v view, s *cachedManifest) (plan.L
 		recorded = max(recorded, l.LocalStart)
 	}
 	start := max(recorded, plan.LogStart(&s.Manifest, l, p.retention(), t.UnixMilli()))
+	if start > recorded && !p.replica.MayExpire(t, start) {
+		start = recorded
+	}
 	if start == l.Start {
 		return l, nil
 	}
@@ -204,7 +207,7 @@ func (p *Partition) retention() plan.Limits {
 func (p *Partition) expireWithoutManifest(t *task.T, v view) error {
 	l := p.describe(t)
 	start := plan.LogStartWithoutManifest(l, p.m.ages.newestBelow(v.at, l.LocalStart), p.retention(), t.UnixMilli())
-	if start == l.Start || !p.isCurrent(v) {
+	if start == l.Start || !p.isCurrent(v) || !p.replica.MayExpire(t, start) {
 		return nil
 	}
 	return p.expire(t, l, l.Start, start)

@@ -20,6 +20,8 @@ type Replica interface {
 	Log() *storage.Log
 	Settings() *config.Topic
 	Role() Role
+	// MayExpire reports whether retention may raise the log start to an offset. A mirror records that deletion first.
+	MayExpire(t *task.T, start int64) bool
 	// Changed makes waiting requests check the partition again.
 	Changed()
 	// WhileNotLeading runs the given function, and keeps the replica's role from changing until it returns. If the

@@ -38,6 +38,20 @@ func PlanRetention(t *task.T, l logview.Log, remember func(logview.OldestRecord)
 	return m, err
 }
 
+// RetainedFrom returns the first offset that the given limits would keep. After a read error, it returns the result for
+// the segments before the unreadable one.
+func RetainedFrom(t *task.T, l logview.Log, ms, bytes int64) int64 {
+	v := l.Snapshot()
+	if len(v.Segments) == 0 || v.LogStart < v.Segments[0].Base { // as in PlanRetention
+		return v.LogStart
+	}
+
+	v.Settings.RetentionMs = ms
+	v.Settings.RetentionBytes = bytes
+	to, _ := retainedFrom(t, &v, t.UnixMilli(), func(logview.OldestRecord) {})
+	return to
+}
+
 func retentionOf(v *logview.Snapshot) policy.Retention {
 	if !v.Settings.Delete {
 		return policy.Retention{Ms: -1, Bytes: -1}

@@ -36,6 +36,8 @@ type Env struct {
 	Config   func() *config.Config
 	Replicas iter.Seq[Replica]
 	Emit     func(event.Event)
+	// ExpireMirrors begins each check of retention.
+	ExpireMirrors func(*task.T)
 	// Failures receives events about logs whose retention or compaction keeps failing; see package stuck. It may
 	// be nil.
 	Failures event.Sink

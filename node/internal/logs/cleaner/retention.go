@@ -15,6 +15,7 @@ func (c *Cleaner) runRetention(t *task.T) {
 	var failed []RetentionFailed
 	for seen := c.retentionDue.Generation(); c.retentionDue.Wait(t, seen, next) != task.Stopping && !t.Stopping(); {
 		seen, next = c.retentionDue.Generation(), t.Now().Add(millis(cfg.RetentionCheckMs))
+		c.env.ExpireMirrors(t)
 		before := failed
 		failed = c.checkRetention(t, &buffer)
 		c.trackRetention(before, failed)

@@ -127,7 +127,7 @@ func (m *Manager) describeLed(l *link.Link) (led []mirror.Partition) {
 		}
 		out := blank(i, "")
 		out.Open = openTransactions(l, p)
-		o := p.Offsets(l.State)
+		o := p.Log().Offsets()
 		out.LogStart, out.LastStable, out.HighWatermark, out.LogEnd = o.LogStart, o.LastStable, o.HighWatermark, o.LogEnd
 		if l.State != mirror.Mirroring {
 			out.Condition = mirror.Stopped

@@ -70,7 +70,7 @@ func (r *round) checkLocal(t *task.T, p *partition) bool {
 		r.backOff(p, nil, t.Now())
 	case err != nil:
 		r.backOff(p, localFailure(err), t.Now())
-	case p.outrunsFollowers(t.Runtime()):
+	case p.outrunsFollowers(t.Runtime()) && r.state(p).pause < r.env.Source.MetadataMaxAge: // after a long wait, see fetcher.apply
 		r.backOff(p, nil, t.Now())
 	default:
 		return true

@@ -222,8 +222,10 @@ func (f *fetcher) applyAll(t *task.T, x *exchange) (bytes int64) {
 			if _, leaves := f.leaving[p]; p == nil || leaves {
 				continue
 			}
+			compares := p.compareBytes > 0
 			n, failure := f.apply(t, x, p, r)
-			if failure != nil || p.outOfRange || p.outrunsFollowers(t.Runtime()) || p.endsFirstCopy() {
+			waits := !compares && p.outrunsFollowers(t.Runtime())
+			if failure != nil || p.outOfRange || waits || p.endsFirstCopy() {
 				f.leaving[p] = failure
 			}
 			bytes += int64(n)
@@ -273,6 +275,13 @@ func (f *fetcher) apply(t *task.T, x *exchange, p *partition, r *kmsg.FetchRespo
 			f.puller.setDownload(p, download{})
 		}
 		failure = p.confirm(x.Version >= fetchComparesEpochs)
+	}
+	if failure == nil && p.outrunsFollowers(t.Runtime()) {
+		// Take only the log start. The followers' disks may be full, and then need the source's deletions.
+		f.puller.mu.Lock()
+		defer f.puller.mu.Unlock()
+		p.shared.sourceStart, p.shared.failure = r.LogStartOffset, nil
+		return 0, nil
 	}
 	if failure == nil {
 		bytes, failure = f.copy(t, p, s.link, r, x.sentMs)

@@ -101,7 +101,7 @@ func (s *sharedState) doubted(rt task.Runtime, now clock.Instant) bool {
 // followsStart reports whether the records below sourceStart are to be deleted. A failure stops that, because the mirror may
 // then be the only copy. A local failure does not, because a full disk needs those deletions.
 func (s *sharedState) followsStart() bool {
-	return s.active && s.sourceStart > 0 && (s.copying || isLocal(s.failure)) && s.link.FollowsLogStart()
+	return s.active && s.sourceStart > 0 && (s.failure == nil || isLocal(s.failure)) && s.link.FollowsLogStart()
 }
 
 func (s *sharedState) recall() {

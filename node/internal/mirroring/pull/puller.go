@@ -12,7 +12,6 @@ package pull
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"seedlog/clock"
@@ -33,8 +32,6 @@ const (
 	// lookupMax is the timeout of a metadata or offset request to the source. It is short because all partitions
 	// without a fetcher wait for that request.
 	lookupMax = task.Timeout(10 * time.Second)
-	// deletionMax is how long the controller may take to record deletions. It is short for the same reason.
-	deletionMax = task.Timeout(2 * time.Second)
 	// stalledAfter is how long a partition may make no progress before that is reported.
 	stalledAfter = task.Timeout(time.Minute)
 )
@@ -224,11 +221,7 @@ func topicsOf(parts []*partition) (topics []string) {
 	return topics
 }
 
-// followLogStarts deletes the records that the source has deleted, with one checkpoint for each log directory. A
-// failed deletion is repeated by the next call.
-//
-// The controller records each deletion first, so that every later leader has the same log start. A promotion relies on
-// that when it raises the groups' offsets to the log start.
+// followLogStarts deletes the records that the source has deleted. A failed deletion is repeated by the next call.
 func (u *Puller) followLogStarts(t *task.T) {
 	u.mu.Lock()
 	all := u.all
@@ -247,15 +240,7 @@ func (u *Puller) followLogStarts(t *task.T) {
 			deletions = append(deletions, &replica.Deletion{Partition: p.local.Partition, LeaderEpoch: p.epoch, LogStart: to})
 		}
 	}
-	replica.RecordDeletions(t, u.env.Controller, deletions, t.Deadline(deletionMax))
-	deletions = slices.DeleteFunc(deletions, func(d *replica.Deletion) bool { return d.Err != nil })
-	storage.RaiseLogStarts(t, len(deletions), func(t *task.T, i int) *storage.StartMove {
-		move, _ := deletions[i].Plan(t) // move is nil after an error
-		return move
-	}, func(t *task.T, i int, stored storage.StoredStart) {
-		_ = stored.Apply(t)
-		replica.Mirrored{Partition: deletions[i].Partition}.LogStartMoved()
-	})
+	replica.ApplyDeletions(t, u.env.Controller, deletions)
 }
 
 // freesSegment reports whether a log's first segment has no record at or above the given log start.

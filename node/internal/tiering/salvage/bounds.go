@@ -22,7 +22,7 @@ func (b *builder) start() int64 {
 }
 
 // skipExpired returns a log start offset above the segments that a running cluster has deleted since the builder
-// read the manifest. Such segments are not lost.
+// read the manifest. Such segments are not damaged, and the caller judges whether it needed them.
 func (b *builder) skipExpired(start int64) (int64, error) {
 	if len(b.bad) > 0 && b.old.Exists() {
 		now, _, err := ReadManifest(b.t, b.Store, b.At)

@@ -28,7 +28,7 @@ const takeOverWithin = 20 * time.Second
 
 // runDrill runs one drill or none, and leaves a healthy cluster with a complete backup.
 func (s *Scenario) runDrill() bool {
-	switch s.rng.IntN(7) {
+	switch s.rng.IntN(8) {
 	case 0:
 		return s.work(s.interval/2) && s.backUpOnDemand()
 	case 1:
@@ -37,8 +37,11 @@ func (s *Scenario) runDrill() bool {
 		return s.breakOneBroker()
 	case 4:
 		return s.stopUnderLoad()
-	case 5:
-		return s.keep < long || s.undoDeletion()
+	case 5, 6:
+		if s.keep == long {
+			return s.undoDeletion()
+		}
+		return !s.tiered || s.rehearseSlowly()
 	}
 	return true
 }
@@ -46,8 +49,17 @@ func (s *Scenario) runDrill() bool {
 // backUpOnDemand does what `seedlog cluster backup` does. A restore must then have everything from before.
 func (s *Scenario) backUpOnDemand() bool {
 	began := s.now()
+	if !s.demandBackup() {
+		return false
+	}
+	s.complete = began
+	s.startTrial()
+	return s.ok()
+}
+
+func (s *Scenario) demandBackup() bool {
 	s.r.World.Probe("backup-on-demand")
-	if !s.r.Do("cluster backup", settleWithin, func(t *task.T, e *client.Env) {
+	return s.r.Do("cluster backup", settleWithin, func(t *task.T, e *client.Env) {
 		p := client.OpenAt(t, e, s.r.Servers[s.rng.IntN(len(s.r.Servers))].Addr())
 		defer p.Close()
 		for progress := (health.BackupProgress{}); !progress.Done && t.Sleep(t.Now().Add(time.Millisecond)); {
@@ -57,17 +69,42 @@ func (s *Scenario) backUpOnDemand() bool {
 				progress, _ = health.BackupResult.Get(&resp.(*kmsg.DescribeClusterResponse).UnknownTags, health.ResponseMaxBytes)
 			}
 		}
-	}) {
+	})
+}
+
+// rehearseSlowly restores from a bucket whose catalog is older than its tiered segments, as a slow rehearsal finds it.
+// The running cluster has removed the segments of deleted records by then, which the restore must report as lost.
+func (s *Scenario) rehearseSlowly() bool {
+	const backupPrefix = "records/"
+	w, c := s.r.World, s.newSpare()
+	x := &trial{c, result{base: s.base, name: c.machine.Name + " slow rehearsal", damaged: true}}
+	var early *simstore.Store
+	s.sometimeWithin(2*s.interval, func() {
+		x.Restore = s.expectation()
+		early = copyBucket(simstore.New(w.Sched), w.Store)
+	})
+	if !s.work(4*s.interval) || !s.wait(2*max(s.keep, 3*s.interval)) {
 		return false
 	}
-	s.complete = began
-	s.startTrial()
+
+	w.Probe("restore-overtaken")
+	x.Read.To = s.now()
+	c.source = copyBucket(simstore.New(w.Sched), w.Store)
+	for _, key := range c.source.Keys(backupPrefix) {
+		c.source.Remove(key)
+	}
+	for _, key := range early.Keys(backupPrefix) {
+		data, _ := early.Object(key)
+		c.source.Set(key, data)
+	}
+	s.trials = append(s.trials, x)
+	s.start(c)
 	return s.ok()
 }
 
-// undoDeletion deletes a topic in which a group has an offset. A recovery must return the records and that offset.
+// undoDeletion deletes a topic in which groups have offsets. However much later, a recovery must return the records and
+// the offsets of the last backup.
 func (s *Scenario) undoDeletion() bool {
-	const group = "undo"
 	topic, facts := &client.Topic{Name: "mistake", Partitions: 1, Replication: 3}, new(backup.Topic)
 	s.apps.History().Topics[topic.Name] = facts
 	at := &libclient.Cursor{Partition: libclient.Partition{Topic: topic}, Offset: 1}
@@ -79,13 +116,20 @@ func (s *Scenario) undoDeletion() bool {
 			step(t, c)
 		})
 	}
-	if !do("create and commit", func(t *task.T, c *libclient.Client) {
-		if client.Create(t, &c.Env, topic, [][2]string{{config.BackupRecords, "true"}}) == nil {
-			s.apps.Write(t, &c.Env, topic)
+	commit := func(group string) bool {
+		return do("commit", func(t *task.T, c *libclient.Client) {
 			for !c.CommitOffset(t, group, at) && t.Sleep(t.Now().Add(s.interval)) {
 			}
+		})
+	}
+	if !do("create", func(t *task.T, c *libclient.Client) {
+		if client.Create(t, &c.Env, topic, [][2]string{{config.BackupRecords, "true"}}) == nil {
+			s.apps.Write(t, &c.Env, topic)
 		}
-	}) || !s.backUpOnDemand() || !s.awaitTrials() {
+	}) || !commit("undo") || !s.backUpOnDemand() || !s.awaitTrials() {
+		return false
+	}
+	if !s.demandBackup() || !commit("undo-late") || !s.demandBackup() {
 		return false
 	}
 	facts.DeleteCall = s.now()
@@ -94,11 +138,14 @@ func (s *Scenario) undoDeletion() bool {
 	if !deleted || !s.wait(s.draw(s.interval/4, 3*s.interval)) {
 		return false
 	}
+	if noticedLate := s.rng.IntN(4) > 0; noticedLate && !(s.wait(s.draw(30*time.Second, time.Minute)) && s.demandBackup() && s.demandBackup()) {
+		return false
+	}
 	s.r.World.Probe("restore-undoes-deletion")
 	c := s.newSpare()
 	c.source, c.spec.Topics = copyBucket(simstore.New(s.r.World.Sched), s.r.World.Store), []string{topic.Name}
 	s.start(c)
-	if n := len(s.inspect(c).Logs[at.String()].Records); s.ok() && (n == 0 || c.report.Offsets != 1) {
+	if n := len(s.inspect(c).Logs[at.String()].Records); s.ok() && (n == 0 || c.report.Offsets != 2) {
 		s.r.Failf(checker.BackupComplete, at.String(), "is recovered with %d records and %d group offsets: %+v", n, c.report.Offsets, *c.report)
 	}
 	return s.ok()

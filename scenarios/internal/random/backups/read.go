@@ -135,6 +135,14 @@ func (s *Scenario) lacksOnlyExpiredTopics(x *result, h *backup.History) bool {
 	return len(x.report.Lost) > 0 && len(x.report.OtherLosses) == 0
 }
 
+// lacksOnlyFirstOffsets reports whether a restore from an incomplete cut has lost only offsets below its log starts. They
+// may have been deleted before any upload, which it cannot tell from vanished ones. The checker still misses each that was due.
+func (s *Scenario) lacksOnlyFirstOffsets(x *result) bool {
+	incomplete := x.report.BackupMs-x.report.CutMs > s.interval.Milliseconds()/2
+	inLog := func(l restore.Lost) bool { return l.End > x.Starts[s.nameOf(l.Topic, l.Partition)] }
+	return incomplete && len(x.report.Unreadable)+len(x.report.OtherLosses) == 0 && !slices.ContainsFunc(x.report.Lost, inLog)
+}
+
 // judge compares the restored contents with the restore's report and with the applications' history.
 func (s *Scenario) judge(x *result) {
 	if x.damaged || x.Deleted { // accept undecided transactions: a marker may be damaged, or may have been deleted before it was backed up
@@ -161,7 +169,7 @@ func (s *Scenario) judge(x *result) {
 	}
 	history := s.history(x.base)
 	v.Merge(backup.Check(history, &x.Restore))
-	x.expiring = x.expiring || x.Deleted && s.lacksOnlyExpiredTopics(x, history)
+	x.expiring = x.expiring || x.Deleted && s.lacksOnlyExpiredTopics(x, history) || s.lacksOnlyFirstOffsets(x)
 	if !x.damaged && len(x.report.Unreadable) > 0 && !(x.expiring && v.Excuse(checker.RestoredRecords, checker.ExpiredDeletion)) {
 		v.Failf(checker.BackupComplete, "restore", "cannot read %v, although nobody else has changed the bucket", x.report.Unreadable)
 	}

@@ -144,8 +144,7 @@ func (s *Scenario) checkTrials() {
 			// The cluster keeps replaced objects only for a while, so a slow rehearsal may find some of them gone.
 			x.Read.To = x.cmd.ended
 			x.expiring = s.keep < long && (x.Deleted || s.tiered)
-			slow := x.Read.To-x.Read.From > max(s.keep, s.interval)
-			x.damaged, x.Overtaken = x.damaged || slow, slow && s.tiered
+			x.damaged = x.damaged || x.Read.To-x.Read.From > max(s.keep, s.interval)
 		}
 		s.judge(&x.result)
 		s.checkCleanup(x)

@@ -67,6 +67,10 @@ func (k *clicks) failOver(c *session) {
 		Action: mirror.Create, Topics: []string{clicksTopic}, Source: sourceName, ReplicationFactor: 3,
 		Configs: map[string]string{"internal.segment.bytes": "200"},
 	}
+	if c.Rand.IntN(2) == 0 { // the mirror has a retention of its own, which is shorter than the source's
+		k.retention /= 2
+		create.Configs["retention.ms"] = fmt.Sprint(k.retention.Milliseconds())
+	}
 	for c.topic(clicksTopic) == nil && c.sleep(100*time.Millisecond, 500*time.Millisecond) {
 		c.manage(c.anyServer(), create)
 	}

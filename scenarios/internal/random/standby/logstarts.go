@@ -2,7 +2,6 @@ package standby
 
 import (
 	"seedlog/checker"
-	"seedlog/node/config"
 	"seedlog/node/event"
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
@@ -16,8 +15,8 @@ type logStarts struct {
 	*observer
 	// highest has the highest log start offset of any replica, from before the end of the promotion.
 	highest map[logKey]int64
-	// ownCleanup has the topics that were promoted or have had their own retention, which each replica applies by itself.
-	ownCleanup map[meta.UUID]bool
+	// promoted has the topics that were checked. Each replica applies their retention by itself from then on.
+	promoted map[meta.UUID]bool
 }
 
 func watchLogStarts(o *observer) {
@@ -41,13 +40,10 @@ func (w *logStarts) noteMove(s *harness.Server, e event.Event) {
 
 func (w *logStarts) check(image *meta.Image) {
 	for topic := range image.Topics() {
-		if config.OwnsRetention(setting(image, topic.Name, "mirror.local.configs")) {
-			w.ownCleanup[topic.ID] = true
-		}
-		if w.ownCleanup[topic.ID] || mirror.State(setting(image, topic.Name, "mirror.state")) != mirror.Promoted {
+		if w.promoted[topic.ID] || mirror.State(setting(image, topic.Name, "mirror.state")) != mirror.Promoted {
 			continue
 		}
-		w.ownCleanup[topic.ID] = true
+		w.promoted[topic.ID] = true
 		for i, p := range topic.Partitions {
 			if start := w.highest[logKey{topic: topic.ID, partition: int32(i)}]; start > p.Removals.DeletedBelow {
 				w.standby.Failf(checker.CopiedOffsetsSafe, topic.Name,
