@@ -9,6 +9,7 @@ import (
 
 	"seedlog/node/internal/backup/catalog"
 	"seedlog/storage/index"
+	"seedlog/storage/producer"
 )
 
 // lateTxns collects the transactions that committed after a cut, from the batches of a log.
@@ -21,12 +22,12 @@ type lateTxns struct {
 	aborted []index.Txn
 }
 
-// end closes a producer's transaction at the given offset, and adds it to l.list unless it had committed at
-// the cut. The early flag means that the transaction's marker lies below the cut.
-func (l *lateTxns) end(producerID, offset int64, early bool) {
+// end closes a producer's transaction at the given offset, and adds it to l.list unless it had committed at the cut.
+// openAtCut means that it had no marker below the cut.
+func (l *lateTxns) end(producerID, offset int64, openAtCut bool) {
 	first, open := l.open[producerID]
 	delete(l.open, producerID)
-	if open && !early && first >= l.cut.Stable && !l.cut.Commits(producerID, first) {
+	if open && openAtCut && !l.cut.Commits(producerID, first) {
 		l.list = append(l.list, index.Txn{ProducerID: producerID, FirstOffset: first, LastOffset: offset, LastStableOffset: first})
 	}
 }
@@ -40,7 +41,7 @@ func (l *lateTxns) add(r run, aborted []index.Txn) {
 			return a.ProducerID == x.ProducerID && a.FirstOffset <= x.BaseOffset && x.BaseOffset <= a.LastOffset
 		}
 		if _, open := l.open[x.ProducerID]; x.IsControl() {
-			l.end(x.ProducerID, x.BaseOffset, x.BaseOffset < l.cut.Offset)
+			l.end(x.ProducerID, x.BaseOffset, x.BaseOffset >= l.cut.Offset)
 		} else if x.IsTransactional() && !open && !slices.ContainsFunc(aborted, covers) {
 			l.open[x.ProducerID] = x.BaseOffset
 		}
@@ -52,12 +53,16 @@ func (b *builder) findLate() (_ []index.Txn, err error) {
 	if b.Cut == nil {
 		return nil, nil
 	}
+	from, err := b.firstUnstable()
+	if err != nil {
+		return nil, err
+	}
 	l := lateTxns{cut: b.Cut, open: map[int64]int64{}}
 	for _, p := range b.pieces {
-		if p.End <= b.Cut.Stable {
+		if p.End <= from {
 			continue
 		}
-		readErr := b.readPiece(&p, b.Cut.Stable, func(r run) bool {
+		readErr := b.readPiece(&p, from, func(r run) bool {
 			if r.From > l.next {
 				err = b.endOpen(&l)
 			}
@@ -72,6 +77,28 @@ func (b *builder) findLate() (_ []index.Txn, err error) {
 	return l.list, err
 }
 
+// firstUnstable returns an offset below which no transaction in the pieces was open at the cut. Cut.Stable is not one,
+// because a deletion raises the last stable offset to the log start, even into an open transaction.
+func (b *builder) firstUnstable() (first int64, err error) {
+	for i, p := range slices.Backward(b.pieces) {
+		if p.End > b.Cut.Stable {
+			continue
+		}
+		first = p.End
+		x, err := b.neighbour(i, p.End)
+		if x == nil {
+			return first, err
+		}
+		if state, err := producer.Restore(p.End, x.Producers, 0); err == nil {
+			for _, txn := range state.Ongoing() {
+				first = min(first, txn.FirstOffset)
+			}
+		}
+		break
+	}
+	return first, nil
+}
+
 // endOpen closes the transactions that are open at l.next, where lost offsets begin or the remote log ends. It
 // searches for their markers, because a segment's index shows whether a transaction committed, but not whether
 // it did so before the cut.
@@ -84,7 +111,9 @@ func (b *builder) endOpen(l *lateTxns) (err error) {
 	}
 	for _, id := range producers {
 		m, found := search.found[id]
-		l.end(id, l.next, found && m.offset < b.Cut.Offset)
+		// If the marker may be lost, only the last stable offset can tell that the transaction had ended.
+		mayBeOpen := search.reached >= b.Cut.Offset || l.open[id] >= b.Cut.Stable
+		l.end(id, l.next, found && m.offset >= b.Cut.Offset || !found && mayBeOpen)
 	}
 	if search.reached >= b.Cut.Offset || l.next >= b.end {
 		// No marker below the cut is lost, or the loss lies above the remote log and Rebuild's caller reports it.

@@ -392,6 +392,17 @@ func TestLostOffsetsDoNotProveACommitBeforeTheCut(t *testing.T) {
 	})
 }
 
+// A deletion raises the last stable offset to the log start, although the transactions that began at 2 and 3 are open.
+func TestADeletionDoesNotProveACommitBeforeTheCut(t *testing.T) {
+	for _, stable := range []int64{4, 5, 8} {
+		withLog(t, func(l *remoteLog) {
+			if got := l.rebuild(salvage.Spec{Cut: &catalog.Cut{Offset: 8, Stable: stable}}); got[:12] != "ppaaaapppAAp" {
+				t.Errorf("with the last stable offset %d: %s", stable, got)
+			}
+		})
+	}
+}
+
 func TestALateIndexOfTheOldClusterChangesNoOutcome(t *testing.T) {
 	withLog(t, func(l *remoteLog) {
 		inFlight := l.get(indexKey(3))
