@@ -193,3 +193,63 @@ func TestAStandbyWithItsOwnSchemas(t *testing.T) {
 	to.expect(0, "", "topic create _schemas -c cleanup.policy=compact", "")
 	used.add(to.startRegistry(), "separate")
 }
+
+func TestARegistryWhoseTopicWasDeletedReusesNoID(t *testing.T) {
+	t.Parallel()
+	sh, used := shell{t, seedlogtest.Start(t).Brokers()[0]}, schemaIDs{}
+	if id := used.add(sh.startRegistry(), "order"); id != 1 {
+		t.Errorf("a new cluster begins with the ID %d", id)
+	}
+	sh.expect(0, "", "topic delete _schemas", "")
+	used.add(sh.startRegistry(), "login")
+
+	// With records that need the schemas, the deletion was probably a mistake.
+	sh.runAll("topic create logins")
+	sh.expect(0, "\x00\x00\x00\x00\x01x\n", "produce logins", "")
+	sh.expect(0, "", "topic delete _schemas", "")
+	sh.expect(1, "", "registry --listen 127.0.0.1:0", "seedlog topic undelete _schemas")
+	sh.expect(0, "", "registry skip-ids", "")
+	used.add(sh.startRegistry(), "payment")
+}
+
+func TestOnlyAForcedPromotionSkipsVersions(t *testing.T) {
+	for flags, skips := range map[string]bool{"": false, "--force": true} {
+		t.Run(flags, func(t *testing.T) {
+			_, _, from, to := startMirroring(t, 1)
+			from.startRegistry().call("POST", "/subjects/s/versions", `{"schema":"\"int\""}`)
+			to.expect(0, "", "mirror create _schemas --source old", "")
+			standby := to.startRegistry()
+			standby.await("/subjects/s/versions", "[1]")
+			to.expect(0, "", "mirror promote _schemas "+flags, "")
+
+			standby.call("POST", "/subjects/s/versions", `{"schema":"\"long\""}`)
+			versions := standby.call("GET", "/subjects/s/versions", "")
+			if strings.Contains(versions, "[1,2]") == skips || !strings.Contains(versions, "[1,") {
+				t.Errorf("the versions are %s", versions)
+			}
+			if status := to.expect(0, "", "mirror status", "promoted"); strings.Contains(status, "failed") {
+				t.Error(status)
+			}
+		})
+	}
+}
+
+func TestRoutineChecksWarnOfABackupWithoutTheSchemas(t *testing.T) {
+	t.Parallel()
+	const warning = "The backup leaves out _schemas"
+	d := startDev(t, 1, "-1s", tieredSettings(t.TempDir())...)
+	sh := d.shell()
+	sh.runAll("topic create orders -c "+backupEnabled, "topic create _schemas -c cleanup.policy=compact")
+	check := func(warns bool) {
+		verify := []string{"storage", "restore", "--verify", "--config", d.node(1).File()}
+		for _, args := range [][]string{sh.args("cluster backup"), sh.args("cluster health"), verify} {
+			eventually(t, fmt.Sprint(args, " warns: ", warns), func() bool {
+				out, errs, code := runSeedlog(t, "", args...)
+				return code == 0 && strings.Contains(out+errs, warning) == warns
+			})
+		}
+	}
+	check(true)
+	sh.runAll("config alter --topic _schemas -c " + backupEnabled)
+	check(false)
+}

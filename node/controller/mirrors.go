@@ -89,7 +89,7 @@ func (c mirrorChange) decide() ([]meta.Record, *apiError) {
 	case c.Kind == link.Promote && copying:
 		return append(forgetRestart(l), c.fence(l, mirror.Promoting)...), nil
 	case c.Kind == link.ForcePromote && beforePromotion:
-		return slices.Concat(forgetRestart(l), c.pauseCleanup(l), c.fence(l, mirror.Promoting)), nil
+		return slices.Concat(noteForced(l), c.pauseCleanup(l), c.fence(l, mirror.Promoting)), nil
 	case c.Kind == link.RecordAborts && l.State == mirror.Promoting && l.Get(link.AbortedSetting) == "":
 		return append(c.copyEnds(l), setMirrorSetting(l, link.AbortedSetting, c.Text)...), checkValueSize(c.Text)
 	case c.Kind == link.Finish && l.State == mirror.Promoting:

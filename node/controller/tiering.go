@@ -64,6 +64,9 @@ func (s *State) withDeletionTimes(removals []meta.Record, nowMs int64) []meta.Re
 		if wasTiered || s.image.IsTiered(t.Name) || s.static.Tiering.Enabled {
 			ids = append(ids, t.ID)
 		}
+		if holdsSchemas(t.Name) {
+			ids = append(ids, nameID(t.Name))
+		}
 	}
 	return append(s.image.TopicDeletedRecords(ids, nowMs), removals...)
 }

@@ -202,6 +202,9 @@ func (s *State) createTopic(img *meta.Image, taken *collisionIndex, req *kmsg.Cr
 	for id, replicas := range assignments {
 		t.records = append(t.records, s.newPartition(t.id, int32(id), replicas))
 	}
+	if len(assignments) == 1 { // as in a registry's topic
+		t.records[len(t.records)-1].Body.(*meta.PartitionRecord).LeaderEpoch += s.epochGap(req.Topic)
+	}
 	return t, nil
 }
 

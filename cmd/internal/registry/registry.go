@@ -84,6 +84,9 @@ func (r *Registry) Prepare(ctx context.Context) error {
 	return r.store.Open(ctx, r.logins)
 }
 
+// TopicWasDeleted reports whether the topic is empty because an earlier one was deleted. Prepare must have succeeded.
+func (r *Registry) TopicWasDeleted(ctx context.Context) bool { return r.store.WasDeleted(ctx) }
+
 // Failed yields the error if the listener fails.
 func (r *Registry) Failed() <-chan error { return r.failed }
 

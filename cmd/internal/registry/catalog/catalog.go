@@ -99,6 +99,9 @@ type Catalog struct {
 	spoiled   map[versionKey]bool
 	highestID int
 	versions  int
+	// lostBelow is the first ID after the last recovery that may have lost versions, or 0. The lost IDs and version
+	// numbers are all below it.
+	lostBelow int
 	// remembered has the schemas that a recovery of the topic has lost; see Remember.
 	remembered map[int]Definition
 }

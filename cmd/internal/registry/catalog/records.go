@@ -58,6 +58,7 @@ type modeValue struct {
 // noopValue keeps the highest ID, which a permanent deletion and compaction could otherwise remove from the topic.
 type noopValue struct {
 	HighestID int `json:"highestId"`
+	LostBelow int `json:"lostBelow,omitempty"` // see Catalog.lostBelow
 }
 
 func encode(value any) []byte {
@@ -84,9 +85,11 @@ func (c *Catalog) tombstones(k key) []Record {
 }
 
 // Batch returns all records of a write. The last one is no tombstone, so compaction never removes the end of the topic.
-func (c *Catalog) Batch(decided []Record) []Record { return c.batch(decided, c.highestID) }
+func (c *Catalog) Batch(decided []Record) []Record {
+	return c.batch(decided, noopValue{c.highestID, c.lostBelow})
+}
 
-func (c *Catalog) batch(decided []Record, highestID int) (all []Record) {
+func (c *Catalog) batch(decided []Record, end noopValue) (all []Record) {
 	for k := range c.spoiled {
 		if v := c.find(k.subject, k.number); v != nil {
 			all = append(all, v.record())
@@ -94,7 +97,7 @@ func (c *Catalog) batch(decided []Record, highestID int) (all []Record) {
 			all = append(all, Record{Key: key{keySchema, k.subject, k.number}.bytes()})
 		}
 	}
-	return append(append(all, decided...), Record{key{Type: keyNoop}.bytes(), encode(noopValue{highestID})})
+	return append(append(all, decided...), Record{key{Type: keyNoop}.bytes(), encode(end)})
 }
 
 // Void takes the place of Apply for a record that was decided on an older state, and so must have no effect.
@@ -145,6 +148,7 @@ func (c *Catalog) Apply(r Record, from Origin) error {
 		var v noopValue
 		if json.Unmarshal(r.Value, &v) == nil {
 			c.highestID = max(c.highestID, v.HighestID)
+			c.lostBelow = max(c.lostBelow, v.LostBelow)
 		}
 		return nil
 	default:

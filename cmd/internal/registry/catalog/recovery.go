@@ -6,6 +6,7 @@ package catalog
 // out faster than that place moves. See docs/decisions/0126-recovered-registries-skip-ids.md.
 
 import (
+	"crypto/md5"
 	"maps"
 	"math"
 	"slices"
@@ -32,7 +33,43 @@ func (c *Catalog) SkipIDs(known int, now time.Time) (records []Record, next int)
 		share := max(math.MaxInt32-highest, 0) / 32
 		skipTo = highest + share + placeAt(now)%(share+1)
 	}
-	return c.batch(nil, int(skipTo)), int(skipTo) + 1
+	return c.batch(nil, noopValue{int(skipTo), c.lostBelow}), int(skipTo) + 1
+}
+
+// SkipVersions is like SkipIDs, for a topic that has probably lost versions. Their numbers and GUIDs are then skipped too.
+func (c *Catalog) SkipVersions(known int, now time.Time) (records []Record, next int) {
+	_, next = c.SkipIDs(known, now)
+	return c.batch(nil, noopValue{next - 1, next}), next
+}
+
+// afterLoss reports whether a version was registered after the last recovery that may have lost versions.
+func (c *Catalog) afterLoss(v *stored) bool { return max(v.ID, v.Number) >= c.lostBelow }
+
+// unusedNumber returns a number for the version after `last` that no lost version has. The next ID is such a number,
+// even if the same copy was recovered before.
+func (c *Catalog) unusedNumber(last *stored) int {
+	if c.afterLoss(last) {
+		return last.Number + 1
+	}
+	return max(last.Number, c.highestID) + 1
+}
+
+// hidesLatest reports whether importing v would put a lost schema in the place of the subject's newer one.
+func (c *Catalog) hidesLatest(v *Version) bool {
+	latest := newest(c.subjects[v.Subject], false)
+	return latest != nil && v.ID < c.lostBelow && c.afterLoss(latest) && v.Number > latest.Number
+}
+
+// newGUID returns the GUID for a new schema. Confluent's covers only the subject and the number of a reference. A
+// subject that was lost as a whole begins at 1 again, so the GUID also covers what such a reference stands for.
+func (c *Catalog) newGUID(d *Definition) GUID {
+	guid := d.hash()
+	for _, r := range d.References {
+		if to := c.find(r.Subject, r.Version); to != nil && to.Number < c.lostBelow && c.afterLoss(to) {
+			guid = md5.Sum(append(guid[:], to.guid[:]...))
+		}
+	}
+	return guid
 }
 
 // IDDelay returns how long a write must wait, so that the IDs after a recovery do not run ahead of the clock.

@@ -3,6 +3,7 @@ package catalog
 import (
 	"math"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -65,5 +66,73 @@ func TestALostSchemaIsRememberedUnlessItsReferenceIsLost(t *testing.T) {
 		if d, _ := after.Schema(id); d.Text != want {
 			t.Errorf("ID %d is %q, want %q", id, d.Text, want)
 		}
+	}
+}
+
+// record returns an Avro record with an optional field of each name.
+func record(fields ...string) Definition {
+	var list []string
+	for _, name := range fields {
+		list = append(list, `{"name":"`+name+`","type":"long","default":0}`)
+	}
+	return Definition{Text: `{"type":"record","name":"R","fields":[` + strings.Join(list, ",") + `]}`}
+}
+
+// lose makes a catalog skip as after a recovery at the given second.
+func lose(t *testing.T, c *Catalog, second int64) *Catalog {
+	records, _ := c.SkipVersions(0, time.Unix(second, 0))
+	commit(t, c, records, nil)
+	commit(t, c, c.Batch(nil), nil)
+	return c
+}
+
+func TestNoLostVersionNumberIsUsedAgain(t *testing.T) {
+	first, second := lose(t, pipeline(t, record("a")), 100), lose(t, pipeline(t, record("a")), 200)
+	a, b := register(t, first, record("a", "b"), false), register(t, second, record("a", "c"), false)
+	if a.Number <= lostIDsMax || b.Number <= lostIDsMax || a.Number == b.Number {
+		t.Errorf("two recoveries of one copy give out the versions %d and %d", a.Number, b.Number)
+	}
+	if next := register(t, first, record("a", "b", "d"), false); next.Number != a.Number+1 {
+		t.Errorf("version %d follows %d", next.Number, a.Number)
+	}
+
+	planned := pipeline(t, record("a"))
+	records, _ := planned.SkipIDs(0, time.Unix(100, 0))
+	commit(t, planned, records, nil)
+	if v := register(t, planned, record("a", "b"), false); v.Number != 2 {
+		t.Errorf("a planned promotion is followed by version %d", v.Number)
+	}
+}
+
+func TestImportingALostSchemaKeepsTheLatest(t *testing.T) {
+	for _, number := range []int{0, 2} {
+		c := lose(t, pipeline(t, record("a")), 100)
+		latest := register(t, c, record("a", "b", "c"), false)
+		records, err := c.SetMode("s", Import, true)
+		commit(t, c, records, err)
+
+		_, records, err = c.Register("s", Registration{Definition: record("a", "b"), ID: 2, Version: number}, false)
+		commit(t, c, records, err)
+		imported, _ := c.Schema(2)
+		if now, _ := c.Version("s", Latest, false); now.ID != latest.ID || !strings.Contains(imported.Text, `"b"`) {
+			t.Errorf("version %d: the latest has the ID %d instead of %d, and ID 2 is %q", number, now.ID, latest.ID, imported.Text)
+		}
+	}
+}
+
+func TestAReferenceToAReusedNumberGetsAnotherGUID(t *testing.T) {
+	user := Definition{Text: `{"type":"array","items":"R"}`, References: []Reference{{"R", "s", 1}}}
+	add := func(c *Catalog, subject string) Version {
+		v, records, err := c.Register(subject, Registration{Definition: user}, false)
+		commit(t, c, records, err)
+		return v
+	}
+	lost := add(pipeline(t, record("cents")), "user")
+
+	c := lose(t, New(), 100)
+	register(t, c, record("dollars"), false)
+	v, again := add(c, "user"), add(c, "other")
+	if v.GUID() == lost.GUID() || again.ID != v.ID || again.GUID() != v.GUID() {
+		t.Errorf("the lost schema has %v, and the new one %v with ID %d, then %v with ID %d", lost.GUID(), v.GUID(), v.ID, again.GUID(), again.ID)
 	}
 }

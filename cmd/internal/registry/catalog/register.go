@@ -50,13 +50,17 @@ func (c *Catalog) create(subject string, n *candidate, r Registration) (v Versio
 		return Version{}, nil, err
 	}
 
+	imports := c.EffectiveMode(subject) == Import
 	v = Version{Subject: subject, Number: 1, Definition: n.Definition}
 	if last := newest(c.subjects[subject], true); last != nil {
 		v.Number = last.Number + 1
+		if !imports && r.Version <= 0 {
+			v.Number = c.unusedNumber(last)
+		}
 	}
 
 	var twin *stored
-	if c.EffectiveMode(subject) == Import {
+	if imports {
 		err = c.completeImport(&v, n, r)
 	} else {
 		if r.Version == 0 && !n.onlyContract {
@@ -72,11 +76,11 @@ func (c *Catalog) create(subject string, n *candidate, r Registration) (v Versio
 	}
 
 	created := []Version{v}
-	if twin != nil {
-		// The producer of an earlier version needs an ID of its own, but its schema must not become the last one.
+	if twin != nil || imports && c.hidesLatest(&v) {
+		// A lost schema and the producer of an earlier version need an ID, but their schema must not become the last one.
 		// So the last version follows it again, with the ID that it has.
 		again := newest(c.subjects[subject], false).Version
-		again.Number = v.Number + 1
+		again.Number = max(v.Number, newest(c.subjects[subject], true).Number) + 1
 		created = append(created, again)
 	}
 	for _, version := range created {
@@ -92,6 +96,13 @@ func (c *Catalog) create(subject string, n *candidate, r Registration) (v Versio
 // type, and a text can be valid both as Avro and as JSON Schema.
 func (c *Catalog) setGUID(v *Version, imported bool) error {
 	usual := v.GUID()
+	if !imported {
+		usual = c.newGUID(&v.Definition)
+	}
+	if same := newest(c.byID[v.ID], true); same != nil {
+		usual = same.guid // an ID has one GUID
+	}
+
 	for _, guid := range []GUID{usual, md5.Sum(append(usual[:], v.SchemaType()...))} {
 		if other := newest(c.byGUID[guid], true); imported || other == nil || other.sameSource(&v.Definition) {
 			v.MD5 = guid[:]
@@ -128,7 +139,7 @@ func (c *Catalog) completeNew(v *Version, n *candidate, r Registration, twin *st
 			v.Subject, c.EffectiveConfig(v.Subject).Level, strings.Join(problems, "; "))
 	}
 	v.ID = c.highestID + 1
-	for _, other := range slices.Backward(c.byGUID[v.hash()]) {
+	for _, other := range slices.Backward(slices.Concat(c.byGUID[v.hash()], c.byGUID[c.newGUID(&v.Definition)])) {
 		if other.sameSource(&v.Definition) && other.contract.equal(inherited) {
 			v.ID, v.Definition = other.ID, other.Definition
 			break

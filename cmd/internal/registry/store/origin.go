@@ -17,6 +17,7 @@ import (
 )
 
 // A restore and a recovery of the quorum raise each leader epoch and the next producer ID by at least this much.
+// The controller also raises the first leader epoch of a registry's topic that was deleted before.
 const (
 	recoveryEpochGap    = 1000
 	recoveryProducerGap = 1 << 32
@@ -29,6 +30,8 @@ const sourceTimeoutMs = 2000
 type origin struct {
 	// promoted is set if the topic was a mirror.
 	promoted bool
+	// forced is set if that promotion was forced.
+	forced bool
 	// The remaining fields are set only while the topic is empty or missing.
 	restored bool
 	// mirrors is set if the cluster has, or may be about to get, records with the IDs of another cluster's registry.
@@ -42,6 +45,8 @@ type origin struct {
 func (o origin) doubt(last lastRecord, end int64, epoch int32) string {
 	empty := end == 0
 	switch {
+	case empty && epoch-last.epoch >= recoveryEpochGap && !o.restored:
+		return "the topic was deleted before, or the cluster was recovered"
 	case epoch-last.epoch >= recoveryEpochGap, empty && o.restored:
 		return "the cluster was restored or recovered"
 	case o.promoted && (empty || last.foreign), !empty && last.copied():
@@ -50,6 +55,13 @@ func (o origin) doubt(last lastRecord, end int64, epoch int32) string {
 		return "the cluster mirrors the topics of another cluster, but not its schemas"
 	}
 	return ""
+}
+
+// planned reports whether any doubt comes only from a planned move to this cluster. That loses nothing, so clients
+// keep the version numbers and GUIDs that they expect.
+func (o origin) planned(last lastRecord, end int64, epoch int32) bool {
+	recovered := epoch-last.epoch >= recoveryEpochGap || end == 0 && o.restored
+	return !recovered && !o.forced
 }
 
 // clusterOrigin asks the cluster what the registry's user may know of it.
@@ -139,4 +151,15 @@ func mirrorSources(settings []kadm.Config) (names []string) {
 		}
 	}
 	return names
+}
+
+// WasDeleted reports whether the topic is empty because an earlier one was deleted. That is routine on a standby, and
+// after a restore, so it reports false there. The store must have read the topic.
+func (s *Store) WasDeleted(ctx context.Context) bool {
+	p := s.partition
+	if !p.exists() || s.Status().Offset > 0 || p.current().epoch < recoveryEpochGap {
+		return false
+	}
+	o, err := p.clusterOrigin(ctx)
+	return err == nil && !o.restored && !o.mirrors
 }

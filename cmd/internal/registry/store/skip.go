@@ -69,13 +69,20 @@ func (s *Store) skipLostIDs(ctx context.Context, from origin, reason string) (sk
 func (s *Store) decideSkip(from origin, given string) (w *write, next int, reason string) {
 	s.slow.RLock()
 	defer s.slow.RUnlock()
-	reason = cmp.Or(given, from.doubt(s.last, s.status.Offset, s.partition.current().epoch))
-	if s.highestSeen > s.catalog.HighestID() {
+	epoch := s.partition.current().epoch
+	reason = cmp.Or(given, from.doubt(s.last, s.status.Offset, epoch))
+	shrunk := s.highestSeen > s.catalog.HighestID()
+	if shrunk {
 		reason = cmp.Or(reason, "the topic has lost schemas")
 	}
 	if reason == "" {
 		return nil, 0, ""
 	}
-	records, next := s.catalog.SkipIDs(s.highestSeen, time.Now())
+
+	skip := s.catalog.SkipVersions
+	if given == "" && !shrunk && from.planned(s.last, s.status.Offset, epoch) {
+		skip = s.catalog.SkipIDs
+	}
+	records, next := skip(s.highestSeen, time.Now())
 	return s.newWrite(records), next, reason
 }

@@ -75,9 +75,9 @@ func (p *partition) reportsPermissions(ctx context.Context) (bool, error) {
 const expirationMin = 10 * time.Minute
 
 // checkSettings refuses a topic that can lose records. It also checks the leader's settings, if the user may read those.
-// It reports whether the topic is or was a mirror.
-func (p *partition) checkSettings(ctx context.Context) (mirrored bool, err error) {
-	ofTopic := []string{"cleanup.policy", "unclean.leader.election.enable", "mirror.state"}
+// It reports whether the topic is or was a mirror, and whether its promotion was forced.
+func (p *partition) checkSettings(ctx context.Context) (mirrored, forced bool, err error) {
+	ofTopic := []string{"cleanup.policy", "unclean.leader.election.enable", "mirror.state", "mirror.failure"}
 	settings := map[string]string{}
 	_, err = toLeader(ctx, p, func(at *placement) kmsg.Request {
 		return &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
@@ -98,9 +98,9 @@ func (p *partition) checkSettings(ctx context.Context) (mirrored bool, err error
 		return nil
 	})
 	if err != nil {
-		return false, err
+		return false, false, err
 	}
-	return settings["mirror.state"] != "", p.checkValues(settings)
+	return settings["mirror.state"] != "", settings["mirror.failure"] != "", p.checkValues(settings)
 }
 
 func (p *partition) checkValues(settings map[string]string) error {

@@ -148,7 +148,7 @@ func (s *Store) prepare(ctx context.Context) (from origin, err error) {
 				return err
 			}
 		}
-		from.promoted, err = p.checkSettings(ctx)
+		from.promoted, from.forced, err = p.checkSettings(ctx)
 		return err
 	})
 	return from, err
@@ -161,7 +161,7 @@ func (s *Store) Open(ctx context.Context, forLogins bool) error {
 	p := s.partition
 	return retry(ctx, func() error {
 		if p.exists() {
-			_, err := p.checkSettings(ctx)
+			_, _, err := p.checkSettings(ctx)
 			return err
 		}
 		setup, err := p.mirrorSetup(ctx)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -52,6 +53,11 @@ until --timeout, and then says what is in the way. It needs ALTER on the cluster
 				defer cancel()
 				if err := awaitBackup(ctx, cl); err != nil {
 					return err
+				}
+				if brokers, _ := kadm.NewClient(cl).ListBrokers(ctx); len(brokers) > 0 {
+					if warning := schemasWarning(ctx, cl, brokers[0].NodeID); warning != "" {
+						c.PrintErrln("Warning:", warning)
+					}
 				}
 				beganText := began.UTC().Format(time.RFC3339)
 				return f.Print(c, BackupDone{began.UnixMilli()}, "The backup has all records that were acknowledged before %s.\n", beganText)

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/registry/store"
 	"seedlog/cmd/seedlog/internal/checklist"
 	"seedlog/cmd/seedlog/internal/cleanup"
 	"seedlog/cmd/seedlog/internal/cli"
@@ -155,6 +156,11 @@ func (s *State) checkHealth(ctx context.Context, cl *kgo.Client) (*Health, error
 	h.Warnings = append(h.Warnings, move.ThrottleWarnings(ctx, cl)...)
 	h.readPauses(ctx, cl)
 	h.readDisks(ctx, cl, s.usable(h.Unreachable))
+	if h.Backup != nil && s.topics.Has(store.DefaultTopic) {
+		if warning := schemasWarning(ctx, cl, h.Backup.Broker); warning != "" {
+			h.Warnings = append(h.Warnings, warning)
+		}
+	}
 	h.checkSpread(s, adding)
 	h.addReports(h.reports)
 	h.readSetAside(ctx, cl, s.usable(h.Unreachable))

@@ -96,6 +96,11 @@ func (f *flags) run(c *cobra.Command) (err error) {
 	if err := f.prepare(ctx, r, cfg.Log); err != nil || ctx.Err() != nil {
 		return err
 	}
+	if r.TopicWasDeleted(ctx) {
+		if err := refuseOrphans(ctx, cfg.Client, f.topic); err != nil {
+			return err
+		}
+	}
 	fmt.Fprintf(c.OutOrStdout(), "schema.registry.url=%s\n", url)
 	select {
 	case <-ctx.Done():

@@ -184,6 +184,7 @@ func (f *flags) run(c *cobra.Command) error {
 	if !f.dryRun {
 		cli.AuditOffline(c, "RestoreStorage", cfg.LogDirs...)
 	}
+	warnOfSchemas(report)
 	return f.conclude(c.OutOrStdout(), report, cfg.NodeID, time.Now())
 }
 

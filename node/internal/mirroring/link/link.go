@@ -35,6 +35,9 @@ const (
 	OvertakenSetting = "mirror.overtaken.allow"
 )
 
+// Forced is a value of FailureSetting that is no failure. It marks the forced promotion of a registry's topic.
+const Forced = "the promotion was forced"
+
 // Prefix begins the names of all the settings above.
 const Prefix = "mirror."
 
@@ -210,7 +213,7 @@ func EncodeAborted(all []mirror.Transaction) string {
 // Describe returns what the metadata says about the mirror.
 func (l *Link) Describe() mirror.Topic {
 	out := mirror.Topic{Name: l.Name, Source: l.Source, State: l.State}
-	if l.State != mirror.Mirroring && l.State != mirror.Paused {
+	if l.State != mirror.Mirroring && l.State != mirror.Paused && l.Get(FailureSetting) != Forced {
 		out.Failure = l.Get(FailureSetting)
 	}
 	count, list, _ := strings.Cut(l.Get(AbortedSetting), ",")
