@@ -22,6 +22,7 @@ func (s *security) loadSources(t *task.T) error {
 		}
 		s.sources = append(s.sources, source.New(s.env.RT, s.env.Net, s.env.Rand("mirror source "+cfg.Name), cfg, credentials))
 	}
+	s.sources = append(s.sources, source.New(s.env.RT, s.env.Net, s.env.Rand("backup source"), s.env.cfg.BackupMirrorSource(), nil))
 	return nil
 }
 

@@ -33,6 +33,7 @@ import (
 	"seedlog/cmd/seedlog/internal/topic"
 	"seedlog/cmd/seedlog/internal/transaction"
 	"seedlog/cmd/seedlog/internal/ui"
+	"seedlog/cmd/seedlog/internal/undelete"
 	"seedlog/cmd/seedlog/internal/user"
 	"seedlog/cmd/seedlog/internal/verify"
 	"seedlog/disk/osfs"
@@ -54,6 +55,8 @@ func main() {
 	root.SetVersionTemplate("{{.Version}}\n")
 	quorum := cluster.QuorumCommand(new(nodeflags.Flags))
 	quorum.AddCommand(recovery.Command())
+	topics := topic.Command()
+	topics.AddCommand(undelete.Command())
 	root.AddCommand(
 		start.Command(),
 		dev.Command(),
@@ -67,7 +70,7 @@ func main() {
 		quorum,
 		cluster.FeatureCommand(),
 		settings.Command(),
-		topic.Command(),
+		topics,
 		apply.Command(),
 		apply.ExportCommand(),
 		mirrors.Command(),

@@ -11,7 +11,7 @@ import (
 // diskCommands lists the commands that open a node's data directory.
 var diskCommands = []string{
 	"start", "dev", "test", "container", "testcontainer", "kubernetes prepare", "storage format", "storage check", "storage restore",
-	"log repair", "quorum recover export", "quorum recover apply",
+	"log repair", "quorum recover export", "quorum recover apply", "topic undelete",
 }
 
 // refuseDiskCommands makes the diskCommands below c fail before they create a file.

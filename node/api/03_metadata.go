@@ -23,6 +23,7 @@ import (
 	"seedlog/node/conn"
 	"seedlog/node/controller"
 	"seedlog/node/coord"
+	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 )
@@ -62,7 +63,8 @@ func (s *Service) metadata(t *task.T, r *conn.Request, req *kmsg.MetadataRequest
 	}
 	if req.Topics == nil || r.Version == 0 && len(req.Topics) == 0 {
 		for topic := range image.Topics() {
-			if c.canDescribeTopic(topic.Name) {
+			hidden := link.Undeleting(image, topic.Name) && clientID(r) != commandLineClient // operators need its replicas' health
+			if !hidden && c.canDescribeTopic(topic.Name) {
 				resp.Topics = append(resp.Topics, s.describeTopic(c, image, topic, listener, req))
 			}
 		}
@@ -183,7 +185,7 @@ func (s *Service) describeRequestedTopic(
 		return missing
 	case byID:
 		missing.Topic, missing.ErrorCode = nil, kerr.UnknownTopicID.Code
-		if topic := image.TopicByID(requested.TopicID); topic != nil {
+		if topic := image.TopicByID(requested.TopicID); topic != nil && !link.Undeleting(image, topic.Name) {
 			missing.ErrorCode = c.Authorize(acl.Describe, acl.Topic(topic.Name))
 			if missing.ErrorCode == 0 {
 				return s.describeTopic(c, image, topic, listener, req)
@@ -195,7 +197,7 @@ func (s *Service) describeRequestedTopic(
 	if missing.ErrorCode != 0 {
 		return missing
 	}
-	if topic := image.Topic(*requested.Topic); topic != nil {
+	if topic := image.Topic(*requested.Topic); topic != nil && !link.Undeleting(image, topic.Name) {
 		return s.describeTopic(c, image, topic, listener, req)
 	}
 	missing.IsInternal = isInternal(*requested.Topic)

@@ -10,10 +10,19 @@ import (
 
 const sourcePrefix = "mirror.source."
 
+// `seedlog topic undelete` serves restored topics as the source BackupSource, whose address it puts in the dynamic setting
+// BackupSourceServers. That source has no credentials, and no properties file can define one of its name.
+const (
+	BackupSource        = "@backup"
+	BackupSourceServers = "mirror.undelete.servers"
+)
+
 // mirrorDefs are the broker settings of mirroring that do not belong to one source.
 func mirrorDefs() []*Def {
 	return []*Def{
 		unset("mirror.patterns", String, "The patterns by which mirrors are created. The controller maintains it.").internal(),
+		unset(BackupSourceServers, List, "Where the brokers copy deleted topics from, as host:port. `seedlog topic undelete` maintains it.").
+			checkedBy(checkAddresses).dynamic(ClusterWide).internal(),
 		def("mirror.throttled.rate", Long, maxLong, "How many bytes per second a broker copies from all mirror sources.").
 			atLeast(1).dynamic(ClusterWide).internal(),
 	}
@@ -102,6 +111,13 @@ func (c *Config) MirrorSources() (sources []MirrorSource) {
 	return sources
 }
 
+// BackupMirrorSource returns the settings of [BackupSource], without its address.
+func (c *Config) BackupMirrorSource() MirrorSource {
+	s := c.mirrorSource(BackupSource)
+	s.PromotionQuiet = 0 // it has no clients
+	return s
+}
+
 func (c *Config) mirrorSource(name string) MirrorSource {
 	s := securityDefaults()
 	for _, d := range sourceDefs() {
@@ -136,6 +152,9 @@ func isSourceName(name string) bool { return regexp.MustCompile(`^[\w-]{1,64}$`)
 func (c *Config) checkMirrorSources() error {
 	if _, set := c.static["mirror.patterns"]; set {
 		return rulef("mirror.patterns cannot be set in the properties file: run seedlog mirror create --pattern")
+	}
+	if _, set := c.static[BackupSourceServers]; set {
+		return rulef("%s cannot be set in the properties file: run seedlog topic undelete", BackupSourceServers)
 	}
 	for _, s := range c.MirrorSources() {
 		prefix := s.Prefix()

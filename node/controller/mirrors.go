@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/config"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
@@ -86,6 +87,10 @@ func (c mirrorChange) decide() ([]meta.Record, *apiError) {
 		return setMirrorState(l, mirror.Paused), nil
 	case c.Kind == link.Resume && beforePromotion:
 		return append(setMirrorState(l, mirror.Mirroring), setMirrorSetting(l, link.FailureSetting, "")...), nil
+	case c.Kind == link.Promote && copying && l.Source == config.BackupSource:
+		pauses := c.pauseCleanup(l)
+		paused := link.Of(c.s.after(pauses).image, c.Topic) // the fence's deletions replace each partition's removals
+		return slices.Concat(forgetRestart(l), pauses, c.fence(paused, mirror.Promoting)), nil
 	case c.Kind == link.Promote && copying:
 		return append(forgetRestart(l), c.fence(l, mirror.Promoting)...), nil
 	case c.Kind == link.ForcePromote && beforePromotion:

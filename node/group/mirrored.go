@@ -77,7 +77,8 @@ func (s *Shard) copyOffsets(c CopyOffsets) {
 				reply.Ahead = append(reply.Ahead, topic.Name)
 				reply.Own = append(reply.Own, SourceOffset{TopicID: topic.ID, Partition: from.Partition, Offset: old.Offset.Offset})
 			}
-			if !g.takesCopies(topic.Name) {
+			unseen := g.commitsOffsets() && link.Undeleting(s.image(), topic.Name) // no member can read the topic yet
+			if !unseen && !g.takesCopies(topic.Name) {
 				if !ok || old.Offset.Offset < next.Offset {
 					reply.Behind = append(reply.Behind, topic.Name)
 				}

@@ -68,7 +68,7 @@ type Request struct {
 	RefuseSkips bool `json:"refuseSkips,omitempty"`
 	// Force makes Promote proceed without the source, and abort the transactions that are open in the mirror.
 	Force bool `json:"force,omitempty"`
-	// CleanupPauseMs is how long cleanup waits after a forced promotion.
+	// CleanupPauseMs is how long cleanup waits after a forced promotion, or after that of an undeleted topic.
 	// 0 selects the topic's retention.ms, but at least an hour and at most a day. A negative value selects no pause.
 	CleanupPauseMs int64 `json:"cleanupPauseMs,omitempty"`
 	// TimeoutMs limits how long the broker works on the request. 0 selects 8 seconds.

@@ -245,7 +245,7 @@ func (b *recordBackup) chooseTopics(c *cluster, spec *Spec) error {
 }
 
 func errNoTopic(selector string) error {
-	return fmt.Errorf("the backup has no topic %q: a dry run without --topic lists the topics", selector)
+	return fmt.Errorf("the backup has no topic %q: seedlog storage restore --dry-run without --topic lists the topics", selector)
 }
 
 func (t *topic) attach(entry *catalog.Topic) {

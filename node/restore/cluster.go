@@ -64,6 +64,8 @@ type topic struct {
 	// the records of that entry.
 	backup    *catalog.Topic
 	undeleted bool
+	// offsetsUnknown is Selected.OffsetsUnknown.
+	offsetsUnknown bool
 }
 
 type partition struct {

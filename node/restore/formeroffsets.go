@@ -46,6 +46,7 @@ func (b *recordBackup) addFormerOffsets(t *task.T, s objstore.Store, c *cluster,
 	}
 	var unknown []string
 	for _, x := range pending {
+		x.offsetsUnknown = true
 		unknown = append(unknown, x.name)
 	}
 	if len(unknown) > 0 {

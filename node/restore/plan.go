@@ -140,7 +140,7 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	for _, r := range c.records() {
 		p.Metadata = append(p.Metadata, bucket.Record{Value: meta.AppendRecord(nil, r)})
 	}
-	p.Report = c.finishReport()
+	p.Report = c.finishReport(spec)
 	p.Report.From = spec.From
 	return p, nil
 }

@@ -56,6 +56,20 @@ type Report struct {
 	// Times lists the earlier states of the backup that Spec.AtMs can select.
 	Times       []int64       `json:"times,omitempty"`
 	Recoverable []Recoverable `json:"recoverable,omitempty"`
+	// Selected describes the topics of Spec.Topics.
+	Selected []Selected `json:"selectedTopics,omitempty"`
+}
+
+// Selected describes a topic as it was in the old cluster.
+type Selected struct {
+	Topic    string            `json:"topic"`
+	ID       string            `json:"topicId"`
+	Replicas int               `json:"replicationFactor"`
+	Settings map[string]string `json:"settings"`
+	// Deleted means that the topic comes from a [Recoverable] entry. OffsetsUnknown means that the backup has no cut
+	// from before the deletion.
+	Deleted        bool `json:"deleted,omitempty"`
+	OffsetsUnknown bool `json:"offsetsUnknown,omitempty"`
 }
 
 // Paused is a topic in which retention and the removal of tombstones wait for LengthMs after it is first served.
@@ -116,13 +130,16 @@ type Rewound struct {
 	To        int64  `json:"to"`
 }
 
-func (c *cluster) finishReport() Report {
+func (c *cluster) finishReport(spec *Spec) Report {
 	c.report.MetadataMs, c.report.Brokers = c.stamp.WrittenMs, c.brokers()
 	for _, t := range c.sorted() {
 		if t.name == meta.OffsetsTopic || t.name == meta.ShareStateTopic {
 			continue
 		}
 		c.noteChanges(t)
+		if len(spec.Topics) > 0 {
+			c.report.Selected = append(c.report.Selected, Selected{t.name, meta.UUIDString(t.id), t.factor, t.former, t.undeleted, t.offsetsUnknown})
+		}
 		if t.backup != nil {
 			c.report.BackedUp = append(c.report.BackedUp, t.name)
 		}

@@ -51,7 +51,7 @@ until --timeout, and then says what is in the way. It needs ALTER on the cluster
 				began := time.Now()
 				ctx, cancel := context.WithTimeout(ctx, timeout)
 				defer cancel()
-				if err := awaitBackup(ctx, cl); err != nil {
+				if err := AwaitBackup(ctx, cl); err != nil {
 					return err
 				}
 				if brokers, _ := kadm.NewClient(cl).ListBrokers(ctx); len(brokers) > 0 {
@@ -69,9 +69,9 @@ until --timeout, and then says what is in the way. It needs ALTER on the cluster
 	return c
 }
 
-// awaitBackup waits for all brokers. It no longer waits for one that leaves the cluster meanwhile, because the
-// others report only a backup of all partitions.
-func awaitBackup(ctx context.Context, cl *kgo.Client) error {
+// AwaitBackup demands a backup, and waits for all brokers. It no longer waits for one that leaves the cluster meanwhile,
+// because the others report only a backup of all partitions.
+func AwaitBackup(ctx context.Context, cl *kgo.Client) error {
 	progress := map[int32]*health.BackupProgress{}
 	for round, reason := 0, errors.New("the brokers have not finished it"); ; round++ {
 		metadata, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, cl)

@@ -1,4 +1,5 @@
-// Package inprocess runs a single node on the real disk and network inside the calling process, for benchmarks and tests.
+// Package inprocess runs a single node on the real disk and network inside the calling process, for benchmarks, tests
+// and `seedlog topic undelete`.
 package inprocess
 
 import (
@@ -21,8 +22,13 @@ func Run(dir string, fn func(addr string) error, change ...func(*node.Host)) err
 	if err != nil {
 		return err
 	}
+	return RunConfig(cfg, slog.New(slog.DiscardHandler), fn, change...)
+}
+
+// RunConfig is like Run, for a node with the given settings and log.
+func RunConfig(cfg *config.Config, log *slog.Logger, fn func(addr string) error, change ...func(*node.Host)) error {
 	rt := live.New(live.Options{})
-	host := livenode.Host(rt, slog.New(slog.DiscardHandler))
+	host := livenode.Host(rt, log)
 	host.Format = true
 	for _, f := range change {
 		f(&host)

@@ -139,7 +139,7 @@ func (f *produceFlags) run(c *cobra.Command, topic string) error {
 	ctx, stop := cli.StreamContext(c)
 	defer stop()
 	defer cli.ExitIfBlocked(ctx, c.OutOrStdout())()
-	if p.sender, err = newSender(ctx, &f.ClientFlags, topic, opts); err != nil {
+	if p.sender, err = newSender(ctx, &f.ClientFlags, topic, opts, c.ErrOrStderr()); err != nil {
 		return err
 	}
 	defer p.sender.close()

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strconv"
 	"sync"
+	"time"
 
 	"seedlog/cmd/seedlog/internal/cli"
 
@@ -30,10 +32,12 @@ type sender struct {
 	batched, single *kgo.Client
 	admin           *kadm.Client
 	limits          sync.Map // topic name to max.message.bytes
+	expiries        sync.Map // topic name to *expiry
+	warnings        io.Writer
 }
 
-func newSender(ctx context.Context, f *cli.ClientFlags, topic string, opts []kgo.Opt) (_ *sender, err error) {
-	s := new(sender)
+func newSender(ctx context.Context, f *cli.ClientFlags, topic string, opts []kgo.Opt, warnings io.Writer) (_ *sender, err error) {
+	s := &sender{warnings: warnings}
 	batchBytes := func(topic string) int32 {
 		if limit, ok := s.limits.Load(topic); ok {
 			return int32(min(limit.(int), batchMaxBytes))
@@ -74,6 +78,7 @@ func (s *sender) limit(ctx context.Context, topic string) int {
 	}
 	limit := batchMaxBytes
 	for _, resource := range described {
+		s.expiries.Store(topic, newExpiry(resource.Configs))
 		for _, c := range resource.Configs {
 			if n, err := strconv.Atoi(c.MaybeValue()); err == nil && (c.Key == "max.message.bytes" || c.Key == "message.max.bytes") {
 				limit = n
@@ -92,6 +97,11 @@ func (s *sender) send(ctx context.Context, r *kgo.Record, done func(*kgo.Record,
 		size += len(h.Key) + len(h.Value) + headerOverhead
 	}
 	limit := s.limit(ctx, r.Topic)
+	if !r.Timestamp.IsZero() {
+		if e, known := s.expiries.Load(r.Topic); known {
+			e.(*expiry).check(r, time.Now(), s.warnings)
+		}
+	}
 	if size+recordOverhead <= min(limit, batchMaxBytes) {
 		s.batched.Produce(ctx, r, done)
 		return

@@ -29,7 +29,7 @@ import (
 type flags struct {
 	settings  nodeflags.Flags
 	formatter datadir.Formatter
-	source    sourceFlags
+	source    SourceFlags
 	// choices holds the flags that are fields of restore.Spec.
 	choices       restore.Spec
 	at, output    string
@@ -70,7 +70,7 @@ fails until you accept the loss.`,
 	}
 	f.settings.Register(c)
 	f.formatter.RegisterVotersAndUsers(c)
-	f.source.register(c)
+	f.source.Register(c)
 	cleanup.RegisterFlag(c, &f.choices.CleanupPauseMs)
 	fs := c.Flags()
 	fs.StringVar(&f.choices.From, "from", "", "the ID of the old cluster")
@@ -160,7 +160,7 @@ func (f *flags) run(c *cobra.Command) error {
 	if objects == nil && (f.formatter.ClusterID != "" || spec.Source == nil) {
 		return errors.New("the node's settings name no object store: set " + stores.Settings + ", on a controller with --set")
 	}
-	do, progress := restore.Preview, restoreProgress{what: "verifying", quiet: f.quiet}
+	do, progress := restore.Preview, Progress{What: "verifying", Quiet: f.quiet}
 	spec.DryRun = f.dryRun
 	if f.formatter.ClusterID != "" {
 		if err := f.prepareNode(host, &spec); err != nil {
@@ -169,15 +169,15 @@ func (f *flags) run(c *cobra.Command) error {
 		spec.Format.UnixMilli, do = rt.UnixMilli(), restore.Run
 	}
 	if !f.dryRun {
-		progress.what = "restoring"
+		progress.What = "restoring"
 	}
-	spec.Progress = progress.update
+	spec.Progress = progress.Update
 	spec.Waiting = func(cause error, left time.Duration) {
 		log.Warn("waiting for the object store", "error", cause, "retrying_for", left.Round(time.Second))
 	}
 	var report *restore.Report
 	live.Main(rt, func(t *task.T) { report, err = do(t, spec) })
-	progress.end()
+	progress.End()
 	if err != nil {
 		return err
 	}

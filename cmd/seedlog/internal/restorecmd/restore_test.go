@@ -53,7 +53,7 @@ func TestTheSourceHasItsOwnCredentials(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for flags, want := range map[sourceFlags]string{
+	for flags, want := range map[SourceFlags]string{
 		{prefix: "/live/"}:                    "new/live as writer",
 		{prefix: "live", profile: "reader"}:   "new/live as reader",
 		{file: "plain"}:                       "old/live as ",
@@ -61,7 +61,7 @@ func TestTheSourceHasItsOwnCredentials(t *testing.T) {
 		{file: "profile", profile: "auditor"}: "old/live as auditor",
 		{file: "misspelt"}:                    "--source-config: misspelt has the unknown setting remote.storage.s3.profil",
 	} {
-		s, err := flags.settings(config.ObjectStore{Bucket: "new", Prefix: "spare", Profile: "writer"})
+		s, err := flags.Settings(config.ObjectStore{Bucket: "new", Prefix: "spare", Profile: "writer"})
 		got := s.Bucket + "/" + s.Prefix + " as " + s.Profile
 		if err != nil {
 			got = err.Error()
@@ -116,10 +116,10 @@ Nothing was changed.
 }
 
 func TestRestoreProgressNeverGoesBackWithinAStage(t *testing.T) {
-	p := restoreProgress{quiet: true}
-	defer p.end()
+	p := Progress{Quiet: true}
+	defer p.End()
 	for _, u := range [][2]int64{{0, 0}, {100, 100}, {30, 200}, {20, 200}} {
-		p.update(u[0], u[1])
+		p.Update(u[0], u[1])
 	}
 	if s := p.bar.State(); s.CurrentNum != 30 || s.Max != 200 {
 		t.Errorf("the bar shows %d of %d, want 30 of 200", s.CurrentNum, s.Max)

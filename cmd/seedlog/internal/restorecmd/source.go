@@ -13,10 +13,11 @@ import (
 	"seedlog/node/config"
 )
 
-// sourceFlags name an object store that a restore only reads, so that the old cluster can keep running.
-type sourceFlags struct{ file, prefix, dir, profile string }
+// SourceFlags name an object store that a restore only reads, so that the old cluster can keep running.
+type SourceFlags struct{ file, prefix, dir, profile string }
 
-func (f *sourceFlags) register(c *cobra.Command) {
+// Register adds the flags to a command.
+func (f *SourceFlags) Register(c *cobra.Command) {
 	fs := c.Flags()
 	fs.StringVar(&f.file, "source-config", "", "read from the object store that this properties file names")
 	fs.StringVar(&f.prefix, "source-prefix", "", "read from this prefix of the bucket")
@@ -28,12 +29,15 @@ func (f *sourceFlags) register(c *cobra.Command) {
 }
 
 // named reports whether the flags name a source.
-func (f *sourceFlags) named() bool { return f.file+f.prefix+f.dir != "" }
+func (f *SourceFlags) named() bool { return f.file+f.prefix+f.dir != "" }
+
+// Inherits reports whether Settings uses its argument.
+func (f *SourceFlags) Inherits() bool { return f.file+f.dir == "" }
 
 // open returns the source, which must be separate from the new cluster's store. The returned function closes the
 // source's connections.
-func (f *sourceFlags) open(destination config.ObjectStore) (objstore.Store, func(), error) {
-	source, err := f.settings(destination)
+func (f *SourceFlags) open(destination config.ObjectStore) (objstore.Store, func(), error) {
+	source, err := f.Settings(destination)
 	if err == nil {
 		err = stores.CheckSeparate(source, destination)
 	}
@@ -47,8 +51,8 @@ func (f *sourceFlags) open(destination config.ObjectStore) (objstore.Store, func
 	return store, release, nil
 }
 
-// settings returns the source's settings. A source from a properties file inherits nothing from the destination.
-func (f *sourceFlags) settings(destination config.ObjectStore) (source config.ObjectStore, err error) {
+// Settings returns the source's settings. A source from a properties file inherits nothing from the destination.
+func (f *SourceFlags) Settings(destination config.ObjectStore) (source config.ObjectStore, err error) {
 	if f.dir != "" {
 		return config.ObjectStore{Dir: f.dir}, nil
 	}
@@ -81,9 +85,7 @@ func readStoreSettings(path string) (none config.ObjectStore, err error) {
 		return none, err
 	}
 	props := maps.Clone(file.Values)
-	maps.DeleteFunc(props, func(name, _ string) bool {
-		return !strings.HasPrefix(name, "remote.storage.") && !strings.HasPrefix(name, "config.providers") || strings.HasPrefix(name, "remote.storage.backup.")
-	})
+	maps.DeleteFunc(props, func(name, _ string) bool { return !NamesStore(name) && !strings.HasPrefix(name, "config.providers") })
 	if props, err = cli.ResolveProviders(props); err != nil {
 		return none, err
 	}
@@ -97,4 +99,9 @@ func readStoreSettings(path string) (none config.ObjectStore, err error) {
 		return none, fmt.Errorf("%s sets neither a bucket nor a directory: it needs %s", path, stores.Settings)
 	}
 	return cfg.ObjectStore(), nil
+}
+
+// NamesStore reports whether a broker setting says where the object store is, or how to reach it.
+func NamesStore(setting string) bool {
+	return strings.HasPrefix(setting, "remote.storage.") && !strings.HasPrefix(setting, "remote.storage.backup.")
 }

@@ -87,6 +87,13 @@ func StateOf(image *meta.Image, topic string) mirror.State {
 	return mirror.State(state)
 }
 
+// Undeleting reports whether a deleted topic is being copied back. Clients cannot find it until its promotion, because a
+// running consumer would otherwise reset its position before its group's offsets have arrived.
+func Undeleting(image *meta.Image, topic string) bool {
+	source, _ := image.Config(meta.TopicResource, topic).Get(SourceSetting)
+	return source == config.BackupSource && StateOf(image, topic).ReadOnly()
+}
+
 // Of returns the Link of the named topic if that topic is a mirror, even one that has been promoted. Otherwise
 // it returns nil.
 func Of(image *meta.Image, topic string) *Link {

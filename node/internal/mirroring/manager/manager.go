@@ -94,11 +94,22 @@ func New(env Env) *Manager {
 func (m *Manager) Start(g *task.Group) {
 	g.Go("mirror promotions", m.finisher.run)
 	for _, s := range m.sources {
-		g.Go("mirror records "+s.Name, s.puller.Run)
-		g.Go("mirror leaders "+s.Name, s.puller.WatchLeaders)
-		g.Go("mirror topics "+s.Name, s.topics.run)
-		g.Go("mirror offsets "+s.Name, s.offsets.run)
+		g.Go("mirror topics "+s.Name, s.run)
 	}
+}
+
+// run sleeps until the source has an address, which config.BackupSource usually lacks.
+func (s *sourceTasks) run(t *task.T) {
+	for seen := s.topics.wake.Generation(); !s.HasServers(); seen = s.topics.wake.Generation() {
+		if s.topics.wake.Wait(t, seen, clock.Never) == task.Stopping {
+			return
+		}
+	}
+
+	t.Go("mirror records "+s.Name, s.puller.Run)
+	t.Go("mirror leaders "+s.Name, s.puller.WatchLeaders)
+	t.Go("mirror offsets "+s.Name, s.offsets.run)
+	s.topics.run(t)
 }
 
 // Close fails all requests to sources and to other brokers.
@@ -127,6 +138,8 @@ func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) {
 	})
 	for _, r := range d.Configs {
 		if r.Type == meta.BrokerResource { // mirror patterns are stored in a broker setting, so they may have changed
+			servers, _ := d.To.Config(meta.BrokerResource, "").Get(config.BackupSourceServers)
+			m.source(config.BackupSource).Redirect(config.SplitList(servers))
 			m.findUndefined(d.To)
 			for _, s := range m.sources {
 				s.topics.wake.Raise()

@@ -46,8 +46,7 @@ func (p *promoter) check(t *task.T, links []*link.Link, until clock.Instant) map
 }
 
 // try moves the mirrors that would lose nothing to the state Promoting. It returns what each other one waits for.
-// refuseSkips is mirror.Request.RefuseSkips.
-func (p *promoter) try(t *task.T, links []*link.Link, refuseSkips bool, until clock.Instant) map[string]*mirror.Topic {
+func (p *promoter) try(t *task.T, links []*link.Link, req *mirror.Request, until clock.Instant) map[string]*mirror.Topic {
 	if len(links) == 0 {
 		return nil
 	}
@@ -60,7 +59,7 @@ func (p *promoter) try(t *task.T, links []*link.Link, refuseSkips bool, until cl
 		quiet = filter(a.mirrors, func(l *link.Link) bool { return p.isQuiet(l, a.bounds[l.Name], began) })
 		a.copyOffsets(t, filter(a.mirrors, func(l *link.Link) bool { return !slices.Contains(quiet, l) }), true)
 		a.copyOffsets(t, quiet, false)
-		if refuseSkips {
+		if req.RefuseSkips {
 			a.refuseSkips()
 		}
 	}
@@ -75,6 +74,7 @@ func (p *promoter) try(t *task.T, links []*link.Link, refuseSkips bool, until cl
 	var changes []link.Change
 	for _, l := range a.mirrors {
 		c := l.Change(link.Promote)
+		c.PauseMs = req.CleanupPauseMs
 		for _, b := range a.bounds[l.Name] {
 			c.LogStarts = append(c.LogStarts, b.Start)
 		}

@@ -164,7 +164,9 @@ func (m *Manager) problems() []mirror.Problem {
 func (m *Manager) Stats() mirror.Stats {
 	stats := mirror.Stats{Problems: m.problems(), CopiedBytes: map[string]int64{}, NowMs: m.RT.UnixMilli()}
 	for _, s := range m.sources {
-		stats.CopiedBytes[s.Name] = s.puller.Bytes()
+		if s.HasServers() {
+			stats.CopiedBytes[s.Name] = s.puller.Bytes()
+		}
 	}
 	for _, l := range *m.links.Load() {
 		if l.State.ReadOnly() {

@@ -211,7 +211,7 @@ func (c *call) promote(t *task.T) {
 		if c.Action == mirror.Check {
 			return s.promoter.check(t, mirroring(links, s.Name), until)
 		}
-		return s.promoter.try(t, mirroring(links, s.Name), c.RefuseSkips, until)
+		return s.promoter.try(t, mirroring(links, s.Name), &c.Request, until)
 	}
 	for _, results := range source.InParallel(t, c.sources, try) {
 		maps.Copy(c.checked, results)

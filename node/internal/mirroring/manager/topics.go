@@ -63,7 +63,7 @@ func (f *topicFollower) run(t *task.T) {
 	for !t.Stopping() {
 		seen := f.wake.Generation()
 		var problems []mirror.Problem
-		if err := f.source.Credentials.Err(); err != nil {
+		if err := f.source.CredentialsErr(); err != nil {
 			p := f.problem("certificates", "", err.Error())
 			p.Notice = errors.Is(err, config.ErrSourceUndefined) && len(mirroring(*f.links.Load(), f.source.Name)) == 0
 			problems = append(problems, p)

@@ -55,7 +55,7 @@ type Cluster struct {
 	adopted  int
 }
 
-// New returns a client that connects on demand.
+// New returns a client that connects on demand. credentials may be nil.
 func New(rt task.Runtime, network net.Network, random *rand.Rand, cfg config.MirrorSource, credentials Credentials) *Cluster {
 	c := &Cluster{
 		MirrorSource: cfg, Credentials: credentials, random: random, known: cfg.Bootstrap, idle: map[string][]*peer.Client{}, avoid: map[string]clock.Instant{},
@@ -63,6 +63,22 @@ func New(rt task.Runtime, network net.Network, random *rand.Rand, cfg config.Mir
 	}
 	c.mu.Init(rt, "source.Cluster")
 	return c
+}
+
+// Redirect replaces the bootstrap servers.
+func (c *Cluster) Redirect(servers []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.Bootstrap, c.known = servers, servers
+}
+
+// HasServers reports whether there are bootstrap servers.
+func (c *Cluster) HasServers() bool { return len(c.servers()) > 0 }
+
+func (c *Cluster) servers() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.Bootstrap)
 }
 
 // Dial returns a connection for the caller's own use, until the caller passes it to HangUp.
@@ -86,9 +102,20 @@ func (c *Cluster) HangUp(client *peer.Client) {
 	c.open = slices.DeleteFunc(c.open, func(o *peer.Client) bool { return o == client })
 }
 
+// CredentialsErr returns the result of Credentials.Err, or nil without credentials.
+func (c *Cluster) CredentialsErr() error {
+	if c.Credentials == nil {
+		return nil
+	}
+	return c.Credentials.Err()
+}
+
 // Denied must be called when the source has refused access. If the credentials have changed, it makes all connections
 // outdated, because they keep their principal. A change alone does not, as the source may not accept it yet.
 func (c *Cluster) Denied() {
+	if c.Credentials == nil {
+		return
+	}
 	changes := c.Credentials.Changes()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -171,7 +198,7 @@ func (c *Cluster) putIdle(addr string, client *peer.Client, err error, now clock
 func (c *Cluster) candidates(now clock.Instant) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	first := c.random.IntN(len(c.known))
+	first := c.random.IntN(max(len(c.known), 1))
 	list := slices.Concat(c.known[first:], c.known[:first])
 	slices.SortStableFunc(list, func(a, b string) int { return cmp.Compare(max(c.avoid[a], now), max(c.avoid[b], now)) })
 	return list
@@ -179,7 +206,7 @@ func (c *Cluster) candidates(now clock.Instant) []string {
 
 // learn remembers the brokers of a view, and closes the unused connections to former brokers.
 func (c *Cluster) learn(v *plan.View) {
-	known := slices.Clone(c.Bootstrap)
+	known := c.servers()
 	for _, id := range slices.Sorted(maps.Keys(v.Brokers)) {
 		known = append(known, v.Brokers[id])
 	}

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -27,7 +28,7 @@ func (c *Cluster) Metadata(t *task.T, topics []string, until clock.Instant) (_ *
 			break
 		}
 	}
-	return nil, failure
+	return nil, cmp.Or(failure, plan.Failf(mirror.Unreachable, "the source has no address: run seedlog topic undelete again"))
 }
 
 // metadataFrom asks the broker at addr for metadata. It uses at most half of the remaining time, so that the

@@ -11,6 +11,7 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/contract"
 	"seedlog/clock"
+	"seedlog/node/config"
 	"seedlog/node/health"
 	"seedlog/node/mirror"
 	"seedlog/scenarios/client"
@@ -71,13 +72,22 @@ func (k *clicks) failOver(c *session) {
 		k.retention /= 2
 		create.Configs["retention.ms"] = fmt.Sprint(k.retention.Milliseconds())
 	}
+	undeletes := k.s.source.SASL == nil && c.Rand.IntN(4) == 0 // the source stands in for the node of `seedlog topic undelete`
+	if undeletes {
+		create.Source = config.BackupSource
+	}
 	for c.topic(clicksTopic) == nil && c.sleep(100*time.Millisecond, 500*time.Millisecond) {
+		if undeletes {
+			c.set(kmsg.ConfigResourceTypeBroker, "", config.BackupSourceServers, c.at(k.s.source).anyServer().Addr())
+		}
 		c.manage(c.anyServer(), create)
 	}
 	if !c.sleep(3*time.Second, 8*time.Second) {
 		return
 	}
-	if c.Rand.IntN(3) == 0 {
+	if undeletes {
+		k.checkHidden(c)
+	} else if c.Rand.IntN(3) == 0 {
 		k.moveEarly(c)
 	}
 	began, promote := c.t.Now(), mirror.Request{Action: mirror.Promote, Topics: []string{clicksTopic}, Force: true}
@@ -102,6 +112,18 @@ func (k *clicks) failOver(c *session) {
 	}
 	k.watch(c, began.Add(pause-2*libclient.ClockSkew))
 	k.endPause(c, promote.CleanupPauseMs != 0)
+}
+
+// checkHidden checks that clients cannot find a topic that is being undeleted, by its name, by its ID or in a listing.
+func (k *clicks) checkHidden(c *session) {
+	c.site.World.Probe("mirror-undeletes")
+	for _, asked := range [][]kmsg.MetadataRequestTopic{{{Topic: new(clicksTopic)}}, {{TopicID: c.topic(clicksTopic).ID}}, nil} {
+		resp, _ := c.call(c.anyServer(), &kmsg.MetadataRequest{Version: 12, Topics: asked}).(*kmsg.MetadataResponse)
+		shown := func(t kmsg.MetadataResponseTopic) bool { return t.ErrorCode == 0 && *t.Topic == clicksTopic }
+		if resp != nil && slices.ContainsFunc(resp.Topics, shown) {
+			c.Rec.Failf(checker.CopiedOffsetsSafe, clicksTopic, "clients find the topic before it is complete, and may reset their positions")
+		}
+	}
 }
 
 // moveEarly lets the group commit on the standby and stop, some time before the promotion.

@@ -1,0 +1,267 @@
+package undelete
+
+// This file chooses what to take from the backup, and restores it.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"seedlog/clock/live"
+	"seedlog/clock/task"
+	"seedlog/cmd/internal/adapter/livenode"
+	"seedlog/cmd/internal/adapter/stores"
+	"seedlog/cmd/internal/backoff"
+	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/cluster"
+	"seedlog/cmd/seedlog/internal/datadir"
+	"seedlog/cmd/seedlog/internal/restorecmd"
+	"seedlog/disk/objstore"
+	"seedlog/node/config"
+	"seedlog/node/mirror"
+	"seedlog/node/quorum"
+	"seedlog/node/restore"
+)
+
+const (
+	// noticeMax is how long the backup may take to record a deletion.
+	noticeMax  = 5 * time.Minute
+	noticePoll = 2 * time.Second
+)
+
+// plan says what comes back, and how far that is.
+type plan struct {
+	Selectors selectors
+	Report    *restore.Report
+	// Restored means that the work folder has a complete node, and Promoted that the cluster has all records.
+	Restored, Promoted bool
+}
+
+// serves reports whether the plan has the versions that the user has chosen, if any.
+func (p *plan) serves(wanted selectors) bool {
+	return maps.EqualFunc(wanted, p.Selectors, func(w, chosen string) bool { return w == chosen || !strings.Contains(w, "@") })
+}
+
+// continues reports whether an earlier run has made the same choice, and was interrupted before the promotion ended.
+func (p *plan) continues(earlier *plan) bool {
+	sameID := func(a, b restore.Selected) bool { return a.ID == b.ID }
+	if earlier == nil || earlier.Promoted {
+		return false
+	}
+	return maps.Equal(p.Selectors, earlier.Selectors) && slices.EqualFunc(p.Report.Selected, earlier.Report.Selected, sameID)
+}
+
+// restore makes a plan, and fills the work folder unless this is a dry run. saved is the plan of an earlier run, or nil.
+func (j *job) restore(ctx context.Context, saved *plan) (*plan, error) {
+	source, release, err := j.openBackup(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+
+	p, err := j.choose(ctx, source)
+	if err != nil || j.dryRun {
+		return p, err
+	}
+	if !p.continues(saved) {
+		if err := j.work.reset(p); err != nil {
+			return nil, err
+		}
+	} else if saved.Restored {
+		return saved, j.checkLosses(saved)
+	}
+
+	report, err := j.download(ctx, source, p)
+	if errors.Is(err, quorum.ErrFormatted) { // an earlier run has finished its restore, but has not saved the report
+		if err = j.work.reset(p); err == nil {
+			report, err = j.download(ctx, source, p)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+
+	// Refused losses are not saved, so that the next run reads the objects again.
+	p.Report, p.Restored = report, true
+	if err := j.checkLosses(p); err != nil {
+		return nil, err
+	}
+	return p, j.work.save(p)
+}
+
+func (j *job) openBackup(ctx context.Context) (_ objstore.Store, release func(), err error) {
+	var settings config.ObjectStore
+	if j.source.Inherits() {
+		if settings, err = j.cluster.objectStore(ctx); err != nil {
+			return nil, nil, fmt.Errorf("cannot tell where the backup is, so pass --source-config or --source-dir: %w", err)
+		}
+	}
+	if settings, err = j.source.Settings(settings); err != nil {
+		return nil, nil, err
+	}
+
+	store, release, err := stores.OpenSource(settings)
+	if err != nil {
+		return nil, nil, fmt.Errorf("cannot open the backup, which --source-config or --source-dir can name: %w", err)
+	}
+	return store, release, nil
+}
+
+// choose finds each topic's entry in the backup, and checks that the topics can come back.
+func (j *job) choose(ctx context.Context, source objstore.Store) (*plan, error) {
+	report, err := j.awaitDeletions(ctx, source)
+	if err != nil {
+		return nil, err
+	}
+
+	p := &plan{Selectors: maps.Clone(j.wanted)}
+	for name, selector := range j.wanted {
+		if selector != name {
+			continue
+		}
+		if p.Selectors[name], err = soleVersion(name, report.Recoverable, j.isUnnoticed(report, name)); err != nil {
+			return nil, err
+		}
+	}
+	if p.Report, err = j.preview(ctx, source, p.Selectors); err != nil {
+		return nil, err
+	}
+
+	for _, t := range p.Report.Selected {
+		if mirror.State(t.Settings[stateSetting]).ReadOnly() {
+			return nil, fmt.Errorf("%s was a mirror when it was deleted: create the mirror again, or choose an earlier version", p.Selectors[t.Topic])
+		}
+	}
+	return p, errors.Join(j.checkCopies(p), j.checkLosses(p))
+}
+
+// awaitDeletions returns a report from a backup that knows of the topics' deletion. An older one would restore them with
+// their retention, and could have only an earlier topic of the same name as recoverable. A dry run does not wait.
+func (j *job) awaitDeletions(ctx context.Context, source objstore.Store) (*restore.Report, error) {
+	for began, first := time.Now(), true; ; first = false {
+		report, err := j.preview(ctx, source, j.wanted)
+		if err != nil || j.dryRun || !slices.ContainsFunc(j.wanted.names(), func(name string) bool { return j.isUnnoticed(report, name) }) {
+			return report, err
+		}
+
+		switch {
+		case time.Since(began) > noticeMax:
+			return nil, errors.New("the backup has not recorded the deletion: see seedlog cluster health")
+		case first:
+			fmt.Fprintln(j.notes, "Waiting for the backup to record the deletion.")
+			demand, cancel := context.WithTimeout(ctx, time.Minute)
+			_ = cluster.AwaitBackup(demand, j.cluster.client) // an incomplete or periodic backup does too
+			cancel()
+		case !backoff.Sleep(ctx, noticePoll):
+			return nil, cli.ErrInterrupted
+		}
+	}
+}
+
+// isUnnoticed reports whether the backup still takes a deleted topic for an existing one.
+func (j *job) isUnnoticed(r *restore.Report, name string) bool {
+	exists := slices.ContainsFunc(r.Selected, func(t restore.Selected) bool { return t.Topic == name && !t.Deleted })
+	return exists && j.stages[name].kind == absent && slices.Contains(r.BackedUp, name)
+}
+
+// soleVersion returns the selector of the deleted topic of that name. It passes over empty ones, such as those that
+// clients have created since, but does not guess between several with records.
+func soleVersion(name string, all []restore.Recoverable, unnoticed bool) (string, error) {
+	deleted := slices.DeleteFunc(slices.Clone(all), func(x restore.Recoverable) bool { return !strings.HasPrefix(x.Name, name+"@") || x.LostMs != 0 })
+	filled := slices.DeleteFunc(slices.Clone(deleted), func(x restore.Recoverable) bool { return x.Bytes == 0 })
+
+	switch {
+	case unnoticed && len(filled) == 0:
+		return name, nil
+	case unnoticed:
+		return "", fmt.Errorf("the backup has not recorded the last deletion of %s yet: run seedlog cluster backup, and try again", name)
+	case len(deleted) == 0:
+		return "", fmt.Errorf("the backup has no deleted topic %s: it was not backed up, or %s has passed", name, config.BackupKeep)
+	case len(filled) == 0:
+		return deleted[len(deleted)-1].Name, nil
+	case len(filled) == 1:
+		return filled[0].Name, nil
+	}
+
+	var list strings.Builder
+	for _, x := range filled {
+		fmt.Fprintf(&list, "\n  %s has %s, and was deleted at %s", x.Name, cli.FormatBytes(x.Bytes), formatTime(x.DeletedMs))
+	}
+	return "", fmt.Errorf("%s was deleted several times, so name one of these:%s", name, &list)
+}
+
+// checkLosses fails if objects are missing or damaged, unless the user accepts that.
+func (j *job) checkLosses(p *plan) error {
+	losses := p.Report.Losses()
+	if len(losses) == 0 || j.acceptLosses {
+		return nil
+	}
+	return fmt.Errorf("the backup is incomplete; to bring back the rest, add --accept-losses:\n%s", strings.Join(losses, "\n"))
+}
+
+func (j *job) preview(ctx context.Context, source objstore.Store, topics selectors) (*restore.Report, error) {
+	report, err := j.runRestore(ctx, restore.Preview, restore.Spec{Source: source}, topics)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("reading the backup: %w", err)
+	case report.From != j.cluster.id:
+		return nil, fmt.Errorf("the backup belongs to cluster %q, and the brokers to %q", report.From, j.cluster.id)
+	}
+	return report, nil
+}
+
+// download restores the plan's topics into the work folder. It continues an interrupted restore.
+func (j *job) download(ctx context.Context, source objstore.Store, p *plan) (*restore.Report, error) {
+	cfg, err := j.work.config(j.listen)
+	if err != nil {
+		return nil, err
+	}
+	objects, release, err := stores.Open(cfg)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+
+	progress := &restorecmd.Progress{What: "restoring", Quiet: j.quiet}
+	defer progress.End()
+	return j.runRestore(ctx, restore.Run, restore.Spec{Source: source, Objects: objects, Progress: progress.Update}, p.Selectors)
+}
+
+// runRestore completes the spec for the spare node, and calls restore.Preview or restore.Run.
+func (j *job) runRestore(
+	ctx context.Context, do func(*task.T, restore.Spec) (*restore.Report, error), spec restore.Spec, topics selectors,
+) (report *restore.Report, err error) {
+	rt := live.New(live.Options{})
+	host := livenode.Host(rt, slog.New(slog.DiscardHandler))
+	if spec.Config, err = j.work.config(j.listen); err != nil {
+		return nil, err
+	}
+	// The cluster ID is the same in every run, so that a mirror continues from a folder that was restored again.
+	if spec.Format, err = (&datadir.Formatter{ClusterID: spareClusterID}).Spec(host, spec.Config); err != nil {
+		return nil, err
+	}
+
+	spec.Format.UnixMilli = rt.UnixMilli()
+	spec.Disk, spec.Rand = host.Disk, host.Rand("restore")
+	spec.Topics = slices.Sorted(maps.Values(topics))
+	spec.Brokers = []int32{spec.Config.NodeID}
+	spec.Waiting = func(cause error, left time.Duration) {
+		fmt.Fprintf(j.notes, "Waiting for the object store for another %v: %v\n", left.Round(time.Second), cause)
+	}
+
+	live.Main(rt, func(t *task.T) {
+		g := t.Group().Sub("restore")
+		g.Go("restore", func(t *task.T) { report, err = do(t, spec) })
+		defer context.AfterFunc(ctx, g.Stop)()
+		g.Wait(t)
+	})
+	if ctx.Err() != nil {
+		return nil, cli.ErrInterrupted
+	}
+	return report, err
+}

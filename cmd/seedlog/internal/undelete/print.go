@@ -1,0 +1,122 @@
+package undelete
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"seedlog/cmd/internal/registry/store"
+	"seedlog/cmd/seedlog/internal/cleanup"
+	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/node/health"
+	"seedlog/node/restore"
+)
+
+// result is the output with --format json.
+type result struct {
+	DryRun     bool                `json:"dryRun"`
+	Topics     []undeleted         `json:"topics"`
+	Partitions []restore.Partition `json:"partitions"`
+	Groups     int                 `json:"groups"`
+	Offsets    int                 `json:"offsets"`
+	Warnings   []string            `json:"warnings"`
+}
+
+type undeleted struct {
+	Topic string `json:"topic"`
+	// Version is NAME@N, or the name if the backup has not recorded the deletion yet.
+	Version  string            `json:"version"`
+	Replicas int               `json:"replicationFactor"`
+	Settings map[string]string `json:"settings"`
+}
+
+func formatTime(ms int64) string {
+	if ms < 0 {
+		return "-"
+	}
+	return time.UnixMilli(ms).UTC().Format(time.RFC3339)
+}
+
+func (j *job) print(c *cobra.Command, p *plan) error {
+	r := result{DryRun: j.dryRun, Partitions: p.Report.Partitions, Groups: p.Report.Groups, Offsets: p.Report.Offsets, Warnings: warnings(p.Report)}
+	for _, t := range p.Report.Selected {
+		if j.replicas > 0 {
+			t.Replicas = int(j.replicas)
+		}
+		r.Topics = append(r.Topics, undeleted{t.Topic, p.Selectors[t.Topic], t.Replicas, ownSettings(t)})
+	}
+
+	conclusion := "Nothing was changed."
+	if !j.dryRun {
+		conclusion = fmt.Sprintf("Undeleted %s.", strings.Join(j.wanted.names(), ", "))
+		conclusion += j.describePause(c, &r)
+	}
+	return j.Print(c, r, "%s%s\n", r.text(), conclusion)
+}
+
+// describePause returns a sentence on the pause of cleanup, or adds a warning if a topic unexpectedly has none.
+func (j *job) describePause(c *cobra.Command, r *result) string {
+	paused, err := cleanup.Paused(c.Context(), j.cluster.client)
+	if err != nil || j.pauseMs < 0 {
+		return ""
+	}
+
+	var length time.Duration
+	for _, name := range j.wanted.names() {
+		i := slices.IndexFunc(paused, func(t health.PausedTopic) bool { return t.Topic == name })
+		if i < 0 {
+			r.Warnings = append(r.Warnings, fmt.Sprintf("The cleanup of %s is not paused, so its retention applies at once.", name))
+			return ""
+		}
+		length = time.Duration(paused[i].LengthMs) * time.Millisecond
+	}
+	return fmt.Sprintf(" Retention applies again in %v; see seedlog cluster cleanup status.", length)
+}
+
+// warnings returns what the user must know of a restore. Its other warnings concern only the spare node.
+func warnings(r *restore.Report) []string {
+	list := append([]string{}, r.Losses()...)
+	for _, g := range r.Gone {
+		list = append(list, fmt.Sprintf("Group %q cannot read offsets %d to %d of %s-%d, which are gone.", g.Group, g.Start, g.End-1, g.Topic, g.Partition))
+	}
+	for _, o := range r.Rewound {
+		list = append(list, fmt.Sprintf("Group %q goes back from offset %d to the end of %s-%d, %d.", o.Group, o.From, o.Topic, o.Partition, o.To))
+	}
+	for _, t := range r.Selected {
+		if t.OffsetsUnknown {
+			list = append(list, fmt.Sprintf("The backup has no group offsets for %s, so its groups follow auto.offset.reset.", t.Topic))
+		}
+		if t.Topic == store.DefaultTopic {
+			list = append(list, "The backup may lack the newest schemas. Run seedlog registry skip-ids before a client registers one.")
+		}
+	}
+	return list
+}
+
+func (r result) text() string {
+	var text strings.Builder
+	w := tabwriter.NewWriter(&text, 0, 8, 2, ' ', 0)
+	fmt.Fprintln(w, "TOPIC\tPARTITION\tSTART\tEND\tBYTES\tNEWEST RECORD")
+	for _, p := range r.Partitions {
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s\n", p.Topic, p.Partition, p.Start, p.End, p.Bytes, formatTime(p.NewestMs))
+	}
+	_ = w.Flush() // a strings.Builder does not fail
+
+	text.WriteString("\n")
+	for _, t := range r.Topics {
+		fmt.Fprintf(&text, "%s: replication factor %d", t.Version, t.Replicas)
+		for _, name := range cli.SortedKeys(t.Settings) {
+			fmt.Fprintf(&text, ", %s=%s", name, cli.Cell(t.Settings[name]))
+		}
+		text.WriteString("\n")
+	}
+	fmt.Fprintf(&text, "Groups: %d, with %d offsets\n", r.Groups, r.Offsets)
+	for _, warning := range r.Warnings {
+		fmt.Fprintln(&text, "Warning:", warning)
+	}
+	return text.String()
+}

@@ -1,0 +1,229 @@
+// Package undelete holds the command `seedlog topic undelete`, which brings deleted topics back into a running cluster.
+//
+//	backup --restore--> spare node in this process --mirror--> hidden topic --promote--> the topic's own settings
+//
+// The spare node lives in a work folder. That folder and the topic's mirror settings record how far a run has come, so
+// the next run continues there.
+package undelete
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/seedlog/internal/cleanup"
+	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/mirrors"
+	"seedlog/cmd/seedlog/internal/restorecmd"
+)
+
+type flags struct {
+	cli.ClientFlags
+	source                      restorecmd.SourceFlags
+	topic, listen, workDir      string
+	replicas                    int16
+	pauseMs                     int64
+	dryRun, acceptLosses, quiet bool
+}
+
+// Command returns `seedlog topic undelete`.
+func Command() *cobra.Command {
+	var f flags
+	c := &cobra.Command{
+		Use:   "undelete TOPIC...",
+		Short: "Bring deleted topics back from the backup",
+		Long: `Bring deleted topics back from the backup, with their settings, records, offsets and groups' positions.
+
+The command restores the topics into a work folder on this machine, and the brokers mirror them from there.
+Clients may keep running: they find a topic only when it is complete. Only share groups must be stopped.
+A topic that exists is never changed. If the command is interrupted, run it again, and it continues.
+
+It reads the object store that the brokers' settings name, with this machine's credentials, unless a --source
+flag names another way to it. If a name was deleted several times, choose one as NAME@N from the error's list.
+
+The brokers must reach this machine at --listen. That listener has no TLS and no login, so keep others away from it.`,
+		Example: "  seedlog topic undelete orders --dry-run\n  seedlog topic undelete orders\n" +
+			"  seedlog topic undelete orders@2 --source-config server.properties --listen 10.0.0.7:19092",
+		RunE: func(c *cobra.Command, args []string) error {
+			wanted, err := f.parse(args)
+			if err != nil {
+				return err
+			}
+			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error { return f.run(ctx, c, cl, wanted) }, mirrors.ClientOption())
+		},
+	}
+	f.Register(c)
+	f.source.Register(c)
+	cli.TopicFlag(c, &f.topic)
+	cleanup.RegisterFlag(c, &f.pauseMs)
+	c.Flag(cleanup.Flag).Usage = "the `duration` for which cleanup skips the topics, such as 72h or 3d, or 0; the default is 24h"
+
+	fs := c.Flags()
+	fs.BoolVar(&f.dryRun, "dry-run", false, "only print what would come back")
+	fs.StringVar(&f.listen, "listen", "127.0.0.1:0", "host:port of this machine from which the brokers copy; port 0 is any")
+	fs.StringVar(&f.workDir, "work-dir", "", "where to make the work folder, which needs room for the topics; the default is the user's cache")
+	fs.Int16VarP(&f.replicas, "replication-factor", "r", 0, "number of replicas; 0 is each topic's former number")
+	fs.BoolVar(&f.acceptLosses, "accept-losses", false, "leave out records whose objects are missing or damaged, instead of failing")
+	fs.BoolVarP(&f.quiet, "quiet", "q", false, "no progress bar")
+	return c
+}
+
+// selectors maps the name of each topic to NAME or NAME@N.
+type selectors map[string]string
+
+func (s selectors) names() []string { return cli.SortedKeys(s) }
+
+// parse checks the flags, and returns the topics.
+func (f *flags) parse(args []string) (selectors, error) {
+	host, _, err := net.SplitHostPort(f.listen)
+	if err != nil || host == "" || net.ParseIP(host).IsUnspecified() {
+		return nil, cli.Usagef("--listen is %q: use host:port, with an address of this machine that the brokers can reach", f.listen)
+	}
+	if f.replicas < 0 {
+		return nil, cli.Usagef("--replication-factor must not be negative")
+	}
+
+	list, err := cli.TopicArgs(args, f.topic)
+	if err != nil {
+		return nil, err
+	}
+	wanted := selectors{}
+	for _, selector := range list {
+		name, _, _ := strings.Cut(selector, "@")
+		if name == "" || wanted[name] != "" {
+			return nil, cli.Usagef("name each topic once, as NAME or NAME@N")
+		}
+		wanted[name] = selector
+	}
+	return wanted, nil
+}
+
+// job is one run of the command.
+type job struct {
+	*flags
+	cluster *target
+	work    workFolder
+	wanted  selectors
+	// stages has how far each topic had come when the run began.
+	stages map[string]stage
+	notes  io.Writer
+}
+
+func (f *flags) run(ctx context.Context, c *cobra.Command, cl *kgo.Client, wanted selectors) (err error) {
+	j := &job{flags: f, wanted: wanted, notes: c.ErrOrStderr()}
+	if j.cluster, err = connect(ctx, cl, j.notes); err != nil {
+		return err
+	}
+	if j.work, err = findWorkFolder(f.workDir, j.cluster.id, wanted.names()); err != nil {
+		return err
+	}
+	if j.stages, err = j.cluster.stages(ctx, wanted.names()); err != nil {
+		return err
+	}
+
+	p, err := j.prepare(ctx)
+	if err != nil {
+		return err
+	}
+	if !f.dryRun {
+		if err := j.bringBack(ctx, p); err != nil {
+			return fmt.Errorf("%w\nThe restored records stay in %s. To continue, run the command again", err, j.work)
+		}
+	}
+	return j.print(c, p)
+}
+
+// prepare returns the plan. Unless this is a dry run, the work folder then has the restored topics.
+func (j *job) prepare(ctx context.Context) (*plan, error) {
+	saved, err := j.work.load()
+	if err != nil {
+		return nil, err
+	}
+	if saved != nil && saved.Promoted && !j.anyIs(absent) {
+		return saved, nil
+	}
+
+	for _, name := range j.wanted.names() {
+		if j.stages[name].kind == foreign {
+			return nil, errExists(name)
+		}
+	}
+	if err := j.cluster.checkReady(ctx); err != nil {
+		return nil, err
+	}
+
+	// Once the brokers copy, the backup is no longer needed, and may have expired.
+	if saved != nil && saved.Restored && j.anyIs(copying) && saved.serves(j.wanted) {
+		return saved, j.checkCopies(saved)
+	}
+	return j.restore(ctx, saved)
+}
+
+func (j *job) anyIs(kind stageKind) bool {
+	return slices.ContainsFunc(j.wanted.names(), func(name string) bool { return j.stages[name].kind == kind })
+}
+
+func errExists(topic string) error {
+	return fmt.Errorf("topic %s exists, and stays as it is. If a client or a declared file has created it since the deletion, "+
+		"stop what creates it, save its records, delete it, and run the command again", topic)
+}
+
+// checkCopies fails if an earlier run has begun to copy another topic of the same name than the plan has.
+func (j *job) checkCopies(p *plan) error {
+	for _, t := range p.Report.Selected {
+		if s := j.stages[t.Topic]; s.kind == copying && s.sourceID != t.ID {
+			return fmt.Errorf("an earlier run has begun to bring back another %s than %s: repeat that run, or delete the topic", t.Topic, p.Selectors[t.Topic])
+		}
+	}
+	return nil
+}
+
+// bringBack takes the restored topics into the cluster, and removes the work folder.
+func (j *job) bringBack(ctx context.Context, p *plan) error {
+	if !p.Promoted {
+		if err := j.work.serve(j.listen, func(addr string) error { return j.copyFrom(ctx, addr, p) }); err != nil {
+			return err
+		}
+		// The next step removes the settings by which a later run would recognize the topics.
+		p.Promoted = true
+		if err := j.work.save(p); err != nil {
+			return err
+		}
+	}
+
+	for _, t := range p.Report.Selected {
+		if err := j.cluster.finish(ctx, t); err != nil {
+			return fmt.Errorf("the settings of %s: %w", t.Topic, err)
+		}
+	}
+	return j.work.remove()
+}
+
+// copyFrom has the brokers mirror the topics from the spare node at addr, and promotes them.
+func (j *job) copyFrom(ctx context.Context, addr string, p *plan) (err error) {
+	defer func() { err = errors.Join(err, j.cluster.forgetSource(ctx)) }()
+	if err := j.cluster.useSource(ctx, addr); err != nil {
+		return err
+	}
+
+	for _, t := range p.Report.Selected {
+		if j.stages[t.Topic].kind == absent {
+			if err := j.cluster.create(ctx, t, j.replicas); err != nil {
+				return err
+			}
+		}
+	}
+
+	out := j.notes
+	if j.quiet {
+		out = struct{ io.Writer }{out} // only a terminal gets a bar
+	}
+	return mirrors.Promote(ctx, j.cluster.client, j.wanted.names(), j.pauseMs, out)
+}
