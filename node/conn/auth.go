@@ -140,8 +140,11 @@ func (c *Conn) endsSession(t *task.T, key int16) bool {
 // renewSession waits until the client's earlier requests have their responses, and then re-authenticates it.
 // It fails if key, the API key of the next request, is not SaslHandshake.
 func (c *Conn) renewSession(t *task.T, key int16) error {
-	if err := c.await(t, 0, 0); err != nil {
-		return err
+	// The requests of a follower's pipeline would expire one by one, and its acknowledgements would stay unread meanwhile.
+	if !c.overlaps || key == keySASLHandshake {
+		if err := c.await(t, 0, 0); err != nil {
+			return err
+		}
 	}
 	if key != keySASLHandshake {
 		c.s.emit(SessionExpired{Listener: c.Listener(), Remote: c.RemoteAddr(), Principal: c.principal})

@@ -33,8 +33,8 @@ func (c *Client) Pipeline(t *task.T, kind kmsg.Request) *Pipeline {
 	return p
 }
 
-// Expired reports whether the connection must be replaced, as before its SASL session ends. The caller should then
-// end the pipeline.
+// Expired reports whether the connection must be replaced, as before its SASL session ends. The caller must then
+// send nothing more.
 func (p *Pipeline) Expired(t *task.T) bool { return t.Now() >= p.c.replaceAt }
 
 // Add encodes a request for the next Flush.

@@ -4,6 +4,7 @@ package replica
 
 import (
 	"cmp"
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,6 +22,9 @@ const (
 	// acknowledgeBytes is how many bytes of records the responses that share an acknowledgement may have.
 	acknowledgeBytes = 64 << 10
 )
+
+// errExpired ends a pipeline whose connection must be replaced. That is no failure.
+var errExpired = errors.New("the connection's SASL session is about to expire")
 
 // fetchPipeline keeps several Fetch requests of a fetcher in flight. The fetcher's task receives and applies the responses,
 // and replaces each with a request. It cannot be woken while it receives, so a second task sends the fetcher's own
@@ -82,6 +86,10 @@ func (p *fetchPipeline) run(t *task.T) error {
 
 	news.Stop()
 	news.Wait(t)
+	if p.lost == errExpired {
+		p.f.session.reset() // responses were dropped
+		return p.conn.End(nil)
+	}
 	if len(p.f.requested) == 0 {
 		p.f.session.advance(0) // the leader has closed the empty session
 	}
@@ -109,10 +117,16 @@ func (p *fetchPipeline) refill(t *task.T) {
 		return
 	}
 
+	if p.conn.Expired(t) { // the leader may refuse even the request that would end the pipeline
+		p.lost = errExpired
+		p.conn.Abort()
+		return
+	}
+
 	f := p.f
 	more := f.buildRequest(t, onlyAcknowledge)
 	now := t.Now()
-	needsPlain := !f.offersPipelining(now) || len(f.outside)+len(f.moved) > 0 || p.conn.Expired(t)
+	needsPlain := !f.offersPipelining(now) || len(f.outside)+len(f.moved) > 0
 	p.ending = more <= now || needsPlain || len(f.requested) == 0 || task.Buggify(f.env.rt, "pipeline-ends")
 
 	// The leader answers a request beyond the depth at once. Replacing that empty response too would never end.
