@@ -218,8 +218,7 @@ func (p *fetchPipeline) respond(t *task.T) {
 		op.out.SessionID = op.session.ID()
 	}
 
-	bytes := op.noteSent(now)
-	p.window.Sent(bytes, now)
+	p.window.Sent(op.noteSent(now), now)
 	op.selectResults()
 	op.chargeReplication(t)
 
@@ -239,11 +238,10 @@ func (p *fetchPipeline) respond(t *task.T) {
 	}
 	parts := op.encode(oldest.reply)
 	op.forgetResults()
-	if bytes < pipelining.WorthwhileBytes {
-		oldest.reply.Write(t, parts)
-	} else {
-		oldest.reply.Send(parts) // acknowledgements must not wait while a large response is written
-	}
+
+	// Read on only when the socket has taken the response. A quiet partition's next record then goes into the next
+	// response, instead of waiting behind a whole window of a busy partition's.
+	oldest.reply.Write(t, parts)
 	if len(p.waiting) == 0 {
 		p.dropOp()
 	}

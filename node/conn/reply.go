@@ -68,8 +68,8 @@ func (r *Reply) Send(parts []net.Part) {
 	r.complete(replySend)
 }
 
-// Write is like Send, but t writes the response itself unless another task is writing, and so may wait. That saves waking
-// another task. The request must have called [Conn.Overlap].
+// Write is like Send, but t writes the response itself unless another task is writing, and so may wait.
+// The request must have called [Conn.Overlap].
 func (r *Reply) Write(t *task.T, parts []net.Part) {
 	c := r.req.Conn
 	r.written = true

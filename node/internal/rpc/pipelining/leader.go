@@ -10,7 +10,7 @@ import (
 const (
 	// windowShares is into how many responses a full window is divided. The follower then applies one while the others
 	// are under way.
-	windowShares = 4
+	windowShares = 8
 	// unappliedMax bounds Window.unapplied. A follower that keeps to the protocol stays far below it.
 	unappliedMax = 16 * DepthMax
 
