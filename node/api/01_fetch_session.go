@@ -63,7 +63,14 @@ func (op *fetchOp) idle(target *fetchsession.Target, result *wire.FetchResult) b
 		// Keep reading until the follower is in the ISR and everything is committed. Reading the partition for a
 		// follower is what triggers ISR expansion and advances the high watermark. Either can become possible without
 		// a change to this partition, because both also depend on time and on other brokers.
-		return result.HighWatermark >= target.End && target.Replica.InSync(op.ReplicaID)
+		committed := result.HighWatermark >= target.End
+		if !op.Pipelined {
+			return committed && target.Replica.InSync(op.ReplicaID)
+		}
+
+		// A pipeline reads far more often, and another follower may leave thousands of partitions uncommitted.
+		target.Recheck = !committed || !target.Replica.InSync(op.ReplicaID)
+		return true
 	}
 	return !target.Leads || !op.otherRack() // keep checking a consumer in another rack: it is redirected once a replica there catches up
 }

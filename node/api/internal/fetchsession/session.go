@@ -3,6 +3,7 @@ package fetchsession
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
@@ -15,7 +16,7 @@ import (
 )
 
 // Session is one fetch session. At most one request uses it at a time, from [Cache.Open] to [Cache.Release].
-// Only that request's task may access the fields parts, index, active and lastOrder. Between requests, only a
+// Only that request's task may access the fields from parts to lastOrder. Between requests, only a
 // task that evicts the session may access them. mu guards the fields below it.
 type Session struct {
 	id      int32
@@ -28,6 +29,8 @@ type Session struct {
 	replica bool // the client is a follower
 
 	active    []*Partition // the partitions that the next request reads even if they have not changed
+	rechecks  []*Partition // the idle partitions that are read again at recheckAt
+	recheckAt clock.Instant
 	lastOrder uint64       // the largest Partition.order so far
 	woken     task.Signal  // wakes the Fetch request that is waiting for data
 	news      replica.Subscription
@@ -94,6 +97,7 @@ type Partition struct {
 	order        uint64 // partitions are read in ascending order of this number
 	subscription replica.Subscription
 	changed      bool // see Target.Changed
+	rechecked    bool // the partition is in session.rechecks
 
 	// session.mu guards the following fields.
 	marked, active bool
@@ -262,6 +266,9 @@ func (s *Session) activate(view View, now clock.Instant) []*Partition {
 			s.mark(p)
 		}
 	}
+	if now >= s.recheckAt {
+		s.markRechecks(now)
+	}
 	for _, p := range s.marked {
 		if !p.active {
 			s.active = append(s.active, p)
@@ -276,6 +283,20 @@ func (s *Session) activate(view View, now clock.Instant) []*Partition {
 	s.active = slices.DeleteFunc(s.active, func(p *Partition) bool { return p.at < 0 })
 	slices.SortFunc(s.active, func(a, b *Partition) int { return cmp.Compare(a.order, b.order) })
 	return s.active
+}
+
+// recheckInterval is the shortest time between two reads of an idle partition that has not changed.
+const recheckInterval = 100 * time.Millisecond
+
+// markRechecks queues the partitions in s.rechecks for the next read. mu must be held.
+func (s *Session) markRechecks(now clock.Instant) {
+	for _, p := range s.rechecks {
+		p.rechecked = false
+		s.mark(p)
+	}
+	clear(s.rechecks)
+	s.rechecks = s.rechecks[:0]
+	s.recheckAt = now.Add(recheckInterval)
 }
 
 // Wait parks until `need` bytes may have become readable since the targets' last read, the session is evicted,
@@ -336,6 +357,10 @@ func (s *Session) Finish(targets []Target) {
 	for i := range targets {
 		target := &targets[i]
 		target.Cached.last, target.Cached.active = target.LastRead, !target.Idle
+		if target.Recheck && !target.Cached.rechecked {
+			target.Cached.rechecked = true
+			s.rechecks = append(s.rechecks, target.Cached)
+		}
 	}
 	s.active = slices.DeleteFunc(s.active, func(p *Partition) bool { return !p.active })
 	s.serving, s.need = false, 0

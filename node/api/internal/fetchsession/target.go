@@ -12,6 +12,7 @@ type Target struct {
 	Cached  *Partition // the partition's entry in the fetch session, or nil without a session
 	Topic   string
 	Idle    bool // the session may skip the partition until it changes
+	Recheck bool // the session must read an idle partition again after a while, even if it has not changed
 	Changed bool // a request has named the partition, or its replica has changed, since the last read
 	// From is the offset to read from. It is beyond the request's if earlier responses of a pipeline are under way.
 	From int64
