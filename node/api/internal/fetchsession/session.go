@@ -31,8 +31,8 @@ type Session struct {
 	active    []*Partition // the partitions that the next request reads even if they have not changed
 	rechecks  []*Partition // the idle partitions that are read again at recheckAt
 	recheckAt clock.Instant
-	lastOrder uint64       // the largest Partition.order so far
-	woken     task.Signal  // wakes the Fetch request that is waiting for data
+	lastOrder uint64      // the largest Partition.order so far
+	woken     task.Signal // wakes the Fetch request that is waiting for data
 	news      replica.Subscription
 
 	mu       task.Mutex

@@ -49,10 +49,11 @@ type Broker struct {
 	env  Env
 	self int32
 	// An AddPartitionsToTxn request may wait for a WriteTxnMarkers request, so the two must not share connections.
-	enlistments, markers *peerpool.Pool
-	sharedEnlistments    *sharedRequests[enlistment]
-	sharedMarkers        *sharedRequests[marker]
-	lister               *lister
+	// The retries of markers have their own too, so that a partition that commits nothing does not occupy them all.
+	enlistments             *sharedRequests[enlistment]
+	markers, retriedMarkers *sharedRequests[marker]
+	pools                   []*peerpool.Pool
+	lister                  *lister
 	// serial is the counter that gives each WriteTxnMarkers request its serial number; see attempt. It need not
 	// be persisted: a restart raises the coordinator epoch, which leaders compare before the serial number.
 	serial task.Int64
@@ -62,9 +63,13 @@ type Broker struct {
 func New(env Env) *Broker {
 	b := &Broker{env: env, self: env.Config().NodeID}
 	peers := peerpool.Env{RT: env.RT, Config: env.Config, Image: env.Image, Dial: env.Dial}
-	b.enlistments, b.markers = peerpool.New(peers, "transaction verification"), peerpool.New(peers, "transaction markers")
-	b.sharedEnlistments = newSharedRequests(env.RT, b.enlistments.Connections(), b.requestEnlistments)
-	b.sharedMarkers = newSharedRequests(env.RT, b.markers.Connections(), b.requestMarkers)
+	verification, first, retries := peerpool.New(peers, "transaction verification"), peerpool.New(peers, "transaction markers"),
+		peerpool.New(peers, "transaction marker retries")
+	b.pools = []*peerpool.Pool{verification, first, retries}
+	b.enlistments = newSharedRequests(env.RT, verification.Connections(), func(t *task.T, broker int32, calls []*call[enlistment]) {
+		requestEnlistments(t, verification, broker, calls)
+	})
+	b.markers, b.retriedMarkers = b.markerRequests(first), b.markerRequests(retries)
 	b.lister = newLister(peers)
 	b.Coordinator = coord.NewTxn(coord.TxnEnv{
 		RT: env.RT, Tasks: env.Tasks, Events: env.Events, Config: b.coreConfig, SendMarkers: b.SendMarkers, Inspect: b.inspect, Replicated: b.replicated,
@@ -88,8 +93,9 @@ func (b *Broker) coreConfig() txn.Config {
 
 // Close closes the connections to other brokers and fails the requests on them.
 func (b *Broker) Close() {
-	b.enlistments.Close()
-	b.markers.Close()
+	for _, pool := range b.pools {
+		pool.Close()
+	}
 	b.lister.peers.Close()
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/coord"
+	"seedlog/node/internal/rpc/peerpool"
 	"seedlog/node/replica"
 	"seedlog/node/txn"
 	"seedlog/storage/producer"
@@ -102,7 +103,7 @@ func (b *Broker) addPartitions(t *task.T, add txn.Add, minEpoch int32) func(txn.
 	add.Partitions = txn.Sorted(add.Partitions)
 	c := &call[enlistment]{part: enlistmentOf(add), producer: add.ID, bytes: len(add.ID) + encodedBytes(add.Partitions)}
 	c.codes.missing = kerr.CoordinatorNotAvailable.Code
-	if !b.sharedEnlistments.do(t, state.Leader, c) {
+	if !b.enlistments.do(t, state.Leader, c) {
 		return txn.Failed(kerr.CoordinatorNotAvailable.Code).CodeOf
 	}
 	return c.codes.of
@@ -120,14 +121,14 @@ func enlistmentOf(add txn.Add) enlistment {
 }
 
 // requestEnlistments sends one AddPartitionsToTxn request to another broker.
-func (b *Broker) requestEnlistments(t *task.T, coordinator int32, calls []*call[enlistment]) {
+func requestEnlistments(t *task.T, pool *peerpool.Pool, coordinator int32, calls []*call[enlistment]) {
 	req := &kmsg.AddPartitionsToTxnRequest{Version: 5}
 	for _, c := range calls {
 		req.Transactions = append(req.Transactions, c.part)
 	}
 
 	// The error can be ignored: if the request fails, every partition gets codes.missing.
-	_ = b.enlistments.Do(t, coordinator, req, t.Deadline(requestTimeout), func(resp kmsg.Response) {
+	_ = pool.Do(t, coordinator, req, t.Deadline(requestTimeout), func(resp kmsg.Response) {
 		for _, tx := range resp.(*kmsg.AddPartitionsToTxnResponse).Transactions {
 			c := callFor(calls, tx.TransactionalID)
 			if c == nil {

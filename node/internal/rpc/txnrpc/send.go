@@ -13,6 +13,7 @@ import (
 	"seedlog/node/internal/failure/stuck"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/retry"
+	"seedlog/node/internal/rpc/peerpool"
 	"seedlog/node/mirror"
 	"seedlog/node/txn"
 )
@@ -29,6 +30,7 @@ const (
 type delivery struct {
 	leader     int32
 	partitions []txn.Partition
+	retry      bool // an earlier attempt has failed
 	codes      partitionCodes
 }
 
@@ -41,6 +43,9 @@ func (b *Broker) SendMarkers(t *task.T, m txn.Markers, coordinatorEpoch int32) b
 	pauses := retry.Backoff{Min: backoffMin, Max: backoffMax}
 	for backoff := pauses.Min; !t.Stopping(); backoff = pauses.Next(backoff) {
 		deliveries := b.route(m.Partitions)
+		for i := range deliveries {
+			deliveries[i].retry = failing.Code != 0
+		}
 		b.deliverAll(t, m, coordinatorEpoch, deliveries)
 		var left []txn.Partition
 		delayed := MarkerDelayed{ID: m.ID}
@@ -122,9 +127,13 @@ func (b *Broker) deliver(t *task.T, m txn.Markers, coordinatorEpoch int32, d *de
 	c := &call[marker]{part: part, producer: producerKey(part.ProducerID), bytes: encodedBytes(d.partitions)}
 	c.codes.missing = kerr.LeaderNotAvailable.Code
 	d.codes = c.codes
+	requests := b.markers
+	if d.retry {
+		requests = b.retriedMarkers
+	}
 	if d.leader == b.self {
-		b.requestMarkers(t, d.leader, []*call[marker]{c})
-	} else if d.leader < 0 || !b.sharedMarkers.do(t, d.leader, c) {
+		requests.send(t, d.leader, []*call[marker]{c})
+	} else if d.leader < 0 || !requests.do(t, d.leader, c) {
 		return
 	}
 	d.codes = c.codes
@@ -132,8 +141,14 @@ func (b *Broker) deliver(t *task.T, m txn.Markers, coordinatorEpoch int32, d *de
 
 func producerKey(id int64) string { return strconv.FormatInt(id, 10) }
 
+func (b *Broker) markerRequests(pool *peerpool.Pool) *sharedRequests[marker] {
+	return newSharedRequests(b.env.RT, pool.Connections(), func(t *task.T, leader int32, calls []*call[marker]) {
+		b.requestMarkers(t, pool, leader, calls)
+	})
+}
+
 // requestMarkers sends one WriteTxnMarkers request to a leader, which may be this broker.
-func (b *Broker) requestMarkers(t *task.T, leader int32, calls []*call[marker]) {
+func (b *Broker) requestMarkers(t *task.T, pool *peerpool.Pool, leader int32, calls []*call[marker]) {
 	req := &kmsg.WriteTxnMarkersRequest{Version: 2}
 	for _, c := range calls {
 		req.Markers = append(req.Markers, c.part)
@@ -143,7 +158,7 @@ func (b *Broker) requestMarkers(t *task.T, leader int32, calls []*call[marker]) 
 	read := func(resp kmsg.Response) { readMarkerCodes(calls, resp.(*kmsg.WriteTxnMarkersResponse)) }
 	if leader == b.self {
 		read(b.WriteMarkers(t, req))
-	} else if b.markers.Do(t, leader, req, t.Deadline(requestTimeout), read) != nil {
+	} else if pool.Do(t, leader, req, t.Deadline(requestTimeout), read) != nil {
 		for _, c := range calls {
 			c.codes.missing = kerr.NetworkException.Code
 		}
