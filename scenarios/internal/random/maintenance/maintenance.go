@@ -30,6 +30,8 @@ type day struct {
 	busy      bool
 	// pipelined is false if the followers fetch as they do from Kafka and earlier releases.
 	pipelined bool
+	// refetches is set if followers sometimes drop a pipelined response. Every operation then has the budget of a move.
+	refetches bool
 	// zones has the zone of each broker if consumers read from the closest replica.
 	zones []string
 	// load is how much longer a coordinator takes to load its state than reading it would.
@@ -60,8 +62,8 @@ func Run(r *harness.Run) {
 	watchZones(r)
 
 	a := newApplications(d, rng)
-	r.Description = fmt.Sprintf("round-trip=%v disk-call=%v stretched=%v busy=%v pipelined=%v load=%v zones=%v; %s; %v; %s",
-		d.roundTrip, d.diskCall, d.stretched, d.busy, d.pipelined, d.load, shape.Zones, r.Cluster.Text, r.TopicText, &a.Clients)
+	r.Description = fmt.Sprintf("round-trip=%v disk-call=%v stretched=%v busy=%v pipelined=%v refetches=%v load=%v zones=%v; %s; %v; %s",
+		d.roundTrip, d.diskCall, d.stretched, d.busy, d.pipelined, d.refetches, d.load, shape.Zones, r.Cluster.Text, r.TopicText, &a.Clients)
 	if !r.Verdict.OK() || !r.BlackBox.AwaitSteady() {
 		r.CollectClientFailures()
 		return
@@ -110,7 +112,10 @@ func (d *day) configure(rng *rand.Rand) {
 
 	if rng.IntN(3) == 0 {
 		d.load = 200 * time.Millisecond
-		r.World.Sched.Hooks().Buggify = func(name string) bool { return name == "slow-coordinator-load" }
+	}
+	d.refetches = d.pipelined && rng.IntN(5) == 0
+	if d.load > 0 || d.refetches {
+		r.World.Sched.Hooks().Buggify = d.rarePaths(r.Rand("rare paths"))
 	}
 
 	r.Set("min.insync.replicas", "2")
@@ -136,6 +141,19 @@ func (d *day) configure(rng *rand.Rand) {
 	if rng.IntN(2) == 0 {
 		ms("controller.quorum.fetch.timeout.ms", longPoll)
 		ms("controller.quorum.request.timeout.ms", longPoll)
+	}
+}
+
+// rarePaths returns the hook that makes the brokers take the day's rare paths.
+func (d *day) rarePaths(rng *rand.Rand) func(name string) bool {
+	return func(name string) bool {
+		switch name {
+		case "slow-coordinator-load":
+			return d.load > 0
+		case "pipelined-answer-dropped":
+			return d.refetches && rng.IntN(200) == 0
+		}
+		return false
 	}
 }
 
