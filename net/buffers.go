@@ -31,3 +31,10 @@ type BufferTuner interface {
 	// RoundTrip returns the shortest round-trip time that the connection has seen. It returns 0 if that is unknown.
 	RoundTrip() time.Duration
 }
+
+// UnsentLimiter is implemented by a Conn that can limit the bytes which wait in its send buffer for the network.
+type UnsentLimiter interface {
+	// LimitUnsent makes Write wait while about this many bytes have not been sent yet. Bytes that are sent but not
+	// acknowledged do not count, so the limit does not lower the rate.
+	LimitUnsent(bytes int)
+}

@@ -70,3 +70,8 @@ func (c *conn) RoundTrip() (d time.Duration) {
 	})
 	return d
 }
+
+// LimitUnsent implements net.UnsentLimiter.
+func (c *conn) LimitUnsent(bytes int) {
+	c.control(func(fd int) { _ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes) })
+}

@@ -12,6 +12,10 @@ import (
 	"seedlog/node/internal/rpc/pipelining"
 )
 
+// pipelineUnsentBytes limits the queue in a pipeline's socket. After a quiet time TCP sends slowly, and a burst that filled
+// the socket buffer would delay the records of other partitions by many round trips.
+const pipelineUnsentBytes = 256 << 10
+
 // fetchPipeline serves the pipelined Fetch requests of one connection. It has a task of its own, so that the connection
 // can read the follower's acknowledgements while requests wait. The newest request says what to read, and the oldest
 // one gets the response.
@@ -56,6 +60,7 @@ func (op *fetchOp) submitToPipeline(t *task.T, r *conn.Request, reply *conn.Repl
 		p.mu.Init(op.s.RT, "api.fetchPipeline")
 		p.changed.Init(op.s.RT, "api.fetchPipeline.changed")
 		r.Conn.OnClose(func(*task.T) { p.close() })
+		r.Conn.LimitUnsent(pipelineUnsentBytes)
 		t.Go("fetch pipeline", p.run)
 		c.pipeline = p
 	}

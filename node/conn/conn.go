@@ -19,7 +19,8 @@ type Conn struct {
 
 	s             *server
 	nc            net.Conn
-	socket        *socket // nil if the socket's buffers need no limit
+	socket        *socket           // nil if the socket's buffers need no limit
+	limiter       net.UnsentLimiter // nil if the network has none
 	id            int64
 	index         int // the index in s.conns
 	idle          time.Duration
@@ -166,6 +167,14 @@ func (c *Conn) serve(t *task.T, size int, key, version int16) error {
 func (c *Conn) Overlap(t *task.T) {
 	c.Flush(t)
 	c.overlaps = true
+}
+
+// LimitUnsent keeps the socket from queueing much more than this many bytes that the network has no room for yet, if the
+// system supports that.
+func (c *Conn) LimitUnsent(bytes int) {
+	if c.limiter != nil {
+		c.limiter.LimitUnsent(bytes)
+	}
 }
 
 // leaveToWriter has the writing task send the current request's response. late says that the reply is still open, so
