@@ -74,7 +74,13 @@ func newApplications(d *day, rng *rand.Rand) *applications {
 		a.createTopic(coord.TxnTopic, 2, 3)
 		orders := a.createTopic("orders", 1, 3)
 		a.partitions = append(a.partitions, orders...)
-		a.add(rng, "transactions", func(t *task.T, app *application) { app.transact(t, orders[0], events[0]) })
+		producers := 1
+		if d.detours {
+			producers = 6
+		}
+		for range producers {
+			a.add(rng, "transactions", func(t *task.T, app *application) { app.transact(t, orders[0], events[0]) })
+		}
 	}
 	if d.zones != nil && d.pipelined && rng.IntN(2) == 0 { // a plain follower cannot tell its leader of a new reader at once
 		quiet := a.createTopic("quiet", 1, 3)

@@ -30,8 +30,9 @@ type day struct {
 	busy      bool
 	// pipelined is false if the followers fetch as they do from Kafka and earlier releases.
 	pipelined bool
-	// refetches is set if followers sometimes drop a pipelined response. Every operation then has the budget of a move.
-	refetches bool
+	// detours is set if followers sometimes drop a pipelined response, and several transactional producers share one
+	// connection between two brokers. Every operation then has the budget of a move.
+	detours bool
 	// zones has the zone of each broker if consumers read from the closest replica.
 	zones []string
 	// load is how much longer a coordinator takes to load its state than reading it would.
@@ -62,8 +63,8 @@ func Run(r *harness.Run) {
 	watchZones(r)
 
 	a := newApplications(d, rng)
-	r.Description = fmt.Sprintf("round-trip=%v disk-call=%v stretched=%v busy=%v pipelined=%v refetches=%v load=%v zones=%v; %s; %v; %s",
-		d.roundTrip, d.diskCall, d.stretched, d.busy, d.pipelined, d.refetches, d.load, shape.Zones, r.Cluster.Text, r.TopicText, &a.Clients)
+	r.Description = fmt.Sprintf("round-trip=%v disk-call=%v stretched=%v busy=%v pipelined=%v detours=%v load=%v zones=%v; %s; %v; %s",
+		d.roundTrip, d.diskCall, d.stretched, d.busy, d.pipelined, d.detours, d.load, shape.Zones, r.Cluster.Text, r.TopicText, &a.Clients)
 	if !r.Verdict.OK() || !r.BlackBox.AwaitSteady() {
 		r.CollectClientFailures()
 		return
@@ -113,8 +114,11 @@ func (d *day) configure(rng *rand.Rand) {
 	if rng.IntN(3) == 0 {
 		d.load = 200 * time.Millisecond
 	}
-	d.refetches = d.pipelined && rng.IntN(5) == 0
-	if d.load > 0 || d.refetches {
+	d.detours = d.pipelined && rng.IntN(4) == 0
+	if d.detours {
+		r.World.Sched.Hooks().Knob = oneTxnConnection
+	}
+	if d.load > 0 || d.detours {
 		r.World.Sched.Hooks().Buggify = d.rarePaths(r.Rand("rare paths"))
 	}
 
@@ -151,10 +155,17 @@ func (d *day) rarePaths(rng *rand.Rand) func(name string) bool {
 		case "slow-coordinator-load":
 			return d.load > 0
 		case "pipelined-answer-dropped":
-			return d.refetches && rng.IntN(200) == 0
+			return d.detours && rng.IntN(200) == 0
 		}
 		return false
 	}
+}
+
+func oneTxnConnection(name string, least, usual int64) int64 {
+	if name == "txn-connections" {
+		return least
+	}
+	return usual
 }
 
 // diskLatency is a disk without outliers. A sync takes up to its value, and other calls up to a tenth of that.
