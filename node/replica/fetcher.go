@@ -394,7 +394,11 @@ func (f *fetcher) handlePartition(t *task.T, x *followedPartition, p *kmsg.Fetch
 	if restarted, err := x.restartIfOutdated(t, a, p.RecordBatches); restarted || err != nil {
 		return f.scheduleNext(t, x, partition.AskAgain, err, 0)
 	}
-	old := a.HighWatermark > x.requested.offset || x.p.leaderHW.Load() == 0 // committed without this replica, or just recovered
+
+	// Old records may revive expired producers. They were committed without this replica, or it has just recovered them.
+	// The first records of a new partition are not old, and a census would interrupt the fetcher's other partitions.
+	recovered := x.p.leaderHW.Load() == 0 && !x.answered && x.requested.offset > 0
+	old := a.HighWatermark > x.requested.offset || recovered
 	step, err := x.p.applyResponse(t, x.epoch, x.requested, a, p.RecordBatches)
 	appended := err == nil && step == partition.Append
 	x.census.wanted = appended && (old || x.census.wanted)
