@@ -215,6 +215,7 @@ func (op *produceOp) appendPart(t *task.T, i int) {
 	topic, found := &op.Topics[p.Topic], p.State.topic
 	op.append(t, op.caller, topic, found, p)
 	if p.Code != 0 {
+		op.hideUndeleting(found, p) // first, because only a retriable refusal keeps later batches from overtaking
 		now := t.Now()
 		op.mu.Lock()
 		order{op.caller, topic, found, p}.noteRefusal(now, op.s.Config().ProducerIDExpirationMs)

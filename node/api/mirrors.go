@@ -29,6 +29,18 @@ func (m *mirrorRefusal) final(t *task.T, topic string) bool {
 	return m.current && state.ReadOnly() && state != mirror.Promoting
 }
 
+// hideUndeleting replaces the refusal of a topic that is being undeleted with the error of a missing topic, which
+// producers retry.
+func (op *produceOp) hideUndeleting(found *meta.Topic, p *producePart) {
+	switch {
+	case p.Code != kerr.PolicyViolation.Code || !link.Undeleting(op.image, found.Name):
+	case op.Version >= 13:
+		p.Fail(kerr.UnknownTopicID.Code, "")
+	default:
+		p.Fail(kerr.UnknownTopicOrPartition.Code, "")
+	}
+}
+
 // confirmMirrors replaces each POLICY_VIOLATION that is not final with an error that producers retry.
 func (op *produceOp) confirmMirrors(t *task.T, r *conn.Request) {
 	refusal := mirrorRefusal{s: op.s}
@@ -50,13 +62,13 @@ func (op *produceOp) confirmMirrors(t *task.T, r *conn.Request) {
 
 // refuseMirrors adds an error code to the map for each read-only mirror that a client wants to add to its
 // transaction. The transaction's marker would take an offset that belongs to the source. If a promotion may have
-// begun, the code is one that producers retry.
+// begun, or the topic is being undeleted, the code is one that producers retry.
 func (s *Service) refuseMirrors(t *task.T, denied map[string]int16, image *meta.Image, tx *kmsg.AddPartitionsToTxnRequestTransaction) {
 	refusal := mirrorRefusal{s: s}
 	for _, topic := range tx.Topics {
 		switch state := link.StateOf(image, topic.Topic); {
 		case denied[topic.Topic] != 0, !state.ReadOnly():
-		case state != mirror.Promoting && refusal.final(t, topic.Topic):
+		case state != mirror.Promoting && !link.Undeleting(image, topic.Topic) && refusal.final(t, topic.Topic):
 			denied[topic.Topic] = kerr.PolicyViolation.Code
 		default:
 			denied[topic.Topic] = kerr.UnknownTopicOrPartition.Code
