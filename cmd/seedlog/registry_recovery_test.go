@@ -203,17 +203,15 @@ func TestARegistryWhoseTopicWasDeletedReusesNoID(t *testing.T) {
 	sh.expect(0, "", "topic delete _schemas", "")
 	used.add(sh.startRegistry(), "login")
 
-	// With records that need the schemas, the deletion was probably a mistake.
+	// Records that need the old schemas do not keep the registry from starting.
 	sh.runAll("topic create logins")
 	sh.expect(0, "\x00\x00\x00\x00\x01x\n", "produce logins", "")
 	sh.expect(0, "", "topic delete _schemas", "")
-	sh.expect(1, "", "registry --listen 127.0.0.1:0", "seedlog topic undelete _schemas")
-	sh.expect(0, "", "registry skip-ids", "")
 	used.add(sh.startRegistry(), "payment")
 }
 
-func TestOnlyAForcedPromotionSkipsVersions(t *testing.T) {
-	for flags, skips := range map[string]bool{"": false, "--force": true} {
+func TestVersionsStayDenseAfterAPromotion(t *testing.T) {
+	for _, flags := range []string{"", "--force"} {
 		t.Run(flags, func(t *testing.T) {
 			_, _, from, to := startMirroring(t, 1)
 			from.startRegistry().call("POST", "/subjects/s/versions", `{"schema":"\"int\""}`)
@@ -224,7 +222,7 @@ func TestOnlyAForcedPromotionSkipsVersions(t *testing.T) {
 
 			standby.call("POST", "/subjects/s/versions", `{"schema":"\"long\""}`)
 			versions := standby.call("GET", "/subjects/s/versions", "")
-			if strings.Contains(versions, "[1,2]") == skips || !strings.Contains(versions, "[1,") {
+			if !strings.Contains(versions, "[1,2]") {
 				t.Errorf("the versions are %s", versions)
 			}
 			if status := to.expect(0, "", "mirror status", "promoted"); strings.Contains(status, "failed") {

@@ -60,6 +60,9 @@ type Version struct {
 	ID      int    `json:"id"`
 	// MD5 is the GUID. Records of Karapace and of Seedlog 0.6.0 lack it, as do most of Confluent's.
 	MD5 []byte `json:"md5,omitempty"`
+	// NewerThan is set if the number may have been that of a version which a recovery has lost. A lost schema with an ID
+	// below NewerThan is older than this version. ID cannot tell that, because another subject may have had the schema.
+	NewerThan int `json:"newerThan,omitempty"`
 	Definition
 	Deleted bool `json:"deleted"`
 	// TimestampMs is that of the version's last record.
@@ -99,8 +102,7 @@ type Catalog struct {
 	spoiled   map[versionKey]bool
 	highestID int
 	versions  int
-	// lostBelow is the first ID after the last recovery that may have lost versions, or 0. The lost IDs and version
-	// numbers are all below it.
+	// lostBelow is the first ID after the last recovery that may have lost versions, or 0. The lost IDs are below it.
 	lostBelow int
 	// remembered has the schemas that a recovery of the topic has lost; see Remember.
 	remembered map[int]Definition

@@ -36,36 +36,36 @@ func (c *Catalog) SkipIDs(known int, now time.Time) (records []Record, next int)
 	return c.batch(nil, noopValue{int(skipTo), c.lostBelow}), int(skipTo) + 1
 }
 
-// SkipVersions is like SkipIDs, for a topic that has probably lost versions. Their numbers and GUIDs are then skipped too.
-func (c *Catalog) SkipVersions(known int, now time.Time) (records []Record, next int) {
+// SkipAfterLoss is like SkipIDs, for a topic that has probably lost versions. Later versions use the lost numbers again, so
+// they get NewerThan.
+func (c *Catalog) SkipAfterLoss(known int, now time.Time) (records []Record, next int) {
 	_, next = c.SkipIDs(known, now)
 	return c.batch(nil, noopValue{next - 1, next}), next
 }
 
-// afterLoss reports whether a version was registered after the last recovery that may have lost versions.
-func (c *Catalog) afterLoss(v *stored) bool { return max(v.ID, v.Number) >= c.lostBelow }
-
-// unusedNumber returns a number for the version after `last` that no lost version has. The next ID is such a number,
-// even if the same copy was recovered before.
-func (c *Catalog) unusedNumber(last *stored) int {
-	if c.afterLoss(last) {
-		return last.Number + 1
+// newerThan returns Version.NewerThan for a new version.
+func (c *Catalog) newerThan(r Registration) int {
+	switch {
+	case r.ID == 0:
+		return c.lostBelow
+	case r.Version <= 0:
+		return min(r.ID, c.lostBelow)
 	}
-	return max(last.Number, c.highestID) + 1
+	return 0 // an import with its old number
 }
 
 // hidesLatest reports whether importing v would put a lost schema in the place of the subject's newer one.
 func (c *Catalog) hidesLatest(v *Version) bool {
 	latest := newest(c.subjects[v.Subject], false)
-	return latest != nil && v.ID < c.lostBelow && c.afterLoss(latest) && v.Number > latest.Number
+	return latest != nil && v.ID < latest.NewerThan && v.ID != latest.ID && v.Number > latest.Number
 }
 
-// newGUID returns the GUID for a new schema. Confluent's covers only the subject and the number of a reference. A
-// subject that was lost as a whole begins at 1 again, so the GUID also covers what such a reference stands for.
+// newGUID returns the GUID for a new schema. Confluent's covers only the subject and the number of a reference. If
+// that number may have been a lost version's, the GUID also covers what the reference stands for.
 func (c *Catalog) newGUID(d *Definition) GUID {
 	guid := d.hash()
 	for _, r := range d.References {
-		if to := c.find(r.Subject, r.Version); to != nil && to.Number < c.lostBelow && c.afterLoss(to) {
+		if to := c.find(r.Subject, r.Version); to != nil && to.NewerThan > 0 {
 			guid = md5.Sum(append(guid[:], to.guid[:]...))
 		}
 	}

@@ -80,32 +80,22 @@ func record(fields ...string) Definition {
 
 // lose makes a catalog skip as after a recovery at the given second.
 func lose(t *testing.T, c *Catalog, second int64) *Catalog {
-	records, _ := c.SkipVersions(0, time.Unix(second, 0))
+	records, _ := c.SkipAfterLoss(0, time.Unix(second, 0))
 	commit(t, c, records, nil)
 	commit(t, c, c.Batch(nil), nil)
 	return c
 }
 
-func TestNoLostVersionNumberIsUsedAgain(t *testing.T) {
-	first, second := lose(t, pipeline(t, record("a")), 100), lose(t, pipeline(t, record("a")), 200)
-	a, b := register(t, first, record("a", "b"), false), register(t, second, record("a", "c"), false)
-	if a.Number <= lostIDsMax || b.Number <= lostIDsMax || a.Number == b.Number {
-		t.Errorf("two recoveries of one copy give out the versions %d and %d", a.Number, b.Number)
-	}
-	if next := register(t, first, record("a", "b", "d"), false); next.Number != a.Number+1 {
-		t.Errorf("version %d follows %d", next.Number, a.Number)
-	}
-
-	planned := pipeline(t, record("a"))
-	records, _ := planned.SkipIDs(0, time.Unix(100, 0))
-	commit(t, planned, records, nil)
-	if v := register(t, planned, record("a", "b"), false); v.Number != 2 {
-		t.Errorf("a planned promotion is followed by version %d", v.Number)
+func TestVersionNumbersStayDenseAfterALoss(t *testing.T) {
+	c := lose(t, pipeline(t, record("a")), 100)
+	second, third := register(t, c, record("a", "b"), false), register(t, c, record("a", "b", "c"), false)
+	if second.Number != 2 || third.Number != 3 || second.ID <= lostIDsMax {
+		t.Errorf("the versions are %d with ID %d, and %d", second.Number, second.ID, third.Number)
 	}
 }
 
 func TestImportingALostSchemaKeepsTheLatest(t *testing.T) {
-	for _, number := range []int{0, 2} {
+	for _, number := range []int{0, 3} {
 		c := lose(t, pipeline(t, record("a")), 100)
 		latest := register(t, c, record("a", "b", "c"), false)
 		records, err := c.SetMode("s", Import, true)
@@ -134,5 +124,29 @@ func TestAReferenceToAReusedNumberGetsAnotherGUID(t *testing.T) {
 	v, again := add(c, "user"), add(c, "other")
 	if v.GUID() == lost.GUID() || again.ID != v.ID || again.GUID() != v.GUID() {
 		t.Errorf("the lost schema has %v, and the new one %v with ID %d, then %v with ID %d", lost.GUID(), v.GUID(), v.ID, again.GUID(), again.ID)
+	}
+}
+
+func TestAReusedNumberWithAnOldIDCountsAsNew(t *testing.T) {
+	user := Definition{Text: `{"type":"array","items":"R"}`, References: []Reference{{"R", "s", 2}}}
+	add := func(c *Catalog, subject string, r Registration) Version {
+		v, records, err := c.Register(subject, r, false)
+		commit(t, c, records, err)
+		return v
+	}
+	lost := add(pipeline(t, record("a"), record("a", "cents")), "user", Registration{Definition: user})
+
+	c := pipeline(t, record("a"))
+	shared := add(c, "other", Registration{Definition: record("a", "dollars")})
+	register(t, lose(t, c, 100), record("a", "dollars"), false)
+	if v := add(c, "user", Registration{Definition: user}); v.GUID() == lost.GUID() {
+		t.Errorf("the GUID %v has a second meaning", v.GUID())
+	}
+
+	records, err := c.SetMode("s", Import, true)
+	commit(t, c, records, err)
+	add(c, "s", Registration{Definition: record("a", "cents"), ID: 3})
+	if now, _ := c.Version("s", Latest, false); now.ID != shared.ID {
+		t.Errorf("the latest has the ID %d instead of %d", now.ID, shared.ID)
 	}
 }

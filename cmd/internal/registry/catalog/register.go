@@ -51,12 +51,9 @@ func (c *Catalog) create(subject string, n *candidate, r Registration) (v Versio
 	}
 
 	imports := c.EffectiveMode(subject) == Import
-	v = Version{Subject: subject, Number: 1, Definition: n.Definition}
+	v = Version{Subject: subject, Number: 1, NewerThan: c.newerThan(r), Definition: n.Definition}
 	if last := newest(c.subjects[subject], true); last != nil {
 		v.Number = last.Number + 1
-		if !imports && r.Version <= 0 {
-			v.Number = c.unusedNumber(last)
-		}
 	}
 
 	var twin *stored
@@ -81,6 +78,7 @@ func (c *Catalog) create(subject string, n *candidate, r Registration) (v Versio
 		// So the last version follows it again, with the ID that it has.
 		again := newest(c.subjects[subject], false).Version
 		again.Number = max(v.Number, newest(c.subjects[subject], true).Number) + 1
+		again.NewerThan = max(again.NewerThan, v.NewerThan)
 		created = append(created, again)
 	}
 	for _, version := range created {

@@ -79,7 +79,7 @@ func (s *Store) decideSkip(from origin, given string) (w *write, next int, reaso
 		return nil, 0, ""
 	}
 
-	skip := s.catalog.SkipVersions
+	skip := s.catalog.SkipAfterLoss
 	if given == "" && !shrunk && from.planned(s.last, s.status.Offset, epoch) {
 		skip = s.catalog.SkipIDs
 	}

@@ -97,9 +97,8 @@ func (f *flags) run(c *cobra.Command) (err error) {
 		return err
 	}
 	if r.TopicWasDeleted(ctx) {
-		if err := refuseOrphans(ctx, cfg.Client, f.topic); err != nil {
-			return err
-		}
+		cfg.Log.Warn("registry-topic-was-deleted", "topic", f.topic, "advice", "new schemas skip the old IDs, and old records cannot be decoded; "+
+			"to get the old schemas back, stop the registry, delete the new topic, and run seedlog topic undelete "+f.topic)
 	}
 	fmt.Fprintf(c.OutOrStdout(), "schema.registry.url=%s\n", url)
 	select {
