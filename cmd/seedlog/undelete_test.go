@@ -3,13 +3,18 @@ package main
 import (
 	"context"
 	"fmt"
+	"hash/crc32"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"seedlog/cmd/seedlog/internal/cluster"
 	"seedlog/cmd/seedlogtest"
@@ -115,6 +120,118 @@ func TestUndeleteReplacesNoTopicAndGuessesNoVersion(t *testing.T) {
 	s.expect(2, "", command+"orders --listen 0.0.0.0:0", "--listen")
 	s.expect(0, "", command+"orders@1", "Undeleted orders.")
 	s.prints("consume orders -o start -e", "first\n")
+}
+
+// startUndelete deletes a topic t of 20 old records, and returns a run that is held back while it copies them.
+func startUndelete(t *testing.T) (s shell, command string, kill func()) {
+	s = startDev(t, 1, "-1s", append(tieredSettings(t.TempDir()), backupEnabled, "mirror.throttled.rate=1",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS")...).shell()
+	s.runAll("topic create t -c retention.ms=2000000000", "acl add --allow-principal User:* --topic t --operation all")
+	s.writeOld("t", 20)
+	s.runAll("cluster backup", "topic delete t")
+
+	command = "topic undelete t --work-dir " + t.TempDir()
+	run := launch(t, seedlogCommand(t.Context(), t, s.args(command)...))
+	eventually(t, "the copying begins", func() bool {
+		out, _, _ := runSeedlog(t, "", s.args("mirror status")...)
+		return strings.Contains(out, "@backup")
+	})
+	return s, command, func() { run.Kill() }
+}
+
+func TestNobodyWritesToATopicThatIsBeingUndeleted(t *testing.T) {
+	t.Parallel()
+	s, command, kill := startUndelete(t)
+
+	produce := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 1000, Topics: []kmsg.ProduceRequestTopic{
+		{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: oneRecordBatch()}}},
+	}}
+	add := &kmsg.AddPartitionsToTxnRequest{TransactionalID: "x", Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "t", Partitions: []int32{0}}}}
+	old := kgo.MaxVersions(kversion.V3_0_0())
+	broker := s.client(old).SeedBrokers()[0]
+	eventually(t, "the broker leads the hidden topic", func() bool {
+		resp, err := produce.RequestWith(t.Context(), broker)
+		s.must(err)
+		code := resp.Topics[0].Partitions[0].ErrorCode
+		if !kerr.IsRetriable(kerr.ErrorForCode(code)) {
+			t.Fatalf("Produce gets %v", kerr.ErrorForCode(code))
+		}
+		return code == kerr.UnknownTopicOrPartition.Code
+	})
+	added, err := add.RequestWith(t.Context(), broker)
+	s.must(err)
+	if code := added.Topics[0].Partitions[0].ErrorCode; code != kerr.UnknownTopicOrPartition.Code {
+		t.Errorf("AddPartitionsToTxn gets %v", kerr.ErrorForCode(code))
+	}
+
+	setting := regexp.MustCompile(`undelete.servers=(\S+)`)
+	spare := shell{t, setting.FindStringSubmatch(s.expect(0, "", "config describe --broker-defaults", "undelete.servers"))[1]}
+	spare.expect(1, "stray\n", "produce t", "AUTHORIZATION_FAILED")
+	spare.expect(1, "", "topic delete-records t --partition 0 --offset 5", "AUTHORIZATION_FAILED")
+	spare.expect(1, "", "acl list", "AUTHORIZATION_FAILED")
+
+	s.expect(1, "", command+" --give-up", "cannot lock")
+	kill()
+	s.runAll("cluster backup")
+	s.expect(0, "", command+" --give-up", "unfinished copies [t]")
+	eventually(t, "the address is gone", func() bool { return !setting.MatchString(s.expect(0, "", "config describe --broker-defaults", "")) })
+
+	s.runAll("cluster backup")
+	s.expect(0, "", command+" --dry-run", "t@1, deleted at ")
+}
+
+func TestAnUndeleteStopsIfAnotherHasTakenTheAddress(t *testing.T) {
+	t.Parallel()
+	s, command, _ := startUndelete(t)
+	s.runAll("config alter --broker-defaults -c mirror.undelete.servers=" + s.addr)
+
+	// The first run releases its work folder when it stops. Neither it nor --give-up may remove the other address.
+	eventually(t, "the run stops", func() bool {
+		_, errs, _ := runSeedlog(t, "", s.args(command+" --give-up")...)
+		return !strings.Contains(errs, "cannot lock")
+	})
+	s.expect(0, "", "config describe --broker-defaults", "undelete.servers="+s.addr)
+}
+
+func TestUndeleteFailsAfterAForcedPromotionOfAPartialCopy(t *testing.T) {
+	t.Parallel()
+	s, command, kill := startUndelete(t)
+	kill()
+	s.runAll("mirror promote t --force")
+	s.expect(0, strings.Repeat("new\n", 30), "produce t", "")
+	s.expect(1, "", command, "the topic is incomplete")
+}
+
+func TestUndeleteDoesNotPassOverTheLastTopicOfAName(t *testing.T) {
+	t.Parallel()
+	s := startDev(t, 1, "-1s", append(tieredSettings(t.TempDir()), backupEnabled, "log.retention.ms=-1")...).shell()
+	command := "topic undelete --dry-run --work-dir " + t.TempDir() + " "
+	s.runAll("topic create empty", "topic create unsaved")
+	s.writeOld("empty", 1)
+	s.writeOld("unsaved", 1)
+	s.runAll("cluster backup", "topic delete empty unsaved", "cluster backup")
+	s.runAll("topic create empty", "topic create unsaved -c remote.storage.backup.records.enable=false", "cluster backup")
+	s.runAll("topic delete empty unsaved", "cluster backup")
+
+	s.expect(1, "", command+"empty", "empty@2 has 0 B")
+	s.expect(1, "", command+"unsaved", "has no backup of records")
+
+	s.runAll("config alter --broker-defaults -c log.retention.ms=604800000")
+	eventually(t, "the report warns of the retention", func() bool {
+		return strings.Contains(s.expect(0, "", command+"unsaved@1", "deleted at "), "are older than retention.ms=604800000")
+	})
+}
+
+// oneRecordBatch returns a valid batch without a producer.
+func oneRecordBatch() []byte {
+	r := kmsg.Record{Value: []byte("x")}
+	r.Length = int32(len(r.AppendTo(nil)) - 1)
+	b := kmsg.RecordBatch{Magic: 2, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: 1, Records: r.AppendTo(nil)}
+
+	const lengthEnd, crcEnd = 12, 21
+	raw := b.AppendTo(nil)
+	b.Length, b.CRC = int32(len(raw)-lengthEnd), int32(crc32.Checksum(raw[crcEnd:], crc32.MakeTable(crc32.Castagnoli)))
+	return b.AppendTo(nil)
 }
 
 func TestProduceWarnsOfRecordsThatHaveExpired(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"regexp"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -27,6 +28,7 @@ func Send(ctx context.Context, to kmsg.Requestor, req mirror.Request) error {
 }
 
 // Promote makes planned promotions, and prints their progress and findings. pauseMs is mirror.Request.CleanupPauseMs.
+// The caller needs complete copies, so the errors do not advise forcing the promotion.
 func Promote(ctx context.Context, cl *kgo.Client, topics []string, pauseMs int64, out io.Writer) error {
 	p := &promotion{session: cli.NewSession(cl, out), request: mirror.Request{Action: mirror.Promote, CleanupPauseMs: pauseMs}, warned: map[[2]string]bool{}}
 	p.session.Timeout = workMax + cli.RequestTimeout
@@ -35,5 +37,13 @@ func Promote(ctx context.Context, cl *kgo.Client, topics []string, pauseMs int64
 	}
 
 	err := p.await(ctx, newProgress(out, len(topics)))
+	for _, t := range p.ended {
+		if t.Error != nil {
+			t.Error.Message = adviceToForce.ReplaceAllString(t.Error.Message, "")
+		}
+	}
 	return cmp.Or(err, topicErrors(p.ended))
 }
+
+// adviceToForce matches the last clause of a broker's error, if that clause advises a forced promotion.
+var adviceToForce = regexp.MustCompile(`: [^:]*force (the|its) promotion[^:]*$`)

@@ -40,6 +40,20 @@ type plan struct {
 	Report    *restore.Report
 	// Restored means that the work folder has a complete node, and Promoted that the cluster has all records.
 	Restored, Promoted bool
+	// TopicIDs has the ID of each topic that the command has created.
+	TopicIDs map[string]string
+	// Address is the last one that a run has given to the brokers.
+	Address string
+}
+
+// deletedMs returns when the chosen version of a topic was deleted, or -1 if the backup has not recorded that.
+func (p *plan) deletedMs(topic string) int64 {
+	for _, x := range p.Report.Recoverable {
+		if x.Name == p.Selectors[topic] && x.DeletedMs != 0 {
+			return x.DeletedMs
+		}
+	}
+	return -1
 }
 
 // serves reports whether the plan has the versions that the user has chosen, if any.
@@ -67,6 +81,9 @@ func (j *job) restore(ctx context.Context, saved *plan) (*plan, error) {
 	p, err := j.choose(ctx, source)
 	if err != nil || j.dryRun {
 		return p, err
+	}
+	if saved != nil {
+		p.Address = saved.Address
 	}
 	if !p.continues(saved) {
 		if err := j.work.reset(p); err != nil {
@@ -124,15 +141,18 @@ func (j *job) choose(ctx context.Context, source objstore.Store) (*plan, error) 
 		if selector != name {
 			continue
 		}
-		if p.Selectors[name], err = soleVersion(name, report.Recoverable, j.isUnnoticed(report, name)); err != nil {
+		if p.Selectors[name], err = j.soleVersion(ctx, source, report, name); err != nil {
 			return nil, err
 		}
 	}
-	if p.Report, err = j.preview(ctx, source, p.Selectors); err != nil {
+	if p.Report, err = j.preview(ctx, source, p.Selectors, 0); err != nil {
 		return nil, err
 	}
 
 	for _, t := range p.Report.Selected {
+		if hidden(t.Settings) {
+			return nil, fmt.Errorf("%s is the unfinished copy of a run that was given up: choose an earlier version", p.Selectors[t.Topic])
+		}
 		if mirror.State(t.Settings[stateSetting]).ReadOnly() {
 			return nil, fmt.Errorf("%s was a mirror when it was deleted: create the mirror again, or choose an earlier version", p.Selectors[t.Topic])
 		}
@@ -144,7 +164,7 @@ func (j *job) choose(ctx context.Context, source objstore.Store) (*plan, error) 
 // their retention, and could have only an earlier topic of the same name as recoverable. A dry run does not wait.
 func (j *job) awaitDeletions(ctx context.Context, source objstore.Store) (*restore.Report, error) {
 	for began, first := time.Now(), true; ; first = false {
-		report, err := j.preview(ctx, source, j.wanted)
+		report, err := j.preview(ctx, source, j.wanted, 0)
 		if err != nil || j.dryRun || !slices.ContainsFunc(j.wanted.names(), func(name string) bool { return j.isUnnoticed(report, name) }) {
 			return report, err
 		}
@@ -169,32 +189,6 @@ func (j *job) isUnnoticed(r *restore.Report, name string) bool {
 	return exists && j.stages[name].kind == absent && slices.Contains(r.BackedUp, name)
 }
 
-// soleVersion returns the selector of the deleted topic of that name. It passes over empty ones, such as those that
-// clients have created since, but does not guess between several with records.
-func soleVersion(name string, all []restore.Recoverable, unnoticed bool) (string, error) {
-	deleted := slices.DeleteFunc(slices.Clone(all), func(x restore.Recoverable) bool { return !strings.HasPrefix(x.Name, name+"@") || x.LostMs != 0 })
-	filled := slices.DeleteFunc(slices.Clone(deleted), func(x restore.Recoverable) bool { return x.Bytes == 0 })
-
-	switch {
-	case unnoticed && len(filled) == 0:
-		return name, nil
-	case unnoticed:
-		return "", fmt.Errorf("the backup has not recorded the last deletion of %s yet: run seedlog cluster backup, and try again", name)
-	case len(deleted) == 0:
-		return "", fmt.Errorf("the backup has no deleted topic %s: it was not backed up, or %s has passed", name, config.BackupKeep)
-	case len(filled) == 0:
-		return deleted[len(deleted)-1].Name, nil
-	case len(filled) == 1:
-		return filled[0].Name, nil
-	}
-
-	var list strings.Builder
-	for _, x := range filled {
-		fmt.Fprintf(&list, "\n  %s has %s, and was deleted at %s", x.Name, cli.FormatBytes(x.Bytes), formatTime(x.DeletedMs))
-	}
-	return "", fmt.Errorf("%s was deleted several times, so name one of these:%s", name, &list)
-}
-
 // checkLosses fails if objects are missing or damaged, unless the user accepts that.
 func (j *job) checkLosses(p *plan) error {
 	losses := p.Report.Losses()
@@ -204,8 +198,9 @@ func (j *job) checkLosses(p *plan) error {
 	return fmt.Errorf("the backup is incomplete; to bring back the rest, add --accept-losses:\n%s", strings.Join(losses, "\n"))
 }
 
-func (j *job) preview(ctx context.Context, source objstore.Store, topics selectors) (*restore.Report, error) {
-	report, err := j.runRestore(ctx, restore.Preview, restore.Spec{Source: source}, topics)
+// preview reads the state of the backup at a time, or the newest one if atMs is 0.
+func (j *job) preview(ctx context.Context, source objstore.Store, topics selectors, atMs int64) (*restore.Report, error) {
+	report, err := j.runRestore(ctx, restore.Preview, restore.Spec{Source: source, AtMs: atMs}, topics)
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("reading the backup: %w", err)
@@ -217,7 +212,7 @@ func (j *job) preview(ctx context.Context, source objstore.Store, topics selecto
 
 // download restores the plan's topics into the work folder. It continues an interrupted restore.
 func (j *job) download(ctx context.Context, source objstore.Store, p *plan) (*restore.Report, error) {
-	cfg, err := j.work.config(j.listen)
+	cfg, err := j.work.config(j.listen, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -238,7 +233,7 @@ func (j *job) runRestore(
 ) (report *restore.Report, err error) {
 	rt := live.New(live.Options{})
 	host := livenode.Host(rt, slog.New(slog.DiscardHandler))
-	if spec.Config, err = j.work.config(j.listen); err != nil {
+	if spec.Config, err = j.work.config(j.listen, nil); err != nil {
 		return nil, err
 	}
 	// The cluster ID is the same in every run, so that a mirror continues from a folder that was restored again.

@@ -12,6 +12,7 @@ import (
 	"seedlog/cmd/internal/registry/store"
 	"seedlog/cmd/seedlog/internal/cleanup"
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/node/config"
 	"seedlog/node/health"
 	"seedlog/node/restore"
 )
@@ -29,9 +30,11 @@ type result struct {
 type undeleted struct {
 	Topic string `json:"topic"`
 	// Version is NAME@N, or the name if the backup has not recorded the deletion yet.
-	Version  string            `json:"version"`
-	Replicas int               `json:"replicationFactor"`
-	Settings map[string]string `json:"settings"`
+	Version string `json:"version"`
+	// DeletedMs is when the backup recorded the deletion, or -1.
+	DeletedMs int64             `json:"deletedMs"`
+	Replicas  int               `json:"replicationFactor"`
+	Settings  map[string]string `json:"settings"`
 }
 
 func formatTime(ms int64) string {
@@ -41,13 +44,14 @@ func formatTime(ms int64) string {
 	return time.UnixMilli(ms).UTC().Format(time.RFC3339)
 }
 
-func (j *job) print(c *cobra.Command, p *plan) error {
+func (j *job) print(c *cobra.Command, p *plan, defaults *config.Config) error {
 	r := result{DryRun: j.dryRun, Partitions: p.Report.Partitions, Groups: p.Report.Groups, Offsets: p.Report.Offsets, Warnings: warnings(p.Report)}
 	for _, t := range p.Report.Selected {
 		if j.replicas > 0 {
 			t.Replicas = int(j.replicas)
 		}
-		r.Topics = append(r.Topics, undeleted{t.Topic, p.Selectors[t.Topic], t.Replicas, ownSettings(t)})
+		r.Topics = append(r.Topics, undeleted{t.Topic, p.Selectors[t.Topic], p.deletedMs(t.Topic), t.Replicas, ownSettings(t)})
+		r.Warnings = append(r.Warnings, j.expiryWarnings(p.Report, t, defaults)...)
 	}
 
 	conclusion := "Nothing was changed."
@@ -97,6 +101,31 @@ func warnings(r *restore.Report) []string {
 	return list
 }
 
+// decidesExpiry reports whether a broker setting is a default for when records expire.
+func decidesExpiry(name string) bool {
+	return slices.Contains([]string{"log.cleanup.policy", "log.retention.ms", "log.retention.minutes", "log.retention.hours"}, name)
+}
+
+// expiryWarnings warns if retention will empty partitions of a topic. The restore cannot, because it lifts the retention.
+func (j *job) expiryWarnings(r *restore.Report, t restore.Selected, defaults *config.Config) []string {
+	s, expired := defaults.Topic(ownSettings(t)), 0
+	for _, p := range r.Partitions {
+		if p.Topic == t.Topic && p.Bytes > 0 && p.NewestMs >= 0 && p.NewestMs < time.Now().UnixMilli()-s.RetentionMs {
+			expired++
+		}
+	}
+	if !s.CleanupDelete || s.RetentionMs < 0 || expired == 0 {
+		return nil
+	}
+
+	when := "when the pause of cleanup ends"
+	if j.pauseMs < 0 {
+		when = "at once"
+	}
+	return []string{fmt.Sprintf("All records of %d partitions of %s are older than retention.ms=%d, and are deleted %s. "+
+		"To keep them, give the topic retention.ms=-1.", expired, t.Topic, s.RetentionMs, when)}
+}
+
 func (r result) text() string {
 	var text strings.Builder
 	w := tabwriter.NewWriter(&text, 0, 8, 2, ' ', 0)
@@ -108,7 +137,11 @@ func (r result) text() string {
 
 	text.WriteString("\n")
 	for _, t := range r.Topics {
-		fmt.Fprintf(&text, "%s: replication factor %d", t.Version, t.Replicas)
+		text.WriteString(t.Version)
+		if t.DeletedMs >= 0 {
+			fmt.Fprintf(&text, ", deleted at %s", formatTime(t.DeletedMs))
+		}
+		fmt.Fprintf(&text, ": replication factor %d", t.Replicas)
 		for _, name := range cli.SortedKeys(t.Settings) {
 			fmt.Fprintf(&text, ", %s=%s", name, cli.Cell(t.Settings[name]))
 		}

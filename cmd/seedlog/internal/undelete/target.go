@@ -71,19 +71,38 @@ const (
 type stage struct {
 	kind stageKind
 	// sourceID is the ID of the deleted topic that is being copied.
-	sourceID  string
+	sourceID string
+	// id is the ID of the topic in the cluster.
+	id        string
 	overrides map[string]string
 }
 
-// stages reads the topics' settings, because Metadata hides a topic that is being copied.
+// hidden reports whether a topic with these settings is a copy of this command that no client has seen yet.
+func hidden(settings map[string]string) bool {
+	return settings[sourceSetting] == config.BackupSource && mirror.State(settings[stateSetting]).ReadOnly()
+}
+
+// stages reads the topics' settings and IDs. Metadata shows a topic that is being copied only in the list of all topics.
 func (t *target) stages(ctx context.Context, names []string) (map[string]stage, error) {
 	all, err := cli.TopicConfigs(ctx, t.client, names)
+	if err != nil {
+		return nil, err
+	}
+	listed, err := cli.Topics(ctx, t.client)
+	if err != nil {
+		return nil, err
+	}
+
 	stages := map[string]stage{}
 	for name, settings := range all {
 		if len(settings) == 0 {
 			continue
 		}
-		s := stage{kind: foreign, overrides: map[string]string{}}
+		if !listed.Has(name) {
+			return nil, fmt.Errorf("the brokers do not list topic %s: it was just deleted, or the user may not describe it", name)
+		}
+
+		s := stage{kind: foreign, id: listed[name].ID.String(), overrides: map[string]string{}}
 		for _, x := range settings {
 			if x.Source == kmsg.ConfigSourceDynamicTopicConfig {
 				s.overrides[x.Name] = cli.Text(x.Value)
@@ -94,82 +113,40 @@ func (t *target) stages(ctx context.Context, names []string) (map[string]stage, 
 		}
 		stages[name] = s
 	}
-	return stages, err
+	return stages, nil
 }
 
-// objectStore returns the store that a broker's settings name. The broker does not reveal secrets.
-func (t *target) objectStore(ctx context.Context) (none config.ObjectStore, err error) {
+// brokerSettings returns some of a broker's settings, and defaults for the others. The broker does not reveal secrets.
+func (t *target) brokerSettings(ctx context.Context, wanted func(name string) bool) (*config.Config, error) {
 	described, err := t.admin.DescribeBrokerConfigs(ctx, t.brokers[0])
 	if err != nil {
-		return none, err
+		return nil, err
 	}
 	props := map[string]string{}
 	for _, broker := range described {
 		if broker.Err != nil {
-			return none, broker.Err
+			return nil, broker.Err
 		}
 		for _, s := range broker.Configs {
-			if restorecmd.NamesStore(s.Key) && s.Value != nil && s.Source != kmsg.ConfigSourceDefaultConfig {
+			if wanted(s.Key) && s.Value != nil && s.Source != kmsg.ConfigSourceDefaultConfig {
 				props[s.Key] = *s.Value
 			}
 		}
 	}
 
 	cfg, _, err := config.Parse(props)
+	return cfg, err
+}
+
+// objectStore returns the store that a broker's settings name.
+func (t *target) objectStore(ctx context.Context) (none config.ObjectStore, err error) {
+	cfg, err := t.brokerSettings(ctx, restorecmd.NamesStore)
 	if err != nil {
 		return none, err
 	} else if !cfg.ObjectStore().Named() {
 		return none, errors.New("the brokers' settings name no object store")
 	}
 	return cfg.ObjectStore(), nil
-}
-
-// probe returns nil if a broker reaches a spare node.
-func (t *target) probe(ctx context.Context, broker int32) error {
-	ctx, cancel := context.WithTimeout(ctx, cli.ListTimeout)
-	defer cancel()
-	return mirrors.Send(ctx, t.client.Broker(int(broker)), mirror.Request{Action: mirror.Match, Source: config.BackupSource, Pattern: "-"})
-}
-
-// checkReady fails if a broker cannot take part, or is busy with another run.
-func (t *target) checkReady(ctx context.Context) error {
-	for _, broker := range t.brokers {
-		switch err := t.probe(ctx, broker); {
-		case err == nil:
-			return errors.New("another `seedlog topic undelete` is running for this cluster: wait until it has ended")
-		case errors.Is(err, kerr.InvalidConfig), errors.Is(err, mirror.ErrUnsupported):
-			return fmt.Errorf("broker %d runs a release that cannot undelete topics: upgrade all nodes first", broker)
-		case errors.Is(err, kerr.ClusterAuthorizationFailed):
-			return err
-		}
-	}
-	return nil
-}
-
-// useSource gives the brokers the spare node's address, and waits until each has reached it.
-func (t *target) useSource(ctx context.Context, addr string) error {
-	if err := t.alterSource(ctx, kadm.AlterConfig{Op: kadm.SetConfig, Value: &addr}); err != nil {
-		return err
-	}
-
-	for _, broker := range t.brokers {
-		if err := await(ctx, func() error { return t.probe(ctx, broker) }); err != nil {
-			return fmt.Errorf("broker %d cannot reach this machine at %s, which --listen changes: %w", broker, addr, err)
-		}
-	}
-	return nil
-}
-
-// forgetSource takes the address back, even after an interruption.
-func (t *target) forgetSource(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), learnMax)
-	defer cancel()
-	return t.alterSource(ctx, kadm.AlterConfig{Op: kadm.DeleteConfig})
-}
-
-func (t *target) alterSource(ctx context.Context, change kadm.AlterConfig) error {
-	change.Name = config.BackupSourceServers
-	return t.session.Retry(ctx, func() error { return alterError(t.admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{change})) })
 }
 
 func alterError(results kadm.AlterConfigsResponses, err error) error {
@@ -202,8 +179,8 @@ func ownSettings(topic restore.Selected) map[string]string {
 	return settings
 }
 
-// create creates the mirror. The controller refuses that if the name is taken, so no topic is ever replaced.
-func (t *target) create(ctx context.Context, topic restore.Selected, replicas int16) error {
+// create creates the mirror, and returns its ID. The controller refuses that if the name is taken, so no topic is ever replaced.
+func (t *target) create(ctx context.Context, topic restore.Selected, replicas int16) (id string, err error) {
 	// The mirror takes these settings from the spare node, where they keep every record.
 	settings := ownSettings(topic)
 	maps.DeleteFunc(settings, func(name, _ string) bool {
@@ -214,17 +191,17 @@ func (t *target) create(ctx context.Context, topic restore.Selected, replicas in
 		ReplicationFactor: cmp.Or(replicas, int16(topic.Replicas)), Configs: settings,
 	}
 
-	err := t.session.Retry(ctx, func() error { return mirrors.Send(ctx, t.session, req) })
+	err = t.session.Retry(ctx, func() error { return mirrors.Send(ctx, t.session, req) })
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-		return err
+		return "", err
 	}
 
 	// If the name is taken, an attempt that seemed to fail may have created the mirror.
 	s, err := t.awaitStage(ctx, topic.Topic, func(s stage) bool { return s.kind != absent })
-	if err == nil && s.kind == foreign {
-		return errExists(topic.Topic)
+	if err == nil && s.sourceID != topic.ID {
+		return "", errExists(topic.Topic)
 	}
-	return err
+	return s.id, err
 }
 
 func (t *target) awaitStage(ctx context.Context, topic string, reached func(stage) bool) (s stage, err error) {
@@ -239,15 +216,17 @@ func (t *target) awaitStage(ctx context.Context, topic string, reached func(stag
 	return s, err
 }
 
-// finish replaces the settings of a promoted mirror by the topic's own, in one step.
-func (t *target) finish(ctx context.Context, topic restore.Selected) error {
+// finish replaces the settings of the promoted mirror with that ID by the topic's own, in one step.
+func (t *target) finish(ctx context.Context, topic restore.Selected, id string) error {
 	stages, err := t.stages(ctx, []string{topic.Topic})
 	now := stages[topic.Topic]
 	switch {
-	case err != nil || now.kind == foreign: // an earlier run has finished it
+	case err != nil:
 		return err
-	case now.kind == absent:
-		return errors.New("the topic was deleted again")
+	case now.id != id:
+		return errDeletedAgain(topic.Topic)
+	case now.kind == foreign: // an earlier run has finished it
+		return nil
 	}
 
 	own := ownSettings(topic)

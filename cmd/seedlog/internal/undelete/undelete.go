@@ -31,6 +31,7 @@ type flags struct {
 	replicas                    int16
 	pauseMs                     int64
 	dryRun, acceptLosses, quiet bool
+	givesUp                     bool
 }
 
 // Command returns `seedlog topic undelete`.
@@ -48,9 +49,9 @@ A topic that exists is never changed. If the command is interrupted, run it agai
 It reads the object store that the brokers' settings name, with this machine's credentials, unless a --source
 flag names another way to it. If a name was deleted several times, choose one as NAME@N from the error's list.
 
-The brokers must reach this machine at --listen. That listener has no TLS and no login, so keep others away from it.`,
+The brokers must reach this machine at --listen. That listener has no TLS and no login, so others there can read the topics.`,
 		Example: "  seedlog topic undelete orders --dry-run\n  seedlog topic undelete orders\n" +
-			"  seedlog topic undelete orders@2 --source-config server.properties --listen 10.0.0.7:19092",
+			"  seedlog topic undelete orders@2 --source-config server.properties --listen 10.0.0.7:19192",
 		RunE: func(c *cobra.Command, args []string) error {
 			wanted, err := f.parse(args)
 			if err != nil {
@@ -67,6 +68,7 @@ The brokers must reach this machine at --listen. That listener has no TLS and no
 
 	fs := c.Flags()
 	fs.BoolVar(&f.dryRun, "dry-run", false, "only print what would come back")
+	fs.BoolVar(&f.givesUp, "give-up", false, "remove what an interrupted run for these topics has left, instead of continuing it")
 	fs.StringVar(&f.listen, "listen", "127.0.0.1:0", "host:port of this machine from which the brokers copy; port 0 is any")
 	fs.StringVar(&f.workDir, "work-dir", "", "where to make the work folder, which needs room for the topics; the default is the user's cache")
 	fs.Int16VarP(&f.replicas, "replication-factor", "r", 0, "number of replicas; 0 is each topic's former number")
@@ -85,6 +87,9 @@ func (f *flags) parse(args []string) (selectors, error) {
 	host, _, err := net.SplitHostPort(f.listen)
 	if err != nil || host == "" || net.ParseIP(host).IsUnspecified() {
 		return nil, cli.Usagef("--listen is %q: use host:port, with an address of this machine that the brokers can reach", f.listen)
+	}
+	if f.givesUp && f.dryRun {
+		return nil, cli.Usagef("--give-up has no dry run")
 	}
 	if f.replicas < 0 {
 		return nil, cli.Usagef("--replication-factor must not be negative")
@@ -124,20 +129,37 @@ func (f *flags) run(ctx context.Context, c *cobra.Command, cl *kgo.Client, wante
 	if j.work, err = findWorkFolder(f.workDir, j.cluster.id, wanted.names()); err != nil {
 		return err
 	}
+	if !f.dryRun {
+		unlock, err := j.work.lock()
+		if err != nil {
+			return err
+		}
+		defer unlock()
+	}
 	if j.stages, err = j.cluster.stages(ctx, wanted.names()); err != nil {
 		return err
 	}
 
+	if f.givesUp {
+		return j.giveUp(ctx, c)
+	}
+
+	defaults, err := j.cluster.brokerSettings(ctx, decidesExpiry)
+	if err != nil {
+		return err
+	}
 	p, err := j.prepare(ctx)
 	if err != nil {
 		return err
 	}
 	if !f.dryRun {
-		if err := j.bringBack(ctx, p); err != nil {
-			return fmt.Errorf("%w\nThe restored records stay in %s. To continue, run the command again", err, j.work)
+		if err := j.bringBack(ctx, p); errors.Is(err, errIncomplete) {
+			return err
+		} else if err != nil {
+			return fmt.Errorf("%w\nThe restored records stay in %s. To continue, run the command again. To stop, add --give-up", err, j.work)
 		}
 	}
-	return j.print(c, p)
+	return j.print(c, p, defaults)
 }
 
 // prepare returns the plan. Unless this is a dry run, the work folder then has the restored topics.
@@ -146,7 +168,7 @@ func (j *job) prepare(ctx context.Context) (*plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if saved != nil && saved.Promoted && !j.anyIs(absent) {
+	if saved != nil && saved.Promoted && saved.serves(j.wanted) && j.hasTopicsOf(saved) {
 		return saved, nil
 	}
 
@@ -160,10 +182,17 @@ func (j *job) prepare(ctx context.Context) (*plan, error) {
 	}
 
 	// Once the brokers copy, the backup is no longer needed, and may have expired.
-	if saved != nil && saved.Restored && j.anyIs(copying) && saved.serves(j.wanted) {
+	if saved != nil && saved.Restored && !saved.Promoted && j.anyIs(copying) && saved.serves(j.wanted) {
 		return saved, j.checkCopies(saved)
 	}
 	return j.restore(ctx, saved)
+}
+
+// hasTopicsOf reports whether the cluster still has the very topics that an earlier run has created.
+func (j *job) hasTopicsOf(p *plan) bool {
+	return !slices.ContainsFunc(j.wanted.names(), func(name string) bool {
+		return j.stages[name].kind == absent || j.stages[name].id != p.TopicIDs[name]
+	})
 }
 
 func (j *job) anyIs(kind stageKind) bool {
@@ -179,18 +208,25 @@ func errExists(topic string) error {
 func (j *job) checkCopies(p *plan) error {
 	for _, t := range p.Report.Selected {
 		if s := j.stages[t.Topic]; s.kind == copying && s.sourceID != t.ID {
-			return fmt.Errorf("an earlier run has begun to bring back another %s than %s: repeat that run, or delete the topic", t.Topic, p.Selectors[t.Topic])
+			return fmt.Errorf("an earlier run has begun to bring back another %s than %s: repeat that run, or add --give-up", t.Topic, p.Selectors[t.Topic])
 		}
 	}
 	return nil
 }
 
-// bringBack takes the restored topics into the cluster, and removes the work folder.
+// bringBack takes the restored topics into the cluster, and empties the work folder.
 func (j *job) bringBack(ctx context.Context, p *plan) error {
 	if !p.Promoted {
-		if err := j.work.serve(j.listen, func(addr string) error { return j.copyFrom(ctx, addr, p) }); err != nil {
+		if err := j.work.serve(ctx, j.listen, j.wanted.names(), func(addr string) error { return j.copyFrom(ctx, addr, p) }); err != nil {
 			return err
 		}
+		// Until the last step, the topics have no retention that could move their offsets.
+		for _, name := range j.wanted.names() {
+			if err := j.cluster.verify(ctx, p, name); err != nil {
+				return err
+			}
+		}
+
 		// The next step removes the settings by which a later run would recognize the topics.
 		p.Promoted = true
 		if err := j.work.save(p); err != nil {
@@ -199,26 +235,50 @@ func (j *job) bringBack(ctx context.Context, p *plan) error {
 	}
 
 	for _, t := range p.Report.Selected {
-		if err := j.cluster.finish(ctx, t); err != nil {
+		if err := j.cluster.finish(ctx, t, p.TopicIDs[t.Topic]); err != nil {
 			return fmt.Errorf("the settings of %s: %w", t.Topic, err)
 		}
 	}
-	return j.work.remove()
+	return j.work.empty()
 }
 
 // copyFrom has the brokers mirror the topics from the spare node at addr, and promotes them.
 func (j *job) copyFrom(ctx context.Context, addr string, p *plan) (err error) {
-	defer func() { err = errors.Join(err, j.cluster.forgetSource(ctx)) }()
+	p.Address = addr
+	if err := j.work.save(p); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, j.cluster.forgetSource(ctx, addr)) }()
 	if err := j.cluster.useSource(ctx, addr); err != nil {
 		return err
 	}
 
+	watched, cancel := context.WithCancel(ctx)
+	lost := make(chan error, 1)
+	go func() {
+		lost <- j.cluster.watchSource(watched, addr)
+		cancel()
+	}()
+
+	err = j.mirror(watched, p)
+	cancel()
+	if cause := <-lost; err != nil && cause != nil {
+		return cause
+	}
+	return err
+}
+
+// mirror creates the missing mirrors, notes the IDs of all in the plan, and promotes them.
+func (j *job) mirror(ctx context.Context, p *plan) (err error) {
+	p.TopicIDs = map[string]string{}
 	for _, t := range p.Report.Selected {
+		id := j.stages[t.Topic].id
 		if j.stages[t.Topic].kind == absent {
-			if err := j.cluster.create(ctx, t, j.replicas); err != nil {
+			if id, err = j.cluster.create(ctx, t, j.replicas); err != nil {
 				return err
 			}
 		}
+		p.TopicIDs[t.Topic] = id
 	}
 
 	out := j.notes

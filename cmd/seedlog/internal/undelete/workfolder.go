@@ -5,18 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
-
-	"seedlog/cmd/internal/adapter/stores"
-	"seedlog/cmd/seedlog/internal/inprocess"
-	"seedlog/node"
-	"seedlog/node/config"
+	"syscall"
 )
-
-const spareClusterID = "seedlog-undelete"
 
 // workFolder is the path of the folder with the spare node and the plan. The command makes it, and owns all of it.
 type workFolder string
@@ -71,61 +64,59 @@ func (w workFolder) save(p *plan) error {
 	return os.Rename(file.Name(), w.path(planFile))
 }
 
-// reset empties the folder for a new plan. Only the user can read it, because it gets the topics' records.
+// reset empties the folder for a new plan.
 func (w workFolder) reset(p *plan) error {
-	if err := w.remove(); err != nil {
+	if err := w.empty(); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(w.path("store"), 0o700); err != nil {
+	if err := os.Mkdir(w.path("store"), 0o700); err != nil {
 		return err
 	}
 	return w.save(p)
 }
 
-// remove removes the plan first, so that no later run trusts a folder that is partly gone.
-func (w workFolder) remove() error {
+// empty removes the plan first, so that no later run trusts a folder that is partly gone.
+func (w workFolder) empty() error {
 	if err := os.Remove(w.path(planFile)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	return os.RemoveAll(string(w))
+
+	entries, err := os.ReadDir(string(w))
+	for _, entry := range entries {
+		err = errors.Join(err, os.RemoveAll(w.path(entry.Name())))
+	}
+	return err
 }
 
-// config returns the spare node's settings. A restore with ACLs needs an authorizer, and the brokers do not log in.
-func (w workFolder) config(listen string) (*config.Config, error) {
-	cfg, _, err := config.Parse(map[string]string{
-		"node.id":                          "1",
-		"listeners":                        "PLAINTEXT://" + listen,
-		"log.dirs":                         w.path("data"),
-		"auto.create.topics.enable":        "false",
-		"offsets.topic.replication.factor": "1",
-		"remote.log.storage.system.enable": "true",
-		"remote.storage.dir":               w.path("store"),
-		"authorizer.class.name":            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-		"super.users":                      "User:ANONYMOUS",
-	})
-	return cfg, err
+// lock makes the folder, and keeps other runs out of it. Only the user can read it, because it gets the topics' records.
+// unlock removes the folder if it is empty.
+func (w workFolder) lock() (unlock func(), err error) {
+	if err := os.MkdirAll(string(w), 0o700); err != nil {
+		return nil, err
+	}
+	dir, err := os.Open(string(w))
+	if err != nil {
+		return nil, err
+	}
+
+	// The run that had the lock until now may have removed the folder.
+	err = syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+	if errors.Is(err, syscall.EWOULDBLOCK) || err == nil && !w.is(dir) {
+		err = errOtherRun
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("cannot lock %s: %w", w, err), dir.Close())
+	}
+
+	return func() {
+		_ = os.Remove(string(w)) // this fails if the next run needs what is in it
+		_ = dir.Close()
+	}, nil
 }
 
-// serve runs the spare node until fn returns.
-func (w workFolder) serve(listen string, fn func(addr string) error) error {
-	cfg, err := w.config(listen)
-	if err != nil {
-		return err
-	}
-	objects, release, err := stores.Open(cfg)
-	if err != nil {
-		return err
-	}
-	defer release()
-
-	log, err := os.OpenFile(w.path("node.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	defer log.Close()
-
-	return inprocess.RunConfig(cfg, slog.New(slog.NewTextHandler(log, nil)), fn, func(h *node.Host) {
-		h.Objects = objects
-		h.Format = false // a missing directory must not pass for an empty topic
-	})
+// is reports whether the path still leads to an open folder.
+func (w workFolder) is(dir *os.File) bool {
+	opened, openedErr := dir.Stat()
+	named, namedErr := os.Stat(string(w))
+	return openedErr == nil && namedErr == nil && os.SameFile(opened, named)
 }

@@ -1,0 +1,70 @@
+package undelete
+
+// This file compares the promoted topics with the plan.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/node/restore"
+)
+
+// errIncomplete ends the error for a topic that another run cannot complete.
+var errIncomplete = errors.New("the topic is incomplete, as after a forced promotion, and cannot be completed: " +
+	"save the records that clients have written to it, delete it, and run the command again")
+
+func errDeletedAgain(topic string) error {
+	return fmt.Errorf("the topic %s that this command has created was deleted again", topic)
+}
+
+// verify fails unless the cluster has the topic that the command has created, with all offsets of the plan.
+func (t *target) verify(ctx context.Context, p *plan, topic string) error {
+	var mismatch error
+	err := await(ctx, func() (err error) {
+		mismatch, err = t.compare(ctx, p, topic)
+		return err
+	})
+	return cmp.Or(err, mismatch)
+}
+
+// compare returns how a topic differs from the plan. err is set if the brokers cannot tell yet, as just after a promotion.
+func (t *target) compare(ctx context.Context, p *plan, topic string) (mismatch, err error) {
+	topics, err := cli.Topics(ctx, t.client, topic)
+	if err := cmp.Or(err, topics[topic].Err); err != nil {
+		return nil, err
+	}
+	if topics[topic].ID.String() != p.TopicIDs[topic] {
+		return errDeletedAgain(topic), nil
+	}
+
+	// Clients may have filled the missing offsets of a partial copy. Their records are newer than all that come back.
+	newestMs := p.deletedMs(topic)
+	var planned []restore.Partition
+	for _, x := range p.Report.Partitions {
+		if x.Topic == topic {
+			planned, newestMs = append(planned, x), max(newestMs, x.NewestMs)
+		}
+	}
+	starts, ends := cli.LogBounds(ctx, t.client, topics, false)
+	newer := cli.OffsetsAt(ctx, t.client, topics, newestMs+1)
+
+	for _, want := range planned {
+		start, end, own := starts[topic][want.Partition], ends[topic][want.Partition], newer[topic][want.Partition]
+		if err := cmp.Or(start.Err, end.Err, own.Err); err != nil {
+			return nil, fmt.Errorf("the offsets of %s-%d: %w", topic, want.Partition, err)
+		}
+
+		copiedEnd := end.Offset
+		if own.Offset >= 0 {
+			copiedEnd = min(copiedEnd, own.Offset)
+		}
+		if want.Start < want.End && (start.Offset > want.Start || copiedEnd < want.End) {
+			return fmt.Errorf("%s-%d has the old records from offset %d up to %d, and the backup from %d up to %d, so %w",
+				topic, want.Partition, start.Offset, copiedEnd, want.Start, want.End, errIncomplete), nil
+		}
+	}
+	return nil, nil
+}
