@@ -35,9 +35,9 @@ func TestAFollowersReadersAreGoneOnlyIfRecordsStayUnread(t *testing.T) {
 			r.committed(tk.Runtime())
 		}
 		expect("the first read is news", r.read() && !r.read(), true)
-		commitAfter(c.tk, 2*readersPatience)
+		commitAfter(c.tk, 2*time.Minute)
 		expect("readers of an idle partition", r.any(), true)
-		commitAfter(c.tk, 2*readersPatience)
+		commitAfter(c.tk, 2*time.Minute)
 		expect("readers that have left records unread", r.any(), false)
 	})
 }

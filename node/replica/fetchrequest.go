@@ -33,7 +33,7 @@ func (f *fetcher) buildRequest(t *task.T, scope requestScope) (more clock.Instan
 		if !synced && x != nil && x.p.mustSync() {
 			f.syncAll(t, due[i:])
 			synced = true
-			f.plainUntil = t.Now().Add(plainPause) // one sync for a large response is faster than one for each small one
+			f.plainUntil = t.Deadline(plainPause) // one sync for a large response is faster than one for each small one
 		}
 		at, retryAt, ok := f.fetchable(t, x, scope)
 		if ok {
@@ -72,7 +72,7 @@ func (f *fetcher) parameters(t *task.T, x *followedPartition) sessionPartition {
 	cfg := f.env.config()
 	part := sessionPartition{position: x.requested, leaderEpoch: x.epoch, maxBytes: cfg.ReplicaFetchMaxBytes}
 	if f.source.catchUp && x.p.mayBeThrottled(f.source.broker) {
-		f.plainUntil = t.Now().Add(plainPause) // a throttle overshoots by all that is in flight
+		f.plainUntil = t.Deadline(plainPause) // a throttle overshoots by all that is in flight
 	} else if cfg.ReplicaFetchFillsResponse {
 		part.maxBytes = max(part.maxBytes, cfg.ReplicaFetchResponseMaxBytes/f.competing())
 	}

@@ -18,7 +18,7 @@ import (
 
 const (
 	// plainPause is how long a fetcher does without pipelining after it has met a partition that is better off without.
-	plainPause = 10 * time.Second
+	plainPause = task.Timeout(10 * time.Second)
 	// acknowledgeBytes is how many bytes of records the responses that share an acknowledgement may have.
 	acknowledgeBytes = 64 << 10
 )

@@ -8,7 +8,7 @@ import (
 )
 
 // readersPatience is how long a follower's committed records may stay unread before it takes its consumers to be gone.
-const readersPatience = time.Minute
+const readersPatience = task.Timeout(time.Minute)
 
 // followerReaders tracks whether consumers read from a follower (KIP-392). They can read only up to its high watermark,
 // so such a follower asks the leader to respond as soon as that moves. This costs a further Fetch request for each
@@ -41,7 +41,7 @@ func (r *followerReaders) committed(rt task.Runtime) {
 	case since == noReaders:
 	case since == allRead:
 		r.unreadSince.CompareAndSwap(since, max(int64(rt.Now()), 1))
-	case rt.Now().Sub(clock.Instant(since)) > readersPatience:
+	case rt.Now().Sub(clock.Instant(since)) > readersPatience.In(rt):
 		r.unreadSince.CompareAndSwap(since, noReaders)
 	}
 }

@@ -22,7 +22,8 @@ func TestCallsShareRequestsOnceAllConnectionsAreBusy(t *testing.T) {
 		sending, ended := 0, 0
 		shared := newSharedRequests(rt, connections, func(tk *task.T, _ int32, calls []*call[int16]) {
 			sizes = append(sizes, len(calls))
-			if sending++; sending > connections {
+			sending++
+			if sending > connections {
 				t.Errorf("seed %d: %d requests at once", seed, sending)
 			}
 			tk.Sleep(tk.Now().Add(time.Hour))
