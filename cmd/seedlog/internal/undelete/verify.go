@@ -61,7 +61,8 @@ func (t *target) compare(ctx context.Context, p *plan, topic string) (mismatch, 
 		if own.Offset >= 0 {
 			copiedEnd = min(copiedEnd, own.Offset)
 		}
-		if want.Start < want.End && (start.Offset > want.Start || copiedEnd < want.End) {
+		// The start is not compared, because clients may delete records as soon as their topic is promoted.
+		if want.Start < want.End && copiedEnd < want.End {
 			return fmt.Errorf("%s-%d has the old records from offset %d up to %d, and the backup from %d up to %d, so %w",
 				topic, want.Partition, start.Offset, copiedEnd, want.Start, want.End, errIncomplete), nil
 		}
