@@ -16,6 +16,9 @@ import (
 // the socket buffer would delay the records of other partitions by many round trips.
 const pipelineUnsentBytes = 256 << 10
 
+// queuedPartBytes is at least the memory of a decoded partition of a request.
+const queuedPartBytes = 128
+
 // fetchPipeline serves the pipelined Fetch requests of one connection. It has a task of its own, so that the connection
 // can read the follower's acknowledgements while requests wait. The newest request says what to read, and the oldest
 // one gets the response.
@@ -68,6 +71,10 @@ func (op *fetchOp) submitToPipeline(t *task.T, r *conn.Request, reply *conn.Repl
 	op.releaseFrame(r, reply)
 	r.Conn.Overlap(t)
 	fetch := pipelinedFetch{op: op, r: r, reply: reply, maxWaitMs: op.waitMs()}
+
+	// The request stays queued for as long as a frozen follower blocks the pipeline's write. It has no results yet, so it
+	// gives back their memory, which the other followers need.
+	op.held.shrink(int64(cap(op.Parts)+cap(op.Forgotten)) * queuedPartBytes)
 	if !c.pipeline.push(fetch) {
 		op.recycle()
 		reply.Close("stopping")
