@@ -327,7 +327,12 @@ func TestATopicThatIsNotSafeIsRefused(t *testing.T) {
 
 	must(admin.DeleteTopic(t.Context(), "_schemas"))
 	successor.expect(t, "POST /subjects/d/versions", order(id, note), 500, "no longer exists")
-	startInstance(t, cluster).expect(t, "POST /subjects/d/versions", order(id, note), 200, `"id":1,`)
+	must(admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"cleanup.policy": new("compact")}, "_schemas"))
 	successor.expect(t, "POST /subjects/d/versions", order(id, note), 500, "deleted and created again")
 	successor.expect(t, "GET /schemas/ids/3", "", 200, "note")
+
+	// Old records still carry the first IDs, so a new instance must not give them to other schemas.
+	fresh := startInstance(t, cluster)
+	fresh.expect(t, "POST /subjects/d/versions", order(id, note), 200, `"version":1,`)
+	fresh.expect(t, "GET /schemas/ids/1", "", 404, "40403")
 }

@@ -255,7 +255,9 @@ func (m *machine) store() {
 	m.t.Same("the stored catalog", stored, next)
 	m.catalogs = append(m.catalogs, c.CopyName())
 	expired := plan.ExpiredCopies(m.catalogs, sinceMs)
-	m.catalogs = slices.DeleteFunc(m.catalogs, func(n catalog.CopyName) bool { return slices.Contains(expired, n) })
+	needed := plan.LastBeforeDeletions(next, m.catalogs)
+	m.checkLastBeforeDeletions(next, needed)
+	m.catalogs = slices.DeleteFunc(m.catalogs, func(n catalog.CopyName) bool { return slices.Contains(expired, n) && !needed[n.WrittenMs] })
 	if slices.Contains(expired, c.CopyName()) {
 		m.t.Fatalf("the newest catalog has expired")
 	}
@@ -269,6 +271,19 @@ func (m *machine) store() {
 	}
 	m.checkRecords(stored)
 	m.checkTransactions(stored)
+}
+
+// checkLastBeforeDeletions checks that exactly the newest catalog before each deletion is kept for its group offsets.
+func (m *machine) checkLastBeforeDeletions(c *catalog.Catalog, needed map[int64]bool) {
+	want := map[int64]bool{}
+	for _, t := range c.Topics {
+		before := slices.DeleteFunc(slices.Clone(m.catalogs), func(n catalog.CopyName) bool { return n.WrittenMs >= t.DeletedMs })
+		if t.DeletedMs != 0 && len(before) > 0 {
+			newest := slices.MaxFunc(before, func(a, b catalog.CopyName) int { return int(a.WrittenMs - b.WrittenMs) })
+			want[newest.WrittenMs] = true
+		}
+	}
+	m.t.Same("the catalogs that are kept for deleted topics", needed, want)
 }
 
 func (m *machine) load() *catalog.Catalog {
