@@ -69,7 +69,8 @@ func (g *Ledger) log(name string) *logLedger {
 
 // Committed records that a replica set its high watermark. epoch is the latest leader epoch in its log.
 func (g *Ledger) Committed(log string, epoch int32, highWatermark, at int64) {
-	l, c := g.log(log), commit{highWatermark, at, epoch}
+	l := g.log(log)
+	c := commit{highWatermark, at, epoch}
 	for i := range l.lost {
 		if epoch < l.lost[i].Epoch {
 			l.lost[i].take(&c)
@@ -83,7 +84,8 @@ func (g *Ledger) Committed(log string, epoch int32, highWatermark, at int64) {
 // Lost records a permitted loss that truncated the named log at offset. The last two arguments are the event
 // number of the loss and the first leader epoch after it.
 func (g *Ledger) Lost(log string, offset, at int64, epoch int32) {
-	l, x := g.log(log), lostRange{Loss{Offset: offset, At: at, Last: at, Epoch: epoch}, offset}
+	l := g.log(log)
+	x := lostRange{Loss{Offset: offset, At: at, Last: at, Epoch: epoch}, offset}
 	for i := range l.commits {
 		if c := &l.commits[i]; c.at < at || c.epoch < epoch {
 			x.take(c)
@@ -95,9 +97,11 @@ func (g *Ledger) Lost(log string, offset, at int64, epoch int32) {
 func (x *lostRange) take(c *commit) {
 	if c.offset > x.end {
 		if x.end == x.Offset {
-			x.First, x.At = c.at, max(x.At, c.at)
+			x.First = c.at
+			x.At = max(x.At, c.at)
 		}
-		x.end, x.Last = c.offset, max(x.Last, c.at)
+		x.end = c.offset
+		x.Last = max(x.Last, c.at)
 	}
 	c.offset = min(c.offset, x.Offset)
 }

@@ -91,7 +91,8 @@ func (s Share) Percent() float64 { return float64(s.Judged*10_000/max(1, s.Judge
 // Add adds other counts.
 func (n *Counts) Add(o Counts) {
 	if n.Checks == nil || n.Exemptions == nil {
-		n.Checks, n.Exemptions = map[string]Share{}, map[string]int64{}
+		n.Checks = map[string]Share{}
+		n.Exemptions = map[string]int64{}
 	}
 	for name, s := range o.Checks { //order: into a map
 		n.Checks[name] = Share{n.Checks[name].Judged + s.Judged, n.Checks[name].Excused + s.Excused}

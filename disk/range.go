@@ -56,7 +56,8 @@ func (r *Range) Slice(off, n int64) *Range {
 	s := &Range{Off: r.Off + off, Len: n, file: r.file, pins: r.pins}
 	r.pins.mu.Lock()
 	defer r.pins.mu.Unlock()
-	s.cut, s.freed = r.cut || r.freed, r.freed
+	s.cut = r.cut || r.freed
+	s.freed = r.freed
 	if !s.freed {
 		r.pins.ranges = append(r.pins.ranges, s)
 	}
@@ -97,7 +98,8 @@ func (r *Range) End() {
 // is relative to the start of the range. The error is ErrClosed if the range is cut, and also ErrIO if a failed sync
 // has cut it.
 func (r *Range) ReadAt(t *task.T, p []byte, off int64) (int, error) {
-	n, err := 0, ErrClosed
+	n := 0
+	err := ErrClosed
 	if r.Begin() {
 		defer r.End()
 		n, err = r.file.ReadPinned(t, p, r.Off+off)
@@ -152,7 +154,8 @@ func (p *Pins) New(f Pinned, off, n int64) *Range {
 	r := &Range{Off: off, Len: n, file: f, pins: p}
 	p.mu.Lock()
 	if p.closed {
-		r.cut, r.freed = true, true
+		r.cut = true
+		r.freed = true
 	} else {
 		r.cut = p.syncFailed.Load()
 		p.ranges = append(p.ranges, r)

@@ -65,7 +65,9 @@ func TestProduceAndFetchAllocateLittle(t *testing.T) {
 	for _, acks := range []int16{1, -1} {
 		for _, version := range []int16{9, 13} {
 			req := sample[0]().(*kmsg.ProduceRequest)
-			req.Version, req.Acks, req.Topics[0].Partitions[0].Records = version, acks, batch
+			req.Version = version
+			req.Acks = acks
+			req.Topics[0].Partitions[0].Records = batch
 			got := w.allocations(2000, w.frame(req), buf)
 			t.Logf("produce %d, acks=%d: %.2f allocations", version, acks, got)
 			if got >= allocsMax {

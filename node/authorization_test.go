@@ -67,7 +67,7 @@ func TestEveryAPIDeniesAClientWithoutACLs(t *testing.T) {
 		w := r.raw()
 		for _, api := range apiVersions(w, 0).ApiKeys {
 			key := kmsg.Key(api.ApiKey)
-			if slices.Contains(open, key) || key == kmsg.DescribeCluster && r.addr != controller {
+			if slices.Contains(open, key) || (key == kmsg.DescribeCluster && r.addr != controller) {
 				continue
 			}
 			req := apitest.Filled(api.ApiKey, min(api.MaxVersion, max(api.MinVersion, 5)), 1) // prefer version 5, in which topics are given by name
@@ -96,7 +96,9 @@ func TestAnACLChangeReachesAnIdleFetchSessionAndSurvivesARestart(t *testing.T) {
 	r.createTopic("orders", 1, nil)
 	w, req := r.raw(), fetchRequest(12, "orders", [16]byte{}, 0)
 	req.SessionEpoch, req.MaxWaitMillis = 0, 0
-	req.SessionID, req.SessionEpoch, req.Topics = w.ask(req).(*kmsg.FetchResponse).SessionID, 1, nil
+	req.SessionID = w.ask(req).(*kmsg.FetchResponse).SessionID
+	req.SessionEpoch = 1
+	req.Topics = nil
 	w.createACLs(topicACL("orders", "other"))
 	if got := w.fetched(req).ErrorCode; got != kerr.TopicAuthorizationFailed.Code {
 		t.Errorf("the session returned %v", kerr.ErrorForCode(got))
@@ -166,7 +168,9 @@ func (w *raw) produceOf(bytes int) kmsg.Request {
 }
 
 func TestACLsAndQuotasAddNoAllocations(t *testing.T) {
-	plain, secured, buf := withACLs(t, 0), withACLs(t, 100), make([]byte, 2<<20)
+	plain := withACLs(t, 0)
+	secured := withACLs(t, 100)
+	buf := make([]byte, 2<<20)
 	for _, name := range []string{"producer_byte_rate", "consumer_byte_rate", "request_percentage"} {
 		secured.setDefaultQuota("user", name, 1e12)
 	}
@@ -185,7 +189,9 @@ func TestACLsAndQuotasAddNoAllocations(t *testing.T) {
 func BenchmarkProduceWithACLs(b *testing.B) {
 	for _, n := range []int{10_000, 100_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			plain, secured, buf := withACLs(b, 0), withACLs(b, n), make([]byte, 1024)
+			plain := withACLs(b, 0)
+			secured := withACLs(b, n)
+			buf := make([]byte, 1024)
 			frame := secured.frame(secured.produceOf(100))
 			seconds := func(w *raw) float64 {
 				began := time.Now()

@@ -52,7 +52,8 @@ type brokerRole struct {
 // gets a callback that looks B up in the brokerRole. That is safe because no callback runs before the quorum
 // starts.
 func newBrokerRole(s *services, h *handles) *brokerRole {
-	b, e := &brokerRole{services: s}, s.env
+	b := &brokerRole{services: s}
+	e := s.env
 	b.impairments = newImpairmentMonitor(e, s.security, s.diskCalls, func() { b.lifecycle.heartbeatNow() })
 	b.objects = newObjectStore(e, s.dirs, b)
 	b.lifecycle = newBrokerLifecycle(lifecycleDeps{
@@ -108,13 +109,15 @@ func (b *brokerRole) newReplicaManager() *replica.Manager {
 }
 
 func (b *brokerRole) newGroupCoordinator() *coord.Coordinator {
-	e, memory := b.env, new(task.Int64)
+	e := b.env
+	memory := new(task.Int64)
 	return coord.New(coord.Env{
 		RT: e.RT, Tasks: b.tasks, Events: e.Events, Rand: e.Rand, Act: b.groupAction,
 		CommitTimeout: millis(e.cfg.OffsetsCommitTimeoutMs), Codec: record.Codec(e.cfg.OffsetsTopicCodec),
 		Config: func() group.Config {
 			cfg := coord.GroupConfig(e.settings.Load())
-			cfg.Metadata, cfg.Memory = e.image.Load(), memory
+			cfg.Metadata = e.image.Load()
+			cfg.Memory = memory
 			return cfg
 		},
 	}, e.cfg.OffsetsTopicPartitions)
@@ -184,12 +187,24 @@ func (b *brokerRole) start(t *task.T) error {
 // serve accepts connections from clients and other brokers.
 func (b *brokerRole) serve() {
 	d := b.apiDeps("fetch sessions")
-	d.Control, d.BrokerEpoch, d.StreamsServed = b.routers.forwarding, b.lifecycle.epoch.Load, b.lifecycle.noteStreamsServed
-	d.Replicas, d.Groups, d.Txns, d.Mirrors = b.replicas, b.groups, b.txns, b.mirrors
-	d.ShareState, d.ShareLag, d.ShareFetches = b.shares.state, b.shares.lag, b.shares.fetches
-	d.StoreProblem, d.Watchdog, d.CheckSecurity = b.objects.problem, b.impairments.watchdog, b.security.authn.Check
-	d.Backup, d.BackupHealth, d.AwaitBackup = b.backup.serve, b.backup.health, b.backup.await
-	d.Producers, d.Peers = b.producers, b.peers
+	d.Control = b.routers.forwarding
+	d.BrokerEpoch = b.lifecycle.epoch.Load
+	d.StreamsServed = b.lifecycle.noteStreamsServed
+	d.Replicas = b.replicas
+	d.Groups = b.groups
+	d.Txns = b.txns
+	d.Mirrors = b.mirrors
+	d.ShareState = b.shares.state
+	d.ShareLag = b.shares.lag
+	d.ShareFetches = b.shares.fetches
+	d.StoreProblem = b.objects.problem
+	d.Watchdog = b.impairments.watchdog
+	d.CheckSecurity = b.security.authn.Check
+	d.Backup = b.backup.serve
+	d.BackupHealth = b.backup.health
+	d.AwaitBackup = b.backup.await
+	d.Producers = b.producers
+	d.Peers = b.peers
 	d.Clients = b.clients
 	b.producers.Recount()
 	b.serving = task.NewGroup(b.env.RT, "serving")

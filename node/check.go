@@ -21,7 +21,8 @@ import (
 func Check(t *task.T, h Host, cfg config.Config) (*quorum.Inspection, error) {
 	h.Format = false
 	e := &New(h, cfg).env
-	dirs, sec := &logDirs{env: e}, &security{env: e}
+	dirs := &logDirs{env: e}
+	sec := &security{env: e}
 	_, err := budgetDescriptors(e.Disk, e.cfg)
 	failures := []error{err, sec.load(t)}
 	in, err := dirs.inspect(t, quorumConfig(e.cfg))

@@ -148,7 +148,9 @@ func (c *cluster) addBroker(id int32, addr string) *member {
 	for k, v := range c.members[0].settings {
 		m.settings[k] = v
 	}
-	m.settings["node.id"], m.settings["process.roles"], m.settings["log.dirs"] = fmt.Sprint(id), "broker", m.dir
+	m.settings["node.id"] = fmt.Sprint(id)
+	m.settings["process.roles"] = "broker"
+	m.settings["log.dirs"] = m.dir
 	m.settings["listeners"] = "PLAINTEXT://" + addr
 	format(c.t, quorum.FormatSpec{NodeID: id, LogDirs: []string{m.dir}, ClusterID: clusterID, Voters: quorum.NoVoters})
 	c.members = append(c.members, m)

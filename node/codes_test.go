@@ -32,7 +32,9 @@ func value(s string) record.Record {
 func (w *raw) produced(version int16, acks int16, topic string, id [16]byte, partition int32, b []byte) kmsg.ProduceResponseTopicPartition {
 	w.t.Helper()
 	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks, req.TimeoutMillis = version, acks, int32(stepTimeout.Milliseconds())
+	req.Version = version
+	req.Acks = acks
+	req.TimeoutMillis = int32(stepTimeout.Milliseconds())
 	qt := kmsg.NewProduceRequestTopic()
 	qt.Topic, qt.TopicID = topic, id
 	p := kmsg.NewProduceRequestTopicPartition()
@@ -45,12 +47,18 @@ func (w *raw) produced(version int16, acks int16, topic string, id [16]byte, par
 // fetchRequest returns a Fetch request for partition 0 of a topic.
 func fetchRequest(version int16, topic string, id [16]byte, offset int64) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.ReplicaID, req.MaxBytes, req.MinBytes = version, -1, 1<<20, 1
+	req.Version = version
+	req.ReplicaID = -1
+	req.MaxBytes = 1 << 20
+	req.MinBytes = 1
 	req.SessionEpoch = -1
 	qt := kmsg.NewFetchRequestTopic()
 	qt.Topic, qt.TopicID = topic, id
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.FetchOffset, p.PartitionMaxBytes, p.CurrentLeaderEpoch, p.LastFetchedEpoch = offset, 1<<20, -1, -1
+	p.FetchOffset = offset
+	p.PartitionMaxBytes = 1 << 20
+	p.CurrentLeaderEpoch = -1
+	p.LastFetchedEpoch = -1
 	qt.Partitions = append(qt.Partitions, p)
 	req.Topics = append(req.Topics, qt)
 	return req
@@ -141,7 +149,9 @@ func TestIdempotentRetriesGetTheOriginalResponse(t *testing.T) {
 	}
 	send := func(seq int32, epoch int16) kmsg.ProduceResponseTopicPartition {
 		return w.produced(9, -1, "orders", [16]byte{}, 0, batch(t, func(o *record.Options) {
-			o.ProducerID, o.ProducerEpoch, o.BaseSequence = first.ProducerID, epoch, seq
+			o.ProducerID = first.ProducerID
+			o.ProducerEpoch = epoch
+			o.BaseSequence = seq
 		}, value("a"), value("b")))
 	}
 	for i := range int32(5) {
@@ -169,7 +179,10 @@ func TestIdempotentRetriesGetTheOriginalResponse(t *testing.T) {
 		t.Error("a transactional id was accepted, though this broker does not coordinate it")
 	}
 	if got := w.produced(9, -1, "orders", [16]byte{}, 0, batch(t, func(o *record.Options) {
-		o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional = second.ProducerID, 0, 0, true
+		o.ProducerID = second.ProducerID
+		o.ProducerEpoch = 0
+		o.BaseSequence = 0
+		o.Transactional = true
 	}, value("a"))); got.ErrorCode != kerr.TransactionalIDAuthorizationFailed.Code {
 		t.Errorf("a transactional batch without a transactional id: code %d", got.ErrorCode)
 	}
@@ -294,7 +307,11 @@ func TestAFetchSessionOmitsWhatDidNotChange(t *testing.T) {
 		t.Fatalf("the first answer is %+v", full)
 	}
 	next := kmsg.NewPtrFetchRequest()
-	next.Version, next.ReplicaID, next.MaxBytes, next.SessionID, next.SessionEpoch = 13, -1, 1<<20, full.SessionID, 1
+	next.Version = 13
+	next.ReplicaID = -1
+	next.MaxBytes = 1 << 20
+	next.SessionID = full.SessionID
+	next.SessionEpoch = 1
 	if got := w.ask(next).(*kmsg.FetchResponse); got.ErrorCode != 0 || len(got.Topics) != 0 {
 		t.Errorf("nothing changed, and %+v came", got)
 	}
@@ -312,7 +329,9 @@ func TestAFetchSessionOmitsWhatDidNotChange(t *testing.T) {
 	if got := w.ask(next).(*kmsg.FetchResponse); got.ErrorCode != kerr.FetchSessionIDNotFound.Code {
 		t.Errorf("an unknown session: code %d", got.ErrorCode)
 	}
-	next.Version, next.SessionID, next.SessionEpoch = 12, full.SessionID, 3
+	next.Version = 12
+	next.SessionID = full.SessionID
+	next.SessionEpoch = 3
 	if got := w.ask(next).(*kmsg.FetchResponse); got.ErrorCode != kerr.FetchSessionTopicIDError.Code {
 		t.Errorf("names in a session of ids: code %d", got.ErrorCode)
 	}

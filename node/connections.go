@@ -32,7 +32,7 @@ func (l *listeners) limit(i int) int {
 		}
 		limit = l.descriptors.brokerListenerLimit(others)
 	}
-	if configured := int(l.env.settings.Load().MaxConnections); limit == 0 || configured > 0 && configured < limit {
+	if configured := int(l.env.settings.Load().MaxConnections); limit == 0 || (configured > 0 && configured < limit) {
 		return configured
 	}
 	return limit

@@ -19,7 +19,8 @@ const (
 // depart is the part of a clean stop in which the broker still serves, so that the stop costs its clients nothing. The
 // broker moves its leaderships to other brokers, and then sends its clients after them.
 func (b *brokerRole) depart(t *task.T) {
-	latest, moved := t.Deadline(departureMax), false
+	latest := t.Deadline(departureMax)
+	moved := false
 	b.backup.leave(t, func() {
 		if !b.env.cfg.ControlledShutdown || b.env.state.last.IsSet() {
 			return

@@ -59,7 +59,8 @@ func (b descriptorBudget) spareConnections() int {
 // brokerListenerLimit returns how many connections a broker listener may have, given those of the other broker
 // listeners. Each listener lends its unused descriptors to the others, except for a quarter of its share.
 func (b descriptorBudget) brokerListenerLimit(others []int) int {
-	limit, kept := b.perBrokerListener, b.perBrokerListener/4
+	limit := b.perBrokerListener
+	kept := b.perBrokerListener / 4
 	for _, connections := range others {
 		limit += b.perBrokerListener - max(connections, kept)
 	}

@@ -65,7 +65,7 @@ func TestAFailedDirectoryLosesItsLeadershipAndNothingElse(t *testing.T) {
 		for _, p := range got["t"].Partitions {
 			gone := slices.Contains(lost, p.Partition)
 			stillUsed := p.Leader == m.id || slices.Contains(p.ISR, m.id)
-			if p.Leader < 0 || gone && stillUsed || !gone && len(p.ISR) != 3 || gone != slices.Contains(p.OfflineReplicas, m.id) {
+			if p.Leader < 0 || (gone && stillUsed) || (!gone && len(p.ISR) != 3) || gone != slices.Contains(p.OfflineReplicas, m.id) {
 				return false
 			}
 		}

@@ -15,7 +15,8 @@ func (b *brokerLifecycle) enforceDirFailureTimeout(t *task.T) {
 	timeout := millis(b.env.cfg.LogDirFailureTimeoutMs)
 	deadlines := map[*openDir]clock.Instant{}
 	for {
-		seen, next := b.dirFailed.Generation(), clock.Never
+		seen := b.dirFailed.Generation()
+		next := clock.Never
 		for _, d := range b.dirs {
 			if !d.failedSinceStart() || b.acknowledged(d) {
 				continue

@@ -71,7 +71,8 @@ func (l *logDirs) open(t *task.T, descriptorsPerDir int) error {
 			ColdReadPercent:  l.env.cfg.ColdReadPercent,
 			ColdReadOnDemand: l.env.cfg.ColdReadOnDemand,
 		}
-		cfg.SyncBytes, cfg.SyncMs = l.env.cfg.BackgroundSyncBytes, l.env.cfg.BackgroundSyncMs
+		cfg.SyncBytes = l.env.cfg.BackgroundSyncBytes
+		cfg.SyncMs = l.env.cfg.BackgroundSyncMs
 		env.Rand = l.env.Rand("storage " + path)
 		var d *storage.Dir
 		err := l.unreadable[path]

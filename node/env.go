@@ -25,7 +25,8 @@ type env struct {
 }
 
 func (e *env) init(h Host, cfg *config.Config) {
-	e.Host, e.cfg = h, cfg
+	e.Host = h
+	e.cfg = cfg
 	if cfg.AuditEnabled() {
 		e.audit = audit.New(h.RT, h.Events)
 	}

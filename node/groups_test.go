@@ -67,7 +67,7 @@ func (r *running) topicID(w *raw, name string) [16]byte {
 
 func wantCode(t testing.TB, what string, got int16, want *kerr.Error) {
 	t.Helper()
-	if want == nil && got != 0 || want != nil && got != want.Code {
+	if (want == nil && got != 0) || (want != nil && got != want.Code) {
 		t.Errorf("%s: got %v, want %v", what, kerr.ErrorForCode(got), want)
 	}
 }
@@ -83,7 +83,10 @@ func TestFindCoordinatorInEveryVersion(t *testing.T) {
 				continue
 			}
 			req := kmsg.NewPtrFindCoordinatorRequest()
-			req.Version, req.CoordinatorType, req.CoordinatorKey, req.CoordinatorKeys = v, kind, "g", []string{"g", "h"}
+			req.Version = v
+			req.CoordinatorType = kind
+			req.CoordinatorKey = "g"
+			req.CoordinatorKeys = []string{"g", "h"}
 			resp := w.ask(req).(*kmsg.FindCoordinatorResponse)
 			if v < 4 {
 				wantCode(t, fmt.Sprintf("version %d type %d", v, kind), resp.ErrorCode, want)
@@ -141,7 +144,9 @@ func TestOffsetsInEveryVersion(t *testing.T) {
 func (w *raw) allOffsets(id [16]byte) {
 	for v := int16(2); v <= 10; v++ {
 		req := kmsg.NewPtrOffsetFetchRequest()
-		req.Version, req.Group, req.Topics = v, "g", nil
+		req.Version = v
+		req.Group = "g"
+		req.Topics = nil
 		req.Groups = []kmsg.OffsetFetchRequestGroup{kmsg.NewOffsetFetchRequestGroup(), kmsg.NewOffsetFetchRequestGroup()}
 		req.Groups[0].Group, req.Groups[1].Group = "g", "nobody"
 		resp := w.ask(req).(*kmsg.OffsetFetchResponse)
@@ -163,7 +168,10 @@ func (w *raw) allOffsets(id [16]byte) {
 func (w *raw) staleCommit(id [16]byte) {
 	for v, want := range map[int16]*kerr.Error{8: kerr.IllegalGeneration, 9: kerr.GroupIDNotFound} {
 		req := kmsg.NewPtrOffsetCommitRequest()
-		req.Version, req.Group, req.Generation, req.MemberID = v, "unheard", 3, "m"
+		req.Version = v
+		req.Group = "unheard"
+		req.Generation = 3
+		req.MemberID = "m"
 		partitions := []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1, LeaderEpoch: -1}}
 		req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", TopicID: id, Partitions: partitions}}
 		wantCode(w.t, fmt.Sprintf("stale commit version %d", v), w.ask(req).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode, want)
@@ -190,7 +198,10 @@ func TestMembershipInEveryVersion(t *testing.T) {
 		}
 		for hv := int16(0); hv <= 4; hv++ {
 			hb := kmsg.NewPtrHeartbeatRequest()
-			hb.Version, hb.Group, hb.MemberID, hb.Generation = hv, group, join.MemberID, 1
+			hb.Version = hv
+			hb.Group = group
+			hb.MemberID = join.MemberID
+			hb.Generation = 1
 			wantCode(t, fmt.Sprintf("heartbeat version %d", hv), w.ask(hb).(*kmsg.HeartbeatResponse).ErrorCode, nil)
 		}
 		w.describeAlone(group, join.MemberID)
@@ -220,7 +231,10 @@ func (w *raw) joinAlone(group string, v int16) *kmsg.JoinGroupResponse {
 
 func (w *raw) syncAlone(group, member string, v int16) {
 	req := kmsg.NewPtrSyncGroupRequest()
-	req.Version, req.Group, req.MemberID, req.Generation = v, group, member, 1
+	req.Version = v
+	req.Group = group
+	req.MemberID = member
+	req.Generation = 1
 	req.ProtocolType, req.Protocol = kmsg.StringPtr("consumer"), kmsg.StringPtr("range")
 	req.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: member, MemberAssignment: []byte("all of it")}}
 	resp := w.ask(req).(*kmsg.SyncGroupResponse)
@@ -237,7 +251,9 @@ func (w *raw) syncAlone(group, member string, v int16) {
 func (w *raw) describeAlone(group, member string) {
 	for v := int16(0); v <= 6; v++ {
 		req := kmsg.NewPtrDescribeGroupsRequest()
-		req.Version, req.Groups, req.IncludeAuthorizedOperations = v, []string{group, "no such group"}, true
+		req.Version = v
+		req.Groups = []string{group, "no such group"}
+		req.IncludeAuthorizedOperations = true
 		gs := w.ask(req).(*kmsg.DescribeGroupsResponse).Groups
 		g := gs[0]
 		if g.State != "Stable" || g.Protocol != "range" || len(g.Members) != 1 || g.Members[0].MemberID != member ||
@@ -264,7 +280,9 @@ func (w *raw) describeAlone(group, member string) {
 func (w *raw) listAll(group string) {
 	for v := int16(0); v <= 5; v++ {
 		req := kmsg.NewPtrListGroupsRequest()
-		req.Version, req.StatesFilter, req.TypesFilter = v, []string{"stable"}, []string{"classic"}
+		req.Version = v
+		req.StatesFilter = []string{"stable"}
+		req.TypesFilter = []string{"classic"}
 		i := slices.IndexFunc(w.ask(req).(*kmsg.ListGroupsResponse).Groups, func(g kmsg.ListGroupsResponseGroup) bool { return g.Group == group })
 		if i < 0 {
 			w.t.Errorf("list version %d: %s is not there", v, group)
@@ -278,7 +296,9 @@ func (w *raw) listAll(group string) {
 
 func (w *raw) leaveAlone(group, member string, v int16) {
 	req := kmsg.NewPtrLeaveGroupRequest()
-	req.Version, req.Group, req.MemberID = v, group, member
+	req.Version = v
+	req.Group = group
+	req.MemberID = member
 	req.Members = []kmsg.LeaveGroupRequestMember{{MemberID: member, Reason: kmsg.StringPtr("done")}, {MemberID: "nobody"}}
 	resp := w.ask(req).(*kmsg.LeaveGroupResponse)
 	wantCode(w.t, fmt.Sprintf("leave version %d", v), resp.ErrorCode, nil)

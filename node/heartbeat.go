@@ -33,7 +33,8 @@ func (b *brokerLifecycle) heartbeat(t *task.T) (pause time.Duration, err error) 
 		return 0, err
 	}
 	b.mu.Lock()
-	b.lastResponse, b.offlineDirs = t.Now(), req.OfflineLogDirs
+	b.lastResponse = t.Now()
+	b.offlineDirs = req.OfflineLogDirs
 	b.mu.Unlock()
 	b.watchdog.ControllerAnswered()
 	pause = millis(b.env.cfg.BrokerHeartbeatMs)
@@ -77,7 +78,8 @@ func (b *brokerLifecycle) heartbeatRequest() *kmsg.BrokerHeartbeatRequest {
 	req.BrokerID, req.BrokerEpoch = b.env.cfg.NodeID, b.epoch.Load()
 	req.CurrentMetadataOffset = b.env.image.Load().Offset
 	b.mu.Lock()
-	req.WantFence, req.WantShutdown = !b.ready, b.shuttingDown
+	req.WantFence = !b.ready
+	req.WantShutdown = b.shuttingDown
 	b.mu.Unlock()
 	for _, d := range b.dirs {
 		if d.failedSinceStart() {
@@ -98,7 +100,8 @@ func (b *brokerLifecycle) heartbeatRequest() *kmsg.BrokerHeartbeatRequest {
 // the cordons in the broker's registration. Nothing is added until the broker is ready, because it may not
 // have read its dynamic settings yet.
 func (b *brokerLifecycle) reportCordons(req *kmsg.BrokerHeartbeatRequest) {
-	image, settings := b.env.image.Load(), b.env.settings.Load()
+	image := b.env.image.Load()
+	settings := b.env.settings.Load()
 	own := image.Broker(req.BrokerID)
 	if req.WantFence || own == nil || image.MetadataVersion() < meta.MetadataVersion43IV0 {
 		return
@@ -110,6 +113,7 @@ func (b *brokerLifecycle) reportCordons(req *kmsg.BrokerHeartbeatRequest) {
 		}
 	}
 	if len(cordoned)+len(own.CordonedLogDirs) > 0 {
-		req.Version, req.CordonedLogDirs = 2, cordoned
+		req.Version = 2
+		req.CordonedLogDirs = cordoned
 	}
 }

@@ -45,7 +45,9 @@ func TestAJoinThatWaitsHoldsNoFrame(t *testing.T) {
 	r.createTopic("y", 1, nil)
 	r.raw().find("g")
 	join := kmsg.NewPtrJoinGroupRequest()
-	join.Version, join.Group, join.ProtocolType = 3, "g", "consumer"
+	join.Version = 3
+	join.Group = "g"
+	join.ProtocolType = "consumer"
 	join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 60_000, 60_000
 	join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: make([]byte, 40_000)}}
 	member := r.raw()

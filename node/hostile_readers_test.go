@@ -159,14 +159,19 @@ func TestLargeAnswersThatNobodyReadsAreBoundedInSum(t *testing.T) {
 func groupOfOne(t *testing.T, c *kgo.Client, group string, assignment []byte) {
 	t.Helper()
 	join := kmsg.NewPtrJoinGroupRequest()
-	join.Group, join.InstanceID, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = group, &group, 600_000, 60_000
+	join.Group = group
+	join.InstanceID = &group
+	join.SessionTimeoutMillis = 600_000
+	join.RebalanceTimeoutMillis = 60_000
 	join.ProtocolType, join.Protocols = "any", []kmsg.JoinGroupRequestProtocol{{Name: "p"}}
 	joined, err := join.RequestWith(timeout(t), c)
 	if err != nil || joined.ErrorCode != 0 {
 		t.Fatalf("join: %+v, %v", joined, err)
 	}
 	sync := kmsg.NewPtrSyncGroupRequest()
-	sync.Group, sync.MemberID, sync.Generation = group, joined.MemberID, joined.Generation
+	sync.Group = group
+	sync.MemberID = joined.MemberID
+	sync.Generation = joined.Generation
 	sync.ProtocolType, sync.Protocol = joined.ProtocolType, joined.Protocol
 	sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: joined.MemberID, MemberAssignment: assignment}}
 	if synced, err := sync.RequestWith(timeout(t), c); err != nil || synced.ErrorCode != 0 {

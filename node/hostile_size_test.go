@@ -57,9 +57,13 @@ func largest() []large {
 	ot.Topic, ot.Partitions = "x", make([]int32, many)
 	og.Topics = append(og.Topics, ot, ot)
 	describe := kmsg.NewPtrDescribeConfigsRequest()
-	describe.Version, describe.IncludeDocumentation, describe.IncludeSynonyms = 4, true, true
+	describe.Version = 4
+	describe.IncludeDocumentation = true
+	describe.IncludeSynonyms = true
 	create := kmsg.NewPtrCreateTopicsRequest()
-	create.Version, create.ValidateOnly, create.TimeoutMillis = 6, true, 60_000
+	create.Version = 6
+	create.ValidateOnly = true
+	create.TimeoutMillis = 60_000
 	widen := kmsg.NewPtrCreatePartitionsRequest()
 	widen.Version, widen.TimeoutMillis = 2, 60_000
 	incremental := kmsg.NewPtrIncrementalAlterConfigsRequest()
@@ -81,7 +85,9 @@ func largest() []large {
 			describe.Resources = append(describe.Resources, dr)
 		}
 		ct := kmsg.NewCreateTopicsRequestTopic()
-		ct.Topic, ct.NumPartitions, ct.ReplicationFactor = name(i), 9000, 1
+		ct.Topic = name(i)
+		ct.NumPartitions = 9000
+		ct.ReplicationFactor = 1
 		create.Topics = append(create.Topics, ct)
 		pt := kmsg.NewCreatePartitionsRequestTopic()
 		pt.Topic, pt.Count = name(i), 2

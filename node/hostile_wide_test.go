@@ -56,7 +56,9 @@ func TestWideRequestsGiveBackWhatTheyHeld(t *testing.T) {
 	defer r.stop()
 	r.createTopic("x", 1, nil)
 	produce := kmsg.NewPtrProduceRequest()
-	produce.Version, produce.Acks, produce.TimeoutMillis = 9, -1, 1000
+	produce.Version = 9
+	produce.Acks = -1
+	produce.TimeoutMillis = 1000
 	topic := kmsg.NewProduceRequestTopic()
 	topic.Topic, topic.Partitions = "x", make([]kmsg.ProduceRequestTopicPartition, 50_000)
 	produce.Topics = append(produce.Topics, topic)
@@ -94,7 +96,9 @@ func TestALongNameIsNotMultiplied(t *testing.T) {
 	fetch.SessionEpoch, fetch.MaxWaitMillis = 0, 0 // ask for a fetch session; the broker declines, as a session would keep the long name
 	one := fetch.Topics[0].Partitions[0]
 	commit := kmsg.NewPtrOffsetCommitRequest()
-	commit.Version, commit.Group, commit.Generation = 2, long, -1
+	commit.Version = 2
+	commit.Group = long
+	commit.Generation = -1
 	ct := kmsg.NewOffsetCommitRequestTopic()
 	ct.Topic = "x"
 	for i := range int32(20_000) {

@@ -31,7 +31,8 @@ func newImpairmentMonitor(e *env, sec *security, diskCalls *watchdog.DiskCalls, 
 	if m.timeout == 0 {
 		return m
 	}
-	m.disconnect, m.changed = task.NewSignal(e.RT, "node.disconnect"), task.NewSignal(e.RT, "node.impaired")
+	m.disconnect = task.NewSignal(e.RT, "node.disconnect")
+	m.changed = task.NewSignal(e.RT, "node.impaired")
 	m.watchdog = watchdog.New(e.RT, watchdog.Env{
 		Self: e.cfg.NodeID, Listener: e.cfg.InterBrokerListener,
 		Timeout: m.timeout, SessionTimeout: millis(e.cfg.BrokerSessionTimeoutMs), HeartbeatInterval: millis(e.cfg.BrokerHeartbeatMs),
@@ -64,7 +65,8 @@ func (m *impairmentMonitor) statusChanged(before, after watchdog.Status) {
 // go to the former controller.
 func (m *impairmentMonitor) heartbeatWhileStalled(t *task.T, build heartbeatBuilder) {
 	for {
-		seen, next := m.changed.Generation(), clock.Never
+		seen := m.changed.Generation()
+		next := clock.Never
 		if m.watchdog.Status().DiskStalled {
 			next = t.Now().Add(min(m.timeout/5, millis(m.env.cfg.BrokerHeartbeatMs)))
 			for c := range m.env.image.Load().Controllers() {
@@ -85,7 +87,8 @@ func (m *impairmentMonitor) heartbeatTo(t *task.T, c *meta.RegisterControllerRec
 		if len(m.env.cfg.ControllerListeners) == 0 || e.Name != m.env.cfg.ControllerListeners[0] {
 			continue
 		}
-		req, client := build(), m.dialController("stalled heartbeats")
+		req := build()
+		client := m.dialController("stalled heartbeats")
 		logreport.Attach(req, nil)
 		client.Expect(c.ControllerID)
 		resp, err := client.Do(t, e.Addr(), req, t.Now().Add(m.timeout/5))

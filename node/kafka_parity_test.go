@@ -65,7 +65,9 @@ func TestAdminRequestsWithoutATimeout(t *testing.T) {
 func TestDuplicateEntriesInARequest(t *testing.T) {
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
-	w, invalid, ms := r.raw(), kerr.InvalidRequest.Code, int32(stepTimeout.Milliseconds())
+	w := r.raw()
+	invalid := kerr.InvalidRequest.Code
+	ms := int32(stepTimeout.Milliseconds())
 	topic := kmsg.CreateTopicsRequestTopic{Topic: "x", NumPartitions: 1, ReplicationFactor: 1, Configs: []kmsg.CreateTopicsRequestTopicConfig{
 		{Name: "retention.ms", Value: new("100000")}, {Name: "retention.ms", Value: new("200000")}}}
 	w.wantCodes(&kmsg.CreateTopicsRequest{Version: 4, TimeoutMillis: ms, Topics: []kmsg.CreateTopicsRequestTopic{topic, topic}}, invalid)

@@ -16,7 +16,9 @@ func (m *member) finalize(level int16) string {
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.TimeoutMillis = int32(stepTimeout.Milliseconds())
 	u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-	u.Feature, u.MaxVersionLevel, u.UpgradeType = meta.MetadataVersionFeature, level, 1
+	u.Feature = meta.MetadataVersionFeature
+	u.MaxVersionLevel = level
+	u.UpgradeType = 1
 	req.FeatureUpdates = append(req.FeatureUpdates, u)
 	resp := m.request(req).(*kmsg.UpdateFeaturesResponse)
 	if resp.ErrorCode == 0 {

@@ -114,7 +114,8 @@ func (b *brokerLifecycle) run(t *task.T) {
 	}
 	b.registered.Set()
 	b.env.state.changed.Raise()
-	backoff, failures := retry.Backoff{Min: urgentInterval, Max: retryMax}, 0
+	backoff := retry.Backoff{Min: urgentInterval, Max: retryMax}
+	failures := 0
 	for {
 		seen := b.due.Generation()
 		pause, err := b.heartbeat(t)
@@ -214,7 +215,8 @@ func (b *brokerLifecycle) controlledShutdown(t *task.T) (moved bool) {
 	}
 	began := t.Now()
 	b.mu.Lock()
-	b.shuttingDown, b.lastResponse = true, began
+	b.shuttingDown = true
+	b.lastResponse = began
 	b.mu.Unlock()
 	b.due.Raise()
 	cfg := b.env.cfg

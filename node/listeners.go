@@ -37,7 +37,8 @@ type listeners struct {
 // bind sets up the quotas and binds the sockets, without accepting connections yet. Of the deferred ones it only
 // checks the addresses.
 func (l *listeners) bind(t *task.T, auth *authn.Manager, descriptors descriptorBudget) error {
-	l.authn, l.descriptors = auth, descriptors
+	l.authn = auth
+	l.descriptors = descriptors
 	l.gauges = make([]conn.Gauge, len(l.env.cfg.Listeners))
 	l.usage = throttle.NewUsage(l.env.RT, l.env.cfg.Quotas, l.env.Events)
 	l.connections = throttle.NewConnections(t, l.usage, l.env.Net, l.env.cfg)
@@ -120,7 +121,8 @@ func (l *listeners) kind(i int) listenerKind {
 // accept serves the listeners of one kind, with tasks in g. If the signal argument is not nil, their clients
 // are disconnected each time it is raised.
 func (l *listeners) accept(g *task.Group, kind listenerKind, svc *api.Service, disconnect *task.Signal) {
-	budget, nodeBudget := conn.NewBudget(l.env.RT, l.env.cfg.QueuedMaxRequestBytes), conn.NewBudget(l.env.RT, l.env.cfg.QueuedMaxRequestBytes)
+	budget := conn.NewBudget(l.env.RT, l.env.cfg.QueuedMaxRequestBytes)
+	nodeBudget := conn.NewBudget(l.env.RT, l.env.cfg.QueuedMaxRequestBytes)
 	l.handles.addBudgets(budget, nodeBudget)
 	var socketBytes int64
 	if memory := l.env.cfg.MemoryLimit(); memory.Tight() {
@@ -138,7 +140,8 @@ func (l *listeners) accept(g *task.Group, kind listenerKind, svc *api.Service, d
 			SpareConnections: l.descriptors.spareConnections(), Disconnect: disconnect, SocketBytes: socketBytes,
 		}
 		if kind == controllerListener || cfg.Name == l.env.cfg.InterBrokerListener {
-			cfg.Origin, cfg.NodeBudget = svc.Origin, nodeBudget
+			cfg.Origin = svc.Origin
+			cfg.NodeBudget = nodeBudget
 		}
 		if l.env.Meter != nil {
 			cfg.Meter = l.env.Meter(cfg.Name)

@@ -71,7 +71,9 @@ func TestAnyBrokerCreatesTopicsAndShowsThem(t *testing.T) {
 		create := kmsg.NewPtrCreateTopicsRequest()
 		create.TimeoutMillis = int32(stepTimeout.Milliseconds())
 		x := kmsg.NewCreateTopicsRequestTopic()
-		x.Topic, x.NumPartitions, x.ReplicationFactor = topic, int32(i+1), 3
+		x.Topic = topic
+		x.NumPartitions = int32(i + 1)
+		x.ReplicationFactor = 3
 		create.Topics = append(create.Topics, x)
 		resp, err := cl.SeedBrokers()[0].Request(timeout(t), create)
 		if err != nil || resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode != 0 {

@@ -32,7 +32,9 @@ func (r *registeredListener) MetadataChanged(t *task.T, d *meta.Delta) {
 			return
 		}
 		d = d.To.Full()
-		d.Deleted, r.deleted, r.started = r.deleted, nil, true
+		d.Deleted = r.deleted
+		r.deleted = nil
+		r.started = true
 	}
 	r.next.MetadataChanged(t, d)
 }

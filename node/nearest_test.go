@@ -15,9 +15,15 @@ func fetchBeyond(
 ) kmsg.FetchResponseTopicPartition {
 	t.Helper()
 	req := kmsg.NewPtrFetchRequest()
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.Rack = 10, 0, 1<<20, "here"
+	req.MaxWaitMillis = 10
+	req.MinBytes = 0
+	req.MaxBytes = 1 << 20
+	req.Rack = "here"
 	part := kmsg.NewFetchRequestTopicPartition()
-	part.FetchOffset, part.CurrentLeaderEpoch, part.LastFetchedEpoch, part.PartitionMaxBytes = offset, -1, epoch, 1<<20
+	part.FetchOffset = offset
+	part.CurrentLeaderEpoch = -1
+	part.LastFetchedEpoch = epoch
+	part.PartitionMaxBytes = 1 << 20
 	rt := kmsg.NewFetchRequestTopic()
 	rt.Topic, rt.TopicID = topic, id
 	rt.Partitions = append(rt.Partitions, part)

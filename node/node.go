@@ -95,7 +95,8 @@ func (discardEvents) Emit(event.Event) {}
 // Run starts the node, serves until [Node.Stop] or a fatal error, and shuts the node down. It returns
 // nil after a clean shutdown.
 func (n *Node) Run(t *task.T) error {
-	began, state := t.Now(), &n.env.state
+	began := t.Now()
+	state := &n.env.state
 	p := newProcess(&n.env, n.health, &n.handles)
 	err := p.start(t)
 	if err == nil {

@@ -197,7 +197,9 @@ func (r *running) createTopic(name string, partitions int32, configs map[string]
 	defer c.Close()
 	req := kmsg.NewPtrCreateTopicsRequest()
 	topic := kmsg.NewCreateTopicsRequestTopic()
-	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, partitions, 1
+	topic.Topic = name
+	topic.NumPartitions = partitions
+	topic.ReplicationFactor = 1
 	for k, v := range configs {
 		tc := kmsg.NewCreateTopicsRequestTopicConfig()
 		tc.Name, tc.Value = k, &v

@@ -106,7 +106,8 @@ func (p *process) open(t *task.T) error {
 // openQuorum recovers the metadata log. The partition logs are recovered later, because they need the topic
 // settings that the metadata log holds.
 func (p *process) openQuorum(t *task.T, cfg quorum.Config) error {
-	e, d := p.env, p.dirs.metadataDir()
+	e := p.env
+	d := p.dirs.metadataDir()
 	log, err := d.Open(t, quorum.ClusterMetadata, quorum.ClusterMetadataID(), 0, metadataLogConfig(e.cfg.MetadataLog()))
 	if err != nil {
 		return withMetadataRemedy(fmt.Errorf("metadata log in %s: %w", d.Path(), err))

@@ -23,7 +23,9 @@ func quorumConfig(c *config.Config) quorum.Config {
 		RetryBackoff: millis(c.ControllerRetryBackoffMs),
 	}
 	log := c.MetadataLog()
-	cfg.SnapshotInterval, cfg.FetchMaxBytes, cfg.FetchSnapshotMaxBytes = millis(log.SnapshotIntervalMs), log.FetchMaxBytes, log.FetchSnapshotMaxBytes
+	cfg.SnapshotInterval = millis(log.SnapshotIntervalMs)
+	cfg.FetchMaxBytes = log.FetchMaxBytes
+	cfg.FetchSnapshotMaxBytes = log.FetchSnapshotMaxBytes
 	if log.RetentionSet {
 		cfg.Retention = &quorum.Retention{Bytes: log.RetentionBytes, Ms: log.RetentionMs}
 	}

@@ -132,7 +132,9 @@ func (c *cluster) createOn(topic string, replicas ...int32) {
 		req := kmsg.NewPtrCreateTopicsRequest()
 		req.TimeoutMillis = int32(stepTimeout.Milliseconds())
 		x := kmsg.NewCreateTopicsRequestTopic()
-		x.Topic, x.NumPartitions, x.ReplicationFactor = topic, -1, -1
+		x.Topic = topic
+		x.NumPartitions = -1
+		x.ReplicationFactor = -1
 		x.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}}
 		req.Topics = append(req.Topics, x)
 		code := c.members[0].request(req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode
@@ -148,7 +150,9 @@ func TestFeaturesAreRaisedWhereAllServeThem(t *testing.T) {
 		req := kmsg.NewPtrUpdateFeaturesRequest()
 		req.TimeoutMillis, req.ValidateOnly = int32(stepTimeout.Milliseconds()), dry
 		u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-		u.Feature, u.MaxVersionLevel, u.UpgradeType = "metadata.version", level, 1
+		u.Feature = "metadata.version"
+		u.MaxVersionLevel = level
+		u.UpgradeType = 1
 		req.FeatureUpdates = append(req.FeatureUpdates, u)
 		return c.members[2].request(req).(*kmsg.UpdateFeaturesResponse)
 	}

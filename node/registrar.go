@@ -38,7 +38,7 @@ func newRegistrar(e *env, q *quorum.Host, router *control.Router) *registrar {
 // Any task may call it.
 func (r *registrar) registeredIn(image *meta.Image) bool {
 	known := image.Controller(r.env.cfg.NodeID)
-	return len(r.env.cfg.ControllerListeners) == 0 || known != nil && known.IncarnationID == r.incarnation
+	return len(r.env.cfg.ControllerListeners) == 0 || (known != nil && known.IncarnationID == r.incarnation)
 }
 
 var errDisplaced = errors.New("another process has registered with this node.id: give each node a node.id of its own")
@@ -74,7 +74,8 @@ func (r *registrar) run(t *task.T) {
 			registered = false
 		}
 		if r.register(t) {
-			pause, registered = backoff.Min, true
+			pause = backoff.Min
+			registered = true
 			continue
 		}
 		t.Sleep(t.Now().Add(pause))
@@ -102,16 +103,21 @@ func (r *registrar) reclaims(t *task.T) bool {
 // node's metadata image then advanced.
 func (r *registrar) register(t *task.T) bool {
 	req := kmsg.NewPtrControllerRegistrationRequest()
-	req.ControllerID, req.IncarnationID = r.env.cfg.NodeID, r.incarnation
+	req.ControllerID = r.env.cfg.NodeID
+	req.IncarnationID = r.incarnation
 	for _, a := range r.quorum.Endpoints() {
 		e := kmsg.NewControllerRegistrationRequestListener()
-		e.Name, e.Host, e.Port = a.Name, a.Host, a.Port
+		e.Name = a.Name
+		e.Host = a.Host
+		e.Port = a.Port
 		e.SecurityProtocol = int16(r.env.cfg.Protocol(a.Name))
 		req.Listeners = append(req.Listeners, e)
 	}
 	for _, f := range append(r.env.cfg.Features.WithMirrors(), meta.FeatureRange{Name: topicpolicy.Feature, Max: 1}) {
 		rf := kmsg.NewControllerRegistrationRequestFeature()
-		rf.Name, rf.MinSupportedVersion, rf.MaxSupportedVersion = f.Name, f.Min, f.Max
+		rf.Name = f.Name
+		rf.MinSupportedVersion = f.Min
+		rf.MaxSupportedVersion = f.Max
 		req.Features = append(req.Features, rf)
 	}
 	until := t.Deadline(registerMax)

@@ -78,16 +78,22 @@ func (b *brokerLifecycle) tryRegister(t *task.T, predecessor int64, until clock.
 func (b *brokerLifecycle) registrationRequest() *kmsg.BrokerRegistrationRequest {
 	req := kmsg.NewPtrBrokerRegistrationRequest()
 	req.Version = 4
-	req.BrokerID, req.ClusterID, req.IncarnationID = b.env.cfg.NodeID, b.clusterID, b.incarnation
+	req.BrokerID = b.env.cfg.NodeID
+	req.ClusterID = b.clusterID
+	req.IncarnationID = b.incarnation
 	for _, a := range b.advertised {
 		e := kmsg.NewBrokerRegistrationRequestListener()
-		e.Name, e.Host, e.Port = a.Name, a.Host, uint16(a.Port)
+		e.Name = a.Name
+		e.Host = a.Host
+		e.Port = uint16(a.Port)
 		e.SecurityProtocol = int16(b.env.cfg.Protocol(a.Name))
 		req.Listeners = append(req.Listeners, e)
 	}
 	for _, f := range b.env.cfg.Features.WithGroupTypes().WithMoves().WithMirrors() {
 		rf := kmsg.NewBrokerRegistrationRequestFeature()
-		rf.Name, rf.MinSupportedVersion, rf.MaxSupportedVersion = f.Name, f.Min, f.Max
+		rf.Name = f.Name
+		rf.MinSupportedVersion = f.Min
+		rf.MaxSupportedVersion = f.Max
 		req.Features = append(req.Features, rf)
 	}
 	if b.env.cfg.Rack != "" {
@@ -110,16 +116,18 @@ func (b *brokerLifecycle) previousEpoch() int64 {
 	if epoch := b.epoch.Load(); epoch >= 0 {
 		return epoch
 	}
-	previous, first := int64(-1), true
+	previous := int64(-1)
+	first := true
 	for _, d := range b.dirs {
 		if !d.data {
 			continue
 		}
 		e := d.PreviousBrokerEpoch()
-		if d.lost || !first && e != previous {
+		if d.lost || (!first && e != previous) {
 			return -1
 		}
-		previous, first = e, false
+		previous = e
+		first = false
 	}
 	return previous
 }

@@ -208,9 +208,13 @@ func checkPrices(t *testing.T, connect func(...kgo.Opt) *kgo.Client) {
 
 func checkLedger(t *testing.T, connect func(...kgo.Opt) *kgo.Client, committed bool) {
 	const each = 3 // the offsets that each transaction takes: two records and a marker
-	stable, want, offset := int64(each*(len(ledger)-1)), []string{"first", "first", "second", "second"}, int64(-1)
+	stable := int64(each * (len(ledger) - 1))
+	want := []string{"first", "first", "second", "second"}
+	offset := int64(-1)
 	if committed {
-		stable, want, offset = stable+each, append(want, openTxn, openTxn), pendingOffset
+		stable = stable + each
+		want = append(want, openTxn, openTxn)
+		offset = pendingOffset
 	}
 	read := func(level kgo.IsolationLevel, last int64) (values []string) {
 		for _, r := range readUntil(t, connect, "ledger", level, last) {
@@ -296,7 +300,9 @@ func checkMembers(t *testing.T, client *kgo.Client) {
 		t.Errorf("the consumer group's member has %+v", got)
 	}
 	next := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	next.Group, next.MemberID, next.MemberEpoch = consumerGroup, consumerMember, g.Members[0].MemberEpoch
+	next.Group = consumerGroup
+	next.MemberID = consumerMember
+	next.MemberEpoch = g.Members[0].MemberEpoch
 	resp, err := next.RequestWith(timeout(t), client)
 	requireNoError(t, err)
 	offsets, err := kadm.NewClient(client).FetchOffsets(timeout(t), consumerGroup)

@@ -183,7 +183,9 @@ func fillLedger(t *testing.T, connect func(...kgo.Opt) *kgo.Client, nodes int16)
 
 func fillConsumerGroup(t *testing.T, client *kgo.Client) {
 	beat := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	beat.Group, beat.MemberID, beat.RebalanceTimeoutMillis = consumerGroup, consumerMember, 60_000
+	beat.Group = consumerGroup
+	beat.MemberID = consumerMember
+	beat.RebalanceTimeoutMillis = 60_000
 	beat.SubscribedTopicNames, beat.Topics = []string{"orders"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	pollUntil(t, "the member's assignment", func() error {
 		resp, err := beat.RequestWith(timeout(t), client)
@@ -201,7 +203,9 @@ func fillConsumerGroup(t *testing.T, client *kgo.Client) {
 		return fmt.Errorf("not acknowledged: %+v", resp)
 	})
 	commit := kmsg.NewPtrOffsetCommitRequest()
-	commit.Group, commit.MemberID, commit.Generation = consumerGroup, consumerMember, beat.MemberEpoch
+	commit.Group = consumerGroup
+	commit.MemberID = consumerMember
+	commit.Generation = beat.MemberEpoch
 	offsets := []kmsg.OffsetCommitRequestTopicPartition{{Offset: consumerOffset, LeaderEpoch: -1}}
 	commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "orders", TopicID: beat.Topics[0].TopicID, Partitions: offsets}}
 	resp, err := commit.RequestWith(timeout(t), client)

@@ -17,7 +17,9 @@ func TestARepairSkipsRecordsThatWereDeletedMeanwhile(t *testing.T) {
 	c := newCluster(t, 3, false, nil)
 	c.start()
 	c.createOn("t", 2, 3)
-	first, leader, follower := c.members[0], c.members[1], c.members[2]
+	first := c.members[0]
+	leader := c.members[1]
+	follower := c.members[2]
 	r := &running{t: t, addr: leader.broker}
 	r.workQueue("t").configure(kmsg.ConfigResourceTypeTopic, "t", "min.insync.replicas=2", "internal.segment.bytes=4000")
 	segments := func() []string {

@@ -93,7 +93,8 @@ func (s *shareGroups) close() {
 // runJob initializes or deletes share state on behalf of the group coordinator. The epoch is the leader epoch
 // of the coordinator's __consumer_offsets partition.
 func (s *shareGroups) runJob(t *task.T, epoch int32, job group.ShareJob) []sharestate.Result {
-	until, replaced := t.Deadline(shareStateTimeout), sharestate.Result{Code: coord.CodeNotCoordinator}
+	until := t.Deadline(shareStateTimeout)
+	replaced := sharestate.Result{Code: coord.CodeNotCoordinator}
 	stamp, ok := s.stampJob(job.Group, epoch)
 	switch {
 	case !ok:

@@ -71,11 +71,14 @@ func (n *Node) Stats() (s Stats, ok bool) {
 	p := processOf(n)
 	s = Stats{Metadata: n.env.image.Load(), ActiveController: p.quorum.Leads(), Certificates: p.security.authn.Certificates(), Dirs: p.dirs.storageDirs()}
 	if b := p.broker; b != nil {
-		s.ObjectStore, s.Impairment = b.objects.stats(b.replicas), b.impairments.watchdog.Status().Impairment
+		s.ObjectStore = b.objects.stats(b.replicas)
+		s.Impairment = b.impairments.watchdog.Status().Impairment
 	}
-	s.SetAside, s.Listeners = n.health.setAside.Items(), p.listeners.stats()
+	s.SetAside = n.health.setAside.Items()
+	s.Listeners = p.listeners.stats()
 	if b := p.broker; b != nil {
-		s.Purgatory, s.Shares = b.replicas.Purgatory().Len(), b.shares.fetches.Stats()
+		s.Purgatory = b.replicas.Purgatory().Len()
+		s.Shares = b.shares.fetches.Stats()
 		s.Producers.Entries, s.Producers.Limit, s.Producers.Throttled = b.producers.Usage()
 		s.Producers.TransactionalIDs, _ = b.txns.Coordinator.Size()
 	}

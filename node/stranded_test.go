@@ -96,7 +96,9 @@ func TestABrokerStopsWhileTheControllerIsSilent(t *testing.T) {
 	create := kmsg.NewPtrCreateTopicsRequest()
 	create.TimeoutMillis = int32((time.Hour).Milliseconds())
 	x := kmsg.NewCreateTopicsRequestTopic()
-	x.Topic, x.NumPartitions, x.ReplicationFactor = "t", 1, 1
+	x.Topic = "t"
+	x.NumPartitions = 1
+	x.ReplicationFactor = 1
 	create.Topics = append(create.Topics, x)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()

@@ -19,8 +19,13 @@ func TestStreamsTopicsAreNotCreatedAgainRightAfterAFailure(t *testing.T) {
 	// status returns the heartbeat status of a new group whose changelog topic has the given replication factor.
 	status := func(group string, replicas int16) (detail string) {
 		req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-		req.Group, req.MemberID, req.RebalanceTimeoutMillis, req.ProcessID = group, "m", 1000, kmsg.StringPtr("p")
-		req.ActiveTasks, req.StandbyTasks, req.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+		req.Group = group
+		req.MemberID = "m"
+		req.RebalanceTimeoutMillis = 1000
+		req.ProcessID = kmsg.StringPtr("p")
+		req.ActiveTasks = []kmsg.TaskIDs{}
+		req.StandbyTasks = []kmsg.TaskIDs{}
+		req.WarmupTasks = []kmsg.TaskIDs{}
 		req.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
 			{SubtopologyID: "0", SourceTopics: []string{"orders"}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: "store", ReplicationFactor: replicas}}},
 		}}

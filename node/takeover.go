@@ -31,11 +31,14 @@ func refusedSettings(r meta.ConfigResource, set meta.Config) (list []error) {
 		var owner string
 		switch {
 		case r.Type == meta.TopicResource && e.Name != "remote.storage.enable": // skip remote.storage.enable, because Image.Obstacles already reports it
-			def, owner = config.TopicDef(e.Name), "topic "+r.Name
+			def = config.TopicDef(e.Name)
+			owner = "topic " + r.Name
 		case r.Type == meta.BrokerResource && r.Name == "":
-			def, owner = config.BrokerDef(e.Name), "all brokers"
+			def = config.BrokerDef(e.Name)
+			owner = "all brokers"
 		case r.Type == meta.BrokerResource:
-			def, owner = config.BrokerDef(e.Name), "broker "+r.Name
+			def = config.BrokerDef(e.Name)
+			owner = "broker " + r.Name
 		}
 		if def == nil || def.Status == config.NoEffect {
 			continue

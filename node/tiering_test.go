@@ -388,7 +388,9 @@ func TestAnUncleanLeaderThatBecomesTheSoleReplicaContinuesTheRemoteLog(t *testin
 
 func TestATieredLogMovesBetweenDirectories(t *testing.T) {
 	c := newTiered(t, 1, map[string]string{subdirs: "a,b"}, 1)
-	m, from, to := c.members[0], "a", "b"
+	m := c.members[0]
+	from := "a"
+	to := "b"
 	c.produce(40)
 	c.awaitEvicted(1)
 	if len(c.in(m, from, "t")) == 0 {

@@ -49,11 +49,15 @@ type waitReporter struct {
 
 // run logs what the node is waiting for, until t is stopped.
 func (w *waitReporter) run(t *task.T) {
-	what, since, due := "", t.Now(), waitReportMin.In(t.Runtime())
+	what := ""
+	since := t.Now()
+	due := waitReportMin.In(t.Runtime())
 	for t.Sleep(t.Now().Add(waitCheckEvery)) {
 		e := w.current()
 		if e.what != what {
-			what, since, due = e.what, t.Now(), waitReportMin.In(t.Runtime())
+			what = e.what
+			since = t.Now()
+			due = waitReportMin.In(t.Runtime())
 		}
 		e.waited = t.Now().Sub(since)
 		if what != "" && e.waited >= due {

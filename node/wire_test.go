@@ -105,7 +105,9 @@ func (w *raw) closed(what string) {
 
 func apiVersions(w *raw, version int16) *kmsg.ApiVersionsResponse {
 	req := kmsg.NewPtrApiVersionsRequest()
-	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = version, "wire", "1.0"
+	req.Version = version
+	req.ClientSoftwareName = "wire"
+	req.ClientSoftwareVersion = "1.0"
 	return w.ask(req).(*kmsg.ApiVersionsResponse)
 }
 
@@ -216,7 +218,9 @@ func samples(topicID [16]byte) map[int16]func() kmsg.Request {
 		},
 		1: func() kmsg.Request {
 			q := kmsg.NewPtrFetchRequest()
-			q.MaxBytes, q.ReplicaID, q.SessionEpoch = 1<<20, -1, -1
+			q.MaxBytes = 1 << 20
+			q.ReplicaID = -1
+			q.SessionEpoch = -1
 			qt := kmsg.NewFetchRequestTopic()
 			qt.Topic, qt.TopicID = topic, topicID
 			p := kmsg.NewFetchRequestTopicPartition()
@@ -251,7 +255,9 @@ func samples(topicID [16]byte) map[int16]func() kmsg.Request {
 		19: func() kmsg.Request {
 			q := kmsg.NewPtrCreateTopicsRequest()
 			qt := kmsg.NewCreateTopicsRequestTopic()
-			qt.Topic, qt.NumPartitions, qt.ReplicationFactor = topic, 1, 1
+			qt.Topic = topic
+			qt.NumPartitions = 1
+			qt.ReplicationFactor = 1
 			q.Topics = append(q.Topics, qt)
 			return q
 		},

@@ -97,7 +97,7 @@ func (r Replay) Validate() error {
 	switch red := r.Reduction; {
 	case r.Scenario == "":
 		return errors.New("it names no scenario")
-	case r.Ops < 0 || red != nil && (red.Length < 0 || red.Variant < 0):
+	case r.Ops < 0 || (red != nil && (red.Length < 0 || red.Variant < 0)):
 		return errors.New("ops, length_ns and variant must not be negative")
 	}
 	if _, err := Find(r.Scenario); err != nil {

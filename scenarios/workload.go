@@ -22,7 +22,10 @@ func DrawWorkload(rng *rand.Rand, topics []*client.Topic, env Surroundings) *Wor
 // must therefore neither lose nor duplicate an acknowledged record.
 func DrawDurableWorkload(rng *rand.Rand, topics []*client.Topic, env Surroundings) *Workload {
 	w := new(Workload)
-	w.clients.AddStandard(rng, topics, env, func(p *client.Producer) { p.Acks, p.Idempotent = -1, true })
+	w.clients.AddStandard(rng, topics, env, func(p *client.Producer) {
+		p.Acks = -1
+		p.Idempotent = true
+	})
 	return w
 }
 

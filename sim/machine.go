@@ -57,7 +57,8 @@ type Incarnation struct {
 // AddMachine adds a machine with an empty disk.
 func (w *World) AddMachine(name string, dc simdisk.Config, cp sched.ClockParams) *Machine {
 	m := &Machine{Name: name, Store: w.Store, world: w, number: len(w.machines), clock: cp}
-	dc.Trace, dc.ID = w.Trace, uint64(m.number)
+	dc.Trace = w.Trace
+	dc.ID = uint64(m.number)
 	dc.Rand = func(stream string) *rand.Rand {
 		if stream == "disk/latency" || stream == "disk/order" {
 			return w.Sched.Noise(name + "/" + stream)
@@ -105,7 +106,8 @@ func (m *Machine) Boot(cfg *config.Config) *Incarnation {
 	inc.group.Go("node", func(t *task.T) {
 		err := inc.Node.Run(t)
 		if !rt.Dead() {
-			inc.ended, inc.err = true, err
+			inc.ended = true
+			inc.err = err
 			if m.onExit != nil {
 				(*m.onExit)(err)
 			}
@@ -117,7 +119,10 @@ func (m *Machine) Boot(cfg *config.Config) *Incarnation {
 // Format formats the machine's directories, as an operator does before the first start.
 func (m *Machine) Format(spec quorum.FormatSpec) (err error) {
 	ended := false
-	m.StartFormat(spec, func(e error) { ended, err = true, e })
+	m.StartFormat(spec, func(e error) {
+		ended = true
+		err = e
+	})
 	if !m.world.Run(func() bool { return ended }, time.Minute) && err == nil {
 		err = errors.New("sim: formatting does not end")
 	}

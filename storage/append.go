@@ -41,7 +41,9 @@ func (w *writer) appendLeader(t *task.T, leaderEpoch int32, batches []byte, orig
 		return AppendInfo{}, err
 	}
 	w.mu.Lock()
-	next, latest, cfg := w.nextOffset(), max(w.epochs.Latest(), w.fence), *w.cfg
+	next := w.nextOffset()
+	latest := max(w.epochs.Latest(), w.fence)
+	cfg := *w.cfg
 	w.mu.Unlock()
 	cfg.SegmentBytes = w.Dir().space.LimitSegment(cfg.SegmentBytes)
 	if leaderEpoch < latest {
@@ -175,7 +177,9 @@ func (w *writer) appendFetched(t *task.T, leaderEpoch int32, batches []byte) (Ap
 		return info, err
 	}
 	w.mu.Lock()
-	next, latest, cfg := w.leo.offset, w.epochs.Latest(), *w.cfg
+	next := w.leo.offset
+	latest := w.epochs.Latest()
+	cfg := *w.cfg
 	w.mu.Unlock()
 	cfg.SegmentBytes = w.Dir().space.LimitSegment(cfg.SegmentBytes)
 	n, err := w.checkFetched(batches, next, latest, leaderEpoch)
@@ -236,7 +240,8 @@ func (w *writer) checkFetched(batches []byte, next int64, latest, upTo int32) (i
 		if h.LeaderEpoch < latest && h.LeaderEpoch != record.NoLeaderEpoch {
 			return 0, fmt.Errorf("%w: %s: batch at %d of epoch %d, log is at %d", ErrEpoch, w.Name(), h.BaseOffset, h.LeaderEpoch, latest)
 		}
-		next, latest = h.NextOffset(), max(latest, h.LeaderEpoch)
+		next = h.NextOffset()
+		latest = max(latest, h.LeaderEpoch)
 		n += h.Size()
 	}
 	return n, nil
@@ -245,8 +250,10 @@ func (w *writer) checkFetched(batches []byte, next int64, latest, upTo int32) (i
 // takeRun returns the leading batches that fit into one segment and its indexes, and always at least one.
 // Segments therefore roll where they would if the batches were appended one by one.
 func (w *writer) takeRun(rest []byte, cfg *Config) (run []byte, first, last int64, count int, maxTs int64) {
-	s, end := w.active(), w.LogEndOffset()
-	room, fill := int64(cfg.SegmentBytes)-s.Size(), s.Fill()
+	s := w.active()
+	end := w.LogEndOffset()
+	room := int64(cfg.SegmentBytes) - s.Size()
+	fill := s.Fill()
 	if h, _ := segment.ParseBatch(rest); int64(h.Size()) > room || s.Full() {
 		room, fill = int64(cfg.SegmentBytes), segment.NewFill() // the first batch does not fit, so the run will start a new segment
 	}
@@ -260,7 +267,8 @@ func (w *writer) takeRun(rest []byte, cfg *Config) (run []byte, first, last int6
 		}
 		fill.Note(int64(h.Size()), h.MaxTimestamp, cfg.IndexIntervalBytes)
 		if count == 0 {
-			first, maxTs = h.BaseOffset, h.MaxTimestamp
+			first = h.BaseOffset
+			maxTs = h.MaxTimestamp
 		}
 		last = h.LastOffset()
 		n += h.Size()

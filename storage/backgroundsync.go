@@ -81,13 +81,15 @@ func (b *backgroundSync) grew(t *task.T, n int64) {
 	if b.disabled {
 		return
 	}
-	s, g := b.owner.scheduler(), &b.growth
+	s := b.owner.scheduler()
+	g := &b.growth
 	g.uncovered += n
 	g.unreported += n
 	b.queueByAge(t)
 	if step := s.step(); step > 0 && g.unreported >= step {
 		s.addGrown(b, g.unreported, !g.bySize)
-		g.unreported, g.bySize = 0, true
+		g.unreported = 0
+		g.bySize = true
 	}
 }
 
@@ -102,7 +104,7 @@ func (b *backgroundSync) noteExpired(t *task.T, n int) {
 
 func (b *backgroundSync) pointDue() bool {
 	g := &b.growth
-	return g.uncovered >= b.pointBytes() || g.uncovered > 0 && g.expired > b.owner.producerCount()/expiredShare
+	return g.uncovered >= b.pointBytes() || (g.uncovered > 0 && g.expired > b.owner.producerCount()/expiredShare)
 }
 
 func (b *backgroundSync) queueByAge(t *task.T) {
@@ -115,7 +117,8 @@ func (b *backgroundSync) queueByAge(t *task.T) {
 // uncover records that the log's last n bytes are durable but lie after its segment point, so recovery would
 // have to read them. It queues the log only if n is large enough to justify a new segment point.
 func (b *backgroundSync) uncover(t *task.T, n int64) {
-	b.growth.uncovered, b.growth.unreported = 0, 0
+	b.growth.uncovered = 0
+	b.growth.unreported = 0
 	if n >= b.pointBytes() {
 		b.grew(t, n)
 	} else {
@@ -173,7 +176,9 @@ func (b *backgroundSync) takePointIfDue(t *task.T) *pendingPoint {
 	}
 	p := b.owner.takePoint(t)
 	if p != nil {
-		p.covers, b.growth.uncovered, b.growth.expired = b.growth.uncovered, 0, 0
+		p.covers = b.growth.uncovered
+		b.growth.uncovered = 0
+		b.growth.expired = 0
 	}
 	return p
 }

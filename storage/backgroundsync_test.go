@@ -51,7 +51,10 @@ func appendTxns(t *task.T, l *Log, n int) {
 			seq = e.LastSeq() + 1
 		}
 		must(l.Append(t, 1, logtest.Batch(2, 100, t.UnixMilli(), func(o *record.Options) {
-			o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional = id, 0, seq, true
+			o.ProducerID = id
+			o.ProducerEpoch = 0
+			o.BaseSequence = seq
+			o.Transactional = true
 		}), Client))
 		if i%5 == 4 {
 			must(l.Append(t, 1, record.AppendEndTxnBatch(nil, id, 0, record.EndTxnMarker{Type: record.Abort}, t.UnixMilli()), Coordinator))
@@ -156,7 +159,7 @@ func TestDamageBelowTheSegmentPointIsNeverCut(t *testing.T) {
 			m.d.RemoveFile(layout.SegmentName(syncedFolder, 0, layout.OffsetsSuffix))
 		}
 		withSyncedLog(m, DirConfig{}, func(tk *task.T, l *Log) {
-			if indexed && (l.Err() != nil || l.LogEndOffset() != want.Offsets.LogEnd) || !indexed && !errors.Is(l.Err(), ErrCorrupt) {
+			if (indexed && (l.Err() != nil || l.LogEndOffset() != want.Offsets.LogEnd)) || (!indexed && !errors.Is(l.Err(), ErrCorrupt)) {
 				t.Errorf("with index %v: the log ends at %d with %v", indexed, l.LogEndOffset(), l.Err())
 			}
 		})

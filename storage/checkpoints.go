@@ -124,7 +124,8 @@ func (d *Dir) replaceOffsets(t *task.T, file string, stored map[string]int64, of
 	}
 	d.mu.Lock()
 	logs := d.sortedLogs()
-	list, offsets := make([]checkpoint.Offset, 0, len(logs)), make([]int64, 0, len(logs))
+	list := make([]checkpoint.Offset, 0, len(logs))
+	offsets := make([]int64, 0, len(logs))
 	for name, offset := range stored { //order: WriteOffsets sorts
 		if topic, partition, ok := layout.ParseLogDir(name); ok && d.logs[name] == nil {
 			list = append(list, checkpoint.Offset{Topic: topic, Partition: partition, Offset: offset})
@@ -136,7 +137,7 @@ func (d *Dir) replaceOffsets(t *task.T, file string, stored map[string]int64, of
 		offset := of(l)
 		l.mu.Unlock()
 		offsets = append(offsets, offset)
-		if offset > 0 || file != checkpoint.LogStartOffsetFile && file != checkpoint.CleanerOffsetFile {
+		if offset > 0 || (file != checkpoint.LogStartOffsetFile && file != checkpoint.CleanerOffsetFile) {
 			list = append(list, checkpoint.Offset{Topic: l.topic, Partition: l.partition, Offset: offset})
 		}
 	}

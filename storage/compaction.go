@@ -73,9 +73,11 @@ func (c *Compactor) Compact(t *task.T, l *Log, keepExpired bool) (Compacted, err
 			defer l.mu.Unlock()
 			if l.invalidations == v.Invalidations {
 				if v.Unconfirmed {
-					l.progress.CleanerOffset, l.progress.Unconfirmed = offset, false
+					l.progress.CleanerOffset = offset
+					l.progress.Unconfirmed = false
 				}
-				l.progress.CleanerOffset, l.progress.HorizonMs = max(l.progress.CleanerOffset, offset), horizonMs
+				l.progress.CleanerOffset = max(l.progress.CleanerOffset, offset)
+				l.progress.HorizonMs = horizonMs
 			}
 		},
 	})

@@ -104,7 +104,10 @@ func (c *crashLog) write(t *task.T, l *Log, r *rand.Rand) {
 			id = 2
 		}
 		b := logtest.Batch(1+r.IntN(4), r.IntN(200), 1_700_000_000_000+int64(n), func(o *record.Options) {
-			o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional = id, 0, c.nextSeq(id), id == 2
+			o.ProducerID = id
+			o.ProducerEpoch = 0
+			o.BaseSequence = c.nextSeq(id)
+			o.Transactional = id == 2
 		})
 		info := c.append(t, l, b, epoch, Client)
 		if n%10 == 9 {
@@ -221,7 +224,7 @@ func (c *crashLog) compareDerived(t *task.T, l *Log, bytes []byte) {
 	for _, a := range aborted {
 		found := false
 		for _, g := range got {
-			found = found || g.ProducerID == a.ProducerID && g.FirstOffset <= a.FirstOffset && g.LastOffset == a.LastOffset
+			found = found || (g.ProducerID == a.ProducerID && g.FirstOffset <= a.FirstOffset && g.LastOffset == a.LastOffset)
 		}
 		if !found {
 			panic(fmt.Sprintf("%s: aborted transaction %+v is not indexed: %+v", l.Name(), a, got))

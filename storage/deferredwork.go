@@ -128,7 +128,10 @@ func (w *deferredWork) runDue(t *task.T, h housekeeper, now clock.Instant) (done
 
 // leaveDir is called when the log moves to another directory. It cancels the pending index write, because the
 // move has already written the indexes there. The caller holds mu.
-func (w *deferredWork) leaveDir() { w.index, w.listed = 0, false }
+func (w *deferredWork) leaveDir() {
+	w.index = 0
+	w.listed = false
+}
 
 // joinDir passes a pending flush to the log's new directory.
 func (w *deferredWork) joinDir(h housekeeper) {

@@ -169,7 +169,8 @@ func (d *Dir) open(t *task.T) (err error) {
 	if d.cleaned, err = d.readOffsets(t, checkpoint.CleanerOffsetFile); err != nil {
 		return err
 	}
-	d.compacted, d.pointsLost = len(d.cleaned) > 0, len(d.points) == 0
+	d.compacted = len(d.cleaned) > 0
+	d.pointsLost = len(d.points) == 0
 	if d.clean, d.prevEpoch, err = takeCleanMarker(t, d.env.Disk, d.path); err != nil {
 		return err
 	}
@@ -236,7 +237,8 @@ func (d *Dir) Fail(err error) {
 	}
 	d.err = fmt.Errorf("%w: directory %s: %w", ErrOffline, d.path, err)
 	d.offline.Store(1)
-	out, callbacks := d.err, slices.Clone(d.onOffline)
+	out := d.err
+	callbacks := slices.Clone(d.onOffline)
 	logs := d.sortedLogs()
 	d.mu.Unlock()
 	for _, l := range logs {
@@ -394,7 +396,8 @@ func (d *Dir) makeLog(t *task.T, l *Log) error {
 		return errors.Join(err, created.Segments[0].Close(t))
 	}
 	l.mu.Lock()
-	l.unclean, l.namesDirty = false, false
+	l.unclean = false
+	l.namesDirty = false
 	l.mu.Unlock()
 	l.observe(Event{Kind: LogCreated})
 	return nil

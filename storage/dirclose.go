@@ -222,7 +222,8 @@ func (l *Log) closeClean(t *task.T) error {
 // untouched reports whether the log's files are already as a clean shutdown leaves them.
 func (w *writer) untouched() bool {
 	w.mu.Lock()
-	end, settled := w.leo.offset, w.truncations == 0 && !w.namesDirty && len(w.sealedDirty) == 0
+	end := w.leo.offset
+	settled := w.truncations == 0 && !w.namesDirty && len(w.sealedDirty) == 0
 	settled = settled && !w.producers.Shrunk() // the old snapshot would bring expired producers back
 	w.mu.Unlock()
 	if !settled || !w.active().Untouched() {

@@ -161,7 +161,8 @@ func (d *Dir) newLoad(found []logFolder, cfgOf func(topic string, id [16]byte) C
 			last = d.newLog(f.topic, f.id, f.partition, cfgOf(f.topic, f.id))
 		}
 		last.folder.Renamed(f.path)
-		last.future, last.noBackups = f.future, !f.hasBackups
+		last.future = f.future
+		last.noBackups = !f.hasBackups
 		if c, ok := d.catalog.(replicaCatalog); ok {
 			last.folder.HasPeers = c.Replicated(f.id, f.partition)
 		}
@@ -172,7 +173,8 @@ func (d *Dir) newLoad(found []logFolder, cfgOf func(topic string, id [16]byte) C
 			}
 			last.sole.DeletedBelow, last.sole.Is = c.Sole(id, f.partition)
 		}
-		r.logs, r.files = append(r.logs, last), append(r.files, f.files)
+		r.logs = append(r.logs, last)
+		r.files = append(r.files, f.files)
 		r.progress.SegmentsTotal += f.segments
 	}
 	r.progress.LogsTotal = len(r.logs)
@@ -181,7 +183,8 @@ func (d *Dir) newLoad(found []logFolder, cfgOf func(topic string, id [16]byte) C
 
 // load loads r.logs[i]. It returns nil for a corrupt log, which is left offline.
 func (r *dirLoad) load(t *task.T, i int) (err error) {
-	l, log := r.logs[i], recovery.Log{Files: r.files[i], OnSegment: func() { r.done(0, 1) }, Syncing: r.syncing}
+	l := r.logs[i]
+	log := recovery.Log{Files: r.files[i], OnSegment: func() { r.done(0, 1) }, Syncing: r.syncing}
 	r.files[i] = nil
 	r.readers.Push(t, struct{}{})
 	defer r.readers.TryPop()
@@ -236,7 +239,9 @@ func (d *Dir) loadLog(t *task.T, l *Log, opts recovery.Log) error {
 		d.mu.Unlock()
 	}
 	l.mu.Lock()
-	l.start, l.synced, l.progress.CleanerOffset = got.Start, got.Point, s.Cleaned
+	l.start = got.Start
+	l.synced = got.Point
+	l.progress.CleanerOffset = s.Cleaned
 	l.unloaded = true
 	l.noteSuspicion()
 	l.mu.Unlock()
@@ -256,17 +261,24 @@ func (l *Log) load(t *task.T, s recovery.Stored, opts recovery.Log) (recovery.Lo
 	}
 	got, err := recovery.Load(t, log, s, func(got recovery.Loaded) {
 		replaced := s.Listed && l.folder.HasPeers && l.Dir().lastEpochs.contradict(l.Name(), &got)
-		segs, last := got.Segments, got.Segments[len(got.Segments)-1]
+		segs := got.Segments
+		last := got.Segments[len(got.Segments)-1]
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.segs.Store(&segs)
 		l.writer.loadedPoint = got.Point
 		l.writer.gaps = gapMarker{got.MayHaveGaps, got.End}
 		l.lostTail = replaced || got.LostTail
-		l.progress.CleanerOffset, l.progress.Unconfirmed = s.Cleaned, s.Cleaned > 0
-		l.start, l.leo, l.synced = got.Start, position{got.End, last.Base, last.Size()}, got.End
-		l.epochs, l.producers = got.Epochs, got.Producers
-		l.unclean, l.marked, l.tier.evicted = !s.Clean, got.Marked, got.Eviction
+		l.progress.CleanerOffset = s.Cleaned
+		l.progress.Unconfirmed = s.Cleaned > 0
+		l.start = got.Start
+		l.leo = position{got.End, last.Base, last.Size()}
+		l.synced = got.End
+		l.epochs = got.Epochs
+		l.producers = got.Producers
+		l.unclean = !s.Clean
+		l.marked = got.Marked
+		l.tier.evicted = got.Eviction
 		l.hw = unresolved(-1)
 		l.setHW(max(s.HighWatermark, got.Committed, segs[0].Base))
 	})

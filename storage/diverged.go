@@ -44,7 +44,8 @@ func (l *Log) CutDiverged(t *task.T, d Divergence) error {
 // giveUpTail calls the given function, which must remove the records from d.Offset on. It saves those records
 // in a -stray folder, unless destroy.Check allows destroying them.
 func (w *writer) giveUpTail(t *task.T, d Divergence, truncate func() error) error {
-	o, from := w.Offsets(), max(d.Offset, w.LocalStartOffset())
+	o := w.Offsets()
+	from := max(d.Offset, w.LocalStartOffset())
 	if w.Unloaded() {
 		o.LogEnd, o.HighWatermark = o.SyncedEnd, o.SyncedEnd // the log failed to load, so assume that all its durable records are committed
 	}
@@ -73,7 +74,8 @@ func (w *writer) giveUpTail(t *task.T, d Divergence, truncate func() error) erro
 // agreesUpTo compares the log's leader epochs with the given cache. It returns the first local offset for
 // which they differ, capped at the end argument.
 func (w *writer) agreesUpTo(other *epoch.Cache, end int64) int64 {
-	local, own := w.LocalStartOffset(), w.LogEndOffset()
+	local := w.LocalStartOffset()
+	own := w.LogEndOffset()
 	for _, e := range slices.Concat(other.Entries(), w.Epochs()) {
 		at := max(e.Start, local)
 		if mine, its := w.EpochAt(at), other.EpochFor(at); at < own && mine != its && min(mine, its) >= 0 {

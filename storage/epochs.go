@@ -78,7 +78,8 @@ func (w *writer) deferEpoch(e int32, offset int64) bool {
 	}
 	next := w.epochs.Clone()
 	if next.Assign(e, offset) {
-		w.epochs, w.epochDeferred = next, true
+		w.epochs = next
+		w.epochDeferred = true
 	}
 	return true
 }

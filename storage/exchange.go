@@ -58,7 +58,8 @@ func (l *Log) Exchange(t *task.T, future *Log, complete func(t *task.T) (bool, e
 	if err != nil {
 		return false, err
 	}
-	from, old := l.Dir(), l.Path()
+	from := l.Dir()
+	old := l.Path()
 	end := l.LogEndOffset()
 	gone := w.takeSegments(copied, to)
 	l.syncer.wakeWaiters()
@@ -78,7 +79,8 @@ func (w *writer) syncFuture(t *task.T, l *writer) error {
 	if err := w.Err(); err != nil {
 		return err
 	}
-	mine, its := w.Offsets(), l.Offsets()
+	mine := w.Offsets()
+	its := l.Offsets()
 	if mine.LogStart != its.LogStart || mine.LogEnd != its.LogEnd {
 		return fmt.Errorf("%w: %s has offsets [%d, %d), and its future replica [%d, %d)",
 			errNotEqual, l.Name(), its.LogStart, its.LogEnd, mine.LogStart, mine.LogEnd)
@@ -143,7 +145,10 @@ func (d *Dir) renameFolder(t *task.T, from, to string) error {
 // keeps its producers, epochs and high watermark. The caller holds both Gates.
 func (w *writer) takeSegments(f *writer, path string) (gone []*segment.Segment) {
 	f.mu.Lock()
-	segs, leo, synced, marked := *f.segs.Load(), f.leo, f.synced, f.marked
+	segs := *f.segs.Load()
+	leo := f.leo
+	synced := f.synced
+	marked := f.marked
 	f.segs.Store(new([]*segment.Segment))
 	f.closed = true
 	// A concurrent checkpoint may still store the recovery point of f, which for a closed log is its end. But the
@@ -155,17 +160,22 @@ func (w *writer) takeSegments(f *writer, path string) (gone []*segment.Segment) 
 	gone = *w.segs.Load()
 	w.dir.Store(f.Dir())
 	w.folder.Replaced(&f.folder, path)
-	w.marked, w.tier.evicted = marked, f.tier.evicted
+	w.marked = marked
+	w.tier.evicted = f.tier.evicted
 	w.cleanupState = cleanupState{invalidations: w.invalidations + 1} // forget the compaction progress, because the future log may be less compacted
 	w.segs.Store(&segs)
 	w.truncations++
 	w.recent.reset()
 	hw := w.hw.offset
-	w.leo, w.lso, w.hw = leo, unresolved(-1), unresolved(hw)
+	w.leo = leo
+	w.lso = unresolved(-1)
+	w.hw = unresolved(hw)
 	if hw == leo.offset {
 		w.hw = leo
 	}
-	w.synced, w.loadedPoint, w.namesDirty = synced, f.loadedPoint, false
+	w.synced = synced
+	w.loadedPoint = f.loadedPoint
+	w.namesDirty = false
 	w.deferred.leaveDir()
 	return gone
 }

@@ -452,7 +452,7 @@ func moveFaultRun(t *testing.T, failing, call int) (fired bool) {
 		err := moveTo(t, l, dirs[1], nil)
 		fired = f.left < 0
 		moved := l.Dir() == dirs[1]
-		if (err == nil) != moved || failing == 1 && fired && moved && dirs[1].Err() == nil || !fired && !moved {
+		if (err == nil) != moved || (failing == 1 && fired && moved && dirs[1].Err() == nil) || (!fired && !moved) {
 			panic(fmt.Sprintf("moved %v, fired %v: %v", moved, fired, err))
 		}
 		f.left, f.failed = -1, ""

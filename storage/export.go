@@ -36,7 +36,10 @@ func (l *Log) RollIfExpired(t *task.T) error {
 	if err := l.Err(); err != nil {
 		return err
 	}
-	if s, cfg, nowMs := l.active(), l.Config(), t.UnixMilli(); s.Size() == 0 || !w.segmentExpired(s, nowMs, nowMs, &cfg) {
+	s := l.active()
+	cfg := l.Config()
+	nowMs := t.UnixMilli()
+	if s.Size() == 0 || !w.segmentExpired(s, nowMs, nowMs, &cfg) {
 		return nil
 	}
 	return w.roll(t, l.LogEndOffset())
@@ -55,10 +58,12 @@ func (l *Log) Export(t *task.T, from int64, visit func(h *record.Header, batch [
 	e := exporter{owner: partOwner{l}, syncer: &l.syncer, view: v}
 	// Once the first batch is reached, the export has all that a higher log start would remove. A start that moves often
 	// must not interrupt every attempt.
-	began, complete := false, false
+	began := false
+	complete := false
 	x, err := e.export(t, i, from, func(h *record.Header, batch []byte) {
 		if !began {
-			began, complete = true, l.LogStartOffset() <= from
+			began = true
+			complete = l.LogStartOffset() <= from
 		}
 		visit(h, batch)
 	})

@@ -19,7 +19,7 @@ import (
 func plainBatch() []byte { return logtest.Batch(1, 100, 1_700_000_000_000, nil) }
 
 func expectOffline(err error, cause error) {
-	if !errors.Is(err, ErrOffline) || cause != nil && !errors.Is(err, cause) {
+	if !errors.Is(err, ErrOffline) || (cause != nil && !errors.Is(err, cause)) {
 		panic("expected offline, got " + errText(err))
 	}
 }

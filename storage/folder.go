@@ -33,7 +33,8 @@ func (f folderLog) Suspected(first bool) {
 
 // Extent implements folder.Owner. It returns errMoved if s is no longer one of the log's segments.
 func (f folderLog) Extent(s *segment.Segment) (segment.Extent, error) {
-	l, holes := f.l, s.Holes()
+	l := f.l
+	holes := s.Holes()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	segs := *l.segs.Load()
@@ -42,7 +43,8 @@ func (f folderLog) Extent(s *segment.Segment) (segment.Extent, error) {
 		return segment.Extent{}, errMoved
 	}
 	x := segment.ExtentOf(segs, i)
-	x.Epochs, x.Holes = l.epochs, holes
+	x.Epochs = l.epochs
+	x.Holes = holes
 	if l.unloaded {
 		x.Point = l.synced
 	} else {

@@ -28,7 +28,9 @@ func (g *gapMarker) beforeCopy(t *task.T, w *writer, next int64, batches []byte)
 		if err != nil {
 			return err
 		}
-		gap, next, batches = gap || b.BaseOffset > next, b.NextOffset(), batches[len(one):]
+		gap = gap || b.BaseOffset > next
+		next = b.NextOffset()
+		batches = batches[len(one):]
 	}
 	if !gap {
 		return nil

@@ -29,7 +29,10 @@ func writeSegments(t *task.T, env Env, dir string, cfg Config) *Log {
 			must(l.Append(t, 0, record.AppendEndTxnBatch(nil, 7, 0, record.EndTxnMarker{Type: record.Abort}, 1), Coordinator))
 		case i%5 >= 3 && i < 25:
 			must(l.Append(t, 0, logtest.KeyedBatch(1, func(o *record.Options) {
-				o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional = 7, 0, i/5*2+i%5-3, true
+				o.ProducerID = 7
+				o.ProducerEpoch = 0
+				o.BaseSequence = i/5*2 + i%5 - 3
+				o.Transactional = true
 			}, "k=aborted"), Client))
 		default:
 			must(l.Append(t, 0, logtest.KeyedBatch(1, nil, fmt.Sprintf("%d=v", i)), Client))

@@ -29,7 +29,8 @@ func (d *Dir) Run(t *task.T) {
 		}
 	}
 	d.mu.Lock()
-	d.runner, d.wakeAt = nil, clock.Never
+	d.runner = nil
+	d.wakeAt = clock.Never
 	d.mu.Unlock()
 }
 

@@ -72,13 +72,15 @@ func (v *Inventory) Scan(t *task.T, thorough bool) error {
 		}
 		kind, live := setAsideKind(in)
 		skippable := live && !thorough && !hadBackups[in.Name]
-		if kind == "" || skippable && v.wasSearched(in.Name) {
+		if kind == "" || (skippable && v.wasSearched(in.Name)) {
 			continue
 		}
 		found, failure := v.scanFolder(t, in, kind)
-		items, err = append(items, found...), cmp.Or(err, ignoreMissing(failure))
+		items = append(items, found...)
+		err = cmp.Or(err, ignoreMissing(failure))
 	}
-	v.items, v.searched = items, err == nil
+	v.items = items
+	v.searched = err == nil
 	return err
 }
 
@@ -122,7 +124,8 @@ func (v *Inventory) scanFolder(t *task.T, folder disk.Info, kind string) (items 
 			if strings.HasSuffix(in.Name, layout.OffsetsSuffix) || strings.HasSuffix(in.Name, layout.TimesSuffix) {
 				in.Size = 0 // do not count index files: they are either small, or preallocated and sparse
 			}
-			whole.Bytes, whole.ModifiedMs = whole.Bytes+in.Size, max(whole.ModifiedMs, in.ModMillis)
+			whole.Bytes = whole.Bytes + in.Size
+			whole.ModifiedMs = max(whole.ModifiedMs, in.ModMillis)
 		}
 	}
 	if kind != SetAsideDamaged && (len(files) == 0 || slices.ContainsFunc(files, isOwnFile)) {
@@ -155,7 +158,8 @@ func (v *Inventory) Remove(t *task.T, itemPath string, why destroy.Reason) (kept
 	}
 	v.awaitTruncations(t, path.Base(itemPath))
 	// Try to remove the path itself before listing it, so that a symbolic link is removed and not followed.
-	dk, changed := v.dir.env.Disk, path.Dir(itemPath)
+	dk := v.dir.env.Disk
+	changed := path.Dir(itemPath)
 	err = dk.Remove(t, itemPath)
 	if errors.Is(err, disk.ErrNotEmpty) {
 		kept, err = v.removeOwnFiles(t, itemPath)

@@ -52,7 +52,8 @@ func takeLastEpochs(t *task.T, dk disk.Disk, dir string, brokerEpoch int64) (las
 	} else if err != nil && !errors.Is(err, checkpoint.ErrDamaged) {
 		return nil, err
 	}
-	epochs, current := lastEpochs{}, false
+	epochs := lastEpochs{}
+	current := false
 	for _, o := range list {
 		if o.Topic == MetadataTopic {
 			current = o.Offset == brokerEpoch

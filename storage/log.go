@@ -283,7 +283,9 @@ func (l *Log) fail(err error) error {
 
 // observe adds the log's identity to an event and reports it. The caller must hold no mutex.
 func (l *Log) observe(e Event) {
-	e.Dir, e.Topic, e.Partition = l.Dir().path, l.topic, l.partition
+	e.Dir = l.Dir().path
+	e.Topic = l.topic
+	e.Partition = l.partition
 	l.env.observe(e)
 }
 

@@ -31,7 +31,8 @@ func (l *Log) StartAfterDeletion(before int64) (int64, error) {
 		return -1, err
 	}
 	l.mu.Lock()
-	start, hw := l.start, l.hw.offset
+	start := l.start
+	hw := l.hw.offset
 	l.mu.Unlock()
 	if before == -1 {
 		before = hw
@@ -78,7 +79,8 @@ func RaiseLogStarts(t *task.T, n int, plan func(t *task.T, i int) *StartMove, ap
 	var indexes []int
 	for i, m := range planned {
 		if m != nil {
-			moves, indexes = append(moves, m), append(indexes, i)
+			moves = append(moves, m)
+			indexes = append(indexes, i)
 		}
 	}
 	stored := StoreLogStarts(t, moves)
@@ -95,7 +97,8 @@ type StoredStart struct {
 // StoreLogStarts makes planned log start offsets durable with one checkpoint per directory. The
 // results are in the order of the moves.
 func StoreLogStarts(t *task.T, moves []*StartMove) []StoredStart {
-	stored, errs := make([]StoredStart, len(moves)), map[*Dir]error{}
+	stored := make([]StoredStart, len(moves))
+	errs := map[*Dir]error{}
 	for i, m := range moves {
 		d := m.Log.Dir()
 		if _, done := errs[d]; !done {

@@ -12,9 +12,11 @@ import (
 // and caps the cleaner offset at the given offset. It rewrites the affected checkpoints.
 func (w *writer) invalidateCleanup(t *task.T, from int64) error {
 	w.mu.Lock()
-	cleaned, planned := w.progress.CleanerOffset > from, w.plannedStart > w.start
+	cleaned := w.progress.CleanerOffset > from
+	planned := w.plannedStart > w.start
 	w.invalidations++
-	w.progress.CleanerOffset, w.plannedStart = min(w.progress.CleanerOffset, from), 0
+	w.progress.CleanerOffset = min(w.progress.CleanerOffset, from)
+	w.plannedStart = 0
 	w.mu.Unlock()
 	var err error
 	if cleaned {
@@ -36,7 +38,8 @@ func (d *Dir) checkCleanerOffsets(t *task.T, logs []*Log) error {
 	for _, l := range logs {
 		l.mu.Lock()
 		if l.err == nil && l.progress.CleanerOffset > l.leo.base {
-			l.progress.CleanerOffset, reset = 0, true
+			l.progress.CleanerOffset = 0
+			reset = true
 		}
 		l.mu.Unlock()
 	}

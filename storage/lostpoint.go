@@ -36,7 +36,7 @@ func (d *Dir) unmark(t *task.T, logs []*Log) {
 		if path := l.Path(); here && parent(path) == d.path {
 			err := d.env.Disk.Remove(t, path+"/"+layout.NewLogMarker)
 			l.mu.Lock()
-			l.marked = l.marked && (l.folder.HeldPath() != path || err != nil && !errors.Is(err, disk.ErrNotExist))
+			l.marked = l.marked && (l.folder.HeldPath() != path || (err != nil && !errors.Is(err, disk.ErrNotExist)))
 			l.mu.Unlock()
 		}
 		d.checkpoints.Leave(t)

@@ -19,7 +19,8 @@ func (l *Log) AppendMirrored(t *task.T, leaderEpoch int32, batches []byte) (info
 	}
 	w := l.enter(t)
 	l.mu.Lock()
-	end, latest := l.leo.offset, max(l.epochs.Latest(), l.fence)
+	end := l.leo.offset
+	latest := max(l.epochs.Latest(), l.fence)
 	l.mu.Unlock()
 	switch {
 	case leaderEpoch < latest:

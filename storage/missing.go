@@ -26,7 +26,7 @@ type missingLog struct {
 // describe a deleted one. The metadata forgets a deletion at its next snapshot, so the deleted log's folder counts too.
 // A clean shutdown leaves no entries of deleted logs.
 func (d *Dir) checkpointedID(c soleCatalog, topic, name string) (none [16]byte) {
-	if id, reused := c.KnownID(topic); !reused && d.deleted[layout.Trimmed(name)] == 0 || d.clean {
+	if id, reused := c.KnownID(topic); (!reused && d.deleted[layout.Trimmed(name)] == 0) || d.clean {
 		return id
 	}
 	return none
@@ -82,7 +82,8 @@ func (d *Dir) noteMissing() {
 	d.missing = map[string]missingLog{}
 	for name := range d.stale { //order: each is judged by itself
 		topic, partition, _ := layout.ParseLogDir(name)
-		id, end := d.checkpointedID(c, topic, name), max(d.points[name], d.marks[name])
+		id := d.checkpointedID(c, topic, name)
+		end := max(d.points[name], d.marks[name])
 		if deletedBelow, sole := c.Sole(id, partition); sole && end > 0 && d.logs[name] == nil {
 			d.missing[name] = missingLog{id, d.starts[name], end, deletedBelow}
 		}
@@ -94,7 +95,8 @@ func (d *Dir) noteMissing() {
 // offline until they are put back or [Salvage] gives their offsets up.
 func (d *Dir) OpenMissing(t *task.T, topic string, id [16]byte, partition int32, cfg Config) (*Log, error) {
 	l := d.newLog(topic, id, partition, cfg)
-	name, path := l.Name(), l.Path()
+	name := l.Name()
+	path := l.Path()
 	d.mu.Lock()
 	m, found := d.missing[name]
 	delete(d.missing, name)
@@ -106,7 +108,8 @@ func (d *Dir) OpenMissing(t *task.T, topic string, id [16]byte, partition int32,
 		return nil, err
 	}
 	d.mu.Lock()
-	d.starts[name], d.points[name] = m.start, m.end
+	d.starts[name] = m.start
+	d.points[name] = m.end
 	d.mu.Unlock()
 	if err := errors.Join(d.CheckpointLogStarts(t), d.CheckpointRecoveryPoints(t)); err != nil {
 		return nil, err

@@ -102,7 +102,8 @@ func (s *originalSearch) run(t *task.T) error {
 // nearTime reads forwards from where the time index has the batch's timestamp. The original follows soon if the
 // producer's clock agrees with those of the other producers or, with LogAppendTime, with the broker's.
 func (s *originalSearch) nearTime(t *task.T) error {
-	timestamp, stopAt := max(s.header.BaseTimestamp, s.header.MaxTimestamp), s.budget-nearTimeBytes
+	timestamp := max(s.header.BaseTimestamp, s.header.MaxTimestamp)
+	stopAt := s.budget - nearTimeBytes
 	first, err := s.segmentAtTime(t, timestamp, stopAt)
 	if err != nil {
 		return err
@@ -120,7 +121,7 @@ func (s *originalSearch) nearTime(t *task.T) error {
 			return err
 		}
 		err = s.read(t, seg, from, func(b *segment.Batch) bool {
-			passed := b.LastOffset() >= s.highest || s.sameProducer(b) && !s.precedesOriginal(b)
+			passed := b.LastOffset() >= s.highest || (s.sameProducer(b) && !s.precedesOriginal(b))
 			near = !passed && b.MaxTimestamp-unrelatedTimeMs <= timestamp
 			return near && s.budget > stopAt
 		})
@@ -142,7 +143,8 @@ func (s *originalSearch) segmentAtTime(t *task.T, timestamp, stopAt int64) (int,
 			if err := s.w.folder.Load(t, previous); err != nil {
 				return 0, err
 			}
-			newest, s.budget = previous.MaxTimestamp(), s.budget-segment.ReplayChunk
+			newest = previous.MaxTimestamp()
+			s.budget = s.budget - segment.ReplayChunk
 		}
 		if newest < timestamp {
 			break
@@ -165,7 +167,8 @@ func (s *originalSearch) nearEpochEnds(t *task.T) (failure error) {
 // backwards searches at and below the offset upTo in growing steps, of which the first goes back by at most step offsets.
 // It begins no step after it has spent the given share of the budget, and returns the offset at which to continue.
 func (s *originalSearch) backwards(t *task.T, upTo, step, share int64) (below int64, err error) {
-	stopAt, passed := max(0, s.budget-share), false
+	stopAt := max(0, s.budget-share)
+	passed := false
 	for ; upTo >= s.segs[0].Base && s.budget > stopAt; step = 2*step + 16 {
 		if s.found || passed {
 			break
@@ -254,7 +257,8 @@ func (h ProducerHistory) MayLack(batch []byte) (below int64, may bool) {
 	if err != nil {
 		return 0, false
 	}
-	l, a := h.Log, producer.FromHeader(&header, 0, producer.Client)
+	l := h.Log
+	a := producer.FromHeader(&header, 0, producer.Client)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	_, abridged := l.producers.SearchFrom(&a)
@@ -265,7 +269,8 @@ func (h ProducerHistory) MayLack(batch []byte) (below int64, may bool) {
 // ExpiresSoon reports whether a producer has been idle for half of producer.id.expiration.ms.
 func (h ProducerHistory) ExpiresSoon(t *task.T, id int64) bool {
 	l := h.Log
-	nowMs, limitMs := t.UnixMilli(), l.Config().ProducerExpirationMs/2
+	nowMs := t.UnixMilli()
+	limitMs := l.Config().ProducerExpirationMs / 2
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.producers.Idle(id, nowMs, limitMs)

@@ -131,7 +131,9 @@ func TestAnOldSequenceIsAcknowledgedOnlyWithItsOriginal(t *testing.T) {
 // Another producer writes 100 KB every 100 ms: 4 MB before the original, and usually 10 MB after it.
 func TestAnOldRetryIsFoundAmongTheBatchesOfABusyPartition(t *testing.T) {
 	const hourMs = 3_600_000
-	value, appendTime, rolled := "b="+strings.Repeat("x", 100_000), Config{TimestampType: LogAppendTime}, Config{SegmentBytes: 450_000}
+	value := "b=" + strings.Repeat("x", 100_000)
+	appendTime := Config{TimestampType: LogAppendTime}
+	rolled := Config{SegmentBytes: 450_000}
 	for name, c := range map[string]struct {
 		cfg             Config
 		skewMs, firstMs int64 // added to the timestamps of the retrying producer, and to the log's first

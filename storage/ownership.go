@@ -74,7 +74,8 @@ func (d *Dir) examine(t *task.T, f *logFolder) error {
 		}
 		return err
 	}
-	all, bytes := len(files), int64(0)
+	all := len(files)
+	bytes := int64(0)
 	f.hasBackups = slices.ContainsFunc(files, layout.IsDamagedBackup)
 	files = layout.LogFiles(files)
 	f.files = files

@@ -43,7 +43,8 @@ func unless(holds bool, text string) string {
 
 // consistent checks the invariants that hold after every call under the Gate.
 func (p postconditions) consistent() string {
-	l, active := p.l, p.l.active()
+	l := p.l
+	active := p.l.active()
 	latest, _ := l.epochs.LatestEntry()
 	return cmp.Or(
 		unless(max(l.start, l.hw.offset, l.synced) <= l.leo.offset, "an offset is above the log end"),
@@ -55,7 +56,8 @@ func (p postconditions) consistent() string {
 
 // rebuilt checks the invariants that hold after segments or the producer state were replaced.
 func (p postconditions) rebuilt() string {
-	l, segs := p.l, *p.l.segs.Load()
+	l := p.l
+	segs := *p.l.segs.Load()
 	for i, s := range segs[1:] {
 		if s.Base <= segs[i].Base {
 			return "the segments are out of order"
@@ -102,13 +104,14 @@ func (p postconditions) written(batches []byte, err *error) {
 		if err != nil {
 			return // not reported here, because the write itself panics on a malformed batch
 		}
-		h, batches = b.Header, batches[len(one):]
+		h = b.Header
+		batches = batches[len(one):]
 	}
 	p.check("a write", h.BaseOffset, func(l *Log) string {
 		e, known := l.producers.Entry(h.ProducerID) // the producer may have expired already
 		return cmp.Or(
 			unless(l.leo.offset == h.NextOffset(), "the log does not end after it"),
-			unless(h.LeaderEpoch < 0 || l.epochs.EpochFor(h.LastOffset()) == h.LeaderEpoch && !l.epochDeferred, "its leader epoch is not stored"),
+			unless(h.LeaderEpoch < 0 || (l.epochs.EpochFor(h.LastOffset()) == h.LeaderEpoch && !l.epochDeferred), "its leader epoch is not stored"),
 			unless(!known || h.BaseSequence < 0 || h.IsControl() || e.LastSeq() == h.LastSequence(), "its producer has another sequence"),
 			unless(!known || !h.IsTransactional() || h.Count == 0 || h.IsControl() == (e.TxnFirstOffset < 0), "its transaction is in the wrong state"),
 			p.consistent(),
@@ -140,7 +143,7 @@ func (p postconditions) restarted(offset int64, remote bool, err *error) {
 	p.check("a restart", offset, func(l *Log) string {
 		return cmp.Or(
 			unless(len(*l.segs.Load()) == 1 && l.leo == position{offset, offset, 0} && l.recent.n == 0, "the log is not one empty segment there"),
-			unless(remote || l.start == offset && l.hw.offset == offset, "the log starts elsewhere"),
+			unless(remote || (l.start == offset && l.hw.offset == offset), "the log starts elsewhere"),
 			unless(remote || l.epochs.Len()+l.producers.Len() == 0, "epochs or producers are left"),
 			p.rebuilt(),
 		)

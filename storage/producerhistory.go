@@ -31,7 +31,8 @@ func (h ProducerHistory) Missing() (below int64, missing bool) {
 // error, the caller can try again.
 func (h ProducerHistory) Export(t *task.T, offset int64) (*producer.State, error) {
 	l := h.Log
-	before, segs := l.Standing(-1), *l.segs.Load()
+	before := l.Standing(-1)
+	segs := *l.segs.Load()
 	if err := l.Err(); err != nil || len(segs) == 0 || offset > before.LogEnd {
 		return nil, err
 	}

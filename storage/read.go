@@ -22,7 +22,8 @@ import (
 // still has the log's offsets.
 func (l *Log) Read(t *task.T, offset int64, max int32, bound Bound, minOne bool, f *Fetched) error {
 	f.Release()
-	f.FirstBatchIncomplete, f.Full = false, false
+	f.FirstBatchIncomplete = false
+	f.Full = false
 	f.Aborted = f.Aborted[:0]
 	if err := l.ownErr(); err != nil {
 		return err
@@ -40,7 +41,8 @@ func (l *Log) Read(t *task.T, offset int64, max int32, bound Bound, minOne bool,
 			return nil
 		}
 		f.Release()
-		f.FirstBatchIncomplete, f.Aborted = false, f.Aborted[:0]
+		f.FirstBatchIncomplete = false
+		f.Aborted = f.Aborted[:0]
 		if !v.stale() {
 			return fmt.Errorf("%s: read at %d: %w", l.Name(), offset, err)
 		}
@@ -51,8 +53,12 @@ func (l *Log) Read(t *task.T, offset int64, max int32, bound Bound, minOne bool,
 func (l *Log) beginRead(offset int64, bound Bound, f *Fetched) (readView, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	f.HighWatermark, f.LogStartOffset, f.LogEndOffset, f.SyncedEnd = l.hw.offset, l.start, l.leo.offset, l.synced
-	f.LastStableOffset, f.NextOffset = l.lastStable(), l.nextOffset()
+	f.HighWatermark = l.hw.offset
+	f.LogStartOffset = l.start
+	f.LogEndOffset = l.leo.offset
+	f.SyncedEnd = l.synced
+	f.LastStableOffset = l.lastStable()
+	f.NextOffset = l.nextOffset()
 	if offset < l.start || offset > l.leo.offset {
 		return readView{}, fmt.Errorf("%w: %s has [%d, %d], asked for %d",
 			ErrOffsetOutOfRange, layout.LogName(l.topic, l.partition), l.start, l.leo.offset, offset)

@@ -75,7 +75,9 @@ func (v *readView) fetch(t *task.T, offset, max int64, bound Bound, minOne bool,
 		if err != nil {
 			return err
 		}
-		pos, size, limit := at.Pos, at.Size, at.Limit
+		pos := at.Pos
+		size := at.Size
+		limit = at.Limit
 		if size == 0 {
 			i++ // offset is in a gap at the end of this segment, so continue in the next one
 			continue
@@ -95,7 +97,7 @@ func (v *readView) fetch(t *task.T, offset, max int64, bound Bound, minOne bool,
 				n = size
 			}
 		}
-		if n <= 0 || !f.copied && !s.MaySend(t) {
+		if n <= 0 || (!f.copied && !s.MaySend(t)) {
 			return nil
 		}
 		if consumer {
@@ -176,7 +178,8 @@ func (v *readView) locate(t *task.T, s *segment.Segment, offset, n int64, bound 
 		}
 	}
 	if n > 0 && !v.metadata {
-		now, cold := t.Now(), s.IsCold(t, p.pos, reach, tail)
+		now := t.Now()
+		cold := s.IsCold(t, p.pos, reach, tail)
 		switch {
 		case cold && !segment.NearTail(v.segs, s, p.pos), !tail && segment.EvictedInSimulation(t.Runtime(), v.segs, s, p.pos):
 			return v.readCold(t, s, offset, n, at.Limit, !f.copied && bound <= ToLastStable)
@@ -202,7 +205,8 @@ func (v *readView) readCold(t *task.T, s *segment.Segment, offset, n, limit int6
 		return v.reader().Cold(t, v.folder, s, offset, n, limit)
 	}
 
-	rt, now := t.Runtime(), t.Now()
+	rt := t.Runtime()
+	now := t.Now()
 	v.mu.Lock()
 	behindSchedule := v.offsets.laggards.Note(rt, now, offset, v.offsets.leo.offset)
 	v.mu.Unlock()

@@ -45,7 +45,9 @@ func TestReferenceExperiment(t *testing.T) {
 		var total int64
 		for i, base := range bases {
 			expect("base", segs[i].BaseOffset, base)
-			log, offsets, snapshot := int64(1047696), int64(1864), int64(56)
+			log := int64(1047696)
+			offsets := int64(1864)
+			snapshot := int64(56)
 			if i == 4 {
 				log, offsets = 294216, 10485760
 				expect("active timeindex", size(base, layout.TimesSuffix), 10485756)

@@ -133,7 +133,8 @@ func (v repairView) ForgetPositions() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.truncations++
-	l.hw, l.lso = unresolved(l.hw.offset), unresolved(-1)
+	l.hw = unresolved(l.hw.offset)
+	l.lso = unresolved(-1)
 }
 
 func (v repairView) Damaged(r segment.Range, bytes int64, cause error) {

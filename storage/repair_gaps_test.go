@@ -60,7 +60,7 @@ func TestOffsetOutOfOrderBetweenGapsIsRepaired(t *testing.T) {
 		slices.Sort(offsets)
 		n := rapid.IntRange(0, len(offsets)-1).Draw(rt, "batch")
 		wrong := rapid.Int64Range(0, 16).Filter(func(o int64) bool {
-			return n > 0 && o <= offsets[n-1] || n+1 < len(offsets) && o >= offsets[n+1] || o > offsets[len(offsets)-1]
+			return (n > 0 && o <= offsets[n-1]) || (n+1 < len(offsets) && o >= offsets[n+1]) || o > offsets[len(offsets)-1]
 		}).Draw(rt, "wrong offset")
 		m := newMachine(rt, 1)
 		m.boot(func(tk *task.T, env Env) {

@@ -237,7 +237,9 @@ func TestRepairRejectsADivergedPeer(t *testing.T) {
 func TestDamageBelowTheDivergenceIsRepaired(t *testing.T) {
 	m := newMachine(t, 8)
 	m.boot(func(tk *task.T, env Env) {
-		l, leader, size := newReplica(tk, env, 1), newReplica(tk, env, 2), len(numberedBatch(0))
+		l := newReplica(tk, env, 1)
+		leader := newReplica(tk, env, 2)
+		size := len(numberedBatch(0))
 		check(leader.TruncateTo(tk, 12))
 		m.d.AddFlaw(layout.SegmentName(l.Path(), 0, layout.LogSuffix), int64(8*size), make([]byte, 7*size))
 		ensure(slices.Equal(findDamage(tk, l), []Damage{{8, 15}}), "damage %v", l.Damage())
@@ -391,7 +393,7 @@ func TestATruncationLeavesCachedDamageToTheRepair(t *testing.T) {
 			check(l.Flush(t))
 			m.d.FlipBits(layout.SegmentName(lossFolder, 0, layout.LogSuffix), batch*int64(len(plainBatch()))+9, 1) // the batch's length
 			err := l.TruncateTo(t, 18)
-			ensure(err == nil || batch < 18 && errors.Is(err, ErrCorrupt), "batch %d: %v", batch, err)
+			ensure(err == nil || (batch < 18 && errors.Is(err, ErrCorrupt)), "batch %d: %v", batch, err)
 			check(errors.Join(l.Err(), l.Dir().Err()))
 			if batch < 18 {
 				expect("damage", fmt.Sprint(findDamage(t, l)), fmt.Sprint([]Damage{{batch, batch + 1}}))

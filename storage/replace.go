@@ -38,7 +38,8 @@ type replacement struct {
 }
 
 func (v logView) Replace(t *task.T, old []*segment.Segment, invalidations int64) (logview.Replacement, error) {
-	l, last := v.l, old[len(old)-1]
+	l := v.l
+	last := old[len(old)-1]
 	if err := l.syncer.awaitSealed(t, last); err != nil {
 		return nil, err
 	}

@@ -123,7 +123,8 @@ func (view logView) RaiseStart(t *task.T, v logview.Snapshot, to int64) (*logvie
 	if !v.RollsAt(to) {
 		return w.planStart(t, to)
 	}
-	active, roomy := v.Segments[len(v.Segments)-1], l.folder.HasRoom(t)
+	active := v.Segments[len(v.Segments)-1]
+	roomy := l.folder.HasRoom(t)
 	if d := l.Dir(); !roomy {
 		d.scarceRoll.Enter(t)
 		defer d.scarceRoll.Leave(t)

@@ -9,7 +9,8 @@ import (
 // offsets [first, last].
 func (w *writer) rollIfDue(t *task.T, first, last, timestamp, size int64, cfg *Config) error {
 	s := w.active()
-	have, fill := s.Size(), s.Fill()
+	have := s.Size()
+	fill := s.Fill()
 	switch {
 	case !s.Fits(last):
 		return w.rollFar(t, first, last)
@@ -190,7 +191,9 @@ func (w *writer) replaceEmpty(t *task.T, base int64) error {
 	w.leo = position{max(w.leo.offset, base), base, 0}
 	raisesStart := len(list) == 1 && w.start >= gone.Base
 	if raisesStart {
-		w.start, w.hw, w.lso = base, w.leo, w.leo
+		w.start = base
+		w.hw = w.leo
+		w.lso = w.leo
 	}
 	w.mu.Unlock()
 	gone.Unpin(t) // the segment has left the log, so nothing else would unpin it after a failure

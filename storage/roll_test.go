@@ -25,7 +25,9 @@ func TestAFollowerCopiesWideOffsetGaps(t *testing.T) {
 		for variant := range 160 {
 			t.Run(fmt.Sprint(far, "/", variant), func(t *testing.T) {
 				m, cfg := newMachine(t, uint64(variant)), Config{Compact: true, SegmentBytes: 1 << 20}
-				near, rolled, synced := variant&1 != 0, variant&2 != 0, variant&4 != 0
+				near := variant&1 != 0
+				rolled := variant&2 != 0
+				synced := variant&4 != 0
 				var want []byte
 				m.boot(func(t *task.T, env Env) {
 					l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, cfg))

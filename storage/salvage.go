@@ -105,7 +105,10 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 	}
 	// Treat everything below the high watermark as durable, even above the recovery point. If damage were left
 	// there, recovery would truncate all that follows it, including committed records.
-	l.unloaded, l.start, l.synced, l.progress.CleanerOffset = true, stored[0], max(stored[1], stored[2]), stored[3]
+	l.unloaded = true
+	l.start = stored[0]
+	l.synced = max(stored[1], stored[2])
+	l.progress.CleanerOffset = stored[3]
 	if !has(layout.LogSuffix) {
 		return l.skipLostSegments(t, list, dryRun)
 	}
@@ -130,7 +133,8 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 // skipLostSegments gives up the offsets of a log that has lost all its segments, so that it continues at its recovery
 // point. It removes the files that describe those segments.
 func (l *Log) skipLostSegments(t *task.T, list []disk.Info, dryRun bool) ([]Salvaged, error) {
-	dk, dir := l.Dir().env.Disk, l.Path()
+	dk := l.Dir().env.Disk
+	dir := l.Path()
 	if l.synced <= l.start {
 		return nil, fmt.Errorf("%s has no segments, and the checkpoints show no records; start the node first", dir)
 	}

@@ -37,7 +37,8 @@ func (w *writer) takePoint(t *task.T) *pendingPoint {
 	w.mu.Lock()
 	end := w.leo.offset
 	epoch := w.epochs.EpochFor(end - 1)
-	p.HighWatermark, p.state = w.hw.offset, w.producers.Clone()
+	p.HighWatermark = w.hw.offset
+	p.state = w.producers.Clone()
 	w.mu.Unlock()
 	p.Prefix = s.Prefix(end, epoch)
 	w.mu.Lock()

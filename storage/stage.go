@@ -69,9 +69,12 @@ func (w *writer) mayStage(b *segment.Batch, nowMs int64, cfg *Config) bool {
 	batchMax := task.Knob[int64](w.env.RT, "stage-batch-bytes", 64, stageBatchMax)
 	heldMax := task.Knob[int64](w.env.RT, "stage-bytes", 256, stageBytes)
 	s := w.active()
-	written, held, fill := s.Size(), b.Bytes, s.Fill()
+	written := s.Size()
+	held := b.Bytes
+	fill := s.Fill()
 	if w.staged != nil {
-		held, fill = held+int64(len(w.staged.batches)), w.staged.fill
+		held = held + int64(len(w.staged.batches))
+		fill = w.staged.fill
 	}
 	small := b.Bytes <= batchMax && held <= heldMax
 	sameSegment := written > 0 && s.Fits(b.LastOffset()) && !w.outgrown(s, written+held, &fill, b.MaxTimestamp, nowMs, cfg)

@@ -30,7 +30,10 @@ func writeProduced(t *task.T, l *Log, epoch int32, history string) {
 		default:
 			must(l.Append(t, epoch, logtest.KeyedBatch(t.UnixMilli(), func(o *record.Options) {
 				if word != "p" {
-					o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional = id, 0, seq, word == "t"
+					o.ProducerID = id
+					o.ProducerEpoch = 0
+					o.BaseSequence = seq
+					o.Transactional = word == "t"
 				}
 			}, fmt.Sprint(word, "=", epoch)), Client))
 		}
@@ -68,7 +71,9 @@ func TestDerivedFilesFromBeforeATruncationChangeNothing(t *testing.T) {
 }
 
 func putBackDerived(t *testing.T, truncated, committed string, suffixes []string, clean bool) {
-	m, old, want := newMachine(t, 1), map[string][]byte{}, ""
+	m := newMachine(t, 1)
+	old := map[string][]byte{}
+	want := ""
 	describe := func(t *task.T, l *Log) string {
 		l.SetHighWatermark(l.LogEndOffset())
 		return fmt.Sprint(describeProducers(l), visibleRecords(t, l))

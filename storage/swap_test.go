@@ -39,7 +39,7 @@ func TestAnInterruptedMergeBeforeAnEmptySegmentIsNoDamage(t *testing.T) {
 			fault := m.d.Arm(&simdisk.Injection{Fault: simdisk.NameError, Skip: skip, Match: isIndex})
 			_, err := (&Compactor{MapBytes: 1 << 20, MapLoadPPM: 900_000}).Compact(t, l, false)
 			fired = fault.Fired
-			ensure(fired || err == nil && skip > 5, "the compaction ends after %d calls: %v", skip, err)
+			ensure(fired || (err == nil && skip > 5), "the compaction ends after %d calls: %v", skip, err)
 		})
 		if fired {
 			m.removeSegment(25, layout.LogSuffix+layout.DeletedSuffix) // as after file.delete.delay.ms

@@ -25,7 +25,8 @@ func (l *Log) Flush(t *task.T) error { return l.SyncTo(t, l.NextOffset()) }
 // instead, after it has appended to all its partitions (see AppendInfo.MustSync).
 func (l *Log) flushIfDue(t *task.T, info *AppendInfo) error {
 	l.mu.Lock()
-	messages, ms := l.cfg.FlushMessages, l.cfg.FlushMs
+	messages := l.cfg.FlushMessages
+	ms := l.cfg.FlushMs
 	unflushed := l.leo.offset - l.synced
 	l.mu.Unlock()
 	if ms > 0 && unflushed > 0 {

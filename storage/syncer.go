@@ -178,7 +178,9 @@ func (s *syncer) forgetWaiter(t *task.T) {
 // syncOnce syncs everything that is not yet durable. The caller has set s.syncing.
 func (s *syncer) syncOnce(t *task.T) error {
 	s.mu.Lock()
-	from, to, generation := s.state.synced, s.offsets.leo.offset, s.offsets.truncations
+	from := s.state.synced
+	to := s.offsets.leo.offset
+	generation := s.offsets.truncations
 	names := s.state.namesDirty
 	s.state.namesDirty = false
 	sealed := slices.Clone(s.state.sealedDirty)
@@ -209,7 +211,7 @@ func (s *syncer) syncOnce(t *task.T) error {
 	}
 	s.mu.Lock()
 	removed := generation != s.offsets.truncations || s.service.closed
-	s.state.namesDirty = s.state.namesDirty || names && (err != nil || removed)
+	s.state.namesDirty = s.state.namesDirty || (names && (err != nil || removed))
 	s.mu.Unlock()
 	if removed && (errors.Is(err, ErrClosed) || errors.Is(err, disk.ErrNotExist)) {
 		return nil // the file was removed meanwhile; the caller retries

@@ -49,7 +49,10 @@ type writtenRange struct {
 }
 
 func (s *syncScheduler) init(rt task.Runtime, group *task.Group, path string, cfg DirConfig) {
-	s.group, s.path, s.afterMs, s.afterBytes = group, path, cfg.SyncMs, cfg.SyncBytes
+	s.group = group
+	s.path = path
+	s.afterMs = cfg.SyncMs
+	s.afterBytes = cfg.SyncBytes
 	s.mu.Init(rt, "storage.syncScheduler")
 }
 
@@ -92,7 +95,8 @@ func (s *syncScheduler) addGrown(l *backgroundSync, n int64, list bool) {
 func (s *syncScheduler) syncAged(t *task.T) {
 	for {
 		s.mu.Lock()
-		due, more := s.agedDue, len(s.aged) > 0
+		due := s.agedDue
+		more := len(s.aged) > 0
 		s.aging = more
 		s.mu.Unlock()
 		if !more || !t.Sleep(due) {
@@ -110,10 +114,12 @@ func (s *syncScheduler) syncAged(t *task.T) {
 func (s *syncScheduler) syncGrown(t *task.T) {
 	for !t.Stopping() {
 		s.mu.Lock()
-		logs, more := s.grown, s.grownBytes >= s.afterBytes
+		logs := s.grown
+		more := s.grownBytes >= s.afterBytes
 		s.draining = more
 		if more {
-			s.grown, s.grownBytes = nil, 0
+			s.grown = nil
+			s.grownBytes = 0
 		}
 		s.mu.Unlock()
 		if !more {
@@ -151,7 +157,8 @@ func (s *syncScheduler) pace(t *task.T) {
 	for !t.Stopping() {
 		s.mu.Lock()
 		ranges := s.writeback
-		s.writeback, s.pacing = nil, len(ranges) > 0
+		s.writeback = nil
+		s.pacing = len(ranges) > 0
 		s.mu.Unlock()
 		if len(ranges) == 0 {
 			return

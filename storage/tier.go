@@ -58,7 +58,8 @@ func (r *tier) evictedBelow() int64 {
 // checkpoint, because recovery derives the same log start from the topic's settings. The caller holds mu.
 func (r *tier) forgetRemote() {
 	if local := r.localStart(); !r.service.unloaded && r.offsets.start < local {
-		r.offsets.start, r.forgot = local, true
+		r.offsets.start = local
+		r.forgot = true
 	}
 }
 

@@ -144,7 +144,9 @@ func (l *Log) RestoreEpochs(t *task.T, remote []epoch.Entry) error {
 		return err
 	}
 	l.mu.Lock()
-	own, start, local := l.epochs.Entries(), l.start, l.tier.localStart()
+	own := l.epochs.Entries()
+	start := l.start
+	local := l.tier.localStart()
 	l.mu.Unlock()
 	if len(own) == 0 || own[0].Start < local {
 		return nil
@@ -191,7 +193,8 @@ func (l *Log) RestartAfter(t *task.T, p RemotePrefix) error {
 	if err := l.Err(); err != nil {
 		return err
 	}
-	cfg, start := l.Config(), l.LogStartOffset()
+	cfg := l.Config()
+	start := l.LogStartOffset()
 	if !cfg.Tiered || cfg.TierGeneration != p.Generation || max(start, p.LogStart) > p.End {
 		return ErrInterrupted
 	}
@@ -217,7 +220,8 @@ func (w *writer) restartAt(t *task.T, generation, uploaded int64, epochs epoch.C
 	if err := w.invalidateCleanup(t, 0); err != nil {
 		return err
 	}
-	end, committed := w.LogEndOffset(), w.HighWatermark()
+	end := w.LogEndOffset()
+	committed := w.HighWatermark()
 	if err := w.lowerRecoveryPoint(t, offset, 0); err != nil {
 		return err
 	}
@@ -237,8 +241,11 @@ func (w *writer) restartAt(t *task.T, generation, uploaded int64, epochs epoch.C
 	w.truncations++
 	w.recent.reset()
 	w.leo = position{offset, offset, 0}
-	w.hw, w.lso, w.sealedDirty = w.leo, unresolved(-1), nil
-	w.epochs, w.producers = epochs, state
+	w.hw = w.leo
+	w.lso = unresolved(-1)
+	w.sealedDirty = nil
+	w.epochs = epochs
+	w.producers = state
 	w.mu.Unlock()
 	w.tier.checkGeneration()
 	if err := w.folder.Disk().SyncDir(t, w.folder.HeldPath()); err != nil {
@@ -277,7 +284,8 @@ func (w *writer) replaceHistory(t *task.T, epochs *epoch.Cache, state *producer.
 func restartTieredCopy(t *task.T, l, f *Log, before Standing) error {
 	state, err := l.folder.ProducersAt(t, before.LocalStart)
 	l.mu.Lock()
-	epochs, generation := l.epochs.Clone(), l.cfg.TierGeneration
+	epochs := l.epochs.Clone()
+	generation := l.cfg.TierGeneration
 	l.mu.Unlock()
 	if !l.Stands(before) {
 		return nil

@@ -67,7 +67,7 @@ func TestEvictionSurvivesAPowerLossAndKeepsTheLogStart(t *testing.T) {
 			l := loadTiered(t, env, tieredConfig)
 			local := l.LocalStartOffset()
 			outcomes[local]++
-			expectThat(l.LogStartOffset() == 0 && l.LogEndOffset() == 40 && (local == 24 || local == 0 && !done), l)
+			expectThat(l.LogStartOffset() == 0 && l.LogEndOffset() == 40 && (local == 24 || (local == 0 && !done)), l)
 			expectThat(len(l.Epochs()) == 4 && l.EpochAt(5) == 0 && l.Producers()[0].LastSeq() == 39, l)
 			expectThat(errors.Is(l.Read(t, 23, 1000, ToHighWatermark, true, new(Fetched)), ErrNotLocal) == (local == 24), l)
 		})
@@ -88,7 +88,7 @@ func TestARestartFromTheStoreIsWholeOrAbsentAfterAPowerLoss(t *testing.T) {
 		m.boot(func(t *task.T, env Env) {
 			l := loadTiered(t, env, tieredConfig)
 			o := l.Offsets()
-			expectThat(o.LogStart == 5 || o.LogStart == 0 && !done, l)
+			expectThat(o.LogStart == 5 || (o.LogStart == 0 && !done), l)
 			switch {
 			case o.LogEnd == 100:
 				outcomes["restarted"]++
@@ -109,7 +109,9 @@ func TestARestartFromTheStoreIsWholeOrAbsentAfterAPowerLoss(t *testing.T) {
 
 func TestALogForgetsTheRemoteLogOfAnotherGeneration(t *testing.T) {
 	disabled, enabledAgain := tieredConfig, tieredConfig
-	disabled.Tiered, disabled.TierGeneration, enabledAgain.TierGeneration = false, 1, 1
+	disabled.Tiered = false
+	disabled.TierGeneration = 1
+	enabledAgain.TierGeneration = 1
 	for _, next := range []Config{disabled, enabledAgain} {
 		for _, running := range []bool{false, true} {
 			m := newMachine(t, 1)

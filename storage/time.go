@@ -31,7 +31,8 @@ func (l *Log) lookupTime(t *task.T, search func(segs []*segment.Segment, start i
 	}
 	for {
 		l.mu.Lock()
-		generation, start := l.truncations, l.start
+		generation := l.truncations
+		start := l.start
 		v := newReadView(l, *l.segs.Load(), generation)
 		l.mu.Unlock()
 		found, err := search(v.segs, start)

@@ -170,11 +170,13 @@ func (w *writer) hideAbove(segs []*segment.Segment, newEnd position) (keep *segm
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	n := segment.Floor(segs, newEnd.base) + 1
-	keep, gone = segs[n-1], segs[n:]
+	keep = segs[n-1]
+	gone = segs[n:]
 	list := slices.Clone(segs[:n])
 	w.segs.Store(&list)
 	w.truncations++
-	w.synced, w.pointMax = min(w.synced, newEnd.offset), noPointMax
+	w.synced = min(w.synced, newEnd.offset)
+	w.pointMax = noPointMax
 	w.recent.reset()
 	keep.SetSize(newEnd.pos)
 	w.leo = newEnd
@@ -262,7 +264,8 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	if err := w.invalidateCleanup(t, 0); err != nil {
 		return err
 	}
-	end, committed := w.LogEndOffset(), w.HighWatermark()
+	end := w.LogEndOffset()
+	committed := w.HighWatermark()
 	lowersStart := offset < w.LogStartOffset()
 	// A crash may leave any subset of the files. Lower the recovery point to 0, so that recovery trusts none of
 	// them.
@@ -293,7 +296,9 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	w.recent.reset()
 	w.sealedDirty = nil
 	w.leo = position{offset, offset, 0}
-	w.hw, w.lso, w.start = w.leo, w.leo, offset
+	w.hw = w.leo
+	w.lso = w.leo
+	w.start = offset
 	w.synced = min(w.synced, offset)
 	producers.NoteTruncated(w.producers)
 	w.producers = producers
@@ -487,7 +492,7 @@ func (w *writer) checkBeforeCut(t *task.T, segs []*segment.Segment, offset int64
 	}
 	for _, s := range segs[first : last+1] {
 		indexesOnly := undo && !s.Doubtful() // an undo replays nothing, and only the last segment is indexed again
-		if s.Base >= offset || indexesOnly && s != segs[last] {
+		if s.Base >= offset || (indexesOnly && s != segs[last]) {
 			continue
 		}
 		from := s.Base

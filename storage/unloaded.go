@@ -89,7 +89,8 @@ func (l *Log) Reload(t *task.T) error {
 	w.background.begin(t)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.err, l.unloaded = nil, false
+	l.err = nil
+	l.unloaded = false
 	return nil
 }
 
@@ -105,7 +106,8 @@ func (l *Log) truncateUnloaded(t *task.T, s *segment.Segment, h segment.Hole) er
 }
 
 func (w *writer) cutUnloaded(t *task.T, s *segment.Segment, h segment.Hole) error {
-	l, d := w.Log, w.Dir()
+	l := w.Log
+	d := w.Dir()
 	d.mu.Lock()
 	d.points[l.Name()] = h.From
 	d.mu.Unlock()

@@ -102,7 +102,11 @@ func check(err error) {
 
 // idempotent returns an option for logtest.Batch that sets the batch's producer ID, epoch and base sequence.
 func idempotent(id int64, epoch int16, seq int32) func(o *record.Options) {
-	return func(o *record.Options) { o.ProducerID, o.ProducerEpoch, o.BaseSequence = id, epoch, seq }
+	return func(o *record.Options) {
+		o.ProducerID = id
+		o.ProducerEpoch = epoch
+		o.BaseSequence = seq
+	}
 }
 
 // readAll reads the whole log, from its start, batch by batch.

@@ -139,7 +139,8 @@ func (w *Wheel[V]) NextExpiry() (at int64, ok bool) {
 	var earliest int64
 	for _, l := range w.levels {
 		if s, _ := l.first(w.cur); s != nil && (!ok || s.earliest < earliest) {
-			earliest, ok = s.earliest, true
+			earliest = s.earliest
+			ok = true
 		}
 	}
 	if earliest > (1<<63-1)/TickNs {
@@ -162,7 +163,9 @@ func (w *Wheel[V]) insert(e *Entry[V]) {
 			s := &l.slots[index]
 			if s.head == nil {
 				l.occupied |= 1 << index
-				s.level, s.index, s.earliest = l, index, e.tick
+				s.level = l
+				s.index = index
+				s.earliest = e.tick
 			}
 			s.earliest = min(s.earliest, e.tick)
 			s.add(e)
@@ -187,7 +190,8 @@ func (w *Wheel[V]) level(i int) *level[V] {
 func (w *Wheel[V]) first() (s *slot[V], start int64) {
 	for _, l := range w.levels {
 		if o, at := l.first(w.cur); o != nil && (s == nil || at < start) {
-			s, start = o, at
+			s = o
+			start = at
 		}
 	}
 	return s, start
@@ -214,7 +218,9 @@ func (w *Wheel[V]) cascade(s *slot[V]) {
 }
 
 func (s *slot[V]) add(e *Entry[V]) {
-	e.in, e.prev, e.next = s, s.tail, nil
+	e.in = s
+	e.prev = s.tail
+	e.next = nil
 	if s.tail == nil {
 		s.head = e
 	} else {
@@ -234,7 +240,9 @@ func (s *slot[V]) remove(e *Entry[V]) {
 	} else {
 		e.next.prev = e.prev
 	}
-	e.in, e.prev, e.next = nil, nil, nil
+	e.in = nil
+	e.prev = nil
+	e.next = nil
 	if s.head == nil && s.level != nil {
 		s.level.occupied &^= 1 << s.index
 	}

@@ -149,7 +149,8 @@ func (j *judge) add(w *write) {
 		j.commits[at] = append(j.commits[at], w)
 		return
 	}
-	j.sends, j.byID[w.Record.ID] = append(j.sends, w), w
+	j.sends = append(j.sends, w)
+	j.byID[w.Record.ID] = w
 	if k := (key{w.Partition, w.Record.Key}); k.key != "" {
 		j.byKey[k] = append(j.byKey[k], w)
 	}
@@ -186,4 +187,4 @@ func (j *judge) dueInCalm(acknowledged time.Duration) time.Duration {
 
 // mayCount reports whether w may appear as committed in the restored cluster. A transactional write may do so
 // only if the application tried to commit the transaction, and the restore lacks none of its records.
-func (w *write) mayCount() bool { return w.txn == nil || w.txn.commit != nil && w.txn.lacking == nil }
+func (w *write) mayCount() bool { return w.txn == nil || (w.txn.commit != nil && w.txn.lacking == nil) }

@@ -30,7 +30,9 @@ func example() (*History, *Restore) {
 	r := &Restore{Read: Period{time.Minute, time.Minute}, Contents: Contents{map[string]Log{}, map[Position]int64{position: 1}}}
 	for i := range h.Ops {
 		op := &h.Ops[i]
-		op.Call, op.Return, op.OK = time.Duration(i)*time.Second, time.Duration(i+1)*time.Second, true
+		op.Call = time.Duration(i) * time.Second
+		op.Return = time.Duration(i+1) * time.Second
+		op.OK = true
 		if op.Kind == contract.Send {
 			r.Logs[op.Partition] = Log{Range{0, op.Record.Offset + 1}, append(r.Logs[op.Partition].Records, op.Record)}
 		}

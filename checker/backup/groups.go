@@ -94,5 +94,5 @@ func (j *judge) skips(in Input, source *write) bool {
 	// then write it again.
 	purged := j.topic(in.Partition).Purged && in.Record.Offset < j.r.Logs[in.Partition].Start && j.due(source.committed()) != never
 	named := slices.ContainsFunc(j.r.Gone[in.Position], func(r Range) bool { return r.contains(in.Record.Offset) })
-	return purged && !j.unreadable(source) || in.Record.Offset < j.r.Offsets[in.Position] && !named
+	return (purged && !j.unreadable(source)) || (in.Record.Offset < j.r.Offsets[in.Position] && !named)
 }

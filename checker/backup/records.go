@@ -21,7 +21,8 @@ func (j *judge) checkOrigins(name string) {
 		case !w.mayCount():
 			j.Failf(checker.RestoreConsistent, name, "%v is restored, but its transaction was never committed", w)
 		default:
-			w.restored, w.Record.Offset = true, r.Offset
+			w.restored = true
+			w.Record.Offset = r.Offset
 			if w.txn != nil {
 				w.txn.shown = w
 			}
@@ -36,8 +37,8 @@ func (j *judge) removedFromBase(name string, r contract.Record) bool {
 		return false
 	}
 	base, exists := j.h.Base.Logs[name]
-	return !exists || r.Offset < base.Start || r.Key != "" && (r.Tombstone || len(j.r.Unreadable[name]) > 0 ||
-		slices.ContainsFunc(j.r.Logs[name].Records, func(o contract.Record) bool { return o.Key == r.Key && o.Offset > r.Offset }))
+	return !exists || r.Offset < base.Start || (r.Key != "" && (r.Tombstone || len(j.r.Unreadable[name]) > 0 ||
+		slices.ContainsFunc(j.r.Logs[name].Records, func(o contract.Record) bool { return o.Key == r.Key && o.Offset > r.Offset })))
 }
 
 // checkDeletions checks that deleted topics and records return only on request.
@@ -63,7 +64,8 @@ func (j *judge) findIncompleteTransactions() {
 		found = false
 		for _, w := range j.sends {
 			if w.txn != nil && w.mayCount() && j.missing(w) {
-				w.txn.lacking, found = w, true
+				w.txn.lacking = w
+				found = true
 			}
 		}
 	}
@@ -94,7 +96,7 @@ func (j *judge) missing(w *write) bool {
 func (j *judge) unreadable(w *write) bool {
 	mayHold := func(r Range) bool { return w.Record.Offset < 0 || r.contains(w.Record.Offset) }
 	transactional := cmp.Or(j.beforeBase[w.Record.ID], w).txn != nil
-	return slices.ContainsFunc(j.r.Unreadable[w.Partition], mayHold) || transactional && slices.ContainsFunc(j.r.Undecided[w.Partition], mayHold)
+	return slices.ContainsFunc(j.r.Unreadable[w.Partition], mayHold) || (transactional && slices.ContainsFunc(j.r.Undecided[w.Partition], mayHold))
 }
 
 // deleted reports whether a deletion allows the restore to lack a record.
@@ -129,6 +131,6 @@ func (j *judge) compacted(w *write) bool {
 			return false
 		}
 		expired := o.Record.Tombstone && !keyRestored && o.Record.Offset < j.r.Logs[w.Partition].End
-		return o.restored || j.unreadable(o) || expired && o.mayCount()
+		return o.restored || j.unreadable(o) || (expired && o.mayCount())
 	})
 }

@@ -19,11 +19,13 @@ import (
 func (q *Quorum) Changed(leader int32, offset int64) {
 	l := &q.logs[leader-1]
 	at := countBelow(l.batches, offset)
-	if at == 0 || at < len(l.batches) && l.batches[at].Base > offset {
+	if at == 0 || (at < len(l.batches) && l.batches[at].Base > offset) {
 		return // a snapshot has replaced the batch
 	}
 	epoch := l.batches[min(at, len(l.batches)-1)].Epoch
-	before, named, first := q.voters, -1, -1
+	before := q.voters
+	named := -1
+	first := -1
 	for i := range l.batches[:at] {
 		b := &l.batches[i]
 		if b.Epoch == epoch && first < 0 {
@@ -34,7 +36,8 @@ func (q *Quorum) Changed(leader int32, offset int64) {
 		}
 		if records, err := b.Records(); err == nil {
 			if v := votersIn(records); v != nil {
-				before, named = v, i
+				before = v
+				named = i
 			}
 		}
 	}
@@ -157,7 +160,8 @@ func (q *Quorum) checkElection(before []logfile.Batch, b *logfile.Batch, start i
 		return list
 	}
 	r.take(6) // skip the record's version and the leader's ID
-	named, granting := ids(), ids()
+	named := ids()
+	granting := ids()
 	want := q.initial
 	if start > 0 {
 		want = nil

@@ -10,7 +10,9 @@ import (
 func TestVotersChangeOneAtATimeAndAfterACommit(t *testing.T) {
 	dirs := []ID{{1}, {2}, {3}, {4}}
 	all := []Voter{{1, dirs[0]}, {2, dirs[1]}, {3, dirs[2]}}
-	began, two, one := leaderBatch(0, 1, 1), votersRec(1, 1, all[0], all[1]), votersRec(2, 1, all[0])
+	began := leaderBatch(0, 1, 1)
+	two := votersRec(1, 1, all[0], all[1])
+	one := votersRec(2, 1, all[0])
 	for _, c := range []struct {
 		name string
 		then func(q *Quorum)

@@ -9,7 +9,8 @@ import "seedlog/checker"
 // [Replicas.Told]). Once the partition may have lost records, only the current leader's value is used, because
 // other replicas may not know of the loss.
 func (r *Replicas) Commits(node int32, name string, id ID, epoch int32, highWatermark int64) {
-	p, m := r.parts[name], r.State.Find(id, index(name))
+	p := r.parts[name]
+	m := r.State.Find(id, index(name))
 	if p == nil || m == nil || p.id != id {
 		return
 	}
@@ -17,7 +18,7 @@ func (r *Replicas) Commits(node int32, name string, id ID, epoch int32, highWate
 	switch current := m.Leader == node && m.LeaderEpoch == epoch; {
 	case len(p.unjudged) > 0:
 		r.v.Excuse(checker.Commits, checker.PendingChange)
-	case current || p.lossCount == 0 && !m.Strange():
+	case current || (p.lossCount == 0 && !m.Strange()):
 		p.reported = max(p.reported, highWatermark)
 	default:
 		r.v.Excuse(checker.Commits, checker.ReplacedLeader)

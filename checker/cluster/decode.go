@@ -174,7 +174,8 @@ func (r *reader) skipArray(one func()) {
 
 func (r *reader) tags(fn func(tag uint64, in *reader)) {
 	for n := r.uvarint(); n > 0 && !r.bad; n-- {
-		tag, size := r.uvarint(), r.uvarint()
+		tag := r.uvarint()
+		size := r.uvarint()
 		in := &reader{b: r.take(int(min(size, 1<<30)))}
 		if fn != nil {
 			fn(tag, in)
@@ -189,7 +190,8 @@ func decode(b []byte) (any, error) {
 	if frame := r.uvarint(); frame != 1 {
 		return nil, fmt.Errorf("frame version %d", frame)
 	}
-	key, version := r.uvarint(), r.uvarint()
+	key := r.uvarint()
+	version := r.uvarint()
 	rec := r.body(key, version)
 	if r.bad {
 		return nil, fmt.Errorf("type %d version %d: %w", key, version, errRecord)
@@ -272,7 +274,8 @@ func (r *reader) registerBroker(version uint64) any {
 	if version >= 2 {
 		rec.migrating = r.bool()
 	}
-	rec.incarnation, rec.epoch = r.uuid(), r.int64()
+	rec.incarnation = r.uuid()
+	rec.epoch = r.int64()
 	lists := r.b
 	r.skipListeners()
 	rec.features = r.featureRanges()
@@ -340,7 +343,8 @@ func (r *reader) partition(version uint64) any {
 			rec.known = in.int32s()
 		case removalsTag:
 			rec.removals = in.encodedRemovals()
-			rec.deletedBelow, rec.expiredBelow = in.deletedBelow(), in.int64()
+			rec.deletedBelow = in.deletedBelow()
+			rec.expiredBelow = in.int64()
 		case uncleanEpochTag:
 			rec.uncleanEpoch = in.int32()
 		}

@@ -9,7 +9,7 @@ import (
 // Unclean reports whether a topic allows unclean elections, or an operator has requested one.
 func (s *State) Unclean(topic string) bool {
 	v, ok := s.Config(topic, "unclean.leader.election.enable")
-	return v == "true" || !ok && s.DefaultUnclean || slices.Contains(s.AskedUnclean, topic)
+	return v == "true" || (!ok && s.DefaultUnclean) || slices.Contains(s.AskedUnclean, topic)
 }
 
 // checkElection checks I3: a new leader comes from the ISR or the ELR. There are two exceptions:
@@ -22,7 +22,7 @@ func (s *State) checkElection(was, p *Partition, at int64) {
 		return // the leader may be new to the ISR: the record that completes a reassignment can both add and elect it
 	}
 	doubted := was.doubted()
-	if p.Leader < 0 || was.Member(p.Leader) && !doubted && !(p.recovering && s.dirLost(was, p.Leader)) {
+	if p.Leader < 0 || (was.Member(p.Leader) && !doubted && !(p.recovering && s.dirLost(was, p.Leader))) {
 		return
 	}
 	p.outsiderEpoch = p.LeaderEpoch

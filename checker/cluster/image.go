@@ -64,9 +64,11 @@ func (m *image) apply(b []byte) error {
 		for _, w := range m.waiting {
 			m.record(w)
 		}
-		m.open, m.waiting = false, nil
+		m.open = false
+		m.waiting = nil
 	case abortTransaction:
-		m.open, m.waiting = false, nil
+		m.open = false
+		m.waiting = nil
 	default:
 		if m.open {
 			m.waiting = append(m.waiting, rec)
@@ -98,7 +100,9 @@ func (m *image) record(rec any) {
 		m.partitionChange(r)
 	case removalsChange:
 		p := m.parts[partKey{r.topic, r.index}]
-		p.topic, p.index, p.removals = r.topic, r.index, r.encoded
+		p.topic = r.topic
+		p.index = r.index
+		p.removals = r.encoded
 		m.setPart(p)
 	case configRecord:
 		m.setOrDrop(fmt.Sprintf("config %d/%s/%s", r.kind, r.res, r.name), r.value, r.without)

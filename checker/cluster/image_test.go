@@ -10,7 +10,10 @@ import (
 func TestSnapshotsMustMatchTheReplayedLog(t *testing.T) {
 	part := Partition{ID: topicID(9), Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2, 3}, Leader: 1}
 	after := part
-	after.ISR, after.Leader, after.LeaderEpoch, after.Epoch = []int32{2}, 2, 1, 1
+	after.ISR = []int32{2}
+	after.Leader = 2
+	after.LeaderEpoch = 1
+	after.Epoch = 1
 	stale, fenced := after, brokerRec(1, 5, 1)
 	stale.Epoch = 0
 	const end = 13

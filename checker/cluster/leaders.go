@@ -141,7 +141,7 @@ func (r *Replicas) checkStart(p *replicated, m *Partition, b leaderStart) (loss 
 	r.v.Count(checker.Leaderships, 1)
 	r.checkReplaced(p, m, b, unclean)
 	offset := min(b.offset, p.matchingEnd(b.node))
-	if unclean || recovered && permitted {
+	if unclean || (recovered && permitted) {
 		// A leader from outside the ISR may have other records at offsets that its predecessor committed.
 		offset = min(offset, b.divergence)
 	}
@@ -163,7 +163,8 @@ func (r *Replicas) checkStart(p *replicated, m *Partition, b leaderStart) (loss 
 			"node %d becomes the leader of epoch %d at offset %d, below the offset %d that clients saw as committed (min.insync.replicas %d, at most %d in the ISR and ELR, crashed: %s)",
 			b.node, b.epoch, offset, b.reported, r.State.MinISR(m), m.maxElectable, p.crashes())
 	}
-	p.reported, p.lossCount = min(p.reported, offset), p.lossCount+1
+	p.reported = min(p.reported, offset)
+	p.lossCount = p.lossCount + 1
 	p.committed = p.committed[:position(p.committed, offset)]
 	for i := range p.logs {
 		p.logs[i].checked = min(p.logs[i].checked, offset)
@@ -240,11 +241,13 @@ func (r *Replicas) LedIn(name string, epoch int32) int32 {
 
 // Leader returns the node that started the partition's newest leader epoch, or -1.
 func (r *Replicas) Leader(name string) int32 {
-	newest, leader := int32(-1), int32(-1)
+	newest := int32(-1)
+	leader := int32(-1)
 	if p := r.parts[name]; p != nil {
 		for epoch, t := range p.began { //order: the largest
 			if epoch > newest {
-				newest, leader = epoch, t.node
+				newest = epoch
+				leader = t.node
 			}
 		}
 	}

@@ -25,7 +25,8 @@ var versions = map[uint64][]int16{
 func tooNew(b []byte, level int16) string {
 	r := &reader{b: b}
 	r.uvarint() // skip the frame version
-	key, version := r.uvarint(), r.uvarint()
+	key := r.uvarint()
+	version := r.uvarint()
 	if key == 29 && level < 33 {
 		return fmt.Sprintf("an UnregisterControllerRecord needs %s 33, but the finalized level is %d", metadataVersion, level)
 	}

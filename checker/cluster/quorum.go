@@ -72,7 +72,8 @@ func (q *Quorum) Behind() (id int32, behind bool) {
 		l := &q.logs[v.ID-1]
 		switch {
 		case l.start > end && l.start < first:
-			first, id = l.start, v.ID
+			first = l.start
+			id = v.ID
 		case l.start <= end && ends(l.batches) > end && !q.stuck:
 			return 0, false
 		}
@@ -85,7 +86,9 @@ func (q *Quorum) Jump(end int64, snapshot []logfile.Batch) {
 	if end <= q.Committed() {
 		return
 	}
-	q.from, q.committed, q.image = end, nil, newImage()
+	q.from = end
+	q.committed = nil
+	q.image = newImage()
 	q.State.load()
 	for i := range snapshot {
 		q.apply(&snapshot[i])
@@ -126,11 +129,13 @@ func (q *Quorum) synced(id int32) syncedEnd {
 // synced that far. A voter counts even if it has since lost that disk, because its acknowledgement may reach
 // the leader after the loss. All later leaders must have the records.
 func (q *Quorum) AdvanceAcknowledged(leader int32, end int64) {
-	all, newest := slices.Clone(q.replaced), q.newestEpoch()
+	all := slices.Clone(q.replaced)
+	newest := q.newestEpoch()
 	for i := range q.logs {
 		all = append(all, q.synced(int32(i+1)))
 	}
-	voters, n := q.currentVoters(newest), 0
+	voters := q.currentVoters(newest)
+	n := 0
 	for _, v := range voters {
 		if slices.ContainsFunc(all, func(s syncedEnd) bool {
 			return (v == s.Voter || v == Voter{ID: s.ID}) && s.epoch == newest && s.end >= end
@@ -157,7 +162,8 @@ func (q *Quorum) See(id int32, start int64, batches []logfile.Batch, kept int, d
 	}
 	for i := kept; i < len(batches); i++ {
 		b := &batches[i]
-		key, crc := [2]int64{b.Base, int64(b.Epoch)}, binary.BigEndian.Uint32(b.Raw[17:])
+		key := [2]int64{b.Base, int64(b.Epoch)}
+		crc := binary.BigEndian.Uint32(b.Raw[17:])
 		if before, ok := q.crcs[key]; ok && before != crc {
 			q.v.Failf(checker.OffsetAndEpochUnique, where, "offset %d in epoch %d identifies two different batches", b.Base, b.Epoch)
 		}
@@ -168,7 +174,9 @@ func (q *Quorum) See(id int32, start int64, batches []logfile.Batch, kept int, d
 		q.checkLeader(b, where)
 		q.checkElection(batches[:i], b, start, where)
 	}
-	l.batches, l.start, l.durable = batches, start, durable
+	l.batches = batches
+	l.start = start
+	l.durable = durable
 }
 
 // checkLeader checks that each epoch has only one leader (invariant I9): the LeaderChange record that begins
@@ -266,7 +274,7 @@ func countBelow(batches []logfile.Batch, end int64) int {
 func (q *Quorum) commit(of []*metadataLog, end int64) bool {
 	for _, l := range of {
 		from := countBelow(l.batches, q.Committed())
-		if from < len(l.batches) && l.batches[from].Base != q.Committed() || l.durable < end {
+		if (from < len(l.batches) && l.batches[from].Base != q.Committed()) || l.durable < end {
 			continue
 		}
 		for _, b := range l.batches[from:] {
@@ -306,7 +314,8 @@ func (q *Quorum) apply(b *logfile.Batch) {
 // only for a node that has records of the newest epoch, because other nodes may still have a diverging,
 // uncommitted tail.
 func (q *Quorum) compare(id int32) {
-	l, end := &q.logs[id-1], q.Committed()
+	l := &q.logs[id-1]
+	end := q.Committed()
 	for i := countBelow(l.batches, l.checked); i < len(l.batches); i++ {
 		b := &l.batches[i]
 		if b.Last >= end {

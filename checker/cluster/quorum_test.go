@@ -276,7 +276,7 @@ func TestATopicIsCreatedByAMajority(t *testing.T) {
 	// cannot advance until epoch 2 reaches a majority.
 	q.See(2, 0, logs{leaderBatch(0, 1, 1), making, leaderBatch(2, 2, 2)}, 2, 2)
 	q.Advance()
-	if !q.Made(id) || q.Committed() != 1 && q.Committed() != 0 {
+	if !q.Made(id) || (q.Committed() != 1 && q.Committed() != 0) {
 		t.Errorf("not made, and two voters have it durably; committed %d", q.Committed())
 	}
 	if q.Made(topicID(8)) {

@@ -52,9 +52,10 @@ func (s *State) removals(r removalsChange, at int64) {
 	if p == nil {
 		return
 	}
-	if r.expiredBelow < p.ExpiredBelow || r.expiredBelow > p.ExpiredBelow && len(p.ISR) < len(p.Replicas) {
+	if r.expiredBelow < p.ExpiredBelow || (r.expiredBelow > p.ExpiredBelow && len(p.ISR) < len(p.Replicas)) {
 		s.v.Failf(checker.CompactionKeepsLatest, p.Name(), "the expiry bound moves from %d to %d with the ISR %v of the replicas %v (metadata offset %d)",
 			p.ExpiredBelow, r.expiredBelow, p.ISR, p.Replicas, at)
 	}
-	p.DeletedBelow, p.ExpiredBelow = r.deletedBelow, r.expiredBelow
+	p.DeletedBelow = r.deletedBelow
+	p.ExpiredBelow = r.expiredBelow
 }

@@ -115,7 +115,9 @@ func (r *Replicas) See(node int32, name string, id ID, start int64, entries []En
 		}
 		p.crcs[key] = e.CRC
 	}
-	l.entries, l.start, l.exists = entries, start, true
+	l.entries = entries
+	l.start = start
+	l.exists = true
 	if l.end() > 0 {
 		l.misses = 0
 	}
@@ -191,7 +193,8 @@ func (r *Replicas) Crashed(node int32, lost func(name string) bool) {
 			if p.lossy[i].node == node {
 				was = true
 				p.lossy[i].checkedEpoch = p.checkedEpoch
-				p.lossy[i].epoch, p.lossy[i].lost = epoch, p.lossy[i].lost || lost(p.name)
+				p.lossy[i].lost = p.lossy[i].lost || lost(p.name)
+				p.lossy[i].epoch = epoch
 			}
 		}
 		if !was {
@@ -243,7 +246,7 @@ func (r *Replicas) Affords(node int32) bool {
 				others++
 			}
 		}
-		if others+1 >= min(r.State.MinISR(m), m.maxElectable) || !r.State.ELR() && len(m.ISR) < 2 {
+		if others+1 >= min(r.State.MinISR(m), m.maxElectable) || (!r.State.ELR() && len(m.ISR) < 2) {
 			return false
 		}
 	}
@@ -305,7 +308,7 @@ func (p *replicated) crashed(node int32) bool {
 // those that are no longer assigned to the partition.
 func (p *replicated) heal(s *State, m *Partition) {
 	p.lossy = slices.DeleteFunc(p.lossy, func(c crash) bool {
-		return !slices.Contains(m.Replicas, c.node) || p.rejoined(s, m, c) && p.log(c.node).end() >= p.reported
+		return !slices.Contains(m.Replicas, c.node) || (p.rejoined(s, m, c) && p.log(c.node).end() >= p.reported)
 	})
 }
 
@@ -317,7 +320,7 @@ func (p *replicated) rejoined(s *State, m *Partition, c crash) bool {
 	if b == nil || b.Epoch <= c.epoch || !slices.Contains(m.ISR, c.node) || m.Leader < 0 {
 		return false
 	}
-	return m.Leader != c.node && m.joined[c.node] > b.Epoch || p.checkedEpoch > c.checkedEpoch && p.began[p.checkedEpoch].node == c.node
+	return (m.Leader != c.node && m.joined[c.node] > b.Epoch) || (p.checkedEpoch > c.checkedEpoch && p.began[p.checkedEpoch].node == c.node)
 }
 
 // extend extends p.committed up to p.reported, with batches from an ISR member that has them. After an unclean

@@ -151,7 +151,10 @@ func NewState(v *checker.Verdict) *State {
 // snapshot orders its records differently from the log: a topic's settings come after its partitions.
 func (s *State) load() {
 	fresh := NewState(s.v)
-	fresh.DefaultMinISR, fresh.DefaultUnclean, fresh.loading, fresh.beforeSnapshot = s.DefaultMinISR, s.DefaultUnclean, true, s.parts
+	fresh.DefaultMinISR = s.DefaultMinISR
+	fresh.DefaultUnclean = s.DefaultUnclean
+	fresh.loading = true
+	fresh.beforeSnapshot = s.parts
 	fresh.AskedUnclean = s.AskedUnclean
 	fresh.deleted = s.deleted
 	*s = *fresh
@@ -161,7 +164,9 @@ func (s *State) load() {
 // count as having joined before it.
 func (s *State) loaded(end int64) {
 	s.judge(end)
-	s.loading, s.beforeSnapshot, s.snapshotEnd = false, nil, end
+	s.loading = false
+	s.beforeSnapshot = nil
+	s.snapshotEnd = end
 }
 
 // skipEpochs handles the leader epochs of p that the checker skipped by loading a snapshot. The parameter
@@ -171,8 +176,11 @@ func (s *State) loaded(end int64) {
 func (s *State) skipEpochs(p *Partition, now int32, leads bool) {
 	above := int32(-1)
 	if was := s.beforeSnapshot[partKey{p.ID, p.Index}]; was != nil {
-		above, p.outsiderEpoch, p.outsiderSpans = was.LeaderEpoch, was.outsiderEpoch, was.outsiderSpans
-		p.ISR, p.joined = was.ISR, was.joined
+		above = was.LeaderEpoch
+		p.outsiderEpoch = was.outsiderEpoch
+		p.outsiderSpans = was.outsiderSpans
+		p.ISR = was.ISR
+		p.joined = was.joined
 	}
 	if now <= above {
 		return
@@ -252,8 +260,13 @@ func (s *State) crashesForLoss(p *Partition) int {
 // apply replays one batch of committed records.
 func (s *State) apply(values [][]byte, at int64) {
 	if !s.loading {
-		s.touched, s.fenced, s.registered, s.elrEnds, s.finalized = s.touched[:0], false, s.registered[:0], false, s.finalized[:0]
-		s.uncleanElections, s.restarted = s.uncleanElections[:0], s.restarted[:0]
+		s.touched = s.touched[:0]
+		s.fenced = false
+		s.registered = s.registered[:0]
+		s.elrEnds = false
+		s.finalized = s.finalized[:0]
+		s.uncleanElections = s.uncleanElections[:0]
+		s.restarted = s.restarted[:0]
 	}
 	records := make([]any, len(values))
 	for i, b := range values {
@@ -339,8 +352,8 @@ func (s *State) record(rec any, at int64) {
 		s.fenced = true // unregistering also fences
 	case brokerChange:
 		if b := s.Broker(r.id); b != nil {
-			b.Fenced = r.fenced > 0 || b.Fenced && r.fenced == 0
-			b.Shutting = r.shutting > 0 || b.Shutting && r.shutting == 0
+			b.Fenced = r.fenced > 0 || (b.Fenced && r.fenced == 0)
+			b.Shutting = r.shutting > 0 || (b.Shutting && r.shutting == 0)
 			s.fenced = s.fenced || b.Fenced
 			if len(r.dirs) > 0 {
 				b.dirs = r.dirs
@@ -350,7 +363,7 @@ func (s *State) record(rec any, at int64) {
 		before := s.ELR()
 		s.features[r.name] = r.level
 		s.finalized = append(s.finalized, r)
-		s.elrEnds = s.elrEnds || before && !s.ELR()
+		s.elrEnds = s.elrEnds || (before && !s.ELR())
 		if !before && s.ELR() {
 			s.enableELR()
 		}
@@ -388,8 +401,12 @@ func (p *Partition) noteElectable() { p.maxElectable = max(p.maxElectable, len(p
 
 func (s *State) touch(p *Partition) {
 	if !p.touched {
-		p.touched, p.wasISR, p.wasEpoch = true, slices.Clone(p.ISR), p.LeaderEpoch
-		p.wasELR, p.replaced, p.wasDoubted = slices.Clone(p.ELR), nil, p.doubted()
+		p.touched = true
+		p.wasISR = slices.Clone(p.ISR)
+		p.wasEpoch = p.LeaderEpoch
+		p.wasDoubted = p.doubted()
+		p.wasELR = slices.Clone(p.ELR)
+		p.replaced = nil
 		p.wasEligible = p.wasELR
 		if len(p.ELR) == 0 {
 			p.wasEligible = slices.Clone(p.known)
@@ -413,10 +430,21 @@ func (s *State) partition(r partitionRecord, at int64) {
 			r.leaderEpoch, r.epoch, p.LeaderEpoch, p.Epoch, at)
 	}
 	s.touch(p)
-	p.Placed, p.DeletedBelow, p.ExpiredBelow = at, r.deletedBelow, r.expiredBelow
+	p.Placed = at
+	p.DeletedBelow = r.deletedBelow
+	p.ExpiredBelow = r.expiredBelow
 	p.join(r.isr, at)
-	p.Replicas, p.ISR, p.ELR, p.known, p.Adding, p.Removing = r.replicas, r.isr, r.elr, r.known, r.adding, r.removing
-	p.Leader, p.LeaderEpoch, p.Epoch, p.dirs, p.recovering = r.leader, r.leaderEpoch, r.epoch, r.dirs, r.recovering == 1
+	p.Replicas = r.replicas
+	p.ISR = r.isr
+	p.ELR = r.elr
+	p.known = r.known
+	p.Adding = r.adding
+	p.Removing = r.removing
+	p.Leader = r.leader
+	p.LeaderEpoch = r.leaderEpoch
+	p.Epoch = r.epoch
+	p.dirs = r.dirs
+	p.recovering = r.recovering == 1
 	p.noteElectable()
 }
 

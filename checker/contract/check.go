@@ -14,7 +14,8 @@ func Check(history []Op) checker.Verdict {
 	partitions := map[string][]*Op{}
 	for i := range history {
 		op := &history[i]
-		j.ops[op.Kind], j.end = append(j.ops[op.Kind], op), max(j.end, op.Return)
+		j.ops[op.Kind] = append(j.ops[op.Kind], op)
+		j.end = max(j.end, op.Return)
 		if op.Partition != "" {
 			partitions[op.Partition] = append(partitions[op.Partition], op)
 		}
@@ -72,7 +73,7 @@ func (j *judge) endTransactions() {
 // mayShow reports whether a read_committed read is allowed to return the data of the given write.
 func (j *judge) mayShow(read, write *Op) bool {
 	txn := j.txns[write.Txn]
-	return write.Call <= read.Return && (write.Txn == "" || txn != nil && txn.commit.Call <= read.Return)
+	return write.Call <= read.Return && (write.Txn == "" || (txn != nil && txn.commit.Call <= read.Return))
 }
 
 // shows records that a read_committed read returned a write, which proves that the write's transaction
@@ -85,7 +86,7 @@ func (j *judge) shows(read, write *Op) {
 
 // committed reports whether a write is outside of transactions or in one that is known to have committed.
 func (j *judge) committed(write *Op) bool {
-	return write.Txn == "" || j.txns[write.Txn] != nil && j.txns[write.Txn].proof != nil
+	return write.Txn == "" || (j.txns[write.Txn] != nil && j.txns[write.Txn].proof != nil)
 }
 
 // checkFatalErrors checks that each fatal client error has one of two legitimate causes: a transaction that
@@ -110,7 +111,7 @@ func (j *judge) checkResumption() {
 	}
 	resumed := map[string]bool{}
 	note := func(what string, ok bool, op *Op) {
-		resumed[what] = resumed[what] || ok && op.Call >= j.ops[Healed][0].Call
+		resumed[what] = resumed[what] || (ok && op.Call >= j.ops[Healed][0].Call)
 	}
 	for _, op := range j.ops[Send] {
 		note("send to "+op.Partition, op.OK, op)

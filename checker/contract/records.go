@@ -30,7 +30,8 @@ func (j *judge) newLog(name string, ops []*Op) *log {
 	for _, op := range ops {
 		switch r := op.Record; op.Kind {
 		case Send:
-			l.sends, l.byID[r.ID] = append(l.sends, op), op
+			l.sends = append(l.sends, op)
+			l.byID[r.ID] = op
 			if r.Key != "" {
 				l.byKey[r.Key] = append(l.byKey[r.Key], op)
 			}
@@ -67,7 +68,8 @@ func (l *log) place(send *Op, offset int64) {
 	if other := l.at[offset]; other != nil && other != send {
 		l.fail(checker.ReadOnceInOrder, "offset %d has records %s and %s", offset, other.Record.ID, send.Record.ID)
 	}
-	l.at[offset], l.offsetOf[send] = send, offset
+	l.at[offset] = send
+	l.offsetOf[send] = offset
 }
 
 func readsCommitted(read *Op) bool { return read.ReadCommitted || read.Kind == FinalRead }
@@ -157,9 +159,11 @@ func (l *log) expiredBelow(start int64, at time.Duration) int64 {
 func (l *log) checkRead(read *Op) {
 	deleted, start := l.deletedBelow(read)
 	start = l.expiredBelow(start, read.Return)
-	next, end := read.From, read.To
+	next := read.From
+	end := read.To
 	if read.Kind == FinalRead {
-		next, end = 0, math.MaxInt64
+		next = 0
+		end = math.MaxInt64
 	}
 	advance := func(to int64) {
 		if to < next {
@@ -199,14 +203,14 @@ func (l *log) checkGap(read *Op, from, to int64) {
 // a later record with the same key may have been committed.
 func (l *log) mayBeCompacted(send *Op, at time.Duration) bool {
 	return send.Record.Tombstone || slices.ContainsFunc(l.byKey[send.Record.Key], func(o *Op) bool {
-		if o == send || o.Call > at || o.Txn != "" && l.txns[o.Txn] == nil {
+		if o == send || o.Call > at || (o.Txn != "" && l.txns[o.Txn] == nil) {
 			return false
 		}
 		// A tombstone may have replaced the record even if no client learned the tombstone's offset, since tombstones
 		// expire. Any other newest value of a key appears in the final read, so its offset is known.
 		offset, placed := l.offsetOf[o]
 		later := placed && offset > l.offsetOf[send]
-		return later && l.committed(o) || o.Record.Tombstone && (later || !placed && !o.precedes(send))
+		return (later && l.committed(o)) || (o.Record.Tombstone && (later || (!placed && !o.precedes(send))))
 	})
 }
 

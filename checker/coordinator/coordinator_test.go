@@ -29,7 +29,9 @@ func batch(offset, producer int64, control bool, key, value []byte) *logfile.Bat
 func TestTheLaterOffsetRecordWins(t *testing.T) {
 	key := (&kmsg.OffsetCommitKey{Version: 1, Group: "g", Topic: "t"}).AppendTo(nil)
 	offset := func(n int64) []byte { return (&kmsg.OffsetCommitValue{Version: 3, Offset: n}).AppendTo(nil) }
-	commit, abort, epoch := []byte{0, 0, 0, 1}, []byte{0, 0, 0, 0}, make([]byte, 6)
+	commit := []byte{0, 0, 0, 1}
+	abort := []byte{0, 0, 0, 0}
+	epoch := make([]byte, 6)
 	var states []Groups
 	var s Groups
 	for i, step := range []struct {
@@ -102,7 +104,7 @@ func TestGroupSteps(t *testing.T) {
 		{consumer(1, owner, idle), consumer(2, owner, nextOwner), "of another member"},
 	} {
 		_, err := CheckGroupStep(c.before, c.after)
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%+v to %+v: got %v, want %q", c.before, c.after, err, c.want)
 		}
 	}

@@ -58,9 +58,10 @@ func (g Group) generation() int32 {
 }
 
 func checkClassic(g *kmsg.GroupMetadataValue) error {
-	ids, instances := map[string]bool{}, map[string]bool{}
+	ids := map[string]bool{}
+	instances := map[string]bool{}
 	for _, m := range g.Members {
-		if ids[m.MemberID] || m.InstanceID != nil && instances[*m.InstanceID] {
+		if ids[m.MemberID] || (m.InstanceID != nil && instances[*m.InstanceID]) {
 			return fmt.Errorf("member %s or its instance is listed twice", m.MemberID)
 		}
 		ids[m.MemberID] = true
@@ -157,7 +158,8 @@ func checkOwners(before, after Group) error {
 	}
 	ids := slices.Sorted(maps.Keys(after.Members))
 	for _, id := range ids {
-		m, was := after.Members[id], before.Members[id]
+		m := after.Members[id]
+		was := before.Members[id]
 		if replaces(before, after, m) {
 			continue
 		}

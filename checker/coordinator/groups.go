@@ -136,10 +136,12 @@ func (s Groups) Apply(b *logfile.Batch) (next Groups, touched []string, err erro
 	}
 	for _, r := range records {
 		key := kbin.Reader{Src: r.Key}
-		kind, id := key.Int16(), key.String()
+		kind := key.Int16()
+		id := key.String()
 		g := next[id]
 		if !slices.Contains(touched, id) {
-			touched, g = append(touched, id), g.clone()
+			touched = append(touched, id)
+			g = g.clone()
 		}
 		if err := g.apply(kind, &key, r, b); err != nil || !key.Ok() {
 			return s, nil, fmt.Errorf("record %d of type %d is malformed: %v", r.Offset, kind, err)
@@ -157,7 +159,9 @@ func cloneMap[M ~map[K]V, K comparable, V any](m M) M {
 }
 
 func (g Group) clone() Group {
-	g.Members, g.Offsets, g.Pending = cloneMap(g.Members), cloneMap(g.Offsets), cloneMap(g.Pending)
+	g.Members = cloneMap(g.Members)
+	g.Offsets = cloneMap(g.Offsets)
+	g.Pending = cloneMap(g.Pending)
 	return g
 }
 
@@ -170,7 +174,8 @@ func (s Groups) endTransaction(producer int64, commit bool) (touched []string) {
 				continue
 			}
 			if !slices.Contains(touched, id) {
-				touched, s[id] = append(touched, id), s[id].clone()
+				touched = append(touched, id)
+				s[id] = s[id].clone()
 			}
 			if old, ok := s[id].Offsets[k.Partition]; commit && (!ok || old.Record < o.Record) {
 				s[id].Offsets[k.Partition] = o
@@ -196,7 +201,8 @@ func (g *Group) apply(kind int16, key *kbin.Reader, r logfile.Record, b *logfile
 	case topologyRecord:
 		return g.applyTopology(r.Value)
 	case epochRecord, streamsEpochRecord:
-		g.Consumer, g.Epoch = r.Value != nil, valueReader(r.Value).Int32()
+		g.Consumer = r.Value != nil
+		g.Epoch = valueReader(r.Value).Int32()
 	case targetEpochRecord, streamsTargetEpochRecord:
 		g.TargetEpoch = valueReader(r.Value).Int32()
 	case memberRecord, targetRecord, currentRecord:
@@ -235,15 +241,19 @@ func (g *Group) applyOffset(p Partition, r logfile.Record, b *logfile.Batch) err
 }
 
 func (g *Group) applyMember(kind int16, id string, value []byte) error {
-	m, r := g.Members[id], valueReader(value)
+	m := g.Members[id]
+	r := valueReader(value)
 	switch kind {
 	case memberRecord:
 		if value == nil {
 			delete(g.Members, id)
 			return nil
 		}
-		m.Instance, m.Topics = r.CompactNullableString(), nil
-		_, _, _ = r.CompactNullableString(), r.CompactString(), r.CompactString() // rack, client id and host
+		m.Instance = r.CompactNullableString()
+		m.Topics = nil
+		_ = r.CompactNullableString() // rack
+		_ = r.CompactString()         // client ID
+		_ = r.CompactString()         // host
 		for range r.CompactArrayLen() {
 			m.Topics = append(m.Topics, r.CompactString())
 		}
@@ -252,8 +262,11 @@ func (g *Group) applyMember(kind int16, id string, value []byte) error {
 	case targetRecord:
 		m.Target = readAssigned(r)
 	case currentRecord:
-		m.Epoch, m.PreviousEpoch, _ = r.Int32(), r.Int32(), r.Int8()
-		m.Assigned, m.Revoking = readAssigned(r), readAssigned(r)
+		m.Epoch = r.Int32()
+		m.PreviousEpoch = r.Int32()
+		_ = r.Int8()
+		m.Assigned = readAssigned(r)
+		m.Revoking = readAssigned(r)
 	}
 	if _, known := g.Members[id]; known || value != nil {
 		g.Members[id] = m

@@ -53,16 +53,21 @@ func (s ShareGroup) hasState() bool {
 }
 
 func (g *Group) applyShare(kind int16, key *kbin.Reader, value []byte) error {
-	s, r := g.ShareGroup(), valueReader(value)
+	s := g.ShareGroup()
+	r := valueReader(value)
 	switch kind {
 	case shareEpochRecord:
-		s.Membership.Consumer, s.Membership.Epoch = value != nil, r.Int32()
+		s.Membership.Consumer = value != nil
+		s.Membership.Epoch = r.Int32()
 	case shareTargetEpochRecord:
 		s.Membership.TargetEpoch = r.Int32()
 	case shareTopicsRecord:
-		s.Initializing, s.Initialized, s.Deleting = readNamedTopics(r), readNamedTopics(r), nil
+		s.Initializing = readNamedTopics(r)
+		s.Initialized = readNamedTopics(r)
+		s.Deleting = nil
 		for range r.CompactArrayLen() {
-			s.Deleting, _ = append(s.Deleting, r.Uuid()), r.CompactString()
+			s.Deleting = append(s.Deleting, r.Uuid())
+			_ = r.CompactString()
 			kmsg.SkipTags(r)
 		}
 	default:
@@ -84,14 +89,19 @@ func (s *ShareGroup) applyMember(kind int16, id string, r *kbin.Reader, exists b
 	s.Membership.Members = members
 	switch kind {
 	case shareMemberRecord:
-		_, _, _, m.Topics = r.CompactNullableString(), r.CompactString(), r.CompactString(), nil // skip the rack, client ID and host
+		_ = r.CompactNullableString() // rack
+		_ = r.CompactString()         // client ID
+		_ = r.CompactString()         // host
+		m.Topics = nil
 		for range r.CompactArrayLen() {
 			m.Topics = append(m.Topics, r.CompactString())
 		}
 	case shareTargetRecord:
 		m.Target = readAssigned(r)
 	case shareCurrentRecord:
-		m.Epoch, m.PreviousEpoch, _ = r.Int32(), r.Int32(), r.Int8()
+		m.Epoch = r.Int32()
+		m.PreviousEpoch = r.Int32()
+		_ = r.Int8()
 		m.Assigned = readAssigned(r)
 	}
 	members[id] = m
@@ -102,7 +112,8 @@ func (s *ShareGroup) applyMember(kind int16, id string, r *kbin.Reader, exists b
 
 func readNamedTopics(r *kbin.Reader) (list []Assigned) {
 	for range r.CompactArrayLen() {
-		topic, _ := r.Uuid(), r.CompactString()
+		topic := r.Uuid()
+		_ = r.CompactString()
 		for range r.CompactArrayLen() {
 			list = append(list, Assigned{topic, r.Int32()})
 		}
@@ -113,7 +124,8 @@ func readNamedTopics(r *kbin.Reader) (list []Assigned) {
 
 // checkShareGroupStep is like CheckGroupStep, for a group that is or was a share group.
 func checkShareGroupStep(before, after Group) (invariant string, err error) {
-	was, is := before.ShareGroup(), after.ShareGroup()
+	was := before.ShareGroup()
+	is := after.ShareGroup()
 	switch {
 	case after.share == nil && (was.Membership.Size() > 0 || was.hasState()):
 		return checker.GroupStateMatchesLog, errors.New("the share group is deleted with members or share state")

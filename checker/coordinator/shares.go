@@ -58,7 +58,7 @@ func (s *Share) String() string {
 // count wins, and then the one with the highest state.
 func (s *Share) At(offset int64) (d Delivery) {
 	for _, r := range s.Ranges {
-		if r.First <= offset && offset <= r.Last && (r.Count > d.Count || r.Count == d.Count && r.State > d.State) {
+		if r.First <= offset && offset <= r.Last && (r.Count > d.Count || (r.Count == d.Count && r.State > d.State)) {
 			d = r.Delivery
 		}
 	}
@@ -88,10 +88,11 @@ func (s Shares) Apply(b *logfile.Batch) (next Shares, touched []string, err erro
 	next = cloneMap(s)
 	for _, r := range records {
 		k, v := kbin.Reader{Src: r.Key}, kbin.Reader{Src: r.Value}
-		kind, key := k.Int16(), ShareKey(k.String(), k.Uuid(), k.Int32())
+		kind := k.Int16()
+		key := ShareKey(k.String(), k.Uuid(), k.Int32())
 		touched = append(touched, key)
 		switch {
-		case !k.Ok() || len(k.Src) > 0 || kind != 0 && kind != 1:
+		case !k.Ok() || len(k.Src) > 0 || (kind != 0 && kind != 1):
 			return s, nil, fmt.Errorf("record %d has the malformed key %x", r.Offset, r.Key)
 		case r.Value == nil:
 			delete(next, key)
@@ -137,7 +138,7 @@ func readShare(v *kbin.Reader, snapshot bool) *Share {
 
 func (s *Share) afterSnapshot(next *Share, offset int64) *Share {
 	next.SnapshotOffset = offset
-	next.Advanced = len(next.Ranges) > 0 || !s.resetBy(next) && s.Advanced
+	next.Advanced = len(next.Ranges) > 0 || (!s.resetBy(next) && s.Advanced)
 	return next
 }
 
@@ -145,7 +146,9 @@ func (s *Share) afterUpdate(u *Share) *Share {
 	if s == nil {
 		return u
 	}
-	u.StateEpoch, u.SnapshotOffset, u.Stamp = s.StateEpoch, s.SnapshotOffset, s.Stamp
+	u.StateEpoch = s.StateEpoch
+	u.SnapshotOffset = s.SnapshotOffset
+	u.Stamp = s.Stamp
 	if u.StartOffset == -1 {
 		u.StartOffset = s.StartOffset
 	}

@@ -48,12 +48,17 @@ func (g Group) HeldSince(member string, p Partition, epoch int32) bool {
 }
 
 func (g *Group) applyStreamsMember(kind int16, id string, value []byte) error {
-	m, r := g.Members[id], valueReader(value)
+	m := g.Members[id]
+	r := valueReader(value)
 	switch kind {
 	case streamsMemberRecord:
 		m.Instance = r.CompactNullableString()
-		_, _, _ = r.CompactNullableString(), r.CompactString(), r.CompactString() // rack, client id and host
-		m.RebalanceTimeoutMs, _, m.Process = r.Int32(), r.Int32(), r.CompactString()
+		_ = r.CompactNullableString() // rack
+		_ = r.CompactString()         // client ID
+		_ = r.CompactString()         // host
+		m.RebalanceTimeoutMs = r.Int32()
+		_ = r.Int32()
+		m.Process = r.CompactString()
 	case streamsTargetRecord:
 		m.Target = readTasks(r)
 	case streamsCurrentRecord:
@@ -70,10 +75,15 @@ func (g *Group) applyStreamsMember(kind int16, id string, value []byte) error {
 // readCurrentTasks reads a member's tasks and derives the epoch in which it received each. It does not trust
 // the task epochs in the record.
 func (m *Member) readCurrentTasks(r *kbin.Reader) {
-	before, revoked := m.Since, m.Revoking
-	m.Epoch, m.PreviousEpoch, _ = r.Int32(), r.Int32(), r.Int8()
-	m.Assigned, m.Replicas = readTasks(r), slices.Concat(readTasks(r), readTasks(r))
-	m.Revoking, m.Replicas = readTasks(r), slices.Concat(m.Replicas, readTasks(r), readTasks(r))
+	before := m.Since
+	revoked := m.Revoking
+	m.Epoch = r.Int32()
+	m.PreviousEpoch = r.Int32()
+	_ = r.Int8()
+	m.Assigned = readTasks(r)
+	m.Replicas = slices.Concat(readTasks(r), readTasks(r))
+	m.Revoking = readTasks(r)
+	m.Replicas = slices.Concat(m.Replicas, readTasks(r), readTasks(r))
 	m.Since = map[Assigned]int32{}
 	for _, task := range slices.Concat(m.Assigned, m.Revoking) {
 		since, held := before[task]
@@ -105,8 +115,11 @@ func (g *Group) applyTopology(value []byte) error {
 	r := valueReader(value)
 	r.Int32() // skip the topology epoch
 	for range r.CompactArrayLen() {
-		id, sources := r.CompactString(), readNames(r)
-		_, _, _ = readNames(r), readInternalTopics(r), readNames(r) // skip the source topic patterns, the changelog topics and the repartition sink topics
+		id := r.CompactString()
+		sources := readNames(r)
+		_ = readNames(r)          // source topic patterns
+		_ = readInternalTopics(r) // changelog topics
+		_ = readNames(r)          // repartition sink topics
 		for _, topic := range append(sources, readInternalTopics(r)...) {
 			g.Readers[topic] = id
 		}
@@ -147,7 +160,8 @@ func readInternalTopics(r *kbin.Reader) (names []string) {
 func checkThreads(before, after Group) error {
 	ids := slices.Sorted(maps.Keys(after.Members))
 	for _, id := range ids {
-		m, was := after.Members[id], before.Members[id]
+		m := after.Members[id]
+		was := before.Members[id]
 		if replaces(before, after, m) {
 			continue
 		}

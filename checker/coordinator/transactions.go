@@ -131,7 +131,8 @@ func follows(before, after *Transaction) bool {
 }
 
 func checkEpochStep(before, after *Transaction) error {
-	least, most := 0, 1
+	least := 0
+	most := 1
 	switch {
 	case after.Ongoing(), after.Completed():
 		most = 0

@@ -57,9 +57,13 @@ func (h *Offsets) Check() (v checker.Verdict) {
 func (m *offsetModel) apply(op Op) (problem string) {
 	switch op.Kind {
 	case Commit, CommitExpiring: // a plain commit overrides an earlier offset whose transaction is still open
-		m.value, m.expiring, m.mayBeGone, m.staged = op.Offset, op.Kind == CommitExpiring, false, -1
+		m.value = op.Offset
+		m.expiring = op.Kind == CommitExpiring
+		m.mayBeGone = false
+		m.staged = -1
 	case Delete:
-		m.value, m.staged = -1, -1
+		m.value = -1
+		m.staged = -1
 	case Stage:
 		m.staged = op.Offset
 	case CommitTxn:
@@ -67,18 +71,22 @@ func (m *offsetModel) apply(op Op) (problem string) {
 			return "a stable read ignored a pending offset"
 		}
 		if m.staged >= 0 {
-			m.value, m.expiring, m.staged = m.staged, false, -1
+			m.value = m.staged
+			m.expiring = false
+			m.staged = -1
 		}
 	case AbortTxn: // an earlier ReadStable is no violation, since a timeout may have aborted the transaction before that read
-		m.staged, m.readEarly = -1, false
+		m.staged = -1
+		m.readEarly = false
 	case Subscribe, Unsubscribe:
 		m.subscribed = op.Kind == Subscribe
 	case Read, ReadStable:
 		if op.Offset != m.value && (op.Offset != -1 || !m.mayBeGone) {
 			return "the last read returned a wrong offset"
 		}
-		m.value, m.mayBeGone = op.Offset, false
-		m.readEarly = m.readEarly || op.Kind == ReadStable && m.staged >= 0
+		m.value = op.Offset
+		m.mayBeGone = false
+		m.readEarly = m.readEarly || (op.Kind == ReadStable && m.staged >= 0)
 	}
 	return ""
 }

@@ -211,7 +211,10 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 		{"G1a", func(h *History) { h.Sends[0].Outcome = Failed }},
 		{"inconsistent-offsets", func(h *History) { h.Sends[0].Offset = 1 }},
 		{"nonmonotonic-send", func(h *History) {
-			h.Sends[0].Invoke, h.Sends[0].Return, h.Sends[1].Invoke, h.Sends[1].Return = 3, 4, 1, 2
+			h.Sends[0].Invoke = 3
+			h.Sends[0].Return = 4
+			h.Sends[1].Invoke = 1
+			h.Sends[1].Return = 2
 		}},
 		{"", func(h *History) { h.Sends[1].Invoke = 2 }},
 		{"int-poll-skip", func(h *History) {
@@ -261,12 +264,16 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			// Storing the batch again is allowed here, because a delayed copy of the request arrived after its producer's
 			// state had expired.
 			writtenAgain(h)
-			h.Sends[0].Idempotent, h.ProducersExpire, h.Expired = true, true, func(int, int64, int64) bool { return true }
+			h.Sends[0].Idempotent = true
+			h.ProducersExpire = true
+			h.Expired = func(int, int64, int64) bool { return true }
 		}},
 		{"I4", func(h *History) {
 			// Producer expiry is enabled, but no producer expired between the two appends, so the second append is wrong.
 			writtenAgain(h)
-			h.Sends[0].Idempotent, h.ProducersExpire, h.Expired = true, true, func(int, int64, int64) bool { return false }
+			h.Sends[0].Idempotent = true
+			h.ProducersExpire = true
+			h.Expired = func(int, int64, int64) bool { return false }
 		}},
 		{"duplicate", func(h *History) {
 			// The first copy is below the log start but still in its segment, so the checker sees both copies.
@@ -289,7 +296,7 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 		for _, x := range v.Violations {
 			got = append(got, x.Invariant)
 		}
-		if c.want == "" && len(got) > 0 || c.want != "" && !slices.Contains(got, c.want) {
+		if (c.want == "" && len(got) > 0) || (c.want != "" && !slices.Contains(got, c.want)) {
 			t.Errorf("want %q, got %v", c.want, v.Violations)
 		}
 	}

@@ -54,7 +54,7 @@ func (j *judge) where(p int) string {
 // responding leader's epoch, or -1. Normally the request must precede the loss. After an unclean election,
 // however, the old leader may go on reporting lost offsets.
 func (c *Cut) excuses(off int64, since Stamp, epoch int32) bool {
-	return off >= c.Offset && (c.At > since || c.Unclean && epoch < c.Epoch)
+	return off >= c.Offset && (c.At > since || (c.Unclean && epoch < c.Epoch))
 }
 
 // lost reports whether a permitted loss may have removed offset off of partition p. See [Cut.excuses] for the
@@ -222,7 +222,7 @@ func (j *judge) acked(s *Send, at int64, stored bool) {
 func (j *judge) checkRejections() {
 	for i := range j.h.Sends {
 		s := &j.h.Sends[i]
-		if !s.Idempotent && !s.Disowned || s.BatchOrdinal > 0 || j.h.Deleted[s.Partition] {
+		if (!s.Idempotent && !s.Disowned) || s.BatchOrdinal > 0 || j.h.Deleted[s.Partition] {
 			continue
 		}
 		j.v.Count(checker.Rejections, 1)

@@ -132,7 +132,7 @@ func (j *judge) checkWatermarks() {
 				if high == nil || a.HighWatermark > high.HighWatermark || j.lossBetween(p, high, a) {
 					high = a
 				}
-				if a.LogStart >= 0 && (start == nil || a.LogStart > start.LogStart) || start != nil && j.lossBetween(p, start, a) {
+				if (a.LogStart >= 0 && (start == nil || a.LogStart > start.LogStart)) || (start != nil && j.lossBetween(p, start, a)) {
 					start = a
 				}
 				next++
@@ -157,7 +157,7 @@ func (j *judge) checkWatermarks() {
 // earlier poll, and records the exemption used. It returns true if either flag is set: `lost` means that
 // records were lost between the polls, and `lags` that a leader change explains the lower value.
 func (j *judge) mayRegress(lost, lags bool) bool {
-	return lost && j.v.Excuse(checker.Watermarks, checker.LostRecords) || lags && j.v.Excuse(checker.Watermarks, checker.NewLeaderLag)
+	return (lost && j.v.Excuse(checker.Watermarks, checker.LostRecords)) || (lags && j.v.Excuse(checker.Watermarks, checker.NewLeaderLag))
 }
 
 // mayLag reports whether poll b is allowed to show a lower high watermark than the earlier poll "high". A
@@ -191,7 +191,7 @@ func (j *judge) startMayLag(p int, start, b *Poll) bool {
 // lossBetween reports whether a loss may have occurred between two polls.
 func (j *judge) lossBetween(p int, a, b *Poll) bool {
 	return slices.ContainsFunc(j.losses[p], func(c Cut) bool {
-		return c.At > a.Invoke && c.At < b.Return || c.Unclean && min(a.ledIn(), b.ledIn()) < c.Epoch
+		return (c.At > a.Invoke && c.At < b.Return) || (c.Unclean && min(a.ledIn(), b.ledIn()) < c.Epoch)
 	})
 }
 

@@ -211,7 +211,7 @@ func offsetsProblem(ops []OffsetOp) problem {
 		// Leave out commits with an unknown outcome whose value nobody fetched. They can always be linearized last,
 		// and each would double the search time.
 		unread := o.Commit && o.fallback == nil && !read[value{o.key(), o.Offset}]
-		if o.Unknown && (!o.Commit || unread) || o.excused {
+		if (o.Unknown && (!o.Commit || unread)) || o.excused {
 			continue
 		}
 		h = append(h, operation(o.Client, o, cmp.Or(o.ReplacedAt, o.Invoke), o.Return, o.Unknown))
@@ -242,7 +242,8 @@ func logsProblem(ops []LogOp) problem {
 		},
 		Init: func() any { return int64(0) },
 		Step: func(state, in, _ any) (bool, any) {
-			op, end := in.(LogOp), state.(int64)
+			op := in.(LogOp)
+			end := state.(int64)
 			if op.Append {
 				return op.Offset == end, end + op.Count
 			}
@@ -272,7 +273,8 @@ type problem struct {
 }
 
 func (p problem) check() checker.Verdict {
-	model, what := p.model, p.what
+	model := p.model
+	what := p.what
 	var v checker.Verdict
 	for _, part := range model.Partition(p.history) {
 		one := model

@@ -146,7 +146,7 @@ func TestAFlippedBitEndsTheScanUnlessItIsInTheOffsetOrEpoch(t *testing.T) {
 	for at := range b[1].Size() {
 		file := slices.Concat(b[0].Raw, b[1].Raw, b[2].Raw)
 		file[b[1].Pos+at] ^= 1
-		if at < lengthAt || epochAt <= at && at < magicAt {
+		if at < lengthAt || (epochAt <= at && at < magicAt) {
 			scanValid(t, file)
 		} else if got, end, why := logfile.Scan(file); len(got) != 1 || end != b[1].Pos || why == "" {
 			t.Fatalf("byte %d flipped: %d batches, end %d, reason %q", at, len(got), end, why)

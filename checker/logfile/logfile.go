@@ -139,7 +139,8 @@ func (b *Batch) Records() ([]Record, error) {
 		if b.LogAppendTime() {
 			r.Timestamp = b.MaxTs
 		}
-		out, body = append(out, r), rest
+		out = append(out, r)
+		body = rest
 	}
 	if len(body) > 0 {
 		return out, fmt.Errorf("%d bytes after the last of %d records", len(body), b.Count)
@@ -190,7 +191,8 @@ func unsnappy(b []byte) ([]byte, error) {
 		return nil, errRecord
 	}
 	var out []byte
-	for b = b[16:]; len(b) > 0; {
+	b = b[16:]
+	for len(b) > 0 {
 		if len(b) < 4 {
 			return nil, errRecord
 		}

@@ -33,7 +33,9 @@ func seal(b []byte) []byte {
 // batch puts a valid header before encoded records.
 func batch(attributes, count byte, records string) []byte {
 	b := append(make([]byte, recordsAt), records...)
-	b[magicAt], b[attributesAt+1], b[countAt+3] = 2, attributes, count
+	b[magicAt] = 2
+	b[attributesAt+1] = attributes
+	b[countAt+3] = count
 	return seal(b)
 }
 

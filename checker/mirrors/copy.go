@@ -69,7 +69,8 @@ func (c *Copy) Commit(b logfile.Batch) {
 				c.fail(checker.CopiedOutcomesEqual, "offset %d is %s in the mirror, but %s in the source", o.Offset, o.outcome, o.original.outcome)
 			}
 		}
-		c.records, c.end = append(c.records, r), r.Offset+1
+		c.records = append(c.records, r)
+		c.end = r.Offset + 1
 	}
 	c.skipTo(b.Last + 1)
 }
@@ -94,7 +95,8 @@ func (c *Copy) checkCopied(r *record) {
 	if id, known := c.sourceIDs[r.producer]; known && id != r.original.producer {
 		c.fail(checker.CopiesEqual, "the source's producers %d and %d both have the ID %d in the mirror", id, r.original.producer, r.producer)
 	}
-	c.last, c.sourceIDs[r.producer] = r.original, r.original.producer
+	c.last = r.original
+	c.sourceIDs[r.producer] = r.original.producer
 }
 
 // skipTo advances c.end to the given offset. The mirror has no records in between, so skipTo checks that

@@ -79,11 +79,13 @@ func (c *Checker) CommitSourceOffsets(partition int32, b logfile.Batch) error {
 	}
 	records, err := decode(b)
 	for _, r := range records {
-		r.at, r.ended = c.Now, c.Now
+		r.at = c.Now
+		r.ended = c.Now
 		g.open[partition].apply(r)
 		if r.hasType(offsetRecord) && r.Value != nil {
 			key, value, invalid := decodeOffset(r)
-			g.source[key], err = append(g.source[key], sourceCommit{r, value.Offset}), errors.Join(err, invalid)
+			g.source[key] = append(g.source[key], sourceCommit{r, value.Offset})
+			err = errors.Join(err, invalid)
 		}
 	}
 	return err
@@ -121,7 +123,9 @@ func (c *Checker) CommitLocalOffsets(b logfile.Batch) error {
 }
 
 func (c *Checker) checkCopiedOffset(key offsetKey, v *kmsg.OffsetCommitValue) {
-	g, mirror, highest := &c.groups, c.Copy(key.topic, v.TopicID, key.partition), int64(-1)
+	g := &c.groups
+	mirror := c.Copy(key.topic, v.TopicID, key.partition)
+	highest := int64(-1)
 	for _, commit := range g.source[key] {
 		if commit.stored.visible() {
 			highest = max(highest, commit.offset)

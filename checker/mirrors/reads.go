@@ -11,9 +11,11 @@ import (
 // CheckRead checks a poll or a final read of the mirror by a read_committed consumer.
 func (c *Copy) CheckRead(read *contract.Op) {
 	c.verdict.Count(checker.MirrorReads, len(read.Records))
-	got, end := map[int64]bool{}, int64(0)
+	got := map[int64]bool{}
+	end := int64(0)
 	for _, r := range read.Records {
-		got[r.Offset], end = true, r.Offset
+		got[r.Offset] = true
+		end = r.Offset
 		switch i := slices.IndexFunc(c.records, func(o *record) bool { return o.Offset == r.Offset }); {
 		case i < 0 || c.records[i].asSent().ID != r.ID:
 			c.fail(checker.CopiesEqual, "%s read %+v, which the mirror has not committed", read.Client, r)
@@ -35,7 +37,7 @@ func (c *Copy) CheckRead(read *contract.Op) {
 func (c *Copy) Delete(below int64) { c.deletedBelow = max(c.deletedBelow, below) }
 
 func (c *Copy) removable(r *record) bool {
-	return c.deleted(r) || r.Offset < c.deletedBelow || c.source.Compacted && (r.Value == nil || slices.ContainsFunc(c.records, r.replacedBy))
+	return c.deleted(r) || r.Offset < c.deletedBelow || (c.source.Compacted && (r.Value == nil || slices.ContainsFunc(c.records, r.replacedBy)))
 }
 
 // asSent returns the record as package contract describes it. A tombstone has its ID in a header.

@@ -71,7 +71,8 @@ func (x transactions) apply(r *record) (ended []*record) {
 		ended = x[r.producer]
 		delete(x, r.producer)
 		for _, o := range ended {
-			o.outcome, o.ended = r.outcome, r.at
+			o.outcome = r.outcome
+			o.ended = r.at
 		}
 	case r.outcome == open:
 		x[r.producer] = append(x[r.producer], r)
@@ -115,8 +116,10 @@ func (s *Source) Commit(topic [16]byte, b logfile.Batch) error {
 		case r.Offset > 0:
 			r.previous = l.records[r.Offset-1]
 		}
-		r.at, r.ended = *s.now, *s.now
-		l.records, s.at[r.Offset] = append(l.records[:r.Offset], r), append(s.at[r.Offset], r)
+		r.at = *s.now
+		r.ended = *s.now
+		l.records = append(l.records[:r.Offset], r)
+		s.at[r.Offset] = append(s.at[r.Offset], r)
 		l.open.apply(r)
 	}
 	return err

@@ -70,7 +70,7 @@ func (j *judge) checkLocks(g *Grant, earlier []*Grant) {
 		for _, offset := range e.Offsets {
 			twice := g.has(offset)
 			beyond := g.Session != 0 && g.LastBatch-offset >= j.MaxLocks
-			if !twice && !beyond || !j.holds(e, offset, g) {
+			if (!twice && !beyond) || !j.holds(e, offset, g) {
 				continue
 			}
 			if j.mayHaveLostLocks(e, g) && j.Excuse(checker.ShareLocks, checker.LostShareState) {
@@ -96,7 +96,7 @@ func (j *judge) checkReturns(g *Grant, deposed bool) {
 		}
 	}
 	for _, a := range j.Acks {
-		undone := a.Kind == Accept || a.Kind == Reject || a.Kind == Release && g.Count <= a.Count
+		undone := a.Kind == Accept || a.Kind == Reject || (a.Kind == Release && g.Count <= a.Count)
 		switch {
 		case !undone || a.Confirmed == 0 || a.Confirmed > g.Event || a.Offset < g.First || a.Offset > g.Last:
 			continue
@@ -189,7 +189,7 @@ func (j *judge) checkFinished() {
 		}
 	}
 	for _, r := range j.Records {
-		if r.Offset < j.Deleted || r.Offset >= j.Finished || j.ReadCommitted && j.Markers[r.Offset].Abort {
+		if r.Offset < j.Deleted || r.Offset >= j.Finished || (j.ReadCommitted && j.Markers[r.Offset].Abort) {
 			continue
 		}
 		j.Count(checker.ShareRecords, 1)

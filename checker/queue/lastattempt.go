@@ -28,7 +28,7 @@ func (j *judge) checkAlone(g *Grant, all []*judge) {
 	for _, other := range all {
 		for _, e := range other.Grants {
 			switch {
-			case !last && e.Count != j.DeliveryLimit || e.Member != g.Member || e.Event >= g.Event || !other.stillHeld(e, g):
+			case (!last && e.Count != j.DeliveryLimit) || e.Member != g.Member || e.Event >= g.Event || !other.stillHeld(e, g):
 				continue
 			case other.mayHaveLostLocks(e, g):
 				j.Excuse(checker.ShareLocks, checker.LostShareState)

@@ -136,7 +136,9 @@ func (b *Bucket) commit(at Location, object []byte) (*Log, []*Segment, error) {
 		}
 		added = append(added, s)
 	}
-	log.Manifest, log.Segments, b.logs[at] = m, append(log.Segments, added...), log
+	log.Manifest = m
+	log.Segments = append(log.Segments, added...)
+	b.logs[at] = log
 	return log, added, log.epochsAgree()
 }
 
@@ -144,7 +146,7 @@ func (b *Bucket) commit(at Location, object []byte) (*Log, []*Segment, error) {
 func (m *Manifest) contiguous() error {
 	next := m.Start
 	for i, e := range m.Entries {
-		if e.Base > next || i > 0 && e.Base < next || e.End <= e.Base {
+		if e.Base > next || (i > 0 && e.Base < next) || e.End <= e.Base {
 			return fmt.Errorf("the manifest lists the segment [%d, %d), want one that starts at offset %d", e.Base, e.End, next)
 		}
 		next = e.End
@@ -192,7 +194,8 @@ func readSegment(e Entry, batches, indexObject []byte) (*Segment, error) {
 		return nil, fmt.Errorf("its index: %w", err)
 	}
 	s := &Segment{Entry: e, Aborted: x.aborted, Producers: x.producers}
-	next, newest := e.Base, int64(-1)
+	next := e.Base
+	newest := int64(-1)
 	for _, c := range x.chunks {
 		if c.bytes < 0 || c.bytes > int64(len(batches)) || crc32.Checksum(batches[:c.bytes], castagnoli) != c.crc {
 			return nil, fmt.Errorf("the chunk at offset %d has a wrong size or CRC", next)
@@ -205,10 +208,11 @@ func readSegment(e Entry, batches, indexObject []byte) (*Segment, error) {
 		newestInChunk := int64(-1)
 		for _, b := range inChunk {
 			// Reject overlaps only; offset gaps are allowed, because an earlier compaction may have left them.
-			if b.Last < next || b.Base < next && len(s.Batches) > 0 {
+			if b.Last < next || (b.Base < next && len(s.Batches) > 0) {
 				return nil, fmt.Errorf("found batch %d-%d, want one that starts at offset %d", b.Base, b.Last, next)
 			}
-			s.Batches, next = append(s.Batches, b), b.Last+1
+			s.Batches = append(s.Batches, b)
+			next = b.Last + 1
 			if b.Count > 0 {
 				newestInChunk = max(newestInChunk, b.MaxTs)
 			}

@@ -97,7 +97,7 @@ func TestEachRuleOfTheBucketIsChecked(t *testing.T) {
 	} {
 		w := newWorld()
 		c.change(w)
-		if found := w.v.Violations; len(found) == 0 && c.want != "" || len(found) > 0 && (c.want == "" || !strings.Contains(found[0].Text, c.want)) {
+		if found := w.v.Violations; (len(found) == 0 && c.want != "") || (len(found) > 0 && (c.want == "" || !strings.Contains(found[0].Text, c.want))) {
 			t.Errorf("%s: found %v, want %q", name, found, c.want)
 		}
 	}

@@ -206,9 +206,12 @@ func parseManifest(object []byte, get func(key string) []byte) (*Manifest, error
 	r, id := open(object, "SLRM")
 	m := &Manifest{ID: id}
 	copy(m.Location.Topic[:], r.bytes(len(m.Location.Topic)))
-	m.Location.Generation, m.Location.Partition = r.int64(), r.int32()
+	m.Location.Generation = r.int64()
+	m.Location.Partition = r.int32()
 	m.TopicName = string(r.bytes(int(r.number(2))))
-	m.LeaderEpoch, m.Start, m.End = r.int32(), r.int64(), r.int64()
+	m.LeaderEpoch = r.int32()
+	m.Start = r.int64()
+	m.End = r.int64()
 	m.Epochs = list(r, func() Epoch { return Epoch{r.int32(), r.int64()} })
 	m.Pages = list(r, r.span)
 	own := list(r, r.entry)
@@ -222,7 +225,8 @@ func parseManifest(object []byte, get func(key string) []byte) (*Manifest, error
 			return nil, fmt.Errorf("the page at offset %d: %w", p.Base, err)
 		}
 	}
-	for m.Entries = append(m.Entries, own...); len(m.Entries) > 0 && m.Entries[0].End <= m.Start; {
+	m.Entries = append(m.Entries, own...)
+	for len(m.Entries) > 0 && m.Entries[0].End <= m.Start {
 		m.Entries = m.Entries[1:]
 	}
 	return m, nil

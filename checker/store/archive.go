@@ -112,7 +112,7 @@ func (a *Archive) find(b *logfile.Batch) *archived {
 	// If the source replica of a repair has compacted a batch away, the repair writes an empty placeholder batch
 	// at that batch's last offset.
 	for _, e := range a.byLast[b.Last] {
-		if slices.Contains(e.versions, idOf(b)) || placeholder(b) && e.dropped && e.original.Epoch == b.Epoch {
+		if slices.Contains(e.versions, idOf(b)) || (placeholder(b) && e.dropped && e.original.Epoch == b.Epoch) {
 			return e
 		}
 		if e.dropped && emptied(&e.original, b) {
@@ -168,7 +168,8 @@ func (a *Archive) add(was, now *logfile.Batch) {
 	if now == nil {
 		e.dropped = true
 	} else {
-		e.versions, e.emptied = append(e.versions, idOf(now)), e.emptied || now.Count == 0
+		e.versions = append(e.versions, idOf(now))
+		e.emptied = e.emptied || now.Count == 0
 	}
 }
 
@@ -200,7 +201,9 @@ func (a *Archive) Restore(next int64, epoch int32, batches []logfile.Batch) []lo
 			continue
 		}
 		out = append(out, a.gap(next, epoch, &b)...)
-		out, next, epoch = append(out, b), b.Last+1, b.Epoch
+		out = append(out, b)
+		next = b.Last + 1
+		epoch = b.Epoch
 	}
 	return out
 }
@@ -217,14 +220,15 @@ func (a *Archive) gap(from int64, epoch int32, b *logfile.Batch) (out []logfile.
 		var best *archived
 		for _, e := range a.byLast[end-1] {
 			its := e.original.Epoch
-			if e.dropped && its <= b.Epoch && (its == epoch || best == nil || best.original.Epoch != epoch && its > best.original.Epoch) {
+			if e.dropped && its <= b.Epoch && (its == epoch || best == nil || (best.original.Epoch != epoch && its > best.original.Epoch)) {
 				best = e
 			}
 		}
 		if best == nil {
 			return nil
 		}
-		out, end = append(out, best.original), best.original.Base
+		out = append(out, best.original)
+		end = best.original.Base
 		out[len(out)-1].Pos = b.Pos
 	}
 	slices.Reverse(out)
@@ -237,7 +241,9 @@ func (p *Partition) Restored(a *Archive) *Partition {
 		return p
 	}
 	r := *p
-	r.Segments, r.stored, r.archive = slices.Clone(p.Segments), p, a
+	r.Segments = slices.Clone(p.Segments)
+	r.stored = p
+	r.archive = a
 	epoch := int32(-1)
 	for i := range r.Segments {
 		s := &r.Segments[i]

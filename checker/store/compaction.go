@@ -108,9 +108,13 @@ func (c *swapCheck) failf(format string, args ...any) {
 }
 
 func (c *swapCheck) survey(p *Partition) {
-	c.aborted, c.writes, c.last, c.stable = map[int64]bool{}, map[string][]int64{}, map[int64]int64{}, math.MaxInt64
+	c.aborted = map[int64]bool{}
+	c.writes = map[string][]int64{}
+	c.last = map[int64]int64{}
+	c.stable = math.MaxInt64
 	c.lastMs = map[int64]int64{}
-	pending, epochs := map[int64][]int64{}, map[int64]int16{}
+	pending := map[int64][]int64{}
+	epochs := map[int64]int16{}
 	p.Batches(func(b *logfile.Batch) {
 		id := b.ProducerID
 		if m, ok := b.Marker(); ok {
@@ -123,7 +127,9 @@ func (c *swapCheck) survey(p *Partition) {
 				delete(c.last, id)
 			}
 		} else if id >= 0 {
-			c.last[id], c.lastMs[id], epochs[id] = b.Base, b.MaxTs, b.ProducerEpoch
+			c.last[id] = b.Base
+			c.lastMs[id] = b.MaxTs
+			epochs[id] = b.ProducerEpoch
 			if b.IsTransactional() {
 				pending[id] = append(pending[id], b.Base)
 			}
@@ -205,7 +211,7 @@ func (c *swapCheck) compareHeaders(was, now *logfile.Batch, records []logfile.Re
 	same := now.ProducerID == was.ProducerID && now.ProducerEpoch == was.ProducerEpoch && now.BaseSequence == was.BaseSequence &&
 		now.IsTransactional() == was.IsTransactional() && now.IsControl() == was.IsControl()
 	anonymous := now.Count == 0 && now.ProducerID < 0
-	if now.Last != was.Last || now.Epoch != was.Epoch || !same && !anonymous || len(records) != int(now.Count) {
+	if now.Last != was.Last || now.Epoch != was.Epoch || (!same && !anonymous) || len(records) != int(now.Count) {
 		c.failf("the header of batch %d-%d changed", was.Base, was.Last)
 	}
 	if slices.ContainsFunc(records, func(r logfile.Record) bool { return r.Timestamp > now.MaxTs }) {

@@ -50,7 +50,8 @@ func (r Recovered) CheckTail(after *Partition) checker.Verdict {
 	if i < 0 || after.Segments[j].Base != r.before.Segments[i].Base {
 		return v
 	}
-	old, now := &r.before.Segments[i], &after.Segments[j]
+	old := &r.before.Segments[i]
+	now := &after.Segments[j]
 	if now.End == old.End && int64(len(now.Log)) > now.End && string(now.Log[now.End:]) == string(old.Log[old.End:]) {
 		v.Failf(checker.RecoveryKeepsPrefix, after.Name, "the torn tail of %d bytes at position %d was not truncated: %s",
 			int64(len(now.Log))-now.End, now.End, old.Why)

@@ -50,7 +50,8 @@ func parseSnapshot(offset int64, b []byte) (Snapshot, error) {
 	if want, got := be.Uint32(b[2:]), crc32.Checksum(b[6:], castagnoli); want != got {
 		return s, fmt.Errorf("CRC %08x, computed %08x", want, got)
 	}
-	n, rest := int(be.Uint32(b[6:])), b[10:]
+	n := int(be.Uint32(b[6:]))
+	rest := b[10:]
 	if n*snapshotEntrySize != len(rest) {
 		return s, fmt.Errorf("%d entries in %d bytes", n, len(rest))
 	}
@@ -74,9 +75,9 @@ func (p *Partition) forgot(v *checker.Verdict, o *Options, last, b *logfile.Batc
 	between := func(off int64) bool { return last.Base < off && off <= b.Base }
 	emptied := slices.ContainsFunc(o.Forgot, between)
 	compacted := slices.ContainsFunc(o.Lost, between) && p.archive.mayLack(last)
-	return emptied && v.Excuse(checker.Sequences, checker.LostRecords) ||
-		compacted && v.Excuse(checker.Sequences, checker.CompactedProducer) ||
-		o.expired(lastMs, last.Last, b.Base) && v.Excuse(checker.Sequences, checker.ExpiredProducer)
+	return (emptied && v.Excuse(checker.Sequences, checker.LostRecords)) ||
+		(compacted && v.Excuse(checker.Sequences, checker.CompactedProducer)) ||
+		(o.expired(lastMs, last.Last, b.Base) && v.Excuse(checker.Sequences, checker.ExpiredProducer))
 }
 
 func (o *Options) expired(lastMs, after, upTo int64) bool {
@@ -159,7 +160,7 @@ func (p *Partition) checkSnapshots(v *checker.Verdict, o Options) {
 		}
 		var want []logfile.Batch
 		p.Batches(func(b *logfile.Batch) {
-			if b.Last >= s.Offset || b.ProducerID < 0 || !b.IsControl() && b.BaseSequence < 0 {
+			if b.Last >= s.Offset || b.ProducerID < 0 || (!b.IsControl() && b.BaseSequence < 0) {
 				return
 			}
 			if i := slices.IndexFunc(want, func(w logfile.Batch) bool { return w.ProducerID == b.ProducerID }); i >= 0 {

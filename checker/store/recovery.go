@@ -40,7 +40,8 @@ func (p *Partition) Recover(recoveryPoint, logStart int64, clean bool) Recovered
 		segments = segments[1:]
 	}
 	if len(segments) == 0 {
-		r.LogEndOffset, r.Restarted = logStart, logStart > 0
+		r.LogEndOffset = logStart
+		r.Restarted = logStart > 0
 		return r
 	}
 	next := segments[0].Base
@@ -63,7 +64,8 @@ func (p *Partition) Recover(recoveryPoint, logStart int64, clean bool) Recovered
 				return r.damaged(recoveryPoint, clean, why)
 			}
 			r.GapBelowStart = r.GapBelowStart || s.Batches[j].Base > next
-			next, epoch = s.Batches[j].Last+1, s.Batches[j].Epoch
+			next = s.Batches[j].Last + 1
+			epoch = s.Batches[j].Epoch
 			r.kept = append(r.kept, stored{s.Batches[j].Base, s.Batches[j].Last, s.Batches[j].Raw})
 		}
 		if s.Why != "" {
@@ -71,7 +73,8 @@ func (p *Partition) Recover(recoveryPoint, logStart int64, clean bool) Recovered
 			return r.damaged(recoveryPoint, clean, s.Why)
 		}
 	}
-	r.LogEndOffset, r.Restarted = max(next, logStart), next < logStart
+	r.LogEndOffset = max(next, logStart)
+	r.Restarted = next < logStart
 	return r.damaged(recoveryPoint, clean, "the log ends")
 }
 
@@ -91,7 +94,7 @@ func (r Recovered) damaged(recoveryPoint int64, clean bool, why string) Recovere
 // means that the log directory went offline during recovery, in which case an unchanged log is accepted too.
 func (r Recovered) CheckRecovered(after *Partition, failed bool) checker.Verdict {
 	var v checker.Verdict
-	if r.Corrupt != "" || failed && same(flatten(r.before), flatten(after)) {
+	if r.Corrupt != "" || (failed && same(flatten(r.before), flatten(after))) {
 		return v
 	}
 	stored := flatten(after)

@@ -30,7 +30,7 @@ func (p *Partition) CheckRetention(from, to int64, policies []Policy, latestMs i
 		for _, r := range records {
 			allows := func(x Policy) bool {
 				return x.Delete && (whole || x.Exact) &&
-					(x.RetentionMs >= 0 && latestMs-r.Timestamp > x.RetentionMs || x.RetentionBytes >= 0 && left >= x.RetentionBytes)
+					((x.RetentionMs >= 0 && latestMs-r.Timestamp > x.RetentionMs) || (x.RetentionBytes >= 0 && left >= x.RetentionBytes))
 			}
 			if r.Offset >= from && r.Offset < to && !slices.ContainsFunc(policies, allows) {
 				v.Failf(checker.ValidLogStart, p.Name,
@@ -64,7 +64,8 @@ func (p *Partition) CheckRetained(x Policy, nowMs int64) (v checker.Verdict) {
 	if !x.Delete || len(p.Segments) == 0 || len(p.Segments[0].Batches) == 0 {
 		return v
 	}
-	oldest, newest := p.Segments[0].Batches, int64(-1)
+	oldest := p.Segments[0].Batches
+	newest := int64(-1)
 	for _, b := range oldest {
 		newest = max(newest, b.MaxTs)
 	}

@@ -136,9 +136,11 @@ func Parse(name string, files []File) (*Partition, checker.Verdict) {
 			p.Snapshots = append(p.Snapshots, snap)
 		case s == nil:
 		case ext == "index":
-			s.Index, s.HasIndex = f.Data, true
+			s.Index = f.Data
+			s.HasIndex = true
 		case ext == "timeindex":
-			s.TimeIndex, s.HasTimeIndex = f.Data, true
+			s.TimeIndex = f.Data
+			s.HasTimeIndex = true
 		}
 	}
 	slices.SortFunc(p.Snapshots, func(a, b Snapshot) int { return cmp.Compare(a.Offset, b.Offset) })
@@ -312,7 +314,9 @@ func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 		v.Failf(checker.ValidEpochCache, p.Name, "the leader epoch cache begins with epoch %d at offset %d, below the log start offset %d",
 			p.Epochs[0].Epoch, p.Epochs[0].Start, o.LogStartOffset)
 	}
-	last, first, next := int32(-1), true, int64(0)
+	last := int32(-1)
+	first := true
+	next := int64(0)
 	p.Batches(func(b *logfile.Batch) {
 		from := b.Base
 		// When the repair of a damaged log cannot restore a range of offsets, it writes one empty batch at the last of
@@ -382,14 +386,16 @@ func (p *Partition) checkIndex(v *checker.Verdict, i int, o Options) {
 	if !sealed || o.IndexIntervalBytes == 0 {
 		return
 	}
-	least, most := o.IndexIntervalBytes, o.IndexIntervalBytes
+	least := o.IndexIntervalBytes
+	most := o.IndexIntervalBytes
 	if slices.Contains(o.Repaired, s.Base) { // the repair tool and the broker may each have written entries, at different intervals
-		least, most = min(least, defaultIndexInterval), max(most, defaultIndexInterval)
+		least = min(least, defaultIndexInterval)
+		most = max(most, defaultIndexInterval)
 	}
 	var want []entry
 	since := int64(0)
 	for _, b := range s.Batches {
-		if since > most || since > least && len(want) < len(got) && got[len(want)].pos == uint32(b.Pos) {
+		if since > most || (since > least && len(want) < len(got) && got[len(want)].pos == uint32(b.Pos)) {
 			want = append(want, entry{uint32(b.Last - s.Base), uint32(b.Pos)})
 			since = 0
 		}
@@ -426,9 +432,11 @@ func (p *Partition) checkTimeIndex(v *checker.Verdict, i int) {
 			v.Failf(checker.ValidIndexes, where, "ends at timestamp %d, but the batch at offset %d has %d", final, s.Batches[j].Base, s.Batches[j].MaxTs)
 		}
 	}
-	lastTs, lastOff := int64(-1), int64(-1)
+	lastTs := int64(-1)
+	lastOff := int64(-1)
 	for b := s.TimeIndex; len(b) >= 12; b = b[12:] {
-		ts, rel := int64(binary.BigEndian.Uint64(b)), int64(binary.BigEndian.Uint32(b[8:]))
+		ts := int64(binary.BigEndian.Uint64(b))
+		rel := int64(binary.BigEndian.Uint32(b[8:]))
 		if ts == 0 && rel == 0 {
 			break
 		}
@@ -436,8 +444,10 @@ func (p *Partition) checkTimeIndex(v *checker.Verdict, i int) {
 			v.Failf(checker.ValidIndexes, where, "entry (%d, %d) is below the previous entry (%d, %d)", ts, rel, lastTs, lastOff)
 			return
 		}
-		lastTs, lastOff = ts, rel
-		largest, within := int64(-1), false
+		lastTs = ts
+		lastOff = rel
+		largest := int64(-1)
+		within := false
 		for j := range s.Batches {
 			if s.Batches[j].Base > s.Base+rel {
 				break

@@ -57,7 +57,9 @@ func entry8(rel, pos uint32) []byte {
 }
 
 func sound() []File {
-	b0, b1, b2 := batch(0, 2, 0, 7, 0), batch(2, 3, 0, 7, 2), batch(5, 1, 3, 7, 5)
+	b0 := batch(0, 2, 0, 7, 0)
+	b1 := batch(2, 3, 0, 7, 2)
+	b2 := batch(5, 1, 3, 7, 5)
 	return []File{
 		{logName(0, "log"), join(b0, b1)},
 		{logName(0, "index"), entry8(4, uint32(len(b0)))},
@@ -99,7 +101,7 @@ func TestEachStoredFaultIsNamed(t *testing.T) {
 		for _, x := range v.Violations {
 			got = append(got, x.Invariant)
 		}
-		if c.want == "" && len(got) > 0 || c.want != "" && !slices.Contains(got, c.want) {
+		if (c.want == "" && len(got) > 0) || (c.want != "" && !slices.Contains(got, c.want)) {
 			t.Errorf("want %q, got %v", c.want, v.Violations)
 		}
 	}

@@ -14,7 +14,8 @@ func (p *Partition) After(remote []Segment) *Partition {
 		return p
 	}
 	whole := *p.Stored()
-	whole.Segments, whole.local = slices.Concat(remote, whole.Segments), p
+	whole.Segments = slices.Concat(remote, whole.Segments)
+	whole.local = p
 	return whole.Restored(p.archive)
 }
 
@@ -44,7 +45,8 @@ func (p *Partition) CheckSnapshot(snapshot []byte, o Options) (v checker.Verdict
 // p's batches (invariant I12).
 func (p *Partition) CheckEpochs(epochs []Epoch, logStart int64) (v checker.Verdict) {
 	with := *p
-	with.Epochs, with.HasEpochs = epochs, true
+	with.Epochs = epochs
+	with.HasEpochs = true
 	with.checkEpochs(&v, Options{LogStartOffset: logStart})
 	return v
 }

@@ -35,11 +35,15 @@ func CompareViews(replicas []Replica, losses checker.Losses) (v checker.Verdict)
 	if len(replicas) < 2 {
 		return v
 	}
-	first, from, below := replicas[0], int64(0), commonEnd(replicas)
+	first := replicas[0]
+	from := int64(0)
+	below := commonEnd(replicas)
 	for _, r := range replicas {
 		from = max(from, r.Start)
 	}
-	views, keys, producers := make([]view, len(replicas)), map[string]bool{}, map[int64]bool{}
+	views := make([]view, len(replicas))
+	keys := map[string]bool{}
+	producers := map[int64]bool{}
 	for i, r := range replicas {
 		views[i] = r.view(from, below)
 		for key := range views[i].values { //order: into a map
@@ -78,7 +82,8 @@ func (w view) offset(key string) int64 {
 // commonEnd returns the offset below which the same batches were appended to all replicas. Their ends can
 // differ, because a batch that a coordinator writes while the nodes shut down may reach only some replicas.
 func commonEnd(replicas []Replica) int64 {
-	end, epochs := int64(math.MaxInt64), map[int64]int32{}
+	end := int64(math.MaxInt64)
+	epochs := map[int64]int32{}
 	for _, r := range replicas {
 		end = min(end, r.Log.LogEndOffset())
 		r.Log.Batches(func(b *logfile.Batch) {
@@ -97,7 +102,8 @@ func commonEnd(replicas []Replica) int64 {
 // view returns what a read_committed consumer would learn from the records that r still stores at the offsets
 // [from, below).
 func (r Replica) view(from, below int64) view {
-	w, latest := view{map[string]int64{}, map[int64][]logfile.Record{}}, map[string]logfile.Record{}
+	w := view{map[string]int64{}, map[int64][]logfile.Record{}}
+	latest := map[string]logfile.Record{}
 	apply := func(records []logfile.Record) {
 		for _, x := range records {
 			if x.Key != nil && x.Offset >= latest[string(x.Key)].Offset {

@@ -60,7 +60,8 @@ func (j *judge) count(c checker.Check, judged bool) {
 // committed.
 func (j *judge) replay(log Log) {
 	var visible []Record
-	open, stored := map[int64][]Record{}, map[string]bool{}
+	open := map[int64][]Record{}
+	stored := map[string]bool{}
 	for _, b := range log.Batches {
 		pending := open[b.ProducerID]
 		if m, ok := b.Marker(); ok {
@@ -83,7 +84,8 @@ func (j *judge) replay(log Log) {
 				j.Failf(checker.MarkersMatchDecision, log.Name, "%v, open since offset %d, has no marker before %v writes at offset %d",
 					j.writers[pending[0].Value], pending[0].Offset, j.writers[value], r.Offset)
 			}
-			stored[value], pending = true, append(pending, Record{r.Offset, string(r.Key), value})
+			stored[value] = true
+			pending = append(pending, Record{r.Offset, string(r.Key), value})
 			open[b.ProducerID] = pending
 		}
 	}
@@ -215,7 +217,8 @@ func (j *judge) checkOffsets(final map[string]int64) (judged []*Txn) {
 		} else if j.committed[x] {
 			j.Count(checker.TxnOffsets, 1)
 			expect(x.ID, x.String(), x.From)
-			possible[x.ID], judged = []int64{x.To}, append(judged, x)
+			possible[x.ID] = []int64{x.To}
+			judged = append(judged, x)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(final)) {

@@ -77,7 +77,10 @@ func TestAnomaliesAreFound(t *testing.T) {
 			r.end(r.b, 1, Committed)
 		}},
 		"offset of an aborted transaction": {"I28", func(r *run, _ Record) {
-			r.a.Consumes, r.a.From, r.a.To, r.Offsets = true, -1, 5, map[string]int64{"a": 5}
+			r.a.Consumes = true
+			r.a.From = -1
+			r.a.To = 5
+			r.Offsets = map[string]int64{"a": 5}
 			r.end(r.a, 0, Aborted)
 		}},
 		"key lost in compaction": {"I23", func(r *run, _ Record) {

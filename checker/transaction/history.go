@@ -138,7 +138,8 @@ func (h *History) Write(x *Txn, log, key string) *Write {
 	w := &Write{log, Record{-1, key, fmt.Sprintf("%d.%d", x.number, len(x.Writes))}}
 	x.Writes = append(x.Writes, w)
 	if h.writers == nil {
-		h.writers, h.early = map[string]*Txn{}, map[string]bool{}
+		h.writers = map[string]*Txn{}
+		h.early = map[string]bool{}
 	}
 	h.writers[w.Value] = x
 	return w

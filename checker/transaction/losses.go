@@ -22,7 +22,7 @@ func (h *History) CheckBeforeLoss(data, tables []Log) []checker.Violation {
 	markers := lastMarkers(slices.Concat(data, tables))
 	j := h.newJudge(func(x *Txn) bool {
 		return x.wrote == 0 || h.affectedByLoss(x) || slices.ContainsFunc(x.Writes, func(w *Write) bool {
-			return w.Offset < 0 && !h.hasSuccessor(x) || w.Offset >= markers[producerIn{w.Log, x.ProducerID}]
+			return (w.Offset < 0 && !h.hasSuccessor(x)) || w.Offset >= markers[producerIn{w.Log, x.ProducerID}]
 		})
 	})
 	for _, log := range data {
@@ -117,7 +117,7 @@ func (h *History) overlaps(x *Txn, losses checker.Losses) bool {
 func (h *History) reusesEpoch(x *Txn, loss checker.Loss) bool {
 	return x.began > loss.Last && slices.ContainsFunc(h.txns, func(o *Txn) bool {
 		return o.ID == x.ID && o.ProducerID == x.ProducerID &&
-			(o.began <= loss.Last && int(x.Epoch) <= int(o.Epoch)+1 || o.Epoch == x.Epoch && o.Producer != x.Producer)
+			((o.began <= loss.Last && int(x.Epoch) <= int(o.Epoch)+1) || (o.Epoch == x.Epoch && o.Producer != x.Producer))
 	})
 }
 
@@ -143,7 +143,8 @@ func (h *History) keptEnd(p Poll) (end int64, ok bool) {
 		// Even a poll that began after the loss may have read lost records, because a follower serves its old log
 		// until it learns of the new leader.
 		if p.Invoke <= l.Last || p.LeaderEpoch < l.Epoch {
-			end, ok = min(end, max(p.From, l.Offset)), true
+			end = min(end, max(p.From, l.Offset))
+			ok = true
 		}
 	}
 	return end, ok

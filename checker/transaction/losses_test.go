@@ -53,7 +53,9 @@ func TestACutCompactedLogExcusesOnlyAMissingOffsetOfItsGroup(t *testing.T) {
 	}{{"a", -1, true}, {"b", -1, false}, {"a", 3, false}, {"b", 5, true}} {
 		r := &run{data: Log{Name: "data"}}
 		x := r.Begin("a")
-		x.Consumes, x.From, x.To = true, -1, 5
+		x.Consumes = true
+		x.From = -1
+		x.To = 5
 		r.write(x)
 		r.end(x, 1, Committed)
 		r.Offsets, r.OffsetsCut = map[string]int64{"a": c.found}, func(group string) bool { return group == c.cut }

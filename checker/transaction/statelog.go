@@ -46,7 +46,8 @@ func (j *judge) checkStateLogs(logs []Log) {
 
 // replayStates checks the transitions that compaction has left visible.
 func (j *judge) replayStates(log Log, final map[string]State) {
-	sinceGap, next := map[string]State{}, int64(0)
+	sinceGap := map[string]State{}
+	next := int64(0)
 	for _, b := range log.Batches {
 		records, err := b.Records()
 		if err != nil {
@@ -69,7 +70,8 @@ func (j *judge) replayStates(log Log, final map[string]State) {
 			case before.Name != "" && now.Name != "" && now.ProducerID == before.ProducerID && step != 0 && step != 1:
 				j.Failf(checker.EpochsMonotonic, log.Name, "offset %d: the producer epoch of %s goes from %d to %d", r.Offset, id, before.Epoch, now.Epoch)
 			}
-			sinceGap[id], final[id] = now, now
+			sinceGap[id] = now
+			final[id] = now
 		}
 	}
 }

@@ -32,7 +32,8 @@ func NewMutex(rt Runtime, class string) *Mutex {
 
 // Init initializes an embedded Mutex.
 func (m *Mutex) Init(rt Runtime, class string) {
-	m.policy, m.class = rt.Policy(), class
+	m.policy = rt.Policy()
+	m.class = class
 	if class == "" {
 		m.class = "unnamed"
 	}

@@ -31,7 +31,9 @@ func OverlapByKey[K comparable](t *T, name string, n int, key func(i int) K, ste
 		k := key(i)
 		lane, known := laneOf[k]
 		if !known {
-			lane, laneOf[k], lanes = len(lanes), len(lanes), append(lanes, nil)
+			lane = len(lanes)
+			laneOf[k] = len(lanes)
+			lanes = append(lanes, nil)
 		}
 		lanes[lane] = append(lanes[lane], i)
 	}
@@ -46,7 +48,8 @@ func OverlapByKey[K comparable](t *T, name string, n int, key func(i int) K, ste
 func Spread(t *T, name string, least, most, n int, step func(t *T, i int)) {
 	done := 0
 	if least <= 1 {
-		done, least = untilSync(t, n, step), most
+		done = untilSync(t, n, step)
+		least = most
 	}
 	if done < n {
 		spread(t, name, least, most, done, n, step)

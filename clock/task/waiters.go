@@ -12,7 +12,9 @@ func (w *waiters) add(t *T) {
 	if t.in != nil {
 		panic("task: " + t.name + " waits in two places: a *T is used by two tasks")
 	}
-	t.in, t.prev, t.next = w, w.tail, nil
+	t.in = w
+	t.prev = w.tail
+	t.next = nil
 	if w.tail == nil {
 		w.head = t
 	} else {
@@ -36,7 +38,9 @@ func (w *waiters) remove(t *T) {
 	} else {
 		t.next.prev = t.prev
 	}
-	t.in, t.prev, t.next = nil, nil, nil
+	t.in = nil
+	t.prev = nil
+	t.next = nil
 }
 
 // wakeOne removes the first waiter and wakes it. The wake-up is not lost if that task is about to time out,

@@ -176,7 +176,7 @@ func treeHash() (string, error) {
 			return err
 		case d.IsDir() && path != "." && (d.Name() == "testdata" || strings.HasPrefix(d.Name(), ".")):
 			return fs.SkipDir
-		case d.IsDir() || path != "go.mod" && !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"):
+		case d.IsDir() || (path != "go.mod" && !strings.HasSuffix(path, ".go")) || strings.HasSuffix(path, "_test.go"):
 			return nil
 		}
 		content, err := os.ReadFile(path)

@@ -62,8 +62,12 @@ func (c *campaign) run(plan results.Plan, workers int) (err error) {
 	if s.Starts > 0 {
 		fmt.Fprintf(os.Stderr, "resuming %s\n", c.status())
 	}
-	s.Starts, s.Finished, s.Revision = s.Starts+1, false, revision()
-	c.origin, c.logged, c.repeat = time.Now().Add(-s.Elapsed), time.Now(), slices.Clone(s.Pending)
+	s.Starts = s.Starts + 1
+	s.Finished = false
+	s.Revision = revision()
+	c.origin = time.Now().Add(-s.Elapsed)
+	c.logged = time.Now()
+	c.repeat = slices.Clone(s.Pending)
 	ctx, stop := interruptible()
 	defer stop()
 	errs := make([]error, workers)
@@ -124,17 +128,20 @@ type job struct {
 func (c *campaign) nextJob() (job, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	plan, n := c.shard.Plan, c.shard.Next
+	plan := c.shard.Plan
+	n := c.shard.Next
 	if len(c.repeat) > 0 {
-		n, c.repeat = c.repeat[0], c.repeat[1:]
+		n = c.repeat[0]
+		c.repeat = c.repeat[1:]
 		run, _ := plan.Run(n)
 		return job{run, n}, true
 	}
 	run, ok := plan.Run(n)
-	if !ok || n > 0 && c.duration > 0 && time.Since(c.origin) >= c.duration {
+	if !ok || (n > 0 && c.duration > 0 && time.Since(c.origin) >= c.duration) {
 		return job{}, false
 	}
-	c.shard.Next, c.shard.Pending = n+1, append(c.shard.Pending, n)
+	c.shard.Next = n + 1
+	c.shard.Pending = append(c.shard.Pending, n)
 	return job{run, n}, true
 }
 
@@ -156,7 +163,7 @@ func (c *campaign) nextGroup() (*results.Group, scenarios.Replay) {
 func (c *campaign) runJob(ctx context.Context, w *worker, j job) error {
 	run := j.run
 	o, err := w.send(request{Run: run, Report: true})
-	if err != nil || o.Kind == "crash" && ctx.Err() != nil {
+	if err != nil || (o.Kind == "crash" && ctx.Err() != nil) {
 		return err // an interrupt may have killed the worker, so leave the run pending; a resumed campaign repeats it
 	}
 	c.mu.Lock()
@@ -206,7 +213,8 @@ func (c *campaign) shrink(ctx context.Context, w *worker, g *results.Group, run 
 // save writes the campaign's progress to c.store, unless that is nil. The caller must hold c.mu unless the
 // workers have ended.
 func (c *campaign) save() error {
-	c.saved, c.shard.Elapsed = time.Now(), time.Since(c.origin)
+	c.saved = time.Now()
+	c.shard.Elapsed = time.Since(c.origin)
 	if c.store == nil {
 		return nil
 	}

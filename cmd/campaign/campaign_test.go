@@ -71,7 +71,9 @@ func TestKilledShardResumesAndMerges(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	shard.Next, shard.Pending, shard.Totals = 2, []uint64{0}, results.Totals{Runs: 1, Failures: 1}
+	shard.Next = 2
+	shard.Pending = []uint64{0}
+	shard.Totals = results.Totals{Runs: 1, Failures: 1}
 	shard.AddGroup(results.Group{Signature: "<b>lost</b>", Count: 1, Examples: []scenarios.Replay{{Scenario: "swarm", Seed: 4, Ops: 20}}})
 	if err := store.Save(shard); err != nil {
 		t.Fatal(err)

@@ -83,7 +83,8 @@ func (g *hunter) hunt(h *hunt) error {
 		return err
 	}
 	unhinted := *g
-	unhinted.randomOnly, unhinted.budget = true, h.Spent+g.budget
+	unhinted.randomOnly = true
+	unhinted.budget = h.Spent + g.budget
 	return unhinted.spendBudget(h)
 }
 
@@ -112,7 +113,8 @@ func (g *hunter) spendBudget(h *hunt) error {
 			return nil
 		}
 		search.add(run, o)
-		h.Runs, h.Spent = h.Runs+1, h.Spent+o.CPU
+		h.Runs = h.Runs + 1
+		h.Spent = h.Spent + o.CPU
 		if o.PatchIdle {
 			h.Idle++
 		}
@@ -223,7 +225,8 @@ func (g *hunter) newSearch(m *mutant.Mutant) *search {
 
 func (s *search) next() (run scenarios.Replay) {
 	if len(s.scripts) > 0 {
-		run, s.scripts = s.scripts[0], s.scripts[1:]
+		run = s.scripts[0]
+		s.scripts = s.scripts[1:]
 		return run
 	}
 	behind := slices.MinFunc(s.shares, func(a, b *scenarioShare) int {

@@ -71,7 +71,9 @@ func mutantsCommand(args []string) error {
 	}
 	ctx, stop := interruptible()
 	defer stop()
-	g.ctx, g.budget, g.mutants = ctx, time.Duration(*budget*float64(time.Second)), mutant.Pick(list, *pick, *salt)
+	g.ctx = ctx
+	g.budget = time.Duration(*budget * float64(time.Second))
+	g.mutants = mutant.Pick(list, *pick, *salt)
 	defer func() {
 		if g.build != nil {
 			g.build.remove()
@@ -139,7 +141,9 @@ func (g *hunter) identify() error {
 // load returns the result that an earlier invocation saved for mutant m in the directory g.state, or an empty
 // result if there is none.
 func (g *hunter) load(m *mutant.Mutant) (*hunt, error) {
-	fresh, kept, path := &hunt{m: m, Code: g.codes[0] + "/" + m.ID}, &hunt{m: m}, g.statePath(m)+".json"
+	fresh := &hunt{m: m, Code: g.codes[0] + "/" + m.ID}
+	kept := &hunt{m: m}
+	path := g.statePath(m) + ".json"
 	content, err := os.ReadFile(path)
 	switch {
 	case g.state == "" || err != nil || json.Unmarshal(content, kept) != nil || kept.Runs == 0:
@@ -156,7 +160,7 @@ func (g *hunter) load(m *mutant.Mutant) (*hunt, error) {
 // already in the state directory. On an error it also returns the partial result.
 func (g *hunter) resume(m *mutant.Mutant) (*hunt, error) {
 	h, err := g.load(m)
-	if err != nil || h.Runs > 0 && !g.needsShrinking(h) {
+	if err != nil || (h.Runs > 0 && !g.needsShrinking(h)) {
 		return h, err
 	}
 	if g.build == nil {
@@ -235,7 +239,8 @@ func printHunts(out io.Writer, hunts []*hunt) (err error) {
 			fmt.Fprintf(out, "DOUBTFUL: %s was caught by a signature that the unmodified code has, too: %s\n", h.m.Name, h.Caught.Signature)
 		}
 	}
-	survived, expected := 0, 0
+	survived := 0
+	expected := 0
 	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
 	fmt.Fprintf(w, "mutant\tcaught by\tscenario\tseed\tseeds run\tcore-seconds\tfaults\n")
 	for _, h := range hunts {

@@ -67,7 +67,8 @@ func (t *tail) String() string {
 func (w *worker) start() error {
 	w.cmd = exec.Command(w.binary, append([]string{"worker"}, w.args...)...)
 	w.cmd.Env = append(os.Environ(), w.env...)
-	w.err, w.used = new(tail), 0
+	w.err = new(tail)
+	w.used = 0
 	w.cmd.Stderr = w.err
 	var err error
 	if w.in, err = w.cmd.StdinPipe(); err != nil {

@@ -26,7 +26,8 @@ func runCommand(args []string) error {
 	ops := f.Int("ops", 0, "client operations per seed")
 	shard := f.String("shard", "0/1", "I/N runs the seeds that equal I modulo N")
 	mutant := f.String("mutant", "", "patch of testdata/mutants to apply")
-	guided, corpus := guidedFlag(f), f.String("corpus", "", noEffect)
+	guided := guidedFlag(f)
+	corpus := f.String("corpus", "", noEffect)
 	f.DurationVar(&c.duration, "duration", 0, "stop after this wall-clock time, including the time before a resume")
 	f.StringVar(&c.dir, "out", "", "directory for results; the same command resumes from it")
 	f.DurationVar(&c.shrinkBudget, "shrink", time.Minute, "CPU time for shrinking each kind of failure; needs -out")
@@ -39,13 +40,15 @@ func runCommand(args []string) error {
 	case c.duration < 0 || c.shrinkBudget < 0 || *ops < 0:
 		return errors.New("-duration, -shrink and -ops must not be negative")
 	case c.duration > 0:
-		*seeds, *scenario = cmp.Or(*seeds, "1-"), cmp.Or(*scenario, mix.Name)
+		*seeds = cmp.Or(*seeds, "1-")
+		*scenario = cmp.Or(*scenario, mix.Name)
 	}
 	plan, err := parsePlan(cmp.Or(*seeds, "1-100"), *shard, *scenario)
 	if err != nil {
 		return err
 	}
-	plan.Ops, plan.Mutant = *ops, *mutant
+	plan.Ops = *ops
+	plan.Mutant = *mutant
 	noteGuided(*guided || *corpus != "")
 	if c.build, _, err = buildWith(plan.Mutant); err != nil {
 		return err

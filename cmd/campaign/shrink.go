@@ -96,20 +96,26 @@ func (b *build) shrinkRun(ctx context.Context, w *worker, run scenarios.Replay, 
 	}
 	whole := first.shrinkable()
 	whole.Replay = run
-	spent, runs, shown := first.CPU, 1, time.Now()
+	spent := first.CPU
+	runs := 1
+	shown := time.Now()
 	var others []scenarios.Replay
 	try := func(candidate scenarios.Replay) (shrink.Run, bool) {
 		var o *outcome
 		if o, err = w.send(request{Run: candidate}); err != nil {
 			return shrink.Run{}, false
 		}
-		spent, runs = spent+o.CPU, runs+1
-		result, fails := o.shrinkable(), first.sameFailure(o)
+		spent = spent + o.CPU
+		runs = runs + 1
+		result := o.shrinkable()
+		fails := first.sameFailure(o)
 		// Keep a candidate that fails differently from the original run, because it may show a second bug. With an
 		// injected bug (a mutant), that bug is the likely cause, so the candidate is not kept.
 		if !o.OK && !fails && run.Mutant == "" && !slices.ContainsFunc(others, func(old scenarios.Replay) bool { return old.Verdict == o.Found }) {
 			reduction := *candidate.Reduction
-			candidate.Reduction, candidate.Verdict, candidate.Trace = &reduction, o.Found, o.Trace
+			candidate.Reduction = &reduction
+			candidate.Verdict = o.Found
+			candidate.Trace = o.Trace
 			others = append(others, candidate)
 		}
 		if fails && time.Since(shown) > 5*time.Second {
@@ -131,7 +137,8 @@ func (b *build) shrinkRun(ctx context.Context, w *worker, run scenarios.Replay, 
 	if !first.sameFailure(last) {
 		return nil, fmt.Errorf("seed %d of %s is not deterministic; run campaign verify", run.Seed, run.Scenario)
 	}
-	run.Verdict, run.Trace = last.Found, last.Trace
+	run.Verdict = last.Found
+	run.Trace = last.Trace
 	shrunk := &results.Shrunk{Before: whole.Size(), After: last.shrinkable().Size(), Replay: run, Report: last.Report, Others: others}
 	if last.Signature != first.Signature {
 		shrunk.Notes = append(shrunk.Notes, "the shrunk run has another signature: "+last.Signature)

@@ -46,7 +46,8 @@ func verifyCommand(args []string) error {
 	}
 	defer sides[0].worker.close()
 	defer sides[1].worker.close()
-	bad, done := 0, 0
+	bad := 0
+	done := 0
 	for block := range blocks(seedRange(lo, hi)) {
 		if err := compare(&sides, block); err != nil {
 			return err

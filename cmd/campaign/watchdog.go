@@ -18,11 +18,13 @@ const watchdog = 120 * time.Second
 // watch monitors a worker process, and makes it dump its stacks and exit if it hangs. The returned function
 // ends the monitoring, and reports whether the process hung.
 func watch(p *os.Process) (stop func() (hung bool)) {
-	done, hung := make(chan struct{}), make(chan bool, 1)
+	done := make(chan struct{})
+	hung := make(chan bool, 1)
 	go func() {
 		defer close(hung)
 		start := processCPU(p.Pid)
-		last, progressed := start, time.Now()
+		last := start
+		progressed := time.Now()
 		for last-start < watchdog && time.Since(progressed) < watchdog {
 			select {
 			case <-done:
@@ -30,7 +32,8 @@ func watch(p *os.Process) (stop func() (hung bool)) {
 			case <-time.After(time.Second):
 			}
 			if now := processCPU(p.Pid); now > last {
-				last, progressed = now, time.Now()
+				last = now
+				progressed = time.Now()
 			}
 		}
 		hung <- p.Signal(syscall.SIGQUIT) == nil

@@ -147,7 +147,11 @@ func (req request) execute() (_ *outcome, err error) {
 		w.All = append(w.All, v.Invariant)
 	}
 	if !w.OK {
-		w.Signature, w.Parts, w.Activity, w.Length, w.Aborted = r.Signature(), r.Parts, r.Activity, r.SafetyLength, r.SafetyAborted
+		w.Signature = r.Signature()
+		w.Parts = r.Parts
+		w.Activity = r.Activity
+		w.Length = r.SafetyLength
+		w.Aborted = r.SafetyAborted
 	}
 	if req.Report {
 		w.Report = strings.Replace(r.Report(), r.Replay(), replayCommandLine(req.Run), 1)

@@ -60,7 +60,7 @@ func TestProcessesDoNotGetEachOthersPorts(t *testing.T) {
 		t.Fatal(err)
 	}
 	other := &finder{next: p}
-	if got, err := other.free(1); err != nil || got >= p && got < p+3 {
+	if got, err := other.free(1); err != nil || (got >= p && got < p+3) {
 		t.Errorf("ports %d to %d belong to another process, and the search returns %d (%v)", p, p+2, got, err)
 	}
 }

@@ -180,7 +180,7 @@ func TestAFileWithUnformattedDirectoriesReportsOneError(t *testing.T) {
 	expectError(t, 1, []string{"start", "--config", file}, data, "meta.properties")
 	left, err := os.ReadDir(data)
 	for _, e := range left {
-		if name := e.Name(); err != nil || name != ".lock" && name != ".ballast" {
+		if name := e.Name(); err != nil || (name != ".lock" && name != ".ballast") {
 			t.Errorf("it left %v (%v)", left, err)
 		}
 	}

@@ -86,7 +86,9 @@ func TestCopyAccessAddsNoAllowAfterARefusedDeny(t *testing.T) {
 func TestCopyAccessNeverTakesARefusalForNone(t *testing.T) {
 	t.Parallel()
 	n := startSecured(t, "authorizer.class.name="+config.StandardAuthorizer, "super.users=User:admin")
-	admin, to, open := n.login("admin", "s3cret,1"), startAuthorizing(t), shell{t, seedlogtest.Start(t).Brokers()[0]}
+	admin := n.login("admin", "s3cret,1")
+	to := startAuthorizing(t)
+	open := shell{t, seedlogtest.Start(t).Brokers()[0]}
 	n.expect(admin, "user set operator", "s3cret", 0, "Set")
 	n.expect(admin, "acl add --allow-principal User:a --operation read -t a", "", 0, "READ")
 	command := "mirror copy-access --from-config " + n.login("operator", "s3cret")

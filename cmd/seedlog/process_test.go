@@ -44,7 +44,9 @@ func runSeedlog(t *testing.T, stdin string, args ...string) (out, errs string, c
 	defer cancel()
 	var o, e strings.Builder
 	cmd := seedlogCommand(ctx, t, args...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &o, &e
+	cmd.Stdin = strings.NewReader(stdin)
+	cmd.Stdout = &o
+	cmd.Stderr = &e
 	// Most commands then end before their first garbage collection. A GOGC in the environment comes later, and wins.
 	cmd.Env = append([]string{"GOGC=400"}, os.Environ()...)
 	var exit *exec.ExitError

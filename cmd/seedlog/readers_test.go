@@ -274,7 +274,9 @@ func TestOutputThatIsClosedOrFull(t *testing.T) {
 	for _, command := range []string{"consume t -o start", "produce t", "topic list", "bench consume t -n 1", "export"} {
 		var errs strings.Builder
 		cmd := seedlogCommand(t.Context(), t, s.args(command)...)
-		cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader("2\n"), full, &errs
+		cmd.Stdin = strings.NewReader("2\n")
+		cmd.Stdout = full
+		cmd.Stderr = &errs
 		if err := cmd.Run(); cmd.ProcessState.ExitCode() != 1 || !strings.Contains(errs.String(), "no space left") {
 			t.Errorf("%s onto a full disk: %v: %s", command, err, &errs)
 		}

@@ -145,7 +145,7 @@ func (d *devCluster) leftovers() (left []string) {
 			if err != nil || !strings.HasPrefix(to, d.dir) {
 				continue
 			}
-			if strings.Contains(to, "again-") || strings.HasSuffix(to, " (deleted)") || slices.Contains(open, to) && !strings.HasSuffix(to, "/log") {
+			if strings.Contains(to, "again-") || strings.HasSuffix(to, " (deleted)") || (slices.Contains(open, to) && !strings.HasSuffix(to, "/log")) {
 				left = append(left, "open: "+to)
 			}
 			open = append(open, to)

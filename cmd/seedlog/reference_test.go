@@ -84,7 +84,9 @@ func (r *reference) write() {
 	now := time.Now().UnixMilli()
 	for seq := int32(0); seq < refRecords; seq += refPerBatch {
 		o := record.NewOptions(0)
-		o.ProducerID, o.ProducerEpoch, o.BaseSequence = id.ProducerID, id.ProducerEpoch, seq
+		o.ProducerID = id.ProducerID
+		o.ProducerEpoch = id.ProducerEpoch
+		o.BaseSequence = seq
 		b := record.NewBuilder(o, nil)
 		for range refPerBatch {
 			b.Append(record.Record{Timestamp: now, Value: bytes.Repeat([]byte{byte(seq)}, 200)})
@@ -111,7 +113,11 @@ func (r *reference) write() {
 func (r *reference) fetch(offset int64, maxBytes int32) []byte {
 	r.t.Helper()
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = rig.FetchVersion, 500, 1, maxBytes, -1
+	req.Version = rig.FetchVersion
+	req.MaxWaitMillis = 500
+	req.MinBytes = 1
+	req.MaxBytes = maxBytes
+	req.SessionEpoch = -1
 	topic := kmsg.NewFetchRequestTopic()
 	topic.Topic = refTopic
 	p := kmsg.NewFetchRequestTopicPartition()
@@ -150,7 +156,9 @@ func (r *reference) readAll() int64 {
 			if err != nil || h.BaseOffset != next {
 				r.t.Fatalf("batch at %d, wanted %d: %v", h.BaseOffset, next, err)
 			}
-			next, total, b = h.NextOffset(), total+int64(h.Size()), b[h.Size():]
+			next = h.NextOffset()
+			total = total + int64(h.Size())
+			b = b[h.Size():]
 		}
 	}
 	return total

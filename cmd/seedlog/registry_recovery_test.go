@@ -142,7 +142,9 @@ func TestARunningRegistryRecordsThatTheDisksAreOlder(t *testing.T) {
 
 func TestARegistryMayStartEarlyOnAStandby(t *testing.T) {
 	_, _, from, to := startMirroring(t, 1)
-	primary, standby, used := from.startRegistry(), to.startRegistry(), schemaIDs{}
+	primary := from.startRegistry()
+	standby := to.startRegistry()
+	used := schemaIDs{}
 	from.expect(0, "", "topic describe _schemas", "")
 	to.expect(1, "", "topic describe _schemas", "_schemas")
 	used.add(primary, "order")

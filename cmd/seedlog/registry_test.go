@@ -17,7 +17,9 @@ import (
 // startServing runs a command until the end of the test, and returns the values of the lines that match the patterns.
 func startServing(t *testing.T, args []string, patterns ...string) (values []string) {
 	cmd, output := seedlogCommand(t.Context(), t, args...), new(syncedText)
-	cmd.Stdout, cmd.Stderr, cmd.Cancel = output, output, func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	cmd.Stdout = output
+	cmd.Stderr = output
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	p := launch(t, cmd)
 	t.Cleanup(func() {
 		if p.WaitOrKill(waitTimeout) || p.ExitCode() != 0 || strings.Contains(output.String(), "s3cret") {

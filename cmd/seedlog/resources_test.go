@@ -59,7 +59,9 @@ func TestFiveThousandIdleConnectionsAreCheap(t *testing.T) {
 	b, _ := runningBroker(t)
 	before, descriptors := resources(t, b)
 	hello := kmsg.NewPtrApiVersionsRequest()
-	hello.Version, hello.ClientSoftwareName, hello.ClientSoftwareVersion = 3, "idle", "1"
+	hello.Version = 3
+	hello.ClientSoftwareName = "idle"
+	hello.ClientSoftwareVersion = "1"
 	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID("idle")).AppendRequest(nil, hello, 1)
 	open := make([]net.Conn, 0, conns)
 	closeAll := func() {
@@ -117,7 +119,9 @@ func TestDeletedPartitionsLeaveNothing(t *testing.T) {
 		create := kmsg.NewPtrCreateTopicsRequest()
 		create.Version, create.TimeoutMillis = 6, 120_000
 		topic := kmsg.NewCreateTopicsRequestTopic()
-		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, partitions-1, 1
+		topic.Topic = name
+		topic.NumPartitions = partitions - 1
+		topic.ReplicationFactor = 1
 		create.Topics = append(create.Topics, topic)
 		resp := mustRequest(t, c, create).(*kmsg.CreateTopicsResponse)
 		if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil {
@@ -128,7 +132,9 @@ func TestDeletedPartitionsLeaveNothing(t *testing.T) {
 		full, open := resources(t, b)
 		began = time.Now()
 		del := kmsg.NewPtrDeleteTopicsRequest()
-		del.Version, del.TimeoutMillis, del.TopicNames = 5, 120_000, []string{name}
+		del.Version = 5
+		del.TimeoutMillis = 120_000
+		del.TopicNames = []string{name}
 		if resp := mustRequest(t, c, del).(*kmsg.DeleteTopicsResponse); resp.Topics[0].ErrorCode != 0 {
 			t.Fatal(kerr.ErrorForCode(resp.Topics[0].ErrorCode))
 		}

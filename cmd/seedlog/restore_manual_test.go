@@ -163,7 +163,7 @@ func TestABackupThatIsTurnedOffStaysAndAges(t *testing.T) {
 		n.must(numbered(10, 20), "produce", "orders")
 		for limit, want := range map[string]int{"1h": 0, "1ms": 1, "0s": 2} {
 			out, errs, code := runSeedlog(t, "", "storage", "restore", "--verify", "--source-dir", n.store, "--max-age", limit)
-			if code != want || code < 2 && !strings.Contains(out, "Backup age: ") {
+			if code != want || (code < 2 && !strings.Contains(out, "Backup age: ")) {
 				t.Errorf("--max-age %s: exit code %d: %s%s", limit, code, out, errs)
 			}
 		}

@@ -46,8 +46,13 @@ func TestStreamsGroupCommands(t *testing.T) {
 	expect("topic create t -p 2", 0, "Created")
 	expect("group seek other --to start --topic t", 0, "t 0 - 0") // this also waits until the group coordinator is ready
 	beat := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-	beat.Group, beat.MemberID, beat.ProcessID, beat.RebalanceTimeoutMillis = "app", "m", new("p"), 60_000
-	beat.ActiveTasks, beat.StandbyTasks, beat.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+	beat.Group = "app"
+	beat.MemberID = "m"
+	beat.ProcessID = new("p")
+	beat.RebalanceTimeoutMillis = 60_000
+	beat.ActiveTasks = []kmsg.TaskIDs{}
+	beat.StandbyTasks = []kmsg.TaskIDs{}
+	beat.WarmupTasks = []kmsg.TaskIDs{}
 	beat.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
 		Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{"t"}}},
 	}

@@ -37,7 +37,10 @@ func TestTxnCommandsFreeTheLastStableOffset(t *testing.T) {
 	// its transaction hangs. Offset 2 comes from a live producer.
 	for seq := range int32(2) {
 		o := record.NewOptions(0)
-		o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional = 777, 3, seq, true
+		o.ProducerID = 777
+		o.ProducerEpoch = 3
+		o.BaseSequence = seq
+		o.Transactional = true
 		batch, err := record.AppendBatch(nil, o, nil, record.Record{Timestamp: 1_700_000_000_000 + 60_000*int64(seq)})
 		must(err)
 		mustRequest(t, conn, &kmsg.ProduceRequest{Version: 9, TransactionID: kmsg.StringPtr("lost"), Acks: -1,

@@ -35,7 +35,8 @@ func TestASeedFixesTheFaults(t *testing.T) {
 		output := chaosOutput(t, idle, three, seedlogtest.Chaos(seed, seedlogtest.Kills, seedlogtest.Throttling))
 		return regexp.MustCompile(`(isolate|throttle) .*`).FindAllString(output, -1)[:6]
 	}
-	if first, again, other := faults(1), faults(1), faults(2); !slices.Equal(first, again) || slices.Equal(first, other) {
+	first, again := faults(1), faults(1)
+	if other := faults(2); !slices.Equal(first, again) || slices.Equal(first, other) {
 		t.Errorf("seed 1 gives %q and %q, and seed 2 %q", first, again, other)
 	}
 }

@@ -23,7 +23,9 @@ func (c client) firstSequence() record.Options {
 	resp, err := send[*kmsg.InitProducerIDResponse](c, 1, 5, kmsg.NewPtrInitProducerIDRequest())
 	c.must(err)
 	opts := record.NewOptions(0)
-	opts.ProducerID, opts.ProducerEpoch, opts.BaseSequence = resp.ProducerID, resp.ProducerEpoch, 0
+	opts.ProducerID = resp.ProducerID
+	opts.ProducerEpoch = resp.ProducerEpoch
+	opts.BaseSequence = 0
 	return opts
 }
 

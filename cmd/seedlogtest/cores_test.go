@@ -131,9 +131,15 @@ func runStreams(tb testing.TB, streams []*stream, batch []byte, times int) {
 // pass sends a Fetch that waits at the log end, and then produces the batch, which completes the Fetch.
 func (s *stream) pass(batch []byte) error {
 	wanted := kmsg.NewFetchRequestTopicPartition()
-	wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = s.partition, s.offset, 1<<20
+	wanted.Partition = s.partition
+	wanted.FetchOffset = s.offset
+	wanted.PartitionMaxBytes = 1 << 20
 	fetch := kmsg.NewPtrFetchRequest()
-	fetch.Version, fetch.MinBytes, fetch.MaxWaitMillis, fetch.SessionID, fetch.SessionEpoch = 12, 1, 60_000, s.session, s.epoch
+	fetch.Version = 12
+	fetch.MinBytes = 1
+	fetch.MaxWaitMillis = 60_000
+	fetch.SessionID = s.session
+	fetch.SessionEpoch = s.epoch
 	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: streamTopic, Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
 	produce := &kmsg.ProduceRequest{Version: 12, Acks: -1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{
 		{Topic: streamTopic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: s.partition, Records: batch}}},
@@ -151,7 +157,9 @@ func (s *stream) pass(batch []byte) error {
 	if len(fetched.Topics) != 1 || fetched.SessionID == 0 || len(fetched.Topics[0].Partitions[0].RecordBatches) != len(batch) {
 		return fmt.Errorf("partition %d: the response at offset %d lacks the batch or a session", s.partition, s.offset)
 	}
-	s.offset, s.session, s.epoch = fetched.Topics[0].Partitions[0].HighWatermark, fetched.SessionID, s.epoch+1
+	s.offset = fetched.Topics[0].Partitions[0].HighWatermark
+	s.session = fetched.SessionID
+	s.epoch = s.epoch + 1
 	return nil
 }
 

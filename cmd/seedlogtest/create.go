@@ -55,7 +55,8 @@ func (c *Cluster) bedConfig(o options) testbed.Config {
 	if c.virtual {
 		latency = virtualLatency
 	}
-	cfg.Spec.Network, cfg.Check = inmemory.NewNetwork(latency), checkInMemory
+	cfg.Spec.Network = inmemory.NewNetwork(latency)
+	cfg.Check = checkInMemory
 	return cfg
 }
 

@@ -49,7 +49,10 @@ func (c client) invoiceInTransaction(pair string, offset int64) (end func(commit
 	c.eventually(func() error {
 		resp, err := send[*kmsg.InitProducerIDResponse](c, c.TransactionCoordinator("billing"), 5, init)
 		c.must(err)
-		opts.ProducerID, opts.ProducerEpoch, opts.BaseSequence, opts.Transactional = resp.ProducerID, resp.ProducerEpoch, 0, true
+		opts.ProducerID = resp.ProducerID
+		opts.ProducerEpoch = resp.ProducerEpoch
+		opts.BaseSequence = 0
+		opts.Transactional = true
 		return kerr.ErrorForCode(resp.ErrorCode)
 	})
 	request := func(version int16, req kmsg.Request) {
@@ -216,7 +219,9 @@ func TestADeadLetterReplacesAFailedOutput(t *testing.T) {
 func (c client) expectProgress(missing, uncommitted int64, want audit.Progress) {
 	c.t.Helper()
 	got := c.audit().Progress()
-	want.MissingKeys, want.Uncommitted, want.Idle = missing, uncommitted, got.Idle
+	want.MissingKeys = missing
+	want.Uncommitted = uncommitted
+	want.Idle = got.Idle
 	if got != want {
 		c.t.Errorf("the progress is %#v, want %#v", got, want)
 	}

@@ -102,7 +102,9 @@ func (s *fakeS3) readBody(r *http.Request) ([]byte, error) {
 }
 
 func (s *fakeS3) get(w http.ResponseWriter, r *http.Request, o fakeObject) {
-	delay, first, last := time.Duration(s.latency.Load()), 0, len(o.data)
+	delay := time.Duration(s.latency.Load())
+	first := 0
+	last := len(o.data)
 	// The error is ignored: without a Range header, first and last already cover the whole object.
 	_, _ = fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-%d", &first, &last)
 	if rate := s.bytesPerSecond.Load(); rate > 0 {

@@ -15,7 +15,9 @@ func TestARefusedSendIsNotStoredAndUsesNoSequenceNumber(t *testing.T) {
 	virtual(t, func(t *testing.T, c client) {
 		produce := func(sequence int32, value string, want error) {
 			opts := record.NewOptions(0)
-			opts.ProducerID, opts.ProducerEpoch, opts.BaseSequence = 7, 0, sequence
+			opts.ProducerID = 7
+			opts.ProducerEpoch = 0
+			opts.BaseSequence = sequence
 			if err := c.produceBatch(1, -1, nil, c.batch(opts, value)); !errors.Is(err, want) {
 				t.Errorf("%s: %v, want %v", value, err, want)
 			}

@@ -233,7 +233,10 @@ func (c client) transact() *kmsg.EndTxnRequest {
 	c.eventually(func() error {
 		resp, err := send[*kmsg.InitProducerIDResponse](c, c.TransactionCoordinator("billing"), 5, init)
 		c.must(err)
-		opts.ProducerID, opts.ProducerEpoch, opts.BaseSequence, opts.Transactional = resp.ProducerID, resp.ProducerEpoch, 0, true
+		opts.ProducerID = resp.ProducerID
+		opts.ProducerEpoch = resp.ProducerEpoch
+		opts.BaseSequence = 0
+		opts.Transactional = true
 		return kerr.ErrorForCode(resp.ErrorCode)
 	})
 	c.must(c.produceBatch(c.leader(), -1, init.TransactionalID, c.batch(opts, "invoice")))

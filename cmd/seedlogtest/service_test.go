@@ -203,7 +203,7 @@ func TestRunServiceFailsIfASlowStartMakesItSkipFaults(t *testing.T) {
 				}
 				return run(ctx, in)
 			}
-			if err := c.RunService(service); (err != nil) != skips || skips && !strings.Contains(err.Error(), "faults were skipped") {
+			if err := c.RunService(service); (err != nil) != skips || (skips && !strings.Contains(err.Error(), "faults were skipped")) {
 				t.Errorf("with a wait of %v, the result is %v", wait, err)
 			}
 		})

@@ -78,13 +78,16 @@ var (
 // findStall returns a stall in a dump of all stacks, or the zero value. Its choice among several is
 // deterministic.
 func findStall(dump string) (first stall) {
-	busy, stalls := map[string]bool{}, map[stall]string{}
+	busy := map[string]bool{}
+	stalls := map[stall]string{}
 	for stack := range strings.SplitSeq(dump, "\n\n") {
 		header := goroutineHeader.FindStringSubmatch(stack)
 		if header == nil {
 			continue
 		}
-		id, state, bubble := header[1], header[2], header[3]
+		id := header[1]
+		state := header[2]
+		bubble := header[3]
 		if frame := libraryFrame.FindStringSubmatch(stack); strings.Contains(state, "Mutex.") && frame != nil {
 			stalls[stall{id, frame[1]}] = bubble
 		} else if !strings.Contains(state, "(durable)") {

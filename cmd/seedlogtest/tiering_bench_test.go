@@ -190,7 +190,10 @@ func (x *tieredBench) fetch(b *testing.B) time.Duration {
 	}
 	defer conn.Close()
 	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	req.Version, req.MinBytes, req.MaxWaitMillis, p.PartitionMaxBytes = 11, 1, 500, 1<<20
+	req.Version = 11
+	req.MinBytes = 1
+	req.MaxWaitMillis = 500
+	p.PartitionMaxBytes = 1 << 20
 	began, client := time.Now(), rawclient.New(conn, "bench")
 	for p.FetchOffset < int64(*tieredMiB<<20/tieredRecordBytes) {
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: "cold", Partitions: []kmsg.FetchRequestTopicPartition{p}}}

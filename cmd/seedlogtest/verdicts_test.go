@@ -356,7 +356,9 @@ func TestASeedFixesPlacementInAnyOrderOfCreation(t *testing.T) {
 		slices.Sort(leaders)
 		return leaders
 	}
-	first, again, other := placement(1, "abcdefgh"), placement(1, "hgfedcba"), placement(2, "abcdefgh")
+	first := placement(1, "abcdefgh")
+	again := placement(1, "hgfedcba")
+	other := placement(2, "abcdefgh")
 	if !slices.Equal(first, again) || slices.Equal(first, other) {
 		t.Errorf("seed 1 gives the leaders %v and %v, and seed 2 %v", first, again, other)
 	}

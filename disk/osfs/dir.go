@@ -49,7 +49,8 @@ func (d *Disk) ReadDir(t *task.T, name string) ([]disk.Info, error) {
 
 // IgnoresCase implements disk.CaseProber. It does not compare inode numbers, because FUSE gives each spelling its own.
 func (d *Disk) IgnoresCase(t *task.T, name string) bool {
-	dir, upper := path.Dir(name), strings.ToUpper(path.Base(name))
+	dir := path.Dir(name)
+	upper := strings.ToUpper(path.Base(name))
 	if _, err := d.Stat(t, path.Join(dir, upper)); err != nil {
 		return false
 	}

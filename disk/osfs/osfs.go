@@ -50,10 +50,12 @@ func (d *Disk) admission(name string) *admission {
 		return d.other
 	}
 	clean := path.Clean(name) + "/"
-	best, found := 0, d.other
+	best := 0
+	found := d.other
 	for i := range trees {
 		if p := trees[i].prefix; len(p) > best && strings.HasPrefix(clean, p) {
-			best, found = len(p), trees[i].adm
+			best = len(p)
+			found = trees[i].adm
 		}
 	}
 	return found

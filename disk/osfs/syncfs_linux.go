@@ -22,5 +22,5 @@ func canSyncFileSystem(fd int) bool {
 func reportsSyncErrors(release string) bool {
 	var major, minor int
 	_, err := fmt.Sscanf(release, "%d.%d", &major, &minor)
-	return err == nil && (major > 5 || major == 5 && minor >= 17)
+	return err == nil && (major > 5 || (major == 5 && minor >= 17))
 }

@@ -45,7 +45,8 @@ func (f *file) punchHole(off, n int64) error {
 	if err := unix.Fstat(f.fd, &st); err != nil || off >= st.Size {
 		return err
 	}
-	block, end := int64(st.Blksize), off+min(n, st.Size-off)
+	block := int64(st.Blksize)
+	end := off + min(n, st.Size-off)
 	from := min((off+block-1)/block*block, end)
 	to := max(end/block*block, from)
 	if _, err := f.pwrite(make([]byte, from-off), off); err != nil {

@@ -42,7 +42,8 @@ func (f *file) pwritev(bufs [][]byte, off int64) (int64, error) {
 	skip := 0 // bytes of bufs[0] that are written
 	for {
 		for len(bufs) > 0 && skip == len(bufs[0]) {
-			bufs, skip = bufs[1:], 0
+			bufs = bufs[1:]
+			skip = 0
 		}
 		if len(bufs) == 0 {
 			return total, nil
@@ -65,9 +66,11 @@ func (f *file) pwritev(bufs [][]byte, off int64) (int64, error) {
 		for m := int(r); m > 0; {
 			if left := len(bufs[0]) - skip; m >= left {
 				m -= left
-				bufs, skip = bufs[1:], 0
+				bufs = bufs[1:]
+				skip = 0
 			} else {
-				skip, m = skip+m, 0
+				skip = skip + m
+				m = 0
 			}
 		}
 	}

@@ -341,7 +341,8 @@ func partsOrder(e *env, t *task.T) error {
 	var want []byte
 	for i := range 200 {
 		if i%9 == 4 {
-			off, n := int64(i)*1000, int64(i)*37
+			off := int64(i) * 1000
+			n := int64(i) * 37
 			parts = append(parts, net.Part{File: f.Range(off, n)})
 			want = append(want, content[off:off+n]...)
 			continue

@@ -37,7 +37,7 @@ func TestBuffersReachTheSocket(t *testing.T) {
 		step.set.Apply(c)
 		var got int
 		_ = c.raw.Control(func(fd uintptr) { got, err = unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, step.option) })
-		if err != nil || got != step.want && got != 2*step.want { // Linux doubles the size for its bookkeeping
+		if err != nil || (got != step.want && got != 2*step.want) { // Linux doubles the size for its bookkeeping
 			t.Errorf("%+v gives %d (%v), want %d", step.set, got, err, step.want)
 		}
 	}

@@ -156,7 +156,7 @@ func onlySmallRanges(parts []net.Part) (ranges bool) {
 // makes the kernel wait for more data.
 func anyBytes(parts []net.Part) bool {
 	for i := range parts {
-		if len(parts[i].Bytes) > 0 || parts[i].File != nil && parts[i].File.Len > 0 {
+		if len(parts[i].Bytes) > 0 || (parts[i].File != nil && parts[i].File.Len > 0) {
 			return true
 		}
 	}

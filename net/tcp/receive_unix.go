@@ -26,7 +26,8 @@ func (r *receiver) init() {
 // arrived reads into p the bytes that have already arrived, and returns their number. It returns 0 if there
 // are none or the read fails.
 func (r *receiver) arrived(raw syscall.RawConn, p []byte) int {
-	r.p, r.n = p, 0
+	r.p = p
+	r.n = 0
 	_ = raw.Read(r.poll)
 	r.p = nil
 	return max(r.n, 0)

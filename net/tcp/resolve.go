@@ -91,7 +91,8 @@ func (r *resolver) begin(host string) (h *hostState, done chan struct{}, wait ti
 		r.hosts[host] = h
 	}
 	if h.done == nil {
-		h.began, h.done = time.Now(), make(chan struct{})
+		h.began = time.Now()
+		h.done = make(chan struct{})
 		go r.run(host, h)
 	}
 	if h.addrs != nil {
@@ -110,11 +111,12 @@ func (r *resolver) run(host string, h *hostState) {
 	addrs, err := lookup(ctx, host)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if failure, ok := errors.AsType[*stdnet.DNSError](err); err == nil || ok && failure.IsNotFound {
+	if failure, ok := errors.AsType[*stdnet.DNSError](err); err == nil || (ok && failure.IsNotFound) {
 		h.addrs = addrs
 	}
 	close(h.done)
-	h.err, h.done = err, nil
+	h.err = err
+	h.done = nil
 }
 
 // dial connects to the first address of addr's host that accepts. A zero deadline means none.
@@ -164,7 +166,8 @@ func alternateFamilies(ips []string) (ordered []string) {
 func connectFirst(ips []string, delay time.Duration, connect func(ctx context.Context, ip string) (stdnet.Conn, error)) (stdnet.Conn, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	results, errs := make(chan stdnet.Conn), make([]error, len(ips))
+	results := make(chan stdnet.Conn)
+	errs := make([]error, len(ips))
 	attempt := func(i int) {
 		var c stdnet.Conn
 		c, errs[i] = connect(ctx, ips[i])

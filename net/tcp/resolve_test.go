@@ -15,7 +15,10 @@ import (
 
 func TestDialsShareASlowLookUpAndUseThePreviousAddress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		delay, answer, failure, lookups := 5*time.Second, []string{"192.0.2.1"}, error(nil), 0
+		delay := 5 * time.Second
+		answer := []string{"192.0.2.1"}
+		failure := error(nil)
+		lookups := 0
 		r := resolver{lookup: func(context.Context, string) ([]string, error) {
 			lookups++
 			answer, failure := answer, failure
@@ -97,7 +100,7 @@ func TestADialFallsBackQuickly(t *testing.T) {
 				return nil, net.ErrTimeout
 			})
 			got, _ := conn.(attemptConn)
-			if took := time.Since(began); got.ip != c.want || took != c.took || c.want == "" && !errors.Is(err, net.ErrTimeout) {
+			if took := time.Since(began); got.ip != c.want || took != c.took || (c.want == "" && !errors.Is(err, net.ErrTimeout)) {
 				t.Errorf("%s: got %q, %v after %v, want %q after %v", c.name, got.ip, err, took, c.want, c.took)
 			}
 			if conn != nil {

@@ -48,7 +48,9 @@ func (s *sender) init(_ *stdnet.TCPConn, t tally) {
 
 // bytes sends parts that are in memory. `more` is true if further data follows in the same write.
 func (s *sender) bytes(raw syscall.RawConn, parts []net.Part, more bool) error {
-	s.first, s.n, s.err = 0, 0, nil
+	s.first = 0
+	s.n = 0
+	s.err = nil
 	s.flags = unix.MSG_NOSIGNAL
 	if more {
 		s.flags |= msgMore
@@ -110,10 +112,16 @@ func (s *sender) advance(n uint64) {
 
 // file sends a range by sendfile.
 func (s *sender) file(t *task.T, raw syscall.RawConn, r *disk.Range, from disk.Descriptor) error {
-	s.t, s.r, s.from, s.err = t, r, from, nil
-	s.off, s.end = r.Off, r.Off+r.Len
+	s.t = t
+	s.r = r
+	s.from = from
+	s.err = nil
+	s.off = r.Off
+	s.end = r.Off + r.Len
 	err := raw.Write(s.sendFile)
-	s.t, s.r, s.from = nil, nil, nil
+	s.t = nil
+	s.r = nil
+	s.from = nil
 	if err == nil {
 		err = s.err
 	}

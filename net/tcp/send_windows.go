@@ -21,7 +21,10 @@ type sender struct {
 	parts [maxVec][]byte
 }
 
-func (s *sender) init(c *stdnet.TCPConn, t tally) { s.c, s.tally = c, t }
+func (s *sender) init(c *stdnet.TCPConn, t tally) {
+	s.c = c
+	s.tally = t
+}
 
 // bytes sends parts that are in memory.
 func (s *sender) bytes(_ syscall.RawConn, parts []net.Part, _ bool) error {

@@ -64,7 +64,7 @@ func (c tlsConn) handshakeError(err error) error {
 	if err == io.EOF {
 		err = io.ErrUnexpectedEOF
 	}
-	if _, network := errors.AsType[*stdnet.OpError](err); network && !isAlert(err) || errors.Is(err, io.ErrUnexpectedEOF) {
+	if _, network := errors.AsType[*stdnet.OpError](err); (network && !isAlert(err)) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return mapErr("handshake", c.remote, err)
 	}
 	return fmt.Errorf("%w: %w", net.ErrHandshake, err)

@@ -113,13 +113,18 @@ func (a *appendState) onlyHeld() bool {
 func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 	pool := s.produces.Of(t.Number())
 	op := pool.get()
-	op.s, op.pool, op.reply, op.owner = s, pool, reply, callerOf(r).owner
+	op.s = s
+	op.pool = pool
+	op.reply = reply
+	op.owner = callerOf(r).owner
 	if err := op.reserveAndDecode(t, r.Body, r.Version); err != nil {
 		op.recycle()
 		s.malformed(r, reply, err)
 		return
 	}
-	op.image, op.listener, op.admin = s.Image(), r.Conn.Listener(), clientID(r) == adminClient
+	op.image = s.Image()
+	op.listener = r.Conn.Listener()
+	op.admin = clientID(r) == adminClient
 	op.client = s.noteUse(r, redirect.Leader)
 	c := callerOf(r)
 	if c.Restricted() {
@@ -212,7 +217,8 @@ func (op *produceOp) appendAll(t *task.T, c *caller) {
 // appendPart appends the batch of op.Parts[i], and notes a refusal.
 func (op *produceOp) appendPart(t *task.T, i int) {
 	p := &op.Parts[i]
-	topic, found := &op.Topics[p.Topic], p.State.topic
+	topic := &op.Topics[p.Topic]
+	found := p.State.topic
 	op.append(t, op.caller, topic, found, p)
 	if p.Code != 0 {
 		op.hideUndeleting(found, p) // first, because only a retriable refusal keeps later batches from overtaking
@@ -269,7 +275,7 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 		defer op.producers.note(p, info.Header.ProducerID)
 	}
 	refusedByCoordinator := p.State.txn != nil && p.State.txn.Code != 0 // as in Kafka, this comes before an error in the records
-	if refusedByCoordinator || err == nil && info.Header.IsTransactional() {
+	if refusedByCoordinator || (err == nil && info.Header.IsTransactional()) {
 		op.appendTxn(t, p, batch)
 		op.hint(found, p)
 		return
@@ -342,8 +348,11 @@ func (op *produceOp) hint(found *meta.Topic, p *producePart) {
 // appended stores the offsets of an appended batch in p, and notes whether the response must wait until the
 // batch is committed or synced.
 func (op *produceOp) appended(t *task.T, p *producePart, part *replica.Partition, done *storage.AppendInfo, epoch int32) {
-	p.BaseOffset, p.AppendTimeMs, p.LogStart = done.BaseOffset, done.LogAppendTimeMs, done.LogStartOffset
-	p.State.required, p.State.epoch = done.LastOffset+1, epoch
+	p.BaseOffset = done.BaseOffset
+	p.AppendTimeMs = done.LogAppendTimeMs
+	p.LogStart = done.LogStartOffset
+	p.State.required = done.LastOffset + 1
+	p.State.epoch = epoch
 	switch {
 	case op.Acks == acksAll:
 		p.State.part = part
@@ -382,7 +391,8 @@ func (op *produceOp) finish(t *task.T) {
 // deadline returns until when the request may wait. The request's timeout does not apply to a hold, because Kafka
 // would not time such a write out.
 func (op *produceOp) deadline(now clock.Instant) clock.Instant {
-	until, timeout := now, now.Add(millis(int64(max(op.TimeoutMs, 0))))
+	until := now
+	timeout := now.Add(millis(int64(max(op.TimeoutMs, 0))))
 	for i := range op.Parts {
 		state := &op.Parts[i].State
 		if op.Acks == acksAll || state.mustSync {
@@ -474,8 +484,11 @@ func (op *produceOp) Complete(expired bool) {
 func (op *produceOp) recycle() {
 	op.Clear()
 	clear(op.watch)
-	op.reply, op.image, op.hints.endpoints = nil, nil, op.hints.endpoints[:0]
-	op.recordErrors, op.client = 0, nil
+	op.reply = nil
+	op.image = nil
+	op.hints.endpoints = op.hints.endpoints[:0]
+	op.recordErrors = 0
+	op.client = nil
 	op.held.release()
 	if max(cap(op.Parts), cap(op.Topics)) <= keepParts {
 		op.pool.put(op)

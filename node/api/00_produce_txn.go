@@ -57,7 +57,8 @@ func (op *produceOp) enlist(t *task.T) {
 			op.refuse(kerr.InvalidProducerIDMapping.Code)
 			return
 		default:
-			tx.Producer, writes = producer, append(writes, p.State.txn)
+			tx.Producer = producer
+			writes = append(writes, p.State.txn)
 		}
 	}
 	op.s.Txns.Enlist(t, tx, writes...)

@@ -72,7 +72,8 @@ type fetchOp struct {
 func (s *Service) fetchPartitions(t *task.T, r *conn.Request, reply *conn.Reply) {
 	pool := s.fetches.Of(t.Number())
 	op := pool.get()
-	op.s, op.pool = s, pool
+	op.s = s
+	op.pool = pool
 	if !op.wokenInitialized {
 		op.woken.Init(s.RT, "api.fetchOp")
 		op.wokenInitialized = true
@@ -83,7 +84,8 @@ func (s *Service) fetchPartitions(t *task.T, r *conn.Request, reply *conn.Reply)
 		return
 	}
 	op.listener = r.Conn.Listener()
-	op.caller, op.client = callerOf(r), s.noteUse(r, redirect.Leader)
+	op.caller = callerOf(r)
+	op.client = s.noteUse(r, redirect.Leader)
 	op.authorizeReplica()
 	op.limitToQuota(t)
 	op.windowFull = false
@@ -160,8 +162,11 @@ func (op *fetchOp) read(t *task.T) bool {
 		op.results = append(op.results, wire.FetchResult{})
 	}
 	left := int64(max(min(op.MaxBytes, op.s.Config().FetchMaxBytes), 0))
-	got, urgent := int64(0), false
-	op.remote, op.loading, op.withheld = false, false, 0
+	got := int64(0)
+	urgent := false
+	op.remote = false
+	op.loading = false
+	op.withheld = 0
 	read := 0
 	for i := range op.targets {
 		// A pipeline reads several times for each response, so it leaves out the partitions that only wait for room.
@@ -171,7 +176,8 @@ func (op *fetchOp) read(t *task.T) bool {
 		if read < i {
 			op.targets[read] = op.targets[i]
 		}
-		target, result := &op.targets[read], &op.results[read]
+		target := &op.targets[read]
+		result := &op.results[read]
 		read++
 
 		result.Reset()
@@ -215,7 +221,8 @@ func (op *fetchOp) urgent(target *fetchsession.Target, result *wire.FetchResult)
 
 // resolve looks up the target's topic and its local replica. It returns the partition's error code, or 0.
 func (op *fetchOp) resolve(target *fetchsession.Target, result *wire.FetchResult) int16 {
-	target.Replica, target.Loading = nil, false
+	target.Replica = nil
+	target.Loading = false
 	result.Index = target.Request.Index
 	target.From = target.Request.Offset
 	if op.Pipelined {
@@ -271,7 +278,9 @@ func (op *fetchOp) resolve(target *fetchsession.Target, result *wire.FetchResult
 	if !leads {
 		op.s.Replicas.ReadAtFollower(part)
 	}
-	target.Replica, target.Epoch, target.Leads = part, epoch, leads
+	target.Replica = part
+	target.Epoch = epoch
+	target.Leads = leads
 	return 0
 }
 
@@ -319,7 +328,8 @@ func (op *fetchOp) readOne(t *task.T, target *fetchsession.Target, result *wire.
 	known := op.diverged(target, result)
 	target.Throttled = op.windowFull || op.throttled(t, target)
 	if target.Throttled {
-		limit, minOne = 0, false
+		limit = 0
+		minOne = false
 	}
 	err := op.compareEpochless(t, target, result)
 	if err != nil {
@@ -351,10 +361,14 @@ func (op *fetchOp) readOne(t *task.T, target *fetchsession.Target, result *wire.
 		// As in Kafka, send nothing instead of a fragment. The Java consumer fails if a partition has bytes but no batch.
 		op.withheld += result.Data.Size
 		result.Data.Release()
-		result.Data.FirstBatchIncomplete, result.Data.Aborted = false, result.Data.Aborted[:0]
+		result.Data.FirstBatchIncomplete = false
+		result.Data.Aborted = result.Data.Aborted[:0]
 	}
-	result.HighWatermark, result.LastStable, result.LogStart = result.Data.HighWatermark, result.Data.LastStableOffset, result.Data.LogStartOffset
-	target.Bound, target.End = bound, boundOffset(bound, &result.Data)
+	result.HighWatermark = result.Data.HighWatermark
+	result.LastStable = result.Data.LastStableOffset
+	result.LogStart = result.Data.LogStartOffset
+	target.Bound = bound
+	target.End = boundOffset(bound, &result.Data)
 	target.HasUnreadable = result.Data.NextOffset > target.End
 	return 0
 }
@@ -404,8 +418,12 @@ func (op *fetchOp) checkOutOfRange(target *fetchsession.Target, result *wire.Fet
 func (op *fetchOp) readOffsets(target *fetchsession.Target, result *wire.FetchResult) error {
 	o := target.Replica.Log().Offsets()
 	result.Data.Release()
-	result.Data.HighWatermark, result.Data.LastStableOffset, result.Data.LogStartOffset = o.HighWatermark, o.LastStable, o.LogStart
-	result.Data.LogEndOffset, result.Data.SyncedEnd, result.Data.NextOffset = o.LogEnd, o.SyncedEnd, o.Next
+	result.Data.HighWatermark = o.HighWatermark
+	result.Data.LastStableOffset = o.LastStable
+	result.Data.LogStartOffset = o.LogStart
+	result.Data.LogEndOffset = o.LogEnd
+	result.Data.SyncedEnd = o.SyncedEnd
+	result.Data.NextOffset = o.Next
 	if target.From < o.LogStart {
 		return storage.ErrOffsetOutOfRange
 	}
@@ -415,7 +433,9 @@ func (op *fetchOp) readOffsets(target *fetchsession.Target, result *wire.FetchRe
 func (op *fetchOp) fail(target *fetchsession.Target, result *wire.FetchResult, code int16) {
 	result.Data.Release()
 	result.Code = code
-	result.HighWatermark, result.LastStable, result.LogStart = -1, -1, -1
+	result.HighWatermark = -1
+	result.LastStable = -1
+	result.LogStart = -1
 	if moved(code) {
 		op.client.Redirected(redirect.Leader)
 	}
@@ -478,12 +498,15 @@ func (op *fetchOp) recycle() {
 	clear(op.Forgotten)
 	clear(op.watch)
 	op.forgetResults()
-	op.Rack, op.unknownTopic = nil, ""
-	op.caller, op.client = nil, nil
+	op.Rack = nil
+	op.unknownTopic = ""
+	op.caller = nil
+	op.client = nil
 	if cap(op.rackCopy) > keepParts {
 		op.rackCopy = nil
 	}
-	op.image, op.out.Endpoints = nil, nil
+	op.image = nil
+	op.out.Endpoints = nil
 	op.held.release()
 	if max(cap(op.Parts), cap(op.Forgotten), cap(op.results)) <= keepParts {
 		op.pool.put(op)

@@ -17,7 +17,8 @@ func (op *fetchOp) diverged(target *fetchsession.Target, result *wire.FetchResul
 	if requested.LastFetchedEpoch < 0 {
 		return true
 	}
-	log, logEnd := target.Replica.Log(), int64(math.MaxInt64)
+	log := target.Replica.Log()
+	logEnd := int64(math.MaxInt64)
 	if !target.Leads {
 		logEnd = log.LogEndOffset()
 	}
@@ -35,7 +36,9 @@ func (op *fetchOp) diverged(target *fetchsession.Target, result *wire.FetchResul
 		return true
 	}
 	if epoch < requested.LastFetchedEpoch || end < requested.Offset {
-		result.Diverges, result.DivergeEpoch, result.DivergeOffset = true, epoch, end
+		result.Diverges = true
+		result.DivergeEpoch = epoch
+		result.DivergeOffset = end
 	}
 	return true
 }
@@ -46,7 +49,8 @@ func (op *fetchOp) diverged(target *fetchsession.Target, result *wire.FetchResul
 // it cannot verify the follower's earlier records. It then returns one offset less, so that the follower
 // counts as diverged and does not join the ISR with unverified records.
 func replicaEpochEnd(target *fetchsession.Target, result *wire.FetchResult) (epoch int32, end int64) {
-	requested, log := target.Request, target.Replica.Log()
+	requested := target.Request
+	log := target.Replica.Log()
 	epoch, end = log.ReplicaEpochEnd(requested.LastFetchedEpoch)
 	if requested.LastFetchedEpoch >= target.Epoch { // this leader wrote the follower's last record, so the follower's earlier records need no further check
 		return epoch, end

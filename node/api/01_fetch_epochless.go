@@ -10,7 +10,8 @@ import (
 // compareEpochless detects divergence that involves messages of magic 0 or 1, which carry no leader epoch:
 // either the follower or the leader has such messages at offsets where the other has records with an epoch.
 func (op *fetchOp) compareEpochless(t *task.T, target *fetchsession.Target, result *wire.FetchResult) error {
-	requested, log := target.Request, target.Replica.Log()
+	requested := target.Request
+	log := target.Replica.Log()
 	fromFollower := target.Leads && op.fromReplica()
 	hasRecords := requested.LogStart >= 0 && requested.Offset > requested.LogStart
 	endsInOlderEpoch := hasRecords && requested.LastFetchedEpoch < target.Epoch
@@ -28,13 +29,17 @@ func (op *fetchOp) compareEpochless(t *task.T, target *fetchsession.Target, resu
 	case omitsEpoch && (unclean || log.EpochAt(log.LogStartOffset()) < 0):
 		end, err := storage.EpochlessEnd(t, log, requested.Offset)
 		if end < requested.Offset {
-			result.Diverges, result.DivergeEpoch, result.DivergeOffset = true, 0, end
+			result.Diverges = true
+			result.DivergeEpoch = 0
+			result.DivergeOffset = end
 		}
 		return err
 	case requested.LastFetchedEpoch > 0 && unclean && log.EpochAt(requested.Offset-1) < 0:
 		stored, found, err := storage.StoredEpoch(t, log, requested.Offset-1)
 		if found && stored < 0 { // returning the previous epoch makes the follower truncate its whole last epoch
-			result.Diverges, result.DivergeEpoch, result.DivergeOffset = true, requested.LastFetchedEpoch-1, requested.Offset
+			result.Diverges = true
+			result.DivergeEpoch = requested.LastFetchedEpoch - 1
+			result.DivergeOffset = requested.Offset
 		}
 		return err
 	}

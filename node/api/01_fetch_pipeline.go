@@ -173,9 +173,11 @@ func (p *fetchPipeline) admitArrivals(t *task.T) bool {
 func (p *fetchPipeline) admit(t *task.T, f pipelinedFetch) {
 	p.dropOp()
 	op := f.op
-	op.caller, op.client = p.caller, nil
+	op.caller = p.caller
+	op.client = nil
 	op.receivedAt = f.r.Received
-	p.op, f.op = op, nil
+	p.op = op
+	f.op = nil
 	p.waiting = append(p.waiting, f)
 	p.answerBy = f.r.Received.Add(millis(f.maxWaitMs))
 
@@ -223,9 +225,11 @@ func (p *fetchPipeline) deadline() clock.Instant {
 
 // respond answers the oldest request with the results of the last read.
 func (p *fetchPipeline) respond(t *task.T) {
-	op, now := p.op, t.Now()
+	op := p.op
+	now := t.Now()
 	op.out.Reset(op.Version)
-	op.out.Code, op.out.Pipelining = p.failure, true
+	op.out.Code = p.failure
+	op.out.Pipelining = true
 	if op.session != nil && op.session.Len() > 0 {
 		op.out.SessionID = op.session.ID()
 	}
@@ -262,7 +266,8 @@ func (p *fetchPipeline) respond(t *task.T) {
 // noteSent records in the session how far the response takes each partition. It returns the bytes of the response's records.
 func (op *fetchOp) noteSent(now clock.Instant) (bytes int64) {
 	for i := range op.targets {
-		target, data := &op.targets[i], &op.results[i].Data
+		target := &op.targets[i]
+		data := &op.results[i].Data
 		if data.Size > 0 {
 			target.Cached.Sent.Sent(data.End, target.End, now)
 			target.Unacknowledged = true

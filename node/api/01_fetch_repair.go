@@ -19,6 +19,9 @@ func (op *fetchOp) forRepair(target *fetchsession.Target) bool {
 
 func (op *fetchOp) readForRepair(t *task.T, target *fetchsession.Target, result *wire.FetchResult, left int64) int16 {
 	err := target.Replica.Log().ReadForRepair(t, target.Request.Offset, int32(min(int64(target.Request.MaxBytes), left)), &result.Data)
-	result.HighWatermark, result.LastStable, result.LogStart, result.ListsAborted = -1, -1, result.Data.LogStartOffset, true
+	result.HighWatermark = -1
+	result.LastStable = -1
+	result.LogStart = result.Data.LogStartOffset
+	result.ListsAborted = true
 	return errorCode(err)
 }

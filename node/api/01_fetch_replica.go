@@ -132,9 +132,13 @@ func (op *fetchOp) redirectToPreferred(target *fetchsession.Target, result *wire
 		return false
 	}
 	o := target.Replica.Log().Offsets()
-	result.HasPreferred, result.Preferred = true, nearest
-	result.HighWatermark, result.LastStable, result.LogStart = o.HighWatermark, o.LastStable, o.LogStart
+	result.HasPreferred = true
+	result.Preferred = nearest
+	result.HighWatermark = o.HighWatermark
+	result.LastStable = o.LastStable
+	result.LogStart = o.LogStart
 	result.ListsAborted = op.ReadCommitted
-	target.End, target.HasUnreadable = o.HighWatermark, false
+	target.End = o.HighWatermark
+	target.HasUnreadable = false
 	return true
 }

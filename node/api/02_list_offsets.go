@@ -46,7 +46,7 @@ const (
 func specialTimeSupported(timestamp int64, version int16) bool {
 	since := map[int64]int16{timeLatest: 1, timeEarliest: 1, timeMax: 7, timeEarliestLocal: 8, timeLatestTiered: 9, timeFirstUntiered: 11}
 	min, known := since[timestamp]
-	return timestamp >= 0 || known && version >= min
+	return timestamp >= 0 || (known && version >= min)
 }
 
 func (s *Service) listOffsets(t *task.T, r *conn.Request, req *kmsg.ListOffsetsRequest) kmsg.Response {
@@ -89,7 +89,8 @@ func (s *Service) listOffsets(t *task.T, r *conn.Request, req *kmsg.ListOffsetsR
 				out.Partitions = append(out.Partitions, q.producers(t, callerOf(r), sync, &room))
 			} else if n == 1 && q.mayWait() {
 				q.topicAt, q.partitionAt = len(resp.Topics), len(out.Partitions)
-				remote, out.Partitions = append(remote, q), append(out.Partitions, q.failed(0))
+				remote = append(remote, q)
+				out.Partitions = append(out.Partitions, q.failed(0))
 			} else if n == 1 {
 				out.Partitions = append(out.Partitions, q.run(t))
 			}
@@ -152,14 +153,19 @@ func (q *offsetQuery) mayWait() bool {
 
 func (q *offsetQuery) failed(code int16) kmsg.ListOffsetsResponseTopicPartition {
 	out := kmsg.NewListOffsetsResponseTopicPartition()
-	out.Partition, out.ErrorCode = q.p.Partition, code
-	out.Timestamp, out.Offset, out.LeaderEpoch = -1, -1, -1
+	out.Partition = q.p.Partition
+	out.ErrorCode = code
+	out.Timestamp = -1
+	out.Offset = -1
+	out.LeaderEpoch = -1
 	return out
 }
 
 func (q *offsetQuery) found(o storage.TimeOffset) kmsg.ListOffsetsResponseTopicPartition {
 	out := q.failed(0)
-	out.Timestamp, out.Offset, out.LeaderEpoch = o.Timestamp, o.Offset, o.LeaderEpoch
+	out.Timestamp = o.Timestamp
+	out.Offset = o.Offset
+	out.LeaderEpoch = o.LeaderEpoch
 	return out
 }
 

@@ -49,7 +49,9 @@ func (s *Service) metadata(t *task.T, r *conn.Request, req *kmsg.MetadataRequest
 	brokers := aliveBrokers(image, listener)
 	for _, b := range brokers {
 		mb := kmsg.NewMetadataResponseBroker()
-		mb.NodeID, mb.Host, mb.Port = b.NodeID, b.Host, b.Port
+		mb.NodeID = b.NodeID
+		mb.Host = b.Host
+		mb.Port = b.Port
 		if !b.NoRack {
 			mb.Rack = ptr(b.Rack)
 		}
@@ -61,7 +63,7 @@ func (s *Service) metadata(t *task.T, r *conn.Request, req *kmsg.MetadataRequest
 	if req.IncludeClusterAuthorizedOperations {
 		resp.AuthorizedOperations = c.clusterOperations()
 	}
-	if req.Topics == nil || r.Version == 0 && len(req.Topics) == 0 {
+	if req.Topics == nil || (r.Version == 0 && len(req.Topics) == 0) {
 		for topic := range image.Topics() {
 			hidden := link.Undeleting(image, topic.Name) && clientID(r) != commandLineClient // operators need its replicas' health
 			if !hidden && c.canDescribeTopic(topic.Name) {
@@ -104,7 +106,8 @@ func (s *Service) metadata(t *task.T, r *conn.Request, req *kmsg.MetadataRequest
 // hideLeaders reports the partitions as leaderless, so that the client asks again.
 func hideLeaders(partitions []kmsg.MetadataResponseTopicPartition) {
 	for i := range partitions {
-		partitions[i].Leader, partitions[i].ErrorCode = meta.NoLeader, kerr.LeaderNotAvailable.Code
+		partitions[i].Leader = meta.NoLeader
+		partitions[i].ErrorCode = kerr.LeaderNotAvailable.Code
 	}
 }
 
@@ -117,7 +120,9 @@ func invalidMetadata(req *kmsg.MetadataRequest) kmsg.Response {
 	resp := kmsg.NewPtrMetadataResponse()
 	for _, requested := range req.Topics {
 		topic := kmsg.NewMetadataResponseTopic()
-		topic.Topic, topic.TopicID, topic.ErrorCode = cmp.Or(requested.Topic, ptr("")), requested.TopicID, kerr.InvalidRequest.Code
+		topic.Topic = cmp.Or(requested.Topic, ptr(""))
+		topic.TopicID = requested.TopicID
+		topic.ErrorCode = kerr.InvalidRequest.Code
 		resp.Topics = append(resp.Topics, topic)
 	}
 	return resp
@@ -166,7 +171,8 @@ func (s *Service) autoCreate(t *task.T, r *conn.Request, image *meta.Image, req 
 		ready := s.awaitLeaders(t, created)
 		late = map[string]bool{}
 		for _, name := range created {
-			codes[name], late[name] = 0, !ready[name]
+			codes[name] = 0
+			late[name] = !ready[name]
 		}
 	}
 	return codes, late
@@ -184,7 +190,8 @@ func (s *Service) describeRequestedTopic(
 		missing.ErrorCode = kerr.InvalidRequest.Code
 		return missing
 	case byID:
-		missing.Topic, missing.ErrorCode = nil, kerr.UnknownTopicID.Code
+		missing.Topic = nil
+		missing.ErrorCode = kerr.UnknownTopicID.Code
 		if topic := image.TopicByID(requested.TopicID); topic != nil && !link.Undeleting(image, topic.Name) {
 			missing.ErrorCode = c.Authorize(acl.Describe, acl.Topic(topic.Name))
 			if missing.ErrorCode == 0 {
@@ -234,7 +241,8 @@ func describePartition(image *meta.Image, p *meta.Partition, index int32, listen
 	out := kmsg.NewMetadataResponseTopicPartition()
 	out.Partition = index
 	out.LeaderEpoch = p.LeaderEpoch
-	out.Replicas, out.ISR = p.Replicas, p.ISR
+	out.Replicas = p.Replicas
+	out.ISR = p.ISR
 	out.OfflineReplicas = offlineReplicas(image, p, listener)
 	out.Leader = p.Leader
 	if _, _, ok := aliveBroker(image, p.Leader, listener); !ok {

@@ -50,7 +50,8 @@ func (s *Service) offsetFetch(t *task.T, r *conn.Request, req *kmsg.OffsetFetchR
 	}
 	for _, rt := range req.Topics {
 		gt := kmsg.NewOffsetFetchRequestGroupTopic()
-		gt.Topic, gt.Partitions = rt.Topic, rt.Partitions
+		gt.Topic = rt.Topic
+		gt.Partitions = rt.Partitions
 		one.Topics = append(one.Topics, gt)
 	}
 	g := s.fetchGroup(t, callerOf(r), &one, req.Version, req.RequireStable)
@@ -63,7 +64,11 @@ func (s *Service) offsetFetch(t *task.T, r *conn.Request, req *kmsg.OffsetFetchR
 		rt.Topic = gt.Topic
 		for _, gp := range gt.Partitions {
 			rp := kmsg.NewOffsetFetchResponseTopicPartition()
-			rp.Partition, rp.Offset, rp.LeaderEpoch, rp.Metadata, rp.ErrorCode = gp.Partition, gp.Offset, gp.LeaderEpoch, gp.Metadata, gp.ErrorCode
+			rp.Partition = gp.Partition
+			rp.Offset = gp.Offset
+			rp.LeaderEpoch = gp.LeaderEpoch
+			rp.Metadata = gp.Metadata
+			rp.ErrorCode = gp.ErrorCode
 			rt.Partitions = append(rt.Partitions, rp)
 		}
 		resp.Topics = append(resp.Topics, rt)
@@ -80,7 +85,11 @@ func failedTopics(topics []kmsg.OffsetFetchRequestGroupTopic, code int16) []kmsg
 		gt.Topic, gt.TopicID = rt.Topic, rt.TopicID
 		for _, p := range rt.Partitions {
 			gp := kmsg.NewOffsetFetchResponseGroupTopicPartition()
-			gp.Partition, gp.Offset, gp.LeaderEpoch, gp.Metadata, gp.ErrorCode = p, -1, -1, ptr(""), code
+			gp.Partition = p
+			gp.Offset = -1
+			gp.LeaderEpoch = -1
+			gp.Metadata = ptr("")
+			gp.ErrorCode = code
 			gt.Partitions = append(gt.Partitions, gp)
 		}
 		out = append(out, gt)
@@ -116,7 +125,8 @@ func (s *Service) fetchGroup(t *task.T, c *caller, rg *kmsg.OffsetFetchRequestGr
 	})
 	if code != 0 {
 		g := kmsg.NewOffsetFetchResponseGroup()
-		g.Group, g.ErrorCode = rg.Group, code
+		g.Group = rg.Group
+		g.ErrorCode = code
 		return g
 	}
 	g := msg.(group.FetchReply).Group

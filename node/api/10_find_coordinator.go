@@ -37,7 +37,7 @@ func (s *Service) findCoordinator(t *task.T, r *conn.Request, req *kmsg.FindCoor
 	allowed := func(key string) bool {
 		return callerOf(r).Can(coordinatorPermission(req.CoordinatorType, key)) && validCoordinatorKey(req, key)
 	}
-	wanted := req.Version < findCoordinatorKeys && allowed(req.CoordinatorKey) || slices.ContainsFunc(req.CoordinatorKeys, allowed)
+	wanted := (req.Version < findCoordinatorKeys && allowed(req.CoordinatorKey)) || slices.ContainsFunc(req.CoordinatorKeys, allowed)
 	// Try to create the topic once per request, not per key: an attempt may take seconds and still fail.
 	if wanted && req.CoordinatorType == coordinatorGroup {
 		s.ensureTopic(t, coord.Topic)
@@ -49,7 +49,9 @@ func (s *Service) findCoordinator(t *task.T, r *conn.Request, req *kmsg.FindCoor
 	if req.Version < findCoordinatorKeys {
 		c := s.coordinatorOf(r, req, req.CoordinatorKey)
 		resp.ErrorCode, resp.ErrorMessage = c.ErrorCode, c.ErrorMessage
-		resp.NodeID, resp.Host, resp.Port = c.NodeID, c.Host, c.Port
+		resp.NodeID = c.NodeID
+		resp.Host = c.Host
+		resp.Port = c.Port
 		return resp
 	}
 	seen := make(map[string]bool) // a repeated key gets one result
@@ -65,18 +67,23 @@ func (s *Service) findCoordinator(t *task.T, r *conn.Request, req *kmsg.FindCoor
 
 func (s *Service) coordinatorOf(r *conn.Request, req *kmsg.FindCoordinatorRequest, key string) kmsg.FindCoordinatorResponseCoordinator {
 	c := kmsg.NewFindCoordinatorResponseCoordinator()
-	c.Key, c.NodeID, c.Port = key, -1, -1
+	c.Key = key
+	c.NodeID = -1
+	c.Port = -1
 	fail := func(e *kerr.Error) kmsg.FindCoordinatorResponseCoordinator {
 		c.ErrorCode, c.ErrorMessage = e.Code, ptr(e.Description)
 		return c
 	}
-	name, partitionOf := coord.Topic, coord.GroupPartition
+	name := coord.Topic
+	partitionOf := coord.GroupPartition
 	switch kind := req.CoordinatorType; {
 	case kind == coordinatorGroup:
 	case kind == coordinatorTransaction:
-		name, partitionOf = coord.TxnTopic, coord.TxnPartition
+		name = coord.TxnTopic
+		partitionOf = coord.TxnPartition
 	case kind == coordinatorShare && req.Version >= findCoordinatorShare:
-		name, partitionOf = sharestate.Topic, sharePartition
+		name = sharestate.Topic
+		partitionOf = sharePartition
 	default:
 		return fail(kerr.InvalidRequest)
 	}
@@ -99,7 +106,9 @@ func (s *Service) coordinatorOf(r *conn.Request, req *kmsg.FindCoordinatorReques
 	if !ok {
 		return fail(kerr.CoordinatorNotAvailable)
 	}
-	c.NodeID, c.Host, c.Port = b.ID, e.Host, int32(e.Port)
+	c.NodeID = b.ID
+	c.Host = e.Host
+	c.Port = int32(e.Port)
 	return c
 }
 

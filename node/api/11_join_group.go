@@ -32,7 +32,10 @@ func (s *Service) joinGroup(t *task.T, r *conn.Request, req *kmsg.JoinGroupReque
 	})
 	if code != 0 {
 		resp := kmsg.NewPtrJoinGroupResponse()
-		resp.ErrorCode, resp.Generation, resp.MemberID, resp.Protocol = code, -1, req.MemberID, ptr("")
+		resp.ErrorCode = code
+		resp.Generation = -1
+		resp.MemberID = req.MemberID
+		resp.Protocol = ptr("")
 		return resp
 	}
 	return msg.(*kmsg.JoinGroupResponse)

@@ -30,7 +30,8 @@ func (s *Service) syncGroup(t *task.T, r *conn.Request, req *kmsg.SyncGroupReque
 	}
 	if code != 0 {
 		resp := kmsg.NewPtrSyncGroupResponse()
-		resp.ErrorCode, resp.MemberAssignment = code, []byte{}
+		resp.ErrorCode = code
+		resp.MemberAssignment = []byte{}
 		return resp
 	}
 	return msg.(*kmsg.SyncGroupResponse)

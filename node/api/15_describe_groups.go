@@ -46,13 +46,16 @@ func (s *Service) describeGroup(t *task.T, c *caller, id string, req *kmsg.Descr
 	msg, code := s.Groups.Do(t, id, func(k group.Ticket) group.Command { return group.Describe{Ticket: k, Group: id} })
 	if code != 0 {
 		g := kmsg.NewDescribeGroupsResponseGroup()
-		g.Group, g.ErrorCode, g.AuthorizedOperations = id, code, operationsOmitted
+		g.Group = id
+		g.ErrorCode = code
+		g.AuthorizedOperations = operationsOmitted
 		return g
 	}
 	d := msg.(group.DescribeReply)
 	g := d.Group
 	if !d.Found && req.Version >= describeGroupsNotFound {
-		g.ErrorCode, g.ErrorMessage = kerr.GroupIDNotFound.Code, textOrNil(fmt.Sprintf("Group %s not found.", id))
+		g.ErrorCode = kerr.GroupIDNotFound.Code
+		g.ErrorMessage = textOrNil(fmt.Sprintf("Group %s not found.", id))
 	}
 	if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
 		g.AuthorizedOperations = c.groupOperations(id)

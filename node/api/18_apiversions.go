@@ -54,7 +54,9 @@ func (s *Service) checkClient(req *kmsg.ApiVersionsRequest) (code int16) {
 
 func (e *entry) listed() kmsg.ApiVersionsResponseApiKey {
 	k := kmsg.NewApiVersionsResponseApiKey()
-	k.ApiKey, k.MinVersion, k.MaxVersion = e.key, e.listedMin, e.max
+	k.ApiKey = e.key
+	k.MinVersion = e.listedMin
+	k.MaxVersion = e.max
 	return k
 }
 
@@ -65,7 +67,9 @@ func (s *Service) addFeatures(version int16, resp *kmsg.ApiVersionsResponse) {
 			continue
 		}
 		sf := kmsg.NewApiVersionsResponseSupportedFeature()
-		sf.Name, sf.MinVersion, sf.MaxVersion = f.Name, f.Min, f.Max
+		sf.Name = f.Name
+		sf.MinVersion = f.Min
+		sf.MaxVersion = f.Max
 		resp.SupportedFeatures = append(resp.SupportedFeatures, sf)
 	}
 	image := s.Image()
@@ -82,7 +86,9 @@ func (s *Service) addFeatures(version int16, resp *kmsg.ApiVersionsResponse) {
 
 func finalized(name string, level int16) kmsg.ApiVersionsResponseFinalizedFeature {
 	f := kmsg.NewApiVersionsResponseFinalizedFeature()
-	f.Name, f.MinVersionLevel, f.MaxVersionLevel = name, level, level
+	f.Name = name
+	f.MinVersionLevel = level
+	f.MaxVersionLevel = level
 	return f
 }
 
@@ -92,7 +98,7 @@ func validSoftware(s string) bool {
 	if s == "" {
 		return false
 	}
-	word := func(c byte) bool { return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' }
+	word := func(c byte) bool { return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') }
 	if !word(s[0]) || !word(s[len(s)-1]) {
 		return false
 	}

@@ -23,8 +23,11 @@ func (s *Service) createTopics(t *task.T, r *conn.Request, req *kmsg.CreateTopic
 	out := kmsg.NewPtrCreateTopicsResponse()
 	for _, topic := range req.Topics {
 		failed := kmsg.NewCreateTopicsResponseTopic()
-		failed.Topic, failed.ErrorCode, failed.ErrorMessage = topic.Topic, errorCode(err), ptr(err.Error())
-		failed.NumPartitions, failed.ReplicationFactor = -1, -1
+		failed.Topic = topic.Topic
+		failed.ErrorCode = errorCode(err)
+		failed.ErrorMessage = ptr(err.Error())
+		failed.NumPartitions = -1
+		failed.ReplicationFactor = -1
 		out.Topics = append(out.Topics, failed)
 	}
 	return out

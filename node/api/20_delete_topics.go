@@ -33,7 +33,10 @@ func refuseDeletes(req *kmsg.DeleteTopicsRequest, code int16, message string) km
 	out := kmsg.NewPtrDeleteTopicsResponse()
 	add := func(name *string, id [16]byte) {
 		topic := kmsg.NewDeleteTopicsResponseTopic()
-		topic.Topic, topic.TopicID, topic.ErrorCode, topic.ErrorMessage = name, id, code, ptr(message)
+		topic.Topic = name
+		topic.TopicID = id
+		topic.ErrorCode = code
+		topic.ErrorMessage = ptr(message)
 		out.Topics = append(out.Topics, topic)
 	}
 	for _, name := range req.TopicNames {

@@ -59,7 +59,8 @@ func (s *Service) deleteRecords(t *task.T, r *conn.Request, req *kmsg.DeleteReco
 		op.wait(t, s, until)
 	}
 	resp := kmsg.NewPtrDeleteRecordsResponse()
-	next, reported := 0, make(map[*deletePart]bool)
+	next := 0
+	reported := make(map[*deletePart]bool)
 	for _, topic := range req.Topics {
 		out := kmsg.NewDeleteRecordsResponseTopic()
 		out.Topic = topic.Topic
@@ -84,7 +85,8 @@ func (s *Service) deleteRecords(t *task.T, r *conn.Request, req *kmsg.DeleteReco
 // periodically. If such an entry has the offset -1, it is replaced in req by the high watermark, so that the
 // request cannot delete records that are committed meanwhile without an audit event.
 func (s *Service) deletionsToAudit(req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsRequest {
-	image, changes := s.Image(), *req
+	image := s.Image()
+	changes := *req
 	changes.Topics = slices.Clone(req.Topics)
 	for i, topic := range req.Topics {
 		changes.Topics[i].Partitions = nil
@@ -112,7 +114,8 @@ func (s *Service) checkDeletions(c *caller, image *meta.Image, topics []kmsg.Del
 		topic string
 		index int32
 	}
-	offsets, done := make(map[partitionKey]int64), make(map[partitionKey]*deletePart)
+	offsets := make(map[partitionKey]int64)
+	done := make(map[partitionKey]*deletePart)
 	for _, topic := range topics {
 		for _, p := range topic.Partitions {
 			offsets[partitionKey{topic.Topic, p.Partition}] = p.Offset
@@ -135,7 +138,8 @@ func (op *deleteOp) pending() (parts []*deletePart) {
 	listed := make(map[*deletePart]bool)
 	for _, p := range op.parts {
 		if p.part != nil && !listed[p] {
-			parts, listed[p] = append(parts, p), true
+			parts = append(parts, p)
+			listed[p] = true
 		}
 	}
 	return parts
@@ -148,7 +152,8 @@ func (op *deleteOp) moveStarts(t *task.T, s *Service) {
 		p := parts[i]
 		move, err := p.wanted.Plan(t)
 		if err != nil {
-			p.part, p.code = nil, errorCode(err)
+			p.part = nil
+			p.code = errorCode(err)
 		}
 		return move
 	}, func(t *task.T, i int, stored storage.StoredStart) {
@@ -159,7 +164,8 @@ func (op *deleteOp) moveStarts(t *task.T, s *Service) {
 			err = cmp.Or(p.part.Log().Err(), replica.ErrNotLeader)
 		}
 		if err != nil {
-			p.part, p.code = nil, errorCode(err)
+			p.part = nil
+			p.code = errorCode(err)
 		}
 	})
 }
@@ -211,9 +217,11 @@ func (op *deleteOp) record(t *task.T, s *Service, until clock.Instant) {
 	replica.RecordDeletions(t, s.Control, deletions, until)
 	for _, p := range op.parts {
 		if errors.Is(p.wanted.Err, replica.ErrNotLeader) {
-			p.part, p.code = nil, errorCode(p.wanted.Err)
+			p.part = nil
+			p.code = errorCode(p.wanted.Err)
 		} else if p.wanted.Err != nil {
-			p.part, p.code = nil, kerr.RequestTimedOut.Code
+			p.part = nil
+			p.code = kerr.RequestTimedOut.Code
 		}
 	}
 }
@@ -254,7 +262,8 @@ func (op *deleteOp) wait(t *task.T, s *Service, until clock.Instant) {
 // Ready implements replica.Operation. It is called whenever any partition makes progress. To avoid rescanning
 // finished partitions each time, it starts at the one that was last found incomplete.
 func (op *deleteOp) Ready() bool {
-	first, count := op.awaited.Load(), int64(len(op.parts))
+	first := op.awaited.Load()
+	count := int64(len(op.parts))
 	for n := range count {
 		i := (first + n) % count
 		if _, _, done := op.parts[i].status(); !done {

@@ -54,7 +54,8 @@ func authorizeProducer(c *caller, transactionalID *string) int16 {
 }
 
 func (s *Service) initProducer(t *task.T, req *kmsg.InitProducerIDRequest, unused int64) txn.Result {
-	id, timeoutMs := req.TransactionalID, req.TransactionTimeoutMillis
+	id := req.TransactionalID
+	timeoutMs := req.TransactionTimeoutMillis
 	switch {
 	case (req.ProducerID == -1) != (req.ProducerEpoch == -1), id != nil && !validTxnID(*id):
 		return txn.Failed(kerr.InvalidRequest.Code)

@@ -34,7 +34,9 @@ func (s *Service) epochEnd(
 	c *caller, image *meta.Image, topic string, p *kmsg.OffsetForLeaderEpochRequestTopicPartition,
 ) kmsg.OffsetForLeaderEpochResponseTopicPartition {
 	out := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
-	out.Partition, out.LeaderEpoch, out.EndOffset = p.Partition, -1, -1
+	out.Partition = p.Partition
+	out.LeaderEpoch = -1
+	out.EndOffset = -1
 	if !c.Can(acl.ClusterAction, acl.Cluster()) {
 		out.ErrorCode = c.Authorize(acl.Describe, acl.Topic(topic))
 		if out.ErrorCode != 0 {

@@ -78,7 +78,8 @@ func (s *Service) addToTxn(
 		results := make([]kmsg.AddPartitionsToTxnResponseTransactionTopicPartition, len(indexes))
 		for i, index := range indexes {
 			p := txn.Partition{Topic: name, Index: index}
-			results[i].Partition, results[i].ErrorCode = index, result.CodeOf(p)
+			results[i].Partition = index
+			results[i].ErrorCode = result.CodeOf(p)
 			if denied[name] != 0 {
 				results[i].ErrorCode = denied[name]
 			} else if unknown(p) {

@@ -29,7 +29,8 @@ func (s *Service) writeTxnMarkers(t *task.T, r *conn.Request, req *kmsg.WriteTxn
 		for _, topic := range m.Topics {
 			results := make([]kmsg.WriteTxnMarkersResponseMarkerTopicPartition, len(topic.Partitions))
 			for i, index := range topic.Partitions {
-				results[i].Partition, results[i].ErrorCode = index, kerr.ClusterAuthorizationFailed.Code
+				results[i].Partition = index
+				results[i].ErrorCode = kerr.ClusterAuthorizationFailed.Code
 			}
 			marker.Topics = append(marker.Topics, kmsg.WriteTxnMarkersResponseMarkerTopic{Topic: topic.Topic, Partitions: results})
 		}

@@ -52,12 +52,14 @@ func (s *Service) txnOffsetCommit(t *task.T, r *conn.Request, req *kmsg.TxnOffse
 func (s *Service) resolveTxnOffsets(
 	c *caller, req *kmsg.TxnOffsetCommitRequest,
 ) (resp *kmsg.TxnOffsetCommitResponse, valid *kmsg.TxnOffsetCommitRequest, slots []*int16) {
-	resp, valid = kmsg.NewPtrTxnOffsetCommitResponse(), ptr(*req)
+	resp = kmsg.NewPtrTxnOffsetCommitResponse()
+	valid = ptr(*req)
 	valid.Topics = nil
 	allDenied := cmp.Or(c.Authorize(acl.Write, acl.TransactionalID(req.TransactionalID)), c.Authorize(acl.Read, acl.Group(req.Group)))
 	image := s.Image()
 	for _, rt := range req.Topics {
-		topic, unknown := image.Topic(rt.Topic), kerr.UnknownTopicOrPartition.Code
+		topic := image.Topic(rt.Topic)
+		unknown := kerr.UnknownTopicOrPartition.Code
 		if req.Version >= 6 {
 			topic = image.TopicByID(rt.TopicID)
 			if topic == nil {
@@ -65,14 +67,17 @@ func (s *Service) resolveTxnOffsets(
 			}
 		}
 		if denied := cmp.Or(allDenied, c.authorizeTopic(acl.Read, topic, rt.Topic, req.Version >= 6)); denied != 0 {
-			topic, unknown = nil, denied
+			topic = nil
+			unknown = denied
 		}
 		var known []kmsg.TxnOffsetCommitRequestTopicPartition
 		results := make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(rt.Partitions))
 		for i, p := range rt.Partitions {
-			results[i].Partition, results[i].ErrorCode = p.Partition, unknown
+			results[i].Partition = p.Partition
+			results[i].ErrorCode = unknown
 			if topic.Partition(p.Partition) != nil {
-				known, slots = append(known, p), append(slots, &results[i].ErrorCode)
+				known = append(known, p)
+				slots = append(slots, &results[i].ErrorCode)
 			}
 		}
 		if known != nil {
@@ -105,14 +110,16 @@ func (s *Service) enlistOffsets(t *task.T, req *kmsg.TxnOffsetCommitRequest) (w 
 		return w, kerr.InvalidProducerIDMapping.Code
 	}
 	image := s.Image()
-	w.Partition, w.Producer = coord.GroupPartition(image, req.Group), txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
+	w.Partition = coord.GroupPartition(image, req.Group)
+	w.Producer = txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
 	part, code := s.localReplicaByName(image, coord.Topic, w.Partition)
 	if code != 0 {
 		return w, coord.CodeNotCoordinator
 	}
 	write := txnrpc.Write{Partition: part}
 	s.Txns.Enlist(t, txnrpc.Transaction{ID: req.TransactionalID, Producer: w.Producer, V2: req.Version >= 5, Abortable: req.Version >= 4}, &write)
-	w.LeaderEpoch, w.Check = write.LeaderEpoch, write.Check
+	w.LeaderEpoch = write.LeaderEpoch
+	w.Check = write.Check
 	if write.Code == 0 && req.ProducerEpoch < 0 { // the coordinator is not asked if verification is off
 		return w, kerr.InvalidProducerEpoch.Code
 	}

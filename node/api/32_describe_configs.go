@@ -47,11 +47,13 @@ func (s *Service) describeConfigs(t *task.T, r *conn.Request, req *kmsg.Describe
 		}
 		seen[key] = true
 		out := kmsg.NewDescribeConfigsResponseResource()
-		out.ResourceType, out.ResourceName = requested.ResourceType, requested.ResourceName
+		out.ResourceType = requested.ResourceType
+		out.ResourceName = requested.ResourceName
 		var entries []config.Entry
 		code, message := resp.overflow()
 		if unsupported >= 0 { // as in Kafka, this fails the whole request
-			code, message = kerr.InvalidRequest.Code, "Unsupported resource type: "+decimal(int64(req.Resources[unsupported].ResourceType))
+			code = kerr.InvalidRequest.Code
+			message = "Unsupported resource type: " + decimal(int64(req.Resources[unsupported].ResourceType))
 		}
 		if code == 0 {
 			code = callerOf(r).Authorize(acl.DescribeConfigs, acl.ConfigOwner(meta.ResourceType(requested.ResourceType), requested.ResourceName))
@@ -130,7 +132,8 @@ func configEntry(e *config.Entry, req *kmsg.DescribeConfigsRequest) kmsg.Describ
 	}
 	out := kmsg.NewDescribeConfigsResponseResourceConfig()
 	out.Name, out.Value = e.Name, configValue(e.Value, e.Null, e.Sensitive)
-	out.ReadOnly, out.IsSensitive = e.ReadOnly, e.Sensitive
+	out.ReadOnly = e.ReadOnly
+	out.IsSensitive = e.Sensitive
 	out.Source, out.IsDefault = kmsg.ConfigSource(e.Source), e.Source == config.SourceDefault
 	out.ConfigType = kmsg.ConfigType(e.Type)
 	if req.IncludeDocumentation {
@@ -141,7 +144,9 @@ func configEntry(e *config.Entry, req *kmsg.DescribeConfigsRequest) kmsg.Describ
 	}
 	for _, syn := range e.Synonyms {
 		s := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
-		s.Name, s.Value, s.Source = syn.Name, configValue(syn.Value, syn.Null, e.Sensitive), kmsg.ConfigSource(syn.Source)
+		s.Name = syn.Name
+		s.Value = configValue(syn.Value, syn.Null, e.Sensitive)
+		s.Source = kmsg.ConfigSource(syn.Source)
 		out.ConfigSynonyms = append(out.ConfigSynonyms, s)
 	}
 	return out

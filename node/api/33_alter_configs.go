@@ -29,7 +29,8 @@ func (s *Service) alterConfigs(t *task.T, r *conn.Request, req *kmsg.AlterConfig
 	out.Resources = refused
 	for _, res := range req.Resources {
 		failed := kmsg.NewAlterConfigsResponseResource()
-		failed.ResourceType, failed.ResourceName = res.ResourceType, res.ResourceName
+		failed.ResourceType = res.ResourceType
+		failed.ResourceName = res.ResourceName
 		failed.ErrorCode, failed.ErrorMessage = errorCode(err), ptr(err.Error())
 		out.Resources = append(out.Resources, failed)
 	}

@@ -48,7 +48,8 @@ func (s *Service) alterReplicaLogDirs(t *task.T, r *conn.Request, req *kmsg.Alte
 					resp.Topics = append(resp.Topics, out)
 				}
 				p := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
-				p.Partition, p.ErrorCode = index, denied
+				p.Partition = index
+				p.ErrorCode = denied
 				if denied == 0 {
 					p.ErrorCode = moveCode(s.Replicas.MoveTo(t, topic.Topic, index, d.Dir))
 				}

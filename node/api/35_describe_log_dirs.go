@@ -40,7 +40,9 @@ func (s *Service) describeLogDirs(t *task.T, r *conn.Request, req *kmsg.Describe
 	requested := requestedLogs(req)
 	for _, d := range s.Replicas.Dirs() {
 		dir := kmsg.NewDescribeLogDirsResponseDir()
-		dir.Dir, dir.TotalBytes, dir.UsableBytes = d.Dir.Path(), -1, -1
+		dir.Dir = d.Dir.Path()
+		dir.TotalBytes = -1
+		dir.UsableBytes = -1
 		if d.Dir.Err() != nil {
 			dir.ErrorCode = kerr.KafkaStorageError.Code
 			resp.Dirs = append(resp.Dirs, dir)
@@ -53,7 +55,8 @@ func (s *Service) describeLogDirs(t *task.T, r *conn.Request, req *kmsg.Describe
 		dir.Topics = s.describeLogs(d, requested)
 		if !impairment.DiskStalled { // on a stalled disk, Usage could hang too
 			if usage, err := s.Disk.Usage(t, d.Dir.Path()); err == nil {
-				dir.TotalBytes, dir.UsableBytes = usage.Total, usage.Free
+				dir.TotalBytes = usage.Total
+				dir.UsableBytes = usage.Free
 			}
 		}
 		resp.Dirs = append(resp.Dirs, dir)
@@ -103,7 +106,8 @@ func (s *Service) remoteStatus(p *replica.Partition) (r partition.Remote, ok boo
 func (s *Service) describeLogs(d replica.Dir, requested map[namedLog]bool) []kmsg.DescribeLogDirsResponseDirTopic {
 	var topics []kmsg.DescribeLogDirsResponseDirTopic
 	for _, h := range s.logsIn(d) {
-		p, index := h.p, h.p.Key().Partition
+		p := h.p
+		index := h.p.Key().Partition
 		if requested != nil && !requested[namedLog{p.Topic(), index}] {
 			continue
 		}
@@ -113,7 +117,9 @@ func (s *Service) describeLogs(d replica.Dir, requested map[namedLog]bool) []kms
 			topics = append(topics, topic)
 		}
 		out := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
-		out.Partition, out.Size, out.IsFuture = index, h.log.Size(), h.future
+		out.Partition = index
+		out.Size = h.log.Size()
+		out.IsFuture = h.future
 		if h.future { // a future replica's lag is relative to the current replica
 			out.OffsetLag = max(p.Log().LogEndOffset()-h.log.LogEndOffset(), 0)
 		} else {

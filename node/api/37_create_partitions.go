@@ -21,7 +21,9 @@ func (s *Service) createPartitions(t *task.T, r *conn.Request, req *kmsg.CreateP
 	out := kmsg.NewPtrCreatePartitionsResponse()
 	for _, topic := range req.Topics {
 		failed := kmsg.NewCreatePartitionsResponseTopic()
-		failed.Topic, failed.ErrorCode, failed.ErrorMessage = topic.Topic, errorCode(err), ptr(err.Error())
+		failed.Topic = topic.Topic
+		failed.ErrorCode = errorCode(err)
+		failed.ErrorMessage = ptr(err.Error())
 		out.Topics = append(out.Topics, failed)
 	}
 	return out

@@ -33,7 +33,7 @@ func (s *Service) mayManageTokens(r *conn.Request) bool {
 		return true
 	}
 	protocol := s.Config().Protocol(r.Conn.Listener())
-	authenticated := protocol.UsesSASL() || protocol == config.SSL && c.Principal != conn.Anonymous
+	authenticated := protocol.UsesSASL() || (protocol == config.SSL && c.Principal != conn.Anonymous)
 	return !r.Conn.UsedToken() && authenticated
 }
 

@@ -25,7 +25,8 @@ func (s *Service) electLeaders(t *task.T, r *conn.Request, req *kmsg.ElectLeader
 		failed.Topic = topic.Topic
 		for _, id := range topic.Partitions {
 			p := kmsg.NewElectLeadersResponseTopicPartition()
-			p.Partition, p.ErrorCode = id, out.ErrorCode
+			p.Partition = id
+			p.ErrorCode = out.ErrorCode
 			failed.Partitions = append(failed.Partitions, p)
 		}
 		out.Topics = append(out.Topics, failed)

@@ -29,7 +29,8 @@ func (s *Service) incrementalAlterConfigs(t *task.T, r *conn.Request, req *kmsg.
 	out.Resources = local
 	for _, res := range req.Resources {
 		failed := kmsg.NewIncrementalAlterConfigsResponseResource()
-		failed.ResourceType, failed.ResourceName = res.ResourceType, res.ResourceName
+		failed.ResourceType = res.ResourceType
+		failed.ResourceName = res.ResourceName
 		failed.ErrorCode, failed.ErrorMessage = errorCode(err), ptr(err.Error())
 		out.Resources = append(out.Resources, failed)
 	}

@@ -26,7 +26,8 @@ func (s *Service) alterReassignments(t *task.T, r *conn.Request, req *kmsg.Alter
 		failed.Topic = topic.Topic
 		for _, wanted := range topic.Partitions {
 			p := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
-			p.Partition, p.ErrorCode = wanted.Partition, out.ErrorCode
+			p.Partition = wanted.Partition
+			p.ErrorCode = out.ErrorCode
 			failed.Partitions = append(failed.Partitions, p)
 		}
 		out.Topics = append(out.Topics, failed)

@@ -17,14 +17,16 @@ func (s *Service) offsetDelete(t *task.T, r *conn.Request, req *kmsg.OffsetDelet
 	if req.Group == "" {
 		return &kmsg.OffsetDeleteResponse{ErrorCode: kerr.InvalidGroupID.Code}
 	}
-	image, denied := s.Image(), map[string]bool{}
+	image := s.Image()
+	denied := map[string]bool{}
 	known := &kmsg.OffsetDeleteRequest{Group: req.Group}
 	for _, rt := range req.Topics {
 		if callerOf(r).Authorize(acl.Read, acl.Topic(rt.Topic)) != 0 {
 			denied[rt.Topic] = true
 			continue
 		}
-		kt, topic := kmsg.OffsetDeleteRequestTopic{Topic: rt.Topic}, image.Topic(rt.Topic)
+		kt := kmsg.OffsetDeleteRequestTopic{Topic: rt.Topic}
+		topic := image.Topic(rt.Topic)
 		for _, p := range rt.Partitions {
 			if topic.Partition(p.Partition) != nil {
 				kt.Partitions = append(kt.Partitions, p)
@@ -38,7 +40,8 @@ func (s *Service) offsetDelete(t *task.T, r *conn.Request, req *kmsg.OffsetDelet
 		return resp
 	}
 	for _, rt := range req.Topics {
-		out, topic := kmsg.OffsetDeleteResponseTopic{Topic: rt.Topic}, image.Topic(rt.Topic)
+		out := kmsg.OffsetDeleteResponseTopic{Topic: rt.Topic}
+		topic := image.Topic(rt.Topic)
 		for _, p := range rt.Partitions {
 			op := kmsg.OffsetDeleteResponseTopicPartition{Partition: p.Partition}
 			switch {

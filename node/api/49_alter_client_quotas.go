@@ -22,7 +22,8 @@ func (s *Service) alterClientQuotas(t *task.T, r *conn.Request, req *kmsg.AlterC
 	if err == nil {
 		return resp
 	}
-	out, message := kmsg.NewPtrAlterClientQuotasResponse(), err.Error()
+	out := kmsg.NewPtrAlterClientQuotasResponse()
+	message := err.Error()
 	for _, e := range req.Entries {
 		out.Entries = append(out.Entries, quota.Result(e, errorCode(err), &message))
 	}

@@ -22,7 +22,8 @@ func (s *Service) alterScramCredentials(t *task.T, r *conn.Request, req *kmsg.Al
 	// has freed the frame.
 	for i := range req.Upsertions {
 		u := &req.Upsertions[i]
-		u.Salt, u.SaltedPassword = slices.Clone(u.Salt), slices.Clone(u.SaltedPassword)
+		u.Salt = slices.Clone(u.Salt)
+		u.SaltedPassword = slices.Clone(u.SaltedPassword)
 	}
 	resp, err := s.propose(t, r, req, decideMaxMs)
 	if err != nil {

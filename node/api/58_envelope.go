@@ -28,12 +28,16 @@ func (s *Service) envelope(t *task.T, r *conn.Request, req *kmsg.EnvelopeRequest
 		return fail(kerr.InvalidRequest.Code)
 	}
 	c := s.newCaller(opened.From.Principal, opened.From.Host)
-	c.forwarded, c.Token = true, opened.From.Token
+	c.forwarded = true
+	c.Token = opened.From.Token
 	if !s.prepare(c, e, opened.From.ID) {
 		return fail(kerr.NotController.Code)
 	}
 	inner := *r // keeps the forwarding broker's client id, by which retries are recognized; see attemptLedger
-	inner.Key, inner.Version, inner.Body, inner.Caller = opened.Key, opened.Version, opened.Body, c
+	inner.Key = opened.Key
+	inner.Version = opened.Version
+	inner.Body = opened.Body
+	inner.Caller = c
 	decoded, held, err := s.decode(t, e, &inner)
 	if errors.Is(err, errBusy) || errors.Is(err, errStopping) {
 		return fail(kerr.NotController.Code) // The request had no effect, and this code makes the broker retry.

@@ -36,7 +36,9 @@ func (s *Service) describeCluster(t *task.T, r *conn.Request, req *kmsg.Describe
 	image := s.Image()
 	listener := r.Conn.Listener()
 	resp := kmsg.NewPtrDescribeClusterResponse()
-	resp.ClusterID, resp.ControllerID, resp.EndpointType = s.ClusterID, -1, req.EndpointType
+	resp.ClusterID = s.ClusterID
+	resp.ControllerID = -1
+	resp.EndpointType = req.EndpointType
 	resp.ClusterAuthorizedOperations = operationsOmitted
 	if r.Version == 0 {
 		resp.EndpointType = brokerEndpoints
@@ -57,11 +59,15 @@ func (s *Service) describeCluster(t *task.T, r *conn.Request, req *kmsg.Describe
 	resp.ControllerID = s.controllerID(aliveBrokers(image, listener))
 	for b := range image.Brokers() {
 		e, ok := b.Endpoint(listener)
-		if !ok || b.Fenced && !req.IncludeFencedBrokers {
+		if !ok || (b.Fenced && !req.IncludeFencedBrokers) {
 			continue
 		}
 		out := kmsg.NewDescribeClusterResponseBroker()
-		out.NodeID, out.Host, out.Port, out.Rack, out.IsFenced = b.ID, e.Host, int32(e.Port), b.Rack, b.Fenced
+		out.NodeID = b.ID
+		out.Host = e.Host
+		out.Port = int32(e.Port)
+		out.Rack = b.Rack
+		out.IsFenced = b.Fenced
 		resp.Brokers = append(resp.Brokers, out)
 	}
 	return resp
@@ -69,9 +75,13 @@ func (s *Service) describeCluster(t *task.T, r *conn.Request, req *kmsg.Describe
 
 // checkEndpointType returns an error unless the requested endpoint type matches this listener's role.
 func (s *Service) checkEndpointType(requested int8) (err *kerr.Error, why string) {
-	own, name, other := int8(brokerEndpoints), "BROKER", "CONTROLLER"
+	own := int8(brokerEndpoints)
+	name := "BROKER"
+	other := "CONTROLLER"
 	if s.role == Controller {
-		own, name, other = controllerEndpoints, "CONTROLLER", "BROKER"
+		own = controllerEndpoints
+		name = "CONTROLLER"
+		other = "BROKER"
 	}
 	switch requested {
 	case own:
@@ -89,7 +99,9 @@ func controllerNodes(image *meta.Image, listener string) []kmsg.DescribeClusterR
 		for _, e := range c.Endpoints {
 			if e.Name == listener {
 				n := kmsg.NewDescribeClusterResponseBroker()
-				n.NodeID, n.Host, n.Port = c.ControllerID, e.Host, int32(e.Port)
+				n.NodeID = c.ControllerID
+				n.Host = e.Host
+				n.Port = int32(e.Port)
 				out = append(out, n)
 			}
 		}

@@ -27,7 +27,8 @@ import (
 
 func (s *Service) describeProducers(_ *task.T, r *conn.Request, req *kmsg.DescribeProducersRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeProducersResponse()
-	image, openOnly := s.Image(), tagged.OpenOnly.In(&req.UnknownTags)
+	image := s.Image()
+	openOnly := tagged.OpenOnly.In(&req.UnknownTags)
 	seen := map[txn.Partition]bool{}
 	for _, topic := range req.Topics {
 		out := kmsg.DescribeProducersResponseTopic{Topic: topic.Topic}

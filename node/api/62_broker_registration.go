@@ -18,7 +18,8 @@ import (
 func (s *Service) brokerRegistration(t *task.T, r *conn.Request, req *kmsg.BrokerRegistrationRequest) kmsg.Response {
 	return s.decide(t, r, req, func(code int16) kmsg.Response {
 		out := kmsg.NewPtrBrokerRegistrationResponse()
-		out.ErrorCode, out.BrokerEpoch = code, -1
+		out.ErrorCode = code
+		out.BrokerEpoch = -1
 		return out
 	})
 }

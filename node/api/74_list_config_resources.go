@@ -40,7 +40,8 @@ func (s *Service) listConfigResources(t *task.T, r *conn.Request, req *kmsg.List
 		}
 		for _, name := range resourceNames(image, kind) {
 			out := kmsg.NewListConfigResourcesResponseConfigResource()
-			out.Name, out.Type = name, int8(kind)
+			out.Name = name
+			out.Type = int8(kind)
 			resp.ConfigResources = append(resp.ConfigResources, out)
 		}
 	}

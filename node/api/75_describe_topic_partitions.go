@@ -116,7 +116,8 @@ func cursorAt(topic string, partition int32) *kmsg.DescribeTopicPartitionsRespon
 
 func missingTopic(name string) kmsg.DescribeTopicPartitionsResponseTopic {
 	out := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	out.Topic, out.IsInternal = ptr(name), isInternal(name)
+	out.Topic = ptr(name)
+	out.IsInternal = isInternal(name)
 	out.AuthorizedOperations = operationsOmitted
 	out.ErrorCode = kerr.UnknownTopicOrPartition.Code
 	if controller.CheckTopicName(name) != "" {
@@ -127,18 +128,23 @@ func missingTopic(name string) kmsg.DescribeTopicPartitionsResponseTopic {
 
 func pageOf(c *caller, image *meta.Image, topic *meta.Topic, first, end int, listener string) kmsg.DescribeTopicPartitionsResponseTopic {
 	out := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	out.Topic, out.TopicID, out.IsInternal = ptr(topic.Name), topic.ID, isInternal(topic.Name)
+	out.Topic = ptr(topic.Name)
+	out.TopicID = topic.ID
+	out.IsInternal = isInternal(topic.Name)
 	out.AuthorizedOperations = c.topicOperations(topic.Name)
 	for i := first; i < end; i++ {
 		p := topic.Partitions[i]
 		part := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
-		part.Partition, part.LeaderEpoch = int32(i), p.LeaderEpoch
+		part.Partition = int32(i)
+		part.LeaderEpoch = p.LeaderEpoch
 		part.LeaderID = -1
 		if _, _, ok := aliveBroker(image, p.Leader, listener); ok {
 			part.LeaderID = p.Leader
 		}
-		part.Replicas, part.ISR = p.Replicas, p.ISR
-		part.EligibleLeaderReplicas, part.LastKnownELR = orEmpty(p.ELR), orEmpty(p.LastKnownELR)
+		part.Replicas = p.Replicas
+		part.ISR = p.ISR
+		part.EligibleLeaderReplicas = orEmpty(p.ELR)
+		part.LastKnownELR = orEmpty(p.LastKnownELR)
 		part.OfflineReplicas = offlineReplicas(image, p, listener)
 		out.Partitions = append(out.Partitions, part)
 	}

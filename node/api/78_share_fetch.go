@@ -32,7 +32,8 @@ func (s *Service) shareFetch(t *task.T, r *conn.Request, reply *conn.Reply) {
 		return
 	}
 	req := decoded.(*kmsg.ShareFetchRequest)
-	limits, renewal := s.shareLimits(t, r, req), req.IsRenewAck
+	limits := s.shareLimits(t, r, req)
+	renewal := req.IsRenewAck
 	op, failure := s.beginShareFetch(t, r, req)
 	reply.ReleaseBody()
 	held.release()
@@ -103,7 +104,8 @@ func (s *Service) sendShareFetch(t *task.T, r *conn.Request, reply *conn.Reply, 
 	encodeFailure(&w, sharefetch.Failure{})
 	w.Int32(lockMs)
 	var hints leaderHints
-	topics, positions := byTopic(results), make([]int, 0, len(results))
+	topics := byTopic(results)
+	positions := make([]int, 0, len(results))
 	w.Array(len(topics))
 	for _, topic := range topics {
 		w.UUID(topic[0].Key.Topic)
@@ -152,7 +154,8 @@ func insertRecords(parts []net.Part, buf []byte, positions []int, results []*sha
 	from := 0
 	for i, result := range results {
 		if len(result.Records) > 0 {
-			parts, from = append(parts, net.Part{Bytes: buf[from:positions[i]]}), positions[i]
+			parts = append(parts, net.Part{Bytes: buf[from:positions[i]]})
+			from = positions[i]
 		}
 		for _, records := range result.Records {
 			parts = append(parts, net.Part{File: records})

@@ -20,7 +20,8 @@ import (
 )
 
 func shareStateEntries() []entry {
-	access, handle := needs(acl.ClusterAction), (*Service).shareGroupState
+	access := needs(acl.ClusterAction)
+	handle := (*Service).shareGroupState
 	return []entry{
 		{key: 83, access: access, min: 0, max: 0, maxFrame: mediumFrame, handle: handle},
 		{key: 84, access: access, min: 0, max: 0, maxFrame: mediumFrame, handle: handle},

@@ -33,7 +33,9 @@ func (s *Service) streamsProtocolEnabled() bool {
 
 func streamsHeartbeatError(err membership.Error) *kmsg.StreamsGroupHeartbeatResponse {
 	resp := kmsg.NewPtrStreamsGroupHeartbeatResponse()
-	resp.ErrorCode, resp.ErrorMessage, resp.Status = err.Code, err.Text(), []kmsg.StreamsGroupHeartbeatResponseStatus{}
+	resp.ErrorCode = err.Code
+	resp.ErrorMessage = err.Text()
+	resp.Status = []kmsg.StreamsGroupHeartbeatResponseStatus{}
 	return resp
 }
 

@@ -32,7 +32,8 @@ type (
 )
 
 func (s *Service) describeShareGroupOffsets(t *task.T, r *conn.Request, req *kmsg.DescribeShareGroupOffsetsRequest) kmsg.Response {
-	resp, c := kmsg.NewPtrDescribeShareGroupOffsetsResponse(), callerOf(r)
+	resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
+	c := callerOf(r)
 	for q := range firstOfEach(req.Groups, func(q shareOffsetsQuery) string { return q.GroupID }) {
 		g := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: q.GroupID}
 		g.ErrorCode, g.ErrorMessage = s.admitShareGroup(c, acl.Describe, q.GroupID)
@@ -74,7 +75,8 @@ func (s *Service) initializedSharePartitions(t *task.T, c *caller, id string) (t
 // topic exists and the caller may describe it.
 func (s *Service) namedSharePartitions(c *caller, named []kmsg.DescribeShareGroupOffsetsRequestGroupTopic) (topics []shareOffsetsTopic) {
 	for _, requested := range named {
-		out, denied := shareOffsetsTopic{Topic: requested.Topic}, c.Authorize(acl.Describe, acl.Topic(requested.Topic))
+		out := shareOffsetsTopic{Topic: requested.Topic}
+		denied := c.Authorize(acl.Describe, acl.Topic(requested.Topic))
 		if topic := s.Image().Topic(requested.Topic); topic != nil && denied == 0 {
 			out.TopicID = topic.ID
 		}
@@ -108,7 +110,9 @@ func (s *Service) addShareOffsets(t *task.T, groups []kmsg.DescribeShareGroupOff
 		if p := places[i]; progress.Code != 0 {
 			p.ErrorCode = progress.Code
 		} else {
-			p.StartOffset, p.LeaderEpoch, p.Lag = progress.StartOffset, progress.LeaderEpoch, progress.Lag
+			p.StartOffset = progress.StartOffset
+			p.LeaderEpoch = progress.LeaderEpoch
+			p.Lag = progress.Lag
 		}
 	}
 }

@@ -60,7 +60,8 @@ func (s *Service) checkShareStarts(
 	resp = kmsg.NewPtrAlterShareGroupOffsetsResponse()
 	for _, requested := range topics {
 		out := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: requested.Topic, Partitions: make([]alteredPartition, len(requested.Partitions))}
-		topic, denied := s.Image().Topic(requested.Topic), c.Authorize(acl.Read, acl.Topic(requested.Topic))
+		topic := s.Image().Topic(requested.Topic)
+		denied := c.Authorize(acl.Read, acl.Topic(requested.Topic))
 		if topic != nil && denied == 0 {
 			out.TopicID = topic.ID
 		}
@@ -73,9 +74,11 @@ func (s *Service) checkShareStarts(
 			case topic.Partition(p.Partition) == nil:
 				place.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			case p.StartOffset < -1 || count[named{requested.Topic, p.Partition}] > 1:
-				place.ErrorCode, place.ErrorMessage = kerr.InvalidRequest.Code, ptr("A partition needs one start offset, of at least -1.")
+				place.ErrorCode = kerr.InvalidRequest.Code
+				place.ErrorMessage = ptr("A partition needs one start offset, of at least -1.")
 			default:
-				starts, places = append(starts, sharegroup.Start{Topic: topic.ID, Partition: p.Partition, Offset: p.StartOffset}), append(places, place)
+				starts = append(starts, sharegroup.Start{Topic: topic.ID, Partition: p.Partition, Offset: p.StartOffset})
+				places = append(places, place)
 			}
 		}
 		resp.Topics = append(resp.Topics, out)

@@ -30,7 +30,9 @@ func (s *Service) deleteShareGroupOffsets(t *task.T, r *conn.Request, req *kmsg.
 		case topic == nil:
 			out.ErrorCode = kerr.UnknownTopicOrPartition.Code
 		default:
-			out.TopicID, topics, places = topic.ID, append(topics, topic.ID), append(places, len(resp.Topics))
+			out.TopicID = topic.ID
+			topics = append(topics, topic.ID)
+			places = append(places, len(resp.Topics))
 		}
 		resp.Topics = append(resp.Topics, out)
 	}

@@ -88,7 +88,8 @@ func denial(req kmsg.Request, code int16) kmsg.Response {
 	resp := req.ResponseKind()
 	switch r := resp.(type) {
 	case *kmsg.JoinGroupResponse:
-		r.ErrorCode, r.Protocol = code, ptr("")
+		r.ErrorCode = code
+		r.Protocol = ptr("")
 	case *kmsg.SyncGroupResponse:
 		r.ErrorCode = code
 	case *kmsg.HeartbeatResponse:
@@ -100,7 +101,8 @@ func denial(req kmsg.Request, code int16) kmsg.Response {
 	case *kmsg.ConsumerGroupHeartbeatResponse:
 		r.ErrorCode = code
 	case *kmsg.StreamsGroupHeartbeatResponse:
-		r.ErrorCode, r.Status = code, []kmsg.StreamsGroupHeartbeatResponseStatus{}
+		r.ErrorCode = code
+		r.Status = []kmsg.StreamsGroupHeartbeatResponseStatus{}
 	case *kmsg.StreamsGroupTopologyDescriptionUpdateResponse:
 		r.ErrorCode = code
 	case *kmsg.AddOffsetsToTxnResponse:

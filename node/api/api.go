@@ -81,7 +81,7 @@ func New(d Deps, role Role) *Service {
 	s.fitMemory(d.Config().MemoryLimit())
 	s.private = s.privateEntries()
 	for _, e := range table() {
-		if e.at&role == 0 || e.txn && d.Txns == nil {
+		if e.at&role == 0 || (e.txn && d.Txns == nil) {
 			continue
 		}
 		for int(e.key) >= len(s.entries) {
@@ -142,7 +142,8 @@ func (s *Service) Serve(t *task.T, r *conn.Request, reply *conn.Reply) {
 		return
 	}
 	c := s.identify(r.Conn)
-	r.Caller, c.work = c, turnstile.Meter{}
+	r.Caller = c
+	c.work = turnstile.Meter{}
 	if !fromNode(r) {
 		c.work = s.turnstile.Meter(t)
 	}

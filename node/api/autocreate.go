@@ -33,18 +33,23 @@ func (s *Service) createMissing(t *task.T, r *conn.Request, names []string) (cod
 	create.TimeoutMillis = autoCreateMaxMs
 	for _, name := range names {
 		topic := kmsg.NewCreateTopicsRequestTopic()
-		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, -1, -1
+		topic.Topic = name
+		topic.NumPartitions = -1
+		topic.ReplicationFactor = -1
 		if name == coord.Topic {
-			topic.NumPartitions, topic.ReplicationFactor = cfg.OffsetsTopicPartitions, cfg.OffsetsTopicReplication
+			topic.NumPartitions = cfg.OffsetsTopicPartitions
+			topic.ReplicationFactor = cfg.OffsetsTopicReplication
 			topic.Configs = offsetsTopicConfig(cfg)
 		}
 		if name == coord.TxnTopic {
-			topic.NumPartitions, topic.ReplicationFactor = cfg.TxnTopicPartitions, cfg.TxnTopicReplication
+			topic.NumPartitions = cfg.TxnTopicPartitions
+			topic.ReplicationFactor = cfg.TxnTopicReplication
 			topic.Configs = txnTopicConfig(cfg)
 		}
 		if name == meta.ShareStateTopic {
 			share := cfg.ShareCoordinator()
-			topic.NumPartitions, topic.ReplicationFactor = share.TopicPartitions, share.TopicReplication
+			topic.NumPartitions = share.TopicPartitions
+			topic.ReplicationFactor = share.TopicReplication
 			topic.Configs = shareStateTopicConfig(share)
 		}
 		create.Topics = append(create.Topics, topic)

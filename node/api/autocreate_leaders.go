@@ -31,7 +31,8 @@ func (s *Service) awaitLeaders(t *task.T, names []string) (ready map[string]bool
 	for _, name := range names { // another request may have created the topic a moment ago
 		s.awaitEffect(t, func(image *meta.Image) bool { return image.Topic(name) != nil }, until)
 	}
-	image, ready := s.Image(), map[string]bool{}
+	image := s.Image()
+	ready = map[string]bool{}
 	var brokers []int32
 	led := map[int32][]*meta.Topic{}
 	for _, name := range names {
@@ -92,7 +93,8 @@ func (s *Service) leadsOwnPartitions(topic *meta.Topic) bool {
 // knownTo returns the topics whose IDs another broker knows. The request of askLeader has only names, so a broker that
 // lags could answer it for a deleted topic of the same name.
 func (s *Service) knownTo(t *task.T, broker int32, topics []*meta.Topic, until clock.Instant) []*meta.Topic {
-	req, known := &kmsg.MetadataRequest{Version: 12}, map[meta.UUID]bool{}
+	req := &kmsg.MetadataRequest{Version: 12}
+	known := map[meta.UUID]bool{}
 	for _, topic := range topics {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{TopicID: topic.ID})
 	}

@@ -36,7 +36,9 @@ const (
 func (b *budget) init(rt task.Runtime, total, wantedMax int64) {
 	b.mu.Init(rt, "api.budget")
 	b.freed.Init(rt, "api.budget.freed")
-	b.total, b.wantedMax, b.owners = total, wantedMax, map[string]demand{}
+	b.total = total
+	b.wantedMax = wantedMax
+	b.owners = map[string]demand{}
 }
 
 // fits reports whether an owner may take n more bytes now, given its current demand. b.mu must be held.
@@ -75,7 +77,7 @@ func (s *Service) fitMemory(memory config.MemoryLimit) {
 // mayWait reports whether the queue has room for a request. One owner may fill three quarters of the queue. mu
 // must be held.
 func (b *budget) mayWait(own demand, n int64) bool {
-	return b.wantedMax < 0 || b.all.wanted+n <= b.wantedMax && own.wanted <= b.wantedMax/4*3
+	return b.wantedMax < 0 || (b.all.wanted+n <= b.wantedMax && own.wanted <= b.wantedMax/4*3)
 }
 
 // add adds the given byte counts, which may be negative, to the owner's demand and to b.all. b.mu must be

@@ -66,14 +66,16 @@ func TestAnOwnerLeavesMemoryForOthers(t *testing.T) {
 			t.Errorf("two owners took %d and %d of %d", a, other, total)
 		}
 		whole.init(rt, total, 0)
-		if a, more, other := fill(&whole, "a", total), fill(&whole, "a", small), fill(&whole, "b", small); a != total || more != total/16 || other != total/16 {
-			t.Errorf("beside one request of %d, small ones of its owner took %d and those of another %d", a, more, other)
+		large := fill(&whole, "a", total)
+		if more, other := fill(&whole, "a", small), fill(&whole, "b", small); large != total || more != total/16 || other != total/16 {
+			t.Errorf("beside one request of %d, small ones of its owner took %d and those of another %d", large, more, other)
 		}
 		var tight budget
 		tight.init(rt, total, 0)
 		tight.soft = total / 8
-		if a, other, tiny := fill(&tight, "a", total/2), fill(&tight, "b", small), fill(&tight, "b", small/8); a != total/2 || other != 0 || tiny == 0 {
-			t.Errorf("under a soft limit, large requests took %d, small ones %d and the smallest %d", a, other, tiny)
+		large = fill(&tight, "a", total/2)
+		if other, tiny := fill(&tight, "b", small), fill(&tight, "b", small/8); large != total/2 || other != 0 || tiny == 0 {
+			t.Errorf("under a soft limit, large requests took %d, small ones %d and the smallest %d", large, other, tiny)
 		}
 	})
 }

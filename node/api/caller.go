@@ -55,7 +55,8 @@ func callerOf(r *conn.Request) *caller { return r.Caller.(*caller) }
 func (s *Service) newCaller(principal, host string) *caller {
 	c := &caller{Subject: acl.NewSubject(s.Config().Authorizer, principal, host)}
 	c.owner = conn.OwnerOf(principal, host)
-	c.producers.Owner, c.producers.Host = c.owner, host
+	c.producers.Owner = c.owner
+	c.producers.Host = host
 	c.Log = s.logDenial
 	return c
 }
@@ -75,9 +76,11 @@ func (s *Service) identify(from *conn.Conn) *caller {
 // prepare updates c's API key, client ID, quota limits and ACLs for a new request. It reports whether the ACLs
 // are loaded.
 func (s *Service) prepare(c *caller, e *entry, clientID string) bool {
-	c.API, c.exempt = e.key, e.access.by == byNobody || e.access.op == acl.ClusterAction
-	if quotas := s.Image().Quotas(); quotas != c.quotas || quotas != nil && clientID != c.clientID {
-		c.quotas, c.limits = quotas, quota.Resolve(quotas, c.Principal, clientID)
+	c.API = e.key
+	c.exempt = e.access.by == byNobody || e.access.op == acl.ClusterAction
+	if quotas := s.Image().Quotas(); quotas != c.quotas || (quotas != nil && clientID != c.clientID) {
+		c.quotas = quotas
+		c.limits = quota.Resolve(quotas, c.Principal, clientID)
 	}
 	c.clientID = clientID
 	return s.refreshACLs(c)
@@ -174,10 +177,12 @@ type denialLog struct {
 
 func (s *Service) logDenial(d acl.Denied) {
 	d.Repeated = s.Audit.Denied(d)
-	l, now := &s.denials, s.RT.Now()
+	l := &s.denials
+	now := s.RT.Now()
 	l.mu.Lock()
 	if now >= l.until {
-		l.until, l.logged = now.Add(time.Second), 0
+		l.until = now.Add(time.Second)
+		l.logged = 0
 	}
 	if l.logged == denialsPerSecond {
 		l.suppressed++

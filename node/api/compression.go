@@ -126,7 +126,8 @@ func (s *Service) recompress(t *task.T, c *caller, batch []byte, codec record.Co
 		return nil, err
 	}
 	c.work.For(t).Spend(time.Duration(inflated) * compressByteCost)
-	d, e := s.codecs.decoder(window), s.codecs.encoder()
+	d := s.codecs.decoder(window)
+	e := s.codecs.encoder()
 	out, err := record.Recompress(nil, batch, codec, settings.CompressionLevel, d, e, inflated, settings.MaxMessageBytes)
 	s.codecs.putEncoder(e)
 	s.codecs.putDecoder(d)

@@ -64,7 +64,8 @@ func (e *entry) cost(r *conn.Request) (int64, error) {
 	if r.Version >= e.flexible {
 		growth = growthFlexible
 	}
-	size, text := int64(len(r.Body)), int64(0)
+	size := int64(len(r.Body))
+	text := int64(0)
 	if e.layout != nil && size > smallFrame {
 		var err error
 		if text, err = e.layout.TextBytes(r.Body, r.Version, r.Version >= e.flexible); err != nil {

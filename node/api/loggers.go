@@ -104,7 +104,8 @@ func (s *Service) checkLoggerChanges(from *caller, res kmsg.IncrementalAlterConf
 	if code, message := s.checkLoggerNodeID(res.ResourceName); code != 0 {
 		return code, message
 	}
-	levels, seen := s.loggerLevels(), map[string]bool{}
+	levels := s.loggerLevels()
+	seen := map[string]bool{}
 	for _, c := range res.Configs {
 		if seen[c.Name] {
 			return kerr.InvalidRequest.Code, "Error due to duplicate config keys"

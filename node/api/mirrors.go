@@ -23,7 +23,8 @@ type mirrorRefusal struct {
 // final reports whether the topic is known to be a mirror whose promotion has not begun.
 func (m *mirrorRefusal) final(t *task.T, topic string) bool {
 	if !m.asked {
-		m.asked, m.current = true, m.s.Mirrors == nil || m.s.Mirrors.SyncMetadata(t)
+		m.asked = true
+		m.current = m.s.Mirrors == nil || m.s.Mirrors.SyncMetadata(t)
 	}
 	state := link.StateOf(m.s.Image(), topic)
 	return m.current && state.ReadOnly() && state != mirror.Promoting

@@ -86,7 +86,7 @@ func (s *Service) submitForClient(t *task.T, r *conn.Request, req kmsg.Request, 
 	_, isRouter := s.Control.(forwarder)
 	_, isHost := s.Control.(epochProposer)
 	understandsClientRequest := isRouter || isHost
-	if r == nil || !understandsClientRequest && !callerOf(r).Restricted() { // pass req without a control.ClientRequest
+	if r == nil || (!understandsClientRequest && !callerOf(r).Restricted()) { // pass req without a control.ClientRequest
 		return s.submit(t, r, req, until)
 	}
 	var delayMs task.Int64

@@ -85,7 +85,7 @@ func (s *Service) brokerProblem(t *task.T, from *caller, broker string, override
 // first.
 func (s *Service) securityProblem(t *task.T, from *caller, broker string, overrides map[string]string) (code int16, message *string) {
 	own := broker == decimal(int64(s.NodeID))
-	if broker == "" || !own && !slices.ContainsFunc(slices.Sorted(maps.Keys(overrides)), config.IsSecurity) {
+	if broker == "" || (!own && !slices.ContainsFunc(slices.Sorted(maps.Keys(overrides)), config.IsSecurity)) {
 		return 0, nil // leave the validation to the controller
 	}
 	if code := from.Authorize(acl.AlterConfigs, acl.Cluster()); code != 0 || s.CheckSecurity == nil {

@@ -44,7 +44,9 @@ func (s *Service) prepareShareRequest(r *conn.Request, group, member *string, sh
 		c.shares = new(sharefetch.Connection)
 		r.Conn.OnClose(c.shares.Disconnected)
 	}
-	share.Group, share.Member, share.Connection = *group, *member, c.shares
+	share.Group = *group
+	share.Member = *member
+	share.Connection = c.shares
 	share.Resolve = func(k replica.Key) (*replica.Partition, int32, int16) { return s.resolveSharePartition(c, k) }
 	return sharefetch.Failure{}
 }
@@ -88,7 +90,8 @@ func byTopic(results []*sharefetch.Result) (topics [][]*sharefetch.Result) {
 	from := 0
 	for i, r := range results {
 		if i+1 == len(results) || results[i+1].Key.Topic != r.Key.Topic {
-			topics, from = append(topics, results[from:i+1]), i+1
+			topics = append(topics, results[from:i+1])
+			from = i + 1
 		}
 	}
 	return topics

@@ -95,8 +95,9 @@ func (op *fetchOp) chargeQuota(t *task.T) time.Duration {
 // stores the throttle time in delayMs. A client over its quota is refused if its request version supports
 // THROTTLING_QUOTA_EXCEEDED (KIP-599), and otherwise only delayed.
 func (s *Service) mutationCharger(limit quota.Limit, req kmsg.Request, delayMs *task.Int64) func(int) bool {
-	key, version := kmsg.Key(req.Key()), req.GetVersion()
-	strict := key == kmsg.CreateTopics && version >= 6 || key == kmsg.DeleteTopics && version >= 5 || key == kmsg.CreatePartitions && version >= 3
+	key := kmsg.Key(req.Key())
+	version := req.GetVersion()
+	strict := (key == kmsg.CreateTopics && version >= 6) || (key == kmsg.DeleteTopics && version >= 5) || (key == kmsg.CreatePartitions && version >= 3)
 	charge := s.Usage.Charge
 	if strict {
 		charge = s.Usage.Admit

@@ -11,7 +11,9 @@ import (
 // A replica is offline if its broker is unreachable or has lost the replica's log directory.
 func TestReplicasThatAreOffline(t *testing.T) {
 	const listener = "PLAINTEXT"
-	topic, here, gone := meta.UUID{1}, meta.UUID{7}, meta.UUID{8}
+	topic := meta.UUID{1}
+	here := meta.UUID{7}
+	gone := meta.UUID{8}
 	broker := func(id int32, listener string, fenced bool) meta.Body {
 		return &meta.RegisterBrokerRecord{
 			BrokerID: id, Fenced: fenced, LogDirs: []meta.UUID{here}, Endpoints: []meta.Endpoint{{Name: listener, Host: "h", Port: 1}},

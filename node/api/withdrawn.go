@@ -27,7 +27,7 @@ func (s *Service) withdrawnFrom(p *meta.Partition) bool {
 	if !status.Withdrawn || p == nil {
 		return false
 	}
-	return len(p.ISR) > 1 || status.Isolated && len(p.Replicas) > 1
+	return len(p.ISR) > 1 || (status.Isolated && len(p.Replicas) > 1)
 }
 
 // rejectIfWithdrawn handles FindCoordinator and requests to a group or transaction coordinator. If this broker
@@ -60,7 +60,8 @@ func (s *Service) hideLeaderships(r *conn.Request, image *meta.Image, resp *kmsg
 	for _, topic := range resp.Topics {
 		for i := range topic.Partitions {
 			if p := &topic.Partitions[i]; p.Leader == s.NodeID && s.withdrawnFrom(image.Partition(topic.TopicID, p.Partition)) {
-				p.Leader, p.ErrorCode = meta.NoLeader, kerr.LeaderNotAvailable.Code
+				p.Leader = meta.NoLeader
+				p.ErrorCode = kerr.LeaderNotAvailable.Code
 			}
 		}
 	}

@@ -49,7 +49,8 @@ func (d *Def) invalid(value, why string) error {
 // validate checks value against the setting's type and validator. It ignores d.Status, which says whether
 // Seedlog supports the setting.
 func (d *Def) validate(value string) error {
-	v, why := strings.TrimSpace(value), ""
+	v := strings.TrimSpace(value)
+	why := ""
 	switch d.Type {
 	case Boolean:
 		if !strings.EqualFold(v, "true") && !strings.EqualFold(v, "false") {
@@ -105,7 +106,7 @@ func (d *Def) outOfRange(below, above bool) string {
 }
 
 func (d *Def) notAllowed(v string) string {
-	matches := func(s string) bool { return s == v || d.foldCase && strings.EqualFold(s, v) }
+	matches := func(s string) bool { return s == v || (d.foldCase && strings.EqualFold(s, v)) }
 	switch {
 	case len(d.oneOf) == 0 || slices.ContainsFunc(d.oneOf, matches):
 		return ""

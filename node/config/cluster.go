@@ -58,7 +58,8 @@ func (c *Config) resolveCluster() error {
 			return rulef("Duplicate role names found in `process.roles`: %s", c.text("process.roles"))
 		}
 	}
-	c.IsBroker, c.IsController = slices.Contains(roles, "broker"), slices.Contains(roles, "controller")
+	c.IsBroker = slices.Contains(roles, "broker")
+	c.IsController = slices.Contains(roles, "controller")
 	c.ControllerListeners = nil
 	for _, n := range SplitList(c.text("controller.listener.names")) {
 		c.ControllerListeners = append(c.ControllerListeners, strings.ToUpper(n))

@@ -20,7 +20,7 @@ func mustParse(t *testing.T, props map[string]string) *Config {
 func TestEveryDefaultPassesItsOwnCheck(t *testing.T) {
 	for _, defs := range [][]*Def{topicDefs, brokerDefs} {
 		for _, d := range defs {
-			if d.Unset || d.Internal && d.Default == "" {
+			if d.Unset || (d.Internal && d.Default == "") {
 				continue
 			}
 			if err := d.Check(d.Default); err != nil {

@@ -114,7 +114,8 @@ func SplitList(v string) []string {
 // present yet. If subtract is true, it removes one occurrence of each instead. As in Kafka, the empty entries of
 // value are dropped.
 func EditList(value, elements string, subtract bool) string {
-	list, given := slices.DeleteFunc(SplitList(value), func(e string) bool { return e == "" }), SplitList(elements)
+	list := slices.DeleteFunc(SplitList(value), func(e string) bool { return e == "" })
+	given := SplitList(elements)
 	if subtract {
 		remove := make(map[string]int, len(given))
 		for _, e := range given {
@@ -180,9 +181,19 @@ func unset(name string, typ Type, doc string) *Def {
 	return &Def{Name: name, Type: typ, Unset: true, Doc: doc}
 }
 
-func (d *Def) atLeast(min int64) *Def { d.min, d.max, d.ranged = min, math.MaxInt64, true; return d }
+func (d *Def) atLeast(min int64) *Def {
+	d.min = min
+	d.max = math.MaxInt64
+	d.ranged = true
+	return d
+}
 
-func (d *Def) between(min, max int64) *Def { d.min, d.max, d.ranged = min, max, true; return d }
+func (d *Def) between(min, max int64) *Def {
+	d.min = min
+	d.max = max
+	d.ranged = true
+	return d
+}
 
 func (d *Def) in(values ...string) *Def { d.oneOf = values; return d }
 

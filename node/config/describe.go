@@ -47,7 +47,8 @@ func (c *Config) DescribeTopic(overrides map[string]string) []Entry {
 		e := Entry{Name: d.Name, Type: d.Type, Doc: d.documentation()}
 		e.Value, e.Source = c.topicDefault(d)
 		if overridden {
-			e.Value, e.Source = v, SourceTopic
+			e.Value = v
+			e.Source = SourceTopic
 			e.Synonyms = []Synonym{{Name: d.Name, Value: d.canonical(v), Source: SourceTopic}}
 		}
 		e.Value = d.canonical(e.Value)
@@ -68,9 +69,11 @@ func (c *Config) DescribeBroker() []Entry {
 		e := Entry{Name: d.Name, Type: d.Type, Doc: d.documentation(), ReadOnly: d.Scope == ReadOnly, Sensitive: d.sensitive()}
 		e.Synonyms = c.layers([]synonym{{name: d.Name}})
 		if len(e.Synonyms) > 0 {
-			e.Value, e.Source = e.Synonyms[0].Value, e.Synonyms[0].Source
+			e.Value = e.Synonyms[0].Value
+			e.Source = e.Synonyms[0].Source
 		} else {
-			e.Null, e.Source = true, SourceDefault
+			e.Null = true
+			e.Source = SourceDefault
 		}
 		out = append(out, e)
 	}
@@ -118,7 +121,9 @@ func (c *Config) DescribeDynamic(overrides map[string]string, source Source) []E
 		e := Entry{Name: name, Value: overrides[name], Source: source, Type: String}
 		e.Sensitive = source == SourceDynamicBroker || source == SourceDynamicDefault // an unknown setting may be a password
 		if d := BrokerDef(name); d != nil {
-			e.Type, e.Doc, e.Sensitive = d.Type, d.documentation(), d.sensitive()
+			e.Type = d.Type
+			e.Doc = d.documentation()
+			e.Sensitive = d.sensitive()
 		}
 		e.Synonyms = []Synonym{{Name: name, Value: e.Value, Source: source}}
 		out = append(out, e)

@@ -55,7 +55,8 @@ func (c *Config) resolveConsumerGroups() error {
 	}
 
 	policy := strings.ToLower(c.text("group.consumer.migration.policy"))
-	g.Upgrade, g.Downgrade = policy == "bidirectional" || policy == "upgrade", policy == "bidirectional" || policy == "downgrade"
+	g.Upgrade = policy == "bidirectional" || policy == "upgrade"
+	g.Downgrade = policy == "bidirectional" || policy == "downgrade"
 
 	g.bounds = new(groupBounds)
 	return c.resolveFields(g.fields(), g.bounds)

@@ -45,7 +45,8 @@ func newGroupSettingDefs() []*Def {
 // inherited derives a group setting from the broker setting group.NAME, which supplies its default.
 func inherited(name string) *Def {
 	d := *brokerByName["group."+name]
-	d.Name, d.synonyms = name, nil
+	d.Name = name
+	d.synonyms = nil
 	return d.from("group." + name)
 }
 
@@ -77,7 +78,8 @@ func (c *Config) CheckGroup(overrides map[string]string) error {
 			return err
 		}
 	}
-	share, streams := c.ShareGroups, c.StreamsGroups
+	share := c.ShareGroups
+	streams := c.StreamsGroups
 	return cmp.Or(c.ConsumerGroups.Check(overrides), share.fields().check(share.bounds, overrides), streams.fields().check(streams.bounds, overrides))
 }
 
@@ -94,7 +96,8 @@ func (c *Config) DescribeGroup(overrides map[string]string) (out []Entry) {
 		if len(d.synonyms) == 0 {
 			e.Synonyms = append(e.Synonyms, Synonym{Name: d.Name, Value: d.Default, Source: SourceDefault})
 		}
-		e.Value, e.Source = e.Synonyms[0].Value, e.Synonyms[0].Source
+		e.Value = e.Synonyms[0].Value
+		e.Source = e.Synonyms[0].Source
 		out = append(out, e)
 	}
 	return out

@@ -49,7 +49,8 @@ func DefaultShareGroups() ShareGroups { return defaultGroups().ShareGroups }
 
 func (c *Config) resolveShareGroups() error {
 	g := &c.ShareGroups
-	g.MaxSize, g.MaxSessions = int32(c.num("group.share.max.size")), int32(c.num("group.share.max.share.sessions"))
+	g.MaxSize = int32(c.num("group.share.max.size"))
+	g.MaxSessions = int32(c.num("group.share.max.share.sessions"))
 	g.InitializeRetryMs = int32(c.num("group.share.initialize.retry.interval.ms"))
 	g.bounds = new(groupBounds)
 	return c.resolveFields(g.fields(), g.bounds)
@@ -87,7 +88,7 @@ func checkOffsetReset(_, value string) string {
 func parseISODuration(text string) (ms int64, ok bool) {
 	text, ok = strings.CutPrefix(strings.ToUpper(text), "P")
 	days, clock, timed := strings.Cut(text, "T")
-	if !ok || text == "" || timed && clock == "" {
+	if !ok || text == "" || (timed && clock == "") {
 		return 0, false
 	}
 	take := func(from *string, unit string, unitMs int64) {
@@ -99,10 +100,13 @@ func parseISODuration(text string) (ms int64, ok bool) {
 			var fraction string
 			digits, fraction, _ = strings.Cut(strings.Replace(digits, ",", ".", 1), ".")
 			ns, err := strconv.ParseUint((fraction + "000000000")[:max(len(fraction), 9)], 10, 30)
-			ms, ok = ms+int64(ns/1e6), ok && err == nil && len(fraction) <= 9
+			ms = ms + int64(ns/1e6)
+			ok = ok && err == nil && len(fraction) <= 9
 		}
 		n, err := strconv.ParseUint(digits, 10, 36) // 36 bits, so that the total in milliseconds cannot overflow
-		ms, ok, *from = ms+int64(n)*unitMs, ok && err == nil, rest
+		ms = ms + int64(n)*unitMs
+		ok = ok && err == nil
+		*from = rest
 	}
 	take(&days, "D", 86_400_000)
 	take(&clock, "H", 3_600_000)

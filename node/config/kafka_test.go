@@ -52,7 +52,13 @@ func TestDefinitionsMatchKafka(t *testing.T) {
 	_, probes, _ := strings.Cut(rows[0], "accepts ")
 	for _, row := range rows[1:] {
 		f := strings.Split(row, "\t")
-		scope, name, typ, wantDefault, validator, synonym, accepts := f[0], f[1], f[2], f[3], f[4], f[5], f[8]
+		scope := f[0]
+		name := f[1]
+		typ := f[2]
+		wantDefault := f[3]
+		validator := f[4]
+		synonym := f[5]
+		accepts := f[8]
 		d := BrokerDef(name)
 		if scope == "topic" {
 			d = TopicDef(name)

@@ -29,7 +29,9 @@ func (c *Config) CheckClientAuth(next *Config) error {
 	const name = "ssl.client.auth"
 	levels := []string{"none", "requested", "required"}
 	for _, l := range c.Listeners {
-		from, to, least := c.ListenerSecurity(l.Name)[name], next.ListenerSecurity(l.Name)[name], c.StaticListenerSecurity(l.Name)[name]
+		from := c.ListenerSecurity(l.Name)[name]
+		to := next.ListenerSecurity(l.Name)[name]
+		least := c.StaticListenerSecurity(l.Name)[name]
 		if c.Protocol(l.Name).UsesTLS() && to != from && slices.Index(levels, to) < slices.Index(levels, least) {
 			return fmt.Errorf("listener %s: %s cannot be weakened dynamically from %s to %s: set it in the properties file and restart the node",
 				l.Name, name, least, to)
@@ -75,7 +77,8 @@ func (c *Config) ListenerWarnings() (warnings []string) {
 }
 
 func (c *Config) prefixProblem(name string) string {
-	lower, listeners := strings.ToLower(name), c.listenerNames()
+	lower := strings.ToLower(name)
+	listeners := c.listenerNames()
 	for _, listener := range listeners {
 		setting, ok := strings.CutPrefix(lower, listenerPrefix+strings.ToLower(listener)+".")
 		if !ok {
@@ -84,7 +87,8 @@ func (c *Config) prefixProblem(name string) string {
 		protocol := c.Protocol(listener)
 		mechanism, base, _ := strings.Cut(setting, ".")
 		if brokerByName[setting] != nil {
-			mechanism, base = "", setting
+			mechanism = ""
+			base = setting
 		}
 		switch tls := strings.HasPrefix(base, "ssl."); {
 		case tls && !protocol.UsesTLS(), !tls && !protocol.UsesSASL() && (mechanism != "" || strings.HasPrefix(base, "sasl.")):

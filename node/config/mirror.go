@@ -77,7 +77,8 @@ func sourceDef(name string) *Def {
 		return nil
 	}
 	d := *known
-	d.Name, d.Scope = name, ReadOnly
+	d.Name = name
+	d.Scope = ReadOnly
 	return &d
 }
 
@@ -165,7 +166,7 @@ func (c *Config) checkMirrorSources() error {
 			return rulef("%sbootstrap.servers is not set", prefix)
 		}
 		for _, key := range sortedKeys(c.static) {
-			if strings.HasPrefix(key, prefix+"ssl.") && !s.Protocol.UsesTLS() || strings.HasPrefix(key, prefix+"sasl.") && !s.Protocol.UsesSASL() {
+			if (strings.HasPrefix(key, prefix+"ssl.") && !s.Protocol.UsesTLS()) || (strings.HasPrefix(key, prefix+"sasl.") && !s.Protocol.UsesSASL()) {
 				return rulef("%s would have no effect, because %ssecurity.protocol is %s", key, prefix, s.Protocol)
 			}
 		}

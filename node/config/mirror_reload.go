@@ -16,7 +16,8 @@ func (s MirrorSource) Prefix() string { return sourcePrefix + s.Name + "." }
 // ReloadSecurity returns s.Security with the TLS and SASL settings that props now has for the source. It fails if
 // they are invalid, or are meant for another protocol or other brokers than those of s.
 func (s MirrorSource) ReloadSecurity(props map[string]string) (Security, error) {
-	c, joined := &Config{static: map[string]string{}}, regexp.MustCompile(`mirror\.source\.\S+\s*=`)
+	c := &Config{static: map[string]string{}}
+	joined := regexp.MustCompile(`mirror\.source\.\S+\s*=`)
 	for _, key := range sortedKeys(props) {
 		if !strings.HasPrefix(key, s.Prefix()) || BrokerDef(key) == nil {
 			continue

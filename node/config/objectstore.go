@@ -131,8 +131,10 @@ func (c *Config) ObjectStore() ObjectStore {
 			o = other
 		}
 	}
-	o.Endpoint, o.Prefix = strings.TrimSuffix(o.Endpoint, "/"), strings.Trim(o.Prefix, "/")
-	o.Enabled, o.Dir = c.flag("remote.log.storage.system.enable"), c.text("remote.storage.dir")
+	o.Endpoint = strings.TrimSuffix(o.Endpoint, "/")
+	o.Prefix = strings.Trim(o.Prefix, "/")
+	o.Enabled = c.flag("remote.log.storage.system.enable")
+	o.Dir = c.text("remote.storage.dir")
 	o.BackupIntervalMs = c.millis("remote.storage.backup.interval.ms")
 	return o
 }
@@ -159,7 +161,8 @@ func matches(pattern, value string) bool {
 
 // Check reports settings that are malformed or contradict each other.
 func (o ObjectStore) Check() error {
-	settings, bucket := o.Service.Settings(), o.Service.bucketSetting()
+	settings := o.Service.Settings()
+	bucket := o.Service.bucketSetting()
 	switch {
 	case o.mixed:
 		return errors.New("more than one of remote.storage.s3.*, remote.storage.azure.* and remote.storage.gcs.* is set: keep the settings of one store")

@@ -95,7 +95,8 @@ func logicalLines(text string) []logicalLine {
 		line = strings.TrimLeft(line, blanks)
 		comment := false
 		if joined.Len() == 0 {
-			first, comment = i+1, strings.HasPrefix(line, "#") || strings.HasPrefix(line, "!")
+			first = i + 1
+			comment = strings.HasPrefix(line, "#") || strings.HasPrefix(line, "!")
 		}
 		more := !comment && continues(line)
 		if more {
@@ -187,7 +188,8 @@ func unescape(s string) (string, error) {
 			if rest := s[i+1:]; len(rest) >= 6 && strings.HasPrefix(rest, `\u`) {
 				low, _ := strconv.ParseUint(rest[2:6], 16, 32)
 				if pair := utf16.DecodeRune(r, rune(low)); pair != unicode.ReplacementChar {
-					r, i = pair, i+6
+					r = pair
+					i = i + 6
 				}
 			}
 			b.WriteRune(r)

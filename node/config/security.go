@@ -178,7 +178,7 @@ func ClientSecurity(props map[string]string) (Security, error) {
 func builtIn(classes ...string) func(name, value string) string {
 	const prefix = "org.apache.kafka.common.security."
 	return func(_, value string) string {
-		if class, ok := strings.CutPrefix(value, prefix); value == "" || ok && slices.Contains(classes, class) {
+		if class, ok := strings.CutPrefix(value, prefix); value == "" || (ok && slices.Contains(classes, class)) {
 			return ""
 		}
 		return noPlugins + ": remove the setting or use " + prefix + classes[0]

@@ -26,9 +26,17 @@ const (
 	remoteQuota    = "the quota allows a burst of one second"
 )
 
-func (d *Def) noEffect(reason string) *Def { d.Status, d.Reason = NoEffect, reason; return d }
+func (d *Def) noEffect(reason string) *Def {
+	d.Status = NoEffect
+	d.Reason = reason
+	return d
+}
 
-func (d *Def) refused(reason string) *Def { d.Status, d.Reason = Refused, reason; return d }
+func (d *Def) refused(reason string) *Def {
+	d.Status = Refused
+	d.Reason = reason
+	return d
+}
 
 // NoEffectPrefix is the prefix of the documentation that DescribeConfigs returns for a NoEffect setting.
 const NoEffectPrefix = "Has no effect: "

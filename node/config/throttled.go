@@ -18,7 +18,7 @@ type throttledReplica struct {
 
 // Has reports whether the replica of a partition on a broker is throttled.
 func (r *ThrottledReplicas) Has(partition, broker int32) bool {
-	return r.all || len(r.list) > 0 && slices.Contains(r.list, throttledReplica{partition, broker})
+	return r.all || (len(r.list) > 0 && slices.Contains(r.list, throttledReplica{partition, broker}))
 }
 
 // parseThrottled parses "*" or "partition:broker,...". It skips malformed entries.

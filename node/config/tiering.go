@@ -145,7 +145,8 @@ func (r topicResolver) checkLocalRetention(unit string) error {
 }
 
 func (r topicResolver) checkCopyLag(unit string) error {
-	lag, local := r.num("remote.copy.lag."+unit), r.localRetention(unit)
+	lag := r.num("remote.copy.lag." + unit)
+	local := r.localRetention(unit)
 	if local < 0 || lag <= local {
 		return nil
 	}
@@ -164,7 +165,8 @@ func (r topicResolver) checkCopyDisabled(unit string) error {
 // arguments are the old and the new overrides. It is an error to disable tiering without
 // remote.log.delete.on.disable.
 func (c *Config) NextTieringGeneration(before, after map[string]string) (int64, error) {
-	was, next := topicResolver{c, before}.tiering(), topicResolver{c, after}
+	was := topicResolver{c, before}.tiering()
+	next := topicResolver{c, after}
 	switch {
 	case !was.Enabled || next.flag("remote.storage.enable"):
 		return was.Generation, nil

@@ -37,7 +37,7 @@ func TestTieredTopicsAreValidatedAsInKafka(t *testing.T) {
 			name, value, _ := strings.Cut(s, "=")
 			overrides[name] = value
 		}
-		if err := c.CheckTopicSet(overrides); (err == nil) != (tc.want == "") || err != nil && err.Error() != tc.want {
+		if err := c.CheckTopicSet(overrides); (err == nil) != (tc.want == "") || (err != nil && err.Error() != tc.want) {
 			t.Errorf("%s: %v", tc.settings, err)
 		}
 	}

@@ -81,7 +81,10 @@ type progress struct {
 }
 
 func (p *progress) restart(step, read int, at clock.Instant) {
-	p.step, p.next, p.at, p.overdue = step, read+step, at, false
+	p.step = step
+	p.next = read + step
+	p.at = at
+	p.overdue = false
 	p.publish()
 }
 
@@ -118,7 +121,8 @@ func (a *arrival) lags(now clock.Instant, waiting int) bool {
 
 // watch restarts the progress measurements for a buffer of the given size.
 func (a *arrival) watch(bytes int, now clock.Instant) {
-	a.clock, a.noted = stall.NewClock(now, stallTime), now
+	a.clock = stall.NewClock(now, stallTime)
+	a.noted = now
 	a.keepsPace.restart(bytes/paceParts, a.read, now)
 	a.alive.restart(min(bytes/paceParts, aliveBytes), a.read, now)
 	a.received.Store(int64(now))
@@ -144,7 +148,8 @@ func (a *arrival) mayWrite(now clock.Instant) { a.alive.stalledAt.Store(int64(no
 func (a *arrival) nextCharge() charge {
 	next := charge{a.owner, earned, bufferSize(a.size)}
 	for n := 1 << sizeClass(a.size) / growth; n > max(a.read, smallMax); n /= growth {
-		next.kind, next.bytes = growing, int64(n)
+		next.kind = growing
+		next.bytes = int64(n)
 	}
 	return next
 }
@@ -156,11 +161,18 @@ func (c *Conn) readLargeBody(t *task.T, size int, budget *Budget) (frame, error)
 			return frame{}, err
 		}
 	}
-	in, a := &c.in, &c.in.arrival
+	in := &c.in
+	a := &c.in.arrival
 	buf := in.small[in.r+4 : in.w]
 	in.r = in.w
-	a.conn, a.owner, a.size, a.read, a.trusted = c, c.owner, size, len(buf), bufferSize(size) <= a.largest
-	a.began, a.deadline, a.pieceEnd = t.Now(), clock.Never, 0
+	a.conn = c
+	a.owner = c.owner
+	a.size = size
+	a.read = len(buf)
+	a.trusted = bufferSize(size) <= a.largest
+	a.began = t.Now()
+	a.deadline = clock.Never
+	a.pieceEnd = 0
 	if size > graceBytes {
 		a.deadline = a.began.Add(c.grace(size))
 	}
@@ -233,7 +245,8 @@ func (c *Conn) awaitBuffer(t *task.T, budget *Budget) ([]byte, error) {
 		return nil, errStopped
 	}
 	if a.deadline != clock.Never {
-		a.deadline, a.pieceEnd = a.deadline.Add(t.Now().Sub(began)), 0
+		a.deadline = a.deadline.Add(t.Now().Sub(began))
+		a.pieceEnd = 0
 	}
 	return next, nil
 }
@@ -244,10 +257,12 @@ func (c *Conn) readPiece(t *task.T, buf []byte) error {
 	a := &c.in.arrival
 	p := buf[a.read:]
 	if a.deadline == clock.Never {
-		p, a.pieceDeadline = buf[a.read:min(len(buf)+readAheadBytes, cap(buf))], clock.Never
+		p = buf[a.read:min(len(buf)+readAheadBytes, cap(buf))]
+		a.pieceDeadline = clock.Never
 	} else if a.read >= a.pieceEnd {
 		piece := min(a.size-a.read, gracePiece)
-		a.pieceEnd, a.pieceDeadline = a.read+piece, min(a.deadline, t.Now().Add(c.grace(piece)))
+		a.pieceEnd = a.read + piece
+		a.pieceDeadline = min(a.deadline, t.Now().Add(c.grace(piece)))
 	}
 	n, err := c.poll(t, p)
 	switch {
@@ -267,7 +282,8 @@ func (c *Conn) readPiece(t *task.T, buf []byte) error {
 // returns 0, nil, so that the caller can detect a stall. Once the frame is known to be stalled, it keeps
 // waiting instead.
 func (c *Conn) poll(t *task.T, p []byte) (int, error) {
-	in, a := &c.in, &c.in.arrival
+	in := &c.in
+	a := &c.in.arrival
 	if c.held.responses > 0 {
 		a.mayWrite(t.Now())
 		defer a.alive.publish()

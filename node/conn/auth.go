@@ -120,7 +120,7 @@ func (c *Conn) handshakeTLS(t *task.T, security *Security) error {
 	}
 	// An empty subject does not mean that the client sent no certificate: SPIFFE certificates, for example, may
 	// have none.
-	if peer, ok := c.nc.(net.PeerCertifier); subject != "" || ok && peer.HasPeerCertificate() {
+	if peer, ok := c.nc.(net.PeerCertifier); subject != "" || (ok && peer.HasPeerCertificate()) {
 		user, err := security.User(subject)
 		if err != nil {
 			return c.failAuthentication(t, "TLS", err)

@@ -173,7 +173,7 @@ func (b *Budget) admit(a *arrival) bool {
 	if ordinary && len(b.queue) > 0 && b.purging == 0 && b.exchange(a, whole) {
 		return true // prefer the whole buffer while others are queued: each step of growth would cost a wait and a copy
 	}
-	return b.exchange(a, a.nextCharge()) || ordinary && b.exchange(a, whole) || b.admitOverflow(a)
+	return b.exchange(a, a.nextCharge()) || (ordinary && b.exchange(a, whole)) || b.admitOverflow(a)
 }
 
 func (b *Budget) exchange(a *arrival, next charge) bool {
@@ -307,10 +307,12 @@ func (buf buffer) release() {
 // less memory than every waiting owner, since that owner does not cause the shortage. The frame with the
 // overflow buffer is not spared in this way. mu must be held.
 func (b *Budget) stalledConns(now clock.Instant) (conns []*Conn) {
-	leastHeld, smallest := b.shares.limit, math.MaxInt
+	leastHeld := b.shares.limit
+	smallest := math.MaxInt
 	for _, c := range b.queue {
 		if now.Sub(c.since) >= sweepDelay {
-			leastHeld, smallest = min(leastHeld, b.shares.heldBy(c.a.owner)), min(smallest, c.a.size)
+			leastHeld = min(leastHeld, b.shares.heldBy(c.a.owner))
+			smallest = min(smallest, c.a.size)
 		}
 	}
 	if smallest == math.MaxInt {

@@ -76,7 +76,8 @@ func (c *Conn) LocalAddr() string { return c.nc.LocalAddr() }
 // the connection.
 func (c *Conn) run(t *task.T) {
 	err := c.admit(t)
-	c.owner, c.authenticated = OwnerOf(c.principal, c.RemoteHost()), true
+	c.owner = OwnerOf(c.principal, c.RemoteHost())
+	c.authenticated = true
 	for err == nil {
 		err = c.serveNext(t)
 	}
@@ -117,12 +118,15 @@ func (c *Conn) serve(t *task.T, size int, key, version int16) error {
 	}
 	// A Produce request may start while earlier requests still await their responses. Any other request waits
 	// until all earlier responses are written.
-	limit, bytes := 0, int64(0)
+	limit := 0
+	bytes := int64(0)
 	if key == keyProduce {
-		limit, bytes = c.s.cfg.PipelineMax-1, max(c.s.cfg.PipelineBytes-int64(size), 0)
+		limit = c.s.cfg.PipelineMax - 1
+		bytes = max(c.s.cfg.PipelineBytes-int64(size), 0)
 	}
 	if key == keyFetch && c.overlaps {
-		limit, bytes = c.s.cfg.PipelineMax-1, c.s.cfg.PipelineBytes
+		limit = c.s.cfg.PipelineMax - 1
+		bytes = c.s.cfg.PipelineBytes
 	}
 	c.overlaps = false
 	// As an exception, a small Fetch does not wait for earlier responses that are only being delayed so that
@@ -223,8 +227,10 @@ func (c *Conn) begin(t *task.T, key, version int16, f frame) (*Reply, error) {
 	}
 	defer c.mu.Unlock()
 	r := c.newReply()
-	r.frame, r.cost = f, int64(len(f.bytes))
-	r.budget, r.owner = c.budget(), c.owner
+	r.frame = f
+	r.cost = int64(len(f.bytes))
+	r.budget = c.budget()
+	r.owner = c.owner
 	r.tags = flexible && key != keyApiVersions
 	r.req = Request{
 		Key: key, Version: version, CorrelationID: h.correlationID,
@@ -247,11 +253,13 @@ func (c *Conn) newReply() *Reply {
 	r := c.spare[n-1]
 	c.spare = c.spare[:n-1]
 	if !r.late {
-		r.state, r.served = replyOpen, false
+		r.state = replyOpen
+		r.served = false
 		return r
 	}
 	fresh := &Reply{buf: r.buf, parts: r.parts}
-	r.buf, r.parts = nil, nil
+	r.buf = nil
+	r.parts = nil
 	return fresh
 }
 
@@ -361,7 +369,9 @@ func (c *Conn) shut(why error) {
 			keep = append(keep, r)
 		}
 	}
-	waiting, writer, requests := c.waiting, c.writer, c.requests
+	waiting := c.waiting
+	writer := c.writer
+	requests := c.requests
 	c.mu.Unlock()
 	c.nc.Close()
 	for _, r := range keep {

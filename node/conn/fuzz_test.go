@@ -126,7 +126,7 @@ func goodFrames(svc *fakeService, b []byte) int {
 		size := int(int32(binary.BigEndian.Uint32(b)))
 		key, version := int16(binary.BigEndian.Uint16(b[4:])), int16(binary.BigEndian.Uint16(b[6:]))
 		ok, flexible := svc.Supports(key, version)
-		if size < 8 || int32(size) > svc.MaxFrame(key, version) || !ok && key != 18 || size > len(b)-4 {
+		if size < 8 || int32(size) > svc.MaxFrame(key, version) || (!ok && key != 18) || size > len(b)-4 {
 			break
 		}
 		frame := b[4 : 4+size]

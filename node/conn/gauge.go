@@ -40,7 +40,8 @@ func (g *Gauge) Largest() Client {
 	if s == nil {
 		return Client{}
 	}
-	owners, byOwner := map[string]int{}, map[string][]*Conn{}
+	owners := map[string]int{}
+	byOwner := map[string][]*Conn{}
 	s.mu.Lock()
 	for _, c := range s.conns {
 		owner := c.slot.owner
@@ -51,7 +52,9 @@ func (g *Gauge) Largest() Client {
 		byOwner[owner] = append(byOwner[owner], c)
 	}
 	s.mu.Unlock()
-	owner, hosts, ids := mostFrequent(owners), map[string]int{}, map[string]int{}
+	owner := mostFrequent(owners)
+	hosts := map[string]int{}
+	ids := map[string]int{}
 	for _, c := range byOwner[owner] {
 		hosts[c.RemoteHost()]++
 		c.mu.Lock()

@@ -62,7 +62,9 @@ func parseHeader(frame []byte, version int) (h header, body []byte, err error) {
 	case n < -1 || n > len(b):
 		return h, nil, fmt.Errorf("%w: client id of %d bytes, %d left", errHeader, n, len(b))
 	case n >= 0:
-		h.client, h.null, b = b[:n], false, b[n:]
+		h.client = b[:n]
+		h.null = false
+		b = b[n:]
 	}
 	if version < 2 {
 		return h, b, nil

@@ -29,7 +29,8 @@ func (c *Conn) Prompt() { c.held.prompt = true }
 // hold decides whether to delay the reply r, which Serve has just completed, so that it shares a write with
 // the next response. If so, it counts r in c.held and returns true.
 func (c *Conn) hold(r *Reply, key int16, requestBytes int) bool {
-	nextIsBuffered, dataRequest := c.in.r != c.in.w, key == keyProduce || key == keyFetch
+	nextIsBuffered := c.in.r != c.in.w
+	dataRequest := key == keyProduce || key == keyFetch
 	mustNotHold := c.held.prompt || c.muted > 0
 	if !nextIsBuffered || !dataRequest || mustNotHold {
 		return false

@@ -34,7 +34,8 @@ type holding struct {
 }
 
 func (h *holders) init(rt task.Runtime, what string, limit int) {
-	h.what, h.limit = what, limit
+	h.what = what
+	h.limit = limit
 	h.mu.Init(rt, "conn.holders")
 }
 

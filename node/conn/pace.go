@@ -37,7 +37,8 @@ func (c *Conn) awaitTurn(t *task.T, step net.LoginStep) (until clock.Instant, er
 	}
 	waited := t.Now().Sub(began)
 	c.s.mu.Lock()
-	c.slot.queued, c.slot.opened = false, c.slot.opened.Add(waited)
+	c.slot.queued = false
+	c.slot.opened = c.slot.opened.Add(waited)
 	c.s.mu.Unlock()
 	// Without SASL, a client may have sent requests right behind its last TLS message, and then have closed.
 	needsResponse := step != net.LaterStep || len(c.s.cfg.Security().Mechanisms) > 0

@@ -106,7 +106,7 @@ func (c *Conn) fill(t *task.T, n int) error {
 		c.mu.Unlock()
 	}
 	for in.w-in.r < n {
-		if in.r+n > len(in.small) || in.grow && in.r == in.w {
+		if in.r+n > len(in.small) || (in.grow && in.r == in.w) {
 			c.makeRoom(n)
 		}
 		m, err := c.read(t, in.small[in.w:])
@@ -117,7 +117,7 @@ func (c *Conn) fill(t *task.T, n int) error {
 			return err
 		}
 		in.w += m
-		in.grow = in.grow || in.w == len(in.small) && in.w < smallMax
+		in.grow = in.grow || (in.w == len(in.small) && in.w < smallMax)
 	}
 	return nil
 }
@@ -128,13 +128,15 @@ func (c *Conn) makeRoom(n int) {
 	in := &c.in
 	size := len(in.small)
 	if in.grow || n > size {
-		size, in.grow = smallMax, false
+		size = smallMax
+		in.grow = false
 	}
 	rest := in.small[in.r:in.w]
 	c.mu.Lock()
 	if in.live > 0 || size != len(in.small) {
 		in.small = make([]byte, size)
-		in.gen, in.live = in.gen+1, 0
+		in.gen = in.gen + 1
+		in.live = 0
 	}
 	c.mu.Unlock()
 	in.r, in.w = 0, copy(in.small, rest)

@@ -50,7 +50,8 @@ func (r *Reply) Parts() []net.Part { return r.parts[:0] }
 
 // Send completes the reply with parts as the response body. Their bytes must not be modified afterwards.
 func (r *Reply) Send(parts []net.Part) {
-	n, held := 1, 0
+	n := 1
+	held := 0
 	for _, p := range parts {
 		n += partLen(p)
 		held += len(p.Bytes)
@@ -118,7 +119,8 @@ func (r *Reply) ReleaseBody() {
 // Only the task that runs Serve may call DetachBody, before Serve returns.
 func (r *Reply) DetachBody() {
 	big := r.frame.big
-	r.frame.big, big.bytes = buffer{}, nil
+	r.frame.big = buffer{}
+	big.bytes = nil
 	big.release()
 }
 
@@ -139,7 +141,8 @@ func (r *Reply) complete(state int) {
 	}
 	dead := c.closed
 	first := len(c.queue) > 0 && c.queue[0] == r
-	waiting, writer := c.waiting, c.writer
+	waiting := c.waiting
+	writer := c.writer
 	c.mu.Unlock()
 	switch {
 	case dead:

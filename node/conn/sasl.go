@@ -89,18 +89,21 @@ func (x *exchange) handshake(t *task.T) error {
 		err := x.c.failAuthentication(t, "", fmt.Errorf("SASL mechanism %.20q is not enabled", requested))
 		return errors.Join(err, x.respond(t, resp))
 	}
-	x.mechanism, x.bare = x.security.Mechanisms[i], x.request.version == 0
+	x.mechanism = x.security.Mechanisms[i]
+	x.bare = x.request.version == 0
 	return x.respond(t, resp)
 }
 
 // openSession starts or renews the connection's session for the authenticated identity id. It returns the
 // session's lifetime; 0 is unlimited.
 func (x *exchange) openSession(t *task.T, id *sasl.Identity) (lifetimeMs int64, err error) {
-	c, principal := x.c, "User:"+id.User
+	c := x.c
+	principal := "User:" + id.User
 	renewed := c.session.mechanism != ""
 	switch {
 	case !renewed:
-		c.principal, c.session.mechanism = principal, x.mechanism.Name
+		c.principal = principal
+		c.session.mechanism = x.mechanism.Name
 	case c.session.mechanism != x.mechanism.Name:
 		message := fmt.Sprintf("Cannot change the SASL mechanism during re-authentication from %s to %s", c.session.mechanism, x.mechanism.Name)
 		return 0, &sasl.Failure{Message: message}

@@ -123,9 +123,11 @@ func (s *server) open(t *task.T, nc net.Conn) {
 	}
 	c := &Conn{s: s, nc: nc, socket: socket, limiter: limiter, idle: time.Duration(s.cfg.IdleMaxMs) * time.Millisecond}
 	c.mu.Init(t.Runtime(), "conn.Conn")
-	c.principal, c.session = Anonymous, session{expires: clock.Never, deadline: clock.Never}
+	c.principal = Anonymous
+	c.session = session{expires: clock.Never, deadline: clock.Never}
 	c.active = t.Now()
-	c.owner, c.slot.opened = c.RemoteHost(), c.active
+	c.owner = c.RemoteHost()
+	c.slot.opened = c.active
 	c.in = input{small: make([]byte, smallMin), gen: 1, until: c.active.Add(c.idle)}
 	ip := addrIP(nc.RemoteAddr())
 	limit, limited := s.maxFrom(c.RemoteHost())
@@ -133,11 +135,13 @@ func (s *server) open(t *task.T, nc net.Conn) {
 	refused := s.stopping
 	var err error
 	if limited && s.perIP[ip] >= limit {
-		refused, err = true, fmt.Errorf("%w: %d", errPerIP, s.perIP[ip])
+		refused = true
+		err = fmt.Errorf("%w: %d", errPerIP, s.perIP[ip])
 	}
 	if !refused {
 		s.accepted++
-		c.id, c.index = s.accepted, len(s.conns)
+		c.id = s.accepted
+		c.index = len(s.conns)
 		c.slot.granted = s.slotFree()
 		if !c.slot.granted {
 			s.spare = append(s.spare, c)

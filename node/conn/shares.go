@@ -81,18 +81,21 @@ func (s *shares) canEverHold(c charge) bool { return s.allows(usage{}, usage{}, 
 // exchange replaces the charge old, which may be zero, with the charge next, and reports whether there was
 // room to do so. Both charges must have the same owner.
 func (s *shares) exchange(old, next charge) bool {
-	used, held := s.used.plus(old, -1), s.owners[next.owner].plus(old, -1)
+	used := s.used.plus(old, -1)
+	held := s.owners[next.owner].plus(old, -1)
 	if !s.allows(used, held, next) {
 		return false
 	}
-	s.used, s.owners[next.owner] = used.plus(next, 1), held.plus(next, 1)
+	s.used = used.plus(next, 1)
+	s.owners[next.owner] = held.plus(next, 1)
 	return true
 }
 
 // settle changes the kind of c to earned, once its frame is no longer being read, and returns the new charge.
 func (s *shares) settle(c charge) charge {
 	next := charge{c.owner, earned, c.bytes}
-	s.used, s.owners[c.owner] = s.used.plus(c, -1).plus(next, 1), s.owners[c.owner].plus(c, -1).plus(next, 1)
+	s.used = s.used.plus(c, -1).plus(next, 1)
+	s.owners[c.owner] = s.owners[c.owner].plus(c, -1).plus(next, 1)
 	return next
 }
 

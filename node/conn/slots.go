@@ -88,7 +88,9 @@ func (c *Conn) acquireSlot(t *task.T) error {
 	}
 	for s := c.s; ; {
 		s.mu.Lock()
-		c.slot.owner, c.slot.node, c.slot.waiting = c.owner, c.origin != FromClient, nil
+		c.slot.owner = c.owner
+		c.slot.node = c.origin != FromClient
+		c.slot.waiting = nil
 		if !c.slot.granted && !c.slot.closed && s.slotFree() {
 			s.giveSlot(c)
 		}

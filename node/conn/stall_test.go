@@ -56,7 +56,7 @@ func TestAFrameIsChargedAsItArrives(t *testing.T) {
 		onSim(t, 1, calm, nil, func(e *env, t *task.T) error {
 			_, err := e.sendPart(t, 9<<20, sent, 0)
 			t.Sleep(t.Now().Add(5 * time.Second))
-			if used, _ := e.budget.Used(); used > int64(growth*sent) || sent > smallMax && used < int64(sent) {
+			if used, _ := e.budget.Used(); used > int64(growth*sent) || (sent > smallMax && used < int64(sent)) {
 				return fmt.Errorf("%d bytes are charged for %d that arrived", used, sent)
 			}
 			return err

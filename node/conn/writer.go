@@ -59,7 +59,8 @@ func (c *Conn) flush(t *task.T) error {
 // takeBatch moves ready replies from the queue to the batch. If it reaches a reply that closes the connection,
 // it stops and returns that reply. mu must be held.
 func (c *Conn) takeBatch() (last *Reply) {
-	n, bytes := 0, 0
+	n := 0
+	bytes := 0
 	for ; n < len(c.queue) && n < batchMax && bytes < batchBytes; n++ {
 		r := c.queue[n]
 		if !r.served || r.state == replyOpen {
@@ -123,7 +124,7 @@ func (c *Conn) retire(r *Reply) {
 	c.mu.Lock()
 	c.queued -= r.cost
 	small := cap(r.buf) <= spareBytes && cap(r.parts) <= 1
-	if len(c.spare) < spareMin || len(c.spare) < spareMax && small {
+	if len(c.spare) < spareMin || (len(c.spare) < spareMax && small) {
 		c.spare = append(c.spare, r)
 	}
 	c.mu.Unlock()

@@ -47,7 +47,8 @@ func (h *Host) admit(req kmsg.Request, in *controller.Input) (kmsg.Request, erro
 	if !ok {
 		return req, nil
 	}
-	in.Caller, in.Charge = c.Caller, c.Charge
+	in.Caller = c.Caller
+	in.Charge = c.Charge
 	in.Caller.ACLs = h.state.Image().ACLs()
 	if c.Needs != 0 && in.Caller.Authorize(c.Needs, acl.Cluster()) != 0 {
 		return nil, ErrDenied
@@ -59,7 +60,9 @@ func (h *Host) admit(req kmsg.Request, in *controller.Input) (kmsg.Request, erro
 func (h *Host) auditCall(req kmsg.Request) audit.Call {
 	call := audit.Call{Caller: audit.Node(h.cfg.NodeID), Request: req, Image: h.state.Image()}
 	if c, ok := req.(*ClientRequest); ok {
-		call.Caller, call.ClientID, call.Request = c.Caller, c.ClientID, c.Request
+		call.Caller = c.Caller
+		call.ClientID = c.ClientID
+		call.Request = c.Request
 	}
 	return call
 }

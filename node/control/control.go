@@ -176,7 +176,8 @@ func (h *Host) push(t *task.T, c *command, epoch int32, until clock.Instant) err
 	for {
 		seen := h.arrived.Generation()
 		h.mu.Lock()
-		err, room := h.closed, len(h.queue) < queueLength
+		err := h.closed
+		room := len(h.queue) < queueLength
 		otherEpoch := epoch != anyTerm && epoch != h.activeEpoch
 		if err == nil && (!h.active || otherEpoch) {
 			err = ErrNotController
@@ -229,7 +230,8 @@ func (h *Host) ended() error {
 // activate starts accepting commands.
 func (h *Host) activate() {
 	h.mu.Lock()
-	h.active, h.activeEpoch = true, h.term.Epoch
+	h.active = true
+	h.activeEpoch = h.term.Epoch
 	h.refusals = nil
 	h.mu.Unlock()
 	h.activated.Raise()
@@ -239,7 +241,9 @@ func (h *Host) activate() {
 func (h *Host) deactivate(err error) {
 	h.mu.Lock()
 	queue := slices.Concat(h.deferred, h.queue)
-	h.queue, h.deferred, h.active = nil, nil, false
+	h.queue = nil
+	h.deferred = nil
+	h.active = false
 	h.mu.Unlock()
 	h.arrived.Raise()
 	h.activated.Raise()
@@ -277,7 +281,8 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 	h.state = controller.New(h.q.ClusterID(), h.cfg, term.Image)
 	h.state.FirstEpoch = math.MaxInt32 - task.Knob[int32](t.Runtime(), "epochs-left", 1<<16, math.MaxInt32)
 	term.Image = nil // h.term must not keep this image in memory after h.state has replaced it
-	h.term, h.next = term, term.NextOffset
+	h.term = term
+	h.next = term.NextOffset
 	h.clock = stall.NewClock(t.Now(), time.Duration(h.cfg.BrokerSessionTimeoutMs)*time.Millisecond)
 	// The bootstrap records of a cluster that was restored from a backup may not fit in one batch. Splitting them
 	// is safe, because they form one metadata transaction.
@@ -364,7 +369,8 @@ func (h *Host) decide(t *task.T, c *command) error {
 	}
 	switch req.(type) {
 	case *kmsg.UpdateFeaturesRequest, *kmsg.AlterConfigsRequest, *kmsg.IncrementalAlterConfigsRequest:
-		in.KRaftVersion, in.Voters = h.q.KRaftVersion(), h.q.OtherVoters()
+		in.KRaftVersion = h.q.KRaftVersion()
+		in.Voters = h.q.OtherVoters()
 	}
 	c.handOver.Limit, in.HandOver = handOverLimit(req), &c.handOver
 	c.call = h.auditCall(c.req)
@@ -379,7 +385,9 @@ func (h *Host) decide(t *task.T, c *command) error {
 	case resp == nil:
 		h.deferred = append(h.deferred, c)
 	default:
-		c.resp, c.epoch, c.offset = resp, h.term.Epoch, h.next-1
+		c.resp = resp
+		c.epoch = h.term.Epoch
+		c.offset = h.next - 1
 		c.decided.Set()
 	}
 	return err
@@ -391,12 +399,14 @@ func (h *Host) decide(t *task.T, c *command) error {
 // and the error are both nil if the command is deferred.
 func (h *Host) decideAndAppend(t *task.T, req kmsg.Request, in controller.Input, call *audit.Call) (resp kmsg.Response, raised bool, err error) {
 	for {
-		in.NextOffset, in.Now = h.next, h.now(t)
+		in.NextOffset = h.next
+		in.Now = h.now(t)
 		d := h.state.Decide(req, in)
 		if d.Response == nil { // the command is deferred, and the records only announce it
 			return nil, false, h.append(t, d.Records)
 		}
-		call.Response, call.Records = d.Response, d.Records
+		call.Response = d.Response
+		call.Records = d.Records
 		if len(d.Records) > 0 || d.KRaftVersion > in.KRaftVersion {
 			h.Audit.Start(*call)
 		}

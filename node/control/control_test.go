@@ -149,11 +149,16 @@ func (n *node) route(rt task.Runtime) {
 // register registers broker 1, unfences it, and returns its broker epoch.
 func (n *node) register(t *task.T) int64 {
 	req := kmsg.NewPtrBrokerRegistrationRequest()
-	req.Version, req.BrokerID, req.ClusterID, req.PreviousBrokerEpoch = 4, 1, n.quorum.ClusterID(), -1
+	req.Version = 4
+	req.BrokerID = 1
+	req.ClusterID = n.quorum.ClusterID()
+	req.PreviousBrokerEpoch = -1
 	req.IncarnationID, req.LogDirs = [16]byte{1, byte(n.m.boots)}, [][16]byte{{1: 200}}
 	for _, f := range meta.SupportedFeatures() {
 		x := kmsg.NewBrokerRegistrationRequestFeature()
-		x.Name, x.MinSupportedVersion, x.MaxSupportedVersion = f.Name, f.Min, f.Max
+		x.Name = f.Name
+		x.MinSupportedVersion = f.Min
+		x.MaxSupportedVersion = f.Max
 		req.Features = append(req.Features, x)
 	}
 	resp, offset, err := n.router.Propose(t, req, clock.Never)
@@ -162,7 +167,9 @@ func (n *node) register(t *task.T) int64 {
 	}
 	epoch := resp.(*kmsg.BrokerRegistrationResponse).BrokerEpoch
 	beat := kmsg.NewPtrBrokerHeartbeatRequest()
-	beat.BrokerID, beat.BrokerEpoch, beat.CurrentMetadataOffset = 1, epoch, offset
+	beat.BrokerID = 1
+	beat.BrokerEpoch = epoch
+	beat.CurrentMetadataOffset = offset
 	resp, _, err = n.router.Propose(t, beat, clock.Never)
 	if err != nil || resp.(*kmsg.BrokerHeartbeatResponse).IsFenced {
 		panic(fmt.Sprint("heartbeat: ", resp, err))
@@ -176,7 +183,9 @@ func (n *node) finalize(t *task.T, dry bool, kind int8, levels map[string]int16)
 	req.Version, req.ValidateOnly = 2, dry
 	for _, name := range slices.Sorted(maps.Keys(levels)) {
 		u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-		u.Feature, u.MaxVersionLevel, u.UpgradeType = name, levels[name], kind
+		u.Feature = name
+		u.MaxVersionLevel = levels[name]
+		u.UpgradeType = kind
 		req.FeatureUpdates = append(req.FeatureUpdates, u)
 	}
 	resp, _, err := n.router.Propose(t, req, clock.Never)
@@ -195,7 +204,9 @@ func (n *node) create(t *task.T, name string) (meta.UUID, int64, error) {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version = 7
 	x := kmsg.NewCreateTopicsRequestTopic()
-	x.Topic, x.NumPartitions, x.ReplicationFactor = name, 2, 1
+	x.Topic = name
+	x.NumPartitions = 2
+	x.ReplicationFactor = 1
 	req.Topics = append(req.Topics, x)
 	resp, offset, err := n.router.Propose(t, req, clock.Never)
 	if err != nil {
@@ -361,7 +372,9 @@ func TestQueuedHeartbeatsKeepASessionAlive(t *testing.T) {
 		g.Go("reports", func(t *task.T) {
 			for range 8 {
 				beat := kmsg.NewPtrBrokerHeartbeatRequest()
-				beat.BrokerID, beat.BrokerEpoch, beat.CurrentMetadataOffset = 1, epoch, n.quorum.Image().Offset
+				beat.BrokerID = 1
+				beat.BrokerEpoch = epoch
+				beat.CurrentMetadataOffset = n.quorum.Image().Offset
 				_, _, _ = n.router.Propose(t, beat, t.Now().Add(4*time.Second))
 			}
 		})

@@ -44,7 +44,7 @@ func TestARequestRunsOnceInWhateverOrderItsAttemptsArrive(t *testing.T) {
 		{"b", 1, 5, Repeated, 2},
 	} {
 		run, got := l.Enter(Attempt{x.line, x.number, x.epoch}, i)
-		if got != x.want || got != Overtaken && run != x.run {
+		if got != x.want || (got != Overtaken && run != x.run) {
 			t.Errorf("step %d, %+v: %d, ran in step %d", i, x, got, run)
 		}
 	}

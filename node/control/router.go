@@ -226,7 +226,8 @@ func (r *Router) clientID(f *forward, epoch int32) string {
 	if f.sequence == nil {
 		r.mu.Lock()
 		if n := len(r.free); n > 0 {
-			f.sequence, r.free = r.free[n-1], r.free[:n-1]
+			f.sequence = r.free[n-1]
+			r.free = r.free[:n-1]
 		} else {
 			r.sequences++
 			f.sequence = &sequence{line: fmt.Sprintf("%s/%s%d", r.env.Process, r.name, r.sequences)}
@@ -247,7 +248,8 @@ func (r *Router) releaseSequence(f *forward) {
 	r.mu.Lock()
 	r.free = append(r.free, f.sequence)
 	r.mu.Unlock()
-	f.sequence, f.sent = nil, false
+	f.sequence = nil
+	f.sent = false
 }
 
 // acquire waits for a free connection.
@@ -255,9 +257,12 @@ func (r *Router) acquire(t *task.T, leader Leader, owner string, until clock.Ins
 	for {
 		seen := r.freed.Generation()
 		r.mu.Lock()
-		c, closed := r.freeConnection(owner), r.closed
+		c := r.freeConnection(owner)
+		closed := r.closed
 		if c != nil {
-			c.addr, c.epoch, c.owner = leader.Addr, leader.Epoch, owner
+			c.addr = leader.Addr
+			c.epoch = leader.Epoch
+			c.owner = owner
 			r.busy = append(r.busy, c)
 		}
 		r.mu.Unlock()
@@ -296,7 +301,8 @@ func (r *Router) freeConnection(owner string) *connection {
 // hasShare reports whether a client's request may take a connection within the limits of RouterEnv.Lines. r.mu
 // must be held.
 func (r *Router) hasShare(owner string) bool {
-	clients, own := 0, 0
+	clients := 0
+	own := 0
 	for _, c := range r.busy {
 		if c.owner != "" {
 			clients++

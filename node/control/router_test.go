@@ -208,7 +208,7 @@ func TestOnlySafeRetriesReachTheNextController(t *testing.T) {
 		c.route(t, 1, func(tk *task.T, r *control.Router) {
 			began := tk.Now()
 			_, _, err := r.Propose(tk, x.req(), tk.Now().Add(time.Minute))
-			if done != (err == nil) || !done && !errors.Is(err, control.ErrUnsettled) || tk.Now() > began.Add(10*time.Second) {
+			if done != (err == nil) || (!done && !errors.Is(err, control.ErrUnsettled)) || tk.Now() > began.Add(10*time.Second) {
 				t.Errorf("%s: done %v, %v after %v", name, done, err, time.Duration(tk.Now()-began))
 			}
 		})

@@ -33,7 +33,8 @@ func (s *State) createACLs(r *kmsg.CreateACLsRequest, in Input) Decision {
 	added := map[acl.Entry]bool{}
 	tooMany := failf(kerr.PolicyViolation, "A request can create at most %d ACLs.", maxRecordsPerRequest)
 	for _, c := range r.Creations {
-		entry, err := acl.EntryOf(c), tooMany
+		entry := acl.EntryOf(c)
+		err := tooMany
 		if len(r.Creations) <= maxRecordsPerRequest {
 			err = s.checkACLRequest(acl.Check(&entry))
 		}
@@ -59,7 +60,8 @@ func (s *State) deleteACLs(r *kmsg.DeleteACLsRequest) Decision {
 	tooMany := failf(kerr.InvalidRequest, "A request can delete at most %d ACLs: use fewer or narrower filters.", maxRecordsPerRequest)
 	for i := range r.Filters {
 		var result kmsg.DeleteACLsResponseResult
-		filter, err := (*acl.Filter)(&r.Filters[i]), tooMany
+		filter := (*acl.Filter)(&r.Filters[i])
+		err := tooMany
 		if i < maxRecordsPerRequest {
 			err = s.checkACLRequest(filter.Check())
 		}
@@ -85,7 +87,8 @@ func (d *aclDeletion) add(acls *meta.ACLs, filter *acl.Filter, result *kmsg.Dele
 		return false
 	}
 	matches, examined := filter.Select(acls)
-	d.examined, d.matched = d.examined+examined, d.matched+len(matches)
+	d.examined = d.examined + examined
+	d.matched = d.matched + len(matches)
 	records := d.records
 	for _, e := range matches {
 		if !d.removed[e.ID] {

@@ -138,7 +138,8 @@ func (s *State) registerBroker(r *kmsg.BrokerRegistrationRequest, in Input) Deci
 	}
 	old := s.image.Broker(r.BrokerID)
 	if old != nil && old.IncarnationID != r.IncarnationID && !isSuccessor(r, old) {
-		resp.ErrorCode, resp.BrokerEpoch = kerr.DuplicateBrokerRegistration.Code, old.Epoch
+		resp.ErrorCode = kerr.DuplicateBrokerRegistration.Code
+		resp.BrokerEpoch = old.Epoch
 		return Decision{Response: resp}
 	}
 	record := &meta.RegisterBrokerRecord{BrokerID: r.BrokerID, IncarnationID: r.IncarnationID, Rack: r.Rack, LogDirs: slices.Clone(r.LogDirs), Fenced: true}
@@ -155,7 +156,9 @@ func (s *State) registerBroker(r *kmsg.BrokerRegistrationRequest, in Input) Deci
 	var records []meta.Record
 	x := s.sessions[r.BrokerID]
 	if old != nil && old.IncarnationID == r.IncarnationID {
-		record.BrokerEpoch, record.Fenced, record.InControlledShutdown = old.Epoch, old.Fenced, old.InControlledShutdown
+		record.BrokerEpoch = old.Epoch
+		record.Fenced = old.Fenced
+		record.InControlledShutdown = old.InControlledShutdown
 	} else {
 		outdated := s.outdatedDisk(r)
 		records = s.stopped(r, old != nil && old.Epoch == r.PreviousBrokerEpoch && !outdated)
@@ -169,7 +172,9 @@ func (s *State) registerBroker(r *kmsg.BrokerRegistrationRequest, in Input) Deci
 		x = newSession(record.BrokerEpoch)
 		s.sessions[r.BrokerID] = x
 	}
-	x.heard, x.until, x.registered = true, in.Now.Add(s.sessionTimeout()), in.NextOffset+int64(len(records))
+	x.heard = true
+	x.until = in.Now.Add(s.sessionTimeout())
+	x.registered = in.NextOffset + int64(len(records))
 	records = append(records, meta.Record{Version: meta.RegisterBrokerVersion(s.image.MetadataVersion()), Body: record})
 	resp.BrokerEpoch = record.BrokerEpoch
 	return Decision{Records: records, Response: resp}
@@ -257,7 +262,7 @@ func (s *State) checkFeatures(r *kmsg.BrokerRegistrationRequest) *apiError {
 		ok := false
 		for _, f := range r.Features {
 			inRange := f.MinSupportedVersion <= level && level <= f.MaxSupportedVersion
-			ok = ok || f.Name == name && inRange
+			ok = ok || (f.Name == name && inRange)
 		}
 		if !ok {
 			return failf(kerr.UnsupportedVersion, "")

@@ -80,7 +80,8 @@ func (c *change) record() *meta.PartitionChangeRecord {
 	leader := c.elect()
 	c.keepLastMember()
 
-	p, r := c.partition, meta.NewPartitionChange(c.topic, c.id)
+	p := c.partition
+	r := meta.NewPartitionChange(c.topic, c.id)
 	if leader != p.Leader || c.newEpoch || len(without(p.Replicas, c.replicas...)) > 0 {
 		r.Leader = leader
 	}
@@ -147,7 +148,8 @@ func (s *State) partitionUpdates(e brokerEvent, match func(*meta.Partition) bool
 func (s *State) appendUpdate(to []meta.Record, t *meta.Topic, id int32, e brokerEvent) []meta.Record {
 	p := t.Partitions[id]
 	c := s.newChange(t, id)
-	c.uncleanlyStopped, c.behind = e.unclean, e.behind
+	c.uncleanlyStopped = e.unclean
+	c.behind = e.behind
 	c.isr = without(p.ISR, e.removed, e.unclean)
 	c.acceptable = func(b int32) bool {
 		leaves := b == e.removed || b == e.unclean

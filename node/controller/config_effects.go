@@ -37,7 +37,8 @@ func (s *State) applySettings(elr, unclean bool) []meta.Record {
 	var out []meta.Record
 	for t := range s.image.Topics() {
 		for id, p := range t.Partitions {
-			mayDropELR, mayElect := elr && len(p.ELR) > 0, unclean && p.Leader < 0
+			mayDropELR := elr && len(p.ELR) > 0
+			mayElect := unclean && p.Leader < 0
 			if mayDropELR || mayElect {
 				out = s.appendChange(out, s.newChange(t, int32(id)))
 			}

@@ -59,7 +59,8 @@ func (s *State) incrementalAlterConfigs(r *kmsg.IncrementalAlterConfigsRequest, 
 	records := s.alterAll(&in.Caller, in.Voters, all, func(i int) { s.incremental(&all[i], &r.Resources[i]) })
 	for _, a := range all {
 		out := kmsg.NewIncrementalAlterConfigsResponseResource()
-		out.ResourceType, out.ResourceName = kmsg.ConfigResourceType(a.resource.Type), a.resource.Name
+		out.ResourceType = kmsg.ConfigResourceType(a.resource.Type)
+		out.ResourceName = a.resource.Name
 		out.ErrorCode, out.ErrorMessage = a.err.errorCode(), a.err.message()
 		resp.Resources = append(resp.Resources, out)
 	}
@@ -75,7 +76,8 @@ func (s *State) alterConfigs(r *kmsg.AlterConfigsRequest, in Input) Decision {
 	records := s.alterAll(&in.Caller, in.Voters, all, func(i int) { s.replacing(&all[i], &r.Resources[i]) })
 	for _, a := range all {
 		out := kmsg.NewAlterConfigsResponseResource()
-		out.ResourceType, out.ResourceName = kmsg.ConfigResourceType(a.resource.Type), a.resource.Name
+		out.ResourceType = kmsg.ConfigResourceType(a.resource.Type)
+		out.ResourceName = a.resource.Name
 		out.ErrorCode, out.ErrorMessage = a.err.errorCode(), a.err.message()
 		resp.Resources = append(resp.Resources, out)
 	}
@@ -90,7 +92,8 @@ func (s *State) alterAll(c *acl.Subject, voters []int32, all []alteration, work 
 	for i := range all {
 		seen[all[i].resource]++
 	}
-	size, full := 0, false
+	size := 0
+	full := false
 	for i := range all {
 		a := &all[i]
 		if seen[a.resource] > 1 {

@@ -159,7 +159,9 @@ func TestRepeatedResourcesAreRejectedCheaply(t *testing.T) {
 		x := kmsg.NewIncrementalAlterConfigsRequestResource()
 		x.ResourceType, x.ResourceName = kmsg.ConfigResourceTypeTopic, "t"
 		c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		c.Name, c.Op, c.Value = name, kmsg.IncrementalAlterConfigOpAppend, &w.state.clusterID
+		c.Name = name
+		c.Op = kmsg.IncrementalAlterConfigOpAppend
+		c.Value = &w.state.clusterID
 		x.Configs = append(x.Configs, c)
 		req.Resources = append(req.Resources, x)
 	}

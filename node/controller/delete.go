@@ -105,9 +105,11 @@ func (s *State) findDeleted(version int16, ref topicRef, count int) (*meta.Topic
 	case count > 1:
 		return nil, failf(kerr.InvalidRequest, "The topic is listed more than once.")
 	}
-	t, unknown := s.image.TopicByID(ref.id), kerr.UnknownTopicID
+	t := s.image.TopicByID(ref.id)
+	unknown := kerr.UnknownTopicID
 	if ref.named {
-		t, unknown = s.image.Topic(ref.name), kerr.UnknownTopicOrPartition
+		t = s.image.Topic(ref.name)
+		unknown = kerr.UnknownTopicOrPartition
 	}
 	if t == nil {
 		return nil, failf(unknown, "")

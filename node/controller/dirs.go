@@ -103,7 +103,8 @@ func (s *State) assignReplicasToDirs(r *kmsg.AssignReplicasToDirsRequest) Decisi
 				p.Partition = id.Partition
 				more, err := next.assignDir(r.BrokerID, d.ID, x.TopicID, id.Partition)
 				p.ErrorCode = err.errorCode()
-				records, next = append(records, more...), next.after(more)
+				records = append(records, more...)
+				next = next.after(more)
 				topic.Partitions = append(topic.Partitions, p)
 			}
 			out.Topics = append(out.Topics, topic)
@@ -126,7 +127,8 @@ func (s *State) assignDir(broker int32, dir, topic meta.UUID, id int32) ([]meta.
 		return nil, failf(kerr.NotLeaderForPartition, "")
 	}
 	c := s.newChange(t, id)
-	c.movedBroker, c.movedTo = broker, dir
+	c.movedBroker = broker
+	c.movedTo = dir
 	online := meta.HasDir(s.image.Broker(broker).LogDirs, dir)
 	if !online { // the directory has failed since the broker sent the request
 		c.isr = without(p.ISR, broker)
@@ -135,7 +137,8 @@ func (s *State) assignDir(broker int32, dir, topic meta.UUID, id int32) ([]meta.
 	// backup, for example. Treat that like an unclean stop.
 	replaced := online && !s.dirOnline(p, broker) && len(p.Replicas) > 1 && c.elr
 	if replaced {
-		c.uncleanlyStopped, c.replacedBroker = broker, broker
+		c.uncleanlyStopped = broker
+		c.replacedBroker = broker
 	}
 	was := c.acceptable
 	c.acceptable = func(b int32) bool {

@@ -26,13 +26,17 @@ func (c *change) elect() (leader int32) {
 	leader, unclean := c.leader()
 	switch {
 	case unclean:
-		c.isr, c.targetELR, c.recovery = []int32{leader}, nil, 1
+		c.isr = []int32{leader}
+		c.targetELR = nil
+		c.recovery = 1
 		c.givesUp = c.election == electUnclean || c.election == electForced
 		if !c.acceptable(leader) { // the new leader's recorded directory is lost; use the default one until the broker reports the real one
-			c.movedBroker, c.movedTo = leader, c.defaultDir(leader)
+			c.movedTo = c.defaultDir(leader)
+			c.movedBroker = leader
 		}
 	case leader >= 0 && len(c.isr) == 0: // the leader was elected from the ELR
-		c.isr, c.targetELR = []int32{leader}, without(c.targetELR, leader)
+		c.isr = []int32{leader}
+		c.targetELR = without(c.targetELR, leader)
 		c.dropNeedlessELR()
 	}
 	return leader
@@ -81,7 +85,7 @@ func (c *change) leader() (broker int32, unclean bool) {
 // mayBeElected reports whether the broker may lead without losing anything: it is in the
 // ISR, or in the ELR while the ISR is empty.
 func (c *change) mayBeElected(b int32) bool {
-	eligible := slices.Contains(c.isr, b) || len(c.isr) == 0 && slices.Contains(c.targetELR, b)
+	eligible := slices.Contains(c.isr, b) || (len(c.isr) == 0 && slices.Contains(c.targetELR, b))
 	return b >= 0 && eligible && !lastMemberInDoubt(c.partition) && c.acceptable(b)
 }
 

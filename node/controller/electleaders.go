@@ -65,7 +65,9 @@ func (e *electionRequest) all() []kmsg.ElectLeadersResponseTopic {
 
 func electionResult(id int32, err *apiError) kmsg.ElectLeadersResponseTopicPartition {
 	out := kmsg.NewElectLeadersResponseTopicPartition()
-	out.Partition, out.ErrorCode, out.ErrorMessage = id, err.errorCode(), err.message()
+	out.Partition = id
+	out.ErrorCode = err.errorCode()
+	out.ErrorMessage = err.message()
 	return out
 }
 
@@ -88,7 +90,8 @@ func (e *electionRequest) elect(t *meta.Topic, id int32) *apiError {
 			return failf(kerr.PreferredLeaderNotAvailable, "")
 		}
 	} else {
-		c.election, c.logs = electForced, e.recoveryOf(c, 0)
+		c.logs = e.recoveryOf(c, 0)
+		c.election = electForced
 		if leader, _ := c.leader(); leader < 0 {
 			return failf(kerr.EligibleLeadersNotAvailable, "")
 		}

@@ -34,7 +34,9 @@ func (w *world) configure(topic, name, value string) {
 // electFor sends ElectLeaders and formats the response as "topic-partition CODE ...".
 func (w *world) electFor(kind int8, topics ...kmsg.ElectLeadersRequestTopic) string {
 	req := kmsg.NewPtrElectLeadersRequest()
-	req.Version, req.ElectionType, req.Topics = 2, kind, topics
+	req.Version = 2
+	req.ElectionType = kind
+	req.Topics = topics
 	resp := w.do(req).(*kmsg.ElectLeadersResponse)
 	out := ""
 	for _, x := range resp.Topics {

@@ -83,7 +83,7 @@ func (c *change) lastKnown(leader int32) (list []int32) {
 	p := c.partition
 	add := func(brokers ...int32) {
 		for _, b := range brokers {
-			eligible := slices.Contains(c.isr, b) || leader >= 0 && slices.Contains(c.targetELR, b)
+			eligible := slices.Contains(c.isr, b) || (leader >= 0 && slices.Contains(c.targetELR, b))
 			if slices.Contains(c.replicas, b) && !eligible && !slices.Contains(list, b) {
 				list = append(list, b)
 			}
@@ -98,7 +98,7 @@ func (c *change) lastKnown(leader int32) (list []int32) {
 	// replacedBroker has lost its log, so list all other replicas ahead of it: their logs may be longer.
 	if leader < 0 && slices.Contains(list, c.replacedBroker) {
 		for _, b := range c.replicas {
-			awaited := lastMemberInDoubt(p) || !neverHadLog(p, b) && !c.othersSuffice() // the election waits for every member, even a dead one
+			awaited := lastMemberInDoubt(p) || (!neverHadLog(p, b) && !c.othersSuffice()) // the election waits for every member, even a dead one
 			if c.acceptable(b) || awaited {
 				add(b)
 			}
@@ -150,7 +150,9 @@ func (s *State) fencedLeaveISR() []meta.Record {
 			c := s.newChange(t, int32(id))
 			c.isr = slices.DeleteFunc(slices.Clone(p.ISR), func(b int32) bool { return !s.active(b) })
 			if lastMemberInDoubt(p) { // it must not become eligible, and the election must still compare all logs
-				c.isr, c.uncleanlyStopped, c.replacedBroker = nil, p.ISR[0], p.ISR[0]
+				c.isr = nil
+				c.uncleanlyStopped = p.ISR[0]
+				c.replacedBroker = p.ISR[0]
 			}
 			out = s.appendChange(out, c)
 		}
@@ -169,7 +171,8 @@ func (s *State) elrEnds() []meta.Record {
 				continue
 			}
 			r := meta.NewPartitionChange(t.ID, int32(id))
-			r.EligibleLeaderReplicas, r.LastKnownELR = changed(p.ELR, nil), changed(p.LastKnownELR, nil)
+			r.EligibleLeaderReplicas = changed(p.ELR, nil)
+			r.LastKnownELR = changed(p.LastKnownELR, nil)
 			if len(p.ISR) == 0 {
 				if eligible := within(p.Replicas, p.ELR); len(eligible) > 0 {
 					r.ISR = eligible[:1]

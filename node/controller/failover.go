@@ -29,5 +29,6 @@ func (s *State) BrokerRefused(r Refusal, now clock.Instant) {
 	if heardSince := x.heard && x.until > r.Since.Add(s.sessionTimeout()); heardSince {
 		return
 	}
-	x.until, x.trustedUntil = min(x.until, now), now.Add(earlyFencingPause)
+	x.until = min(x.until, now)
+	x.trustedUntil = now.Add(earlyFencingPause)
 }

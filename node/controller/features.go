@@ -144,7 +144,8 @@ func invalidLevel(u kmsg.UpdateFeaturesRequestFeatureUpdate, format string, args
 }
 
 func (s *State) checkLevel(u kmsg.UpdateFeaturesRequestFeatureUpdate, kind int8, proposed map[string]int16, in Input) *apiError {
-	now, next := s.level(u.Feature, in), u.MaxVersionLevel
+	now := s.level(u.Feature, in)
+	next := u.MaxVersionLevel
 	switch {
 	case kind < upgrade || kind > unsafeDowngrade:
 		return invalidLevel(u, "The controller does not support the given upgrade type.")

@@ -18,7 +18,9 @@ func (w *world) finalize(kind int8, dry bool, updates ...any) string {
 	req.Version, req.ValidateOnly = 1, dry
 	for i := 0; i < len(updates); i += 2 {
 		u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-		u.Feature, u.MaxVersionLevel, u.UpgradeType = updates[i].(string), int16(updates[i+1].(int)), kind
+		u.Feature = updates[i].(string)
+		u.MaxVersionLevel = int16(updates[i+1].(int))
+		u.UpgradeType = kind
 		req.FeatureUpdates = append(req.FeatureUpdates, u)
 	}
 	resp := w.do(req).(*kmsg.UpdateFeaturesResponse)
@@ -93,7 +95,9 @@ func TestKRaftVersionUpdates(t *testing.T) {
 	req.Version = 1
 	for _, name := range []string{meta.KRaftVersionFeature, meta.MetadataVersionFeature} {
 		u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-		u.Feature, u.UpgradeType, u.MaxVersionLevel = name, upgrade, 1
+		u.Feature = name
+		u.UpgradeType = upgrade
+		u.MaxVersionLevel = 1
 		req.FeatureUpdates = append(req.FeatureUpdates, u)
 	}
 	req.FeatureUpdates[1].MaxVersionLevel = 27
@@ -139,7 +143,9 @@ func TestARejectedFeatureUpdateDoesNotBlockISRChanges(t *testing.T) {
 	req.Version = 1
 	for name, level := range map[string]int16{meta.KRaftVersionFeature: 1, meta.MetadataVersionFeature: 27} {
 		u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-		u.Feature, u.UpgradeType, u.MaxVersionLevel = name, upgrade, level
+		u.Feature = name
+		u.UpgradeType = upgrade
+		u.MaxVersionLevel = level
 		req.FeatureUpdates = append(req.FeatureUpdates, u)
 	}
 	if d := w.state.Decide(req, Input{NextOffset: int64(len(w.log)), Rand: w.rnd}); len(d.Records) == 0 || d.KRaftVersion != 1 {

@@ -24,7 +24,9 @@ func (w *world) registerWith(id int32, incarnation byte, features meta.Levels) e
 }
 
 func TestShareAndStreamsGroupsWaitForBrokersThatOnlyListThem(t *testing.T) {
-	old, current, kafka := meta.SupportedFeatures(), meta.SupportedFeatures().WithGroupTypes(), meta.SupportedFeatures()
+	old := meta.SupportedFeatures()
+	current := meta.SupportedFeatures().WithGroupTypes()
+	kafka := meta.SupportedFeatures()
 	for i := range kafka {
 		if kafka[i].Name == meta.MetadataVersionFeature {
 			kafka[i].Min = 7

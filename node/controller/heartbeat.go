@@ -79,9 +79,12 @@ func (s *State) renewSession(b *meta.Broker, r *kmsg.BrokerHeartbeatRequest, now
 		x = newSession(b.Epoch)
 		s.sessions[b.ID] = x
 	}
-	x.heard, x.until, x.offset = true, now.Add(s.sessionTimeout()), r.CurrentMetadataOffset
+	x.heard = true
+	x.until = now.Add(s.sessionTimeout())
+	x.offset = r.CurrentMetadataOffset
 	report, listens := handover.DecodeReport(r)
-	x.handOver, x.ignoresNotices = report, !listens
+	x.handOver = report
+	x.ignoresNotices = !listens
 	return x
 }
 

@@ -26,7 +26,8 @@ func (s *State) allocateProducerIDs(r *kmsg.AllocateProducerIDsRequest) Decision
 		resp.ErrorCode = kerr.UnknownServerError.Code
 		return Decision{Response: resp}
 	}
-	resp.ProducerIDStart, resp.ProducerIDLen = first, producerIDBlock
+	resp.ProducerIDStart = first
+	resp.ProducerIDLen = producerIDBlock
 	record := &meta.ProducerIdsRecord{BrokerID: r.BrokerID, BrokerEpoch: r.BrokerEpoch, NextProducerID: first + producerIDBlock}
 	return Decision{Records: []meta.Record{{Body: record}}, Response: resp}
 }

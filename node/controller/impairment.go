@@ -58,7 +58,8 @@ func (s *State) diskStalled(broker int32) bool {
 // cannotReach reports whether the first broker has reported that it cannot fetch from the current process of
 // the second.
 func (s *State) cannotReach(from, to int32) bool {
-	x, b := s.sessions[from], s.image.Broker(to)
+	x := s.sessions[from]
+	b := s.image.Broker(to)
 	return x != nil && b != nil && slices.Contains(x.impairment.Unreachable, partition.Member{ID: to, BrokerEpoch: b.Epoch})
 }
 
@@ -123,13 +124,17 @@ func (s *State) heldUp(p *meta.Partition, reporters []int32) bool {
 // Also, a fifth of partial.failure.timeout.ms must have passed since that change, and since a paused member
 // last resumed. That gives the other members time to make or retract their reports.
 func (s *State) reportsSettled(members []int32, now clock.Instant) bool {
-	changed, resumed, heard := clock.Instant(0), clock.Instant(0), clock.Never
+	changed := clock.Instant(0)
+	resumed := clock.Instant(0)
+	heard := clock.Never
 	for _, b := range members {
 		x := s.sessions[b]
 		if x == nil {
 			return false
 		}
-		changed, resumed, heard = max(changed, x.impairmentChangedAt), max(resumed, x.resumedAt), min(heard, x.heartbeatAt)
+		changed = max(changed, x.impairmentChangedAt)
+		resumed = max(resumed, x.resumedAt)
+		heard = min(heard, x.heartbeatAt)
 	}
 	return heard >= changed && now.Sub(max(changed, resumed)) >= s.partialFailureTimeout()/5
 }
@@ -142,7 +147,8 @@ func (s *State) appendBypass(to []meta.Record, c *change) []meta.Record {
 	case len(followers) >= c.effectiveMinISR():
 		// Start a new leader epoch. In the old one, the high watermark would keep waiting for a follower that was
 		// recently caught up, even outside the ISR.
-		c.isr, c.newEpoch = within(c.isr, followers), true
+		c.isr = within(c.isr, followers)
+		c.newEpoch = true
 	case !s.diskStalled(c.partition.Leader):
 		return to // no change would let writes resume
 	}
@@ -157,7 +163,8 @@ func (s *State) appendBypass(to []meta.Record, c *change) []meta.Record {
 // min.insync.replicas, can follow it. Replicas outside the ISR count as followers only as a last resort: when
 // no candidate has enough followers in the ISR, and the current leader has too few even among all replicas.
 func (s *State) bypass(c *change) (leader int32, followers []int32) {
-	leader, least := c.partition.Leader, c.effectiveMinISR()
+	leader = c.partition.Leader
+	least := c.effectiveMinISR()
 	followers = s.followers(leader, c.isr)
 	if 2*len(followers) > len(c.isr) && len(followers) >= least {
 		return leader, followers
@@ -178,7 +185,8 @@ func (s *State) followers(leader int32, members []int32) []int32 {
 // members. In a tie it prefers the replica that is reported unreachable by the fewest brokers, and then the
 // current leader.
 func (s *State) bestLeader(c *change, members []int32) (best int32, most []int32) {
-	best, most = c.partition.Leader, s.followers(c.partition.Leader, members)
+	best = c.partition.Leader
+	most = s.followers(c.partition.Leader, members)
 	for _, candidate := range c.replicas {
 		if !c.mayBeElected(candidate) || slices.Contains(c.removing, candidate) {
 			continue
@@ -187,8 +195,9 @@ func (s *State) bestLeader(c *change, members []int32) (best int32, most []int32
 		// cannot reach a broker, assume that the reverse direction fails too.
 		followers := slices.DeleteFunc(s.followers(candidate, members), func(b int32) bool { return s.cannotReach(candidate, b) })
 		tied := len(followers) == len(most) && len(most) > 0
-		if len(followers) > len(most) || tied && s.fetchFailureReports(candidate) < s.fetchFailureReports(best) {
-			best, most = candidate, followers
+		if len(followers) > len(most) || (tied && s.fetchFailureReports(candidate) < s.fetchFailureReports(best)) {
+			best = candidate
+			most = followers
 		}
 	}
 	return best, most

@@ -15,7 +15,8 @@ func CheckInvariants(d *meta.Delta) error {
 	for i := range d.Topics {
 		t := &d.Topics[i]
 		for _, index := range t.Changed() {
-			old, p := t.Old.Partition(index), t.New.Partition(index)
+			old := t.Old.Partition(index)
+			p := t.New.Partition(index)
 			err := checkReplicaLists(p)
 			if err == nil && old != nil {
 				err = checkTransition(d.To, old, p)
@@ -71,7 +72,7 @@ func checkTransition(image *meta.Image, old, p *meta.Partition) error {
 	}
 	after := State{image: image}
 	for _, b := range p.ISR {
-		promoted := !slices.Contains(old.ISR, b) || b == p.Leader && b != old.Leader
+		promoted := !slices.Contains(old.ISR, b) || (b == p.Leader && b != old.Leader)
 		if promoted && !after.active(b) {
 			return fmt.Errorf("broker %d is not active, and was elected or has joined the ISR", b)
 		}

@@ -31,7 +31,8 @@ func (s *State) alterPartition(r *kmsg.AlterPartitionRequest, nowMs int64) Decis
 		for i := range x.Partitions {
 			p, more, after := next.alterOne(r, x.TopicID, &x.Partitions[i])
 			out.Partitions = append(out.Partitions, p)
-			records, next = append(records, more...), after
+			records = append(records, more...)
+			next = after
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
@@ -62,7 +63,8 @@ func (s *State) alterOne(
 		return out, nil, s
 	}
 	c := s.newChange(t, x.Partition)
-	c.isr, c.recovery = isr, x.LeaderRecoveryState
+	c.isr = isr
+	c.recovery = x.LeaderRecoveryState
 	if tagged.HandOver.In(&x.UnknownTags) { // the leader's disk is full, or its log is damaged
 		c.handOver()
 	}
@@ -78,8 +80,11 @@ func (s *State) alterOne(
 		out.ErrorCode = kerr.NewLeaderElected.Code
 		return out, records, after
 	}
-	out.LeaderID, out.LeaderEpoch, out.ISR = next.Leader, next.LeaderEpoch, next.ISR
-	out.LeaderRecoveryState, out.PartitionEpoch = next.LeaderRecoveryState, next.PartitionEpoch
+	out.LeaderID = next.Leader
+	out.LeaderEpoch = next.LeaderEpoch
+	out.ISR = next.ISR
+	out.LeaderRecoveryState = next.LeaderRecoveryState
+	out.PartitionEpoch = next.PartitionEpoch
 	return out, records, after
 }
 
@@ -87,10 +92,12 @@ func (s *State) alterOne(
 // sent none.
 func wantedISR(x *kmsg.AlterPartitionRequestTopicPartition) (isr []int32, epochs []int64) {
 	for _, b := range x.NewISR {
-		isr, epochs = append(isr, b), append(epochs, -1)
+		isr = append(isr, b)
+		epochs = append(epochs, -1)
 	}
 	for _, b := range x.NewEpochISR {
-		isr, epochs = append(isr, b.BrokerID), append(epochs, b.BrokerEpoch)
+		isr = append(isr, b.BrokerID)
+		epochs = append(epochs, b.BrokerEpoch)
 	}
 	return isr, epochs
 }

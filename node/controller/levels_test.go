@@ -57,7 +57,7 @@ func TestABrokerMustServeWhatIsFinalized(t *testing.T) {
 	} {
 		before := len(w.log)
 		got := kerr.ErrorForCode(w.do(c.req).(*kmsg.BrokerRegistrationResponse).ErrorCode)
-		if c.want == nil && got != nil || c.want != nil && got != c.want || c.want != nil && len(w.log) != before {
+		if (c.want == nil && got != nil) || (c.want != nil && got != c.want) || (c.want != nil && len(w.log) != before) {
 			t.Errorf("%s: %v and %d records, want %v", c.name, got, len(w.log)-before, c.want)
 		}
 	}

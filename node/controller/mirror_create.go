@@ -41,7 +41,9 @@ func (c mirrorChange) restart(l *link.Link) ([]meta.Record, *apiError) {
 	}
 	maps.Copy(settings, c.Settings)
 	removal := c.s.withDeletionTimes([]meta.Record{{Body: &meta.RemoveTopicRecord{TopicID: l.ID}}}, c.in.UnixMs)
-	c.s, c.Origin.Source, c.Origin.ReplicationFactor = c.s.after(removal), l.Source, int16(l.Replicas())
+	c.s = c.s.after(removal)
+	c.Origin.Source = l.Source
+	c.Origin.ReplicationFactor = int16(l.Replicas())
 	*c.taken = collisionIndex{img: c.s.image}
 	creation, err := c.createAs(c.requestWith(settings))
 	*c.taken = collisionIndex{} // it must list the topic again, even after an error
@@ -87,7 +89,8 @@ func (c mirrorChange) createAs(req *kmsg.CreateTopicsRequestTopic) ([]meta.Recor
 // with the operator's. The operator's settings take precedence, and do not follow later changes in the source.
 // If the operator gives only one of retention.ms and retention.bytes, the other is unlimited.
 func (c mirrorChange) creationRequest() *kmsg.CreateTopicsRequestTopic {
-	settings, local := map[string]string{}, c.Origin.Configs[link.LocalSetting]
+	settings := map[string]string{}
+	local := c.Origin.Configs[link.LocalSetting]
 	maps.Copy(settings, c.Settings)
 	if c.Origin.Configs["retention.ms"] != "" || c.Origin.Configs["retention.bytes"] != "" {
 		settings["retention.ms"], settings["retention.bytes"] = "-1", "-1"

@@ -57,17 +57,21 @@ func (c mirrorChange) adopt(l *link.Link, next map[string]string) (records []met
 
 // followCluster gives a mirror and the patterns of its source the cluster ID that the source has after a restore.
 func (c mirrorChange) followCluster(l *link.Link) ([]meta.Record, *apiError) {
-	old, id := l.Get(link.ClusterIDSetting), c.Origin.ClusterID
+	old := l.Get(link.ClusterIDSetting)
+	id := c.Origin.ClusterID
 	if id == "" || id == old {
 		return nil, nil
 	}
 	if err := checkValueSize(id); err != nil {
 		return nil, err
 	}
-	records, patterns, moved := setMirrorSetting(l, link.ClusterIDSetting, id), link.Patterns(c.s.image), false
+	records := setMirrorSetting(l, link.ClusterIDSetting, id)
+	patterns := link.Patterns(c.s.image)
+	moved := false
 	for i := range patterns {
 		if p := &patterns[i]; p.Source == l.Source && p.ClusterID == old {
-			p.ClusterID, moved = id, true
+			p.ClusterID = id
+			moved = true
 		}
 	}
 	if !moved {

@@ -39,7 +39,8 @@ func (s *State) guardMirror(a *alteration, next map[string]string) *apiError {
 	if a.resource.Type != meta.TopicResource {
 		return nil
 	}
-	current, state := s.image.Config(meta.TopicResource, a.resource.Name), link.StateOf(s.image, a.resource.Name)
+	current := s.image.Config(meta.TopicResource, a.resource.Name)
+	state := link.StateOf(s.image, a.resource.Name)
 	names := slices.Clone(a.removals)
 	for _, c := range a.changes {
 		names = append(names, c.Name)

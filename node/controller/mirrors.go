@@ -31,7 +31,8 @@ func (s *State) changeMirrors(r *kmsg.AlterPartitionRequest, changes []link.Chan
 	in.Caller, in.Charge = acl.Subject{}, nil // skip ACL and quota checks: the sending broker has authorized the operator
 	in.loads = s.clusterLoads()
 	var records []meta.Record
-	results, taken := make([]*mirror.Error, len(changes)), &collisionIndex{}
+	results := make([]*mirror.Error, len(changes))
+	taken := &collisionIndex{}
 	for i, c := range changes {
 		if len(records) >= maxRecordsPerRequest {
 			results[i] = link.Errorf(kerr.RequestTimedOut, "The request changes too many partitions. Try again.")
@@ -43,7 +44,8 @@ func (s *State) changeMirrors(r *kmsg.AlterPartitionRequest, changes []link.Chan
 			results[i] = &mirror.Error{Code: err.code, Message: *err.message()}
 			continue
 		}
-		records, s = append(records, more...), s.after(more)
+		records = append(records, more...)
+		s = s.after(more)
 	}
 	link.Outcome{Errors: results, Offset: in.NextOffset + int64(len(records)) - 1}.Attach(resp)
 	return Decision{Records: records, Response: resp}
@@ -63,7 +65,8 @@ func (c mirrorChange) decide() ([]meta.Record, *apiError) {
 	if err := c.checkCurrent(l); err != nil {
 		return nil, err
 	}
-	copying, beforePromotion := l.State == mirror.Mirroring, l.BeforePromotion()
+	copying := l.State == mirror.Mirroring
+	beforePromotion := l.BeforePromotion()
 	switch {
 	case c.Kind == link.Follow && copying:
 		return c.follow(l)
@@ -179,7 +182,8 @@ func (c mirrorChange) appendNewEpoch(records []meta.Record, l *link.Link, partit
 func appendLogStart(records []meta.Record, l *link.Link, partition int32, offset int64) []meta.Record {
 	p := l.Partition(partition)
 	deletion := meta.RemovalsChange{PartitionID: partition, TopicID: l.ID, Removals: p.Removals}
-	deletion.Removals.DeletedBelow, deletion.Removals.DeletedEpoch = max(offset, p.Removals.DeletedBelow), p.LeaderEpoch
+	deletion.Removals.DeletedBelow = max(offset, p.Removals.DeletedBelow)
+	deletion.Removals.DeletedEpoch = p.LeaderEpoch
 	return append(records, meta.Record{Body: &meta.NoOpRecord{Change: deletion}})
 }
 

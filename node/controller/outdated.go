@@ -32,7 +32,7 @@ func (s *State) outdatedDisk(r *kmsg.BrokerRegistrationRequest) bool {
 		// log is ignored: it was replaced separately, which proves nothing about the other logs.
 		return known && end > 0 && end <= read
 	}
-	return r.PreviousBrokerEpoch >= 0 || known && end <= read
+	return r.PreviousBrokerEpoch >= 0 || (known && end <= read)
 }
 
 // awaitAllReplicas handles a broker whose disk is outdated (see outdatedDisk). For each leaderless partition

@@ -91,7 +91,8 @@ func (s *State) addPartitions(req kmsg.CreatePartitionsRequestTopic, twice bool,
 }
 
 func (s *State) moreAssignments(t *meta.Topic, req kmsg.CreatePartitionsRequestTopic, in Input) ([][]int32, *apiError) {
-	have, factor := len(t.Partitions), len(t.Partitions[0].Replicas)
+	have := len(t.Partitions)
+	factor := len(t.Partitions[0].Replicas)
 	additional := int(req.Count) - have
 	if req.Assignment == nil {
 		return s.place(t.Name, t.Partitions, additional, factor, in)

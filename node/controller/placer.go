@@ -46,7 +46,8 @@ type pair struct{ leader, follower int32 }
 
 // newPlacer returns a placer for a topic that already has the given partitions. There must be an active broker.
 func newPlacer(active, inactive []*meta.Broker, existing []*meta.Partition, cluster loads, rnd *rand.Rand) *placer {
-	p, topic := new(placer), loads{}
+	p := new(placer)
+	topic := loads{}
 	for _, partition := range existing {
 		if partition != nil {
 			topic.countPartition(partition, 1)
@@ -76,7 +77,8 @@ func (p *placer) place(count, factor int) [][]int32 {
 	// All leaders are chosen first, so that the followers can even out the load that the leaders have caused.
 	leaders := p.chooseLeaders(count)
 
-	partitions, shared := make([][]int32, count), map[pair]int{}
+	partitions := make([][]int32, count)
+	shared := map[pair]int{}
 	for i, leader := range leaders {
 		partitions[i] = p.chooseFollowers(leader, factor, shared)
 	}
@@ -87,7 +89,8 @@ func (p *placer) place(count, factor int) [][]int32 {
 }
 
 func (p *placer) chooseLeaders(count int) []*host {
-	leaders, inRack := make([]*host, count), make([]int, p.racks)
+	leaders := make([]*host, count)
+	inRack := make([]int, p.racks)
 	active := slices.DeleteFunc(slices.Clone(p.brokers), func(c *host) bool { return !c.active() })
 	for i := range leaders {
 		leader := slices.MinFunc(active, func(a, b *host) int {
@@ -104,7 +107,8 @@ func (p *placer) chooseLeaders(count int) []*host {
 // chooseFollowers returns the replicas of one partition. shared counts the partitions that two brokers have in common.
 // Keeping those counts low spreads the catching up of a restarted broker over all others.
 func (p *placer) chooseFollowers(leader *host, factor int, shared map[pair]int) []int32 {
-	replicas, inRack := []int32{leader.ID}, make([]int, p.racks)
+	replicas := []int32{leader.ID}
+	inRack := make([]int, p.racks)
 	inRack[leader.rack]++
 	better := func(a, b *host) bool {
 		if order := cmp.Or(inRack[a.rack]-inRack[b.rack], int(a.State)-int(b.State), a.topic.replicas-b.topic.replicas); order != 0 {
@@ -155,7 +159,8 @@ func (p *placer) orderFollowers(partitions [][]int32) {
 
 	inherits := map[pair]int{}
 	for _, replicas := range partitions {
-		leader, followers := replicas[0], replicas[1:]
+		leader := replicas[0]
+		followers := replicas[1:]
 		slices.SortFunc(followers, func(a, b int32) int {
 			inactiveLast := int(p.brokers[position[a]].State) - int(p.brokers[position[b]].State)
 			return cmp.Or(inactiveLast, inherits[pair{leader, a}]-inherits[pair{leader, b}], position[a]-position[b])

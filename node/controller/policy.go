@@ -17,7 +17,8 @@ import (
 // policy returns the topic policy in force.
 func (s *State) policy() *topicpolicy.Policy {
 	if cfg := s.brokerConfig(); cfg != s.compiledFrom {
-		s.compiled, s.compiledFrom = topicpolicy.New(cfg.TopicPolicy()), cfg
+		s.compiled = topicpolicy.New(cfg.TopicPolicy())
+		s.compiledFrom = cfg
 	}
 	return s.compiled
 }
@@ -50,20 +51,25 @@ func (s *State) inheritedMinISR() int {
 }
 
 func (s *State) checkCreationPolicy(topic string, assignments [][]int32, overrides map[string]string) *apiError {
-	p, minISR := s.policy(), minISROr(overrides, s.inheritedMinISR())
+	p := s.policy()
+	minISR := minISROr(overrides, s.inheritedMinISR())
 	return violated(p.CheckName(topic), p.CheckPartitions(topic, len(assignments)), p.CheckDurability(topic, len(assignments[0]), minISR))
 }
 
 // checkConfigPolicy checks the min.insync.replicas that a resource would have with the overrides in next.
 func (s *State) checkConfigPolicy(r meta.ConfigResource, next map[string]string) *apiError {
-	p, topic, inherited := s.policy(), "", s.minISR("")
+	p := s.policy()
+	topic := ""
+	inherited := s.minISR("")
 	switch {
 	case r.Type == meta.TopicResource:
-		topic, inherited = r.Name, s.inheritedMinISR()
+		topic = r.Name
+		inherited = s.inheritedMinISR()
 	case r.Type != meta.BrokerResource:
 		return nil
 	case r.Name == "": // one alteration may change both the policy and the default, so the new policy applies
-		p, inherited = topicpolicy.New(s.static.WithDynamic(nil, next).TopicPolicy()), int(s.defaults.MinInsyncReplicas)
+		p = topicpolicy.New(s.static.WithDynamic(nil, next).TopicPolicy())
+		inherited = int(s.defaults.MinInsyncReplicas)
 	}
 	current := s.image.Config(r.Type, r.Name).Map()
 	return violated(p.CheckMinISRChange(topic, minISROr(current, inherited), minISROr(next, inherited)))

@@ -16,7 +16,7 @@ import (
 // wantRule requires a violation of the setting topic.policy.RULE, or a success if the rule is "".
 func wantRule(t *testing.T, rule string, code int16, message *string) {
 	t.Helper()
-	if rule == "" && code != 0 || rule != "" && (code != kerr.PolicyViolation.Code || !strings.Contains(*message, "topic.policy."+rule+"=")) {
+	if (rule == "" && code != 0) || (rule != "" && (code != kerr.PolicyViolation.Code || !strings.Contains(*message, "topic.policy."+rule+"="))) {
 		t.Errorf("got %v, want rule %q", kerr.ErrorForCode(code), rule)
 	}
 }

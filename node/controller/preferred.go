@@ -74,7 +74,8 @@ func (s *State) noteReturn(broker int32, at clock.Instant) {
 	if b.returned == nil {
 		b.returned = map[int32]bool{}
 	}
-	b.returned[broker], b.returnAt = true, min(b.returnAt, at)
+	b.returned[broker] = true
+	b.returnAt = min(b.returnAt, at)
 }
 
 // retryLater schedules another pass for the brokers that were behind. Each attempt may hold up writes while the leaders wait
@@ -132,11 +133,13 @@ func (s *State) balanceLeaders(now clock.Instant) []meta.Record {
 
 // beginPass chooses the brokers of a pass, if one is due.
 func (s *State) beginPass(now clock.Instant) {
-	b, cfg := &s.balancer, s.brokerConfig()
+	b := &s.balancer
+	cfg := s.brokerConfig()
 	percentage := int64(cfg.LeaderImbalancePercentage)
 	switch {
 	case now >= b.checkAt:
-		b.brokers, b.checkAt = s.imbalanced(percentage), now.Add(s.balanceInterval())
+		b.brokers = s.imbalanced(percentage)
+		b.checkAt = now.Add(s.balanceInterval())
 	case now >= b.returnAt:
 		if !cfg.IsSet("leader.imbalance.per.broker.percentage") {
 			percentage = 0 // the last few partitions of a broker that catches up slowly must return too
@@ -145,7 +148,8 @@ func (s *State) beginPass(now clock.Instant) {
 		for broker := range b.brokers { //order: a set
 			b.brokers[broker] = b.brokers[broker] && b.returned[broker]
 		}
-		b.returned, b.returnAt = nil, clock.Never
+		b.returned = nil
+		b.returnAt = clock.Never
 	default:
 		return
 	}
@@ -182,7 +186,8 @@ func (s *State) preferredElections() (records []meta.Record) {
 // imbalanced returns the brokers whose imbalance exceeds the given percentage. A broker's imbalance is the
 // share of its preferred partitions that it does not lead.
 func (s *State) imbalanced(percentage int64) map[int32]bool {
-	preferred, elsewhere := make(map[int32]int64), make(map[int32]int64)
+	preferred := make(map[int32]int64)
+	elsewhere := make(map[int32]int64)
 	for t := range s.image.Topics() {
 		for _, p := range t.Partitions {
 			preferred[p.Replicas[0]]++

@@ -12,7 +12,10 @@ func newRecovered(t *testing.T, unclean string, lost ...int32) outage {
 	o := newOutage(t, map[string]string{"unclean.leader.election.enable": unclean}, nil)
 	image := o.state.image
 	reset := meta.NewPartitionChange(image.Topic("t").ID, 0)
-	reset.ISR, reset.EligibleLeaderReplicas, reset.LastKnownELR, reset.LeaderRecoveryState = []int32{}, []int32{}, []int32{}, 1
+	reset.ISR = []int32{}
+	reset.EligibleLeaderReplicas = []int32{}
+	reset.LastKnownELR = []int32{}
+	reset.LeaderRecoveryState = 1
 	o.append(append(image.RecoveryRecords(meta.Recovery{ID: "r", Generation: 1, Offset: image.Offset + 1}, lost), o.state.partitionRecord(reset)))
 	return o
 }

@@ -12,7 +12,8 @@ import (
 // than once gets a single error.
 func (s *State) alterClientQuotas(r *kmsg.AlterClientQuotasRequest) Decision {
 	resp := r.ResponseKind().(*kmsg.AlterClientQuotasResponse)
-	keys, count := make([]string, len(r.Entries)), map[string]int{}
+	keys := make([]string, len(r.Entries))
+	count := map[string]int{}
 	for i, e := range r.Entries {
 		keys[i] = meta.QuotaKey("", quota.EntityOf(e))
 		count[keys[i]]++
@@ -57,9 +58,11 @@ func (s *State) checkConnectionLimits(r meta.ConfigResource, next map[string]str
 	if r.Type != meta.BrokerResource {
 		return nil
 	}
-	own, all := next, s.image.Config(meta.BrokerResource, "").Map()
+	own := next
+	all := s.image.Config(meta.BrokerResource, "").Map()
 	if r.Name == "" {
-		own, all = nil, next
+		own = nil
+		all = next
 	}
 	if err := s.static.CheckConnectionLimits(own, all); err != nil {
 		return failf(kerr.InvalidRequest, "%v", err)

@@ -157,7 +157,8 @@ func appendReassigning(resp *kmsg.ListPartitionReassignmentsResponse, t *meta.To
 			continue
 		}
 		x := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
-		x.Partition, x.Replicas = id, p.Replicas
+		x.Partition = id
+		x.Replicas = p.Replicas
 		x.AddingReplicas, x.RemovingReplicas = p.AddingReplicas, p.RemovingReplicas
 		out.Partitions = append(out.Partitions, x)
 	}

@@ -44,7 +44,8 @@ func (c *change) completeReassignment() {
 	if !c.mayComplete(stay, isr) || c.soleMayLackTiered(stay) {
 		return
 	}
-	c.replicas, c.isr = stay, isr
+	c.replicas = stay
+	c.isr = isr
 	c.adding, c.removing = nil, nil
 }
 

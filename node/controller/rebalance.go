@@ -33,7 +33,8 @@ type rebalancer struct {
 // rebalance starts the replica moves that are due. It returns the records, and the time at which to call it
 // again.
 func (s *State) rebalance(now clock.Instant) (records []meta.Record, next clock.Instant) {
-	x, settings := &s.rebalancer, &s.brokerConfig().Rebalance
+	x := &s.rebalancer
+	settings := &s.brokerConfig().Rebalance
 	interval := time.Duration(settings.IntervalMs) * time.Millisecond
 	switch {
 	case !settings.Enabled:
@@ -53,11 +54,13 @@ func (s *State) rebalance(now clock.Instant) (records []meta.Record, next clock.
 
 // planMoves fills the queue. It keeps an unfinished balance plan if that is still valid.
 func (s *State) planMoves(now clock.Instant) {
-	x, brokers := &s.rebalancer, s.placementBrokers(now)
+	x := &s.rebalancer
+	brokers := s.placementBrokers(now)
 	_, operator := s.movesInProgress()
 	mayBalance := !operator && !x.yielded && s.mayBalance(now)
 	resumes := x.balancing && len(x.queue) > 0 && slices.Equal(brokers, x.brokers)
-	x.brokers, x.yielded = brokers, operator
+	x.brokers = brokers
+	x.yielded = operator
 	partitions, damaged := s.placementPartitions(brokers)
 	var repairs []placement.Move
 	if damaged {
@@ -65,9 +68,11 @@ func (s *State) planMoves(now clock.Instant) {
 	}
 	switch {
 	case len(repairs) > 0 || !mayBalance:
-		x.queue, x.balancing = repairs, false
+		x.queue = repairs
+		x.balancing = false
 	case !resumes:
-		x.queue, x.balancing = s.planBalance(brokers, partitions), true
+		x.queue = s.planBalance(brokers, partitions)
+		x.balancing = true
 	}
 }
 
@@ -89,7 +94,8 @@ func (s *State) planBalance(brokers []placement.Broker, partitions []placement.P
 		return nil
 	}
 	moves := placement.Compute(brokers, partitions, placement.Options{Balance: true}).Moves
-	held, gain := map[int32]int{}, map[int32]int{}
+	held := map[int32]int{}
+	gain := map[int32]int{}
 	for _, p := range partitions {
 		count(held, p.Replicas, 1)
 	}
@@ -117,7 +123,8 @@ func count(counts map[int32]int, brokers []int32, by int) {
 func (s *State) startMoves(now clock.Instant) (records []meta.Record) {
 	x := &s.rebalancer
 	moving, operator := s.movesInProgress()
-	x.started, x.yielded = slices.DeleteFunc(x.started, s.ended), x.yielded || operator
+	x.started = slices.DeleteFunc(x.started, s.ended)
+	x.yielded = x.yielded || operator
 	balanceInterrupted := x.balancing && (operator || !s.mayBalance(now))
 	if balanceInterrupted || !slices.Equal(x.brokers, s.placementBrokers(now)) {
 		x.queue = nil
@@ -131,7 +138,8 @@ func (s *State) startMoves(now clock.Instant) (records []meta.Record) {
 			return false
 		}
 		if c := s.beginMove(t, p, m); c != nil {
-			records, x.started = s.appendChange(records, c), append(x.started, m)
+			records = s.appendChange(records, c)
+			x.started = append(x.started, m)
 			if !reassigning(p) && len(c.adding)+len(c.removing) > 0 {
 				moving++
 			}

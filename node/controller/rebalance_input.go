@@ -12,7 +12,8 @@ import (
 // dead reports whether b is fenced and its session expired at least DeadBrokerTimeoutMs ago. A broker that is
 // recovering its logs is fenced too, but its heartbeats keep it from counting as dead.
 func (s *State) dead(b *meta.Broker, now clock.Instant) bool {
-	x, timeout := s.sessions[b.ID], time.Duration(s.brokerConfig().Rebalance.DeadBrokerTimeoutMs)*time.Millisecond
+	x := s.sessions[b.ID]
+	timeout := time.Duration(s.brokerConfig().Rebalance.DeadBrokerTimeoutMs) * time.Millisecond
 	return b.Fenced && x != nil && now >= x.until.Add(timeout)
 }
 
@@ -46,15 +47,16 @@ func (s *State) placementPartitions(brokers []placement.Broker) (partitions []pl
 	}
 	pauses := s.image.MovesPauseWrites()
 	for t := range s.image.Topics() {
-		excluded, minISR := s.excluded(t.Name), s.minISR(t.Name)
+		excluded := s.excluded(t.Name)
+		minISR := s.minISR(t.Name)
 		for id, p := range t.Partitions {
 			replicas := target(p)
 			lost := slices.ContainsFunc(replicas, func(b int32) bool { return !alive[b] })
 			x := placement.Partition{Topic: t.Name, Index: int32(id), Replicas: replicas}
-			disruptive := reassigning(p) || pauses && x.PausesWhileCopied(minISR)
-			x.Fixed = excluded || p.Leader < 0 || !lost && disruptive
+			disruptive := reassigning(p) || (pauses && x.PausesWhileCopied(minISR))
+			x.Fixed = excluded || p.Leader < 0 || (!lost && disruptive)
 			partitions = append(partitions, x)
-			damaged = damaged || lost && !x.Fixed
+			damaged = damaged || (lost && !x.Fixed)
 		}
 	}
 	return partitions, damaged

@@ -60,7 +60,9 @@ func (w *world) finishMoves() (moving int) {
 		}
 		moving++
 		w.alterPartition(p.Leader, func(x *kmsg.AlterPartitionRequestTopicPartition) {
-			x.Partition, x.LeaderEpoch, x.PartitionEpoch = int32(id), p.LeaderEpoch, p.PartitionEpoch
+			x.Partition = int32(id)
+			x.LeaderEpoch = p.LeaderEpoch
+			x.PartitionEpoch = p.PartitionEpoch
 			for _, b := range slices.Concat(p.ISR, p.AddingReplicas) {
 				x.NewEpochISR = append(x.NewEpochISR, controllertest.ISR(int64(b), -1)...)
 			}

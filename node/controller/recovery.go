@@ -68,7 +68,8 @@ func (s *State) takeReports(x *session, reports []logreport.Report, now clock.In
 	}
 	seen := make(map[logKey]bool, len(reports))
 	for _, r := range reports {
-		k, p := logKey{r.Topic, r.Partition}, s.image.Partition(r.Topic, r.Partition)
+		k := logKey{r.Topic, r.Partition}
+		p := s.image.Partition(r.Topic, r.Partition)
 		current := p != nil && p.Leader < 0 && p.LeaderEpoch == r.LeaderEpoch
 		if !current || seen[k] {
 			continue
@@ -88,13 +89,15 @@ func (s *State) takeReports(x *session, reports []logreport.Report, now clock.In
 func (s *State) recoveryOf(c *change, now clock.Instant) *recovery {
 	p := c.partition
 	first := len(p.ISR)+len(p.ELR)+len(p.LastKnownELR) == 0 && s.image.Recovery().ID != ""
-	r, newest := &recovery{now: now, first: first}, clock.Instant(0)
+	r := &recovery{now: now, first: first}
+	newest := clock.Instant(0)
 	for _, b := range c.replicas {
 		one := candidate{broker: b, active: s.active(b), lost: first && s.image.LostInRecovery(b)}
 		if x := s.sessions[b]; x != nil && s.checkEpoch(b, x.epoch) == nil {
 			log, ok := x.logs[logKey{c.topic, c.id}]
 			if ok && log.LeaderEpoch == c.partition.LeaderEpoch {
-				one.reportedLog, newest = log, max(newest, log.at)
+				one.reportedLog = log
+				newest = max(newest, log.at)
 				r.reported = append(r.reported, one)
 				continue
 			}
@@ -145,7 +148,7 @@ func (c *change) recoveredLeader() (leader candidate, ok bool) {
 	overall, _ := c.longest(r.reported)
 	unusable := slices.ContainsFunc(r.reported, func(x candidate) bool { return x.LogEnd == logreport.Unusable })
 	originalMayExist := len(r.unreported) > 0 || unusable || !overall.Replaced
-	if !ok || leader.Replaced && originalMayExist {
+	if !ok || (leader.Replaced && originalMayExist) {
 		return leader, false
 	}
 	if unclean {
@@ -163,14 +166,15 @@ func (c *change) needsUnusable() (needs bool) {
 			return false
 		}
 		mayBeComplete := len(complete) == 0 || slices.Contains(complete, x.broker)
-		needs = needs || x.LogEnd == logreport.Unusable && mayBeComplete
+		needs = needs || (x.LogEnd == logreport.Unusable && mayBeComplete)
 	}
 	return needs
 }
 
 // mayRecover reports whether enough replicas have reported to elect one while unclean elections are disabled.
 func (c *change) mayRecover() bool {
-	r, lastKnown := c.logs, lastComplete(c.partition)
+	r := c.logs
+	lastKnown := lastComplete(c.partition)
 	replaced := func(b int32) bool {
 		return slices.ContainsFunc(r.reported, func(x candidate) bool { return x.broker == b && x.Replaced })
 	}
@@ -182,7 +186,7 @@ func (c *change) mayRecover() bool {
 	othersMayBeComplete := lastMemberInDoubt(c.partition) && c.effectiveMinISR() > 1
 	needsAll := len(members) > 0 || lastKnownUnusable || othersMayBeComplete
 	return !slices.ContainsFunc(r.unreported, func(x candidate) bool {
-		required := needsAll && !x.lost || slices.Contains(lastKnown, x.broker)
+		required := (needsAll && !x.lost) || slices.Contains(lastKnown, x.broker)
 		return required || r.now < x.waitUntil
 	})
 }

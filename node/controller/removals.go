@@ -20,7 +20,8 @@ func (s *State) recordRemovals(r *kmsg.AlterPartitionRequest, nowMs int64) Decis
 		return Decision{Response: resp}
 	}
 	var records []meta.Record
-	codes, seen := make([]int16, len(entries)), map[*meta.Partition]bool{}
+	codes := make([]int16, len(entries))
+	seen := map[*meta.Partition]bool{}
 	for i, e := range entries {
 		p := s.image.Partition(e.Topic, e.Partition)
 		switch err := checkRemoval(r.BrokerID, p, e); {
@@ -88,7 +89,8 @@ func withRemoval(r meta.Removals, e removal.Entry, nowMs int64) meta.Removals {
 	case e.LeaderEpoch > r.DeletedEpoch || e.Below > r.DeletedBelow:
 		// In a later leader epoch the offset can be lower than before, if Kafka or an earlier Seedlog release has
 		// reused offsets.
-		r.DeletedBelow, r.DeletedEpoch = e.Below, e.LeaderEpoch
+		r.DeletedBelow = e.Below
+		r.DeletedEpoch = e.LeaderEpoch
 	}
 	return r
 }

@@ -235,7 +235,8 @@ func (e *apiError) errorCode() int16 {
 func (s *State) brokerConfig() *config.Config {
 	set := s.image.Config(meta.BrokerResource, "")
 	if s.dynamic == nil || !sameConfig(set, s.dynamicOf) {
-		s.dynamic, s.dynamicOf = s.static.WithDynamic(nil, set.Map()), set
+		s.dynamic = s.static.WithDynamic(nil, set.Map())
+		s.dynamicOf = set
 	}
 	return s.dynamic
 }

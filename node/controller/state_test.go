@@ -222,7 +222,9 @@ func (w *world) alterPartition(broker int32, change func(*kmsg.AlterPartitionReq
 	w.t.Helper()
 	topic := w.state.image.Topic("t")
 	req := kmsg.NewPtrAlterPartitionRequest()
-	req.Version, req.BrokerID, req.BrokerEpoch = 3, broker, w.state.image.Broker(broker).Epoch
+	req.Version = 3
+	req.BrokerID = broker
+	req.BrokerEpoch = w.state.image.Broker(broker).Epoch
 	x := kmsg.NewAlterPartitionRequestTopic()
 	x.TopicID = topic.ID
 	p := kmsg.NewAlterPartitionRequestTopicPartition()

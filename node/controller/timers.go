@@ -31,7 +31,8 @@ func (s *State) uncleanElectionInterval() time.Duration {
 func (s *State) elections(now clock.Instant) (records []meta.Record, next clock.Instant) {
 	x := &s.timers
 	if now >= x.uncleanAt {
-		records, x.uncleanAt = s.electLeaderless(), now.Add(s.uncleanElectionInterval())
+		records = s.electLeaderless()
+		x.uncleanAt = now.Add(s.uncleanElectionInterval())
 		if len(records) >= electionsAtOnce {
 			x.uncleanAt = now
 		}

@@ -64,19 +64,24 @@ func (s *State) chargeToken(token *meta.DelegationTokenRecord, by int) bool {
 func TokenParties(r *kmsg.CreateDelegationTokenRequest, requester string) *kmsg.CreateDelegationTokenResponse {
 	resp := r.ResponseKind().(*kmsg.CreateDelegationTokenResponse)
 	resp.TokenRequesterPrincipalType, resp.TokenRequesterPrincipalName, _ = strings.Cut(requester, ":")
-	resp.PrincipalType, resp.PrincipalName = resp.TokenRequesterPrincipalType, resp.TokenRequesterPrincipalName
+	resp.PrincipalType = resp.TokenRequesterPrincipalType
+	resp.PrincipalName = resp.TokenRequesterPrincipalName
 	if r.OwnerPrincipalName != nil && *r.OwnerPrincipalName != "" {
-		resp.PrincipalType, resp.PrincipalName = "", *r.OwnerPrincipalName
+		resp.PrincipalType = ""
+		resp.PrincipalName = *r.OwnerPrincipalName
 		if r.OwnerPrincipalType != nil {
 			resp.PrincipalType = *r.OwnerPrincipalType
 		}
 	}
-	resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = -1, -1, -1
+	resp.IssueTimestamp = -1
+	resp.ExpiryTimestamp = -1
+	resp.MaxTimestamp = -1
 	return resp
 }
 
 func (s *State) createToken(r *kmsg.CreateDelegationTokenRequest, in Input) Decision {
-	cfg, resp := s.static.DelegationTokens(), TokenParties(r, in.Caller.Principal)
+	cfg := s.static.DelegationTokens()
+	resp := TokenParties(r, in.Caller.Principal)
 	token := &meta.DelegationTokenRecord{Owner: resp.PrincipalType + ":" + resp.PrincipalName, Requester: in.Caller.Principal, IssueTimestamp: in.UnixMs}
 	for _, p := range r.Renewers {
 		token.Renewers = append(token.Renewers, p.PrincipalType+":"+p.PrincipalName)
@@ -88,7 +93,8 @@ func (s *State) createToken(r *kmsg.CreateDelegationTokenRequest, in Input) Deci
 	case resp.PrincipalType != "User" || slices.ContainsFunc(r.Renewers, notUser):
 		resp.ErrorCode = kerr.InvalidPrincipalType.Code
 	case len(token.Owner) > maxTextBytes || slices.ContainsFunc(token.Renewers, func(p string) bool { return len(p) > maxTextBytes }):
-		resp.ErrorCode, resp.PrincipalName = kerr.InvalidRequest.Code, ""
+		resp.ErrorCode = kerr.InvalidRequest.Code
+		resp.PrincipalName = ""
 	case cfg.Secret == "":
 		resp.ErrorCode = kerr.DelegationTokenAuthDisabled.Code
 	case !s.chargeToken(token, 1):
@@ -100,8 +106,11 @@ func (s *State) createToken(r *kmsg.CreateDelegationTokenRequest, in Input) Deci
 	token.TokenID = meta.UUIDString(newID(in.Rand))
 	token.MaxTimestamp = addMs(in.UnixMs, atMost(r.MaxLifetimeMillis, cfg.MaxLifetimeMs))
 	token.ExpirationTimestamp = min(token.MaxTimestamp, addMs(in.UnixMs, cfg.ExpiryMs))
-	resp.TokenID, resp.HMAC = token.TokenID, sasl.TokenHMAC(cfg.Secret, token.TokenID)
-	resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = token.IssueTimestamp, token.ExpirationTimestamp, token.MaxTimestamp
+	resp.TokenID = token.TokenID
+	resp.HMAC = sasl.TokenHMAC(cfg.Secret, token.TokenID)
+	resp.IssueTimestamp = token.IssueTimestamp
+	resp.ExpiryTimestamp = token.ExpirationTimestamp
+	resp.MaxTimestamp = token.MaxTimestamp
 	if s.tokens.ids != nil {
 		s.tokens.ids[sha256.Sum256(resp.HMAC)] = token.TokenID
 	}
@@ -172,7 +181,8 @@ func (s *State) expireToken(r *kmsg.ExpireDelegationTokenRequest, in Input) Deci
 		resp.ErrorCode = kerr.DelegationTokenOwnerMismatch.Code
 	case r.ExpiryPeriodMillis < 0:
 		s.chargeToken(token, -1)
-		d.Records, resp.ExpiryTimestamp = []meta.Record{tokenRemoval(token)}, in.UnixMs
+		d.Records = []meta.Record{tokenRemoval(token)}
+		resp.ExpiryTimestamp = in.UnixMs
 	case token.Expired(in.UnixMs):
 		resp.ErrorCode = kerr.DelegationTokenExpired.Code
 	default:
@@ -189,7 +199,8 @@ func tokenRemoval(t *meta.DelegationTokenRecord) meta.Record {
 // periodically. It returns the records, and the time at which to call it again.
 func (s *State) SweepTokens(now clock.Instant, unixMs int64) (records []meta.Record, next clock.Instant) {
 	if s.image.NumDelegationTokens() == 0 {
-		s.tokens.ids, s.tokens.bytes = nil, nil
+		s.tokens.ids = nil
+		s.tokens.bytes = nil
 		return nil, clock.Never
 	}
 	if now < s.tokens.sweepAt {

@@ -33,8 +33,9 @@ func CheckTopicName(name string) string {
 		return "Topic name is invalid: the length of '" + name + "' is longer than the max allowed length " + decimal(maxTopicName)
 	}
 	for _, c := range []byte(name) {
-		letter := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'
-		digit, punctuation := c >= '0' && c <= '9', c == '.' || c == '_' || c == '-'
+		letter := (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z')
+		digit := c >= '0' && c <= '9'
+		punctuation := c == '.' || c == '_' || c == '-'
 		if !letter && !digit && !punctuation {
 			return "Topic name is invalid: '" + name + "' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'"
 		}
@@ -125,14 +126,17 @@ func (s *State) createTopics(r *kmsg.CreateTopicsRequest, in Input) Decision {
 		}
 		delete(named, req.Topic)
 		out := kmsg.NewCreateTopicsResponseTopic()
-		out.Topic, out.NumPartitions, out.ReplicationFactor = req.Topic, -1, -1
+		out.Topic = req.Topic
+		out.NumPartitions = -1
+		out.ReplicationFactor = -1
 		var topic *newTopic
 		err := tooLarge
 		if !full {
 			topic, err = s.createTopic(img, taken, req, count > 1, in)
 		}
 		if err == nil && len(records)+len(topic.records) > maxRecordsPerRequest {
-			full, err = true, tooLarge
+			full = true
+			err = tooLarge
 		}
 		if err == nil {
 			err = in.charge(topic.partitions)
@@ -145,7 +149,8 @@ func (s *State) createTopics(r *kmsg.CreateTopicsRequest, in Input) Decision {
 		if in.Caller.Can(acl.DescribeConfigs, acl.Topic(req.Topic)) {
 			s.describeCreated(&out, topic)
 		} else {
-			out.TopicID, out.ConfigErrorCode = topic.id, kerr.TopicAuthorizationFailed.Code
+			out.TopicID = topic.id
+			out.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code
 			out.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 		}
 		resp.Topics = append(resp.Topics, out)
@@ -263,7 +268,8 @@ func (s *State) assignments(req *kmsg.CreateTopicsRequestTopic, in Input) ([][]i
 		return nil, failf(kerr.InvalidPartitions, "Number of partitions was set to an invalid non-positive value.")
 	}
 	cfg := s.brokerConfig()
-	partitions, factor := req.NumPartitions, req.ReplicationFactor
+	partitions := req.NumPartitions
+	factor := req.ReplicationFactor
 	if partitions == -1 {
 		partitions = cfg.NumPartitions
 	}
@@ -337,7 +343,8 @@ func (s *State) newPartition(topic meta.UUID, id int32, replicas []int32) meta.R
 	for i, b := range replicas {
 		dirs[i] = meta.DirUnassigned // shows that an inactive broker has not created the log; see neverHadLog
 		if s.active(b) {
-			isr, dirs[i] = append(isr, b), s.defaultDir(b)
+			isr = append(isr, b)
+			dirs[i] = s.defaultDir(b)
 		}
 	}
 	return meta.Record{Version: meta.PartitionVersion(s.image.MetadataVersion()), Body: &meta.PartitionRecord{
@@ -347,12 +354,17 @@ func (s *State) newPartition(topic meta.UUID, id int32, replicas []int32) meta.R
 }
 
 func (s *State) describeCreated(out *kmsg.CreateTopicsResponseTopic, t *newTopic) {
-	out.TopicID, out.NumPartitions, out.ReplicationFactor = t.id, int32(t.partitions), int16(t.replicas)
+	out.TopicID = t.id
+	out.NumPartitions = int32(t.partitions)
+	out.ReplicationFactor = int16(t.replicas)
 	entries := s.brokerConfig().DescribeTopic(t.overrides)
 	slices.SortFunc(entries, func(a, b config.Entry) int { return cmp.Compare(a.Name, b.Name) })
 	for _, e := range entries {
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
-		c.Name, c.ReadOnly, c.Source, c.IsSensitive = e.Name, e.ReadOnly, int8(e.Source), e.Sensitive
+		c.Name = e.Name
+		c.ReadOnly = e.ReadOnly
+		c.Source = int8(e.Source)
+		c.IsSensitive = e.Sensitive
 		if given, ok := t.overrides[e.Name]; ok { // Kafka echoes the value as it was spelled
 			e.Value = given
 		}

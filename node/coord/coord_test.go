@@ -116,7 +116,9 @@ func (w *world) close() {
 
 func (w *world) commit(offset int64) int16 {
 	req := kmsg.NewPtrOffsetCommitRequest()
-	req.Version, req.Group, req.Generation = 9, "g", -1
+	req.Version = 9
+	req.Group = "g"
+	req.Generation = -1
 	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}}}
 	msg, code := w.c.Do(w.t, "g", func(k group.Ticket) group.Command { return group.Commit{Ticket: k, Req: req} })
 	if code != 0 {
@@ -470,7 +472,10 @@ func TestLoadingUnderstandsTransactionsAndForeignRecords(t *testing.T) {
 			return (&kmsg.OffsetCommitValue{Version: 3, Offset: offset, LeaderEpoch: -1}).AppendTo(nil)
 		}
 		txn := record.NewOptions(0)
-		txn.Transactional, txn.ProducerID, txn.ProducerEpoch, txn.BaseSequence = true, 9, 0, 0
+		txn.Transactional = true
+		txn.ProducerID = 9
+		txn.ProducerEpoch = 0
+		txn.BaseSequence = 0
 		w.log.put(txn, record.Record{Key: key, Value: value(41)})
 		w.log.put(record.NewOptions(0), record.Record{Key: []byte{0, 3, 0}, Value: []byte("another protocol's")})
 		w.log.put(record.NewOptions(0), record.Record{Key: []byte{0}, Value: []byte("damaged")})
@@ -499,7 +504,9 @@ func (s *mailbox) queued() int {
 
 func joinCommand(member string, sessionMs, rebalanceMs int32) func(group.Ticket) group.Command {
 	req := kmsg.NewPtrJoinGroupRequest()
-	req.Version, req.Group, req.MemberID = 3, "g", member
+	req.Version = 3
+	req.Group = "g"
+	req.MemberID = member
 	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = sessionMs, rebalanceMs
 	req.ProtocolType = "consumer"
 	req.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: []byte{}}}

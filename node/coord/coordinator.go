@@ -58,11 +58,13 @@ type Coordinator struct {
 func New(env Env, partitions int32) *Coordinator {
 	c := &Coordinator{}
 	c.init(env.RT, "group", env.Tasks, env.Events, partitions)
-	c.commitTimeout, c.batches.codec = cmp.Or(env.CommitTimeout, c.commitTimeout), env.Codec
+	c.commitTimeout = cmp.Or(env.CommitTimeout, c.commitTimeout)
+	c.batches.codec = env.Codec
 	c.runShard = shardsOf(&c.host, func(name string, epoch int32) core[group.TimerKey] {
 		// Each leader epoch has its own random stream. Otherwise the new shard would generate the same member ids as
 		// the shard of the previous epoch.
-		cfg, random := env.Config(), env.Rand(fmt.Sprintf("%s epoch %d", name, epoch))
+		cfg := env.Config()
+		random := env.Rand(fmt.Sprintf("%s epoch %d", name, epoch))
 		return &groupCore{Shard: group.NewShard(cfg, random), cfg: cfg, config: env.Config, epoch: epoch, act: env.Act}
 	})
 	return c
@@ -79,7 +81,8 @@ func (c *Coordinator) SetLegacyHash(legacy bool) {
 // PartitionFor is the partition of __consumer_offsets that a group belongs to.
 func (c *Coordinator) PartitionFor(groupID string) int32 {
 	c.mu.Lock()
-	n, legacy := c.count, c.legacy
+	n := c.count
+	legacy := c.legacy
 	c.mu.Unlock()
 	return partitionBy(legacy, groupID, n)
 }
@@ -99,7 +102,8 @@ func (c *Coordinator) DoRead(t *task.T, groupID string, build func(group.Ticket)
 	if !task.Checked(c.rt) {
 		return c.do(c.PartitionFor(groupID), o)
 	}
-	command, began := build(0), t.Now()
+	command := build(0)
+	began := t.Now()
 	msg, code = c.do(c.PartitionFor(groupID), o)
 	task.Report(c.rt, Answered{Command: command, Reply: msg, Began: began, Queued: o.queued})
 	return msg, code

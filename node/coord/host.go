@@ -30,8 +30,12 @@ type host struct {
 }
 
 func (c *host) init(rt task.Runtime, kind string, tasks *task.Group, events event.Sink, partitions int32) {
-	c.rt, c.kind, c.tasks, c.events = rt, kind, tasks, events
-	c.shards, c.count = map[int32]*mailbox{}, partitions
+	c.rt = rt
+	c.kind = kind
+	c.tasks = tasks
+	c.events = events
+	c.shards = map[int32]*mailbox{}
+	c.count = partitions
 	c.commitTimeout = defaultCommitTimeout
 	c.mu.Init(rt, "coord.host")
 	c.batches.mu.Init(rt, "coord.batchBuilder")
@@ -140,7 +144,7 @@ func (c *host) Failures(yield func(event.Event) bool) {
 
 func (c *host) do(partition int32, o *op) (msg any, code int16) {
 	s := c.shard(partition)
-	if s == nil || o.txn != nil && o.txn.LeaderEpoch != s.epoch {
+	if s == nil || (o.txn != nil && o.txn.LeaderEpoch != s.epoch) {
 		return nil, CodeNotCoordinator
 	}
 	return s.do(o)

@@ -26,7 +26,8 @@ func (s *shard[K]) assertStep(t *task.T) {
 func (g *groupCore) check(armed func(group.TimerKey) bool, unanswered int) error {
 	err := g.CheckRecords()
 	if !g.checked {
-		g.checked, g.loadedDamage = true, err != nil
+		g.checked = true
+		g.loadedDamage = err != nil
 		if g.loadedDamage {
 			return fmt.Errorf("the loaded records contradict each other: %w", err)
 		}

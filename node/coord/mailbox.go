@@ -66,7 +66,8 @@ const (
 // do submits an operation and waits for its reply. If the caller's task is stopping, do gives up on the reply,
 // but still waits while the shard is reading the request's memory.
 func (m *mailbox) do(o *op) (any, int16) {
-	t, read := o.t, o.read
+	t := o.t
+	read := o.read
 	m.mu.Lock()
 	if code := m.refusal(t.Now); code != 0 {
 		m.mu.Unlock()
@@ -81,7 +82,9 @@ func (m *mailbox) do(o *op) (any, int16) {
 	wake(runner)
 	for {
 		m.mu.Lock()
-		state, msg, code := o.state, o.msg, o.code
+		state := o.state
+		msg := o.msg
+		code := o.code
 		if state != opDone && t.Stopping() && state != opHandling {
 			m.abandon(o)
 			m.mu.Unlock()
@@ -200,7 +203,9 @@ func (m *mailbox) take() (notifications []command, o *op) {
 func (m *mailbox) complete(o *op, msg any, code int16) {
 	m.mu.Lock()
 	waits := o.state != opDone
-	o.state, o.msg, o.code = opDone, msg, code
+	o.state = opDone
+	o.msg = msg
+	o.code = code
 	m.inflight--
 	m.mu.Unlock()
 	if waits {

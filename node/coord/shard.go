@@ -74,7 +74,8 @@ func (s *shard[K]) run(t *task.T, newCore func(name string, epoch int32) core[K]
 	if s.phase == phaseEnded { // see shard.reload: the previous shard's actions may have reported after its end
 		s.notifications = nil
 	}
-	s.task, s.phase = t, phaseLoading
+	s.task = t
+	s.phase = phaseLoading
 	s.mu.Unlock()
 	s.core = newCore(s.name, s.epoch)
 	s.running = s.c.tasks.Sub(s.name + " action")
@@ -119,7 +120,8 @@ func (s *shard[K]) step(t *task.T, k ticket, o *op) error {
 // outcome is reported to s.core, whose new output is carried out in the same way. An error means that this
 // broker can no longer lead the partition.
 func (s *shard[K]) effects(t *task.T, fx effects[K]) error {
-	for s.apply(t, fx); len(fx.records) > 0; s.apply(t, fx) {
+	s.apply(t, fx)
+	for ; len(fx.records) > 0; s.apply(t, fx) {
 		base, err := s.append(t, fx.records, fx.inTxn)
 		if err == nil {
 			s.written = base + int64(len(fx.records))
@@ -157,7 +159,10 @@ func refusedCode(err error) (code int16, lost bool) {
 func (s *shard[K]) append(t *task.T, records []record.Record, inTxn bool) (int64, error) {
 	opts := record.NewOptions(0)
 	if inTxn {
-		opts.Transactional, opts.ProducerID, opts.ProducerEpoch, opts.BaseSequence = true, s.txn.Producer.ID, s.txn.Producer.Epoch, 0
+		opts.Transactional = true
+		opts.ProducerID = s.txn.Producer.ID
+		opts.ProducerEpoch = s.txn.Producer.Epoch
+		opts.BaseSequence = 0
 	}
 	batch, err := s.c.batches.build(s.builder[:0], opts, records, t.UnixMilli())
 	if err != nil {
@@ -282,10 +287,12 @@ func (s *shard[K]) watch() {
 // end fails all outstanding requests with NOT_COORDINATOR and reports the end of the shard.
 func (s *shard[K]) end(err error) {
 	s.mu.Lock()
-	s.phase, s.failure = phaseEnded, err
+	s.phase = phaseEnded
+	s.failure = err
 	left := s.requests
 	s.inflight += len(left)
-	s.requests, s.notifications = nil, nil
+	s.requests = nil
+	s.notifications = nil
 	s.mu.Unlock()
 	s.core.unloaded()
 	for _, d := range s.deferred {

@@ -42,7 +42,8 @@ type ShareCoordinator struct {
 func NewShare(env ShareEnv) *ShareCoordinator {
 	c := &ShareCoordinator{}
 	c.init(env.RT, "share", env.Tasks, env.Events, 0)
-	c.commitTimeout, c.batches.codec = cmp.Or(env.WriteTimeout, c.commitTimeout), env.Codec
+	c.commitTimeout = cmp.Or(env.WriteTimeout, c.commitTimeout)
+	c.batches.codec = env.Codec
 	c.label = func(e event.Event) event.Event { return ShareShardEvent{e} }
 	c.runShard = shardsOf(&c.host, func(string, int32) core[sharestate.Job] {
 		return &shareCore{shard: sharestate.NewShard(env.Config()), config: env.Config}

@@ -28,7 +28,8 @@ func (c *txnCore) setSize(ids, bytes int64) {
 	}
 	c.total.ids.Add(ids - c.ids)
 	c.total.bytes.Add(bytes - c.bytes)
-	c.ids, c.bytes = ids, bytes
+	c.ids = ids
+	c.bytes = bytes
 }
 
 func (c *txnCore) Replay(_, _ int64, key, value []byte) error { return c.shard.Replay(key, value) }

@@ -97,14 +97,17 @@ type NodeState struct {
 func (NodeState) Name() string { return "node-state" }
 func (e NodeState) Fields(f *Fields) {
 	f.Str("stage", e.Stage)
-	number, text := "took-ms", "reason"
+	number := "took-ms"
+	text := "reason"
 	switch e.Stage {
 	case "stopping", "stopped":
 		return
 	case "formatting":
-		number, text = "dirs", "metadata-dir"
+		number = "dirs"
+		text = "metadata-dir"
 	case "loaded":
-		number, text = "logs", "dir"
+		number = "logs"
+		text = "dir"
 	case "serving":
 		text = "address"
 	}

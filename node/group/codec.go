@@ -99,7 +99,8 @@ func ParseOffset(value []byte) (Offset, error) {
 		return Offset{}, err
 	}
 	v := kmsg.NewOffsetCommitValue()
-	v.LeaderEpoch, v.ExpireTimestamp = -1, -1
+	v.LeaderEpoch = -1
+	v.ExpireTimestamp = -1
 	if err := v.ReadFrom(value); err != nil {
 		return Offset{}, fmt.Errorf("%w: offset commit: %w", ErrRecord, err)
 	}

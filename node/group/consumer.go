@@ -63,7 +63,8 @@ func (s *Shard) consumerEnv(id string) consumer.Env {
 }
 
 func (s *Shard) consumerHeartbeat(c ConsumerHeartbeat) {
-	req, id := c.Req, c.Req.MemberID
+	req := c.Req
+	id := c.Req.MemberID
 	fail := func(err *membership.Error) {
 		s.reply(c.Ticket, &kmsg.ConsumerGroupHeartbeatResponse{Version: req.Version, ErrorCode: err.Code, ErrorMessage: err.Text()})
 	}
@@ -99,7 +100,8 @@ func (s *Shard) consumerHeartbeat(c ConsumerHeartbeat) {
 // changeConsumerGroup calls decide() for the group, and proposes the resulting records for the log. If needed,
 // the same batch also creates the group, upgrades it from a classic group, or downgrades it to one.
 func (s *Shard) changeConsumerGroup(id string, decide func(*consumer.Change) *membership.Error, step step) {
-	old, cg := s.groups[id], s.consumerGroup(id)
+	old := s.groups[id]
+	cg := s.consumerGroup(id)
 	created := cg == nil
 	if created {
 		cg = consumer.New(id)
@@ -129,7 +131,10 @@ func (s *Shard) consumerDescribe(c ConsumerDescribe) {
 		s.reply(c.Ticket, cg.Describe(s.consumerEnv(c.Group)))
 		return
 	}
-	d, err := kmsg.NewConsumerGroupDescribeResponseGroup(), s.notOfType(c.Group, typeConsumer)
-	d.Group, d.ErrorCode, d.ErrorMessage = c.Group, err.Code, &err.Message
+	d := kmsg.NewConsumerGroupDescribeResponseGroup()
+	err := s.notOfType(c.Group, typeConsumer)
+	d.Group = c.Group
+	d.ErrorCode = err.Code
+	d.ErrorMessage = &err.Message
 	s.reply(c.Ticket, d)
 }

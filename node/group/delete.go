@@ -86,7 +86,8 @@ func (s *Shard) deleteOffsets(c DeleteOffsets) {
 	case g.state != Empty && g.protocolType != consumerType:
 		s.reply(c.Ticket, DeleteReply{Code: kerr.NonEmptyGroup.Code})
 	default:
-		keys, subscribed := map[OffsetKey]storedOffset{}, map[string]bool{}
+		keys := map[OffsetKey]storedOffset{}
+		subscribed := map[string]bool{}
 		for _, t := range c.Req.Topics {
 			if !g.empty() && g.readsTopic(t.Topic) {
 				subscribed[t.Topic] = true

@@ -27,7 +27,8 @@ type obsoleteOffset struct {
 
 // topicsDeleted queues the offsets of deleted topics for removal, and proposes the first batch of tombstones.
 func (s *Shard) topicsDeleted(c TopicsDeleted) {
-	gone, groups := map[string]bool{}, map[string]bool{}
+	gone := map[string]bool{}
+	groups := map[string]bool{}
 	for _, t := range c.Topics {
 		gone[t] = true
 		for id := range s.readers[t] { //order: into a map

@@ -13,7 +13,13 @@ import (
 
 const TextMax, UUIDLen, SweepMax, ShareWaitMs = textMax, uuidLen, sweepMax, shareWaitMs
 
-var Str, GroupKey, GroupTombstone, OffsetRecord, OffsetTombstone = str, groupKey, groupTombstone, offsetRecord, offsetTombstone
+var (
+	Str             = str
+	GroupKey        = groupKey
+	GroupTombstone  = groupTombstone
+	OffsetRecord    = offsetRecord
+	OffsetTombstone = offsetTombstone
+)
 
 func (s *Shard) Bytes() int64                                       { return s.bytes }
 func (s *Shard) Groups() map[string]*group                          { return s.groups }

@@ -122,7 +122,8 @@ func (s *Shard) replayHosted(t *groupType, key, value []byte) error {
 	g := s.group(id)
 	i := slices.IndexFunc(g.cores, func(h hosted) bool { return h.Schema().Name == t.schema.Name })
 	if i < 0 {
-		i, g.cores = len(g.cores), append(g.cores, t.create(id))
+		i = len(g.cores)
+		g.cores = append(g.cores, t.create(id))
 	}
 	err = g.cores[i].Replay(k, value)
 	if !g.cores[i].Exists() {

@@ -114,7 +114,8 @@ func (s *Shard) checkDeadlines(armed func(TimerKey) bool) error {
 
 // checkOffsets counts the committed and pending offsets again, and with them the shard's memory.
 func (s *Shard) checkOffsets() error {
-	byTopic, bytes := readers{}, int64(0)
+	byTopic := readers{}
+	bytes := int64(0)
 	for _, g := range s.groups { //order: only sums are computed
 		bytes += g.bytes
 		for tp, o := range g.offsets { //order: only sums are computed

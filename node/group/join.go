@@ -27,7 +27,11 @@ const (
 func joinError(version int16, memberID string, code int16) *kmsg.JoinGroupResponse {
 	r := kmsg.NewPtrJoinGroupResponse()
 	none := ""
-	r.Version, r.ErrorCode, r.MemberID, r.Generation, r.Protocol = version, code, memberID, -1, &none
+	r.Version = version
+	r.ErrorCode = code
+	r.MemberID = memberID
+	r.Generation = -1
+	r.Protocol = &none
 	return r
 }
 
@@ -36,8 +40,12 @@ func joinError(version int16, memberID string, code int16) *kmsg.JoinGroupRespon
 func (g *group) joinResponse(m *member, version int16) *kmsg.JoinGroupResponse {
 	r := kmsg.NewPtrJoinGroupResponse()
 	protocolType := g.protocolType
-	r.Version, r.Generation, r.MemberID, r.LeaderID = version, g.generation, m.id, g.leader
-	r.ProtocolType, r.Protocol = &protocolType, g.protocol
+	r.Version = version
+	r.Generation = g.generation
+	r.MemberID = m.id
+	r.LeaderID = g.leader
+	r.ProtocolType = &protocolType
+	r.Protocol = g.protocol
 	if g.isLeader(m.id) {
 		r.Members = g.joinMembers()
 	}
@@ -48,7 +56,9 @@ func (g *group) joinMembers() []kmsg.JoinGroupResponseMember {
 	var ms []kmsg.JoinGroupResponseMember
 	for _, m := range g.members {
 		jm := kmsg.NewJoinGroupResponseMember()
-		jm.MemberID, jm.InstanceID, jm.ProtocolMetadata = m.id, m.instance, m.metadata(str(g.protocol))
+		jm.MemberID = m.id
+		jm.InstanceID = m.instance
+		jm.ProtocolMetadata = m.metadata(str(g.protocol))
 		ms = append(ms, jm)
 	}
 	return ms
@@ -91,7 +101,7 @@ func (s *Shard) join(c Join) {
 		s.evict(g, req.MemberID)
 		fail("", kerr.GroupMaxSizeReached.Code)
 	case !g.supports(req.ProtocolType, ps):
-		g.kept = g.kept || g.unused() && s.hasRoom(g.id, groupBytes, true) // Kafka creates the group before it checks the protocols
+		g.kept = g.kept || (g.unused() && s.hasRoom(g.id, groupBytes, true)) // Kafka creates the group before it checks the protocols
 		fail(req.MemberID, codeInconsistent)
 	case !s.joinHasRoom(g, c, ps):
 		fail(req.MemberID, kerr.GroupMaxSizeReached.Code)
@@ -111,7 +121,7 @@ func (s *Shard) accepts(g *group, memberID string) bool {
 	m := g.byID[memberID]
 	switch g.state {
 	case PreparingRebalance:
-		return m != nil && m.join.parked || g.awaitingJoin() < int(s.cfg.MaxSize)
+		return (m != nil && m.join.parked) || g.awaitingJoin() < int(s.cfg.MaxSize)
 	case CompletingRebalance, Stable:
 		return m != nil || len(g.members) < int(s.cfg.MaxSize)
 	default:
@@ -174,7 +184,8 @@ func (s *Shard) park(g *group, m *member, c Join, ps []protocol) {
 	g.count(m, -1)
 	m.protocols = ps
 	g.count(m, 1)
-	m.sessionMs, m.rebalanceMs = c.Req.SessionTimeoutMillis, c.Req.RebalanceTimeoutMillis
+	m.sessionMs = c.Req.SessionTimeoutMillis
+	m.rebalanceMs = c.Req.RebalanceTimeoutMillis
 	if c.Req.Version < 1 {
 		m.rebalanceMs = m.sessionMs
 	}
@@ -192,7 +203,7 @@ func (s *Shard) joinKnown(g *group, c Join, ps []protocol) {
 		return
 	}
 	m := g.byID[req.MemberID]
-	keepsGeneration := g.state == CompletingRebalance || g.state == Stable && !g.isLeader(m.id)
+	keepsGeneration := g.state == CompletingRebalance || (g.state == Stable && !g.isLeader(m.id))
 	if keepsGeneration && m.offers(ps) {
 		// The member missed the response, or rejoins unchanged, so no rebalance is needed.
 		s.reply(c.Ticket, g.joinResponse(m, req.Version))
@@ -233,12 +244,14 @@ func (s *Shard) replaceStatic(g *group, c Join, ps []protocol, oldID, newID stri
 			at = s.stateTimestamp()
 		}
 		// The member keeps its assignment. As in Kafka, its new subscription protects offsets only after a rebalance.
-		subscribed, subscribedOK := g.subscribed, g.subscribedOK
+		subscribed := g.subscribed
+		subscribedOK := g.subscribedOK
 		s.propose(stage{
 			records: []Record{g.metadataRecord(g.generation, g.protocol, at, func(m *member) []byte { return m.assignment })},
 			group:   g.id,
 			applied: func() {
-				g.subscribed, g.subscribedOK = subscribed, subscribedOK
+				g.subscribed = subscribed
+				g.subscribedOK = subscribedOK
 				s.measure(g)
 				s.replaced(g, m, oldLeader)
 			},
@@ -258,7 +271,8 @@ func (s *Shard) replaced(g *group, m *member, oldLeader string) {
 	if m.join.version >= versionSkipAssignment {
 		r.SkipAssignment = g.isLeader(m.id)
 	} else {
-		r.LeaderID, r.Members = oldLeader, nil
+		r.LeaderID = oldLeader
+		r.Members = nil
 	}
 	s.respondToJoin(m, r)
 }

@@ -17,10 +17,13 @@ func (s *Shard) leave(c Leave) {
 		s.leaveConsumerGroup(cg, c)
 		return
 	}
-	g, left := s.groups[req.Group], false
+	g := s.groups[req.Group]
+	left := false
 	for _, id := range leaving(req) {
 		rm := kmsg.NewLeaveGroupResponseMember()
-		rm.MemberID, rm.InstanceID, rm.ErrorCode = id.MemberID, id.InstanceID, codeUnknownMember
+		rm.MemberID = id.MemberID
+		rm.InstanceID = id.InstanceID
+		rm.ErrorCode = codeUnknownMember
 		if g != nil {
 			rm.ErrorCode = s.leaveOne(g, id)
 		}
@@ -49,7 +52,8 @@ func (s *Shard) leave(c Leave) {
 	}
 	s.staged.reply(s, c.Ticket, r, func(code int16) any {
 		e := kmsg.NewPtrLeaveGroupResponse()
-		e.Version, e.ErrorCode = req.Version, code
+		e.Version = req.Version
+		e.ErrorCode = code
 		return e
 	})
 }

@@ -20,9 +20,14 @@ func (s *Shard) list(c List) {
 	for _, id := range s.sortedGroups() {
 		g := s.groups[id]
 		rg := kmsg.NewListGroupsResponseGroup()
-		rg.Group, rg.ProtocolType, rg.GroupState, rg.GroupType = id, g.protocolType, g.state.String(), typeClassic
+		rg.Group = id
+		rg.ProtocolType = g.protocolType
+		rg.GroupState = g.state.String()
+		rg.GroupType = typeClassic
 		if h := g.hosted(); h != nil {
-			rg.ProtocolType, rg.GroupState, rg.GroupType = h.Schema().Name, h.State(), h.Schema().Name
+			rg.ProtocolType = h.Schema().Name
+			rg.GroupState = h.State()
+			rg.GroupType = h.Schema().Name
 		}
 		if listed(c.Req.StatesFilter, rg.GroupState) && listed(c.Req.TypesFilter, rg.GroupType) {
 			r.Groups = append(r.Groups, rg)
@@ -41,20 +46,27 @@ func listed(filter []string, value string) bool {
 
 func (s *Shard) describe(c Describe) {
 	r := kmsg.NewDescribeGroupsResponseGroup()
-	r.Group, r.State, r.AuthorizedOperations = c.Group, Dead.String(), -1<<31
+	r.Group = c.Group
+	r.State = Dead.String()
+	r.AuthorizedOperations = -1 << 31
 	g := s.groups[c.Group]
 	if g == nil || g.hosted() != nil {
 		s.reply(c.Ticket, DescribeReply{Group: r})
 		return
 	}
-	r.State, r.ProtocolType = g.state.String(), g.protocolType
+	r.State = g.state.String()
+	r.ProtocolType = g.protocolType
 	if g.state == Stable {
 		r.Protocol = str(g.protocol)
 	}
 	for _, m := range g.members {
 		rm := kmsg.NewDescribeGroupsResponseGroupMember()
-		rm.MemberID, rm.InstanceID, rm.ClientID, rm.ClientHost = m.id, m.instance, m.clientID, m.clientHost
-		rm.MemberAssignment, rm.ProtocolMetadata = clone(m.assignment), []byte{}
+		rm.MemberID = m.id
+		rm.InstanceID = m.instance
+		rm.ClientID = m.clientID
+		rm.ClientHost = m.clientHost
+		rm.MemberAssignment = clone(m.assignment)
+		rm.ProtocolMetadata = []byte{}
 		if g.state == Stable {
 			rm.ProtocolMetadata = clone(m.metadata(r.Protocol))
 		}

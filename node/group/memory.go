@@ -101,7 +101,8 @@ func (s *Shard) assignmentHasRoom(g *group, req *kmsg.SyncGroupRequest) bool {
 }
 
 func (s *Shard) commitHasRoom(req *kmsg.OffsetCommitRequest, pending bool) bool {
-	g, growth := s.groups[req.Group], int64(0)
+	g := s.groups[req.Group]
+	growth := int64(0)
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			growth += offsetSize(t.Topic, str(p.Metadata))

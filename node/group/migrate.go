@@ -102,7 +102,8 @@ func (s *Shard) keepingProtocols(id string, offered map[string][]protocol, st st
 // proposeDowngrade proposes records that replace the consumer group g with the classic group v. It discards
 // st.records, but keeps st's callbacks.
 func (s *Shard) proposeDowngrade(g *group, v *kmsg.GroupMetadataValue, st stage) {
-	members, applied := append(g.hosted().MemberIDs(), g.hosted().Orphans()...), st.applied
+	members := append(g.hosted().MemberIDs(), g.hosted().Orphans()...)
+	applied := st.applied
 	v.Version = valueGroupMetadata
 	st.records = append(g.tombstones(), Record{groupKey(g.id), v.AppendTo(nil)})
 	st.applied = func() {

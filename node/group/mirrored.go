@@ -91,7 +91,8 @@ func (s *Shard) copyOffsets(c CopyOffsets) {
 			growth -= g.offsetSize(tp)
 		}
 		if c.Held && !stored {
-			next.Offset, next.Metadata = min(next.Offset, from.LogStart), ""
+			next.Offset = min(next.Offset, from.LogStart)
+			next.Metadata = ""
 		}
 		growth += offsetSize(topic.Name, next.Metadata)
 		records = append(records, offsetRecord(OffsetKey{c.Group, topic.Name, from.Partition}, next))
@@ -147,11 +148,11 @@ func (s *Shard) mirroring(id meta.UUID) *meta.Topic {
 // type of group that commits offsets, and must be known to have no member that reads the topic. The
 // subscriptions of a classic group are known only while it is stable.
 func (g *group) takesCopies(topic string) bool {
-	known := g.hosted() != nil || g.state == Stable && g.subscribedOK
+	known := g.hosted() != nil || (g.state == Stable && g.subscribedOK)
 	if !g.commitsOffsets() {
 		return false
 	}
-	return g.empty() || known && !g.readsTopic(topic)
+	return g.empty() || (known && !g.readsTopic(topic))
 }
 
 // copyReplaces reports whether an offset copied from a mirror's source should replace the stored one. The last

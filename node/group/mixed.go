@@ -14,7 +14,8 @@ import (
 )
 
 func (s *Shard) joinConsumerGroup(g *group, c Join) {
-	req, id := c.Req, c.Req.MemberID
+	req := c.Req
+	id := c.Req.MemberID
 	if id == "" {
 		id = s.newMemberID(g, c.ClientID, req.InstanceID)
 	}
@@ -81,7 +82,9 @@ func (s *Shard) syncConsumerGroup(cg *consumer.Group, c Sync) {
 	r := syncError(req.Version, code)
 	switch code {
 	case codeNone:
-		r.ProtocolType, r.Protocol, r.MemberAssignment = req.ProtocolType, req.Protocol, assignment
+		r.ProtocolType = req.ProtocolType
+		r.Protocol = req.Protocol
+		r.MemberAssignment = assignment
 		s.cancelDeadline(TimerKey{TimerSync, req.Group, req.MemberID})
 		s.renew(req.Group, req.MemberID)
 	case codeRebalanceInProgress:
@@ -127,7 +130,8 @@ func (s *Shard) leaveConsumerGroup(cg *consumer.Group, c Leave) {
 		r.Members = append(r.Members, kmsg.LeaveGroupResponseMember{MemberID: who.MemberID, InstanceID: who.InstanceID, ErrorCode: code})
 	}
 	if r.Version < 3 {
-		r.ErrorCode, r.Members = r.Members[0].ErrorCode, nil
+		r.ErrorCode = r.Members[0].ErrorCode
+		r.Members = nil
 	}
 	decide := func(ch *consumer.Change) *membership.Error {
 		if len(leavers) > 0 {

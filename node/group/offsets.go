@@ -77,7 +77,8 @@ func commitResponse(req *kmsg.OffsetCommitRequest, code func(kmsg.OffsetCommitRe
 		rt.Topic, rt.TopicID = t.Topic, t.TopicID
 		for _, p := range t.Partitions {
 			rp := kmsg.NewOffsetCommitResponseTopicPartition()
-			rp.Partition, rp.ErrorCode = p.Partition, code(p)
+			rp.ErrorCode = code(p)
+			rp.Partition = p.Partition
 			rt.Partitions = append(rt.Partitions, rp)
 		}
 		r.Topics = append(r.Topics, rt)
@@ -224,7 +225,10 @@ func (g *group) sortedOffsets() []topicPartition {
 func (s *Shard) fetchOne(g *group, t kmsg.OffsetFetchRequestGroupTopic, partition int32, stable bool) kmsg.OffsetFetchResponseGroupTopicPartition {
 	p := kmsg.NewOffsetFetchResponseGroupTopicPartition()
 	none := ""
-	p.Partition, p.Offset, p.LeaderEpoch, p.Metadata = partition, -1, -1, &none
+	p.Partition = partition
+	p.Offset = -1
+	p.LeaderEpoch = -1
+	p.Metadata = &none
 	if g == nil {
 		return p
 	}

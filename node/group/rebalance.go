@@ -152,7 +152,7 @@ func (s *Shard) respondToSync(m *member, resp *kmsg.SyncGroupResponse) bool {
 
 // expireSync removes the members that joined the rebalance but did not send SyncGroup in time.
 func (s *Shard) expireSync(g *group) {
-	if g.state != CompletingRebalance && g.state != Stable || len(g.pendingSync) == 0 {
+	if (g.state != CompletingRebalance && g.state != Stable) || len(g.pendingSync) == 0 {
 		return
 	}
 	for _, id := range sortedKeys(g.pendingSync) {

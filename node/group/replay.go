@@ -41,7 +41,8 @@ func (s *Shard) Replay(offset, producer int64, key, value []byte) error {
 func (s *Shard) ReplayMarker(producer int64, commit bool) {
 	for _, k := range sortedOffsets(s.txns[producer]) {
 		g := s.group(k.Group)
-		tp, o := topicPartition{k.Topic, k.Partition}, s.txns[producer][k]
+		tp := topicPartition{k.Topic, k.Partition}
+		o := s.txns[producer][k]
 		if have, ok := g.offsets[tp]; commit && (!ok || have.at < o.at) {
 			s.setOffset(g, tp, o)
 		}
@@ -177,13 +178,19 @@ func (s *Shard) reset(g *group) {
 // requests.
 func (g *group) apply(v *kmsg.GroupMetadataValue, value []byte) {
 	g.durable = value
-	g.generation, g.protocolType, g.protocol, g.leader = v.Generation, v.ProtocolType, v.Protocol, str(v.Leader)
+	g.generation = v.Generation
+	g.protocolType = v.ProtocolType
+	g.protocol = v.Protocol
+	g.leader = str(v.Leader)
 	g.stateAtMs = v.CurrentStateTimestamp
 	if v.Version < 2 {
 		g.stateAtMs = -1
 	}
 	old := g.byID
-	g.members, g.byID, g.static, g.support = nil, map[string]*member{}, map[string]string{}, map[string]int{}
+	g.members = nil
+	g.byID = map[string]*member{}
+	g.static = map[string]string{}
+	g.support = map[string]int{}
 	assigned := false
 	for i := range v.Members {
 		vm := &v.Members[i]
@@ -203,7 +210,8 @@ func (g *group) apply(v *kmsg.GroupMetadataValue, value []byte) {
 	default:
 		g.state = Stable
 	}
-	g.initial, g.newMember = false, false
+	g.initial = false
+	g.newMember = false
 	g.subscribed, g.subscribedOK = g.subscriptions()
 }
 
@@ -224,8 +232,12 @@ func (g *group) restore(m *member) {
 // load sets the member's fields from its record, which has only the group's chosen protocol. The member's
 // other protocols exist only in memory, and are kept if its subscription still matches the record.
 func (m *member) load(v *kmsg.GroupMetadataValue, vm *kmsg.GroupMetadataValueMember) {
-	m.id, m.instance, m.clientID, m.clientHost = vm.MemberID, vm.InstanceID, vm.ClientID, vm.ClientHost
-	m.sessionMs, m.rebalanceMs = vm.SessionTimeoutMillis, vm.RebalanceTimeoutMillis
+	m.id = vm.MemberID
+	m.instance = vm.InstanceID
+	m.clientID = vm.ClientID
+	m.clientHost = vm.ClientHost
+	m.sessionMs = vm.SessionTimeoutMillis
+	m.rebalanceMs = vm.RebalanceTimeoutMillis
 	if v.Version < 1 || m.rebalanceMs == -1 {
 		m.rebalanceMs = m.sessionMs
 	}
@@ -240,7 +252,9 @@ func (m *member) load(v *kmsg.GroupMetadataValue, vm *kmsg.GroupMetadataValueMem
 func (g *group) metadataRecord(generation int32, proto *string, stateAtMs int64, assignment func(*member) []byte) Record {
 	v := kmsg.NewGroupMetadataValue()
 	v.Version = valueGroupMetadata
-	v.ProtocolType, v.Generation, v.Protocol = g.protocolType, generation, proto
+	v.ProtocolType = g.protocolType
+	v.Generation = generation
+	v.Protocol = proto
 	v.CurrentStateTimestamp = stateAtMs
 	if len(g.members) > 0 {
 		leader := g.leader
@@ -248,9 +262,14 @@ func (g *group) metadataRecord(generation int32, proto *string, stateAtMs int64,
 	}
 	for _, m := range g.members {
 		vm := kmsg.NewGroupMetadataValueMember()
-		vm.MemberID, vm.InstanceID, vm.ClientID, vm.ClientHost = m.id, m.instance, m.clientID, m.clientHost
-		vm.RebalanceTimeoutMillis, vm.SessionTimeoutMillis = m.rebalanceMs, m.sessionMs
-		vm.Subscription, vm.Assignment = m.metadata(str(proto)), assignment(m)
+		vm.MemberID = m.id
+		vm.InstanceID = m.instance
+		vm.ClientID = m.clientID
+		vm.ClientHost = m.clientHost
+		vm.RebalanceTimeoutMillis = m.rebalanceMs
+		vm.SessionTimeoutMillis = m.sessionMs
+		vm.Subscription = m.metadata(str(proto))
+		vm.Assignment = assignment(m)
 		v.Members = append(v.Members, vm)
 	}
 	return Record{groupKey(g.id), v.AppendTo(nil)}

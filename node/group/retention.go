@@ -70,7 +70,8 @@ func (s *Shard) expireOffsets() {
 	}
 	for len(e.groups) > 0 && !w.full() && w.scanned < expiryScanMax {
 		if g := s.groups[e.groups[0]]; g == nil || s.sweepGroup(g, w) {
-			e.groups, e.expired = e.groups[1:], nil
+			e.groups = e.groups[1:]
+			e.expired = nil
 		}
 	}
 	switch {

@@ -45,7 +45,9 @@ func TestLongGroupIDsAreSweptInSmallBatches(t *testing.T) {
 // commitOf returns an OffsetCommit for one partition, from a client that is not a member of the group.
 func commitOf(id, topic string, partition int32) *kmsg.OffsetCommitRequest {
 	req := kmsg.NewPtrOffsetCommitRequest()
-	req.Version, req.Group, req.Generation = 7, id, -1
+	req.Version = 7
+	req.Group = id
+	req.Generation = -1
 	rp := kmsg.NewOffsetCommitRequestTopicPartition()
 	rp.Partition, rp.Offset = partition, 5
 	rt := kmsg.NewOffsetCommitRequestTopic()

@@ -207,14 +207,16 @@ func (s *Shard) begin(now Now) {
 	if s.staged != nil {
 		panic("group: a step begins while records of the last are neither appended nor refused")
 	}
-	s.now, s.fx = now, Effects{}
+	s.now = now
+	s.fx = Effects{}
 }
 
 func (s *Shard) end() Effects {
 	fx := s.fx
 	s.fx = Effects{}
 	if s.staged != nil {
-		fx.Records, fx.Producer = s.staged.records, s.staged.producer
+		fx.Records = s.staged.records
+		fx.Producer = s.staged.producer
 	}
 	return fx
 }

@@ -105,7 +105,10 @@ func (c ShareDescribe) handleShare(s *Shard) {
 		s.reply(c.Ticket, g.Describe(s.image()))
 		return
 	}
-	d, err := kmsg.NewShareGroupDescribeResponseGroup(), s.notOfType(c.Group, typeShare)
-	d.GroupID, d.ErrorCode, d.ErrorMessage = c.Group, err.Code, err.Text()
+	d := kmsg.NewShareGroupDescribeResponseGroup()
+	err := s.notOfType(c.Group, typeShare)
+	d.GroupID = c.Group
+	d.ErrorCode = err.Code
+	d.ErrorMessage = err.Text()
 	s.reply(c.Ticket, d)
 }

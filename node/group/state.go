@@ -157,12 +157,26 @@ func newGroup(id string) *group {
 
 // clear resets all classic-group state, and keeps the offsets.
 func (g *group) clear() {
-	g.durable, g.generation, g.protocolType, g.protocol, g.leader, g.stateAtMs = nil, 0, "", nil, "", -1
-	g.subscribed, g.subscribedOK, g.kept = nil, false, false
-	g.state, g.members, g.initial, g.newMember = Empty, nil, false, false
-	g.byID, g.static, g.support = map[string]*member{}, map[string]string{}, map[string]int{}
-	g.pendingJoin, g.pendingSync = map[string]clock.Instant{}, map[string]struct{}{}
-	g.joinAt, g.syncAt = clock.Never, clock.Never
+	g.durable = nil
+	g.generation = 0
+	g.protocolType = ""
+	g.protocol = nil
+	g.leader = ""
+	g.stateAtMs = -1
+	g.subscribed = nil
+	g.subscribedOK = false
+	g.kept = false
+	g.state = Empty
+	g.members = nil
+	g.initial = false
+	g.newMember = false
+	g.byID = map[string]*member{}
+	g.static = map[string]string{}
+	g.support = map[string]int{}
+	g.pendingJoin = map[string]clock.Instant{}
+	g.pendingSync = map[string]struct{}{}
+	g.joinAt = clock.Never
+	g.syncAt = clock.Never
 }
 
 // unused reports whether the group has no state left, either in the log or in memory.

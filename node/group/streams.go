@@ -86,10 +86,14 @@ func (s *Shard) streamsGroupFor(req *kmsg.StreamsGroupHeartbeatRequest) (*stream
 }
 
 func (s *Shard) streamsHeartbeat(c StreamsHeartbeat) {
-	req, id := c.Req, c.Req.Group
+	req := c.Req
+	id := c.Req.Group
 	fail := func(err *membership.Error) {
 		r := kmsg.NewPtrStreamsGroupHeartbeatResponse()
-		r.Version, r.ErrorCode, r.ErrorMessage, r.Status = req.Version, err.Code, err.Text(), []kmsg.StreamsGroupHeartbeatResponseStatus{}
+		r.Version = req.Version
+		r.ErrorCode = err.Code
+		r.ErrorMessage = err.Text()
+		r.Status = []kmsg.StreamsGroupHeartbeatResponseStatus{}
 		s.reply(c.Ticket, StreamsReply{Response: r})
 	}
 	g, err := s.streamsGroupFor(req)
@@ -97,10 +101,12 @@ func (s *Shard) streamsHeartbeat(c StreamsHeartbeat) {
 		fail(err)
 		return
 	}
-	env, old := s.streamsEnv(id), s.groups[id]
+	env := s.streamsEnv(id)
+	old := s.groups[id]
 	startsDelay := g.Size() == 0 && env.Settings.InitialRebalanceDelayMs > 0
 	env.Delayed = env.Delayed || startsDelay
-	ch, converts := g.Begin(env), !g.Exists() && old != nil
+	ch := g.Begin(env)
+	converts := !g.Exists() && old != nil
 	if converts {
 		ch.Create(old.generation)
 	} else if !g.Exists() {
@@ -129,7 +135,9 @@ func (s *Shard) streamsDescribe(c StreamsDescribe) {
 		d = g.Describe(s.image())
 	} else {
 		err := s.notOfType(c.Group, streams.Type)
-		d.Group, d.ErrorCode, d.ErrorMessage = c.Group, err.Code, err.Text()
+		d.Group = c.Group
+		d.ErrorCode = err.Code
+		d.ErrorMessage = err.Text()
 	}
 	s.reply(c.Ticket, d)
 }

@@ -32,7 +32,9 @@ func TestTasksChangeTheirRoleWithoutLosingTheirState(t *testing.T) {
 
 func TestThreadWaitsForItsOwnProcess(t *testing.T) {
 	h := streamsHost(t, 1)
-	a, b1, b2 := h.Thread("a", nil), h.Thread("b1", nil), h.Thread("b2", nil)
+	a := h.Thread("a", nil)
+	b1 := h.Thread("b1", nil)
+	b2 := h.Thread("b2", nil)
 	for _, m := range []*grouptest.StreamThread{a, b1, a, a, b1} {
 		m.Send(m.Request())
 	}
@@ -44,7 +46,10 @@ func TestThreadWaitsForItsOwnProcess(t *testing.T) {
 
 func TestOldEpochCommitsOnlyForTasksHeldSince(t *testing.T) {
 	h := streamsHost(t, 0)
-	a, b, c, d := h.Thread("a", nil), h.Thread("b", nil), h.Thread("c", nil), h.Thread("d", nil)
+	a := h.Thread("a", nil)
+	b := h.Thread("b", nil)
+	c := h.Thread("c", nil)
+	d := h.Thread("d", nil)
 	a.Expect("2 [0 1 2 3] []")
 	b.Expect("3 [] []")
 	a.Expect("2 [0 1] []")

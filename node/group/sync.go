@@ -7,14 +7,19 @@ import (
 
 func syncError(version int16, code int16) *kmsg.SyncGroupResponse {
 	r := kmsg.NewPtrSyncGroupResponse()
-	r.Version, r.ErrorCode, r.MemberAssignment = version, code, []byte{}
+	r.Version = version
+	r.ErrorCode = code
+	r.MemberAssignment = []byte{}
 	return r
 }
 
 func (g *group) syncResponse(m *member, version int16) *kmsg.SyncGroupResponse {
 	r := kmsg.NewPtrSyncGroupResponse()
 	protocolType := g.protocolType
-	r.Version, r.ProtocolType, r.Protocol, r.MemberAssignment = version, &protocolType, g.protocol, clone(m.assignment)
+	r.Version = version
+	r.ProtocolType = &protocolType
+	r.Protocol = g.protocol
+	r.MemberAssignment = clone(m.assignment)
 	return r
 }
 

@@ -25,7 +25,9 @@ func TestMembersOfLongNamesFitIntoARecord(t *testing.T) {
 				}
 			}
 			req := kmsg.NewPtrJoinGroupRequest()
-			req.Version, req.Group, req.ProtocolType = 3, "g", "consumer"
+			req.Version = 3
+			req.Group = "g"
+			req.ProtocolType = "consumer"
 			req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = 10_000, 10_000
 			req.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: []byte{}}}
 			if instance != nil {

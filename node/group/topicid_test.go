@@ -11,7 +11,9 @@ import (
 // An offset committed with one topic id is not returned for another. The ids can differ when a topic is
 // deleted and recreated before the old offset's tombstone is written.
 func TestOffsetsOfAnotherTopicIDAreNotReturned(t *testing.T) {
-	old, next, none := [16]byte{1}, [16]byte{2}, [16]byte{}
+	old := [16]byte{1}
+	next := [16]byte{2}
+	none := [16]byte{}
 	for _, c := range []struct {
 		committed, requested [16]byte
 		want                 int64
@@ -25,7 +27,9 @@ func TestOffsetsOfAnotherTopicIDAreNotReturned(t *testing.T) {
 		got := int64(-2)
 		h.OnReply = func(_ group.Ticket, msg any) { got = msg.(group.FetchReply).Group.Topics[0].Partitions[0].Offset }
 		rt := kmsg.NewOffsetFetchRequestGroupTopic()
-		rt.Topic, rt.TopicID, rt.Partitions = "t", c.requested, []int32{0}
+		rt.Topic = "t"
+		rt.TopicID = c.requested
+		rt.Partitions = []int32{0}
 		h.Do(group.Fetch{Ticket: h.Ticket("fetch"), Group: "g", Topics: []kmsg.OffsetFetchRequestGroupTopic{rt}})
 		if got != c.want {
 			t.Errorf("committed by %x, asked for by %x: %d, want %d", c.committed[:1], c.requested[:1], got, c.want)

@@ -127,7 +127,11 @@ func (h *host) step(line string) {
 		h.Do(group.Sync{h.Ticket("sync"), h.syncRequest(g, a)})
 	case "heartbeat":
 		req := kmsg.NewPtrHeartbeatRequest()
-		req.Group, req.Version, req.MemberID, req.Generation, req.InstanceID = g, 4, h.resolve(a["member"]), int32(a.num("generation", 0)), a.ptr("instance")
+		req.Group = g
+		req.Version = 4
+		req.MemberID = h.resolve(a["member"])
+		req.Generation = int32(a.num("generation", 0))
+		req.InstanceID = a.ptr("instance")
 		h.Do(group.Heartbeat{h.Ticket("heartbeat"), req})
 	case "leave":
 		h.Do(group.Leave{h.Ticket("leave"), h.leaveRequest(g, a)})
@@ -201,7 +205,9 @@ func (h *host) leaveRequest(g string, a args) *kmsg.LeaveGroupRequest {
 	}
 	for _, id := range strings.Split(a.str("member", ""), ",") {
 		m := kmsg.NewLeaveGroupRequestMember()
-		m.MemberID, m.InstanceID, m.Reason = h.resolve(id), a.ptr("instance"), a.ptr("reason")
+		m.MemberID = h.resolve(id)
+		m.InstanceID = a.ptr("instance")
+		m.Reason = a.ptr("reason")
 		req.Members = append(req.Members, m)
 	}
 	return req
@@ -218,7 +224,9 @@ func (h *host) commitRequest(g string, a args) *kmsg.OffsetCommitRequest {
 	t := kmsg.NewOffsetCommitRequestTopic()
 	t.Topic = a.str("topic", "t")
 	p := kmsg.NewOffsetCommitRequestTopicPartition()
-	p.Partition, p.Offset, p.LeaderEpoch = int32(a.num("partition", 0)), int64(a.num("offset", 0)), int32(a.num("epoch", -1))
+	p.Partition = int32(a.num("partition", 0))
+	p.Offset = int64(a.num("offset", 0))
+	p.LeaderEpoch = int32(a.num("epoch", -1))
 	metadata := a.str("metadata", "")
 	if n := a.num("metadata-size", 0); n > 0 {
 		metadata = strings.Repeat("é", n)

@@ -80,7 +80,8 @@ func (r Report) Empty() bool { return len(r.Stuck) == 0 && r.SetAside.Items == 0
 // NewReport returns a report with as many of the conditions as fit in a request. It takes one of each Kind in
 // turn, so that a failure of many partitions does not crowd out a different failure.
 func NewReport(node int32, conditions []Condition) Report {
-	r, room := Report{Node: node}, RequestMaxBytes/2
+	r := Report{Node: node}
+	room := RequestMaxBytes / 2
 	for turn := 1; turn <= MaxConditions; turn++ {
 		seen := map[string]int{}
 		for _, c := range conditions {
@@ -89,7 +90,8 @@ func NewReport(node int32, conditions []Condition) Report {
 				continue
 			}
 			if b, err := json.Marshal(c); err == nil && len(b) <= room {
-				r.Stuck, room = append(r.Stuck, c), room-len(b)
+				r.Stuck = append(r.Stuck, c)
+				room = room - len(b)
 			}
 		}
 	}

@@ -81,22 +81,26 @@ func compareACLs(a, b *AccessControlEntryRecord) int {
 func (b *builder) ownACLs() {
 	switch b.aclIndex {
 	case nil:
-		b.acls, b.aclIndex = owned(b.acls), &ACLs{newSorted[*AccessControlEntryRecord, struct{}](compareACLs)}
+		b.acls = owned(b.acls)
+		b.aclIndex = &ACLs{newSorted[*AccessControlEntryRecord, struct{}](compareACLs)}
 	case b.delta.From.aclIndex:
-		b.acls, b.aclIndex = owned(b.acls), &ACLs{owned(b.aclIndex.index)}
+		b.acls = owned(b.acls)
+		b.aclIndex = &ACLs{owned(b.aclIndex.index)}
 	}
 }
 
 func (b *builder) addACL(r *AccessControlEntryRecord) {
 	b.removeACL(r.ID)
 	b.ownACLs()
-	b.acls, b.aclIndex.index = setOwned(b.acls, r.ID, r), setOwned(b.aclIndex.index, r, struct{}{})
+	b.acls = setOwned(b.acls, r.ID, r)
+	b.aclIndex.index = setOwned(b.aclIndex.index, r, struct{}{})
 }
 
 func (b *builder) removeACL(id UUID) {
 	if r, ok := lookup(&b.acls, id); ok {
 		b.ownACLs()
-		b.acls, b.aclIndex.index = deleteOwned(b.acls, id), deleteOwned(b.aclIndex.index, r)
+		b.acls = deleteOwned(b.acls, id)
+		b.aclIndex.index = deleteOwned(b.aclIndex.index, r)
 	}
 	if b.acls.size == 0 {
 		b.aclIndex = nil

@@ -69,7 +69,8 @@ func (b *builder) endTransaction(end Body) error {
 		return fmt.Errorf("%w: no metadata transaction is open", ErrInconsistent)
 	}
 	records := b.pending
-	b.inTxn, b.pending = false, nil
+	b.inTxn = false
+	b.pending = nil
 	if _, abort := end.(*AbortTransactionRecord); abort {
 		return nil
 	}
@@ -266,11 +267,12 @@ func (b *builder) clearELR(r *ClearElrRecord) error {
 	}
 	for _, t := range topics {
 		for i, p := range t.Partitions {
-			if p == nil || len(p.ELR) == 0 && len(p.LastKnownELR) == 0 {
+			if p == nil || (len(p.ELR) == 0 && len(p.LastKnownELR) == 0) {
 				continue
 			}
 			change := NewPartitionChange(t.ID, int32(i))
-			change.EligibleLeaderReplicas, change.LastKnownELR = []int32{}, []int32{}
+			change.EligibleLeaderReplicas = []int32{}
+			change.LastKnownELR = []int32{}
 			if err := b.partitionChange(change); err != nil {
 				return err
 			}

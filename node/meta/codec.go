@@ -242,9 +242,11 @@ func (c *codec) tags(list ...tag) {
 		c.appendTags(list)
 		return
 	}
-	count, prev := c.uvarint(0), -1
+	count := c.uvarint(0)
+	prev := -1
 	for i := uint64(0); i < count && c.err == nil; i++ {
-		id, size := int(c.uvarint(0)), int(c.uvarint(0))
+		id := int(c.uvarint(0))
+		size := int(c.uvarint(0))
 		if id <= prev {
 			c.fail("tags out of order")
 		}
@@ -262,7 +264,8 @@ func (c *codec) field(id uint64, size int, list []tag) {
 	if c.err != nil {
 		return
 	}
-	whole, end := c.buf, c.pos+size
+	whole := c.buf
+	end := c.pos + size
 	c.buf = c.buf[:end]
 	for _, f := range list {
 		if f.tag == id && f.walk != nil {
@@ -272,7 +275,8 @@ func (c *codec) field(id uint64, size int, list []tag) {
 			}
 		}
 	}
-	c.buf, c.pos = whole, end
+	c.buf = whole
+	c.pos = end
 }
 
 func (c *codec) appendTags(list []tag) {

@@ -67,7 +67,8 @@ func (d *Delta) broker(id int32) { d.Brokers = append(d.Brokers, id) }
 // delta.
 func (d *Delta) finish(touched []UUID) {
 	for _, id := range touched {
-		old, now := d.From.TopicByID(id), d.To.TopicByID(id)
+		old := d.From.TopicByID(id)
+		now := d.To.TopicByID(id)
 		if old == now {
 			continue
 		}

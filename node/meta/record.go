@@ -37,7 +37,9 @@ func AppendRecord(dst []byte, r Record) []byte {
 // ParseRecord decodes a framed record. The error is ErrUnknownRecord or ErrCorruptRecord.
 func ParseRecord(b []byte) (Record, error) {
 	c := codec{buf: b, decoding: true}
-	frame, key, version := c.uvarint(0), c.uvarint(0), c.uvarint(0)
+	frame := c.uvarint(0)
+	key := c.uvarint(0)
+	version := c.uvarint(0)
 	if c.err != nil {
 		return Record{}, c.err
 	}

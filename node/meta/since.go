@@ -72,7 +72,7 @@ func (p *Partition) same(o *Partition) bool {
 // sameBroker compares every field. Comparing broker epochs is not enough, because a running broker may
 // register again in the same epoch with other endpoints, features or another rack.
 func sameBroker(a, b *Broker) bool {
-	sameRack := a.Rack == b.Rack || a.Rack != nil && b.Rack != nil && *a.Rack == *b.Rack
+	sameRack := a.Rack == b.Rack || (a.Rack != nil && b.Rack != nil && *a.Rack == *b.Rack)
 	return sameRack && a.Epoch == b.Epoch && a.IncarnationID == b.IncarnationID && a.Fenced == b.Fenced &&
 		a.InControlledShutdown == b.InControlledShutdown && a.IsMigratingZkBroker == b.IsMigratingZkBroker &&
 		slices.Equal(a.CordonedLogDirs, b.CordonedLogDirs) && (a.CordonedLogDirs == nil) == (b.CordonedLogDirs == nil) &&

@@ -93,7 +93,9 @@ func TestTheDeltaToASnapshotListsExactlyTheChanges(t *testing.T) {
 		}
 		for n := range byte(4) {
 			id, _ := topic(n)
-			before, now, kept := old.TopicByID(id), image.TopicByID(id), got.TopicByID(id)
+			before := old.TopicByID(id)
+			now := image.TopicByID(id)
+			kept := got.TopicByID(id)
 			td, listed := changedTopics[UUIDString(id)]
 			if listed && (td.Old != before || td.New != kept) {
 				t.Fatalf("topic %d: the delta has other topics", n)
@@ -133,7 +135,9 @@ func TestTheDeltaToASnapshotListsExactlyTheChanges(t *testing.T) {
 // A broker that registers again without having restarted keeps its epoch, but its other fields may change.
 func TestAnAmendedRegistrationIsInTheDelta(t *testing.T) {
 	image := func(r RegisterBrokerRecord) *Image {
-		r.BrokerID, r.BrokerEpoch, r.IncarnationID = 1, 5, UUID{7}
+		r.BrokerID = 1
+		r.BrokerEpoch = 5
+		r.IncarnationID = UUID{7}
 		i, _, err := Empty().Apply([]Record{{Body: &r}}, 9, 1)
 		if err != nil {
 			t.Fatal(err)

@@ -12,12 +12,15 @@ func (i *Image) TopicSet() TopicSet { return TopicSet{i.byName.chunks} }
 // chunks that their images share, so it does not visit every topic.
 func (s TopicSet) Since(old TopicSet) iter.Seq2[string, bool] {
 	return func(yield func(string, bool) bool) {
-		was, is := topicCursor{rest: old.chunks}, topicCursor{rest: s.chunks}
-		for was.fill(); is.fill() || len(was.chunk) > 0; was.fill() {
+		was := topicCursor{rest: old.chunks}
+		is := topicCursor{rest: s.chunks}
+		was.fill()
+		for ; is.fill() || len(was.chunk) > 0; was.fill() {
 			switch a, b := was.chunk, is.chunk; {
 			case len(a) > 0 && len(a) == len(b) && &a[0] == &b[0]:
-				was.chunk, is.chunk = nil, nil
-			case len(b) == 0 || len(a) > 0 && a[0].key < b[0].key:
+				was.chunk = nil
+				is.chunk = nil
+			case len(b) == 0 || (len(a) > 0 && a[0].key < b[0].key):
 				was.chunk = a[1:]
 				if !yield(a[0].key, false) {
 					return
@@ -28,7 +31,8 @@ func (s TopicSet) Since(old TopicSet) iter.Seq2[string, bool] {
 					return
 				}
 			default:
-				was.chunk, is.chunk = a[1:], b[1:]
+				was.chunk = a[1:]
+				is.chunk = b[1:]
 			}
 		}
 	}
@@ -42,7 +46,8 @@ type topicCursor struct {
 // fill moves to the next chunk if the current one is used up, and reports whether an entry is left.
 func (c *topicCursor) fill() bool {
 	if len(c.chunk) == 0 && len(c.rest) > 0 {
-		c.chunk, c.rest = c.rest[0], c.rest[1:]
+		c.chunk = c.rest[0]
+		c.rest = c.rest[1:]
 	}
 	return len(c.chunk) > 0
 }

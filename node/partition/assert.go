@@ -14,7 +14,7 @@ func (l *Leader) AssertCommitted(minInSync int) error {
 		return fmt.Errorf("the high watermark advanced to %d with the ISR %v and min.insync.replicas=%d", l.hw, l.reg.ISR, minInSync)
 	}
 	for _, f := range l.followers {
-		counts := slices.Contains(l.reg.ISR, f.id) || l.pending != nil && l.pending.includes(f.id)
+		counts := slices.Contains(l.reg.ISR, f.id) || (l.pending != nil && l.pending.includes(f.id))
 		if counts && (!f.known || f.endOffset < l.hw) {
 			return fmt.Errorf("the high watermark advanced to %d, but broker %d has fetched up to %d in this epoch", l.hw, f.id, f.endOffset)
 		}
@@ -25,7 +25,9 @@ func (l *Leader) AssertCommitted(minInSync int) error {
 // AssertProposal checks the replicas that a new proposal adds to or removes from the ISR.
 func (l *Leader) AssertProposal(p Proposal, w Surroundings) error {
 	for _, f := range l.followers {
-		was, will, b := l.inISR(f.id), p.includes(f.id), w.Brokers.Standing(f.id)
+		was := l.inISR(f.id)
+		will := p.includes(f.id)
+		b := w.Brokers.Standing(f.id)
 		switch {
 		case was == will:
 		case was:

@@ -92,7 +92,7 @@ func AfterAnswer(local Replica, a Answer, epochs EpochCache) Decision {
 		return Decision{Step: RetryLater}
 	case a.Diverges:
 		at := truncationOffset(local, a, epochs)
-		unconfirmable := at < a.LogStart || at == a.LogStart && !a.ChecksStart
+		unconfirmable := at < a.LogStart || (at == a.LogStart && !a.ChecksStart)
 		if a.LogStart > 0 && unconfirmable {
 			// Discard the whole log. The leader has deleted the offsets that a truncation would keep, and so cannot
 			// confirm them.

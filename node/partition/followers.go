@@ -62,8 +62,12 @@ func (l *Leader) FollowerFetched(x FollowerFetch) (assigned, startMoved bool) {
 		f.caughtUpAt = max(f.caughtUpAt, f.lastFetchAt)
 	}
 	startMoved = f.logStart != x.LogStart
-	f.endOffset, f.logStart, f.brokerEpoch, f.known = x.Offset, x.LogStart, x.BrokerEpoch, true
-	f.lastLeaderEnd, f.lastFetchAt = x.LeaderEnd, x.Now
+	f.endOffset = x.Offset
+	f.logStart = x.LogStart
+	f.brokerEpoch = x.BrokerEpoch
+	f.known = true
+	f.lastLeaderEnd = x.LeaderEnd
+	f.lastFetchAt = x.Now
 	return true, startMoved
 }
 
@@ -146,7 +150,7 @@ func (l *Leader) LowWatermark(ownStart int64, brokers Brokers) int64 {
 	low := ownStart
 	for i := range l.followers {
 		f := &l.followers[i]
-		if b := brokers.Standing(f.id); b.Known && !b.Fenced || l.inMaximalISR(f.id) {
+		if b := brokers.Standing(f.id); (b.Known && !b.Fenced) || l.inMaximalISR(f.id) {
 			low = min(low, f.logStart)
 		}
 	}
@@ -164,7 +168,7 @@ type Racks interface {
 // it is in the rack. Otherwise it is the most caught-up ISR member in the rack that has the offset, or the
 // leader if there is none.
 func (l *Leader) NearestInRack(rack string, offset int64, racks Racks) int32 {
-	if own, ok := racks.Rack(l.self); rack == "" || ok && own == rack {
+	if own, ok := racks.Rack(l.self); rack == "" || (ok && own == rack) {
 		return l.self
 	}
 	var best *follower

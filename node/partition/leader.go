@@ -182,7 +182,7 @@ func (l *Leader) awaited(f *follower, ownEnd int64, w Surroundings) bool {
 func (l *Leader) Complete() bool { return len(l.reg.ISR) == len(l.reg.Replicas) }
 
 func (l *Leader) inMaximalISR(id int32) bool {
-	return slices.Contains(l.reg.ISR, id) || l.pending != nil && l.pending.includes(id)
+	return slices.Contains(l.reg.ISR, id) || (l.pending != nil && l.pending.includes(id))
 }
 
 // minInSync returns the ISR size that acks=all requires, given the configured min.insync.replicas; see

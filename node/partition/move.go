@@ -90,8 +90,9 @@ func (m *Move) Abandon() (wasAnnounced bool) {
 // directory, or does not track directories.
 func (m *Move) Next(log Original, copied Copied, epochs EpochCache, assigned bool) MoveDecision {
 	d := Reconcile(log, copied, epochs)
-	caughtUp := d.Step == MoveSwap || m.stepped && d.Step == MoveCopy && copied.LogEnd >= m.previousEnd
-	m.stepped, m.previousEnd = true, log.LogEnd
+	caughtUp := d.Step == MoveSwap || (m.stepped && d.Step == MoveCopy && copied.LogEnd >= m.previousEnd)
+	m.stepped = true
+	m.previousEnd = log.LogEnd
 	switch {
 	case !caughtUp:
 		return d

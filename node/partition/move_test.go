@@ -63,7 +63,11 @@ func TestTheNewerOfTwoLogsIsChosen(t *testing.T) {
 		{"deleted from", with(func(h *Held) { h.LogStart = 20 }), base},
 		{"assigned, beside a copy without its first segment", with(func(h *Held) { h.Assigned = true }), with(func(h *Held) { h.LogStart = 20 })},
 		{"assigned", with(func(h *Held) { h.Assigned = true }), base},
-		{"assigned and damaged", with(func(h *Held) { h.Assigned, h.Damaged, h.LogEnd = true, true, 0 }), base},
+		{"assigned and damaged", with(func(h *Held) {
+			h.Assigned = true
+			h.Damaged = true
+			h.LogEnd = 0
+		}), base},
 	} {
 		if !Newer(c.a, c.b) || Newer(c.b, c.a) {
 			t.Errorf("%s: %v against %v", c.what, Newer(c.a, c.b), Newer(c.b, c.a))

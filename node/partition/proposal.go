@@ -148,7 +148,7 @@ func (l *Leader) Answered(to Proposal, code int16, now Registration, at clock.In
 		if !slices.ContainsFunc(l.reg.ISR, func(id int32) bool { return !slices.Contains(now.ISR, id) }) {
 			now.Adding = l.reg.Adding
 		}
-		if now.Leader != l.self || !l.Update(now, at) && !l.unchanged(now) {
+		if now.Leader != l.self || (!l.Update(now, at) && !l.unchanged(now)) {
 			return Awaiting
 		}
 		return Accepted

@@ -246,7 +246,9 @@ func (c *Client) connect(t *task.T, addr string, until clock.Instant) (net.Conn,
 	c.mu.Lock()
 	closed := c.closed
 	if !closed {
-		c.conn, c.addr, c.versions = conn, addr, nil
+		c.conn = conn
+		c.addr = addr
+		c.versions = nil
 	}
 	c.mu.Unlock()
 	if closed {

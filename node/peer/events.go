@@ -43,7 +43,7 @@ func (Lost) Name() string { return "peer-lost" }
 // Level is Warn for a protocol violation, and for the first of consecutive failures of DNS, the TLS
 // handshake, authentication or version negotiation. Otherwise it is Debug.
 func (e Lost) Level() event.Level {
-	if errors.Is(e.Err, ErrProtocol) || isRejection(e.Err) && !e.Repeated {
+	if errors.Is(e.Err, ErrProtocol) || (isRejection(e.Err) && !e.Repeated) {
 		return event.Warn
 	}
 	return event.Debug

@@ -21,7 +21,8 @@ type Ranged struct {
 func (c *Client) highestCommon(t *task.T, conn net.Conn, req kmsg.Request, until clock.Instant) (kmsg.Request, error) {
 	least := req.GetVersion()
 	if r, ok := req.(Ranged); ok {
-		req, least = r.Request, r.Min
+		req = r.Request
+		least = r.Min
 	} else if req.Key() == int16(kmsg.SASLAuthenticate) {
 		least = 0
 	}

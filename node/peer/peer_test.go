@@ -499,7 +499,7 @@ func TestVersionsAreNegotiatedPerConnection(t *testing.T) {
 		}{{false, 1, nil}, {false, 1, nil}, {true, 0, peer.ErrVersion}, {true, 2, nil}, {false, 2, nil}} {
 			req := &kmsg.VoteRequest{Version: 2, Topics: []kmsg.VoteRequestTopic{{Partitions: []kmsg.VoteRequestTopicPartition{{PreVote: step.preVote}}}}}
 			resp, err := c.Do(tk, n.ln.Addr(), req, tk.Now().Add(time.Minute))
-			if !errors.Is(err, step.err) || err == nil && resp.GetVersion() != step.version || req.Version != 2 {
+			if !errors.Is(err, step.err) || (err == nil && resp.GetVersion() != step.version) || req.Version != 2 {
 				return fmt.Errorf("step %d: %+v, %v", i, resp, err)
 			}
 		}

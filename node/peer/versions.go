@@ -109,7 +109,8 @@ func (c *Client) serves(req kmsg.Request) bool {
 	if c.versions == nil {
 		return false
 	}
-	key, version := req.Key(), req.GetVersion()
+	key := req.Key()
+	version := req.GetVersion()
 	for _, k := range c.versions.ApiKeys {
 		if k.ApiKey == key {
 			return k.MinVersion <= version && version <= k.MaxVersion

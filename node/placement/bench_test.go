@@ -21,7 +21,7 @@ func largeCluster(brokers []Broker, n int) []Partition {
 		p := Partition{Topic: fmt.Sprint("t", i/50), Index: int32(i % 50), Bytes: int64(topicBytes * (0.5 + rng.Float64()))}
 		for len(p.Replicas) < 3 {
 			b := brokers[rng.IntN(n)]
-			if !slices.ContainsFunc(p.Replicas, func(id int32) bool { return id == b.ID || b.Rack != "" && brokers[id].Rack == b.Rack }) {
+			if !slices.ContainsFunc(p.Replicas, func(id int32) bool { return id == b.ID || (b.Rack != "" && brokers[id].Rack == b.Rack) }) {
 				p.Replicas = append(p.Replicas, b.ID)
 			}
 		}

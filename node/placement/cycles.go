@@ -56,13 +56,16 @@ func (l *layout) cancelCycles() (improved bool) {
 // parent pointers form a cycle.
 func (g *graph) negativeCycle() []int32 {
 	nodes := append([]int32{g.hub()}, g.open...)
-	distance, parent := make([]int64, g.hub()+1), slices.Repeat([]int32{-1}, int(g.hub())+1)
+	distance := make([]int64, g.hub()+1)
+	parent := slices.Repeat([]int32{-1}, int(g.hub())+1)
 	for relaxed := true; relaxed; {
 		relaxed = false
 		for _, from := range nodes {
 			for _, to := range nodes {
 				if w, ok := g.weight(from, to); ok && distance[from]+w < distance[to] {
-					distance[to], parent[to], relaxed = distance[from]+w, from, true
+					distance[to] = distance[from] + w
+					parent[to] = from
+					relaxed = true
 				}
 			}
 		}

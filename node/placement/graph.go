@@ -21,7 +21,8 @@ func newGraph(l *layout) *graph {
 	// layout.copies).
 	pending := [2][][][]int32{make([][][]int32, n), make([][][]int32, n)}
 	for _, from := range l.open {
-		g.edges[from], g.held[from] = slices.Repeat([]int8{forbidden}, n), make([]int, 0, l.load[from])
+		g.edges[from] = slices.Repeat([]int8{forbidden}, n)
+		g.held[from] = make([]int, 0, l.load[from])
 		for copies := 1 - l.maxCost; copies <= 1 && l.among == nil; copies++ {
 			pending[copies][from] = l.racksWithout(from)
 		}

@@ -21,12 +21,16 @@ func (t *topology) add(b Broker) int32 {
 	rack, known := t.byRack[b.Rack]
 	if !known {
 		rack = int32(len(t.racks))
-		t.byRack[b.Rack], t.racks = rack, append(t.racks, nil)
+		t.byRack[b.Rack] = rack
+		t.racks = append(t.racks, nil)
 	}
 	index = int32(len(t.brokers))
-	t.byID[b.ID], t.brokers, t.rack = index, append(t.brokers, b), append(t.rack, rack)
+	t.byID[b.ID] = index
+	t.brokers = append(t.brokers, b)
+	t.rack = append(t.rack, rack)
 	if b.State == Open {
-		t.open, t.racks[rack] = append(t.open, index), append(t.racks[rack], index)
+		t.open = append(t.open, index)
+		t.racks[rack] = append(t.racks[rack], index)
 	}
 	return index
 }
@@ -74,7 +78,8 @@ func replicaLayout(brokers []Broker, partitions []Partition, balance bool) *layo
 	}
 	l := &layout{topology: t, partitions: partitions, fixed: make([]bool, len(partitions)), was: make([][]int32, len(partitions))}
 	for p := range partitions {
-		l.fixed[p], l.was[p] = partitions[p].Fixed, make([]int32, len(partitions[p].Replicas))
+		l.fixed[p] = partitions[p].Fixed
+		l.was[p] = make([]int32, len(partitions[p].Replicas))
 		for i, id := range partitions[p].Replicas {
 			l.was[p][i] = t.add(Broker{ID: id, State: Leaving})
 		}
@@ -91,11 +96,13 @@ func replicaLayout(brokers []Broker, partitions []Partition, balance bool) *layo
 func leaderLayout(replicas *layout) *layout {
 	n := len(replicas.partitions)
 	l := &layout{topology: replicas.topology, partitions: replicas.partitions, fixed: replicas.fixed, maxCost: replicas.maxCost}
-	l.was, l.among = make([][]int32, n), make([][]int32, n)
+	l.was = make([][]int32, n)
+	l.among = make([][]int32, n)
 	first := make([][]int32, n)
 	for p := range l.partitions {
 		l.among[p] = inOldOrder(replicas.was[p], replicas.now[p])
-		l.was[p], first[p] = replicas.was[p][:1], l.among[p][:1]
+		l.was[p] = replicas.was[p][:1]
+		first[p] = l.among[p][:1]
 		if at := slices.IndexFunc(l.among[p], l.isOpen); at > 0 && first[p][0] != l.was[p][0] {
 			first[p] = l.among[p][at : at+1]
 		}
@@ -110,12 +117,14 @@ func inOldOrder(was, now []int32) []int32 {
 	if slices.Equal(was, now) {
 		return now
 	}
-	added, out := without(now, was), make([]int32, 0, len(now))
+	added := without(now, was)
+	out := make([]int32, 0, len(now))
 	for _, b := range was {
 		if slices.Contains(now, b) {
 			out = append(out, b)
 		} else if len(added) > 0 {
-			out, added = append(out, added[0]), added[1:]
+			out = append(out, added[0])
+			added = added[1:]
 		}
 	}
 	return append(out, added...)
@@ -124,7 +133,8 @@ func inOldOrder(was, now []int32) []int32 {
 // start initializes l.now with a copy of its argument, and computes l.load from that.
 func (l *layout) start(holders [][]int32) {
 	all := slices.Concat(holders...)
-	l.now, l.load = make([][]int32, len(holders)), make([]int, len(l.brokers))
+	l.now = make([][]int32, len(holders))
+	l.load = make([]int, len(l.brokers))
 	for _, b := range all {
 		l.load[b]++
 	}
@@ -153,7 +163,7 @@ func (l *layout) cost(p int, from, to int32) int {
 		return forbidden
 	}
 	cost := l.copies(p, to) - l.copies(p, from)
-	if cost > l.maxCost || l.among != nil && !slices.Contains(l.among[p], to) {
+	if cost > l.maxCost || (l.among != nil && !slices.Contains(l.among[p], to)) {
 		return forbidden
 	}
 	return cost

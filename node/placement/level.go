@@ -42,10 +42,12 @@ func (l *layout) quotas() []int {
 func (l *layout) flatten() (moved bool) {
 	for p, holders := range l.now {
 		for _, from := range holders {
-			best, below := int32(-1), l.load[from]-1
+			best := int32(-1)
+			below := l.load[from] - 1
 			for _, to := range l.candidates(p, from, 1, l.open) {
 				if l.load[to] < below && l.cost(p, from, to) != forbidden {
-					best, below = to, l.load[to]
+					best = to
+					below = l.load[to]
 				}
 			}
 			if best >= 0 {
@@ -109,13 +111,17 @@ func (l *layout) bestMove(p int, quota, ofTopic []int, step greedyStep) (from, t
 			continue
 		}
 		for _, b := range l.candidates(p, a, step.maxCost, step.below) {
-			deficit, spread := quota[b]-l.load[b], ofTopic[a]-ofTopic[b]
-			if deficit <= 0 || step.spreadsTopic && spread < 2 {
+			deficit := quota[b] - l.load[b]
+			spread := ofTopic[a] - ofTopic[b]
+			if deficit <= 0 || (step.spreadsTopic && spread < 2) {
 				continue
 			}
 			better := from < 0 || cmp.Or(spread-bestSpread, surplus+deficit-bestGap) > 0
 			if better && l.cost(p, a, b) <= step.maxCost {
-				from, to, bestSpread, bestGap = a, b, spread, surplus+deficit
+				from = a
+				to = b
+				bestSpread = spread
+				bestGap = surplus + deficit
 			}
 		}
 	}

@@ -47,7 +47,7 @@ func MissingRacks(brokers []Broker) (ids []int32) {
 		if b.State == Open && b.Rack == "" {
 			ids = append(ids, b.ID)
 		}
-		someHaveOne = someHaveOne || b.State == Open && b.Rack != ""
+		someHaveOne = someHaveOne || (b.State == Open && b.Rack != "")
 	}
 	if !someHaveOne {
 		return nil
@@ -115,7 +115,8 @@ type Plan struct {
 func (p Plan) Copies() (replicas int, bytes int64) {
 	for _, m := range p.Moves {
 		n := len(m.Added())
-		replicas, bytes = replicas+n, bytes+int64(n)*m.Bytes
+		replicas = replicas + n
+		bytes = bytes + int64(n)*m.Bytes
 	}
 	return replicas, bytes
 }

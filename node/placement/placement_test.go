@@ -82,7 +82,9 @@ func TestPlansAreValid(t *testing.T) {
 }
 
 func invalid(brokers []Broker, m Move, short bool, o Options) string {
-	open, leaving, factor := inState(brokers, Open), inState(brokers, Leaving), factorOf(m.Partition)
+	open := inState(brokers, Open)
+	leaving := inState(brokers, Leaving)
+	factor := factorOf(m.Partition)
 	staying := without(m.Replicas, leaving)
 	switch {
 	case m.Fixed && (short || !slices.Equal(m.Target, m.Replicas)):

@@ -48,7 +48,9 @@ func (r *reference) push(source, sink int) int64 {
 		changed = false
 		for i, a := range r.arcs {
 			if a.room > 0 && distance[a.from] < math.MaxInt64 && distance[a.from]+a.cost < distance[a.to] {
-				distance[a.to], via[a.to], changed = distance[a.from]+a.cost, i, true
+				distance[a.to] = distance[a.from] + a.cost
+				via[a.to] = i
+				changed = true
 			}
 		}
 	}

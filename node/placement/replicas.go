@@ -66,7 +66,8 @@ func (l *layout) grow(p, factor int) {
 // (l.open). It takes the least loaded one in the racks that have the fewest replicas of p. It returns -1 if
 // every broker in l.open already holds p.
 func (l *layout) vacancy(p int) int32 {
-	best, fewest := int32(-1), len(l.now[p])
+	best := int32(-1)
+	fewest := len(l.now[p])
 	for _, rack := range l.racks {
 		if len(rack) == 0 {
 			continue
@@ -78,7 +79,8 @@ func (l *layout) vacancy(p int) int32 {
 			}
 			better := best < 0 || n < fewest || l.load[b] < l.load[best]
 			if better && !slices.Contains(l.now[p], b) {
-				best, fewest = b, n
+				best = b
+				fewest = n
 			}
 		}
 	}
@@ -95,12 +97,14 @@ func (l *layout) spreadOverRacks() {
 }
 
 func (l *layout) spreadOnce(p int) bool {
-	from, most := int32(-1), 1
+	from := int32(-1)
+	most := 1
 	for _, b := range l.now[p] {
 		n := l.inRack(l.now[p], b)
 		winsTie := n == most && from >= 0 && l.load[b] > l.load[from]
 		if (n > most || winsTie) && l.movable(p, b) {
-			from, most = b, n
+			from = b
+			most = n
 		}
 	}
 	if from < 0 {

@@ -53,7 +53,8 @@ func (j *joiner) run(t *task.T) {
 	for !t.Stopping() {
 		seen := j.committed.Generation()
 		if !j.mayJoin() {
-			j.silent, j.lastError = 0, ""
+			j.silent = 0
+			j.lastError = ""
 			stuck.Resolve(j.events, joinFailed{})
 			j.committed.Wait(t, seen, clock.Never)
 		} else if t.Sleep(t.Now().Add(j.fetchTimeout)) && j.mayJoin() {
@@ -160,7 +161,8 @@ func changeError(code int16, message *string) error {
 
 // mayJoin reports whether the quorum is dynamic and this node is not a voter.
 func (j *joiner) mayJoin() bool {
-	dynamic, voters := j.kraftVersion() >= 1, j.view.voters()
+	dynamic := j.kraftVersion() >= 1
+	voters := j.view.voters()
 	return dynamic && !slices.ContainsFunc(voters, func(v raft.Voter) bool { return v.Key == j.self.key })
 }
 

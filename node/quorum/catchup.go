@@ -13,7 +13,7 @@ import (
 // leader. If so, it creates metadir.CatchingUpFile to remember that across restarts. The file must exist
 // before the node fetches anything, because after a restart a partly fetched log looks like an intact one.
 func beginCatchUp(t *task.T, d disk.Disk, h *history, cfg *raft.Config) (bool, error) {
-	if n := len(cfg.Voters); !cfg.CanVote || n > 0 && metadir.SoleVoter(cfg.Voters[n-1].Voters, cfg.Self.ID) {
+	if n := len(cfg.Voters); !cfg.CanVote || (n > 0 && metadir.SoleVoter(cfg.Voters[n-1].Voters, cfg.Self.ID)) {
 		return false, nil
 	}
 	if marked, err := metadir.IsCatchingUp(t, d, h.path); marked || err != nil {

@@ -344,9 +344,13 @@ func TestAVoterChangeFollowsQueuedRecords(t *testing.T) {
 
 func adding(m *member) *kmsg.AddRaftVoterRequest {
 	req := kmsg.NewPtrAddRaftVoterRequest()
-	req.VoterID, req.VoterDirectoryID, req.TimeoutMillis = m.id, m.dir, 10_000
+	req.VoterID = m.id
+	req.VoterDirectoryID = m.dir
+	req.TimeoutMillis = 10_000
 	e := kmsg.NewAddRaftVoterRequestListener()
-	e.Name, e.Host, e.Port = "CONTROLLER", m.name, controllerPort
+	e.Name = "CONTROLLER"
+	e.Host = m.name
+	e.Port = controllerPort
 	req.Listeners = append(req.Listeners, e)
 	return req
 }
@@ -411,7 +415,10 @@ func TestMisaddressedRequestsAreRejected(t *testing.T) {
 		topic := kmsg.NewVoteRequestTopic()
 		topic.Topic = quorum.ClusterMetadata
 		p := kmsg.NewVoteRequestTopicPartition()
-		p.CandidateEpoch, p.CandidateID, p.VoterDirectoryID, p.LastOffset = epoch, l.id%3+1, l.dir, 1
+		p.CandidateEpoch = epoch
+		p.CandidateID = l.id%3 + 1
+		p.VoterDirectoryID = l.dir
+		p.LastOffset = 1
 		topic.Partitions = append(topic.Partitions, p)
 		r.Topics = append(r.Topics, topic)
 		return r
@@ -480,7 +487,9 @@ func TestStaticVotersBecomeDynamic(t *testing.T) {
 	for _, m := range c.members {
 		c.format(m, 3)
 	}
-	a, b, third := c.members[0], c.members[1], c.members[2]
+	a := c.members[0]
+	b := c.members[1]
+	third := c.members[2]
 	a.boot()
 	b.boot()
 	c.moreAcked(10)

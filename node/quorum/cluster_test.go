@@ -374,7 +374,7 @@ func (inc *incarnation) MetadataChanged(t *task.T, d *meta.Delta) {
 	for inc.m.slow && t.Sleep(t.Now().Add(10*time.Millisecond)) {
 	}
 	inc.deleted = append(inc.deleted, d.Deleted...)
-	if inc.image.Offset >= 0 && d.From != inc.image || inc.image.Offset < 0 && d.From.Offset >= 0 {
+	if (inc.image.Offset >= 0 && d.From != inc.image) || (inc.image.Offset < 0 && d.From.Offset >= 0) {
 		c.s.Fail("delta", "%s: a delta from %d, and it had seen %d", inc.m.name, d.From.Offset, inc.image.Offset)
 	}
 	if d.To.Offset < inc.m.seen {

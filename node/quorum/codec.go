@@ -42,7 +42,9 @@ func (c *codec) encode(s *raft.Send, limit *sharedLimit) kmsg.Request {
 		return c.updateVoterRequest(m)
 	case raft.ApiVersions:
 		r := kmsg.NewPtrApiVersionsRequest()
-		r.Version, r.ClientSoftwareName, r.ClientSoftwareVersion = apiVersionsVersion, "seedlog", "0"
+		r.Version = apiVersionsVersion
+		r.ClientSoftwareName = "seedlog"
+		r.ClientSoftwareVersion = "0"
 		return r
 	}
 	panic(fmt.Sprintf("quorum: a %T is not sent to members", s.Body))

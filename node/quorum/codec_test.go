@@ -34,13 +34,19 @@ func sampleResponses() []kmsg.Response {
 	}}}
 	end.NodeEndpoints = []kmsg.EndQuorumEpochResponseNodeEndpoint{{NodeID: 3, Host: "h", Port: 9}}
 	update := kmsg.NewPtrUpdateRaftVoterResponse()
-	update.CurrentLeader.LeaderID, update.CurrentLeader.LeaderEpoch, update.CurrentLeader.Host, update.CurrentLeader.Port = 3, 7, "h", 9
+	update.CurrentLeader.LeaderID = 3
+	update.CurrentLeader.LeaderEpoch = 7
+	update.CurrentLeader.Host = "h"
+	update.CurrentLeader.Port = 9
 	return []kmsg.Response{vote, begin, end, update, fetched(func(*kmsg.FetchResponseTopicPartition) {})}
 }
 
 func fetched(change func(p *kmsg.FetchResponseTopicPartition)) *kmsg.FetchResponse {
 	p := kmsg.NewFetchResponseTopicPartition()
-	p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch, p.HighWatermark, p.LogStartOffset = 3, 7, 40, 10
+	p.CurrentLeader.LeaderID = 3
+	p.CurrentLeader.LeaderEpoch = 7
+	p.HighWatermark = 40
+	p.LogStartOffset = 10
 	change(&p)
 	r := kmsg.NewPtrFetchResponse()
 	r.Version = fetchVersion
@@ -87,13 +93,19 @@ func TestAFetchReplyHasRecordsADivergenceOrASnapshot(t *testing.T) {
 		"nothing": {func(*kmsg.FetchResponseTopicPartition) {}, raft.Reply{}, 0},
 		"records": {func(p *kmsg.FetchResponseTopicPartition) { p.RecordBatches = make([]byte, 9) }, raft.Reply{Records: true}, 9},
 		"diverging": {func(p *kmsg.FetchResponseTopicPartition) {
-			p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset, p.RecordBatches = 5, 12, make([]byte, 9)
+			p.DivergingEpoch.Epoch = 5
+			p.DivergingEpoch.EndOffset = 12
+			p.RecordBatches = make([]byte, 9)
 		}, raft.Reply{Diverging: &raft.EpochEnd{Epoch: 5, EndOffset: 12}}, 0},
 		"a snapshot": {func(p *kmsg.FetchResponseTopicPartition) { p.SnapshotID.Epoch, p.SnapshotID.EndOffset = 6, 30 },
 			raft.Reply{Snapshot: &raft.SnapshotID{Epoch: 6, EndOffset: 30}}, 0},
 	} {
 		got, records, err := wire.decode(overTheWire(t, fetched(c.change)))
-		c.want.LeaderID, c.want.Epoch, c.want.Endpoints, c.want.HighWatermark, c.want.LogStart = 3, 7, []raft.Endpoint{{Name: "C", Host: "h", Port: 9}}, 40, 10
+		c.want.LeaderID = 3
+		c.want.Epoch = 7
+		c.want.Endpoints = []raft.Endpoint{{Name: "C", Host: "h", Port: 9}}
+		c.want.HighWatermark = 40
+		c.want.LogStart = 10
 		if diff := cmp.Diff(c.want, got); diff != "" || err != nil || len(records) != c.bytes {
 			t.Errorf("%s: %d bytes, %v %s", name, len(records), err, diff)
 		}

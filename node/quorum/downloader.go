@@ -85,7 +85,8 @@ func (dl *downloader) run(t *task.T) {
 				client = dl.dialer.newClient("quorum snapshot fetcher")
 				client.Expect(target.To.ID)
 				number++
-				c, d := client, &download{target: target, part: dl.partPath(target, number)}
+				c := client
+				d := &download{target: target, part: dl.partPath(target, number)}
 				t.Go("metadata-download", func(t *task.T) {
 					dl.download(t, c, d)
 					dl.inbox.post(inbound{install: d})

@@ -191,7 +191,10 @@ func TestFormatWithInitialVoters(t *testing.T) {
 	for _, id := range []int32{2, 9} {
 		onDisk(t, func(tk *task.T, d *simdisk.Mount) {
 			spec := formatSpec()
-			spec.NodeID, spec.Voters, spec.Initial, spec.ClusterID = id, InitialVoters, voters, "AAAAAAAAQACAAAAAAAAAAA"
+			spec.NodeID = id
+			spec.Voters = InitialVoters
+			spec.Initial = voters
+			spec.ClusterID = "AAAAAAAAQACAAAAAAAAAAA"
 			ids, err := Format(tk, d, spec)
 			if err != nil {
 				t.Fatal(err)

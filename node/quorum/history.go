@@ -43,7 +43,8 @@ func (h *history) load(t *task.T, own raftLog, generation int32) (proven int64, 
 		return 0, err
 	}
 	h.known.Store(&stored)
-	h.generation, h.epoch = generation, -1
+	h.generation = generation
+	h.epoch = -1
 	for _, s := range stored.Spans {
 		if e, ok := own.EpochEnd(s.Epoch); ok && e.Epoch == s.Epoch && stored.Generation == generation {
 			proven = max(proven, min(s.To, e.EndOffset))
@@ -70,7 +71,8 @@ func (h *history) commit(t *task.T, end int64) error {
 	if end <= h.end {
 		return nil
 	}
-	added, before := lineage.History{Generation: h.generation}, h.epoch
+	added := lineage.History{Generation: h.generation}
+	before := h.epoch
 	epochs := h.log.Epochs()
 	for i, e := range epochs {
 		s := lineage.Span{Epoch: e.Epoch, From: max(e.Start, h.log.LogStartOffset()), To: end}
@@ -81,7 +83,8 @@ func (h *history) commit(t *task.T, end int64) error {
 			continue
 		}
 		if s.Epoch > h.epoch {
-			s.Stamp, h.epoch = h.stamp(t, s), s.Epoch
+			s.Stamp = h.stamp(t, s)
+			h.epoch = s.Epoch
 		}
 		added.Spans = append(added.Spans, s)
 	}
@@ -136,7 +139,9 @@ func (h *history) continuedBy(generation int32, id raft.SnapshotID) bool {
 // end.
 func (h *history) install(generation int32, id raft.SnapshotID) error {
 	added, _ := snapshotHistory(generation, id).Merge(h.offered.Below(id.EndOffset))
-	h.generation, h.end, h.offered = generation, id.EndOffset, lineage.History{}
+	h.generation = generation
+	h.end = id.EndOffset
+	h.offered = lineage.History{}
 	if err := h.add(added); err != nil {
 		return err
 	}

@@ -30,7 +30,9 @@ type historyFiles struct {
 }
 
 func (f *historyFiles) init(env *Env, metadataLogDir string, known *task.Published[lineage.History]) {
-	f.dirs, f.known, f.events = []metadir.HistoryDir{{Disk: env.Disk, Path: metadataLogDir}}, known, env.Events
+	f.dirs = []metadir.HistoryDir{{Disk: env.Disk, Path: metadataLogDir}}
+	f.known = known
+	f.events = env.Events
 	if env.DataDirs != nil {
 		for _, d := range env.DataDirs() {
 			f.dirs = append(f.dirs, metadir.HistoryDir{Disk: d.Disk(), Path: d.Path(), Data: d})
@@ -79,9 +81,12 @@ func (f *historyFiles) start(t *task.T) {
 
 // runWriter writes one directory's file whenever that is requested, until t's group stops.
 func (f *historyFiles) runWriter(t *task.T, dir metadir.HistoryDir) {
-	stored, failing := int64(0), false
+	stored := int64(0)
+	failing := false
 	for !dir.Offline() {
-		seen, retry, last := f.due.Generation(), clock.Never, t.Stopping()
+		seen := f.due.Generation()
+		retry := clock.Never
+		last := t.Stopping()
 		if f.wanted.Load() > stored {
 			known := f.known.Load()
 			err := checkpoint.Replace(t, dir.Disk, dir.Path+"/"+metadir.HistoryFile, known.Encode())

@@ -77,7 +77,8 @@ func (b *inbox) enqueue(t *task.T, in inbound) bool {
 	for {
 		seen := b.room.Generation()
 		b.mu.Lock()
-		closed, room := b.closed, len(b.queue) < b.limit()
+		closed := b.closed
+		room := len(b.queue) < b.limit()
 		if !closed && room {
 			b.queue = append(b.queue, in)
 		}
@@ -122,7 +123,8 @@ func (b *inbox) take() []inbound {
 // pass to b.reject.
 func (b *inbox) closeLocked() []inbound {
 	unhandled := b.queue
-	b.queue, b.closed = nil, true
+	b.queue = nil
+	b.closed = true
 	return unhandled
 }
 

@@ -92,16 +92,17 @@ func (in *Inspection) CheckLogDirs(t *task.T, d disk.Disk, metadataLogDir string
 	if in.voters != nil {
 		voters = metadir.RaftVoters(in.voters)
 	}
-	if err != nil || !metadir.SoleVoter(voters, cfg.NodeID) && len(voters)+len(cfg.Bootstrap) > 0 {
+	if err != nil || (!metadir.SoleVoter(voters, cfg.NodeID) && len(voters)+len(cfg.Bootstrap) > 0) {
 		return err
 	}
 	const restore = "no other voter has a copy: check log.dirs and metadata.log.dir, or put the log back"
-	path, committed := metadataLogDir+"/"+metadir.LogFolder, known.Last().To
-	if fetching, err := metadir.IsCatchingUp(t, d, path); err != nil || fetching && len(cfg.Bootstrap) > 0 {
+	path := metadataLogDir + "/" + metadir.LogFolder
+	committed := known.Last().To
+	if fetching, err := metadir.IsCatchingUp(t, d, path); err != nil || (fetching && len(cfg.Bootstrap) > 0) {
 		return err // if err is nil, this accepts a partly fetched log, because the records still to come may name more voters
 	}
 	switch {
-	case in.end.EndOffset == 0 && (committed > 0 || in.Image.RestoreID() == "" && offline.HoldsPartitions(t, d, logDirs)):
+	case in.end.EndOffset == 0 && (committed > 0 || (in.Image.RestoreID() == "" && offline.HoldsPartitions(t, d, logDirs))):
 		return fmt.Errorf(
 			`%w: %s has no records, but the log directories were used before, and %s; if a broker of this cluster survives, run "seedlog quorum recover" with its export; a new cluster needs empty directories`,
 			ErrLost, path, restore)

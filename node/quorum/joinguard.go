@@ -68,7 +68,8 @@ func (g *joinGuard) checkLeaderID(t *task.T, r *raft.Reply) {
 	}
 	g.mu.Lock()
 	if duplicate != g.duplicate {
-		g.duplicate, g.since = duplicate, t.Now()
+		g.duplicate = duplicate
+		g.since = t.Now()
 	}
 	long := duplicate != "" && t.Now() >= g.since.Add(duplicateTimeouts*g.fetchTimeout)
 	g.mu.Unlock()

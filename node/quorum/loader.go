@@ -124,11 +124,13 @@ func (l *loader) load(t *task.T) (n logSummary, err error) {
 // offset or has a different epoch there. That happens if the log lost its tail, or if the node crashed while
 // it installed a leader's snapshot.
 func (l *loader) alignLog(t *task.T, committed int64) error {
-	start, end, next := l.log.LogStartOffset(), l.log.LogEndOffset(), l.replay.next
+	start := l.log.LogStartOffset()
+	end := l.log.LogEndOffset()
+	next := l.replay.next
 	if start > next {
 		return fmt.Errorf("%w: %s begins at offset %d and the newest snapshot ends at %d", ErrLost, l.path, start, next)
 	}
-	if end < next || start < next && l.log.EpochAt(next-1) != l.replay.image.Epoch {
+	if end < next || (start < next && l.log.EpochAt(next-1) != l.replay.image.Epoch) {
 		return restartLog(t, l.log, next, committed)
 	}
 	return nil
@@ -151,7 +153,8 @@ func (l *loader) loadSnapshot(t *task.T, id raft.SnapshotID) (n logSummary, err 
 	if id.EndOffset == 0 {
 		// Kafka 4.4 keeps the bootstrap records in the snapshot at offset 0. Leave them out of the image: they take
 		// effect only when a leader appends them to the log.
-		l.bootstrap, s.Records = metadir.BootstrapRecords(s), nil
+		l.bootstrap = metadir.BootstrapRecords(s)
+		s.Records = nil
 	}
 	image, err := metadir.SnapshotImage(s, id)
 	if err != nil {

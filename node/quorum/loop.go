@@ -288,7 +288,8 @@ func (l *raftLoop) applyLogEffects(t *task.T, e *raft.Effects) error {
 func (l *raftLoop) writeElection(t *task.T, e raft.ElectionState) error {
 	s := checkpoint.QuorumState{LeaderID: e.LeaderID, LeaderEpoch: e.Epoch, VotedID: e.Voted.ID}
 	if l.core.KRaftVersion() > 0 {
-		s.DataVersion, s.VotedDirectoryID = 1, e.Voted.Directory
+		s.DataVersion = 1
+		s.VotedDirectoryID = e.Voted.Directory
 	} else {
 		for _, v := range l.core.Voters() {
 			s.Voters = append(s.Voters, v.Key.ID)
@@ -304,7 +305,8 @@ func (l *raftLoop) respond(t *task.T, a raft.Answer) error {
 		return nil
 	}
 	delete(l.calls, a.ID)
-	c.reply, c.ok = a.Reply, true
+	c.reply = a.Reply
+	c.ok = true
 	if f, ok := c.body.(raft.Fetch); ok && a.Reply.Code == 0 && a.Reply.Diverging == nil && a.Reply.Snapshot == nil {
 		if err := l.readForFetch(t, f.Offset, c); err != nil {
 			return err

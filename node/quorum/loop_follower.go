@@ -66,7 +66,8 @@ func (l *raftLoop) checkFetched(b []byte) (batches []byte, controls []controlRec
 		if err != nil {
 			return nil, nil, err
 		}
-		next, latest = head.NextOffset(), head.LeaderEpoch
+		next = head.NextOffset()
+		latest = head.LeaderEpoch
 		n += len(it.Bytes())
 	}
 	if it.Err() != nil {

@@ -35,7 +35,8 @@ func (l *raftLoop) beginEpoch(t *task.T, b *raft.Begin) error {
 	}
 	base := l.log.LogEndOffset()
 	begun := *b
-	l.begun, l.begunAt = &begun, base
+	l.begun = &begun
+	l.begunAt = base
 	emit(l.events, LeaderElected{NodeID: l.self.key.ID, Epoch: b.Epoch, Offset: base})
 	return l.appendControl(t, b.Epoch, base, values)
 }
@@ -50,7 +51,8 @@ func (l *raftLoop) resigned() {
 // write appends the batches in ops to the log, and then syncs the log once.
 func (l *raftLoop) write(t *task.T, ops []appendOp) error {
 	for len(ops) > 0 {
-		epoch, base := ops[0].epoch, ops[0].base
+		epoch := ops[0].epoch
+		base := ops[0].base
 		var batches []byte
 		for len(ops) > 0 && (len(batches) == 0 || len(batches)+len(ops[0].batch) <= task.Knob(t.Runtime(), "metadata-write-bytes", 64, writeMax)) {
 			batches = append(batches, ops[0].batch...)

@@ -25,7 +25,8 @@ func Open(t *task.T, env Env, cfg Config, log Log, path string) (*Host, error) {
 		cfg.Features = meta.SupportedFeatures()
 	}
 	timeouts := raft.Config{FetchTimeout: cfg.FetchTimeout, RequestTimeout: cfg.RequestTimeout}.WithDefaults()
-	cfg.FetchTimeout, cfg.RequestTimeout = timeouts.FetchTimeout, timeouts.RequestTimeout
+	cfg.FetchTimeout = timeouts.FetchTimeout
+	cfg.RequestTimeout = timeouts.RequestTimeout
 
 	// A process that was killed between a rename and the directory sync may have left a quorum-state or snapshot
 	// file whose directory entry is not durable. Sync the directory before relying on those files, so that a power
@@ -46,7 +47,8 @@ func Open(t *task.T, env Env, cfg Config, log Log, path string) (*Host, error) {
 func assemble(t *task.T, env *Env, cfg *Config, l *loader, core *raft.Core) *Host {
 	mutex := func() *task.Mutex { return task.NewMutex(env.RT, lockClass) }
 	signal := func() *task.Signal { return task.NewSignal(env.RT, signalClass) }
-	self, events := l.self, env.Events
+	self := l.self
+	events := env.Events
 
 	shared := mutex()
 	inbox := &inbox{rt: env.RT, mu: shared, work: signal(), room: signal()}

@@ -96,7 +96,7 @@ func TestOpenRestartsALogThatDisagreesWithTheSnapshot(t *testing.T) {
 			if e, ok := (raftLog{log, h.loop.snapshots}).EpochEnd(9); !ok || e.Epoch != 2 || e.EndOffset != c.after {
 				t.Errorf("%s: epoch 9 ends at %+v", c.name, e)
 			}
-			if e, ok := (raftLog{log, h.loop.snapshots}).EpochEnd(1); ok != (c.start == 0) || ok && e.EndOffset != 4 {
+			if e, ok := (raftLog{log, h.loop.snapshots}).EpochEnd(1); ok != (c.start == 0) || (ok && e.EndOffset != 4) {
 				t.Errorf("%s: epoch 1 ends at %+v, %v", c.name, e, ok)
 			}
 			if err := dir.Close(tk); err != nil {
@@ -156,7 +156,7 @@ func TestAGuessedHostIsTakenFromTheVoterSet(t *testing.T) {
 			{Voters: []raft.Voter{{Key: self, Endpoints: at("before", 9093)}}},
 			{Offset: 7, Voters: []raft.Voter{{Key: raft.ReplicaKey{ID: 2}, Endpoints: at("two", 9093)}, {Key: self, Endpoints: at("one", 9093)}}},
 		})
-		if got[0].Host != c.want || c.own != nil && n.endpoints[0].Host != c.want {
+		if got[0].Host != c.want || (c.own != nil && n.endpoints[0].Host != c.want) {
 			t.Errorf("%v, guessed %v: is at %v, %v", c.own, c.guessed, got, n.endpoints)
 		}
 	}

@@ -50,7 +50,8 @@ type peerFilter struct {
 }
 
 func (f *peerFilter) init(t *task.T, env *Env, fetchTimeout time.Duration) {
-	f.process, f.started = env.Rand.Uint64(), t.Now()
+	f.process = env.Rand.Uint64()
+	f.started = t.Now()
 	f.registry.Silence = fetchTimeout
 	f.checked.Init(env.RT, "quorum.peerFilter.checked")
 	f.mu.Init(env.RT, "quorum.peerFilter")
@@ -112,7 +113,8 @@ func (f *peerFilter) admit(t *task.T, req, resp *kmsg.Tags) int16 {
 }
 
 func (f *peerFilter) classify(t *task.T, from *processInfo) (objection, ticket) {
-	key, now := f.voterKey(from.replica), t.Now()
+	key := f.voterKey(from.replica)
+	now := t.Now()
 	p := clones.Process{ID: from.process, Started: now.Add(-from.uptime), Address: from.address}
 	if from.ticket.issuer == f.process {
 		p.Ticket = from.ticket.number
@@ -126,7 +128,8 @@ func (f *peerFilter) classify(t *task.T, from *processInfo) (objection, ticket) 
 	f.mu.Lock()
 	verdict, number := f.registry.Check(key, p, now)
 	f.mu.Unlock()
-	next, own := ticket{f.process, number}, key == f.voterKey(f.self.key)
+	next := ticket{f.process, number}
+	own := key == f.voterKey(f.self.key)
 	switch {
 	case from.registered && !own: // accept a broker that has registered: it may be replacing a hung process, which the controller now rejects
 	case verdict == clones.Clone, own && p.Ticket > 0 && p.Started > f.started:
@@ -219,7 +222,8 @@ func (f *peerFilter) checkOwnAddress(t *task.T) {
 		t.Sleep(clock.Never)
 		client.Close()
 	})
-	self, until := f.ownInfo(t), t.Now().Add(f.requestTimeout)
+	self := f.ownInfo(t)
+	until := t.Now().Add(f.requestTimeout)
 	for responses := 0; responses < 2; { // two round trips, because only a request that echoes an earlier response's ticket can prove a clone
 		req := f.codec.fetchRequest(raft.Fetch{Replica: f.self.key, HighWatermark: -1}, 1)
 		self.attach(tagsOf(req))

@@ -69,7 +69,8 @@ func (r *replayer) replayChunk(t *task.T, now clock.Instant) (*meta.Delta, error
 	if err != nil {
 		return nil, err
 	}
-	r.image, r.next = image, last.NextOffset()
+	r.image = image
+	r.next = last.NextOffset()
 	return delta, nil
 }
 
@@ -89,8 +90,12 @@ func (r *replayer) applyControl(_ int64, v record.ControlValue) error {
 
 // resetTo replaces the replayed state with a snapshot, whose image the caller has built.
 func (r *replayer) resetTo(id raft.SnapshotID, s *metadir.Snapshot, image *meta.Image) {
-	r.image, r.next, r.lastTime, r.sinceBytes = image, id.EndOffset, s.LastContainedLogTimestamp, 0
-	r.voters, r.kraft = s.Voters, s.KRaftVersion
+	r.image = image
+	r.next = id.EndOffset
+	r.lastTime = s.LastContainedLogTimestamp
+	r.sinceBytes = 0
+	r.voters = s.Voters
+	r.kraft = s.KRaftVersion
 	r.self.lastRecovery.Store(new(image.Recovery()))
 }
 
@@ -134,7 +139,8 @@ func (r *replayer) afterPublish(delta *meta.Delta) bool {
 		r.deleted = append(r.deleted, delta.Deleted...)
 		return false
 	}
-	r.deleted, r.complete = nil, !r.image.InTransaction()
+	r.deleted = nil
+	r.complete = !r.image.InTransaction()
 	return true
 }
 

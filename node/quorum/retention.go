@@ -25,7 +25,8 @@ func (r Retention) expired(snapshots []raft.SnapshotID, files []disk.Info, nowMs
 				ageMs = nowMs - f.ModMillis
 			}
 		}
-		withinSize, withinAge := r.Bytes < 0 || bytes <= r.Bytes, r.Ms < 0 || ageMs <= r.Ms
+		withinSize := r.Bytes < 0 || bytes <= r.Bytes
+		withinAge := r.Ms < 0 || ageMs <= r.Ms
 		if withinSize && withinAge {
 			break
 		}

@@ -37,7 +37,9 @@ func (s *server) describe(t *task.T, req *kmsg.DescribeQuorumRequest) *kmsg.Desc
 		return resp
 	}
 	if leads {
-		out.LeaderID, out.LeaderEpoch, out.HighWatermark = q.LeaderID, q.Epoch, q.HighWatermark
+		out.LeaderID = q.LeaderID
+		out.LeaderEpoch = q.Epoch
+		out.HighWatermark = q.HighWatermark
 		for _, r := range q.Voters {
 			out.CurrentVoters = append(out.CurrentVoters, replicaState(t, r, now))
 		}
@@ -46,10 +48,12 @@ func (s *server) describe(t *task.T, req *kmsg.DescribeQuorumRequest) *kmsg.Desc
 		}
 		resp.Nodes = describeNodes(voters)
 	} else {
-		out.ErrorCode, out.ErrorMessage = kerr.NotLeaderForPartition.Code, text(kerr.NotLeaderForPartition.Description)
+		out.ErrorCode = kerr.NotLeaderForPartition.Code
+		out.ErrorMessage = text(kerr.NotLeaderForPartition.Description)
 	}
 	topic := kmsg.NewDescribeQuorumResponseTopic()
-	topic.Topic, topic.Partitions = ClusterMetadata, []kmsg.DescribeQuorumResponseTopicPartition{out}
+	topic.Topic = ClusterMetadata
+	topic.Partitions = []kmsg.DescribeQuorumResponseTopicPartition{out}
 	resp.Topics = append(resp.Topics, topic)
 	return resp
 }
@@ -58,14 +62,17 @@ func (s *server) describe(t *task.T, req *kmsg.DescribeQuorumRequest) *kmsg.Desc
 // own last fetch and catch-up times are the current time.
 func replicaState(t *task.T, s raft.ReplicaState, now clock.Instant) kmsg.DescribeQuorumResponseTopicPartitionReplicaState {
 	out := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
-	out.ReplicaID, out.ReplicaDirectoryID, out.LogEndOffset = s.Key.ID, s.Key.Directory, s.End
+	out.ReplicaID = s.Key.ID
+	out.ReplicaDirectoryID = s.Key.Directory
+	out.LogEndOffset = s.End
 	wall := func(at clock.Instant) int64 {
 		if at == clock.Never {
 			return -1
 		}
 		return t.UnixMilli() - now.Sub(at).Milliseconds()
 	}
-	out.LastFetchTimestamp, out.LastCaughtUpTimestamp = wall(s.LastFetch), wall(s.LastCaughtUp)
+	out.LastFetchTimestamp = wall(s.LastFetch)
+	out.LastCaughtUpTimestamp = wall(s.LastCaughtUp)
 	return out
 }
 
@@ -73,7 +80,8 @@ func describeNodes(voters []raft.Voter) []kmsg.DescribeQuorumResponseNode {
 	var out []kmsg.DescribeQuorumResponseNode
 	for _, v := range voters {
 		n := kmsg.NewDescribeQuorumResponseNode()
-		n.NodeID, n.Listeners = v.Key.ID, listenersOf[kmsg.DescribeQuorumResponseNodeListener](v.Endpoints)
+		n.NodeID = v.Key.ID
+		n.Listeners = listenersOf[kmsg.DescribeQuorumResponseNodeListener](v.Endpoints)
 		out = append(out, n)
 	}
 	return out
@@ -86,7 +94,8 @@ func describeUnknown(req *kmsg.DescribeQuorumRequest, resp *kmsg.DescribeQuorumR
 		topic.Topic = rt.Topic
 		for _, rp := range rt.Partitions {
 			p := kmsg.NewDescribeQuorumResponseTopicPartition()
-			p.Partition, p.ErrorCode = rp.Partition, kerr.UnknownTopicOrPartition.Code
+			p.Partition = rp.Partition
+			p.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			topic.Partitions = append(topic.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, topic)

@@ -15,11 +15,16 @@ import (
 
 func (c *codec) beginRequest(m raft.BeginQuorumEpoch) kmsg.Request {
 	p := kmsg.NewBeginQuorumEpochRequestTopicPartition()
-	p.VoterDirectoryID, p.LeaderID, p.LeaderEpoch = m.Voter.Directory, m.LeaderID, m.Epoch
+	p.VoterDirectoryID = m.Voter.Directory
+	p.LeaderID = m.LeaderID
+	p.LeaderEpoch = m.Epoch
 	topic := kmsg.NewBeginQuorumEpochRequestTopic()
-	topic.Topic, topic.Partitions = ClusterMetadata, []kmsg.BeginQuorumEpochRequestTopicPartition{p}
+	topic.Topic = ClusterMetadata
+	topic.Partitions = []kmsg.BeginQuorumEpochRequestTopicPartition{p}
 	r := kmsg.NewPtrBeginQuorumEpochRequest()
-	r.Version, r.ClusterID, r.VoterID = beginVersion, c.self.wireClusterID(), m.Voter.ID
+	r.Version = beginVersion
+	r.ClusterID = c.self.wireClusterID()
+	r.VoterID = m.Voter.ID
 	r.Topics = append(r.Topics, topic)
 	r.LeaderEndpoints = listenersOf[kmsg.BeginQuorumEpochRequestLeaderEndpoint](m.Endpoints)
 	return r
@@ -57,9 +62,12 @@ func (s *server) beginQuorumEpoch(t *task.T, req *kmsg.BeginQuorumEpochRequest, 
 		return resp
 	}
 	out := kmsg.NewBeginQuorumEpochResponseTopicPartition()
-	out.ErrorCode, out.LeaderID, out.LeaderEpoch = reply.Code, reply.LeaderID, reply.Epoch
+	out.ErrorCode = reply.Code
+	out.LeaderID = reply.LeaderID
+	out.LeaderEpoch = reply.Epoch
 	topic := kmsg.NewBeginQuorumEpochResponseTopic()
-	topic.Topic, topic.Partitions = ClusterMetadata, []kmsg.BeginQuorumEpochResponseTopicPartition{out}
+	topic.Topic = ClusterMetadata
+	topic.Partitions = []kmsg.BeginQuorumEpochResponseTopicPartition{out}
 	resp.Topics = append(resp.Topics, topic)
 	if req.Version >= 1 {
 		resp.NodeEndpoints = leaderNode[kmsg.BeginQuorumEpochResponseNodeEndpoint](listener, reply)
@@ -72,13 +80,16 @@ func (c *codec) endRequest(m raft.EndQuorumEpoch) kmsg.Request {
 	p.LeaderID, p.LeaderEpoch = m.LeaderID, m.Epoch
 	for _, k := range m.Preferred {
 		candidate := kmsg.NewEndQuorumEpochRequestTopicPartitionPreferredCandidate()
-		candidate.CandidateID, candidate.CandidateDirectoryID = k.ID, k.Directory
+		candidate.CandidateID = k.ID
+		candidate.CandidateDirectoryID = k.Directory
 		p.PreferredCandidates = append(p.PreferredCandidates, candidate)
 	}
 	topic := kmsg.NewEndQuorumEpochRequestTopic()
-	topic.Topic, topic.Partitions = ClusterMetadata, []kmsg.EndQuorumEpochRequestTopicPartition{p}
+	topic.Topic = ClusterMetadata
+	topic.Partitions = []kmsg.EndQuorumEpochRequestTopicPartition{p}
 	r := kmsg.NewPtrEndQuorumEpochRequest()
-	r.Version, r.ClusterID = endVersion, c.self.wireClusterID()
+	r.Version = endVersion
+	r.ClusterID = c.self.wireClusterID()
 	r.Topics = append(r.Topics, topic)
 	r.LeaderEndpoints = listenersOf[kmsg.EndQuorumEpochRequestLeaderEndpoint](m.Endpoints)
 	return r
@@ -119,9 +130,12 @@ func (s *server) endQuorumEpoch(t *task.T, req *kmsg.EndQuorumEpochRequest, list
 		return resp
 	}
 	out := kmsg.NewEndQuorumEpochResponseTopicPartition()
-	out.ErrorCode, out.LeaderID, out.LeaderEpoch = reply.Code, reply.LeaderID, reply.Epoch
+	out.ErrorCode = reply.Code
+	out.LeaderID = reply.LeaderID
+	out.LeaderEpoch = reply.Epoch
 	topic := kmsg.NewEndQuorumEpochResponseTopic()
-	topic.Topic, topic.Partitions = ClusterMetadata, []kmsg.EndQuorumEpochResponseTopicPartition{out}
+	topic.Topic = ClusterMetadata
+	topic.Partitions = []kmsg.EndQuorumEpochResponseTopicPartition{out}
 	resp.Topics = append(resp.Topics, topic)
 	if req.Version >= 1 {
 		resp.NodeEndpoints = leaderNode[kmsg.EndQuorumEpochResponseNodeEndpoint](listener, reply)

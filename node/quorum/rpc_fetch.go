@@ -23,16 +23,23 @@ import (
 
 func (c *codec) fetchRequest(m raft.Fetch, maxBytes int32) kmsg.Request {
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.CurrentLeaderEpoch, p.FetchOffset, p.LastFetchedEpoch = m.Epoch, m.Offset, m.LastEpoch
-	p.LogStartOffset, p.PartitionMaxBytes = -1, maxBytes
-	p.ReplicaDirectoryID, p.HighWatermark = m.Replica.Directory, m.HighWatermark
+	p.CurrentLeaderEpoch = m.Epoch
+	p.FetchOffset = m.Offset
+	p.LastFetchedEpoch = m.LastEpoch
+	p.LogStartOffset = -1
+	p.PartitionMaxBytes = maxBytes
+	p.ReplicaDirectoryID = m.Replica.Directory
+	p.HighWatermark = m.HighWatermark
 	topic := kmsg.NewFetchRequestTopic()
 	topic.Topic, topic.TopicID = ClusterMetadata, ClusterMetadataID()
 	topic.Partitions = append(topic.Partitions, p)
 	r := kmsg.NewPtrFetchRequest()
-	r.Version, r.ClusterID = fetchVersion, c.self.wireClusterID()
+	r.Version = fetchVersion
+	r.ClusterID = c.self.wireClusterID()
 	r.ReplicaState.ID = m.Replica.ID
-	r.MaxWaitMillis, r.MaxBytes, r.SessionEpoch = int32(m.MaxWait/time.Millisecond), maxBytes, -1
+	r.MaxWaitMillis = int32(m.MaxWait / time.Millisecond)
+	r.MaxBytes = maxBytes
+	r.SessionEpoch = -1
 	r.Topics = append(r.Topics, topic)
 	if c.tagFetch != nil {
 		c.tagFetch(&r.UnknownTags)
@@ -121,7 +128,10 @@ func (s *server) fetch(t *task.T, req *kmsg.FetchRequest, listener string) *kmsg
 
 func fillFetchResponse(resp *kmsg.FetchResponse, version int16, listener string, reply *raft.Reply, records []byte) {
 	out := kmsg.NewFetchResponseTopicPartition()
-	out.ErrorCode, out.HighWatermark, out.LastStableOffset, out.LogStartOffset = reply.Code, reply.HighWatermark, reply.HighWatermark, reply.LogStart
+	out.ErrorCode = reply.Code
+	out.HighWatermark = reply.HighWatermark
+	out.LastStableOffset = reply.HighWatermark
+	out.LogStartOffset = reply.LogStart
 	out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = reply.LeaderID, reply.Epoch
 	if d := reply.Diverging; d != nil {
 		out.DivergingEpoch.Epoch, out.DivergingEpoch.EndOffset = d.Epoch, d.EndOffset
@@ -136,7 +146,9 @@ func fillFetchResponse(resp *kmsg.FetchResponse, version int16, listener string,
 	resp.Topics = append(resp.Topics, topic)
 	if e, ok := endpointFor(listener, reply.Endpoints); ok && version >= 16 && reply.LeaderID >= 0 {
 		b := kmsg.NewFetchResponseBroker()
-		b.NodeID, b.Host, b.Port = reply.LeaderID, e.Host, int32(e.Port)
+		b.NodeID = reply.LeaderID
+		b.Host = e.Host
+		b.Port = int32(e.Port)
 		resp.Brokers = append(resp.Brokers, b)
 	}
 }

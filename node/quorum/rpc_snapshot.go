@@ -20,12 +20,18 @@ import (
 
 func (c *codec) fetchSnapshotRequest(target *raft.Install, at int64, maxBytes int32) kmsg.Request {
 	p := kmsg.NewFetchSnapshotRequestTopicPartition()
-	p.CurrentLeaderEpoch, p.Position, p.ReplicaDirectoryID = target.Epoch, at, c.self.key.Directory
+	p.CurrentLeaderEpoch = target.Epoch
+	p.Position = at
+	p.ReplicaDirectoryID = c.self.key.Directory
 	p.SnapshotID.EndOffset, p.SnapshotID.Epoch = target.ID.EndOffset, target.ID.Epoch
 	topic := kmsg.NewFetchSnapshotRequestTopic()
-	topic.Topic, topic.Partitions = ClusterMetadata, []kmsg.FetchSnapshotRequestTopicPartition{p}
+	topic.Topic = ClusterMetadata
+	topic.Partitions = []kmsg.FetchSnapshotRequestTopicPartition{p}
 	r := kmsg.NewPtrFetchSnapshotRequest()
-	r.Version, r.ClusterID, r.ReplicaID, r.MaxBytes = fetchSnapshotVersion, c.self.wireClusterID(), c.self.key.ID, maxBytes
+	r.Version = fetchSnapshotVersion
+	r.ClusterID = c.self.wireClusterID()
+	r.ReplicaID = c.self.key.ID
+	r.MaxBytes = maxBytes
 	r.Topics = append(r.Topics, topic)
 	return r
 }
@@ -91,7 +97,9 @@ func (s *server) fetchSnapshot(t *task.T, req *kmsg.FetchSnapshotRequest, listen
 		resp.ErrorCode = kerr.BrokerNotAvailable.Code
 		return resp
 	}
-	out.ErrorCode, out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = reply.Code, reply.LeaderID, reply.Epoch
+	out.ErrorCode = reply.Code
+	out.CurrentLeader.LeaderID = reply.LeaderID
+	out.CurrentLeader.LeaderEpoch = reply.Epoch
 	if reply.Code == 0 {
 		s.addChunk(t, &out, id, p.Position, req.MaxBytes)
 	}
@@ -106,7 +114,9 @@ func (s *server) fetchSnapshot(t *task.T, req *kmsg.FetchSnapshotRequest, listen
 // addChunk reads a chunk of a snapshot into a response. If retention has removed the file, the replica gets
 // SNAPSHOT_NOT_FOUND and starts over.
 func (s *server) addChunk(t *task.T, out *kmsg.FetchSnapshotResponseTopicPartition, id raft.SnapshotID, at int64, maxBytes int32) {
-	out.SnapshotID.EndOffset, out.SnapshotID.Epoch, out.Position = id.EndOffset, id.Epoch, at
+	out.SnapshotID.EndOffset = id.EndOffset
+	out.SnapshotID.Epoch = id.Epoch
+	out.Position = at
 	b, size, err := s.snapshots.readChunk(t, id, at, min(int(max(maxBytes, 1)), task.Knob(t.Runtime(), "snapshot-piece-bytes", 256, fetchMaxBytes)))
 	switch {
 	case errors.Is(err, disk.ErrNotExist):
@@ -116,6 +126,7 @@ func (s *server) addChunk(t *task.T, out *kmsg.FetchSnapshotResponseTopicPartiti
 	case err != nil:
 		out.ErrorCode = kerr.KafkaStorageError.Code
 	default:
-		out.Bytes, out.Size = b, size
+		out.Bytes = b
+		out.Size = size
 	}
 }

@@ -17,12 +17,21 @@ import (
 
 func (c *codec) voteRequest(m raft.Vote) kmsg.Request {
 	p := kmsg.NewVoteRequestTopicPartition()
-	p.CandidateEpoch, p.CandidateID, p.CandidateDirectoryID = m.Epoch, m.Candidate.ID, m.Candidate.Directory
-	p.VoterDirectoryID, p.LastOffsetEpoch, p.LastOffset, p.PreVote = m.Voter.Directory, m.LastEpoch, m.EndOffset, m.PreVote
+	p.CandidateEpoch = m.Epoch
+	p.CandidateID = m.Candidate.ID
+	p.CandidateDirectoryID = m.Candidate.Directory
+	p.VoterDirectoryID = m.Voter.Directory
+	p.LastOffsetEpoch = m.LastEpoch
+	p.LastOffset = m.EndOffset
+	p.PreVote = m.PreVote
 	topic := kmsg.NewVoteRequestTopic()
-	topic.Topic, topic.Partitions = ClusterMetadata, []kmsg.VoteRequestTopicPartition{p}
+	topic.Topic = ClusterMetadata
+	topic.Partitions = []kmsg.VoteRequestTopicPartition{p}
 	r := kmsg.NewPtrVoteRequest()
-	r.Version, r.ClusterID, r.VoterID, r.Topics = voteVersion, c.self.wireClusterID(), m.Voter.ID, []kmsg.VoteRequestTopic{topic}
+	r.Version = voteVersion
+	r.ClusterID = c.self.wireClusterID()
+	r.VoterID = m.Voter.ID
+	r.Topics = []kmsg.VoteRequestTopic{topic}
 	return r
 }
 
@@ -66,9 +75,13 @@ func (s *server) vote(t *task.T, req *kmsg.VoteRequest, listener string) *kmsg.V
 		tagged.CatchingUp.Set(&resp.UnknownTags)
 	}
 	out := kmsg.NewVoteResponseTopicPartition()
-	out.ErrorCode, out.LeaderID, out.LeaderEpoch, out.VoteGranted = reply.Code, reply.LeaderID, reply.Epoch, reply.Granted
+	out.ErrorCode = reply.Code
+	out.LeaderID = reply.LeaderID
+	out.LeaderEpoch = reply.Epoch
+	out.VoteGranted = reply.Granted
 	topic := kmsg.NewVoteResponseTopic()
-	topic.Topic, topic.Partitions = ClusterMetadata, []kmsg.VoteResponseTopicPartition{out}
+	topic.Topic = ClusterMetadata
+	topic.Partitions = []kmsg.VoteResponseTopicPartition{out}
 	resp.Topics = append(resp.Topics, topic)
 	if req.Version >= 1 {
 		resp.NodeEndpoints = leaderNode[kmsg.VoteResponseNodeEndpoint](listener, reply)

@@ -41,7 +41,8 @@ func (s *server) removeVoter(t *task.T, req *kmsg.RemoveRaftVoterRequest) *kmsg.
 		resp.ErrorCode, resp.ErrorMessage = s.self.otherClusterError(*req.ClusterID)
 		return resp
 	case req.VoterID < 0 || req.VoterDirectoryID == [16]byte{}:
-		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, text("Remove voter request didn't include a valid voter")
+		resp.ErrorCode = kerr.InvalidRequest.Code
+		resp.ErrorMessage = text("Remove voter request didn't include a valid voter")
 		return resp
 	}
 	reply, _, ok := s.inbox.request(t, raft.RemoveVoter{Voter: raft.ReplicaKey{ID: req.VoterID, Directory: req.VoterDirectoryID}}, 0)
@@ -82,9 +83,13 @@ func (s *server) updateVoter(t *task.T, req *kmsg.UpdateRaftVoterRequest, listen
 
 func (c *codec) updateVoterRequest(m raft.UpdateVoter) kmsg.Request {
 	r := kmsg.NewPtrUpdateRaftVoterRequest()
-	r.Version, r.ClusterID, r.CurrentLeaderEpoch = updateVoterVersion, c.self.wireClusterID(), m.Epoch
-	r.VoterID, r.VoterDirectoryID = m.Voter.Key.ID, m.Voter.Key.Directory
-	r.KRaftVersionFeature.MinSupportedVersion, r.KRaftVersionFeature.MaxSupportedVersion = m.Voter.MinKRaftVersion, m.Voter.MaxKRaftVersion
+	r.Version = updateVoterVersion
+	r.ClusterID = c.self.wireClusterID()
+	r.CurrentLeaderEpoch = m.Epoch
+	r.VoterID = m.Voter.Key.ID
+	r.VoterDirectoryID = m.Voter.Key.Directory
+	r.KRaftVersionFeature.MinSupportedVersion = m.Voter.MinKRaftVersion
+	r.KRaftVersionFeature.MaxSupportedVersion = m.Voter.MaxKRaftVersion
 	r.Listeners = listenersOf[kmsg.UpdateRaftVoterRequestListener](m.Voter.Endpoints)
 	return r
 }

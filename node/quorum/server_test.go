@@ -108,9 +108,13 @@ func sample(key int16, epoch int32) kmsg.Request {
 		return strip(r, &r.ClusterID)
 	case 80:
 		r := kmsg.NewPtrAddRaftVoterRequest()
-		r.VoterID, r.VoterDirectoryID, r.TimeoutMillis = 5, [16]byte{5}, 1
+		r.VoterID = 5
+		r.VoterDirectoryID = [16]byte{5}
+		r.TimeoutMillis = 1
 		l := kmsg.NewAddRaftVoterRequestListener()
-		l.Name, l.Host, l.Port = "CONTROLLER", "h", 1
+		l.Name = "CONTROLLER"
+		l.Host = "h"
+		l.Port = 1
 		r.Listeners = append(r.Listeners, l)
 		return r
 	case 81:

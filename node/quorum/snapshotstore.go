@@ -100,7 +100,7 @@ func (st *snapshotStore) readChunk(t *task.T, id raft.SnapshotID, at int64, max 
 		return nil, 0, errPosition
 	}
 	b = make([]byte, min(int64(max), size-at))
-	if n, err := f.ReadAt(t, b, at); n < len(b) || err != nil && !errors.Is(err, io.EOF) {
+	if n, err := f.ReadAt(t, b, at); n < len(b) || (err != nil && !errors.Is(err, io.EOF)) {
 		return nil, 0, fmt.Errorf("%w: %d bytes of %d at %d", disk.ErrIO, n, len(b), at)
 	}
 	return b, size, nil

@@ -60,15 +60,18 @@ func processOf(tags *kmsg.Tags) (s processInfo, ok bool) {
 	}
 	r := kbin.Reader{Src: value}
 	s.replica = raft.ReplicaKey{ID: r.Int32(), Directory: r.Uuid()}
-	s.process, s.uptime = uint64(r.Int64()), time.Duration(r.Int64())
+	s.process = uint64(r.Int64())
+	s.uptime = time.Duration(r.Int64())
 	s.ticket = ticket{uint64(r.Int64()), uint64(r.Int64())}
-	s.objection, s.registered = objection(r.Int8()), r.Bool()
+	s.objection = objection(r.Int8())
+	s.registered = r.Bool()
 	address := r.CompactBytes()
 	history, err := lineage.Decode(r.CompactBytes())
 	if err != nil || !r.Ok() || len(address) > addressMaxBytes || s.uptime < 0 {
 		return processInfo{}, false
 	}
-	s.address, s.history = string(address), history
+	s.address = string(address)
+	s.history = history
 	return s, true
 }
 

@@ -46,7 +46,8 @@ func (s *termState) awaitTerm(t *task.T, past int32) (Term, error) {
 	for {
 		seen := s.changed.Generation()
 		s.mu.Lock()
-		term, err := s.current, s.err
+		term := s.current
+		err := s.err
 		s.mu.Unlock()
 		if err != nil {
 			return Term{}, err
@@ -111,7 +112,9 @@ func (s *termState) waitCommitted(t *task.T, epoch int32, offset int64, until cl
 	for {
 		seen := s.changed.Generation()
 		s.mu.Lock()
-		leads, done, err := s.current != nil && s.current.Epoch == epoch, s.committedTo > offset, s.err
+		leads := s.current != nil && s.current.Epoch == epoch
+		done := s.committedTo > offset
+		err := s.err
 		s.mu.Unlock()
 		switch {
 		case err != nil:
@@ -179,11 +182,16 @@ func (s *termState) reserve(n int, log Log) (pending []appendOp, base int64) {
 // end ends the term. It drops the pending batches, and tasks that wait for a commit get ErrNotLeader.
 func (s *termState) end() {
 	s.mu.Lock()
-	s.current, s.pending = nil, nil
+	s.current = nil
+	s.pending = nil
 	s.mu.Unlock()
 	s.changed.Raise()
 }
 
 // closeLocked is called when the Raft loop exits. It ends the current term, if any, and stores the loop's
 // error, which may be nil.
-func (s *termState) closeLocked(err error) { s.current, s.pending, s.err = nil, nil, err }
+func (s *termState) closeLocked(err error) {
+	s.current = nil
+	s.pending = nil
+	s.err = err
+}

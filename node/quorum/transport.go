@@ -143,7 +143,8 @@ func (tr *transport) beginRequest(s *sender) (req *raft.Send, closed bool) {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	req = s.next
-	s.next, s.busy = nil, req != nil
+	s.next = nil
+	s.busy = req != nil
 	return req, s.closed
 }
 

@@ -31,7 +31,8 @@ type view struct {
 
 func (w *view) setLeader(f raft.Follow, leading bool) {
 	w.mu.Lock()
-	w.leader, w.leading = f, leading
+	w.leader = f
+	w.leading = leading
 	w.mu.Unlock()
 	w.notify()
 }
@@ -40,7 +41,8 @@ func (w *view) setLeader(f raft.Follow, leading bool) {
 func (w *view) stepDownLocked() {
 	w.leading = false
 	if w.leader.LeaderID == w.self.key.ID {
-		w.leader.LeaderID, w.leader.Endpoints = raft.None, nil
+		w.leader.LeaderID = raft.None
+		w.leader.Endpoints = nil
 	}
 }
 

@@ -62,12 +62,14 @@ func (w *view) notReached(addr string, err error) {
 func (w *view) explainNoLeader(now clock.Instant) string {
 	w.mu.Lock()
 	inContact := w.leading || w.downloading.Load() != 0 || now < w.contact.leaderUntil
-	voters, failures := w.voterSet, slices.Clone(w.contact.failures)
+	voters := w.voterSet
+	failures := slices.Clone(w.contact.failures)
 	w.mu.Unlock()
 	if inContact {
 		return ""
 	}
-	parts, relevant := []string{w.describeVoters(voters)}, slices.Clone(w.bootstrap)
+	parts := []string{w.describeVoters(voters)}
+	relevant := slices.Clone(w.bootstrap)
 	for _, v := range voters {
 		relevant = append(relevant, w.self.address(v.Endpoints))
 	}

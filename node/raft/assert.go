@@ -25,8 +25,10 @@ type Assertions struct {
 // After checks a step that c has just taken, before the host performs its effects. It returns the violated
 // invariant's ID and the reason, or a nil error.
 func (a *Assertions) After(c *Core, e Event, out *Effects, now clock.Instant) (invariant string, err error) {
-	was, committed := a.state, a.highWatermark
-	a.state, a.highWatermark = c.state, c.highWatermark
+	was := a.state
+	committed := a.highWatermark
+	a.state = c.state
+	a.highWatermark = c.highWatermark
 	_, starts := e.(Start)
 	switch {
 	case starts:
@@ -98,7 +100,9 @@ func (a *Assertions) assertMajority(c *Core, m Message, begins bool, now clock.I
 		return nil
 	}
 	if set := c.lastSet().Offset; begins || set != a.voters || a.fetched == nil {
-		a.since, a.voters, a.fetched = now, set, map[int32]clock.Instant{}
+		a.since = now
+		a.voters = set
+		a.fetched = map[int32]clock.Instant{}
 	}
 	previous := a.fetched[c.cfg.Self.ID] // the node's own entry holds the time of its previous step; a long gap means that the node was paused
 	a.fetched[c.cfg.Self.ID] = now
@@ -111,7 +115,8 @@ func (a *Assertions) assertMajority(c *Core, m Message, begins bool, now clock.I
 	case FetchSnapshot:
 		a.fetched[m.Replica.ID] = now
 	}
-	heard, limit := 0, 4*c.cfg.FetchTimeout
+	heard := 0
+	limit := 4 * c.cfg.FetchTimeout
 	for _, v := range c.Voters() {
 		if now.Sub(max(a.fetched[v.Key.ID], a.since)) <= limit {
 			heard++

@@ -60,7 +60,8 @@ func (c *Core) CatchingUp() bool { return c.catchingUp }
 // endCatchUp clears the catching-up state, so that this node's votes and fetches count normally again.
 func (c *Core) endCatchUp(s *step) {
 	if c.catchingUp {
-		c.catchingUp, s.out.CaughtUp = false, true
+		c.catchingUp = false
+		s.out.CaughtUp = true
 	}
 }
 
@@ -89,7 +90,8 @@ func (c *Core) markProvisional(r *Reply, m Vote, s *step) {
 	switch {
 	case !r.Granted || !c.catchingUp:
 	case m.EndOffset > 0:
-		r.Granted, r.Provisional = false, true
+		r.Granted = false
+		r.Provisional = true
 	case !m.PreVote:
 		c.endCatchUp(s)
 	}

@@ -14,9 +14,12 @@ const electionBackoffBase = 50 * time.Millisecond
 // cannot win does not disrupt the quorum.
 func (c *Core) becomeProspective(s *step) {
 	leader := c.LeaderID()
-	endpoints, opening := c.leaderEndpoints, c.opening && s.now < c.openingEnds
+	endpoints := c.leaderEndpoints
+	opening := c.opening && s.now < c.openingEnds
 	c.leaveRole(s)
-	c.role, c.leaderEndpoints, c.opening = Prospective, endpoints, opening
+	c.role = Prospective
+	c.leaderEndpoints = endpoints
+	c.opening = opening
 	c.granted = c.ownVote()
 	c.note(BecameProspective, ReplicaKey{ID: leader}, -1, s)
 	if c.elected(s) {
@@ -77,7 +80,8 @@ func (c *Core) onVoteResponse(a *voterRequest, r Reply, s *step) {
 		c.retryRequest(a, s)
 		return
 	}
-	a.seq, a.done = 0, true
+	a.seq = 0
+	a.done = true
 	if r.Provisional {
 		c.provisional++
 	}
@@ -86,7 +90,8 @@ func (c *Core) onVoteResponse(a *voterRequest, r Reply, s *step) {
 	} else {
 		c.rejected = append(c.rejected, a.to.Key)
 	}
-	won, lost := c.elected(s), len(c.rejected) >= (len(c.Voters())+1)/2
+	won := c.elected(s)
+	lost := len(c.rejected) >= (len(c.Voters())+1)/2
 	switch {
 	case c.opening:
 		c.onOpeningVote(r, s)
@@ -107,7 +112,7 @@ func (c *Core) majority(n int) bool { return n > len(c.Voters())/2 }
 // onVote handles a Vote request. A granted vote is durable before the response is sent.
 func (c *Core) onVote(id uint64, m Vote, s *step) {
 	// A candidate has begun a new epoch, in which its log cannot have records. A pre-vote precedes that step.
-	logAheadOfEpoch := m.LastEpoch > m.Epoch || !m.PreVote && m.LastEpoch == m.Epoch
+	logAheadOfEpoch := m.LastEpoch > m.Epoch || (!m.PreVote && m.LastEpoch == m.Epoch)
 	invalidLogEnd := m.EndOffset < 0 || m.LastEpoch < 0 || logAheadOfEpoch
 	invalidCandidate := m.Candidate.ID < 0 || m.Candidate.ID == c.cfg.Self.ID
 	switch {
@@ -216,7 +221,8 @@ func (c *Core) checkLeader(epoch, leader int32) int16 {
 // successionDelay returns how long this node waits before it starts an election after the leader has resigned.
 // The delay grows with the node's position in the leader's list of preferred successors.
 func (c *Core) successionDelay(preferred []ReplicaKey) time.Duration {
-	n, at := len(preferred), len(preferred)
+	n := len(preferred)
+	at := len(preferred)
 	for i, k := range preferred {
 		if k.Matches(c.cfg.Self) {
 			at = i

@@ -27,7 +27,8 @@ func (c *Core) onConnectionRefused(seq uint64, s *step) {
 	case !c.IsVoter():
 		c.roleDeadline = min(c.roleDeadline, s.now.Add(suspicionDelay+suspicionStagger))
 	case c.fetch.heard && s.now >= c.suspectAfter:
-		c.fetch.heard, c.suspectAfter = false, s.now.Add(c.cfg.FetchTimeout)
+		c.fetch.heard = false
+		c.suspectAfter = s.now.Add(c.cfg.FetchTimeout)
 		c.roleDeadline = min(c.roleDeadline, s.now.Add(suspicionDelay+time.Duration(c.followerRank())*suspicionStagger))
 	}
 }

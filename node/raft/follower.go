@@ -54,16 +54,19 @@ func (c *Core) sendDueFetch(s *step) {
 	send := Send{Seq: c.seq, To: NoReplica()}
 	if c.role == Follower {
 		m.MaxWait = c.cfg.FetchMaxWait
-		send.To, send.Endpoints = c.leaderKey(), c.leaderEndpoints
+		send.To = c.leaderKey()
+		send.Endpoints = c.leaderEndpoints
 	}
 	send.Body = m
-	c.fetch.seq, c.fetch.due = c.seq, s.now.Add(c.cfg.RequestTimeout+m.MaxWait)
+	c.fetch.seq = c.seq
+	c.fetch.due = s.now.Add(c.cfg.RequestTimeout + m.MaxWait)
 	s.out.Fetch = &send
 }
 
 // fetchFailed schedules the next Fetch after a back-off.
 func (c *Core) fetchFailed(s *step) {
-	c.fetch.seq, c.fetch.due = 0, s.now.Add(c.backoff(c.fetch.failures))
+	c.fetch.due = s.now.Add(c.backoff(c.fetch.failures))
+	c.fetch.seq = 0
 	c.fetch.failures++
 }
 
@@ -85,14 +88,16 @@ func (c *Core) onFetchResponse(r Reply, s *step) {
 // leader's high watermark does not apply to a log that has diverged.
 func (c *Core) replicate(r Reply, s *step) {
 	c.roleDeadline = s.now.Add(c.cfg.FetchTimeout)
-	c.fetch.heard, c.fetch.failures = true, 0
+	c.fetch.heard = true
+	c.fetch.failures = 0
 	switch {
 	case r.Diverging != nil:
 		c.truncate(*r.Diverging, s)
 	case r.Snapshot != nil:
 		c.install(*r.Snapshot, s)
 	case r.Records:
-		c.fetch.leaderHW, c.fetch.appending = r.HighWatermark, true
+		c.fetch.leaderHW = r.HighWatermark
+		c.fetch.appending = true
 		s.out.Append = true
 	default:
 		c.fetch.leaderHW = r.HighWatermark
@@ -127,7 +132,8 @@ func (c *Core) truncate(diverging EpochEnd, s *step) {
 		return
 	}
 	c.truncateVoters(at, s)
-	c.fetch.leaderHW, c.fetch.appending = -1, true
+	c.fetch.leaderHW = -1
+	c.fetch.appending = true
 	s.out.Truncate = &at
 	c.note(Diverged, c.leaderKey(), at, s)
 }

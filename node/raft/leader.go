@@ -30,7 +30,9 @@ func (c *Core) becomeLeader(s *step) {
 	granting := c.granted
 	c.endCatchUp(s)
 	c.leaveRole(s)
-	c.role, c.roleDeadline, c.elections = Leader, clock.Never, 0
+	c.role = Leader
+	c.roleDeadline = clock.Never
+	c.elections = 0
 	c.leaderEndpoints = c.cfg.Endpoints
 	c.persist(ElectionState{Epoch: c.state.Epoch, LeaderID: c.cfg.Self.ID, Voted: NoReplica()}, s)
 	end, _ := c.cfg.Log.End()
@@ -69,7 +71,8 @@ func (c *Core) stopLeading(code int16, s *step) {
 	if l == nil {
 		return
 	}
-	c.role, c.lead = Resigned, nil
+	c.role = Resigned
+	c.lead = nil
 	s.out.Resigned = true
 	for _, p := range l.parked {
 		c.respondCode(p.id, code, s)
@@ -218,7 +221,8 @@ func (c *Core) quorumFetched() bool { return len(c.lead.fetched) >= c.othersNeed
 func (c *Core) heardFrom(k ReplicaKey, s *step) {
 	for i := range c.requests {
 		if a := &c.requests[i]; a.to.Key == k && a.seq == 0 {
-			a.due, a.failures = s.now.Add(c.cfg.FetchTimeout/2), 0
+			a.due = s.now.Add(c.cfg.FetchTimeout / 2)
+			a.failures = 0
 		}
 	}
 	if c.voter(k) == nil || slices.Contains(c.lead.fetched, k) {

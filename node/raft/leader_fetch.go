@@ -128,7 +128,8 @@ func (c *Core) knownHW() int64 {
 // diverging epoch, a snapshot or an error.
 func (c *Core) fetchReply(m Fetch) Reply {
 	r := c.reply(0)
-	r.HighWatermark, r.LogStart = c.knownHW(), c.cfg.Log.Start()
+	r.HighWatermark = c.knownHW()
+	r.LogStart = c.cfg.Log.Start()
 	snapshot, has := c.cfg.Log.Snapshot()
 	end, known := c.cfg.Log.EpochEnd(m.LastEpoch)
 	needsSnapshot := m.Offset == 0 || m.Offset < r.LogStart || !known

@@ -58,7 +58,9 @@ func (c *Core) checkCanChange(level int16) (code int16, text string) {
 // startChange runs the checks common to all changes, and returns the new change. If a check fails, it responds
 // to the request and returns nil. Every change but RaiseVersion needs a dynamic quorum.
 func (c *Core) startChange(id uint64, epoch int32, kind NoteKind, v Voter, timeout time.Duration, s *step) *change {
-	code, text, level := c.leaderOnly(epoch), "", int16(1)
+	code := c.leaderOnly(epoch)
+	text := ""
+	level := int16(1)
 	if kind == VersionRaised {
 		level = 0
 	}
@@ -100,7 +102,8 @@ func (c *Core) onAddVoter(id uint64, m AddVoter, s *step) {
 		}
 	}
 	c.seq++
-	ch.seq, ch.early = c.seq, m.AckWhenAppended
+	ch.seq = c.seq
+	ch.early = m.AckWhenAppended
 	c.lead.change = ch
 	s.out.Sends = append(s.out.Sends, Send{Seq: ch.seq, To: k, Endpoints: m.Voter.Endpoints, Body: ApiVersions{}})
 }

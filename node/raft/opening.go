@@ -21,7 +21,8 @@ func (c *Core) scheduleOpening(s *step) {
 	if c.role != Resigned { // the last leader has the longest log, and goes first
 		rank = 1 + c.followerRank()
 	}
-	c.openingEnds, c.roleDeadline = c.roleDeadline, min(c.roleDeadline, s.now.Add(time.Duration(rank)*openingStagger))
+	c.openingEnds = c.roleDeadline
+	c.roleDeadline = min(c.roleDeadline, s.now.Add(time.Duration(rank)*openingStagger))
 }
 
 // onOpeningVote decides the opening pre-vote. A voter that does not support pre-votes may be the leader, so its

@@ -320,5 +320,7 @@ func (c *Core) persist(next ElectionState, s *step) {
 func (c *Core) fail(s *step) {
 	c.stopLeading(kerr.KafkaStorageError.Code, s)
 	c.cancelInstall(s)
-	c.role, c.failed, c.requests = Resigned, true, nil
+	c.role = Resigned
+	c.failed = true
+	c.requests = nil
 }

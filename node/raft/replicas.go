@@ -67,7 +67,10 @@ func (c *Core) replicaFetched(m Fetch, from [16]byte, s *step) {
 	case r.leaderEnd >= 0 && m.Offset >= r.leaderEnd:
 		r.caughtUp = r.lastFetch // the replica now has all records that existed at its previous Fetch
 	}
-	r.directory, r.end, r.lastFetch, r.leaderEnd = from, m.Offset, s.now, end
+	r.directory = from
+	r.end = m.Offset
+	r.lastFetch = s.now
+	r.leaderEnd = end
 	c.heardFrom(m.Replica, s)
 	c.confirmVoter(m.Replica, s)
 	if c.voter(m.Replica) != nil {

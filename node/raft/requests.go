@@ -49,7 +49,8 @@ func (c *Core) sendDueRequests(s *step) {
 			continue
 		}
 		c.seq++
-		a.seq, a.due = c.seq, s.now.Add(c.cfg.RequestTimeout)
+		a.seq = c.seq
+		a.due = s.now.Add(c.cfg.RequestTimeout)
 		s.out.Sends = append(s.out.Sends, Send{Seq: a.seq, To: a.to.Key, Endpoints: a.to.Endpoints, Body: c.requestBody(a)})
 	}
 }
@@ -68,7 +69,8 @@ func (c *Core) requestBody(a *voterRequest) Message {
 
 // retryRequest schedules a failed request to be sent again after a back-off.
 func (c *Core) retryRequest(a *voterRequest, s *step) {
-	a.seq, a.due = 0, s.now.Add(c.backoff(a.failures))
+	a.seq = 0
+	a.due = s.now.Add(c.backoff(a.failures))
 	a.failures++
 }
 
@@ -105,7 +107,8 @@ func (c *Core) onNoResponse(seq uint64, s *step) {
 	case seq == c.fetch.seq:
 		c.fetchFailed(s)
 	case seq == c.update.seq:
-		c.update.seq, c.update.due = 0, s.now.Add(c.cfg.FetchTimeout)
+		c.update.seq = 0
+		c.update.due = s.now.Add(c.cfg.FetchTimeout)
 	case c.lead != nil && c.lead.change != nil && c.lead.change.seq == seq:
 		c.onJoinerNoResponse(s)
 	default:
@@ -132,12 +135,15 @@ func (c *Core) onVoterResponse(a *voterRequest, r Reply, s *step) {
 		}
 		// Schedule another BeginQuorumEpoch. It is sent only if the voter does not fetch, because each Fetch postpones
 		// it; see heardFrom.
-		a.seq, a.failures, a.due = 0, 0, s.now.Add(c.cfg.FetchTimeout/2)
+		a.seq = 0
+		a.failures = 0
+		a.due = s.now.Add(c.cfg.FetchTimeout / 2)
 	case Resigned:
 		if r.Code != 0 {
 			c.retryRequest(a, s)
 			return
 		}
-		a.seq, a.done = 0, true
+		a.seq = 0
+		a.done = true
 	}
 }

@@ -99,7 +99,9 @@ func (st *transcript) boot(a args) error {
 		cfg.Endpoints[0].Host = "moved"
 	}
 	core, err := New(cfg)
-	st.core, st.now, st.rnd = core, 0, rand.New(rand.NewPCG(1, 1))
+	st.core = core
+	st.now = 0
+	st.rnd = rand.New(rand.NewPCG(1, 1))
 	return err
 }
 

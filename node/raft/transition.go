@@ -85,9 +85,13 @@ func (c *Core) rediscoverLeader(s *step) { c.becomeUnattached(c.state.Epoch, s) 
 func (c *Core) leaveRole(s *step) {
 	c.stopLeading(kerr.NotLeaderForPartition.Code, s)
 	c.cancelInstall(s)
-	c.requests, c.granted, c.rejected = nil, nil, nil
+	c.requests = nil
+	c.granted = nil
+	c.rejected = nil
 	c.fetch = fetchState{due: s.now}
 	c.update = updateState{due: clock.Never}
-	c.backingOff, c.opening, c.provisional = false, false, 0
+	c.backingOff = false
+	c.opening = false
+	c.provisional = 0
 	c.leaderEndpoints = nil
 }

@@ -15,13 +15,16 @@ import (
 
 // onStaticVoter handles UpdateVoter in a static quorum, by keeping the voter's entry in memory.
 func (c *Core) onStaticVoter(id uint64, m UpdateVoter, s *step) {
-	code, text := c.leaderOnly(m.Epoch), ""
+	code := c.leaderOnly(m.Epoch)
+	text := ""
 	switch {
 	case code != 0:
 	case m.Voter.Key.Directory == [16]byte{} || len(m.Voter.Endpoints) == 0:
-		code, text = kerr.InvalidRequest.Code, "a voter needs a directory id and endpoints"
+		code = kerr.InvalidRequest.Code
+		text = "a voter needs a directory id and endpoints"
 	case c.voter(m.Voter.Key) == nil:
-		code, text = kerr.VoterNotFound.Code, fmt.Sprintf("%v is not a voter", m.Voter.Key)
+		code = kerr.VoterNotFound.Code
+		text = fmt.Sprintf("%v is not a voter", m.Voter.Key)
 	default:
 		other := func(v Voter) bool { return v.Key.ID == m.Voter.Key.ID }
 		c.lead.staticVoters = append(slices.DeleteFunc(c.lead.staticVoters, other), m.Voter)

@@ -135,7 +135,8 @@ func (c *Core) sendDueUpdate(s *step) {
 	if c.update.due > s.now || c.role != Follower {
 		return
 	}
-	c.update.seq, c.update.due = 0, clock.Never
+	c.update.seq = 0
+	c.update.due = clock.Never
 	mine := c.self()
 	v := c.voter(c.cfg.Self)
 	if v == nil || !c.cfg.CanVote {
@@ -146,7 +147,8 @@ func (c *Core) sendDueUpdate(s *step) {
 		return
 	}
 	c.seq++
-	c.update.seq, c.update.due = c.seq, s.now.Add(c.cfg.FetchTimeout)
+	c.update.seq = c.seq
+	c.update.due = s.now.Add(c.cfg.FetchTimeout)
 	s.out.Sends = append(s.out.Sends, Send{Seq: c.seq, To: c.leaderKey(), Endpoints: c.leaderEndpoints,
 		Body: UpdateVoter{Epoch: c.state.Epoch, Voter: mine}})
 }
@@ -169,7 +171,8 @@ func (c *Core) leaderKey() ReplicaKey {
 // onUpdateResponse handles the response to UpdateVoter. In a dynamic quorum, the request is repeated until the
 // log has the new entry.
 func (c *Core) onUpdateResponse(r Reply, s *step) {
-	c.update.seq, c.update.due = 0, s.now.Add(c.cfg.FetchTimeout)
+	c.update.seq = 0
+	c.update.due = s.now.Add(c.cfg.FetchTimeout)
 	c.update.accepted = c.update.accepted || r.Code == 0
 	c.observe(r.Epoch, r.LeaderID, r.Endpoints, s)
 }

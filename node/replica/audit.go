@@ -98,7 +98,8 @@ func (p *Partition) eachWaiting(visit func(*Delayed)) {
 
 func (a *auditor) partition(p *Partition) {
 	image := a.env.image.Load()
-	state, want := image.Partition(p.key.Topic, p.key.Partition), a.expected(p, image)
+	state := image.Partition(p.key.Topic, p.key.Partition)
+	want := a.expected(p, image)
 	switch {
 	case state == nil || !slices.Contains(state.Replicas, a.env.self):
 		p.assert("I32", errors.New("the broker hosts a replica that the metadata does not assign to it"))
@@ -114,7 +115,8 @@ func (a *auditor) partition(p *Partition) {
 		// cases. First, the mere passing of time may have enabled it to advance; to rule that out, the copy is given
 		// an earlier time. Second, another task may have synced the log while the partition's sync task is still
 		// waiting for more appends (gatherTarget > 0).
-		trial, w := *p.leader, p.surroundings()
+		trial := *p.leader
+		w := p.surroundings()
 		w.Now = want.before
 		if hw, moves := trial.AdvanceHighWatermark(p.ownEnd(), want.minInSync, w); moves && p.gatherTarget == 0 {
 			p.assert("I30", fmt.Errorf("the high watermark stays at %d though %d is replicated to the ISR %v", p.leader.HighWatermark(), hw, p.reg.ISR))
@@ -136,14 +138,20 @@ func (a *auditor) expected(p *Partition, image *meta.Image) *auditState {
 		want = new(auditState)
 		a.seen[p] = want
 	}
-	broker, overrides, paused := a.env.config(), image.Config(meta.TopicResource, p.topic), cleanupPaused(image, p.key)
+	broker := a.env.config()
+	overrides := image.Config(meta.TopicResource, p.topic)
+	paused := cleanupPaused(image, p.key)
 	if want.broker != broker || want.paused != paused || !slices.Equal(want.overrides, overrides) {
 		topic := effectiveSettings(broker, overrides, paused)
-		want.broker, want.overrides, want.paused = broker, overrides, paused
-		want.settings, want.minInSync = logConfig(broker, &topic), int(topic.MinInsyncReplicas)
+		want.broker = broker
+		want.overrides = overrides
+		want.paused = paused
+		want.settings = logConfig(broker, &topic)
+		want.minInSync = int(topic.MinInsyncReplicas)
 	}
 	if want.epoch != p.reg.PartitionEpoch {
-		want.epoch, want.before = p.reg.PartitionEpoch, a.last
+		want.epoch = p.reg.PartitionEpoch
+		want.before = a.last
 	}
 	return want
 }

@@ -83,7 +83,8 @@ func (b *backlog) add(k Key) {
 		b.turns = append(b.turns, topicQueue{topic: k.Topic})
 	}
 	last := &b.turns[len(b.turns)-1]
-	last.indexes, b.waiting[k] = append(last.indexes, k.Partition), true
+	last.indexes = append(last.indexes, k.Partition)
+	b.waiting[k] = true
 }
 
 // cancel is called when a replica is removed. If the replica is still queued, its log will not be created.
@@ -133,7 +134,8 @@ func (b *backlog) rotate(n int) {
 		b.turns = append(b.turns, first)
 	}
 	if len(b.turns) == 0 {
-		b.turns, b.waiting = nil, map[Key]bool{}
+		b.turns = nil
+		b.waiting = map[Key]bool{}
 	}
 }
 

@@ -59,7 +59,8 @@ func (c *catalog) lookup(k Key) (*Partition, error) {
 		return p, nil
 	}
 	c.mu.Lock()
-	p, err := c.partitions.Get(k), c.failed[k]
+	p := c.partitions.Get(k)
+	err := c.failed[k]
 	c.mu.Unlock()
 	if p != nil {
 		return p, nil
@@ -82,7 +83,7 @@ func (c *catalog) hosted(k Key) *Partition {
 func (c *catalog) hostedOrLost(k Key) (p *Partition, lost bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.partitions.Get(k), c.failed[k] != nil && c.futures[k] != nil || errors.Is(c.failed[k], errMissing)
+	return c.partitions.Get(k), (c.failed[k] != nil && c.futures[k] != nil) || errors.Is(c.failed[k], errMissing)
 }
 
 // add makes a partition visible to requests.
@@ -184,7 +185,8 @@ func (c *catalog) claim(a assignment) (p *Partition, logs []*storage.Log, future
 	k := a.key()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	p, logs = c.partitions.Get(k), c.unclaimed.takeByKey(k)
+	p = c.partitions.Get(k)
+	logs = c.unclaimed.takeByKey(k)
 	if l := c.withheld[k]; l != nil {
 		delete(c.withheld, k)
 		logs = append(logs, l)

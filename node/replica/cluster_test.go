@@ -159,7 +159,7 @@ func (c *cluster) publish(ids ...int32) { c.publishFrom(c.tk, ids...) }
 func (c *cluster) publishFrom(t *task.T, ids ...int32) {
 	for id := int32(1); id <= 9; id++ {
 		b := c.brokers[id]
-		if b == nil || len(ids) > 0 && !slices.Contains(ids, id) {
+		if b == nil || (len(ids) > 0 && !slices.Contains(ids, id)) {
 			continue
 		}
 		for ; b.applied < len(c.deltas); b.applied++ {
@@ -424,7 +424,7 @@ func (c *cluster) alter(from int32, topic meta.UUID, p kmsg.AlterPartitionReques
 		return out
 	}
 	for _, b := range p.NewEpochISR {
-		if r := c.image.Broker(b.BrokerID); r.Fenced || b.BrokerEpoch != -1 && b.BrokerEpoch != r.Epoch {
+		if r := c.image.Broker(b.BrokerID); r.Fenced || (b.BrokerEpoch != -1 && b.BrokerEpoch != r.Epoch) {
 			out.ErrorCode = kerr.IneligibleReplica.Code
 			return out
 		}
@@ -433,6 +433,9 @@ func (c *cluster) alter(from int32, topic meta.UUID, p kmsg.AlterPartitionReques
 	change.ISR, change.LeaderRecoveryState = isr, p.LeaderRecoveryState
 	c.commit(change)
 	next := c.image.Partition(topic, p.Partition)
-	out.LeaderID, out.LeaderEpoch, out.PartitionEpoch, out.ISR = next.Leader, next.LeaderEpoch, next.PartitionEpoch, next.ISR
+	out.LeaderID = next.Leader
+	out.LeaderEpoch = next.LeaderEpoch
+	out.PartitionEpoch = next.PartitionEpoch
+	out.ISR = next.ISR
 	return out
 }

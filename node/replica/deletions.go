@@ -33,7 +33,8 @@ type Deletion struct {
 // distinct partitions of one broker.
 func RecordDeletions(t *task.T, c Controller, all []*Deletion, until clock.Instant) {
 	for chunk := range slices.Chunk(slices.DeleteFunc(slices.Clone(all), (*Deletion).recorded), removal.MaxEntries) {
-		m, entries := chunk[0].Partition.env, make([]removal.Entry, len(chunk))
+		m := chunk[0].Partition.env
+		entries := make([]removal.Entry, len(chunk))
 		for i, d := range chunk {
 			k := d.Partition.key
 			entries[i] = removal.Entry{Topic: k.Topic, Partition: k.Partition, LeaderEpoch: d.LeaderEpoch, Kind: removal.Deletion, Below: d.LogStart}
@@ -101,7 +102,8 @@ func (p *Partition) missesDeletion() bool {
 // the log ends below the recorded offset, it is emptied and restarts at that offset, so that no new record
 // gets a deleted offset. The caller holds p.role.
 func (p *Partition) repeatDeletion(t *task.T) error {
-	o, to := p.log.Offsets(), p.deletedBelow()
+	o := p.log.Offsets()
+	to := p.deletedBelow()
 	if to <= o.LogStart {
 		return nil
 	}

@@ -48,7 +48,7 @@ func (c *dirChooser) choose(dirs []Dir, cfg *config.Config, a assignment, at int
 			failure = err
 			continue
 		}
-		if d.Dir == preferred || preferred == nil && isAssigned(d) {
+		if d.Dir == preferred || (preferred == nil && isAssigned(d)) {
 			best = d.Dir
 			break
 		}
@@ -60,7 +60,8 @@ func (c *dirChooser) choose(dirs []Dir, cfg *config.Config, a assignment, at int
 			n += 1 << 30 // use a cordoned directory as a last resort, because the replica is already assigned to this broker
 		}
 		if best == nil || n < fewest {
-			best, fewest = d.Dir, n
+			best = d.Dir
+			fewest = n
 		}
 	}
 	if best == nil {

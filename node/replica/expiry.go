@@ -81,12 +81,13 @@ func (x *followedPartition) restartIfOutdated(t *task.T, a partition.Answer, bat
 	if len(batches) == 0 || a.Code != 0 || a.Diverges {
 		return false, nil
 	}
-	p, below := x.p, x.p.removals().ExpiredBelow
+	p := x.p
+	below := x.p.removals().ExpiredBelow
 	if x.requested.offset >= below {
 		x.fromStart = false
 		return false, nil
 	}
-	x.fromStart = x.fromStart || x.requested.offset == x.requested.logStart && len(p.log.OngoingTxns()) == 0
+	x.fromStart = x.fromStart || (x.requested.offset == x.requested.logStart && len(p.log.OngoingTxns()) == 0)
 	if x.fromStart || !hasGap(batches, x.requested.offset, below) {
 		return false, nil
 	}
@@ -125,7 +126,8 @@ func hasGap(batches []byte, next, below int64) bool {
 		if h.BaseOffset > next || h.Count <= h.LastOffsetDelta {
 			return true
 		}
-		next, batches = h.NextOffset(), batches[size:]
+		next = h.NextOffset()
+		batches = batches[size:]
 	}
 	return false
 }

@@ -289,8 +289,10 @@ func (f *fetcher) fetch(t *task.T, more clock.Instant) {
 		err = f.fetchOnce(t)
 	}
 
-	outside, moved := f.outside, f.moved
-	f.outside, f.moved = nil, nil
+	outside := f.outside
+	moved := f.moved
+	f.outside = nil
+	f.moved = nil
 	if err != nil {
 		f.failed(t, err)
 		return
@@ -334,7 +336,8 @@ func (f *fetcher) do(t *task.T, req kmsg.Request) (kmsg.Response, error) {
 	}
 	f.mu.Lock()
 	if f.remote == nil && !f.closed {
-		f.remote, f.dialed = f.env.dial(f.source.String()), image.Broker(f.source.broker).Epoch
+		f.remote = f.env.dial(f.source.String())
+		f.dialed = image.Broker(f.source.broker).Epoch
 	}
 	remote := f.remote
 	f.mu.Unlock()
@@ -385,7 +388,9 @@ func (f *fetcher) pause(failures int) time.Duration {
 func (f *fetcher) handlePartition(t *task.T, x *followedPartition, p *kmsg.FetchResponseTopicPartition) partition.Step {
 	a := partition.Answer{Code: p.ErrorCode, HighWatermark: p.HighWatermark, LogStart: p.LogStartOffset, ChecksStart: checksStart(p)}
 	if p.DivergingEpoch.EndOffset >= 0 && p.DivergingEpoch.Epoch >= 0 {
-		a.Diverges, a.DivergeEpoch, a.DivergeEnd = true, p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset
+		a.Diverges = true
+		a.DivergeEpoch = p.DivergingEpoch.Epoch
+		a.DivergeEnd = p.DivergingEpoch.EndOffset
 	}
 	x.p.countCopied(t, &f.env.copiesReceived, f.env.self, int64(len(p.RecordBatches)))
 	if n := int64(len(p.RecordBatches)); n > 0 && x.p.Settings().FollowerThrottled.Has(x.p.key.Partition, f.env.self) {

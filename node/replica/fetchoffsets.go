@@ -44,7 +44,8 @@ func (f *fetcher) handleOutOfRange(t *task.T, outside []*followedPartition) {
 // listOffsets sends ListOffsets to the leader. The result omits partitions that failed.
 func (f *fetcher) listOffsets(t *task.T, of []*followedPartition, timestamp int64) (map[Key]int64, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version, req.ReplicaID = 7, f.env.self
+	req.Version = 7
+	req.ReplicaID = f.env.self
 	if timestamp == earliestLocalTimestamp {
 		req.Version = 8
 	}
@@ -59,7 +60,9 @@ func (f *fetcher) listOffsets(t *task.T, of []*followedPartition, timestamp int6
 		for i := range req.Topics {
 			if req.Topics[i].Topic == x.p.topic {
 				p := kmsg.NewListOffsetsRequestTopicPartition()
-				p.Partition, p.CurrentLeaderEpoch, p.Timestamp = x.p.key.Partition, x.epoch, timestamp
+				p.Partition = x.p.key.Partition
+				p.CurrentLeaderEpoch = x.epoch
+				p.Timestamp = timestamp
 				req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
 			}
 		}

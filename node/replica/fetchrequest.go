@@ -22,7 +22,8 @@ const (
 // buildRequest fills f.req with the partitions that can be fetched now. It returns the earliest time at which
 // a paused partition resumes.
 func (f *fetcher) buildRequest(t *task.T, scope requestScope) (more clock.Instant) {
-	cfg, req := f.env.config(), &f.req
+	cfg := f.env.config()
+	req := &f.req
 	more = clock.Never
 	f.session.begin(req)
 	due := f.due()
@@ -44,14 +45,17 @@ func (f *fetcher) buildRequest(t *task.T, scope requestScope) (more clock.Instan
 		delete(f.requested, k)
 		f.session.exclude(req, k)
 		if retryAt != clock.Never {
-			more, f.revisit = min(more, retryAt), append(f.revisit, k)
+			more = min(more, retryAt)
+			f.revisit = append(f.revisit, k)
 		}
 	}
 	req.Version = fetchVersion
 	req.ReplicaID = -1
 	req.ReplicaState = kmsg.NewFetchRequestReplicaState()
 	req.ReplicaState.ID, req.ReplicaState.Epoch = f.env.self, f.env.brokerEpoch()
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = cfg.ReplicaFetchWaitMaxMs, cfg.ReplicaFetchMinBytes, cfg.ReplicaFetchResponseMaxBytes
+	req.MaxWaitMillis = cfg.ReplicaFetchWaitMaxMs
+	req.MinBytes = cfg.ReplicaFetchMinBytes
+	req.MaxBytes = cfg.ReplicaFetchResponseMaxBytes
 	if more != clock.Never {
 		req.MaxWaitMillis = min(req.MaxWaitMillis, int32(max(more.Sub(t.Now()).Milliseconds(), 1)))
 	}

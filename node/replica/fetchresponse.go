@@ -34,7 +34,8 @@ func (p fetchedPartition) beginsEpoch() bool {
 // the offsets from which it continues.
 func (f *fetcher) apply(t *task.T, r *kmsg.FetchResponse, starts pipelining.Starts, pipelined bool) (bytes int) {
 	f.resolveFailure()
-	f.failures, f.retryAt = 0, 0
+	f.failures = 0
+	f.retryAt = 0
 	parts, bytes := f.requestedIn(r, starts, pipelined)
 	moveLogStarts(t, parts)
 	f.applyAll(t, bytes)

@@ -70,7 +70,8 @@ func (s *fetchSession) begin(req *kmsg.FetchRequest) {
 		s.sent = map[Key]sessionPartition{}
 	}
 	req.SessionID, req.SessionEpoch = s.id, s.epoch
-	req.Topics, req.ForgottenTopics = req.Topics[:0], req.ForgottenTopics[:0]
+	req.Topics = req.Topics[:0]
+	req.ForgottenTopics = req.ForgottenTopics[:0]
 }
 
 // include adds a partition to the request, unless the leader's session already has these values.
@@ -86,8 +87,11 @@ func (s *fetchSession) include(req *kmsg.FetchRequest, k Key, part sessionPartit
 	}
 	topic := &req.Topics[len(req.Topics)-1]
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.CurrentLeaderEpoch = k.Partition, part.leaderEpoch
-	p.FetchOffset, p.LastFetchedEpoch, p.LogStartOffset = part.offset, part.lastEpoch, part.logStart
+	p.Partition = k.Partition
+	p.CurrentLeaderEpoch = part.leaderEpoch
+	p.FetchOffset = part.offset
+	p.LastFetchedEpoch = part.lastEpoch
+	p.LogStartOffset = part.logStart
 	p.PartitionMaxBytes = part.maxBytes
 	if part.hasReaders {
 		p.HighWatermark = part.highWatermark

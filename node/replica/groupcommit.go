@@ -29,7 +29,8 @@ func (p *Partition) syncSoon(t *task.T, offset int64) {
 	p.syncing = p.syncing || begin
 	var wake *task.T
 	if p.gatherTarget > 0 && p.syncRequests >= p.gatherTarget {
-		wake, p.gatherTarget = p.syncer, 0
+		wake = p.syncer
+		p.gatherTarget = 0
 	}
 	p.mu.Unlock()
 	if begin {
@@ -47,7 +48,8 @@ func (p *Partition) sync(t *task.T) {
 		p.mu.Lock()
 		// A truncation may have removed records whose sync was requested.
 		p.wantSync = min(p.wantSync, p.log.NextOffset())
-		want, served := p.wantSync, p.syncRequests
+		want := p.wantSync
+		served := p.syncRequests
 		p.syncRequests = 0
 		if want <= p.log.SyncedEnd() || p.closed {
 			p.syncing = false
@@ -66,7 +68,8 @@ func (p *Partition) sync(t *task.T) {
 		}
 		took := t.Now().Sub(began)
 		p.mu.Lock()
-		waiting, back := p.syncRequests, p.lastSyncRequest.Sub(began)
+		waiting := p.syncRequests
+		back := p.lastSyncRequest.Sub(began)
 		p.mu.Unlock()
 		p.synced()
 		// Let runnable producers append first. An append is cheaper than a sync, and one sync covers them all.
@@ -121,7 +124,8 @@ func (p *Partition) gather(t *task.T, producers int, maxWait time.Duration) {
 	if producers < 2 || p.syncRequests >= producers || p.closed {
 		return
 	}
-	p.gatherTarget, p.syncer = producers, t
+	p.gatherTarget = producers
+	p.syncer = t
 	for until := t.Now().Add(maxWait); p.gatherTarget > 0; {
 		p.mu.Unlock()
 		r := t.Park(until)

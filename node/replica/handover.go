@@ -17,7 +17,8 @@ func (p *Partition) handOver(t *task.T, cause error) {
 	p.mu.Lock()
 	ask := p.leader != nil && len(p.reg.ISR) > 1 && now >= p.handOverAfter
 	if ask {
-		p.handingOver, p.handOverAfter = p.leader, t.Deadline(handOverInterval)
+		p.handingOver = p.leader
+		p.handOverAfter = t.Deadline(handOverInterval)
 	}
 	p.mu.Unlock()
 	if ask {

@@ -81,7 +81,8 @@ func (k *isrKeeper) run(t *task.T) {
 		batch := union(again, k.take())
 		again = nil
 		if now := t.Now(); now >= checkAt || task.Buggify(k.env.rt, "early-isr-check") {
-			batch, checkAt = k.ledWithISR(), now.Add(k.checkInterval())
+			batch = k.ledWithISR()
+			checkAt = now.Add(k.checkInterval())
 			for _, p := range batch {
 				p.advanceHighWatermark() // a caught-up replica outside the ISR holds back the high watermark, but may have fallen behind by now
 			}
@@ -187,7 +188,9 @@ func (k *isrKeeper) holdLeavers(t *task.T, batch []*Partition) {
 
 func (k *isrKeeper) request(wanted []partitionProposal, epoch int64) *kmsg.AlterPartitionRequest {
 	req := kmsg.NewPtrAlterPartitionRequest()
-	req.Version, req.BrokerID, req.BrokerEpoch = 3, k.env.self, epoch
+	req.Version = 3
+	req.BrokerID = k.env.self
+	req.BrokerEpoch = epoch
 	for _, x := range wanted {
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].TopicID != x.p.key.Topic {
 			topic := kmsg.NewAlterPartitionRequestTopic()

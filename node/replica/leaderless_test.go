@@ -24,7 +24,9 @@ func stopWithShortenedLog(t *testing.T, paths [2]string, damage func(segment str
 		t.Fatal(err)
 	}
 	p := bodies[1].(*meta.PartitionRecord)
-	p.Replicas, p.Directories, p.Leader = []int32{self, 2}, []meta.UUID{{1}, {9}}, meta.NoLeader
+	p.Replicas = []int32{self, 2}
+	p.Directories = []meta.UUID{{1}, {9}}
+	p.Leader = meta.NoLeader
 	image = metatest.Image(bodies...)
 	return image
 }
@@ -68,7 +70,10 @@ func TestALogThatLostDurableRecordsIsReportedLostBeforeItServes(t *testing.T) {
 func TestAnOutOfSyncReplicaWithoutItsFolderIsReportedAsReplaced(t *testing.T) {
 	bodies, k := placedTopic("a", 7, meta.UUID{1}), Key{Topic: meta.UUID{7}}
 	p := bodies[1].(*meta.PartitionRecord)
-	p.Replicas, p.ISR, p.Directories, p.Leader = []int32{self, 2}, []int32{2}, []meta.UUID{{1}, {9}}, meta.NoLeader
+	p.Replicas = []int32{self, 2}
+	p.ISR = []int32{2}
+	p.Directories = []meta.UUID{{1}, {9}}
+	p.Leader = meta.NoLeader
 	image := metatest.Image(bodies...)
 	withDirs(t, [2]string{t.TempDir(), t.TempDir()}, "", image, func(h *host) {
 		if id, ok := h.m.PlaceOf(k); !ok || id != meta.DirLost {

@@ -122,7 +122,8 @@ func (p *Partition) proposal(t *task.T, lagMax time.Duration, ownEpoch int64) (p
 	if p.log.Err() != nil {
 		return partition.Proposal{}, false
 	}
-	end, now := p.ownEnd(), t.Now()
+	end := p.ownEnd()
+	now := t.Now()
 	if p.lagging(end, lagMax, now) {
 		p.env.purgatory.Check(&p.Appended) // a follower may only seem to lag, as fetch sessions skip idle partitions; make them call FollowerCaughtUp
 		p.excuseStalls(now, lagMax)
@@ -189,7 +190,8 @@ func (p *Partition) applyProposalResult(t *task.T, to partition.Proposal, code i
 }
 
 func (p *Partition) emitISRChange(before, after partition.Registration) {
-	left, joined := countMissing(before.ISR, after.ISR), countMissing(after.ISR, before.ISR)
+	left := countMissing(before.ISR, after.ISR)
+	joined := countMissing(after.ISR, before.ISR)
 	if left+joined > 0 {
 		p.env.emit(ISRChanged{Topic: p.topic, Partition: p.key.Partition, LeaderEpoch: after.LeaderEpoch,
 			PartitionEpoch: after.PartitionEpoch, Left: left, Joined: joined, ISR: after.ISR})
@@ -213,7 +215,9 @@ func countMissing(a, b []int32) (n int) {
 // RECOVERED.
 func encodeProposal(index, self int32, p partition.Proposal, ownEpoch int64) kmsg.AlterPartitionRequestTopicPartition {
 	out := kmsg.NewAlterPartitionRequestTopicPartition()
-	out.Partition, out.LeaderEpoch, out.PartitionEpoch = index, p.LeaderEpoch, p.PartitionEpoch
+	out.Partition = index
+	out.LeaderEpoch = p.LeaderEpoch
+	out.PartitionEpoch = p.PartitionEpoch
 	if p.HandOver {
 		tagged.HandOver.Set(&out.UnknownTags)
 	}

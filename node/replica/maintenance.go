@@ -96,7 +96,8 @@ func (m *maintenance) checkpointEvery(name string, ms int64, write func(*storage
 // for producer.id.expiration.ms. It also does so soon after that setting is lowered.
 func (m *maintenance) expireProducers(t *task.T) {
 	const settingCheck = task.Timeout(10 * time.Second)
-	interval, expirationMs := millis(m.env.config().ProducerIDExpirationCheckMs), m.env.config().ProducerIDExpirationMs
+	interval := millis(m.env.config().ProducerIDExpirationCheckMs)
+	expirationMs := m.env.config().ProducerIDExpirationMs
 	for due := t.Now().Add(interval); t.Sleep(min(due, t.Deadline(settingCheck))); {
 		before := expirationMs
 		expirationMs = m.env.config().ProducerIDExpirationMs

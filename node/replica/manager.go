@@ -105,7 +105,8 @@ func (m *Manager) Adopt(skip ...string) { m.catalog.adopt(m.env.dirs, skip) }
 
 // Start starts the background tasks. Close stops them.
 func (m *Manager) Start() {
-	cfg, group := m.env.config(), m.env.group
+	cfg := m.env.config()
+	group := m.env.group
 	m.maintenance.startRepairs(m.reconciler)
 	m.reconciler.start()
 	group.Go("purgatory", m.env.purgatory.Run)

@@ -104,7 +104,9 @@ func (h *host) load(dir *storage.Dir) {
 // run starts a Manager on env's directories, gives it h.image, calls fn and closes the Manager.
 func (h *host) run(env Env, fn func(h *host)) {
 	cfg := h.cfg
-	env.RT, env.Self, env.Config = h.tk.Runtime(), self, func() *config.Config { return cfg }
+	env.RT = h.tk.Runtime()
+	env.Self = self
+	env.Config = func() *config.Config { return cfg }
 	h.m = NewManager(env)
 	h.m.Adopt()
 	h.m.Start()

@@ -96,7 +96,8 @@ func (m Mirrored) cutLateCopies(t *task.T) error {
 		return nil
 	}
 	m.log.Fence(t, m.Epoch) // a leader that missed the promotion may still be copying
-	end, from := state.Removals.CopyEnd, m.log.LogEndOffset()
+	end := state.Removals.CopyEnd
+	from := m.log.LogEndOffset()
 	to := max(end.Offset, m.log.LocalStartOffset())
 	if last := m.log.EpochAt(from - 1); from <= to || last < 0 || last >= end.LeaderEpoch {
 		return nil

@@ -45,7 +45,8 @@ func (p *Partition) mirrorDeletion() *Deletion {
 func (m *maintenance) expireMirrors(t *task.T) {
 	var deletions []*Deletion
 	for r := range m.cleanables {
-		p, settings := r.(cleanable), r.Settings()
+		p := r.(cleanable)
+		settings := r.Settings()
 		if !settings.Mirror {
 			continue
 		}

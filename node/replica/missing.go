@@ -25,7 +25,7 @@ func (o *logOpener) checkMissing(a assignment, state *meta.Partition) error {
 	}
 	missing := errors.Is(o.catalog.failure(a.key()), errMissing) || a.atStart
 	dir, known := state.Dir(o.env.self)
-	mayHaveExisted := o.env.expectsRecords(state) || known && !meta.ReservedUUID(dir)
+	mayHaveExisted := o.env.expectsRecords(state) || (known && !meta.ReservedUUID(dir))
 	mayHaveLostRecords := missing && mayHaveExisted
 	canReportLoss := o.env.assignDirectory != nil && len(state.Replicas) > 1
 	if mayHaveLostRecords && canReportLoss && !o.env.assignedDirLost(state) {

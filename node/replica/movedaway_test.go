@@ -26,7 +26,9 @@ func TestFormerReplicaIsDeletedOnlyIfItIsRedundant(t *testing.T) {
 			c.caughtUp(k, 1, 3)
 			c.stop(3)
 			change := meta.NewPartitionChange(k.Topic, k.Partition)
-			change.Leader, change.Replicas, change.ISR = 1, []int32{1, 2}, []int32{1, 2}
+			change.Leader = 1
+			change.Replicas = []int32{1, 2}
+			change.ISR = []int32{1, 2}
 			x.edit(change)
 			c.commit(change)
 			c.start(3)

@@ -89,7 +89,10 @@ func TestASoleReplicaIsNotCreatedWhileADirectoryIsOffline(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	bodies := topicOf("a", 7, 0)
 	replicated := bodies[1].(*meta.PartitionRecord)
-	replicated.Replicas, replicated.ISR, replicated.Leader, replicated.Directories = []int32{self, 2}, []int32{2}, 2, []meta.UUID{{2}, {9}}
+	replicated.Replicas = []int32{self, 2}
+	replicated.ISR = []int32{2}
+	replicated.Leader = 2
+	replicated.Directories = []meta.UUID{{2}, {9}}
 	sole := topicOf("b", 8, 0)
 	sole[1].(*meta.PartitionRecord).Directories = []meta.UUID{{2}}
 	image := metatest.Image(append(bodies, sole...)...)
@@ -109,14 +112,19 @@ func TestAReplicaAddedWhileADirectoryIsOfflineIsCreated(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	elsewhere := topicOf("b", 8, 0)
 	b := elsewhere[1].(*meta.PartitionRecord)
-	b.Replicas, b.ISR, b.Leader = []int32{2}, []int32{2}, 2
+	b.Replicas = []int32{2}
+	b.ISR = []int32{2}
+	b.Leader = 2
 	image := metatest.Image(append(topicOf("a", 7, 0), elsewhere...)...)
 	withDirs(t, paths, "", image, func(h *host) { h.partition(7) })
 	withDirs(t, paths, paths[0], image, func(h *host) {
 		unassigned := []meta.UUID{meta.DirUnassigned, meta.DirUnassigned}
 		change := func(id byte, replicas ...int32) {
 			r := meta.NewPartitionChange(meta.UUID{id}, 0)
-			r.Replicas, r.ISR, r.Leader, r.Directories = replicas, []int32{2}, 2, unassigned[:len(replicas)]
+			r.Replicas = replicas
+			r.ISR = []int32{2}
+			r.Leader = 2
+			r.Directories = unassigned[:len(replicas)]
 			h.apply(r)
 		}
 		change(8, 2, self)
@@ -184,7 +192,7 @@ func TestAReplicaThatFailedToLeadDoesNotServeAsAFollower(t *testing.T) {
 		p := h.partition(7)
 		elect := func(leader int32) { h.apply(&meta.PartitionChangeRecord{TopicID: meta.UUID{7}, Leader: leader}) }
 		expect := func(when string, want error) {
-			if _, leads, err := p.Serves(-1, true); !errors.Is(err, want) || err == nil && leads {
+			if _, leads, err := p.Serves(-1, true); !errors.Is(err, want) || (err == nil && leads) {
 				t.Errorf("%s: leads=%v, error %v", when, leads, err)
 			}
 		}

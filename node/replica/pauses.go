@@ -78,9 +78,12 @@ func (c *cleanupPauses) run(t *task.T) {
 func (c *cleanupPauses) check(t *task.T) (paused []*storage.Dir) {
 	var dirs []*storage.Dir
 	var served []removal.Entry
-	image, nowMs, ends := c.env.image.Load(), t.UnixMilli(), map[*storage.Dir][]removal.Entry{}
+	image := c.env.image.Load()
+	nowMs := t.UnixMilli()
+	ends := map[*storage.Dir][]removal.Entry{}
 	for _, p := range c.partitions() {
-		state, dir := image.Partition(p.key.Topic, p.key.Partition), p.log.Dir()
+		state := image.Partition(p.key.Topic, p.key.Partition)
+		dir := p.log.Dir()
 		if !state.CleanupPaused() {
 			continue
 		}
@@ -115,7 +118,7 @@ func shortOfSpace(t *task.T, d *storage.Dir) bool {
 		return false
 	}
 	bytes, err := d.Disk().Usage(t, d.Path())
-	return err == nil && bytes.Free < unread.SpaceMargin(bytes.Total) || d.AdmitCopy(t, 0) != nil
+	return (err == nil && bytes.Free < unread.SpaceMargin(bytes.Total)) || d.AdmitCopy(t, 0) != nil
 }
 
 // record sends the entries to the controller.
@@ -176,7 +179,8 @@ func describePause(topic *meta.Topic) health.PausedTopic {
 		if !p.CleanupPaused() {
 			continue
 		}
-		out.Partitions, out.LengthMs = append(out.Partitions, int32(i)), p.Removals.Pause.LengthMs
+		out.Partitions = append(out.Partitions, int32(i))
+		out.LengthMs = p.Removals.Pause.LengthMs
 		if until := p.Removals.Pause.UntilMs; until > 0 {
 			out.UntilMs = min(until, cmp.Or(out.UntilMs, until))
 		}

@@ -50,7 +50,8 @@ func (x *followedPartition) nextQuery() (q producersync.Query, due bool) {
 	q, missing := x.p.historyQuery(x.epoch)
 	due = missing && x.noHistoryAt != q.Offset+1
 	if !due && x.needsCensus() {
-		q.Offset, due = producersync.CensusOffset, true
+		q.Offset = producersync.CensusOffset
+		due = true
 	}
 	return q, due
 }
@@ -117,7 +118,8 @@ func (h *historySearch) awaitsAbsent(reg partition.Registration, now clock.Insta
 		return false
 	}
 	if h.absentIn != reg.PartitionEpoch+1 {
-		h.absentIn, h.absentSince = reg.PartitionEpoch+1, now
+		h.absentIn = reg.PartitionEpoch + 1
+		h.absentSince = now
 	}
 	return now < h.absentSince.Add(timeout)
 }
@@ -137,7 +139,8 @@ func (r *historyRounds) join(t *task.T, partitionEpoch int32, round func() error
 	r.gate.Enter(t)
 	defer r.gate.Leave(t)
 	if r.ended.Load() == before || r.partitionEpoch != partitionEpoch {
-		r.partitionEpoch, r.failure = partitionEpoch, round()
+		r.failure = round()
+		r.partitionEpoch = partitionEpoch
 		r.ended.Add(1)
 	}
 	return r.failure
@@ -154,14 +157,16 @@ func (p *Partition) searchHistory(t *task.T, reg partition.Registration, batch [
 		failure = p.historyRounds.join(t, reg.PartitionEpoch, func() error { return p.askISR(t, reg, p.requestHistory) })
 	}
 	_, missing := p.historyQuery(reg.LeaderEpoch)
-	now, timeout := t.Now(), p.isr.lagMax()
+	now := t.Now()
+	timeout := p.isr.lagMax()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.history.giveUp = cmp.Or(p.history.giveUp, now.Add(timeout))
 	if missing && failure != nil && now < p.history.giveUp {
 		return failure
 	}
-	p.history.next, p.history.giveUp = reg.PartitionEpoch+1, 0
+	p.history.next = reg.PartitionEpoch + 1
+	p.history.giveUp = 0
 	return nil
 }
 
@@ -268,7 +273,8 @@ func (p *Partition) searchRetried(t *task.T, epoch int32, batch []byte) (found b
 	h, _ := record.ParseHeader(batch) // MayLack has parsed it
 	now := t.Now()
 	p.mu.Lock()
-	isr, awaited := p.reg.ISR, p.history.awaitsAbsent(p.reg, now, absentReplicaTimeout)
+	isr := p.reg.ISR
+	awaited := p.history.awaitsAbsent(p.reg, now, absentReplicaTimeout)
 	p.mu.Unlock()
 	if awaited {
 		failure = fmt.Errorf("%w: waiting for the producer state of a replica that is out of sync", producer.ErrUnconfirmed)

@@ -115,7 +115,9 @@ func retryUntilRefused(t *testing.T, isr ...int32) {
 	inCluster(t, 2, map[string]string{"producer.id.expiration.ms": "60000", "replica.lag.time.max.ms": "600000"}, func(c *cluster) {
 		batch := func(sequence int32) []byte {
 			o := record.NewOptions(0)
-			o.ProducerID, o.ProducerEpoch, o.BaseSequence = 7, 0, sequence
+			o.ProducerID = 7
+			o.ProducerEpoch = 0
+			o.BaseSequence = sequence
 			return must(record.AppendBatch(nil, o, nil, record.Record{Timestamp: c.tk.UnixMilli()}))
 		}
 		c.isolated[2] = true

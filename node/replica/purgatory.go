@@ -110,7 +110,9 @@ func (p *Purgatory) Watch(d *Delayed, op Operation, until clock.Instant, lists .
 
 func (p *purgatoryShard) watch(d *Delayed, op Operation, until clock.Instant, lists []*Watchers) {
 	p.mu.Lock()
-	d.op, d.state, d.recheck = op, delayedRegistering, false
+	d.op = op
+	d.state = delayedRegistering
+	d.recheck = false
 	d.generation++
 	p.waiting++
 	p.mu.Unlock()
@@ -212,7 +214,8 @@ func (p *Purgatory) collect(w *Watchers, ready []*Delayed, generations []uint64)
 		}
 		generation, ok := node.d.shard.waits(node.d)
 		if ok && node.d.op.Ready() {
-			ready[n], generations[n] = node.d, generation
+			ready[n] = node.d
+			generations[n] = generation
 			n++
 		}
 	}

@@ -103,7 +103,7 @@ func (r *reconciler) brokersChanged() {
 // which r.incarnation identifies. If r.incarnation is zero, the result is always true.
 func (r *reconciler) registered(image *meta.Image) bool {
 	b := image.Broker(r.env.self)
-	return r.incarnation == meta.UUID{} || b != nil && b.IncarnationID == r.incarnation
+	return r.incarnation == meta.UUID{} || (b != nil && b.IncarnationID == r.incarnation)
 }
 
 // postponedLeaders returns the partitions that waited for this broker's registration before leading, if d
@@ -168,7 +168,8 @@ func (r *reconciler) awaitsFollower(a assignment) bool {
 
 // assign creates or removes one replica, or changes its role, to match the metadata.
 func (r *reconciler) assign(t *task.T, image *meta.Image, a assignment) {
-	k, state := a.key(), a.state()
+	k := a.key()
+	state := a.state()
 	if !slices.Contains(state.Replicas, r.env.self) {
 		r.remove(t, k)
 		return

@@ -25,7 +25,9 @@ func (p *Partition) deferGap(t *task.T, epoch int32, batch []byte, gap error) er
 		p.mu.Unlock()
 		return fmt.Errorf("%s: %w in epoch %d", p, ErrNotLeader, epoch)
 	}
-	start, replicated, isr := p.leader.EpochStart(), len(p.leader.Registration().Replicas) > 1, p.leader.MaximalISR()
+	start := p.leader.EpochStart()
+	replicated := len(p.leader.Registration().Replicas) > 1
+	isr := p.leader.MaximalISR()
 	p.mu.Unlock()
 	if replicated && p.log.DeferGap(epoch, start, batch) {
 		return fmt.Errorf("%w: retry the oldest batch (%v)", producer.ErrUnconfirmed, gap)

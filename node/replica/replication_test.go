@@ -398,7 +398,9 @@ func TestAReassignmentMovesTheReplica(t *testing.T) {
 		c.publish()
 		c.until("3 joined", func() bool { return len(c.image.Partition(k.Topic, 0).ISR) == 3 })
 		change = meta.NewPartitionChange(k.Topic, 0)
-		change.Replicas, change.AddingReplicas, change.ISR = []int32{1, 3}, []int32{}, []int32{1, 3}
+		change.Replicas = []int32{1, 3}
+		change.AddingReplicas = []int32{}
+		change.ISR = []int32{1, 3}
 		c.commit(change)
 		c.publish()
 		if _, err := c.brokers[2].m.Partition(k); !errors.Is(err, ErrUnknownPartition) {
@@ -491,7 +493,9 @@ func TestIdleProducersAreForgotten(t *testing.T) {
 		c.publish()
 		write := func(id int64, seq int32) {
 			o := record.NewOptions(0)
-			o.ProducerID, o.ProducerEpoch, o.BaseSequence = id, 0, seq
+			o.ProducerID = id
+			o.ProducerEpoch = 0
+			o.BaseSequence = seq
 			r := record.Record{Timestamp: c.tk.UnixMilli(), Value: []byte("v")}
 			_, _, err := c.part(1, k).Append(c.tk, must(record.AppendBatch(nil, o, nil, r)), storage.Client, false)
 			check(err)

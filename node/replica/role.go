@@ -119,7 +119,8 @@ func (p *Partition) follow(t *task.T, reg partition.Registration) {
 	}
 	began := reg.LeaderEpoch > p.reg.LeaderEpoch
 	led := p.leader != nil
-	p.leader, p.reg = nil, reg
+	p.leader = nil
+	p.reg = reg
 	p.holdSpent = p.holdSpent || led
 	p.mu.Unlock()
 	p.notifyWaiters()
@@ -128,7 +129,7 @@ func (p *Partition) follow(t *task.T, reg partition.Registration) {
 	}
 	// FollowerBegan includes the log end offset, which is unknown for a log that was too damaged to load. For such
 	// a log, emit the event only when it returns to service after its repair (p.reloading).
-	if began && !p.log.Unloaded() || p.reloading.Load() > 0 {
+	if (began && !p.log.Unloaded()) || p.reloading.Load() > 0 {
 		o := p.log.Offsets()
 		p.env.emit(FollowerBegan{Topic: p.topic, Partition: p.key.Partition, Leader: reg.Leader, LeaderEpoch: reg.LeaderEpoch,
 			Offset: o.LogEnd, Epoch: int64(o.LatestEpoch)})
@@ -139,7 +140,8 @@ func (p *Partition) follow(t *task.T, reg partition.Registration) {
 // log directories, close returns a function that cancels the move, and otherwise nil.
 func (p *Partition) close() (cancelMove func(*task.T)) {
 	p.mu.Lock()
-	p.closed, p.leader = true, nil
+	p.closed = true
+	p.leader = nil
 	cancelMove = p.moves.CloseLocked()
 	p.mu.Unlock()
 	p.notifyWaiters()

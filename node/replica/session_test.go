@@ -53,7 +53,9 @@ func TestAFollowersSessionSendsOnlyChanges(t *testing.T) {
 			t.Errorf("%s:\n got %s\nwant %s", what, got, wanted)
 		}
 	}
-	a, b, c := wantFrom(1, 0, 5), wantFrom(1, 1, 7), wantFrom(2, 0, 0)
+	a := wantFrom(1, 0, 5)
+	b := wantFrom(1, 1, 7)
+	c := wantFrom(2, 0, 0)
 	step("the first is full", "session 0 epoch 0: 1-0 from 5 1-1 from 7", a, b)
 	s.advance(44)
 	step("nothing changed", "session 44 epoch 1:", a, b)

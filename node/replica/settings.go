@@ -21,7 +21,8 @@ type derivedSettings struct {
 // settingsOf returns the settings of a partition. It caches the last result, so consecutive calls with the same inputs
 // return the same pointer.
 func (r *reconciler) settingsOf(broker *config.Config, image *meta.Image, topic string, k Key) *config.Topic {
-	overrides, last := image.Config(meta.TopicResource, topic), r.lastSettings.Load()
+	overrides := image.Config(meta.TopicResource, topic)
+	last := r.lastSettings.Load()
 	if paused := cleanupPaused(image, k); last.broker != broker || last.paused != paused || !slices.Equal(last.overrides, overrides) {
 		last = &derivedSettings{broker, overrides, paused, effectiveSettings(broker, overrides, paused)}
 		r.lastSettings.Store(last)
@@ -33,7 +34,8 @@ func (r *reconciler) settingsOf(broker *config.Config, image *meta.Image, topic 
 func effectiveSettings(broker *config.Config, overrides meta.Config, paused bool) config.Topic {
 	topic := broker.Topic(overrides.Map())
 	if paused {
-		topic.RetentionMs, topic.RetentionBytes = -1, -1
+		topic.RetentionMs = -1
+		topic.RetentionBytes = -1
 	}
 	return topic
 }

@@ -36,7 +36,8 @@ type FollowerRead struct {
 }
 
 func (k *isrKeeper) beginFollowerRead(t *task.T, follower int32) FollowerRead {
-	s, read := &k.stalls, leaderStall{follower: follower, from: t.Now()}
+	s := &k.stalls
+	read := leaderStall{follower: follower, from: t.Now()}
 	s.mu.Lock()
 	s.reading = append(s.reading, read)
 	s.mu.Unlock()
@@ -55,7 +56,9 @@ func (r *FollowerRead) Progress(t *task.T) {
 // End notes that the read is over.
 func (r FollowerRead) End(t *task.T) {
 	r.call.End()
-	s, lagMax, now := &r.keeper.stalls, r.keeper.lagMax(), t.Now()
+	s := &r.keeper.stalls
+	lagMax := r.keeper.lagMax()
+	now := t.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	i := slices.Index(s.reading, r.read)

@@ -15,7 +15,8 @@ type Stats struct {
 
 // Stats returns the replication state.
 func (p *Partition) Stats() Stats {
-	end, now := p.log.LogEndOffset(), p.env.rt.Now()
+	end := p.log.LogEndOffset()
+	now := p.env.rt.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed || p.leader == nil {

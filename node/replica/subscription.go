@@ -50,7 +50,8 @@ func (s *Subscription) Cancel() {
 func (w *Watchers) unsubscribe(s *Subscription) {
 	last := len(w.subscriptions) - 1
 	moved := w.subscriptions[last]
-	w.subscriptions[s.at], moved.at = moved, s.at
+	w.subscriptions[s.at] = moved
+	moved.at = s.at
 	w.subscriptions[last] = nil
 	w.subscriptions = w.subscriptions[:last]
 	s.subscriber = nil

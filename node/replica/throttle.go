@@ -85,7 +85,8 @@ func (p *Partition) countCopied(t *task.T, meter *throttle, broker int32, bytes 
 
 // mayBeThrottled reports whether a throttle of the leader or of this broker applies to this follower while it is out of sync.
 func (p *Partition) mayBeThrottled(leader int32) bool {
-	settings, cfg := p.Settings(), p.env.config()
+	settings := p.Settings()
+	cfg := p.env.config()
 	byLeader := settings.LeaderThrottled.Has(p.key.Partition, leader) // only the leader knows its rate
 	byFollower := settings.FollowerThrottled.Has(p.key.Partition, p.env.self) && cfg.FollowerThrottledRate != config.Unthrottled
 	_, asCopy := p.copyRate(p.env.self)

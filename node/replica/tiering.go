@@ -137,7 +137,9 @@ func (p tierable) Recovered(t *task.T, leaderEpoch int32, generation int64) {
 
 func (p *Partition) markRecovered(leaderEpoch int32, generation int64) {
 	p.mu.Lock()
-	p.recovery.done, p.recovery.leaderEpoch, p.recovery.generation = true, leaderEpoch, generation
+	p.recovery.done = true
+	p.recovery.leaderEpoch = leaderEpoch
+	p.recovery.generation = generation
 	p.mu.Unlock()
 }
 
@@ -173,7 +175,8 @@ func (p *Partition) awaitsRemote(t *task.T, reg partition.Registration, elected 
 // until that replica has recovered from the store.
 func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 	p.mu.Lock()
-	r, leads := p.recovery, p.leader != nil && p.reg.LeaderEpoch == reg.LeaderEpoch
+	r := p.recovery
+	leads := p.leader != nil && p.reg.LeaderEpoch == reg.LeaderEpoch
 	p.mu.Unlock()
 	if leads || reg.LeaderEpoch == 0 || p.log.Err() != nil {
 		return false
@@ -184,7 +187,7 @@ func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 		// Recovery from the store ends such old transactions, so an open one means that a crash interrupted it.
 		unfinished := len(open) > 0 && open[0].FirstOffset < p.log.LocalStartOffset()
 		lostEpochs := p.log.LatestEpoch() < 0 && p.log.HasEvicted()
-		lostRecords := lostEpochs || p.log.LostTail() && !r.done
+		lostRecords := lostEpochs || (p.log.LostTail() && !r.done)
 		suspect = lostRecords || unfinished || r.waiting
 		// After `seedlog quorum recover`, this broker may run on a copy of its disk that is older than the object
 		// store. So the log is suspect until something is appended to it. The quorum recovery skips many leader
@@ -193,7 +196,7 @@ func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 		last := max(p.log.LatestEpoch(), 0)
 		unwritten := reg.LeaderEpoch-last > meta.RecoveryEpochGap(last)/2
 		mayBeOldCopy := reg.Recovering && unwritten
-		suspect = suspect || mayBeOldCopy && p.env.image.Load().Recovery().ID != ""
+		suspect = suspect || (mayBeOldCopy && p.env.image.Load().Recovery().ID != "")
 	}
 	if !suspect {
 		return false

@@ -31,14 +31,16 @@ func newUnclaimedLogs() unclaimedLogs {
 }
 
 func (u *unclaimedLogs) add(l *storage.Log) {
-	k, n := keyOf(l), nameOf(l)
+	k := keyOf(l)
+	n := nameOf(l)
 	u.byKey[k] = append(u.byKey[k], l)
 	u.byName[n] = append(u.byName[n], l)
 }
 
 // take removes a log, and reports whether it was present.
 func (u *unclaimedLogs) take(l *storage.Log) bool {
-	k, n := keyOf(l), nameOf(l)
+	k := keyOf(l)
+	n := nameOf(l)
 	same := func(o *storage.Log) bool { return o == l }
 	found := slices.Contains(u.byKey[k], l)
 	u.byKey[k] = slices.DeleteFunc(u.byKey[k], same)

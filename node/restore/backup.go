@@ -62,7 +62,8 @@ func readBackup(t *task.T, spec *Spec, s objstore.Store, fence bool) (b *recordB
 		// The bucket may be an incomplete copy, into which later catalogs of the old cluster are still to arrive.
 		// Raise the sequence number to the current Unix time in milliseconds. That is far above the numbers of those
 		// catalogs, so they cannot be mistaken for the new cluster's newest catalog.
-		b.Series, b.Sequence = spec.Rand.Uint64(), max(b.Sequence, t.UnixMilli())
+		b.Series = spec.Rand.Uint64()
+		b.Sequence = max(b.Sequence, t.UnixMilli())
 		return b.found.Replace(t, s)
 	})
 	return b, err
@@ -74,8 +75,8 @@ func (b *recordBackup) exists() bool { return b.Sequence > 0 }
 // only for Spec.Verify on its own store, because otherwise they may be meant for the new cluster.
 func (c *cluster) expectsCatalog(spec *Spec) bool {
 	_, dynamic := c.image.Config(meta.BrokerResource, "").Get(config.BackupRecords)
-	settingsApply := dynamic || spec.Verify && spec.Source == nil
-	return bucket.TopicOptsIn(c.image) || settingsApply && c.settingsOn(spec.Config).Backup().Enabled
+	settingsApply := dynamic || (spec.Verify && spec.Source == nil)
+	return bucket.TopicOptsIn(c.image) || (settingsApply && c.settingsOn(spec.Config).Backup().Enabled)
 }
 
 func readEarlier(t *task.T, s objstore.Store, copies []catalog.CopyName, atMs int64) (*catalog.Catalog, error) {
@@ -95,9 +96,9 @@ func (b *recordBackup) findMissing(t *task.T, s objstore.Store) error {
 		name, ok := catalog.ParsePackKey(o.Key)
 		// Packs for the very next catalog are normal: the cluster was in the middle of a backup. But if the
 		// object at catalog.LatestKey is gone, it may have been that catalog.
-		newer := name.Sequence > b.Sequence+1 || name.Sequence > b.Sequence && b.found.Latest == ""
+		newer := name.Sequence > b.Sequence+1 || (name.Sequence > b.Sequence && b.found.Latest == "")
 		sizes[name] = o.Size
-		aheadOfCatalog := !b.exists() || name.Series == b.Series && newer
+		aheadOfCatalog := !b.exists() || (name.Series == b.Series && newer)
 		if ok && aheadOfCatalog {
 			b.newerPacks++
 		}
@@ -105,7 +106,8 @@ func (b *recordBackup) findMissing(t *task.T, s objstore.Store) error {
 	b.resized = map[int64]bool{}
 	for _, pack := range b.Packs {
 		size, stored := sizes[pack.Name]
-		b.missing[pack.ID], b.resized[pack.ID] = !stored, stored && size != pack.Bytes
+		b.missing[pack.ID] = !stored
+		b.resized[pack.ID] = stored && size != pack.Bytes
 	}
 	if err != nil {
 		return err
@@ -139,7 +141,7 @@ func (b *recordBackup) confirm(t *task.T, s objstore.Store) error {
 // readMetadata.
 func (b *recordBackup) metadata(t *task.T, spec *Spec, s objstore.Store, logs *remoteLogs) (stored bucket.Backup, warning string, err error) {
 	stored, warning, err = readMetadata(t, s, logs)
-	if !b.exists() || err != nil && !errors.Is(err, errNothing) {
+	if !b.exists() || (err != nil && !errors.Is(err, errNothing)) {
 		return stored, warning, err
 	}
 	own := bucket.Backup{
@@ -191,7 +193,8 @@ func (b *recordBackup) retireDeleted(c *cluster) {
 	b.onlyOptedIn = b.OnlyOptedIn(config.BackupRecords)
 	for i := range b.Topics {
 		if entry := &b.Topics[i]; entry.Current() && c.image.TopicByID(entry.ID) == nil {
-			entry.Version, entry.DeletedMs = b.NextVersion(entry.Name), max(c.stamp.WrittenMs, b.WrittenMs)
+			entry.Version = b.NextVersion(entry.Name)
+			entry.DeletedMs = max(c.stamp.WrittenMs, b.WrittenMs)
 		}
 	}
 }
@@ -207,7 +210,8 @@ func (b *recordBackup) recoverable() map[meta.UUID]bool {
 
 // chooseTopics gives each topic of c its entry of the catalog, and adds the deleted topics that the spec asks for.
 func (b *recordBackup) chooseTopics(c *cluster, spec *Spec) error {
-	newest, versions := map[string]*catalog.Topic{}, map[string]*catalog.Topic{}
+	newest := map[string]*catalog.Topic{}
+	versions := map[string]*catalog.Topic{}
 	for i := range b.Topics {
 		entry := &b.Topics[i]
 		versions[entry.Selector()] = entry
@@ -219,11 +223,11 @@ func (b *recordBackup) chooseTopics(c *cluster, spec *Spec) error {
 	}
 	for i := range b.Topics {
 		entry := &b.Topics[i]
-		wanted := slices.Contains(spec.Topics, entry.Name) || spec.Deleted && len(spec.Topics) == 0
+		wanted := slices.Contains(spec.Topics, entry.Name) || (spec.Deleted && len(spec.Topics) == 0)
 		// Restore the entry if no topic has its name, or if its topic has opted out of the backup. In the second case
 		// the topic exists with the same ID, but has no current entry.
 		t := c.topics[entry.Name]
-		restorable := t == nil || t.id == entry.ID && t.backup == nil
+		restorable := t == nil || (t.id == entry.ID && t.backup == nil)
 		if wanted && newest[entry.Name] == entry && restorable {
 			c.undelete(entry)
 		}
@@ -260,14 +264,17 @@ func (c *cluster) undelete(entry *catalog.Topic) {
 	for _, s := range entry.Settings {
 		t.settings[s.Name] = s.Value
 	}
-	t.factor, t.undeleted, t.former = int(entry.Replicas), true, maps.Clone(t.settings)
+	t.factor = int(entry.Replicas)
+	t.undeleted = true
+	t.former = maps.Clone(t.settings)
 	t.attach(entry)
 }
 
 // wanted reports whether the restore should consider the remote log with the manifest m, given the topics and
 // the time that the spec selects.
 func (c *cluster) wanted(spec *Spec, m *remotelog.Manifest) bool {
-	t, name := c.byID[m.Location.Topic], m.TopicName
+	t := c.byID[m.Location.Topic]
+	name := m.TopicName
 	fromCatalog := t != nil && (t.undeleted || spec.AtMs != 0)
 	switch {
 	case fromCatalog && !t.tiered():

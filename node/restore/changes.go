@@ -25,7 +25,7 @@ func (c *cluster) noteChanges(t *topic) {
 }
 
 func (c *cluster) noteChange(topic, name string, old, next *string) {
-	if (old == nil) != (next == nil) || old != nil && *old != *next {
+	if (old == nil) != (next == nil) || (old != nil && *old != *next) {
 		c.report.Changed = append(c.report.Changed, Changed{topic, name, old, next})
 	}
 }

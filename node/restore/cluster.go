@@ -133,7 +133,9 @@ func newCluster(stored bucket.Backup) (*cluster, error) {
 		t.grow(len(old.Partitions))
 		for i, p := range old.Partitions {
 			if p != nil {
-				t.partitions[i].replicas, t.partitions[i].epoch, t.factor = p.Replicas, p.LeaderEpoch, len(p.Replicas)
+				t.partitions[i].replicas = p.Replicas
+				t.partitions[i].epoch = p.LeaderEpoch
+				t.factor = len(p.Replicas)
 			}
 		}
 	}
@@ -146,7 +148,8 @@ func (c *cluster) add(name string, id meta.UUID, newerAt int64) *topic {
 		delete(c.byID, old.id)
 	}
 	t := &topic{name: name, id: id, settings: make(map[string]string), newerAt: newerAt}
-	c.topics[name], c.byID[id] = t, t
+	c.topics[name] = t
+	c.byID[id] = t
 	return t
 }
 
@@ -189,7 +192,8 @@ func (c *cluster) addManifests(manifests []remotelog.Manifest, owner string, rec
 			c.warnf("%s holds objects of %s from before a quorum recovery. They are not restored.", remotelog.TopicPrefix(at.Topic), t.name)
 		case t != nil && at.Generation == t.generation() && at.Partition < meta.MaxPartitions:
 			t.grow(int(at.Partition) + 1)
-			t.partitions[at.Partition].manifest, t.partitions[at.Partition].deletedBelow = m, m.Start
+			t.partitions[at.Partition].manifest = m
+			t.partitions[at.Partition].deletedBelow = m.Start
 		}
 	}
 }

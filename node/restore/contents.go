@@ -105,17 +105,20 @@ func (b *recordBackup) localLog(p *partition, from catalog.Partition, deleted bo
 	if deleted && len(extents) > 0 {
 		out.Start = min(out.Start, extents[0].Base)
 	}
-	if m := &p.manifest; deleted && !m.Empty() || out.Start < m.Start {
+	if m := &p.manifest; (deleted && !m.Empty()) || out.Start < m.Start {
 		out.Start = m.Start
 	}
 	next := max(out.Start, p.manifest.End)
 	for _, e := range extents {
 		if e.End > next {
-			out.Extents, next, p.epoch = append(out.Extents, e), e.End, max(p.epoch, e.LastEpoch)
+			out.Extents = append(out.Extents, e)
+			next = e.End
+			p.epoch = max(p.epoch, e.LastEpoch)
 		}
 	}
 	if next < from.TieredEnd && from.TieredGeneration == p.topic.generation() { // the store has lost the last tiered offsets; a stale extent records that loss
-		out.Extents, next = append(out.Extents, catalog.Extent{Base: next, End: from.TieredEnd, MaxTimestamp: -1, Stale: true}), from.TieredEnd
+		out.Extents = append(out.Extents, catalog.Extent{Base: next, End: from.TieredEnd, MaxTimestamp: -1, Stale: true})
+		next = from.TieredEnd
 	}
 	if next == p.manifest.End && out.Start == p.manifest.Start {
 		return catalog.Partition{}
@@ -138,7 +141,7 @@ func (p *partition) findSkipped(from *catalog.Partition) {
 	for _, e := range p.local.Extents {
 		if end := gapEnd(e); end > next {
 			deleted := end <= max(from.Start, p.deletedBelow)
-			mayBeLostSegment := end != e.Base || p.topic.tiered() && next < from.TieredEnd
+			mayBeLostSegment := end != e.Base || (p.topic.tiered() && next < from.TieredEnd)
 			if deleted || !mayBeLostSegment {
 				p.skipped = append(p.skipped, salvage.Range{From: next, To: end})
 			}
@@ -183,7 +186,8 @@ func readPrefixes(t *task.T, s objstore.Store, c *cluster) ([]tieredPrefix, erro
 	list := make([]tieredPrefix, len(continued))
 	return list, each(t, len(list), func(t *task.T, i int) error {
 		p := continued[i]
-		m, index := &p.manifest, remotelog.Index{}
+		m := &p.manifest
+		index := remotelog.Index{}
 		last := m.Entries[len(m.Entries)-1]
 		err := bucket.Settle(t, s, m.Location.Key(remotelog.IndexObject, last.Base, last.ID), func() (err error) {
 			index, err = tiering.ReadIndex(t, s, m.Location, last)
@@ -193,7 +197,8 @@ func readPrefixes(t *task.T, s objstore.Store, c *cluster) ([]tieredPrefix, erro
 			Generation: m.Location.Generation, LogStart: m.Start, End: m.End, Epochs: m.EpochsBelow(m.End), Producers: index.Producers,
 		}}
 		if bucket.IsLost(err) {
-			p.notes, err = append(p.notes, "The transactions that were open at the end of its tiered records are unknown."), nil
+			p.notes = append(p.notes, "The transactions that were open at the end of its tiered records are unknown.")
+			err = nil
 		}
 		return err
 	})

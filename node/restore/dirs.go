@@ -28,7 +28,8 @@ type nodeDirs struct {
 // same cluster.
 func inspectDirs(t *task.T, spec *Spec) (*nodeDirs, error) {
 	f := &spec.Format
-	d, paths := new(nodeDirs), slices.Clone(f.LogDirs)
+	d := new(nodeDirs)
+	paths := slices.Clone(f.LogDirs)
 	if f.MetadataLogDir != "" && !slices.Contains(paths, f.MetadataLogDir) {
 		paths = append(paths, f.MetadataLogDir)
 	}
@@ -89,7 +90,7 @@ func checkEmpty(t *task.T, d disk.Disk, dir string, all []string, begun bool) er
 	names, err := quorum.Contents(t, d, dir)
 	for _, name := range names {
 		nested := slices.ContainsFunc(all, func(other string) bool { return strings.HasPrefix(other+"/", path.Join(dir, name)+"/") })
-		own := name == bucket.RestoreFile+".tmp" || begun && strings.TrimSuffix(name, ".tmp") == bucket.MarkerFile
+		own := name == bucket.RestoreFile+".tmp" || (begun && strings.TrimSuffix(name, ".tmp") == bucket.MarkerFile)
 		if !nested && !own {
 			return fmt.Errorf("%s contains %q; restore into empty directories", dir, name)
 		}
@@ -99,7 +100,9 @@ func checkEmpty(t *task.T, d disk.Disk, dir string, all []string, begun bool) er
 
 // write creates the node's replicas, and then formats the node's directories.
 func (d *nodeDirs) write(t *task.T, w *replicaWriter) error {
-	spec, p, image := w.spec, w.plan, w.image
+	spec := w.spec
+	p := w.plan
+	image := w.image
 	format := spec.Format
 	format.Records = slices.Concat(slices.Collect(image.Records()), []meta.Record{meta.RestoreIDRecord(p.RestoreID)}, format.Records)
 	format.IgnoreFormatted = true

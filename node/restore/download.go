@@ -43,7 +43,8 @@ type downloader struct {
 }
 
 func (d *downloader) run(t *task.T) error {
-	downloads, total := d.schedule(), int64(0)
+	downloads := d.schedule()
+	total := int64(0)
 	starts := make([]int64, len(downloads))
 	for i, x := range downloads {
 		starts[i], total = total, total+x.Bytes
@@ -153,7 +154,8 @@ func (d *downloader) result(log int) (extents []catalog.Extent) {
 // Otherwise parts[i] is nil, damaged[i] holds whatever bytes could be read, and the item's extent is marked as
 // stale.
 func (d *downloader) fetch(t *task.T, x *rebuild.Download, buf []byte) (parts, damaged [][]byte, err error) {
-	parts, damaged = make([][]byte, len(x.Items)), make([][]byte, len(x.Items))
+	parts = make([][]byte, len(x.Items))
+	damaged = make([][]byte, len(x.Items))
 	extent := func(i int) *catalog.Extent { return &d.logs[x.Items[i].Log][x.Items[i].Extent] }
 	if key := packKey(d.contents, x.Pack); key != "" && !extent(0).Stale {
 		err = bucket.Settle(t, d.store, key, func() error {

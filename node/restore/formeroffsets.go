@@ -26,7 +26,7 @@ func (b *recordBackup) addFormerOffsets(t *task.T, s objstore.Store, c *cluster,
 			continue
 		}
 		earlier, _, err := records.ReadCatalog(t, s, name.Key())
-		if bucket.IsLost(err) || err == nil && earlier.CutMs == 0 {
+		if bucket.IsLost(err) || (err == nil && earlier.CutMs == 0) {
 			continue
 		} else if err != nil {
 			return err
@@ -41,7 +41,8 @@ func (b *recordBackup) addFormerOffsets(t *task.T, s objstore.Store, c *cluster,
 		if err != nil {
 			return err
 		}
-		offsets.committed, offsets.shares = replaceOffsets(offsets.committed, then.committed, existed), replaceOffsets(offsets.shares, then.shares, existed)
+		offsets.committed = replaceOffsets(offsets.committed, then.committed, existed)
+		offsets.shares = replaceOffsets(offsets.shares, then.shares, existed)
 		pending = slices.DeleteFunc(pending, func(x *topic) bool { return existed[x.name] != nil })
 	}
 	var unknown []string

@@ -17,7 +17,8 @@ func (c *cluster) stopMirroring() {
 	var paused []string
 	for _, t := range c.sorted() {
 		if t.settings[link.StateSetting] == string(mirror.Mirroring) {
-			t.settings[link.StateSetting], paused = string(mirror.Paused), append(paused, t.name)
+			t.settings[link.StateSetting] = string(mirror.Paused)
+			paused = append(paused, t.name)
 		}
 	}
 	if len(paused) > 0 {

@@ -127,7 +127,8 @@ func (w *replicaWriter) keepUnrestored(t *task.T, replicas []localReplica) error
 		if at < 0 || int(r.index) >= len(c.Topics[at].Partitions) {
 			continue
 		}
-		p, lost := &c.Topics[at].Partitions[r.index], lostRanges(r.from)
+		p := &c.Topics[at].Partitions[r.index]
+		lost := lostRanges(r.from)
 		var kept []catalog.Extent
 		for _, e := range p.Extents {
 			e.Stale = slices.ContainsFunc(lost, func(l salvage.Range) bool { return l.From < e.End && e.Base < l.To })

@@ -61,7 +61,8 @@ func (r *remoteLogs) startOfUploads(m *remotelog.Manifest) (start int64) {
 // survey returns a manifest without pages for each location. Its ID is that of the location's newest write. If the
 // stored manifest cannot be read, only the ID and the location are set.
 func (r *remoteLogs) survey(t *task.T) ([]remotelog.Manifest, error) {
-	manifests, starts := make([]remotelog.Manifest, len(r.locations)), make([]int64, len(r.locations))
+	manifests := make([]remotelog.Manifest, len(r.locations))
+	starts := make([]int64, len(r.locations))
 	err := each(t, len(manifests), func(t *task.T, i int) error {
 		m, _, err := salvage.ReadManifest(t, r.store, r.locations[i])
 		starts[i] = r.startOfUploads(&m)
@@ -75,7 +76,8 @@ func (r *remoteLogs) survey(t *task.T) ([]remotelog.Manifest, error) {
 	r.manifests = make(map[remotelog.Location]remotelog.Manifest, len(manifests))
 	r.starts = make(map[remotelog.Location]int64, len(manifests))
 	for i, m := range manifests {
-		r.manifests[m.Location], r.starts[m.Location] = m, starts[i]
+		r.manifests[m.Location] = m
+		r.starts[m.Location] = starts[i]
 	}
 	return manifests, err
 }

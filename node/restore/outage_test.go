@@ -124,7 +124,7 @@ func TestARestoreOutlastsAShortOutage(t *testing.T) {
 
 func TestNoObjectIsLostBecauseItIsUnreachable(t *testing.T) {
 	for _, key := range slices.DeleteFunc(newWorld(t, 1).backUp().store.Keys(""), func(key string) bool {
-		return strings.HasPrefix(key, catalog.PackPrefix) && key != packKey(50) || key == bucket.OffsetsKey(1)
+		return (strings.HasPrefix(key, catalog.PackPrefix) && key != packKey(50)) || key == bucket.OffsetsKey(1)
 	}) {
 		w, fail := newWorld(t, 1).backUp(), outage{key: key, err: objstore.ErrUnavailable, length: time.Hour}.apply
 		if report, err := w.preview(verify, fail); err == nil {
@@ -260,7 +260,7 @@ func TestStrictRefusesLosses(t *testing.T) {
 			damage(w, pack)
 			_, err := w.restore(3, strict)
 			_, formatted := w.disk(3).Size("/a/meta.properties")
-			if puts := w.store.Counts(simstore.All).Puts; !errors.Is(err, restore.ErrIncomplete) || formatted || puts > 0 && name != "changed" {
+			if puts := w.store.Counts(simstore.All).Puts; !errors.Is(err, restore.ErrIncomplete) || formatted || (puts > 0 && name != "changed") {
 				t.Errorf("%s: %v; formatted: %t, %d writes", name, err, formatted, puts)
 			}
 			want := int32(2*packs - 2)
@@ -295,7 +295,9 @@ func TestADryRunCountsOnlyWhatComesBack(t *testing.T) {
 
 func TestRecordsDeletedBeforeTheirBackupAreNoLoss(t *testing.T) {
 	w := newWorld(t, 1).backUp(func(p *catalog.Partition) {
-		p.Start, p.Deleted, p.Extents = 10, []catalog.DeletedExtent{{Extent: p.Extents[0]}, {Extent: p.Extents[4]}}, p.Extents[10:]
+		p.Start = 10
+		p.Deleted = []catalog.DeletedExtent{{Extent: p.Extents[0]}, {Extent: p.Extents[4]}}
+		p.Extents = p.Extents[10:]
 	})
 	w.store.Remove(packKey(4))
 	r, err := w.preview(verify, func(s *restore.Spec) { s.Deleted = true })

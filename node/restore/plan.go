@@ -134,9 +134,11 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	if err := c.place(spec); err != nil {
 		return nil, err
 	}
-	committed, shares := c.keepOffsets(offsets.committed), c.keepOffsets(offsets.shares)
+	committed := c.keepOffsets(offsets.committed)
+	shares := c.keepOffsets(offsets.shares)
 	c.pauseCleanup(spec, t.UnixMilli())
-	p.Offsets, p.Shares = metadata.OffsetRecords(committed), metadata.OffsetRecords(shares)
+	p.Offsets = metadata.OffsetRecords(committed)
+	p.Shares = metadata.OffsetRecords(shares)
 	for _, r := range c.records() {
 		p.Metadata = append(p.Metadata, bucket.Record{Value: meta.AppendRecord(nil, r)})
 	}
@@ -206,7 +208,8 @@ func readOffsets(t *task.T, s objstore.Store, report *Report) (groupOffsets, err
 	if err != nil {
 		return groupOffsets{}, err
 	}
-	backups, errs := make([]bucket.Backup, len(keys)), make([]error, len(keys))
+	backups := make([]bucket.Backup, len(keys))
+	errs := make([]error, len(keys))
 	if err := each(t, len(keys), func(t *task.T, i int) error {
 		_, errs[i] = bucket.Read(t, s, keys[i], &backups[i])
 		if bucket.IsLost(errs[i]) {
@@ -246,7 +249,8 @@ func mergeOffsets(backups []bucket.Backup, records func(bucket.Backup) []bucket.
 		}
 		for _, o := range offsets {
 			if !seen[o.Key] {
-				seen[o.Key], all = true, append(all, o)
+				seen[o.Key] = true
+				all = append(all, o)
 			}
 		}
 	}
@@ -314,7 +318,8 @@ func (p *plan) check(spec *Spec) (*meta.Image, error) {
 			problems = append(problems, fmt.Errorf("the restore of another node has placed replicas on broker %d: use the same --brokers on every node", id))
 		}
 	}
-	self, brokers := spec.Config.NodeID, p.Report.Brokers
+	self := spec.Config.NodeID
+	brokers := p.Report.Brokers
 	expectsReplicas := spec.Config.IsBroker && spec.Brokers == nil && !spec.Join
 	if spec.Config.Alone() && slices.ContainsFunc(brokers, func(id int32) bool { return id != self }) {
 		problems = append(problems, fmt.Errorf("the replicas are on brokers %v, but this node is alone: pass --brokers %d", brokers, self))
@@ -372,7 +377,7 @@ func (p *plan) replaceBackups(t *task.T, store objstore.Store, image *meta.Image
 		if errors.Is(err, bucket.ErrUnreadable) && keys[i] != bucket.MetadataKey {
 			return nil // the plan has its offsets from the catalog, or readOffsets would have failed
 		}
-		if err != nil && !bucket.IsLost(err) || old.RestoreID == p.RestoreID {
+		if (err != nil && !bucket.IsLost(err)) || old.RestoreID == p.RestoreID {
 			return err
 		}
 		next := contents[keys[i]]

@@ -53,7 +53,8 @@ func (w *replicaWriter) write(t *task.T) (err error) {
 	if err := w.checkCase(t); err != nil {
 		return err
 	}
-	paths, cfg := w.spec.Format.LogDirs, storage.DirConfig{RecoveryThreads: parallelism}
+	paths := w.spec.Format.LogDirs
+	cfg := storage.DirConfig{RecoveryThreads: parallelism}
 	if limited, ok := w.spec.Disk.(disk.DescriptorLimiter); ok {
 		cfg.DescriptorLimit = max(limited.DescriptorLimit(), 0) / 2 / len(paths)
 	}
@@ -114,13 +115,15 @@ func (w *replicaWriter) checkCase(t *task.T) error {
 
 // localReplicas lists the replicas to write, and spreads them over the directories by size.
 func (w *replicaWriter) localReplicas(dirs []*storage.Dir) (list []localReplica) {
-	cfg, used := w.spec.Config.WithDynamic(nil, w.image.Config(meta.BrokerResource, "").Map()), make([]int64, len(dirs))
+	cfg := w.spec.Config.WithDynamic(nil, w.image.Config(meta.BrokerResource, "").Map())
+	used := make([]int64, len(dirs))
 	prefixes := map[replica.Key]*storage.RemotePrefix{}
 	for i, p := range w.plan.Prefixes {
 		prefixes[replica.Key{Topic: w.image.Topic(p.Topic).ID, Partition: p.Partition}] = &w.plan.Prefixes[i].Prefix
 	}
 	for _, entry := range w.contents.Topics {
-		topic, overrides := w.image.TopicByID(entry.ID), w.image.Config(meta.TopicResource, entry.Name).Map()
+		topic := w.image.TopicByID(entry.ID)
+		overrides := w.image.Config(meta.TopicResource, entry.Name).Map()
 		logConfig := replica.LogConfig(cfg, new(cfg.Topic(overrides)))
 		for i := range int32(len(entry.Partitions)) {
 			from := &entry.Partitions[i]
@@ -160,7 +163,9 @@ func (w *replicaWriter) writeRecords(t *task.T, list []localReplica) error {
 		if err != nil {
 			return err
 		}
-		d.logs[i], d.reached.logs[i], d.reached.names[i] = r.from.Extents, log, log.Name()
+		d.logs[i] = r.from.Extents
+		d.reached.logs[i] = log
+		d.reached.names[i] = log.Name()
 		saved := []logProgress{unsynced[log.Name()], synced[log.Name()]}
 		slices.SortStableFunc(saved, func(a, b logProgress) int { return b.Extents - a.Extents })
 		for _, at := range saved {
@@ -191,7 +196,8 @@ func (w *replicaWriter) writeRecords(t *task.T, list []localReplica) error {
 func (w *replicaWriter) finishLogs(t *task.T, list []localReplica, d *downloader) error {
 	err := each(t, len(list), func(t *task.T, i int) error {
 		r := &list[i]
-		r.from.Extents, r.firstAborted = d.result(i), d.writers[i].FirstAborted()
+		r.from.Extents = d.result(i)
+		r.firstAborted = d.writers[i].FirstAborted()
 		if !r.mirror {
 			if err := d.writers[i].EndTransactions(t, r.topic.Partitions[r.index].LeaderEpoch, w.plan.WrittenMs); err != nil {
 				return err

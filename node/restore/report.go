@@ -131,7 +131,8 @@ type Rewound struct {
 }
 
 func (c *cluster) finishReport(spec *Spec) Report {
-	c.report.MetadataMs, c.report.Brokers = c.stamp.WrittenMs, c.brokers()
+	c.report.Brokers = c.brokers()
+	c.report.MetadataMs = c.stamp.WrittenMs
 	for _, t := range c.sorted() {
 		if t.name == meta.OffsetsTopic || t.name == meta.ShareStateTopic {
 			continue
@@ -182,7 +183,8 @@ func (p *partition) describe() Partition {
 func (d *Partition) addSegments(entries []remotelog.Entry) {
 	for _, e := range entries {
 		if !e.IsGap() {
-			d.Bytes, d.NewestMs = d.Bytes+e.Bytes, max(d.NewestMs, e.MaxTimestamp)
+			d.Bytes = d.Bytes + e.Bytes
+			d.NewestMs = max(d.NewestMs, e.MaxTimestamp)
 		}
 	}
 }
@@ -191,7 +193,8 @@ func (d *Partition) addSegments(entries []remotelog.Entry) {
 func (d *Partition) add(extents []catalog.Extent) {
 	for _, e := range extents {
 		if !e.Stale {
-			d.Bytes, d.NewestMs = d.Bytes+int64(e.Bytes), max(d.NewestMs, e.MaxTimestamp)
+			d.Bytes = d.Bytes + int64(e.Bytes)
+			d.NewestMs = max(d.NewestMs, e.MaxTimestamp)
 		}
 	}
 }
@@ -234,16 +237,19 @@ func undecidedText(l Lost) string {
 }
 
 func (r *Report) addLost(l Lost) {
-	r.Lost, r.Warnings = append(r.Lost, l), append(r.Warnings, lostText(l))
+	r.Lost = append(r.Lost, l)
+	r.Warnings = append(r.Warnings, lostText(l))
 }
 
 func (r *Report) addUndecided(l Lost) {
-	r.Undecided, r.Warnings = append(r.Undecided, l), append(r.Warnings, undecidedText(l))
+	r.Undecided = append(r.Undecided, l)
+	r.Warnings = append(r.Warnings, undecidedText(l))
 }
 
 // addBackup adds to r the times of the backup b, and warnings about its state.
 func (r *Report) addBackup(b *recordBackup, spec *Spec) {
-	r.BackupMs, r.CutMs = b.WrittenMs, b.CutMs
+	r.BackupMs = b.WrittenMs
+	r.CutMs = b.CutMs
 	for _, name := range b.found.Copies {
 		r.Times = append(r.Times, name.WrittenMs)
 	}
@@ -299,7 +305,10 @@ func (r *Report) addLocalLogs(contents *catalog.Catalog) {
 // if the restored transactions may be incomplete.
 func (p *plan) finalReport(spec *Spec, contents *catalog.Catalog, found nodeLosses) *Report {
 	r := new(p.Report)
-	r.Warnings, r.Lost, r.Undecided, r.Unreadable = slices.Clone(r.Warnings), slices.Clone(r.Lost), slices.Clone(r.Undecided), slices.Clone(r.Unreadable)
+	r.Warnings = slices.Clone(r.Warnings)
+	r.Lost = slices.Clone(r.Lost)
+	r.Undecided = slices.Clone(r.Undecided)
+	r.Unreadable = slices.Clone(r.Unreadable)
 	if p.TieredSizes {
 		r.addLocalLogs(contents)
 	}

@@ -30,7 +30,8 @@ func retryRequests(t *task.T, spec *Spec) *bucket.Retrier {
 	r := bucket.NewRetrier(t.Runtime(), bucket.RetryPolicy{
 		Outage: outageLimit, Refusal: refusalLimit, Remedy: "run the same command again when it works", Waiting: spec.Waiting,
 	})
-	spec.Objects, spec.Source = r.Wrap(spec.Objects), r.Wrap(spec.Source)
+	spec.Objects = r.Wrap(spec.Objects)
+	spec.Source = r.Wrap(spec.Source)
 	return r
 }
 

@@ -85,12 +85,14 @@ var ErrIncomplete = errors.New("the restore would be incomplete")
 // running node. If the spec's settings would make Run fail, the report has a warning.
 func Preview(t *task.T, spec Spec) (*Report, error) {
 	retryRequests(t, &spec)
-	source, from := cmp.Or(spec.Source, spec.Objects), spec.From
+	source := cmp.Or(spec.Source, spec.Objects)
+	from := spec.From
 	owner, err := sourceOwner(t, source, from)
 	if err != nil {
 		return nil, err
 	}
-	spec.From, spec.Format.Voters = owner.ClusterID, quorum.NoVoters
+	spec.From = owner.ClusterID
+	spec.Format.Voters = quorum.NoVoters
 	p, err := newPlan(t, &spec, readOnly(source), previewing)
 	if err != nil {
 		return nil, err
@@ -110,10 +112,12 @@ func Preview(t *task.T, spec Spec) (*Report, error) {
 // Run restores one node into empty directories. Unless spec.Source or spec.DryRun is set, the old cluster cannot use
 // the object store from then on.
 func Run(t *task.T, spec Spec) (*Report, error) {
-	objects, findClaim := spec.Objects, claimOwn
+	objects := spec.Objects
+	findClaim := claimOwn
 	retries := retryRequests(t, &spec)
 	if spec.Source != nil {
-		spec.Source, findClaim = readOnly(spec.Source), claimEmpty
+		spec.Source = readOnly(spec.Source)
+		findClaim = claimEmpty
 	} else if len(spec.Topics) > 0 || spec.Deleted || spec.AtMs != 0 {
 		return nil, errors.New("--topic, --deleted and --at need a restore into another prefix, because the new cluster would replace the rest of the backup")
 	}

@@ -55,7 +55,9 @@ func TestMetadataAndOffsetsAreRestored(t *testing.T) {
 
 func TestManifestsShowWhatIsNewerThanTheBackup(t *testing.T) {
 	w := newWorld(t, 1)
-	created, deleted, recreated := meta.UUID{5, 5}, meta.UUID{6, 6}, meta.UUID{7, 7}
+	created := meta.UUID{5, 5}
+	deleted := meta.UUID{6, 6}
+	recreated := meta.UUID{7, 7}
 	w.upload(remotelog.Location{Topic: created, Partition: 1}, "created", backupOffset+1)
 	w.upload(remotelog.Location{Topic: deleted}, "deleted", backupOffset-1)
 	w.upload(remotelog.Location{Topic: recreated}, "plain", backupOffset+2)
@@ -199,7 +201,9 @@ func TestNodesAgreeUnderFaults(t *testing.T) {
 
 func TestAnInterruptedRestoreContinues(t *testing.T) {
 	for calls := 1; ; calls++ {
-		w, left, finished := newWorld(t, uint64(calls)), calls, false
+		w := newWorld(t, uint64(calls))
+		left := calls
+		finished := false
 		var rt *sched.Runtime
 		count := func() {
 			left--

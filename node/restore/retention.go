@@ -19,9 +19,10 @@ func (c *cluster) settingsOn(node *config.Config) *config.Config {
 
 // keepRecovered turns off the retention and compaction that would remove recovered records again.
 func (c *cluster) keepRecovered(spec *Spec) {
-	settings, never := c.settingsOn(spec.Config), strconv.FormatInt(math.MaxInt64, 10)
+	settings := c.settingsOn(spec.Config)
+	never := strconv.FormatInt(math.MaxInt64, 10)
 	for _, t := range c.sorted() {
-		if recovered := spec.Deleted || spec.AtMs != 0 || t.undeleted; !recovered || t.backup == nil && !t.tiered() {
+		if recovered := spec.Deleted || spec.AtMs != 0 || t.undeleted; !recovered || (t.backup == nil && !t.tiered()) {
 			continue
 		}
 		keep := func(name, value string) {
@@ -33,7 +34,7 @@ func (c *cluster) keepRecovered(spec *Spec) {
 		}
 		keep("retention.ms", "-1")
 		keep("retention.bytes", "-1")
-		if settings.Topic(t.settings).CleanupCompact || t.backup != nil && t.backup.Retention.Compacts {
+		if settings.Topic(t.settings).CleanupCompact || (t.backup != nil && t.backup.Retention.Compacts) {
 			keep("min.compaction.lag.ms", never)
 			keep("max.compaction.lag.ms", never)
 		}
@@ -47,7 +48,8 @@ func (c *cluster) keepRetention(old *bucket.Retention, node *config.Config) {
 	if old == nil {
 		return
 	}
-	now, policy := bucket.DefaultRetention(c.settingsOn(node)), ""
+	now := bucket.DefaultRetention(c.settingsOn(node))
+	policy := ""
 	if old.Deletes {
 		policy = "delete"
 	}

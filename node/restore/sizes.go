@@ -46,7 +46,8 @@ func (b *recordBackup) measure(t *task.T, c *cluster, logs *remoteLogs) error {
 
 // recoverableBytes returns the size of one partition of a deleted or lost topic, in both tiers.
 func (b *recordBackup) recoverableBytes(t *task.T, entry *catalog.Topic, index int, logs *remoteLogs) (int64, error) {
-	p, d := &entry.Partitions[index], Partition{}
+	p := &entry.Partitions[index]
+	d := Partition{}
 	var m remotelog.Manifest
 	if p.TieredEnd > p.Start || entry.LostMs == 0 {
 		m = logs.manifests[remotelog.Location{Topic: entry.ID, Generation: p.TieredGeneration, Partition: int32(index)}]
@@ -71,7 +72,8 @@ func (b *recordBackup) bytesBelow(t *task.T, s objstore.Store, extents []catalog
 			if err != nil || h.NextOffset() > offset {
 				return false
 			}
-			n, data = n+int64(len(batch)), data[len(batch):]
+			n = n + int64(len(batch))
+			data = data[len(batch):]
 		}
 		return true
 	})

@@ -62,10 +62,12 @@ func lastUploader(t *task.T, s objstore.Store, from string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	tag, newestMs := uint32(0), int64(-1)
+	tag := uint32(0)
+	newestMs := int64(-1)
 	for _, info := range all {
 		if o, ok := remotelog.ParseKey(info.Key); ok && o.Kind == remotelog.SegmentObject && info.ModMillis >= newestMs {
-			tag, newestMs = o.ID.Cluster, info.ModMillis
+			tag = o.ID.Cluster
+			newestMs = info.ModMillis
 		}
 	}
 	if newestMs < 0 {

@@ -85,9 +85,12 @@ func (r tieredRestore) run(t *task.T, c *cluster) (manifests []storedManifest, e
 // restore rebuilds the remote log of one partition with package salvage. It sets p.manifest, and returns the
 // findings for the report. earlier has those of an attempt that has lost the race for the manifest.
 func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec, earlier salvage.Result) (result salvage.Result, err error) {
-	at, from := p.location(), new(catalog.Partition)
-	how.At, how.Objects = at, r.logs.objects[at]
-	how.ID.Cluster, how.ID.MetadataOffset = p.manifest.ID.Cluster, p.manifest.ID.MetadataOffset
+	at := p.location()
+	from := new(catalog.Partition)
+	how.At = at
+	how.Objects = r.logs.objects[at]
+	how.ID.Cluster = p.manifest.ID.Cluster
+	how.ID.MetadataOffset = p.manifest.ID.MetadataOffset
 	if entry := p.topic.backup; entry != nil && int(p.index) < len(entry.Partitions) {
 		from = &entry.Partitions[p.index]
 		how.KeepFrom = &from.Start // the groups' offsets at the cut may point to records that were deleted after it
@@ -100,7 +103,8 @@ func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec, earlie
 		how.KeepFrom = new(int64(0))
 	}
 	extents := r.backup.extents(from, r.spec.Deleted && r.backup.KeepMs > 0)
-	how.BackedUp, how.Cut = lastRun(extents), p.cut
+	how.BackedUp = lastRun(extents)
+	how.Cut = p.cut
 	if len(extents) > 0 {
 		how.Backup = &salvage.Backup{Start: extents[0].Base, Read: extentReader{r.logs.store, r.backup.Catalog, extents}.read}
 	}
@@ -121,8 +125,10 @@ func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec, earlie
 		return result, err
 	}
 	keepFindings(&result, earlier)
-	p.deletedBelow, p.producers = max(p.deletedBelow, result.DeletedBelow), result.Producers
-	p.skipped, p.lost = nil, nil
+	p.deletedBelow = max(p.deletedBelow, result.DeletedBelow)
+	p.producers = result.Producers
+	p.skipped = nil
+	p.lost = nil
 	for _, gap := range result.Lost {
 		// Deleted records are not lost if they were neither tiered nor backed up, or have expired since.
 		held := slices.ContainsFunc(extents, func(e catalog.Extent) bool { return e.Base < gap.To && gap.From < e.End })
@@ -138,9 +144,13 @@ func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec, earlie
 	m.TopicName = p.topic.name
 	if m.Empty() && len(extents) > 0 && extents[0].Base < m.Start {
 		// The backup still has records that the remote log has deleted, so lower the log start to include them.
-		m.Start, m.End, m.Epochs = extents[0].Base, extents[0].Base, nil
+		m.Start = extents[0].Base
+		m.End = extents[0].Base
+		m.Epochs = nil
 	}
-	p.manifest, p.notes, p.losses = *m, result.Notes, result.Losses
+	p.manifest = *m
+	p.notes = result.Notes
+	p.losses = result.Losses
 	if !r.dryRun && how.Target == nil {
 		err = replaceManifest(t, r.store, m, result.Version)
 	}
@@ -153,7 +163,8 @@ func keepFindings(result *salvage.Result, earlier salvage.Result) {
 	result.Unreadable = append(result.Unreadable, earlier.Unreadable...)
 	for _, text := range earlier.Losses {
 		if !slices.Contains(result.Losses, text) {
-			result.Notes, result.Losses = append(result.Notes, text), append(result.Losses, text)
+			result.Notes = append(result.Notes, text)
+			result.Losses = append(result.Losses, text)
 		}
 	}
 }
@@ -202,9 +213,11 @@ func (r extentReader) read(t *task.T, offsets salvage.Range, visit func(salvage.
 		}
 		for i, it := range x.Items {
 			e := extents[it.Extent]
-			parts, data := []catalog.Extent{e}, verified[i]
+			parts := []catalog.Extent{e}
+			data := verified[i]
 			if e.Stale {
-				parts, data = rebuild.Split(e, damaged[i], record.NoLeaderEpoch), damaged[i]
+				parts = rebuild.Split(e, damaged[i], record.NoLeaderEpoch)
+				data = damaged[i]
 			}
 			for _, part := range parts {
 				if !part.Stale && !visit(salvage.Range{From: part.Base, To: part.End}, data[part.Pos-e.Pos:][:part.Bytes]) {

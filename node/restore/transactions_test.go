@@ -20,7 +20,10 @@ func (w *world) backUpTransactions(cut int64) *world {
 	}}
 	for i := range int64(6) {
 		options := record.NewOptions(i)
-		options.ProducerID, options.ProducerEpoch, options.BaseSequence, options.Transactional = 1, 0, int32(i/2), true
+		options.ProducerID = 1
+		options.ProducerEpoch = 0
+		options.BaseSequence = int32(i / 2)
+		options.Transactional = true
 		batch, err := record.AppendBatch(nil, options, nil, record.Record{})
 		if err != nil {
 			w.Fatal(err)

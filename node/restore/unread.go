@@ -22,10 +22,12 @@ func (c *cluster) pauseCleanup(spec *Spec, nowMs int64) {
 		if followsSource || t.name == meta.OffsetsTopic || t.name == meta.ShareStateTopic {
 			continue
 		}
-		s, when := defaults.Topic(t.settings), "once the cluster runs"
+		s := defaults.Topic(t.settings)
+		when := "once the cluster runs"
 		t.pause = unread.Pause(spec.CleanupPauseMs, s.RetentionMs)
 		if t.pause.LengthMs > 0 {
-			c.report.Paused, when = append(c.report.Paused, Paused{t.name, t.pause.LengthMs}), "when the pause of cleanup ends"
+			c.report.Paused = append(c.report.Paused, Paused{t.name, t.pause.LengthMs})
+			when = "when the pause of cleanup ends"
 		}
 		if expired := t.expiredPartitions(&s, nowMs); expired > 0 {
 			c.warnf("All records of %d partitions of %s are older than retention.ms=%d, and are deleted %s. To keep them, give the topic retention.ms=-1.",

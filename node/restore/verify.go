@@ -21,10 +21,13 @@ func (b *recordBackup) verify(t *task.T, spec *Spec, s objstore.Store, c *cluste
 	var logs []*catalog.Partition // the local logs of read
 	for _, entry := range contents.Topics {
 		for i := range entry.Partitions {
-			p, log := c.byID[entry.ID].partitions[i], &entry.Partitions[i]
+			p := c.byID[entry.ID].partitions[i]
+			log := &entry.Partitions[i]
 			if spec.Verify || len(lostRanges(log)) > 0 || slices.ContainsFunc(log.Extents, func(e catalog.Extent) bool { return b.resized[e.Pack] }) {
-				read, logs = append(read, p), append(logs, log)
-				d.logs, d.writers = append(d.logs, log.Extents), append(d.writers, rebuild.NewDryWriter(log, p.producers))
+				read = append(read, p)
+				logs = append(logs, log)
+				d.logs = append(d.logs, log.Extents)
+				d.writers = append(d.writers, rebuild.NewDryWriter(log, p.producers))
 			}
 		}
 	}
@@ -69,7 +72,8 @@ func (b *recordBackup) verify(t *task.T, spec *Spec, s objstore.Store, c *cluste
 		overtaken := false
 		for j := range logs[i].Extents {
 			if e := &logs[i].Extents[j]; e.Stale && e.Pack != 0 && expired[packKey(contents, e.Pack)] {
-				e.Stale, overtaken = false, true
+				e.Stale = false
+				overtaken = true
 			}
 		}
 		if !mirrors(p.topic.settings) {

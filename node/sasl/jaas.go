@@ -203,7 +203,7 @@ func (p *jaasParser) bare(what string) string {
 		p.fail(what)
 	} else if rest := p.text[p.at:]; strings.HasPrefix(rest, "/") {
 		// Reject a slash in an unquoted value, such as a path, URL or password: the rest would be read as a comment.
-		if p.text[p.at-1] == ':' || !strings.HasPrefix(rest, "//") && !strings.HasPrefix(rest, "/*") {
+		if p.text[p.at-1] == ':' || (!strings.HasPrefix(rest, "//") && !strings.HasPrefix(rest, "/*")) {
 			p.fail("quotes around a value that has a slash")
 		}
 	}
@@ -230,7 +230,8 @@ func (p *jaasParser) quoted(quote byte) string {
 
 // escape reads what follows a backslash, as java.io.StreamTokenizer does.
 func (p *jaasParser) escape() string {
-	start, octal := p.at, rune(0)
+	start := p.at
+	octal := rune(0)
 	for p.at < min(start+3, len(p.text)) && octal < 0o40 && '0' <= p.text[p.at] && p.text[p.at] <= '7' {
 		octal = octal<<3 | rune(p.text[p.at]-'0')
 		p.at++

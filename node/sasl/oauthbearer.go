@@ -54,7 +54,8 @@ func parseBearer(message string) (authorizationID, token string, ok bool) {
 
 // OAuthBearerClient starts an OAUTHBEARER exchange, with the extensions of KIP-342.
 func OAuthBearerClient(token string, extensions map[string]string) Client {
-	sent, rejected := false, false
+	sent := false
+	rejected := false
 	return func(response []byte) ([]byte, error) {
 		switch {
 		case !sent:

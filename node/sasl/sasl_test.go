@@ -120,7 +120,7 @@ func FuzzServers(f *testing.F) {
 	f.Fuzz(func(t *testing.T, first, second string) {
 		for name, start := range all {
 			id, _ := feed(start(), first, second)
-			if id != nil && (id.User != "user" || !strings.Contains(first, "pencil") && first != clientFirst) {
+			if id != nil && (id.User != "user" || (!strings.Contains(first, "pencil") && first != clientFirst)) {
 				t.Errorf("%s accepts %q and %q as %q", name, first, second, id.User)
 			}
 		}

@@ -25,9 +25,11 @@ func (c Add) apply(s *Shard, k Ticket) {
 	default:
 		m := s.transition(e)
 		if m.state != ongoing {
-			m.state, m.startMs = ongoing, s.now.UnixMs
+			m.state = ongoing
+			m.startMs = s.now.UnixMs
 		}
-		m.partitions, m.version = Sorted(append(missing, e.partitions...)), protocolVersion(c.V2)
+		m.partitions = Sorted(append(missing, e.partitions...))
+		m.version = protocolVersion(c.V2)
 		s.proposeFor(k, c.ID, m, func(*entry) { s.reply(k, Result{}) })
 	}
 }

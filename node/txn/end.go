@@ -62,7 +62,8 @@ func (c End) prepare(s *Shard, k Ticket, e *entry) {
 	if m.state != ongoing {
 		m.startMs = s.now.UnixMs
 	}
-	m.state, m.version = prepareAbort, protocolVersion(c.V2)
+	m.state = prepareAbort
+	m.version = protocolVersion(c.V2)
 	if c.Commit {
 		m.state = prepareCommit
 	}
@@ -83,7 +84,8 @@ func (c End) prepare(s *Shard, k Ticket, e *entry) {
 // producer epoch, so that the producer cannot continue as if its transaction were still open.
 func (s *Shard) fence(e *entry) metadata {
 	m := s.transition(e)
-	m.state, m.version = prepareAbort, protocolVersion(s.cfg.Version >= Version2)
+	m.state = prepareAbort
+	m.version = protocolVersion(s.cfg.Version >= Version2)
 	m.producer.Epoch = min(m.producer.Epoch, lastClientEpoch) + 1
 	return m
 }
@@ -107,7 +109,9 @@ func (s *Shard) complete(e *entry) {
 	if e.state == prepareCommit {
 		m.state = completeCommit
 	}
-	m.producer, m.nextID, m.partitions = e.successor(), NoProducerID, nil
+	m.producer = e.successor()
+	m.nextID = NoProducerID
+	m.partitions = nil
 	m.marked = s.cfg.WritesMissingMarkers && !s.takeover.denied && len(s.takeover.decisions[e.id]) == 0
 	s.propose(e.id, &m, nil, s.retryLater(e))
 }

@@ -56,7 +56,10 @@ func (c Init) grant(s *Shard, k Ticket, m metadata, p Producer) {
 		s.reply(k, Result{NeedsID: true})
 		return
 	}
-	m.producer, m.state, m.timeoutMs, m.startMs = p, empty, c.TimeoutMs, -1
+	m.producer = p
+	m.state = empty
+	m.timeoutMs = c.TimeoutMs
+	m.startMs = -1
 	s.proposeFor(k, c.ID, c.withBumpedBy(m), func(e *entry) {
 		e.resumer = c.Expected
 		s.reply(k, Result{Producer: p})

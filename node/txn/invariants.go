@@ -21,7 +21,9 @@ func (s *Shard) CheckInvariants(armed func(id string) bool, unanswered int) erro
 	if len(s.ids) > checkedIDsMax {
 		return nil
 	}
-	idBytes, committing, waiting := int64(0), 0, requestsIn(s.pause.waiters)
+	idBytes := int64(0)
+	committing := 0
+	waiting := requestsIn(s.pause.waiters)
 	for _, id := range slices.Sorted(maps.Keys(s.ids)) {
 		e := s.ids[id]
 		if err := s.checkEntry(e, armed); err != nil {
@@ -61,7 +63,8 @@ func requestsIn(waiters []waiter) (n int) {
 }
 
 func (s *Shard) checkEntry(e *entry, armed func(id string) bool) error {
-	open, timed := e.state == ongoing || e.prepared(), e.deadline != clock.Never
+	open := e.state == ongoing || e.prepared()
+	timed := e.deadline != clock.Never
 	blocks := e.prepared() || len(s.takeover.decisions[e.id]) > 0
 	switch {
 	case (s.committing[e.id] == e) != (e.state == prepareCommit):

@@ -16,7 +16,9 @@ func (c Describe) apply(s *Shard, k Ticket) {
 		s.reply(k, d)
 		return
 	}
-	d.State, d.TimeoutMillis, d.StartTimestamp = e.state.String(), e.timeoutMs, e.startMs
+	d.State = e.state.String()
+	d.TimeoutMillis = e.timeoutMs
+	d.StartTimestamp = e.startMs
 	d.ProducerID, d.ProducerEpoch = e.producer.ID, e.producer.Epoch
 	for topic, indexes := range ByTopic(e.partitions) {
 		d.Topics = append(d.Topics, kmsg.DescribeTransactionsResponseTransactionStateTopic{Topic: topic, Partitions: indexes})

@@ -63,6 +63,7 @@ func (c Resume) apply(s *Shard, k Ticket) {
 }
 
 func (s *Shard) endPause() {
-	s.ready, s.pause = append(s.ready, s.pause.waiters...), pause{}
+	s.ready = append(s.ready, s.pause.waiters...)
+	s.pause = pause{}
 	s.fx.Timers = append(s.fx.Timers, Timer{pauseTimer, clock.Never})
 }

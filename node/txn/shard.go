@@ -165,7 +165,8 @@ func (s *Shard) enter(e *entry, startMs int64) {
 	case e.state == ongoing:
 		e.deadline = s.endOf(startMs, int64(e.timeoutMs))
 	default:
-		s.ready, e.waiters = append(s.ready, e.waiters...), nil
+		s.ready = append(s.ready, e.waiters...)
+		e.waiters = nil
 		e.deadline = s.endOf(e.updateMs, s.cfg.IDExpirationMs)
 	}
 	s.setTimer(e)
@@ -183,7 +184,8 @@ func (s *Shard) transition(e *entry) metadata {
 	if !e.prepared() {
 		m.bumpedBy = nil
 	}
-	m.previousID, m.updateMs = e.producer.ID, s.now.UnixMs
+	m.previousID = e.producer.ID
+	m.updateMs = s.now.UnixMs
 	return m
 }
 
@@ -211,7 +213,8 @@ func (s *Shard) begin(now Now) {
 
 func (s *Shard) unstage(now Now) *stage {
 	st := s.staged
-	s.staged, s.now = nil, now
+	s.staged = nil
+	s.now = now
 	return st
 }
 

@@ -116,9 +116,15 @@ func (m *metadata) encode(level int16) []byte {
 	if level > 0 || m.version >= Version2 {
 		v.Version = 1
 	}
-	v.ProducerID, v.ProducerEpoch, v.PreviousProducerID, v.NextProducerID = m.producer.ID, m.producer.Epoch, m.previousID, m.nextID
-	v.TimeoutMillis, v.State, v.ClientTransactionVersion = m.timeoutMs, m.state, m.version
-	v.StartTimestamp, v.LastUpdateTimestamp = m.startMs, m.updateMs
+	v.ProducerID = m.producer.ID
+	v.ProducerEpoch = m.producer.Epoch
+	v.PreviousProducerID = m.previousID
+	v.NextProducerID = m.nextID
+	v.TimeoutMillis = m.timeoutMs
+	v.State = m.state
+	v.ClientTransactionVersion = m.version
+	v.StartTimestamp = m.startMs
+	v.LastUpdateTimestamp = m.updateMs
 	if p := m.bumpedBy; p != nil && level > 0 {
 		tagged.StoredBumpedBy.Set(&v.UnknownTags, binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64(nil, uint64(p.ID)), uint16(p.Epoch)))
 	}

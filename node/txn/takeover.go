@@ -108,7 +108,8 @@ func (x *takeover) settle(s *Shard, id string, partitions []Partition) {
 		delete(x.decisions, id)
 	}
 	if e := s.ids[id]; e != nil && !e.prepared() && len(partitions) > 0 {
-		s.ready, e.waiters = append(s.ready, e.waiters...), nil
+		s.ready = append(s.ready, e.waiters...)
+		e.waiters = nil
 	}
 }
 
@@ -126,7 +127,8 @@ func (c Inspected) apply(s *Shard, _ Ticket) {
 	var missing []Markers
 	var lacking []Partition
 	for _, id := range slices.Sorted(maps.Keys(s.takeover.decisions)) {
-		decisions, first := s.takeover.decisions[id], len(missing)
+		decisions := s.takeover.decisions[id]
+		first := len(missing)
 		var settled []Partition
 		for _, p := range slices.SortedFunc(maps.Keys(decisions), comparePartitions) {
 			open, inspected := c.Open[p]
@@ -161,8 +163,8 @@ func (c Inspected) apply(s *Shard, _ Ticket) {
 func (d *Markers) ends(open Producer, e *entry, p Partition) bool {
 	// Under protocol version 1, the next transaction has the marker's epoch too. Once it includes p, the two
 	// cannot be told apart.
-	ambiguous := d.Version >= Version2 || e != nil && e.has(p)
-	coversEpoch := open.Epoch < d.Producer.Epoch || open.Epoch == d.Producer.Epoch && !ambiguous
+	ambiguous := d.Version >= Version2 || (e != nil && e.has(p))
+	coversEpoch := open.Epoch < d.Producer.Epoch || (open.Epoch == d.Producer.Epoch && !ambiguous)
 	return open.ID == d.Producer.ID && coversEpoch
 }
 

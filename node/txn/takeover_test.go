@@ -22,8 +22,14 @@ type kafkaHistory struct {
 
 func (k *kafkaHistory) write(state kmsg.TransactionState, startMs int64, partitions []Partition) {
 	v := kmsg.NewTxnMetadataValue()
-	v.Version, v.ProducerID, v.ProducerEpoch, v.ClientTransactionVersion = 1, k.producer.ID, k.producer.Epoch, k.version
-	v.State, v.StartTimestamp, v.TimeoutMillis, v.Topics = state, startMs, 60_000, []kmsg.TxnMetadataValueTopic{}
+	v.Version = 1
+	v.ProducerID = k.producer.ID
+	v.ProducerEpoch = k.producer.Epoch
+	v.ClientTransactionVersion = k.version
+	v.State = state
+	v.StartTimestamp = startMs
+	v.TimeoutMillis = 60_000
+	v.Topics = []kmsg.TxnMetadataValueTopic{}
 	for topic, indexes := range ByTopic(partitions) {
 		v.Topics = append(v.Topics, kmsg.TxnMetadataValueTopic{Topic: topic, Partitions: indexes})
 	}

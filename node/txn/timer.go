@@ -72,7 +72,8 @@ func (c Expired) apply(s *Shard, _ Ticket) {
 	case e.prepared(): // a prepared transaction has a deadline only if appending its completion record failed
 		s.complete(e)
 	case e.state == ongoing:
-		m, timedOut := s.fence(e), TimedOut{ID: e.id, Producer: e.producer, TimeoutMs: e.timeoutMs}
+		m := s.fence(e)
+		timedOut := TimedOut{ID: e.id, Producer: e.producer, TimeoutMs: e.timeoutMs}
 		s.propose(e.id, &m, func(*entry) { s.fx.Events = append(s.fx.Events, timedOut) }, s.retryLater(e))
 	default:
 		s.propose(e.id, nil, func(*entry) {

@@ -48,7 +48,8 @@ func create(t *task.T, e *Env, conn *Conn, topic *Topic, configs [][2]string) (d
 	switch kerr.ErrorForCode(r[0].ErrorCode) {
 	case nil, kerr.TopicAlreadyExists:
 		id, n, ok := e.describe(t, conn, topic.Name)
-		topic.ID, topic.Partitions = id, n
+		topic.ID = id
+		topic.Partitions = n
 		return ok, nil
 	case kerr.InvalidConfig, kerr.InvalidPartitions, kerr.InvalidRequest, kerr.InvalidTopicException, kerr.PolicyViolation:
 		msg := ""
@@ -65,7 +66,8 @@ func createRequest(e *Env, topic *Topic, configs [][2]string) *kmsg.CreateTopics
 	req := wire.CreateTopic(int16(2+e.Rand.IntN(6)), e.RequestTimeout, topic.Name, topic.Partitions, max(topic.Replication, 1))
 	rt := &req.Topics[0]
 	if topic.Assignment != nil {
-		rt.NumPartitions, rt.ReplicationFactor = -1, -1
+		rt.NumPartitions = -1
+		rt.ReplicationFactor = -1
 		for i, replicas := range topic.Assignment {
 			rt.ReplicaAssignment = append(rt.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: replicas})
 		}
@@ -132,13 +134,16 @@ func (c *Churner) step(t *task.T, conn *Conn) bool {
 		op.Topic = c.Names[i]
 		switch req {
 		case create:
-			op.Kind, op.Partitions = linear.CreateTopic, int32(1+c.Rand.IntN(4))
+			op.Kind = linear.CreateTopic
+			op.Partitions = int32(1 + c.Rand.IntN(4))
 			create.Topics = append(create.Topics, kmsg.CreateTopicsRequestTopic{Topic: op.Topic, NumPartitions: op.Partitions, ReplicationFactor: 1})
 		case remove:
 			op.Kind = linear.DeleteTopic
-			remove.TopicNames, remove.Topics = append(remove.TopicNames, op.Topic), append(remove.Topics, kmsg.DeleteTopicsRequestTopic{Topic: &c.Names[i]})
+			remove.TopicNames = append(remove.TopicNames, op.Topic)
+			remove.Topics = append(remove.Topics, kmsg.DeleteTopicsRequestTopic{Topic: &c.Names[i]})
 		case grow:
-			op.Kind, op.Partitions = linear.CreatePartitions, int32(1+c.Rand.IntN(8))
+			op.Kind = linear.CreatePartitions
+			op.Partitions = int32(1 + c.Rand.IntN(8))
 			grow.Topics = append(grow.Topics, kmsg.CreatePartitionsRequestTopic{Topic: op.Topic, Count: op.Partitions})
 		}
 		ops = append(ops, op)
@@ -157,7 +162,8 @@ func settleTopic(op *linear.TopicOp, resp kmsg.Response) {
 	settle := func(topic *string, code int16, refusals ...int16) bool {
 		known := topic != nil && *topic == op.Topic && (code == 0 || slices.Contains(refusals, code))
 		if known {
-			op.Unknown, op.OK = false, code == 0
+			op.Unknown = false
+			op.OK = code == 0
 		}
 		return known
 	}
@@ -165,7 +171,8 @@ func settleTopic(op *linear.TopicOp, resp kmsg.Response) {
 	case *kmsg.CreateTopicsResponse:
 		for _, r := range resp.Topics {
 			if settle(&r.Topic, r.ErrorCode, kerr.TopicAlreadyExists.Code) { // the broker would not return this error if our own request had created the topic
-				op.Exists, op.ID = !op.OK, r.TopicID
+				op.Exists = !op.OK
+				op.ID = r.TopicID
 			}
 		}
 	case *kmsg.DeleteTopicsResponse:

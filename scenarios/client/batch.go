@@ -84,7 +84,8 @@ func EncodeDamaged(s BatchSpec, records []Record, compressed bool, damage func([
 }
 
 func encode(s BatchSpec, records []Record, pack func([]byte) []byte) []byte {
-	base, top := records[0].Timestamp, records[0].Timestamp
+	base := records[0].Timestamp
+	top := records[0].Timestamp
 	for _, r := range records {
 		top = max(top, r.Timestamp)
 	}

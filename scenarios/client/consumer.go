@@ -119,9 +119,12 @@ func (c *Consumer) done() bool {
 
 // resetSession makes the next request start a new fetch session.
 func (c *Consumer) resetSession(src *source) {
-	src.sessionID, src.epoch, src.left = 0, 0, nil
+	src.sessionID = 0
+	src.epoch = 0
+	src.left = nil
 	for _, p := range src.positions(c) {
-		p.sent, p.sessionHigh = -1, -1
+		p.sent = -1
+		p.sessionHigh = -1
 	}
 }
 
@@ -132,7 +135,7 @@ func (c *Consumer) poll(t *task.T, src *source) error {
 		if c.GiveUp != nil && c.GiveUp(p.log) {
 			continue
 		}
-		if p.unset || c.SeekOdds > 0 && c.Rand.IntN(c.SeekOdds) == 0 {
+		if p.unset || (c.SeekOdds > 0 && c.Rand.IntN(c.SeekOdds) == 0) {
 			if !c.leads(src, p) {
 				continue // only the leader knows the log's bounds
 			}
@@ -167,7 +170,9 @@ func (c *Consumer) locate(t *task.T, src *source, p *position) error {
 		}
 		return err
 	}
-	p.unset, p.seek, p.lastEpoch = false, true, -1
+	p.unset = false
+	p.seek = true
+	p.lastEpoch = -1
 	p.next = start
 	if !c.ToEnd && end > start {
 		p.next = start + c.Rand.Int64N(end-start+1)
@@ -181,7 +186,9 @@ func (c *Consumer) locate(t *task.T, src *source, p *position) error {
 func (c *Consumer) request(src *source) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version = c.Version
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(c.MaxWait.Milliseconds()), c.MinBytes, 4*c.MaxBytes
+	req.MaxWaitMillis = int32(c.MaxWait.Milliseconds())
+	req.MinBytes = c.MinBytes
+	req.MaxBytes = 4 * c.MaxBytes
 	req.IsolationLevel = int8(c.ID % 2) // half of the consumers use read_committed, which is librdkafka's default
 	if c.Version >= 7 {
 		req.SessionID, req.SessionEpoch = src.sessionID, src.epoch
@@ -203,12 +210,14 @@ func (c *Consumer) request(src *source) *kmsg.FetchRequest {
 		if incremental && p.sent == p.next && p.epoch == epoch {
 			continue
 		}
-		p.sent, p.epoch = p.next, epoch
+		p.sent = p.next
+		p.epoch = epoch
 		if leader == src.addr {
 			p.ledIn = epoch
 		}
 		part := wire.AddFetch(req, p.topic.Name, p.topic.ID, p.index, p.next)
-		part.PartitionMaxBytes, part.CurrentLeaderEpoch = c.MaxBytes, epoch
+		part.PartitionMaxBytes = c.MaxBytes
+		part.CurrentLeaderEpoch = epoch
 		if c.Routes != nil {
 			part.LastFetchedEpoch = p.lastEpoch
 		}
@@ -254,7 +263,8 @@ func (c *Consumer) handleResponse(t *task.T, src *source, resp *kmsg.FetchRespon
 // only if every partition has an error or nothing to read. Any other response must contain at least one whole
 // batch, whatever the size limits.
 func (c *Consumer) checkProgress(src *source, resp *kmsg.FetchResponse) {
-	bytes, whole := 0, false
+	bytes := 0
+	whole := false
 	for _, topic := range resp.Topics {
 		for i := range topic.Partitions {
 			r := &topic.Partitions[i]
@@ -266,7 +276,8 @@ func (c *Consumer) checkProgress(src *source, resp *kmsg.FetchResponse) {
 			if p := c.find(topic.Topic, topic.TopicID, r.Partition); p != nil {
 				p.sessionHigh = r.HighWatermark
 				if r.ErrorCode != 0 || r.PreferredReadReplica >= 0 || r.DivergingEpoch.EndOffset >= 0 {
-					p.sessionHigh, p.requested = -1, false
+					p.sessionHigh = -1
+					p.requested = false
 				}
 			}
 		}
@@ -302,7 +313,7 @@ func (c *Consumer) checkEmptyResponse(p *position) {
 
 func (c *Consumer) find(name string, id [16]byte, index int32) *position {
 	for _, p := range c.positions {
-		if p.index == index && (name != "" && p.topic.Name == name || name == "" && p.topic.ID == id) {
+		if p.index == index && ((name != "" && p.topic.Name == name) || (name == "" && p.topic.ID == id)) {
 			return p
 		}
 	}
@@ -320,10 +331,12 @@ func (c *Consumer) handlePartition(t *task.T, src *source, p *position, r *kmsg.
 		p.preferred, p.sent = "", -1 // the follower may lag, so return to the leader
 		return nil
 	case r.ErrorCode == kerr.OffsetOutOfRange.Code:
-		p.unset, p.sent = true, -1
+		p.unset = true
+		p.sent = -1
 		return c.outOfRange(t, src, p)
 	case r.ErrorCode != 0:
-		p.sent, p.preferred = -1, ""
+		p.sent = -1
+		p.preferred = ""
 		c.Rec.Note(c.ID, "%s for offset %d of %s", name(r.ErrorCode), p.fetchOffset, where)
 		c.updateLeader(p, r)
 		c.pause(t)
@@ -350,14 +363,16 @@ func (c *Consumer) handlePartition(t *task.T, src *source, p *position, r *kmsg.
 	})
 	p.seek = false
 	if next > p.fetchOffset {
-		p.next, p.lastEpoch = next, epoch
+		p.next = next
+		p.lastEpoch = epoch
 		c.Rec.countRemoteRead(where, src.addr, p.fetchOffset)
 	}
 	if next > p.fetchOffset && p.next > r.HighWatermark && r.HighWatermark >= 0 {
 		c.Rec.Failf(checker.ReadRecordsStay, where, "client %d read up to offset %d, above the high watermark %d of the same response",
 			c.ID, p.next, r.HighWatermark)
 	}
-	p.read, p.high = true, r.HighWatermark
+	p.read = true
+	p.high = r.HighWatermark
 	if c.ToEnd && !c.atEnd(p) {
 		c.Rec.Note(c.ID, "%s is read up to offset %d; its high watermark is %d and its end offset %d", where, p.next, r.HighWatermark, c.Ends[p.log])
 	}
@@ -389,7 +404,8 @@ func seenFrom(b []byte, from int64) (out []history.Seen, next int64, epoch int32
 // outOfRange checks that an OFFSET_OUT_OF_RANGE error was justified. The fetch offset must be outside the
 // log's current bounds, unless they have moved since the fetch.
 func (c *Consumer) outOfRange(t *task.T, src *source, p *position) error {
-	asked, from := c.invoked, p.fetchOffset
+	asked := c.invoked
+	from := p.fetchOffset
 	start, end, err := Bounds(t, &c.Env, src.conn, p.topic, p.index)
 	if err != nil || start < 0 {
 		return err

@@ -46,7 +46,8 @@ func (m *DirMover) Run(t *task.T) {
 var expectedMoveCodes = []int16{0, kerr.ReplicaNotAvailable.Code, kerr.UnknownTopicOrPartition.Code, kerr.KafkaStorageError.Code}
 
 func (m *DirMover) step(t *task.T, conn *Conn, cordoned bool) {
-	version, topic := int16(1+m.Rand.IntN(2)), m.Topics[m.Rand.IntN(len(m.Topics))]
+	version := int16(1 + m.Rand.IntN(2))
+	topic := m.Topics[m.Rand.IntN(len(m.Topics))]
 	req := wire.MoveReplica(version, topic.Name, m.Rand.Int32N(topic.Partitions), m.Dirs[m.Rand.IntN(len(m.Dirs))])
 	resp, err := conn.Call(t, req, m.deadline(t))
 	if err != nil {

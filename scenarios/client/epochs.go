@@ -98,7 +98,8 @@ func (r *Recorder) TakeEpochEnds(partition int) (ends []store.EpochEnd) {
 	defer r.mu.Unlock()
 	for i := range r.epochs[partition] {
 		if a := &r.epochs[partition][i]; !a.judged && !r.outdated(partition, *a) {
-			a.judged, ends = true, append(ends, a.EpochEnd)
+			a.judged = true
+			ends = append(ends, a.EpochEnd)
 		}
 	}
 	return ends
@@ -108,7 +109,7 @@ func (r *Recorder) TakeEpochEnds(partition int) (ends []store.EpochEnd) {
 // epoch's end offset.
 func (r *Recorder) outdated(partition int, a epochResponse) bool {
 	return a.priorLosses < 0 || slices.ContainsFunc(r.h.Cuts[a.priorLosses:], func(c history.Cut) bool {
-		return c.Partition == partition && (c.Offset < a.End || c.Offset == a.End && a.Closed)
+		return c.Partition == partition && (c.Offset < a.End || (c.Offset == a.End && a.Closed))
 	})
 }
 

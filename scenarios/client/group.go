@@ -154,7 +154,8 @@ func (m *Member) join(t *task.T) ([]kmsg.JoinGroupResponseMember, error) {
 		m.handleError(t, r.ErrorCode)
 		return nil, nil
 	}
-	m.memberID, m.generation = r.MemberID, r.Generation
+	m.memberID = r.MemberID
+	m.generation = r.Generation
 	m.Rec.Count(checker.Generations, 1)
 	if m.generation < m.highest.generation &&
 		(m.Rec.coordinates(m.Group, m.conn.addr) || !m.Rec.Excuse(checker.Generations, checker.ReplacedCoordinator)) {
@@ -415,7 +416,8 @@ func (m *Member) commit(t *task.T) (bool, error) {
 		}
 		return false, err
 	}
-	ret, refused := int64(m.Rec.Stamp()), int16(0)
+	ret := int64(m.Rec.Stamp())
+	refused := int16(0)
 	for _, op := range ops {
 		op.Return = ret
 		if code := m.committed(resp.(*kmsg.OffsetCommitResponse), op); code != 0 {

@@ -102,7 +102,8 @@ func (o *Operator) reportVoterChange(what string, code int16, m quorumMember, vo
 
 func (o *Operator) addVoter(t *task.T, conn *Conn, c Candidate, dir [16]byte) error {
 	req := wire.AddVoter(o.RequestTimeout, c.ID, dir, c.Host, c.Port)
-	req.Version, req.AckWhenCommitted = int16(o.Rand.IntN(2)), o.Rand.IntN(2) == 0
+	req.Version = int16(o.Rand.IntN(2))
+	req.AckWhenCommitted = o.Rand.IntN(2) == 0
 	resp, err := conn.Call(t, req, o.deadline(t))
 	switch {
 	case err != nil:

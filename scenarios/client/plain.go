@@ -142,7 +142,9 @@ func (p *Plain) Wide(topic *Topic, times int, atMost time.Duration) *kmsg.FetchR
 
 func (p *Plain) fetchRequest(topic *Topic, index int32, version int16, offset int64, epoch int32, wait time.Duration) *kmsg.FetchRequest {
 	req, part := wire.Fetch(version, topic.Name, topic.ID, index, offset)
-	req.MaxBytes, req.MaxWaitMillis, part.CurrentLeaderEpoch = 1<<20, int32(wait.Milliseconds()), epoch
+	req.MaxBytes = 1 << 20
+	req.MaxWaitMillis = int32(wait.Milliseconds())
+	part.CurrentLeaderEpoch = epoch
 	if wait > 0 {
 		req.MinBytes = 1
 	}

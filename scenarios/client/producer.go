@@ -71,15 +71,16 @@ type outgoing struct {
 // Run sends new batches until p.Budget reaches 0 or the fault phase ends. It then waits for the outcomes of
 // the pending batches, and returns. It returns early if the task stops.
 func (p *Producer) Run(t *task.T) {
-	p.pid, p.epoch = -1, -1
+	p.pid = -1
+	p.epoch = -1
 	for _, topic := range p.Topics {
 		for i := range topic.Partitions {
 			p.targets = append(p.targets, &target{topic: topic, index: i, log: p.partition(topic, i)})
 		}
 	}
-	for !t.Stopping() && (p.Budget > 0 && !p.Enough() || p.hasPending()) {
+	for !t.Stopping() && ((p.Budget > 0 && !p.Enough()) || p.hasPending()) {
 		l := p.choose(t)
-		if l == nil || l.conn == nil && !p.connect(t, l) {
+		if l == nil || (l.conn == nil && !p.connect(t, l)) {
 			continue
 		}
 		if p.Idempotent && p.pid < 0 && !p.initProducer(t, l) {
@@ -112,7 +113,11 @@ func (p *Producer) hasPending() bool {
 }
 
 // drop abandons the queued batches. Their outcomes stay unknown.
-func (to *target) drop() { to.queue, to.draining, to.ackedBy = nil, false, "" }
+func (to *target) drop() {
+	to.queue = nil
+	to.draining = false
+	to.ackedBy = ""
+}
 
 func (p *Producer) connect(t *task.T, l *brokerConn) bool {
 	l.conn = p.Env.connect(t, l.addr)
@@ -132,7 +137,8 @@ func (p *Producer) initProducer(t *task.T, l *brokerConn) bool {
 	if r.ErrorCode != 0 {
 		return false
 	}
-	p.pid, p.epoch = r.ProducerID, r.ProducerEpoch
+	p.pid = r.ProducerID
+	p.epoch = r.ProducerEpoch
 	p.Rec.producerID(p.ID, p.pid)
 	for _, to := range p.targets {
 		to.next = 0
@@ -203,12 +209,12 @@ func (p *Producer) nextRequest(t *task.T, l *brokerConn) []*outgoing {
 			request = append(request, o)
 		}
 	}
-	for len(request) == 0 || p.Rand.IntN(4) == 0 && len(request) < 3 {
+	for len(request) == 0 || (p.Rand.IntN(4) == 0 && len(request) < 3) {
 		if p.Budget <= 0 || p.Enough() || len(here) == 0 {
 			break
 		}
 		to := here[p.Rand.IntN(len(here))]
-		if to.draining || to.full() || holds(request, to) || p.GiveUp != nil && p.GiveUp(to.log) {
+		if to.draining || to.full() || holds(request, to) || (p.GiveUp != nil && p.GiveUp(to.log)) {
 			break
 		}
 		request = append(request, p.newBatch(t, to))
@@ -239,7 +245,9 @@ func (p *Producer) newBatch(t *task.T, to *target) *outgoing {
 	n := 1 + p.Rand.IntN(p.MaxRecords)
 	spec := BatchSpec{ProducerID: p.pid, ProducerEpoch: p.epoch, BaseSequence: to.next, Codec: p.Codec}
 	if !p.Idempotent {
-		spec.ProducerID, spec.ProducerEpoch, spec.BaseSequence = -1, -1, -1
+		spec.ProducerID = -1
+		spec.ProducerEpoch = -1
+		spec.BaseSequence = -1
 	}
 	o := &outgoing{to: to, n: int32(n), loads: p.Rec.Loads()}
 	records := make([]Record, n)
@@ -277,9 +285,11 @@ func (p *Producer) record(t *task.T, room, keys int) Record {
 		// Keys 0 and 1 deliberately have the same bytes as the keys of transaction markers, which compaction must not
 		// confuse with them.
 		k := p.Rand.IntN(1 + p.Rand.IntN(keys))
-		r.Key, r.Value = binary.BigEndian.AppendUint32(make([]byte, k/2%3*8), uint32(k)), append(id, fill...)
+		r.Key = binary.BigEndian.AppendUint32(make([]byte, k/2%3*8), uint32(k))
+		r.Value = append(id, fill...)
 		if p.Rand.IntN(5) == 0 {
-			r.Value, r.Headers = nil, []logfile.Header{{Key: "id", Value: id}}
+			r.Value = nil
+			r.Headers = []logfile.Header{{Key: "id", Value: id}}
 		}
 		if p.Rand.IntN(10) == 0 {
 			r.Timestamp += p.Rand.Int64N(10_000) - 5_000
@@ -302,9 +312,13 @@ func (p *Producer) record(t *task.T, room, keys int) Record {
 
 func (p *Producer) send(t *task.T, l *brokerConn, request []*outgoing) error {
 	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks, req.TimeoutMillis = p.Version, p.Acks, int32(p.RequestTimeout.Milliseconds()/2)
+	req.Version = p.Version
+	req.Acks = p.Acks
+	req.TimeoutMillis = int32(p.RequestTimeout.Milliseconds() / 2)
 	for _, o := range request {
-		o.inFlight, o.to.lane, o.last = true, l, p.Rec.Loads()
+		o.inFlight = true
+		o.to.lane = l
+		o.last = p.Rec.Loads()
 		wire.AddProduce(req, o.to.topic.Name, o.to.topic.ID, o.to.index, o.bytes)
 	}
 	err := l.conn.Send(t, req, p.deadline(t))
@@ -322,7 +336,7 @@ func (p *Producer) handleResponse(t *task.T, l *brokerConn, request []*outgoing,
 	for _, topic := range resp.Topics {
 		for _, r := range topic.Partitions {
 			for i, o := range request {
-				if o != nil && o.to.index == r.Partition && (o.to.topic.Name == topic.Topic || p.Version >= 13 && o.to.topic.ID == topic.TopicID) {
+				if o != nil && o.to.index == r.Partition && (o.to.topic.Name == topic.Topic || (p.Version >= 13 && o.to.topic.ID == topic.TopicID)) {
 					request[i] = nil
 					o.inFlight = false
 					if o.to.log < 0 {
@@ -438,7 +452,8 @@ func (p *Producer) renew(t *task.T, l *brokerConn) {
 	for _, o := range p.conns { // close the other connections, because their requests in flight carry the old producer id
 		if o != l && o.conn != nil {
 			o.conn.Close()
-			o.conn, o.inFlight = nil, nil
+			o.conn = nil
+			o.inFlight = nil
 		}
 	}
 	p.pid = -1

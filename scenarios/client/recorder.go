@@ -155,8 +155,12 @@ func (r *Recorder) settle(i int, o history.Outcome, offset int64, synced bool, b
 	defer r.mu.Unlock()
 	r.stamp++
 	s := &r.h.Sends[i]
-	s.LeaderEpoch, s.Reelected = epoch, reelected
-	s.Outcome, s.Offset, s.Return, s.Synced = o, offset, r.stamp, synced
+	s.LeaderEpoch = epoch
+	s.Reelected = reelected
+	s.Outcome = o
+	s.Offset = offset
+	s.Return = r.stamp
+	s.Synced = synced
 	// Without acks=all, an acknowledgement means only that the leader has the record. The exception is a partition
 	// with a single replica, where the record is then committed whatever the acks setting.
 	s.Alone = s.Acks != -1 && r.h.Replicated[s.Partition]
@@ -185,7 +189,12 @@ func (r *Recorder) Disowned(i int, why history.Send) {
 	defer r.mu.Unlock()
 	r.stamp++
 	s := &r.h.Sends[i]
-	s.Disowned, s.Restarted, s.Deposed, s.Bereft, s.Held, s.Return = true, why.Restarted, why.Deposed, why.Bereft, why.Held, r.stamp
+	s.Disowned = true
+	s.Restarted = why.Restarted
+	s.Deposed = why.Deposed
+	s.Bereft = why.Bereft
+	s.Held = why.Held
+	s.Return = r.stamp
 }
 
 // leads reports whether the broker at addr is a log's newest leader. It returns true if r.Leads is nil.
@@ -213,7 +222,8 @@ func (r *Recorder) Poll(p history.Poll) {
 	}
 	if r.OnTold != nil {
 		teller := r.OnTold(Told{Log: p.Partition, Below: p.HighWatermark, Asked: p.Invoke, Epoch: p.LeaderEpoch, By: p.Node})
-		p.Bygone, p.Follower = teller == Stranded, p.Follower || teller == Following
+		p.Bygone = teller == Stranded
+		p.Follower = p.Follower || teller == Following
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -313,7 +323,7 @@ func (r *Recorder) Loads() int {
 func (r *Recorder) Loaded(log int, by string, since int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.Unwatched && len(r.loads) > since || slices.Contains(r.loads[since:], load{by, PartitionName(r.h.Partitions[log])})
+	return (r.Unwatched && len(r.loads) > since) || slices.Contains(r.loads[since:], load{by, PartitionName(r.h.Partitions[log])})
 }
 
 // started reports whether the broker with the given address has started since an earlier call of Loads, whose

@@ -127,7 +127,8 @@ func (e *Env) Find(t *task.T, topic *Topic, index int32) (addr string, epoch int
 		return e.Addr, -1
 	}
 	if !slices.Contains(r.topics, topic) {
-		r.topics, r.stale = append(r.topics, topic), true
+		r.topics = append(r.topics, topic)
+		r.stale = true
 	}
 	addr, epoch = e.Leader(topic, index)
 	if addr != "" && !r.stale {

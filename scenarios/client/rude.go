@@ -118,7 +118,9 @@ func (r *Rude) request() []byte {
 		req = wire.Metadata(int16(r.Rand.IntN(14)), topic.Name)
 	case 1:
 		f, _ := wire.Fetch(int16(4+r.Rand.IntN(8)), topic.Name, topic.ID, 0, 0)
-		f.MaxWaitMillis, f.MinBytes, f.MaxBytes = 100, 1, 1<<20
+		f.MaxWaitMillis = 100
+		f.MinBytes = 1
+		f.MaxBytes = 1 << 20
 		req = f
 	case 2:
 		req = wire.ListOffsets(int16(1+r.Rand.IntN(9)), topic.Name, 0, -1)

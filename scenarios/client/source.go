@@ -53,11 +53,12 @@ func (c *Consumer) choose(t *task.T) *source {
 	}
 	var ready []*position
 	for _, p := range c.positions {
-		if c.GiveUp != nil && c.GiveUp(p.log) || c.ToEnd && c.atEnd(p) {
+		if (c.GiveUp != nil && c.GiveUp(p.log)) || (c.ToEnd && c.atEnd(p)) {
 			c.move(p, nil)
 			continue
 		}
-		addr, ledIn := p.preferred, int32(noEpoch)
+		addr := p.preferred
+		ledIn := int32(noEpoch)
 		if addr == "" || t.Now() > p.preferredUntil {
 			p.preferred = ""
 			addr, ledIn = c.Find(t, p.topic, p.index)
@@ -87,7 +88,10 @@ func (c *Consumer) move(p *position, to *source) {
 	if p.from != nil && p.from.sessionID != 0 {
 		p.from.left = append(p.from.left, p)
 	}
-	p.from, p.sent, p.sessionHigh, p.requested = to, -1, -1, false
+	p.from = to
+	p.sent = -1
+	p.sessionHigh = -1
+	p.requested = false
 }
 
 // addForgotten adds the partitions of s.left to req.ForgottenTopics.
@@ -122,7 +126,8 @@ const preferredTTL = 5 * time.Second
 // setPreferred switches to the preferred read replica that the leader named.
 func (c *Consumer) setPreferred(t *task.T, p *position, replica int32) {
 	if addr := c.Routes.addrOf(replica); addr != "" {
-		p.preferred, p.preferredUntil = addr, t.Now().Add(preferredTTL)
+		p.preferred = addr
+		p.preferredUntil = t.Now().Add(preferredTTL)
 	}
 }
 
@@ -177,5 +182,8 @@ func (c *Consumer) truncated(p *position, end int64) {
 		c.Rec.Unless(p.log, p.next, checker.ReadRecordsStay, "client %d read up to offset %d, but the new leader's log diverges at offset %d",
 			c.ID, p.next, end)
 	}
-	p.next, p.seek, p.sent, p.lastEpoch = min(p.next, end), true, -1, -1
+	p.next = min(p.next, end)
+	p.seek = true
+	p.sent = -1
+	p.lastEpoch = -1
 }

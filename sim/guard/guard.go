@@ -65,7 +65,8 @@ func Register(c []Counter, s []Site) {
 	for i := range c {
 		c[i].site = int32(len(sites) + i)
 	}
-	sites, counters = append(sites, s...), append(counters, c)
+	sites = append(sites, s...)
+	counters = append(counters, c)
 }
 
 // Sites lists all sites. It is empty unless the executable is instrumented.
@@ -77,10 +78,12 @@ func Sites() []Site { return sites }
 func Record(where func() (at time.Duration, node string, ok bool), run func()) Hits {
 	for _, file := range counters {
 		for i := range file {
-			file[i].taken, file[i].passed = false, false
+			file[i].taken = false
+			file[i].passed = false
 		}
 	}
-	hits, locate = Hits{}, where
+	hits = Hits{}
+	locate = where
 	defer func() { locate = nil }()
 	run()
 	return hits
@@ -88,7 +91,7 @@ func Record(where func() (at time.Duration, node string, ok bool), run func()) H
 
 // The If method records whether the site's branch is taken, and returns its argument.
 func (c *Counter) If(taken bool) bool {
-	if taken && !c.taken || !taken && !c.passed {
+	if (taken && !c.taken) || (!taken && !c.passed) {
 		c.first(taken)
 	}
 	return taken
@@ -113,9 +116,12 @@ func (c *Counter) first(taken bool) {
 	}
 	o := Outcome(2 * c.site)
 	if taken {
-		c.taken, o = true, o+1
+		c.taken = true
+		o = o + 1
 	} else {
 		c.passed = true
 	}
-	hits.Outcomes, hits.At, hits.Nodes = append(hits.Outcomes, o), append(hits.At, at), append(hits.Nodes, node)
+	hits.Outcomes = append(hits.Outcomes, o)
+	hits.At = append(hits.At, at)
+	hits.Nodes = append(hits.Nodes, node)
 }

@@ -113,7 +113,8 @@ func (t *T) run(fn func(*T)) (text, stack string) {
 		case failure:
 			text = string(p)
 		default:
-			text, stack = fmt.Sprint("panic: ", p), string(debug.Stack())
+			text = fmt.Sprint("panic: ", p)
+			stack = string(debug.Stack())
 		}
 	}()
 	fn(t)

@@ -10,7 +10,8 @@ import (
 // would undo them never runs (Groce et al., "Swarm Testing", ISSTA 2012).
 func (t *T) Enabled(operation string) bool {
 	if t.enabled == nil {
-		t.enabled, t.offPercent = map[string]bool{}, [...]int{0, 10, 25, 50}[t.Rand.IntN(4)]
+		t.enabled = map[string]bool{}
+		t.offPercent = [...]int{0, 10, 25, 50}[t.Rand.IntN(4)]
 	}
 	on, drawn := t.enabled[operation]
 	if !drawn {

@@ -12,7 +12,7 @@ func TestCasesUseEverySubsetOfTheActions(t *testing.T) {
 		var ran [3]bool
 		use := func(i int) Action { return Action{Weight: 1, Do: func() { ran[i] = true }} }
 		t.Repeat(500, map[string]Action{"a": use(0), "b": use(1), "c": use(2)}, nil)
-		if t.Enabled("a") && !ran[0] || !t.Enabled("a") && t.Sometimes(1, "a") {
+		if (t.Enabled("a") && !ran[0]) || (!t.Enabled("a") && t.Sometimes(1, "a")) {
 			t.Fatalf("the case has changed its mind about an action")
 		}
 		subsets[ran] = true

@@ -19,7 +19,7 @@ type slot struct {
 }
 
 func (a slot) before(b slot) bool {
-	return a.at < b.at || a.at == b.at && a.seq < b.seq
+	return a.at < b.at || (a.at == b.at && a.seq < b.seq)
 }
 
 // eventHeap is a four-way heap ordered by instant, then by order of insertion.

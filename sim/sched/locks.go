@@ -16,7 +16,8 @@ func (o *lockOrder) class(name string) int32 {
 		return id
 	}
 	if o.ids == nil {
-		o.ids, o.who = map[string]int32{}, map[[2]int32]string{}
+		o.ids = map[string]int32{}
+		o.who = map[[2]int32]string{}
 		o.names = []string{""}
 	}
 	id := int32(len(o.names))
@@ -88,7 +89,8 @@ func (rt *Runtime) Locking(m *task.Mutex) bool {
 	if m.State.ClassID == 0 {
 		m.State.ClassID = s.order.class(m.Class())
 	}
-	m.State.Held, m.State.Owner = true, t
+	m.State.Held = true
+	m.State.Owner = t
 	if p := s.cur; p != nil {
 		for _, h := range p.locks {
 			s.checkOrder(p, h, m)
@@ -99,7 +101,9 @@ func (rt *Runtime) Locking(m *task.Mutex) bool {
 }
 
 func (s *Scheduler) checkOrder(p *proc, held, m *task.Mutex) {
-	o, a, b := &s.order, held.State.ClassID, m.State.ClassID
+	o := &s.order
+	a := held.State.ClassID
+	b := m.State.ClassID
 	if o.known(a, b) {
 		return
 	}
@@ -131,7 +135,8 @@ func (rt *Runtime) Unlocking(m *task.Mutex) bool {
 	if m.State.Owner != t {
 		s.failHere(HeldMutex, "unlocks %s, which %s holds", m.Class(), owner(m))
 	}
-	m.State.Held, m.State.Owner = false, nil
+	m.State.Held = false
+	m.State.Owner = nil
 	s.forgetLock(m)
 	return false
 }

@@ -32,7 +32,7 @@ func (s *Scheduler) pick(r uint64) int {
 func (s *Scheduler) highest() int {
 	best := 0
 	for i, p := range s.runnable {
-		if q := s.runnable[best]; p.priority > q.priority || p.priority == q.priority && p.id < q.id {
+		if q := s.runnable[best]; p.priority > q.priority || (p.priority == q.priority && p.id < q.id) {
 			best = i
 		}
 	}

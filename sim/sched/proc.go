@@ -67,7 +67,8 @@ func (p *proc) yield() {
 	for {
 		more := p.w.yield(struct{}{})
 		if p.dumping {
-			p.dumping, p.stack = false, ownStack()
+			p.dumping = false
+			p.stack = ownStack()
 			continue
 		}
 		if !more || p.dead() {

@@ -137,7 +137,8 @@ func (rt *Runtime) Start(t *task.T, fn func(t *task.T)) {
 
 // Park implements task.Runtime.
 func (rt *Runtime) Park(t *task.T, until clock.Instant) task.Reason {
-	p, s := t.Impl.(*proc), rt.s
+	p := t.Impl.(*proc)
+	s := rt.s
 	if p.dead() {
 		panic(unwind{})
 	}
@@ -163,7 +164,8 @@ func (rt *Runtime) Park(t *task.T, until clock.Instant) task.Reason {
 
 // Yield implements task.Runtime.
 func (rt *Runtime) Yield(t *task.T) {
-	p, s := t.Impl.(*proc), rt.s
+	p := t.Impl.(*proc)
+	s := rt.s
 	if p.dead() {
 		panic(unwind{})
 	}
@@ -176,10 +178,12 @@ func (rt *Runtime) Yield(t *task.T) {
 // park makes p wait until the simulated time reaches `at`. It sometimes schedules an earlier, spurious wake-up
 // instead.
 func (s *Scheduler) park(p *proc, at clock.Instant) {
-	p.state, p.onTime = parked, task.TimedOut
+	p.state = parked
+	p.onTime = task.TimedOut
 	if r := p.streams.disturbances; r.oneIn(s.cfg.SpuriousEvery) {
 		if early := s.now + 1 + clock.Instant(r.Uint64()%2e6); early < at {
-			at, p.onTime = early, task.Woken
+			at = early
+			p.onTime = task.Woken
 		}
 	}
 	if at != clock.Never {

@@ -109,7 +109,11 @@ func (s *Scheduler) CurrentMachine() string {
 }
 
 // Progress resets the livelock detector. Call it after useful work, such as a completed client operation.
-func (s *Scheduler) Progress() { s.sinceCall, s.sinceProgress, s.marked = 0, 0, true }
+func (s *Scheduler) Progress() {
+	s.sinceCall = 0
+	s.sinceProgress = 0
+	s.marked = true
+}
 
 // Callback is something that happens at an instant, outside any task. Fire must not wait.
 type Callback interface{ Fire() }
@@ -137,16 +141,18 @@ func (s *Scheduler) AtCall(at clock.Instant, cb Callback) Timer { return s.sched
 func (rt *Runtime) At(at clock.Instant, fn func()) Timer { return rt.s.schedule(at, callFunc(fn), rt) }
 
 func (s *Scheduler) schedule(at clock.Instant, cb Callback, rt *Runtime) Timer {
-	if s.muted() || rt != nil && rt.dead {
+	if s.muted() || (rt != nil && rt.dead) {
 		return Timer{}
 	}
 	var e *event
 	if n := len(s.free); n > 0 {
-		e, s.free = s.free[n-1], s.free[:n-1]
+		e = s.free[n-1]
+		s.free = s.free[:n-1]
 	} else {
 		e = &event{pos: -1}
 	}
-	e.cb, e.rt = cb, rt
+	e.cb = cb
+	e.rt = rt
 	s.heap.push(max(at, s.now), e)
 	return Timer{e, e.gen, s}
 }
@@ -163,12 +169,13 @@ func (t Timer) Cancel() bool {
 
 func (s *Scheduler) release(e *event) {
 	e.gen++
-	e.cb, e.rt = nil, nil
+	e.cb = nil
+	e.rt = nil
 	s.free = append(s.free, e)
 }
 
 // muted reports whether the running code must have no effect, because its process is dead or the run is over.
-func (s *Scheduler) muted() bool { return s.cur != nil && s.cur.dead() || s.closing }
+func (s *Scheduler) muted() bool { return (s.cur != nil && s.cur.dead()) || s.closing }
 
 // Outcome is why Run returned.
 type Outcome uint8
@@ -264,7 +271,7 @@ func (s *Scheduler) loop(until func() bool, deadline clock.Instant) Outcome {
 				continue
 			}
 		}
-		if deadline < next || len(s.heap.slots) == 0 && deadline != clock.Never {
+		if deadline < next || (len(s.heap.slots) == 0 && deadline != clock.Never) {
 			s.advance(deadline)
 			return Expired
 		}
@@ -312,7 +319,8 @@ func (s *Scheduler) fire(e *event) {
 		}
 		return
 	}
-	cb, rt := e.cb, e.rt
+	cb := e.cb
+	rt := e.rt
 	seq := s.heap.seq
 	s.release(e)
 	if rt != nil && rt.dead {
@@ -351,7 +359,8 @@ func (s *Scheduler) resume(p *proc) {
 		p.w = s.worker(p)
 	}
 	w := p.w
-	s.cur, p.state = p, running
+	s.cur = p
+	p.state = running
 	w.next()
 	s.cur = nil
 	if p.state == ended {

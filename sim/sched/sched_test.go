@@ -125,7 +125,9 @@ func TestUnlockingWhatIsNotLockedFails(t *testing.T) {
 
 func TestALockOrderCycleFailsThoughNobodyBlocked(t *testing.T) {
 	s, rt := world(t, sched.Calm())
-	a, b, c := task.NewMutex(rt, "A"), task.NewMutex(rt, "B"), task.NewMutex(rt, "C")
+	a := task.NewMutex(rt, "A")
+	b := task.NewMutex(rt, "B")
+	c := task.NewMutex(rt, "C")
 	pair := func(x, y *task.Mutex) func(*task.T) {
 		return func(*task.T) {
 			x.Lock()
@@ -536,14 +538,16 @@ func TestTheFirstDifferingEventOfTwoRunsIsNamed(t *testing.T) {
 
 func TestStreamsOfDifferentNamesAreIndependent(t *testing.T) {
 	s, rt := world(t, sched.Calm())
-	a, again, b := s.Stream("a"), s.Stream("a"), s.Stream("b")
+	a := s.Stream("a")
+	again := s.Stream("a")
+	b := s.Stream("b")
 	x := a.Uint64()
 	if x != again.Uint64() || x == b.Uint64() || x == sched.Stream(2, "a").Uint64() || x != sched.Stream(1, "a").Uint64() {
 		t.Error("a stream is not its seed's and its name's")
 	}
 	id := make([]byte, 19)
 	rt.Entropy("ids")(id)
-	if string(id) == string(make([]byte, 19)) || id[18] == 0 && id[17] == 0 {
+	if string(id) == string(make([]byte, 19)) || (id[18] == 0 && id[17] == 0) {
 		t.Errorf("entropy %x", id)
 	}
 }
@@ -573,9 +577,14 @@ func TestNoPolicyStarvesATask(t *testing.T) {
 
 func TestDisturbancesHappenAtTheirRates(t *testing.T) {
 	cfg := sched.Calm()
-	cfg.SpuriousEvery, cfg.YieldEvery, cfg.HoldEvery, cfg.HoldMaxNs = 4, 4, 4, int64(5*time.Second)
+	cfg.SpuriousEvery = 4
+	cfg.YieldEvery = 4
+	cfg.HoldEvery = 4
+	cfg.HoldMaxNs = int64(5 * time.Second)
 	s, rt := world(t, cfg)
-	spurious, preempted, inside := 0, 0, false
+	spurious := 0
+	preempted := 0
+	inside := false
 	var longest clock.Instant
 	mu := task.NewMutex(rt, "a.lock")
 	spawn(rt, "one", func(t *task.T) {
@@ -630,7 +639,10 @@ func TestAScheduledRunAllocatesNothingPerStep(t *testing.T) {
 func spinning() sched.Config {
 	cfg := sched.Calm()
 	cfg.LivelockSteps = 0
-	cfg.YieldEvery, cfg.SpuriousEvery, cfg.HoldEvery, cfg.HoldMaxNs = 50, 50, 100, 1e6
+	cfg.YieldEvery = 50
+	cfg.SpuriousEvery = 50
+	cfg.HoldEvery = 100
+	cfg.HoldMaxNs = 1e6
 	return cfg
 }
 

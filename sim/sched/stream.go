@@ -158,7 +158,8 @@ func (rt *Runtime) Entropy(name string) func([]byte) {
 			v := r.Uint64()
 			for i := 0; i < 8 && len(p) > 0; i++ {
 				p[0] = byte(v)
-				p, v = p[1:], v>>8
+				p = p[1:]
+				v = v >> 8
 			}
 		}
 	}

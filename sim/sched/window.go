@@ -33,14 +33,17 @@ type keying struct {
 // reseeds every stream.
 func (s *Scheduler) StartWindows(schedule uint64, branches []Branch) {
 	k := &s.keying
-	k.origin, k.schedule, k.branches = s.now, schedule, branches
+	k.origin = s.now
+	k.schedule = schedule
+	k.branches = branches
 	k.advance(s.now)
 }
 
 func (k *keying) advance(now clock.Instant) {
 	elapsed := now.Sub(k.origin)
 	for len(k.branches) > 0 && k.branches[0].At < elapsed {
-		k.salt, k.branches = mix(k.salt+1, k.branches[0].Salt), k.branches[1:]
+		k.salt = mix(k.salt+1, k.branches[0].Salt)
+		k.branches = k.branches[1:]
 	}
 	k.epoch++
 	k.window = 1 + uint64(elapsed/Window)

@@ -15,7 +15,7 @@ func (m *Mount) DescriptorLimit() int { return m.d.descriptorLimit }
 // reached or a fault is injected.
 func (m *Mount) descriptor(path string) error {
 	d := m.d
-	if d.noDescriptors || d.descriptorLimit > 0 && len(m.files) >= d.descriptorLimit {
+	if d.noDescriptors || (d.descriptorLimit > 0 && len(m.files) >= d.descriptorLimit) {
 		d.faults[TooManyFiles].fired++
 	} else if !d.fires(TooManyFiles, path) {
 		return nil

@@ -108,7 +108,8 @@ type Injection struct {
 // 0 turns the fault off. If match is not nil, only matching paths are affected.
 func (d *Disk) SetRate(f Fault, every int64, match func(path string) bool) {
 	s := &d.faults[f]
-	s.every, s.match = every, match
+	s.every = every
+	s.match = match
 }
 
 // OnReuse registers a function that is called when a process writes a file after a failed write, or syncs it
@@ -139,12 +140,16 @@ func (d *Disk) Count(f Fault) Counter {
 // stays.
 func (d *Disk) CalmDown() {
 	for f := range d.faults {
-		d.faults[f].every, d.faults[f].armed = 0, nil
+		d.faults[f].every = 0
+		d.faults[f].armed = nil
 	}
 	for _, m := range d.mounts {
 		m.stallUntil = 0
 	}
-	d.readOnly, d.noDescriptors, d.held, d.chooser = false, false, hold{}, chooser{}
+	d.readOnly = false
+	d.noDescriptors = false
+	d.held = hold{}
+	d.chooser = chooser{}
 }
 
 // due draws whether the fault hits the current call, with probability 1/(s.every+0.5). Each call makes its own
@@ -165,7 +170,8 @@ func (d *Disk) fires(f Fault, path string) bool {
 			in.Skip--
 			continue
 		}
-		in.Fired, hit = true, true
+		in.Fired = true
+		hit = true
 		s.armed = append(s.armed[:i], s.armed[i+1:]...)
 		break
 	}
@@ -264,7 +270,8 @@ func (d *Disk) drawFile(r *rand.Rand, match func(path string) bool) (path string
 		}
 		seen++
 		if r.IntN(seen) == 0 { // reservoir sampling
-			path, n = p, f
+			path = p
+			n = f
 		}
 	})
 	return path, n
@@ -274,10 +281,12 @@ func (d *Disk) drawFile(r *rand.Rand, match func(path string) bool) (path string
 // another file.
 func (d *Disk) misdirect(n *inode, path string, p []byte, off int64) {
 	r := d.faults[Misdirected].rng
-	where, victim := path, n
+	where := path
+	victim := n
 	if r.IntN(2) == 0 {
 		if q, v := d.drawFile(r, nil); v != nil {
-			where, victim = q, v
+			where = q
+			victim = v
 		}
 	}
 	// The intended location keeps its old content, or zeros if it had none.
@@ -302,7 +311,8 @@ func (d *Disk) misdirect(n *inode, path string, p []byte, off int64) {
 // slowness applies the Slow and Stalled faults to the normal latency of a call, and returns the resulting
 // total.
 func (m *Mount) slowness(path string, took time.Duration, writes bool) time.Duration {
-	d, usual := m.d, took
+	d := m.d
+	usual := took
 	if d.fires(Slow, path) {
 		took = max(took, 10*time.Microsecond) * time.Duration(10+d.faults[Slow].rng.IntN(990))
 		d.effective(Slow)

@@ -166,11 +166,14 @@ func (f *file) write(p []byte, off int64) (int, error) {
 	part := p
 	switch {
 	case !within(off+int64(len(p)), d.limits.fileBytes):
-		part, fault = p[:max(d.limits.fileBytes-off, 0)], disk.ErrFileTooLarge
+		part = p[:max(d.limits.fileBytes-off, 0)]
+		fault = disk.ErrFileTooLarge
 	case d.fires(WriteError, f.path):
-		part, fault = f.part(WriteError, p), disk.ErrIO
+		part = f.part(WriteError, p)
+		fault = disk.ErrIO
 	case d.fires(WriteFull, f.path):
-		part, fault = f.part(WriteFull, p[:len(p)-1]), disk.ErrNoSpace
+		part = f.part(WriteFull, p[:len(p)-1])
+		fault = disk.ErrNoSpace
 	case d.fires(Misdirected, f.path):
 		d.misdirect(f.n, f.path, p, off)
 		return len(p), nil

@@ -46,7 +46,10 @@ func (d *Disk) AddFlaw(name string, off int64, content []byte) *Flaw {
 func (d *Disk) Hide(name string) *Flaw {
 	f := d.AddFlaw(name, 0, []byte{0})
 	if f != nil {
-		f.mask[0], f.hides, f.Read, d.hiding = 1, true, true, true
+		f.mask[0] = 1
+		f.hides = true
+		f.Read = true
+		d.hiding = true
 	}
 	return f
 }
@@ -122,9 +125,11 @@ func (n *inode) distort(p []byte, off int64, sent bool) (readable int, err error
 				continue
 			}
 			p[int(at)+i] ^= bits
-			f.Read, f.Sent = true, f.Sent || sent
+			f.Read = true
+			f.Sent = f.Sent || sent
 			if f.Unreadable {
-				readable, err = min(readable, int(at)+i), disk.ErrIO
+				readable = min(readable, int(at)+i)
+				err = disk.ErrIO
 			}
 		}
 	}

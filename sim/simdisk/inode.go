@@ -137,7 +137,8 @@ func (n *inode) read(d *Disk, p []byte, off int64) int {
 		}
 		if gap > 0 { // a hole
 			clear(p[:gap])
-			p, off = p[gap:], off+gap
+			p = p[gap:]
+			off = off + gap
 			continue
 		}
 		s := &n.sectors[i]
@@ -151,7 +152,9 @@ func (n *inode) read(d *Disk, p []byte, off int64) int {
 		if s.bad != nil {
 			d.sawDamage(s)
 		}
-		p, off, i = p[k:], off+k, i+1
+		p = p[k:]
+		off = off + k
+		i = i + 1
 	}
 	return total
 }
@@ -164,9 +167,11 @@ func (n *inode) touch(d *Disk, i int, whole bool) *sector {
 	switch {
 	case s.dirty:
 	case s.lost:
-		s.lost, s.dirty = false, true
+		s.lost = false
+		s.dirty = true
 	default:
-		s.old, s.dirty = s.cur, true
+		s.old = s.cur
+		s.dirty = true
 		if s.cur != nil {
 			s.cur = d.alloc(false)
 			if !whole {
@@ -186,8 +191,10 @@ func (n *inode) touch(d *Disk, i int, whole bool) *sector {
 // write stores p at position off, without making it durable. It returns the number of bytes written, which is
 // less than len(p) if the disk is full.
 func (n *inode) write(d *Disk, p []byte, off int64) int {
-	start, filled := off, n.appendFiller(d, p, off)
-	p, off = p[filled:], off+int64(filled)
+	start := off
+	filled := n.appendFiller(d, p, off)
+	p = p[filled:]
+	off = off + int64(filled)
 	i := n.find(off / sectorSize)
 	for len(p) > 0 {
 		no, at := off/sectorSize, off%sectorSize
@@ -204,7 +211,9 @@ func (n *inode) write(d *Disk, p []byte, off int64) int {
 		if k == sectorSize {
 			s.bad = nil
 		}
-		p, off, i = p[k:], off+k, i+1
+		p = p[k:]
+		off = off + k
+		i = i + 1
 	}
 	n.clearFlaws(start, off-start)
 	n.changed(start, off-start)
@@ -305,7 +314,8 @@ func (n *inode) sync(d *Disk) {
 		s := &n.sectors[i]
 		if s.dirty {
 			d.drop(s.old)
-			s.old, s.dirty = nil, false
+			s.old = nil
+			s.dirty = false
 		}
 		if s.cur != nil || s.lost {
 			n.sectors[keep] = *s
@@ -343,7 +353,8 @@ func (n *inode) forget(d *Disk, evict bool) (dropped int) {
 			continue
 		}
 		dropped++
-		s.dirty, s.lost = false, true
+		s.dirty = false
+		s.lost = true
 		if evict && (s.no+1)*sectorSize <= n.size {
 			n.revert(d, s)
 			n.evictions++
@@ -361,7 +372,10 @@ func (n *inode) revert(d *Disk, s *sector) {
 		d.drop(s.cur)
 		d.addUsage(n, -1)
 	}
-	s.cur, s.old, s.dirty, s.lost = s.old, nil, false, false
+	s.cur = s.old
+	s.old = nil
+	s.dirty = false
+	s.lost = false
 	if s.cur != nil {
 		d.addUsage(n, 1)
 	}
@@ -384,6 +398,7 @@ func (n *inode) poke(d *Disk, p []byte, off int64, why *Damage) {
 		}
 		copy(s.unshare(d)[at:], p[:k])
 		s.bad = why
-		p, off = p[k:], off+k
+		p = p[k:]
+		off = off + k
 	}
 }

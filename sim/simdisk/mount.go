@@ -41,7 +41,8 @@ func (m *Mount) Kill() {
 	for _, l := range m.locks {
 		l.n.lock = nil
 	}
-	m.files, m.locks = nil, nil
+	m.files = nil
+	m.locks = nil
 	for i, o := range m.d.mounts {
 		if o == m {
 			m.d.mounts = append(m.d.mounts[:i], m.d.mounts[i+1:]...)
@@ -283,7 +284,8 @@ func (m *Mount) ReadDir(t *task.T, path string) (infos []disk.Info, err error) {
 // MkdirAll implements disk.Disk.
 func (m *Mount) MkdirAll(t *task.T, path string) error {
 	return m.meta(t, "mkdir", path, func() error {
-		d, n := m.d, m.d.root
+		d := m.d
+		n := m.d.root
 		for _, name := range splitPath(path) {
 			if !n.isDir {
 				return errNotDir

@@ -220,7 +220,7 @@ func (op *nameOp) undoes(dir *inode, name string, n *inode) bool {
 	if op.kind == opLink && op.node == n {
 		return false
 	}
-	return op.dir == dir && op.name == name || op.to == dir && op.new == name
+	return (op.dir == dir && op.name == name) || (op.to == dir && op.new == name)
 }
 
 // persist applies the operation to the durable directory entries.

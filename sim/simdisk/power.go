@@ -84,7 +84,8 @@ func (d *Disk) loseNames() (lost bool) {
 	r := d.lossRng
 	fate := d.power.draw(r)
 	n := len(d.journal)
-	cut, chance := n, 0
+	cut := n
+	chance := 0
 	switch fate {
 	case FateNone:
 		cut = 0
@@ -179,7 +180,8 @@ func (n *inode) loseSectors(d *Disk, keep func(*sector) bool) (lost bool) {
 		}
 		if keep(s) {
 			d.drop(s.old)
-			s.old, s.dirty = nil, false
+			s.old = nil
+			s.dirty = false
 			continue
 		}
 		n.revert(d, s)
@@ -270,7 +272,8 @@ func (s *sector) tear(d *Disk, n *inode, kept []fileOp) {
 		}
 	}
 	d.drop(s.old)
-	s.old, s.dirty = nil, false
+	s.old = nil
+	s.dirty = false
 	if s.cur == nil {
 		s.cur = d.alloc(false)
 		d.addUsage(n, 1)
@@ -300,7 +303,9 @@ func (n *inode) trim(d *Disk) {
 	for i := range n.sectors {
 		s := &n.sectors[i]
 		d.drop(s.old)
-		s.old, s.dirty, s.lost = nil, false, false
+		s.old = nil
+		s.dirty = false
+		s.lost = false
 	}
 	n.sectors = slices.DeleteFunc(n.sectors, func(s sector) bool { return s.cur == nil })
 }

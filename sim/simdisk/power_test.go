@@ -171,9 +171,13 @@ func resize(b []byte, n int) []byte {
 
 func checkPossible(t *testing.T, seed uint64, got, synced []byte, past [][]byte) {
 	t.Helper()
-	lo, hi, lowest := len(synced), len(synced), len(synced)
+	lo := len(synced)
+	hi := len(synced)
+	lowest := len(synced)
 	for _, p := range past {
-		lo, hi, lowest = min(lo, len(p)), max(hi, len(p)), min(lowest, len(p))
+		lo = min(lo, len(p))
+		hi = max(hi, len(p))
+		lowest = min(lowest, len(p))
 	}
 	if len(got) < lo || len(got) > hi {
 		t.Fatalf("seed %d: size %d is not between %d and %d", seed, len(got), lo, hi)
@@ -181,7 +185,7 @@ func checkPossible(t *testing.T, seed uint64, got, synced []byte, past [][]byte)
 	for i, b := range got {
 		possible := i >= lowest // a truncated or never synced byte may have any value
 		for _, p := range past {
-			possible = possible || i < len(p) && p[i] == b
+			possible = possible || (i < len(p) && p[i] == b)
 		}
 		if !possible {
 			t.Fatalf("seed %d: byte %d is %d, which it never was since the last Sync", seed, i, b)

@@ -26,7 +26,9 @@ func newMachine(tb testing.TB, seed uint64, c Config) *machine {
 	m := &machine{log: new(trace.Log)}
 	m.s = sched.New(seed, sched.DrawConfig(sched.Stream(seed, "config")), m.log)
 	tb.Cleanup(m.s.Close)
-	c.Rand, c.Trace, c.ID = m.s.Stream, m.log, 1
+	c.Rand = m.s.Stream
+	c.Trace = m.log
+	c.ID = 1
 	m.d = New(c)
 	m.d.MakeDir("/data")
 	return m

@@ -136,7 +136,9 @@ func (d *Disk) Wipe() {
 		d.faults[Wiped].effective++
 	}
 	d.root = d.newInode(true)
-	d.journal, d.damage, d.used = nil, nil, 0
+	d.journal = nil
+	d.damage = nil
+	d.used = 0
 	d.note(trace.DiskFault, uint64(Wiped), 0, 0)
 }
 

@@ -27,7 +27,8 @@ func (d *Disk) SetInodes(n int64) {
 // SetQuota limits the number of bytes and inodes; 0 is no limit. Like a per-user quota, these limits do not
 // show in the results of Usage and Inodes.
 func (d *Disk) SetQuota(bytes, inodes int64) {
-	d.limits.quotaBytes, d.limits.quotaInodes = bytes, inodes
+	d.limits.quotaBytes = bytes
+	d.limits.quotaInodes = inodes
 	d.note(trace.DiskFault, uint64(NoSpace), uint64(bytes), uint64(inodes))
 }
 

@@ -46,7 +46,8 @@ func (n *Net) newConn(from *Iface, to *listener, port int) (client, server *end)
 	client.peer, server.peer = server, client
 	client.out = &pipe{l: n.link(from.m.name, to.ifc.m.name), to: server}
 	server.out = &pipe{l: n.link(to.ifc.m.name, from.m.name), to: client}
-	client.in, server.in = server.out, client.out
+	client.in = server.out
+	server.in = client.out
 	from.ends = append(from.ends, client)
 	to.ifc.ends = append(to.ifc.ends, server)
 	n.open = append(n.open, client)
@@ -246,7 +247,8 @@ func (e *end) vanish() {
 	if !e.broken {
 		e.out.loseTail()
 	}
-	e.shutDown, e.vanished = true, true
+	e.shutDown = true
+	e.vanished = true
 	e.wake()
 	e.peer.keepAlive()
 }
@@ -260,7 +262,7 @@ func (e *end) keepAlive() {
 // reset marks this side as broken, so that it no longer sends or receives. Data that has already arrived can
 // still be read.
 func (e *end) reset() {
-	if e.broken || e.shutDown && e.peer.shutDown {
+	if e.broken || (e.shutDown && e.peer.shutDown) {
 		return
 	}
 	e.broken = true

@@ -87,7 +87,8 @@ func (n *Net) Misresolve(from, host, to string) {
 
 // HealAll ends all partitions, clogs, filters, stale names, refusals and stalls.
 func (n *Net) HealAll() {
-	n.filtered, n.stale = nil, nil
+	n.filtered = nil
+	n.stale = nil
 	for _, l := range n.linkList {
 		l.unblock()
 		l.refusesUntil = 0
@@ -160,7 +161,8 @@ func (n *Net) pick() *end {
 		l := c.out.l
 		places[l]++
 		if rank := rand.NewPCG(r^l.key, places[l]).Uint64(); rank >= best {
-			e, best = c, rank
+			e = c
+			best = rank
 		}
 	}
 	if r&1 == 1 {

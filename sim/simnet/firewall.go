@@ -12,7 +12,8 @@ func (n *Net) Filter(from, addr string) {
 	n.filtered = append(n.filtered, filter{from, addr})
 	for _, e := range n.open {
 		if e.out.l.from == from && e.remote == addr {
-			e.out.stalled, e.in.stalled = true, true
+			e.out.stalled = true
+			e.in.stalled = true
 		}
 	}
 }

@@ -62,7 +62,7 @@ func (l *link) strikes(f Fault, every int, r *rand.Rand) *rand.Rand {
 		return nil
 	}
 	v := r.Uint64()
-	if v%uint64(every) != 0 || l.n.permit != nil && !l.n.permit(f, l.from, l.to) {
+	if v%uint64(every) != 0 || (l.n.permit != nil && !l.n.permit(f, l.from, l.to)) {
 		return nil
 	}
 	return rand.New(rand.NewPCG(v, l.key))
@@ -101,7 +101,8 @@ func (l *link) arrival(size int) clock.Instant {
 // stop clogs or cuts the link, as b says, until unblock is called.
 func (l *link) stop(b block) {
 	if l.block == flowing {
-		l.since, l.hit = l.n.s.Now(), false
+		l.since = l.n.s.Now()
+		l.hit = false
 	}
 	l.block = b
 	l.n.log.Add(trace.NetFault, l.id, uint64(b), 0)

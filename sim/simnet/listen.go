@@ -129,7 +129,8 @@ func (i *Iface) Dial(t *task.T, addr string, until clock.Instant) (net.Conn, err
 	}
 	for !d.over {
 		if t.Runtime().Park(t, until) == task.TimedOut && !d.over {
-			d.over, d.err = true, net.ErrTimeout
+			d.over = true
+			d.err = net.ErrTimeout
 			if d.c != nil {
 				d.c.shut()
 			}

@@ -70,8 +70,9 @@ func (p *pipe) send(pc piece) {
 	}
 	pc.at = max(p.l.arrival(pc.n), p.last)
 	p.last = pc.at
-	if p.first > 32 && p.first*2 > len(p.pieces) || p.first == len(p.pieces) {
-		p.pieces, p.first = p.pieces[:copy(p.pieces, p.pieces[p.first:])], 0
+	if (p.first > 32 && p.first*2 > len(p.pieces)) || p.first == len(p.pieces) {
+		p.pieces = p.pieces[:copy(p.pieces, p.pieces[p.first:])]
+		p.first = 0
 	}
 	p.pieces = append(p.pieces, pc)
 	p.schedule(pc.at)
@@ -118,13 +119,15 @@ func (p *pipe) Fire() {
 
 func (p *pipe) unstall() {
 	if p.stalled {
-		p.stalled, p.stuck = false, false
+		p.stalled = false
+		p.stuck = false
 		p.schedule(p.l.n.s.Now())
 	}
 }
 
 func (p *pipe) deliver(pc piece) {
-	n, e := p.l.n, p.to
+	n := p.l.n
+	e := p.to
 	n.log.Add(trace.NetDeliver, e.id, uint64(pc.kind)<<32|uint64(pc.n), uint64(n.s.Now()))
 	switch {
 	case pc.kind == broken:
@@ -223,6 +226,7 @@ func (p *pipe) loseTail() {
 
 // discard drops all pieces in flight. Bytes that were already delivered stay in the buffer.
 func (p *pipe) discard() {
-	p.pieces, p.first = p.pieces[:0], 0
+	p.pieces = p.pieces[:0]
+	p.first = 0
 	p.buf = p.buf[:p.head+p.arrived]
 }

@@ -148,8 +148,10 @@ func (i *Iface) Kill(power bool) {
 	if power {
 		i.m.up = false
 	}
-	ends, listeners := i.ends, i.listeners
-	i.ends, i.listeners = nil, nil
+	ends := i.ends
+	listeners := i.listeners
+	i.ends = nil
+	i.listeners = nil
 	if power {
 		for _, e := range ends {
 			e.vanish()

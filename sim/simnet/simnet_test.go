@@ -328,7 +328,9 @@ func TestStallAndHalfOpenAndReset(t *testing.T) {
 func TestDrawnFaultsHaveEffects(t *testing.T) {
 	cfg := simnet.Calm()
 	cfg.TailEvery, cfg.TailMaxNs = 10, int64(90*time.Second)
-	cfg.LossEvery, cfg.ResetEvery, cfg.SplitEvery = 10, 60, 3
+	cfg.LossEvery = 10
+	cfg.ResetEvery = 60
+	cfg.SplitEvery = 3
 	cfg.Window, cfg.BytesPerSec = 1000, 100_000
 	w := newWorld(t, cfg)
 	w.run(func(t *task.T) error {

@@ -92,7 +92,8 @@ func (s *Store) Effects(f Fault) int64 { return s.effects[f] }
 // hits decides at random whether f hits a request. If so, it returns the random source from which to draw the
 // fault's details, and otherwise nil. Each fault of each machine has its own source.
 func (c *Client) hits(f Fault, key string) *rand.Rand {
-	s, oneIn := c.store, 0
+	s := c.store
+	oneIn := 0
 	for _, machine := range [...]string{All, c.machine} {
 		if rates := s.rates[machine]; rates != nil && rates[f] > 0 {
 			oneIn = rates[f]

@@ -60,7 +60,8 @@ func (c *Client) do(t *task.T, r *request, until clock.Instant) error {
 // send randomly chooses the request's latency and faults, and schedules its arrival at the store.
 func (c *Client) send(r *request, until clock.Instant) {
 	s := c.store
-	there, back := c.latency(r.op == OpPut, r.bytes), c.latency(r.op == OpGet, r.bytes)
+	there := c.latency(r.op == OpPut, r.bytes)
+	back := c.latency(r.op == OpGet, r.bytes)
 	if rng := c.hits(Slow, r.key); rng != nil {
 		if d := upTo(rng, s.Config.MaxDelay>>rng.IntN(8)); rng.IntN(2) == 0 {
 			there += d
@@ -84,7 +85,8 @@ func (c *Client) send(r *request, until clock.Instant) {
 			arrival = c.rt.SimTime(until)
 		}
 		arrival = arrival.Add(1 + upTo(rng, s.Config.MaxDelay>>rng.IntN(8)))
-		r.late, r.afterEffect = true, func(error) {}
+		r.late = true
+		r.afterEffect = func(error) {}
 	} else if rng := c.hits(LostResponse, r.key); rng != nil {
 		r.afterEffect = func(error) {}
 		if rng.IntN(2) == 0 {
@@ -142,7 +144,8 @@ func (s *Store) arrive(r *request) {
 
 func (c *Client) respond(r *request, after time.Duration, err error) {
 	c.rt.At(c.store.sched.Now().Add(after), func() {
-		r.responded, r.err = true, err
+		r.responded = true
+		r.err = err
 		if r.caller != nil {
 			r.caller.Wake()
 		}

@@ -170,7 +170,8 @@ func TestASeedReplays(t *testing.T) {
 		}
 		return w.sched.Log().Hash()
 	}
-	if a, again, b := hash(1), hash(1), hash(2); a != again || a == b {
+	a, again := hash(1), hash(1)
+	if b := hash(2); a != again || a == b {
 		t.Errorf("hashes: seed 1 %x, again %x, seed 2 %x", a, again, b)
 	}
 }

@@ -41,12 +41,15 @@ func (t *Timeline) Summary() string {
 			fmt.Fprintf(&b, "\n  %s", Clip(e.String(), bytes))
 		}
 	}
-	warnings, focus, latest := t.warnings(s), t.anchor(), t.End
+	warnings := t.warnings(s)
+	focus := t.anchor()
+	latest := t.End
 	if !slices.ContainsFunc(t.Entries, func(e Entry) bool { return e.Cited }) {
 		// The violation names no operation, so look for its cause before the first warning about the subject.
 		for _, e := range warnings {
 			if s.mentionedBy(e) && e.At < focus {
-				focus, latest = e.At, e.At
+				focus = e.At
+				latest = e.At
 			}
 		}
 	}
@@ -147,7 +150,8 @@ func (t *Timeline) selectEntries(keep func(Entry) bool) []Entry {
 
 // mergeRepeats keeps the last of the entries with the same key, and adds their number to its actor.
 func mergeRepeats(entries []Entry, key func(Entry) string) (merged []Entry) {
-	total, seen := map[string]int{}, map[string]int{}
+	total := map[string]int{}
+	seen := map[string]int{}
 	for _, e := range entries {
 		total[key(e)]++
 	}

@@ -106,10 +106,14 @@ type Timeline struct {
 // mentioned group or topic. If the message mentions none, as after a missed deadline, the subject is that of the last
 // node-stuck warning that has one. Otherwise it is "".
 func (t *Timeline) Subject() string {
-	partitions, groups, topics := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	partitions := map[string]bool{}
+	groups := map[string]bool{}
+	topics := map[string]bool{}
 	texts := []string{t.Violation}
 	for _, e := range slices.Backward(t.Entries) {
-		partitions[e.Partition], groups[e.Group], topics[e.Topic] = true, true, true
+		partitions[e.Partition] = true
+		groups[e.Group] = true
+		topics[e.Topic] = true
 		if e.stuck() {
 			texts = append(texts, e.Text)
 		}

@@ -112,7 +112,8 @@ func (l *Log) Count() uint64 { return l.count }
 
 // Keep keeps the last n events from now on.
 func (l *Log) Keep(n int) {
-	l.ring, l.next = make([]Event, 0, max(n, 1)), 0
+	l.ring = make([]Event, 0, max(n, 1))
+	l.next = 0
 }
 
 // Write makes the log write each later event to w as one line. The output is buffered, so call [Log.Flush] at
@@ -195,7 +196,8 @@ func Diff(a, b io.Reader) (*Difference, error) {
 				return nil, fmt.Errorf("trace: comparing event %d: %w", n, err)
 			}
 		}
-		la, lb = strings.TrimSuffix(la, "\n"), strings.TrimSuffix(lb, "\n")
+		la = strings.TrimSuffix(la, "\n")
+		lb = strings.TrimSuffix(lb, "\n")
 		if la != lb {
 			return &Difference{Line: n, A: la, B: lb, Since: since}, nil
 		}

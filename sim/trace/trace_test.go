@@ -64,7 +64,9 @@ func TestTheHashIsTheSameInEveryMode(t *testing.T) {
 		}
 		return l
 	}
-	plain, kept, written := new(trace.Log), new(trace.Log), new(trace.Log)
+	plain := new(trace.Log)
+	kept := new(trace.Log)
+	written := new(trace.Log)
 	kept.Keep(3)
 	written.Write(io.Discard)
 	fill(plain)
@@ -107,7 +109,7 @@ func TestDiffNamesTheFirstDifference(t *testing.T) {
 		{strings.NewReader(""), strings.NewReader(""), 0},
 	} {
 		d, err := trace.Diff(c.a, c.b)
-		if err != nil || (d == nil) != (c.line == 0) || d != nil && d.Line != c.line {
+		if err != nil || (d == nil) != (c.line == 0) || (d != nil && d.Line != c.line) {
 			t.Errorf("difference %+v, %v; want line %d", d, err, c.line)
 		}
 	}

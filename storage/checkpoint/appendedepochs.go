@@ -67,7 +67,8 @@ func ParseAppendedEpochs(b []byte) (AppendedEpochs, error) {
 	if err != nil {
 		return AppendedEpochs{}, err
 	}
-	line, rest := len(list)+2, b[counted:]
+	line := len(list) + 2
+	rest := b[counted:]
 	for text := range bytes.Lines(rest) {
 		line++
 		one, err := ParseEpochs(append(listHead(1, len(text)), text...))
@@ -76,7 +77,8 @@ func ParseAppendedEpochs(b []byte) (AppendedEpochs, error) {
 		} else if err != nil {
 			return AppendedEpochs{}, damaged(line, "%q is not an epoch and an offset", clip(string(text)))
 		}
-		list, rest = append(list, one[0]), rest[len(text):]
+		list = append(list, one[0])
+		rest = rest[len(text):]
 	}
 	return AppendedEpochs{list, counted < len(b), len(rest) > 0}, nil
 }

@@ -143,7 +143,8 @@ func read(t *task.T, d disk.Disk, name string, limit int64) (content []byte, err
 		content = make([]byte, size)
 		var n int
 		if n, err = f.ReadAt(t, content, 0); err == io.EOF {
-			content, err = content[:n], nil
+			content = content[:n]
+			err = nil
 		}
 	}
 	if e := f.Close(t); err == nil {

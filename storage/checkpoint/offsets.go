@@ -181,7 +181,8 @@ func validTopic(s string) bool {
 	}
 	for i := range len(s) {
 		c := s[i]
-		letter, digit := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z', '0' <= c && c <= '9'
+		letter := ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z')
+		digit := '0' <= c && c <= '9'
 		punctuation := c == '.' || c == '_' || c == '-'
 		if !letter && !digit && !punctuation {
 			return false

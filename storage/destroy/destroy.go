@@ -25,7 +25,7 @@ type Reason interface {
 
 // Check returns nil if the offsets [from, to) may be removed for the reason, and otherwise ErrRefused.
 func Check(from, to int64, why Reason) error {
-	if from >= to || why != nil && why.covers(from, to) {
+	if from >= to || (why != nil && why.covers(from, to)) {
 		return nil
 	}
 	return fmt.Errorf("%w: offsets %d to %d, %T%+v", ErrRefused, from, to-1, why, why)

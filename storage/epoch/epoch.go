@@ -141,7 +141,7 @@ func (c *Cache) TruncateFromStart(start int64) bool {
 	for n < len(c.entries) && c.entries[n].Start <= start {
 		n++
 	}
-	if n == 0 || n == 1 && c.entries[0].Start == start {
+	if n == 0 || (n == 1 && c.entries[0].Start == start) {
 		return false
 	}
 	c.entries = slices.Delete(c.entries, 0, n-1)

@@ -87,7 +87,7 @@ func TestEpochsAndOffsetsIncrease(t *testing.T) {
 			switch rapid.IntRange(0, 3).Draw(t, "op") {
 			case 0:
 				c.Assign(e, s)
-				if c.Latest() < e || c.EpochFor(s) < e && c.Latest() == e {
+				if c.Latest() < e || (c.EpochFor(s) < e && c.Latest() == e) {
 					t.Fatalf("assigned (%d, %d): %v", e, s, c.Entries())
 				}
 			case 1:

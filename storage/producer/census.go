@@ -43,9 +43,11 @@ func (s *State) Forget(c *Census, idleMs int64) (ids []int64) {
 
 // Encode returns varints: End, the number of IDs, and each ID's distance from the one before.
 func (c *Census) Encode() []byte {
-	b, last := binary.AppendVarint(binary.AppendVarint(nil, c.End), int64(len(c.IDs))), int64(0)
+	b := binary.AppendVarint(binary.AppendVarint(nil, c.End), int64(len(c.IDs)))
+	last := int64(0)
 	for _, id := range c.IDs {
-		b, last = binary.AppendVarint(b, id-last), id
+		b = binary.AppendVarint(b, id-last)
+		last = id
 	}
 	return b
 }
@@ -53,7 +55,8 @@ func (c *Census) Encode() []byte {
 // DecodeCensus reverses [Census.Encode]. It returns ErrSnapshot if b is invalid.
 func DecodeCensus(b []byte) (*Census, error) {
 	r := varints{rest: b}
-	c, last := &Census{End: r.next()}, int64(0)
+	c := &Census{End: r.next()}
+	last := int64(0)
 	for range r.count(len(b)) {
 		last += r.next()
 		c.IDs = append(c.IDs, last)

@@ -39,7 +39,9 @@ func TestCensusesOfALongCopyAreLinearAndBoundItsState(t *testing.T) {
 		census.IDs = append(census.IDs, id*copied/live)
 	}
 	var schedule CensusSchedule
-	s, work, most := NewState(0), 0, 0
+	s := NewState(0)
+	work := 0
+	most := 0
 	for id := range int64(copied) {
 		appendOne(s, id, 0, false)
 		most = max(most, s.Len())

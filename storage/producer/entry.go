@@ -89,12 +89,15 @@ func (e *Entry) LastSeq() int32 {
 
 func (e *Entry) setEpoch(epoch int16) {
 	if e.Epoch != epoch {
-		e.Epoch, e.n, e.run, e.abridged = epoch, 0, 0, false
+		e.Epoch = epoch
+		e.n = 0
+		e.run = 0
+		e.abridged = false
 	}
 }
 
 func (e *Entry) add(b Batch) {
-	if e.n > 0 && record.AddSequence(e.LastSeq(), 1) != b.FirstSeq() || e.n == 0 {
+	if (e.n > 0 && record.AddSequence(e.LastSeq(), 1) != b.FirstSeq()) || e.n == 0 {
 		e.run = 0
 	}
 	e.run = min(e.run+int64(b.OffsetDelta)+1, runMax)

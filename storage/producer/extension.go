@@ -51,15 +51,19 @@ func (s *State) setFlags(e *Entry, flags int32) {
 // FullSnapshot is like Snapshot, but adds the state needed to detect duplicates and expire producers.
 // [Restore] reads it.
 func (s *State) FullSnapshot() []byte {
-	b, unusedID := make([]byte, snapshotHeaderSize, snapshotHeaderSize+2*s.Len()*snapshotEntrySize), int64(math.MaxInt64)
+	b := make([]byte, snapshotHeaderSize, snapshotHeaderSize+2*s.Len()*snapshotEntrySize)
+	unusedID := int64(math.MaxInt64)
 	extend := func(kind int16, fields Batch) {
 		for s.entries.get(unusedID) != nil {
 			unusedID--
 		}
 		x := newEntry(unusedID)
-		x.Epoch, x.batches[0], x.n = kind, fields, 1
+		x.Epoch = kind
+		x.batches[0] = fields
+		x.n = 1
 		x.TxnFirstOffset = extTimeBase - min(max(fields.Timestamp, record.NoTimestamp), math.MaxInt64+extTimeBase)
-		b, unusedID = appendEntry(b, &x), unusedID-1
+		b = appendEntry(b, &x)
+		unusedID = unusedID - 1
 	}
 	for e := range s.entries.all() {
 		b = appendEntry(b, e)
@@ -151,7 +155,8 @@ func (s *State) applyExtension(e *Entry, kind int16, fields Batch) {
 	case kind == extBatch:
 		e.prepend(fields)
 	case kind == extProducer:
-		e.run, e.activeMs = min(int64(fields.LastSeq), runMax), fields.Timestamp
+		e.run = min(int64(fields.LastSeq), runMax)
+		e.activeMs = fields.Timestamp
 		s.setFlags(e, fields.OffsetDelta)
 		if e.n > 0 {
 			// LastOffset carries the last batch's timestamp, as the producer's own entry may hold that of a marker.
@@ -169,7 +174,8 @@ func (s *State) Upgrade(nowMs int64) {
 		p.own()
 		for _, e := range p.entries {
 			if e.activeMs == 0 {
-				e.activeMs, e.abridged = nowMs, true
+				e.activeMs = nowMs
+				e.abridged = true
 			}
 		}
 	}

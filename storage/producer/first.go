@@ -44,7 +44,8 @@ func (s *State) noteLost(refusals map[int64]refusal, entries iter.Seq[*Entry]) {
 		}
 	}
 	for e := range entries {
-		id, first := e.ProducerID, e.batches[0]
+		id := e.ProducerID
+		first := e.batches[0]
 		allTruncated := e.n > 0 && first.LastSeq >= 0 && first.LastOffset >= s.end
 		if s.entries.get(id) == nil && allTruncated {
 			lost[id] = refusal{leaderEpoch: anyLeader, epoch: e.Epoch, lowest: first.FirstSeq(), highest: first.FirstSeq()}
@@ -73,7 +74,7 @@ func (s *State) NoteRefused(a *Append, leaderEpoch int32) (again bool) {
 	if precedes(a.FirstSeq, r.gaps.lowest) {
 		r.gaps = gaps{}
 	}
-	if s.refusals == nil || !ok && len(s.refusals) >= refusalsMax {
+	if s.refusals == nil || (!ok && len(s.refusals) >= refusalsMax) {
 		s.refusals = map[int64]refusal{}
 	}
 	s.refusals[a.ProducerID] = r

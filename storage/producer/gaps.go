@@ -21,7 +21,7 @@ func (s *State) DeferGap(a *Append, leaderEpoch int32, epochStart int64) bool {
 		_, refused := s.refusals[a.ProducerID]
 		last, ok := e.LastBatch()
 		appendedInEpoch := ok && last.LastOffset >= epochStart
-		if s.Reuses(a) || appendedInEpoch && !refused {
+		if s.Reuses(a) || (appendedInEpoch && !refused) {
 			return false
 		}
 	}
@@ -63,7 +63,8 @@ func (s *State) forgetRefusals(a *Append) {
 	switch {
 	case !ok:
 	case r.epoch == a.Epoch && precedes(a.LastSeq, r.highest):
-		r.lowest, r.gaps = r.highest, gaps{}
+		r.lowest = r.highest
+		r.gaps = gaps{}
 		s.refusals[a.ProducerID] = r
 	default:
 		delete(s.refusals, a.ProducerID)

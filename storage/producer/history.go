@@ -30,7 +30,8 @@ func (s *State) Merge(other *State) {
 		e := *shared
 		if last, _ := e.LastBatch(); s.entries.get(e.ProducerID) == nil && last.LastOffset < s.end {
 			latest := e.span == other.span && other.end >= s.end
-			e.TxnFirstOffset, e.span = None, 0
+			e.TxnFirstOffset = None
+			e.span = 0
 			if latest {
 				e.span = s.span
 			}
@@ -82,7 +83,7 @@ func (e *Entry) extend(earlier *Entry) {
 
 // prepend remembers a batch if it is older than the others and there is room.
 func (e *Entry) prepend(b Batch) {
-	if e.n == 0 || e.n < BatchesKept && b.LastOffset < e.batches[0].LastOffset {
+	if e.n == 0 || (e.n < BatchesKept && b.LastOffset < e.batches[0].LastOffset) {
 		copy(e.batches[1:], e.batches[:])
 		e.batches[0] = b
 		e.n++

@@ -147,7 +147,8 @@ func (s *State) Entries() []Entry {
 	list := make([]Entry, 0, s.Len())
 	for e := range s.entries.all() {
 		list = append(list, *e)
-		list[len(list)-1].activeMs, list[len(list)-1].span = 0, 0
+		list[len(list)-1].activeMs = 0
+		list[len(list)-1].span = 0
 	}
 	return list
 }
@@ -197,7 +198,7 @@ func (e *Entry) checkSequence(a *Append) error {
 		return nil
 	}
 	last := e.LastSeq()
-	if a.FirstSeq == last+1 || last == math.MaxInt32 && a.FirstSeq == 0 {
+	if a.FirstSeq == last+1 || (last == math.MaxInt32 && a.FirstSeq == 0) {
 		return nil
 	}
 	kind := ErrOutOfOrder
@@ -253,7 +254,9 @@ func (s *State) ApplyMarker(m *Marker) (done Completed, ok bool) {
 	e := s.entry(m.ProducerID, m.Offset)
 	first := e.TxnFirstOffset
 	e.setEpoch(m.Epoch)
-	e.CoordinatorEpoch, e.LastTimestamp, e.TxnFirstOffset = m.CoordinatorEpoch, m.Timestamp, None
+	e.CoordinatorEpoch = m.CoordinatorEpoch
+	e.LastTimestamp = m.Timestamp
+	e.TxnFirstOffset = None
 	if first == None {
 		return Completed{}, false
 	}
@@ -279,7 +282,7 @@ func ReadMarker(h *record.Header, batch []byte, origin Origin) (m Marker, ok boo
 	}
 	r := it.Record()
 	t, err := record.ParseControlKey(r.Key)
-	if err != nil || t != record.Commit && t != record.Abort {
+	if err != nil || (t != record.Commit && t != record.Abort) {
 		return Marker{}, false, err
 	}
 	end, err := record.ParseEndTxnMarker(r.Key, r.Value)
@@ -299,7 +302,7 @@ const markerMaxBytes = 1 << 16
 // the log: on a follower, in recovery or after a truncation. It reads the batch's bytes only if h is the
 // header of a control batch. If the batch ends a transaction, Replay returns that transaction and true.
 func (s *State) Replay(h *record.Header, batch []byte) (done Completed, ok bool, err error) {
-	if h.BaseOffset > s.end || h.Count == 0 && !h.HasProducerID() {
+	if h.BaseOffset > s.end || (h.Count == 0 && !h.HasProducerID()) {
 		s.span++ // a gap or an empty batch means that compaction removed records, so a new gapless run begins
 		defer s.sealUndo()
 	}

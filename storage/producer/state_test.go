@@ -142,7 +142,7 @@ func TestLastStableOffsetWaitsForTheMarkerToBeReplicated(t *testing.T) {
 	}
 	unstable := func(want int64) {
 		t.Helper()
-		if got, ok := l.s.FirstUnstable(); ok != (want >= 0) || ok && got != want {
+		if got, ok := l.s.FirstUnstable(); ok != (want >= 0) || (ok && got != want) {
 			t.Errorf("first unstable offset %d, %v; want %d", got, ok, want)
 		}
 	}
@@ -284,11 +284,16 @@ func TestReplayReachesTheLeadersState(t *testing.T) {
 		data = append(data, batch)
 	}
 	txn := record.NewOptions(0)
-	txn.ProducerID, txn.ProducerEpoch, txn.BaseSequence, txn.Transactional = 7, 1, 0, true
+	txn.ProducerID = 7
+	txn.ProducerEpoch = 1
+	txn.BaseSequence = 0
+	txn.Transactional = true
 	add(txn, 4, 50)
 	add(record.NewOptions(0), 2, 60) // a batch without a producer ID
 	idem := record.NewOptions(0)
-	idem.ProducerID, idem.ProducerEpoch, idem.BaseSequence = 8, 0, 1000
+	idem.ProducerID = 8
+	idem.ProducerEpoch = 0
+	idem.BaseSequence = 1000
 	add(idem, 3, 70)
 	marker := record.AppendEndTxnBatch(nil, 7, 1, record.EndTxnMarker{Type: record.Abort, CoordinatorEpoch: 2}, 80)
 	record.Stamp(marker, leader.s.End(), 0)

@@ -72,8 +72,9 @@ func (t *table) edit(id int64) *Entry {
 // put adds an entry, or replaces that of the same producer.
 func (t *table) put(e *Entry) {
 	n, i, found := t.locate(e.ProducerID)
-	if len(t.pages) == 0 || i == pageSize && n == len(t.pages)-1 { // IDs mostly ascend, so leave the last page full
-		n, i = len(t.pages), 0
+	if len(t.pages) == 0 || (i == pageSize && n == len(t.pages)-1) { // IDs mostly ascend, so leave the last page full
+		n = len(t.pages)
+		i = 0
 		t.pages = append(t.pages, page{})
 	}
 	p := &t.pages[n]
@@ -83,10 +84,12 @@ func (t *table) put(e *Entry) {
 		return
 	}
 	t.len++
-	p.ids, p.entries = slices.Insert(p.ids, i, e.ProducerID), slices.Insert(p.entries, i, e)
+	p.ids = slices.Insert(p.ids, i, e.ProducerID)
+	p.entries = slices.Insert(p.entries, i, e)
 	if half := pageSize / 2; len(p.ids) > pageSize {
 		upper := page{ids: slices.Clone(p.ids[half:]), entries: slices.Clone(p.entries[half:])}
-		p.ids, p.entries = slices.Clone(p.ids[:half]), slices.Clone(p.entries[:half])
+		p.ids = slices.Clone(p.ids[:half])
+		p.entries = slices.Clone(p.entries[:half])
 		t.pages = slices.Insert(t.pages, n+1, upper)
 	}
 }
@@ -97,7 +100,8 @@ func (t *table) remove(id int64) {
 	p := &t.pages[n]
 	p.own()
 	t.len--
-	p.ids, p.entries = slices.Delete(p.ids, i, i+1), slices.Delete(p.entries, i, i+1)
+	p.ids = slices.Delete(p.ids, i, i+1)
+	p.entries = slices.Delete(p.entries, i, i+1)
 	if len(p.ids) == 0 {
 		t.pages = slices.Delete(t.pages, n, n+1)
 	}
@@ -127,7 +131,8 @@ func (t *table) removeIf(gone func(*Entry) bool) (ids []int64) {
 				if gone(e) {
 					ids = append(ids, e.ProducerID)
 				} else {
-					rest.ids, rest.entries = append(rest.ids, e.ProducerID), append(rest.entries, e)
+					rest.ids = append(rest.ids, e.ProducerID)
+					rest.entries = append(rest.entries, e)
 				}
 			}
 			p = rest
@@ -142,6 +147,7 @@ func (t *table) removeIf(gone func(*Entry) bool) (ids []int64) {
 		}
 	}
 	clear(t.pages[len(kept):])
-	t.pages, t.len = kept, t.len-len(ids)
+	t.pages = kept
+	t.len = t.len - len(ids)
 	return ids
 }

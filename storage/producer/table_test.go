@@ -32,7 +32,9 @@ func TestTablesAndTheirClonesChangeIndependently(t *testing.T) {
 		cases, step := []*tableCase{{want: map[int64]int64{}}}, int64(0)
 		pick := func(t *rapid.T) *tableCase { return cases[rapid.IntRange(0, len(cases)-1).Draw(t, "table")] }
 		eachID := func(t *rapid.T, do func(c *tableCase, id int64)) {
-			c, first, stride := pick(t), rapid.Int64Range(0, 600).Draw(t, "first"), rapid.Int64Range(-3, 3).Draw(t, "stride")
+			c := pick(t)
+			first := rapid.Int64Range(0, 600).Draw(t, "first")
+			stride := rapid.Int64Range(-3, 3).Draw(t, "stride")
 			step++
 			for i := range rapid.Int64Range(1, 2*pageSize).Draw(t, "count") {
 				do(c, first+i*stride)
@@ -56,7 +58,9 @@ func TestTablesAndTheirClonesChangeIndependently(t *testing.T) {
 				})
 			},
 			"remove": func(t *rapid.T) {
-				c, below, spared := pick(t), rapid.Int64Range(0, 900).Draw(t, "below"), rapid.Int64Range(2, 500).Draw(t, "spared")
+				c := pick(t)
+				below := rapid.Int64Range(0, 900).Draw(t, "below")
+				spared := rapid.Int64Range(2, 500).Draw(t, "spared")
 				gone := func(id int64) bool { return id < below && id%spared != 0 }
 				want := slices.DeleteFunc(slices.Sorted(maps.Keys(c.want)), func(id int64) bool { return !gone(id) })
 				if got := c.removeIf(func(e *Entry) bool { return gone(e.ProducerID) }); !slices.Equal(got, want) {

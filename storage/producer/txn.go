@@ -13,7 +13,8 @@ func (s *State) OpenEntries() []Entry {
 	list := make([]Entry, len(s.ongoing))
 	for i, x := range s.ongoing {
 		list[i] = *s.entries.get(x.ProducerID)
-		list[i].activeMs, list[i].span = 0, 0
+		list[i].activeMs = 0
+		list[i].span = 0
 	}
 	slices.SortFunc(list, func(a, b Entry) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
 	return list

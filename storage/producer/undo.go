@@ -50,7 +50,10 @@ func (u *undoLog) dropBelow(offset int64) {
 }
 
 // sealUndo must be called after any change of the entries that no batch has caused.
-func (s *State) sealUndo() { s.undo.from, s.undo.steps = s.end, nil }
+func (s *State) sealUndo() {
+	s.undo.from = s.end
+	s.undo.steps = nil
+}
 
 // CanUndo reports whether [State.Undo] would succeed.
 func (s *State) CanUndo(end int64) bool { return s.undo.on && s.undo.from <= end && end <= s.end }
@@ -74,7 +77,11 @@ func (s *State) Undo(end int64) bool {
 		s.revert(step)
 	}
 	refusals := s.refusals
-	u.steps, s.end, s.refusals, s.verifying, s.markers = u.steps[:keep], end, nil, nil, nil
+	u.steps = u.steps[:keep]
+	s.end = end
+	s.refusals = nil
+	s.verifying = nil
+	s.markers = nil
 	s.noteLost(refusals, slices.Values(touched))
 	return true
 }

@@ -17,7 +17,9 @@ func TestUndoLeavesTheStateOfTheShorterLog(t *testing.T) {
 		s, hw := producer.NewState(0), 0
 		s.OnHighWatermark(0)
 		write := func(t *rapid.T) {
-			id, epoch, offset := rapid.Int64Range(0, 4).Draw(t, "id"), rapid.Int16Range(0, 1).Draw(t, "epoch"), s.End()
+			id := rapid.Int64Range(0, 4).Draw(t, "id")
+			epoch := rapid.Int16Range(0, 1).Draw(t, "epoch")
+			offset := s.End()
 			a := producer.Append{ProducerID: id, Epoch: epoch, FirstOffset: offset, LastOffset: offset, MaxTimestamp: offset, Transactional: id > 1}
 			if e, ok := s.Entry(id); ok {
 				a.FirstSeq, a.LastSeq = e.LastSeq()+1, e.LastSeq()+1

@@ -110,7 +110,7 @@ func (s *State) AdmitTxn(h *record.Header, c TxnCheck) error {
 	// A producer that is unknown to this partition may normally start at any sequence. But a sequence above
 	// v.lowestSeq would skip an earlier batch whose verification failed. Under protocol version 2, the first
 	// sequence must be 0.
-	skipsBatch := h.BaseSequence > v.lowestSeq || c.V2 && h.BaseSequence > 0
+	skipsBatch := h.BaseSequence > v.lowestSeq || (c.V2 && h.BaseSequence > 0)
 	if _, known := s.Entry(h.ProducerID); !known && skipsBatch {
 		return fmt.Errorf("%w: producer %d: sequence %d is not the first of its transaction", ErrOutOfOrder, h.ProducerID, h.BaseSequence)
 	}

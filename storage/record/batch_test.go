@@ -36,7 +36,10 @@ func franzBatch(t testing.TB, codec record.Codec, records []record.Record, pid i
 	base, maxTs := records[0].Timestamp, int64(-1)
 	for i, r := range records {
 		k := kmsg.NewRecord()
-		k.TimestampDelta64, k.OffsetDelta, k.Key, k.Value = r.Timestamp-base, int32(i), r.Key, r.Value
+		k.TimestampDelta64 = r.Timestamp - base
+		k.OffsetDelta = int32(i)
+		k.Key = r.Key
+		k.Value = r.Value
 		for _, h := range r.Headers {
 			k.Headers = append(k.Headers, kmsg.Header{Key: h.Key, Value: h.Value})
 		}
@@ -48,10 +51,14 @@ func franzBatch(t testing.TB, codec record.Codec, records []record.Record, pid i
 		body = franzCompress(t, codec, body)
 	}
 	b := kmsg.NewRecordBatch()
-	b.Magic, b.Attributes, b.PartitionLeaderEpoch = 2, int16(codec), -1
+	b.Magic = 2
+	b.Attributes = int16(codec)
+	b.PartitionLeaderEpoch = -1
 	b.LastOffsetDelta, b.NumRecords = int32(len(records)-1), int32(len(records))
 	b.FirstTimestamp, b.MaxTimestamp = base, maxTs
-	b.ProducerID, b.ProducerEpoch, b.FirstSequence = pid, epoch, seq
+	b.ProducerID = pid
+	b.ProducerEpoch = epoch
+	b.FirstSequence = seq
 	b.Records = body
 	b.Length = int32(record.HeaderSize - record.LogOverhead + len(body))
 	out := b.AppendTo(nil)
@@ -164,7 +171,10 @@ func TestGoldenBatchesOfFranzGoAreReadAndBuiltAlike(t *testing.T) {
 				t.Errorf("records read (-want +got):\n%s", d)
 			}
 			o := record.NewOptions(0)
-			o.Codec, o.ProducerID, o.ProducerEpoch, o.BaseSequence = codec, 4711, 3, 100
+			o.Codec = codec
+			o.ProducerID = 4711
+			o.ProducerEpoch = 3
+			o.BaseSequence = 100
 			ours, err := record.AppendBatch(nil, o, nil, goldenRecords()...)
 			if err != nil {
 				t.Fatal(err)
@@ -265,7 +275,11 @@ func TestRecompressionKeepsEverythingButTheCodec(t *testing.T) {
 			if is.Codec() != to || is.Size() != len(out) {
 				t.Fatalf("%v to %v: header %+v", from, to, is)
 			}
-			was.CRC, was.Length, was.Attributes, is.CRC, is.Length = 0, 0, is.Attributes, 0, 0
+			was.CRC = 0
+			was.Length = 0
+			was.Attributes = is.Attributes
+			is.CRC = 0
+			is.Length = 0
 			if was != is {
 				t.Fatalf("%v to %v changed the header: %+v, %+v", from, to, was, is)
 			}

@@ -163,7 +163,9 @@ func (b *Builder) header() Header {
 // AppendEmptyBatch appends a batch without records, with the offsets, producer and max timestamp of h.
 // Compaction leaves such batches to preserve a producer's last sequence.
 func AppendEmptyBatch(dst []byte, h Header) []byte {
-	h.Length, h.Magic, h.Count = HeaderSize-LogOverhead, MagicV2, 0
+	h.Length = HeaderSize - LogOverhead
+	h.Magic = MagicV2
+	h.Count = 0
 	h.Attributes = h.Attributes.withCodec(None) &^ deleteHorizonBit
 	h.BaseTimestamp = NoTimestamp
 	at := len(dst)

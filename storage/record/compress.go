@@ -67,7 +67,8 @@ func (c *Compressor) compressGzip(dst []byte, level int, src []byte) ([]byte, er
 		if err != nil {
 			return dst, fmt.Errorf("%w: %w", ErrCodec, err)
 		}
-		c.gzip, c.gzipLevel = z, level
+		c.gzip = z
+		c.gzipLevel = level
 	} else {
 		c.gzip.Reset(&c.out)
 	}
@@ -81,7 +82,8 @@ func (c *Compressor) compressGzip(dst []byte, level int, src []byte) ([]byte, er
 func (c *Compressor) compressLz4(dst []byte, level int, src []byte) ([]byte, error) {
 	c.out.b = dst
 	if c.lz4 == nil || c.lz4Level != level {
-		c.lz4, c.lz4Level = lz4.NewWriter(&c.out), level
+		c.lz4 = lz4.NewWriter(&c.out)
+		c.lz4Level = level
 		err := c.lz4.Apply(lz4.ConcurrencyOption(1), lz4.BlockSizeOption(lz4.Block64Kb),
 			lz4.ChecksumOption(false), lz4.CompressionLevelOption(lz4LevelOf(level)))
 		if err != nil {
@@ -117,7 +119,8 @@ func (c *Compressor) compressZstd(dst []byte, level int, src []byte) ([]byte, er
 		if err != nil {
 			return dst, fmt.Errorf("%w: %w", ErrCodec, err)
 		}
-		c.zstd, c.zstdLevel = z, level
+		c.zstd = z
+		c.zstdLevel = level
 	}
 	return c.zstd.EncodeAll(src, dst), nil
 }

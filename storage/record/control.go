@@ -85,7 +85,10 @@ func ParseEndTxnMarker(key, value []byte) (EndTxnMarker, error) {
 // assigns the real one.
 func AppendEndTxnBatch(dst []byte, producerID int64, producerEpoch int16, m EndTxnMarker, nowMs int64) []byte {
 	o := NewOptions(0)
-	o.ProducerID, o.ProducerEpoch, o.Transactional, o.Control = producerID, producerEpoch, true, true
+	o.ProducerID = producerID
+	o.ProducerEpoch = producerEpoch
+	o.Transactional = true
+	o.Control = true
 	return appendControlBatch(dst, o, nowMs, m.Type, m.AppendValue(nil))
 }
 
@@ -99,7 +102,8 @@ type ControlValue interface {
 // has the given base offset and leader epoch, and no producer ID.
 func AppendControlBatch(dst []byte, baseOffset int64, leaderEpoch int32, nowMs int64, values ...ControlValue) ([]byte, error) {
 	o := NewOptions(baseOffset)
-	o.LeaderEpoch, o.Control = leaderEpoch, true
+	o.LeaderEpoch = leaderEpoch
+	o.Control = true
 	b := NewBuilder(o, nil)
 	for _, v := range values {
 		b.Append(Record{Timestamp: nowMs, Key: AppendControlKey(nil, v.ControlType()), Value: v.AppendValue(nil)})

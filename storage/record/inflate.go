@@ -134,7 +134,9 @@ func (l *Decoders) Put(d *Decompressor) {
 // bytes, and 0 means no limit.
 func (d *Decompressor) open(codec Codec, magic int8, src []byte, max int64) error {
 	d.close()
-	d.codec, d.total, d.max = codec, 0, max
+	d.codec = codec
+	d.total = 0
+	d.max = max
 	if max <= 0 {
 		d.max = math.MaxInt64
 	}
@@ -268,9 +270,11 @@ func (d *Decompressor) decodeSmallZstd(src []byte, h *zstd.Header) bool {
 
 // close ends the current batch and drops the references to its bytes.
 func (d *Decompressor) close() {
-	d.window, d.reader = nil, nil
+	d.window = nil
+	d.reader = nil
 	d.src.Reset(nil)
-	d.snappy.src, d.blocks.src = nil, nil
+	d.snappy.src = nil
+	d.blocks.src = nil
 	if d.codec == Gzip {
 		d.gunzip.Reset(nil)
 	}
@@ -287,7 +291,8 @@ func (d *Decompressor) close() {
 	if cap(d.record) > keepWindowBytes {
 		d.record = nil
 	}
-	d.codec, d.large = None, false
+	d.codec = None
+	d.large = false
 }
 
 func (d *Decompressor) failed(err error) error {

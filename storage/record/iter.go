@@ -34,7 +34,8 @@ func (it *Batches) Next() bool {
 	if h.Size() > len(it.rest) {
 		return false
 	}
-	it.h, it.batch = h, it.rest[:h.Size():h.Size()]
+	it.h = h
+	it.batch = it.rest[:h.Size():h.Size()]
 	it.pos, it.next = it.next, it.next+h.Size()
 	it.rest = it.rest[h.Size():]
 	return true

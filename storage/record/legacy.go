@@ -130,7 +130,8 @@ func (it *Messages) Next() bool {
 		it.err = fmt.Errorf("at byte %d: %w", it.next, err)
 		return false
 	}
-	it.msg, it.rest = m, it.rest[m.Size:]
+	it.msg = m
+	it.rest = it.rest[m.Size:]
 	it.pos, it.next = it.next, it.next+m.Size
 	return true
 }

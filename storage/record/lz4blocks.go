@@ -39,7 +39,8 @@ func (l *lz4Blocks) reset(src []byte) bool {
 		n := int(word &^ lz4Stored)
 		rest = rest[lz4WordBytes:]
 		if word == 0 && len(rest) == 0 {
-			l.src, l.max = src[lz4MinHeadBytes:], blockMax
+			l.src = src[lz4MinHeadBytes:]
+			l.max = blockMax
 			return true
 		}
 		if n == 0 || n > min(blockMax, len(rest)) {

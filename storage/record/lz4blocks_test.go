@@ -76,7 +76,7 @@ func TestDamagedLz4FramesFareAsInTheLibrary(t *testing.T) {
 		}
 		for _, frame := range frames {
 			want, wantErr := io.ReadAll(lz4.NewReader(bytes.NewReader(frame)))
-			if got, err := inflateLz4(d, frame); (err == nil) != (wantErr == nil) || err == nil && !bytes.Equal(got, want) {
+			if got, err := inflateLz4(d, frame); (err == nil) != (wantErr == nil) || (err == nil && !bytes.Equal(got, want)) {
 				t.Errorf("%x: got %q, %v; want %q, %v", frame, got, err, want, wantErr)
 			}
 		}

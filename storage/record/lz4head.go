@@ -35,7 +35,8 @@ type lz4Head struct {
 }
 
 func (h *lz4Head) reset(src []byte, magic int8, rest *bytes.Reader) error {
-	h.left, h.rest = nil, rest
+	h.left = nil
+	h.rest = rest
 	if len(src) < lz4MinHeadBytes || binary.LittleEndian.Uint32(src) != lz4Magic {
 		return errLz4Frame
 	}

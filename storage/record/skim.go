@@ -55,12 +55,12 @@ func (w *walk) skim(b []byte) (n int) {
 			break
 		}
 		p += key >> 1
-		if p >= end || !isLength(key) && (key != zigzagNull || w.needKey) {
+		if p >= end || (!isLength(key) && (key != zigzagNull || w.needKey)) {
 			break
 		}
 		value, p := shortVarint(b, p)
 		p += value >> 1
-		if p >= end || !isLength(value) && value != zigzagNull {
+		if p >= end || (!isLength(value) && value != zigzagNull) {
 			break
 		}
 		if (b[p] != 0 || p+1 != end) && !onlyHeaders(b[p:end]) {
@@ -71,7 +71,8 @@ func (w *walk) skim(b []byte) (n int) {
 			break
 		}
 		if ts > w.info.MaxTimestamp {
-			w.info.MaxTimestamp, w.info.OffsetOfMaxTimestamp = ts, w.info.Count
+			w.info.MaxTimestamp = ts
+			w.info.OffsetOfMaxTimestamp = w.info.Count
 		}
 		w.info.Count++
 		n = end

@@ -66,7 +66,7 @@ func TestSkimmingChangesNoVerdict(t *testing.T) {
 		slow.info.InflatedBytes = int64(len(batch) - HeaderSize)
 		want := walkSlowly(&slow, batch[HeaderSize:])
 		info, got := ValidateProduce(batch, lim, nil)
-		if fmt.Sprint(got) != fmt.Sprint(want) || got == nil && info != slow.info {
+		if fmt.Sprint(got) != fmt.Sprint(want) || (got == nil && info != slow.info) {
 			t.Fatalf("batch %d: got %+v, %v; want %+v, %v", i, info, got, slow.info, want)
 		}
 		if got == nil {

@@ -44,7 +44,7 @@ func TestSmallZstdFramesDecodeAsInAStream(t *testing.T) {
 		if err == nil {
 			got, err = d.inflate(nil)
 		}
-		if (err == nil) != (wantErr == nil) || err == nil && !bytes.Equal(got, want) {
+		if (err == nil) != (wantErr == nil) || (err == nil && !bytes.Equal(got, want)) {
 			t.Fatalf("got %d bytes and %v, want %d and %v", len(got), err, len(want), wantErr)
 		}
 	})

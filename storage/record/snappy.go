@@ -29,7 +29,8 @@ type snappyBlocks struct {
 }
 
 func (s *snappyBlocks) reset(src []byte, max int) {
-	s.src, s.max = src, max
+	s.src = src
+	s.max = max
 	s.framed = len(src) >= xerialHeaderSize && string(src[:len(xerialMagic)]) == xerialMagic
 	if s.framed {
 		s.src = src[xerialHeaderSize:]

@@ -92,7 +92,8 @@ func Admit(batch []byte, lim Limits, d *Decompressor) (Info, error) {
 	}
 	if lim.TimestampType == LogAppendTime {
 		SetLogAppendTime(batch, lim.NowMs)
-		info.MaxTimestamp, info.OffsetOfMaxTimestamp = lim.NowMs, 0
+		info.MaxTimestamp = lim.NowMs
+		info.OffsetOfMaxTimestamp = 0
 	} else {
 		SetMaxTimestamp(batch, info.MaxTimestamp)
 	}
@@ -189,7 +190,8 @@ func (w *walk) checkCRC(batch []byte) (records []byte, err error) {
 	if w.info.Header.Codec() == None {
 		sum, records = w.checksumAndSkim(batch)
 	} else {
-		sum, records = checksum(batch), batch[HeaderSize:]
+		sum = checksum(batch)
+		records = batch[HeaderSize:]
 	}
 	if stored := w.info.Header.CRC; sum != stored {
 		return nil, fmt.Errorf("%w: CRC %08x stored, %08x computed", ErrCorrupt, stored, sum)
@@ -256,7 +258,8 @@ func (w *walk) record(r walkedRecord) error {
 	w.info.Count = i + 1
 	ts := w.base + r.timestampDelta
 	if ts > w.info.MaxTimestamp {
-		w.info.MaxTimestamp, w.info.OffsetOfMaxTimestamp = ts, i
+		w.info.MaxTimestamp = ts
+		w.info.OffsetOfMaxTimestamp = i
 	}
 	outOfRange := (ts < w.lo || ts > w.hi) && ts != NoTimestamp
 	if w.needKey && !r.keyed {

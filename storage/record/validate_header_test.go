@@ -45,7 +45,7 @@ func TestWhenAHeaderIsEnough(t *testing.T) {
 			if c.lim != nil {
 				c.lim(&lim)
 			}
-			if info, ok := record.ValidateHeader(batch, lim); ok != c.want || ok && info.Count != 9 {
+			if info, ok := record.ValidateHeader(batch, lim); ok != c.want || (ok && info.Count != 9) {
 				t.Errorf("%s, %v: got %v with %d records, want %v", name, codec, ok, info.Count, c.want)
 			}
 		}

@@ -208,7 +208,9 @@ func TestACompressedWalkReusesItsCodecs(t *testing.T) {
 
 func TestDecodersKeepsAFew(t *testing.T) {
 	l := record.Decoders{Keep: 2, BlockMaxBytes: 77}
-	a, b, c := l.Get(), l.Get(), l.Get()
+	a := l.Get()
+	b := l.Get()
+	c := l.Get()
 	l.Put(a)
 	l.Put(b)
 	l.Put(c)

@@ -45,7 +45,9 @@ func fitsBlocks(blocks []byte, n int) bool {
 			return false
 		}
 		header := int(blocks[0]) | int(blocks[1])<<8 | int(blocks[2])<<16
-		last, kind, size := header&1 == 1, header>>1&3, header>>3
+		last := header&1 == 1
+		kind := header >> 1 & 3
+		size := header >> 3
 		if kind == zstdRLEBlock {
 			size = 1
 		}

@@ -86,7 +86,7 @@ func (r *Rules) decidePacket(from, to int) (pass bool, delay time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	rule := r.rules[from*r.n+to]
-	if rule.Cut || rule.Loss > 0 && r.rng.IntN(1000) < rule.Loss {
+	if rule.Cut || (rule.Loss > 0 && r.rng.IntN(1000) < rule.Loss) {
 		return false, 0
 	}
 	return true, rule.Delay

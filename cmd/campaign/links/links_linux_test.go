@@ -250,7 +250,9 @@ func (p *fakePort) Close() error {
 // packetTo returns an IPv4 packet for the given host, with the argument "mark" as its one-byte payload.
 func packetTo(host, mark byte) []byte {
 	b := make([]byte, 21)
-	b[0], b[19], b[20] = 0x45, host, mark
+	b[0] = 0x45
+	b[19] = host
+	b[20] = mark
 	return b
 }
 

@@ -47,7 +47,8 @@ func NewNamespaces(rules *Rules, nodes int) (Network, error) {
 	if err != nil {
 		return nil, err
 	}
-	ports, hosts := []io.ReadWriteCloser{clients}, []byte{clientsHost}
+	ports := []io.ReadWriteCloser{clients}
+	hosts := []byte{clientsHost}
 	for i := 1; i <= nodes; i++ {
 		s, err := NewSpace(byte(i))
 		if err != nil {
@@ -60,7 +61,8 @@ func NewNamespaces(rules *Rules, nodes int) (Network, error) {
 			return nil, err
 		}
 		n.spaces = append(n.spaces, s)
-		ports, hosts = append(ports, s.Port), append(hosts, byte(i))
+		ports = append(ports, s.Port)
+		hosts = append(hosts, byte(i))
 	}
 	n.sw = NewSwitch(rules, ports, hosts)
 	return n, nil
@@ -117,7 +119,8 @@ func NewRelays(rules *Rules, nodes int) (Network, error) {
 				n.Close()
 				return nil, err
 			}
-			x.listen, x.relays = append(x.listen, listen), append(x.relays, r)
+			x.listen = append(x.listen, listen)
+			x.relays = append(x.relays, r)
 		}
 		n.nodes = append(n.nodes, x)
 	}
@@ -231,7 +234,9 @@ func Again(args []string) (started bool, err error) {
 	}
 	cmd := exec.Command(self, args...)
 	cmd.Env = append(os.Environ(), isolatedVariable+"=1")
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+	cmd.Stdin = os.Stdin
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
 	if err := isolate(cmd); err != nil {
 		return false, err
 	}

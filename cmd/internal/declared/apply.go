@@ -58,7 +58,8 @@ func (f *File) compareCluster(ctx context.Context, broker kmsg.Requestor, o Opti
 		if err != nil {
 			return nil, err
 		}
-		rest, errs = rest[len(batch):], append(errs, refused...)
+		rest = rest[len(batch):]
+		errs = append(errs, refused...)
 	}
 	return p, joinSome(errs)
 }
@@ -107,7 +108,8 @@ func send(ctx context.Context, r request) (accepted []*Change, refused []error, 
 
 // explain adds the subject and the place to the broker's refusal of c. If that may quote a secret, it is left out.
 func (c *Change) explain(err error) error {
-	place, text := c.Place, err.Error()
+	place := c.Place
+	text := err.Error()
 	code, _ := errors.AsType[*kerr.Error](err)
 	for _, s := range c.topic.Settings {
 		if strings.Contains(text, s.Name) {

@@ -26,7 +26,9 @@ func (f *File) AddCreateTopics(list, separator string) error {
 		if partitionsErr != nil || replicasErr != nil || replicas < BrokerDefault || replicas == 0 || len(parts) > 6 {
 			return t.errorf("%.300q is not name:partitions:replicas or name:partitions:replicas:cleanup.policy", entry)
 		}
-		t.Name, t.Partitions, t.Replicas = parts[0], int32(partitions), int16(replicas)
+		t.Name = parts[0]
+		t.Partitions = int32(partitions)
+		t.Replicas = int16(replicas)
 		if err := checkTopicName(t.Name); err != nil {
 			return t.errorf("%w", err)
 		}

@@ -171,7 +171,8 @@ func exportedACLs(acls map[ACL]bool) (out []exportedACL) {
 			if a.Host != "*" {
 				entry.Host = a.Host
 			}
-			out, previous = append(out, entry), a
+			out = append(out, entry)
+			previous = a
 		}
 		last := &out[len(out)-1]
 		last.Operations = append(last.Operations, word(a.Operation))

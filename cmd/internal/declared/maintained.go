@@ -42,7 +42,7 @@ func (s *state) readChosenSettings(ctx context.Context, broker kmsg.Requestor) e
 	value, isSet := static[minISR]
 	// A dedicated controller has its own file, which often leaves this setting at its default of 1.
 	mayBeDefault := !isSet || !strings.Contains(static["process.roles"], "controller")
-	if s.settings.has(minISR, value) || mayBeDefault && s.settings.has(minISR, "1") {
+	if s.settings.has(minISR, value) || (mayBeDefault && s.settings.has(minISR, "1")) {
 		delete(s.settings, minISR)
 	}
 	return nil

@@ -204,7 +204,8 @@ func (p *parser) settings(n *yaml.Node) (all []Setting) {
 			p.failf(entry.key, `%s has no value: write null for its default, or "" for empty text`, printable(s.Name))
 		case isNull(value):
 		case value.Kind == yaml.MappingNode:
-			s.Value, s.Secret = new(p.secret(value)), true
+			s.Value = new(p.secret(value))
+			s.Secret = true
 		case value.Kind == yaml.SequenceNode:
 			var items []string
 			for _, item := range p.list(value, "values") {
@@ -311,7 +312,7 @@ func (p *parser) user(n *yaml.Node) User {
 func (p *parser) acls(n *yaml.Node) (all []DeclaredACL) {
 	fields := p.fields(n, "principal", "resource", "name", "operations", "prefixed", "deny", "host")
 	a := ACL{Principal: p.name(n, fields, "principal"), Host: "*", Name: ClusterName, Prefixed: p.flag(fields["prefixed"]), Deny: p.flag(fields["deny"])}
-	if kind, name, _ := strings.Cut(a.Principal, ":"); a.Principal != "" && (name == "" || kind != "User" && strings.EqualFold(kind, "User")) {
+	if kind, name, _ := strings.Cut(a.Principal, ":"); a.Principal != "" && (name == "" || (kind != "User" && strings.EqualFold(kind, "User"))) {
 		p.failf(fields["principal"], "%q is not a principal: write User:NAME", a.Principal)
 	}
 	if fields["host"] != nil {
@@ -348,7 +349,8 @@ func (p *parser) quotas(n *yaml.Node) (all []Quota) {
 	var e Entity
 	for i, kind := range entityTypes {
 		part := &e[i]
-		part.Named, part.Default = fields[kind] != nil, p.flag(fields["default-"+kind])
+		part.Named = fields[kind] != nil
+		part.Default = p.flag(fields["default-"+kind])
 		if part.Named {
 			part.Name = p.name(n, fields, kind)
 		}

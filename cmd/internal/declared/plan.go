@@ -144,7 +144,8 @@ func (p *Plan) compareTopic(t Topic, stored *storedTopic, o Options) {
 	change := Change{Action: "change", Kind: "topic", Name: t.Name, Place: t.Place}
 	switch {
 	case t.Partitions > stored.partitions:
-		change.step, change.topic = addPartitions, Topic{Name: t.Name, Partitions: t.Partitions}
+		change.step = addPartitions
+		change.topic = Topic{Name: t.Name, Partitions: t.Partitions}
 		change.Detail = fmt.Sprintf("partitions %d -> %d", stored.partitions, t.Partitions)
 		p.add(change)
 	case t.Partitions != BrokerDefault && t.Partitions < stored.partitions:
@@ -157,7 +158,9 @@ func (p *Plan) compareTopic(t Topic, stored *storedTopic, o Options) {
 		p.Conflicts = append(p.Conflicts, conflict)
 	}
 	if changed, detail := p.compareSettings(t.Settings, stored.settings, o); changed != nil {
-		change.step, change.topic, change.Detail = alterTopic, Topic{Name: t.Name, Settings: changed}, detail
+		change.step = alterTopic
+		change.topic = Topic{Name: t.Name, Settings: changed}
+		change.Detail = detail
 		p.add(change)
 	}
 }
@@ -177,7 +180,8 @@ func (p *Plan) compareSettings(wanted []Setting, stored storedSettings, o Option
 		case sensitive:
 			before = hidden
 		}
-		changed, details = append(changed, s), append(details, fmt.Sprintf("%s %s -> %s", printable(s.Name), before, s.show(s.Value)))
+		changed = append(changed, s)
+		details = append(details, fmt.Sprintf("%s %s -> %s", printable(s.Name), before, s.show(s.Value)))
 	}
 	return changed, strings.Join(details, ", ")
 }
@@ -211,7 +215,7 @@ func sameValue(a, b string) bool {
 		if w, errB := strconv.ParseFloat(b, 64); errA == nil && errB == nil && v == w {
 			return true
 		}
-		return a == b || strings.EqualFold(a, b) && (strings.EqualFold(a, "true") || strings.EqualFold(a, "false"))
+		return a == b || (strings.EqualFold(a, b) && (strings.EqualFold(a, "true") || strings.EqualFold(a, "false")))
 	})
 }
 
@@ -251,13 +255,16 @@ func (p *Plan) compareQuota(q *Quota, stored map[quotaKey]float64) {
 	c := Change{Kind: "quota", Name: q.Entity.String(), Place: q.Place, step: alterQuota, quota: q}
 	switch old, isSet := stored[quotaKey{q.Entity, q.Name}]; {
 	case q.Value == nil && isSet:
-		c.Action, c.Detail = "remove", q.Name+"="+formatQuota(old)
+		c.Action = "remove"
+		c.Detail = q.Name + "=" + formatQuota(old)
 	case q.Value == nil, isSet && old == *q.Value:
 		return
 	case isSet:
-		c.Action, c.Detail = "change", fmt.Sprintf("%s %s -> %s", q.Name, formatQuota(old), formatQuota(*q.Value))
+		c.Action = "change"
+		c.Detail = fmt.Sprintf("%s %s -> %s", q.Name, formatQuota(old), formatQuota(*q.Value))
 	default:
-		c.Action, c.Detail = "add", q.Name+"="+formatQuota(*q.Value)
+		c.Action = "add"
+		c.Detail = q.Name + "=" + formatQuota(*q.Value)
 	}
 	p.add(c)
 }

@@ -78,7 +78,8 @@ func (s schemaStep) change() *Change {
 	c := &Change{Action: "change", Kind: "schema", Name: s.Subject, Place: s.Place}
 	var details []string
 	if s.register {
-		c.Action, details = "add", []string{"a new version"}
+		c.Action = "add"
+		details = []string{"a new version"}
 	}
 	if s.setLevel {
 		details = append(details, "compatibility="+string(s.Level))
@@ -102,7 +103,8 @@ func compareSchemas(ctx context.Context, declared []Schema, registry client.Clie
 		case len(problems) > 0:
 			conflicts = append(conflicts, step.errorf("schema %s is incompatible: %s", printable(step.Subject), printable(strings.Join(problems, "; "))))
 		case step.register || step.setLevel:
-			steps, growing[step.Subject] = append(steps, step), step.register
+			steps = append(steps, step)
+			growing[step.Subject] = step.register
 		}
 	}
 	return steps, conflicts, nil

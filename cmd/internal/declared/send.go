@@ -22,7 +22,8 @@ const (
 
 // nextBatch returns the leading changes that fit into one request.
 func nextBatch(changes []*Change) []*Change {
-	partitions, entities := 0, map[Entity]bool{}
+	partitions := 0
+	entities := map[Entity]bool{}
 	for i, c := range changes {
 		partitions += int(c.topic.Partitions)
 		if c.topic.Partitions == BrokerDefault {
@@ -183,7 +184,8 @@ func (r request) alterQuotas(ctx context.Context) ([]error, error) {
 func (r request) setCredentials(ctx context.Context) ([]error, error) {
 	req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 	for _, c := range r.changes {
-		hash, salt := sha256.New, []byte(rand.Text())
+		hash := sha256.New
+		salt := []byte(rand.Text())
 		if c.mechanism == ScramSHA512 {
 			hash = sha512.New
 		}

@@ -93,7 +93,8 @@ func readState(ctx context.Context, broker kmsg.Requestor, f *File, prunes bool)
 // readTopics adds the named topics that exist, or all topics if names is nil.
 func (s *state) readTopics(ctx context.Context, broker kmsg.Requestor, names []kmsg.MetadataRequestTopic) error {
 	req := kmsg.NewPtrMetadataRequest()
-	req.Topics, req.AllowAutoTopicCreation = names, false
+	req.Topics = names
+	req.AllowAutoTopicCreation = false
 	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return err
@@ -175,7 +176,8 @@ func (s *state) readUsers(ctx context.Context, broker kmsg.Requestor) error {
 	if err != nil {
 		return err
 	}
-	s.mechanisms, err = map[string][]Mechanism{}, refusal(resp.ErrorCode, resp.ErrorMessage)
+	s.mechanisms = map[string][]Mechanism{}
+	err = refusal(resp.ErrorCode, resp.ErrorMessage)
 	for _, u := range resp.Results {
 		err = errors.Join(err, refusal(u.ErrorCode, u.ErrorMessage))
 		for _, info := range u.CredentialInfos {
@@ -187,8 +189,10 @@ func (s *state) readUsers(ctx context.Context, broker kmsg.Requestor) error {
 
 func (s *state) readACLs(ctx context.Context, broker kmsg.Requestor) error {
 	req := kmsg.NewPtrDescribeACLsRequest()
-	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
-	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	req.ResourceType = kmsg.ACLResourceTypeAny
+	req.ResourcePatternType = kmsg.ACLResourcePatternTypeAny
+	req.Operation = kmsg.ACLOperationAny
+	req.PermissionType = kmsg.ACLPermissionTypeAny
 	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return err
@@ -231,7 +235,8 @@ func (e *Entity) set(kind string, name *string) {
 	if i := slices.Index(entityTypes[:], kind); i >= 0 && name == nil {
 		e[i].Default = true
 	} else if i >= 0 {
-		e[i].Named, e[i].Name = true, *name
+		e[i].Named = true
+		e[i].Name = *name
 	}
 }
 

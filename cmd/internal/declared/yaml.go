@@ -169,7 +169,8 @@ func (w *walker) pairs(n *yaml.Node, depth int) (all []pair) {
 		case seen[key.Value]:
 			w.failf(key, "%s is given twice", printable(key.Value))
 		default:
-			all, seen[key.Value] = append(all, pair{key, value}), true
+			all = append(all, pair{key, value})
+			seen[key.Value] = true
 		}
 	}
 	taken := map[string]pair{} // for each name, the "<<" that has supplied it, and the value
@@ -179,7 +180,9 @@ func (w *walker) pairs(n *yaml.Node, depth int) (all []pair) {
 			if first, ok := taken[name]; ok && first.key != other.key && !sameNode(first.value, p.value) {
 				w.warnf(other.key, "%s is given by two <<, and the first one applies: write <<: [*a, *b]", printable(name))
 			} else if !seen[name] {
-				all, seen[name], taken[name] = append(all, p), true, pair{other.key, p.value}
+				all = append(all, p)
+				seen[name] = true
+				taken[name] = pair{other.key, p.value}
 			}
 		}
 	}
@@ -189,7 +192,7 @@ func (w *walker) pairs(n *yaml.Node, depth int) (all []pair) {
 // sameNode reports whether a and b are one node, or equal scalars.
 func sameNode(a, b *yaml.Node) bool {
 	a, b = resolve(a), resolve(b)
-	return a == b || a.Value != "" && a.Value == b.Value
+	return a == b || (a.Value != "" && a.Value == b.Value)
 }
 
 // fields returns the values of a mapping that may have the given names. A name that begins with "x-" is ignored, so
@@ -227,7 +230,7 @@ func (w *walker) scalar(n *yaml.Node) string {
 // required returns the text of a field of the mapping n.
 func (w *walker) required(n *yaml.Node, fields map[string]*yaml.Node, name string) string {
 	text := w.text(fields[name])
-	if text == "" && resolve(n).Kind == yaml.MappingNode || isNull(n) {
+	if (text == "" && resolve(n).Kind == yaml.MappingNode) || isNull(n) {
 		w.failf(n, "%s is missing", name)
 	}
 	return text

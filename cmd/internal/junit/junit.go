@@ -53,7 +53,8 @@ func WriteFile(path, suite string, cases []Case) error {
 
 // Marshal returns a document with one suite of the cases.
 func Marshal(suite string, cases []Case) ([]byte, error) {
-	s, total := suiteXML{Name: suite, Tests: len(cases)}, time.Duration(0)
+	s := suiteXML{Name: suite, Tests: len(cases)}
+	total := time.Duration(0)
 	for _, c := range cases {
 		s.Cases = append(s.Cases, caseXML{suite, c.Name, seconds(c.Duration), c.Failure, c.Error, c.Output})
 		total += c.Duration

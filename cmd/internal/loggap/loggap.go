@@ -51,15 +51,17 @@ func (r Read) End(ctx context.Context, leader kmsg.Requestor) (int64, error) {
 	}
 	newest, err := r.listOffset(ctx, leader, maxTimestamp)
 	unstable := end <= newest && newest < r.Result.HighWatermark
-	if err != nil || newest >= r.Offset && !unstable {
+	if err != nil || (newest >= r.Offset && !unstable) {
 		return r.Offset, err
 	}
 	return end, nil
 }
 
 func (r Read) listOffset(ctx context.Context, leader kmsg.Requestor, timestamp int64) (int64, error) {
-	req, p := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
-	p.Partition, p.Timestamp = r.Result.Partition, timestamp
+	req := kmsg.NewPtrListOffsetsRequest()
+	p := kmsg.NewListOffsetsRequestTopicPartition()
+	p.Partition = r.Result.Partition
+	p.Timestamp = timestamp
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: r.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
 	resp, err := req.RequestWith(ctx, leader)
 	if err != nil {

@@ -123,7 +123,7 @@ func dispatchedCases(fn *ast.FuncDecl) (cases []*ast.CaseClause) {
 				subject = x.X
 			}
 			for _, field := range parameters {
-				found = found || subject != nil && slices.ContainsFunc(field.Names, func(p *ast.Ident) bool { return p.Name == types.ExprString(subject) })
+				found = found || (subject != nil && slices.ContainsFunc(field.Names, func(p *ast.Ident) bool { return p.Name == types.ExprString(subject) }))
 			}
 			return true
 		})
@@ -186,7 +186,7 @@ func TestEveryCommandOfACoreHasAGenerator(t *testing.T) {
 				continue
 			}
 			if i := slices.IndexFunc(excused, func(name string) bool {
-				return name == c.name || strings.HasSuffix(name, ".") && strings.HasPrefix(c.name, name)
+				return name == c.name || (strings.HasSuffix(name, ".") && strings.HasPrefix(c.name, name))
 			}); i >= 0 {
 				used[excused[i]] = true
 			} else {

@@ -179,7 +179,7 @@ func (w *walker) reportWaits(n ast.Node, h held) {
 func (w *walker) mutexCall(call *ast.CallExpr) (name, method string) {
 	sel, ok := call.Fun.(*ast.SelectorExpr)
 	fn := w.callee(call)
-	if !ok || fn == nil || fn.Name() != "Lock" && fn.Name() != "Unlock" {
+	if !ok || fn == nil || (fn.Name() != "Lock" && fn.Name() != "Unlock") {
 		return "", ""
 	}
 	if recv := fn.Signature().Recv(); recv == nil || !isTaskType(recv.Type(), "Mutex") {

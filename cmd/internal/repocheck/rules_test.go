@@ -239,7 +239,7 @@ func importProblem(from, to string) string {
 	if internal {
 		return internalProblem(from, c, ours)
 	}
-	if c != "P" && c != "T" || in(std, to) || thirdParty(to) {
+	if (c != "P" && c != "T") || in(std, to) || thirdParty(to) {
 		return ""
 	}
 	return "imports " + to + ", which is not on the allow-list; instead: " + replacement(to)

@@ -167,7 +167,7 @@ func writeStruct(b *strings.Builder, v reflect.Value) {
 	for i := range v.NumField() {
 		f := v.Type().Field(i)
 		shown := field(v.Type().Name(), f.Name)
-		if !f.IsExported() || shown.omits(v.Field(i)) || f.Tag.Get("json") == ",omitzero" && v.Field(i).IsZero() {
+		if !f.IsExported() || shown.omits(v.Field(i)) || (f.Tag.Get("json") == ",omitzero" && v.Field(i).IsZero()) {
 			continue
 		}
 		if !first {
@@ -212,7 +212,7 @@ func words(name string) []string {
 	r := []rune(name)
 	for i := 1; i < len(r); i++ {
 		up := unicode.IsUpper(r[i])
-		if up && (!unicode.IsUpper(r[i-1]) || i+1 < len(r) && unicode.IsLower(r[i+1])) {
+		if up && (!unicode.IsUpper(r[i-1]) || (i+1 < len(r) && unicode.IsLower(r[i+1]))) {
 			list = append(list, string(r[start:i]))
 			start = i
 		}

@@ -63,7 +63,8 @@ func Files(paths []string, o Options) error {
 // File dumps one file. The file's name determines its format.
 func File(path string, o Options) error {
 	if o.PrintDataLog || o.Decoder != Text {
-		o.PrintDataLog, o.DeepIteration = true, true
+		o.PrintDataLog = true
+		o.DeepIteration = true
 	}
 	d := &dumper{Options: o, path: path, name: kindName(path)}
 	fmt.Fprintf(d.Out, "Dumping %s\n", path)

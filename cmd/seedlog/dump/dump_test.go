@@ -45,12 +45,18 @@ func dir(t *testing.T) string {
 		}
 	}
 	o := record.NewOptions(100)
-	o.LeaderEpoch, o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional = 3, 4711, 1, 0, true
+	o.LeaderEpoch = 3
+	o.ProducerID = 4711
+	o.ProducerEpoch = 1
+	o.BaseSequence = 0
+	o.Transactional = true
 	batch(o, record.Record{Timestamp: 1000, Key: []byte("k"), Value: []byte("hello")},
 		record.Record{Timestamp: 1500, Value: []byte("line\nbreak"), Headers: []record.RecordHeader{{Key: "h"}, {Key: "i"}}})
 	second := len(log)
 	o = record.NewOptions(102)
-	o.LeaderEpoch, o.Codec, o.DeleteHorizonMs = 3, record.Snappy, 900
+	o.LeaderEpoch = 3
+	o.Codec = record.Snappy
+	o.DeleteHorizonMs = 900
 	batch(o, record.Record{Timestamp: 2000, Key: []byte("tombstone")})
 	third := len(log)
 	marker := record.AppendEndTxnBatch(nil, 4711, 1, record.EndTxnMarker{Type: record.Abort, CoordinatorEpoch: 9}, 2500)
@@ -277,7 +283,7 @@ func TestTheFileNameSelectsTheFormat(t *testing.T) {
 		if name == "missing.index" {
 			path = filepath.Join(d, "00000000000000000009.index")
 		}
-		if _, err := run(t, path, dump.Options{}); err == nil || want != nil && !errors.Is(err, want) {
+		if _, err := run(t, path, dump.Options{}); err == nil || (want != nil && !errors.Is(err, want)) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

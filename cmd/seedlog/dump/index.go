@@ -52,7 +52,7 @@ func (d *dumper) offsetIndex() error {
 		if e.Rel == 0 && i > 0 {
 			break // the rest of an active index is zeros
 		}
-		if e.Rel <= prev.Rel || e.Position <= prev.Position && i > 0 {
+		if e.Rel <= prev.Rel || (e.Position <= prev.Position && i > 0) {
 			d.reportDamage("Out of order in %s: entry %d (offset %d, position %d) after (%d, %d)", d.path, i,
 				base+int64(e.Rel), e.Position, base+int64(prev.Rel), prev.Position)
 		}

@@ -33,7 +33,8 @@ func (c Config) served(clients, servers *sockets, f *os.File, frames int) error 
 
 // sendAll is the client side of Served. It keeps one frame in flight on each connection.
 func (c Config) sendAll(s *sockets, frames int) (err error) {
-	frame, reply := c.pattern(), make([]byte, replyBytes)
+	frame := c.pattern()
+	reply := make([]byte, replyBytes)
 	sent := 0
 	ask := func(conn *os.File) {
 		if err == nil && sent < frames {
@@ -58,7 +59,8 @@ func (c Config) sendAll(s *sockets, frames int) (err error) {
 // commitAll is the server side of Served. It repeatedly reads the frames that have arrived, writes and syncs
 // them together, and then responds to each.
 func (c Config) commitAll(s *sockets, f *os.File, frames int) (err error) {
-	group, reply := make([]byte, len(s.conns)*c.Frame), make([]byte, replyBytes)
+	group := make([]byte, len(s.conns)*c.Frame)
+	reply := make([]byte, replyBytes)
 	var ready []*os.File
 	for done := 0; done < frames; done += len(ready) {
 		if ready, err = s.readable(ready[:0]); err != nil {
@@ -93,7 +95,8 @@ type sockets struct {
 
 // connectMany creates n connections. The caller must close both results, even after an error.
 func connectMany(n int) (clients, servers *sockets, err error) {
-	clients, servers = new(sockets), new(sockets)
+	clients = new(sockets)
+	servers = new(sockets)
 	err = errors.Join(clients.open(), servers.open())
 	for i := 0; err == nil && i < n; i++ {
 		var client, server *net.TCPConn

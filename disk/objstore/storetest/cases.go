@@ -60,7 +60,8 @@ func ranges(c *check) {
 }
 
 func randomBytes(n int) []byte {
-	rng, data := rand.New(rand.NewPCG(1, 2)), make([]byte, n)
+	rng := rand.New(rand.NewPCG(1, 2))
+	data := make([]byte, n)
 	for i := range data {
 		data[i] = byte(rng.Uint32())
 	}

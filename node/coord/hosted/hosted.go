@@ -38,7 +38,8 @@ func New(c *coord.Coordinator, replicas *replica.Manager, self int32) *Listener 
 
 // WithLateLogs prepares the listener for calls of [Listener.LogCreated], and returns it.
 func (h *Listener) WithLateLogs(rt task.Runtime) *Listener {
-	h.order, h.image = new(task.Gate), meta.Empty()
+	h.order = new(task.Gate)
+	h.image = meta.Empty()
 	h.order.Init(rt, "hosted.Listener")
 	return h
 }

@@ -80,7 +80,9 @@ func (w *world) put(g *bucket.Guard) error {
 // and that the last logged event contains the given text.
 func (w *world) refuses(g *bucket.Guard, why string) {
 	w.Helper()
-	before, s, until := w.store.Counts(simstore.All), g.Store(), w.task.Now().Add(time.Minute)
+	before := w.store.Counts(simstore.All)
+	s := g.Store()
+	until := w.task.Now().Add(time.Minute)
 	errs := []error{w.put(g), s.Delete(w.task, "topics/x", until), nil, nil}
 	_, _, errs[2] = s.Get(w.task, "topics/x", 0, nil, until)
 	_, _, errs[3] = s.List(w.task, "", "", until)

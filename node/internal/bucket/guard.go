@@ -135,14 +135,16 @@ func (g *Guard) Run(t *task.T) {
 
 // acquire repeats the check until it succeeds or the task's group stops.
 func (g *Guard) acquire(t *task.T) bool {
-	reported, reportAt := "", clock.Instant(0)
+	reported := ""
+	reportAt := clock.Instant(0)
 	pauses := retry.Backoff{Min: firstBackoff, Max: lastBackoff.In(t.Runtime())}
 	for backoff := pauses.Min; !t.Stopping(); backoff = pauses.Next(backoff) {
 		began := t.Now()
 		owner, err := g.check(t)
 		if err == nil {
 			g.mu.Lock()
-			g.owner, g.verified = owner, began
+			g.owner = owner
+			g.verified = began
 			g.mu.Unlock()
 			g.checks.Add(1)
 			g.set(nil)
@@ -157,7 +159,8 @@ func (g *Guard) acquire(t *task.T) bool {
 			g.set(err)
 			stuck.Hold(g.env.Events, storeUnusable{err, remedyFor(err)})
 			if remedy := remedyFor(err); remedy != reported || t.Now() >= reportAt {
-				reported, reportAt = remedy, t.Deadline(reportEvery)
+				reported = remedy
+				reportAt = t.Deadline(reportEvery)
 				g.env.Events.Emit(storeUnusable{err, remedy})
 			}
 		}
@@ -171,10 +174,12 @@ func (g *Guard) acquire(t *task.T) bool {
 func (g *Guard) allow(t *task.T, changes bool, until clock.Instant) error {
 	g.wait(t, until, func(err error) bool { return err != errUnchecked })
 	g.mu.Lock()
-	err, self, verified := g.err, g.owner, g.verified
+	err := g.err
+	self := g.owner
+	verified := g.verified
 	g.mu.Unlock()
 	began := t.Now()
-	if err != nil || !changes && began < verified.Add(readsTrusted.In(t.Runtime())) {
+	if err != nil || (!changes && began < verified.Add(readsTrusted.In(t.Runtime()))) {
 		return err
 	}
 	owner, _, err := ReadOwner(t, g.env.Objects, until)

@@ -47,7 +47,8 @@ func IsLost(err error) bool { return isDamage(err) || errors.Is(err, objstore.Er
 // several reads. No other error says anything about the object. Settle does not repeat a request that has failed;
 // a [Retrier] does.
 func Settle(t *task.T, s objstore.Store, key string, read func() error) error {
-	for damaged, denied, missed := 0, 0, 0; ; {
+	var damaged, denied, missed int
+	for {
 		switch err := read(); {
 		case isDamage(err):
 			damaged++
@@ -90,7 +91,8 @@ func ReadWhole(t *task.T, s objstore.Store, key string, limit int64, decode func
 	size := int64(64 << 10)
 	err = Settle(t, s, key, func() (err error) {
 		for {
-			data, n := make([]byte, size), 0
+			data := make([]byte, size)
+			n := 0
 			if n, info, err = s.Get(t, key, 0, data, Deadline(t, size)); err != nil {
 				info = objstore.Info{}
 				return err

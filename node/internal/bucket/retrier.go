@@ -83,7 +83,9 @@ func isAnswer(err error) bool {
 
 // do repeats a request that transfers the given number of bytes, until it has an answer or the time is up.
 func (r *Retrier) do(t *task.T, bytes int64, request func(until clock.Instant) error) error {
-	for failed, refused, limit := 0, false, clock.Never; ; failed++ {
+	refused := false
+	limit := clock.Never
+	for failed := 0; ; failed++ {
 		r.mu.Lock()
 		err := r.failure
 		r.mu.Unlock()
@@ -91,7 +93,8 @@ func (r *Retrier) do(t *task.T, bytes int64, request func(until clock.Instant) e
 			return err
 		}
 		err = request(Deadline(t, bytes))
-		refused, limit = refused || IsRefusal(err), min(limit, t.Now().Add(r.policy.Outage))
+		refused = refused || IsRefusal(err)
+		limit = min(limit, t.Now().Add(r.policy.Outage))
 		until := r.retryUntil(t.Now(), err, refused, limit)
 		switch {
 		case t.Now() >= limit && !isAnswer(err):

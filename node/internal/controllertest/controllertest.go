@@ -19,17 +19,24 @@ const ClusterID = "cluster"
 // last clean shutdown, or -1.
 func Registration(id int32, incarnation byte, previous int64, rack string, features meta.Levels) *kmsg.BrokerRegistrationRequest {
 	req := kmsg.NewPtrBrokerRegistrationRequest()
-	req.Version, req.BrokerID, req.ClusterID, req.PreviousBrokerEpoch = 4, id, ClusterID, previous
+	req.Version = 4
+	req.BrokerID = id
+	req.ClusterID = ClusterID
+	req.PreviousBrokerEpoch = previous
 	req.IncarnationID = [16]byte{1, byte(id), incarnation}
 	if rack != "" {
 		req.Rack = &rack
 	}
 	l := kmsg.NewBrokerRegistrationRequestListener()
-	l.Name, l.Host, l.Port = "PLAINTEXT", "127.0.0.1", 9092
+	l.Name = "PLAINTEXT"
+	l.Host = "127.0.0.1"
+	l.Port = 9092
 	req.Listeners = append(req.Listeners, l)
 	for _, f := range features {
 		x := kmsg.NewBrokerRegistrationRequestFeature()
-		x.Name, x.MinSupportedVersion, x.MaxSupportedVersion = f.Name, f.Min, f.Max
+		x.Name = f.Name
+		x.MinSupportedVersion = f.Min
+		x.MaxSupportedVersion = f.Max
 		req.Features = append(req.Features, x)
 	}
 	return req
@@ -38,7 +45,9 @@ func Registration(id int32, incarnation byte, previous int64, rack string, featu
 // Heartbeat returns the heartbeat of a broker that has caught up with the image. If change is not nil, it edits the request.
 func Heartbeat(image *meta.Image, id int32, change func(*kmsg.BrokerHeartbeatRequest)) *kmsg.BrokerHeartbeatRequest {
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
-	req.Version, req.BrokerID, req.CurrentMetadataOffset = 1, id, image.Offset
+	req.Version = 1
+	req.BrokerID = id
+	req.CurrentMetadataOffset = image.Offset
 	if b := image.Broker(id); b != nil {
 		req.BrokerEpoch = b.Epoch
 	}
@@ -53,7 +62,9 @@ func CreateTopic(name string, partitions int32, factor int16, configs ...string)
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version = 7
 	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = name, partitions, factor
+	t.Topic = name
+	t.NumPartitions = partitions
+	t.ReplicationFactor = factor
 	for _, c := range configs {
 		k, v, _ := strings.Cut(c, "=")
 		x := kmsg.NewCreateTopicsRequestTopicConfig()

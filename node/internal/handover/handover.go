@@ -101,13 +101,15 @@ func (w *Wait) Announce(image *meta.Image, records []meta.Record, reports Report
 
 	// Each notice is appended before the next is made, so the next offset serves as an ID that only rises.
 	id := image.Offset + 1
-	leaders, asked := map[partitionKey]int32{}, map[int32]int64{}
+	leaders := map[partitionKey]int32{}
+	asked := map[int32]int64{}
 	for _, r := range records {
 		change, ok := r.Body.(*meta.PartitionChangeRecord)
 		if !ok || change.Leader < 0 {
 			continue
 		}
-		key, leader := partitionKey{change.TopicID, change.PartitionID}, image.Partition(change.TopicID, change.PartitionID).Leader
+		key := partitionKey{change.TopicID, change.PartitionID}
+		leader := image.Partition(change.TopicID, change.PartitionID).Leader
 		leaders[key] = leader
 
 		_, listens := reports(leader)
@@ -126,7 +128,8 @@ func (w *Wait) Announce(image *meta.Image, records []meta.Record, reports Report
 	if w.leaders == nil {
 		w.until = now.Add(w.Limit)
 	}
-	w.leaders, w.notices = leaders, asked
+	w.leaders = leaders
+	w.notices = asked
 	return notices
 }
 

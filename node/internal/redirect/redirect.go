@@ -81,7 +81,7 @@ func (c *Clients) Expected(now clock.Instant) bool {
 
 	// Read this last. A client that is redirected during the search above sets it before it stops being expected.
 	redirectedAt := clock.Instant(c.redirectedAt.Load())
-	return expected || redirectedAt != 0 && now.Sub(redirectedAt) < lookUpTime
+	return expected || (redirectedAt != 0 && now.Sub(redirectedAt) < lookUpTime)
 }
 
 func (c *Client) expected(now clock.Instant) bool {

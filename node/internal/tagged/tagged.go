@@ -17,7 +17,8 @@ func (f Bytes) Set(tags *kmsg.Tags, value []byte) { tags.Set(uint32(f), value) }
 func (f Bytes) Get(tags *kmsg.Tags) (value []byte, ok bool) {
 	tags.Each(func(tag uint32, b []byte) {
 		if tag == uint32(f) {
-			value, ok = b, true
+			value = b
+			ok = true
 		}
 	})
 	return value, ok

@@ -42,7 +42,8 @@ func parseSpan(b []byte) (batchBounds, error) {
 	if err == nil && magic >= record.MagicV2 {
 		var h record.Header
 		h, err = record.ParseHeader(b)
-		s.next, s.empty = h.NextOffset(), h.Count == 0
+		s.next = h.NextOffset()
+		s.empty = h.Count == 0
 	}
 	if err != nil {
 		return s, fmt.Errorf("%w: %v", remotelog.ErrDamaged, err)
@@ -70,7 +71,9 @@ func visibleBatches(b []byte, base int64) (visible []byte, table batchTable, err
 			if table.size < pos {
 				copy(b[table.size:], b[pos:end])
 			}
-			base, table.size, table.emptyTail = s.next, table.size+s.size, s.empty
+			base = s.next
+			table.size = table.size + s.size
+			table.emptyTail = s.empty
 		}
 		pos = end
 	}
@@ -116,7 +119,8 @@ func walkRecords(b []byte, from, since int64, visit func(r *record.Record, leade
 		if err != nil {
 			return err
 		}
-		one, leaderEpoch := b[:s.size], int32(record.NoLeaderEpoch)
+		one := b[:s.size]
+		leaderEpoch := int32(record.NoLeaderEpoch)
 		b = b[s.size:]
 		if s.next <= from {
 			continue

@@ -28,7 +28,9 @@ func (b *buffers) get(n int64) []byte {
 	b.mu.Lock()
 	b.used = true
 	if last := len(b.free) - 1; pooled && last >= 0 {
-		buf, b.free[last], b.free = b.free[last], nil, b.free[:last]
+		buf = b.free[last]
+		b.free[last] = nil
+		b.free = b.free[:last]
 	}
 	b.mu.Unlock()
 	if !pooled {

@@ -75,7 +75,8 @@ func newChunkCache(m *Manager) *chunkCache {
 		}
 	})
 	inMemory := m.env.Config().MemoryLimit().Budget(memoryCacheBytes, 32)
-	c.residents.buffers, c.residents.limit = &c.buffers, inMemory
+	c.residents.buffers = &c.buffers
+	c.residents.limit = inMemory
 	if small := task.Knob(m.tasks.Runtime(), "remote-resident-bytes", 1, int64(1<<14)); small < 1<<14 {
 		c.residents.limit = small
 	}
@@ -217,7 +218,8 @@ func (c *chunkCache) write(t *task.T, b []byte) string {
 	if c.cleaned.Wait(t, clock.Never) != task.Woken {
 		return ""
 	}
-	n, dirs := c.written.Add(1), c.m.env.Dirs
+	n := c.written.Add(1)
+	dirs := c.m.env.Dirs
 	for i := range dirs {
 		d := dirs[(int(n)+i)%len(dirs)]
 		if path := fmt.Sprintf("%s%s/%d%s", d.Path(), cacheDir, n, chunkSuffix); c.writeFile(t, d, path, b) == nil {
@@ -290,10 +292,11 @@ func (x *chunk) verify(t *task.T, f disk.File) error {
 	if size, err := f.Size(t); err != nil || size != x.size {
 		return errors.Join(disk.ErrIO, err)
 	}
-	if prober, ok := f.(disk.CacheProber); x.size == 0 || ok && prober.Cached(0, x.size) {
+	if prober, ok := f.(disk.CacheProber); x.size == 0 || (ok && prober.Cached(0, x.size)) {
 		return nil
 	}
-	buf, crc := make([]byte, min(x.size, verifyBytes)), uint32(0)
+	buf := make([]byte, min(x.size, verifyBytes))
+	crc := uint32(0)
 	for off := int64(0); off < x.size; off += verifyBytes {
 		b := buf[:min(x.size-off, verifyBytes)]
 		if n, err := f.ReadAt(t, b, off); n < len(b) {

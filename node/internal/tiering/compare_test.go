@@ -199,7 +199,9 @@ func TestALeaderUploadsTheRecordsOfADamagedObjectAgain(t *testing.T) {
 func TestOneWrongResponseSetsNothingAside(t *testing.T) {
 	for _, kind := range []remotelog.Kind{remotelog.SegmentObject, remotelog.IndexObject} {
 		withReplica(t, "abc", "abcd", func(r *restartedReplica) {
-			e, putBack, reads := r.manifest.Entries[0], r.damage(kind), 0
+			e := r.manifest.Entries[0]
+			putBack := r.damage(kind)
+			reads := 0
 			r.store.OnCall(func(_ string, _ simstore.Op, key string) {
 				if key != r.manifest.Location.Key(kind, e.Base, e.ID) {
 					return

@@ -68,7 +68,8 @@ func (p *Partition) maintain(t *task.T) clock.Instant {
 	if !ok || v.Recovers {
 		return clock.Never
 	}
-	again, err := clock.Never, error(nil)
+	again := clock.Never
+	err := error(nil)
 	if v.Leads {
 		again, err = p.lead(t, v)
 		err = cmp.Or(err, p.rollIdle(t))
@@ -93,9 +94,11 @@ func (p *Partition) maintain(t *task.T) clock.Instant {
 // rollIdle rolls the active segment of an idle log once segment.ms has passed. Otherwise the log's last
 // records would never be uploaded.
 func (p *Partition) rollIdle(t *task.T) error {
-	c, log := &p.copier, p.replica.Log()
+	c := &p.copier
+	log := p.replica.Log()
 	if end := log.LogEndOffset(); end != c.lastEnd {
-		c.lastEnd, c.appendedAt = end, t.Now()
+		c.lastEnd = end
+		c.appendedAt = t.Now()
 	}
 	if t.Now().Sub(c.appendedAt) < millis(p.m.config().TaskIntervalMs)/2 || p.replica.Settings().Tiering.CopyDisabled || log.Dir().Full() {
 		return nil
@@ -110,7 +113,8 @@ func (p *Partition) rollIdle(t *task.T) error {
 // lead is the leader's part of maintain: it applies retention, uploads a segment, commits the manifest and
 // deletes obsolete objects, as needed. It returns the time at which more work is due.
 func (p *Partition) lead(t *task.T, v view) (again clock.Instant, err error) {
-	c, s := &p.copier, p.known(v.at)
+	c := &p.copier
+	s := p.known(v.at)
 	if s == nil || s.readInEpoch < v.LeaderEpoch {
 		if s, err = p.refresh(t, v); err != nil {
 			return 0, cmp.Or(err, p.expireWithoutManifest(t, v))
@@ -247,7 +251,8 @@ func (p *Partition) newChange(v view, s *cachedManifest) *change {
 	x.next.ID = remotelog.ID{
 		Sequence: s.ID.Sequence + 1, MetadataOffset: p.m.env.Image().Offset, Cluster: remotelog.ClusterTag(p.m.env.ClusterID), Attempt: p.m.random(),
 	}
-	x.next.TopicName, x.next.LeaderEpoch = p.replica.Log().Topic(), v.LeaderEpoch
+	x.next.TopicName = p.replica.Log().Topic()
+	x.next.LeaderEpoch = v.LeaderEpoch
 	return x
 }
 
@@ -263,9 +268,11 @@ func (p *Partition) prepare(t *task.T, v view, s *cachedManifest, l plan.Log) (a
 	}
 	if due && p.copier.unfinished == nil {
 		if d := p.m.delay(&p.m.copyQuota, p.m.config().CopyBytesPerSecond, plan.Backlog(&s.Manifest, l)[0].Size, t.Now()); d > 0 {
-			due, again = false, t.Now().Add(d)
+			due = false
+			again = t.Now().Add(d)
 		} else if task.Buggify(t.Runtime(), "upload-postponed") { // imitate a quota delay, so that a sweep runs first
-			due, again = false, t.Now().Add(p.m.backoff(1))
+			due = false
+			again = t.Now().Add(p.m.backoff(1))
 		}
 	}
 	expired := !s.Empty() && s.Start < l.Start
@@ -286,10 +293,12 @@ func (p *Partition) prepare(t *task.T, v view, s *cachedManifest, l plan.Log) (a
 // commitPending commits the pending manifest change, and deletes the objects that the new manifest no longer
 // lists.
 func (p *Partition) commitPending(t *task.T, v view) error {
-	c, x := &p.copier, p.copier.pending
+	c := &p.copier
+	x := p.copier.pending
 	err := p.commit(t, v, x)
 	if errors.Is(err, errRaced) {
-		c.pending, c.mayHaveGarbage = nil, true
+		c.pending = nil
+		c.mayHaveGarbage = true
 		return storage.ErrInterrupted
 	} else if err != nil {
 		return err
@@ -347,12 +356,14 @@ func (p *Partition) sweep(t *task.T, v view, s *cachedManifest) error {
 	var obsolete []string
 	var deleted []remotelog.Object
 	listed := map[remotelog.ID]int{} // counts the segment and index objects of each upload
-	c, undecided, seen := &p.copier, false, p.m.env.Image().Offset
+	c := &p.copier
+	undecided := false
+	seen := p.m.env.Image().Offset
 	err := p.m.list(t, v.at.Prefix(), func(o remotelog.Object) error {
 		if o.Kind == remotelog.SegmentObject || o.Kind == remotelog.IndexObject {
 			listed[o.ID]++
 		}
-		if o.Kind == remotelog.DeletionMark || s.Obsolete(o) && destroy.Check(o.Base, o.Base+1, destroy.RecordedStart{Offset: s.Start}) == nil {
+		if o.Kind == remotelog.DeletionMark || (s.Obsolete(o) && destroy.Check(o.Base, o.Base+1, destroy.RecordedStart{Offset: s.Start}) == nil) {
 			deleted = append(deleted, o)
 		} else if s.Obsolete(o) && destroy.Check(o.Base, o.Base+1, destroy.FailedUpload{Own: p.m.wrote(o.ID)}) == nil {
 			obsolete = append(obsolete, o.Key())
@@ -380,7 +391,8 @@ func (p *Partition) sweep(t *task.T, v view, s *cachedManifest) error {
 			}
 		}
 	}
-	c.mayHaveGarbage, c.sweepAt = undecided, t.Now().Add(pause)
+	c.mayHaveGarbage = undecided
+	c.sweepAt = t.Now().Add(pause)
 	if undecided {
 		c.pending = p.newChange(v, s)
 	}
@@ -389,7 +401,9 @@ func (p *Partition) sweep(t *task.T, v view, s *cachedManifest) error {
 
 // evict removes the local segments that local retention no longer keeps, provided that they are uploaded.
 func (p *Partition) evict(t *task.T, v view) error {
-	c, log, topic := &p.copier, p.replica.Log(), p.replica.Settings()
+	c := &p.copier
+	log := p.replica.Log()
+	topic := p.replica.Settings()
 	checkEvery := millis(p.m.env.Config().RetentionCheckMs)
 	c.evictAt = t.Now().Add(checkEvery * 3 / 4) // a full interval would skip a pass that starts slightly early
 	if !topic.Tiering.Enabled {
@@ -422,7 +436,9 @@ func (p *Partition) evictSegments(t *task.T, v view, l plan.Log, unwanted []plan
 	if len(unwanted) == 0 {
 		return nil
 	}
-	c, log, s := &p.copier, p.replica.Log(), p.known(v.at)
+	c := &p.copier
+	log := p.replica.Log()
+	s := p.known(v.at)
 	behind := s == nil || s.End < unwanted[len(unwanted)-1].End
 	awaitsLeader := behind && !v.Leads
 	if awaitsLeader && (l.End != c.idleEnd || t.Now() >= c.rereadAt) {
@@ -431,7 +447,8 @@ func (p *Partition) evictSegments(t *task.T, v view, l plan.Log, unwanted []plan
 			return err
 		}
 		if l.End != c.idleEnd {
-			c.idleEnd, c.idlePause = l.End, 0
+			c.idleEnd = l.End
+			c.idlePause = 0
 		}
 		c.rereadAt = t.Now().Add(c.idlePause)
 		c.idlePause = retry.Backoff{Min: millis(p.m.env.Config().RetentionCheckMs), Max: millis(p.m.config().SweepIntervalMs)}.Next(c.idlePause)
@@ -446,7 +463,8 @@ func (p *Partition) evictSegments(t *task.T, v view, l plan.Log, unwanted []plan
 	if next := s.From(l.LocalStart); len(next) > maxConfirmed { // evict in steps, so that a failure in confirmStored repeats only a few requests
 		n := sort.Search(len(unwanted), func(i int) bool { return unwanted[i].Base >= next[maxConfirmed].Base })
 		if nearer := plan.Evictable(&s.Manifest, l, unwanted[:n]); nearer >= 0 && nearer < end {
-			end, c.evictAt = nearer, 0
+			end = nearer
+			c.evictAt = 0
 			p.m.copiers.add(p)
 		}
 	}

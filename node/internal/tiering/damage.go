@@ -46,7 +46,7 @@ func (p *Partition) noteDownload(now clock.Instant, key chunkKey, from, to int64
 		obsolete := x.to <= start || x.key.at != key.at
 		readable := x.key == key && err == nil
 		mayExpire := x.key != key && x.lost == nil && isLoss(err)
-		if obsolete || readable || mayExpire && now.Sub(x.last) > suspectTTL.In(p.m.tasks.Runtime()) {
+		if obsolete || readable || (mayExpire && now.Sub(x.last) > suspectTTL.In(p.m.tasks.Runtime())) {
 			x = nil
 		}
 	}
@@ -56,7 +56,8 @@ func (p *Partition) noteDownload(now clock.Instant, key chunkKey, from, to int64
 	var lost error
 	p.suspect = x
 	if x != nil && x.key == key && isLoss(err) {
-		x.failures, x.last = x.failures+1, now
+		x.failures = x.failures + 1
+		x.last = now
 		if x.lost == nil && x.failures >= lostAfter && p.stored != x.manifest && p.stored.Start < x.to {
 			x.lost = fmt.Errorf(
 				"offsets %d to %d cannot be read; put the object back, set remote.storage.repair.enable=true to skip them, or delete the records below offset %d: %w",

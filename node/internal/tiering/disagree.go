@@ -43,7 +43,7 @@ func (p *Partition) checkManifest(t *task.T, v view, s *cachedManifest) error {
 	}
 	l := p.offsets()
 	from, to := max(s.End, l.Start), s.readAtLocalStart
-	if from >= to || !v.Leads && !v.Recovers {
+	if from >= to || (!v.Leads && !v.Recovers) {
 		return nil
 	}
 	// The offsets [from, to) are in neither tier. That is harmless only if they were deleted, and the replica's

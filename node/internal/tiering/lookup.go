@@ -43,7 +43,7 @@ func (p *Partition) await(t *task.T, until clock.Instant, offset int64, try func
 
 // isBelowStart reports whether an offset is below the start of the replica's log or of the manifest s, which may be nil.
 func (p *Partition) isBelowStart(s *cachedManifest, offset int64) bool {
-	return offset < p.replica.Log().LogStartOffset() || s != nil && offset < s.Start
+	return offset < p.replica.Log().LogStartOffset() || (s != nil && offset < s.Start)
 }
 
 // UploadedEnd returns the first offset that the leader has not uploaded, or -1 if the remote log is empty.
@@ -73,7 +73,8 @@ func (p *Partition) lookUp(
 	t *task.T, until clock.Instant, search func(s *cachedManifest, remote []remotelog.Entry, start int64) (storage.TimeOffset, error),
 ) (storage.TimeOffset, error) {
 	for {
-		l, found := p.offsets(), noRecord()
+		l := p.offsets()
+		found := noRecord()
 		var s *cachedManifest
 		var remote []remotelog.Entry
 		var err error
@@ -139,7 +140,8 @@ func (p *Partition) firstAtTime(
 	found = noRecord()
 	for i := 0; i < len(remote) && since >= 0 && err == nil; i++ {
 		err = p.walk(t, until, s, remote[i], start, &since, func(r *record.Record, leaderEpoch int32) int64 {
-			found, since = storage.TimeOffset{Timestamp: r.Timestamp, Offset: r.Offset, LeaderEpoch: leaderEpoch}, -1
+			found = storage.TimeOffset{Timestamp: r.Timestamp, Offset: r.Offset, LeaderEpoch: leaderEpoch}
+			since = -1
 			return since
 		})
 	}

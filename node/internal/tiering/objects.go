@@ -58,7 +58,8 @@ func ReadRange(t *task.T, s objstore.Store, key string, pos int64, b []byte) (n 
 
 // ReadIndex reads the index of a remote segment.
 func ReadIndex(t *task.T, s objstore.Store, at remotelog.Location, e remotelog.Entry) (remotelog.Index, error) {
-	key, b := at.Key(remotelog.IndexObject, e.Base, e.ID), make([]byte, e.IndexBytes)
+	key := at.Key(remotelog.IndexObject, e.Base, e.ID)
+	b := make([]byte, e.IndexBytes)
 	n, err := ReadRange(t, s, key, 0, b)
 	if err != nil {
 		return remotelog.Index{}, err
@@ -81,7 +82,8 @@ func (m *Manager) delete(t *task.T, keys []string) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	g, errs := t.Group().Sub("remote delete"), make([]error, min(deleters, len(keys)))
+	g := t.Group().Sub("remote delete")
+	errs := make([]error, min(deleters, len(keys)))
 	defer g.Stop()
 	for first := range errs {
 		g.Go("remote delete", func(t *task.T) {

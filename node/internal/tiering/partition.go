@@ -156,13 +156,16 @@ func (p *Partition) publish(s cachedManifest) *cachedManifest {
 	old := p.stored
 	if old != nil && old.Location == s.Location {
 		if old.ID.Sequence > s.ID.Sequence {
-			s.Manifest, s.version = old.Manifest, old.version
+			s.Manifest = old.Manifest
+			s.version = old.version
 		} else if s.ID.Sequence >= old.ID.Sequence+remotelog.RebuildStep {
 			// The manifest was rebuilt, so the known gaps and failures may concern objects that it no longer lists.
-			p.gaps, p.suspect = nil, nil
+			p.gaps = nil
+			p.suspect = nil
 			p.firstSeen = s.ID.Sequence // a rebuild can give old records new sequence numbers
 		}
-		s.readInEpoch, s.readAtLocalStart = max(s.readInEpoch, old.readInEpoch), max(s.readAtLocalStart, old.readAtLocalStart)
+		s.readInEpoch = max(s.readInEpoch, old.readInEpoch)
+		s.readAtLocalStart = max(s.readAtLocalStart, old.readAtLocalStart)
 	}
 	if old == nil || old.Location.Generation <= s.Location.Generation {
 		p.stored = &s
@@ -226,25 +229,32 @@ func (p *Partition) Stats() Stats {
 	if !tiered {
 		return Stats{}
 	}
-	l, now := p.offsets(), p.m.tasks.Runtime().Now()
+	l := p.offsets()
+	now := p.m.tasks.Runtime().Now()
 	out := Stats{Tiered: true, LocalStart: l.LocalStart}
 	if s := p.known(v.at); s != nil {
-		out.Known, out.RemoteEnd, out.RemoteBytes, out.RemoteSegments = true, s.End, s.Bytes(), int64(len(s.Entries))
+		out.Known = true
+		out.RemoteEnd = s.End
+		out.RemoteBytes = s.Bytes()
+		out.RemoteSegments = int64(len(s.Entries))
 	}
 	if v.Leads && !p.replica.Settings().Tiering.CopyDisabled {
 		segments := p.replica.Log().Segments()
 		for i := 1; i < len(segments); i++ {
 			if segments[i].BaseOffset > max(out.RemoteEnd, l.Start) {
-				out.LagBytes, out.LagSegments = out.LagBytes+segments[i-1].Size, out.LagSegments+1
+				out.LagBytes = out.LagBytes + segments[i-1].Size
+				out.LagSegments = out.LagSegments + 1
 			}
 		}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.failure != nil {
-		out.Failing, out.Err = max(now.Sub(p.failingSince), 1), p.failure
+		out.Failing = max(now.Sub(p.failingSince), 1)
+		out.Err = p.failure
 	} else if x := p.suspect; x != nil && x.lost != nil && x.to > l.Start && x.key.at == v.at {
-		out.Failing, out.Err = max(now.Sub(x.first), 1), x.lost
+		out.Failing = max(now.Sub(x.first), 1)
+		out.Err = x.lost
 	}
 	return out
 }

@@ -90,7 +90,9 @@ func (q *pool) take(t *task.T) (p *Partition) {
 		q.workers--
 		return nil
 	}
-	p, q.queue[0], q.queue = q.queue[0], nil, q.queue[1:]
+	p = q.queue[0]
+	q.queue[0] = nil
+	q.queue = q.queue[1:]
 	q.pending[p] = false
 	return p
 }
@@ -103,7 +105,9 @@ func (q *pool) due(at clock.Instant) int {
 // runRetries queues the delayed partitions when their time has come.
 func (q *pool) runRetries(t *task.T) {
 	for {
-		seen, now, next := q.delayed.Generation(), t.Now(), clock.Never
+		seen := q.delayed.Generation()
+		now := t.Now()
+		next := clock.Never
 		q.mu.Lock()
 		due := slices.Clone(q.later[:q.due(now)])
 		q.later = slices.Delete(q.later, 0, len(due))

@@ -34,7 +34,7 @@ func (p *Partition) Read(t *task.T, offset int64, maxBytes int32, bound storage.
 	if r.committed {
 		r.end = f.LastStableOffset
 	}
-	if offset >= r.end || maxBytes <= 0 && !minOne {
+	if offset >= r.end || (maxBytes <= 0 && !minOne) {
 		return nil
 	}
 	if p.m.delay(&p.m.fetchQuota, p.m.config().FetchBytesPerSecond, 0, t.Now()) > 0 {
@@ -129,7 +129,8 @@ func (p *Partition) readChunk(t *task.T, s *cachedManifest, r *fetch) (done bool
 		return false, err
 	}
 	c := index.From(r.offset)[0]
-	key, chunks := chunkKey{s.Location, e.ID, c.End}, p.m.chunks.current(t.Now())
+	key := chunkKey{s.Location, e.ID, c.End}
+	chunks := p.m.chunks.current(t.Now())
 	consumer := p.noteRead(t.Now(), key, r.offset)
 	x, f, err := p.m.chunks.open(t, p, s.Location, e, c)
 	chunks.Hold(key, consumer.holdUntil(t.Now()))
@@ -166,7 +167,8 @@ func (p *Partition) readChunk(t *task.T, s *cachedManifest, r *fetch) (done bool
 			n = size
 		}
 	}
-	r.out.Ranges, r.out.Size = append(r.out.Ranges, f.Range(pos, n)), n
+	r.out.Ranges = append(r.out.Ranges, f.Range(pos, n))
+	r.out.Size = n
 	if task.Buggify(t.Runtime(), "chunk-evicted-before-send") {
 		chunks.Forget(t, key)
 	}
@@ -187,11 +189,13 @@ func (p *Partition) readChunk(t *task.T, s *cachedManifest, r *fetch) (done bool
 // readAhead prefetches the chunks after c. It prefetches only one until the consumer is seen to read
 // sequentially.
 func (p *Partition) readAhead(now clock.Instant, s *cachedManifest, c remotelog.Chunk, consumer reader) {
-	window, until := 1, consumer.holdUntil(now)
+	window := 1
+	until := consumer.holdUntil(now)
 	if consumer.inOrder {
 		window = task.Knob(p.m.tasks.Runtime(), "remote-read-ahead", 1, readAheadChunks)
 	}
-	into, local := p.m.chunks.current(now), p.replica.Log().LocalStartOffset()
+	into := p.m.chunks.current(now)
+	local := p.replica.Log().LocalStartOffset()
 	indexes := 2 * window // indexes are fetched further ahead, so that they arrive before their chunks are needed
 	for _, e := range s.From(c.End) {
 		if indexes <= 0 || e.Base >= local {
@@ -199,7 +203,8 @@ func (p *Partition) readAhead(now clock.Instant, s *cachedManifest, c remotelog.
 		}
 		index, loaded := p.m.indexes.Prefetch(now, indexKey(s.Location, e), p.indexSource(s.Location, e), until)
 		if !loaded {
-			window, indexes = window-1, indexes-1
+			window = window - 1
+			indexes = indexes - 1
 			continue
 		}
 		chunks := index.From(c.End)
@@ -207,7 +212,8 @@ func (p *Partition) readAhead(now clock.Instant, s *cachedManifest, c remotelog.
 			key, source := p.m.chunks.source(p, into, s.Location, e, chunks[i], consumer.inOrder && consumer.last)
 			into.Prefetch(now, key, source, until)
 		}
-		window, indexes = window-len(chunks), indexes-len(chunks)
+		window = window - len(chunks)
+		indexes = indexes - len(chunks)
 	}
 }
 
@@ -281,7 +287,9 @@ func (p *Partition) download(t *task.T, at remotelog.Location, e remotelog.Entry
 // downloaded records the outcome of a download in the broker's counters and events, and returns the download's
 // error.
 func (p *Partition) downloaded(t *task.T, e remotelog.Entry, bytes int64, outcome ReadFailed) error {
-	m, now, err := p.m, t.Now(), outcome.Err
+	m := p.m
+	now := t.Now()
+	err := outcome.Err
 	if err == nil {
 		stuck.Resolve(m.env.Failures, outcome)
 		m.count(&m.totals.DownloadBytes, bytes)

@@ -13,7 +13,9 @@ import (
 )
 
 func TestAChunkIsReleasedWhenItsLastReaderLeaves(t *testing.T) {
-	first, second, nextSegment := chunkKey{end: 10}, chunkKey{end: 20}, chunkKey{id: remotelog.ID{Sequence: 1}, end: 30}
+	first := chunkKey{end: 10}
+	second := chunkKey{end: 20}
+	nextSegment := chunkKey{id: remotelog.ID{Sequence: 1}, end: 30}
 	var rs readers
 	for i, step := range []struct {
 		chunk   chunkKey

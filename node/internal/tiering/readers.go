@@ -36,7 +36,8 @@ type readers []reader
 // note records a read at an offset in a chunk, and returns the consumer's new position. It also returns the keys
 // of the chunk and the index that the consumer has left, unless another consumer still needs them.
 func (rs *readers) note(now clock.Instant, chunk chunkKey, offset int64) (r reader, left []chunkKey) {
-	list, at := *rs, -1
+	list := *rs
+	at := -1
 	for i, x := range list {
 		mayContinue := x.offset <= offset && offset <= x.chunk.end
 		closer := at < 0 || x.offset > list[at].offset
@@ -47,11 +48,13 @@ func (rs *readers) note(now clock.Instant, chunk chunkKey, offset int64) (r read
 	r = reader{chunk: chunk, offset: offset, movedAt: now}
 	switch {
 	case at < 0 && len(list) < maxReaders:
-		at, list = len(list), append(list, r)
+		at = len(list)
+		list = append(list, r)
 	case at < 0:
 		at = len(list) - 1
 	case list[at].offset < offset:
-		r.inOrder, r.pause = true, now.Sub(list[at].movedAt)
+		r.inOrder = true
+		r.pause = now.Sub(list[at].movedAt)
 	case list[at].chunk == chunk:
 		r = list[at]
 	}

@@ -27,7 +27,8 @@ func (p *Partition) rebuildIfAllowed(t *task.T, v view, failure error) (rebuilt 
 	if !p.m.env.Config().RepairsRemoteLogs() {
 		return false, nil
 	}
-	l, suspect := p.offsets(), p.lostOffsets(v.at)
+	l := p.offsets()
+	suspect := p.lostOffsets(v.at)
 	if suspect.To <= l.Start && !errors.Is(failure, errManifestLost) && !errors.Is(failure, errOnlyLocal) {
 		return false, nil
 	}
@@ -59,8 +60,10 @@ func (p *Partition) rebuildIfAllowed(t *task.T, v view, failure error) (rebuilt 
 			}
 		}
 	}
-	m.TopicName, m.LeaderEpoch = x.next.TopicName, v.LeaderEpoch
-	x.base, x.next = &cachedManifest{version: result.Version, readInEpoch: v.LeaderEpoch, readAtLocalStart: l.LocalStart}, *m
+	m.TopicName = x.next.TopicName
+	m.LeaderEpoch = v.LeaderEpoch
+	x.base = &cachedManifest{version: result.Version, readInEpoch: v.LeaderEpoch, readAtLocalStart: l.LocalStart}
+	x.next = *m
 	if err := p.commit(t, v, x); err != nil {
 		return false, err
 	}

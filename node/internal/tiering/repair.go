@@ -49,7 +49,8 @@ type repairSource struct {
 }
 
 func (r *repairSource) load(t *task.T, offset int64) (err error) {
-	r.chunk, r.batches = remotelog.Chunk{}, nil
+	r.chunk = remotelog.Chunk{}
+	r.batches = nil
 	if r.stored == nil {
 		if r.stored, err = r.p.refresh(t, r.view); err != nil {
 			return err

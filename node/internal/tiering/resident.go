@@ -35,7 +35,8 @@ type resident struct {
 // unless a consumer needs it. cacheBytes is the size of that cache.
 func (rs *residents) admit(key chunkKey, buf []byte, cacheBytes int64, evict func(chunkKey) bool) *resident {
 	rs.mu.Lock()
-	again, candidates := rs.dropped[key], slices.Clone(rs.list)
+	again := rs.dropped[key]
+	candidates := slices.Clone(rs.list)
 	rs.mu.Unlock()
 	if again {
 		return nil
@@ -61,7 +62,8 @@ func (rs *residents) add(r *resident) bool {
 	if rs.bytes+int64(cap(r.buf)) > rs.limit {
 		return false
 	}
-	rs.bytes, rs.list = rs.bytes+int64(cap(r.buf)), append(rs.list, r)
+	rs.bytes = rs.bytes + int64(cap(r.buf))
+	rs.list = append(rs.list, r)
 	return true
 }
 
@@ -103,7 +105,8 @@ func (r *resident) release() {
 	r.users--
 	last := r.users == 0
 	if last {
-		rs.bytes, rs.list = rs.bytes-int64(cap(r.buf)), slices.DeleteFunc(rs.list, func(x *resident) bool { return x == r })
+		rs.bytes = rs.bytes - int64(cap(r.buf))
+		rs.list = slices.DeleteFunc(rs.list, func(x *resident) bool { return x == r })
 	}
 	rs.mu.Unlock()
 	if last {

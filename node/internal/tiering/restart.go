@@ -43,7 +43,8 @@ func (p *Partition) Recover() { p.m.followers.add(p) }
 // follower's log, or reloading the manifest. It runs in its own pool so that it does not queue behind uploads.
 func (p *Partition) catchUp(t *task.T) clock.Instant {
 	p.mu.Lock()
-	restart, reload := p.restart, p.reload
+	restart := p.restart
+	reload := p.reload
 	p.restart = nil
 	p.mu.Unlock()
 	v, ok := p.view()
@@ -72,7 +73,8 @@ func (p *Partition) endReload(t *task.T, asked bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if asked {
-		p.reload, p.reloadAt = false, at
+		p.reload = false
+		p.reloadAt = at
 	}
 }
 
@@ -86,7 +88,7 @@ func (p *Partition) restartFollower(t *task.T, v view, r *restartRequest) error 
 		return err
 	}
 	// A leader that evicts often can overtake a follower that begins at its oldest local segment, again and again.
-	last := p.restartedIn == v.LeaderEpoch+1 || p.m.config().FollowFromLastTiered && log.LocalStartOffset() == r.logEnd
+	last := p.restartedIn == v.LeaderEpoch+1 || (p.m.config().FollowFromLastTiered && log.LocalStartOffset() == r.logEnd)
 	e, ok := plan.RestartPoint(&s.Manifest, r.leaderLocalStart, last)
 	if !ok {
 		return fmt.Errorf("the remote log [%d, %d) does not reach the leader's local start, %d", s.Start, s.End, r.leaderLocalStart)
@@ -124,7 +126,8 @@ const indexLostAfter = 30
 func (p *Partition) readProducers(t *task.T, v view, e remotelog.Entry) (remotelog.Index, error) {
 	index, err := ReadIndex(t, p.m.env.Objects, v.at, e)
 	if !isLoss(err) || p.lostIndex != e.ID {
-		p.lostIndex, p.lostIndexReads = e.ID, 0
+		p.lostIndex = e.ID
+		p.lostIndexReads = 0
 	}
 	p.lostIndexReads++
 	if isLoss(err) && p.lostIndexReads >= indexLostAfter {
@@ -162,7 +165,8 @@ func (p *Partition) recover(t *task.T, v view) error {
 		return cmp.Or(rebuildErr, err)
 	}
 	var last *remotelog.Index
-	l, open := p.offsets(), p.replica.Log().OngoingTxns()
+	l := p.offsets()
+	open := p.replica.Log().OngoingTxns()
 	needsRemoteLog := !s.Empty() && l.Start < s.End
 	tieredTxnOpen := len(open) > 0 && open[0].FirstOffset < s.End
 	if needsRemoteLog && (!plan.Continues(&s.Manifest, l) || tieredTxnOpen) {

@@ -231,7 +231,7 @@ func (s *sweeper) deleteDead(t *task.T) error {
 func (s *sweeper) dueOf(dead []deadObjects, keepMs, nowMs int64) (due []deadObjects) {
 	image := s.m.env.Image()
 	for _, d := range dead {
-		if keepMs == 0 || d.generation != allGenerations && image.TopicByID(d.topic) != nil {
+		if keepMs == 0 || (d.generation != allGenerations && image.TopicByID(d.topic) != nil) {
 			due = append(due, d)
 		} else if !slices.ContainsFunc(s.kept, func(k keptTopic) bool { return k.id == d.topic }) {
 			deletedMs, _ := image.TopicDeletedAt(d.topic)

@@ -49,7 +49,9 @@ func (p *Partition) checkUnfinished(t *task.T, s *cachedManifest, l plan.Log) er
 // with its index. It adds the new entry to the manifest x.next. It skips the objects that an unfinished upload
 // has already stored.
 func (p *Partition) upload(t *task.T, x *change, l plan.Log) error {
-	c, next, mayHaveGarbage := &p.copier, x.next, p.copier.mayHaveGarbage
+	c := &p.copier
+	next := x.next
+	mayHaveGarbage := p.copier.mayHaveGarbage
 	if c.unfinished == nil {
 		if err := p.putSegment(t, &next); err != nil {
 			return err
@@ -71,7 +73,10 @@ func (p *Partition) upload(t *task.T, x *change, l plan.Log) error {
 	if u.entry.Base < l.LocalStart {
 		p.m.env.Emit(Gap{p.id(), u.entry.Base, l.LocalStart})
 	}
-	x.next, x.uploaded, c.unfinished, c.mayHaveGarbage = next, &u.entry, nil, mayHaveGarbage
+	x.next = next
+	x.uploaded = &u.entry
+	c.unfinished = nil
+	c.mayHaveGarbage = mayHaveGarbage
 	return nil
 }
 
@@ -79,8 +84,10 @@ func (p *Partition) upload(t *task.T, x *change, l plan.Log) error {
 // first, because a request that fails may still store the object.
 func (p *Partition) putSegment(t *task.T, next *remotelog.Manifest) error {
 	var index remotelog.Index
-	base, chunkBytes := next.End, task.Knob(t.Runtime(), "remote-chunk-bytes", 1, int64(remotelog.ChunkBytes))
-	sum, pace := p.m.newDigest(), &uploadPace{p: p}
+	base := next.End
+	chunkBytes := task.Knob(t.Runtime(), "remote-chunk-bytes", 1, int64(remotelog.ChunkBytes))
+	sum := p.m.newDigest()
+	pace := &uploadPace{p: p}
 	export, err := p.replica.Log().Export(t, base, func(h *record.Header, batch []byte) {
 		if sum != nil {
 			sum.Write(batch)
@@ -96,13 +103,15 @@ func (p *Partition) putSegment(t *task.T, next *remotelog.Manifest) error {
 		return err
 	}
 	defer export.Batches.Release()
-	index.Aborted, index.Producers = export.Aborted, export.Producers
+	index.Aborted = export.Aborted
+	index.Producers = export.Producers
 	entry, indexObject := index.Finish(next.ID, base, export.End, t.UnixMilli())
 	if entry.IndexBytes > remotelog.MaxIndexBytes {
 		return fmt.Errorf("the index of the segment at offset %d has %d bytes, and the limit is %d", base, entry.IndexBytes, remotelog.MaxIndexBytes)
 	}
 	c := &p.copier
-	c.unfinished, c.mayHaveGarbage = &segmentUpload{entry, export.Epochs, indexObject}, true
+	c.unfinished = &segmentUpload{entry, export.Epochs, indexObject}
+	c.mayHaveGarbage = true
 	until := bucket.Deadline(t, entry.Bytes<<c.timeouts)
 	body := &checkedBatches{file: export.Batches, chunks: index.Chunks, pace: pace}
 	if sum != nil {
@@ -183,6 +192,7 @@ func (b *checkedBatches) load(t *task.T, pos int64) error {
 	if c.Check(buf) != nil {
 		return fmt.Errorf("the local segment has changed at offset %d since it was verified", c.Base)
 	}
-	b.buf, b.at = buf, c.Pos
+	b.buf = buf
+	b.at = c.Pos
 	return nil
 }

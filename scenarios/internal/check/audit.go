@@ -76,7 +76,7 @@ func (a *auditTrail) requested(x *wiretap.Exchange) {
 
 func (a *auditTrail) logged(s *harness.Server, logged event.Event) {
 	e, ok := logged.(event.Audit)
-	if !ok || e.Result != event.AuditStarted && e.Result != event.AuditSuccess {
+	if !ok || (e.Result != event.AuditStarted && e.Result != event.AuditSuccess) {
 		return
 	}
 	byNode := e.Principal == fmt.Sprint("Node:", s.ID) && e.Operation == "CreateTopics"

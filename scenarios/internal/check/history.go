@@ -18,7 +18,8 @@ func (storedHistory) Verify(r *harness.Run) {
 		return
 	}
 	j := r.Recovery.Judge
-	j.Reader, j.Final = r.FinalReader, true
+	j.Reader = r.FinalReader
+	j.Final = true
 	j.ProducersExpire = r.ProducersMayExpire()
 	r.Verdict.Merge(j.Verdict())
 }

@@ -52,7 +52,8 @@ func brokenRule(rules config.TopicPolicy, d meta.TopicDelta) string {
 		return "names"
 	}
 	for _, index := range d.Changed() {
-		old, p := d.Old.Partition(index), d.New.Partition(index)
+		old := d.Old.Partition(index)
+		p := d.New.Partition(index)
 		if old == nil && int(index) >= rules.MaxPartitions {
 			return "partition counts"
 		}

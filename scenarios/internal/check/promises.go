@@ -13,7 +13,8 @@ import (
 type promises struct{}
 
 func (promises) Start(r *harness.Run) {
-	l, tap := ledger.New(r), r.Wire()
+	l := ledger.New(r)
+	tap := r.Wire()
 	promise.Watch(r, l, tap)
 	deadline.Watch(r, l, tap)
 	watchAudit(r, l, tap)

@@ -20,10 +20,12 @@ type resources struct{}
 
 func (resources) Start(r *harness.Run) {
 	// refused holds each disk's count of read-only errors at the start of its node's current process.
-	boots, refused := map[int32]int{}, map[int32]int64{}
+	boots := map[int32]int{}
+	refused := map[int32]int64{}
 	r.Observe(func(s *harness.Server, e event.Event) {
 		if boots[s.ID] != s.Boots {
-			boots[s.ID], refused[s.ID] = s.Boots, s.Disk.Count(simdisk.ReadOnly).Effective
+			boots[s.ID] = s.Boots
+			refused[s.ID] = s.Disk.Count(simdisk.ReadOnly).Effective
 		}
 		offline, ok := e.(event.Storage)
 		if !ok || offline.Kind != "dir-offline" {
@@ -35,7 +37,7 @@ func (resources) Start(r *harness.Run) {
 		}
 		readOnly := s.Disk.Count(simdisk.ReadOnly).Effective > refused[s.ID]
 		if errors.Is(offline.Err, disk.ErrTooManyFiles) ||
-			errors.Is(offline.Err, disk.ErrNoSpace) && couldMakeRoom(s, offline) && !(readOnly && r.Excuse(checker.OfflineDirs, checker.ReadOnlyDisk)) {
+			(errors.Is(offline.Err, disk.ErrNoSpace) && couldMakeRoom(s, offline) && !(readOnly && r.Excuse(checker.OfflineDirs, checker.ReadOnlyDisk))) {
 			r.Failf(checker.OfflineOnlyAfterFault, s.Where(offline.Dir), "%v", offline.Err)
 		}
 	})
@@ -49,7 +51,7 @@ func couldMakeRoom(s *harness.Server, offline event.Storage) bool {
 	}
 	ballast, _ := s.Disk.Size(offline.Dir + "/.ballast")
 	_, inode := s.Disk.Size(offline.Dir + "/.ballast-00")
-	return ballast > 0 || inode && (strings.Contains(cause, "open ") || strings.Contains(cause, "mkdir "))
+	return ballast > 0 || (inode && (strings.Contains(cause, "open ") || strings.Contains(cause, "mkdir ")))
 }
 
 func (resources) Verify(*harness.Run) {}

@@ -85,8 +85,12 @@ type restoredNode struct {
 // run runs fn as a task in g, and advances the simulation until fn returns. It returns fn's error, or another
 // error if the simulation fails or fn takes over 10 simulated minutes.
 func (x *restoredNode) run(g *task.Group, fn func(t *task.T) error) error {
-	done, err := false, errors.New("the restore does not finish")
-	g.Go("restore", func(t *task.T) { err, done = fn(t), true })
+	done := false
+	err := errors.New("the restore does not finish")
+	g.Go("restore", func(t *task.T) {
+		err = fn(t)
+		done = true
+	})
 	x.world.Run(func() bool { return done }, 10*time.Minute)
 	if x.world.Failure() != nil {
 		return fmt.Errorf("%v", x.world.Failure())
@@ -155,7 +159,7 @@ func (x *restoredNode) restore(t *task.T, rt *sched.Runtime, logs []*remote.Log)
 	for _, log := range logs {
 		got := x.bounds[partitionOf(log)]
 		continuedByBackup := x.r.Settings[config.BackupRecords] != "" && got[1] > log.End
-		startFits := got[0] == log.Start || got[0] < log.Start && backupTurnedOff(x.r) // checkEarlierStart bounds it
+		startFits := got[0] == log.Start || (got[0] < log.Start && backupTurnedOff(x.r)) // checkEarlierStart bounds it
 		endFits := got[1] == log.End || continuedByBackup || x.uploadEndsAt(log, got[1])
 		if !startFits || !endFits {
 			return fmt.Errorf("%s is reported as %v, but its manifest has [%d %d]", partitionOf(log), got, log.Start, log.End)
@@ -175,7 +179,8 @@ func backupTurnedOff(r *harness.Run) bool {
 // checkEarlierStart checks a restored log that begins below its manifest's start. The old cluster's store must still
 // hold the first offset, in a backup pack, or else in or after a segment that awaits its deletion.
 func (x *restoredNode) checkEarlierStart(t *task.T, log *remote.Log) error {
-	store, start := x.r.World.Store, x.bounds[partitionOf(log)][0]
+	store := x.r.World.Store
+	start := x.bounds[partitionOf(log)][0]
 	remains := func(s *remote.Segment) bool {
 		_, stored := store.Object(s.Key(log.Location))
 		return stored && s.Base <= start
@@ -244,7 +249,8 @@ func (x *restoredNode) read(t *task.T, log *remote.Log) error {
 // for up to a minute, until a response has a batch.
 func (x *restoredNode) fetch(t *task.T, log *remote.Log, offset int64) ([]logfile.Batch, error) {
 	req, _ := wire.Fetch(13, "", log.Location.Topic, log.Location.Partition, offset)
-	req.MinBytes, req.MaxWaitMillis = 1, 500
+	req.MinBytes = 1
+	req.MaxWaitMillis = 500
 	err := errors.New("the fetch returns no records")
 	for until := t.Now().Add(time.Minute); t.Now() < until; t.Sleep(t.Now().Add(100 * time.Millisecond)) {
 		resp, callErr := x.conn.Do(t, x.machine.Addr(), req, clock.Never)

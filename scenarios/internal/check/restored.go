@@ -25,7 +25,7 @@ func (restoredState) Start(r *harness.Run) {
 				if f.RemovedAt <= state.Offsets.LogEnd {
 					return true
 				}
-				excused = excused || f.Loaded && r.Excuse(checker.RestoredLogs, checker.ExpiredProducer)
+				excused = excused || (f.Loaded && r.Excuse(checker.RestoredLogs, checker.ExpiredProducer))
 				return f.Loaded
 			}
 			if invariant, err := compareRestored(state, s.Recovery.ParseLogs(state.Path), expired); err != nil {
@@ -47,7 +47,7 @@ func compareRestored(state storage.StateRestored, log *store.Partition, expired 
 	producers := make(map[int64]producer.Entry)
 	for _, p := range state.Producers {
 		producers[p.ProducerID] = p
-		if b, ok := p.LastBatch(); ok && b.LastOffset >= end || p.TxnFirstOffset >= end {
+		if b, ok := p.LastBatch(); (ok && b.LastOffset >= end) || p.TxnFirstOffset >= end {
 			return checker.ProducerStateMatchesLog, fmt.Errorf("producer %d has records beyond the log end %d", p.ProducerID, end)
 		}
 	}
@@ -63,10 +63,12 @@ func compareRestored(state storage.StateRestored, log *store.Partition, expired 
 		switch epoch := state.Epochs.EpochFor(b.Last); {
 		case err != nil || b.Base < state.Offsets.LogStart:
 		case epoch != b.Epoch:
-			invariant, err = checker.ValidEpochCache, fmt.Errorf("offset %d has epoch %d, but the leader epoch cache has %d", b.Last, b.Epoch, epoch)
+			invariant = checker.ValidEpochCache
+			err = fmt.Errorf("offset %d has epoch %d, but the leader epoch cache has %d", b.Last, b.Epoch, epoch)
 		case b.ProducerID < 0 || b.IsControl() || b.Base != last[b.ProducerID]:
-		case (!known || p.Epoch <= b.ProducerEpoch && stored.LastOffset < b.Last) && !expired(b):
-			invariant, err = checker.ProducerStateMatchesLog, fmt.Errorf("the producer state lacks the batch of producer %d at offset %d", b.ProducerID, b.Base)
+		case (!known || (p.Epoch <= b.ProducerEpoch && stored.LastOffset < b.Last)) && !expired(b):
+			invariant = checker.ProducerStateMatchesLog
+			err = fmt.Errorf("the producer state lacks the batch of producer %d at offset %d", b.ProducerID, b.Base)
 		}
 	})
 	return invariant, err

@@ -38,7 +38,9 @@ type session struct {
 }
 
 func (c *groupSessions) Start(r *harness.Run) {
-	c.r, c.timeouts, c.members = r, map[string]time.Duration{}, map[memberKey]session{}
+	c.r = r
+	c.timeouts = map[string]time.Duration{}
+	c.members = map[memberKey]session{}
 	r.Observe(func(s *harness.Server, e event.Event) {
 		if e, ok := e.(group.MemberRemoved); ok && e.Reason == "session timed out" {
 			k := memberKey{s, s.Boots, e.Group, e.Member}

@@ -32,8 +32,8 @@ func (s *Server) exitHasCause(err error) bool {
 		return s.StopAsked()
 	}
 	return s.failedDiskCalls() > s.failedAtStart ||
-		s.r.BlackBox != nil && s.r.BlackBox.damaged == s ||
-		s.r.Cluster != nil && s.r.Cluster.Mixed && (errors.Is(err, quorum.ErrUnsupported) || errors.Is(err, kerr.UnsupportedVersion))
+		(s.r.BlackBox != nil && s.r.BlackBox.damaged == s) ||
+		(s.r.Cluster != nil && s.r.Cluster.Mixed && (errors.Is(err, quorum.ErrUnsupported) || errors.Is(err, kerr.UnsupportedVersion)))
 }
 
 // failedDiskCalls counts the calls that faults have failed on the server's disk.
@@ -62,7 +62,8 @@ func (b *BlackBox) AwaitSteady() bool {
 // ForbidElections fails the run if from now on the controller or a leader changes, an ISR shrinks, or a broker is
 // fenced. The cluster must be steady.
 func (b *BlackBox) ForbidElections() {
-	r, before := b.r, b.partitions()
+	r := b.r
+	before := b.partitions()
 	r.Observe(func(s *Server, e event.Event) {
 		if e, ok := e.(quorum.Noted); ok && e.Note.Kind == raft.BecameLeader {
 			r.Rec.Failf(checker.QuorumAvailable, s.Name, "is elected in epoch %d without a fault", e.Note.Epoch)
@@ -92,7 +93,8 @@ func (b *BlackBox) KillForGood(s *Server, power bool, replaced func()) {
 	b.r.CountFault("dead-node", true)
 	s.Crash(power)
 	b.Damage(s)
-	b.dead, s.Gone = s, true
+	b.dead = s
+	s.Gone = true
 	var watch func()
 	watch = func() {
 		electable := slices.ContainsFunc(b.partitions(), func(p *cluster.Partition) bool { return slices.Contains(slices.Concat(p.ISR, p.ELR), s.ID) })

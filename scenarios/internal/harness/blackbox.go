@@ -104,16 +104,18 @@ func (b *BlackBox) handleEvent(s *Server, e event.Event) {
 	switch e := e.(type) {
 	case quorum.Noted:
 		if e.Note.Kind == raft.BecameLeader && e.Note.Epoch > b.controllerEpoch {
-			b.controller, b.controllerEpoch = s, e.Note.Epoch
+			b.controller = s
+			b.controllerEpoch = e.Note.Epoch
 		}
 	case event.PartitionFailed:
 		// Setting Offline gets the node restarted. Do not set it for a full disk or a damaged log, from which the node
 		// must recover by itself.
-		s.Offline = s.Offline || !errors.Is(e.Err, storage.ErrFull) && !errors.Is(e.Err, storage.ErrCorrupt)
+		s.Offline = s.Offline || (!errors.Is(e.Err, storage.ErrFull) && !errors.Is(e.Err, storage.ErrCorrupt))
 	default:
 		if e.Name() == "repair-failed" && s == b.damaged {
-			if p := b.r.Cluster.Partition(PartitionOf(e)); p != nil && (p.Leader < 0 || slices.Equal(p.ISR, []int32{s.ID}) && b.Unreplicated[p.Name()]) {
-				b.refused, s.Offline = p.Name(), b.r.Excuse(checker.Contract, checker.UnreplicatedRecords)
+			if p := b.r.Cluster.Partition(PartitionOf(e)); p != nil && (p.Leader < 0 || (slices.Equal(p.ISR, []int32{s.ID}) && b.Unreplicated[p.Name()])) {
+				b.refused = p.Name()
+				s.Offline = b.r.Excuse(checker.Contract, checker.UnreplicatedRecords)
 			}
 		}
 		if e.Name() == "replica-missing" && s != b.damaged {
@@ -135,14 +137,17 @@ func (b *BlackBox) findUnidentified(s *Server) {
 	for _, c := range s.Incarnation().Node.Stuck() {
 		name := strings.TrimPrefix(c.Subject, "partition ")
 		if p := b.r.Cluster.Partition(name); p != nil && p.Leader < 0 && b.withoutLog[name] && strings.Contains(c.Cause, "log repair --topic-id") {
-			b.unidentified, s.Offline = name, b.r.Excuse(checker.Contract, checker.UnreplicatedRecords)
+			b.unidentified = name
+			s.Offline = b.r.Excuse(checker.Contract, checker.UnreplicatedRecords)
 		}
 	}
 }
 
 // Damage records that node s is losing data. From then on, Intact returns false until s has recovered.
 func (b *BlackBox) Damage(s *Server) {
-	b.damaged, b.damagedAt, b.unhealthyAt = s, b.Image.Offset, b.r.World.Now()
+	b.damaged = s
+	b.damagedAt = b.Image.Offset
+	b.unhealthyAt = b.r.World.Now()
 }
 
 // Clone runs a second node with the settings of s on machine m, for at most d. If s is only a broker, the
@@ -157,15 +162,17 @@ func (b *BlackBox) Clone(s *Server, m *sim.Machine, d time.Duration) {
 		panic(err) // unreachable: s has already started with these settings
 	}
 	m.Boot(cfg)
-	b.damaged, b.damagedAt = s, 0
-	w, original := b.r.World, s.Incarnation()
+	b.damaged = s
+	b.damagedAt = 0
+	w := b.r.World
+	original := s.Incarnation()
 	if s.Voter {
 		d = min(d, 1900*time.Millisecond) // just below controller.quorum.request.timeout.ms
 	}
 	until := w.Now().Add(d)
 	var watch func()
 	watch = func() {
-		b.cloned = m.Up() && w.Now() < until && (!s.Voter || s.Incarnation() == original && s.Up() && !s.Stopping())
+		b.cloned = m.Up() && w.Now() < until && (!s.Voter || (s.Incarnation() == original && s.Up() && !s.Stopping()))
 		if b.cloned {
 			w.Sched.At(w.Now().Add(time.Millisecond), watch)
 		} else {
@@ -184,14 +191,16 @@ func (b *BlackBox) watch() {
 	if b.damaged != nil && !b.recovered(b.damaged) {
 		b.unhealthyAt = now
 	} else if now.Sub(b.unhealthyAt) > 300*time.Millisecond {
-		b.damaged, b.OldMetadata, b.Unreplicated = nil, false, nil
+		b.damaged = nil
+		b.OldMetadata = false
+		b.Unreplicated = nil
 	}
 	b.r.World.Sched.At(now.Add(100*time.Millisecond), b.watch)
 }
 
 func (b *BlackBox) recovered(s *Server) bool {
 	broker := b.Image.Broker(s.ID)
-	return !b.cloned && s.Ready() && (!s.Voter || s.CaughtUp()) && (s.ControllerOnly || broker != nil && broker.Epoch >= b.damagedAt) &&
+	return !b.cloned && s.Ready() && (!s.Voter || s.CaughtUp()) && (s.ControllerOnly || (broker != nil && broker.Epoch >= b.damagedAt)) &&
 		!slices.ContainsFunc(b.partitions(), func(p *cluster.Partition) bool {
 			return slices.Contains(p.Replicas, s.ID) && (!slices.Contains(p.ISR, s.ID) || len(p.ISR) < min(2, len(p.Replicas)))
 		})
@@ -223,7 +232,8 @@ func (b *BlackBox) crash(s *Server, power bool) {
 				defer s.Disk.RemoveFolder(dir + "/" + b.refused)
 			}
 		}
-		b.refused, b.unidentified = "", ""
+		b.refused = ""
+		b.unidentified = ""
 	}
 	if !power {
 		s.Kill()

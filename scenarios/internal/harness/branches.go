@@ -47,7 +47,8 @@ func (b Branches) List() (list []Branch, err error) {
 		if err != nil || next.At < earliest || next.At > latestBranch {
 			return nil, fmt.Errorf("invalid branch %q: use the form TIME/SALT/NODE, in time order and with times from 0s to %v", text, latestBranch)
 		}
-		list, earliest = append(list, next), next.At
+		list = append(list, next)
+		earliest = next.At
 	}
 	return list, nil
 }

@@ -18,7 +18,8 @@ func (r *Run) MaxJumpSkew() time.Duration { return time.Duration(maxJumpSkew(r))
 // Two clocks matter because, with LogAppendTime, the leader's clock stamps a batch and a follower's clock
 // expires its producer.
 func maxJumpSkew(r *Run) int64 {
-	most, second := int64(0), int64(0)
+	most := int64(0)
+	second := int64(0)
 	for _, s := range r.Servers {
 		ms := s.JumpedMs()
 		most, second = max(most, ms), max(second, min(most, ms))

@@ -122,7 +122,9 @@ func (r *Run) StartCluster(sh Shape) bool {
 			voters = append(voters, v)
 		}
 	}
-	r.Broker, r.Recovery, r.BrokerNodes = r.Servers[0].Machine, r.Servers[0].Recovery, r.Servers[:sh.Nodes-sh.Controllers]
+	r.Broker = r.Servers[0].Machine
+	r.Recovery = r.Servers[0].Recovery
+	r.BrokerNodes = r.Servers[:sh.Nodes-sh.Controllers]
 	for _, s := range r.Servers {
 		s.Settings["controller.listener.names"] = "CONTROLLER"
 		s.Settings["listeners"] = fmt.Sprintf("PLAINTEXT://%s:9092", s.Name)
@@ -222,7 +224,10 @@ func (c *Cluster) FormatSpec(s *Server) (quorum.FormatSpec, error) {
 
 // DirectoryID returns the id of an initial voter's metadata directory.
 func DirectoryID(id int32) (out meta.UUID) {
-	out[6], out[8], out[14], out[15] = 0x40, 0x80, byte(id), 0xd1
+	out[6] = 0x40
+	out[8] = 0x80
+	out[14] = byte(id)
+	out[15] = 0xd1
 	return out
 }
 

@@ -20,7 +20,8 @@ func (r *Run) RequireNonePending(what string, limit time.Duration, pending func(
 	step := r.World.Now()
 	ok := r.Require(what, limit, r.withRestarts(func() bool {
 		if now := r.World.Now(); now >= step {
-			last, step = pending(), now.Add(100*time.Millisecond)
+			last = pending()
+			step = now.Add(100 * time.Millisecond)
 		}
 		return last != nil && len(last) == 0
 	}))
@@ -40,12 +41,14 @@ func (c *Cluster) UnderReplicated() []string {
 	if c.r.Monitor != nil {
 		c.r.Monitor.Refresh()
 	}
-	pending, partitions := []string{}, c.Partitions()
+	pending := []string{}
+	partitions := c.Partitions()
 	if len(partitions) == 0 {
 		pending = append(pending, "no partition is known")
 	}
 	for _, p := range partitions {
-		missing, moving := len(p.Replicas)-len(p.ISR), len(p.Adding)+len(p.Removing) > 0
+		missing := len(p.Replicas) - len(p.ISR)
+		moving := len(p.Adding)+len(p.Removing) > 0
 		if b := c.r.BlackBox; b != nil && b.dead != nil && slices.Contains(p.Replicas, b.dead.ID) {
 			missing, moving = missing-1, false // a reassignment may wait for the dead broker
 		}
@@ -82,7 +85,7 @@ func (c *Cluster) CheckDirectories(topics oracle.Catalog) {
 			id, stored := s.Recovery.TopicID(path)
 			p := state.Named(name)
 			switch {
-			case (p == nil || !stored && !slices.Contains(p.Replicas, s.ID)) && s.Recovery.EmptyFolder(path):
+			case (p == nil || (!stored && !slices.Contains(p.Replicas, s.ID))) && s.Recovery.EmptyFolder(path):
 				// An empty folder may be left from an earlier topic of the same name.
 			case p == nil:
 				c.r.Failf(checker.FilesMatchTopicID, s.Where(path), "is the directory of a partition that the metadata does not have")

@@ -47,7 +47,8 @@ func (r *Run) faultCounts() []FaultCount {
 			out = append(out, FaultCount{Name: name, Enabled: true})
 		}
 		if i >= 0 {
-			out[i].Fired, out[i].Effective = fired, effective
+			out[i].Fired = fired
+			out[i].Effective = effective
 		}
 	}
 	for _, f := range simdisk.AllFaults() {
@@ -57,7 +58,8 @@ func (r *Run) faultCounts() []FaultCount {
 			var sum simdisk.Counter
 			for _, s := range r.allServers {
 				c := s.Disk.Count(f)
-				sum.Fired, sum.Effective = sum.Fired+c.Fired, sum.Effective+c.Effective
+				sum.Fired = sum.Fired + c.Fired
+				sum.Effective = sum.Effective + c.Effective
 			}
 			add("disk:"+f.String(), sum.Fired, sum.Effective)
 		}

@@ -28,7 +28,8 @@ func newProbeState() *probeState {
 }
 
 func (c *Cluster) mark(s *Server, e event.Event) {
-	m, probe := c.probes, c.r.World.Probe
+	m := c.probes
+	probe := c.r.World.Probe
 	switch e := e.(type) {
 	case quorum.Noted:
 		switch e.Note.Kind {

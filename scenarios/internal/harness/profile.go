@@ -78,7 +78,7 @@ func (p *Profile) Draws(rng *rand.Rand, f Feature, odds int) bool {
 	if p == nil {
 		return rng.IntN(odds) == 0
 	}
-	return p.Has(f) || slices.Contains(p.Maybe, f) && rng.IntN(2) == 0
+	return p.Has(f) || (slices.Contains(p.Maybe, f) && rng.IntN(2) == 0)
 }
 
 // Adds is like Draws, but always returns false for a nil Profile.
@@ -100,9 +100,13 @@ func (r *Run) Pace(rng *rand.Rand, least, most time.Duration) time.Duration {
 // if the clients have not finished. A cluster that is mostly down or retrying would show little that is new in
 // a longer run.
 func (r *Run) safetyLimits() (length time.Duration, events uint64) {
-	length, events, ops := 20*time.Second, 200_000, r.Ops
+	length = 20 * time.Second
+	events = 200_000
+	ops := r.Ops
 	if r.Profile != nil {
-		length, events, ops = r.Profile.Length, 100_000, r.Options.Ops
+		length = r.Profile.Length
+		events = 100_000
+		ops = r.Options.Ops
 	}
 	ops = max(ops, defaultOps)
 	return length / defaultOps * time.Duration(ops), events / defaultOps * uint64(ops)

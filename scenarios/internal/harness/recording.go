@@ -55,7 +55,8 @@ func (c *recording) add(e timeline.Entry) {
 		if e == c.lastFault && now < c.lastFaultAt+time.Second {
 			return // repeats of the same fault within a second share one entry
 		}
-		c.lastFault, c.lastFaultAt = e, now
+		c.lastFault = e
+		c.lastFaultAt = now
 	}
 	e.At = now
 	c.Entries = append(c.Entries, e)
@@ -108,7 +109,8 @@ func (c *recording) event(m *sim.Machine, e event.Event) {
 // sample adds the current state of the nodes and the network to the timeline. It is called between two steps
 // of the scheduler.
 func (c *recording) sample() {
-	r, now := c.r, time.Duration(c.r.World.Now())
+	r := c.r
+	now := time.Duration(c.r.World.Now())
 	for last := int(r.Rec.LastStamp()); len(c.stamps) <= last; {
 		c.stamps = append(c.stamps, now)
 	}
@@ -164,7 +166,8 @@ func sampleReplicas(n *timeline.Node, s *Server, at time.Duration) {
 	open := make(map[string]bool, len(n.Replicas))
 	if s.Up() {
 		for _, p := range s.Incarnation().Node.Replicas() {
-			name, offsets := p.Log().Name(), p.Log().Offsets()
+			name := p.Log().Name()
+			offsets := p.Log().Offsets()
 			if n.Replicas[name] == nil {
 				n.Replicas[name] = new(timeline.Series[timeline.Replica])
 			}
@@ -200,7 +203,8 @@ func (c *recording) sampleLinks() {
 // finish completes the timeline when the run has its result.
 func (c *recording) finish(res *Result) *timeline.Timeline {
 	c.sample()
-	c.Violation, c.Meaning = res.violation(), checker.Statement(res.Found())
+	c.Violation = res.violation()
+	c.Meaning = checker.Statement(res.Found())
 	c.addOperations()
 	slices.SortStableFunc(c.Entries, func(a, b timeline.Entry) int { return cmp.Compare(a.At, b.At) })
 	var err error

@@ -43,7 +43,9 @@ func (c *recording) addOperations() {
 		return timeline.Entry{Topic: h.Partitions[log].Topic, Partition: client.PartitionName(h.Partitions[log])}
 	}
 	for i := 0; i < len(h.Sends); {
-		s, e, records := h.Sends[i], about(h.Sends[i].Partition), 0
+		s := h.Sends[i]
+		e := about(h.Sends[i].Partition)
+		records := 0
 		for ; i < len(h.Sends) && (records == 0 || h.Sends[i].BatchOrdinal > 0); i++ {
 			e.Cited = e.Cited || strings.Contains(c.Violation, fmt.Sprintf("%016x", h.Sends[i].Digest))
 			records++
@@ -57,7 +59,8 @@ func (c *recording) addOperations() {
 	}
 	last := make(map[[2]int]string)
 	for _, p := range h.Polls {
-		e, key := about(p.Partition), [2]int{p.Client, p.Partition}
+		e := about(p.Partition)
+		key := [2]int{p.Client, p.Partition}
 		e.Text = fmt.Sprintf("fetch %s offset=%d from %s: records=%d high-watermark=%d", e.Partition, p.From, p.Node, len(p.Records), p.HighWatermark)
 		if last[key] != e.Text {
 			c.addOperation(e, p.Client, int64(p.Invoke), int64(p.Return))
@@ -85,7 +88,8 @@ func (c *recording) addOperations() {
 }
 
 func (c *recording) addOperation(e timeline.Entry, id int, invoked, returned int64) {
-	e.Kind, e.Actor = timeline.Operation, "admin"
+	e.Kind = timeline.Operation
+	e.Actor = "admin"
 	if id > 0 {
 		e.Actor = fmt.Sprintf("client%d", id)
 	}

@@ -93,13 +93,15 @@ func (r *Run) Gate(kind PartKind, name string) *Gate {
 		i := slices.IndexFunc(red.Parts, func(p Part) bool { return p.Name == name })
 		g.removed = i < 0
 		if !g.removed {
-			g.usage.Part, g.permitted = red.Parts[i], red.Windows[name]
+			g.usage.Part = red.Parts[i]
+			g.permitted = red.Windows[name]
 		}
 	}
 	if r.gateByName == nil {
 		r.gateByName = make(map[string]*Gate)
 	}
-	r.gates, r.gateByName[name] = append(r.gates, g), g
+	r.gates = append(r.gates, g)
+	r.gateByName[name] = g
 	return g
 }
 
@@ -113,14 +115,17 @@ func (g *Gate) CountWith(count func() int) *Gate {
 // Open reports whether the part may act now.
 func (g *Gate) Open() bool {
 	g.refresh()
-	u, now, window := &g.usage, g.r.sinceSafetyStart(), 0
+	u := &g.usage
+	now := g.r.sinceSafetyStart()
+	window := 0
 	if g.r.safetyStart != 0 {
 		window = 1 + int(now/sched.Window)
 	}
-	if g.removed || now < u.From || u.Limit > 0 && u.Count >= u.Limit || g.permitted != nil && !slices.Contains(g.permitted, window) {
+	if g.removed || now < u.From || (u.Limit > 0 && u.Count >= u.Limit) || (g.permitted != nil && !slices.Contains(g.permitted, window)) {
 		return false
 	}
-	u.Last, g.window = now, window
+	u.Last = now
+	g.window = window
 	return true
 }
 
@@ -184,7 +189,7 @@ func (r *Run) clientStream(name string, id int) (rng *rand.Rand, enough func() b
 		if g != nil {
 			g.client = id
 		}
-		return r.Stopping || g != nil && !g.Pass()
+		return r.Stopping || (g != nil && !g.Pass())
 	}
 }
 
@@ -215,7 +220,8 @@ func (r *Run) RunSafetyPhase(start func(), clientsDone func() bool) {
 	start()
 	limit, events := r.safetyLimits()
 	events *= uint64(len(r.sites))
-	red, lastEvent := r.Options.Reduction, r.World.Trace.Count()+events
+	red := r.Options.Reduction
+	lastEvent := r.World.Trace.Count() + events
 	if red != nil {
 		limit = red.Length
 	}
@@ -227,7 +233,8 @@ func (r *Run) RunSafetyPhase(start func(), clientsDone func() bool) {
 		}
 		return r.Rec.Ops() >= r.Ops || clientsDone() || r.World.Trace.Count() > lastEvent || r.Aborted()
 	}, limit)
-	r.safetyLength, r.safetyAborted = r.sinceSafetyStart(), r.Aborted()
+	r.safetyLength = r.sinceSafetyStart()
+	r.safetyAborted = r.Aborted()
 }
 
 func (r *Run) sinceSafetyStart() time.Duration {

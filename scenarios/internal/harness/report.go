@@ -30,7 +30,8 @@ func (r *Result) Report() string {
 	}
 	if r.Failure != nil {
 		short := *r.Failure
-		short.Stack, short.Tasks = panicSite(short.Stack), ""
+		short.Stack = panicSite(short.Stack)
+		short.Tasks = ""
 		lines = append(lines, short.Error())
 	}
 	if r.Found() == checker.MatchesModel { // the violation lists the model's last steps, and there are no nodes

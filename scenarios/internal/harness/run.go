@@ -127,7 +127,10 @@ func (r *Run) Wire() *wiretap.Tap {
 func Execute(s Scenario, o Options, random bool) *Result {
 	res, _ := execute(s, o, random, false)
 	res.timeline = sync.OnceValue(func() *timeline.Timeline {
-		o.Log, o.Locator, o.Transcript, o.Observer = new(trace.Log), nil, nil, nil
+		o.Log = new(trace.Log)
+		o.Locator = nil
+		o.Transcript = nil
+		o.Observer = nil
 		if again, t := execute(s, o, random, true); again.Trace == res.Trace {
 			return t
 		}
@@ -144,9 +147,11 @@ func execute(s Scenario, o Options, random, record bool) (*Result, *timeline.Tim
 	r := &Run{Options: o, Ops: o.Ops, Rec: client.NewRecorder(), Settings: make(map[string]string)}
 	r.shared = &shared{sites: []*Run{r}}
 	draw := sched.Stream(o.Seed, "scenario")
-	sc, nc := sched.DrawConfig(draw), simnet.DrawConfig(draw)
+	sc := sched.DrawConfig(draw)
+	nc := simnet.DrawConfig(draw)
 	if !random {
-		sc, nc = sched.Calm(), simnet.Calm()
+		sc = sched.Calm()
+		nc = simnet.Calm()
 	}
 	if draw.IntN(2) == 0 {
 		nc = simnet.Calm() // in half of the runs the network has no random noise, and only injected faults disturb it
@@ -243,7 +248,8 @@ const DiskBytes = 1 << 30
 // AddBroker adds the machine that a lone broker runs on.
 func (r *Run) AddBroker(dc simdisk.Config, cp sched.ClockParams) {
 	s := r.addServer("broker", dc, cp)
-	r.Broker, r.Recovery = s.Machine, s.Recovery
+	r.Broker = s.Machine
+	r.Recovery = s.Recovery
 }
 
 // Boot starts every node that is down.

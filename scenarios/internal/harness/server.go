@@ -47,9 +47,11 @@ func (r *Run) addServer(name string, dc simdisk.Config, cp sched.ClockParams) *S
 			s.HandleFact(fact)
 		}
 	})
-	r.Servers, r.allServers = append(r.Servers, s), append(r.allServers, s)
+	r.Servers = append(r.Servers, s)
+	r.allServers = append(r.allServers, s)
 	s.ID = int32(len(r.Servers)) // in a run with several clusters, each numbers its nodes from 1
-	r.Brokers, r.BrokerNodes = append(r.Brokers, s.Machine), r.Servers
+	r.Brokers = append(r.Brokers, s.Machine)
+	r.BrokerNodes = r.Servers
 	return s
 }
 
@@ -102,7 +104,8 @@ func (s *Server) Start() bool {
 	if s.r.Config == nil || s == s.r.Servers[0] {
 		s.r.Config = cfg
 	}
-	s.Config, s.Offline = cfg, false
+	s.Config = cfg
+	s.Offline = false
 	if s.r.BlackBox == nil {
 		s.BeforeBoot(cfg)
 	}
@@ -128,7 +131,8 @@ func (s *Server) WatchReady() {
 	if s.r.Cluster != nil {
 		return // in a cluster, each directory is checked as it is loaded
 	}
-	inc, w := s.Incarnation(), s.r.World
+	inc := s.Incarnation()
+	w := s.r.World
 	var look func()
 	look = func() {
 		switch {
@@ -184,7 +188,7 @@ func (s *Server) HasSetAside(name string, offset int64) (found bool) {
 		if strings.Contains(path, "/"+name[:min(len(name), 200)]) && strings.Contains(path, "-stray/") && strings.HasSuffix(path, ".log") {
 			data, _ := s.Disk.ReadDurable(path)
 			batches, _, _ := logfile.Scan(data)
-			found = found || len(batches) > 0 && batches[len(batches)-1].Last >= offset
+			found = found || (len(batches) > 0 && batches[len(batches)-1].Last >= offset)
 		}
 	})
 	return found

@@ -261,7 +261,7 @@ func (r *Run) drained() bool {
 		if s.Disk.Delayed() {
 			return false // a request may still be waiting for the disk
 		}
-		if r.Cluster == nil && s.Connections() > 0 || s.ConnectionsFrom(func(name string) bool { return strings.HasPrefix(name, "client") }) > 0 {
+		if (r.Cluster == nil && s.Connections() > 0) || s.ConnectionsFrom(func(name string) bool { return strings.HasPrefix(name, "client") }) > 0 {
 			return false
 		}
 	}

@@ -22,7 +22,8 @@ func (r *Run) TieredSettings() (configs [][2]string) {
 	}
 	rng := r.Tiers.Rand
 	set := func(name string, v int64) { configs = append(configs, [2]string{name, strconv.FormatInt(v, 10)}) }
-	ms, bytes := LogUniform[int64](rng, 50, 4_000), LogUniform[int64](rng, 256, 4<<10)-256
+	ms := LogUniform[int64](rng, 50, 4_000)
+	bytes := LogUniform[int64](rng, 256, 4<<10) - 256
 	by := rng.IntN(3)
 	if by != 0 {
 		set("local.retention.ms", ms)

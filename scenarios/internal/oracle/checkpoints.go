@@ -51,7 +51,8 @@ func (g *Recovery) CheckHighWatermarks() {
 		if _, clean := g.Files.ReadFile(dir + "/.kafka_cleanshutdown"); !clean {
 			continue
 		}
-		starts, marks := g.ReadCheckpoint(dir+"/log-start-offset-checkpoint"), g.ReadCheckpoint(dir+"/replication-offset-checkpoint")
+		starts := g.ReadCheckpoint(dir + "/log-start-offset-checkpoint")
+		marks := g.ReadCheckpoint(dir + "/replication-offset-checkpoint")
 		for _, path := range g.Dirs() {
 			mark, ok := marks[Base(path)]
 			if !ok || Parent(path) != dir || !g.s.Intact(checker.DurableFiles, path) {
@@ -103,7 +104,8 @@ func validEpochs(b string) bool {
 // corrupt logs must be untouched, and the replicas of existing topics must still be there.
 func (g *Recovery) checkAfterRecovery() {
 	for _, path := range slices.Sorted(maps.Keys(g.expected)) {
-		rec, after := g.expected[path], g.ParseLogs(path)
+		rec := g.expected[path]
+		after := g.ParseLogs(path)
 		if rec.Corrupt != "" {
 			g.r.Verdict.Merge(rec.CheckUntouched(after))
 		} else if !g.s.Offline { // recovery may not have finished if a log directory went offline

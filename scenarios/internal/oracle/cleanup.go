@@ -127,7 +127,8 @@ func (s *Node) policies(topic string, images []*meta.Image) (list []store.Policy
 			continue
 		}
 		t := s.Config.Topic(set.Map())
-		last, list = set, append(list, store.Policy{
+		last = set
+		list = append(list, store.Policy{
 			Compact: t.CleanupCompact, Delete: t.CleanupDelete, Exact: t.ExactRetention, RetentionMs: t.RetentionMs, RetentionBytes: t.RetentionBytes,
 			DeleteRetentionMs: t.DeleteRetentionMs, MinCompactionLagMs: t.MinCompactionLagMs,
 		})
@@ -158,7 +159,8 @@ func (c *Cleanup) swapped(s *Node, path string) {
 	if i := slices.IndexFunc(inForce, func(x store.Policy) bool { return x.Compact }); i >= 0 {
 		swap.Policy = inForce[i]
 	}
-	swap.ProducersExpire, swap.IdleSince = true, func(offset int64) bool { return c.r.ExpiredBetween(name, offset, math.MaxInt64) }
+	swap.ProducersExpire = true
+	swap.IdleSince = func(offset int64) bool { return c.r.ExpiredBetween(name, offset, math.MaxInt64) }
 	reliesOn, v := c.r.Archive(name).CheckSwap(p, swap)
 	if intact(s, checker.Swaps, dir) {
 		c.r.Verdict.Merge(v)
@@ -171,7 +173,8 @@ func (c *Cleanup) swapped(s *Node, path string) {
 // repaired notes the batches that a repair left out of a segment because their records were already deleted.
 // It adds them to the partition's store.Archive, which lists the records that may be absent from the log.
 func (c *Cleanup) repaired(s *Node, swap string) {
-	name, start := Base(Parent(swap)), int64(0)
+	name := Base(Parent(swap))
+	start := int64(0)
 	for _, o := range c.r.nodes {
 		for _, dir := range o.Recovery.LogDirs {
 			start = max(start, o.Recovery.ReadCheckpoint(dir + "/log-start-offset-checkpoint")[name])
@@ -213,7 +216,9 @@ func (c *Cleanup) committed(s *Node, name string, below int64) {
 func (c *Cleanup) startsStored(s *Node, path string) {
 	stored := s.Recovery.ReadCheckpoint(path)
 	for _, name := range slices.Sorted(maps.Keys(stored)) {
-		log, from, to := c.r.Rec.Index(name), c.starts[name], stored[name]
+		log := c.r.Rec.Index(name)
+		from := c.starts[name]
+		to := stored[name]
 		if c.Policies[topicOf(name)] == nil || log < 0 || to <= from {
 			continue
 		}
@@ -244,7 +249,7 @@ func (c *Cleanup) decidedWith(name replicaName, from, to int64) (policies []stor
 	c.decisions[name] = slices.DeleteFunc(c.decisions[name], func(d decision) bool { return d.offset <= from })
 	for _, d := range c.decisions[name] {
 		for _, p := range d.policies {
-			p.Exact = p.Exact || d.whole && d.offset == to
+			p.Exact = p.Exact || (d.whole && d.offset == to)
 			policies = append(policies, p)
 		}
 	}
@@ -271,7 +276,7 @@ func (c *Cleanup) Verify(idleSinceMs map[int32]int64) {
 		for _, dir := range s.Recovery.Dirs() {
 			name := Base(dir)
 			policies := c.Policies[topicOf(name)]
-			if s.Gone || policies == nil && c.r.archives[name] == nil || !intact(s, checker.Swaps, dir) {
+			if s.Gone || (policies == nil && c.r.archives[name] == nil) || !intact(s, checker.Swaps, dir) {
 				continue
 			}
 			p := s.Recovery.ParseLogs(dir)

@@ -54,16 +54,21 @@ func (j *ClusterJudge) Verdict() checker.Verdict {
 	for i, p := range h.Partitions {
 		name := client.PartitionName(p)
 		logs[name] = append(logs[name], i)
-		h.Deleted[i], h.Logs[i], h.Epochs[i] = j.Dead[i], history.Log{}, nil
+		h.Deleted[i] = j.Dead[i]
+		h.Logs[i] = history.Log{}
+		h.Epochs[i] = nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(dirs)) {
 		losses := slices.DeleteFunc(slices.Clone(h.Cuts), func(c history.Cut) bool { return !slices.Contains(logs[name], c.Partition) })
 		p, epochs := j.checkReplicas(name, dirs[name], len(logs[name]) > 0, losses, &v)
 		for _, i := range logs[name] {
-			h.Logs[i], h.Epochs[i] = resolve(p, starts[name]), epochs
+			h.Logs[i] = resolve(p, starts[name])
+			h.Epochs[i] = epochs
 		}
 	}
-	h.Final, h.FinalClient, h.ProducersExpire = true, j.Reader, j.ProducersExpire
+	h.Final = true
+	h.FinalClient = j.Reader
+	h.ProducersExpire = j.ProducersExpire
 	v.Merge(h.Check())
 	v.Merge(linear.CheckTopics(topics))
 	offsets = slices.DeleteFunc(slices.Clone(offsets), func(o linear.OffsetOp) bool {
@@ -110,7 +115,7 @@ func (j *ClusterJudge) checkReplicas(
 		log, parsed := d.n.Parse(d.path)
 		v.Merge(parsed)
 		copies = append(copies, store.Replica{Log: log, Start: d.n.ReadCheckpoint(Parent(d.path) + "/log-start-offset-checkpoint")[name]})
-		if longest == nil || len(log.Segments) > 0 && (len(longest.Segments) == 0 || log.Segments[0].Base < longest.Segments[0].Base) {
+		if longest == nil || (len(log.Segments) > 0 && (len(longest.Segments) == 0 || log.Segments[0].Base < longest.Segments[0].Base)) {
 			longest = log
 		}
 	}

@@ -77,7 +77,8 @@ func (g *Monitor) lost(s *Node, power bool) func(name string) bool {
 		if !power && !forgot {
 			return false
 		}
-		had, has := g.Replicas.HighWatermark(name), int64(0)
+		had := g.Replicas.HighWatermark(name)
+		has := int64(0)
 		for _, path := range s.Recovery.Dirs() {
 			if Base(path) == name && !another(path) {
 				has = max(has, s.Recovery.Recovered(path).LogEndOffset)

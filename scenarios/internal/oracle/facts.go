@@ -88,7 +88,8 @@ type reachedOffset struct{ offset, simulatedMs int64 }
 
 // readClock returns the simulated time, and notes how far the node's clock is from it.
 func (s *Node) readClock() (simulatedMs int64) {
-	c, simulatedMs := &s.r.producerClock, int64(s.r.World.Sched.Now())/1e6
+	c := &s.r.producerClock
+	simulatedMs = int64(s.r.World.Sched.Now()) / 1e6
 	if d := s.UnixMilli() - simulatedMs - 1; c.slowestMs == 0 || d < c.slowestMs {
 		c.slowestMs = d
 	}
@@ -96,7 +97,8 @@ func (s *Node) readClock() (simulatedMs int64) {
 }
 
 func (s *Node) noteProducerWrite(partition string, offset int64) {
-	c, now := &s.r.producerClock, s.readClock()
+	c := &s.r.producerClock
+	now := s.readClock()
 	if c.reached == nil {
 		c.reached = map[string][]reachedOffset{}
 	}

@@ -44,7 +44,8 @@ type folder struct {
 
 // scanNode reads what has changed in the partition folders on a node's disk since the last scan.
 func (g *Monitor) scanNode(i int, s *Node) {
-	seen, listed := g.logs[i], map[string]bool{}
+	seen := g.logs[i]
+	listed := map[string]bool{}
 	var names []string
 	for _, dir := range s.Recovery.LogDirs {
 		for _, info := range s.Disk.List(dir) {
@@ -115,7 +116,8 @@ func (g *Monitor) partition(s *Node, name string) {
 	}
 	for _, f := range replicas {
 		if !f.current {
-			f.current, f.kept = true, 0
+			f.current = true
+			f.kept = 0
 		}
 		if f.changed || f.kept == 0 {
 			g.Replicas.See(s.ID, name, f.id, f.Start(), f.Entries, f.kept)
@@ -125,7 +127,10 @@ func (g *Monitor) partition(s *Node, name string) {
 
 func (w *watched) scan(s *Node, path string) folder {
 	f := folder{watched: w, moved: s.movedTo[Base(path)] == Parent(path)}
-	known, start, end, epoch := w.HasSegments(), w.Start(), w.End(), w.Epoch()
+	known := w.HasSegments()
+	start := w.Start()
+	end := w.End()
+	epoch := w.Epoch()
 	f.kept, f.changed = w.read(s, path)
 	f.written = known && s.serves && (w.Start() != start || w.End() != end || w.Epoch() != epoch)
 	if w.End() < end && s.Recovery.forgot(path) {

@@ -200,7 +200,9 @@ func (j *Judge) Verdict() checker.Verdict {
 			v.Merge(p.CheckEpochEnds(j.Rec.EpochEnds(i), h.Logs[i].Start))
 		}
 	}
-	h.Final, h.FinalClient, h.ProducersExpire = j.Final, j.Reader, j.ProducersExpire
+	h.Final = j.Final
+	h.FinalClient = j.Reader
+	h.ProducersExpire = j.ProducersExpire
 	v.Merge(h.Check())
 	v.Merge(linear.CheckTopics(topics))
 	v.Merge(linear.CheckOffsets(linear.WithLosses(offsets, j.Rec.LossesOfGroup)))

@@ -36,7 +36,7 @@ func (g *Recovery) checkLeaderEpochs() {
 			switch {
 			case b.Epoch > g.lastLeader.epoch:
 				g.lastLeader = leaderRecord{b.Base, b.Epoch}
-			case b.Base > g.lastLeader.offset || b.Base == g.lastLeader.offset && b.Epoch != g.lastLeader.epoch:
+			case b.Base > g.lastLeader.offset || (b.Base == g.lastLeader.offset && b.Epoch != g.lastLeader.epoch):
 				g.r.Failf(checker.OneLeaderPerEpoch, MetadataDir,
 					"a leadership begins at offset %d in epoch %d, which conflicts with epoch %d, begun at offset %d",
 					b.Base, b.Epoch, g.lastLeader.epoch, g.lastLeader.offset)
@@ -64,7 +64,7 @@ func (g *Recovery) checkSnapshot(path string, start int64, read func(name string
 	end := p.LogEndOffset()
 	for _, info := range g.Files.List(path) {
 		at, _, ok := cluster.SnapshotID(info.Name)
-		if !ok || at < start || at > end && end > start {
+		if !ok || at < start || (at > end && end > start) {
 			continue
 		}
 		if b, ok := read(path + "/" + info.Name); ok && len(b) > 0 && store.ScanFile(b) == "" {

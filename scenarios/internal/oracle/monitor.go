@@ -37,8 +37,12 @@ func NewMonitor(r *Oracle, voters []cluster.Voter) *Monitor {
 	for range r.nodes {
 		g.logs = append(g.logs, make(map[string]*watched))
 	}
-	r.Rec.OnTold, r.Rec.OnPoll, r.Rec.Leads, r.Rec.LedIn = g.onResponse, g.polled, g.leads, g.ledIn
-	r.Rec.Coordinates, r.Rec.ReplacedAt = g.coordinates, g.replacedAt
+	r.Rec.OnTold = g.onResponse
+	r.Rec.OnPoll = g.polled
+	r.Rec.Leads = g.leads
+	r.Rec.LedIn = g.ledIn
+	r.Rec.Coordinates = g.coordinates
+	r.Rec.ReplacedAt = g.replacedAt
 	r.Rec.Reelected = g.reelected
 	return g
 }
@@ -67,7 +71,8 @@ func (g *Monitor) refreshMetadata() {
 // when no node's log still has the next records.
 func (g *Monitor) loadSnapshot(s *Node) {
 	for _, dir := range s.Recovery.LogDirs {
-		path, newest := dir+"/"+MetadataDir, ""
+		path := dir + "/" + MetadataDir
+		newest := ""
 		for _, info := range s.Disk.List(path) {
 			if strings.HasSuffix(info.Name, ".checkpoint") {
 				newest = info.Name // the listing is sorted by name, and thus by offset, so the last one is the newest
@@ -96,7 +101,7 @@ func (g *Monitor) Check() {
 // the node has a failed directory, they may do so only if no write to the replica's folder was dropped.
 func (g *Monitor) usable(node int32, name string) bool {
 	s := g.r.nodes[node-1]
-	if s.Gone || !s.Offline && !s.dropped() {
+	if s.Gone || (!s.Offline && !s.dropped()) {
 		return !s.Gone
 	}
 	there := slices.ContainsFunc(s.Recovery.LogDirs, func(dir string) bool { return g.logs[node-1][dir+"/"+name] != nil })
@@ -118,7 +123,7 @@ func (g *Monitor) scanMetadata(i int, s *Node) {
 		switch version, w := s.Disk.Version(path), seen[path]; {
 		case version == 0:
 			delete(seen, path)
-		case w == nil || w.Version != version || !s.serves && s.Up():
+		case w == nil || w.Version != version || (!s.serves && s.Up()):
 			g.metadata(s, seen, path)
 		}
 	}

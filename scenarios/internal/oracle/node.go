@@ -67,7 +67,8 @@ type shardTerm struct{ partition, epoch int32 }
 // AddNode starts to watch a machine. Node ids count from 1.
 func (r *Oracle) AddNode(m *sim.Machine) *Node {
 	s := &Node{Machine: m, r: r, ID: int32(len(r.nodes) + 1), movedTo: make(map[string]string), recoveredFrom: make(map[string]int)}
-	s.deletedAt, s.Segments = map[string]history.Stamp{}, disklog.NewReader(m.Disk)
+	s.deletedAt = map[string]history.Stamp{}
+	s.Segments = disklog.NewReader(m.Disk)
 	s.resigned = map[shardTerm]bool{}
 	r.nodes = append(r.nodes, s)
 	s.Recovery = newRecovery(s)
@@ -89,10 +90,14 @@ func (r *Oracle) AddNode(m *sim.Machine) *Node {
 
 // BeforeBoot records what the process that is about to start must recover.
 func (s *Node) BeforeBoot(cfg *config.Config) {
-	s.Config, s.Recovery.LogDirs = cfg, cfg.LogDirs
-	s.serves, s.images = false, nil
+	s.Config = cfg
+	s.Recovery.LogDirs = cfg.LogDirs
+	s.serves = false
+	s.images = nil
 	s.Outdated = false
-	s.Offline, s.born, s.forgets = false, s.r.Rec.Stamp(), s.Disk.Count(simdisk.SyncForgets).Fired
+	s.Offline = false
+	s.born = s.r.Rec.Stamp()
+	s.forgets = s.Disk.Count(simdisk.SyncForgets).Fired
 	if c := s.r.Monitor; c != nil {
 		c.Refresh()
 		s.bootedAt = c.Quorum.Committed()

@@ -50,10 +50,15 @@ type Oracle struct {
 // New returns the oracle of a run. topics lists the topics that are never deleted.
 func New(w *sim.World, rec *client.Recorder, topics func() []*client.Topic) *Oracle {
 	r := &Oracle{World: w, Rec: rec, topics: topics, Dead: make(map[int]bool), IndexInterval: make(map[string]int64), SegmentBytes: make(map[string]int64)}
-	r.archives, r.lostAt = make(map[string]*store.Archive), make(map[string]uint64)
-	r.expiries, r.partitions = make(map[string][]expiry), make(map[string]int32)
-	r.Bucket, r.localStarts = remote.NewBucket(), make(map[replicaName]int64)
-	rec.Holds, rec.GroupLosses, rec.OnlyRemote = r.holds, r.GroupLosses, r.onlyRemote
+	r.archives = make(map[string]*store.Archive)
+	r.lostAt = make(map[string]uint64)
+	r.expiries = make(map[string][]expiry)
+	r.partitions = make(map[string]int32)
+	r.Bucket = remote.NewBucket()
+	r.localStarts = make(map[replicaName]int64)
+	rec.Holds = r.holds
+	rec.GroupLosses = r.GroupLosses
+	rec.OnlyRemote = r.onlyRemote
 	rec.CompactedPast = func(partition string, from, to int64) bool { return r.archives[partition].RemovedWithin(from, to) }
 	return r
 }

@@ -85,9 +85,11 @@ func newRecovery(s *Node) *Recovery {
 // beforeBoot works out what the coming recovery must find.
 func (g *Recovery) beforeBoot() {
 	g.Rec.Boot(g.s.Addr())
-	g.expected, g.Pending = make(map[string]store.Recovered), true
+	g.expected = make(map[string]store.Recovered)
+	g.Pending = true
 	g.forgotten = len(g.s.Disk.Forgotten())
-	g.before, g.topicIDs = make(map[string]int64), make(map[string]string)
+	g.before = make(map[string]int64)
+	g.topicIDs = make(map[string]string)
 	for _, dir := range g.LogDirs {
 		g.before[dir] = g.logBytes(dir)
 	}
@@ -99,7 +101,8 @@ func (g *Recovery) beforeBoot() {
 		if rec.Corrupt != "" && !g.damaged(path) {
 			g.r.Failf(checker.CleanMeansDurable, Base(path), "the log is corrupt %s, but no fault damaged the disk", rec.Corrupt)
 		}
-		g.expected[path], g.topicIDs[path] = rec, g.topicID(path)
+		g.topicIDs[path] = g.topicID(path)
+		g.expected[path] = rec
 		g.r.Count(checker.Recoveries, 1)
 		if rec.GapBelowStart {
 			g.r.Excuse(checker.Recoveries, checker.RepairedGap)
@@ -119,7 +122,7 @@ func (g *Recovery) topicID(path string) string {
 func (g *Recovery) forgetRemoved() {
 	maps.DeleteFunc(g.expected, func(path string, rec store.Recovered) bool {
 		was := g.topicIDs[path]
-		return was == "" && rec.LogEndOffset == 0 && !slices.Contains(g.Dirs(), path) || !g.live(Base(path)) && g.topicID(path) != was
+		return (was == "" && rec.LogEndOffset == 0 && !slices.Contains(g.Dirs(), path)) || (!g.live(Base(path)) && g.topicID(path) != was)
 	})
 }
 
@@ -142,7 +145,7 @@ func (g *Recovery) forgot(path string) bool {
 func (g *Recovery) afterLoad(dir string) {
 	for _, path := range g.Dirs() {
 		rec, ok := g.expected[path]
-		if !ok || Parent(path) != dir || g.forgot(path) && g.r.Excuse(checker.Recoveries, checker.DroppedWrites) {
+		if !ok || Parent(path) != dir || (g.forgot(path) && g.r.Excuse(checker.Recoveries, checker.DroppedWrites)) {
 			continue
 		}
 		after := g.ParseLogs(path)

@@ -30,14 +30,14 @@ func (g *Monitor) checkSynced(name string, below int64) {
 	if p == nil {
 		return
 	}
-	if v, ok := g.Quorum.State.Config(p.Topic, "flush.messages"); ok && v != "1" || !ok && !g.r.Rec.OffsetsSynced {
+	if v, ok := g.Quorum.State.Config(p.Topic, "flush.messages"); (ok && v != "1") || (!ok && !g.r.Rec.OffsetsSynced) {
 		return
 	}
 	g.Replicas.Synced(p, below, g.Quorum.Unsettled(), func(node int32) bool {
 		s := g.r.nodes[node-1]
 		return durableBelow(s, name, below) ||
-			(s.Offline || s.Gone) && g.r.Excuse(checker.SyncedReplicas, checker.OfflineReplica) ||
-			s.Spoiled("/"+name) && g.r.Excuse(checker.SyncedReplicas, checker.DroppedWrites)
+			((s.Offline || s.Gone) && g.r.Excuse(checker.SyncedReplicas, checker.OfflineReplica)) ||
+			(s.Spoiled("/"+name) && g.r.Excuse(checker.SyncedReplicas, checker.DroppedWrites))
 	})
 }
 

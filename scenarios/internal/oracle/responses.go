@@ -129,7 +129,7 @@ func (g *Monitor) addr(id int32) string { return g.r.nodes[id-1].Addr() }
 // before reports whether a response may predate the loss c: its request was sent earlier, or it has an
 // older leader epoch.
 func (c permittedLoss) before(told client.Told) bool {
-	return told.Asked < c.at || told.Epoch >= 0 && told.Epoch < c.epoch
+	return told.Asked < c.at || (told.Epoch >= 0 && told.Epoch < c.epoch)
 }
 
 // stranded reports whether a response shows offsets that were lost in c, and comes from a broker that had not

@@ -21,7 +21,7 @@ func TestACoordinatorIsExcusedOnlyUntilItResignsOrAppliesItsReplacement(t *testi
 		s.HandleFact(quorum.Publishing{Image: image, Done: done})
 	}
 	expect := func(when string, want bool) {
-		if epoch, ok := s.coordinatorEpoch(0); ok != want || ok && epoch != 3 {
+		if epoch, ok := s.coordinatorEpoch(0); ok != want || (ok && epoch != 3) {
 			t.Errorf("%s: got epoch %d and %t, want %t", when, epoch, ok, want)
 		}
 	}

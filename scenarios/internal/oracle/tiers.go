@@ -38,7 +38,8 @@ func PartitionOfFolder(path string) int32 {
 // retained returns the log as retention saw it, given the log start offset at that time. It consists of the
 // remote segments from that offset on, followed by the folder's local segments.
 func (g *Recovery) retained(folder string, from int64) *store.Partition {
-	local, log := g.ParseLogs(folder), g.RemoteLog(folder)
+	local := g.ParseLogs(folder)
+	log := g.RemoteLog(folder)
 	if log == nil || len(local.Segments) == 0 {
 		return local
 	}
@@ -61,7 +62,8 @@ func RemoteSegments(uploaded []*remote.Segment, from, to int64) (segments []stor
 		batches := slices.DeleteFunc(slices.Clone(s.Batches), func(b logfile.Batch) bool { return b.Last < from || b.Last >= to })
 		if n := len(batches); n > 0 {
 			base := min(max(s.Base, from), batches[0].Base)
-			segments, next = append(segments, store.Segment{Base: base, Batches: batches}), batches[n-1].Last+1
+			segments = append(segments, store.Segment{Base: base, Batches: batches})
+			next = batches[n-1].Last + 1
 		}
 	}
 	if next != to {

@@ -29,19 +29,22 @@ func (g *Recovery) witnessLogs() {
 	if g.r.Monitor != nil {
 		return
 	}
-	at, logs := g.Rec.Stamp(), map[string]*store.Partition{}
+	at := g.Rec.Stamp()
+	logs := map[string]*store.Partition{}
 	for _, path := range g.Dirs() {
 		if g.s.Spoiled(path) {
 			continue
 		}
-		name, log := Base(path), g.ParseBothTiers(path)
+		name := Base(path)
+		log := g.ParseBothTiers(path)
 		// A moved replica may have two folders; use the one with the higher log end offset.
 		if other := logs[name]; len(log.Segments) > 0 && (other == nil || other.LogEndOffset() < log.LogEndOffset()) {
 			start := max(log.Segments[0].Base, g.ReadCheckpoint(Parent(path) + "/log-start-offset-checkpoint")[name])
 			if g.RemoteLog(path) == nil { // a batch that is restored from the archive may begin below the first file
 				start = max(start, g.firstFile(path))
 			}
-			logs[name], g.witnesses[name] = log, witness{at, log, start}
+			logs[name] = log
+			g.witnesses[name] = witness{at, log, start}
 		}
 	}
 	h, _, _, _ := g.Rec.Take()

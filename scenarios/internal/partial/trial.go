@@ -55,7 +55,8 @@ func (x Trial) Run(r *harness.Run) (o Outcome, ok bool) {
 	for _, w := range writers {
 		w.longestGap = 0
 	}
-	victim, epochs := r.Servers[x.Brokers[0]-1], leaderEpochs(r)
+	victim := r.Servers[x.Brokers[0]-1]
+	epochs := leaderEpochs(r)
 	// Add a margin so that the failure outlasts o.inspect. A disk's stall is timed by the victim's clock, which
 	// may run fast.
 	defer x.Failure(r, victim, x.Lasts+x.Lasts/1000)()
@@ -68,7 +69,9 @@ func (x Trial) Run(r *harness.Run) (o Outcome, ok bool) {
 }
 
 func (x Trial) createTopic(r *harness.Run) *client.Topic {
-	a, b, c := x.Brokers[0], x.Brokers[1], x.Brokers[2]
+	a := x.Brokers[0]
+	b := x.Brokers[1]
+	c := x.Brokers[2]
 	topic := &client.Topic{Name: "partial-failure", Partitions: 3, Replication: 3, Assignment: [][]int32{{a, b, c}, {b, c, a}, {c, a, b}}}
 	var err error
 	create := func(t *task.T, e *client.Env) {
@@ -103,7 +106,8 @@ func (o *Outcome) inspect(r *harness.Run, topic *client.Topic, victim *harness.S
 	r.Monitor.Refresh()
 	for _, p := range r.Monitor.Quorum.State.Partitions {
 		if before, known := epochs[p.Name()]; p.ID == topic.ID {
-			o.Elections, o.VictimLeads = max(o.Elections, p.LeaderEpoch-before), o.VictimLeads || p.Leader == victim.ID
+			o.Elections = max(o.Elections, p.LeaderEpoch-before)
+			o.VictimLeads = o.VictimLeads || p.Leader == victim.ID
 		} else if known {
 			o.ElectionsElsewhere = max(o.ElectionsElsewhere, p.LeaderEpoch-before)
 		}

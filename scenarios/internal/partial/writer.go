@@ -52,7 +52,8 @@ func (w *writer) produce(t *task.T) bool {
 	if !ok || resp.Topics[0].Partitions[0].ErrorCode != 0 {
 		return false
 	}
-	w.longestGap, w.acknowledged = w.gap(), w.r.World.Now()
+	w.longestGap = w.gap()
+	w.acknowledged = w.r.World.Now()
 	return true
 }
 
@@ -92,5 +93,6 @@ func (w *writer) moveTo(s *harness.Server) {
 	if w.conn != nil {
 		w.conn.Close()
 	}
-	w.at, w.conn = s, nil
+	w.at = s
+	w.conn = nil
 }

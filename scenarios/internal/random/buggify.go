@@ -71,7 +71,8 @@ func drawBuggifyPoints(r *harness.Run) {
 }
 
 func drawBuggifyPoint(r *harness.Run, name string) *buggifyPoint {
-	rng, odds := r.Rand("buggify/"+name), r.BuggifyOdds[name]
+	rng := r.Rand("buggify/" + name)
+	odds := r.BuggifyOdds[name]
 	if odds == 0 && rng.IntN(4) > 0 {
 		return nil
 	}
@@ -80,14 +81,16 @@ func drawBuggifyPoint(r *harness.Run, name string) *buggifyPoint {
 
 func scheduleAudits(r *harness.Run) {
 	rng := r.World.Sched.Timed("audits")
-	refused, busyUntil := map[*harness.Server]simdisk.Counter{}, map[*harness.Server]clock.Instant{}
+	refused := map[*harness.Server]simdisk.Counter{}
+	busyUntil := map[*harness.Server]clock.Instant{}
 	var audit func()
 	audit = func() {
 		for _, s := range r.AllServers() {
 			// Delay the audit after the node has run out of file descriptors. An audit needs an idle node, and a task that
 			// sleeps until it gets a descriptor looks idle but is in the middle of a disk call.
 			if n := s.Disk.Count(simdisk.TooManyFiles); n != refused[s] {
-				refused[s], busyUntil[s] = n, r.World.Now().Add(time.Second)
+				refused[s] = n
+				busyUntil[s] = r.World.Now().Add(time.Second)
 			}
 			if !s.Offline && r.World.Now() > busyUntil[s] {
 				s.Audit()

@@ -26,7 +26,9 @@ func Cluster(r *harness.Run) {
 func ClusterOfOne(r *harness.Run) {
 	rng := r.Rand("cluster")
 	sh := drawShape(rng)
-	sh.Nodes, sh.Voters, sh.Strict = 1, 1, false
+	sh.Nodes = 1
+	sh.Voters = 1
+	sh.Strict = false
 	exploreCluster(r, rng, sh)
 }
 
@@ -35,7 +37,8 @@ func ClusterOfOne(r *harness.Run) {
 func ClusterOfThree(r *harness.Run) {
 	rng := r.Rand("cluster")
 	sh := drawShape(rng)
-	sh.Nodes, sh.Voters = 3, 3
+	sh.Nodes = 3
+	sh.Voters = 3
 	exploreCluster(r, rng, sh)
 }
 
@@ -125,7 +128,7 @@ func drawClusterKnobs(r *harness.Run, rng *rand.Rand, sh harness.Shape) {
 func drawFailureTimeouts(r *harness.Run) {
 	rng := r.Rand("failure timeouts")
 	timeout := harness.LogUniform[int64](rng, 700, 5000)
-	if rng.IntN(8) == 0 || r.Profile != nil && rng.IntN(4) == 0 { // turn detection off, so that leaders remove followers only for lag
+	if rng.IntN(8) == 0 || (r.Profile != nil && rng.IntN(4) == 0) { // turn detection off, so that leaders remove followers only for lag
 		timeout = 0
 	}
 	r.Set("partial.failure.timeout.ms", strconv.FormatInt(timeout, 10))
@@ -161,7 +164,7 @@ func createClusterTopics(r *harness.Run, rng *rand.Rand, sh harness.Shape) bool 
 			topic.MinInsync = max(topic.MinInsync, 2)
 		}
 		odds := rng.IntN(5)
-		topic.Unclean = !sh.Strict && (odds == 0 || odds < 3 && r.Tiers != nil)
+		topic.Unclean = !sh.Strict && (odds == 0 || (odds < 3 && r.Tiers != nil))
 		segment := harness.LogUniform[int64](rng, 1<<10, 64<<10)
 		topic.MaxBatchBytes = int(segment)
 		var configs [][2]string

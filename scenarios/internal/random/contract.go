@@ -39,7 +39,7 @@ func Contract(r *harness.Run) {
 	}
 	r.JudgeExits()
 	a := apps.New(r, rng, spec)
-	if !r.Verdict.OK() || r.Aborted() || spec.Calm && !awaitCalm(r) {
+	if !r.Verdict.OK() || r.Aborted() || (spec.Calm && !awaitCalm(r)) {
 		r.CollectClientFailures()
 		return
 	}
@@ -94,9 +94,13 @@ func awaitCalm(r *harness.Run) bool {
 func drawDeployment(r *harness.Run, rng *rand.Rand, spec *apps.Spec) harness.Shape {
 	sh := drawContractShape(rng, 3+rng.IntN(3)/2)
 	drawControllers(r, &sh, 4)
-	version, txn, group := meta.MetadataVersion40IV1+int16(rng.IntN(meta.MetadataVersion44IV2-meta.MetadataVersion40IV1+1)), int16(2), int16(1)
+	version := meta.MetadataVersion40IV1 + int16(rng.IntN(meta.MetadataVersion44IV2-meta.MetadataVersion40IV1+1))
+	txn := int16(2)
+	group := int16(1)
 	if rng.IntN(4) == 0 { // a cluster that began on an older release
-		version, txn, group = meta.MetadataVersion39IV0+int16(rng.IntN(6)), int16(rng.IntN(3)), int16(rng.IntN(2))
+		version = meta.MetadataVersion39IV0 + int16(rng.IntN(6))
+		txn = int16(rng.IntN(3))
+		group = int16(rng.IntN(2))
 		if version < meta.MetadataVersion40IV1 || rng.IntN(3) == 0 {
 			sh.ELR = 0
 		}
@@ -108,7 +112,10 @@ func drawDeployment(r *harness.Run, rng *rand.Rand, spec *apps.Spec) harness.Sha
 		client.Feature{Name: meta.TransactionVersionFeature, Min: 2, Max: 2},
 		client.Feature{Name: meta.GroupVersionFeature, Min: 1, Max: 1},
 	)
-	spec.Varied, spec.Grower, spec.TxnProtocol1, spec.ConsumerProtocol = true, rng.IntN(5) == 0, txn < 2, group > 0 && rng.IntN(2) == 0
+	spec.Varied = true
+	spec.Grower = rng.IntN(5) == 0
+	spec.TxnProtocol1 = txn < 2
+	spec.ConsumerProtocol = group > 0 && rng.IntN(2) == 0
 	for _, limit := range []string{"", "min."} {
 		r.Set("group.consumer."+limit+"session.timeout.ms", "2000")
 		r.Set("group.consumer."+limit+"heartbeat.interval.ms", "500")
@@ -156,7 +163,8 @@ func drawApps(rng *rand.Rand) (s apps.Spec, favorites []string) {
 		Table: coin(), Deleter: coin(), Recreator: rng.IntN(4) == 0,
 		Transactions: rng.IntN(3), Consumers: rng.IntN(3), Processors: rng.IntN(4) / 3 * 2,
 	}
-	s.Events, s.Producers = !s.Table || coin(), max(1-s.Transactions, rng.IntN(4))
+	s.Events = !s.Table || coin()
+	s.Producers = max(1-s.Transactions, rng.IntN(4))
 	return s, nil
 }
 

@@ -34,7 +34,8 @@ func (p profile) run(r *harness.Run) {
 			sh.Voters = 3
 		}
 		if p.Adds(rng, harness.VoterChanges) {
-			sh.Dynamic, sh.Voting = true, harness.ChangingVoters
+			sh.Dynamic = true
+			sh.Voting = harness.ChangingVoters
 		}
 		drawControllers(r, &sh, 5)
 		drawBuilds(r, &sh)
@@ -47,9 +48,12 @@ func (p profile) run(r *harness.Run) {
 // widen returns the profile of one run. Many bugs need two features at once, so about a third of the runs add the features
 // and faults of a second profile. Any run may also get those that every real cluster has.
 func (p profile) widen(r *harness.Run) *harness.Profile {
-	rng, wide := r.Rand("second profile"), p.Profile
+	rng := r.Rand("second profile")
+	wide := p.Profile
 	add := func(always, maybe features, faults []string) {
-		wide.Always, wide.Maybe, wide.Faults = slices.Concat(wide.Always, always), slices.Concat(wide.Maybe, maybe), slices.Concat(wide.Faults, faults)
+		wide.Always = slices.Concat(wide.Always, always)
+		wide.Maybe = slices.Concat(wide.Maybe, maybe)
+		wide.Faults = slices.Concat(wide.Faults, faults)
 	}
 	other := profiles[rng.IntN(len(profiles))]
 	refusesTopics := p.Has(harness.TopicPolicies) || other.Has(harness.TopicPolicies) // also those that other workloads need
@@ -72,11 +76,13 @@ func (p profile) widen(r *harness.Run) *harness.Profile {
 // boundNoise shortens the random delays of the scheduler and the network, which could take up all of a short
 // run. Such a run gets its long delays from injected faults instead.
 func boundNoise(r *harness.Run) {
-	sc, nc := r.World.Sched.Config(), r.World.Net.Config()
+	sc := r.World.Sched.Config()
+	nc := r.World.Net.Config()
 	sc.HoldMaxNs = min(sc.HoldMaxNs, int64(sc.HoldEvery)*int64(200*time.Microsecond))
 	nc.LatencyMaxNs = min(nc.LatencyMaxNs, int64(3*time.Millisecond))
 	nc.TailMaxNs = min(nc.TailMaxNs, int64(nc.TailEvery)*int64(time.Millisecond))
-	nc.LossEvery, nc.ResetEvery = 8*nc.LossEvery, 4*nc.ResetEvery
+	nc.LossEvery = 8 * nc.LossEvery
+	nc.ResetEvery = 4 * nc.ResetEvery
 	r.World.Sched.SetConfig(sc)
 	r.World.Net.SetConfig(nc)
 	r.Description = sc.String() + "; " + nc.String()

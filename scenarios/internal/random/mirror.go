@@ -45,6 +45,7 @@ func Mirror(r *harness.Run) {
 
 func drawMirroredApps(rng *rand.Rand, moves bool) apps.Spec {
 	s := apps.Spec{Moves: moves, Table: rng.IntN(2) == 0, Deleter: rng.IntN(2) == 0, Transactions: rng.IntN(3), Consumers: rng.IntN(3)}
-	s.Events, s.Producers = !s.Table || rng.IntN(2) == 0, max(1-s.Transactions, rng.IntN(3))
+	s.Events = !s.Table || rng.IntN(2) == 0
+	s.Producers = max(1-s.Transactions, rng.IntN(3))
 	return s
 }

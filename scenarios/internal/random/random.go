@@ -20,7 +20,8 @@ func explore(r *harness.Run, rng *rand.Rand, boot func() bool) {
 	for _, c := range check.All() {
 		r.AddCheck(c)
 	}
-	workloads, clients := workload.All(), new(workload.Clients)
+	workloads := workload.All()
+	clients := new(workload.Clients)
 	if r.Tiers != nil && r.Tiers.Alone {
 		workloads = workload.Tiered()
 	}

@@ -80,12 +80,14 @@ func drawKnobs(r *harness.Run, rng *rand.Rand) {
 
 // drawBackgroundSyncs makes background syncs frequent in a quarter of the runs, and disables them in a few.
 func drawBackgroundSyncs(r *harness.Run, rng *rand.Rand) {
-	bytes, ms := harness.LogUniform[int64](rng, 512, 64<<10), harness.LogUniform[int64](rng, 100, 5000)
+	bytes := harness.LogUniform[int64](rng, 512, 64<<10)
+	ms := harness.LogUniform[int64](rng, 100, 5000)
 	switch n := rng.IntN(16); {
 	case n > 4:
 		return
 	case n == 4:
-		bytes, ms = 0, 0
+		bytes = 0
+		ms = 0
 	case n == 3:
 		ms = 0
 	}

@@ -26,7 +26,10 @@ const (
 func (s *Script) Concurrently(name string) *ConcurrentClients {
 	rng := s.Rand(name)
 	cfg := sched.Calm()
-	cfg.YieldEvery, cfg.HoldEvery, cfg.HoldMaxNs, cfg.StepMaxNs = 1+rng.IntN(3), 2+rng.IntN(8), int64(2*time.Millisecond), 2_000+rng.Int64N(30_000)
+	cfg.YieldEvery = 1 + rng.IntN(3)
+	cfg.HoldEvery = 2 + rng.IntN(8)
+	cfg.HoldMaxNs = int64(2 * time.Millisecond)
+	cfg.StepMaxNs = 2_000 + rng.Int64N(30_000)
 	s.World.Sched.SetConfig(cfg)
 	return &ConcurrentClients{Script: s}
 }

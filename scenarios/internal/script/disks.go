@@ -23,7 +23,8 @@ func LocateReplica(s *harness.Server, name string) (dir string, copied bool, log
 		for _, info := range s.Disk.List(d) {
 			switch {
 			case info.Name == name:
-				dir, logs = d, logs+1
+				dir = d
+				logs = logs + 1
 			case strings.HasPrefix(info.Name, name+".") && strings.HasSuffix(info.Name, "-future"):
 				copied = true
 			}

@@ -41,7 +41,8 @@ func (s *Script) FindCoordinator(t *task.T, p *client.Plain) bool {
 // the error code.
 func (s *Script) CommitOffset(t *task.T, p *client.Plain, member string, generation int32, offset int64) int16 {
 	req := wire.Commit(7, "g", "t", offset, 0)
-	req.MemberID, req.Generation = member, generation
+	req.MemberID = member
+	req.Generation = generation
 	resp, err := p.Call(t, req)
 	if !s.NoError(err, "commit") {
 		return -1

@@ -106,7 +106,8 @@ func (w *acls) change(t *task.T, e *client.Env, addr string) {
 	}
 	w.markers++
 	marker := a
-	marker.ResourceType, marker.ResourceName = kmsg.ACLResourceTypeUser, fmt.Sprint("marker-", w.markers)
+	marker.ResourceType = kmsg.ACLResourceTypeUser
+	marker.ResourceName = fmt.Sprint("marker-", w.markers)
 	req := &kmsg.CreateACLsRequest{Version: oneOf[int16](e.Rand, 1, 3), Creations: []kmsg.CreateACLsRequestCreation{a, marker}}
 	resp, ok := dial.Once(t, e, addr, req).(*kmsg.CreateACLsResponse)
 	ok = ok && resp.Results[1].ErrorCode == 0
@@ -187,7 +188,7 @@ func (w *acls) converged(t *task.T, e *client.Env) error {
 			continue
 		}
 		list, ok := describeACLs(t, e, s.Addr())
-		if !ok || agreed != nil && !reflect.DeepEqual(list, *agreed) {
+		if !ok || (agreed != nil && !reflect.DeepEqual(list, *agreed)) {
 			return fmt.Errorf("%s has the ACLs %v, but another broker has %v", s.Name, list, agreed)
 		}
 		agreed = &list

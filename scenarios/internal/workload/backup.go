@@ -36,9 +36,11 @@ func (recordBackup) Setup(r *harness.Run, c *Clients) {
 	e, group := r.Env(2 * time.Second)
 	c.Add(group, "backup-switcher", func(t *task.T) {
 		for t.Sleep(t.Now().Add(harness.LogUniform(e.Rand, 300*time.Millisecond, 3*time.Second))) && !e.Enough() {
-			kind, name := kmsg.ConfigResourceTypeBroker, ""
+			kind := kmsg.ConfigResourceTypeBroker
+			name := ""
 			if e.Rand.IntN(2) == 0 {
-				kind, name = kmsg.ConfigResourceTypeTopic, r.Topics[0].Name
+				kind = kmsg.ConfigResourceTypeTopic
+				name = r.Topics[0].Name
 			}
 			p := client.Open(t, &e)
 			code, err := p.AlterConfigs(t, kind, name, [][2]string{{config.BackupRecords, fmt.Sprint(e.Rand.IntN(3) > 0)}})

@@ -18,8 +18,10 @@ type Workload interface {
 // All returns new instances of all workloads. Their order matters, because Configure, Setup and Check are each
 // called in that order.
 func All() []Workload {
-	damages, txns := new(damage), new(transactions)
-	groups, cleanups := &mixedGroups{transactions: txns}, new(cleanup)
+	damages := new(damage)
+	txns := new(transactions)
+	groups := &mixedGroups{transactions: txns}
+	cleanups := new(cleanup)
 	tiered := &tiers{cleanup: cleanups}
 	moved := new(moves)
 	return []Workload{

@@ -70,7 +70,8 @@ func (w *cleanup) Setup(r *harness.Run, c *Clients) {
 	e.Pace = harness.LogUniform(w.rng, 20*time.Millisecond, 300*time.Millisecond)
 	p := &client.Producer{Env: e, Topics: []*client.Topic{topic}, Version: 9, Acks: 1, Budget: 1 << 30, MaxRecords: 3, MaxValue: 400, Depth: 3}
 	if w.rng.IntN(2) == 0 {
-		p.Acks, p.Idempotent = -1, true
+		p.Acks = -1
+		p.Idempotent = true
 	}
 	c.Add(group, fmt.Sprintf("keyed-producer acks=%d", p.Acks), p.Run)
 	if w.rng.IntN(2) == 0 {
@@ -111,7 +112,8 @@ func (w *cleanup) createTopic(r *harness.Run) *client.Topic {
 	topic := &client.Topic{
 		Name: keyedTopic, Partitions: 1 + rng.Int32N(2), Keys: int(w.draw(2, 40)), MaxBatchBytes: int(w.draw(1<<10, 4<<10)), Synced: r.Rec.OffsetsSynced,
 	}
-	policy, maxLagMs := store.Policy{DeleteRetentionMs: w.draw(1, 10_000) - 1}, int64(math.MaxInt64)
+	policy := store.Policy{DeleteRetentionMs: w.draw(1, 10_000) - 1}
+	maxLagMs := int64(math.MaxInt64)
 	if rng.IntN(4) == 0 {
 		policy.MinCompactionLagMs = w.draw(100, 3_000)
 	}
@@ -139,11 +141,14 @@ func (w *cleanup) createTopic(r *harness.Run) *client.Topic {
 // producers and consumers to use.
 func createShared(r *harness.Run, rng *rand.Rand, topic *client.Topic, configs [][2]string) bool {
 	if r.Cluster != nil {
-		topic.Replication, topic.MinInsync = int16(min(3, len(r.BrokerNodes))), 2
+		topic.Replication = int16(min(3, len(r.BrokerNodes)))
+		topic.MinInsync = 2
 		if r.Settings["min.insync.replicas"] != "2" { // this run is allowed to lose data
-			topic.MinInsync, topic.Unclean = min(1+rng.IntN(2), len(r.BrokerNodes)), rng.IntN(2) == 0
+			topic.MinInsync = min(1+rng.IntN(2), len(r.BrokerNodes))
+			topic.Unclean = rng.IntN(2) == 0
 			if r.Focus == successorFault { // so that a new leader accepts writes while it is alone in the ISR
-				topic.MinInsync, topic.Unclean = 1, rng.IntN(4) > 0
+				topic.MinInsync = 1
+				topic.Unclean = rng.IntN(4) > 0
 			}
 		}
 		configs = append(configs,
@@ -165,8 +170,11 @@ func createShared(r *harness.Run, rng *rand.Rand, topic *client.Topic, configs [
 // appends x to w.watch.Policies, for the checks.
 func (w *cleanup) nextPolicy(topic *client.Topic, x store.Policy) [][2]string {
 	name := []string{"compact", "compact", "compact,delete", "delete"}[w.rng.IntN(4)]
-	x.Compact, x.Delete, x.Exact = strings.Contains(name, "compact"), strings.Contains(name, "delete"), w.rng.IntN(2) == 0
-	x.RetentionMs, x.RetentionBytes = w.draw(200, 60_000), w.draw(500, 20_000)-500
+	x.Compact = strings.Contains(name, "compact")
+	x.Delete = strings.Contains(name, "delete")
+	x.Exact = w.rng.IntN(2) == 0
+	x.RetentionMs = w.draw(200, 60_000)
+	x.RetentionBytes = w.draw(500, 20_000) - 500
 	switch w.rng.IntN(3) {
 	case 0:
 		x.RetentionMs = -1
@@ -174,7 +182,10 @@ func (w *cleanup) nextPolicy(topic *client.Topic, x store.Policy) [][2]string {
 		x.RetentionBytes = -1
 	}
 	if w.slow {
-		name, x.Compact, x.Delete, x.RetentionMs = "compact,delete", true, true, w.draw(1_000, 3_000)
+		name = "compact,delete"
+		x.Compact = true
+		x.Delete = true
+		x.RetentionMs = w.draw(1_000, 3_000)
 	}
 	w.watch.Policies[topic.Name] = append(w.watch.Policies[topic.Name], x)
 	return [][2]string{

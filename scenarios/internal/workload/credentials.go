@@ -59,7 +59,9 @@ func (w *credentials) Configure(r *harness.Run) {
 	}
 	names := []string{sasl.ScramSHA256, sasl.ScramSHA512, sasl.Plain, sasl.Plain}
 	r.EnableSASL(names[rng.IntN(4)], names[rng.IntN(4)])
-	w.r, w.mechanism, w.newest = r, names[rng.IntN(2)], map[string]int{}
+	w.r = r
+	w.mechanism = names[rng.IntN(2)]
+	w.newest = map[string]int{}
 	w.scram, _ = sasl.ScramByName(w.mechanism)
 	w.sessionMax = time.Duration(harness.LogUniform[int64](rng, 1000, 16_000)) * time.Millisecond
 	for _, prefix := range []string{"plaintext." + strings.ToLower(w.mechanism), "controller"} {
@@ -94,7 +96,8 @@ func (w *credentials) change(t *task.T, e *client.Env, addr string) {
 		return
 	}
 	defer conn.Close()
-	index, req := len(w.changes), kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
+	index := len(w.changes)
+	req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 	change := w.addChange(e.Rand.IntN(4) == 0)
 	if change.deletion {
 		req.Deletions = append(req.Deletions, kmsg.AlterUserSCRAMCredentialsRequestDeletion{Name: rotatedUser, Mechanism: int8(w.scram)})
@@ -228,7 +231,7 @@ func (w *credentials) mayRemain(index int) bool {
 	replaced := false
 	for i := len(w.changes) - 1; i >= 0; i-- {
 		c := w.changes[i]
-		if (i == index || index == 0 && c.deletion) && !(c.acknowledged && replaced) {
+		if (i == index || (index == 0 && c.deletion)) && !(c.acknowledged && replaced) {
 			return true
 		}
 		replaced = replaced || c.acknowledged

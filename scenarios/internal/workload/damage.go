@@ -59,7 +59,9 @@ const (
 
 func (d *damage) Configure(r *harness.Run) {
 	if rng := r.Rand("damage"); r.Profile.Draws(rng, harness.Damage, 3) {
-		d.r, d.rng, d.unloaded = r, rng, map[string]bool{}
+		d.r = r
+		d.rng = rng
+		d.unloaded = map[string]bool{}
 		r.Set("log.scrub.interval.ms", fmt.Sprint(harness.LogUniform[int64](rng, 2000, 30_000)))
 	}
 }
@@ -132,7 +134,7 @@ func (d *damage) pickSegment(s *harness.Server) (path string) {
 func (d *damage) inflict(s *harness.Server, path string) {
 	data, _ := s.Disk.ReadFile(path)
 	batches, end := ascendingBatches(data)
-	if len(batches) == 0 || s.Recovery.Rebuilding(oracle.Parent(path)) || s.Up() && (!s.Ready() || d.unloaded[s.Where(oracle.Parent(path))]) {
+	if len(batches) == 0 || s.Recovery.Rebuilding(oracle.Parent(path)) || (s.Up() && (!s.Ready() || d.unloaded[s.Where(oracle.Parent(path))])) {
 		return
 	}
 	site := &damageSite{kind: "bit-rot", server: s, boots: s.Boots, partition: oracle.Base(oracle.Parent(path))}
@@ -144,7 +146,8 @@ func (d *damage) inflict(s *harness.Server, path string) {
 	if d.rng.IntN(3) == 0 {
 		// Imitate one of the two effects of a misdirected write: zeros where the data should have gone, or foreign
 		// data where it landed.
-		site.kind, at = "misdirected-write", at/sectorBytes*sectorBytes
+		site.kind = "misdirected-write"
+		at = at / sectorBytes * sectorBytes
 		content = make([]byte, min(sectorBytes<<d.rng.IntN(4), end-at))
 		if other, _ := s.Disk.ReadFile(d.pickSegment(s)); len(other) > 1 && d.rng.IntN(2) == 0 {
 			copy(content, other[d.rng.IntN(len(other)):])
@@ -172,7 +175,8 @@ func (d *damage) inflict(s *harness.Server, path string) {
 func (d *damage) removeSegment(s *harness.Server) {
 	dirs := s.Recovery.Dirs()
 	for _, i := range d.rng.Perm(len(dirs)) {
-		dir, name := dirs[i], oracle.Base(dirs[i])
+		dir := dirs[i]
+		name := oracle.Base(dirs[i])
 		files := s.Disk.List(dir)
 		swapping := slices.ContainsFunc(files, func(f disk.Info) bool { return strings.HasSuffix(f.Name, ".swap") })
 		segments := s.Recovery.ParseLogs(dir).Stored().Segments
@@ -220,11 +224,12 @@ func (site *damageSite) locate(batches []logfile.Batch, data []byte, at int64, c
 			dense := i > 0 && batches[i-1].Last+1 == b.Base && (i+1 == len(batches) || batches[i+1].Base == b.Last+1)
 			// The last batch's offset can rise by 1 unnoticed: a valid recovery point may be 1 below the log end.
 			dense = dense && (i+1 < len(batches) || valid[0].Base != b.Base+1)
-			if len(content) > 1 || valid[0].Base != b.Base && !dense {
+			if len(content) > 1 || (valid[0].Base != b.Base && !dense) {
 				return false
 			}
 			if valid[0].Epoch != b.Epoch {
-				site.epoch, site.index = valid[0].Epoch, i
+				site.epoch = valid[0].Epoch
+				site.index = i
 			}
 		}
 		if site.to == 0 {
@@ -282,7 +287,7 @@ func (d *damage) observe(s *harness.Server, e event.Event) {
 			d.r.Failf(checker.RecoveryKeepsPrefix, s.Where(site.partition), "the log was loaded without the offsets [%d, %d), which nobody deleted",
 				site.from, site.to)
 		}
-		if stored.Kind != "log-start-moved" && stored.Kind != "log-damaged" || fmt.Sprintf("%s-%d", stored.Topic, stored.Partition) != site.partition {
+		if (stored.Kind != "log-start-moved" && stored.Kind != "log-damaged") || fmt.Sprintf("%s-%d", stored.Topic, stored.Partition) != site.partition {
 			continue
 		}
 		switch {

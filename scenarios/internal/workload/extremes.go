@@ -53,7 +53,8 @@ func drawExtremes(r *harness.Run, c *Clients) {
 // gappedSegments returns segment contents, keyed by base offset, with the huge offset gaps that years of
 // compaction leave. A segment's offsets can span the full 31-bit range that its index supports.
 func gappedSegments(r *harness.Run, rng *rand.Rand, partition string) map[int64][]byte {
-	segments, next := map[int64][]byte{}, int64(0)
+	segments := map[int64][]byte{}
+	next := int64(0)
 	for range 1 + rng.IntN(4) {
 		base := next
 		last := base + oneOf[int64](rng, 1<<16, math.MaxInt32/2, math.MaxInt32-rng.Int64N(6), math.MaxInt32)
@@ -65,7 +66,8 @@ func gappedSegments(r *harness.Run, rng *rand.Rand, partition string) map[int64]
 				[]client.Record{{Timestamp: r.BrokerNodes[0].LatestUnixMilli(), Key: []byte{byte(rng.IntN(8))}, Value: []byte("old")}})
 			binary.BigEndian.PutUint64(batch, uint64(offset))
 			binary.BigEndian.PutUint32(batch[12:], 0) // the leader epoch
-			segments[base], next = append(segments[base], batch...), offset+1
+			segments[base] = append(segments[base], batch...)
+			next = offset + 1
 		}
 	}
 	return segments

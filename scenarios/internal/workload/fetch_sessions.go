@@ -131,7 +131,8 @@ func (s *watchedSession) poll(t *task.T, e *client.Env) bool {
 // leader.
 func (s *watchedSession) latest(t *task.T, e *client.Env, p *watchedPartition) int64 {
 	part := kmsg.NewListOffsetsRequestTopicPartition()
-	part.Partition, part.Timestamp = p.index, -1
+	part.Partition = p.index
+	part.Timestamp = -1
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Version = 1
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.topic.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{part}}}
@@ -158,13 +159,18 @@ func (s *watchedSession) compare(t *task.T, e *client.Env) (difference string) {
 
 func (s *watchedSession) request(id, epoch int32) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.IsolationLevel, req.SessionID, req.SessionEpoch = s.version, s.isolation, id, epoch
+	req.Version = s.version
+	req.IsolationLevel = s.isolation
+	req.SessionID = id
+	req.SessionEpoch = epoch
 	return req
 }
 
 func (p *watchedPartition) addTo(req *kmsg.FetchRequest) {
 	part := kmsg.NewFetchRequestTopicPartition()
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes = p.index, p.sent, 100
+	part.Partition = p.index
+	part.FetchOffset = p.sent
+	part.PartitionMaxBytes = 100
 	req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: p.topic.Name, TopicID: p.topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{part}})
 }
 
@@ -180,7 +186,7 @@ func (s *watchedSession) call(
 	for _, topic := range resp.Topics {
 		for _, got := range topic.Partitions {
 			for i := range s.parts {
-				if p := &s.parts[i]; p.index == got.Partition && (p.topic.Name == topic.Topic || s.version >= 13 && p.topic.ID == topic.TopicID) {
+				if p := &s.parts[i]; p.index == got.Partition && (p.topic.Name == topic.Topic || (s.version >= 13 && p.topic.ID == topic.TopicID)) {
 					visit(p, &got)
 				}
 			}

@@ -67,7 +67,7 @@ func removeSetAside(r *harness.Run) {
 func setAsideSegments(s *harness.Server) (files []string) {
 	s.Disk.Walk(func(file string, _ int64) {
 		folder := path.Dir(file)
-		aside := strings.HasSuffix(folder, "-stray") && strings.HasSuffix(file, ".log") || strings.HasSuffix(file, ".damaged")
+		aside := (strings.HasSuffix(folder, "-stray") && strings.HasSuffix(file, ".log")) || strings.HasSuffix(file, ".damaged")
 		if aside && strings.HasPrefix(path.Base(file), "0") && slices.Contains(s.Config.LogDirs, path.Dir(folder)) {
 			files = append(files, file)
 		}

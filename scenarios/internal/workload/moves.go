@@ -100,7 +100,8 @@ func (w *moves) addOperator(r *harness.Run, rng *rand.Rand, c *Clients) {
 	at := rng.IntN(len(possible))
 	p := possible[at]
 	if at >= cordoning {
-		w.operated, c.cordoned = s, s.Addr()
+		w.operated = s
+		c.cordoned = s.Addr()
 	}
 	r.EnableFault(p.Name)
 	e, group := r.Env(3 * time.Second)
@@ -130,7 +131,8 @@ func unfilledBrokers(r *harness.Run) []string {
 	for i, p := range partitions {
 		partitions[i].Fixed = p.Topic == procedure.UnmovedTopic
 	}
-	gain, pending := map[int32]int{}, []string{}
+	gain := map[int32]int{}
+	pending := []string{}
 	for _, m := range placement.Compute(brokers, partitions, placement.Options{Balance: true}).Moves {
 		for _, id := range m.Target {
 			gain[id]++

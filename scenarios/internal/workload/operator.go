@@ -44,7 +44,8 @@ func drawOperator(rng *rand.Rand, r *harness.Run, w *Clients) {
 		}
 		o.Shrink = r.Cluster.Voting == harness.ChangingVoters
 		o.Features = r.Cluster.Features
-		o.Did, o.Voted = r.CountFault, r.Monitor.VoterChanged
+		o.Did = r.CountFault
+		o.Voted = r.Monitor.VoterChanged
 		w.Add(group, "operator", o.Run)
 	}
 }
@@ -78,7 +79,8 @@ func drawUpgrader(r *harness.Run, w *Clients) {
 
 // drawDirMoves may add a client that moves replicas between log directories, if the brokers have several.
 func drawDirMoves(r *harness.Run, w *Clients) {
-	rng, dirs := r.Rand("directory moves"), r.Servers[0].Recovery.LogDirs
+	rng := r.Rand("directory moves")
+	dirs := r.Servers[0].Recovery.LogDirs
 	if len(dirs) < 2 || rng.IntN(len(dirs)) == 0 {
 		return
 	}

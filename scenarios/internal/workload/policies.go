@@ -23,7 +23,8 @@ type policies struct {
 
 func (w *policies) Configure(r *harness.Run) {
 	if r.Profile.Has(harness.TopicPolicies) {
-		w.r, w.ids = r, map[string][16]byte{}
+		w.r = r
+		w.ids = map[string][16]byte{}
 		r.Set("auto.create.topics.enable", "true")
 	}
 }
@@ -44,7 +45,8 @@ func (*policies) Check(*harness.Run) {}
 func setOrDelete(rng *rand.Rand, kind kmsg.ConfigResourceType, resource, name, value string) kmsg.Request {
 	change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value}
 	if rng.IntN(3) == 0 {
-		change.Op, change.Value = kmsg.IncrementalAlterConfigOpDelete, nil
+		change.Op = kmsg.IncrementalAlterConfigOpDelete
+		change.Value = nil
 	}
 	return &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{
 		{ResourceType: kind, ResourceName: resource, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{change}},
@@ -55,7 +57,8 @@ func (w *policies) changePolicy(t *task.T, e *client.Env, addr string) {
 	name := oneOf(e.Rand, config.PolicyMaxPartitions, config.PolicyMinReplicationFactor, config.PolicyMinInsyncReplicas, "min.insync.replicas")
 	value := oneOf(e.Rand, "1", "2", "2", "3")
 	if e.Rand.IntN(4) == 0 {
-		name, value = oneOf(e.Rand, config.PolicyNamePattern, config.PolicyProtectedPattern), oneOf(e.Rand, "ruled-1", "ruled-1|ruled-12", "ruled-.")
+		name = oneOf(e.Rand, config.PolicyNamePattern, config.PolicyProtectedPattern)
+		value = oneOf(e.Rand, "ruled-1", "ruled-1|ruled-12", "ruled-.")
 	}
 	dial.Once(t, e, addr, setOrDelete(e.Rand, kmsg.ConfigResourceTypeBroker, "", name, value))
 }
@@ -74,7 +77,8 @@ func (w *policies) drawRequest(e *client.Env, name string) kmsg.Request {
 		replicas = append(replicas, w.r.BrokerNodes[i].ID)
 	}
 	// With the shortest timeout, a change is often committed after its request has timed out.
-	timeoutMs, minISR := oneOf[int32](rng, 1, 1000, 1000), fmt.Sprint(1+rng.IntN(3))
+	timeoutMs := oneOf[int32](rng, 1, 1000, 1000)
+	minISR := fmt.Sprint(1 + rng.IntN(3))
 	switch e.Operation("auto-create", "delete-topic", "add-partitions", "reassign", "reset-topic", "alter-topic", "alter-topic", "create", "create") {
 	case "auto-create":
 		return &kmsg.MetadataRequest{Version: 12, AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}
@@ -96,7 +100,8 @@ func (w *policies) drawRequest(e *client.Env, name string) kmsg.Request {
 	if rng.IntN(3) == 0 {
 		topic.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}}
 	} else {
-		topic.NumPartitions, topic.ReplicationFactor = oneOf[int32](rng, -1, 1, 3), oneOf(rng, -1, int16(len(replicas)))
+		topic.NumPartitions = oneOf[int32](rng, -1, 1, 3)
+		topic.ReplicationFactor = oneOf(rng, -1, int16(len(replicas)))
 	}
 	if rng.IntN(2) == 0 {
 		topic.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: &minISR}}

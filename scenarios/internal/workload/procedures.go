@@ -51,7 +51,8 @@ func (w *procedures) Setup(r *harness.Run, c *Clients) {
 		possible = append(possible, repair)
 	}
 	if w.hanging {
-		own.Replication, possible = int16(min(3, len(r.BrokerNodes))), []procedure.Procedure{procedure.AbortHanging(own)}
+		possible = []procedure.Procedure{procedure.AbortHanging(own)}
+		own.Replication = int16(min(3, len(r.BrokerNodes)))
 	}
 	if len(possible) == 0 {
 		return

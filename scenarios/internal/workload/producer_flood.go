@@ -54,7 +54,10 @@ func (w *producerFlood) Setup(r *harness.Run, c *Clients) {
 		return
 	}
 	e, group := r.Env(5 * time.Second)
-	w.topic, w.env, w.group, w.nextID = topic, &e, group, 1<<40
+	w.topic = topic
+	w.env = &e
+	w.group = group
+	w.nextID = 1 << 40
 	c.Add(group, "producer-flood", func(t *task.T) {
 		for bursts := 8; bursts > 0 && !e.Enough(); bursts-- {
 			w.burst(t, r, r.BrokerNodes[e.Rand.IntN(len(r.BrokerNodes))].Addr(), 1+e.Rand.IntN(150))
@@ -86,7 +89,8 @@ func (w *producerFlood) burst(t *task.T, r *harness.Run, addr string, n int) (ad
 		if err != nil {
 			break
 		}
-		produced, before := resp.(*kmsg.ProduceResponse), added
+		produced := resp.(*kmsg.ProduceResponse)
+		before := added
 		for _, p := range produced.Topics[0].Partitions {
 			if p.ErrorCode == 0 {
 				added++
@@ -109,8 +113,12 @@ func (w *producerFlood) Check(r *harness.Run) {
 		if !s.Up() || !s.Config.IsBroker || r.ProducersMayExpire() {
 			continue
 		}
-		added, done := 0, false
-		w.group.Go("flood", func(t *task.T) { added, done = w.burst(t, r, s.Addr(), floodLimit+1), true })
+		added := 0
+		done := false
+		w.group.Go("flood", func(t *task.T) {
+			added = w.burst(t, r, s.Addr(), floodLimit+1)
+			done = true
+		})
 		r.World.Run(func() bool { return done }, 5*time.Minute)
 		if added > floodLimit && !r.ProducersMayExpire() {
 			r.Failf(checker.Liveness, s.Name, "one client has added %d entries of producer state, with a limit of %d", added, floodLimit)
@@ -126,7 +134,7 @@ func (w *producerFlood) Check(r *harness.Run) {
 	eventually(r, checker.StepsSucceed, func(t *task.T, e *client.Env) error { // free the state, so that no node stays stuck
 		req := &kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: 3000, TopicNames: []string{w.topic.Name}}
 		resp, _ := dial.Once(t, e, r.BrokerNodes[e.Rand.IntN(len(r.BrokerNodes))].Addr(), req).(*kmsg.DeleteTopicsResponse)
-		if resp == nil || resp.Topics[0].ErrorCode != 0 && resp.Topics[0].ErrorCode != kerr.UnknownTopicOrPartition.Code {
+		if resp == nil || (resp.Topics[0].ErrorCode != 0 && resp.Topics[0].ErrorCode != kerr.UnknownTopicOrPartition.Code) {
 			return fmt.Errorf("deleting %s: %+v", w.topic.Name, resp)
 		}
 		return nil

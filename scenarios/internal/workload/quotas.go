@@ -70,14 +70,17 @@ func (w *quotas) exceed(t *task.T, e *client.Env, addr string) {
 		return
 	}
 	defer conn.Close()
-	req, size := filler(meteredRate), meteredRate
+	req := filler(meteredRate)
+	size := meteredRate
 	if e.Rand.IntN(3) == 0 {
 		fetch := (&watchedSession{version: 12}).request(0, -1)
 		(&watchedPartition{topic: oneOf(e.Rand, w.r.Topics...)}).addTo(fetch)
-		req, size = fetch, 0
+		req = fetch
+		size = 0
 	}
 	var mutedUntil clock.Instant
-	throttledSince, produced := clock.Never, 0
+	throttledSince := clock.Never
+	produced := 0
 	for n := 0; n < 16 && !e.Enough(); n++ {
 		sent := t.Now()
 		resp, err := conn.Call(t, req, sent.Add(e.RequestTimeout))

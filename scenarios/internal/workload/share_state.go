@@ -81,7 +81,8 @@ func (w *shareState) Check(r *harness.Run) { w.admins.settle(r) }
 
 // burst finds the coordinator of a share-partition and sends it a few requests.
 func (w *shareState) burst(t *task.T, e *client.Env, addr string) {
-	group, partition := e.Rand.IntN(len(w.progress)), e.Rand.Int32N(w.topic.Partitions)
+	group := e.Rand.IntN(len(w.progress))
+	partition := e.Rand.Int32N(w.topic.Partitions)
 	key := coordinator.ShareKey(stateGroup(group), w.topic.ID, partition)
 	find := &kmsg.FindCoordinatorRequest{Version: 6, CoordinatorType: 2, CoordinatorKeys: []string{key}}
 	found, _ := dial.Once(t, e, addr, find).(*kmsg.FindCoordinatorResponse)
@@ -124,7 +125,9 @@ func nextStamp(rng *rand.Rand, current *int32) (tags kmsg.Tags) {
 }
 
 func (w *shareState) request(e *client.Env, group int, partition int32) kmsg.Request {
-	rng, id, p := e.Rand, stateGroup(group), &w.progress[group]
+	rng := e.Rand
+	id := stateGroup(group)
+	p := &w.progress[group]
 	switch {
 	case rng.IntN(6) == 0:
 		return &kmsg.InitializeShareGroupStateRequest{GroupID: id, Topics: []kmsg.InitializeShareGroupStateRequestTopic{{

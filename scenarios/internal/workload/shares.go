@@ -52,7 +52,8 @@ func (w *shares) Configure(r *harness.Run) {
 	if !r.Profile.Draws(rng, harness.Shares, 5) {
 		return
 	}
-	w.rng, w.lateLetters = rng, r.Rand("dead letters").IntN(3) > 0
+	w.rng = rng
+	w.lateLetters = r.Rand("dead letters").IntN(3) > 0
 	w.group = shareclient.Group{ID: "queue", History: queue.History{
 		DeliveryLimit: int16(2 + rng.IntN(5)), MaxLocks: 100, LockDuration: time.Duration(1+rng.IntN(8)) * time.Second,
 		ReadCommitted: rng.IntN(3) > 0, CopiesRecords: rng.IntN(2) == 0, Alive: map[int]int64{},
@@ -106,7 +107,7 @@ func (w *shares) addOperator(r *harness.Run, c *Clients) {
 	c.Add(tasks, fmt.Sprint("dead-letter operator pause=", pause), func(t *task.T) {
 		for !e.Enough() {
 			acts := warned
-			if !t.Sleep(t.Now().Add(pause)) || acts && enableDeadLetters(t, &e) == nil {
+			if !t.Sleep(t.Now().Add(pause)) || (acts && enableDeadLetters(t, &e) == nil) {
 				return
 			}
 		}
@@ -204,7 +205,8 @@ func (w *shares) Start(r *harness.Run) {
 
 // watchPauses fills in the history's MissedPauses. A restarted broker has forgotten its pauses.
 func (w *shares) watchPauses(r *harness.Run) {
-	h, boots := &w.group.History, map[*harness.Server]int{}
+	h := &w.group.History
+	boots := map[*harness.Server]int{}
 	for _, s := range r.BrokerNodes {
 		boots[s] = s.Boots
 	}
@@ -215,7 +217,8 @@ func (w *shares) watchPauses(r *harness.Run) {
 			h.MissedPauses = append(h.MissedPauses, queue.MissedPause{Member: fact.ID, Time: now})
 		case node.RecordsAcquired:
 			if boots[s] != s.Boots {
-				boots[s], h.MissedPauses = s.Boots, append(h.MissedPauses, queue.MissedPause{Time: now})
+				boots[s] = s.Boots
+				h.MissedPauses = append(h.MissedPauses, queue.MissedPause{Time: now})
 			}
 		}
 	})

@@ -20,7 +20,8 @@ func (w *shares) Verify(r *harness.Run) {
 	h.LetterLosses = r.LossesOf(deadLetterTopic + "-0")
 	w.readDeadLetters(r)
 	for _, p := range w.group.Partitions {
-		p.Losses, p.StateLosses = r.LossesOf(p.Name), w.losses.of(r, w.group.ID, p.Topic, p.Index)
+		p.Losses = r.LossesOf(p.Name)
+		p.StateLosses = w.losses.of(r, w.group.ID, p.Topic, p.Index)
 		p.Compacted = func(offset int64) bool { return r.Archive(p.Name).Removed(offset) }
 		w.readQueue(r, p)
 		if p.Pending == "" {
@@ -61,8 +62,10 @@ func (w *shares) readDeadLetters(r *harness.Run) {
 // readQueue fills in p's records and transaction markers from the longest replica on disk. For a keyed topic
 // it keeps only what compaction cannot remove: the latest record of each key, unless that is a tombstone.
 func (w *shares) readQueue(r *harness.Run, p *shareclient.Partition) {
-	p.Markers, p.Oversized = map[int64]queue.Marker{}, map[int64]bool{}
-	open, latest := map[int64][]int64{}, map[string]int64{}
+	p.Markers = map[int64]queue.Marker{}
+	p.Oversized = map[int64]bool{}
+	open := map[int64][]int64{}
+	latest := map[string]int64{}
 	var all []logfile.Record
 	longestReplica(r, txnclient.Partition{Topic: p.Topic, Index: p.Index}).Batches(func(b *logfile.Batch) {
 		if marker, ok := b.Marker(); ok {
@@ -74,7 +77,8 @@ func (w *shares) readQueue(r *harness.Run, p *shareclient.Partition) {
 		}
 		records, _ := b.Records()
 		for _, record := range records {
-			all, latest[string(record.Key)] = append(all, record), record.Offset
+			all = append(all, record)
+			latest[string(record.Key)] = record.Offset
 			if b.IsTransactional() {
 				open[b.ProducerID] = append(open[b.ProducerID], record.Offset)
 			}
@@ -82,7 +86,7 @@ func (w *shares) readQueue(r *harness.Run, p *shareclient.Partition) {
 	})
 	for _, record := range all {
 		p.Oversized[record.Offset] = letterOverhead+len(record.Key)+len(record.Value) > w.letterBytes
-		if p.Topic.Keys == 0 || record.Value != nil && latest[string(record.Key)] == record.Offset {
+		if p.Topic.Keys == 0 || (record.Value != nil && latest[string(record.Key)] == record.Offset) {
 			p.Records = append(p.Records, queue.Record{Offset: record.Offset, Value: record.Value})
 		}
 	}

@@ -42,7 +42,9 @@ func (w *slowClients) Configure(r *harness.Run) {
 	if !r.Profile.Draws(rng, harness.SlowClients, 5) {
 		return
 	}
-	w.r, w.memory, w.floods = r, harness.LogUniform[int64](rng, 32<<10, 512<<10), rng.IntN(3) == 0
+	w.r = r
+	w.memory = harness.LogUniform[int64](rng, 32<<10, 512<<10)
+	w.floods = rng.IntN(3) == 0
 	r.Set("queued.max.request.bytes", strconv.FormatInt(w.memory, 10))
 	if w.floods {
 		r.Set("max.connections", strconv.Itoa(slowMaxConnections))
@@ -95,7 +97,8 @@ func (w *slowClients) hold(t *task.T, e *client.Env, addr string) (held heldConn
 // stall starts a task that either sends an incomplete request on conn, or sends a request and never reads the
 // response. The task ends at the latest when conn is closed.
 func (w *slowClients) stall(t *task.T, e *client.Env, conn *client.Conn) {
-	kind, size := e.Rand.IntN(6), harness.LogUniform(e.Rand, w.memory/2, 4*w.memory)
+	kind := e.Rand.IntN(6)
+	size := harness.LogUniform(e.Rand, w.memory/2, 4*w.memory)
 	sent := min(harness.LogUniform(e.Rand, 1, size), size-100, 128<<10)
 	t.Go("stall", func(t *task.T) {
 		until := t.Now().Add(time.Hour)
@@ -124,7 +127,10 @@ func (w *slowClients) stall(t *task.T, e *client.Env, conn *client.Conn) {
 // wideFetch returns a Fetch that lists one partition of a missing topic the given number of times.
 func wideFetch(partitions int, wait time.Duration) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.SessionEpoch, req.MinBytes, req.MaxWaitMillis = 11, -1, 1<<20, int32(wait.Milliseconds())
+	req.Version = 11
+	req.SessionEpoch = -1
+	req.MinBytes = 1 << 20
+	req.MaxWaitMillis = int32(wait.Milliseconds())
 	topic := kmsg.FetchRequestTopic{Topic: "no-such-topic"}
 	for range partitions {
 		topic.Partitions = append(topic.Partitions, kmsg.NewFetchRequestTopicPartition())

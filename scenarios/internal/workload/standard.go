@@ -17,7 +17,7 @@ func drawStandard(r *harness.Run, c *Clients) {
 	// Idle partitions expose a broker that fails to wake a waiting request. On a busy partition, the next request
 	// would cause the wake-up and hide the bug.
 	rng := r.Rand("standard clients")
-	slow := rng.IntN(4) > 0 || r.Profile != nil && r.Cluster != nil
+	slow := rng.IntN(4) > 0 || (r.Profile != nil && r.Cluster != nil)
 	env := func(timeout time.Duration) (client.Env, *task.Group) {
 		e, group := r.Env(timeout)
 		if slow {
@@ -43,9 +43,11 @@ func (w *Clients) AddStandard(rng *rand.Rand, topics []*client.Topic, env Surrou
 }
 
 func (w *Clients) addStandard(rng *rand.Rand, profile *harness.Profile, topics []*client.Topic, env Surroundings, also func(*client.Producer)) {
-	producers, consumers := 0, 0
+	producers := 0
+	consumers := 0
 	if profile.Draws(rng, harness.Traffic, 1) {
-		producers, consumers = 1+rng.IntN(4), 1+rng.IntN(3)
+		producers = 1 + rng.IntN(4)
+		consumers = 1 + rng.IntN(3)
 	}
 	// Some clients rest between operations, so that time passes for faults and time-outs.
 	unpaced := env

@@ -24,7 +24,9 @@ func (w *streamsGroup) Configure(r *harness.Run) {
 	if w.mixed.rng == nil || !r.Profile.Draws(rng, harness.Streams, 2) {
 		return
 	}
-	w.rng, w.group.Session, w.group.Interval = rng, w.mixed.group.Session, w.mixed.group.Interval
+	w.rng = rng
+	w.group.Session = w.mixed.group.Session
+	w.group.Interval = w.mixed.group.Interval
 	ms := w.group.Session.Milliseconds()
 	for _, setting := range []struct {
 		name  string

@@ -126,10 +126,12 @@ func (w *tiers) addForeign(_ *harness.Server, e event.Event) {
 // addExpiring adds the topic named "expiring", whose retention also deletes remote segments. It also adds a
 // producer for that topic, and sometimes a client that switches the topic's tiering off and on.
 func (w *tiers) addExpiring(c *Clients) {
-	r, rng := w.r, w.r.Tiers.Rand
+	r := w.r
+	rng := w.r.Tiers.Rand
 	topic := &client.Topic{Name: expiringTopic, Partitions: 1 + rng.Int32N(2), MaxBatchBytes: int(w.draw(1<<10, 4<<10)), Synced: r.Rec.OffsetsSynced}
 	policy := store.Policy{Delete: true, RetentionMs: -1, RetentionBytes: -1}
-	localMs, localBytes := w.draw(50, 2_000), w.draw(256, 2<<10)-256
+	localMs := w.draw(50, 2_000)
+	localBytes := w.draw(256, 2<<10) - 256
 	by := rng.IntN(4)
 	if by&1 != 0 {
 		policy.RetentionMs = localMs + w.draw(500, 10_000)

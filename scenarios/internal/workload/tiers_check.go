@@ -74,7 +74,8 @@ func (w *tiers) settle(r *harness.Run) {
 // awaitSettled waits until the nodes have no tiering work left (invariant I40). That work consists of
 // uploading segments, applying local and total retention, and deleting objects that no manifest lists.
 func (w *tiers) awaitSettled() bool {
-	r, pending := w.r, ""
+	r := w.r
+	pending := ""
 	for until := r.World.Now().Add(tiersSettleWithin); r.World.Now() < until; r.World.Run(r.Aborted, 500*time.Millisecond) {
 		if r.Aborted() {
 			return false
@@ -137,7 +138,8 @@ func (w *tiers) unsettled() string {
 }
 
 func (w *tiers) unsettledIn(s *harness.Server, folder string) string {
-	r, name := w.r, oracle.TopicOfFolder(folder)
+	r := w.r
+	name := oracle.TopicOfFolder(folder)
 	image := s.Image()
 	if s.Gone || image == nil || image.Topic(name) == nil {
 		return ""
@@ -147,7 +149,9 @@ func (w *tiers) unsettledIn(s *harness.Server, folder string) string {
 		return ""
 	}
 	at := remote.Location{Topic: image.Topic(name).ID, Generation: topic.Tiering.Generation, Partition: oracle.PartitionOfFolder(folder)}
-	log, uploaded, partition := s.Recovery.ParseLogs(folder), r.Bucket.Log(at), image.Topic(name).Partition(at.Partition)
+	log := s.Recovery.ParseLogs(folder)
+	uploaded := r.Bucket.Log(at)
+	partition := image.Topic(name).Partition(at.Partition)
 	if len(log.Segments) == 0 || partition == nil {
 		return ""
 	}
@@ -187,7 +191,8 @@ type tieredReplica struct {
 func (x *tieredReplica) first() (end, ageMs, rest int64) {
 	newest := int64(-1)
 	for _, b := range x.log.Segments[0].Batches {
-		end, newest = b.Last+1, max(newest, b.MaxTs)
+		end = b.Last + 1
+		newest = max(newest, b.MaxTs)
 	}
 	if newest < 0 { // as in Kafka, a segment without timestamps is as old as its file
 		newest = x.modifiedMs
@@ -199,7 +204,7 @@ func (x *tieredReplica) first() (end, ageMs, rest int64) {
 }
 
 func exceeds(ageMs, rest, limitMs, limitBytes int64) bool {
-	return limitMs >= 0 && ageMs > limitMs || limitBytes >= 0 && rest >= limitBytes
+	return (limitMs >= 0 && ageMs > limitMs) || (limitBytes >= 0 && rest >= limitBytes)
 }
 
 // keepsTooMuch returns a failure message if the replica still has a local segment that is uploaded and past
@@ -217,10 +222,11 @@ func (x *tieredReplica) keepsTooMuch() string {
 // leaderOwes returns a failure message if the leader still has a segment to upload or to expire. Otherwise it
 // returns "".
 func (x *tieredReplica) leaderOwes() string {
-	t, m := x.topic.Tiering, x.remote
+	t := x.topic.Tiering
+	m := x.remote
 	end, ageMs, rest := x.first()
 	if !t.CopyDisabled && end > max(x.start, m.End) && end <= x.lastStable() &&
-		(exceeds(ageMs, rest, t.LocalRetentionMs, t.LocalRetentionBytes) || t.CopyLagMs == 0 && len(x.log.Segments) > 1) {
+		(exceeds(ageMs, rest, t.LocalRetentionMs, t.LocalRetentionBytes) || (t.CopyLagMs == 0 && len(x.log.Segments) > 1)) {
 		return fmt.Sprintf("has not uploaded the records below %d; the manifest ends at %d", end, m.End)
 	}
 	if len(m.Entries) == 0 {
@@ -270,7 +276,9 @@ func (x *tieredReplica) lastStable() int64 {
 func (w *tiers) checkIdle() {
 	r := w.r
 	sweepEvery := time.Duration(r.Config.Tiering.SweepIntervalMs) * time.Millisecond
-	reads, busy, watching := map[string]int{}, map[remote.Location]bool{}, true
+	reads := map[string]int{}
+	busy := map[remote.Location]bool{}
+	watching := true
 	r.World.Store.OnCall(func(machine string, op simstore.Op, key string) {
 		if at, _, ours := remote.ParseKey(key); ours && watching && op == simstore.OpGet {
 			reads[machine+" "+key]++

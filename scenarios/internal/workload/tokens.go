@@ -65,7 +65,8 @@ func (w *tokens) use(t *task.T, e *client.Env, addr string) {
 	if len(w.issued) == 0 {
 		return
 	}
-	token, until := w.issued[e.Rand.IntN(len(w.issued))], t.Now().Add(e.RequestTimeout)
+	token := w.issued[e.Rand.IntN(len(w.issued))]
+	until := t.Now().Add(e.RequestTimeout)
 	conn, err := client.Dial(t, client.WithoutSASL(e.Net), addr, e.Name, until)
 	if err != nil {
 		return

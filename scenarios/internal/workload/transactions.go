@@ -70,14 +70,17 @@ func (w *transactions) Setup(r *harness.Run, c *Clients) {
 	if w.rng == nil {
 		return
 	}
-	w.logs, w.tables, w.states = w.createTopic(r, "txn-log", "delete"), w.createTopic(r, "txn-table", "compact"), w.createTopic(r, coord.TxnTopic, "compact")
+	w.logs = w.createTopic(r, "txn-log", "delete")
+	w.tables = w.createTopic(r, "txn-table", "compact")
+	w.states = w.createTopic(r, coord.TxnTopic, "compact")
 	if w.logs == nil || w.tables == nil || w.states == nil {
 		w.rng = nil
 		return
 	}
 	r.AddCheck(w)
 	for i := range 1 + w.rng.IntN(3) {
-		id, input := fmt.Sprintf("pipeline%d", i), w.logs[i%len(w.logs)]
+		id := fmt.Sprintf("pipeline%d", i)
+		input := w.logs[i%len(w.logs)]
 		p, group, text := w.producer(r, id, input)
 		w.pipelines = append(w.pipelines, p)
 		c.Add(group, text, p.Run)
@@ -157,7 +160,8 @@ func (w *transactions) producer(r *harness.Run, id string, input txnclient.Parti
 
 // Start implements harness.Check.
 func (w *transactions) Start(r *harness.Run) {
-	w.history.Clock, w.history.LogLosses = func() int64 { return int64(r.Rec.Stamp()) }, r.LossesOf
+	w.history.Clock = func() int64 { return int64(r.Rec.Stamp()) }
+	w.history.LogLosses = r.LossesOf
 	w.history.CoordinatorLosses = func(id string) (state, offsets checker.Losses) { return r.TxnLosses(id), r.GroupLosses(id) }
 	w.history.OffsetsCut = func(group string) bool { return r.Rec.GroupCut != nil && r.Rec.GroupCut(group) }
 	r.BeforeLoss(func(logs map[string]*store.Partition) {

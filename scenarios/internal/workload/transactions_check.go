@@ -30,7 +30,8 @@ func (w *transactions) Check(r *harness.Run) {
 		defer c.Close()
 		last := *w.pipelines[0]
 		last.TxnID = "last" // a new id, because reusing one would abort its open transaction and so hide it
-		w.stuck, w.pipelines = !last.CommitOne(t, c), append(w.pipelines, &last)
+		w.stuck = !last.CommitOne(t, c)
+		w.pipelines = append(w.pipelines, &last)
 		until := t.Now().Add(txnsEndWithin)
 		for w.pending = w.readFinal(t, r, c); w.pending != "" && t.Now() < until; w.pending = w.readFinal(t, r, c) {
 			t.Sleep(t.Now().Add(time.Second))
@@ -42,7 +43,9 @@ func (w *transactions) Check(r *harness.Run) {
 // of anything that is still pending, or "".
 func (w *transactions) readFinal(t *task.T, r *harness.Run, c *txnclient.Client) (pending string) {
 	h := &w.history
-	h.States, h.Offsets, h.Tables = map[string]transaction.State{}, map[string]int64{}, map[string][]transaction.Record{}
+	h.States = map[string]transaction.State{}
+	h.Offsets = map[string]int64{}
+	h.Tables = map[string][]transaction.Record{}
 	w.blocked = nil
 	for _, p := range w.pipelines {
 		s, ok := c.Describe(t, p.TxnID)
@@ -73,7 +76,8 @@ partitions:
 				}
 				return fmt.Sprintf("%v ends at offset %d, but its last stable offset is %d", p, end, poll.LastStable)
 			}
-			records, next = append(records, poll.Records...), max(poll.Next, next+1)
+			records = append(records, poll.Records...)
+			next = max(poll.Next, next+1)
 		}
 		if slices.Contains(w.tables, p) {
 			h.Tables[p.String()] = records

@@ -76,7 +76,8 @@ func Compact(t *task.T, job Job) (Result, error) {
 }
 
 func (x *compaction) run(t *task.T) error {
-	v, nowMs := &x.View, t.UnixMilli()
+	v := &x.View
+	nowMs := t.UnixMilli()
 	b, err := backlog(t, v, nowMs)
 	if err != nil || b.End == 0 {
 		return err
@@ -97,10 +98,12 @@ func (x *compaction) run(t *task.T) error {
 		}
 		o.Aborted = append(o.Aborted, list...)
 	}
-	from, bytes := o.From, b.DirtyBytes
+	from := o.From
+	bytes := b.DirtyBytes
 	o.AllTombstones = v.Unconfirmed
 	if o.AllTombstones {
-		from, bytes = v.Segments[0].Base, b.CleanBytes+b.DirtyBytes
+		from = v.Segments[0].Base
+		bytes = b.CleanBytes + b.DirtyBytes
 	}
 	// Estimate the number of keys from both the offset range and the size, because offsets can have wide gaps. If
 	// the map is too small, the pass merely ends early.
@@ -116,8 +119,12 @@ func (x *compaction) run(t *task.T) error {
 		return err
 	}
 	r := &x.result
-	r.From, r.To, r.MapFull = min(o.From, x.pass.End), x.pass.End, x.pass.End < o.To
-	r.Keys, r.RecordsRead, r.RecordsRemoved = int64(x.Map.Len()), x.pass.Read, x.pass.Removed
+	r.From = min(o.From, x.pass.End)
+	r.To = x.pass.End
+	r.MapFull = x.pass.End < o.To
+	r.Keys = int64(x.Map.Len())
+	r.RecordsRead = x.pass.Read
+	r.RecordsRemoved = x.pass.Removed
 	x.Advance(x.pass.End, x.pass.NextHorizonMs)
 	return nil
 }
@@ -132,7 +139,8 @@ func (x *compaction) check(t *task.T) error {
 
 // allowed reports whether the current settings still permit what the pass removes.
 func (x *compaction) allowed() bool {
-	now, was := x.Log.Snapshot().Settings, &x.View.Settings
+	now := x.Log.Snapshot().Settings
+	was := &x.View.Settings
 	return now.Compact && now.MinCompactionLagMs <= was.MinCompactionLagMs && now.DeleteRetentionMs <= was.DeleteRetentionMs
 }
 
@@ -256,7 +264,8 @@ func (x *compaction) rewrite(t *task.T) error {
 		if len(now.Segments) == 0 {
 			return logview.ErrInterrupted
 		}
-		v.Generation, n = now.Generation, 1
+		v.Generation = now.Generation
+		n = 1
 		if described[i].Base < now.Segments[0].Base {
 			continue // retention has deleted this segment
 		}

@@ -16,7 +16,8 @@ type Need struct {
 // CheckCompaction measures the log's need for compaction. It rolls an active segment that is older
 // than max.compaction.lag.ms.
 func CheckCompaction(t *task.T, l logview.Log) (need Need, err error) {
-	v, nowMs := l.Snapshot(), t.UnixMilli()
+	v := l.Snapshot()
+	nowMs := t.UnixMilli()
 	if !v.Settings.Compact || len(v.Segments) == 0 || l.Err() != nil { // v has no segments if it was taken just before a repair brought the log back online.
 		return need, nil
 	}
@@ -35,7 +36,8 @@ func CheckCompaction(t *task.T, l logview.Log) (need Need, err error) {
 			need.DelayMs = max(need.DelayMs, delay)
 		}
 	}
-	need.DirtyBytes, need.DirtyPPM = b.DirtyBytes, b.DirtyPPM()
+	need.DirtyBytes = b.DirtyBytes
+	need.DirtyPPM = b.DirtyPPM()
 	need.Due = need.DirtyPPM > v.Settings.MinDirtyPPM || need.DelayMs > 0
 	paused := v.Settings.MinCompactionLagMs >= nowMs // no record is that old, so the tombstones in clean segments stay too
 	need.Expired = b.End > 0 && v.HorizonMs != 0 && v.HorizonMs <= nowMs && !paused

@@ -61,7 +61,9 @@ func retentionOf(v *logview.Snapshot) policy.Retention {
 
 // retainedFrom is the first offset that retention keeps.
 func retainedFrom(t *task.T, v *logview.Snapshot, nowMs int64, remember func(logview.OldestRecord)) (int64, error) {
-	limits, start, size := retentionOf(v), v.LogStart, int64(0)
+	limits := retentionOf(v)
+	start := v.LogStart
+	size := int64(0)
 	if limits.Bytes >= 0 {
 		for _, s := range v.Segments {
 			size += s.Size()
@@ -73,7 +75,8 @@ func retainedFrom(t *task.T, v *logview.Snapshot, nowMs int64, remember func(log
 			d.NewestMs = nowMs // treat the unreadable segment as new, so that only retention.bytes can delete it
 		}
 		if d.End <= start || limits.Deletes(d, size, v.HighWatermark, nowMs) {
-			start, size = max(start, d.End), size-d.Size
+			start = max(start, d.End)
+			size = size - d.Size
 			continue
 		}
 		if err != nil || !v.Exact() || start == v.HighWatermark {
@@ -95,7 +98,7 @@ func retainedFrom(t *task.T, v *logview.Snapshot, nowMs int64, remember func(log
 func firstUnexpired(t *task.T, v *logview.Snapshot, s *segment.Segment, start, nowMs int64, remember func(logview.OldestRecord)) (int64, error) {
 	cutoff := nowMs - v.Settings.RetentionMs
 	knowsOldest := v.Oldest.Start == start && v.Oldest.Generation == v.Generation
-	if cutoff <= 0 || knowsOldest && v.Oldest.TimestampMs >= cutoff {
+	if cutoff <= 0 || (knowsOldest && v.Oldest.TimestampMs >= cutoff) {
 		return start, nil
 	}
 	if s.MaxTimestamp() < 0 {
@@ -105,7 +108,8 @@ func firstUnexpired(t *task.T, v *logview.Snapshot, s *segment.Segment, start, n
 	if err != nil {
 		return start, err
 	}
-	to, kept := start, read.NoTime()
+	to := start
+	kept := read.NoTime()
 	err = v.Folder.WalkVerified(t, s, max(indexed, start), new([]byte), func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
 		// Skip batches below the log start, and batches without timestamps. The latter are deleted only when a later
 		// record, or their whole segment, expires.

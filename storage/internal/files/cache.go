@@ -64,7 +64,9 @@ func (h *Handle) addRefs(delta, least int64) bool {
 // Init sets up the cache. The limit argument bounds the number of idle open files. The total argument bounds
 // the number of files that are pinned, idle or being sent.
 func (c *Cache) Init(rt task.Runtime, d disk.Disk, limit, total int) {
-	c.disk, c.limit, c.total = d, limit, total
+	c.disk = d
+	c.limit = limit
+	c.total = total
 	c.mu.Init(rt, "storage.fileCache")
 	c.idle.prev, c.idle.next = &c.idle, &c.idle
 }
@@ -83,7 +85,9 @@ func (c *Cache) Acquire(t *task.T, h *Handle) (disk.File, error) {
 			c.mu.Unlock()
 			return f, nil
 		}
-		path, mode, dead := h.path, h.mode, h.dead || c.closed
+		path := h.path
+		mode := h.mode
+		dead := h.dead || c.closed
 		if path == missed && h.to != nil {
 			path = *h.to
 		}
@@ -178,7 +182,8 @@ func (c *Cache) ReadWhole(t *task.T, h *Handle) ([]byte, error) {
 // access to h yet.
 func (c *Cache) CreateAs(t *task.T, h *Handle, suffix string) error {
 	mode := h.mode
-	h.path, h.mode = h.path+suffix, disk.CreateNew
+	h.path = h.path + suffix
+	h.mode = disk.CreateNew
 	if _, err := c.Acquire(t, h); err != nil {
 		return err
 	}

@@ -22,7 +22,9 @@ func oneByteFile(tb testing.TB) *Handle {
 // The cache is set to keep no idle files, so the last user of the file closes it just as other tasks try to
 // acquire it.
 func TestFileStaysOpenForConcurrentUsers(t *testing.T) {
-	rt, c, h := live.New(live.Options{Chaos: 1}), new(Cache), oneByteFile(t)
+	rt := live.New(live.Options{Chaos: 1})
+	c := new(Cache)
+	h := oneByteFile(t)
 	c.Init(rt, osfs.New(osfs.Options{}), 0, 0)
 	live.Main(rt, func(main *task.T) {
 		readers := main.Group().Sub("readers")

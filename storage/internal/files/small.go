@@ -83,7 +83,8 @@ func WriteNew(t *task.T, dk disk.Disk, path string, fill func(emit func([]byte) 
 	var w Chunk
 	var size int64
 	err = fill(func(b []byte) error {
-		w.At, w.Buf = size-int64(len(w.Buf)), append(w.Buf, b...)
+		w.At = size - int64(len(w.Buf))
+		w.Buf = append(w.Buf, b...)
 		size += int64(len(b))
 		if len(w.Buf) < ChunkBytes {
 			return nil

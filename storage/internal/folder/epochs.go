@@ -39,7 +39,8 @@ func (f *Folder) WriteEpochs(t *task.T, c *epoch.Cache) error {
 	if err := checkpoint.WriteEpochs(t, f.Disk(), f.epochsPath(), epochLines(c)); err != nil {
 		return err
 	}
-	f.epochsUncounted, f.epochCountUnsynced = false, false
+	f.epochsUncounted = false
+	f.epochCountUnsynced = false
 	return nil
 }
 

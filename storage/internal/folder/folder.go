@@ -86,7 +86,10 @@ type Folder struct {
 // Init initializes f for the folder at path. mu is the log's mutex, so that the path can change together with
 // the log's segments.
 func (f *Folder) Init(rt task.Runtime, path string, mu *task.Mutex, owner Owner) {
-	f.rt, f.path, f.mu, f.owner = rt, path, mu, owner
+	f.rt = rt
+	f.path = path
+	f.mu = mu
+	f.owner = owner
 	f.summarizing.Init(rt, "storage.Log.summarizing")
 }
 
@@ -115,7 +118,9 @@ func (f *Folder) Renamed(path string) { f.path = path }
 // Replaced makes f take over the files of the folder `by`, which have been moved to the given path. The caller
 // holds the log's Gate and mutex.
 func (f *Folder) Replaced(by *Folder, path string) {
-	f.path, f.snapshotList, f.claimed = path, nil, by.claimed
+	f.path = path
+	f.snapshotList = nil
+	f.claimed = by.claimed
 }
 
 // AdmitTemporary is [space.Guard.AdmitTemporary] for the folder's log directory.

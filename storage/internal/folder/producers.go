@@ -36,7 +36,8 @@ func (f *Folder) LoadProducers(t *task.T, r Replay, end, hw int64) (*producer.St
 			hw = end
 		}
 	}
-	state, skipped := f.NoProducers(t, bases[0]), producer.None
+	state := f.NoProducers(t, bases[0])
+	skipped := producer.None
 	for _, o := range slices.Backward(offsets) {
 		if o > end {
 			remove = append(remove, o)
@@ -181,7 +182,7 @@ func (f *Folder) loadSnapshot(t *task.T, segs []*segment.Segment, offset int64, 
 		case err != nil:
 			return err
 		case dense: // the cleaner removed nothing here, so the transaction stays open
-		case b == nil || !b.IsControl() && b.BaseOffset >= offset:
+		case b == nil || (!b.IsControl() && b.BaseOffset >= offset):
 			stored.DropTxn(x)
 		}
 	}
@@ -193,7 +194,8 @@ func (f *Folder) loadSnapshot(t *task.T, segs []*segment.Segment, offset int64, 
 // markers that compaction has emptied. dense is true if compaction has removed no batch or marker between
 // offset and the result.
 func (f *Folder) nextBatchOf(t *task.T, segs []*segment.Segment, id, offset int64) (found *segment.Batch, dense bool, err error) {
-	dense, next := true, max(offset, segs[0].Base)
+	dense = true
+	next := max(offset, segs[0].Base)
 	for _, s := range segs[max(segment.Floor(segs, offset), 0):] {
 		dense = dense && s.Base <= next
 		if _, err := s.Load(t, f.owner.Settings().IndexIntervalBytes); err != nil {
@@ -204,7 +206,8 @@ func (f *Folder) nextBatchOf(t *task.T, segs []*segment.Segment, id, offset int6
 			return nil, false, err
 		}
 		err = s.Walk(t, pos, s.Size(), segment.ReplayChunk, func(_ *segment.Scanner, b *segment.Batch) (bool, error) {
-			dense, next = dense && b.BaseOffset <= next && b.Count > 0, max(next, b.NextOffset())
+			dense = dense && b.BaseOffset <= next && b.Count > 0
+			next = max(next, b.NextOffset())
 			emptiedMarker := b.Count <= 0 && b.IsControl()
 			if b.ProducerID == id && b.LastOffset() >= offset && !emptiedMarker {
 				found = b

@@ -76,7 +76,8 @@ func (f *Folder) ReadSegmentPoint(t *task.T) (p SegmentPoint, ok bool, err error
 	p, ok = decodeSegmentPoint(b)
 	f.summarizing.Enter(t)
 	defer f.summarizing.Leave(t)
-	f.hasPoint, f.pointBase = true, p.Base
+	f.hasPoint = true
+	f.pointBase = p.Base
 	return p, ok, nil
 }
 

@@ -117,7 +117,8 @@ func (f *Folder) Discard(t *task.T, s *segment.Segment, truncate bool) error {
 		if err := f.moveAside(t, s); err != nil {
 			return err
 		}
-		handles, truncate = handles[1:], false
+		handles = handles[1:]
+		truncate = false
 	}
 	if truncate {
 		if err := s.WithLog(t, func(log disk.File) error { return log.Truncate(t, 0) }); err != nil {

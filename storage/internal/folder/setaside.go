@@ -77,7 +77,8 @@ func (f *Folder) moveAside(t *task.T, s *segment.Segment) error {
 	if err := s.SyncLog(t); err != nil {
 		return err
 	}
-	cache, log := f.owner.Directory().Files, s.Handles()[0]
+	cache := f.owner.Directory().Files
+	log := s.Handles()[0]
 	cache.Retire(log)
 	if err := cache.Rename(t, log, layout.SegmentName(f.aside.path, s.Base, layout.LogSuffix)); err != nil {
 		return err

@@ -50,7 +50,8 @@ func (f *Folder) noteSnapshot(offset int64) {
 func (f *Folder) BeginLoading(t *task.T, snapshots []int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.loader, f.snapshotList = t, &snapshotList{slices.Clone(snapshots)}
+	f.loader = t
+	f.snapshotList = &snapshotList{slices.Clone(snapshots)}
 }
 
 // EndLoading ends the period that BeginLoading started. From then on, Snapshots always lists the folder.

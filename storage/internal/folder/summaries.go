@@ -75,7 +75,8 @@ func (f *Folder) StoreSummaries(t *task.T, list []Summarized) error {
 // space). A lack of space is not an error: the log works without summaries, and the next write replaces the
 // whole file. The caller holds f.summarizing.
 func (f *Folder) writeSummaries(t *task.T, write func(d disk.Disk, path string) error) (err error) {
-	g, path := f.Space(), f.Path()+"/"+layout.SummariesFile
+	g := f.Space()
+	path := f.Path() + "/" + layout.SummariesFile
 	f.summariesOwed, err = g.WriteOptional(t, func(d disk.Disk) error { return write(d, path) })
 	if !f.summariesOwed && err == nil {
 		f.summariesMissing.Store(0)

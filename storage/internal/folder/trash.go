@@ -56,7 +56,8 @@ func (r *Trash) FolderRenamed(from, to string) {
 	defer r.mu.Unlock()
 	for i, x := range r.entries {
 		if rest, ok := strings.CutPrefix(x.path, from+"/"); ok {
-			r.entries[i].path, r.trashed[to+"/"+rest] = to+"/"+rest, true
+			r.entries[i].path = to + "/" + rest
+			r.trashed[to+"/"+rest] = true
 			delete(r.trashed, x.path)
 		}
 	}
@@ -103,7 +104,8 @@ func (r *Trash) trashDue(now clock.Instant) int {
 // add schedules the removal of a file or directory that has already been renamed.
 func (r *Trash) add(x entry) {
 	r.mu.Lock()
-	r.entries, r.trashed[x.path] = slices.Insert(r.entries, r.trashDue(x.at), x), true
+	r.entries = slices.Insert(r.entries, r.trashDue(x.at), x)
+	r.trashed[x.path] = true
 	wake := r.due(x.at)
 	r.mu.Unlock()
 	if wake != nil {
@@ -126,7 +128,7 @@ func (r *Trash) UnlinkDue(t *task.T, until clock.Instant) (unlinked bool) {
 			unlinked = true
 			continue
 		}
-		unlinked = unlinked || errors.Is(err, errNeeded) && x.pause == 0
+		unlinked = unlinked || (errors.Is(err, errNeeded) && x.pause == 0)
 		pause := min(max(2*x.pause, minUnlinkPause), maxUnlinkPause.In(t.Runtime()))
 		r.add(entry{path: x.path, dir: x.dir, at: t.Now().Add(pause), pause: pause})
 	}

@@ -55,11 +55,14 @@ func (s *Sampler[P]) Appended(now clock.Instant, bytes int64, place P) {
 // thin removes the sample that leaves the smallest gap in relation to its age. The estimate then has about the same
 // relative precision for windows of seconds and of days.
 func (s *Sampler[P]) thin(now clock.Instant) {
-	drop, highest := 1, int64(0)
+	drop := 1
+	highest := int64(0)
 	for i := 1; i < len(s.samples)-1; i++ {
-		age, gap := now.Sub(s.samples[i].at), s.samples[i+1].at.Sub(s.samples[i-1].at)
+		age := now.Sub(s.samples[i].at)
+		gap := s.samples[i+1].at.Sub(s.samples[i-1].at)
 		if density := age.Microseconds() / gap.Milliseconds(); density > highest {
-			drop, highest = i, density
+			drop = i
+			highest = density
 		}
 	}
 	s.samples = slices.Delete(s.samples, drop, drop+1)
@@ -86,7 +89,8 @@ func (s *Sampler[P]) Estimate(now clock.Instant, probe func(P) (cached, exists b
 		} else {
 			balance += x.bytes
 			if balance > best {
-				best, window = balance, max(now.Sub(x.at), 0)
+				best = balance
+				window = max(now.Sub(x.at), 0)
 			}
 		}
 	}

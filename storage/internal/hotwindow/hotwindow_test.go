@@ -19,7 +19,7 @@ func TestTheEstimateIsCloseAtEveryScale(t *testing.T) {
 		probes := 0
 		got, ok := s.Estimate(clock.Instant(day), func(age time.Duration) (bool, bool) {
 			probes++
-			return age <= want && probes != 3 || age == day && want < day/2, true // a replay has evicted a new page and loaded the oldest
+			return (age <= want && probes != 3) || (age == day && want < day/2), true // a replay has evicted a new page and loaded the oldest
 		})
 		if !ok || got > want || got < want*8/10 || probes > samplesMax {
 			t.Errorf("got %v with %d probes, want %v", got, probes, want)

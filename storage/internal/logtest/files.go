@@ -49,7 +49,8 @@ func Lose(d Disk, folder string, r *rand.Rand, mayLose func(kind string) bool, l
 			if in.Dir || !IsDerived(in.Name) {
 				continue
 			}
-			kind, file := strings.TrimLeft(in.Name, "0123456789"), dir+"/"+in.Name
+			kind := strings.TrimLeft(in.Name, "0123456789")
+			file := dir + "/" + in.Name
 			if !mayLose(kind) {
 				continue
 			}

@@ -57,7 +57,8 @@ func (r *Reader) Verify(t *task.T, f *folder.Folder, s *segment.Segment, offset,
 			return false, nil
 		}
 		if at.Size == 0 {
-			at.Pos, at.Size = b.Pos, b.Bytes
+			at.Pos = b.Pos
+			at.Size = b.Bytes
 		}
 		at.Limit = b.End()
 		return at.Limit < min(at.Pos+n, limit), nil
@@ -111,7 +112,8 @@ func (r *Reader) PositionOf(t *task.T, f *folder.Folder, s *segment.Segment, off
 	} else {
 		var b segment.Batch
 		b, _, err = s.FindFrom(t, pos, offset, size, buf)
-		at.Pos, at.Size = b.Pos, b.Bytes
+		at.Pos = b.Pos
+		at.Size = b.Bytes
 	}
 	if at.Size == 0 {
 		at.Pos = size
@@ -123,7 +125,8 @@ func (r *Reader) takeBuffer() (buf []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if n := len(r.spareBuffers); n > 0 {
-		buf, r.spareBuffers = r.spareBuffers[n-1], r.spareBuffers[:n-1]
+		buf = r.spareBuffers[n-1]
+		r.spareBuffers = r.spareBuffers[:n-1]
 	}
 	return buf
 }

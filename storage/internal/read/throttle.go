@@ -111,7 +111,8 @@ func (th *Throttle) NoteLive(t *task.T, call LiveCall, began clock.Instant) {
 	}
 
 	now := t.Now()
-	took, usual := now.Sub(began), time.Duration(th.usualNanos[call].Load())
+	took := now.Sub(began)
+	usual := time.Duration(th.usualNanos[call].Load())
 	metColdRead := th.running.Load() > 0 || clock.Instant(th.lastEnd.Load()) > began
 	if metColdRead {
 		if took > 2*usual+delaySlack {
@@ -127,7 +128,8 @@ func (th *Throttle) NoteLive(t *task.T, call LiveCall, began clock.Instant) {
 }
 
 func (th *Throttle) noteDelay(t *task.T, delay time.Duration) {
-	now, until := t.Now(), t.Deadline(sufferingFor)
+	now := t.Now()
+	until := t.Deadline(sufferingFor)
 	th.mu.Lock()
 	defer th.mu.Unlock()
 

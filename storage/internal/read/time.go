@@ -44,7 +44,8 @@ func Newest(t *task.T, f *folder.Folder, segs []*segment.Segment, start int64) (
 		if ts, err := maxTimestamp(t, f, s); err != nil {
 			return NoTime(), err
 		} else if ts > bestTs {
-			best, bestTs = s, ts
+			best = s
+			bestTs = ts
 		}
 	}
 	if best == nil {
@@ -144,7 +145,8 @@ func searchLegacy(whole []byte, from, ts int64) (TimeOffset, error) {
 // batches. In the batch that contains the start offset it reads each record, because that batch's largest
 // timestamp may belong to a deleted record.
 func scanMax(t *task.T, f *folder.Folder, segs []*segment.Segment, start int64) (TimeOffset, error) {
-	best, bestTs := -1, int64(record.NoTimestamp)
+	best := -1
+	bestTs := int64(record.NoTimestamp)
 	for i, s := range segs {
 		err := f.WalkVerified(t, s, s.Base, new([]byte), func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
 			if b.LastOffset() < start || b.Count == 0 {
@@ -158,7 +160,8 @@ func scanMax(t *task.T, f *folder.Folder, segs []*segment.Segment, start int64) 
 				}
 			}
 			if ts > bestTs {
-				best, bestTs = i, ts
+				best = i
+				bestTs = ts
 			}
 			return true, nil
 		})

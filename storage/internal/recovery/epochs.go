@@ -64,7 +64,7 @@ func (k *epochKeeper) confirm(b *segment.Batch) {
 	if offset < b.NextOffset() {
 		k.stale = k.cache.Confirm(b.LeaderEpoch, offset) || k.stale
 	}
-	k.startConfirmed = k.startConfirmed || b.BaseOffset < k.plan.Start && k.plan.Start <= b.NextOffset()
+	k.startConfirmed = k.startConfirmed || (b.BaseOffset < k.plan.Start && k.plan.Start <= b.NextOffset())
 }
 
 // finish trims the leader epochs to the log's offsets, and writes them unless they and the log are unchanged. The

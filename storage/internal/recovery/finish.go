@@ -34,13 +34,14 @@ func (f *finisher) run(t *task.T) error {
 	}
 	// Trim the epochs only now that the log's end is durable. Until then, a power loss can bring back the batches of an
 	// unsynced truncation, which need their epochs.
-	if err := f.epochs.finish(t, f.log.EpochsFrom(f.Start), f.Start, f.End, f.plan.Clean && !f.truncated || f.undamaged()); err != nil {
+	if err := f.epochs.finish(t, f.log.EpochsFrom(f.Start), f.Start, f.End, (f.plan.Clean && !f.truncated) || f.undamaged()); err != nil {
 		return err
 	}
 	if err := f.restoreProducers(t); err != nil {
 		return err
 	}
-	active, point := f.Segments[len(f.Segments)-1], &f.found.point
+	active := f.Segments[len(f.Segments)-1]
+	point := &f.found.point
 	pointInActive := f.plan.Resumes && point.Base == active.Base
 	f.Uncovered = active.Size()
 	if pointInActive && (f.plan.Clean || f.resumed == active) {
@@ -73,7 +74,8 @@ func (f *finisher) removeOrphans(t *task.T) error {
 // restart discards all segments and begins an empty log at the given offset. It fails unless all existing
 // records are below the log start offset.
 func (f *finisher) restart(t *task.T, at int64) error {
-	dir, old := f.log.Folder, f.Segments
+	dir := f.log.Folder
+	old := f.Segments
 	if err := destroy.Check(0, f.End, destroy.RecordedStart{Offset: f.Start}); err != nil {
 		return err
 	}
@@ -89,7 +91,9 @@ func (f *finisher) restart(t *task.T, at int64) error {
 	if err != nil {
 		return err
 	}
-	f.Segments, f.End, f.truncated = append(old, s), at, true
+	f.Segments = append(old, s)
+	f.End = at
+	f.truncated = true
 	f.Epochs.Clear()
 	if f.fresh {
 		return f.markNew(t)
@@ -101,7 +105,9 @@ func (f *finisher) restart(t *task.T, at int64) error {
 	if err := dir.DiscardAll(t, old, false); err != nil {
 		return err
 	}
-	f.Segments, f.checked, f.resumed = []*segment.Segment{s}, nil, nil
+	f.Segments = []*segment.Segment{s}
+	f.checked = nil
+	f.resumed = nil
 	return nil
 }
 
@@ -160,7 +166,7 @@ func (f *finisher) activate(t *task.T) error {
 // syncVerified syncs the segments that may not be durable, and the folder.
 func (f *finisher) syncVerified(t *task.T) error {
 	for i, s := range f.Segments {
-		if f.fresh || i+1 < len(f.Segments) && f.plan.Durable(i) {
+		if f.fresh || (i+1 < len(f.Segments) && f.plan.Durable(i)) {
 			continue // the segment is empty or already durable
 		}
 		if err := s.SyncLog(t); err != nil {

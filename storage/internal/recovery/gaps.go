@@ -39,7 +39,8 @@ func (r *gapReader) missingAfter(t *task.T, i int, end int64) (bases []int64, de
 	if err := r.searchCompaction(t); err != nil {
 		return nil, false, err
 	}
-	base, g := r.segments[i].Base, decision.Gap{After: i, End: end, Compacted: r.compacted}
+	base := r.segments[i].Base
+	g := decision.Gap{After: i, End: end, Compacted: r.compacted}
 	for _, suffix := range [...]string{layout.OffsetsSuffix, layout.TimesSuffix} {
 		b, err := files.Read(t, r.folder.Disk(), layout.SegmentName(r.folder.HeldPath(), base, suffix))
 		if err != nil && !errors.Is(err, disk.ErrNotExist) {
@@ -74,7 +75,8 @@ func (r *gapReader) searchCompaction(t *task.T) error {
 		next := s.Base
 		err := s.Walk(t, 0, s.Size(), segment.ReplayChunk, func(_ *segment.Scanner, b *segment.Batch) (bool, error) {
 			_, expires := b.DeleteHorizonMs()
-			r.compacted, next = b.BaseOffset > next || b.Count <= b.LastOffsetDelta || expires, b.NextOffset()
+			r.compacted = b.BaseOffset > next || b.Count <= b.LastOffsetDelta || expires
+			next = b.NextOffset()
 			return !r.compacted, nil
 		})
 		if err != nil && !errors.Is(err, segment.ErrBadBatch) {

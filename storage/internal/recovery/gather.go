@@ -51,7 +51,8 @@ func gather(t *task.T, log *Log, stored Stored, infos []disk.Info) (*contents, d
 			return c, e, err
 		}
 	}
-	e.EpochsFile, e.EpochsLost = c.has(checkpoint.LeaderEpochFile), !found
+	e.EpochsFile = c.has(checkpoint.LeaderEpochFile)
+	e.EpochsLost = !found
 	err = c.readSummaries(t, &e)
 	return c, e, err
 }
@@ -102,7 +103,9 @@ func (c *contents) list(e *decision.Evidence, infos []disk.Info, indexBytes int3
 		offsets, times, txns, ok := c.indexSizes(s.Base)
 		e.Segments = append(e.Segments, decision.Segment{Base: s.Base, Bytes: s.Size(), Blank: ok && s.Size()+offsets+times+txns == 0})
 	}
-	e.Traces.Summaries, e.Traces.NewLog, e.Traces.GapMarker = c.has(layout.SummariesFile), c.has(layout.NewLogMarker), c.has(layout.GapMarker)
+	e.Traces.Summaries = c.has(layout.SummariesFile)
+	e.Traces.NewLog = c.has(layout.NewLogMarker)
+	e.Traces.GapMarker = c.has(layout.GapMarker)
 	e.Traces.Claimed = len(c.claims) > 0
 }
 
@@ -111,7 +114,8 @@ func (c *contents) readSummaries(t *task.T, e *decision.Evidence) error {
 		return nil
 	}
 	b, err := files.Read(t, c.folder.Disk(), c.folder.HeldPath()+"/"+layout.SummariesFile)
-	c.summaries, e.Summaries = segment.ParseSummaries(b), map[int64]decision.Summary{}
+	c.summaries = segment.ParseSummaries(b)
+	e.Summaries = map[int64]decision.Summary{}
 	for base, m := range c.summaries { //order: each by itself
 		e.Summaries[base] = decision.Summary(m.ID)
 	}
@@ -136,7 +140,8 @@ func (c *contents) readDurableEnd(t *task.T, e *decision.Evidence) error {
 	if !ok {
 		return err
 	}
-	c.point, e.SegmentPoint = x, decision.SegmentPoint{Base: x.Base, End: x.End, Epoch: x.Epoch}
+	c.point = x
+	e.SegmentPoint = decision.SegmentPoint{Base: x.Base, End: x.End, Epoch: x.Epoch}
 	if i := segment.Floor(c.segments, x.Base); i >= 0 && c.segments[i].Base == x.Base && c.segments[i].Size() >= x.Bytes {
 		crc, err := c.segments[i].TailCRC(t, x.Bytes)
 		if err != nil && !segment.IsDamage(err) {

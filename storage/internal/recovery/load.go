@@ -97,7 +97,8 @@ func Load(t *task.T, log Log, s Stored, publish func(Loaded)) (Loaded, error) {
 // and decides. It is the only step that lists the log's folder. The scan is not nil even after an error.
 func newScan(t *task.T, log *Log, stored Stored) (v *scan, err error) {
 	v = &scan{log: log, plan: new(decision.Plan), Loaded: Loaded{Start: stored.LogStart, Point: stored.RecoveryPoint}}
-	infos, swapped := log.Files, false
+	infos := log.Files
+	swapped := false
 	if infos == nil {
 		infos, swapped, err = log.Folder.Settle(t)
 	} else {
@@ -107,7 +108,8 @@ func newScan(t *task.T, log *Log, stored Stored) (v *scan, err error) {
 		return v, err
 	}
 	found, e, err := gather(t, log, stored, infos)
-	v.found, v.Segments = found, found.segments
+	v.found = found
+	v.Segments = found.segments
 	if err == nil {
 		err = found.readDurableEnd(t, &e)
 	}
@@ -118,8 +120,13 @@ func newScan(t *task.T, log *Log, stored Stored) (v *scan, err error) {
 	v.Epochs, e.Epochs = *e.Epochs, &v.Epochs
 	p := decision.Decide(e)
 
-	v.plan, v.Start, v.Point, v.StorePoint = &p, p.Start, p.Point, p.Inferred
-	v.Marked, v.MayHaveGaps, v.Eviction = p.Traces.NewLog, p.Traces.GapMarker, found.eviction
+	v.plan = &p
+	v.Start = p.Start
+	v.Point = p.Point
+	v.StorePoint = p.Inferred
+	v.Marked = p.Traces.NewLog
+	v.MayHaveGaps = p.Traces.GapMarker
+	v.Eviction = found.eviction
 	v.epochs = epochKeeper{folder: log.Folder, plan: &p, cache: &v.Epochs, lost: p.EpochsLost}
 	v.gaps = gapReader{folder: log.Folder, plan: &p, segments: v.Segments[p.Dropped:], compacted: swapped}
 	v.txns = txnIndexer{found: found, snapshots: p.Snapshots}
@@ -152,7 +159,8 @@ func (v *scan) removeObsolete(t *task.T) error {
 // stored, because it bounds the range to be repaired.
 func (v *scan) corrupt(d *decision.Damage) error {
 	v.StorePoint = v.StorePoint || v.plan.Raised || d.To > v.Point
-	v.End, v.Point = d.From, max(v.Point, d.To)
+	v.End = d.From
+	v.Point = max(v.Point, d.To)
 	why := d.Cause
 	if v.plan.Inferred {
 		why = fmt.Errorf("%w (the log has no recovery point, so nothing is cut)", why)

@@ -21,7 +21,7 @@ func (w *rewriter) add(t *task.T, sc *segment.Scanner, b *segment.Batch) error {
 	if err := sc.Check(t, b); err != nil {
 		return err
 	}
-	if len(w.Buf) > 0 && w.At+int64(len(w.Buf)) != b.Pos || len(w.Buf) >= segment.ReplayChunk*4 {
+	if (len(w.Buf) > 0 && w.At+int64(len(w.Buf)) != b.Pos) || len(w.Buf) >= segment.ReplayChunk*4 {
 		if err := w.Flush(t, sc.Source()); err != nil {
 			return err
 		}

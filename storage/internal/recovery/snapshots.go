@@ -53,7 +53,7 @@ func restoreSnapshots(t *task.T, log *Log, segs []*segment.Segment) error {
 			continue
 		}
 		var err error
-		if state == nil || n > 0 && have[n-1] > state.End() {
+		if state == nil || (n > 0 && have[n-1] > state.End()) {
 			state, err = f.NewestProducers(t, segs, have[:n])
 		}
 		if err == nil {

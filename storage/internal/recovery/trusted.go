@@ -34,7 +34,8 @@ func (d trustedSegment) load(t *task.T) error {
 
 // findEnd reads the last segment from its last index entry.
 func (d trustedSegment) findEnd(t *task.T) error {
-	s, entry := d.s, d.s.LastIndexed()
+	s := d.s
+	entry := d.s.LastIndexed()
 	var buf []byte
 	pos, err := s.Floor(t, entry, &buf)
 	if err != nil {
@@ -92,7 +93,7 @@ func (d trustedSegment) summary() (m segment.Summary, ok bool) {
 func (d trustedSegment) indexesIntact(t *task.T) (bool, error) {
 	m, summarized := d.summary()
 	offsets, times, txns, indexed := d.found.indexSizes(d.s.Base)
-	if !indexed || !summarized && d.s.Size() > 0 {
+	if !indexed || (!summarized && d.s.Size() > 0) {
 		return false, nil
 	}
 	return d.s.TrustSummary(t, m, offsets, times, txns)
@@ -101,8 +102,10 @@ func (d trustedSegment) indexesIntact(t *task.T) (bool, error) {
 // rescan verifies a segment whose index files are not confirmed by a stored segment summary. It rewrites
 // incomplete indexes, and syncs all the segment's files.
 func (d trustedSegment) rescan(t *task.T) error {
-	s, f := d.s, d.log.Folder
-	shadow, x := s.Shadow(t), segment.ExtentOf(d.Segments, d.i)
+	s := d.s
+	f := d.log.Folder
+	shadow := s.Shadow(t)
+	x := segment.ExtentOf(d.Segments, d.i)
 	v := x.Verifier(s.Base)
 	stored, err := readStoredTxns(t, s)
 	if err != nil {

@@ -51,7 +51,8 @@ func (u *unsyncedSegment) check(t *task.T) error {
 		return err
 	}
 	var w rewriter
-	from, durable := u.good, extentOf(u.plan, u.Segments, u.i, u.epochs.lost).Verifier(u.End)
+	from := u.good
+	durable := extentOf(u.plan, u.Segments, u.i, u.epochs.lost).Verifier(u.End)
 	bad := s.Walk(t, from, s.Size(), segment.ReplayChunk*4, func(sc *segment.Scanner, b *segment.Batch) (more bool, err error) {
 		err = u.checkOrder(t, sc, b)
 		if err == nil && u.End < u.Point {
@@ -89,7 +90,8 @@ func (u *unsyncedSegment) check(t *task.T) error {
 // begin chooses where the verification starts. That is the segment point if it lies in the segment and matches the
 // indexes, and otherwise the first byte.
 func (u *unsyncedSegment) begin(t *task.T) error {
-	u.End, u.epoch = max(u.End, u.s.Base), record.NoLeaderEpoch
+	u.End = max(u.End, u.s.Base)
+	u.epoch = record.NoLeaderEpoch
 	u.sure = u.End
 	if u.i > 0 {
 		u.epoch = u.Epochs.EpochFor(u.s.Base - 1)
@@ -103,7 +105,11 @@ func (u *unsyncedSegment) begin(t *task.T) error {
 	if ok, err := u.s.ResumeIndexing(t, &point.Prefix); !ok {
 		return err
 	}
-	u.resumed, u.End, u.sure, u.good, u.epoch = u.s, point.End, point.End, point.Bytes, point.Epoch
+	u.resumed = u.s
+	u.End = point.End
+	u.sure = point.End
+	u.good = point.Bytes
+	u.epoch = point.Epoch
 	if u.s.Base < u.Start && u.Start <= u.End && u.Epochs.EpochFor(u.End-1) == point.Epoch {
 		u.epochs.startConfirmed = true
 	}
@@ -144,7 +150,7 @@ func (u *unsyncedSegment) checkTailHeader(t *task.T, sc *segment.Scanner, b *seg
 	epochsReliable := !u.epochs.lost && !u.epochs.stale && !u.plan.Snapshotted
 	differs := listed >= 0 && b.LeaderEpoch != listed && b.LeaderEpoch != epoch.None
 	otherEpoch := epochsReliable && differs
-	if b.Magic < record.MagicV2 || !gap && !otherEpoch {
+	if b.Magic < record.MagicV2 || (!gap && !otherEpoch) {
 		return nil
 	}
 	next, err := u.successor(t, sc, b)
@@ -172,7 +178,8 @@ func (u *unsyncedSegment) successor(t *task.T, sc *segment.Scanner, b *segment.B
 		if err != nil {
 			return next, err
 		}
-		next.Start, next.Epoch = segment.BaseOffsetOf(head), int32(binary.BigEndian.Uint32(head[record.LogOverhead:]))
+		next.Start = segment.BaseOffsetOf(head)
+		next.Epoch = int32(binary.BigEndian.Uint32(head[record.LogOverhead:]))
 	case u.i+1 < len(u.Segments):
 		next.Start = u.Segments[u.i+1].Base
 	}
@@ -187,7 +194,9 @@ func (u *unsyncedSegment) accept(b *segment.Batch) {
 	if b.BaseOffset == u.End {
 		u.sure = b.NextOffset()
 	}
-	u.End, u.good, u.epoch = b.NextOffset(), b.End(), max(u.epoch, b.LeaderEpoch)
+	u.End = b.NextOffset()
+	u.good = b.End()
+	u.epoch = max(u.epoch, b.LeaderEpoch)
 }
 
 // cutTail removes the damaged end of the segment and all later segments.
@@ -220,7 +229,8 @@ func (u *unsyncedSegment) cutFrom(t *task.T, i int) error {
 	if err := u.log.Folder.DiscardAfter(t, u.Segments[i-1], u.Segments[i:], false); err != nil {
 		return err
 	}
-	u.Segments, u.truncated = u.Segments[:i], true
+	u.Segments = u.Segments[:i]
+	u.truncated = true
 	u.log.OnTruncate(u.End, bytes, nil)
 	return nil
 }

@@ -100,7 +100,8 @@ func (a adoption) plan(t *task.T, peer Peer) (map[*segment.Segment]*patch, error
 		if err != nil {
 			return nil, err
 		}
-		own, theirs := fnv.New64a(), fnv.New64a()
+		own := fnv.New64a()
+		theirs := fnv.New64a()
 		part, err := a.scan(t, &x, func(b *segment.Batch, _ []byte) { digest(own, b) })
 		if err != nil {
 			return nil, err
@@ -115,7 +116,9 @@ func (a adoption) plan(t *task.T, peer Peer) (map[*segment.Segment]*patch, error
 			return nil, err
 		}
 		if len(x.Holes) > 0 || own.Sum64() != theirs.Sum64() {
-			p.adopted, p.compacted, patches[s] = true, true, p
+			p.adopted = true
+			p.compacted = true
+			patches[s] = p
 		}
 	}
 	return patches, nil
@@ -149,7 +152,8 @@ func (a adoption) scan(t *task.T, x *segment.Extent, visit func(b *segment.Batch
 			whole, err := sc.Verified(t, b)
 			if err == nil {
 				visit(b, whole)
-				part.End, part.To = b.End(), b.NextOffset()
+				part.End = b.End()
+				part.To = b.NextOffset()
 			}
 			return err == nil, err
 		})
@@ -158,7 +162,9 @@ func (a adoption) scan(t *task.T, x *segment.Extent, visit func(b *segment.Batch
 		if err := walk(h.Pos, math.MaxInt64); err != nil && !segment.IsDamage(err) {
 			return part, err
 		}
-		part.End, part.To, part.Open = h.End, h.To, h.Open
+		part.End = h.End
+		part.To = h.To
+		part.Open = h.Open
 	}
 	if !part.Open {
 		err = walk(x.Size, a.below)

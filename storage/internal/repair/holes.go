@@ -55,7 +55,9 @@ func scanHoles(t *task.T, x *segment.Extent, sc *segment.Scanner, note func(b *s
 		h := segment.Hole{Range: segment.Range{From: v.Next}, Pos: pos, Epoch: epoch, Cause: err}
 		h.End, h.To = holeEnd(t, x, sc, &h, &b)
 		if h.To > x.Point {
-			h.End, h.To, h.Open = x.Size, x.Point, true
+			h.End = x.Size
+			h.To = x.Point
+			h.Open = true
 		}
 		holes = append(holes, h)
 		sc.MoveTo(h.End)
@@ -77,7 +79,8 @@ func holeEnd(t *task.T, x *segment.Extent, sc *segment.Scanner, h *segment.Hole,
 	// Usually only one field is damaged, so first try the position that the bad batch's length points to.
 	pos = h.Pos + bad.Bytes
 	if bad.Bytes > 0 && pos < x.Size {
-		s.expectedAt, s.expected = pos, h.From+int64(bad.LastOffsetDelta)+1
+		s.expectedAt = pos
+		s.expected = h.From + int64(bad.LastOffsetDelta) + 1
 		if last := bad.LastOffset(); last >= s.expected && last < x.End && x.Segment.Fits(last) {
 			s.expected = last + 1 // the header's higher offsets may be right, if compaction left a gap before the batch
 		}
@@ -139,11 +142,12 @@ func (s *holeSearch) intactFrom(t *task.T, pos, bytes int64) (offset int64, ok b
 			return 0, false // the first batch fits neither neighbor, so its offset is damaged
 		}
 		if err == nil && at-pos >= bytes {
-			return offset, stated >= v.Next && s.Segment.Fits(stated) || v.Next >= s.Point
+			return offset, (stated >= v.Next && s.Segment.Fits(stated)) || v.Next >= s.Point
 		}
 		if _, err := v.Step(t, sc); err != nil {
 			if n > 0 {
-				s.expectedAt, s.expected = at, v.Next
+				s.expectedAt = at
+				s.expected = v.Next
 			}
 			return 0, false
 		}

@@ -92,9 +92,13 @@ func planPatch(t *task.T, x *segment.Extent, h segment.Hole, logStart int64, pee
 
 // copy emits the batches of the hole. If a peer cannot supply an offset, it tries the next peer.
 func (p *patch) copy(t *task.T, emit func(one []byte) error) error {
-	p.next, p.bytes, p.identical, p.lastEpoch = p.From, 0, true, p.Epoch
+	p.next = p.From
+	p.bytes = 0
+	p.identical = true
+	p.lastEpoch = p.Epoch
 	for at := p.From; at < p.To; {
-		from, deleted := at, p.deletedBelow
+		from := at
+		deleted := p.deletedBelow
 		for i := 0; i < len(p.peers) && at == from; i++ {
 			data := p.peers[i](t, from)
 			deleted = max(deleted, data.LogStart)
@@ -137,7 +141,7 @@ func (p *patch) take(data PeerData, at int64, emit func([]byte) error) (int64, e
 			return p.To, nil // the peer has no more batches within the hole, because it has compacted them away
 		}
 		if !p.accepts(&b, data.sameHistory) {
-			p.spansEnd = p.spansEnd || b.BaseOffset < p.To && b.NextOffset() > p.To
+			p.spansEnd = p.spansEnd || (b.BaseOffset < p.To && b.NextOffset() > p.To)
 			break
 		}
 		if err := p.skipTo(b.BaseOffset, emit); err != nil {
@@ -151,7 +155,9 @@ func (p *patch) take(data PeerData, at int64, emit func([]byte) error) (int64, e
 			one = record.AppendEmptyBatch(nil, b.Header)
 		}
 		p.lastEpoch = max(p.lastEpoch, b.LeaderEpoch)
-		p.next, p.bytes, at = b.NextOffset(), p.bytes+int64(len(one)), b.NextOffset()
+		p.next = b.NextOffset()
+		p.bytes = p.bytes + int64(len(one))
+		at = b.NextOffset()
 		uncompacted := b.Count == b.LastOffsetDelta+1
 		fitsHole := p.Open || p.bytes <= p.End-p.Pos
 		p.identical = p.identical && uncompacted && fitsHole

@@ -195,7 +195,8 @@ func stillFit(patches []*patch, x *segment.Extent) bool {
 // patched emits the batches of the extent with the patches in place of its holes. The argument "aborted" holds
 // the entries of the segment's transaction index.
 func patched(t *task.T, x *segment.Extent, patches []*patch, aborted []index.Txn, emit func(one []byte) error) error {
-	v, pos := x.Verifier(x.Segment.Base), int64(0)
+	v := x.Verifier(x.Segment.Base)
+	pos := int64(0)
 	copyTo := func(limit int64) error {
 		if pos >= limit {
 			return nil
@@ -227,7 +228,8 @@ func patched(t *task.T, x *segment.Extent, patches []*patch, aborted []index.Txn
 		if err := p.copy(t, emit); err != nil {
 			return err
 		}
-		pos, v.Next = p.End, p.To
+		pos = p.End
+		v.Next = p.To
 	}
 	return copyTo(x.Size)
 }
@@ -257,7 +259,8 @@ func (r Repairer) RepairBelow(t *task.T, offset int64, peers []Peer) (repaired b
 	if overflows || !h.Writable() {
 		return false, nil
 	}
-	p.End, p.Open = p.Pos+p.bytes, false
+	p.End = p.Pos + p.bytes
+	p.Open = false
 	err = r.overwrite(t, s, invalidations, p)
 	return err == nil, err
 }

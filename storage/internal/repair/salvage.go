@@ -28,7 +28,8 @@ func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dr
 	if err != nil || len(x.Holes) == 0 {
 		return nil, err
 	}
-	file, backup := layout.SegmentName(r.folder.HeldPath(), s.Base, layout.LogSuffix), ""
+	file := layout.SegmentName(r.folder.HeldPath(), s.Base, layout.LogSuffix)
+	backup := ""
 	if !dryRun && x.Size > 0 {
 		backup = fmt.Sprintf("%s.%d.damaged", file, t.UnixMilli())
 	}
@@ -104,12 +105,14 @@ func restampFrom(t *task.T, x *segment.Extent, sc *segment.Scanner, h segment.Ho
 		if err != nil {
 			return nil
 		}
-		last, at := next+int64(b.LastOffsetDelta), len(batches)
+		last := next + int64(b.LastOffsetDelta)
+		at := len(batches)
 		batches = append(batches, one...)
 		record.Stamp(batches[at:], next, max(x.Epochs.EpochFor(last), h.Epoch))
-		next, pos = last+1, b.End()
+		next = last + 1
+		pos = b.End()
 	}
-	if next < h.To || next > h.To && !h.Open {
+	if next < h.To || (next > h.To && !h.Open) {
 		return nil
 	}
 	return batches
@@ -125,7 +128,8 @@ func readUnstamped(t *task.T, sc *segment.Scanner, pos, end int64) (b segment.Ba
 	if b.Header, err = record.ParseHeader(head); err != nil {
 		return b, nil, err
 	}
-	b.Pos, b.Bytes = pos, int64(b.Size())
+	b.Bytes = int64(b.Size())
+	b.Pos = pos
 	if b.Magic != record.MagicV2 || b.LastOffsetDelta < 0 || b.End() > end {
 		return b, nil, segment.ErrBadBatch
 	}

@@ -61,7 +61,7 @@ func (r Repairer) Survey(t *task.T) error {
 func (r Repairer) surveySegment(t *task.T, s *segment.Segment) error {
 	x, invalidations, err := r.stableExtent(t, s)
 	suspected := s.Suspected()
-	if err != nil || !suspected && holesRemain(t, &x) {
+	if err != nil || (!suspected && holesRemain(t, &x)) {
 		return err
 	}
 	holes, err := findHoles(t, x, nil)

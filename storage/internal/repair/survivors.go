@@ -48,15 +48,19 @@ func splitHole(t *task.T, x *segment.Extent, h segment.Hole) (parts []segment.Ho
 				continue
 			}
 			part := rest
-			part.End, part.To, part.Open = b.pos, b.From, false
+			part.End = b.pos
+			part.To = b.From
+			part.Open = false
 			parts = append(parts, part)
 		}
-		rest.Pos, rest.From, rest.Epoch = b.end, b.To, max(b.epoch, rest.Epoch)
+		rest.Pos = b.end
+		rest.From = b.To
+		rest.Epoch = max(b.epoch, rest.Epoch)
 	}
 	// If an intact batch ends exactly where the batch after the hole begins, no damaged bytes remain. An offset
 	// gap between the two then comes from compaction or an earlier repair, and is not a hole.
 	adjacent := rest.Pos == h.End && h.End < x.Size
-	if rest.From < rest.To && !adjacent || len(parts) == 0 {
+	if (rest.From < rest.To && !adjacent) || len(parts) == 0 {
 		parts = append(parts, rest)
 	}
 	return parts, err
@@ -79,13 +83,14 @@ func (s *survivorSearch) run(t *task.T) (found []survivor) {
 			pos, atBatch = (pos|(segment.BadBlockBytes-1))+1, false // skips an unreadable block
 			continue
 		}
-		if atBatch || s.hole.From < offset && offset <= s.hole.To {
+		if atBatch || (s.hole.From < offset && offset <= s.hole.To) {
 			run, after := s.intactRun(t, pos, end)
 			if after > pos {
 				if atBatch || !s.isValue(t, pos, after-pos) {
 					found = append(found, run...)
 				}
-				pos, atBatch = after, true
+				pos = after
+				atBatch = true
 				continue
 			}
 		}
@@ -98,7 +103,8 @@ func (s *survivorSearch) run(t *task.T) (found []survivor) {
 				}
 			}
 		}
-		pos, atBatch = pos+1, false
+		pos = pos + 1
+		atBatch = false
 	}
 	return found
 }
@@ -120,9 +126,11 @@ func (s *survivorSearch) offsetAt(t *task.T, pos int64) (int64, bool) {
 func (s *survivorSearch) intactRun(t *task.T, pos, end int64) (run []survivor, after int64) {
 	// These are two estimates of the offset after the previous batch: "stated" comes from that batch's header, and
 	// "counted" from adding up the batches of the run.
-	stated, counted := int64(-1), int64(-1)
+	stated := int64(-1)
+	counted := int64(-1)
 	if pos == s.hole.Pos {
-		stated, counted = s.hole.From, s.hole.From
+		stated = s.hole.From
+		counted = s.hole.From
 	}
 	// unconfirmed holds the previous batch if its offsets are in doubt: there is an offset gap before it, and the
 	// current batch's base offset does not fit after it.
@@ -166,7 +174,9 @@ func (s *survivorSearch) intactRun(t *task.T, pos, end int64) (run []survivor, a
 		if counted < 0 {
 			counted = v.From
 		}
-		pos, stated, counted = v.end, v.To, counted+v.To-v.From
+		pos = v.end
+		stated = v.To
+		counted = counted + v.To - v.From
 	}
 	return run, pos
 }
@@ -174,8 +184,9 @@ func (s *survivorSearch) intactRun(t *task.T, pos, end int64) (run []survivor, a
 // fits reports whether a batch's offsets lie within the hole, and its leader epoch is plausible there. The
 // batch must start above the hole's first offset, which belongs to the damaged batch that begins the hole.
 func (s *survivorSearch) fits(b *segment.Batch) bool {
-	h, listed := &s.hole, s.Epochs.EpochFor(b.LastOffset())
-	sameEpoch := b.LeaderEpoch == listed || b.LeaderEpoch == epoch.None || listed == epoch.None && b.LeaderEpoch >= h.Epoch
+	h := &s.hole
+	listed := s.Epochs.EpochFor(b.LastOffset())
+	sameEpoch := b.LeaderEpoch == listed || b.LeaderEpoch == epoch.None || (listed == epoch.None && b.LeaderEpoch >= h.Epoch)
 	endsWithHole := b.NextOffset() == h.To && b.End() == h.End
 	inOpenHole := h.Open && b.BaseOffset <= h.To
 	below := b.NextOffset() < h.To || endsWithHole || inOpenHole
@@ -207,7 +218,8 @@ func ascending(found []survivor) (chosen []survivor) {
 		if k := endsAbove(b.From); k > 0 {
 			c = best[k-1]
 		}
-		previous[i], c = c.last, chain{i, c.weight + b.weight}
+		previous[i] = c.last
+		c = chain{i, c.weight + b.weight}
 		from := endsAbove(b.To)
 		if from > 0 && best[from-1].weight >= c.weight {
 			continue

@@ -74,7 +74,8 @@ func (r Repairer) SurveyFiles(t *task.T, salvage bool) (segs []*segment.Segment,
 // that are missing after segment i, and whether it found a hole or a missing segment.
 func (r Repairer) surveyFile(t *task.T, v *logview.Snapshot, list recovery.Listing, i int) (missing []*segment.Segment, damaged bool, err error) {
 	s := list.Segments()[i]
-	x, end := list.Extent(i), s.Base
+	x := list.Extent(i)
+	end := s.Base
 	s.BeginIndexing()
 	holes, err := findHoles(t, x, func(b *segment.Batch) {
 		s.Note(b, v.Settings.IndexIntervalBytes)
@@ -131,13 +132,15 @@ func (r Repairer) writePatched(t *task.T, s *segment.Segment, patches []*patch) 
 	if err != nil {
 		return nil, err
 	}
-	dk, cfg := r.folder.Disk(), r.log.Snapshot().Settings
+	dk := r.folder.Disk()
+	cfg := r.log.Snapshot().Settings
 	txns, err := files.Read(t, dk, layout.SegmentName(r.folder.HeldPath(), s.Base, layout.TxnsSuffix))
 	if err != nil && !errors.Is(err, disk.ErrNotExist) {
 		return nil, err
 	}
 	aborted, _ := s.LoadTxns(t) // ignore the error: a damaged transaction index is copied unchanged, and recovery then rebuilds it
-	seg, log := r.folder.Describe(s.Base, cfg.SegmentIndexBytes), layout.SegmentName(r.folder.HeldPath(), s.Base, layout.LogSuffix)
+	seg := r.folder.Describe(s.Base, cfg.SegmentIndexBytes)
+	log := layout.SegmentName(r.folder.HeldPath(), s.Base, layout.LogSuffix)
 	err = files.WriteNew(t, dk, log+layout.CleanedSuffix, func(emit func([]byte) error) error {
 		return patched(t, &x, patches, aborted, func(one []byte) error {
 			if err := r.folder.AdmitTemporary(t, seg.Size(), int64(len(one))); err != nil {

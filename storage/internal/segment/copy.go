@@ -24,7 +24,8 @@ func (s *Segment) CopyTo(t *task.T, d disk.Disk, to string, pos int64, reads int
 					block, err = sc.Peek(t, at, n)
 				}
 				if errors.Is(err, disk.ErrIO) {
-					block, err = make([]byte, n), nil
+					block = make([]byte, n)
+					err = nil
 				}
 				if err == nil {
 					err = emit(block)

@@ -57,7 +57,8 @@ func (s *Segment) Suspect(offset int64) (first bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	first = !s.suspected
-	s.suspected, s.suspectAt = true, offset
+	s.suspected = true
+	s.suspectAt = offset
 	return first
 }
 
@@ -73,7 +74,8 @@ func (s *Segment) Suspected() bool {
 func (s *Segment) Surveyed(holes []Hole) (failedAt int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	failedAt, s.integrity = s.suspectAt, integrity{holes: holes}
+	failedAt = s.suspectAt
+	s.integrity = integrity{holes: holes}
 	return failedAt
 }
 

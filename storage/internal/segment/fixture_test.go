@@ -32,7 +32,9 @@ type fixture struct {
 
 // withSegment runs test with a segment that has no files yet.
 func withSegment(t *testing.T, base int64, test func(f fixture)) {
-	rt, dir, cache := live.New(live.Options{}), t.TempDir(), new(files.Cache)
+	rt := live.New(live.Options{})
+	dir := t.TempDir()
+	cache := new(files.Cache)
 	cache.Init(rt, osfs.New(osfs.Options{}), 8, 0)
 	live.Main(rt, func(tk *task.T) {
 		s := segment.New(rt, cache, dir, base, indexBytes)

@@ -14,7 +14,8 @@ import (
 // serializes writers.
 func (s *Segment) Load(t *task.T, intervalBytes int32) (rebuilt bool, err error) {
 	s.mu.Lock()
-	loaded, stored := s.offsets.loaded && s.times.loaded, s.summary
+	loaded := s.offsets.loaded && s.times.loaded
+	stored := s.summary
 	s.mu.Unlock()
 	if loaded {
 		return false, nil
@@ -28,7 +29,9 @@ func (s *Segment) Load(t *task.T, intervalBytes int32) (rebuilt bool, err error)
 		if err != nil {
 			return false, err
 		}
-		offsets, times, rebuilt = shadow.offsets.Table, shadow.times.Table, true
+		offsets = shadow.offsets.Table
+		times = shadow.times.Table
+		rebuilt = true
 	} else if err != nil {
 		return false, err
 	}
@@ -43,11 +46,14 @@ func (s *Segment) Load(t *task.T, intervalBytes int32) (rebuilt bool, err error)
 
 // setTables gives a sealed segment its indexes. The caller holds s.mu.
 func (s *Segment) setTables(offsets, times index.Table) {
-	s.offsets.Table, s.times.Table = offsets, times
-	s.offsets.loaded, s.times.loaded = true, true
+	s.offsets.Table = offsets
+	s.times.Table = times
+	s.offsets.loaded = true
+	s.times.loaded = true
 	if !s.maxKnown {
 		if e, ok := lastTime(&times); ok {
-			s.maxTs, s.maxTsOffset = e.Timestamp, s.Base+int64(e.Rel)
+			s.maxTs = e.Timestamp
+			s.maxTsOffset = s.Base + int64(e.Rel)
 		}
 		s.maxKnown = true
 	}
@@ -99,8 +105,10 @@ func (s *Segment) Shadow(t *task.T) *Segment {
 	shadow.mu.Init(t.Runtime(), "storage.segment.rebuild")
 	shadow.offsets.Table.Init(index.OffsetEntrySize)
 	shadow.times.Table.Init(index.TimeEntrySize)
-	shadow.offsets.entry, shadow.offsets.maxSize = s.offsets.entry, s.offsets.maxSize
-	shadow.times.entry, shadow.times.maxSize = s.times.entry, s.times.maxSize
+	shadow.offsets.entry = s.offsets.entry
+	shadow.offsets.maxSize = s.offsets.maxSize
+	shadow.times.entry = s.times.entry
+	shadow.times.maxSize = s.times.maxSize
 	return shadow
 }
 
@@ -131,7 +139,8 @@ func (s *Segment) CompleteIndexes(t *task.T, shadow *Segment, before func() erro
 	want, _ := lastTime(&shadow.times.Table)
 	replaced = err != nil || offsets.Len() < shadow.offsets.Len() || times.Len() < shadow.times.Len() || last != want
 	if replaced {
-		offsets, times = shadow.offsets.Table, shadow.times.Table
+		offsets = shadow.offsets.Table
+		times = shadow.times.Table
 	}
 	s.mu.Lock()
 	s.setTables(offsets, times)
@@ -164,7 +173,10 @@ func (s *Segment) EmptyIndexes(t *task.T) {
 // BeginIndexing starts to build the indexes from scratch, ignoring their files. The caller must then call Note
 // for every batch. The segment must not be shared yet.
 func (s *Segment) BeginIndexing() {
-	s.offsets.loaded, s.times.loaded, s.maxKnown, s.sinceIndex = true, true, true, 0
+	s.offsets.loaded = true
+	s.times.loaded = true
+	s.maxKnown = true
+	s.sinceIndex = 0
 }
 
 // FinishIndexing writes the offset and time indexes that the calls to Note have built.

@@ -24,7 +24,8 @@ type indexFile struct {
 }
 
 func (x *indexFile) init(h *files.Handle, entry int, maxBytes int32) {
-	x.h, x.entry = h, entry
+	x.h = h
+	x.entry = entry
 	x.maxSize = int64(index.MaxEntries(maxBytes, entry) * entry)
 	x.Table.Init(entry)
 }
@@ -38,7 +39,8 @@ func (x *indexFile) bytes() int64 { return int64(x.Len()) * int64(x.entry) }
 // activate prepares the file for appends by extending it sparsely to its maximum size. The entries that are
 // already written stay in the file.
 func (x *indexFile) activate(t *task.T, c *files.Cache) error {
-	x.active, x.loaded = true, true
+	x.active = true
+	x.loaded = true
 	return x.createAndChange(t, c, func(f disk.File) error {
 		// Truncate first, so that everything after the entries reads as zeros.
 		written := x.bytes()
@@ -104,7 +106,8 @@ func (x *indexFile) seal(t *task.T, c *files.Cache, mu *task.Mutex) error {
 // save writes the table to the file of a sealed segment. Entries that were read from the file are not
 // rewritten.
 func (x *indexFile) save(t *task.T, c *files.Cache, mu *task.Mutex) error {
-	x.active, x.loaded = true, true
+	x.active = true
+	x.loaded = true
 	if err := x.createAndChange(t, c, func(f disk.File) error { return f.Truncate(t, x.WrittenBytes()) }); err != nil {
 		return err
 	}

@@ -57,12 +57,15 @@ func (b *Batch) Widen(whole []byte) error {
 		return nil
 	}
 	inner := records[len(records)-1].Offset
-	last, delta := b.LastOffset(), inner-records[0].Offset
+	last := b.LastOffset()
+	delta := inner - records[0].Offset
 	wrongLastOffset := b.Magic == 0 && inner != last // inner offsets are absolute in magic 0
 	if delta < 0 || delta > min(last, math.MaxInt32) || wrongLastOffset {
 		return fmt.Errorf("%w at position %d: offset %d does not fit the compressed messages", ErrBadBatch, b.Pos, last)
 	}
-	b.BaseOffset, b.LastOffsetDelta, b.Count = last-delta, int32(delta), int32(len(records))
+	b.BaseOffset = last - delta
+	b.LastOffsetDelta = int32(delta)
+	b.Count = int32(len(records))
 	return nil
 }
 

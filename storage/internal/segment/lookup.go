@@ -101,7 +101,8 @@ func (s *Segment) Above(t *task.T, position int64, none int64, buf *[]byte) (int
 			if err != nil {
 				return none, err
 			}
-			*buf, page = b, b
+			*buf = b
+			page = b
 			s.mu.Lock()
 		}
 		i := index.FloorPosition(page, int32(position-1)) + 1

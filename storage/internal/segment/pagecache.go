@@ -75,7 +75,8 @@ func (s *Segment) IsCold(t *task.T, pos, n int64, tail bool) bool {
 	if now >= s.coldUntil {
 		s.coldBelow = 0
 	}
-	s.coldBelow, s.coldUntil = max(s.coldBelow, pos+n+ReadAheadBytes), t.Deadline(coldFor)
+	s.coldBelow = max(s.coldBelow, pos+n+ReadAheadBytes)
+	s.coldUntil = t.Deadline(coldFor)
 	return true
 }
 
@@ -89,7 +90,8 @@ func (s *Segment) Distrusts(offset int64, now clock.Instant) bool {
 	age := now.Sub(sample.at)
 	repeated := sample.at != 0 && sample.offset == offset && age >= repeatAfter
 	if repeated || sample.at == 0 || age >= repeatSampleFor {
-		sample.offset, sample.at = offset, now
+		sample.offset = offset
+		sample.at = now
 	}
 	return repeated || s.suspected || len(s.holes) > 0
 }

@@ -49,7 +49,8 @@ func (s *Segment) Prefix(end int64, epoch int32) Prefix {
 // the same total size.
 func (s *Segment) TailCRC(t *task.T, pos int64) (crc uint32, err error) {
 	err = s.WithLog(t, func(f disk.File) error {
-		sc, n := NewScanner(f, 0, pos, 0, nil), min(pos, tailBytes)
+		sc := NewScanner(f, 0, pos, 0, nil)
+		n := min(pos, tailBytes)
 		b, err := sc.Peek(t, pos-n, int(n))
 		crc = crc32.Checksum(b, castagnoli)
 		return err
@@ -72,8 +73,13 @@ func (s *Segment) ResumeIndexing(t *task.T, p *Prefix) (bool, error) {
 	s.BeginIndexing()
 	s.SetTxns(aborted)
 	last, _ := lastTime(&times)
-	s.offsets.Table, s.times.Table, s.lastIndexTs = offsets, times, last.Timestamp
-	s.maxTs, s.maxTsOffset, s.rollTs, s.sinceIndex = p.MaxTimestamp, p.MaxTimestampOffset, p.FirstTimestamp, p.SinceIndexBytes
+	s.offsets.Table = offsets
+	s.times.Table = times
+	s.lastIndexTs = last.Timestamp
+	s.maxTs = p.MaxTimestamp
+	s.maxTsOffset = p.MaxTimestampOffset
+	s.rollTs = p.FirstTimestamp
+	s.sinceIndex = p.SinceIndexBytes
 	return true, nil
 }
 

@@ -125,14 +125,17 @@ const (
 
 // Check verifies the CRC of b. It reads a large batch in pieces.
 func (s *Scanner) Check(t *task.T, b *Batch) error {
-	at, sum := int64(checkedAt), b.CRC
+	at := int64(checkedAt)
+	sum := b.CRC
 	table := castagnoli
 	if b.Magic < record.MagicV2 {
 		head, err := s.Peek(t, b.Pos, legacyCheckedAt)
 		if err != nil {
 			return err
 		}
-		at, sum, table = legacyCheckedAt, binary.BigEndian.Uint32(head[legacyCRCAt:]), crc32.IEEETable
+		at = legacyCheckedAt
+		sum = binary.BigEndian.Uint32(head[legacyCRCAt:])
+		table = crc32.IEEETable
 	}
 	var crc uint32
 	for at < b.Bytes {
@@ -162,7 +165,8 @@ func (s *Scanner) Peek(t *task.T, pos int64, n int) ([]byte, error) {
 	if cap(s.buf) < want {
 		s.buf = make([]byte, want)
 	}
-	s.buf, s.at = s.buf[:want], pos
+	s.buf = s.buf[:want]
+	s.at = pos
 	got, err := s.file.ReadAt(t, s.buf, pos)
 	s.buf = s.buf[:got]
 	if got >= n {

@@ -68,7 +68,8 @@ func New(rt task.Runtime, c *files.Cache, dir string, base int64, indexBytes int
 // be shared yet.
 func (s *Segment) Found(in disk.Info) {
 	s.SetSize(in.Size)
-	s.createdMs, s.foundMs = in.ModMillis, in.ModMillis
+	s.createdMs = in.ModMillis
+	s.foundMs = in.ModMillis
 	s.foundBytes.Store(in.Size)
 }
 
@@ -179,7 +180,8 @@ func (s *Segment) Note(b *Batch, intervalBytes int32) {
 		s.rollTs = b.MaxTimestamp
 	}
 	if b.MaxTimestamp > s.maxTs {
-		s.maxTs, s.maxTsOffset = b.MaxTimestamp, last
+		s.maxTs = b.MaxTimestamp
+		s.maxTsOffset = last
 	}
 	if s.sinceIndex > int64(intervalBytes) && s.offsets.Len() < s.offsets.maxEntries() {
 		var e [index.OffsetEntrySize]byte
@@ -196,7 +198,7 @@ func (s *Segment) Note(b *Batch, intervalBytes int32) {
 // slot is reserved for the final entry, which is added with sealing set to true. The caller holds the log's
 // Gate and s.mu.
 func (s *Segment) noteTime(sealing bool) {
-	if s.maxTs <= s.lastIndexTs || !sealing && s.times.Len() >= s.times.maxEntries()-1 {
+	if s.maxTs <= s.lastIndexTs || (!sealing && s.times.Len() >= s.times.maxEntries()-1) {
 		return
 	}
 	var e [index.TimeEntrySize]byte

@@ -35,7 +35,8 @@ const SummarySize = 68
 
 // AppendSummary encodes a summary.
 func AppendSummary(b []byte, m Summary) []byte {
-	be, at := binary.BigEndian, len(b)
+	be := binary.BigEndian
+	at := len(b)
 	for _, v := range [...]int64{m.Base, m.End, m.Bytes, m.offsets, m.times, m.txns, m.maxTs} {
 		b = be.AppendUint64(b, uint64(v))
 	}
@@ -46,7 +47,8 @@ func AppendSummary(b []byte, m Summary) []byte {
 // ParseSummaries decodes a summaries file. For each base offset, it returns the last summary that has a valid
 // CRC.
 func ParseSummaries(b []byte) map[int64]Summary {
-	be, out := binary.BigEndian, map[int64]Summary{}
+	be := binary.BigEndian
+	out := map[int64]Summary{}
 	for ; len(b) >= SummarySize; b = b[SummarySize:] {
 		if be.Uint32(b[SummarySize-4:]) != crc32.Checksum(b[:SummarySize-4], castagnoli) {
 			continue
@@ -64,7 +66,8 @@ func (s *Segment) Summarize(end int64, epoch int32) Summary {
 	m := Summary{ID: ID{s.Base, end, s.Size(), epoch}}
 	s.mu.Lock()
 	aborted := s.txns.list
-	m.indexSizes, m.maxTs = indexSizes{s.offsets.bytes(), s.times.bytes(), int64(len(aborted) * index.TxnEntrySize)}, s.maxTs
+	m.indexSizes = indexSizes{s.offsets.bytes(), s.times.bytes(), int64(len(aborted) * index.TxnEntrySize)}
+	m.maxTs = s.maxTs
 	s.mu.Unlock()
 	m.TxnsCRC = TxnsCRC(aborted)
 	return m
@@ -104,7 +107,8 @@ func (s *Segment) WithdrawSummary() (had bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	had = s.summary != (Summary{})
-	s.summary, s.withdrawn = Summary{}, true
+	s.summary = Summary{}
+	s.withdrawn = true
 	return had
 }
 

@@ -45,7 +45,8 @@ func (s *Segment) FindTail(t *task.T) (tail Tail, err error) {
 				if pos == tail.Pos && b.Magic == record.MagicV2 && b.BaseOffset > tail.Offset {
 					next.GapFrom, next.GapTo = tail.Offset, b.BaseOffset
 				}
-				tail, pos = next, b.End()-1
+				tail = next
+				pos = b.End() - 1
 			case err != nil && !errors.Is(err, ErrBadBatch):
 				return err
 			}
@@ -79,11 +80,15 @@ func (s *Scanner) mayBeWhole(t *task.T, pos int64) (bool, error) {
 		return true, nil
 	}
 	// The CRC does not cover the length. If it matches fewer bytes than the header announces, the length is damaged.
-	from, table := int64(checkedAt), castagnoli
+	from := int64(checkedAt)
+	table := castagnoli
 	if magic < record.MagicV2 {
-		from, table = legacyCheckedAt, crc32.IEEETable
+		from = legacyCheckedAt
+		table = crc32.IEEETable
 	}
-	stored, crc, next := binary.BigEndian.Uint32(head[from-crc32.Size:]), uint32(0), make([]byte, 1)
+	stored := binary.BigEndian.Uint32(head[from-crc32.Size:])
+	crc := uint32(0)
+	next := make([]byte, 1)
 	return s.containsByte(t, pos+from, func(b byte) bool {
 		next[0] = b
 		crc = crc32.Update(crc, table, next)

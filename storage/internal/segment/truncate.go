@@ -78,10 +78,14 @@ func (s *Segment) reindex(t *task.T, kept keptIndexes, intervalBytes int32) erro
 	}
 	s.mu.Lock()
 	s.integrity = integrity{} // forget any damage: the caller has verified the batches that remain
-	s.maxTs, s.maxTsOffset, s.firstTs, s.maxKnown = record.NoTimestamp, 0, 0, false
+	s.maxTs = record.NoTimestamp
+	s.maxTsOffset = 0
+	s.firstTs = 0
+	s.maxKnown = false
 	s.setTables(offsets, times)
 	s.mu.Unlock()
-	s.rollTs, s.lastIndexTs = record.NoTimestamp, record.NoTimestamp
+	s.rollTs = record.NoTimestamp
+	s.lastIndexTs = record.NoTimestamp
 	if s.Size() == 0 {
 		s.createdMs = t.UnixMilli()
 	} else if kept.last.Position > 0 {

@@ -49,7 +49,8 @@ func (x *txnFile) reset(t *task.T, c *files.Cache, mu *task.Mutex, n int) error 
 // LoadTxns returns the aborted transactions of the segment, reading the file at first use.
 func (s *Segment) LoadTxns(t *task.T) ([]index.Txn, error) {
 	s.mu.Lock()
-	list, loaded := s.txns.list, s.txns.loaded
+	list := s.txns.list
+	loaded := s.txns.loaded
 	s.mu.Unlock()
 	if loaded {
 		return list, nil
@@ -61,7 +62,8 @@ func (s *Segment) LoadTxns(t *task.T) ([]index.Txn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.txns.loaded {
-		s.txns.list, s.txns.loaded = list, true
+		s.txns.list = list
+		s.txns.loaded = true
 	}
 	return s.txns.list, nil
 }
@@ -102,7 +104,10 @@ func (s *Segment) AddTxn(t *task.T, e index.Txn) error { return s.txns.add(t, s.
 
 // SetTxns sets the segment's in-memory list of aborted transactions. It takes no lock, so no other task may
 // have access to the segment yet.
-func (s *Segment) SetTxns(list []index.Txn) { s.txns.list, s.txns.loaded = list, true }
+func (s *Segment) SetTxns(list []index.Txn) {
+	s.txns.list = list
+	s.txns.loaded = true
+}
 
 // StoreTxns writes and syncs the whole transaction index. No other task may have access to the segment yet.
 func (s *Segment) StoreTxns(t *task.T) error {

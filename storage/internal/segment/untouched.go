@@ -6,8 +6,10 @@ import "seedlog/storage/index"
 // segment's files must already exist, be durable and contain all index entries. The segment must not be shared
 // yet.
 func (s *Segment) ActivateUntouched() {
-	s.file, s.untouched = s.files.Resume(&s.log), true
-	s.offsets.active, s.times.active = true, true
+	s.file = s.files.Resume(&s.log)
+	s.untouched = true
+	s.offsets.active = true
+	s.times.active = true
 }
 
 // Untouched reports whether the segment was activated by ActivateUntouched and its files have not changed

@@ -101,16 +101,18 @@ func (v *verifier) VerifyHeader(t *task.T, sc *Scanner, b *Batch) error {
 		if err != nil {
 			return err
 		}
-		offset, e := BaseOffsetOf(head), int32(binary.BigEndian.Uint32(head[record.LogOverhead:]))
+		offset := BaseOffsetOf(head)
+		e := int32(binary.BigEndian.Uint32(head[record.LogOverhead:]))
 		overlaps := v.Next < offset && offset < b.NextOffset()
 		follows := offset >= b.NextOffset() && offset < v.End && v.Segment.Fits(offset)
 		nextIsSynced := b.NextOffset() < v.Point // otherwise a crash may have torn the next batch, so only an overlap counts
-		contradicted := overlaps || !follows && nextIsSynced
+		contradicted := overlaps || (!follows && nextIsSynced)
 		if gap && contradicted {
 			return fmt.Errorf("%w at position %d: offset %d is followed by %d", ErrBadBatch, b.Pos, b.LastOffset(), offset)
 		}
 		if otherEpoch && e == b.LeaderEpoch && e != v.Epochs.EpochFor(offset) {
-			v.unlisted, otherEpoch = e, false
+			v.unlisted = e
+			otherEpoch = false
 		}
 	}
 	if otherEpoch {
@@ -138,7 +140,9 @@ func (x *Extent) Walk(t *task.T, offset int64, buf *[]byte, visit Visitor) error
 	indexed := pos > 0 // pos came from the offset index, so the batch at pos should end below offset
 	for _, h := range x.Holes {
 		if h.To <= offset && h.End > pos {
-			pos, v.Next, indexed = h.End, h.To, false
+			pos = h.End
+			v.Next = h.To
+			indexed = false
 		} else if h.From <= offset && offset < h.To {
 			return errKnownDamage
 		}
@@ -181,7 +185,8 @@ func (x *Extent) Walk(t *task.T, offset int64, buf *[]byte, visit Visitor) error
 // Replay is like Segment.Walk, but verifies the batches. If the caller has just verified them, it skips that for
 // batches in the page cache. The cache alone proves nothing, because read-ahead also loads damaged bytes.
 func (x Extent) Replay(t *task.T, pos int64, verified bool, visit Visitor) error {
-	trusted, v := verified && x.Segment.Cached(t, pos, x.Size-pos), x.Verifier(x.Segment.Base)
+	trusted := verified && x.Segment.Cached(t, pos, x.Size-pos)
+	v := x.Verifier(x.Segment.Base)
 	return x.Segment.Walk(t, pos, x.Size, ReplayChunk, func(sc *Scanner, b *Batch) (bool, error) {
 		if !trusted {
 			if err := v.Verify(t, sc, b); err != nil {

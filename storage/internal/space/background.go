@@ -34,7 +34,7 @@ func (g *Guard) admitBackground(t *task.T, n int64, fits func(room) bool) error 
 		g.background.Add(n)
 	}
 	r, err := g.measure(t, 0)
-	if err != nil || g.exhausted.Load() == 0 && fits(r) {
+	if err != nil || (g.exhausted.Load() == 0 && fits(r)) {
 		return nil
 	}
 	return fmt.Errorf("%w for background work: %s: %w", ErrFull, g.path, r.shortage())

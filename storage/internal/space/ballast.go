@@ -158,13 +158,14 @@ func (g *Guard) ShrinkBallast(t *task.T, n int64, inode bool) bool {
 	if err != nil || n == 0 {
 		// If no other inode could be freed, remove BallastFile itself, which holds an inode even when empty.
 		removable := inode && err == nil
-		return released || removable && g.removeBallast(t, path) == nil
+		return released || (removable && g.removeBallast(t, path) == nil)
 	}
 	err = retryRelease(func() error {
 		return g.changeBallast(t, path, func(f disk.File) error { return f.Truncate(t, size-n) })
 	})
 	if errors.Is(err, disk.ErrNoSpace) {
-		n, err = size, g.removeBallast(t, path)
+		n = size
+		err = g.removeBallast(t, path)
 	}
 	if err != nil {
 		return released

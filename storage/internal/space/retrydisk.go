@@ -76,7 +76,8 @@ func (g *Guard) retryCreate(t *task.T, call func() error) (err error) {
 		})
 		// Each replaced checkpoint frees an inode, so keep waiting while other tasks make progress.
 		if n := g.renames.Load(); n != renames {
-			waited, renames = 0, n
+			waited = 0
+			renames = n
 		}
 		if !errors.Is(err, disk.ErrNoSpace) || g.cfg.ReserveBytes <= 0 || waited >= inodeWait {
 			return err

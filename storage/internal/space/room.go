@@ -47,7 +47,8 @@ func (r room) fitsPriority(n int64) bool {
 // be refused even without the job's files, the job may use a quarter of the reserve, since compaction may be
 // the only way to make room.
 func (r room) fitsTemporary(held, n int64, full bool) bool {
-	b, filesFloor := r.bytes, r.files.reserve
+	b := r.bytes
+	filesFloor := r.files.reserve
 	if full {
 		filesFloor /= 2
 	}
@@ -81,7 +82,7 @@ func (g *Guard) readRoom(t *task.T) (room, error) {
 	if err != nil {
 		return room{}, err
 	}
-	if files.Total <= 0 || files.Free == 0 && g.withProbe(t, 0, func() error { return nil }) == nil {
+	if files.Total <= 0 || (files.Free == 0 && g.withProbe(t, 0, func() error { return nil }) == nil) {
 		files = disk.Usage{Total: unlimited, Free: unlimited} // no inode count, or a false one: a probe file was created although no inodes are reported free
 	}
 	g.fileMax.Store(g.fileSizeLimit())

@@ -94,7 +94,10 @@ const (
 // the directory must use. The wrapper's calls wait if no file descriptor is free, and release ballast if the
 // disk is full.
 func (g *Guard) Init(rt task.Runtime, raw disk.Disk, path string, cfg Limits, owner Owner) disk.Disk {
-	g.owner, g.path, g.cfg, g.rawDisk = owner, path, cfg, raw
+	g.owner = owner
+	g.path = path
+	g.cfg = cfg
+	g.rawDisk = raw
 	g.gate.Init(rt, "storage.Dir.space")
 	return retryDisk{raw, g}
 }
@@ -137,7 +140,7 @@ func (g *Guard) Admit(t *task.T, n int64, priority bool) error {
 	if err != nil {
 		return nil // on a broken disk, the write itself will report the error
 	}
-	if !g.Full() || priority && g.admitsPriority(r, n) {
+	if !g.Full() || (priority && g.admitsPriority(r, n)) {
 		return nil
 	}
 	return g.FullError()
@@ -280,7 +283,7 @@ func (g *Guard) AdmitLog(t *task.T, internal, metadata bool) error {
 	if measuredRecently && !g.Full() {
 		return nil
 	}
-	if r, err := g.measure(t, 0); err == nil && r.files.free < filesPerLog || g.exhausted.Load()&noInodes != 0 {
+	if r, err := g.measure(t, 0); (err == nil && r.files.free < filesPerLog) || g.exhausted.Load()&noInodes != 0 {
 		return g.FullError()
 	}
 	return nil

@@ -53,7 +53,9 @@ func Options(r *rand.Rand) record.Options {
 	o := record.NewOptions(0)
 	o.Codec = record.Codec(r.IntN(5))
 	if r.IntN(2) == 0 {
-		o.ProducerID, o.ProducerEpoch, o.BaseSequence = r.Int64N(1000), int16(r.IntN(10)), r.Int32N(1<<20)
+		o.ProducerID = r.Int64N(1000)
+		o.ProducerEpoch = int16(r.IntN(10))
+		o.BaseSequence = r.Int32N(1 << 20)
 		o.Transactional = r.IntN(2) == 0
 	}
 	return o

@@ -57,7 +57,8 @@ const namedWithin = 20
 func Named(t *testing.T, kind seedlogtest.FindingKind, text string, app App, opts ...seedlogtest.Option) {
 	opts = append(opts, seedlogtest.Setting("num.partitions", "3"))
 	t.Run("buggy", func(t *testing.T) {
-		first, named := fromEnvironment(t, "FIRST_SEED", 0), false
+		first := fromEnvironment(t, "FIRST_SEED", 0)
+		named := false
 		for seed := first; seed < first+namedWithin && !named; seed++ {
 			InCluster(t, func(t *testing.T, cluster *seedlogtest.Cluster) {
 				if err := app(t, cluster, true); err != nil {
@@ -65,7 +66,7 @@ func Named(t *testing.T, kind seedlogtest.FindingKind, text string, app App, opt
 				}
 				for _, finding := range cluster.Report() {
 					t.Logf("seed %d: %v", seed, finding)
-					named = named || finding.Kind == kind && strings.Contains(finding.String(), text)
+					named = named || (finding.Kind == kind && strings.Contains(finding.String(), text))
 				}
 			}, append([]seedlogtest.Option{seedlogtest.Chaos(seed)}, opts...)...)
 		}

@@ -29,16 +29,19 @@ func ServiceBug(t *testing.T, kind seedlogtest.FindingKind, buggy, fixed Service
 
 // runSeeds prints each verdict as `seedlog test` does, because the table of bugs reads the output of both.
 func runSeeds(t *testing.T, usualSeeds int, service Service, expectation seedlogtest.Option) (findings []seedlogtest.Finding, failed []int) {
-	first, seeds := fromEnvironment(t, "FIRST_SEED", 0), min(fromEnvironment(t, "SEEDS", usualSeeds), 100)
+	first := fromEnvironment(t, "FIRST_SEED", 0)
+	seeds := min(fromEnvironment(t, "SEEDS", usualSeeds), 100)
 	for seed := first; seed < first+seeds; seed++ {
 		InCluster(t, func(t *testing.T, cluster *seedlogtest.Cluster) {
 			err := service(cluster, seed)
-			report, verdict := cluster.Report(), "passed"
+			report := cluster.Report()
+			verdict := "passed"
 			for _, finding := range report {
 				fmt.Fprintln(t.Output(), "report:", finding)
 			}
 			if err != nil || len(report) > 0 {
-				findings, failed = append(findings, report...), append(failed, seed)
+				findings = append(findings, report...)
+				failed = append(failed, seed)
 				verdict = fmt.Sprintf("FAILED: findings: %d, error: %v", len(report), err)
 			}
 			fmt.Fprintf(t.Output(), "seed %d: %s\n", seed, verdict)

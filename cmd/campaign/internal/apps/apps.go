@@ -43,8 +43,10 @@ type app struct {
 
 func newApps() []*app {
 	const old, future = -30 * 24 * time.Hour, 50 * time.Minute
-	producer, admin := request{Method: openProducer}, request{Method: openAdmin}
-	committed, uncommitted := new(progress), new(progress)
+	producer := request{Method: openProducer}
+	admin := request{Method: openAdmin}
+	committed := new(progress)
+	uncommitted := new(progress)
 	all := []*app{
 		{name: "producer", config: producer, step: (*app).produce},
 		{name: "old-producer", config: producer, step: (*app).produce, skew: old},
@@ -74,14 +76,15 @@ func newApps() []*app {
 func processorID(i int) string { return fmt.Sprintf("processor-%d", i) }
 
 func (a *app) loop() {
-	for a.open(); !a.run.stopping.Load() && a.run.ctx.Err() == nil; time.Sleep(pace) {
+	a.open()
+	for ; !a.run.stopping.Load() && a.run.ctx.Err() == nil; time.Sleep(pace) {
 		began := a.run.now()
 		ok := a.step(a)
 		a.steps++
 		if ok {
 			a.succeeded.Store(int64(began))
 		}
-		if a.client.dead || ok && a.rand.IntN(stepsPerClient) == 0 {
+		if a.client.dead || (ok && a.rand.IntN(stepsPerClient) == 0) {
 			a.client.close()
 			a.open()
 		}
@@ -103,11 +106,13 @@ func (a *app) send(c *client, records int) {
 	all := partitionsOf(topics...)
 	targets := []partition{pick(a.rand, all), pick(a.rand, all), pick(a.rand, all)}
 	for range records {
-		p, record := pick(a.rand, targets), contract.Record{}
+		p := pick(a.rand, targets)
+		record := contract.Record{}
 		if p.Topic == compactedTopic {
 			// Derive keys from the time, so that each is used for only a few seconds. Otherwise later writes to a key
 			// would hide a lost value or tombstone.
-			record.Key, record.Tombstone = fmt.Sprint(int(a.run.now().Seconds())+a.rand.IntN(4)), a.rand.IntN(4) == 0
+			record.Key = fmt.Sprint(int(a.run.now().Seconds()) + a.rand.IntN(4))
+			record.Tombstone = a.rand.IntN(4) == 0
 		}
 		c.send(p, record, time.Now().Add(a.skew))
 		time.Sleep(sendInterval)

@@ -66,13 +66,15 @@ func (c *client) retry(req request) response {
 
 func (c *client) checkFatal(m method, r result) {
 	cannotGoOn := r.Failure == rejected && (m == initTxn || m == beginTxn || m == abortTxn)
-	if c.dead || r.Failure != fatal && r.Failure != fenced && !cannotGoOn {
+	if c.dead || (r.Failure != fatal && r.Failure != fenced && !cannotGoOn) {
 		return
 	}
 	c.dead = true
 	op := c.begin(contract.Op{Kind: contract.Fatal, Error: fmt.Sprintf("%s: %s", m, r.Error)})
 	if r.Failure == fenced {
-		op.TransactionalID, op.Call, op.Timeout = c.config.TransactionalID, c.txnBegan, c.txnTimeout
+		op.TransactionalID = c.config.TransactionalID
+		op.Call = c.txnBegan
+		op.Timeout = c.txnTimeout
 	}
 }
 
@@ -84,7 +86,9 @@ func (c *client) begin(op contract.Op) *contract.Op {
 
 func (c *client) end(r result, ops ...*contract.Op) bool {
 	for _, op := range ops {
-		op.Return, op.OK, op.Error = c.run.now(), r.ok(), r.Error
+		op.Return = c.run.now()
+		op.OK = r.ok()
+		op.Error = r.Error
 	}
 	return r.ok()
 }
@@ -92,13 +96,15 @@ func (c *client) end(r result, ops ...*contract.Op) bool {
 // observe records a read that has already succeeded. The first argument is the time at which the read began.
 func (c *client) observe(called time.Duration, op contract.Op) *contract.Op {
 	read := c.begin(op)
-	read.Call, read.OK = called, true
+	read.Call = called
+	read.OK = true
 	return read
 }
 
 func (c *client) send(p partition, record contract.Record, eventTime time.Time) *contract.Op {
 	c.sent++
-	record.ID, record.Offset = fmt.Sprintf("%s/%d", c.config.Client, c.sent), -1
+	record.ID = fmt.Sprintf("%s/%d", c.config.Client, c.sent)
+	record.Offset = -1
 	op := c.begin(contract.Op{Kind: contract.Send, Partition: p.name(), Record: record, Txn: c.txn})
 	if resp := c.call(request{Method: send, partition: p, Record: record, Timestamp: eventTime.UnixMilli()}); resp.ok() {
 		c.unflushed = append(c.unflushed, op)
@@ -111,7 +117,8 @@ func (c *client) send(p partition, record contract.Record, eventTime time.Time) 
 // flush waits for the results of the unflushed sends. It returns true if there was at least one, and all were
 // acknowledged.
 func (c *client) flush() bool {
-	sends, resp := c.unflushed, c.call(request{Method: flush})
+	sends := c.unflushed
+	resp := c.call(request{Method: flush})
 	c.unflushed = nil
 	if !resp.ok() {
 		return false
@@ -139,7 +146,9 @@ func (c *client) flush() bool {
 // therefore recorded as starting no later than the offset that the group has read up to, so that a skip shows
 // as a gap.
 func (c *client) poll(group *progress) map[partition]int64 {
-	called, next, reads := c.run.now(), map[partition]int64{}, map[partition]*contract.Op{}
+	called := c.run.now()
+	next := map[partition]int64{}
+	reads := map[partition]*contract.Op{}
 	for _, e := range c.call(request{Method: poll}).Events {
 		p := e.partition
 		if e.Record == nil {
@@ -156,7 +165,9 @@ func (c *client) poll(group *progress) map[partition]int64 {
 		}
 		to := e.Record.Offset + 1
 		reads[p].Records = append(reads[p].Records, *e.Record)
-		reads[p].To, c.positions[p], next[p] = to, to, to
+		reads[p].To = to
+		c.positions[p] = to
+		next[p] = to
 		group.advance(p, to)
 	}
 	return next
@@ -182,7 +193,8 @@ func (c *client) initTxn() {
 }
 
 func (c *client) beginTxn() {
-	c.txn, c.txnBegan = fmt.Sprintf("%s/txn-%d", c.config.Client, c.sent), c.run.now()
+	c.txn = fmt.Sprintf("%s/txn-%d", c.config.Client, c.sent)
+	c.txnBegan = c.run.now()
 	c.call(request{Method: beginTxn})
 }
 

@@ -49,7 +49,8 @@ func Run(library Library, seed uint64, began time.Time, duration time.Duration, 
 	defer r.fail(nil)
 	var running sync.WaitGroup
 	for i, a := range r.apps {
-		a.run, a.rand = r, rand.New(rand.NewPCG(seed, uint64(i)))
+		a.run = r
+		a.rand = rand.New(rand.NewPCG(seed, uint64(i)))
 		running.Go(a.loop)
 	}
 	for round := uint64(1); duration > 0; round, duration = round+1, duration-roundMax {

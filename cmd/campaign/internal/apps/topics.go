@@ -52,7 +52,9 @@ func CreateTopics(ctx context.Context, opts ...kgo.Opt) error {
 	for _, topic := range topics {
 		configs := map[string]*string{"min.insync.replicas": new("2"), "retention.ms": new("-1"), "internal.segment.bytes": new("16384")}
 		if topic == compactedTopic {
-			configs["cleanup.policy"], configs["min.cleanable.dirty.ratio"], configs["delete.retention.ms"] = new("compact"), new("0.01"), new("10000")
+			configs["cleanup.policy"] = new("compact")
+			configs["min.cleanable.dirty.ratio"] = new("0.01")
+			configs["delete.retention.ms"] = new("10000")
 		}
 		if _, err := admin.CreateTopic(ctx, partitionsPerTopic, 3, configs, topic); err != nil {
 			return fmt.Errorf("creating topic %s: %w", topic, err)

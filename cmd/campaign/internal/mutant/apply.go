@@ -24,7 +24,8 @@ type edit struct {
 // Apply returns the patched contents of the files that m changes in the source tree at root. It writes nothing
 // to disk.
 func (m *Mutant) Apply(root string) (overlay.Files, error) {
-	out, edits := make(overlay.Files), make(map[string][]edit)
+	out := make(overlay.Files)
+	edits := make(map[string][]edit)
 	for i, h := range m.hunks {
 		var err error
 		if h.file != "" {
@@ -86,7 +87,8 @@ func (h hunk) locate(root string, edits map[string][]edit) error {
 			if slices.ContainsFunc(edits[name], func(e edit) bool { return e.from < found[0].to && found[0].from < e.to }) {
 				return fmt.Errorf("it overlaps an earlier hunk of %s", h.decl)
 			}
-			edits[name], places = append(edits[name], found[0]), append(places, name)
+			edits[name] = append(edits[name], found[0])
+			places = append(places, name)
 		}
 	}
 	if len(places) != 1 {
@@ -119,7 +121,9 @@ func (m *Mutant) fixImports(root, name string, files overlay.Files) error {
 		return err
 	}
 	var edits []edit
-	usedBefore, used, missing := before.qualifiers(), s.qualifiers(), slices.Clone(m.imports)
+	usedBefore := before.qualifiers()
+	used := s.qualifiers()
+	missing := slices.Clone(m.imports)
 	for _, spec := range s.syntax.Imports {
 		imported, _ := strconv.Unquote(spec.Path.Value) // the parser has checked it
 		missing = slices.DeleteFunc(missing, func(p string) bool { return p == imported })
@@ -177,7 +181,8 @@ func splice(content []byte, edits []edit) (out []byte) {
 	done := 0
 	slices.SortStableFunc(edits, func(a, b edit) int { return cmp.Compare(a.from, b.from) })
 	for _, e := range edits {
-		out, done = append(append(out, content[done:e.from]...), e.text...), e.to
+		out = append(append(out, content[done:e.from]...), e.text...)
+		done = e.to
 	}
 	return append(out, content[done:]...)
 }

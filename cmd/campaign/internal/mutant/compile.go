@@ -28,7 +28,8 @@ func CompileAll(root string, list []*Mutant) error {
 			return !slices.ContainsFunc(names, func(name string) bool { return b.files[name] != nil })
 		})
 		if i < 0 {
-			i, batches = len(batches), append(batches, &batch{files: make(overlay.Files)})
+			i = len(batches)
+			batches = append(batches, &batch{files: make(overlay.Files)})
 		}
 		maps.Copy(batches[i].files, files)
 		batches[i].mutants = append(batches[i].mutants, m)

@@ -20,8 +20,10 @@ import (
 // A mutant that changes a type, a constant, a variable or a signature cannot be selected at run time, and is
 // left out. The returned map has the names of the mutants that the sources contain.
 func Switched(root string, list []*Mutant) (files overlay.Files, included map[string]bool, err error) {
-	files, included = make(overlay.Files), make(map[string]bool)
-	merged, declared := make(map[string]*variant), make(map[string]bool)
+	files = make(overlay.Files)
+	included = make(map[string]bool)
+	merged := make(map[string]*variant)
+	declared := make(map[string]bool)
 	for _, m := range list {
 		variants, err := m.variants(root)
 		if err != nil {
@@ -39,7 +41,8 @@ func Switched(root string, list []*Mutant) (files overlay.Files, included map[st
 		}
 		for _, v := range variants {
 			if all := merged[v.original.path]; all != nil {
-				all.imports, all.insertions = append(all.imports, v.imports...), append(all.insertions, v.insertions...)
+				all.imports = append(all.imports, v.imports...)
+				all.insertions = append(all.insertions, v.insertions...)
 			} else {
 				merged[v.original.path] = v
 			}

@@ -69,7 +69,8 @@ type Insertion struct {
 func Insert(source []byte, insertions []Insertion) (out []byte) {
 	done := 0
 	for _, in := range slices.SortedStableFunc(slices.Values(insertions), func(a, b Insertion) int { return cmp.Compare(a.Offset, b.Offset) }) {
-		out, done = append(append(out, source[done:in.Offset]...), in.Text...), in.Offset
+		out = append(append(out, source[done:in.Offset]...), in.Text...)
+		done = in.Offset
 	}
 	return append(out, source[done:]...)
 }

@@ -126,7 +126,7 @@ func (f *file) count(fn *function, k kind, head, open token.Pos, body []ast.Stmt
 	if len(body) > 0 {
 		first, end = body[0].Pos(), body[len(body)-1].End()
 	}
-	if assertionFile.MatchString(f.name) || k != whole && slices.ContainsFunc(body, asserts) {
+	if assertionFile.MatchString(f.name) || (k != whole && slices.ContainsFunc(body, asserts)) {
 		k = assertion
 	}
 	fn.all[k]++

@@ -36,10 +36,12 @@ func WriteBranches(out io.Writer, profiles []*cover.Profile) error {
 		}
 		i := slices.IndexFunc(list, func(p *pkg) bool { return p.dir == dir })
 		if i < 0 {
-			i, list = len(list), append(list, &pkg{dir: dir})
+			i = len(list)
+			list = append(list, &pkg{dir: dir})
 		}
 		p := list[i]
-		p.waits, p.functions = p.waits || waits, append(p.functions, functions...)
+		p.waits = p.waits || waits
+		p.functions = append(p.functions, functions...)
 		for _, fn := range functions {
 			p.add(fn.tally)
 		}

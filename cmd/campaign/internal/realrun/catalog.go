@@ -30,7 +30,8 @@ func checkCatalog(m *kmsg.MetadataResponse, nodes []*node, v *checker.Verdict) {
 		found := make(map[string]bool)
 		for _, path := range (&scenarios.Judge{Files: osFiles{}, LogDirs: []string{n.Data()}}).Dirs() {
 			name := filepath.Base(path)
-			where, id := fmt.Sprintf("node %d, %s", n.ID, name), topicID(path)
+			where := fmt.Sprintf("node %d, %s", n.ID, name)
+			id := topicID(path)
 			found[name] = true
 			switch p, ok := known[name]; {
 			case !ok:

@@ -114,11 +114,13 @@ func (r *clusterRun) drawSettings() []string {
 // start formats and starts the nodes. Its trailing arguments are broker settings to add to the randomly drawn
 // ones.
 func (r *clusterRun) start(binary, dir string, network links.Network, count int, more ...string) error {
-	static, settings := r.rng.IntN(3) == 0, append(r.drawSettings(), more...)
+	static := r.rng.IntN(3) == 0
+	settings := append(r.drawSettings(), more...)
 	fmt.Printf("real: seed=%d nodes=%d static-voters=%v %s\n", r.seed, count, static, strings.Join(settings, " "))
 	var formatArgs []string
 	if r.security != nil {
-		settings, formatArgs = append(settings, r.security.settings()...), r.security.formatArgs()
+		settings = append(settings, r.security.settings()...)
+		formatArgs = r.security.formatArgs()
 	}
 	if err := r.format(binary, dir, network, count, localnode.Quorum(static), settings, formatArgs...); err != nil {
 		return err
@@ -183,7 +185,8 @@ func (r *clusterRun) createTopics() error {
 		if err := createTopic(r.env, t, configs); err != nil {
 			return err
 		}
-		r.interval[t.Name], r.segment[t.Name] = 512, segment
+		r.interval[t.Name] = 512
+		r.segment[t.Name] = segment
 		r.topics = append(r.topics, t)
 		for p := range t.Partitions {
 			r.rec.Replicate(r.rec.Log(t.Name, t.ID, p), t.Replicated())
@@ -369,7 +372,8 @@ func (r *clusterRun) pendingRead(id *int) func() string {
 			}
 			var env client.Env
 			env, group = r.env(20 * time.Second)
-			env.Pace, *id = 0, env.ID
+			env.Pace = 0
+			*id = env.ID
 			c := &client.Consumer{
 				Env: env, Topics: r.topics, Version: 18,
 				MaxWait: 100 * time.Millisecond, MinBytes: 1, MaxBytes: 1 << 20, ToEnd: true, Ends: ends,

@@ -130,7 +130,9 @@ func TestFaultPlansDependOnlyOnTheSeed(t *testing.T) {
 		p := newFaultPlan(new(clusterRun), seed)
 		return fmt.Sprint(p.maxInterval, p.oneAtATime, p.between(0, time.Hour), p.rng.IntN(1000))
 	}
-	first, again, other := draw(1), draw(1), draw(2)
+	first := draw(1)
+	again := draw(1)
+	other := draw(2)
 	if first != again || first == other {
 		t.Errorf("seed 1 draws %s and %s, seed 2 %s", first, again, other)
 	}

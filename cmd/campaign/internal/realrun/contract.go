@@ -111,7 +111,8 @@ func logOrigin(w io.Writer, began time.Time) {
 
 // countOps formats, for each kind of operation, how many calls were made and how many succeeded.
 func countOps(history []contract.Op) (text string) {
-	succeeded, called := map[contract.Kind]int{}, map[contract.Kind]int{}
+	succeeded := map[contract.Kind]int{}
+	called := map[contract.Kind]int{}
 	for _, op := range history {
 		called[op.Kind]++
 		if op.OK {

@@ -39,7 +39,8 @@ func (c contractRun) onProcesses(clientLog, faultLog io.Writer) (history []contr
 		if err := links.Loopback(); err != nil {
 			return nil, err
 		}
-		connect, settings = links.NewNamespaces, r.power.settings()
+		connect = links.NewNamespaces
+		settings = r.power.settings()
 	}
 	network, err := connect(r.rules, 3)
 	if err != nil {
@@ -58,7 +59,8 @@ func (c contractRun) onProcesses(clientLog, faultLog io.Writer) (history []contr
 		return nil, err
 	}
 	program := c.clientProgram()
-	program.Args, program.Stderr = append(program.Args, strings.Join(brokers, ",")), clientLog
+	program.Args = append(program.Args, strings.Join(brokers, ","))
+	program.Stderr = clientLog
 	library, err := apps.StartProgram(program)
 	if err != nil {
 		return nil, err
@@ -94,7 +96,8 @@ func (r *clusterRun) contractFaults(seed uint64, d time.Duration) error {
 func (c *contractRun) install() error {
 	err := install(map[string]string{"librdkafka": "python/confluent-kafka", "java": "java"}[c.client])
 	if err == nil && c.binary == "" {
-		c.binary, err = cmp.Or(os.Getenv("SEEDLOG"), interopWork+"bin/seedlog"), install("seedlog")
+		c.binary = cmp.Or(os.Getenv("SEEDLOG"), interopWork+"bin/seedlog")
+		err = install("seedlog")
 	}
 	return err
 }

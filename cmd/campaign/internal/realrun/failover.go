@@ -147,9 +147,14 @@ func (m *failover) probe(t *task.T, index int32) {
 			}
 		}
 		req := kmsg.NewPtrProduceRequest()
-		req.Version, req.Acks, req.TimeoutMillis = 9, -1, 15_000
-		topic, part := kmsg.NewProduceRequestTopic(), kmsg.NewProduceRequestTopicPartition()
-		topic.Topic, part.Partition, part.Records = m.topics[0].Name, index, batch
+		req.Version = 9
+		req.Acks = -1
+		req.TimeoutMillis = 15_000
+		topic := kmsg.NewProduceRequestTopic()
+		part := kmsg.NewProduceRequestTopicPartition()
+		topic.Topic = m.topics[0].Name
+		part.Partition = index
+		part.Records = batch
 		topic.Partitions = append(topic.Partitions, part)
 		req.Topics = append(req.Topics, topic)
 		sent := time.Now()
@@ -163,7 +168,8 @@ func (m *failover) probe(t *task.T, index int32) {
 			continue
 		}
 		m.mu.Lock()
-		m.sent[index], m.acks[index] = append(m.sent[index], sent), append(m.acks[index], time.Now())
+		m.sent[index] = append(m.sent[index], sent)
+		m.acks[index] = append(m.acks[index], time.Now())
 		m.mu.Unlock()
 		t.Sleep(t.Now().Add(probeEvery))
 	}
@@ -368,7 +374,8 @@ func (m *failover) restore() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for p := range failoverPartitions {
-		m.acks[p], m.sent[p] = nil, nil
+		m.acks[p] = nil
+		m.sent[p] = nil
 	}
 	return nil
 }
@@ -376,7 +383,8 @@ func (m *failover) restore() error {
 // electPreferred elects the preferred leaders, and waits until every node leads a partition.
 func (m *failover) electPreferred() error {
 	req := kmsg.NewPtrElectLeadersRequest()
-	req.Version, req.TimeoutMillis = 2, 10_000
+	req.Version = 2
+	req.TimeoutMillis = 10_000
 	if pending := m.await(serveWithin, func() string {
 		if _, err := m.request(m.nodes[0].Broker, req); err != nil {
 			return err.Error()

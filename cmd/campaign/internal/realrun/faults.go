@@ -78,7 +78,8 @@ func (p *faultPlan) classes() []fault {
 
 // run injects faults for the duration. It returns an error if a node exits unexpectedly.
 func (p *faultPlan) run(duration time.Duration) error {
-	all, sum := p.classes(), 0
+	all := p.classes()
+	sum := 0
 	for _, f := range all {
 		sum += f.weight
 	}
@@ -283,7 +284,8 @@ func (p *faultPlan) cut(both bool) error {
 // isolate cuts a node's outgoing traffic, its incoming traffic, or both. The cut sometimes includes the
 // clients.
 func (p *faultPlan) isolate(n *node) error {
-	how, from := p.rng.IntN(3), 1
+	how := p.rng.IntN(3)
+	from := 1
 	if p.rng.IntN(3) == 0 && !p.clientsReachNodes {
 		from = links.Clients
 	}
@@ -358,7 +360,8 @@ func endpointName(i int) string {
 
 // heal ends every fault and brings every node back.
 func (p *faultPlan) heal() error {
-	p.healing, p.scheduled = true, nil
+	p.healing = true
+	p.scheduled = nil
 	p.r.logStep("everything is healed")
 	if p.r.rules != nil {
 		p.r.rules.Clear()

@@ -72,7 +72,10 @@ func (n *node) start() error {
 	if err != nil {
 		return fmt.Errorf("starting node %d: %w", n.ID, err)
 	}
-	n.proc, n.state, n.paused, n.begun = p, nodeUp, false, time.Now()
+	n.proc = p
+	n.state = nodeUp
+	n.paused = false
+	n.begun = time.Now()
 	go func() { n.exits <- nodeExit{n, p.Wait()} }()
 	return nil
 }
@@ -107,7 +110,8 @@ func (n *node) resume() {
 // recordExit marks the node as down. It returns an error if the exit was unexpected or a clean shutdown failed.
 func (n *node) recordExit(err error) error {
 	was := n.state
-	n.state, n.paused = nodeDown, false
+	n.state = nodeDown
+	n.paused = false
 	switch {
 	case was == nodeUp:
 		return fmt.Errorf("node %d exited unexpectedly: %v\n%s", n.ID, err, n.logTail())
@@ -143,10 +147,12 @@ func (n *node) quorumLeader() (id, epoch int) {
 
 // controller returns the quorum's leader according to the nodes' quorum-state files, or nil.
 func controller(nodes []*node) *node {
-	leader, newest := -1, -1
+	leader := -1
+	newest := -1
 	for _, n := range nodes {
-		if id, epoch := n.quorumLeader(); epoch > newest || epoch == newest && leader < 0 {
-			leader, newest = id, epoch
+		if id, epoch := n.quorumLeader(); epoch > newest || (epoch == newest && leader < 0) {
+			leader = id
+			newest = epoch
 		}
 	}
 	if i := slices.IndexFunc(nodes, func(n *node) bool { return n.ID == leader }); i >= 0 {

@@ -69,7 +69,8 @@ func (m *failover) cutOff(asController, bridge bool) (gap time.Duration, err err
 		return 0, err
 	}
 	time.Sleep(time.Second) // let the test producers find the preferred leaders
-	active, at := controller(m.nodes), time.Now()
+	active := controller(m.nodes)
+	at := time.Now()
 	for _, n := range m.nodes {
 		if n != victim && !(bridge && n == active) {
 			m.rules.Set(victim.ID, n.ID, links.Rule{Cut: true})

@@ -27,7 +27,9 @@ func againInPrivateNamespaces(args ...string) error {
 		return err
 	}
 	cmd := exec.Command("unshare", append([]string{"--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", self}, args...)...)
-	cmd.Stdout, cmd.Stderr, cmd.Env = os.Stdout, os.Stderr, append(os.Environ(), privateVariable+"=1")
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
+	cmd.Env = append(os.Environ(), privateVariable+"=1")
 	return cmd.Run()
 }
 

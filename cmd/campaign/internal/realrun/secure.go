@@ -118,7 +118,8 @@ func (r *clusterRun) grantClients() error {
 func (s *security) rotate() error {
 	s.authorities = [3]*testca.Authority{s.authorities[1], s.authorities[2], testca.New()}
 	s.rotations++
-	current, trust := s.authorities[1], ""
+	current := s.authorities[1]
+	trust := ""
 	for _, a := range s.authorities {
 		trust += a.TrustStore()
 	}

@@ -167,7 +167,8 @@ func (t *Totals) Add(o Totals) {
 	t.Rolled += o.Rolled
 	t.Counts.Add(o.Counts)
 	if t.Faults == nil || t.Probes == nil {
-		t.Faults, t.Probes = make(map[string]FaultTotal), make(map[string]int64)
+		t.Faults = make(map[string]FaultTotal)
+		t.Probes = make(map[string]int64)
 	}
 	if t.Scenarios == nil {
 		t.Scenarios = make(map[string]ScenarioTotal)

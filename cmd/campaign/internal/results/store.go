@@ -29,7 +29,8 @@ func Open(dir string, plan Plan) (*Store, *Shard, error) {
 	shard, err := readShard(base + ".json")
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		shard, err = &Shard{Plan: plan}, nil
+		shard = &Shard{Plan: plan}
+		err = nil
 	case err == nil && !reflect.DeepEqual(shard.Plan, plan):
 		err = fmt.Errorf("%s.json belongs to another build or other flags; use a new directory\n  saved: %+v\n  now:   %+v", base, shard.Plan, plan)
 	}

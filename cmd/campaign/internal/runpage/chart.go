@@ -98,7 +98,8 @@ func (c *chart) addTicks() {
 
 func (c *chart) addLane(name string, height int) *lane {
 	l := &lane{Name: name, Y: c.Height, Height: height}
-	c.Lanes, c.Height = append(c.Lanes, l), c.Height+height+laneGap
+	c.Lanes = append(c.Lanes, l)
+	c.Height = c.Height + height + laneGap
 	return l
 }
 
@@ -128,7 +129,8 @@ func period(left, right int, class, text string) mark {
 }
 
 func (c *chart) addNode(n *timeline.Node) *lane {
-	replica, height := n.Replicas[c.Partition], nodeHeight
+	replica := n.Replicas[c.Partition]
+	height := nodeHeight
 	if replica == nil {
 		height = thinHeight
 	}
@@ -152,13 +154,15 @@ func (c *chart) addNode(n *timeline.Node) *lane {
 		}
 		if r.Leader {
 			if k := len(l.Terms) - 1; last.Leader && last.LeaderEpoch == r.LeaderEpoch {
-				left, l.Terms = l.Terms[k].X, l.Terms[:k]
+				left = l.Terms[k].X
+				l.Terms = l.Terms[:k]
 			}
 			l.Terms = append(l.Terms, period(left, right, "leader", fmt.Sprintf("leader, epoch %d", r.LeaderEpoch)))
 		}
 		last = r
 	})
-	l.LogEnd, l.HighWatermark = ends.String(), watermarks.String()
+	l.LogEnd = ends.String()
+	l.HighWatermark = watermarks.String()
 	return l
 }
 

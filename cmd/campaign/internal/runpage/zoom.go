@@ -32,7 +32,8 @@ type closeUp struct {
 // closeUp builds the page's close-up of a partition. It returns nil if the run passed and p.Zoom.End is not
 // set.
 func (p Page) closeUp(partition string, entries []timeline.Entry) *closeUp {
-	end, what := p.End, "the violation"
+	end := p.End
+	what := "the violation"
 	cited := slices.IndexFunc(entries, func(e timeline.Entry) bool { return e.Cited })
 	switch {
 	case p.Zoom.End > 0:
@@ -43,7 +44,8 @@ func (p Page) closeUp(partition string, entries []timeline.Entry) *closeUp {
 	case cited >= 0 && p.Healed > 0:
 		// The violation was found after the faults had ended, possibly long after its cause. So zoom in on the client
 		// operation that the violation's message refers to.
-		end, what = entries[cited].At, "the affected operation"
+		end = entries[cited].At
+		what = "the affected operation"
 	}
 	length := cmp.Or(p.Zoom.Length, DefaultZoom)
 	c := &closeUp{Title: fmt.Sprintf("The %v before %s", length, what)}

@@ -75,9 +75,11 @@ func (j *Judge) Decide(run scenarios.Replay, result Result, failure string) (Ver
 	// the cause. same() tests the results of the patched runs that should confirm the failure. If the name is too
 	// general for that (result.Broad), same() compares Result.Signature instead.
 	similar := func(other Result) bool { return slices.Contains(other.Failures, failure) }
-	same, cause := similar, failure
+	same := similar
+	cause := failure
 	if result.Broad {
-		same, cause = func(other Result) bool { return other.Signature == result.Signature }, result.Signature
+		same = func(other Result) bool { return other.Signature == result.Signature }
+		cause = result.Signature
 	}
 	if result.Died {
 		if again, err := j.fails(run, same); !again || err != nil {

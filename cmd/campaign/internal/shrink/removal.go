@@ -92,11 +92,16 @@ func (s *search) removeLikely() bool {
 		risk[u.unitID] = u.needed / (1 - u.needed) / u.gain * (0.5 + s.rng.Float64())
 	}
 	slices.SortStableFunc(units, func(a, b unit) int { return cmp.Compare(risk[a.unitID], risk[b.unitID]) })
-	n, best, gain, harmless := 0, 0.0, 0.0, 1.0
+	n := 0
+	best := 0.0
+	gain := 0.0
+	harmless := 1.0
 	for i, u := range units {
-		gain, harmless = gain+u.gain, harmless*(1-u.needed)
+		gain = gain + u.gain
+		harmless = harmless * (1 - u.needed)
 		if gain*harmless > best {
-			n, best = i+1, gain*harmless
+			n = i + 1
+			best = gain * harmless
 		}
 	}
 	s.remove(units[:n])
@@ -105,9 +110,11 @@ func (s *search) removeLikely() bool {
 
 // remove tries a candidate without the units, and updates their probabilities.
 func (s *search) remove(units []unit) {
-	harmless, removed := 1.0, make(map[unitID]bool)
+	harmless := 1.0
+	removed := make(map[unitID]bool)
 	for _, u := range units {
-		harmless, removed[u.unitID] = harmless*(1-u.needed), true
+		harmless = harmless * (1 - u.needed)
+		removed[u.unitID] = true
 	}
 	// repeatable estimates the probability that a candidate fails if it keeps every needed unit.
 	repeatable := min(max((s.failed+1)/(s.expected+2), 0.15), 0.8)
@@ -124,7 +131,8 @@ func (s *search) remove(units []unit) {
 }
 
 func (s *search) drop(c *scenarios.Reduction, units []unit, removed map[unitID]bool) {
-	gone, done := make(map[string]bool), make(map[string]bool)
+	gone := make(map[string]bool)
+	done := make(map[string]bool)
 	for _, u := range units {
 		if done[u.name] {
 			continue

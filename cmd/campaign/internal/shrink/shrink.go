@@ -75,14 +75,15 @@ func Minimize(failing Run, try func(scenarios.Replay) (Run, bool), exhausted fun
 	s.shorten()
 	s.removeAll(func(u unit) bool { return u.repeats })
 	for idle := 0; idle < 2 && !exhausted(); {
-		before, settled := s.best.Size(), false
+		before := s.best.Size()
+		settled := false
 		for i := 0; i < 30 && !settled && !exhausted(); i++ {
 			settled = !s.removeLikely()
 		}
 		if settled || s.current.Size().Faults < before.Faults {
 			s.shorten()
 		}
-		if size := s.current.Size(); settled || size.Faults <= fewFaults && size.Clients <= 4 {
+		if size := s.current.Size(); settled || (size.Faults <= fewFaults && size.Clients <= 4) {
 			s.reduceWork()
 		}
 		if s.best.Size().compare(before) < 0 {
@@ -159,7 +160,9 @@ func (r Run) reduction() *scenarios.Reduction {
 		}
 	}
 	if old != nil {
-		c.Length, c.Variant, c.Speedup = min(c.Length, old.Length), old.Variant, old.Speedup
+		c.Length = min(c.Length, old.Length)
+		c.Variant = old.Variant
+		c.Speedup = old.Speedup
 	}
 	return c
 }
@@ -231,7 +234,10 @@ func (s *search) narrow(name string) bool {
 		}
 		later := p.From + max(0, p.Last-p.From)*time.Duration(n-limit)/time.Duration(n)
 		for _, from := range slices.Compact([]time.Duration{p.From, later}) {
-			if s.try(func(c *scenarios.Reduction) { c.Parts[i].From, c.Parts[i].Limit = from, limit }) {
+			if s.try(func(c *scenarios.Reduction) {
+				c.Parts[i].From = from
+				c.Parts[i].Limit = limit
+			}) {
 				return true
 			}
 		}

@@ -34,7 +34,7 @@ func simulate(run scenarios.Replay) (Run, bool) {
 		default:
 			r.Activity[p.Name] = []int{1}
 		}
-		if p.Name == "kill#7" || p.Name == "kill#31" || slices.Contains(r.Activity[p.Name], 77) || p.Name == "client3" && u.Last == 63*time.Second {
+		if p.Name == "kill#7" || p.Name == "kill#31" || slices.Contains(r.Activity[p.Name], 77) || (p.Name == "client3" && u.Last == 63*time.Second) {
 			causes++
 		}
 		r.Parts = append(r.Parts, u)

@@ -62,7 +62,9 @@ func (f *fakeAzure) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	key, sum, first := strings.TrimPrefix(r.URL.Path, "/bucket/"), md5.Sum(body), -1
+	key := strings.TrimPrefix(r.URL.Path, "/bucket/")
+	sum := md5.Sum(body)
+	first := -1
 	_, _ = fmt.Sscanf(r.Header.Get("X-Ms-Range"), "bytes=%d-", &first)
 	data, exists := f.blobs[key]
 	switch match, etag := r.Header.Get("If-Match"), fmt.Sprintf(`"%x"`, md5.Sum(data)); {
@@ -178,7 +180,7 @@ func TestCredentialSources(t *testing.T) {
 				return nil, nil
 			}
 			err := s.Delete(t.Context(), "k")
-			if got := strings.Join(seen, ","); got != c.want || c.want != "" && err != nil || c.want == "" && !errors.Is(err, objstore.ErrDenied) {
+			if got := strings.Join(seen, ","); got != c.want || (c.want != "" && err != nil) || (c.want == "" && !errors.Is(err, objstore.ErrDenied)) {
 				t.Errorf("the server saw %q: %v", got, err)
 			}
 		})

@@ -24,7 +24,8 @@ var errNoCredentials = errors.New("no Azure credentials: set remote.storage.azur
 // because controllers have the same settings and need no credentials.
 func (s *Service) connect(cfg Config, options azcore.ClientOptions) (*container.Client, error) {
 	if cfg.AccountKey+cfg.SASToken == "" && !cfg.WorkloadIdentity {
-		cfg.AccountKey, cfg.SASToken = os.Getenv("AZURE_STORAGE_KEY"), os.Getenv("AZURE_STORAGE_SAS_TOKEN")
+		cfg.AccountKey = os.Getenv("AZURE_STORAGE_KEY")
+		cfg.SASToken = os.Getenv("AZURE_STORAGE_SAS_TOKEN")
 	}
 	o := &container.ClientOptions{ClientOptions: options}
 	switch {

@@ -118,7 +118,7 @@ func (s *Store) begin(t *task.T, until clock.Instant, invalid error) error {
 	if invalid != nil {
 		return invalid
 	}
-	if stat, err := os.Stat(s.root); absent(err) || err == nil && !stat.IsDir() {
+	if stat, err := os.Stat(s.root); absent(err) || (err == nil && !stat.IsDir()) {
 		return fmt.Errorf("%w: %s is not a directory", objstore.ErrNoBucket, s.root)
 	}
 	return expired(t, until)
@@ -156,7 +156,7 @@ func locked(t *task.T, dir *os.File, until clock.Instant, fn func() error) error
 // exist.
 func current(path string) (objstore.Version, time.Time, error) {
 	stat, err := os.Stat(path)
-	if absent(err) || err == nil && stat.IsDir() {
+	if absent(err) || (err == nil && stat.IsDir()) {
 		return "", time.Time{}, nil
 	} else if err != nil {
 		return "", time.Time{}, osError(err)

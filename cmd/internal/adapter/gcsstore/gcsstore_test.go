@@ -180,7 +180,7 @@ func TestCredentialSources(t *testing.T) {
 		t.Setenv("GOOGLE_APPLICATION_CREDENTIALS", c.env)
 		seen, c.cfg.Endpoint = nil, server.URL
 		err := open(t, c.cfg).Delete(t.Context(), "k")
-		if got := strings.Join(seen, ","); got != c.want || c.want != "" && err != nil || c.want == "" && !errors.Is(err, objstore.ErrDenied) {
+		if got := strings.Join(seen, ","); got != c.want || (c.want != "" && err != nil) || (c.want == "" && !errors.Is(err, objstore.ErrDenied)) {
 			t.Errorf("%s: the server saw %q: %v", name, got, err)
 		}
 	}

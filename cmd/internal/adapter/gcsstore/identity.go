@@ -32,7 +32,8 @@ type identity struct {
 // lookup returns a new token. Each call reads the credentials file again.
 func (id identity) lookup(ctx context.Context) (string, time.Time, error) {
 	client := &http.Client{Transport: boundTransport{ctx, id.client}}
-	token, err := &oauth2.Token{}, errors.New("no Google credentials: set remote.storage.gcs.credentials.file, GOOGLE_APPLICATION_CREDENTIALS or "+optIn)
+	token := &oauth2.Token{}
+	err := errors.New("no Google credentials: set remote.storage.gcs.credentials.file, GOOGLE_APPLICATION_CREDENTIALS or " + optIn)
 	if path := cmp.Or(id.file, os.Getenv("GOOGLE_APPLICATION_CREDENTIALS")); path != "" {
 		token, err = id.fromFile(context.WithValue(ctx, oauth2.HTTPClient, client), path)
 	} else if id.workload {

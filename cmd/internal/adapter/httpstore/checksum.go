@@ -80,7 +80,8 @@ func (p *crcProbe) begin(now clock.Instant) (due, enforced bool) {
 func (p *crcProbe) set(enforced bool, next clock.Instant) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.enforced, p.next = enforced, next
+	p.enforced = enforced
+	p.next = next
 }
 
 // forget makes the next large upload probe again, because the server may have been replaced.

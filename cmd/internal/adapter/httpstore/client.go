@@ -66,7 +66,8 @@ func (c *Client) Do(req *http.Request) (*http.Response, error) {
 	}
 	if req.Body != nil && req.Body != http.NoBody {
 		req = req.WithContext(req.Context())
-		req.Body, req.GetBody = watchedBody{req.Body, progress}, nil
+		req.Body = watchedBody{req.Body, progress}
+		req.GetBody = nil
 	}
 	resp, err := c.Transport.RoundTrip(req)
 	if err != nil {

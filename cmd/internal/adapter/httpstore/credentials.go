@@ -42,7 +42,8 @@ func (c *Credentials[T]) Get(ctx context.Context) (none T, err error) {
 	c.mu.Lock()
 	if c.lookup == nil && !time.Now().Before(c.refreshAt) {
 		lookupCtx, cancel := context.WithTimeout(context.Background(), LookupTimeout)
-		c.lookup, c.cancel = make(chan struct{}), cancel
+		c.lookup = make(chan struct{})
+		c.cancel = cancel
 		go c.refresh(lookupCtx)
 	}
 	if lookup := c.lookup; lookup != nil && !c.usable() {
@@ -72,7 +73,9 @@ func (c *Credentials[T]) refresh(ctx context.Context) {
 	wait := failedRefresh
 	c.err = err
 	if err == nil {
-		c.value, c.expires, wait = &value, expires, staticRefresh
+		c.value = &value
+		c.expires = expires
+		wait = staticRefresh
 		if !expires.IsZero() {
 			wait = max(time.Until(expires)/2, time.Second)
 		}
@@ -86,7 +89,8 @@ func (c *Credentials[T]) refresh(ctx context.Context) {
 // Stop ends the running lookup, so that no credential_process outlives the store.
 func (c *Credentials[T]) Stop() {
 	c.mu.Lock()
-	lookup, cancel := c.lookup, c.cancel
+	lookup := c.lookup
+	cancel := c.cancel
 	c.mu.Unlock()
 	if lookup != nil {
 		cancel()

@@ -64,7 +64,8 @@ func (s *Store) send(
 		open = func(context.Context) io.Reader { return r }
 	} else {
 		u := newUpload(t, body)
-		open, step = func(ctx context.Context) io.Reader { return &uploadReader{ctx: ctx, u: u} }, u.fill
+		open = func(ctx context.Context) io.Reader { return &uploadReader{ctx: ctx, u: u} }
+		step = u.fill
 	}
 	size := body.Size()
 	err = call(t, until, step, func(ctx context.Context) (err error) {
@@ -170,6 +171,7 @@ func (r *uploadReader) Read(p []byte) (int, error) {
 		}
 	}
 	n := copy(p, r.rest)
-	r.rest, r.sent = r.rest[n:], r.sent+int64(n)
+	r.rest = r.rest[n:]
+	r.sent = r.sent + int64(n)
 	return n, nil
 }

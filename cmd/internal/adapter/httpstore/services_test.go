@@ -99,7 +99,7 @@ func TestARefusedWriteKeepsItsReason(t *testing.T) {
 		withServices(t, r, func(tk *task.T, service httpstore.Service) {
 			for _, cond := range []objstore.Condition{{}, objstore.IfAbsent()} {
 				_, err := httpstore.New(service, "").Put(tk, "k", objstore.Bytes("x"), cond, clock.Never)
-				if !strings.Contains(fmt.Sprint(err), reason) || !cond.Absent && errors.Is(err, objstore.ErrPrecondition) {
+				if !strings.Contains(fmt.Sprint(err), reason) || (!cond.Absent && errors.Is(err, objstore.ErrPrecondition)) {
 					t.Errorf("%s, %T, %+v: %v", status, service, cond, err)
 				}
 			}

@@ -50,7 +50,8 @@ var offByDefault = strings.Fields(`
 // protocols. It returns an error if Seedlog cannot apply an option that affects those protocols, or if an
 // option forbids a value in props.
 func (o *Options) Check(props map[string]string, protocols ...config.Protocol) error {
-	usesTLS, usesSASL := slices.ContainsFunc(protocols, config.Protocol.UsesTLS), slices.ContainsFunc(protocols, config.Protocol.UsesSASL)
+	usesTLS := slices.ContainsFunc(protocols, config.Protocol.UsesTLS)
+	usesSASL := slices.ContainsFunc(protocols, config.Protocol.UsesSASL)
 	usesHTTPS := false
 	for _, name := range slices.Sorted(maps.Keys(props)) {
 		if !usesSASL || config.BrokerDef(name) == nil {
@@ -60,11 +61,11 @@ func (o *Options) Check(props map[string]string, protocols ...config.Protocol) e
 		if err := o.checkSASLSetting(name, value); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
-		usesHTTPS = usesHTTPS || isEndpoint(name) && strings.HasPrefix(strings.ToLower(value), "https:")
+		usesHTTPS = usesHTTPS || (isEndpoint(name) && strings.HasPrefix(strings.ToLower(value), "https:"))
 	}
 	usesTLS = usesTLS || usesHTTPS
 	for _, name := range slices.Sorted(maps.Keys(o.sources)) {
-		if usesTLS && refusedForTLS(name, o.properties[name]) || usesHTTPS && restrictsHTTPS(name, o.properties[name]) {
+		if (usesTLS && refusedForTLS(name, o.properties[name])) || (usesHTTPS && restrictsHTTPS(name, o.properties[name])) {
 			return fmt.Errorf("%s: %s", o.describe(name), remedy(name))
 		}
 		if _, err := algorithms.Parse(map[string]string{name: o.properties[name]}); usesTLS && err != nil {
@@ -83,7 +84,7 @@ func refusedForTLS(name, value string) bool {
 // identity provider.
 func restrictsHTTPS(name, value string) bool {
 	return name == "https.cipherSuites" ||
-		(name == "https.protocols" || name == "jdk.tls.client.protocols") && !strings.Contains(value, "TLSv1.2")
+		((name == "https.protocols" || name == "jdk.tls.client.protocols") && !strings.Contains(value, "TLSv1.2"))
 }
 
 func hasPrefix(name string, prefixes ...string) bool {

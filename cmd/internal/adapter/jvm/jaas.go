@@ -26,7 +26,8 @@ func (o *Options) NamesJAASFile() bool { return o.sources[JAASProperty] != "" }
 func (o *Options) LoginModules(sections ...string) ([]sasl.LoginModule, error) {
 	var text string
 	var err error
-	name, home := "", o.properties["user.home"]
+	name := ""
+	home := o.properties["user.home"]
 	if o.NamesJAASFile() {
 		if name, text, err = o.readFileOf(JAASProperty); err != nil {
 			return nil, fmt.Errorf("the JAAS file of %w", err)
@@ -67,7 +68,8 @@ func (p *parsedJAAS) parse(text string, properties map[string]string) (map[strin
 		if err != nil {
 			return nil, err
 		}
-		p.text, p.sections = text, sections
+		p.text = text
+		p.sections = sections
 	}
 	return p.sections, nil
 }

@@ -92,7 +92,7 @@ func TestSecurityOptionsAreAppliedOrRefused(t *testing.T) {
 			if err == nil {
 				err = o.Check(c.props, c.protocol)
 			}
-			if got := fmt.Sprint(err); !strings.Contains(got, c.want) || strings.Contains(got, "hunter2") || err != nil && !strings.Contains(got, variable) {
+			if got := fmt.Sprint(err); !strings.Contains(got, c.want) || strings.Contains(got, "hunter2") || (err != nil && !strings.Contains(got, variable)) {
 				t.Errorf("%s=%s: got %s, want %s", variable, c.options, got, c.want)
 			}
 		}

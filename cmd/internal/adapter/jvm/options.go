@@ -95,7 +95,8 @@ func (o *Options) add(variable string, words []string) error {
 		switch {
 		case isProperty:
 			name, value, _ := strings.Cut(definition, "=")
-			o.properties[name], o.sources[name] = value, variable
+			o.properties[name] = value
+			o.sources[name] = variable
 		case optionsFile(word) != "":
 			return errors.New("a file of JVM options names another: put its options in the first")
 		case i > 0 && strings.HasPrefix(words[i-1], "-D") && !strings.HasPrefix(word, "-"):
@@ -181,7 +182,8 @@ func splitQuoted(text string) ([]string, error) {
 		case quote != 0 || !strings.ContainsRune(" \t\n\v\f\r", rune(c)):
 			word = append(word, c)
 		case len(word) > 0:
-			words, word = append(words, string(word)), nil
+			words = append(words, string(word))
+			word = nil
 		}
 	}
 	if quote != 0 {

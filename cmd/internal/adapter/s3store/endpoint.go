@@ -54,7 +54,7 @@ func resolveEndpoint(cfg Config) (e endpoint, err error) {
 	if m := amazonHost.FindStringSubmatch(host); m != nil {
 		e.region = strings.TrimPrefix(m[1], "fips-")
 	}
-	e.virtual = cfg.AddressingStyle == "virtual" || cfg.AddressingStyle != "path" && (e.region != "" || virtualHost.MatchString(host))
+	e.virtual = cfg.AddressingStyle == "virtual" || (cfg.AddressingStyle != "path" && (e.region != "" || virtualHost.MatchString(host)))
 	if e.virtual && net.ParseIP(host) != nil {
 		return e, errors.New("virtual-host addressing needs an endpoint with a host name, not an IP address")
 	}

@@ -19,7 +19,9 @@ func (s *Service) classify(err error) error {
 	if !ok || r.HTTPStatusCode() < http.StatusMultipleChoices {
 		return cause(err)
 	}
-	status, code, message := r.HTTPStatusCode(), "", ""
+	status := r.HTTPStatusCode()
+	code := ""
+	message := ""
 	if e, ok := errors.AsType[smithy.APIError](err); ok {
 		code, message = e.ErrorCode(), e.ErrorMessage()
 	}
@@ -29,9 +31,11 @@ func (s *Service) classify(err error) error {
 	case status == http.StatusNotFound && code == "NoSuchKey":
 		return objstore.ErrNotExist
 	case code == "NoSuchBucket", code == "InvalidBucketName":
-		kind, detail = objstore.ErrNoBucket, fmt.Sprintf("%s at %s: %s", s.cfg.Bucket, s.cfg.Endpoint, detail)
+		kind = objstore.ErrNoBucket
+		detail = fmt.Sprintf("%s at %s: %s", s.cfg.Bucket, s.cfg.Endpoint, detail)
 	case status/100 == 3, code == "AuthorizationHeaderMalformed", code == "InvalidRegion":
-		kind, detail = objstore.ErrNoBucket, fmt.Sprintf("%s is not in region %s at %s: %s", s.cfg.Bucket, s.cfg.Region, s.cfg.Endpoint, detail)
+		kind = objstore.ErrNoBucket
+		detail = fmt.Sprintf("%s is not in region %s at %s: %s", s.cfg.Bucket, s.cfg.Region, s.cfg.Endpoint, detail)
 		if region := r.Response.Header.Get("X-Amz-Bucket-Region"); region != "" {
 			detail += fmt.Sprintf("; the server names region %.50q", region)
 		}

@@ -65,11 +65,15 @@ func (id identity) lookup(ctx context.Context) (value aws.Credentials, expires t
 
 // provider returns the source of credentials that the SDK selects, unless the settings rule that source out.
 func (id identity) provider(ctx context.Context, env config.EnvConfig) (aws.CredentialsProvider, error) {
-	files, client := id.files(env), credentialClient()
+	files := id.files(env)
+	client := credentialClient()
 	cfg, err := config.LoadDefaultConfig(ctx, func(o *config.LoadOptions) error {
-		o.SharedConfigProfile, o.DefaultRegion = id.profile, id.region
-		o.SharedConfigFiles, o.SharedCredentialsFiles = []string{files.config}, []string{files.credentials}
-		o.HTTPClient, o.Logger = client, logging.Nop{}
+		o.SharedConfigProfile = id.profile
+		o.DefaultRegion = id.region
+		o.SharedConfigFiles = []string{files.config}
+		o.SharedCredentialsFiles = []string{files.credentials}
+		o.HTTPClient = client
+		o.Logger = logging.Nop{}
 		o.EndpointCredentialOptions = func(o *endpointcreds.Options) { o.HTTPClient = client }
 		// The SDK need not renew before expiry, because httpstore.Credentials does.
 		o.CredentialsCacheOptions = func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = 0 }
@@ -112,7 +116,8 @@ func (id identity) files(env config.EnvConfig) sharedFiles {
 
 func (f sharedFiles) load(ctx context.Context) (config.SharedConfig, error) {
 	return config.LoadSharedConfigProfile(ctx, f.profile, func(o *config.LoadSharedConfigOptions) {
-		o.ConfigFiles, o.CredentialsFiles = []string{f.config}, []string{f.credentials}
+		o.ConfigFiles = []string{f.config}
+		o.CredentialsFiles = []string{f.credentials}
 	})
 }
 

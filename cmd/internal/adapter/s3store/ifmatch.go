@@ -28,7 +28,8 @@ func (f *ifMatchForm) set(bare, known bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.known {
-		f.bare, f.known = bare, known
+		f.bare = bare
+		f.known = known
 	}
 }
 

@@ -24,7 +24,8 @@ func processProvider(cfg aws.Config, profile *config.SharedConfig) aws.Credentia
 		return cfg.Credentials
 	}
 	return stscreds.NewAssumeRoleProvider(sts.NewFromConfig(cfg), profile.RoleARN, func(o *stscreds.AssumeRoleOptions) {
-		o.RoleSessionName, o.Duration = profile.RoleSessionName, aws.ToDuration(profile.RoleDurationSeconds)
+		o.RoleSessionName = profile.RoleSessionName
+		o.Duration = aws.ToDuration(profile.RoleDurationSeconds)
 		if profile.ExternalID != "" {
 			o.ExternalID = &profile.ExternalID
 		}

@@ -61,7 +61,8 @@ func New(cfg Config) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Endpoint, cfg.Region = cmp.Or(e.url, "Amazon S3"), e.region
+	cfg.Endpoint = cmp.Or(e.url, "Amazon S3")
+	cfg.Region = e.region
 	if cfg.KMSKeyID != "" {
 		cfg.Encryption = string(types.ServerSideEncryptionAwsKms)
 	}
@@ -171,7 +172,7 @@ func (s *Service) List(ctx context.Context, prefix, token string) (page []objsto
 	if truncated {
 		next = aws.ToString(out.NextContinuationToken)
 	}
-	if aws.ToString(out.Name) == "" || truncated && next == "" {
+	if aws.ToString(out.Name) == "" || (truncated && next == "") {
 		return nil, "", httpstore.ErrNotListing
 	}
 	for _, o := range out.Contents {

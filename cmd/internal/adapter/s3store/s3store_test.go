@@ -216,7 +216,7 @@ func TestOddResponsesToARangeRequest(t *testing.T) {
 		run(func(tk *task.T) {
 			p := make([]byte, 4)
 			n, _, err := s.Get(tk, "k", 3, p, clock.Never)
-			if c.want == "" && !errors.Is(err, objstore.ErrUnavailable) || c.want != "" && (err != nil || string(p[:n]) != c.want) {
+			if (c.want == "" && !errors.Is(err, objstore.ErrUnavailable)) || (c.want != "" && (err != nil || string(p[:n]) != c.want)) {
 				t.Errorf("%+v: %q, %v", c, p[:n], err)
 			}
 		})

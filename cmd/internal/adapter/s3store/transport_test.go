@@ -118,7 +118,8 @@ func TestEveryPutAsksForEncryptionAndTheStoreMustConfirmIt(t *testing.T) {
 				fake.ServeHTTP(w, r)
 			})
 			err := useStore(openWith(t, cfg))
-			if applied == algorithm && err != nil || applied != algorithm && !strings.Contains(fmt.Sprint(err), "did not confirm") || objstore.Rejected(err) {
+			unconfirmed := strings.Contains(fmt.Sprint(err), "did not confirm")
+			if (applied == algorithm && err != nil) || (applied != algorithm && !unconfirmed) || objstore.Rejected(err) {
 				t.Errorf("the store applies %q for %s: %v", applied, algorithm, err)
 			}
 		}

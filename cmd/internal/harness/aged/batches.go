@@ -19,7 +19,9 @@ import (
 func batch(producerID int64, epoch int16, sequence int32, at time.Time, value []byte) []byte {
 	o := record.NewOptions(0)
 	if producerID >= 0 {
-		o.ProducerID, o.ProducerEpoch, o.BaseSequence = producerID, epoch, sequence
+		o.ProducerID = producerID
+		o.ProducerEpoch = epoch
+		o.BaseSequence = sequence
 	}
 	b, err := record.AppendBatch(nil, o, nil, record.Record{Timestamp: at.UnixMilli(), Value: value})
 	if err != nil {
@@ -66,7 +68,8 @@ func pipeline(ctx context.Context, address string, to []partition, batches [][]b
 	ctx, cancel := context.WithTimeout(ctx, operationTimeout)
 	defer cancel()
 	context.AfterFunc(ctx, func() { conn.Close() })
-	cl, req := rawclient.NewSize(conn, "aged", 64<<10), &kmsg.ProduceRequest{Version: 9, Acks: 1, TimeoutMillis: 120_000}
+	cl := rawclient.NewSize(conn, "aged", 64<<10)
+	req := &kmsg.ProduceRequest{Version: 9, Acks: 1, TimeoutMillis: 120_000}
 	var frames []byte
 	for i, b := range batches {
 		req.Topics = nil

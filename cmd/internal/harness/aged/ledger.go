@@ -38,7 +38,8 @@ func checkLedger(sent map[stamp]outcome, read []sighting) error {
 	fault := func(s stamp, format string, args ...any) {
 		faults = append(faults, fmt.Errorf("record %d of %s in %v %s", s.number, s.writer, s.partition, fmt.Sprintf(format, args...)))
 	}
-	at, offsets := map[place]stamp{}, map[stamp]int64{}
+	at := map[place]stamp{}
+	offsets := map[stamp]int64{}
 	last := map[stamp]sighting{} // by partition and writer
 	for _, r := range read {
 		if earlier, again := at[place{r.partition, r.offset}]; again {
@@ -60,7 +61,9 @@ func checkLedger(sent map[stamp]outcome, read []sighting) error {
 		case follows && (r.number < before.number || r.offset < before.offset):
 			fault(r.stamp, "at offset %d is out of order after record %d at offset %d", r.offset, before.number, before.offset)
 		}
-		at[place{r.partition, r.offset}], offsets[r.stamp], last[stream] = r.stamp, r.offset, r
+		at[place{r.partition, r.offset}] = r.stamp
+		offsets[r.stamp] = r.offset
+		last[stream] = r
 	}
 	for s, result := range sent {
 		if _, found := offsets[s]; result == acknowledged && !found {

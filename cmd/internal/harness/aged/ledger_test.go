@@ -7,7 +7,11 @@ import (
 
 func TestLedger(t *testing.T) {
 	p := partition{"hot", 0}
-	first, second, aborted, doubtful, other := stamp{p, "a", 1}, stamp{p, "a", 3}, stamp{p, "a", 4}, stamp{p, "a", 5}, stamp{p, "b", 2}
+	first := stamp{p, "a", 1}
+	second := stamp{p, "a", 3}
+	aborted := stamp{p, "a", 4}
+	doubtful := stamp{p, "a", 5}
+	other := stamp{p, "b", 2}
 	sent := map[stamp]outcome{first: acknowledged, second: acknowledged, other: acknowledged, aborted: withdrawn, doubtful: unknown}
 	for name, c := range map[string]struct {
 		read []sighting
@@ -31,7 +35,7 @@ func TestLedger(t *testing.T) {
 // expect checks that an error has the text, or that there is none if the text is empty.
 func expect(t *testing.T, name string, err error, text string) {
 	t.Helper()
-	if (err == nil) != (text == "") || err != nil && !strings.Contains(err.Error(), text) {
+	if (err == nil) != (text == "") || (err != nil && !strings.Contains(err.Error(), text)) {
 		t.Errorf("%s: got %v, want %q", name, err, text)
 	}
 }

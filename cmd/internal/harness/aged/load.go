@@ -38,7 +38,8 @@ func startLoad(ctx context.Context, s *site, fail context.CancelCauseFunc) (*loa
 	l := &load{site: s, history: newHistory("classic-group", "consumer-group"), fail: fail}
 	err := await(ctx, "the groups' first offsets", time.Second, func() error {
 		ends, err := s.admin.ListEndOffsets(ctx, hotTopic, quietTopic)
-		l.start, err = ends.Offsets(), cmp.Or(err, ends.Error())
+		l.start = ends.Offsets()
+		err = cmp.Or(err, ends.Error())
 		for group := range groups {
 			err = cmp.Or(err, s.admin.CommitAllOffsets(ctx, group, l.start))
 		}
@@ -75,7 +76,8 @@ func (l *load) produce(ctx context.Context, writer string) {
 	defer cl.Close()
 	for backoff.Sleep(l.writing, 100*time.Millisecond) {
 		for _, p := range layout(0) {
-			s, began := l.history.next(writer, p), time.Now()
+			s := l.history.next(writer, p)
+			began := time.Now()
 			cl.Produce(ctx, s.record(), func(_ *kgo.Record, err error) {
 				l.report("the idempotent producer", err)
 				if err == nil {
@@ -127,9 +129,11 @@ func (l *load) transaction(ctx context.Context, cl *kgo.Client, id string, commi
 	var records []*kgo.Record
 	for _, p := range layout(0) {
 		s := l.history.next(id, p)
-		stamps, records = append(stamps, s), append(records, s.record())
+		stamps = append(stamps, s)
+		records = append(records, s.record())
 	}
-	result, err := withdrawn, loadgen.Produce(ctx, cl, records...)
+	result := withdrawn
+	err := loadgen.Produce(ctx, cl, records...)
 	if err == nil && commit {
 		if err = cl.EndTransaction(ctx, kgo.TryCommit); err == nil {
 			l.history.settle(acknowledged, stamps...)
@@ -182,7 +186,7 @@ func fatalForConsumer(err error) error {
 	_, lost := errors.AsType[*kgo.ErrDataLoss](err)
 	code, fromBroker := errors.AsType[*kerr.Error](err)
 	rejoins := []*kerr.Error{kerr.RebalanceInProgress, kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.StaleMemberEpoch, kerr.FencedMemberEpoch}
-	if lost || fromBroker && (code == kerr.CorruptMessage || !code.Retriable && !slices.Contains(rejoins, code)) {
+	if lost || (fromBroker && (code == kerr.CorruptMessage || (!code.Retriable && !slices.Contains(rejoins, code)))) {
 		return err
 	}
 	return nil

@@ -49,9 +49,11 @@ func main() {
 	memory := flag.Int64("memory", 2048, "a node's memory limit in MiB at 100 percent")
 	segments := flag.Int("segments", 30_000, "a node's segments at 100 percent")
 	flag.Parse()
-	c.build, c.release, c.columns = flag.Arg(0), flag.Arg(1), strings.Split(*columns, ",")
+	c.build = flag.Arg(0)
+	c.release = flag.Arg(1)
+	c.columns = strings.Split(*columns, ",")
 	writers := strings.Split(*variants, ",")
-	if flag.NArg() != 2 || *percent < 1 || *percent > 100 || *memory < 1 || *segments < 1 || slices.Contains(writers, "kafka") && c.kafka == "" ||
+	if flag.NArg() != 2 || *percent < 1 || *percent > 100 || *memory < 1 || *segments < 1 || (slices.Contains(writers, "kafka") && c.kafka == "") ||
 		!among(writers, "release", "kafka") || !among(c.columns, agedColumn, emptyColumn, releaseColumn) {
 		log.Fatal("usage: aged [-percent 1..100] [-variants release,kafka] [-kafka JARS] [-columns aged,empty,release] [FLAG...] SEEDLOG LAST_RELEASE")
 	}

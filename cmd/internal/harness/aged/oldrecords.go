@@ -26,7 +26,7 @@ func (s *site) checkOldRecords(ctx context.Context, state string, partitions int
 			start, _ := starts.Lookup(p.topic, p.index)
 			if err := errors.Join(err1, err2); err != nil {
 				faults = append(faults, err)
-			} else if kept := batchesFrom(want, start.Offset); !bytes.HasPrefix(batchesFrom(got, start.Offset), kept) || len(kept) == 0 && len(want) > 0 {
+			} else if kept := batchesFrom(want, start.Offset); !bytes.HasPrefix(batchesFrom(got, start.Offset), kept) || (len(kept) == 0 && len(want) > 0) {
 				faults = append(faults, fmt.Errorf("the old records of %v have changed on %s", p, n.Name))
 			}
 		}

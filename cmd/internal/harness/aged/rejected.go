@@ -15,7 +15,8 @@ import (
 // sendRejected makes several producers at once send a record that is too large to each hot partition.
 func (l *load) sendRejected(ctx context.Context) error {
 	return loadgen.Parallel(6*width, func(i int) error {
-		writer, p := fmt.Sprint("rejected-", i), layout(0)[i%width]
+		writer := fmt.Sprint("rejected-", i)
+		p := layout(0)[i%width]
 		return errors.Join(l.produceBehindRejection(ctx, writer, p), l.produceOnce(ctx, writer, p, true))
 	})
 }

@@ -118,11 +118,13 @@ func (r *run) measure(ctx context.Context, name string, do func(*run, context.Co
 	r.load.history.takeWaits()
 	began := time.Now()
 	err := do(r, ctx)
-	m, waits := measurement{memory: r.meter.take()}, r.load.history.takeWaits()
+	m := measurement{memory: r.meter.take()}
+	waits := r.load.history.takeWaits()
 	var kinds []string
 	for _, kind := range slices.Sorted(maps.Keys(waits)) {
 		w := waits[kind]
-		m.wait, kinds = max(m.wait, w.length), append(kinds, fmt.Sprintf("%s %.2f s from %s", kind, w.length.Seconds(), w.since.Format(time.TimeOnly)))
+		m.wait = max(m.wait, w.length)
+		kinds = append(kinds, fmt.Sprintf("%s %.2f s from %s", kind, w.length.Seconds(), w.since.Format(time.TimeOnly)))
 	}
 	log.Printf("%s: %s took %.0f s and %d MiB; longest waits: %s", r.name, name, time.Since(began).Seconds(), m.memory>>20, strings.Join(kinds, ", "))
 	r.measurements = append(r.measurements, m)
@@ -152,7 +154,8 @@ func (r *run) watch(ctx context.Context, c cause, act func() error) error {
 	healed := make(chan struct{})
 	go func() {
 		defer close(healed)
-		err, healedAt = act(), time.Now()
+		err = act()
+		healedAt = time.Now()
 	}()
 	defer func() { <-healed }()
 	reported := map[string]bool{}

@@ -202,8 +202,10 @@ func commitOffsets(ctx context.Context, cl *kgo.Client, i int) error {
 
 // transactOnce ends one transaction of a new transactional ID in a hot partition.
 func transactOnce(ctx context.Context, cl *kgo.Client, i int) error {
-	id, init := fmt.Sprint(oldID, i), kmsg.NewPtrInitProducerIDRequest()
-	init.TransactionalID, init.TransactionTimeoutMillis = &id, 60_000
+	id := fmt.Sprint(oldID, i)
+	init := kmsg.NewPtrInitProducerIDRequest()
+	init.TransactionalID = &id
+	init.TransactionTimeoutMillis = 60_000
 	p, err := init.RequestWith(ctx, cl)
 	if err != nil {
 		return err

@@ -82,7 +82,8 @@ func (l *load) prepare(ctx context.Context, admin *kadm.Client) error {
 	if err := cmp.Or(eventsErr, tableErr); err != nil {
 		return err
 	}
-	codecs, random := []record.Codec{record.None, record.Zstd, record.Lz4, record.Snappy}, rand.NewChaCha8([32]byte{})
+	codecs := []record.Codec{record.None, record.Zstd, record.Lz4, record.Snappy}
+	random := rand.NewChaCha8([32]byte{})
 	for p := range l.events {
 		batch := buildBatch(codecs[p%len(codecs)], eventsPerBatch, func(int) record.Record {
 			value := make([]byte, 1000)
@@ -107,7 +108,8 @@ func (l *load) prepare(ctx context.Context, admin *kadm.Client) error {
 }
 
 func buildBatch(codec record.Codec, records int, next func(i int) record.Record) []byte {
-	options, now := record.NewOptions(0), time.Now().UnixMilli()
+	options := record.NewOptions(0)
+	now := time.Now().UnixMilli()
 	options.Codec = codec
 	builder := record.NewBuilder(options, new(record.Compressor))
 	for i := range records {

@@ -70,7 +70,8 @@ func startBroker(l *load, dir string, command []string) (*child.Process, error) 
 		return nil, err
 	}
 	ca := testca.New()
-	l.addr, l.tls = addr, &tls.Config{RootCAs: ca.Pool()}
+	l.addr = addr
+	l.tls = &tls.Config{RootCAs: ca.Pool()}
 	if err := os.WriteFile(dir+"/key.pem", []byte(ca.KeyStore("broker", "127.0.0.1")), 0o600); err != nil {
 		return nil, err
 	}

@@ -73,8 +73,13 @@ func (l *load) streamsMember(ctx context.Context, number int) (tasks int, err er
 	cl := l.client(ctx, kgo.MaxVersions(nil))
 	defer cl.Close()
 	req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-	req.Group, req.MemberID, req.ProcessID, req.RebalanceTimeoutMillis = l.group("streams"), rand.Text(), new(rand.Text()), 30_000
-	req.ActiveTasks, req.StandbyTasks, req.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+	req.Group = l.group("streams")
+	req.MemberID = rand.Text()
+	req.ProcessID = new(rand.Text())
+	req.RebalanceTimeoutMillis = 30_000
+	req.ActiveTasks = []kmsg.TaskIDs{}
+	req.StandbyTasks = []kmsg.TaskIDs{}
+	req.WarmupTasks = []kmsg.TaskIDs{}
 	req.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
 		{SubtopologyID: "0", SourceTopics: []string{"jobs"}},
 	}}
@@ -89,7 +94,8 @@ func (l *load) streamsMember(ctx context.Context, number int) (tasks int, err er
 		} else if resp.ErrorCode != 0 {
 			return fmt.Errorf("%w %s", kerr.ErrorForCode(resp.ErrorCode), *cmp.Or(resp.ErrorMessage, new("")))
 		}
-		req.MemberEpoch, req.Topology = resp.MemberEpoch, nil
+		req.MemberEpoch = resp.MemberEpoch
+		req.Topology = nil
 		if resp.ActiveTasks != nil {
 			req.ActiveTasks = resp.ActiveTasks
 			for _, ids := range resp.ActiveTasks {

@@ -97,7 +97,8 @@ func checkBackgroundWork(ctx context.Context, c *site) (err error) {
 		for _, n := range c.nodes {
 			metrics, getErr := n.Get(ctx, "/metrics")
 			value, findErr := cluster.Find(metrics, "seedlog_"+name+"_total")
-			total, err = total+value, errors.Join(err, getErr, findErr)
+			total = total + value
+			err = errors.Join(err, getErr, findErr)
 		}
 		if total == 0 {
 			err = errors.Join(err, fmt.Errorf("seedlog_%s_total is 0", name))

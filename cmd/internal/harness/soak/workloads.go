@@ -69,7 +69,9 @@ func (l *load) produceEvents(ctx context.Context, sent *[partitions]uint64) (n i
 	cl := l.client(ctx, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
 	defer cl.Close()
 	for end := time.Now().Add(10 * time.Second); time.Now().Before(end); n++ {
-		p, value, began := n%partitions, make([]byte, 6000), time.Now()
+		p := n % partitions
+		value := make([]byte, 6000)
+		began := time.Now()
 		binary.BigEndian.PutUint64(value, sent[p])
 		r := &kgo.Record{Topic: "events", Partition: int32(p), Value: value}
 		if err := loadgen.Produce(ctx, cl, r); err != nil {
@@ -107,7 +109,8 @@ func (l *load) updateTable(ctx context.Context, number int) (n int, err error) {
 	cl := l.client(ctx)
 	defer cl.Close()
 	for i := range 20 {
-		temporary, value := fmt.Append(nil, "temporary-", number, "-", i), make([]byte, 500)
+		temporary := fmt.Append(nil, "temporary-", number, "-", i)
+		value := make([]byte, 500)
 		records := []*kgo.Record{{Topic: "table", Key: temporary, Value: value}, {Topic: "table", Key: temporary}}
 		for range 10 {
 			key := fmt.Append(nil, rand.IntN(1000))
@@ -167,7 +170,8 @@ func (l *load) replaceTopic(ctx context.Context, number int) (int, error) {
 	if _, err := l.admin.DeleteTopic(ctx, fmt.Sprint("short-", number-shortLivedTopics)); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return 0, err
 	}
-	topic, kinds := fmt.Sprint("short-", number), []string{expiring, compacted, tiered + " segment.ms=3000"}
+	topic := fmt.Sprint("short-", number)
+	kinds := []string{expiring, compacted, tiered + " segment.ms=3000"}
 	if err := l.create(ctx, topic, kinds[number%len(kinds)]); err != nil {
 		return 0, err
 	}

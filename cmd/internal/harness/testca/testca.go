@@ -22,7 +22,9 @@ type Authority struct {
 // New returns an authority with a new self-signed certificate.
 func New() *Authority {
 	template, key := newTemplate("Seedlog test CA")
-	template.IsCA, template.BasicConstraintsValid, template.KeyUsage = true, true, x509.KeyUsageCertSign
+	template.IsCA = true
+	template.BasicConstraintsValid = true
+	template.KeyUsage = x509.KeyUsageCertSign
 	der := must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))
 	return &Authority{must(x509.ParseCertificate(der)), key}
 }

@@ -58,13 +58,14 @@ func (c *Catalog) newCandidate(subject string, d Definition, normalize bool) (n 
 	n.inherited = c.inherit(subject, n.contract, newest(c.subjects[subject], false))
 	// A serializer that has not asked for normalizing writes the message indexes of its own text.
 	messages, indexed := parsed.(schema.Indexed)
-	n.normalize = normalize || c.EffectiveConfig(subject).normalizes() && (!indexed || !messages.NormalizingMovesMessages())
+	n.normalize = normalize || (c.EffectiveConfig(subject).normalizes() && (!indexed || !messages.NormalizingMovesMessages()))
 	n.Text = parsed.Stored(n.normalize)
 	if n.normalize {
 		n.References = normalizeReferences(d.References)
 		n.own = n.Definition
 		if !normalize && !c.nearestConfig(subject).normalizes() { // Confluent's registry has not normalized in this subject
-			n.own.Text, n.own.References = parsed.Stored(false), d.References
+			n.own.Text = parsed.Stored(false)
+			n.own.References = d.References
 		}
 		if again, err := c.Parse(&n.Definition, schema.Lenient); err != nil {
 			n.storeErr = invalidSchema(&d, err)

@@ -36,7 +36,8 @@ func (d *Definition) tidy() {
 	if d.Type == schema.Avro {
 		d.Type = ""
 	}
-	d.Metadata, d.RuleSet = compact(d.Metadata), compact(d.RuleSet)
+	d.Metadata = compact(d.Metadata)
+	d.RuleSet = compact(d.RuleSet)
 }
 
 func compact(value json.RawMessage) json.RawMessage {

@@ -60,7 +60,9 @@ func compacted(log []Record, dirty int, dropTombstones bool) (kept []Record) {
 
 // randomDecision draws a request, and returns the records of its decision.
 func randomDecision(t *rapid.T, c *Catalog) (records []Record, err error) {
-	subject, number, flag := rapid.SampledFrom(testSubjects).Draw(t, "subject"), rapid.IntRange(1, 4).Draw(t, "number"), rapid.Bool().Draw(t, "flag")
+	subject := rapid.SampledFrom(testSubjects).Draw(t, "subject")
+	number := rapid.IntRange(1, 4).Draw(t, "number")
+	flag := rapid.Bool().Draw(t, "flag")
 	scope := rapid.SampledFrom([]string{subject, subject, ""}).Draw(t, "scope")
 	r := Registration{Definition: Definition{Text: fmt.Sprintf(`{"type":"record","name":"r","fields":[{"name":"f%d","type":"int","default":0}]}`, number)}}
 	switch rapid.IntRange(0, 10).Draw(t, "request") {

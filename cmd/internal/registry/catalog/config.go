@@ -60,7 +60,8 @@ func (c *Catalog) nearestConfig(subject string) Config {
 // TopLevelMessagesOnly from the registry's.
 func (c *Catalog) EffectiveConfig(subject string) Config {
 	config, global := c.nearestConfig(subject), c.nearestConfig("")
-	config.Level, config.Normalize = cmp.Or(config.Level, global.Level, DefaultLevel), cmp.Or(config.Normalize, global.Normalize)
+	config.Level = cmp.Or(config.Level, global.Level, DefaultLevel)
+	config.Normalize = cmp.Or(config.Normalize, global.Normalize)
 	config.TopLevelMessagesOnly = cmp.Or(config.TopLevelMessagesOnly, global.TopLevelMessagesOnly)
 	return config
 }
@@ -157,7 +158,7 @@ func (o Options) set(name string, value json.RawMessage) (err error) {
 		parsed, err = parseContract(nil, value)
 		_, value = parsed.encode()
 	default:
-		isDefault := slices.Contains([]string{"", "false", `""`}, string(value)) || name == "compatibilityPolicy" && string(value) == `"STRICT"`
+		isDefault := slices.Contains([]string{"", "false", `""`}, string(value)) || (name == "compatibilityPolicy" && string(value) == `"STRICT"`)
 		if !isDefault {
 			return Errorf(InvalidConfig, "The option %.80q is not supported with this value.", name)
 		}

@@ -70,7 +70,8 @@ func (s *set) UnmarshalJSON(text []byte) error {
 
 // parseContract returns what it has understood even with an error, because the topic may have any JSON in these fields.
 func parseContract(metadata, rules json.RawMessage) (c contract, err error) {
-	metadataErr, rulesErr := decodePart(metadata, &c.metadata), decodePart(rules, &c.rules)
+	metadataErr := decodePart(metadata, &c.metadata)
+	rulesErr := decodePart(rules, &c.rules)
 	c.rules.setDefaults()
 	if metadataErr != nil {
 		return c, Errorf(InvalidSchema, "Invalid metadata: %.400v", metadataErr)
@@ -176,6 +177,7 @@ func (c *Catalog) inherit(subject string, given contract, from *stored) contract
 		given = given.or(from.contract)
 	}
 	config := c.EffectiveConfig(subject)
-	defaults, overrides := storedContract(config.DefaultMetadata, config.DefaultRuleSet), storedContract(config.OverrideMetadata, config.OverrideRuleSet)
+	defaults := storedContract(config.DefaultMetadata, config.DefaultRuleSet)
+	overrides := storedContract(config.OverrideMetadata, config.OverrideRuleSet)
 	return defaults.overlay(given).overlay(overrides)
 }

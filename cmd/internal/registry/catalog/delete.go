@@ -30,7 +30,8 @@ func (c *Catalog) DeleteVersion(subject string, number int, permanent bool) (int
 
 // DeleteSubject deletes all versions of a subject, and returns their numbers. A permanent deletion must follow a soft one.
 func (c *Catalog) DeleteSubject(subject string, permanent bool) (numbers []int, records []Record, err error) {
-	all, live := c.subjects[subject], visible(c.subjects[subject], false)
+	all := c.subjects[subject]
+	live := visible(c.subjects[subject], false)
 	switch {
 	case len(all) == 0:
 		return nil, nil, subjectNotFound(subject)

@@ -41,7 +41,7 @@ func (c *Catalog) SetMode(subject string, mode Mode, force bool) ([]Record, erro
 	if modes := []Mode{ReadWrite, ReadOnly, ReadOnlyOverride, Import}; !slices.Contains(modes, mode) {
 		return nil, Errorf(InvalidMode, "Invalid mode. Valid values are %v", modes)
 	}
-	inUse := newest(c.subjects[subject], false) != nil || subject == "" && len(c.Subjects("", false)) > 0
+	inUse := newest(c.subjects[subject], false) != nil || (subject == "" && len(c.Subjects("", false)) > 0)
 	if mode == Import && c.EffectiveMode(subject) != Import && inUse && !force {
 		return nil, Errorf(NotPermitted, "Cannot import since found existing subjects. Set force=true to import beside them.")
 	}

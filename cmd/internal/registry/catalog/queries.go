@@ -74,7 +74,7 @@ func (c *Catalog) version(subject string, number int, withDeleted bool) (*stored
 	if number != Latest {
 		v = c.find(subject, number)
 	}
-	if v == nil || v.Deleted && !withDeleted {
+	if v == nil || (v.Deleted && !withDeleted) {
 		return nil, versionNotFound(number)
 	}
 	return v, nil

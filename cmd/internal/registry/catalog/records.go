@@ -173,7 +173,9 @@ func (c *Catalog) applySchema(k key, value []byte, from Origin) error {
 	if k.Subject == "" || k.Version < 1 || v.Text == "" {
 		return errors.New("the record lacks a subject, a version or a schema")
 	}
-	v.Subject, v.Number, v.TimestampMs = k.Subject, k.Version, from.TimestampMs
+	v.Subject = k.Subject
+	v.Number = k.Version
+	v.TimestampMs = from.TimestampMs
 	v.tidy()
 	c.put(v, from.Foreign)
 	return nil

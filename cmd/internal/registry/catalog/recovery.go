@@ -102,7 +102,8 @@ func (c *Catalog) knownIDs() []int {
 // out a schema that refers to a lost version, because another schema can get that version's number. It needs exclusive access.
 func (c *Catalog) Remember(before *Catalog) (lost []int) {
 	isLost := func(r Reference) bool {
-		was, is := before.find(r.Subject, r.Version), c.find(r.Subject, r.Version)
+		was := before.find(r.Subject, r.Version)
+		is := c.find(r.Subject, r.Version)
 		return was == nil || is == nil || was.ID != is.ID
 	}
 	c.remembered = map[int]Definition{}

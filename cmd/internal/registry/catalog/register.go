@@ -22,7 +22,9 @@ func (c *Catalog) Register(subject string, r Registration, normalize bool) (Vers
 	last := newest(c.subjects[subject], false)
 	onlyContract := last != nil && strings.TrimSpace(r.Text) == "" && r.ID == 0
 	if onlyContract {
-		r.Type, r.Text, r.References = last.Type, last.Text, last.References
+		r.Type = last.Type
+		r.Text = last.Text
+		r.References = last.References
 	}
 	n, err := c.newCandidate(subject, r.Definition, normalize)
 	if err != nil {
@@ -73,7 +75,7 @@ func (c *Catalog) create(subject string, n *candidate, r Registration) (v Versio
 	}
 
 	created := []Version{v}
-	if twin != nil || imports && c.hidesLatest(&v) {
+	if twin != nil || (imports && c.hidesLatest(&v)) {
 		// A lost schema and the producer of an earlier version need an ID, but their schema must not become the last one.
 		// So the last version follows it again, with the ID that it has.
 		again := newest(c.subjects[subject], false).Version
@@ -120,9 +122,11 @@ func (c *Catalog) completeNew(v *Version, n *candidate, r Registration, twin *st
 		return Errorf(InvalidSchema, "The next version of the subject %q is %d, not %d.", v.Subject, v.Number, r.Version)
 	}
 
-	inherited, others := n.inherited, visible(c.subjects[v.Subject], false)
+	inherited := n.inherited
+	others := visible(c.subjects[v.Subject], false)
 	if twin != nil {
-		inherited, others = c.inherit(v.Subject, n.contract, twin), nil
+		inherited = c.inherit(v.Subject, n.contract, twin)
+		others = nil
 	}
 	if _, numbered := inherited.property(versionProperty); numbered || r.Version != 0 {
 		inherited = inherited.numbered(v.Number)
@@ -139,7 +143,8 @@ func (c *Catalog) completeNew(v *Version, n *candidate, r Registration, twin *st
 	v.ID = c.highestID + 1
 	for _, other := range slices.Backward(slices.Concat(c.byGUID[v.hash()], c.byGUID[c.newGUID(&v.Definition)])) {
 		if other.sameSource(&v.Definition) && other.contract.equal(inherited) {
-			v.ID, v.Definition = other.ID, other.Definition
+			v.ID = other.ID
+			v.Definition = other.Definition
 			break
 		}
 	}
@@ -156,14 +161,16 @@ func (c *Catalog) completeImport(v *Version, n *candidate, r Registration) error
 	if r.ID == 0 {
 		return Errorf(NotPermitted, "Subject %s is in import mode, so a schema needs an id.", v.Subject)
 	}
-	v.ID, v.Number = r.ID, cmp.Or(max(r.Version, 0), v.Number)
+	v.ID = r.ID
+	v.Number = cmp.Or(max(r.Version, 0), v.Number)
 	v.Metadata, v.RuleSet = n.contract.encode()
 	if other := newest(c.byID[v.ID], true); other != nil {
 		s := search{catalog: c, candidate: n, reach: reachAny, contracts: []contract{n.contract.or(other.contract)}}
 		if s.among([]*stored{other}) == nil {
 			return Errorf(NotPermitted, "The ID %d belongs to another schema, version %d of the subject %q.", v.ID, other.Number, other.Subject)
 		}
-		v.Definition, v.MD5 = other.Definition, other.MD5
+		v.Definition = other.Definition
+		v.MD5 = other.MD5
 	}
 	if other := c.find(v.Subject, v.Number); other != nil && other.ID != v.ID {
 		return Errorf(NotPermitted, "Version %d of the subject %q exists, and has the ID %d.", v.Number, v.Subject, other.ID)

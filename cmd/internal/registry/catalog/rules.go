@@ -66,7 +66,8 @@ func (s *ruleSet) all() (rules []*rule) {
 
 func (s *ruleSet) setDefaults() {
 	for _, r := range s.all() {
-		r.Kind, r.Mode = cmp.Or(r.Kind, "TRANSFORM"), cmp.Or(r.Mode, "WRITEREAD")
+		r.Kind = cmp.Or(r.Kind, "TRANSFORM")
+		r.Mode = cmp.Or(r.Mode, "WRITEREAD")
 	}
 }
 
@@ -78,7 +79,7 @@ func (s *ruleSet) check() error {
 			modes = []string{"UPDOWN", "UPGRADE", "DOWNGRADE"}
 		}
 		switch {
-		case r.Type == "" || r.Kind != "TRANSFORM" && r.Kind != "CONDITION":
+		case r.Type == "" || (r.Kind != "TRANSFORM" && r.Kind != "CONDITION"):
 			return fmt.Errorf("the rule %q needs a type, and the kind TRANSFORM or CONDITION", r.Name)
 		case !slices.Contains(modes, r.Mode):
 			return fmt.Errorf("the rule %q needs one of the modes %v", r.Name, modes)

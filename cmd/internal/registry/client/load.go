@@ -30,7 +30,7 @@ func (c Client) LoadID(ctx context.Context, id uint32, subject string) (catalog.
 	path := fmt.Sprint("/schemas/ids/", id)
 	if subject != "" {
 		v, err := c.load(ctx, path+"?subject="+url.QueryEscape(subject))
-		if f, failed := errors.AsType[*Failure](err); !failed || f.Status != http.StatusNotFound && f.Status != http.StatusForbidden {
+		if f, failed := errors.AsType[*Failure](err); !failed || (f.Status != http.StatusNotFound && f.Status != http.StatusForbidden) {
 			return v, err
 		}
 	}

@@ -65,7 +65,8 @@ func New(s *store.Store, logins *Logins) *API {
 
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if path := r.URL.EscapedPath(); len(path) > 1 && strings.HasSuffix(path, "/") {
-		r.URL.Path, r.URL.RawPath = strings.TrimSuffix(r.URL.Path, "/"), strings.TrimSuffix(path, "/")
+		r.URL.Path = strings.TrimSuffix(r.URL.Path, "/")
+		r.URL.RawPath = strings.TrimSuffix(path, "/")
 	}
 	a.mux.ServeHTTP(w, r)
 }
@@ -117,7 +118,8 @@ func (a *API) handler(rt route) http.HandlerFunc {
 		body, err := a.serve(rt, w, r)
 		if err != nil {
 			refused := asAPIError(err)
-			status, body = refused.Status(), refused
+			status = refused.Status()
+			body = refused
 		}
 		if status == http.StatusUnauthorized {
 			w.Header().Set("WWW-Authenticate", `Basic realm="Seedlog schema registry", charset="UTF-8"`)

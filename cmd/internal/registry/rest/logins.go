@@ -165,7 +165,7 @@ var errBusy = catalog.Errorf(codeUnavailable, "Too many logins are being verifie
 
 // hasPermissions reports whether the metadata says what the user may do. Brokers also say that of a topic that does not exist yet.
 func hasPermissions(topic kmsg.MetadataResponseTopic) bool {
-	return topic.ErrorCode == 0 || topic.ErrorCode == kerr.UnknownTopicOrPartition.Code && topic.AuthorizedOperations >= 0
+	return topic.ErrorCode == 0 || (topic.ErrorCode == kerr.UnknownTopicOrPartition.Code && topic.AuthorizedOperations >= 0)
 }
 
 // verify connects as the user, and asks which operations the user may do on the topic.

@@ -31,7 +31,8 @@ func bodyOf(r *request, c *catalog.Catalog, v catalog.Version) (body versionBody
 	format := strings.ToLower(r.query.Get("format"))
 	body.Text, err = formatted(c, &v.Definition, format)
 	if err != nil && format == "resolved" { // the response has the references, so the client can still resolve them
-		body.Text, err = v.Text, nil
+		body.Text = v.Text
+		err = nil
 		if !slices.Contains(r.responseHeader.Values(IgnoredHeader), "format") {
 			r.responseHeader.Add(IgnoredHeader, "format")
 		}
@@ -42,7 +43,8 @@ func bodyOf(r *request, c *catalog.Catalog, v catalog.Version) (body versionBody
 // brief leaves out the time and the state of a version that is not deleted.
 func (b versionBody) brief() versionBody {
 	if !*b.Deleted {
-		b.TimestampMs, b.Deleted = 0, nil
+		b.TimestampMs = 0
+		b.Deleted = nil
 	}
 	return b
 }
@@ -95,7 +97,8 @@ func schemaByGUID(r *request, c *catalog.Catalog) (any, error) {
 		return nil, err
 	}
 	body, err := bodyOfID(r, c, id)
-	body.Subject, body.Number = "", 0
+	body.Subject = ""
+	body.Number = 0
 	return body, err
 }
 

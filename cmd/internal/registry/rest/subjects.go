@@ -99,13 +99,14 @@ func register(r *request, c *catalog.Catalog) (any, []catalog.Record, error) {
 // mayHaveTags looks in the text of the last version for the property of Avro and JSON Schema, and for the option of Protobuf.
 func mayHaveTags(c *catalog.Catalog, subject string) bool {
 	last, _ := c.Version(subject, catalog.Latest, false) // a missing subject has no text
-	return strings.Contains(last.Text, "confluent:tags") || strings.Contains(last.Text, "_meta)") && strings.Contains(last.Text, "tags")
+	return strings.Contains(last.Text, "confluent:tags") || (strings.Contains(last.Text, "_meta)") && strings.Contains(last.Text, "tags"))
 }
 
 func checkCompatibility(r *request, c *catalog.Catalog) (any, error) {
 	problems, err := c.Check(r.subject, r.version, r.given.Definition, r.flag("normalize"))
 	if refused, ok := errors.AsType[*catalog.Error](err); ok && refused.Code == catalog.InvalidSchema && r.flag("verbose") {
-		problems, err = []string{refused.Message}, nil
+		problems = []string{refused.Message}
+		err = nil
 	}
 	body := map[string]any{"is_compatible": len(problems) == 0}
 	if r.flag("verbose") {

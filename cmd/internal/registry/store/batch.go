@@ -78,7 +78,8 @@ func newWrite(token string, records []catalog.Record, last lastRecord, end int64
 		b.Records = record.AppendTo(b.Records)
 	}
 	draft := b.AppendTo(nil)
-	b.Length, b.CRC = int32(len(draft)-afterLength), int32(crc32.Checksum(draft[afterChecksum:], crc32.MakeTable(crc32.Castagnoli)))
+	b.Length = int32(len(draft) - afterLength)
+	b.CRC = int32(crc32.Checksum(draft[afterChecksum:], crc32.MakeTable(crc32.Castagnoli)))
 	return &write{token: token, expected: end, batch: b.AppendTo(nil)}
 }
 

@@ -60,7 +60,7 @@ func (o origin) doubt(last lastRecord, end int64, epoch int32) string {
 // planned reports whether any doubt comes only from a planned move to this cluster. That loses nothing, so clients
 // keep the GUIDs that they expect.
 func (o origin) planned(last lastRecord, end int64, epoch int32) bool {
-	recovered := epoch-last.epoch >= recoveryEpochGap || end == 0 && o.restored
+	recovered := epoch-last.epoch >= recoveryEpochGap || (end == 0 && o.restored)
 	return !recovered && !o.forced
 }
 

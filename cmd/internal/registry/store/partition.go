@@ -111,9 +111,13 @@ func (p *partition) fetch(ctx context.Context, offset int64) (records []*kgo.Rec
 	var leader *kgo.Broker
 	resp, err := toLeader(ctx, p, func(at *placement) kmsg.Request {
 		leader = p.client.Broker(int(at.leader))
-		req, wanted := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-		wanted.CurrentLeaderEpoch, wanted.FetchOffset, wanted.PartitionMaxBytes = at.epoch, offset, fetchMaxBytes
-		req.ReplicaID, req.MaxBytes = -1, fetchMaxBytes
+		req := kmsg.NewPtrFetchRequest()
+		wanted := kmsg.NewFetchRequestTopicPartition()
+		wanted.CurrentLeaderEpoch = at.epoch
+		wanted.FetchOffset = offset
+		wanted.PartitionMaxBytes = fetchMaxBytes
+		req.ReplicaID = -1
+		req.MaxBytes = fetchMaxBytes
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: p.topic, TopicID: at.id, Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
 		return req
 	}, func(resp *kmsg.FetchResponse) error {

@@ -41,7 +41,8 @@ func (p *partition) current() *placement {
 func (p *partition) moveTo(at *placement) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.known, p.stale = at, false
+	p.known = at
+	p.stale = false
 }
 
 func (p *partition) gone() error {
@@ -51,7 +52,8 @@ func (p *partition) gone() error {
 // leader returns the newest known placement. After a failure, it first asks the cluster again.
 func (p *partition) leader(ctx context.Context) (*placement, error) {
 	p.mu.Lock()
-	at, stale := p.known, p.stale
+	at := p.known
+	stale := p.stale
 	p.mu.Unlock()
 	if at == nil || stale {
 		if err := p.locate(ctx, at); err != nil {
@@ -170,7 +172,7 @@ func (p *partition) learn(resp *kmsg.MetadataResponse) error {
 	if p.known != nil && (p.known.cluster != at.cluster || at.epoch-p.known.epoch >= recoveryEpochGap) {
 		return p.lost("the cluster was restored or recovered")
 	}
-	if p.known == nil || at.epoch > p.known.epoch || at.epoch == p.known.epoch && at.leader >= 0 {
+	if p.known == nil || at.epoch > p.known.epoch || (at.epoch == p.known.epoch && at.leader >= 0) {
 		p.known = at
 	}
 	return nil

@@ -65,14 +65,18 @@ func (s *Store) checkSuccessor(next *Store) error {
 func (s *Store) adopt(next *Store) {
 	lost := next.catalog.Remember(s.catalog)
 	s.log.Warn("registry-topic-reloaded", "topic", s.partition.topic, "lost", len(lost), "ids", fmt.Sprint(lost[:min(len(lost), lostIDsLogged)]))
-	was, at := s.partition.current(), next.partition.current()
+	was := s.partition.current()
+	at := next.partition.current()
 	s.slow.Lock()
 	defer s.slow.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.partition.moveTo(at)
 	s.highestSeen = max(s.highestSeen, s.catalog.HighestID())
-	s.catalog, s.last, s.status.Offset, s.status.Skipped = next.catalog, next.last, next.status.Offset, next.status.Skipped
+	s.catalog = next.catalog
+	s.last = next.last
+	s.status.Offset = next.status.Offset
+	s.status.Skipped = next.status.Skipped
 	s.successor = nil
 	s.reloads++
 	if was.id == at.id && (origin{}).doubt(s.last, s.status.Offset, at.epoch) == "" {

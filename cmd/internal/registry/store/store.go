@@ -117,7 +117,8 @@ func (s *Store) noteOutcome(err error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.status.Loaded, s.status.Failure = before.Loaded || err == nil, err
+	s.status.Loaded = before.Loaded || err == nil
+	s.status.Failure = err
 	if before.Failure == nil {
 		s.status.FailingSince = time.Now()
 	}

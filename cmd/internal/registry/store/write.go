@@ -112,7 +112,8 @@ func (s *Store) setWrite(w *write) {
 // checkWritable refuses a write that another registry could contradict, or that the topic could lose.
 func (s *Store) checkWritable(ctx context.Context) (origin, error) {
 	s.mu.RLock()
-	since, foreign := time.Since(s.status.ForeignWrite), s.last.foreign
+	since := time.Since(s.status.ForeignWrite)
+	foreign := s.last.foreign
 	s.mu.RUnlock()
 	if since < ForeignQuiet {
 		return origin{}, refusef("another registry wrote to the topic %s %v ago: stop it, and try again after %v",

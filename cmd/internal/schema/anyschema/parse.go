@@ -27,7 +27,8 @@ func Parse(t schema.Type, sources []schema.Source, rigor schema.Rigor) (s schema
 	}
 	defer func() {
 		if cause := recover(); cause != nil { // the libraries get foreign input
-			s, err = nil, fmt.Errorf("the parser failed: %v", cause)
+			s = nil
+			err = fmt.Errorf("the parser failed: %v", cause)
 		}
 	}()
 	switch t {

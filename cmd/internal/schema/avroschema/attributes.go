@@ -45,7 +45,7 @@ func (b *builder) attributes(node members, reserved []string, at place) (a attri
 
 // isSet takes null for a missing attribute, because some generators write it so. Java's Avro does not.
 func (b *builder) isSet(node members, attribute string) bool {
-	return node.get(attribute) != nil || b.asJava && node.has(attribute)
+	return node.get(attribute) != nil || (b.asJava && node.has(attribute))
 }
 
 func (b *builder) fieldAttributes(node members, s *shape, at place) (attributes, error) {
@@ -60,7 +60,8 @@ func (b *builder) fieldAttributes(node members, s *shape, at place) (attributes,
 	case b.strict && order != "ascending" && b.isSet(node, "order"):
 		return a, at.errorf(`"order" must be ascending, descending or ignore`)
 	}
-	a.hasDefault, a.defaultValue = node.has("default"), node.get("default")
+	a.hasDefault = node.has("default")
+	a.defaultValue = node.get("default")
 	if text, quoted := a.defaultValue.(string); quoted && s.isFloat() {
 		if f, ok := parseJavaDouble(text); ok {
 			a.defaultValue = javaFloat(f, 64)

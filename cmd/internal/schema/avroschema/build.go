@@ -34,7 +34,8 @@ func (p place) child(name string) place { return place{p.to(name), p.namespace} 
 // build takes the sources with the texts that a sourceScanner returned for them.
 func (b *builder) build(sources []schema.Source, texts []string, rigor schema.Rigor) (_ *parsed, err error) {
 	b.referenced = map[string]*shape{}
-	roots, last := make([]*shape, len(texts)), len(texts)-1
+	roots := make([]*shape, len(texts))
+	last := len(texts) - 1
 	referenced := 0
 	for i, text := range texts {
 		referenced = len(b.definitions)
@@ -49,7 +50,8 @@ func (b *builder) build(sources []schema.Source, texts []string, rigor schema.Ri
 
 // source returns the shape of a text, and keeps its named types for later sources.
 func (b *builder) source(text string) (*shape, error) {
-	b.own, b.forward = map[string]*shape{}, map[string]*shape{}
+	b.own = map[string]*shape{}
+	b.forward = map[string]*shape{}
 	t := tokens{text}
 	root, err := b.shape(t.tree(t.next()), place{})
 	if err != nil {

@@ -19,9 +19,11 @@ const (
 
 // formatDecimal prints an integer in two's complement, of which scale digits follow the point.
 func formatDecimal(unscaled []byte, scale int) json.Number {
-	n, sign := new(big.Int).SetBytes(unscaled), ""
+	n := new(big.Int).SetBytes(unscaled)
+	sign := ""
 	if len(unscaled) > 0 && unscaled[0] >= 0x80 {
-		n, sign = n.Sub(powerOf256(len(unscaled)), n), "-"
+		n = n.Sub(powerOf256(len(unscaled)), n)
+		sign = "-"
 	}
 	digits := n.String()
 	switch {
@@ -59,7 +61,8 @@ func parseDecimal(number string) decimal {
 
 // unscaled returns the shortest two's complement of the value with a scale. It never rounds.
 func (d decimal) unscaled(scale, precision int, at *path) ([]byte, error) {
-	zeros, digitsMax := d.exponent+scale, min(cmp.Or(precision, decimalMaxDigits), decimalMaxDigits)
+	zeros := d.exponent + scale
+	digitsMax := min(cmp.Or(precision, decimalMaxDigits), decimalMaxDigits)
 	switch {
 	case d.digits == "":
 		return []byte{0}, nil

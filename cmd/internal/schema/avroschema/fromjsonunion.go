@@ -38,7 +38,8 @@ func (s *shape) branchNamed(label string) int {
 // bare takes the first branch that holds the value exactly, or else the first that fits. For a default, the
 // specification demands the first that fits.
 func (e *encoder) bare(s *shape, v any, at *path) error {
-	start, liberties := len(e.out), e.liberties
+	start := len(e.out)
+	liberties := e.liberties
 	var fitting []byte
 	var failures []error
 	for i, branch := range s.branches {
@@ -55,7 +56,8 @@ func (e *encoder) bare(s *shape, v any, at *path) error {
 		case err != nil && branch.kind != "null":
 			failures = append(failures, err)
 		}
-		e.out, e.liberties = e.out[:start], liberties
+		e.out = e.out[:start]
+		e.liberties = liberties
 	}
 	if fitting == nil {
 		return bestReason(failures, v, at)
@@ -70,10 +72,12 @@ func bestReason(failures []error, v any, at *path) error {
 	if len(failures) == 1 {
 		return failures[0]
 	}
-	best, depth := at.errorf("no type of the union fits the value, which is %s", describe(v)), at.depth()
+	best := at.errorf("no type of the union fits the value, which is %s", describe(v))
+	depth := at.depth()
 	for _, err := range failures {
 		if failure, ok := errors.AsType[*pathError](err); ok && failure.at.depth() > depth {
-			best, depth = err, failure.at.depth()
+			best = err
+			depth = failure.at.depth()
 		}
 	}
 	return best

@@ -43,7 +43,9 @@ func (a attributes) forLookup() attributes {
 	if a.doc == "" {
 		a.doc = nil
 	}
-	a.isError, a.defaultValue, a.properties = false, unordered(a.defaultValue), a.properties.sorted()
+	a.isError = false
+	a.defaultValue = unordered(a.defaultValue)
+	a.properties = a.properties.sorted()
 	return a
 }
 

@@ -70,7 +70,7 @@ func javaFloat(f float64, bits int) any {
 		return name
 	}
 	format := byte('E')
-	if f == 0 || math.Abs(f) >= 1e-3 && math.Abs(f) < 1e7 {
+	if f == 0 || (math.Abs(f) >= 1e-3 && math.Abs(f) < 1e7) {
 		format = 'f'
 	}
 	text := strconv.FormatFloat(f, format, -1, bits)

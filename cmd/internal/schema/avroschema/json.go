@@ -44,7 +44,8 @@ func (r *jsonReader) check(text string) error {
 	if !utf8.ValidString(text) {
 		return errors.New("it is not UTF-8")
 	}
-	open, quoted := 0, false
+	open := 0
+	quoted := false
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
 		case c == '\\':

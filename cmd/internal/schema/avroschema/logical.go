@@ -42,9 +42,11 @@ func (s *shape) annotateDecimal(node members) {
 	switch {
 	case s.kind != "bytes" && s.size == 0, !hasScale && node.get("scale") != nil, abs(scale) > scaleMax:
 	case node.get("connect.name") == connectDecimal && hasScale && (scale < 0 || scale > precision):
-		s.logical, s.nameBytes = logical{"decimal", scale, 0}, abs(scale)
+		s.logical = logical{"decimal", scale, 0}
+		s.nameBytes = abs(scale)
 	case hasPrecision && precision > 0 && scale >= 0 && scale <= precision && s.holdsDigits(precision):
-		s.logical, s.nameBytes = logical{"decimal", scale, precision}, scale
+		s.logical = logical{"decimal", scale, precision}
+		s.nameBytes = scale
 	}
 }
 

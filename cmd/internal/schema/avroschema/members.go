@@ -26,7 +26,8 @@ func (m members) get(name string) any {
 }
 
 func (m *members) add(name string, value any) {
-	m.names, m.values = append(m.names, name), append(m.values, value)
+	m.names = append(m.names, name)
+	m.values = append(m.values, value)
 }
 
 func (m *members) addIf(condition bool, name string, value any) {
@@ -36,7 +37,8 @@ func (m *members) addIf(condition bool, name string, value any) {
 }
 
 func (m *members) addAll(other members) {
-	m.names, m.values = append(m.names, other.names...), append(m.values, other.values...)
+	m.names = append(m.names, other.names...)
+	m.values = append(m.values, other.values...)
 }
 
 func (m members) without(names ...string) (rest members) {

@@ -19,14 +19,16 @@ func (b *builder) named(kind string, node members, at place) (*shape, error) {
 	if s.attributes, err = b.attributes(node, typeReserved, at); err != nil {
 		return nil, err
 	}
-	s.kind, s.index = kind, map[string]int{}
+	s.kind = kind
+	s.index = map[string]int{}
 	switch kind {
 	case "enum":
 		err = b.enum(s, node, at)
 	case "fixed":
 		err = b.fixed(s, node, at)
 	default:
-		s.kind, s.isError = "record", kind == "error"
+		s.kind = "record"
+		s.isError = kind == "error"
 		err = b.record(s, node, at)
 	}
 	if err != nil {
@@ -112,7 +114,8 @@ func (b *builder) enum(s *shape, node members, at place) error {
 		s.nameBytes = max(s.nameBytes, len(symbol))
 	}
 	symbol, ok := node.get("default").(string)
-	s.hasDefault, s.defaultValue = ok && slices.Contains(symbols, symbol), symbol
+	s.hasDefault = ok && slices.Contains(symbols, symbol)
+	s.defaultValue = symbol
 	s.properties = s.properties.without("default")
 	if b.strict && ok && !s.hasDefault {
 		return at.errorf("the default of the %s is not one of its symbols", s)
@@ -163,7 +166,8 @@ func (b *builder) record(s *shape, node members, at place) error {
 }
 
 func (b *builder) field(name string, node members, at place) (f field, err error) {
-	f.name, f.at = name, at.path
+	f.name = name
+	f.at = at.path
 	typ, node := b.splitField(node)
 	if f.shape, err = b.shape(typ, at); err != nil {
 		return f, err

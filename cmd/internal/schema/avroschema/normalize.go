@@ -19,11 +19,13 @@ var normalizedWithoutLoss = style{normalizes: true, ofType: normalizedType, ofFi
 }}
 
 func normalizedType(s *shape) attributes {
-	a, first := s.attributes, s.logicalProperties()
+	a := s.attributes
+	first := s.logicalProperties()
 	if a.doc == "" {
 		a.doc = nil
 	}
-	a.isError, a.properties = false, members{}
+	a.isError = false
+	a.properties = members{}
 	for _, name := range first {
 		a.properties.add(name, s.properties.get(name))
 	}
@@ -53,7 +55,8 @@ func (s *shape) logicalProperties() []string {
 
 func normalizedField(f field) attributes {
 	a := f.attributes
-	a.aliases, a.properties = slices.Sorted(slices.Values(a.aliases)), a.properties.sorted()
+	a.aliases = slices.Sorted(slices.Values(a.aliases))
+	a.properties = a.properties.sorted()
 	switch value, err := f.normalizedDefault(); {
 	case err == nil:
 		a.defaultValue = value

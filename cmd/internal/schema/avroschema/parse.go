@@ -44,7 +44,8 @@ func parseSources(sources []schema.Source, rigor schema.Rigor) (p *parsed, err e
 		return nil, errors.New("there is no schema")
 	}
 	var scanner sourceScanner
-	texts, last := make([]string, len(sources)), len(sources)-1
+	texts := make([]string, len(sources))
+	last := len(sources) - 1
 	for i, source := range sources {
 		if texts[i], err = scanner.scan(source.Text); err != nil {
 			return nil, inSource(sources, i, err)

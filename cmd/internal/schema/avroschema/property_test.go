@@ -143,7 +143,9 @@ func TestALibraryReadsTheDataOfFromJSON(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		random := (&sampler{T: t}).record(3)
 		text := strings.ReplaceAll(q(random.text), "logicalType", "ignored")
-		s, library, data := mustParse(t, text), avro.MustParse(text), random.data(nil)
+		s := mustParse(t, text)
+		library := avro.MustParse(text)
+		data := random.data(nil)
 		read := func(data []byte) string {
 			var value any
 			if rest, err := library.Decode(data, &value, avro.TaggedUnions()); err != nil || len(rest) > 0 {
@@ -201,7 +203,7 @@ func checkTexts(t *testing.T, s schema.Schema) {
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
-		if problems := again.Problems(s); again.Text(normalize) != text || !normalize && len(problems) > len(s.Problems(s)) {
+		if problems := again.Problems(s); again.Text(normalize) != text || (!normalize && len(problems) > len(s.Problems(s))) {
 			t.Fatalf("%s became %s, with the problems %v", text, again.Text(normalize), problems)
 		}
 	}

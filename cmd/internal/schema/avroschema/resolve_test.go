@@ -61,7 +61,7 @@ func TestResolution(t *testing.T) {
 		{record("R", member("b", `'int','aliases':['a']`)), record("R", a, b), "/b: more than one"},
 	} {
 		got := mustParse(t, c.reader).Problems(mustParse(t, c.writer))
-		if len(got) != min(1, len(c.want)) || len(got) == 1 && !strings.HasPrefix(got[0].String(), c.want) {
+		if len(got) != min(1, len(c.want)) || (len(got) == 1 && !strings.HasPrefix(got[0].String(), c.want)) {
 			t.Errorf("%s reading %s: got %v, want %q", c.reader, c.writer, got, c.want)
 		}
 	}

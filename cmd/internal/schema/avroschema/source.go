@@ -67,7 +67,8 @@ func (s *sourceScanner) count(t *tokens, token, attribute string) {
 func withoutComments(text string) []byte {
 	data := []byte(text)
 	for i := 0; i < len(text); {
-		rest, end := text[i:], i
+		rest := text[i:]
+		end := i
 		switch {
 		case rest[0] == '"':
 			i += stringLength(rest)
@@ -109,7 +110,8 @@ func stringLength(text string) int {
 type tokens struct{ rest string }
 
 func (t *tokens) next() string {
-	text, length := strings.TrimLeft(t.rest, ",: \t\r\n"), 1
+	text := strings.TrimLeft(t.rest, ",: \t\r\n")
+	length := 1
 	switch text[0] {
 	case '{', '}', '[', ']':
 	case '"':

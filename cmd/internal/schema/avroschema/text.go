@@ -30,7 +30,8 @@ func (p *parsed) Stored(normalize bool) string {
 }
 
 func (p *parsed) text(st style) string {
-	text, last := st.print(p.root, p.referenceRoots...), len(p.sources)-1
+	text := st.print(p.root, p.referenceRoots...)
+	last := len(p.sources) - 1
 	if given := p.sources[last].Text; text != given && p.checkPrinted(text, p.sources[:last]) != nil {
 		return given
 	}
@@ -137,14 +138,16 @@ func (p printer) named(s *shape, namespace string) any {
 }
 
 func (p printer) definition(s *shape, enclosing string) (m members) {
-	a, kind := p.ofType(s), s.kind
+	a := p.ofType(s)
+	kind := s.kind
 	if a.isError {
 		kind = "error"
 	}
 	namespace, simple := split(s.name, "")
 	switch {
 	case p.anonymous:
-		namespace, simple = "", ""
+		namespace = ""
+		simple = ""
 	case p.adopts && namespace == "":
 		namespace = enclosing
 	}

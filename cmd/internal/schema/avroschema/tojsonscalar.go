@@ -82,7 +82,8 @@ func (d *decoder) content(s *shape, size int64) any {
 // bigDecimal spends the zeros that the scale in the data stands for.
 func (d *decoder) bigDecimal(content []byte) any {
 	inner := decoder{rest: content}
-	unscaled, scale := inner.take(inner.long()), inner.long()
+	unscaled := inner.take(inner.long())
+	scale := inner.long()
 	switch {
 	case inner.err != nil || len(inner.rest) > 0:
 		d.fail(schema.ErrTruncated)

@@ -118,7 +118,7 @@ func (v *validator) fits(s *shape, value any, depth int) bool {
 	case json.Number:
 		_, err := strconv.ParseInt(string(value), 10, s.bits())
 		isInteger := s.kind == "int" || s.kind == "long"
-		return s.isFloat() || isInteger && err == nil
+		return s.isFloat() || (isInteger && err == nil)
 	case []any:
 		return s.kind == "array" && !slices.ContainsFunc(value, func(item any) bool { return !v.fits(s.items, item, depth+1) })
 	case object:

@@ -106,7 +106,7 @@ func (v *verdict) anyBranchReads(union, writer *shape, at *path) bool {
 }
 
 func (v *verdict) readsSymbols(reader, writer *shape, at *path) bool {
-	return reader.kind != "enum" || v.step(len(writer.names), at) && len(reader.missingSymbols(writer)) == 0
+	return reader.kind != "enum" || (v.step(len(writer.names), at) && len(reader.missingSymbols(writer)) == 0)
 }
 
 func (v *verdict) readsFields(reader, writer *shape, at *path) bool {

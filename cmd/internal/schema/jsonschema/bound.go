@@ -27,7 +27,7 @@ func (m *meter) within(inner, outer *bound, s side) bool {
 	}
 	m.spend(cost(inner.value) + cost(outer.value))
 	order := inner.value.Cmp(outer.value)
-	return order == int(s) || order == 0 && (inner.exclusive || !outer.exclusive)
+	return order == int(s) || (order == 0 && (inner.exclusive || !outer.exclusive))
 }
 
 func (b *bound) describe(s side) string {

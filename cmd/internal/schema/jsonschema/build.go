@@ -99,7 +99,8 @@ func buildGraph(sources []schema.Source) (*node, error) {
 // readSources reads the last source and those that it uses.
 func readSources(sources []schema.Source) (*builder, *resource) {
 	b := &builder{byObject: map[uintptr]*node{}, dynamicAnchors: map[string]int{}, subschemas: map[*node]subschema{}}
-	b.always, b.never = b.newNode(), b.newNode()
+	b.always = b.newNode()
+	b.never = b.newNode()
 	b.never.kinds = 0
 	for i, s := range sources {
 		b.sources = append(b.sources, newSource(s, i == len(sources)-1))

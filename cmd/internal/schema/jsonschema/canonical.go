@@ -115,12 +115,15 @@ func codeUnits(token string) []uint16 {
 	for rest := token[1 : len(token)-1]; rest != ""; {
 		switch r, size := utf8.DecodeRuneInString(rest); {
 		case r != '\\':
-			units, rest = utf16.AppendRune(units, r), rest[size:]
+			units = utf16.AppendRune(units, r)
+			rest = rest[size:]
 		case rest[1] == 'u':
 			unit, _ := strconv.ParseUint(rest[2:6], 16, 16)
-			units, rest = append(units, uint16(unit)), rest[6:]
+			units = append(units, uint16(unit))
+			rest = rest[6:]
 		default:
-			units, rest = append(units, uint16(escapedCharacters[strings.IndexByte(escapeLetters, rest[1])])), rest[2:]
+			units = append(units, uint16(escapedCharacters[strings.IndexByte(escapeLetters, rest[1])]))
+			rest = rest[2:]
 		}
 	}
 	return units
@@ -135,7 +138,8 @@ func canonicalString(token string) string {
 	for units := codeUnits(token); len(units) > 0; units = units[1:] {
 		r := rune(units[0])
 		if len(units) > 1 && utf16.DecodeRune(r, rune(units[1])) != utf8.RuneError {
-			r, units = utf16.DecodeRune(r, rune(units[1])), units[1:]
+			r = utf16.DecodeRune(r, rune(units[1]))
+			units = units[1:]
 		}
 		switch i := strings.IndexRune(escapedCharacters, r); {
 		case i >= 0 && r != '/':
@@ -160,7 +164,8 @@ func canonicalNumber(token string) string {
 		return token // It is far beyond exponentMax.
 	}
 	whole, fraction, _ := strings.Cut(mantissa, ".")
-	sign, digits := "", strings.TrimLeft(whole+fraction, "-0")
+	sign := ""
+	digits := strings.TrimLeft(whole+fraction, "-0")
 	if digits == "" {
 		digits = "0"
 	} else if token[0] == '-' {

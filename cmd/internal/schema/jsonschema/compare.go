@@ -85,7 +85,8 @@ func (c *comparison) covers(r *node, w written) problems {
 		return a.problems
 	}
 	c.spend(30 + 10*len(w.nodes))
-	a, mark := new(answer), len(c.proven)
+	a := new(answer)
+	mark := len(c.proven)
 	c.answers[q] = a
 	a.problems = c.decide(r, w)
 	c.spend(10 * len(a.problems))

@@ -8,7 +8,7 @@ func (c *comparison) coversCombinations(r *node, w written) (found problems) {
 	}
 	found.add(c.coversChoice("anyOf", r.anyOf, w))
 	found.add(c.coversChoice("oneOf", r.oneOf, w))
-	checksOverlap := c.warn || c.checksNewOneOf && !w.has(func(n *node) bool { return len(n.oneOf) > 0 })
+	checksOverlap := c.warn || (c.checksNewOneOf && !w.has(func(n *node) bool { return len(n.oneOf) > 0 }))
 	if checksOverlap && c.addsOverlap(r.oneOf, w) {
 		found.add(problem("the reader's oneOf has more alternatives, and refuses a value that fits two of them: use anyOf, or tell them apart"))
 	}
@@ -44,11 +44,11 @@ func (c *comparison) isEmpty(w written) bool {
 		values, finite := w.candidates()
 		return finite && c.spend(len(values)) && !slices.ContainsFunc(values, func(value any) bool { return c.mayAllow(w, value) })
 	}
-	return hasNoValue(w) || w.kinds == kindObject && w.has(func(n *node) bool {
+	return hasNoValue(w) || (w.kinds == kindObject && w.has(func(n *node) bool {
 		conflicts := func(name string) bool { return c.spend(len(w.nodes)) && hasNoValue(c.property(w, name)) }
 		defaultConflicts := func(m member) bool { return c.spend(1) && m.schema.hasDefault && conflicts(m.name) }
-		return slices.ContainsFunc(n.required, conflicts) || !c.warn && slices.ContainsFunc(n.properties, defaultConflicts)
-	})
+		return slices.ContainsFunc(n.required, conflicts) || (!c.warn && slices.ContainsFunc(n.properties, defaultConflicts))
+	}))
 }
 
 // coversChoice looks for a branch of the reader for each kind of value.
@@ -104,7 +104,7 @@ func (c *comparison) excludes(w written, not *node) bool {
 	}
 	if values, finite := refused.candidates(); finite {
 		return !slices.ContainsFunc(values, func(value any) bool {
-			return c.exhausted() || c.mayAllow(refused, value) && c.mayAllow(w, value)
+			return c.exhausted() || (c.mayAllow(refused, value) && c.mayAllow(w, value))
 		})
 	}
 	return w.has(func(n *node) bool { return n.not != nil && len(c.covers(n.not, refused)) == 0 })

@@ -111,13 +111,14 @@ func (c *comparison) property(w written, name string) written {
 }
 
 func (c *comparison) coversProperty(r *node, w written, name string) (found problems) {
-	values, declared := c.property(w, name), r.properties.find(name)
+	values := c.property(w, name)
+	declared := r.properties.find(name)
 	found.add(c.coversDeclared(declared, w, name, values))
 	additional := declared == nil
 	for _, p := range r.patternProperties {
 		matches, known := c.match(p.pattern, name)
 		additional = additional && !matches
-		if known && !matches || len(c.underPattern(w, p.pattern)) > 0 {
+		if (known && !matches) || len(c.underPattern(w, p.pattern)) > 0 {
 			continue // coversPattern compares a pattern that both have.
 		}
 		if more := c.covers(p.schema, values); known {

@@ -50,7 +50,7 @@ func (c *comparison) coversNumbers(r *node, w written) (found problems) {
 }
 
 func (c *comparison) allMultiples(w written, divisor *big.Rat) bool {
-	return w.kinds&kindFraction == 0 && c.isMultiple(big.NewRat(1, 1), divisor) ||
+	return (w.kinds&kindFraction == 0 && c.isMultiple(big.NewRat(1, 1), divisor)) ||
 		w.has(func(n *node) bool { return n.multipleOf != nil && c.isMultiple(n.multipleOf.value, divisor) })
 }
 

@@ -63,17 +63,20 @@ func (c *comparison) coversOthers(r *node, w written, ruledOut func(*pattern) bo
 		return c.covers(r, anyValue), false
 	}
 	for _, n := range w.nodes {
-		own, ownDoubtful := c.covers(r, c.narrow(anyValue, n.additionalProperties)), false
+		own := c.covers(r, c.narrow(anyValue, n.additionalProperties))
+		ownDoubtful := false
 		for i := 0; i < len(n.patternProperties) && len(own) == 0 && c.spend(1); i++ {
 			if p := n.patternProperties[i]; !ruledOut(p.pattern) {
-				own, ownDoubtful = c.covers(r, c.narrow(anyValue, p.schema)), true
+				own = c.covers(r, c.narrow(anyValue, p.schema))
+				ownDoubtful = true
 			}
 		}
 		if len(own) == 0 {
 			return nil, false
 		}
 		if found == nil || n.additionalProperties != nil {
-			found, doubtful = own, ownDoubtful
+			found = own
+			doubtful = ownDoubtful
 		}
 	}
 	return found, doubtful

@@ -85,11 +85,12 @@ func (e *equality) sameEnum(a, b *enum) bool {
 	return a.bytes == b.bytes && e.spend(len(a.keys)+a.bytes/256) && maps.Equal(a.keys, b.keys)
 }
 
-func samePattern(a, b *pattern) bool { return a == b || a != nil && b != nil && a.digest == b.digest }
+func samePattern(a, b *pattern) bool { return a == b || (a != nil && b != nil && a.digest == b.digest) }
 
 // children pairs the subschemas of two nodes of the same shape.
 func (p pair) children() (pairs []pair) {
-	as, bs := p.a.children(), p.b.children()
+	as := p.a.children()
+	bs := p.b.children()
 	for i := range as {
 		if as[i] != nil || bs[i] != nil {
 			pairs = append(pairs, pair{as[i].resolved(), bs[i].resolved()})

@@ -180,7 +180,8 @@ func (s subschema) readArray(n *node) {
 	if s.resource.draft < draft2020 {
 		additional := s.single(draft4, "additionalItems")
 		if _, isTuple := s.object["items"].([]any); isTuple {
-			n.prefixItems, n.items = s.list(draft4, "items"), additional
+			n.prefixItems = s.list(draft4, "items")
+			n.items = additional
 		}
 	}
 	n.unevaluatedItems = s.single(draft2019, "unevaluatedItems")
@@ -233,7 +234,8 @@ func (s subschema) readCombinations(n *node) {
 	then, otherwise := s.single(draft7, "then"), s.single(draft7, "else")
 	n.condition = s.single(draft7, "if")
 	if n.condition != nil {
-		n.then, n.otherwise = then, otherwise
+		n.then = then
+		n.otherwise = otherwise
 	}
 	s.single(draft2019, "contentSchema")
 }

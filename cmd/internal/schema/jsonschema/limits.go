@@ -19,7 +19,8 @@ const (
 
 // checkSources checks the limits that bound the memory for decoding the sources.
 func checkSources(sources []schema.Source) error {
-	objects, values := 0, 0
+	objects := 0
+	values := 0
 	for _, source := range sources {
 		for depth, token := range valueStarts(source.Text) {
 			values++

@@ -94,7 +94,7 @@ func (n *node) allowsNothing() bool { return n != nil && n.kinds == 0 }
 // allowsAll recognizes true, {} and subschemas that have only annotations.
 func (n *node) allowsAll() bool {
 	n = n.resolved()
-	return n == nil || len(n.allOf) == 0 && n.hasOnlyAllOf()
+	return n == nil || (len(n.allOf) == 0 && n.hasOnlyAllOf())
 }
 
 func (n *node) hasOnlyAllOf() bool {

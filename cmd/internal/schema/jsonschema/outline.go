@@ -126,8 +126,9 @@ func (o *outliner) outline(n *node, rules draft) *outline {
 		result = &outline{class: "allOf", branches: parts, implied: true}
 	}
 	value, hasDefault := s.object["default"]
-	ignoresDefault := result.class == "$ref" || value == nil && rules == draft2020
-	result.whole, result.hasDefault = s.retained(), hasDefault && !ignoresDefault
+	ignoresDefault := result.class == "$ref" || (value == nil && rules == draft2020)
+	result.whole = s.retained()
+	result.hasDefault = hasDefault && !ignoresDefault
 	return result
 }
 
@@ -266,11 +267,12 @@ func (s site) fillAdditional(o *outline, value any, at *place) {
 }
 
 func (s site) fillDependencies(o *outline, object map[string]any, at *place) {
-	o.dependentRequired, o.dependentSchemas = map[string][]string{}, map[string]*outline{}
+	o.dependentRequired = map[string][]string{}
+	o.dependentSchemas = map[string]*outline{}
 	s.spend(10 * len(object))
 	for _, name := range sortedKeys(object) {
 		kind := s.kindOf(object[name])
-		isSchema := kind == kindObject || kind == kindBoolean && s.rules != draft4
+		isSchema := kind == kindObject || (kind == kindBoolean && s.rules != draft4)
 		if isSchema && s.rules != draft2020 {
 			o.dependentSchemas[name] = s.child(object[name], at.at(name))
 		} else {
@@ -285,7 +287,8 @@ func (s site) refer(from *outline, keyword string) {
 	if s.rules != draft2020 && strings.HasPrefix(l.ref, "#/") {
 		l.resource = s.resource.source.root // A nested $id does not change where the pointer starts.
 	}
-	target, rules := l.target(s.outliner.root), s.rules
+	target := l.target(s.outliner.root)
+	rules := s.rules
 	if target == nil {
 		s.refuse(s.place, "the "+l.String()+" is neither in the schema nor among its references")
 		return

@@ -74,7 +74,8 @@ func (s site) checkKeyword(keyword string) bool {
 	if !present || !rule.appliesTo(s.rules) {
 		return false
 	}
-	want, older := rule.kinds, s.rules != draft2020
+	want := rule.kinds
+	older := s.rules != draft2020
 	if want == kindInteger && !older {
 		want = kindNumber
 	} else if s.rules == draft4 && strings.HasPrefix(keyword, "exclusive") {

@@ -123,7 +123,8 @@ type keywordOrders map[uintptr][]element
 // of returns the keywords in the order in which Confluent's registry reads them. That is the order of the text in a
 // reference, and that of a Java HashMap in the schema itself. Properties come last in both.
 func (k keywordOrders) of(s subschema) (keywords []string) {
-	source, identity := s.resource.source, reflect.ValueOf(s.object).Pointer()
+	source := s.resource.source
+	identity := reflect.ValueOf(s.object).Pointer()
 	if k[identity] == nil {
 		text := source.Text
 		s.spendText(text)
@@ -135,7 +136,8 @@ func (k keywordOrders) of(s subschema) (keywords []string) {
 	}
 	ranks := map[string]uint32{}
 	for _, member := range k[identity] {
-		units, hash := codeUnits(member.name), uint32(0)
+		units := codeUnits(member.name)
+		hash := uint32(0)
 		for _, unit := range units {
 			hash = 31*hash + uint32(unit)
 		}

@@ -64,7 +64,8 @@ func (ps *patterns) fill(p *pattern) error {
 	if err != nil {
 		return err
 	}
-	p.instructions, p.prefix = instructions(tree), anchoredPrefix(tree)
+	p.instructions = instructions(tree)
+	p.prefix = anchoredPrefix(tree)
 	if !ps.reserve(p.instructions) {
 		return errPatternsTooLarge
 	}

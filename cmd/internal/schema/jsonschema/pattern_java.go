@@ -18,16 +18,19 @@ var (
 // javaPatternFault says why java.util.regex refuses a pattern, so that no Java client could read the schema.
 // It finds the usual faults, and returns "" if in doubt.
 func javaPatternFault(text string) string {
-	groups, repeatable := 0, false
+	groups := 0
+	repeatable := false
 	for text != "" {
-		size, isAtom := 1, true
+		size := 1
+		isAtom := true
 		switch text[0] {
 		case '\\':
 			size = len(javaEscape.FindString(text))
 		case '[':
 			size = javaClassLength(text)
 		case '*', '+', '?', '{':
-			size, isAtom = javaRepetitionLength(text, repeatable), false
+			size = javaRepetitionLength(text, repeatable)
+			isAtom = false
 		case '|':
 			isAtom = false
 		case ')':
@@ -48,7 +51,8 @@ func javaPatternFault(text string) string {
 		if size == 0 || groups < 0 {
 			return "it cannot be read from " + quote(clip(text, 20))
 		}
-		text, repeatable = text[size:], isAtom
+		text = text[size:]
+		repeatable = isAtom
 	}
 	if groups > 0 {
 		return "a group is not closed"
@@ -59,7 +63,7 @@ func javaPatternFault(text string) string {
 // javaRepetitionLength returns 0 for an invalid repetition.
 func javaRepetitionLength(text string, repeatable bool) int {
 	match := javaRepetition.FindStringSubmatch(text)
-	if match == nil || !repeatable && text[0] != '{' {
+	if match == nil || (!repeatable && text[0] != '{') {
 		return 0
 	}
 	least, _ := strconv.Atoi(match[1])
@@ -71,12 +75,15 @@ func javaRepetitionLength(text string, repeatable bool) int {
 
 // javaClassLength returns 0 for an invalid character class. Classes nest, and a leading ] is a literal.
 func javaClassLength(text string) int {
-	depth, empty := 0, true
+	depth := 0
+	empty := true
 	var previous, low rune // the last literal, and the start of an open range
 	for i := 0; i < len(text); {
 		r, size := utf8.DecodeRuneInString(text[i:])
-		before, rangeStart := previous, low
-		previous, low = 0, 0
+		before := previous
+		rangeStart := low
+		previous = 0
+		low = 0
 		switch {
 		case r == '[':
 			depth++
@@ -100,7 +107,8 @@ func javaClassLength(text string) int {
 		case rangeStart == 0 && r != '&':
 			previous = r
 		}
-		i, empty = i+size, r == '['
+		i = i + size
+		empty = r == '['
 		if depth == 0 {
 			return i
 		}

@@ -25,7 +25,8 @@ func newSource(s schema.Source, last bool) *source {
 	s.Name, _, _ = strings.Cut(s.Name, "#")
 	result := &source{Source: s, last: last, url: baseURL, resources: map[string]*resource{}}
 	if name, err := url.Parse(s.Name); err == nil && len(s.Name) <= schema.NameMaxBytes {
-		result.name, result.url = name, baseURL.ResolveReference(name)
+		result.name = name
+		result.url = baseURL.ResolveReference(name)
 	}
 	return result
 }
@@ -133,7 +134,8 @@ func (l link) findResource(address string) *resource {
 	if address == "" {
 		return l.resource
 	}
-	own, absolute := l.resource.source, address
+	own := l.resource.source
+	absolute := address
 	if relative, err := url.Parse(address); err == nil {
 		absolute = l.resource.url.ResolveReference(relative).String()
 	}
@@ -168,7 +170,8 @@ func (b *builder) addresses(base *url.URL) map[string]*source {
 
 // follow returns the subschema at a JSON pointer, which may lead into an unknown keyword.
 func (b *builder) follow(r *resource, pointer string) *node {
-	value, at := r.value, r.place
+	value := r.value
+	at := r.place
 	for name := range strings.SplitSeq(pointer[1:], "/") {
 		name = pointerUnescaper.Replace(name)
 		at = at.at(name)

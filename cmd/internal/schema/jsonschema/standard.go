@@ -62,7 +62,7 @@ var anchorName = regexp.MustCompile(`^[A-Za-z_][-\w.:]*$`)
 // hasValidForm also holds for a keyword that the subschema's draft does not know.
 func (s subschema) hasValidForm(keyword string, value any) bool {
 	d := s.resource.draft
-	dropped := keyword == "id" && d > draft4 || keyword == "additionalItems" && d == draft2020
+	dropped := (keyword == "id" && d > draft4) || (keyword == "additionalItems" && d == draft2020)
 	if d < firstDraft(keyword) || dropped {
 		return true
 	}
@@ -90,7 +90,7 @@ func (s subschema) hasValidForm(keyword string, value any) bool {
 	case "additionalItems", "additionalProperties", "unevaluatedItems", "unevaluatedProperties":
 		return isSchema(value)
 	case "items":
-		return d.isSubschema(value) || d < draft2020 && isListOf(value, 1, d.isSubschema)
+		return d.isSubschema(value) || (d < draft2020 && isListOf(value, 1, d.isSubschema))
 	case "allOf", "anyOf", "oneOf", "prefixItems":
 		return isListOf(value, 1, d.isSubschema)
 	case "properties", "definitions", "$defs", "dependentSchemas":
@@ -113,7 +113,7 @@ func isSchema(value any) bool { return draft2020.isSubschema(value) }
 func (d draft) isSubschema(value any) bool {
 	_, isObject := value.(map[string]any)
 	_, isFlag := value.(bool)
-	return isObject || isFlag && d > draft4
+	return isObject || (isFlag && d > draft4)
 }
 
 func isTypeName(value any) bool { return kindsNamed(value) != 0 }

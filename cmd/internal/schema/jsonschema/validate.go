@@ -172,7 +172,8 @@ func (v *validator) checkChoice(keyword string, branches []*node, value any, see
 	if len(branches) == 0 {
 		return nil
 	}
-	fits, kind := 0, v.kindOf(value)
+	fits := 0
+	kind := v.kindOf(value)
 	var failures []*violation
 	for _, branch := range branches {
 		if !v.spend(1) || branch.kinds&kind == 0 {

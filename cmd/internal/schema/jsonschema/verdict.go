@@ -89,11 +89,11 @@ func (v *verdict) readsOtherClass(r, w *outline) problems {
 		return nil
 	}
 	var pairs [][2]*outline
-	if r.isChoice() || r.isCombination() && len(r.branches) == 1 {
+	if r.isChoice() || (r.isCombination() && len(r.branches) == 1) {
 		for _, branch := range r.branches {
 			pairs = append(pairs, [2]*outline{branch, w})
 		}
-	} else if w.class == "allOf" || w.isCombination() && len(w.branches) == 1 {
+	} else if w.class == "allOf" || (w.isCombination() && len(w.branches) == 1) {
 		for _, branch := range w.branches {
 			pairs = append(pairs, [2]*outline{r, branch})
 		}
@@ -130,7 +130,8 @@ func (o *outline) describe() string {
 	if !o.implied || len(o.branches) == 0 {
 		return o.label()
 	}
-	text, conjunction := o.branches[0].describe(), " with "
+	text := o.branches[0].describe()
+	conjunction := " with "
 	if o.isChoice() {
 		conjunction = " or "
 	}
@@ -147,7 +148,7 @@ func (v *verdict) readsCombination(r, w *outline) problems {
 	readers, writers := v.distinct(r.branches), v.distinct(w.branches)
 	moreConditions := len(readers) > len(writers) && r.class == "allOf"
 	switch {
-	case !keywordFits || moreConditions && r.implied:
+	case !keywordFits || (moreConditions && r.implied):
 		return changedForm(r, w)
 	case moreConditions:
 		return problem("the reader's allOf has more parts than the writer's: remove the new ones")

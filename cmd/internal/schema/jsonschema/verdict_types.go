@@ -74,7 +74,8 @@ func (v *verdict) readsMultiples(r, w *outline) bool {
 	case math.Abs(other) < 1:
 		return v.isMultiple(v.exact(w.keywords[keyword].(json.Number)), v.exact(r.keywords[keyword].(json.Number)))
 	}
-	own, other = math.Trunc(own), math.Trunc(other)
+	own = math.Trunc(own)
+	other = math.Trunc(other)
 	return math.Mod(own, other) != 0 && math.Mod(other, own) == 0
 }
 
@@ -193,7 +194,8 @@ func hasName(sorted []string, name string) bool {
 }
 
 func (v *verdict) readsProperty(r, w *outline, name string) (found problems) {
-	own, other := r.properties[name], w.properties[name]
+	own := r.properties[name]
+	other := w.properties[name]
 	switch {
 	case own == nil && r.isOpen(), other == nil && w.isOpen() && own.class == "true":
 		return nil

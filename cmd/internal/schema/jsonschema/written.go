@@ -20,7 +20,8 @@ var anyValue = written{kinds: kindAny}
 
 // narrow returns the values of w that also fit some more nodes.
 func (m *meter) narrow(w written, nodes ...*node) written {
-	w.nodes, w.choices = slices.Clip(w.nodes), slices.Clip(w.choices)
+	w.nodes = slices.Clip(w.nodes)
+	w.choices = slices.Clip(w.choices)
 	m.spend(len(w.nodes))
 	for queue := slices.Clip(nodes); len(queue) > 0 && m.spend(1+len(w.nodes)/64); queue = queue[1:] {
 		n := queue[0].resolved()

@@ -52,8 +52,11 @@ func tidyEntry(m *descriptorpb.DescriptorProto) {
 	if !isEntry(m) {
 		return
 	}
-	m.Options, m.ReservedName, m.ReservedRange = &descriptorpb.MessageOptions{MapEntry: new(true)}, nil, nil
+	m.Options = &descriptorpb.MessageOptions{MapEntry: new(true)}
+	m.ReservedName = nil
+	m.ReservedRange = nil
 	for _, field := range m.Field {
-		field.Options, field.JsonName = nil, nil
+		field.Options = nil
+		field.JsonName = nil
 	}
 }

@@ -46,7 +46,9 @@ func ourAnswer(t *testing.T, sources, writer []schema.Source) answer {
 		}
 		got.Accepted = len(s.Problems(w)) == 0
 	} else if err == nil {
-		got.Accepted, got.Text, got.Normalized = true, s.Text(false), s.Text(true)
+		got.Accepted = true
+		got.Text = s.Text(false)
+		got.Normalized = s.Text(true)
 		if text, _ := s.(*Schema).Format("ignore_extensions"); text != got.Text {
 			got.WithoutExtensions = text
 		}

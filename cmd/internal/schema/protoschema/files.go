@@ -133,7 +133,8 @@ func (f *files) declare(c container) error {
 		if other := f.extended[keyOf(x)]; other != nil {
 			return fmt.Errorf("the extensions %s and %s have the same number", other.FullName(), x.FullName())
 		}
-		f.declared[string(x.FullName())], f.extended[keyOf(x)] = x, x
+		f.declared[string(x.FullName())] = x
+		f.extended[keyOf(x)] = x
 		f.extensions = append(f.extensions, x)
 	}
 	for m := range each(c.Messages()) {

@@ -43,7 +43,8 @@ func readIndexes(data []byte) (indexes []int64, rest []byte) {
 		if size <= 0 {
 			return nil, nil
 		}
-		indexes, data = append(indexes, index), data[size:]
+		indexes = append(indexes, index)
+		data = data[size:]
 	}
 	return indexes, data
 }

@@ -162,7 +162,9 @@ func sortImports(file *descriptorpb.FileDescriptorProto) {
 		}
 	}
 	slices.Sort(file.PublicDependency)
-	file.Dependency, file.PublicDependency, file.WeakDependency = paths, slices.Compact(file.PublicDependency), nil
+	file.Dependency = paths
+	file.PublicDependency = slices.Compact(file.PublicDependency)
+	file.WeakDependency = nil
 }
 
 func sortExtensions(list []*descriptorpb.FieldDescriptorProto) {

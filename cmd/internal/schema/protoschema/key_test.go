@@ -176,7 +176,9 @@ func (r record) checkDecoded(t rapid.TB, text string, stored *Schema) {
 func TestEverySchemaThatAProducerFindsDecodesItsRecords(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		parts := drawParts(r, []string{"message"}, 2, new(int))
-		producers, sent, stored := make([]producer, 4), make([]*Schema, 4), map[string]*Schema{}
+		producers := make([]producer, 4)
+		sent := make([]*Schema, 4)
+		stored := map[string]*Schema{}
 		for i := range producers {
 			p := &producers[i]
 			p.descriptor, p.normalize = rapid.Bool().Draw(r, "descriptor"), rapid.Bool().Draw(r, "normalize")

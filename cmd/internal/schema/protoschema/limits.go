@@ -131,7 +131,8 @@ func countMeta(options []byte) (tokens int) {
 			if size < 0 {
 				return tokens + len(options)*tokensPerValue
 			}
-			tokens, data = tokens+tokensPerValue, data[size:]
+			tokens = tokens + tokensPerValue
+			data = data[size:]
 		}
 	}
 	return tokens

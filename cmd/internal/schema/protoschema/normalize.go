@@ -33,7 +33,9 @@ func (n *normalizer) file(d *decl) *decl {
 
 func (n *normalizer) decl(source *decl) *decl {
 	d := *source
-	d.options, d.fieldOptions, d.children = n.options(d.scope, d.options), n.options(d.scope, d.fieldOptions), nil
+	d.options = n.options(d.scope, d.options)
+	d.fieldOptions = n.options(d.scope, d.fieldOptions)
+	d.children = nil
 	switch d.kind {
 	case kindField:
 		n.field(&d)
@@ -106,7 +108,9 @@ func splitSpans(statements []*decl) (split []*decl) {
 func (n *normalizer) field(d *decl) {
 	if !n.keepEntries {
 		typed := n.symbols.withMapType(d)
-		d.keyType, d.typeName, d.scope = typed.keyType, typed.typeName, typed.scope
+		d.keyType = typed.keyType
+		d.typeName = typed.typeName
+		d.scope = typed.scope
 	}
 	// Confluent's registry accepts a map whose value has an unknown type.
 	if d.keyType == "" || n.symbols.findType(d.scope, d.typeName) != nil {
@@ -146,13 +150,15 @@ func (n *normalizer) extension(scope, name string) (field *decl, fullName string
 
 // options writes each custom option that has a definition as one aggregate, unless it is repeated.
 func (n *normalizer) options(scope string, written []option) (result []option) {
-	options, single := slices.Clone(written), map[string]bool{}
+	options := slices.Clone(written)
+	single := map[string]bool{}
 	for i, o := range options {
 		if !o.custom {
 			continue
 		}
 		if field, name := n.extension(scope, o.name); field != nil {
-			options[i], single[name] = option{name: name, custom: true, value: nest(o.path, o.value)}, field.label != "repeated"
+			options[i] = option{name: name, custom: true, value: nest(o.path, o.value)}
+			single[name] = field.label != "repeated"
 		}
 	}
 	sortBy(options, func(o option) string { return o.name })

@@ -57,7 +57,8 @@ func Parse(sources []schema.Source, rigor schema.Rigor) (schema.Schema, error) {
 	if rigor == schema.Standard {
 		rigor = schema.Strict // Confluent's rules refuse no valid file
 	}
-	references, text := sources[:len(sources)-1], sources[len(sources)-1].Text
+	references := sources[:len(sources)-1]
+	text := sources[len(sources)-1].Text
 	s, err := compile(references, text)
 	if err != nil {
 		return nil, err
@@ -138,7 +139,8 @@ func (s *Schema) print(source *sourceFile) (err error) {
 	// message statement has another encoding. They can read a descriptor in place of a text.
 	if source.binary && hasGroup(source.descriptor) {
 		s.text = s.Serialized()
-		s.normalized, s.countsEntries = s.text, true
+		s.normalized = s.text
+		s.countsEntries = true
 		return nil
 	}
 	// With normalizing, only Java's serializer leaves entry types out of its message indexes.

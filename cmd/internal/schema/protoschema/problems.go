@@ -95,7 +95,8 @@ func (v *verdict) message(at *path, r, w *decl) {
 
 // fields compares the fields outside oneofs.
 func (v *verdict) fields(at *path, r, w *decl) {
-	read, written := byNumber(append(r.all(kindField), alternatives(r)...)), byNumber(w.all(kindField))
+	read := byNumber(append(r.all(kindField), alternatives(r)...))
+	written := byNumber(w.all(kindField))
 	for _, field := range r.all(kindField) {
 		if other := written[field.number]; other != nil {
 			v.field(&path{at, field.name}, field, other)
@@ -119,7 +120,9 @@ func alternatives(message *decl) (fields []*decl) {
 }
 
 func (v *verdict) oneofs(at *path, r, w *decl) {
-	outside, inside, written := byNumber(w.all(kindField)), byNumber(alternatives(w)), byName(w.all(kindOneof))
+	outside := byNumber(w.all(kindField))
+	inside := byNumber(alternatives(w))
+	written := byName(w.all(kindOneof))
 	for _, oneof := range r.all(kindOneof) {
 		known := slices.DeleteFunc(oneof.all(kindField), func(f *decl) bool { return outside[f.number] == nil && inside[f.number] == nil })
 		for _, field := range slices.Backward(known) {
@@ -157,7 +160,8 @@ func (v *verdict) field(at *path, r, w *decl) {
 
 // sameType compares the types and labels of two fields. It reports the problems within their messages itself.
 func (v *verdict) sameType(at *path, r, w *decl) bool {
-	read, written := v.reader.files.symbols.findType(r.scope, r.typeName), v.writer.files.symbols.findType(w.scope, w.typeName)
+	read := v.reader.files.symbols.findType(r.scope, r.typeName)
+	written := v.writer.files.symbols.findType(w.scope, w.typeName)
 	switch encoding := familyOf(r, read); {
 	case encoding != familyOf(w, written):
 		return false

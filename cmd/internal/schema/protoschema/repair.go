@@ -14,11 +14,13 @@ func repair(file *descriptorpb.FileDescriptorProto) {
 	for scope, element := range elements(file) {
 		switch e := element.(type) {
 		case *descriptorpb.DescriptorProto:
-			e.ReservedName, e.ReservedRange = nil, nil
+			e.ReservedName = nil
+			e.ReservedRange = nil
 			renameEntries(join(scope, e.GetName()), e)
 			renumberOneofs(e)
 		case *descriptorpb.EnumDescriptorProto:
-			e.ReservedName, e.ReservedRange = nil, nil
+			e.ReservedName = nil
+			e.ReservedRange = nil
 			repairEnum(e, file.GetSyntax() == "proto3")
 		}
 	}
@@ -36,7 +38,8 @@ func renameEntries(fullName string, m *descriptorpb.DescriptorProto) {
 			entry.Name = new(entryName(field.GetName()))
 			field.TypeName = new("." + join(fullName, entry.GetName()))
 			for _, part := range entry.Field {
-				part.Proto3Optional, part.OneofIndex = nil, nil
+				part.Proto3Optional = nil
+				part.OneofIndex = nil
 			}
 		}
 	}
@@ -45,7 +48,8 @@ func renameEntries(fullName string, m *descriptorpb.DescriptorProto) {
 // renumberOneofs gives the oneofs the order of their fields, and drops the empty ones. Those that stand for optional
 // fields come last, as Protobuf demands.
 func renumberOneofs(m *descriptorpb.DescriptorProto) {
-	old, places := m.OneofDecl, map[int32]*int32{}
+	old := m.OneofDecl
+	places := map[int32]*int32{}
 	m.OneofDecl = nil
 	for _, synthetic := range []bool{false, true} {
 		for _, field := range m.Field {
@@ -55,7 +59,8 @@ func renumberOneofs(m *descriptorpb.DescriptorProto) {
 				continue
 			}
 			if places[i] == nil {
-				places[i], m.OneofDecl = new(int32(len(m.OneofDecl))), append(m.OneofDecl, old[i])
+				places[i] = new(int32(len(m.OneofDecl)))
+				m.OneofDecl = append(m.OneofDecl, old[i])
 			}
 			field.OneofIndex = places[i]
 		}

@@ -71,7 +71,7 @@ func (r *typeResolver) see(file protoreflect.FileDescriptor) bool {
 	r.visible[file.Path()] = true
 	for imported := range each(file.Imports()) {
 		r.importPaths++
-		if r.importPaths > importPathsMax || imported.IsPublic && !r.see(imported.FileDescriptor) {
+		if r.importPaths > importPathsMax || (imported.IsPublic && !r.see(imported.FileDescriptor)) {
 			return false
 		}
 	}

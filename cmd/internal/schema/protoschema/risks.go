@@ -122,7 +122,7 @@ func (c *comparison) lostAlternatives(at *path, r protoreflect.MessageDescriptor
 			lost = append(lost, field)
 		}
 	}
-	if w.IsSynthetic() || len(lost) == w.Fields().Len() && r.Oneofs().ByName(w.Name()) == nil {
+	if w.IsSynthetic() || (len(lost) == w.Fields().Len() && r.Oneofs().ByName(w.Name()) == nil) {
 		return
 	}
 	for _, field := range lost {

@@ -94,7 +94,8 @@ func (at *position) pass(token string) {
 	}
 	switch {
 	case at.depth < at.literalDepth:
-		at.literalDepth, at.literalTokens = 0, 0
+		at.literalDepth = 0
+		at.literalTokens = 0
 	case at.literalDepth > 0:
 		at.literalTokens++
 	case token == "{" && at.last == "=":
@@ -169,5 +170,5 @@ func stringToken(text string) string {
 }
 
 func isWordByte(c byte) bool {
-	return c == '_' || '0' <= c && c <= '9' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z'
+	return c == '_' || ('0' <= c && c <= '9') || ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z')
 }

@@ -20,7 +20,7 @@ import (
 //   - Normalizing rounds no number, and keeps the default and the main names of an enum.
 func (s *Schema) Stored(normalize bool) string {
 	usual := s.Text(normalize)
-	if s.unusable != nil || s.source.binary && hasGroup(s.source.descriptor) {
+	if s.unusable != nil || (s.source.binary && hasGroup(s.source.descriptor)) {
 		return usual
 	}
 
@@ -64,7 +64,8 @@ func (s *Schema) printWithoutLoss(tree *decl, normalize bool) (string, error) {
 func withLeadingMessages(source *decl) *decl {
 	d := *source
 	d.children = nil
-	nested, afterMap := 0, false
+	nested := 0
+	afterMap := false
 	for _, child := range source.children {
 		d.add(withLeadingMessages(child))
 		switch {

@@ -114,7 +114,8 @@ func (s symbols) add(d, file *decl, scope string) {
 		scope = join(scope, d.name)
 		s[scope] = d
 	}
-	d.file, d.scope = file, scope
+	d.file = file
+	d.scope = scope
 	if slices.ContainsFunc(d.options, func(o option) bool { return o.name == "map_entry" && o.value == scalar("true") }) {
 		d.asMap = entryAsMap(d)
 	}
@@ -197,7 +198,8 @@ func groupBy[E any](items []E, key func(E) string) (groups [][]E) {
 	for _, item := range items {
 		k := key(item)
 		if _, ok := places[k]; !ok {
-			places[k], groups = len(groups), append(groups, nil)
+			places[k] = len(groups)
+			groups = append(groups, nil)
 		}
 		groups[places[k]] = append(groups[places[k]], item)
 	}

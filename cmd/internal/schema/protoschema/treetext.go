@@ -18,7 +18,8 @@ type textReader struct {
 }
 
 func (r textReader) tree() *decl {
-	file, root := r.file, &decl{kind: kindFile}
+	file := r.file
+	root := &decl{kind: kindFile}
 	if file.Syntax != nil {
 		root.label = file.Syntax.Syntax.AsString()
 	} else if file.Edition != nil {

@@ -107,7 +107,7 @@ func accepts(f protoreflect.FieldDescriptor, wireType protowire.Type) bool {
 	case protoreflect.DoubleKind, protoreflect.Fixed64Kind, protoreflect.Sfixed64Kind:
 		own = protowire.Fixed64Type
 	}
-	return wireType == own || f.IsList() && wireType == protowire.BytesType
+	return wireType == own || (f.IsList() && wireType == protowire.BytesType)
 }
 
 // numbers counts the items of a packed field, and the names of enum values.

@@ -47,7 +47,8 @@ func (a *Audit) applicationOf(input replica.Key, outputs []string) application {
 		app.readers = prefer(app.readers, func(client string) bool { return slices.Contains(members(app.groups[0]), client) })
 	}
 	consumer, producer := a.libraryOf(app.readers...), a.libraryOf(app.writers...)
-	app.consumer, app.producer = cmp.Or(consumer, producer), cmp.Or(producer, consumer)
+	app.consumer = cmp.Or(consumer, producer)
+	app.producer = cmp.Or(producer, consumer)
 	return app
 }
 

@@ -32,7 +32,7 @@ func (c *client) recognize(body kmsg.Request) {
 	switch req := body.(type) {
 	case *kmsg.ApiVersionsRequest:
 		// Sarama and kafka-go set timestamps when they encode a request. Of the two, only Sarama sends its name.
-		c.keepsTimestamps = c.keepsTimestamps || req.ClientSoftwareName != "" && req.ClientSoftwareName != "sarama"
+		c.keepsTimestamps = c.keepsTimestamps || (req.ClientSoftwareName != "" && req.ClientSoftwareName != "sarama")
 		c.apiVersions2 = c.apiVersions2 || req.Version == 2
 		c.apiVersions0 = c.apiVersions0 || req.Version == 0
 		c.library = cmp.Or(diagnose.LibraryNamed(req.ClientSoftwareName), c.library)
@@ -122,12 +122,13 @@ func isConsumerRequest(body kmsg.Request) bool {
 func (a *Audit) noteClient(r *intercept.Request) (closed func()) {
 	a.traffic.Requests++
 	a.newestConn = max(a.newestConn, r.Conn)
-	c, conn := entry(a, a.clients, r.ClientID, len(r.ClientID)), r.Conn
+	c := entry(a, a.clients, r.ClientID, len(r.ClientID))
+	conn := r.Conn
 	if c == nil {
 		return nil
 	}
 	c.recognize(r.Body)
-	a.consumes = a.consumes || r.ClientID != toolClientID && isConsumerRequest(r.Body)
+	a.consumes = a.consumes || (r.ClientID != toolClientID && isConsumerRequest(r.Body))
 	if a.openConns[conn] {
 		return nil
 	}

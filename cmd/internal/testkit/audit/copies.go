@@ -108,7 +108,8 @@ func (a *Audit) finishCopies(b *inFlight, acknowledged bool) {
 	for _, content := range b.contents {
 		key := a.sendKey(b, content)
 		if last, ok := a.copies.last.get(key); ok && last.partition == b.partition.Partition {
-			last.finished, last.acked = true, acknowledged
+			last.finished = true
+			last.acked = acknowledged
 			a.copies.last.set(key, last)
 		}
 	}
@@ -119,7 +120,7 @@ func (a *Audit) possibleCopies() map[meta.UUID]map[recordHash]*subject {
 	all := map[meta.UUID]map[recordHash]*subject{}
 	for key, s := range a.copies.senders {
 		c := a.clients[key.client]
-		if s.failures == 0 && !c.isKafkaJS() || len(s.repeated) == 0 && !s.overflowed {
+		if (s.failures == 0 && !c.isKafkaJS()) || (len(s.repeated) == 0 && !s.overflowed) {
 			continue
 		}
 		if s.overflowed {

@@ -77,7 +77,7 @@ func (r *recentRecords) get(h recordHash, from int64) *sentRecord {
 	}
 	if r.young == nil || len(r.young) >= 2*generationRecords {
 		for forgotten, x := range r.old {
-			r.overflowed = r.overflowed || !x.acked && (x.failed || x.inFlight > 0) && r.young[forgotten] == nil && forgotten != h
+			r.overflowed = r.overflowed || (!x.acked && (x.failed || x.inFlight > 0) && r.young[forgotten] == nil && forgotten != h)
 		}
 		r.young, r.old = map[recordHash]*sentRecord{}, r.young
 	}
@@ -103,7 +103,8 @@ func (a *Audit) hashes(partition replica.Key, p payload, r *record.Record) (hash
 // sending records an attempt to produce one record of b without idempotence. The caller must later report the
 // outcome by calling settle().
 func (a *Audit) sending(node int, b *inFlight, hashes [2]recordHash) {
-	sender, restamped := a.clients[b.client], false
+	sender := a.clients[b.client]
+	restamped := false
 	for i, h := range hashes {
 		s := a.sent.get(h, b.from)
 		if resent := a.resent[h]; resent != nil {
@@ -114,7 +115,7 @@ func (a *Audit) sending(node int, b *inFlight, hashes [2]recordHash) {
 		switch {
 		case s.client == nil:
 			restamped = true
-		case s.client != sender || s.crashes != a.crashes || s.inFlight > 0 && s.conn == b.conn:
+		case s.client != sender || s.crashes != a.crashes || (s.inFlight > 0 && s.conn == b.conn):
 			s.intended = true
 		case s.acked:
 			s.intended = true
@@ -128,7 +129,11 @@ func (a *Audit) sending(node int, b *inFlight, hashes [2]recordHash) {
 			}
 			a.noteResent(h, s, b, restamped, otherInstance)
 		}
-		s.client, s.conn, s.newestConn, s.node, s.crashes = sender, b.conn, a.newestConn, int32(node), a.crashes
+		s.client = sender
+		s.conn = b.conn
+		s.newestConn = a.newestConn
+		s.node = int32(node)
+		s.crashes = a.crashes
 		s.inFlight++
 		b.sent = append(b.sent, s)
 	}
@@ -139,7 +144,10 @@ func (a *Audit) noteResent(h recordHash, s *sentRecord, b *inFlight, restamped, 
 	if r == nil {
 		return
 	}
-	r.sentRecord, r.partition, r.clientID, r.restamped = s, b.partition, b.client, r.restamped || restamped
+	r.sentRecord = s
+	r.partition = b.partition
+	r.clientID = b.client
+	r.restamped = r.restamped || restamped
 	if otherInstance {
 		r.doubt = "several producers seem to share this client ID, and each may have sent its own copy"
 	} else if restamped && s.client.keepsTimestamps {
@@ -150,8 +158,9 @@ func (a *Audit) noteResent(h recordHash, s *sentRecord, b *inFlight, restamped, 
 func settle(attempts []*sentRecord, acknowledged bool) {
 	for _, s := range attempts {
 		s.inFlight--
-		s.intended = s.intended || s.acked && acknowledged
-		s.acked, s.failed = s.acked || acknowledged, s.failed || !acknowledged
+		s.intended = s.intended || (s.acked && acknowledged)
+		s.acked = s.acked || acknowledged
+		s.failed = s.failed || !acknowledged
 	}
 }
 
@@ -170,7 +179,7 @@ func (a *Audit) retries() map[replica.Key]map[recordHash]*retry {
 		}
 		x := &retry{client: r.clientID, doubt: r.doubt, from: r.from}
 		repeats := func(hash int) bool { return a.repeaters[repeater{r.clientID, r.partition.Topic, hash}] != nil }
-		if r.intended || repeats(withTimestamp) || r.restamped && repeats(withoutTimestamp) {
+		if r.intended || repeats(withTimestamp) || (r.restamped && repeats(withoutTimestamp)) {
 			x.doubt = "the application also sends equal records on purpose"
 		}
 		if all[r.partition] == nil {

@@ -40,7 +40,8 @@ type partitionUse struct {
 // Evidence reads the logs of the topics that clients have used. The caller must not pause or kill a node during the call.
 func (a *Audit) Evidence() (e Evidence) {
 	a.mu.Lock()
-	r, uses := a.newReport(), a.partitionUses()
+	r := a.newReport()
+	uses := a.partitionUses()
 	written := map[meta.UUID]bool{} // has an entry for each topic in use
 	for key := range uses {
 		written[key.Topic] = false
@@ -56,7 +57,9 @@ func (a *Audit) Evidence() (e Evidence) {
 			if byApplication, used := written[topic.ID]; used {
 				te := r.topicEvidence(t, topic.Name, uses, byApplication)
 				e.topics = append(e.topics, te)
-				e.Fetched, e.Committed, e.Written = e.Fetched+te.fetched, e.Committed+te.committed, e.Written+te.written
+				e.Fetched = e.Fetched + te.fetched
+				e.Committed = e.Committed + te.committed
+				e.Written = e.Written + te.written
 			}
 		}
 		for _, expectation := range r.expectations {
@@ -100,7 +103,9 @@ func (a *Audit) partitionUses() map[replica.Key]*partitionUse {
 func (r *report) topicEvidence(t *task.T, name string, uses map[replica.Key]*partitionUse, written bool) topicEvidence {
 	e := topicEvidence{name: name}
 	for _, key := range r.partitionsOf(name) {
-		tl, log, use := tails{}.read(t, r, key, nil), r.leaderLog(key), uses[key]
+		tl := tails{}.read(t, r, key, nil)
+		log := r.leaderLog(key)
+		use := uses[key]
 		if tl == nil || log == nil {
 			continue
 		}
@@ -159,9 +164,10 @@ func (e Evidence) Lack() error {
 		if t.records > 0 && t.fetched == 0 {
 			untouched = append(untouched, fmt.Sprintf("the %s of topic %q", countRecords(t.records), t.name))
 		}
-		fed, fetchedInput = fed || t.fed, fetchedInput || t.fed && t.fetched > 0
+		fed = fed || t.fed
+		fetchedInput = fetchedInput || (t.fed && t.fetched > 0)
 	}
-	consumedNothing := fed && !fetchedInput || e.consumes && e.Fetched == 0
+	consumedNothing := (fed && !fetchedInput) || (e.consumes && e.Fetched == 0)
 	switch {
 	case consumedNothing && len(untouched) > 0:
 		return fmt.Errorf("the program has fetched none of %s; check the topics that it subscribes to, and auto.offset.reset", strings.Join(untouched, " or "))

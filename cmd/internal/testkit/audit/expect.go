@@ -27,7 +27,8 @@ func ParseExpectation(text string, exactlyOnce bool) (Expectation, error) {
 func (a *Audit) Expect(expectations []Expectation) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.expectations, a.follower = expectations, nil
+	a.expectations = expectations
+	a.follower = nil
 	a.generation++
 }
 

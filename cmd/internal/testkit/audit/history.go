@@ -142,8 +142,9 @@ func (v *verdict) history(tr *trace) diagnose.History {
 	})
 	var lastFetch *journalEntry
 	for i, e := range entries {
-		h.ReadAborted = h.ReadAborted || e.seesAborted && app.owns(e) && tr.abortedInput.overlap(e)
-		event, relevant := e.Event, false
+		h.ReadAborted = h.ReadAborted || (e.seesAborted && app.owns(e) && tr.abortedInput.overlap(e))
+		event := e.Event
+		relevant := false
 		switch e.Kind {
 		case diagnose.Written:
 			event.Kind, relevant = tr.outcome(e)
@@ -167,7 +168,8 @@ func (v *verdict) history(tr *trace) diagnose.History {
 				event.Kind = diagnose.SoughtToEnd
 			}
 			if e.Kind == diagnose.Committed && (place{e.partition, e.Offset}) == tr.place {
-				event.Kind, relevant = diagnose.CommittedAt, app.owns(e)
+				event.Kind = diagnose.CommittedAt
+				relevant = app.owns(e)
 			}
 		}
 		if relevant {

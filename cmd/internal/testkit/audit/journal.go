@@ -48,7 +48,8 @@ func (j *journal) add(e journalEntry) {
 		j.bytes -= j.entries[0].size()
 		j.entries = j.entries[1:]
 	}
-	j.entries, j.truncated = slices.Clone(j.entries), true
+	j.entries = slices.Clone(j.entries)
+	j.truncated = true
 }
 
 func (j *journal) addSend(b *inFlight, acknowledged bool) {

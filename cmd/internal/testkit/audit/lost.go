@@ -55,7 +55,8 @@ type ack struct {
 func (a *Audit) ack(node int, b *inFlight, baseOffset int64) *ack {
 	key := ackKey{partition: b.partition, client: b.client, epoch: -1}
 	if own := a.cluster.Replica(node, key.partition); own != nil && baseOffset >= 0 {
-		key.epoch, key.exposure = own.Log().EpochAt(baseOffset), a.exposure(own, b.acks)
+		key.epoch = own.Log().EpochAt(baseOffset)
+		key.exposure = a.exposure(own, b.acks)
 	}
 	return &ack{key, span{baseOffset, baseOffset + b.count}}
 }

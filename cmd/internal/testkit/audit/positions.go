@@ -43,14 +43,19 @@ func (a *Audit) moveCursor(client string, key replica.Key, offset int64) {
 		}
 		c.end = 0
 	}
-	c.requested, c.next, c.crashes, c.fetches, c.assigned = offset, offset, a.crashes, true, false
+	c.requested = offset
+	c.next = offset
+	c.crashes = a.crashes
+	c.fetches = true
+	c.assigned = false
 }
 
 func (a *Audit) journalSkip(client string, key replica.Key, c *cursor) {
 	e := journalEntry{Event: diagnose.Event{Kind: diagnose.BeganAtEnd, Client: client, Offset: c.end}, partition: key, offsets: span{0, c.end}}
 	if committed := a.positions[consumerKey{c.group, key}]; committed != nil {
-		e.Kind, e.offsets.from = diagnose.SoughtToEnd, *committed
-		if r := a.readers[key][client]; *committed < 0 || r != nil && r.outOfRange {
+		e.Kind = diagnose.SoughtToEnd
+		e.offsets.from = *committed
+		if r := a.readers[key][client]; *committed < 0 || (r != nil && r.outOfRange) {
 			e.Kind = diagnose.ResetToEnd
 		}
 	}
@@ -65,7 +70,8 @@ func (a *Audit) resume(client, group string, key replica.Key, offset int64) {
 		a.advance(commit{client: client, group: group, transactional: a.groups[group].transactional}, key, offset)
 	}
 	c := a.cursor(client, key)
-	c.group, c.assigned = group, true
+	c.group = group
+	c.assigned = true
 	a.journal.add(journalEntry{Event: diagnose.Event{Kind: diagnose.Reassigned, Client: client, Group: group}, partition: key})
 }
 

@@ -68,7 +68,8 @@ func (a *Audit) produce(r *intercept.Request, req *kmsg.ProduceRequest) intercep
 				batches[key] = &inFlight{count: int64(h.Count), transactional: h.IsTransactional(), attempt: &attempt{
 					partition: key, client: client, conn: r.Conn, at: time.Now(), crashes: a.crashes, acks: req.Acks,
 				}}
-				batches[key].batch, batches[key].idempotent = p.Records, h.HasProducerID()
+				batches[key].batch = p.Records
+				batches[key].idempotent = h.HasProducerID()
 				a.beginAttempt(r.Node, batches[key])
 				batches[key].reusesSequence = h.HasProducerID() && a.reusesSequence(batches[key], &h)
 			}
@@ -125,7 +126,8 @@ func (a *Audit) beginAttempt(node int, b *inFlight) {
 }
 
 func (a *Audit) finishAttempt(b *inFlight, acknowledged bool) {
-	b.finished, b.at = true, time.Now()
+	b.finished = true
+	b.at = time.Now()
 	a.sendsInFlight--
 	a.journal.addSend(b, acknowledged)
 	settle(b.sent, acknowledged || b.acks == 0)

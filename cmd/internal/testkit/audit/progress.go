@@ -68,7 +68,9 @@ func (a *Audit) Backlog() Backlog { return a.Progress().Backlog }
 // Progress reads the records that are new since its last call. The caller must not pause or kill a node during the call.
 func (a *Audit) Progress() (p Progress) {
 	a.mu.Lock()
-	r, f, consumptions := a.newReport(), a.follower, a.consumptions()
+	r := a.newReport()
+	f := a.follower
+	consumptions := a.consumptions()
 	if f == nil {
 		f = &follower{generation: a.generation, consumed: tails{}, comparisons: make([]*comparison, len(a.expectations))}
 	}
@@ -100,7 +102,8 @@ func (a *Audit) awaitsRetry() bool {
 }
 
 func (a *Audit) consumptions() (all []consumption) {
-	skippedTo, grouped := map[consumerKey]int64{}, map[replica.Key]bool{}
+	skippedTo := map[consumerKey]int64{}
+	grouped := map[replica.Key]bool{}
 	for key, c := range a.cursors {
 		group := consumerKey{c.group, key.partition}
 		skippedTo[group] = max(skippedTo[group], c.skippedTo)
@@ -174,7 +177,7 @@ func (f *follower) measureExpectations(t *task.T, r *report, p *Progress) {
 			continue
 		}
 		p.MissingKeys += c.tally.Missing
-		p.Broken = p.Broken || e.ExactlyOnce && c.tally.Repeated > 0 && !c.trimmed[e.Input]
+		p.Broken = p.Broken || (e.ExactlyOnce && c.tally.Repeated > 0 && !c.trimmed[e.Input])
 		overtaken = overtaken && (c.tally.Missing == 0 || c.tally.Overtaken())
 	}
 	p.Overtaken = overtaken && p.MissingKeys > 0

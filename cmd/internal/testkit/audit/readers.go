@@ -82,7 +82,8 @@ func (a *Audit) fetching(client string, req *kmsg.FetchRequest) {
 func (a *Audit) FetchesAll(names []string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	image, fetched := a.cluster.Image(), map[meta.UUID]int{}
+	image := a.cluster.Image()
+	fetched := map[meta.UUID]int{}
 	for key := range a.positioned {
 		fetched[key.Topic]++
 	}
@@ -108,7 +109,8 @@ func (a *Audit) fetched(request *intercept.Request, req *kmsg.FetchRequest, resp
 	client := request.ClientID
 	for _, topic := range resp.Topics {
 		for _, p := range topic.Partitions {
-			offsets, outOfRange := span{-1, -1}, p.ErrorCode == kerr.OffsetOutOfRange.Code
+			offsets := span{-1, -1}
+			outOfRange := p.ErrorCode == kerr.OffsetOutOfRange.Code
 			for batches := record.NewBatches(p.RecordBatches); batches.Next(); {
 				offsets.to = batches.Header().NextOffset()
 				if offsets.from < 0 {
@@ -134,7 +136,8 @@ func (a *Audit) fetched(request *intercept.Request, req *kmsg.FetchRequest, resp
 // deliver records that a fetch returns the batches at the offsets.
 func (a *Audit) deliver(r *intercept.Request, req *kmsg.FetchRequest, key replica.Key, offsets span) {
 	c := a.cursor(r.ClientID, key)
-	c.next, c.fetches = offsets.to, true
+	c.next = offsets.to
+	c.fetches = true
 	if c.requested < offsets.to {
 		offsets.from = max(offsets.from, c.requested) // a client drops the part of a batch that it did not ask for
 	}

@@ -75,10 +75,15 @@ func (a *Audit) Settled(begunBy time.Time) bool {
 func (a *Audit) Report(begunBy time.Time) (findings []Finding, unchecked []string) {
 	a.mu.Lock()
 	a.noteKafkaJS()
-	acknowledged, skipped, retries, suspects := cloneSpans(a.acknowledged), a.skips(), a.retries(), a.suspects(begunBy.IsZero())
-	copies, reused := a.possibleCopies(), a.sequences.byTopic()
+	acknowledged := cloneSpans(a.acknowledged)
+	skipped := a.skips()
+	retries := a.retries()
+	suspects := a.suspects(begunBy.IsZero())
+	copies := a.possibleCopies()
+	reused := a.sequences.byTopic()
 	r := a.newReport()
-	r.findings, r.unchecked = a.openTransactions(begunBy), slices.Collect(maps.Keys(a.unchecked))
+	r.findings = a.openTransactions(begunBy)
+	r.unchecked = slices.Collect(maps.Keys(a.unchecked))
 	if !a.reserveMemory(0) {
 		r.notChecked("the requests after the report had used its %d MiB", stateMaxBytes>>20)
 	}
@@ -197,8 +202,9 @@ func (r *report) count(s subject, partition int32, offset, records int64) {
 		t = &tally{partition: partition, offset: offset}
 		r.tallies[s] = t
 	}
-	if partition < t.partition || partition == t.partition && offset < t.offset {
-		t.partition, t.offset = partition, offset
+	if partition < t.partition || (partition == t.partition && offset < t.offset) {
+		t.partition = partition
+		t.offset = offset
 	}
 	t.records += records
 }
@@ -212,7 +218,8 @@ func (r *report) describeTallies() {
 		if t.records > 1 {
 			place = "first at " + place
 		}
-		p, topic := s.problem, r.image.TopicByID(s.topic).Name
+		p := s.problem
+		topic := r.image.TopicByID(s.topic).Name
 		if r.partial {
 			p.beforeRecords += "at least "
 		}

@@ -59,7 +59,8 @@ func (r *report) scanBatches(t *task.T, key replica.Key, offsets span, visit fun
 	}
 	for next, end := offsets.from, min(offsets.to, log.LogEndOffset()); next < end; {
 		if start := max(log.LocalStartOffset(), log.LogStartOffset()); start > next {
-			next, wholeFrom = start, start
+			next = start
+			wholeFrom = start
 			continue
 		}
 		var err error
@@ -131,7 +132,8 @@ func (c committedOffsets) has(h *record.Header, rec *record.Record) bool {
 
 // findCommits reads the markers that decide the records from an offset on. It returns nil if the partition is unreadable.
 func (r *report) findCommits(t *task.T, key replica.Key, from int64) committedOffsets {
-	commits, lastMarker := committedOffsets{}, map[int64]int64{}
+	commits := committedOffsets{}
+	lastMarker := map[int64]int64{}
 	result := r.scanBatches(t, key, span{from, math.MaxInt64}, func(h *record.Header, batch []byte, _ int64) {
 		if !h.IsControl() {
 			return

@@ -154,7 +154,7 @@ func (a *Audit) committed(c commit, key replica.Key) {
 	a.setOffset(g, key, offset)
 	g.hadMembers = g.hadMembers || c.byMember
 	own := a.readers[key][c.client]
-	if !c.byMember && (c.client == toolClientID || own != nil && len(own.fetched) == 0) {
+	if !c.byMember && (c.client == toolClientID || (own != nil && len(own.fetched) == 0)) {
 		return // a tool has looked up an offset and moved the group there
 	}
 	if own != nil {
@@ -173,7 +173,7 @@ func (a *Audit) committed(c commit, key replica.Key) {
 		}
 		// A tool may share its client ID with the consumers. Unlike a consumer, it fetches nothing after a seek.
 		// A consumer with manual assignment may commit automatically, and never use the committed offsets.
-		if !c.byMember && (own == nil || g.hadMembers || cause != commitAhead && (gap.to == offset || !g.resumed)) {
+		if !c.byMember && (own == nil || g.hadMembers || (cause != commitAhead && (gap.to == offset || !g.resumed))) {
 			cause = outsideCommit
 		}
 		if cause == seekToEnd && a.fetchedForGroup(g, key, gap) {
@@ -236,7 +236,8 @@ func previousOffset(g *group, key replica.Key, readers []*reader, offset int64) 
 // skips returns the offsets that commits have skipped, and those that a client has skipped by its latest seek
 // to the end if no commit covers them.
 func (a *Audit) skips() map[skipKey]spans {
-	all, committed := cloneSpans(a.skipped), map[replica.Key][]spans{}
+	all := cloneSpans(a.skipped)
+	committed := map[replica.Key][]spans{}
 	for key, offsets := range all {
 		committed[key.partition] = append(committed[key.partition], offsets)
 	}

@@ -44,11 +44,14 @@ func (ts tails) read(t *task.T, r *report, key replica.Key, visit func(*record.R
 	if ts[key] == nil {
 		ts[key] = &tail{}
 	}
-	tl, decided, end := ts[key], log.LastStableOffset(), log.LogEndOffset()
+	tl := ts[key]
+	decided := log.LastStableOffset()
+	end := log.LogEndOffset()
 	if end == tl.end {
 		return tl
 	}
-	epoch, commits := log.EpochAt(end-1), r.findCommits(t, key, tl.decided)
+	epoch := log.EpochAt(end - 1)
+	commits := r.findCommits(t, key, tl.decided)
 	if commits == nil {
 		return nil
 	}
@@ -63,6 +66,9 @@ func (ts tails) read(t *task.T, r *report, key replica.Key, visit func(*record.R
 	if wholeFrom == unreadable {
 		return nil
 	}
-	tl.decided, tl.end, tl.epoch, tl.trimmed = max(tl.decided, decided), end, epoch, tl.trimmed || wholeFrom > 0
+	tl.decided = max(tl.decided, decided)
+	tl.end = end
+	tl.epoch = epoch
+	tl.trimmed = tl.trimmed || wholeFrom > 0
 	return tl
 }

@@ -37,7 +37,8 @@ func (a *Audit) mayOpen(client string, id *string) (accepted func()) {
 	ends := txn.ends
 	return func() {
 		if txn.ends == ends && txn.opened.IsZero() && a.reserveMemory(max(0, len(client)-len(txn.client))) {
-			txn.client, txn.opened = client, time.Now()
+			txn.client = client
+			txn.opened = time.Now()
 		}
 	}
 }
@@ -50,8 +51,10 @@ func (a *Audit) end(client string, id *string, commits bool) (responded func(cod
 		return func(int16) {}
 	}
 	txn := a.transactions[*id]
-	opened, ends := txn.opened, txn.ends+1
-	txn.opened, txn.ends = time.Time{}, ends
+	opened := txn.opened
+	ends := txn.ends + 1
+	txn.opened = time.Time{}
+	txn.ends = ends
 	return func(code int16) {
 		if txn.ends == ends && txn.opened.IsZero() && kerr.IsRetriable(kerr.ErrorForCode(code)) {
 			txn.opened = opened
@@ -70,12 +73,14 @@ func (a *Audit) complete(client string, txn *transaction, commits bool) {
 	} else if txn.used {
 		a.journal.add(journalEntry{Event: diagnose.Event{Kind: diagnose.Aborted, Client: client}})
 	}
-	txn.offsets, txn.used = nil, false
+	txn.offsets = nil
+	txn.used = false
 }
 
 // deferCommit holds a partition's offset back until its transaction commits.
 func (a *Audit) deferCommit(id string, c *commit, key replica.Key) {
-	txn, position := a.transactions[id], consumerKey{c.group, key}
+	txn := a.transactions[id]
+	position := consumerKey{c.group, key}
 	if txn == nil || entry(a, a.positions, position, len(c.group)) == nil {
 		return
 	}

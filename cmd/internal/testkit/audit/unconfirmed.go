@@ -41,7 +41,7 @@ type unconfirmedRecords struct {
 
 // add records the latest attempt to send a payload. It returns false if there is no room.
 func (u *unconfirmedRecords) add(p payload, at *attempt) bool {
-	if u.latest[p] == nil && (len(u.latest) >= unconfirmedMax || at.acks == 0 && len(u.latest) >= acksZeroMax) {
+	if u.latest[p] == nil && (len(u.latest) >= unconfirmedMax || (at.acks == 0 && len(u.latest) >= acksZeroMax)) {
 		return false
 	}
 	u.latest[p] = at
@@ -122,7 +122,7 @@ func (a *Audit) underWay(at *attempt) bool {
 		return false
 	}
 	c := a.clients[at.client]
-	return age < Grace || age < retryWindow && (c == nil || c.connections > 0)
+	return age < Grace || (age < retryWindow && (c == nil || c.connections > 0))
 }
 
 // isPermanentRefusal reports whether a broker would refuse the same record again.
@@ -190,7 +190,8 @@ func (r *report) findUnstored(t *task.T, id meta.UUID, suspects map[payload]susp
 			found.doubt = doubtDeleted
 		}
 		if s.acks == 0 {
-			found.kind, found.remedy = Lost, string(diagnose.AcksAll)
+			found.kind = Lost
+			found.remedy = string(diagnose.AcksAll)
 			found.problem = problem{"sent ", " that the topic lacks", ": with acks=0, a producer never learns that a write failed"}
 		} else {
 			if found.doubt == "" && slices.Contains(r.complete, topic.Name) {

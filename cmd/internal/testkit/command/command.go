@@ -24,8 +24,11 @@ func Start(args, variables []string, stdout, stderr *os.File) (*Group, error) {
 	}
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), variables...)
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = stdout, stderr, child.Attributes(syscall.SIGKILL)
-	g, started := new(Group), make(chan error)
+	cmd.Stdout = stdout
+	cmd.Stderr = stderr
+	cmd.SysProcAttr = child.Attributes(syscall.SIGKILL)
+	g := new(Group)
+	started := make(chan error)
 	go func() {
 		runtime.LockOSThread() // the kernel kills the command when the thread that started it ends
 		defer runtime.UnlockOSThread()
@@ -47,7 +50,7 @@ func (g *Group) Err() (terminated bool, err error) {
 	err = g.leader.Wait()
 	if exit, ok := err.(*exec.ExitError); ok {
 		status, _ := exit.Sys().(syscall.WaitStatus)
-		terminated = exit.ExitCode() == terminatedCode || status.Signaled() && status.Signal() == syscall.SIGTERM
+		terminated = exit.ExitCode() == terminatedCode || (status.Signaled() && status.Signal() == syscall.SIGTERM)
 	}
 	return terminated, err
 }

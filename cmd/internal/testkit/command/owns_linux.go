@@ -58,7 +58,8 @@ func inodeOf(local, remote string) (inode uint32, ok bool) {
 	if err != nil {
 		return 0, false
 	}
-	kernel, response := os.NewFile(uintptr(fd), "sock_diag"), make([]byte, 1024)
+	kernel := os.NewFile(uintptr(fd), "sock_diag")
+	response := make([]byte, 1024)
 	defer kernel.Close()
 	if binary.Write(kernel, binary.NativeEndian, q) != nil {
 		return 0, false

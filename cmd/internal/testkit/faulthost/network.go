@@ -217,7 +217,8 @@ func (c *dialled) Read(t *task.T, b []byte, until clock.Instant) (int, error) {
 		if errors.Is(err, net.ErrTimeout) || c.n.links.cut(c.n.id, c.to) == nil {
 			return n, err
 		}
-		c.held, c.heldErr = append(c.held, b[:n]...), err
+		c.held = append(c.held, b[:n]...)
+		c.heldErr = err
 	}
 	if err := c.awaitLink(t, until); err != nil {
 		return 0, err
@@ -232,7 +233,8 @@ func (c *dialled) Write(t *task.T, parts []net.Part, until clock.Instant) error 
 		return c.abandon(parts, err)
 	}
 	if c.mark {
-		c.mark, parts = false, append([]net.Part{{Bytes: []byte{Marker}}}, parts...)
+		c.mark = false
+		parts = append([]net.Part{{Bytes: []byte{Marker}}}, parts...)
 	}
 	return c.guardedConn.Write(t, parts, until)
 }

@@ -118,7 +118,8 @@ type runtime struct {
 }
 
 func (r runtime) Now() clock.Instant {
-	died, now := r.p.diedAt.Load(), r.Runtime.Now()
+	died := r.p.diedAt.Load()
+	now := r.Runtime.Now()
 	if died != nil {
 		return died.Add(now.Sub(*died) * deadClockRate)
 	}

@@ -126,7 +126,8 @@ func (a *Aimed) Step(e moment.Event, now time.Time) Order {
 		a.stage = Running
 		if a.phase == choosing && a.next() != nil && a.work >= a.next().size {
 			a.begin(now)
-			a.current.victim, a.current.began = e.Owner, now
+			a.current.victim = e.Owner
+			a.current.began = now
 		}
 	}
 	if a.phase == injecting {
@@ -194,7 +195,11 @@ func (a *Aimed) awaitsFetch() bool {
 	return underWay && a.current.lane != nil && a.current.lane.fetched < a.current.lane.limit
 }
 
-func (a *Aimed) enter(p phase, now time.Time) { a.phase, a.since, a.work = p, now, 0 }
+func (a *Aimed) enter(p phase, now time.Time) {
+	a.phase = p
+	a.since = now
+	a.work = 0
+}
 
 // next drops the injections that cannot hit this application, and returns the next one or nil.
 func (a *Aimed) next() *injection {
@@ -220,14 +225,16 @@ func (a *Aimed) canHit(t tactic) bool {
 }
 
 func (a *Aimed) begin(now time.Time) {
-	a.current, a.todo = a.todo[0], a.todo[1:]
+	a.current = a.todo[0]
+	a.todo = a.todo[1:]
 	a.current.sink = len(a.Outputs) == 0 && a.storedAt.IsZero()
 	a.enter(injecting, now)
 }
 
 // choose hands out the next target. It waits until more input could not change the target.
 func (a *Aimed) choose(f Facts, now time.Time) {
-	lanes, s := a.pacedLanes(), a.next()
+	lanes := a.pacedLanes()
+	s := a.next()
 	if s == nil {
 		a.enter(spreading, now)
 		return
@@ -252,8 +259,11 @@ func (a *Aimed) choose(f Facts, now time.Time) {
 		l = slices.MaxFunc(lanes, func(x, y *lane) int { return int(left(x) - left(y)) })
 	}
 	if left(l) > 0 {
-		s.lane, s.from, s.to = l, l.planned, l.planned+max(1, min(s.size, left(l)/targetShare))
-		l.limit, l.planned = s.to, min(s.to+calmRecords, f.End(l.Partition))
+		s.to = l.planned + max(1, min(s.size, left(l)/targetShare))
+		s.lane = l
+		s.from = l.planned
+		l.limit = s.to
+		l.planned = min(s.to+calmRecords, f.End(l.Partition))
 		a.begin(now)
 	} else if f.InputEnded && now.Sub(a.since) > quietTimeout { // the application may be about to ask for more partitions
 		a.enter(finished, now)
@@ -285,7 +295,9 @@ func (a *Aimed) settle(now time.Time) {
 // settled reports whether the application has got past the last target. After a refusal it must also have committed,
 // because a kill would otherwise give it the lost records again.
 func (a *Aimed) settled(now time.Time) bool {
-	s, l, quiet := a.current, a.current.lane, a.quiet(now)
+	s := a.current
+	l := a.current.lane
+	quiet := a.quiet(now)
 	past := min(s.to+1, l.planned)
 	switch {
 	case quiet < quietPeriod:
@@ -310,7 +322,8 @@ func (a *Aimed) quiet(now time.Time) time.Duration {
 // spread hands out the remaining records evenly, so that each fault of the brokers meets some.
 func (a *Aimed) spread(f Facts, now time.Time) {
 	a.stage = Running
-	lanes, share := a.pacedLanes(), float64(now.Sub(a.since))/float64(min(roundPauses*a.Interval+roundExtra, spreadMax))
+	lanes := a.pacedLanes()
+	share := float64(now.Sub(a.since)) / float64(min(roundPauses*a.Interval+roundExtra, spreadMax))
 	if share >= 1 || len(lanes) == 0 || a.Interval > spreadMax {
 		a.enter(finished, now)
 	}

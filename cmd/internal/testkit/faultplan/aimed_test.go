@@ -24,7 +24,10 @@ type model struct {
 func (m model) play(t *testing.T, plan Plan) (faults []string) {
 	cycle := []moment.Step{moment.Positioned, moment.Fetched, moment.Sending, moment.Stored, moment.Committing, moment.Committed}
 	began, in := time.Unix(1, 0), testcluster.Partition{Topic: "in"}
-	owner, step, up, due := moment.Owner(1), 0, began, began
+	owner := moment.Owner(1)
+	step := 0
+	up := began
+	due := began
 	var committed, fetched int64
 	for now := began; plan.Stage() != Done; now = now.Add(5 * time.Millisecond) {
 		if now.Sub(began) > time.Hour {
@@ -43,13 +46,18 @@ func (m model) play(t *testing.T, plan Plan) (faults []string) {
 			case moment.Committed:
 				committed = fetched
 			}
-			order, step, due = plan.Step(e, now), (step+1)%len(cycle), now.Add(m.stepPause)
+			order = plan.Step(e, now)
+			step = (step + 1) % len(cycle)
+			due = now.Add(m.stepPause)
 		}
 		if order.Fault != "" {
 			faults = append(faults, order.Text)
 			plan.Exited(owner, now)
 			// For the second half of its start, the service is in its group and has no partitions.
-			owner, step, up, due = owner+1, 0, now.Add(m.startPause/2), now.Add(m.startPause)
+			owner = owner + 1
+			step = 0
+			up = now.Add(m.startPause / 2)
+			due = now.Add(m.startPause)
 		}
 	}
 	if plan.Limit(in) != moment.NoLimit {
@@ -107,7 +115,9 @@ func TestWithoutAnExpectationOnlyTheLastInputTopicIsHeldBack(t *testing.T) {
 }
 
 func TestAProducerIsHitWithoutAnInputTopic(t *testing.T) {
-	plan, now, owner := NewAimed(Config{Seed: 2, StartTimeout: time.Minute}, KindsFor(1)), time.Unix(1, 0), moment.Owner(1)
+	plan := NewAimed(Config{Seed: 2, StartTimeout: time.Minute}, KindsFor(1))
+	now := time.Unix(1, 0)
+	owner := moment.Owner(1)
 	var faults []Kind
 	for i := range 200 {
 		order := plan.Step(moment.Event{Step: []moment.Step{moment.Sending, moment.Stored}[i%2], Owner: owner, Topic: "out"}, now)

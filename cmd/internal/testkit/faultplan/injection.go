@@ -106,15 +106,16 @@ type injection struct {
 }
 
 func (s *injection) inTarget(c trigger, step moment.Step) bool {
-	return c.Step == step && (s.lane == nil || c.Where() == s.lane.Partition && c.To > s.from)
+	return c.Step == step && (s.lane == nil || (c.Where() == s.lane.Partition && c.To > s.from))
 }
 
 func (s *injection) react(c trigger) Order {
 	if s.victim == moment.Outsider && s.inTarget(c, moment.Fetched) {
-		s.victim, s.began = c.Owner, c.now
+		s.victim = c.Owner
+		s.began = c.now
 	}
 	other := c.Step != "" && c.Owner != s.victim
-	if s.victim == moment.Outsider || s.killed || other && s.tactic != pause {
+	if s.victim == moment.Outsider || s.killed || (other && s.tactic != pause) {
 		return Order{}
 	}
 	if s.received.IsZero() && s.inTarget(c, moment.Positioned) {
@@ -122,7 +123,8 @@ func (s *injection) react(c trigger) Order {
 	}
 	s.stored = s.stored || c.is(moment.Stored)
 	order := s.decide(c)
-	order.Victim, s.killed = s.victim, order.Action == SendKill
+	order.Victim = s.victim
+	s.killed = order.Action == SendKill
 	if order.Fault != "" && s.lane != nil {
 		order.Text += fmt.Sprintf(" (offsets %d to %d of %v)", s.from, s.to-1, s.lane.Partition)
 	}
@@ -206,7 +208,8 @@ func (s *injection) killAfterCommit(c trigger) Order {
 // delay adds the text to the first order that delays the program.
 func (s *injection) delay(o Order, format string) Order {
 	if !s.delayed {
-		s.delayed, o.Text = true, fmt.Sprintf(format, autoCommitPeriod)
+		s.delayed = true
+		o.Text = fmt.Sprintf(format, autoCommitPeriod)
 	}
 	return o
 }
@@ -264,13 +267,14 @@ func refusal(send moment.Event) Order {
 
 func (s *injection) pause(c trigger) Order {
 	if !s.acted.IsZero() {
-		s.over = c.Owner != s.victim && s.inTarget(c, moment.Committed) || c.after(s.acted, stepTimeout+autoCommitPeriod)
+		s.over = (c.Owner != s.victim && s.inTarget(c, moment.Committed)) || c.after(s.acted, stepTimeout+autoCommitPeriod)
 		if s.over {
 			return Order{Action: Resume, Text: "let the paused program go on"}
 		}
 		return Order{}
 	}
-	atFetch, atSend := s.variant%2 == 1, c.is(moment.Sending) && c.Owner == s.victim
+	atFetch := s.variant%2 == 1
+	atSend := c.is(moment.Sending) && c.Owner == s.victim
 	if atFetch || atSend || s.sinkIsBusy(c) || c.after(s.began, sendTimeout) {
 		s.acted = c.now
 		return Order{Action: Evict, Fault: Pause, Text: "pause the program until its group has moved on"}

@@ -53,7 +53,10 @@ func (in *input) note(e moment.Event) {
 	case e.Step == moment.Committed:
 		l.committed = max(l.committed, e.To)
 	case e.Step == moment.Positioned || e.Step == moment.Fetched:
-		l.reader, l.fetched, l.limit, l.planned = e.Owner, e.To, max(l.limit, e.To), max(l.planned, e.To)
+		l.reader = e.Owner
+		l.fetched = e.To
+		l.limit = max(l.limit, e.To)
+		l.planned = max(l.planned, e.To)
 	}
 }
 

@@ -61,7 +61,9 @@ func (k *Kills) Limit(testcluster.Partition) int64 { return moment.NoLimit }
 // Exited implements Plan.
 func (k *Kills) Exited(owner moment.Owner, _ time.Time) {
 	if owner == k.victim {
-		k.victim, k.fetched, k.ordered = moment.Outsider, false, false
+		k.victim = moment.Outsider
+		k.fetched = false
+		k.ordered = false
 	}
 }
 
@@ -71,12 +73,14 @@ func (k *Kills) point() killPoint { return k.points[k.killed%len(k.points)] }
 // one. Later rounds let the delay pass first, so that they hit other records in each seed.
 func (k *Kills) Step(e moment.Event, now time.Time) Order {
 	fed := k.Service && slices.Contains(k.Inputs, e.Topic)
-	works := e.Step == moment.Fetched || e.Step == moment.Committed || e.Step == moment.Stored && !fed
+	works := e.Step == moment.Fetched || e.Step == moment.Committed || (e.Step == moment.Stored && !fed)
 	if !works || e.Owner == moment.Outsider || k.ordered || k.killed == k.wanted {
 		return Order{}
 	}
 	if k.victim == moment.Outsider {
-		k.victim, k.began, k.delay = e.Owner, now, k.Interval+time.Duration(k.rand.Int64N(int64(3*k.Interval)))
+		k.victim = e.Owner
+		k.began = now
+		k.delay = k.Interval + time.Duration(k.rand.Int64N(int64(3*k.Interval)))
 	}
 	k.fetched = k.fetched || e.Step == moment.Fetched
 	early := k.killed >= len(k.points) && now.Sub(k.began) < k.delay
@@ -104,7 +108,8 @@ func (k *Kills) Tick(_ Facts, now time.Time) Order {
 
 func (k *Kills) kill(when string) Order {
 	order := kill(when)
-	order.Victim, k.ordered = k.victim, true
+	order.Victim = k.victim
+	k.ordered = true
 	k.killed++
 	return order
 }

@@ -30,7 +30,8 @@ func (a *Aimed) late(c trigger) Order {
 	default:
 		return Order{}
 	}
-	order.Victim, a.killed = c.Owner, c.Owner
+	order.Victim = c.Owner
+	a.killed = c.Owner
 	return order
 }
 
@@ -39,7 +40,8 @@ func (a *Aimed) noteHit(t tactic) {
 }
 
 func (a *Aimed) noteRefusal(c trigger) {
-	a.refused, a.refusedOwner = append(a.refused, c.Topic), c.Owner
+	a.refused = append(a.refused, c.Topic)
+	a.refusedOwner = c.Owner
 	a.noteHit(refuse)
 }
 

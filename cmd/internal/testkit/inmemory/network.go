@@ -101,7 +101,9 @@ func (n *Network) connect(to address) *conn {
 	if l == nil {
 		return nil
 	}
-	from, up, down := n.ephemeral("127.0.0.1"), newPipe(n.latency), newPipe(n.latency)
+	from := n.ephemeral("127.0.0.1")
+	up := newPipe(n.latency)
+	down := newPipe(n.latency)
 	l.backlog = append(l.backlog, &conn{in: up, out: down, local: to, remote: from})
 	n.changed.Broadcast()
 	return &conn{in: down, out: up, local: from, remote: to}

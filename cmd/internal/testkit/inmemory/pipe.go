@@ -46,7 +46,8 @@ func (p *pipe) read(b []byte, late bool) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for {
-		now, waiting := time.Now(), p.buf.Len()
+		now := time.Now()
+		waiting := p.buf.Len()
 		expired := p.reader.expired(now)
 		switch {
 		case p.reader.closed:
@@ -105,7 +106,7 @@ func (p *pipe) arriveAfterLatency(now time.Time) {
 // wakeAt sets e.alarm so that the goroutines waiting on p.changed wake no later than the given time. It does
 // nothing if that time is zero.
 func (p *pipe) wakeAt(e *pipeEnd, at time.Time) {
-	if at.IsZero() || !e.alarmAt.IsZero() && !at.Before(e.alarmAt) {
+	if at.IsZero() || (!e.alarmAt.IsZero() && !at.Before(e.alarmAt)) {
 		return
 	}
 	e.alarmAt = at

@@ -106,7 +106,10 @@ func (c *Conn) decide(now clock.Instant, frame []byte) delivery {
 		}
 	}
 	action := c.owner.apply(resp)
-	d.frame, d.due, d.drop, d.failed = resp.frame, d.due.Add(action.Delay), action.Drop, action.ErrorCode != 0
+	d.frame = resp.frame
+	d.due = d.due.Add(action.Delay)
+	d.drop = action.Drop
+	d.failed = action.ErrorCode != 0
 	if action.Throttle > 0 {
 		c.mutedUntil = d.due.Add(action.Throttle)
 	}
@@ -165,10 +168,12 @@ func (c *Conn) nextDelayed() (d delivery, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.delayed) == 0 {
-		c.sender, c.delayed = nil, nil
+		c.sender = nil
+		c.delayed = nil
 		return d, false
 	}
-	d, c.delayed = c.delayed[0], c.delayed[1:]
+	d = c.delayed[0]
+	c.delayed = c.delayed[1:]
 	return d, true
 }
 
@@ -199,8 +204,12 @@ func (c *Conn) send(t *task.T, d delivery, until clock.Instant) error {
 // Close implements net.Conn.
 func (c *Conn) Close() {
 	c.mu.Lock()
-	pending, onClose, sender := c.pending, c.onClose, c.sender
-	c.closed, c.pending, c.onClose = true, nil, nil
+	pending := c.pending
+	onClose := c.onClose
+	sender := c.sender
+	c.closed = true
+	c.pending = nil
+	c.onClose = nil
 	c.mu.Unlock()
 	c.Conn.Close()
 	for _, r := range pending {

@@ -39,7 +39,7 @@ func namesTopics(api kmsg.Key) bool {
 
 func hasTopicField(t reflect.Type) bool {
 	for f := range t.Fields() {
-		if f.Name == "Topic" || f.Name == "TopicID" || isStructArray(f.Type) && hasTopicField(f.Type.Elem()) {
+		if f.Name == "Topic" || f.Name == "TopicID" || (isStructArray(f.Type) && hasTopicField(f.Type.Elem())) {
 			return true
 		}
 	}
@@ -48,7 +48,7 @@ func hasTopicField(t reflect.Type) bool {
 
 func mentionsTopic(message any, name string, id [16]byte) bool {
 	return slices.ContainsFunc(slices.Concat(levels(message)...), func(s reflect.Value) bool {
-		return fieldIs(s, "Topic", name) || id != [16]byte{} && fieldIs(s, "TopicID", id)
+		return fieldIs(s, "Topic", name) || (id != [16]byte{} && fieldIs(s, "TopicID", id))
 	})
 }
 
@@ -95,7 +95,8 @@ func removeResults(structs []reflect.Value) {
 		case *kmsg.FetchResponseTopicPartition:
 			p.RecordBatches = []byte{}
 		case *kmsg.ShareFetchResponseTopicPartition:
-			p.Records, p.AcquiredRecords = []byte{}, nil
+			p.Records = []byte{}
+			p.AcquiredRecords = nil
 		}
 	}
 }

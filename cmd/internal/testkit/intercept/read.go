@@ -54,7 +54,7 @@ func (c *Conn) advance(t *task.T, b []byte, until clock.Instant) error {
 	n, err := c.Conn.Read(t, b, deadline)
 	c.heldBytes += n
 	c.Received(b[:n])
-	if n > 0 || deadline < until && errors.Is(err, net.ErrTimeout) {
+	if n > 0 || (deadline < until && errors.Is(err, net.ErrTimeout)) {
 		return nil
 	}
 	return err
@@ -72,14 +72,18 @@ func (c *Conn) Received(b []byte) {
 		c.in = c.in[size:]
 	}
 	if c.unframed && len(c.in) > 0 {
-		c.arrivals, c.in = append(c.arrivals, arrival{frame: c.in}), nil
+		c.arrivals = append(c.arrivals, arrival{frame: c.in})
+		c.in = nil
 	}
 }
 
 func (c *Conn) arrive(frame []byte) {
 	a := arrival{request: parseRequest(frame), frame: frame}
 	if r := a.request; r != nil {
-		r.Node, r.Conn, r.ClientAddr, r.NodeAddr = c.node, c.id, c.RemoteAddr(), c.LocalAddr()
+		r.Node = c.node
+		r.Conn = c.id
+		r.ClientAddr = c.RemoteAddr()
+		r.NodeAddr = c.LocalAddr()
 		r.Socket = c
 		r.handlings = c.owner.tap(r)
 		for _, h := range r.handlings {

@@ -62,13 +62,14 @@ func (i *Interceptor) admit(r *Request, frame []byte) []byte {
 
 func (i *Interceptor) isTopic(name string) func(kmsg.ProduceRequestTopic) bool {
 	return func(t kmsg.ProduceRequestTopic) bool {
-		return name == "" || t.Topic == name || t.Topic == "" && t.TopicID == i.topicID(name)
+		return name == "" || t.Topic == name || (t.Topic == "" && t.TopicID == i.topicID(name))
 	}
 }
 
 // refuse fills r.refused, and returns the frame of the remaining request. It returns nil if the refusal does not apply.
 func (i *Interceptor) refuse(r *Request, req *kmsg.ProduceRequest, f Refusal) []byte {
-	code, rest := f.codeFor(req), *req
+	code := f.codeFor(req)
+	rest := *req
 	if code == 0 {
 		return nil
 	}
@@ -81,7 +82,9 @@ func (i *Interceptor) refuse(r *Request, req *kmsg.ProduceRequest, f Refusal) []
 		topic := kmsg.ProduceResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
 		for _, p := range t.Partitions {
 			result := kmsg.NewProduceResponseTopicPartition()
-			result.Partition, result.ErrorCode, result.BaseOffset = p.Partition, code, -1
+			result.Partition = p.Partition
+			result.ErrorCode = code
+			result.BaseOffset = -1
 			topic.Partitions = append(topic.Partitions, result)
 		}
 		r.refused = append(r.refused, topic)

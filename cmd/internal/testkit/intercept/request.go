@@ -61,7 +61,8 @@ func (r *Request) expectsResponse() bool {
 // parseRequest decodes a frame. It returns nil if kmsg cannot decode it; the broker still gets the frame.
 func parseRequest(frame []byte) *Request {
 	b := kbin.Reader{Src: frame[sizeBytes:]}
-	body, version := kmsg.RequestForKey(b.Int16()), b.Int16()
+	body := kmsg.RequestForKey(b.Int16())
+	version := b.Int16()
 	r := &Request{Body: body, correlation: b.Uint32()}
 	if id := b.NullableString(); id != nil {
 		r.ClientID = *id
@@ -69,7 +70,8 @@ func parseRequest(frame []byte) *Request {
 	if !b.Ok() || body == nil || version < 0 || version > body.MaxVersion() {
 		return nil
 	}
-	rest, err := b.Src, error(nil)
+	rest := b.Src
+	err := error(nil)
 	body.SetVersion(version)
 	if body.IsFlexible() {
 		rest, err = conn.SkipTags(rest)
@@ -94,12 +96,14 @@ func (r *response) body() kmsg.Response {
 		return r.decoded
 	}
 	body := r.request.Body.ResponseKind()
-	rest, err := r.frame[sizeBytes+correlationBytes:], error(nil)
+	rest := r.frame[sizeBytes+correlationBytes:]
+	err := error(nil)
 	if body.IsFlexible() && body.Key() != int16(kmsg.ApiVersions) {
 		rest, err = conn.SkipTags(rest)
 	}
 	if err == nil && body.ReadFrom(rest) == nil {
-		r.decoded, r.headerBytes = body, len(r.frame)-len(rest)
+		r.decoded = body
+		r.headerBytes = len(r.frame) - len(rest)
 	}
 	return r.decoded
 }
@@ -114,7 +118,8 @@ func (r *response) edit() (delay time.Duration) {
 	for _, h := range r.request.handlings {
 		if h.Edit != nil && r.body() != nil {
 			edited, wait := h.Edit(r.body())
-			changed, delay = changed || edited, delay+wait
+			changed = changed || edited
+			delay = delay + wait
 		}
 	}
 	if changed {

@@ -105,7 +105,7 @@ func (i *Interceptor) apply(resp *response) Action {
 	defer i.mu.Unlock()
 	for at, r := range i.rules {
 		// A client that lost a refusal would retry, and its application would never see the error.
-		inapplicable := r.Action.refuses() || r.Yields && len(resp.request.refused) > 0
+		inapplicable := r.Action.refuses() || (r.Yields && len(resp.request.refused) > 0)
 		if inapplicable || !i.matches(r, resp) || r.spares() {
 			continue
 		}
@@ -148,7 +148,7 @@ func (i *Interceptor) matches(r *Rule, resp *response) bool {
 	}
 	id := i.topicID(r.Topic)
 	// Check the response too, because an incremental Fetch request may omit the topic.
-	return mentionsTopic(req.Body, r.Topic, id) || resp.body() != nil && mentionsTopic(resp.body(), r.Topic, id)
+	return mentionsTopic(req.Body, r.Topic, id) || (resp.body() != nil && mentionsTopic(resp.body(), r.Topic, id))
 }
 
 // rewrite puts the action's error code or throttle time into the response. It returns false if the response

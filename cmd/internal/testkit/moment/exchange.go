@@ -54,7 +54,9 @@ func onResponse[R kmsg.Response](x *exchange, fn func(R)) {
 }
 
 func (x *exchange) emit(step Step, e Event) {
-	e.Step, e.Owner, e.ClientID = step, x.conn.owner, x.client
+	e.Step = step
+	e.Owner = x.conn.owner
+	e.ClientID = x.client
 	x.traps = slices.DeleteFunc(x.traps, func(t *Trap) bool { return t.spring(x, e) })
 	if x.hooks == nil {
 		return
@@ -96,7 +98,9 @@ func (x *exchange) produce(req *kmsg.ProduceRequest) {
 				x.transaction(*req.TransactionID, h.ProducerID, h.ProducerEpoch)
 			}
 			e := x.in(t.Topic, t.TopicID, p.Partition)
-			e.Transactional, e.NoAcks, counts[e.Where()] = req.TransactionID != nil, req.Acks == 0, int64(h.Count)
+			e.Transactional = req.TransactionID != nil
+			e.NoAcks = req.Acks == 0
+			counts[e.Where()] = int64(h.Count)
 			x.emit(Sending, e)
 			if e.NoAcks {
 				x.emit(Stored, e)

@@ -21,7 +21,8 @@ type transaction struct {
 }
 
 func (x *exchange) transaction(id string, producerID int64, epoch int16) *transaction {
-	named, txn := testcluster.Transaction{ID: id, ProducerID: producerID, Epoch: epoch}, x.transactions[id]
+	named := testcluster.Transaction{ID: id, ProducerID: producerID, Epoch: epoch}
+	txn := x.transactions[id]
 	if txn == nil || txn.Transaction != named {
 		fenced := txn != nil && txn.ProducerID == producerID && txn.Epoch > epoch
 		txn = &transaction{Transaction: named}

@@ -82,7 +82,9 @@ func endAt(p *kmsg.FetchResponseTopicPartition, position, end int64) bool {
 			return false
 		}
 	}
-	p.RecordBatches, p.HighWatermark, p.LastStableOffset = kept, end, min(p.LastStableOffset, end)
+	p.RecordBatches = kept
+	p.HighWatermark = end
+	p.LastStableOffset = min(p.LastStableOffset, end)
 	p.AbortedTransactions = slices.DeleteFunc(p.AbortedTransactions, func(a kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
 		return a.FirstOffset >= end
 	})
@@ -95,9 +97,15 @@ func appendBefore(dst []byte, h *record.Header, batch []byte, end int64) ([]byte
 		return append(dst, batch...), nil
 	}
 	opts := record.NewOptions(h.BaseOffset)
-	opts.LeaderEpoch, opts.TimestampType, opts.LogAppendTimeMs = h.LeaderEpoch, h.TimestampType(), h.MaxTimestamp
-	opts.ProducerID, opts.ProducerEpoch, opts.BaseSequence, opts.Transactional = h.ProducerID, h.ProducerEpoch, h.BaseSequence, h.IsTransactional()
-	builder, records := record.NewBuilder(opts, nil), record.NewRecords(batch, new(record.Decompressor), inflatedMaxBytes)
+	opts.LeaderEpoch = h.LeaderEpoch
+	opts.TimestampType = h.TimestampType()
+	opts.LogAppendTimeMs = h.MaxTimestamp
+	opts.ProducerID = h.ProducerID
+	opts.ProducerEpoch = h.ProducerEpoch
+	opts.BaseSequence = h.BaseSequence
+	opts.Transactional = h.IsTransactional()
+	builder := record.NewBuilder(opts, nil)
+	records := record.NewRecords(batch, new(record.Decompressor), inflatedMaxBytes)
 	defer records.Close()
 	for records.Next() && records.Record().Offset < end {
 		builder.AppendAt(*records.Record())

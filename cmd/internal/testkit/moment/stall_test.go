@@ -57,7 +57,9 @@ func TestOnlyAStallWithinLibrdkafkaClosesAConnection(t *testing.T) {
 		"the client has another library": {software: "apache-kafka-java"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w, group, txn := newWatcher(nil, nil), &testSocket{id: 1}, &testSocket{id: 2, owes: c.owes}
+			w := newWatcher(nil, nil)
+			group := &testSocket{id: 1}
+			txn := &testSocket{id: 2, owes: c.owes}
 			txn.exchange(w, &kmsg.ApiVersionsRequest{ClientSoftwareName: c.software}, nil)
 			txn.exchange(w, &kmsg.AddOffsetsToTxnRequest{}, &kmsg.AddOffsetsToTxnResponse{})
 			if c.next != nil {

@@ -17,7 +17,8 @@ type Spec struct {
 }
 
 func (s Spec) matches(e Event) bool {
-	topic, client := s.Topic == "" || s.Topic == e.Topic, s.ClientID == "" || s.ClientID == e.ClientID
+	topic := s.Topic == "" || s.Topic == e.Topic
+	client := s.ClientID == "" || s.ClientID == e.ClientID
 	return s.Step == e.Step && topic && client
 }
 

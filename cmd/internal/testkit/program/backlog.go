@@ -17,7 +17,8 @@ func AwaitBacklog(ctx context.Context, timeout time.Duration, measure func() aud
 		backlog := measure()
 		size := backlog.MissingKeys + backlog.Uncommitted
 		if until.IsZero() || size < least {
-			least, until = size, time.Now().Add(timeout)
+			least = size
+			until = time.Now().Add(timeout)
 		}
 		pause := min(max(progressPoll, 4*time.Since(began)), time.Until(until))
 		if size == 0 || !began.Before(until) || !backoff.Sleep(ctx, pause) {

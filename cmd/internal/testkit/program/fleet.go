@@ -135,7 +135,8 @@ func (f *fleet) startInput() (Process, error) {
 	defer f.mu.Unlock()
 	p, err := f.Input()
 	if err == nil {
-		f.input, f.begun = p, true
+		f.input = p
+		f.begun = true
 	}
 	return p, err
 }
@@ -165,21 +166,24 @@ func (f *fleet) Owner(r *intercept.Request) moment.Owner {
 	if l != nil && !f.visible {
 		f.recognized[r.ClientID] = true
 	}
-	hidden, alone := !known && f.MayHide && !f.visible, f.Instances == 1 && len(f.launches) == 1
+	hidden := !known && f.MayHide && !f.visible
+	alone := f.Instances == 1 && len(f.launches) == 1
 	if hidden && alone && (r.ClientID != toolClientID || f.input == nil) {
 		l = f.launches[0]
 	}
 	if l == nil {
 		return moment.Outsider
 	}
-	l.connected, f.ever.connected = true, true
+	l.connected = true
+	f.ever.connected = true
 	return l.owner
 }
 
 // lookUp asks the processes whose connection it is. For one of the input, it returns nil and true.
 func (f *fleet) lookUp(r *intercept.Request) (l *launch, known bool) {
 	f.mu.Lock()
-	launches, input := slices.Clone(f.launches), f.input
+	launches := slices.Clone(f.launches)
+	input := f.input
 	f.mu.Unlock()
 	for range 3 { // the kernel's list of sockets can omit one while others come and go
 		for _, l := range launches {
@@ -212,7 +216,8 @@ func (f *fleet) React(e moment.Event) (r moment.Reaction) {
 	if l != nil {
 		f.note(l, e)
 	}
-	dead, startingUp := l == nil && e.Owner != moment.Outsider, !f.begun && e.Step != moment.Positioned
+	dead := l == nil && e.Owner != moment.Outsider
+	startingUp := !f.begun && e.Step != moment.Positioned
 	if dead || startingUp || f.spared {
 		return r
 	}
@@ -231,7 +236,7 @@ func (f *fleet) React(e moment.Event) (r moment.Reaction) {
 func (f *fleet) note(l *launch, e moment.Event) {
 	l.note(e.Step)
 	f.ever.note(e.Step)
-	f.visible = f.visible || e.Step == moment.Polling && f.recognized[e.ClientID]
+	f.visible = f.visible || (e.Step == moment.Polling && f.recognized[e.ClientID])
 	if e.Step == moment.TopicMissing && !f.begun {
 		f.missing[e.Topic] = true
 	}
@@ -251,7 +256,8 @@ func (f *fleet) tick(facts faultplan.Facts) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.begun && !f.spared {
-		facts.InputEnded, facts.Ready = f.inputEnded, f.ready()
+		facts.InputEnded = f.inputEnded
+		facts.Ready = f.ready()
 		f.apply(f.plan.Tick(facts, time.Now()))
 	}
 }

@@ -94,7 +94,8 @@ func (c Config) aimed() bool { return len(c.Faults) > 0 }
 func (c Config) planConfig() faultplan.Config {
 	p := faultplan.Config{Seed: c.Chaos.Seed, Service: c.Input != nil, Interval: c.Chaos.Interval, StartTimeout: max(c.Wait, DefaultWait)}
 	for _, e := range c.Expectations {
-		p.Inputs, p.Outputs = append(p.Inputs, e.Input), append(p.Outputs, e.Outputs()...)
+		p.Inputs = append(p.Inputs, e.Input)
+		p.Outputs = append(p.Outputs, e.Outputs()...)
 		if e.ExactlyOnce {
 			p.ExactOutputs = append(p.ExactOutputs, e.Outputs()...)
 		}
@@ -152,14 +153,18 @@ func Run(ctx context.Context, cluster *testcluster.Cluster, cfg Config) (result 
 // complete adds the faults to a result, and fails a run that has tested nothing.
 func (s *supervisor) complete(r *Result) {
 	hits := s.fleet.hitsSoFar()
-	r.Faults, r.Kills = s.chaos.Faults(), hits[chaos.Kind(faultplan.Kill)]
+	r.Faults = s.chaos.Faults()
+	r.Kills = hits[chaos.Kind(faultplan.Kill)]
 	r.Hits = fmt.Sprintf("faults of the program: %v; faults of the brokers: %v", hits, s.chaos.Tally())
 	if !s.connected() {
 		r.Failure = errors.Join(r.Failure, ErrNeverConnected)
 	}
 	var missed []string
 	var gaveUp bool
-	s.fleet.locked(func() { missed, gaveUp = s.fleet.plan.Missed(), s.fleet.gaveUp })
+	s.fleet.locked(func() {
+		missed = s.fleet.plan.Missed()
+		gaveUp = s.fleet.gaveUp
+	})
 	if r.Failure == nil && gaveUp && s.Input != nil {
 		r.Failure = fmt.Errorf("faults were skipped, because the program did not start or fetch for %v; if it only needs more time, raise --wait",
 			s.planConfig().StartTimeout)

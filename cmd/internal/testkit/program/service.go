@@ -50,7 +50,8 @@ func (s *service) run(ctx context.Context) Result {
 	err := s.supervise(ctx)
 	end(nil)
 	<-driven
-	s.result.Failure, s.result.Ended = cmp.Or(s.result.Failure, err), cmp.Or(s.result.Ended, time.Now())
+	s.result.Failure = cmp.Or(s.result.Failure, err)
+	s.result.Ended = cmp.Or(s.result.Ended, time.Now())
 	return s.result
 }
 
@@ -89,7 +90,8 @@ func (s *service) drive(ctx context.Context) error {
 
 func (s *service) awaitConsumers(ctx context.Context) {
 	cfg := s.planConfig()
-	decision, timeout := starter{expected: len(cfg.Inputs) > 0}, cfg.StartTimeout
+	decision := starter{expected: len(cfg.Inputs) > 0}
+	timeout := cfg.StartTimeout
 	if !decision.expected {
 		timeout = max(s.Wait, producerTimeout)
 	}
@@ -114,8 +116,9 @@ func (s *service) startSigns(inputs []string) (o startSigns) {
 			o.lacksTopic = o.lacksTopic || s.cluster.Image().Topic(topic) == nil
 		}
 	})
-	o.positioned, o.consumes = state.ready && s.cluster.Audit().FetchesAll(inputs), s.cluster.Audit().Consumes()
-	o.up = state.connected || len(inputs) == 0 && slices.ContainsFunc(s.fleet.running(), (*launch).Listens)
+	o.positioned = state.ready && s.cluster.Audit().FetchesAll(inputs)
+	o.consumes = s.cluster.Audit().Consumes()
+	o.up = state.connected || (len(inputs) == 0 && slices.ContainsFunc(s.fleet.running(), (*launch).Listens))
 	return o
 }
 
@@ -140,7 +143,8 @@ func (s *service) feed(ctx context.Context) error {
 
 // watch observes the service until a decision of a new judge ends the wait, and returns the last observation.
 func (s *service) watch(ctx context.Context, over func(*judge, observation) bool) observation {
-	j, began := &judge{wait: s.Wait, aimed: s.aimed()}, time.Now()
+	j := &judge{wait: s.Wait, aimed: s.aimed()}
+	began := time.Now()
 	for {
 		o := s.observe(began)
 		// An observation reads logs, and may take at most a fifth of the time.
@@ -153,10 +157,12 @@ func (s *service) watch(ctx context.Context, over func(*judge, observation) bool
 func (s *service) observe(rejoinedSince time.Time) observation {
 	defer s.chaos.Suspend()()
 	now := time.Now()
-	state, progress := s.fleet.state(rejoinedSince), s.cluster.Audit().Progress()
+	state := s.fleet.state(rejoinedSince)
+	progress := s.cluster.Audit().Progress()
 	// Evidence reads whole logs, so it is asked for again only after the service has done something.
 	if s.lack != nil && progress.Idle <= time.Since(s.askedAt) {
-		s.lack, s.askedAt = s.cluster.Audit().Evidence().Lack(), now
+		s.lack = s.cluster.Audit().Evidence().Lack()
+		s.askedAt = now
 	}
 	o := observation{Progress: progress, fleetState: state, lacking: s.lack != nil || !state.worked, now: now}
 	if s.Checked { // the check may inspect the results of a later stage

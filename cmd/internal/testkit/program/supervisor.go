@@ -58,7 +58,8 @@ type supervisor struct {
 
 func newSupervisor(cluster *testcluster.Cluster, cfg Config) *supervisor {
 	f := &fleet{Config: cfg, audit: cluster.Audit(), plan: faultplan.NewKills(cfg.planConfig(), cfg.Kills), missing: map[string]bool{}}
-	f.recognized, f.hits = map[string]bool{}, chaos.Tally{}
+	f.recognized = map[string]bool{}
+	f.hits = chaos.Tally{}
 	if cfg.aimed() {
 		f.plan = faultplan.NewAimed(cfg.planConfig(), cfg.Faults)
 	}
@@ -76,7 +77,7 @@ func newSupervisor(cluster *testcluster.Cluster, cfg Config) *supervisor {
 
 // connected reports whether the program has sent a request. Without an input, every request is the program's.
 func (s *supervisor) connected() bool {
-	return s.fleet.state(time.Time{}).connected || s.Input == nil && s.cluster.Audit().Traffic() != s.before
+	return s.fleet.state(time.Time{}).connected || (s.Input == nil && s.cluster.Audit().Traffic() != s.before)
 }
 
 // supervise runs the instances until all have ended for good. The failure of one ends the others.
@@ -186,9 +187,11 @@ func (s *supervisor) explainExit(ending faultplan.Action, terminated bool, exit 
 	case ending == faultplan.SendTerminate && (exit == nil || terminated):
 		return audit.Stopped, nil
 	}
-	restart, err := s.Restart && s.connected(), fmt.Errorf("%w: %w", errFailed, exit)
+	restart := s.Restart && s.connected()
+	err := fmt.Errorf("%w: %w", errFailed, exit)
 	if exit == nil { // some frameworks exit with 0 after a fatal error
-		restart, err = restart && s.aimed() && s.chaos.Faults() > 0, errors.New("the program exited")
+		restart = restart && s.aimed() && s.chaos.Faults() > 0
+		err = errors.New("the program exited")
 	}
 	switch {
 	case restart:
@@ -274,7 +277,7 @@ func awaitEnd(ctx context.Context, p Process) (ended, wrapped bool) {
 		if exited {
 			wrapped, _ = p.Err()
 		}
-		if waited := time.Since(began); waited > shutdownTimeout || ctx.Err() != nil && waited > abortTimeout {
+		if waited := time.Since(began); waited > shutdownTimeout || (ctx.Err() != nil && waited > abortTimeout) {
 			return false, wrapped
 		}
 	}

@@ -54,8 +54,9 @@ type starter struct {
 }
 
 func (s *starter) mayFeed(o startSigns, now time.Time) bool {
-	producer, lacking := s.producer.lasts(o.up && !o.consumes, producerTimeout, now), s.lacking.lasts(o.lacksTopic, topicTimeout, now)
-	return o.positioned || !s.expected && (producer || lacking)
+	producer := s.producer.lasts(o.up && !o.consumes, producerTimeout, now)
+	lacking := s.lacking.lasts(o.lacksTopic, topicTimeout, now)
+	return o.positioned || (!s.expected && (producer || lacking))
 }
 
 // observation is the state of a service after its input.
@@ -86,13 +87,18 @@ type judge struct {
 // once for each fault, so that a loop of crashes ends.
 func (j *judge) stuck(o observation) time.Duration {
 	if o.hitAt.After(j.hitAt) {
-		j.hitAt, j.advanced, j.hasResumed = o.hitAt, time.Time{}, false
+		j.hitAt = o.hitAt
+		j.advanced = time.Time{}
+		j.hasResumed = false
 	}
-	size, started := o.MissingKeys+o.Uncommitted, j.wasLacking && !o.lacking || o.resumed && !j.hasResumed
+	size := o.MissingKeys + o.Uncommitted
+	started := (j.wasLacking && !o.lacking) || (o.resumed && !j.hasResumed)
 	if j.advanced.IsZero() || size < j.least || started {
-		j.least, j.advanced = size, o.now
+		j.least = size
+		j.advanced = o.now
 	}
-	j.wasLacking, j.hasResumed = o.lacking, j.hasResumed || o.resumed
+	j.wasLacking = o.lacking
+	j.hasResumed = j.hasResumed || o.resumed
 	return o.now.Sub(j.advanced)
 }
 
@@ -118,7 +124,8 @@ func (j *judge) certain(o observation) bool {
 	} else if o.restarted {
 		gracePeriod = repeatGracePeriod
 	}
-	stuck, finished := j.stuck(o), o.caughtUp() && o.resumed
+	stuck := j.stuck(o)
+	finished := o.caughtUp() && o.resumed
 	switch settled := j.caughtUp.lasts(finished, gracePeriod, o.now); {
 	case o.Broken:
 		return true

@@ -80,7 +80,8 @@ func (cfg *Config) addresses() (brokers, controllers []string, err error) {
 }
 
 func (cfg *Config) node(id int, addr string, controllers []string) (testcluster.NodeSpec, error) {
-	n, dir := testcluster.NodeSpec{Log: cfg.Log.With("node", id)}, "/data"
+	n := testcluster.NodeSpec{Log: cfg.Log.With("node", id)}
+	dir := "/data"
 	if cfg.NewDir == nil {
 		n.Disk = inmemory.NewDiskOf(cfg.DiskBytes)
 	} else {

@@ -70,7 +70,8 @@ func (b *Bed) Report() (r Report, err error) {
 		r = b.report(true)
 		b.reports.mu.Lock()
 		defer b.reports.mu.Unlock()
-		b.reports.checked, b.reports.last = len(b.reports.expectations), r
+		b.reports.checked = len(b.reports.expectations)
+		b.reports.last = r
 		return b.cluster.CheckFaults()
 	})
 	return r, err
@@ -87,7 +88,8 @@ func (b *Bed) LastReport() Report {
 // not, so each finding of an expectation should fail the test. It waits only for such expectations, and only if mayWait is set.
 func (b *Bed) FinalReport(mayWait bool) Report {
 	b.reports.mu.Lock()
-	all, due := b.reports.expectations, slices.Clone(b.reports.expectations[b.reports.checked:])
+	all := b.reports.expectations
+	due := slices.Clone(b.reports.expectations[b.reports.checked:])
 	b.reports.mu.Unlock()
 	b.cluster.Audit().Expect(due)
 	defer b.cluster.Audit().Expect(all)
@@ -98,7 +100,9 @@ func (b *Bed) FinalReport(mayWait bool) Report {
 // [Bed.Report]. broken is set if an expectation has a finding that the last such report did not return.
 func (b *Bed) Recheck(mayWait bool) (r Report, broken bool) {
 	b.reports.mu.Lock()
-	count, checked, seen := len(b.reports.expectations), b.reports.checked, b.reports.last.Findings
+	count := len(b.reports.expectations)
+	checked := b.reports.checked
+	seen := b.reports.last.Findings
 	b.reports.mu.Unlock()
 	r = b.report(mayWait && count > 0)
 	compared := checked == count && !slices.ContainsFunc(seen, func(f audit.Finding) bool { return f.Kind == audit.Unverifiable })
@@ -126,7 +130,8 @@ func (b *Bed) InterimReport() (r Report) {
 }
 
 func (b *Bed) report(wait bool) (r Report) {
-	now, timeout := time.Now(), time.Duration(0)
+	now := time.Now()
+	timeout := time.Duration(0)
 	if wait {
 		b.cluster.AwaitClients(now)
 		timeout = failoverTimeout

@@ -87,5 +87,5 @@ func firstError(codes ...int16) error {
 // isPermanent reports whether repeating a request is pointless.
 func isPermanent(err error) bool {
 	code, isKafka := errors.AsType[*kerr.Error](err)
-	return isKafka && !code.Retriable || errors.Is(err, errNeedsPlaintext)
+	return (isKafka && !code.Retriable) || errors.Is(err, errNeedsPlaintext)
 }

@@ -109,7 +109,8 @@ func New(spec Spec) *Cluster {
 			}
 		}
 	}
-	c.links, c.audit = faulthost.NewLinks(nodeAt), audit.New(c)
+	c.links = faulthost.NewLinks(nodeAt)
+	c.audit = audit.New(c)
 	c.interceptor = intercept.New(c.audit.Observe, func(name string) (id meta.UUID) {
 		if topic := c.Image().Topic(name); topic != nil {
 			id = topic.ID

@@ -28,7 +28,9 @@ func (c *Cluster) ExpireSession(ctx context.Context, s Session) error {
 		return c.tellCoordinator(ctx, &kmsg.ShareGroupHeartbeatRequest{GroupID: s.Group, MemberID: s.Member, MemberEpoch: leaveEpoch}, 1)
 	case kmsg.StreamsGroupHeartbeat:
 		req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-		req.Group, req.MemberID, req.MemberEpoch = s.Group, s.Member, leaveEpoch
+		req.Group = s.Group
+		req.MemberID = s.Member
+		req.MemberEpoch = leaveEpoch
 		return c.tellCoordinator(ctx, req, 0)
 	}
 	return c.tellCoordinator(ctx, &kmsg.LeaveGroupRequest{Group: s.Group, Members: []kmsg.LeaveGroupRequestMember{{MemberID: s.Member}}}, 4)
@@ -55,7 +57,7 @@ func (c *Cluster) tellCoordinator(ctx context.Context, req kmsg.Request, version
 			if err == nil {
 				err = firstError(int16(reflect.ValueOf(resp).Elem().FieldByName("ErrorCode").Int()))
 			}
-			if err == nil || isPermanent(err) && !errors.Is(err, kerr.ConcurrentTransactions) {
+			if err == nil || (isPermanent(err) && !errors.Is(err, kerr.ConcurrentTransactions)) {
 				return err
 			}
 		}

@@ -18,7 +18,8 @@ func InMemoryAddresses(nodes int) (brokers, controllers []string) {
 	for id := 1; id <= nodes; id++ {
 		// A client that bypasses Dial must not reach a real broker. Names in .invalid never resolve.
 		host := fmt.Sprintf("node-%d.use-cluster-dial.invalid", id)
-		brokers, controllers = append(brokers, host+":9092"), append(controllers, host+":9093")
+		brokers = append(brokers, host+":9092")
+		controllers = append(controllers, host+":9093")
 	}
 	return brokers, controllers
 }

@@ -169,9 +169,11 @@ const (
 // CoordinatorPartition returns the partition whose leader coordinates a group or a transactional ID. It
 // triggers the creation of the internal topic if necessary.
 func (c *Cluster) CoordinatorPartition(ctx context.Context, typ CoordinatorType, key string) (Partition, error) {
-	p, indexOf := Partition{Topic: coord.Topic}, coord.GroupPartition
+	p := Partition{Topic: coord.Topic}
+	indexOf := coord.GroupPartition
 	if typ == TxnCoordinator {
-		p.Topic, indexOf = coord.TxnTopic, coord.TxnPartition
+		p.Topic = coord.TxnTopic
+		indexOf = coord.TxnPartition
 	}
 	err := retry(ctx, func() error {
 		p.Index = indexOf(c.Image(), key)

@@ -143,7 +143,8 @@ func (n *Node) launch(headStart bool) error {
 }
 
 func (n *Node) host(rt *live.Runtime, headStart bool) (node.Host, *faulthost.Process) {
-	c, host := n.cluster, livenode.Host(rt, n.spec.Log)
+	c := n.cluster
+	host := livenode.Host(rt, n.spec.Log)
 	host.StopsPromptly = true
 	if headStart {
 		host.RT = &headStartRuntime{Runtime: rt, left: 2 * time.Duration(n.spec.Config.ControllerElectionTimeoutMs) * time.Millisecond}

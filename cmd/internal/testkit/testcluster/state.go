@@ -139,7 +139,8 @@ func (c *Cluster) CheckDispensable(n *Node) error {
 	}
 	image := c.Image()
 	for _, p := range running.Replicas() {
-		state, needed := image.Partition(p.Key().Topic, p.Key().Partition), max(1, int(p.Settings().MinInsyncReplicas))
+		state := image.Partition(p.Key().Topic, p.Key().Partition)
+		needed := max(1, int(p.Settings().MinInsyncReplicas))
 		switch {
 		case state == nil || len(state.ISR) > needed:
 		case len(state.Replicas) == 1:

@@ -76,5 +76,8 @@ func (t *Timeline) WantsFindings() bool {
 func (t *Timeline) SetFindings(findings []Finding, notChecked []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.content.Findings, t.content.NotChecked, t.content.CheckedAt, t.read = findings, notChecked, time.Now(), false
+	t.content.Findings = findings
+	t.content.NotChecked = notChecked
+	t.content.CheckedAt = time.Now()
+	t.read = false
 }

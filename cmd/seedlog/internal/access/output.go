@@ -56,7 +56,8 @@ func (o outcome) text() string {
 }
 
 func (p *plan) counts() (acls, quotas map[status]int) {
-	acls, quotas = map[status]int{}, map[status]int{}
+	acls = map[status]int{}
+	quotas = map[status]int{}
 	for _, a := range p.ACLs {
 		acls[a.Status]++
 	}

@@ -121,7 +121,7 @@ func planACLs(source, here *cluster, s scope) []*aclCopy {
 	}
 	list := []*aclCopy{}
 	for _, a := range source.acls {
-		selected := s.includes(a.Principal) || denies(a) && (a.Principal == everyone || s.includes(everyone))
+		selected := s.includes(a.Principal) || (denies(a) && (a.Principal == everyone || s.includes(everyone)))
 		o := outcome{Status: missing}
 		switch {
 		case !selected && a.Principal != everyone:

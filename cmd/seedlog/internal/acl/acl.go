@@ -104,7 +104,8 @@ func (s *selection) run(c *cobra.Command, action func(context.Context, *kgo.Clie
 		for _, r := range found {
 			byText[r.Cells()] = r
 		}
-		rows, lines := []Row{}, cli.SortedKeys(byText)
+		rows := []Row{}
+		lines := cli.SortedKeys(byText)
 		for _, line := range lines {
 			rows = append(rows, byText[line])
 		}

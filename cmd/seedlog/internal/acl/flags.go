@@ -75,7 +75,9 @@ func (s *selection) filters() (all []filter, err error) {
 			return nil, err
 		}
 		for _, f := range subjects {
-			f.ResourceType, f.ResourceName, f.ResourcePatternType = r.ResourceType, r.ResourceName, pattern
+			f.ResourceType = r.ResourceType
+			f.ResourceName = r.ResourceName
+			f.ResourcePatternType = pattern
 			if r.ResourceName == nil && s.pattern == "" {
 				f.ResourcePatternType = kmsg.ACLResourcePatternTypeAny
 			}

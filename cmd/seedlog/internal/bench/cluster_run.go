@@ -141,7 +141,8 @@ func (r *clusterBench) follower() error {
 	if err != nil {
 		return err
 	}
-	lead, other := victim%3+1, (victim+1)%3+1
+	lead := victim%3 + 1
+	other := (victim+1)%3 + 1
 	if err := r.create("loser", smallSegments, lead, other, victim); err != nil {
 		return err
 	}
@@ -171,7 +172,8 @@ func (r *clusterBench) follower() error {
 			return err
 		}
 		after := load.rate(r.window)
-		with, without = append(with, (before+after)/2), append(without, during)
+		with = append(with, (before+after)/2)
+		without = append(without, during)
 		before = after
 	}
 	if err := load.end(); err != nil {
@@ -251,7 +253,8 @@ func (r *clusterBench) startLoad(loser string, leader int32, others [][]int32) (
 			for trimmed := time.Now(); !l.stop.Load(); {
 				err := c.OneByOne(topic, frame, 1)
 				if err == nil && time.Since(trimmed) > trimEvery {
-					err, trimmed = trim(c, topic), time.Now()
+					err = trim(c, topic)
+					trimmed = time.Now()
 				}
 				if err != nil {
 					l.fail(fmt.Errorf("%s: %w", topic, err))
@@ -280,9 +283,12 @@ func (r *clusterBench) startLoad(loser string, leader int32, others [][]int32) (
 // trim deletes all records of a partition.
 func trim(c *rig.Conn, topic string) error {
 	req := kmsg.NewPtrDeleteRecordsRequest()
-	req.Version, req.TimeoutMillis = 2, 10_000
-	t, p := kmsg.NewDeleteRecordsRequestTopic(), kmsg.NewDeleteRecordsRequestTopicPartition()
-	t.Topic, p.Offset = topic, -1
+	req.Version = 2
+	req.TimeoutMillis = 10_000
+	t := kmsg.NewDeleteRecordsRequestTopic()
+	p := kmsg.NewDeleteRecordsRequestTopicPartition()
+	t.Topic = topic
+	p.Offset = -1
 	t.Partitions = append(t.Partitions, p)
 	req.Topics = append(req.Topics, t)
 	resp, err := c.Request(req)
@@ -300,7 +306,8 @@ func (l *followerLoad) fail(err error) {
 
 // rate measures the throughput during the window, in MB/s.
 func (l *followerLoad) rate(window time.Duration) float64 {
-	before, began := l.bytes.Load(), time.Now()
+	before := l.bytes.Load()
+	began := time.Now()
 	time.Sleep(window)
 	return float64(l.bytes.Load()-before) / 1e6 / time.Since(began).Seconds()
 }

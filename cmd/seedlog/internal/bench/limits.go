@@ -140,7 +140,9 @@ func (r *limitsRun) compareProduce(b *rig.Broker, c *rig.Conn, frame int, share 
 		if err != nil {
 			return err
 		}
-		row.raw, row.broker, row.cpu = append(row.raw, raw.Median()), append(row.broker, rate), append(row.cpu, cpu)
+		row.raw = append(row.raw, raw.Median())
+		row.broker = append(row.broker, rate)
+		row.cpu = append(row.cpu, cpu)
 		if err := c.DeleteTopic(topic); err != nil {
 			return err
 		}
@@ -193,7 +195,9 @@ func (r *limitsRun) compareFetch(b *rig.Broker, c *rig.Conn, frame int, share in
 		if err != nil {
 			return err
 		}
-		row.raw, row.broker, row.cpu = append(row.raw, raw.Median()), append(row.broker, rate), append(row.cpu, cpu)
+		row.raw = append(row.raw, raw.Median())
+		row.broker = append(row.broker, rate)
+		row.cpu = append(row.cpu, cpu)
 	}
 	r.rows = append(r.rows, row)
 	return c.DeleteTopic(topic)

@@ -155,7 +155,8 @@ func (f *benchConsumeFlags) bench(c *cobra.Command, topic string) error {
 			return fmt.Errorf("%s-%d: %w", e.Topic, e.Partition, e.Err)
 		}
 		positions.Advance(fetches)
-		bytes, n := 0, 0
+		bytes := 0
+		n := 0
 		fetches.EachRecord(func(r *kgo.Record) {
 			bytes += len(r.Key) + len(r.Value)
 			n++
@@ -232,7 +233,8 @@ func (l *load) report(w io.Writer, asJSON bool) error {
 	if l.n == 0 {
 		took = time.Since(l.began).Seconds()
 	}
-	rate, mb := float64(l.n)/took, float64(l.bytes)/1e6/took
+	rate := float64(l.n) / took
+	mb := float64(l.bytes) / 1e6 / took
 	if asJSON {
 		out := map[string]any{"records": l.n, "bytes": l.bytes, "seconds": took, "recordsPerSecond": rate, "mbPerSecond": mb}
 		if l.latency.n > 0 {

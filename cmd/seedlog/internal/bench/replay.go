@@ -123,7 +123,8 @@ func (r *replayRun) fill() error {
 	if err != nil {
 		return err
 	}
-	r.pieceBytes, r.pieceRecords = replayBatchesPerMB*len(batch), replayBatchesPerMB*records
+	r.pieceBytes = replayBatchesPerMB * len(batch)
+	r.pieceRecords = replayBatchesPerMB * records
 	// A fetch does not cross a segment boundary, so make the segment size a multiple of the fetch size.
 	if err := r.producer.CreateTopic("old", [2]string{"segment.bytes", fmt.Sprint(1024 * r.pieceBytes)}, [2]string{"retention.ms", "-1"}); err != nil {
 		return err
@@ -167,9 +168,12 @@ func (r *replayRun) tailDuring(ctx context.Context, h *histogram, work func() er
 // tailOne returns the time from sending a record until the waiting consumer has it.
 func (r *replayRun) tailOne() (time.Duration, error) {
 	part := kmsg.NewFetchRequestTopicPartition()
-	part.FetchOffset, part.PartitionMaxBytes = r.tailOffset, 1<<20
+	part.FetchOffset = r.tailOffset
+	part.PartitionMaxBytes = 1 << 20
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.MinBytes, req.MaxWaitMillis = 12, 1, 10_000
+	req.Version = 12
+	req.MinBytes = 1
+	req.MaxWaitMillis = 10_000
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: "tail", Partitions: []kmsg.FetchRequestTopicPartition{part}}}
 	var sent time.Time
 	produced := make(chan error, 1)

@@ -66,7 +66,8 @@ func (r *limitsRun) timeStarts(root string) (ms, residentKB series, err error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		ms, residentKB = append(ms, took), append(residentKB, kb)
+		ms = append(ms, took)
+		residentKB = append(residentKB, kb)
 	}
 	return ms, residentKB, nil
 }

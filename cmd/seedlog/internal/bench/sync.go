@@ -95,7 +95,9 @@ func (r *limitsRun) compareSync(b *rig.Broker, c *rig.Conn, group *syncGroup, fr
 		if err != nil {
 			return err
 		}
-		row.raw, row.broker, row.cpu = append(row.raw, raw.Median()), append(row.broker, rate), append(row.cpu, cpu)
+		row.raw = append(row.raw, raw.Median())
+		row.broker = append(row.broker, rate)
+		row.cpu = append(row.cpu, cpu)
 		if err := c.DeleteTopic(topic); err != nil {
 			return err
 		}
@@ -191,7 +193,9 @@ func (g *syncGroup) produce(topic string, frame []byte, n, inFlight int) error {
 	frames := bytes.Repeat(frame, inFlight)
 	busy := 0
 	for i, p := range g.producers {
-		p.left, p.last, p.check = n/len(g.producers), -1, rig.NewProduceReply(topic)
+		p.left = n / len(g.producers)
+		p.last = -1
+		p.check = rig.NewProduceReply(topic)
 		p.unsent = p.left
 		if p.left == 0 {
 			continue

@@ -78,7 +78,8 @@ func (f *benchTxnFlags) bench(c *cobra.Command) (err error) {
 			l.rates = append(l.rates, rate)
 		}
 	}
-	result, text := map[string]series{"transactionsPerSecond": loads[0].rates}, spread(loads[0].rates, 0)+" transactions/s"
+	result := map[string]series{"transactionsPerSecond": loads[0].rates}
+	text := spread(loads[0].rates, 0) + " transactions/s"
 	if len(loads) > 1 {
 		result["baseline"], result["ratio"] = loads[1].rates, loads[0].rates.dividedBy(loads[1].rates)
 		text += fmt.Sprintf(", baseline %s, ratio %s", spread(result["baseline"], 0), spread(result["ratio"], 2))
@@ -132,7 +133,8 @@ func (l *txnLoad) round(ctx context.Context, length time.Duration) (float64, err
 	defer fail(nil)
 	var committed atomic.Int64
 	var producers sync.WaitGroup
-	began, value := time.Now(), make([]byte, l.recordSize)
+	began := time.Now()
+	value := make([]byte, l.recordSize)
 	for _, cl := range l.clients {
 		producers.Go(func() {
 			for more := true; more; more = time.Since(began) < length {

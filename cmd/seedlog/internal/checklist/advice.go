@@ -84,11 +84,13 @@ func (c *checker) adviseOnBackup() {
 		f = Finding{Check: "backup-topics", Level: Advice, Message: "Topics are left out of the backup", Remedy: "Include those that cannot be rebuilt."}
 		for _, t := range c.Topics {
 			if t.Settings.is(config.BackupRecords, "false") {
-				f.Topics, f.Commands = append(f.Topics, t.Name), append(f.Commands, c.Connection.alterTopic(t.Name, "--delete-config", config.BackupRecords))
+				f.Topics = append(f.Topics, t.Name)
+				f.Commands = append(f.Commands, c.Connection.alterTopic(t.Name, "--delete-config", config.BackupRecords))
 			}
 		}
 	case slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Settings != nil && !b.Settings.has(config.BackupRecords) }):
-		f.Remedy, f.Commands = "Kafka, and Seedlog before 0.4.0, cannot back up records. Replace these brokers, or mirror the topics to another cluster.", nil
+		f.Remedy = "Kafka, and Seedlog before 0.4.0, cannot back up records. Replace these brokers, or mirror the topics to another cluster."
+		f.Commands = nil
 	case slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Settings.is("remote.log.storage.system.enable", "false") }):
 		f.Remedy = fmt.Sprintf("Set remote.log.storage.system.enable=true and a store (remote.storage.s3.bucket, .azure.container or .gcs.bucket) in each server.properties, restart one node at a time, and run `%s`.",
 			f.Commands[0])

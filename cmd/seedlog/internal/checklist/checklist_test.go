@@ -143,7 +143,11 @@ func TestFindings(t *testing.T) {
 		},
 		"unknown facts are only gaps": {
 			changes{func(f *Facts) {
-				f.Voters, f.Features, f.Brokers[0].Settings, f.Topics[0].Settings, f.Gaps = nil, nil, nil, nil, []Gap{{Check: "voters", Remedy: "Repeat."}}
+				f.Voters = nil
+				f.Features = nil
+				f.Brokers[0].Settings = nil
+				f.Topics[0].Settings = nil
+				f.Gaps = []Gap{{Check: "voters", Remedy: "Repeat."}}
 			}}, []string{"unchecked voters [] []"},
 		},
 		"a broker omits a setting": {changes{func(f *Facts) { delete(f.Brokers[1].Settings, minISR) }}, []string{"unchecked broker-settings [] [2]"}},

@@ -123,7 +123,8 @@ func (t Topic) replicaCounts() (lowest, highest int) {
 		if i == 0 {
 			lowest = len(replicas)
 		}
-		lowest, highest = min(lowest, len(replicas)), max(highest, len(replicas))
+		lowest = min(lowest, len(replicas))
+		highest = max(highest, len(replicas))
 	}
 	return lowest, highest
 }

@@ -90,7 +90,8 @@ func (c *checker) adviseOnQuorum() {
 			Remedy: "Raise the level, which cannot be undone. Then replace controller.quorum.voters with controller.quorum.bootstrap.servers on each node.",
 		}, meta.KRaftVersionFeature, 1)
 		if c.Features[meta.MetadataVersionFeature].Supported < meta.MetadataVersion41IV1 { // Kafka before 4.1 lists level 1, but only for new clusters
-			f.Remedy, f.Commands = upgradeNodes, nil
+			f.Remedy = upgradeNodes
+			f.Commands = nil
 		}
 		c.add(f)
 	}

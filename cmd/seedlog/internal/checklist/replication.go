@@ -59,7 +59,8 @@ func (c *checker) awaitBrokers(f Finding, need int) Finding {
 }
 
 func (c *checker) checkReplicas() {
-	need, active := max(needReplicas, c.highest("topic.policy.min.replication.factor")), c.activeBrokers()
+	need := max(needReplicas, c.highest("topic.policy.min.replication.factor"))
+	active := c.activeBrokers()
 	c.eachTopicKind(func(topics []Topic, prefix, noun string) {
 		f := Finding{
 			Check: prefix + "replicas", Level: Missed, Message: fmt.Sprintf("%s have partitions with fewer than %d replicas", noun, needReplicas),
@@ -94,7 +95,7 @@ func (c *checker) checkFutureInternalTopics() {
 		{"__transaction_state", "transaction.state.log.replication.factor", "transaction.state.log.min.isr"},
 		{meta.ShareStateTopic, "share.coordinator.state.topic.replication.factor", "share.coordinator.state.topic.min.isr"},
 	} {
-		if c.hasTopic(t.name) || t.name == meta.ShareStateTopic && c.Features.off(meta.ShareVersionFeature) {
+		if c.hasTopic(t.name) || (t.name == meta.ShareStateTopic && c.Features.off(meta.ShareVersionFeature)) {
 			continue
 		}
 		c.checkStatic("future-internal-replicas", t.name+" will be created with too few replicas", t.factor, needReplicas)

@@ -35,7 +35,8 @@ Records beyond a topic's limits are then deleted, even if a group has not read t
 					return err
 				}
 				warnOfBacklogs(ctx, c, cl, paused)
-				names, session := namesOf(paused), cli.NewSession(cl, c.ErrOrStderr())
+				names := namesOf(paused)
+				session := cli.NewSession(cl, c.ErrOrStderr())
 				if err := session.Retry(ctx, func() error { return resume(ctx, cl, session, names) }); err != nil {
 					return err
 				}

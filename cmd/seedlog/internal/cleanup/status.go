@@ -69,7 +69,9 @@ func readBacklogs(ctx context.Context, cl *kgo.Client, paused []health.PausedTop
 		partitions[t.Topic] = t.Partitions
 	}
 	all, err := groups.List(ctx, cl, nil, nil, warnings)
-	found, errs, slots := make([][]backlog, len(all)), make([]error, len(all)), make(chan struct{}, describersMax)
+	found := make([][]backlog, len(all))
+	errs := make([]error, len(all))
+	slots := make(chan struct{}, describersMax)
 	var describers sync.WaitGroup
 	for i, g := range all {
 		slots <- struct{}{}

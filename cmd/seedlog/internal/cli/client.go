@@ -50,7 +50,9 @@ func (f *ClientFlags) RegisterFormat(c *cobra.Command) {
 func (f *ClientFlags) RegisterConnection(c *cobra.Command) {
 	c.Flags().StringSliceVarP(&f.Brokers, "bootstrap-server", "b", []string{"127.0.0.1:9092"}, "brokers to connect to, host:port,...")
 	c.Flags().StringVar(&f.commandConfig, "command-config", "", "file with Kafka client properties, for TLS and SASL")
-	f.command, f.brokersFlag, f.format = c, "bootstrap-server", "text"
+	f.command = c
+	f.brokersFlag = "bootstrap-server"
+	f.format = "text"
 }
 
 // RegisterConfig adds only a flag for the client's properties, for a command that finds the brokers itself.

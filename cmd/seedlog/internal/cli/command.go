@@ -30,7 +30,8 @@ func (e *ExitError) Unwrap() error { return e.Err }
 // Execute runs the root command and returns the exit code: 2 for invalid arguments, 130 for
 // ErrInterrupted, the code of an ExitError, and 1 for any other failure.
 func Execute(root *cobra.Command) int {
-	root.SilenceUsage, root.SilenceErrors = true, true
+	root.SilenceUsage = true
+	root.SilenceErrors = true
 	explainArguments(root)
 	began := false // set once the arguments have been validated; any error before that is a usage error
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {

@@ -30,9 +30,12 @@ type Fetch struct {
 // which is above f.Offset only if the log ends in a gap.
 func (f Fetch) Send(ctx context.Context, cl *kgo.Client) (result *kmsg.FetchResponseTopicPartition, resume int64, err error) {
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = f.Partition, f.Offset, f.MaxBytes
+	p.Partition = f.Partition
+	p.FetchOffset = f.Offset
+	p.PartitionMaxBytes = f.MaxBytes
 	req := kmsg.NewPtrFetchRequest()
-	req.MinBytes, req.MaxWaitMillis = 1, int32(f.MaxWait.Milliseconds())
+	req.MinBytes = 1
+	req.MaxWaitMillis = int32(f.MaxWait.Milliseconds())
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: f.Topic.Topic, TopicID: f.Topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	if f.CommittedOnly {
 		req.IsolationLevel = 1

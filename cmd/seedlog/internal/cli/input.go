@@ -73,7 +73,8 @@ func SplitSetting(pair string) (name, value string, err error) {
 	name, value, ok := strings.Cut(pair, "=")
 	name = strings.TrimSpace(name)
 	if end := strings.IndexAny(name, ": \t"); end >= 0 {
-		name, ok = name[:end], false
+		name = name[:end]
+		ok = false
 	}
 	if !ok {
 		return "", "", Usagef("setting %q: write name=value", name)

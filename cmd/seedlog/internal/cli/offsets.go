@@ -110,13 +110,16 @@ func (q *offsetQuery) queryLeader(ctx context.Context, cl *kgo.Client, leader in
 
 func (q *offsetQuery) request(partitions []kadm.PartitionDetail) *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()
-	req.IsolationLevel, req.TimeoutMillis = q.isolation, int32(BrokerTimeout.Milliseconds())
+	req.IsolationLevel = q.isolation
+	req.TimeoutMillis = int32(BrokerTimeout.Milliseconds())
 	for _, p := range partitions {
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != p.Topic {
 			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: p.Topic})
 		}
-		asked, topic := kmsg.NewListOffsetsRequestTopicPartition(), &req.Topics[len(req.Topics)-1]
-		asked.Partition, asked.Timestamp = p.Partition, q.timestamp
+		asked := kmsg.NewListOffsetsRequestTopicPartition()
+		topic := &req.Topics[len(req.Topics)-1]
+		asked.Partition = p.Partition
+		asked.Timestamp = q.timestamp
 		topic.Partitions = append(topic.Partitions, asked)
 	}
 	return req

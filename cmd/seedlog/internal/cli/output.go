@@ -132,7 +132,8 @@ func FormatBytes(n int64) string {
 	if n < 1000 {
 		return fmt.Sprintf("%d B", n)
 	}
-	value, units := float64(n)/1000, "kMGTPE"
+	value := float64(n) / 1000
+	units := "kMGTPE"
 	for ; value >= 1000; value /= 1000 {
 		units = units[1:]
 	}

@@ -33,7 +33,8 @@ func ReadPropertiesFile(path string) (*PropertiesFile, error) {
 	}
 	f := &PropertiesFile{Path: path, Values: map[string]string{}, entries: map[string]config.Property{}}
 	for _, p := range entries {
-		f.Values[p.Name], f.entries[p.Name] = p.Value, p
+		f.Values[p.Name] = p.Value
+		f.entries[p.Name] = p
 	}
 	return f, nil
 }
@@ -59,7 +60,7 @@ func (f *PropertiesFile) Printable(name string) string {
 		return name
 	}
 	p, inFile := f.entries[name]
-	if !inFile || settingName.MatchString(name) && p.Value != "" {
+	if !inFile || (settingName.MatchString(name) && p.Value != "") {
 		return name
 	}
 	return fmt.Sprintf("[hidden, line %d]", p.Line)
@@ -127,7 +128,8 @@ func (f *ClientFlags) commandConfigOptions() ([]kgo.Opt, error) {
 			f.command.PrintErrf("warning: %s: the property %q is ignored\n", f.commandConfig, file.Printable(name))
 		}
 	}
-	f.configured, f.properties = append([]kgo.Opt{}, opts...), props
+	f.configured = append([]kgo.Opt{}, opts...)
+	f.properties = props
 	return f.configured, nil
 }
 

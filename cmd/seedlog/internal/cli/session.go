@@ -78,7 +78,7 @@ func (s *Session) Retry(ctx context.Context, step func() error) error {
 	for began, first := time.Now(), true; ; first = false {
 		err := step()
 		refusal, answered := errors.AsType[*kerr.Error](err)
-		if err == nil || answered && !refusal.Retriable || time.Since(began) > outageMax || !backoff.Sleep(ctx, 500*time.Millisecond) {
+		if err == nil || (answered && !refusal.Retriable) || time.Since(began) > outageMax || !backoff.Sleep(ctx, 500*time.Millisecond) {
 			return err
 		}
 		if first {

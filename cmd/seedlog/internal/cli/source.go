@@ -20,7 +20,8 @@ type SourceFlags struct{ client ClientFlags }
 func (f *SourceFlags) Register(c *cobra.Command) {
 	c.Flags().StringSliceVar(&f.client.Brokers, "from", nil, "brokers of the source, host:port,...")
 	c.Flags().StringVar(&f.client.commandConfig, "from-config", "", "file with Kafka client properties for the source")
-	f.client.command, f.client.brokersFlag = c, "from"
+	f.client.command = c
+	f.client.brokersFlag = "from"
 }
 
 // Connect opens a client for the source and runs fn with it.

@@ -6,7 +6,8 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 func TaggedField(tags *kmsg.Tags, tag uint32) (value []byte, ok bool) {
 	tags.Each(func(found uint32, b []byte) {
 		if found == tag {
-			value, ok = b, true
+			value = b
+			ok = true
 		}
 	})
 	return value, ok

@@ -63,7 +63,8 @@ func parseAge(text string) (time.Duration, bool) {
 	}
 	days := 0
 	if m := ageInDays.FindStringSubmatch(text); m != nil {
-		days, text = number(m[1]), cmp.Or(m[3], "0s")
+		days = number(m[1])
+		text = cmp.Or(m[3], "0s")
 		if m[2] == "w" {
 			days *= 7
 		}
@@ -158,11 +159,14 @@ func parseDateTime(text string, now time.Time) (time.Time, bool) {
 	if m == nil {
 		return parseDate(text)
 	}
-	dateText, offset, abbreviation := m[1]+m[5], m[3], m[4]
+	dateText := m[1] + m[5]
+	offset := m[3]
+	abbreviation := m[4]
 	clock, isClock := parseAny(clockLayouts, strings.ReplaceAll(m[2], " ", ""))
 	date, isDate := parseDate(dateText)
 	if dateText == "" {
-		date, isDate = now, true
+		date = now
+		isDate = true
 	}
 	zone := parseZone(offset, abbreviation, date.In(now.Location()))
 	if !isClock || !isDate || zone == nil {

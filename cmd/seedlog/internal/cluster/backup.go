@@ -41,7 +41,8 @@ func (h *Health) printBackup(w io.Writer) {
 	if b == nil {
 		return
 	}
-	age, interval := time.Duration(b.AgeMs)*time.Millisecond, time.Duration(b.IntervalMs)*time.Millisecond
+	age := time.Duration(b.AgeMs) * time.Millisecond
+	interval := time.Duration(b.IntervalMs) * time.Millisecond
 	if age > time.Second {
 		age = age.Round(time.Second)
 	}

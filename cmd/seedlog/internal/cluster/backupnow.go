@@ -90,7 +90,7 @@ func AwaitBackup(ctx context.Context, cl *kgo.Client) error {
 			requests.Wait()
 			// A broker may not have seen a setting yet that was changed a moment ago.
 			err = errors.Join(errs...)
-			if err == nil || errors.Is(err, errNoBackup) && round > 1 || errors.Is(err, kerr.ClusterAuthorizationFailed) {
+			if err == nil || (errors.Is(err, errNoBackup) && round > 1) || errors.Is(err, kerr.ClusterAuthorizationFailed) {
 				return err
 			} else if ctx.Err() == nil {
 				reason = cmp.Or(errs...)

@@ -86,11 +86,14 @@ func setAsideOn(ctx context.Context, cl *kgo.Client, c *cobra.Command, brokers [
 func listLogDirs(described kadm.DescribedAllLogDirs, setAside []health.SetAsideItem) (dirs []logDir, rows []string) {
 	rows = []string{"BROKER\tDIRECTORY\tPARTITION\tBYTES\tLAG\tSTATE"}
 	for _, d := range described.Sorted() {
-		dir, state := logDir{Broker: d.Broker, Path: d.Dir, Replicas: []logDirReplica{}}, "online"
+		dir := logDir{Broker: d.Broker, Path: d.Dir, Replicas: []logDirReplica{}}
+		state := "online"
 		if d.Err != nil {
-			dir.Error, state = d.Err.Error(), "offline"
+			dir.Error = d.Err.Error()
+			state = "offline"
 		} else if d.IsCordoned {
-			dir.Cordoned, state = true, "cordoned"
+			dir.Cordoned = true
+			state = "cordoned"
 		}
 		rows = append(rows, fmt.Sprintf("%d\t%s\t(all)\t%d\t-\t%s", d.Broker, d.Dir, d.Size(), state))
 		for _, p := range d.Topics.Sorted() {

@@ -87,7 +87,8 @@ func (s *State) print(w io.Writer) error {
 	tw := tabwriter.NewWriter(w, 0, 8, 2, ' ', 0)
 	fmt.Fprintln(tw, "BROKER\tADDRESS\tRACK\tSTATE\tLEADERS\tREPLICAS")
 	for _, b := range s.Brokers {
-		rack, state := "-", "active"
+		rack := "-"
+		state := "active"
 		if b.Rack != nil {
 			rack = *b.Rack
 		}
@@ -139,12 +140,14 @@ func (s *State) readController(ctx context.Context, cl *kgo.Client) error {
 	q, err := readQuorum(ctx, cl)
 	switch {
 	case errors.Is(err, errNoLeader):
-		s.Controller, s.noQuorum = -1, err
+		s.Controller = -1
+		s.noQuorum = err
 		return nil
 	case err != nil:
 		return err
 	}
-	s.Controller, s.quorum = q.Leader, q
+	s.Controller = q.Leader
+	s.quorum = q
 	return nil
 }
 

@@ -27,9 +27,13 @@ type DamagedReplica struct {
 func (h *Health) readDisks(ctx context.Context, cl *kgo.Client, brokers []int32) {
 	ctx, cancel := context.WithTimeout(ctx, cli.BrokerTimeout)
 	defer cancel()
-	h.Damaged, h.FullDirs, h.UncheckedBrokers = []DamagedReplica{}, []string{}, []int32{}
-	h.StuckUploads, h.StoreProblems = []StuckUpload{}, []StoreProblem{}
-	h.Impaired, h.online = []ImpairedBroker{}, map[replicaID]bool{}
+	h.Damaged = []DamagedReplica{}
+	h.FullDirs = []string{}
+	h.UncheckedBrokers = []int32{}
+	h.StuckUploads = []StuckUpload{}
+	h.StoreProblems = []StoreProblem{}
+	h.Impaired = []ImpairedBroker{}
+	h.online = map[replicaID]bool{}
 	for _, u := range h.Unreachable {
 		h.UncheckedBrokers = append(h.UncheckedBrokers, u.Broker)
 	}

@@ -51,7 +51,8 @@ func (h *Health) pendingElection(topic string, p *cli.PartitionState) (e Pending
 	members := slices.Concat(p.ISR, p.EligibleLeaderReplicas)
 	e.WaitsFor = slices.DeleteFunc(slices.Clone(members), replaced)
 	if len(e.WaitsFor) == 0 {
-		e.CompareLogs, e.WaitsFor = true, p.LastKnownELR
+		e.CompareLogs = true
+		e.WaitsFor = p.LastKnownELR
 		if len(members) > 0 || len(p.LastKnownELR) == 0 || slices.ContainsFunc(p.LastKnownELR, replaced) {
 			e.WaitsFor = p.Replicas
 		}
@@ -59,7 +60,8 @@ func (h *Health) pendingElection(topic string, p *cli.PartitionState) (e Pending
 	e.WaitsFor = slices.DeleteFunc(slices.Clone(e.WaitsFor), online)
 	if len(e.WaitsFor) == 0 && (e.CompareLogs || len(p.ISR) == 1) {
 		// The expected brokers are all online, so infer that the controller waits for the other replicas.
-		e.CompareLogs, e.WaitsFor = true, slices.DeleteFunc(slices.Clone(p.Replicas), online)
+		e.CompareLogs = true
+		e.WaitsFor = slices.DeleteFunc(slices.Clone(p.Replicas), online)
 	}
 	slices.Sort(e.WaitsFor)
 	return e, p.LeaderID < 0 && len(e.WaitsFor) > 0

@@ -43,7 +43,8 @@ func (r *factReader) addGap(err error, permission string, g checklist.Gap) {
 	if err == nil {
 		return
 	}
-	g.Cause, g.Remedy = err.Error(), fmt.Sprintf("Repeat the check once `%s` succeeds.", r.connection.Command("cluster health"))
+	g.Cause = err.Error()
+	g.Remedy = fmt.Sprintf("Repeat the check once `%s` succeeds.", r.connection.Command("cluster health"))
 	if errors.Is(err, kerr.ClusterAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) {
 		g.Remedy = fmt.Sprintf("Repeat the check as a user with %s.", permission)
 	}
@@ -84,7 +85,8 @@ func (r *factReader) addBrokers(ctx context.Context, cl *kgo.Client) {
 		down[u.Broker] = fmt.Errorf("%s: %s", u.Address, u.Error)
 	}
 	r.facts.Brokers = make([]checklist.Broker, len(r.Brokers))
-	failed, hidden := make([]error, len(r.Brokers)), make([]error, len(r.Brokers))
+	failed := make([]error, len(r.Brokers))
+	hidden := make([]error, len(r.Brokers))
 	var requests sync.WaitGroup
 	for i, b := range r.Brokers {
 		r.facts.Brokers[i] = checklist.Broker{ID: b.ID, Rack: cli.Text(b.Rack), Fenced: b.Fenced}

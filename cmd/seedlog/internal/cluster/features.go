@@ -109,7 +109,8 @@ func featureUpdate(verb, short, example string, kind int8) *cobra.Command {
 				if err := updateFeatures(ctx, cl, levels, kind, dryRun); err != nil {
 					return err
 				}
-				result, byName := "Finalized", map[string]int16{}
+				result := "Finalized"
+				byName := map[string]int16{}
 				if dryRun {
 					result = "Dry run: can finalize"
 				}

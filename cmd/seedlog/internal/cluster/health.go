@@ -145,7 +145,8 @@ func (s *State) checkHealth(ctx context.Context, cl *kgo.Client) (*Health, error
 	}
 	h.Warnings = internalTopicWarnings(s.topics, len(s.Brokers))
 	if warning := checklist.ELRWarning(s.levels, s.connection); warning != "" && s.replicated() {
-		h.Warnings, h.ELRWarning = append(h.Warnings, warning), warning
+		h.Warnings = append(h.Warnings, warning)
+		h.ELRWarning = warning
 	}
 	adding := s.readAdding(ctx, cl)
 	leaderless, err := h.readPartitions(ctx, cl, s, adding)
@@ -175,7 +176,8 @@ func (s *State) checkHealth(ctx context.Context, cl *kgo.Client) (*Health, error
 func (h *Health) readPauses(ctx context.Context, cl *kgo.Client) {
 	paused, err := cleanup.Paused(ctx, cl)
 	if len(paused) > 0 {
-		h.PausedCleanup, h.Warnings = paused, append(h.Warnings, cleanup.Warning(paused))
+		h.PausedCleanup = paused
+		h.Warnings = append(h.Warnings, cleanup.Warning(paused))
 	} else if err != nil && !errors.Is(err, cleanup.ErrUnsupported) {
 		h.Warnings = append(h.Warnings, fmt.Sprintf("Could not read whether cleanup is paused: %v", err))
 	}

@@ -64,7 +64,8 @@ func scanBrokers(ctx context.Context, cl *kgo.Client, brokers []int32, thorough 
 func itemsOf(inventories []inventory) (items []health.SetAsideItem, err error) {
 	items = []health.SetAsideItem{}
 	for _, in := range inventories {
-		items, err = append(items, in.Items...), errors.Join(err, in.err)
+		items = append(items, in.Items...)
+		err = errors.Join(err, in.err)
 	}
 	return items, err
 }

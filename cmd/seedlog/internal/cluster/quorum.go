@@ -199,7 +199,7 @@ func (q *quorumState) voters() (ids []int32) {
 // times are on the leader's clock.
 func (q *quorumState) caughtUpAfter(ms int64) (ids []int32) {
 	for _, r := range q.Replicas {
-		if r.Status == "leader" || r.Status == "follower" && r.LastCaughtUpMs > ms {
+		if r.Status == "leader" || (r.Status == "follower" && r.LastCaughtUpMs > ms) {
 			ids = append(ids, r.ID)
 		}
 	}

@@ -43,7 +43,9 @@ func BeginSurvey(ctx context.Context, cl *kgo.Client, connection []string, quoru
 	defer cancel()
 	err := s.readController(limited, cl)
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
-		s.Controller, s.noQuorum, err = -1, fmt.Errorf("%w: no response in %v", errNoLeader, quorumWait), nil
+		s.Controller = -1
+		s.noQuorum = fmt.Errorf("%w: no response in %v", errNoLeader, quorumWait)
+		err = nil
 	}
 	return &Survey{
 		ClusterID: s.ClusterID, Brokers: s.Brokers, Topics: s.topics, Quorum: s.quorum,
@@ -59,7 +61,9 @@ func (s *Survey) Finish(ctx context.Context, cl *kgo.Client) {
 	}
 	if h := s.Health; h != nil {
 		// If ctx ended during the check, the report lists the brokers that were not checked.
-		s.Unreachable, s.Dirs, s.HealthErr = h.Unreachable, h.dirs, nil
+		s.Unreachable = h.Unreachable
+		s.Dirs = h.dirs
+		s.HealthErr = nil
 		return
 	}
 	s.Unreachable = s.state.unreachable(ctx, cl)

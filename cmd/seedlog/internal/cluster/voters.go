@@ -80,8 +80,11 @@ func addVoterRequest(cfg *config.Config) (*kmsg.AddRaftVoterRequest, error) {
 		return nil, fmt.Errorf("%s has node.id %d, but the settings have %d", file, identity.NodeID, cfg.NodeID)
 	}
 	req := kmsg.NewPtrAddRaftVoterRequest()
-	req.ClusterID, req.VoterID, req.VoterDirectoryID = &identity.ClusterID, cfg.NodeID, identity.DirectoryID
-	req.TimeoutMillis, req.AckWhenCommitted = addVoterTimeoutMs, true
+	req.ClusterID = &identity.ClusterID
+	req.VoterID = cfg.NodeID
+	req.VoterDirectoryID = identity.DirectoryID
+	req.TimeoutMillis = addVoterTimeoutMs
+	req.AckWhenCommitted = true
 	for _, l := range cfg.AdvertisedControllers() {
 		if l.Everywhere() {
 			return nil, fmt.Errorf("the other voters need an address for %s: add it to advertised.listeners", l.Name)

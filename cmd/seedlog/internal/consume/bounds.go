@@ -72,9 +72,11 @@ func (b bounds) warnOfOpenTransaction(w io.Writer, p topicPartition) {
 
 // warnOfDeletedStart warns if the offset of --offset or of the group is below the start of the log.
 func (b bounds) warnOfDeletedStart(w io.Writer, p topicPartition, from position) {
-	wanted, isExact := from.offset, from.kind == atOffset
+	wanted := from.offset
+	isExact := from.kind == atOffset
 	if at, ok := b.committed.Lookup(p.topic, p.partition); ok && at.At >= 0 {
-		wanted, isExact = at.At, true
+		wanted = at.At
+		isExact = true
 	}
 	if start := b.starts[p.topic][p.partition].Offset; isExact && wanted < start {
 		fmt.Fprintf(w, "Warning: offset %d of %s is deleted. The log starts at %d.\n", wanted, p, start)
@@ -91,7 +93,8 @@ func (b bounds) unavailable() (all error) {
 		var first error
 		for _, p := range cli.SortedKeys(b.ends[topic]) {
 			if err := b.errorOf(topic, p); err != nil {
-				partitions, first = append(partitions, p), cmp.Or(first, err)
+				partitions = append(partitions, p)
+				first = cmp.Or(first, err)
 			}
 		}
 		if first != nil {
@@ -117,7 +120,7 @@ func (m *remaining) awaitBounds(ctx context.Context, from position, wanted func(
 		switch late := time.Now().After(deadline); {
 		case err != nil && (late || !kerr.IsRetriable(err)), err == nil && cause == nil:
 			return b, err
-		case err == nil && (late || refused && !kerr.IsRetriable(cause)):
+		case err == nil && (late || (refused && !kerr.IsRetriable(cause))):
 			m.skipped = cause
 			return b, nil
 		}
@@ -133,17 +136,21 @@ func (f *consumeFlags) findEnds(ctx context.Context, cl *kgo.Client, topics []st
 	if err != nil {
 		return nil, err
 	}
-	resumed, hasRecords := false, false
+	resumed := false
+	hasRecords := false
 	for _, topic := range topics {
 		for _, p := range cli.SortedKeys(b.ends[topic]) {
 			if b.errorOf(topic, p) != nil {
 				continue
 			}
-			start, end, mark := b.starts[topic][p].Offset, b.ends[topic][p].Offset, b.highWatermarks[topic][p].Offset
+			start := b.starts[topic][p].Offset
+			end := b.ends[topic][p].Offset
+			mark := b.highWatermarks[topic][p].Offset
 			key := topicPartition{topic, p}
 			b.warnOfDeletedStart(notes, key, f.from)
 			next, committed := b.firstToRead(key, f.from)
-			resumed, hasRecords = resumed || committed, hasRecords || start < max(end, mark)
+			resumed = resumed || committed
+			hasRecords = hasRecords || start < max(end, mark)
 			s := &span{topicID: b.topics[topic].ID, next: next, end: openEnd, logStart: start}
 			if !follows {
 				s.end = min(end, f.to.resolve(start, end, -1))

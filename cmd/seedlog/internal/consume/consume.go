@@ -108,7 +108,7 @@ func (f *consumeFlags) parse(c *cobra.Command) (err error) {
 // startAtBeginning lets --from-beginning replace --offset, as when a wrapper script passes one of them.
 func (f *consumeFlags) startAtBeginning(c *cobra.Command) {
 	given, _ := parsePosition("offset", f.offset, time.Now())
-	agrees := given.kind == atStart || given.kind == atOffset && given.offset == 0
+	agrees := given.kind == atStart || (given.kind == atOffset && given.offset == 0)
 	if c.Flags().Changed("offset") && !agrees {
 		c.PrintErrf("Warning: --offset %s is ignored, because --from-beginning is given.\n", f.offset)
 	}
@@ -221,7 +221,8 @@ func (f *consumeFlags) options(topics []string, left *remaining) []kgo.Opt {
 	// Receive transaction markers although they are not printed. A log often ends with one, and the command must
 	// see it to know that it has reached the end.
 	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.FetchIsolationLevel(isolation(f.committedOnly())), kgo.BrokerMaxReadBytes(cli.ClientMaxBytes)}
-	start, from := f.from.forClient(), map[string]map[int32]kgo.Offset{}
+	start := f.from.forClient()
+	from := map[string]map[int32]kgo.Offset{}
 	add := func(topic string, partition int32, at kgo.Offset) {
 		if from[topic] == nil {
 			from[topic] = map[int32]kgo.Offset{}

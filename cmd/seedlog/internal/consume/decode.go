@@ -56,7 +56,8 @@ func (d *recordDecoder) decode(r *kgo.Record, part serde.Part, data []byte) deco
 func (d *recordDecoder) withLayout(layout printer) printer {
 	return func(to []byte, r *kgo.Record) []byte {
 		shown := *r
-		shown.Key, shown.Value = d.decode(r, serde.Key, r.Key).bytes, d.decode(r, serde.Value, r.Value).bytes
+		shown.Key = d.decode(r, serde.Key, r.Key).bytes
+		shown.Value = d.decode(r, serde.Value, r.Value).bytes
 		return layout(to, &shown)
 	}
 }

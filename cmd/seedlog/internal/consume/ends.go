@@ -103,7 +103,8 @@ func (m *remaining) unread() error {
 	var names []string
 	var obstacle error
 	for p, s := range m.spans {
-		names, obstacle = append(names, fmt.Sprintf("%s@%d", p, s.next)), cmp.Or(obstacle, s.obstacle)
+		names = append(names, fmt.Sprintf("%s@%d", p, s.next))
+		obstacle = cmp.Or(obstacle, s.obstacle)
 	}
 	if len(names) == 0 {
 		return nil
@@ -148,7 +149,8 @@ func (m *remaining) admit(r *kgo.Record, logStart int64) bool {
 	if !m.until.IsZero() && !r.Attrs.IsControl() && r.Timestamp.UnixMilli() >= m.until.UnixMilli() {
 		s.end = min(s.end, r.Offset)
 	}
-	s.next, s.probeAfter = r.Offset+1, time.Time{}
+	s.next = r.Offset + 1
+	s.probeAfter = time.Time{}
 	if s.next >= s.end {
 		m.finish(p)
 	}
@@ -234,7 +236,8 @@ func (m *remaining) probe(ctx context.Context, topic kadm.TopicDetail, partition
 	case fetched.Err != nil:
 		return fetched.Err
 	case len(fetched.Records) > 0:
-		s.next, s.probeAfter = fetched.Records[0].Offset, time.Now().Add(stallMax/2)
+		s.next = fetched.Records[0].Offset
+		s.probeAfter = time.Now().Add(stallMax / 2)
 	default:
 		s.next = max(next, resume)
 	}

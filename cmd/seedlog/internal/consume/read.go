@@ -57,7 +57,8 @@ func (r *reader) timedOut() bool {
 
 // read prints records until the record limit, the end offsets or --timeout-ms stops it.
 func (r *reader) read(ctx context.Context) error {
-	r.lastRecord, r.lastProgress = time.Now(), time.Now()
+	r.lastRecord = time.Now()
+	r.lastProgress = time.Now()
 	for r.wantsMore() {
 		if arrived, err := r.printSome(ctx); err != nil {
 			return err
@@ -111,7 +112,8 @@ func (r *reader) printSome(ctx context.Context) (arrived bool, err error) {
 		r.left.pauseFinished(r.consumer)
 	}
 	if len(done) > 0 {
-		r.lastRecord, r.lastProgress = time.Now(), time.Now()
+		r.lastRecord = time.Now()
+		r.lastProgress = time.Now()
 	}
 	return len(done) > 0 || !r.wantsMore(), err
 }

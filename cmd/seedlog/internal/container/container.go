@@ -81,7 +81,8 @@ func (n *container) prepareContainer(out io.Writer, scram []string, adapt func(*
 	if err != nil {
 		return nil, nil, err
 	}
-	settings.Base, settings.Source = in.Settings, in.File
+	settings.Base = in.Settings
+	settings.Source = in.File
 	if err := os.Setenv("KAFKA_OPTS", in.KafkaOpts); err != nil {
 		return nil, nil, err
 	}

@@ -56,8 +56,9 @@ func namedFiles(paths []string) []string {
 
 // load reads the files and KAFKA_CREATE_TOPICS, and chooses the listener through which they are applied.
 func (d *declarations) load(cfg *config.Config) error {
-	paths, topics := namedFiles(d.paths), os.Getenv(declared.CreateTopicsVariable)
-	if len(paths) == 0 && strings.TrimSpace(topics) == "" || !cfg.IsBroker {
+	paths := namedFiles(d.paths)
+	topics := os.Getenv(declared.CreateTopicsVariable)
+	if (len(paths) == 0 && strings.TrimSpace(topics) == "") || !cfg.IsBroker {
 		return nil
 	}
 	file, err := declared.ReadFilesAtStart(paths, isFormatted(cfg))

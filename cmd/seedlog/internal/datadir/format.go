@@ -151,7 +151,9 @@ func (f *Formatter) voters(cfg *config.Config, spec *quorum.FormatSpec) error {
 		listeners = cfg.AdvertisedBrokers()
 	}
 	l := listeners[0]
-	spec.ControllerListener, spec.Host, spec.Port = l.Name, l.Host, uint16(l.Port)
+	spec.ControllerListener = l.Name
+	spec.Host = l.Host
+	spec.Port = uint16(l.Port)
 	if l.Everywhere() {
 		spec.Host = "localhost"
 	}

@@ -54,7 +54,8 @@ func parseScram(argument string) (*meta.UserScramCredentialRecord, error) {
 		if first, ok := fields[f[1]]; ok && f[1] == "name" && first != f[2]+f[3] {
 			return nil, errors.New("name is given more than once: use one --add-scram for each user")
 		}
-		fields[f[1]], rest = f[2]+f[3], rest[len(f[0]):]
+		fields[f[1]] = f[2] + f[3]
+		rest = rest[len(f[0]):]
 	}
 	return ScramCredential(mechanism, fields)
 }

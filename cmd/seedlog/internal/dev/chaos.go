@@ -32,7 +32,10 @@ func (f *Flags) chaosHost() devchaos.Host {
 			return nil, err
 		}
 		own := *f
-		own.Dir, own.Port, own.http, own.set = dir, port, "", slices.Concat(settings, f.set)
+		own.Dir = dir
+		own.Port = port
+		own.http = ""
+		own.set = slices.Concat(settings, f.set)
 		nodes, err := own.Prepare(self)
 		return &chaosSite{own, nodes}, err
 	}}
@@ -45,7 +48,8 @@ func (s *chaosSite) Load(n *localnode.Node, log *slog.Logger) (*config.Config, e
 }
 
 func (s *chaosSite) Serve(ctx context.Context, c *cobra.Command, dial devchaos.Dial, events *timeline.Timeline) (string, func(), error) {
-	f, stderr := &s.flags, &syncPrinter{w: c.ErrOrStderr()}
+	f := &s.flags
+	stderr := &syncPrinter{w: c.ErrOrStderr()}
 	if err := f.announce(ctx, c, stderr, s.nodes, kgo.Dialer(dial)); err != nil {
 		f.ownRegistry.Stop()
 		return "", nil, err

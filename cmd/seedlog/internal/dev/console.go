@@ -18,7 +18,9 @@ func (f *Flags) startConsole(c *cobra.Command, stderr *syncPrinter, nodes localn
 	if f.ui == "" {
 		return func() {}
 	}
-	cfg.Address, cfg.Cluster, cfg.Decoder = f.ui, &cli.ClientFlags{}, f.decoder
+	cfg.Address = f.ui
+	cfg.Cluster = &cli.ClientFlags{}
+	cfg.Decoder = f.decoder
 	cfg.Cluster.Brokers = nodes.Brokers()
 	if c.Flags().Changed("port") && !c.Flags().Changed("ui") {
 		cfg.Address = anyLoopbackPort // leave the default address to the cluster on the default ports

@@ -33,7 +33,8 @@ func (f *Flags) announce(ctx context.Context, c *cobra.Command, stderr *syncPrin
 		req.Topics = []kmsg.MetadataRequestTopic{}
 		return req.RequestWith(ctx, cl.SeedBrokers()[n.ID-1])
 	}
-	began, reports := time.Now(), time.NewTicker(reportInterval)
+	began := time.Now()
+	reports := time.NewTicker(reportInterval)
 	defer reports.Stop()
 	for ctx.Err() == nil {
 		if nodes.CheckReady(metadata) == nil {
@@ -102,10 +103,11 @@ func lastWarnings(path string) (warnings []string) {
 	var kinds []string
 	for _, line := range slices.Backward(strings.Split(tail, "\n")) {
 		fields := strings.Fields(line) // a log line starts with the fields time, level and msg
-		if len(fields) < 3 || fields[1] != "level=WARN" && fields[1] != "level=ERROR" || slices.Contains(kinds, fields[2]) {
+		if len(fields) < 3 || (fields[1] != "level=WARN" && fields[1] != "level=ERROR") || slices.Contains(kinds, fields[2]) {
 			continue
 		}
-		kinds, warnings = append(kinds, fields[2]), append(warnings, strings.TrimPrefix(line, fields[0]+" "))
+		kinds = append(kinds, fields[2])
+		warnings = append(warnings, strings.TrimPrefix(line, fields[0]+" "))
 		if len(warnings) == warningsShown {
 			break
 		}

@@ -48,8 +48,11 @@ func (f *programFlags) register(c *cobra.Command) {
 
 // check validates the flags and the command. The argument `seed` is the seed to use without --seeds.
 func (f *programFlags) check(c *cobra.Command, seed int) error {
-	f.command, f.firstSeed, f.lastSeed = c.Flags().Args(), seed, seed
-	f.test, f.Checked = c.Name() == testName, f.checkCommand != ""
+	f.command = c.Flags().Args()
+	f.firstSeed = seed
+	f.lastSeed = seed
+	f.test = c.Name() == testName
+	f.Checked = f.checkCommand != ""
 	switch {
 	case len(f.command) > 0 && c.ArgsLenAtDash() != 0 && f.test:
 		return cli.Usagef("unexpected argument %q: the program to test follows --", f.command[0])

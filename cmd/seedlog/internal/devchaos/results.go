@@ -31,8 +31,10 @@ func (r *seedResults) add(run *seedRun) error {
 	if run.err != nil {
 		c.Error = &junit.Problem{Message: run.err.Error()}
 	} else if run.Failure != nil {
-		reason, replay := strings.ReplaceAll(run.Failure.Error(), "\n", "; "), "replay: "+replayLine(os.Args, len(r.command), run.seed)
-		verdict, r.replays = "FAILED: "+reason, append(r.replays, replay)
+		reason := strings.ReplaceAll(run.Failure.Error(), "\n", "; ")
+		replay := "replay: " + replayLine(os.Args, len(r.command), run.seed)
+		verdict = "FAILED: " + reason
+		r.replays = append(r.replays, replay)
 		c.Failure = &junit.Problem{Message: reason, Details: run.report.String() + replay}
 	}
 	r.cases = append(r.cases, c)

@@ -80,7 +80,8 @@ func (r *seedRun) run(ctx context.Context, host Host) (err error) {
 			return err
 		}
 		defer stop()
-		r.brokers, r.registryURL = site.Nodes().Brokers(), url
+		r.brokers = site.Nodes().Brokers()
+		r.registryURL = url
 		return r.test(ctx, cluster)
 	})
 }
@@ -117,7 +118,10 @@ func (r *seedRun) start(args []string, variables ...string) (program.Process, er
 func (r *seedRun) config() program.Config {
 	f := &r.flags.program
 	cfg := f.Config
-	cfg.Chaos, cfg.Expectations, cfg.Log, cfg.MayHide = r.flags.config, r.flags.expectations, io.MultiWriter(&r.faults, r.c.ErrOrStderr()), true
+	cfg.Chaos = r.flags.config
+	cfg.Expectations = r.flags.expectations
+	cfg.Log = io.MultiWriter(&r.faults, r.c.ErrOrStderr())
+	cfg.MayHide = true
 	cfg.Start = func(instance, restarts int) (program.Process, error) {
 		return r.start(f.command, fmt.Sprint("SEEDLOG_INSTANCE=", instance), fmt.Sprint("SEEDLOG_RESTARTS=", restarts))
 	}
@@ -160,10 +164,12 @@ func (r *seedRun) test(ctx context.Context, cluster *testcluster.Cluster) (err e
 		r.Failure = fmt.Errorf("%w to the address in $%s", r.Failure, addressVariable)
 	}
 	r.noteUnchecked()
-	out, completed := io.MultiWriter(&r.report, r.c.OutOrStdout()), r.Failure == nil && !r.CutShort
+	out := io.MultiWriter(&r.report, r.c.OutOrStdout())
+	completed := r.Failure == nil && !r.CutShort
 	r.Failure = errors.Join(r.Failure, printReport(out, cluster, r.flags.expectations, r.Ended, r.Unchecked...))
 	// The audit is asked first, because it would take the clients of the check for the program's.
-	evidence, suspicion := cluster.Audit().Evidence().String(), cluster.Audit().Suspicion()
+	evidence := cluster.Audit().Evidence().String()
+	suspicion := cluster.Audit().Suspicion()
 	if completed && r.flags.program.Checked {
 		evidence = "the check passed; " + evidence
 		if err := r.check(ctx); err != nil && ctx.Err() == nil {
@@ -180,9 +186,12 @@ func (r *seedRun) test(ctx context.Context, cluster *testcluster.Cluster) (err e
 }
 
 func (r *seedRun) noteUnchecked() {
-	f, ended, remedy := &r.flags.program, "the program ended", "let it run longer"
+	f := &r.flags.program
+	ended := "the program ended"
+	remedy := "let it run longer"
 	if f.input != "" {
-		ended, remedy = "the input was processed", "spread it over a longer time"
+		ended = "the input was processed"
+		remedy = "spread it over a longer time"
 	}
 	if r.Faults == 0 && len(f.Faults) == 0 {
 		r.Unchecked = append(r.Unchecked, fmt.Sprintf("%s before any fault; %s, or lower --chaos-interval", ended, remedy))

@@ -31,7 +31,8 @@ func (f *Flags) RunProgram(c *cobra.Command, host Host) error {
 	defer results.printReplays()
 	s := &scheduler{flags: f, c: c, host: host, width: f.program.parallel, ended: make(chan *seedRun), inspected: make(chan string, 1)}
 	if s.width > 1 && !c.Flags().Changed("parallel") && f.program.lastSeed > f.program.firstSeed {
-		s.width, s.probing = 1, true
+		s.width = 1
+		s.probing = true
 	}
 	if err := s.run(ctx, results); err != nil {
 		return err
@@ -63,7 +64,8 @@ func (s *scheduler) run(ctx context.Context, results *seedResults) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer s.drain()
 	defer cancel()
-	first, more := s.flags.program.firstSeed, s.flags.program.lastSeed-s.flags.program.firstSeed
+	first := s.flags.program.firstSeed
+	more := s.flags.program.lastSeed - s.flags.program.firstSeed
 	for started := 0; started <= more || s.running > 0; {
 		if started <= more && s.running < s.width && len(s.unprinted) < unprintedMax && (ctx.Err() == nil || s.running == 0) {
 			s.start(ctx, first+started)
@@ -88,7 +90,8 @@ func (s *scheduler) start(ctx context.Context, seed int) {
 	own := *s.c // with writers of its own
 	run := &seedRun{seed: seed, flags: *s.flags, c: &own, stdout: os.Stdout, stderr: os.Stderr}
 	if s.probing {
-		run.inspected, s.probing = s.inspected, false
+		run.inspected = s.inspected
+		s.probing = false
 	}
 	if len(s.unprinted) > 0 {
 		run.err = run.spool()
@@ -150,7 +153,7 @@ var oneOutput = sync.OnceValue(func() bool {
 
 // spool sends the seed's output to temporary files.
 func (r *seedRun) spool() error {
-	for len(r.spools) == 0 || len(r.spools) == 1 && !oneOutput() {
+	for len(r.spools) == 0 || (len(r.spools) == 1 && !oneOutput()) {
 		file, err := os.CreateTemp("", "seedlog-output-")
 		if err != nil {
 			return err

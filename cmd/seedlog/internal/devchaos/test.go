@@ -11,7 +11,8 @@ const testName = "test"
 
 // TestCommand turns a new `seedlog dev` into `seedlog test`, which differs only in its defaults.
 func TestCommand(c *cobra.Command) *cobra.Command {
-	c.Use, c.Short = testName+" [flags] -- COMMAND...", "Test an application against the faults of production"
+	c.Use = testName + " [flags] -- COMMAND..."
+	c.Short = "Test an application against the faults of production"
 	c.Long = `Test an application against the faults of production.
 
 For each of five seeds, COMMAND runs against a temporary cluster, whose address is in
@@ -52,7 +53,8 @@ would share. Topics have three partitions by default. The exit code is 1 if a se
 		"registry": {"loopback host:port of the built-in schema registry (default: a free port)", ""},
 	} {
 		flag := c.Flags().Lookup(name)
-		flag.Usage, flag.DefValue = text.usage, text.zero
+		flag.Usage = text.usage
+		flag.DefValue = text.zero
 	}
 	return c
 }

@@ -44,14 +44,16 @@ func (d *Description) addOffsets(ctx context.Context, cl *kgo.Client) error {
 	if err != nil {
 		return err
 	}
-	all, owners := committed.Partitions(), map[topicPartition][]string{}
+	all := committed.Partitions()
+	owners := map[topicPartition][]string{}
 	for _, m := range d.Members {
 		m.assigned.Each(func(topic string, index int32) {
 			all.Add(topic, index)
 			owners[topicPartition{topic, index}] = append(owners[topicPartition{topic, index}], m.ID)
 		})
 	}
-	d.Partitions, d.leftOut = []*Progress{}, map[string][]string{}
+	d.Partitions = []*Progress{}
+	d.leftOut = map[string][]string{}
 	if len(all) == 0 {
 		return nil
 	}
@@ -61,7 +63,8 @@ func (d *Description) addOffsets(ctx context.Context, cl *kgo.Client) error {
 	for _, t := range all.Sorted() {
 		for _, index := range t.Partitions {
 			p := &Progress{Topic: t.Topic, Partition: index, Member: strings.Join(owners[topicPartition{t.Topic, index}], ",")}
-			p.Committed, p.End = committedOffset(committed, t.Topic, index), listedOffset(ends, t.Topic, index)
+			p.Committed = committedOffset(committed, t.Topic, index)
+			p.End = listedOffset(ends, t.Topic, index)
 			if start := listedOffset(starts, t.Topic, index); start != nil && p.Committed != nil && p.End != nil {
 				p.unread = max(*p.Committed, *start)
 				p.Lag = new(max(*p.End-p.unread, 0))
@@ -92,7 +95,8 @@ func (d *Description) leaveOut(topic string, index int32, err error) {
 	if err != nil {
 		reason = err.Error()
 	}
-	d.LagPartial, d.leftOut[reason] = true, append(d.leftOut[reason], fmt.Sprintf("%s-%d", topic, index))
+	d.LagPartial = true
+	d.leftOut[reason] = append(d.leftOut[reason], fmt.Sprintf("%s-%d", topic, index))
 }
 
 func (d *Description) warnOfLeftOut(w io.Writer) {
@@ -127,7 +131,8 @@ func listedOffset(offsets kadm.ListedOffsets, topic string, index int32) *int64 
 
 // addTimeLag sets each partition's TimeLagMs, by fetching its first unread record if it has one.
 func addTimeLag(ctx context.Context, f *cli.ClientFlags, partitions []*Progress) error {
-	waiting, from := map[topicPartition]*Progress{}, map[string]map[int32]kgo.Offset{}
+	waiting := map[topicPartition]*Progress{}
+	from := map[string]map[int32]kgo.Offset{}
 	for _, p := range partitions {
 		switch {
 		case p.Lag == nil:

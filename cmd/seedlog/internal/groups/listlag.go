@@ -21,7 +21,8 @@ type listedLag struct {
 const describersMax = 16
 
 func listLags(ctx context.Context, cl *kgo.Client, all []Summary, warnings io.Writer) ([]listedLag, table) {
-	listed, slots := make([]listedLag, len(all)), make(chan struct{}, describersMax)
+	listed := make([]listedLag, len(all))
+	slots := make(chan struct{}, describersMax)
 	var describers sync.WaitGroup
 	for i, g := range all {
 		slots <- struct{}{}
@@ -30,7 +31,8 @@ func listLags(ctx context.Context, cl *kgo.Client, all []Summary, warnings io.Wr
 			d, err := DescribeWithLag(ctx, cl, g.Group)
 			listed[i] = (listedLag{Summary: g, err: err})
 			if err == nil {
-				listed[i].Lag, listed[i].Partial = &d.Lag, d.LagPartial
+				listed[i].Lag = &d.Lag
+				listed[i].Partial = d.LagPartial
 			}
 		})
 	}

@@ -42,7 +42,8 @@ func isShareGroup(ctx context.Context, cl *kgo.Client, group string) (bool, erro
 // A partition that cannot be read has the offset -1 and an error.
 func shareOffsets(ctx context.Context, a *kadm.Client, group string) (kadm.OffsetResponses, map[topicPartition]int64, error) {
 	described, err := a.DescribeShareGroupOffsets(ctx, group)
-	starts, lags := kadm.OffsetResponses{}, map[topicPartition]int64{}
+	starts := kadm.OffsetResponses{}
+	lags := map[topicPartition]int64{}
 	described[group].Offsets.Each(func(o kadm.ShareOffset) {
 		if o.Err != nil {
 			o.StartOffset = -1

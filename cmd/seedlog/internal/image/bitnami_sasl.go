@@ -18,7 +18,8 @@ func (r *reader) clientUsers() ([]user, error) {
 	split := func(name, alias string) []string {
 		return strings.FieldsFunc(cmp.Or(r.env[alias], r.env[name]), func(c rune) bool { return strings.ContainsRune(",; \t", c) })
 	}
-	names, passwords := split("KAFKA_CLIENT_USERS", "KAFKA_BROKER_USER"), split("KAFKA_CLIENT_PASSWORDS", "KAFKA_BROKER_PASSWORD")
+	names := split("KAFKA_CLIENT_USERS", "KAFKA_BROKER_USER")
+	passwords := split("KAFKA_CLIENT_PASSWORDS", "KAFKA_BROKER_PASSWORD")
 	if len(names) == 0 && len(passwords) == 1 {
 		names = []string{"user"}
 	}
@@ -67,7 +68,8 @@ func (r *reader) configureSASL() error {
 	}
 	r.derive("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512")
 	for _, listener := range listeners {
-		own, users := r.loginOf(listener), clients
+		own := r.loginOf(listener)
+		users := clients
 		setting := listenerPrefix(listener) + "sasl.enabled.mechanisms"
 		if own.exclusive {
 			r.derive(setting, own.mechanism)

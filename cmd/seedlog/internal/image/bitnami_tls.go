@@ -23,7 +23,8 @@ func (r *reader) configureTLS() error {
 	for _, l := range listeners {
 		r.derive(listenerPrefix(l)+"ssl.client.auth", r.env["KAFKA_TLS_"+l+"_CLIENT_AUTH"])
 	}
-	format, password := cmp.Or(r.env["KAFKA_TLS_TYPE"], "JKS"), r.env["KAFKA_CERTIFICATE_PASSWORD"]
+	format := cmp.Or(r.env["KAFKA_TLS_TYPE"], "JKS")
+	password := r.env["KAFKA_CERTIFICATE_PASSWORD"]
 	if format != "JKS" && format != "PEM" {
 		return errors.New("KAFKA_TLS_TYPE must be JKS or PEM")
 	}

@@ -83,7 +83,8 @@ left alone. With --apply, the command also applies a file of ` + "`seedlog apply
 			if err != nil {
 				return err
 			}
-			s.state, s.warnings = ref{"ConfigMap", state}, c.ErrOrStderr()
+			s.state = ref{"ConfigMap", state}
+			s.warnings = c.ErrOrStderr()
 			return poll(ctx, c.ErrOrStderr(), func() (string, error) {
 				err := f.Connect(c, s.run)
 				if err == nil || isBadInput(err) {

@@ -77,7 +77,8 @@ func (f *dumpFlags) run(c *cobra.Command, args []string) error {
 		return err
 	}
 	out := bufio.NewWriterSize(c.OutOrStdout(), 64<<10)
-	f.Out, f.Err = out, c.ErrOrStderr()
+	f.Out = out
+	f.Err = c.ErrOrStderr()
 	bar := f.bar(paths)
 	var failed []error
 	for _, p := range paths {
@@ -97,7 +98,8 @@ func (f *dumpFlags) run(c *cobra.Command, args []string) error {
 }
 
 func (f *dumpFlags) decoder() (dump.Decoder, error) {
-	d, n := dump.Text, 0
+	d := dump.Text
+	n := 0
 	for _, o := range []struct {
 		set bool
 		is  dump.Decoder

@@ -70,7 +70,9 @@ func (f *createFlags) run(c *cobra.Command, args []string) error {
 // addPattern makes the cluster mirror all topics that match f.pattern. If a matching topic cannot be mirrored,
 // it prints a warning instead of failing, because the pattern has been added anyway.
 func (f *createFlags) addPattern(ctx context.Context, c *cobra.Command, cl *kgo.Client, req mirror.Request) error {
-	req.Action, req.Pattern, req.Exclude = mirror.AddPattern, f.pattern, f.exclude()
+	req.Action = mirror.AddPattern
+	req.Pattern = f.pattern
+	req.Exclude = f.exclude()
 	session := cli.NewSession(cl, c.ErrOrStderr())
 	session.Timeout = workMax + cli.RequestTimeout
 	if req.Exclude != "" {

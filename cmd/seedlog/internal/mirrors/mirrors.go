@@ -69,7 +69,9 @@ func send(ctx context.Context, to kmsg.Requestor, req mirror.Request) (merged mi
 		if err != nil {
 			return merged, err
 		}
-		merged.Topics, merged.Patterns, merged.NowMs = append(merged.Topics, r.Topics...), r.Patterns, r.NowMs
+		merged.Topics = append(merged.Topics, r.Topics...)
+		merged.Patterns = r.Patterns
+		merged.NowMs = r.NowMs
 		for _, p := range r.Problems {
 			if !slices.Contains(merged.Problems, p) {
 				merged.Problems = append(merged.Problems, p)

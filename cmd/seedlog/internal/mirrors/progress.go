@@ -44,7 +44,8 @@ func (p *progress) show(waiting []mirror.Topic) {
 	}
 	line := fmt.Sprintf("Waiting for %d of %d topics%s", len(waiting), p.topics, obstacle(waiting))
 	if len(waiting) > 0 && line != p.line && time.Since(p.printedAt) >= lineEvery {
-		p.line, p.printedAt = line, time.Now()
+		p.line = line
+		p.printedAt = time.Now()
 		p.clear()
 		fmt.Fprintln(p.out, line)
 	}

@@ -239,7 +239,8 @@ func (p *promotion) await(ctx context.Context, progress *progress) error {
 func (p *promotion) unprinted(topic string, findings []string) (texts []string) {
 	for _, text := range findings {
 		if key := [2]string{topic, text}; !p.warned[key] {
-			p.warned[key], texts = true, append(texts, text)
+			p.warned[key] = true
+			texts = append(texts, text)
 		}
 	}
 	return texts
@@ -258,7 +259,8 @@ func (p *promotion) poll(ctx context.Context) error {
 			err = topicErrors([]mirror.Topic{t})
 		case t.Error != nil || t.Done():
 			t.Findings = lastFindings(t, p.waiting[i])
-			p.ended, p.waiting = append(p.ended, t), slices.Delete(p.waiting, i, i+1)
+			p.ended = append(p.ended, t)
+			p.waiting = slices.Delete(p.waiting, i, i+1)
 		default:
 			t.Findings = lastFindings(t, p.waiting[i])
 			p.waiting[i] = t

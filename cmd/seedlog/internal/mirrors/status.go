@@ -184,7 +184,8 @@ const freshSeconds = 15
 
 // ageLines gives the age of each copy whose promotion has not begun, the oldest first.
 func ageLines(r mirror.Response) (lines []string) {
-	byAge, fresh := map[int64][]string{}, int64(0)
+	byAge := map[int64][]string{}
+	fresh := int64(0)
 	topics := slices.DeleteFunc(slices.Clone(r.Topics), func(t mirror.Topic) bool { return t.Error != nil || promotionBegun(t) })
 	for _, t := range topics {
 		if age := t.AgeSeconds(r.NowMs); age <= freshSeconds {
@@ -270,7 +271,8 @@ func problemLines(problems []mirror.Problem) (lines []string) {
 }
 
 func describeProblem(p mirror.Problem, topics []string) string {
-	level, subject := "Problem", "source "+p.Source
+	level := "Problem"
+	subject := "source " + p.Source
 	if p.Notice {
 		level = "Notice"
 	}

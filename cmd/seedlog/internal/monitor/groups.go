@@ -99,7 +99,9 @@ func (r *backgroundReader[E]) refresh() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	close(r.pending)
-	r.pending, r.last, r.readAt = nil, list, time.Now()
+	r.pending = nil
+	r.last = list
+	r.readAt = time.Now()
 }
 
 func (s scrape) shareGroups(lags []node.SharePartitionLag, maxSeries int) {

@@ -22,7 +22,8 @@ func (s scrape) stuck(conditions []node.StuckCondition) {
 }
 
 func (s scrape) setAside(stats *node.Stats) {
-	bytes, items := map[string]float64{}, map[string]float64{}
+	bytes := map[string]float64{}
+	items := map[string]float64{}
 	for _, item := range stats.SetAside {
 		bytes[item.LogDir] += float64(item.Bytes)
 		items[item.LogDir]++

@@ -34,7 +34,9 @@ func Instrument(h *node.Host) *Metrics {
 	requests := newRequestMetrics(h.RT)
 	m.registry.MustRegister(requests)
 	m.syncs = m.histogram("sync_duration_seconds", "Time to sync a file to disk.").WithLabelValues()
-	h.Disk, h.Meter, h.Events = osfs.New(osfs.Options{Syncs: m}), requests.meter, newEventCounter(m, h.Events)
+	h.Disk = osfs.New(osfs.Options{Syncs: m})
+	h.Meter = requests.meter
+	h.Events = newEventCounter(m, h.Events)
 	return m
 }
 

@@ -15,9 +15,11 @@ var (
 
 // mirrors reports the metrics of mirroring. Only the first maxSeries topics get series of their own.
 func (s scrape) mirrors(stats mirror.Stats, maxSeries int) {
-	failing, problems := map[string]float64{}, map[string]float64{}
+	failing := map[string]float64{}
+	problems := map[string]float64{}
 	for source, bytes := range stats.CopiedBytes {
-		failing[source], problems[source] = 0, 0
+		failing[source] = 0
+		problems[source] = 0
 		s.counter(mirrorBytes, float64(bytes), source)
 	}
 	for _, p := range stats.Problems {
@@ -27,7 +29,8 @@ func (s scrape) mirrors(stats mirror.Stats, maxSeries int) {
 		s.gauge(mirrorProblems, n, source)
 	}
 	for i, topic := range stats.Topics {
-		lag, counts := int64(-1), map[mirror.Condition]float64{}
+		lag := int64(-1)
+		counts := map[mirror.Condition]float64{}
 		for _, p := range topic.Partitions {
 			counts[p.Condition]++
 			failing[topic.Source] += oneIf(p.Condition.Failing() || topic.State == mirror.Failed)

@@ -101,12 +101,14 @@ func (s scrape) dirs(dirs []*storage.Dir, replicas []*replica.Partition) {
 func (s scrape) replicas(replicas []*replica.Partition, maxSeries int) {
 	var leaders, underReplicated, underMinISR, damaged, lagRecords, lagSeconds, unstable float64
 	for i, p := range replicas {
-		stats, offsets := p.Stats(), p.Log().Offsets()
+		stats := p.Stats()
+		offsets := p.Log().Offsets()
 		leaders += oneIf(stats.Leads)
 		underReplicated += oneIf(stats.UnderReplicated)
 		underMinISR += oneIf(stats.UnderMinISR)
 		damaged += oneIf(p.Log().NeedsRepair())
-		lagRecords, lagSeconds = max(lagRecords, float64(stats.LagRecords)), max(lagSeconds, stats.Lag.Seconds())
+		lagRecords = max(lagRecords, float64(stats.LagRecords))
+		lagSeconds = max(lagSeconds, stats.Lag.Seconds())
 		unstable = max(unstable, float64(offsets.HighWatermark-offsets.LastStable))
 		if i >= maxSeries {
 			continue

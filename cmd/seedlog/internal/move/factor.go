@@ -31,7 +31,8 @@ func (j *resize) plan(ctx context.Context, r *runner, v *view) (placement.Plan, 
 		return placement.Plan{}, fmt.Errorf("there is no topic %q", j.topic)
 	}
 	plan := v.compute(nil, placement.Options{}, func(p *partition, want *placement.Partition) {
-		want.Factor, want.Fixed = j.factor, !j.differs(p)
+		want.Factor = j.factor
+		want.Fixed = !j.differs(p)
 	})
 	if len(plan.Short) > 0 {
 		return plan, fmt.Errorf("too few brokers are up and not cordoned for %d replicas", j.factor)

@@ -51,7 +51,8 @@ func newProgress(out io.Writer, moves []placement.Move) *progress {
 
 // update counts a batch's finished moves, and the bytes that its unfinished moves have copied so far.
 func (p *progress) update(batch, moving []placement.Move, dirs kadm.DescribedAllLogDirs, now map[partitionKey]*partition) {
-	at, obstacle := p.done.plus(batch, 1).plus(moving, -1), ""
+	at := p.done.plus(batch, 1).plus(moving, -1)
+	obstacle := ""
 	for _, m := range moving {
 		state := now[keyOf(m.Partition)]
 		for _, id := range m.Added() {

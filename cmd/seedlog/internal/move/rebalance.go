@@ -61,7 +61,8 @@ func (j *rebalance) plan(ctx context.Context, r *runner, v *view) (placement.Pla
 			return placement.Plan{}, err
 		}
 	}
-	j.skipped, j.spared = 0, 0
+	j.skipped = 0
+	j.spared = 0
 	return v.compute(nil, placement.Options{Balance: true, SlackBytes: slackBytes}, func(p *partition, want *placement.Partition) {
 		degraded := len(p.Lagging) > 0 || p.leader < 0
 		want.Fixed = degraded || p.moving() || !j.awaits(p)

@@ -55,7 +55,8 @@ func (c *conn) readView(ctx context.Context) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	v, dirs := &view{brokers: brokers}, c.readLogDirs(ctx, nil)
+	v := &view{brokers: brokers}
+	dirs := c.readLogDirs(ctx, nil)
 	for i := range brokers {
 		brokers[i].setDirs(dirs[brokers[i].ID])
 	}
@@ -105,7 +106,8 @@ func (b *broker) setDirs(dirs kadm.DescribedLogDirs) {
 	open := 0
 	for _, d := range dirs {
 		if d.Err == nil && !d.IsCordoned {
-			open, b.freeBytes = open+1, b.freeBytes+d.UsableBytes
+			open = open + 1
+			b.freeBytes = b.freeBytes + d.UsableBytes
 		}
 	}
 	switch {
@@ -167,7 +169,9 @@ func partitionsOf(metadata *kmsg.MetadataResponse, moving []kmsg.ListPartitionRe
 	for _, t := range moving {
 		for _, x := range t.Partitions {
 			if p := byKey[partitionKey{t.Topic, x.Partition}]; p != nil {
-				p.Replicas, p.adding, p.removing = without(x.Replicas, x.RemovingReplicas), x.AddingReplicas, x.RemovingReplicas
+				p.Replicas = without(x.Replicas, x.RemovingReplicas)
+				p.adding = x.AddingReplicas
+				p.removing = x.RemovingReplicas
 			}
 		}
 	}

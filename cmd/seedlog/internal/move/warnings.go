@@ -20,7 +20,8 @@ import (
 // field meta.WritableMovesTag in the controller's response guarantees that no broker does so.
 func (r *runner) movesPauseWrites(ctx context.Context) (pause bool, err error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
-	req.TimeoutMillis, req.Topics = int32(cli.RequestTimeout.Milliseconds()/2), []kmsg.ListPartitionReassignmentsRequestTopic{}
+	req.TimeoutMillis = int32(cli.RequestTimeout.Milliseconds() / 2)
+	req.Topics = []kmsg.ListPartitionReassignmentsRequestTopic{}
 	req.UnknownTags.Set(meta.WritableMovesTag, nil)
 	resp, err := req.RequestWith(ctx, r)
 	if err != nil {

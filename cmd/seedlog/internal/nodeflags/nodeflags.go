@@ -66,7 +66,8 @@ func (f *Flags) Register(c *cobra.Command) {
 // properties returns the node's settings. It starts from f.Base, the properties file or QuickStart, and
 // applies the command-line flags on top.
 func (f *Flags) properties() (map[string]string, error) {
-	props, set := make(map[string]string), f.Set
+	props := make(map[string]string)
+	set := f.Set
 	if f.Base != nil {
 		maps.Copy(props, f.Base)
 	} else if f.File == "" {

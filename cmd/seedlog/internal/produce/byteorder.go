@@ -30,7 +30,8 @@ func (m *markedInput) Read(p []byte) (int, error) {
 
 func (m *markedInput) decode() io.Reader {
 	const utf8Mark = "\xef\xbb\xbf"
-	isUTF8, isUTF16 := m.beginsWith(utf8Mark), m.beginsWith("\xff\xfe") || m.beginsWith("\xfe\xff")
+	isUTF8 := m.beginsWith(utf8Mark)
+	isUTF16 := m.beginsWith("\xff\xfe") || m.beginsWith("\xfe\xff")
 	switch {
 	case !isUTF8 && !isUTF16:
 	case !m.isText:

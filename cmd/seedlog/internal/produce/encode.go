@@ -59,7 +59,7 @@ func (e *recordEncoder) encode(r *kgo.Record) (err error) {
 	}
 	// A deserializer would prefer the schema in a header, which a record from `consume` may have, to the new prefix.
 	r.Headers = slices.DeleteFunc(slices.Clone(r.Headers), func(h kgo.RecordHeader) bool {
-		return h.Key == serde.Key.Header() && e.key != nil || h.Key == serde.Value.Header() && e.value != nil
+		return (h.Key == serde.Key.Header() && e.key != nil) || (h.Key == serde.Value.Header() && e.value != nil)
 	})
 	return nil
 }

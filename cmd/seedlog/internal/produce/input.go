@@ -75,7 +75,8 @@ type input struct {
 
 func newInput(r io.Reader, f inputFlags, warnings io.Writer) (*input, error) {
 	verbs, literals := splitLayout(f.layout)
-	text, terminator := strings.Join(literals, ""), literals[len(literals)-1]
+	text := strings.Join(literals, "")
+	terminator := literals[len(literals)-1]
 	if strings.HasSuffix(terminator, "\n") && strings.Count(text, "\n") == 1 && !strings.HasSuffix(terminator, "\r\n") {
 		terminator = "\n"
 	}
@@ -86,10 +87,13 @@ func newInput(r io.Reader, f inputFlags, warnings io.Writer) (*input, error) {
 		isText := strings.HasSuffix(terminator, "\n") && !strings.ContainsAny(verbs, "TKVH")
 		r = &markedInput{raw: bufio.NewReader(r), isText: isText, warnings: warnings}
 	}
-	in.source, in.warnings, in.spansLines = &terminated{r: r, terminator: in.terminator}, warnings, lacksLineEnd(f.layout)
+	in.source = &terminated{r: r, terminator: in.terminator}
+	in.warnings = warnings
+	in.spansLines = lacksLineEnd(f.layout)
 	r = in.source
 	if terminator != "" && strings.Count(text, terminator) == 1 && !selfDelimiting.MatchString(f.layout) {
-		in.lines, r = bufio.NewReaderSize(r, 64<<10), &in.current
+		in.lines = bufio.NewReaderSize(r, 64<<10)
+		r = &in.current
 	}
 	var err error
 	if in.parser, err = kgo.NewRecordReader(r, f.layout); err != nil {
@@ -232,6 +236,7 @@ func (t *terminated) Read(p []byte) (int, error) {
 	if t.tail[len(t.tail)-1] == '\n' { // the input already has the terminator's leading newline
 		missing = bytes.TrimPrefix(missing, []byte("\n"))
 	}
-	t.r, t.appended = bytes.NewReader(missing), true
+	t.r = bytes.NewReader(missing)
+	t.appended = true
 	return n, nil
 }

@@ -77,7 +77,7 @@ func (f *produceFlags) checkInputFormat(c *cobra.Command) error {
 	switch {
 	case !f.fromJSON && f.inputFormat != "text":
 		return cli.Usagef("--input-format is %q: use text or json", f.inputFormat)
-	case f.keepPartition && (!f.fromJSON && !namesPartition || f.partition >= 0):
+	case f.keepPartition && ((!f.fromJSON && !namesPartition) || f.partition >= 0):
 		return cli.Usagef("--keep-partition needs --input-format json or %%p in -f, and excludes --partition")
 	case namesPartition && !f.keepPartition:
 		c.PrintErrln("Warning: the partition that -f reads is ignored without --keep-partition.")
@@ -249,21 +249,27 @@ func (p *producer) wait(ctx context.Context, read <-chan error) (err error) {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	var giveUp <-chan time.Time
-	interrupted, seen, progressAt := ctx.Done(), int64(0), time.Now()
+	interrupted := ctx.Done()
+	seen := int64(0)
+	progressAt := time.Now()
 	for read != nil || p.pending.Load() > 0 || len(p.failed) > 0 {
 		select {
 		case err = <-read:
 			read = nil
 		case err = <-p.failed:
-			read, giveUp = nil, time.After(drainMax)
+			read = nil
+			giveUp = time.After(drainMax)
 		case <-interrupted:
-			read, giveUp = nil, time.After(drainMax)
-			err, interrupted = cmp.Or(err, cli.ErrInterrupted), nil
+			read = nil
+			giveUp = time.After(drainMax)
+			err = cmp.Or(err, cli.ErrInterrupted)
+			interrupted = nil
 		case <-giveUp:
 			return p.withCounts(err)
 		case now := <-tick.C:
 			if n := p.acknowledged.Load(); n > seen || p.pending.Load() == 0 {
-				seen, progressAt = n, now
+				seen = n
+				progressAt = now
 			} else if p.timeout > 0 && now.Sub(progressAt) > p.timeout {
 				return p.withCounts(fmt.Errorf("no acknowledgement within %v: see `seedlog cluster health` and the broker's log", p.timeout))
 			}

@@ -57,7 +57,8 @@ type invocation struct {
 func withEntity(run func(*invocation, []string) error, c *cobra.Command) *cobra.Command {
 	in := &invocation{c: c}
 	in.Register(c)
-	named, defaults := map[string]*string{}, map[string]*bool{}
+	named := map[string]*string{}
+	defaults := map[string]*bool{}
 	for _, kind := range entityTypes {
 		named[kind] = c.Flags().String(kind, "", "the "+kind)
 		defaults[kind] = c.Flags().Bool("default-"+kind, false, "each "+kind+" without a quota of its own")
@@ -165,7 +166,8 @@ func list(in *invocation, _ []string) error {
 		if err != nil {
 			return err
 		}
-		rows, lines := []row{}, []string{"ENTITY\tQUOTA\tVALUE"}
+		rows := []row{}
+		lines := []string{"ENTITY\tQUOTA\tVALUE"}
 		for _, d := range described {
 			for _, v := range d.Values {
 				rows = append(rows, row{EntityOf(d.Entity), v.Key, v.Value})

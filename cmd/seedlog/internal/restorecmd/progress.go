@@ -29,7 +29,8 @@ func (p *Progress) Update(done, total int64) {
 	}
 	if p.bar == nil || total != p.bar.GetMax64() {
 		p.End()
-		p.bar, p.done = cli.NewBar(total, p.What, true, p.Quiet), 0
+		p.bar = cli.NewBar(total, p.What, true, p.Quiet)
+		p.done = 0
 	}
 	p.done = max(p.done, done)
 	_ = p.bar.Set64(min(p.done, total)) // a failure to draw must not stop the restore

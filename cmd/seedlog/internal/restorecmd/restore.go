@@ -149,8 +149,12 @@ func (f *flags) run(c *cobra.Command) error {
 	}
 	defer release()
 	rt := live.New(live.Options{})
-	host, spec := livenode.Host(rt, log), f.choices
-	spec.Objects, spec.Disk, spec.Rand, spec.Config = objects, host.Disk, host.Rand("restore"), cfg
+	host := livenode.Host(rt, log)
+	spec := f.choices
+	spec.Objects = objects
+	spec.Disk = host.Disk
+	spec.Rand = host.Rand("restore")
+	spec.Config = cfg
 	if f.source.named() {
 		if spec.Source, release, err = f.source.open(cfg.ObjectStore()); err != nil {
 			return err
@@ -160,13 +164,15 @@ func (f *flags) run(c *cobra.Command) error {
 	if objects == nil && (f.formatter.ClusterID != "" || spec.Source == nil) {
 		return errors.New("the node's settings name no object store: set " + stores.Settings + ", on a controller with --set")
 	}
-	do, progress := restore.Preview, Progress{What: "verifying", Quiet: f.quiet}
+	do := restore.Preview
+	progress := Progress{What: "verifying", Quiet: f.quiet}
 	spec.DryRun = f.dryRun
 	if f.formatter.ClusterID != "" {
 		if err := f.prepareNode(host, &spec); err != nil {
 			return err
 		}
-		spec.Format.UnixMilli, do = rt.UnixMilli(), restore.Run
+		spec.Format.UnixMilli = rt.UnixMilli()
+		do = restore.Run
 	}
 	if !f.dryRun {
 		progress.What = "restoring"
@@ -208,7 +214,8 @@ func (f *flags) prepareNode(host node.Host, spec *restore.Spec) (err error) {
 	}
 	_, err = os.Stat(store.Dir)
 	if errors.Is(err, os.ErrNotExist) {
-		spec.Objects, err = nil, nil
+		spec.Objects = nil
+		err = nil
 	}
 	return err
 }
@@ -216,7 +223,8 @@ func (f *flags) prepareNode(host node.Host, spec *restore.Spec) (err error) {
 // conclude prints the report. It returns an error if a dry run has found what its flags forbid.
 func (f *flags) conclude(w io.Writer, r *restore.Report, nodeID int32, now time.Time) error {
 	var failure error
-	out, losses := restoreOutput{Report: r}, len(r.Losses())
+	out := restoreOutput{Report: r}
+	losses := len(r.Losses())
 	if at := cmp.Or(r.CutMs, r.BackupMs); at > 0 && f.dryRun {
 		out.AgeMs = new(max(now.UnixMilli()-at, 0))
 	}

@@ -44,11 +44,15 @@ func (c *Conn) CreateTopic(name string, settings ...[2]string) error {
 // CreateTopicOn is like CreateTopic, but places the partition on the given replicas, if there are any.
 func (c *Conn) CreateTopicOn(replicas []int32, name string, settings ...[2]string) error {
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Version, req.TimeoutMillis = 7, 10_000
+	req.Version = 7
+	req.TimeoutMillis = 10_000
 	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = name, 1, 1
+	t.Topic = name
+	t.NumPartitions = 1
+	t.ReplicationFactor = 1
 	if len(replicas) > 0 {
-		t.NumPartitions, t.ReplicationFactor = -1, -1
+		t.NumPartitions = -1
+		t.ReplicationFactor = -1
 		t.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}}
 	}
 	for _, s := range settings {
@@ -74,7 +78,9 @@ func (c *Conn) CreateTopicOn(replicas []int32, name string, settings ...[2]strin
 // DeleteTopic deletes a topic.
 func (c *Conn) DeleteTopic(name string) error {
 	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.Version, req.TimeoutMillis, req.TopicNames = 4, 10_000, []string{name}
+	req.Version = 4
+	req.TimeoutMillis = 10_000
+	req.TopicNames = []string{name}
 	resp, err := c.Request(req)
 	if err != nil {
 		return err

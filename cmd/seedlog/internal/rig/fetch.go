@@ -12,12 +12,16 @@ import (
 func (c *Conn) fetchFrame(topic string, maxBytes int32) (frame []byte, offsetAt int) {
 	build := func(offset int64) []byte {
 		req := kmsg.NewPtrFetchRequest()
-		req.Version, req.MaxWaitMillis, req.MinBytes, req.MaxBytes = FetchVersion, 500, 1, maxBytes
+		req.Version = FetchVersion
+		req.MaxWaitMillis = 500
+		req.MinBytes = 1
+		req.MaxBytes = maxBytes
 		req.SessionEpoch = -1
 		t := kmsg.NewFetchRequestTopic()
 		t.Topic = topic
 		p := kmsg.NewFetchRequestTopicPartition()
-		p.FetchOffset, p.PartitionMaxBytes = offset, maxBytes
+		p.FetchOffset = offset
+		p.PartitionMaxBytes = maxBytes
 		t.Partitions = append(t.Partitions, p)
 		req.Topics = append(req.Topics, t)
 		return c.Frame(req)

@@ -36,7 +36,9 @@ func Batch(size, valueBytes int) (batch []byte, records int, err error) {
 // ProduceFrame encodes a Produce request that can be sent repeatedly.
 func (c *Conn) ProduceFrame(topic string, acks int16, batch []byte) []byte {
 	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks, req.TimeoutMillis = benchProduceVersion, acks, 30_000
+	req.Version = benchProduceVersion
+	req.Acks = acks
+	req.TimeoutMillis = 30_000
 	t := kmsg.NewProduceRequestTopic()
 	t.Topic = topic
 	p := kmsg.NewProduceRequestTopicPartition()

@@ -62,7 +62,8 @@ func Command() *cobra.Command {
 }
 
 func newCommand(run func(context.Context, *invocation, []string) error, addFlags func(*invocation), c *cobra.Command) *cobra.Command {
-	in, urls := &invocation{c: c}, new(serde.Flag)
+	in := &invocation{c: c}
+	urls := new(serde.Flag)
 	c.Flags().StringVar(&urls.URLs, "schema-registry", "http://127.0.0.1:"+registry.DefaultPort, "URLs of the registry, separated by commas")
 	in.RegisterConfig(c, "command-config", "", "file with the registry's client properties, for TLS and logins")
 	in.RegisterFormat(c)
@@ -73,7 +74,7 @@ func newCommand(run func(context.Context, *invocation, []string) error, addFlags
 		if _, err := in.JSON(); err != nil {
 			return err
 		}
-		if urls.URLs == "" || len(args) > 0 && args[0] == "" {
+		if urls.URLs == "" || (len(args) > 0 && args[0] == "") {
 			return cli.Usagef("neither --schema-registry nor the subject may be empty")
 		}
 		if in.registry, err = urls.Client(&in.ClientFlags); err != nil {
@@ -233,7 +234,8 @@ func (in *invocation) printAccepted(ctx context.Context, v catalog.Version, resu
 	verdict := "The schema is compatible."
 	earlier, err := in.registry.Versions(ctx, v.Subject)
 	if client.IsNotFound(err) {
-		verdict, err = "The subject has no versions yet, so it accepts the schema.", nil
+		verdict = "The subject has no versions yet, so it accepts the schema."
+		err = nil
 	}
 	var warnings []string
 	if err == nil {

@@ -123,11 +123,14 @@ func (d *Decoder) split(part Part, data []byte, headers []kgo.RecordHeader) (l l
 	case len(data) > schema.DataMaxBytes:
 		err = fmt.Errorf("it is larger than %d MiB", schema.DataMaxBytes>>20)
 	case header == nil:
-		l.id, rest = binary.BigEndian.Uint32(data[1:]), data[idBytes:]
+		l.id = binary.BigEndian.Uint32(data[1:])
+		rest = data[idBytes:]
 	case len(header) >= idBytes && header[0] == 0:
-		l.id, rest = binary.BigEndian.Uint32(header[1:]), slices.Concat(header[idBytes:], data)
+		l.id = binary.BigEndian.Uint32(header[1:])
+		rest = slices.Concat(header[idBytes:], data)
 	case len(header) >= guidBytes && header[0] == 1:
-		l.guid, rest = catalog.GUID(header[1:]).String(), slices.Concat(header[guidBytes:], data)
+		l.guid = catalog.GUID(header[1:]).String()
+		rest = slices.Concat(header[guidBytes:], data)
 	default:
 		err = fmt.Errorf("the header %s has neither a schema ID nor a GUID", part.Header())
 	}

@@ -89,7 +89,8 @@ func FuzzDecode(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		got, err := d.Decode(context.Background(), Value, data)
-		if err == nil && (!json.Valid(got.JSON) || bytes.ContainsRune(got.JSON, '\n')) || err != nil && strings.Contains(err.Error(), "the decoder failed") {
+		badOutput := err == nil && (!json.Valid(got.JSON) || bytes.ContainsRune(got.JSON, '\n'))
+		if badOutput || (err != nil && strings.Contains(err.Error(), "the decoder failed")) {
 			t.Errorf("got %q, %v", got.JSON, err)
 		}
 	})
@@ -158,7 +159,9 @@ func TestBadInputHasAReasonAndAllocatesLittle(t *testing.T) {
 		return string(protowire.AppendString(protowire.AppendTag(nil, number, protowire.BytesType), content))
 	}
 	megabyte := strings.Repeat("\x00", 1<<20)
-	deep, anys, doubling := "", field(9, megabyte), `{"type":"record","name":"D0","fields":[]}`
+	deep := ""
+	anys := field(9, megabyte)
+	doubling := `{"type":"record","name":"D0","fields":[]}`
 	for i := range 200 {
 		deep = field(1, deep)
 		if i < 40 {

@@ -78,7 +78,7 @@ func newServer(address string, props map[string]string) (s *client.Server, err e
 	s = new(client.Server)
 	// A password with a reserved character ends up in other parts of the URL, so the error does not quote it.
 	u, err := url.Parse(address)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || strings.ContainsAny(address, "?#") || strings.Contains(u.Path, "@") {
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" || strings.ContainsAny(address, "?#") || strings.Contains(u.Path, "@") {
 		return s, cli.Usagef("--schema-registry needs URLs like https://HOST:PORT or https://USER:PASSWORD@HOST:PORT, with special characters percent-encoded")
 	}
 	if s.Authorization, err = authorization(u.User, props); err != nil {

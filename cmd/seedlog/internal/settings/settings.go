@@ -159,7 +159,7 @@ func Describe(ctx context.Context, cl *kgo.Client, r Resource, all bool) ([]Desc
 			return nil, err
 		}
 		for _, c := range resource.Configs {
-			if all || c.Source != kmsg.ConfigSourceDefaultConfig && c.Source != kmsg.ConfigSourceStaticBrokerConfig {
+			if all || (c.Source != kmsg.ConfigSourceDefaultConfig && c.Source != kmsg.ConfigSourceStaticBrokerConfig) {
 				out = append(out, Described{c.Name, c.Value, c.Source.String(), c.IsSensitive, cli.Text(c.Documentation)})
 			}
 		}

@@ -16,9 +16,11 @@ import (
 // fitMemory returns cfg with the budgets that fit the cgroup's memory limit, unless memory.limit.bytes names
 // another limit. It also sets Go's memory limit, unless GOMEMLIMIT is set.
 func fitMemory(cfg *config.Config, log *slog.Logger) (*config.Config, error) {
-	limit, source := int64(cfg.MemoryLimit()), "memory.limit.bytes"
+	limit := int64(cfg.MemoryLimit())
+	source := "memory.limit.bytes"
 	if limit == 0 {
-		limit, source = cgroupMemory(log), "cgroup"
+		limit = cgroupMemory(log)
+		source = "cgroup"
 	}
 	if limit <= 0 {
 		return cfg, nil

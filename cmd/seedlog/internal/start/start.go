@@ -141,7 +141,8 @@ func (f *Flags) serve(log *slog.Logger, setup Setup) error {
 		return systemd.SettingsFailure(err)
 	}
 	defer release()
-	host.Objects, host.ReadSettings = objects, f.Settings.Reread
+	host.Objects = objects
+	host.ReadSettings = f.Settings.Reread
 	signals := stopSignals()
 	var metrics *monitor.Metrics
 	if cfg.HTTPAddress != "" {

@@ -44,7 +44,8 @@ Nothing is written or locked, so the node may be running. The exit code is 1 if 
 			if f.File == "" && len(f.Set) > 0 {
 				return cli.Usagef("--set needs --config")
 			}
-			rt, log := live.New(live.Options{}), slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil))
+			rt := live.New(live.Options{})
+			log := slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil))
 			host := livenode.Host(rt, log)
 			inspect := func(t *task.T) (*quorum.Inspection, error) {
 				return inspectDirs(t, host.Disk, slices.Compact(slices.Sorted(slices.Values(dirs))))

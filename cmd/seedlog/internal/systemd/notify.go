@@ -85,7 +85,9 @@ func (n *Notifier) send(ctx context.Context, log *slog.Logger) {
 func (n *Notifier) noteServing() {
 	n.update(func() {
 		if !n.stopping {
-			n.started, n.serving, n.status = true, true, "Serving"
+			n.started = true
+			n.serving = true
+			n.status = "Serving"
 		}
 	})
 }
@@ -94,7 +96,10 @@ func (n *Notifier) noteServing() {
 func (n *Notifier) Emit(e event.Event) {
 	n.next.Emit(e)
 	if state, ok := e.(event.NodeState); ok && state.Stage == "stopping" {
-		n.update(func() { n.stopping, n.status = true, "Stopping" })
+		n.update(func() {
+			n.stopping = true
+			n.status = "Stopping"
+		})
 	} else if e.Name() == "node-waiting" {
 		n.update(func() { n.waiting(field(e, "for"), field(e, "detail")) })
 	}

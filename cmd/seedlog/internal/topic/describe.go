@@ -148,7 +148,8 @@ func addEligible(ctx context.Context, cl *kgo.Client, all []described) error {
 	}
 	return cli.EachPartitionState(ctx, cl, cli.SortedKeys(degraded), func(topic string, p *cli.PartitionState) {
 		if parts := degraded[topic]; p.Partition >= 0 && int(p.Partition) < len(parts) {
-			parts[p.Partition].ELR, parts[p.Partition].LastKnownELR = orEmpty(p.EligibleLeaderReplicas), orEmpty(p.LastKnownELR)
+			parts[p.Partition].ELR = orEmpty(p.EligibleLeaderReplicas)
+			parts[p.Partition].LastKnownELR = orEmpty(p.LastKnownELR)
 		}
 	})
 }

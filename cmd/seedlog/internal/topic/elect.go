@@ -111,7 +111,8 @@ type electionResult struct {
 }
 
 func printElected(f *cli.ClientFlags, c *cobra.Command, results kadm.ElectLeadersResults) error {
-	failed, out := 0, []electionResult{}
+	failed := 0
+	out := []electionResult{}
 	var text, errs strings.Builder
 	for _, topic := range cli.SortedKeys(results) {
 		for _, p := range cli.SortedKeys(results[topic]) {

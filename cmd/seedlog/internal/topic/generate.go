@@ -89,10 +89,12 @@ func (r *reassignment) spreadOver(brokers []placement.Broker) (*reassignment, er
 	if short := computed.Short; len(short) > 0 {
 		return nil, fmt.Errorf("topic %s has %d replicas: name as many brokers", short[0].Topic, len(short[0].Replicas))
 	}
-	plan, moves := &reassignment{Version: 1, Partitions: slices.Clone(r.Partitions)}, computed.Moves
+	plan := &reassignment{Version: 1, Partitions: slices.Clone(r.Partitions)}
+	moves := computed.Moves
 	for i, p := range plan.Partitions {
 		if len(moves) > 0 && moves[0].Topic == p.Topic && moves[0].Index == p.Partition {
-			plan.Partitions[i].Replicas, moves = moves[0].Target, moves[1:]
+			plan.Partitions[i].Replicas = moves[0].Target
+			moves = moves[1:]
 		}
 	}
 	return plan, nil

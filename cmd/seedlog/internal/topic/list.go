@@ -61,7 +61,8 @@ func (f *reassignFlags) runList(ctx context.Context, c *cobra.Command, _ *kadm.C
 	if err != nil {
 		return err
 	}
-	moves, rows := []listedMove{}, []string{"PARTITION\tREPLICAS\tADDING\tREMOVING"}
+	moves := []listedMove{}
+	rows := []string{"PARTITION\tREPLICAS\tADDING\tREMOVING"}
 	for _, m := range moving.Sorted() {
 		moves = append(moves, listedMove{m.Topic, m.Partition, m.Replicas, append([]int32{}, m.AddingReplicas...), append([]int32{}, m.RemovingReplicas...)})
 		row := fmt.Sprintf("%s-%d\t%s\t%s\t%s", m.Topic, m.Partition, cli.IDList(m.Replicas), cli.IDList(m.AddingReplicas), cli.IDList(m.RemovingReplicas))

@@ -55,7 +55,7 @@ func (r *reassignment) dirMoves(ctx context.Context, a *kadm.Client) ([]dirMove,
 
 func (m *dirMove) locate(dirs kadm.DescribedLogDirs) {
 	for name, dir := range dirs {
-		m.targetOnline = m.targetOnline || name == m.target && dir.Err == nil
+		m.targetOnline = m.targetOnline || (name == m.target && dir.Err == nil)
 		if replica, ok := dir.Topics.Lookup(m.topic, m.partition); ok && replica.IsFuture {
 			m.moving = true
 		} else if ok {

@@ -60,7 +60,8 @@ func topicList() *cobra.Command {
 }
 
 func listWithSizes(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails, warnings io.Writer) []listedTopic {
-	sizes, listed := leaderSizes(ctx, cl, topics, warnings), []listedTopic{}
+	sizes := leaderSizes(ctx, cl, topics, warnings)
+	listed := []listedTopic{}
 	for _, t := range topics.Sorted() {
 		row := listedTopic{Topic: t.Topic, Partitions: len(t.Partitions), ReplicationFactor: len(t.Partitions[0].Replicas)}
 		if known := sizes[t.Topic]; len(known) == len(t.Partitions) {

@@ -130,5 +130,5 @@ func isNull(value json.RawMessage) bool { return string(value) == "null" }
 // hasNull reports whether the value is null, or a list with a null.
 func hasNull(value json.RawMessage) bool {
 	var list []json.RawMessage
-	return isNull(value) || json.Unmarshal(value, &list) == nil && slices.ContainsFunc(list, isNull)
+	return isNull(value) || (json.Unmarshal(value, &list) == nil && slices.ContainsFunc(list, isNull))
 }

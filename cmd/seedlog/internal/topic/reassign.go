@@ -306,7 +306,9 @@ func (f *reassignFlags) runVerify(ctx context.Context, c *cobra.Command, a *kadm
 		}
 	}
 	var text strings.Builder
-	moving, elsewhere, out := 0, 0, []verifyResult{}
+	moving := 0
+	elsewhere := 0
+	out := []verifyResult{}
 	for i, p := range plan.Partitions {
 		v := verifyResult{p.Topic, p.Partition, "done"}
 		switch states[i] {

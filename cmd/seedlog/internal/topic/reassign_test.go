@@ -154,7 +154,9 @@ func TestGeneratedPlans(t *testing.T) {
 
 // serve runs a node in this process until the test ends, and returns its address.
 func serve(t *testing.T) string {
-	dir, ready, ended := t.TempDir(), make(chan string), make(chan error, 1)
+	dir := t.TempDir()
+	ready := make(chan string)
+	ended := make(chan error, 1)
 	go func() {
 		defer close(ready)
 		ended <- inprocess.Run(dir, func(addr string) error {

@@ -45,7 +45,8 @@ func addSizes(ctx context.Context, cl *kgo.Client, all []described, warnings io.
 		topic             string
 		partition, broker int32
 	}
-	wanted, req := map[replica]*tierSizes{}, kmsg.NewPtrDescribeLogDirsRequest()
+	wanted := map[replica]*tierSizes{}
+	req := kmsg.NewPtrDescribeLogDirsRequest()
 	for _, d := range all {
 		if !strings.EqualFold(d.Configs["remote.storage.enable"], "true") {
 			continue
@@ -76,7 +77,8 @@ func addSizes(ctx context.Context, cl *kgo.Client, all []described, warnings io.
 			for _, topic := range dir.Topics {
 				for _, p := range topic.Partitions {
 					if sizes := wanted[replica{topic.Topic, p.Partition, shard.Meta.NodeID}]; sizes != nil && !p.IsFuture {
-						sizes.Local, sizes.Remote = p.Size, cli.RemoteBytes(p)
+						sizes.Local = p.Size
+						sizes.Remote = cli.RemoteBytes(p)
 					}
 				}
 			}

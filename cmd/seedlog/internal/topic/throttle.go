@@ -50,7 +50,8 @@ func (r *reassignment) throttledMoves(now *reassignment, moving kadm.ListPartiti
 
 // setThrottle sets the throttled replicas of each topic, and the rate of each broker involved.
 func setThrottle(ctx context.Context, a *kadm.Client, now, plan *reassignment, bytesPerSecond int64) error {
-	sources, targets := map[string][]string{}, map[string][]string{}
+	sources := map[string][]string{}
+	targets := map[string][]string{}
 	var brokers []int32
 	for i, p := range plan.Partitions {
 		old := now.Partitions[i].Replicas

@@ -66,7 +66,8 @@ func abortByID(ctx context.Context, cl *kgo.Client, id string) error {
 		return fmt.Errorf("%s has no transaction to abort: its state is %s", printable(id), t.State)
 	}
 	req := kmsg.NewPtrInitProducerIDRequest()
-	req.TransactionalID, req.TransactionTimeoutMillis = &id, t.TimeoutMillis
+	req.TransactionalID = &id
+	req.TransactionTimeoutMillis = t.TimeoutMillis
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil || resp.ErrorCode == kerr.ConcurrentTransactions.Code { // CONCURRENT_TRANSACTIONS is a success here: the abort markers are being written
 		return err

@@ -93,7 +93,8 @@ func findOpen(ctx context.Context, cl *kgo.Client, partitions kadm.TopicsSet) (o
 			continue
 		}
 		owner := owners[o.ProducerID]
-		o.ID, o.Hanging = owner.TxnID, !owner.Topics.Lookup(o.Topic, o.Partition)
+		o.ID = owner.TxnID
+		o.Hanging = !owner.Topics.Lookup(o.Topic, o.Partition)
 		ms := owner.StartTimestamp
 		if o.Hanging {
 			ms = firstTimestamp(ctx, cl, o.producer)

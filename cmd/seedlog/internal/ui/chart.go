@@ -27,11 +27,13 @@ func newChart(samples []sample) *chart {
 	if len(samples) == 0 {
 		return nil
 	}
-	latest, highest := samples[len(samples)-1], int64(0)
+	latest := samples[len(samples)-1]
+	highest := int64(0)
 	for _, s := range samples {
 		highest = max(highest, s.Lag.Sum)
 	}
-	half, axis := roundUp(highest/2+1), newTimeAxis(samples[0].At, latest.At)
+	half := roundUp(highest/2 + 1)
+	axis := newTimeAxis(samples[0].At, latest.At)
 	var line, area, points strings.Builder
 	left := 0
 	plotted := func(i int) bool {

@@ -97,7 +97,8 @@ func (c *Console) Serve(ctx context.Context) error {
 type loader func(context.Context, *page) (any, error)
 
 func (c *Console) routes() http.Handler {
-	mux, records := http.NewServeMux(), newBrowser(c.config.Decoder)
+	mux := http.NewServeMux()
+	records := newBrowser(c.config.Decoder)
 	subjects := schemaPages{c.config.Decoder.Registry()}
 	mux.Handle("GET /static/{file}", http.FileServerFS(static))
 	for _, route := range []struct {

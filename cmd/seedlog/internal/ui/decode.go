@@ -65,9 +65,11 @@ func (d decoding) failed() bool { return d.err != nil && !errors.Is(d.err, serde
 func (d decoding) payload(raw []byte, maxBytes int) payload {
 	p := newPayload(raw, maxBytes)
 	if d.err != nil {
-		p.Reason, p.Failed = d.err.Error(), d.failed()
+		p.Reason = d.err.Error()
+		p.Failed = d.failed()
 	} else if d.JSON != nil {
-		p.decoded, p.Schema = new(newPayload(d.JSON, maxBytes)), d.Schema.String()
+		p.decoded = new(newPayload(d.JSON, maxBytes))
+		p.Schema = d.Schema.String()
 	}
 	return p
 }

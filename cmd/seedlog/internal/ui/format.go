@@ -110,7 +110,8 @@ func (t *total) add(n int64) {
 		t.Missing++
 		return
 	}
-	t.Sum, t.Known = t.Sum+n, t.Known+1
+	t.Sum = t.Sum + n
+	t.Known = t.Known + 1
 }
 
 // Number and Bytes format the total as a count and as a size.
@@ -153,7 +154,7 @@ func visible(s, keep string) string {
 	var out strings.Builder
 	for len(s) > 0 {
 		r, size := utf8.DecodeRuneInString(s)
-		if r == utf8.RuneError && size == 1 || !unicode.IsGraphic(r) && !strings.ContainsRune(keep, r) {
+		if (r == utf8.RuneError && size == 1) || (!unicode.IsGraphic(r) && !strings.ContainsRune(keep, r)) {
 			out.WriteString(strings.Trim(strconv.Quote(s[:size]), `"`))
 		} else {
 			out.WriteString(s[:size])

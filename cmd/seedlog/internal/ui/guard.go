@@ -76,7 +76,7 @@ func (g guard) wrap(next http.Handler) http.HandlerFunc {
 // allowsHost stops DNS rebinding, in which a web site points its own name at the console to read it.
 func (g guard) allowsHost(name string) bool {
 	ip := net.ParseIP(name)
-	return name != "" && slices.Contains(g.hosts, name) || ip.IsLoopback() || ip != nil && g.token != ""
+	return (name != "" && slices.Contains(g.hosts, name)) || ip.IsLoopback() || (ip != nil && g.token != "")
 }
 
 func (g guard) hasToken(r *http.Request) bool {

@@ -11,7 +11,7 @@ func TestOnlyLoopbackNeedsNoToken(t *testing.T) {
 		"127.0.0.1:1": true, ":1": true, "[::1]:1": true,
 		"0.0.0.0:1": false, "[::]:1": false, "192.0.2.1:1": false, "9640": false,
 	} {
-		if resolved, _, err := newGuard(Config{Address: address}); (err == nil) != allowed || allowed && !resolved.IP.IsLoopback() {
+		if resolved, _, err := newGuard(Config{Address: address}); (err == nil) != allowed || (allowed && !resolved.IP.IsLoopback()) {
 			t.Errorf("%s resolves to %v, error %v", address, resolved, err)
 		}
 	}

@@ -40,7 +40,8 @@ func newSample(d *groups.Description, err error) sample {
 		s.Lag.Missing++
 	}
 	if d != nil {
-		s.Members, s.Uncommitted = len(d.Members), d.Unlisted
+		s.Members = len(d.Members)
+		s.Uncommitted = d.Unlisted
 		s.Lag.Missing += d.Unlisted
 		for _, p := range d.Partitions {
 			switch {
@@ -133,7 +134,8 @@ func (h *lagHistory) run(ctx context.Context, clients *pool) {
 		case <-time.After(pause):
 		}
 		h.mu.Lock()
-		began, wanted := time.Now(), time.Since(h.visitedAt) <= historySpan
+		began := time.Now()
+		wanted := time.Since(h.visitedAt) <= historySpan
 		h.mu.Unlock()
 		if wanted {
 			h.sampleAll(ctx, clients)

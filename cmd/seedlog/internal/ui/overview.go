@@ -135,7 +135,8 @@ func (o *overview) readMirrors(ctx context.Context, cl *kgo.Client, p *page) err
 	if errors.Is(err, mirror.ErrUnsupported) {
 		return mirror.ErrUnsupported // the command's advice about -b does not apply to the console
 	}
-	o.Mirrors, o.MirrorNotes = paginate(p, "mirrors", rows), paginate(p, "notes", notes)
+	o.Mirrors = paginate(p, "mirrors", rows)
+	o.MirrorNotes = paginate(p, "notes", notes)
 	return err
 }
 

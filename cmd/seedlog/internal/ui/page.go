@@ -145,11 +145,14 @@ func badRequest(format string, args ...any) error {
 
 // fail renders an error in place of the page's content.
 func (p *page) fail(w http.ResponseWriter, err error) {
-	status, heading := http.StatusServiceUnavailable, "The cluster could not be read"
+	status := http.StatusServiceUnavailable
+	heading := "The cluster could not be read"
 	if e, ok := errors.AsType[requestError](err); ok {
-		status, heading = e.status, http.StatusText(e.status)
+		status = e.status
+		heading = http.StatusText(e.status)
 	} else if e, ok := errors.AsType[*kerr.Error](err); ok && strings.HasSuffix(e.Message, "AUTHORIZATION_FAILED") {
-		status, heading = http.StatusForbidden, "The console's user is not authorized"
+		status = http.StatusForbidden
+		heading = "The console's user is not authorized"
 	}
 	p.render(w, status, "error", struct{ Heading, Text string }{heading, reason(err)})
 }

@@ -94,7 +94,9 @@ func newPartitionRow(d kadm.PartitionDetail, log span, ends map[replicaID]int64,
 			r.End = end
 		}
 		if r.End >= 0 && log.known() {
-			r.Bar, r.Behind, r.Ahead = place(r.End), max(log.End-r.End, 0), max(r.End-log.End, 0)
+			r.Bar = place(r.End)
+			r.Behind = max(log.End-r.End, 0)
+			r.Ahead = max(r.End-log.End, 0)
 		}
 		row.Positions = append(row.Positions, r)
 	}

@@ -78,7 +78,8 @@ func (p payload) tokens(format string, block bool) (out []token) {
 		return p.decoded.tokens(format, block)
 	}
 	binary := !utf8.Valid(p.head) || bytes.ContainsFunc(p.head, func(r rune) bool { return r < '\t' })
-	asHex, whole := format == "hex" || binary && format != "text", len(p.head) == p.Size
+	asHex := format == "hex" || (binary && format != "text")
+	whole := len(p.head) == p.Size
 	switch {
 	case p.head == nil:
 		return []token{{"note", "null"}}
@@ -111,7 +112,8 @@ func isShallowJSON(b []byte) bool {
 	if !json.Valid(b) {
 		return false
 	}
-	decoder, depth := json.NewDecoder(bytes.NewReader(b)), 0
+	decoder := json.NewDecoder(bytes.NewReader(b))
+	depth := 0
 	decoder.UseNumber()
 	for n := 0; n < jsonMaxTokens && depth <= jsonMaxDepth; n++ {
 		switch t, err := decoder.Token(); {

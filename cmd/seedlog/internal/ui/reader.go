@@ -56,7 +56,8 @@ func (r *logReader) batchAt(ctx context.Context, offset int64) (batch, error) {
 	for {
 		if _, size, _, err := record.Peek(r.buffered); err == nil && size <= len(r.buffered) {
 			b := r.decode(r.buffered[:size])
-			r.buffered, r.next = r.buffered[size:], b.End
+			r.buffered = r.buffered[size:]
+			r.next = b.End
 			if b.End > offset {
 				return b, nil
 			}
@@ -69,12 +70,15 @@ func (r *logReader) batchAt(ctx context.Context, offset int64) (batch, error) {
 // fetch refills the buffer. If the log has no batch at the offset, fetch returns the end of that gap.
 func (r *logReader) fetch(ctx context.Context, offset int64) (gapEnd int64, err error) {
 	// Only a read_committed response lists the aborted transactions, but it stops at the last stable offset.
-	r.request.Offset, r.request.CommittedOnly, r.request.MaxWait = offset, offset < r.lastStable, fetchWait
+	r.request.Offset = offset
+	r.request.CommittedOnly = offset < r.lastStable
+	r.request.MaxWait = fetchWait
 	resp, gapEnd, err := r.request.Send(ctx, r.client)
 	if err != nil {
 		return 0, err
 	}
-	r.buffered, r.aborted = resp.RecordBatches, resp.AbortedTransactions
+	r.buffered = resp.RecordBatches
+	r.aborted = resp.AbortedTransactions
 	if r.request.CommittedOnly {
 		gapEnd = min(gapEnd, r.lastStable)
 	}
@@ -85,7 +89,8 @@ func (r *logReader) decode(raw []byte) batch {
 	offset, _, _, _ := record.Peek(raw)
 	b := batch{span: span{offset, offset + 1}, bytes: len(raw)}
 	if h, err := record.ParseHeader(raw); err == nil { // the formats before magic 2 have no such header
-		b.End, b.outcome = h.NextOffset(), r.outcome(&h)
+		b.End = h.NextOffset()
+		b.outcome = r.outcome(&h)
 		if h.Count > batchMaxRecords {
 			b.err = fmt.Errorf("the batch has more than %d records", batchMaxRecords)
 			return b
@@ -95,11 +100,13 @@ func (r *logReader) decode(raw []byte) batch {
 	decoded, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, fetched,
 		r.client.OptValue(kgo.WithDecompressor).(kgo.Decompressor), func(m kgo.FetchBatchMetrics) { b.bytes = max(b.bytes, m.UncompressedBytes) })
 	if errors.Is(decoded.Err, kgo.ErrMaxDecompress) {
-		b.bytes, b.err = batchMaxBytes, fmt.Errorf("the batch decompresses to more than %d MiB", batchMaxBytes>>20)
+		b.bytes = batchMaxBytes
+		b.err = fmt.Errorf("the batch decompresses to more than %d MiB", batchMaxBytes>>20)
 	}
 	b.err = cmp.Or(b.err, decoded.Err)
 	if b.err == nil && len(decoded.Records) > 0 {
-		b.records, b.Start = decoded.Records, min(b.Start, decoded.Records[0].Offset)
+		b.records = decoded.Records
+		b.Start = min(b.Start, decoded.Records[0].Offset)
 	}
 	return b
 }

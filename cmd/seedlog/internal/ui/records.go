@@ -65,7 +65,8 @@ func (b browser) loadRecords(ctx context.Context, cl *kgo.Client, p *page) (any,
 	}
 	decode, cancel := newDecodeFunc(ctx, b.decoder)
 	defer cancel()
-	scans, deadline := make([]*scan, len(readers)), time.Now().Add(scanMaxTime)
+	scans := make([]*scan, len(readers))
+	deadline := time.Now().Add(scanMaxTime)
 	var running sync.WaitGroup
 	for i, r := range readers {
 		s := &scan{partition: r.request.Partition, log: r.log, batchAt: r.batchAt, decode: decode, search: []byte(p.Query.Get("q")), backward: backward,
@@ -105,7 +106,7 @@ func newRecordList(p *page, scans []*scan, partitions int) (*recordList, error) 
 		searchedRaw = cmp.Or(searchedRaw, s.searchedRaw)
 		list.Examined += s.examined
 		cursor = append(cursor, strconv.FormatInt(s.position, 10))
-		more = more || s.log.known() && s.position >= 0 && !s.atEnd()
+		more = more || (s.log.known() && s.position >= 0 && !s.atEnd())
 	}
 	if searchedRaw != nil {
 		p.notice(fmt.Sprint("Some records were searched without being decoded: ", searchedRaw))
@@ -135,7 +136,8 @@ func selectPartitions(t kadm.TopicDetail, text string) ([]kadm.PartitionDetail, 
 }
 
 func newReaders(ctx context.Context, cl *kgo.Client, p *page, t kadm.TopicDetail, partitions []kadm.PartitionDetail) (readers []*logReader) {
-	stable, all := readBounds(ctx, cl, p, only(t, partitions...), true), readBounds(ctx, cl, p, only(t, partitions...), false)
+	stable := readBounds(ctx, cl, p, only(t, partitions...), true)
+	all := readBounds(ctx, cl, p, only(t, partitions...), false)
 	for _, d := range partitions {
 		r := &logReader{client: cl, request: cli.Fetch{Topic: t, Partition: d.Partition, MaxBytes: 64 << 10}, log: all.of(d), lastStable: stable.of(d).End}
 		if r.lastStable < 0 {
@@ -155,7 +157,8 @@ func startPositions(
 	var byTime map[int32]kadm.ListedOffset
 	switch from := strings.TrimSpace(p.Query.Get("from")); from {
 	case "", "newest":
-		start, backward = math.MaxInt64, true
+		start = math.MaxInt64
+		backward = true
 	case "oldest":
 	default:
 		start, err = strconv.ParseInt(strings.ReplaceAll(from, ",", ""), 10, 64)
@@ -169,7 +172,8 @@ func startPositions(
 		if !ok {
 			return nil, false, badRequest("Cannot start at %q. Give newest, oldest, an offset, %s.", from, cli.TimeForms)
 		}
-		start, byTime = math.MaxInt64, cli.OffsetsAt(ctx, cl, only(t, partitions...), max(at.UnixMilli(), 0))[t.Topic]
+		start = math.MaxInt64
+		byTime = cli.OffsetsAt(ctx, cl, only(t, partitions...), max(at.UnixMilli(), 0))[t.Topic]
 	}
 	cursor := strings.Split(p.Query.Get("cursor"), ".")
 	for i, d := range partitions {

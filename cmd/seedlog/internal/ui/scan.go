@@ -31,7 +31,7 @@ type scan struct {
 }
 
 func (s *scan) atEnd() bool {
-	return s.backward && s.position <= s.log.Start || !s.backward && s.position >= s.log.End
+	return (s.backward && s.position <= s.log.Start) || (!s.backward && s.position >= s.log.End)
 }
 
 func (s *scan) spent() bool { return s.bytesLeft <= 0 || time.Now().After(s.deadline) }
@@ -52,14 +52,18 @@ func (s *scan) stepForward(ctx context.Context) {
 	b, s.err = s.batchAt(ctx, s.position)
 	if s.err == nil {
 		rows, examined := s.match(b, span{s.position, s.log.End})
-		s.rows, s.examined, s.position = append(s.rows, rows...), s.examined+examined, min(b.End, s.log.End)
+		s.rows = append(s.rows, rows...)
+		s.examined = s.examined + examined
+		s.position = min(b.End, s.log.End)
 	}
 }
 
 // stepBack scans the `width` offsets before s.position, and returns the width for the next step. A log can
 // only be read forward, so a step that runs out of budget is discarded.
 func (s *scan) stepBack(ctx context.Context, width int64) int64 {
-	from, budget, examined := max(s.position-width, s.log.Start), s.bytesLeft, 0
+	from := max(s.position-width, s.log.Start)
+	budget := s.bytesLeft
+	examined := 0
 	var found []recordRow
 	for at := from; at < s.position; {
 		if at > from && s.spent() {
@@ -82,7 +86,9 @@ func (s *scan) stepBack(ctx context.Context, width int64) int64 {
 		}
 	}
 	covered := s.position - from
-	s.rows, s.examined, s.position = append(s.rows, found...), s.examined+examined, from
+	s.rows = append(s.rows, found...)
+	s.examined = s.examined + examined
+	s.position = from
 	if len(found) > 0 && len(s.search) == 0 {
 		width = covered * rowsPerPage / int64(len(found))
 	} else {
@@ -95,7 +101,7 @@ func (s *scan) stepBack(ctx context.Context, width int64) int64 {
 
 // isGap reports whether a read that returned b found no batch before s.position.
 func (s *scan) isGap(b batch) bool {
-	return b.Start >= s.position || b.bytes == 0 && b.End >= s.position
+	return b.Start >= s.position || (b.bytes == 0 && b.End >= s.position)
 }
 
 // skipGap moves s.position back to the start of a gap that compaction has left, and that includes the offset
@@ -170,7 +176,8 @@ func merge(scans []*scan) (rows []recordRow) {
 		if next == nil {
 			break
 		}
-		rows, next.rows = append(rows, next.rows[0]), next.rows[1:]
+		rows = append(rows, next.rows[0])
+		next.rows = next.rows[1:]
 	}
 	for _, s := range scans {
 		if len(s.rows) > 0 {

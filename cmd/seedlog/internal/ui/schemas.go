@@ -82,7 +82,8 @@ func (s schemaPages) loadSubject(ctx context.Context, p *page) (any, error) {
 		before, err := s.registry.Version(ctx, subject, view.Numbers[at-1])
 		p.unknown("the previous version", err)
 		if err == nil {
-			view.Previous, view.Difference = before.Number, difference(readable(p, before.Text), text)
+			view.Previous = before.Number
+			view.Difference = difference(readable(p, before.Text), text)
 		}
 	}
 	if len(v.Text) <= shownSchemaMaxBytes { // a longer one has a notice, and takes long to parse

@@ -58,7 +58,8 @@ func (t *timelinePage) drawLanes(events []timeline.Event, now time.Time) {
 	if len(recent) > 0 {
 		axis = newTimeAxis(recent[0].At, now)
 	}
-	t.Times, t.Lanes = axis.labels(), []*lane{{Name: "Faults", Kind: timeline.Fault}, {Name: "Leader changes", Kind: timeline.LeaderChange}}
+	t.Times = axis.labels()
+	t.Lanes = []*lane{{Name: "Faults", Kind: timeline.Fault}, {Name: "Leader changes", Kind: timeline.LeaderChange}}
 	for _, l := range t.Lanes {
 		for _, e := range recent {
 			if e.Kind == l.Kind {

@@ -37,12 +37,14 @@ func loadTopics(ctx context.Context, cl *kgo.Client, p *page) (any, error) {
 			rows = append(rows, &topicRow{TopicDetail: t})
 		}
 	}
-	shown, topics := paginate(p, "page", append(rows, internal...)), kadm.TopicDetails{}
+	shown := paginate(p, "page", append(rows, internal...))
+	topics := kadm.TopicDetails{}
 	for _, row := range shown.Rows {
 		topics[row.Topic] = row.TopicDetail
 		p.unknown("topic "+row.Topic, row.Err)
 	}
-	sizes, bounds := readSizes(ctx, cl, p, topics), readBounds(ctx, cl, p, topics, false)
+	sizes := readSizes(ctx, cl, p, topics)
+	bounds := readBounds(ctx, cl, p, topics, false)
 	for _, row := range shown.Rows {
 		for _, partition := range row.Partitions {
 			row.add(partition, bounds.of(partition), sizes)
@@ -119,7 +121,8 @@ func readSizes(ctx context.Context, cl *kgo.Client, p *page, topics kadm.TopicDe
 	ctx, cancel := context.WithTimeout(ctx, pageTimeout/2) // a disk that hangs must leave time for the rest of the page
 	defer cancel()
 	var wanted []kmsg.DescribeLogDirsRequestTopic
-	brokers, replicas := map[int32]bool{}, 0
+	brokers := map[int32]bool{}
+	replicas := 0
 	for _, t := range topics {
 		wanted = append(wanted, kmsg.DescribeLogDirsRequestTopic{Topic: t.Topic, Partitions: t.Partitions.Numbers()})
 		for _, partition := range t.Partitions {
@@ -157,7 +160,7 @@ func readTopic(ctx context.Context, cl *kgo.Client, p *page) (kadm.TopicDetail, 
 	}
 	topics, err := cli.Topics(ctx, cl, p.Topic)
 	t, listed := topics[p.Topic]
-	if err == nil && !listed || errors.Is(t.Err, kerr.UnknownTopicOrPartition) || errors.Is(t.Err, kerr.InvalidTopicException) {
+	if (err == nil && !listed) || errors.Is(t.Err, kerr.UnknownTopicOrPartition) || errors.Is(t.Err, kerr.InvalidTopicException) {
 		return t, missing
 	}
 	return t, cmp.Or(err, t.Err)

@@ -104,7 +104,8 @@ func (j *job) restore(ctx context.Context, saved *plan) (*plan, error) {
 	}
 
 	// Refused losses are not saved, so that the next run reads the objects again.
-	p.Report, p.Restored = report, true
+	p.Report = report
+	p.Restored = true
 	if err := j.checkLosses(p); err != nil {
 		return nil, err
 	}
@@ -242,7 +243,8 @@ func (j *job) runRestore(
 	}
 
 	spec.Format.UnixMilli = rt.UnixMilli()
-	spec.Disk, spec.Rand = host.Disk, host.Rand("restore")
+	spec.Disk = host.Disk
+	spec.Rand = host.Rand("restore")
 	spec.Topics = slices.Sorted(maps.Values(topics))
 	spec.Brokers = []int32{spec.Config.NodeID}
 	spec.Waiting = func(cause error, left time.Duration) {

@@ -108,7 +108,8 @@ func decidesExpiry(name string) bool {
 
 // expiryWarnings warns if retention will empty partitions of a topic. The restore cannot, because it lifts the retention.
 func (j *job) expiryWarnings(r *restore.Report, t restore.Selected, defaults *config.Config) []string {
-	s, expired := defaults.Topic(ownSettings(t)), 0
+	s := defaults.Topic(ownSettings(t))
+	expired := 0
 	for _, p := range r.Partitions {
 		if p.Topic == t.Topic && p.Bytes > 0 && p.NewestMs >= 0 && p.NewestMs < time.Now().UnixMilli()-s.RetentionMs {
 			expired++

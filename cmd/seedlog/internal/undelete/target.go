@@ -55,7 +55,8 @@ func connect(ctx context.Context, cl *kgo.Client, notes io.Writer) (*target, err
 	if err == nil && len(m.Brokers) == 0 {
 		err = kerr.BrokerNotAvailable
 	}
-	t.id, t.brokers = m.Cluster, m.Brokers.NodeIDs()
+	t.id = m.Cluster
+	t.brokers = m.Brokers.NodeIDs()
 	return t, err
 }
 
@@ -109,7 +110,8 @@ func (t *target) stages(ctx context.Context, names []string) (map[string]stage, 
 			}
 		}
 		if s.overrides[sourceSetting] == config.BackupSource {
-			s.kind, s.sourceID = copying, s.overrides[sourceIDSetting]
+			s.kind = copying
+			s.sourceID = s.overrides[sourceIDSetting]
 		}
 		stages[name] = s
 	}

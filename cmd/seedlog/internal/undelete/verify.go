@@ -45,14 +45,17 @@ func (t *target) compare(ctx context.Context, p *plan, topic string) (mismatch, 
 	var planned []restore.Partition
 	for _, x := range p.Report.Partitions {
 		if x.Topic == topic {
-			planned, newestMs = append(planned, x), max(newestMs, x.NewestMs)
+			planned = append(planned, x)
+			newestMs = max(newestMs, x.NewestMs)
 		}
 	}
 	starts, ends := cli.LogBounds(ctx, t.client, topics, false)
 	newer := cli.OffsetsAt(ctx, t.client, topics, newestMs+1)
 
 	for _, want := range planned {
-		start, end, own := starts[topic][want.Partition], ends[topic][want.Partition], newer[topic][want.Partition]
+		start := starts[topic][want.Partition]
+		end := ends[topic][want.Partition]
+		own := newer[topic][want.Partition]
 		if err := cmp.Or(start.Err, end.Err, own.Err); err != nil {
 			return nil, fmt.Errorf("the offsets of %s-%d: %w", topic, want.Partition, err)
 		}

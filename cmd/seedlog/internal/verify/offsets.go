@@ -70,7 +70,9 @@ func (w *workload) commitOffset(ctx context.Context, admin *kadm.Client, id int)
 }
 
 func (w *workload) recordOffset(op linear.OffsetOp) {
-	op.Group, op.Topic, op.Return = w.name, w.name, int64(w.stamp())
+	op.Group = w.name
+	op.Topic = w.name
+	op.Return = int64(w.stamp())
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.offsets = append(w.offsets, op)

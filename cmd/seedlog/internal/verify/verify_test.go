@@ -41,7 +41,7 @@ func verifyBehindProxy(t *testing.T, broker string, copies int, violation string
 	}
 	t.Log(r)
 	faulty := violation != ""
-	if r.Acknowledged != 500 || (code == 1) != faulty || (r.Stored != 500) != faulty || faulty && r.Violations[violation] == nil {
+	if r.Acknowledged != 500 || (code == 1) != faulty || (r.Stored != 500) != faulty || (faulty && r.Violations[violation] == nil) {
 		t.Errorf("exit code %d, want violation %q", code, violation)
 	}
 	cl, err := kgo.NewClient(kgo.SeedBrokers(broker))

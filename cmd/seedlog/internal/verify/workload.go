@@ -122,7 +122,8 @@ func (w *workload) endOffsets(ctx context.Context, admin *kadm.Client) ([]int64,
 			if !ok {
 				o.Err = kerr.UnknownTopicOrPartition
 			}
-			ends[p], err = o.Offset, cmp.Or(err, o.Err)
+			ends[p] = o.Offset
+			err = cmp.Or(err, o.Err)
 		}
 		return err
 	})
@@ -151,7 +152,8 @@ func (w *workload) produce(ctx context.Context, id int) error {
 			})
 		}
 		// Produce in a goroutine, because franz-go ignores the context of an idempotent write that is in flight.
-		invoked, done := w.stamp(), make(chan kgo.ProduceResults, 1)
+		invoked := w.stamp()
+		done := make(chan kgo.ProduceResults, 1)
 		go func() { done <- cl.ProduceSync(ctx, records...) }()
 		select {
 		case results := <-done:
@@ -179,7 +181,8 @@ func (w *workload) recordSends(id int, invoked history.Stamp, results kgo.Produc
 			Invoke: invoked, Return: returned, Offset: -1, Acks: -1, Idempotent: true,
 		}
 		if r.Err == nil {
-			s.Outcome, s.Offset = history.OK, r.Record.Offset
+			s.Outcome = history.OK
+			s.Offset = r.Record.Offset
 		}
 		w.sends = append(w.sends, s)
 	}
@@ -189,7 +192,8 @@ func (w *workload) recordSends(id int, invoked history.Stamp, results kgo.Produc
 // consume reads each partition p from its start up to the offset ends[p]. If ends is nil, it reads until ctx
 // is cancelled.
 func (w *workload) consume(ctx context.Context, id int, ends []int64) error {
-	starts, next := make(map[int32]kgo.Offset), make([]int64, w.partitions)
+	starts := make(map[int32]kgo.Offset)
+	next := make([]int64, w.partitions)
 	for p := range int32(w.partitions) {
 		starts[p] = kgo.NewOffset().AtStart()
 	}
@@ -205,7 +209,7 @@ func (w *workload) consume(ctx context.Context, id int, ends []int64) error {
 		cancel()
 		if fetches.NumRecords() > 0 {
 			read = time.Now()
-		} else if err := fetches.Err(); refused(err) || ends != nil && time.Since(read) >= w.timeout {
+		} else if err := fetches.Err(); refused(err) || (ends != nil && time.Since(read) >= w.timeout) {
 			return fmt.Errorf("consume: stuck at offsets %v: %w", next, cmp.Or(err, context.DeadlineExceeded))
 		}
 		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
@@ -215,7 +219,8 @@ func (w *workload) consume(ctx context.Context, id int, ends []int64) error {
 			// Record no high watermark. The client prefetches, so the value may date from before this poll began.
 			poll := history.Poll{Client: id, Partition: int(p.Partition), Invoke: invoked, Return: w.stamp(), From: next[p.Partition], HighWatermark: -1}
 			for _, r := range p.Records {
-				poll.Records, next[p.Partition] = append(poll.Records, history.Seen{Offset: r.Offset, Digest: digest(r)}), r.Offset+1
+				poll.Records = append(poll.Records, history.Seen{Offset: r.Offset, Digest: digest(r)})
+				next[p.Partition] = r.Offset + 1
 			}
 			w.mu.Lock()
 			defer w.mu.Unlock()

@@ -50,7 +50,9 @@ type Cache struct {
 // Init prepares an empty cache with the given number of slots. Session ids are drawn from rand.
 func (c *Cache) Init(rt task.Runtime, rand *rand.Rand, slots int) {
 	c.mu.Init(rt, "fetchsession.Cache")
-	c.rt, c.rand, c.slots = rt, rand, slots
+	c.rt = rt
+	c.rand = rand
+	c.slots = slots
 	c.partsMax = slots * partitionsPerSlot
 	c.byID.Init(rt, "fetchsession.Cache.byID", func(id int32) uint32 { return uint32(id) })
 }

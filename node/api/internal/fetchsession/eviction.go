@@ -49,7 +49,8 @@ func (c *Cache) outdated(n int, replica bool, now clock.Instant) *Session {
 			continue
 		}
 		if used < oldest {
-			stalest, oldest = s, used
+			stalest = s
+			oldest = used
 		}
 		lesser := s.size < n && s.replica == replica
 		smaller := smallest == nil || s.size < smallest.size
@@ -80,13 +81,14 @@ func (c *Cache) outranked(n int, replica bool, owner string) (victim *Session, f
 			continue
 		}
 		heavierOwner := victim == nil || weights[s.owner] > weights[victim.owner]
-		if heavierOwner || s.owner == victim.owner && used < victimUsed {
-			victim, victimUsed = s, used
+		if heavierOwner || (s.owner == victim.owner && used < victimUsed) {
+			victim = s
+			victimUsed = used
 		}
 	}
 	half := c.partsMax / 2
 	fair = victim == nil || weights[victim.owner] <= half
-	if replica || !fair && weights[owner]+max(n, partitionsPerSlot) <= half {
+	if replica || (!fair && weights[owner]+max(n, partitionsPerSlot) <= half) {
 		return victim, fair
 	}
 	return nil, fair

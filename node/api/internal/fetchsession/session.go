@@ -122,7 +122,8 @@ type View struct {
 // again even if it has not moved.
 func (p *Partition) Report(r *wire.FetchResult) bool {
 	changed := r.Data.Size > 0 || r.HighWatermark != p.hw || r.LogStart != p.logStart || r.Diverges || r.Code != 0 || r.HasPreferred
-	p.hw, p.logStart = r.HighWatermark, r.LogStart
+	p.hw = r.HighWatermark
+	p.logStart = r.LogStart
 	if r.Code != 0 || r.Diverges {
 		p.hw = -1
 	}
@@ -234,8 +235,10 @@ func (s *Session) remove(p *Partition) {
 	s.mu.Unlock()
 	last := len(s.parts) - 1
 	moved := s.parts[last]
-	s.parts[p.at], moved.at = moved, p.at
-	s.parts[last], p.at = nil, -1
+	s.parts[p.at] = moved
+	moved.at = p.at
+	s.parts[last] = nil
+	p.at = -1
 	s.parts = s.parts[:last]
 	delete(s.index, p.key)
 }
@@ -273,12 +276,17 @@ func (s *Session) activate(view View, now clock.Instant) []*Partition {
 		if !p.active {
 			s.active = append(s.active, p)
 		}
-		p.marked, p.active, p.counted = false, true, 0
+		p.marked = false
+		p.active = true
+		p.counted = 0
 		p.changed = true
 	}
 	clear(s.marked)
 	s.marked = s.marked[:0]
-	s.view, s.readAt, s.serving, s.need = view, now, true, 0
+	s.view = view
+	s.readAt = now
+	s.serving = true
+	s.need = 0
 	s.mu.Unlock()
 	s.active = slices.DeleteFunc(s.active, func(p *Partition) bool { return p.at < 0 })
 	slices.SortFunc(s.active, func(a, b *Partition) int { return cmp.Compare(a.order, b.order) })
@@ -356,12 +364,14 @@ func (s *Session) Finish(targets []Target) {
 	defer s.mu.Unlock()
 	for i := range targets {
 		target := &targets[i]
-		target.Cached.last, target.Cached.active = target.LastRead, !target.Idle
+		target.Cached.last = target.LastRead
+		target.Cached.active = !target.Idle
 		if target.Recheck && !target.Cached.rechecked {
 			target.Cached.rechecked = true
 			s.rechecks = append(s.rechecks, target.Cached)
 		}
 	}
 	s.active = slices.DeleteFunc(s.active, func(p *Partition) bool { return !p.active })
-	s.serving, s.need = false, 0
+	s.serving = false
+	s.need = 0
 }

@@ -343,7 +343,9 @@ func TestOpenValidatesIncrementalRequests(t *testing.T) {
 		{"a closed session", "orders", 12, 3, kerr.FetchSessionIDNotFound},
 	} {
 		q := requestFor(step.topic, 1)
-		q.Version, q.SessionID, q.SessionEpoch = step.version, id, step.epoch
+		q.Version = step.version
+		q.SessionID = id
+		q.SessionEpoch = step.epoch
 		s, code := c.Open(q, false, "a", 0)
 		if got := kerr.ErrorForCode(code); got != step.want {
 			t.Errorf("%s: got %v, want %v", step.what, got, step.want)

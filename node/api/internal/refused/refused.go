@@ -62,7 +62,8 @@ func (b *Batches) Add(p Partition, h *record.Header, until clock.Instant) {
 	if b.last == nil || len(b.last) >= batchesMax {
 		b.last = map[uint64]refusal{}
 	}
-	k, next := key(p, h), record.AddSequence(h.LastSequence(), 1)
+	k := key(p, h)
+	next := record.AddSequence(h.LastSequence(), 1)
 	r := refusal{sequence: h.BaseSequence, next: next, furthest: next, until: until}
 	if old, ok := b.last[k]; ok && old.reachesBeyond(h) {
 		r.furthest = old.furthest

@@ -28,7 +28,7 @@ func TestOnlyTheDirectSuccessorFollowsARefusal(t *testing.T) {
 	} {
 		var b Batches
 		b.Add(orders, &record.Header{ProducerID: 7, BaseSequence: math.MaxInt32, LastOffsetDelta: 1}, 100)
-		if sequence, ok := b.Before(c.to, &c.next, c.now); ok != c.want || ok && sequence != math.MaxInt32 {
+		if sequence, ok := b.Before(c.to, &c.next, c.now); ok != c.want || (ok && sequence != math.MaxInt32) {
 			t.Errorf("%s: got %d, %t", c.name, sequence, ok)
 		}
 		if _, again := b.Before(c.to, &c.next, c.now); again {
@@ -65,7 +65,7 @@ func TestARefusedRetryKeepsTheLaterRefusals(t *testing.T) {
 		if c.refused {
 			b.Add(Partition{}, batch(0), 100)
 		}
-		if sequence, ok := b.Before(Partition{}, batch(3), 0); ok != c.refused || ok && sequence != 0 || b.Holds() {
+		if sequence, ok := b.Before(Partition{}, batch(3), 0); ok != c.refused || (ok && sequence != 0) || b.Holds() {
 			t.Errorf("%+v: got %d, %t; refusals are left: %t", c, sequence, ok, b.Holds())
 		}
 	}

@@ -25,7 +25,9 @@ func someTags() (tags kmsg.Tags) {
 func TestProduceRequestsDecodeAsKmsgEncodesThem(t *testing.T) {
 	for version := int16(3); version <= 13; version++ {
 		req := kmsg.NewPtrProduceRequest()
-		req.Version, req.Acks, req.TimeoutMillis = version, -1, 1234
+		req.Version = version
+		req.Acks = -1
+		req.TimeoutMillis = 1234
 		req.TransactionID = new("txn")
 		for topic, count := range []int{2, 1} {
 			rt := kmsg.NewProduceRequestTopic()
@@ -48,7 +50,7 @@ func TestProduceRequestsDecodeAsKmsgEncodesThem(t *testing.T) {
 		if got.Acks != -1 || got.TimeoutMs != 1234 || !got.Transactional || len(got.Topics) != 2 || len(got.Parts) != 3 {
 			t.Fatalf("version %d: decoded %+v", version, got)
 		}
-		if version < 13 && string(got.Topics[1].RawName) != "events" || version >= 13 && got.Topics[1].ID != ([16]byte{2}) {
+		if (version < 13 && string(got.Topics[1].RawName) != "events") || (version >= 13 && got.Topics[1].ID != ([16]byte{2})) {
 			t.Errorf("version %d: second topic is %+v", version, got.Topics[1])
 		}
 		if p := got.Parts[1]; p.Index != 1 || p.Topic != 0 || !bytes.Equal(p.Records, bytes.Repeat([]byte{2}, 70)) {
@@ -94,7 +96,10 @@ func TestProduceRepliesDecodeWithKmsg(t *testing.T) {
 		}
 		if version >= 10 {
 			b := kmsg.NewProduceResponseBroker()
-			b.NodeID, b.Host, b.Port, b.Rack = 2, "there", 9093, new("r1")
+			b.NodeID = 2
+			b.Host = "there"
+			b.Port = 9093
+			b.Rack = new("r1")
 			want.Brokers = append(want.Brokers, b)
 		}
 		buf := q.Encode(nil, []Endpoint{{NodeID: 2, Host: "there", Port: 9093, Rack: "r1"}})
@@ -114,7 +119,10 @@ func TestProduceRepliesDecodeWithKmsg(t *testing.T) {
 
 func wantProduced(version int16, p *ProducePart[struct{}]) kmsg.ProduceResponseTopicPartition {
 	rp := kmsg.NewProduceResponseTopicPartition()
-	rp.Partition, rp.ErrorCode, rp.BaseOffset, rp.LogAppendTime = p.Index, p.Code, p.BaseOffset, p.AppendTimeMs
+	rp.Partition = p.Index
+	rp.ErrorCode = p.Code
+	rp.BaseOffset = p.BaseOffset
+	rp.LogAppendTime = p.AppendTimeMs
 	if version >= 5 {
 		rp.LogStartOffset = p.LogStart
 	}
@@ -138,22 +146,34 @@ func TestFetchRequestsDecodeAsKmsgEncodesThem(t *testing.T) {
 	for version := int16(4); version <= 18; version++ {
 		req := kmsg.NewPtrFetchRequest()
 		req.Version = version
-		req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.IsolationLevel = 500, 1, 1<<20, 1
-		req.SessionID, req.SessionEpoch, req.Rack = 77, 3, "r1"
+		req.MaxWaitMillis = 500
+		req.MinBytes = 1
+		req.MaxBytes = 1 << 20
+		req.IsolationLevel = 1
+		req.SessionID = 77
+		req.SessionEpoch = 3
+		req.Rack = "r1"
 		req.ReplicaID = -1
 		rt := kmsg.NewFetchRequestTopic()
 		rt.Topic, rt.TopicID = "orders", [16]byte{9}
 		rp := kmsg.NewFetchRequestTopicPartition()
-		rp.Partition, rp.CurrentLeaderEpoch, rp.FetchOffset, rp.LastFetchedEpoch = 3, 4, 4730, 2
+		rp.Partition = 3
+		rp.CurrentLeaderEpoch = 4
+		rp.FetchOffset = 4730
+		rp.LastFetchedEpoch = 2
 		rp.LogStartOffset, rp.PartitionMaxBytes = 1, 1<<19
 		rp.HighWatermark = 4700
 		rp.ReplicaDirectoryID, rp.UnknownTags = [16]byte{5}, someTags()
 		rt.UnknownTags, req.UnknownTags = someTags(), someTags()
-		req.ClusterID, req.ReplicaState.ID, req.ReplicaState.Epoch = new("cluster"), 6, 66
+		req.ClusterID = new("cluster")
+		req.ReplicaState.ID = 6
+		req.ReplicaState.Epoch = 66
 		rt.Partitions = append(rt.Partitions, rp)
 		req.Topics = append(req.Topics, rt)
 		ft := kmsg.NewFetchRequestForgottenTopic()
-		ft.Topic, ft.TopicID, ft.Partitions = "events", [16]byte{8}, []int32{1, 2}
+		ft.Topic = "events"
+		ft.TopicID = [16]byte{8}
+		ft.Partitions = []int32{1, 2}
 		req.ForgottenTopics = append(req.ForgottenTopics, ft)
 		body := req.AppendTo(nil)
 		var got FetchRequest
@@ -195,7 +215,7 @@ func checkFetchRequest(t *testing.T, version int16, got *FetchRequest) {
 	if version >= 7 && (got.SessionID != 77 || got.SessionEpoch != 3 || len(got.Forgotten) != 2 || got.Forgotten[1].Index != 2) {
 		t.Errorf("version %d: session %d epoch %d, forgotten %+v", version, got.SessionID, got.SessionEpoch, got.Forgotten)
 	}
-	if version < 15 && got.ReplicaID != -1 || version >= 15 && (got.ReplicaID != 6 || got.ReplicaEpoch != 66) {
+	if (version < 15 && got.ReplicaID != -1) || (version >= 15 && (got.ReplicaID != 6 || got.ReplicaEpoch != 66)) {
 		t.Errorf("version %d: replica %d epoch %d", version, got.ReplicaID, got.ReplicaEpoch)
 	}
 	if version < 7 && got.SessionEpoch != -1 {
@@ -249,7 +269,10 @@ func wantFetched(version int16, f *FetchResponse) *kmsg.FetchResponse {
 			want.Topics = append(want.Topics, rt)
 		}
 		rp := kmsg.NewFetchResponseTopicPartition()
-		rp.Partition, rp.ErrorCode, rp.HighWatermark, rp.LastStableOffset = r.Index, r.Code, r.HighWatermark, r.LastStable
+		rp.Partition = r.Index
+		rp.ErrorCode = r.Code
+		rp.HighWatermark = r.HighWatermark
+		rp.LastStableOffset = r.LastStable
 		rp.RecordBatches = []byte{}
 		if version >= 5 {
 			rp.LogStartOffset = r.LogStart
@@ -272,7 +295,9 @@ func wantFetched(version int16, f *FetchResponse) *kmsg.FetchResponse {
 	}
 	for _, e := range f.Endpoints {
 		b := kmsg.NewFetchResponseBroker()
-		b.NodeID, b.Host, b.Port = e.NodeID, e.Host, e.Port
+		b.NodeID = e.NodeID
+		b.Host = e.Host
+		b.Port = e.Port
 		want.Brokers = append(want.Brokers, b)
 	}
 	return want
@@ -286,7 +311,10 @@ func TestFramesOfTinyElementsAreRefused(t *testing.T) {
 	for range 1 << 18 {
 		body = append(body, 0, 0, 0, 0, 0, 0) // empty name, no partitions
 	}
-	body[8], body[9], body[10], body[11] = 0, 4, 0, 0
+	body[8] = 0
+	body[9] = 4
+	body[10] = 0
+	body[11] = 0
 	if err := new(ProduceRequest[struct{}]).Decode(body, 3, PartitionsMax); err == nil {
 		t.Fatal("a quarter of a million topics were decoded")
 	}

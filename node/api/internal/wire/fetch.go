@@ -63,13 +63,16 @@ func (q *FetchRequest) Decode(body []byte, version int16) error {
 	if version < 15 {
 		q.ReplicaID = r.Int32()
 	}
-	q.MaxWaitMs, q.MinBytes, q.MaxBytes = r.Int32(), r.Int32(), r.Int32()
+	q.MaxWaitMs = r.Int32()
+	q.MinBytes = r.Int32()
+	q.MaxBytes = r.Int32()
 	q.ReadCommitted = r.Int8() == 1
 	q.SessionID, q.SessionEpoch = 0, -1
 	if version >= 7 {
 		q.SessionID, q.SessionEpoch = r.Int32(), r.Int32()
 	}
-	q.Parts, q.Forgotten = q.Parts[:0], q.Forgotten[:0]
+	q.Parts = q.Parts[:0]
+	q.Forgotten = q.Forgotten[:0]
 	for n := r.array(2); n > 0; n-- {
 		if err := q.decodeTopic(&r); err != nil {
 			return err
@@ -86,7 +89,8 @@ func (q *FetchRequest) Decode(body []byte, version int16) error {
 	if version >= 11 {
 		q.Rack = r.text()
 	}
-	q.OffersPipelining, q.Pipelined = false, false
+	q.OffersPipelining = false
+	q.Pipelined = false
 	r.tags(func(tag uint32, v *reader) {
 		switch {
 		case version < 15:

@@ -76,8 +76,14 @@ func addedIn(first int16, field Layout) Layout { return changedIn(first, inOrder
 // LayoutOf returns the Layout of an API's requests. The Layout covers the fields up to and including the list
 // of topic or group names. It is nil for APIs whose requests do not grow with the number of topics or groups.
 func LayoutOf(key kmsg.Key) Layout {
-	i8, i16, i32, i64, uuid := fixedField(1), fixedField(2), fixedField(4), fixedField(8), fixedField(16)
-	text, texts, ids := textField, arrayOf(textField), arrayOf(i32)
+	i8 := fixedField(1)
+	i16 := fixedField(2)
+	i32 := fixedField(4)
+	i64 := fixedField(8)
+	uuid := fixedField(16)
+	text := textField
+	texts := arrayOf(textField)
+	ids := arrayOf(i32)
 	partitions := structsOf(text, ids)
 	switch key {
 	case kmsg.ListOffsets:

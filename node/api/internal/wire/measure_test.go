@@ -9,7 +9,10 @@ import (
 func TestGroupRequestsAreMeasuredBeforeTheyAreDecoded(t *testing.T) {
 	join := func() kmsg.Request {
 		q := kmsg.NewPtrJoinGroupRequest()
-		q.Group, q.MemberID, q.InstanceID, q.Reason = "g", "m", new("i"), new("r")
+		q.Group = "g"
+		q.MemberID = "m"
+		q.InstanceID = new("i")
+		q.Reason = new("r")
 		for range 3 {
 			p := kmsg.NewJoinGroupRequestProtocol()
 			p.Name, p.Metadata = "range", []byte("metadata")
@@ -19,7 +22,10 @@ func TestGroupRequestsAreMeasuredBeforeTheyAreDecoded(t *testing.T) {
 	}
 	sync := func() kmsg.Request {
 		q := kmsg.NewPtrSyncGroupRequest()
-		q.Group, q.MemberID, q.InstanceID, q.ProtocolType = "g", "m", new("i"), new("consumer")
+		q.Group = "g"
+		q.MemberID = "m"
+		q.InstanceID = new("i")
+		q.ProtocolType = new("consumer")
 		for range 3 {
 			a := kmsg.NewSyncGroupRequestGroupAssignment()
 			a.MemberID, a.MemberAssignment = "m", []byte("assignment")
@@ -29,7 +35,9 @@ func TestGroupRequestsAreMeasuredBeforeTheyAreDecoded(t *testing.T) {
 	}
 	commit := func() kmsg.Request {
 		q := kmsg.NewPtrOffsetCommitRequest()
-		q.Group, q.MemberID, q.InstanceID = "g", "m", new("i")
+		q.Group = "g"
+		q.MemberID = "m"
+		q.InstanceID = new("i")
 		topic := kmsg.NewOffsetCommitRequestTopic()
 		topic.Topic, topic.TopicID = "orders", [16]byte{1}
 		for range 2 {

@@ -55,7 +55,9 @@ type ProduceResult struct {
 // Fail sets an error code and message, and clears the offsets.
 func (p *ProduceResult) Fail(code int16, message string) {
 	p.Code, p.Message = code, message
-	p.BaseOffset, p.AppendTimeMs, p.LogStart = -1, -1, -1
+	p.BaseOffset = -1
+	p.AppendTimeMs = -1
+	p.LogStart = -1
 }
 
 // PartitionsMax limits the partitions of one Produce or Fetch request. Real clients stay far below it.
@@ -72,7 +74,8 @@ func (q *ProduceRequest[S]) Decode(body []byte, version int16, limit int) error 
 	q.TxnID, q.Transactional = r.nullableText()
 	q.Acks = r.Int16()
 	q.TimeoutMs = r.Int32()
-	q.Topics, q.Parts = q.Topics[:0], q.Parts[:0]
+	q.Topics = q.Topics[:0]
+	q.Parts = q.Parts[:0]
 	for n := r.array(2); n > 0; n-- {
 		if err := q.decodeTopic(&r, limit); err != nil {
 			return err
@@ -96,7 +99,9 @@ func (q *ProduceRequest[S]) decodeTopic(r *reader, limit int) error {
 	for range topic.Count {
 		p := ProducePart[S]{Topic: len(q.Topics), Index: r.Int32(), Records: r.nullableBytes()}
 		r.tags(nil)
-		p.BaseOffset, p.AppendTimeMs, p.LogStart = -1, -1, -1
+		p.BaseOffset = -1
+		p.AppendTimeMs = -1
+		p.LogStart = -1
 		q.Parts = append(q.Parts, p)
 	}
 	r.tags(nil)

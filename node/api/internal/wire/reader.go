@@ -40,7 +40,8 @@ func (r *reader) textLength() int {
 	}
 	n := int(r.Uvarint()) - 1
 	if n > TextMax {
-		r.bad, r.long = true, true
+		r.bad = true
+		r.long = true
 		r.Src = nil
 		return 0
 	}

@@ -78,7 +78,8 @@ func DecodeHead(b []byte) (h *Head, err error) {
 	switch v := binary.BigEndian.Uint16(b[versionAt:]); v {
 	case completeVersion:
 		err = codec.Decode(b[headerBytes:], h.catalog.fields)
-		h.Owner, h.Chain.Sequence = h.catalog.Owner, h.catalog.Sequence
+		h.Owner = h.catalog.Owner
+		h.Chain.Sequence = h.catalog.Sequence
 	case layeredVersion:
 		err = codec.Decode(b[headerBytes:], h.fields)
 		if h.Chain.Layers < 1 || h.Chain.Layers > MaxLayers {

@@ -11,12 +11,14 @@ func (c *Catalog) CheckInvariants() error {
 	if c.CutMs == 0 && len(c.Groups) > 0 {
 		return errors.New("there are group offsets, but no cut")
 	}
-	names, previous := make(map[PackName]bool, len(c.Packs)), int64(0)
+	names := make(map[PackName]bool, len(c.Packs))
+	previous := int64(0)
 	for _, p := range c.Packs {
 		if p.ID <= previous || names[p.Name] {
 			return fmt.Errorf("the pack %+v follows pack %d, or is listed twice", p, previous)
 		}
-		names[p.Name], previous = true, p.ID
+		names[p.Name] = true
+		previous = p.ID
 	}
 	selectors := make(map[string]bool, len(c.Topics))
 	for i := range c.Topics {

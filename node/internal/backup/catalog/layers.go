@@ -52,7 +52,8 @@ func (s *Stack) Encode(c *Catalog, body []byte, usesPerLayer int, random uint64)
 		} else {
 			s.laterBytes += len(layer)
 		}
-		s.top, s.uses = body, 0
+		s.top = body
+		s.uses = 0
 	}
 	s.uses++
 	head := Head{Owner: c.Owner, Chain: s.Chain, bodyCRC: UpdateCRC(0, body), patch: diff(s.top, body)}

@@ -26,7 +26,9 @@ func (c *Catalog) KeepLost(t Topic, partition int, extents []Extent, nowMs int64
 			}
 		}
 	}
-	t.Version, t.LostMs, t.Partitions = c.NextVersion(t.Name), nowMs, make([]Partition, len(t.Partitions))
+	t.Version = c.NextVersion(t.Name)
+	t.LostMs = nowMs
+	t.Partitions = make([]Partition, len(t.Partitions))
 	t.Partitions[partition] = lost
 	// Disable tiering for the new entry. The topic's tiered segments belong to the log that the cluster kept, and
 	// must not be restored together with the lost records.

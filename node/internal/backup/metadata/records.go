@@ -47,7 +47,9 @@ func kept(c *meta.ConfigRecord) bool {
 func OffsetRecords(offsets []group.CommittedOffset) []bucket.Record {
 	records := make([]bucket.Record, len(offsets))
 	for i, c := range offsets {
-		c.Offset.LeaderEpoch, c.Offset.CommitTimestampMs, c.Offset.ExpireTimestampMs = -1, 0, -1
+		c.Offset.LeaderEpoch = -1
+		c.Offset.CommitTimestampMs = 0
+		c.Offset.ExpireTimestampMs = -1
 		records[i] = bucket.Record(c.Record())
 	}
 	return records

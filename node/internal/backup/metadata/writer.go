@@ -99,7 +99,8 @@ func (w *Writer) Failing() (time.Duration, error) {
 
 // Run stores what has changed at each interval, until the task's group stops.
 func (w *Writer) Run(t *task.T) {
-	checks, recheckAt := int64(0), clock.Never
+	checks := int64(0)
+	recheckAt := clock.Never
 	for {
 		self, ok := w.env.Guard.Await(t)
 		if !ok {
@@ -107,7 +108,8 @@ func (w *Writer) Run(t *task.T) {
 		}
 		began := t.Now()
 		if n := w.env.Guard.Checks(); n != checks || began >= recheckAt {
-			checks, recheckAt = n, began.Add(recheckAfter.In(t.Runtime()))
+			checks = n
+			recheckAt = began.Add(recheckAfter.In(t.Runtime()))
 			clear(w.stored)
 		}
 		err := w.pass(t, self)
@@ -238,9 +240,9 @@ func (w *Writer) update(t *task.T, key string, at position, stamp bucket.Stamp, 
 func sameContents(a, b *bucket.Backup) bool {
 	sameRecord := func(a, b bucket.Record) bool { return bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value) }
 	sameRecords := slices.EqualFunc(a.Records, b.Records, sameRecord) && slices.EqualFunc(a.Shares, b.Shares, sameRecord)
-	sameRetention := b.Retention == nil || a.Retention != nil && *a.Retention == *b.Retention
+	sameRetention := b.Retention == nil || (a.Retention != nil && *a.Retention == *b.Retention)
 	// bucket.Guard needs a current Writer to detect disks that were rolled back.
-	sameWriter := b.Writer == nil || a.Writer != nil && *a.Writer == *b.Writer
+	sameWriter := b.Writer == nil || (a.Writer != nil && *a.Writer == *b.Writer)
 	return sameRecords && sameRetention && sameWriter
 }
 

@@ -75,7 +75,8 @@ func (s *scheduler) offer(it Item) {
 // none, it takes the pack with the most ready extents.
 func (s *scheduler) choose() (pack int64, ok bool) {
 	if len(s.whole) > 0 {
-		pack, s.whole = s.whole[0], s.whole[1:]
+		pack = s.whole[0]
+		s.whole = s.whole[1:]
 		return pack, true
 	}
 	slices.Sort(s.waiting)
@@ -96,6 +97,7 @@ func (s *scheduler) add(pack int64, items []Item) {
 			s.downloads = append(s.downloads, Download{Pack: pack, Pos: int64(e.Pos)})
 			d = &s.downloads[len(s.downloads)-1]
 		}
-		d.Bytes, d.Items = max(d.Bytes, int64(e.Pos)+int64(e.Bytes)-d.Pos), append(d.Items, it)
+		d.Bytes = max(d.Bytes, int64(e.Pos)+int64(e.Bytes)-d.Pos)
+		d.Items = append(d.Items, it)
 	}
 }

@@ -23,7 +23,9 @@ func Split(e catalog.Extent, data []byte, previousEpoch int32) (parts []catalog.
 	// base offset. A gap between offsets may then be that damage rather than the result of compaction. So may a leader
 	// epoch that neither neighbor has.
 	damageFound := bytes < int(e.Bytes)
-	next, pos, minEpoch := e.Base, 0, max(previousEpoch, 0)
+	next := e.Base
+	pos := 0
+	minEpoch := max(previousEpoch, 0)
 	lose := func(end int64) {
 		if end > next {
 			parts = append(parts, catalog.Extent{Base: next, End: end, Pack: e.Pack, MaxTimestamp: record.NoTimestamp, LastEpoch: minEpoch, Stale: true})
@@ -31,17 +33,20 @@ func Split(e catalog.Extent, data []byte, previousEpoch int32) (parts []catalog.
 		}
 	}
 	for i, b := range batches {
-		limit, nextEpoch := e.End, e.LastEpoch
+		limit := e.End
+		nextEpoch := e.LastEpoch
 		if i+1 < len(batches) {
-			limit, nextEpoch = batches[i+1].BaseOffset, batches[i+1].LeaderEpoch
+			limit = batches[i+1].BaseOffset
+			nextEpoch = batches[i+1].LeaderEpoch
 		}
 		maxEpoch := min(max(nextEpoch, minEpoch), e.LastEpoch)
 		epochTrusted := damageFound || b.LeaderEpoch == previousEpoch || b.LeaderEpoch == nextEpoch || b.LeaderEpoch == e.LastEpoch
 		previousEpoch = b.LeaderEpoch
-		adjoinsPrevious, afterGap := b.BaseOffset == next, b.BaseOffset > next
+		adjoinsPrevious := b.BaseOffset == next
+		afterGap := b.BaseOffset > next
 		adjoinsNext := b.NextOffset() == limit && (afterGap || b.pos == 0)
 		betweenGaps := afterGap && b.NextOffset() < limit
-		placed := adjoinsPrevious || adjoinsNext || damageFound && betweenGaps
+		placed := adjoinsPrevious || adjoinsNext || (damageFound && betweenGaps)
 		endFits := next < b.NextOffset() && b.NextOffset() <= e.End
 		epochFits := minEpoch <= b.LeaderEpoch && b.LeaderEpoch <= maxEpoch
 		if !placed || !endFits || !epochFits || !epochTrusted {
@@ -53,9 +58,13 @@ func Split(e catalog.Extent, data []byte, previousEpoch int32) (parts []catalog.
 		if b.pos > pos || len(parts) == 0 {
 			parts = append(parts, catalog.Extent{Base: next, Pack: e.Pack, MaxTimestamp: record.NoTimestamp, Pos: e.Pos + uint32(b.pos)})
 		}
-		next, pos, minEpoch = b.NextOffset(), b.pos+b.Size(), b.LeaderEpoch
+		next = b.NextOffset()
+		pos = b.pos + b.Size()
+		minEpoch = b.LeaderEpoch
 		last := &parts[len(parts)-1]
-		last.End, last.Bytes, last.LastEpoch = next, last.Bytes+uint32(b.Size()), minEpoch
+		last.End = next
+		last.Bytes = last.Bytes + uint32(b.Size())
+		last.LastEpoch = minEpoch
 		last.MaxTimestamp = max(last.MaxTimestamp, b.MaxTimestamp)
 	}
 	minEpoch = e.LastEpoch
@@ -79,7 +88,9 @@ func scan(data []byte) (batches []foundBatch, bytes int) {
 			continue
 		}
 		if h, batch, err := catalog.FirstBatch(data[pos:]); err == nil && record.CheckCRC(batch) == nil {
-			batches, bytes, pos = append(batches, foundBatch{h, pos}), bytes+len(batch), pos+len(batch)-1
+			batches = append(batches, foundBatch{h, pos})
+			bytes = bytes + len(batch)
+			pos = pos + len(batch) - 1
 		}
 	}
 	return batches, bytes

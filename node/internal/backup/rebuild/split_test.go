@@ -17,7 +17,9 @@ func TestAFlippedBitLosesOnlyItsBatch(t *testing.T) {
 		record.Stamp(data[at:], base, 5)
 	}
 	for bit := range 8 * len(data) {
-		damaged, next, lost := slices.Clone(data), int64(10), int64(0)
+		damaged := slices.Clone(data)
+		next := int64(10)
+		lost := int64(0)
 		damaged[bit/8] ^= 1 << (bit % 8)
 		for _, p := range Split(catalog.Extent{Base: 10, End: 18, Pack: 1, Bytes: uint32(len(data)), LastEpoch: 5}, damaged, 5) {
 			if p.Base != next || !bytes.Equal(damaged[p.Pos:p.Pos+p.Bytes], data[p.Pos:p.Pos+p.Bytes]) {

@@ -56,7 +56,8 @@ func NewWriter(t *task.T, log *storage.Log, p *catalog.Partition, tiered *storag
 	if tiered == nil {
 		return w, nil
 	}
-	w.covered, w.begun = tiered.End, true
+	w.covered = tiered.End
+	w.begun = true
 	err := log.RestartAfter(t, *tiered)
 	for _, x := range log.OngoingTxns() {
 		w.open[x.ProducerID] = x.FirstOffset
@@ -71,7 +72,9 @@ func NewDryWriter(p *catalog.Partition, producers []byte) *Writer {
 	if p.TieredEnd == 0 {
 		return w
 	}
-	w.covered, w.dryEnd, w.begun = p.TieredEnd, p.TieredEnd, true
+	w.covered = p.TieredEnd
+	w.dryEnd = p.TieredEnd
+	w.begun = true
 	if state, err := producer.Restore(p.TieredEnd, producers, 0); err == nil {
 		for _, x := range state.Ongoing() {
 			w.open[x.ProducerID] = x.FirstOffset
@@ -104,7 +107,8 @@ func (w *Writer) write(t *task.T, batches []byte) error {
 		if err != nil {
 			return err
 		}
-		w.dryEnd, batches = h.NextOffset(), batches[len(batch):]
+		w.dryEnd = h.NextOffset()
+		batches = batches[len(batch):]
 	}
 	return nil
 }
@@ -203,7 +207,8 @@ func (w *Writer) Append(t *task.T, e catalog.Extent, data []byte) error {
 		if err := w.write(t, slices.Concat(data[:n], abort)); err != nil {
 			return err
 		}
-		data, n = data[n+len(batch):], 0
+		data = data[n+len(batch):]
+		n = 0
 	}
 	err := w.write(t, data)
 	w.covered = max(w.covered, e.End)
@@ -232,7 +237,8 @@ func (w *Writer) begin(t *task.T, firstBatch int64) error {
 	if w.begun {
 		return nil
 	}
-	w.begun, w.dryEnd = true, min(w.start, firstBatch)
+	w.begun = true
+	w.dryEnd = min(w.start, firstBatch)
 	if w.log == nil {
 		return nil
 	}
@@ -252,7 +258,8 @@ func (w *Writer) fill(t *task.T, end int64, leaderEpoch int32) error {
 	if err := w.appendMarkers(t, end, w.latestEpoch(), record.NoTimestamp); err != nil {
 		return err
 	}
-	w.covered, w.lostEnd = end, end
+	w.covered = end
+	w.lostEnd = end
 	return w.pad(t, leaderEpoch)
 }
 

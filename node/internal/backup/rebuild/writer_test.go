@@ -30,7 +30,9 @@ func TestARestoreRevivesNoExpiredProducer(t *testing.T) {
 		w, err := NewWriter(tk, log, new(catalog.Partition), nil)
 		for id := int64(0); id < producers && err == nil; id++ {
 			options, at := record.NewOptions(id), tk.UnixMilli()
-			options.ProducerID, options.ProducerEpoch, options.BaseSequence = id, 0, 0
+			options.ProducerID = id
+			options.ProducerEpoch = 0
+			options.BaseSequence = 0
 			if id >= recent {
 				at -= (25 * time.Hour).Milliseconds() // producer.id.expiration.ms is a day
 			}
@@ -55,7 +57,10 @@ func TestARestoreRevivesNoExpiredProducer(t *testing.T) {
 
 func TestATransactionWhoseMarkerLiesBetweenTheExtentsAndTheCutIsUndecided(t *testing.T) {
 	options := record.NewOptions(0)
-	options.ProducerID, options.ProducerEpoch, options.BaseSequence, options.Transactional = 7, 0, 0, true
+	options.ProducerID = 7
+	options.ProducerEpoch = 0
+	options.BaseSequence = 0
+	options.Transactional = true
 	batch, err := record.AppendBatch(nil, options, nil, record.Record{})
 	w := NewDryWriter(&catalog.Partition{Cut: catalog.Cut{Offset: 10, Stable: 10}}, nil)
 	err = errors.Join(err, w.Append(nil, catalog.Extent{End: 1}, batch), w.EndTransactions(nil, 0, 0))

@@ -68,7 +68,8 @@ type storedEnd struct {
 
 // NewAgent returns a broker's agent.
 func NewAgent(env *Env) *Agent {
-	a, rt := &Agent{env: env, process: int64(env.random())}, env.Tasks.Runtime()
+	a := &Agent{env: env, process: int64(env.random())}
+	rt := env.Tasks.Runtime()
 	a.duty.init(env)
 	a.store.duty = &a.duty
 	a.meter.mu.Init(rt, "records.meter")
@@ -118,12 +119,16 @@ func (a *Agent) handle(t *task.T, req *request) (response, error) {
 		if a.copier != nil {
 			a.copier.tasks.Stop()
 		}
-		a.cut, a.step, a.reply, a.copier = req.cut, stepBegin, response{}, nil
+		a.cut = req.cut
+		a.step = stepBegin
+		a.reply = response{}
+		a.copier = nil
 		a.sampler = beginCut(t, a.env, req.cut)
 	case req.cut != a.cut || req.step < a.step || a.sampler == nil:
 		return response{}, errOtherCut
 	case req.step > a.step:
-		a.step, a.reply = req.step, a.advance(t, req)
+		a.reply = a.advance(t, req)
+		a.step = req.step
 	}
 	if req.step == stepCopy {
 		return a.copier.await(t, t.Now().Add(stepTimeout)), nil
@@ -157,20 +162,23 @@ func (a *Agent) advance(t *task.T, req *request) (resp response) {
 		if a.copier != nil && a.copier.done.IsSet() {
 			a.buffers = a.copier.buffers
 		}
-		a.sampler, a.copier = nil, nil
+		a.sampler = nil
+		a.copier = nil
 	}
 	return resp
 }
 
 // noteStored carries out stepStored and stepPartStored.
 func (a *Agent) noteStored(req *request) {
-	old, began := a.stored.Load(), a.sampler.began
+	old := a.stored.Load()
+	began := a.sampler.began
 	next := *old
 	next.ends = make(map[plan.Key]storedEnd, len(old.ends))
 	if req.step == stepPartStored {
 		maps.Copy(next.ends, old.ends)
 	} else {
-		next.at, next.complete = began, true
+		next.at = began
+		next.complete = true
 		if len(req.jobs) == 0 { // Seedlog 0.4.0 sends no jobs
 			for _, p := range a.sampler.led {
 				next.ends[p.Key] = storedEnd{p.Cut.Offset, p.LeaderEpoch, began}
@@ -209,7 +217,8 @@ func (a *Agent) Age() time.Duration {
 	if !a.env.Enabled() {
 		return 0
 	}
-	stored, now := a.stored.Load(), a.env.Tasks.Runtime().Now()
+	stored := a.stored.Load()
+	now := a.env.Tasks.Runtime().Now()
 	if age := now.Sub(stored.at); !stored.complete && age > 2*a.env.interval() {
 		return age // no backup has succeeded, perhaps because the coordinating broker has the setting disabled
 	}
@@ -224,7 +233,8 @@ func (a *Agent) Age() time.Duration {
 
 // led returns the partitions that this broker leads, if their records or group offsets need a backup.
 func (a *Agent) led() (list []*replica.Partition) {
-	image, all := a.env.Image(), a.env.Config().Backup().Enabled
+	image := a.env.Image()
+	all := a.env.Config().Backup().Enabled
 	for _, p := range a.env.Replicas.Partitions() {
 		leader, _ := p.Leader()
 		holdsRecordsOrOffsets := !internal(p.Topic()) || p.Topic() == meta.OffsetsTopic
@@ -245,7 +255,8 @@ func (a *Agent) call(t *task.T, broker int32, req request) (resp response, err e
 	default:
 		err = a.env.Peers.Do(t, broker, backuprpc.Request(a.env.Self, message), t.Now().Add(requestTimeout), func(r kmsg.Response) {
 			tags := &r.(*kmsg.ListOffsetsResponse).UnknownTags
-			message, resp.outdated = slices.Clone(tagged.BackupMessage.Value(tags)), !tagged.ReadsLayers.In(tags)
+			message = slices.Clone(tagged.BackupMessage.Value(tags))
+			resp.outdated = !tagged.ReadsLayers.In(tags)
 		})
 	}
 	if err != nil || len(message) == 0 {

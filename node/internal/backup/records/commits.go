@@ -29,7 +29,8 @@ func (c *cut) txnSamples() (list []plan.Sample, ends []int64, ok bool) {
 	}
 	for _, s := range c.samples {
 		if s.Topic == topic.ID {
-			list, ends = append(list, s), append(ends, s.Cut.Offset)
+			list = append(list, s)
+			ends = append(ends, s.Cut.Offset)
 		}
 	}
 	return list, ends, len(list) == len(topic.Partitions)
@@ -42,14 +43,16 @@ func (c *cut) partial(t *task.T, from []int64) (out plan.Partial, ok bool) {
 	if !ok || c.lagged {
 		return out, false
 	}
-	jobs, missing := map[int32][]plan.Job{}, 0
+	jobs := map[int32][]plan.Job{}
+	missing := 0
 	for i, s := range txns {
 		job := plan.Job{Key: s.Key, LeaderEpoch: s.LeaderEpoch, To: s.Cut.Offset}
 		if i < len(from) {
 			job.From = from[i]
 		}
 		if job.From != job.To {
-			jobs[s.Leader], missing = append(jobs[s.Leader], job), missing+1
+			jobs[s.Leader] = append(jobs[s.Leader], job)
+			missing = missing + 1
 		}
 	}
 	out = plan.Partial{TxnEnds: ends, OffsetsTopic: c.offsetsTopic()}
@@ -76,7 +79,8 @@ func (c *cut) partial(t *task.T, from []int64) (out plan.Partial, ok bool) {
 // readCommits carries out stepCommits. The response has a result for each job that succeeded. Its commits have
 // each distinct set of partitions once, with a number of its own in place of a producer ID.
 func readCommits(t *task.T, env *Env, jobs []plan.Job) (resp response) {
-	seen, until := map[string]bool{}, t.Now().Add(stepTimeout)
+	seen := map[string]bool{}
+	until := t.Now().Add(stepTimeout)
 	add := func(topics []kmsg.TxnMetadataValueTopic) {
 		if name := fmt.Sprint(topics); !seen[name] {
 			seen[name] = true
@@ -104,7 +108,8 @@ func scanCommits(t *task.T, log *storage.Log, job plan.Job, until clock.Instant,
 		from := next
 		for err == nil && next < job.To {
 			if h, batch, err := catalog.FirstBatch(data); err == nil && h.BaseOffset == next && batchCommits(&h, batch, visit) == nil {
-				next, data = h.NextOffset(), data[len(batch):]
+				next = h.NextOffset()
+				data = data[len(batch):]
 			} else {
 				break
 			}

@@ -81,12 +81,16 @@ func NewCoordinator(agent *Agent) *Coordinator {
 func (c *Coordinator) Run(t *task.T) {
 	c.agent.stored.Store(&storedCut{at: t.Now()})
 	for began, err := t.Now(), error(nil); !t.Stopping(); {
-		seen, enabled, due := c.duty.changed.Generation(), c.env.Enabled(), began.Add(c.pauseAfter(err))
+		seen := c.duty.changed.Generation()
+		enabled := c.env.Enabled()
+		due := began.Add(c.pauseAfter(err))
 		switch writer, coordinates := c.duty.coordinatesFor(t.Now()); {
 		case !enabled || !coordinates:
 			c.duty.changed.Wait(t, seen, c.standBy(t, enabled))
 		case c.keeper == nil:
-			c.keeper, c.behindSince, err = &keeper{env: c.env, store: &c.agent.store}, clock.Never, errBacklog
+			c.keeper = &keeper{env: c.env, store: &c.agent.store}
+			c.behindSince = clock.Never
+			err = errBacklog
 			c.completeUntil = t.Deadline(absentFor)
 		case t.Now() < due && !c.duty.demanded():
 			c.duty.changed.Wait(t, seen, min(due, t.Now().Add(checkEvery)))
@@ -137,7 +141,9 @@ func (c *Coordinator) pauseAfter(err error) time.Duration {
 // resign forgets the state of the backup, which another broker may change from now on.
 func (c *Coordinator) resign(t *task.T) {
 	if c.keeper != nil {
-		c.keeper, c.failures, c.dropAt = nil, 0, t.Now()
+		c.keeper = nil
+		c.failures = 0
+		c.dropAt = t.Now()
 		c.duty.storeFailures.Store(0)
 		stuck.Resolve(c.env.Events, backupIncomplete{})
 		stuck.Resolve(c.env.Events, cleanupFailed{})
@@ -188,7 +194,8 @@ func (c *Coordinator) backUp(t *task.T, owner catalog.Owner, check bool) error {
 		awake := t.Sleep(t.Now().Add(time.Duration(attempt) * firstPause / 10))
 		writer, coordinates := c.duty.coordinatesFor(t.Now())
 		if !awake || !coordinates {
-			c.keeper.planner, c.keeper.loaded = nil, false
+			c.keeper.planner = nil
+			c.keeper.loaded = false
 			return nil
 		}
 		last = takeCut(t, c.env, c.agent, writer, firstPause<<attempt)
@@ -205,7 +212,8 @@ func (c *Coordinator) backUp(t *task.T, owner catalog.Owner, check bool) error {
 		}
 		c.copyUpTo(t, last)
 	}
-	incomplete, announcement := last.err, request{step: stepStored}
+	incomplete := last.err
+	announcement := request{step: stepStored}
 	if incomplete != nil {
 		announcement.step = stepPartStored
 	} else if check {
@@ -229,7 +237,8 @@ func (c *Coordinator) settle(t *task.T, last *cut) []plan.Sample {
 	if last.err == nil {
 		_, ends, _ := last.txnSamples()
 		p.Settle(last.samples, last.offsetsTopic(), last.takenMs)
-		p.Excluded, c.failedCuts = &plan.Excluded{From: ends}, 0
+		p.Excluded = &plan.Excluded{From: ends}
+		c.failedCuts = 0
 		return last.samples
 	}
 	// A long rewrite leaves a backlog, so it must outlast the cuts that fail for that reason. But the stored catalog
@@ -265,7 +274,9 @@ func (c *Coordinator) needsComplete(t *task.T, last *cut) bool {
 
 // followMetadata updates the catalog's metadata and topics from the image of a cut.
 func (c *Coordinator) followMetadata(t *task.T, from *cut, owner catalog.Owner) error {
-	cat, image, cfg := c.keeper.planner.Catalog, from.image, c.env.Config()
+	cat := c.keeper.planner.Catalog
+	image := from.image
+	cfg := c.env.Config()
 	sameHistory := cat.Owner == owner
 	if sameHistory && image.Offset < cat.MetadataOffset {
 		c.behindSince = min(c.behindSince, t.Now())
@@ -283,14 +294,18 @@ func (c *Coordinator) followMetadata(t *task.T, from *cut, owner catalog.Owner) 
 	}
 	c.behindSince = clock.Never
 	if !sameHistory {
-		cat.Series, c.keeper.planner.Excluded = c.env.random(), nil
+		cat.Series = c.env.random()
+		c.keeper.planner.Excluded = nil
 	}
 	topics := describeTopics(image, cfg)
 	if !sameHistory && cat.Owner.RestoreID == owner.RestoreID { // the metadata may have been rolled back; a new restore ID rules that out
 		c.reportLost(c.keeper.planner.KeepLongerRetention(topics, t.UnixMilli()))
 	}
-	cat.Owner, cat.MetadataOffset, cat.KeepMs = owner, image.Offset, settings.KeepMs
-	cat.Metadata, cat.Retention = CatalogRecords(metadata.ImageRecords(image)), catalog.Retention(*bucket.DefaultRetention(cfg))
+	cat.Owner = owner
+	cat.MetadataOffset = image.Offset
+	cat.KeepMs = settings.KeepMs
+	cat.Metadata = CatalogRecords(metadata.ImageRecords(image))
+	cat.Retention = catalog.Retention(*bucket.DefaultRetention(cfg))
 	wasDeleted := func(id meta.UUID) bool { _, ok := image.TopicDeletedAt(id); return ok }
 	c.reportLost(c.keeper.planner.Follow(topics, wasDeleted, t.UnixMilli()))
 	return nil
@@ -301,7 +316,8 @@ func describeTopics(image *meta.Image, cfg *config.Config) (list []plan.Topic) {
 		if internal(topic.Name) || topic.Partition(0) == nil {
 			continue
 		}
-		overrides, first := image.Config(meta.TopicResource, topic.Name).Map(), topic.Partition(0)
+		overrides := image.Config(meta.TopicResource, topic.Name).Map()
+		first := topic.Partition(0)
 		s := cfg.Topic(overrides)
 		t := plan.Topic{
 			ID: topic.ID, Name: topic.Name, Partitions: len(topic.Partitions), Replicas: int32(len(first.Replicas) - len(first.RemovingReplicas)),
@@ -332,11 +348,14 @@ func (c *Coordinator) copyUpTo(t *task.T, to *cut) {
 		for n, result := range r.results {
 			switch {
 			case result.Outcome == plan.Overtaken:
-				to.err, to.overtaken[jobs[broker][n].Key] = cmp.Or(to.err, errOvertaken), true
+				to.err = cmp.Or(to.err, errOvertaken)
+				to.overtaken[jobs[broker][n].Key] = true
 			case result.Outcome == plan.Postponed:
-				to.err, c.caughtUp = cmp.Or(to.err, errBacklog), false
+				to.err = cmp.Or(to.err, errBacklog)
+				c.caughtUp = false
 			case result.Outcome == plan.Failed && !jobs[broker][n].Rewrite && c.caughtUp:
-				to.err, c.caughtUp = fmt.Errorf("broker %d: %s", broker, result.Error), false
+				to.err = fmt.Errorf("broker %d: %s", broker, result.Error)
+				c.caughtUp = false
 			}
 		}
 	}

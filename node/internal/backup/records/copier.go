@@ -21,8 +21,10 @@ type copier struct {
 }
 
 func (a *Agent) startCopier(t *task.T, req *request) *copier {
-	env, buffers := a.env, a.buffers
-	c, until := &copier{tasks: env.Tasks.Sub("backup copy")}, t.Now().Add(millis(req.limitMs))
+	env := a.env
+	buffers := a.buffers
+	c := &copier{tasks: env.Tasks.Sub("backup copy")}
+	until := t.Now().Add(millis(req.limitMs))
 	c.done.Init(t.Runtime(), "records.copier")
 	c.tasks.Go("backup copy", func(t *task.T) {
 		out := newPacker(t, env, &a.store, req.packs, &a.meter, buffers)
@@ -66,7 +68,9 @@ func keepUploaded(results []plan.Result, uploads []*upload) (packs []catalog.Pac
 		r := &results[i]
 		for n, e := range r.Extents {
 			if e.Pack != 0 && uploads[e.Pack-1].err != nil {
-				r.Outcome, r.Extents, r.Error = plan.Failed, r.Extents[:n], uploads[e.Pack-1].err.Error()
+				r.Outcome = plan.Failed
+				r.Extents = r.Extents[:n]
+				r.Error = uploads[e.Pack-1].err.Error()
 				break
 			}
 		}

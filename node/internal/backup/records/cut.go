@@ -67,7 +67,8 @@ func takeCut(t *task.T, env *Env, local *Agent, writer int32, pause time.Duratio
 		}
 	})
 	c.outdated = slices.ContainsFunc(c.broadcast(t, request{step: stepBegin}), func(r response) bool { return r.outdated })
-	c.lasting, c.takenMs = c.err != nil, t.UnixMilli()
+	c.lasting = c.err != nil
+	c.takenMs = t.UnixMilli()
 	var commits []commit
 	var committing []int64
 	for _, r := range c.broadcast(t, request{step: stepPause, limitMs: pause.Milliseconds()}) {
@@ -91,7 +92,8 @@ func (c *cut) collect(t *task.T, responses []response, commits []commit) {
 	for _, r := range responses {
 		for c.env.Image().Offset < r.metadataOffset {
 			if t.Now() >= until || !t.Sleep(t.Now().Add(5*time.Millisecond)) {
-				c.err, c.lagged = cmp.Or(c.err, errors.New("this broker's metadata lags behind that of the others")), true
+				c.err = cmp.Or(c.err, errors.New("this broker's metadata lags behind that of the others"))
+				c.lagged = true
 				break
 			}
 		}
@@ -145,19 +147,23 @@ func (c *cut) broadcast(t *task.T, req request) []response {
 // exchange calls fn for all brokers in parallel, and drops those for which it fails. The responses are in the
 // order of the remaining c.brokers.
 func (c *cut) exchange(t *task.T, fn func(t *task.T, broker int32) (response, error)) []response {
-	responses, errs := make([]response, len(c.brokers)), slices.Repeat([]error{errOtherCut}, len(c.brokers))
+	responses := make([]response, len(c.brokers))
+	errs := slices.Repeat([]error{errOtherCut}, len(c.brokers))
 	inParallel(t, len(c.brokers), clock.Never, func(t *task.T, i int) { responses[i], errs[i] = fn(t, c.brokers[i]) })
 	for i, err := range slices.Backward(errs) {
 		if err != nil {
-			c.err, c.dropped = cmp.Or(c.err, fmt.Errorf("broker %d: %w", c.brokers[i], err)), true
-			c.brokers, responses = slices.Delete(c.brokers, i, i+1), slices.Delete(responses, i, i+1)
+			c.err = cmp.Or(c.err, fmt.Errorf("broker %d: %w", c.brokers[i], err))
+			c.dropped = true
+			c.brokers = slices.Delete(c.brokers, i, i+1)
+			responses = slices.Delete(responses, i, i+1)
 		}
 	}
 	return responses
 }
 
 func (c *cut) call(t *task.T, broker int32, req request) (response, error) {
-	req.cut, req.coordinator = c.id, c.writer
+	req.cut = c.id
+	req.coordinator = c.writer
 	return c.local.call(t, broker, req)
 }
 

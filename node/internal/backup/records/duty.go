@@ -65,8 +65,9 @@ func (d *duty) init(env *Env) {
 
 // coordinatesFor reports whether this broker coordinates, and returns the Writer on whose behalf it does.
 func (d *duty) coordinatesFor(now clock.Instant) (writer int32, ok bool) {
-	writer, a := bucket.Writer(d.env.Image()), d.appointed.Load()
-	return writer, writer == d.env.Self || writer == a.by && now < a.until
+	writer = bucket.Writer(d.env.Image())
+	a := d.appointed.Load()
+	return writer, writer == d.env.Self || (writer == a.by && now < a.until)
 }
 
 func (d *duty) demanded() bool { return d.wanted.Load() > d.begun.Load() }
@@ -114,7 +115,8 @@ func (a *Agent) demand(t *task.T, kind step) error {
 	d.wanted.Store(wanted)
 	d.changed.Raise()
 	for until := t.Now().Add(demandWait); ; {
-		seen, last := d.changed.Generation(), d.ended.Load()
+		seen := d.changed.Generation()
+		last := d.ended.Load()
 		if last.backup >= wanted {
 			return last.err
 		} else if d.changed.Wait(t, seen, until) == task.Woken {

@@ -86,7 +86,8 @@ func inParallel(t *task.T, n int, until clock.Instant, fn func(t *task.T, i int)
 	if n == 0 {
 		return
 	}
-	g, done := t.Group().Sub("backup step"), task.NewEvent(t.Runtime(), "records.done")
+	g := t.Group().Sub("backup step")
+	done := task.NewEvent(t.Runtime(), "records.done")
 	var finished task.Int64
 	for i := range n {
 		g.Go("backup step", func(t *task.T) {

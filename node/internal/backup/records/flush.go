@@ -44,7 +44,8 @@ func (a *Agent) logEnds() (ends []logEnd) {
 // lacks reports whether the log has records below e that are not stored. After an unclean election, these may
 // have offsets below the stored end.
 func (s *storedCut) lacks(e logEnd) bool {
-	log, end := e.replica.Log(), s.ends[plan.Key(e.replica.Key())]
+	log := e.replica.Log()
+	end := s.ends[plan.Key(e.replica.Key())]
 	return e.offset > log.LogStartOffset() && (e.offset > end.offset || log.EpochAt(e.offset-1) > end.epoch)
 }
 
@@ -108,7 +109,9 @@ func (a *Agent) Leave(t *task.T, handOver func()) {
 		return
 	}
 	a.duty.leaving.Store(1)
-	ends, image, until := a.logEnds(), a.env.Image(), t.Now().Add(handOverWait)
+	ends := a.logEnds()
+	image := a.env.Image()
+	until := t.Now().Add(handOverWait)
 	if slices.ContainsFunc(ends, func(e logEnd) bool {
 		p := image.TopicByID(e.replica.Key().Topic).Partition(e.replica.Key().Partition)
 		return p != nil && len(p.ISR) < 2 && a.lacks(e)
@@ -156,7 +159,8 @@ func (a *Agent) staying(t *task.T) (list []int32) {
 // backs them up, or makes this check after this one. So the last of a partition's replicas to stop always warns,
 // however the leadership has moved meanwhile.
 func (a *Agent) warnOfLateRecords(staying []int32) {
-	image, all := a.env.Image(), a.env.Config().Backup().Enabled
+	image := a.env.Image()
+	all := a.env.Config().Backup().Enabled
 	for _, p := range a.env.Replicas.Partitions() {
 		leader, _ := p.Leader()
 		if !slices.Contains(staying, leader) && !internal(p.Topic()) && inCut(image, p.Topic(), all) && a.lacks(logEnd{p, p.Log().LogEndOffset()}) {

@@ -29,7 +29,9 @@ func (s *watchedStore) guarded() objstore.Store { return s.duty.env.Guard.Store(
 // probe waits for a probe for at most the given time. The probe runs on, in case the store is merely slow.
 func (s *watchedStore) probe(t *task.T, timeout time.Duration) error {
 	var err error
-	began, until, done := t.Now(), bucket.Deadline(t, 0), task.NewEvent(t.Runtime(), "records.probed")
+	began := t.Now()
+	until := bucket.Deadline(t, 0)
+	done := task.NewEvent(t.Runtime(), "records.probed")
 	s.duty.env.Tasks.Go("backup probe", func(t *task.T) {
 		if err = s.duty.probe(t, until); err == nil {
 			s.failing.Store(0)
@@ -38,7 +40,7 @@ func (s *watchedStore) probe(t *task.T, timeout time.Duration) error {
 		done.Set()
 	})
 	done.Wait(t, began.Add(timeout))
-	if !done.IsSet() || err != nil && t.Now() >= until {
+	if !done.IsSet() || (err != nil && t.Now() >= until) {
 		return errHangs
 	}
 	return err
@@ -55,7 +57,8 @@ func (s *watchedStore) reach(t *task.T) error {
 // watch runs a request, and probes the store while that takes long. It waits longer for the probes of a store that
 // has proved slow, whose requests would otherwise never finish.
 func (s *watchedStore) watch(t *task.T, request func(t *task.T) error) (err error) {
-	g, done := t.Group().Sub("backup request"), task.NewEvent(t.Runtime(), "records.answered")
+	g := t.Group().Sub("backup request")
+	done := task.NewEvent(t.Runtime(), "records.answered")
 	g.Go("backup request", func(t *task.T) {
 		err = request(t)
 		done.Set()

@@ -69,7 +69,8 @@ func encode(c *catalog.Catalog) ([]byte, digest, error) {
 // such a change and once per remote.log.sweep.interval.ms.
 func (k *keeper) refresh(t *task.T) error {
 	if n := k.env.Guard.Checks(); n != k.checks {
-		k.checks, k.sweepAt = n, t.Now()
+		k.checks = n
+		k.sweepAt = t.Now()
 	}
 	if !k.loaded || t.Now() >= k.sweepAt {
 		found, err := ReadCatalogs(t, k.store)
@@ -99,13 +100,14 @@ func (k *keeper) refresh(t *task.T) error {
 // as new. The store's catalog can be the older one if the bucket was put back from a copy.
 func (k *keeper) adopt(t *task.T, found Catalogs) {
 	if k.planner == nil || found.Latest != k.version {
-		k.sweepAt, k.stored = t.Now(), digest{}
+		k.sweepAt = t.Now()
+		k.stored = digest{}
 	}
 	k.layered = found.Layered
 	if k.planner == nil || found.Latest != k.version || found.FromCopy || len(found.Damaged) > 0 {
 		k.stack = catalog.Stack{}
 	}
-	if c := found.Newest; k.planner == nil || c != nil && c.Sequence > k.planner.Catalog.Sequence {
+	if c := found.Newest; k.planner == nil || (c != nil && c.Sequence > k.planner.Catalog.Sequence) {
 		if c == nil {
 			c = new(catalog.Catalog)
 		}
@@ -125,7 +127,9 @@ func (k *keeper) adopt(t *task.T, found Catalogs) {
 	if n := len(found.Copies); n > 0 {
 		c.Sequence = max(c.Sequence, found.Copies[n-1].Sequence)
 	}
-	k.loaded, k.version, k.copies = true, found.Latest, found.Copies
+	k.loaded = true
+	k.version = found.Latest
+	k.copies = found.Copies
 }
 
 func limits(rt task.Runtime) plan.Limits {
@@ -143,15 +147,17 @@ func (k *keeper) commit(t *task.T, complete bool) error {
 		}
 	}
 	next := k.planner.Storable()
-	next.Sequence, next.WrittenMs = next.Sequence+1, t.UnixMilli()
+	next.Sequence = next.Sequence + 1
+	next.WrittenMs = t.UnixMilli()
 	body, sum, err := encode(next)
 	fresh := next.CutMs-k.storedCutMs < task.Knob(t.Runtime(), "backup-idle-refresh", 20*time.Second, idleRefresh).Milliseconds()
 	upToDate := sum == k.stored && fresh
 	mustMergeLayers := complete && k.layered
-	if err != nil || upToDate && !mustMergeLayers {
+	if err != nil || (upToDate && !mustMergeLayers) {
 		return err
 	}
-	k.loaded, k.stored = false, digest{}
+	k.loaded = false
+	k.stored = digest{}
 	data, err := k.prepare(t, next, body, complete || len(body) < task.Knob(t.Runtime(), "backup-layered-bytes", 1, 8<<10))
 	if err != nil {
 		k.stack = catalog.Stack{} // a failed write may still arrive, so its key must not be used again
@@ -161,13 +167,19 @@ func (k *keeper) commit(t *task.T, complete bool) error {
 	if err != nil {
 		return err
 	}
-	k.planner.Catalog.Sequence, k.planner.Catalog.WrittenMs = next.Sequence, next.WrittenMs
-	k.version, k.storedSeries, k.layered = version, next.Series, k.stack.Layers > 0
+	k.planner.Catalog.Sequence = next.Sequence
+	k.planner.Catalog.WrittenMs = next.WrittenMs
+	k.version = version
+	k.storedSeries = next.Series
+	k.layered = k.stack.Layers > 0
 	k.env.Events.Emit(catalogStored{next.Sequence, int64(len(data))})
 	if _, err := putCatalog(t, k.store, next.CopyName().Key(), data, objstore.Condition{}); err != nil {
 		return err
 	}
-	k.loaded, k.stored, k.storedCutMs, k.copies = true, sum, next.CutMs, append(k.copies, next.CopyName())
+	k.loaded = true
+	k.stored = sum
+	k.storedCutMs = next.CutMs
+	k.copies = append(k.copies, next.CopyName())
 	return nil
 }
 
@@ -188,7 +200,8 @@ func (k *keeper) prepare(t *task.T, c *catalog.Catalog, body []byte, complete bo
 // returns true. It must follow a successful commit, because the stored catalog is what records the decision to
 // delete a pack.
 func (k *keeper) deleteExpired(t *task.T, hurry func() bool) error {
-	c, interval := k.planner.Catalog, k.env.interval()
+	c := k.planner.Catalog
+	interval := k.env.interval()
 	until := t.Now().Add(interval / 2)
 	stop := func() bool { return t.Now() >= until || hurry() }
 	// Objects stay for at least two intervals, because a restore may still be reading the previous catalog.
@@ -235,7 +248,8 @@ func (k *keeper) knowsOldestCopy(t *task.T) (bool, error) {
 
 // deleteAll deletes objects until stop returns true, and returns those that are gone.
 func (k *keeper) deleteAll(t *task.T, keys []string, stop func() bool) (map[string]bool, error) {
-	done, errs := make([]bool, len(keys)), make([]error, min(deleters, len(keys)))
+	done := make([]bool, len(keys))
+	errs := make([]error, min(deleters, len(keys)))
 	inParallel(t, len(errs), clock.Never, func(t *task.T, first int) {
 		for i := first; i < len(keys) && errs[first] == nil && !stop(); i += len(errs) {
 			errs[first] = k.store.Delete(t, keys[i], bucket.Deadline(t, 0))

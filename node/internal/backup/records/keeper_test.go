@@ -149,7 +149,7 @@ func TestNoSingleObjectIsNeeded(t *testing.T) {
 			object, _ := w.objects.Object(key)
 			w.objects.Set(key, object[:len(object)-1])
 			name, isLayer := catalog.ParseLayerKey(key)
-			if found := w.read(); !w.isCurrent(found.Newest) || isLayer && name.Random == w.stack.Random && !slices.Equal(found.Damaged, []string{key}) {
+			if found := w.read(); !w.isCurrent(found.Newest) || (isLayer && name.Random == w.stack.Random && !slices.Equal(found.Damaged, []string{key})) {
 				w.Errorf("with %s damaged, the catalog differs, or these are reported: %v", key, found.Damaged)
 			}
 			w.objects.Set(key, object)

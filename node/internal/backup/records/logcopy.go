@@ -43,11 +43,14 @@ func (c *logCopy) run(t *task.T, until clock.Instant) (plan.Outcome, error) {
 	// A copy must not contain a deleted value without its tombstone. Compaction removes a tombstone only in a
 	// later pass than the value. So a copy from the log start is safe if no pass that removes tombstones begins
 	// meanwhile, which Hold ensures.
-	expiry, fromStart := replica.ExpiryOf(c.replica), c.job.From <= c.log.LogStartOffset()
+	expiry := replica.ExpiryOf(c.replica)
+	fromStart := c.job.From <= c.log.LogStartOffset()
 	if fromStart {
 		defer expiry.Hold()()
 	}
-	for c.next, c.firstGap = c.job.From, c.job.To; c.next < c.job.To; {
+	c.next = c.job.From
+	c.firstGap = c.job.To
+	for c.next < c.job.To {
 		if err := c.out.makeRoom(t); err != nil {
 			return plan.Failed, err
 		}
@@ -94,7 +97,8 @@ func (c *logCopy) read(t *task.T) ([]byte, catalog.Extent, error) {
 		c.skipped = true
 		return nil, catalog.Extent{Base: start, End: start}, nil
 	}
-	e, n := catalog.Extent{Base: c.next, End: c.next, MaxTimestamp: record.NoTimestamp}, 0
+	e := catalog.Extent{Base: c.next, End: c.next, MaxTimestamp: record.NoTimestamp}
+	n := 0
 	if err != nil {
 		return nil, e, err
 	}
@@ -105,7 +109,7 @@ func (c *logCopy) read(t *task.T) ([]byte, catalog.Extent, error) {
 		} else if err == nil {
 			err = catalog.CheckBatch(&h, batch)
 		}
-		overlaps := h.NextOffset() <= e.End || n > 0 && h.BaseOffset < e.End
+		overlaps := h.NextOffset() <= e.End || (n > 0 && h.BaseOffset < e.End)
 		if err == nil && (overlaps || c.isFromFuture(&h)) {
 			err = fmt.Errorf("%w: the batch has offset %d and leader epoch %d", record.ErrCorrupt, h.BaseOffset, h.LeaderEpoch)
 		}
@@ -118,11 +122,16 @@ func (c *logCopy) read(t *task.T) ([]byte, catalog.Extent, error) {
 		if h.BaseOffset > e.End || h.Count <= h.LastOffsetDelta {
 			c.firstGap = min(c.firstGap, e.End)
 		}
-		e.End, e.LastEpoch, e.LastCRC, e.MaxTimestamp = min(h.NextOffset(), c.job.To), h.LeaderEpoch, identity(&h), max(e.MaxTimestamp, h.MaxTimestamp)
+		e.End = min(h.NextOffset(), c.job.To)
+		e.LastEpoch = h.LeaderEpoch
+		e.LastCRC = identity(&h)
+		e.MaxTimestamp = max(e.MaxTimestamp, h.MaxTimestamp)
 		n += len(batch)
 	}
 	if n == 0 { // compaction has removed all remaining batches of the job
-		c.firstGap, e.End, e.LastEpoch = min(c.firstGap, c.next), c.job.To, c.log.EpochAt(c.job.To-1)
+		c.firstGap = min(c.firstGap, c.next)
+		e.End = c.job.To
+		e.LastEpoch = c.log.EpochAt(c.job.To - 1)
 	}
 	return data[:n], e, nil
 }
@@ -139,15 +148,22 @@ func (c *logCopy) add(batches []byte, e catalog.Extent) {
 		return
 	}
 	if len(batches) > 0 {
-		e.Pack, e.Pos, e.Bytes = c.out.openID(), uint32(len(c.out.buf)), uint32(len(batches))
+		e.Pack = c.out.openID()
+		e.Pos = uint32(len(c.out.buf))
+		e.Bytes = uint32(len(batches))
 	}
 	list := c.result.Extents
 	n := len(list) - 1
 	adjoinsLast := n >= 0 && list[n].End == e.Base
 	if adjoinsLast && (list[n].Pack == e.Pack || e.Pack == 0) {
 		last := list[n]
-		e.Base, e.Pack, e.Pos, e.CRC, list = last.Base, last.Pack, last.Pos, last.CRC, list[:n]
-		e.Bytes, e.MaxTimestamp = last.Bytes+e.Bytes, max(last.MaxTimestamp, e.MaxTimestamp)
+		e.Base = last.Base
+		e.Pack = last.Pack
+		e.Pos = last.Pos
+		e.CRC = last.CRC
+		list = list[:n]
+		e.Bytes = last.Bytes + e.Bytes
+		e.MaxTimestamp = max(last.MaxTimestamp, e.MaxTimestamp)
 	}
 	e.CRC = catalog.UpdateCRC(e.CRC, batches)
 	c.result.Extents = append(list, e)
@@ -174,7 +190,7 @@ func (c *logCopy) compare(t *task.T, last catalog.Extent) (plan.Outcome, error) 
 	if same {
 		data, err := c.log.ReadInto(t, last.End-1, record.HeaderSize, storage.ToLogEnd, true, nil)
 		h, batch, parseErr := catalog.FirstBatch(data)
-		batchGone := len(data) == 0 || parseErr == nil && h.BaseOffset >= last.End
+		batchGone := len(data) == 0 || (parseErr == nil && h.BaseOffset >= last.End)
 		if err == nil && batchGone {
 			if last.LastCRC == 0 && s.Epoch == last.LastEpoch {
 				return plan.Copied, nil
@@ -194,6 +210,7 @@ func (c *logCopy) compare(t *task.T, last catalog.Extent) (plan.Outcome, error) 
 	if same {
 		return plan.Copied, nil
 	}
-	c.result.Epochs, c.result.LogEnd = c.log.Epochs(), s.LogEnd
+	c.result.Epochs = c.log.Epochs()
+	c.result.LogEnd = s.LogEnd
 	return plan.Diverged, nil
 }

@@ -56,13 +56,15 @@ func readListed(t *task.T, s objstore.Store) (found Catalogs, err error) {
 	read := func(key string) (*catalog.Catalog, objstore.Version, error) {
 		got, err := load(t, s, key)
 		if err == nil {
-			found.Layered, found.Damaged = got.layered, append(found.Damaged, got.damaged...)
+			found.Layered = got.layered
+			found.Damaged = append(found.Damaged, got.damaged...)
 		}
 		// Reading an object that was moved to an archive storage class fails with ErrUnreadable. If that happens at
 		// catalog.LatestKey and a copy exists, treat the object as damaged, so that the copy is read.
 		hasCopy := key == catalog.LatestKey && len(listing) > 1
-		if errors.Is(err, catalog.ErrDamaged) || errors.Is(err, bucket.ErrUnreadable) && hasCopy {
-			found.Damaged, err = append(found.Damaged, key), nil
+		if errors.Is(err, catalog.ErrDamaged) || (errors.Is(err, bucket.ErrUnreadable) && hasCopy) {
+			found.Damaged = append(found.Damaged, key)
+			err = nil
 		}
 		return got.catalog, got.version, err
 	}
@@ -84,7 +86,8 @@ func readListed(t *task.T, s objstore.Store) (found Catalogs, err error) {
 		if err != nil {
 			return found, err
 		}
-		found.Newest, found.FromCopy = cmp.Or(c, found.Newest), c != nil
+		found.Newest = cmp.Or(c, found.Newest)
+		found.FromCopy = c != nil
 	}
 	return found, nil
 }
@@ -108,14 +111,15 @@ func load(t *task.T, s objstore.Store, key string) (got loaded, err error) {
 	for chain := (catalog.Chain{}); ; {
 		// A running cluster deletes layers after their catalogs. So lost layers count only if the catalog is still the same.
 		head, version, headErr := readHead(t, s, key)
-		if headErr != nil || err != nil && version == got.version {
+		if headErr != nil || (err != nil && version == got.version) {
 			return loaded{version: version}, cmp.Or(headErr, err)
 		}
 		if err == nil && got.catalog != nil && head.Chain.Sequence == chain.Sequence && head.Chain.Random == chain.Random {
 			return got, nil // the layers with one lost copy are still in use
 		}
 		var layers []catalog.Patch
-		got, chain = loaded{version: version, layered: head.Chain.Layers > 0}, head.Chain
+		got = loaded{version: version, layered: head.Chain.Layers > 0}
+		chain = head.Chain
 		if layers, got.damaged, err = readLayers(t, s, head.Chain); err == nil {
 			got.catalog, err = head.Catalog(layers)
 		}
@@ -180,6 +184,7 @@ func dropCut(t *task.T, s objstore.Store) error {
 	if alreadyDropped {
 		return nil
 	}
-	found.Newest.CutMs, found.Newest.Groups = 0, nil
+	found.Newest.CutMs = 0
+	found.Newest.Groups = nil
 	return found.Replace(t, s)
 }

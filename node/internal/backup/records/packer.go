@@ -40,7 +40,8 @@ func (m *meter) charge(bytes int) {
 }
 
 func (m *meter) delay(t *task.T, env *Env) time.Duration {
-	rate, now := env.Config().Tiering.CopyBytesPerSecond, t.Now()
+	rate := env.Config().Tiering.CopyBytesPerSecond
+	now := t.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.quota.Delay(rate, now)
@@ -103,7 +104,7 @@ func (p *packer) add(batches []byte) {
 }
 
 // progressed reports whether the packer has done enough that its jobs may stop at their deadline.
-func (p *packer) progressed() bool { return len(p.sealed) > 0 || p.throttled && len(p.buf) > 0 }
+func (p *packer) progressed() bool { return len(p.sealed) > 0 || (p.throttled && len(p.buf) > 0) }
 
 // makeRoom seals the open pack if it is full, and waits for the quota. It returns an error once any upload has failed.
 func (p *packer) makeRoom(t *task.T) error {
@@ -124,8 +125,10 @@ func (p *packer) makeRoom(t *task.T) error {
 
 func (p *packer) seal() {
 	p.name.Random = p.env.random()
-	u, body := &upload{catalog.Pack{ID: p.openID(), Name: p.name, Bytes: int64(len(p.buf))}, errOtherCut}, p.buf
-	p.sealed, p.buf = append(p.sealed, u), nil
+	u := &upload{catalog.Pack{ID: p.openID(), Name: p.name, Bytes: int64(len(p.buf))}, errOtherCut}
+	body := p.buf
+	p.sealed = append(p.sealed, u)
+	p.buf = nil
 	p.uploads.Go("backup upload", func(t *task.T) {
 		u.err = putPack(t, p.store, u.pack.Name.Key(), body)
 		if u.err != nil {

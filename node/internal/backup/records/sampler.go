@@ -38,7 +38,8 @@ type ledPartition struct {
 }
 
 func beginCut(t *task.T, env *Env, cut uint64) *sampler {
-	s, image := &sampler{env: env, cut: cut, began: t.Now()}, env.Image()
+	s := &sampler{env: env, cut: cut, began: t.Now()}
+	image := env.Image()
 	for _, r := range env.Replicas.Partitions() {
 		leader, epoch := r.Leader()
 		if leader != env.Self || !r.Leads(epoch) || !inCut(image, r.Topic(), true) {
@@ -51,7 +52,8 @@ func beginCut(t *task.T, env *Env, cut uint64) *sampler {
 			Start: log.LogStartOffset(), Bytes: log.Size(), CleanerOffset: log.CleanerOffset(), TieredExact: true,
 		}}
 		if tier := r.Tiering(); tier.Tiered {
-			p.TieredEnd, p.TieredExact = tier.RemoteEnd, tier.Known
+			p.TieredEnd = tier.RemoteEnd
+			p.TieredExact = tier.Known
 			if localStart > p.Start { // otherwise the earlier records were deleted, and may never have been uploaded
 				p.TieredEnd = max(p.TieredEnd, localStart)
 			}
@@ -68,14 +70,16 @@ func beginCut(t *task.T, env *Env, cut uint64) *sampler {
 		inParallel(t, len(s.groups), t.Now().Add(stepTimeout), func(t *task.T, i int) {
 			p := s.groups[i]
 			starts, code := env.ShareOffsets(t, p.Partition)
-			p.Groups.Shares, p.SharesUnknown = CatalogRecords(metadata.OffsetRecords(starts)), code != 0
+			p.Groups.Shares = CatalogRecords(metadata.OffsetRecords(starts))
+			p.SharesUnknown = code != 0
 		})
 	}
 	return s
 }
 
 func (s *sampler) pause(t *task.T, ms int64) []commit {
-	s.paused, s.pausedUntil = true, t.Now().Add(millis(ms))
+	s.paused = true
+	s.pausedUntil = t.Now().Add(millis(ms))
 	lists := make([][]commit, len(s.txns))
 	inParallel(t, len(s.txns), s.pausedUntil, func(t *task.T, i int) {
 		p := s.txns[i]
@@ -95,7 +99,8 @@ func (s *sampler) readOffsets(t *task.T, committing []int64) {
 	inParallel(t, len(s.groups), s.pausedUntil, func(t *task.T, i int) {
 		p := s.groups[i]
 		offsets, code := s.env.Groups.ExportDecided(t, p.Partition, p.LeaderEpoch, committing)
-		p.offsets, p.failed = offsets, code != 0
+		p.offsets = offsets
+		p.failed = code != 0
 	})
 }
 
@@ -128,7 +133,8 @@ func (s *sampler) resume(t *task.T) (samples []plan.Sample) {
 	}
 	for _, p := range s.groups {
 		group.SortOffsets(p.offsets)
-		p.Groups.Committed, p.offsets = CatalogRecords(metadata.OffsetRecords(p.offsets)), nil
+		p.Groups.Committed = CatalogRecords(metadata.OffsetRecords(p.offsets))
+		p.offsets = nil
 	}
 	samples = make([]plan.Sample, 0, len(s.led))
 	for _, p := range s.led {

@@ -76,7 +76,9 @@ func (d *Detector) MetadataChanged(_ *task.T, delta *meta.Delta) {
 func (d *Detector) Run(t *task.T) {
 	watches := map[int32]*watch{}
 	for {
-		seen, image, stopping := d.changed.Generation(), d.image.Load(), t.Stopping()
+		seen := d.changed.Generation()
+		image := d.image.Load()
+		stopping := t.Stopping()
 		for _, id := range slices.Sorted(maps.Keys(watches)) {
 			if b := image.Broker(id); stopping || b == nil || b.Fenced || b.Epoch != watches[id].broker.Epoch {
 				watches[id].end()

@@ -70,7 +70,8 @@ func (r *Replicas) Apply(d *meta.Delta) Backlog {
 		}
 	}
 	if len(r.pending) == 0 {
-		r.pending, r.queue = nil, nil
+		r.pending = nil
+		r.queue = nil
 	}
 	if r.behind == 0 {
 		return Backlog{}

@@ -35,7 +35,9 @@ func TestAStallCountsUpToTheLimit(t *testing.T) {
 }
 
 func TestAnIdleTaskMeetsItsDeadlineDespiteLateWakes(t *testing.T) {
-	c, real, wakes := NewClock(0, time.Minute), at(0), 0
+	c := NewClock(0, time.Minute)
+	real := at(0)
+	wakes := 0
 	for ; c.Progress(real) < at(time.Hour); wakes++ {
 		real = c.Idle(real, at(time.Hour)).Add(10 * time.Millisecond)
 	}

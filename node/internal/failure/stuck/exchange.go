@@ -49,7 +49,8 @@ func NewExchange(rt task.Runtime, own func() health.Report) *Exchange {
 func (x *Exchange) Send(tags *kmsg.Tags) {
 	now := x.rt.Now()
 	x.mu.Lock()
-	due, withdraw := now >= x.sendAt, x.sent
+	due := now >= x.sendAt
+	withdraw := x.sent
 	x.mu.Unlock()
 	if !due {
 		return
@@ -59,7 +60,8 @@ func (x *Exchange) Send(tags *kmsg.Tags) {
 		health.OwnReport.Set(tags, r)
 	}
 	x.mu.Lock()
-	x.sendAt, x.sent = now.Add(sendInterval), !r.Empty()
+	x.sendAt = now.Add(sendInterval)
+	x.sent = !r.Empty()
 	x.mu.Unlock()
 }
 
@@ -73,7 +75,7 @@ func (x *Exchange) Receive(req *kmsg.FetchRequest) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.received = slices.DeleteFunc(x.received, func(old received) bool {
-		return old.Node == next.Node && old.directory == next.directory || next.at.Sub(old.at) > reportTTL
+		return (old.Node == next.Node && old.directory == next.directory) || next.at.Sub(old.at) > reportTTL
 	})
 	if !r.Empty() && len(x.received) < maxReports {
 		x.received = append(x.received, next)
@@ -96,7 +98,8 @@ func (x *Exchange) AttachAll(tags *kmsg.Tags) {
 	if x == nil {
 		return
 	}
-	reports, now := []health.Report{x.own()}, x.rt.Now()
+	reports := []health.Report{x.own()}
+	now := x.rt.Now()
 	x.mu.Lock()
 	for _, r := range x.received {
 		if now.Sub(r.at) <= reportTTL {

@@ -28,7 +28,7 @@ type rule struct {
 
 func (r rule) counts(e event.Event) bool {
 	leveled, ok := e.(event.Leveled)
-	return r.counting == always || r.counting == warnings && ok && leveled.Level() >= event.Warn
+	return r.counting == always || (r.counting == warnings && ok && leveled.Level() >= event.Warn)
 }
 
 const (

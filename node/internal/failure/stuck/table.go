@@ -81,10 +81,14 @@ func (t *table) note(now clock.Instant, c health.Condition, how source) {
 		t.subjects[k.kind]++
 	}
 	if pause := now.Sub(e.last); pause >= burst {
-		e.attempts, e.last, e.longestPause = e.attempts+1, now, max(e.longestPause, pause)
+		e.attempts = e.attempts + 1
+		e.last = now
+		e.longestPause = max(e.longestPause, pause)
 	}
 	c.Cause = cmp.Or(c.Cause, e.Cause)
-	e.Condition, e.source, e.polled = c, max(e.source, how), e.polled || how == probed
+	e.Condition = c
+	e.source = max(e.source, how)
+	e.polled = e.polled || how == probed
 }
 
 func (t *table) remove(k key) {
@@ -97,7 +101,7 @@ func (t *table) remove(k key) {
 // endPoll forgets the failures that are over.
 func (t *table) endPoll(now clock.Instant) {
 	for k, e := range t.entries { //order: each is judged by itself
-		if e.lapsed(now) || e.source == probed && !e.polled {
+		if e.lapsed(now) || (e.source == probed && !e.polled) {
 			t.remove(k)
 		}
 		e.polled = false
@@ -106,9 +110,11 @@ func (t *table) endPoll(now clock.Instant) {
 
 func (t *table) stuck(now clock.Instant) (conditions []health.Condition) {
 	for _, e := range t.entries { //order: sorted below
-		lasted, repeated := e.last.Sub(e.first), e.attempts >= cmp.Or(e.rule.attempts, minAttempts)
+		lasted := e.last.Sub(e.first)
+		repeated := e.attempts >= cmp.Or(e.rule.attempts, minAttempts)
 		if e.source == held {
-			lasted, repeated = now.Sub(e.first), true
+			lasted = now.Sub(e.first)
+			repeated = true
 		}
 		if repeated && lasted >= cmp.Or(e.rule.after, t.after) && !e.lapsed(now) {
 			c := e.Condition

@@ -30,7 +30,8 @@ func (w *Watchdog) probeWhileNeeded(t *task.T, client *peer.Client, broker int32
 // probe checks that another broker responds, by asking for that peer's metadata offset. If the peer's metadata
 // is newer than the local image, probe also asks the peer whether the local broker has been fenced.
 func (w *Watchdog) probe(t *task.T, client *peer.Client, broker int32) outcome {
-	image, until := w.env.Image(), t.Now().Add(w.env.Timeout)
+	image := w.env.Image()
+	until := t.Now().Add(w.env.Timeout)
 	b := image.Broker(broker)
 	if b == nil {
 		return failed
@@ -40,7 +41,9 @@ func (w *Watchdog) probe(t *task.T, client *peer.Client, broker int32) outcome {
 		return failed
 	}
 	versions := kmsg.NewPtrApiVersionsRequest()
-	versions.Version, versions.ClientSoftwareName, versions.ClientSoftwareVersion = 3, "seedlog", "probe"
+	versions.Version = 3
+	versions.ClientSoftwareName = "seedlog"
+	versions.ClientSoftwareVersion = "probe"
 	resp, err := client.Do(t, endpoint.Addr(), versions, until)
 	if err != nil || resp.(*kmsg.ApiVersionsResponse).FinalizedFeaturesEpoch <= image.Offset {
 		return outcomeOf(err)

@@ -91,7 +91,8 @@ func (v *view) controllerAnswered() {
 			l.silent = min(l.silent, suspectTicks)
 		}
 	}
-	v.controllerSilent, v.fenced = 0, false
+	v.controllerSilent = 0
+	v.fenced = false
 }
 
 func (v *view) missesController() bool {
@@ -144,7 +145,7 @@ func (v *view) status() (s Status) {
 	alone := cutOff && len(s.Unreachable) == len(v.peers)
 	s.Isolated = v.controllerSilent > v.sessionTicks && (alone || v.fenced)
 	s.DiskStalled = v.diskHold > 0
-	s.Withdrawn = s.Isolated || v.diskBusy >= timeoutTicks && len(v.peers) > 0
+	s.Withdrawn = s.Isolated || (v.diskBusy >= timeoutTicks && len(v.peers) > 0)
 	if v.missesController() { // the list of unreachable peers could reach the controller only after the network heals, when it is stale
 		s.Unreachable = nil
 	}

@@ -122,7 +122,8 @@ func (w *Watchdog) ControllerAnswered() {
 // Run updates the Status at each tick, until t's task group stops.
 func (w *Watchdog) Run(t *task.T) {
 	for t.Sleep(t.Now().Add(w.tick)) {
-		peers, diskProgress := w.peers(), w.env.DiskCalls.advance()
+		peers := w.peers()
+		diskProgress := w.env.DiskCalls.advance()
 		w.mu.Lock()
 		w.view.tick(peers, diskProgress)
 		status := w.view.status()

@@ -52,7 +52,8 @@ func pools(partitions []int32, members []Member) (list []*pool) {
 		p := bySubscribers[string(key)]
 		if p == nil {
 			p = &pool{members: ids, open: map[Partition]int{}, held: make([][]Partition, len(ids))}
-			bySubscribers[string(key)], list = p, append(list, p)
+			bySubscribers[string(key)] = p
+			list = append(list, p)
 		}
 		for index := range partitions[t] {
 			p.partitions = append(p.partitions, Partition{t, index})

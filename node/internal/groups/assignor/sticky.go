@@ -188,7 +188,8 @@ func (s *sticky) spread(tasks []Task, copies int) {
 	}
 	var popped []int
 	for _, t := range tasks {
-		for popped = popped[:0]; len(s.placed[t]) < copies; {
+		popped = popped[:0]
+		for len(s.placed[t]) < copies {
 			thread := heap.Pop(s).(int)
 			popped = append(popped, thread)
 			if s.fits(t, thread) {

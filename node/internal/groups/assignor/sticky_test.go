@@ -16,7 +16,9 @@ func drawThreads(t *rapid.T) (threads []Thread) {
 }
 
 func checkSticky(t *rapid.T, subtopologies []Subtopology, threads []Thread, standbys int, out []Tasks) {
-	actives, holders, processes := map[Task]int{}, map[Task][]string{}, map[string]bool{}
+	actives := map[Task]int{}
+	holders := map[Task][]string{}
+	processes := map[string]bool{}
 	least, most := len(out[0].Active), 0
 	for i, share := range out {
 		processes[threads[i].Process] = true

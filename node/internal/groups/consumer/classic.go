@@ -35,7 +35,8 @@ func (m *Subscription) readEmbedded(image *meta.Image) (owned partitions, ok boo
 	if !ok {
 		return nil, false
 	}
-	m.SubscribedTopicNames, m.SubscribedTopicRegex = membership.SortedSet(sub.Topics), new(string)
+	m.SubscribedTopicNames = membership.SortedSet(sub.Topics)
+	m.SubscribedTopicRegex = new(string)
 	if sub.Rack != nil && *sub.Rack != "" {
 		m.RackID = sub.Rack
 	}
@@ -114,10 +115,11 @@ func (g *Group) SyncClassic(image *meta.Image, req *kmsg.SyncGroupRequest) (assi
 	if code := g.CheckClassic(req.MemberID, req.InstanceID, req.Generation); code != 0 {
 		return nil, code
 	}
-	sub, m := g.Members[req.MemberID], g.Currents[req.MemberID]
+	sub := g.Members[req.MemberID]
+	m := g.Currents[req.MemberID]
 	offered := slices.ContainsFunc(sub.classicProtocols(), func(p Protocol) bool { return req.Protocol == nil || p.Name == *req.Protocol })
 	switch {
-	case !offered || req.ProtocolType != nil && *req.ProtocolType != ProtocolType:
+	case !offered || (req.ProtocolType != nil && *req.ProtocolType != ProtocolType):
 		return nil, kerr.InconsistentGroupProtocol.Code
 	case m.Epoch < g.TargetEpoch.AssignmentEpoch && m.State != membership.Unrevoked:
 		return nil, kerr.RebalanceInProgress.Code

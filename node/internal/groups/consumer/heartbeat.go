@@ -21,7 +21,8 @@ type Client struct {
 
 // CheckHeartbeat validates the parts of a heartbeat that do not depend on the group.
 func CheckHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest, settings config.ConsumerGroups) *membership.Error {
-	blank, long := membership.Blank, membership.TooLong
+	blank := membership.Blank
+	long := membership.TooLong
 	texts := []*string{&req.Group, &req.MemberID, req.InstanceID, req.RackID, req.SubscribedTopicRegex}
 	joins := req.MemberEpoch == membership.EpochJoin
 	problem := ""
@@ -77,7 +78,8 @@ func (c *Change) Heartbeat(id string, from Client, req *kmsg.ConsumerGroupHeartb
 	before := c.Currents[id].Assigned
 	c.update(id, &sub, owned)
 	m := c.Currents[id]
-	resp.MemberEpoch, resp.HeartbeatIntervalMillis = m.Epoch, c.env.Settings.HeartbeatIntervalMs
+	resp.MemberEpoch = m.Epoch
+	resp.HeartbeatIntervalMillis = c.env.Settings.HeartbeatIntervalMs
 	// A client sends all fields when it joins and when it may have missed a response. It then needs its
 	// assignment, even if that has not changed.
 	full := req.RebalanceTimeoutMillis != -1 && (req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil) && owned != nil
@@ -93,7 +95,9 @@ func (c *Change) Heartbeat(id string, from Client, req *kmsg.ConsumerGroupHeartb
 
 // merge copies the fields that are present in a heartbeat. A client omits unchanged fields.
 func (m *Subscription) merge(from Client, req *kmsg.ConsumerGroupHeartbeatRequest) {
-	m.ClientID, m.ClientHost, m.ClassicMemberMetadata = from.ID, from.Host, nil
+	m.ClientID = from.ID
+	m.ClientHost = from.Host
+	m.ClassicMemberMetadata = nil
 	m.InstanceID = cmp.Or(req.InstanceID, m.InstanceID)
 	m.RackID = cmp.Or(req.RackID, m.RackID)
 	m.ServerAssignor = cmp.Or(req.ServerAssignor, m.ServerAssignor)

@@ -34,7 +34,7 @@ func (c *Change) Create(generation int32, members []ClassicMember) *membership.E
 	for _, m := range members {
 		var a kmsg.ConsumerMemberAssignment
 		owned, ok := m.Subscription.readEmbedded(c.env.Image)
-		if !ok || len(m.Assignment) > 0 && a.ReadFrom(m.Assignment) != nil {
+		if !ok || (len(m.Assignment) > 0 && a.ReadFrom(m.Assignment) != nil) {
 			return membership.Errorf(kerr.GroupIDNotFound, "Classic group %s cannot be upgraded: the subscription or assignment of member %s is malformed.",
 				c.ID, m.ID)
 		}

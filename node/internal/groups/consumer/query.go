@@ -11,8 +11,11 @@ import (
 // Describe returns the group's entry in a ConsumerGroupDescribe response.
 func (g *Group) Describe(env Env) kmsg.ConsumerGroupDescribeResponseGroup {
 	d := kmsg.NewConsumerGroupDescribeResponseGroup()
-	d.Group, d.State, d.AssignorName = g.ID, g.State(), g.preferredAssignor(env.Settings)
-	d.Epoch, d.AssignmentEpoch = g.Epoch(), g.TargetEpoch.AssignmentEpoch
+	d.Group = g.ID
+	d.State = g.State()
+	d.AssignorName = g.preferredAssignor(env.Settings)
+	d.Epoch = g.Epoch()
+	d.AssignmentEpoch = g.TargetEpoch.AssignmentEpoch
 	for _, id := range g.MemberIDs() {
 		m := g.Members[id]
 		dm := kmsg.ConsumerGroupDescribeResponseGroupMember{
@@ -50,7 +53,8 @@ func (g *Group) CheckFetch(id string, epoch int32) int16 {
 // CheckCommit validates the member ID and epoch of an offset commit. An older epoch is accepted for partitions
 // that the member has held continuously since that epoch (KIP-1251).
 func (g *Group) CheckCommit(image *meta.Image, req *kmsg.OffsetCommitRequest) int16 {
-	sub, m := g.Members[req.MemberID], g.Currents[req.MemberID]
+	sub := g.Members[req.MemberID]
+	m := g.Currents[req.MemberID]
 	code := g.CheckFetch(req.MemberID, req.Generation)
 	switch {
 	case req.Generation < 0 && g.Size() == 0:

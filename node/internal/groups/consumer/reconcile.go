@@ -9,7 +9,8 @@ import (
 // update stores a member's subscription and moves the member one step towards its target assignment. The last
 // argument is the set of partitions that the member says it owns, or nil if its request omits them.
 func (c *Change) update(id string, sub *Subscription, owned partitions) {
-	old, assignor := c.subscriptionOf(id), c.preferredAssignor(c.env.Settings)
+	old := c.subscriptionOf(id)
+	assignor := c.preferredAssignor(c.env.Settings)
 	c.Put(typeMember, id, sub)
 	resubscribed := !slices.Equal(old.SubscribedTopicNames, sub.SubscribedTopicNames) || old.regex() != sub.regex()
 	c.refresh(resubscribed || assignor != c.preferredAssignor(c.env.Settings))

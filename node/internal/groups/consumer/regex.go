@@ -79,7 +79,8 @@ type matches struct {
 // match returns the sorted topics that expr matches. Unless the ACLs or the viewer have changed, it tests only
 // the names that were created since its last call.
 func (c *Change) match(expr string) ([]string, error) {
-	image, m := c.env.Image, c.matches[expr]
+	image := c.env.Image
+	m := c.matches[expr]
 	_, viewed := c.viewers[expr]
 	accessChanged := m.acls != image.ACLs() || !m.viewed || !viewed
 	if c.env.Settings.Authorized && accessChanged {
@@ -132,7 +133,8 @@ func (c *Change) offerViewer(expr string, v viewer) {
 	}
 	if _, ok := c.viewers[expr]; !ok {
 		v.subject.ACLs = nil // do not keep these ACLs, which would become stale; Change.visible fills in the current ones
-		c.viewers[expr], c.checked = v, 0
+		c.viewers[expr] = v
+		c.checked = 0
 		delete(c.matches, expr)
 	}
 }

@@ -62,14 +62,19 @@ func (g *Group) preferredAssignor(settings config.ConsumerGroups) (best string) 
 // assign computes the target assignment for the group epoch.
 func (c *Change) assign() {
 	topics := c.subscribedTopics()
-	sizes, byName, byID := make([]int32, len(topics)), map[string]int{}, map[meta.UUID]int{}
+	sizes := make([]int32, len(topics))
+	byName := map[string]int{}
+	byID := map[meta.UUID]int{}
 	for i, t := range topics {
-		sizes[i], byName[t.Name], byID[t.ID] = int32(len(t.Partitions)), i, i
+		sizes[i] = int32(len(t.Partitions))
+		byName[t.Name] = i
+		byID[t.ID] = i
 	}
 	ids := c.assignmentOrder()
 	members := make([]assignor.Member, len(ids))
 	for i, id := range ids {
-		m, sub := &members[i], c.Members[id]
+		m := &members[i]
+		sub := c.Members[id]
 		for _, name := range membership.SortedSet(slices.Concat(sub.SubscribedTopicNames, c.resolved[sub.regex()])) {
 			if t, ok := byName[name]; ok {
 				m.Topics = append(m.Topics, t)

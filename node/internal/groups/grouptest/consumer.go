@@ -15,7 +15,9 @@ var TopicT = meta.UUID{1}
 // ConfigWithoutDelays returns settings with empty metadata, under which classic and consumer groups assign at once.
 func ConfigWithoutDelays() group.Config {
 	cfg := group.DefaultConfig()
-	cfg.Metadata, cfg.InitialRebalanceDelayMs, cfg.Consumer.AssignmentIntervalMs = meta.Empty(), 0, 0
+	cfg.Metadata = meta.Empty()
+	cfg.InitialRebalanceDelayMs = 0
+	cfg.Consumer.AssignmentIntervalMs = 0
 	return cfg
 }
 
@@ -72,7 +74,8 @@ func (h *Host) Query(c group.Command) any { return h.Shard.Handle(c, h.Now).Repl
 // MemberEpochs describes the group through the API of each type. At most one may find it, and ListGroups must agree
 // on the type and the state. MemberEpochs returns the members of a group that is not classic.
 func (h *Host) MemberEpochs() map[string]int32 {
-	epochs, found := map[string]int32{}, []string{}
+	epochs := map[string]int32{}
+	found := []string{}
 	if d := h.Query(group.Describe{Ticket: 1, Group: "g"}).(group.DescribeReply); d.Found {
 		found = append(found, "classic", d.Group.State)
 	}

@@ -86,7 +86,8 @@ func (h *Host) LoseAfterCompaction(write func()) {
 	lost := slices.Clone(h.Log[kept:])
 	for i := len(h.Log) - 1; i >= 0; i-- {
 		if slices.ContainsFunc(lost, func(r group.Record) bool { return slices.Equal(r.Key, h.Log[i].Key) }) {
-			h.Log, h.AppendedMs = slices.Delete(h.Log, i, i+1), slices.Delete(h.AppendedMs, i, i+1)
+			h.Log = slices.Delete(h.Log, i, i+1)
+			h.AppendedMs = slices.Delete(h.AppendedMs, i, i+1)
 		}
 	}
 	h.Boot()
@@ -180,10 +181,12 @@ func (h *Host) setNow(at clock.Instant) {
 }
 
 func (h *Host) earliest() (group.TimerKey, clock.Instant) {
-	best, at := group.TimerKey{}, clock.Never
+	best := group.TimerKey{}
+	at := clock.Never
 	for k, a := range h.Timers {
-		if a < at || a == at && at != clock.Never && TimerText(k) < TimerText(best) {
-			best, at = k, a
+		if a < at || (a == at && at != clock.Never && TimerText(k) < TimerText(best)) {
+			best = k
+			at = a
 		}
 	}
 	return best, at
@@ -236,7 +239,7 @@ func Compact(log []group.Record, n int) []group.Record {
 	}
 	var out []group.Record
 	for i, r := range log {
-		if i >= n || last[string(r.Key)] == i && r.Value != nil {
+		if i >= n || (last[string(r.Key)] == i && r.Value != nil) {
 			out = append(out, r)
 		}
 	}

@@ -22,7 +22,8 @@ func SendConsumerHeartbeat(h *ShareHost, m *Heartbeater) {
 	req := BeatOf(m.id, m.Epoch, m.owned...)
 	req.InstanceID = m.instance
 	resp := h.Beat(req)
-	m.Epoch, m.owned = resp.MemberEpoch, nil
+	m.Epoch = resp.MemberEpoch
+	m.owned = nil
 	if resp.Assignment != nil && len(resp.Assignment.Topics) > 0 {
 		m.owned = resp.Assignment.Topics[0].Partitions
 	}
@@ -32,16 +33,19 @@ func SendConsumerHeartbeat(h *ShareHost, m *Heartbeater) {
 func SendStreamsHeartbeat(h *ShareHost, m *Heartbeater) {
 	thread := &StreamThread{h: h.Host, ID: m.id, Instance: m.instance, Epoch: m.Epoch, Active: m.owned}
 	thread.Send(thread.Request())
-	m.Epoch, m.owned = thread.Epoch, thread.Active
+	m.Epoch = thread.Epoch
+	m.owned = thread.Active
 	if thread.Last.Response.ErrorCode != 0 {
-		m.Epoch, m.owned = 0, nil
+		m.Epoch = 0
+		m.owned = nil
 	}
 }
 
 // SendShareHeartbeat is the [SendHeartbeat] of share groups. It also completes the pending jobs.
 func SendShareHeartbeat(h *ShareHost, m *Heartbeater) {
 	resp := h.Heartbeat(m.id, m.Epoch)
-	m.Epoch, m.owned = resp.MemberEpoch, nil
+	m.Epoch = resp.MemberEpoch
+	m.owned = nil
 	if resp.Assignment != nil && len(resp.Assignment.TopicPartitions) > 0 {
 		m.owned = resp.Assignment.TopicPartitions[0].Partitions
 	}

@@ -53,7 +53,8 @@ func (h *ShareHost) Store(failing ...int32) group.ShareJobDone {
 	}
 	for _, in := range done.Job.Inits {
 		if r, stored := result(in.Key), h.States[in.Key].StateEpoch; in.StateEpoch < stored {
-			r.Code, r.StateEpoch = kerr.FencedStateEpoch.Code, stored
+			r.Code = kerr.FencedStateEpoch.Code
+			r.StateEpoch = stored
 		} else if r.Code == 0 {
 			h.States[in.Key] = in
 		}

@@ -11,7 +11,9 @@ import (
 // PrepareStreams lets streams groups assign at once, with the given number of standby replicas per task. It creates
 // the changelog topic "log" with four partitions.
 func (h *Host) PrepareStreams(standbys int32) {
-	h.Config.Streams.InitialRebalanceDelayMs, h.Config.Streams.AssignmentIntervalMs, h.Config.Streams.StandbyReplicas = 0, 0, standbys
+	h.Config.Streams.InitialRebalanceDelayMs = 0
+	h.Config.Streams.AssignmentIntervalMs = 0
+	h.Config.Streams.StandbyReplicas = standbys
 	h.CreateTopic("log", 2, 4)
 }
 
@@ -65,7 +67,8 @@ func (m *StreamThread) Send(req *kmsg.StreamsGroupHeartbeatRequest) string {
 	}
 	m.Epoch = r.MemberEpoch
 	if r.ActiveTasks != nil {
-		m.Active, m.Standby = partitions(r.ActiveTasks), partitions(r.StandbyTasks)
+		m.Active = partitions(r.ActiveTasks)
+		m.Standby = partitions(r.StandbyTasks)
 	}
 	if req.MemberEpoch <= 0 || m.HeldIn == nil {
 		m.HeldIn = map[int32]int32{}

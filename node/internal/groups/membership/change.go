@@ -88,7 +88,8 @@ func (c *Change[M, K]) put(r Record) (changed bool) {
 	if bytes.Equal(old, r.Value) {
 		return false
 	}
-	c.Outcome.Records, c.undo = append(c.Outcome.Records, r), append(c.undo, Record{r.Key, old})
+	c.Outcome.Records = append(c.Outcome.Records, r)
+	c.undo = append(c.undo, Record{r.Key, old})
 	c.apply(r)
 	return true
 }
@@ -141,12 +142,15 @@ func (c *Change[M, K]) drop(id string) {
 // Replace transfers a static member's records and assignment from the member ID `old` to the member ID `id`.
 func (c *Change[M, K]) Replace(old, id string) {
 	schema := c.g.schema
-	member, target, m := c.g.Members[old], c.g.records[Key{schema.Target, old}], c.g.Currents[old]
+	member := c.g.Members[old]
+	target := c.g.records[Key{schema.Target, old}]
+	m := c.g.Currents[old]
 	if target == nil {
 		target = Encode(schema.NewValue(schema.Target))
 	}
 	merged := c.g.Has(id)
-	m.Epoch, m.Previous = 0, 0
+	m.Epoch = 0
+	m.Previous = 0
 	c.drop(old)
 	c.Put(schema.Member, id, member)
 	c.put(Record{Key{schema.Target, id}, target})

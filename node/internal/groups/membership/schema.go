@@ -79,7 +79,8 @@ func (s *Schema) Owns(key []byte) bool {
 // ParseKey decodes a key that the schema owns.
 func (s *Schema) ParseKey(key []byte) (group string, k Key, err error) {
 	r := kbin.Reader{Src: key}
-	k.Type, group = r.Int16(), r.String()
+	k.Type = r.Int16()
+	group = r.String()
 	if s.named(k.Type) {
 		k.Name = r.String()
 	}

@@ -28,7 +28,8 @@ func (s Set[K]) Any(f func(K) bool) bool {
 
 // Split returns the elements for which f holds, and the others.
 func (s Set[K]) Split(f func(K) bool) (yes, no Set[K]) {
-	yes, no = Set[K]{}, Set[K]{}
+	yes = Set[K]{}
+	no = Set[K]{}
 	for k, epoch := range s { //order: the results are sets
 		if f(k) {
 			yes[k] = epoch

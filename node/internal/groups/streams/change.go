@@ -74,8 +74,11 @@ func (c *Change) raiseEpoch(v metadataValue) {
 // refresh raises the group epoch if a new assignment is needed: the members have changed (changed is true),
 // the topics or the assignor's settings have changed, or part of the target assignment was lost.
 func (c *Change) refresh(changed bool) {
-	old, next, l := c.metadata, c.metadata, c.currentLayout()
-	next.MetadataHash, next.ValidatedTopologyEpoch = l.hash, noEpoch
+	old := c.metadata
+	next := c.metadata
+	l := c.currentLayout()
+	next.MetadataHash = l.hash
+	next.ValidatedTopologyEpoch = noEpoch
 	if l.ready() {
 		next.ValidatedTopologyEpoch = c.topology.Epoch
 	}

@@ -12,8 +12,11 @@ import (
 // Describe returns the group's entry in a StreamsGroupDescribe response.
 func (g *Group) Describe(image *meta.Image) kmsg.StreamsGroupDescribeResponseGroup {
 	d := kmsg.NewStreamsGroupDescribeResponseGroup()
-	d.Group, d.State, d.AssignorName = g.ID, g.State(), new(assignorName)
-	d.Epoch, d.AssignmentEpoch = g.Epoch(), g.TargetEpoch.AssignmentEpoch
+	d.Group = g.ID
+	d.State = g.State()
+	d.AssignorName = new(assignorName)
+	d.Epoch = g.Epoch()
+	d.AssignmentEpoch = g.TargetEpoch.AssignmentEpoch
 	d.Members = convert(g.MemberIDs(), g.describeMember)
 	l := g.layoutFor(image)
 	d.Topology = &kmsg.StreamsGroupDescribeResponseGroupTopology{Epoch: g.topology.Epoch, Subtopologies: convert(g.topology.Subtopologies, l.describe)}
@@ -24,7 +27,8 @@ func (g *Group) Describe(image *meta.Image) kmsg.StreamsGroupDescribeResponseGro
 }
 
 func (g *Group) describeMember(id string) kmsg.StreamsGroupDescribeResponseGroupMember {
-	m, offsets := g.Members[id], g.hints.offsets[id]
+	m := g.Members[id]
+	offsets := g.hints.offsets[id]
 	d := kmsg.StreamsGroupDescribeResponseGroupMember{
 		MemberID: id, MemberEpoch: g.Currents[id].Epoch, InstanceID: m.InstanceID, RackID: m.RackID,
 		ClientID: m.ClientID, ClientHost: m.ClientHost, TopologyEpoch: m.TopologyEpoch, ProcessID: m.ProcessID,

@@ -70,7 +70,9 @@ func (g *Group) Stored(k membership.Key, v membership.Value, exists bool) {
 			v.Epoch = noEpoch
 		}
 		v.sort()
-		g.topology, g.readers, g.layout = *v, v.readers(), nil
+		g.topology = *v
+		g.readers = v.readers()
+		g.layout = nil
 	}
 }
 

@@ -26,8 +26,12 @@ type Reply struct {
 // Heartbeat handles a heartbeat that has passed CheckHeartbeat. If it returns an error, the caller must
 // discard the records collected in c. Otherwise the caller stores them and then calls [Group.Remember].
 func (c *Change) Heartbeat(from Client, req *kmsg.StreamsGroupHeartbeatRequest) (Reply, *membership.Error) {
-	id, resp := req.MemberID, kmsg.NewPtrStreamsGroupHeartbeatResponse()
-	resp.Version, resp.MemberID, resp.MemberEpoch, resp.Status = req.Version, id, req.MemberEpoch, []status{}
+	id := req.MemberID
+	resp := kmsg.NewPtrStreamsGroupHeartbeatResponse()
+	resp.Version = req.Version
+	resp.MemberID = id
+	resp.MemberEpoch = req.MemberEpoch
+	resp.Status = []status{}
 	if req.MemberEpoch < 0 {
 		return Reply{Response: resp}, c.Leave(id, req.InstanceID, req.MemberEpoch)
 	}
@@ -36,21 +40,28 @@ func (c *Change) Heartbeat(from Client, req *kmsg.StreamsGroupHeartbeatRequest) 
 	if err := c.admit(req, owned); err != nil {
 		return Reply{}, err
 	}
-	c.reporter, c.reported = id, c.hints.offsets[id].updated(req)
+	c.reporter = id
+	c.reported = c.hints.offsets[id].updated(req)
 	c.refresh(c.updateMember(from, req))
 	c.assignIfDue()
 	before := c.Currents[id].Assigned
 	c.advance(id, owned)
 
-	m, settings := c.Currents[id], c.env.Settings
-	resp.MemberEpoch, resp.HeartbeatIntervalMillis, resp.Status = m.Epoch, settings.HeartbeatIntervalMs, c.statuses(req)
-	resp.TaskOffsetIntervalMillis, resp.AcceptableRecoveryLag = settings.TaskOffsetIntervalMs, settings.AcceptableRecoveryLag
+	m := c.Currents[id]
+	settings := c.env.Settings
+	resp.MemberEpoch = m.Epoch
+	resp.HeartbeatIntervalMillis = settings.HeartbeatIntervalMs
+	resp.Status = c.statuses(req)
+	resp.TaskOffsetIntervalMillis = settings.TaskOffsetIntervalMs
+	resp.AcceptableRecoveryLag = settings.AcceptableRecoveryLag
 	// Unlike Kafka, resend the assignment if the member reports different tasks, because the member may have
 	// missed a response.
 	behind := owned != nil && !maps.Equal(owned, m.Assigned.At(0))
 	if req.MemberEpoch == membership.EpochJoin || behind || !maps.Equal(before, m.Assigned) {
 		a := onWire(m.Assigned)
-		resp.ActiveTasks, resp.StandbyTasks, resp.WarmupTasks = a.ActiveTasks, a.StandbyTasks, a.WarmupTasks
+		resp.ActiveTasks = a.ActiveTasks
+		resp.StandbyTasks = a.StandbyTasks
+		resp.WarmupTasks = a.WarmupTasks
 	}
 	routes := c.routesFor(c.env.Image)
 	resp.EndpointInformationEpoch = routes.epoch
@@ -73,7 +84,8 @@ func (c *Change) admit(req *kmsg.StreamsGroupHeartbeatRequest, owned tasks) *mem
 			return membership.Errorf(kerr.InvalidRequest, "The topology of group %s cannot be changed. Delete the group or use another application.id.", c.ID)
 		}
 	}
-	l, m := c.currentLayout(), c.Currents[req.MemberID]
+	l := c.currentLayout()
+	m := c.Currents[req.MemberID]
 	unknown := func(t task) bool { return (t.partition < 0 || t.partition >= l.tasks[t.subtopology]) && !m.Holds(t) }
 	if l.ready() && owned.Any(unknown) {
 		return membership.Errorf(kerr.InvalidRequest, "The member reports a task that the topology does not have.")
@@ -94,20 +106,23 @@ func (c *Change) updateMember(from Client, req *kmsg.StreamsGroupHeartbeatReques
 		return changed
 	}
 	// A static member may come back from another host without a rebalance.
-	sameRack := old.RackID == m.RackID || old.RackID != nil && *old.RackID == *m.RackID
+	sameRack := old.RackID == m.RackID || (old.RackID != nil && *old.RackID == *m.RackID)
 	return !sameRack || old.TopologyEpoch != m.TopologyEpoch || old.ProcessID != m.ProcessID || !slices.Equal(old.ClientTags, m.ClientTags)
 }
 
 // merge copies the fields that are present in a heartbeat. A client omits unchanged fields.
 func (m *member) merge(from Client, req *kmsg.StreamsGroupHeartbeatRequest) {
-	m.ClientID, m.ClientHost = from.ID, from.Host
-	m.InstanceID, m.RackID = cmp.Or(req.InstanceID, m.InstanceID), cmp.Or(req.RackID, m.RackID)
+	m.ClientID = from.ID
+	m.ClientHost = from.Host
+	m.InstanceID = cmp.Or(req.InstanceID, m.InstanceID)
+	m.RackID = cmp.Or(req.RackID, m.RackID)
 	m.ProcessID = *cmp.Or(req.ProcessID, &m.ProcessID)
 	if req.RebalanceTimeoutMillis != -1 {
 		m.RebalanceTimeoutMs = req.RebalanceTimeoutMillis
 	}
 	if req.Topology != nil { // only a joining member sends a topology
-		m.TopologyEpoch, m.UserEndpoint = req.Topology.Epoch, nil
+		m.TopologyEpoch = req.Topology.Epoch
+		m.UserEndpoint = nil
 	}
 	if e := req.UserEndpoint; e != nil {
 		m.UserEndpoint = &endpoint{e.Host, e.Port}
@@ -121,7 +136,8 @@ func (m *member) merge(from Client, req *kmsg.StreamsGroupHeartbeatRequest) {
 // statuses returns the Status list of a heartbeat response: the conditions that keep the member from working.
 // They are listed in the same order as by Kafka.
 func (c *Change) statuses(req *kmsg.StreamsGroupHeartbeatRequest) []status {
-	list, m := []status{}, c.Members[req.MemberID]
+	list := []status{}
+	m := c.Members[req.MemberID]
 	add := func(code int8, format string, args ...any) { list = append(list, *statusf(code, format, args...)) }
 	if m.TopologyEpoch < c.topology.Epoch {
 		add(statusStaleTopology, "The member has topology epoch %d, and the group has %d.", m.TopologyEpoch, c.topology.Epoch)

@@ -62,7 +62,7 @@ func (g *Group) Remember(req *kmsg.StreamsGroupHeartbeatRequest) {
 	if req.ShutdownApplication && h.shutdownBy == "" {
 		h.shutdownBy = strings.Clone(req.MemberID)
 	}
-	if req.MemberEpoch < 0 || req.TaskOffsets == nil && req.TaskEndOffsets == nil {
+	if req.MemberEpoch < 0 || (req.TaskOffsets == nil && req.TaskEndOffsets == nil) {
 		return
 	}
 	if h.offsets == nil {

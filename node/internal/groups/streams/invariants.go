@@ -17,7 +17,9 @@ func (g *Group) CheckRecords() error {
 
 // CheckIndexes extends [membership.Group.CheckIndexes] to the indexes and hints of a streams group.
 func (g *Group) CheckIndexes() error {
-	holders, endpoints, hintBytes := map[taskID][]string{}, 0, int64(0)
+	holders := map[taskID][]string{}
+	endpoints := 0
+	hintBytes := int64(0)
 	for _, id := range membership.SortedKeys(g.Currents) {
 		for t := range g.Currents[id].Held() { //order: each list gets the same ID
 			holders[t.taskID] = append(holders[t.taskID], id)

@@ -66,7 +66,8 @@ func (g *Group) layoutFor(image *meta.Image) *layout {
 	}
 	hash := membership.MetadataHash(membership.ExistingTopics(image, g.topology.requiredTopics()))
 	if g.layout == nil || g.layout.hash != hash {
-		g.layout, g.routes = &layout{hash: hash, partitions: map[string]int32{}, tasks: map[string]int32{}, routeByMember: map[string]route{}}, nil
+		g.layout = &layout{hash: hash, partitions: map[string]int32{}, tasks: map[string]int32{}, routeByMember: map[string]route{}}
+		g.routes = nil
 		planner{g.layout, &g.topology, kafkaOrder(&g.topology), g.readers, image}.plan()
 	}
 	g.layout.offset = image.Offset
@@ -128,7 +129,8 @@ func (p planner) sizeRepartitionTopics() {
 	}
 	waiting := map[*subtopology]int{} // positions in p.order of the subtopologies without an input of known size
 	for len(turns) > 0 {
-		turn, s := turns[0], p.order[turns[0]%n]
+		turn := turns[0]
+		s := p.order[turns[0]%n]
 		turns = turns[1:]
 		widest := p.widestKnownInput(s)
 		membership.Store(waiting, s, turn%n, widest == 0)

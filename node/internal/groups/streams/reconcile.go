@@ -13,7 +13,8 @@ func (c *Change) advance(id string, owned tasks) {
 	if c.Reconciled(id) {
 		return
 	}
-	m, target := c.Currents[id], c.Targets[id]
+	m := c.Currents[id]
+	target := c.Targets[id]
 	blocked := func(t task) bool { return c.blocked(id, t) }
 	changesRole := func(t task) bool {
 		successor, ok := find(target, t.taskID)
@@ -50,6 +51,6 @@ func (g *Group) blocked(id string, t task) bool {
 			return false
 		}
 		sameProcess := g.Has(other) && g.Members[other].ProcessID == g.Members[id].ProcessID
-		return sameProcess || t.role == active && g.Currents[other].Holds(t)
+		return sameProcess || (t.role == active && g.Currents[other].Holds(t))
 	})
 }

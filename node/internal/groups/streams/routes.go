@@ -46,7 +46,8 @@ func (g *Group) routesFor(image *meta.Image) *routes {
 	for _, id := range g.MemberIDs() {
 		if g.Members[id].UserEndpoint != nil {
 			r := g.routeOf(id, inputs)
-			g.routes.byMember, sums = append(g.routes.byMember, r.partitions), binary.BigEndian.AppendUint32(sums, r.sum)
+			g.routes.byMember = append(g.routes.byMember, r.partitions)
+			sums = binary.BigEndian.AppendUint32(sums, r.sum)
 		}
 	}
 	g.routes.epoch = max(int32(crc32.ChecksumIEEE(sums)&math.MaxInt32), 1)
@@ -66,7 +67,8 @@ func (g *Group) routeOf(id string, inputs map[string][]*meta.Topic) route {
 	if ok {
 		return r
 	}
-	e, lists := g.Members[id].UserEndpoint, byRole(g.Currents[id].Assigned, false)
+	e := g.Members[id].UserEndpoint
+	lists := byRole(g.Currents[id].Assigned, false)
 	replicas := inputPartitions(inputs, slices.Concat(lists[standby], lists[warmup]))
 	r.partitions = endpointPartitions{
 		UserEndpoint:      kmsg.Endpoint{Host: e.Host, Port: e.Port},

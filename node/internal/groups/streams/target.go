@@ -47,7 +47,8 @@ func (c *Change) lostTarget(l *layout) bool {
 	if c.targetComplete || !l.ready() || c.TargetEpoch.AssignmentEpoch < c.Epoch() {
 		return false
 	}
-	unassigned, processes := 0, map[string]bool{}
+	unassigned := 0
+	processes := map[string]bool{}
 	for _, m := range c.Members { //order: into a set
 		processes[m.ProcessID] = true
 	}

@@ -51,7 +51,7 @@ func Alter(quotas *meta.Quotas, e kmsg.AlterClientQuotasRequestEntry) (records [
 		} else if err := cmp.Or(checkAddress(entity[0]), checkValue(entity[0].Type == IP, op.Key, op.Value)); err != nil {
 			return nil, err
 		}
-		if old, set := quotas.Get(op.Key, entity...); math.Float64bits(old) != math.Float64bits(op.Value) || set && op.Remove {
+		if old, set := quotas.Get(op.Key, entity...); math.Float64bits(old) != math.Float64bits(op.Value) || (set && op.Remove) {
 			records = append(records, meta.Record{Body: &meta.ClientQuotaRecord{Entity: entity, QuotaName: op.Key, Value: op.Value, Remove: op.Remove}})
 		}
 	}
@@ -106,7 +106,7 @@ func checkValue(ofIP bool, name string, value float64) error {
 	case value <= 0 || math.IsNaN(value): //float: compares the value as it was sent
 		return fmt.Errorf("%s must be greater than 0", name)
 	case kind == RequestTime || kind == Mutations:
-	case value > math.MaxInt64 || ofIP && value > math.MaxInt32: //float: compares the value as it was sent
+	case value > math.MaxInt64 || (ofIP && value > math.MaxInt32): //float: compares the value as it was sent
 		return fmt.Errorf("%s is too large", name)
 	case math.Mod(value, 1) > 1e-6: //float: the remainder is exact
 		return fmt.Errorf("%s must be a whole number", name)
@@ -123,7 +123,8 @@ func Describe(quotas *meta.Quotas, req *kmsg.DescribeClientQuotasRequest) *kmsg.
 		}
 		return &kmsg.DescribeClientQuotasResponse{ErrorCode: code, ErrorMessage: kmsg.StringPtr(err.Error())}
 	}
-	entries, index := []kmsg.DescribeClientQuotasResponseEntry{}, map[string]int{}
+	entries := []kmsg.DescribeClientQuotasResponseEntry{}
+	index := map[string]int{}
 	for r := range quotas.All() {
 		if !matches(req, r.Entity) {
 			continue
@@ -134,7 +135,8 @@ func Describe(quotas *meta.Quotas, req *kmsg.DescribeClientQuotasRequest) *kmsg.
 			for _, part := range r.Entity {
 				entry.Entity = append(entry.Entity, kmsg.DescribeClientQuotasResponseEntryEntity{Type: part.Type, Name: part.Name})
 			}
-			index[key], entries = len(entries), append(entries, entry)
+			index[key] = len(entries)
+			entries = append(entries, entry)
 		}
 		entry := &entries[index[key]]
 		entry.Values = append(entry.Values, kmsg.DescribeClientQuotasResponseEntryValue{Key: r.QuotaName, Value: r.Value})

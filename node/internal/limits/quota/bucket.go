@@ -74,7 +74,8 @@ func NewBucket(l Limit, w config.QuotaWindow, now clock.Instant) *Bucket {
 // debt shrinks in proportion.
 func (b *Bucket) Refill(rate Rate, now clock.Instant) {
 	if now > b.at {
-		b.balance, b.at = min(b.balance+now.Sub(b.at), b.capacity), now
+		b.balance = min(b.balance+now.Sub(b.at), b.capacity)
+		b.at = now
 	}
 	if b.balance < 0 && rate > b.rate {
 		b.balance = -scale(-b.balance, int64(b.rate), int64(rate))

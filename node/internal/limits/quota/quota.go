@@ -64,7 +64,8 @@ func Resolve(quotas *meta.Quotas, principal, clientID string) (limits Limits) {
 				key.Name = principal
 			}
 			if c != nil {
-				key.ClientID, key.ByClient = clientID, true
+				key.ClientID = clientID
+				key.ByClient = true
 			}
 			for key.Kind = range Connections {
 				if rate, ok := quotas.Get(key.Kind.String(), append(u, c...)...); ok && limits[key.Kind].Rate == 0 {

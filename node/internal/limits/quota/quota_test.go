@@ -21,7 +21,9 @@ func TestTheMostSpecificQuotaApplies(t *testing.T) {
 		record := &meta.ClientQuotaRecord{Entity: entity, QuotaName: "consumer_byte_rate", Value: float64(i + 1)}
 		image, _ = metatest.Append(image, record)
 		limits := Resolve(image.Quotas(), "User:u", c)
-		got, byUser, byClient := limits[Fetch], entity[0].Type == User, entity[len(entity)-1].Type == ClientID
+		got := limits[Fetch]
+		byUser := entity[0].Type == User
+		byClient := entity[len(entity)-1].Type == ClientID
 		if got.Rate != RateOf(record.Value) || (got.Name != "") != byUser || got.ByClient != byClient || limits[Produce].Rate != 0 {
 			t.Errorf("level %d: %+v", i, limits)
 		}

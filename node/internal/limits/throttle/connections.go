@@ -60,7 +60,8 @@ func (c *Connections) Update(t *task.T, cfg *config.Config, quotas *meta.Quotas)
 }
 
 func (c *Connections) resolve(t *task.T, limits []config.HostLimit) map[string]int {
-	counts, until := map[string]int{}, t.Now().Add(resolveMax)
+	counts := map[string]int{}
+	until := t.Now().Add(resolveMax)
 	for _, l := range limits {
 		addrs := []string{l.Host}
 		if resolver, ok := c.network.(net.Resolver); ok && !config.ParseIP(l.Host).IsValid() {
@@ -113,7 +114,7 @@ func (c *Connections) AcceptDelay(listener string, now clock.Instant) time.Durat
 // connection rate, which clients could use up.
 func onlyForNodes(cfg *config.Config, listener string) bool {
 	forClients := func(l config.Listener) bool { return l.Name != listener && !cfg.IsControllerListener(l.Name) }
-	return cfg.IsControllerListener(listener) || listener == cfg.InterBrokerListener && slices.ContainsFunc(cfg.Listeners, forClients)
+	return cfg.IsControllerListener(listener) || (listener == cfg.InterBrokerListener && slices.ContainsFunc(cfg.Listeners, forClients))
 }
 
 // RefuseAfter implements conn.Limiter.

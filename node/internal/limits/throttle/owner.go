@@ -35,7 +35,9 @@ func (o *producerOwner) vote(host, clientID string, n int64) {
 	} else {
 		o.votes -= n
 		if o.votes < 0 {
-			o.host, o.clientID, o.votes = host, strings.Clone(clientID), -o.votes
+			o.host = host
+			o.clientID = strings.Clone(clientID)
+			o.votes = -o.votes
 		}
 	}
 }
@@ -46,7 +48,7 @@ func (o *producerOwner) age(now clock.Instant, lifetime time.Duration) {
 	for ; len(o.marks) > 0 && now.Sub(o.marks[0].at) >= lifetime; o.marks = o.marks[1:] {
 		o.shrinkTo(total - o.marks[0].total)
 	}
-	if n := len(o.marks); n == 0 || o.marks[n-1].total < total && now.Sub(o.marks[n-1].at) >= lifetime/marksMax {
+	if n := len(o.marks); n == 0 || (o.marks[n-1].total < total && now.Sub(o.marks[n-1].at) >= lifetime/marksMax) {
 		o.marks = append(o.marks, ownerMark{now, total})
 	}
 }
@@ -55,6 +57,8 @@ func (o *producerOwner) age(now clock.Instant, lifetime time.Duration) {
 func (o *producerOwner) shrinkTo(left int64) {
 	if left < o.added {
 		o.expired += o.added - left
-		o.added, o.ids, o.votes = left, o.ids*left/o.added, o.votes*left/o.added
+		o.ids = o.ids * left / o.added
+		o.votes = o.votes * left / o.added
+		o.added = left
 	}
 }

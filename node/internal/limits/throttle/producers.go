@@ -94,7 +94,8 @@ func (p *Producers) Admit(c *ProducerClient, n int64) bool {
 	defer p.mu.Unlock()
 	limit := p.limit()
 	free := limit - p.entries.Load()
-	o, reserved := p.owners[c.Owner], p.modest
+	o := p.owners[c.Owner]
+	reserved := p.modest
 	if o != nil {
 		reserved += o.added - reserveShare(o, limit) // a client's own entries count in full
 	}
@@ -142,12 +143,16 @@ func (c *ProducerClient) Mute(now clock.Instant) time.Duration {
 // Added records that a request of c has added n entries, the last of them for producerID.
 func (p *Producers) Added(c *ProducerClient, clientID string, producerID, n int64) {
 	p.mu.Lock()
-	o, limit := p.owner(c.Owner), p.limit()
+	o := p.owner(c.Owner)
+	limit := p.limit()
 	p.modest -= reserveShare(o, limit)
 	if c.lastID != producerID {
-		c.lastID, c.ids, o.ids = producerID, c.ids+1, o.ids+1
+		c.lastID = producerID
+		c.ids = c.ids + 1
+		o.ids = o.ids + 1
 	}
-	c.charged, c.drainedAt = o, o.expired+c.held(o)+n
+	c.drainedAt = o.expired + c.held(o) + n
+	c.charged = o
 	o.added += n
 	if o.added > p.largest.added {
 		p.largest = o
@@ -191,11 +196,15 @@ func (p *Producers) attributed() (sum int64) {
 // entries that are old enough to have expired. If still fewer are left than clients have added, all clients' numbers
 // shrink in proportion.
 func (p *Producers) Recount() {
-	entries, now, lifetime := p.count(), p.clock.Now(), p.lifetime()
+	entries := p.count()
+	now := p.clock.Now()
+	lifetime := p.lifetime()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.entries.Store(entries)
-	p.uncounted, p.modest, p.largest = 0, 0, new(producerOwner)
+	p.uncounted = 0
+	p.modest = 0
+	p.largest = new(producerOwner)
 	if entries < p.limit() { // otherwise producers that stay active could take the reserve again in each lifetime
 		for _, o := range p.owners { //order: each ages by itself
 			o.age(now, lifetime)

@@ -88,9 +88,11 @@ func (p *Policy) CheckDeletion(topic string) error {
 func (p *Policy) checkReplicas(topic string, replicas int) error {
 	// A leader caps min.insync.replicas at the number of replicas, so too few replicas would also defeat the rule
 	// for that setting.
-	rule, least := config.PolicyMinReplicationFactor, p.rules.MinReplicationFactor
+	rule := config.PolicyMinReplicationFactor
+	least := p.rules.MinReplicationFactor
 	if p.rules.MinInsyncReplicas > least {
-		rule, least = config.PolicyMinInsyncReplicas, p.rules.MinInsyncReplicas
+		rule = config.PolicyMinInsyncReplicas
+		least = p.rules.MinInsyncReplicas
 	}
 	if replicas >= least {
 		return nil

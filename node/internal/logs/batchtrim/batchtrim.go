@@ -18,7 +18,8 @@ func From(h *record.Header, batch []byte, from int64) ([]byte, error) {
 	if h.BaseSequence >= 0 {
 		o.BaseSequence = record.AddSequence(h.BaseSequence, int32(from-h.BaseOffset))
 	}
-	out, it := record.NewBuilder(o, nil), record.NewRecords(batch, nil, inflatedMaxBytes)
+	out := record.NewBuilder(o, nil)
+	it := record.NewRecords(batch, nil, inflatedMaxBytes)
 	defer it.Close()
 	for it.Next() {
 		if it.Record().Offset >= from {

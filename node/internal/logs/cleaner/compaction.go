@@ -61,15 +61,18 @@ func (c *Cleaner) schedule(t *task.T) (b Backlog) {
 		return b
 	}
 	var queue []job
-	queued, now := map[Replica]bool{}, t.Now()
+	queued := map[Replica]bool{}
+	now := t.Now()
 	for r := range c.env.Replicas {
 		if !r.Settings().CleanupCompact || t.Stopping() || !c.available(r, now) {
 			continue
 		}
 		need, due := c.check(t, r)
-		b.MaxDirtyPPM, b.MaxDelayMs = max(b.MaxDirtyPPM, need.DirtyPPM), max(b.MaxDelayMs, need.DelayMs)
+		b.MaxDirtyPPM = max(b.MaxDirtyPPM, need.DirtyPPM)
+		b.MaxDelayMs = max(b.MaxDelayMs, need.DelayMs)
 		if due {
-			queue, queued[r] = append(queue, job{r, need}), true
+			queue = append(queue, job{r, need})
+			queued[r] = true
 		}
 	}
 	slices.SortStableFunc(queue, func(x, y job) int {
@@ -107,7 +110,7 @@ func (c *Cleaner) check(t *task.T, r Replica) (need storage.CompactionNeed, due 
 		c.failed(t, job{r, need}, 0, err)
 		return need, false
 	}
-	return need, need.Due || need.Expired && r.FullyReplicated()
+	return need, need.Due || (need.Expired && r.FullyReplicated())
 }
 
 // take returns a worker's next job. If ok is false, the worker must exit.
@@ -116,7 +119,8 @@ func (c *Cleaner) take(t *task.T) (j job, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for len(c.queue) > 0 && c.workers <= threads && !t.Stopping() {
-		j, c.queue = c.queue[0], c.queue[1:]
+		j = c.queue[0]
+		c.queue = c.queue[1:]
 		if !c.busy[j.Replica] {
 			c.busy[j.Replica] = true
 			return j, true
@@ -140,7 +144,8 @@ func (c *Cleaner) work(t *task.T) {
 		}
 		if t.Now().Sub(stored) >= checkpointInterval.In(t.Runtime()) {
 			c.checkpoint(t, dirs)
-			dirs, stored = nil, t.Now()
+			dirs = nil
+			stored = t.Now()
 		}
 	}
 	c.checkpoint(t, dirs)
@@ -164,7 +169,8 @@ func (c *Cleaner) compact(t *task.T, compactor *storage.Compactor, j job) {
 	if !expire && !j.need.Due {
 		return
 	}
-	cfg, began := c.env.Config(), t.Now()
+	cfg := c.env.Config()
+	began := t.Now()
 	compactor.MapBytes = cfg.CleanerMapBytes / int64(max(cfg.CleanerThreads, 1))
 	compactor.MapLoadPPM = cfg.CleanerMapLoadPPM
 	c.env.Emit(CompactionStarted{idOf(j), j.need.DirtyBytes})
@@ -234,7 +240,8 @@ const throttleBurst = 100 * time.Millisecond
 // throttle charges bytes of I/O, and sleeps as needed to keep all workers together below
 // log.cleaner.io.max.bytes.per.second. It returns early if that setting changes.
 func (c *Cleaner) throttle(t *task.T, bytes int64) {
-	rate, now := c.env.Config().CleanerBytesPerSecond, t.Now()
+	rate := c.env.Config().CleanerBytesPerSecond
+	now := t.Now()
 	if rate == math.MaxInt64 {
 		return
 	}

@@ -14,7 +14,8 @@ func (c *Cleaner) runRetention(t *task.T) {
 	next := t.Now().Add(millis(min(cfg.RetentionInitialDelayMs, cfg.RetentionCheckMs)))
 	var failed []RetentionFailed
 	for seen := c.retentionDue.Generation(); c.retentionDue.Wait(t, seen, next) != task.Stopping && !t.Stopping(); {
-		seen, next = c.retentionDue.Generation(), t.Now().Add(millis(cfg.RetentionCheckMs))
+		seen = c.retentionDue.Generation()
+		next = t.Now().Add(millis(cfg.RetentionCheckMs))
 		c.env.ExpireMirrors(t)
 		before := failed
 		failed = c.checkRetention(t, &buffer)

@@ -26,7 +26,8 @@ func (e copyEpochs) EndOffsetForEpoch(epoch int32) (int32, int64) {
 // directory is so full that it rejects producers, admit also empties the future log to free space. The future
 // log is kept, however, if the move has been announced to the controller.
 func (x *move) admit(t *task.T, source storage.Standing) error {
-	d, copied := x.target.Dir, x.future.Size()
+	d := x.target.Dir
+	copied := x.future.Size()
 	err := d.AdmitCopy(t, max(x.r.log.Size()-copied, 0))
 	if err != nil && d.Full() && copied > 0 && !x.state.Announced() {
 		return errors.Join(err, x.correct(t, source, partition.MoveDecision{Step: partition.MoveRestart, Offset: source.LogStart}))
@@ -37,7 +38,8 @@ func (x *move) admit(t *task.T, source storage.Standing) error {
 // positions returns the offsets of the current log and of the future log. It reads the future log's offsets
 // first, and then takes an atomic snapshot of the current log's offsets.
 func (x *move) positions(t *task.T) (storage.Standing, partition.Copied) {
-	o, local := x.future.Offsets(), x.future.LocalStartOffset()
+	o := x.future.Offsets()
+	local := x.future.LocalStartOffset()
 	s := x.r.log.Standing(o.LatestEpoch)
 	if o.LogEnd < s.LocalStart || local > s.LocalStart || x.epochlessTailDiffers(t, o) {
 		return s, partition.Copied{LogStart: -1, LogEnd: -1, LatestEpoch: -1} // -1 makes the caller restart the copy
@@ -84,7 +86,8 @@ func (x *move) correct(t *task.T, source storage.Standing, d partition.MoveDecis
 // copy copies one chunk from the current log to the future log. It discards the chunk if the current log has
 // been truncated since the snapshot in source was taken.
 func (x *move) copy(t *task.T, source storage.Standing) error {
-	log, f := x.r.log, x.future
+	log := x.r.log
+	f := x.future
 	at := f.LogEndOffset()
 	b, err := log.ReadInto(t, at, x.r.m.env.Config().ReplicaFetchMaxBytes, storage.ToLogEnd, true, x.buf)
 	if cap(b) <= 2*int(x.r.m.env.Config().ReplicaFetchMaxBytes) {

@@ -64,7 +64,8 @@ func (x *move) step(t *task.T) (next clock.Instant, over bool) {
 
 // advance takes the step that partition.Move chooses, and returns the time at which another is due.
 func (x *move) advance(t *task.T) (next clock.Instant, err error) {
-	m, f := x.r.m, x.future
+	m := x.r.m
+	f := x.future
 	source, copied := x.positions(t)
 	d := x.state.Next(original(source), copied, copyEpochs{f}, x.assigned())
 	switch d.Step {
@@ -94,7 +95,7 @@ func (x *move) assigned() bool {
 		return false
 	}
 	is, known := AssignedTo(state, x.r.m.env.Self, x.target.ID)
-	return !known || is && x.r.isConfirmed()
+	return !known || (is && x.r.isConfirmed())
 }
 
 // announce asks the controller to assign the replica to the target directory.
@@ -133,7 +134,8 @@ func (x *move) finish() {
 	x.over = true
 	x.r.mu.Lock()
 	if x.r.move == x {
-		x.r.move, x.r.announced = nil, false
+		x.r.move = nil
+		x.r.announced = false
 	}
 	x.r.mu.Unlock()
 }
@@ -153,7 +155,9 @@ func (x *move) stall() {
 // directory before then, the future log is its only evidence that the move never completed.
 func (x *move) end(t *task.T) {
 	if !x.ending {
-		x.ending, x.exposed, x.resendAt = true, x.state.Abandon(), 0
+		x.ending = true
+		x.exposed = x.state.Abandon()
+		x.resendAt = 0
 		x.r.setAnnounced(false)
 	}
 	if x.exposed && !(x.unassigned() && x.r.isConfirmed()) {

@@ -62,7 +62,10 @@ type Replica struct {
 // can start once the Host is closed. Replica's methods lock mu themselves, except those whose names end in
 // Locked.
 func (r *Replica) Init(m *Manager, host Host, log *storage.Log, mu *task.Mutex) {
-	r.m, r.host, r.log, r.mu = m, host, log, mu
+	r.m = m
+	r.host = host
+	r.log = log
+	r.mu = mu
 	r.steps.Init(m.rt, "dirmove.Replica.steps")
 }
 
@@ -136,7 +139,9 @@ func (r *Replica) start(t *task.T, x *move) bool {
 		r.host.Delete(t, x.future)
 		return false
 	}
-	r.move, r.announced, r.confirmed = x, x.state.Announced(), false
+	r.move = x
+	r.announced = x.state.Announced()
+	r.confirmed = false
 	r.mu.Unlock()
 	r.m.add(x)
 	return true
@@ -222,7 +227,8 @@ func (r *Replica) setAnnounced(is bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.announced != is {
-		r.announced, r.confirmed = is, false
+		r.announced = is
+		r.confirmed = false
 	}
 }
 

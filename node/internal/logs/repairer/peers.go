@@ -48,10 +48,14 @@ func (r *Repairer) peer(p Replica, broker int32) storage.Peer {
 			return data
 		}
 		part := kmsg.NewFetchRequestTopicPartition()
-		part.Partition, part.CurrentLeaderEpoch = p.Log().Partition(), partition.RepairEpoch
-		part.FetchOffset, part.PartitionMaxBytes = offset, task.Knob[int32](t.Runtime(), "repair-fetch-bytes", 64, fetchBytes)
+		part.Partition = p.Log().Partition()
+		part.CurrentLeaderEpoch = partition.RepairEpoch
+		part.FetchOffset = offset
+		part.PartitionMaxBytes = task.Knob[int32](t.Runtime(), "repair-fetch-bytes", 64, fetchBytes)
 		req := kmsg.NewPtrFetchRequest()
-		req.Version, req.ReplicaState.ID, req.ReplicaState.Epoch = fetchVersion, r.env.Self, r.env.BrokerEpoch()
+		req.Version = fetchVersion
+		req.ReplicaState.ID = r.env.Self
+		req.ReplicaState.Epoch = r.env.BrokerEpoch()
 		req.Topics = []kmsg.FetchRequestTopic{{TopicID: p.Log().TopicID(), Partitions: []kmsg.FetchRequestTopicPartition{part}}}
 		resp, _ := r.ask(t, broker, req).(*kmsg.FetchResponse)
 		reachable = resp != nil && len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1
@@ -75,7 +79,8 @@ func (r *Repairer) peer(p Replica, broker int32) storage.Peer {
 // divergence may be committed, so dropDiverged first tries to repair them from peers. If that succeeds, the
 // truncation is left to the next call.
 func (r *Repairer) dropDiverged(t *task.T, p Replica, peers []storage.Peer) bool {
-	reg, damage := p.Registration(), p.Log().Damage()
+	reg := p.Registration()
+	damage := p.Log().Damage()
 	if len(damage) == 0 || reg.Leader == r.env.Self {
 		return false
 	}
@@ -97,10 +102,12 @@ func (r *Repairer) dropDiverged(t *task.T, p Replica, peers []storage.Peer) bool
 // commonEnd returns the offset, at most d.To, below which p's log and the leader's have the same history. It
 // asks the leader with OffsetForLeaderEpoch. ok is false if there is no usable answer.
 func (r *Repairer) commonEnd(t *task.T, p Replica, reg partition.Registration, d storage.Damage) (end int64, ok bool) {
-	for end = d.To; end > d.From; {
+	end = d.To
+	for end > d.From {
 		epoch := p.Log().EpochAt(end - 1)
 		req := kmsg.NewPtrOffsetForLeaderEpochRequest()
-		req.Version, req.ReplicaID = 4, r.env.Self
+		req.Version = 4
+		req.ReplicaID = r.env.Self
 		req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: p.Log().Topic(), Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{
 			{Partition: p.Log().Partition(), CurrentLeaderEpoch: reg.LeaderEpoch, LeaderEpoch: epoch},
 		}}}

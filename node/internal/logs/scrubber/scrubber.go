@@ -79,7 +79,8 @@ func (s *scrubber) round(t *task.T) (worked bool) {
 			e = new(entry)
 			s.logs[log] = e
 		}
-		e.round, listed = s.rounds, listed+1
+		e.round = s.rounds
+		listed = listed + 1
 		worked = s.turn(t, log, &e.position) || worked
 	}
 	if len(s.logs) > listed {
@@ -102,7 +103,8 @@ func (s *scrubber) turn(t *task.T, log *storage.Log, at *position) (worked bool)
 	}
 	o := log.Offsets()
 	if at.end == 0 {
-		at.next, at.end = o.LogStart, o.LogEnd
+		at.next = o.LogStart
+		at.end = o.LogEnd
 	}
 	if at.next >= min(at.end, o.LogEnd) {
 		if at.bytes > 0 {
@@ -112,7 +114,8 @@ func (s *scrubber) turn(t *task.T, log *storage.Log, at *position) (worked bool)
 		return false
 	}
 	next, bytes := log.Scrub(t, at.next, chunk, &s.buf)
-	at.next, at.bytes = next, at.bytes+bytes
+	at.next = next
+	at.bytes = at.bytes + bytes
 	for began := t.Now(); ; { // sleep in steps, because the configured rate may change during the wait
 		rate := s.Config().ScrubBytesPerSecond
 		until := began.Add(time.Duration(max(bytes, minCharge) * int64(time.Second) / max(rate, 1)))

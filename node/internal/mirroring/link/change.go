@@ -95,7 +95,9 @@ func (l *Link) CleanupPause(defaults *config.Config, pauseMs int64) meta.Cleanup
 // Request returns the request that applies the changes, each independently of the others.
 func Request(broker int32, brokerEpoch int64, changes []Change) *kmsg.AlterPartitionRequest {
 	req := kmsg.NewPtrAlterPartitionRequest()
-	req.Version, req.BrokerID, req.BrokerEpoch = 3, broker, brokerEpoch
+	req.Version = 3
+	req.BrokerID = broker
+	req.BrokerEpoch = brokerEpoch
 	changesField.Set(&req.UnknownTags, changes)
 	return req
 }

@@ -46,7 +46,8 @@ func (a *attempt) run(t *task.T, steps ...func(*task.T)) {
 // clients have stopped.
 func (a *attempt) wait(reason func(*link.Link) string) {
 	a.mirrors = filter(a.mirrors, func(l *link.Link) bool {
-		why, r := reason(l), a.results[l.Name]
+		why := reason(l)
+		r := a.results[l.Name]
 		r.Waiting = cmp.Or(r.Waiting, why)
 		return why == "" || a.dryRun
 	})
@@ -112,7 +113,8 @@ func (a *attempt) identify(t *task.T) {
 }
 
 func (a *attempt) confirmLeaders(t *task.T) {
-	topics, coordinators := link.Names(a.mirrors), a.source.Groups != "" && a.view.Exists(meta.OffsetsTopic) == nil
+	topics := link.Names(a.mirrors)
+	coordinators := a.source.Groups != "" && a.view.Exists(meta.OffsetsTopic) == nil
 	if coordinators {
 		topics = a.sourceTopics()
 	}
@@ -190,7 +192,8 @@ func (a *attempt) copyOffsets(t *task.T, links []*link.Link, dryRun bool) {
 	}
 	coordinators := link.Leadership(a.Image().Topic(meta.OffsetsTopic))
 	all := a.query(t, a.slow, Query{Final: true, DryRun: dryRun}, links, a.until)
-	failure, waiting := all.failure(), map[string]string{}
+	failure := all.failure()
+	waiting := map[string]string{}
 	if slices.ContainsFunc(all, func(r Report) bool { return r.Coordinators != coordinators }) {
 		failure = cmp.Or(failure, "a group coordinator of this cluster has moved")
 	}

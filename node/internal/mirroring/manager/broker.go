@@ -103,7 +103,8 @@ func (b *broker) gather(t *task.T, links []*link.Link, until clock.Instant) repo
 
 func (b *broker) query(t *task.T, pool *peerpool.Pool, q Query, links []*link.Link, until clock.Instant) reports {
 	image := b.Image()
-	q.Offset, q.TimeoutMs = image.Offset, int32(until.Sub(t.Now()).Milliseconds()*9/10)
+	q.Offset = image.Offset
+	q.TimeoutMs = int32(until.Sub(t.Now()).Milliseconds() * 9 / 10)
 	if len(links) <= mirror.MaxTopics {
 		q.Topics = link.Names(links)
 	}
@@ -114,7 +115,8 @@ func (b *broker) query(t *task.T, pool *peerpool.Pool, q Query, links []*link.Li
 		if other.ID == b.Self {
 			return b.ownReport(t, q)
 		}
-		r, req := Report{Broker: other.ID, Error: "it refuses the query"}, kmsg.NewPtrDescribeClusterRequest()
+		r := Report{Broker: other.ID, Error: "it refuses the query"}
+		req := kmsg.NewPtrDescribeClusterRequest()
 		QueryField.Set(&req.UnknownTags, q)
 		err := pool.Do(t, other.ID, req, until, func(resp kmsg.Response) {
 			if got, ok := ReportField.Get(&resp.(*kmsg.DescribeClusterResponse).UnknownTags, health.ResponseMaxBytes); ok && got.Broker == other.ID {
@@ -157,7 +159,8 @@ func (all reports) partitions(l *link.Link) []mirror.Partition {
 
 // offline returns a function that describes a partition of l from the metadata alone.
 func offline(l *link.Link) func(index int, detail string) mirror.Partition {
-	atMs, formerMs := l.CaughtUp().AtMs, l.FormerCaughtUpMs()
+	atMs := l.CaughtUp().AtMs
+	formerMs := l.FormerCaughtUpMs()
 	return func(index int, detail string) mirror.Partition {
 		return mirror.Partition{
 			Index: int32(index), Leader: l.Partitions[index].Leader, LeaderEpoch: l.Partitions[index].LeaderEpoch, Condition: mirror.Offline, Detail: detail,

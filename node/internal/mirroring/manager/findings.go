@@ -23,7 +23,9 @@ const findingsMax = 100
 type groupFindings struct{ *Report }
 
 func newGroupFindings(r *Report) *groupFindings {
-	r.Digests, r.Waiting, r.Findings = map[string]uint64{}, map[string]string{}, map[string]mirror.Findings{}
+	r.Digests = map[string]uint64{}
+	r.Waiting = map[string]string{}
+	r.Findings = map[string]mirror.Findings{}
 	return &groupFindings{r}
 }
 
@@ -65,7 +67,8 @@ func (f *groupFindings) compare(image *meta.Image, s *snapshot, links []*link.Li
 		for _, c := range s.Groups[id].Commits {
 			if _, asked := f.Findings[c.Topic]; asked {
 				sum := sha256.Sum256(fmt.Appendf(nil, "%d %d %d %s", c.Partition, c.Offset, c.Lag, id))
-				topics, f.Digests[c.Topic] = append(topics, c.Topic), f.Digests[c.Topic]+binary.BigEndian.Uint64(sum[:])
+				topics = append(topics, c.Topic)
+				f.Digests[c.Topic] = f.Digests[c.Topic] + binary.BigEndian.Uint64(sum[:])
 			} else if image.Topic(c.Topic) == nil {
 				unmirrored = append(unmirrored, c.Topic)
 			}

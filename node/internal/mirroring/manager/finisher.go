@@ -35,11 +35,13 @@ func newFinisher(b *broker) *finisher {
 func (f *finisher) run(t *task.T) {
 	pauses := retry.Backoff{Min: 20 * time.Millisecond, Max: time.Second}
 	for pause := pauses.Min; !t.Stopping(); pause = pauses.Next(pause) {
-		seen, links, unfinished := f.wake.Generation(), *f.links.Load(), false
+		seen := f.wake.Generation()
+		links := *f.links.Load()
+		unfinished := false
 		for _, l := range links {
 			// Abort the copied transactions that are still open. Do so even after the promotion is complete, because a
 			// crash or an unclean election can lose the abort markers.
-			if l.State == mirror.Promoted || l.State == mirror.Promoting && l.Get(link.AbortedSetting) != "" {
+			if l.State == mirror.Promoted || (l.State == mirror.Promoting && l.Get(link.AbortedSetting) != "") {
 				unfinished = !f.abortAll(t, l) || unfinished
 			}
 		}

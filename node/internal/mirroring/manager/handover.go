@@ -29,11 +29,13 @@ type groupPartition struct {
 
 // note adds the result of storing a group's offsets, and returns for each topic the first offsets that the group may have skipped.
 func (h handovers) note(id string, offsets []mirroredCommit, r storeResult, dryRun bool, now clock.Instant) (skips map[string]string) {
-	own, behind := map[replica.Key]int64{}, distinct(r.Behind)
+	own := map[replica.Key]int64{}
+	behind := distinct(r.Behind)
 	for _, o := range r.Own {
 		own[replica.Key{Topic: o.TopicID, Partition: o.Partition}] = o.Offset
 	}
-	skips, stored := map[string]string{}, r.err == nil && !dryRun
+	skips = map[string]string{}
+	stored := r.err == nil && !dryRun
 	for _, o := range offsets {
 		key := groupPartition{id, replica.Key{Topic: o.topicID, Partition: o.Partition}}
 		reached, ahead := own[key.Key]

@@ -75,7 +75,8 @@ type sourceTasks struct {
 func New(env Env) *Manager {
 	m := new(Manager)
 	m.broker = newBroker(env, m.Report)
-	m.finisher, m.barrier = newFinisher(m.broker), newBarrier(m.broker)
+	m.finisher = newFinisher(m.broker)
+	m.barrier = newBarrier(m.broker)
 	m.undefined.Init(env.RT, new([]mirror.Problem))
 	throttle := pull.NewThrottle(env.RT, env.Config)
 	for _, c := range env.Sources {

@@ -99,7 +99,8 @@ func (o *offsetCopier) copyPeriodic(t *task.T, until clock.Instant) (problems []
 	}
 	links := unpromoted(*o.links.Load(), o.source.Name)
 	if len(mirroring(links, o.source.Name)) == 0 || o.source.Groups == "" {
-		o.safe, o.held = nil, nil
+		o.safe = nil
+		o.held = nil
 		return nil
 	}
 	s, f := o.read(t, links, source.GroupQuery{Wanted: o.wanted(o.Image().Topic(meta.OffsetsTopic), false)}, until)
@@ -136,7 +137,7 @@ func (o *offsetCopier) copyingFirst(names []string) bool {
 func (o *offsetCopier) wanted(coordinators *meta.Topic, final bool) func(group string) bool {
 	return func(group string) bool {
 		state := coordinators.Partition(o.Groups.PartitionFor(group))
-		responsible := state == nil || state.Leader == o.Self || final && state.Leader == meta.NoLeader
+		responsible := state == nil || state.Leader == o.Self || (final && state.Leader == meta.NoLeader)
 		return responsible && o.selected(group)
 	}
 }
@@ -180,7 +181,8 @@ func (o *offsetCopier) read(t *task.T, links []*link.Link, q source.GroupQuery, 
 func (o *offsetCopier) hold(t *task.T, s *snapshot, links []*link.Link, until clock.Instant) {
 	unchanged := o.safe != nil && maps.Equal(s.ids, o.safe.ids) && maps.EqualFunc(s.Groups, o.safe.Groups, sameCommits)
 	if len(s.Groups) == 0 || unchanged {
-		o.safe, o.held = s, nil
+		o.safe = s
+		o.held = nil
 		return
 	}
 	for _, p := range o.patterns(o.source.Name) {
@@ -267,7 +269,8 @@ func (o *offsetCopier) release(t *task.T, until clock.Instant) (behind []string,
 		lacking := filter(links, func(l *link.Link) bool { return !s.outputs.Copied(l.ID, all.partitions(l)) })
 		behind = distinct(append(link.Names(lacking), s.awaited...))
 		if len(behind) == 0 {
-			o.safe, o.held = s, o.held[i+1:]
+			o.safe = s
+			o.held = o.held[i+1:]
 			break
 		}
 	}
@@ -298,7 +301,8 @@ func (o *offsetCopier) copyFinal(t *task.T, links []*link.Link, dryRun bool, r *
 		return errors.New("an earlier copy is still running")
 	}
 	defer o.leave()
-	coordinators, found := o.Image().Topic(meta.OffsetsTopic), newGroupFindings(r)
+	coordinators := o.Image().Topic(meta.OffsetsTopic)
+	found := newGroupFindings(r)
 	r.Coordinators = link.Leadership(coordinators)
 	if o.source.Groups != ".*" {
 		found.omitFromAll(links, fmt.Sprintf("only the groups that match mirror.source.%s.groups are copied", o.source.Name))

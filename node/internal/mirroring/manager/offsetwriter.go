@@ -122,7 +122,9 @@ func (w *offsetWriter) storeCommits(t *task.T, id string, offsets []mirroredComm
 			return c
 		})
 		reply, _ := msg.(group.CopyReply)
-		out.Code, out.Behind, out.Ahead = cmp.Or(code, reply.Code), append(out.Behind, reply.Behind...), append(out.Ahead, reply.Ahead...)
+		out.Code = cmp.Or(code, reply.Code)
+		out.Behind = append(out.Behind, reply.Behind...)
+		out.Ahead = append(out.Ahead, reply.Ahead...)
 		out.Own = append(out.Own, reply.Own...)
 	}
 	return out

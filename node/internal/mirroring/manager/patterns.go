@@ -46,7 +46,8 @@ func (b *broker) skips(source, name string) *mirror.Error {
 // applyPattern creates the missing mirrors of a pattern. It returns all matching topics, with an error for each that
 // has no mirror.
 func (f *topicFollower) applyPattern(t *task.T, v *plan.View, p mirror.Pattern, until clock.Instant) (topics []mirror.Topic) {
-	selected, errs := matches(v, p), map[string]*mirror.Error{}
+	selected := matches(v, p)
+	errs := map[string]*mirror.Error{}
 	missing := filter(selected, func(name string) bool { return f.Image().Topic(name) == nil && f.skips(p.Source, name) == nil })
 	for chunk := range slices.Chunk(missing, topicsPerPass) {
 		maps.Copy(errs, f.create(t, v, p, chunk, min(until, t.Now().Add(f.source.RequestTimeout+proposeMax.In(t.Runtime())))))

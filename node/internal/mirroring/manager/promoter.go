@@ -51,7 +51,8 @@ func (p *promoter) try(t *task.T, links []*link.Link, req *mirror.Request, until
 		return nil
 	}
 	p.awaitQuiet(t, links, until)
-	a, began := p.newAttempt(links, false, until), t.Now()
+	a := p.newAttempt(links, false, until)
+	began := t.Now()
 	// Offsets are stored only for the mirrors that are about to be promoted. Those of running applications must wait for
 	// their output; see plan.Outputs.
 	var quiet []*link.Link

@@ -58,7 +58,8 @@ type Report struct {
 
 // Report serves a Query.
 func (m *Manager) Report(t *task.T, q Query) Report {
-	r, until := Report{Broker: m.Self, Partitions: map[string][]mirror.Partition{}, Problems: m.problems()}, deadline(t, max(q.TimeoutMs, 1))
+	r := Report{Broker: m.Self, Partitions: map[string][]mirror.Partition{}, Problems: m.problems()}
+	until := deadline(t, max(q.TimeoutMs, 1))
 	if m.AwaitMetadata(t, q.Offset, until) != task.Woken {
 		r.Error = "its metadata lags"
 		return r
@@ -115,7 +116,9 @@ func (m *Manager) unconfigured(source string) *mirror.Error {
 
 // describeLed describes the partitions of a mirror that this broker leads. It does not wait.
 func (m *Manager) describeLed(l *link.Link) (led []mirror.Partition) {
-	s, now, blank := m.source(l.Source), m.RT.Now(), offline(l)
+	s := m.source(l.Source)
+	now := m.RT.Now()
+	blank := offline(l)
 	for i, state := range l.Partitions {
 		if state.Leader != m.Self {
 			continue
@@ -128,11 +131,15 @@ func (m *Manager) describeLed(l *link.Link) (led []mirror.Partition) {
 		out := blank(i, "")
 		out.Open = openTransactions(l, p)
 		o := p.Log().Offsets()
-		out.LogStart, out.LastStable, out.HighWatermark, out.LogEnd = o.LogStart, o.LastStable, o.HighWatermark, o.LogEnd
+		out.LogStart = o.LogStart
+		out.LastStable = o.LastStable
+		out.HighWatermark = o.HighWatermark
+		out.LogEnd = o.LogEnd
 		if l.State != mirror.Mirroring {
 			out.Condition = mirror.Stopped
 		} else if s == nil {
-			out.Condition, out.Detail = mirror.Unconfigured, m.unconfigured(l.Source).Message
+			out.Condition = mirror.Unconfigured
+			out.Detail = m.unconfigured(l.Source).Message
 		}
 		if s != nil {
 			s.puller.Describe(l.ID, &out, now)
@@ -180,17 +187,19 @@ func (m *Manager) Stats() mirror.Stats {
 // Failures implements stuck.Probe. It runs often, so it skips the mirrors that are caught up. If the log of such a
 // mirror fails, the replica manager's probe reports that.
 func (m *Manager) Failures(yield func(event.Event) bool) {
-	behind, failures := map[meta.UUID]bool{}, slices.Clone(*m.finisher.delays.Load())
+	behind := map[meta.UUID]bool{}
+	failures := slices.Clone(*m.finisher.delays.Load())
 	for _, s := range m.sources {
 		s.puller.MarkBehind(behind)
 	}
 	for _, l := range *m.links.Load() {
-		if !l.State.ReadOnly() || !behind[l.ID] && m.source(l.Source) != nil {
+		if !l.State.ReadOnly() || (!behind[l.ID] && m.source(l.Source) != nil) {
 			continue
 		}
 		for _, p := range m.describeLed(l) {
 			if l.State == mirror.Failed && p.Index == 0 { // only the leader of partition 0 reports the failure of the whole topic
-				p.Condition, p.Detail = mirror.Diverged, l.Get(link.FailureSetting)
+				p.Condition = mirror.Diverged
+				p.Detail = l.Get(link.FailureSetting)
 			}
 			if p.Condition.Failing() {
 				failures = append(failures, pull.Failed{Topic: l.Name, Partition: p.Index, Failure: plan.Failure{Condition: p.Condition, Detail: p.Detail}})

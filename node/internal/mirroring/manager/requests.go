@@ -141,9 +141,11 @@ func (c *call) create(t *task.T) mirror.Response {
 	for _, name := range c.Topics {
 		topic := mirror.Topic{Name: name, Error: c.errs[name]}
 		if l := link.Of(c.Image(), name); l != nil {
-			topic.Source, topic.State = l.Source, l.State
+			topic.Source = l.Source
+			topic.State = l.State
 		} else if topic.Error == nil { // the mirror was created, but is not yet in this broker's metadata
-			topic.Source, topic.State = c.Source, mirror.Mirroring
+			topic.Source = c.Source
+			topic.State = mirror.Mirroring
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
@@ -253,8 +255,11 @@ func (c *call) status(t *task.T) mirror.Response {
 // entries have no partitions if the reports are nil.
 func (c *call) describe(links []*link.Link, all reports) (topics []mirror.Topic) {
 	for _, l := range links {
-		topic, checked := l.Describe(), cmp.Or(c.checked[l.Name], new(mirror.Topic))
-		topic.Error, topic.Waiting, topic.Findings = cmp.Or(c.errs[l.Name], checked.Error), checked.Waiting, checked.Findings
+		topic := l.Describe()
+		checked := cmp.Or(c.checked[l.Name], new(mirror.Topic))
+		topic.Error = cmp.Or(c.errs[l.Name], checked.Error)
+		topic.Waiting = checked.Waiting
+		topic.Findings = checked.Findings
 		if all != nil {
 			topic.Partitions = all.partitions(l)
 		}

@@ -52,7 +52,11 @@ func (r restarter) run(t *task.T, links []*link.Link, all reports) map[string]mi
 			problems[l.Name] = r.problem("records", l.Name, "the outdated mirror does not begin again, because "+refusal)
 		case reason != "" && survey.Confirms(r.view, l.Name) == nil:
 			c := creation(r.view, mirror.Pattern{ClusterID: r.view.ClusterID}, l.Name, r.settings[l.Name])
-			c.Kind, c.ID, c.Leadership, c.Settings, c.Text = link.Restart, l.ID, link.Leadership(l.Topic), r.settings[l.Name].Changed(l), reason
+			c.Kind = link.Restart
+			c.ID = l.ID
+			c.Leadership = link.Leadership(l.Topic)
+			c.Settings = r.settings[l.Name].Changed(l)
+			c.Text = reason
 			if l.Get(link.FailureSetting) != "" {
 				c.Text = repeated + reason
 			}

@@ -80,8 +80,10 @@ func (r resumer) prepare(t *task.T, links []*link.Link, pauseMs int64, until clo
 	oldNode, unsupported := r.Image().NodeBelow(meta.MirrorFeature, 3)
 	results = map[string]*mirror.Topic{}
 	for _, l := range links {
-		change, result := l.Change(link.ForcePromote), &mirror.Topic{Waiting: waiting}
-		results[l.Name], result.Omissions = result, groups.Gone[l.Name]
+		change := l.Change(link.ForcePromote)
+		result := &mirror.Topic{Waiting: waiting}
+		results[l.Name] = result
+		result.Omissions = groups.Gone[l.Name]
 		for _, p := range all.partitions(l) {
 			if p.LogStart < 0 {
 				result.Waiting = fmt.Sprintf("partition %d is %s: %s", p.Index, p.Condition, p.Detail)
@@ -156,7 +158,8 @@ func splitOffsets(offsets byPartition) (parts []byPartition) {
 		for _, partition := range slices.Sorted(maps.Keys(offsets[topic])) {
 			room -= partitionBytes
 			if room < 0 {
-				parts, room = append(parts, byPartition{}), resumptionBytesMax
+				parts = append(parts, byPartition{})
+				room = resumptionBytesMax
 			}
 			parts[len(parts)-1].set(topic, partition, offsets[topic][partition])
 		}

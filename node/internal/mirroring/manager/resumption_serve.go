@@ -18,8 +18,10 @@ import (
 
 // serve answers a Resumption.
 func (r resumer) serve(t *task.T, links []*link.Link, q *Resumption, report *Report) error {
-	coordinators, out := r.Image().Topic(meta.OffsetsTopic), newResumed()
-	report.Resumed, report.Coordinators = out, link.Leadership(coordinators)
+	coordinators := r.Image().Topic(meta.OffsetsTopic)
+	out := newResumed()
+	report.Resumed = out
+	report.Coordinators = link.Leadership(coordinators)
 	mirrors := map[string]*link.Link{}
 	for _, l := range links {
 		mirrors[l.Name] = l
@@ -35,7 +37,8 @@ func (r resumer) serve(t *task.T, links []*link.Link, q *Resumption, report *Rep
 		if code == 0 && q.Step == compareCopies { // a share group needs no raise, because it continues at the log start by itself
 			out.noteOwn(offsets, q.Offsets)
 			starts, failed := r.ShareStarts(t, i)
-			offsets, code = append(offsets, starts...), failed
+			offsets = append(offsets, starts...)
+			code = failed
 		}
 		if code == 0 {
 			code = r.compare(t, offsets, mirrors, q, out)
@@ -53,7 +56,8 @@ func (r resumer) serve(t *task.T, links []*link.Link, q *Resumption, report *Rep
 // noteOwn adds the groups whose offsets in the given topics are no copies. Only the source could tell whether they skip records.
 func (r *Resumed) noteOwn(offsets []group.CommittedOffset, topics byPartition) {
 	for _, o := range offsets {
-		own, named := topics[o.Key.Topic] != nil && !o.Offset.Mirrored, r.Own[o.Key.Topic]
+		own := topics[o.Key.Topic] != nil && !o.Offset.Mirrored
+		named := r.Own[o.Key.Topic]
 		if own && len(named) < findingsMax && !slices.Contains(named, o.Key.Group) {
 			r.Own[o.Key.Topic] = append(named, o.Key.Group)
 		}

@@ -56,9 +56,11 @@ func (w shareWriter) store(t *task.T, offsets []mirroredCommit) (out storeResult
 	} else if !w.Image().ShareGroupsEnabled() {
 		return storeResult{err: errNoShareGroups}
 	}
-	keys, local := make([]sharestate.Key, len(offsets)), make([]sharestate.Result, len(offsets))
+	keys := make([]sharestate.Key, len(offsets))
+	local := make([]sharestate.Result, len(offsets))
 	for i, o := range offsets {
-		keys[i], local[i].StartOffset = sharestate.Key{Group: w.id, Topic: o.topicID, Partition: o.Partition}, -1
+		keys[i] = sharestate.Key{Group: w.id, Topic: o.topicID, Partition: o.Partition}
+		local[i].StartOffset = -1
 	}
 	msg, code := w.Groups.Do(t, w.id, func(k group.Ticket) group.Command { return group.SharePartitions{Ticket: k, Group: w.id} })
 	known, _ := msg.([]sharestate.Key)
@@ -71,7 +73,9 @@ func (w shareWriter) store(t *task.T, offsets []mirroredCommit) (out storeResult
 	}
 	var starts []sharegroup.Start
 	var changed []string
-	copied, wanted, final := copiedStarts{}, make([]sharestate.State, len(offsets)), w.findings != nil
+	copied := copiedStarts{}
+	wanted := make([]sharestate.State, len(offsets))
+	final := w.findings != nil
 	for i, o := range offsets {
 		wanted[i].StartOffset = min(o.Offset, o.partition.HighWatermark)
 		if final {
@@ -85,7 +89,8 @@ func (w shareWriter) store(t *task.T, offsets []mirroredCommit) (out storeResult
 		if w.held && local[i].StartOffset < 0 {
 			wanted[i].StartOffset = min(wanted[i].StartOffset, o.partition.LogStart)
 		}
-		have, next := local[i].StartOffset, wanted[i].StartOffset
+		have := local[i].StartOffset
+		next := wanted[i].StartOffset
 		last, ours := w.starts[keys[i]]
 		ours = ours && last.stored == have
 		_, exists := slices.BinarySearchFunc(known, keys[i], sharestate.Key.Compare)
@@ -93,8 +98,10 @@ func (w shareWriter) store(t *task.T, offsets []mirroredCommit) (out storeResult
 		switch {
 		case w.held && have >= 0 && next >= have:
 		case next > have, next < have && mayRewind, !exists && have < 0:
-			starts, changed = append(starts, sharegroup.Start{Topic: o.topicID, Partition: o.Partition, Offset: next}), append(changed, o.Topic)
-			last.reported, last.stored = o.Offset, next
+			starts = append(starts, sharegroup.Start{Topic: o.topicID, Partition: o.Partition, Offset: next})
+			changed = append(changed, o.Topic)
+			last.reported = o.Offset
+			last.stored = next
 			copied[keys[i]] = last
 		case next < have:
 			out.Ahead = append(out.Ahead, o.Topic)
@@ -106,9 +113,11 @@ func (w shareWriter) store(t *task.T, offsets []mirroredCommit) (out storeResult
 	}
 	switch {
 	case out.Code == kerr.NonEmptyGroup.Code, out.Code == kerr.GroupIDNotFound.Code:
-		out.Code, out.Behind = 0, changed
+		out.Code = 0
+		out.Behind = changed
 	case out.Code == 0 && !w.dryRun:
-		out.starts, out.Code = copied, w.writeBatches(t, keys, wanted)
+		out.starts = copied
+		out.Code = w.writeBatches(t, keys, wanted)
 	}
 	return out
 }
@@ -138,7 +147,8 @@ func (w shareWriter) writeBatches(t *task.T, keys []sharestate.Key, wanted []sha
 			continue
 		}
 		r := w.Shares.Summarize(t, keys[i:i+1], w.until)[0]
-		s.StateEpoch, s.LeaderEpoch = r.StateEpoch, r.LeaderEpoch
+		s.StateEpoch = r.StateEpoch
+		s.LeaderEpoch = r.LeaderEpoch
 		if r.Code == 0 && r.StartOffset == s.StartOffset {
 			r = w.Shares.Write(t, keys[i], s, w.until)
 		}

@@ -79,7 +79,8 @@ func (f *topicFollower) run(t *task.T) {
 // followSome looks after the next topicsPerPass mirrors. It returns the problems of all the source's mirrors,
 // including those found by earlier passes.
 func (f *topicFollower) followSome(t *task.T) (problems []mirror.Problem) {
-	links, until := unpromoted(*f.links.Load(), f.source.Name), t.Now().Add(timeoutMax)
+	links := unpromoted(*f.links.Load(), f.source.Name)
+	until := t.Now().Add(timeoutMax)
 	if len(links) == 0 {
 		return nil
 	}
@@ -125,10 +126,12 @@ func (f *topicFollower) followAll(t *task.T, links []*link.Link, all reports, un
 		if own == f.offered[l.Name] {
 			s.Other = nil
 		}
-		settings[l.Name], f.offered[l.Name] = s, own
+		settings[l.Name] = s
+		f.offered[l.Name] = own
 	}
 	if t.Now() >= f.reofferAt {
-		f.offered, f.reofferAt = map[string]string{}, t.Deadline(reofferAfter)
+		f.offered = map[string]string{}
+		f.reofferAt = t.Deadline(reofferAfter)
 	}
 	problems := f.follow(t, v, filter(links, func(l *link.Link) bool { return v.Identifies(l) == nil }), settings, until)
 	for _, l := range links {
@@ -150,7 +153,8 @@ func (f *topicFollower) recordCaughtUp(t *task.T, links []*link.Link, all report
 	seen := f.retentions
 	f.retentions = make(map[string]seenRetention, len(links))
 	for _, l := range links {
-		old, partitions := l.CaughtUp(), all.partitions(l)
+		old := l.CaughtUp()
+		partitions := all.partitions(l)
 		next := link.CaughtUp{RetentionMs: f.Config().Topic(l.Settings.Map()).DeleteRetentionMs}
 		current, ok := seen[l.Name]
 		if !ok || current.ms != next.RetentionMs {
@@ -159,7 +163,8 @@ func (f *topicFollower) recordCaughtUp(t *task.T, links []*link.Link, all report
 		f.retentions[l.Name] = current
 		next.AtMs = slices.MinFunc(partitions, func(a, b mirror.Partition) int { return cmp.Compare(a.CaughtUpMs, b.CaughtUpMs) }).CaughtUpMs
 		stopped := slices.ContainsFunc(partitions, func(p mirror.Partition) bool { return p.Condition != mirror.Copying })
-		if next.AtMs <= old.AtMs || !stopped && next.AtMs-old.AtMs <= min(old.RetentionMs/8, time.Hour.Milliseconds()) { //fixed: only caps a share of a setting
+		leastStepMs := min(old.RetentionMs/8, time.Hour.Milliseconds()) //fixed: only caps a share of a setting
+		if next.AtMs <= old.AtMs || (!stopped && next.AtMs-old.AtMs <= leastStepMs) {
 			continue
 		}
 		if next.AtMs < current.sinceMs || t.UnixMilli()-next.AtMs > 3*f.source.MetadataMaxAge.Milliseconds() { // the setting may have been raised since
@@ -179,8 +184,12 @@ func (f *topicFollower) follow(t *task.T, v *plan.View, links []*link.Link, sett
 	var changes []link.Change
 	var differing []*link.Link
 	for _, l := range links {
-		c, topic, s := l.Change(link.Follow), v.Topics[l.Name], settings[l.Name]
-		c.Partitions, c.SourceTopicID, c.Own = int32(len(topic.Partitions)), topic.TopicID, s.Own(l)
+		c := l.Change(link.Follow)
+		topic := v.Topics[l.Name]
+		s := settings[l.Name]
+		c.Partitions = int32(len(topic.Partitions))
+		c.SourceTopicID = topic.TopicID
+		c.Own = s.Own(l)
 		learnsTopicID := l.Get(link.TopicIDSetting) == "" && topic.TopicID != (meta.UUID{})
 		if len(topic.Partitions) > len(l.Partitions) || learnsTopicID || len(c.Own) > 0 {
 			changes = append(changes, c)
@@ -196,8 +205,10 @@ func (f *topicFollower) follow(t *task.T, v *plan.View, links []*link.Link, sett
 		}
 	}
 	for i, doubt := range f.confirm(t, v, differing, until) {
-		l, c := differing[i], differing[i].Change(link.Follow)
-		c.Settings, c.Origin.ClusterID = settings[l.Name].Changed(l), v.ClusterID
+		l := differing[i]
+		c := differing[i].Change(link.Follow)
+		c.Settings = settings[l.Name].Changed(l)
+		c.Origin.ClusterID = v.ClusterID
 		if doubt != nil {
 			problems[l.Name] = f.problem("settings", l.Name, doubt.Detail)
 		} else {
@@ -219,7 +230,8 @@ func (f *topicFollower) confirm(t *task.T, v *plan.View, links []*link.Link, unt
 	if len(links) == 0 {
 		return nil
 	}
-	survey, all := f.source.Survey(t, v, link.Names(links), until), f.gather(t, links, until)
+	survey := f.source.Survey(t, v, link.Names(links), until)
+	all := f.gather(t, links, until)
 	bounds := f.source.TopicBounds(t, v, link.Names(links), until)
 	for _, l := range links {
 		doubts = append(doubts, cmp.Or(survey.Confirms(v, l.Name), plan.Compared(all.partitions(l), bounds[l.Name])))

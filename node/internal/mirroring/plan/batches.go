@@ -100,7 +100,8 @@ func (c *Copy) fill(to int64) {
 // unshare makes the next append to c.Batches allocate, so that it cannot overwrite the rest of the response.
 func (c *Copy) unshare() {
 	if c.shared {
-		c.Batches, c.shared = slices.Clip(c.Batches), false
+		c.Batches = slices.Clip(c.Batches)
+		c.shared = false
 	}
 }
 
@@ -158,7 +159,8 @@ func (b *batch) trim(from int64) error {
 	if b.useless || err != nil {
 		return err
 	}
-	b.bytes, b.rebuilt = trimmed, true
+	b.bytes = trimmed
+	b.rebuilt = true
 	return b.verify()
 }
 
@@ -177,7 +179,9 @@ func convert(message []byte) ([]byte, error) {
 		return nil, err
 	}
 	o := record.NewOptions(records[0].Offset)
-	o.Codec, o.TimestampType, o.LogAppendTimeMs = m.Codec, m.Type, m.Timestamp
+	o.Codec = m.Codec
+	o.TimestampType = m.Type
+	o.LogAppendTimeMs = m.Timestamp
 	out := record.NewBuilder(o, nil)
 	for _, r := range records {
 		out.AppendAt(r)

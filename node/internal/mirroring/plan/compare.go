@@ -48,7 +48,8 @@ func Compare(last, fetched []byte) (Verdict, error) {
 }
 
 func compareRecords(own, other []byte) (Verdict, error) {
-	a, b := record.NewRecords(own, nil, inflatedMaxBytes), record.NewRecords(other, nil, inflatedMaxBytes)
+	a := record.NewRecords(own, nil, inflatedMaxBytes)
+	b := record.NewRecords(other, nil, inflatedMaxBytes)
 	defer a.Close()
 	defer b.Close()
 	verdict := Removed
@@ -61,7 +62,8 @@ func compareRecords(own, other []byte) (Verdict, error) {
 		case x.Timestamp != y.Timestamp || !bytes.Equal(x.Key, y.Key) || !bytes.Equal(x.Value, y.Value):
 			return Different, nil
 		default:
-			verdict, more = Same, a.Next() && b.Next()
+			verdict = Same
+			more = a.Next() && b.Next()
 		}
 	}
 	return verdict, cmp.Or(a.Err(), b.Err())

@@ -44,7 +44,7 @@ func (d *Detour) Next(v *View, r Route, c meta.FirstCopy, createdMs, nowMs int64
 	late := nowMs-d.sinceMs > max(d.sinceMs-createdMs, replicaWaitMinMs)
 	gone := !slices.Contains(p.Replicas, c.Replica)
 	failing := !usable || d.tried
-	if gone || late && failing {
+	if gone || (late && failing) {
 		return "", nil
 	}
 	d.tried = usable
@@ -62,7 +62,7 @@ func Restart(l *link.Link, partitions []mirror.Partition, source []Bounds) (reas
 	if i < 0 || len(source) < len(partitions) {
 		return "", ""
 	}
-	if l.Owns("cleanup.policy") && !l.Compacts() || l.Owns("min.compaction.lag.ms") {
+	if (l.Owns("cleanup.policy") && !l.Compacts()) || l.Owns("min.compaction.lag.ms") {
 		return "", "its own settings keep records that the source has compacted"
 	}
 	for j, p := range partitions {

@@ -29,7 +29,8 @@ type Freshness struct {
 // ReadFrom names the source's leader whose response is handled next. Call it before AssumeEmpty and CheckGap.
 func (f *Freshness) ReadFrom(leader int64) {
 	if leader != f.leader {
-		f.leader, f.empty = leader, link.CaughtUp{}
+		f.leader = leader
+		f.empty = link.CaughtUp{}
 	}
 }
 
@@ -52,7 +53,8 @@ func (f *Freshness) Assume(c link.CaughtUp) {
 func (f *Freshness) Observe(committed, sourceEnd int64, at link.CaughtUp) {
 	if committed >= f.goal {
 		f.Assume(f.next)
-		f.goal, f.next = sourceEnd, at
+		f.goal = sourceEnd
+		f.next = at
 	}
 	if committed >= sourceEnd {
 		f.Assume(at)
@@ -62,7 +64,8 @@ func (f *Freshness) Observe(committed, sourceEnd int64, at link.CaughtUp) {
 // CheckGap returns nil if the mirror may copy across a gap. The argument "allowed" is mirror.outdated.allow, and
 // inTransaction says whether the mirror's log ends with an open transaction.
 func (f *Freshness) CheckGap(nowMs, deleteRetentionMs int64, allowed, inTransaction bool) *Failure {
-	basis, cause := &f.Last, "the source has compacted records that the mirror has lacked for more than delete.retention.ms"
+	basis := &f.Last
+	cause := "the source has compacted records that the mirror has lacked for more than delete.retention.ms"
 	if f.empty.AtMs > f.Last.AtMs {
 		basis = &f.empty
 	} else if f.Last.AtMs == 0 {

@@ -9,7 +9,8 @@ import (
 // CheckInvariants returns an error unless c continues a log that ends at offset "end" with valid batches of the
 // mirror's leader epoch, without a gap and below the source's high watermark. It is meant for simulation.
 func (c *Copy) CheckInvariants(end, highWatermark int64) error {
-	next, size := end, 0
+	next := end
+	size := 0
 	for batches := record.NewBatches(c.Batches); batches.Next(); {
 		switch h := batches.Header(); {
 		case h.BaseOffset != next || h.NextOffset() > highWatermark:
@@ -23,7 +24,8 @@ func (c *Copy) CheckInvariants(end, highWatermark int64) error {
 		if err := record.CheckCRC(batches.Bytes()); err != nil {
 			return fmt.Errorf("the batch at offset %d: %w", next, err)
 		}
-		next, size = batches.Header().NextOffset(), size+len(batches.Bytes())
+		next = batches.Header().NextOffset()
+		size = size + len(batches.Bytes())
 	}
 	if next != c.End || size != len(c.Batches) {
 		return fmt.Errorf("the copy has %d bytes up to offset %d, and its batches have %d up to %d", len(c.Batches), c.End, size, next)

@@ -26,7 +26,7 @@ func (o Outputs) Copied(id meta.UUID, partitions []mirror.Partition) bool {
 func (o Outputs) Reachable(later Outputs) bool {
 	for id, next := range later { //order: any match gives the same result
 		marks := o[id]
-		if marks == nil || next != nil && len(next) < len(marks) {
+		if marks == nil || (next != nil && len(next) < len(marks)) {
 			return false
 		}
 		for i := range min(len(marks), len(next)) {

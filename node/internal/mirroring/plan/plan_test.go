@@ -27,7 +27,9 @@ func records(offsets ...int64) (list []record.Record) {
 // build returns a compressed batch of the offsets [first, last], in the source's leader epoch 9.
 func build(producerID, first, last int64, list []record.Record) []byte {
 	o := record.NewOptions(first)
-	o.LeaderEpoch, o.ProducerID, o.Codec = 9, producerID, record.Gzip
+	o.LeaderEpoch = 9
+	o.ProducerID = producerID
+	o.Codec = record.Gzip
 	b := record.NewBuilder(o, nil)
 	for _, r := range list {
 		b.AppendAt(r)
@@ -43,7 +45,9 @@ func full(offsets ...int64) []byte {
 
 func controlBatch(offset int64, kind record.ControlType, value []byte) []byte {
 	o := record.NewOptions(offset)
-	o.ProducerID, o.Control, o.Transactional = 4, true, true
+	o.ProducerID = 4
+	o.Control = true
+	o.Transactional = true
 	b, _ := record.AppendBatch(nil, o, nil, record.Record{Key: record.AppendControlKey(nil, kind), Value: value})
 	return b
 }

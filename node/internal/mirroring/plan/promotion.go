@@ -98,14 +98,17 @@ func NextPromotionStep(l *link.Link, partitions []mirror.Partition) (step link.C
 		case p.HighWatermark < p.LogEnd, len(p.Open) == 0 && p.LastStable < p.LogEnd:
 			return step, fmt.Sprintf("partition %d is not yet replicated to min.insync.replicas replicas", p.Index)
 		}
-		open, ends = append(open, p.Open...), append(ends, p.LogEnd)
+		open = append(open, p.Open...)
+		ends = append(ends, p.LogEnd)
 	}
 	step = l.Change(link.Finish)
 	switch recorded := l.Get(link.AbortedSetting) != ""; {
 	case recorded && len(open) > 0:
 		return link.Change{}, fmt.Sprintf("partition %d is aborting its open transactions", open[0].Partition)
 	case len(open) > 0:
-		step.Kind, step.LogEnds, step.Text = link.RecordAborts, ends, link.EncodeAborted(open)
+		step.Kind = link.RecordAborts
+		step.LogEnds = ends
+		step.Text = link.EncodeAborted(open)
 	case !recorded:
 		step.LogEnds = ends
 	}

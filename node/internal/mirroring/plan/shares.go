@@ -24,7 +24,8 @@ func ShareProgress(start, lag, end int64, stored *sharestate.State) (s sharestat
 		case finished && b.First == s.StartOffset:
 			s.StartOffset = b.Last + 1
 		case finished:
-			s.Batches, s.Completed = append(s.Batches, b), s.Completed+int32(b.Last-b.First+1)
+			s.Batches = append(s.Batches, b)
+			s.Completed = s.Completed + int32(b.Last-b.First+1)
 		default:
 			s.Batches = append(s.Batches, b)
 		}

@@ -53,7 +53,8 @@ func (s Survey) ConfirmsLeader(v *View, topic string, partition int32) *Failure 
 	if _, f := v.Route(topic, partition); f != nil {
 		return f
 	}
-	want, down := &v.Topics[topic].Partitions[partition], 0
+	want := &v.Topics[topic].Partitions[partition]
+	down := 0
 	for _, id := range want.Replicas {
 		switch own := s[id]; {
 		case own == nil && (v.Brokers[id] != "" || slices.Contains(want.ISR, id)):

@@ -46,7 +46,8 @@ func NewView(resp *kmsg.MetadataResponse) *View {
 			}
 		}
 		if topic.Topic != nil {
-			v.Topics[*topic.Topic], v.Leaders[*topic.Topic] = topic, hashLeaders(topic.Partitions...)
+			v.Topics[*topic.Topic] = topic
+			v.Leaders[*topic.Topic] = hashLeaders(topic.Partitions...)
 		}
 	}
 	return v

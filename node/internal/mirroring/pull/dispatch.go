@@ -83,14 +83,15 @@ func (r *round) route(t *task.T, parts []*partition) {
 	var unreachable *plan.Failure
 	r.view, unreachable = r.env.Source.Metadata(t, topicsOf(parts), t.Deadline(lookupMax))
 	for _, p := range parts {
-		f, l := unreachable, r.state(p).link
+		f := unreachable
+		l := r.state(p).link
 		if f == nil {
 			f = r.view.Identifies(l)
 		}
 		if f == nil {
 			p.route, f = r.view.Route(p.topic, p.key.Partition)
 			p.topicLeaders = r.view.Leaders[p.topic]
-			p.suspect = p.suspect || r.view.Restored(l) || p.end > 0 && p.end == shortAt(l, p)
+			p.suspect = p.suspect || r.view.Restored(l) || (p.end > 0 && p.end == shortAt(l, p))
 			if p.suspect {
 				p.sourceEpoch = record.NoLeaderEpoch // a restored source can reuse leader epochs
 			}
@@ -117,14 +118,16 @@ func (r *round) checkBounds(t *task.T) {
 	if len(r.unbounded) == 0 {
 		return
 	}
-	routes, until := make([]plan.Route, len(r.unbounded)), t.Deadline(lookupMax)
+	routes := make([]plan.Route, len(r.unbounded))
+	until := t.Deadline(lookupMax)
 	for i, p := range r.unbounded {
 		routes[i] = p.route
 	}
 	bounds := r.env.Source.Bounds(t, routes, until)
 	survey := r.env.Source.Survey(t, r.view, topicsOf(r.unbounded), until)
 	for i, p := range r.unbounded {
-		b, l := bounds[i], r.state(p).link
+		b := bounds[i]
+		l := r.state(p).link
 		if b.Failure == nil {
 			r.mu.Lock()
 			p.shared.sourceEnd = b.End
@@ -149,7 +152,8 @@ func (r *round) checkBounds(t *task.T) {
 			p.outOfRange = false
 			r.beginFirstCopy(t, p, b.HighWatermark)
 		default:
-			p.outOfRange, p.lastDeleted = false, b.Start == p.end
+			p.outOfRange = false
+			p.lastDeleted = b.Start == p.end
 			r.ready = append(r.ready, p)
 		}
 	}
@@ -168,13 +172,18 @@ func (r *round) skip(t *task.T, p *partition, l *link.Link, start int64) {
 }
 
 func (r *round) addChange(p *partition, c link.Change) {
-	c.Topic, c.ID, c.Partition, c.LeaderEpoch = p.topic, p.key.Topic, p.key.Partition, p.epoch
-	r.proposing, r.changes = append(r.proposing, p), append(r.changes, c)
+	c.Topic = p.topic
+	c.ID = p.key.Topic
+	c.Partition = p.key.Partition
+	c.LeaderEpoch = p.epoch
+	r.proposing = append(r.proposing, p)
+	r.changes = append(r.changes, c)
 }
 
 func (r *round) propose(t *task.T) {
 	for i, err := range r.env.Propose(t, r.changes, t.Deadline(lookupMax)) {
-		p, f := r.proposing[i], r.proposing[i].divergence
+		p := r.proposing[i]
+		f := r.proposing[i].divergence
 		switch {
 		case r.changes[i].Kind == link.NoteShort: // the next round repeats it after a failure
 			continue
@@ -187,7 +196,9 @@ func (r *round) propose(t *task.T) {
 		case err != nil:
 			f = cmp.Or(f, localFailure(err))
 		case f != nil: // divergence recorded; after a resume, copying continues only if the last records match
-			p.divergence, p.suspect, p.sourceEpoch = nil, true, record.NoLeaderEpoch
+			p.divergence = nil
+			p.suspect = true
+			p.sourceEpoch = record.NoLeaderEpoch
 		default:
 			r.env.Events.Emit(startSkipped{p.topic, p.key.Partition, p.end, r.changes[i].Offset})
 		}
@@ -205,7 +216,9 @@ func (u *Puller) assign(t *task.T, parts []*partition) {
 			continue
 		}
 		if p.shared.route != p.route {
-			p.shared.route, p.shared.confirmedMs, rerouted = p.route, 0, true
+			p.shared.route = p.route
+			p.shared.confirmedMs = 0
+			rerouted = true
 		}
 		if p.first.large {
 			p.shared.turn = admitted
@@ -216,7 +229,8 @@ func (u *Puller) assign(t *task.T, parts []*partition) {
 		f := u.fetchers[key]
 		if f == nil {
 			f = newFetcher(u, key)
-			u.fetchers[key], created = f, append(created, f)
+			u.fetchers[key] = f
+			created = append(created, f)
 		}
 		if len(f.inbox.added) == 0 {
 			changed = append(changed, f)

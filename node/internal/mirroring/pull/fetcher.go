@@ -89,7 +89,8 @@ func (f *fetcher) readInbox() (added []*partition) {
 	defer f.puller.assert(f.checkInvariants)
 	added = f.inbox.added
 	if len(added) > 0 {
-		f.session.members, f.inbox.added = append(f.session.members, f.inbox.added...), nil
+		f.session.members = append(f.session.members, f.inbox.added...)
+		f.inbox.added = nil
 		f.session.restart()
 	}
 	if !f.inbox.recalls {
@@ -111,7 +112,8 @@ func (f *fetcher) readLeaderEnds(t *task.T, parts []*partition) {
 	var routes []plan.Route
 	for _, p := range parts {
 		if p.leaderEnd.route != p.route && p.first.follower == "" {
-			asked, routes = append(asked, p), append(routes, p.route)
+			asked = append(asked, p)
+			routes = append(routes, p.route)
 		}
 	}
 	if len(asked) == 0 {
@@ -172,7 +174,8 @@ type exchange struct {
 func (f *fetcher) fetch(t *task.T, client *peer.Client) {
 	env := &f.puller.env
 	req := f.session.request(&env.Source.MirrorSource, f.key.byID, env.Throttle.fetchBytes(env.Source.FetchMaxBytes))
-	x, sent := exchange{sentMs: t.UnixMilli()}, t.Now()
+	x := exchange{sentMs: t.UnixMilli()}
+	sent := t.Now()
 	resp, err := client.Do(t, f.key.addr, peer.Ranged{Request: req, Min: fetchMin}, t.Now().Add(env.Source.FetchMaxWait+env.Source.RequestTimeout))
 	if err != nil {
 		f.releaseAll(t, source.Classify(err))
@@ -280,7 +283,8 @@ func (f *fetcher) apply(t *task.T, x *exchange, p *partition, r *kmsg.FetchRespo
 		// Take only the log start. The followers' disks may be full, and then need the source's deletions.
 		f.puller.mu.Lock()
 		defer f.puller.mu.Unlock()
-		p.shared.sourceStart, p.shared.failure = r.LogStartOffset, nil
+		p.shared.sourceStart = r.LogStartOffset
+		p.shared.failure = nil
 		return 0, nil
 	}
 	if failure == nil {
@@ -319,7 +323,9 @@ func (f *fetcher) copy(t *task.T, p *partition, l *link.Link, r *kmsg.FetchRespo
 		if err := p.local.AppendCopied(t, c.Batches); err != nil {
 			return 0, localFailure(err)
 		}
-		p.end, p.sourceEpoch, p.windowUsed = c.End, c.SourceEpoch, p.windowUsed+int64(len(c.Batches))
+		p.end = c.End
+		p.sourceEpoch = c.SourceEpoch
+		p.windowUsed = p.windowUsed + int64(len(c.Batches))
 	}
 	p.caughtUp = p.end >= r.HighWatermark
 	return len(c.Batches), nil
@@ -350,21 +356,27 @@ func (f *fetcher) checkGap(t *task.T, p *partition, l *link.Link) *plan.Failure 
 
 // publish updates p.shared, which status reports read, after a Fetch from the mirror's log end offset.
 func (f *fetcher) publish(t *task.T, p *partition, r *kmsg.FetchResponseTopicPartition, failure *plan.Failure, progressed bool) {
-	now, copied := t.Now(), failure == nil
+	now := t.Now()
+	copied := failure == nil
 	f.puller.mu.Lock()
 	s := &p.shared
-	s.copiedEnd, s.sourceCurrent = p.end, p.isCurrent(r.HighWatermark)
-	noteworthy := s.failure != nil || p.unconfirmed && !s.unconfirmed
+	s.copiedEnd = p.end
+	s.sourceCurrent = p.isCurrent(r.HighWatermark)
+	noteworthy := s.failure != nil || (p.unconfirmed && !s.unconfirmed)
 	began := copied && !s.copying && noteworthy
-	s.sourceEnd, s.caughtUpMs = r.HighWatermark, max(s.caughtUpMs, p.freshness.Last.AtMs)
+	s.sourceEnd = r.HighWatermark
+	s.caughtUpMs = max(s.caughtUpMs, p.freshness.Last.AtMs)
 	if copied {
-		s.copying, s.failure, s.unconfirmed = !s.recalled, nil, p.unconfirmed
+		s.copying = !s.recalled
+		s.failure = nil
+		s.unconfirmed = p.unconfirmed
 	}
 	if copied || isLocal(failure) {
 		s.sourceStart = r.LogStartOffset
 	}
 	if copied && progressed {
-		s.progressAt, s.pause = now, 0
+		s.progressAt = now
+		s.pause = 0
 	}
 	f.puller.mu.Unlock()
 	if began {

@@ -93,7 +93,8 @@ func (r *round) beginFirstCopy(t *task.T, p *partition, highWatermark int64) {
 		return
 	}
 	c := meta.FirstCopy{Replica: p.route.Broker, End: highWatermark, AtMs: r.beganMs, RetentionMs: p.local.Settings().DeleteRetentionMs, LeaderEpoch: p.epoch}
-	p.first.proposedMs, p.detour = c.AtMs, plan.Detour{}
+	p.first.proposedMs = c.AtMs
+	p.detour = plan.Detour{}
 	r.addChange(p, link.Change{Kind: link.BeginCopy, FirstCopy: c, Offset: r.state(p).link.FirstCopy(p.key.Partition).AtMs})
 }
 
@@ -102,7 +103,8 @@ func (r *round) admit(p *partition) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.counted {
-		r.counted, r.free = true, task.Knob(r.env.RT, "mirror-large-copies", 1, largeCopiesMax)
+		r.counted = true
+		r.free = task.Knob(r.env.RT, "mirror-large-copies", 1, largeCopiesMax)
 		for _, other := range r.all {
 			if other.shared.active && other.shared.turn == admitted {
 				r.free--
@@ -110,9 +112,11 @@ func (r *round) admit(p *partition) bool {
 		}
 	}
 	if s := &p.shared; s.turn != admitted && r.free <= 0 {
-		s.turn, s.failure = queued, nil
+		s.turn = queued
+		s.failure = nil
 	} else if s.turn != admitted {
-		s.turn, r.free = admitted, r.free-1
+		s.turn = admitted
+		r.free = r.free - 1
 	}
 	return p.shared.turn == admitted
 }

@@ -9,7 +9,8 @@ import (
 // that is cut off from its cluster reports no error.
 func (u *Puller) WatchLeaders(t *task.T) {
 	for interval := u.env.Source.MetadataMaxAge; !t.Stopping(); {
-		seen, began := u.rerouted.Generation(), t.Now()
+		seen := u.rerouted.Generation()
+		began := t.Now()
 		if _, running, _ := u.sort(began); len(running) > 0 {
 			u.review(t, running)
 		}
@@ -22,7 +23,8 @@ func (u *Puller) WatchLeaders(t *task.T) {
 // review takes a partition back from its fetcher if the source has a new leader for it, or another topic of its name.
 // It notes the time for each leader that the other replicas confirm.
 func (u *Puller) review(t *task.T, running []*partition) {
-	topics, beganMs := topicsOf(running), t.UnixMilli()
+	topics := topicsOf(running)
+	beganMs := t.UnixMilli()
 	v, f := u.env.Source.Metadata(t, topics, t.Deadline(lookupMax))
 	if f != nil {
 		return // the fetchers report their own failures

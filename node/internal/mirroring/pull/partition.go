@@ -106,7 +106,9 @@ func (s *sharedState) followsStart() bool {
 
 func (s *sharedState) recall() {
 	if s.fetcher != nil {
-		s.recalled, s.copying, s.fetcher.inbox.recalls = true, false, true
+		s.recalled = true
+		s.copying = false
+		s.fetcher.inbox.recalls = true
 	}
 }
 
@@ -130,7 +132,11 @@ func (p *partition) attach(replicas *replica.Manager) error {
 	}
 	p.local = replica.Mirrored{Partition: hosted, Epoch: p.epoch}
 	if end := hosted.Log().LogEndOffset(); end != p.end {
-		p.end, p.sourceEpoch, p.freshness, p.windowStart, p.windowUsed = end, record.NoLeaderEpoch, plan.Freshness{}, end, 0
+		p.end = end
+		p.sourceEpoch = record.NoLeaderEpoch
+		p.freshness = plan.Freshness{}
+		p.windowStart = end
+		p.windowUsed = 0
 	}
 	return nil
 }
@@ -145,7 +151,8 @@ func (p *partition) empty() bool {
 func (p *partition) outrunsFollowers(rt task.Runtime) bool {
 	window := task.Knob[int64](rt, "mirror-window-bytes", 256, windowBytes)
 	if p.windowUsed >= window && p.local.Log().HighWatermark() >= p.windowStart {
-		p.windowStart, p.windowUsed = p.end, 0
+		p.windowStart = p.end
+		p.windowUsed = 0
 	}
 	return p.windowUsed >= window
 }
@@ -156,12 +163,13 @@ func (p *partition) outrunsFollowers(rt task.Runtime) bool {
 func (p *partition) lastBatch(t *task.T, d download) ([]byte, *plan.Failure) {
 	b, err := p.local.Log().ReadInto(t, p.end-1, 1, storage.ToLogEnd, true, nil)
 	if errors.Is(err, storage.ErrNotLocal) && d.has(p.end) {
-		b, err = d.batch, nil
+		b = d.batch
+		err = nil
 	} else if p.needsDownload(d) { // the batch has just left the local log
 		err = replica.ErrRemotePending
 	}
 	notInLocalLog := errors.Is(err, storage.ErrOffsetOutOfRange) || errors.Is(err, storage.ErrNotLocal)
-	if notInLocalLog || err == nil && len(b) == 0 {
+	if notInLocalLog || (err == nil && len(b) == 0) {
 		return nil, nil
 	}
 	if err = cmp.Or(err, record.CheckCRC(b)); err != nil {
@@ -218,7 +226,8 @@ func (p *partition) endComparison(verdict plan.Verdict) *plan.Failure {
 	case plan.Different:
 		return p.diverge("the source has other records than the mirror at offset %d", p.end-1)
 	case plan.Same, plan.Removed:
-		p.compareBytes, p.unconfirmed = 0, verdict == plan.Removed
+		p.compareBytes = 0
+		p.unconfirmed = verdict == plan.Removed
 	}
 	return nil
 }
@@ -260,7 +269,8 @@ func (p *partition) observe(sourceEnd, atMs int64) {
 	if p.observed {
 		retentionMs = min(current, p.observedRetentionMs)
 	}
-	p.observed, p.observedRetentionMs = true, current
+	p.observed = true
+	p.observedRetentionMs = current
 	if p.isCurrent(sourceEnd) {
 		p.freshness.Observe(p.local.Log().HighWatermark(), sourceEnd, link.CaughtUp{AtMs: min(atMs, p.confirmedMs), RetentionMs: retentionMs})
 	}

@@ -81,8 +81,10 @@ func (u *Puller) SetMirrors(links []*link.Link, now clock.Instant) {
 	defer u.wake.Raise()
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	old, known := u.all, u.byKey
-	u.all, u.byKey = nil, map[replica.Key]*partition{}
+	old := u.all
+	known := u.byKey
+	u.all = nil
+	u.byKey = map[replica.Key]*partition{}
 	for _, l := range links {
 		for i, state := range l.Partitions {
 			if l.Source != u.env.Source.Name || state.Leader != u.env.Self || l.State == mirror.Promoted {
@@ -96,8 +98,10 @@ func (u *Puller) SetMirrors(links []*link.Link, now clock.Instant) {
 			if !p.shared.active {
 				p.shared.progressAt = now
 			}
-			p.shared.link, p.shared.active = l, l.State == mirror.Mirroring
-			u.all, u.byKey[key] = append(u.all, p), p
+			p.shared.link = l
+			p.shared.active = l.State == mirror.Mirroring
+			u.all = append(u.all, p)
+			u.byKey[key] = p
 		}
 	}
 	for _, p := range old {
@@ -131,25 +135,31 @@ func (u *Puller) Describe(topic meta.UUID, out *mirror.Partition, now clock.Inst
 		s = p.shared
 	}
 	u.mu.Unlock()
-	out.SourceEnd, out.Unconfirmed, out.CaughtUpMs = s.sourceEnd, s.unconfirmed, max(out.CaughtUpMs, s.caughtUpMs)
+	out.SourceEnd = s.sourceEnd
+	out.Unconfirmed = s.unconfirmed
+	out.CaughtUpMs = max(out.CaughtUpMs, s.caughtUpMs)
 	expectsRecords := !s.copying || out.LogEnd < s.sourceEnd
 	switch {
 	case out.Condition == mirror.Stopped:
 	case !s.active:
 		out.Condition = mirror.Connecting
 	case s.failure != nil:
-		out.Condition, out.Detail = s.failure.Condition, s.failure.Detail
+		out.Condition = s.failure.Condition
+		out.Detail = s.failure.Detail
 	case s.download.wanted:
-		out.Condition, out.Detail = mirror.Connecting, "reading the mirror's last batch from the object store"
+		out.Condition = mirror.Connecting
+		out.Detail = "reading the mirror's last batch from the object store"
 	case s.turn == queued:
 		out.Condition = mirror.Queued
 	case expectsRecords && now.Sub(s.progressAt) > stalledAfter.In(u.env.RT) && !u.env.Throttle.limits():
-		out.Condition, out.Detail = mirror.Stalled, fmt.Sprintf("the source sends no records at offset %d", out.LogEnd)
+		out.Condition = mirror.Stalled
+		out.Detail = fmt.Sprintf("the source sends no records at offset %d", out.LogEnd)
 		if out.HighWatermark < out.LogEnd {
 			out.Detail = "the copied records do not reach min.insync.replicas replicas"
 		}
 	case s.doubted(u.env.RT, now):
-		out.Condition, out.Detail = mirror.Stalled, "the source's leader may be cut off from its cluster: "+s.doubt.Detail
+		out.Condition = mirror.Stalled
+		out.Detail = "the source's leader may be cut off from its cluster: " + s.doubt.Detail
 	case s.copying:
 		out.Condition = mirror.Copying
 	default:
@@ -233,7 +243,8 @@ func (u *Puller) followLogStarts(t *task.T) {
 			continue
 		}
 		log := p.local.Log()
-		o, hasRoom := log.Offsets(), s.copying && !log.Dir().Full()
+		o := log.Offsets()
+		hasRoom := s.copying && !log.Dir().Full()
 		to := min(s.sourceStart, o.HighWatermark)
 		// A full disk may also hold the metadata log, whose reserve must not go to deletions that free nothing.
 		if to > o.LogStart && (hasRoom || freesSegment(log.Segments(), o.LogEnd, to)) {
@@ -269,7 +280,11 @@ func (u *Puller) backOff(p *partition, f *plan.Failure, now clock.Instant) {
 	s.download.batch = nil // a partition that keeps failing must not block the downloads of others
 	s.caughtUpMs = max(s.caughtUpMs, p.freshness.Last.AtMs)
 	s.pause = retry.Backoff{Min: retryMin, Max: u.env.Source.MetadataMaxAge}.Next(s.pause)
-	s.fetcher, s.recalled, s.copying, s.retryAt, s.failure = nil, false, false, now.Add(s.pause), cmp.Or(f, s.failure)
+	s.fetcher = nil
+	s.recalled = false
+	s.copying = false
+	s.retryAt = now.Add(s.pause)
+	s.failure = cmp.Or(f, s.failure)
 	u.mu.Unlock()
 	if fresh {
 		u.env.Events.Emit(Failed{p.topic, p.key.Partition, *f})

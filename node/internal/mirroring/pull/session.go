@@ -38,11 +38,17 @@ type sourceKey struct {
 	partition int32
 }
 
-func (s *session) restart() { s.epoch, s.urgent = 0, true }
+func (s *session) restart() {
+	s.epoch = 0
+	s.urgent = true
+}
 
 func (s *session) request(cfg *config.MirrorSource, byID bool, maxBytes int32) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.ReplicaID, req.SessionID, req.SessionEpoch = fetchByID-1, -1, s.id, s.epoch
+	req.Version = fetchByID - 1
+	req.ReplicaID = -1
+	req.SessionID = s.id
+	req.SessionEpoch = s.epoch
 	req.MinBytes, req.MaxBytes = 1, maxBytes
 	if byID {
 		req.Version = fetchMax
@@ -70,16 +76,22 @@ func (s *session) request(cfg *config.MirrorSource, byID bool, maxBytes int32) *
 		topic := &req.Topics[len(req.Topics)-1]
 		topic.Partitions = append(topic.Partitions, p.fetchEntry(cfg.PartitionMaxBytes))
 	}
-	s.moved, s.urgent = s.moved[:0], false
+	s.moved = s.moved[:0]
+	s.urgent = false
 	return req
 }
 
 func (p *partition) fetchEntry(maxBytes int32) kmsg.FetchRequestTopicPartition {
 	e := kmsg.NewFetchRequestTopicPartition()
-	e.Partition, e.CurrentLeaderEpoch = p.key.Partition, p.route.LeaderEpoch
-	e.FetchOffset, e.LastFetchedEpoch, e.PartitionMaxBytes = p.end, p.sourceEpoch, maxBytes
+	e.Partition = p.key.Partition
+	e.CurrentLeaderEpoch = p.route.LeaderEpoch
+	e.FetchOffset = p.end
+	e.LastFetchedEpoch = p.sourceEpoch
+	e.PartitionMaxBytes = maxBytes
 	if p.compareBytes > 0 {
-		e.FetchOffset, e.LastFetchedEpoch, e.PartitionMaxBytes = p.end-1, record.NoLeaderEpoch, p.compareBytes
+		e.FetchOffset = p.end - 1
+		e.LastFetchedEpoch = record.NoLeaderEpoch
+		e.PartitionMaxBytes = p.compareBytes
 	}
 	return e
 }

@@ -44,7 +44,8 @@ func (q *Throttle) wait(t *task.T, bytes int64) {
 	if bytes == 0 || !q.limits() {
 		return
 	}
-	rate, now := q.rate(), t.Now()
+	rate := q.rate()
+	now := t.Now()
 	q.mu.Lock()
 	q.bucket.Refill(rate, now)
 	q.bucket.Take(bytes)

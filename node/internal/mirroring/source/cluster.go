@@ -69,7 +69,8 @@ func New(rt task.Runtime, network net.Network, random *rand.Rand, cfg config.Mir
 func (c *Cluster) Redirect(servers []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.Bootstrap, c.known = servers, servers
+	c.Bootstrap = servers
+	c.known = servers
 }
 
 // HasServers reports whether there are bootstrap servers.
@@ -120,7 +121,8 @@ func (c *Cluster) Denied() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if changes > c.adopted {
-		c.adopted, c.outdated = changes, slices.Clone(c.open)
+		c.adopted = changes
+		c.outdated = slices.Clone(c.open)
 	}
 }
 
@@ -174,7 +176,8 @@ func (c *Cluster) takeIdle(addr string) (client *peer.Client) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if list := c.idle[addr]; len(list) > 0 {
-		client, c.idle[addr] = list[len(list)-1], list[:len(list)-1]
+		client = list[len(list)-1]
+		c.idle[addr] = list[:len(list)-1]
 	}
 	return client
 }
@@ -246,7 +249,8 @@ func InParallel[I, R any](t *task.T, items []I, fn func(*task.T, I) R) []R {
 	if len(items) == 1 {
 		return []R{fn(t, items[0])}
 	}
-	results, tasks := make([]R, len(items)), t.Group().Sub("mirror requests")
+	results := make([]R, len(items))
+	tasks := t.Group().Sub("mirror requests")
 	for i, item := range items {
 		tasks.Go(tasks.Name(), func(t *task.T) { results[i] = fn(t, item) })
 	}

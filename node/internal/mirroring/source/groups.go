@@ -77,11 +77,13 @@ func (c *Cluster) GroupOffsets(t *task.T, v *plan.View, q GroupQuery, until cloc
 	all := newGroupOffsets(nil)
 	read := func(t *task.T, id int32) GroupOffsets { return c.coordinatorOffsets(t, v.Brokers[id], q, until) }
 	for _, own := range InParallel(t, slices.Sorted(maps.Keys(v.Brokers)), read) {
-		all.Failure, all.Denied = cmp.Or(all.Failure, own.Failure), append(all.Denied, own.Denied...)
+		all.Failure = cmp.Or(all.Failure, own.Failure)
+		all.Denied = append(all.Denied, own.Denied...)
 		maps.Copy(all.Pending, own.Pending)
 		for _, id := range slices.Sorted(maps.Keys(own.Groups)) {
 			if all.Groups[id] != nil {
-				own.Groups[id], all.Failure = new(Group), plan.Failf(mirror.Unreachable, "two brokers of the source coordinate the group %.100q", id)
+				own.Groups[id] = new(Group)
+				all.Failure = plan.Failf(mirror.Unreachable, "two brokers of the source coordinate the group %.100q", id)
 			}
 			all.Groups[id] = own.Groups[id]
 		}

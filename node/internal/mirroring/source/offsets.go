@@ -67,7 +67,9 @@ func (c *Cluster) Bounds(t *task.T, routes []plan.Route, until clock.Instant) []
 	all := InParallel(t, []Bound{LogStart, HighWatermark, LogEnd}, func(t *task.T, b Bound) []Offset { return c.Offsets(t, routes, b, until) })
 	out := make([]plan.Bounds, len(routes))
 	for i := range out {
-		start, mark, end := all[0][i], all[1][i], all[2][i]
+		start := all[0][i]
+		mark := all[1][i]
+		end := all[2][i]
 		failure := cmp.Or(mark.Failure, end.Failure, start.Failure)
 		out[i] = plan.Bounds{Start: start.Value, HighWatermark: mark.Value, End: max(end.Value, mark.Value), Failure: failure}
 	}
@@ -95,7 +97,8 @@ func (c *Cluster) TopicBounds(t *task.T, v *plan.View, topics []string, until cl
 
 func (b Bound) request(routes []plan.Route) kmsg.Request {
 	const consumer, debuggingConsumer, latest, earliest = -1, -2, -1, -2
-	req, timestamp := &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: consumer}, int64(latest)
+	req := &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: consumer}
+	timestamp := int64(latest)
 	switch b {
 	case LogStart:
 		timestamp = earliest

@@ -27,7 +27,8 @@ func (c *Cluster) ShareStates(t *task.T, keys []sharestate.Key, probe bool, unti
 	if f == nil {
 		f = v.Exists(sharestate.Topic)
 	}
-	states, byPartition := map[sharestate.Key]*sharestate.State{}, map[int32]map[sharestate.Key]*sharestate.State{}
+	states := map[sharestate.Key]*sharestate.State{}
+	byPartition := map[int32]map[sharestate.Key]*sharestate.State{}
 	if f == nil {
 		for _, k := range keys {
 			i := coord.Partition(k.String(), int32(len(v.Topics[sharestate.Topic].Partitions)))
@@ -61,9 +62,13 @@ func (c *Cluster) replayShareStates(
 	client := c.Dial(route.Addr)
 	defer c.HangUp(client)
 	for offset := max(b.Start, 0); b.Failure == nil && offset < b.HighWatermark; {
-		req, entry := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-		entry.Partition, entry.FetchOffset, entry.PartitionMaxBytes = partition, offset, c.PartitionMaxBytes
-		req.Version, req.MaxBytes = 12, c.PartitionMaxBytes
+		req := kmsg.NewPtrFetchRequest()
+		entry := kmsg.NewFetchRequestTopicPartition()
+		entry.Partition = partition
+		entry.FetchOffset = offset
+		entry.PartitionMaxBytes = c.PartitionMaxBytes
+		req.Version = 12
+		req.MaxBytes = c.PartitionMaxBytes
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: route.Topic, Partitions: []kmsg.FetchRequestTopicPartition{entry}}}
 		resp, err := client.Do(t, route.Addr, peer.Ranged{Request: req, Min: req.Version}, min(until, t.Now().Add(c.RequestTimeout)))
 		if err != nil {
@@ -105,7 +110,8 @@ func replay(batches []byte, states map[sharestate.Key]*sharestate.State) error {
 				*states[r.Key] = r.Apply(*states[r.Key])
 			}
 		}
-		err, batches = records.Err(), batches[size:]
+		err = records.Err()
+		batches = batches[size:]
 		records.Close()
 		if err != nil {
 			return err

@@ -54,7 +54,8 @@ func (c *Cluster) metadataFrom(t *task.T, addr string, topics []string, until cl
 
 // Survey asks the brokers in v about those of the topics that concern them.
 func (c *Cluster) Survey(t *task.T, v *plan.View, topics []string, until clock.Instant) plan.Survey {
-	survey, asked := plan.Survey{}, v.Questions(topics)
+	survey := plan.Survey{}
+	asked := v.Questions(topics)
 	ids := slices.Sorted(maps.Keys(asked))
 	views := InParallel(t, ids, func(t *task.T, id int32) *plan.View {
 		own, _ := c.metadataFrom(t, v.Brokers[id], asked[id], until) // ignore a failure: Survey.Confirms reports any replica that did not respond

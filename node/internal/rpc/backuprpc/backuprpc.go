@@ -12,7 +12,8 @@ import (
 // Request returns a ListOffsets request that carries the message. self is the ID of the sending broker.
 func Request(self int32, message []byte) *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version, req.ReplicaID = 7, self
+	req.Version = 7
+	req.ReplicaID = self
 	Attach(&req.UnknownTags, message)
 	return req
 }

@@ -48,7 +48,10 @@ type Request struct {
 // Open returns the request in an envelope, or the error code for the envelope's response.
 func Open(e *kmsg.EnvelopeRequest) (req Request, code int16) {
 	p := kbin.Reader{Src: e.RequestPrincipal}
-	version, kind, name, token := p.Int16(), p.CompactString(), p.CompactString(), p.Bool()
+	version := p.Int16()
+	kind := p.CompactString()
+	name := p.CompactString()
+	token := p.Bool()
 	if !p.Ok() || version != principalVersion {
 		return req, kerr.PrincipalDeserializationFailure.Code
 	}
@@ -58,7 +61,9 @@ func Open(e *kmsg.EnvelopeRequest) (req Request, code int16) {
 	}
 	req.From = Client{Principal: kind + ":" + name, Host: addr.Unmap().String(), Token: token}
 	r := kbin.Reader{Src: e.RequestData}
-	req.Key, req.Version, req.correlation = r.Int16(), r.Int16(), r.Int32()
+	req.Key = r.Int16()
+	req.Version = r.Int16()
+	req.correlation = r.Int32()
 	if id := r.NullableString(); id != nil {
 		req.From.ID = *id
 	}
@@ -87,7 +92,8 @@ func (r *Request) Respond(resp kmsg.Response) *kmsg.EnvelopeResponse {
 // Unwrap returns the response to req from an envelope that has no error code. The response shares no
 // memory with the envelope, whose connection reuses its buffer for the next client's response.
 func Unwrap(e *kmsg.EnvelopeResponse, req kmsg.Request) (kmsg.Response, error) {
-	resp, r := req.ResponseKind(), kbin.Reader{Src: bytes.Clone(e.ResponseData)}
+	resp := req.ResponseKind()
+	r := kbin.Reader{Src: bytes.Clone(e.ResponseData)}
 	r.Int32() // skip the correlation ID
 	body, err := afterHeader(&r, resp.IsFlexible())
 	if err != nil {

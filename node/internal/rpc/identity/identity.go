@@ -22,7 +22,9 @@ type Node struct {
 // Request returns an ApiVersions request with the question.
 func Request(clusterID string) *kmsg.ApiVersionsRequest {
 	req := kmsg.NewPtrApiVersionsRequest()
-	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, "seedlog", "peer"
+	req.Version = 3
+	req.ClientSoftwareName = "seedlog"
+	req.ClientSoftwareVersion = "peer"
 	tagged.Identity.Set(&req.UnknownTags, []byte(clusterID))
 	return req
 }

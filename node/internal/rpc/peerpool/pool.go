@@ -116,7 +116,8 @@ func (p *Pool) take(broker int32) *connection {
 		c.Expect(broker)
 		c.turn.Init(p.env.RT, "peerpool.connection")
 		list = append(list, c)
-		p.brokers[broker], p.all = list, append(p.all, c.Client)
+		p.brokers[broker] = list
+		p.all = append(p.all, c.Client)
 	}
 	c := slices.MinFunc(list, func(a, b *connection) int { return a.users - b.users })
 	c.users++

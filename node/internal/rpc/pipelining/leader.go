@@ -59,7 +59,8 @@ func (w *Window) Acknowledge(r Request, at clock.Instant) {
 
 	took := at.Sub(w.unapplied[n-1].sentAt)
 	if w.roundTrip == 0 || took <= w.roundTrip || at.Sub(w.measuredAt) > roundTripAge {
-		w.roundTrip, w.measuredAt = took, at
+		w.roundTrip = took
+		w.measuredAt = at
 	}
 	w.remove(n)
 }

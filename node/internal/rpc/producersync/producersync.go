@@ -67,10 +67,13 @@ func (q Query) field() tagged.Bytes {
 // Request returns the ListOffsets request that carries the queries. self is the sending broker's ID.
 func Request(self int32, queries ...Query) *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version, req.ReplicaID = 7, self
+	req.Version = 7
+	req.ReplicaID = self
 	for _, q := range queries {
 		p := kmsg.NewListOffsetsRequestTopicPartition()
-		p.Partition, p.CurrentLeaderEpoch, p.Timestamp = q.Partition, q.LeaderEpoch, earliestTimestamp
+		p.Partition = q.Partition
+		p.CurrentLeaderEpoch = q.LeaderEpoch
+		p.Timestamp = earliestTimestamp
 		value := binary.BigEndian.AppendUint64(q.TopicID[:], uint64(q.Offset))
 		if q.Excerpt {
 			value = binary.BigEndian.AppendUint64(value, uint64(q.ProducerID))
@@ -93,13 +96,17 @@ func Asked(p *kmsg.ListOffsetsRequestTopicPartition) (q Query, ok bool) {
 		b = tagged.ProducerCensus.Value(&p.UnknownTags)
 	}
 	if excerpt := tagged.ProducerExcerpt.Value(&p.UnknownTags); len(excerpt) == 32 {
-		b, q.Excerpt, q.ProducerID = excerpt[:24], true, int64(binary.BigEndian.Uint64(excerpt[24:]))
+		b = excerpt[:24]
+		q.Excerpt = true
+		q.ProducerID = int64(binary.BigEndian.Uint64(excerpt[24:]))
 	}
 	if len(b) != 24 {
 		return q, false
 	}
-	q.TopicID, q.Offset = [16]byte(b), int64(binary.BigEndian.Uint64(b[16:]))
-	q.Partition, q.LeaderEpoch = p.Partition, p.CurrentLeaderEpoch
+	q.TopicID = [16]byte(b)
+	q.Offset = int64(binary.BigEndian.Uint64(b[16:]))
+	q.Partition = p.Partition
+	q.LeaderEpoch = p.CurrentLeaderEpoch
 	return q, true
 }
 

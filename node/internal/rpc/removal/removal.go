@@ -57,7 +57,9 @@ func Request(broker int32, brokerEpoch int64, entries []Entry) *kmsg.AlterPartit
 		b = binary.BigEndian.AppendUint64(append(b, byte(e.Kind)), uint64(e.Below))
 	}
 	req := kmsg.NewPtrAlterPartitionRequest()
-	req.Version, req.BrokerID, req.BrokerEpoch = 3, broker, brokerEpoch
+	req.Version = 3
+	req.BrokerID = broker
+	req.BrokerEpoch = brokerEpoch
 	tagged.Removals.Set(&req.UnknownTags, b)
 	return req
 }

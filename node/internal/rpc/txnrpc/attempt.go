@@ -10,7 +10,8 @@ import (
 
 // stamp sets tagged.MarkerAttempt on the topics of a marker.
 func (b *Broker) stamp(m *kmsg.WriteTxnMarkersRequestMarker) {
-	image, serial := b.env.Image(), b.serial.Add(1)
+	image := b.env.Image()
+	serial := b.serial.Add(1)
 	for i := range m.Topics {
 		topic := &m.Topics[i]
 		value := binary.BigEndian.AppendUint64(nil, uint64(serial))

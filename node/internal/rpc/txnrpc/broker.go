@@ -63,13 +63,15 @@ type Broker struct {
 func New(env Env) *Broker {
 	b := &Broker{env: env, self: env.Config().NodeID}
 	peers := peerpool.Env{RT: env.RT, Config: env.Config, Image: env.Image, Dial: env.Dial}
-	verification, first, retries := peerpool.New(peers, "transaction verification"), peerpool.New(peers, "transaction markers"),
-		peerpool.New(peers, "transaction marker retries")
+	verification := peerpool.New(peers, "transaction verification")
+	first := peerpool.New(peers, "transaction markers")
+	retries := peerpool.New(peers, "transaction marker retries")
 	b.pools = []*peerpool.Pool{verification, first, retries}
 	b.enlistments = newSharedRequests(env.RT, verification.Connections(), func(t *task.T, broker int32, calls []*call[enlistment]) {
 		requestEnlistments(t, verification, broker, calls)
 	})
-	b.markers, b.retriedMarkers = b.markerRequests(first), b.markerRequests(retries)
+	b.markers = b.markerRequests(first)
+	b.retriedMarkers = b.markerRequests(retries)
 	b.lister = newLister(peers)
 	b.Coordinator = coord.NewTxn(coord.TxnEnv{
 		RT: env.RT, Tasks: env.Tasks, Events: env.Events, Config: b.coreConfig, SendMarkers: b.SendMarkers, Inspect: b.inspect, Replicated: b.replicated,

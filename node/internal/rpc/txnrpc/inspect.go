@@ -45,7 +45,8 @@ func (b *Broker) inspect(t *task.T, in txn.Inspection) (out txn.Inspected, ok bo
 			}
 		}
 	}
-	out.Open, out.Denied = x.open, x.denied
+	out.Open = x.open
+	out.Denied = x.denied
 	return out, true
 }
 

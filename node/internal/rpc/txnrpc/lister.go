@@ -70,7 +70,8 @@ func (l *lister) list(t *task.T, leader int32, partitions []txn.Partition) *list
 		l.mu.Lock()
 		q.next = nil
 		l.mu.Unlock()
-		shared.err, shared.done = l.fill(t, leader, shared), true
+		shared.err = l.fill(t, leader, shared)
+		shared.done = true
 	}
 	return shared
 }
@@ -94,11 +95,12 @@ func (l *list) read(asked []txn.Partition, resp kmsg.Response) {
 		for _, result := range topic.Partitions {
 			i := slices.Index(asked, txn.Partition{Topic: topic.Topic, Index: result.Partition})
 			denied := result.ErrorCode == kerr.TopicAuthorizationFailed.Code
-			if i < 0 || result.ErrorCode != 0 && !denied {
+			if i < 0 || (result.ErrorCode != 0 && !denied) {
 				continue
 			}
 			p := asked[i] // its name does not point into the response
-			l.open[p], l.denied[p] = nil, denied
+			l.open[p] = nil
+			l.denied[p] = denied
 			for _, e := range result.ActiveProducers {
 				if e.CurrentTxnStartOffset >= 0 {
 					l.open[p] = append(l.open[p], txn.Producer{ID: e.ProducerID, Epoch: int16(e.ProducerEpoch)})

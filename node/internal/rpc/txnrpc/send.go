@@ -53,7 +53,9 @@ func (b *Broker) SendMarkers(t *task.T, m txn.Markers, coordinatorEpoch int32) b
 			for _, p := range d.partitions {
 				// A partition that has seen a later producer epoch does not need the marker.
 				if code := d.codes.of(p); code != 0 && code != kerr.InvalidProducerEpoch.Code {
-					left, delayed.Partition, delayed.Code = append(left, p), p, code
+					left = append(left, p)
+					delayed.Partition = p
+					delayed.Code = code
 				}
 			}
 		}
@@ -88,7 +90,8 @@ func (b *Broker) route(partitions []txn.Partition) (deliveries []delivery) {
 		}
 		i := slices.IndexFunc(deliveries, func(d delivery) bool { return d.leader == state.Leader })
 		if i < 0 {
-			i, deliveries = len(deliveries), append(deliveries, delivery{leader: state.Leader})
+			i = len(deliveries)
+			deliveries = append(deliveries, delivery{leader: state.Leader})
 		}
 		deliveries[i].partitions = append(deliveries[i].partitions, p)
 	}

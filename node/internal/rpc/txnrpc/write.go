@@ -63,7 +63,8 @@ func (b *Broker) resolve(req *kmsg.WriteTxnMarkersRequest) (resp *kmsg.WriteTxnM
 			results := make([]kmsg.WriteTxnMarkersResponseMarkerTopicPartition, len(indexes))
 			for j, index := range indexes {
 				w, code := b.newWrite(m, topic.Topic, index, sent)
-				results[j].Partition, results[j].ErrorCode = index, code
+				results[j].Partition = index
+				results[j].ErrorCode = code
 				if code == 0 {
 					w.code, writes = &results[j].ErrorCode, append(writes, w)
 				}
@@ -91,7 +92,8 @@ func (b *Broker) newWrite(m *kmsg.WriteTxnMarkersRequestMarker, name string, ind
 	if m.Committed {
 		w.marker.Type = record.Commit
 	}
-	w.Partition, w.Producer = index, txn.Producer{ID: m.ProducerID, Epoch: m.ProducerEpoch}
+	w.Partition = index
+	w.Producer = txn.Producer{ID: m.ProducerID, Epoch: m.ProducerEpoch}
 	w.Check = producer.TxnCheck{V2: m.TransactionVersion >= txn.Version2}
 	w.Check.Attempt = producer.Attempt{CoordinatorEpoch: m.CoordinatorEpoch, Serial: sent.serial}
 	w.LeaderEpoch, err = part.LeaderEpoch(-1)

@@ -37,7 +37,7 @@ func TestTheIndexAgreesWithAScan(t *testing.T) {
 		for range 50 {
 			topic, found := name(), map[int8]bool{}
 			for _, e := range entries {
-				if e.Principal == "User:0" && (e.ResourceName == topic || e.PatternType == prefixed && strings.HasPrefix(topic, e.ResourceName)) {
+				if e.Principal == "User:0" && (e.ResourceName == topic || (e.PatternType == prefixed && strings.HasPrefix(topic, e.ResourceName))) {
 					found[e.PermissionType] = true
 				}
 			}

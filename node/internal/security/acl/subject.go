@@ -41,7 +41,7 @@ func (s *Subject) Restricted() bool { return s.restricted }
 
 // CanDoEverything reports whether authorization checks can be skipped for the subject: it is not restricted,
 // or there are no ACLs and allow.everyone.if.no.acl.found is set.
-func (s *Subject) CanDoEverything() bool { return !s.restricted || s.allowByDefault && s.ACLs == nil }
+func (s *Subject) CanDoEverything() bool { return !s.restricted || (s.allowByDefault && s.ACLs == nil) }
 
 // Authorize returns 0 if the operation is allowed. Otherwise it logs the denial and returns its
 // error code.

@@ -141,7 +141,9 @@ func TestOnlyTheFirstCommitsOfASeriesAreResets(t *testing.T) {
 		starts, finishes int
 	}{{0, 1, 0, 0, 0}, {0, -1, 0, 3, 3}, {time.Minute, -1, 0, 0, 0}, {time.Hour, -1, kerr.UnknownMemberID.Code, 10, 100}, {0, -1, 0, 0, 3}} {
 		now = now.Add(step.pause)
-		req, starts, finishes := &kmsg.OffsetCommitRequest{Group: "g", Generation: step.generation}, 0, 0
+		req := &kmsg.OffsetCommitRequest{Group: "g", Generation: step.generation}
+		starts := 0
+		finishes := 0
 		for range 100 {
 			start, finish := c.Stages(req, now)
 			if start {

@@ -46,7 +46,7 @@ func (c *Commits) Stages(req *kmsg.OffsetCommitRequest, now clock.Instant) (star
 	}
 	key := groupHash(req.Group)
 	s, known := c.byGroup[key]
-	if c.byGroup == nil || !known && len(c.byGroup) == seriesMax {
+	if c.byGroup == nil || (!known && len(c.byGroup) == seriesMax) {
 		c.byGroup = map[uint64]series{}
 	}
 	if now.Sub(s.last) >= seriesGap {

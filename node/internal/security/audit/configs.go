@@ -65,7 +65,8 @@ func replaceConfigs(r *report, req *kmsg.AlterConfigsRequest, resp *kmsg.AlterCo
 		r.note(x.ResourceName, int32(x.ResourceType), x.ErrorCode, x.ErrorMessage)
 	}
 	for _, x := range req.Resources {
-		resource, res := configResource(x.ResourceType, x.ResourceName), r.noted(x.ResourceName, int32(x.ResourceType))
+		resource := configResource(x.ResourceType, x.ResourceName)
+		res := r.noted(x.ResourceName, int32(x.ResourceType))
 		r.add(resource, res, "replace all")
 		for _, c := range x.Configs {
 			r.add(resource, res, "SET %s", setting(x.ResourceType, c.Name, c.Value, res))
@@ -81,7 +82,8 @@ func alterConfigs(r *report, req *kmsg.IncrementalAlterConfigsRequest, resp *kms
 		r.note(x.ResourceName, int32(x.ResourceType), x.ErrorCode, x.ErrorMessage)
 	}
 	for _, x := range req.Resources {
-		resource, res := configResource(x.ResourceType, x.ResourceName), r.noted(x.ResourceName, int32(x.ResourceType))
+		resource := configResource(x.ResourceType, x.ResourceName)
+		res := r.noted(x.ResourceName, int32(x.ResourceType))
 		for _, c := range x.Configs {
 			if c.Op == kmsg.IncrementalAlterConfigOpDelete {
 				c.Value = nil
@@ -100,7 +102,8 @@ func alterQuotas(r *report, req *kmsg.AlterClientQuotasRequest, resp *kmsg.Alter
 	}
 	for _, e := range req.Entries {
 		resource := quotaResource(e.Entity)
-		res, shown := r.noted(resource, 0), clip(resource)
+		res := r.noted(resource, 0)
+		shown := clip(resource)
 		for _, op := range e.Ops {
 			if op.Remove {
 				r.add(shown, res, "DELETE %s", word(op.Key))

@@ -61,7 +61,8 @@ func manageMirrors(r *report, command mirror.Request, resp *kmsg.DescribeCluster
 	if command.Action == mirror.Status || command.Action == mirror.Match || command.Action == mirror.Check {
 		return
 	}
-	r.operation, r.polled = "AlterMirrors", command.Action == mirror.Promote
+	r.operation = "AlterMirrors"
+	r.polled = command.Action == mirror.Promote
 	outcome, served := mirror.ResponseField.Get(&resp.UnknownTags, health.ResponseMaxBytes)
 	if served {
 		r.overall = mirrorResult(outcome.Error)
@@ -102,9 +103,10 @@ func mirrorChanges(r *report, req *kmsg.AlterPartitionRequest, resp *kmsg.AlterP
 	if !ok {
 		return
 	}
-	r.Caller, r.operation = Node(req.BrokerID), "AlterMirrors"
+	r.Caller = Node(req.BrokerID)
+	r.operation = "AlterMirrors"
 	for i, err := range link.ReadOutcome(resp, len(changes)).Errors {
-		if c, res := &changes[i], mirrorResult(err); c.Kind == link.Follow || c.Kind == link.Restart || c.Kind == link.Create && c.Origin.Pattern != "" {
+		if c, res := &changes[i], mirrorResult(err); c.Kind == link.Follow || c.Kind == link.Restart || (c.Kind == link.Create && c.Origin.Pattern != "") {
 			r.add(topic(c.Topic), res, "%s", c.Kind)
 			if c.Partitions > 0 {
 				r.add(topic(c.Topic), res, "partition count %d", c.Partitions)

@@ -34,7 +34,8 @@ func (r *repeats) empty() bool { return len(r.counters) == 0 }
 func (r *repeats) add(e event.Audit) (counted bool) {
 	e.ClientID = "" // many clients put a counter or a random number in their ID
 	source := e
-	source.Resource, source.Detail = various, ""
+	source.Resource = various
+	source.Detail = ""
 	_, known := r.index[e]
 	_, sourceKnown := r.index[source]
 	switch room := len(r.counters)-r.polls < countersMax; {
@@ -47,7 +48,9 @@ func (r *repeats) add(e event.Audit) (counted bool) {
 	case room || sourceKnown:
 		r.counter(source).Repeats++
 	default:
-		source.Principal, source.Address, source.Token = various, various, false
+		source.Principal = various
+		source.Address = various
+		source.Token = false
 		r.counter(source).Repeats++
 	}
 	return true
@@ -69,12 +72,14 @@ func (r *repeats) addPoll(e event.Audit) (counted bool) {
 // counter finds or creates the counter for a key.
 func (r *repeats) counter(key event.Audit) *event.Audit {
 	if r.empty() {
-		r.index, r.logged = map[event.Audit]int{}, map[event.Audit]int{}
+		r.index = map[event.Audit]int{}
+		r.logged = map[event.Audit]int{}
 	}
 	i, ok := r.index[key]
 	if !ok {
 		i = len(r.counters)
-		r.index[key], r.counters = i, append(r.counters, key)
+		r.index[key] = i
+		r.counters = append(r.counters, key)
 	}
 	return &r.counters[i]
 }

@@ -87,7 +87,8 @@ func (r *report) add(resource string, res result, format string, args ...any) {
 	}
 	if resource != r.resource || res != r.result || len(r.detail) >= textMaxBytes {
 		r.flush()
-		r.resource, r.result = resource, res
+		r.resource = resource
+		r.result = res
 	}
 	if format != "" {
 		r.detail = append(append(r.detail, clip(fmt.Sprintf(format, args...))...), "; "...)
@@ -104,7 +105,8 @@ func (r *report) flush() {
 		Operation: r.operation, Resource: r.resource, Result: event.AuditSuccess,
 		Detail: strings.TrimSuffix(string(r.detail)+textOr(r.result.rule, ""), "; "),
 	}
-	r.resource, r.detail = "", r.detail[:0]
+	r.resource = ""
+	r.detail = r.detail[:0]
 	if r.starting {
 		e.Result = event.AuditStarted
 	}

@@ -46,7 +46,8 @@ func alterCredentials(r *report, req *kmsg.AlterUserSCRAMCredentialsRequest, res
 }
 
 func createToken(r *report, req *kmsg.CreateDelegationTokenRequest, resp *kmsg.CreateDelegationTokenResponse) {
-	resource, res := resourceName(acl.DelegationToken(resp.TokenID)), result{code: resp.ErrorCode}
+	resource := resourceName(acl.DelegationToken(resp.TokenID))
+	res := result{code: resp.ErrorCode}
 	r.add(resource, res, "owner %s", word(resp.PrincipalType+":"+resp.PrincipalName))
 	for _, x := range req.Renewers {
 		r.add(resource, res, "renewer %s", word(x.PrincipalType+":"+x.PrincipalName))

@@ -15,7 +15,8 @@ func createTopics(r *report, req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTop
 		r.note(t.Topic, 0, t.ErrorCode, t.ErrorMessage)
 	}
 	for _, t := range req.Topics {
-		resource, res := topic(t.Topic), r.noted(t.Topic, 0)
+		resource := topic(t.Topic)
+		res := r.noted(t.Topic, 0)
 		r.add(resource, res, "")
 		if api := kmsg.Key(r.Caller.API); api == kmsg.Metadata || api == kmsg.StreamsGroupHeartbeat {
 			r.add(resource, res, "automatic, for %s", api.Name())
@@ -37,7 +38,8 @@ func createTopics(r *report, req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTop
 
 func deleteTopics(r *report, _ *kmsg.DeleteTopicsRequest, resp *kmsg.DeleteTopicsResponse) {
 	for _, t := range resp.Topics {
-		resource, res := topic(r.topicName(textOr(t.Topic, ""), t.TopicID)), resultOf(t.ErrorCode, t.ErrorMessage)
+		resource := topic(r.topicName(textOr(t.Topic, ""), t.TopicID))
+		res := resultOf(t.ErrorCode, t.ErrorMessage)
 		r.add(resource, res, "")
 		if t.TopicID != (meta.UUID{}) {
 			r.add(resource, res, "topic ID %s", meta.UUIDString(t.TopicID))

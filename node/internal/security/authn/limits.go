@@ -38,7 +38,8 @@ func allowedSettings(listener string, cfg *config.Config) config.Security {
 // checkClientAuth returns an error if the dynamic ssl.client.auth is weaker than the static one, and is
 // therefore ignored by allowedSettings.
 func checkClientAuth(listener string, cfg *config.Config) error {
-	set, used := cfg.ListenerSecurity(listener)[clientAuth], allowedSettings(listener, cfg)[clientAuth]
+	set := cfg.ListenerSecurity(listener)[clientAuth]
+	used := allowedSettings(listener, cfg)[clientAuth]
 	if set == used || !cfg.Protocol(listener).UsesTLS() {
 		return nil
 	}

@@ -35,9 +35,11 @@ type login struct {
 // load builds a listener's state for cfg. From the old state it reuses the parts whose settings have not
 // changed, along with the keys and tokens that those parts have cached.
 func (m *Manager) load(t *task.T, l *listener, cfg *config.Config, old *state) (*state, error) {
-	protocol, settings := cfg.Protocol(l.name), limitTLS(allowedSettings(l.name, cfg), old.started)
+	protocol := cfg.Protocol(l.name)
+	settings := limitTLS(allowedSettings(l.name, cfg), old.started)
 	next := *old
-	next.cfg, next.settings = cfg, settings
+	next.cfg = cfg
+	next.settings = settings
 	next.server.MessageMaxBytes = int32(settings.Int("sasl.server.max.receive.size"))
 	next.server.FailureDelay = settings.Millis("connection.failed.authentication.delay.ms")
 	if protocol.UsesTLS() {
@@ -54,7 +56,8 @@ func (m *Manager) load(t *task.T, l *listener, cfg *config.Config, old *state) (
 }
 
 func (m *Manager) loadTLS(t *task.T, l *listener, old, next *state) (err error) {
-	settings, previous := next.settings, old.server.TLS
+	settings := next.settings
+	previous := old.server.TLS
 	if l.served && settings["ssl.keystore.location"] == "" && settings["ssl.keystore.key"] == "" {
 		return errors.New("TLS needs ssl.keystore.location, or ssl.keystore.key with ssl.keystore.certificate.chain")
 	}

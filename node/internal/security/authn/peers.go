@@ -70,7 +70,7 @@ func (r peerRole) checkReplacement(old, next net.TLS) error {
 	if !r.connects {
 		return nil
 	}
-	if err := connect(next, next, ""); r.refuses(err) || err != nil && connect(old, old, "") == nil {
+	if err := connect(next, next, ""); r.refuses(err) || (err != nil && connect(old, old, "") == nil) {
 		return unusableBetweenNodes(err)
 	}
 	if r.host != "" {

@@ -46,7 +46,8 @@ func parsePrincipalRules(text string) (principalRules, error) {
 			}
 			rule.letterCase = m[3]
 		}
-		rules, text = append(rules, rule), text[len(m[0]):]
+		rules = append(rules, rule)
+		text = text[len(m[0]):]
 	}
 }
 

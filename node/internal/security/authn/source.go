@@ -35,7 +35,7 @@ func (m *Manager) SourceCredentials(t *task.T, s config.MirrorSource) (*SourceCr
 		return nil, err
 	}
 	c.state.Init(t.Runtime(), &state)
-	if s.Protocol.UsesTLS() || s.Protocol.UsesSASL() && m.env.ReadSettings != nil {
+	if s.Protocol.UsesTLS() || (s.Protocol.UsesSASL() && m.env.ReadSettings != nil) {
 		m.sources = append(m.sources, c)
 	}
 	return c, nil
@@ -95,7 +95,9 @@ func (c *SourceCredentials) reload(t *task.T, old sourceState) (sourceState, err
 // load keeps the old login while the settings are unchanged, because it caches a token or a salted password.
 func (c *SourceCredentials) load(t *task.T, settings config.Security, old sourceState) (next sourceState, err error) {
 	next = sourceState{settings: settings, login: old.login}
-	provider, protocol, mechanism := c.manager.env.Provider, c.source.Protocol, strings.ToUpper(settings["sasl.mechanism"])
+	provider := c.manager.env.Provider
+	protocol := c.source.Protocol
+	mechanism := strings.ToUpper(settings["sasl.mechanism"])
 	if provider == nil && (protocol.UsesTLS() || mechanism == sasl.OAuthBearer) {
 		return old, errNoProvider
 	}

@@ -55,7 +55,9 @@ func (d *draft) adapt(refusal error) bool {
 	case tooLarge && len(d.letters) > 1:
 		d.letters = d.letters[:len(d.letters)/2]
 	case tooLarge && (first.Key != nil || first.Value != nil):
-		first.Key, first.Value, first.omitted = nil, nil, refusal
+		first.Key = nil
+		first.Value = nil
+		first.omitted = refusal
 	case is(kerr.InvalidTimestamp) && d.timestamp != record.NoTimestamp:
 		d.timestamp = record.NoTimestamp
 	case is(kerr.InvalidRecord) && !d.compacted:

@@ -70,7 +70,7 @@ func (w *Writer) collect(t *task.T, job Job, maxBytes int) (letters []letter, er
 			return nil, fmt.Errorf("offset %d: %w", l.Offset, err)
 		}
 		room -= sizeOf(&l.Record)
-		if err != nil || room < 0 && len(letters) > 0 {
+		if err != nil || (room < 0 && len(letters) > 0) {
 			break
 		}
 		letters = append(letters, l)

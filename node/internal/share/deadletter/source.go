@@ -61,7 +61,10 @@ func damaged(err error) error { return fmt.Errorf("%w: %w", ErrDamaged, err) }
 // load fills s.records, beginning at offset. It stops at the end of that offset's batch, or once the records
 // would fill a dead-letter batch.
 func (s *source) load(t *task.T, offset int64) error {
-	s.records, s.bytes, s.end, s.unreadable = nil, 0, offset+1, nil
+	s.records = nil
+	s.bytes = 0
+	s.end = offset + 1
+	s.unreadable = nil
 	batch, err := s.led.ReadBatch(t, offset, t.Deadline(requestTimeout))
 	if errors.Is(err, storage.ErrCorrupt) || errors.Is(err, record.ErrCorrupt) {
 		return damaged(err)
@@ -80,7 +83,8 @@ func (s *source) load(t *task.T, offset int64) error {
 		s.keep(records.Record(), offset)
 	}
 	if err := records.Err(); err != nil { // the CRC matches, so every replica has the same bytes; see record.ValidateHeader
-		s.end, s.unreadable = records.Header().NextOffset(), err
+		s.end = records.Header().NextOffset()
+		s.unreadable = err
 	}
 	return nil
 }
@@ -93,7 +97,8 @@ func (s *source) loadMessage(message []byte, offset int64) error {
 	}
 	records, err := m.Records(nil, s.inflatedMax)
 	if err != nil {
-		s.end, s.unreadable = m.Offset+1, err
+		s.end = m.Offset + 1
+		s.unreadable = err
 		return nil
 	}
 	for i := range records {
@@ -105,6 +110,7 @@ func (s *source) loadMessage(message []byte, offset int64) error {
 func (s *source) keep(r *record.Record, from int64) {
 	if r.Offset >= from {
 		s.records = append(s.records, record.Record{Offset: r.Offset, Key: slices.Clone(r.Key), Value: slices.Clone(r.Value)})
-		s.bytes, s.end = s.bytes+sizeOf(r), r.Offset+1
+		s.bytes = s.bytes + sizeOf(r)
+		s.end = r.Offset + 1
 	}
 }

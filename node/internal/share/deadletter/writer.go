@@ -101,7 +101,8 @@ func (w *Writer) Write(t *task.T, job Job) (Written, error) {
 		maxBytes: int(min(settings.MaxMessageBytes, settings.SegmentBytes, w.env.Config().SocketRequestMaxBytes-requestOverhead)),
 	}
 	if codec, err := record.ParseCodec(settings.CompressionType); err == nil {
-		d.options.Codec, d.options.Level = codec, settings.CompressionLevel
+		d.options.Codec = codec
+		d.options.Level = settings.CompressionLevel
 	}
 	if d.letters, err = w.collect(t, job, d.maxBytes); err != nil {
 		return Written{}, err
@@ -155,7 +156,8 @@ func (w *Writer) destination(t *task.T, name string) (*meta.Topic, config.Topic,
 		return nil, config.Topic{}, err
 	}
 	image := w.env.Image()
-	topic, settings := image.Topic(name), cfg.Topic(image.Config(meta.TopicResource, name).Map())
+	topic := image.Topic(name)
+	settings := cfg.Topic(image.Config(meta.TopicResource, name).Map())
 	if topic == nil {
 		return nil, settings, errors.New("the topic does not exist; create it with " + enableSetting + "=true")
 	}
@@ -168,7 +170,8 @@ func (w *Writer) destination(t *task.T, name string) (*meta.Topic, config.Topic,
 // create asks the controller to create a dead-letter topic, and waits up to requestTimeout for the topic to
 // appear in this broker's metadata.
 func (w *Writer) create(t *task.T, name string) error {
-	enabled, until := "true", t.Deadline(requestTimeout)
+	enabled := "true"
+	until := t.Deadline(requestTimeout)
 	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: int32(commitTimeout.In(t.Runtime()).Milliseconds()), Topics: []kmsg.CreateTopicsRequestTopic{{
 		Topic: name, NumPartitions: -1, ReplicationFactor: -1, Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: enableSetting, Value: &enabled}},
 	}}}

@@ -36,12 +36,12 @@ var (
 // Validate checks that one partition's acknowledgements are in ascending order, do not overlap and have valid
 // types. The bool argument is the request's IsRenewAck field, without which the type Renew is invalid.
 func Validate(acks []Ack, renewal bool) error {
-	unknown := func(t int8) bool { return t < Gap || t > Renew || t == Renew && !renewal }
+	unknown := func(t int8) bool { return t < Gap || t > Renew || (t == Renew && !renewal) }
 	previous := int64(-1)
 	for _, a := range acks {
 		n := int64(len(a.Types))
 		ascending := previous < a.First && a.First <= a.Last
-		typesFit := n == 1 || n > 1 && n-1 == a.Last-a.First // one type for all offsets, or one for each
+		typesFit := n == 1 || (n > 1 && n-1 == a.Last-a.First) // one type for all offsets, or one for each
 		if !ascending || !typesFit || slices.ContainsFunc(a.Types, unknown) {
 			return ErrMalformed
 		}
@@ -68,7 +68,8 @@ func runs(acks []Ack) iter.Seq[run] {
 				if !yield(run{r.first, at - 1, r.kind}) {
 					return
 				}
-				r.first, r.kind = at, kind
+				r.first = at
+				r.kind = kind
 			}
 			if !yield(r) {
 				return

@@ -136,7 +136,8 @@ func (a *acquisition) takeBatch(first, last int64) bool {
 	if a.MaxRecords <= 0 {
 		return false
 	}
-	for first = max(first, a.w.start); first <= last; {
+	first = max(first, a.w.start)
+	for first <= last {
 		s, ok := a.spanAt(first, last)
 		if !ok {
 			return false
@@ -180,7 +181,9 @@ func (a *acquisition) admit(s *span) bool {
 	}
 	most, suspect := a.w.Rules.redeliverySize(s)
 	if suspect && len(a.out) == 0 {
-		a.suspects, a.Exact, a.MaxRecords = s.Count, true, min(a.MaxRecords, most)
+		a.suspects = s.Count
+		a.Exact = true
+		a.MaxRecords = min(a.MaxRecords, most)
 	}
 	if (suspect || a.suspects > 0) && s.Count != a.suspects {
 		return false
@@ -207,7 +210,10 @@ func (r *Rules) redeliverySize(s *span) (most int64, limited bool) {
 
 // lock acquires the offsets of s, which lie in one span or beyond the window.
 func (a *acquisition) lock(s span) {
-	s.State, s.Count, s.holder, s.deadline = Acquired, s.Count+1, a.Holder, a.Deadline
+	s.State = Acquired
+	s.Count = s.Count + 1
+	s.holder = a.Holder
+	s.deadline = a.Deadline
 	if w, n := a.w, len(a.w.spans); s.First == w.end && n > 0 && s.continues(&w.spans[n-1]) {
 		w.spans[n-1].Last, w.end = s.Last, s.Last+1
 	} else {

@@ -10,7 +10,8 @@ import (
 // CheckInvariants returns an error if the window's state contradicts itself. It is meant for simulation, and
 // costs one pass over the ranges.
 func (w *Window) CheckInvariants() error {
-	next, sum := w.start, summary{firstAcquirable: w.end, expiry: clock.Never}
+	next := w.start
+	sum := summary{firstAcquirable: w.end, expiry: clock.Never}
 	for i := range w.spans {
 		s := &w.spans[i]
 		if err := w.checkSpan(i, next); err != nil {

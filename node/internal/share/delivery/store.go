@@ -31,13 +31,15 @@ func Load(rules Rules, start int64, ranges []Range) *Window {
 		spans := w.splitRange(r.First, min(r.Last, math.MaxInt64-1))
 		for i := range spans {
 			s := &spans[i]
-			s.State, s.Count = r.State, r.Count
+			s.State = r.State
+			s.Count = r.Count
 			switch r.State {
 			case Acknowledged, Archived:
 			case Archiving:
 				s.rejected = r.Count < rules.DeliveryLimit // the cause is not stored, but below the delivery limit it must have been a consumer's rejection
 			default:
-				s.State, s.width = Available, widthOf(r)
+				s.State = Available
+				s.width = widthOf(r)
 			}
 		}
 	}
@@ -56,7 +58,11 @@ func (w *Window) KeepLocks(old *Window) {
 		spans := w.splitRange(held.First, held.Last)
 		for i := range spans {
 			if s := &spans[i]; s.State == Available && s.Count < held.Count {
-				s.State, s.Count, s.width, s.holder, s.deadline = Acquired, held.Count, held.width, held.holder, held.deadline
+				s.State = Acquired
+				s.Count = held.Count
+				s.width = held.width
+				s.holder = held.holder
+				s.deadline = held.deadline
 			}
 		}
 	}
@@ -91,7 +97,8 @@ func (w *Window) BeginWrite(buf []Range) Update {
 			u.Ranges = append(u.Ranges, s.Range)
 		}
 	}
-	w.unwritten, w.writingStart = false, w.start
+	w.unwritten = false
+	w.writingStart = w.start
 	w.begun++
 	return u
 }
@@ -103,7 +110,8 @@ func (w *Window) EndWrite() {
 			s.storage = stored
 		}
 	}
-	w.completed, w.storedStart = w.begun, w.writingStart
+	w.completed = w.begun
+	w.storedStart = w.writingStart
 	w.settle()
 }
 

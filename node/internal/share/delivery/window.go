@@ -78,7 +78,11 @@ func (s *span) acquirable() bool { return s.State == Available && s.storage == s
 // become sets the span's state, clears its lock, and marks the span for the next write to the share
 // coordinator.
 func (s *span) become(state State) {
-	s.State, s.storage, s.holder, s.deadline, s.rejected = state, changed, 0, 0, false
+	s.State = state
+	s.storage = changed
+	s.holder = 0
+	s.deadline = 0
+	s.rejected = false
 	if state != Available {
 		s.width = 0
 	}
@@ -160,7 +164,8 @@ func (w *Window) splitRange(first, last int64) []span {
 func (w *Window) advance() {
 	n := 0
 	for ; n < len(w.spans) && w.spans[n].State.finished(); n++ {
-		w.start, w.unwritten = w.spans[n].Last+1, true
+		w.start = w.spans[n].Last + 1
+		w.unwritten = true
 	}
 	w.spans = slices.Delete(w.spans, 0, n)
 }

@@ -149,7 +149,9 @@ func TestSpanBytes(t *testing.T) {
 func BenchmarkFetchAndAccept(b *testing.B) {
 	for _, c := range []struct{ consumers, records, batch int64 }{{1, 500, 100}, {1, 500, 1}, {64, 30, 10}} {
 		b.Run(fmt.Sprintf("consumers=%d/records=%d/batch=%d", c.consumers, c.records, c.batch), func(b *testing.B) {
-			w, held, accept := Load(defaults, 0, nil), make([][]Range, c.consumers), []int8{Accept}
+			w := Load(defaults, 0, nil)
+			held := make([][]Range, c.consumers)
+			accept := []int8{Accept}
 			log, buf := make([]Batch, c.records/c.batch), make([]Range, 0, 64)
 			b.ReportAllocs()
 			for i := int64(0); b.Loop(); i++ {

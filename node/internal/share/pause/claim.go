@@ -123,7 +123,8 @@ func (c *Claim) End() {
 }
 
 func (c *Claim) run(t *task.T, idleTimeout time.Duration, needed func() bool) {
-	began, useBy := t.Now(), clock.Never
+	began := t.Now()
+	useBy := clock.Never
 	for waited := false; !t.Stopping(); waited = true {
 		switch phase := c.Phase(); {
 		case phase == Ended,
@@ -155,7 +156,8 @@ func (c *Claim) askAll(t *task.T) (alone bool) {
 		if now < c.renewAt[broker.ID] {
 			continue
 		}
-		s, ok := queued, false
+		s := queued
+		ok := false
 		if !broker.Fenced || broker.ID == c.b.env.Self {
 			c.renewAt[broker.ID] = now
 			s, ok = c.b.send(t, broker.ID, c.message)

@@ -59,12 +59,16 @@ type waiter struct {
 func (q *queue) request(now clock.Instant, k ticket) bool {
 	i := q.index(k)
 	if i < 0 {
-		i, q.waiters = len(q.waiters), append(q.waiters, waiter{ticket: k})
+		i = len(q.waiters)
+		q.waiters = append(q.waiters, waiter{ticket: k})
 	}
 	q.waiters[i].expiry = now.Add(lease)
 	yielding := q.heldBack && now < q.changed.Add(yieldTime)
 	if i == 0 && !q.active && !yielding {
-		q.active, q.heldBack, q.changed, q.owner = true, false, now, k.broker
+		q.active = true
+		q.heldBack = false
+		q.changed = now
+		q.owner = k.broker
 	}
 	return i == 0 && q.active
 }
@@ -76,7 +80,9 @@ func (q *queue) index(k ticket) int {
 func (q *queue) remove(now clock.Instant, k ticket) {
 	i := q.index(k)
 	if i == 0 && q.active {
-		q.active, q.changed, q.lingerUntil = false, now, now.Add(linger)
+		q.active = false
+		q.changed = now
+		q.lingerUntil = now.Add(linger)
 	}
 	if i >= 0 {
 		q.waiters = slices.Delete(q.waiters, i, i+1)

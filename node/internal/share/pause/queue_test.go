@@ -9,7 +9,9 @@ import (
 func TestPausesTakeTurnsWithEachOtherAndWithFetches(t *testing.T) {
 	var q queue
 	var now clock.Instant
-	first, second, third := ticket{1, 1}, ticket{2, 1}, ticket{1, 2}
+	first := ticket{1, 1}
+	second := ticket{2, 1}
+	third := ticket{1, 2}
 	if !q.request(now, first) || q.request(now, second) {
 		t.Fatal("the first ticket does not have the pause to itself")
 	}

@@ -70,7 +70,8 @@ func (b *Broker) send(t *task.T, to int32, m message) (s status, ok bool) {
 	until := t.Now().Add(requestTimeout)
 	err := b.env.Peers.Do(t, to, m.encode(), until, func(resp kmsg.Response) {
 		r := kbin.Reader{Src: tagged.SharePause.Value(&resp.(*kmsg.ReadShareGroupStateSummaryResponse).UnknownTags)}
-		s, ok = status(r.Int8()), r.Ok()
+		s = status(r.Int8())
+		ok = r.Ok()
 	})
 	if now := t.Now(); err != nil && now >= until {
 		b.mu.Lock()

@@ -37,7 +37,8 @@ func (p *partition) writeDeadLetters(t *task.T) {
 		if window == nil {
 			return
 		}
-		last, err := job.Due[len(job.Due)-1].Last, error(nil)
+		last := job.Due[len(job.Due)-1].Last
+		err := error(nil)
 		if job.Topic == "" {
 			p.m.env.Events.Emit(DeadLettersDropped{p.subject(), job.Due[0].First, last})
 		} else {
@@ -45,7 +46,8 @@ func (p *partition) writeDeadLetters(t *task.T) {
 			last, err = p.writeBatch(t, job)
 		}
 		if err == nil {
-			failures.delay, repairBy = 0, clock.Never
+			failures.delay = 0
+			repairBy = clock.Never
 			stuck.Resolve(p.m.env.Events, DeadLetterFailed{Subject: p.subject()})
 			p.archive(job, window, last)
 			continue

@@ -68,9 +68,11 @@ func (op *Operation) Fetch(t *task.T, limits Limits) {
 			break
 		}
 		f.shortenForPause(t.Now())
-		until, ignored := f.Deadline, f.deferred
+		until := f.Deadline
+		ignored := f.deferred
 		if short {
-			until, ignored = min(until, t.Now().Add(minBytesPoll)), math.MaxInt
+			until = min(until, t.Now().Add(minBytesPoll))
+			ignored = math.MaxInt
 		} else if f.deferred > 0 {
 			until = min(until, t.Now().Add(deferredPoll))
 		}
@@ -92,7 +94,8 @@ func endOffers(offers []offer) {
 func (f *fetch) visitReady(t *task.T) {
 	ready := f.s.takeReady()
 	var served []*entry
-	f.deferred, f.needsClaim = 0, nil
+	f.deferred = 0
+	f.needsClaim = nil
 	ready = slices.DeleteFunc(ready, func(e *entry) bool {
 		full := f.acquired && (f.MaxBytes <= 0 || f.alone)
 		if f.MaxRecords <= 0 || full {
@@ -114,7 +117,8 @@ func (f *fetch) visitReady(t *task.T) {
 // hasMinBytes reports whether the fetch should visit its ready entries now. It is false only if they have some
 // records but fewer than min(MinBytes, MaxBytes) bytes, and there is no error to report.
 func (f *fetch) hasMinBytes(t *task.T) bool {
-	want, found := min(f.MinBytes, f.MaxBytes), int64(0)
+	want := min(f.MinBytes, f.MaxBytes)
+	found := int64(0)
 	f.s.putBack(slices.DeleteFunc(f.s.takeReady(), func(e *entry) bool {
 		if found >= want {
 			return false
@@ -144,7 +148,8 @@ const (
 func (f *fetch) prepare(e *entry) entryAction {
 	led, epoch, code := f.resolve(e.key)
 	if code != 0 {
-		f.result(e.key).Failure, f.failed = Failure{Code: code}, true
+		f.result(e.key).Failure = Failure{Code: code}
+		f.failed = true
 		return staysReady
 	}
 	if p := e.partition; p != nil && (p.led != led || p.epoch != epoch) {
@@ -167,28 +172,33 @@ func (f *fetch) prepare(e *entry) entryAction {
 // rest records an entry's error and moves the entry to f.resting. It does not end the fetch early, because the
 // client would retry at once and get the same error.
 func (f *fetch) rest(e *entry, why Failure) entryAction {
-	f.result(e.key).Failure, f.resting = why, append(f.resting, e)
+	f.result(e.key).Failure = why
+	f.resting = append(f.resting, e)
 	return leftReady
 }
 
 // acquireFrom acquires records from an entry's partition, and reports whether there were any.
 func (f *fetch) acquireFrom(t *task.T, e *entry) bool {
-	p, r := e.partition, f.s.m.takeReader()
+	p := e.partition
+	r := f.s.m.takeReader()
 	p.reading.Enter(t)
 	acquired, err := p.acquire(t, r, f)
 	p.reading.Leave(t)
 	p.endOffer(e)
 	if err != nil {
-		f.result(e.key).Failure, f.failed = Failure{Code: f.ErrorCode(err)}, true
+		f.result(e.key).Failure = Failure{Code: f.ErrorCode(err)}
+		f.failed = true
 	} else if len(acquired) > 0 {
 		result := f.result(e.key)
-		result.Acquired, f.acquired = acquired, true
+		result.Acquired = acquired
+		f.acquired = true
 		result.Records, result.Bytes = r.slices(acquired)
 		records := int64(0)
 		for _, a := range acquired {
 			records += a.Last - a.First + 1
 		}
-		f.MaxRecords, f.MaxBytes = f.MaxRecords-records, f.MaxBytes-result.Bytes
+		f.MaxRecords = f.MaxRecords - records
+		f.MaxBytes = f.MaxBytes - result.Bytes
 		f.s.m.totals.acquired.Add(records)
 	}
 	f.s.m.putReader(r)

@@ -117,7 +117,8 @@ func (k *keeper) choose(now clock.Instant) (next keeperAction, until clock.Insta
 		k.close(notLeader())
 	}
 	if unwritten && now >= k.trustedUntil {
-		k.wantsRead, k.justRead = true, false
+		k.wantsRead = true
+		k.justRead = false
 	}
 	reads := k.wantsRead && now >= k.readAfter && k.closed.Code == 0
 	switch {
@@ -125,7 +126,8 @@ func (k *keeper) choose(now clock.Instant) (next keeperAction, until clock.Insta
 		k.justRead = false
 		return writeState, 0
 	case reads:
-		k.justRead, k.wantsRead = true, false
+		k.justRead = true
+		k.wantsRead = false
 		k.readsBegun++
 		return readState, 0
 	case k.closed.Code != 0:
@@ -175,7 +177,9 @@ func (k *keeper) write(t *task.T) {
 	if k.failures.delay > 0 {
 		stuck.Resolve(k.m.env.Events, StateUnavailable{Subject: k.subject()})
 	}
-	k.storedStart, k.storedEnd, k.failures.delay = u.Start, max(k.storedEnd, endOf(state.Batches)), 0
+	k.storedStart = u.Start
+	k.storedEnd = max(k.storedEnd, endOf(state.Batches))
+	k.failures.delay = 0
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.window.EndWrite()
@@ -274,8 +278,12 @@ func (k *keeper) load(state sharestate.State) {
 	if k.window != nil && state.StateEpoch == k.stateEpoch && state.StartOffset >= k.storedStart {
 		w.KeepLocks(k.window)
 	}
-	k.window, k.usable, k.stateEpoch, k.storedStart = w, true, state.StateEpoch, state.StartOffset
-	k.stamp, k.storedEnd = state.Stamp, endOf(state.Batches)
+	k.window = w
+	k.usable = true
+	k.stateEpoch = state.StateEpoch
+	k.storedStart = state.StartOffset
+	k.stamp = state.Stamp
+	k.storedEnd = endOf(state.Batches)
 }
 
 // storeInitialOffset applies share.auto.offset.reset. The offset is stored before any delivery, or the next leader would

@@ -185,7 +185,8 @@ func (m *Manager) find(group string, k replica.Key) *partition {
 
 // MetadataChanged implements quorum.Listener. New settings may make records available to waiting fetches.
 func (m *Manager) MetadataChanged(_ *task.T, d *meta.Delta) {
-	groups, all := map[string]bool{}, false
+	groups := map[string]bool{}
+	all := false
 	for _, r := range d.Configs {
 		all = all || r.Type == meta.BrokerResource
 		if r.Type == meta.GroupResource {
@@ -235,7 +236,8 @@ func (m *Manager) Stats() Stats {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s.Sessions, s.Partitions = len(m.sessions), len(m.partitions)
+	s.Sessions = len(m.sessions)
+	s.Partitions = len(m.partitions)
 	for _, p := range m.partitions { //order: sums
 		s.Locked += p.locked.Load()
 		s.PendingDeadLetters += p.pendingDeadLetters.Load()

@@ -85,7 +85,9 @@ func (p *partition) add(e *entry, led *replica.Partition, epoch int32) bool {
 		return false
 	}
 	p.users++
-	e.partition, e.read, p.wantsRead = p, p.readsBegun+1, true
+	e.partition = p
+	e.read = p.readsBegun + 1
+	p.wantsRead = true
 	p.work.Raise()
 	return true
 }
@@ -111,7 +113,8 @@ func (p *partition) dequeue(e *entry) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	is := func(o *entry) bool { return o == e }
-	p.waiting, p.loading = slices.DeleteFunc(p.waiting, is), slices.DeleteFunc(p.loading, is)
+	p.waiting = slices.DeleteFunc(p.waiting, is)
+	p.loading = slices.DeleteFunc(p.loading, is)
 }
 
 // isHeldBy reports whether s has locked records of p, and updates s.sources accordingly.
@@ -312,5 +315,6 @@ func (p *partition) discard(why Failure) {
 	for _, c := range p.confirmations {
 		c.session.confirm(c.result, why)
 	}
-	p.confirmations, p.usable = nil, false
+	p.confirmations = nil
+	p.usable = false
 }

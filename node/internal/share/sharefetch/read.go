@@ -64,7 +64,8 @@ func (m *Manager) putReader(r *reader) {
 	r.fetched.Release()
 	clear(r.positions)
 	clear(r.aborted)
-	r.batches, r.positions = r.batches[:0], r.positions[:0]
+	r.batches = r.batches[:0]
+	r.positions = r.positions[:0]
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.readers) < keptReaders {
@@ -188,7 +189,9 @@ func (r *reader) bytesPerOffset() int64 {
 // offsets for pl.
 func (r *reader) scan(t *task.T, pl plan) error {
 	slices.SortFunc(r.fetched.Aborted, func(a, b storage.AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
-	aborts, next, missing := r.fetched.Aborted, pl.first, pl.last-pl.first+1
+	aborts := r.fetched.Aborted
+	next := pl.first
+	missing := pl.last - pl.first + 1
 	for _, in := range r.fetched.Ranges {
 		var ahead []byte // the bytes already read, starting at pos
 		for pos, size := int64(0), int64(math.MaxInt32); pos < in.Len; pos += size {
@@ -201,7 +204,7 @@ func (r *reader) scan(t *task.T, pl plan) error {
 			}
 			h, err := parseHeader(ahead, next)
 			size = int64(h.Size())
-			if errors.Is(err, record.ErrShort) || err == nil && pos+size > in.Len {
+			if errors.Is(err, record.ErrShort) || (err == nil && pos+size > in.Len) {
 				return nil // the fetched range ends in the middle of this batch, so the batch is left out
 			} else if err != nil {
 				return err
@@ -214,7 +217,8 @@ func (r *reader) scan(t *task.T, pl plan) error {
 			if b := r.add(&h, batchPosition{in, pos, size, h.IsControl()}); !b.Hidden {
 				missing -= b.Last - max(b.First, next) + 1
 			}
-			ahead, next = ahead[min(size, int64(len(ahead))):], h.NextOffset()
+			ahead = ahead[min(size, int64(len(ahead))):]
+			next = h.NextOffset()
 		}
 	}
 	return nil
@@ -260,8 +264,9 @@ func (r *reader) add(h *record.Header, at batchPosition) delivery.Batch {
 		delete(r.aborted, h.ProducerID)
 	}
 	b := delivery.Batch{First: h.BaseOffset, Last: h.LastOffset()}
-	b.Hidden = h.IsControl() || h.Count == 0 || h.IsTransactional() && r.aborted[h.ProducerID]
-	r.batches, r.positions = append(r.batches, b), append(r.positions, at)
+	b.Hidden = h.IsControl() || h.Count == 0 || (h.IsTransactional() && r.aborted[h.ProducerID])
+	r.batches = append(r.batches, b)
+	r.positions = append(r.positions, at)
 	return b
 }
 
@@ -277,8 +282,10 @@ func (r *reader) slices(acquired []delivery.Range) (ranges []*disk.Range, bytes 
 		if len(acquired) == 0 {
 			break
 		}
-		at, n := r.positions[i], len(runs)-1
-		adjacent, wanted := n >= 0 && runs[n].in == at.in && runs[n].pos+runs[n].size == at.pos, acquired[0].First <= b.Last
+		at := r.positions[i]
+		n := len(runs) - 1
+		adjacent := n >= 0 && runs[n].in == at.in && runs[n].pos+runs[n].size == at.pos
+		wanted := acquired[0].First <= b.Last
 		if adjacent && (wanted || at.control) {
 			runs[n].size += at.size
 		} else if wanted {
@@ -286,7 +293,8 @@ func (r *reader) slices(acquired []delivery.Range) (ranges []*disk.Range, bytes 
 		}
 	}
 	for _, run := range runs {
-		ranges, bytes = append(ranges, run.in.Slice(run.pos, run.size)), bytes+run.size
+		ranges = append(ranges, run.in.Slice(run.pos, run.size))
+		bytes = bytes + run.size
 	}
 	return ranges, bytes
 }

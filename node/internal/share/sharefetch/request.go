@@ -116,7 +116,8 @@ func (op *Operation) result(key replica.Key) *Result {
 	r := op.byKey[key]
 	if r == nil {
 		r = &Result{Key: key}
-		op.byKey[key], op.results = r, append(op.results, r)
+		op.byKey[key] = r
+		op.results = append(op.results, r)
 	}
 	return r
 }

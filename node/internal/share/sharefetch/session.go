@@ -137,7 +137,8 @@ func (m *Manager) open(t *task.T, key pause.Member, c *Connection) (*session, Fa
 			s.turn.Leave(t)
 		}
 		s = &session{m: m, key: key, opener: c, epoch: 1, entries: map[replica.Key]*entry{}}
-		s.sources, s.claimTimeout = map[replica.Key]*partition{}, firstClaimTimeout
+		s.sources = map[replica.Key]*partition{}
+		s.claimTimeout = firstClaimTimeout
 		s.turn.Init(m.env.RT, "sharefetch.session.turn")
 		s.changed.Init(m.env.RT, "sharefetch.session.changed")
 		s.mu.Init(m.env.RT, "sharefetch.session")
@@ -165,7 +166,8 @@ func (m *Manager) insert(s *session) (added bool, limit string) {
 		return false, m.memoryMessage()
 	}
 	m.holders++
-	m.sessions[s.key], s.holder = s, m.holders
+	m.sessions[s.key] = s
+	s.holder = m.holders
 	open := slices.DeleteFunc(s.opener.sessions, func(o *session) bool { return m.sessions[o.key] != o })
 	s.opener.sessions = append(open, s)
 	return true, ""
@@ -186,7 +188,9 @@ func (s *session) close() {
 	if s.claim != nil {
 		s.claim.End()
 	}
-	s.closed, s.entries, s.forgotten = true, nil, nil
+	s.closed = true
+	s.entries = nil
+	s.forgotten = nil
 	s.takeReady()
 	s.m.mu.Lock()
 	delete(s.m.sessions, s.key)
@@ -301,7 +305,10 @@ func (s *session) park(t *task.T, until clock.Instant, ignored int) (offers []of
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	offers, s.offers, s.parked, s.pauseChanged = s.offers, nil, false, false
+	offers = s.offers
+	s.offers = nil
+	s.parked = false
+	s.pauseChanged = false
 	return offers, s.contenders == 0 && !t.Stopping()
 }
 

@@ -29,12 +29,15 @@ type settingsCache struct {
 }
 
 func (c *settingsCache) get(env *Env, group string) *settings {
-	cfg, image := env.Config(), env.Image()
+	cfg := env.Config()
+	image := env.Image()
 	if cfg == c.config && image.Offset == c.offset {
 		return &c.settings
 	}
 	g := cfg.ShareGroups.With(image.Config(meta.GroupResource, group))
-	c.config, c.offset, c.settings = cfg, image.Offset, settings{
+	c.config = cfg
+	c.offset = image.Offset
+	c.settings = settings{
 		rules: delivery.Rules{
 			DeliveryLimit: int16(g.DeliveryCountLimit), MaxLocks: int64(g.PartitionMaxRecordLocks), Renewal: g.RenewAcknowledge,
 			DeadLetters: g.DeadLetterTopic != "" && image.DeadLettersEnabled(),

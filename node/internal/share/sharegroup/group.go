@@ -113,8 +113,11 @@ func (g *Group) Dump(b *strings.Builder) { g.DumpWith(b, g.subscribed) }
 // Describe returns the group's entry in a ShareGroupDescribe response.
 func (g *Group) Describe(image *meta.Image) kmsg.ShareGroupDescribeResponseGroup {
 	d := kmsg.NewShareGroupDescribeResponseGroup()
-	d.GroupID, d.GroupState, d.Assignor = g.ID, g.State(), assignorName
-	d.GroupEpoch, d.AssignmentEpoch = max(g.Epoch(), firstEpoch), max(g.TargetEpoch.AssignmentEpoch, firstEpoch)
+	d.GroupID = g.ID
+	d.GroupState = g.State()
+	d.Assignor = assignorName
+	d.GroupEpoch = max(g.Epoch(), firstEpoch)
+	d.AssignmentEpoch = max(g.TargetEpoch.AssignmentEpoch, firstEpoch)
 	for _, id := range g.MemberIDs() {
 		m := g.Members[id]
 		dm := kmsg.ShareGroupDescribeResponseGroupMember{

@@ -24,7 +24,7 @@ const (
 // CheckHeartbeat validates the parts of a heartbeat that do not depend on the group.
 func CheckHeartbeat(req *kmsg.ShareGroupHeartbeatRequest) *membership.Error {
 	problem := ""
-	idTooLong := membership.TooLong(req.GroupID) || req.RackID != nil && membership.TooLong(*req.RackID)
+	idTooLong := membership.TooLong(req.GroupID) || (req.RackID != nil && membership.TooLong(*req.RackID))
 	switch {
 	case membership.Blank(&req.MemberID) || len(req.MemberID) > memberIDMax:
 		problem = "The member id must have 1 to 36 characters."
@@ -70,7 +70,8 @@ func (c *Change) Heartbeat(clientID, clientHost string, req *kmsg.ShareGroupHear
 		},
 	})
 	m := c.Currents[id]
-	resp.MemberEpoch, resp.HeartbeatIntervalMillis = m.Epoch, c.heartbeatIntervalMs(id)
+	resp.MemberEpoch = m.Epoch
+	resp.HeartbeatIntervalMillis = c.heartbeatIntervalMs(id)
 	// Send the assignment if it or the epoch has changed, or if the request lists the subscribed topics. A client
 	// lists them when it joins and when it may have missed a response.
 	if req.SubscribedTopicNames != nil || req.MemberEpoch != before.Epoch || !maps.Equal(before.Assigned, m.Assigned) {
@@ -104,7 +105,7 @@ func (c *Change) refresh(resubscribed bool) {
 	topics := c.subscribedTopics()
 	current := c.TargetEpoch.AssignmentEpoch >= c.Epoch()
 	changed := resubscribed || !c.HasEpoch() || membership.MetadataHash(topics) != c.hash
-	if changed || current && c.hasUnassigned(topics) {
+	if changed || (current && c.hasUnassigned(topics)) {
 		c.raiseEpochAbove(0)
 	}
 	c.editTopics(func(states topicStates) {
@@ -150,10 +151,13 @@ func (c *Change) heartbeatIntervalMs(id string) int32 {
 // its index among its topic's initialized partitions.
 func (c *Change) assign() {
 	topics := c.subscribedTopics()
-	sizes, byName, places := make([]int32, len(topics)), map[string]int{}, map[partition]assignor.Partition{}
+	sizes := make([]int32, len(topics))
+	byName := map[string]int{}
+	places := map[partition]assignor.Partition{}
 	for i, t := range topics {
 		initialized := c.topics[t.ID].initialized
-		sizes[i], byName[t.Name] = int32(len(initialized)), i
+		sizes[i] = int32(len(initialized))
+		byName[t.Name] = i
 		for place, index := range initialized {
 			places[partition{Topic: t.ID, Index: index}] = assignor.Partition{Topic: i, Index: int32(place)}
 		}

@@ -84,7 +84,8 @@ func (g *Group) keys(topic meta.UUID, partitions []int32) (keys []sharestate.Key
 func (g *Group) NextJob(image *meta.Image) Job {
 	var job Job
 	for _, id := range g.topics.ids() {
-		t, topic := g.topics[id], image.TopicByID(id)
+		t := g.topics[id]
+		topic := image.TopicByID(id)
 		if topic == nil {
 			continue
 		}
@@ -151,7 +152,8 @@ func (c *Change) Forget(topics []meta.UUID) {
 // group of the same name has stored a higher state epoch. The result then carries that epoch, and Finish
 // raises the group epoch above it so that the next attempt succeeds.
 func (c *Change) Finish(job Job, results []sharestate.Result) {
-	done, incomplete := map[meta.UUID][]int32{}, map[meta.UUID]bool{}
+	done := map[meta.UUID][]int32{}
+	incomplete := map[meta.UUID]bool{}
 	for i, k := range job.Deletes {
 		incomplete[k.Topic] = incomplete[k.Topic] || results[i].Code != 0
 	}

@@ -62,7 +62,8 @@ func (states topicStates) ids() []meta.UUID {
 // deleted.
 func (states topicStates) plan(topic *meta.Topic, partitions []int32) {
 	if t := states[topic.ID]; !t.deleting {
-		t.name, t.initializing = topic.Name, without(slices.Concat(t.initializing, partitions), t.initialized)
+		t.name = topic.Name
+		t.initializing = without(slices.Concat(t.initializing, partitions), t.initialized)
 		states[topic.ID] = t
 	}
 }

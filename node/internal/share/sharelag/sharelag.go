@@ -63,7 +63,8 @@ type leaderQuery struct {
 
 // endOffsets queries all leaders in parallel. It omits the partitions whose leader does not respond.
 func (r *Reader) endOffsets(t *task.T, partitions membership.Partitions, until clock.Instant) map[partition]int64 {
-	image, ends := r.Image(), map[partition]int64{}
+	image := r.Image()
+	ends := map[partition]int64{}
 	var queries []*leaderQuery
 	byLeader := map[int32]*leaderQuery{}
 	for _, p := range partitions.Sorted(membership.ComparePartitions) {
@@ -74,7 +75,8 @@ func (r *Reader) endOffsets(t *task.T, partitions membership.Partitions, until c
 			membership.Store(ends, p, end, end >= 0)
 		case byLeader[state.Leader] == nil:
 			q := &leaderQuery{state.Leader, membership.Partitions{p: 0}, map[partition]int64{}}
-			byLeader[state.Leader], queries = q, append(queries, q)
+			byLeader[state.Leader] = q
+			queries = append(queries, q)
 		default:
 			byLeader[state.Leader].partitions[p] = 0
 		}

@@ -52,7 +52,8 @@ func New(env Env) *Broker {
 	b := &Broker{env: env, self: env.Config().NodeID}
 	b.peers = peerpool.New(peerpool.Env{RT: env.RT, Config: env.Config, Image: env.Image, Dial: env.Dial}, "share state")
 	cfg := env.Config().ShareCoordinator()
-	timeout, codec := time.Duration(cfg.WriteTimeoutMs)*time.Millisecond, record.Codec(cfg.TopicCodec)
+	timeout := time.Duration(cfg.WriteTimeoutMs) * time.Millisecond
+	codec := record.Codec(cfg.TopicCodec)
 	shardConfig := func() sharestate.Config {
 		image := env.Image()
 		return sharestate.Config{
@@ -71,7 +72,8 @@ func (b *Broker) Close() { b.peers.Close() }
 // Completed is -1, because the ReadShareGroupState response has no such field.
 func (b *Broker) Read(t *task.T, key sharestate.Key, leaderEpoch int32, until clock.Instant) sharestate.Result {
 	r := b.do(t, []sharestate.Op{{Kind: sharestate.Read, Key: key, State: sharestate.State{LeaderEpoch: leaderEpoch}}}, until)[0]
-	r.LeaderEpoch, r.Completed = leaderEpoch, -1
+	r.LeaderEpoch = leaderEpoch
+	r.Completed = -1
 	return r
 }
 

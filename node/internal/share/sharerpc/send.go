@@ -36,7 +36,8 @@ type call struct {
 }
 
 func newCalls(ops []sharestate.Op) ([]call, []sharestate.Result) {
-	calls, results := make([]call, len(ops)), make([]sharestate.Result, len(ops))
+	calls := make([]call, len(ops))
+	results := make([]sharestate.Result, len(ops))
 	for i, op := range ops {
 		calls[i] = call{op, &results[i]}
 	}

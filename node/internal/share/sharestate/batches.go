@@ -56,9 +56,11 @@ func merge(a, b []Batch, start int64, both rule) []Batch {
 		if y.First < x.First {
 			x, y = y, x
 		}
-		last, like := min(x.Last, y.First-1), x
+		last := min(x.Last, y.First-1)
+		like := x
 		if x.First == y.First {
-			last, like = min(x.Last, y.Last), both(x, y)
+			like = both(x, y)
+			last = min(x.Last, y.Last)
 		}
 		out.add(x.First, last, like)
 		at = last + 1

@@ -128,7 +128,8 @@ func (s *Shard) write(e *entry, op *Op) (*Record, Result) {
 	next := e.State
 	switch {
 	case op.StartOffset > e.StartOffset:
-		next.StartOffset, next.Completed = op.StartOffset, op.Completed
+		next.StartOffset = op.StartOffset
+		next.Completed = op.Completed
 	case op.StartOffset == e.StartOffset, op.StartOffset == -1:
 		next.Completed = max(e.Completed, op.Completed)
 	}

@@ -85,7 +85,8 @@ func (s *Shard) Unloaded() { s.charge(-s.memory.bytes, -s.memory.deletedBytes) }
 // their consumers can continue. Replaying the log is not subject to the limit.
 func (s *Shard) checkMemory(k Key, old *entry, next State) Result {
 	growth := (&entry{State: next}).bytes(k) - old.bytes(k)
-	used, limit := s.cfg.Memory.Add(0), s.cfg.MemoryMaxBytes
+	used := s.cfg.Memory.Add(0)
+	limit := s.cfg.MemoryMaxBytes
 	over := used + growth - limit
 	tolerated := old != nil && over <= limit/4
 	if growth <= 0 || over <= 0 || tolerated {

@@ -108,9 +108,12 @@ func (r *Record) decodeValue(v *kbin.Reader) error {
 	if r.Type == SnapshotType {
 		r.StateEpoch = v.Int32()
 	}
-	r.LeaderEpoch, r.StartOffset, r.Completed = v.Int32(), v.Int64(), -1
+	r.LeaderEpoch = v.Int32()
+	r.StartOffset = v.Int64()
+	r.Completed = -1
 	if r.Type == SnapshotType {
-		r.CreateMs, r.WriteMs = v.Int64(), v.Int64()
+		r.CreateMs = v.Int64()
+		r.WriteMs = v.Int64()
 	}
 	for n := v.CompactArrayLen(); n > 0 && v.Ok(); n-- {
 		b := Batch{v.Int64(), v.Int64(), v.Int8(), v.Int16()}

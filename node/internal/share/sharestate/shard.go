@@ -133,8 +133,10 @@ func (e entry) updated(u State) *entry {
 	if u.StartOffset == -1 {
 		u.StartOffset = e.StartOffset
 	}
-	e.advanced, e.StartOffset = e.advancedAt(u), u.StartOffset
-	e.LeaderEpoch, e.Completed = max(e.LeaderEpoch, u.LeaderEpoch), u.Completed
+	e.advanced = e.advancedAt(u)
+	e.StartOffset = u.StartOffset
+	e.LeaderEpoch = max(e.LeaderEpoch, u.LeaderEpoch)
+	e.Completed = u.Completed
 	e.Batches = merge(e.Batches, sorted(u.Batches, e.StartOffset, higherCount), e.StartOffset, higherCount)
 	e.updates++
 	return &e
@@ -142,14 +144,17 @@ func (e entry) updated(u State) *entry {
 
 // Loaded must be called once the log has been replayed, before any request is handled.
 func (s *Shard) Loaded(now Now) Effects {
-	s.now, s.loadedAt = now, now.Mono
+	s.now = now
+	s.loadedAt = now.Mono
 	s.scheduleUpkeep()
 	return s.finish()
 }
 
 // Handle begins a request. Its operations run in order, each with an append of its own.
 func (s *Shard) Handle(ops []Op, now Now) Effects {
-	s.now, s.ops, s.results = now, ops, make([]Result, 0, len(ops))
+	s.now = now
+	s.ops = ops
+	s.results = make([]Result, 0, len(ops))
 	return s.proceed()
 }
 
@@ -180,7 +185,8 @@ func (s *Shard) afterAppend(r Result) Effects {
 	if op := &s.ops[0]; op.Kind == Read && r.Code == 0 {
 		r.State = s.entries[op.Key].State
 	}
-	s.ops, s.results = s.ops[1:], append(s.results, r)
+	s.ops = s.ops[1:]
+	s.results = append(s.results, r)
 	return s.proceed()
 }
 
@@ -194,7 +200,9 @@ func (s *Shard) proceed() Effects {
 		}
 		s.results = append(s.results, r)
 	}
-	s.fx.Results, s.ops, s.results = s.results, nil, nil
+	s.fx.Results = s.results
+	s.ops = nil
+	s.results = nil
 	return s.finish()
 }
 
@@ -212,6 +220,7 @@ func (s *Shard) append(r *Record) (bytes int) {
 func (s *Shard) finish() Effects {
 	s.limitDeletions()
 	fx := s.fx
-	fx.Records, s.fx = s.appending, Effects{}
+	fx.Records = s.appending
+	s.fx = Effects{}
 	return fx
 }

@@ -128,7 +128,10 @@ func TestReplayResolvesOverlapsByCountAndThenState(t *testing.T) {
 }
 
 func TestUpkeepShortensTheLogAndThenRests(t *testing.T) {
-	w, idle, busy, gone := newWorld(t, 5), Key{"g", topicA, 0}, Key{"g", topicA, 1}, Key{"g", topicB, 0}
+	w := newWorld(t, 5)
+	idle := Key{"g", topicA, 0}
+	busy := Key{"g", topicA, 1}
+	gone := Key{"g", topicB, 0}
 	for _, k := range []Key{idle, busy, gone} {
 		w.want(nil, Initialize, k, State{})
 	}

@@ -87,7 +87,7 @@ func TestADeletionMakesRoomInOtherShardsAndItsStampHasALimitOfItsOwn(t *testing.
 		other.want(kerr.PolicyViolation, Initialize, key(i), State{})
 		w.want(nil, Delete, key(i), State{Stamp: Stamp{10, 2}})
 		other.want(nil, Initialize, key(i), State{})
-		if used := w.cfg.DeletedMemory.Add(0); used > w.cfg.MemoryMaxBytes/8 || i == 0 && used == 0 {
+		if used := w.cfg.DeletedMemory.Add(0); used > w.cfg.MemoryMaxBytes/8 || (i == 0 && used == 0) {
 			t.Fatalf("the stamps of %d deletions take %d bytes", i+1, used)
 		}
 	}

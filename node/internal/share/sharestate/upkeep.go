@@ -88,7 +88,7 @@ func (s *Shard) findCold() {
 	u.queue = nil
 	for _, entries := range []map[Key]*entry{s.entries, s.deleted} {
 		for k, e := range entries { //order: sorted below
-			if long && e.snapshotOffset < u.coldBelow || !s.exists(k) {
+			if (long && e.snapshotOffset < u.coldBelow) || !s.exists(k) {
 				u.queue = append(u.queue, k)
 			}
 		}

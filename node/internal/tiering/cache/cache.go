@@ -104,13 +104,16 @@ func New[K comparable, V any](g *task.Group, limits func() Limits, drop func(t *
 // Get returns a value, the error of its recent load, or ErrPending. After ErrPending, w is notified when the
 // load ends, unless the queue was full. A returned value is pinned; see [Cache.Unpin].
 func (c *Cache[K, V]) Get(now clock.Instant, key K, s Source[V], w Waiter) (v V, err error) {
-	limits, start, freed := c.limits(), false, false
+	limits := c.limits()
+	start := false
+	freed := false
 	c.mu.Lock()
 	switch x := c.find(key, now); {
 	case x == nil && len(c.queue) >= limits.Queued:
 		err = ErrPending
 	case x == nil:
-		start, err = c.enqueue(&item[K, V]{Source: s, key: key, waiters: []Waiter{w}, awaited: true}, idle, limits), ErrPending
+		start = c.enqueue(&item[K, V]{Source: s, key: key, waiters: []Waiter{w}, awaited: true}, idle, limits)
+		err = ErrPending
 		c.misses++
 	case !x.done:
 		err = ErrPending
@@ -125,7 +128,8 @@ func (c *Cache[K, V]) Get(now clock.Instant, key K, s Source[V], w Waiter) (v V,
 		if !x.awaited { // a reader that returns after a miss does not count as a hit
 			c.hits++
 		}
-		x.awaited, x.pinnedUntil = false, min(now.Add(readerGrace), x.loadedAt.Add(maxTurn.In(c.tasks.Runtime())))
+		x.awaited = false
+		x.pinnedUntil = min(now.Add(readerGrace), x.loadedAt.Add(maxTurn.In(c.tasks.Runtime())))
 		freed = now < c.noPinsUntil
 		if freed {
 			x.pinnedUntil = 0
@@ -174,7 +178,8 @@ func (c *Cache[K, V]) update(key K, change func(*item[K, V])) {
 // Values passed to [Cache.Hold] have priority for the cache's space. Prefetched values may take half of the
 // remaining space; the other half is for new readers.
 func (c *Cache[K, V]) Prefetch(now clock.Instant, key K, s Source[V], until clock.Instant) (v V, loaded bool) {
-	limits, start := c.limits(), false
+	limits := c.limits()
+	start := false
 	c.mu.Lock()
 	c.expireHolds(now)
 	room := (limits.Bytes-c.classBytes[reading])/2 - c.classBytes[ahead]
@@ -182,8 +187,10 @@ func (c *Cache[K, V]) Prefetch(now clock.Instant, key K, s Source[V], until cloc
 	case x == nil && s.Bytes <= room && len(c.queue) < min(limits.Loaders, limits.Queued/2):
 		start = c.enqueue(&item[K, V]{Source: s, key: key, heldUntil: until}, ahead, limits)
 	case x != nil && x.err == nil:
-		v, loaded, x.heldUntil = x.value, x.done, max(x.heldUntil, until)
-		if x.class == ahead || x.class == idle && x.Bytes <= room {
+		v = x.value
+		loaded = x.done
+		x.heldUntil = max(x.heldUntil, until)
+		if x.class == ahead || (x.class == idle && x.Bytes <= room) {
 			c.classify(x, ahead)
 		}
 	}
@@ -265,7 +272,8 @@ func (c *Cache[K, V]) find(key K, now clock.Instant) *item[K, V] {
 // holds mu.
 func (c *Cache[K, V]) enqueue(x *item[K, V], to class, limits Limits) bool {
 	c.link(x, to)
-	c.items[x.key], c.queue = x, append(c.queue, x)
+	c.items[x.key] = x
+	c.queue = append(c.queue, x)
 	if c.loaders >= limits.Loaders {
 		return false
 	}
@@ -291,10 +299,16 @@ func (c *Cache[K, V]) startLoader(start bool) {
 func (c *Cache[K, V]) runLoader(t *task.T) {
 	for x := c.next(t); x != nil; x = c.next(t) {
 		v, err := x.Load(t)
-		now, pause := t.Now(), c.limits().Pause
+		now := t.Now()
+		pause := c.limits().Pause
 		c.mu.Lock()
 		waiters := x.waiters
-		x.value, x.err, x.waiters, x.Load, x.done, x.loadedAt = v, err, nil, nil, true, now
+		x.value = v
+		x.err = err
+		x.waiters = nil
+		x.Load = nil
+		x.done = true
+		x.loadedAt = now
 		c.settle(x)
 		if err != nil {
 			x.pinnedUntil = now.Add(pause)
@@ -313,7 +327,9 @@ func (c *Cache[K, V]) runLoader(t *task.T) {
 // loader task should exit.
 func (c *Cache[K, V]) next(t *task.T) *item[K, V] {
 	for {
-		seen, now, limits := c.freed.Generation(), t.Now(), c.limits()
+		seen := c.freed.Generation()
+		now := t.Now()
+		limits := c.limits()
 		c.mu.Lock()
 		if len(c.queue) == 0 || c.loaders > limits.Loaders || t.Stopping() {
 			c.loaders--

@@ -89,7 +89,9 @@ func TestEveryReaderMakesProgressWithinTheLimits(t *testing.T) {
 
 func TestALoadOutlivesItsReaderAndAFailedOneIsRepeatedAfterAPause(t *testing.T) {
 	simulate(t, 1, func(tk *task.T) {
-		failure, loads, dropped := errors.New("down"), 0, 0
+		failure := errors.New("down")
+		loads := 0
+		dropped := 0
 		c := New[int](tk.Group(), func() Limits { return Limits{10, 1, 1, time.Minute} }, func(_ *task.T, v int) { dropped = v })
 		source := Source[int]{Bytes: 10, Load: func(*task.T) (int, error) {
 			loads++

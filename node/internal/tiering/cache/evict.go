@@ -32,7 +32,8 @@ func (c *Cache[K, V]) classify(x *item[K, V], to class) {
 }
 
 func (c *Cache[K, V]) link(x *item[K, V], to class) {
-	x.class, x.place = to, c.recent[to].PushBack(x)
+	x.place = c.recent[to].PushBack(x)
+	x.class = to
 	c.classBytes[to] += x.Bytes
 }
 
@@ -101,7 +102,8 @@ func (c *Cache[K, V]) evict(bytes int64, highest class, now clock.Instant) (gone
 // reserve makes room for the load of x, and reports whether the load may start. It returns the evicted values.
 // A load that no reader waits for evicts only idle values.
 func (c *Cache[K, V]) reserve(x *item[K, V], limit int64, now clock.Instant) (gone []V, fits bool) {
-	most, highest := max(limit-x.Bytes, 0), idle
+	most := max(limit-x.Bytes, 0)
+	highest := idle
 	if x.awaited {
 		highest = reading
 	}
@@ -130,7 +132,8 @@ func (c *Cache[K, V]) settle(x *item[K, V]) {
 		c.scratchBytes -= x.Bytes
 	}
 	if x.err != nil {
-		x.Bytes, x.class = min(x.Bytes, failureBytes), idle
+		x.Bytes = min(x.Bytes, failureBytes)
+		x.class = idle
 	} else if x.Size != nil {
 		x.Bytes = x.Size(x.value)
 	}

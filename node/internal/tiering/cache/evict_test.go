@@ -63,7 +63,9 @@ func TestNoReaderKeepsItsRoomForEver(t *testing.T) {
 	simulate(t, 1, func(tk *task.T) {
 		c := New[int, int](tk.Group(), func() Limits { return Limits{Bytes: 10, Loaders: 1, Queued: 4} }, nil)
 		load := func(*task.T) (int, error) { return 0, nil }
-		whole, half, began := Source[int]{Bytes: 10, Load: load}, Source[int]{Bytes: 5, Load: load}, tk.Now()
+		whole := Source[int]{Bytes: 10, Load: load}
+		half := Source[int]{Bytes: 5, Load: load}
+		began := tk.Now()
 		for err := ErrPending; err != nil; tk.Sleep(tk.Now().Add(readerGrace / 4)) {
 			c.Get(tk.Now(), 1, whole, newWaiter(tk))
 			_, err = c.Get(tk.Now(), 2, whole, newWaiter(tk))

@@ -54,7 +54,7 @@ func Contradicts(local, remote []byte) bool {
 	for others := record.NewBatches(remote); others.Next(); {
 		if b := others.Header(); b.Count > 0 && b.BaseOffset <= a.LastOffset() && a.BaseOffset <= b.LastOffset() {
 			otherOffsets := a.BaseOffset != b.BaseOffset || a.LastOffset() != b.LastOffset()
-			return otherOffsets || a.CRC != b.CRC && !wasCompacted(a) && !wasCompacted(b)
+			return otherOffsets || (a.CRC != b.CRC && !wasCompacted(a) && !wasCompacted(b))
 		}
 	}
 	return false

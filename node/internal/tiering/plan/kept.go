@@ -20,7 +20,8 @@ func Release(deleted, marks []remotelog.Object, keepMs, nowMs int64) (due []remo
 	for _, mark := range marks {
 		marked = max(marked, mark.Base)
 		if nowMs-mark.DeletedMs() >= keepMs {
-			due, released = append(due, mark), max(released, mark.Base)
+			due = append(due, mark)
+			released = max(released, mark.Base)
 		}
 	}
 	var objects []remotelog.Object

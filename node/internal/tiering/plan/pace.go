@@ -21,9 +21,11 @@ type Quota struct {
 func (q *Quota) Delay(rate int64, now clock.Instant) time.Duration {
 	paid := mulDiv(rate, int64(max(now.Sub(q.at), 0)), int64(time.Second))
 	if q.owed <= paid {
-		q.owed, q.at = 0, now
+		q.owed = 0
+		q.at = now
 	} else if paid > 0 {
-		q.owed, q.at = q.owed-paid, q.at.Add(time.Duration(mulDiv(paid, int64(time.Second), rate)))
+		q.owed = q.owed - paid
+		q.at = q.at.Add(time.Duration(mulDiv(paid, int64(time.Second), rate)))
 	}
 	if q.owed < rate {
 		return 0

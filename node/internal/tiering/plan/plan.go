@@ -51,7 +51,7 @@ func Continues(m *remotelog.Manifest, l Log) bool {
 		return true
 	}
 	own := l.EpochAt(m.End - 1)
-	return own == m.EpochAt(m.End-1) || own < 0 && m.End <= l.LocalStart // own is -1 if the replica has lost its epoch checkpoint
+	return own == m.EpochAt(m.End-1) || (own < 0 && m.End <= l.LocalStart) // own is -1 if the replica has lost its epoch checkpoint
 }
 
 // Supersedes reports whether the local log has reused offsets of the remote log m in a leader epoch after that of m's
@@ -66,7 +66,7 @@ func HasExpired(l Log, m *remotelog.Manifest) bool { return l.LocalStart < min(m
 
 // Covers reports whether the local log has every record of the remote log m.
 func Covers(l Log, m *remotelog.Manifest) bool {
-	return m.Empty() || l.LocalStart <= m.Start && Continues(m, l)
+	return m.Empty() || (l.LocalStart <= m.Start && Continues(m, l))
 }
 
 // Outdates reports whether the object o proves that a newer manifest than m existed, and o holds undeleted
@@ -93,7 +93,8 @@ func UploadDue(m *remotelog.Manifest, l Log, lag Limits, nowMs int64) bool {
 	if len(backlog) == 0 || backlog[0].End > l.LastStable {
 		return false
 	}
-	age, after := nowMs-backlog[0].NewestMs, bytesFrom(l.Segments, backlog[0].End)
+	age := nowMs - backlog[0].NewestMs
+	after := bytesFrom(l.Segments, backlog[0].End)
 	dueByAge := lag.Ms >= 0 && (age >= lag.Ms || age < 0)
 	dueBySize := lag.Bytes >= 0 && after >= lag.Bytes
 	return dueByAge || dueBySize
@@ -114,7 +115,8 @@ func bytesFrom(segments []Segment, offset int64) (n int64) {
 // are still local are left to the local log's own retention.
 func LogStart(m *remotelog.Manifest, l Log, retention Limits, nowMs int64) int64 {
 	start := max(l.Start, m.Start)
-	entries, total := m.From(start), bytesFrom(l.Segments, m.End)
+	entries := m.From(start)
+	total := bytesFrom(l.Segments, m.End)
 	for _, e := range entries {
 		total += e.Bytes
 	}
@@ -122,7 +124,8 @@ func LogStart(m *remotelog.Manifest, l Log, retention Limits, nowMs int64) int64
 		if start >= l.LocalStart || e.End > l.HighWatermark || !retention.exceeded(e.NewestMs(), e.Bytes, total, nowMs) {
 			break
 		}
-		start, total = e.End, total-e.Bytes
+		start = e.End
+		total = total - e.Bytes
 	}
 	return start
 }
@@ -139,7 +142,8 @@ func LogStartWithoutManifest(l Log, newestMs int64, retention Limits, nowMs int6
 // Unwanted returns the committed segments that local retention no longer keeps, which may include the active
 // segment. It also includes a damaged segment and all segments before it.
 func Unwanted(l Log, local Limits, nowMs int64) []Segment {
-	n, total := 0, bytesFrom(l.Segments, 0)
+	n := 0
+	total := bytesFrom(l.Segments, 0)
 	for i, s := range l.Segments {
 		if s.End > l.HighWatermark || s.End == s.Base {
 			break
@@ -148,7 +152,7 @@ func Unwanted(l Log, local Limits, nowMs int64) []Segment {
 			s.NewestMs = s.WrittenMs
 		}
 		expired := s.Size == 0 || local.exceeded(s.NewestMs, s.Size, total, nowMs)
-		if s.Damaged || n == i && expired {
+		if s.Damaged || (n == i && expired) {
 			n = i + 1
 		}
 		total -= s.Size

@@ -75,7 +75,8 @@ type reader struct {
 
 // open checks an object's header and checksum. It returns a reader for the body, and the object's ID.
 func open(b []byte, magic string) (*reader, ID) {
-	r, end := new(reader), len(b)-4
+	r := new(reader)
+	end := len(b) - 4
 	switch {
 	case end < headerBytes || string(b[:len(magic)]) != magic:
 		r.require(false, "it does not begin with "+magic)
@@ -213,7 +214,9 @@ func DecodeUnlistedIndex(b []byte, id ID, base int64) (Index, Entry, error) {
 		c := Chunk{Base: e.End, Pos: e.Bytes, End: r.Int64(), Bytes: r.Int64(), MaxTimestamp: r.Int64(), CRC: r.Uint32()}
 		r.require(c.End > c.Base && c.Bytes >= 0 && c.Bytes < 1<<32, "a chunk is impossible")
 		x.Chunks = append(x.Chunks, c)
-		e.End, e.Bytes, e.MaxTimestamp = c.End, e.Bytes+c.Bytes, max(e.MaxTimestamp, c.MaxTimestamp)
+		e.End = c.End
+		e.Bytes = e.Bytes + c.Bytes
+		e.MaxTimestamp = max(e.MaxTimestamp, c.MaxTimestamp)
 	}
 	r.require(storedID == id && e.End > base, "it is the index of another segment")
 	for range r.count(txnBytes) {

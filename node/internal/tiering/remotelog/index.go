@@ -53,8 +53,10 @@ func (x *Index) AddBatch(batch []byte, next, maxTimestamp, chunkBytes int64) {
 		x.Chunks = append(x.Chunks, Chunk{Base: last.End, Pos: last.Pos + last.Bytes, MaxTimestamp: -1})
 	}
 	c := &x.Chunks[len(x.Chunks)-1]
-	c.End, c.Bytes = next, c.Bytes+int64(len(batch))
-	c.MaxTimestamp, c.CRC = max(c.MaxTimestamp, maxTimestamp), crc32.Update(c.CRC, castagnoli, batch)
+	c.End = next
+	c.Bytes = c.Bytes + int64(len(batch))
+	c.MaxTimestamp = max(c.MaxTimestamp, maxTimestamp)
+	c.CRC = crc32.Update(c.CRC, castagnoli, batch)
 }
 
 // Finish completes the index of a segment with the offsets [base, end). It returns the segment's manifest
@@ -66,7 +68,8 @@ func (x *Index) Finish(id ID, base, end, nowMs int64) (Entry, []byte) {
 	x.Chunks[0].Base, x.Chunks[len(x.Chunks)-1].End = base, end
 	e := Entry{ID: id, Base: base, End: end, MaxTimestamp: -1, UploadedMs: nowMs}
 	for _, c := range x.Chunks {
-		e.Bytes, e.MaxTimestamp = e.Bytes+c.Bytes, max(e.MaxTimestamp, c.MaxTimestamp)
+		e.Bytes = e.Bytes + c.Bytes
+		e.MaxTimestamp = max(e.MaxTimestamp, c.MaxTimestamp)
 	}
 	b := x.encode(id)
 	e.IndexBytes = int64(len(b))

@@ -7,7 +7,7 @@ import "fmt"
 func (m *Manifest) CheckInvariants() error {
 	next := m.Start
 	for i, e := range m.Entries {
-		baseFits := e.Base == next || i == 0 && e.Base < next
+		baseFits := e.Base == next || (i == 0 && e.Base < next)
 		switch {
 		case e.End <= next || !baseFits:
 			return fmt.Errorf("the entry [%d, %d) does not continue at offset %d", e.Base, e.End, next)
@@ -29,7 +29,7 @@ func (m *Manifest) CheckInvariants() error {
 		}
 	}
 	for i, e := range m.Epochs {
-		ascends := i == 0 || e.Epoch > m.Epochs[i-1].Epoch && e.Start > m.Epochs[i-1].Start
+		ascends := i == 0 || (e.Epoch > m.Epochs[i-1].Epoch && e.Start > m.Epochs[i-1].Start)
 		if !ascends || e.Start >= m.End {
 			return fmt.Errorf("the leader epochs %v do not ascend, or reach the end offset %d", m.Epochs, m.End)
 		}

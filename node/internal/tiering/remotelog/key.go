@@ -102,14 +102,19 @@ func ParseKey(key string) (o Object, ok bool) {
 	number := func(s string) int64 { n, _ := strconv.ParseUint(s, 10, 63); return int64(n) }
 	topic, _ := hex.DecodeString(parts[1])
 	copy(o.Topic[:], topic)
-	o.Generation, o.Partition, o.Kind = number(parts[2]), max(int32(number(parts[3])), 0), ManifestObject
+	o.Generation = number(parts[2])
+	o.Partition = max(int32(number(parts[3])), 0)
+	o.Kind = ManifestObject
 	name, kind, _ := strings.Cut(parts[4], ".")
-	k, f := Kind(kind), strings.Split(name, "-")
+	k := Kind(kind)
+	f := strings.Split(name, "-")
 	hasID := k == SegmentObject || k == IndexObject || k == PageObject || k == DeletionMark
 	if hasID && len(f) == 5 {
 		cluster, _ := strconv.ParseUint(f[3], 16, 32)
 		attempt, _ := strconv.ParseUint(f[4], 16, 64)
-		o.Kind, o.Base, o.ID = k, number(f[0]), ID{number(f[1]), number(f[2]), uint32(cluster), attempt}
+		o.Base = number(f[0])
+		o.ID = ID{number(f[1]), number(f[2]), uint32(cluster), attempt}
+		o.Kind = k
 	}
 	if o.Key() != key {
 		return Object{}, false

@@ -147,13 +147,19 @@ func (m *Manifest) RaiseStart(start int64) (unlisted []string) {
 		m.Epochs = slices.Clone(m.Epochs[below-1:])
 		m.Epochs[0].Start = start - 1
 	}
-	m.Start, m.End, m.Entries = start, max(m.End, start), kept
+	m.Start = start
+	m.End = max(m.End, start)
+	m.Entries = kept
 	return unlisted
 }
 
 // Reset empties m at the given offset, which may be below its start.
 func (m *Manifest) Reset(offset int64) {
-	m.Start, m.End, m.Epochs, m.Pages, m.Entries = offset, offset, nil, nil, nil
+	m.Start = offset
+	m.End = offset
+	m.Epochs = nil
+	m.Pages = nil
+	m.Entries = nil
 }
 
 // Append adds the entry e, which must begin at m.End. epochs holds the leader epochs of the local log from
@@ -162,9 +168,11 @@ func (m *Manifest) Append(e Entry, epochs []epoch.Entry) {
 	if e.Base != m.End || e.End <= e.Base {
 		panic(fmt.Sprintf("remotelog: entry [%d, %d) does not continue a manifest that ends at %d", e.Base, e.End, m.End))
 	}
-	from, list := e.Base, slices.Clone(m.Epochs)
+	from := e.Base
+	list := slices.Clone(m.Epochs)
 	if m.Empty() {
-		from, list = max(e.Base-1, 0), nil
+		from = max(e.Base-1, 0)
+		list = nil
 	}
 	for i, x := range epochs {
 		over := i+1 < len(epochs) && epochs[i+1].Start <= from
@@ -173,7 +181,9 @@ func (m *Manifest) Append(e Entry, epochs []epoch.Entry) {
 			list = append(list, epoch.Entry{Epoch: x.Epoch, Start: max(x.Start, from)})
 		}
 	}
-	m.End, m.Epochs, m.Entries = e.End, list, slices.Concat(m.Entries, []Entry{e})
+	m.End = e.End
+	m.Epochs = list
+	m.Entries = slices.Concat(m.Entries, []Entry{e})
 }
 
 // unpaged returns the entries that the manifest object itself holds.

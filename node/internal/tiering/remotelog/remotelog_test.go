@@ -76,7 +76,9 @@ func commit(m Manifest, objects map[string][]byte, start, records int64, pageSiz
 
 func TestManifestsReadBackAndListExactlyTheirObjects(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m, objects, history := Manifest{Location: location}, map[string][]byte{}, []Manifest{{}}
+		m := Manifest{Location: location}
+		objects := map[string][]byte{}
+		history := []Manifest{{}}
 		written, pageSize := map[string]bool{}, rapid.IntRange(1, 4).Draw(t, "page")
 		for range rapid.IntRange(1, 25).Draw(t, "commits") {
 			start := m.Start + max(rapid.Int64Range(-40, 20).Draw(t, "raise"), 0)
@@ -101,7 +103,7 @@ func TestManifestsReadBackAndListExactlyTheirObjects(t *testing.T) {
 			for key := range written {
 				o, _ := ParseKey(key)
 				_, listed := objects[key]
-				if m.Obsolete(o) == listed || listed && slices.ContainsFunc(history, func(old Manifest) bool { return old.Obsolete(o) }) {
+				if m.Obsolete(o) == listed || (listed && slices.ContainsFunc(history, func(old Manifest) bool { return old.Obsolete(o) })) {
 					t.Fatalf("%s: listed is %v, and Obsolete disagrees", key, listed)
 				}
 			}

@@ -46,13 +46,15 @@ func (b *builder) fillFromBackup(start int64) (int64, error) {
 	if b.KeepFrom != nil {
 		start = min(start, max(*b.KeepFrom, b.Backup.Start))
 	}
-	segments, next := b.pieces, start
+	segments := b.pieces
+	next := start
 	b.pieces = nil
 	for _, p := range segments {
 		if err := b.fill(Range{next, p.Base}); err != nil {
 			return 0, err
 		}
-		b.pieces, next = append(b.pieces, p), p.End
+		b.pieces = append(b.pieces, p)
+		next = p.End
 	}
 	return start, b.fill(Range{next, b.end})
 }

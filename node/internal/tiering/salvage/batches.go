@@ -51,24 +51,27 @@ type run struct {
 // trusted only if its offsets adjoin a neighbouring batch or an end of the chunk, and its epoch matches the
 // manifest m or a neighbouring batch.
 func intactRuns(chunk run, chunkBytes int64, m *remotelog.Manifest) (runs []run) {
-	all, next, damagedBytes := chunk.batches, chunk.From, chunkBytes
+	all := chunk.batches
+	next := chunk.From
+	damagedBytes := chunkBytes
 	for _, x := range all {
 		if x.intact {
 			damagedBytes -= int64(len(x.raw))
 		}
 	}
 	for i, x := range all {
-		follows, precedes := i > 0, i+1 < len(all)
+		follows := i > 0
+		precedes := i+1 < len(all)
 		afterDamage := follows && !all[i-1].intact
 		adjoinsPrevious := x.BaseOffset == next
-		adjoinsNext := x.NextOffset() == chunk.To || precedes && x.NextOffset() == all[i+1].BaseOffset
-		placed := damagedBytes > 0 && !afterDamage || adjoinsPrevious || adjoinsNext
+		adjoinsNext := x.NextOffset() == chunk.To || (precedes && x.NextOffset() == all[i+1].BaseOffset)
+		placed := (damagedBytes > 0 && !afterDamage) || adjoinsPrevious || adjoinsNext
 
 		epochOfPrevious := follows && x.LeaderEpoch == all[i-1].LeaderEpoch
 		epochOfNext := precedes && x.LeaderEpoch == all[i+1].LeaderEpoch
 		epochFits := damagedBytes > 0 || x.LeaderEpoch == m.EpochAt(x.LastOffset()) || epochOfPrevious || epochOfNext
 
-		overlaps := x.NextOffset() <= next || follows && x.BaseOffset < next
+		overlaps := x.NextOffset() <= next || (follows && x.BaseOffset < next)
 		offsetsFit := placed && !overlaps && x.NextOffset() <= chunk.To
 		if !x.intact || !offsetsFit || !epochFits {
 			continue
@@ -78,7 +81,8 @@ func intactRuns(chunk run, chunkBytes int64, m *remotelog.Manifest) (runs []run)
 		}
 		r := &runs[len(runs)-1]
 		next = x.NextOffset()
-		r.To, r.batches = next, append(r.batches, x)
+		r.To = next
+		r.batches = append(r.batches, x)
 	}
 	return runs
 }

@@ -55,7 +55,7 @@ func (b *builder) endAt(end int64) error {
 	}
 	last := b.pieces[i].Entry
 	b.pieces = b.pieces[:i]
-	if last.Base >= end || b.BackedUp.From <= last.Base && end <= b.BackedUp.To {
+	if last.Base >= end || (b.BackedUp.From <= last.Base && end <= b.BackedUp.To) {
 		return nil
 	}
 	p, err := b.reindex(last, end) // the stored index is unusable: its producer snapshot is from the end of the whole segment
@@ -70,7 +70,7 @@ func (b *builder) endAt(end int64) error {
 func (b *builder) endAtFirstLoss(from int64, usable func(piece) bool) {
 	b.end = from
 	for i, p := range b.pieces {
-		if p.Base > b.end || p.Base == b.end && !usable(p) {
+		if p.Base > b.end || (p.Base == b.end && !usable(p)) {
 			b.pieces = b.pieces[:i]
 			return
 		}
@@ -81,7 +81,8 @@ func (b *builder) endAtFirstLoss(from int64, usable func(piece) bool) {
 // preferOtherCopies ends the remote log before lost offsets if the leader's log (Spec.Leader) or the backup
 // (Spec.BackedUp) can supply the records from there on. It returns the new log start offset.
 func (b *builder) preferOtherCopies(start int64) int64 {
-	readable, known := start, b.end
+	readable := start
+	known := b.end
 	if n := len(b.pieces); n > 0 {
 		readable = b.pieces[n-1].End
 	}
@@ -90,7 +91,8 @@ func (b *builder) preferOtherCopies(start int64) int64 {
 		b.endAtFirstLoss(max(b.Leader.LocalStart, start), func(piece) bool { return true })
 	case other.From >= other.To || other.To < readable || other.From >= b.end:
 	case b.KeepFrom != nil && max(*b.KeepFrom, other.From) < start: // only the backup still has the first records
-		b.pieces, b.end = nil, other.From
+		b.pieces = nil
+		b.end = other.From
 		return b.end
 	default:
 		b.endAtFirstLoss(max(other.From, start), func(p piece) bool { return !p.reindexed && !p.damaged })

@@ -35,7 +35,8 @@ func (l *lateTxns) end(producerID, offset int64, openAtCut bool) {
 // add tracks the transactions in r, the next batches of the log. The last argument holds the aborted
 // transactions from the index of r's segment.
 func (l *lateTxns) add(r run, aborted []index.Txn) {
-	l.next, l.aborted = r.To, aborted
+	l.next = r.To
+	l.aborted = aborted
 	for _, x := range r.batches {
 		covers := func(a index.Txn) bool {
 			return a.ProducerID == x.ProducerID && a.FirstOffset <= x.BaseOffset && x.BaseOffset <= a.LastOffset
@@ -103,7 +104,8 @@ func (b *builder) firstUnstable() (first int64, err error) {
 // searches for their markers, because a segment's index shows whether a transaction committed, but not whether
 // it did so before the cut.
 func (b *builder) endOpen(l *lateTxns) (err error) {
-	producers, search := slices.Sorted(maps.Keys(l.open)), &markerSearch{reached: l.next}
+	producers := slices.Sorted(maps.Keys(l.open))
+	search := &markerSearch{reached: l.next}
 	if l.next < b.Cut.Offset {
 		if search, err = b.findMarkers(l.next, producers); err != nil {
 			return err
@@ -113,7 +115,7 @@ func (b *builder) endOpen(l *lateTxns) (err error) {
 		m, found := search.found[id]
 		// If the marker may be lost, only the last stable offset can tell that the transaction had ended.
 		mayBeOpen := search.reached >= b.Cut.Offset || l.open[id] >= b.Cut.Stable
-		l.end(id, l.next, found && m.offset >= b.Cut.Offset || !found && mayBeOpen)
+		l.end(id, l.next, (found && m.offset >= b.Cut.Offset) || (!found && mayBeOpen))
 	}
 	if search.reached >= b.Cut.Offset || l.next >= b.end {
 		// No marker below the cut is lost, or the loss lies above the remote log and Rebuild's caller reports it.

@@ -49,7 +49,8 @@ func (x *indexer) add(next batch) bool {
 }
 
 func (x *indexer) finish() piece {
-	x.index.Producers, x.open = x.state.FullSnapshot(), x.state.Ongoing()
+	x.index.Producers = x.state.FullSnapshot()
+	x.open = x.state.Ongoing()
 	return x.piece
 }
 

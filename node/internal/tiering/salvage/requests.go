@@ -64,7 +64,9 @@ func (b *builder) stat(key string) (info objstore.Info, err error) {
 		return err
 	})
 	if bucket.IsLost(err) {
-		info, err, b.bad = objstore.Info{Size: -1}, nil, append(b.bad, key)
+		info = objstore.Info{Size: -1}
+		err = nil
+		b.bad = append(b.bad, key)
 	}
 	if err == nil {
 		b.listed[key] = info

@@ -23,7 +23,8 @@ const partChunks = 4
 // transactions to abort.
 func (b *builder) rewriteAll(late []index.Txn) error {
 	var next task.Int64
-	results, errs := make([][]piece, len(b.pieces)), make([]error, max(b.Workers, 1))
+	results := make([][]piece, len(b.pieces))
+	errs := make([]error, max(b.Workers, 1))
 	damaged := make([]bool, len(b.pieces))
 	g := b.t.Group().Sub("salvage")
 	defer g.Stop()
@@ -87,7 +88,8 @@ func (b *builder) rewrite(p piece, late []index.Txn) (out []piece, damaged bool,
 	}
 	for chunks := range slices.Chunk(p.index.Chunks, partChunks) {
 		// An unchanged copy gets the same key in every attempt, so that an interrupted restore need not repeat it.
-		unchanged, id := b.Target != nil && !p.reindexed && len(late) == 0, p.ID
+		unchanged := b.Target != nil && !p.reindexed && len(late) == 0
+		id := p.ID
 		id.Attempt += uint64(chunks[0].Base - p.Base)
 		if done, ok := b.copiedBefore(p, id, chunks[0].Base); unchanged && ok {
 			out = append(out, done)
@@ -126,7 +128,8 @@ func (b *builder) copiedBefore(p piece, id remotelog.ID, base int64) (done piece
 		return done, false
 	}
 	done, err := b.readIndex(b.Target, e)
-	done.index, done.UploadedMs = nil, p.UploadedMs
+	done.index = nil
+	done.UploadedMs = p.UploadedMs
 	if err == nil {
 		b.progress(done.Bytes)
 	}
@@ -146,7 +149,8 @@ func (b *builder) readRuns(p piece, chunks []remotelog.Chunk) (runs []run, intac
 		data, err := b.readRange(b.segmentKey(p.Entry), c.Pos, c.Bytes, c.Check)
 		found := []run{{Range{c.Base, c.End}, slices.Collect(batches(data))}}
 		if bucket.IsLost(err) {
-			found, intact = intactRuns(found[0], c.Bytes, &b.old), false
+			found = intactRuns(found[0], c.Bytes, &b.old)
+			intact = false
 		} else if err != nil {
 			return nil, false, err
 		}
@@ -181,8 +185,10 @@ func (r run) abort(txns []index.Txn) {
 // appendGap extends m to the offset end with a gap entry. The entry's segment holds one empty batch, as compaction
 // would leave, so that a consumer can pass a gap at the end of the log too.
 func (b *builder) appendGap(m *remotelog.Manifest, end, newestMs int64) error {
-	from, id := m.End, b.ID
-	m.End, id.Attempt = end, remotelog.GapAttempt(from)
+	from := m.End
+	id := b.ID
+	m.End = end
+	id.Attempt = remotelog.GapAttempt(from)
 	empty := record.AppendEmptyBatch(nil, record.Header{
 		BaseOffset: end - 1, LeaderEpoch: m.EpochAt(end - 1), MaxTimestamp: record.NoTimestamp,
 		ProducerID: record.NoProducerID, ProducerEpoch: record.NoProducerEpoch, BaseSequence: record.NoSequence,
@@ -194,7 +200,8 @@ func (b *builder) appendGap(m *remotelog.Manifest, end, newestMs int64) error {
 
 // store writes a run as a new segment. The index x must not have chunks yet.
 func (b *builder) store(r run, x *remotelog.Index, id remotelog.ID, uploadedMs int64) (piece, error) {
-	p, parts := piece{index: x}, make([][]byte, len(r.batches))
+	p := piece{index: x}
+	parts := make([][]byte, len(r.batches))
 	for i, one := range r.batches {
 		parts[i] = one.raw
 		p.addBatch(one)
@@ -202,7 +209,8 @@ func (b *builder) store(r run, x *remotelog.Index, id remotelog.ID, uploadedMs i
 	var encoded []byte
 	p.Entry, encoded = x.Finish(id, r.From, r.To, uploadedMs)
 	if !b.DryRun { // these are large, and only a dry run cannot read them from the store
-		x.Aborted, x.Producers = nil, nil
+		x.Aborted = nil
+		x.Producers = nil
 	}
 	if err := b.put(b.segmentKey(p.Entry), slices.Concat(parts...)); err != nil {
 		return p, err

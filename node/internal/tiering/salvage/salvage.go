@@ -159,7 +159,10 @@ func rebuildListed(t *task.T, spec Spec) (Result, error) {
 			r.Producers = last.Producers
 		}
 	}
-	r.Notes, r.Losses, r.Unreadable, r.Undecided = b.notes, b.losses, b.bad, b.undecided
+	r.Notes = b.notes
+	r.Losses = b.losses
+	r.Unreadable = b.bad
+	r.Undecided = b.undecided
 	return r, err
 }
 
@@ -228,7 +231,8 @@ func (b *builder) readOld() (version objstore.Version, complete bool, err error)
 		})
 		switch {
 		case bucket.IsLost(err):
-			complete, b.bad = false, append(b.bad, key)
+			complete = false
+			b.bad = append(b.bad, key)
 			b.notef("A page of the manifest is missing or damaged, and is rebuilt from the segments.")
 		case err != nil:
 			return "", false, err
@@ -243,10 +247,12 @@ func (b *builder) readOld() (version objstore.Version, complete bool, err error)
 
 // findUploads parses the listing, and chooses the sequence number of the objects that the builder writes.
 func (b *builder) findUploads() {
-	newest, committed := max(b.ID.Sequence, b.old.ID.Sequence), b.old.ID.Sequence
+	newest := max(b.ID.Sequence, b.old.ID.Sequence)
+	committed := b.old.ID.Sequence
 	for _, info := range b.Objects {
 		o, ok := remotelog.ParseKey(info.Key)
-		b.listed[info.Key], newest = info, max(newest, o.ID.Sequence)
+		b.listed[info.Key] = info
+		newest = max(newest, o.ID.Sequence)
 		// An upload beyond the manifest's end has failed if the manifest was written after that upload began.
 		failed := o.Base >= b.old.End && o.ID.Sequence <= b.old.ID.Sequence
 		segmentOrIndex := ok && (o.Kind == remotelog.SegmentObject || o.Kind == remotelog.IndexObject)
@@ -276,12 +282,14 @@ func (b *builder) findUploads() {
 	})
 	// b.ID.Attempt is random. Mixing it into the sequence number keeps concurrent rebuilds from writing different
 	// objects under one key.
-	b.uploads, b.ID.Sequence = slices.Compact(b.uploads), newest+remotelog.RebuildStep+int64(b.ID.Attempt%(remotelog.RebuildStep/2))
+	b.uploads = slices.Compact(b.uploads)
+	b.ID.Sequence = newest + remotelog.RebuildStep + int64(b.ID.Attempt%(remotelog.RebuildStep/2))
 }
 
 // collect finds the readable segments that end above the log start offset.
 func (b *builder) collect(start int64) error {
-	b.next, b.end = start, max(start, b.old.End)
+	b.next = start
+	b.end = max(start, b.old.End)
 	for _, e := range b.old.From(start) {
 		if e.IsGap() { // adoptBelow searches the gap's offsets again, because the lost objects may have been put back
 			continue
@@ -335,10 +343,11 @@ func (b *builder) adoptBelow(limit int64) error {
 		if p.End > b.next {
 			// Always verify a segment that a gap entry covers, because an earlier rebuild may have found it damaged.
 			covering := b.old.From(p.Base)
-			if err := b.add(p, b.Verify || len(covering) > 0 && covering[0].IsGap()); err != nil {
+			if err := b.add(p, b.Verify || (len(covering) > 0 && covering[0].IsGap())); err != nil {
 				return err
 			}
-			b.next, b.end = p.End, max(b.end, p.End)
+			b.next = p.End
+			b.end = max(b.end, p.End)
 		}
 		i, _ = b.firstUploadAt(max(b.next, b.uploads[i].Base+1))
 	}
@@ -374,10 +383,15 @@ func (b *builder) choose(uploads []remotelog.Object, limit int64) (best piece, e
 // assemble fills r.Manifest with the pieces, and with gap entries for the offsets between them.
 func (b *builder) assemble(r *Result, start int64) error {
 	m := &r.Manifest
-	m.Start, m.End, m.Pages, m.Entries, m.Epochs = start, start, nil, nil, b.old.EpochsBelow(b.end)
+	m.Start = start
+	m.End = start
+	m.Pages = nil
+	m.Entries = nil
+	m.Epochs = b.old.EpochsBelow(b.end)
 	known := b.old.End // the stored manifest has the leader epochs below this offset
 	if start < b.old.Start {
-		m.Epochs, known = nil, start
+		m.Epochs = nil
+		known = start
 	}
 	// A gap gets the age of the next segment, so that the gap does not delay that segment's expiry.
 	skipTo := func(offset, newestMs int64) error {
@@ -393,7 +407,8 @@ func (b *builder) assemble(r *Result, start int64) error {
 		if err := skipTo(p.Base, newestMs); err != nil {
 			return err
 		}
-		m.Entries, m.End = append(m.Entries, p.Entry), p.End
+		m.Entries = append(m.Entries, p.Entry)
+		m.End = p.End
 		if p.End > known {
 			if err := b.addEpochs(m, p); err != nil {
 				return err

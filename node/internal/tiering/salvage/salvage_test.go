@@ -68,7 +68,10 @@ func (l *remoteLog) check(err error) {
 func (l *remoteLog) batchAt(offset int64) []byte {
 	letter, opts := script[offset], record.NewOptions(offset)
 	if letter != 'p' {
-		opts.ProducerID, opts.ProducerEpoch, opts.BaseSequence, opts.Transactional = int64(letter), 0, int32(offset), true
+		opts.ProducerID = int64(letter)
+		opts.ProducerEpoch = 0
+		opts.BaseSequence = int32(offset)
+		opts.Transactional = true
 	}
 	b, err := record.AppendBatch(nil, opts, nil, record.Record{Timestamp: 1})
 	if outcome, ok := map[byte]record.ControlType{'A': record.Abort, 'C': record.Commit}[letter]; ok {
@@ -317,7 +320,7 @@ func TestTransactionsAfterTheCutAreAborted(t *testing.T) {
 			for i, spec := range []salvage.Spec{l.copying(), {}, {}} {
 				spec.Cut, spec.Backup = &c.cut, backup
 				before := l.Counts(simstore.All).Puts
-				if got := l.rebuild(spec); got != c.want || i == 2 && l.Counts(simstore.All).Puts > before {
+				if got := l.rebuild(spec); got != c.want || (i == 2 && l.Counts(simstore.All).Puts > before) {
 					t.Errorf("%+v, rebuild %d: got %s after %d writes", c, i, got, l.Counts(simstore.All).Puts-before)
 				}
 			}
@@ -371,7 +374,9 @@ func TestTheBackupSuppliesOffsetsThatNoSegmentHolds(t *testing.T) {
 				l.Remove(indexKey(i))
 			}
 			for i, spec := range []salvage.Spec{l.copying(), l.copying(), {}, {}} {
-				spec.Cut, spec.Backup, spec.KeepFrom = c.cut, l.backup(c.from, c.to), new(int64(0))
+				spec.Cut = c.cut
+				spec.Backup = l.backup(c.from, c.to)
+				spec.KeepFrom = new(int64(0))
 				if got := l.rebuild(spec); got != c.want {
 					t.Errorf("%+v, rebuild %d: got %s", c, i, got)
 				}

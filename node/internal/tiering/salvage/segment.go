@@ -44,7 +44,7 @@ func (b *builder) checkListed(e remotelog.Entry) error {
 	if err != nil || segment.Size < 0 {
 		return err
 	}
-	verify := b.Verify || e.Base < b.Suspect.To && b.Suspect.From < e.End
+	verify := b.Verify || (e.Base < b.Suspect.To && b.Suspect.From < e.End)
 	if !verify && b.Target == nil && e.End < b.old.End && segment.Size == e.Bytes && b.listed[b.indexKey(e)].Size == e.IndexBytes {
 		b.pieces = append(b.pieces, piece{Entry: e})
 		return nil
@@ -69,7 +69,7 @@ func (b *builder) describe(o remotelog.Object, limit int64) (piece, error) {
 		deleted := o.Base < b.old.Start && !isFirstEntry
 		unfinished := o.ID.Sequence == b.old.ID.Sequence+1 || deleted
 		copying := o.ID.Sequence > b.old.ID.Sequence && o.ID.Attempt == remotelog.CopyAttempt(o.Base)
-		if !unfinished && !copying || !errors.Is(err, objstore.ErrNotExist) {
+		if (!unfinished && !copying) || !errors.Is(err, objstore.ErrNotExist) {
 			b.bad = append(b.bad, b.indexKey(e))
 		}
 		return b.reindex(e, limit)
@@ -110,7 +110,8 @@ func (b *builder) add(p piece, verify bool) error {
 	if verify || segment.Size != p.Bytes {
 		p.epochs, err = b.readEpochs(p.Entry, p.index.Chunks)
 		if bucket.IsLost(err) {
-			p.damaged, b.bad = true, append(b.bad, b.segmentKey(p.Entry))
+			p.damaged = true
+			b.bad = append(b.bad, b.segmentKey(p.Entry))
 		} else if err != nil {
 			return err
 		}
@@ -154,7 +155,8 @@ func (b *builder) addEpochs(m *remotelog.Manifest, p piece) error {
 		}
 	}
 	for _, e := range p.epochs {
-		m.Epochs, m.LeaderEpoch = remotelog.WithEpoch(m.Epochs, e.Epoch, e.Start), max(m.LeaderEpoch, e.Epoch)
+		m.Epochs = remotelog.WithEpoch(m.Epochs, e.Epoch, e.Start)
+		m.LeaderEpoch = max(m.LeaderEpoch, e.Epoch)
 	}
 	return nil
 }
@@ -165,5 +167,6 @@ func (p *piece) addBatch(x batch) {
 		x.MaxTimestamp = record.NoTimestamp
 	}
 	p.index.AddBatch(x.raw, x.NextOffset(), x.MaxTimestamp, remotelog.ChunkBytes)
-	p.End, p.epochs = x.NextOffset(), remotelog.WithEpoch(p.epochs, x.LeaderEpoch, x.BaseOffset)
+	p.End = x.NextOffset()
+	p.epochs = remotelog.WithEpoch(p.epochs, x.LeaderEpoch, x.BaseOffset)
 }

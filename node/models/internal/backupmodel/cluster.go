@@ -72,7 +72,8 @@ func (m *machine) createTopic() {
 func (m *machine) removeTopic(l *log) {
 	recorded := m.t.OneIn(2, "recorded")
 	for _, l := range l.topic.logs {
-		l.damaged, l.current = true, false
+		l.damaged = true
+		l.current = false
 		if recorded {
 			m.markDeleted(l, func(*record) bool { return true })
 		}
@@ -121,7 +122,7 @@ func (m *machine) cleanUp(l *log) {
 		l.tieredEnd = max(l.tieredEnd, end)
 	}
 	for _, r := range l.records[:end] {
-		r.compacted = r.compacted || l.topic.Retention.Compacts && replaced(r, l.records[:end])
+		r.compacted = r.compacted || (l.topic.Retention.Compacts && replaced(r, l.records[:end]))
 	}
 }
 
@@ -142,16 +143,21 @@ func (m *machine) loseRecords(l *log) {
 	end := model.Pick(m.t, "end", []int64{l.start, l.end(), l.start + m.t.Rand.Int64N(l.end()-l.start+1)})
 	for _, r := range m.records {
 		if r.log == l && r.deletedMs != 0 && r.offset >= l.start {
-			r.promised, r.deletedMs = false, 0
+			r.promised = false
+			r.deletedMs = 0
 		}
 		r.promised = r.promised && !(r.log == l && r.compacted)
 	}
-	l.records, l.epoch, l.damaged, l.current = slices.Clone(l.records[:end]), l.epoch+1, true, false
+	l.records = slices.Clone(l.records[:end])
+	l.epoch = l.epoch + 1
+	l.damaged = true
+	l.current = false
 }
 
 func (l *log) sample() plan.Sample {
 	s := plan.Sample{Key: l.Key, Leader: 1, LeaderEpoch: l.epoch, Start: l.start, Cut: catalog.Cut{Offset: l.end(), Stable: l.end()}}
-	s.TieredEnd, s.TieredExact = l.tieredEnd, true
+	s.TieredEnd = l.tieredEnd
+	s.TieredExact = true
 	for _, r := range l.records[l.start:] {
 		if r.compacted {
 			s.CleanerOffset = r.offset + 1
@@ -167,7 +173,7 @@ func (l *log) sample() plan.Sample {
 func (m *machine) copy(j plan.Job, pack *catalog.Pack, faults bool) (r plan.Result) {
 	all := m.logs()
 	l := all[slices.IndexFunc(all, func(l *log) bool { return l.Key == j.Key })]
-	if l.epoch != j.LeaderEpoch || j.Rewrite && j.From < l.start {
+	if l.epoch != j.LeaderEpoch || (j.Rewrite && j.From < l.start) {
 		return plan.Result{Outcome: plan.Failed}
 	}
 	r.Outcome = plan.Copied
@@ -176,7 +182,8 @@ func (m *machine) copy(j plan.Job, pack *catalog.Pack, faults bool) (r plan.Resu
 	}
 	for _, last := range j.Compare {
 		if last.End <= l.start { // the records may have differed at the cut, and can no longer be compared
-			r.Outcome, r.LogEnd = plan.Overtaken, plan.NotCompared
+			r.Outcome = plan.Overtaken
+			r.LogEnd = plan.NotCompared
 		} else if last.End > l.end() || l.records[last.End-1].epoch != last.LastEpoch {
 			r = plan.Result{Outcome: plan.Diverged, LogEnd: l.end()}
 			for _, x := range l.records[l.start:] {
@@ -206,10 +213,14 @@ func (m *machine) copy(j plan.Job, pack *catalog.Pack, faults bool) (r plan.Resu
 		}
 		e := catalog.Extent{Base: from, End: end, LastEpoch: l.records[end-1].epoch, CRC: uint32(len(m.copies))}
 		if len(held) > 0 {
-			e.Pack, e.Pos, e.Bytes = pack.ID, uint32(pack.Bytes), uint32(len(held))
+			e.Pack = pack.ID
+			e.Pos = uint32(pack.Bytes)
+			e.Bytes = uint32(len(held))
 			pack.Bytes += int64(len(held))
 		}
-		r.Extents, m.copies, from = append(r.Extents, e), append(m.copies, copied{pack.Name, held}), end
+		r.Extents = append(r.Extents, e)
+		m.copies = append(m.copies, copied{pack.Name, held})
+		from = end
 	}
 	return r
 }

@@ -99,7 +99,8 @@ func (m *machine) shortenRetention(l *log) {
 	if i < 0 || int(l.Partition) >= len(c.Topics[i].Partitions) {
 		return
 	}
-	was, shorter := c.Topics[i], l.topic.Topic
+	was := c.Topics[i]
+	shorter := l.topic.Topic
 	shorter.Retention.Ms = 1
 	m.planner.KeepLongerRetention([]plan.Topic{shorter}, m.nowMs)
 	if extents := was.Partitions[l.Partition].Extents; len(extents) > 0 {
@@ -169,7 +170,8 @@ func (m *machine) backUp(faults bool) bool {
 }
 
 func (m *machine) copyToCut(faults bool) cut {
-	p, c := m.planner, cut{live: map[plan.Key][]*record{}, txns: len(m.txns), complete: true}
+	p := m.planner
+	c := cut{live: map[plan.Key][]*record{}, txns: len(m.txns), complete: true}
 	for _, l := range m.logs() {
 		if faults && m.t.OneIn(8, "no sample") {
 			c.complete = false
@@ -177,7 +179,7 @@ func (m *machine) copyToCut(faults bool) cut {
 		}
 		c.samples = append(c.samples, l.sample())
 		c.live[l.Key] = slices.DeleteFunc(slices.Clone(l.records[l.start:]), func(r *record) bool {
-			return r.compacted || l.topic.Retention.Compacts && replaced(r, l.records)
+			return r.compacted || (l.topic.Retention.Compacts && replaced(r, l.records))
 		})
 	}
 	jobs := p.Jobs(c.samples, c.complete)[1]
@@ -192,14 +194,16 @@ func (m *machine) copyToCut(faults bool) cut {
 		m.t.Logf("    outcome %d, %d extents", r.Outcome, len(r.Extents))
 		results = append(results, r)
 		if r.Outcome == plan.Overtaken {
-			c.samples, c.complete = slices.DeleteFunc(c.samples, func(s plan.Sample) bool { return s.Key == j.Key }), false
+			c.samples = slices.DeleteFunc(c.samples, func(s plan.Sample) bool { return s.Key == j.Key })
+			c.complete = false
 		} else if j.Rewrite && r.Outcome == plan.Copied {
 			m.t.Reach("rewritten")
 		}
 	}
 	var packs []catalog.Pack
 	if pack.Bytes > 0 {
-		packs, m.packs = append(packs, pack), append(m.packs, pack)
+		packs = append(packs, pack)
+		m.packs = append(m.packs, pack)
 	}
 	if len(p.Apply(jobs, results, packs, m.nowMs)) > 0 {
 		m.t.Reach("set aside")
@@ -211,11 +215,13 @@ func (m *machine) copyToCut(faults bool) cut {
 
 // settle returns the samples that have become cuts.
 func (m *machine) settle(c cut) []plan.Sample {
-	p, ends := m.planner, []int64{int64(c.txns)}
+	p := m.planner
+	ends := []int64{int64(c.txns)}
 	if c.complete {
 		m.t.Reach("complete cut")
 		p.Settle(c.samples, offsetsKey.Topic, m.nowMs)
-		p.Excluded, m.offsetsCut = &plan.Excluded{From: ends}, c.txns
+		p.Excluded = &plan.Excluded{From: ends}
+		m.offsetsCut = c.txns
 		return c.samples
 	}
 	if m.t.OneIn(4, "rewrites given up") {
@@ -245,8 +251,10 @@ func (m *machine) store() {
 		m.t.Fatalf("%v", err)
 	}
 	c := m.planner.Catalog
-	c.Sequence, c.WrittenMs = c.Sequence+1, m.nowMs
-	next, sinceMs := m.planner.Storable(), m.nowMs-max(c.KeepMs, graceMs)
+	c.Sequence = c.Sequence + 1
+	c.WrittenMs = m.nowMs
+	next := m.planner.Storable()
+	sinceMs := m.nowMs - max(c.KeepMs, graceMs)
 	var err error
 	if m.stored, err = next.Encode(); err != nil {
 		m.t.Fatalf("%v", err)
@@ -267,7 +275,8 @@ func (m *machine) store() {
 			m.t.Fatalf("a pack that was needed at %d is deleted at %d", m.usedMs[pack.Name], m.nowMs)
 		}
 		same := func(p catalog.Pack) bool { return p.Name == pack.Name }
-		m.packs, c.Packs = slices.DeleteFunc(m.packs, same), slices.DeleteFunc(c.Packs, same)
+		m.packs = slices.DeleteFunc(m.packs, same)
+		c.Packs = slices.DeleteFunc(c.Packs, same)
 	}
 	m.checkRecords(stored)
 	m.checkTransactions(stored)
@@ -316,17 +325,18 @@ func (m *machine) checkRecords(c *catalog.Catalog) {
 				m.usedMs[m.copies[e.CRC].pack] = m.nowMs
 			}
 			for _, r := range m.read(c, e) {
-				l, served := r.log, t.DeletedMs == 0 && b.Start <= r.offset && r.offset < b.Cut.Offset
+				l := r.log
+				served := t.DeletedMs == 0 && b.Start <= r.offset && r.offset < b.Cut.Offset
 				inLog := r.offset < l.end() && l.records[r.offset] == r
 				if served && t.Current() && l.current && !inLog && r.offset >= l.start {
 					m.t.Fatalf("%s-%d has a lost record at offset %d: %+v", t.Name, l.Partition, r.offset, *b)
 				}
-				found[r] = found[r] || r.deletedMs != 0 || served && (t.Current() || !l.current || !inLog)
+				found[r] = found[r] || r.deletedMs != 0 || (served && (t.Current() || !l.current || !inLog))
 			}
 		}
 		for _, e := range b.Deleted {
 			for _, r := range m.read(c, e.Extent) {
-				found[r] = found[r] || r.deletedMs != 0 && !inCut(t, b, r)
+				found[r] = found[r] || (r.deletedMs != 0 && !inCut(t, b, r))
 			}
 		}
 	}
@@ -357,7 +367,7 @@ func (m *machine) checkTransactions(c *catalog.Catalog) {
 	for i, x := range m.txns {
 		a, b := x.records[0], x.records[1]
 		kept := a.offset < cuts[a.log.Key]
-		if !a.log.damaged && !b.log.damaged && (kept != (b.offset < cuts[b.log.Key]) || x.offsets && kept != (i < m.offsetsCut)) {
+		if !a.log.damaged && !b.log.damaged && (kept != (b.offset < cuts[b.log.Key]) || (x.offsets && kept != (i < m.offsetsCut))) {
 			m.t.Fatalf("the backup has a part of transaction %d, at the offsets %d and %d: cuts %v", i, a.offset, b.offset, cuts)
 		}
 	}

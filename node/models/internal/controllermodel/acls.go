@@ -75,7 +75,7 @@ func (m *admin) deleteACLs() {
 	m.acls = slices.DeleteFunc(m.acls, func(e entry) bool {
 		named := e.ResourceName == *f.ResourceName && (f.ResourcePatternType == anything || f.ResourcePatternType == e.ResourcePatternType)
 		principalMatches := f.Principal == nil || *f.Principal == e.Principal
-		return e.ResourceType == f.ResourceType && principalMatches && (named || f.ResourcePatternType == match && covers(e, *f.ResourceName))
+		return e.ResourceType == f.ResourceType && principalMatches && (named || (f.ResourcePatternType == match && covers(e, *f.ResourceName)))
 	})
 	for _, r := range m.do(&kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{f, f}}).(*kmsg.DeleteACLsResponse).Results {
 		m.expectCode(r.ErrorCode, nil)
@@ -99,7 +99,7 @@ func (m *admin) permits(s acl.Subject, op kmsg.ACLOperation, r acl.Resource, ope
 			if e.PermissionType == deny && named {
 				return false
 			}
-			allowed = allowed || e.PermissionType == allow && (named || implied[e.Operation] == op)
+			allowed = allowed || (e.PermissionType == allow && (named || implied[e.Operation] == op))
 		}
 	}
 	return allowed || open
@@ -114,7 +114,7 @@ func (m *admin) authorize() {
 		for _, op := range operations {
 			want := s.Principal == "User:c" || m.permits(s, op, r, cfg.AllowIfNoACL)
 			writes := want && op == acl.Write && r == acl.Topic(name)
-			if (s.Authorize(op, r) == 0) != want || !want && s.CanDoEverything() || writes && !s.CanWriteSomeTopic() {
+			if (s.Authorize(op, r) == 0) != want || (!want && s.CanDoEverything()) || (writes && !s.CanWriteSomeTopic()) {
 				m.t.Fatalf("%v on %v must be allowed: %t, under %+v", op, r, want, m.acls)
 			}
 			m.t.Reach(map[bool]string{true: "allowed", false: "denied"}[want])

@@ -80,7 +80,7 @@ func runAdmin(t *model.T) {
 // expectCode checks the error code of the last request, which must have written nothing if it was refused. It reports
 // whether the request was accepted.
 func (w *world) expectCode(got int16, want *kerr.Error) bool {
-	if name := kerr.TypedErrorForCode(got); name != want || got != 0 && w.written > 0 {
+	if name := kerr.TypedErrorForCode(got); name != want || (got != 0 && w.written > 0) {
 		w.t.Fatalf("the request gets %v and writes %d records; want %v", name, w.written, want)
 	} else if got != 0 {
 		w.t.Reach(name.Message)
@@ -106,10 +106,10 @@ func (m *admin) alterQuota() {
 			entry.Entity = append(entry.Entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: kind, Name: map[string]*string{"a": &name}[name]})
 		}
 	}
-	invalid := entry.Entity == nil || !op.Remove && (op.Value <= 0 || m.t.Spoil(4,
+	invalid := entry.Entity == nil || (!op.Remove && (op.Value <= 0 || m.t.Spoil(4,
 		func() { entry.Ops[0].Value = 1.5 }, func() { entry.Ops[0].Value = 1e19 }, func() { entry.Entity = slices.Repeat(entry.Entity, 2) },
 		func() { entry.Entity = append(entry.Entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: "ip"}) },
-		func() { entry.Entity = []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "ip", Name: new("no host")}} }))
+		func() { entry.Entity = []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "ip", Name: new("no host")}} })))
 	req := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{entry}, ValidateOnly: m.t.OneIn(5, "validate")}
 	code := m.do(req).(*kmsg.AlterClientQuotasResponse).Entries[0].ErrorCode
 	if m.expectCode(code, refusal(invalid, kerr.InvalidRequest)) && !req.ValidateOnly {
@@ -120,7 +120,10 @@ func (m *admin) alterQuota() {
 	}
 	m.describeQuotas()
 	// The order of precedence is that of the section "Quotas" in Kafka's documentation.
-	u, c, d, want := model.Pick(m.t, "user", users[:2]), model.Pick(m.t, "client ID", users[:2]), "<default>", quota.Rate(0)
+	u := model.Pick(m.t, "user", users[:2])
+	c := model.Pick(m.t, "client ID", users[:2])
+	d := "<default>"
+	want := quota.Rate(0)
 	for _, e := range slices.Backward([]quotaEntity{{u, c}, {u, d}, {u, ""}, {d, c}, {d, d}, {d, ""}, {"", c}, {"", d}}) {
 		want = cmp.Or(quota.Rate(m.quotas[e]*1e6), want)
 	}
@@ -135,7 +138,8 @@ func (m *admin) describeQuotas() {
 	if c.MatchType == kmsg.QuotasMatchTypeExact {
 		c.Match = new("a")
 	}
-	want, strict := 0, m.t.OneIn(2, "strict")
+	want := 0
+	strict := m.t.OneIn(2, "strict")
 	for e := range m.quotas { //order: counts
 		if []bool{e[0] == "a", e[0] == "<default>", e[0] != ""}[c.MatchType] && (!strict || e[1] == "") {
 			want++
@@ -145,7 +149,7 @@ func (m *admin) describeQuotas() {
 	badEntityType := c.MatchType < 3 && m.t.Spoil(8, func() { c.EntityType = "group" })
 	code := cmp.Or(refusal(badMatchType, kerr.InvalidRequest), refusal(badEntityType, kerr.UnsupportedVersion))
 	r := quota.Describe(m.image.Quotas(), &kmsg.DescribeClientQuotasRequest{Components: []kmsg.DescribeClientQuotasRequestComponent{c}, Strict: strict})
-	if kerr.TypedErrorForCode(r.ErrorCode) != code || code == nil && len(r.Entries) != want {
+	if kerr.TypedErrorForCode(r.ErrorCode) != code || (code == nil && len(r.Entries) != want) {
 		m.t.Fatalf("the filter gives %+v, want %v and %d of %v", r, code, want, m.quotas)
 	}
 	if got := quota.Describe(m.image.Quotas(), &kmsg.DescribeClientQuotasRequest{}).Entries; len(got) != len(m.quotas) {
@@ -156,11 +160,14 @@ func (m *admin) describeQuotas() {
 // alterCredential follows KIP-554. Mechanism 1 is SCRAM-SHA-256, and 2 is SCRAM-SHA-512.
 func (m *admin) alterCredential() {
 	k := credential{model.Pick(m.t, "user", users), model.Pick(m.t, "mechanism", []int8{0, 1, 1, 2, 2})}
-	iterations, remove := model.Pick(m.t, "iterations", []int32{4095, 4096, 8192, 16384, 16385}), m.t.OneIn(2, "remove")
-	req, want := &kmsg.AlterUserSCRAMCredentialsRequest{}, refusal(k.mechanism == 0, kerr.UnsupportedSaslMechanism)
+	iterations := model.Pick(m.t, "iterations", []int32{4095, 4096, 8192, 16384, 16385})
+	remove := m.t.OneIn(2, "remove")
+	req := &kmsg.AlterUserSCRAMCredentialsRequest{}
+	want := refusal(k.mechanism == 0, kerr.UnsupportedSaslMechanism)
 	if remove {
 		req.Deletions = []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: k.user, Mechanism: k.mechanism}}
-		want, iterations = cmp.Or(want, refusal(m.credentials[k] == 0, kerr.ResourceNotFound)), 0
+		want = cmp.Or(want, refusal(m.credentials[k] == 0, kerr.ResourceNotFound))
+		iterations = 0
 	} else {
 		req.Upsertions = []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
 			{Name: k.user, Mechanism: k.mechanism, Iterations: iterations, Salt: []byte{1}, SaltedPassword: []byte{2}},
@@ -168,7 +175,9 @@ func (m *admin) alterCredential() {
 		want = cmp.Or(want, refusal(iterations < 4096 || iterations > 16384, kerr.UnacceptableCredential))
 	}
 	if want == nil && m.t.OneIn(6, "twice") {
-		req.Deletions, req.Upsertions, want = slices.Repeat(req.Deletions, 2), slices.Repeat(req.Upsertions, 2), kerr.DuplicateResource
+		req.Deletions = slices.Repeat(req.Deletions, 2)
+		req.Upsertions = slices.Repeat(req.Upsertions, 2)
+		want = kerr.DuplicateResource
 	}
 	if m.expectCode(m.do(req).(*kmsg.AlterUserSCRAMCredentialsResponse).Results[0].ErrorCode, want) {
 		m.credentials[k] = iterations
@@ -183,13 +192,17 @@ func (m *admin) alterCredential() {
 // createToken and changeToken follow KIP-48.
 func (m *admin) createToken() {
 	m.caller = acl.Subject{Principal: "User:" + model.Pick(m.t, "owner", users)}
-	renewer, askedMs := model.Pick(m.t, "renewer", users), model.Pick(m.t, "lifetime", []int64{-1, 50, 200, 1000})
+	renewer := model.Pick(m.t, "renewer", users)
+	askedMs := model.Pick(m.t, "lifetime", []int64{-1, 50, 200, 1000})
 	renewers := []kmsg.CreateDelegationTokenRequestRenewer{{PrincipalType: "User", PrincipalName: renewer}}
 	req := &kmsg.CreateDelegationTokenRequest{MaxLifetimeMillis: askedMs, Renewers: renewers}
-	parties, want := []string{m.caller.Principal, "User:" + renewer}, (*kerr.Error)(nil)
+	parties := []string{m.caller.Principal, "User:" + renewer}
+	want := (*kerr.Error)(nil)
 	if owner := model.Pick(m.t, "for", users); m.t.OneIn(3, "names the owner") { // KIP-373; only c is a super user
 		m.caller = acl.NewSubject(config.Authorizer{Enabled: true, SuperUsers: []string{"User:c"}}, m.caller.Principal, "10.0.0.1")
-		m.caller.ACLs, req.OwnerPrincipalType, req.OwnerPrincipalName = m.image.ACLs(), new("User"), &owner
+		m.caller.ACLs = m.image.ACLs()
+		req.OwnerPrincipalType = new("User")
+		req.OwnerPrincipalName = &owner
 		parties[0], want = "User:"+owner, refusal(parties[0] != "User:c" && parties[0] != "User:"+owner, kerr.DelegationTokenAuthorizationFailed)
 	}
 	want = cmp.Or(want, refusal(m.t.Spoil(8, func() { req.Renewers[0].PrincipalType = "Group" }), kerr.InvalidPrincipalType))
@@ -210,7 +223,8 @@ func (m *admin) changeToken() {
 	if len(m.tokens) == 0 {
 		return
 	}
-	x, now := model.Pick(m.t, "token", m.tokens[max(len(m.tokens)-3, 0):]), m.unixMs()
+	x := model.Pick(m.t, "token", m.tokens[max(len(m.tokens)-3, 0):])
+	now := m.unixMs()
 	m.caller = acl.Subject{Principal: "User:" + model.Pick(m.t, "caller", users)}
 	periodMs := model.Pick(m.t, "period", []int64{-1, 30, 1000})
 	missing := refusal(x.removed, kerr.DelegationTokenNotFound)
@@ -228,10 +242,11 @@ func (m *admin) changeToken() {
 	} else {
 		r := m.do(&kmsg.ExpireDelegationTokenRequest{HMAC: x.HMAC, ExpiryPeriodMillis: periodMs}).(*kmsg.ExpireDelegationTokenResponse)
 		if m.expectCode(r.ErrorCode, cmp.Or(missing, stranger, refusal(periodMs >= 0, expired))) {
-			x.removed, x.ExpiryTimestamp = periodMs < 0, min(now+periodMs, x.MaxTimestamp)
+			x.removed = periodMs < 0
+			x.ExpiryTimestamp = min(now+periodMs, x.MaxTimestamp)
 		}
 	}
-	if got := m.image.DelegationToken(x.TokenID); (got == nil) != x.removed || got != nil && got.ExpirationTimestamp != x.ExpiryTimestamp {
+	if got := m.image.DelegationToken(x.TokenID); (got == nil) != x.removed || (got != nil && got.ExpirationTimestamp != x.ExpiryTimestamp) {
 		m.t.Fatalf("the token is %+v; want it removed (%t) or to expire at %d", got, x.removed, x.ExpiryTimestamp)
 	}
 }

@@ -57,7 +57,7 @@ func (m *machine) allocateProducerIDs() {
 	}
 	behind := model.Range[int64](m.t, "epochs behind", 0, 1)
 	r := m.ask(&kmsg.AllocateProducerIDsRequest{BrokerID: b.ID, BrokerEpoch: b.Epoch - behind}).(*kmsg.AllocateProducerIDsResponse)
-	if (r.ErrorCode == 0) != (behind == 0) || r.ErrorCode == 0 && r.ProducerIDStart < m.nextProducerID {
+	if (r.ErrorCode == 0) != (behind == 0) || (r.ErrorCode == 0 && r.ProducerIDStart < m.nextProducerID) {
 		m.t.Fatalf("AllocateProducerIds gets %+v; the ids below %d are taken", *r, m.nextProducerID)
 	}
 	if r.ErrorCode == 0 {
@@ -82,7 +82,8 @@ func (m *machine) registerClone() {
 // registerInvalid registers a new broker whose log directories are missing, reserved, listed twice or another
 // broker's (KIP-858).
 func (m *machine) registerInvalid() {
-	req, own := registration(brokers+1, 1, -1, ""), meta.UUID{8}
+	req := registration(brokers+1, 1, -1, "")
+	own := meta.UUID{8}
 	if b := m.image.Broker(m.broker()); b != nil {
 		req.LogDirs = model.Pick(m.t, "directories", [][]meta.UUID{nil, {own, meta.DirLost}, {own, own}, {own, b.LogDirs[0]}})
 		m.expectCode(m.do(req).(*kmsg.BrokerRegistrationResponse).ErrorCode, kerr.InvalidRegistration)
@@ -148,7 +149,8 @@ func (m *machine) refuseConnection() {
 	if b == nil {
 		return
 	}
-	n, r := m.nodes[b.ID], controller.Refusal{Broker: b.ID, Epoch: b.Epoch, Since: m.now}
+	n := m.nodes[b.ID]
+	r := controller.Refusal{Broker: b.ID, Epoch: b.Epoch, Since: m.now}
 	m.now = m.now.Add(time.Millisecond)
 	switch {
 	case m.t.OneIn(3, "earlier process"):
@@ -186,7 +188,7 @@ func (r *readiness) check(d *meta.Delta) {
 	want := 0
 	r.awaited = slices.DeleteFunc(r.awaited, func(k partitionKey) bool {
 		p := r.image.Partition(k.topic, k.id)
-		done := p == nil || !slices.Contains(p.Replicas, 1) || p.Leader >= 0 && slices.Contains(p.ISR, 1)
+		done := p == nil || !slices.Contains(p.Replicas, 1) || (p.Leader >= 0 && slices.Contains(p.ISR, 1))
 		if !done && p.Leader >= 0 && slices.Contains(origin(p), 1) {
 			want++
 		}

@@ -83,7 +83,8 @@ const brokers = 5
 
 func newMachine(t *model.T) *machine {
 	m := &machine{oracle: oracle{world: newWorld(t), nodes: map[int32]*node{}, logs: map[partitionKey]*trueLog{}, joined: map[memberKey]int64{}}}
-	m.before, m.reports = m.image, m.t.OneIn(2, "reports")
+	m.before = m.image
+	m.reports = m.t.OneIn(2, "reports")
 	m.onDelta = (&readiness{world: m.world, tracker: insync.NewReplicas(1)}).check
 	for id := int32(1); id <= brokers; id++ {
 		m.nodes[id] = &node{dirs: []meta.UUID{{9, byte(id), 1}, {9, byte(id), 2}}[:1+id%2]}
@@ -103,15 +104,18 @@ func (m *machine) ask(req kmsg.Request) kmsg.Response {
 	election, ok := req.(*kmsg.ElectLeadersRequest)
 	m.forced = ok && election.ElectionType != askPreferred
 	m.judge(m.log[from:])
-	m.proposed, m.forced = false, false
+	m.proposed = false
+	m.forced = false
 	return resp
 }
 
 func (m *machine) heartbeat(id int32, change func(*kmsg.BrokerHeartbeatRequest)) *kmsg.BrokerHeartbeatResponse {
 	from := len(m.log)
-	m.nodes[id].knows, m.nodes[id].heardAt = m.image, m.now
+	m.nodes[id].knows = m.image
+	m.nodes[id].heardAt = m.now
 	resp := m.world.heartbeat(id, func(q *kmsg.BrokerHeartbeatRequest) {
-		q.Version, q.OfflineLogDirs = 2, m.nodes[id].broken
+		q.Version = 2
+		q.OfflineLogDirs = m.nodes[id].broken
 		if m.reports {
 			logreport.Attach(q, m.logReports(id))
 			handover.Report{Notice: m.image.Offset, Behind: []int32{id%brokers + 1}}.Attach(q)
@@ -156,16 +160,20 @@ func (m *machine) proposeISR() {
 		return
 	}
 	req := kmsg.NewPtrAlterPartitionRequest()
-	req.Version, req.BrokerID, req.BrokerEpoch = 3, p.Leader, m.image.Broker(p.Leader).Epoch
+	req.Version = 3
+	req.BrokerID = p.Leader
+	req.BrokerEpoch = m.image.Broker(p.Leader).Epoch
 	x := kmsg.NewAlterPartitionRequestTopic()
 	x.TopicID = t.ID
 	a := kmsg.NewAlterPartitionRequestTopicPartition()
-	a.Partition, a.LeaderEpoch, a.PartitionEpoch = k.id, p.LeaderEpoch, p.PartitionEpoch
+	a.Partition = k.id
+	a.LeaderEpoch = p.LeaderEpoch
+	a.PartitionEpoch = p.PartitionEpoch
 	l := m.truth(k)
 	for _, b := range p.Replicas {
 		// A lagging ISR member may stay in the ISR. Any other replica must have caught up to join.
-		may := slices.Contains(p.ISR, b) || l.leo[b] == l.leo[p.Leader] && m.serves(p, b)
-		if x := m.image.Broker(b); b == p.Leader || may && x != nil && m.t.OneIn(2, "in") {
+		may := slices.Contains(p.ISR, b) || (l.leo[b] == l.leo[p.Leader] && m.serves(p, b))
+		if x := m.image.Broker(b); b == p.Leader || (may && x != nil && m.t.OneIn(2, "in")) {
 			a.NewEpochISR = append(a.NewEpochISR, controllertest.ISR(int64(b), x.Epoch)...)
 		}
 	}
@@ -199,7 +207,7 @@ func (m *machine) proposeISR() {
 	if stale == 5 && after.PartitionEpoch > p.PartitionEpoch+1 {
 		m.t.Fatalf("named twice, it was changed twice: %+v from %+v", *after, *p)
 	}
-	for i := 0; i < len(resp.Topics) && (stale > 0 && stale < 5 || stale == 7 || req.BrokerID != p.Leader); i++ {
+	for i := 0; i < len(resp.Topics) && ((stale > 0 && stale < 5) || stale == 7 || req.BrokerID != p.Leader); i++ {
 		if resp.Topics[i].Partitions[0].ErrorCode == 0 {
 			m.t.Fatalf("a proposal of stale kind %d is accepted", stale)
 		}
@@ -249,7 +257,7 @@ func (m *machine) wantShutdown() {
 		}
 		for t := range m.image.Topics() {
 			for part, p := range t.Partitions {
-				if p.Leader == id || m.elrEnabled() && slices.Contains(p.ISR, id) {
+				if p.Leader == id || (m.elrEnabled() && slices.Contains(p.ISR, id)) {
 					m.t.Fatalf("broker %d may stop and serves %s-%d: %+v", id, t.Name, part, *p)
 				}
 			}
@@ -266,7 +274,8 @@ func (m *machine) crash() {
 	if !n.running {
 		return
 	}
-	n.running, n.lossy = false, true
+	n.running = false
+	n.lossy = true
 	keep := model.Range(m.t, "percent kept", 0, 100)
 	m.lose(id, func(leo int) int { return leo * keep / 100 }, func(meta.UUID) bool { return true })
 }
@@ -320,7 +329,8 @@ func (m *machine) boot(id int32, previous int64) {
 	resp := m.do(req).(*kmsg.BrokerRegistrationResponse)
 	switch resp.ErrorCode {
 	case 0:
-		n.running, n.lossy = true, false
+		n.running = true
+		n.lossy = false
 	case kerr.DuplicateBrokerRegistration.Code:
 	default:
 		m.t.Fatalf("broker %d: %v", id, kerr.ErrorForCode(resp.ErrorCode))
@@ -422,7 +432,8 @@ func (m *machine) failover() {
 // replayKafkaRecords applies records that only Kafka writes to a copy of the metadata.
 func (m *machine) replayKafkaRecords() {
 	t, k, p := m.drawPartition()
-	b, name := m.image.Broker(m.broker()), model.Pick(m.t, "cleared topic", []string{"", t.Name})
+	b := m.image.Broker(m.broker())
+	name := model.Pick(m.t, "cleared topic", []string{"", t.Name})
 	if b == nil {
 		return
 	}
@@ -433,7 +444,8 @@ func (m *machine) replayKafkaRecords() {
 		m.t.Fatalf("%v", err)
 	}
 	// As in Kafka, the partition epoch rises only if there was something to clear.
-	now, epoch := next.Partition(k.topic, k.id), p.PartitionEpoch+int32(min(len(p.ELR)+len(p.LastKnownELR), 1))
+	now := next.Partition(k.topic, k.id)
+	epoch := p.PartitionEpoch + int32(min(len(p.ELR)+len(p.LastKnownELR), 1))
 	if next.Broker(b.ID).Fenced != fences || len(now.ELR)+len(now.LastKnownELR) > 0 || now.PartitionEpoch != epoch || !slices.Equal(now.ISR, p.ISR) {
 		m.t.Fatalf("broker %d is %+v, and %+v became %+v", b.ID, *next.Broker(b.ID), *p, *now)
 	}
@@ -464,7 +476,8 @@ func (m *machine) heal() {
 func (m *machine) finish() {
 	for id := int32(1); id <= brokers; id++ {
 		n := m.nodes[id]
-		n.running, n.broken = false, nil
+		n.running = false
+		n.broken = nil
 		m.now += clock.Instant(10 * time.Second)
 		m.boot(id, -1)
 		m.heartbeat(id, nil)
@@ -512,9 +525,13 @@ func (m *machine) settlePartition(t *meta.Topic, id int32) {
 		return
 	}
 	req := kmsg.NewPtrAlterPartitionRequest()
-	req.Version, req.BrokerID, req.BrokerEpoch = 2, p.Leader, m.image.Broker(p.Leader).Epoch
+	req.Version = 2
+	req.BrokerID = p.Leader
+	req.BrokerEpoch = m.image.Broker(p.Leader).Epoch
 	a := kmsg.NewAlterPartitionRequestTopicPartition()
-	a.Partition, a.LeaderEpoch, a.PartitionEpoch = id, p.LeaderEpoch, p.PartitionEpoch
+	a.Partition = id
+	a.LeaderEpoch = p.LeaderEpoch
+	a.PartitionEpoch = p.PartitionEpoch
 	for _, b := range p.Replicas {
 		m.fetch(k, p, b)
 		if m.serves(p, b) && m.active(b) {

@@ -32,7 +32,8 @@ func (m *machine) alterReassignment(cancel bool) {
 		t, k, p = m.drawPartition()
 	}
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	req.Version, req.AllowReplicationFactorChange = 1, m.t.OneIn(2, "factor may change")
+	req.Version = 1
+	req.AllowReplicationFactorChange = m.t.OneIn(2, "factor may change")
 	x := kmsg.NewAlterPartitionAssignmentsRequestTopic()
 	x.Topic = t.Name
 	a := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
@@ -65,11 +66,13 @@ func (m *machine) alterReassignment(cancel bool) {
 
 func (m *machine) elect() {
 	req := kmsg.NewPtrElectLeadersRequest()
-	req.Version, req.ElectionType = 2, int8(model.Range(m.t, "unclean", 0, 1))
+	req.Version = 2
+	req.ElectionType = int8(model.Range(m.t, "unclean", 0, 1))
 	if m.t.OneIn(2, "one") {
 		t, k, _ := m.drawPartition()
 		x := kmsg.NewElectLeadersRequestTopic()
-		x.Topic, x.Partitions = t.Name, []int32{k.id, k.id}
+		x.Topic = t.Name
+		x.Partitions = []int32{k.id, k.id}
 		req.Topics = append(req.Topics, x)
 	}
 	before := m.image
@@ -80,7 +83,7 @@ func (m *machine) elect() {
 			if was := before.Topic(x.Topic).Partition(e.Partition); e.ErrorCode != 0 && was != p {
 				m.t.Fatalf("%v, and %+v became %+v", kerr.ErrorForCode(e.ErrorCode), *was, *p)
 			}
-			if e.ErrorCode == 0 && (p.Leader < 0 || req.ElectionType == askPreferred && p.Leader != p.Replicas[0]) {
+			if e.ErrorCode == 0 && (p.Leader < 0 || (req.ElectionType == askPreferred && p.Leader != p.Replicas[0])) {
 				m.t.Fatalf("elected, and %+v", *p)
 			}
 		}
@@ -91,9 +94,11 @@ func (m *machine) configure() {
 	t, _, _ := m.drawPartition()
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	x := kmsg.NewIncrementalAlterConfigsRequestResource()
-	x.ResourceType, x.ResourceName = kmsg.ConfigResourceTypeTopic, t.Name
+	x.ResourceType = kmsg.ConfigResourceTypeTopic
+	x.ResourceName = t.Name
 	if m.t.OneIn(2, "whole cluster") {
-		x.ResourceType, x.ResourceName = kmsg.ConfigResourceTypeBroker, ""
+		x.ResourceType = kmsg.ConfigResourceTypeBroker
+		x.ResourceName = ""
 	}
 	c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
 	c.Name = model.Pick(m.t, "name", []string{minISRName, uncleanElectionName})
@@ -117,12 +122,15 @@ func (m *machine) features() {
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.Version = 2
 	u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-	u.Feature, u.MaxVersionLevel, u.UpgradeType = meta.ELRVersionFeature, 1, upgrade
+	u.Feature = meta.ELRVersionFeature
+	u.MaxVersionLevel = 1
+	u.UpgradeType = upgrade
 	if m.elrEnabled() {
 		if model.Range(m.t, "off", 0, 9) > 0 { // disable ELR only one time in ten, so that it is mostly on
 			return
 		}
-		u.MaxVersionLevel, u.UpgradeType = 0, safeDowngrade
+		u.MaxVersionLevel = 0
+		u.UpgradeType = safeDowngrade
 	}
 	req.FeatureUpdates = append(req.FeatureUpdates, u)
 	refused := u.MaxVersionLevel == 0 && m.awaitsLogReports()
@@ -141,7 +149,8 @@ func (m *machine) topics() {
 		return
 	}
 	t := model.Pick(m.t, "topic", topics)
-	byID, byName := kmsg.DeleteTopicsRequestTopic{TopicID: t.ID}, kmsg.DeleteTopicsRequestTopic{Topic: &t.Name}
+	byID := kmsg.DeleteTopicsRequestTopic{TopicID: t.ID}
+	byName := kmsg.DeleteTopicsRequestTopic{Topic: &t.Name}
 	entries := []kmsg.DeleteTopicsRequestTopic{byID, byName}
 	req := &kmsg.DeleteTopicsRequest{Version: 6, Topics: []kmsg.DeleteTopicsRequestTopic{model.Pick(m.t, "reference", entries)}}
 	if m.t.OneIn(4, "listed twice") {
@@ -176,7 +185,8 @@ func (m *machine) validateAssignment() {
 	misplaced = misplaced || !slices.ContainsFunc(replicas, m.active) || slices.ContainsFunc(replicas, func(id int32) bool { return !m.registered(id) })
 	invalid := m.t.Spoil(4, func() { x.NumPartitions = 2 }, func() { x.ReplicationFactor = 2 }, func() { x.Topic = "__cluster_metadata" })
 	req := controllertest.CreateTopic("first", -1, -1)
-	req.Topics, req.ValidateOnly = append(req.Topics, x), true
+	req.Topics = append(req.Topics, x)
+	req.ValidateOnly = true
 	r := m.ask(req).(*kmsg.CreateTopicsResponse).Topics[1]
 	want := cmp.Or(refusal(invalid, kerr.InvalidRequest), refusal(misplaced, kerr.InvalidReplicaAssignment))
 	if m.expectCode(r.ErrorCode, want) && (r.NumPartitions != 2 || int(r.ReplicationFactor) != len(replicas) || m.written > 0) {
@@ -199,7 +209,8 @@ func (m *machine) unregister() {
 // createPartitions checks that a topic grows only by new partitions, with as many replicas as its first one has.
 func (m *machine) createPartitions() {
 	t, _, _ := m.drawPartition()
-	count, factor := model.Range[int32](m.t, "count", 1, maxPartitions+1), len(t.Partitions[0].Replicas)
+	count := model.Range[int32](m.t, "count", 1, maxPartitions+1)
+	factor := len(t.Partitions[0].Replicas)
 	usable := slices.DeleteFunc(slices.Collect(m.image.Brokers()), func(b *meta.Broker) bool { return !m.active(b.ID) })
 	req := &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: t.Name, Count: count}}, ValidateOnly: m.t.OneIn(2, "validate")}
 	r := m.ask(req).(*kmsg.CreatePartitionsResponse).Topics[0]

@@ -109,7 +109,8 @@ func (g *oracle) fetch(k partitionKey, p *meta.Partition, b int32) {
 }
 
 func (g *oracle) advance(k partitionKey, p *meta.Partition) {
-	l, t := g.truth(k), g.image.TopicByID(k.topic)
+	l := g.truth(k)
+	t := g.image.TopicByID(k.topic)
 	if len(p.ISR) < min(g.minISRKnownTo(p.Leader, t.Name), len(p.Replicas)) {
 		return
 	}
@@ -152,7 +153,7 @@ func (g *oracle) judge(records []meta.Record) {
 		for id, p := range t.Partitions {
 			k := partitionKey{t.ID, int32(id)}
 			old := g.before.Partition(t.ID, int32(id))
-			if byLog := old == nil || old.Leader != p.Leader || old != p && !g.proposed; byLog && p.Leader >= 0 {
+			if byLog := old == nil || old.Leader != p.Leader || (old != p && !g.proposed); byLog && p.Leader >= 0 {
 				g.nodes[p.Leader].knows = g.image // the leader can learn of this change only from the metadata log, so assume it has read the log up to here
 			}
 			if old == nil || old.PartitionEpoch != p.PartitionEpoch {
@@ -183,7 +184,7 @@ func (g *oracle) judgeEpochs(k partitionKey, old, now *meta.Partition, changes [
 	}
 	bump := old.Leader != now.Leader || len(without(old.Replicas, now.Replicas...)) > 0
 	rose := now.LeaderEpoch - old.LeaderEpoch
-	if rose < 0 || bump != (rose > 0) || len(changes) == 1 && rose > 1 {
+	if rose < 0 || bump != (rose > 0) || (len(changes) == 1 && rose > 1) {
 		g.t.Fatalf("%v: leader epoch %d after %d, with leader %d after %d and replicas %v after %v",
 			k, now.LeaderEpoch, old.LeaderEpoch, now.Leader, old.Leader, now.Replicas, old.Replicas)
 	}
@@ -241,12 +242,14 @@ func (g *oracle) follow(k partitionKey, old, now *meta.Partition) {
 // judgeElection checks that no replica outside the ISR, ELR and LastKnownELR is elected while an ISR or ELR
 // member remains, unless the topic or an operator allows an unclean election.
 func (g *oracle) judgeElection(k partitionKey, old, now *meta.Partition) {
-	eligible, topic := within(slices.Concat(old.ISR, old.ELR), now.Replicas), g.image.TopicByID(k.topic).Name
+	eligible := within(slices.Concat(old.ISR, old.ELR), now.Replicas)
+	topic := g.image.TopicByID(k.topic).Name
 	known := slices.Contains(eligible, now.Leader) || slices.Contains(old.LastKnownELR, now.Leader)
 	// Do not count a broker that has just registered again. It may have reported an unclean shutdown, which
 	// removes it from the ISR and ELR.
 	eligible = slices.DeleteFunc(eligible, func(b int32) bool {
-		was, is := g.before.Broker(b), g.image.Broker(b)
+		was := g.before.Broker(b)
+		is := g.image.Broker(b)
 		return was == nil || is == nil || was.Epoch != is.Epoch || !g.dirOnline(old, b)
 	})
 	if len(eligible) > 0 && !doubted(old) && !known && !g.proposed && !g.forced && !g.uncleanElection(topic) {
@@ -263,7 +266,8 @@ func doubted(p *meta.Partition) bool {
 // log than the new leader, unless an unclean election was allowed. Without ELR, that holds for all replicas if
 // min.insync.replicas promises a second copy.
 func (g *oracle) judgeRecovery(k partitionKey, old, now *meta.Partition) {
-	rivals, recovered := old.LastKnownELR, (len(old.ISR)+len(old.ELR) == 0 || doubted(old)) && !g.nodes[now.Leader].lossy
+	rivals := old.LastKnownELR
+	recovered := (len(old.ISR)+len(old.ELR) == 0 || doubted(old)) && !g.nodes[now.Leader].lossy
 	if doubted(old) && min(g.minISR(g.image.TopicByID(k.topic).Name), len(old.Replicas)-len(old.AddingReplicas)) > 1 {
 		rivals = old.Replicas
 	}

@@ -57,10 +57,12 @@ func (m *admin) createResources() {
 	if len(m.image.Topic("m").Partitions) != 1 {
 		m.t.Fatalf("a mirror has more partitions than its source")
 	}
-	m.settings, m.kept = map[meta.ConfigResource]map[string]string{}, map[meta.ConfigResource]map[string]string{}
+	m.settings = map[meta.ConfigResource]map[string]string{}
+	m.kept = map[meta.ConfigResource]map[string]string{}
 	for _, row := range settingChanges {
 		k := meta.ConfigResource{Type: row.kind, Name: row.name}
-		m.settings[k], m.kept[k] = m.image.Config(k.Type, k.Name).Map(), m.image.Config(k.Type, k.Name).Map()
+		m.settings[k] = m.image.Config(k.Type, k.Name).Map()
+		m.kept[k] = m.image.Config(k.Type, k.Name).Map()
 	}
 }
 
@@ -68,13 +70,17 @@ func (m *admin) createResources() {
 // changes all that it names, or nothing.
 func (m *admin) alterSettings() {
 	row := model.Pick(m.t, "resource", settingChanges)
-	k, want, changes := meta.ConfigResource{Type: row.kind, Name: row.name}, (*kerr.Error)(nil), row.valid
+	k := meta.ConfigResource{Type: row.kind, Name: row.name}
+	want := (*kerr.Error)(nil)
+	changes := row.valid
 	if m.t.OneIn(2, "invalid") {
-		want, changes = row.err, row.invalid
+		want = row.err
+		changes = row.invalid
 	}
 	x := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceType(k.Type), ResourceName: k.Name}
 	all := kmsg.AlterConfigsRequestResource{ResourceType: x.ResourceType, ResourceName: k.Name}
-	replaces, validates := k.Name != "" && m.t.OneIn(2, "replace"), m.t.OneIn(5, "validate")
+	replaces := k.Name != "" && m.t.OneIn(2, "replace")
+	validates := m.t.OneIn(5, "validate")
 	next := maps.Clone(map[bool]map[string]string{true: m.kept[k], false: m.settings[k]}[replaces])
 	for _, change := range strings.Fields(model.Pick(m.t, "change", strings.Split(changes, "|"))) {
 		name, text, set := strings.Cut(change, "=")
@@ -105,7 +111,8 @@ func (m *admin) alterSettings() {
 
 // checkDefaults checks the settings that a new topic inherits from the cluster's dynamic defaults (KIP-226).
 func (m *admin) checkDefaults() {
-	req, cluster := controllertest.CreateTopic("new", 1, 1), m.settings[meta.ConfigResource{Type: meta.BrokerResource}]
+	req := controllertest.CreateTopic("new", 1, 1)
+	cluster := m.settings[meta.ConfigResource{Type: meta.BrokerResource}]
 	req.ValidateOnly = true
 	want := map[string]string{
 		"retention.bytes":  cmp.Or(cluster["log.retention.bytes"], "-1"),

@@ -64,7 +64,10 @@ type spec struct {
 
 func (m *spec) set(o int64, state delivery.State) {
 	c := &m.cells[o]
-	c.state, c.holder, c.deadline, c.storage = state, 0, 0, changed
+	c.state = state
+	c.holder = 0
+	c.deadline = 0
+	c.storage = changed
 	m.end = max(m.end, o+1)
 	m.advance()
 }
@@ -106,7 +109,8 @@ func (m *spec) acquirable(o int64) bool {
 // acquire is the reference implementation of Window.Acquire. It returns the offsets that request r acquires
 // from the batches.
 func (m *spec) acquire(r delivery.Request, from, storedStart int64, batches []delivery.Batch) (got []int64) {
-	threshold, suspects := min(max(2, (m.rules.DeliveryLimit+1)/2), m.rules.DeliveryLimit-1), int16(0)
+	threshold := min(max(2, (m.rules.DeliveryLimit+1)/2), m.rules.DeliveryLimit-1)
+	suspects := int16(0)
 	for _, b := range batches {
 		m.skip(from, b.First)
 		first := max(from, b.First)
@@ -135,17 +139,22 @@ func (m *spec) acquire(r delivery.Request, from, storedStart int64, batches []de
 				return got
 			}
 			if c.count >= threshold && len(got) == 0 {
-				suspects, r.Exact = c.count, true
+				suspects = c.count
+				r.Exact = true
 				r.MaxRecords = min(r.MaxRecords, max(1, c.width>>(c.count-threshold+1)))
 				if c.count == m.rules.DeliveryLimit-1 {
 					r.MaxRecords = 1
 				}
 			}
-			if (c.count >= threshold || suspects > 0) && c.count != suspects || r.Exact && int64(len(got)) == r.MaxRecords {
+			if ((c.count >= threshold || suspects > 0) && c.count != suspects) || (r.Exact && int64(len(got)) == r.MaxRecords) {
 				return got
 			}
-			c.state, c.count, c.holder, c.deadline = delivery.Acquired, c.count+1, r.Holder, r.Deadline
-			got, m.end = append(got, o), max(m.end, o+1)
+			c.state = delivery.Acquired
+			c.count = c.count + 1
+			c.holder = r.Holder
+			c.deadline = r.Deadline
+			got = append(got, o)
+			m.end = max(m.end, o+1)
 		}
 	}
 	return got
@@ -159,7 +168,7 @@ func (m *spec) acknowledge(h delivery.Holder, a delivery.Ack, deadline clock.Ins
 		held := c.state == delivery.Acquired && c.holder == h
 		allowed := kind(o) != delivery.Renew || m.rules.Renewal
 		archivedGap := c.state == delivery.Archived && kind(o) == delivery.Gap
-		if valid := held && allowed || archivedGap; !valid {
+		if valid := (held && allowed) || archivedGap; !valid {
 			return false
 		}
 	}
@@ -188,7 +197,9 @@ func (m *spec) store(u delivery.Update) {
 	for _, r := range u.Ranges {
 		for o := r.First; o <= r.Last; o++ {
 			c := &m.cells[o]
-			c.state, c.count, m.end = max(c.state, r.State), max(c.count, r.Count), max(m.end, o+1)
+			c.state = max(c.state, r.State)
+			c.count = max(c.count, r.Count)
+			m.end = max(m.end, o+1)
 		}
 	}
 }
@@ -228,13 +239,15 @@ func drawRules(t *model.T) delivery.Rules {
 }
 
 func newMachine(t *model.T) *machine {
-	start, rules := model.Range[int64](t, "start", 0, 5), drawRules(t)
+	start := model.Range[int64](t, "start", 0, 5)
+	rules := drawRules(t)
 	x := &machine{t: t, w: delivery.Load(rules, start, nil), accepted: map[int64]delivery.WriteID{}, confirmed: map[int64]bool{}}
 	x.m = spec{rules, start, start, make([]cell, modelOffsets)}
 	x.coordinator = spec{rules, start, start, make([]cell, modelOffsets)}
 	for o := int64(0); o < modelOffsets-20; {
 		b := delivery.Batch{First: o, Last: o + model.Range[int64](t, "size", 0, 9), Hidden: model.Range(t, "hidden", 0, 7) == 7}
-		x.log, o = append(x.log, b), b.Last+1
+		x.log = append(x.log, b)
+		o = b.Last + 1
 	}
 	return x
 }
@@ -378,7 +391,8 @@ func (x *machine) flush() {
 	for o := x.m.start; o < x.m.end; o++ {
 		c := x.m.cells[o]
 		if c.state == delivery.Acquired {
-			c.state, c.count = delivery.Available, c.count-1
+			c.state = delivery.Available
+			c.count = c.count - 1
 		}
 		if s := x.coordinator.cells[o]; s.state != c.state || s.count != c.count {
 			x.t.Fatalf("offset %d is stored as %+v, want %+v", o, s, c)
@@ -392,19 +406,27 @@ func (x *machine) reload() {
 	if x.write != nil && x.t.OneIn(2, "stored") {
 		x.coordinator.store(*x.write)
 	}
-	ranges, old, oldCells := x.coordinator.ranges(), x.w, x.m.cells
-	x.w, x.write, x.accepted = delivery.Load(x.m.rules, x.coordinator.start, ranges), nil, map[int64]delivery.WriteID{}
-	x.m.start, x.m.end, x.m.cells = x.coordinator.start, x.coordinator.start, make([]cell, modelOffsets)
+	ranges := x.coordinator.ranges()
+	old := x.w
+	oldCells := x.m.cells
+	x.w = delivery.Load(x.m.rules, x.coordinator.start, ranges)
+	x.write = nil
+	x.accepted = map[int64]delivery.WriteID{}
+	x.m.start = x.coordinator.start
+	x.m.end = x.coordinator.start
+	x.m.cells = make([]cell, modelOffsets)
 	for _, r := range ranges {
 		for o := r.First; o <= r.Last; o++ {
-			x.m.cells[o], x.m.end = cell{state: r.State, count: r.Count, width: r.Last - r.First + 1}, o+1
+			x.m.cells[o] = cell{state: r.State, count: r.Count, width: r.Last - r.First + 1}
+			x.m.end = o + 1
 		}
 	}
 	if x.t.OneIn(2, "same leader") {
 		x.w.KeepLocks(old)
 		for o, c := range oldCells {
 			if c.state == delivery.Acquired {
-				x.m.cells[o], x.m.end = c, max(x.m.end, int64(o)+1)
+				x.m.cells[o] = c
+				x.m.end = max(x.m.end, int64(o)+1)
 			}
 		}
 	}
@@ -434,7 +456,8 @@ func (x *machine) check() {
 	for _, c := range x.m.cells[x.m.start:] {
 		switch c.state {
 		case delivery.Acquired:
-			locked, expiry = locked+1, min(expiry, c.deadline)
+			locked = locked + 1
+			expiry = min(expiry, c.deadline)
 		case delivery.Archiving:
 			archiving++
 		}
@@ -450,8 +473,8 @@ func (x *machine) check() {
 	if got, ok := x.w.Next(); got != next || ok != (next < x.m.end || next < x.coordinator.start+x.m.rules.MaxLocks) {
 		x.t.Fatalf("next offset %d, %t; want %d", got, ok, next)
 	}
-	if next < x.m.end && (x.w.Reach(1) != next || x.m.cells[next].count == x.m.rules.DeliveryLimit-1 && !x.w.LastAttemptIsNext() ||
-		x.m.cells[next].count < x.m.rules.DeliveryLimit-1 && x.w.LastAttemptIsNext()) {
+	if next < x.m.end && (x.w.Reach(1) != next || (x.m.cells[next].count == x.m.rules.DeliveryLimit-1 && !x.w.LastAttemptIsNext()) ||
+		(x.m.cells[next].count < x.m.rules.DeliveryLimit-1 && x.w.LastAttemptIsNext())) {
 		x.t.Fatalf("the next record is %+v at %d; the window reaches %d, last attempt %t", x.m.cells[next], next, x.w.Reach(1), x.w.LastAttemptIsNext())
 	}
 }

@@ -41,9 +41,13 @@ func runClassic(t *model.T) {
 		"heartbeat": {Weight: 3, Do: by(m.heartbeat)},
 		"commit":    {Weight: 4, Do: by(m.commit)},
 		"leave":     {Weight: 1, Do: by(m.leave)},
-		"forget":    {Weight: 1, Do: by(func(c *client) { c.id, c.generation, c.leads = "", -1, false })},
-		"wait":      {Weight: 3, Do: by(m.wait)},
-		"failover":  {Weight: 1, Do: m.h.Boot},
+		"forget": {Weight: 1, Do: by(func(c *client) {
+			c.id = ""
+			c.generation = -1
+			c.leads = false
+		})},
+		"wait":     {Weight: 3, Do: by(m.wait)},
+		"failover": {Weight: 1, Do: m.h.Boot},
 	}, func() {
 		m.h.Refuse = 0
 		m.written()
@@ -114,7 +118,8 @@ func newClassic(t *model.T) *classic {
 	cfg := group.DefaultConfig()
 	cfg.InitialRebalanceDelayMs = model.Pick(t, "initial delay", []int64{0, 3000})
 	cfg.MaxSize = model.Pick(t, "max size", []int32{2, 100})
-	cfg.OffsetsRetentionMs, cfg.OffsetsRetentionCheckMs = 60000, 10000
+	cfg.OffsetsRetentionMs = 60000
+	cfg.OffsetsRetentionCheckMs = 10000
 	m := &classic{t: t, roster: map[int32]int{}, owner: map[string]string{},
 		offsets: map[topicPartition]int64{}, commits: map[topicPartition]int64{}, syncs: map[group.Ticket]int32{},
 		joins: map[group.Ticket]*client{}, pending: map[group.Ticket]commitTry{}}
@@ -123,7 +128,8 @@ func newClassic(t *model.T) *classic {
 	for _, name := range []string{"a", "b", "c"} {
 		m.clients = append(m.clients, &client{name: name})
 	}
-	one, two := "one", "two"
+	one := "one"
+	two := "two"
 	m.clients = append(m.clients, &client{name: "s", instance: &one}, &client{name: "s2", instance: &two}, &client{name: "thief", instance: &one})
 	m.clients = m.clients[model.Range(t, "first client", 0, 2):model.Range(t, "last client", 3, 6)]
 	return m
@@ -147,8 +153,11 @@ func (m *classic) written() {
 
 func (m *classic) groupRecord(value []byte, now int64) {
 	if value == nil {
-		m.generation, m.stable, m.members = 0, false, nil
-		m.roster, m.owner = map[int32]int{}, map[string]string{}
+		m.generation = 0
+		m.stable = false
+		m.members = nil
+		m.roster = map[int32]int{}
+		m.owner = map[string]string{}
 		return
 	}
 	v, err := group.ParseGroup(value)
@@ -162,7 +171,8 @@ func (m *classic) groupRecord(value []byte, now int64) {
 		m.t.Fatalf("I26: generation %d was made with %d members and is written with %d", v.Generation, n, len(v.Members))
 	}
 	m.roster[v.Generation] = len(v.Members)
-	m.members, m.stable = nil, false
+	m.members = nil
+	m.stable = false
 	for _, vm := range v.Members {
 		m.members = append(m.members, vm.MemberID)
 		m.stable = m.stable || len(vm.Assignment) > 0
@@ -181,7 +191,7 @@ func (m *classic) expired(tp topicPartition, now int64) {
 		m.t.Fatalf("I28: tombstone for %v, which has no offset", tp)
 	}
 	reads := len(m.members) > 0 && (tp.topic == "t" || !m.stable)
-	if reads || now-last < m.h.Config.OffsetsRetentionMs || len(m.members) == 0 && m.emptyAt > 0 && now-m.emptyAt < m.h.Config.OffsetsRetentionMs {
+	if reads || now-last < m.h.Config.OffsetsRetentionMs || (len(m.members) == 0 && m.emptyAt > 0 && now-m.emptyAt < m.h.Config.OffsetsRetentionMs) {
 		m.t.Fatalf("I28: %v expired at %d, committed at %d, empty since %d, members %v", tp, now, last, m.emptyAt, m.members)
 	}
 	delete(m.offsets, tp)
@@ -212,12 +222,17 @@ func (m *classic) joined(c *client, r *kmsg.JoinGroupResponse) {
 		if r.Generation > m.generation || !slices.Contains(m.members, r.MemberID) {
 			m.t.Fatalf("I26: told generation %d and member %s; written is %d with %v", r.Generation, r.MemberID, m.generation, m.members)
 		}
-		c.id, c.generation, c.leads, c.roster = r.MemberID, r.Generation, r.LeaderID == r.MemberID && !r.SkipAssignment, nil
+		c.id = r.MemberID
+		c.generation = r.Generation
+		c.leads = r.LeaderID == r.MemberID && !r.SkipAssignment
+		c.roster = nil
 		for _, x := range r.Members {
 			c.roster = append(c.roster, x.MemberID)
 		}
 	case kerr.UnknownMemberID.Code, kerr.FencedInstanceID.Code:
-		c.id, c.generation, c.leads = "", -1, false
+		c.id = ""
+		c.generation = -1
+		c.leads = false
 	default:
 		if r.MemberID != "" {
 			c.id = r.MemberID
@@ -250,15 +265,19 @@ func (m *classic) committed(try commitTry, code int16) {
 		m.t.Fatalf("I28: commit %v: answered %s, the model says %v", try, grouptest.ErrName(code), try.ok)
 	}
 	if code == 0 {
-		m.offsets[try.tp], m.commits[try.tp] = try.offset, m.h.Now.UnixMs
+		m.offsets[try.tp] = try.offset
+		m.commits[try.tp] = m.h.Now.UnixMs
 	}
 }
 
 func (m *classic) join(c *client) {
 	req := kmsg.NewPtrJoinGroupRequest()
-	req.Group, req.Version = "g", model.Pick(m.t, "version", []int16{0, 3, 5, 9})
-	req.MemberID, req.InstanceID = c.id, c.instance
-	req.SessionTimeoutMillis, req.ProtocolType = 10000, "consumer"
+	req.Group = "g"
+	req.Version = model.Pick(m.t, "version", []int16{0, 3, 5, 9})
+	req.MemberID = c.id
+	req.InstanceID = c.instance
+	req.SessionTimeoutMillis = 10000
+	req.ProtocolType = "consumer"
 	req.RebalanceTimeoutMillis = model.Pick(m.t, "rebalance", []int32{3000, 20000})
 	for _, name := range model.Pick(m.t, "protocols", [][]string{{"range"}, {"range", "sticky"}, {"sticky", "range"}}) {
 		req.Protocols = append(req.Protocols, kmsg.JoinGroupRequestProtocol{Name: name, Metadata: grouptest.Subscription("t")})
@@ -272,7 +291,11 @@ func (m *classic) join(c *client) {
 // does too.
 func (m *classic) sync(c *client) {
 	req := kmsg.NewPtrSyncGroupRequest()
-	req.Group, req.Version, req.MemberID, req.Generation, req.InstanceID = "g", 3, c.id, c.generation, c.instance
+	req.Group = "g"
+	req.Version = 3
+	req.MemberID = c.id
+	req.Generation = c.generation
+	req.InstanceID = c.instance
 	req.Generation -= m.stale()
 	roster := c.roster
 	if !c.leads && model.Range(m.t, "usurp", 0, 5) == 0 {
@@ -298,7 +321,10 @@ func (m *classic) stale() int32 { return model.Pick(m.t, "stale", []int32{0, 0, 
 
 func (m *classic) heartbeat(c *client) {
 	req := kmsg.NewPtrHeartbeatRequest()
-	req.Group, req.MemberID, req.Generation, req.InstanceID = "g", c.id, c.generation, c.instance
+	req.Group = "g"
+	req.MemberID = c.id
+	req.Generation = c.generation
+	req.InstanceID = c.instance
 	req.Generation -= m.stale()
 	m.beat = req
 	m.h.Do(group.Heartbeat{Ticket: m.h.Ticket("heartbeat"), Req: req})
@@ -309,9 +335,13 @@ func (m *classic) commit(c *client) {
 	tp := topicPartition{topic: model.Pick(m.t, "topic", []string{"t", "u"}), partition: int32(model.Range(m.t, "partition", 0, 1))}
 	offset := int64(model.Range(m.t, "offset", 0, 1000))
 	req := kmsg.NewPtrOffsetCommitRequest()
-	req.Group, req.Version, req.Generation = "g", 8, -1
+	req.Group = "g"
+	req.Version = 8
+	req.Generation = -1
 	if model.Range(m.t, "outsider", 0, 3) != 0 {
-		req.MemberID, req.Generation, req.InstanceID = c.id, c.generation-m.stale(), c.instance
+		req.MemberID = c.id
+		req.Generation = c.generation - m.stale()
+		req.InstanceID = c.instance
 	}
 	partitions := []kmsg.OffsetCommitRequestTopicPartition{{Partition: tp.partition, Offset: offset, LeaderEpoch: -1}}
 	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: tp.topic, Partitions: partitions}}
@@ -328,10 +358,11 @@ func (m *classic) commit(c *client) {
 // A transactional commit need not wait for the assignment, and one that names no member is always accepted (KIP-447).
 func (m *classic) mayCommit(req *kmsg.OffsetCommitRequest, transactional bool) bool {
 	d := m.h.describe(m.h.Shard)
-	state, present := d.Group.State, slices.ContainsFunc(d.Group.Members, func(x kmsg.DescribeGroupsResponseGroupMember) bool {
-		return x.MemberID == req.MemberID && (req.InstanceID == nil || x.InstanceID != nil && *x.InstanceID == *req.InstanceID)
+	state := d.Group.State
+	present := slices.ContainsFunc(d.Group.Members, func(x kmsg.DescribeGroupsResponseGroupMember) bool {
+		return x.MemberID == req.MemberID && (req.InstanceID == nil || (x.InstanceID != nil && *x.InstanceID == *req.InstanceID))
 	})
-	if req.Generation < 0 && (!d.Found || state == "Empty" || transactional && req.MemberID == "" && req.InstanceID == nil) {
+	if req.Generation < 0 && (!d.Found || state == "Empty" || (transactional && req.MemberID == "" && req.InstanceID == nil)) {
 		return true
 	}
 	return present && req.Generation >= 0 && req.Generation == m.generation && (transactional || state == "Stable" || state == "PreparingRebalance")
@@ -339,7 +370,8 @@ func (m *classic) mayCommit(req *kmsg.OffsetCommitRequest, transactional bool) b
 
 func (m *classic) leave(c *client) {
 	req := kmsg.NewPtrLeaveGroupRequest()
-	req.Group, req.Version = "g", 3
+	req.Group = "g"
+	req.Version = 3
 	req.Members = []kmsg.LeaveGroupRequestMember{{MemberID: c.id, InstanceID: c.instance}}
 	m.h.Do(group.Leave{Ticket: m.h.Ticket("leave"), Req: req})
 }

@@ -61,9 +61,13 @@ func (g *consumers) heartbeat(m *consumer) {
 		g.Expect("heartbeat", grouptest.ErrName(g.Beat(grouptest.BeatOf(m.id, m.newest+1, m.owned...)).ErrorCode), "FENCED_MEMBER_EPOCH")
 	}
 	req := grouptest.BeatOf(m.id, m.epoch, m.owned...)
-	req.ServerAssignor, req.RackID = g.assignor, new("rack of "+m.id)
+	req.ServerAssignor = g.assignor
+	req.RackID = new("rack of " + m.id)
 	if g.t.Spoil(12, func() { req.Group = "" }, func() { req.InstanceID = new(" ") }, func() { req.RackID = new("") }, func() { req.MemberEpoch = -3 },
-		func() { req.MemberEpoch, req.RebalanceTimeoutMillis = 0, -1 }) {
+		func() {
+			req.MemberEpoch = 0
+			req.RebalanceTimeoutMillis = -1
+		}) {
 		g.Expect("an invalid heartbeat", grouptest.ErrName(g.Beat(req).ErrorCode), "INVALID_REQUEST")
 		return
 	}
@@ -80,7 +84,8 @@ func (g *consumers) heartbeat(m *consumer) {
 	if g.t.OneIn(8, "response lost") {
 		return
 	}
-	m.epoch, m.assigned = r.MemberEpoch, nil
+	m.epoch = r.MemberEpoch
+	m.assigned = nil
 	for _, topic := range r.Assignment.Topics { // Assignment is never nil: grouptest.BeatOf sends a full heartbeat, which always gets the assignment
 		m.assigned = topic.Partitions
 	}
@@ -114,7 +119,8 @@ func (g *consumers) commit(m *consumer) {
 	if m.epoch == 0 {
 		return
 	}
-	memberEpoch, p := m.epoch+model.Range[int32](g.t, "epoch offset", -1, 1), model.Range[int32](g.t, "partition", 0, 3)
+	memberEpoch := m.epoch + model.Range[int32](g.t, "epoch offset", -1, 1)
+	p := model.Range[int32](g.t, "partition", 0, 3)
 	foreign := slices.ContainsFunc(g.members, func(other *consumer) bool { return other != m && slices.Contains(other.owned, p) })
 	got := g.CommitAs(m.id, memberEpoch, p)
 	g.Expect("I28: a transactional commit is accepted", g.acceptsTxnCommit(m.id, nil, memberEpoch, p), fmt.Sprint(got == "ok"))
@@ -146,10 +152,12 @@ func (g *consumers) inspect() {
 // memory, and leave no state behind.
 func runBothProtocols(t *model.T) {
 	h := consumerHost(t)
-	h.Config.Consumer.MaxSize, h.Config.Consumer.Upgrade = model.Pick(t, "max size", []int32{1, 2, 100, 100}), !t.OneIn(6, "no upgrade")
+	h.Config.Consumer.MaxSize = model.Pick(t, "max size", []int32{1, 2, 100, 100})
+	h.Config.Consumer.Upgrade = !t.OneIn(6, "no upgrade")
 	h.Config.MemoryMaxBytes = model.Pick(t, "memory", []int64{0, 0, 1000, 3000})
 	h.Shard.SetConfig(h.Config)
-	ids, epochs := []string{"a", "b"}, map[string]int32{}
+	ids := []string{"a", "b"}
+	epochs := map[string]int32{}
 	// by returns a step that acts for a random member.
 	by := func(do func(id string, instance *string, owned []int32)) func() {
 		return func() {
@@ -161,7 +169,8 @@ func runBothProtocols(t *model.T) {
 		}
 	}
 	beat := func(req *kmsg.ConsumerGroupHeartbeatRequest, instance *string) {
-		req.InstanceID, req.SubscribedTopicRegex = instance, model.Pick(t, "regex", []*string{nil, new(""), new(".")})
+		req.InstanceID = instance
+		req.SubscribedTopicRegex = model.Pick(t, "regex", []*string{nil, new(""), new(".")})
 		epochs[req.MemberID] = h.Beat(req).MemberEpoch
 	}
 	beatWith := func(epoch int32) func() {
@@ -170,7 +179,8 @@ func runBothProtocols(t *model.T) {
 	joinClassic := func(id string, instance *string, owned []int32) {
 		r := h.JoinClassic(id, instance, owned...)
 		if r != nil && r.ErrorCode == 0 {
-			ids, epochs[r.MemberID] = append(ids, r.MemberID), r.Generation
+			ids = append(ids, r.MemberID)
+			epochs[r.MemberID] = r.Generation
 		}
 	}
 	t.Repeat(40, map[string]model.Action{

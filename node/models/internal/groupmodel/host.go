@@ -59,7 +59,8 @@ func (h *host) Expiring(group.TimerKey) {}
 // compacted or fully compacted. A fully compacted log is sometimes shuffled too.
 func (h *host) CheckReplay() {
 	n := len(h.Log) * h.t.Rand.IntN(3) / 2
-	log, cfg := grouptest.Compact(h.Log, n), h.Config
+	log := grouptest.Compact(h.Log, n)
+	cfg := h.Config
 	if n == len(h.Log) && h.t.Rand.IntN(2) == 0 {
 		h.t.Rand.Shuffle(len(log), func(i, j int) { log[i], log[j] = log[j], log[i] })
 	}
@@ -124,7 +125,9 @@ func (h *host) checkEmpty() {
 // acceptsTxnCommit reports whether the shard would write a member's transactional offset commit (KIP-447).
 func (h *host) acceptsTxnCommit(member string, instance *string, generation, partition int32) bool {
 	req := txnCommit(partition, 1)
-	req.MemberID, req.InstanceID, req.Generation = member, instance, generation
+	req.MemberID = member
+	req.InstanceID = instance
+	req.Generation = generation
 	fx := h.Shard.Handle(group.TxnCommit{Ticket: 1, Req: req}, h.Now)
 	if len(fx.Records) > 0 {
 		h.Shard.Refused(grouptest.MessageTooLarge, h.Now)

@@ -22,13 +22,15 @@ func runLoss(t *model.T) {
 		"share":    grouptest.SendShareHeartbeat,
 	}
 	send := senders[name]
-	g, static := grouptest.NewLossyGroup(consumerHost(t).Host, send), name != "share" && t.OneIn(2, "static")
+	g := grouptest.NewLossyGroup(consumerHost(t).Host, send)
+	static := name != "share" && t.OneIn(2, "static")
 	randomSteps(t, g, static)
 	g.LoseAfterCompaction(func() {
 		randomSteps(t, g, static)
 		compacted := len(g.Log)
 		randomSteps(t, g, static)
-		g.Log, g.AppendedMs = g.Log[:compacted], g.AppendedMs[:compacted]
+		g.Log = g.Log[:compacted]
+		g.AppendedMs = g.AppendedMs[:compacted]
 	})
 	g.Restart()
 	g.Members = slices.DeleteFunc(g.Members, func(*grouptest.Heartbeater) bool { return t.Sometimes(2, "dies") })

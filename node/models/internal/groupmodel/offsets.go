@@ -63,7 +63,8 @@ func runOffsets(t *model.T) {
 // removeLargeGroup commits offsets under a group ID so long that their tombstones need several batches. They are then
 // deleted in one of four ways, while an append may fail. None may be left.
 func (h *host) removeLargeGroup() {
-	id, all := strings.Repeat("g", 30_000), deleteOffset(0)
+	id := strings.Repeat("g", 30_000)
+	all := deleteOffset(0)
 	all.Req.Group = id
 	req := &kmsg.OffsetCommitRequest{Version: 9, Group: id, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t"}}}
 	for p := range model.Range[int32](h.t, "partitions", 9, 19) {
@@ -103,7 +104,9 @@ func (m *offsets) failOver() {
 // write passes the command c to the shard and appends the resulting records to m.log. One time in eight it
 // fails the append instead, and returns false.
 func (m *offsets) write(c group.Command) bool {
-	fx, base, id := m.shard.Handle(c, group.Now{}), int64(len(m.log)), int64(-1)
+	fx := m.shard.Handle(c, group.Now{})
+	base := int64(len(m.log))
+	id := int64(-1)
 	if len(fx.Records) == 0 {
 		return true
 	}
@@ -173,7 +176,8 @@ func (m *offsets) withCommitted(list [2]commit, producer int64) [2]commit {
 
 // endTxn commits or aborts a random producer's transaction.
 func (m *offsets) endTxn() {
-	id, commits := model.Range[int64](m.t, "producer", 0, 1), m.t.OneIn(2, "commit")
+	id := model.Range[int64](m.t, "producer", 0, 1)
+	commits := m.t.OneIn(2, "commit")
 	m.log = append(m.log, func() { m.shard.ReplayMarker(id, commits) })
 	m.shard.ReplayMarker(id, commits)
 	if commits {
@@ -187,19 +191,23 @@ func (m *offsets) endTxn() {
 func (m *offsets) copy() {
 	p, source := m.draw()
 	from := group.SourceOffset{TopicID: grouptest.TopicT, Partition: p, Offset: source, HighWatermark: model.Range[int64](m.t, "high watermark", 5, 15)}
-	old, offset := m.committed[p], min(source, from.HighWatermark)
-	if m.write(group.CopyOffsets{Ticket: 1, Group: "g", Offsets: []group.SourceOffset{from}}) && (offset > old.offset || old.copied && source < old.offset) {
+	old := m.committed[p]
+	offset := min(source, from.HighWatermark)
+	if m.write(group.CopyOffsets{Ticket: 1, Group: "g", Offsets: []group.SourceOffset{from}}) && (offset > old.offset || (old.copied && source < old.offset)) {
 		m.committed[p] = commit{offset, len(m.log), true}
 	}
 }
 
 // delete deletes one offset, the topic or the group. As in Kafka, that includes the offsets of open transactions.
 func (m *offsets) delete() {
-	one, how := model.Range[int32](m.t, "partition", 0, 1), model.Range(m.t, "offset, topic or group", 0, 2)
+	one := model.Range[int32](m.t, "partition", 0, 1)
+	how := model.Range(m.t, "offset, topic or group", 0, 2)
 	if m.write([]group.Command{deleteOffset(one), group.TopicsDeleted{Topics: []string{"t"}}, group.Delete{Ticket: 1, Group: "g"}}[how]) {
 		for p := range int32(2) {
 			if how > 0 || p == one {
-				m.committed[p], m.pending[0][p], m.pending[1][p] = commit{}, commit{}, commit{}
+				m.committed[p] = commit{}
+				m.pending[0][p] = commit{}
+				m.pending[1][p] = commit{}
 			}
 		}
 	}
@@ -212,10 +220,12 @@ func deleteOffset(p int32) group.DeleteOffsets {
 
 // export checks the offsets that a backup gets, also for transactions whose markers are still on their way.
 func (m *offsets) export() {
-	c, expected := group.Command(group.Export{Ticket: 1}), m.committed
+	c := group.Command(group.Export{Ticket: 1})
+	expected := m.committed
 	var committing []int64
 	for _, id := range model.Subset(m.t, "committing", 0, 2, 0, 1) {
-		committing, expected = append(committing, int64(id)), m.withCommitted(expected, int64(id))
+		committing = append(committing, int64(id))
+		expected = m.withCommitted(expected, int64(id))
 		c = group.ExportDecided{Ticket: 1, Committing: committing}
 	}
 	exported := m.shard.Handle(c, group.Now{}).Replies[0].Msg.([]group.CommittedOffset)
@@ -238,9 +248,11 @@ func (m *offsets) check() {
 	topics := []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t", Partitions: []int32{0, 1}}}
 	c := group.Fetch{Ticket: 1, Group: "g", RequireStable: m.t.OneIn(2, "stable"), Topics: topics}
 	for p, got := range m.shard.Handle(c, group.Now{}).Replies[0].Msg.(group.FetchReply).Group.Topics[0].Partitions {
-		offset, code := cmp.Or(m.committed[p].offset, -1), int16(0)
+		offset := cmp.Or(m.committed[p].offset, -1)
+		code := int16(0)
 		if c.RequireStable && m.pending[0][p].offset+m.pending[1][p].offset > 0 { // a stable fetch fails while a transaction has a pending offset (KIP-447)
-			offset, code = -1, kerr.UnstableOffsetCommit.Code
+			offset = -1
+			code = kerr.UnstableOffsetCommit.Code
 		}
 		if got.Offset != offset || got.ErrorCode != code {
 			m.t.Fatalf("I28: partition %d has offset %d (%s), want %d (%s)", p, got.Offset, grouptest.ErrName(got.ErrorCode), offset, grouptest.ErrName(code))

@@ -38,7 +38,9 @@ func runStreams(t *model.T) {
 			prepare(req)
 			t.Logf("  %s", m.Send(req))
 			if m.Epoch < 0 {
-				m.Epoch, m.Active, m.Standby = 0, nil, nil
+				m.Epoch = 0
+				m.Active = nil
+				m.Standby = nil
 			}
 			checkExclusive(t, threads)
 			h.Refuse = 0
@@ -50,10 +52,16 @@ func runStreams(t *model.T) {
 	}
 	type request = kmsg.StreamsGroupHeartbeatRequest
 	t.Repeat(50, map[string]model.Action{
-		"heartbeat":    {Weight: 14, Do: beat(func(*request) {})},
-		"failover":     {Weight: 1, Do: beat(func(*request) { h.Boot() })},
-		"leave":        {Weight: 1, Do: beat(func(r *request) { r.MemberEpoch, r.Topology = -1, nil })},
-		"static leave": {Weight: 1, Do: beat(func(r *request) { r.MemberEpoch, r.Topology = -2, nil })},
+		"heartbeat": {Weight: 14, Do: beat(func(*request) {})},
+		"failover":  {Weight: 1, Do: beat(func(*request) { h.Boot() })},
+		"leave": {Weight: 1, Do: beat(func(r *request) {
+			r.MemberEpoch = -1
+			r.Topology = nil
+		})},
+		"static leave": {Weight: 1, Do: beat(func(r *request) {
+			r.MemberEpoch = -2
+			r.Topology = nil
+		})},
 		"task offsets": {Weight: 1, Do: beat(func(r *request) { r.TaskOffsets = []kmsg.TaskOffset{{SubtopologyID: "0", Partition: 3, Offset: 7}} })},
 		"wait":         {Weight: 2, Do: beat(func(*request) { h.Advance(100 * time.Millisecond) })},
 		"late": {Weight: 2, Do: h.lateHeartbeat(func(id string, epoch int32) int16 {
@@ -73,14 +81,20 @@ func runStreams(t *model.T) {
 func runTopology(t *model.T) {
 	t.Logf("topology")
 	h := streamsHost(t, 0)
-	m, sizes := h.Thread("a", nil), []int32{0, 2, 2, 3, 3}
-	a, b, fixed := model.Pick(t, "a", sizes[1:]), model.Pick(t, "b", sizes), model.Pick(t, "repartition", []int32{0, 0, 2, 3})
+	m := h.Thread("a", nil)
+	sizes := []int32{0, 2, 2, 3, 3}
+	a := model.Pick(t, "a", sizes[1:])
+	b := model.Pick(t, "b", sizes)
+	fixed := model.Pick(t, "repartition", []int32{0, 0, 2, 3})
 	h.CreateTopic("a", 3, a)
 	if b > 0 {
 		h.CreateTopic("b", 4, b)
 	}
-	req, size, joins := m.Request(), cmp.Or(fixed, a), t.OneIn(2, "copartitioned")
-	req.Topology.Epoch, req.ClientTags = 1, []kmsg.StreamsGroupHeartbeatRequestClientTag{{Key: "zone", Value: "1"}, {Key: "rack", Value: "2"}}
+	req := m.Request()
+	size := cmp.Or(fixed, a)
+	joins := t.OneIn(2, "copartitioned")
+	req.Topology.Epoch = 1
+	req.ClientTags = []kmsg.StreamsGroupHeartbeatRequestClientTag{{Key: "zone", Value: "1"}, {Key: "rack", Value: "2"}}
 	req.Topology.Subtopologies = []subtopology{{SubtopologyID: "0", SourceTopics: []string{"a"}, RepartitionSinkTopics: []string{"r"}}, {
 		SubtopologyID: "1", SourceTopics: []string{"b"}, RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: "r", NumPartitions: fixed}},
 		StateChangelogTopics: []kmsg.TopicInfo{{Topic: "s", Configs: []kmsg.TopicInfoConfig{{Key: "cleanup.policy", Value: "compact"}}}},
@@ -90,7 +104,8 @@ func runTopology(t *model.T) {
 	h.Config.Streams.RackAwareTags = model.Pick(t, "tags", []string{"", "zone"})
 	h.Shard.SetConfig(h.Config)
 	if joins {
-		s.CopartitionGroups, size = []copartitionGroup{{SourceTopics: []int16{0}, RepartitionSourceTopics: []int16{0}}}, cmp.Or(fixed, b)
+		s.CopartitionGroups = []copartitionGroup{{SourceTopics: []int16{0}, RepartitionSourceTopics: []int16{0}}}
+		size = cmp.Or(fixed, b)
 	}
 	if want := spoilStreamsJoin(t, req, s); want != "" {
 		h.Expect("an invalid heartbeat", m.Send(req), want)
@@ -147,7 +162,10 @@ func spoilStreamsJoin(t *model.T, req *kmsg.StreamsGroupHeartbeatRequest, s *sub
 		return "INVALID_REQUEST"
 	case t.Spoil(6, func() { s.StateChangelogTopics[0].NumPartitions = 2 },
 		func() { s.SubtopologyID = req.Topology.Subtopologies[0].SubtopologyID }, func() { s.SourceTopics[0] = "a" },
-		func() { s.SourceTopics, s.RepartitionSourceTopics = nil, nil }, func() { s.RepartitionSourceTopics[0].NumPartitions = -1 },
+		func() {
+			s.SourceTopics = nil
+			s.RepartitionSourceTopics = nil
+		}, func() { s.RepartitionSourceTopics[0].NumPartitions = -1 },
 		func() { s.CopartitionGroups = []copartitionGroup{{SourceTopics: []int16{1}}} }, func() { req.Topology.Epoch = -1 }):
 		return "STREAMS_INVALID_TOPOLOGY"
 	}
@@ -157,13 +175,16 @@ func spoilStreamsJoin(t *model.T, req *kmsg.StreamsGroupHeartbeatRequest, s *sub
 // checkSecondMember lets another member join with m's request. It may have an older topology, or ask for a shutdown.
 func (h *host) checkSecondMember(m *grouptest.StreamThread, req *kmsg.StreamsGroupHeartbeatRequest) {
 	other := h.Thread("b", nil)
-	req.MemberID, req.ProcessID, req.Topology.Epoch = other.ID, &other.ID, model.Range[int32](h.t, "topology epoch", 0, 2)
+	req.MemberID = other.ID
+	req.ProcessID = &other.ID
+	req.Topology.Epoch = model.Range[int32](h.t, "topology epoch", 0, 2)
 	req.ShutdownApplication = req.Topology.Epoch == 1
 	switch got := other.Send(req); req.Topology.Epoch {
 	case 0:
 		h.expectStatus(other, staleTopology)
 	case 1:
-		req.MemberID, req.ShutdownApplication = m.ID, false
+		req.MemberID = m.ID
+		req.ShutdownApplication = false
 		m.Send(req)
 		h.expectStatus(m, shutdownApplication)
 	case 2: // Kafka cannot update a topology yet

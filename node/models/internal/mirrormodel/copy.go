@@ -46,9 +46,11 @@ func run(t *model.T) {
 	broker := func() int32 { return model.Range[int32](t, "broker", 0, brokers-1) }
 	c.magic = model.Pick(t, "format", []int8{0, 1, 2, 2})
 	write := func() {
-		n, wrapper := 1, int64(-1)
+		n := 1
+		wrapper := int64(-1)
 		if c.magic < record.MagicV2 && t.OneIn(2, "compressed") {
-			n, wrapper = model.Range(t, "records", 1, 3), c.source.end()
+			n = model.Range(t, "records", 1, 3)
+			wrapper = c.source.end()
 		}
 		for range n {
 			c.write(string(rune('a'+model.Range(t, "key", 0, 4))), t.OneIn(3, "tombstone"), wrapper)
@@ -60,15 +62,18 @@ func run(t *model.T) {
 	c.clean(broker(), c.nowMs)
 	c.nowMs += retentionMs
 	t.Repeat(80, map[string]model.Action{
-		"write":      {Weight: 4, Do: write},
-		"clean":      {Weight: 6, Do: func() { c.clean(broker(), c.nowMs) }},
-		"wait":       {Weight: 4, Do: func() { c.nowMs += 100 << model.Range(t, "doublings of 100 ms", 0, 9) }},
-		"fetch":      {Weight: 8, Do: func() { c.step(model.Range(t, "batches", 1, 3)) }},
-		"elect":      {Weight: 3, Do: func() { c.elect(broker()) }},
-		"stop":       {Weight: 1, Do: func() { id := broker(); c.down[id] = id != c.leader }},
-		"new leader": {Weight: 1, Do: func() { c.freshness, c.detour = plan.Freshness{}, plan.Detour{} }},
-		"survey":     {Weight: 1, Do: c.checkSurvey},
-		"promotion":  {Weight: 1, Do: func() { checkPromotion(t); checkSettings(t); checkShares(t) }},
+		"write": {Weight: 4, Do: write},
+		"clean": {Weight: 6, Do: func() { c.clean(broker(), c.nowMs) }},
+		"wait":  {Weight: 4, Do: func() { c.nowMs += 100 << model.Range(t, "doublings of 100 ms", 0, 9) }},
+		"fetch": {Weight: 8, Do: func() { c.step(model.Range(t, "batches", 1, 3)) }},
+		"elect": {Weight: 3, Do: func() { c.elect(broker()) }},
+		"stop":  {Weight: 1, Do: func() { id := broker(); c.down[id] = id != c.leader }},
+		"new leader": {Weight: 1, Do: func() {
+			c.freshness = plan.Freshness{}
+			c.detour = plan.Detour{}
+		}},
+		"survey":    {Weight: 1, Do: c.checkSurvey},
+		"promotion": {Weight: 1, Do: func() { checkPromotion(t); checkSettings(t); checkShares(t) }},
 	}, nil)
 	c.down = [brokers]bool{}
 	for before := c.restarts; c.end < c.source.end(); c.elect(broker()) { // rolling restarts alone must not cost the progress
@@ -82,17 +87,23 @@ func run(t *model.T) {
 	}
 }
 
-func (c *copier) elect(broker int32) { c.leader, c.epoch, c.down[broker] = broker, c.epoch+1, false }
+func (c *copier) elect(broker int32) {
+	c.leader = broker
+	c.epoch = c.epoch + 1
+	c.down[broker] = false
+}
 
 // step chooses a replica, and copies a few of its batches.
 func (c *copier) step(batches int) {
-	v, now := c.view(false), link.CaughtUp{AtMs: c.nowMs, RetentionMs: retentionMs}
+	v := c.view(false)
+	now := link.CaughtUp{AtMs: c.nowMs, RetentionMs: retentionMs}
 	route, f := v.Route(topic, 0)
 	if f != nil || v.Identifies(newLink()) != nil || v.Restored(newLink()) {
 		c.Fatalf("the source is not recognized: %v", f)
 	}
 	if c.end == 0 && plan.Renews(c.first, route.Broker, c.end, c.nowMs) {
-		c.first, c.detour = meta.FirstCopy{Replica: route.Broker, End: c.source.end(), AtMs: c.nowMs, RetentionMs: retentionMs}, plan.Detour{}
+		c.first = meta.FirstCopy{Replica: route.Broker, End: c.source.end(), AtMs: c.nowMs, RetentionMs: retentionMs}
+		c.detour = plan.Detour{}
 	}
 	from := route.Broker
 	if plan.Binds(c.first, c.end, c.nowMs) {
@@ -103,7 +114,8 @@ func (c *copier) step(batches int) {
 			c.restart()
 			return
 		} else {
-			from, c.detour = c.first.Replica, (plan.Detour{})
+			from = c.first.Replica
+			c.detour = (plan.Detour{})
 			if addr != v.Brokers[from] {
 				c.Fatalf("the first copy from broker %d goes on at %s", from, addr)
 			}
@@ -153,20 +165,23 @@ func (c *copier) append(batches []byte) {
 		for records.Next() {
 			e := entry{offset: records.Record().Offset, key: string(records.Record().Key), value: string(records.Record().Value)}
 			e.wrapper = c.written[e.offset].wrapper
-			c.copied, c.lastBatch = append(c.copied, e), batches[:size]
+			c.copied = append(c.copied, e)
+			c.lastBatch = batches[:size]
 			if e != c.written[e.offset] {
 				c.Fatalf("the mirror has %+v, and the source %+v", e, c.written[e.offset])
 			}
 		}
 		records.Close()
-		c.end, batches = h.NextOffset(), batches[size:]
+		c.end = h.NextOffset()
+		batches = batches[size:]
 	}
 }
 
 // restart empties the mirror. The planner must refuse that if the mirror has a record that the source lacks.
 func (c *copier) restart() {
 	status := []mirror.Partition{{Condition: mirror.Outdated, LogEnd: c.end}}
-	b, l := plan.Bounds{End: c.source.end()}, newLink()
+	b := plan.Bounds{End: c.source.end()}
+	l := newLink()
 	if c.end > 0 {
 		truncated, _ := plan.Restart(l, status, []plan.Bounds{{End: c.end - 1}})
 		deleted, _ := plan.Restart(newLink(link.LocalSetting, "retention.ms"), status, []plan.Bounds{{Start: 1, End: b.End}})
@@ -182,12 +197,15 @@ func (c *copier) restart() {
 
 // checkSurvey cuts the leader off, and lets some brokers answer. They must never confirm it once it is replaced.
 func (c *copier) checkSurvey() {
-	old, now := c.view(false), c.source
-	successor, deleted := model.Range[int32](c.T, "successor", 0, brokers-1), c.OneIn(4, "deleted")
+	old := c.view(false)
+	now := c.source
+	successor := model.Range[int32](c.T, "successor", 0, brokers-1)
+	deleted := c.OneIn(4, "deleted")
 	if !c.down[successor] && successor != c.leader {
 		now.leader, now.epoch = successor, c.epoch+1
 	}
-	survey, all := plan.Survey{}, true
+	survey := plan.Survey{}
+	all := true
 	for _, id := range slices.Sorted(maps.Keys(old.Questions([]string{topic}))) {
 		switch {
 		case c.OneIn(4, "silent"):

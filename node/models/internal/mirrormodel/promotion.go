@@ -22,19 +22,33 @@ func checkPromotion(t *model.T) {
 	var unsafe, shorter, unnamed, unreplicated bool
 	switch model.Range(t, "flaw", 0, 6) {
 	case 1: // a record that the source has acknowledged with acks=1
-		b.End, unsafe = end+1, true
+		b.End = end + 1
+		unsafe = true
 	case 2:
-		p.HighWatermark, p.LastStable, unsafe, unreplicated = end-1, end-1, true, true
+		p.HighWatermark = end - 1
+		p.LastStable = end - 1
+		unsafe = true
+		unreplicated = true
 	case 3:
-		p.Open, p.LastStable, unsafe = []mirror.Transaction{{FirstOffset: end - 1}}, end-1, true
+		p.Open = []mirror.Transaction{{FirstOffset: end - 1}}
+		p.LastStable = end - 1
+		unsafe = true
 	case 4:
-		b.HighWatermark, b.End, unsafe, shorter = end-1, end-1, true, true
+		b.HighWatermark = end - 1
+		b.End = end - 1
+		unsafe = true
+		shorter = true
 	case 5:
-		p.Condition, unsafe, shorter = mirror.Unreachable, true, true
+		p.Condition = mirror.Unreachable
+		unsafe = true
+		shorter = true
 	case 6:
-		b.Start, unnamed = start-1, true
+		b.Start = start - 1
+		unnamed = true
 	}
-	status, source, l := []mirror.Partition{p}, []plan.Bounds{b}, newLink()
+	status := []mirror.Partition{p}
+	source := []plan.Bounds{b}
+	l := newLink()
 	outputs := plan.Outputs{l.ID: {end}}
 	switch {
 	case unsafe != (plan.Stopped(status)+plan.Behind(status, source) != ""):
@@ -54,12 +68,15 @@ func checkPromotion(t *model.T) {
 	}
 
 	var q plan.Quiet
-	offsets, changedAt := uint64(0), clock.Instant(0)
+	offsets := uint64(0)
+	changedAt := clock.Instant(0)
 	for now := clock.Instant(time.Second); now < clock.Instant(8*time.Second); now = now.Add(time.Second) {
 		if t.OneIn(4, "produce") {
-			source[0].End, changedAt = source[0].End+1, now
+			source[0].End = source[0].End + 1
+			changedAt = now
 		} else if t.OneIn(4, "commit") {
-			offsets, changedAt = offsets+1, now
+			offsets = offsets + 1
+			changedAt = now
 		}
 		if quiet := q.Observe(source, offsets, now, now); quiet > now.Sub(changedAt) || quiet < now.Sub(changedAt)-2*time.Second {
 			t.Fatalf("the source counts as quiet for %v after %v", quiet, now.Sub(changedAt))
@@ -71,13 +88,15 @@ func checkPromotion(t *model.T) {
 // operator's value stays.
 func checkSettings(t *model.T) {
 	names := slices.Concat(link.Followed(), link.Portable(), []string{"remote.storage.enable", "vendor.setting"})
-	name, s := names[model.Range(t, "setting", 0, len(names)-1)], plan.Settings{Followed: map[string]string{}, Other: map[string]string{}}
+	name := names[model.Range(t, "setting", 0, len(names)-1)]
+	s := plan.Settings{Followed: map[string]string{}, Other: map[string]string{}}
 	if slices.Contains(link.Followed(), name) {
 		s.Followed[name] = "source"
 	} else {
 		s.Other[name] = "source"
 	}
-	l, own := newLink(), t.OneIn(2, "the operator's")
+	l := newLink()
+	own := t.OneIn(2, "the operator's")
 	if own {
 		l = newLink(name, "operator", link.LocalSetting, name)
 	}
@@ -97,7 +116,9 @@ func checkSettings(t *model.T) {
 // checkShares checks that a share group gets every unfinished record, and no finished one without a warning.
 func checkShares(t *model.T) {
 	const start, end = 3, 9
-	stored, lag, finished := &sharestate.State{StartOffset: start}, int64(0), map[int64]bool{}
+	stored := &sharestate.State{StartOffset: start}
+	lag := int64(0)
+	finished := map[int64]bool{}
 	for offset := int64(start); offset < end; offset++ {
 		state := []int8{-1, sharestate.Available, sharestate.Acknowledged, sharestate.Acknowledged, sharestate.Archived}[model.Range(t, "state", 0, 4)]
 		finished[offset] = state > sharestate.Available
@@ -115,7 +136,7 @@ func checkShares(t *model.T) {
 	for offset := int64(start); offset < end; offset++ {
 		finishes := func(b sharestate.Batch) bool { return b.First == offset && b.State != sharestate.Available }
 		skipped := offset < s.StartOffset || slices.ContainsFunc(s.Batches, finishes)
-		if skipped && !finished[offset] || !skipped && finished[offset] && (!repeats || stored != nil) {
+		if (skipped && !finished[offset]) || (!skipped && finished[offset] && (!repeats || stored != nil)) {
 			t.Fatalf("offset %d is finished: %t, and skipped: %t", offset, finished[offset], skipped)
 		}
 	}

@@ -75,8 +75,9 @@ func (s *source) clean(broker int32, nowMs int64) {
 // fetch returns up to n batches. In the current format, each has one record.
 func (s *source) fetch(broker int32, from int64, n int) (batches []byte) {
 	for rest, size := s.replicas[broker], 0; len(rest) > 0 && n > 0; rest = rest[size:] {
-		e, records := rest[0], []record.Record(nil)
-		for size = 0; size < len(rest) && (size == 0 || e.wrapper >= 0 && rest[size].wrapper == e.wrapper); size++ {
+		e := rest[0]
+		records := []record.Record(nil)
+		for size = 0; size < len(rest) && (size == 0 || (e.wrapper >= 0 && rest[size].wrapper == e.wrapper)); size++ {
 			records = append(records, record.Record{Offset: rest[size].offset, Key: []byte(rest[size].key), Value: append([]byte(nil), rest[size].value...)})
 		}
 		if rest[size-1].offset < from {
@@ -99,7 +100,8 @@ func (s *source) view(deleted bool) *plan.View {
 	for id := range int32(brokers) {
 		p.Replicas = append(p.Replicas, id)
 		if !s.down[id] {
-			p.ISR, resp.Brokers = append(p.ISR, id), append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: id, Host: "b", Port: id})
+			p.ISR = append(p.ISR, id)
+			resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: id, Host: "b", Port: id})
 		}
 	}
 	resp.Topics = []kmsg.MetadataResponseTopic{{Topic: new(topic), TopicID: topicID, Partitions: []kmsg.MetadataResponseTopicPartition{p}}}

@@ -31,10 +31,12 @@ func run(t *model.T) {
 // the client must then pause. The total may differ from the rate by the bytes of the given burst, and of one transfer.
 func drive(t *model.T, rate int64, burst time.Duration, transfer func(bytes int64, now clock.Instant) (int64, time.Duration)) {
 	began := clock.Instant(0).Add(time.Duration(model.Range(t, "idle seconds", 0, 1000)) * time.Second)
-	total, now := int64(0), began
+	total := int64(0)
+	now := began
 	for now.Sub(began) < time.Minute {
 		moved, pause := transfer(rate/4+t.Rand.Int64N(rate/4), now)
-		total, now = total+moved, now.Add(pause)
+		total = total + moved
+		now = now.Add(pause)
 		if most := rate*(now.Sub(began)+burst).Milliseconds()/1000 + rate; total > most {
 			t.Fatalf("%d bytes have passed after %v, and at most %d may", total, now.Sub(began), most)
 		}
@@ -47,7 +49,8 @@ func drive(t *model.T, rate int64, burst time.Duration, transfer func(bytes int6
 func drawRate(t *model.T) int64 { return 1000 << model.Range(t, "doublings of 1 kB/s", 0, 17) }
 
 func checkClientQuota(t *model.T) {
-	rate, window := drawRate(t), config.QuotaWindow{Count: model.Range[int64](t, "windows", 1, 11), Size: time.Second}
+	rate := drawRate(t)
+	window := config.QuotaWindow{Count: model.Range[int64](t, "windows", 1, 11), Size: time.Second}
 	limit := quota.Limit{Rate: quota.RateOf(float64(rate))}
 	b := quota.NewBucket(limit, window, 0)
 	drive(t, rate, time.Duration(window.Count)*window.Size, func(bytes int64, now clock.Instant) (int64, time.Duration) {
@@ -65,7 +68,9 @@ func checkClientQuota(t *model.T) {
 
 // checkTieringQuota includes the pacing of each upload, which must not lower the rate.
 func checkTieringQuota(t *model.T) {
-	rate, q, p := drawRate(t), plan.Quota{}, plan.Pacer{}
+	rate := drawRate(t)
+	q := plan.Quota{}
+	p := plan.Pacer{}
 	drive(t, rate, time.Second, func(bytes int64, now clock.Instant) (int64, time.Duration) {
 		if pause := q.Delay(rate, now); pause > 0 {
 			return 0, pause
@@ -77,7 +82,8 @@ func checkTieringQuota(t *model.T) {
 
 // checkReplicationThrottle allows a burst of Kafka's eleven windows (KIP-73).
 func checkReplicationThrottle(t *model.T) {
-	rate, q := drawRate(t), partition.Throttle{}
+	rate := drawRate(t)
+	q := partition.Throttle{}
 	drive(t, rate, 11*time.Second, func(bytes int64, now clock.Instant) (int64, time.Duration) {
 		if q.Exceeded(rate, now) {
 			return 0, 250 * time.Millisecond
@@ -88,8 +94,10 @@ func checkReplicationThrottle(t *model.T) {
 }
 
 func checkBackoff(t *model.T) {
-	first, most := model.Range[time.Duration](t, "first", 1, time.Second), model.Range[time.Duration](t, "most", 1, time.Hour)
-	jitterPPM, full := model.Range[int64](t, "jitter", 0, 500_000), min(first, most)
+	first := model.Range[time.Duration](t, "first", 1, time.Second)
+	most := model.Range[time.Duration](t, "most", 1, time.Hour)
+	jitterPPM := model.Range[int64](t, "jitter", 0, 500_000)
+	full := min(first, most)
 	for failures := 1; failures < 70; failures, full = failures+1, min(2*full, most) {
 		if got := plan.Backoff(first, most, failures, jitterPPM, t.Rand.Uint64()); got > full || got < full-full*time.Duration(jitterPPM)/1e6 {
 			t.Fatalf("the pause after %d failures is %v, without jitter %v", failures, got, full)
@@ -99,11 +107,13 @@ func checkBackoff(t *model.T) {
 
 // checkStalls runs a task that works, waits for deadlines, and stalls in both states.
 func checkStalls(t *model.T) {
-	timeout, real := time.Duration(model.Range(t, "timeout in ms", 100, 10_000))*time.Millisecond, clock.Instant(0)
+	timeout := time.Duration(model.Range(t, "timeout in ms", 100, 10_000)) * time.Millisecond
+	real := clock.Instant(0)
 	c := stall.NewClock(real, timeout)
 	for range 30 {
 		t.Logf("step")
-		from, before := real, c.Progress(real)
+		from := real
+		before := c.Progress(real)
 		deadline := before.Add(timeout)
 		real = real.Add(10 * time.Millisecond)
 		if t.OneIn(2, "idle") {
@@ -117,7 +127,7 @@ func checkStalls(t *model.T) {
 			}
 		}
 		passed := c.At(real).Sub(before)
-		if passed <= 0 || passed >= timeout || !stalls && passed != real.Sub(from) {
+		if passed <= 0 || passed >= timeout || (!stalls && passed != real.Sub(from)) {
 			t.Fatalf("the clock advances by %v in %v", passed, real.Sub(from))
 		}
 	}

@@ -40,10 +40,14 @@ func (w *world) operate() {
 		sharestate.Initialize, sharestate.Initialize,
 		sharestate.Read, sharestate.Delete,
 	}
-	kind, k, s := model.Pick(w.t, "kind", kinds), model.Pick(w.t, "key", keys), drawState(w.t)
+	kind := model.Pick(w.t, "kind", kinds)
+	k := model.Pick(w.t, "key", keys)
+	s := drawState(w.t)
 	invalid := kind == sharestate.Write && w.t.Spoil(10, func() { k.Group = "" }, func() { s.Batches = []sharestate.Batch{{First: 2, Last: 1}} })
 	w.refuse = w.t.OneIn(10, "write fails")
-	r, want, limit := w.do(kind, k, s), kerr.CoordinatorNotAvailable, w.cfg.MemoryMaxBytes
+	r := w.do(kind, k, s)
+	want := kerr.CoordinatorNotAvailable
+	limit := w.cfg.MemoryMaxBytes
 	switch {
 	case w.cfg.Memory.Add(0) > limit+limit/4:
 		w.t.Fatalf("%d bytes are charged under a limit of %d", w.cfg.Memory.Add(0), limit)
@@ -223,7 +227,8 @@ func (m *spec) write(s sharestate.State) {
 	for _, b := range s.Batches {
 		for offset := max(b.First, m.start); offset <= b.Last; offset++ {
 			old := m.offsets[offset]
-			m.offsets[offset], m.advanced = sharestate.Batch{First: offset, Last: offset, State: max(old.State, b.State), Count: max(old.Count, b.Count)}, true
+			m.offsets[offset] = sharestate.Batch{First: offset, Last: offset, State: max(old.State, b.State), Count: max(old.Count, b.Count)}
+			m.advanced = true
 		}
 	}
 }

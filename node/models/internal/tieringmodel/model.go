@@ -36,7 +36,8 @@ func run(t *model.T) {
 func drawSegments(t *model.T, from, to int64) (list []plan.Segment) {
 	for from < to {
 		end := min(from+model.Range[int64](t, "size", 1, 20), to)
-		list, from = append(list, plan.Segment{Base: from, End: end, Size: end - from, NewestMs: end - 1}), end
+		list = append(list, plan.Segment{Base: from, End: end, Size: end - from, NewestMs: end - 1})
+		from = end
 	}
 	return list
 }
@@ -47,11 +48,13 @@ func drawPartition(t *model.T) (m remotelog.Manifest, l plan.Log) {
 	for _, s := range drawSegments(t, 0, model.Range[int64](t, "uploaded", 1, 80)) {
 		m.Append(remotelog.Entry{Base: s.Base, End: s.End, Bytes: s.Size, MaxTimestamp: s.NewestMs}, []epoch.Entry{{Epoch: 1}})
 	}
-	l.LocalStart, l.End = model.Range[int64](t, "local start", 0, m.End), m.End+model.Range[int64](t, "tail", 1, 40)
+	l.LocalStart = model.Range[int64](t, "local start", 0, m.End)
+	l.End = m.End + model.Range[int64](t, "tail", 1, 40)
 	l.Start = model.Range[int64](t, "start", 0, l.LocalStart)
 	l.HighWatermark = model.Range[int64](t, "high watermark", l.LocalStart, l.End)
 	l.LastStable = model.Range[int64](t, "last stable", l.Start, l.HighWatermark)
-	l.Segments, l.EpochAt = drawSegments(t, l.LocalStart, l.End), func(int64) int32 { return 1 }
+	l.Segments = drawSegments(t, l.LocalStart, l.End)
+	l.EpochAt = func(int64) int32 { return 1 }
 	return m, l
 }
 
@@ -72,11 +75,12 @@ func checkRetention(t *model.T) {
 	m, l := drawPartition(t)
 	r := drawLimits(t)
 	start := plan.LogStart(&m, l, r, nowMs)
-	if start < l.Start || start > l.HighWatermark || start > l.Start && keeps(r, start-1, l) {
+	if start < l.Start || start > l.HighWatermark || (start > l.Start && keeps(r, start-1, l)) {
 		t.Fatalf("the log starts at %d", start)
 	}
-	if blind := plan.LogStartWithoutManifest(l, l.LocalStart-1, r, nowMs); blind < l.Start || blind > l.LocalStart || blind > l.Start && keeps(r, blind-1, l) ||
-		blind < l.LocalStart && !keeps(r, l.LocalStart-1, l) {
+	blind := plan.LogStartWithoutManifest(l, l.LocalStart-1, r, nowMs)
+	if blind < l.Start || blind > l.LocalStart || (blind > l.Start && keeps(r, blind-1, l)) ||
+		(blind < l.LocalStart && !keeps(r, l.LocalStart-1, l)) {
 		t.Fatalf("without the manifest, the log starts at %d", blind)
 	}
 	if next := m.From(start); start < l.LocalStart && next[0].End <= l.HighWatermark && !keeps(plan.Limits{Ms: r.Ms, Bytes: -1}, next[0].End-1, l) {
@@ -87,7 +91,8 @@ func checkRetention(t *model.T) {
 func checkEviction(t *model.T) {
 	m, l := drawPartition(t)
 	m.LeaderEpoch = 1 // the leader epoch of the uploaded records
-	r, diverges := drawLimits(t), model.Range[int64](t, "diverges", 0, 200)
+	r := drawLimits(t)
+	diverges := model.Range[int64](t, "diverges", 0, 200)
 	l.EpochAt = func(o int64) int32 { return 1 + int32(min(max(o-diverges+1, 0), 1)) }
 	want := int64(-1)
 	for _, s := range l.Segments {
@@ -118,7 +123,7 @@ func checkUpload(t *model.T) {
 	m, l := drawPartition(t)
 	lag := drawLimits(t)
 	s := l.Segments[slices.IndexFunc(l.Segments, func(s plan.Segment) bool { return s.End > m.End })]
-	waited := lag.Ms >= 0 && nowMs-s.NewestMs >= lag.Ms || lag.Bytes >= 0 && l.End-s.End >= lag.Bytes
+	waited := (lag.Ms >= 0 && nowMs-s.NewestMs >= lag.Ms) || (lag.Bytes >= 0 && l.End-s.End >= lag.Bytes)
 	if want := s.End < l.End && s.End <= l.LastStable && waited; plan.UploadDue(&m, l, lag, nowMs) != want {
 		t.Fatalf("the upload of %+v is due: %t, want %t", s, !want, want)
 	}
@@ -126,12 +131,14 @@ func checkUpload(t *model.T) {
 
 // checkSweep checks that an object stays for keepMs after it has left the manifest, and that sweeps then delete it.
 func checkSweep(t *model.T) {
-	keepMs, leftMs := model.Pick(t, "keep", []int64{0, 10, 25}), map[int64]int64{}
+	keepMs := model.Pick(t, "keep", []int64{0, 10, 25})
+	leftMs := map[int64]int64{}
 	var objects, marks []remotelog.Object
 	for now := int64(0); now < 100; now += 5 {
 		for now < 60 && t.Rand.IntN(3) == 0 {
 			base := int64(len(leftMs))
-			objects, leftMs[base] = append(objects, remotelog.Object{Kind: remotelog.SegmentObject, Base: base}), now
+			objects = append(objects, remotelog.Object{Kind: remotelog.SegmentObject, Base: base})
+			leftMs[base] = now
 		}
 		due, unmarked := plan.Release(objects, marks, keepMs, now)
 		for _, o := range due {
@@ -140,10 +147,12 @@ func checkSweep(t *model.T) {
 			}
 		}
 		if now < 60 && t.Rand.IntN(4) == 0 { // the sweep fails midway
-			due, unmarked = due[:t.Rand.IntN(len(due)+1)], 0
+			due = due[:t.Rand.IntN(len(due)+1)]
+			unmarked = 0
 		}
 		gone := func(o remotelog.Object) bool { return slices.Contains(due, o) }
-		objects, marks = slices.DeleteFunc(objects, gone), slices.DeleteFunc(marks, gone)
+		objects = slices.DeleteFunc(objects, gone)
+		marks = slices.DeleteFunc(marks, gone)
 		if unmarked != 0 {
 			marks = append(marks, remotelog.Object{Kind: remotelog.DeletionMark, Base: unmarked, ID: remotelog.ID{Attempt: uint64(now)}})
 		}
@@ -157,18 +166,22 @@ func checkSweep(t *model.T) {
 // if its writer had read a later one, and it holds records that the manifest lacks.
 func checkComparison(t *model.T) {
 	m, l := drawPartition(t)
-	m.LeaderEpoch, m.ID.Sequence = 1, 5
+	m.LeaderEpoch = 1
+	m.ID.Sequence = 5
 	m.RaiseStart(model.Range(t, "remote start", 0, m.End-1))
 	l.End = model.Range(t, "end", l.LocalStart, l.End)
-	covered, expired := true, false
+	covered := true
+	expired := false
 	for o := range m.End {
 		local := l.LocalStart <= o && o < l.End
-		covered, expired = covered && (local || o < m.Start), expired || local && o < m.Start
+		covered = covered && (local || o < m.Start)
+		expired = expired || (local && o < m.Start)
 	}
 	if plan.Covers(l, &m) != covered || plan.HasExpired(l, &m) != expired {
 		t.Fatalf("the log has all remote records: %t, and expired ones: %t", covered, expired)
 	}
-	read, base := model.Range[int64](t, "manifest read", 4, 7), m.End+model.Range[int64](t, "above the end", -1, 1)
+	read := model.Range[int64](t, "manifest read", 4, 7)
+	base := m.End + model.Range[int64](t, "above the end", -1, 1)
 	upload := remotelog.Object{Kind: remotelog.SegmentObject, Base: base, ID: remotelog.ID{Sequence: read + 1}}
 	if plan.Outdates(upload, &m, l.Start) != (read > m.ID.Sequence && base >= m.End) || plan.Outdates(upload, &m, base+1) {
 		t.Fatalf("Outdates is wrong for %+v", upload)

@@ -11,11 +11,15 @@ func checkReload(t *model.T) {
 	id := func() remotelog.ID {
 		return remotelog.ID{Sequence: 1 + t.Rand.Int64N(9), MetadataOffset: t.Rand.Int64(), Cluster: t.Rand.Uint32(), Attempt: t.Rand.Uint64()}
 	}
-	m.ID, m.TopicName, m.LeaderEpoch = id(), "t", t.Rand.Int32()
+	m.ID = id()
+	m.TopicName = "t"
+	m.LeaderEpoch = t.Rand.Int32()
 	m.Location = remotelog.Location{Topic: [16]byte{1}, Generation: t.Rand.Int64(), Partition: t.Rand.Int32()}
 	for i := range m.Entries {
 		e := &m.Entries[i]
-		e.ID, e.IndexBytes, e.UploadedMs = id(), 1+t.Rand.Int64N(1000), t.Rand.Int64()
+		e.ID = id()
+		e.IndexBytes = 1 + t.Rand.Int64N(1000)
+		e.UploadedMs = t.Rand.Int64()
 	}
 	m.RaiseStart(model.Range(t, "remote start", 0, m.End-1))
 	loaded, err := remotelog.DecodeManifest(m.Encode(), m.Location)

@@ -86,7 +86,9 @@ func (r *Registry) note(replica raft.ReplicaKey, p Process, now clock.Instant) s
 	}
 	s := &list[i]
 	// Keep the earliest Started, because a delayed request makes the start seem later.
-	s.Started, s.Ticket, s.last = min(s.Started, p.Started), max(s.Ticket, p.Ticket), now
+	s.Started = min(s.Started, p.Started)
+	s.Ticket = max(s.Ticket, p.Ticket)
+	s.last = now
 	r.seen[replica] = list
 	return *s
 }

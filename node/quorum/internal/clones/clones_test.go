@@ -15,7 +15,9 @@ func exchange(r *Registry, p *Process, now clock.Instant) (v Verdict) {
 }
 
 func TestLateRequestsOfADeadProcessDoNotMakeARestartAClone(t *testing.T) {
-	r, dead, restarted := &Registry{Silence: 100}, &Process{ID: 1}, &Process{ID: 2, Started: 5}
+	r := &Registry{Silence: 100}
+	dead := &Process{ID: 1}
+	restarted := &Process{ID: 2, Started: 5}
 	exchange(r, dead, 1)
 	for now := clock.Instant(10); now < 20; now++ {
 		if v := exchange(r, restarted, now); v != Admit {
@@ -26,7 +28,9 @@ func TestLateRequestsOfADeadProcessDoNotMakeARestartAClone(t *testing.T) {
 }
 
 func TestTheLaterOfTwoRunningProcessesIsTheCloneEvenIfItIsSeenFirst(t *testing.T) {
-	r, original, clone := &Registry{Silence: 100}, &Process{ID: 1}, &Process{ID: 2, Started: 5}
+	r := &Registry{Silence: 100}
+	original := &Process{ID: 1}
+	clone := &Process{ID: 2, Started: 5}
 	for i, want := range []Verdict{Admit, Admit, Clone} {
 		if c, o := exchange(r, clone, 10), exchange(r, original, 10); c != want || o != Admit {
 			t.Fatalf("round %d: clone %d, original %d", i, c, o)

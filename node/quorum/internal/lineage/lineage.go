@@ -140,7 +140,8 @@ func (h History) Encode() []byte {
 
 // Decode is the inverse of Encode. It returns ErrDamaged if b is not a valid encoding.
 func Decode(b []byte) (History, error) {
-	be, end := binary.BigEndian, len(b)-crcBytes
+	be := binary.BigEndian
+	end := len(b) - crcBytes
 	if end < headerBytes || len(b) > MaxBytes || (end-headerBytes)%spanBytes != 0 || b[0] != 0 || crc32.ChecksumIEEE(b[:end]) != be.Uint32(b[end:]) {
 		return History{}, ErrDamaged
 	}
@@ -151,7 +152,8 @@ func Decode(b []byte) (History, error) {
 		if s.Epoch <= last.Epoch || s.From < last.To || s.To <= s.From {
 			return History{}, ErrDamaged
 		}
-		h.Spans, last = append(h.Spans, s), s
+		h.Spans = append(h.Spans, s)
+		last = s
 	}
 	return h, nil
 }

@@ -116,7 +116,7 @@ func TestSnapshotNames(t *testing.T) {
 		{"00000000000000000012-00000000003.checkpoint", false},
 	} {
 		end, epoch, ok := ParseSnapshotName(c.name)
-		if ok != c.ok || ok && (end != 12 || epoch != 3) {
+		if ok != c.ok || (ok && (end != 12 || epoch != 3)) {
 			t.Errorf("%s: %d %d %v", c.name, end, epoch, ok)
 		}
 	}

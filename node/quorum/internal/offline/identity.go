@@ -48,7 +48,8 @@ func Load(t *task.T, d disk.Disk, nodeID int32, dirs []string) (Found, error) {
 			return Found{}, fmt.Errorf("%w: %s has node.id %d, and this node is %d", metadir.ErrForeign, path, p.NodeID, nodeID)
 		}
 		if first == "" {
-			first, firstDir = p.ClusterID, dir
+			first = p.ClusterID
+			firstDir = dir
 		}
 		if p.ClusterID != first {
 			return Found{}, fmt.Errorf("%w: %s has cluster.id %s, and %s/%s has %s",

@@ -115,7 +115,8 @@ func (p *RecoveryPlan) image() (*meta.Image, error) {
 // checkReplaces returns an error unless the plan's snapshot can replace the node's metadata log. The node must
 // not have applied a later or a conflicting plan, and its log must end below the snapshot's offset and epoch.
 func (p *RecoveryPlan) checkReplaces(in *Scan, image *meta.Image) error {
-	has, r := in.Image.Recovery(), image.Recovery()
+	has := in.Image.Recovery()
+	r := image.Recovery()
 	if has.Generation > r.Generation {
 		return fmt.Errorf("this node has applied a later plan, of generation %d, and this one is of generation %d", has.Generation, r.Generation)
 	}

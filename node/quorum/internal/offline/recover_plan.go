@@ -215,7 +215,8 @@ func (p *RecoveryPlan) findLosses(image *meta.Image) {
 	for topic := range image.Topics() {
 		for i, state := range topic.Partitions {
 			survives := func(id int32) bool {
-				s, b := p.survivor(id), image.Broker(id)
+				s := p.survivor(id)
+				b := image.Broker(id)
 				if s == nil || !s.Broker || b == nil {
 					return false
 				}

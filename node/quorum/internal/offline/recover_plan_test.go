@@ -103,7 +103,9 @@ func recoveredAlone(t *testing.T, e *NodeExport) (*RecoveryPlan, *NodeExport) {
 		t.Fatal(err)
 	}
 	next, r := *e, imageOfPlan(t, p).Recovery()
-	next.Snapshot, next.RecoveryID, next.Position = p.Snapshot, r.ID, LogPosition{Generation: r.Generation, Epoch: p.Epoch, EndOffset: r.Offset}
+	next.Snapshot = p.Snapshot
+	next.RecoveryID = r.ID
+	next.Position = LogPosition{Generation: r.Generation, Epoch: p.Epoch, EndOffset: r.Offset}
 	return p, &next
 }
 

@@ -27,7 +27,8 @@ func (p *RecoveryPlan) writeSnapshot(old *meta.Image, voters []record.Voter, id 
 	source := p.Survivors[0].Position
 	var end int64
 	for _, s := range p.Survivors {
-		end, p.Epoch = max(end, s.Position.EndOffset), max(p.Epoch, s.Position.Epoch)
+		end = max(end, s.Position.EndOffset)
+		p.Epoch = max(p.Epoch, s.Position.Epoch)
 	}
 	if end > math.MaxInt64/2 || old.NextProducerID() > math.MaxInt64/2 {
 		return errors.New("the metadata log has used up its offsets or producer IDs")
@@ -56,7 +57,8 @@ func (p *RecoveryPlan) resetRecords(old *meta.Image) (records []meta.Record, los
 	for r := range old.Records() {
 		switch b := r.Body.(type) { // old.Records yields copies of broker and partition records, which are safe to modify
 		case *meta.RegisterBrokerRecord:
-			b.Fenced, b.InControlledShutdown = true, false
+			b.Fenced = true
+			b.InControlledShutdown = false
 		case *meta.PartitionRecord:
 			resetPartition(b, elr)
 			for _, id := range b.Replicas {
@@ -75,8 +77,13 @@ func (p *RecoveryPlan) resetRecords(old *meta.Image) (records []meta.Record, los
 // resetPartition clears the leader, ISR and ELR, which the lost records may have changed. The controller then
 // elects a leader by comparing the replicas' logs.
 func resetPartition(r *meta.PartitionRecord, elr bool) {
-	r.Leader, r.ISR, r.EligibleLeaderReplicas, r.LastKnownELR, r.LeaderRecoveryState = meta.NoLeader, nil, nil, nil, 1
-	r.LeaderEpoch, r.PartitionEpoch = skipEpochs(r.LeaderEpoch), skipEpochs(r.PartitionEpoch)
+	r.Leader = meta.NoLeader
+	r.ISR = nil
+	r.EligibleLeaderReplicas = nil
+	r.LastKnownELR = nil
+	r.LeaderRecoveryState = 1
+	r.LeaderEpoch = skipEpochs(r.LeaderEpoch)
+	r.PartitionEpoch = skipEpochs(r.PartitionEpoch)
 	switch {
 	case len(r.Replicas) > 1:
 	case elr:

@@ -62,7 +62,8 @@ func (in *Scan) read(t *task.T, d disk.Disk, path string) error {
 		}
 	}
 	in.End = newest
-	snapshot, next := in.Image, newest.EndOffset
+	snapshot := in.Image
+	next := newest.EndOffset
 	// A snapshot at offset 0 contains at most the bootstrap records, which only serve to initialize an empty log.
 	// So ignore that snapshot, and replay the log onto an empty image.
 	if next == 0 {
@@ -78,7 +79,8 @@ func (in *Scan) read(t *task.T, d disk.Disk, path string) error {
 		if !follows || in.apply(h, batch, at) != nil {
 			return false
 		}
-		in.End, in.lastTime = at, h.MaxTimestamp
+		in.End = at
+		in.lastTime = h.MaxTimestamp
 		return true
 	})
 	if errors.Is(err, storage.ErrBadBatch) {
@@ -116,7 +118,8 @@ func (in *Scan) apply(h *record.Header, batch []byte, at raft.SnapshotID) error 
 			case record.KRaftVersionValue:
 				in.KRaftVersion = v.KRaftVersion
 			case record.VotersValue:
-				in.HasVoters, in.Voters = true, v.Voters
+				in.HasVoters = true
+				in.Voters = v.Voters
 			case record.SnapshotHeaderValue:
 				in.lastTime = v.LastContainedLogTimestamp
 			}

@@ -19,7 +19,8 @@ func (w *watcher) pollController() {
 	if !s.Config.AutoLeaderRebalance {
 		return
 	}
-	preferred, elsewhere := map[int32]int32{}, map[int32]int32{}
+	preferred := map[int32]int32{}
+	elsewhere := map[int32]int32{}
 	for t := range v.Topics() {
 		for _, p := range t.Partitions {
 			preferred[p.Replicas[0]]++

@@ -144,9 +144,11 @@ func acceptsHeartbeat(resp kmsg.Response) bool {
 }
 
 func (w *watcher) observeShards(s *harness.Server, e event.Event) {
-	c, topic := &w.coordinators, coord.Topic
+	c := &w.coordinators
+	topic := coord.Topic
 	if wrapped, ok := e.(coord.TxnShardEvent); ok {
-		e, topic = wrapped.Event, coord.TxnTopic
+		e = wrapped.Event
+		topic = coord.TxnTopic
 	}
 	switch e := e.(type) {
 	case coord.ShardLoaded:
@@ -223,7 +225,8 @@ func (w *watcher) pollTransaction(x *shard, id string, t *coordinator.Transactio
 	d := duty{check: checker.TransactionTimes, server: x.server, subject: shardSubject{x, id, t}}
 	switch {
 	case t.Ongoing():
-		d.what, d.subject = "the abort of an open transaction", shardSubject{x, id, [2]int64{int64(t.ProducerEpoch), t.StartTimestamp}}
+		d.what = "the abort of an open transaction"
+		d.subject = shardSubject{x, id, [2]int64{int64(t.ProducerEpoch), t.StartTimestamp}}
 		w.owes(d, checker.TransactionsEnd, millis(t.TimeoutMillis))
 	case t.Prepared():
 		d.what = "the completion of a decided transaction"
@@ -263,12 +266,13 @@ func (w *watcher) degraded(name coordinator.Partition) bool {
 	if p == nil || w.belowMinISR(name.Topic, p) {
 		return p != nil
 	}
-	c, s := &w.coordinators, w.r.Servers[p.Leader-1]
+	c := &w.coordinators
+	s := w.r.Servers[p.Leader-1]
 	leader := failedReplica{p.Leader, s.Boots, name}
 	loaded := func(x *shard) bool { return x.server == s && x.log.Topic == name.Topic && x.log.Index == name.Index }
 	// Transaction markers for __consumer_offsets are written by the group coordinator. It writes none while damage
 	// keeps it from loading the partition.
-	return slices.Contains(c.failed, leader) || slices.Contains(c.damaged, leader) && !slices.ContainsFunc(c.shards, loaded)
+	return slices.Contains(c.failed, leader) || (slices.Contains(c.damaged, leader) && !slices.ContainsFunc(c.shards, loaded))
 }
 
 func (w *watcher) pollMembers(x *shard, id string, g coordinator.Group) {

@@ -121,7 +121,8 @@ func (w *watcher) interrupt() {
 // calm reports whether nothing is delaying the nodes. During the fault phase it is always false for a cluster,
 // but may be true for a single broker.
 func (w *watcher) calm() bool {
-	r, now := w.r, w.r.World.Now()
+	r := w.r
+	now := w.r.World.Now()
 	if c := r.World.Sched.Config(); !r.Stopping && (r.Cluster != nil || !r.Prompt) {
 		w.heldUntil = now.Add(pollEvery + max(time.Second, time.Duration(c.HoldMaxNs)))
 		return false
@@ -147,7 +148,8 @@ func quiet(r *harness.Run) bool {
 // owes records that duty d is still pending, and fails the run if d has been pending for longer than limit
 // plus slack.
 func (w *watcher) owes(d duty, invariant string, limit time.Duration) {
-	o, now := w.duties[d], w.r.World.Now()
+	o := w.duties[d]
+	now := w.r.World.Now()
 	if o == nil || o.disturbed {
 		o = &owed{since: now, boots: d.server.Boots}
 		w.duties[d] = o

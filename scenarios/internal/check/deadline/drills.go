@@ -92,7 +92,8 @@ func (d drill) recover() bool {
 
 // idleConnection checks that the broker closes an idle connection after connections.max.idle.ms.
 func (d drill) idleConnection() {
-	s, idle := d.Servers[0], millis(d.Config.ConnectionsMaxIdleMs)
+	s := d.Servers[0]
+	idle := millis(d.Config.ConnectionsMaxIdleMs)
 	if idle <= 0 || idle > 30*time.Second || s.Connections() > 0 {
 		return
 	}
@@ -114,7 +115,8 @@ func (d drill) idleConnection() {
 
 // hasQuorumWithout reports whether a majority of the voters remains without s.
 func (d drill) hasQuorumWithout(s *harness.Server) bool {
-	q, others := d.Monitor.Quorum, 0
+	q := d.Monitor.Quorum
+	others := 0
 	for _, v := range q.Voters() {
 		if v.ID != s.ID && q.Live(v) && !d.Servers[v.ID-1].Gone {
 			others++
@@ -137,7 +139,8 @@ func (d drill) failover() {
 	}
 	// The controller does not use fast failover for a process that it once wrongly suspected of being dead. So
 	// require fast failover only for the freshly restarted node.
-	controller, restarted := d.Cluster.Controller(), s
+	controller := d.Cluster.Controller()
+	restarted := s
 	if d.rng.IntN(2) == 0 {
 		s = controller
 	}
@@ -162,7 +165,8 @@ func (d drill) failover() {
 }
 
 func (d drill) controllerReplaced(old *harness.Server, fast bool) bool {
-	c, noticed := d.Config, false
+	c := d.Config
+	noticed := false
 	d.Observe(func(_ *harness.Server, e event.Event) { noticed = noticed || e.Name() == "quorum-prospective" })
 	detection := millis(c.ControllerFetchTimeoutMs)
 	if fast {
@@ -185,14 +189,16 @@ func (d drill) replacementTime() time.Duration {
 // election restarts all broker sessions, which delays the fencing.
 func (d drill) fenced(s *harness.Server, fast, afterElection bool) {
 	session := millis(d.Config.BrokerSessionTimeoutMs)
-	limit, deposed, elected := session, false, false
+	limit := session
+	deposed := false
+	elected := false
 	if fast {
 		limit = 0
 	}
 	d.Observe(func(by *harness.Server, e event.Event) {
 		switch e.Name() {
 		case "quorum-leader-resigned":
-			deposed = deposed || afterElection && by != s
+			deposed = deposed || (afterElection && by != s)
 		case "quorum-leader-elected":
 			elected = deposed
 		}

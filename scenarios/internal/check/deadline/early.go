@@ -85,7 +85,8 @@ func (w *watcher) watchSessions(tap *wiretap.Tap) {
 		controller string
 		sent       clock.Instant
 	}
-	last, ending := map[session]heartbeat{}, map[session]bool{}
+	last := map[session]heartbeat{}
+	ending := map[session]bool{}
 	tap.OnRequest(func(x *wiretap.Exchange) {
 		if req, ok := x.Request.(*kmsg.BrokerHeartbeatRequest); ok && (req.WantFence || req.WantShutdown || len(req.OfflineLogDirs) > 0) {
 			ending[session{req.BrokerID, req.BrokerEpoch}] = true
@@ -104,7 +105,8 @@ func (w *watcher) watchSessions(tap *wiretap.Tap) {
 	w.l.OnMetadata(func(v *ledger.Version) {
 		s := w.r.Servers[v.Batch.Writer-1]
 		for _, id := range v.Delta.Brokers {
-			was, now := v.Delta.From.Broker(id), v.Broker(id)
+			was := v.Delta.From.Broker(id)
+			now := v.Broker(id)
 			if was == nil || now == nil || was.Fenced || !now.Fenced || was.Epoch != now.Epoch || s.Config.FastFailover {
 				continue
 			}

@@ -81,7 +81,9 @@ func (d drill) bypassTime() time.Duration {
 }
 
 func (d drill) drawPartial(victim *harness.Server) partialDrill {
-	c, link, replacement := d.Config, d.bypassTime(), time.Duration(0)
+	c := d.Config
+	link := d.bypassTime()
+	replacement := time.Duration(0)
 	if millis(c.ReplicaLagTimeMaxMs) < link-slack/2 {
 		link = 0
 	}

@@ -44,9 +44,11 @@ func (w *watcher) awaitSync(s *harness.Server, b *ledger.Batch, setting string, 
 // syncByAge checks that s syncs batches within flush.ms or log.background.sync.ms, whichever is shorter. It
 // tracks one unsynced batch per replica at a time.
 func (w *watcher) syncByAge(s *harness.Server, b, _ *ledger.Batch) {
-	setting, limit := "flush.ms", millis(b.Log.FlushMs)
+	setting := "flush.ms"
+	limit := millis(b.Log.FlushMs)
 	if other := millis(s.Config.BackgroundSyncMs); other > 0 && (limit == 0 || other < limit) && b.Log != w.l.Metadata.Log {
-		setting, limit = "log.background.sync.ms", other
+		setting = "log.background.sync.ms"
+		limit = other
 	}
 	if limit == 0 || limit > time.Minute || w.calmSince == clock.Never {
 		return
@@ -65,7 +67,8 @@ func (w *watcher) syncBySize(s *harness.Server, b, _ *ledger.Batch) {
 	if limit == 0 || limit > 1<<20 || w.calmSince == clock.Never || b.Log == w.l.Metadata.Log { // no run writes enough data to reach a limit above 1 MiB
 		return
 	}
-	q, step := w.backlogOf(s, b.Log), (limit+syncSteps-1)/syncSteps
+	q := w.backlogOf(s, b.Log)
+	step := (limit + syncSteps - 1) / syncSteps
 	q.bytes += b.Size()
 	if i := slices.IndexFunc(q.oldest, func(u *unsyncedBatch) bool { return u.Log == b.Log }); i < 0 {
 		q.oldest = append(q.oldest, &unsyncedBatch{Batch: b})

@@ -21,7 +21,7 @@ func metadataListed(m *message, _ *kmsg.MetadataRequest, resp *kmsg.MetadataResp
 					led := slices.ContainsFunc(log.Terms, func(term ledger.Term) bool { return term.Leader == p.Leader })
 					return unless(p.Leader < 0 || led, "leader %d is not in the committed metadata", p.Leader)
 				}
-				if term := log.Term(p.LeaderEpoch); term == nil || p.Leader >= 0 && p.Leader != term.Leader {
+				if term := log.Term(p.LeaderEpoch); term == nil || (p.Leader >= 0 && p.Leader != term.Leader) {
 					return fmt.Errorf("leader %d of epoch %d is not in the committed metadata", p.Leader, p.LeaderEpoch)
 				}
 				return nil
@@ -50,8 +50,8 @@ func topicsCreated(m *message, req *kmsg.CreateTopicsRequest, resp *kmsg.CreateT
 }
 
 func createdAsAsked(v *ledger.Version, t *meta.Topic, asked *kmsg.CreateTopicsRequestTopic) bool {
-	if asked.NumPartitions > 0 && len(t.Partitions) != int(asked.NumPartitions) ||
-		asked.ReplicationFactor > 0 && len(t.Partitions[0].Replicas) != int(asked.ReplicationFactor) {
+	if (asked.NumPartitions > 0 && len(t.Partitions) != int(asked.NumPartitions)) ||
+		(asked.ReplicationFactor > 0 && len(t.Partitions[0].Replicas) != int(asked.ReplicationFactor)) {
 		return false
 	}
 	for _, a := range asked.ReplicaAssignment {
@@ -192,7 +192,7 @@ func leadersElected(m *message, req *kmsg.ElectLeadersRequest, resp *kmsg.ElectL
 		for _, p := range t.Partitions {
 			if p.ErrorCode == 0 && resp.ErrorCode == 0 {
 				m.requirePartition(t.Topic, p.Partition, func(p *meta.Partition) bool {
-					return p.Leader == p.Replicas[0] || p.Leader >= 0 && req.ElectionType != preferred
+					return p.Leader == p.Replicas[0] || (p.Leader >= 0 && req.ElectionType != preferred)
 				})
 			}
 		}

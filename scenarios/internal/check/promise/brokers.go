@@ -21,7 +21,8 @@ func (w *watcher) noteCleanShutdown(s *harness.Server, path string) {
 // checkBrokers checks the committed changes of brokers' registrations.
 func (w *watcher) checkBrokers(v *ledger.Version) {
 	for _, id := range v.Delta.Brokers {
-		was, now := v.Delta.From.Broker(id), v.Broker(id)
+		was := v.Delta.From.Broker(id)
+		now := v.Broker(id)
 		if was == nil || now == nil || int(id) > len(w.r.Servers) {
 			continue
 		}
@@ -42,7 +43,7 @@ func replaced(v *ledger.Version, b *meta.Broker, clean bool) error {
 	distrusted := !clean && v.Feature(meta.ELRVersionFeature) > 0
 	for t := range v.Topics() {
 		for index, p := range t.Partitions {
-			if p.Leader == b.ID || distrusted && (slices.Contains(p.ISR, b.ID) || slices.Contains(p.ELR, b.ID)) {
+			if p.Leader == b.ID || (distrusted && (slices.Contains(p.ISR, b.ID) || slices.Contains(p.ELR, b.ID))) {
 				return fmt.Errorf("a new process registers (clean shutdown: %v), but %s-%d keeps leader %d, ISR %v and ELR %v",
 					clean, t.Name, index, p.Leader, p.ISR, p.ELR)
 			}

@@ -122,14 +122,14 @@ func brokerHeartbeatAccepted(m *message, req *kmsg.BrokerHeartbeatRequest, resp 
 	m.requireState(checker.ControllerResponses, brokerID(req.BrokerID), func(v *ledger.Version) bool {
 		b := registered(v, req.BrokerID, req.BrokerEpoch)
 		switch {
-		case b == nil || b.Fenced != resp.IsFenced || resp.IsCaughtUp && req.CurrentMetadataOffset < b.Epoch:
+		case b == nil || b.Fenced != resp.IsFenced || (resp.IsCaughtUp && req.CurrentMetadataOffset < b.Epoch):
 			return false
 		case req.CordonedLogDirs != nil && v.MetadataVersion() >= meta.MetadataVersion43IV0 && (len(b.CordonedLogDirs) == 0) != (len(req.CordonedLogDirs) == 0):
 			return false
 		case slices.ContainsFunc(req.OfflineLogDirs, func(dir meta.UUID) bool { return slices.Contains(b.LogDirs, dir) }) && !b.Fenced:
 			return false
 		}
-		return !resp.ShouldShutdown || (req.WantShutdown || b.InControlledShutdown) && !leadsAny(v, b.ID)
+		return !resp.ShouldShutdown || ((req.WantShutdown || b.InControlledShutdown) && !leadsAny(v, b.ID))
 	})
 }
 
@@ -183,7 +183,7 @@ func partitionAltered(m *message, req *kmsg.AlterPartitionRequest, resp *kmsg.Al
 				case p.PartitionEpoch > asked.PartitionEpoch+1 || p.LeaderID != req.BrokerID:
 					return false // the controller accepted a request with a stale partition epoch or from a non-leader
 				}
-				return now.PartitionEpoch > p.PartitionEpoch || now.LeaderEpoch == p.LeaderEpoch && slices.Equal(now.ISR, p.ISR)
+				return now.PartitionEpoch > p.PartitionEpoch || (now.LeaderEpoch == p.LeaderEpoch && slices.Equal(now.ISR, p.ISR))
 			})
 		}
 	}

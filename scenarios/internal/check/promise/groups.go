@@ -57,10 +57,12 @@ func (w *watcher) groupChanged(s *harness.Server, b *ledger.Batch, id string) {
 	before, after := b.Before().Groups[id], b.Stored.Groups[id]
 	invariant, err := coordinator.CheckGroupStep(before, after)
 	if err = w.unlessTruncated(checker.GroupSteps, b.Log, id, err); err == nil {
-		invariant, err = checker.OffsetsLinearizable, w.checkRemovedOffsets(s, id, before, after)
+		invariant = checker.OffsetsLinearizable
+		err = w.checkRemovedOffsets(s, id, before, after)
 	}
 	if err == nil && w.l.GroupLog(id) != b.Log {
-		invariant, err = checker.GroupStateMatchesLog, errors.New("the group belongs to another partition")
+		invariant = checker.GroupStateMatchesLog
+		err = errors.New("the group belongs to another partition")
 	}
 	if err != nil {
 		err = fmt.Errorf("%v of %v: %w", b, b.Log, err)

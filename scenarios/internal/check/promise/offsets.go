@@ -97,7 +97,7 @@ func (m *message) requireCommit(c *commit) {
 				o = g.Pending[coordinator.PendingKey{Producer: c.producer, Partition: p}]
 			}
 			want, known := c.asked[p]
-			if o.OffsetCommitValue == nil || o.Record < tip.Batch.Base || known && want != (committedOffset{o.Offset, o.Metadata}) {
+			if o.OffsetCommitValue == nil || o.Record < tip.Batch.Base || (known && want != (committedOffset{o.Offset, o.Metadata})) {
 				return fmt.Errorf("no batch has the offset %d for %v", want.offset, p)
 			}
 		}
@@ -110,7 +110,7 @@ func (m *message) requireCommit(c *commit) {
 func (m *message) mayCommit(c *commit, g coordinator.Group) error {
 	generation, isMember := g.Generation(c.member)
 	switch recorded := m.groups.recorded[memberKey{c.group, c.member}]; {
-	case c.generation < 0 && (g.Size() == 0 || c.producer >= 0 && c.member == "" && c.instance == nil):
+	case c.generation < 0 && (g.Size() == 0 || (c.producer >= 0 && c.member == "" && c.instance == nil)):
 		return nil
 	case !isMember && g.Classic != nil && (recorded == 0 || recorded >= m.Asked) && c.member != "":
 		// A member that is still joining a classic group is not stored in the group's record yet, so only the
@@ -174,7 +174,8 @@ func (m *message) hasOffsets(g coordinator.Group, topics []kmsg.OffsetFetchRespo
 	var noID meta.UUID
 	for _, t := range topics {
 		for _, told := range t.Partitions {
-			p, stored := m.partitionOf(t.Topic, t.TopicID, told.Partition), committedOffset{offset: -1}
+			p := m.partitionOf(t.Topic, t.TopicID, told.Partition)
+			stored := committedOffset{offset: -1}
 			if o, ok := g.Offsets[p]; ok && (o.TopicID == noID || t.TopicID == noID || o.TopicID == t.TopicID) {
 				stored = committedOffset{o.Offset, o.Metadata}
 			}

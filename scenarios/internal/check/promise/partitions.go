@@ -81,7 +81,7 @@ func (m *message) stored(log *ledger.Log, sent *logfile.Batch, offset int64, ack
 	same := slices.DeleteFunc(slices.Clone(log.EndingAt(offset+int64(sent.Count))), func(b *ledger.Batch) bool {
 		// Ignore a batch that the responding broker never had, unless the batch is below the log start. The broker may
 		// acknowledge a retry of a batch below the log start, using producer state that it got from another replica.
-		if b.Base != offset || b.ProducerID != sent.ProducerID || !b.HeldBy(m.sender.ID) && b.Last >= log.Start {
+		if b.Base != offset || b.ProducerID != sent.ProducerID || (!b.HeldBy(m.sender.ID) && b.Last >= log.Start) {
 			return true
 		}
 		if b.ProducerID < 0 {
@@ -207,7 +207,8 @@ func (m *message) served(log *ledger.Log, records []byte, replica int32) error {
 func lastBatch(b []byte) (epoch int32, last int64) {
 	be := binary.BigEndian
 	for last = -1; len(b) >= 27 && int64(be.Uint32(b[8:]))+12 <= int64(len(b)); b = b[12+be.Uint32(b[8:]):] {
-		epoch, last = int32(be.Uint32(b[12:])), int64(be.Uint64(b))+int64(be.Uint32(b[23:]))
+		epoch = int32(be.Uint32(b[12:]))
+		last = int64(be.Uint64(b)) + int64(be.Uint32(b[23:]))
 	}
 	return epoch, last
 }

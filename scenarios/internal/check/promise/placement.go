@@ -51,7 +51,8 @@ func (p *placements) checkCordons(v *ledger.Version) {
 	for i := range v.Delta.Topics {
 		d := &v.Delta.Topics[i]
 		for _, index := range d.Changed() {
-			now, old := v.Partition(d.ID, index), v.Delta.From.Partition(d.ID, index)
+			now := v.Partition(d.ID, index)
+			old := v.Delta.From.Partition(d.ID, index)
 			if now == nil {
 				continue
 			}
@@ -72,7 +73,7 @@ func cordoned(image *meta.Image, id int32) bool {
 	// After a downgrade of metadata.version, brokers can no longer report their cordoned directories, so ignore
 	// what they reported before.
 	reported := b != nil && image.MetadataVersion() >= meta.MetadataVersion43IV0
-	return set == "*" || reported && len(b.CordonedLogDirs) > 0 && !slices.ContainsFunc(b.LogDirs, open)
+	return set == "*" || (reported && len(b.CordonedLogDirs) > 0 && !slices.ContainsFunc(b.LogDirs, open))
 }
 
 // automaticMove is a reassignment of one partition that a controller has started by itself.
@@ -115,7 +116,8 @@ func (p *placements) checkMove(m automaticMove, operators int) error {
 		b := m.before.Broker(id)
 		repair = repair && (b == nil || b.Fenced)
 		heard, known := p.heard[[2]int32{m.controller.ID, id}]
-		silent, timeout := p.r.World.Now().Sub(heard), time.Duration(m.settings.DeadBrokerTimeoutMs)*time.Millisecond
+		silent := p.r.World.Now().Sub(heard)
+		timeout := time.Duration(m.settings.DeadBrokerTimeoutMs) * time.Millisecond
 		if b != nil && b.Fenced && known && silent < timeout-timeout/100 { // The 1% margin allows for clock drift.
 			return fmt.Errorf("is moved off broker %d, which has been silent for only %v; the timeout is %v", id, silent, timeout)
 		}

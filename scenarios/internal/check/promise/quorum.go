@@ -35,7 +35,8 @@ func (w *watcher) watchQuorum() {
 // elected checks the first batch of an epoch. A majority must have durably voted for the node that wrote the
 // batch, and that node's log must have everything that was committed in earlier epochs.
 func (w *watcher) elected(first *ledger.Batch) error {
-	m, votes := w.l.Metadata, 0
+	m := w.l.Metadata
+	votes := 0
 	voters := m.Voters(first.Prev)
 	for _, v := range voters {
 		if m.Voted(v, first.Epoch, first.Writer) {
@@ -65,7 +66,7 @@ func (m *message) votedFor(candidate, epoch int32) error {
 // hasMetadata checks that the message's sender has durably stored all metadata below the offset end, either in
 // its log or in a snapshot. lastEpoch is the epoch of the record at end-1.
 func (m *message) hasMetadata(end int64, lastEpoch int32) error {
-	if b := m.l.Metadata.Log.Find(lastEpoch, end-1); end == 0 || b != nil && b.SyncedOn(m.sender.ID) {
+	if b := m.l.Metadata.Log.Find(lastEpoch, end-1); end == 0 || (b != nil && b.SyncedOn(m.sender.ID)) {
 		return nil
 	}
 	return unless(snapshotEnd(m.sender) >= end, "the node has not synced offset %d of epoch %d", end-1, lastEpoch)
@@ -120,7 +121,7 @@ func voted(m *message, req *kmsg.VoteRequest, resp *kmsg.VoteResponse) {
 // led checks that the sender's durable quorum state shows it as the leader of epoch, or has a later epoch.
 func (m *message) led(epoch int32) error {
 	e := m.l.Metadata.Election(m.sender)
-	recorded := e.Epoch > epoch || e.Epoch == epoch && e.Leader == m.sender.ID
+	recorded := e.Epoch > epoch || (e.Epoch == epoch && e.Leader == m.sender.ID)
 	return unless(recorded, "the message has epoch %d, but quorum-state has leader %d in epoch %d", epoch, e.Leader, e.Epoch)
 }
 

@@ -109,8 +109,10 @@ func (w *watcher) began(s *harness.Server, topic string, index int32, now role, 
 		return
 	}
 	key := replicaKey{s.ID, log}
-	was, t := w.replicas.roles[key], log.Term(now.epoch)
-	now.boots, now.since = s.Boots, w.r.World.Trace.Count()
+	was := w.replicas.roles[key]
+	t := log.Term(now.epoch)
+	now.boots = s.Boots
+	now.since = w.r.World.Trace.Count()
 	w.replicas.roles[key] = now
 	w.judge(checker.Roles, checker.OneLeaderPerEpoch, s, log, cmp.Or(
 		unless(t != nil && t.Leader == leader, "the replica treats node %d as the leader of epoch %d, but the committed metadata does not", leader, now.epoch),

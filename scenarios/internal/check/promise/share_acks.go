@@ -71,7 +71,8 @@ func (m *message) requireFinished(group string, p ackedPartition, acks []ackBatc
 		return
 	}
 	err := fmt.Errorf("no committed state has the acknowledgement of the offsets %v", offsets)
-	losses, lost := m.r.LossesOf(log.String()), false
+	losses := m.r.LossesOf(log.String())
+	lost := false
 	for _, b := range slices.Backward(log.Batches) {
 		s := b.Stored.Shares[key]
 		available := func(offset int64) bool { return offset >= s.StartOffset && s.At(offset).State < acknowledged }

@@ -39,7 +39,7 @@ func (w *watcher) prunable(log *ledger.Log, offset int64) error {
 	for _, b := range slices.Backward(log.Batches) {
 		needed := false
 		for _, share := range b.Stored.Shares { //order: any
-			needed = needed || log.Start <= share.SnapshotOffset && share.SnapshotOffset < offset
+			needed = needed || (log.Start <= share.SnapshotOffset && share.SnapshotOffset < offset)
 		}
 		if b.Last+1 >= offset && !needed && b.Committed() == nil {
 			return nil
@@ -78,7 +78,8 @@ func inOrder[T, P any](topics []T, partitions func(T) []P) (next func() P) {
 		all = append(all, partitions(t)...)
 	}
 	return func() (p P) {
-		p, all = all[0], all[1:]
+		p = all[0]
+		all = all[1:]
 		return p
 	}
 }
@@ -91,7 +92,7 @@ func shareStateInitialized(m *message, req *kmsg.InitializeShareGroupStateReques
 		for _, p := range t.Partitions {
 			if asked := next(); p.ErrorCode == 0 {
 				m.requireShare(coordinator.ShareKey(req.GroupID, t.TopicID, p.Partition), true, func(s *coordinator.Share) bool {
-					return s != nil && (keepsState(asked.UnknownTags) || s.StateEpoch == asked.StateEpoch && s.StartOffset >= asked.StartOffset)
+					return s != nil && (keepsState(asked.UnknownTags) || (s.StateEpoch == asked.StateEpoch && s.StartOffset >= asked.StartOffset))
 				})
 			}
 		}

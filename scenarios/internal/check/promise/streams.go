@@ -63,7 +63,7 @@ func streamsGroupsDescribed(m *message, _ *kmsg.StreamsGroupDescribeRequest, res
 func mayCommitTasks(c *commit, g coordinator.Group, partitions []coordinator.Partition) bool {
 	epoch, isMember := g.Generation(c.member)
 	lost := func(p coordinator.Partition) bool { return !g.HeldSince(c.member, p, c.generation) }
-	return isMember && (c.generation == epoch || c.generation < epoch && !slices.ContainsFunc(partitions, lost))
+	return isMember && (c.generation == epoch || (c.generation < epoch && !slices.ContainsFunc(partitions, lost)))
 }
 
 // staleCommitRefused checks that a streams group answers an offset commit with STALE_MEMBER_EPOCH only if the

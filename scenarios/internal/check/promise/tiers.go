@@ -65,7 +65,8 @@ func (w *watcher) noteIfDisabled(at remote.Location) bool {
 	if w.generation(at.Topic) <= at.Generation {
 		return false
 	}
-	log, end := w.l.Log(at.Topic, at.Partition), w.r.Bucket.Log(at).End
+	log := w.l.Log(at.Topic, at.Partition)
+	end := w.r.Bucket.Log(at).End
 	log.Start = max(log.Start, end)
 	w.r.RemoteLogAbandoned(log.String(), end)
 	return true
@@ -167,13 +168,15 @@ func replayOf(log *ledger.Log, m *remote.Log, end int64) *store.Partition {
 // evictionStored checks a partition's folder whose remote log checkpoint was just replaced. That file records
 // which local segments the replica deletes because the object store has them.
 func (w *watcher) evictionStored(s *harness.Server, folder string) {
-	log, m := w.l.In(s, folder), s.Recovery.RemoteLog(folder)
+	log := w.l.In(s, folder)
+	m := s.Recovery.RemoteLog(folder)
 	if log == nil || m == nil {
 		return
 	}
 	e, _ := s.Recovery.Eviction(folder)
 	s.LeftToRemote(log.String(), e.Below)
-	segments, snapshot := 0, ""
+	segments := 0
+	snapshot := ""
 	for _, f := range s.Disk.List(folder) {
 		if strings.HasSuffix(f.Name, ".snapshot") {
 			snapshot = f.Name

@@ -153,7 +153,8 @@ func (w *watcher) completed(s *harness.Server, b *ledger.Batch, id string, t *co
 // records in __transaction_state.
 func (w *watcher) producerWrote(s *harness.Server, b *ledger.Batch) {
 	p := coordinator.Partition{Topic: b.Log.Topic, Index: b.Log.Index}
-	key, anyEpoch := writeKey{b.ProducerID, b.ProducerEpoch, p}, writeKey{producer: b.ProducerID, Partition: p}
+	key := writeKey{b.ProducerID, b.ProducerEpoch, p}
+	anyEpoch := writeKey{producer: b.ProducerID, Partition: p}
 	w.transactions.newest[anyEpoch] = max(w.transactions.newest[anyEpoch], b.ProducerEpoch)
 	if marker, ok := b.Marker(); ok {
 		d := decision{key, marker.Commit}

@@ -77,7 +77,7 @@ func transactionEnded(m *message, req *kmsg.EndTxnRequest, resp *kmsg.EndTxnResp
 	}
 	m.requireTransaction(req.TransactionalID, func(t *coordinator.Transaction) bool {
 		switch {
-		case !t.Prepared() && !t.Completed() || t.Commits() != req.Commit:
+		case (!t.Prepared() && !t.Completed()) || t.Commits() != req.Commit:
 			return false
 		case req.Version < 5:
 			return ownedBy(t, req.ProducerID, req.ProducerEpoch)

@@ -217,7 +217,8 @@ func (a *Apps) ReadAll(t *task.T, env *client.Env) {
 			c.Close()
 		}
 	}
-	c, fetched := p.newClient(), map[string]bool{}
+	c := p.newClient()
+	fetched := map[string]bool{}
 	c.Settled = true
 	for _, op := range a.history.Ops() {
 		if op.Kind == contract.Commit && !fetched[op.Group] {
@@ -240,7 +241,8 @@ func (a *Apps) createAgain(t *task.T, env *client.Env) {
 // Judge checks the applications' recorded operations against the guarantees of docs/durability.md.
 // Timeouts and retention may end early by as much as the clocks have jumped.
 func (a *Apps) Judge() checker.Verdict {
-	ops, early := a.history.Ops(), a.r.MaxJumpSkew()
+	ops := a.history.Ops()
+	early := a.r.MaxJumpSkew()
 	for i := range ops {
 		for _, limit := range []*time.Duration{&ops[i].Timeout, &ops[i].Expires} {
 			if *limit != 0 {

@@ -81,7 +81,8 @@ func (b *BackedUp) drawPipelines(input libclient.Partition, table []libclient.Pa
 			group: fmt.Sprint("pipeline", i), input: input, outputs: append(outputs, table[:b.rng.IntN(len(table)+1)]...),
 			transactional: b.rng.IntN(3) > 0, purges: i > 0 && b.rng.IntN(2) == 0, inputs: b.inputs,
 		}
-		b.topics[input.Topic.Name].Purged, input = l.purges, outputs[0]
+		b.topics[input.Topic.Name].Purged = l.purges
+		input = outputs[0]
 		b.roles = append(b.roles, role{fmt.Sprintf("%s transactional=%v purges=%v", l.group, l.transactional, l.purges), nil, l.run})
 	}
 }
@@ -133,7 +134,8 @@ func (b *BackedUp) ownTopic(p *process, t *task.T) {
 
 // lag is a consumer that catches up only now and then, so that retention often approaches or passes its offset.
 func lag(p *process, t *task.T, from libclient.Partition) {
-	c, at := p.newClient(), &libclient.Cursor{Partition: from}
+	c := p.newClient()
+	at := &libclient.Cursor{Partition: from}
 	defer c.Close()
 	for last, due := false, t.Now(); !last && !t.Stopping(); {
 		last = p.round(t)
@@ -184,7 +186,8 @@ func (b *BackedUp) Prepare(until clock.Instant) {
 	b.Clients = workload.Clients{}
 	for _, role := range b.roles {
 		b.add(b.rng, role.name, role.library, func(t *task.T, p *process) {
-			enough, rt := p.env.Enough, t.Runtime().(*sched.Runtime)
+			enough := p.env.Enough
+			rt := t.Runtime().(*sched.Runtime)
 			p.env.Enough = func() bool { return enough() && b.r.World.Now() >= until }
 			p.eventAge = 0 // do not backdate timestamps: the checker derives a record's expiry from the time at which it was sent
 			b.kills = append(b.kills, func() {

@@ -38,7 +38,7 @@ func batchID(partition string, b *logfile.Batch) libclient.BatchID {
 func holdsWhole(s *oracle.Node, id libclient.BatchID) (found bool) {
 	for _, dir := range s.Recovery.LogDirs {
 		s.Segments.Partition(dir + "/" + id.Partition).Batches(func(b *logfile.Batch) {
-			found = found || batchID(id.Partition, b) == id && int64(b.Count) == b.Last-b.Base+1
+			found = found || (batchID(id.Partition, b) == id && int64(b.Count) == b.Last-b.Base+1)
 		})
 	}
 	return found
@@ -50,7 +50,8 @@ func reducedBatches(s *oracle.Node, swap string) (reduced []logfile.Batch) {
 	if len(after.Batches) == 0 {
 		return nil
 	}
-	folder, last := oracle.Parent(swap), after.Batches[len(after.Batches)-1].Last
+	folder := oracle.Parent(swap)
+	last := after.Batches[len(after.Batches)-1].Last
 	for _, file := range s.Disk.List(folder) {
 		if !strings.HasSuffix(file.Name, ".log") || file.Name+".swap" < oracle.Base(swap) {
 			continue

@@ -62,7 +62,8 @@ func (a *Apps) MoveTo(site *harness.Run) {
 	for _, topic := range a.Topics() {
 		topic.ID = site.BlackBox.Image.Topic(topic.Name).ID
 	}
-	a.r, a.move = site, move{firstOp: len(a.history.Ops())}
+	a.r = site
+	a.move = move{firstOp: len(a.history.Ops())}
 	a.watchCompaction()
 	for _, s := range site.Servers {
 		a.move.bootstrap = append(a.move.bootstrap, s.Addr())
@@ -85,7 +86,8 @@ func (p *process) inputOffset(t *task.T, of libclient.Partition) int64 {
 	if !p.spec.Moves {
 		return int64(p.named)
 	}
-	consumer, end := p.newClient(), &libclient.Cursor{Partition: of}
+	consumer := p.newClient()
+	end := &libclient.Cursor{Partition: of}
 	defer consumer.Close()
 	consumer.Seek(t, end, libclient.Latest)
 	return end.Offset

@@ -34,20 +34,22 @@ func (l *pipeline) run(p *process, t *task.T) {
 // runInstance starts new clients, and processes records from the committed offset on. It returns false if the
 // instance has failed or crashed before its last round.
 func (l *pipeline) runInstance(p *process, t *task.T) bool {
-	consumer, producer := p.newClient(), &libclient.Producer{Client: p.newClient()}
+	consumer := p.newClient()
+	producer := &libclient.Producer{Client: p.newClient()}
 	admin := &libclient.Deleter{Client: p.newClient(), Partition: l.input}
 	defer consumer.Close()
 	defer producer.Close()
 	defer admin.Close()
 	admin.Library = libclient.Java
 	if l.transactional {
-		producer.TransactionalID, producer.TxnTimeout = l.group, time.Minute
+		producer.TransactionalID = l.group
+		producer.TxnTimeout = time.Minute
 	}
 	if !producer.Start(t) {
 		return false
 	}
 	at, ok := consumer.Committed(t, l.group, l.input)
-	if !ok || at.Offset < 0 && !consumer.Seek(t, at, libclient.Earliest) {
+	if !ok || (at.Offset < 0 && !consumer.Seek(t, at, libclient.Earliest)) {
 		return false
 	}
 	at.ReadCommitted = true
@@ -58,7 +60,7 @@ func (l *pipeline) runInstance(p *process, t *task.T) bool {
 			continue
 		}
 		l.write(p, t, producer, records)
-		if !last && p.oneIn(20) || !l.commit(t, consumer, producer, at) {
+		if (!last && p.oneIn(20)) || !l.commit(t, consumer, producer, at) {
 			return false
 		}
 		if l.purges && p.oneIn(2) {
@@ -75,7 +77,8 @@ func (l *pipeline) write(p *process, t *task.T, producer *libclient.Producer, re
 	}
 	batches := make([][]contract.Record, len(l.outputs))
 	for _, in := range records {
-		i, out := int(in.Offset)%len(l.outputs), contract.Record{ID: p.name("r")}
+		i := int(in.Offset) % len(l.outputs)
+		out := contract.Record{ID: p.name("r")}
 		if l.outputs[i].Topic.Keys > 0 {
 			out.Key = l.group + "/" + strconv.FormatInt(in.Offset/16, 10)
 		}

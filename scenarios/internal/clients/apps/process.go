@@ -49,7 +49,8 @@ func (p *process) newProducer(id string, timeout time.Duration) *libclient.Produ
 func (p *process) round(t *task.T) (last bool) {
 	p.sleep(t, p.pace/4, 2*p.pace)
 	// Delay the last round until the faults end; when a failing run is minimized, Enough can be true sooner.
-	for last = p.env.Enough(); last && !p.r.Stopping && !p.move.leaving; {
+	last = p.env.Enough()
+	for last && !p.r.Stopping && !p.move.leaving {
 		p.sleep(t, p.pace, p.pace)
 	}
 	return last || p.move.leaving
@@ -111,7 +112,8 @@ func (p *process) transact(t *task.T, id string) {
 	timeout := []time.Duration{time.Minute, time.Minute, 3 * time.Second}[p.rng.IntN(3)]
 	for done := false; !done && !t.Stopping(); p.sleep(t, p.pace, 2*time.Second) {
 		producer := p.newProducer(id, timeout)
-		for producer.Start(t); !done && producer.Alive(); {
+		producer.Start(t)
+		for !done && producer.Alive() {
 			last := p.round(t)
 			done = p.transaction(t, producer, last, func() { p.sendOwnOffset(t, producer, last) }) && last
 		}
@@ -164,10 +166,12 @@ func (p *process) consume(t *task.T, group, transactionalID string) {
 	readCommitted := p.library.ReadCommitted || p.oneIn(2) || transactionalID != ""
 	for done := false; !done && !t.Stopping(); {
 		m := &libclient.Member{Client: p.newClient(), Group: group, Session: 3 * time.Second, ConsumerProtocol: p.spec.ConsumerProtocol && !p.oneIn(4)}
-		producer, commit := new(libclient.Producer), func(at *libclient.Cursor, _ bool) bool { return m.Commit(t, at) }
+		producer := new(libclient.Producer)
+		commit := func(at *libclient.Cursor, _ bool) bool { return m.Commit(t, at) }
 		producer.Client = m.Client
 		if transactionalID != "" {
-			producer, m.Session = p.newProducer(transactionalID, time.Minute), 1500*time.Millisecond
+			producer = p.newProducer(transactionalID, time.Minute)
+			m.Session = 1500 * time.Millisecond
 			producer.Name = m.Name
 			producer.Start(t)
 			commit = func(at *libclient.Cursor, last bool) bool { return p.commitOutput(t, m, producer, at, last) }
@@ -207,7 +211,7 @@ func (p *process) generation(
 	var cursors []*libclient.Cursor
 	for _, part := range assigned {
 		at, ok := m.Resume(t, part)
-		if !ok || at.Offset < 0 && !m.Seek(t, at, libclient.Earliest) {
+		if !ok || (at.Offset < 0 && !m.Seek(t, at, libclient.Earliest)) {
 			return false
 		}
 		at.ReadCommitted, cursors = readCommitted, append(cursors, at)
@@ -274,7 +278,8 @@ func (p *process) recreate(t *task.T) {
 	if producer.AbandonedByName {
 		p.mayWriteLate = true
 		for _, send := range producer.History.Ops() {
-			send.OK, send.Record.Offset = false, -1
+			send.OK = false
+			send.Record.Offset = -1
 			p.history.Begin(send)
 		}
 	}

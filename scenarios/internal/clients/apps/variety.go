@@ -75,7 +75,8 @@ func (p *process) grow(t *task.T) {
 	for left := 2; left > 0 && !p.round(t); {
 		if p.oneIn(12) {
 			added := c.AddPartition(t, p.anyPartition().Topic)
-			p.partitions, left = append(slices.Clip(p.partitions), added), left-1
+			p.partitions = append(slices.Clip(p.partitions), added)
+			left = left - 1
 		}
 	}
 }

@@ -13,7 +13,9 @@ import (
 
 // runClassic runs one member with the classic protocol, eager or cooperative.
 func (m *member) runClassic(t *task.T) {
-	cooperative, rejoin, partitions := m.oneIn(2), true, 0
+	cooperative := m.oneIn(2)
+	rejoin := true
+	partitions := 0
 	// Every member offers each protocol that the group can choose. As in Kafka, a coordinator loads only the chosen one.
 	m.protocols = [][]string{{"roundrobin", "range"}, {"range", "roundrobin"}, {"range", "roundrobin", "sticky"}}[m.Rand.IntN(3)]
 	for alive := true; alive; alive = m.step(t) {
@@ -105,7 +107,8 @@ func (m *member) decode(into interface{ ReadFrom([]byte) error }, b []byte) {
 
 // assign is the leader's round-robin assignor. It withholds partitions that another member still owns.
 func (m *member) assign(members []kmsg.JoinGroupResponseMember) (out []kmsg.SyncGroupRequestGroupAssignment, withheld bool) {
-	subscribers, owners := map[string][]int{}, map[partition]int{}
+	subscribers := map[string][]int{}
+	owners := map[partition]int{}
 	for i, other := range members {
 		var sub kmsg.ConsumerMemberMetadata
 		m.decode(&sub, other.ProtocolMetadata)

@@ -14,11 +14,13 @@ import (
 // runConsumer runs one member with the KIP-848 protocol.
 func (m *member) runConsumer(t *task.T) {
 	var assigned []partition
-	byRegex, slowness, full := m.oneIn(3), 1<<m.Rand.IntN(5), true
+	byRegex := m.oneIn(3)
+	slowness := 1 << m.Rand.IntN(5)
+	full := true
 	resubscribeOdds := 2 << m.Rand.IntN(6)
 	assignor := []*string{nil, new("uniform"), new("range")}[m.Rand.IntN(3)]
 	for alive := true; alive; alive = m.step(t) {
-		if revoking := len(m.owned) > len(assigned); m.commit(t) == unknown || revoking && m.oneIn(2) {
+		if revoking := len(m.owned) > len(assigned); m.commit(t) == unknown || (revoking && m.oneIn(2)) {
 			m.audit(t)
 		}
 		if m.Enough() || m.oneIn(slowness) {
@@ -44,7 +46,8 @@ func (m *member) runConsumer(t *task.T) {
 		}
 		r := resp.(*kmsg.ConsumerGroupHeartbeatResponse)
 		m.sawEpoch(r.MemberEpoch)
-		m.epoch, full = r.MemberEpoch, false
+		m.epoch = r.MemberEpoch
+		full = false
 		if r.Assignment != nil {
 			assigned = nil
 			for _, topic := range r.Assignment.Topics {
@@ -75,12 +78,19 @@ func (m *member) fetchOffsets(t *task.T) {
 
 func (m *member) heartbeat(full, byRegex bool) *kmsg.ConsumerGroupHeartbeatRequest {
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	req.Version, req.Group, req.MemberID, req.MemberEpoch, req.InstanceID = m.version(0, 1), m.key, m.id, m.epoch, m.instance
+	req.Version = m.version(0, 1)
+	req.Group = m.key
+	req.MemberID = m.id
+	req.MemberEpoch = m.epoch
+	req.InstanceID = m.instance
 	if full {
-		req.Version, req.RebalanceTimeoutMillis = 1, int32(2*m.g.Session.Milliseconds())
-		req.SubscribedTopicNames, req.SubscribedTopicRegex = append([]string{}, m.topics...), new("")
+		req.Version = 1
+		req.RebalanceTimeoutMillis = int32(2 * m.g.Session.Milliseconds())
+		req.SubscribedTopicNames = append([]string{}, m.topics...)
+		req.SubscribedTopicRegex = new("")
 		if byRegex {
-			req.SubscribedTopicNames, req.SubscribedTopicRegex = []string{}, new(strings.Join(m.topics, "|"))
+			req.SubscribedTopicNames = []string{}
+			req.SubscribedTopicRegex = new(strings.Join(m.topics, "|"))
 		}
 	} else if m.oneIn(3) {
 		return req

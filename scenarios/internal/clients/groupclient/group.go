@@ -135,7 +135,8 @@ func (g *Group) pending() string {
 		}
 	}
 	for _, p := range g.partitions() {
-		owners, want := 0, 0
+		owners := 0
+		want := 0
 		for _, m := range g.members {
 			if slices.Contains(m.topics, p.Topic.Name) {
 				want = 1

@@ -48,7 +48,10 @@ func (g *Group) RunMember(t *task.T, e *client.Env) {
 		if !m.connect(t) {
 			continue
 		}
-		m.id, m.leases, m.inDoubt, m.steps = "", map[partition]*groups.Lease{}, false, 1+m.Rand.IntN(maxSteps)
+		m.id = ""
+		m.leases = map[partition]*groups.Lease{}
+		m.inDoubt = false
+		m.steps = 1 + m.Rand.IntN(maxSteps)
 		m.born = int64(m.Rec.Stamp())
 		switch {
 		case m.Rand.IntN(100) < g.ClassicPercent:
@@ -60,7 +63,8 @@ func (g *Group) RunMember(t *task.T, e *client.Env) {
 			m.id = fmt.Sprintf("%s-%d", e.Name, life)
 			m.runConsumer(t)
 		}
-		m.epoch, m.owned = 0, nil
+		m.epoch = 0
+		m.owned = nil
 		m.sleep(t, 4*g.Interval)
 	}
 }
@@ -76,7 +80,7 @@ func (m *member) step(t *task.T) bool {
 	m.steps--
 	// A member normally ends, and is restarted, when m.steps runs out. Once the faults have ended it keeps running
 	// instead, unless the coordinator may have lost data during the member's lifetime.
-	return m.running(t) && (m.steps >= 0 || m.Enough() && !m.Rec.LossesOfGroup(m.key).Between(m.born, int64(m.Rec.Now())))
+	return m.running(t) && (m.steps >= 0 || (m.Enough() && !m.Rec.LossesOfGroup(m.key).Between(m.born, int64(m.Rec.Now()))))
 }
 
 // rarely is like Sometimes, but always returns false once the faults have ended.
@@ -130,7 +134,10 @@ func (m *member) commit(t *task.T) int16 {
 	}
 	sent := int64(m.Rec.Stamp())
 	req := commitRequest(m.key, sent, m.owned...)
-	req.Version, req.MemberID, req.InstanceID, req.Generation = m.version(9, 10), m.id, m.instance, m.epoch
+	req.Version = m.version(9, 10)
+	req.MemberID = m.id
+	req.InstanceID = m.instance
+	req.Generation = m.epoch
 	_, code := m.send(t, req)
 	for _, p := range m.owned {
 		if lease := m.leases[p]; lease != nil && code == 0 {

@@ -140,7 +140,8 @@ func (s *session) run(t *task.T) bool {
 func (s *session) record(kind groups.Kind, offset int64) bool {
 	now := int64(s.Rec.Stamp())
 	s.history.Ops = append(s.history.Ops, groups.Op{Kind: kind, Offset: offset})
-	s.history.spans, s.since = append(s.history.spans, [2]int64{s.since, now}), now
+	s.history.spans = append(s.history.spans, [2]int64{s.since, now})
+	s.since = now
 	return true
 }
 
@@ -172,12 +173,16 @@ func (s *session) observe(t *task.T) {
 
 func (s *session) commit(t *task.T) bool {
 	s.next++
-	req, kind := commitRequest(s.key, s.next, partition{Topic: s.c.Topic}), groups.Commit
+	req := commitRequest(s.key, s.next, partition{Topic: s.c.Topic})
+	kind := groups.Commit
 	if s.member != "" {
-		req.MemberID, req.Generation = s.member, s.epoch
+		req.MemberID = s.member
+		req.Generation = s.epoch
 	}
 	if (s.member == "" || s.classic) && !s.oneIn(3) {
-		req.Version, req.RetentionTimeMillis, kind = s.version(2, 4), s.Rand.Int64N(s.c.Pause.Milliseconds()), groups.CommitExpiring
+		req.Version = s.version(2, 4)
+		req.RetentionTimeMillis = s.Rand.Int64N(s.c.Pause.Milliseconds())
+		kind = groups.CommitExpiring
 	}
 	return s.succeeds(t, req) && s.record(kind, s.next)
 }
@@ -219,7 +224,8 @@ func (s *session) sync() *kmsg.SyncGroupRequest {
 // member rejoins, and the next call of observe completes the rebalance.
 func (s *session) join(t *task.T) bool {
 	if s.member == "" {
-		s.classic, s.protocolType = s.oneIn(2), []string{"consumer", "consumer", "connect"}[s.Rand.IntN(3)]
+		s.classic = s.oneIn(2)
+		s.protocolType = []string{"consumer", "consumer", "connect"}[s.Rand.IntN(3)]
 	} else if !s.classic {
 		return true
 	}
@@ -227,7 +233,8 @@ func (s *session) join(t *task.T) bool {
 	if s.classic {
 		subscription := kmsg.ConsumerMemberMetadata{Topics: []string{s.c.Topic.Name}}
 		join := wire.Join(s.version(0, 3), s.key, s.member, 10*time.Second, 10*time.Second, "roundrobin", subscription.AppendTo(nil))
-		req, join.ProtocolType = join, s.protocolType
+		req = join
+		join.ProtocolType = s.protocolType
 	} else {
 		s.member = s.Name
 		req = s.heartbeat(0)
@@ -235,7 +242,8 @@ func (s *session) join(t *task.T) bool {
 	resp, code := s.call(t, req)
 	switch r := resp.(type) {
 	case *kmsg.JoinGroupResponse:
-		s.member, s.epoch = r.MemberID, r.Generation
+		s.member = r.MemberID
+		s.epoch = r.Generation
 	case *kmsg.ConsumerGroupHeartbeatResponse:
 		s.epoch = r.MemberEpoch
 	}

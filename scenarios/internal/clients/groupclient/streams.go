@@ -17,7 +17,9 @@ import (
 // Subtopology i reads Topics[i]. Subtopology 0 also has a changelog topic, which the coordinator creates.
 // In half of the groups it joins its source with a repartition topic that subtopology 1 writes.
 func (g *Group) CreateStreams(t *task.T, e *client.Env) bool {
-	g.streams, g.repartitions, g.History.Group = true, e.Rand.IntN(2) == 0, "streams"+idSuffix
+	g.streams = true
+	g.repartitions = e.Rand.IntN(2) == 0
+	g.History.Group = "streams" + idSuffix
 	m := &thread{member: &member{link: &link{Env: e, key: g.History.Group}, g: g, id: "first"}}
 	defer m.close()
 	for !t.Stopping() && !m.succeeds(t, commitRequest(m.key, 0, partition{Topic: g.Topics[0]})) {
@@ -91,7 +93,8 @@ func (th *thread) receive(r *kmsg.StreamsGroupHeartbeatResponse) {
 	th.sawEpoch(r.MemberEpoch)
 	th.epoch = r.MemberEpoch
 	if r.ActiveTasks != nil {
-		th.assigned, th.assignedStandbys = th.partitionsOf(r.ActiveTasks), th.partitionsOf(r.StandbyTasks)
+		th.assigned = th.partitionsOf(r.ActiveTasks)
+		th.assignedStandbys = th.partitionsOf(r.StandbyTasks)
 		th.take(th.assigned)
 		th.standbys = slices.DeleteFunc(slices.Clone(th.standbys), func(p partition) bool { return slices.Contains(th.assigned, p) })
 	}
@@ -104,7 +107,8 @@ func (th *thread) commitLate(t *task.T) {
 	switch {
 	case th.delayed == nil && len(th.owned) > 0:
 		th.delayed = commitRequest(th.key, 0, th.owned[th.Rand.IntN(len(th.owned))])
-		th.delayed.MemberID, th.delayed.Generation = th.id, th.epoch
+		th.delayed.MemberID = th.id
+		th.delayed.Generation = th.epoch
 	case th.delayed != nil && th.delayed.Generation != th.epoch:
 		th.call(t, th.delayed)
 		th.delayed = nil
@@ -113,14 +117,21 @@ func (th *thread) commitLate(t *task.T) {
 
 func (th *thread) heartbeat(withTasks bool) *kmsg.StreamsGroupHeartbeatRequest {
 	req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-	req.Version, req.Group, req.MemberID, req.MemberEpoch, req.InstanceID = th.version(0, 1), th.key, th.id, th.epoch, th.instance
+	req.Version = th.version(0, 1)
+	req.Group = th.key
+	req.MemberID = th.id
+	req.MemberEpoch = th.epoch
+	req.InstanceID = th.instance
 	if withTasks {
-		req.ActiveTasks, req.StandbyTasks, req.WarmupTasks = th.tasksOf(th.owned), th.tasksOf(th.standbys), []kmsg.TaskIDs{}
+		req.ActiveTasks = th.tasksOf(th.owned)
+		req.StandbyTasks = th.tasksOf(th.standbys)
+		req.WarmupTasks = []kmsg.TaskIDs{}
 	}
 	if th.epoch != 0 {
 		return req
 	}
-	req.RebalanceTimeoutMillis, req.ProcessID = int32(2*th.g.Session.Milliseconds()), &th.process
+	req.RebalanceTimeoutMillis = int32(2 * th.g.Session.Milliseconds())
+	req.ProcessID = &th.process
 	req.UserEndpoint = &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: th.process, Port: 80}
 	req.TaskOffsets = []kmsg.TaskOffset{{SubtopologyID: "0", Partition: th.Rand.Int32N(4), Offset: th.Rand.Int64N(9)}}
 	req.ClientTags = []kmsg.StreamsGroupHeartbeatRequestClientTag{{Key: "zone", Value: th.process}}

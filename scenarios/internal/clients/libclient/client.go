@@ -131,7 +131,8 @@ func (c *Client) begin(op contract.Op) *contract.Op {
 }
 
 func (c *Client) end(op *contract.Op, ok bool) bool {
-	op.OK, op.Return = ok, c.History.Now()
+	op.OK = ok
+	op.Return = c.History.Now()
 	c.History.OnReturn(op)
 	return ok
 }
@@ -152,7 +153,9 @@ func (c *Client) die(key kmsg.Key, code int16) {
 	if slices.Contains(fenced, kerr.TypedErrorForCode(code)) {
 		op = c.fencing
 	}
-	op.Kind, op.Error, c.closed = contract.Fatal, key.Name()+": "+client.CodeName(code), true
+	op.Kind = contract.Fatal
+	op.Error = key.Name() + ": " + client.CodeName(code)
+	c.closed = true
 	c.record(op)
 }
 
@@ -200,7 +203,8 @@ func (c *Client) call(t *task.T, to destination, req kmsg.Request) (kmsg.Respons
 // retry.
 func (c *Client) try(t *task.T, to destination, req kmsg.Request) (kmsg.Response, reaction) {
 	if c.conns == nil {
-		c.conns, c.coordinators = map[string]*client.Conn{}, map[coordinator]string{}
+		c.conns = map[string]*client.Conn{}
+		c.coordinators = map[coordinator]string{}
 	}
 	key := kmsg.Key(req.Key())
 	req.SetVersion(c.Library.apis[key].version)
@@ -288,7 +292,7 @@ func (c *Client) exchange(t *task.T, addr string, req kmsg.Request) kmsg.Respons
 // from a new one, and docs/durability.md promises nothing in that case. For those, abandon also discards the
 // bytes in flight.
 func (c *Client) abandon(conn *client.Conn, key kmsg.Key) {
-	if key == kmsg.OffsetCommit || key == kmsg.InitProducerID || c.Library.protocol1 && c.fencing.TransactionalID != "" {
+	if key == kmsg.OffsetCommit || key == kmsg.InitProducerID || (c.Library.protocol1 && c.fencing.TransactionalID != "") {
 		conn.Abort()
 	} else {
 		conn.Close()

@@ -61,7 +61,9 @@ func (c *Client) Seek(t *task.T, at *Cursor, end int64) bool {
 	resp, r := c.call(t, c.leader(at, &req.Topics[0].Partitions[0].CurrentLeaderEpoch), req)
 	if r == succeed {
 		found := resp.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
-		at.Offset, at.epoch, at.consumed = found.Offset, found.LeaderEpoch, false
+		at.Offset = found.Offset
+		at.epoch = found.LeaderEpoch
+		at.consumed = false
 	}
 	return r == succeed
 }
@@ -105,7 +107,7 @@ func (c *Client) validate(t *task.T, at *Cursor) reaction {
 	if !c.Library.validates {
 		return succeed
 	}
-	if _, epoch := c.Env.Find(t, at.Topic, at.Index); !at.consumed || epoch >= 0 && epoch == at.validatedIn {
+	if _, epoch := c.Env.Find(t, at.Topic, at.Index); !at.consumed || (epoch >= 0 && epoch == at.validatedIn) {
 		at.validatedIn = epoch
 		return succeed
 	}
@@ -130,8 +132,10 @@ func (c *Client) validate(t *task.T, at *Cursor) reaction {
 // No request returns it, so ReadAll tries each offset, and the checkers decide whether those records may be absent.
 func (c *Client) ReadAll(t *task.T, p Partition, replica string) []contract.Record {
 	op := contract.Op{Kind: contract.FinalRead, Call: c.History.Now(), Partition: p.String()}
-	at, end := &Cursor{Partition: p, ReadCommitted: true}, &Cursor{Partition: p}
-	for c.Seek(t, end, Latest); at.Offset < end.Offset && c.Alive() && !t.Stopping(); {
+	at := &Cursor{Partition: p, ReadCommitted: true}
+	end := &Cursor{Partition: p}
+	c.Seek(t, end, Latest)
+	for at.Offset < end.Offset && c.Alive() && !t.Stopping() {
 		records, r := c.fetch(t, at, replica)
 		op.Records = append(op.Records, records...)
 		if r != reset {
@@ -152,7 +156,9 @@ func (c *Client) ReadAll(t *task.T, p Partition, replica string) []contract.Reco
 // fetch sends one Fetch to the broker whose address is replica, or to the leader if replica is "".
 func (c *Client) fetch(t *task.T, at *Cursor, replica string) ([]contract.Record, reaction) {
 	req, asked := wire.Fetch(0, at.Topic.Name, at.Topic.ID, at.Index, at.Offset)
-	req.MaxWaitMillis, req.MinBytes, req.IsolationLevel = cmp.Or(int32(c.FetchWait.Milliseconds()), 200), 1, at.isolation()
+	req.MaxWaitMillis = cmp.Or(int32(c.FetchWait.Milliseconds()), 200)
+	req.MinBytes = 1
+	req.IsolationLevel = at.isolation()
 	if replica == "" {
 		req.Rack = c.Rack
 		leader := c.leader(at, &asked.CurrentLeaderEpoch)(t)
@@ -167,7 +173,7 @@ func (c *Client) fetch(t *task.T, at *Cursor, replica string) ([]contract.Record
 		at.preferred = ""
 		return nil, reroute // only the leader can say that the offset is out of range
 	}
-	if r != succeed || req.SessionEpoch > 0 && len(fetched.Topics) == 0 {
+	if r != succeed || (req.SessionEpoch > 0 && len(fetched.Topics) == 0) {
 		return nil, r
 	}
 	if id := fetched.Topics[0].Partitions[0].PreferredReadReplica; id >= 0 {
@@ -191,7 +197,9 @@ func (at *Cursor) advance(p *kmsg.FetchResponseTopicPartition) (out []contract.R
 		out = append(out, received(r))
 	}
 	if f.Last != nil {
-		at.Offset, at.epoch, at.consumed = f.Last.Last+1, f.Last.Epoch, true
+		at.Offset = f.Last.Last + 1
+		at.epoch = f.Last.Epoch
+		at.consumed = true
 	}
 	return out, f.Err == nil && f.Invalid == ""
 }

@@ -77,7 +77,8 @@ func (l *Library) react(key kmsg.Key, code int16) reaction {
 	case noResponse:
 		return reroute
 	}
-	api, err := l.apis[key], kerr.TypedErrorForCode(code)
+	api := l.apis[key]
+	err := kerr.TypedErrorForCode(code)
 	for r := range fatal + 1 {
 		if slices.Contains(api.named[r], err) {
 			return r
@@ -146,7 +147,9 @@ var Java = &Library{
 // JavaProtocol1 is the Java client in a cluster whose transaction.version is below 2.
 var JavaProtocol1 = func() *Library {
 	l := *Java
-	l.Name, l.protocol1, l.apis = "java-protocol-1", true, maps.Clone(l.apis)
+	l.Name = "java-protocol-1"
+	l.protocol1 = true
+	l.apis = maps.Clone(l.apis)
 	extend := on{reroute: coordinatorMoved, fail: abortable, bump: unknownProducer[:1], fatal: slices.Concat(fencedOrInvalid, unknownProducer[1:])}
 	l.apis[kmsg.AddPartitionsToTxn], l.apis[kmsg.AddOffsetsToTxn] = rules{3, extend, retry, fail}, rules{4, extend, retry, fatal}
 	l.apis[kmsg.EndTxn] = rules{4, extend, retry, fatal}

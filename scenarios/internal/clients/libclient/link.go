@@ -27,7 +27,7 @@ type request struct {
 // ready returns the batches for the next request.
 func (l *link) ready(now clock.Instant) (batches []*batch) {
 	p := l.p
-	if !p.Alive() || p.bumping && p.Library.drains || len(l.inFlight) >= inFlightMax {
+	if !p.Alive() || (p.bumping && p.Library.drains) || len(l.inFlight) >= inFlightMax {
 		return nil
 	}
 	for _, q := range p.queues {
@@ -50,7 +50,8 @@ func (l *link) wake(t *task.T) {
 func (l *link) send(t *task.T) {
 	defer func() { l.sending = false }()
 	for batches := l.ready(t.Now()); batches != nil; batches = l.ready(t.Now()) {
-		conn, until := l.conn, t.Now().Add(l.p.Env.RequestTimeout)
+		conn := l.conn
+		until := t.Now().Add(l.p.Env.RequestTimeout)
 		if conn == nil {
 			var err error
 			if l.conn, err = client.Dial(t, l.p.Env.Net, l.addr, l.p.Name, until); err != nil {
@@ -82,7 +83,8 @@ func (l *link) request(batches []*batch) *kmsg.ProduceRequest {
 		b.sentTo = l.addr
 		spec := client.BatchSpec{ProducerID: q.id, ProducerEpoch: q.epoch, BaseSequence: b.sequence, Codec: p.Codec}
 		if p.TransactionalID != "" {
-			req.TransactionID, spec.Attributes = &p.TransactionalID, 0x10
+			req.TransactionID = &p.TransactionalID
+			spec.Attributes = 0x10
 		}
 		wire.AddProduce(req, q.Topic.Name, q.Topic.ID, q.Index, client.Encode(spec, b.records))
 	}
@@ -133,6 +135,7 @@ func (l *link) disconnect(t *task.T, conn *client.Conn) {
 	if len(l.inFlight) > 0 && l.p.Library.apis[kmsg.Produce].version < produceByID {
 		l.p.AbandonedByName = true
 	}
-	l.conn, l.inFlight = nil, nil
+	l.conn = nil
+	l.inFlight = nil
 	l.p.abandon(conn, kmsg.Produce)
 }

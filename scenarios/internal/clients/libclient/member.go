@@ -53,7 +53,8 @@ func (m *Member) assign(name string, id [16]byte, indexes []int32) {
 // its former partitions.
 func (m *Member) Join(t *task.T) (assigned []Partition, ok bool) {
 	if m.ConsumerProtocol {
-		m.known, m.owned = m.known && slices.Equal(m.owned, m.target), m.target
+		m.known = m.known && slices.Equal(m.owned, m.target)
+		m.owned = m.target
 		ok = m.Heartbeat(t) && m.known
 	} else {
 		ok = m.joinClassic(t)
@@ -72,7 +73,8 @@ func (m *Member) joinClassic(t *task.T) bool {
 	if r != succeed {
 		return false
 	}
-	m.id, m.generation = joined.MemberID, joined.Generation
+	m.id = joined.MemberID
+	m.generation = joined.Generation
 	sync := &kmsg.SyncGroupRequest{Group: m.Group, MemberID: m.id, Generation: m.generation, ProtocolType: joined.ProtocolType, Protocol: joined.Protocol}
 	for i, member := range joined.Members {
 		var share kmsg.ConsumerMemberAssignment
@@ -117,7 +119,8 @@ func (m *Member) Heartbeat(t *task.T) bool {
 	m.id = m.Name
 	req := &kmsg.ConsumerGroupHeartbeatRequest{Group: m.Group, MemberID: m.id, MemberEpoch: m.generation, RebalanceTimeoutMillis: -1}
 	if !m.known {
-		req.RebalanceTimeoutMillis, req.SubscribedTopicNames = int32(m.Session.Milliseconds()), m.topics()
+		req.RebalanceTimeoutMillis = int32(m.Session.Milliseconds())
+		req.SubscribedTopicNames = m.topics()
 		req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 		for _, p := range m.owned {
 			req.Topics = append(req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: p.Topic.ID, Partitions: []int32{p.Index}})
@@ -126,7 +129,8 @@ func (m *Member) Heartbeat(t *task.T) bool {
 	resp, r := m.send(t, req)
 	m.known = r == succeed
 	if r == rejoin {
-		m.generation, m.target = 0, nil
+		m.generation = 0
+		m.target = nil
 	} else if beat, _ := resp.(*kmsg.ConsumerGroupHeartbeatResponse); m.known {
 		m.generation = beat.MemberEpoch
 		if beat.Assignment != nil {
@@ -167,7 +171,8 @@ func (c *Client) CommitOffset(t *task.T, group string, at *Cursor) bool {
 
 func (c *Client) endCommit(op *contract.Op, ok bool) bool {
 	if ok {
-		c.committedOn, c.committedAt = c.answered, op.Call
+		c.committedOn = c.answered
+		c.committedAt = op.Call
 	}
 	return c.end(op, ok)
 }
@@ -184,7 +189,8 @@ func (c *Client) Committed(t *task.T, group string, p Partition) (at *Cursor, ok
 		return nil, false
 	}
 	if c.answered == c.committedOn {
-		op.Current, op.Call = true, c.committedAt
+		op.Current = true
+		op.Call = c.committedAt
 	}
 	found := resp.(*kmsg.OffsetFetchResponse).Groups[0].Topics[0].Partitions[0]
 	op.Offset = found.Offset

@@ -40,7 +40,9 @@ type Producer struct {
 
 // Start obtains a producer ID. It reports whether that succeeded, so that the producer can be used.
 func (p *Producer) Start(t *task.T) bool {
-	p.identity, p.links, p.finished = identity{-1, -1}, map[string]*link{}, task.NewSignal(t.Runtime(), "producer")
+	p.identity = identity{-1, -1}
+	p.links = map[string]*link{}
+	p.finished = task.NewSignal(t.Runtime(), "producer")
 	t.Go("metadata", p.refresh)
 	if p.TransactionalID == "" {
 		return p.init(t)
@@ -54,14 +56,17 @@ func (p *Producer) Start(t *task.T) bool {
 func (p *Producer) Close() { p.closed = true }
 
 func (p *Producer) init(t *task.T) bool {
-	req, to := &kmsg.InitProducerIDRequest{ProducerID: p.id, ProducerEpoch: p.epoch, TransactionTimeoutMillis: int32(p.TxnTimeout.Milliseconds())}, p.anyBroker
+	req := &kmsg.InitProducerIDRequest{ProducerID: p.id, ProducerEpoch: p.epoch, TransactionTimeoutMillis: int32(p.TxnTimeout.Milliseconds())}
+	to := p.anyBroker
 	if p.TransactionalID != "" {
-		req.TransactionalID, to = &p.TransactionalID, p.txnCoordinator()
+		req.TransactionalID = &p.TransactionalID
+		to = p.txnCoordinator()
 	}
 	resp, r := p.call(t, to, req)
 	if r == succeed {
 		given := resp.(*kmsg.InitProducerIDResponse)
-		p.identity, p.bumping = identity{given.ProducerID, given.ProducerEpoch}, false
+		p.identity = identity{given.ProducerID, given.ProducerEpoch}
+		p.bumping = false
 	}
 	return r == succeed
 }
@@ -83,12 +88,13 @@ func (p *Producer) refresh(t *task.T) {
 
 // Send queues one batch, whose records have the timestamp unixMilli.
 func (p *Producer) Send(t *task.T, to Partition, unixMilli int64, records ...contract.Record) {
-	if !p.Alive() || p.TransactionalID != "" && !p.addPartition(t, to) {
+	if !p.Alive() || (p.TransactionalID != "" && !p.addPartition(t, to)) {
 		return
 	}
 	i := slices.IndexFunc(p.queues, func(q *queue) bool { return q.Partition == to })
 	if i < 0 {
-		i, p.queues = len(p.queues), append(p.queues, &queue{Partition: to})
+		i = len(p.queues)
+		p.queues = append(p.queues, &queue{Partition: to})
 	}
 	b := &batch{queue: p.queues[i], sequence: -1}
 	for _, r := range records {
@@ -103,7 +109,8 @@ func (p *Producer) Send(t *task.T, to Partition, unixMilli int64, records ...con
 		if p.Edit != nil {
 			expires = p.Edit(t, to, &out)
 		}
-		r.Offset, r.Digest = -1, client.Digest(out.Key, out.Value, out.Headers)+uint64(out.Timestamp)
+		r.Offset = -1
+		r.Digest = client.Digest(out.Key, out.Value, out.Headers) + uint64(out.Timestamp)
 		b.records = append(b.records, out)
 		b.sends = append(b.sends, p.begin(contract.Op{Kind: contract.Send, Partition: to.String(), Record: r, Txn: p.txn.name, Expires: expires}))
 	}
@@ -124,8 +131,10 @@ func (p *Producer) Flush(t *task.T, most int) {
 
 // complete handles the response to a batch.
 func (p *Producer) complete(b *batch, code int16, offset int64, now clock.Instant) {
-	q, r := b.queue, p.react(b.sentTo, kmsg.Produce, code)
-	b.inFlight, b.retryAt = false, now.Add(backoff)
+	q := b.queue
+	r := p.react(b.sentTo, kmsg.Produce, code)
+	b.inFlight = false
+	b.retryAt = now.Add(backoff)
 	if r == sequence && p.mayBeForgotten(b) && (p.mayHaveLeftLocalLog(b) || p.wasCompacted(b)) {
 		// The leader cannot recognize this retry, and Kafka cannot either. The contract excludes that case, so the
 		// model ends the producer, which leaves the outcomes of its batches unknown.
@@ -144,7 +153,8 @@ func (p *Producer) complete(b *batch, code int16, offset int64, now clock.Instan
 		for p.Library.drains && q.batches[0] != b && !q.batches[0].inFlight {
 			p.finish(q.batches[0], true, -1)
 		}
-		q.acknowledged, q.stored = max(q.acknowledged, b.sequence+b.size()), true
+		q.acknowledged = max(q.acknowledged, b.sequence+b.size())
+		q.stored = true
 		p.finish(b, true, offset)
 	case r == retry:
 	case r == reroute:
@@ -173,7 +183,7 @@ func (p *Producer) mayBeForgotten(b *batch) bool {
 		return false
 	}
 	tooOld := b.overtaken >= inFlightMax && !p.Library.drains && p.TransactionalID == ""
-	return tooOld || p.History.MayHaveForgotten != nil && p.History.MayHaveForgotten(b.sends[0].Call)
+	return tooOld || (p.History.MayHaveForgotten != nil && p.History.MayHaveForgotten(b.sends[0].Call))
 }
 
 // mayHaveLeftLocalLog reports whether tiering or a DeleteRecords may have removed a stored batch from the segments
@@ -215,7 +225,8 @@ func (p *Producer) finish(b *batch, ok bool, offset int64) {
 // dispatch starts a sender for each broker that has a batch ready.
 func (p *Producer) dispatch(t *task.T) {
 	if p.bumping && p.TransactionalID == "" && !slices.ContainsFunc(p.queues, func(q *queue) bool { return q.inFlight() > 0 }) {
-		p.epoch, p.bumping = p.epoch+1, false
+		p.epoch = p.epoch + 1
+		p.bumping = false
 	}
 	if p.txn.failed {
 		p.purge()

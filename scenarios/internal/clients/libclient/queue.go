@@ -70,7 +70,7 @@ func (q *queue) ready(l *Library, current identity, now clock.Instant) *batch {
 	// producer epoch before it sends any in the new one. l.drains selects librdkafka's rule instead.
 	waits := i > 0 && (q.batches[i].sequence >= 0 || q.identity != current)
 	if l.drains {
-		waits = q.inFlight() >= inFlightMax || q.draining && q.inFlight() > 0
+		waits = q.inFlight() >= inFlightMax || (q.draining && q.inFlight() > 0)
 	}
 	if waits {
 		return nil
@@ -98,13 +98,16 @@ func (q *queue) take(b *batch, l *Library, current identity) {
 			earlier.overtaken++
 		}
 	}
-	b.inFlight, b.renumbered, q.draining = true, false, false
+	b.inFlight = true
+	b.renumbered = false
+	q.draining = false
 }
 
 // restart switches the queue to the given producer ID and epoch, and gives the batches that were already sent
 // new sequence numbers, starting from 0.
 func (q *queue) restart(current identity) {
-	q.identity, q.acknowledged = current, 0
+	q.identity = current
+	q.acknowledged = 0
 	q.renumber(q.batches, 0)
 }
 
@@ -112,7 +115,8 @@ func (q *queue) renumber(batches []*batch, from int32) {
 	q.next = from
 	for _, b := range batches {
 		if b.sequence >= 0 {
-			b.sequence, b.renumbered = q.next, true
+			b.sequence = q.next
+			b.renumbered = true
 			q.next += b.size()
 		}
 	}

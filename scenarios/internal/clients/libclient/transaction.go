@@ -30,7 +30,8 @@ func (p *Producer) txnCoordinator() destination {
 // request.
 func (p *Producer) Begin(name string) {
 	p.txn = transaction{name: name}
-	p.fencing.Call, p.fencing.Timeout = p.History.Now(), p.TxnTimeout-ClockSkew
+	p.fencing.Call = p.History.Now()
+	p.fencing.Timeout = p.TxnTimeout - ClockSkew
 }
 
 // note records r, the client's reaction to a response: the transaction may have failed, and the producer may
@@ -38,7 +39,7 @@ func (p *Producer) Begin(name string) {
 // epoch.
 func (p *Producer) note(r reaction) {
 	p.txn.failed = p.txn.failed || r != succeed
-	p.bumping = p.bumping || r == bump && p.Library.protocol1
+	p.bumping = p.bumping || (r == bump && p.Library.protocol1)
 }
 
 // extend sends a request that adds to the transaction. It returns false if the transaction has failed and must

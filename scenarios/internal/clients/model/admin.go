@@ -40,7 +40,8 @@ var (
 // Administer repeatedly alters the given topics and the brokers' settings, and sends describe requests.
 func (c *Client) Administer(topics []*client.Topic) {
 	for c.pause(time.Second) {
-		conn, topic := c.dialAny(), pick(c.Rand, topics...)
+		conn := c.dialAny()
+		topic := pick(c.Rand, topics...)
 		switch c.Operation("alter-topic", "alter-topic", "alter-broker", "add-partitions", "describe", "describe") {
 		case "alter-topic":
 			// Do not change flush.ms=0: the checks may rely on it to expect that acknowledged records survive a power
@@ -67,7 +68,8 @@ func (c *Client) Administer(topics []*client.Topic) {
 func (c *conn) alter(kind kmsg.ConfigResourceType, name string, s setting) {
 	change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: s.name, Value: kmsg.StringPtr(pick(c.Rand, s.values...))}
 	if c.Rand.IntN(3) == 0 {
-		change.Op, change.Value = kmsg.IncrementalAlterConfigOpDelete, nil
+		change.Op = kmsg.IncrementalAlterConfigOpDelete
+		change.Value = nil
 	}
 	c.call(&kmsg.IncrementalAlterConfigsRequest{Version: c.version(0, 1), Resources: []kmsg.IncrementalAlterConfigsRequestResource{
 		{ResourceType: kind, ResourceName: name, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{change}},
@@ -107,7 +109,8 @@ func describeConfigs(topic string) *kmsg.DescribeConfigsRequest {
 // The topic has the given settings and a random one.
 func (c *Client) CheckRecreation(name string, settings ...[2]string) {
 	for c.rest(500 * time.Millisecond) {
-		conn, s := c.dialAny(), pick(c.Rand, topicSettings...)
+		conn := c.dialAny()
+		s := pick(c.Rand, topicSettings...)
 		configs := []kmsg.CreateTopicsRequestTopicConfig{{Name: s.name, Value: &s.values[0]}}
 		for _, kv := range settings {
 			configs = append(configs, kmsg.CreateTopicsRequestTopicConfig{Name: kv[0], Value: &kv[1]})
@@ -168,7 +171,8 @@ func (c *Client) use(topic *client.Topic, admin *conn) {
 			}
 		}
 		if left == 0 {
-			req.MinBytes, req.MaxWaitMillis = 1<<10, 1000
+			req.MinBytes = 1 << 10
+			req.MaxWaitMillis = 1000
 			v.send(req)
 			admin.deleteTopic(topic.Name)
 			v.receive()

@@ -15,7 +15,8 @@ import (
 // Those must know the topic, because a producer with acks=0 would lose its records otherwise.
 func (c *Client) CheckAutoCreation(prefix string) {
 	for n := 0; c.rest(2 * time.Second); n++ {
-		conn, name := c.dialAny(), fmt.Sprint(prefix, n)
+		conn := c.dialAny()
+		name := fmt.Sprint(prefix, n)
 		req := &kmsg.MetadataRequest{Version: c.version(7, 13), AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}
 		if resp, ok := conn.call(req).(*kmsg.MetadataResponse); ok {
 			for _, p := range resp.Topics[0].Partitions {

@@ -14,7 +14,8 @@ import (
 // report any fetch that an append fails to wake.
 func (v *logView) manyWaiters() {
 	req := v.fetchRequest(max(v.listOffset(-1, v.epoch).Offset, 0))
-	req.MinBytes, req.MaxWaitMillis = 1, 1000
+	req.MinBytes = 1
+	req.MaxWaitMillis = 1000
 	waiters := make([]*conn, 2+v.Rand.IntN(24))
 	for i := range waiters {
 		waiters[i] = v.dial(v.addr)
@@ -60,7 +61,8 @@ func (v *logView) allPartitions() {
 	req.MaxBytes = 1 + v.Rand.Int32N(2000)
 	for i := range v.topic.Partitions {
 		if p := req.Topics[0].Partitions[0]; i != v.index {
-			p.Partition, p.CurrentLeaderEpoch = i, -1
+			p.Partition = i
+			p.CurrentLeaderEpoch = -1
 			req.Topics[0].Partitions = append(req.Topics[0].Partitions, p)
 		}
 	}
@@ -68,7 +70,8 @@ func (v *logView) allPartitions() {
 	if !ok || resp.ErrorCode != 0 {
 		return
 	}
-	total, limit := 0, int(req.MaxBytes)
+	total := 0
+	limit := int(req.MaxBytes)
 	for _, p := range resp.Topics[0].Partitions {
 		if batches, _, _ := logfile.Scan(p.RecordBatches); total == 0 && len(batches) > 0 {
 			limit = max(limit, len(batches[0].Raw))

@@ -115,12 +115,15 @@ func (w *extremeWriter) largest() []client.Record {
 }
 
 func (w *extremeWriter) write() {
-	spec, records := anonymous, w.records()
+	spec := anonymous
+	records := w.records()
 	spec.Codec = client.Codec(w.Rand.IntN(5))
 	if w.Rand.IntN(8) == 0 {
-		spec.Codec, records = client.Uncompressed, w.largest()
+		spec.Codec = client.Uncompressed
+		records = w.largest()
 	}
-	leader, batch := w.dialLeader(w.topic, 0), client.Encode(spec, records)
+	leader := w.dialLeader(w.topic, 0)
+	batch := client.Encode(spec, records)
 	defer leader.close()
 	if w.Rand.IntN(4) == 0 {
 		unsetMaxTimestamp(batch)
@@ -151,7 +154,7 @@ func (w *extremeWriter) readBack(sent extremeBatch) {
 	got := v.fetch(req)
 	batches, _, _ := logfile.Scan(got.RecordBatches)
 	unread := got.ErrorCode != 0 || got.HighWatermark <= sent.offset // the batch may not be readable yet, because a new leader's high watermark can lag
-	if unread || v.downloading(req.Topics[0].Partitions[0].FetchOffset, &got) || w.compacted && (len(batches) == 0 || batches[0].Base != sent.offset) {
+	if unread || v.downloading(req.Topics[0].Partitions[0].FetchOffset, &got) || (w.compacted && (len(batches) == 0 || batches[0].Base != sent.offset)) {
 		return
 	}
 	var stored []logfile.Record
@@ -168,7 +171,7 @@ func (w *extremeWriter) readBack(sent extremeBatch) {
 	switch {
 	case w.lostSince(w.topic, sent.sentAt), v.servesLostRecords(req.Topics[0].Partitions[0].FetchOffset, batches):
 		w.Run.Excuse(checker.ExtremeRecords, checker.LostRecords)
-	case err != nil || slices.ContainsFunc(stored, changed) || !w.compacted && len(stored) != len(sent.records):
+	case err != nil || slices.ContainsFunc(stored, changed) || (!w.compacted && len(stored) != len(sent.records)):
 		w.Rec.Failf(checker.AckedRecordsStay, w.topic.Name+"-0", "the batch of %d records that was acknowledged at offset %d is read back changed (error: %v)",
 			len(sent.records), sent.offset, err)
 	}
@@ -185,7 +188,7 @@ func (w *extremeWriter) commitLongest() {
 		Offset: pick[int64](w.Rand, 0, 1<<32, math.MaxInt64), LeaderEpoch: -1, Metadata: new(strings.Repeat("m", pick(w.Rand, 0, metadataMax, metadataMax+1))),
 	}
 	code := conn.commit(group, w.topic, sent)
-	if code == 0 && len(*sent.Metadata) > metadataMax || is(code, kerr.OffsetMetadataTooLarge) && len(*sent.Metadata) <= metadataMax {
+	if (code == 0 && len(*sent.Metadata) > metadataMax) || (is(code, kerr.OffsetMetadataTooLarge) && len(*sent.Metadata) <= metadataMax) {
 		w.Rec.Failf(checker.KafkaErrorCodes, group, "an offset commit with %d bytes of metadata returns the unexpected code %s",
 			len(*sent.Metadata), client.CodeName(code))
 	}

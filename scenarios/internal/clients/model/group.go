@@ -51,7 +51,8 @@ func (c *Client) CheckGroups(topic string) {
 		g := &group{Client: c, name: fmt.Sprintf("%s-group%d", c.Name, n), topic: topic, offset: -1, began: c.now()}
 		g.session = harness.LogUniform(c.Rand, 500*time.Millisecond, 3*time.Second).Truncate(time.Millisecond)
 		if g.findCoordinator() {
-			for g.add(); !g.lost && !c.Enough(); {
+			g.add()
+			for !g.lost && !c.Enough() {
 				c.step("group", g.idle, g.idle, g.stale, g.fetchOffset, g.add, g.leave, g.fallSilent, g.rejoin, g.restartStatic)
 			}
 		}
@@ -116,7 +117,8 @@ func (g *group) retried(m *member, request func(*member, int32) int16, generatio
 // renew keeps a member in the group with a heartbeat or a commit.
 func (g *group) renew(m *member, byCommit bool) {
 	sent := g.T.Now()
-	if byCommit && g.expect(g.commit(m, g.generation), nil, "a commit") || !byCommit && g.expect(g.retried(m, g.heartbeat, g.generation), nil, "a heartbeat") {
+	if (byCommit && g.expect(g.commit(m, g.generation), nil, "a commit")) ||
+		(!byCommit && g.expect(g.retried(m, g.heartbeat, g.generation), nil, "a heartbeat")) {
 		m.renewed = sent
 	}
 }
@@ -136,7 +138,8 @@ func (g *group) idle() {
 // stale checks that the coordinator rejects a request with the previous generation, and one from an unknown
 // member.
 func (g *group) stale() {
-	m, request := pick(g.Rand, g.members...), pick(g.Rand, g.refusedHeartbeat, g.commit, g.syncAgain)
+	m := pick(g.Rand, g.members...)
+	request := pick(g.Rand, g.refusedHeartbeat, g.commit, g.syncAgain)
 	g.expect(g.retried(m, request, g.generation-1), kerr.IllegalGeneration, "a request of the previous generation")
 	g.expect(request(&member{conn: m.conn, id: "unknown"}, g.generation), kerr.UnknownMemberID, "a request of an unknown member")
 }
@@ -154,7 +157,8 @@ func (g *group) add() {
 	if g.Rand.IntN(2) == 0 {
 		m.instance = kmsg.StringPtr(fmt.Sprint("instance", g.serial))
 	}
-	g.members, g.loads = append(g.members, m), g.coordinatorLoads()
+	g.loads = g.coordinatorLoads()
+	g.members = append(g.members, m)
 	req := g.joinRequest(m)
 	if req.Version >= 4 && m.instance == nil {
 		m.send(req)
@@ -175,7 +179,8 @@ func (g *group) drop() *member {
 	i := g.Rand.IntN(len(g.members))
 	m := g.members[i]
 	g.known()
-	g.members, g.loads = slices.Delete(g.members, i, i+1), g.coordinatorLoads()
+	g.members = slices.Delete(g.members, i, i+1)
+	g.loads = g.coordinatorLoads()
 	return m
 }
 
@@ -246,7 +251,9 @@ func (g *group) rebalance(joining *member, within time.Duration) {
 		resp := m.joined()
 		g.expect(resp.ErrorCode, nil, "JoinGroup")
 		g.must(resp.Generation == g.generation+1, checker.GenerationsIncrease, "a member joins the unexpected generation %d", resp.Generation)
-		m.id, g.leader, listed = resp.MemberID, resp.LeaderID, append(listed, resp.Members...)
+		m.id = resp.MemberID
+		g.leader = resp.LeaderID
+		listed = append(listed, resp.Members...)
 	}
 	g.generation++
 	for _, m := range g.members {
@@ -273,9 +280,11 @@ func (g *group) rebalance(joining *member, within time.Duration) {
 func (g *group) awaitRebalance(members []*member, within time.Duration) {
 	due := g.T.Now().Add(within + 10*time.Second)
 	for len(members) > 0 && g.known() {
-		preparing, loads := g.describe(members[0]).State == "PreparingRebalance", g.coordinatorLoads()
+		preparing := g.describe(members[0]).State == "PreparingRebalance"
+		loads := g.coordinatorLoads()
 		for _, m := range members {
-			sent, code := g.T.Now(), g.heartbeat(m, g.generation)
+			sent := g.T.Now()
+			code := g.heartbeat(m, g.generation)
 			if is(code, kerr.RebalanceInProgress) || !g.expect(code, nil, "a heartbeat") {
 				return
 			}

@@ -10,9 +10,11 @@ import (
 )
 
 func (g *group) findCoordinator() bool {
-	conn, req := g.dialAny(), kmsg.NewPtrFindCoordinatorRequest()
+	conn := g.dialAny()
+	req := kmsg.NewPtrFindCoordinatorRequest()
 	defer conn.close()
-	req.Version, req.CoordinatorKey = g.version(0, 3), g.name
+	req.Version = g.version(0, 3)
+	req.CoordinatorKey = g.name
 	resp, ok := conn.call(req).(*kmsg.FindCoordinatorResponse)
 	if ok && resp.ErrorCode == 0 {
 		g.coordinator = fmt.Sprintf("%s:%d", resp.Host, resp.Port)
@@ -100,8 +102,13 @@ func (g *group) leaveGroup(m *member) int16 {
 }
 
 func (g *group) commit(m *member, generation int32) int16 {
-	req, offset := kmsg.NewPtrOffsetCommitRequest(), g.Rand.Int64()
-	req.Version, req.Group, req.Generation, req.MemberID, req.InstanceID = m.versionFor(2, 7, 9), g.name, generation, m.id, m.instance
+	req := kmsg.NewPtrOffsetCommitRequest()
+	offset := g.Rand.Int64()
+	req.Version = m.versionFor(2, 7, 9)
+	req.Group = g.name
+	req.Generation = generation
+	req.MemberID = m.id
+	req.InstanceID = m.instance
 	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: g.topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}}}
 	resp, ok := m.call(req).(*kmsg.OffsetCommitResponse)
 	if !ok {
@@ -125,14 +132,17 @@ func (g *group) fetchOffset() {
 		}},
 	}
 	resp, ok := g.members[0].call(req).(*kmsg.OffsetFetchResponse)
-	code, offset := noResponse, int64(0)
+	code := noResponse
+	offset := int64(0)
 	switch {
 	case !ok || resp.ErrorCode != 0:
 	case req.Version < 8:
-		code, offset = resp.Topics[0].Partitions[0].ErrorCode, resp.Topics[0].Partitions[0].Offset
+		code = resp.Topics[0].Partitions[0].ErrorCode
+		offset = resp.Topics[0].Partitions[0].Offset
 	case resp.Groups[0].ErrorCode == 0:
 		p := resp.Groups[0].Topics[0].Partitions[0]
-		code, offset = p.ErrorCode, p.Offset
+		code = p.ErrorCode
+		offset = p.Offset
 	}
 	g.must(code != 0 || offset == g.offset, checker.OffsetsLinearizable, "the committed offset is %d instead of %d", offset, g.offset)
 }

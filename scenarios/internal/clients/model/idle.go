@@ -66,7 +66,7 @@ func (c *Client) FindRemains(topic *client.Topic) (r Remains, ok bool) {
 	producers, _ := v.call(describe).(*kmsg.DescribeProducersResponse)
 	offsets, _ := coordinator.call(&kmsg.OffsetFetchRequest{Version: c.version(2, 7), Group: topic.Name}).(*kmsg.OffsetFetchResponse)
 	if start.ErrorCode != 0 || end.ErrorCode != 0 || producers == nil || offsets == nil ||
-		producers.Topics[0].Partitions[0].ErrorCode != 0 || offsets.ErrorCode != 0 && !is(offsets.ErrorCode, kerr.GroupIDNotFound) {
+		producers.Topics[0].Partitions[0].ErrorCode != 0 || (offsets.ErrorCode != 0 && !is(offsets.ErrorCode, kerr.GroupIDNotFound)) {
 		return r, false
 	}
 	if end.Offset < 1 {

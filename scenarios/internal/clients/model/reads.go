@@ -64,12 +64,14 @@ func (v *logView) servesLostRecords(offset int64, got []logfile.Batch) bool {
 }
 
 func (v *logView) read() bool {
-	committed, began := int64(0), v.now()
+	committed := int64(0)
+	began := v.now()
 	if m := v.Run.Monitor; m != nil {
 		committed = m.Replicas.HighWatermark(v.name())
 	}
 	latest := v.listOffset(-1, -1)
-	v.epoch, v.highWatermark = latest.LeaderEpoch, latest.Offset
+	v.epoch = latest.LeaderEpoch
+	v.highWatermark = latest.Offset
 	earliest := v.listOffset(-2, v.epoch)
 	v.start = earliest.Offset
 	if latest.ErrorCode != 0 || earliest.ErrorCode != 0 {
@@ -97,7 +99,8 @@ func (v *logView) read() bool {
 					v.records = append(v.records, r)
 				}
 			}
-			v.batches, next = append(v.batches, b), b.Last+1
+			v.batches = append(v.batches, b)
+			next = b.Last + 1
 		}
 	}
 	if len(v.records) > 0 && earliest.LeaderEpoch != v.batches[0].Epoch {
@@ -137,9 +140,14 @@ func (v *logView) listOffset(timestamp int64, epoch int32) kmsg.ListOffsetsRespo
 }
 
 func (v *logView) fetchRequest(offset int64) *kmsg.FetchRequest {
-	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	req.Version, req.SessionEpoch = v.version(10, 18), -1
-	p.Partition, p.FetchOffset, p.CurrentLeaderEpoch, p.PartitionMaxBytes = v.index, offset, v.epoch, 32<<10
+	req := kmsg.NewPtrFetchRequest()
+	p := kmsg.NewFetchRequestTopicPartition()
+	req.Version = v.version(10, 18)
+	req.SessionEpoch = -1
+	p.Partition = v.index
+	p.FetchOffset = offset
+	p.CurrentLeaderEpoch = v.epoch
+	p.PartitionMaxBytes = 32 << 10
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: v.topic.Name, TopicID: v.topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	return req
 }
@@ -153,7 +161,8 @@ func (c *conn) fetch(req *kmsg.FetchRequest) kmsg.FetchResponseTopicPartition {
 
 func (v *logView) offsetForEpoch(epoch, current int32) kmsg.OffsetForLeaderEpochResponseTopicPartition {
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
-	req.Version, req.ReplicaID = v.version(2, 4), -1
+	req.Version = v.version(2, 4)
+	req.ReplicaID = -1
 	partitions := []kmsg.OffsetForLeaderEpochRequestTopicPartition{{Partition: v.index, CurrentLeaderEpoch: current, LeaderEpoch: epoch}}
 	req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: v.topic.Name, Partitions: partitions}}
 	if resp, ok := v.call(req).(*kmsg.OffsetForLeaderEpochResponse); ok {
@@ -177,7 +186,7 @@ func (v *logView) byTime() {
 func (v *logView) largestTime() {
 	want := slices.MaxFunc(v.records, func(a, b logfile.Record) int { return cmp.Compare(a.Timestamp, b.Timestamp) })
 	if got := v.listOffset(-3, v.epoch); got.ErrorCode == 0 && got.Offset >= 0 &&
-		(got.Timestamp < want.Timestamp || got.Timestamp == want.Timestamp && got.Offset > want.Offset) {
+		(got.Timestamp < want.Timestamp || (got.Timestamp == want.Timestamp && got.Offset > want.Offset)) {
 		v.failf(checker.ValidIndexes, "ListOffsets returns the largest timestamp %d at offset %d, but offset %d has timestamp %d",
 			got.Timestamp, got.Offset, want.Offset, want.Timestamp)
 	}
@@ -197,7 +206,8 @@ func (v *logView) afterAllTimes() {
 // finishedEpoch picks a random leader epoch that ends within the view. It also returns the last batch of that
 // or an earlier epoch, and the epoch's end offset.
 func (v *logView) finishedEpoch() (epoch int32, last logfile.Batch, end int64, ok bool) {
-	first, newest := v.batches[0].Epoch, v.batches[len(v.batches)-1].Epoch
+	first := v.batches[0].Epoch
+	newest := v.batches[len(v.batches)-1].Epoch
 	if first >= newest {
 		return 0, last, 0, false
 	}
@@ -228,7 +238,8 @@ func (v *logView) divergence() {
 	if epoch != last.Epoch {
 		req = v.fetchRequest(end)
 	}
-	req.Version, req.Topics[0].Partitions[0].LastFetchedEpoch = v.version(12, 18), epoch
+	req.Version = v.version(12, 18)
+	req.Topics[0].Partitions[0].LastFetchedEpoch = epoch
 	if got := v.fetch(req); got.ErrorCode == 0 && (got.DivergingEpoch.EndOffset != end || got.DivergingEpoch.Epoch != last.Epoch) {
 		v.failf(checker.ValidEpochCache, "a fetch with last fetched epoch %d returns the diverging epoch %+v, want epoch %d with end offset %d",
 			epoch, got.DivergingEpoch, last.Epoch, end)
@@ -236,7 +247,8 @@ func (v *logView) divergence() {
 }
 
 func (v *logView) byOffset() {
-	want, limit := pick(v.Rand, v.batches...), int32(harness.LogUniform[int64](v.Rand, 1, 8<<10))
+	want := pick(v.Rand, v.batches...)
+	limit := int32(harness.LogUniform[int64](v.Rand, 1, 8<<10))
 	offset := max(v.start, want.Base+v.Rand.Int64N(want.Last-want.Base+1))
 	req := v.fetchRequest(offset)
 	*pick(v.Rand, &req.MaxBytes, &req.Topics[0].Partitions[0].PartitionMaxBytes) = limit
@@ -252,7 +264,8 @@ func (v *logView) byOffset() {
 // fencing checks that requests with a past or future leader epoch are rejected (KIP-320).
 func (v *logView) fencing() {
 	const far = 10_000
-	wrong, other := pick(v.Rand, v.epoch-1, v.epoch+far), v.conn
+	wrong := pick(v.Rand, v.epoch-1, v.epoch+far)
+	other := v.conn
 	if wrong < 0 {
 		return
 	}
@@ -270,8 +283,10 @@ func (v *logView) fencing() {
 
 // longPoll checks that a fetch that finds no records waits for its full MaxWaitMillis.
 func (v *logView) longPoll() {
-	req, sent := v.fetchRequest(v.highWatermark), v.T.Now()
-	req.MinBytes, req.MaxWaitMillis = 1, 1+v.Rand.Int32N(100)
+	req := v.fetchRequest(v.highWatermark)
+	sent := v.T.Now()
+	req.MinBytes = 1
+	req.MaxWaitMillis = 1 + v.Rand.Int32N(100)
 	got := v.fetch(req)
 	wait := time.Duration(req.MaxWaitMillis) * time.Millisecond
 	if took := v.T.Now().Sub(sent); got.ErrorCode == 0 && got.HighWatermark == v.highWatermark && took < wait-wait/1000 { // allow 0.1% for clock drift

@@ -34,7 +34,9 @@ func (v *logView) server() *harness.Server {
 // checks the three offsets against each other and against the remote log's manifest.
 func (v *logView) tierBorders() {
 	before, stable := v.server().TieringInForce(v.topic.Name)
-	local, last, pending := v.listOffset(earliestLocal, v.epoch), v.listOffset(latestTiered, v.epoch), v.listOffset(earliestPending, v.epoch)
+	local := v.listOffset(earliestLocal, v.epoch)
+	last := v.listOffset(latestTiered, v.epoch)
+	pending := v.listOffset(earliestPending, v.epoch)
 	after, ok := v.server().TieringInForce(v.topic.Name)
 	changed := !stable || !ok || after != before
 	failed := local.ErrorCode != 0 || last.ErrorCode != 0 || pending.ErrorCode != 0
@@ -93,9 +95,10 @@ func (c *Client) AppendAndRead(topic *client.Topic) (took time.Duration, code in
 	defer v.close()
 	records := []client.Record{{Timestamp: c.T.UnixMilli(), Value: make([]byte, 400)}}
 	batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, records)
-	start, began := v.listOffset(-2, -1), c.T.Now()
+	start := v.listOffset(-2, -1)
+	began := c.T.Now()
 	resp, answered := v.call(client.ProduceRequest(topic, 0, 9, -1, batch)).(*kmsg.ProduceResponse)
-	if start.ErrorCode != 0 || answered && resp.Topics[0].Partitions[0].ErrorCode != 0 {
+	if start.ErrorCode != 0 || (answered && resp.Topics[0].Partitions[0].ErrorCode != 0) {
 		return 0, 0, false
 	}
 	took = c.T.Now().Sub(began)

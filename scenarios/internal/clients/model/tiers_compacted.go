@@ -45,7 +45,8 @@ func (c *Client) CheckOnceCompacted(topic *client.Topic) {
 	for range 12 {
 		from := c.Rand.Int64N(last + 1)
 		i, _ := slices.BinarySearch(latest, from)
-		next, want := from, latest[i]
+		next := from
+		want := latest[i]
 		reached := retry(func() bool {
 			batches, _, _ := logfile.Scan(v.fetch(v.fetchRequest(next)).RecordBatches)
 			for _, b := range batches {
@@ -70,7 +71,8 @@ func (c *Client) CheckOnceCompacted(topic *client.Topic) {
 // writeKeys writes single-record batches with repeating keys, so that compaction can remove most of them,
 // including the first. It returns the sorted offsets of each key's latest record, or nil if a write failed.
 func (c *Client) writeKeys(topic *client.Topic) (latest []int64) {
-	leader, offsets := c.dialLeader(topic, 0), map[byte]int64{}
+	leader := c.dialLeader(topic, 0)
+	offsets := map[byte]int64{}
 	defer leader.close()
 	for i := range 10 + c.Rand.IntN(30) {
 		key := byte(0)

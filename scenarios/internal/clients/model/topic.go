@@ -77,7 +77,8 @@ func (m *topicModel) change(s setting) {
 	config := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: s.name, Value: kmsg.StringPtr(pick(m.Rand, s.values...))}
 	validateOnly := m.Rand.IntN(4) == 0
 	if m.Rand.IntN(2) == 0 {
-		config.Op, config.Value = kmsg.IncrementalAlterConfigOpDelete, nil
+		config.Op = kmsg.IncrementalAlterConfigOpDelete
+		config.Value = nil
 	} else if !validateOnly {
 		m.values[s.name] = append(m.values[s.name], *config.Value)
 	}
@@ -111,7 +112,7 @@ func (m *topicModel) checkPartitions() {
 		if p.Partition >= m.partitions {
 			m.Rec.Failf(checker.MetadataMatchesLog, m.name, "has partition %d, but at most %d partitions were requested", p.Partition, m.partitions)
 		}
-		if len(p.Replicas) < m.replicas || len(p.Replicas) > m.replicas && !m.reassigned {
+		if len(p.Replicas) < m.replicas || (len(p.Replicas) > m.replicas && !m.reassigned) {
 			m.Rec.Failf(checker.ReplicasSpread, m.name, "partition %d has the replicas %v, but the replication factor is %d",
 				p.Partition, p.Replicas, m.replicas)
 		}

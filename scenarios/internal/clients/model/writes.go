@@ -57,9 +57,12 @@ func (c *Client) CheckWrites(topic *client.Topic) {
 }
 
 func (w *writer) begin() {
-	conn, req := w.dialAny(), kmsg.NewPtrInitProducerIDRequest()
+	conn := w.dialAny()
+	req := kmsg.NewPtrInitProducerIDRequest()
 	defer conn.close()
-	req.Version, w.acked, w.began = w.version(0, 5), nil, w.now()
+	req.Version = w.version(0, 5)
+	w.began = w.now()
+	w.acked = nil
 	if resp, ok := conn.call(req).(*kmsg.InitProducerIDResponse); ok && resp.ErrorCode == 0 {
 		w.spec = client.BatchSpec{
 			ProducerID:    resp.ProducerID,
@@ -144,7 +147,8 @@ func (w *writer) next() {
 	case code == 0 && len(w.acked) > 0 && offset <= w.acked[len(w.acked)-1].offset:
 		w.failf(checker.SequencesContiguous, "a new batch is acknowledged at the used offset %d", offset)
 	case code == 0:
-		w.acked, w.spec.BaseSequence = append(w.acked, written{batch, offset, w.leader}), logfile.Add(w.spec.BaseSequence, n)
+		w.acked = append(w.acked, written{batch, offset, w.leader})
+		w.spec.BaseSequence = logfile.Add(w.spec.BaseSequence, n)
 		w.Run.World.Probe("model-writes")
 	case code != noResponse && w.knowsProducer():
 		w.failf(checker.SequencesContiguous, "the next batch is rejected with %s", client.CodeName(code))
@@ -176,7 +180,7 @@ func (w *writer) resend(back int) {
 	code, offset := w.produce(old.bytes)
 	mayBeGone := old.offset < w.deletedBelow || w.Run.Tiers != nil
 	unproven := back >= 5 && mayBeGone && is(code, kerr.OutOfOrderSequenceNumber)
-	if code == 0 && offset != old.offset || code > 0 && !unproven && w.knowsProducer() {
+	if (code == 0 && offset != old.offset) || (code > 0 && !unproven && w.knowsProducer()) {
 		w.failf(checker.ProducerStateMatchesLog, "the retry of the batch at offset %d returns %s and offset %d", old.offset, client.CodeName(code), offset)
 	}
 }
@@ -184,7 +188,8 @@ func (w *writer) resend(back int) {
 // reuse sends other records under the first sequence of an acknowledged batch, as Sarama can. Kafka refuses them as out
 // of order. Clients take DUPLICATE_SEQUENCE_NUMBER for success.
 func (w *writer) reuse() {
-	old, spec := w.acked[max(0, len(w.acked)-1-w.Rand.IntN(8))], w.spec
+	old := w.acked[max(0, len(w.acked)-1-w.Rand.IntN(8))]
+	spec := w.spec
 	spec.BaseSequence = int32(binary.BigEndian.Uint32(old.bytes[53:]))
 	code, _ := w.produce(w.batch(spec, int32(old.bytes[60])%3+1))
 	if code == 0 || is(code, kerr.DuplicateSequenceNumber) {
@@ -206,7 +211,8 @@ func (w *writer) nextEpoch() {
 		w.acked = nil
 		return
 	}
-	w.spec.ProducerEpoch, w.spec.BaseSequence = old.ProducerEpoch+1, 0
+	w.spec.ProducerEpoch = old.ProducerEpoch + 1
+	w.spec.BaseSequence = 0
 	w.next()
 	if len(w.acked) == 0 {
 		return
@@ -218,7 +224,8 @@ func (w *writer) nextEpoch() {
 }
 
 func (w *writer) invalid() {
-	batch, flaw := w.batch(anonymous, 2), pick(w.Rand, "checksum", "record count", "last offset", "size", "timestamp", "codec",
+	batch := w.batch(anonymous, 2)
+	flaw := pick(w.Rand, "checksum", "record count", "last offset", "size", "timestamp", "codec",
 		"attribute", "base offset", "sequence", "second batch")
 	switch flaw {
 	case "checksum":
@@ -272,7 +279,8 @@ func (w *writer) deleteRecords() {
 		w.deletedBelow = max(w.deletedBelow, offset)
 	}
 	req := kmsg.NewPtrDeleteRecordsRequest()
-	req.Version, req.TimeoutMillis = w.version(0, 2), 1000
+	req.Version = w.version(0, 2)
+	req.TimeoutMillis = 1000
 	req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: w.topic.Name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}}}}
 	if resp, ok := w.connect().call(req).(*kmsg.DeleteRecordsResponse); ok {
 		if p := resp.Topics[0].Partitions[0]; p.ErrorCode == 0 && (offset == beyond || p.LowWatermark < offset) {

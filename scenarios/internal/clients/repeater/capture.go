@@ -104,7 +104,8 @@ func NewCapture(r *harness.Run) *Capture {
 }
 
 func (c *Capture) answered(x *wiretap.Exchange) {
-	server, key := c.r.ServerNamed(x.Server), kmsg.Key(x.Request.Key())
+	server := c.r.ServerNamed(x.Server)
+	key := kmsg.Key(x.Request.Key())
 	if server == nil || slices.Contains(c.repeaters, x.Client) || key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate {
 		return
 	}
@@ -114,7 +115,8 @@ func (c *Capture) answered(x *wiretap.Exchange) {
 	k := kind{key.Int16(), c.r.ServerNamed(x.Client) != nil, strings.HasSuffix(x.Listener, ":9093")}
 	i := slices.IndexFunc(c.kinds, func(s *samples) bool { return s.kind == k })
 	if i < 0 {
-		i, c.kinds = len(c.kinds), append(c.kinds, &samples{kind: k})
+		i = len(c.kinds)
+		c.kinds = append(c.kinds, &samples{kind: k})
 	}
 	s := c.kinds[i]
 	n := s.seen
@@ -158,7 +160,8 @@ func (c *Capture) learnTopics(resp kmsg.Response) {
 	for _, pair := range topicFields(resp) {
 		if name, _ := text(pair[0]); name != "" && !pair[1].IsZero() {
 			id := pair[1].Interface().([16]byte)
-			c.topicIDs[name], c.topicNames[id] = id, name
+			c.topicIDs[name] = id
+			c.topicNames[id] = name
 		}
 	}
 }
@@ -180,7 +183,8 @@ func (c *Capture) completeTopics(req kmsg.Request) {
 func (c *Capture) topicName(id [16]byte) string {
 	if m := c.r.Monitor; m != nil && c.topicNames[id] == "" {
 		if p := m.Quorum.State.Find(id, 0); p != nil {
-			c.topicIDs[p.Topic], c.topicNames[id] = id, p.Topic
+			c.topicIDs[p.Topic] = id
+			c.topicNames[id] = p.Topic
 		}
 	}
 	return c.topicNames[id]
@@ -201,7 +205,7 @@ func (c *Capture) observe(s *harness.Server, e event.Event) {
 		// After a log's start has moved, reloading the log may lose producer state: the deleted records cannot be
 		// replayed, so only snapshots still have their producers.
 		c.trimmed[e.Topic] = c.trimmed[e.Topic] || e.Kind == "log-start-moved"
-		if e.Kind == "log-created" || e.Kind == "log-truncated" || e.Kind == "log-recovered" && c.trimmed[e.Topic] {
+		if e.Kind == "log-created" || e.Kind == "log-truncated" || (e.Kind == "log-recovered" && c.trimmed[e.Topic]) {
 			c.forget(s, e.Topic)
 			c.forget(s, anyTopic)
 		}
@@ -249,9 +253,10 @@ func (c *Capture) remembers(o *original, f *fence) bool {
 			name, _ := text(topic.Value)
 			lost := c.r.LostSince(name, o.sentAt)
 			if name == "" {
-				name, lost = anyTopic, c.r.Losses() > 0
+				name = anyTopic
+				lost = c.r.Losses() > 0
 			}
-			return lost || c.forgotten[state{s, name}] >= o.sentAt || f.fields[0] != "CurrentLeaderEpoch" && expired(name)
+			return lost || c.forgotten[state{s, name}] >= o.sentAt || (f.fields[0] != "CurrentLeaderEpoch" && expired(name))
 		})
 	}
 	return true

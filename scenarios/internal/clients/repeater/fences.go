@@ -115,7 +115,7 @@ var fences = []fence{
 // for this request.
 func (f *fence) apply(req kmsg.Request, rng *rand.Rand) bool {
 	key := kmsg.Key(req.Key())
-	if f.only != nil && !slices.Contains(f.only, key) || slices.Contains(f.except, key) {
+	if (f.only != nil && !slices.Contains(f.only, key)) || slices.Contains(f.except, key) {
 		return false
 	}
 	if fetch, ok := req.(*kmsg.FetchRequest); ok && f.fields[0] != "SessionEpoch" {
@@ -135,7 +135,7 @@ func (f *fence) apply(req kmsg.Request, rng *rand.Rand) bool {
 // refuses reports whether Kafka may answer the stale request with the code.
 func (f *fence) refuses(code int16, otherVersion bool) bool {
 	is := func(e *kerr.Error) bool { return e.Code == code }
-	return slices.ContainsFunc(f.errors, is) || slices.ContainsFunc(temporary, is) || otherVersion && slices.ContainsFunc(ofOtherVersion, is)
+	return slices.ContainsFunc(f.errors, is) || slices.ContainsFunc(temporary, is) || (otherVersion && slices.ContainsFunc(ofOtherVersion, is))
 }
 
 // poison corrupts a request's offsets and inverts its flags, turning a commit into an abort, for example. If
@@ -151,7 +151,9 @@ func poison(req kmsg.Request) {
 }
 
 func leaveSession(req *kmsg.FetchRequest) {
-	req.SessionID, req.SessionEpoch, req.ForgottenTopics = 0, -1, nil
+	req.SessionID = 0
+	req.SessionEpoch = -1
+	req.ForgottenTopics = nil
 }
 
 // repairEpoch is the sentinel leader epoch in a Fetch that a replica sends to repair its log.
@@ -232,7 +234,7 @@ func ofMember(req kmsg.Request) bool {
 	}
 	epochs := encodedFields(req, "Generation", "MemberEpoch")
 	joins := func(f field) bool { return f.Int() <= 0 }
-	return req.Key() == int16(kmsg.LeaveGroup) || len(epochs) > 0 && !slices.ContainsFunc(epochs, joins)
+	return req.Key() == int16(kmsg.LeaveGroup) || (len(epochs) > 0 && !slices.ContainsFunc(epochs, joins))
 }
 
 // notOwned changes a request to name partitions that the member does not own, because Kafka accepts an earlier
@@ -242,7 +244,9 @@ func notOwned(req kmsg.Request) bool {
 		heartbeat.Topics = nil
 	}
 	if heartbeat, ok := req.(*kmsg.StreamsGroupHeartbeatRequest); ok {
-		heartbeat.ActiveTasks, heartbeat.StandbyTasks, heartbeat.WarmupTasks = nil, nil, nil
+		heartbeat.ActiveTasks = nil
+		heartbeat.StandbyTasks = nil
+		heartbeat.WarmupTasks = nil
 	}
 	for _, f := range fields(req, "Topic") {
 		setText(f.Value, Topic)

@@ -21,7 +21,8 @@ func fields(message any, names ...string) (found []field) {
 	var visit func(v reflect.Value)
 	visit = func(v reflect.Value) {
 		for i := range v.NumField() {
-			f, name := v.Field(i), v.Type().Field(i).Name
+			f := v.Field(i)
+			name := v.Type().Field(i).Name
 			if name == "UnknownTags" || name == "Version" {
 				continue
 			}
@@ -72,7 +73,8 @@ func setText(v reflect.Value, s string) {
 
 // encoded reports whether field f is sent on the wire in req's version.
 func encoded(req kmsg.Request, f field) bool {
-	before, old := req.AppendTo(nil), reflect.New(f.Type()).Elem()
+	before := req.AppendTo(nil)
+	old := reflect.New(f.Type()).Elem()
 	old.Set(f.Value)
 	defer f.Set(old)
 	switch {

@@ -60,7 +60,8 @@ func (s *sandbox) redirect(req kmsg.Request, rng *rand.Rand) bool {
 	if rng.IntN(16) == 0 {
 		name = oneOf(rng, "", "..", "re/peated", strings.Repeat("r", 249), strings.Repeat("r", 250), strings.Repeat("r", math.MaxInt16))
 	}
-	moved, stays := false, false
+	moved := false
+	stays := false
 	for _, f := range fields(req, "Topic", "TopicNames", "TopicID", "Group", "GroupID", "Groups", "TransactionalID", "TransactionID", "ResourceName") {
 		_, isText := text(f.Value)
 		switch {
@@ -129,7 +130,9 @@ func shortenWaits(req kmsg.Request) {
 func asConsumer(req kmsg.Request) {
 	if fetch, ok := req.(*kmsg.FetchRequest); ok {
 		leaveSession(fetch)
-		fetch.ReplicaID, fetch.ReplicaState.ID, fetch.MaxWaitMillis = -1, -1, min(fetch.MaxWaitMillis, 50)
+		fetch.ReplicaID = -1
+		fetch.ReplicaState.ID = -1
+		fetch.MaxWaitMillis = min(fetch.MaxWaitMillis, 50)
 	}
 }
 

@@ -85,7 +85,8 @@ func (r *Repeater) sendStale(t *task.T, o *original) bool {
 		version = o.version
 	}
 	for _, i := range r.Rand.Perm(len(fences)) {
-		f, req := &fences[i], r.inVersion(o, version)
+		f := &fences[i]
+		req := r.inVersion(o, version)
 		if !f.apply(req, r.Rand) || !r.capture.remembers(o, f) {
 			continue
 		}
@@ -144,7 +145,8 @@ func (r *Repeater) judge(o *original, f *fence, req kmsg.Request, resp kmsg.Resp
 // sendHarmless sends a client's request again. Unless the request is read-only, it is first redirected to the
 // sandbox: resources that no workload uses.
 func (r *Repeater) sendHarmless(t *task.T, o *original) {
-	req, listener := r.inVersion(o, r.drawVersion(o)), o.listener
+	req := r.inVersion(o, r.drawVersion(o))
+	listener := o.listener
 	if r.Rand.IntN(4) == 0 {
 		listener = fmt.Sprintf("%s:%d", oneOf(r.Rand, r.run.BrokerNodes...).Name, oneOf(r.Rand, 9092, 9092, 9093))
 	}
@@ -198,7 +200,8 @@ func (r *Repeater) drawVersion(o *original) int16 {
 	if i < 0 || r.Rand.IntN(3) == 0 {
 		return o.version
 	}
-	oldest, newest := offered[i].MinVersion, min(offered[i].MaxVersion, kmsg.RequestForKey(o.key).MaxVersion())
+	oldest := offered[i].MinVersion
+	newest := min(offered[i].MaxVersion, kmsg.RequestForKey(o.key).MaxVersion())
 	return oldest + int16(r.Rand.IntN(int(newest-oldest)+1))
 }
 

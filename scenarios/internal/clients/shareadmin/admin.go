@@ -55,7 +55,8 @@ func (a *Admin) Run(t *task.T) {
 	for len(a.groups) < adminGroups && !a.Enough() && !t.Stopping() {
 		g := &adminGroup{starts: slices.Repeat([]int64{noState}, int(a.Topic.Partitions)), doubtful: make([][]int64, a.Topic.Partitions)}
 		g.setAt = slices.Repeat([]int64{int64(a.Rec.Now())}, len(g.starts))
-		g.id, g.env = fmt.Sprintf("%s-%d", a.Name, len(a.groups)), &a.Env
+		g.id = fmt.Sprintf("%s-%d", a.Name, len(a.groups))
+		g.env = &a.Env
 		a.groups = append(a.groups, g)
 		a.use(t, g)
 	}
@@ -235,7 +236,7 @@ func (a *Admin) describe(t *task.T, g *adminGroup) (starts []int64) {
 // allowed whenever the partition may have had no state.
 func (g *adminGroup) allows(partition int, start int64) bool {
 	possible := append([]int64{g.starts[partition]}, g.doubtful[partition]...)
-	return slices.Contains(possible, start) || start == 0 && slices.Contains(possible, noState)
+	return slices.Contains(possible, start) || (start == 0 && slices.Contains(possible, noState))
 }
 
 // Result is what Settle found out about one group.
@@ -271,7 +272,8 @@ func (a *Admin) settle(t *task.T, g *adminGroup, within time.Duration) Result {
 	var starts []int64
 	var wrong []Wrong
 	all := func(right func(partition int, start int64) bool) bool {
-		starts, wrong = a.describe(t, g), nil
+		starts = a.describe(t, g)
+		wrong = nil
 		for i, start := range starts {
 			if !right(i, start) {
 				wrong = append(wrong, Wrong{int32(i), g.setAt[i]})

@@ -94,7 +94,8 @@ func (m *Member) heartbeat(t *task.T) {
 		return
 	}
 	m.coordinator.Close()
-	m.epoch, m.heartbeatAt = 0, t.Now().Add(300*time.Millisecond)
+	m.epoch = 0
+	m.heartbeatAt = t.Now().Add(300 * time.Millisecond)
 }
 
 // Drain accepts records until each of the group's start offsets has reached the end offset that its partition
@@ -105,14 +106,16 @@ func (m *Member) Drain(t *task.T, within time.Duration) {
 	ends := map[*Partition]int64{}
 	for until := t.Now().Add(within); t.Now() < until && !t.Stopping(); {
 		m.heartbeat(t)
-		described, pending := m.readStartOffsets(t), false
+		described := m.readStartOffsets(t)
+		pending := false
 		for _, p := range m.Group.Partitions {
 			if end, known := ends[p]; !known || end < 0 {
 				ends[p] = m.listOffset(t, p, -1)
 			}
 			p.Pending = ""
 			if !described || ends[p] < 0 || p.Finished < ends[p] {
-				p.Pending, pending = fmt.Sprintf("the start offset is %d, but the log ends at %d", p.Finished, ends[p]), true
+				p.Pending = fmt.Sprintf("the start offset is %d, but the log ends at %d", p.Finished, ends[p])
+				pending = true
 			}
 		}
 		if !pending {

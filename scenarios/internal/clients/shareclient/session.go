@@ -40,7 +40,11 @@ type held struct {
 
 func (s *session) close() { s.link.Close() }
 
-func (s *session) reset() { s.epoch, s.partitions, s.held = 0, nil, nil }
+func (s *session) reset() {
+	s.epoch = 0
+	s.partitions = nil
+	s.held = nil
+}
 
 // The type sent holds the acknowledgements that one request carries for one partition.
 type sent struct {
@@ -55,7 +59,8 @@ func (x *sent) add(h held, kind queue.Kind) {
 	if n := len(x.batches) - 1; n >= 0 && h.first == h.last {
 		b := &x.batches[n]
 		if listed := int64(len(b.AcknowledgeTypes)) == b.LastOffset-b.FirstOffset+1; listed && b.LastOffset+1 == h.first {
-			b.LastOffset, b.AcknowledgeTypes = h.last, append(b.AcknowledgeTypes, int8(kind))
+			b.LastOffset = h.last
+			b.AcknowledgeTypes = append(b.AcknowledgeTypes, int8(kind))
 			return
 		}
 	}
@@ -85,7 +90,8 @@ func (s *session) takeAcks(now queue.Moment, renewal bool) (all []*sent) {
 		x.add(h, kind)
 		if !h.gap {
 			a := &queue.Ack{Sent: now, Member: s.Name, Offset: h.first, Kind: kind, Count: h.count}
-			x.acks, h.p.Acks = append(x.acks, a), append(h.p.Acks, a)
+			x.acks = append(x.acks, a)
+			h.p.Acks = append(h.p.Acks, a)
 		}
 		return kind != queue.Renew
 	})
@@ -168,11 +174,17 @@ func (s *session) fetchRequest(all []*sent, renewal bool) *kmsg.ShareFetchReques
 		MaxWaitMillis: 100, MinBytes: 1, MaxBytes: 1 << 20, MaxRecords: 500, BatchSize: 1 + s.Rand.Int32N(50), ShareAcquireMode: int8(s.Rand.IntN(2)),
 	}
 	if !s.draining {
-		req.MaxWaitMillis, req.MaxRecords = s.Rand.Int32N(4)*200, 1<<s.Rand.IntN(8)
+		req.MaxWaitMillis = s.Rand.Int32N(4) * 200
+		req.MaxRecords = 1 << s.Rand.IntN(8)
 		req.MinBytes, req.MaxBytes = 1<<(s.Rand.IntN(8)/7*11), 1<<(6+s.Rand.IntN(15))
 	}
 	if renewal { // such a request must not fetch (KIP-1222)
-		req.Version, req.IsRenewAck, req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.MaxRecords = 2, true, 0, 0, 0, 0
+		req.Version = 2
+		req.IsRenewAck = true
+		req.MaxWaitMillis = 0
+		req.MinBytes = 0
+		req.MaxBytes = 0
+		req.MaxRecords = 0
 	}
 	name := func(p *Partition, batches []kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch) {
 		sameTopic := func(t kmsg.ShareFetchRequestTopic) bool { return t.TopicID == p.Topic.ID }
@@ -199,7 +211,8 @@ func (s *session) fetchRequest(all []*sent, renewal bool) *kmsg.ShareFetchReques
 // fetch sends a ShareFetch, which also carries the pending acknowledgements. It reports whether the response
 // had records.
 func (s *session) fetch(t *task.T) (delivered bool) {
-	now, renewal := s.Group.Now(), len(s.held) > 0 && s.sometimes("renew", 8)
+	now := s.Group.Now()
+	renewal := len(s.held) > 0 && s.sometimes("renew", 8)
 	all := s.takeAcks(now, renewal)
 	resp, ok := s.link.Call(t, &s.Env, s.fetchRequest(all, renewal)).(*kmsg.ShareFetchResponse)
 	if !ok {
@@ -236,7 +249,8 @@ func (s *session) receive(p *Partition, got *kmsg.ShareFetchResponseTopicPartiti
 				s.Name, a.FirstOffset, a.LastOffset)
 			return
 		}
-		g.Session, g.Requested = s.id, asked.Time
+		g.Session = s.id
+		g.Requested = asked.Time
 		s.hold(p, g)
 	}
 }
@@ -266,7 +280,8 @@ func fill(g *queue.Grant, batches []logfile.Batch) bool {
 				g.Offsets = append(g.Offsets, r.Offset)
 			}
 		}
-		next, g.LastBatch = b.Last+1, b.Base
+		next = b.Last + 1
+		g.LastBatch = b.Base
 	}
 	return next > g.Last
 }

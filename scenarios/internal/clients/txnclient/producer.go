@@ -59,7 +59,10 @@ func (p *Producer) Run(t *task.T) {
 // CommitOne restarts the producer on the client c, and tries up to five times to commit a transaction. It
 // reports whether it succeeded.
 func (p *Producer) CommitOne(t *task.T, c *Client) bool {
-	p.Client, p.Timeout, p.DuplicateOdds, p.CancelOdds = c, 10*time.Second, 0, 0
+	p.Client = c
+	p.Timeout = 10 * time.Second
+	p.DuplicateOdds = 0
+	p.CancelOdds = 0
 	for range 5 {
 		p.id, p.epoch = -1, -1
 		if !p.init(t) {
@@ -74,7 +77,9 @@ func (p *Producer) CommitOne(t *task.T, c *Client) bool {
 
 func (p *Producer) begin() *transaction.Txn {
 	x := p.History.Begin(p.TxnID)
-	x.Producer, x.ProducerID, x.Epoch = p.Name, p.id, p.epoch
+	x.Producer = p.Name
+	x.ProducerID = p.id
+	x.Epoch = p.epoch
 	return x
 }
 
@@ -92,7 +97,9 @@ func (p *Producer) init(t *task.T) bool {
 		return false
 	}
 	r := resp.(*kmsg.InitProducerIDResponse)
-	p.id, p.epoch, p.sequences = r.ProducerID, r.ProducerEpoch, map[Partition]int32{}
+	p.id = r.ProducerID
+	p.epoch = r.ProducerEpoch
+	p.sequences = map[Partition]int32{}
 	return true
 }
 
@@ -174,7 +181,8 @@ func (p *Producer) write(t *task.T, x *transaction.Txn, to Partition) bool {
 	}) {
 		return false
 	}
-	records, first := make([]client.Record, 1+p.Rand.IntN(3)), len(x.Writes)
+	records := make([]client.Record, 1+p.Rand.IntN(3))
+	first := len(x.Writes)
 	for i := range records {
 		w := p.History.Write(x, to.String(), strconv.Itoa(p.Rand.IntN(Keys)))
 		records[i] = client.Record{Timestamp: t.UnixMilli(), Key: []byte(w.Key), Value: []byte(w.Value)}
@@ -182,7 +190,8 @@ func (p *Producer) write(t *task.T, x *transaction.Txn, to Partition) bool {
 	const transactional = 0x10
 	batch := client.Encode(client.BatchSpec{ProducerID: p.id, ProducerEpoch: p.epoch, BaseSequence: p.sequences[to], Attributes: transactional}, records)
 	req := client.ProduceRequest(to.Topic, to.Index, p.version(3, 12, 13), -1, batch)
-	req.TransactionID, req.TimeoutMillis = &p.TxnID, int32(p.RequestTimeout.Milliseconds())
+	req.TransactionID = &p.TxnID
+	req.TimeoutMillis = int32(p.RequestTimeout.Milliseconds())
 	if p.oneIn(p.CancelOdds) {
 		p.abandon(t, p.find(t, to), req)
 		return false
@@ -206,7 +215,10 @@ func (p *Producer) consume(t *task.T, x *transaction.Txn) bool {
 		return false
 	}
 	poll, _ := p.Poll(t, p.Input, max(from, 0), 0)
-	x.Consumes, x.From, x.To, x.Reads = true, from, poll.Next, poll.Records
+	x.Consumes = true
+	x.From = from
+	x.To = poll.Next
+	x.Reads = poll.Records
 	add := &kmsg.AddOffsetsToTxnRequest{Version: p.between(0, 4), TransactionalID: p.TxnID, ProducerID: p.id, ProducerEpoch: p.epoch, Group: p.TxnID}
 	if !p.enlist(t, add) {
 		return false

@@ -32,7 +32,10 @@ func (c *Client) Consume(t *task.T, partitions []Partition) {
 func (c *Client) Poll(t *task.T, p Partition, from int64, wait time.Duration) (poll transaction.Poll, ok bool) {
 	maxBytes := int32(harness.LogUniform[int64](c.Rand, 100, 1<<16))
 	req, part := wire.Fetch(c.between(4, 18), p.Topic.Name, p.Topic.ID, p.Index, from)
-	req.IsolationLevel, req.MinBytes, req.MaxWaitMillis, part.PartitionMaxBytes = 1, 1, int32(wait.Milliseconds()), maxBytes
+	req.IsolationLevel = 1
+	req.MinBytes = 1
+	req.MaxWaitMillis = int32(wait.Milliseconds())
+	part.PartitionMaxBytes = maxBytes
 	poll = transaction.Poll{Log: p.String(), From: from, Next: from, Invoke: c.History.Now()}
 	var resp kmsg.Response
 	code := kerr.NetworkException.Code
@@ -46,13 +49,15 @@ func (c *Client) Poll(t *task.T, p Partition, from int64, wait time.Duration) (p
 		return poll, false
 	}
 	r := &resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
-	poll.LastStable, poll.HighWatermark = r.LastStableOffset, r.HighWatermark
+	poll.LastStable = r.LastStableOffset
+	poll.HighWatermark = r.HighWatermark
 	f := wire.Read(r.RecordBatches, from, r.AbortedTransactions)
 	if f.Err != nil {
 		c.Rec.Failf(checker.FetchesComplete, poll.Log, "offset %d: %v", f.Last.Base, f.Err)
 	}
 	if f.Last != nil {
-		poll.Next, poll.LeaderEpoch = f.Last.Last+1, f.Last.Epoch
+		poll.Next = f.Last.Last + 1
+		poll.LeaderEpoch = f.Last.Epoch
 	}
 	for _, r := range f.Records {
 		poll.Records = append(poll.Records, transaction.Record{Offset: r.Offset, Key: string(r.Key), Value: string(r.Value)})

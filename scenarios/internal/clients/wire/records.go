@@ -40,7 +40,7 @@ func Read(b []byte, from int64, aborted []Aborted) (f Fetched) {
 		if f.Err != nil {
 			break
 		}
-		hidden := f.Last.IsControl() || f.Last.IsTransactional() && slices.ContainsFunc(aborted, covers)
+		hidden := f.Last.IsControl() || (f.Last.IsTransactional() && slices.ContainsFunc(aborted, covers))
 		for _, r := range records {
 			if !hidden && r.Offset >= from {
 				f.Records = append(f.Records, r)

@@ -14,7 +14,8 @@ import (
 func Entry[T any](list *[]T, fresh T, matches func(T) bool) *T {
 	i := slices.IndexFunc(*list, matches)
 	if i < 0 {
-		i, *list = len(*list), append(*list, fresh)
+		i = len(*list)
+		*list = append(*list, fresh)
 	}
 	return &(*list)[i]
 }
@@ -30,7 +31,9 @@ func FindCoordinator(version int16, kind int8, key string) *kmsg.FindCoordinator
 func Coordinator(resp kmsg.Response) string {
 	r, ok := resp.(*kmsg.FindCoordinatorResponse)
 	if ok && len(r.Coordinators) == 1 {
-		r.ErrorCode, r.Host, r.Port = r.Coordinators[0].ErrorCode, r.Coordinators[0].Host, r.Coordinators[0].Port
+		r.ErrorCode = r.Coordinators[0].ErrorCode
+		r.Host = r.Coordinators[0].Host
+		r.Port = r.Coordinators[0].Port
 	}
 	if !ok || r.ErrorCode != 0 {
 		return ""
@@ -57,7 +60,9 @@ func Fetch(version int16, topic string, id [16]byte, index int32, offset int64) 
 // AddFetch adds a partition to a Fetch, and returns its entry.
 func AddFetch(req *kmsg.FetchRequest, topic string, id [16]byte, index int32, offset int64) *kmsg.FetchRequestTopicPartition {
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = index, offset, 1<<20
+	p.Partition = index
+	p.FetchOffset = offset
+	p.PartitionMaxBytes = 1 << 20
 	sameTopic := func(t kmsg.FetchRequestTopic) bool { return t.Topic == topic && t.TopicID == id }
 	rt := Entry(&req.Topics, kmsg.FetchRequestTopic{Topic: topic, TopicID: id}, sameTopic)
 	rt.Partitions = append(rt.Partitions, p)

@@ -43,7 +43,8 @@ func (l *Log) Update(r *Reader, folder string, archive *store.Archive, mayBeTorn
 	files := SegmentFiles(r.disk, folder)
 	for len(l.parts) > 0 && (len(files) == 0 || l.parts[0].Base < files[0].Base) {
 		l.drop(0, l.parts[0].count)
-		l.parts, changed = l.parts[1:], true
+		l.parts = l.parts[1:]
+		changed = true
 	}
 	kept = len(l.Entries)
 	at := 0 // the index in l.Entries of the current segment's first entry
@@ -51,7 +52,8 @@ func (l *Log) Update(r *Reader, folder string, archive *store.Archive, mayBeTorn
 		s, _ := r.Segment(file.Path)
 		if i == len(l.parts) || l.parts[i].Base != file.Base || !s.state.extends(l.parts[i].state) {
 			l.drop(at, len(l.Entries))
-			l.parts, kept = append(l.parts[:i], part{}), min(kept, at)
+			l.parts = append(l.parts[:i], part{})
+			kept = min(kept, at)
 		}
 		p := &l.parts[i]
 		p.SegmentFile = file
@@ -68,12 +70,16 @@ func (l *Log) Update(r *Reader, folder string, archive *store.Archive, mayBeTorn
 
 // extend adds the new batches of s to the log. The segment's first entry is l.Entries[at].
 func (l *Log) extend(p *part, at int, s Segment, archive *store.Archive, mayBeTorn bool) {
-	n, next, epoch := at+p.count, p.Base, int32(-1)
+	n := at + p.count
+	next := p.Base
+	epoch := int32(-1)
 	if n > 0 {
-		next, epoch = max(next, l.Entries[n-1].Last+1), l.Entries[n-1].Epoch
+		next = max(next, l.Entries[n-1].Last+1)
+		epoch = l.Entries[n-1].Epoch
 	}
 	batches := archive.Restore(next, epoch, s.Batches[s.countBelow(p.end):])
-	p.state, p.end = s.state, s.End
+	p.state = s.state
+	p.end = s.End
 	if k := untorn(l.Entries[at:n], p.Base, batches); mayBeTorn && k < len(batches) {
 		batches, p.end = batches[:k], batches[k].Pos
 	}
@@ -101,17 +107,20 @@ func (l *Log) drop(from, to int) {
 // because the CRC does not cover a batch's offset and epoch, which a power loss or a failed sync may have
 // torn.
 func untorn(before []cluster.Entry, start int64, batches []logfile.Batch) int {
-	next, epoch := int64(-1), int32(math.MinInt32)
+	next := int64(-1)
+	epoch := int32(math.MinInt32)
 	if n := len(before); n > 0 {
-		next, epoch = before[n-1].Last+1, before[n-1].Epoch
+		next = before[n-1].Last + 1
+		epoch = before[n-1].Epoch
 	}
 	for i := range batches {
 		b := &batches[i]
 		first := next < 0 && b.Base <= start && b.Last >= start
-		if !first && b.Base != next || b.Epoch < epoch {
+		if (!first && b.Base != next) || b.Epoch < epoch {
 			return i
 		}
-		next, epoch = b.Last+1, b.Epoch
+		next = b.Last + 1
+		epoch = b.Epoch
 	}
 	return len(batches)
 }

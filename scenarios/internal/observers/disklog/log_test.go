@@ -43,7 +43,9 @@ func TestIncrementalUpdatesMatchAFullRead(t *testing.T) {
 		r := newReader(t)
 		w := &Log{Metadata: true}
 		var last []cluster.Entry
-		first, end, epoch := int64(0), int64(0), byte(0)
+		first := int64(0)
+		end := int64(0)
+		epoch := byte(0)
 		segs := []int64{0}
 		content := map[int64][]byte{0: nil}
 		for range 60 {

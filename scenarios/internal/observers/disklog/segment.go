@@ -65,7 +65,7 @@ func (r *Reader) Segment(name string) (Segment, bool) {
 // stops at the first damage, it also finds batches that a node has appended after damaged bytes.
 func (r *Reader) Between(f simdisk.File, from, to int64) []logfile.Batch {
 	s := r.read(f)
-	if i := s.countBelow(from); from == s.End || i < len(s.Batches) && s.Batches[i].Pos == from {
+	if i := s.countBelow(from); from == s.End || (i < len(s.Batches) && s.Batches[i].Pos == from) {
 		return slices.Clip(s.Batches[i:s.countBelow(to)])
 	}
 	batches, _, _ := scan(f, from, to)

@@ -9,7 +9,9 @@ import (
 )
 
 func TestAHeldSegmentEqualsAScanOfItsFile(t *testing.T) {
-	r, rng, path := newReader(t), rand.New(rand.NewPCG(1, 2)), segmentPath(0)
+	r := newReader(t)
+	rng := rand.New(rand.NewPCG(1, 2))
+	path := segmentPath(0)
 	var unwritten []byte
 	for step := range 2000 {
 		switch size, exists := r.disk.Size(path); {
@@ -38,7 +40,9 @@ func TestAHeldSegmentEqualsAScanOfItsFile(t *testing.T) {
 }
 
 func TestReadersShareABatchAndFindItAfterDamage(t *testing.T) {
-	r, path, size := newReader(t), segmentPath(0), int64(len(logBytes(0, 1, 0)))
+	r := newReader(t)
+	path := segmentPath(0)
+	size := int64(len(logBytes(0, 1, 0)))
 	r.disk.WriteFile(path, logBytes(0, 3, 0))
 	f, _ := r.disk.File(path)
 	written := r.Between(f, size, 3*size-1)

@@ -81,7 +81,8 @@ type placed struct {
 // ("-delete" or "-stray") does not count, because the node does not reuse that file if it gets the replica
 // again.
 func (seg *segment) holds(b *Batch) bool {
-	i, path := slices.IndexFunc(seg.batches, func(p placed) bool { return p.Batch == b }), seg.file.Path(seg.path)
+	i := slices.IndexFunc(seg.batches, func(p placed) bool { return p.Batch == b })
+	path := seg.file.Path(seg.path)
 	if i < 0 || path == "" || strings.HasSuffix(oracle.Parent(path), "-delete") || strings.HasSuffix(oracle.Parent(path), "-stray") {
 		return false
 	}
@@ -155,7 +156,8 @@ func (l *Ledger) On(s *harness.Server, topic string, index int32) (log *Log, fol
 	for _, dir := range s.Recovery.LogDirs {
 		path := dir + "/" + logName(topic, index)
 		if found := l.In(s, path); found != nil && (log == nil || slices.Index(named, found) > slices.Index(named, log)) {
-			log, folder = found, path
+			log = found
+			folder = path
 		}
 	}
 	return log, folder
@@ -233,14 +235,17 @@ func (l *Ledger) segment(s *harness.Server, c simdisk.Change) *segment {
 }
 
 func (l *Ledger) wrote(s *harness.Server, seg *segment, from, to int64) {
-	n, at := len(seg.batches), int64(0)
+	n := len(seg.batches)
+	at := int64(0)
 	for n > 0 && seg.batches[n-1].end > from {
 		n--
 	}
 	if n > 0 {
 		at = seg.batches[n-1].end
 	}
-	seg.batches, seg.synced, seg.flushed = seg.batches[:n], min(seg.synced, n), min(seg.flushed, n)
+	seg.batches = seg.batches[:n]
+	seg.synced = min(seg.synced, n)
+	seg.flushed = min(seg.flushed, n)
 	batches := s.Segments.Between(seg.file, at, to)
 	for i := range batches {
 		if seg.log.EndsRepairedGap(&batches[i]) {

@@ -165,11 +165,13 @@ func (l *Log) EndOf(node int32, end int64) *Batch {
 // wrote records that a node has written a batch to its disk. It returns the corresponding Batch, and whether
 // the node wrote that batch for the first time.
 func (l *Log) wrote(node int32, stored *logfile.Batch, w *sim.World) (b *Batch, first bool) {
-	r, end := l.replica(node), stored.Last+1
+	r := l.replica(node)
+	end := stored.Last + 1
 	b = l.Find(stored.Epoch, stored.Last)
 	if b == nil {
 		b = &Batch{Batch: *stored, Log: l, Writer: node, Event: w.Trace.Count(), Time: w.Now(), Prev: l.EndOf(node, stored.Base)}
-		l.Batches, l.byEnd[end] = append(l.Batches, b), append(l.byEnd[end], b)
+		l.Batches = append(l.Batches, b)
+		l.byEnd[end] = append(l.byEnd[end], b)
 		r.addTip(b.Event, b, end)
 	}
 	// Do not let a rewritten batch displace a newer one. Recovery may rewrite the tail of a leftover folder, while
@@ -209,7 +211,8 @@ func (l *Log) Term(epoch int32) *Term {
 // Rule returns the weakest commit settings that a replica may have used in the given leader epoch or later.
 // Such a replica has read the metadata up to the start of the epoch, but may have missed any later change.
 func (l *Log) Rule(epoch int32) Rule {
-	weakest, term := l.rules[len(l.rules)-1], l.Term(epoch)
+	weakest := l.rules[len(l.rules)-1]
+	term := l.Term(epoch)
 	for i := len(l.rules) - 1; i > 0 && (term == nil || l.rules[i].from > term.Began); i-- {
 		older := l.rules[i-1]
 		weakest = Rule{MinISR: min(weakest.MinISR, older.MinISR), Synced: weakest.Synced && older.Synced}
@@ -232,7 +235,7 @@ func (b *Batch) DurableOn(node int32) bool {
 	for x := b; unknown(x); x = x.Prev {
 		// An earlier unsynced batch is an obstacle only if it is still in the node's files. The node may have lost
 		// that batch and never fetched it again, because the leader had compacted it away.
-		if x == b && x.written.has(node) && !x.synced.has(node) || x.Unsynced(node) {
+		if (x == b && x.written.has(node) && !x.synced.has(node)) || x.Unsynced(node) {
 			return false
 		}
 	}
@@ -257,7 +260,8 @@ func (b *Batch) Committed() error {
 	if b.committed {
 		return nil
 	}
-	rule, err := b.Log.Rule(b.Epoch), errors.New("its leader epoch is not committed")
+	rule := b.Log.Rule(b.Epoch)
+	err := errors.New("its leader epoch is not committed")
 	if n := bits.OnesCount64(uint64(b.held)); n < rule.MinISR {
 		return fmt.Errorf("%v is on %d replicas, but min.insync.replicas is %d", b, n, rule.MinISR)
 	}

@@ -167,7 +167,8 @@ func (m *Metadata) appended(b *Batch) {
 			break
 		}
 	}
-	m.voters[b], m.newest[b.Epoch] = m.Voters(b.Prev), b
+	m.voters[b] = m.Voters(b.Prev)
+	m.newest[b.Epoch] = b
 	if voters := cluster.VotersIn(&b.Batch); voters != nil {
 		m.voters[b] = voters
 		m.advance(b.Epoch)
@@ -217,7 +218,8 @@ func (m *Metadata) commit(b *Batch) {
 	}
 	w := m.l.r.World
 	v := &Version{Image: image, Delta: delta, Voters: m.voters[b], Batch: b, Applied: records, Event: w.Trace.Count(), Time: w.Now()}
-	m.Versions, b.committed = append(m.Versions, v), true
+	m.Versions = append(m.Versions, v)
+	b.committed = true
 	m.l.follow(v)
 	for _, fn := range m.l.onMetadata {
 		fn(v)
@@ -269,10 +271,12 @@ func (l *Ledger) follow(v *Version) {
 }
 
 func (l *Ledger) partitionChanged(v *Version, topic *meta.Topic, index int32) {
-	log, p := l.Log(topic.ID, index), topic.Partitions[index]
+	log := l.Log(topic.ID, index)
+	p := topic.Partitions[index]
 	if log == nil {
 		log = newLog(topic.Name, topic.ID, index)
-		l.logs[logKey{topic.ID, index}], l.byName[log.String()] = log, append(l.byName[log.String()], log)
+		l.logs[logKey{topic.ID, index}] = log
+		l.byName[log.String()] = append(l.byName[log.String()], log)
 	}
 	if t := log.Term(p.LeaderEpoch); t != nil {
 		t.Partition = p
@@ -287,13 +291,15 @@ func (l *Ledger) updateRules(v *Version, topic *meta.Topic) {
 		settings = Settings(l.r.Servers[0], v.Image).Topic(v.Config(meta.TopicResource, topic.Name).Map())
 		for _, s := range l.r.Servers[1:] { // each broker can have its own defaults for these two delays, so use the longest
 			own := Settings(s, v.Image).Topic(v.Config(meta.TopicResource, topic.Name).Map())
-			settings.FlushMs, settings.FileDeleteDelayMs = max(settings.FlushMs, own.FlushMs), max(settings.FileDeleteDelayMs, own.FileDeleteDelayMs)
+			settings.FlushMs = max(settings.FlushMs, own.FlushMs)
+			settings.FileDeleteDelayMs = max(settings.FileDeleteDelayMs, own.FileDeleteDelayMs)
 		}
 		l.settings[topic.ID] = settings
 	}
 	for index, p := range topic.Partitions {
 		log := l.Log(topic.ID, int32(index))
-		log.FlushMs, log.FileDeleteDelayMs = max(log.FlushMs, settings.FlushMs), max(log.FileDeleteDelayMs, settings.FileDeleteDelayMs)
+		log.FlushMs = max(log.FlushMs, settings.FlushMs)
+		log.FileDeleteDelayMs = max(log.FileDeleteDelayMs, settings.FileDeleteDelayMs)
 		rule := Rule{MinISR: min(int(settings.MinInsyncReplicas), len(p.Replicas)-len(p.AddingReplicas)), Synced: settings.FlushMessages == 1, from: v.Offset}
 		if n := len(log.rules); n == 0 || log.rules[n-1].MinISR != rule.MinISR || log.rules[n-1].Synced != rule.Synced {
 			log.rules = append(log.rules, rule)
@@ -303,7 +309,8 @@ func (l *Ledger) updateRules(v *Version, topic *meta.Topic) {
 
 // Settings returns a node's configuration with the dynamic broker settings of image applied.
 func Settings(s *harness.Server, image *meta.Image) *config.Config {
-	own, shared := image.Config(meta.BrokerResource, strconv.Itoa(int(s.ID))), image.Config(meta.BrokerResource, "")
+	own := image.Config(meta.BrokerResource, strconv.Itoa(int(s.ID)))
+	shared := image.Config(meta.BrokerResource, "")
 	if len(own)+len(shared) == 0 {
 		return s.Config
 	}

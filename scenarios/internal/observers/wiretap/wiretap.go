@@ -92,7 +92,8 @@ func (t *Tap) sent(w simnet.Write) {
 	}
 	for rest := w.Head; len(rest) > 0 && !s.broken; {
 		if len(s.buf) == 0 {
-			s.began, s.beganAt = t.world.Trace.Count(), t.world.Now()
+			s.began = t.world.Trace.Count()
+			s.beganAt = t.world.Now()
 		}
 		var frame []byte
 		frame, rest = s.fill(rest)
@@ -111,7 +112,8 @@ func (t *Tap) sent(w simnet.Write) {
 func (s *stream) fill(b []byte) (frame, rest []byte) {
 	take := func(size int) bool {
 		n := max(0, min(size-len(s.buf), len(b)))
-		s.buf, b = append(s.buf, b[:n]...), b[n:]
+		s.buf = append(s.buf, b[:n]...)
+		b = b[n:]
 		return len(s.buf) >= size
 	}
 	if !take(4) {
@@ -122,13 +124,15 @@ func (s *stream) fill(b []byte) (frame, rest []byte) {
 	if s.broken || !take(4+int(size)) {
 		return nil, nil
 	}
-	frame, s.buf = s.buf[4:], nil
+	frame = s.buf[4:]
+	s.buf = nil
 	return frame, b
 }
 
 func (t *Tap) request(c *connection, w simnet.Write, frame []byte) {
 	r := kbin.Reader{Src: frame}
-	req, version := kmsg.RequestForKey(r.Int16()), r.Int16()
+	req := kmsg.RequestForKey(r.Int16())
+	version := r.Int16()
 	x := &Exchange{
 		Conn: w.Conn, Client: w.From, Server: w.To, Listener: w.Listener, correlation: r.Int32(), Size: len(frame),
 		Asked: c.requests.began, Sent: t.world.Now(), Due: t.world.Now(), Previous: c.previous, Misled: w.Misled,
@@ -163,18 +167,22 @@ func (t *Tap) response(c *connection, frame []byte) {
 		return
 	}
 	x := c.pending[i]
-	c.pending, c.previous = slices.Delete(c.pending, 0, i+1), nil
+	c.pending = slices.Delete(c.pending, 0, i+1)
+	c.previous = nil
 	if x.Request != nil {
 		resp := x.Request.ResponseKind()
 		if resp.IsFlexible() && resp.Key() != int16(kmsg.ApiVersions) {
 			kmsg.SkipTags(&r)
 		}
 		if resp.ReadFrom(r.Src) == nil {
-			x.Response, x.Answered, c.previous = resp, c.responses.beganAt, resp
+			x.Response = resp
+			x.Answered = c.responses.beganAt
+			c.previous = resp
 		}
 	}
 	if len(c.pending) > 0 {
-		c.pending[0].Due, c.pending[0].Previous = t.world.Now(), c.previous
+		c.pending[0].Due = t.world.Now()
+		c.pending[0].Previous = c.previous
 	}
 	if x.Response != nil {
 		for _, fn := range t.onResponse {

@@ -71,7 +71,8 @@ func (s *Scenario) endPause(m *sim.Machine) string {
 		return "the disk has filled"
 	}
 	s.r.Do("cleanup resume", time.Minute, func(t *task.T, e *client.Env) {
-		p, req := client.OpenAt(t, e, m.Addr()), &kmsg.DescribeClusterRequest{EndpointType: 1}
+		p := client.OpenAt(t, e, m.Addr())
+		req := &kmsg.DescribeClusterRequest{EndpointType: 1}
 		defer p.Close()
 		health.CleanupCommand.Set(&req.UnknownTags, health.CleanupRequest{Resume: []string{expiringTopic}})
 		_, _ = p.Call(t, req) // the caller checks the effect

@@ -53,7 +53,8 @@ func (s *Scenario) attempt(c *command) {
 		if t.Runtime().(*sched.Runtime).Dead() {
 			return
 		}
-		c.report, c.ended = report, s.now()
+		c.report = report
+		c.ended = s.now()
 		if err != nil {
 			s.r.Failf(checker.BackupComplete, "restore", "fails on %s: %v", c.machine.Name, err)
 		} else {
@@ -78,9 +79,13 @@ func (s *Scenario) attempt(c *command) {
 }
 
 func (s *Scenario) execute(t *task.T, d disk.Disk, c *command) (*restore.Report, error) {
-	rt, spec := t.Runtime().(*sched.Runtime), &c.spec
-	spec.Objects, spec.Disk, spec.Rand = c.outage.wrap(c.machine.Store.Attach(rt)), d, rt.Rand("restore")
-	spec.Format.Entropy, spec.Format.UnixMilli = rt.Entropy("restore"), t.UnixMilli()
+	rt := t.Runtime().(*sched.Runtime)
+	spec := &c.spec
+	spec.Objects = c.outage.wrap(c.machine.Store.Attach(rt))
+	spec.Disk = d
+	spec.Rand = rt.Rand("restore")
+	spec.Format.Entropy = rt.Entropy("restore")
+	spec.Format.UnixMilli = t.UnixMilli()
 	if c.source != nil {
 		spec.Source = readOnly{c.outage.wrap(c.source.Attach(rt)), s.r}
 	}
@@ -90,11 +95,13 @@ func (s *Scenario) execute(t *task.T, d disk.Disk, c *command) (*restore.Report,
 			return nil, err
 		}
 		c.choose(preview)
-		c.choose, spec.Verify = nil, false
+		c.choose = nil
+		spec.Verify = false
 	}
 	if c.compare && c.dryRun == nil {
 		verify := *spec
-		verify.Verify, verify.DryRun = true, true
+		verify.Verify = true
+		verify.DryRun = true
 		verify.Objects = readOnly{spec.Objects, s.r}
 		var err error
 		if c.dryRun, err = restore.Run(t, verify); err != nil {
@@ -122,7 +129,8 @@ func (s *Scenario) checkReport(c *command) {
 // segments. A restore from another source copies them in parts, and omits the parts below the log start offset.
 func (c *command) restoredAsPreviewed(got, want restore.Partition) bool {
 	if c.source != nil && got.Tiered && 0 < got.Start && got.Start < got.End && 0 < got.Bytes && got.Bytes < want.Bytes {
-		want.Bytes, want.NewestMs = got.Bytes, min(want.NewestMs, got.NewestMs)
+		want.Bytes = got.Bytes
+		want.NewestMs = min(want.NewestMs, got.NewestMs)
 	}
 	return got == want
 }

@@ -27,7 +27,8 @@ type disaster struct {
 }
 
 func drawDisaster(rng *rand.Rand) disaster {
-	none, lostDisks := disaster{name: "none", run: (*Scenario).heal}, disaster{name: "lost-disks", run: (*Scenario).loseDisks}
+	none := disaster{name: "none", run: (*Scenario).heal}
+	lostDisks := disaster{name: "lost-disks", run: (*Scenario).loseDisks}
 	all := []disaster{
 		none, none, none, lostDisks, lostDisks, lostDisks,
 		{name: "old-disks", run: (*Scenario).revertDisks, untiered: true},
@@ -116,7 +117,8 @@ func (s *Scenario) restoreCluster(from, to string) bool {
 		if err != nil {
 			s.r.Failf(checker.StepsSucceed, server.Name, "%v", err)
 		}
-		format.ClusterID, format.Records = to, nil
+		format.ClusterID = to
+		format.Records = nil
 		c := &command{machine: server.Machine, spec: restore.Spec{Config: server.Config, Format: format, From: from, Brokers: brokers}}
 		commands = append(commands, c)
 		setRestoreFaults(server.Store, server.Name, s.rng)
@@ -127,7 +129,10 @@ func (s *Scenario) restoreCluster(from, to string) bool {
 	}
 	// Extend x.Read to the present, because retention has kept deleting records since the restore. Advance
 	// s.complete too: the cluster's contents came from the backup, so later restores must have them.
-	x.Contents, x.report, x.Read.To, s.complete = s.base.Contents, commands[0].report, s.now(), s.now()
+	x.Contents = s.base.Contents
+	x.report = commands[0].report
+	x.Read.To = s.now()
+	s.complete = s.now()
 	s.judge(x)
 	return s.ok()
 }
@@ -176,11 +181,12 @@ func (s *Scenario) revertDisks() bool {
 
 // electUncleanly makes a partition lose backed-up records in an unclean election, and then reuses their offsets.
 func (s *Scenario) electUncleanly() bool {
-	r, order := s.r, s.rng.Perm(len(s.r.Servers))
+	r := s.r
+	order := s.rng.Perm(len(s.r.Servers))
 	leader, follower := r.Servers[order[0]], r.Servers[order[1]]
 	topic := &client.Topic{Name: "unclean", Partitions: 1, Replication: 2, Assignment: [][]int32{{leader.ID, follower.ID}}}
 	configs := [][2]string{{"unclean.leader.election.enable", "true"}, {"min.insync.replicas", "1"}}
-	if !s.heal() || !r.CreateTopic(topic, configs) || s.rng.IntN(4) > 0 && !s.write(topic) || !s.wait(s.draw(s.interval/4, 2*s.interval)) {
+	if !s.heal() || !r.CreateTopic(topic, configs) || (s.rng.IntN(4) > 0 && !s.write(topic)) || !s.wait(s.draw(s.interval/4, 2*s.interval)) {
 		return false
 	}
 	follower.Kill()
@@ -201,11 +207,13 @@ func (s *Scenario) electUncleanly() bool {
 // checkKept checks that the backup still has the records that the cluster has lost. It restores the current
 // topics, and then each topic version that the report lists as lost.
 func (s *Scenario) checkKept() bool {
-	want, source := s.expectation(), copyBucket(simstore.New(s.r.World.Sched), s.r.World.Store)
+	want := s.expectation()
+	source := copyBucket(simstore.New(s.r.World.Sched), s.r.World.Store)
 	var restored []backup.Contents
 	rehearse := func(topics ...string) *restore.Report {
 		c := s.newSpare()
-		c.source, c.spec.Topics = source, topics
+		c.source = source
+		c.spec.Topics = topics
 		s.start(c)
 		restored = append(restored, s.inspect(c))
 		return c.report

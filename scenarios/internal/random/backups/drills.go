@@ -76,7 +76,8 @@ func (s *Scenario) demandBackup() bool {
 // The running cluster has removed the segments of deleted records by then, which the restore must report as lost.
 func (s *Scenario) rehearseSlowly() bool {
 	const backupPrefix = "records/"
-	w, c := s.r.World, s.newSpare()
+	w := s.r.World
+	c := s.newSpare()
 	x := &trial{c, result{base: s.base, name: c.machine.Name + " slow rehearsal", damaged: true}}
 	var early *simstore.Store
 	s.sometimeWithin(2*s.interval, func() {
@@ -105,7 +106,8 @@ func (s *Scenario) rehearseSlowly() bool {
 // undoDeletion deletes a topic in which groups have offsets. However much later, a recovery must return the records and
 // the offsets of the last backup.
 func (s *Scenario) undoDeletion() bool {
-	topic, facts := &client.Topic{Name: "mistake", Partitions: 1, Replication: 3}, new(backup.Topic)
+	topic := &client.Topic{Name: "mistake", Partitions: 1, Replication: 3}
+	facts := new(backup.Topic)
 	s.apps.History().Topics[topic.Name] = facts
 	at := &libclient.Cursor{Partition: libclient.Partition{Topic: topic}, Offset: 1}
 	history := &libclient.History{Now: s.now, OnReturn: func(*contract.Op) {}} // the checker expects no offset to be older than the cut
@@ -143,7 +145,8 @@ func (s *Scenario) undoDeletion() bool {
 	}
 	s.r.World.Probe("restore-undoes-deletion")
 	c := s.newSpare()
-	c.source, c.spec.Topics = copyBucket(simstore.New(s.r.World.Sched), s.r.World.Store), []string{topic.Name}
+	c.source = copyBucket(simstore.New(s.r.World.Sched), s.r.World.Store)
+	c.spec.Topics = []string{topic.Name}
 	s.start(c)
 	if n := len(s.inspect(c).Logs[at.String()].Records); s.ok() && (n == 0 || c.report.Offsets != 2) {
 		s.r.Failf(checker.BackupComplete, at.String(), "is recovered with %d records and %d group offsets: %+v", n, c.report.Offsets, *c.report)
@@ -157,7 +160,10 @@ func (s *Scenario) stopAll() bool {
 	if !s.work(s.interval / 2) {
 		return false
 	}
-	began, inTurn, gap, warned := s.now(), s.rng.IntN(3) == 0, s.draw(time.Millisecond, 4*time.Second), s.watch("backup-incomplete-at-stop")
+	began := s.now()
+	inTurn := s.rng.IntN(3) == 0
+	gap := s.draw(time.Millisecond, 4*time.Second)
+	warned := s.watch("backup-incomplete-at-stop")
 	s.r.World.Probe("backup-at-stop")
 	written := false // the markers of a transaction follow the response to its EndTxn
 	s.r.OnFact(func(_ *harness.Server, fact any) {
@@ -182,7 +188,8 @@ func (s *Scenario) stopAll() bool {
 // stopUnderLoad stops nodes cleanly while a producer writes. The stop of a single node must cause no warning.
 // If all stop and none warns, a restore must have every acknowledged record.
 func (s *Scenario) stopUnderLoad() bool {
-	r, order := s.r, s.rng.Perm(len(s.r.Servers))
+	r := s.r
+	order := s.rng.Perm(len(s.r.Servers))
 	topic := &client.Topic{Name: "late", Partitions: 1, Replication: 3, Assignment: [][]int32{nil}}
 	for _, i := range order[:3] {
 		topic.Assignment[0] = append(topic.Assignment[0], r.Servers[i].ID)
@@ -191,7 +198,8 @@ func (s *Scenario) stopUnderLoad() bool {
 		return false
 	}
 	warned := s.watch("backup-incomplete-at-stop")
-	usual, gap := r.World.Store.Config.MaxLatency, s.draw(10*time.Millisecond, time.Second)
+	usual := r.World.Store.Config.MaxLatency
+	gap := s.draw(10*time.Millisecond, time.Second)
 	if s.rng.IntN(3) == 0 {
 		order = order[:1]
 	} else {
@@ -241,8 +249,10 @@ func (s *Scenario) stopped() bool {
 // breakOneBroker takes the store away from one broker, or kills it while it has the only replica of a partition.
 // Restores must still have whole transactions, and must get a later one that involves only the other brokers.
 func (s *Scenario) breakOneBroker() bool {
-	r, order := s.r, s.rng.Perm(len(s.r.Servers))
-	broken, included := r.Servers[order[0]], [][2]string{{config.BackupRecords, "true"}, {"min.insync.replicas", "1"}}
+	r := s.r
+	order := s.rng.Perm(len(s.r.Servers))
+	broken := r.Servers[order[0]]
+	included := [][2]string{{config.BackupRecords, "true"}, {"min.insync.replicas", "1"}}
 	lonely := &client.Topic{Name: "lonely", Partitions: 1, Replication: 1, Assignment: [][]int32{{broken.ID}}}
 	ledger := &client.Topic{Name: "ledger", Partitions: 1, Replication: 2, Assignment: [][]int32{{r.Servers[order[1]].ID, r.Servers[order[2]].ID}}}
 	commit := func() bool {
@@ -254,7 +264,8 @@ func (s *Scenario) breakOneBroker() bool {
 	r.World.Probe("backup-without-one-broker")
 	handedOver := s.watch("backup-handed-over")
 	r.NoteFault(broken.Name, "drops out of the backup")
-	fault, within := []simstore.Fault{simstore.Outage, simstore.ExpiredCredentials, simstore.Hang}[s.rng.IntN(3)], takeOverWithin
+	fault := []simstore.Fault{simstore.Outage, simstore.ExpiredCredentials, simstore.Hang}[s.rng.IntN(3)]
+	within := takeOverWithin
 	if s.rng.IntN(3) == 0 {
 		broken.Kill()
 	} else {
@@ -274,7 +285,8 @@ func (s *Scenario) breakOneBroker() bool {
 		r.Failf(checker.BackupComplete, broken.Name, "has not logged backup-handed-over after %v", within)
 	}
 	c := s.newSpare()
-	c.source, c.spec.Topics = copyBucket(simstore.New(r.World.Sched), r.World.Store), []string{ledger.Name}
+	c.source = copyBucket(simstore.New(r.World.Sched), r.World.Store)
+	c.spec.Topics = []string{ledger.Name}
 	s.start(c)
 	if n := len(s.inspect(c).Logs["ledger-0"].Records); s.ok() && n != 2 {
 		r.Failf(checker.BackupComplete, "ledger-0", "has %d of 2 transactions, %v after %s dropped out; stuck: %q", n, within, broken.Name, s.stuck())

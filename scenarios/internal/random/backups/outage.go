@@ -35,18 +35,20 @@ func (s *Scenario) drawOutage(c *command) *outage {
 	o := &outage{s: s, machine: c.machine.Name, err: errs[s.rng.IntN(len(errs))], length: s.draw(time.Second, 20*time.Second), skip: 1 + s.rng.IntN(60)}
 	o.onlyReads = s.rng.IntN(3) > 0
 	if o.onlyReads && s.rng.IntN(3) > 0 {
-		o.onlyRecords, o.skip = true, s.rng.IntN(16)
+		o.onlyRecords = true
+		o.skip = s.rng.IntN(16)
 	}
 	// Minutes are cheap to simulate only if no running cluster waits for the restore.
-	if (c.source == nil || c.source != s.r.World.Store && c.choose != nil) && s.rng.IntN(2) == 0 && !(o.err == objstore.ErrDenied && s.tiered) {
-		o.lasting, o.length = true, 2*restoreWithin
+	if (c.source == nil || (c.source != s.r.World.Store && c.choose != nil)) && s.rng.IntN(2) == 0 && !(o.err == objstore.ErrDenied && s.tiered) {
+		o.lasting = true
+		o.length = 2 * restoreWithin
 	}
 	return o
 }
 
 // check returns the error of a request, if the outage affects it.
 func (o *outage) check(key string, reads bool) error {
-	if o.onlyReads && !reads || o.onlyRecords && !strings.HasPrefix(key, packPrefix) && !strings.HasSuffix(key, ".log") {
+	if (o.onlyReads && !reads) || (o.onlyRecords && !strings.HasPrefix(key, packPrefix) && !strings.HasSuffix(key, ".log")) {
 		return nil
 	}
 	o.skip--
@@ -64,7 +66,7 @@ func (o *outage) check(key string, reads bool) error {
 // excuses reports whether a restore that has just failed had a right to. It then ends the outage. A restore does not
 // wait if its first request is denied, which can happen if it was interrupted during the outage.
 func (o *outage) excuses(took time.Duration) bool {
-	if o == nil || o.s.now() >= o.until || !o.lasting && (o.err != objstore.ErrDenied || took > time.Second) {
+	if o == nil || o.s.now() >= o.until || (!o.lasting && (o.err != objstore.ErrDenied || took > time.Second)) {
 		return false
 	}
 	o.until = o.s.now()

@@ -40,10 +40,12 @@ func listTopics(t *task.T, e *client.Env) (topics []*client.Topic) {
 // nil, from random replicas in the cluster.
 func (s *Scenario) read(spare *sim.Machine) backup.Contents {
 	contents := backup.Contents{Logs: map[string]backup.Log{}, Offsets: map[backup.Position]int64{}}
-	groups, seen := map[string][]string{}, map[backup.Position]bool{}
+	groups := map[string][]string{}
+	seen := map[backup.Position]bool{}
 	for _, op := range s.apps.History().Ops {
 		if at := (backup.Position{Group: op.Group, Partition: op.Partition}); op.Kind == contract.Commit && !seen[at] {
-			seen[at], groups[op.Partition] = true, append(groups[op.Partition], op.Group)
+			seen[at] = true
+			groups[op.Partition] = append(groups[op.Partition], op.Group)
 		}
 	}
 	var p libclient.Partition
@@ -84,7 +86,9 @@ func (s *Scenario) replicaAddr(spare *sim.Machine, p libclient.Partition) string
 }
 
 func readLog(t *task.T, c *libclient.Client, p libclient.Partition, replica string) backup.Log {
-	records, start, end := c.ReadAll(t, p, replica), &libclient.Cursor{Partition: p}, &libclient.Cursor{Partition: p}
+	records := c.ReadAll(t, p, replica)
+	start := &libclient.Cursor{Partition: p}
+	end := &libclient.Cursor{Partition: p}
 	c.Seek(t, start, libclient.Earliest)
 	c.Seek(t, end, libclient.Latest)
 	return backup.Log{Range: backup.Range{Start: start.Offset, End: end.Offset}, Records: records}
@@ -153,7 +157,9 @@ func (s *Scenario) judge(x *result) {
 	}
 	x.Complete = max(x.Complete, s.timeOf(x.report.CutMs-1)-libclient.ClockSkew)
 	var v checker.Verdict
-	x.Logs, x.Starts, x.Gone = maps.Clone(x.Logs), map[string]int64{}, map[backup.Position][]backup.Range{}
+	x.Logs = maps.Clone(x.Logs)
+	x.Starts = map[string]int64{}
+	x.Gone = map[backup.Position][]backup.Range{}
 	for _, g := range x.report.Gone {
 		at := backup.Position{Group: g.Group, Partition: s.nameOf(g.Topic, g.Partition)}
 		x.Gone[at] = append(x.Gone[at], backup.Range{Start: g.Start, End: g.End})
@@ -161,15 +167,16 @@ func (s *Scenario) judge(x *result) {
 	for _, p := range x.report.Partitions {
 		name := s.nameOf(p.Topic, p.Partition)
 		log, exists := x.Logs[name]
-		if n := len(log.Records); !exists || log.End < p.End || n > 0 && log.Records[n-1].Offset >= p.End {
+		if n := len(log.Records); !exists || log.End < p.End || (n > 0 && log.Records[n-1].Offset >= p.End) {
 			v.Failf(checker.BackupComplete, name, "is reported with the offsets [%d, %d), but has %v", p.Start, p.End, log.Range)
 		}
 		log.End = p.End // leave out the markers that the restore has appended
-		x.Logs[name], x.Starts[name] = log, p.Start
+		x.Logs[name] = log
+		x.Starts[name] = p.Start
 	}
 	history := s.history(x.base)
 	v.Merge(backup.Check(history, &x.Restore))
-	x.expiring = x.expiring || x.Deleted && s.lacksOnlyExpiredTopics(x, history) || s.lacksOnlyFirstOffsets(x)
+	x.expiring = x.expiring || (x.Deleted && s.lacksOnlyExpiredTopics(x, history)) || s.lacksOnlyFirstOffsets(x)
 	if !x.damaged && len(x.report.Unreadable) > 0 && !(x.expiring && v.Excuse(checker.RestoredRecords, checker.ExpiredDeletion)) {
 		v.Failf(checker.BackupComplete, "restore", "cannot read %v, although nobody else has changed the bucket", x.report.Unreadable)
 	}

@@ -130,7 +130,8 @@ func (s *Scenario) runFaults() bool {
 		plan.Start()
 		s.apps.StartWith(r.StartClient)
 	}, func() bool { return s.now() > end })
-	r.Stopping, r.World.Store.Config.RewriteInterval = true, 0
+	r.Stopping = true
+	r.World.Store.Config.RewriteInterval = 0
 	return s.ok()
 }
 
@@ -156,7 +157,9 @@ func (s *Scenario) work(length time.Duration) bool {
 // history returns the applications' history on top of the given contents of the cluster.
 func (s *Scenario) history(base backup.Base) *backup.History {
 	h := s.apps.History()
-	h.Base, h.Interval, h.Keep = base, s.interval, s.keep
+	h.Base = base
+	h.Interval = s.interval
+	h.Keep = s.keep
 	return h
 }
 

@@ -115,7 +115,8 @@ func (s *Scenario) write(topic *client.Topic) bool {
 
 // heal ends the faults, and waits until the applications, the cluster and the backup have recovered.
 func (s *Scenario) heal() bool {
-	store, recovered := s.r.World.Store, s.now()
+	store := s.r.World.Store
+	recovered := s.now()
 	if slices.ContainsFunc(simstore.Faults(), func(f simstore.Fault) bool { return store.Effects(f) > 0 }) {
 		recovered += storeTimeout
 	}
@@ -139,7 +140,7 @@ func (s *Scenario) busy() string {
 	before := s.r.World.Store.Counts(simstore.All)
 	s.wait(3 * s.interval)
 	after := s.r.World.Store.Counts(simstore.All)
-	if after.Puts > before.Puts || after.Deletes > before.Deletes || s.sweep == long && after != before {
+	if after.Puts > before.Puts || after.Deletes > before.Deletes || (s.sweep == long && after != before) {
 		return fmt.Sprintf("the requests of the idle cluster rise from %+v to %+v", before, after)
 	}
 	return ""

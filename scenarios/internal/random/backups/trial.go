@@ -58,12 +58,14 @@ func spareConfig(m *sim.Machine, more ...string) *config.Config {
 // startTrial starts a random kind of restore. It either rehearses from the live bucket, or uses a copy of the
 // bucket, which may be damaged.
 func (s *Scenario) startTrial() {
-	w, c := s.r.World, s.newSpare()
+	w := s.r.World
+	c := s.newSpare()
 	x := &trial{c, result{Restore: s.expectation(), base: s.base, name: c.machine.Name}}
 	if s.rng.IntN(3) > 0 {
 		c.source = copyBucket(simstore.New(w.Sched), w.Store)
 		if s.rng.IntN(4) == 0 {
-			x.damaged, x.name = true, fmt.Sprint(x.name, " damaged=", damageBucket(c.source, s.rng, true))
+			x.damaged = true
+			x.name = fmt.Sprint(x.name, " damaged=", damageBucket(c.source, s.rng, true))
 			w.Probe("restore-damaged")
 		}
 	}
@@ -71,7 +73,8 @@ func (s *Scenario) startTrial() {
 	if c.source != w.Store && s.rng.IntN(2) == 0 {
 		c.machine.Store, c.source = c.source, nil
 	}
-	c.spec.Verify, c.compare = s.rng.IntN(4) == 0, c.source != w.Store && s.rng.IntN(2) == 0
+	c.spec.Verify = s.rng.IntN(4) == 0
+	c.compare = c.source != w.Store && s.rng.IntN(2) == 0
 	c.choose = func(preview *restore.Report) {
 		s.checkDryRun(x, preview)
 		c.spec.From = preview.From
@@ -90,7 +93,7 @@ func (s *Scenario) checkDryRun(x *trial, preview *restore.Report) {
 	// only sure to keep replaced packs for two intervals, and deleted tiered segments for s.keep. Verify must
 	// recognize such packs.
 	took := s.now() - x.Read.From
-	overtaken := x.cmd.source == s.r.World.Store && took > s.keep && (s.tiered || took > s.interval && !x.cmd.spec.Verify)
+	overtaken := x.cmd.source == s.r.World.Store && took > s.keep && (s.tiered || (took > s.interval && !x.cmd.spec.Verify))
 	if len(preview.Unreadable) > 0 && !x.damaged && !overtaken && !(s.struck && s.disaster.needsSweep) {
 		s.r.Failf(checker.BackupComplete, x.name, "a dry run cannot read %v, although nobody else has changed the bucket", preview.Unreadable)
 	}
@@ -102,7 +105,7 @@ func (s *Scenario) chooseOptions(x *trial, preview *restore.Report) {
 	spec.Deleted = s.rng.IntN(2) == 0
 	if spec.Deleted {
 		// The disaster may have destroyed packs with deleted records, which no broker can upload again.
-		x.damaged = x.damaged || s.struck && s.disaster.needsSweep
+		x.damaged = x.damaged || (s.struck && s.disaster.needsSweep)
 		s.r.World.Probe("restore-deleted")
 	}
 	if s.rng.IntN(4) == 0 {
@@ -117,14 +120,16 @@ func (s *Scenario) chooseOptions(x *trial, preview *restore.Report) {
 	}
 	if len(preview.Times) > 0 && !s.struck && x.cmd.source != s.r.World.Store && s.rng.IntN(3) == 0 && spec.Topics == nil {
 		spec.AtMs = preview.Times[s.rng.IntN(len(preview.Times))]
-		x.Calm, x.Complete = (backup.Period{}), 0
+		x.Calm = (backup.Period{})
+		x.Complete = 0
 		if !s.tiered {
 			x.Read.To = s.timeOf(spec.AtMs)
 		}
 		x.expiring = (spec.Deleted || s.tiered) && s.keep < long // an earlier catalog lists deleted records that have expired since
 		s.r.World.Probe("restore-earlier")
 	}
-	x.Topics, x.Deleted = spec.Topics, spec.Deleted
+	x.Topics = spec.Topics
+	x.Deleted = spec.Deleted
 	x.name += fmt.Sprintf(" rehearsal topics=%v deleted=%v at=%d", spec.Topics, spec.Deleted, spec.AtMs)
 }
 

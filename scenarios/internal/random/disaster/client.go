@@ -84,9 +84,14 @@ var errNoBatch = errors.New("no batch is served")
 
 // fetch returns at least one batch, or an error.
 func (c *conn) fetch(t *task.T, addr string, topic meta.UUID, partition int32, offset int64) ([]logfile.Batch, error) {
-	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, 1<<20
-	req.Version, req.MinBytes, req.MaxWaitMillis = 13, 1, 200
+	req := kmsg.NewPtrFetchRequest()
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.Partition = partition
+	p.FetchOffset = offset
+	p.PartitionMaxBytes = 1 << 20
+	req.Version = 13
+	req.MinBytes = 1
+	req.MaxWaitMillis = 200
 	req.Topics = []kmsg.FetchRequestTopic{{TopicID: topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	resp, err := call[*kmsg.FetchResponse](t, c, addr, req)
 	if err != nil || len(resp.Topics) == 0 {

@@ -64,7 +64,11 @@ func (c *Check) Start(r *harness.Run) {
 	if !r.Profile.Has(harness.QuorumRecovery) {
 		return
 	}
-	c.r, c.rng, c.strikesAt, c.moved, c.newerBucket = r, rng, int(harness.LogUniform[int64](rng, 2, 200)), rng.IntN(3) == 0, rng.IntN(2) == 0
+	c.r = r
+	c.rng = rng
+	c.strikesAt = int(harness.LogUniform[int64](rng, 2, 200))
+	c.moved = rng.IntN(3) == 0
+	c.newerBucket = rng.IntN(2) == 0
 	r.Observe(func(*harness.Server, event.Event) {
 		if len(r.Servers) > 1 && r.Rec.Ops() >= c.strikesAt {
 			c.copyDisks(r.Rec.Ops())
@@ -80,7 +84,8 @@ func (c *Check) copyDisks(ops int) {
 	}
 	for _, s := range c.r.Servers {
 		if x := c.survivors[s.ID]; x != nil && x.files == nil && ops >= x.copyAt && !s.Formatting {
-			x.files, c.bucket = copyOf(s.Disk), copyBucket(c.r)
+			x.files = copyOf(s.Disk)
+			c.bucket = copyBucket(c.r)
 		}
 	}
 }

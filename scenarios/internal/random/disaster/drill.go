@@ -98,7 +98,7 @@ func (m *machine) isController() bool { return m.server.Config.IsController }
 
 func (d *drill) configureAll() (err error) {
 	for _, m := range d.nodes {
-		err = errors.Join(err, d.configure(m, len(m.server.Config.Voters) > 0 || d.r.Cluster != nil && !d.r.Cluster.Dynamic))
+		err = errors.Join(err, d.configure(m, len(m.server.Config.Voters) > 0 || (d.r.Cluster != nil && !d.r.Cluster.Dynamic)))
 	}
 	return err
 }
@@ -120,7 +120,8 @@ func (d *drill) configure(m *machine, static bool) (err error) {
 	var voters, servers []string
 	for _, o := range d.nodes {
 		if o.isController() {
-			voters, servers = append(voters, fmt.Sprintf("%d@%s:9093", o.server.ID, o.Name)), append(servers, o.Name+":9093")
+			voters = append(voters, fmt.Sprintf("%d@%s:9093", o.server.ID, o.Name))
+			servers = append(servers, o.Name+":9093")
 		}
 	}
 	if static {
@@ -160,7 +161,8 @@ func (d *drill) do(work func(t *task.T, c *conn) error) error {
 	group.Go("client", func(t *task.T) {
 		c := newConn(t, network)
 		defer c.Close()
-		result, unfinished = work(t, c), nil
+		result = work(t, c)
+		unfinished = nil
 	})
 	err := d.await(func() error { return unfinished })
 	return errors.Join(err, result)

@@ -27,7 +27,7 @@ func (d *drill) checkSource() error {
 	for _, m := range d.survived {
 		for _, f := range m.before.folders() {
 			last := f.last()
-			newer := last.Epoch > source.Epoch || last.Epoch == source.Epoch && last.Last >= source.EndOffset
+			newer := last.Epoch > source.Epoch || (last.Epoch == source.Epoch && last.Last >= source.EndOffset)
 			if path.Base(f.path) == oracle.MetadataDir && newer {
 				return fmt.Errorf("the recovered log ends at %+v, but %s has offset %d of epoch %d", source, m.Name, last.Last, last.Epoch)
 			}
@@ -48,7 +48,8 @@ func (d *drill) recoveredImage() (*meta.Image, error) {
 // checkNumbers requires that the recovered cluster uses higher epochs and producer IDs than any that the
 // original run used.
 func (d *drill) checkNumbers() error {
-	image, old := d.image(), d.r.Monitor.Quorum.State
+	image := d.image()
+	old := d.r.Monitor.Quorum.State
 	for _, p := range old.Partitions {
 		if now := image.Partition(p.ID, p.Index); now != nil && (now.LeaderEpoch <= p.LeaderEpoch || now.PartitionEpoch <= p.Epoch) {
 			return fmt.Errorf("%s reuses an epoch: its leader and partition epochs are %d and %d, and were %d and %d before the recovery",

@@ -29,7 +29,8 @@ var (
 // tool runs an offline recovery command on the stopped machine m, and cuts the machine's power as soon as the
 // command returns. If the time limit passes first, tool cuts the power then, and returns errPowerLoss.
 func (d *drill) tool(m *machine, limit time.Duration, command func(*task.T, disk.Disk, quorum.StoppedNode) error) error {
-	err, done := errPowerLoss, false
+	err := errPowerLoss
+	done := false
 	kill := m.StartTool("recover", func(t *task.T, fs disk.Disk) { err = command(t, fs, node.Stopped(m.config)) }, func() { done = true })
 	d.world.Run(func() bool { return done }, limit)
 	result := err
@@ -168,7 +169,7 @@ func (d *drill) rejoin() error {
 		err := d.configure(m, false)
 		// If the recovery uses an older copy of the object store, always replace the disk. The node may have uploaded
 		// segments after that copy was made and then deleted them locally, so its log would have a gap.
-		if d.rng.IntN(3) == 0 || d.r.Tiers != nil && !d.newerBucket {
+		if d.rng.IntN(3) == 0 || (d.r.Tiers != nil && !d.newerBucket) {
 			err = errors.Join(err, m.replaceDisk())
 		} else {
 			old := copyOf(m.Disk)

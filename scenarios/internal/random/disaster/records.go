@@ -49,7 +49,8 @@ func (d *drill) expectLogs() error {
 			best := new(folder)
 			for _, id := range p.Replicas {
 				if f := find(folders[id], l.name(), topic.ID); f != nil {
-					l.start, best = max(l.start, f.start), slices.MaxFunc([]*folder{best, f}, compareFolders)
+					l.start = max(l.start, f.start)
+					best = slices.MaxFunc([]*folder{best, f}, compareFolders)
 				}
 			}
 			l.batches = best.batches
@@ -90,7 +91,7 @@ func (l *expectedLog) addRemote(logs []remote.Log) {
 		batches = append(batches, s.Batches...)
 	}
 	next := slices.IndexFunc(l.batches, func(b logfile.Batch) bool { return b.Base >= r.End })
-	if next == 0 || next > 0 && bytes.Equal(l.batches[next-1].Raw, batches[len(batches)-1].Raw) {
+	if next == 0 || (next > 0 && bytes.Equal(l.batches[next-1].Raw, batches[len(batches)-1].Raw)) {
 		batches = append(batches, l.batches[next:]...)
 	}
 	l.batches = batches

@@ -46,7 +46,8 @@ func (c *Rollback) Start(r *harness.Run) {
 	if !r.Profile.Has(harness.Rollback) {
 		return
 	}
-	c.rng, c.versions = r.Rand("rollback"), map[string][][]byte{}
+	c.rng = r.Rand("rollback")
+	c.versions = map[string][][]byte{}
 	r.World.Store.Watch(func(x simstore.Change) {
 		if !x.Created && !x.Deleted {
 			c.versions[x.Key] = append(c.versions[x.Key], x.Old)
@@ -59,7 +60,8 @@ func (c *Rollback) Start(r *harness.Run) {
 		}
 		uploads++
 		if c.rng.IntN(uploads) == 0 { // reservoir sampling: the copy that survives was taken at a uniformly random upload
-			c.disks, c.bucket = copyAllDisks(r), copyBucket(r)
+			c.disks = copyAllDisks(r)
+			c.bucket = copyBucket(r)
 		}
 	})
 }
@@ -83,26 +85,34 @@ func (c *Rollback) Verify(r *harness.Run) {
 	var steps []func() error
 	switch c.rng.IntN(9) {
 	case 0, 1:
-		kind, steps = "older-bucket", []func() error{d.start, d.workLosingUploads, d.requireReports, d.repair, d.readAll}
+		kind = "older-bucket"
+		steps = []func() error{d.start, d.workLosingUploads, d.requireReports, d.repair, d.readAll}
 		c.ageBucket(&state.bucket)
 	case 2, 3:
-		kind, steps = "restore-from-older-bucket", []func() error{d.restore, d.start, d.readAll, d.work, d.readAll}
+		kind = "restore-from-older-bucket"
+		steps = []func() error{d.restore, d.start, d.readAll, d.work, d.readAll}
 		c.ageBucket(&state.bucket)
 		for _, s := range r.Servers {
 			state.survivors[s.ID].files = nil
 		}
 	case 4:
-		kind, steps, state.survivors = "older-disks", []func() error{d.start, d.work}, c.disks
+		kind = "older-disks"
+		steps = []func() error{d.start, d.work}
+		state.survivors = c.disks
 	case 5, 6:
 		recoverQuorum := func() error {
 			return runSteps(d.makePlan, d.recoverSurvivors, func() error { return d.keepRestored(c.bucket) })
 		}
-		kind, steps, state.survivors = "older-disks-recovered", []func() error{recoverQuorum, d.work}, c.disks
+		kind = "older-disks-recovered"
+		steps = []func() error{recoverQuorum, d.work}
+		state.survivors = c.disks
 	case 7:
-		kind, steps = "lost-sole-files", []func() error{d.start, d.requireNoReuse}
+		kind = "lost-sole-files"
+		steps = []func() error{d.start, d.requireNoReuse}
 		d.loseSoleFiles(state)
 	case 8:
-		kind, steps = "same-disks-twice", []func() error{d.start, d.work, d.putDisksBack, d.start, d.work}
+		kind = "same-disks-twice"
+		steps = []func() error{d.start, d.work, d.putDisksBack, d.start, d.work}
 	}
 	d.drill = newDrill(state)
 	defer func() { d.world.Close() }()
@@ -129,7 +139,8 @@ func (c *Rollback) ageBucket(b *bucket) {
 	}
 	oneIn := 4 << c.rng.IntN(5)
 	for _, key := range slices.Sorted(maps.Keys(b.objects)) {
-		odds, data := oneIn, slices.Clone(b.objects[key])
+		odds := oneIn
+		data := slices.Clone(b.objects[key])
 		if _, kind, ok := remote.ParseKey(key); !ok || kind == remote.ManifestKind {
 			odds = 2
 		}
@@ -168,7 +179,8 @@ func (d *rollbackDrill) start() error {
 // putDisksBack replaces the world with one that has the drill's first disks and its current store. The store keeps
 // its first backup of the metadata, as if that backup lagged, and so cannot reveal that the disks are older.
 func (d *rollbackDrill) putDisksBack() error {
-	objects, settings := files{}, d.settings
+	objects := files{}
+	settings := d.settings
 	for _, key := range d.world.Store.Keys("") {
 		objects[key], _ = d.world.Store.Object(key)
 	}

@@ -31,7 +31,8 @@ func (d *rollbackDrill) keepRestored(copied bucket) error {
 		}
 		for _, m := range d.nodes {
 			if f := find(m.before.folders(), l.name(), l.topic.ID); f != nil {
-				local, start := batchSet{}, max(f.start, copied.logs[i].Start, p.Removals.DeletedBelow)
+				local := batchSet{}
+				start := max(f.start, copied.logs[i].Start, p.Removals.DeletedBelow)
 				local.add(l.topic.ID, l.index, f.batches)
 				restored = slices.DeleteFunc(restored, func(b logfile.Batch) bool { return b.Base < start || b.Last >= l.start || !local.has(l, b) })
 			}

@@ -39,7 +39,8 @@ func committedLogs(state *Check) (logs []*expectedLog) {
 			}
 			for j, s := range r.Servers {
 				if f := find(folders[j], l.name(), topic.ID); f != nil {
-					l.start, l.batches = max(l.start, state.survivors[s.ID].files.checkpointedStart(f.path)), append(l.batches, f.batches...)
+					l.start = max(l.start, state.survivors[s.ID].files.checkpointedStart(f.path))
+					l.batches = append(l.batches, f.batches...)
 				}
 			}
 			slices.SortStableFunc(l.batches, func(a, b logfile.Batch) int { return cmp.Compare(a.Base, b.Base) })
@@ -189,7 +190,9 @@ func (d *rollbackDrill) consume(mayStop func(l *expectedLog, leader *machine) bo
 		}
 		// A DeleteRecords that timed out may be recorded and not applied. The next leader then applies it.
 		deleted := p.Removals.DeletedBelow
-		seen, offset, stopped := batchSet{}, max(l.batches[0].Last, deleted), false
+		seen := batchSet{}
+		offset := max(l.batches[0].Last, deleted)
+		stopped := false
 		if offset > l.batches[len(l.batches)-1].Last {
 			continue
 		}

@@ -32,7 +32,8 @@ type slowRequests kmsg.Key
 func (slowRequests) Applies(*harness.Run) bool { return true }
 
 func (key slowRequests) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
-	s, fate := p.PickServer(rng), simnet.Fate{Delay: harness.LogUniform(rng, 20*time.Millisecond, 300*time.Millisecond)}
+	s := p.PickServer(rng)
+	fate := simnet.Fate{Delay: harness.LogUniform(rng, 20*time.Millisecond, 300*time.Millisecond)}
 	p.disturb(messageKind{key: kmsg.Key(key)}, "", s.Name, fate, harness.LogUniform(rng, time.Second, 6*time.Second))
 	return true, s.Up()
 }

@@ -28,16 +28,19 @@ type clusterLinks struct{ other *harness.Run }
 func (clusterLinks) Applies(*harness.Run) bool { return true }
 
 func (f clusterLinks) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
-	net, d := p.Run.World.Net, harness.LogUniform(rng, 50*time.Millisecond, 6*time.Second)
+	net := p.Run.World.Net
+	d := harness.LogUniform(rng, 50*time.Millisecond, 6*time.Second)
 	refuse := func(from, to string) {
 		net.RefuseFor(from, to, d)
 		net.ResetAll(from, to)
 	}
-	disturb, all := []func(from, to string){net.Partition, net.Clog, refuse}[rng.IntN(3)], rng.IntN(3) == 0
+	disturb := []func(from, to string){net.Partition, net.Clog, refuse}[rng.IntN(3)]
+	all := rng.IntN(3) == 0
 	for _, from := range p.Run.Servers {
 		for _, to := range f.other.Servers {
 			if all || rng.IntN(3) == 0 {
-				fired, effective = true, effective || from.Up() && to.Up()
+				fired = true
+				effective = effective || (from.Up() && to.Up())
 				disturb(from.Name, to.Name)
 				p.After(d, func() { net.Heal(from.Name, to.Name) })
 			}

@@ -23,7 +23,8 @@ var contractFaults = []string{
 // one other fault.
 func NewContractPlan(r *harness.Run, rng *rand.Rand, favorites []string) *Plan {
 	p := &Plan{Run: r}
-	kinds, retries := kindsNamed(contractFaults...), retryFaults()
+	kinds := kindsNamed(contractFaults...)
+	retries := retryFaults()
 	p.enable(rng, rng.IntN(3)/2, deploymentFaults())
 	p.enable(rng, rng.IntN(3), kindsNamed("store-errors", "store-outage", "store-errors-at-start", unreadableDirName))
 	if all := slices.Concat(kinds, retries, mistakes()); favorites != nil {

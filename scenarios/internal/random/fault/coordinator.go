@@ -34,7 +34,8 @@ func (f *txnFailover) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 			}
 		})
 	}
-	f.observing, f.armed = true, true
+	f.observing = true
+	f.armed = true
 	f.state = kmsg.TransactionState(rng.IntN(int(kmsg.TransactionStateCompleteAbort) + 1))
 	return false, false // the fault is only armed here, and is counted when it fires
 }

@@ -103,7 +103,8 @@ func (x *fileLoss) removeOrTruncate(path string, entryBytes int) {
 func (x *fileLoss) inDirectory(dir string) {
 	g := x.s.Recovery
 	starts := g.ReadCheckpoint(dir + "/log-start-offset-checkpoint")
-	whole, startsAtSegments := !x.s.DiskLostData(), x.namesSynced
+	whole := !x.s.DiskLostData()
+	startsAtSegments := x.namesSynced
 	for _, in := range x.s.Disk.List(dir) {
 		path := dir + "/" + in.Name
 		if !in.Dir || strings.HasPrefix(in.Name, oracle.ForeignPrefix) || strings.HasSuffix(in.Name, "-delete") || strings.HasSuffix(in.Name, "-stray") {

@@ -16,7 +16,7 @@ import (
 // mayWipe reports whether this run allows replacing the disk of s. Runs with random voter changes do not,
 // because the checks could not tell a removed voter from one that lost its disk.
 func mayWipe(r *harness.Run, s *harness.Server) bool {
-	return !s.Voter && r.Cluster.Voting != harness.ChangingVoters || r.Cluster.Voting == harness.ReplacedVoters
+	return (!s.Voter && r.Cluster.Voting != harness.ChangingVoters) || r.Cluster.Voting == harness.ReplacedVoters
 }
 
 // spares reports whether the metadata quorum can safely lose the disk of s. That holds if s is not an initial
@@ -101,7 +101,8 @@ func (p *Plan) drawDiskRates(rng *rand.Rand) {
 		simdisk.Slow, simdisk.Stalled, simdisk.TooManyFiles, simdisk.NameFull, simdisk.SyncFull, simdisk.CloseFull,
 	}
 	for _, f := range faults {
-		on, every := rng.IntN(6) == 0, harness.LogUniform[int64](rng, 20, 800)
+		on := rng.IntN(6) == 0
+		every := harness.LogUniform[int64](rng, 20, 800)
 		if on {
 			p.rates = append(p.rates, &rate{fault: f, every: every})
 			p.Run.EnableFault("disk:" + f.String())

@@ -43,7 +43,8 @@ func (f *foreignFiles) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 		if _, ok := s.Disk.ReadDurable(log + "/partition.metadata"); !ok {
 			return false, false
 		}
-		file.path, file.inLog = log+"/"+name+pick(".deleted", ".cleaned", ".swap", ".tmp", "/partition.metadata"), true
+		file.path = log + "/" + name + pick(".deleted", ".cleaned", ".swap", ".tmp", "/partition.metadata")
+		file.inLog = true
 	} else {
 		file.path = pick(s.Recovery.LogDirs...) + "/" + name + pick("", "-2024", "-0", "-delete", "-0.old-delete", "-0.old-future") +
 			pick("", "/notes.txt", "/00000000000000000000.log", "/old/00000000000000000000.index")
@@ -60,7 +61,7 @@ func (f *foreignFiles) Verify(r *harness.Run) {
 		d := file.server.Disk
 		intact := d.Count(simdisk.Wiped).Fired > file.wipes
 		d.Walk(func(path string, _ int64) {
-			if path == file.path || file.inLog && strings.Contains(path, file.content) {
+			if path == file.path || (file.inLog && strings.Contains(path, file.content)) {
 				b, _ := d.ReadFile(path)
 				intact = intact || string(b) == file.content
 			}

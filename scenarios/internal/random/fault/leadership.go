@@ -66,7 +66,8 @@ func (p *Plan) absentLeader(rng *rand.Rand) (fired, effective bool) {
 		return false, false
 	}
 	leader.Crash(false)
-	boots, stays := leader.Boots, harness.LogUniform(rng, 300*time.Millisecond, 3*time.Second)
+	boots := leader.Boots
+	stays := harness.LogUniform(rng, 300*time.Millisecond, 3*time.Second)
 	back := func() {
 		if leader.Boots == boots {
 			p.BootIn(leader, stays)
@@ -80,8 +81,10 @@ func (p *Plan) absentLeader(rng *rand.Rand) (fired, effective bool) {
 // elect makes a replica the preferred one and asks for an election, as an operator would.
 func (p *Plan) elect(m *cluster.Partition, id int32) {
 	order := append([]int32{id}, slices.DeleteFunc(slices.Clone(m.Replicas), func(o int32) bool { return o == id })...)
-	reorder, election := kmsg.NewPtrAlterPartitionAssignmentsRequest(), kmsg.NewPtrElectLeadersRequest()
-	reorder.TimeoutMillis, election.TimeoutMillis = 1000, 1000
+	reorder := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	election := kmsg.NewPtrElectLeadersRequest()
+	reorder.TimeoutMillis = 1000
+	election.TimeoutMillis = 1000
 	partitions := []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: m.Index, Replicas: order}}
 	reorder.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: m.Topic, Partitions: partitions}}
 	election.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: m.Topic, Partitions: []int32{m.Index}}}

@@ -55,13 +55,15 @@ func (m *mistake) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 	if !s.Ready() || !p.Run.CanLoseData(s) {
 		return false, false
 	}
-	v, wait := &volume{r: p.Run, s: s, rng: rng}, harness.LogUniform(rng, 300*time.Millisecond, 2*time.Second)
+	v := &volume{r: p.Run, s: s, rng: rng}
+	wait := harness.LogUniform(rng, 300*time.Millisecond, 2*time.Second)
 	if m.needsCopy && rng.IntN(2) == 0 {
 		m.applyAfterTruncation(p, v)
 		return false, false
 	}
 	if m.needsCopy {
-		v.old, wait = s.Disk.Backup(wholeDisk), 3*wait
+		v.old = s.Disk.Backup(wholeDisk)
+		wait = 3 * wait
 	} else if rng.IntN(2) == 0 {
 		p.loseAcknowledgements(rng)
 	}
@@ -81,7 +83,8 @@ func (m *mistake) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 // records. It backs up the disk to v.old, kills the node, and applies the mistake after the node has returned
 // and truncated a log.
 func (m *mistake) applyAfterTruncation(p *Plan, v *volume) {
-	s, rng := v.s, v.rng
+	s := v.s
+	rng := v.rng
 	p.promote(s)
 	p.After(200*time.Millisecond, func() {
 		cutOff := harness.LogUniform(rng, 200*time.Millisecond, time.Second)
@@ -135,7 +138,8 @@ func (m *mistake) applyWhenStopped(p *Plan, v *volume, boots int) {
 }
 
 func (m *mistake) apply(p *Plan, v *volume) {
-	s, down := v.s, harness.LogUniform(v.rng, 10*time.Millisecond, 3*time.Second)
+	s := v.s
+	down := harness.LogUniform(v.rng, 10*time.Millisecond, 3*time.Second)
 	s.Crash(false)
 	v.files = s.Disk.Backup(wholeDisk)
 	p.Run.BlackBox.Unreplicated = map[string]bool{}
@@ -260,7 +264,8 @@ func (v *volume) revert() { v.replace(wholeDisk+"/", v.old) }
 // unknowingly forgets a vote or a record that it has acknowledged.
 func (v *volume) othersHaveMetadata() bool {
 	state := func(s *harness.Server) string {
-		files, end := s.Disk.Backup(metadataLog), ""
+		files := s.Disk.Backup(metadataLog)
+		end := ""
 		for _, name := range slices.Concat(segments(files)...) {
 			if batches, _, _ := logfile.Scan(files[name].Content); len(batches) > 0 {
 				end = fmt.Sprint(batches[len(batches)-1].Epoch, batches[len(batches)-1].Last)
@@ -271,7 +276,8 @@ func (v *volume) othersHaveMetadata() bool {
 		return end + leader
 	}
 	own := state(v.s)
-	return !v.s.Voter || !strings.Contains(own, ":-1") && !slices.ContainsFunc(v.r.Servers, func(o *harness.Server) bool { return o.Voter && state(o) != own })
+	differs := func(o *harness.Server) bool { return o.Voter && state(o) != own }
+	return !v.s.Voter || (!strings.Contains(own, ":-1") && !slices.ContainsFunc(v.r.Servers, differs))
 }
 
 // removeSegments picks random partitions and removes one segment from each, with or without its indexes. It
@@ -340,7 +346,9 @@ func (v *volume) flipLastOffsets() {
 
 // clone runs a copy of a running node on another machine for a while.
 func (p *Plan) clone(rng *rand.Rand) (fired, effective bool) {
-	s, box, w := p.PickServer(rng), p.Run.BlackBox, p.Run.World
+	s := p.PickServer(rng)
+	box := p.Run.BlackBox
+	w := p.Run.World
 	if !s.Ready() || !p.Run.CanLoseData(s) {
 		return false, false
 	}

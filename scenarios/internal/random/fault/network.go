@@ -35,7 +35,8 @@ func (p *Plan) cut(rng *rand.Rand) (fired, effective bool) {
 // node are reset, so that it dials while the name is wrong.
 func (p *Plan) staleDNS(rng *rand.Rand) (fired, effective bool) {
 	a, b := p.two(rng)
-	net, wrong := p.Run.World.Net, p.PickServer(rng)
+	net := p.Run.World.Net
+	wrong := p.PickServer(rng)
 	net.Misresolve(a.Name, b.Name, wrong.Name)
 	net.ResetAll(a.Name, b.Name)
 	p.After(harness.LogUniform(rng, 50*time.Millisecond, 15*time.Second), func() { net.Misresolve(a.Name, b.Name, b.Name) })
@@ -75,7 +76,8 @@ func (p *Plan) isolate(rng *rand.Rand) (fired, effective bool) {
 }
 
 func (p *Plan) isolateServer(s *harness.Server, rng *rand.Rand) {
-	how, net := rng.IntN(3), p.Run.World.Net
+	how := rng.IntN(3)
+	net := p.Run.World.Net
 	for _, o := range p.Run.Servers {
 		if o == s {
 			continue

@@ -12,7 +12,8 @@ import (
 // (see package partial). The fault often lasts long enough for the cluster to detect it.
 func partialFailure(failure partial.Failure) Fault {
 	return when{severalNodes, func(p *Plan, rng *rand.Rand) (fired, effective bool) {
-		s, d := p.PickServer(rng), harness.LogUniform(rng, 500*time.Millisecond, 12*time.Second)
+		s := p.PickServer(rng)
+		d := harness.LogUniform(rng, 500*time.Millisecond, 12*time.Second)
 		p.Run.NoteFault(s.Name, "a partial failure for %v", d)
 		p.After(d, failure(p.Run, s, d))
 		return true, s.Up()

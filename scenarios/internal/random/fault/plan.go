@@ -55,14 +55,17 @@ func NewPlan(r *harness.Run, rng *rand.Rand) *Plan {
 		if k.often {
 			odds = 2
 		}
-		on, mean := rng.IntN(odds) == 0, harness.LogUniform(rng, 300*time.Millisecond, 6*time.Second)
+		on := rng.IntN(odds) == 0
+		mean := harness.LogUniform(rng, 300*time.Millisecond, 6*time.Second)
 		if r.Profile != nil {
-			on, mean = slices.Contains(dense, k.name), harness.LogUniform(rng, 500*time.Millisecond, 3*time.Second)
+			on = slices.Contains(dense, k.name)
+			mean = harness.LogUniform(rng, 500*time.Millisecond, 3*time.Second)
 		}
 		if !on && !c.always && c.name != r.Focus {
 			continue
 		}
-		c.mean, c.rng = mean, r.Rand("fault/"+c.name)
+		c.mean = mean
+		c.rng = r.Rand("fault/" + c.name)
 		p.classes = append(p.classes, c)
 		r.EnableFault(c.name)
 	}

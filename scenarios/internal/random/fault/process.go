@@ -50,7 +50,9 @@ func (p *Plan) killSeveral(rng *rand.Rand) (fired, effective bool) {
 // powerLossOfSeveral cuts the power of several machines at once. In a run that must lose no committed record,
 // it skips a machine unless all of that machine's partitions have enough intact replicas elsewhere.
 func (p *Plan) powerLossOfSeveral(rng *rand.Rand) (fired, effective bool) {
-	n, before, after := 0, int64(0), int64(0)
+	n := 0
+	before := int64(0)
+	after := int64(0)
 	for _, s := range p.some(rng) {
 		if !s.Up() || !p.Run.CanLoseData(s) {
 			continue
@@ -94,7 +96,7 @@ func (p *Plan) rollFrom(rng *rand.Rand, i int) {
 // whenInSync calls next once s passes the readiness check for restarts, or has left the cluster.
 func (p *Plan) whenInSync(s *harness.Server, next func()) {
 	p.After(50*time.Millisecond, func() {
-		if s.Gone || s.Ready() && !s.Stopping() && s.Incarnation().Node.CheckInSync() == nil {
+		if s.Gone || (s.Ready() && !s.Stopping() && s.Incarnation().Node.CheckInSync() == nil) {
 			next()
 		} else {
 			p.whenInSync(s, next)

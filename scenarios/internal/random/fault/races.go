@@ -12,8 +12,10 @@ import (
 // delays that node's tasks just before they acquire such a lock. The gap between two critical sections can
 // then last as long as an election.
 func (p *Plan) stallLocks(rng *rand.Rand) (fired, effective bool) {
-	s, hooks := p.PickServer(rng), p.Run.World.Sched.Hooks()
-	until, longest := p.Run.World.Now().Add(3*time.Second), harness.LogUniform(rng, time.Millisecond, time.Second)
+	s := p.PickServer(rng)
+	hooks := p.Run.World.Sched.Hooks()
+	until := p.Run.World.Now().Add(3 * time.Second)
+	longest := harness.LogUniform(rng, time.Millisecond, time.Second)
 	seed, streams := rng.Uint64(), make(map[string]*rand.Rand) // streams has a random stream for each lock class, or nil if the class is not delayed
 	p.Run.Prompt = false
 	p.Run.NoteFault(s.Name, "tasks stall at locks for up to %v", longest)

@@ -14,8 +14,10 @@ import (
 // loseAcknowledgements drops Produce responses, so that a producer retries batches that are already stored.
 // The retry often comes much later, so that the cluster can change in between.
 func (p *Plan) loseAcknowledgements(rng *rand.Rand) (fired, effective bool) {
-	d, away := harness.LogUniform(rng, 100*time.Millisecond, time.Second), harness.LogUniform(rng, 2*time.Second, 12*time.Second)
-	acknowledgement, net := messageKind{key: kmsg.Produce, response: true}, p.Run.World.Net
+	d := harness.LogUniform(rng, 100*time.Millisecond, time.Second)
+	away := harness.LogUniform(rng, 2*time.Second, 12*time.Second)
+	acknowledgement := messageKind{key: kmsg.Produce, response: true}
+	net := p.Run.World.Net
 	p.on(func(s signal) bool { return s.message == acknowledgement }, func(to signal) {
 		p.disturb(acknowledgement, "", to.peer, simnet.Fate{Delay: d + away, Reset: true}, d)
 		p.After(d, func() {
@@ -67,7 +69,8 @@ func (p *Plan) electAll(rng *rand.Rand) (fired, effective bool) {
 	s := p.Run.BrokerNodes[rng.IntN(len(p.Run.BrokerNodes))]
 	for _, m := range p.Run.Cluster.Partitions() {
 		if len(m.Replicas) == 3 && !slices.Contains(m.Replicas, s.ID) && rng.IntN(2) == 0 {
-			moved, i := *m, rng.IntN(3)
+			moved := *m
+			i := rng.IntN(3)
 			moved.Replicas = slices.Delete(slices.Clone(m.Replicas), i, i+1)
 			p.elect(&moved, s.ID)
 		}

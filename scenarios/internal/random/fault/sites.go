@@ -43,7 +43,7 @@ func (s site) String() string {
 // applies to a silently lost write in the metadata log, and to an error while shrinking the ballast file,
 // which frees space on a full disk.
 func (s site) spared() bool {
-	return s.metadata && s.fault == simdisk.SyncForgets || s.fault == simdisk.NameError && strings.Contains(s.functions, "ShrinkBallast")
+	return (s.metadata && s.fault == simdisk.SyncForgets) || (s.fault == simdisk.NameError && strings.Contains(s.functions, "ShrinkBallast"))
 }
 
 // sitePlan makes the first "skip" calls at a site succeed, and the next "failures" calls fail.
@@ -130,7 +130,8 @@ func (f *siteFaults) draw(at site) *sitePlan {
 // crashDuring crashes s, with probability 3/4, while a slow disk call is in progress. The call may or may not
 // have taken effect.
 func (f *siteFaults) crashDuring(s *harness.Server, rng *rand.Rand) {
-	way, inc := rng.IntN(4), s.Incarnation()
+	way := rng.IntN(4)
+	inc := s.Incarnation()
 	f.p.After(0, func() {
 		if way > 0 && s.Up() && s.Incarnation() == inc {
 			f.p.Crash(s, way > 1 && f.p.Run.CanLoseData(s))

@@ -24,8 +24,10 @@ func (p *Plan) stallLog(rng *rand.Rand) (fired, effective bool) {
 		{simdisk.OpSync, oracle.MetadataDir},
 		{simdisk.OpRead, ""},
 	}
-	s, target := p.PickServer(rng), targets[rng.IntN(len(targets))]
-	length, struck := harness.LogUniform(rng, time.Second, 10*time.Second), false
+	s := p.PickServer(rng)
+	target := targets[rng.IntN(len(targets))]
+	length := harness.LogUniform(rng, time.Second, 10*time.Second)
+	struck := false
 	p.Run.Prompt = false
 	s.Disk.HoldFor(target.op, length, func(file string) bool {
 		if struck || p.Run.Stopping || !strings.Contains(file, target.path) || !strings.HasSuffix(file, ".log") {

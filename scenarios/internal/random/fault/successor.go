@@ -22,7 +22,8 @@ type badSuccessor struct{ until clock.Instant }
 func (*badSuccessor) Applies(r *harness.Run) bool { return tieredRun(r) && severalNodes(r) }
 
 func (f *badSuccessor) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
-	r, state := p.Run, p.Run.Monitor.Quorum.State
+	r := p.Run
+	state := p.Run.Monitor.Quorum.State
 	p.on(func(s signal) bool { return s.name == "segment-uploaded" }, func(s signal) {
 		p.After(0, func() {
 			m := state.Named(s.partition)
@@ -56,11 +57,13 @@ type succession struct {
 // may then upload new records at offsets where the other replicas still hold different ones. The result is how
 // long these steps take.
 func (x succession) stale() time.Duration {
-	m, lag := x.partition, 2*x.session+harness.LogUniform(x.rng, time.Second, 4*time.Second)
+	m := x.partition
+	lag := 2*x.session + harness.LogUniform(x.rng, time.Second, 4*time.Second)
 	x.holdRecords(x.successor, lag)
 	x.silence(x.successor, x.session+x.session/2)
 	x.then("segment-uploaded", func() bool { return !m.Member(x.successor.ID) }, func() {
-		d, diverge := x.session+harness.LogUniform(x.rng, time.Second, 3*time.Second), x.rng.IntN(3) > 0
+		d := x.session + harness.LogUniform(x.rng, time.Second, 3*time.Second)
+		diverge := x.rng.IntN(3) > 0
 		for _, s := range x.others() {
 			x.silence(s, d)
 			if diverge {
@@ -80,7 +83,9 @@ func (x succession) stale() time.Duration {
 // unsynced makes the successor lose records that the leader has already uploaded. It delays the successor's
 // syncs, waits for an upload, makes the successor the only ISR member, and cuts its power.
 func (x succession) unsynced() time.Duration {
-	m, s, d := x.partition, x.successor, 2*x.session+harness.LogUniform(x.rng, 2*time.Second, 5*time.Second)
+	m := x.partition
+	s := x.successor
+	d := 2*x.session + harness.LogUniform(x.rng, 2*time.Second, 5*time.Second)
 	until := x.Run.World.Now().Add(d)
 	x.Run.Prompt = false
 	x.Run.NoteFault(s.Name, "for %v, each sync of %s is delayed by that time", d, m.Name())
@@ -107,7 +112,7 @@ func (x succession) unsynced() time.Duration {
 // calls step once. An empty name matches every event of any partition, and a nil condition always holds.
 func (x succession) then(event string, condition func() bool, step func()) {
 	x.on(func(s signal) bool {
-		return (event == "" || s.name == event && s.partition == x.partition.Name()) && (condition == nil || condition())
+		return (event == "" || (s.name == event && s.partition == x.partition.Name())) && (condition == nil || condition())
 	}, func(signal) { x.After(0, step) })
 }
 

@@ -10,7 +10,8 @@ import (
 // falseSuspicion makes a running node look dead to some other nodes. Their connections to it are reset and new
 // ones are refused, while clients still reach it.
 func (p *Plan) falseSuspicion(rng *rand.Rand) (fired, effective bool) {
-	suspect, net := p.PickServer(rng), p.Run.World.Net
+	suspect := p.PickServer(rng)
+	net := p.Run.World.Net
 	for _, s := range p.Run.Servers {
 		if s != suspect && rng.IntN(4) > 0 {
 			net.RefuseFor(s.Name, suspect.Name, harness.LogUniform(rng, 20*time.Millisecond, 5*time.Second))

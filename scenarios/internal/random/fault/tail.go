@@ -18,7 +18,8 @@ func (p *Plan) flipLastOffset(rng *rand.Rand) (fired, effective bool) {
 	}
 	dirs := s.Recovery.Dirs()
 	for _, i := range rng.Perm(len(dirs)) {
-		dir, segment := dirs[i], ""
+		dir := dirs[i]
+		segment := ""
 		for _, f := range s.Disk.List(dir) {
 			if strings.HasSuffix(f.Name, ".log") {
 				segment = dir + "/" + f.Name
@@ -29,7 +30,8 @@ func (p *Plan) flipLastOffset(rng *rand.Rand) (fired, effective bool) {
 		if _, gaps := s.Disk.Size(dir + "/offset-gaps-pending"); gaps || len(batches) == 0 || end < int64(len(data)) || s.Disk.HadFlaws(dir) {
 			continue
 		}
-		last, bit := batches[len(batches)-1], rng.IntN(24)
+		last := batches[len(batches)-1]
+		bit := rng.IntN(24)
 		point := s.Recovery.ReadCheckpoint(oracle.Parent(dir) + "/recovery-point-offset-checkpoint")[oracle.Base(dir)]
 		if last.Pos < s.Disk.DurableEnd(segment) || last.Base < point || last.Base>>bit&1 == 1 {
 			continue

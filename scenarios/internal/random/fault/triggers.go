@@ -69,7 +69,8 @@ func (p *Plan) watch() {
 	if p.wire != nil {
 		return
 	}
-	p.wire, p.triggers.seen = &wire{p: p, asked: make(map[uint64]kmsg.Key)}, make(map[signalKind]int)
+	p.wire = &wire{p: p, asked: make(map[uint64]kmsg.Key)}
+	p.triggers.seen = make(map[signalKind]int)
 	p.Run.Tap(p.wire.tap)
 	p.Run.Observe(func(s *harness.Server, e event.Event) {
 		p.triggers.saw(signal{signalKind: signalKind{source: fromNode, name: e.Name()}, machine: s.Name, partition: harness.PartitionOf(e)})
@@ -118,7 +119,8 @@ func (p *Plan) on(match func(signal) bool, fire func(signal)) {
 // chosen with a probability of 1/(4n), so that frequent kinds do not crowd out rare ones. Each kind of signal
 // on each machine has its own random stream, so other signals do not shift the choice.
 func (p *Plan) onRare(rng *rand.Rand, match func(signal) bool, fire func(signal)) {
-	seed, streams := rng.Uint64(), make(map[signal]*rand.Rand)
+	seed := rng.Uint64()
+	streams := make(map[signal]*rand.Rand)
 	p.on(func(s signal) bool {
 		if !match(s) {
 			return false
@@ -144,7 +146,7 @@ func (p *Plan) chainStep(rng *rand.Rand, steps int, previous signal) {
 	}
 	anywhere := previous.machine == "" || rng.IntN(3) == 0
 	match := func(s signal) bool {
-		return s.source == from && (anywhere || s.machine == previous.machine || s.partition != "" && s.partition == previous.partition)
+		return s.source == from && (anywhere || s.machine == previous.machine || (s.partition != "" && s.partition == previous.partition))
 	}
 	p.onRare(rng, match, func(s signal) {
 		p.After(soon(rng), func() {

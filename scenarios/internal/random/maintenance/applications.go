@@ -225,15 +225,18 @@ func (a *application) produce(t *task.T, partitions []libclient.Partition) {
 }
 
 func (a *application) consume(t *task.T, from libclient.Partition) {
-	c, at := a.newClient(), &libclient.Cursor{Partition: from}
+	c := a.newClient()
+	at := &libclient.Cursor{Partition: from}
 	defer c.Close()
-	c.Sessions, c.FetchWait = a.library == libclient.Java, 500*time.Millisecond
+	c.Sessions = a.library == libclient.Java
+	c.FetchWait = 500 * time.Millisecond
 	if a.stretched {
 		c.FetchWait = longPoll
 	}
 	op := delivery
 	if a.zones != nil {
-		c.Rack, op = a.zones[a.env.Rand.IntN(len(a.zones))], followerDelivery
+		c.Rack = a.zones[a.env.Rand.IntN(len(a.zones))]
+		op = followerDelivery
 	}
 
 	for !a.env.Enough() && c.Alive() && !t.Stopping() {
@@ -254,9 +257,11 @@ func (a *application) writeAndReadOnce(t *task.T, p libclient.Partition) {
 	producer.Send(t, p, t.UnixMilli(), contract.Record{ID: a.name("r")})
 	producer.Flush(t, 0)
 
-	c, at := a.newClient(), &libclient.Cursor{Partition: p}
+	c := a.newClient()
+	at := &libclient.Cursor{Partition: p}
 	defer c.Close()
-	c.Rack, c.FetchWait = a.zones[a.env.Rand.IntN(len(a.zones))], longPoll
+	c.Rack = a.zones[a.env.Rand.IntN(len(a.zones))]
+	c.FetchWait = longPoll
 	began := a.now()
 	for at.Offset == 0 && c.Alive() && !t.Stopping() {
 		c.Poll(t, at)
@@ -304,7 +309,8 @@ func (a *application) commitOffsets(t *task.T, of libclient.Partition) {
 
 // transact commits transactions of a record and an offset. Planned work must never make one fail.
 func (a *application) transact(t *task.T, output, input libclient.Partition) {
-	p, group := a.newProducer(t, a.name("txn")), a.name("group")
+	p := a.newProducer(t, a.name("txn"))
+	group := a.name("group")
 	defer p.Close()
 	a.groups = append(a.groups, group)
 

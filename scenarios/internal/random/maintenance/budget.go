@@ -82,9 +82,11 @@ func (d *day) now() time.Duration { return time.Duration(d.r.World.Now()) }
 
 // check fails the run if an operation that began at the given time and ends now has exceeded its budget.
 func (w *stopwatch) check(client string, op operation, began time.Duration) {
-	allowed, when := op.budget, "in a steady cluster"
+	allowed := op.budget
+	when := "in a steady cluster"
 	if began < w.changedAt+unnoticed || w.detours {
-		allowed, when = allowed.plus(move).plus(budget{pauses: w.load}), "during planned work"
+		allowed = allowed.plus(move).plus(budget{pauses: w.load})
+		when = "during planned work"
 	} else {
 		w.r.World.Probe("steady-operation")
 	}

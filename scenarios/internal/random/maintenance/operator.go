@@ -37,7 +37,8 @@ type step struct {
 
 // addOperators adds an operator who takes a few random steps. In some runs, a second one holds elections meanwhile.
 func addOperators(a *applications, rng *rand.Rand) *work {
-	w, steps := new(work), 2+rng.IntN(3)
+	w := new(work)
+	steps := 2 + rng.IntN(3)
 	a.add(rng, "operator", func(t *task.T, app *application) {
 		o := newOperator(t, app)
 		for ; steps > 0 && sleep(t, o.Rand, 200*time.Millisecond, 2*unnoticed) && !o.Enough(); steps-- {

@@ -24,7 +24,8 @@ func watchZones(r *harness.Run) {
 		}
 
 		// A zone that appears or disappears in the same step may not have counted when the partition was placed.
-		image, zones := published.Image, min(openZones(checked), openZones(published.Image))
+		image := published.Image
+		zones := min(openZones(checked), openZones(published.Image))
 		for topic := range image.Topics() {
 			for i, p := range topic.Partitions {
 				if checked.Partition(topic.ID, int32(i)) == nil {

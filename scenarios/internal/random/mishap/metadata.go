@@ -19,7 +19,8 @@ import (
 // (survivors) keep their disks.
 func (w *world) loseMajority() (survivors, others []*machine) {
 	n := w.cluster(4)
-	survivors, others = []*machine{n[0], n[3]}, n[1:3]
+	survivors = []*machine{n[0], n[3]}
+	others = n[1:3]
 	old := []files{others[0].copyOf("/data"), others[1].copyOf("/data")}
 	w.raiseEpoch(n)
 	w.create("orders", survivors...)
@@ -93,7 +94,9 @@ func outvotedSurvivor(w *world) {
 
 func emptiedVoter(w *world) {
 	n := w.cluster(3)
-	intact, emptied, lagging := n[0], n[1], n[2]
+	intact := n[0]
+	emptied := n[1]
+	lagging := n[2]
 	old := emptied.copyOf(metadataLog)
 	w.crash(lagging)
 	w.create("orders", intact, emptied)

@@ -90,7 +90,8 @@ func (w *world) add(name string, id int32) *machine {
 	}
 	var voters, servers []string
 	for v := int32(1); v <= w.voters; v++ {
-		voters, servers = append(voters, fmt.Sprintf("%d@n%[1]d:9093", v)), append(servers, fmt.Sprintf("n%d:9093", v))
+		voters = append(voters, fmt.Sprintf("%d@n%[1]d:9093", v))
+		servers = append(servers, fmt.Sprintf("n%d:9093", v))
 	}
 	if w.static {
 		s["controller.quorum.voters"] = strings.Join(voters, ",")

@@ -60,7 +60,8 @@ func (o *Operator) hosted(s *harness.Server) []*cluster.Partition {
 func (o *Operator) drain(s *harness.Server) bool {
 	hosted := o.hosted(s)
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	req.Version, req.TimeoutMillis = int16(o.Rand.IntN(2)), 1000
+	req.Version = int16(o.Rand.IntN(2))
+	req.TimeoutMillis = 1000
 	for _, p := range hosted {
 		if slices.Contains(p.Removing, s.ID) {
 			continue
@@ -76,7 +77,8 @@ func (o *Operator) drain(s *harness.Server) bool {
 		}
 		i := slices.IndexFunc(req.Topics, func(t kmsg.AlterPartitionAssignmentsRequestTopic) bool { return t.Topic == p.Topic })
 		if i < 0 {
-			i, req.Topics = len(req.Topics), append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: p.Topic})
+			i = len(req.Topics)
+			req.Topics = append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: p.Topic})
 		}
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: p.Index, Replicas: target})
 	}
@@ -95,7 +97,8 @@ func (o *Operator) throttle(rate *string) {
 		for _, role := range []string{"leader", "follower"} {
 			config := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: role + setting, Value: value}
 			if rate == nil {
-				config.Op, config.Value = kmsg.IncrementalAlterConfigOpDelete, nil
+				config.Op = kmsg.IncrementalAlterConfigOpDelete
+				config.Value = nil
 			}
 			resource.Configs = append(resource.Configs, config)
 		}

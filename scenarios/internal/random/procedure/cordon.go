@@ -22,7 +22,8 @@ func CordonDirectory(s *harness.Server, dir string) Procedure {
 		if topics > 3 {
 			return false
 		}
-		topic, boots := fmt.Sprint("beside-cordon-", topics), s.Boots
+		topic := fmt.Sprint("beside-cordon-", topics)
+		boots := s.Boots
 		cordoned := o.retry(func() bool {
 			dirs := o.describeDirs(s, topic)
 			if slices.ContainsFunc(dirs, func(d kmsg.DescribeLogDirsResponseDir) bool { return d.IsCordoned }) {

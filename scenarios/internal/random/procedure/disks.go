@@ -26,7 +26,12 @@ func (o *Operator) format(s *harness.Server, empty func()) {
 		spec.IgnoreFormatted = true
 		if err == nil {
 			ended := false
-			o.onMachine(func() { s.StartFormat(spec, func(e error) { ended, err = true, e }) })
+			o.onMachine(func() {
+				s.StartFormat(spec, func(e error) {
+					ended = true
+					err = e
+				})
+			})
 			o.await(func() bool { return ended })
 		}
 		if !diskFailed(err) || !o.T.Sleep(o.T.Now().Add(500*time.Millisecond)) {
@@ -43,7 +48,7 @@ func (o *Operator) format(s *harness.Server, empty func()) {
 // Such files must not be deleted.
 func hasForeignFiles(s *harness.Server, folder string) (found bool) {
 	s.Disk.Walk(func(path string, _ int64) {
-		found = found || strings.HasPrefix(path, folder+"/") && strings.Contains(path, oracle.ForeignPrefix)
+		found = found || (strings.HasPrefix(path, folder+"/") && strings.Contains(path, oracle.ForeignPrefix))
 	})
 	return found
 }
@@ -119,10 +124,11 @@ func otherDir(s *harness.Server, folder string) string {
 // mayMove reports whether a folder can safely be moved to another log directory by hand. It must be the node's
 // only folder of its partition, and must not depend on the old directory's checkpoint files.
 func mayMove(r *harness.Run, s *harness.Server, folder string) bool {
-	name, log := oracle.Base(folder), s.Recovery.ParseLogs(folder)
+	name := oracle.Base(folder)
+	log := s.Recovery.ParseLogs(folder)
 	for _, dir := range s.Recovery.LogDirs {
 		for _, in := range s.Disk.List(dir) {
-			if in.Name == name && dir != oracle.Parent(folder) || strings.HasPrefix(in.Name, name+".") && strings.HasSuffix(in.Name, "-future") {
+			if (in.Name == name && dir != oracle.Parent(folder)) || (strings.HasPrefix(in.Name, name+".") && strings.HasSuffix(in.Name, "-future")) {
 				return false
 			}
 		}

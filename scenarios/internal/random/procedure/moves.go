@@ -61,7 +61,8 @@ func Resize() Procedure {
 			return o.retry(func() bool {
 				brokers, partitions := PlacementOf(o.Run)
 				for i, p := range partitions {
-					partitions[i].Factor, partitions[i].Fixed = factor, p.Fixed || p.Topic != topic.Name
+					partitions[i].Factor = factor
+					partitions[i].Fixed = p.Fixed || p.Topic != topic.Name
 				}
 				moves := placement.Compute(brokers, partitions, placement.Options{}).Moves
 				return o.startMoves(moves) && len(moves) == 0 && o.nothingMoves()
@@ -111,7 +112,8 @@ func (o *Operator) startMoves(moves []placement.Move) bool {
 		req.AllowReplicationFactorChange = m.Factor > 0
 		i := slices.IndexFunc(req.Topics, func(t kmsg.AlterPartitionAssignmentsRequestTopic) bool { return t.Topic == m.Topic })
 		if i < 0 {
-			i, req.Topics = len(req.Topics), append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: m.Topic})
+			i = len(req.Topics)
+			req.Topics = append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: m.Topic})
 		}
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: m.Index, Replicas: m.Target})
 	}

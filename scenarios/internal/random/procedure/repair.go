@@ -56,9 +56,11 @@ func (o *Operator) chooseDamage(s *harness.Server, own *client.Topic) *damage {
 	if len(folders) == 0 || s.DiskLostData() {
 		return nil
 	}
-	folder, loses := folders[o.Rand.IntN(len(folders))], false
+	folder := folders[o.Rand.IntN(len(folders))]
+	loses := false
 	if i := slices.IndexFunc(folders, func(path string) bool { return oracle.Base(path) == own.Name+"-0" }); i >= 0 && o.Rand.IntN(2) == 0 {
-		folder, loses = folders[i], true
+		folder = folders[i]
+		loses = true
 	}
 	log := s.Recovery.ParseLogs(folder).Stored()
 	if len(log.Segments) == 0 {
@@ -90,7 +92,8 @@ func (o *Operator) chooseDamage(s *harness.Server, own *client.Topic) *damage {
 // repair applies the damage x, and runs the offline repair tool, first as a dry run and then for real. If a
 // fault stops either run, the operator restores the segment from a backup.
 func (o *Operator) repair(x *damage) bool {
-	s, folder := x.server, oracle.Parent(x.segment)
+	s := x.server
+	folder := oracle.Parent(x.segment)
 	written, _ := s.Disk.ReadFile(x.segment)
 	damaged := slices.Clone(written)
 	if x.at >= 0 {
@@ -145,7 +148,8 @@ func (x *damage) check(found []storage.Salvaged, dryRun bool, written, damaged [
 // succeeded.
 func (o *Operator) salvage(s *harness.Server, folder string, dryRun bool) (found []storage.Salvaged, ok bool) {
 	var err error
-	returned, ended := false, false
+	returned := false
+	ended := false
 	interruption := harness.LogUniform(o.Rand, 100*time.Microsecond, 50*time.Millisecond)
 	interrupt := !dryRun && o.Rand.IntN(4) == 0
 	o.onMachine(func() {

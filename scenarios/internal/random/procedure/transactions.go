@@ -66,7 +66,8 @@ func (o *Operator) hang(topic *client.Topic) {
 	records := []client.Record{{Timestamp: o.T.UnixMilli(), Value: make([]byte, 200)}}
 	batch := client.Encode(client.BatchSpec{ProducerID: id.ProducerID, Attributes: transactional}, records)
 	req := client.ProduceRequest(topic, 0, int16(3+o.Rand.IntN(9)), -1, batch)
-	req.TransactionID, req.TimeoutMillis = new("hanging"), 1000
+	req.TransactionID = new("hanging")
+	req.TimeoutMillis = 1000
 	o.callAt(o.leader(topic), req)
 }
 
@@ -83,7 +84,8 @@ func (o *Operator) openTransactions(topic *client.Topic) []producerState {
 }
 
 func (o *Operator) abortHanging(topic *client.Topic, p producerState) bool {
-	s, sentAt := o.leader(topic), o.Run.World.Trace.Count()
+	s := o.leader(topic)
+	sentAt := o.Run.World.Trace.Count()
 	resp, ok := o.callAt(s, &kmsg.WriteTxnMarkersRequest{Version: 1, Markers: []kmsg.WriteTxnMarkersRequestMarker{{
 		ProducerID: p.ProducerID, ProducerEpoch: int16(p.ProducerEpoch), CoordinatorEpoch: max(p.CoordinatorEpoch, 0),
 		Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: topic.Name, Partitions: []int32{0}}},
@@ -91,7 +93,8 @@ func (o *Operator) abortHanging(topic *client.Topic, p producerState) bool {
 	if !ok || resp.Markers[0].Topics[0].Partitions[0].ErrorCode != 0 {
 		return false
 	}
-	boots, led := s.Boots, o.leader(topic) == s
+	boots := s.Boots
+	led := o.leader(topic) == s
 	open := slices.ContainsFunc(o.openTransactions(topic), func(x producerState) bool { return x.ProducerID == p.ProducerID })
 	o.Run.Count(checker.HangingTransactions, 1)
 	switch {
@@ -109,8 +112,11 @@ func (o *Operator) abortHanging(topic *client.Topic, p producerState) bool {
 // checkNothingCommitted fetches partition 0 with read_committed, and checks that the response lists every data
 // batch as part of an aborted transaction.
 func (o *Operator) checkNothingCommitted(topic *client.Topic) {
-	req, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	req.Version, req.IsolationLevel, part.PartitionMaxBytes = int16(4+o.Rand.IntN(7)), 1, 1<<20
+	req := kmsg.NewPtrFetchRequest()
+	part := kmsg.NewFetchRequestTopicPartition()
+	req.Version = int16(4 + o.Rand.IntN(7))
+	req.IsolationLevel = 1
+	part.PartitionMaxBytes = 1 << 20
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic.Name, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
 	resp, ok := o.callAt(o.leader(topic), req).(*kmsg.FetchResponse)
 	if !ok || resp.ErrorCode != 0 {

@@ -136,7 +136,7 @@ func TestNoTaskWaitsForOneSyncPerPartition(t *testing.T) {
 			tc.action(c)
 			c.wait(2 * period)
 			t.Logf("%d syncs, %d one after another", c.chain.syncs, c.chain.longest)
-			if c.chain.syncs < manyLogs || tc.event != "" && c.events[tc.event] < manyLogs {
+			if c.chain.syncs < manyLogs || (tc.event != "" && c.events[tc.event] < manyLogs) {
 				t.Errorf("the action did not reach all %d partitions: %v", manyLogs, c.events)
 			}
 			if c.chain.longest >= manyLogs || c.chain.longest > c.chain.syncs/4 {

@@ -90,7 +90,8 @@ func (k *clicks) failOver(c *session) {
 	} else if c.Rand.IntN(3) == 0 {
 		k.moveEarly(c)
 	}
-	began, promote := c.t.Now(), mirror.Request{Action: mirror.Promote, Topics: []string{clicksTopic}, Force: true}
+	began := c.t.Now()
+	promote := mirror.Request{Action: mirror.Promote, Topics: []string{clicksTopic}, Force: true}
 	pause := time.Hour // the shortest default
 	if c.Rand.IntN(3) == 0 {
 		pause = harness.LogUniform(c.Rand, time.Second, 5*time.Second)
@@ -141,7 +142,8 @@ func (k *clicks) moveEarly(c *session) {
 // watch checks that the group's offset stays in the log during the pause of cleanup, unless a disk runs short of space.
 // A consumer would otherwise get OFFSET_OUT_OF_RANGE.
 func (k *clicks) watch(c *session, pausedUntil clock.Instant) {
-	consumer, topic := c.newConsumer(func(*contract.Op) {}), c.topic(clicksTopic)
+	consumer := c.newConsumer(func(*contract.Op) {})
+	topic := c.topic(clicksTopic)
 	defer consumer.Close()
 	at, ok := consumer.Committed(c.t, clicksGroup, partitionOf(topic, 0))
 	if !ok || at.Offset < 0 {
@@ -160,7 +162,8 @@ func (k *clicks) watch(c *session, pausedUntil clock.Instant) {
 
 // endPause lets the pause end by its time, by a request or by a full disk. All records must then expire.
 func (k *clicks) endPause(c *session, short bool) {
-	server, fills := c.anyServer(), !short && c.Rand.IntN(2) == 0
+	server := c.anyServer()
+	fills := !short && c.Rand.IntN(2) == 0
 	c.await(checker.Liveness, clicksTopic, func() string {
 		switch {
 		case !c.topic(clicksTopic).Partition(0).CleanupPaused():

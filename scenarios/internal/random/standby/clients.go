@@ -20,7 +20,8 @@ const readerGroup = "readers"
 // changeSource is the source's operator. It creates sideTopic, adds partitions and changes settings.
 func (s *Scenario) changeSource(c *session) {
 	for c.sleep(300*time.Millisecond, 2*time.Second) && !c.Enough() {
-		side, topic := c.topic(sideTopic), c.topic(pick(c.Rand, s.operator.mirrored...))
+		side := c.topic(sideTopic)
+		topic := c.topic(pick(c.Rand, s.operator.mirrored...))
 		switch step := c.Operation("add-partitions", "alter-retention", "alter-topic", "delete-topic", "crash", "crash"); {
 		case side == nil:
 			s.createSideTopic(c)

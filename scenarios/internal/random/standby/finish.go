@@ -80,7 +80,8 @@ func (s *Scenario) checkMirrors(c *session) {
 
 // bounds returns the log start offset and the high watermark of a partition.
 func (c *session) bounds(topic *meta.Topic, index int32) (start, end int64) {
-	consumer, at := c.newConsumer(func(*contract.Op) {}), &libclient.Cursor{Partition: partitionOf(topic, index)}
+	consumer := c.newConsumer(func(*contract.Op) {})
+	at := &libclient.Cursor{Partition: partitionOf(topic, index)}
 	defer consumer.Close()
 	consumer.Seek(c.t, at, libclient.Earliest)
 	start = at.Offset
@@ -91,7 +92,8 @@ func (c *session) bounds(topic *meta.Topic, index int32) (start, end int64) {
 // lostSource reports whether the named mirror exists but cannot continue. That is the case if the source has
 // deleted or recreated the topic, or has lost records that the mirror has already copied.
 func (s *Scenario) lostSource(c *session, name string) bool {
-	local, original := c.topic(name), c.at(s.source).topic(name)
+	local := c.topic(name)
+	original := c.at(s.source).topic(name)
 	if local == nil || original == nil {
 		return local != nil
 	}
@@ -116,7 +118,7 @@ func (s *Scenario) unsettled(c *session, name string) string {
 	original := c.at(s.source).topic(name)
 	if state := s.state(name); state == mirror.Promoted && s.promotion == planned {
 		return s.shareDifference(c, original, true)
-	} else if state == mirror.Promoted || state == "" && original == nil {
+	} else if state == mirror.Promoted || (state == "" && original == nil) {
 		return ""
 	}
 	status := s.operator.maintain(c)
@@ -161,12 +163,14 @@ func (s *Scenario) difference(source *session, original *meta.Topic, topic mirro
 // offsetDifference compares the offsets of the applications' groups in both clusters. It describes the first
 // difference, or returns "".
 func (s *Scenario) offsetDifference(c *session, topic *meta.Topic) string {
-	source, standby := c.at(s.source).newConsumer(func(*contract.Op) {}), c.newConsumer(func(*contract.Op) {})
+	source := c.at(s.source).newConsumer(func(*contract.Op) {})
+	standby := c.newConsumer(func(*contract.Op) {})
 	defer source.Close()
 	defer standby.Close()
 	ops := slices.Concat(s.apps.History())
 	for i := range int32(len(topic.Partitions)) {
-		p, compared := partitionOf(topic, i), map[string]bool{}
+		p := partitionOf(topic, i)
+		compared := map[string]bool{}
 		for _, op := range ops {
 			if op.Kind != contract.Commit || compared[op.Group] || op.Partition != p.String() {
 				continue

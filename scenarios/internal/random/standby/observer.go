@@ -79,7 +79,7 @@ func (o *observer) notBefore(unixMs int64) time.Duration {
 func (o *observer) standbyCopies() (copies []*mirrors.Copy) {
 	for _, name := range o.operator.mirrored {
 		topic := o.standby.BlackBox.Image.Topic(name)
-		if topic == nil || o.leaving || name == sideTopic && o.fate != intact || o.state(name) == mirror.Promoting || o.state(name) == mirror.Promoted {
+		if topic == nil || o.leaving || (name == sideTopic && o.fate != intact) || o.state(name) == mirror.Promoting || o.state(name) == mirror.Promoted {
 			continue
 		}
 		for i := range int32(len(topic.Partitions)) {
@@ -160,7 +160,7 @@ func (o *observer) noteState(topic *meta.Topic, image *meta.Image) {
 // readCommitted reads the batches that a high watermark passes for the first time. No cleanup can have changed
 // those batches yet.
 func (o *observer) readCommitted(from *harness.Server, f storage.HighWatermarkRaised, key logKey, commit func(logfile.Batch) error) {
-	if f.Offset <= o.ends[key] || f.Topic == localTopic || f.Topic == clicksTopic || strings.HasPrefix(f.Topic, "__") && f.Topic != coord.Topic {
+	if f.Offset <= o.ends[key] || f.Topic == localTopic || f.Topic == clicksTopic || (strings.HasPrefix(f.Topic, "__") && f.Topic != coord.Topic) {
 		return
 	}
 	name := fmt.Sprintf("%s-%d", f.Topic, f.Partition)

@@ -37,7 +37,9 @@ func newOperator(s *Scenario) *operator {
 		if s.rng.IntN(2) == 0 {
 			req = mirror.Request{Action: mirror.AddPattern, Pattern: name[:2] + ".*", Exclude: excludedTopic}
 		}
-		req.Source, req.ReplicationFactor, req.Configs = sourceName, 3, map[string]string{"internal.segment.bytes": draw(s.rng, 512, 4096)}
+		req.Source = sourceName
+		req.ReplicationFactor = 3
+		req.Configs = map[string]string{"internal.segment.bytes": draw(s.rng, 512, 4096)}
 		if !s.checker.Source(name, 0).Compacted {
 			for _, kv := range s.standby.TieredSettings() {
 				req.Configs[kv[0]] = kv[1]
@@ -97,7 +99,8 @@ func (o *operator) maintainUntil(c *session, done func() bool) {
 
 // maintain creates the missing mirrors and resumes the paused ones. It checks and returns their status before these steps.
 func (o *operator) maintain(c *session) mirror.Response {
-	broker, image := c.anyServer(), c.site.BlackBox.Image
+	broker := c.anyServer()
+	image := c.site.BlackBox.Image
 	current := o.s.observer.knowsTopics(image)
 	status, ok := c.manage(broker, mirror.Request{Action: mirror.Status})
 	if !ok {
@@ -106,7 +109,7 @@ func (o *operator) maintain(c *session) mirror.Response {
 	for _, name := range o.mirrored {
 		req := o.creations[name]
 		added := slices.ContainsFunc(status.Patterns, func(p mirror.Pattern) bool { return p.Pattern == req.Pattern })
-		if req.Pattern != "" && !added || req.Pattern == "" && c.topic(name) == nil {
+		if (req.Pattern != "" && !added) || (req.Pattern == "" && c.topic(name) == nil) {
 			c.manage(broker, req)
 		}
 	}
@@ -176,7 +179,8 @@ func (o *operator) switchOver(c *session) {
 
 // force promotes mirrors by force. Half of the time, the source is unreachable until the promotion is complete.
 func (o *operator) force(c *session, topics ...string) {
-	net, cut := c.site.World.Net, func() {}
+	net := c.site.World.Net
+	cut := func() {}
 	if c.Rand.IntN(2) == 0 {
 		cut = func() { o.s.eachLink(net.Partition) }
 	}

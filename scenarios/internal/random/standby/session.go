@@ -116,7 +116,8 @@ func (c *session) newConsumer(onReturn func(*contract.Op)) *libclient.Client {
 	env := *c.Env
 	// Use a separate Recorder. Leader epochs start over when a mirror is deleted and created again, which the
 	// run's Recorder would report as a violation.
-	env.Routes, env.Rec = new(client.Routes), client.NewRecorder()
+	env.Routes = new(client.Routes)
+	env.Rec = client.NewRecorder()
 	for _, s := range c.site.Servers {
 		env.Routes.Bootstrap = append(env.Routes.Bootstrap, s.Addr())
 	}

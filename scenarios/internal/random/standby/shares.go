@@ -56,13 +56,13 @@ func (c *session) shareStart(topic string) (offset int64, ok bool) {
 // shareDifference compares the share group's start offset in both clusters. Only the broker that has copied an offset
 // moves it back, so the standby's may be higher, provided that a promotion says so.
 func (s *Scenario) shareDifference(c *session, topic *meta.Topic, promoted bool) string {
-	if !s.queue || promoted && s.shareInDoubt {
+	if !s.queue || (promoted && s.shareInDoubt) {
 		return ""
 	}
 	want, inSource := c.at(s.source).shareStart(topic.Name)
 	got, inStandby := c.shareStart(topic.Name)
 	named := slices.ContainsFunc(s.operator.notes, func(text string) bool { return strings.Contains(text, shareGroup+`" is further`) })
-	if inSource && inStandby && (got == want || got > want && (!promoted || named)) {
+	if inSource && inStandby && (got == want || (got > want && (!promoted || named))) {
 		return ""
 	}
 	return fmt.Sprintf("share group %s starts at offset %d of %s, but at %d in the source", shareGroup, got, topic.Name, want)

@@ -208,7 +208,8 @@ func longTexts(r *harness.Run) {
 		s.Topic("t", 40)
 		s.Client("join a group whose id is too long for a record", func(t *task.T, p *client.Plain) {
 			req := joinRequest(10*time.Second, 10*time.Second)
-			req.Version, req.Group = 6, strings.Repeat("g", most+1)
+			req.Version = 6
+			req.Group = strings.Repeat("g", most+1)
 			_, err := p.Call(t, req)
 			s.Must(err != nil, checker.KafkaErrorCodes, "a group id of %d bytes is accepted", most+1)
 		})
@@ -243,7 +244,8 @@ func longTexts(r *harness.Run) {
 		stored := func(want int64, invariant, when string) {
 			s.Client("read", func(t *task.T, p *client.Plain) {
 				req := offsetFetch()
-				req.Group, req.Topics[0].Partitions = id, []int32{0, 39}
+				req.Group = id
+				req.Topics[0].Partitions = []int32{0, 39}
 				resp := s.CallCoordinator(t, p, req)
 				if resp == nil {
 					return
@@ -310,7 +312,7 @@ func coordinatorDurability(r *harness.Run) {
 		}
 		s.Client("read the offset", func(t *task.T, p *client.Plain) {
 			got := committedOffset(s, t, p)
-			s.Must(got == 9 || got == 5 && code != 0, checker.GroupStateMatchesLog, "the second commit returned %s, but after a power loss the offset is %d",
+			s.Must(got == 9 || (got == 5 && code != 0), checker.GroupStateMatchesLog, "the second commit returned %s, but after a power loss the offset is %d",
 				client.CodeName(code), got)
 		})
 	})

@@ -199,7 +199,8 @@ func staticMember(r *harness.Run) {
 				s.ExpectCode(sendHeartbeat(s, t, p, old, &instance, g), kerr.FencedInstanceID, "heartbeat of the replaced instance")
 			}
 			s.ExpectCode(sendHeartbeat(s, t, p, id, &instance, g), nil, "heartbeat of the new instance")
-			old, generation = id, g
+			old = id
+			generation = g
 		}
 		s.Client("start and restart a static member", func(t *task.T, p *client.Plain) {
 			if s.FindCoordinator(t, p) {

@@ -57,7 +57,8 @@ func refusedGeneration(r *harness.Run) {
 			if !ok {
 				return
 			}
-			code, answered := int16(0), false
+			code := int16(0)
+			answered := false
 			t.Go("another member", func(t *task.T) {
 				q := client.Open(t, p.Env)
 				defer q.Close()
@@ -65,7 +66,8 @@ func refusedGeneration(r *harness.Run) {
 				req.Version = 3
 				req.Protocols[0].Metadata = bytes.Repeat([]byte("much"), 1<<19)
 				if resp, err := q.Call(t, req); s.NoError(err, "join") {
-					code, answered = resp.(*kmsg.JoinGroupResponse).ErrorCode, true
+					code = resp.(*kmsg.JoinGroupResponse).ErrorCode
+					answered = true
 				}
 			})
 			if !awaitRebalance(s, t, p, id, generation, "a member that joins") {
@@ -206,7 +208,7 @@ func unassignedMember(r *harness.Run) {
 				groupState(s, t, p, "CompletingRebalance", "before there is an assignment")
 			}
 		})
-		if s.Failed || j == nil || s.Rand("restart").IntN(2) == 0 && !s.CrashAndRestart(false) {
+		if s.Failed || j == nil || (s.Rand("restart").IntN(2) == 0 && !s.CrashAndRestart(false)) {
 			return
 		}
 		s.Client("live on", func(t *task.T, p *client.Plain) {
@@ -236,7 +238,8 @@ func abandonedSync(r *harness.Run) {
 		s.Topic("t", 1)
 		s.Client("create the coordinator", func(t *task.T, p *client.Plain) { s.FindCoordinator(t, p) })
 		const timeout = 30 * time.Second
-		members, answered := 0, false
+		members := 0
+		answered := false
 		s.Client("join with two members", func(t *task.T, p *client.Plain) {
 			for range 2 {
 				t.Go("member", func(t *task.T) {
@@ -282,7 +285,8 @@ func (m *subscriber) metadata(protocol string) string { return protocol + ": " +
 func subscribe(s *script.Script, t *task.T, p *client.Plain, m *subscriber) {
 	m.response = nil
 	req := joinRequest(time.Second, 5*time.Second)
-	req.MemberID, req.Protocols = m.id, nil
+	req.MemberID = m.id
+	req.Protocols = nil
 	if m.reads == "c" {
 		req.RebalanceTimeoutMillis = 1000 // this shorter timeout must have no effect, since a group uses the longest timeout of its members
 	}
@@ -318,7 +322,8 @@ func completeRebalance(s *script.Script, t *task.T, p *client.Plain, protocol st
 		m.id = m.response.MemberID
 		says[m.id] = m.metadata(protocol)
 	}
-	lead, heard := members[0].response, map[string]string{}
+	lead := members[0].response
+	heard := map[string]string{}
 	for _, m := range lead.Members {
 		heard[m.MemberID] = string(m.ProtocolMetadata)
 	}
@@ -357,7 +362,8 @@ func changedSubscription(r *harness.Run) {
 				return
 			}
 			generation := first.response.Generation
-			second.reads, second.offers = "b and d", []string{"range", "sticky"}
+			second.reads = "b and d"
+			second.offers = []string{"range", "sticky"}
 			subscribe(s, t, p, second)
 			subscribe(s, t, p, third)
 			for range 6 { // the first member is slow to rejoin

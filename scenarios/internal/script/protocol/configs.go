@@ -26,7 +26,7 @@ func missedSettings(r *harness.Run) {
 	r.Set("metadata.log.max.record.bytes.between.snapshots", "1000")
 	installed := false
 	r.OnEvent = func(s *harness.Server, e event.Event) {
-		installed = installed || s.ID == 6 && e.Name() == "metadata-snapshot-installed"
+		installed = installed || (s.ID == 6 && e.Name() == "metadata-snapshot-installed")
 	}
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		set := s.ReplicatedTopic("set", []int32{6}, [2]string{"max.message.bytes", "60"})
@@ -118,7 +118,9 @@ func changedSettings(r *harness.Run) {
 						op, name, resource, client.CodeName(a.Code))
 				}
 			}
-			tooLarge, set, unset := kerr.MessageTooLarge.Code, kmsg.IncrementalAlterConfigOpSet, kmsg.IncrementalAlterConfigOpDelete
+			tooLarge := kerr.MessageTooLarge.Code
+			set := kmsg.IncrementalAlterConfigOpSet
+			unset := kmsg.IncrementalAlterConfigOpDelete
 			limit(kmsg.ConfigResourceTypeTopic, "limited", "max.message.bytes", set, tooLarge)
 			limit(kmsg.ConfigResourceTypeTopic, "limited", "max.message.bytes", unset, 0)
 			limit(kmsg.ConfigResourceTypeBroker, "1", "message.max.bytes", set, tooLarge)

@@ -96,7 +96,9 @@ func fetchEdgeCases(r *harness.Run) {
 			wire.AddFetch(req, "", second.ID, 0, 0)
 			all := fetchedPartitions(c.call(req).(*kmsg.FetchResponse))
 			n := int32(len(all[0].RecordBatches))
-			req.MinBytes, req.MaxBytes, req.MaxWaitMillis = n+50, n+50, 2000
+			req.MinBytes = n + 50
+			req.MaxBytes = n + 50
+			req.MaxWaitMillis = 2000
 			began := c.t.Now()
 			c.call(req)
 			waited := c.t.Now().Sub(began)
@@ -115,7 +117,8 @@ func fetchEdgeCases(r *harness.Run) {
 			req, part := wire.Fetch(13, "", first.ID, 0, 2)
 			req.SessionEpoch = 0
 			req.SessionID = c.call(req).(*kmsg.FetchResponse).SessionID
-			req.SessionEpoch, part.CurrentLeaderEpoch = 1, 0
+			req.SessionEpoch = 1
+			part.CurrentLeaderEpoch = 0
 			c.expectCodes("a consumer has learned the leader epoch", req)
 			incremental.SessionID, incremental.SessionEpoch = req.SessionID, 1
 			code, err := c.p.Delete(c.t, first.Name)
@@ -201,10 +204,13 @@ func refusedTransactions(c edgeClient, topic *client.Topic, txn string, valid cl
 	c.expectCodes("no transactional ID", edgeProduce(c, topic, 12, nil, script.NoProducer, valid),
 		kerr.TransactionalIDAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed)
 
-	later, unsequenced, zstd := valid, valid, valid
+	later := valid
+	unsequenced := valid
+	zstd := valid
 	later.ProducerEpoch++
 	c.expectCodes("two epochs", edgeProduce(c, topic, 12, &txn, valid, later), kerr.InvalidProducerIDMapping, kerr.InvalidProducerIDMapping)
-	unsequenced.ProducerID, unsequenced.BaseSequence = valid.ProducerID+1, -1
+	unsequenced.ProducerID = valid.ProducerID + 1
+	unsequenced.BaseSequence = -1
 	c.expectCodes("an invalid batch of an unknown producer", edgeProduce(c, topic, 12, &txn, unsequenced), kerr.InvalidProducerIDMapping)
 	zstd.Codec = client.Zstd
 	tooOld := edgeProduce(c, topic, 6, &txn, zstd)

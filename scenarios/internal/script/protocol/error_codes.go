@@ -140,7 +140,8 @@ func groupCodes(s *script.Script, t *task.T, p *client.Plain) {
 		{10_000, "nobody", kerr.UnknownMemberID, "an unknown member"},
 		{10_000, "", kerr.MemberIDRequired, "a member without an id"},
 	} {
-		join.SessionTimeoutMillis, join.MemberID = c.session, c.member
+		join.SessionTimeoutMillis = c.session
+		join.MemberID = c.member
 		for range 50 {
 			resp, err := p.Call(t, join)
 			if !s.NoError(err, c.what) {
@@ -155,7 +156,8 @@ func groupCodes(s *script.Script, t *task.T, p *client.Plain) {
 			break
 		}
 	}
-	find.CoordinatorKey, find.CoordinatorType = "tx", 1
+	find.CoordinatorKey = "tx"
+	find.CoordinatorType = 1
 	resp, err := p.Call(t, find)
 	if s.NoError(err, "FindCoordinator") {
 		refused := resp.(*kmsg.FindCoordinatorResponse).ErrorCode != 0

@@ -28,7 +28,10 @@ type fetchSession struct {
 // partition. The list "forget" has the partitions to remove from the session.
 func (f *fetchSession) fetch(t *task.T, epoch int32, ask map[int32]int64, forget ...int32) *kmsg.FetchResponse {
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.MaxBytes, req.SessionID, req.SessionEpoch = 11, f.maxBytes, f.id, epoch
+	req.Version = 11
+	req.MaxBytes = f.maxBytes
+	req.SessionID = f.id
+	req.SessionEpoch = epoch
 	for i := range f.topic.Partitions {
 		if offset, asked := ask[i]; asked {
 			wire.AddFetch(req, f.topic.Name, f.topic.ID, i, offset)
@@ -75,7 +78,8 @@ func fetchSessions(r *harness.Run) {
 			all := []int32{0, 1, 2}
 			first := f.fetch(t, 0, map[int32]int64{0: 0, 1: 0, 2: 0})
 			has(first, all, []int32{0}, "max_bytes of 1")
-			f.id, f.maxBytes = first.SessionID, 1<<20
+			f.id = first.SessionID
+			f.maxBytes = 1 << 20
 			if !s.Must(f.id != 0, checker.FetchesComplete, "the broker creates no fetch session") {
 				return
 			}
@@ -103,7 +107,8 @@ func fetchSessions(r *harness.Run) {
 		few := s.Topic("few", 1)
 		s.Fill(few, 1)
 		s.Client("fetch with min_bytes above the available bytes", func(t *task.T, p *client.Plain) {
-			req, began := p.Wide(few, 1, 2*time.Second), t.Now()
+			req := p.Wide(few, 1, 2*time.Second)
+			began := t.Now()
 			req.MinBytes = 1 << 10
 			_, err := p.Call(t, req)
 			s.NoError(err, "fetch")

@@ -108,7 +108,7 @@ func slowVoter(r *harness.Run) {
 			s.CreateAnyTopicAt(4, fmt.Sprintf("t%d", i))
 			s.Wait(300 * time.Millisecond)
 			for _, at := range describeVoters(s, c) {
-				told = told || at.ReplicaID == slow.ID && behind(at)
+				told = told || (at.ReplicaID == slow.ID && behind(at))
 				s.Must(at.ReplicaID == slow.ID || !behind(at), checker.QuorumAvailable, "DescribeQuorum reports lag for voter %d, which is caught up: %+v",
 					at.ReplicaID, at)
 			}
@@ -265,7 +265,8 @@ func snapshotRequest(s *script.Script, path string, at int) *kmsg.FetchSnapshotR
 	req := kmsg.NewPtrFetchSnapshotRequest()
 	req.MaxBytes = 1 << 10
 	part := kmsg.NewFetchSnapshotRequestTopicPartition()
-	part.CurrentLeaderEpoch, part.Position = quorumEpoch(s), int64(at)
+	part.CurrentLeaderEpoch = quorumEpoch(s)
+	part.Position = int64(at)
 	part.SnapshotID.EndOffset, part.SnapshotID.Epoch = end, int32(epoch)
 	req.Topics = []kmsg.FetchSnapshotRequestTopic{{Topic: "__cluster_metadata", Partitions: []kmsg.FetchSnapshotRequestTopicPartition{part}}}
 	return req

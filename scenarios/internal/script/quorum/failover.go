@@ -38,7 +38,8 @@ func fastFailover(r *harness.Run) {
 				return
 			}
 			s.Wait(time.Second)
-			victim, began := s.Partition(topic).Leader, s.World.Now()
+			victim := s.Partition(topic).Leader
+			began := s.World.Now()
 			fail(victim)
 			s.AwaitLeader(topic, otherServers(s, s.Node(victim))...)
 			s.Produce(s.Partition(topic).Leader, topic, -1, 1, nil)
@@ -64,7 +65,8 @@ func flakyLink(r *harness.Run) {
 				fenced++
 			}
 		})
-		other, net := s.Node(otherServers(s, active)[0]), s.World.Net
+		other := s.Node(otherServers(s, active)[0])
+		net := s.World.Net
 		for i := 0; i < 60 && !s.Failed; i++ {
 			net.RefuseFor(active.Name, other.Name, 400*time.Millisecond)
 			net.RefuseFor(other.Name, active.Name, 400*time.Millisecond)

@@ -32,7 +32,8 @@ func finalize(s *script.Script, level int16, want *kerr.Error, words string) boo
 		if !s.NoError(err, "finalize") {
 			return
 		}
-		r, text := resp.(*kmsg.UpdateFeaturesResponse), ""
+		r := resp.(*kmsg.UpdateFeaturesResponse)
+		text := ""
 		if r.ErrorMessage != nil {
 			text = *r.ErrorMessage
 		}
@@ -129,7 +130,9 @@ func raisedVersion(r *harness.Run) {
 // returns the log end offset. Writes may pause, because brokers can be fenced while the quorum has no leader.
 func traffic(s *script.Script, topic *client.Topic, ids ...int32) (end func() int64) {
 	e, group := s.Env(20 * time.Second)
-	n, over, done := 0, false, false
+	n := 0
+	over := false
+	done := false
 	group.Go("traffic", func(t *task.T) {
 		for at := 0; !over && !s.Aborted(); at++ {
 			p := client.OpenAt(t, &e, s.Node(ids[at%len(ids)]).Addr())

@@ -61,7 +61,8 @@ func voterChanges(r *harness.Run) {
 		if s.Failed || !s.Must(leader != nil, checker.Liveness, "the quorum has no leader") {
 			return
 		}
-		first, second := int32(0), int32(0)
+		first := int32(0)
+		second := int32(0)
 		for id := int32(1); id <= 3; id++ {
 			if s.Node(id) != leader {
 				first, second = second, id
@@ -89,7 +90,8 @@ func snapshotVoters(r *harness.Run) {
 		if s.Failed {
 			return
 		}
-		away, first := s.Node(otherServers(s, c)[0]), otherServers(s, c)[1]
+		away := s.Node(otherServers(s, c)[0])
+		first := otherServers(s, c)[1]
 		s.Kill(away.ID)
 		had := s.Monitor.Quorum.Committed()
 		addVoters(s, namedVoters(s, 4, 5)...)
@@ -237,7 +239,8 @@ func removeVoter(s *script.Script, leader *harness.Server, id int32, within time
 	done := false
 	group.Go("remove a voter", func(t *task.T) {
 		req := kmsg.NewPtrRemoveRaftVoterRequest()
-		req.VoterID, req.VoterDirectoryID = id, harness.DirectoryID(id)
+		req.VoterID = id
+		req.VoterDirectoryID = harness.DirectoryID(id)
 		p := client.OpenAt(t, &e, leader.Name+":9093")
 		resp, err := p.Call(t, req)
 		s.Rec.Note(0, "node %d asked to remove voter %d: %v", leader.ID, id, err)

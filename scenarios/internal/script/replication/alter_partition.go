@@ -100,7 +100,8 @@ func refusedProposals(r *harness.Run) {
 		s.Wait(3 * time.Second)
 		p := s.Partition(topic)
 		s.Must(p.Leader == 5, checker.PreferredLeaderReturns, "the leader changed to node %d, although no election was requested", p.Leader)
-		leader, others := p.Leader, slices.DeleteFunc(slices.Clone(p.ISR), func(id int32) bool { return id == p.Leader })
+		leader := p.Leader
+		others := slices.DeleteFunc(slices.Clone(p.ISR), func(id int32) bool { return id == p.Leader })
 		refused := func(isr []int32, want *kerr.Error, what string, alter func(*kmsg.AlterPartitionRequest, *kmsg.AlterPartitionRequestTopicPartition)) {
 			before := *s.Partition(topic)
 			s.ExpectCode(s.ProposeAlteredISR(topic, isr, s.BrokerEpochs(isr...), alter), want, what)

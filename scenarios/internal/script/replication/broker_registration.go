@@ -33,7 +33,10 @@ func register(s *script.Script, id int32) *fakeBroker {
 // registration returns a fake broker's registration request.
 func registration(id int32) *kmsg.BrokerRegistrationRequest {
 	req := kmsg.NewPtrBrokerRegistrationRequest()
-	req.Version, req.BrokerID, req.ClusterID, req.PreviousBrokerEpoch = 4, id, harness.ClusterID, -1
+	req.Version = 4
+	req.BrokerID = id
+	req.ClusterID = harness.ClusterID
+	req.PreviousBrokerEpoch = -1
 	req.IncarnationID[0], req.IncarnationID[15] = 1, byte(id)
 	req.LogDirs = [][16]byte{{0: 2, 15: byte(id)}}
 	req.Listeners = []kmsg.BrokerRegistrationRequestListener{{Name: "PLAINTEXT", Host: "nowhere", Port: 9092}}
@@ -46,7 +49,10 @@ func registration(id int32) *kmsg.BrokerRegistrationRequest {
 // heartbeat reports that the broker has read the metadata up to an offset, and returns whether it is fenced.
 func (b *fakeBroker) heartbeat(offset int64) (fenced bool) {
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
-	req.Version, req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = 1, b.id, b.epoch, offset
+	req.Version = 1
+	req.BrokerID = b.id
+	req.BrokerEpoch = b.epoch
+	req.CurrentMetadataOffset = offset
 	b.s.CallController("heartbeat", func(ask func(kmsg.Request) kmsg.Response) {
 		if resp, ok := ask(req).(*kmsg.BrokerHeartbeatResponse); ok && b.s.ExpectCode(resp.ErrorCode, nil, "heartbeat") {
 			fenced = resp.IsFenced
@@ -125,7 +131,11 @@ func registrations(r *harness.Run) {
 			registers(77, "another", kerr.InconsistentClusterID, "a broker of another cluster")
 			beats := func(id int32, epoch int64, want *kerr.Error, what string) {
 				req := kmsg.NewPtrBrokerHeartbeatRequest()
-				req.Version, req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset, req.WantFence = 1, id, epoch, 1<<40, true
+				req.Version = 1
+				req.BrokerID = id
+				req.BrokerEpoch = epoch
+				req.CurrentMetadataOffset = 1 << 40
+				req.WantFence = true
 				if resp, ok := ask(req).(*kmsg.BrokerHeartbeatResponse); ok {
 					s.ExpectCode(resp.ErrorCode, want, what)
 				}
@@ -204,7 +214,11 @@ func killedStopping(r *harness.Run) {
 		topic := s.ReplicatedTopic("stopping", []int32{5, 4, 6})
 		s.Produce(5, topic, -1, 10, nil)
 		req := kmsg.NewPtrBrokerHeartbeatRequest()
-		req.Version, req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset, req.WantShutdown = 1, 5, s.BrokerEpochs(5)[0], -1, true
+		req.Version = 1
+		req.BrokerID = 5
+		req.BrokerEpoch = s.BrokerEpochs(5)[0]
+		req.CurrentMetadataOffset = -1
+		req.WantShutdown = true
 		s.CallController("heartbeat", func(ask func(kmsg.Request) kmsg.Response) {
 			if resp, ok := ask(req).(*kmsg.BrokerHeartbeatResponse); ok {
 				s.ExpectCode(resp.ErrorCode, nil, "heartbeat")

@@ -183,7 +183,11 @@ func settingWithISR(r *harness.Run) {
 // heartbeat unfences it.
 func wantsFence(s *script.Script, id int32) {
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
-	req.Version, req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset, req.WantFence = 1, id, s.BrokerEpochs(id)[0], -1, true
+	req.Version = 1
+	req.BrokerID = id
+	req.BrokerEpoch = s.BrokerEpochs(id)[0]
+	req.CurrentMetadataOffset = -1
+	req.WantFence = true
 	s.CallController("heartbeat", func(ask func(kmsg.Request) kmsg.Response) {
 		if resp, ok := ask(req).(*kmsg.BrokerHeartbeatResponse); ok {
 			s.ExpectCode(resp.ErrorCode, nil, "heartbeat")

@@ -114,7 +114,8 @@ func uncommittedTail(r *harness.Run) {
 		s.Kill(5)
 		s.AwaitLeader(topic, 6)
 		s.Produce(6, topic, -1, 8, nil)
-		over, epoch := false, s.Partition(topic).LeaderEpoch
+		over := false
+		epoch := s.Partition(topic).LeaderEpoch
 		e, group := s.Env(time.Minute)
 		group.Go("wait", func(t *task.T) {
 			p := client.OpenAt(t, &e, s.Node(4).Addr())

@@ -103,7 +103,8 @@ func startProduce(s *script.Script, id int32, topic *client.Topic) *script.Pendi
 		p.Within = time.Minute
 		var got client.Produced
 		got, a.Err = p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 20, 0))
-		a.Done, a.Code = true, got.Code
+		a.Done = true
+		a.Code = got.Code
 		p.Close()
 	})
 	return a

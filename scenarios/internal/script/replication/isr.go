@@ -23,7 +23,8 @@ func steadyStream(r *harness.Run) {
 		topic := s.ReplicatedTopic("stream", []int32{4, 5})
 		s.Stop(5)
 		s.AwaitISR(topic, 1)
-		over, rng := false, s.Rand("stream")
+		over := false
+		rng := s.Rand("stream")
 		for range 48 {
 			e, group := s.Env(time.Minute)
 			group.Go("stream", func(t *task.T) {
@@ -242,7 +243,8 @@ func slowFollower(r *harness.Run) {
 		cfg.LatencyMinNs, cfg.LatencyMaxNs = int64(20*time.Millisecond), int64(21*time.Millisecond)
 		s.World.Net.SetConfig(cfg)
 		w := startWriters(s, topic, 6)
-		from, began := s.LogEnds(topic)[5], s.World.Now()
+		from := s.LogEnds(topic)[5]
+		began := s.World.Now()
 		s.Until("the follower leaves the ISR", 10*time.Second, func() bool { return len(s.Partition(topic).ISR) == 1 })
 		took := s.World.Now().Sub(began)
 		s.Must(took >= 2*time.Second, checker.ISRFollowsLag, "the follower left the ISR after %v, but may lag for 2s", took)

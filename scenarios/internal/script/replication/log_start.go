@@ -16,7 +16,9 @@ func retryAfterDeletion(r *harness.Run) {
 	r.Set("replica.high.watermark.checkpoint.interval.ms", "3600000")
 	r.Set("replica.lag.time.max.ms", "60000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		kept, cut, lost := s.ReplicatedTopic("kept", []int32{4, 5}), s.ReplicatedTopic("cut", []int32{4, 5}), s.ReplicatedTopic("lost", []int32{4, 5})
+		kept := s.ReplicatedTopic("kept", []int32{4, 5})
+		cut := s.ReplicatedTopic("cut", []int32{4, 5})
+		lost := s.ReplicatedTopic("lost", []int32{4, 5})
 		topics := []*client.Topic{kept, cut, lost}
 		var batch []byte
 		send := func(topic *client.Topic, acks int16, want int64) {

@@ -25,7 +25,9 @@ func lateMarker(r *harness.Run) {
 		}
 	})
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		id, coordinator, spec := "payments", int32(4), client.BatchSpec{Attributes: 1 << 4}
+		id := "payments"
+		coordinator := int32(4)
+		spec := client.BatchSpec{Attributes: 1 << 4}
 		// call repeats a request until it succeeds.
 		call := func(node int32, req kmsg.Request, code func(kmsg.Response) int16) {
 			s.ClientAt(node, kmsg.NameForKey(req.Key()), func(t *task.T, p *client.Plain) {
@@ -58,7 +60,8 @@ func lateMarker(r *harness.Run) {
 				return resp.(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions[0].ErrorCode
 			})
 			req := client.ProduceRequest(topic, 0, 9, -1, script.Batch(s.Node(leader).UnixMilli(), spec, 1, 100, int(spec.BaseSequence)))
-			req.TransactionID, spec.BaseSequence = &id, spec.BaseSequence+1
+			req.TransactionID = &id
+			spec.BaseSequence = spec.BaseSequence + 1
 			call(leader, req, func(resp kmsg.Response) int16 { return resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode })
 		}
 		write()

@@ -12,7 +12,8 @@ import (
 // disk. The seed decides whether the copy is taken while the node is stopped or running.
 func oldCopyOfLastReplica(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic, n := s.ReplicatedTopic("orders", []int32{4, 5, 6}), s.Node(4)
+		topic := s.ReplicatedTopic("orders", []int32{4, 5, 6})
+		n := s.Node(4)
 		s.Produce(4, topic, -1, 10, nil)
 		stopped := r.Rand("copy").IntN(2) == 0
 		if stopped {
@@ -43,7 +44,8 @@ func oldCopyOfLastReplica(r *harness.Run) {
 func oldFolderOfLastReplica(r *harness.Run) {
 	const folder = "/data/orders-0"
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic, n := s.ReplicatedTopic("orders", []int32{4, 5, 6}), s.Node(4)
+		topic := s.ReplicatedTopic("orders", []int32{4, 5, 6})
+		n := s.Node(4)
 		s.Produce(4, topic, -1, 2, nil)
 		s.Disconnect(4, 5, 6)
 		s.Produce(4, topic, 1, 4, nil)

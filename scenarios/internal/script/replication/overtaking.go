@@ -38,7 +38,8 @@ func electedDuringProduce(r *harness.Run) {
 // produceAcrossElection sends two batches to node 4 just before it leads the topic. It leads by the time that it has
 // validated the second batch.
 func produceAcrossElection(s *script.Script, topic string, elect func()) {
-	elected, delayed := false, false
+	elected := false
+	delayed := false
 	s.On("leader-began", func(server *harness.Server) {
 		if server.ID == 4 && !elected {
 			elected = true

@@ -66,7 +66,7 @@ func (x partialFailure) run(r *harness.Run) {
 		s.Must(o.Outage <= resumeMax, checker.WritesResume, "a partition took no writes for %v, which exceeds the limit", o.Outage)
 		s.Must(o.Elections == 1, checker.WritesResume, "a partition had %d elections, want 1", o.Elections)
 		s.Must(o.VictimLeads == x.keepsLead, checker.WritesResume, "wrong leader after the failure (node %d leads: %v)", ids[0], o.VictimLeads)
-		expected := slices.Equal(o.NotReady, ids[:1]) && x.withdraws || len(o.NotReady) == 0 && !x.withdraws
+		expected := (slices.Equal(o.NotReady, ids[:1]) && x.withdraws) || (len(o.NotReady) == 0 && !x.withdraws)
 		s.Must(expected, checker.WritesResume, "wrong set of nodes that are not ready: %v", o.NotReady)
 		s.Until("the preferred replicas lead again", 2*time.Minute, func() bool { return balanced(s) })
 	})
@@ -135,7 +135,8 @@ func quorumDown(r *harness.Run) {
 // leader must learn from those brokers that it has been fenced.
 func cutFromControllers(r *harness.Run) {
 	withDefaultTimeouts(r, script.SixNodes(1), func(s *script.Script) {
-		topic, node := s.ReplicatedTopic("t", []int32{4, 5, 6}), s.Node(4).Incarnation().Node
+		topic := s.ReplicatedTopic("t", []int32{4, 5, 6})
+		node := s.Node(4).Incarnation().Node
 		s.Produce(4, topic, -1, 1, nil)
 		s.Disconnect(4, 1, 2, 3)
 		s.Until("node 4 reports that it is not ready", resumeMax-time.Second, func() bool { return node.CheckReady() != nil })

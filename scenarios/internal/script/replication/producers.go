@@ -39,7 +39,8 @@ func (s sequencer) send(node int32, acks int16, sequence int32, want *kerr.Error
 			var resp kmsg.Response
 			if resp, err = p.Call(t, req); err == nil {
 				got := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
-				a.Code, a.Base = got.ErrorCode, got.BaseOffset
+				a.Code = got.ErrorCode
+				a.Base = got.BaseOffset
 			}
 			return a.Code
 		})

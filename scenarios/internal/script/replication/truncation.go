@@ -65,7 +65,8 @@ func shortenedReplica(r *harness.Run) {
 func electPreferred(s *script.Script) {
 	s.ClientAt(1, "elect", func(t *task.T, p *client.Plain) {
 		req := kmsg.NewPtrElectLeadersRequest()
-		req.Version, req.TimeoutMillis = 2, 10_000
+		req.Version = 2
+		req.TimeoutMillis = 10_000
 		_, err := p.Call(t, req)
 		s.NoError(err, "elect")
 	})
@@ -242,7 +243,8 @@ func fencedReaders(r *harness.Run) {
 		s.Produce(4, topic, 1, 5, nil)
 		s.AwaitLeader(topic, 5, 6)
 		p := s.Partition(topic)
-		leader, now := p.Leader, p.LeaderEpoch
+		leader := p.Leader
+		now := p.LeaderEpoch
 		s.Produce(leader, topic, -1, 3, nil)
 		ask := func(id int32, offset int64, current, last int32, want *kerr.Error) (got client.Fetched) {
 			s.ClientAt(id, "fetch", func(t *task.T, p *client.Plain) {

@@ -61,7 +61,8 @@ func (request unwritten) isolatedTxnCoordinator(r *harness.Run) {
 		var want *kerr.Error
 		switch request {
 		case unknownProducer:
-			req, want = &kmsg.EndTxnRequest{Version: 5, TransactionalID: "unknown", ProducerID: 7, Commit: true}, kerr.InvalidProducerIDMapping
+			req = &kmsg.EndTxnRequest{Version: 5, TransactionalID: "unknown", ProducerID: 7, Commit: true}
+			want = kerr.InvalidProducerIDMapping
 		case repeatedEnd:
 			req = &kmsg.EndTxnRequest{Version: 3, TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Commit: true}
 			expect(req, nil)

@@ -44,7 +44,8 @@ func movedReplica(r *harness.Run) {
 	rng := r.Rand("moved")
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"}, [2]string{"internal.segment.bytes", "3000"}, [2]string{"index.interval.bytes", "200"})
-		b, written := s.ServerOn(s.Broker), int64(0)
+		b := s.ServerOn(s.Broker)
+		written := int64(0)
 		fill := func(n int) {
 			s.Fill(topic, n)
 			written += int64(2 * n)
@@ -90,7 +91,8 @@ func movedReplica(r *harness.Run) {
 func leftoverFolder(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.ThreeDirs, ","))
 	script.Single(r, func(s *script.Script) {
-		topic, b := s.Topic("t", 1, [2]string{"flush.messages", "1"}), s.ServerOn(s.Broker)
+		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"})
+		b := s.ServerOn(s.Broker)
 		from, to := script.ThreeDirs[1], script.ThreeDirs[2]
 		move := func(dir string) {
 			s.Client("move", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, dir) })
@@ -172,7 +174,8 @@ func movedFollower(r *harness.Run) {
 func unfinishedMove(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
 	script.Single(r, func(s *script.Script) {
-		topic, b := s.Topic("t", 1), s.ServerOn(s.Broker)
+		topic := s.Topic("t", 1)
+		b := s.ServerOn(s.Broker)
 		s.Fill(topic, 5)
 		// The broker will restart without the replica's directory, but it cannot start without TwoDirs[0], which holds
 		// the metadata log. So first move the replica out of TwoDirs[0].
@@ -242,7 +245,8 @@ func sentOn(r *harness.Run) {
 	r.Set("replica.fetch.max.bytes", "1")
 	r.Set("replica.alter.log.dirs.io.max.bytes.per.second", "200") // the copy takes several seconds, despite the throttle's initial burst
 	script.Single(r, func(s *script.Script) {
-		topic, b := s.Topic("t", 1), s.ServerOn(s.Broker)
+		topic := s.Topic("t", 1)
+		b := s.ServerOn(s.Broker)
 		s.Fill(topic, 12)
 		from, _, _ := script.LocateReplica(b, "t-0")
 		to := slices.DeleteFunc(slices.Clone(script.ThreeDirs), func(d string) bool { return d == from })

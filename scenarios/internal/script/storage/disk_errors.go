@@ -132,9 +132,11 @@ func writeError(r *harness.Run) {
 		}
 		s.Wait(100 * time.Millisecond)
 		s.Client("produce while a write fails", func(t *task.T, p *client.Plain) {
-			bad, good := 0, 0
+			bad := 0
+			good := 0
 			for round := range 2 {
-				bad, good = 0, 0
+				bad = 0
+				good = 0
 				for i := range topic.Partitions {
 					a, err := p.Produce(t, topic, i, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 2, 100, round))
 					if !s.NoError(err, "produce") {

@@ -88,7 +88,8 @@ func duringASync(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"})
 		for round := int64(1); round <= 12 && !s.Failed; round++ {
-			size, acks := []int{50, 40_000, 40_000}[rng.IntN(3)], []int16{-1, -1, 1}[rng.IntN(3)]
+			size := []int{50, 40_000, 40_000}[rng.IntN(3)]
+			acks := []int16{-1, -1, 1}[rng.IntN(3)]
 			s.Broker.Disk.HoldFor(simdisk.OpSync, 400*time.Millisecond, script.IsSegmentOf(topic))
 			s.Client("produce during a sync", func(t *task.T, p *client.Plain) {
 				first := client.ProduceRequest(topic, 0, 9, 0, script.Batch(t.UnixMilli(), script.NoProducer, 1, 50, 0))

@@ -42,7 +42,7 @@ func leaderEpochs(r *harness.Run) {
 				s.ExpectCode(s.DeleteRecords(t, p, topic, to), nil, "delete records")
 			})
 			checkEpochLookups(s, topic)
-			if s.Failed || rng.IntN(2) == 0 && !s.CrashAndRestart(rng.IntN(2) == 0) {
+			if s.Failed || (rng.IntN(2) == 0 && !s.CrashAndRestart(rng.IntN(2) == 0)) {
 				return
 			}
 			s.Fill(topic, 1) // give the current leader epoch a batch, because epochStarts finds epochs by reading batches

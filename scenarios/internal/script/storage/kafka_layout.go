@@ -90,7 +90,8 @@ func referenceFiles(s *script.Script, stopped bool) {
 		if !s.Must(len(index) >= 8*(i+1), checker.FilesMatchKafka, "the index has only %d bytes", len(index)) {
 			return
 		}
-		rel, pos := binary.BigEndian.Uint32(index[8*i:]), binary.BigEndian.Uint32(index[8*i+4:])
+		rel := binary.BigEndian.Uint32(index[8*i:])
+		pos := binary.BigEndian.Uint32(index[8*i+4:])
 		s.Must(rel == want[0] && pos == want[1], checker.FilesMatchKafka, "index entry %d is %d→%d, Kafka's %d→%d", i, rel, pos, want[0], want[1])
 	}
 }

@@ -80,7 +80,7 @@ func (x *recreating) cycles(t *task.T, e *client.Env) {
 			x.write(t, e, topic, index)
 		}
 		t.Sleep(t.Now().Add(harness.LogUniform(x.rng, time.Millisecond, time.Second)))
-		if i < recreationCycles-len(x.names) || i < recreationCycles-1 && x.rng.IntN(2) == 0 {
+		if i < recreationCycles-len(x.names) || (i < recreationCycles-1 && x.rng.IntN(2) == 0) {
 			x.retry(t, e, topic, x.remove)
 		}
 	}
@@ -166,7 +166,7 @@ func (x *recreating) leftovers() (out []string) {
 			for _, info := range s.Disk.List(dir) {
 				path := dir + "/" + info.Name
 				p := x.Monitor.Quorum.State.Named(info.Name)
-				owned[path] = info.Name == oracle.MetadataDir || p != nil && slices.Contains(p.Replicas, s.ID)
+				owned[path] = info.Name == oracle.MetadataDir || (p != nil && slices.Contains(p.Replicas, s.ID))
 				if info.Dir && !owned[path] {
 					out = append(out, s.Where(path))
 				}
@@ -181,7 +181,7 @@ func (x *recreating) leftovers() (out []string) {
 		})
 		open := s.Incarnation().OpenNow()
 		for i, path := range open {
-			if !owned[oracle.Parent(path)] || i > 0 && open[i-1] == path {
+			if !owned[oracle.Parent(path)] || (i > 0 && open[i-1] == path) {
 				out = append(out, fmt.Sprintf("%s is open", s.Where(path)))
 			}
 		}
@@ -197,7 +197,7 @@ func unseenDeletion(r *harness.Run) {
 	r.Set("metadata.log.max.record.bytes.between.snapshots", "1000")
 	installed := false
 	r.OnEvent = func(s *harness.Server, e event.Event) {
-		installed = installed || s.ID == 6 && e.Name() == "metadata-snapshot-installed"
+		installed = installed || (s.ID == 6 && e.Name() == "metadata-snapshot-installed")
 	}
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		const count = 40 * task.DiskTasks // enough to keep all tasks that delete them busy

@@ -56,7 +56,8 @@ func (l *leader) update(reg partition.Registration) {
 	if reg.PartitionEpoch <= l.reg.PartitionEpoch {
 		return
 	}
-	l.reg, l.pending = reg, nil
+	l.reg = reg
+	l.pending = nil
 	for _, id := range reg.ISR {
 		if f := &l.followers[id]; f.caughtUpAt == longAgo {
 			f.caughtUpAt = l.m.now
@@ -82,7 +83,7 @@ func ids(p partition.Proposal) (list []int32) {
 }
 
 func (l *leader) inMaximalISR(id int32) bool {
-	return slices.Contains(l.reg.ISR, id) || l.pending != nil && slices.Contains(ids(*l.pending), id)
+	return slices.Contains(l.reg.ISR, id) || (l.pending != nil && slices.Contains(ids(*l.pending), id))
 }
 
 func (l *leader) fetched(id int32, offset int64) {
@@ -91,7 +92,7 @@ func (l *leader) fetched(id int32, offset int64) {
 	x.LogStart = model.Range(l.m.t, "log start offset", 0, offset)
 	f.logStart = x.LogStart
 	spared := l.core.KeepsUp(id, offset, x.LeaderEnd, partition.Surroundings{Brokers: l.m, LagMax: lagMax, Now: x.Now})
-	if waitedFor := l.inMaximalISR(id) || l.keepsUp(id) && l.eligible(id); waitedFor {
+	if waitedFor := l.inMaximalISR(id) || (l.keepsUp(id) && l.eligible(id)); waitedFor {
 		l.m.expect("a throttle spares the follower that commits wait for", spared, true)
 	}
 	l.core.FollowerFetched(x)
@@ -104,7 +105,10 @@ func (l *leader) fetched(id int32, offset int64) {
 		f.caughtUpAt = max(f.caughtUpAt, f.fetchedAt)
 	}
 	l.hold.excused[id] = l.hold.excused[id] || offset < l.heldEnd(id)
-	f.offset, f.brokerEpoch, f.leaderEnd, f.fetchedAt = offset, x.BrokerEpoch, x.LeaderEnd, x.Now
+	f.offset = offset
+	f.brokerEpoch = x.BrokerEpoch
+	f.leaderEnd = x.LeaderEnd
+	f.fetchedAt = x.Now
 	if l.m.t.OneIn(8, "late fetch of the previous process") { // a fetch with an old broker epoch must change nothing
 		x.BrokerEpoch, x.Offset = x.BrokerEpoch-1, x.LeaderEnd
 		l.core.FollowerFetched(x)
@@ -124,9 +128,11 @@ func (l *leader) eligible(id int32) bool {
 // advance lets the partition.Leader advance its high watermark. It compares the result, and the outcome of an
 // acks=all request, with the reference model's.
 func (l *leader) advance() {
-	m, least, before := l.m, l.n.end(), l.n.hw
+	m := l.m
+	least := l.n.end()
+	before := l.n.hw
 	for _, id := range l.reg.Replicas {
-		if id != l.n.id && (l.inMaximalISR(id) || l.keepsUp(id) && l.eligible(id)) {
+		if id != l.n.id && (l.inMaximalISR(id) || (l.keepsUp(id) && l.eligible(id))) {
 			least = min(least, l.followers[id].offset)
 		}
 	}
@@ -165,7 +171,8 @@ func (l *leader) alterPartition() {
 	switch {
 	case l.respond != nil:
 		l.respond()
-		l.respond, l.n.respond = nil, nil
+		l.respond = nil
+		l.n.respond = nil
 	case l.n.respond != nil: // this response must change nothing
 		l.n.respond(l.core)
 		l.n.respond = nil
@@ -259,11 +266,14 @@ func (l *leader) handOver() {
 // inspect checks what the leader reports. A consumer in another rack may be sent only to an ISR member there that
 // has its offset, and then to the most advanced one (KIP-392).
 func (l *leader) inspect() {
-	m, offset := l.m, model.Range(l.m.t, "consumer's offset", 0, l.n.hw)
+	m := l.m
+	offset := model.Range(l.m.t, "consumer's offset", 0, l.n.hw)
 	var lagging, maximal []int32
-	lag, nearest := int64(0), int64(-1)
+	lag := int64(0)
+	nearest := int64(-1)
 	for _, id := range l.reg.Replicas {
-		f, inISR := l.followers[id], slices.Contains(l.reg.ISR, id)
+		f := l.followers[id]
+		inISR := slices.Contains(l.reg.ISR, id)
 		m.expect("the replica is a follower", l.core.Has(id), id != l.n.id)
 		if l.inMaximalISR(id) {
 			maximal = append(maximal, id)

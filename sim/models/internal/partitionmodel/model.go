@@ -90,7 +90,9 @@ func (m *cluster) expect(what string, got, want any) {
 // joining: being fenced, shutting down, or having lost its directory.
 func (m *cluster) fence(n *replica) {
 	if b := &m.brokers[n.id]; !slices.Contains(m.reg.ISR, n.id) {
-		b.Fenced, b.ShuttingDown, b.DirLost = m.t.OneIn(6, "fenced"), m.t.OneIn(6, "shutting down"), m.t.OneIn(6, "directory failed")
+		b.Fenced = m.t.OneIn(6, "fenced")
+		b.ShuttingDown = m.t.OneIn(6, "shutting down")
+		b.DirLost = m.t.OneIn(6, "directory failed")
 	}
 }
 
@@ -175,7 +177,8 @@ func (m *cluster) applyMetadata(n *replica, reg partition.Registration) {
 		n.leader = newLeader(m, n, reg)
 		n.inbox = nil
 	default:
-		n.leader, n.inbox = nil, nil
+		n.leader = nil
+		n.inbox = nil
 	}
 	n.reg = reg
 	m.advance(n)
@@ -264,7 +267,7 @@ func (m *cluster) decide(p partition.Proposal) (int16, partition.Registration) {
 		return 95, partition.Registration{} // INVALID_UPDATE_VERSION
 	}
 	for _, x := range p.ISR {
-		if b := m.brokers[x.ID]; b.Fenced || b.DirLost || b.ShuttingDown || x.BrokerEpoch != -1 && x.BrokerEpoch != b.Epoch {
+		if b := m.brokers[x.ID]; b.Fenced || b.DirLost || b.ShuttingDown || (x.BrokerEpoch != -1 && x.BrokerEpoch != b.Epoch) {
 			return 107, partition.Registration{} // INELIGIBLE_REPLICA
 		}
 	}
@@ -303,7 +306,9 @@ func (m *cluster) lose(n *replica) {
 	n.log = n.log[:model.Range[int64](m.t, "left", 0, n.end())]
 	n.epochs.TruncateFromEnd(n.end())
 	n.hw = min(n.hw, n.end())
-	n.leader, n.inbox, n.respond = nil, nil, nil
+	n.leader = nil
+	n.inbox = nil
+	n.respond = nil
 	n.reg.PartitionEpoch = -1
 	m.applyMetadata(n, m.reg)
 }

@@ -30,10 +30,12 @@ func (l *batchLog) latest() int32 {
 
 // EndOffsetForEpoch implements EpochCache.
 func (l *batchLog) EndOffsetForEpoch(e int32) (int32, int64) {
-	found, end := int32(-1), int64(-1)
+	found := int32(-1)
+	end := int64(-1)
 	for i, x := range l.epochs {
 		if x <= e {
-			found, end = x, l.start+int64(i)+1
+			found = x
+			end = l.start + int64(i) + 1
 		}
 	}
 	return found, end
@@ -69,9 +71,11 @@ func (l *batchLog) copied() partition.Copied {
 // replica may replace the log only with the same records, and must do so within a bounded number of steps once
 // the log stops changing. An epoch and an offset identify a record (I2), so comparing epochs is enough.
 func runMove(t *model.T) {
-	log, copied := &batchLog{}, &batchLog{}
+	log := &batchLog{}
+	copied := &batchLog{}
 	var m partition.Move
-	epoch, assigned := int32(0), false
+	epoch := int32(0)
+	assigned := false
 	step := func() partition.MoveDecision {
 		d := m.Next(log.original(copied.latest()), copied.copied(), copied, assigned)
 		switch d.Step {
@@ -168,13 +172,15 @@ func checkFollower(t *model.T, leader, follower *batchLog, epoch int32) {
 		t.Fatalf("%+v is out of range: %v, want %v", local, d, want)
 	}
 	// A follower restarts at a batch that spans its log end, unless it would lose a record that is not deleted.
-	first, last := local.LogEnd-model.Range[int64](t, "below", -1, 2), local.LogEnd+model.Range[int64](t, "above", -1, 2)
+	first := local.LogEnd - model.Range[int64](t, "below", -1, 2)
+	last := local.LogEnd + model.Range[int64](t, "above", -1, 2)
 	restarts := first < local.LogEnd && local.LogEnd <= last && max(local.LogStart, leader.start) >= local.LogEnd
 	if d := partition.AfterMisfit(local, leader.start, first, last); (d == partition.Decision{Step: partition.RestartAt, Offset: first}) != restarts {
 		t.Fatalf("%+v gets the batch [%d, %d]: %v", local, first, last, d)
 	}
 	// A deletion applies to the records that were written up to its epoch, and to no later ones.
-	offset, in := model.Range(t, "deleted below", 0, leader.end()), model.Range(t, "in epoch", 0, epoch)
+	offset := model.Range(t, "deleted below", 0, leader.end())
+	in := model.Range(t, "in epoch", 0, epoch)
 	below := partition.DeletedBelow(offset, in, leader.latest(), leader)
 	for i, e := range leader.epochs {
 		if o := leader.start + int64(i); (o < below) != (o < offset && e <= in) {

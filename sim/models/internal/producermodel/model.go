@@ -54,7 +54,8 @@ func (m *machine) restart() {
 		m.t.Fatalf("%v", err)
 	}
 	m.checkReloaded(s)
-	m.s, m.hw = s, m.end
+	m.s = s
+	m.hw = m.end
 	clear(m.verified)
 }
 
@@ -83,9 +84,11 @@ func (m *machine) append() {
 	}
 	if _, batches := m.epoch(a.ProducerID); len(batches) > 0 && m.t.OneIn(4, "retry") {
 		old := model.Pick(m.t, "batch", batches[max(0, len(batches)-7):])
-		a.FirstSeq, n = old.FirstSeq, int32(old.LastOffset-old.FirstOffset+1)
+		a.FirstSeq = old.FirstSeq
+		n = int32(old.LastOffset - old.FirstOffset + 1)
 	}
-	a.LastSeq, a.LastOffset = addSequence(a.FirstSeq, n-1), a.FirstOffset+int64(n)-1
+	a.LastSeq = addSequence(a.FirstSeq, n-1)
+	a.LastOffset = a.FirstOffset + int64(n) - 1
 	m.now++
 	m.s.SetClock(m.now)
 	a.MaxTimestamp = m.t.Rand.Int64N(2 * m.now) // a random timestamp, to check that producer expiry depends only on the broker's clock
@@ -94,12 +97,13 @@ func (m *machine) append() {
 	if !errors.Is(err, wantErr) || (err == nil) != (wantErr == nil) {
 		m.t.Fatalf("%+v: %v, the model says %v", a, err, wantErr)
 	}
-	if isDup != (wantDup != nil) || isDup && (dup.FirstOffset() != wantDup.FirstOffset || dup.Timestamp != wantDup.MaxTimestamp) {
+	if isDup != (wantDup != nil) || (isDup && (dup.FirstOffset() != wantDup.FirstOffset || dup.Timestamp != wantDup.MaxTimestamp)) {
 		m.t.Fatalf("%+v: repeat of %+v (%v), the model says %+v", a, dup, isDup, wantDup)
 	}
 	if err == nil && !isDup {
 		m.s.Apply(&a)
-		m.log, m.end = append(m.log, event{append: &a}), a.LastOffset+1
+		m.log = append(m.log, event{append: &a})
+		m.end = a.LastOffset + 1
 	}
 }
 
@@ -127,10 +131,11 @@ func (m *machine) marker() {
 	mk.Timestamp = m.now
 	open := m.open(mk.ProducerID)
 	done, ok := m.s.ApplyMarker(&mk)
-	if ok != (open >= 0) || ok && (done.FirstOffset != open || done.LastOffset != mk.Offset) {
+	if ok != (open >= 0) || (ok && (done.FirstOffset != open || done.LastOffset != mk.Offset)) {
 		m.t.Fatalf("marker ended %+v (%v), the model says %d", done, ok, open)
 	}
-	m.log, m.end = append(m.log, event{marker: &mk}), m.end+1
+	m.log = append(m.log, event{marker: &mk})
+	m.end = m.end + 1
 	lso := m.end
 	for _, pid := range pids {
 		if o := m.open(pid); o >= 0 {
@@ -189,7 +194,7 @@ func (m *machine) compare() {
 		m.t.Fatalf("the producers %v would expire early", got)
 	}
 	got, ok := m.s.FirstUnstable()
-	if want := m.unstable(pids); ok != (want >= 0) || ok && got != want {
+	if want := m.unstable(pids); ok != (want >= 0) || (ok && got != want) {
 		m.t.Fatalf("first unstable %d (%v), the model says %d", got, ok, want)
 	}
 	for _, e := range m.s.Entries() {
@@ -290,7 +295,7 @@ func (m *machine) retryAfterKafkaSnapshot() {
 		m.checkExcerpt(&retry)
 	}
 	_, again := s.SearchFrom(&retry)
-	if _, isDup, err := s.Check(&retry); again || !isDup && !errors.Is(err, producer.ErrDuplicate) {
+	if _, isDup, err := s.Check(&retry); again || (!isDup && !errors.Is(err, producer.ErrDuplicate)) {
 		m.t.Fatalf("the retry %+v is no duplicate: %v", retry, err)
 	}
 }
@@ -317,7 +322,8 @@ func (m *machine) checkGap() {
 		return
 	}
 	last := batches[len(batches)-1]
-	a, epochStart := *last, model.Range(m.t, "epoch start", 0, m.end)
+	a := *last
+	epochStart := model.Range(m.t, "epoch start", 0, m.end)
 	a.FirstSeq, a.LastSeq = addSequence(last.LastSeq, 2), addSequence(last.LastSeq, 2)
 	if s.DeferGap(last, 1, epochStart) || s.DeferGap(&a, 1, epochStart) != (last.LastOffset < epochStart) || s.DeferGap(&a, 1, epochStart) {
 		m.t.Fatalf("DeferGap is wrong after %+v, for an epoch that starts at %d", *last, epochStart)

@@ -21,7 +21,7 @@ type spec struct {
 
 func (m *spec) of(pid int64) (list []event) {
 	for _, e := range m.log {
-		if e.append != nil && e.append.ProducerID == pid || e.marker != nil && e.marker.ProducerID == pid {
+		if (e.append != nil && e.append.ProducerID == pid) || (e.marker != nil && e.marker.ProducerID == pid) {
 			list = append(list, e)
 		}
 	}
@@ -39,7 +39,8 @@ func (m *spec) epoch(pid int64) (epoch int16, batches []*producer.Append) {
 			ep = e.marker.Epoch
 		}
 		if ep != epoch {
-			epoch, batches = ep, nil
+			epoch = ep
+			batches = nil
 		}
 		if e.append != nil {
 			batches = append(batches, e.append)

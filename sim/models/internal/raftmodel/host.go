@@ -75,7 +75,8 @@ func (g *oracle) binds(offset int64, epoch int32) bool {
 func newCluster(t *model.T) *cluster {
 	m := &cluster{rnd: t.Rand, disconnected: map[[2]int32]bool{}, t: t}
 	m.oracle = oracle{leaders: map[int32]int32{}, votes: map[voteKey]raft.ReplicaKey{}}
-	voters, spares := 1+m.rnd.IntN(5), m.rnd.IntN(3)
+	voters := 1 + m.rnd.IntN(5)
+	spares := m.rnd.IntN(3)
 	m.level = int16(min(1, m.rnd.IntN(4)))
 	m.busy = m.rnd.IntN(2) == 0
 	for i := range voters + spares {
@@ -106,23 +107,29 @@ func (m *cluster) trace(format string, args ...any) {
 
 func (n *node) start() {
 	n.boot++
-	n.queue, n.install, n.rules = nil, nil, raft.Assertions{}
-	n.pending, n.fetched = map[uint64]envelope{}, map[voteKey]bool{}
+	n.queue = nil
+	n.install = nil
+	n.rules = raft.Assertions{}
+	n.pending = map[uint64]envelope{}
+	n.fetched = map[voteKey]bool{}
 	d := &n.disk
 	d.synced = len(d.entries) // the real node also syncs its log before it starts the raft.Core
-	sets, levels := []raft.VoterSet{}, []raft.Level{}
+	sets := []raft.VoterSet{}
+	levels := []raft.Level{}
 	level := int16(0)
 	if n.m.level == 0 || int(n.key.ID) <= len(n.m.initial) {
 		sets = append(sets, raft.VoterSet{Offset: -1, Voters: n.m.initial})
 		level = n.m.level
 	}
 	if d.snap != nil && d.snap.voters != nil {
-		sets, levels = []raft.VoterSet{*d.snap.voters}, []raft.Level{{Offset: d.snap.voters.Offset, Version: 1}}
+		sets = []raft.VoterSet{*d.snap.voters}
+		levels = []raft.Level{{Offset: d.snap.voters.Offset, Version: 1}}
 	}
 	for i, e := range d.entries {
 		if e.voters != nil && (d.snap == nil || d.start+int64(i) >= d.snap.id.EndOffset) {
 			at := d.start + int64(i)
-			sets, levels = append(sets, raft.VoterSet{Offset: at, Voters: e.voters}), append(levels, raft.Level{Offset: at, Version: 1})
+			sets = append(sets, raft.VoterSet{Offset: at, Voters: e.voters})
+			levels = append(levels, raft.Level{Offset: at, Version: 1})
 		}
 	}
 	cfg := raft.Config{
@@ -145,7 +152,8 @@ func (n *node) start() {
 // checkVoters checks that the core's voters and their directories match the node's log. kraft.version must be
 // 1 exactly if the log has a voter set.
 func (n *node) checkVoters(after raft.Event) {
-	named, level := n.storedVoters(), int16(1)
+	named := n.storedVoters()
+	level := int16(1)
 	if !dynamic(named) {
 		level = 0
 	}
@@ -387,7 +395,8 @@ func (n *node) committed(hw int64, voters []raft.Voter) {
 	if hw < 0 {
 		return
 	}
-	d, g := &n.disk, &n.m.oracle
+	d := &n.disk
+	g := &n.m.oracle
 	if hw > d.end() {
 		n.m.t.Fatalf("node %d: high watermark %d beyond the log's end %d", n.key.ID, hw, d.end())
 	}

@@ -92,7 +92,7 @@ func (n *node) arrived(e envelope) {
 		return
 	}
 	id := n.install.ID
-	if e.reply.Code != 0 || !n.m.calm && n.m.rnd.IntN(5) == 0 { // the download may also fail on the disk
+	if e.reply.Code != 0 || (!n.m.calm && n.m.rnd.IntN(5) == 0) { // the download may also fail on the disk
 		n.install = nil
 		n.step(raft.SnapshotFailed{ID: id}, nil)
 		return
@@ -104,7 +104,8 @@ func (n *node) arrived(e envelope) {
 	n.disk = store{start: id.EndOffset, snap: e.snap, state: n.disk.state}
 	done := raft.SnapshotInstalled{ID: id, KRaftVersion: n.m.level}
 	if e.snap.voters != nil {
-		done.Voters, done.KRaftVersion = e.snap.voters.Voters, 1
+		done.Voters = e.snap.voters.Voters
+		done.KRaftVersion = 1
 	}
 	n.m.trace("node %d installs %v", n.key.ID, id)
 	n.step(done, nil)
@@ -197,8 +198,8 @@ func (m *cluster) lost(e envelope) {
 // checkDescription checks that only a leader answers DescribeQuorum, with its voters and a committed high watermark.
 func (n *node) checkDescription() {
 	q, ok := n.core.Describe(n.m.now)
-	if ok != (n.core.Role() == raft.Leader) || ok && (n.m.oracle.leaders[q.Epoch] != q.LeaderID || q.HighWatermark > int64(len(n.m.oracle.committed)) ||
-		!slices.EqualFunc(q.Voters, n.storedVoters(), func(s raft.ReplicaState, v raft.Voter) bool { return s.Key.ID == v.Key.ID })) {
+	if ok != (n.core.Role() == raft.Leader) || (ok && (n.m.oracle.leaders[q.Epoch] != q.LeaderID || q.HighWatermark > int64(len(n.m.oracle.committed)) ||
+		!slices.EqualFunc(q.Voters, n.storedVoters(), func(s raft.ReplicaState, v raft.Voter) bool { return s.Key.ID == v.Key.ID }))) {
 		n.m.t.Fatalf("node %d is %s, and describes %+v", n.key.ID, n.core.Role(), q)
 	}
 }
@@ -248,7 +249,9 @@ func (m *cluster) snapshot(n *node) {
 	}
 	d.snap = s
 	gone := end - d.start
-	d.entries, d.start, d.synced = slices.Clone(d.entries[gone:]), end, d.synced-int(gone)
+	d.entries = slices.Clone(d.entries[gone:])
+	d.start = end
+	d.synced = d.synced - int(gone)
 	m.t.Reach("snapshot")
 }
 
@@ -271,7 +274,8 @@ func (m *cluster) admin() {
 	if m.level == 0 && m.rnd.IntN(3) == 0 {
 		body = raft.RaiseVersion{Epoch: leader.core.Epoch(), Version: 1, ValidateOnly: m.rnd.IntN(5) == 0}
 	}
-	epoch, v := leader.core.Epoch(), who.voter()
+	epoch := leader.core.Epoch()
+	v := who.voter()
 	invalid := m.t.Spoil(6, // KIP-853 and KIP-630 refuse these in every state
 		func() { body = raft.AddVoter{Voter: raft.Voter{Key: who.key}} },
 		func() { body = raft.UpdateVoter{Epoch: epoch, Voter: raft.Voter{Key: who.key, MaxKRaftVersion: 1}} },

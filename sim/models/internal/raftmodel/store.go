@@ -59,5 +59,5 @@ func (d *store) end() int64 { return d.start + int64(len(d.entries)) }
 
 func (d *store) has(offset int64, id int) bool {
 	i := int(offset - d.start)
-	return i < 0 || i < d.synced && d.entries[i].id == id
+	return i < 0 || (i < d.synced && d.entries[i].id == id)
 }

@@ -79,7 +79,9 @@ func (h *holder) loadFromKafka() {
 		states = []kmsg.TransactionState{prepareCommit, completeCommit}
 	}
 	key, value := kmsg.TxnMetadataKey{TransactionalID: "x"}, kmsg.NewTxnMetadataValue()
-	value.ProducerID, value.ProducerEpoch, value.TimeoutMillis = owner.ID, owner.Epoch, 60_000
+	value.ProducerID = owner.ID
+	value.ProducerEpoch = owner.Epoch
+	value.TimeoutMillis = 60_000
 	for topic, indexes := range txn.ByTopic(partitions) {
 		value.Topics = append(value.Topics, kmsg.TxnMetadataValueTopic{Topic: topic, Partitions: slices.Clone(indexes)})
 	}
@@ -110,7 +112,8 @@ func (h *holder) send(c txn.Command) {
 	if _, barrier := c.(txn.Barrier); barrier && (fx.Record == nil || len(fx.Replies) > 0) {
 		h.t.Fatalf("a barrier is answered without a write")
 	}
-	for h.apply(fx); fx.Record != nil; h.apply(fx) {
+	h.apply(fx)
+	for ; fx.Record != nil; h.apply(fx) {
 		if !h.calm && h.t.OneIn(8, "write fails") {
 			fx = h.shard.Refused(kerr.CoordinatorNotAvailable.Code, now)
 			continue
@@ -158,7 +161,7 @@ func (h *holder) checkReply(c txn.Command, reply any) {
 	case nil:
 		h.t.Fatalf("%+v answers no request", reply)
 	case txn.Add:
-		if p := c.Partitions[0]; reply.(txn.Result).CodeOf(p) == 0 && h.unmarked[p] || reply.(txn.Result).Final() {
+		if p := c.Partitions[0]; (reply.(txn.Result).CodeOf(p) == 0 && h.unmarked[p]) || reply.(txn.Result).Final() {
 			h.t.Fatalf("adding %v gets %+v, and these partitions lack a marker: %v", p, reply, h.unmarked)
 		}
 	case txn.Pause:

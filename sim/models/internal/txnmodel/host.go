@@ -54,14 +54,16 @@ func (h *host) writeMarkers(x *transactionalID) {
 // step gives the command c to the txn.Shard, and runs the callback, which applies the same command to the
 // reference model. Sometimes appends start to fail, at the same record for the Shard and for the model.
 func (h *host) step(x *transactionalID, c txn.Command, specify func()) {
-	accepts, checked := 1000, len(x.log)
+	accepts := 1000
+	checked := len(x.log)
 	if h.t.Rand.IntN(7) == 0 {
 		accepts = model.Pick(h.t, "writes fail after", []int{0, 0, 1, 2})
 	}
 	x.accepts = accepts
 	specify()
 	fx := h.shard.Handle(h.ticket, c, h.now())
-	for x.collect(fx); fx.Record != nil; x.collect(fx) {
+	x.collect(fx)
+	for ; fx.Record != nil; x.collect(fx) {
 		accepts--
 		if accepts < 0 {
 			fx = h.shard.Refused(kerr.CoordinatorNotAvailable.Code, h.now())
@@ -89,7 +91,8 @@ func (x *transactionalID) collect(fx txn.Effects) {
 	}
 	for _, m := range fx.Markers {
 		if m.ID == x.id {
-			x.got.markers, x.marking = append(x.got.markers, m), true
+			x.got.markers = append(x.got.markers, m)
+			x.marking = true
 		}
 	}
 	for _, timer := range fx.Timers {
@@ -139,7 +142,8 @@ func (h *host) failOver() {
 				h.t.Fatalf("replay: %v", err)
 			}
 		}
-		x.timer, x.marking = clock.Never, false
+		x.timer = clock.Never
+		x.marking = false
 		x.load(len(x.log), replayed)
 	}
 	fx := h.shard.Loaded(h.now())

@@ -66,7 +66,11 @@ func (x *transactionalID) age() {
 	p := &x.granted[0]
 	p.Epoch = fencingEpoch - model.Range[int16](x.t, "epochs left", 1, 4)
 	key, value := kmsg.TxnMetadataKey{TransactionalID: x.id}, kmsg.NewTxnMetadataValue()
-	value.ProducerID, value.ProducerEpoch, value.TimeoutMillis, value.StartTimestamp, value.LastUpdateTimestamp = p.ID, p.Epoch, 100, -1, x.wallMs
+	value.ProducerID = p.ID
+	value.ProducerEpoch = p.Epoch
+	value.TimeoutMillis = 100
+	value.StartTimestamp = -1
+	value.LastUpdateTimestamp = x.wallMs
 	x.log = []txn.Record{{Key: key.AppendTo(nil), Value: value.AppendTo(nil)}}
 	x.history = []stored{{exists: true, producer: *p, timeoutMs: 100, startMs: -1, updateMs: x.wallMs, ended: nobody}}
 }

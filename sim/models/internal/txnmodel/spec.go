@@ -110,12 +110,13 @@ func (s *spec) write(next stored) bool {
 	} else if s.asker != nil {
 		s.retrier = *s.asker
 	}
-	if s.cfg.Version == 0 || !s.prepared() && next.asker == s.asker {
+	if s.cfg.Version == 0 || (!s.prepared() && next.asker == s.asker) {
 		next.asker = nil
 	}
 	extends := s.state == ongoing && next.state == ongoing
 	next.updateMs = s.wallMs
-	s.stored, s.history = next, append(s.history, next)
+	s.stored = next
+	s.history = append(s.history, next)
 	if !extends {
 		s.enter()
 	}
@@ -162,7 +163,10 @@ func (s *spec) enter() {
 // load resets s to the state after its first n records, as a failover does. replayed has the positions of the
 // records that compaction has left.
 func (s *spec) load(n int, replayed []int) {
-	s.history, s.stored, s.retrier, s.waiting = s.history[:n], stored{}, nobody, nil
+	s.history = s.history[:n]
+	s.stored = stored{}
+	s.retrier = nobody
+	s.waiting = nil
 	if n > 0 {
 		s.stored = s.history[n-1]
 	}
@@ -266,7 +270,9 @@ func (s *spec) initProducer(r request, c txn.Init) {
 // The producer epoch is bumped in both versions of the transaction protocol.
 func (s *spec) fenced() stored {
 	next := s.stored
-	next.state, next.producer, next.next = prepareAbort, bumped(s.producer), bumped(s.producer)
+	next.state = prepareAbort
+	next.producer = bumped(s.producer)
+	next.next = bumped(s.producer)
 	if s.cfg.Version >= 2 {
 		next.ended = s.producer
 	}
@@ -283,13 +289,15 @@ func (s *spec) addPartitions(r request, c txn.Add) {
 			missing[p] = true
 		}
 	}
-	if c.VerifyOnly || s.state == ongoing && len(missing) == 0 {
+	if c.VerifyOnly || (s.state == ongoing && len(missing) == 0) {
 		s.reply(r, txn.Result{Missing: missing, Repeated: !c.VerifyOnly && !c.V2})
 		return
 	}
 	next := s.stored
 	if s.state != ongoing {
-		next.state, next.startMs, next.ended = ongoing, s.wallMs, nobody
+		next.state = ongoing
+		next.startMs = s.wallMs
+		next.ended = nobody
 	}
 	maps.Copy(missing, s.partitions)
 	next.partitions = missing
@@ -343,7 +351,8 @@ func (s *spec) decide(r request, c txn.End) {
 		next.startMs = s.wallMs
 	}
 	if c.V2 {
-		next.ended, next.producer = s.producer, bumped(s.producer)
+		next.ended = s.producer
+		next.producer = bumped(s.producer)
 	}
 	p, ok := s.usable(r, next.producer, c.UnusedID)
 	next.next = p
@@ -359,7 +368,8 @@ func (s *spec) complete() {
 	if s.state == prepareCommit {
 		next.state = completeCommit
 	}
-	next.producer, next.partitions = s.next, nil
+	next.producer = s.next
+	next.partitions = nil
 	if !s.writeOrRetry(next) {
 		return
 	}

@@ -61,7 +61,9 @@ func (m *OffsetMap) Reset(keys, maxBytes, loadPPM int64, seed uint64) {
 		clear(m.slots)
 	}
 	// One slot stays free, so that every probe ends.
-	m.used, m.limit, m.seed = 0, min(max(int(int64(n)*loadPPM/Million), 1), n-1), seed
+	m.used = 0
+	m.limit = min(max(int(int64(n)*loadPPM/Million), 1), n-1)
+	m.seed = seed
 }
 
 // Len is the number of keys.

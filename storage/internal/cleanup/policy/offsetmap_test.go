@@ -18,7 +18,7 @@ func TestOffsetMapIsAMapWithinItsMemory(t *testing.T) {
 			key := make([]byte, n)
 			_, known := want[string(key)]
 			fits := known || int64(len(want)) < slots-1
-			if !known && m.get(digestOf(key)) != -1 || m.put(digestOf(key), int64(offset)) != fits {
+			if (!known && m.get(digestOf(key)) != -1) || m.put(digestOf(key), int64(offset)) != fits {
 				t.Fatalf("key of %d bytes with %d of %d slots used: known %v, fits %v", n, len(want), slots, known, fits)
 			}
 			if fits {

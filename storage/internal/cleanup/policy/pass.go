@@ -74,10 +74,11 @@ func (p *Pass) Index(batch []byte) (more bool, err error) {
 	}
 	it := p.iterate(batch)
 	defer it.Close()
-	for more = true; more; {
+	more = true
+	for more {
 		more = p.nextGroup(it)
 		for _, r := range p.group {
-			indexed := r.offset >= p.opts.From || r.tombstone && p.opts.AllTombstones
+			indexed := r.offset >= p.opts.From || (r.tombstone && p.opts.AllTombstones)
 			if r.keyed && indexed && !p.latest.put(r.key, r.offset) {
 				p.End = r.offset
 				return false, p.readToEnd(it) // fail if the rest is unreadable: keys from such a batch must not replace older records
@@ -102,7 +103,8 @@ func (p *Pass) readToEnd(it *record.Records) error {
 
 // nextGroup reads the next records into p.group, and reports whether more may follow.
 func (p *Pass) nextGroup(it *record.Records) bool {
-	for p.group = p.group[:0]; len(p.group) < lookupGroup && it.Next(); {
+	p.group = p.group[:0]
+	for len(p.group) < lookupGroup && it.Next() {
 		r := it.Record()
 		p.group = append(p.group, lookup{digestOf(r.Key), r.Offset, r.Key != nil, r.Value == nil})
 	}
@@ -169,7 +171,7 @@ func (p *Pass) selectRecords(h *record.Header, batch []byte) (kept int32, tombst
 		more = p.nextGroup(it)
 		for _, r := range p.group {
 			live := r.keyed && !(r.tombstone && expired)
-			keep := r.offset >= p.End || live && r.offset >= p.latest.get(r.key)
+			keep := r.offset >= p.End || (live && r.offset >= p.latest.get(r.key))
 			if keep {
 				kept++
 				tombstones = tombstones || r.tombstone
@@ -216,7 +218,8 @@ func (p *Pass) filterControl(h *record.Header, batch []byte, boundary bool) (Fil
 // a follower that had just fetched the value would never see the tombstone.
 func (p *Pass) expired(h *record.Header) bool {
 	horizon, ok := h.DeleteHorizonMs()
-	horizonPassed, dirty := ok && horizon <= p.opts.NowMs, h.LastOffset() >= p.opts.From
+	horizonPassed := ok && horizon <= p.opts.NowMs
+	dirty := h.LastOffset() >= p.opts.From
 	return horizonPassed && !p.opts.KeepExpired && !dirty
 }
 
@@ -298,7 +301,9 @@ func (p *Pass) convert(message []byte) ([]byte, error) {
 		records = records[1:] // drop records below the log start, which may even be below the segment's base offset
 	}
 	o := record.NewOptions(records[0].Offset)
-	o.Codec, o.TimestampType, o.LogAppendTimeMs = m.Codec, m.Type, m.Timestamp
+	o.Codec = m.Codec
+	o.TimestampType = m.Type
+	o.LogAppendTimeMs = m.Timestamp
 	p.builder.Reset(o)
 	for _, r := range records {
 		p.builder.AppendAt(r)

@@ -31,7 +31,7 @@ func (r Retention) Deletes(s Segment, logBytes, highWatermark, nowMs int64) bool
 	if s.End > highWatermark {
 		return false
 	}
-	return r.Bytes >= 0 && logBytes-s.Size >= r.Bytes || r.Expired(s.NewestMs, nowMs)
+	return (r.Bytes >= 0 && logBytes-s.Size >= r.Bytes) || r.Expired(s.NewestMs, nowMs)
 }
 
 // Backlog measures the compacted and the uncompacted part of a log.
@@ -77,7 +77,9 @@ func (b Backlog) DirtyPPM() int64 {
 // The last of several merged segments is never empty, as Kafka's cleaner may have left it. Recovery finds the
 // segments that an interrupted swap replaces by the offsets of the new batches, and those would end before it.
 func Merge(segs []Segment, maxBytes, windowMs int64) int {
-	first, size, merged := segs[0], segs[0].Size, 1
+	first := segs[0]
+	size := segs[0].Size
+	merged := 1
 	for n, s := range segs[1:] {
 		size += s.Size
 		offsetOverflows := s.End-1-first.Base > math.MaxInt32

@@ -94,7 +94,8 @@ func (p *Plan) neverWritten() bool {
 
 func (p *Plan) dropBelow(offset int64) {
 	n := max(p.floor(offset), 0)
-	p.Segments, p.Dropped = p.Segments[n:], p.Dropped+n
+	p.Segments = p.Segments[n:]
+	p.Dropped = p.Dropped + n
 }
 
 // startIsForeign reports whether the checkpointed log start cannot belong to this log, for example because an
@@ -125,7 +126,8 @@ func (p *Plan) inferPoint() int64 {
 	}
 	// The CRC does not cover the base offset. If that of the last batch is damaged, the point is where the batch
 	// should end, so that the scan finds the damage as it does with a stored point.
-	j, compacted := p.Tail.Jump, p.Compact || p.Cleaned > 0
+	j := p.Tail.Jump
+	compacted := p.Compact || p.Cleaned > 0
 	if !compacted && oneBitApart(j.Base, j.Expected) && !p.Accepts(j) {
 		return j.Expected + j.End - j.Base
 	}

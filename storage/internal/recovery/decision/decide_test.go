@@ -36,18 +36,29 @@ func all(changes ...change) change {
 }
 
 func unchanged(*Evidence) {}
-func clean(e *Evidence)   { e.Clean, e.RecoveryPoint, e.HighWatermark = true, 30, 30 }
+func clean(e *Evidence) {
+	e.Clean = true
+	e.RecoveryPoint = 30
+	e.HighWatermark = 30
+}
 func sole(e *Evidence)    { e.HasPeers, e.Sole.Is = false, true }
 func compact(e *Evidence) { e.Compact, e.Cleaned = true, 20 }
 func tiered(e *Evidence)  { e.Tiered, e.Eviction.Holds = true, true }
 func noHead(e *Evidence)  { e.Segments = e.Segments[1:] }
 func noLogs(e *Evidence)  { e.Segments = nil }
 func emptied(e *Evidence) {
-	e.Segments, e.Summaries, e.Snapshots, e.RecoveryPoint, e.HighWatermark = e.Segments[2:], nil, nil, 0, 0
+	e.Segments = e.Segments[2:]
+	e.Summaries = nil
+	e.Snapshots = nil
+	e.RecoveryPoint = 0
+	e.HighWatermark = 0
 	e.Segments[0].Bytes = 0
 }
 func noPoint(e *Evidence) {
-	e.Listed, e.RecoveryPoint, e.HighWatermark, e.Tail.Offset = false, 0, 0, 27
+	e.Listed = false
+	e.RecoveryPoint = 0
+	e.HighWatermark = 0
+	e.Tail.Offset = 27
 }
 func isNew(e *Evidence) { e.Stored, e.Traces.NewLog = Stored{}, true }
 
@@ -116,7 +127,11 @@ func TestDecide(t *testing.T) {
 		{"an evicted first segment", all(noHead, tiered, func(e *Evidence) { e.Eviction.Below = 10 }), 30, "start=0 point=25"},
 		{
 			"a removed segment after the evicted ones",
-			all(noHead, noHead, tiered, func(e *Evidence) { e.Eviction.Below, e.Summaries, e.RecoveryPoint = 10, nil, 0 }),
+			all(noHead, noHead, tiered, func(e *Evidence) {
+				e.Eviction.Below = 10
+				e.Summaries = nil
+				e.RecoveryPoint = 0
+			}),
 			30,
 			"start=0 point=0 damaged=[10,20)",
 		},

@@ -42,8 +42,9 @@ const (
 
 // BoundaryAfter classifies the boundary after segment i, whose batches end at the given offset.
 func (p *Plan) BoundaryAfter(i int, end int64) Boundary {
-	base, next := p.Segments[i].Base, p.Segments[i+1].Base
-	if tooWide(base, next) || end < next && p.MatchesSummary(i) {
+	base := p.Segments[i].Base
+	next := p.Segments[i+1].Base
+	if tooWide(base, next) || (end < next && p.MatchesSummary(i)) {
 		return Continuous
 	}
 	// Without Seedlog's files or a cleaner checkpoint, it is unknown which segments Kafka has compacted.
@@ -84,7 +85,8 @@ func (p *Plan) MissingIn(g Gap) (bases []int64, dense bool) {
 // doubts reports whether a gap's offsets may have been lost rather than compacted away. Only a comparison with
 // another replica can settle that.
 func (p *Plan) doubts(g Gap) bool {
-	s, next := p.Segments[g.After], p.Segments[g.After+1].Base
+	s := p.Segments[g.After]
+	next := p.Segments[g.After+1].Base
 	m, summarized := p.SummaryOfSize(g.After)
 	switch {
 	case p.Traces.Claimed: // the summaries would cover a gap that Kafka left
@@ -103,7 +105,8 @@ func (p *Plan) doubts(g Gap) bool {
 func (p *Plan) summarizedAfter(i int, end int64) (bases []int64, all bool) {
 	next := p.Segments[i+1].Base
 	m, ok := p.SummaryOfSize(i)
-	for ok = ok && m.End >= end; ok && m.End < next; {
+	ok = ok && m.End >= end
+	for ok && m.End < next {
 		m, ok = p.Summaries[m.End]
 		if m.End <= m.Base || m.End > next {
 			return bases, false

@@ -30,7 +30,7 @@ func (p *Plan) Accepts(j Jump) bool {
 	otherWriter := !p.Traces.Summarized() && !p.Traces.Claimed
 	compacted := p.Compact || p.Cleaned > 0
 	anotherGap := j.Again && !oneBitApart(j.Base, j.Expected)
-	unmarked := otherWriter && compacted || anotherGap
+	unmarked := (otherWriter && compacted) || anotherGap
 	lastCommitted := j.Next <= j.Expected && j.End <= p.HighWatermark
 	return p.Traces.GapMarker || unmarked || lastCommitted
 }
@@ -44,7 +44,7 @@ func (p *Plan) Accepts(j Jump) bool {
 // batch is trusted if found == listed+1 and no single flipped bit explains the difference.
 func CheckpointIsOld(listed, found, next int32) bool {
 	plausibleSuccessor := found == listed+1 && !oneBitApart(int64(found), int64(listed))
-	return next == found || next == epoch.None && plausibleSuccessor
+	return next == found || (next == epoch.None && plausibleSuccessor)
 }
 
 func oneBitApart(a, b int64) bool { return bits.OnesCount64(uint64(a^b)) == 1 }

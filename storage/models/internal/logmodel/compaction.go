@@ -83,7 +83,8 @@ func readCommitted(t *task.T, l *storage.Log) (out []keyed) {
 			for _, r := range must(m.Records(nil, 0)) {
 				out = append(out, keyed{r.Offset, string(r.Key), string(r.Value)})
 			}
-			at, b = m.Offset+1, b[m.Size:]
+			at = m.Offset + 1
+			b = b[m.Size:]
 		}
 		for it := record.NewBatches(b); it.Next(); at = it.Header().NextOffset() {
 			h := it.Header()
@@ -166,7 +167,8 @@ type keyedModel struct {
 func (k *keyedModel) inherit(t *task.T, l *storage.Log, writes []keyedWrite) {
 	firstTimed := int64(-1)
 	for i, w := range writes {
-		magic, records := int8(2*i/len(writes)), []record.Record(nil)
+		magic := int8(2 * i / len(writes))
+		records := []record.Record(nil)
 		if magic == 1 && firstTimed < 0 {
 			firstTimed = k.end
 		}
@@ -201,11 +203,14 @@ func (k *keyedModel) write(t *task.T, l *storage.Log, w keyedWrite) {
 	var pairs []string
 	for _, key := range w.Keys {
 		r := k.next(key)
-		pairs, k.open[w.Producer] = append(pairs, r.key+"="+r.value), append(k.open[w.Producer], r)
+		pairs = append(pairs, r.key+"="+r.value)
+		k.open[w.Producer] = append(k.open[w.Producer], r)
 	}
 	batch := logtest.KeyedBatch(t.UnixMilli(), func(o *record.Options) {
 		if w.Producer > 0 {
-			o.ProducerID, o.ProducerEpoch, o.BaseSequence = w.Producer, 0, k.sequences[w.Producer]
+			o.ProducerID = w.Producer
+			o.ProducerEpoch = 0
+			o.BaseSequence = k.sequences[w.Producer]
 		}
 		o.Transactional = w.Producer > 1
 		if w.Snappy {
@@ -325,7 +330,8 @@ func (s *session) compact() {
 // converge checks that repeated compaction leaves only the newest value of each undeleted key, and that a new
 // follower that copies the compacted log gets the same state.
 func (s *session) converge() {
-	k, t := s.keyedModel, s.t
+	k := s.keyedModel
+	t := s.t
 	k.finish(t, s.l, 2, true)
 	k.finish(t, s.l, 3, false)
 	check(s.l.Roll(t))

@@ -103,7 +103,7 @@ func (p *process) dropDamaged() {
 
 // repair repairs the log from a replica that has the model's batches, as the broker's repairer does.
 func (p *process) repair(expiredBelow int64) {
-	for round := 0; p.l.NeedsRepair() || round == 0 && p.doubt.damaged; round++ {
+	for round := 0; p.l.NeedsRepair() || (round == 0 && p.doubt.damaged); round++ {
 		ensure(round < 10, "the log still needs a repair: %v", p.l.Damage())
 		p.survey()
 		check(p.l.RepairCompacted(p.t, []storage.Peer{p.peer}, expiredBelow))

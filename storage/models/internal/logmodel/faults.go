@@ -96,7 +96,9 @@ func (m *machine) fails(c simdisk.Call) bool {
 		if k := m.candidates[at]; m.t.Rand.IntN(k*k) > 0 {
 			return false
 		}
-		m.faultFired, m.kinds, m.repeats = true, []simdisk.Fault{c.Fault}, [...]int{0, 0, 1, 3}[m.t.Rand.IntN(4)]
+		m.faultFired = true
+		m.kinds = []simdisk.Fault{c.Fault}
+		m.repeats = [...]int{0, 0, 1, 3}[m.t.Rand.IntN(4)]
 	}
 	m.mayLoseUnsynced = m.mayLoseUnsynced || c.Fault == simdisk.SyncForgets
 	m.t.Logf("  %v on %s in %s", c.Fault, c.Path, c.Site)
@@ -112,7 +114,8 @@ func (m *machine) try(t *task.T, name string, operation func()) (done bool) {
 		return true
 	}
 	m.kinds = faultSets[m.t.Rand.IntN(len(faultSets))]
-	m.length, m.calls = cmp.Or(m.lengths[name], firstLength)*max(rarity[name], 1), 0
+	m.length = cmp.Or(m.lengths[name], firstLength) * max(rarity[name], 1)
+	m.calls = 0
 	err := m.catch(operation)
 	m.kinds = nil
 	if !m.faultFired {

@@ -40,14 +40,17 @@ func (m *spec) verifySegment(base int64, rest []logtest.Parsed) []logtest.Parsed
 	content, _ := m.mc.d.ReadFile(path)
 	durable, _ := m.mc.d.ReadDurable(path)
 	ensure(len(content) <= int(m.cfg.SegmentBytes), "S2: segment %d has %d bytes", base, len(content))
-	pos, newestMs := 0, int64(-1)
+	pos := 0
+	newestMs := int64(-1)
 	// These maps hold the expected index entries, keyed by a batch's last offset. positions has the batch's file
 	// position, and times has the largest timestamp up to and including that batch.
-	positions, times := map[int64]int{}, map[int64]int64{}
+	positions := map[int64]int{}
+	times := map[int64]int64{}
 	for it := record.NewBatches(content); it.Next(); {
 		h := it.Header()
 		newestMs = max(newestMs, h.MaxTimestamp)
-		positions[h.LastOffset()], times[h.LastOffset()] = pos, newestMs
+		positions[h.LastOffset()] = pos
+		times[h.LastOffset()] = newestMs
 		pos += len(it.Bytes())
 		if h.NextOffset() <= m.start {
 			continue

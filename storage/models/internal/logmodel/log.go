@@ -72,7 +72,8 @@ func (m *spec) cut(end int64) {
 		m.batches = m.batches[:n-1]
 	}
 	m.end = end
-	m.hw, m.synced = min(m.hw, end), min(m.synced, end)
+	m.hw = min(m.hw, end)
+	m.synced = min(m.synced, end)
 	m.storedHW = min(m.storedHW, end)
 	m.forgetProducers()
 }

@@ -58,8 +58,9 @@ func (m *machine) compactAsKafka(below int64) {
 		var kept []byte
 		for it := record.NewBatches([]byte(segments[name])); it.Next(); {
 			h := it.Header()
-			if h.NextOffset() == end || h.Count > 0 && (!h.IsControl() || hasData[h.ProducerID]) {
-				kept, hasData[h.ProducerID] = append(kept, it.Bytes()...), !h.IsControl()
+			if h.NextOffset() == end || (h.Count > 0 && (!h.IsControl() || hasData[h.ProducerID])) {
+				kept = append(kept, it.Bytes()...)
+				hasData[h.ProducerID] = !h.IsControl()
 			}
 		}
 		m.d.WriteFile(logFolder+"/"+name, kept)
@@ -180,7 +181,8 @@ func (k *keyedModel) playLoss(r lossRound) {
 	if r.Copied {
 		logtest.LoseAll(k.m.d, logFolder)
 	}
-	segments, end := logtest.SegmentBytes(k.m.d, logFolder), k.end
+	segments := logtest.SegmentBytes(k.m.d, logFolder)
+	end := k.end
 	k.m.boot(func(t *task.T, env storage.Env) {
 		env.Disk = k.m.crashing(env.Disk, &r.RecoveryCrash)
 		s := &session{keyedModel: k, t: t, env: env, loadCfg: k.cfg}

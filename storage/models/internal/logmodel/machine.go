@@ -42,10 +42,12 @@ func newMachine(t *model.T) *machine {
 	m.d.MakeDir("/data")
 	m.dirs = storage.DirConfig{RecoveryThreads: 2, MaxOpenFiles: model.Pick(t, "open files", []int{0, 2})}
 	if t.Sometimes(3, "reserved space") {
-		m.dirs.BallastBytes, m.dirs.ReserveBytes = 8<<10, 4<<10
+		m.dirs.BallastBytes = 8 << 10
+		m.dirs.ReserveBytes = 4 << 10
 	}
 	if t.Sometimes(3, "background sync") {
-		m.dirs.SyncBytes, m.dirs.SyncMs = 2000, 500
+		m.dirs.SyncBytes = 2000
+		m.dirs.SyncMs = 500
 	}
 	m.faults = faults{failing: t.Enabled("fail calls"), lengths: map[string]int{}, candidates: map[site]int{}}
 	m.d.SetSampledChooser(m.isCandidate, m.fails)
@@ -58,7 +60,8 @@ func (m *machine) boot(main func(t *task.T, env storage.Env)) {
 	m.t.Logf("start process %d, trace %016x", m.boots, m.trace.Hash())
 	rt := m.s.NewRuntime(fmt.Sprint("m", m.boots), sched.ClockParams{})
 	m.rt = rt
-	mount, g := m.d.Mount(rt), task.NewGroup(rt, "main")
+	mount := m.d.Mount(rt)
+	g := task.NewGroup(rt, "main")
 	g.Go("main", func(t *task.T) {
 		main(t, storage.Env{RT: rt, Disk: mount, Rand: m.s.Stream(fmt.Sprint("storage", m.boots))})
 		g.Stop()
@@ -79,7 +82,8 @@ func (m *machine) crashing(d disk.Disk, left *int) disk.Disk {
 		*left--
 		if *left == 0 {
 			m.t.Logf("crash")
-			for m.s.At(m.s.Now(), m.rt.Kill); ; {
+			m.s.At(m.s.Now(), m.rt.Kill)
+			for {
 				t.ParkHard()
 			}
 		}
@@ -132,7 +136,9 @@ func readAll(t *task.T, l *storage.Log, bound storage.Bound) []byte {
 		b := must(l.ReadInto(t, at, 1<<20, bound, true, nil))
 		before := at
 		for h, one, err := segment.FirstStored(b); err == nil; h, one, err = segment.FirstStored(b) {
-			at, out, b = h.NextOffset(), append(out, one...), b[len(one):]
+			at = h.NextOffset()
+			out = append(out, one...)
+			b = b[len(one):]
 		}
 		if at == before {
 			return out

@@ -36,8 +36,10 @@ func (p *process) move() {
 	}
 	p.doubt.moving = true
 	expect("the log has moved", must(p.l.Exchange(p.t, future, func(*task.T) (bool, error) { return true, nil })), true)
-	p.doubt.moving, p.home = false, 1-p.home
-	p.synced, p.storedHW = p.end, 0
+	p.doubt.moving = false
+	p.home = 1 - p.home
+	p.synced = p.end
+	p.storedHW = 0
 	p.mc.t.Reach("moved")
 }
 

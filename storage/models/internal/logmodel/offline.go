@@ -13,7 +13,9 @@ import (
 // checkOffline checks that an offline log, and its directory if that is offline too, refuse every change. The reload
 // that follows shows that nothing has changed.
 func (p *process) checkOffline() {
-	t, l, d := p.t, p.l, p.l.Dir()
+	t := p.t
+	l := p.l
+	d := p.l.Dir()
 	if l.Err() == nil || l.Unloaded() {
 		return
 	}

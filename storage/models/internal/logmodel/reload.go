@@ -73,7 +73,8 @@ func (p *process) restart() {
 func (p *process) closeClean() {
 	done := p.mc.try(p.t, "clean stop", func() { check(p.l.Dir().CloseClean(p.t, 5)) })
 	if done {
-		p.synced, p.storedHW = p.end, p.hw
+		p.synced = p.end
+		p.storedHW = p.hw
 	}
 	p.open[p.home] = nil
 }
@@ -127,9 +128,11 @@ func (p *process) findLog() {
 	case p.home < 0 && copies[0] == nil:
 		copies[0] = must(p.open[0].Create(p.t, "a", [16]byte{1}, 0, p.cfg))
 	case p.doubt.moving && copies[1-p.home] != nil && (copies[p.home] == nil || p.r.IntN(2) == 0):
-		p.home, p.storedHW = 1-p.home, 0
+		p.home = 1 - p.home
+		p.storedHW = 0
 	}
-	p.home, p.doubt.moving = max(p.home, 0), false
+	p.home = max(p.home, 0)
+	p.doubt.moving = false
 	p.l = copies[p.home]
 	ensure(p.l != nil, "the log is gone from %s", p.dirs[p.home])
 	if !p.doubt.damaged {
@@ -161,7 +164,8 @@ func (p *process) adopt(loaded bool) {
 	}
 	check(p.l.Flush(p.t))                          // staged batches count too
 	check(p.l.TruncateTo(p.t, p.l.LogEndOffset())) // forget a leader epoch whose first append has failed
-	o, minEnd := p.l.Offsets(), p.doubt.minEnd
+	o := p.l.Offsets()
+	minEnd := p.doubt.minEnd
 	if p.mc.mayLoseUnsynced {
 		minEnd = min(minEnd, p.synced)
 	}

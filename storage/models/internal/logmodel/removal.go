@@ -71,7 +71,8 @@ func (p *process) empty(at int64) {
 	check(p.l.TruncateFullyAt(p.t, at))
 	p.batches = nil
 	p.cut(at)
-	p.start, p.hw = at, at
+	p.start = at
+	p.hw = at
 	p.settle()
 }
 
@@ -109,7 +110,9 @@ func (p *process) applyMove(move *storage.StartMove) {
 // applyRetention applies a random retention.ms once. It may delete only committed batches that have an expired record.
 func (p *process) applyRetention() {
 	cfg := p.cfg
-	cfg.Delete, cfg.ExactRetention, cfg.RetentionBytes = true, p.mc.t.OneIn(2, "exact"), -1
+	cfg.Delete = true
+	cfg.ExactRetention = p.mc.t.OneIn(2, "exact")
+	cfg.RetentionBytes = -1
 	cfg.RetentionMs = p.t.UnixMilli() - p.ts + model.Range[int64](p.mc.t, "kept ms", 0, 20_000)
 	p.l.SetConfig(cfg)
 	defer p.l.SetConfig(p.cfg)

@@ -57,7 +57,8 @@ func (k *keyedModel) salvage() {
 		}
 	})
 	k.inSession(func(s *session) {
-		got, want := without(readAll(s.t, s.l, storage.ToLogEnd), isEmpty), without(slices.Concat(batches...), isEmpty)
+		got := without(readAll(s.t, s.l, storage.ToLogEnd), isEmpty)
+		want := without(slices.Concat(batches...), isEmpty)
 		ensure(bytes.Equal(got, want), "the repaired log has %d bytes, want %d", len(got), len(want))
 	})
 	k.m.t.Reach("salvaged")

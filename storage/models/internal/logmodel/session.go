@@ -70,7 +70,7 @@ func (s *session) close() {
 // the log if that is offline, or if the outcome of an append is unknown.
 func (s *session) try(name string, operation func()) (done bool) {
 	done = s.m.try(s.t, name, operation)
-	if s.l.Err() != nil || !done && s.appending {
+	if s.l.Err() != nil || (!done && s.appending) {
 		ensure(s.m.faultFired, "the log is offline although no call has failed: %v", s.l.Err())
 		s.close()
 		s.load()
@@ -97,7 +97,8 @@ func (s *session) flush() {
 func (k *keyedModel) beginAppend() {
 	before := k.contents
 	before.committed = slices.Clone(k.committed)
-	k.unsynced, k.appending = append(k.unsynced, before), true
+	k.unsynced = append(k.unsynced, before)
+	k.appending = true
 }
 
 // adoptEnd takes back the appends that a loaded log lacks. That is legal for an append that has failed, and for
@@ -109,5 +110,7 @@ func (k *keyedModel) adoptEnd(end int64) {
 		ensure(i >= 0 && (failed || k.m.mayLoseUnsynced), "the log ends at %d, and must end at %d", end, k.end)
 		k.contents = k.unsynced[i]
 	}
-	k.unsynced, k.appending, k.m.mayLoseUnsynced = nil, false, false
+	k.unsynced = nil
+	k.appending = false
+	k.m.mayLoseUnsynced = false
 }

@@ -141,11 +141,15 @@ func (p *process) append(id int64) {
 	for range 1 + p.r.IntN(4)/3*2 {
 		b := p.newBatch(func(o *record.Options) {
 			if id >= 0 {
-				o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional = id, 0, p.seq[id], id >= firstTxnProducer
+				o.ProducerID = id
+				o.ProducerEpoch = 0
+				o.BaseSequence = p.seq[id]
+				o.Transactional = id >= firstTxnProducer
 			}
 		})
 		count := must(record.ParseHeader(b)).Count
-		sent, base := bytes.Clone(b), p.end
+		sent := bytes.Clone(b)
+		base := p.end
 		record.Stamp(b, base, p.epoch)
 		p.add(b)
 		p.seq[id] += count

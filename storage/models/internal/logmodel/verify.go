@@ -100,7 +100,8 @@ func (m *spec) begins(got storage.AbortedTxn, want index.Txn) bool {
 // verifyTime compares lookups by timestamp with a scan of all records.
 func (m *spec) verifyTime(t *task.T, l *storage.Log) {
 	ts := m.ts - int64(m.r.IntN(20000)) + 2000
-	want, wantMax := storage.TimeOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}, storage.TimeOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
+	want := storage.TimeOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
+	wantMax := storage.TimeOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
 	for _, b := range m.live() {
 		it := record.NewRecords(b.Bytes, nil, 0)
 		for it.Next() {

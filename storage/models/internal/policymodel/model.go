@@ -43,7 +43,7 @@ func size(log []policy.Segment) (n int64) {
 func checkRetention(t *model.T, log []policy.Segment, hw int64) {
 	r := policy.Retention{Ms: model.Pick(t, "retention.ms", []int64{-1, 0, 50, math.MaxInt64}), Bytes: model.Range[int64](t, "retention.bytes", -1, 15)}
 	for i, s := range log {
-		stays := s.End > hw || (r.Ms == -1 || nowMs-s.NewestMs <= r.Ms) && (r.Bytes == -1 || size(log[i+1:]) < r.Bytes)
+		stays := s.End > hw || ((r.Ms == -1 || nowMs-s.NewestMs <= r.Ms) && (r.Bytes == -1 || size(log[i+1:]) < r.Bytes))
 		if r.Deletes(s, size(log[i:]), hw, nowMs) == stays {
 			t.Fatalf("%+v must stay: %t", s, stays)
 		}
@@ -57,7 +57,7 @@ func checkBacklog(t *model.T, log []policy.Segment, cleanerOffset, lastStable in
 	dirty := func(s policy.Segment) bool { return s.Base >= cleanerOffset }
 	b := policy.Measure(log, cleanerOffset, lastStable, lagMs, nowMs)
 	if n := slices.IndexFunc(log, func(s policy.Segment) bool {
-		return s.End > lastStable || dirty(s) && lagMs > 0 && nowMs-s.NewestMs < lagMs
+		return s.End > lastStable || (dirty(s) && lagMs > 0 && nowMs-s.NewestMs < lagMs)
 	}); n >= 0 {
 		log = log[:n]
 	}
@@ -74,7 +74,8 @@ func checkBacklog(t *model.T, log []policy.Segment, cleanerOffset, lastStable in
 // checkMerge checks that compaction merges as many segments as fit one: by size, by the 32-bit offsets of its index,
 // and by the window of time in which they expire together.
 func checkMerge(t *model.T, log []policy.Segment) {
-	maxBytes, windowMs := model.Range[int64](t, "segment.bytes", 1, 30), model.Pick(t, "window", []int64{0, 0, 60})
+	maxBytes := model.Range[int64](t, "segment.bytes", 1, 30)
+	windowMs := model.Pick(t, "window", []int64{0, 0, 60})
 	fits := func(part []policy.Segment) bool {
 		apart := func(s policy.Segment) bool {
 			return windowMs > 0 && (s.NewestMs < windowMs) != (part[0].NewestMs < windowMs)

@@ -30,7 +30,8 @@ func (d *Decoder) readBlockHeader() phase {
 func (d *Decoder) readStoredHeader() phase {
 	at := d.in.consumed()
 	header := word(d.in.src, at)
-	d.in, d.stored = bitReader{src: d.in.src, at: at + 4}, int(uint16(header))
+	d.in = bitReader{src: d.in.src, at: at + 4}
+	d.stored = int(uint16(header))
 	if uint16(header) != ^uint16(header>>16) || d.in.at+d.stored > len(d.in.src) {
 		return unusual
 	}
@@ -55,7 +56,9 @@ func (d *Decoder) useFixedCodes() {
 // readCodes reads the codes of a dynamic block (RFC 1951, 3.2.7), and reports whether they are usual.
 func (d *Decoder) readCodes() bool {
 	in := &d.in
-	literals, distances, listed := 257+in.take(5), 1+in.take(5), 4+in.take(4)
+	literals := 257 + in.take(5)
+	distances := 1 + in.take(5)
+	listed := 4 + in.take(4)
 	var lengthCode [len(lengthOrder)]uint8
 	for _, symbol := range lengthOrder[:listed] {
 		in.fill()
@@ -76,14 +79,16 @@ func (d *Decoder) readCodes() bool {
 			return false
 		}
 		in.take(e.totalBits())
-		length, times := uint8(0), 1
+		length := uint8(0)
+		times := 1
 		switch symbol := e.base(); {
 		case symbol < 16:
 			length = uint8(symbol)
 		case symbol == 16 && at == 0:
 			return false
 		case symbol == 16:
-			length, times = lengths[at-1], 3+in.take(2)
+			length = lengths[at-1]
+			times = 3 + in.take(2)
 		case symbol == 17:
 			times = 3 + in.take(3)
 		default:
@@ -104,7 +109,11 @@ func (d *Decoder) readCodes() bool {
 // the state is held in local variables.
 func (d *Decoder) decodeSymbols() phase {
 	const mask, literalMask, distanceMask = bufferBytes - 1, 1<<literalBits - 1, 1<<distanceBits - 1
-	src, at, bits, count, end := d.in.src, d.in.at, d.in.bits, d.in.count, d.end
+	src := d.in.src
+	at := d.in.at
+	bits := d.in.bits
+	count := d.in.count
+	end := d.end
 	next := symbols
 	for end < fullAt {
 		// As bitReader.fill. The 56 bits suffice for four short literals, or for a length and a distance.
@@ -116,7 +125,9 @@ func (d *Decoder) decodeSymbols() phase {
 		if e&isLiteral != 0 {
 			for {
 				d.out[end&mask] = byte(e.base())
-				end, bits, count = end+1, bits>>e.totalBits(), count-e.totalBits()
+				end = end + 1
+				bits = bits >> e.totalBits()
+				count = count - e.totalBits()
 				e = d.literals.entries[bits&literalMask]
 				if e&isLiteral == 0 || count < literalBits {
 					break
@@ -129,7 +140,8 @@ func (d *Decoder) decodeSymbols() phase {
 				e = d.literals.long(bits)
 			}
 			if e&isMatch == 0 {
-				bits, count = bits>>e.totalBits(), count-e.totalBits()
+				bits = bits >> e.totalBits()
+				count = count - e.totalBits()
 				if e&isLiteral != 0 {
 					d.out[end&mask] = byte(e.base())
 					end++
@@ -143,14 +155,16 @@ func (d *Decoder) decodeSymbols() phase {
 			}
 		}
 		length := e.value(bits)
-		bits, count = bits>>e.totalBits(), count-e.totalBits()
+		bits = bits >> e.totalBits()
+		count = count - e.totalBits()
 
 		e = d.distances.entries[bits&distanceMask]
 		if e&isLong != 0 {
 			e = d.distances.long(bits)
 		}
 		from := end - e.value(bits)
-		bits, count = bits>>e.totalBits(), count-e.totalBits()
+		bits = bits >> e.totalBits()
+		count = count - e.totalBits()
 		if from < 0 || e&isMatch == 0 {
 			next = unusual
 			break
@@ -171,6 +185,9 @@ func (d *Decoder) decodeSymbols() phase {
 			binary.LittleEndian.PutUint64(dst[16:], binary.LittleEndian.Uint64(src[16:]))
 		}
 	}
-	d.in.at, d.in.bits, d.in.count, d.end = at, bits, count, end
+	d.in.at = at
+	d.in.bits = bits
+	d.in.count = count
+	d.end = end
 	return next
 }

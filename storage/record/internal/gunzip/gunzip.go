@@ -57,8 +57,12 @@ type Decoder struct {
 
 // Reset starts decoding src. The decoder refers to src until the next Reset.
 func (d *Decoder) Reset(src []byte) {
-	d.in, d.phase, d.final = bitReader{src: src, at: headerBytes}, unusual, false
-	d.crc, d.size, d.end = 0, 0, 0
+	d.in = bitReader{src: src, at: headerBytes}
+	d.phase = unusual
+	d.final = false
+	d.crc = 0
+	d.size = 0
+	d.end = 0
 	if len(src) > headerBytes+trailerBytes && string(src[:len(plainHeader)]) == plainHeader {
 		d.phase = blockHeader
 	}
@@ -85,7 +89,8 @@ func (d *Decoder) Next() ([]byte, error) {
 		}
 	}
 	out := d.out[from:d.end]
-	d.crc, d.size = crc32.Update(d.crc, crc32.IEEETable, out), d.size+uint32(len(out))
+	d.crc = crc32.Update(d.crc, crc32.IEEETable, out)
+	d.size = d.size + uint32(len(out))
 	if d.phase == trailer {
 		d.phase = d.readTrailer()
 	}
@@ -115,7 +120,9 @@ func (d *Decoder) afterBlock() phase {
 
 func (d *Decoder) copyStored() phase {
 	n := copy(d.out[d.end:fullAt], d.in.src[d.in.at:d.in.at+d.stored])
-	d.end, d.in.at, d.stored = d.end+n, d.in.at+n, d.stored-n
+	d.end = d.end + n
+	d.in.at = d.in.at + n
+	d.stored = d.stored - n
 	if d.stored > 0 {
 		return storedBytes
 	}
@@ -148,7 +155,8 @@ func (r *bitReader) fill() {
 // take consumes n available bits.
 func (r *bitReader) take(n uint) int {
 	v := r.bits & (1<<n - 1)
-	r.bits, r.count = r.bits>>n, r.count-n
+	r.bits = r.bits >> n
+	r.count = r.count - n
 	return int(v)
 }
 

@@ -37,7 +37,7 @@ func checkAgainstLibrary(t *testing.T, d *Decoder, src []byte) {
 	if libErr == nil {
 		want, libErr = io.ReadAll(io.LimitReader(r, 2*outputMax))
 	}
-	if !bytes.HasPrefix(want, got) || err == io.EOF && (libErr != nil || len(got) != len(want)) {
+	if !bytes.HasPrefix(want, got) || (err == io.EOF && (libErr != nil || len(got) != len(want))) {
 		t.Fatalf("%d bytes and %v; compress/gzip has %d bytes and %v", len(got), err, len(want), libErr)
 	}
 }

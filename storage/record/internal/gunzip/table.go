@@ -43,12 +43,14 @@ func meanings() (literals [288]entry, distances [32]entry) {
 	literals[endOfBlock] = isEnd
 	for i, base := 0, entry(3); i < 28; i++ {
 		extra := entry(max(i/4-1, 0))
-		literals[endOfBlock+1+i], base = base<<16|isMatch|extra, base+1<<extra
+		literals[endOfBlock+1+i] = base<<16 | isMatch | extra
+		base = base + 1<<extra
 	}
 	literals[literalSymbols-1] = 258<<16 | isMatch
 	for i, base := 0, entry(1); i < distanceSymbols; i++ {
 		extra := entry(max(i/2-1, 0))
-		distances[i], base = base<<16|isMatch|extra, base+1<<extra
+		distances[i] = base<<16 | isMatch | extra
+		base = base + 1<<extra
 	}
 	return literals, distances
 }
@@ -70,10 +72,12 @@ func (t *table) build(lengths []uint8, meanings []entry, width int) bool {
 		t.counts[n&maxCodeBits]++
 	}
 	var starts [maxCodeBits + 1]int
-	used, space := 0, 0
+	used := 0
+	space := 0
 	for n := 1; n <= maxCodeBits; n++ {
 		starts[n] = used
-		used, space = used+int(t.counts[n]), 2*space+int(t.counts[n])
+		used = used + int(t.counts[n])
+		space = 2*space + int(t.counts[n])
 	}
 	if space != 1<<maxCodeBits && (used > 1 || used != int(t.counts[1])) {
 		return false
@@ -86,7 +90,8 @@ func (t *table) build(lengths []uint8, meanings []entry, width int) bool {
 		}
 	}
 	// The table grows by one bit at a time. A shorter codeword matches whatever that bit is, so the table is doubled.
-	sorted, code := t.sorted[:], uint16(0)
+	sorted := t.sorted[:]
+	code := uint16(0)
 	t.entries[0] = isLong
 	for n := 1; n <= width; n++ {
 		copy(t.entries[1<<(n-1):1<<n], t.entries[:])
@@ -102,13 +107,17 @@ func (t *table) build(lengths []uint8, meanings []entry, width int) bool {
 
 // long decodes the codeword at the start of the input bit by bit. It returns an invalid entry if there is none.
 func (t *table) long(in uint64) entry {
-	code, first, index := 0, 0, 0 // first is the lowest codeword of the current length, and index its place in sorted
+	code := 0
+	first := 0 // the lowest codeword of the current length
+	index := 0 // the place of first in sorted
 	for _, count := range t.counts[1:] {
-		code, in = code<<1|int(in&1), in>>1
+		code = code<<1 | int(in&1)
+		in = in >> 1
 		if code-first < int(count) {
 			return t.sorted[index+code-first]
 		}
-		first, index = (first+int(count))<<1, index+int(count)
+		first = (first + int(count)) << 1
+		index = index + int(count)
 	}
 	return 0
 }

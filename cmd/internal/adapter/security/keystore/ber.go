@@ -56,7 +56,8 @@ func childrenToDER(data []byte, terminated bool, depth int) (der, rest []byte, e
 
 // definiteContent reads a BER length and then that many bytes from data, which must not be empty.
 func definiteContent(data []byte) (content, rest []byte, err error) {
-	size, data := uint64(data[0]), data[1:]
+	size := uint64(data[0])
+	data = data[1:]
 	if size >= 0x80 {
 		n := int(size - 0x80)
 		if n == 0 || n > min(4, len(data)) {

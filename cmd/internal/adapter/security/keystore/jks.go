@@ -39,7 +39,7 @@ type jksReader struct {
 func decodeJKS(data []byte, password string) (store contents, err error) {
 	r := jksReader{String: data}
 	var count uint32
-	if !r.Skip(len(jksMagic)) || !r.ReadUint32(&r.version) || r.version != 1 && r.version != 2 || !r.ReadUint32(&count) {
+	if !r.Skip(len(jksMagic)) || !r.ReadUint32(&r.version) || (r.version != 1 && r.version != 2) || !r.ReadUint32(&count) {
 		return store, errJKS
 	}
 	for range count {
@@ -80,7 +80,8 @@ func (r *jksReader) readEntry(store *contents) bool {
 		}
 	}
 	if count > 0 {
-		e.leaf, e.others = e.others[0], e.others[1:]
+		e.leaf = e.others[0]
+		e.others = e.others[1:]
 	}
 	store.keys = append(store.keys, e)
 	return true
@@ -89,7 +90,7 @@ func (r *jksReader) readEntry(store *contents) bool {
 func (r *jksReader) readCertificate(list *[][]byte) bool {
 	var kind cryptobyte.String
 	var der []byte
-	if r.version == 2 && !r.ReadUint16LengthPrefixed(&kind) || !r.readBlob(&der) {
+	if (r.version == 2 && !r.ReadUint16LengthPrefixed(&kind)) || !r.readBlob(&der) {
 		return false
 	}
 	*list = append(*list, der)
@@ -108,8 +109,10 @@ func decryptJKSKey(der []byte, password string) (any, error) {
 	if _, err := asn1.Unmarshal(der, &info); err != nil || len(info.Data) < 2*sha1.Size {
 		return nil, errJKS
 	}
-	secret, end := utf16BE(password), len(info.Data)-sha1.Size
-	mask, key := info.Data[:sha1.Size], slices.Clone(info.Data[sha1.Size:end])
+	secret := utf16BE(password)
+	end := len(info.Data) - sha1.Size
+	mask := info.Data[:sha1.Size]
+	key := slices.Clone(info.Data[sha1.Size:end])
 	for chunk := range slices.Chunk(key, sha1.Size) {
 		mask = sha1Of(secret, mask)
 		subtle.XORBytes(chunk, chunk, mask)

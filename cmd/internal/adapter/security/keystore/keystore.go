@@ -113,7 +113,8 @@ func (e keyEntry) open(passwords []string) (pair KeyPair, err error) {
 		}
 		return pair, err
 	}
-	pair.Leaf, pair.Chain = certs[i].Certificate, buildChain(certs[i], certs)
+	pair.Leaf = certs[i].Certificate
+	pair.Chain = buildChain(certs[i], certs)
 	for _, c := range pair.Chain {
 		pair.Certificate.Certificate = append(pair.Certificate.Certificate, c.Raw)
 	}
@@ -135,7 +136,8 @@ func Trusted(data []byte, password string) (trusted []*x509.Certificate, skipped
 	if err != nil {
 		return nil, nil, err
 	}
-	ders, seen := store.trusted, map[string]bool{}
+	ders := store.trusted
+	seen := map[string]bool{}
 	for _, e := range store.keys {
 		if certs, err := e.certificates(); err == nil && e.leaf != nil {
 			ders = append(ders, e.leaf)

@@ -179,7 +179,8 @@ func pkcs12KDF(newHash func() hash.Hash, password string, p kdfParams, purpose b
 		for chunk := range slices.Chunk(input[v:], v) { // chunk += digest (repeated to v bytes) + 1, big-endian
 			for i, carry := v-1, 1; i >= 0; i-- {
 				carry += int(chunk[i]) + int(digest[i%len(digest)])
-				chunk[i], carry = byte(carry), carry>>8
+				chunk[i] = byte(carry)
+				carry = carry >> 8
 			}
 		}
 	}

@@ -117,7 +117,8 @@ func (m macData) verify(signed []byte, password string) error {
 }
 
 func (m macData) start(password string) (hash.Hash, error) {
-	algorithm, p := m.Digest.Algorithm, kdfParams{Salt: m.Salt, Iterations: m.Iterations}
+	algorithm := m.Digest.Algorithm
+	p := kdfParams{Salt: m.Salt, Iterations: m.Iterations}
 	if h := macHashes[algorithm.Algorithm.String()]; h != nil && p.valid() {
 		return hmac.New(h, pkcs12KDF(h, password, p, purposeMAC, h().Size())), nil
 	}
@@ -182,7 +183,8 @@ func collectBags(bags []safeBag) (store contents, err error) {
 		if _, err := asn1.Unmarshal(b.Value.Bytes, &cert); err != nil {
 			return store, errPKCS12
 		}
-		certBags, certs = append(certBags, b), append(certs, cert.Data)
+		certBags = append(certBags, b)
+		certs = append(certs, cert.Data)
 		if b.attribute(oidJavaTrusted) != nil {
 			store.trusted = append(store.trusted, cert.Data)
 		} else {

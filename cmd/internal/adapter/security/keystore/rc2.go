@@ -52,7 +52,9 @@ func (k *rc2) Decrypt(dst, src []byte) {
 	}
 	for round := 15; round >= 0; round-- {
 		for i := 3; i >= 0; i-- { // undo a mixing round of RFC 2268
-			a, b, c := r[(i+3)%4], r[(i+2)%4], r[(i+1)%4]
+			a := r[(i+3)%4]
+			b := r[(i+2)%4]
+			c := r[(i+1)%4]
 			r[i] = bits.RotateLeft16(r[i], -rc2Rotations[i]) - k[4*round+i] - a&b - ^a&c
 		}
 		if round == 11 || round == 5 {

@@ -38,7 +38,7 @@ func newEndpoint(s config.Security, setting string, module sasl.LoginModule) (*e
 		return nil, fmt.Errorf("set %s: unsigned tokens are not supported", setting)
 	}
 	u, err := url.Parse(s[setting])
-	if err != nil || u.Scheme != "file" && u.Scheme != "http" && u.Scheme != "https" {
+	if err != nil || (u.Scheme != "file" && u.Scheme != "http" && u.Scheme != "https") {
 		return nil, fmt.Errorf("%s must be an https, http or file URL", setting)
 	}
 	e := &endpoint{setting: setting, url: u}

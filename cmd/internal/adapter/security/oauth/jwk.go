@@ -130,7 +130,8 @@ func (k *jwk) decodeRSA() (publicKey, error) {
 // decodeEC accepts coordinates with more or fewer leading zeros than RFC 7518 asks for.
 func (k *jwk) decodeEC(curve elliptic.Curve) (publicKey, error) {
 	const uncompressed = 4
-	point, size := []byte{uncompressed}, (curve.Params().BitSize+7)/8
+	point := []byte{uncompressed}
+	size := (curve.Params().BitSize + 7) / 8
 	for _, coordinate := range []*big.Int{decodeInteger(k.X), decodeInteger(k.Y)} {
 		if coordinate.BitLen() <= 8*size {
 			point = append(point, coordinate.FillBytes(make([]byte, size))...)

@@ -142,7 +142,7 @@ func FuzzKeySet(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		keys, _, _ := parseKeySet(data)
 		for _, k := range keys {
-			if key, ok := k.public.(*rsa.PublicKey); k.public == nil || ok && key.N.BitLen() < minRSABits {
+			if key, ok := k.public.(*rsa.PublicKey); k.public == nil || (ok && key.N.BitLen() < minRSABits) {
 				t.Errorf("key %q is unusable", k.id)
 			}
 		}

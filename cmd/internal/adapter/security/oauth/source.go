@@ -52,7 +52,8 @@ func NewSource(s config.Security, module sasl.LoginModule) (*Source, error) {
 		return nil, errors.New("set sasl.oauthbearer.client.credentials.client.id and sasl.oauthbearer.client.credentials.client.secret")
 	}
 	if s.Bool("sasl.oauthbearer.header.urlencode") {
-		src.clientID, src.secret = url.QueryEscape(src.clientID), url.QueryEscape(src.secret)
+		src.clientID = url.QueryEscape(src.clientID)
+		src.secret = url.QueryEscape(src.secret)
 	}
 	if scope := cmp.Or(s["sasl.oauthbearer.scope"], module.Options["scope"]); scope != "" {
 		src.form.Set("scope", scope)
@@ -100,7 +101,8 @@ func (s *Source) store(now time.Time, g grant) {
 	s.refreshAt = now.Add(max(retryPause, time.Duration(float64(g.lifetime)*s.refreshFactor)))
 	s.err = g.err
 	if g.err == nil {
-		s.token, s.expires = g.token, now.Add(g.lifetime)
+		s.token = g.token
+		s.expires = now.Add(g.lifetime)
 	}
 }
 

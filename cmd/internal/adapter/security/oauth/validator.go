@@ -43,7 +43,8 @@ func NewValidator(s config.Security, module sasl.LoginModule, log *slog.Logger) 
 		log.Warn("the login module's ssl.* options are not fully used", "reason", warning)
 	}
 	for _, claim := range []string{"audience", "issuer"} {
-		expected, waiver := "sasl.oauthbearer.expected."+claim, "sasl.oauthbearer.allow.unverified."+claim
+		expected := "sasl.oauthbearer.expected." + claim
+		waiver := "sasl.oauthbearer.allow.unverified." + claim
 		if s[expected] == "" && !s.Bool(waiver) {
 			return nil, fmt.Errorf("set %s, or set %s=true to accept tokens with any %s", expected, waiver, claim)
 		}

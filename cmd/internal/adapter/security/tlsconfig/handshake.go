@@ -23,8 +23,10 @@ func (c *Config) CheckClientCertificate() error {
 // CheckServer implements net.TLSInspector with a handshake in memory.
 func (c *Config) CheckServer(server net.TLS, host string) error {
 	// A handshake has far fewer writes than these buffers hold, so no write blocks.
-	up, down := make(chan []byte, 256), make(chan []byte, 256)
-	accepted, other := make(chan error), server.(*Config)
+	up := make(chan []byte, 256)
+	down := make(chan []byte, 256)
+	accepted := make(chan error)
+	other := server.(*Config)
 	go func() {
 		err := tls.Server(&memoryConn{in: up, out: down}, other.tls).Handshake()
 		close(down)

@@ -52,7 +52,9 @@ func TestTheJVMsRestrictionsApplyToBothSides(t *testing.T) {
 			{algorithms.Disabled: c.disabled, algorithms.NamedGroups: c.groups},
 			{"ssl.enabled.protocols": c.protocols, algorithms.NamedGroups: c.only},
 		} {
-			more["ssl.keystore.key"], more["ssl.truststore.certificates"], more["ssl.client.auth"] = keys, ca.TrustStore(), "required"
+			more["ssl.keystore.key"] = keys
+			more["ssl.truststore.certificates"] = ca.TrustStore()
+			more["ssl.client.auth"] = "required"
 			s, err := ClientSettings(more)
 			if err != nil {
 				t.Fatal(err)

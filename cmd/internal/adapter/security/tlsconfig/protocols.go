@@ -59,7 +59,8 @@ func (c *Config) selectProtocols() error {
 // listedSuites returns the suites in ssl.cipher.suites that crypto/tls supports, or all supported suites if
 // the setting is empty.
 func (c *Config) listedSuites() []*tls.CipherSuite {
-	names, supported := config.SplitList(c.settings["ssl.cipher.suites"]), tls.CipherSuites()
+	names := config.SplitList(c.settings["ssl.cipher.suites"])
+	supported := tls.CipherSuites()
 	if len(names) == 0 {
 		return supported
 	}

@@ -32,7 +32,8 @@ func (h History) unknown(until int, reason string) Diagnosis {
 
 // Missing explains why no output has the record.
 func (h History) Missing() Diagnosis {
-	fetch, commit := h.last(Fetched), h.first(Committed, Acknowledged)
+	fetch := h.last(Fetched)
+	commit := h.first(Committed, Acknowledged)
 	jump := h.next(fetch, ResetToEnd, SoughtToEnd, BeganAtEnd, ShareBegan)
 	switch {
 	case h.Gap != "":
@@ -69,17 +70,19 @@ func (h History) skipped(jump int) Diagnosis {
 
 // dropped explains a record that the application had fetched.
 func (h History) dropped(fetch, commit int) Diagnosis {
-	end, failure := h.interruption(max(fetch, commit)), h.last(SendFailed)
-	abort, overtaken := h.next(fetch, Uncommitted, Aborted), h.next(fetch, Overtaken)
-	inTransaction := h.next(fetch, Uncommitted) != none || failure > fetch && h.Events[failure].Transactional
-	abortedBeforeCommit := abort != none && (abort < commit || commit == none && h.next(fetch, Aborted) != none)
+	end := h.interruption(max(fetch, commit))
+	failure := h.last(SendFailed)
+	abort := h.next(fetch, Uncommitted, Aborted)
+	overtaken := h.next(fetch, Overtaken)
+	inTransaction := h.next(fetch, Uncommitted) != none || (failure > fetch && h.Events[failure].Transactional)
+	abortedBeforeCommit := abort != none && (abort < commit || (commit == none && h.next(fetch, Aborted) != none))
 	committedDespiteRefusal := failure != none && failure < commit && h.Events[failure].Permanent
 	switch {
 	case commit == none && end != none && h.Events[end].Kind != Exited:
 		return h.unknown(end, "the record was not fetched again after the restart, so the application may be stuck or need more time")
 	case inTransaction && commit != none && !h.Events[commit].Transactional:
 		return h.conclude(end, "the offset was committed outside the transaction, which did not commit", h.Consumer.Advise(OffsetsInTransaction))
-	case abortedBeforeCommit || inTransaction && commit != none:
+	case abortedBeforeCommit || (inTransaction && commit != none):
 		return h.conclude(abort, "the consumer went on after a failed transaction without fetching the record again", h.Consumer.Advise(Rewind))
 	case failure > fetch && (end == none || committedDespiteRefusal):
 		return h.conclude(none, ignoredFailure,
@@ -102,7 +105,8 @@ func (h History) dropped(fetch, commit int) Diagnosis {
 
 // interruption returns the index of the first end of the program after an event, unless the program had long moved on.
 func (h History) interruption(after int) int {
-	end, overtaken := h.next(after, Killed, Stopped, Failed, Exited), h.next(h.last(Fetched), Overtaken)
+	end := h.next(after, Killed, Stopped, Failed, Exited)
+	overtaken := h.next(h.last(Fetched), Overtaken)
 	if end == none || overtaken == none {
 		return end
 	}
@@ -154,7 +158,8 @@ func (h History) Repeated() Diagnosis {
 }
 
 func (h History) repeatedInTransactions(first int) Diagnosis {
-	commit, short := h.first(Committed), h.next(first, CommittedAt)
+	commit := h.first(Committed)
+	short := h.next(first, CommittedAt)
 	copyFetchedAfter := func(event int) bool {
 		fetch := h.next(event, Fetched)
 		return event != none && fetch != none && fetch < h.next(first, Written)
@@ -178,7 +183,8 @@ func (h History) repeatedInTransactions(first int) Diagnosis {
 
 // Late explains why the record's output comes after that of a later record with the same key.
 func (h History) Late() Diagnosis {
-	failure, overtaken := h.last(SendFailed), h.first(Overtaken)
+	failure := h.last(SendFailed)
+	overtaken := h.first(Overtaken)
 	switch {
 	case h.Gap != "":
 		return h.unknown(none, h.Gap)

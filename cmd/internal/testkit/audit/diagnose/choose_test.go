@@ -3,7 +3,9 @@ package diagnose
 import "testing"
 
 func TestOnlyAFailedSendWinsOverAMoreFrequentUnknownCause(t *testing.T) {
-	unknown, failed, other := Diagnosis{Cause: Unknown + ": no output"}, Diagnosis{Cause: ignoredFailure}, Diagnosis{Cause: NotReached}
+	unknown := Diagnosis{Cause: Unknown + ": no output"}
+	failed := Diagnosis{Cause: ignoredFailure}
+	other := Diagnosis{Cause: NotReached}
 	for _, c := range []struct {
 		all   []Diagnosis
 		want  Diagnosis

@@ -108,7 +108,7 @@ func (h History) tell(until int) string {
 	begin := min(h.first(Fetched), h.first(own...))
 	for i, e := range h.Events[:max(until, h.last(own...))+1] {
 		routine := e.Kind == Reassigned || e.Kind == CommittedAt || e.Kind == Overtaken
-		if !routine && i >= begin || i == until {
+		if (!routine && i >= begin) || i == until {
 			steps = append(steps, e.String())
 		}
 	}

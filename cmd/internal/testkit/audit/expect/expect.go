@@ -69,8 +69,10 @@ func (e *Expectation) parse(text string) error {
 		}
 		topics = append(topics, Topic{name, Selector(id)})
 	}
-	e.Input, e.InputID = topics[0].Name, topics[0].ID
-	e.Output, e.OutputID = topics[1].Name, topics[1].ID
+	e.Input = topics[0].Name
+	e.InputID = topics[0].ID
+	e.Output = topics[1].Name
+	e.OutputID = topics[1].ID
 	e.OtherOutputs = topics[2:]
 	return nil
 }
@@ -83,7 +85,8 @@ func split(text string, separator byte) (parts []string) {
 		case '\\':
 			i++
 		case separator:
-			parts, start = append(parts, text[start:i]), i+1
+			parts = append(parts, text[start:i])
+			start = i + 1
 		}
 	}
 	return append(parts, text[start:])

@@ -79,9 +79,11 @@ func (o *Order) Place(id ID, partition int32, r *record.Record) (placement Place
 				o.Pairs++
 				return InOrder, 0
 			case c.partition == previous.partition:
-				placement, earlier = Early, previous.id
+				placement = Early
+				earlier = previous.id
 			case c.key == previous.key:
-				placement, earlier = Scattered, previous.id
+				placement = Scattered
+				earlier = previous.id
 			}
 		}
 	}

@@ -158,7 +158,8 @@ func plainDecimal(number string) string {
 	}
 	whole, fraction, _ := strings.Cut(mantissa, ".")
 	zeros := strings.Repeat("0", max(exponent, -exponent))
-	digits, point := zeros+whole+fraction+zeros, len(zeros)+len(whole)+exponent
+	digits := zeros + whole + fraction + zeros
+	point := len(zeros) + len(whole) + exponent
 	text := strings.Trim(digits[:point]+"."+digits[point:], "0")
 	if text[0] == '.' {
 		text = "0" + text

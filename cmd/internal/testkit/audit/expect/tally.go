@@ -90,14 +90,16 @@ func (t *Tally) Add(topic int, partition int32, r *record.Record) {
 		id = t.contentID(r) // the copy of a malformed record has gained an ID
 	}
 	c, known := t.counts[id]
-	full := t.IDs > IDsMax || topic != Input && len(t.counts) > IDsMax
-	if id == 0 || full && !known {
+	full := t.IDs > IDsMax || (topic != Input && len(t.counts) > IDsMax)
+	if id == 0 || (full && !known) {
 		return
 	}
 	t.sum(c, -1)
 	if topic == Input {
 		if c.Input == 0 {
-			c.Partition, c.Offset, c.ByContent = partition, r.Offset, lack != nil
+			c.Partition = partition
+			c.Offset = r.Offset
+			c.ByContent = lack != nil
 		}
 		if lack == nil {
 			t.Identified++

@@ -69,7 +69,10 @@ func Decode(data []byte, fields func(*Coder)) error {
 	return Unmarshal(buf, fields)
 }
 
-func (c *Coder) fail() { c.buf, c.failed = nil, true }
+func (c *Coder) fail() {
+	c.buf = nil
+	c.failed = true
+}
 
 // Int writes or reads integers as zigzag varints.
 func Int[N ~int | ~int32 | ~int64 | ~uint32 | ~uint64](c *Coder, values ...*N) {
@@ -77,7 +80,8 @@ func Int[N ~int | ~int32 | ~int64 | ~uint32 | ~uint64](c *Coder, values ...*N) {
 		if !c.reading {
 			c.buf = binary.AppendVarint(c.buf, int64(*v))
 		} else if x, n := binary.Varint(c.buf); n > 0 {
-			*v, c.buf = N(x), c.buf[n:]
+			*v = N(x)
+			c.buf = c.buf[n:]
 		} else {
 			c.fail()
 		}

@@ -91,7 +91,8 @@ func LastBeforeDeletions(c *catalog.Catalog, copies []catalog.CopyName) map[int6
 // as stale, and returns how many extents it marked. It adds the leftovers of failed uploads to the catalog as
 // unused packs, so that they are deleted in time.
 func Reconcile(c *catalog.Catalog, stored []catalog.Pack, nowMs int64) (stale int) {
-	sizes, missing := make(map[catalog.PackName]int64, len(stored)), map[int64]bool{}
+	sizes := make(map[catalog.PackName]int64, len(stored))
+	missing := map[int64]bool{}
 	for _, pack := range stored {
 		sizes[pack.Name] = pack.Bytes
 	}

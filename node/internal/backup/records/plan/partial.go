@@ -83,7 +83,8 @@ func (p *Planner) SettlePart(cut Partial) (settled []Sample) {
 	}
 	for i := range cut.Samples {
 		if s := &cut.Samples[i]; ready[s.Key] {
-			p.partition(s.Key).Cut, settled = s.Cut, append(settled, *s)
+			p.partition(s.Key).Cut = s.Cut
+			settled = append(settled, *s)
 			delete(p.undo, s.Key)
 		}
 	}
@@ -104,7 +105,8 @@ func connected(lists [][]Key) (groups [][]Key) {
 	for _, list := range lists {
 		for _, k := range list {
 			if _, known := parent[k]; !known {
-				keys, parent[k] = append(keys, k), k
+				keys = append(keys, k)
+				parent[k] = k
 			}
 			parent[root(k)] = root(list[0])
 		}
@@ -113,7 +115,9 @@ func connected(lists [][]Key) (groups [][]Key) {
 	for _, k := range keys {
 		i, ok := index[root(k)]
 		if !ok {
-			i, index[root(k)], groups = len(groups), len(groups), append(groups, nil)
+			i = len(groups)
+			index[root(k)] = len(groups)
+			groups = append(groups, nil)
 		}
 		groups[i] = append(groups[i], k)
 	}

@@ -94,7 +94,8 @@ func (s *Sample) job(from, to int64, rewrite bool) Job {
 // there is nothing to compare, so observe also records that the leader's log matches b.
 func (p *Planner) observe(b *catalog.Partition, s *Sample) {
 	if s.TieredExact || s.TieredGeneration != b.TieredGeneration || s.TieredEnd > b.TieredEnd {
-		b.TieredEnd, b.TieredGeneration = s.TieredEnd, s.TieredGeneration
+		b.TieredEnd = s.TieredEnd
+		b.TieredGeneration = s.TieredGeneration
 	}
 	// The log start can fall, for example if an unclean election chose an empty replica, or if older disks were put
 	// back. The records above it must then be copied again.
@@ -119,7 +120,8 @@ func (p *Planner) Apply(jobs []Job, results []Result, packs []catalog.Pack, nowM
 		ids[pack.ID] = p.Catalog.AddPack(pack)
 	}
 	for i, j := range jobs {
-		r, b := &results[i], p.partition(j.Key)
+		r := &results[i]
+		b := p.partition(j.Key)
 		for n := range r.Extents {
 			r.Extents[n].Pack = ids[r.Extents[n].Pack]
 		}
@@ -215,7 +217,8 @@ func (p *Planner) Settle(samples []Sample, offsetsTopic [16]byte, nowMs int64) {
 			}
 		}
 		if b := p.partition(s.Key); b != nil {
-			b.Start, b.Cut = max(b.Start, s.Start), s.Cut
+			b.Start = max(b.Start, s.Start)
+			b.Cut = s.Cut
 			for ; len(b.Extents) > 0 && b.Extents[0].End <= floor(b, s); b.Extents = b.Extents[1:] {
 				if b.Extents[0].End <= b.Start {
 					addDeleted(b, b.Extents[0], nowMs)
@@ -223,7 +226,8 @@ func (p *Planner) Settle(samples []Sample, offsetsTopic [16]byte, nowMs int64) {
 			}
 		}
 	}
-	c.CutMs, c.Groups = nowMs, groups
+	c.CutMs = nowMs
+	c.Groups = groups
 	clear(p.undo)
 }
 

@@ -177,7 +177,9 @@ func TestARewriteWaitsForALaterCut(t *testing.T) {
 
 func TestATransactionAdvancesInAllItsPartitionsOrInNone(t *testing.T) {
 	c := newCluster(0, 1000)
-	c.Catalog.Metadata, c.topics[0].Partitions, c.Excluded = make([]catalog.Record, 1), 5, new(Excluded)
+	c.Catalog.Metadata = make([]catalog.Record, 1)
+	c.topics[0].Partitions = 5
+	c.Excluded = new(Excluded)
 	key := func(i int32) Key { return Key{c.topics[0].ID, i} }
 	offsets := Key{Topic: [16]byte{2}}
 	for round, step := range []struct {
@@ -232,7 +234,9 @@ func TestExtentsThatWereNeverComparedAreCopiedAgainIfTheLogStartFalls(t *testing
 	c := newCluster(0, 1000)
 	c.backUp(10, 0)
 	s := &c.samples[0]
-	s.LeaderEpoch, s.Start, s.Cut.Offset = 1, 10, 11
+	s.LeaderEpoch = 1
+	s.Start = 10
+	s.Cut.Offset = 11
 	c.Apply(c.jobs(), []Result{{Outcome: Overtaken, LogEnd: NotCompared, Extents: []catalog.Extent{{Base: 10, End: 11}}}}, nil, c.nowMs)
 	s.Start = 0
 	if jobs := c.jobs(); len(jobs) != 1 || jobs[0].From != 0 || jobs[0].To != 10 || !jobs[0].Rewrite {

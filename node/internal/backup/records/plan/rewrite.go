@@ -54,7 +54,9 @@ func repairs(b *catalog.Partition, s *Sample) (list []span) {
 
 // addRewrites adds the jobs that repair the backup, and those that make it smaller.
 func (p *Planner) addRewrites(jobs map[int32][]Job, samples []Sample) {
-	sparse, spent, extents := p.sparsePacks(), map[int32]int64{}, 0
+	sparse := p.sparsePacks()
+	spent := map[int32]int64{}
+	extents := 0
 	for _, b := range p.Catalog.Partitions {
 		extents += len(b.Extents)
 	}
@@ -83,7 +85,9 @@ func (p *Planner) addRewrites(jobs map[int32][]Job, samples []Sample) {
 
 // savings returns the offsets of a partition whose rewrite makes the backup or its catalog smaller.
 func (p *Planner) savings(b *catalog.Partition, s *Sample, sparse map[int64]bool, merge bool) (list []span) {
-	from, extents, bytes := floor(b, s), b.Extents, int64(0)
+	from := floor(b, s)
+	extents := b.Extents
+	bytes := int64(0)
 	for len(extents) > 0 && extents[0].End <= from {
 		extents = extents[1:]
 	}
@@ -109,11 +113,14 @@ func (p *Planner) savings(b *catalog.Partition, s *Sample, sparse map[int64]bool
 // merged extent must be several times as large as the first in the range. That extent is often the result of an
 // earlier merge, so this rule keeps a record from being copied more than a few times.
 func (p *Planner) mergeable(extents []catalog.Extent) (first, end int) {
-	width, runEnd, bytes := p.limits.MergeWidth, len(extents), int64(0)
+	width := p.limits.MergeWidth
+	runEnd := len(extents)
+	bytes := int64(0)
 	for i, e := range slices.Backward(extents) {
 		size := int64(e.Bytes)
 		if size > p.limits.PackBytes/8 {
-			runEnd, bytes = i, 0
+			runEnd = i
+			bytes = 0
 			continue
 		}
 		bytes += size
@@ -150,7 +157,8 @@ func (p *Planner) sparsePacks() map[int64]bool {
 	var needed, wasted, moved int64
 	for _, pack := range p.Catalog.Packs {
 		if n := min(used[pack.ID], pack.Bytes); n > 0 {
-			needed, wasted = needed+n, wasted+pack.Bytes-n
+			needed = needed + n
+			wasted = wasted + pack.Bytes - n
 			if 2*n < pack.Bytes {
 				candidates = append(candidates, pack)
 			}
@@ -163,7 +171,8 @@ func (p *Planner) sparsePacks() map[int64]bool {
 			break
 		}
 		chosen[pack.ID] = true
-		wasted, moved = wasted-pack.Bytes+used[pack.ID], moved+used[pack.ID]
+		wasted = wasted - pack.Bytes + used[pack.ID]
+		moved = moved + used[pack.ID]
 	}
 	return chosen
 }

@@ -34,9 +34,11 @@ type Lost struct {
 // so Follow keeps the topic as lost.
 func (p *Planner) Follow(topics []Topic, wasDeleted func(id [16]byte) bool, nowMs int64) (lost []Lost) {
 	c := p.Catalog
-	exists, optedOut := map[[16]byte]bool{}, map[string]bool{}
+	exists := map[[16]byte]bool{}
+	optedOut := map[string]bool{}
 	for _, t := range topics {
-		exists[t.ID], optedOut[t.Name] = true, t.OptedOut
+		exists[t.ID] = true
+		optedOut[t.Name] = t.OptedOut
 	}
 	p.current = make(map[[16]byte]int, len(topics))
 	for i := range c.Topics {
@@ -52,7 +54,8 @@ func (p *Planner) Follow(topics []Topic, wasDeleted func(id [16]byte) bool, nowM
 		if exists[t.ID] || wasDeleted(t.ID) {
 			t.DeletedMs = nowMs
 		} else {
-			t.LostMs, lost = nowMs, append(lost, Lost{Selector: t.Selector(), Partition: -1})
+			lost = append(lost, Lost{Selector: t.Selector(), Partition: -1})
+			t.LostMs = nowMs
 		}
 	}
 	for i := range c.Topics {
@@ -76,17 +79,20 @@ func (p *Planner) Follow(topics []Topic, wasDeleted func(id [16]byte) bool, nowM
 // the catalog, KeepLongerRetention also lists the topic's extents in a catalog entry for lost records, which
 // keeps the longer retention.
 func (p *Planner) KeepLongerRetention(topics []Topic, nowMs int64) (lost []Lost) {
-	c, retention := p.Catalog, map[[16]byte]catalog.Retention{}
+	c := p.Catalog
+	retention := map[[16]byte]catalog.Retention{}
 	for _, t := range topics {
 		retention[t.ID] = t.Retention
 	}
 	for _, t := range c.Topics {
-		now, old := retention[t.ID], t.Retention
+		now := retention[t.ID]
+		old := t.Retention
 		lower := func(limit, oldLimit int64) bool {
-			limited, wasLimited := now.Deletes && limit >= 0, old.Deletes && oldLimit >= 0
+			limited := now.Deletes && limit >= 0
+			wasLimited := old.Deletes && oldLimit >= 0
 			return limited && (!wasLimited || limit < oldLimit)
 		}
-		shorter := lower(now.Ms, old.Ms) || lower(now.Bytes, old.Bytes) || now.Compacts && !old.Compacts
+		shorter := lower(now.Ms, old.Ms) || lower(now.Bytes, old.Bytes) || (now.Compacts && !old.Compacts)
 		for i, b := range t.Partitions {
 			if t.Current() && shorter && len(b.Extents) > 0 {
 				lost = append(lost, Lost{c.KeepLost(t, i, slices.Clone(b.Extents), nowMs), int32(i), b.Extents[0].Base, b.End()})
@@ -104,7 +110,9 @@ func (p *Planner) update(from Topic) {
 		c.Topics = append(c.Topics, catalog.Topic{ID: from.ID, Name: from.Name})
 	}
 	t := &c.Topics[p.current[from.ID]]
-	t.Settings, t.Replicas, t.Retention = from.Settings, from.Replicas, from.Retention
+	t.Settings = from.Settings
+	t.Replicas = from.Replicas
+	t.Retention = from.Retention
 	t.Partitions = append(t.Partitions, make([]catalog.Partition, max(from.Partitions-len(t.Partitions), 0))...)
 }
 
@@ -153,11 +161,12 @@ func sharedExtents(extents []catalog.Extent, epochs []epoch.Entry, logEnd int64)
 		}
 		return e.End <= logEnd
 	}
-	n, last := len(extents), extents[len(extents)-1]
+	n := len(extents)
+	last := extents[len(extents)-1]
 	// If the epochs match although the records differ, the cluster has used that leader epoch twice. That happens
 	// after all disks were put back from a copy.
 	reused := inLog(last)
-	diverged := func(e catalog.Extent) bool { return !inLog(e) || reused && e.LastEpoch == last.LastEpoch }
+	diverged := func(e catalog.Extent) bool { return !inLog(e) || (reused && e.LastEpoch == last.LastEpoch) }
 	for n > 0 && diverged(extents[n-1]) {
 		n--
 	}

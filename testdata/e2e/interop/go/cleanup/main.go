@@ -124,7 +124,9 @@ func drawRecord(rng *rand.Rand, round int) *kgo.Record {
 
 func (t *target) fill(records, keys, keyBytes int) {
 	t.create(1, "segment.bytes=104857600", "segment.ms=600000")
-	rng, value, now := rand.New(rand.NewPCG(1, 2)), make([]byte, 20), time.Now()
+	rng := rand.New(rand.NewPCG(1, 2))
+	value := make([]byte, 20)
+	now := time.Now()
 	for range records {
 		r := &kgo.Record{Key: fmt.Appendf(nil, "%0*d", keyBytes, rng.IntN(keys)), Value: value, Timestamp: now}
 		t.client.Produce(t.ctx, r, func(_ *kgo.Record, err error) { gen.Fatal(err) })
@@ -169,7 +171,8 @@ func (t *target) load() {
 			gen.Fatal(c.PollFetches(t.ctx).Err())
 		}
 	}()
-	p, value := t.connect(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression())), make([]byte, 12_500)
+	p := t.connect(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	value := make([]byte, 12_500)
 	for range time.Tick(50 * time.Millisecond) {
 		var records []*kgo.Record
 		for i := range int32(partitions) {

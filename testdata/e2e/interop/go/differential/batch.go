@@ -27,7 +27,9 @@ func batch(edits ...func(*header)) []byte {
 
 func records(key []byte, size int, deltas ...int32) func(*header) {
 	return func(h *header) {
-		h.Records, h.NumRecords, h.LastOffsetDelta = nil, int32(len(deltas)), int32(len(deltas)-1)
+		h.Records = nil
+		h.NumRecords = int32(len(deltas))
+		h.LastOffsetDelta = int32(len(deltas) - 1)
 		for i, delta := range deltas {
 			r := kmsg.Record{OffsetDelta: delta, TimestampDelta64: int64(10 * i), Key: key, Value: make([]byte, size)}
 			r.Length = int32(len(r.AppendTo(nil)) - 1)
@@ -37,13 +39,20 @@ func records(key []byte, size int, deltas ...int32) func(*header) {
 }
 
 func at(ms int64) func(*header) {
-	return func(h *header) { h.FirstTimestamp, h.MaxTimestamp = ms, ms+20 }
+	return func(h *header) {
+		h.FirstTimestamp = ms
+		h.MaxTimestamp = ms + 20
+	}
 }
 
 func attributes(a int16) func(*header) { return func(h *header) { h.Attributes = a } }
 
 func producedBy(id int64, epoch int16, first int32) func(*header) {
-	return func(h *header) { h.ProducerID, h.ProducerEpoch, h.FirstSequence = id, epoch, first }
+	return func(h *header) {
+		h.ProducerID = id
+		h.ProducerEpoch = epoch
+		h.FirstSequence = first
+	}
 }
 
 func compress[W io.WriteCloser](h *header, codec int16, open func(io.Writer) W) {
@@ -51,7 +60,8 @@ func compress[W io.WriteCloser](h *header, codec int16, open func(io.Writer) W) 
 	w := open(&out)
 	w.Write(h.Records)
 	w.Close()
-	h.Attributes, h.Records = codec, out.Bytes()
+	h.Attributes = codec
+	h.Records = out.Bytes()
 }
 
 func gzipped(h *header) { compress(h, 1, gzip.NewWriter) }
@@ -61,7 +71,8 @@ func gzipped(h *header) { compress(h, 1, gzip.NewWriter) }
 func zstdWindow(log byte) func(*header) {
 	return func(h *header) {
 		z, _ := zstd.NewWriter(nil, zstd.WithSingleSegment(false))
-		h.Attributes, h.Records = 4, z.EncodeAll(h.Records, nil)
+		h.Attributes = 4
+		h.Records = z.EncodeAll(h.Records, nil)
 		h.Records[5] = (log - 10) << 3
 	}
 }

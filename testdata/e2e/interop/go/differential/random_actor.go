@@ -109,7 +109,8 @@ func (a *actor) resolve(body string) string {
 		match := variable.FindStringSubmatch(text)
 		value, ok := a.values[match[1]]
 		if parts := strings.Split(match[1], "."); parts[0] == "start" || parts[0] == "end" {
-			value, ok = a.logOffset(parts[0], parts[1], parts[2]), true
+			value = a.logOffset(parts[0], parts[1], parts[2])
+			ok = true
 		}
 		switch {
 		case !ok:

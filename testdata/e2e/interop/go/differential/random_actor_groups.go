@@ -42,7 +42,8 @@ func (a *actor) inGroup(group string, run func() fields) outcome {
 	if a.rebalancing(group) {
 		f.include("Then", a.rejoin(group, ""))
 	}
-	classic, consumer := a.describeClassic(group), a.describeConsumer(group)
+	classic := a.describeClassic(group)
+	consumer := a.describeConsumer(group)
 	f.include("Then.Classic", a.flatten(classic))
 	f.include("Then.Consumer", a.flatten(consumer))
 	after := a.groupSituation(group)
@@ -54,7 +55,8 @@ func (a *actor) inGroup(group string, run func() fields) outcome {
 
 // fitsSubscriptions reports whether the target assignment gives each subscribed partition to a subscriber.
 func (a *actor) fitsSubscriptions(g kmsg.ConsumerGroupDescribeResponseGroup) bool {
-	subscribed, assigned := map[string]bool{}, 0
+	subscribed := map[string]bool{}
+	assigned := 0
 	for _, m := range g.Members {
 		for _, topic := range m.SubscribedTopics {
 			subscribed[topic] = true
@@ -105,7 +107,8 @@ func classicName(instanceID *string) string {
 // join joins as a consumer does: it drops its member ID if the group does not know it, and takes the one that the
 // group offers.
 func (a *actor) join(req *kmsg.JoinGroupRequest) fields {
-	member, f := classicName(req.InstanceID), fields{}
+	member := classicName(req.InstanceID)
+	f := fields{}
 	for attempt := 1; ; attempt++ {
 		resp, others := a.joinWithOthers(req)
 		result := a.flatten(resp)
@@ -182,7 +185,7 @@ func (a *actor) start(req kmsg.Request) <-chan kmsg.Response {
 
 func (a *actor) learnJoin(req *kmsg.JoinGroupRequest, resp kmsg.Response) {
 	r, ok := resp.(*kmsg.JoinGroupResponse)
-	if !ok || r.ErrorCode != 0 && r.ErrorCode != kerr.MemberIDRequired.Code {
+	if !ok || (r.ErrorCode != 0 && r.ErrorCode != kerr.MemberIDRequired.Code) {
 		return
 	}
 	member := classicName(req.InstanceID)
@@ -203,7 +206,8 @@ func (a *actor) learnJoin(req *kmsg.JoinGroupRequest, resp kmsg.Response) {
 
 // sync lets the leader send the assignment first, if the request would otherwise wait for that.
 func (a *actor) sync(req *kmsg.SyncGroupRequest) fields {
-	group, leader := a.describeClassic(req.Group).Groups[0], a.get("leader", req.Group)
+	group := a.describeClassic(req.Group).Groups[0]
+	leader := a.get("leader", req.Group)
 	isSender := func(m kmsg.DescribeGroupsResponseGroupMember) bool { return m.MemberID == req.MemberID }
 	isFollower := req.MemberID != leader && slices.ContainsFunc(group.Members, isSender)
 	f := fields{}

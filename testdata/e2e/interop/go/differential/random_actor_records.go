@@ -96,7 +96,11 @@ var batchEdits = []struct {
 	{"large", func(h *header) { records([]byte("k"), 500, 0, 1, 2)(h); h.MaxTimestamp = h.FirstTimestamp + 20 }},
 	{"future", at(nowMs + 100*hourMs)},
 	{"past", at(nowMs - 3*hourMs)},
-	{"timeless", func(h *header) { records([]byte("k"), 10, 0)(h); h.FirstTimestamp, h.MaxTimestamp = -1, -1 }},
+	{"timeless", func(h *header) {
+		records([]byte("k"), 10, 0)(h)
+		h.FirstTimestamp = -1
+		h.MaxTimestamp = -1
+	}},
 	{"miscounted", func(h *header) { h.NumRecords++ }},
 	{"gzip", gzipped},
 	{"zstd", zstdWindow(20)},
@@ -111,7 +115,8 @@ func (a *actor) produce(req *kmsg.ProduceRequest) outcome {
 		id        [16]byte
 		partition int32
 	}
-	learn, situation := map[position]func(code int16){}, ""
+	learn := map[position]func(code int16){}
+	situation := ""
 	for _, t := range req.Topics {
 		id := t.TopicID
 		if req.Version < 13 {
@@ -151,7 +156,8 @@ func (a *actor) produceSituation(version int16, key producerPartition, b produce
 	later := key
 	later.epoch++
 	if first, ok := a.refused[later]; ok { // Kafka keeps the lowest sequence of the highest epoch
-		lowest, refused = first, true
+		lowest = first
+		refused = true
 	}
 	switch {
 	case key.epoch == -1:
@@ -181,7 +187,8 @@ func (a *actor) learnProduce(version int16, key producerPartition, b producedBat
 const belowLogStart = "an offset is below the log start"
 
 func (a *actor) listOffsets(req *kmsg.ListOffsetsRequest) outcome {
-	resp, situation := a.send(req), ""
+	resp := a.send(req)
+	situation := ""
 	if r, ok := resp.(*kmsg.ListOffsetsResponse); ok {
 		for _, t := range r.Topics {
 			for _, p := range t.Partitions {

@@ -37,8 +37,12 @@ type generator struct {
 // operation that destroys state does not keep all cases shallow.
 var sequences = rapid.Custom(func(t *rapid.T) sequence {
 	g := &generator{t: t, joined: map[string]bool{}}
-	g.topics, g.groups, g.txns = topicNames[:g.between(1, 2)], groupNames[:g.between(1, 2)], txnNames[:g.between(1, 2)]
-	g.mistakeOdds, g.txnProtocol, g.sharedGroups = pick(g, 16, 8, 0, 4, 32), g.between(0, 2), g.oneIn(2)
+	g.topics = topicNames[:g.between(1, 2)]
+	g.groups = groupNames[:g.between(1, 2)]
+	g.txns = txnNames[:g.between(1, 2)]
+	g.mistakeOdds = pick(g, 16, 8, 0, 4, 32)
+	g.txnProtocol = g.between(0, 2)
+	g.sharedGroups = g.oneIn(2)
 	g.classicNames = []string{"m", "s"}
 	if g.sharedGroups {
 		g.classicNames = []string{pick(g, g.classicNames...)}

@@ -59,9 +59,11 @@ func joinGroup(g *generator) { g.join(g.classicGroup(), pick(g, g.classicNames..
 
 func (g *generator) join(group, member string) {
 	g.joined[group+member] = true
-	low, static := 0, ""
+	low := 0
+	static := ""
 	if member == "s" {
-		low, static = 5, `InstanceID:s `+g.sometimes(`MemberID:''`)
+		low = 5
+		static = `InstanceID:s ` + g.sometimes(`MemberID:''`)
 	}
 	protocols := pick(g, `{Name:range Metadata:$subscription.a}`, `{Name:range Metadata:$subscription.a}`, `{Name:range Metadata:$subscription.ab}`,
 		`{Name:range Metadata:$subscription.b} {Name:sticky Metadata:$subscription.b}`, `{Name:sticky Metadata:$subscription.a}`)
@@ -76,7 +78,8 @@ func (g *generator) join(group, member string) {
 }
 
 func joinAndSync(g *generator) {
-	group, member := g.classicGroup(), pick(g, g.classicNames...)
+	group := g.classicGroup()
+	member := pick(g, g.classicNames...)
 	g.join(group, member)
 	g.sync(group, member)
 }
@@ -102,7 +105,8 @@ func classicHeartbeat(g *generator) {
 
 func leaveGroup(g *generator) {
 	group := g.classicGroup()
-	dynamic, static := `MemberID:$member.`+group+`.m`, `MemberID:$member.`+group+`.s`
+	dynamic := `MemberID:$member.` + group + `.m`
+	static := `MemberID:$member.` + group + `.s`
 	if g.oneIn(4) {
 		g.add(kmsg.LeaveGroup, 0, 2, `%s %s`, g.group(group), pick(g, dynamic, static))
 		return
@@ -145,7 +149,8 @@ func (g *generator) subscription() string {
 }
 
 func joinConsumer(g *generator) {
-	group, member := g.consumerGroup(), pick(g, "c", "d", "c", "d", "e", "f")
+	group := g.consumerGroup()
+	member := pick(g, "c", "d", "c", "d", "e", "f")
 	g.joined[group+member] = true
 	g.add(kmsg.ConsumerGroupHeartbeat, 0, 1, `Group:~%s %s RebalanceTimeoutMillis:60000 %s Topics:[] %s %s`, group, consumerIdentity(member),
 		g.subscription(), g.sometimes(`RackID:r`, `ServerAssignor:range`),
@@ -154,7 +159,8 @@ func joinConsumer(g *generator) {
 
 func consumerHeartbeat(g *generator) {
 	group := g.consumerGroup()
-	member, change := g.consumerName(group), ""
+	member := g.consumerName(group)
+	change := ""
 	if g.oneIn(2) {
 		change = g.sometimes(g.subscription(), `RackID:q`, `RebalanceTimeoutMillis:70000`, `ServerAssignor:range`)
 	}
@@ -165,7 +171,8 @@ func consumerHeartbeat(g *generator) {
 
 func leaveConsumer(g *generator) {
 	group := g.consumerGroup()
-	member, epoch := g.consumerName(group), -1
+	member := g.consumerName(group)
+	epoch := -1
 	if member >= "e" && g.oneIn(2) {
 		epoch = -2 // the static member intends to return
 	}

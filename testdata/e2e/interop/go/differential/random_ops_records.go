@@ -40,7 +40,8 @@ func initIdempotent(g *generator) {
 
 // offset draws an offset at or near an end of the log, or a small one.
 func (g *generator) offset(topic string, partition int) string {
-	start, end := fmt.Sprintf("$start.%s.%d", topic, partition), fmt.Sprintf("$end.%s.%d", topic, partition)
+	start := fmt.Sprintf("$start.%s.%d", topic, partition)
+	end := fmt.Sprintf("$end.%s.%d", topic, partition)
 	return pick(g, start, end, start+"+1", end+"-1", end+"-3", start+"+4", "0", end+"+1", start+"-1")
 }
 

@@ -19,7 +19,7 @@ func (g *generator) owner(txn string) string {
 
 // secondProtocol reports whether the next requests use version 2 of the transaction protocol (KIP-890).
 func (g *generator) secondProtocol() bool {
-	return g.txnProtocol == 2 || g.txnProtocol == 0 && g.oneIn(2)
+	return g.txnProtocol == 2 || (g.txnProtocol == 0 && g.oneIn(2))
 }
 
 func initTransactional(g *generator) {
@@ -29,7 +29,8 @@ func initTransactional(g *generator) {
 }
 
 func addPartitions(g *generator) {
-	owner, partitions := g.owner(pick(g, g.txns...)), g.partitionNumbers(false)
+	owner := g.owner(pick(g, g.txns...))
+	partitions := g.partitionNumbers(false)
 	if g.oneIn(4) {
 		g.add(kmsg.AddPartitionsToTxn, 4, 5, `Transactions:[{%s %s %s}]`, owner, partitions, g.sometimes(`VerifyOnly:true`))
 		return
@@ -38,7 +39,9 @@ func addPartitions(g *generator) {
 }
 
 func produceTransactional(g *generator) {
-	txn, low, high := pick(g, g.txns...), 12, 13
+	txn := pick(g, g.txns...)
+	low := 12
+	high := 13
 	if !g.secondProtocol() {
 		low, high = 3, 11
 		if !g.oneIn(g.mistakeOdds) {
@@ -50,7 +53,10 @@ func produceTransactional(g *generator) {
 }
 
 func commitTransactional(g *generator) {
-	txn, group, low, high := pick(g, g.txns...), pick(g, g.groups...), 5, 6
+	txn := pick(g, g.txns...)
+	group := pick(g, g.groups...)
+	low := 5
+	high := 6
 	if !g.secondProtocol() {
 		low, high = 0, 4
 		if !g.oneIn(g.mistakeOdds) {

@@ -24,14 +24,16 @@ func tokenize(text string) (tokens []string) {
 		if text[0] == '\'' {
 			n = strings.IndexByte(text[1:], '\'') + 2
 		}
-		tokens, text = append(tokens, text[:n]), strings.TrimLeft(text[n:], separators)
+		tokens = append(tokens, text[:n])
+		text = strings.TrimLeft(text[n:], separators)
 	}
 	return tokens
 }
 
 // parse reads one value into v and returns the remaining tokens.
 func (b *broker) parse(v reflect.Value, tokens []string) []string {
-	head, rest := tokens[0], tokens[1:]
+	head := tokens[0]
+	rest := tokens[1:]
 	text := strings.Trim(head, "'")
 	switch {
 	case v.Kind() == reflect.Pointer:

@@ -57,7 +57,7 @@ func (f fields) walk(path, name string, v reflect.Value, skip []string) {
 	case name == "RecordBatches" || name == "Records":
 		f[path] = describeBatches(v.Bytes())
 	case slices.Contains(presenceOnly, name):
-		f[path] = fmt.Sprint("set:", v.Int() > 0 || v.Int() == 0 && name == "ProducerID")
+		f[path] = fmt.Sprint("set:", v.Int() > 0 || (v.Int() == 0 && name == "ProducerID"))
 	case v.Kind() == reflect.Array:
 		f[path] = fmt.Sprint("set:", !v.IsZero())
 	case v.Kind() == reflect.Struct:
@@ -121,7 +121,8 @@ func completeBatches(b []byte) (batches []kmsg.RecordBatch) {
 		if n > len(b) || h.ReadFrom(b[:n]) != nil {
 			break
 		}
-		batches, b = append(batches, h), b[n:]
+		batches = append(batches, h)
+		b = b[n:]
 	}
 	return batches
 }

@@ -85,7 +85,8 @@ func (p *pair) coverage(what string, kind int, resource string) {
 	p.compare("DescribeConfigs v4: types and defaults of a "+what, func(b *broker) fields {
 		f := fields{}
 		for name, e := range all[b] {
-			ours, theirs := all[p.seedlog][name], all[p.kafka][name]
+			ours := all[p.seedlog][name]
+			theirs := all[p.kafka][name]
 			if ours.Name != theirs.Name {
 				continue
 			}

@@ -78,7 +78,10 @@ func random(p *pair) {
 		r.check(fmt.Sprint("example ", i+1), q, "--seeds 0")
 	}
 
-	seed, steps, diverged, began := *firstSeed, 0, 0, time.Now()
+	seed := *firstSeed
+	steps := 0
+	diverged := 0
+	began := time.Now()
 	more := func() bool {
 		if *duration > 0 {
 			return time.Since(began) < *duration
@@ -152,7 +155,8 @@ func (r *randomRun) run(q sequence, verbose bool) (end result) {
 	for i, s := range q {
 		var ours, theirs outcome
 		together(func() { ours = seedlog.play(s) }, func() { theirs = kafka.play(s) })
-		end.steps, end.situation = q[:i+1], cmp.Or(theirs.situation, "any state")
+		end.steps = q[:i+1]
+		end.situation = cmp.Or(theirs.situation, "any state")
 		name := fmt.Sprintf("%v (%s)", s, end.situation)
 		if verbose {
 			fmt.Println("step", name, theirs.fields.errorCodes())
@@ -163,7 +167,8 @@ func (r *randomRun) run(q sequence, verbose bool) (end result) {
 			case r.continuing.allows(name, line):
 				end.tolerated = true
 			case r.ending.allows(name, line):
-				end.tolerated, end.diverged = true, true
+				end.tolerated = true
+				end.diverged = true
 				codesPart = codesPart || aboutErrorCode(line)
 			default:
 				end.differences = append(end.differences, line)

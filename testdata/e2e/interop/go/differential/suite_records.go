@@ -42,8 +42,14 @@ func produces(p *pair) {
 		p.produce("plain", version, "p", 0, batch(at(nowMs+100*int64(version))))
 	}
 	alone("gzip", 9, batch(gzipped))
-	alone("bare snappy", 9, batch(func(h *header) { h.Attributes, h.Records = 2, snappy.Encode(nil, h.Records) }))
-	alone("xerial snappy", 9, batch(func(h *header) { h.Attributes, h.Records = 2, xerial.Encode(nil, h.Records) }))
+	alone("bare snappy", 9, batch(func(h *header) {
+		h.Attributes = 2
+		h.Records = snappy.Encode(nil, h.Records)
+	}))
+	alone("xerial snappy", 9, batch(func(h *header) {
+		h.Attributes = 2
+		h.Records = xerial.Encode(nil, h.Records)
+	}))
 	alone("lz4", 9, batch(func(h *header) { compress(h, 3, lz4.NewWriter) }))
 	alone("zstd, window of level 20", 9, batch(zstdWindow(25)))
 	alone("zstd, window of level 21", 9, batch(zstdWindow(26)))

@@ -174,7 +174,8 @@ func txnVisibility(p *pair) {
 	p.create("v", 1, "")
 	look := func(when string) {
 		for level := range 2 {
-			name, isolation := fmt.Sprint(when, ", isolation ", level), fmt.Sprint("IsolationLevel:", level)
+			name := fmt.Sprint(when, ", isolation ", level)
+			isolation := fmt.Sprint("IsolationLevel:", level)
 			p.send(name, kmsg.Fetch, 12, isolation+` Topics:[{Topic:~v Partitions:[{PartitionMaxBytes:100000}]}]`)
 			p.send(name, kmsg.ListOffsets, 7, isolation+` Topics:[{Topic:~v Partitions:[{Timestamp:-1}]}]`)
 			p.send(name+", by time", kmsg.ListOffsets, 7, isolation+` Topics:[{Topic:~v Partitions:[{Timestamp:1}]}]`)

@@ -122,7 +122,9 @@ func read(ctx context.Context, a gen.Args) error {
 
 func got(r *kgo.Record) gen.Got {
 	g := gen.Got{Partition: int(r.Partition), Offset: r.Offset}
-	g.Key, g.Value, g.Timestamp = r.Key, r.Value, r.Timestamp.UnixMilli()
+	g.Key = r.Key
+	g.Value = r.Value
+	g.Timestamp = r.Timestamp.UnixMilli()
 	for _, h := range r.Headers {
 		g.Headers = append(g.Headers, gen.Header{Key: h.Key, Value: h.Value})
 	}
@@ -159,7 +161,8 @@ func administer(ctx context.Context, a gen.Args, what func(*kadm.Client) error) 
 // create creates a topic of N partitions with the default replication factor. It disables retention, because
 // the records' timestamps are years old.
 func create(ctx context.Context, a gen.Args) error {
-	forever, first := "-1", true
+	forever := "-1"
+	first := true
 	return administer(ctx, a, func(adm *kadm.Client) error {
 		_, err := adm.CreateTopic(ctx, int32(a.N), -1, map[string]*string{"retention.ms": &forever}, a.Topic)
 		if !first && errors.Is(err, kerr.TopicAlreadyExists) {

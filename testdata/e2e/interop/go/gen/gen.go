@@ -82,7 +82,8 @@ func Make(i int, seed uint32, profile string) Record {
 }
 
 func value(i int, x uint32) []byte {
-	kind, length := x%100, (x>>8)%200
+	kind := x % 100
+	length := (x >> 8) % 200
 	switch {
 	case kind < 5:
 		return nil
@@ -142,7 +143,7 @@ func (c *Checker) Add(g Got) error {
 		return fmt.Errorf("index %d came twice, now at %d/%d", i, g.Partition, g.Offset)
 	}
 	c.seen[i] = true
-	if p, ok := c.last[g.Partition]; ok && (i < p.index || g.Offset <= p.offset || g.Offset > p.offset+1 && c.profile != Sparse) {
+	if p, ok := c.last[g.Partition]; ok && (i < p.index || g.Offset <= p.offset || (g.Offset > p.offset+1 && c.profile != Sparse)) {
 		return fmt.Errorf("partition %d: index %d at offset %d after index %d at offset %d", g.Partition, i, g.Offset, p.index, p.offset)
 	}
 	c.last[g.Partition] = place{i, g.Offset}

@@ -19,8 +19,10 @@ func (o *options) producer(opts ...kgo.Opt) *kgo.Client {
 // tail measures the end-to-end latency from a producer to a consumer. It spreads the records over the
 // partitions round-robin.
 func tail(o *options) result {
-	producer, ends := o.atSource().producer(), o.endOffsets(o.client())
-	consumer, began := o.client(kgo.ConsumePartitions(ends.KOffsets()), kgo.Rack(o.rack)), time.Now()
+	producer := o.atSource().producer()
+	ends := o.endOffsets(o.client())
+	consumer := o.client(kgo.ConsumePartitions(ends.KOffsets()), kgo.Rack(o.rack))
+	began := time.Now()
 	defer consumer.Close() // closing the consumer also ends its fetch session on the broker
 	sent := 0
 	send := func(start time.Time) {
@@ -35,7 +37,8 @@ func tail(o *options) result {
 		}
 		for r := range fetches.RecordsAll() {
 			start := time.Duration(binary.BigEndian.Uint64(r.Value[len(r.Value)-8:]))
-			t.bytes, t.latencies = t.bytes+int64(len(r.Value)), append(t.latencies, time.Since(began)-start)
+			t.bytes = t.bytes + int64(len(r.Value))
+			t.latencies = append(t.latencies, time.Since(began)-start)
 		}
 	}
 	for range o.partitions {

@@ -17,17 +17,20 @@ const javaSendBuffer = 128 << 10
 
 // crowd sends one prebuilt request on each of many new connections to a single broker, all at once.
 func crowd(o *options) result {
-	batch, frames := o.batch(rand.New(rand.NewPCG(1, 2))), make([][]byte, o.partitions)
+	batch := o.batch(rand.New(rand.NewPCG(1, 2)))
+	frames := make([][]byte, o.partitions)
 	workers := make([]worker, o.connections)
 	for i := range workers {
 		socket := must(net.Dial("tcp", o.brokers))
 		gen.Fatal(socket.(*net.TCPConn).SetWriteBuffer(javaSendBuffer))
-		c, partition := wire.NewConn(socket, "load"), i%o.partitions
+		c := wire.NewConn(socket, "load")
+		partition := i % o.partitions
 		if frames[partition] == nil {
 			frames[partition] = c.Frame(o.produceRequest(int32(partition), batch))
 		}
 		workers[i] = func(time.Time) tally {
-			began, resp := time.Now(), kmsg.ProduceResponse{Version: produceVersion}
+			began := time.Now()
+			resp := kmsg.ProduceResponse{Version: produceVersion}
 			must(c.Write(frames[partition]))
 			gen.Fatal(c.Receive(&resp))
 			gen.Fatal(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))

@@ -83,8 +83,10 @@ func purge(o *options) result {
 // storm opens -connections TLS connections at once, spread over the brokers, and keeps them until each has had a
 // response. Like a client, it connects again after a failure.
 func storm(o *options) result {
-	config, brokers := o.tlsConfig(), strings.Split(o.brokers, ",")
-	workers, conns := make([]worker, o.connections), make([]*tls.Conn, o.connections)
+	config := o.tlsConfig()
+	brokers := strings.Split(o.brokers, ",")
+	workers := make([]worker, o.connections)
+	conns := make([]*tls.Conn, o.connections)
 	for i := range workers {
 		workers[i] = func(time.Time) tally {
 			began := time.Now()

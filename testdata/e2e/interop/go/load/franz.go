@@ -27,7 +27,8 @@ func (o *options) eachClient(prepare func(i int) (*kgo.Client, worker)) result {
 // clientProduce sends records as fast as the clients can. Without -batch-bytes, each client waits for the
 // acknowledgement of a record before it sends the next one. The result counts the bytes of the values.
 func clientProduce(o *options) result {
-	rng, values := rand.New(rand.NewPCG(1, 2)), make([][]byte, max(16, (4<<20)/o.recordBytes))
+	rng := rand.New(rand.NewPCG(1, 2))
+	values := make([][]byte, max(16, (4<<20)/o.recordBytes))
 	for i := range values {
 		values[i] = event(rng, o.recordBytes)
 	}
@@ -39,7 +40,9 @@ func clientProduce(o *options) result {
 		opts = append(opts, kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite())
 	}
 	return o.eachClient(func(i int) (*kgo.Client, worker) {
-		cl, sent, partition := o.client(opts...), i*len(values)/o.connections, int32(i%o.partitions)
+		cl := o.client(opts...)
+		sent := i * len(values) / o.connections
+		partition := int32(i % o.partitions)
 		next := func() *kgo.Record {
 			sent++
 			return &kgo.Record{Partition: partition, Value: values[sent%len(values)]}
@@ -81,8 +84,10 @@ func failOnError(_ *kgo.Record, err error) { gen.Fatal(err) }
 // clientCommit commits one offset after the other, in one group for each client.
 func clientCommit(o *options) result {
 	return o.eachClient(func(i int) (*kgo.Client, worker) {
-		cl, offset := o.client(), int64(0)
-		admin, group := kadm.NewClient(cl), fmt.Sprint("load-", i)
+		cl := o.client()
+		offset := int64(0)
+		admin := kadm.NewClient(cl)
+		group := fmt.Sprint("load-", i)
 		commit := func() error {
 			offset++
 			return admin.CommitAllOffsets(o.ctx, group, kadm.Offsets{o.topic: {0: {Topic: o.topic, At: offset, LeaderEpoch: -1}}})
@@ -102,7 +107,8 @@ func clientCommit(o *options) result {
 func clientConsume(o *options) result {
 	ends := o.endOffsets(o.client())
 	return o.eachClient(func(i int) (*kgo.Client, worker) {
-		cl, partition := o.client(), int32(i%o.partitions)
+		cl := o.client()
+		partition := int32(i % o.partitions)
 		gen.Fatal(cl.Ping(o.ctx))
 		return cl, func(end time.Time) (t tally) {
 			cl.AddConsumePartitions(map[string]map[int32]kgo.Offset{o.topic: {partition: kgo.NewOffset().AtStart()}})
@@ -110,7 +116,8 @@ func clientConsume(o *options) result {
 				fetches := cl.PollFetches(o.ctx)
 				gen.Fatal(fetches.Err())
 				for r := range fetches.RecordsAll() {
-					t.bytes, next = t.bytes+int64(len(r.Value)), r.Offset+1
+					t.bytes = t.bytes + int64(len(r.Value))
+					next = r.Offset + 1
 				}
 				t.latencies = append(t.latencies, time.Since(start))
 			}

@@ -127,7 +127,9 @@ func main() {
 // measure runs the workers concurrently, giving each the time at which the round ends. It returns their
 // combined results and the CPU time used meanwhile.
 func (o *options) measure(workers ...func(end time.Time) tally) result {
-	brokerCPU, clientCPU, began := o.brokerCPU(), cpuSeconds(os.Getpid()), time.Now()
+	brokerCPU := o.brokerCPU()
+	clientCPU := cpuSeconds(os.Getpid())
+	began := time.Now()
 	tallies := make(chan tally)
 	for _, work := range workers {
 		go func() { tallies <- work(began.Add(o.duration)) }()
@@ -147,8 +149,10 @@ func (o *options) measure(workers ...func(end time.Time) tally) result {
 	}
 	slices.Sort(latencies)
 	r.Operations = int64(len(latencies))
-	r.P50Ms, r.P99Ms = latencies[len(latencies)/2].Seconds()*1000, latencies[len(latencies)*99/100].Seconds()*1000
-	r.P999Ms, r.MaxMs = latencies[len(latencies)*999/1000].Seconds()*1000, latencies[len(latencies)-1].Seconds()*1000
+	r.P50Ms = latencies[len(latencies)/2].Seconds() * 1000
+	r.P99Ms = latencies[len(latencies)*99/100].Seconds() * 1000
+	r.P999Ms = latencies[len(latencies)*999/1000].Seconds() * 1000
+	r.MaxMs = latencies[len(latencies)-1].Seconds() * 1000
 	return r
 }
 

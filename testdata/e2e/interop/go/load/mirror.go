@@ -39,7 +39,8 @@ func copyBacklog(o *options) result {
 		o.endOffsets(cl).Each(func(end kadm.ListedOffset) { sum += end.Offset })
 		return sum
 	}
-	want, destination := records(o.atSource().client()), o.client()
+	want := records(o.atSource().client())
+	destination := o.client()
 	return o.once(func() {
 		gen.Fatal(syscall.Kill(o.victim, syscall.SIGCONT))
 		for records(destination) < want {

@@ -77,7 +77,8 @@ func (e *exchange) saturate(end time.Time, inFlight int, maxBytes int64) (t tall
 	for now := time.Now(); ; {
 		var out net.Buffers
 		for len(starts) < inFlight && now.Before(end) && t.bytes < maxBytes {
-			out, starts = append(out, e.next()), append(starts, now)
+			out = append(out, e.next())
+			starts = append(starts, now)
 			t.bytes += int64(len(out[len(out)-1]))
 		}
 		if len(starts) == 0 {
@@ -87,7 +88,8 @@ func (e *exchange) saturate(end time.Time, inFlight int, maxBytes int64) (t tall
 		for more := true; more; more = e.Buffered() {
 			gen.Fatal(e.check())
 			now = time.Now()
-			t.latencies, starts = append(t.latencies, now.Sub(starts[0])), starts[1:]
+			t.latencies = append(t.latencies, now.Sub(starts[0]))
+			starts = starts[1:]
 		}
 	}
 }

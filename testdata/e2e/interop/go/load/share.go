@@ -36,7 +36,8 @@ func share(o *options) result {
 			return round.consume(c, fmt.Sprint("member-", i), end)
 		}, err
 	})
-	r.Operations, r.Seconds = round.accepted.Load(), time.Duration(round.lastAt.Load()-firstAt.Load()).Seconds()
+	r.Operations = round.accepted.Load()
+	r.Seconds = time.Duration(round.lastAt.Load() - firstAt.Load()).Seconds()
 	return r
 }
 
@@ -68,8 +69,10 @@ func (s *shareRound) consume(c *wire.Conn, member string, end time.Time) (t tall
 		Version: 2, GroupID: &s.group, MemberID: &member, MaxWaitMillis: 500, MinBytes: 1, MaxBytes: 50 << 20, MaxRecords: 500, BatchSize: 500,
 		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: s.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}},
 	}
-	acks, accept := &req.Topics[0].Partitions[0].AcknowledgementBatches, []int8{int8(kgo.AckAccept)}
-	resp, held := kmsg.ShareFetchResponse{Version: req.Version}, int64(0)
+	acks := &req.Topics[0].Partitions[0].AcknowledgementBatches
+	accept := []int8{int8(kgo.AckAccept)}
+	resp := kmsg.ShareFetchResponse{Version: req.Version}
+	held := int64(0)
 	for start := time.Now(); start.Before(end) && !s.atEnd.Load(); start = time.Now() {
 		must(c.Write(c.Frame(req)))
 		gen.Fatal(c.Receive(&resp))
@@ -82,11 +85,12 @@ func (s *shareRound) consume(c *wire.Conn, member string, end time.Time) (t tall
 		gen.Fatal(kerr.ErrorForCode(got.ErrorCode))
 		gen.Fatal(kerr.ErrorForCode(got.AcknowledgeErrorCode))
 		// Do not count a final empty response, whose long wait would distort the rate.
-		if len(got.AcquiredRecords) > 0 || !s.atEnd.Load() && time.Now().Before(end) {
+		if len(got.AcquiredRecords) > 0 || (!s.atEnd.Load() && time.Now().Before(end)) {
 			s.accepted.Add(held)
 			s.lastAt.Store(time.Now().UnixNano())
 		}
-		held, *acks = 0, (*acks)[:0]
+		held = 0
+		*acks = (*acks)[:0]
 		for _, a := range got.AcquiredRecords {
 			*acks = append(*acks, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{
 				FirstOffset: a.FirstOffset, LastOffset: a.LastOffset, AcknowledgeTypes: accept,
@@ -96,7 +100,8 @@ func (s *shareRound) consume(c *wire.Conn, member string, end time.Time) (t tall
 				s.atEnd.Store(true)
 			}
 		}
-		t.bytes, t.latencies = t.bytes+int64(len(got.Records)), append(t.latencies, time.Since(start))
+		t.bytes = t.bytes + int64(len(got.Records))
+		t.latencies = append(t.latencies, time.Since(start))
 	}
 	return t
 }

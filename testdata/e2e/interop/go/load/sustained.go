@@ -20,7 +20,8 @@ func sustain(o *options) result {
 		gen.Fatal(producer.ProduceSync(o.ctx, &kgo.Record{Partition: int32(p), Value: value}).FirstErr())
 	}
 	return o.measure(func(end time.Time) tally {
-		t, sent := o.pacedTally(), 0
+		t := o.pacedTally()
+		sent := 0
 		pace(o.rate, end, func(start time.Time) {
 			producer.Produce(o.ctx, &kgo.Record{Partition: int32(sent % o.partitions), Value: value}, func(_ *kgo.Record, err error) {
 				gen.Fatal(err)

@@ -65,12 +65,14 @@ func (o *options) batch(rng *rand.Rand) []byte {
 	for b.NumRecords == 0 || len(b.Records)+o.recordBytes+100 <= o.batchBytes {
 		r := kmsg.Record{OffsetDelta: b.NumRecords, Value: event(rng, o.recordBytes)}
 		r.Length = int32(len(r.AppendTo(nil)) - 1) // subtract the length field itself, which is still 0 and so takes one byte
-		b.Records, b.LastOffsetDelta = r.AppendTo(b.Records), b.NumRecords
+		b.Records = r.AppendTo(b.Records)
+		b.LastOffsetDelta = b.NumRecords
 		b.NumRecords++
 	}
 	if o.codec != "none" {
 		records, kind := must(kgo.DefaultCompressor(o.compression())).Compress(new(bytes.Buffer), b.Records)
-		b.Records, b.Attributes = records, int16(kind)
+		b.Records = records
+		b.Attributes = int16(kind)
 	}
 	const lengthEnd, crcAt = 12, 17
 	b.Length = int32(len(b.AppendTo(nil)) - lengthEnd)

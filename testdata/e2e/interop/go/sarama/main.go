@@ -134,7 +134,9 @@ func collect(a gen.Args, got chan *sarama.ConsumerMessage, ended chan error) err
 		select {
 		case m := <-got:
 			g := gen.Got{Partition: int(m.Partition), Offset: m.Offset}
-			g.Key, g.Value, g.Timestamp = m.Key, m.Value, m.Timestamp.UnixMilli()
+			g.Key = m.Key
+			g.Value = m.Value
+			g.Timestamp = m.Timestamp.UnixMilli()
 			for _, h := range m.Headers {
 				g.Headers = append(g.Headers, gen.Header{Key: string(h.Key), Value: h.Value})
 			}

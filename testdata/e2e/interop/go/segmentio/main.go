@@ -73,7 +73,9 @@ func read(ctx context.Context, a gen.Args) error {
 			continue
 		}
 		g := gen.Got{Partition: m.Partition, Offset: m.Offset}
-		g.Key, g.Value, g.Timestamp = m.Key, m.Value, m.Time.UnixMilli()
+		g.Key = m.Key
+		g.Value = m.Value
+		g.Timestamp = m.Time.UnixMilli()
 		for _, h := range m.Headers {
 			g.Headers = append(g.Headers, gen.Header{Key: h.Key, Value: h.Value})
 		}
