@@ -373,7 +373,8 @@ func (op *fetchOp) readOne(t *task.T, target *fetchsession.Target, result *wire.
 	return 0
 }
 
-// bound returns how far in the log the client may read.
+// bound returns how far in the log the client may read. Only a follower gets records above the high watermark, because
+// a change of leader may remove them. That limit also holds for a consumer that reads from a follower.
 func (op *fetchOp) bound(target *fetchsession.Target) storage.Bound {
 	switch {
 	case op.fromReplica():

@@ -4,7 +4,8 @@ package api
 //
 // A follower identifies itself by its replica id and, from version 15, its broker epoch. It reads to the end
 // of the leader's log. Its fetch offset shows the leader how much it has replicated, which drives the high
-// watermark and the ISR. The epoch of its last record shows whether the logs have diverged.
+// watermark and the ISR; partition.Leader has the overview. The epoch of its last record shows whether the logs have
+// diverged.
 //
 // From version 11, a consumer that sends its rack is redirected to a replica in that rack, if
 // replica.selector.class enables this (KIP-392). A follower serves such consumers up to its own high
@@ -48,6 +49,7 @@ func (op *fetchOp) anyReplica() bool {
 
 // checkReplica rejects a broker that is not a follower of the partition, or whose broker epoch is stale.
 func (op *fetchOp) checkReplica(part *replica.Partition, target *fetchsession.Target) error {
+	// The follower may have lost records in its restart, so the offset in this older request proves nothing.
 	if op.staleReplica() {
 		return errStaleReplica
 	}
@@ -80,6 +82,9 @@ func (op *fetchOp) confirmRead(t *task.T, target *fetchsession.Target, result *w
 		}
 		return nil
 	}
+
+	// Only the request's own offset says what the follower has appended. In a pipeline, target.From also covers records
+	// that were sent and may never arrive.
 	err := target.Replica.FollowerFetched(target.Epoch, partition.FollowerFetch{
 		Replica: op.ReplicaID, BrokerEpoch: op.ReplicaEpoch,
 		Offset: target.Request.Offset, LogStart: target.Request.LogStart,
@@ -90,6 +95,7 @@ func (op *fetchOp) confirmRead(t *task.T, target *fetchsession.Target, result *w
 			target.Replica.FollowerCaughtUp(target.Epoch, op.ReplicaID, at)
 		}
 	}
+
 	result.Data.HighWatermark = target.Replica.Log().HighWatermark() // reread it: recording the follower's progress may have advanced it
 	return err
 }

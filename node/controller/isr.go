@@ -1,5 +1,7 @@
 package controller
 
+// This file checks the ISR changes that leaders propose. partition.Leader has the overview.
+
 import (
 	"cmp"
 	"slices"
@@ -46,6 +48,7 @@ func (s *State) alterOne(
 ) (out kmsg.AlterPartitionResponseTopicPartition, records []meta.Record, after *State) {
 	out = kmsg.NewAlterPartitionResponseTopicPartition()
 	out.Partition = x.Partition
+
 	t := s.image.TopicByID(topic)
 	if t == nil {
 		out.ErrorCode = kerr.UnknownTopicID.Code
@@ -56,12 +59,14 @@ func (s *State) alterOne(
 		out.ErrorCode = kerr.UnknownTopicOrPartition.Code
 		return out, nil, s
 	}
+
 	isr, epochs := wantedISR(x)
 	err := cmp.Or(checkEpochs(r.BrokerID, p, x), checkISR(p, isr, x.LeaderRecoveryState), s.checkEligible(p, isr, epochs), s.checkRejoin(t, p, isr))
 	if err != nil {
 		out.ErrorCode = err.code
 		return out, nil, s
 	}
+
 	c := s.newChange(t, x.Partition)
 	c.isr = isr
 	c.recovery = x.LeaderRecoveryState
@@ -74,6 +79,7 @@ func (s *State) alterOne(
 		out.ErrorCode = kerr.OperationNotAttempted.Code
 		return out, nil, s
 	}
+
 	after = s.after(records)
 	next := after.image.Partition(topic, x.Partition)
 	if next.Leader != r.BrokerID { // the leader asked to be replaced, or the new ISR completed a reassignment that removes the leader
@@ -111,8 +117,11 @@ func checkEpochs(broker int32, p *meta.Partition, x *kmsg.AlterPartitionRequestT
 	case x.LeaderEpoch < p.LeaderEpoch:
 		return failf(kerr.FencedLeaderEpoch, "")
 	case broker != p.Leader:
+		// Only the leader knows which followers have all committed records.
 		return failf(kerr.InvalidRequest, "")
 	case x.PartitionEpoch < p.PartitionEpoch:
+		// The proposal was made for an older state, and may be a delayed copy. The leader may no longer wait for its
+		// members.
 		return failf(kerr.InvalidUpdateVersion, "")
 	}
 	return nil

@@ -2,13 +2,7 @@
 // high watermark may advance, and whether a request's leader epoch is current. It is pure: offsets, times and
 // metadata are arguments, and it never accesses a log.
 //
-//	maximal ISR    = the committed ISR ∪ the ISR that this leader has proposed
-//	high watermark = the lowest log end among the maximal ISR and the followers that keep up
-//	                 and may join it; it never decreases, and does not advance while
-//	                 |ISR| < min(min.insync.replicas, |replicas| - replicas being added)
-//
-// The two ISRs differ only while an AlterPartition request is pending. The controller may accept or reject it,
-// so the high watermark waits for both.
+// [Leader] has the overview of the high watermark and the ISR.
 //
 // A follower turns each fetch response into one step:
 //

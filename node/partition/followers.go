@@ -1,5 +1,7 @@
 package partition
 
+// This file tracks the followers' progress. [Leader] has the overview.
+
 import (
 	"cmp"
 	"slices"
@@ -51,6 +53,8 @@ func (l *Leader) FollowerFetched(x FollowerFetch) (assigned, startMoved bool) {
 	if x.BrokerEpoch < f.brokerEpoch && (x.BrokerEpoch >= 0 || x.Offset > f.endOffset) {
 		return true, false
 	}
+
+	// Fetching alone does not make a follower caught up, or one that falls ever further behind would stay in the ISR.
 	switch {
 	case x.Offset >= x.LeaderEnd:
 		f.caughtUpAt = x.Now
@@ -59,8 +63,11 @@ func (l *Leader) FollowerFetched(x FollowerFetch) (assigned, startMoved bool) {
 		// caught-up replicas even outside the ISR, and must not wait for this one.
 		f.caughtUpAt = never
 	case x.Offset >= f.lastLeaderEnd && f.known:
+		// Under steady appends, a follower may never ask for the very end of the log. This one has all that existed at
+		// its previous fetch, so it was caught up as of that time.
 		f.caughtUpAt = max(f.caughtUpAt, f.lastFetchAt)
 	}
+
 	startMoved = f.logStart != x.LogStart
 	f.endOffset = x.Offset
 	f.logStart = x.LogStart
@@ -101,6 +108,8 @@ func (l *Leader) OutOfSync(leaderEnd int64, lagMax time.Duration, now clock.Inst
 }
 
 func (l *Leader) outOfSync(f *follower, leaderEnd int64, lagMax time.Duration, now clock.Instant) bool {
+	// A follower that has the whole log holds nothing back, however long it has been silent. Any other gets exactly
+	// lagMax: less would shrink the ISR in a pause that the operator allows, and more would block commits for longer.
 	caughtUp := f.known && f.endOffset >= leaderEnd
 	return l.inISR(f.id) && !caughtUp && now.Sub(f.caughtUpAt) > lagMax
 }

@@ -38,7 +38,60 @@ type Registration struct {
 	Adding int
 }
 
-// Leader is the state of the replica that leads a partition, for one leader epoch.
+// Leader is the state of the replica that leads a partition, for one leader epoch. It decides the high watermark, and
+// proposes changes of the in-sync replica set (ISR).
+//
+// The records below the high watermark are committed: consumers may read them, and producers with acks=all get their
+// acknowledgements. They must survive a change of leader, but one slow follower must not stop all commits. The leader
+// therefore waits only for the ISR, and the controller elects from the ISR. The difficulty is that the controller
+// stores the ISR, and the leader learns of each change late.
+//
+// # Invariant
+//
+// Every replica that the controller may elect without an unclean election has all records below the high watermark.
+//
+//	maximal ISR    = the ISR that the controller has committed ∪ the ISR that this leader has proposed
+//	high watermark = the lowest log end among the maximal ISR and the followers that are about to join it
+//
+// The two ISRs differ only while an AlterPartition request is pending. The leader does not know which of them the
+// controller has, so the high watermark waits for both. It never decreases.
+//
+// The high watermark also stands still while the ISR is smaller than [MinInSync]. The controller relies on that when it
+// keeps the replicas that leave such an ISR electable, as eligible leader replicas (ELR).
+//
+// # Steps
+//
+//  1. A follower fetches from offset N, which proves that it has all records below N. [Leader.FollowerFetched] records
+//     N, and when the follower was last caught up. A new leader knows no follower's log end, and commits nothing more
+//     until each follower in the ISR has fetched in its epoch or has left the ISR.
+//  2. [Leader.AdvanceHighWatermark] takes the minimum. Package replica calls it after appends, syncs, followers'
+//     fetches and ISR changes, and then wakes the waiting requests.
+//  3. [Leader.Propose] removes the members that have not caught up for replica.lag.time.max.ms, and adds the followers
+//     that have all committed records ([Leader.Joins]). A follower that is added counts from this moment, before the
+//     request is sent. A follower that is removed still counts. Only one proposal is pending at a time.
+//  4. The controller's response ([Leader.Answered]) or newer metadata ([Leader.Update]) ends the proposal. A timeout
+//     does not, because the controller may have applied the request. The leader sends the same proposal again.
+//
+// # Example
+//
+// Broker 1 leads, its log ends at 110, and min.insync.replicas is 2.
+//
+//	event                                  end of 2  end of 3  ISR    proposed  high watermark
+//	both followers have fetched            110       100       1,2,3            100
+//	3 has lagged for too long              110       100       1,2,3  1,2       100  (3 may still be elected)
+//	the controller accepts                 110       100       1,2              110
+//	3 fetches from 110                     110       110       1,2    1,2,3     110
+//	1 appends ten records, 2 fetches them  120       110       1,2    1,2,3     110  (3 may be electable already)
+//	3 fetches from 120                     120       120       1,2    1,2,3     120
+//
+// # Files
+//
+//   - leader.go, followers.go and proposal.go have the decisions.
+//   - node/api/01_fetch_replica.go reports each follower's fetch.
+//   - node/replica/role.go creates the Leader. partition.go and leading.go there call it under the partition's mutex.
+//   - node/replica/isr.go sends the proposals, and node/controller/isr.go checks them.
+//
+// See docs/decisions/0013-acks-all-below-min-isr.md and docs/decisions/0009-reassignments-and-eligible-replicas.md.
 type Leader struct {
 	self       int32
 	reg        Registration
@@ -79,12 +132,16 @@ func (l *Leader) setFollowers(now clock.Instant) {
 		if id == l.self {
 			continue
 		}
+
 		f := follower{id: id, logStart: -1, brokerEpoch: -1, caughtUpAt: never, lastFetchAt: now}
 		if i := slices.IndexFunc(old, func(o follower) bool { return o.id == id }); i >= 0 {
 			f = old[i]
 		}
+
+		// A new ISR member gets the whole of replica.lag.time.max.ms to catch up. Otherwise a new leader would find all
+		// followers lagging before they had a chance to fetch.
 		if f.caughtUpAt == never && l.inISR(id) {
-			f.caughtUpAt = now // give a new ISR member the whole of replica.lag.time.max.ms to catch up
+			f.caughtUpAt = now
 		}
 		l.followers = append(l.followers, f)
 	}
@@ -101,9 +158,15 @@ func (l *Leader) Update(reg Registration, now clock.Instant) bool {
 		l.reg.Adding = reg.Adding
 		return true
 	}
+
+	// The metadata may lag several changes behind the AlterPartition responses. Going back to an older ISR could stop
+	// the high watermark from waiting for a member that the controller may elect.
 	if reg.LeaderEpoch != l.reg.LeaderEpoch || reg.PartitionEpoch <= l.reg.PartitionEpoch {
 		return false
 	}
+
+	// The pending proposal names an older partition epoch, so the controller has either applied it or will never do so.
+	// If it stayed pending, it would block all further proposals.
 	l.reg = reg
 	l.pending = nil
 	l.setFollowers(now)
@@ -147,14 +210,18 @@ type Surroundings struct {
 // followers that are about to join it, unless the ISR is too small for acks=all. It returns the high watermark
 // and whether it moved. ownEnd is the leader's log end, or its synced end with flush.messages=1.
 func (l *Leader) AdvanceHighWatermark(ownEnd int64, minInSync int, w Surroundings) (int64, bool) {
+	// A record that was committed now would have fewer copies than min.insync.replicas. The members of the ELR would
+	// lack it too, although the controller may elect them.
 	if len(l.reg.ISR) < l.minInSync(minInSync) {
 		return l.hw, false
 	}
+
 	least := ownEnd
 	for i := range l.followers {
 		f := &l.followers[i]
 		switch {
 		case l.inMaximalISR(f.id):
+			// This member may have nothing beyond the current high watermark, and it may be elected.
 			if !f.known {
 				return l.hw, false
 			}
@@ -163,6 +230,7 @@ func (l *Leader) AdvanceHighWatermark(ownEnd int64, minInSync int, w Surrounding
 			least = min(least, f.endOffset)
 		}
 	}
+
 	if least <= l.hw {
 		return l.hw, false
 	}
@@ -175,12 +243,17 @@ func (l *Leader) AdvanceHighWatermark(ownEnd int64, minInSync int, w Surrounding
 // without this wait, steady appends could keep the high watermark ahead of it forever.
 func (l *Leader) awaited(f *follower, ownEnd int64, w Surroundings) bool {
 	keepsUp := f.endOffset >= ownEnd || w.Now.Sub(f.caughtUpAt) <= w.LagMax
+
+	// A follower that cannot join, for example because its broker is fenced, would only delay commits.
 	return f.known && keepsUp && f.eligible(w.Brokers)
 }
 
 // Complete reports whether every replica is in the ISR.
 func (l *Leader) Complete() bool { return len(l.reg.ISR) == len(l.reg.Replicas) }
 
+// inMaximalISR reports whether the controller may have the broker in its ISR, and so may elect it. That includes a
+// member whose removal is only proposed, because the controller may refuse. It also includes a proposed addition,
+// because the controller may have accepted that already.
 func (l *Leader) inMaximalISR(id int32) bool {
 	return slices.Contains(l.reg.ISR, id) || (l.pending != nil && l.pending.includes(id))
 }
@@ -193,7 +266,8 @@ func (l *Leader) minInSync(configured int) int {
 
 // MinInSync returns the ISR size that acks=all requires: the configured min.insync.replicas, capped at the
 // number of replicas excluding those that a reassignment is adding. Kafka includes the replicas being added,
-// so in Kafka a reassignment can block writes.
+// so in Kafka a reassignment can block writes. Without any cap, a partition with fewer replicas than the setting could
+// never commit.
 func MinInSync(configured, replicas, adding int) int { return min(configured, max(replicas-adding, 1)) }
 
 // CheckEpoch checks a request's leader epoch against this leader's. An epoch of -1 always passes.

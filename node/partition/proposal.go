@@ -1,5 +1,7 @@
 package partition
 
+// This file decides the changes of the ISR. [Leader] has the overview.
+
 import (
 	"slices"
 	"time"
@@ -65,6 +67,8 @@ func (l *Leader) Joins(id int32, brokers Brokers) bool {
 	if l.pending != nil || !l.CanJoin(id) {
 		return false
 	}
+
+	// A follower with a lower log start still has deleted records, and would serve them again if it were elected.
 	f := l.find(id)
 	return f.eligible(brokers) && max(f.logStart, 0) >= l.logStart
 }
@@ -73,9 +77,11 @@ func (l *Leader) Joins(id int32, brokers Brokers) bool {
 // followers, adds those that have caught up, and ends recovery from an unclean election. It stays pending
 // until the controller's response or newer metadata resolves it.
 func (l *Leader) Propose(leaderEnd int64, lagMax time.Duration, brokers Brokers, ownEpoch int64, now clock.Instant) (Proposal, bool) {
+	// The maximal ISR covers one proposal. A second would replace the first, which the controller may still apply.
 	if l.pending != nil {
 		return Proposal{}, false
 	}
+
 	changed := l.reg.Recovering
 	p := Proposal{LeaderEpoch: l.reg.LeaderEpoch, PartitionEpoch: l.reg.PartitionEpoch, Recovered: l.reg.Recovering}
 	for _, id := range l.reg.ISR {
@@ -91,6 +97,7 @@ func (l *Leader) Propose(leaderEnd int64, lagMax time.Duration, brokers Brokers,
 			p.ISR = append(p.ISR, Member{id, f.brokerEpoch})
 		}
 	}
+
 	for i := range l.followers {
 		f := &l.followers[i]
 		if l.Joins(f.id, brokers) {
@@ -101,6 +108,8 @@ func (l *Leader) Propose(leaderEnd int64, lagMax time.Duration, brokers Brokers,
 	if !changed {
 		return Proposal{}, false
 	}
+
+	// From here on, the high watermark waits for the added followers, so it cannot pass them while the request travels.
 	l.pending = &p
 	return p, true
 }
@@ -138,16 +147,19 @@ func (l *Leader) Answered(to Proposal, code int16, now Registration, at clock.In
 	if l.pending == nil || l.pending.LeaderEpoch != to.LeaderEpoch || l.pending.PartitionEpoch != to.PartitionEpoch {
 		return Awaiting
 	}
+
 	switch code {
 	case 0:
 		// The response has no replica list, so keep the current one. Only a metadata update changes it.
 		now.Replicas = l.reg.Replicas
+
 		// Adding, the number of replicas that a reassignment is adding, can lower the minimum ISR size. That is safe
 		// only while the ELR is empty, and the response does not show the ELR. A replica that left the ISR may have
 		// entered the ELR, so keep Adding only if no replica left.
 		if !slices.ContainsFunc(l.reg.ISR, func(id int32) bool { return !slices.Contains(now.ISR, id) }) {
 			now.Adding = l.reg.Adding
 		}
+
 		if now.Leader != l.self || (!l.Update(now, at) && !l.unchanged(now)) {
 			return Awaiting
 		}
@@ -158,8 +170,13 @@ func (l *Leader) Answered(to Proposal, code int16, now Registration, at clock.In
 		return Refused
 	case kerr.InvalidUpdateVersion.Code, kerr.FencedLeaderEpoch.Code, kerr.InvalidRequest.Code, kerr.NewLeaderElected.Code,
 		kerr.UnknownTopicOrPartition.Code, kerr.UnknownTopicID.Code:
+		// The proposal stays pending, because an earlier attempt whose response was lost may be what changed the
+		// partition.
 		return Awaiting
 	}
+
+	// The controller may have applied the proposal, so it stays pending. If it were dropped, the high watermark could
+	// pass a follower that the controller has added to the ISR.
 	return Unsettled
 }
 

@@ -39,6 +39,7 @@ func (p *Partition) position(t *task.T, epoch int32) (position, error) {
 	if !p.follows(epoch) {
 		return position{}, errStaleFetch
 	}
+
 	o := p.log.Offsets()
 	if p.syncsEveryAppend() && o.SyncedEnd < o.LogEnd {
 		if err := p.syncTo(t, o.LogEnd); err != nil {
@@ -49,6 +50,7 @@ func (p *Partition) position(t *task.T, epoch int32) (position, error) {
 			return position{}, errStaleFetch
 		}
 	}
+
 	if err := p.log.Err(); err != nil {
 		return position{}, err
 	}

@@ -1,5 +1,7 @@
 package replica
 
+// This file sends ISR changes to the controller. partition.Leader has the overview.
+
 import (
 	"slices"
 	"time"
@@ -77,9 +79,13 @@ func (k *isrKeeper) run(t *task.T) {
 	checkAt := t.Now().Add(k.checkInterval())
 	var again []*Partition
 	for !t.Stopping() {
+		// Read the generation before taking the queue, so that a partition that is queued in between ends the wait
+		// below.
 		seen := k.arrived.Generation()
 		batch := union(again, k.take())
 		again = nil
+
+		// A follower that has stopped fetching causes no event, so only this periodic check finds it.
 		if now := t.Now(); now >= checkAt || task.Buggify(k.env.rt, "early-isr-check") {
 			batch = k.ledWithISR()
 			checkAt = now.Add(k.checkInterval())
@@ -87,12 +93,14 @@ func (k *isrKeeper) run(t *task.T) {
 				p.advanceHighWatermark() // a caught-up replica outside the ISR holds back the high watermark, but may have fallen behind by now
 			}
 		}
+
 		if len(batch) == 0 {
 			began := t.Now()
 			k.arrived.Wait(t, seen, checkAt)
 			k.stalls.slept(began, checkAt, t.Now(), k.lagMax())
 			continue
 		}
+
 		again = k.propose(t, batch)
 		if len(again) > 0 {
 			t.Sleep(t.Now().Add(unsettledPause))
@@ -155,9 +163,11 @@ func (k *isrKeeper) propose(t *task.T, batch []*Partition) (again []*Partition) 
 	if len(wanted) == 0 {
 		return nil
 	}
+
 	slices.SortFunc(wanted, func(a, b partitionProposal) int { return a.p.key.Compare(b.p.key) })
 	until := t.Now().Add(min(k.lagMax(), millis(int64(k.env.config().RequestTimeoutMs))))
 	resp, _, err := k.env.controller.Propose(t, k.request(wanted, epoch), until)
+
 	if err != nil {
 		return k.unsettled(t, wanted)
 	}
@@ -168,6 +178,7 @@ func (k *isrKeeper) propose(t *task.T, batch []*Partition) (again []*Partition) 
 	if task.Buggify(k.env.rt, "lost-alter-partition-response") {
 		return k.unsettled(t, wanted)
 	}
+
 	results := indexResults(r)
 	for _, x := range wanted {
 		code, now := resultOf(results[x.p.key])

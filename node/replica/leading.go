@@ -1,5 +1,7 @@
 package replica
 
+// This file feeds a partition.Leader, which has the overview of the high watermark and the ISR.
+
 import (
 	"errors"
 	"fmt"
@@ -53,11 +55,15 @@ func (p *Partition) FollowerFetched(epoch int32, f partition.FollowerFetch) erro
 		p.mu.Unlock()
 		return fmt.Errorf("%s: %w (any more)", p, ErrNotLeader)
 	}
+
 	_, startMoved := p.leader.FollowerFetched(f)
 	joins := p.leader.Joins(f.Replica, p.standings()) && f.Now >= p.proposeAfter
 	p.mu.Unlock()
+
+	// A high watermark that moves notifies the waiters itself. If only the follower's log start has moved, they must be
+	// notified here: DeleteRecords requests wait for that, and it concerns the follower's fetch session.
 	if !p.advanceHighWatermark() && startMoved {
-		p.notifyWaiters() // the follower's log start has moved, which concerns waiting DeleteRecords requests and its fetch session
+		p.notifyWaiters()
 	}
 	if joins {
 		p.isr.enqueue(p)
@@ -122,17 +128,21 @@ func (p *Partition) proposal(t *task.T, lagMax time.Duration, ownEpoch int64) (p
 	if p.log.Err() != nil {
 		return partition.Proposal{}, false
 	}
+
 	end := p.ownEnd()
 	now := t.Now()
 	if p.lagging(end, lagMax, now) {
 		p.env.purgatory.Check(&p.Appended) // a follower may only seem to lag, as fetch sessions skip idle partitions; make them call FollowerCaughtUp
 		p.excuseStalls(now, lagMax)
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed || p.leader == nil {
 		return partition.Proposal{}, false
 	}
+
+	// A pending proposal is sent again only if its outcome is unknown. Otherwise it waits for newer metadata.
 	if again, ok := p.leader.Pending(); ok {
 		return again, p.unsettled
 	}
@@ -143,6 +153,7 @@ func (p *Partition) proposal(t *task.T, lagMax time.Duration, ownEpoch int64) (p
 	if p.mayEndReassignment() && !(p.holdLasts(now) && p.leader.HoldReady()) {
 		return partition.Proposal{}, false // isrKeeper.holdLeavers begins the hold, and the partition is queued again when that is ready
 	}
+
 	what, ok := p.leader.Propose(end, lagMax, p.standings(), ownEpoch, now)
 	if !ok && p.handingOver == p.leader {
 		p.handingOver = nil
@@ -165,9 +176,13 @@ func (p *Partition) applyProposalResult(t *task.T, to partition.Proposal, code i
 		p.mu.Unlock()
 		return false
 	}
+
 	before := p.leader.Registration()
 	verdict := p.leader.Answered(to, code, now, t.Now())
 	after := p.leader.Registration()
+
+	// If the request never reached the controller, no metadata will end the proposal. Unless it is sent again, it stays
+	// pending and blocks this leader's other ISR changes.
 	p.unsettled = verdict == partition.Unsettled
 	switch verdict {
 	case partition.Accepted:
@@ -176,11 +191,13 @@ func (p *Partition) applyProposalResult(t *task.T, to partition.Proposal, code i
 		p.proposeAfter = t.Now().Add(refusedPause)
 	}
 	p.mu.Unlock()
+
 	if verdict == partition.Accepted {
 		p.emitISRChange(before, after)
 	} else {
 		p.env.emit(ISRProposalFailed{Topic: p.topic, Partition: p.key.Partition, Code: code, Verdict: verdict})
 	}
+
 	// The ISR may now be below min.insync.replicas, and a removed or rejected replica no longer holds the
 	// watermarks back. Check now, because there might be no further fetch or append to trigger a check.
 	if !p.advanceHighWatermark() {

@@ -170,6 +170,8 @@ func (p *Partition) Leads(epoch int32) bool {
 func (p *Partition) BehindEpochStart() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
+	// The previous leader may have committed anything below the epoch's start, and may have shown that to clients.
 	return p.leader != nil && p.leader.HighWatermark() < p.leader.EpochStart()
 }
 
@@ -219,6 +221,9 @@ func (p *Partition) appendChecked(
 	t *task.T, ownEpoch int32, batches []byte, origin storage.Origin, allISR bool, check *producer.TxnCheck,
 ) (storage.AppendInfo, int32, error) {
 	p.mu.Lock()
+
+	// A caller that names an epoch has decided on these batches from what it knew in that epoch. In a later one, other
+	// leaders may have written in between.
 	epoch, err := p.leaderEpoch(ownEpoch)
 	if err == nil {
 		err = p.checkWritable()
@@ -231,6 +236,7 @@ func (p *Partition) appendChecked(
 		toSearch = p.leader.Registration()
 	}
 	p.mu.Unlock()
+
 	if toSearch.ISR != nil {
 		err = p.searchHistory(t, toSearch, batches)
 	}
@@ -241,6 +247,7 @@ func (p *Partition) appendChecked(
 	if err != nil {
 		return storage.AppendInfo{}, -1, err
 	}
+
 	info, err := p.appendIn(t, epoch, batches, origin, check)
 	if errors.Is(err, producer.ErrOutOfOrder) {
 		if found, searchErr := p.searchRetried(t, epoch, batches); found {
@@ -291,6 +298,8 @@ func (p *Partition) syncsEveryAppend() bool { return p.Settings().FlushMessages 
 
 // ownEnd returns the leader's end offset for the purpose of computing the high watermark.
 func (p *Partition) ownEnd() int64 {
+	// With flush.messages=1, a committed record must survive a power failure, so the leader's unsynced records do not
+	// count.
 	if p.syncsEveryAppend() {
 		return p.log.SyncedEnd()
 	}
@@ -298,13 +307,14 @@ func (p *Partition) ownEnd() int64 {
 }
 
 // advanceHighWatermark raises a leader's high watermark if possible, and then notifies the waiters. It reports
-// whether the high watermark moved.
+// whether the high watermark moved. partition.Leader has the overview.
 func (p *Partition) advanceHighWatermark() bool {
 	p.mu.Lock()
 	moved := p.leader != nil && p.raiseHighWatermark()
 	released := p.advanceHold()
 	p.mu.Unlock()
 
+	// The waiters are notified after mu is released, because their Ready methods take it.
 	if moved {
 		p.notifyWaiters()
 	} else if released {

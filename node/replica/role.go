@@ -1,5 +1,7 @@
 package replica
 
+// This file changes a replica's role. partition.Leader has the overview of what a leader then does.
+
 import (
 	"seedlog/clock/task"
 	"seedlog/node/event"
@@ -15,17 +17,22 @@ func (p *Partition) applyRole(t *task.T, state *meta.Partition, registered bool)
 	p.mu.Lock()
 	p.brokers.state = state
 	p.mu.Unlock()
+
 	if p.replaced.Load() == 1 && !p.replacesLost(state) {
 		p.replaced.Store(0)
 	}
 	if p.remote != nil && p.awaitsRemote(t, registration(state), state.Leader == p.env.self && registered) {
 		return nil
 	}
+
 	reg := registration(state)
+	// A partition without a leader counts too. If the old leader went on, it would append to a log that the controller
+	// is about to compare with the others.
 	if state.Leader != p.env.self || !registered {
 		p.follow(t, reg)
 		return nil
 	}
+
 	err := p.lead(t, reg)
 	if err != nil {
 		p.follow(t, reg)
@@ -49,6 +56,7 @@ func registration(state *meta.Partition) partition.Registration {
 func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 	p.role.Enter(t)
 	defer p.role.Leave(t)
+
 	p.mu.Lock()
 	if p.leader != nil && p.leader.LeaderEpoch() == reg.LeaderEpoch {
 		before := p.leader.Registration()
@@ -65,17 +73,20 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 		p.completeHistorySoon(reg) // also if an AlterPartition response has brought this ISR already
 		return nil
 	}
+
 	old := p.reg
 	p.mu.Unlock()
 	if reg.LeaderEpoch < old.LeaderEpoch {
 		return nil
 	}
+
 	if err := p.repeatDeletion(t); err != nil {
 		return err
 	}
 	if err := (Mirrored{p, reg.LeaderEpoch}).cutLateCopies(t); err != nil {
 		return err
 	}
+
 	call := p.env.diskCalls.Begin(t)
 	start, err := p.log.BeginEpoch(t, reg.LeaderEpoch)
 	call.End()
@@ -83,9 +94,12 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 		return err
 	}
 	p.env.emit(event.LeaderBegan{Topic: p.topic, Partition: p.key.Partition, LeaderEpoch: reg.LeaderEpoch, Offset: start})
+
 	mirrorState := link.StateOf(p.env.image.Load(), p.topic)
 	p.mu.Lock()
 	p.mirrorState = mirrorState
+	// No follower's position is kept from an earlier leadership of this broker. The followers may have truncated their
+	// logs since, so their old fetch offsets prove nothing.
 	p.leader = partition.NewLeader(p.env.self, reg, start, p.log.HighWatermark(), t.Now())
 	// An earlier leader may have acknowledged a DeleteRecords, which followers must apply before they join the
 	// ISR.
@@ -94,6 +108,7 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 	p.reg = reg
 	p.raiseHighWatermark() // consumers must not see the stale high watermark from the checkpoint
 	p.mu.Unlock()
+
 	p.syncTail(t)
 	p.advanceHighWatermark()
 	p.notifyWaiters()
