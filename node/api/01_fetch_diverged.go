@@ -1,5 +1,7 @@
 package api
 
+// This file is the leader's side of truncation by leader epoch. partition.AfterAnswer has the overview.
+
 import (
 	"math"
 
@@ -14,14 +16,19 @@ import (
 // may have those records.
 func (op *fetchOp) diverged(target *fetchsession.Target, result *wire.FetchResult) (known bool) {
 	requested := target.Request
+
+	// Only a request without an epoch skips the comparison. A fetch offset within this log proves nothing, because the
+	// client may have other records below that offset.
 	if requested.LastFetchedEpoch < 0 {
 		return true
 	}
+
 	log := target.Replica.Log()
 	logEnd := int64(math.MaxInt64)
 	if !target.Leads {
 		logEnd = log.LogEndOffset()
 	}
+
 	var epoch int32
 	var end int64
 	if target.Leads && op.fromReplica() {
@@ -35,6 +42,9 @@ func (op *fetchOp) diverged(target *fetchsession.Target, result *wire.FetchResul
 	case end >= logEnd:
 		return true
 	}
+
+	// An earlier epoch means that this log has nothing of the client's last epoch, so the logs differ even if the
+	// offsets fit. The response names that earlier epoch, because it may end sooner in the client's log than here.
 	if epoch < requested.LastFetchedEpoch || end < requested.Offset {
 		result.Diverges = true
 		result.DivergeEpoch = epoch
@@ -51,10 +61,14 @@ func (op *fetchOp) diverged(target *fetchsession.Target, result *wire.FetchResul
 func replicaEpochEnd(target *fetchsession.Target, result *wire.FetchResult) (epoch int32, end int64) {
 	requested := target.Request
 	log := target.Replica.Log()
+
+	// EndOffsetForEpoch would not do. It says that any epoch whose records are deleted ends at the log start, and so
+	// would confirm a follower that ends there with records that this leader never had.
 	epoch, end = log.ReplicaEpochEnd(requested.LastFetchedEpoch)
 	if requested.LastFetchedEpoch >= target.Epoch { // this leader wrote the follower's last record, so the follower's earlier records need no further check
 		return epoch, end
 	}
+
 	start := log.LogStartOffset()
 	result.ChecksStart = start > 0
 	endsAtStart := start > 0 && end == start

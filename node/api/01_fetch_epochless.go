@@ -1,5 +1,7 @@
 package api
 
+// This file is a special case of truncation by leader epoch. partition.AfterAnswer has the overview.
+
 import (
 	"seedlog/clock/task"
 	"seedlog/node/api/internal/fetchsession"

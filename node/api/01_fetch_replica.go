@@ -5,7 +5,7 @@ package api
 // A follower identifies itself by its replica id and, from version 15, its broker epoch. It reads to the end
 // of the leader's log. Its fetch offset shows the leader how much it has replicated, which drives the high
 // watermark and the ISR; partition.Leader has the overview. The epoch of its last record shows whether the logs have
-// diverged.
+// diverged; see partition.AfterAnswer.
 //
 // From version 11, a consumer that sends its rack is redirected to a replica in that rack, if
 // replica.selector.class enables this (KIP-392). A follower serves such consumers up to its own high
@@ -76,6 +76,8 @@ func (op *fetchOp) otherRack() bool {
 // confirmRead checks that the replica's role and leader epoch did not change during the read, which would make the
 // records invalid for this client. It also reports a follower's progress to the partition.
 func (op *fetchOp) confirmRead(t *task.T, target *fetchsession.Target, result *wire.FetchResult) error {
+	// A diverged follower has other records below its fetch offset. Counting that offset would commit records that the
+	// follower does not have.
 	if !op.fromReplica() || result.Diverges {
 		if !target.Replica.ServesStill(target.Epoch, target.Leads) {
 			return replica.ErrNotLeader

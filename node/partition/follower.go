@@ -79,8 +79,61 @@ func (d Decision) String() string {
 	return d.Step.String()
 }
 
-// AfterAnswer decides what a follower does with a fetch response. Divergence is handled before any records or
-// offsets are accepted: the leader's high watermark applies only to a prefix of the leader's log.
+// AfterAnswer decides what a follower does with a fetch response:
+//
+//	diverging epoch --> truncate, and ignore the rest of the response
+//	out of range -----> query the leader's log start and end; restart or truncate the log ([AfterOffsets])
+//	another error ----> retry later, or after a metadata change
+//	otherwise --------> append, and raise the high watermark to min(leader's, own log end)
+//
+// # Truncation by leader epoch
+//
+// After a change of leader, a follower may hold records that the new leader lacks, at offsets where that leader has
+// other records. Comparing the log ends cannot show this. Nor can the follower just truncate to its own high watermark,
+// which lags behind the leader's: it would remove committed records. The replicas therefore compare leader epochs
+// (KIP-101, KIP-279, KIP-595).
+//
+// # Invariant
+//
+// A follower appends, adopts the leader's high watermark and counts toward that high watermark only while its log is a
+// prefix of the leader's. An epoch has one leader, which writes each offset once. Two logs that have a record with the
+// same offset and epoch therefore agree up to that record, and it is enough to check the follower's last one.
+//
+// # Steps
+//
+//  1. Each Fetch names the follower's log end and its last epoch.
+//  2. The leader looks up its largest epoch at or below that one, and where it ends. If it is an earlier epoch, or ends
+//     below the fetch offset, the leader responds with that epoch and its end instead of records.
+//  3. The follower drops the response if its role or its log has changed since the request. It holds the role gate from
+//     this check until it has written, so that a response of one leader epoch is never applied in another.
+//  4. The follower looks up the same epoch in its own log. If it has the epoch, it truncates to the lower of the two
+//     ends. Otherwise it truncates to the end of its latest earlier epoch. It then begins again at step 1.
+//
+// # Example
+//
+// Two brokers have led in turn without fetching from each other. The leader is now in epoch 5.
+//
+//	offsets    0-89  90-99  100-109  110-119  120-129
+//	leader     1     1      3        3
+//	follower   1     2      2        4        4
+//
+//	Fetch               the leader responds   the follower
+//	from 130, epoch 4   epoch 3 ends at 120   lacks epoch 3, and truncates to 110, the end of its epoch 2
+//	from 110, epoch 2   epoch 1 ends at 100   truncates to 90, the end of its own epoch 1
+//	from 90, epoch 1    records from 90 on    appends them
+//
+// # Special cases
+//
+//   - The leader cannot confirm records that it has deleted. If a truncation would keep only those, the follower
+//     restarts with an empty log at the leader's log start. See [Answer.ChecksStart] for a log that ends exactly there.
+//   - Removed records that may have been committed, as after an unclean election, are saved in a -stray folder.
+//     See docs/decisions/0111-one-policy-destroys-records.md.
+//   - Messages of magic 0 and 1 have no epoch. node/api/01_fetch_epochless.go compares those.
+//
+// # Files
+//
+// node/api/01_fetch_diverged.go has step 2. node/replica/following.go has steps 1 and 3, and carries out the decision.
+// node/replica/role.go begins and ends a leader's epoch, and package storage/epoch records where each epoch starts.
 func AfterAnswer(local Replica, a Answer, epochs EpochCache) Decision {
 	uncommittedOldTail := local.HighWatermark < local.LogEnd && local.LastEpoch < a.LeaderEpoch
 	switch {
@@ -91,6 +144,8 @@ func AfterAnswer(local Replica, a Answer, epochs EpochCache) Decision {
 	case a.Code != 0:
 		return Decision{Step: RetryLater}
 	case a.Diverges:
+		// Nothing else in this response applies yet. The leader's high watermark would mark records as committed that
+		// this log is about to lose.
 		at := truncationOffset(local, a, epochs)
 		unconfirmable := at < a.LogStart || (at == a.LogStart && !a.ChecksStart)
 		if a.LogStart > 0 && unconfirmable {
@@ -115,10 +170,16 @@ func truncationOffset(local Replica, a Answer, epochs EpochCache) int64 {
 	epoch, end := epochs.EndOffsetForEpoch(a.DivergeEpoch)
 	switch {
 	case epoch < 0:
+		// This log cannot tell where that epoch ends, so only the leader's offset is known.
 		return min(a.DivergeEnd, local.LogEnd)
 	case epoch != a.DivergeEpoch:
+		// The leader has none of this log's later epochs, so all of them go. Truncating to a.DivergeEnd could keep a
+		// part of the last one, and the leader would then send the same response forever.
 		return min(end, local.LogEnd)
 	}
+
+	// Both ends are exclusive, and the logs agree exactly up to the lower one. Keeping more would keep a record that
+	// the leader lacks. Keeping less could remove a committed record from a member of the ISR.
 	return min(end, a.DivergeEnd, local.LogEnd)
 }
 
@@ -148,7 +209,8 @@ func AfterMisfit(local Replica, leaderStart, first, last int64) Decision {
 }
 
 // FollowerHighWatermark returns a follower's high watermark after a response without divergence: the leader's,
-// capped at the follower's log end. It never decreases.
+// capped at the follower's log end. It never decreases: a new leader may report less than its predecessor did, and
+// consumers may have read up to the higher value from this follower.
 func FollowerHighWatermark(local Replica, leaderHW int64) int64 {
 	return max(local.HighWatermark, min(leaderHW, local.LogEnd))
 }

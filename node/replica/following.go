@@ -1,5 +1,7 @@
 package replica
 
+// This file applies a leader's responses to a follower's log. partition.AfterAnswer has the overview.
+
 import (
 	"errors"
 	"fmt"
@@ -54,6 +56,9 @@ func (p *Partition) position(t *task.T, epoch int32) (position, error) {
 	if err := p.log.Err(); err != nil {
 		return position{}, err
 	}
+
+	// Every fetch takes the last epoch from the log, also after a response without batches. A fetch without that epoch
+	// would skip the leader's comparison of epochs.
 	return position{offset: o.LogEnd, lastEpoch: o.LatestEpoch, logStart: o.LogStart}, nil
 }
 
@@ -74,11 +79,16 @@ func (p *Partition) follows(epoch int32) bool {
 func (p *Partition) applyResponse(t *task.T, epoch int32, asked position, a partition.Answer, batches []byte) (partition.Step, error) {
 	p.role.Enter(t)
 	defer p.role.Leave(t)
+
 	local, err := p.stateIfUnchanged(epoch, asked)
 	if err != nil {
 		return 0, err
 	}
+
 	defer p.env.purgatory.Check(&p.Appended) // wakes consumers that fetch from this follower
+
+	// The response's high watermark is adopted only in appendFetched. Before the log is known to match the leader's, it
+	// could let consumers read records that are about to be truncated.
 	a.LeaderEpoch = epoch
 	d := partition.AfterAnswer(local, a, replicaEpochs{p.log})
 	switch d.Step {
@@ -102,6 +112,7 @@ func (p *Partition) cutDiverged(t *task.T, d partition.Decision) error {
 	if state := p.env.image.Load().Partition(p.key.Topic, p.key.Partition); state != nil {
 		divergence.UncleanEpoch = state.UncleanEpoch
 	}
+
 	_, epoch := p.Leader()
 	this := truncation{d, epoch}
 	if d.Step == partition.Truncate && d.Offset < p.log.HighWatermark() && this == p.lastTruncation {
@@ -111,6 +122,7 @@ func (p *Partition) cutDiverged(t *task.T, d partition.Decision) error {
 			"%w: the leader sends records from offset %d on, and then denies them; stop it, remove the partition's leader-epoch-checkpoint and start it",
 			storage.ErrCorrupt, d.Offset)
 	}
+
 	err := p.log.CutDiverged(t, divergence)
 	if err == nil {
 		p.lastTruncation = this
@@ -128,9 +140,12 @@ type truncation struct {
 // the request. It compares the last epoch too: after a change of num.replica.fetchers, another fetcher may
 // have truncated the log and refilled it to the same length.
 func (p *Partition) stateIfUnchanged(epoch int32, asked position) (partition.Replica, error) {
+	// An earlier leader's response may hold records that the current leader lacks, or truncate records that it has
+	// committed since. The log end does not show that the leader has changed.
 	if !p.follows(epoch) {
 		return partition.Replica{}, errStaleFetch
 	}
+
 	o := p.log.Offsets()
 	if o.LogEnd != asked.offset || o.LatestEpoch != asked.lastEpoch {
 		return partition.Replica{}, errStaleFetch
@@ -163,12 +178,14 @@ func (p *Partition) appendFetched(t *task.T, epoch int32, local partition.Replic
 			local.LogEnd = info.LastOffset + 1
 		}
 	}
+
 	// Move the log start first, so that raising the high watermark never exposes deleted records.
 	if a.LogStart > p.log.LogStartOffset() {
 		if err := p.log.AdoptLogStart(t, start); err != nil {
 			return 0, err
 		}
 	}
+
 	if len(batches) > 0 || local.LogEnd >= a.HighWatermark {
 		p.fetchedFromLeader()
 	}
@@ -207,15 +224,18 @@ func (p *Partition) appendUnaligned(t *task.T, epoch int32, local partition.Repl
 func (p *Partition) applyLeaderOffsets(t *task.T, epoch int32, asked position, leaderStart, leaderEnd int64) (partition.Step, error) {
 	p.role.Enter(t)
 	defer p.role.Leave(t)
+
 	local, err := p.stateIfUnchanged(epoch, asked)
 	if err != nil {
 		return 0, err
 	}
+
 	defer p.env.purgatory.Check(&p.Appended)
 	d := partition.AfterOffsets(local, leaderStart, leaderEnd)
 	if d.Step != partition.RestartAt && d.Step != partition.Truncate {
 		return d.Step, nil
 	}
+
 	if err := p.cutDiverged(t, d); err != nil {
 		return 0, err
 	}

@@ -1,6 +1,6 @@
 package replica
 
-// This file changes a replica's role. partition.Leader has the overview of what a leader then does.
+// This file changes a replica's role. partition.Leader and partition.AfterAnswer have the overviews of the two roles.
 
 import (
 	"seedlog/clock/task"
@@ -87,6 +87,8 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 		return err
 	}
 
+	// The epoch is recorded now, and not with its first append. A follower's last epoch may be later than that of any
+	// record in this log, and the log can tell it where to truncate only if it knows a still later epoch.
 	call := p.env.diskCalls.Begin(t)
 	start, err := p.log.BeginEpoch(t, reg.LeaderEpoch)
 	call.End()
@@ -122,16 +124,21 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 // follow makes the replica a follower of reg.Leader, which may be meta.NoLeader. Delayed operations fail at
 // once, and leader appends in progress finish before anything is fetched.
 //
+// follow does not truncate the log. Committed records may lie above this replica's high watermark, and the replica
+// could be elected before it had fetched them again. Only the new leader can say which records must go.
+//
 // follow does nothing if the replica is closed. That replica must stay in its old leader epoch: closing does
 // not fence the log (storage.Log.Fence), so the log may still write batches that were buffered in that epoch.
 func (p *Partition) follow(t *task.T, reg partition.Registration) {
 	p.role.Enter(t)
 	defer p.role.Leave(t)
+
 	p.mu.Lock()
 	if p.closed || reg.LeaderEpoch < p.reg.LeaderEpoch {
 		p.mu.Unlock()
 		return
 	}
+
 	began := reg.LeaderEpoch > p.reg.LeaderEpoch
 	led := p.leader != nil
 	p.leader = nil
@@ -139,9 +146,13 @@ func (p *Partition) follow(t *task.T, reg partition.Registration) {
 	p.holdSpent = p.holdSpent || led
 	p.mu.Unlock()
 	p.notifyWaiters()
+
+	// Leader appends do not take the role gate, and one may already have passed its check of the role. Without the
+	// fence, it could write its batch after the fetcher has compared this log with the new leader's.
 	if led {
 		p.log.Fence(t, reg.LeaderEpoch)
 	}
+
 	// FollowerBegan includes the log end offset, which is unknown for a log that was too damaged to load. For such
 	// a log, emit the event only when it returns to service after its repair (p.reloading).
 	if (began && !p.log.Unloaded()) || p.reloading.Load() > 0 {
