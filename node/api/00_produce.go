@@ -16,7 +16,7 @@ package api
 // With acks=0 there is no response, and an error closes the connection. With acks=1 the response follows the
 // append, and with acks=all it waits for the high watermark to pass the batch. If flush.messages requires a
 // sync, both also wait for the sync. Just before a planned leader change, acks=1 also waits for the followers; see
-// package handover.
+// package handover. replica.Purgatory has the overview of these waits.
 
 import (
 	"errors"
@@ -110,6 +110,8 @@ func (a *appendState) onlyHeld() bool {
 	return a.heldUntil != 0 && (!a.mustSync || a.part.Synced(a.required))
 }
 
+// produce handles a Produce request. It appends all batches before it returns, which keeps a connection's requests in
+// order. The response may follow later, from the purgatory.
 func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 	pool := s.produces.Of(t.Number())
 	op := pool.get()
@@ -117,15 +119,20 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 	op.pool = pool
 	op.reply = reply
 	op.owner = callerOf(r).owner
+
 	if err := op.reserveAndDecode(t, r.Body, r.Version); err != nil {
 		op.recycle()
 		s.malformed(r, reply, err)
 		return
 	}
+
 	op.image = s.Image()
 	op.listener = r.Conn.Listener()
 	op.admin = clientID(r) == adminClient
 	op.client = s.noteUse(r, redirect.Leader)
+
+	// Decide what the client may write. A refusal is only noted here, and becomes the error of each partition in
+	// appendAll.
 	c := callerOf(r)
 	if c.Restricted() {
 		op.authorize(c)
@@ -134,19 +141,30 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 		op.refuse(kerr.TransactionalIDAuthorizationFailed.Code)
 	}
 	op.admitProducers(c)
+
+	// The coordinator must know a transaction's partitions before their batches are appended, or it would send them no
+	// marker.
 	if op.Transactional && s.Txns != nil && !op.producers.refused {
 		r.Conn.Prompt() // do not hold this response back for batching: the next request may block on the coordinator
 		op.enlist(t)
 	}
+	// The ID points into the request's frame, which op may outlive.
 	op.TxnID = nil
+
+	// Append the batches. With acks=0, all partitions share one deadline for logs that are still being created.
 	if op.Acks == acksNone {
 		op.logsDeadline = t.Now().Add(newLogsWait)
 	}
 	op.appendAll(t, c)
 	op.confirmMirrors(t, r)
+
+	// Charge the quotas now, because finish may encode the response and release the request's body. The connection is
+	// muted for the longest of the delays. A request with acks=0 is exempt from the quota of request time.
 	c.exempt = op.Acks == acksNone
 	mute, throttleMs := op.chargeProducers(t, r)
 	op.ThrottleMs = max(throttleMs, s.throttle(t, r, max(mute, s.chargeBytes(t, c, quota.Produce, int64(len(r.Body))))))
+
+	// This must come last: once the response is sent, possibly by another task, op belongs to the next request.
 	op.finish(t)
 }
 
@@ -175,10 +193,12 @@ func (op *produceOp) resolve(topic *wire.ProduceTopic) *meta.Topic {
 	if op.Version >= 13 {
 		return op.image.TopicByID(topic.ID)
 	}
+
 	found := op.image.Topic(unsafeText(topic.RawName))
 	if found != nil {
 		topic.Name = found.Name
 	} else {
+		// The name must be copied. A request that waits releases its frame before the response is encoded.
 		topic.Name = string(topic.RawName)
 	}
 	topic.RawName = nil
@@ -195,6 +215,7 @@ func (op *produceOp) appendAll(t *task.T, c *caller) {
 	if c.refused.Holds() {
 		op.refusals.Store(1)
 	}
+
 	part := 0
 	for i := range op.Topics {
 		found := op.resolve(&op.Topics[i])
@@ -203,11 +224,13 @@ func (op *produceOp) appendAll(t *task.T, c *caller) {
 			part++
 		}
 	}
+
 	type key struct {
 		topic *meta.Topic
 		index int32
 	}
 	task.OverlapByKey(t, "append", len(op.Parts), func(i int) key { return key{op.Parts[i].State.topic, op.Parts[i].Index} }, op.appendStep)
+
 	op.caller = nil
 	if op.refusals.Load() != 0 {
 		op.refusals.Store(0)
@@ -244,6 +267,7 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 		op.hint(found, p)
 		return
 	}
+
 	onlyIn := anyLeaderEpoch
 	var notLeading error
 	if op.refusals.Load() != 0 {
@@ -257,6 +281,7 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 		p.Fail(kerr.ThrottlingQuotaExceeded.Code, tooManyProducers)
 		return
 	}
+
 	settings := part.Settings()
 	limits := record.Limits{
 		MaxBytes:         settings.MaxMessageBytes,
@@ -274,6 +299,7 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 	if err == nil && info.Header.HasProducerID() && !part.Log().HasProducer(info.Header.ProducerID) {
 		defer op.producers.note(p, info.Header.ProducerID)
 	}
+
 	refusedByCoordinator := p.State.txn != nil && p.State.txn.Code != 0 // as in Kafka, this comes before an error in the records
 	if refusedByCoordinator || (err == nil && info.Header.IsTransactional()) {
 		op.appendTxn(t, p, batch)
@@ -296,6 +322,7 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 		op.hint(found, p)
 		return
 	}
+
 	done, epoch, err := part.AppendIn(t, onlyIn, batch, storage.Client, op.Acks == acksAll)
 	if errors.Is(err, partition.ErrFencedLeaderEpoch) { // producers send no leader epoch, and do not expect this error
 		err = fmt.Errorf("%s: %w in epoch %d", part, replica.ErrNotLeader, onlyIn)
@@ -351,12 +378,17 @@ func (op *produceOp) appended(t *task.T, p *producePart, part *replica.Partition
 	p.BaseOffset = done.BaseOffset
 	p.AppendTimeMs = done.LogAppendTimeMs
 	p.LogStart = done.LogStartOffset
+
+	// A retry that the log has recognized as a duplicate waits like a new batch. Its offsets are those of the original,
+	// which may not be committed or synced yet.
 	p.State.required = done.LastOffset + 1
 	p.State.epoch = epoch
 	switch {
 	case op.Acks == acksAll:
 		p.State.part = part
 	case op.Acks == acksLeader:
+		// If flush.messages requires a sync, acks=1 waits for it too. Otherwise a power failure could lose the
+		// acknowledged batch.
 		p.State.mustSync = done.MustSync
 		if until := part.HeldUntil(); until != 0 && t.Now() < until {
 			p.State.heldUntil = until
@@ -377,6 +409,8 @@ func (op *produceOp) finish(t *task.T) {
 		op.Complete(false)
 		return
 	}
+
+	// A commit after the call of Ready above is not missed, because Watch calls Ready again.
 	op.watch = op.watch[:0]
 	for i := range op.Parts {
 		op.Parts[i].Records = nil // points into the frame, which is released below
@@ -384,6 +418,9 @@ func (op *produceOp) finish(t *task.T) {
 			op.watch = append(op.watch, &op.Parts[i].State.part.Committed)
 		}
 	}
+
+	// Release the frame first, so that a long wait does not keep other requests from its memory. After Watch, another
+	// task may have sent the response and recycled op.
 	op.reply.ReleaseBody()
 	op.s.Replicas.Purgatory().Watch(&op.delayed, op, op.deadline(t.Now()), op.watch...)
 }
@@ -440,6 +477,7 @@ func produceOutcome(p *producePart) (code int16, done bool) {
 	if p.State.part == nil {
 		return p.Code, true
 	}
+
 	if p.State.heldUntil != 0 {
 		released, err := p.State.part.Released(p.State.required, p.State.epoch)
 		if err != nil || !released || !p.State.mustSync {
@@ -449,10 +487,12 @@ func produceOutcome(p *producePart) (code int16, done bool) {
 	if p.State.mustSync && p.State.part.Leads(p.State.epoch) {
 		return 0, p.State.part.Synced(p.State.required)
 	}
+
 	done, err := p.State.part.CommittedTo(p.State.required, p.State.epoch)
 	if !done {
 		return 0, false
 	}
+
 	code = errorCode(err)
 	if code == kerr.NotEnoughReplicas.Code {
 		code = kerr.NotEnoughReplicasAfterAppend.Code
@@ -469,6 +509,8 @@ func (op *produceOp) Complete(expired bool) {
 		case !done && p.State.onlyHeld():
 			// The hold has ended and this broker still leads, so the write is acknowledged like any other with acks=1.
 		case !done:
+			// The batch is in the log, but a change of leader or a crash may still remove it, so it must not be
+			// acknowledged.
 			p.Code = kerr.RequestTimedOut.Code
 		case code != 0:
 			p.Code = code
@@ -477,6 +519,7 @@ func (op *produceOp) Complete(expired bool) {
 			op.client.Redirected(redirect.Leader)
 		}
 	}
+
 	op.reply.SendBody(op.Encode(op.reply.Buffer(), op.hints.endpoints))
 	op.recycle()
 }

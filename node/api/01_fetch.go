@@ -78,11 +78,13 @@ func (s *Service) fetchPartitions(t *task.T, r *conn.Request, reply *conn.Reply)
 		op.woken.Init(s.RT, "api.fetchOp")
 		op.wokenInitialized = true
 	}
+
 	if err := op.reserveAndDecode(t, r); err != nil {
 		op.recycle()
 		s.malformed(r, reply, err)
 		return
 	}
+
 	op.listener = r.Conn.Listener()
 	op.caller = callerOf(r)
 	op.client = s.noteUse(r, redirect.Leader)
@@ -101,17 +103,23 @@ func (s *Service) fetchPartitions(t *task.T, r *conn.Request, reply *conn.Reply)
 		op.send(t, r, reply)
 		return
 	}
+
 	op.selectRequested()
 	deadline := r.Received.Add(millis(op.waitMs()))
 	if op.OffersPipelining && op.mayPipeline() && op.session != nil {
 		op.out.Pipelining = true
 		deadline = r.Received // the follower waits in its pipeline instead
 	}
+
+	// Each wake-up leads to a whole new read, so the response after a wait is built exactly like an immediate one.
 	for !op.read(t) {
 		until := min(op.respondBy(r.Received, deadline), op.limitByNews(r.Received))
 		if t.Now() >= until {
 			break
 		}
+
+		// The wait may be long. Other requests may need the frame's memory meanwhile, and the client may need the
+		// responses that the connection still holds back.
 		op.releaseResults()
 		op.releaseFrame(r, reply)
 		r.Conn.Flush(t)
@@ -120,12 +128,14 @@ func (s *Service) fetchPartitions(t *task.T, r *conn.Request, reply *conn.Reply)
 			reply.Close("stopping")
 			return // op may still be in the purgatory, so it must not be recycled
 		}
+
 		if op.session.Evicted() {
 			deadline = t.Now()
 		}
 		op.s.refreshACLs(op.caller)
 		op.authorizeReplica()
 	}
+
 	op.selectResults()
 	op.chargeReplication(t)
 	op.closeSession()
@@ -318,13 +328,18 @@ func (op *fetchOp) readOne(t *task.T, target *fetchsession.Target, result *wire.
 	if op.redirectToPreferred(target, result) {
 		return 0
 	}
+
 	bound := op.bound(target)
 	result.ListsAborted = bound == storage.ToLastStable
+
+	// Take the count before the read. An append during the read then counts as new, which at worst ends a wait early.
+	// In the other order, its bytes would be neither in the result nor counted as gained.
 	target.BytesAppended = target.Replica.BytesAppended()
 	limit := int32(min(int64(max(target.Request.MaxBytes, 0)), left))
 	if task.Buggify(t.Runtime(), "short-read") { // as at the end of a segment
 		limit /= 8
 	}
+
 	known := op.diverged(target, result)
 	target.Throttled = op.windowFull || op.throttled(t, target)
 	if target.Throttled {
@@ -335,6 +350,7 @@ func (op *fetchOp) readOne(t *task.T, target *fetchsession.Target, result *wire.
 	if err != nil {
 		return errorCode(err)
 	}
+
 	// Thousands of a follower's partitions may wait for room in a response, so the log is not searched for them.
 	noRoom := op.fromReplica() && limit == 0 && !minOne && target.From <= target.Replica.Log().LogEndOffset()
 	if result.Diverges || noRoom {
@@ -348,6 +364,7 @@ func (op *fetchOp) readOne(t *task.T, target *fetchsession.Target, result *wire.
 			err = op.readRemote(t, target, result, limit, minOne)
 		}
 	}
+
 	if err == nil && !known {
 		err = errUnknownEpoch
 	}
@@ -364,11 +381,14 @@ func (op *fetchOp) readOne(t *task.T, target *fetchsession.Target, result *wire.
 		result.Data.FirstBatchIncomplete = false
 		result.Data.Aborted = result.Data.Aborted[:0]
 	}
+
 	result.HighWatermark = result.Data.HighWatermark
 	result.LastStable = result.Data.LastStableOffset
 	result.LogStart = result.Data.LogStartOffset
 	target.Bound = bound
 	target.End = boundOffset(bound, &result.Data)
+	// NextOffset, unlike the log end, includes batches that are staged but not yet written. Their bytes may already be
+	// in BytesAppended, so the count alone would not end a wait when they become readable.
 	target.HasUnreadable = result.Data.NextOffset > target.End
 	return 0
 }

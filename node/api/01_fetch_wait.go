@@ -1,6 +1,7 @@
 package api
 
 // This file handles a delayed Fetch, which waits for readable bytes, a leadership change or its deadline.
+// replica.Purgatory has the overview.
 
 import (
 	"seedlog/clock"
@@ -60,6 +61,7 @@ func (op *fetchOp) wait(t *task.T, deadline clock.Instant) bool {
 	if s := op.session; s != nil {
 		return s.Wait(t, op.s.Replicas.Purgatory(), op.targets, op.need, deadline, op.news(), op.newsAt)
 	}
+
 	op.watch = op.watch[:0]
 	if news := op.news(); news != nil {
 		op.watch = append(op.watch, &news.Changed)
@@ -69,6 +71,9 @@ func (op *fetchOp) wait(t *task.T, deadline clock.Instant) bool {
 			op.watch = append(op.watch, &p.Appended)
 		}
 	}
+
+	// Read the generation before Watch, which may complete the operation at once. The wait below has no deadline of its
+	// own, and would never end if it missed that signal.
 	seen := op.woken.Generation()
 	op.s.Replicas.Purgatory().Watch(&op.delayed, op, deadline, op.watch...)
 	return op.woken.Wait(t, seen, clock.Never) != task.Stopping
@@ -80,6 +85,7 @@ func (op *fetchOp) Ready() bool {
 	if news := op.news(); news != nil && news.At() != op.newsAt {
 		return true
 	}
+
 	more := int64(0)
 	for i := range op.targets {
 		gained, now := op.targets[i].Gained()

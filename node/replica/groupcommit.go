@@ -88,6 +88,8 @@ func (p *Partition) syncTo(t *task.T, offset int64) error {
 
 // synced notifies the waiting operations that more of the log has been synced (its SyncedEnd has advanced).
 func (p *Partition) synced() {
+	// The waiters are notified whether or not the high watermark moves. An append that needs a sync notifies nobody,
+	// and leaves that to this call.
 	if !p.advanceHighWatermark() {
 		p.notifyWaiters() // followers may read only synced records, so their waiting fetches can now proceed
 	}

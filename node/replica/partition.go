@@ -55,7 +55,7 @@ type Partition struct {
 
 	// Appended lists the operations that wait for new records. Committed lists those that wait for the high
 	// watermark or the synced end of the log to advance. Code that makes one of these changes must then call
-	// Purgatory.Check on the list, to wake the operations.
+	// Purgatory.Check on the list, to wake the operations. [Purgatory] has the overview.
 	Appended, Committed Watchers
 	bytes               task.Int64 // appended since the broker started
 	settings            task.Published[config.Topic]
@@ -276,9 +276,12 @@ func (p *Partition) appendIn(t *task.T, epoch int32, batches []byte, origin stor
 	if err != nil {
 		return info, err
 	}
+
+	// Count the bytes before any waiter is notified, because waiting fetches compare that count with their min_bytes.
 	if !info.Duplicate {
 		p.bytes.Add(int64(len(batches)))
 	}
+
 	if info.MustSync {
 		p.syncSoon(t, info.LastOffset+1)
 		return info, nil // the sync task advances the high watermark and notifies the waiters
@@ -351,6 +354,7 @@ func (p *Partition) surroundings() partition.Surroundings {
 	return w
 }
 
+// notifyWaiters checks both watch lists. The caller must have made its change, and must not hold mu.
 func (p *Partition) notifyWaiters() {
 	p.env.purgatory.Check(&p.Committed)
 	p.env.purgatory.Check(&p.Appended)
@@ -366,8 +370,11 @@ func (p *Partition) CommittedTo(required int64, epoch int32) (done bool, err err
 	if err := p.log.Err(); err != nil {
 		return true, err
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	// The high watermark says something about this append only in the same epoch. In between two of its leaderships,
+	// this broker may have truncated the append and fetched other records for its offsets.
 	if err := p.checkStillLeads(epoch); err != nil {
 		return true, err
 	}

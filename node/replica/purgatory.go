@@ -8,8 +8,9 @@ import (
 
 // Operation is a request that waits for a condition, such as a high watermark or bytes to read.
 type Operation interface {
-	// Ready reports whether the condition holds, or can never hold (leadership lost, directory offline). It is
-	// called with the lock of a watch list held. It may lock a partition or a log, and must not wait.
+	// Ready reports whether the condition holds, or can never hold (leadership lost, directory offline). It may be
+	// called with the lock of a watch list held, and by several tasks at once. It may lock a partition or a log, and
+	// must not wait.
 	Ready() bool
 	// Complete is called exactly once, with no lock held, and must not wait. expired is set if the deadline passed
 	// before the operation was ready.
@@ -54,13 +55,60 @@ type Watchers struct {
 // Init initializes the list.
 func (w *Watchers) Init(rt task.Runtime) { w.mu.Init(rt, "replica.Watchers") }
 
-// Purgatory holds operations until they are ready or expire, and completes each exactly once.
+// Purgatory holds operations until they are ready or expire.
+//
+// Some requests cannot be answered at once. A Produce with acks=all waits for the high watermark, and a Fetch waits for
+// min_bytes. Such an [Operation] goes on a [Watchers] list of each of its partitions, and its deadline goes on a timing
+// wheel. Nothing polls: the task that changes a partition checks that partition's lists.
 //
 //	Watch ---> on the lists and the wheel ---> Check(list): Ready ---> Complete(false)
 //	                                     \---> deadline           ---> Complete(true)
 //
-// Callers make a change first and call Check afterwards. Watch adds the operation to its lists first and calls
-// Ready afterwards. One of the two therefore sees the other, and no wake-up is lost.
+// # Invariant
+//
+// Each operation is completed exactly once, and no wake-up is lost: an operation that has become ready does not wait for
+// a further change or for its deadline.
+//
+// This needs one rule from the rest of the broker. Code that changes a partition's offsets or role must afterwards call
+// [Purgatory.Check] on Partition.Appended, and also on Partition.Committed if the change can end a write's wait.
+// Otherwise, waiting requests and fetch sessions miss the change.
+//
+// # Why no wake-up is lost
+//
+// No lock covers both a change and the start of a wait. Instead, the two sides work in opposite orders. One side makes
+// its change, and then checks the list. [Purgatory.Watch] adds the operation to its lists, then calls Ready, and then
+// marks the operation as waiting. A Check therefore finds the operation in one of three states:
+//
+//  1. It is not on the list yet. Watch has still to call Ready, which will see the change.
+//  2. It is registering. Watch may have called Ready too early, but still uses the operation, so Check must not complete
+//     it. Check sets Delayed.recheck, which makes Watch call Ready again instead of waiting.
+//  3. It is waiting. Check calls Ready itself, and completes the operation if it is ready.
+//
+// Several Checks and the deadline may compete for a waiting operation. The task that changes its state to idle, under
+// the shard's mutex, is the one that completes it.
+//
+// # Example
+//
+// A producer with acks=all writes offset 100, and so waits for a high watermark of 101. This is the second case:
+//
+//	the producer's task                   the task of the follower's Fetch from 101
+//	adds the operation to Committed
+//	Ready: no, the high watermark is 100
+//	                                      raises the high watermark to 101
+//	                                      Check: the operation is registering, so set recheck
+//	finds recheck set, and does not wait
+//	Ready: yes; Complete responds
+//
+// # Produce and Fetch
+//
+//   - A Produce (node/api/00_produce.go) watches Partition.Committed. Its handler returns, so the connection can serve
+//     further requests, and Complete sends the response. See docs/decisions/0013-acks-all-below-min-isr.md.
+//   - A Fetch (node/api/01_fetch_wait.go) watches Partition.Appended. Reading may wait for the disk, and Complete must
+//     not wait. Complete therefore only wakes the request's own task, which reads again.
+//   - A fetch session does not join all of its partitions' lists for each request. It has a [Subscription] to them
+//     (subscription.go), and its request waits in [Purgatory.Park].
+//
+// Most calls of Check are in partition.go, leading.go, following.go, role.go and groupcommit.go.
 //
 // Lock order: Watchers before a shard, and Watchers before any lock that Ready takes.
 type Purgatory struct {
@@ -116,12 +164,17 @@ func (p *purgatoryShard) watch(d *Delayed, op Operation, until clock.Instant, li
 	d.generation++
 	p.waiting++
 	p.mu.Unlock()
+
+	// Join the lists before calling Ready. In the other order, a change in between would be seen by neither Ready nor
+	// Check.
 	d.register(lists)
 	for !op.Ready() {
 		if p.beginWait(d, until) {
 			return // do not touch d any more: another task may already have completed and reused it
 		}
 	}
+
+	// The operation never began to wait, so no other task can have completed it.
 	p.mu.Lock()
 	d.state = delayedIdle
 	p.waiting--
@@ -151,21 +204,27 @@ func (d *Delayed) register(lists []*Watchers) {
 // registration, in which case the caller must call Ready again.
 func (p *purgatoryShard) beginWait(d *Delayed, until clock.Instant) bool {
 	p.mu.Lock()
+	// The change behind that Check may have come after the caller's Ready, and there may be no further Check. The flag
+	// is tested and the state is set under one hold of mu, so that no Check can fall between them.
 	if d.recheck {
 		d.recheck = false
 		p.mu.Unlock()
 		return false
 	}
+
 	d.state = delayedWaiting
 	var wake *task.T
 	if until != clock.Never {
 		d.timer.Value = d
 		p.wheel.Add(&d.timer, int64(until))
+
+		// The task that expires operations sleeps until wakeAt, and would miss this earlier deadline.
 		if until < p.wakeAt {
 			wake = p.runner
 		}
 	}
 	p.mu.Unlock()
+
 	if wake != nil {
 		wake.Wake()
 	}
@@ -190,6 +249,9 @@ func (p *Purgatory) Check(w *Watchers) {
 	if !watched {
 		return
 	}
+
+	// Completing an operation takes the list's lock, so the ready ones are collected first and completed afterwards.
+	// The fixed arrays keep that free of allocations.
 	for {
 		var ready [8]*Delayed
 		var generations [8]uint64
@@ -210,8 +272,10 @@ func (p *Purgatory) collect(w *Watchers, ready []*Delayed, generations []uint64)
 	defer w.mu.Unlock()
 	for _, node := range w.nodes {
 		if n == len(ready) {
+			// More operations may be ready, and no later Check is certain to come for them.
 			return n, true
 		}
+
 		generation, ok := node.d.shard.waits(node.d)
 		if ok && node.d.op.Ready() {
 			ready[n] = node.d
@@ -239,6 +303,7 @@ func (p *purgatoryShard) complete(d *Delayed, generation uint64, expired bool) {
 		p.mu.Unlock()
 		return
 	}
+
 	d.state = delayedIdle
 	p.waiting--
 	p.wheel.Cancel(&d.timer)
@@ -249,9 +314,11 @@ func (p *purgatoryShard) complete(d *Delayed, generation uint64, expired bool) {
 // finish removes d from its lists and calls Complete. The caller has made sure, through d.state, that no other
 // task will complete d.
 func (p *purgatoryShard) finish(d *Delayed, expired bool) {
+	// Leave the lists first. A Check reads d.op for as long as d is on its list, and Complete may let d be reused.
 	for i := range d.nodes {
 		d.nodes[i].unlink()
 	}
+
 	op := d.op
 	d.op = nil
 	op.Complete(expired)
@@ -294,6 +361,7 @@ func (p *purgatoryShard) expire(t *task.T) *Delayed {
 	now := t.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	p.runner = t
 	p.wheel.Advance(int64(now))
 	e := p.wheel.Pop()
@@ -304,6 +372,8 @@ func (p *purgatoryShard) expire(t *task.T) *Delayed {
 		}
 		return nil
 	}
+
+	// This claims the operation, so that a Check that has already found it ready does not complete it too.
 	e.Value.state = delayedIdle
 	p.waiting--
 	return e.Value

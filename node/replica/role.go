@@ -145,6 +145,9 @@ func (p *Partition) follow(t *task.T, reg partition.Registration) {
 	p.reg = reg
 	p.holdSpent = p.holdSpent || led
 	p.mu.Unlock()
+
+	// The requests that wait for the old role can no longer succeed. Without this check, their clients would learn of
+	// the new leader only at their timeouts.
 	p.notifyWaiters()
 
 	// Leader appends do not take the role gate, and one may already have passed its check of the role. Without the
@@ -170,6 +173,8 @@ func (p *Partition) close() (cancelMove func(*task.T)) {
 	p.leader = nil
 	cancelMove = p.moves.CloseLocked()
 	p.mu.Unlock()
+
+	// No append or fetch will check the lists again, so the operations on them would wait until their deadlines.
 	p.notifyWaiters()
 	return cancelMove
 }

@@ -1,5 +1,7 @@
 package replica
 
+// This file lets fetch sessions and fetchers follow a watch list. [Purgatory] has the overview.
+
 // Subscriber is notified of every [Purgatory.Check] of a watch list. Fetch sessions and replica
 // fetchers subscribe to their partitions, so that a request visits only those that changed.
 type Subscriber interface {
