@@ -136,12 +136,16 @@ func (s *State) registerBroker(r *kmsg.BrokerRegistrationRequest, in Input) Deci
 		resp.ErrorCode = err.code
 		return Decision{Response: resp}
 	}
+
 	old := s.image.Broker(r.BrokerID)
+	// This may be a late request of a process that has died since. Accepting it would replace the registration of that
+	// process's successor, and would count as an unclean stop of the successor.
 	if old != nil && old.IncarnationID != r.IncarnationID && !isSuccessor(r, old) {
 		resp.ErrorCode = kerr.DuplicateBrokerRegistration.Code
 		resp.BrokerEpoch = old.Epoch
 		return Decision{Response: resp}
 	}
+
 	record := &meta.RegisterBrokerRecord{BrokerID: r.BrokerID, IncarnationID: r.IncarnationID, Rack: r.Rack, LogDirs: slices.Clone(r.LogDirs), Fenced: true}
 	for _, l := range r.Listeners {
 		record.Endpoints = append(record.Endpoints, meta.Endpoint{Name: l.Name, Host: l.Host, Port: l.Port, SecurityProtocol: l.SecurityProtocol})
@@ -153,6 +157,7 @@ func (s *State) registerBroker(r *kmsg.BrokerRegistrationRequest, in Input) Deci
 		resp.ErrorCode = kerr.UnsupportedVersion.Code
 		return Decision{Response: resp}
 	}
+
 	var records []meta.Record
 	x := s.sessions[r.BrokerID]
 	if old != nil && old.IncarnationID == r.IncarnationID {
@@ -160,6 +165,9 @@ func (s *State) registerBroker(r *kmsg.BrokerRegistrationRequest, in Input) Deci
 		record.Fenced = old.Fenced
 		record.InControlledShutdown = old.InControlledShutdown
 	} else {
+		// The stop was clean only if the broker names the epoch of its last registration, which it takes from its clean
+		// shutdown marker. A crash that passed for a clean stop could get an incomplete log elected. A clean stop that
+		// passed for a crash would cost a complete replica its place in the ELR. [change.elect] has the overview.
 		outdated := s.outdatedDisk(r)
 		records = s.stopped(r, old != nil && old.Epoch == r.PreviousBrokerEpoch && !outdated)
 		if outdated {
@@ -168,6 +176,7 @@ func (s *State) registerBroker(r *kmsg.BrokerRegistrationRequest, in Input) Deci
 		record.BrokerEpoch = in.NextOffset + int64(len(records))
 		x = nil
 	}
+
 	if x == nil {
 		x = newSession(record.BrokerEpoch)
 		s.sessions[r.BrokerID] = x

@@ -11,7 +11,7 @@ import (
 //
 //	complete a reassignment   reassignment.go
 //	compute the ELR           elr.go
-//	elect a leader            election.go, recovery.go
+//	elect a leader            election.go, recovery.go; [change.elect] has the overview
 //
 // The record holds only the fields that change. The leader epoch grows when the leader changes, when a replica
 // is removed (to fence it), and when a replica leaves the ISR because a broker has reported a stalled disk or
@@ -67,6 +67,8 @@ func (s *State) newChange(t *meta.Topic, id int32) *change {
 		isr: p.ISR, targetELR: p.ELR, replicas: p.Replicas, adding: p.AddingReplicas, removing: p.RemovingReplicas,
 		recovery: p.LeaderRecoveryState,
 	}
+
+	// An unclean election may give up committed records, so only the topic's setting or an operator may allow it.
 	if s.uncleanElection(t.Name) {
 		c.election = electUnclean
 	}
@@ -75,6 +77,8 @@ func (s *State) newChange(t *meta.Topic, id int32) *change {
 
 // record returns the record for the change, or nil if nothing changes.
 func (c *change) record() *meta.PartitionChangeRecord {
+	// Each step needs the one before it: a reassignment that completes changes the replicas and the ISR, the ELR
+	// follows from those, and the leader may come from the ELR.
 	c.completeReassignment()
 	c.populateELR()
 	leader := c.elect()
@@ -82,6 +86,8 @@ func (c *change) record() *meta.PartitionChangeRecord {
 
 	p := c.partition
 	r := meta.NewPartitionChange(c.topic, c.id)
+	// A record that names a leader begins a new leader epoch, even if the broker is the same. That fences a removed
+	// replica.
 	if leader != p.Leader || c.newEpoch || len(without(p.Replicas, c.replicas...)) > 0 {
 		r.Leader = leader
 	}
@@ -97,6 +103,7 @@ func (c *change) record() *meta.PartitionChangeRecord {
 	if c.recovery != p.LeaderRecoveryState {
 		r.LeaderRecoveryState = c.recovery
 	}
+
 	if isNoOp(r) {
 		return nil
 	}

@@ -22,12 +22,78 @@ const (
 )
 
 // elect chooses a leader, and updates the target ISR, ELR and recovery state to match.
+//
+// The followers truncate their logs to match a new leader's, so the partition loses any committed record that this
+// leader lacks. The controller does not see the logs. It keeps three lists for each partition instead (KIP-966):
+//
+//	ISR             the replicas that the high watermark waits for
+//	ELR             eligible leader replicas: they have left the ISR, but the high watermark has not moved since
+//	last known ELR  replicas that had all committed records until they stopped uncleanly
+//
+// # Invariant
+//
+// Every member of the ISR and the ELR has all committed records, unless it has crashed and not registered again. Such a
+// broker serves nothing until it registers. The controller then learns of the crash, and removes it from both lists.
+//
+// The ELR relies on the high watermark standing still while the ISR is below min.insync.replicas; see partition.Leader
+// and [State.mayHaveStaleMinISR]. The lists therefore change as follows:
+//
+//	a member leaves, and the ISR is still large enough   it does not join the ELR
+//	a member leaves, and the ISR is then too small       it joins the ELR
+//	a member of either has stopped uncleanly             it leaves both; with a small ISR, it joins the last known ELR
+//	the ISR is large enough again                        the ELR and the last known ELR are emptied
+//
+// # Order of choice
+//
+// [change.leader] takes the first of these that is available:
+//
+//  1. A member of the ISR: the preferred replica in a preferred election, or else the current leader, or else the first
+//     in the assignment. Replicas in change.behind come last.
+//  2. If the ISR is empty, a member of the ELR. It becomes the only member of the ISR.
+//  3. The replica with the longest log. This is unclean recovery: the winner may lack committed records, so it becomes
+//     the only member of the ISR, and the partition is marked as recovering (KIP-704).
+//
+// For step 3, brokers report their logs of leaderless partitions in their heartbeats. The partition stays without a
+// leader until the controller has the reports that the election needs; [change.recoveredLeader] has the details.
+//
+//	default    waits for an ISR or ELR member, if there is one, and otherwise for every member of the last known ELR
+//	unclean    needs no particular replica, because unclean.leader.election.enable prefers availability
+//	forced     needs no report, because an operator has asked with ElectLeaders
+//
+// If the logs cannot be compared, step 3 follows Kafka: the last known leader is elected or, in an unclean or forced
+// election, any available replica. Without the ELR feature, see [State.doubtLastMember].
+//
+// # Example
+//
+// The replicas are 1, 2 and 3, and min.insync.replicas is 2. All records are of one leader epoch.
+//
+//	event                                        leader  ISR  ELR  last known ELR
+//	3 is fenced, with a log that ends at 90      1       1,2
+//	2 is fenced, at the high watermark 100       1       1    2
+//	1 is fenced                                  none         1,2  1
+//	1 registers after a crash, and ends at 95    none         2    1
+//	2 registers after a crash, and ends at 100   none              1,2
+//	both have reported, and are unfenced         2       2         1
+//
+// Electing broker 1 when it returned would have lost the offsets 95 to 99. If broker 2 had stopped cleanly, it would
+// have stayed in the ELR and been elected in step 2. The election waits at most one session timeout for broker 3.
+//
+// # Files
+//
+// change.go builds the record, elr.go keeps the lists, and recovery.go compares the logs. brokers.go recognizes an
+// unclean stop, electleaders.go serves ElectLeaders, and node/replica/leaderless.go writes the reports.
+//
+// See docs/decisions/0020-unclean-recovery.md and docs/decisions/0009-reassignments-and-eligible-replicas.md.
 func (c *change) elect() (leader int32) {
 	leader, unclean := c.leader()
 	switch {
 	case unclean:
+		// The new leader's log now defines the partition, and no other replica is known to match it.
 		c.isr = []int32{leader}
 		c.targetELR = nil
+
+		// The mark tells the leader that it may lack committed records, which a tiered partition may find in its remote
+		// log.
 		c.recovery = 1
 		c.givesUp = c.election == electUnclean || c.election == electForced
 		if !c.acceptable(leader) { // the new leader's recorded directory is lost; use the default one until the broker reports the real one
@@ -35,6 +101,7 @@ func (c *change) elect() (leader int32) {
 			c.movedBroker = leader
 		}
 	case leader >= 0 && len(c.isr) == 0: // the leader was elected from the ELR
+		// The leader must leave the ELR as it enters the ISR, because no replica may be in both.
 		c.isr = []int32{leader}
 		c.targetELR = without(c.targetELR, leader)
 		c.dropNeedlessELR()
@@ -44,6 +111,8 @@ func (c *change) elect() (leader int32) {
 
 // leader returns the broker to elect, or NoLeader, and whether that broker may lack committed records.
 func (c *change) leader() (broker int32, unclean bool) {
+	// The replicas that have all committed records come first under every policy. Allowing unclean elections must not
+	// lose records while such a replica can lead.
 	if c.election == electPreferred && c.mayBeElected(c.replicas[0]) {
 		return c.replicas[0], false
 	}
@@ -60,6 +129,9 @@ func (c *change) leader() (broker int32, unclean bool) {
 			return b, false
 		}
 	}
+
+	// The last leader is not simply elected again. It may have returned with a shorter log or an empty disk, and the
+	// other replicas would truncate their logs to match.
 	unreported := func(b int32) bool { return c.sendsNoReports(b) && c.acceptable(b) }
 	if len(c.replicas) > 1 && !slices.ContainsFunc(c.replicas, unreported) {
 		if x, ok := c.recoveredLeader(); ok {
@@ -67,6 +139,7 @@ func (c *change) leader() (broker int32, unclean bool) {
 		}
 		return meta.NoLeader, false
 	}
+
 	// The replicas' logs cannot be compared: either there is only one replica, or an available broker does not
 	// report where its log ends. So the leader is chosen as in Kafka.
 	if b, ok := c.lastKnownLeader(); ok {

@@ -1,5 +1,7 @@
 package controller
 
+// This file serves ElectLeaders. [change.elect] has the overview of elections.
+
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -83,6 +85,7 @@ func (e *electionRequest) elect(t *meta.Topic, id int32) *apiError {
 	case len(e.records) >= maxRecordsPerRequest:
 		return failf(kerr.PolicyViolation, "Unable to perform excessively large batch operation.")
 	}
+
 	c := e.newChange(t, id)
 	if e.kind == preferredElectionType {
 		c.election = electPreferred
@@ -90,12 +93,15 @@ func (e *electionRequest) elect(t *meta.Topic, id int32) *apiError {
 			return failf(kerr.PreferredLeaderNotAvailable, "")
 		}
 	} else {
+		// The operator accepts the loss of records, whatever the topic's setting. Any other policy could go on waiting
+		// for the very replicas that the operator has given up.
 		c.logs = e.recoveryOf(c, 0)
 		c.election = electForced
 		if leader, _ := c.leader(); leader < 0 {
 			return failf(kerr.EligibleLeadersNotAvailable, "")
 		}
 	}
+
 	e.records = e.appendChange(e.records, c)
 	e.elected[p] = true
 	return nil

@@ -1,26 +1,13 @@
 package controller
 
+// This file keeps the eligible leader replicas (ELR) and the last known ELR. [change.elect] has the overview.
+
 import (
 	"slices"
 
 	"seedlog/node/meta"
 	"seedlog/node/partition"
 )
-
-// Eligible leader replicas (ELR, KIP-966) are outside the ISR, but are known to have all records below the
-// high watermark.
-//
-//	ISR member leaves, ISR stays ≥ min.insync.replicas    does not join the ELR
-//	ISR member leaves, ISR below it                        joins the ELR
-//	stopped uncleanly                                      leaves ISR and ELR for the last known ELR
-//	ISR ≥ min.insync.replicas again                        the ELR and the last known ELR are empty
-//	ISR and ELR empty                                      the logs are compared; see recovery.go
-//
-// This relies on the high watermark not advancing while the ISR is too small. A leader that has not yet read
-// an increase of min.insync.replicas would advance it anyway. The controller therefore rejects a proposal of a
-// too-small ISR until the leader is known to have read the setting, and the leader retries. A leader that
-// learns of such an ISR from the metadata log needs no such check, because the setting precedes that ISR in
-// the log.
 
 // elrEnabled reports whether the cluster tracks eligible leader replicas.
 func (s *State) elrEnabled() bool {
@@ -37,6 +24,11 @@ func (c *change) effectiveMinISR() int {
 
 // mayHaveStaleMinISR reports whether the broker may not have read the latest change of min.insync.replicas. A
 // new controller assumes so until the broker's first heartbeat.
+//
+// A leader that has not read an increase would advance the high watermark with an ISR that is too small, and so commit
+// records that the ELR lacks. The controller therefore rejects a proposal of such an ISR until the leader is known to
+// have read the setting, and the leader retries. A leader that learns of such an ISR from the metadata log needs no
+// such check, because the setting precedes that ISR in the log.
 func (s *State) mayHaveStaleMinISR(broker int32) bool {
 	x := s.sessions[broker]
 	return x == nil || x.offset < s.minISRSetAt
@@ -44,14 +36,20 @@ func (s *State) mayHaveStaleMinISR(broker int32) bool {
 
 // populateELR adds the replicas that leave the ISR to the ELR, if the ISR becomes too small.
 func (c *change) populateELR() {
+	// As soon as the ISR has min.insync.replicas members, the high watermark can pass every replica outside it.
 	if !c.elr || c.isrSuffices() {
 		c.targetELR = nil
 		return
 	}
+
+	// The members of the old ISR have all committed records. So do those of the old ELR, because the high watermark has
+	// not moved since they left. Forgetting either could leave the partition without a replica that is safe to elect.
 	candidates := slices.Concat(c.partition.ELR, c.partition.ISR)
 	slices.Sort(candidates)
 	var elr []int32
 	for _, b := range slices.Compact(candidates) {
+		// A broker that stopped uncleanly may have lost records. It leaves even if unclean elections are allowed,
+		// because as a member it would be elected without a comparison of the logs.
 		if !slices.Contains(c.isr, b) && b != c.uncleanlyStopped && slices.Contains(c.replicas, b) {
 			elr = append(elr, b)
 		}
@@ -80,6 +78,7 @@ func (c *change) lastKnown(leader int32) (list []int32) {
 	if !c.elr || c.isrSuffices() || c.givesUp {
 		return nil
 	}
+
 	p := c.partition
 	add := func(brokers ...int32) {
 		for _, b := range brokers {
@@ -89,12 +88,14 @@ func (c *change) lastKnown(leader int32) (list []int32) {
 			}
 		}
 	}
+
 	if len(c.isr) == 0 {
 		add(p.Leader)
 		add(p.ISR...)
 	}
 	add(p.LastKnownELR...)
 	add(within([]int32{c.uncleanlyStopped}, slices.Concat(p.ISR, p.ELR))...)
+
 	// replacedBroker has lost its log, so list all other replicas ahead of it: their logs may be longer.
 	if leader < 0 && slices.Contains(list, c.replacedBroker) {
 		for _, b := range c.replicas {
@@ -170,9 +171,12 @@ func (s *State) elrEnds() []meta.Record {
 			if len(p.ELR) == 0 && len(p.LastKnownELR) == 0 {
 				continue
 			}
+
 			r := meta.NewPartitionChange(t.ID, int32(id))
 			r.EligibleLeaderReplicas = changed(p.ELR, nil)
 			r.LastKnownELR = changed(p.LastKnownELR, nil)
+
+			// From now on, only the ISR records which replica has all committed records.
 			if len(p.ISR) == 0 {
 				if eligible := within(p.Replicas, p.ELR); len(eligible) > 0 {
 					r.ISR = eligible[:1]

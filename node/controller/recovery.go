@@ -1,5 +1,7 @@
 package controller
 
+// This file is unclean recovery, which elects the replica with the longest log. [change.elect] has the overview.
+
 import (
 	"cmp"
 	"slices"
@@ -8,22 +10,6 @@ import (
 	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/meta"
 )
-
-// Unclean recovery (KIP-966). When no replica that is known to have all committed records can
-// lead, brokers report their logs and the controller elects the longest. Whose report it needs
-// depends on the election:
-//
-//	default    every last known ELR member, or every replica if one of those was replaced
-//	unclean    no particular one; unclean.leader.election.enable prefers availability
-//	forced     none; an operator asked with ElectLeaders
-//
-// A replica counts as replaced if its log was lost and another has taken its place. Except in a forced
-// election, the controller waits up to one session timeout for the remaining reports, and elects a replaced
-// replica only if every replica has reported, and none has a log that an operator could still make usable.
-//
-// "Every replica" leaves out one whose broker is down and never had the log. A broker that crashes before it
-// has created a new partition's log counts as replaced, and the partition would otherwise wait for a dead
-// broker that has nothing to offer.
 
 type logKey struct {
 	topic meta.UUID
@@ -66,10 +52,12 @@ func (s *State) takeReports(x *session, reports []logreport.Report, now clock.In
 	if x.logs == nil {
 		x.logs = make(map[logKey]reportedLog)
 	}
+
 	seen := make(map[logKey]bool, len(reports))
 	for _, r := range reports {
 		k := logKey{r.Topic, r.Partition}
 		p := s.image.Partition(r.Topic, r.Partition)
+		// A log cannot grow in a leader epoch without a leader. A report from any other epoch may be out of date.
 		current := p != nil && p.Leader < 0 && p.LeaderEpoch == r.LeaderEpoch
 		if !current || seen[k] {
 			continue
@@ -78,6 +66,7 @@ func (s *State) takeReports(x *session, reports []logreport.Report, now clock.In
 		if x.logs[k].Report != r {
 			x.logs[k] = reportedLog{r, now}
 		}
+
 		c := s.newChange(s.image.TopicByID(r.Topic), r.Partition)
 		c.logs = s.recoveryOf(c, now)
 		records = s.appendChange(records, c)
@@ -90,6 +79,7 @@ func (s *State) recoveryOf(c *change, now clock.Instant) *recovery {
 	p := c.partition
 	first := len(p.ISR)+len(p.ELR)+len(p.LastKnownELR) == 0 && s.image.Recovery().ID != ""
 	r := &recovery{now: now, first: first}
+
 	newest := clock.Instant(0)
 	for _, b := range c.replicas {
 		one := candidate{broker: b, active: s.active(b), lost: first && s.image.LostInRecovery(b)}
@@ -105,9 +95,14 @@ func (s *State) recoveryOf(c *change, now clock.Instant) *recovery {
 		}
 		r.unreported = append(r.unreported, one)
 	}
+
 	for i := range r.unreported {
 		r.unreported[i].waitUntil = min(r.unreported[i].waitUntil, newest.Add(s.sessionTimeout()))
 	}
+
+	// The election does not wait for a broker that is down and never had the log. A broker that crashes before it has
+	// created a new partition's log counts as replaced, and the partition would otherwise wait for a dead broker that
+	// has nothing to offer.
 	r.unreported = slices.DeleteFunc(r.unreported, func(x candidate) bool {
 		givenUp := !x.active && now >= x.waitUntil
 		return c.elr && givenUp && neverHadLog(p, x.broker)
@@ -121,12 +116,18 @@ func (s *State) sendsNoReports(broker int32) bool {
 	return x != nil && x.noReports
 }
 
-// recoveredLeader returns the replica to elect according to the log reports.
+// recoveredLeader returns the replica to elect according to the log reports. Except in a forced election, it waits up
+// to one session timeout for the reports that it does not strictly need.
+//
+// A replica counts as replaced if its log was lost and another has taken its place. If a member of the last known ELR
+// was replaced, a default election needs the report of every replica. Unless the election is forced, a replaced replica
+// wins only if every replica has reported, and none has a log that an operator could still make usable.
 func (c *change) recoveredLeader() (leader candidate, ok bool) {
 	r := c.logs
 	if r == nil {
 		return leader, false // this change was given no log reports, so the election waits until the next report arrives
 	}
+
 	unclean := c.election == electUnclean && !r.first
 	if unclean || c.election == electForced {
 		leader, ok = c.longest(slices.DeleteFunc(slices.Clone(r.reported), func(x candidate) bool { return !x.active }))
@@ -134,6 +135,7 @@ func (c *change) recoveredLeader() (leader candidate, ok bool) {
 		leader, ok = c.longest(r.reported)
 	}
 	ok = ok && leader.LogEnd != logreport.Unusable
+
 	if c.election == electForced {
 		// A replica that has not reported yet is a better choice than one whose log was lost and replaced by an empty
 		// one.
@@ -142,6 +144,7 @@ func (c *change) recoveredLeader() (leader candidate, ok bool) {
 		}
 		return leader, ok
 	}
+
 	electable := func(x candidate) bool { return x.active && (x.Replaced || c.acceptable(x.broker)) }
 	ok = ok && electable(leader)
 	// Compare with the logs of inactive brokers too, because a broker reports its log before it is unfenced.
@@ -151,6 +154,9 @@ func (c *change) recoveredLeader() (leader candidate, ok bool) {
 	if !ok || (leader.Replaced && originalMayExist) {
 		return leader, false
 	}
+
+	// An unclean election waits only briefly, and only for replicas that could lead now. Waiting for one that is down
+	// would keep the partition offline, which the setting is meant to prevent.
 	if unclean {
 		return leader, !slices.ContainsFunc(r.unreported, func(x candidate) bool { return c.acceptable(x.broker) && r.now < x.waitUntil })
 	}
@@ -178,10 +184,14 @@ func (c *change) mayRecover() bool {
 	replaced := func(b int32) bool {
 		return slices.ContainsFunc(r.reported, func(x candidate) bool { return x.broker == b && x.Replaced })
 	}
+
 	members := c.eligible()
 	if slices.ContainsFunc(members, func(b int32) bool { return !replaced(b) }) {
 		return false // wait for that ISR or ELR member: it has all committed records, and may come back
 	}
+
+	// Any member of the last known ELR may be the only one that has kept all committed records, so each must report. If
+	// that list cannot be trusted, the same is true of every replica.
 	lastKnownUnusable := len(lastKnown) == 0 || slices.ContainsFunc(lastKnown, replaced)
 	othersMayBeComplete := lastMemberInDoubt(c.partition) && c.effectiveMinISR() > 1
 	needsAll := len(members) > 0 || lastKnownUnusable || othersMayBeComplete
@@ -213,8 +223,12 @@ func (c *change) compareLogs(logs []candidate) (best candidate, ok bool) {
 	if len(logs) == 0 {
 		return best, false
 	}
+
 	start := slices.MaxFunc(logs, func(a, b candidate) int { return cmp.Compare(a.LogStart, b.LogStart) }).LogStart
 	ledLast := func(x candidate) bool { return slices.Index(lastComplete(c.partition), x.broker) == 0 }
+
+	// Of two logs that end in the same epoch, the shorter is a prefix of the longer, so electing the longer loses
+	// nothing that the other has. The last three criteria only break ties.
 	return slices.MaxFunc(logs, func(a, b candidate) int {
 		return cmp.Or(prefer(a.LogEnd >= start, b.LogEnd >= start), cmp.Compare(a.LastEpoch, b.LastEpoch), cmp.Compare(a.LogEnd, b.LogEnd),
 			prefer(!a.Replaced, !b.Replaced), prefer(a.active, b.active), prefer(ledLast(a), ledLast(b)))

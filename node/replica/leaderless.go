@@ -1,5 +1,7 @@
 package replica
 
+// This file is the broker's side of unclean recovery. change.elect in package controller has the overview.
+
 import (
 	"errors"
 
