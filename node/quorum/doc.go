@@ -9,9 +9,8 @@
 //	                                                                 \-> snapshotter
 //
 // The raftLoop is the one task that owns the raft.Core, the end of the log and the election state. It performs
-// all effects of one input to the Core before it passes in the next: first it stores the election state, then
-// it writes the log, and then it sends responses and requests. So no message depends on state that is not
-// durable, and a follower's Fetch acknowledges only synced records. No other part has a reference to the loop.
+// all effects of one input to the Core before it passes in the next. No other part has a reference to the loop.
+// Package raft has the overview of elections and commits, and of what must be durable before a message is sent.
 //
 // Other tasks exchange state with the loop through the inbox, the termState (the active controller's pending
 // batches), the view (the known leader and voters) and the publisher. These four share one mutex, because

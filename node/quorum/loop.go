@@ -20,7 +20,7 @@ import (
 
 // raftLoop is the task that drives the core, a raft.Core, which makes Raft's decisions but does no I/O. The
 // loop passes events to the core and performs the resulting effects. Only this task appends to the log,
-// truncates it or writes the election state.
+// truncates it or writes the election state. Package raft has the overview.
 //
 // Between two messages, the whole log is synced and followUps is empty.
 type raftLoop struct {
@@ -92,6 +92,7 @@ func (l *raftLoop) run(t *task.T) error {
 // one chunk of the log. If there was no work, it waits for some.
 func (l *raftLoop) turn(t *task.T) error {
 	seen := l.inbox.work.Generation()
+
 	// While the queued messages are handled, keep l.now below the core's next deadline. The messages may have
 	// arrived in time, but the core would time out if it saw them at or after the deadline.
 	began := l.clock.Progress(t.Now())
@@ -102,6 +103,7 @@ func (l *raftLoop) turn(t *task.T) error {
 			return err
 		}
 	}
+
 	// Take the queued appends only after handling the messages. If a message changes the voters, its handler
 	// writes the queued appends before the voter change, so they must still be in the queue.
 	ops := l.term.takePending()
@@ -119,12 +121,14 @@ func (l *raftLoop) turn(t *task.T) error {
 			return err
 		}
 	}
+
 	l.now = began
 	if l.now >= l.core.NextDeadline() {
 		if err := l.step(t, raft.Tick{}); err != nil {
 			return err
 		}
 	}
+
 	if l.replay.behind() {
 		return l.replayChunk(t)
 	}
@@ -132,6 +136,7 @@ func (l *raftLoop) turn(t *task.T) error {
 		return err
 	}
 	l.offerSnapshot()
+
 	if len(in) == 0 && len(ops) == 0 {
 		l.inbox.work.Wait(t, seen, l.clock.Idle(t.Now(), min(l.core.NextDeadline(), l.snapshotter.dueAt(l.replay))))
 	}
@@ -213,6 +218,9 @@ func (l *raftLoop) apply(t *task.T, e *raft.Effects) error {
 	if e.Resigned { // handled first, so that a deposed controller stops responding even if the disk is slow
 		l.resigned()
 	}
+
+	// The election state comes before the log and the messages. A node that crashed after sending a vote that it had
+	// not stored could vote again in the same epoch. If a write fails, nothing is sent.
 	if e.Persist != nil {
 		if err := l.writeElection(t, *e.Persist); err != nil {
 			return err
@@ -223,6 +231,7 @@ func (l *raftLoop) apply(t *task.T, e *raft.Effects) error {
 			return err
 		}
 	}
+
 	if err := l.applyLogEffects(t, e); err != nil {
 		return err
 	}
@@ -233,6 +242,8 @@ func (l *raftLoop) apply(t *task.T, e *raft.Effects) error {
 			return err
 		}
 	}
+
+	// The election state and the log are durable now, so the messages may reveal them.
 	for _, a := range e.Answers {
 		if err := l.respond(t, a); err != nil {
 			return err

@@ -1,5 +1,7 @@
 package quorum
 
+// This file has the follower's writes. Package raft has the overview.
+
 import (
 	"errors"
 	"fmt"
@@ -22,6 +24,7 @@ func (l *raftLoop) appendFetched(t *task.T) error {
 		l.followUps = append(l.followUps, raft.AppendFailed{})
 		return nil
 	}
+
 	if _, err := l.log.AppendFollower(t, batches); err != nil {
 		return err
 	}
@@ -30,6 +33,9 @@ func (l *raftLoop) appendFetched(t *task.T) error {
 			return err
 		}
 	}
+
+	// The next Fetch acknowledges these records, and the leader may commit them on its word, so they must be durable
+	// first.
 	return l.sync(t)
 }
 

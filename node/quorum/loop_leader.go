@@ -1,5 +1,7 @@
 package quorum
 
+// This file has the leader's writes. Package raft has the overview.
+
 import (
 	"fmt"
 
@@ -33,6 +35,9 @@ func (l *raftLoop) beginEpoch(t *task.T, b *raft.Begin) error {
 	if b.Change != nil {
 		values = append(values, changeValues(b.Change)...)
 	}
+
+	// The controller does not start here, but in raftLoop.publish, after this record is committed and replayed. Until
+	// then the image may lack decisions of earlier controllers, which a new one could contradict.
 	base := l.log.LogEndOffset()
 	begun := *b
 	l.begun = &begun
@@ -70,6 +75,8 @@ func (l *raftLoop) write(t *task.T, ops []appendOp) error {
 
 // sync makes the log durable and queues a Synced event for raft.Core.
 func (l *raftLoop) sync(t *task.T) error {
+	// The core takes Synced as proof that this node has the records. It counts them toward a commit or acknowledges
+	// them in a Fetch, so the event must not precede the sync: a power failure could then lose committed records.
 	end := l.log.LogEndOffset()
 	if err := l.log.SyncTo(t, end); err != nil {
 		return err

@@ -1,5 +1,7 @@
 package quorum
 
+// This file replays and publishes what is committed. Package raft has the overview.
+
 import (
 	"seedlog/clock/task"
 	"seedlog/node/meta"
@@ -32,10 +34,12 @@ func (l *raftLoop) publish(delta *meta.Delta) error {
 	if delta == nil {
 		return err
 	}
+
 	if !delta.Empty() {
 		l.history.files.request(r.next)
 	}
 	l.publisher.setImage(r.image, r.kraft)
+
 	l.shared.Lock()
 	l.term.commitLocked(r.next)
 	l.publisher.enqueueLocked(delta)
@@ -43,6 +47,7 @@ func (l *raftLoop) publish(delta *meta.Delta) error {
 		l.term.beginLocked(l.begun.Epoch, r.image, l.log)
 	}
 	l.shared.Unlock()
+
 	l.publisher.queued.Raise()
 	l.term.changed.Raise()
 	if r.afterPublish(delta) {

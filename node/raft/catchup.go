@@ -6,7 +6,7 @@ package raft
 // it forgot; see Core.conclusive.
 //
 // A new cluster is the exception: voters with empty logs elect one of themselves, unless they know of
-// committed records.
+// committed records. The package comment has the overview of elections.
 
 import (
 	"cmp"

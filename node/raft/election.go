@@ -1,5 +1,7 @@
 package raft
 
+// This file has the pre-votes and votes. The package comment has the overview.
+
 import (
 	"cmp"
 	"time"
@@ -20,12 +22,14 @@ func (c *Core) becomeProspective(s *step) {
 	c.role = Prospective
 	c.leaderEndpoints = endpoints
 	c.opening = opening
+
 	c.granted = c.ownVote()
 	c.note(BecameProspective, ReplicaKey{ID: leader}, -1, s)
 	if c.elected(s) {
 		c.becomeCandidate(s)
 		return
 	}
+
 	c.roleDeadline = c.openingEnds
 	if !opening {
 		c.roleDeadline = c.electionTimeout(s)
@@ -50,14 +54,21 @@ func (c *Core) lostPreVote(s *step) {
 func (c *Core) becomeCandidate(s *step) {
 	c.leaveRole(s)
 	c.role = Candidate
+
+	// Every election takes a new epoch. In the old one, this node may have voted for another candidate, or may have
+	// led.
 	c.persist(ElectionState{Epoch: c.state.Epoch + 1, LeaderID: None, Voted: c.cfg.Self}, s)
 	s.out.Follow = &Follow{Epoch: c.state.Epoch, LeaderID: None}
+
+	// The count starts again. A pre-vote binds nobody: a voter may grant it to several nodes, and then vote for only
+	// one.
 	c.granted = c.ownVote()
 	c.note(BecameCandidate, c.cfg.Self, -1, s)
 	if c.elected(s) {
 		c.becomeLeader(s)
 		return
 	}
+
 	c.roleDeadline = c.electionTimeout(s)
 	c.broadcast(s)
 }
@@ -80,6 +91,7 @@ func (c *Core) onVoteResponse(a *voterRequest, r Reply, s *step) {
 		c.retryRequest(a, s)
 		return
 	}
+
 	a.seq = 0
 	a.done = true
 	if r.Provisional {
@@ -90,6 +102,7 @@ func (c *Core) onVoteResponse(a *voterRequest, r Reply, s *step) {
 	} else {
 		c.rejected = append(c.rejected, a.to.Key)
 	}
+
 	won := c.elected(s)
 	lost := len(c.rejected) >= (len(c.Voters())+1)/2
 	switch {
@@ -123,6 +136,7 @@ func (c *Core) onVote(id uint64, m Vote, s *step) {
 		c.respondCode(id, kerr.FencedLeaderEpoch.Code, s)
 		return
 	}
+
 	if m.Epoch > c.state.Epoch {
 		c.becomeUnattached(m.Epoch, s)
 	}
@@ -130,12 +144,16 @@ func (c *Core) onVote(id uint64, m Vote, s *step) {
 		c.respondCode(id, kerr.InvalidVoterKey.Code, s)
 		return
 	}
+
+	// A candidate whose log is behind this one may lack a committed record, and as the leader it would overwrite that
+	// record.
 	granted := c.cfg.CanVote && c.upToDate(m) && c.hasAllCommitted(EpochEnd{m.LastEpoch, m.EndOffset}, s.now)
 	if granted && m.PreVote {
 		granted = c.grantsPreVote()
 	} else if granted {
 		granted = c.grantsVote(m.Candidate, s)
 	}
+
 	r := c.reply(0)
 	r.Granted = granted
 	c.markProvisional(&r, m, s)
@@ -149,11 +167,14 @@ func (c *Core) isSelf(k ReplicaKey) bool { return k.ID == None || k.Matches(c.cf
 // upToDate reports whether the candidate's log is at least as up to date as this node's.
 func (c *Core) upToDate(m Vote) bool {
 	end, epoch := c.cfg.Log.End()
+
+	// The epoch counts first. A longer log with an older last epoch may end in records that were never committed, and
+	// lack those that a later leader has committed at the same offsets.
 	return cmp.Or(cmp.Compare(m.LastEpoch, epoch), cmp.Compare(m.EndOffset, end)) >= 0
 }
 
 // grantsPreVote reports whether this node's role lets it grant a pre-vote. Only the leader and a follower that
-// hears from the leader reject pre-votes.
+// hears from the leader reject pre-votes. Otherwise a single voter that is cut off from a working leader could depose it.
 func (c *Core) grantsPreVote() bool {
 	return c.role != Leader && (c.role != Follower || !c.fetch.heard)
 }
@@ -164,12 +185,19 @@ func (c *Core) grantsVote(candidate ReplicaKey, s *step) bool {
 	if c.state.LeaderID != None || c.role == Leader {
 		return false
 	}
+
+	// A second vote in one epoch could give two candidates a majority. The same candidate may ask again after a lost
+	// response.
 	if c.state.Voted.ID != None {
 		return c.state.Voted == candidate
 	}
+
 	// Restart the election timeout, to give the candidate time to win.
 	c.becomeUnattached(c.state.Epoch, s)
 	c.roleDeadline = c.electionTimeout(s)
+
+	// The vote must be stored before the response is sent. Otherwise this node could restart, and vote again in this
+	// epoch.
 	next := c.state
 	next.Voted = candidate
 	c.persist(next, s)

@@ -1,5 +1,7 @@
 package raft
 
+// This file is the follower's side of replication. The package comment has the overview.
+
 import (
 	"seedlog/clock"
 )
@@ -31,6 +33,7 @@ func (c *Core) fetches() bool {
 }
 
 func (c *Core) fetchDeadline() clock.Instant {
+	// A Fetch acknowledges the whole log, so none is sent until the host has synced what it is appending.
 	if !c.fetches() || c.fetch.appending || c.fetch.installing != nil {
 		return clock.Never
 	}
@@ -47,6 +50,7 @@ func (c *Core) sendDueFetch(s *step) {
 		c.fetchFailed(s)
 		return
 	}
+
 	end, epoch := c.cfg.Log.End()
 	c.seq++
 	m := Fetch{Epoch: c.state.Epoch, Replica: c.cfg.Self, Offset: end, LastEpoch: epoch, HighWatermark: c.highWatermark}
@@ -57,6 +61,7 @@ func (c *Core) sendDueFetch(s *step) {
 		send.To = c.leaderKey()
 		send.Endpoints = c.leaderEndpoints
 	}
+
 	send.Body = m
 	c.fetch.seq = c.seq
 	c.fetch.due = s.now.Add(c.cfg.RequestTimeout + m.MaxWait)
@@ -124,13 +129,19 @@ func (c *Core) commitFetched(s *step) {
 func (c *Core) truncate(diverging EpochEnd, s *step) {
 	at := c.cfg.Log.Start()
 	if own, ok := c.cfg.Log.EpochEnd(diverging.Epoch); ok {
+		// The logs can agree only up to the lower of the two ends. Above this log's own end of the epoch are later
+		// epochs that the leader lacks, and above the leader's end are records of the epoch that it never got.
 		at = min(own.EndOffset, diverging.EndOffset)
 	}
+
 	if end, _ := c.cfg.Log.End(); at < max(c.highWatermark, c.cfg.Committed) || at >= end {
 		c.note(TruncationRefused, c.leaderKey(), at, s)
 		c.fetchFailed(s)
 		return
 	}
+
+	// A voter set counts only while it is in the log. Otherwise this node would count majorities among the wrong
+	// voters.
 	c.truncateVoters(at, s)
 	c.fetch.leaderHW = -1
 	c.fetch.appending = true
@@ -163,6 +174,7 @@ func (c *Core) onSnapshotPart(e SnapshotPart, s *step) {
 
 // onSnapshotInstalled adopts the snapshot's voters and end offset, and resumes fetching.
 func (c *Core) onSnapshotInstalled(e SnapshotInstalled, s *step) {
+	// The snapshot replaces the log, and may cover voter changes that this node has never fetched.
 	if e.Voters != nil {
 		c.sets = []VoterSet{{Offset: e.ID.EndOffset - 1, Voters: e.Voters}}
 	} else {
@@ -170,6 +182,7 @@ func (c *Core) onSnapshotInstalled(e SnapshotInstalled, s *step) {
 	}
 	c.levels = []Level{{e.ID.EndOffset - 1, e.KRaftVersion}}
 	c.update.due = min(c.update.due, s.now)
+
 	if e.ID.EndOffset > c.highWatermark {
 		c.highWatermark = e.ID.EndOffset
 		s.out.HighWatermark = e.ID.EndOffset

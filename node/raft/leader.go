@@ -1,5 +1,7 @@
 package raft
 
+// This file has the leader's commits and check-quorum. The package comment has the overview.
+
 import (
 	"slices"
 	"time"
@@ -35,10 +37,12 @@ func (c *Core) becomeLeader(s *step) {
 	c.elections = 0
 	c.leaderEndpoints = c.cfg.Endpoints
 	c.persist(ElectionState{Epoch: c.state.Epoch, LeaderID: c.cfg.Self.ID, Voted: NoReplica()}, s)
+
 	end, _ := c.cfg.Log.End()
 	c.lead = &leaderState{epochStart: end, end: end, quorumDeadline: clock.Never}
 	c.restartCheckQuorum(s)
 	c.broadcast(s)
+
 	s.out.Follow = &Follow{c.state.Epoch, c.cfg.Self.ID, c.cfg.Endpoints}
 	s.out.Begin = &Begin{Epoch: c.state.Epoch, Granting: granting, Change: c.firstChange()}
 	for _, v := range c.Voters() {
@@ -117,6 +121,8 @@ func (c *Core) shutdown(s *step) {
 // advanceHighWatermark raises the high watermark to the offset that a majority has reached, if that is in the
 // leader's own epoch. Raft commits records of earlier epochs only together with one of the current epoch.
 func (c *Core) advanceHighWatermark(s *step) {
+	// Only the current voters count, because only their majority is sure to overlap that of the next election. That
+	// leaves out observers, and this leader itself once its removal is in the log.
 	voters := c.Voters()
 	ends := make([]int64, 0, len(voters))
 	for _, v := range voters {
@@ -128,14 +134,21 @@ func (c *Core) advanceHighWatermark(s *step) {
 		}
 		ends = append(ends, end)
 	}
+
 	hw := majorityEnd(ends)
+	// Until a majority has a record of this epoch, a voter whose log ends in a later epoch than theirs can still be
+	// elected, and replace the records below hw. The package comment has an example.
 	if hw <= c.lead.epochStart || hw <= c.highWatermark {
 		return
 	}
+
 	c.highWatermark = hw
 	s.out.HighWatermark = hw
 	c.forgetOldSets()
 	c.changeCommitted(s)
+
+	// A leader that was removed leads only until its removal is committed. The remaining voters elect a successor only
+	// once it stops serving their fetches.
 	if set := c.lastSet(); !c.IsVoter() && set.Offset < hw {
 		c.note(Removed, c.cfg.Self, set.Offset, s)
 		c.resign(s)
@@ -148,6 +161,9 @@ func majorityEnd(ends []int64) int64 {
 	if len(ends) == 0 {
 		return 0
 	}
+
+	// In ascending order, more than half of the voters are at or after this index, such as 2 of 3 or 3 of 4. From the
+	// next index on, they would be no majority, and the others could elect a leader without them.
 	slices.Sort(ends)
 	return ends[(len(ends)-1)/2]
 }
@@ -225,6 +241,9 @@ func (c *Core) heardFrom(k ReplicaKey, s *step) {
 			a.failures = 0
 		}
 	}
+
+	// Observers and a minority of the voters cannot commit anything, so their fetches must not keep this leader in
+	// office.
 	if c.voter(k) == nil || slices.Contains(c.lead.fetched, k) {
 		return
 	}
@@ -236,10 +255,13 @@ func (c *Core) heardFrom(k ReplicaKey, s *step) {
 
 func (c *Core) expireLeader(s *step) {
 	if c.lead.quorumDeadline <= s.now {
+		// The other voters may have elected a new leader. If this one stayed, the brokers that still reach it would
+		// keep following a controller that can commit nothing.
 		c.note(QuorumLost, c.cfg.Self, -1, s)
 		c.resign(s)
 		return
 	}
+
 	c.completeParked(s)
 	c.expireChange(s)
 }

@@ -1,5 +1,7 @@
 package raft
 
+// This file is the leader's side of replication. The package comment has the overview.
+
 import (
 	"slices"
 
@@ -41,23 +43,28 @@ func (c *Core) onFetch(id uint64, m Fetch, s *step) {
 		c.respondCode(id, code, s)
 		return
 	}
+
 	from := m.Replica.Directory
 	m.Replica = c.canonical(m.Replica)
 	if !c.admits(m, s) {
 		c.respondCode(id, kerr.LeaderNotAvailable.Code, s)
 		return
 	}
+
 	c.unpark(m.Replica, s)
 	r := c.fetchReply(m)
+	// The sender's log is not known to match this one, so its offset must not count toward a commit.
 	if r.Code != 0 || r.Diverging != nil || r.Snapshot != nil {
 		c.respond(id, r, s)
 		return
 	}
+
 	c.replicaFetched(m, from, s)
 	if c.role != Leader { // the Fetch advanced the high watermark, which committed this node's removal from the voters
 		c.respondCode(id, kerr.NotLeaderForPartition.Code, s)
 		return
 	}
+
 	p := parkedFetch{id, m, s.now.Add(min(m.MaxWait, c.cfg.FetchTimeout/2))}
 	if c.hasUpdate(m) || m.MaxWait == 0 {
 		c.respondToFetch(p, s)
@@ -130,6 +137,7 @@ func (c *Core) fetchReply(m Fetch) Reply {
 	r := c.reply(0)
 	r.HighWatermark = c.knownHW()
 	r.LogStart = c.cfg.Log.Start()
+
 	snapshot, has := c.cfg.Log.Snapshot()
 	end, known := c.cfg.Log.EpochEnd(m.LastEpoch)
 	needsSnapshot := m.Offset == 0 || m.Offset < r.LogStart || !known
@@ -142,6 +150,8 @@ func (c *Core) fetchReply(m Fetch) Reply {
 	case !known:
 		r.Diverging = &EpochEnd{m.LastEpoch, r.LogStart}
 	case end.Epoch != m.LastEpoch || end.EndOffset < m.Offset:
+		// The offset alone is not enough. If this log lacks the sender's last epoch, the sender's last records differ
+		// from this log's, even though its log may be the shorter one.
 		r.Diverging = &end
 	}
 	return r
@@ -157,6 +167,9 @@ func (c *Core) onFetchSnapshot(id uint64, m FetchSnapshot, s *step) {
 	case code == 0 && m.Position < 0:
 		code = kerr.PositionOutOfRange.Code
 	}
+
+	// A voter sends no Fetch while it downloads a snapshot. If the download did not count for check-quorum, a leader
+	// that needs this voter for its majority would resign during a long one.
 	if code == 0 && m.Replica.ID >= 0 {
 		c.heardFrom(c.canonical(m.Replica), s)
 	}

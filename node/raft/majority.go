@@ -28,6 +28,9 @@ func (c *Core) confirmVoter(k ReplicaKey, s *step) {
 	if ch == nil || ch.proposed == nil || ch.submitted {
 		return
 	}
+
+	// Only the proposed voters can commit the change, so a voter that is being removed does not count. Exactly half of
+	// them is no majority.
 	if isIn(ch.proposed, k) && !slices.Contains(ch.alive, k.ID) {
 		ch.alive = append(ch.alive, k.ID)
 	}

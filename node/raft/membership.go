@@ -42,6 +42,10 @@ type change struct {
 // checkCanChange returns the error for a voter change that cannot start now, or 0. level is the lowest
 // kraft.version that the change needs.
 func (c *Core) checkCanChange(level int16) (code int16, text string) {
+	// The majorities of two voter sets are sure to overlap only if the sets differ by one voter. So a change waits
+	// until the previous one is committed. It also waits for a commit in this epoch, which rules out that an earlier
+	// leader's uncommitted change, unknown to this leader, still takes effect. The package comment has the overview of
+	// commits.
 	switch {
 	case c.lead.change != nil:
 		return kerr.RequestTimedOut.Code, "another voter change is in progress"

@@ -4,7 +4,8 @@ package raft
 // starts without a leader to follow holds an opening pre-vote almost at once.
 //
 // It knows nothing yet about the other voters, and one of them may lead. The opening pre-vote therefore needs the
-// grant of every voter, which a leader never gives. If it fails, the usual timeouts apply.
+// grant of every voter, which a leader never gives. If it fails, the usual timeouts apply. The package comment has the
+// overview of elections.
 
 import "time"
 
@@ -32,6 +33,8 @@ func (c *Core) onOpeningVote(r Reply, s *step) {
 	case !r.Granted && !r.Provisional:
 		c.lostPreVote(s)
 	case len(c.granted) == len(c.Voters()) && c.elected(s):
+		// A majority would not be enough. It could consist of voters that have just started and not yet heard from the
+		// leader.
 		c.becomeCandidate(s)
 	}
 }

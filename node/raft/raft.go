@@ -9,7 +9,7 @@ import (
 	"seedlog/clock"
 )
 
-// Core is one node's Raft state machine.
+// Core is one node's Raft state machine. The package comment has the overview.
 type Core struct {
 	cfg   Config
 	role  Role // never Observer; Core.Role reports that for a Follower that is not a voter
@@ -182,6 +182,8 @@ func (c *Core) start(s *step) {
 	case c.canCampaign() && c.IsVoter() && len(c.Voters()) == 1:
 		c.becomeProspective(s) // a sole voter need not wait for an election timeout
 	case c.role == Resigned:
+		// This node led the stored epoch, and must win a new one to lead again. If it has lost records that it
+		// appended, it would otherwise write different ones with the same epoch and offsets.
 		c.roleDeadline = c.electionTimeout(s)
 		c.scheduleOpening(s)
 	case c.state.LeaderID != None && len(c.endpointsOf(c.state.LeaderID)) > 0:

@@ -54,12 +54,14 @@ func (c *Core) replicaFetched(m Fetch, from [16]byte, s *step) {
 	if m.Replica.ID < 0 {
 		return
 	}
+
 	r := c.replica(m.Replica)
 	if r == nil {
 		c.forgetObservers(s)
 		c.lead.replicas = append(c.lead.replicas, replica{key: m.Replica, end: -1, lastFetch: clock.Never, caughtUp: clock.Never, leaderEnd: -1, sentHW: -1})
 		r = &c.lead.replicas[len(c.lead.replicas)-1]
 	}
+
 	end, _ := c.cfg.Log.End()
 	switch {
 	case m.Offset >= end:
@@ -71,6 +73,7 @@ func (c *Core) replicaFetched(m Fetch, from [16]byte, s *step) {
 	r.end = m.Offset
 	r.lastFetch = s.now
 	r.leaderEnd = end
+
 	c.heardFrom(m.Replica, s)
 	c.confirmVoter(m.Replica, s)
 	if c.voter(m.Replica) != nil {

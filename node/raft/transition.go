@@ -1,5 +1,7 @@
 package raft
 
+// This file changes the role when the epoch or the leader changes. The package comment has the overview.
+
 import (
 	"slices"
 
@@ -41,12 +43,15 @@ func (c *Core) observe(epoch, leader int32, endpoints []Endpoint, s *step) bool 
 func (c *Core) follow(epoch, leader int32, endpoints []Endpoint, s *step) {
 	c.leaveRole(s)
 	c.role = Follower
+
+	// Within an epoch the stored vote is kept. Only a later epoch begins without one.
 	next := c.state
 	if epoch > next.Epoch {
 		next = ElectionState{Epoch: epoch, Voted: NoReplica()}
 	}
 	next.LeaderID = leader
 	c.persist(next, s)
+
 	if len(endpoints) == 0 {
 		endpoints = c.endpointsOf(leader)
 	}

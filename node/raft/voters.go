@@ -69,6 +69,7 @@ func isIn(voters []Voter, k ReplicaKey) bool {
 func (c *Core) voter(k ReplicaKey) *Voter {
 	voters := c.Voters()
 	for i := range voters {
+		// The node ID is not enough. A node with another directory has neither the voter's log nor its stored vote.
 		if voters[i].Key.Matches(k) {
 			return &voters[i]
 		}
