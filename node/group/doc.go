@@ -3,7 +3,8 @@
 // node/internal/groups/consumer), and committed offsets.
 //
 // A [Shard] holds the groups whose ids hash to one partition of __consumer_offsets. It only decides: it never
-// appends, waits or reads a clock, and its randomness is injected. Its host (node/coord) drives it in four steps:
+// appends, waits or reads a clock, and its randomness is injected. Its host (node/coord, whose package comment
+// has the overview) drives it with these calls:
 //
 //	fx := shard.Handle(command, now)            // decide
 //	fx.Records --> append to the partition
@@ -15,21 +16,9 @@
 // [Shard.Replay]. Soft state exists only in memory and is lost with the shard: waiting requests, deadlines,
 // and members that are in no record yet.
 //
-//	           join                        all joined, or time is up
-//	Empty ---------> PreparingRebalance --------------------------> CompletingRebalance
-//	  ^                |    ^   ^                                      |            |
-//	  | all left       |    |   | member change, sync time-out         | leader     |
-//	  +----------------+    |   +--------------------------------------+ syncs      |
-//	                        |                                          v            |
-//	                        +---------------- member change -------- Stable         |
+// The overview of a classic group's rebalance is on Shard.rebalance in rebalance.go.
 //
-// The package deliberately differs from Kafka in two ways.
-//
-// First, a new generation is written as soon as the members have joined, before any of them learns its number.
-// Kafka writes it only when the leader has synced, so a failover in between can give the same number to
-// another set of members. Seedlog's early record has no state timestamp and no assignment, which is how replay
-// recognizes CompletingRebalance.
-//
-// Second, the retention of an empty group's offset starts at the group's last state change or at the offset's
-// commit, whichever is later.
+// The package deliberately differs from Kafka in two ways (docs/decisions/0101-group-generation-is-written-first.md).
+// First, a new generation is written before any member learns its number. Second, the retention of an empty group's
+// offset starts at the group's last state change or at the offset's commit, whichever is later.
 package group

@@ -58,6 +58,7 @@ func (g *group) joinMembers() []kmsg.JoinGroupResponseMember {
 		jm := kmsg.NewJoinGroupResponseMember()
 		jm.MemberID = m.id
 		jm.InstanceID = m.instance
+		// The leader decodes every subscription with the group's protocol, which need not be this member's favorite.
 		jm.ProtocolMetadata = m.metadata(str(g.protocol))
 		ms = append(ms, jm)
 	}
@@ -77,6 +78,7 @@ func protocols(req *kmsg.JoinGroupRequest) []protocol {
 	return ps
 }
 
+// join handles a JoinGroup. See [Shard.rebalance] for the overview.
 func (s *Shard) join(c Join) {
 	req := c.Req
 	fail := func(memberID string, code int16) { s.reply(c.Ticket, joinError(req.Version, memberID, code)) }
@@ -94,6 +96,7 @@ func (s *Shard) join(c Join) {
 		s.joinHosted(s.groups[req.Group], c)
 		return
 	}
+
 	g := s.group(req.Group)
 	ps := protocols(req)
 	switch {
@@ -110,6 +113,7 @@ func (s *Shard) join(c Join) {
 	default:
 		s.joinKnown(g, c, ps)
 	}
+
 	if s.staged == nil {
 		s.dropUnused(g)
 	}
@@ -142,6 +146,7 @@ func (s *Shard) evict(g *group, id string) {
 func (s *Shard) joinNew(g *group, c Join, ps []protocol) {
 	req := c.Req
 	id := s.newMemberID(g, c.ClientID, req.InstanceID)
+
 	if req.InstanceID != nil {
 		if old, ok := g.static[*req.InstanceID]; ok {
 			s.replaceStatic(g, c, ps, old, id)
@@ -150,6 +155,7 @@ func (s *Shard) joinNew(g *group, c Join, ps []protocol) {
 		s.addMember(g, c, ps, id)
 		return
 	}
+
 	if req.Version >= versionMemberIDRequired {
 		g.longestPending = max(g.longestPending, len(id))
 		g.pendingJoin[id] = s.after(int64(req.SessionTimeoutMillis))
@@ -157,6 +163,7 @@ func (s *Shard) joinNew(g *group, c Join, ps []protocol) {
 		s.reply(c.Ticket, joinError(req.Version, id, kerr.MemberIDRequired.Code))
 		return
 	}
+
 	s.addMember(g, c, ps, id)
 }
 
@@ -167,9 +174,12 @@ func (s *Shard) addMember(g *group, c Join, ps []protocol, id string) {
 		m.instance = &instance
 	}
 	m.protocols = ps
+
 	if g.state == PreparingRebalance && g.initial {
 		g.newMember = true
 	}
+
+	// The JoinGroup must be parked before the call of rebalance, which would otherwise count the new member as missing.
 	g.add(m, c.Req.ProtocolType)
 	s.park(g, m, c, ps)
 	s.touchFor(g, m, s.cfg.NewMemberJoinTimeoutMs)
@@ -181,9 +191,11 @@ func (s *Shard) addMember(g *group, c Join, ps []protocol, id string) {
 // response.
 func (s *Shard) park(g *group, m *member, c Join, ps []protocol) {
 	s.respondToJoin(m, joinError(m.join.version, m.id, codeRebalanceInProgress))
+
 	g.count(m, -1)
 	m.protocols = ps
 	g.count(m, 1)
+
 	m.sessionMs = c.Req.SessionTimeoutMillis
 	m.rebalanceMs = c.Req.RebalanceTimeoutMillis
 	if c.Req.Version < 1 {
@@ -198,10 +210,15 @@ func (s *Shard) joinKnown(g *group, c Join, ps []protocol) {
 		s.addMember(g, c, ps, req.MemberID)
 		return
 	}
+
 	if code := g.check(req.MemberID, req.InstanceID); code != codeNone {
 		s.reply(c.Ticket, joinError(req.Version, req.MemberID, code))
 		return
 	}
+
+	// The leader of a stable group rejoins to ask for a new assignment, for example because a topic has got more
+	// partitions. Its request looks unchanged, but must start a rebalance. So must any changed subscription, because
+	// the leader learns subscriptions only from the JoinGroup response of a new generation.
 	m := g.byID[req.MemberID]
 	keepsGeneration := g.state == CompletingRebalance || (g.state == Stable && !g.isLeader(m.id))
 	if keepsGeneration && m.offers(ps) {
@@ -209,6 +226,7 @@ func (s *Shard) joinKnown(g *group, c Join, ps []protocol) {
 		s.reply(c.Ticket, g.joinResponse(m, req.Version))
 		return
 	}
+
 	s.park(g, m, c, ps)
 	s.rebalance(g)
 }
@@ -221,9 +239,12 @@ func (g *group) check(id string, instance *string) int16 {
 		case !ok:
 			return codeUnknownMember
 		case owner != id:
+			// This must also hold for an id that is no longer a member. After UNKNOWN_MEMBER_ID, the replaced client would
+			// join again and replace its successor, and the two would take turns for ever.
 			return codeFencedInstance
 		}
 	}
+
 	if g.byID[id] == nil {
 		return codeUnknownMember
 	}
@@ -237,12 +258,16 @@ func (s *Shard) replaceStatic(g *group, c Join, ps []protocol, oldID, newID stri
 	m := s.rename(g, *c.Req.InstanceID, oldID, newID)
 	s.park(g, m, c, ps)
 	s.touch(g, m)
+
 	switch {
 	case g.state == Stable && g.vote() == str(g.protocol):
+		// The assignment is still valid, so the other members need not notice the restart. The record is written for the
+		// new member id. It replaces the group's last record, so it must repeat every member's assignment.
 		at := g.stateAtMs
 		if at < 0 {
 			at = s.stateTimestamp()
 		}
+
 		// The member keeps its assignment. As in Kafka, its new subscription protects offsets only after a rebalance.
 		subscribed := g.subscribed
 		subscribedOK := g.subscribedOK
@@ -257,6 +282,7 @@ func (s *Shard) replaceStatic(g *group, c Join, ps []protocol, oldID, newID stri
 			},
 		})
 	case g.state == Stable || g.state == CompletingRebalance:
+		// Either the protocol changes, or the leader is computing an assignment for oldID, which would leave newID with nothing.
 		s.prepareRebalance(g)
 	default:
 		s.tryComplete(g)

@@ -4,6 +4,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 
 // leave removes members at their own or an administrator's request. Before version 3, a request has one
 // member, whose error becomes the top-level error.
+// See [Shard.rebalance] for the overview.
 func (s *Shard) leave(c Leave) {
 	req := c.Req
 	r := kmsg.NewPtrLeaveGroupResponse()
@@ -17,6 +18,7 @@ func (s *Shard) leave(c Leave) {
 		s.leaveConsumerGroup(cg, c)
 		return
 	}
+
 	g := s.groups[req.Group]
 	left := false
 	for _, id := range leaving(req) {
@@ -34,6 +36,9 @@ func (s *Shard) leave(c Leave) {
 		r.ErrorCode = r.Members[0].ErrorCode
 		r.Members = nil
 	}
+
+	// The partitions of those that left have no owner until the next generation, and their cancelled session timers
+	// will not start a rebalance. The group advances once, after all removals, because a call may propose only one batch.
 	if left {
 		switch g.state {
 		case Stable, CompletingRebalance:
@@ -43,6 +48,7 @@ func (s *Shard) leave(c Leave) {
 		default:
 		}
 	}
+
 	if s.staged == nil {
 		s.reply(c.Ticket, r)
 		if g != nil {
@@ -50,6 +56,8 @@ func (s *Shard) leave(c Leave) {
 		}
 		return
 	}
+
+	// A refused record brings the members back, so the response must wait for the outcome of the append.
 	s.staged.reply(s, c.Ticket, r, func(code int16) any {
 		e := kmsg.NewPtrLeaveGroupResponse()
 		e.Version = req.Version

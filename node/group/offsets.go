@@ -86,8 +86,8 @@ func commitResponse(req *kmsg.OffsetCommitRequest, code func(kmsg.OffsetCommitRe
 	return r
 }
 
-// checkCommit validates the member and generation of a commit. A valid commit renews a classic member's
-// session.
+// checkCommit validates the member and generation of a commit; see [Shard.rebalance]. A valid commit renews a
+// classic member's session.
 func (s *Shard) checkCommit(req *kmsg.OffsetCommitRequest) int16 {
 	g := s.groups[req.Group]
 	if g == nil {
@@ -103,21 +103,31 @@ func (s *Shard) checkCommit(req *kmsg.OffsetCommitRequest) int16 {
 	if g.hosted() != nil {
 		return g.hosted().CheckCommit(s.image(), req)
 	}
+
 	if req.Generation < 0 && g.state == Empty {
 		return codeNone
 	}
 	if req.Generation < 0 && req.MemberID == "" && req.InstanceID == nil {
 		return codeUnknownMemberUnlessEmpty(g)
 	}
+
 	if code := g.check(req.MemberID, req.InstanceID); code != codeNone {
 		return code
 	}
+
+	// A commit from an older generation could overwrite the offset of the partition's new owner.
 	if req.Generation != g.generation {
 		return codeIllegalGeneration
 	}
+
+	// Until the leader has synced, no member owns a partition in this generation. PreparingRebalance is different: the
+	// members still own their partitions, and commit before they give them up. Refusing that would make the next owners
+	// process records again.
 	if g.state == CompletingRebalance {
 		return codeRebalanceInProgress
 	}
+
+	// As in Kafka, a commit shows that the member is alive, so its session must not expire for want of a heartbeat.
 	s.touch(g, g.byID[req.MemberID])
 	return codeNone
 }

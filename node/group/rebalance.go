@@ -7,6 +7,67 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 func (g *group) canRebalance() bool { return g.state != PreparingRebalance }
 
 // rebalance starts a rebalance, or tries to complete the join phase of the current one.
+//
+// The members of a classic group divide the partitions among themselves. The coordinator only establishes who the
+// members are, lets one of them (the group's leader) compute the assignment, and hands each member its part. A
+// rebalance repeats that whenever a member joins, leaves, falls silent or changes its subscription.
+//
+// # Invariant
+//
+// A generation has one set of members and at most one assignment, even if the coordinator moves to another broker.
+// SyncGroup, Heartbeat and OffsetCommit name their generation. A member that has missed a rebalance is therefore
+// refused, and cannot overwrite the offsets of a partition's next owner.
+//
+// # Steps
+//
+//	           join                        all joined, or time is up
+//	Empty ---------> PreparingRebalance --------------------------> CompletingRebalance
+//	  ^                |    ^   ^                                      |            |
+//	  | all left       |    |   | member change, sync time-out         |            | leader
+//	  +----------------+    |   +--------------------------------------+            | syncs
+//	                        |                                                       |
+//	                        +---------------- member change -------- Stable <-------+
+//
+// The join phase comes first, because the leader needs every member's subscription.
+//
+//  1. prepareRebalance begins the join phase, in memory only. The members learn of it from their heartbeats, and
+//     send JoinGroup. The coordinator parks these requests, which means that it holds their responses back.
+//  2. completeJoin ends the phase when all members have joined, or when the longest rebalance timeout has passed.
+//     It removes the dynamic members that are missing, and writes the next generation without an assignment.
+//  3. joined responds to the JoinGroup requests. The host sends the responses once the record is committed.
+//  4. Each member sends SyncGroup, which is parked until the leader's arrives with the assignment. assign writes
+//     the generation again, now with the assignment, and responds to the parked requests.
+//
+// Kafka writes only the record of step 4. A failover between steps 3 and 4 can then give the same number to another
+// set of members. See docs/decisions/0101-group-generation-is-written-first.md.
+//
+// # Example
+//
+// A leads generation 4, B is the other member, and C arrives.
+//
+//	request                   record                       response
+//	C     JoinGroup                                        parked
+//	A, B  Heartbeat in 4                                   REBALANCE_IN_PROGRESS
+//	A     OffsetCommit in 4   the offsets                  success, because A still owns its partitions
+//	A, B  JoinGroup           generation 5: A, B, C        to all three: generation 5; A gets the subscriptions
+//	B, C  SyncGroup in 5                                   parked
+//	A     SyncGroup in 5      generation 5: assignment     to all three: their own part
+//	B     OffsetCommit in 4                                ILLEGAL_GENERATION
+//
+// A coordinator that takes over before the first record of generation 5 loads generation 4 as Stable, and C joins
+// again. One that takes over between the two records loads CompletingRebalance, and accepts A's assignment. If the
+// log refuses either record, the parked requests fail, and the group returns to its last record in the same way.
+//
+// # Exceptions
+//
+// An empty group waits for group.initial.rebalance.delay.ms, so that members that start together share one rebalance.
+// A static member (KIP-345) that restarts in a stable group takes its predecessor's place in the same generation,
+// unless that would change the group's protocol.
+//
+// # Files
+//
+// join.go, sync.go and leave.go handle the requests, and offsets.go checks commits. This file has the transitions
+// and the timeouts. state.go holds the members, replay.go applies the records, and shard.go resumes a loaded group.
 func (s *Shard) rebalance(g *group) {
 	if g.canRebalance() {
 		s.prepareRebalance(g)
@@ -24,6 +85,7 @@ func (s *Shard) tryComplete(g *group) {
 }
 
 func (s *Shard) prepareRebalance(g *group) {
+	// The assignment of this generation will never come. A member whose SyncGroup stayed parked could not rejoin.
 	if g.state == CompletingRebalance {
 		for _, m := range g.members {
 			m.assignment = nil
@@ -33,6 +95,7 @@ func (s *Shard) prepareRebalance(g *group) {
 		}
 	}
 	s.cancelSync(g)
+
 	g.initial = g.state == Empty
 	g.state = PreparingRebalance
 	if g.initial {
@@ -42,10 +105,13 @@ func (s *Shard) prepareRebalance(g *group) {
 		s.setJoin(g, g.delayMs)
 		return
 	}
+
 	if g.allJoined() {
 		s.completeJoin(g)
 		return
 	}
+
+	// Without this timer, a member that keeps sending heartbeats but never rejoins would block the group for ever.
 	s.setJoin(g, g.rebalanceMs())
 }
 
@@ -54,6 +120,9 @@ func (s *Shard) expireJoin(g *group) {
 	if g.state != PreparingRebalance {
 		return
 	}
+
+	// More members may follow one that arrived during the initial delay, so the delay repeats. remainingMs bounds the
+	// repetitions, because the parked clients wait only for about their rebalance timeout.
 	if g.initial && g.newMember && g.remainingMs != 0 {
 		g.newMember = false
 		delay := min(s.cfg.InitialRebalanceDelayMs, g.remainingMs)
@@ -62,6 +131,7 @@ func (s *Shard) expireJoin(g *group) {
 		s.setJoin(g, delay)
 		return
 	}
+
 	s.completeJoin(g)
 }
 
@@ -69,6 +139,9 @@ func (s *Shard) expireJoin(g *group) {
 // joined stay until their sessions expire.
 func (s *Shard) completeJoin(g *group) {
 	s.cancelJoin(g)
+
+	// The loop ranges over a copy, because remove changes g.members. A missing static member may only be restarting.
+	// Removing it would give its partitions away, and cause another rebalance when it returns.
 	for _, m := range append([]*member(nil), g.members...) {
 		if m.instance == nil && !m.join.parked {
 			s.cancelSession(g, m.id)
@@ -76,20 +149,28 @@ func (s *Shard) completeJoin(g *group) {
 			s.emit(MemberRemoved{g.id, m.id, "did not rejoin in time"})
 		}
 	}
+
 	if len(g.members) == 0 {
 		s.becomeEmpty(g)
 		return
 	}
+
+	// Only a member with a parked JoinGroup can receive the subscriptions and compute the assignment. If only missing
+	// static members are left, the group waits for one of them to rejoin, or for their sessions to expire.
 	if !g.electJoined() {
 		s.setJoin(g, g.rebalanceMs())
 		return
 	}
+
 	proto := g.vote()
 	none := func(*member) []byte { return []byte{} }
 	previous := make([][]byte, len(g.members))
 	for i, m := range g.members {
 		previous[i] = m.assignment
 	}
+
+	// The higher generation fences the requests that members sent under the previous assignment. The timestamp -1 and
+	// the empty assignments tell group.apply that the leader has yet to sync.
 	s.propose(stage{
 		records: []Record{g.metadataRecord(g.generation+1, &proto, -1, none)},
 		group:   g.id,
@@ -105,6 +186,8 @@ func (s *Shard) completeJoin(g *group) {
 
 func (s *Shard) becomeEmpty(g *group) {
 	none := func(*member) []byte { return []byte{} }
+
+	// Having no members is a generation of its own, as in Kafka. Otherwise one number would stand for two sets of members.
 	s.propose(stage{
 		records: []Record{g.metadataRecord(g.generation+1, nil, s.stateTimestamp(), none)},
 		group:   g.id,
@@ -118,12 +201,16 @@ func (s *Shard) becomeEmpty(g *group) {
 // joined sends the JoinGroup responses once the new generation has been written.
 func (s *Shard) joined(g *group) {
 	s.cancelSync(g)
+
 	for _, m := range g.members {
 		s.respondToJoin(m, g.joinResponse(m, m.join.version))
 		m.isNew = false
 		s.touch(g, m)
 		g.pendingSync[m.id] = struct{}{}
 	}
+
+	// Heartbeats keep a session alive without a SyncGroup. Without pendingSync and this timer, a member that never syncs
+	// would keep partitions that nobody reads, and a leader that never syncs would block the whole group.
 	s.setSync(g)
 	s.emit(Rebalanced{g.id, g.generation, len(g.members), str(g.protocol)})
 }
@@ -155,6 +242,7 @@ func (s *Shard) expireSync(g *group) {
 	if (g.state != CompletingRebalance && g.state != Stable) || len(g.pendingSync) == 0 {
 		return
 	}
+
 	for _, id := range sortedKeys(g.pendingSync) {
 		if m := g.byID[id]; m != nil {
 			s.respondToJoin(m, joinError(m.join.version, "", codeUnknownMember))
@@ -163,6 +251,7 @@ func (s *Shard) expireSync(g *group) {
 		g.remove(id)
 		s.emit(MemberRemoved{g.id, id, "did not sync in time"})
 	}
+
 	s.prepareRebalance(g)
 }
 
@@ -181,14 +270,20 @@ func (s *Shard) expireSession(g *group, id string) {
 		s.dropUnused(g)
 		return
 	}
+
+	// A member whose request is parked is silent because it waits for the coordinator, which may take longer than its
+	// session timeout. Its session restarts with the response. Any other silent member must go, or its partitions
+	// would never be reassigned.
 	m := g.byID[id]
 	if m == nil || m.sessionAt > s.now.Mono || m.alive() {
 		return
 	}
+
 	s.emit(MemberRemoved{g.id, id, "session timed out"})
 	s.respondToJoin(m, joinError(m.join.version, "", codeUnknownMember))
 	s.respondToSync(m, syncError(m.sync.version, codeUnknownMember))
 	g.remove(id)
+
 	switch {
 	case g.state == Stable || g.state == CompletingRebalance:
 		s.prepareRebalance(g)

@@ -186,6 +186,7 @@ func (g *group) apply(v *kmsg.GroupMetadataValue, value []byte) {
 	if v.Version < 2 {
 		g.stateAtMs = -1
 	}
+
 	old := g.byID
 	g.members = nil
 	g.byID = map[string]*member{}
@@ -202,14 +203,18 @@ func (g *group) apply(v *kmsg.GroupMetadataValue, value []byte) {
 		assigned = assigned || len(vm.Assignment) > 0
 		g.restore(m)
 	}
+
 	switch {
 	case len(g.members) == 0:
 		g.state = Empty
 	case !assigned && g.stateAtMs < 0 && v.Version >= 2:
+		// This is the first record of a generation; see Shard.rebalance. As Stable, the group would ignore the leader's
+		// assignment, and give every member an empty one. Records before version 2 have no timestamp to tell by.
 		g.state = CompletingRebalance
 	default:
 		g.state = Stable
 	}
+
 	g.initial = false
 	g.newMember = false
 	g.subscribed, g.subscribedOK = g.subscriptions()

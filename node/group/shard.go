@@ -141,9 +141,13 @@ func (s *Shard) Refused(code int16, now Now) Effects {
 	st := s.staged
 	s.staged = nil
 	s.begin(now)
+
 	if st.refused != nil {
 		st.refused(code)
 	}
+
+	// A rebalance changes the group in memory before it proposes a record: it removes members and cancels the join timer,
+	// for example. Without the reset, the group would go on from a state that is in no record, with no timer to end it.
 	if g := s.groups[st.group]; g != nil && st.group != "" {
 		s.failParked(g, code)
 		s.cancelAll(g)
@@ -184,20 +188,25 @@ func (s *Shard) failParked(g *group, code int16) {
 	}
 }
 
-// resume starts a loaded group's timers.
+// resume starts a loaded group's timers, and continues its rebalance; see [Shard.rebalance].
 func (s *Shard) resume(g *group) {
+	// Deadlines are not stored. Without a new session, a member that has died meanwhile would never be removed.
 	for _, m := range g.members {
 		s.touch(g, m)
 	}
+
+	// The log does not say which members have sent SyncGroup. None of them has got its assignment, so all must send it again.
 	if g.state == CompletingRebalance {
 		for _, m := range g.members {
 			g.pendingSync[m.id] = struct{}{}
 		}
 		s.setSync(g)
 	}
+
 	if len(g.members) > int(s.cfg.MaxSize) || g.owesRebalance() {
 		s.prepareRebalance(g)
 	}
+
 	if h := g.hosted(); h != nil {
 		s.resumeHosted(g.id, h)
 	}

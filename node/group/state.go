@@ -10,7 +10,7 @@ import (
 	"seedlog/node/internal/groups/consumer"
 )
 
-// State is the state of a classic group.
+// State is the state of a classic group. The comment on Shard.rebalance draws the transitions.
 type State uint8
 
 const (
@@ -261,6 +261,7 @@ func (g *group) allJoined() bool {
 func (g *group) rebalanceMs() int64 {
 	var ms int32
 	for _, m := range g.members {
+		// A shorter timeout would remove a member that is still within the time that it asked for.
 		ms = max(ms, m.rebalanceMs)
 	}
 	return int64(ms)
@@ -307,6 +308,8 @@ func (g *group) vote() string {
 			}
 		}
 	}
+
+	// As in Kafka, the most votes win, so the choice follows the members' preferences and not who joined first.
 	best := ""
 	for _, name := range order {
 		if best == "" || votes[name] > votes[best] {

@@ -24,7 +24,7 @@ func (g *group) syncResponse(m *member, version int16) *kmsg.SyncGroupResponse {
 }
 
 // sync handles a SyncGroup. It stores the assignment that the leader sends, and responds to each member with
-// its part.
+// its part. See [Shard.rebalance] for the overview.
 func (s *Shard) sync(c Sync) {
 	req := c.Req
 	fail := func(code int16) { s.reply(c.Ticket, syncError(req.Version, code)) }
@@ -36,10 +36,12 @@ func (s *Shard) sync(c Sync) {
 		fail(codeInconsistent)
 		return
 	}
+
 	if cg := s.consumerGroup(req.Group); cg != nil {
 		s.syncConsumerGroup(cg, c)
 		return
 	}
+
 	g := s.groups[req.Group]
 	if g == nil || g.state == Empty {
 		fail(codeUnknownMember)
@@ -53,11 +55,14 @@ func (s *Shard) sync(c Sync) {
 		fail(kerr.GroupMaxSizeReached.Code)
 		return
 	}
+
 	m := g.byID[req.MemberID]
 	switch g.state {
 	case PreparingRebalance:
 		fail(codeRebalanceInProgress)
 	case CompletingRebalance:
+		// The member's earlier SyncGroup, if any, would never get a response once this one has taken its place. The
+		// leader's request is parked too, so that it gets its response only after the assignment is written.
 		s.respondToSync(m, syncError(m.sync.version, codeRebalanceInProgress))
 		m.sync = waiter{c.Ticket, req.Version, true}
 		s.synced(g, m.id)
@@ -76,8 +81,10 @@ func (g *group) checkSync(req *kmsg.SyncGroupRequest) int16 {
 	if code := g.check(req.MemberID, req.InstanceID); code != codeNone {
 		return code
 	}
+
 	switch {
 	case req.Generation != g.generation:
+		// A former leader's delayed request would otherwise install an assignment that was made for other members.
 		return codeIllegalGeneration
 	case g.state == PreparingRebalance && g.stateAtMs < 0:
 		return codeRebalanceInProgress // checked first, since a downgrade from a consumer group may have changed the protocol after the member joined
@@ -102,6 +109,7 @@ func (s *Shard) assign(g *group, req *kmsg.SyncGroupRequest) {
 	for _, a := range req.GroupAssignment {
 		to[a.MemberID] = a.MemberAssignment
 	}
+
 	s.propose(stage{
 		records: []Record{g.metadataRecord(g.generation, g.protocol, s.stateTimestamp(), func(m *member) []byte { return to[m.id] })},
 		group:   g.id,
@@ -140,10 +148,17 @@ func (s *Shard) checkHeartbeat(req *kmsg.HeartbeatRequest) int16 {
 	if code := g.check(req.MemberID, req.InstanceID); code != codeNone {
 		return code
 	}
+
+	// A member of an older generation must learn that it is behind. It may be reading partitions that have new owners.
 	if req.Generation != g.generation {
 		return codeIllegalGeneration
 	}
+
+	// The session is renewed during a rebalance too, because a member may need longer than its session timeout to
+	// finish its work and rejoin.
 	s.touch(g, g.byID[req.MemberID])
+
+	// The coordinator cannot call a member, so this error is how the member learns that it must rejoin.
 	if g.state == PreparingRebalance {
 		return codeRebalanceInProgress
 	}
