@@ -171,6 +171,7 @@ func (s *Shard) stageChange(id string, out membership.Outcome, err *membership.E
 		step.failed(err)
 		return st, false
 	}
+
 	st.records = hostedRecords(out.Schema, id, out.Records)
 	st.applied = func() {
 		for _, member := range out.Removed {
@@ -181,6 +182,7 @@ func (s *Shard) stageChange(id string, out membership.Outcome, err *membership.E
 			s.emit(Rebalanced{id, h.Epoch(), h.Size(), out.Assignor})
 		}
 		if out.Revoked {
+			// The same change may begin another revocation, which would otherwise get only the rest of this one's time.
 			s.cancelDeadline(TimerKey{TimerJoin, id, step.member})
 		}
 		s.renew(id, step.member)
@@ -190,6 +192,7 @@ func (s *Shard) stageChange(id string, out membership.Outcome, err *membership.E
 		s.renew(id, step.member)
 		step.failed(&membership.Error{Code: code})
 	}
+
 	if len(st.records) == 0 {
 		st.applied()
 	}
@@ -211,15 +214,19 @@ func (s *Shard) hostedMember(group, id string) hosted {
 
 // renew restarts a member's session timer. It also starts the member's revocation timer if the member must
 // give up partitions, and cancels that timer otherwise. It ignores an unknown member.
+// See [membership.Change.Reconcile] for the overview of revocations.
 func (s *Shard) renew(group, id string) {
 	h := s.hostedMember(group, id)
 	if h == nil {
 		return
 	}
+
 	s.setDeadline(TimerKey{TimerSession, group, id}, h.sessionMs(s, id))
 	if cg, ok := h.(hostedConsumer); ok && cg.Members[id].IsClassic() {
 		return // a member that uses the classic protocol has JoinGroup and SyncGroup deadlines instead of a revocation timer
 	}
+
+	// Heartbeats must not restart the revocation timer. A member that never confirms would keep its partitions for ever.
 	if k := (TimerKey{TimerJoin, group, id}); h.Revoking(id) {
 		s.await(k)
 	} else {

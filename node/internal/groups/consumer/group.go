@@ -66,6 +66,7 @@ func (g *Group) Index(k membership.Key, by int) (entries int) {
 		g.indexMember(m, by)
 		return len(m.SubscribedTopicNames) + 2*len(m.classicProtocols())
 	case typeCurrent:
+		// Partitions that are being revoked count too. Otherwise another member could get one while its owner still reads it.
 		held := g.Currents[k.Name].Held()
 		for p := range held { //order: each count is independent
 			g.holders.Add(by, p)

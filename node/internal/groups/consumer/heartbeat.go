@@ -57,16 +57,18 @@ func CheckHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest, settings config.Con
 }
 
 // Heartbeat handles a member's heartbeat that has passed CheckHeartbeat. After an error, the records of the
-// change must be discarded.
+// change must be discarded. See [membership.Change.Reconcile] for the overview.
 func (c *Change) Heartbeat(id string, from Client, req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, *membership.Error) {
 	resp := &kmsg.ConsumerGroupHeartbeatResponse{Version: req.Version, MemberID: &id, MemberEpoch: req.MemberEpoch}
 	if req.MemberEpoch < 0 {
 		return resp, c.Leave(id, req.InstanceID, req.MemberEpoch)
 	}
+
 	owned := reportedPartitions(req)
 	if err := c.admit(id, req, owned); err != nil {
 		return nil, err
 	}
+
 	sub := c.subscriptionOf(id)
 	sub.merge(from, req)
 	if expr := sub.regex(); expr != "" && c.regexes[expr] == 0 {
@@ -75,11 +77,13 @@ func (c *Change) Heartbeat(id string, from Client, req *kmsg.ConsumerGroupHeartb
 		}
 	}
 	c.offerViewer(sub.regex(), viewer{id, from.Subject})
+
 	before := c.Currents[id].Assigned
 	c.update(id, &sub, owned)
 	m := c.Currents[id]
 	resp.MemberEpoch = m.Epoch
 	resp.HeartbeatIntervalMillis = c.env.Settings.HeartbeatIntervalMs
+
 	// A client sends all fields when it joins and when it may have missed a response. It then needs its
 	// assignment, even if that has not changed.
 	full := req.RebalanceTimeoutMillis != -1 && (req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil) && owned != nil
@@ -111,9 +115,12 @@ func (m *Subscription) merge(from Client, req *kmsg.ConsumerGroupHeartbeatReques
 }
 
 func reportedPartitions(req *kmsg.ConsumerGroupHeartbeatRequest) partitions {
+	// A null list means that the client's partitions are unchanged. Taking it for an empty list would confirm a revocation
+	// that the client has not finished.
 	if req.Topics == nil {
 		return nil
 	}
+
 	owned := partitions{}
 	for _, t := range req.Topics {
 		for _, index := range t.Partitions {

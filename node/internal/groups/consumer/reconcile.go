@@ -8,15 +8,21 @@ import (
 
 // update stores a member's subscription and moves the member one step towards its target assignment. The last
 // argument is the set of partitions that the member says it owns, or nil if its request omits them.
+// See [membership.Change.Reconcile] for the overview.
 func (c *Change) update(id string, sub *Subscription, owned partitions) {
+	// Put takes effect at once, so the values to compare with must be read before it.
 	old := c.subscriptionOf(id)
 	assignor := c.preferredAssignor(c.env.Settings)
 	c.Put(typeMember, id, sub)
+
+	// The epoch rises before the target is computed, and the target is computed before the member advances. In another
+	// order, each of these steps would see the change only at a later heartbeat.
 	resubscribed := !slices.Equal(old.SubscribedTopicNames, sub.SubscribedTopicNames) || old.regex() != sub.regex()
 	c.refresh(resubscribed || assignor != c.preferredAssignor(c.env.Settings))
 	if c.AssignmentDue(c.env.Settings.AssignmentIntervalMs) {
 		c.assign()
 	}
+
 	c.Advance(id, membership.Rules[partition]{Owned: owned, Wanted: c.subscribedBy(c.Members[id]), Blocked: c.isHeld, Resubscribed: resubscribed})
 }
 

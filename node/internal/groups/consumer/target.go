@@ -16,12 +16,14 @@ func (c *Change) refresh(changed bool) {
 	if !changed && c.checked == c.env.Image.Offset+1 {
 		return
 	}
+
 	changed = c.resolveRegexes() || changed
 	topics := c.subscribedTopics()
 	if hash := membership.MetadataHash(topics); changed || hash != c.hash || !c.HasEpoch() || c.lostTarget(topics) {
 		c.Put(typeEpoch, "", &epochValue{c.Epoch() + 1, hash})
 		c.Put(typePartitionMetadata, "", nil)
 	}
+
 	if len(c.Outcome.Records) == 0 { // Mark the image as checked only if there are no new records, which the log could still reject.
 		c.checked = c.env.Image.Offset + 1
 	}
@@ -59,7 +61,7 @@ func (g *Group) preferredAssignor(settings config.ConsumerGroups) (best string) 
 	return best
 }
 
-// assign computes the target assignment for the group epoch.
+// assign computes the target assignment for the group epoch. [membership.Change.Reconcile] moves the members to it.
 func (c *Change) assign() {
 	topics := c.subscribedTopics()
 	sizes := make([]int32, len(topics))
@@ -70,6 +72,7 @@ func (c *Change) assign() {
 		byName[t.Name] = i
 		byID[t.ID] = i
 	}
+
 	ids := c.assignmentOrder()
 	members := make([]assignor.Member, len(ids))
 	for i, id := range ids {
@@ -86,11 +89,13 @@ func (c *Change) assign() {
 			}
 		}
 	}
+
 	run := assignor.Uniform
 	c.Outcome.Assignor = c.preferredAssignor(c.env.Settings)
 	if c.Outcome.Assignor == "range" {
 		run = assignor.Range
 	}
+
 	for i, share := range run(sizes, members) {
 		target := partitions{}
 		for _, p := range share {

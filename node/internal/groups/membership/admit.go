@@ -24,6 +24,7 @@ func TooLong(s string) bool { return len(s) > math.MaxInt16 }
 
 // Admit checks that a new member may join, or validates the epoch of a known member. The argument owned is the
 // assignment that the member reports, or nil if its request omits it.
+// See [Change.Reconcile] for the overview of the epochs.
 func (c *Change[M, K]) Admit(id string, instance *string, epoch int32, owned Set[K], maxSize int32) *Error {
 	if epoch != EpochJoin {
 		return cmp.Or(c.g.Identify(id, instance), c.g.checkEpoch(id, epoch, owned))
@@ -65,12 +66,16 @@ func (g *Group[M, K]) Identify(id string, instance *string) *Error {
 // owns (owned != nil), and `owned` must be a subset of the member's current assignment.
 func (g *Group[M, K]) checkEpoch(id string, epoch int32, owned Set[K]) *Error {
 	m := g.Currents[id]
+
+	// A member that reports a partition outside its assignment may be reading what another member has got meanwhile. It
+	// has then missed more than a response, and must be fenced.
 	foreign := func(k K) bool { return !m.Assigned.Has(k) }
 	isPrevious := epoch < m.Epoch && epoch == m.Previous
 	missedResponse := isPrevious && owned != nil && !owned.Any(foreign)
 	if epoch == m.Epoch || missedResponse {
 		return nil
 	}
+
 	return Errorf(kerr.FencedMemberEpoch, "The member's epoch is %d, not %d. It must give up its partitions and join again.", m.Epoch, epoch)
 }
 

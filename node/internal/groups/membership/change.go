@@ -47,6 +47,7 @@ type Outcome struct {
 
 // Change is one decision about a group. Each record is applied as soon as it is created, so that later steps
 // see it. End undoes them all, because the group changes permanently only once the records are in the log.
+// See [Change.Reconcile] for the overview of reconciliation.
 type Change[M Member, K comparable] struct {
 	// Outcome is complete when End returns it.
 	Outcome Outcome
@@ -66,9 +67,12 @@ func NewChange[M Member, K comparable](g *Group[M, K], nowMs int64, raiseEpoch f
 // End undoes the change's records in the group, and returns the outcome.
 func (c *Change[M, K]) End() Outcome {
 	grown := c.g.bytes
+
+	// A key may have been written twice. Only undoing in reverse order leaves it with its original value.
 	for _, r := range slices.Backward(c.undo) {
 		c.apply(r)
 	}
+
 	c.Outcome.Growth = grown - c.g.bytes
 	return c.Outcome
 }
@@ -124,7 +128,10 @@ func (c *Change[M, K]) Remove(ids ...string) {
 	for _, id := range ids {
 		c.drop(id)
 	}
+
 	c.raiseEpoch()
+
+	// A target is computed when a member sends a request, and an empty group has no member that could.
 	if c.g.Size() == 0 {
 		c.Assigned()
 	}

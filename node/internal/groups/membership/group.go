@@ -1,14 +1,6 @@
 // Package membership holds what consumer groups (KIP-848), share groups (KIP-932) and streams groups
-// (KIP-1071) have in common: their records, members, epochs and reconciliation.
-//
-// Three epochs follow each other:
-//
-//	group epoch       rises when members, subscriptions or subscribed topics change
-//	assignment epoch  the group epoch for which the target assignment was computed
-//	member epoch      the assignment epoch that a member has caught up with
-//
-// A member catches up in two steps. First it revokes what the target takes from it. Then it receives
-// each new partition or task as soon as no other member holds it.
+// (KIP-1071) have in common: their records, members, epochs and reconciliation. [Change.Reconcile] has the
+// overview of the epochs and of reconciliation.
 //
 // The state of a [Group] depends only on the last record of each key, and not on the order of the keys, so it
 // loads from any compacted log. Decisions are made on a [Change], which yields records.
@@ -76,6 +68,9 @@ func (g *Group[M, K]) Replay(k Key, value []byte) error {
 	if err != nil {
 		return err
 	}
+
+	// A record is not checked against the others. Compaction can leave a tombstone without the record that it deleted,
+	// or remove the record in which a partition's previous owner released it. An error would reject such a valid log.
 	exists := value != nil
 	g.index(k, -1)
 	Store(g.records, k, value, exists)
@@ -91,6 +86,7 @@ func (g *Group[M, K]) Replay(k Key, value []byte) error {
 	case g.schema.Current:
 		Store(g.Currents, k.Name, v.(ProgressValue[K]).Progress(), exists)
 	}
+
 	g.protocol.Stored(k, v, exists)
 	g.index(k, 1)
 	return nil

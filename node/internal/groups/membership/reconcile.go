@@ -50,6 +50,8 @@ type Rules[K comparable] struct {
 
 // Advance moves a member one step towards its target.
 func (c *Change[M, K]) Advance(id string, r Rules[K]) {
+	// A new target may be delayed by the assignment interval. A member that has unsubscribed from a topic must give up
+	// its partitions meanwhile, although it counts as reconciled.
 	if r.Resubscribed || !c.g.Reconciled(id) {
 		c.Move(id, c.Reconcile(id, c.g.Currents[id], r))
 	}
@@ -70,19 +72,86 @@ func (c *Change[M, K]) Move(id string, next Progress[K]) {
 }
 
 // Reconcile returns a member's next state. The result's Assigned set is newly allocated.
+//
+// In the consumer protocol (KIP-848), the coordinator computes a target assignment for the whole group. The target
+// cannot take effect at once, because a partition's old owner may still be processing it. Reconciliation moves each
+// member towards the target on its own heartbeats, so members go on reading the partitions that they keep.
+//
+// # Invariant
+//
+// At most one member of a consumer group holds a partition. A member holds what is assigned to it, and also what it
+// was told to revoke, until it confirms the revocation or leaves the group.
+//
+// Three epochs follow each other, and none is above the one before it:
+//
+//	group epoch       rises when members, subscriptions or subscribed topics change
+//	assignment epoch  the group epoch for which the target assignment was computed
+//	member epoch      the assignment epoch that a member has caught up with
+//
+// # Steps
+//
+// A heartbeat first stores the member's subscription, raises the group epoch if necessary, and computes a new target
+// if one is due. Then the member takes as many of these steps as it can:
+//
+//  1. It is told to revoke what the target takes from it. It is then Unrevoked, and keeps its epoch.
+//  2. It confirms the revocation with a heartbeat that lists its partitions without the revoked ones. A member that
+//     has not done so within its rebalance timeout is removed from the group.
+//  3. It moves to the assignment epoch, and gets each partition of its target that no other member holds. It is
+//     Unreleased while some are missing, and Stable once it has them all.
+//
+// A member revokes before it receives, and a revocation waits for no other member. Two members that swap partitions
+// therefore cannot wait for each other. Each new state is a record, and the response is sent once that record is
+// committed, so a new coordinator knows every partition that a member may be reading.
+//
+// # Example
+//
+// A holds the partitions 0 and 1 in epoch 5. B joins, which raises the group epoch to 6. The new target gives
+// partition 0 to A, and partition 1 to B.
+//
+//	heartbeat      the sender's next state
+//	               epoch  state       assigned  revoking
+//	B joins        6      Unreleased
+//	A owns 0, 1    5      Unrevoked   0         1
+//	B              6      Unreleased                      A still holds 1
+//	A owns 0       6      Stable      0
+//	B              6      Stable      1
+//
+// A can commit its last offset for partition 1 while it revokes. Afterwards, a delayed commit of epoch 5 is refused
+// for partition 1, but accepted for partition 0, which A has held throughout; see [Progress.HeldSince].
+//
+// # Other group types
+//
+// The group types differ in their [Rules]. Members of a share group read partitions together, so nothing is blocked,
+// and revocations complete at once. A streams group reconciles tasks, and adds their roles in streams/reconcile.go.
+//
+// # Files
+//
+// admit.go checks a heartbeat's epoch, and change.go turns decisions into records. In package consumer, heartbeat.go
+// handles the request, reconcile.go orders the work, and target.go raises the group epoch and computes the target.
+// node/group/hosted.go proposes the records, and runs the session and revocation timers.
 func (c *Change[M, K]) Reconcile(id string, m Progress[K], r Rules[K]) Progress[K] {
+	// A heartbeat that omits the assignment confirms nothing, so the member may still own everything.
 	mayOwn := func(k K) bool { return r.Owned == nil || r.Owned.Has(k) }
+
 	if m.Revoking.Any(mayOwn) {
 		// The member must finish a pending revocation first, even if a newer target assigns the partition to it again.
+		// Such a partition stays in Revoking. It is not in Assigned, so it would otherwise count as free, and yet another
+		// target could give it to a second member while this one still reads it.
 		keep, lose := m.Assigned.Split(r.Wanted)
 		return Progress[K]{m.Epoch, m.Epoch, Unrevoked, keep, m.Revoking.With(lose)}
 	}
+
 	target, _ := c.g.Targets[id].Split(r.Wanted)
 	keep, lose := m.Assigned.Split(target.Has)
 	c.Outcome.Revoked = m.State == Unrevoked
+
+	// The member keeps its epoch while it revokes. The next epoch is what fences its commits for the lost partitions.
 	if lose.Any(mayOwn) {
 		return Progress[K]{m.Epoch, m.Epoch, Unrevoked, keep, lose}
 	}
+
+	// Blocked may count this member's own partitions as held, and the member must not wait for itself. The partitions in
+	// keep retain the epoch in which they were assigned, so that a commit that is under way stays valid for them.
 	epoch := c.g.TargetEpoch.AssignmentEpoch
 	blocked, free := target.Split(func(k K) bool { return !m.Holds(k) && r.Blocked(k) })
 	next := Progress[K]{epoch, m.Epoch, Stable, free.At(epoch).With(keep), nil}

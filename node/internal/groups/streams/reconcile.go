@@ -8,11 +8,12 @@ import (
 
 // advance moves member id one step towards its target assignment. A task that stays with this member in
 // another role (active, standby or warm-up) remains assigned throughout, so the member keeps the task's local
-// state.
+// state. See [membership.Change.Reconcile] for the overview.
 func (c *Change) advance(id string, owned tasks) {
 	if c.Reconciled(id) {
 		return
 	}
+
 	m := c.Currents[id]
 	target := c.Targets[id]
 	blocked := func(t task) bool { return c.blocked(id, t) }
@@ -20,6 +21,7 @@ func (c *Change) advance(id string, owned tasks) {
 		successor, ok := find(target, t.taskID)
 		return ok && successor != t
 	}
+
 	// A standby or warm-up task needs no revocation before it gets another role.
 	from := m
 	var replicas tasks
@@ -30,16 +32,19 @@ func (c *Change) advance(id string, owned tasks) {
 			next.Assigned[t] = 0
 		}
 	}
+
 	// An active task becomes a standby task with the same response that revokes it.
 	for t := range next.Revoking { //order: each task is independent
 		if replica := (task{t.taskID, standby}); m.Assigned.Has(t) && target.Has(replica) && !blocked(replica) {
 			next.Assigned[replica] = 0
 		}
 	}
+
 	// Raise the epoch even if another revocation follows, so that commits for the released tasks are fenced.
 	if c.Outcome.Revoked && next.State == membership.Unrevoked {
 		next.Epoch = min(m.Epoch+1, c.TargetEpoch.AssignmentEpoch)
 	}
+
 	c.Move(id, next)
 }
 
@@ -50,6 +55,9 @@ func (g *Group) blocked(id string, t task) bool {
 		if other == id {
 			return false
 		}
+
+		// The members of a process share its state directory, so two of them cannot hold a task in any combination of roles.
+		// Between processes, only the active role is exclusive.
 		sameProcess := g.Has(other) && g.Members[other].ProcessID == g.Members[id].ProcessID
 		return sameProcess || (t.role == active && g.Currents[other].Holds(t))
 	})
