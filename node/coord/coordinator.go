@@ -129,6 +129,7 @@ func groupBuilder(build func(group.Ticket) group.Command) func(ticket) command {
 
 // TopicsDeleted notifies every shard that topics were deleted. It does not wait.
 func (c *Coordinator) TopicsDeleted(topics []string) {
+	// Any shard may have groups that read the topics. Their offsets must go, or they could apply to a new topic of the same name.
 	for _, s := range c.all() {
 		s.notify(group.TopicsDeleted{Topics: topics})
 	}

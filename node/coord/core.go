@@ -8,8 +8,8 @@ import (
 )
 
 // core is the state machine of one shard, which is a coordinator's state for one partition of its internal
-// topic. K is the type of the core's timer keys. No method waits: the shard's
-// task (the host) does all I/O, as the returned effects direct.
+// topic. K is the type of the core's timer keys. No method waits: the shard's task (the host) does all I/O, as the
+// returned effects direct. See doc.go for the overview.
 type core[K comparable] interface {
 	// Replay and ReplayMarker apply one record and one transaction marker from the log. The producer ID is -1 for
 	// a record outside a transaction.

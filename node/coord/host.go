@@ -9,7 +9,7 @@ import (
 )
 
 // host runs the shards of one coordinator. A shard serves one partition of the coordinator's internal topic
-// while this broker leads that partition.
+// while this broker leads that partition. See doc.go for the overview.
 //
 // A host has no type parameters and holds only the shards' mailboxes. Otherwise every package that uses a
 // coordinator would compile the shards' methods again.
@@ -52,18 +52,25 @@ func (c *host) SetPartitions(n int32) {
 func (c *host) Lead(partition, epoch int32, log Log) {
 	c.mu.Lock()
 	old := c.shards[partition]
+
+	// The metadata also reports changes within a leader epoch, such as a new ISR. They must not reload the shard.
 	if old != nil && old.epoch >= epoch {
 		c.mu.Unlock()
 		return
 	}
+
 	s := &mailbox{name: fmt.Sprintf("%s coordinator %d", c.kind, partition), partition: partition, epoch: epoch}
 	s.holdUntil = c.rt.Now().Add(shortLoad.In(c.rt))
 	s.mu.Init(c.rt, "coord.shard")
 	c.shards[partition] = s
 	c.mu.Unlock()
+
+	// New requests no longer reach the old shard, and it would notice the new epoch only when it next used its log.
+	// Until then, it would keep its parked requests, its actions and its memory.
 	if old != nil {
 		old.stop()
 	}
+
 	c.tasks.Go(s.name, func(t *task.T) { c.runShard(t, s, log) })
 }
 

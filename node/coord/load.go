@@ -20,18 +20,23 @@ const (
 
 // load rebuilds the coordinator's state for one partition (a shard) by replaying the log up to its end offset.
 // Replies then wait until the high watermark reaches that offset. A record that does not decode is reported
-// and skipped, so that it does not make the whole partition unavailable.
+// and skipped, so that it does not make the whole partition unavailable. See doc.go for the overview.
 func (s *shard[K]) load(t *task.T) error {
 	for s.awaitRepair(t, nil) {
 		if s.ending(t) {
 			return nil
 		}
 	}
+
+	// The load must reach the log end. A new leader's high watermark may be below records that the previous leader has
+	// acknowledged, and this leader will commit the others too.
 	start, end := s.log.Bounds()
 	began := t.Now()
 	if task.Buggify(t.Runtime(), "slow-coordinator-load") { // as with far more state than a run can build up
 		t.Sleep(began.Add(200 * time.Millisecond))
 	}
+
+	// A read returns only about loadBytes, so the loop goes on for as long as the reads advance.
 	l := loader[K]{s: s, inflate: new(record.Decompressor)}
 	for next := start; next < end; {
 		if s.ending(t) {
@@ -50,6 +55,9 @@ func (s *shard[K]) load(t *task.T) error {
 		}
 		next = after
 	}
+
+	// The last records may not be committed yet. A reply that did not wait for them could show state that the next
+	// failover takes back.
 	s.written = end
 	s.c.report(ShardLoaded{Partition: s.partition, Epoch: s.epoch, Start: start, End: end, Records: l.records,
 		Malformed: l.malformed, Unserved: s.core.unserved(), TookMs: t.Now().Sub(began).Milliseconds()})
@@ -78,12 +86,14 @@ func (s *shard[K]) read(t *task.T, offset int64) ([]byte, error) {
 		if err == nil {
 			return b, nil
 		}
+
 		if _, lost := s.log.Committed(offset); lost != nil || s.ending(t) {
 			return nil, err
 		}
 		if s.awaitRepair(t, err) {
 			continue
 		}
+
 		s.c.report(LoadDelayed{Partition: s.partition, Offset: offset, Err: err})
 		t.Park(t.Now().Add(pause))
 	}
@@ -167,9 +177,12 @@ func (l *loader[K]) batch(b []byte, h *record.Header, from, end int64) error {
 }
 
 func (l *loader[K]) record(r *record.Record, producer, from, end int64) {
+	// A read returns whole batches, which may reach outside the range. end is exclusive: the record at end-1 is the
+	// newest change, and may have been acknowledged.
 	if r.Offset < from || r.Offset >= end {
 		return
 	}
+
 	l.records++
 	if err := l.s.core.Replay(r.Offset, producer, r.Key, r.Value); err != nil {
 		l.malformed++

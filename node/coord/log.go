@@ -17,7 +17,7 @@ var (
 )
 
 // Log is one partition of a coordinator's topic, led by this broker in one epoch. Only the task that runs that
-// partition's coordinator calls it.
+// partition's coordinator calls it. The package comment says what follows from each of its failures.
 type Log interface {
 	// Append writes one batch, built with base offset 0, and returns its assigned base offset. It must fail if the
 	// leader epoch has changed.

@@ -23,6 +23,7 @@ const (
 const shortLoad = task.Timeout(2 * time.Second)
 
 // mailbox is the part of a [shard] that other tasks use: they submit requests to it, and they stop it.
+// See doc.go for the overview.
 type mailbox struct {
 	name      string // names the shard's task
 	partition int32
@@ -68,6 +69,7 @@ const (
 func (m *mailbox) do(o *op) (any, int16) {
 	t := o.t
 	read := o.read
+
 	m.mu.Lock()
 	if code := m.refusal(t.Now); code != 0 {
 		m.mu.Unlock()
@@ -76,10 +78,12 @@ func (m *mailbox) do(o *op) (any, int16) {
 	m.requests = append(m.requests, o)
 	runner := m.task
 	m.mu.Unlock()
+
 	if task.Checked(t.Runtime()) {
 		o.queued = t.Now()
 	}
 	wake(runner)
+
 	for {
 		m.mu.Lock()
 		state := o.state
@@ -90,6 +94,7 @@ func (m *mailbox) do(o *op) (any, int16) {
 			m.mu.Unlock()
 			return nil, CodeNotCoordinator
 		}
+
 		until := clock.Never
 		if state == opQueued && m.phase == phaseLoading {
 			until = m.holdUntil
@@ -104,10 +109,13 @@ func (m *mailbox) do(o *op) (any, int16) {
 		if state == opDone {
 			return msg, code
 		}
+
+		// Before opParked, the shard has yet to read the request. Its buffer could be reused for another request meanwhile.
 		if state == opParked && read != nil {
 			read()
 			read = nil
 		}
+
 		if t.Stopping() {
 			t.ParkHard()
 		} else {
@@ -122,6 +130,7 @@ func (m *mailbox) refusal(now func() clock.Instant) int16 {
 	case m.stopped || m.phase == phaseEnded:
 		return CodeNotCoordinator
 	case m.phase == phaseLoading && now() >= m.holdUntil:
+		// Until holdUntil, requests are queued instead, because a refusal costs a client more than a short wait; see shortLoad.
 		return CodeLoadInProgress
 	}
 	return 0
@@ -142,6 +151,7 @@ func (m *mailbox) abandon(o *op) {
 // notify submits a command that has no reply.
 func (m *mailbox) notify(c command) {
 	m.mu.Lock()
+	// A loading shard gets the command too. Nobody repeats a notification, and the log that is being loaded does not reflect it.
 	m.notifications = append(m.notifications, c)
 	runner := m.task
 	m.mu.Unlock()
@@ -186,6 +196,7 @@ func (m *mailbox) take() (notifications []command, o *op) {
 	if notifications != nil {
 		return notifications, nil
 	}
+
 	if len(m.requests) > 0 {
 		o = m.requests[0]
 		m.requests[0] = nil

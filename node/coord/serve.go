@@ -6,16 +6,18 @@ import (
 )
 
 // serve handles requests, timers and advances of the high watermark until s is stopped or this broker can no
-// longer lead the partition.
+// longer lead the partition. See doc.go for the overview.
 func (s *shard[K]) serve(t *task.T) error {
 	s.clock.Progress(t.Now())
 	if err := s.effects(t, s.core.loaded(s.now(t))); err != nil {
 		return err
 	}
 	s.assertStep(t)
+
 	s.mu.Lock()
 	s.phase = phaseServing
 	s.mu.Unlock()
+
 	for !s.ending(t) {
 		busy, err := s.runOnce(t)
 		if err != nil {
@@ -31,10 +33,13 @@ func (s *shard[K]) serve(t *task.T) error {
 	return nil
 }
 
+// now returns the time for the core. Its monotonic part leaves out stalls, during which no client could be heard.
 func (s *shard[K]) now(t *task.T) moment { return moment{s.clock.At(t.Now()), t.UnixMilli()} }
 
 // wakeAt returns when the next timer fires or the oldest deferred reply times out, whichever is earlier.
 func (s *shard[K]) wakeAt(t *task.T) clock.Instant {
+	// Nothing else wakes an idle shard for its timers. Their deadlines are on s.clock, which falls behind the task's
+	// clock with each stall, so they must be converted.
 	next := s.timers.next()
 	if len(s.deferred) == 0 {
 		return s.clock.Idle(t.Now(), next)
@@ -49,6 +54,10 @@ func (s *shard[K]) runOnce(t *task.T) (busy bool, err error) {
 	if err := s.deliver(t); err != nil {
 		return true, err
 	}
+
+	// The time is read before the backlog, so every request that arrived before that time is handled first. A timer
+	// that becomes due meanwhile waits for the next call, because its heartbeat may be queued by then. Requests that
+	// arrive meanwhile do not extend the loop, or a busy shard would never fire a timer.
 	began := s.now(t).Mono
 	for range max(s.backlog(), 1) {
 		handled, err := s.handleNext(t)
@@ -60,6 +69,7 @@ func (s *shard[K]) runOnce(t *task.T) (busy bool, err error) {
 		}
 		busy = busy || handled
 	}
+
 	due := s.timers.due(began)
 	for _, key := range due {
 		if err := s.effects(t, s.core.expired(s.now(t), key)); err != nil {
@@ -84,6 +94,7 @@ func (s *shard[K]) handleNext(t *task.T) (handled bool, err error) {
 		if o == nil && len(notifications) == 0 {
 			return handled, nil
 		}
+
 		handled = true
 		for _, c := range notifications {
 			if err := s.effects(t, s.core.handle(s.now(t), 0, c)); err != nil {
@@ -95,6 +106,7 @@ func (s *shard[K]) handleNext(t *task.T) (handled bool, err error) {
 				return true, err
 			}
 		}
+
 		if err := s.deliver(t); err != nil || o != nil {
 			return true, err
 		}

@@ -17,6 +17,7 @@ import (
 
 // shard is the coordinator for one partition of an internal topic. Its task runs the [core], which is the
 // coordinator's state machine. Request handlers pass their requests to that task through the mailbox.
+// See doc.go for the overview.
 type shard[K comparable] struct {
 	*mailbox
 	c   *host
@@ -77,14 +78,18 @@ func (s *shard[K]) run(t *task.T, newCore func(name string, epoch int32) core[K]
 	s.task = t
 	s.phase = phaseLoading
 	s.mu.Unlock()
+
 	s.core = newCore(s.name, s.epoch)
 	s.running = s.c.tasks.Sub(s.name + " action")
 	s.clock = stall.NewClock(t.Now(), defaultCommitTimeout)
 	s.timers.init(s.now(t).Mono)
+
 	err := s.load(t)
 	if err == nil {
 		err = s.serve(t)
 	}
+
+	// The requests fail before the wait for the actions, so that a slow action does not keep clients from the next coordinator.
 	s.running.Stop()
 	s.end(err)
 	s.running.Wait(t)
@@ -94,6 +99,7 @@ func (s *shard[K]) handle(t *task.T, o *op) error {
 	s.tickets++
 	s.waiting[s.tickets] = o
 	err := s.step(t, s.tickets, o)
+
 	o.build = nil // drop the reference to the request
 	s.mu.Lock()
 	waits := o.state == opHandling
@@ -121,13 +127,18 @@ func (s *shard[K]) step(t *task.T, k ticket, o *op) error {
 // broker can no longer lead the partition.
 func (s *shard[K]) effects(t *task.T, fx effects[K]) error {
 	s.apply(t, fx)
+
+	// Every record goes through the log before the core replays it. State that skipped the log would be lost in a
+	// failover, although clients had seen it.
 	for ; len(fx.records) > 0; s.apply(t, fx) {
 		base, err := s.append(t, fx.records, fx.inTxn)
 		if err == nil {
+			// s.written must rise before apply queues the replies of this batch, or they would not wait for its commit.
 			s.written = base + int64(len(fx.records))
 			fx = s.core.appended(s.now(t), base)
 			continue
 		}
+
 		code, lost := refusedCode(err)
 		if lost {
 			return err
@@ -164,6 +175,7 @@ func (s *shard[K]) append(t *task.T, records []record.Record, inTxn bool) (int64
 		opts.ProducerEpoch = s.txn.Producer.Epoch
 		opts.BaseSequence = 0
 	}
+
 	batch, err := s.c.batches.build(s.builder[:0], opts, records, t.UnixMilli())
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrTooLarge, err)
@@ -172,6 +184,7 @@ func (s *shard[K]) append(t *task.T, records []record.Record, inTxn bool) (int64
 	if cap(s.builder) > 1<<20 {
 		s.builder = nil
 	}
+
 	if inTxn {
 		return s.appendTxn(t, batch, s.txn)
 	}
@@ -187,10 +200,14 @@ func (s *shard[K]) apply(t *task.T, fx effects[K]) {
 	for _, e := range fx.events {
 		s.c.emit(e)
 	}
+
 	for _, run := range fx.actions {
 		s.actions = append(s.actions, pendingAction{run, s.written})
 	}
 	s.prune(fx.pruneBelow)
+
+	// A reply waits for s.written even if its command wrote nothing. It may show the effect of an earlier record that
+	// is only in this broker's log, and that a failover would remove.
 	until := t.Now().Add(s.c.commitTimeout)
 	for _, r := range fx.replies {
 		o := s.waiting[r.ticket]
@@ -208,6 +225,7 @@ func (s *shard[K]) sendCommitted(t *task.T) error {
 	if len(s.deferred) == 0 {
 		s.clock.Progress(now)
 	}
+
 	for ; n < len(s.deferred); n++ {
 		d := &s.deferred[n]
 		done, err := s.log.Committed(d.next)
@@ -218,12 +236,15 @@ func (s *shard[K]) sendCommitted(t *task.T) error {
 		if done {
 			s.clock.Progress(now)
 		}
+
 		switch {
 		case done:
 			s.complete(d.op, d.msg, 0)
 		case now >= d.until:
+			// The records may yet be committed or lost, so d.msg could be false. This error makes the client retry.
 			s.complete(d.op, nil, CodeNotAvailable)
 		default:
+			// The later replies need at least this offset, and have no earlier deadline.
 			s.dropSent(n)
 			return nil
 		}
@@ -261,6 +282,7 @@ func (s *shard[K]) watch() {
 	if len(s.deferred)+len(s.actions) == 0 {
 		return
 	}
+
 	next := s.written
 	if len(s.deferred) > 0 {
 		next = s.deferred[0].next
@@ -268,6 +290,7 @@ func (s *shard[K]) watch() {
 	if len(s.actions) > 0 {
 		next = min(next, s.actions[0].next)
 	}
+
 	s.mu.Lock()
 	owed := s.watching
 	s.watching = true
@@ -276,7 +299,10 @@ func (s *shard[K]) watch() {
 	if owed {
 		return
 	}
+
 	s.log.Watch(next, func() {
+		// A watch fires once. The flag is cleared before the wake-up, so that the woken task registers the next watch.
+		// Otherwise committed replies would wait until something else woke the task.
 		s.mu.Lock()
 		s.watching = false
 		s.mu.Unlock()
@@ -286,6 +312,7 @@ func (s *shard[K]) watch() {
 
 // end fails all outstanding requests with NOT_COORDINATOR and reports the end of the shard.
 func (s *shard[K]) end(err error) {
+	// The phase changes in the same critical section that empties the mailbox, so no request can be queued afterwards.
 	s.mu.Lock()
 	s.phase = phaseEnded
 	s.failure = err
@@ -294,7 +321,11 @@ func (s *shard[K]) end(err error) {
 	s.requests = nil
 	s.notifications = nil
 	s.mu.Unlock()
+
 	s.core.unloaded()
+
+	// A request waits in one of three places: for its commit, in the core, or in the mailbox. Its task has no deadline
+	// once the shard has loaded, so a request that is left out here would never get a response.
 	for _, d := range s.deferred {
 		s.complete(d.op, nil, CodeNotCoordinator)
 	}
@@ -306,5 +337,6 @@ func (s *shard[K]) end(err error) {
 	for _, o := range left {
 		s.complete(o, nil, CodeNotCoordinator)
 	}
+
 	s.c.report(ShardEnded{Partition: s.partition, Epoch: s.epoch, Err: err})
 }

@@ -120,6 +120,9 @@ func (h *Listener) follow(c shards, td *meta.TopicDelta) {
 		}
 		return
 	}
+
+	// The topic may have been created with another count than this broker's setting. Brokers that used different counts
+	// would look for a group or a transactional id in different partitions.
 	c.SetPartitions(int32(len(td.New.Partitions)))
 	for _, index := range td.Changed() {
 		h.followPartition(c, td.New, index)
