@@ -34,6 +34,7 @@ func (c *Coordinator) WriteMarker(t *task.T, w TxnWrite, marker record.EndTxnMar
 
 // writeMarker appends a transaction marker. It runs in the one task that appends to this partition, so the
 // coordinator's state machine sees markers and records in the log's order.
+// See node/txn/doc.go for the overview of markers.
 func (s *shard[K]) writeMarker(t *task.T, k ticket, o *op) error {
 	p := o.txn.Producer
 	base, err := s.appendTxn(t, record.AppendEndTxnBatch(nil, p.ID, p.Epoch, *o.marker, t.UnixMilli()), o.txn)
@@ -46,6 +47,8 @@ func (s *shard[K]) writeMarker(t *task.T, k ticket, o *op) error {
 		s.complete(o, nil, code)
 		return nil
 	}
+
+	// The reply waits for s.written like any other, so the transaction cannot complete before this marker is committed.
 	s.written = base + 1
 	s.core.ReplayMarker(p.ID, o.marker.Type == record.Commit)
 	s.apply(t, effects[K]{replies: []reply{{ticket: k}}})

@@ -89,10 +89,14 @@ func (c *TxnCoordinator) DoIn(t *task.T, partition, leaderEpoch int32, cmd txn.C
 // command again.
 func (c *TxnCoordinator) Decide(t *task.T, id string, cmd txn.Command) txn.Result {
 	r := c.decide(t, id, cmd)
+
+	// A success can be stale too. In version 1 of the protocol, a replaced coordinator takes the EndTxn of a later
+	// transaction for a retry of the last one that it knows, and would acknowledge a commit that nobody has recorded.
 	mayBeStale := r.Final() || r.Repeated
 	if !mayBeStale || c.replicated == nil || !c.replicated(id) {
 		return r
 	}
+
 	if r := c.decide(t, id, txn.Barrier{}); r.Code != 0 {
 		return r
 	}

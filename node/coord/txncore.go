@@ -77,11 +77,15 @@ func (c *txnCore) convert(fx txn.Effects) txnEffects {
 	for _, r := range fx.Replies {
 		out.replies = append(out.replies, reply{ticket(r.Ticket), r.Msg})
 	}
+
+	// An action starts only when the decision is committed. An earlier commit marker could outlive its decision in a
+	// failover, and the next coordinator could then abort in the other partitions. See node/txn/doc.go for the overview.
 	for _, m := range fx.Markers {
 		out.actions = append(out.actions, func(t *task.T) (command, bool) {
 			return txn.MarkersWritten{ID: m.ID}, c.env.SendMarkers(t, m, c.epoch)
 		})
 	}
+
 	for _, m := range fx.Missing {
 		out.actions = append(out.actions, func(t *task.T) (command, bool) {
 			return txn.MissingWritten{ID: m.ID, Partitions: m.Partitions}, c.env.SendMarkers(t, m, c.epoch)

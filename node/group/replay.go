@@ -43,9 +43,13 @@ func (s *Shard) ReplayMarker(producer int64, commit bool) {
 		g := s.group(k.Group)
 		tp := topicPartition{k.Topic, k.Partition}
 		o := s.txns[producer][k]
+
+		// The order of the offset records decides, and not the marker's position. Compaction keeps the later record of a
+		// key, so letting the earlier one win would give another result after a load.
 		if have, ok := g.offsets[tp]; commit && (!ok || have.at < o.at) {
 			s.setOffset(g, tp, o)
 		}
+
 		s.dropPending(g, producer, k)
 		if g.unused() {
 			s.dropUnused(g)

@@ -6,13 +6,17 @@ import (
 	"seedlog/clock"
 )
 
+// apply handles an EndTxn. See doc.go for the overview.
 func (c End) apply(s *Shard, k Ticket) {
 	e := s.ids[c.ID]
 	code := e.checkProducer(c.Producer)
+
 	switch {
 	case e != nil && e.prepared():
 		s.awaitMarkers(e, k, c)
 	case e != nil && c.repeats(e):
+		// This case precedes the check of the producer. In version 2, a retry has the epoch from before the bump, and
+		// would be fenced by its own first attempt.
 		c.repeat(s, k, e)
 	case code != 0:
 		s.reply(k, Failed(code))
@@ -55,9 +59,12 @@ func (c End) repeat(s *Shard, k Ticket, e *entry) {
 
 // prepare moves the transaction to PrepareCommit or PrepareAbort. The reply does not wait for the markers.
 func (c End) prepare(s *Shard, k Ticket, e *entry) {
+	// A backup is reading the partitions' offsets, and has already listed the transactions that are committing. A commit
+	// that began now could be in the backup for some partitions and not for others.
 	if c.Commit && s.pause.postpones(k, c) {
 		return
 	}
+
 	m := s.transition(e)
 	if m.state != ongoing {
 		m.startMs = s.now.UnixMs
@@ -67,9 +74,12 @@ func (c End) prepare(s *Shard, k Ticket, e *entry) {
 	if c.Commit {
 		m.state = prepareCommit
 	}
+
+	// With the same epoch, a delayed copy of this EndTxn would look like the end of the producer's next transaction.
 	if c.V2 {
 		m.producer.Epoch++
 	}
+
 	if m.producer.Epoch > lastClientEpoch {
 		if c.UnusedID == NoProducerID {
 			s.reply(k, Result{NeedsID: true})
@@ -77,12 +87,15 @@ func (c End) prepare(s *Shard, k Ticket, e *entry) {
 		}
 		m.nextID = c.UnusedID
 	}
+
 	s.proposeFor(k, c.ID, m, func(e *entry) { s.reply(k, Result{Producer: e.successor()}) })
 }
 
 // fence returns the metadata that aborts an open transaction on the coordinator's initiative. It bumps the
 // producer epoch, so that the producer cannot continue as if its transaction were still open.
 func (s *Shard) fence(e *entry) metadata {
+	// Only this copy changes. If e had the new epoch and the log then refused the record, the producer would be fenced
+	// by an epoch that no other coordinator knows, while its transaction stayed open.
 	m := s.transition(e)
 	m.state = prepareAbort
 	m.version = protocolVersion(s.cfg.Version >= Version2)
@@ -96,6 +109,7 @@ func (c MarkersWritten) apply(s *Shard, _ Ticket) {
 	}
 }
 
+// complete ends a prepared transaction whose markers are all committed.
 func (s *Shard) complete(e *entry) {
 	if e.state == prepareCommit && s.pause.postpones(0, MarkersWritten{ID: e.id}) {
 		// Commits are paused for a backup (see Pause), so postpones has queued this completion until the pause ends.
@@ -104,6 +118,7 @@ func (s *Shard) complete(e *entry) {
 		s.setTimer(e)
 		return
 	}
+
 	m := s.transition(e)
 	m.state = completeAbort
 	if e.state == prepareCommit {
@@ -113,5 +128,7 @@ func (s *Shard) complete(e *entry) {
 	m.nextID = NoProducerID
 	m.partitions = nil
 	m.marked = s.cfg.WritesMissingMarkers && !s.takeover.denied && len(s.takeover.decisions[e.id]) == 0
+
+	// No client retries this record, and the producer's next transaction waits for it, so a timer repeats a refused append.
 	s.propose(e.id, &m, nil, s.retryLater(e))
 }

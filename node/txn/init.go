@@ -70,6 +70,7 @@ func (c Init) grant(s *Shard, k Ticket, m metadata, p Producer) {
 func (e *entry) checkProducer(p Producer) int16 {
 	switch {
 	case e == nil || p.ID != e.producer.ID:
+		// Any other id is refused, even a larger one. Brokers allocate ids from separate blocks, so larger is not newer.
 		return kerr.InvalidProducerIDMapping.Code
 	case p.Epoch != e.producer.Epoch || p.Epoch > lastClientEpoch:
 		return kerr.ProducerFenced.Code

@@ -113,9 +113,13 @@ func (s *Shard) Replay(key, value []byte) error {
 // coordinator had decided.
 func (s *Shard) Loaded(now Now) Effects {
 	s.begin(now)
+
+	// This includes the prepared transactions. The log does not say which of their markers were written, and they have no
+	// timeout, so they would stay open for ever unless all markers were sent again.
 	for _, id := range slices.Sorted(maps.Keys(s.ids)) {
 		s.enter(s.ids[id], s.ids[id].startMs)
 	}
+
 	s.takeover.begin(s)
 	return s.end()
 }
@@ -137,11 +141,13 @@ func (s *Shard) Appended(now Now) Effects {
 	if err := s.Replay(st.record.Key, st.record.Value); err != nil {
 		panic(fmt.Sprintf("txn: own record does not replay: %v", err))
 	}
+
 	e := s.ids[st.id]
 	if e != nil && !(wasOngoing && e.state == ongoing) {
 		s.fx.Events = append(s.fx.Events, StateChanged{ID: e.id, Producer: e.producer, State: e.state})
 		s.enter(e, now.UnixMs) // time the transaction from now, so that the append's duration does not count against its timeout
 	}
+
 	if st.applied != nil {
 		st.applied(e)
 	}
@@ -156,11 +162,13 @@ func (s *Shard) Refused(code int16, now Now) Effects {
 }
 
 // enter acts on the new state of e. It requests the markers of a prepared transaction, and sets e's timer. The
-// timeout of an ongoing transaction counts from startMs.
+// timeout of an ongoing transaction counts from startMs. See doc.go for the overview.
 func (s *Shard) enter(e *entry, startMs int64) {
 	switch {
 	case e.prepared():
 		s.fx.Markers = append(s.fx.Markers, e.markers())
+		// A decision is final, so the transaction's timeout no longer applies. Expired would take it for a retry of the
+		// completion, and complete the transaction without its markers.
 		e.deadline = clock.Never
 	case e.state == ongoing:
 		e.deadline = s.endOf(startMs, int64(e.timeoutMs))

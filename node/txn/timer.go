@@ -18,10 +18,11 @@ type waiter struct {
 	until   clock.Instant
 }
 
-// awaitMarkers makes a command wait until e's transaction is complete. Between zones that takes longer than PrepareWaitMs,
-// and some clients pause for seconds after a refusal. But once the markers are overdue the wait is short, because each
-// waiting command occupies a connection between two brokers.
+// awaitMarkers makes a command wait until e's transaction is complete; see doc.go for the overview.
 func (s *Shard) awaitMarkers(e *entry, k Ticket, c Command) {
+	// Between zones the markers take longer than PrepareWaitMs, and some clients pause for seconds after a refusal. So the
+	// command waits until the markers are due. Once they are overdue the wait is short, because each waiting command
+	// occupies a connection between two brokers.
 	until := max(s.after(s.cfg.PrepareWaitMs), s.endOf(e.updateMs, s.cfg.MarkersDueMs))
 	e.waiters = append(e.waiters, waiter{k, c, until})
 	s.setTimer(e)
@@ -62,16 +63,20 @@ func (c Expired) apply(s *Shard, _ Ticket) {
 	if e == nil {
 		return
 	}
+
 	for len(e.waiters) > 0 && e.waiters[0].until <= s.now.Mono {
 		s.reply(e.waiters[0].ticket, Failed(kerr.ConcurrentTransactions.Code))
 		e.waiters = e.waiters[1:]
 	}
+
 	switch {
 	case s.now.Mono < e.deadline:
 		s.setTimer(e)
 	case e.prepared(): // a prepared transaction has a deadline only if appending its completion record failed
 		s.complete(e)
 	case e.state == ongoing:
+		// The producer does not know of this abort. If its epoch stayed valid, its further records would open a new
+		// transaction, and its commit would succeed for only a part of what it wrote.
 		m := s.fence(e)
 		timedOut := TimedOut{ID: e.id, Producer: e.producer, TimeoutMs: e.timeoutMs}
 		s.propose(e.id, &m, func(*entry) { s.fx.Events = append(s.fx.Events, timedOut) }, s.retryLater(e))

@@ -36,17 +36,19 @@ type delivery struct {
 
 // SendMarkers writes a transaction's commit or abort marker to each of its partitions that still exists. It
 // retries until it succeeds, and returns false only if t is stopped first. It implements
-// coord.TxnEnv.SendMarkers.
+// coord.TxnEnv.SendMarkers. See node/txn/doc.go for the overview.
 func (b *Broker) SendMarkers(t *task.T, m txn.Markers, coordinatorEpoch int32) bool {
 	warnAt := t.Deadline(warnEvery)
 	var failing MarkerDelayed // describes the last failed attempt
 	pauses := retry.Backoff{Min: backoffMin, Max: backoffMax}
 	for backoff := pauses.Min; !t.Stopping(); backoff = pauses.Next(backoff) {
+		// Each attempt looks up the leaders again, because a change of the leader may be why the last one failed.
 		deliveries := b.route(m.Partitions)
 		for i := range deliveries {
 			deliveries[i].retry = failing.Code != 0
 		}
 		b.deliverAll(t, m, coordinatorEpoch, deliveries)
+
 		var left []txn.Partition
 		delayed := MarkerDelayed{ID: m.ID}
 		for _, d := range deliveries {
@@ -59,18 +61,24 @@ func (b *Broker) SendMarkers(t *task.T, m txn.Markers, coordinatorEpoch int32) b
 				}
 			}
 		}
+
 		if failing.Code != 0 && failing.Partition != delayed.Partition {
 			stuck.Resolve(b.env.Events, failing)
 		}
+
+		// Success lets the coordinator forget the partitions, so no error is a reason to give up. A partition without its
+		// marker would block read_committed consumers, or give these records the outcome of the producer's next transaction.
 		if len(left) == 0 {
 			return true
 		}
+
 		failing = delayed
 		stuck.Repeat(b.env.Events, failing)
 		if t.Now() >= warnAt {
 			b.env.Events.Emit(delayed)
 			warnAt = t.Deadline(warnEvery)
 		}
+
 		m.Partitions = txn.Sorted(left)
 		t.Sleep(t.Now().Add(backoff))
 	}
@@ -123,6 +131,8 @@ func (b *Broker) deliver(t *task.T, m txn.Markers, coordinatorEpoch int32, d *de
 	for topic, indexes := range txn.ByTopic(d.partitions) {
 		part.Topics = append(part.Topics, kmsg.WriteTxnMarkersRequestMarkerTopic{Topic: topic, Partitions: indexes})
 	}
+
+	// In version 1, the producer epoch does not tell a delayed marker from that of the next transaction; see attempt.
 	if m.Version < txn.Version2 {
 		b.stamp(&part)
 	}
@@ -134,6 +144,7 @@ func (b *Broker) deliver(t *task.T, m txn.Markers, coordinatorEpoch int32, d *de
 	if d.retry {
 		requests = b.retriedMarkers
 	}
+
 	if d.leader == b.self {
 		requests.send(t, d.leader, []*call[marker]{c})
 	} else if d.leader < 0 || !requests.do(t, d.leader, c) {

@@ -74,9 +74,12 @@ func (s *sharedRequests[Q]) do(t *task.T, broker int32, c *call[Q]) bool {
 
 	// Send even if t is stopping, because the other calls in the share wait for this one.
 	s.send(t, broker, share)
+
+	// The other calls have left the queue and wait without a deadline, so nothing else would wake them.
 	for _, other := range share[1:] {
 		other.ready.Set()
 	}
+
 	s.passOn(broker)
 	return true
 }

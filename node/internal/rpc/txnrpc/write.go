@@ -26,9 +26,13 @@ type markerWrite struct {
 }
 
 // WriteMarkers appends the markers of a request and waits until they are committed.
+// See node/txn/doc.go for the overview.
 func (b *Broker) WriteMarkers(t *task.T, req *kmsg.WriteTxnMarkersRequest) *kmsg.WriteTxnMarkersResponse {
 	until := t.Deadline(commitTimeout)
 	resp, writes := b.resolve(req)
+
+	// A marker for __consumer_offsets goes through the group coordinator. Appended directly, it would leave the
+	// transaction's offsets pending in that coordinator's memory.
 	var direct, offsets []*markerWrite
 	for _, w := range writes {
 		if w.part.Topic() == coord.Topic {
@@ -37,10 +41,14 @@ func (b *Broker) WriteMarkers(t *task.T, req *kmsg.WriteTxnMarkersRequest) *kmsg
 			direct = append(direct, w)
 		}
 	}
+
+	// These markers are all appended before the first wait, so that their partitions replicate at the same time.
 	task.OverlapByKey(t, "append markers", len(direct),
 		func(i int) *replica.Partition { return direct[i].part },
 		func(t *task.T, i int) { *direct[i].code = direct[i].append(t) })
 	EachTransaction(t, len(offsets), func(t *task.T, i int) { *offsets[i].code = b.writeToGroups(t, offsets[i], until) })
+
+	// Success must mean committed. The coordinator never resends an acknowledged marker that a failover has removed.
 	for _, w := range direct {
 		if *w.code == 0 {
 			*w.code = b.awaitCommit(t, w, until)
@@ -88,6 +96,7 @@ func (b *Broker) newWrite(m *kmsg.WriteTxnMarkersRequestMarker, name string, ind
 	if err != nil {
 		return nil, partitionCode(err)
 	}
+
 	w := &markerWrite{part: part, marker: record.EndTxnMarker{Type: record.Abort, CoordinatorEpoch: m.CoordinatorEpoch}}
 	if m.Committed {
 		w.marker.Type = record.Commit
@@ -96,6 +105,9 @@ func (b *Broker) newWrite(m *kmsg.WriteTxnMarkersRequestMarker, name string, ind
 	w.Producer = txn.Producer{ID: m.ProducerID, Epoch: m.ProducerEpoch}
 	w.Check = producer.TxnCheck{V2: m.TransactionVersion >= txn.Version2}
 	w.Check.Attempt = producer.Attempt{CoordinatorEpoch: m.CoordinatorEpoch, Serial: sent.serial}
+
+	// A leader remembers serial numbers only within its epoch, so it cannot tell whether a marker that was sent in
+	// another epoch is a delayed one. The coordinator retries with the current epoch.
 	w.LeaderEpoch, err = part.LeaderEpoch(-1)
 	if epoch, bound := sent.leaderEpochs[index]; err == nil && bound && epoch != w.LeaderEpoch {
 		err = replica.ErrNotLeader
@@ -104,10 +116,13 @@ func (b *Broker) newWrite(m *kmsg.WriteTxnMarkersRequestMarker, name string, ind
 }
 
 func (w *markerWrite) append(t *task.T) int16 {
+	// The marker has exactly the coordinator's producer epoch, because it is how the partition learns of a bump. With a
+	// lower epoch, the partition would go on accepting the ended transaction's batches, or refuse the marker as outdated.
 	batch := record.AppendEndTxnBatch(nil, w.Producer.ID, w.Producer.Epoch, w.marker, t.UnixMilli())
 	if w.part.Settings().LogAppendTime {
 		record.SetLogAppendTime(batch, t.UnixMilli())
 	}
+
 	info, err := w.part.AppendTxn(t, w.LeaderEpoch, batch, storage.Coordinator, true, w.Check)
 	w.next = info.LastOffset + 1
 	return partitionCode(err)
