@@ -22,7 +22,8 @@ func (a slot) before(b slot) bool {
 	return a.at < b.at || (a.at == b.at && a.seq < b.seq)
 }
 
-// eventHeap is a four-way heap ordered by instant, then by order of insertion.
+// eventHeap is a four-way heap ordered by instant, then by order of insertion. Without the second key, the order of
+// simultaneous events would depend on what else is in the heap. See doc.go for the overview.
 type eventHeap struct {
 	slots []slot
 	seq   uint64

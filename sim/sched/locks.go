@@ -67,11 +67,14 @@ func (o *lockOrder) path(a, b int32, seen []bool) []int32 {
 // process was killed or the run has failed.
 func (rt *Runtime) inert() bool { return rt.dead || rt.s.failure != nil || rt.s.muted() }
 
-// Locking implements task.Policy.
+// Locking implements task.Policy. The package comment has the overview.
 func (rt *Runtime) Locking(m *task.Mutex) bool {
 	if rt.inert() {
 		return false
 	}
+
+	// The task may lose the processor here, before it has the mutex. That exposes code which relies on something that it
+	// read in an earlier critical section.
 	s := rt.s
 	if s.hooks.Stall != nil {
 		s.stall(m.Class())
@@ -79,6 +82,7 @@ func (rt *Runtime) Locking(m *task.Mutex) bool {
 	if s.exploreNow() {
 		s.preempt()
 	}
+
 	var t *task.T
 	if s.cur != nil {
 		t = s.cur.t
@@ -89,6 +93,7 @@ func (rt *Runtime) Locking(m *task.Mutex) bool {
 	if m.State.ClassID == 0 {
 		m.State.ClassID = s.order.class(m.Class())
 	}
+
 	m.State.Held = true
 	m.State.Owner = t
 	if p := s.cur; p != nil {

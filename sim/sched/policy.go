@@ -8,12 +8,14 @@ import (
 
 // pick returns the index in s.runnable of the task to run next. The low 32 bits of the random number r make a
 // uniform choice, which the Priorities and Starve policies may override.
+// See doc.go for the overview.
 func (s *Scheduler) pick(r uint64) int {
 	n := len(s.runnable)
 	i := int((r & 0xffffffff) * uint64(n) >> 32)
 	if n > 1 {
 		switch s.cfg.Policy {
 		case Priorities:
+			// One pick in 64 stays random, or a busy task could keep those of lower priority from ever running.
 			if r>>58 != 0 {
 				i = s.highest()
 			}
@@ -23,6 +25,7 @@ func (s *Scheduler) pick(r uint64) int {
 			}
 		}
 	}
+
 	if p := s.runnable[i]; s.cfg.Policy != Random && p.streams.disturbances.oneIn(s.cfg.ChangeEvery) {
 		s.changePoint(p, r)
 	}
@@ -54,8 +57,10 @@ func (s *Scheduler) changePoint(p *proc, r uint64) {
 
 // ready makes p runnable. With a probability of one in cfg.HoldEvery, it delays p first (see hold).
 func (s *Scheduler) ready(p *proc, why reason) {
+	// A task has only one event. A deadline that stayed in the heap would resume the task during a later wait.
 	s.heap.remove(&p.ev)
 	p.reason = why
+
 	if p.streams.holds.oneIn(s.cfg.HoldEvery) {
 		s.hold(p)
 		return
@@ -86,5 +91,6 @@ func (s *Scheduler) enqueue(p *proc) {
 
 // exploreNow reports whether the running task is to yield at this point.
 func (s *Scheduler) exploreNow() bool {
+	// A task never yields while it holds a mutex. No other task can therefore find it held, and Lock never has to wait.
 	return s.cur != nil && len(s.cur.locks) == 0 && s.cur.streams.disturbances.oneIn(s.cfg.YieldEvery)
 }

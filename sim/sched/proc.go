@@ -29,7 +29,7 @@ func (s state) String() string {
 	return [...]string{"runnable", "running", "parked", "held back", "ended"}[s]
 }
 
-// proc is the scheduler's state for one task.
+// proc is the scheduler's state for one task. See doc.go for the overview.
 type proc struct {
 	id       uint64
 	t        *task.T

@@ -16,7 +16,7 @@ type ClockParams struct {
 }
 
 // Runtime runs one incarnation of a machine, which is one simulated process from its start to its end. It
-// implements task.Runtime and task.Policy.
+// implements task.Runtime and task.Policy. The package comment has the overview.
 type Runtime struct {
 	s       *Scheduler
 	id      uint64
@@ -116,14 +116,18 @@ func (rt *Runtime) Start(t *task.T, fn func(t *task.T)) {
 	p.locks = p.lockBuf[:0]
 	p.ev.pos, p.ev.p = -1, p
 	t.Impl = p
+
+	// A killed task's deferred calls still run, and may start tasks. A real process would be gone, so these never run.
 	if rt.dead || s.muted() {
 		p.state = ended
 		return
 	}
+
 	s.nextProc++
 	p.id = s.nextProc
 	p.streams = s.streamsOf(rt.machine, t.Name())
 	p.priority = int64(p.streams.picks.Uint64() >> 2)
+
 	p.prev = rt.last
 	if rt.last == nil {
 		rt.first = p
@@ -131,6 +135,7 @@ func (rt *Runtime) Start(t *task.T, fn func(t *task.T)) {
 		rt.last.next = p
 	}
 	rt.last = p
+
 	s.log.AddString(trace.Start, p.id, t.Name())
 	s.ready(p, task.Woken)
 }
@@ -148,6 +153,7 @@ func (rt *Runtime) Park(t *task.T, until clock.Instant) task.Reason {
 	if len(p.locks) > 0 {
 		s.failHere(Locked, "parks while it holds %s", p.locks[0].Class())
 	}
+
 	at := rt.SimTime(until)
 	switch {
 	case p.token:
@@ -158,6 +164,8 @@ func (rt *Runtime) Park(t *task.T, until clock.Instant) task.Reason {
 	default:
 		s.park(p, at)
 	}
+
+	// The task yields even if it need not wait. A task that polls would otherwise never let time advance or others run.
 	p.yield()
 	return p.reason
 }
@@ -197,10 +205,13 @@ func (rt *Runtime) Wake(t *task.T) {
 	if p.rt.dead || p.state == ended || rt.s.muted() {
 		return
 	}
+
 	if p.state == parked {
 		rt.s.ready(p, task.Woken)
 		return
 	}
+
+	// The task may have checked its condition and yielded before its Park. The token keeps this wake-up from being lost.
 	p.token = true
 }
 
@@ -212,10 +223,14 @@ func (rt *Runtime) Kill() {
 	if rt.dead || s.closing {
 		return
 	}
+
+	// The flag is set before any task is unwound, so that the tasks' deferred calls have no effect.
 	rt.dead = true
 	s.log.AddString(trace.Kill, rt.id, rt.name)
+
 	switch {
 	case s.cur != nil:
+		// Only the loop may resume tasks, so the unwinding waits until the calling task has yielded.
 		s.reaping = append(s.reaping, rt)
 		if s.cur.rt == rt {
 			panic(unwind{})

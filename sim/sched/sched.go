@@ -12,6 +12,7 @@ import (
 )
 
 // Scheduler runs the tasks and callbacks of all machines in one simulation, and keeps the simulated time.
+// The package comment has the overview.
 type Scheduler struct {
 	seed uint64
 	cfg  Config
@@ -245,10 +246,13 @@ func (s *Scheduler) loop(until func() bool, deadline clock.Instant) Outcome {
 		if until != nil && until() {
 			return Met
 		}
+
+		// Due events fire before the next step. Tasks that are always runnable would otherwise starve timers and deliveries.
 		if len(s.heap.slots) > 0 && s.heap.slots[0].at <= s.now {
 			s.fire(s.heap.slots[0].e)
 			continue
 		}
+
 		if s.now >= deadline {
 			return Expired
 		}
@@ -256,6 +260,9 @@ func (s *Scheduler) loop(until func() bool, deadline clock.Instant) Outcome {
 			s.step()
 			continue
 		}
+
+		// Time may jump only here, when no task is runnable. An earlier jump would expire timeouts while the task that
+		// could prevent that was ready to run.
 		next := clock.Never
 		if len(s.heap.slots) > 0 {
 			next = s.heap.slots[0].at
@@ -271,6 +278,7 @@ func (s *Scheduler) loop(until func() bool, deadline clock.Instant) Outcome {
 				continue
 			}
 		}
+
 		if deadline < next || (len(s.heap.slots) == 0 && deadline != clock.Never) {
 			s.advance(deadline)
 			return Expired
@@ -282,6 +290,7 @@ func (s *Scheduler) loop(until func() bool, deadline clock.Instant) Outcome {
 			}
 			return Idle
 		}
+
 		s.advance(next)
 	}
 	return Failed
@@ -315,10 +324,14 @@ func (s *Scheduler) fire(e *event) {
 		if p.state == parked {
 			s.ready(p, p.onTime)
 		} else {
+			// The task's hold is over. Calling ready instead could hold it again.
 			s.enqueue(p)
 		}
 		return
 	}
+
+	// The event is released before the callback runs, so that a Cancel from inside the callback finds it fired. The
+	// fields are copied first, because release clears them.
 	cb := e.cb
 	rt := e.rt
 	seq := s.heap.seq
@@ -326,6 +339,7 @@ func (s *Scheduler) fire(e *event) {
 	if rt != nil && rt.dead {
 		return
 	}
+
 	s.sinceCall = 0
 	s.log.Add(trace.Call, seq, 0, uint64(s.now))
 	cb.Fire()
@@ -338,6 +352,9 @@ func (s *Scheduler) step() {
 	if s.failure != nil {
 		return
 	}
+
+	// The draw comes from a runnable task's own stream. With one stream for all picks, a step more or less on one machine
+	// would change every later pick on all machines.
 	last := len(s.runnable) - 1
 	r := s.runnable[last].streams.picks.Uint64()
 	i := s.pick(r)
@@ -345,6 +362,7 @@ func (s *Scheduler) step() {
 	s.runnable[i], s.runnable[last] = s.runnable[last], nil
 	s.runnable = s.runnable[:last]
 
+	// A step takes time. Otherwise the clock would stand still for as long as any task was runnable.
 	span := uint64(max(s.cfg.StepMaxNs-s.cfg.StepMinNs, 1))
 	s.advance(s.now + clock.Instant(s.cfg.StepMinNs) + clock.Instant((r>>32)*span>>32))
 	s.log.Add(trace.Pick, p.id, r, uint64(s.now))
@@ -418,10 +436,12 @@ func (s *Scheduler) unwindAll(rt *Runtime) {
 	}
 	clear(s.runnable[len(kept):])
 	s.runnable = kept
+
 	for rt.first != nil {
 		p := rt.first
 		s.heap.remove(&p.ev)
 		if p.w == nil {
+			// The task has never run, so it has no stack to unwind. Resuming it would start its function.
 			p.end()
 			continue
 		}

@@ -33,7 +33,7 @@ const (
 	noise                 // like timed, but its seed also includes the extra seed "schedule" of StartWindows
 )
 
-// source is the rand.Source behind one named random stream of a run.
+// source is the rand.Source behind one named random stream of a run. doc.go explains why each part has its own.
 type source struct {
 	s    *Scheduler
 	kind streamKind
@@ -72,6 +72,8 @@ func (src *source) restart() {
 }
 
 func (src *source) Uint64() uint64 {
+	// A stream is reseeded at its next draw, so a new window costs nothing for unused streams. It restarts only if its
+	// own key has changed. Otherwise a sequential stream would repeat its draws in every window.
 	if epoch := src.s.keying.epoch; src.epoch != epoch {
 		src.epoch = epoch
 		if src.key != src.currentKey() {
@@ -79,6 +81,7 @@ func (src *source) Uint64() uint64 {
 			src.restart()
 		}
 	}
+
 	v := src.pcg.Uint64()
 	if src.id != 0 {
 		src.s.log.Add(trace.Draw, src.id, v, 0)

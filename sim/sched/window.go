@@ -17,6 +17,7 @@ type Branch struct {
 }
 
 // keying holds the inputs to the streams' seeds other than the run's seed and the stream names.
+// See doc.go for the overview.
 type keying struct {
 	origin   clock.Instant
 	window   uint64 // the number of the current Window, starting at 1; 0 before StartWindows
