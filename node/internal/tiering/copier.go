@@ -58,9 +58,66 @@ type change struct {
 }
 
 // maintain is one pass of background work. It uploads at most one segment, so that partitions take turns.
+//
+// A replica may delete a local segment only when the object store has its records. But a request to the store can
+// fail and still take effect, even much later, and a replaced leader may go on writing. So an uploaded object counts
+// for nothing until the partition's manifest lists it. The manifest is the only object that is ever replaced, and
+// that write is conditional on the version that the writer knows. See docs/decisions/0105-tiered-storage.md.
+//
+// # Invariant
+//
+// Every committed offset from the log start on is in the local log, or in an object that the manifest lists. The
+// manifest's entries never overlap. An object is therefore written before the manifest that lists it, and deleted
+// only after a manifest without it is committed.
+//
+// # Steps
+//
+// A leader takes all these steps, and a follower only the last:
+//
+//  1. Read the manifest, usually once in each leader epoch. Stop if a later leader has written it, or if the local log
+//     does not continue it.
+//  2. Apply retention. The new log start is durable before a manifest drops the entries below it.
+//  3. Upload the batches from the manifest's end to the end of a sealed segment below the last stable offset, and then
+//     their index. The keys contain the next manifest's sequence number and a random number, so no two attempts collide.
+//  4. Commit: write the next manifest, on condition that the store still has the one that it is based on.
+//  5. Delete the objects that retention has dropped from the manifest, unless the backup keeps them. A pass that has
+//     nothing to commit may sweep instead, which also deletes the objects of failed uploads.
+//  6. Evict the local segments that local retention no longer keeps, if the manifest covers them with the same leader
+//     epoch and the store really has their objects.
+//
+// # Example
+//
+// Manifest 7 ends at offset 200. Replicas roll at different offsets, so the leader's segment may begin before that.
+//
+//	offset          0          150   200        300   320
+//	manifest 7      |-----------------|
+//	local segments              |--- sealed -----|- active -->    the last stable offset is 320
+//	upload                            |----------|
+//	manifest 8      |-----------------|----------|
+//
+// The leader uploads the offsets 200 to 299 under keys with the sequence number 8, and replaces manifest 7 with 8.
+// Only then may it evict the segment that begins at 150.
+//
+// # When a commit fails
+//
+// If the write gets no response, the change stays pending, and the next pass sends the same manifest again. If the
+// condition then fails, the leader reads the manifest. Finding its own ID there means that the first write succeeded.
+//
+// Suppose instead that a new leader has committed its own manifest 8, with the offsets 200 to 279. The old leader's
+// write can never succeed now, so a sweep deletes its objects. If the old leader's write arrives first, the new leader
+// loses the race and continues from 300. That is safe, because a leader uploads only committed records, which every
+// cleanly elected leader has. After an unclean election, the new leader writes the manifest before it serves (restart.go).
+//
+// # Files
+//
+// This file has the pass, upload.go writes a segment's objects, and partition.go reads and caches the manifest.
+// Package plan decides what is due, and package remotelog defines the objects (docs/formats/remote-log.md).
+// storage.Log.Export supplies the batches, and storage.Log.Evict removes the segments.
 func (p *Partition) maintain(t *task.T) clock.Instant {
 	c := &p.copier
 	v, ok := p.view()
+
+	// A pending change or an unfinished upload belongs to one leader epoch and one generation, and must not outlive them.
 	if v != c.view {
 		interval := p.m.keptSweepInterval()
 		*c = copierState{view: v, evictAt: c.evictAt, sweepAt: t.Now().Add(interval - time.Duration(p.m.random()%uint64(interval/2)))}
@@ -68,6 +125,7 @@ func (p *Partition) maintain(t *task.T) clock.Instant {
 	if !ok || v.Recovers {
 		return clock.Never
 	}
+
 	again := clock.Never
 	err := error(nil)
 	if v.Leads {
@@ -75,9 +133,12 @@ func (p *Partition) maintain(t *task.T) clock.Instant {
 		err = cmp.Or(err, p.rollIdle(t))
 		p.m.sweeper.checkAbandoned(v.at)
 	}
+
+	// A fenced leader, a lost manifest and a diverged log all put the store in doubt, so the local records may be the only copy.
 	if t.Now() >= c.evictAt && !errors.Is(err, errFenced) && !errors.Is(err, errManifestLost) && c.divergedAt == 0 {
 		err = cmp.Or(err, p.evict(t, v))
 	}
+
 	if v.Leads && c.divergedAt == 0 {
 		rebuilt, rebuildErr := p.rebuildIfAllowed(t, v, err)
 		err = cmp.Or(rebuildErr, err)
@@ -85,6 +146,7 @@ func (p *Partition) maintain(t *task.T) clock.Instant {
 			c.pending = nil
 		}
 	}
+
 	if retryAt := p.finish(t, v, err, &c.failures); err != nil {
 		return retryAt
 	}
@@ -115,27 +177,35 @@ func (p *Partition) rollIdle(t *task.T) error {
 func (p *Partition) lead(t *task.T, v view) (again clock.Instant, err error) {
 	c := &p.copier
 	s := p.known(v.at)
+
+	// An earlier leader may have changed the manifest. Within the epoch, this leader's commits keep the cache current, and
+	// their condition reveals another writer. Reading in every pass would cost requests even for idle partitions.
 	if s == nil || s.readInEpoch < v.LeaderEpoch {
 		if s, err = p.refresh(t, v); err != nil {
 			return 0, cmp.Or(err, p.expireWithoutManifest(t, v))
 		}
 	}
+
 	if s.LeaderEpoch <= v.LeaderEpoch && p.expiredElsewhere(&s.Manifest) {
 		if x := p.newChange(v, s); p.reclaim(x) {
 			c.pending = x
 			return t.Now(), p.commitPending(t, v)
 		}
 	}
+
 	l, err := p.applyRetention(t, v, s)
 	if err != nil {
 		return 0, err
 	}
+
 	// Sync the local log up to the manifest's end: another replica may have uploaded records that are not yet
 	// durable here. A reassignment may make this the sole replica, and a sole replica does not consult the store
 	// after a crash.
 	if err := p.replica.Log().SyncTo(t, s.End); err != nil {
 		return 0, err
 	}
+
+	// A pending change may already be in the store, so it must be settled before another is built on s.
 	again = clock.Never
 	if c.pending == nil {
 		again, err = p.prepare(t, v, s, l)
@@ -143,6 +213,7 @@ func (p *Partition) lead(t *task.T, v view) (again clock.Instant, err error) {
 	if c.pending != nil {
 		return t.Now(), cmp.Or(p.commitPending(t, v), err)
 	}
+
 	if err == nil && (c.mayHaveGarbage || t.Now() >= c.sweepAt) {
 		if fresh, err := p.refresh(t, v); err != nil || fresh.ID != s.ID { // an earlier leader may have replaced the manifest since s was read
 			return t.Now(), err
@@ -169,11 +240,13 @@ func (p *Partition) applyRetention(t *task.T, v view, s *cachedManifest) (plan.L
 		return l, fmt.Errorf("%w: it ends at offset %d", errDiverged, s.End)
 	}
 	p.copier.divergedAt = 0
+
 	if last := l.LocalStart - 1; l.Start <= last && l.EpochAt(last) < 0 && s.EpochAt(last) >= 0 {
 		if err := p.replica.Log().RestoreEpochs(t, s.Epochs); err != nil {
 			return l, err
 		}
 	}
+
 	recorded := max(l.Start, s.Start)
 	if recorded >= s.End {
 		// Partition.checkManifest has established that any offsets in [recorded, l.LocalStart) were deleted, not lost.
@@ -183,9 +256,13 @@ func (p *Partition) applyRetention(t *task.T, v view, s *cachedManifest) (plan.L
 	if start > recorded && !p.replica.MayExpire(t, start) {
 		start = recorded
 	}
+
 	if start == l.Start {
 		return l, nil
 	}
+
+	// The log itself must store the new start. If only the manifest followed it, the log would go on offering offsets
+	// whose objects are deleted.
 	if err := p.expire(t, l, recorded, start); err != nil {
 		return l, err
 	}
@@ -261,6 +338,9 @@ func (p *Partition) newChange(v view, s *cachedManifest) *change {
 func (p *Partition) prepare(t *task.T, v view, s *cachedManifest, l plan.Log) (again clock.Instant, err error) {
 	again = clock.Never
 	topic := p.replica.Settings().Tiering
+
+	// The log may start beyond the manifest's end, for example after DeleteRecords. That must not stop the uploads:
+	// RaiseStart below moves the manifest's end up to the log start, and the upload continues from there.
 	due := !topic.CopyDisabled && plan.UploadDue(&s.Manifest, l, plan.Limits{Ms: topic.CopyLagMs, Bytes: topic.CopyLagBytes}, t.UnixMilli())
 	if due {
 		err = p.checkUnfinished(t, s, l)
@@ -275,15 +355,19 @@ func (p *Partition) prepare(t *task.T, v view, s *cachedManifest, l plan.Log) (a
 			again = t.Now().Add(p.m.backoff(1))
 		}
 	}
+
 	expired := !s.Empty() && s.Start < l.Start
 	if !due && !expired {
 		return again, err
 	}
+
 	x := p.newChange(v, s)
 	x.unlisted = x.next.RaiseStart(l.Start)
 	if due {
 		err = p.upload(t, x, l)
 	}
+
+	// An expiry is committed even if the upload has failed, so that failing uploads do not stop retention.
 	if x.uploaded != nil || expired {
 		p.copier.pending = x
 	}
@@ -295,6 +379,8 @@ func (p *Partition) prepare(t *task.T, v view, s *cachedManifest, l plan.Log) (a
 func (p *Partition) commitPending(t *task.T, v view) error {
 	c := &p.copier
 	x := p.copier.pending
+
+	// The commit comes before any deletion. If it fails, the store keeps a manifest that still lists x.unlisted.
 	err := p.commit(t, v, x)
 	if errors.Is(err, errRaced) {
 		c.pending = nil
@@ -303,12 +389,14 @@ func (p *Partition) commitPending(t *task.T, v view) error {
 	} else if err != nil {
 		return err
 	}
+
 	c.pending = nil
 	if e := x.uploaded; e != nil {
 		p.m.count(&p.m.totals.Uploads, 1)
 		p.m.count(&p.m.totals.UploadBytes, e.Bytes)
 		p.m.env.Emit(Uploaded{p.id(), v.LeaderEpoch, e.Base, e.End, e.Bytes})
 	}
+
 	if len(x.unlisted) > 0 && p.m.keepMs() > 0 {
 		c.sweepAt = min(c.sweepAt, t.Now().Add(p.m.keptSweepInterval()))
 		return nil
@@ -331,14 +419,22 @@ func (p *Partition) commit(t *task.T, v view, x *change) error {
 			task.Violated(t.Runtime(), "assertion", "manifest %s: %v", v.at.ManifestKey(), err)
 		}
 	}
+
+	// Without the condition, a replaced leader or a delayed request could overwrite a newer manifest. That would drop
+	// entries whose local segments are already evicted.
 	body := x.next.Encode()
 	version, err := p.m.env.Objects.Put(t, v.at.ManifestKey(), objstore.Bytes(body), objstore.IfVersion(x.base.version), bucket.Deadline(t, int64(len(body))))
+
+	// Eviction trusts the cached manifest, so only a confirmed write may enter the cache. After a timeout, the store may
+	// still have x.base, which does not list the new segment.
 	if err == nil {
 		p.publish(cachedManifest{x.next, version, x.base.readInEpoch, x.base.readAtLocalStart})
 	}
 	if !errors.Is(err, objstore.ErrPrecondition) {
 		return err
 	}
+
+	// A failed condition does not prove that another leader has written, so the stored manifest has to decide.
 	switch s, readErr := p.refresh(t, v); {
 	case readErr != nil:
 		return readErr
@@ -366,6 +462,8 @@ func (p *Partition) sweep(t *task.T, v view, s *cachedManifest) error {
 		if o.Kind == remotelog.DeletionMark || (s.Obsolete(o) && destroy.Check(o.Base, o.Base+1, destroy.RecordedStart{Offset: s.Start}) == nil) {
 			deleted = append(deleted, o)
 		} else if s.Obsolete(o) && destroy.Check(o.Base, o.Base+1, destroy.FailedUpload{Own: p.m.wrote(o.ID)}) == nil {
+			// No manifest can list this upload any more, and retention deletes only listed objects, so it is up to the sweep.
+			// An upload by another cluster, or from before a quorum recovery, stays: it may be the only copy of its records.
 			obsolete = append(obsolete, o.Key())
 		} else if o.ID.Sequence == s.ID.Sequence+1 { // an uncommitted upload; it counts as abandoned unless a leader with newer metadata wrote it
 			undecided = undecided || o.ID.MetadataOffset <= seen || o.ID.Cluster != remotelog.ClusterTag(p.m.env.ClusterID)
@@ -375,6 +473,7 @@ func (p *Partition) sweep(t *task.T, v view, s *cachedManifest) error {
 	if err != nil {
 		return err
 	}
+
 	released, pause, err := p.m.release(t, v.at, deleted)
 	obsolete = append(obsolete, released...)
 	if err = cmp.Or(err, p.m.delete(t, obsolete)); err != nil {
@@ -383,6 +482,7 @@ func (p *Partition) sweep(t *task.T, v view, s *cachedManifest) error {
 	if len(obsolete) > 0 {
 		p.m.env.Emit(Swept{v.at.Prefix(), int64(len(obsolete))})
 	}
+
 	// Report a lost object while its records are still on this disk, from where a repair can upload them again.
 	for _, e := range s.From(p.replica.Log().LocalStartOffset()) {
 		if !e.IsGap() && listed[e.ID] < 2 {
@@ -391,6 +491,7 @@ func (p *Partition) sweep(t *task.T, v view, s *cachedManifest) error {
 			}
 		}
 	}
+
 	c.mayHaveGarbage = undecided
 	c.sweepAt = t.Now().Add(pause)
 	if undecided {
@@ -436,6 +537,7 @@ func (p *Partition) evictSegments(t *task.T, v view, l plan.Log, unwanted []plan
 	if len(unwanted) == 0 {
 		return nil
 	}
+
 	c := &p.copier
 	log := p.replica.Log()
 	s := p.known(v.at)
@@ -453,6 +555,7 @@ func (p *Partition) evictSegments(t *task.T, v view, l plan.Log, unwanted []plan
 		c.rereadAt = t.Now().Add(c.idlePause)
 		c.idlePause = retry.Backoff{Min: millis(p.m.env.Config().RetentionCheckMs), Max: millis(p.m.config().SweepIntervalMs)}.Next(c.idlePause)
 	}
+
 	if s == nil || p.expiredElsewhere(&s.Manifest) {
 		return nil
 	}
@@ -468,10 +571,14 @@ func (p *Partition) evictSegments(t *task.T, v view, l plan.Log, unwanted []plan
 			p.m.copiers.add(p)
 		}
 	}
+
+	// The manifest proves that the objects were written, but not that the store still has them.
 	if err := p.confirmStored(t, v, s, l.LocalStart, end); err != nil {
 		c.evictAt = 0
 		return err
 	}
+
+	// Equal leader epochs normally prove equal records, but disks that were restored from an older copy reuse epochs.
 	if err := p.confirmSameRecords(t, v, s, p.offsetsToCompare(s, l, end)); err != nil {
 		c.evictAt = 0
 		if v.Leads && errors.Is(err, errDiverged) {
@@ -479,6 +586,9 @@ func (p *Partition) evictSegments(t *task.T, v view, l plan.Log, unwanted []plan
 		}
 		return err
 	}
+
+	// Evict gets the manifest's epoch and compares it with the log's, because the log may have been truncated and
+	// rewritten during the requests above. The log's own epoch would match any records.
 	bytes, err := log.Evict(t, v.at.Generation, end, s.EpochAt(end-1))
 	if local := log.LocalStartOffset(); err == nil && local > l.LocalStart {
 		p.m.env.Emit(Evicted{p.id(), l.LocalStart, local, bytes})

@@ -4,8 +4,8 @@
 //
 // A [Manager] has four kinds of background workers:
 //
-//   - The copiers pool runs periodically. On a leader it applies retention, uploads segments, commits the
-//     manifest and deletes obsolete objects. On every replica it evicts uploaded segments from the disk.
+//   - The copiers pool periodically uploads segments and evicts them from the disk. The overview of the upload and
+//     of the manifest's commit is on Partition.maintain in copier.go.
 //   - The followers pool recovers a newly elected leader from the store, restarts a follower's log after
 //     OFFSET_MOVED_TO_TIERED_STORAGE, and reads the manifest for a waiting consumer.
 //   - The caches download indexes and records for Fetch and ListOffsets.

@@ -113,6 +113,9 @@ func (p *Partition) isCurrent(v view) bool {
 func (p *Partition) known(at remotelog.Location) *cachedManifest {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
+	// The location includes the generation. The objects of a manifest from before tiering was last disabled are being
+	// deleted, so that manifest must not justify an eviction.
 	if p.stored == nil || p.stored.Location != at {
 		return nil
 	}
@@ -120,12 +123,16 @@ func (p *Partition) known(at remotelog.Location) *cachedManifest {
 }
 
 // refresh reads the manifest from the store and caches it. It returns errManifestLost if the manifest is
-// damaged, is older than the cached one, or lacks offsets that the replica has evicted.
+// damaged, is older than the cached one, or lacks offsets that the replica has evicted. See [Partition.maintain]
+// for the overview.
 func (p *Partition) refresh(t *task.T, v view) (*cachedManifest, error) {
 	before := &remotelog.Manifest{Location: v.at}
 	if s := p.known(v.at); s != nil {
 		before = &s.Manifest
 	}
+
+	// The log is consulted before the request. An eviction during the request may rely on a newer manifest, and would
+	// make the one that is read here look as if it had lost offsets.
 	log := p.replica.Log()
 	expected := log.HasEvicted() && log.LogStartOffset() < log.LocalStartOffset()
 	evicted := log.EvictedBelow()
@@ -137,11 +144,15 @@ func (p *Partition) refresh(t *task.T, v view) (*cachedManifest, error) {
 	} else if err != nil {
 		return nil, err
 	}
+
+	// A missing manifest reads as an empty one, which is right only before the first commit. If this replica has evicted
+	// records, an empty or older manifest would make them look deleted, and the next commit would make that final.
 	older := s.ID.Sequence < before.ID.Sequence
 	missing := expected && !s.Exists()
 	if older || missing || max(s.End, log.LogStartOffset()) < evicted {
 		return nil, fmt.Errorf("%s: %w", v.at.ManifestKey(), errManifestLost)
 	}
+
 	if err := p.checkManifest(t, v, &s); err != nil {
 		return nil, err
 	}

@@ -47,16 +47,18 @@ func (p *Partition) checkUnfinished(t *task.T, s *cachedManifest, l plan.Log) er
 
 // upload writes the local segment that contains the offset x.next.End to the store, from that offset on, along
 // with its index. It adds the new entry to the manifest x.next. It skips the objects that an unfinished upload
-// has already stored.
+// has already stored. See [Partition.maintain] for the overview.
 func (p *Partition) upload(t *task.T, x *change, l plan.Log) error {
 	c := &p.copier
 	next := x.next
 	mayHaveGarbage := p.copier.mayHaveGarbage
+
 	if c.unfinished == nil {
 		if err := p.putSegment(t, &next); err != nil {
 			return err
 		}
 	}
+
 	u := c.unfinished
 	if u.index != nil {
 		if err := p.m.create(t, next.Location.Key(remotelog.IndexObject, u.entry.Base, u.entry.ID), u.index); err != nil {
@@ -64,6 +66,7 @@ func (p *Partition) upload(t *task.T, x *change, l plan.Log) error {
 		}
 		u.index = nil
 	}
+
 	next.Append(u.entry, u.epochs)
 	if key, page := next.SealPage(task.Knob(t.Runtime(), "remote-page-entries", 1, remotelog.PageEntries)); page != nil {
 		if err := p.m.create(t, key, page); err != nil {
@@ -73,6 +76,8 @@ func (p *Partition) upload(t *task.T, x *change, l plan.Log) error {
 	if u.entry.Base < l.LocalStart {
 		p.m.env.Emit(Gap{p.id(), u.entry.Base, l.LocalStart})
 	}
+
+	// x changes only now that all objects are stored, because the caller may commit x for its expiry even after an error.
 	x.next = next
 	x.uploaded = &u.entry
 	c.unfinished = nil
@@ -103,15 +108,20 @@ func (p *Partition) putSegment(t *task.T, next *remotelog.Manifest) error {
 		return err
 	}
 	defer export.Batches.Release()
+
 	index.Aborted = export.Aborted
 	index.Producers = export.Producers
 	entry, indexObject := index.Finish(next.ID, base, export.End, t.UnixMilli())
 	if entry.IndexBytes > remotelog.MaxIndexBytes {
 		return fmt.Errorf("the index of the segment at offset %d has %d bytes, and the limit is %d", base, entry.IndexBytes, remotelog.MaxIndexBytes)
 	}
+
 	c := &p.copier
 	c.unfinished = &segmentUpload{entry, export.Epochs, indexObject}
 	c.mayHaveGarbage = true
+
+	// The deadline follows the segment's size. Without one, a request that gets no response would occupy a copier, and
+	// stop this partition's uploads for good.
 	until := bucket.Deadline(t, entry.Bytes<<c.timeouts)
 	body := &checkedBatches{file: export.Batches, chunks: index.Chunks, pace: pace}
 	if sum != nil {

@@ -88,11 +88,16 @@ func Backlog(m *remotelog.Manifest, l Log) []Segment {
 
 // UploadDue reports whether to upload the first segment of the backlog. The segment must be below the last
 // stable offset, and either lag.Ms old or followed by lag.Bytes of newer data (KIP-1241).
+// The overview of uploads is on Partition.maintain in package tiering.
 func UploadDue(m *remotelog.Manifest, l Log, lag Limits, nowMs int64) bool {
 	backlog := Backlog(m, l)
+
+	// The high watermark would not be enough. The uploaded index lists the aborted transactions and never changes, so a
+	// transaction that was still open could later be read as committed.
 	if len(backlog) == 0 || backlog[0].End > l.LastStable {
 		return false
 	}
+
 	age := nowMs - backlog[0].NewestMs
 	after := bytesFrom(l.Segments, backlog[0].End)
 	dueByAge := lag.Ms >= 0 && (age >= lag.Ms || age < 0)
@@ -116,6 +121,9 @@ func bytesFrom(segments []Segment, offset int64) (n int64) {
 func LogStart(m *remotelog.Manifest, l Log, retention Limits, nowMs int64) int64 {
 	start := max(l.Start, m.Start)
 	entries := m.From(start)
+
+	// Local bytes count only from the manifest's end. Those below it are among the entries too, and counting them twice
+	// would delete records that retention.bytes still allows.
 	total := bytesFrom(l.Segments, m.End)
 	for _, e := range entries {
 		total += e.Bytes
@@ -165,6 +173,7 @@ func Unwanted(l Log, local Limits, nowMs int64) []Segment {
 // returns -1 if there is no such segment.
 func Evictable(m *remotelog.Manifest, l Log, segments []Segment) int64 {
 	for i := len(segments) - 1; i >= 0; i-- {
+		// Equal offsets are not enough. After an unclean election, the store may have other records at these offsets.
 		if end := segments[i].End; m.Start < end && end <= m.End && l.EpochAt(end-1) == m.EpochAt(end-1) {
 			return end
 		}

@@ -115,10 +115,12 @@ func WithEpoch(list []epoch.Entry, leaderEpoch int32, start int64) []epoch.Entry
 func (m *Manifest) Obsolete(o Object) bool {
 	switch {
 	case o.Location != m.Location || o.Kind == ManifestObject || o.ID.Sequence > m.ID.Sequence:
+		// An object with a higher sequence number is unlisted only so far. The manifest that commits it may be on its way.
 		return false
 	case o.Kind == PageObject:
 		return !slices.ContainsFunc(m.Pages, func(p Page) bool { return p.ID == o.ID })
 	}
+
 	entries := m.From(o.Base)
 	if len(entries) == 0 || o.Base < entries[0].Base {
 		return true
