@@ -3,6 +3,7 @@ package node_test
 import (
 	"os"
 	"sync"
+	"sync/atomic"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
@@ -12,7 +13,8 @@ import (
 // copyableDisk is the real disk. A test can copy a directory of it while the node runs.
 type copyableDisk struct {
 	*osfs.Disk
-	names sync.RWMutex // locked for reading by each call that may add or remove a name
+	names sync.RWMutex                // locked for reading by each call that may add or remove a name
+	syncs atomic.Pointer[syncWatcher] // if set, watches the segments that are opened from then on
 }
 
 // copyTree copies a directory as a kill would leave it. No file is created, renamed or removed meanwhile.
@@ -26,7 +28,12 @@ func (d *copyableDisk) copyTree(to, from string) error {
 func (d *copyableDisk) Open(t *task.T, name string, mode disk.Mode) (disk.File, error) {
 	d.names.RLock()
 	defer d.names.RUnlock()
-	return d.Disk.Open(t, name, mode)
+
+	f, err := d.Disk.Open(t, name, mode)
+	if w := d.syncs.Load(); w != nil && err == nil {
+		return w.watch(f), nil
+	}
+	return f, err
 }
 
 func (d *copyableDisk) MkdirAll(t *task.T, name string) error {

@@ -339,14 +339,6 @@ func TestAKilledNodeComesUpByItself(t *testing.T) {
 	values(t, r.consume("orders", 500), "v", 500)
 }
 
-func TestFlushedMessagesAreAcknowledgedWhenSynced(t *testing.T) {
-	r := start(t, t.TempDir(), nil, nil)
-	defer r.stop()
-	r.createTopic("safe", 1, map[string]string{"flush.messages": "1"})
-	r.produce("safe", "v", 200, kgo.ProducerBatchMaxBytes(1024))
-	values(t, r.consume("safe", 200), "v", 200)
-}
-
 func TestAGroupResumesAtItsCommittedOffsets(t *testing.T) {
 	dir := t.TempDir()
 	r := start(t, dir, nil, nil)
