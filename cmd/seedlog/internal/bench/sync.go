@@ -124,9 +124,8 @@ type syncProducer struct {
 	replies     [1024]byte
 	got         int // bytes buffered in replies
 	check       rig.ProduceReply
-	last        int64 // the base offset in the last response
-	unsent      int   // requests that are not queued yet
-	left        int   // responses still to be received
+	unsent      int // requests that are not queued yet
+	left        int // responses still to be received
 }
 
 func newSyncGroup(addr string, n int) (g *syncGroup, err error) {
@@ -194,7 +193,6 @@ func (g *syncGroup) produce(topic string, frame []byte, n, inFlight int) error {
 	busy := 0
 	for i, p := range g.producers {
 		p.left = n / len(g.producers)
-		p.last = -1
 		p.check = rig.NewProduceReply(topic)
 		p.unsent = p.left
 		if p.left == 0 {
@@ -297,14 +295,9 @@ func (p *syncProducer) receive() (n int, err error) {
 		if len(rest) < 4+size {
 			break
 		}
-		base, err := p.check.Check(rest[4 : 4+size])
-		if err != nil {
+		if _, err := p.check.Check(rest[4 : 4+size]); err != nil {
 			return 0, err
 		}
-		if base <= p.last {
-			return 0, fmt.Errorf("offset %d after %d", base, p.last)
-		}
-		p.last = base
 		rest = rest[4+size:]
 		n++
 	}

@@ -48,8 +48,11 @@ func (c *Conn) ProduceFrame(topic string, acks int16, batch []byte) []byte {
 	return c.Frame(req)
 }
 
-// ProduceReply checks the responses to a ProduceFrame without decoding them.
-type ProduceReply struct{ codeAt, size int }
+// ProduceReply checks one connection's responses to a ProduceFrame without decoding them.
+type ProduceReply struct {
+	codeAt, size int
+	last         int64 // the base offset in the last response
+}
 
 // NewProduceReply returns a ProduceReply for the given topic. The length of the topic's name determines where
 // the error code is in a response.
@@ -57,10 +60,11 @@ func NewProduceReply(topic string) ProduceReply {
 	// The error code follows the correlation ID, the header's tags, the topic count, the topic name, the partition
 	// count and the partition index.
 	at := 4 + 1 + 1 + 1 + len(topic) + 1 + 4
-	return ProduceReply{codeAt: at}
+	return ProduceReply{codeAt: at, last: -1}
 }
 
 // Check validates the Produce response b, and returns the base offset that the broker assigned to the batch.
+// That offset must be above the one in the last response.
 func (p *ProduceReply) Check(b []byte) (int64, error) {
 	if len(b) < p.codeAt+10 {
 		return 0, fmt.Errorf("reply of %d bytes", len(b))
@@ -72,7 +76,13 @@ func (p *ProduceReply) Check(b []byte) (int64, error) {
 		return 0, fmt.Errorf("reply of %d bytes", len(b))
 	}
 	p.size = len(b)
-	return int64(binary.BigEndian.Uint64(b[p.codeAt+2:])), nil
+
+	base := int64(binary.BigEndian.Uint64(b[p.codeAt+2:]))
+	if base <= p.last {
+		return 0, fmt.Errorf("offset %d after %d", base, p.last)
+	}
+	p.last = base
+	return base, nil
 }
 
 // Produce sends the frame n times with inFlight requests outstanding. It checks that each response's base
@@ -128,7 +138,6 @@ func (c *Conn) readProduceResponses(topic string, n, records int, slots <-chan s
 // OneByOne sends the frame n times, and waits for each response before the next request.
 func (c *Conn) OneByOne(topic string, frame []byte, n int) error {
 	reply := NewProduceReply(topic)
-	last := int64(-1)
 	for range n {
 		if _, err := c.TCP.Write(frame); err != nil {
 			return err
@@ -137,14 +146,9 @@ func (c *Conn) OneByOne(topic string, frame []byte, n int) error {
 		if err != nil {
 			return err
 		}
-		base, err := reply.Check(b)
-		if err != nil {
+		if _, err := reply.Check(b); err != nil {
 			return err
 		}
-		if base <= last {
-			return fmt.Errorf("offset %d after %d", base, last)
-		}
-		last = base
 	}
 	return nil
 }

@@ -5,9 +5,6 @@ import (
 	"net"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"seedlog-interop/gen"
 	"seedlog-interop/wire"
 )
@@ -28,12 +25,11 @@ func crowd(o *options) result {
 		if frames[partition] == nil {
 			frames[partition] = c.Frame(o.produceRequest(int32(partition), batch))
 		}
+		e := produceExchange(c)
+		e.frames = append(e.frames, frames[partition])
 		workers[i] = func(time.Time) tally {
 			began := time.Now()
-			resp := kmsg.ProduceResponse{Version: produceVersion}
-			must(c.Write(frames[partition]))
-			gen.Fatal(c.Receive(&resp))
-			gen.Fatal(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
+			gen.Fatal(e.probe())
 			return tally{int64(len(batch)), []time.Duration{time.Since(began)}}
 		}
 	}

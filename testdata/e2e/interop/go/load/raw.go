@@ -119,6 +119,15 @@ func (o *options) produceRequest(partition int32, batch []byte) kmsg.Request {
 	}}
 }
 
+// produceExchange returns an exchange that checks Produce responses. The caller adds the frames.
+func produceExchange(c *wire.Conn) *exchange {
+	resp := kmsg.ProduceResponse{Version: produceVersion}
+	return &exchange{Conn: c, check: func() error {
+		gen.Fatal(c.Receive(&resp))
+		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	}}
+}
+
 func produce(o *options) result {
 	closeIdle := o.openIdle()
 	defer closeIdle()
@@ -134,11 +143,7 @@ func produce(o *options) result {
 		if err != nil {
 			return nil, err
 		}
-		resp := kmsg.ProduceResponse{Version: produceVersion}
-		e := &exchange{Conn: c, check: func() error {
-			gen.Fatal(c.Receive(&resp))
-			return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
-		}}
+		e := produceExchange(c)
 		for _, b := range batches {
 			e.frames = append(e.frames, c.Frame(o.produceRequest(partition, b)))
 		}
