@@ -258,15 +258,22 @@ func (m *failover) partitionsLedBy(n *node) (out []int) {
 	return out
 }
 
+// awaitExitOf waits for the exit of n, which was killed or asked to stop. It fails if another node exits first.
+func (m *failover) awaitExitOf(n *node) error {
+	x := <-m.exits
+	if x.n != n {
+		return fmt.Errorf("node %d ended: %v", x.n.ID, x.err)
+	}
+	return n.recordExit(x.err)
+}
+
 // measureKill kills a node. For each partition that it led, it returns the time until a new record was
 // acknowledged.
 func (m *failover) measureKill(n *node) ([]time.Duration, error) {
 	led := m.partitionsLedBy(n)
 	at := time.Now()
 	n.kill()
-	if x := <-m.exits; x.n != n {
-		return nil, fmt.Errorf("node %d ended: %v", x.n.ID, x.err)
-	} else if err := x.n.recordExit(x.err); err != nil {
+	if err := m.awaitExitOf(n); err != nil {
 		return nil, err
 	}
 	took := make([]time.Duration, len(led))
@@ -307,11 +314,7 @@ func (m *failover) measureShutdown(n *node) ([]time.Duration, error) {
 	led := m.partitionsLedBy(n)
 	at := time.Now()
 	n.stop()
-	x := <-m.exits
-	if x.n != n {
-		return nil, fmt.Errorf("node %d ended: %v", x.n.ID, x.err)
-	}
-	if err := x.n.recordExit(x.err); err != nil {
+	if err := m.awaitExitOf(n); err != nil {
 		return nil, err
 	}
 	end := time.Now()

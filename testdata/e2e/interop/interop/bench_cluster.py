@@ -105,6 +105,13 @@ class Cluster:
         self.await_health()
         return time.monotonic() - began
 
+    def time_failover(self, topic: str, victim: Node, **flags: object) -> float:
+        """Kills a node, and starts it again. Returns the seconds from the kill until the partitions in flags have acknowledged a write."""
+        seconds = self.load("failover", topic, pids="", victim=victim.process.pid, **flags).seconds
+        victim.process.wait()
+        victim.start()
+        return seconds
+
     def failover(self, topic: str, controller: bool) -> float:
         """Kills a leader that is or is not the active controller. Returns the seconds until a write is acknowledged."""
         until("preferred leaders", lambda: self.nodes[0].succeeds("topic", "elect-leaders", "--all-topic-partitions"), TIMEOUT)
@@ -113,9 +120,7 @@ class Cluster:
         partitions = json.loads(self.nodes[0].cli("topic", "describe", topic, "--format", "json"))[0]["partitions"]
         partition = next(p for p in partitions if (p["leader"] == active) == controller)
         victim = next(n for n in self.nodes if n.id == partition["leader"])
-        seconds = self.load("failover", topic, pids="", partition=partition["partition"], victim=victim.process.pid).seconds
-        victim.process.wait()
-        victim.start()
+        seconds = self.time_failover(topic, victim, partition=partition["partition"])
         self.await_health()
         return seconds
 

@@ -109,9 +109,7 @@ class Trials:
     def failover(self) -> float:
         active = self.quorum()["leader"]
         victim = next(n for n in self.cluster.nodes if n.id != active)
-        seconds = self.cluster.load("failover", "wide", pids="", partitions=self.partitions, victim=victim.process.pid).seconds
-        victim.process.wait()
-        victim.start()
+        seconds = self.cluster.time_failover("wide", victim, partitions=self.partitions)
         self.balance()
         return seconds
 
