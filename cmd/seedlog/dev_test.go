@@ -138,7 +138,7 @@ func (d *devCluster) start(id int) {
 	n := startNode(d.t, d.node(id).File())
 	d.t.Cleanup(func() {
 		_ = n.Signal(syscall.SIGTERM)
-		if code, line := n.awaitExit(); code != 0 {
+		if code, line := n.AwaitExit(waitTimeout); code != 0 {
 			d.t.Errorf("node %d ended with %d: %s", id, code, line)
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/internal/harness/testca"
 )
 
@@ -73,23 +74,20 @@ func TestAPlaceholderStopsOnlyAContainerWithoutData(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	s := shell{t, fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1))}
-	start := func(users string) *devNodeProcess {
-		n := new(devNodeProcess)
+	start := func(users string) *localnode.Broker {
 		cmd := seedlogCommand(context.Background(), t, "container", "--apply", write(t, filepath.Join(dir, "cluster.yaml"), "users: "+users))
 		cmd.Env = append(os.Environ(), "KAFKA_LOG_DIRS="+filepath.Join(dir, "data"), "KAFKA_LISTENERS=PLAINTEXT://"+s.addr)
-		cmd.Stderr = &n.stderr
-		n.Process = launch(t, cmd)
-		return n
+		return launchBroker(t, cmd)
 	}
 	const withPlaceholders = `[{name: shop, password: "${SHOP}"}, {name: new, password: "${NEW}"}]`
 
-	if code, line := start(withPlaceholders).awaitExit(); code != 1 || !strings.Contains(line, "looks like a variable") {
+	if code, line := start(withPlaceholders).AwaitExit(waitTimeout); code != 1 || !strings.Contains(line, "looks like a variable") {
 		t.Fatalf("a new container ends with %d: %s", code, line)
 	}
 	for _, users := range []string{"[{name: shop, password: $uperSecret}]", withPlaceholders} {
 		n := start(users)
-		eventually(t, "the file is applied", func() bool { return strings.Contains(n.stderr.String(), "apply-finished") })
-		requireText(t, n.stderr.String(), "apply-warning")
+		eventually(t, "the file is applied", func() bool { return strings.Contains(n.Output(), "apply-finished") })
+		requireText(t, n.Output(), "apply-warning")
 		if listed := s.words("user list"); !strings.Contains(listed, "shop") || strings.Contains(listed, "new") {
 			t.Errorf("%s gives the users %s", users, listed)
 		}

@@ -111,14 +111,14 @@ func TestAStaleIncarnationReportsOneError(t *testing.T) {
 	if err := first.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
-	code, line := first.awaitExit()
+	code, line := first.AwaitExit(waitTimeout)
 	t.Log(line)
 	if code != 1 || !strings.Contains(line, "broker 7") || !strings.Contains(line, "another running broker is registered with this node.id") {
 		t.Errorf("exit code %d, and it said %q", code, line)
 	}
 	d.await("left to its successor", func(cluster.Health) bool { return d.active(7) })
 	_ = second.Signal(syscall.SIGTERM)
-	if code, line := second.awaitExit(); code != 0 {
+	if code, line := second.AwaitExit(waitTimeout); code != 0 {
 		t.Errorf("the successor ended with %d: %s", code, line)
 	}
 }

@@ -43,7 +43,7 @@ func TestMirrorCredentialsRotateWithoutARestart(t *testing.T) {
 	mountSecret(t, dir, map[string]string{"ca.pem": source.ca.TrustStore(), "login": "password=s3cret-2"})
 	mustRunSeedlog(t, "storage", "format", "--config", write(t, file, settings("s3cret-1")))
 	node := startNode(t, file, "-v")
-	eventually(t, "the broker serves", func() bool { return strings.Contains(node.stderr.String(), "serving") })
+	eventually(t, "the broker serves", func() bool { return strings.Contains(node.Output(), "serving") })
 	to.expect(0, "", "mirror create orders --source old", "")
 	records := 1
 	awaitCopy := func() {
@@ -84,7 +84,7 @@ func TestMirrorCredentialsRotateWithoutARestart(t *testing.T) {
 	to.expect(0, "", "mirror promote orders --force", "Promoted")
 	write(t, file, own)
 	to.awaitMirrors("", "Notice: broker 1 cannot follow the credentials")
-	if log := node.stderr.String(); strings.Contains(log, "s3cret") || strings.Count(log, "mirror-credentials-reloaded") != 2 {
+	if log := node.Output(); strings.Contains(log, "s3cret") || strings.Count(log, "mirror-credentials-reloaded") != 2 {
 		t.Errorf("the log must have two reloads and no password:\n%s", log)
 	}
 }
@@ -110,7 +110,7 @@ func TestAMirrorFollowsARotationToAnotherUser(t *testing.T) {
 	}
 	mustRunSeedlog(t, "storage", "format", "--config", loginAs("first"))
 	node := startNode(t, file, "-v")
-	eventually(t, "the broker serves", func() bool { return strings.Contains(node.stderr.String(), "serving") })
+	eventually(t, "the broker serves", func() bool { return strings.Contains(node.Output(), "serving") })
 	to.expect(0, "", "mirror create orders --source old", "")
 	to.awaitMirrors("--partitions", "copying 0 1 1")
 

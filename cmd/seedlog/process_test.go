@@ -6,12 +6,14 @@ import (
 	"errors"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"seedlog/cmd/internal/harness/child"
+	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/port"
 	"seedlog/cmd/seedlog/internal/rig"
 )
@@ -74,27 +76,21 @@ func listeningBroker(t *testing.T, wrap []string, dir string, settings ...string
 	return b, c
 }
 
-// devNodeProcess is a `seedlog start` process that the test launched directly, together with its standard
-// error output.
-type devNodeProcess struct {
-	*child.Process
-	stderr syncedText
+// launchBroker starts a command that runs a broker, and kills it at the end of the test.
+func launchBroker(t *testing.T, cmd *exec.Cmd) *localnode.Broker {
+	t.Helper()
+	b := &localnode.Broker{Log: filepath.Join(t.TempDir(), "log")}
+	if err := b.Start(cmd); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(b.Kill)
+	return b
 }
 
 // startNode runs `seedlog start` with a properties file.
-func startNode(t *testing.T, file string, args ...string) *devNodeProcess {
+func startNode(t *testing.T, file string, args ...string) *localnode.Broker {
 	t.Helper()
-	n := new(devNodeProcess)
-	cmd := seedlogCommand(context.Background(), t, append([]string{"start", "--config", file}, args...)...)
-	cmd.Stderr = &n.stderr
-	n.Process = launch(t, cmd)
-	return n
-}
-
-// awaitExit waits for the process to exit, and returns its exit code and last log line.
-func (n *devNodeProcess) awaitExit() (code int, line string) {
-	n.WaitOrKill(waitTimeout)
-	return n.ExitCode(), child.LastLines(n.stderr.String(), 1)
+	return launchBroker(t, seedlogCommand(context.Background(), t, append([]string{"start", "--config", file}, args...)...))
 }
 
 // syncedText is a text buffer that is safe for concurrent use.

@@ -18,18 +18,18 @@ const recoveredClusterID = "MkU3OEVBNTcwNTJENDM2Qg"
 // manualCluster is three nodes that a test formats, starts and destroys as an operator does.
 type manualCluster struct {
 	*devCluster
-	running map[int]*devNodeProcess
+	running map[int]*localnode.Broker
 }
 
 // newManualCluster starts a cluster. Unless `static` is set, its quorum is dynamic: it begins with one voter,
 // and the other nodes add themselves automatically.
 func newManualCluster(t *testing.T, static bool) *manualCluster {
-	c := &manualCluster{newDevCluster(t, 3), map[int]*devNodeProcess{}}
+	c := &manualCluster{newDevCluster(t, 3), map[int]*localnode.Broker{}}
 	t.Cleanup(func() {
 		for id, n := range c.running {
 			n.Kill()
 			if t.Failed() {
-				t.Logf("node %d:\n%s", id, &n.stderr)
+				t.Logf("node %d:\n%s", id, n.Output())
 			}
 		}
 	})
@@ -79,7 +79,7 @@ func (c *manualCluster) start(id int) { c.running[id] = startNode(c.t, c.node(id
 func (c *manualCluster) end(id int, signal syscall.Signal) string {
 	n := c.running[id]
 	_ = n.Signal(signal) // the process may have exited
-	_, line := n.awaitExit()
+	_, line := n.AwaitExit(waitTimeout)
 	delete(c.running, id)
 	return line
 }

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/seedlog/internal/cluster"
 	"seedlog/cmd/seedlogtest"
 )
@@ -88,7 +89,7 @@ func TestARestoredRegistryReusesNoID(t *testing.T) {
 	used.add(withoutTopic.shell().startRegistry(), "alone")
 	spare := newSpare(t, t.TempDir())
 	n := spare.node(1)
-	restoreAs := func(clusterID string) *devNodeProcess {
+	restoreAs := func(clusterID string) *localnode.Broker {
 		writeSettings(t, n, append(tieredSettings(t.TempDir()), "node.id=1", "listeners=PLAINTEXT://"+n.Broker, "log.dirs="+t.TempDir()))
 		expectSchemaCommand(t, 0, "Restart the producers", "", "storage", "restore", "--config", n.File(), "--source-dir", store, "--cluster-id", clusterID)
 		process := startNode(t, n.File())
@@ -104,7 +105,7 @@ func TestARestoredRegistryReusesNoID(t *testing.T) {
 	}
 
 	_ = process.Signal(syscall.SIGKILL)
-	process.awaitExit()
+	process.AwaitExit(waitTimeout)
 	restoreAs("again")
 	used.add(spare.shell().startRegistry(), "third")
 	used.add(running, "fourth")

@@ -23,7 +23,7 @@ type resizedCluster struct {
 	shell
 	id     string
 	layout localnode.Cluster
-	nodes  map[int]*devNodeProcess
+	nodes  map[int]*localnode.Broker
 }
 
 // add formats and starts a node. Nodes 1 to 3 are also controllers.
@@ -126,7 +126,7 @@ func TestAClusterGrowsToFiveAndShrinksToThreeUnderLoad(t *testing.T) {
 		t.Skip("set SEEDLOG_LONG=1, as .ci/nightly does")
 	}
 	id, _, _ := runSeedlog(t, "", "storage", "random-uuid")
-	c := &resizedCluster{id: strings.TrimSpace(id), layout: newDevCluster(t, 5).nodes, nodes: map[int]*devNodeProcess{}}
+	c := &resizedCluster{id: strings.TrimSpace(id), layout: newDevCluster(t, 5).nodes, nodes: map[int]*localnode.Broker{}}
 	c.shell = shell{t, c.layout[0].Broker}
 	c.add(1, "--standalone")
 	c.step(fmt.Sprint("topic create orders -r 1 -p ", resizedPartitions), "")
@@ -171,7 +171,7 @@ func (c *resizedCluster) shrink() {
 	for _, id := range []int{5, 4} {
 		c.step(fmt.Sprint("cluster decommission --throttle 20000000 --id ", id), "has no replicas")
 		_ = c.nodes[id].Signal(syscall.SIGTERM)
-		if code, line := c.nodes[id].awaitExit(); code != 0 {
+		if code, line := c.nodes[id].AwaitExit(waitTimeout); code != 0 {
 			c.t.Fatalf("node %d ended with %d: %s", id, code, line)
 		}
 		c.await("", fmt.Sprint("cluster unregister --id ", id), "Unregistered")

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -53,8 +52,7 @@ func (n *securedNode) file(name string, lines ...string) string {
 }
 
 func (n *securedNode) logged(text string) bool {
-	log, _ := os.ReadFile(n.Log)
-	return strings.Contains(string(log), text)
+	return strings.Contains(n.Output(), text)
 }
 
 func (n *securedNode) login(user, password string) string {

@@ -17,7 +17,7 @@ import (
 
 // service is a node that runs as under systemd: without a terminal, and with a socket for notifications.
 type service struct {
-	devNodeProcess
+	*localnode.Broker
 	socket net.PacketConn
 }
 
@@ -37,9 +37,9 @@ func startService(t *testing.T, file string, settings ...string) *service {
 	for _, setting := range settings {
 		cmd.Args = append(cmd.Args, "--set", setting)
 	}
-	cmd.Env, cmd.Stderr = append(os.Environ(), "NOTIFY_SOCKET="+dir+"/socket"), &s.stderr
+	cmd.Env = append(os.Environ(), "NOTIFY_SOCKET="+dir+"/socket")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	s.Process = launch(t, cmd)
+	s.Broker = launchBroker(t, cmd)
 	return s
 }
 
@@ -50,7 +50,7 @@ func (s *service) awaitNotification(t *testing.T, text string) string {
 	for b := make([]byte, 4096); ; {
 		n, _, err := s.socket.ReadFrom(b)
 		if err != nil {
-			t.Fatalf("no notification with %q: %v\n%s", text, err, s.stderr.String())
+			t.Fatalf("no notification with %q: %v\n%s", text, err, s.Output())
 		}
 		if message := string(b[:n]); strings.Contains(message, text) {
 			return message
@@ -117,11 +117,11 @@ func TestAServiceExitsWith78IfARestartCannotHelp(t *testing.T) {
 			"sasl.oauthbearer.expected.audience=kafka", "sasl.oauthbearer.expected.issuer=test",
 		}},
 	} {
-		if code, line := startService(t, file, c.settings...).awaitExit(); code != c.code || !strings.Contains(line, c.text) {
+		if code, line := startService(t, file, c.settings...).AwaitExit(waitTimeout); code != c.code || !strings.Contains(line, c.text) {
 			t.Errorf("exit code %d and %q, want %d and %q", code, line, c.code, c.text)
 		}
 	}
-	if code, line := startNode(t, file, "--set", "num.partitions=many").awaitExit(); code != 1 {
+	if code, line := startNode(t, file, "--set", "num.partitions=many").AwaitExit(waitTimeout); code != 1 {
 		t.Errorf("outside systemd: exit code %d and %q, want 1", code, line)
 	}
 }

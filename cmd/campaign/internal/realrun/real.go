@@ -96,8 +96,8 @@ func realOne(o realFlags, tmp string) error {
 	}
 	r := &singleRun{
 		seed: o.seed, dir: o.dir, rec: client.NewRecorder(), interval: make(map[string]int64),
-		broker: &singleBroker{binary: o.binary, dir: o.dir, log: filepath.Join(tmp, "broker.log"), addr: addr},
-		net:    tcp.New(tcp.Config{}), rt: live.New(live.Options{}),
+		binary: o.binary, broker: &localnode.Broker{Addr: addr, Dir: o.dir, Log: filepath.Join(tmp, "broker.log")},
+		net: tcp.New(tcp.Config{}), rt: live.New(live.Options{}),
 	}
 	v, err := r.run(o.duration)
 	if err != nil {

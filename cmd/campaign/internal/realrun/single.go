@@ -11,7 +11,6 @@ import (
 	"seedlog/checker"
 	"seedlog/clock/live"
 	"seedlog/clock/task"
-	"seedlog/cmd/internal/harness/child"
 	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/net/tcp"
 	"seedlog/scenarios"
@@ -23,7 +22,8 @@ type singleRun struct {
 	dir      string
 	rec      *client.Recorder
 	interval map[string]int64
-	broker   *singleBroker
+	binary   string
+	broker   *localnode.Broker
 	net      *tcp.Network
 	rt       *live.Runtime
 	clients  int
@@ -36,7 +36,7 @@ func (r *singleRun) env(timeout time.Duration) (client.Env, *task.Group) {
 	r.clients++
 	name := fmt.Sprintf("client%d", r.clients)
 	return client.Env{
-		Net: r.net, Addr: r.broker.addr, Rand: stream(r.seed, name), Rec: r.rec, ID: r.clients, Name: name,
+		Net: r.net, Addr: r.broker.Addr, Rand: stream(r.seed, name), Rec: r.rec, ID: r.clients, Name: name,
 		RequestTimeout: max(timeout, 2*time.Second), Pace: 4 * time.Millisecond,
 		GiveUp: func(int) bool { return false }, Enough: r.stopped.Load,
 	}, task.NewGroup(r.rt, name)
@@ -44,7 +44,7 @@ func (r *singleRun) env(timeout time.Duration) (client.Env, *task.Group) {
 
 func (r *singleRun) run(duration time.Duration) (v checker.Verdict, err error) {
 	rng := stream(r.seed, "real")
-	if err := r.broker.start(); err != nil {
+	if err := r.startBroker(); err != nil {
 		return v, err
 	}
 	defer func() { r.broker.Kill() }()
@@ -68,7 +68,7 @@ func (r *singleRun) run(duration time.Duration) (v checker.Verdict, err error) {
 		v.Failf(checker.Liveness, "reader", "the final reader did not read all records within a minute")
 		return v, nil
 	}
-	if err := r.broker.stop(); err != nil {
+	if err := r.stopBroker(); err != nil {
 		v.Failf(checker.CleanStop, "broker", "%v", err)
 		return v, nil
 	}
@@ -105,13 +105,13 @@ func (r *singleRun) injectFaults(rng *rand.Rand, duration time.Duration) error {
 			r.broker.Kill()
 			if rng.IntN(3) == 0 {
 				// Kill the broker again during its recovery.
-				if err := r.broker.spawn(); err != nil {
+				if err := r.spawnBroker(); err != nil {
 					return err
 				}
 				time.Sleep(time.Duration(rng.IntN(40)) * time.Millisecond)
 				r.broker.Kill()
 			}
-			if err := r.broker.start(); err != nil {
+			if err := r.startBroker(); err != nil {
 				return err
 			}
 		case 2:
@@ -121,10 +121,10 @@ func (r *singleRun) injectFaults(rng *rand.Rand, duration time.Duration) error {
 			_ = r.broker.Signal(syscall.SIGCONT)
 		default:
 			r.stops++
-			if err := r.broker.stop(); err != nil {
+			if err := r.stopBroker(); err != nil {
 				return err
 			}
-			if err := r.broker.start(); err != nil {
+			if err := r.startBroker(); err != nil {
 				return err
 			}
 		}
@@ -140,35 +140,23 @@ func (r *singleRun) readAll(topics []*client.Topic) (id int, ok bool) {
 	return env.ID, within(time.Minute, func() bool { return group.Len() == 0 })
 }
 
-// singleBroker is a single broker that keeps its address and directory across restarts.
-type singleBroker struct {
-	*child.Process   // replaced at each start
-	binary, dir, log string
-	addr             string
-}
-
-// start runs the broker and waits until it accepts connections.
-func (p *singleBroker) start() error {
-	if err := p.spawn(); err != nil {
+// startBroker runs the broker and waits until it accepts connections.
+func (r *singleRun) startBroker() error {
+	if err := r.spawnBroker(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
-	conn, err := p.Dial(ctx, p.addr)
+	conn, err := r.broker.Dial(ctx, r.broker.Addr)
 	if err != nil {
-		return fmt.Errorf("the broker does not come up: %w\n%s", err, p.LogTail(40))
+		return fmt.Errorf("the broker does not come up: %w\n%s", err, r.broker.LogTail(40))
 	}
 	return conn.Close()
 }
 
-// spawn starts the broker without waiting for it.
-func (p *singleBroker) spawn() error {
-	cmd := localnode.StandaloneCommand([]string{p.binary}, p.addr, p.dir, baseSettings...)
-	started, err := child.Start(cmd, child.Options{Log: p.log})
-	if err == nil {
-		p.Process = started
-	}
-	return err
+// spawnBroker starts the broker without waiting for it.
+func (r *singleRun) spawnBroker() error {
+	return r.broker.StartStandalone([]string{r.binary}, baseSettings...)
 }
 
-func (p *singleBroker) stop() error { return p.Terminate(30 * time.Second) }
+func (r *singleRun) stopBroker() error { return r.broker.Terminate(30 * time.Second) }

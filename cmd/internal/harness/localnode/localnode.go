@@ -1,5 +1,5 @@
 // Package localnode prepares nodes that run on this machine: their addresses, directories, settings and commands.
-// Package child runs the commands. The caller decides what happens when a node exits.
+// [Broker] and package child run the commands. The caller decides what happens when a node exits.
 //
 // Each node of a cluster is a broker and a voter, and has these files:
 //
@@ -171,14 +171,4 @@ func (c Cluster) CheckReady(metadata func(*Node) (*kmsg.MetadataResponse, error)
 func FreeAddress() (string, error) {
 	at, err := port.Free(1)
 	return fmt.Sprint("127.0.0.1:", at), err
-}
-
-// StandaloneCommand returns the command of a single node, which needs no settings file and formats dir itself.
-// The program is the seedlog binary, optionally behind a wrapper that executes its arguments.
-func StandaloneCommand(program []string, addr, dir string, settings ...string) *exec.Cmd {
-	args := slices.Concat(program[1:], []string{"start", "--data-dir", dir, "--listen", addr})
-	for _, setting := range settings {
-		args = append(args, "--set", setting)
-	}
-	return exec.Command(program[0], args...)
 }

@@ -64,7 +64,7 @@ func run(l *load, command []string) error {
 }
 
 // startBroker starts a single node with a TLS listener, and stores in l how to connect to the node.
-func startBroker(l *load, dir string, command []string) (*child.Process, error) {
+func startBroker(l *load, dir string, command []string) (*localnode.Broker, error) {
 	addr, err := localnode.FreeAddress()
 	if err != nil {
 		return nil, err
@@ -75,8 +75,9 @@ func startBroker(l *load, dir string, command []string) (*child.Process, error) 
 	if err := os.WriteFile(dir+"/key.pem", []byte(ca.KeyStore("broker", "127.0.0.1")), 0o600); err != nil {
 		return nil, err
 	}
-	cmd := localnode.StandaloneCommand(command, addr, dir+"/data",
+	broker := &localnode.Broker{Addr: addr, Dir: dir + "/data", Log: dir + "/log"}
+	err = broker.StartStandalone(command,
 		"listeners=SSL://"+l.addr, "inter.broker.listener.name=SSL", "ssl.keystore.type=PEM", "ssl.keystore.location="+dir+"/key.pem",
 		"ssl.truststore.type=PEM", "ssl.truststore.certificates="+ca.TrustStore(), "log.cleaner.backoff.ms=100")
-	return child.Start(cmd, child.Options{Log: dir + "/log"})
+	return broker, err
 }

@@ -15,17 +15,11 @@ import (
 	"syscall"
 	"time"
 
-	"seedlog/cmd/internal/harness/child"
 	"seedlog/cmd/internal/harness/localnode"
 )
 
 // Broker is a broker that runs as a child process of this executable.
-type Broker struct {
-	*child.Process
-	Addr string
-	Dir  string
-	Log  string // the path of the file that receives the process's log output
-}
+type Broker struct{ localnode.Broker }
 
 // StartBroker starts a broker on a free port with its data in dir. It returns without waiting for the broker
 // to accept requests.
@@ -44,20 +38,33 @@ func StartBrokerUnder(wrap []string, dir string, settings ...string) (*Broker, e
 	if err != nil {
 		return nil, err
 	}
-	return RunBroker(addr, dir, localnode.StandaloneCommand(append(slices.Clone(wrap), self), addr, dir, settings...))
+
+	b, err := newBroker(addr, dir)
+	if err != nil {
+		return nil, err
+	}
+	if err := b.StartStandalone(append(slices.Clone(wrap), self), settings...); err != nil {
+		return nil, err
+	}
+	return b, nil
 }
 
 // RunBroker starts a command that runs a broker at addr with its data in dir.
 func RunBroker(addr, dir string, cmd *exec.Cmd) (*Broker, error) {
-	log := dir + ".stderr"
-	if err := os.WriteFile(log, nil, 0o666); err != nil { // empty the file, which may hold the output of an earlier broker process
-		return nil, err
-	}
-	p, err := child.Start(cmd, child.Options{Log: log})
+	b, err := newBroker(addr, dir)
 	if err != nil {
 		return nil, err
 	}
-	return &Broker{Process: p, Addr: addr, Dir: dir, Log: log}, nil
+	if err := b.Start(cmd); err != nil {
+		return nil, err
+	}
+	return b, nil
+}
+
+// newBroker empties the broker's log, which may hold the output of an earlier process.
+func newBroker(addr, dir string) (*Broker, error) {
+	b := &Broker{localnode.Broker{Addr: addr, Dir: dir, Log: dir + ".stderr"}}
+	return b, os.WriteFile(b.Log, nil, 0o666)
 }
 
 // Dial connects to the broker, retrying until it listens.
