@@ -17,11 +17,8 @@ import (
 	"seedlog/net"
 )
 
-// These constants describe the archived data directories in the folder releaseData. TestWriteReleaseData
-// produces the archives.
+// These constants describe the data that the archives of every release hold. TestWriteRelease produces the archives.
 const (
-	releaseData       = "../testdata/fixtures/release-b5bd73a"
-	releasePort       = 24050 // the lowest port of the archived cluster; each node had two consecutive ports
 	releasePartitions = 2
 	releaseRecords    = 50 // per partition
 	releaseLogStart   = 3  // the log start offset of partition 0 of "orders"
@@ -56,14 +53,12 @@ func releaseOffsets(group int, end int64) (offsets kadm.Offsets) {
 	return offsets
 }
 
-// Each subtest starts nodes on data that the first Seedlog release wrote, checks the data, adds to it,
-// restarts and checks again.
-func TestOpensDataOfTheFirstRelease(t *testing.T) {
-	t.Parallel()
+// testBasicRelease starts nodes on each archive of a release, checks the data, adds to it, restarts and checks again.
+func testBasicRelease(t *testing.T, old release) {
 	settings := map[string]string{"offsets.retention.minutes": "52560000"} // 100 years, so that the archived offset commits do not expire
 	for _, name := range []string{"single", "single-killed"} {
 		t.Run(name, func(t *testing.T) {
-			dir := unpackRelease(t, releaseData, name)
+			dir := unpackRelease(t, old.folder(), name)
 			for restarts := range int64(2) {
 				func() {
 					r := start(t, dir, settings, nil)
@@ -74,7 +69,7 @@ func TestOpensDataOfTheFirstRelease(t *testing.T) {
 		})
 	}
 	t.Run("three-nodes", func(t *testing.T) {
-		c := clusterOnRelease(t, unpackRelease(t, releaseData, "three-nodes"), releasePort, settings)
+		c := clusterOnRelease(t, unpackRelease(t, old.folder(), "three-nodes"), old.port, settings)
 		for restarts := range int64(2) {
 			c.start()
 			checkAndExtendRelease(t, c.client, releaseRecords+restarts)

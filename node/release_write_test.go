@@ -17,19 +17,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-var releaseBinary = flag.String("release-binary", "", "regenerate "+releaseData+" with this seedlog binary")
+var (
+	releaseVersion = flag.String("release-version", "", "the release whose archives TestWriteRelease regenerates, such as 0.7.0")
+	releaseBinary  = flag.String("release-binary", "", "the seedlog binary of -release-version")
+)
 
-func TestWriteReleaseData(t *testing.T) {
+func TestWriteRelease(t *testing.T) {
 	if *releaseBinary == "" {
-		t.Skip("regenerates test data; needs -release-binary")
+		t.Skip("regenerates test data; needs -release-version and -release-binary")
 	}
-	writeRelease(t, *releaseBinary, releaseData, releasePort, nil, func(string, string, int16) {})
+	old := findRelease(t, *releaseVersion)
+	if old.basic {
+		writeRelease(t, *releaseBinary, old, nil, func(string, string, int16) {})
+	} else {
+		writeExtendedRelease(t, *releaseBinary, old)
+	}
 }
 
 // writeRelease runs a released Seedlog binary as one node and as three, fills each cluster with data, and
-// archives the data directories in folder. fillMore writes further data after fillRelease.
-func writeRelease(t *testing.T, binary, folder string, port int, settings []string, fillMore func(dir, addr string, nodes int16)) {
-	addr := fmt.Sprint("127.0.0.1:", port)
+// archives the data directories in the release's folder. fillMore writes further data after fillRelease.
+func writeRelease(t *testing.T, binary string, old release, settings []string, fillMore func(dir, addr string, nodes int16)) {
+	addr := fmt.Sprint("127.0.0.1:", old.port)
 	for _, c := range []struct {
 		name  string
 		nodes int16
@@ -38,7 +46,7 @@ func writeRelease(t *testing.T, binary, folder string, port int, settings []stri
 	}{
 		{"single", 1, syscall.SIGTERM, []string{"start", "--listen", addr}},
 		{"single-killed", 1, syscall.SIGKILL, []string{"start", "--listen", addr}},
-		{"three-nodes", 3, syscall.SIGTERM, []string{"dev", "--port", fmt.Sprint(port)}},
+		{"three-nodes", 3, syscall.SIGTERM, []string{"dev", "--port", fmt.Sprint(old.port)}},
 	} {
 		dir := t.TempDir()
 		for _, setting := range settings {
@@ -57,7 +65,7 @@ func writeRelease(t *testing.T, binary, folder string, port int, settings []stri
 		if err := cmd.Wait(); err != nil && c.stop != syscall.SIGKILL {
 			t.Fatal(err)
 		}
-		packRelease(t, dir, filepath.Join(folder, c.name+".zip"))
+		packRelease(t, dir, filepath.Join(old.folder(), c.name+".zip"))
 	}
 }
 

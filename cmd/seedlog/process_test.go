@@ -25,7 +25,7 @@ func seedlogCommand(ctx context.Context, t *testing.T, args ...string) *exec.Cmd
 	if err != nil {
 		t.Fatal(err)
 	}
-	return exec.CommandContext(ctx, cmp.Or(*fourthBinary, *fifthBinary, *sixthBinary, *seventhBinary, self), args...)
+	return exec.CommandContext(ctx, cmp.Or(*releaseBinary, self), args...)
 }
 
 // launch starts a process, and kills it at the end of the test.

@@ -19,45 +19,31 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// The archives in secondData to seventhData hold the same data as those in releaseData, plus the data that
-// these constants describe. writeExtendedRelease writes the additional data.
+// Except for those of 0.1.0, the archives also hold the data that these constants describe. writeExtendedRelease
+// writes that additional data.
 const (
-	secondData = "../testdata/fixtures/release-02bb438" // written by release 0.2.0
-	thirdData  = "../testdata/fixtures/release-917d19a" // written by release 0.3.0
-	secondPort = 25510                                  // the lowest port of the archived cluster, in which each node uses two ports
-
-	fourthData  = "../testdata/fixtures/release-10b03ac6" // written by release 0.4.0
-	fifthData   = "../testdata/fixtures/release-133931f2" // written by release 0.5.0
-	sixthData   = "../testdata/fixtures/release-fcc0c2de" // written by release 0.6.0
-	seventhData = "../testdata/fixtures/release-4d81c33e" // written by release 0.7.0
-
-	fourthPort  = 16510
-	fifthPort   = 16520
-	sixthPort   = 16530
-	seventhPort = 16540
-
 	// The topic "prices" is compacted. Round r writes priceOf(key, r) for each key.
 	priceKeys, priceRounds = 5, 12
 	deletedPrice           = "key-0"
 
-	openTxn          = "open"
-	pendingGroup     = "pending" // the group for which the open transaction commits pendingOffset
-	pendingOffset    = 7
-	classicGroup     = "classic-members"
-	classicShare     = "assignment of the member"
-	consumerGroup    = "consumer-members"
-	consumerMember   = "member-of-consumer-group"
-	consumerOffset   = 11
-	secondUserSecret = "-secret" // a password is the user's name with this suffix
+	openTxn        = "open"
+	pendingGroup   = "pending" // the group for which the open transaction commits pendingOffset
+	pendingOffset  = 7
+	classicGroup   = "classic-members"
+	classicShare   = "assignment of the member"
+	consumerGroup  = "consumer-members"
+	consumerMember = "member-of-consumer-group"
+	consumerOffset = 11
+	passwordSuffix = "-secret" // a password is the user's name with this suffix
 )
 
 // ledger lists the transactions in the topic "ledger", and how each ends. Each transaction writes two records
 // that contain its transactional ID.
 var ledger = []struct{ id, end string }{{"first", "commit"}, {"mistake", "abort"}, {"second", "commit"}, {openTxn, ""}}
 
-var secondUsers = map[string]kadm.ScramMechanism{"alice": kadm.ScramSha256, "bob": kadm.ScramSha512}
+var extendedUsers = map[string]kadm.ScramMechanism{"alice": kadm.ScramSha256, "bob": kadm.ScramSha512}
 
-var secondACLs = []kmsg.CreateACLsRequestCreation{
+var extendedACLs = []kmsg.CreateACLsRequestCreation{
 	{ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: "ledger", ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
 		Principal: "User:alice", Host: "*", Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeAllow},
 	{ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: "pri", ResourcePatternType: kmsg.ACLResourcePatternTypePrefixed,
@@ -66,8 +52,8 @@ var secondACLs = []kmsg.CreateACLsRequestCreation{
 		Principal: "User:bob", Host: "192.0.2.1", Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeDeny},
 }
 
-// secondSettings returns the settings for both writing and opening the archives.
-func secondSettings() map[string]string {
+// extendedSettings returns the settings for both writing and opening the archives.
+func extendedSettings() map[string]string {
 	return map[string]string{
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
 		"transaction.max.timeout.ms": "86400000", "group.consumer.session.timeout.ms": "600000", "group.consumer.max.session.timeout.ms": "600000",
@@ -76,27 +62,16 @@ func secondSettings() map[string]string {
 
 func priceOf(key string, round int) string { return fmt.Sprintf("%s costs %040d", key, round) }
 
-func TestOpensDataOfTheSecondRelease(t *testing.T) { testExtendedRelease(t, secondData, secondPort) }
-
-func TestOpensDataOfTheThirdRelease(t *testing.T) { testExtendedRelease(t, thirdData, secondPort) }
-
-func TestOpensDataOfTheFourthRelease(t *testing.T) { testExtendedRelease(t, fourthData, fourthPort) }
-
-func TestOpensDataOfTheFifthRelease(t *testing.T) { testExtendedRelease(t, fifthData, fifthPort) }
-
-func TestOpensDataOfTheSixthRelease(t *testing.T) { testExtendedRelease(t, sixthData, sixthPort) }
-
-func TestOpensDataOfTheSeventhRelease(t *testing.T) { testExtendedRelease(t, seventhData, seventhPort) }
-
 // Release 0.4.0 records a DeleteRecords in the metadata log. Without their checkpoints of the log start offset,
 // the replicas know of the deletion only from that record.
-func TestAppliesDeletionsThatTheFourthReleaseRecorded(t *testing.T) {
+func TestAppliesDeletionsThatAReleaseRecorded(t *testing.T) {
 	t.Parallel()
+	folder := findRelease(t, "0.4.0").folder()
 	for _, name := range []string{"single", "single-killed"} {
 		t.Run(name, func(t *testing.T) {
-			dir := unpackRelease(t, fourthData, name)
+			dir := unpackRelease(t, folder, name)
 			requireNoError(t, os.Remove(filepath.Join(dir, "written-at")), os.Remove(filepath.Join(dir, "log-start-offset-checkpoint")))
-			r := start(t, dir, secondSettings(), nil)
+			r := start(t, dir, extendedSettings(), nil)
 			defer r.stop()
 			client := r.client(kgo.ConsumeTopics("orders", "accounts"), kgo.FetchMaxWait(100*time.Millisecond))
 			defer client.Close()
@@ -105,12 +80,12 @@ func TestAppliesDeletionsThatTheFourthReleaseRecorded(t *testing.T) {
 	}
 }
 
-// testExtendedRelease opens each archive in folder and checks its contents. It then adds records,
+// testExtendedRelease opens each archive of a release and checks its contents. It then adds records,
 // commits the open transaction, restarts the nodes and checks again.
-func testExtendedRelease(t *testing.T, folder string, port int) {
-	t.Parallel()
+func testExtendedRelease(t *testing.T, old release) {
 	open := func(t *testing.T, name string) (dir string, settings map[string]string) {
-		dir, settings = unpackRelease(t, folder, name), secondSettings()
+		dir = unpackRelease(t, old.folder(), name)
+		settings = extendedSettings()
 		written, err := os.ReadFile(filepath.Join(dir, "written-at"))
 		requireNoError(t, err, os.Remove(filepath.Join(dir, "written-at")))
 		settings[wallClock] = string(written) // set the clock back to when the archive was written, or the open transaction would time out
@@ -128,7 +103,7 @@ func testExtendedRelease(t *testing.T, folder string, port int) {
 				func() {
 					r := start(t, dir, settings, nil)
 					defer r.stop()
-					checkSecondRelease(t, r.client, secure, restarts)
+					checkExtendedRelease(t, r.client, secure, restarts)
 				}()
 			}
 		})
@@ -136,25 +111,25 @@ func testExtendedRelease(t *testing.T, folder string, port int) {
 	t.Run("three-nodes", func(t *testing.T) {
 		dir, settings := open(t, "three-nodes")
 		settings["listener.security.protocol.map"] = "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT"
-		if folder == sixthData || folder == seventhData {
-			// The `seedlog dev` of these releases stops its brokers without fencing them. They start at new addresses here, so
-			// they can register only after their old sessions have expired. This is Kafka's default.
+		if old.leavesSessions {
+			// The brokers start at new addresses here, so they can register only after their old sessions have expired.
+			// This is Kafka's default.
 			settings["broker.session.timeout.ms"] = "9000"
 		}
-		c := clusterOnRelease(t, dir, port, settings)
+		c := clusterOnRelease(t, dir, old.port, settings)
 		secure := freePorts(t, len(c.members))
 		for i, m := range c.members {
 			m.settings["listeners"] += ",SASL_PLAINTEXT://" + secure[i]
 		}
 		for restarts := range int64(2) {
 			c.start()
-			checkSecondRelease(t, c.client, secure[0], restarts)
+			checkExtendedRelease(t, c.client, secure[0], restarts)
 			c.stop()
 		}
 	})
 }
 
-func checkSecondRelease(t *testing.T, connect func(...kgo.Opt) *kgo.Client, secure string, restarts int64) {
+func checkExtendedRelease(t *testing.T, connect func(...kgo.Opt) *kgo.Client, secure string, restarts int64) {
 	checkAndExtendRelease(t, connect, releaseRecords+restarts, "prices", "ledger")
 	client := connect(kgo.MetadataMinAge(50 * time.Millisecond))
 	defer client.Close()
@@ -325,7 +300,7 @@ func checkACLs(t *testing.T, client *kgo.Client) {
 			got = append(got, fmt.Sprintln(r.ResourceType, r.ResourceName, r.ResourcePatternType, a.Principal, a.Host, a.Operation, a.PermissionType))
 		}
 	}
-	for _, a := range secondACLs {
+	for _, a := range extendedACLs {
 		want = append(want, fmt.Sprintln(a.ResourceType, a.ResourceName, a.ResourcePatternType, a.Principal, a.Host, a.Operation, a.PermissionType))
 	}
 	slices.Sort(got)
@@ -338,8 +313,8 @@ func checkACLs(t *testing.T, client *kgo.Client) {
 // checkLogins checks that each user logs in with the stored credential, and sees only what the ACLs allow.
 func checkLogins(t *testing.T, connect func(...kgo.Opt) *kgo.Client, secure string) {
 	for topic, mechanism := range map[string]sasl.Mechanism{
-		"ledger": scram.Auth{User: "alice", Pass: "alice" + secondUserSecret}.AsSha256Mechanism(),
-		"prices": scram.Auth{User: "bob", Pass: "bob" + secondUserSecret}.AsSha512Mechanism(),
+		"ledger": scram.Auth{User: "alice", Pass: "alice" + passwordSuffix}.AsSha256Mechanism(),
+		"prices": scram.Auth{User: "bob", Pass: "bob" + passwordSuffix}.AsSha512Mechanism(),
 	} {
 		admin := kadm.NewClient(connect(kgo.SeedBrokers(secure), kgo.SASL(mechanism)))
 		topics, err := admin.ListTopics(timeout(t))

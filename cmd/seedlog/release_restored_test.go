@@ -2,20 +2,55 @@ package main
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
-	"slices"
 	"testing"
 
 	"seedlog/cmd/seedlog/internal/cluster"
 )
 
-const seventhData = "../../testdata/fixtures/release-4d81c33e/" // written by release 0.7.0
+func resumeRestoredNode(t *testing.T, folder string) shell {
+	bucket := t.TempDir()
+	d := prepareDev(t, lastingBackup(bucket))
+	unpack(t, folder+"restored.zip", "bucket", bucket)
+	unpack(t, folder+"restored.zip", "data", d.node(1).Data())
+	d.resume()
+	return d.shell()
+}
 
-var seventhBinary = flag.String("seventh-release-binary", "", "run this seedlog binary, and regenerate the backup and the mirrors in "+seventhData)
+// writeLiftedRetention archives a restored node. Its restore has lifted the retention of "clicks", which a group has read half of.
+func writeLiftedRetention(t *testing.T, folder string) {
+	bucket := t.TempDir()
+	d := startDev(t, 1, "-1s", lastingBackup(bucket)...)
+	s := d.shell()
+	s.runAll("topic create clicks -c retention.ms=3600000")
+	s.expect(0, numbers(0, 9), "produce clicks", "")
+	s.runAll("consume clicks -g billing -o start -n 5", "cluster backup")
+	d.stop()
+	if err := os.RemoveAll(d.node(1).Data()); err != nil {
+		t.Fatal(err)
+	}
+	old, _ := d.restoreNode(1, "--dry-run")
+	if _, errs := d.restoreNode(1, "--from", old.From, "--cluster-id", "lifted", "--standalone"); errs != "" {
+		t.Fatal(errs)
+	}
+	node := startNode(t, d.node(1).File())
+	d.await("healthy", func(h cluster.Health) bool { return h.Healthy })
+	s.expect(0, "", "config describe --topic clicks", "retention.ms=-1")
+	if err := node.Terminate(waitTimeout); err != nil {
+		t.Fatal(err)
+	}
+	pack(t, folder+"restored.zip", map[string]string{"bucket": bucket, "data": d.node(1).Data()})
+}
+
+func testLiftedRetention(t *testing.T, folder string) {
+	s := resumeRestoredNode(t, folder)
+	s.prints("consume clicks -g billing -n 5", numbers(5, 9))
+	s.prints("consume clicks -o start -e", numbers(0, 9))
+	s.prints("export", "topics:\n  - name: clicks\n    partitions: 1\n    replicas: 1\n    settings:\n      retention.ms: -1\n")
+}
 
 // archivedSubjects has the request that has registered the only version of each subject in restored.zip.
 var archivedSubjects = map[string]string{
@@ -27,18 +62,8 @@ var archivedSubjects = map[string]string{
 // The subjects "before" and "after" are from before and after the restore, which skips more than ten million IDs.
 const skippedIDsMin = 10_000_000
 
-func TestWriteSeventhReleaseBackupAndMirror(t *testing.T) {
-	if *seventhBinary == "" {
-		t.Skip("regenerates test data; needs -seventh-release-binary")
-	}
-	t.Run("backup", func(t *testing.T) { writeBackupWithSchemas(t, seventhData) })
-	t.Run("restored", writePausedCleanup)
-	t.Run("mirror", func(t *testing.T) { writeArchivedMirror(t, seventhData) })
-	t.Run("deletions", writeRecordedDeletion)
-}
-
 // writePausedCleanup archives a restored node. All records of "clicks" have expired, and only a pause of 100 years keeps them.
-func writePausedCleanup(t *testing.T) {
+func writePausedCleanup(t *testing.T, folder string) {
 	bucket := t.TempDir()
 	d := startDev(t, 1, "-1s", lastingBackup(bucket)...)
 	s := d.shell()
@@ -77,36 +102,11 @@ func writePausedCleanup(t *testing.T) {
 	if err := node.Terminate(waitTimeout); err != nil {
 		t.Fatal(err)
 	}
-	pack(t, seventhData+"restored.zip", map[string]string{"bucket": bucket, "data": d.node(1).Data(), "responses": responses})
+	pack(t, folder+"restored.zip", map[string]string{"bucket": bucket, "data": d.node(1).Data(), "responses": responses})
 }
 
-// writeRecordedDeletion archives a mirror that had copied the offsets 0 to 29 of "orders" when its source deleted those below 12.
-func writeRecordedDeletion(t *testing.T) {
-	source := startDev(t, 1, "-1s", lastingSettings...)
-	target := startDev(t, 1, "-1s", lastingMirror(source)...)
-	from, to := source.shell(), target.shell()
-	from.expect(0, numbers(0, 29), "produce orders", "")
-	to.runAll("mirror create orders --source old")
-	to.awaitMirrors("--partitions", "orders 0 1 copying 0 30 30")
-
-	from.runAll("topic delete-records orders -p 0 -o 12")
-	to.awaitMirrors("--partitions", "orders 0 1 copying 12 30 30")
-	target.stop()
-	pack(t, seventhData+"mirror-deletions.zip", map[string]string{"target": target.node(1).Data()})
-}
-
-func resumeRestoredNode(t *testing.T) shell {
-	bucket := t.TempDir()
-	d := prepareDev(t, lastingBackup(bucket))
-	unpack(t, seventhData+"restored.zip", "bucket", bucket)
-	unpack(t, seventhData+"restored.zip", "data", d.node(1).Data())
-	d.resume()
-	return d.shell()
-}
-
-func TestKeepsThePauseOfCleanupOfTheSeventhRelease(t *testing.T) {
-	t.Parallel()
-	s := resumeRestoredNode(t)
+func testPausedCleanup(t *testing.T, folder string) {
+	s := resumeRestoredNode(t, folder)
 	s.shows("cluster cleanup status", "clicks 1 21", "billing Empty clicks 5")
 
 	// Once a topic without a pause has expired, retention has had its chance to remove the records of the other one.
@@ -134,11 +134,10 @@ func parseVersion(t *testing.T, response string) (v storedVersion) {
 	return v
 }
 
-func TestKeepsTheSchemasAndSkippedIDsOfTheSeventhRelease(t *testing.T) {
-	t.Parallel()
-	registry := resumeRestoredNode(t).startRegistry()
+func testSkippedSchemaIDs(t *testing.T, folder string) {
+	registry := resumeRestoredNode(t, folder).startRegistry()
 	responses := t.TempDir()
-	unpack(t, seventhData+"restored.zip", "responses", responses)
+	unpack(t, folder+"restored.zip", "responses", responses)
 
 	ids := map[string]int{}
 	for _, subject := range []string{"before", "after", "avro", "json", "proto"} {
@@ -168,34 +167,3 @@ func TestKeepsTheSchemasAndSkippedIDsOfTheSeventhRelease(t *testing.T) {
 	}
 	requireText(t, registry.call("GET", fmt.Sprint("/schemas/ids/", len(ids)), ""), "40403")
 }
-
-// Without its checkpoint of the log start offset and without its source, the mirror knows of the deletion only from the metadata log.
-func TestAppliesDeletionsThatAMirrorOfTheSeventhReleaseRecorded(t *testing.T) {
-	t.Parallel()
-	absentSource := fmt.Sprintf("mirror.source.old.bootstrap.servers=127.0.0.1:%d", freePorts(t, 1))
-	d := prepareDev(t, append(slices.Clone(lastingSettings), absentSource))
-	data := d.node(1).Data()
-	unpack(t, seventhData+"mirror-deletions.zip", "target", data)
-	if err := os.Remove(filepath.Join(data, "log-start-offset-checkpoint")); err != nil {
-		t.Fatal(err)
-	}
-
-	d.start(1)
-	s := d.shell()
-	s.await("", "topic describe orders", "End: 30")
-	s.prints("consume orders -o start -e", numbers(12, 29))
-
-	s.runAll("mirror promote orders --force")
-	s.expect(0, "30\n", "produce orders", "offset 30")
-	s.prints("consume orders -o start -e", numbers(12, 30))
-}
-
-func TestContinuesTheSchemasEpochsAndBackupOfTheSeventhRelease(t *testing.T) {
-	testBackupWithSchemas(t, seventhData)
-}
-
-func TestContinuesAndPromotesTheMirrorsOfTheSeventhRelease(t *testing.T) {
-	testArchivedMirror(t, seventhData)
-}
-
-func TestTieredDataOfTheSeventhRelease(t *testing.T) { testTieredRelease(t, seventhData+"tiered.zip") }

@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,65 +13,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-var (
-	secondBinary  = flag.String("second-release-binary", "", "regenerate "+secondData+" with this seedlog binary")
-	thirdBinary   = flag.String("third-release-binary", "", "regenerate "+thirdData+" with this seedlog binary")
-	fourthBinary  = flag.String("fourth-release-binary", "", "regenerate "+fourthData+" with this seedlog binary")
-	fifthBinary   = flag.String("fifth-release-binary", "", "regenerate "+fifthData+" with this seedlog binary")
-	sixthBinary   = flag.String("sixth-release-binary", "", "regenerate "+sixthData+" with this seedlog binary")
-	seventhBinary = flag.String("seventh-release-binary", "", "regenerate "+seventhData+" with this seedlog binary")
-)
-
-func TestWriteSecondReleaseData(t *testing.T) {
-	if *secondBinary == "" {
-		t.Skip("regenerates test data; needs -second-release-binary")
-	}
-	writeExtendedRelease(t, *secondBinary, secondData, secondPort)
-}
-
-func TestWriteThirdReleaseData(t *testing.T) {
-	if *thirdBinary == "" {
-		t.Skip("regenerates test data; needs -third-release-binary")
-	}
-	writeExtendedRelease(t, *thirdBinary, thirdData, secondPort)
-}
-
-func TestWriteFourthReleaseData(t *testing.T) {
-	if *fourthBinary == "" {
-		t.Skip("regenerates test data; needs -fourth-release-binary")
-	}
-	writeExtendedRelease(t, *fourthBinary, fourthData, fourthPort)
-}
-
-func TestWriteFifthReleaseData(t *testing.T) {
-	if *fifthBinary == "" {
-		t.Skip("regenerates test data; needs -fifth-release-binary")
-	}
-	writeExtendedRelease(t, *fifthBinary, fifthData, fifthPort)
-}
-
-func TestWriteSixthReleaseData(t *testing.T) {
-	if *sixthBinary == "" {
-		t.Skip("regenerates test data; needs -sixth-release-binary")
-	}
-	writeExtendedRelease(t, *sixthBinary, sixthData, sixthPort)
-}
-
-func TestWriteSeventhReleaseData(t *testing.T) {
-	if *seventhBinary == "" {
-		t.Skip("regenerates test data; needs -seventh-release-binary")
-	}
-	writeExtendedRelease(t, *seventhBinary, seventhData, seventhPort)
-}
-
 // writeExtendedRelease is like writeRelease, and also stores users, ACLs, a compacted topic,
 // transactions and group members.
-func writeExtendedRelease(t *testing.T, binary, folder string, port int) {
+func writeExtendedRelease(t *testing.T, binary string, old release) {
 	settings := []string{"transaction.state.log.num.partitions=2", "log.cleaner.backoff.ms=100", "log.segment.delete.delay.ms=0"}
-	for name, value := range secondSettings() {
+	for name, value := range extendedSettings() {
 		settings = append(settings, name+"="+value)
 	}
-	writeRelease(t, binary, folder, port, settings, func(dir, addr string, nodes int16) {
+	writeRelease(t, binary, old, settings, func(dir, addr string, nodes int16) {
 		connect := func(opts ...kgo.Opt) *kgo.Client {
 			client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(addr), kgo.MetadataMinAge(50*time.Millisecond))...)
 			requireNoError(t, err)
@@ -90,13 +38,13 @@ func writeExtendedRelease(t *testing.T, binary, folder string, port int) {
 }
 
 func fillSecurity(t *testing.T, client *kgo.Client) {
-	created, err := (&kmsg.CreateACLsRequest{Creations: secondACLs}).RequestWith(timeout(t), client)
+	created, err := (&kmsg.CreateACLsRequest{Creations: extendedACLs}).RequestWith(timeout(t), client)
 	requireNoError(t, err)
 	for _, r := range created.Results {
 		requireNoError(t, kerr.ErrorForCode(r.ErrorCode))
 	}
-	for user, mechanism := range secondUsers {
-		upsert := kadm.UpsertSCRAM{User: user, Mechanism: mechanism, Iterations: 4096, Password: user + secondUserSecret}
+	for user, mechanism := range extendedUsers {
+		upsert := kadm.UpsertSCRAM{User: user, Mechanism: mechanism, Iterations: 4096, Password: user + passwordSuffix}
 		altered, err := kadm.NewClient(client).AlterUserSCRAMs(timeout(t), nil, []kadm.UpsertSCRAM{upsert})
 		requireNoError(t, err, altered.Error())
 	}
