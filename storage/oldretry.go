@@ -15,9 +15,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// The producer state does not remember a batch that is older than its producer's last five, or older than the last
-// one after a start from Kafka's snapshot. Its sequences do not prove that it is stored, because Sarama can put
-// other records under used sequences. So the log acknowledges such a batch only if it finds an equal original.
+// This file finds the original of a retry that the producer state does not remember. The overview of retries is in storage/producer/doc.go.
 
 const (
 	// originalSearchBytes bounds what one such batch makes the log read. Appends wait meanwhile.
@@ -40,6 +38,9 @@ func (w *writer) mayBeOldRetry(a *producer.Append, refusal error) bool {
 	if !errors.Is(refusal, producer.ErrOutOfOrder) {
 		return errors.Is(refusal, producer.ErrDuplicate)
 	}
+
+	// An entry from Kafka's snapshot has only the last batch, so the retry of an earlier batch seems out of order. Only
+	// the log can show that it is stored.
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	_, may := w.producers.SearchFrom(a)
@@ -49,14 +50,17 @@ func (w *writer) mayBeOldRetry(a *producer.Append, refusal error) bool {
 // findOriginal returns the stored batch that equals the retried one. last is the producer's last batch. The error is
 // producer.ErrOutOfOrder if the log has other records under the sequence, or if the search does not reach them.
 func (w *writer) findOriginal(t *task.T, h *record.Header, batch []byte, last producer.Batch) (producer.Batch, error) {
+	// The search reads the segments, and the original may still be staged in memory.
 	if err := w.writeStaged(t); err != nil {
 		return producer.Batch{}, err
 	}
+
 	s := originalSearch{w: w, segs: *w.segs.Load(), header: h, batch: batch, budget: originalSearchBytes}
 	s.highest = last.LastOffset - int64(record.SubSequence(last.LastSeq, h.BaseSequence))
 	if err := s.run(t); err != nil && !s.found {
 		return producer.Batch{}, err
 	}
+
 	if !s.equal {
 		return producer.Batch{}, fmt.Errorf("%w: producer %d: sequence %d after %d, and no equal batch was found",
 			producer.ErrOutOfOrder, h.ProducerID, h.BaseSequence, last.LastSeq)
@@ -87,10 +91,14 @@ func (s *originalSearch) run(t *task.T) error {
 	if s.highest < s.segs[0].Base {
 		return nil
 	}
+
+	// The original is at s.highest only if no other producer has written since. A miss there proves nothing, so the
+	// search goes on.
 	below, err := s.backwards(t, s.highest, 0, segment.ReplayChunk)
 	if s.ended() {
 		return err
 	}
+
 	timeErr := s.nearTime(t)
 	epochErr := s.nearEpochEnds(t)
 	if err == nil {
@@ -108,6 +116,7 @@ func (s *originalSearch) nearTime(t *task.T) error {
 	if err != nil {
 		return err
 	}
+
 	near := true
 	for _, seg := range s.segs[first:] {
 		if !near || s.ended() || s.budget <= stopAt {
@@ -173,6 +182,7 @@ func (s *originalSearch) backwards(t *task.T, upTo, step, share int64) (below in
 		if s.found || passed {
 			break
 		}
+
 		seg := s.segs[segment.Floor(s.segs, upTo)]
 		if err := s.w.folder.Load(t, seg); err != nil {
 			return upTo, err
@@ -181,6 +191,7 @@ func (s *originalSearch) backwards(t *task.T, upTo, step, share int64) (below in
 		if err != nil {
 			return upTo, err
 		}
+
 		from := upTo - step
 		err = s.read(t, seg, from, func(b *segment.Batch) bool {
 			from = min(from, b.BaseOffset) // so that the next step does not read this batch again

@@ -9,6 +9,8 @@ import (
 	"seedlog/storage/producer"
 )
 
+// The overview of retries is in storage/producer/doc.go.
+
 // ProducerHistory gives access to the producer state that results from the batches below a log's first
 // segment. Those batches are gone and cannot be replayed. So a log that restarts at its leader's log start, or
 // has lost its snapshots, imports the state from another replica.
@@ -36,10 +38,13 @@ func (h ProducerHistory) Export(t *task.T, offset int64) (*producer.State, error
 	if err := l.Err(); err != nil || len(segs) == 0 || offset > before.LogEnd {
 		return nil, err
 	}
+
 	state, err := l.folder.ProducersAt(t, max(offset, segs[0].Base))
 	if err == nil && state.Incomplete() {
 		state.Merge(l.cloneProducers()) // only a later snapshot has the earlier producers, as after a start of Kafka
 	}
+
+	// Export holds no lock while it reads. After a truncation meanwhile, the state could describe removed batches.
 	switch {
 	case !l.Stands(before):
 		return nil, ErrInterrupted
@@ -58,11 +63,14 @@ func (h ProducerHistory) Import(t *task.T, other *producer.State) error {
 	if err := w.Err(); err != nil {
 		return err
 	}
+
 	first, missing := h.Missing()
 	if !missing || other.End() < first || other.End() > w.LogEndOffset() {
 		return nil
 	}
+
 	if other.Len() > 0 { // an empty state need not be stored: after a crash it is requested again
+		// The segment point has its own copy of the incomplete state, from which a recovery would resume.
 		if err := w.withdrawPoint(t, anyPoint); err != nil {
 			return err
 		}
@@ -71,6 +79,7 @@ func (h ProducerHistory) Import(t *task.T, other *producer.State) error {
 			return w.failed(t, err)
 		}
 	}
+
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.producers.Merge(other)
@@ -86,6 +95,7 @@ func (h ProducerHistory) mergeSnapshots(t *task.T, first int64, other *producer.
 	if err != nil {
 		return err
 	}
+
 	for i, offset := range append([]int64{first}, offsets...) {
 		state, err := f.ReadProducers(t, offset)
 		switch lost := errors.Is(err, disk.ErrNotExist) || errors.Is(err, producer.ErrSnapshot); {
@@ -96,6 +106,7 @@ func (h ProducerHistory) mergeSnapshots(t *task.T, first int64, other *producer.
 		case err != nil:
 			return err
 		}
+
 		if !state.Incomplete() {
 			continue
 		}
@@ -104,6 +115,7 @@ func (h ProducerHistory) mergeSnapshots(t *task.T, first int64, other *producer.
 			return err
 		}
 	}
+
 	return f.Disk().SyncDir(t, f.HeldPath())
 }
 

@@ -10,6 +10,8 @@ import (
 	"seedlog/storage/record"
 )
 
+// The overview of retries is in storage/producer/doc.go.
+
 // checkProducer checks a batch against the producer state. h must already have the batch's base offset and
 // leader epoch. For a duplicate it returns the original batch and true. For askRetry, see
 // [producer.State.CheckFirst].
@@ -17,10 +19,12 @@ func (w *writer) checkProducer(t *task.T, h *record.Header, one []byte, origin O
 	if !h.HasProducerID() {
 		return producer.Batch{}, false, nil
 	}
+
 	from := producer.Client
 	if origin != Client {
 		from = producer.Coordinator
 	}
+
 	if h.IsControl() {
 		m, ok, err := producer.ReadMarker(h, one, from)
 		if err != nil || !ok {
@@ -30,12 +34,14 @@ func (w *writer) checkProducer(t *task.T, h *record.Header, one []byte, origin O
 		defer w.mu.Unlock()
 		return producer.Batch{}, false, w.producers.CheckMarker(&m)
 	}
+
 	a := producer.FromHeader(h, h.BaseOffset, from)
 	dup, isDup, err := w.checkSequence(t, &a, h.LeaderEpoch, askRetry)
 	if w.mayBeOldRetry(&a, err) {
 		dup, err = w.findOriginal(t, h, one, dup)
 		isDup = err == nil
 	}
+
 	if errors.Is(err, producer.ErrOutOfOrder) {
 		// A full disk probably caused the sequence gap, so report that instead; the client then does not bump its epoch.
 		if err := w.admit(t, 1, false); err != nil {
@@ -48,9 +54,11 @@ func (w *writer) checkProducer(t *task.T, h *record.Header, one []byte, origin O
 func (w *writer) checkSequence(t *task.T, a *producer.Append, leaderEpoch int32, askRetry bool) (producer.Batch, bool, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	if _, known := w.producers.Entry(a.ProducerID); !known && a.Origin == producer.Client {
 		return producer.Batch{}, false, w.producers.CheckFirst(a, leaderEpoch, askRetry)
 	}
+
 	dup, isDup, err := w.producers.Check(a)
 	gapInCompactedLog := w.cfg.Compact && errors.Is(err, producer.ErrOutOfOrder)
 	if askRetry && gapInCompactedLog && w.producers.MayFollowCompacted(a, t.UnixMilli()-w.cfg.ProducerExpirationMs) {
@@ -71,6 +79,7 @@ func (w *writer) applyProducer(t *task.T, s *segment.Segment, h *record.Header, 
 	if err != nil {
 		return w.failed(t, fmt.Errorf("producer state at offset %d: %w", h.BaseOffset, err))
 	}
+
 	if !ok || !done.Aborted {
 		return nil
 	}

@@ -5,6 +5,8 @@ import (
 	"seedlog/storage/record"
 )
 
+// The overview of retries is in storage/producer/doc.go.
+
 // NoteRefused records that the leader rejected a client's batch with a retriable error. The log accepts any
 // first sequence number from an unknown producer, so without this note such a producer's next batch could be
 // appended ahead of the rejected one.

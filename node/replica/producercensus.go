@@ -9,6 +9,8 @@ import (
 	"seedlog/storage/producer"
 )
 
+// The overview of retries is in storage/producer/doc.go.
+
 // censusState decides when a follower asks which producers its leader still has. A follower counts a producer as
 // active when it copies or replays a batch, however old that is. So it asks while it catches up, and before the
 // fetch with which it joins the ISR. A follower that stays in sync never asks.

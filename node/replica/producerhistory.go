@@ -20,10 +20,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// A replica that lacks the producer state of earlier records (storage.ProducerHistory) cannot recognize a
-// retried batch, and would store it twice. A follower that lacks the state requests it from its leader before
-// it fetches, and so before it joins the ISR. A leader that lacks the state requests it from the other ISR
-// members whenever the ISR changes, and at the latest before it appends a producer's batch.
+// This file requests missing producer state from other replicas. The overview of retries is in storage/producer/doc.go.
 
 const (
 	// historyQueries is the maximum number of partitions whose producer state a fetcher requests between two
@@ -65,11 +62,13 @@ func (f *fetcher) fetchHistories(t *task.T) {
 	for i, x := range list {
 		queries[i], _ = x.nextQuery()
 	}
+
 	resp, err := f.do(t, producersync.Request(f.env.self, queries...))
 	if err != nil {
 		f.failed(t, err)
 		return
 	}
+
 	task.Overlap(t, "import producer state", len(list), func(t *task.T, i int) {
 		x := list[i]
 		if err := x.applyHistory(t, queries[i], resp); err != nil {
@@ -77,6 +76,8 @@ func (f *fetcher) fetchHistories(t *task.T) {
 			x.retryAt = t.Now().Add(f.pause(x.failures))
 			f.env.emit(x.p.refusal(0, err))
 		} else if _, missing := x.p.historyQuery(x.epoch); missing && queries[i].Offset != producersync.CensusOffset {
+			// The leader has no complete state to give. Asking again for this offset would keep the follower from ever
+			// fetching.
 			x.noHistoryAt = queries[i].Offset + 1
 		}
 	})
@@ -85,9 +86,12 @@ func (f *fetcher) fetchHistories(t *task.T) {
 func (x *followedPartition) applyHistory(t *task.T, q producersync.Query, resp kmsg.Response) error {
 	x.p.role.Enter(t)
 	defer x.p.role.Leave(t)
+
+	// A former leader's response may describe batches that this replica has truncated since.
 	if !x.p.follows(x.epoch) {
 		return nil
 	}
+
 	if q.Offset == producersync.CensusOffset {
 		return x.applyCensus(t, q, resp)
 	}
@@ -135,9 +139,12 @@ type historyRounds struct {
 
 // join returns the result of the round in progress, if that is for the same ISR. Otherwise it runs one.
 func (r *historyRounds) join(t *task.T, partitionEpoch int32, round func() error) error {
+	// Read the count before waiting for the gate. If it has changed afterwards, another request has completed a round
+	// meanwhile.
 	before := r.ended.Load()
 	r.gate.Enter(t)
 	defer r.gate.Leave(t)
+
 	if r.ended.Load() == before || r.partitionEpoch != partitionEpoch {
 		r.failure = round()
 		r.partitionEpoch = partitionEpoch
@@ -150,21 +157,27 @@ func (r *historyRounds) join(t *task.T, partitionEpoch int32, round func() error
 // returns partition.ErrNotEnoughReplicas until all members have responded, or for at most
 // replica.lag.time.max.ms.
 func (p *Partition) searchHistory(t *task.T, reg partition.Registration, batch []byte) (failure error) {
+	// The batch may be the retry of one that only the other replicas remember. This log would take its producer for a
+	// new one, and store the batch twice.
 	if _, missing := p.historyQuery(reg.LeaderEpoch); missing && p.env.dial != nil {
 		if h, err := record.ParseHeader(batch); err != nil || !h.HasProducerID() {
 			return nil
 		}
 		failure = p.historyRounds.join(t, reg.PartitionEpoch, func() error { return p.askISR(t, reg, p.requestHistory) })
 	}
+
 	_, missing := p.historyQuery(reg.LeaderEpoch)
 	now := t.Now()
 	timeout := p.isr.lagMax()
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
+	// The wait is bounded, so that a member that never responds cannot block producers forever.
 	p.history.giveUp = cmp.Or(p.history.giveUp, now.Add(timeout))
 	if missing && failure != nil && now < p.history.giveUp {
 		return failure
 	}
+
 	p.history.next = reg.PartitionEpoch + 1
 	p.history.giveUp = 0
 	return nil
@@ -176,10 +189,13 @@ func (p *Partition) completeHistorySoon(reg partition.Registration) {
 	if _, missing := p.historyQuery(reg.LeaderEpoch); !missing || len(reg.ISR) < 2 || p.env.dial == nil {
 		return
 	}
+
 	p.mu.Lock()
 	start := !p.history.pending
 	p.history.pending = true
 	p.mu.Unlock()
+
+	// Do not leave the request to the next append. The followers that have the state may be gone by then.
 	if start {
 		p.env.group.Go("producer state "+p.String(), p.completeHistory)
 	}
@@ -191,8 +207,11 @@ func (p *Partition) completeHistory(t *task.T) {
 		p.mu.Lock()
 		reg := p.reg
 		more := p.leader != nil && !p.closed && reg.PartitionEpoch != answered
+		// Clear the flag under the same lock that reads the ISR. Otherwise a change of the ISR could find the flag set
+		// and start no task, although this one is about to return.
 		p.history.pending = more
 		p.mu.Unlock()
+
 		switch {
 		case !more:
 			return
@@ -230,6 +249,7 @@ func (p *Partition) requestHistoryInTurn(t *task.T, broker int32, q producersync
 	turns := &p.env.historyTurns
 	turns.gate.Enter(t)
 	defer turns.gate.Leave(t)
+
 	began := t.Now()
 	if t.Stopping() || !p.Leads(q.LeaderEpoch) {
 		return ErrNotLeader
@@ -237,6 +257,7 @@ func (p *Partition) requestHistoryInTurn(t *task.T, broker int32, q producersync
 	if last, failed := turns.timeouts[broker]; failed && last.skips(p.key, began) {
 		return errSkipped
 	}
+
 	err := p.requestHistory(t, broker, q)
 	if err != nil && t.Now().Sub(began) > historyTimeout/2 {
 		if turns.timeouts == nil {
@@ -270,6 +291,7 @@ func (p *Partition) searchRetried(t *task.T, epoch int32, batch []byte) (found b
 	if !lacks || p.env.dial == nil {
 		return false, nil
 	}
+
 	h, _ := record.ParseHeader(batch) // MayLack has parsed it
 	now := t.Now()
 	p.mu.Lock()
@@ -279,6 +301,7 @@ func (p *Partition) searchRetried(t *task.T, epoch int32, batch []byte) (found b
 	if awaited {
 		failure = fmt.Errorf("%w: waiting for the producer state of a replica that is out of sync", producer.ErrUnconfirmed)
 	}
+
 	q := producersync.Query{
 		Topic: p.topic, TopicID: p.key.Topic, Partition: p.key.Partition, LeaderEpoch: epoch, Offset: below, Excerpt: true, ProducerID: h.ProducerID,
 	}
@@ -286,6 +309,7 @@ func (p *Partition) searchRetried(t *task.T, epoch int32, batch []byte) (found b
 		if id == p.env.self {
 			continue
 		}
+
 		var state *producer.State
 		resp, err := p.queryReplica(t, id, q)
 		if err == nil {
@@ -300,11 +324,13 @@ func (p *Partition) searchRetried(t *task.T, epoch int32, batch []byte) (found b
 			}
 			p.role.Leave(t)
 		}
+
 		_, lacks = history.MayLack(batch)
 		if !lacks {
 			return true, nil
 		}
 	}
+
 	if history.ExpiresSoon(t, h.ProducerID) {
 		return false, nil // a retry that outlasted its producer would be stored again
 	}
@@ -335,6 +361,9 @@ func (p *Partition) requestHistory(t *task.T, broker int32, q producersync.Query
 	if err != nil {
 		return err
 	}
+
+	// The role gate keeps this replica the leader during the import. As a follower, it could truncate the batches that
+	// the response describes.
 	p.role.Enter(t)
 	defer p.role.Leave(t)
 	if !p.Leads(q.LeaderEpoch) {

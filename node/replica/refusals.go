@@ -8,6 +8,8 @@ import (
 	"seedlog/storage/producer"
 )
 
+// The overview of retries is in storage/producer/doc.go.
+
 // NoteRefused records that a client's batch was rejected with a retriable error, so that the producer's next
 // batch does not overtake it. It reads only the batch's header.
 func (p *Partition) NoteRefused(batch []byte) {
@@ -29,9 +31,11 @@ func (p *Partition) deferGap(t *task.T, epoch int32, batch []byte, gap error) er
 	replicated := len(p.leader.Registration().Replicas) > 1
 	isr := p.leader.MaximalISR()
 	p.mu.Unlock()
+
 	if replicated && p.log.DeferGap(epoch, start, batch) {
 		return fmt.Errorf("%w: retry the oldest batch (%v)", producer.ErrUnconfirmed, gap)
 	}
+
 	if p.log.SkipsSequences(batch) {
 		if err := p.confirmEpoch(t, epoch, isr); err != nil {
 			return fmt.Errorf("%w: %v (%v)", producer.ErrUnconfirmed, err, gap)

@@ -6,6 +6,8 @@ import (
 	"slices"
 )
 
+// The overview of retries is in doc.go.
+
 // Census lists the producers that a replica has. A replica that copies old batches cannot tell how long their
 // producers have been idle, so it compares its state with a census of the log that it copies.
 type Census struct {
@@ -32,9 +34,11 @@ func (s *State) Census() *Census {
 // A producer stays if its transaction is open, or if its last timestamp is after idleMs. The other replica may
 // have lost such a producer through damage or a wrong clock.
 func (s *State) Forget(c *Census, idleMs int64) (ids []int64) {
+	// A census that ends earlier lacks the producers that began after its end, although they have not expired.
 	if c == nil || c.End < s.end {
 		return nil
 	}
+
 	return s.removeIf(func(e *Entry) bool {
 		_, listed := slices.BinarySearch(c.IDs, e.ProducerID)
 		return !listed && e.TxnFirstOffset == None && e.LastTimestamp <= idleMs

@@ -90,6 +90,8 @@ func (e *Entry) LastSeq() int32 {
 func (e *Entry) setEpoch(epoch int16) {
 	if e.Epoch != epoch {
 		e.Epoch = epoch
+		// Sequences begin at 0 again in each epoch. If the old batches stayed, a new batch with the same sequences
+		// would be acknowledged as a retry and never stored.
 		e.n = 0
 		e.run = 0
 		e.abridged = false
@@ -101,6 +103,7 @@ func (e *Entry) add(b Batch) {
 		e.run = 0
 	}
 	e.run = min(e.run+int64(b.OffsetDelta)+1, runMax)
+
 	if e.n == BatchesKept {
 		copy(e.batches[:], e.batches[1:])
 		e.n--
@@ -141,5 +144,8 @@ func (e *Entry) appended(firstSeq, lastSeq int32) bool {
 }
 
 func (e *Entry) expired(nowMs, expirationMs int64) bool {
+	// The broker's time comes first, because clients choose timestamps: a live producer of old events would expire at
+	// once. A producer that is forgotten before expirationMs has passed may still retry, and the retry would be stored
+	// again.
 	return e.TxnFirstOffset == None && nowMs-cmp.Or(e.activeMs, e.LastTimestamp) >= expirationMs
 }

@@ -10,6 +10,8 @@ import (
 	"seedlog/storage/record"
 )
 
+// The overview of retries is in doc.go.
+
 // Kafka's snapshot format holds only one batch for each producer. Seedlog needs more, but must keep that
 // layout: earlier Seedlog releases also read the snapshots in the object store, and reject any other layout.
 // So FullSnapshot puts the additional data in extension entries, which look like producers that expired long
@@ -153,6 +155,7 @@ func (s *State) applyExtension(e *Entry, kind int16, fields Batch) {
 		s.incompleteMs = fields.Timestamp
 	case e == nil:
 	case kind == extBatch:
+		// A client may retry any of its last five batches, also after this broker has restarted.
 		e.prepend(fields)
 	case kind == extProducer:
 		e.run = min(int64(fields.LastSeq), runMax)

@@ -5,12 +5,7 @@ import (
 	"iter"
 )
 
-// A producer that the log does not know may have expired, or its topic may have been created again. So its
-// first batch may have any sequence, as in Kafka. The exception is a batch that was pipelined behind one that
-// this leader refused: appending it would make the refused batch out of order forever (KAFKA-15591).
-//
-// A batch must not be refused on suspicion alone. After any error, KafkaJS reuses the sequences of the whole
-// request for other records, which are then taken for duplicates.
+// This file judges the first batch of an unknown producer. The overview of retries is in doc.go.
 
 // refusalsMax bounds the producers whose refusals one log remembers.
 const refusalsMax = 1 << 14
@@ -43,6 +38,7 @@ func (s *State) noteLost(refusals map[int64]refusal, entries iter.Seq[*Entry]) {
 			lost[id] = r
 		}
 	}
+
 	for e := range entries {
 		id := e.ProducerID
 		first := e.batches[0]
@@ -51,6 +47,7 @@ func (s *State) noteLost(refusals map[int64]refusal, entries iter.Seq[*Entry]) {
 			lost[id] = refusal{leaderEpoch: anyLeader, epoch: e.Epoch, lowest: first.FirstSeq(), highest: first.FirstSeq()}
 		}
 	}
+
 	if len(lost) > 0 && len(lost) <= refusalsMax {
 		s.refusals = lost
 	}
@@ -70,10 +67,12 @@ func (s *State) NoteRefused(a *Append, leaderEpoch int32) (again bool) {
 	default:
 		again = true
 	}
+
 	r.leaderEpoch = leaderEpoch
 	if precedes(a.FirstSeq, r.gaps.lowest) {
 		r.gaps = gaps{}
 	}
+
 	if s.refusals == nil || (!ok && len(s.refusals) >= refusalsMax) {
 		s.refusals = map[int64]refusal{}
 	}
@@ -89,12 +88,17 @@ func (s *State) CheckFirst(a *Append, leaderEpoch int32, askRetry bool) error {
 	r, refused := s.refusals[a.ProducerID]
 	overtakesRefused := refused && r.holdsFor(a, leaderEpoch) && precedes(r.lowest, a.FirstSeq)
 	switch {
+	// Without a recorded refusal, any sequence is accepted. It may come from a producer that has expired, and an error
+	// would make KafkaJS reuse the sequences of its other batches, whose new records would then be lost.
 	case !overtakesRefused || a.FirstSeq <= 0:
 	case !askRetry:
 		return fmt.Errorf("%w: producer %d: sequence %d before the refused %d", ErrOutOfOrder, a.ProducerID, a.FirstSeq, r.lowest)
+	// The client must get the chance to retry the refused batch first. Once this batch is stored, the earlier one can
+	// never be.
 	case s.deferOnce(a, leaderEpoch):
 		return fmt.Errorf("%w: producer %d: sequence %d follows the refused %d; retry the oldest batch", ErrUnconfirmed, a.ProducerID, a.FirstSeq, r.lowest)
 	}
+
 	s.NoteRefused(a, leaderEpoch) // a full disk may still refuse the batch; otherwise Apply clears this
 	return nil
 }
@@ -111,6 +115,9 @@ func (s *State) MayFollowCompacted(a *Append, idleMs int64) bool {
 	if e == nil {
 		return false
 	}
+
+	// A replica that has applied every offset since the producer's last batch has missed none of its batches. The gap
+	// is then real, however old the timestamps are, and accepting it would lose the skipped records.
 	skippedOffsets := e.span != s.span
 	mayHaveExpired := e.TxnFirstOffset == None && e.LastTimestamp <= idleMs
 	isLater := a.Epoch > e.Epoch || e.n == 0 || precedes(e.LastSeq(), a.FirstSeq)

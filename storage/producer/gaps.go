@@ -1,10 +1,6 @@
 package producer
 
-// A pipelined batch has a sequence gap if its predecessor was rejected or sent to the previous leader. Such a
-// gap closes when the client retries the predecessor. Answering OUT_OF_ORDER_SEQUENCE_NUMBER would do harm:
-// librdkafka then bumps its epoch and resends the unacknowledged batches of all partitions, which duplicates
-// those already stored. So the leader first answers with a retriable error. It reports the gap only if the
-// client resends the batch without sending an earlier one first.
+// This file decides when a sequence gap gets a retriable error. The overview of retries is in doc.go.
 
 // gaps holds the lowest and the most recent base sequence that were rejected for a gap. It is reset when the
 // producer sends an earlier batch.
@@ -21,10 +17,13 @@ func (s *State) DeferGap(a *Append, leaderEpoch int32, epochStart int64) bool {
 		_, refused := s.refusals[a.ProducerID]
 		last, ok := e.LastBatch()
 		appendedInEpoch := ok && last.LastOffset >= epochStart
+		// If this leader has stored the producer's last batch and has refused none since, no earlier batch is on its
+		// way.
 		if s.Reuses(a) || (appendedInEpoch && !refused) {
 			return false
 		}
 	}
+
 	return s.deferOnce(a, leaderEpoch)
 }
 
@@ -49,6 +48,7 @@ func (s *State) deferOnce(a *Append, leaderEpoch int32) bool {
 	case a.FirstSeq == r.gaps.lowest || a.FirstSeq == r.gaps.last:
 		return false
 	}
+
 	r.gaps.last = a.FirstSeq
 	s.refusals[a.ProducerID] = r
 	return true

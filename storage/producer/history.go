@@ -6,6 +6,8 @@ import (
 	"seedlog/storage/record"
 )
 
+// The overview of retries is in doc.go.
+
 // NewWithoutHistory returns the producer state for a log that begins at offset and has no producer snapshot.
 // If offset is above 0, the earlier producers are unknown; see [State.Incomplete].
 func NewWithoutHistory(offset, nowMs int64) *State {
@@ -26,6 +28,7 @@ func (s *State) Incomplete() bool { return s.incompleteMs != 0 }
 // forever.
 func (s *State) Merge(other *State) {
 	s.Extend(other)
+
 	for shared := range other.entries.all() {
 		e := *shared
 		if last, _ := e.LastBatch(); s.entries.get(e.ProducerID) == nil && last.LastOffset < s.end {
@@ -38,6 +41,8 @@ func (s *State) Merge(other *State) {
 			s.insert(&e)
 		}
 	}
+
+	// Zero means complete, so the result is complete if either state was.
 	s.incompleteMs = min(s.incompleteMs, other.incompleteMs)
 }
 
@@ -99,6 +104,7 @@ func (s *State) SearchFrom(a *Append) (offset int64, ok bool) {
 	if !lacksOlderBatches || e.Epoch != a.Epoch || !precedes(a.LastSeq, e.LastSeq()) {
 		return None, false
 	}
+
 	_, found := e.find(a.FirstSeq, a.LastSeq)
 	// The remembered batches of e need not be consecutive, because a search for another producer may have added
 	// much older ones. Start at the oldest batch from which the sequences continue without a gap to the newest.

@@ -7,6 +7,8 @@ import (
 	"slices"
 )
 
+// The overview of retries is in doc.go.
+
 // The snapshot file, big endian; the CRC covers all that follows it:
 //
 //	int16 version 1 · uint32 CRC-32C · int32 count · entries of 46 bytes:

@@ -9,6 +9,8 @@ import (
 	"seedlog/storage/record"
 )
 
+// The overview of retries is in doc.go.
+
 // Origin is the source of an append, which determines the checks that apply.
 type Origin int8
 
@@ -162,26 +164,35 @@ func (s *State) Check(a *Append) (dup Batch, isDup bool, err error) {
 	if a.ProducerID <= record.NoProducerID || a.Origin == Replication {
 		return Batch{}, false, nil
 	}
+
 	e, known := s.Entry(a.ProducerID)
 	if !known {
 		return Batch{}, false, nil // a new or expired producer may begin at any sequence; see CheckFirst and invariant I18
 	}
+
+	// Look for a retry before checking the sequence, by which a retry is out of order. That error would make the client
+	// fail a stored batch, or store it again in a new epoch.
 	if a.Origin == Client && a.Epoch == e.Epoch {
 		dup, isDup = e.find(a.FirstSeq, a.LastSeq)
 		if isDup {
 			return dup, true, nil
 		}
 	}
+
+	// A later epoch has fenced this producer instance. Applying its batch would take the entry back to the old epoch,
+	// and let the instance write beside its successor.
 	if a.Epoch < e.Epoch {
 		return Batch{}, false, fmt.Errorf("%w: producer %d at offset %d: epoch %d, last seen %d",
 			ErrEpoch, a.ProducerID, a.FirstOffset, a.Epoch, e.Epoch)
 	}
+
 	if a.Origin == Client {
 		if err := e.checkSequence(a); err != nil {
 			last, _ := e.LastBatch()
 			return last, false, err
 		}
 	}
+
 	if e.TxnFirstOffset != None && !a.Transactional {
 		return Batch{}, false, fmt.Errorf("%w: producer %d at offset %d: its transaction from offset %d is open",
 			ErrTxnState, a.ProducerID, a.FirstOffset, e.TxnFirstOffset)
@@ -197,10 +208,15 @@ func (e *Entry) checkSequence(a *Append) error {
 		}
 		return nil
 	}
+
+	// Sequences wrap around to 0. Without the second case, a producer could not continue after 2³¹ records.
 	last := e.LastSeq()
 	if a.FirstSeq == last+1 || (last == math.MaxInt32 && a.FirstSeq == 0) {
 		return nil
 	}
+
+	// Check has found no remembered batch with exactly these sequences. A batch that overlaps a remembered one is
+	// therefore no retry, and needs no search in the log.
 	kind := ErrOutOfOrder
 	if e.appended(a.FirstSeq, a.LastSeq) && !e.overlaps(a.FirstSeq, a.LastSeq) {
 		kind = ErrDuplicate
@@ -214,6 +230,7 @@ func (s *State) Apply(a *Append) {
 	if a.ProducerID <= record.NoProducerID {
 		return
 	}
+
 	s.forgetRefusals(a)
 	e := s.entry(a.ProducerID, a.FirstOffset)
 	e.span = s.span
@@ -222,6 +239,7 @@ func (s *State) Apply(a *Append) {
 		LastSeq: a.LastSeq, LastOffset: a.LastOffset,
 		OffsetDelta: int32(a.LastOffset - a.FirstOffset), Timestamp: a.MaxTimestamp,
 	})
+
 	if a.Transactional && e.TxnFirstOffset == None {
 		e.TxnFirstOffset = a.FirstOffset
 		delete(s.verifying, a.ProducerID)
@@ -307,6 +325,7 @@ func (s *State) Replay(h *record.Header, batch []byte) (done Completed, ok bool,
 		defer s.sealUndo()
 	}
 	defer func() { s.end = h.NextOffset() }()
+
 	if !h.HasProducerID() {
 		return Completed{}, false, nil
 	}
@@ -315,6 +334,7 @@ func (s *State) Replay(h *record.Header, batch []byte) (done Completed, ok bool,
 		s.Apply(&a)
 		return Completed{}, false, nil
 	}
+
 	m, isMarker, err := ReadMarker(h, batch, Replication)
 	if err != nil || !isMarker {
 		return Completed{}, false, err

@@ -2,6 +2,8 @@ package producer
 
 import "slices"
 
+// The overview of retries is in doc.go.
+
 // undoMax is the most batches that a state can undo. It is above what producers usually have in flight to one
 // partition.
 const undoMax = 1024
@@ -68,14 +70,19 @@ func (s *State) Undo(end int64) bool {
 	if !s.CanUndo(end) {
 		return false
 	}
+
+	// Copy the entries before they are reverted. noteLost needs the batches of the producers that disappear.
 	keep := len(u.steps)
 	var touched []*Entry
 	for ; keep > 0 && u.steps[keep-1].offset >= end; keep-- {
 		touched = append(touched, new(*s.entries.get(u.steps[keep-1].before.ProducerID)))
 	}
+
+	// Revert the newest batch first, so that each producer ends with its entry from before its oldest removed batch.
 	for _, step := range slices.Backward(u.steps[keep:]) {
 		s.revert(step)
 	}
+
 	refusals := s.refusals
 	u.steps = u.steps[:keep]
 	s.end = end
@@ -94,6 +101,9 @@ func (s *State) revert(step undoStep) {
 		s.entries.remove(id)
 		return
 	}
+
+	// If the entry kept the truncated batch, a retry of that batch would be acknowledged although the log no longer has
+	// it.
 	s.entries.put(&step.before)
 	if first := step.before.TxnFirstOffset; first != None {
 		s.unreplicated = removeTxn(s.unreplicated, first)

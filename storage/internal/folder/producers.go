@@ -11,6 +11,8 @@ import (
 	"seedlog/storage/producer"
 )
 
+// The overview of retries is in storage/producer/doc.go.
+
 // LoadProducers restores the producer state at the given end offset, from the newest intact producer snapshot
 // and the batches after that snapshot.
 //
@@ -27,6 +29,7 @@ func (f *Folder) LoadProducers(t *task.T, r Replay, end, hw int64) (*producer.St
 	}
 	bases := baseOffsets(r.Segments)
 	remove := producer.StraySnapshots(offsets, bases)
+
 	if slices.ContainsFunc(offsets, func(o int64) bool { return o > hw && o <= end }) {
 		decided, err := r.noMarkers(t, hw, end)
 		if err != nil {
@@ -36,6 +39,7 @@ func (f *Folder) LoadProducers(t *task.T, r Replay, end, hw int64) (*producer.St
 			hw = end
 		}
 	}
+
 	state := f.NoProducers(t, bases[0])
 	skipped := producer.None
 	for _, o := range slices.Backward(offsets) {
@@ -59,14 +63,19 @@ func (f *Folder) LoadProducers(t *task.T, r Replay, end, hw int64) (*producer.St
 		}
 		remove = append(remove, o)
 	}
+
 	if err := f.RemoveSnapshots(t, func(o int64) bool { return slices.Contains(remove, o) }); err != nil {
 		return nil, err
 	}
+
 	if skipped > state.End() {
 		if err := f.replayToSnapshot(t, r, state, skipped); err != nil {
 			return nil, err
 		}
 	}
+
+	// A snapshot covers only the batches below its offset. Without the replay, the retry of a later batch would be
+	// stored twice, and a later open transaction would be unknown.
 	return state, f.catchUp(t, r, state, end)
 }
 

@@ -131,11 +131,15 @@ func (f *Folder) ResumeProducers(t *task.T, r Replay, p *SegmentPoint, end int64
 		return nil, err
 	}
 	state.Upgrade(t.UnixMilli())
+
 	if stray := producer.StraySnapshots(f.ListedSnapshots(), baseOffsets(r.Segments)); len(stray) > 0 {
 		if err := f.RemoveSnapshots(t, func(o int64) bool { return slices.Contains(stray, o) }); err != nil {
 			return nil, err
 		}
 	}
+
+	// The replay begins at the point, so the point's state is the only source of the producers that last wrote before
+	// it.
 	return state, r.Apply(t, state, end)
 }
 

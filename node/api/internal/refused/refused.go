@@ -3,6 +3,8 @@
 // A producer sends its next batch before it reads that error. If the cause has passed meanwhile, for example
 // because the broker has learned of the topic, the next batch would overtake the refused one. The log cannot
 // notice that if it does not know the producer, and it may not have existed at the refusal.
+//
+// The overview of retries is in storage/producer/doc.go.
 package refused
 
 import (

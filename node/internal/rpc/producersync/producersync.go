@@ -7,6 +7,8 @@
 //
 // In the same way, a follower asks its leader which producers have not expired; see [CensusOffset]. And a leader asks
 // for the last batches of one producer, with its int64 ID after the offset; see [Query.Excerpt].
+//
+// The overview of retries is in storage/producer/doc.go.
 package producersync
 
 import (
