@@ -12,6 +12,8 @@ import (
 	"seedlog/storage/record"
 )
 
+// The overview of appends and syncs is on type syncer.
+
 // Append writes validated batches as the leader of leaderEpoch. It sets their offsets and epoch in place,
 // checks the producers' sequences, and writes them with one positional write. For a duplicate of one of a
 // producer's last five batches, or of an older batch that it finds in the log, it returns the original offsets.
@@ -28,6 +30,8 @@ func (l *Log) append(t *task.T, leaderEpoch int32, batches []byte, origin Origin
 	postconditions{l}.appended(leaderEpoch, &info, &err)
 	generation := postconditions{l}.generation()
 	l.gate.Leave(t)
+
+	// Sync only after leaving the Gate, so that other appends continue and can share the sync.
 	if err == nil && !info.Duplicate {
 		if err = l.flushIfDue(t, &info); err == nil {
 			postconditions{l}.flushed(info.LastOffset+1, generation)
@@ -40,11 +44,14 @@ func (w *writer) appendLeader(t *task.T, leaderEpoch int32, batches []byte, orig
 	if err := w.Err(); err != nil {
 		return AppendInfo{}, err
 	}
+
 	w.mu.Lock()
+	// Staged batches lie above the log end and already have their offsets, which must not be assigned again.
 	next := w.nextOffset()
 	latest := max(w.epochs.Latest(), w.fence)
 	cfg := *w.cfg
 	w.mu.Unlock()
+
 	cfg.SegmentBytes = w.Dir().space.LimitSegment(cfg.SegmentBytes)
 	if leaderEpoch < latest {
 		return AppendInfo{}, fmt.Errorf("%w: %s: append in epoch %d, log is at %d", ErrEpoch, w.Name(), leaderEpoch, latest)
@@ -52,12 +59,14 @@ func (w *writer) appendLeader(t *task.T, leaderEpoch int32, batches []byte, orig
 	if int64(len(batches)) > int64(cfg.SegmentBytes) {
 		return AppendInfo{}, fmt.Errorf("%w: %s: %d bytes, segments have %d", ErrBatchTooLarge, w.Name(), len(batches), cfg.SegmentBytes)
 	}
+
 	info := AppendInfo{BaseOffset: next, LogAppendTimeMs: record.NoTimestamp}
 	nowMs := t.UnixMilli()
 	stamp := origin == Client && cfg.TimestampType == LogAppendTime
 	if stamp {
 		info.LogAppendTimeMs = nowMs
 	}
+
 	var firstMaxTs int64
 	for rest := batches; len(rest) > 0; info.Batches++ {
 		b, one, err := segment.FirstBatch(rest)
@@ -65,6 +74,7 @@ func (w *writer) appendLeader(t *task.T, leaderEpoch int32, batches []byte, orig
 			return info, err
 		}
 		rest = rest[len(one):]
+
 		b.BaseOffset, b.LeaderEpoch = next, leaderEpoch
 		dup, isDup, err := w.checkProducer(t, &b.Header, one, origin, stage)
 		if isDup {
@@ -73,6 +83,7 @@ func (w *writer) appendLeader(t *task.T, leaderEpoch int32, batches []byte, orig
 		if err != nil {
 			return info, err
 		}
+
 		record.Stamp(one, next, leaderEpoch)
 		if stamp {
 			record.SetLogAppendTime(one, nowMs)
@@ -87,10 +98,16 @@ func (w *writer) appendLeader(t *task.T, leaderEpoch int32, batches []byte, orig
 	if info.Batches == 0 {
 		return info, fmt.Errorf("storage: %s: append without batches", w.Name())
 	}
+
+	// The Gate stays held from here to the write. If another append came in between, it would take the same offsets,
+	// and a retry could pass the check of its sequence beside its original.
 	if err := w.admit(t, len(batches), origin != Client); err != nil {
 		return info, err
 	}
 	w.finish(&info, &cfg)
+
+	// Stage a batch only if the caller will sync it. Otherwise it could be acknowledged while it is in memory only, and
+	// nothing would be due to write it.
 	if stage && info.MustSync && info.Batches == 1 {
 		if staged, err := w.tryStage(t, batches, &cfg); staged || err != nil {
 			return info, err
@@ -102,9 +119,11 @@ func (w *writer) appendLeader(t *task.T, leaderEpoch int32, batches []byte, orig
 // writeLeader writes any batches that Log.Stage has buffered in memory, and then the given ones. Before the
 // given batches, it rolls the segment or starts the leader epoch if necessary.
 func (w *writer) writeLeader(t *task.T, leaderEpoch int32, batches []byte, info *AppendInfo, firstMaxTs int64, cfg *Config) error {
+	// The staged batches have lower offsets, so they must come first in the file, and before any roll.
 	if err := w.writeStaged(t); err != nil {
 		return err
 	}
+
 	if err := w.rollIfDue(t, info.BaseOffset, info.LastOffset, firstMaxTs, int64(len(batches)), cfg); err != nil {
 		return err
 	}
@@ -113,6 +132,7 @@ func (w *writer) writeLeader(t *task.T, leaderEpoch int32, batches []byte, info 
 			return err
 		}
 	}
+
 	return w.write(t, batches, cfg)
 }
 
@@ -120,11 +140,15 @@ func (w *writer) writeLeader(t *task.T, leaderEpoch int32, batches []byte, info 
 func (w *writer) duplicate(first *producer.Batch, info AppendInfo) AppendInfo {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
+	// The client reports the offset and the time to the application, so both must be those of the stored records. With
+	// acks=all, the offset also decides which high watermark the response waits for.
 	info.Duplicate = true
 	info.BaseOffset, info.LastOffset = first.FirstOffset(), first.LastOffset
 	if info.LogAppendTimeMs != record.NoTimestamp {
 		info.LogAppendTimeMs = first.Timestamp
 	}
+
 	info.LogStartOffset = w.start
 	info.MustSync = w.cfg.FlushMessages == 1 && first.LastOffset >= w.synced
 	if w.staged != nil && first.LastOffset >= w.leo.offset {
@@ -144,8 +168,10 @@ func (w *writer) finish(info *AppendInfo, cfg *Config) {
 // Fence waits for appends in progress, and then rejects leader appends with an epoch below e. A leader calls
 // it before it becomes a follower.
 func (l *Log) Fence(t *task.T, e int32) {
+	// enter also writes the staged batches. The follower must know its true log end before it truncates or fetches.
 	l.enter(t)
 	defer l.gate.Leave(t)
+
 	l.mu.Lock()
 	l.fence = max(l.fence, e)
 	l.mu.Unlock()
@@ -176,12 +202,14 @@ func (w *writer) appendFetched(t *task.T, leaderEpoch int32, batches []byte) (Ap
 	if err := w.Err(); err != nil {
 		return info, err
 	}
+
 	w.mu.Lock()
 	next := w.leo.offset
 	latest := w.epochs.Latest()
 	cfg := *w.cfg
 	w.mu.Unlock()
 	cfg.SegmentBytes = w.Dir().space.LimitSegment(cfg.SegmentBytes)
+
 	n, err := w.checkFetched(batches, next, latest, leaderEpoch)
 	if err == nil {
 		err = w.admit(t, n, true)
@@ -192,6 +220,7 @@ func (w *writer) appendFetched(t *task.T, leaderEpoch int32, batches []byte) (Ap
 	if err != nil {
 		return info, err
 	}
+
 	for rest := batches[:n]; len(rest) > 0; {
 		run, first, last, count, maxTs := w.takeRun(rest, &cfg)
 		if err := w.rollIfDue(t, first, last, maxTs, int64(len(run)), &cfg); err != nil {
@@ -205,6 +234,7 @@ func (w *writer) appendFetched(t *task.T, leaderEpoch int32, batches []byte) (Ap
 		} else if err != nil {
 			return info, err
 		}
+
 		if info.Batches == 0 {
 			info.BaseOffset = first
 		}
@@ -212,6 +242,7 @@ func (w *writer) appendFetched(t *task.T, leaderEpoch int32, batches []byte) (Ap
 		info.Batches += count
 		rest = rest[len(run):]
 	}
+
 	w.finish(&info, &cfg)
 	return info, nil
 }
@@ -231,15 +262,18 @@ func (w *writer) checkFetched(batches []byte, next int64, latest, upTo int32) (i
 		if h.LeaderEpoch > upTo {
 			break
 		}
+
 		if err := h.CheckCRC(one); err != nil {
 			return 0, fmt.Errorf("%s: fetched batch at offset %d: %w", w.Name(), next, err)
 		}
+		// A delayed response can hold offsets that the log already has. Lookups and recovery rely on ascending offsets.
 		if h.BaseOffset < next || h.LastOffsetDelta < 0 {
 			return 0, fmt.Errorf("%w: %s: batch [%d, %d], log end %d", ErrUnexpectedOffset, w.Name(), h.BaseOffset, h.LastOffset(), next)
 		}
 		if h.LeaderEpoch < latest && h.LeaderEpoch != record.NoLeaderEpoch {
 			return 0, fmt.Errorf("%w: %s: batch at %d of epoch %d, log is at %d", ErrEpoch, w.Name(), h.BaseOffset, h.LeaderEpoch, latest)
 		}
+
 		next = h.NextOffset()
 		latest = max(latest, h.LeaderEpoch)
 		n += h.Size()
@@ -307,6 +341,7 @@ func (w *writer) assignEpochs(t *task.T, run []byte) error {
 // It then makes them visible to readers.
 func (w *writer) write(t *task.T, batches []byte, cfg *Config) (err error) {
 	defer postconditions{w.Log}.written(batches, &err)
+
 	s := w.active()
 	at := s.Size()
 	reporter{w.Log}.writing(batches)
@@ -315,10 +350,14 @@ func (w *writer) write(t *task.T, batches []byte, cfg *Config) (err error) {
 		return err
 	}
 	w.noteLive(t, read.LiveWrite, began)
+
 	// The directory may have gone offline during the write. The batches must then stay invisible.
 	if err := w.Err(); err != nil {
 		return err
 	}
+
+	// The producer state learns of a batch only after its write has succeeded. Otherwise the retry of a failed write
+	// would be acknowledged as a duplicate.
 	pos := at
 	for rest := batches; len(rest) > 0; {
 		b, one, err := segment.FirstStored(rest)
@@ -336,9 +375,11 @@ func (w *writer) write(t *task.T, batches []byte, cfg *Config) (err error) {
 		pos += b.Bytes
 		rest = rest[len(one):]
 	}
+
 	if err := s.WriteIndexes(t, false); err != nil {
 		return w.failed(t, err)
 	}
+
 	w.deferred.scheduleIndexWrite(t, s)
 	w.background.grew(t, pos-at)
 	w.sampleAppend(t, s, at, pos)

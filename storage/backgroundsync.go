@@ -8,13 +8,7 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// A directory syncs its written logs after DirConfig.SyncMs or DirConfig.SyncBytes, which limits the data lost
-// in a power failure. It then stores a segment point for each log. That is a recovery point inside the active
-// segment, so recovery need only read the data after it. Appends wait for none of this.
-//
-//	 segment point     synced       written back       log end
-//	───────┼─────────────┼───────────────┼────────────────┤
-//	       └─────────── uncovered: a recovery reads this ─┘
+// The overview of appends and syncs is on type syncer.
 
 // Storing a segment point costs four more syncs, so a new point must cover a minimum of new bytes. The point
 // includes the producer state, so the minimum grows with the number of producers. See pointBytes:
@@ -156,13 +150,19 @@ func (b *backgroundSync) run(t *task.T, s *syncScheduler, unlist func(*growth)) 
 		p = b.takePointIfDue(t)
 	}
 	b.owner.leave(t)
+
 	if p == nil {
 		_ = b.owner.flush(t)
 		return
 	}
+
+	// Wait for the sync that this point has requested before storing the point. Recovery does not verify the batches
+	// below a segment point, so it would serve any that a crash had torn.
 	if b.syncer.awaitIndexSync(t, p.indexSync) != nil || b.storePoint(t, p) {
 		return
 	}
+
+	// The point was not stored, so its bytes count toward the next one.
 	b.owner.enter(t)
 	defer b.owner.leave(t)
 	b.growth.uncovered += p.covers

@@ -195,14 +195,17 @@ func (l *Log) closeClean(t *task.T) error {
 	if err := l.folder.SyncEpochCount(t, l.unclean && l.LogEndOffset() > 0); err != nil {
 		return l.failed(t, err)
 	}
+
 	if w.untouched() {
 		l.markClosed()
 		return nil
 	}
+
 	s := l.active()
 	if err := s.Seal(t); err != nil {
 		return l.failed(t, err)
 	}
+
 	// Skip the producer snapshot on a full disk. It only speeds up the next startup, and would use up the reserved
 	// space (the ballast) which that startup needs.
 	if end := l.LogEndOffset(); end > 0 && !l.Dir().space.Exhausted() {
@@ -210,6 +213,9 @@ func (l *Log) closeClean(t *task.T) error {
 			return l.failed(t, err)
 		}
 	}
+
+	// After a clean shutdown, recovery trusts the active segment too. So it is synced like a sealed one, with its
+	// indexes, before the directory writes its marker.
 	l.mu.Lock()
 	l.sealedDirty = append(l.sealedDirty, s)
 	l.namesDirty = true

@@ -34,8 +34,7 @@
 // A log's Gate (a task.Gate, a lock that may be held while waiting) serializes its writers and is held across
 // their disk calls (see type writer). Its Mutex guards the offsets and the copy-on-write segment list, and is
 // held only briefly. Readers never take the Gate, so a stalled write does not block them. With flush.messages=1,
-// small appends share a write as well as a sync (see stage.go). Other logs are synced in the background (see
-// backgroundsync.go).
+// small appends share a write as well as a sync. Other logs are synced in the background. Type syncer has the overview.
 //
 // A failed write or sync takes the log and its Dir offline before anything else can be appended or
 // acknowledged; no sync is ever retried.

@@ -52,6 +52,7 @@ func (l *Log) BeginEpoch(t *task.T, e int32) (start int64, err error) {
 }
 
 func (l *Log) beginEpoch(t *task.T, e int32, mayDefer bool) (start int64, err error) {
+	// enter writes the staged batches. They belong to the previous epoch, so the new one must begin after them.
 	w := l.enter(t)
 	defer l.gate.Leave(t)
 	if err := l.Err(); err != nil {
@@ -60,6 +61,7 @@ func (l *Log) beginEpoch(t *task.T, e int32, mayDefer bool) (start int64, err er
 	if latest := l.LatestEpoch(); e < latest {
 		return -1, fmt.Errorf("%w: %s: epoch %d begins, log is at %d", ErrEpoch, l.Name(), e, latest)
 	}
+
 	start = l.LogEndOffset()
 	if mayDefer && w.deferEpoch(e, start) {
 		return start, nil

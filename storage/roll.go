@@ -5,6 +5,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
+// The overview of appends and syncs is on type syncer.
+
 // rollIfDue starts a new segment if the active one cannot take a write of the given size in bytes, with the
 // offsets [first, last].
 func (w *writer) rollIfDue(t *task.T, first, last, timestamp, size int64, cfg *Config) error {
@@ -16,6 +18,7 @@ func (w *writer) rollIfDue(t *task.T, first, last, timestamp, size int64, cfg *C
 		return w.rollFar(t, first, last)
 	case have == 0:
 		return nil
+	// The size includes the new batches, so that the segment rolls before it would exceed segment.bytes.
 	case w.outgrown(s, have+size, &fill, timestamp, t.UnixMilli(), cfg), task.Buggify(w.env.RT, "early-roll"):
 		return w.roll(t, w.rollBase(first, last))
 	}
@@ -44,6 +47,7 @@ func (w *writer) rollFar(t *task.T, first, last int64) error {
 // would be too large, that its indexes are full according to f, or that s is too old. The size argument is the
 // size that s would have with the batch.
 func (w *writer) outgrown(s *segment.Segment, size int64, f *segment.Fill, timestamp, nowMs int64, cfg *Config) bool {
+	// A full index has no room for the entries of further batches, which lookups need, so it ends the segment too.
 	return size > int64(cfg.SegmentBytes) || s.FullAt(f) || w.segmentExpired(s, timestamp, nowMs, cfg)
 }
 
@@ -100,6 +104,7 @@ func (l *Log) Roll(t *task.T) error {
 func (w *writer) roll(t *task.T, base int64) (err error) {
 	old := w.active()
 	defer postconditions{w.Log}.rolled(base, old, &err)
+
 	if base <= w.loadedPoint && !w.pointStoredBelow(base) {
 		// After a clean shutdown the checkpointed recovery point equals the log end, which is the new segment's base
 		// offset. Checkpoint a lower one, or recovery after a crash would trust the unsynced files that this roll
@@ -109,6 +114,7 @@ func (w *writer) roll(t *task.T, base int64) (err error) {
 		}
 		w.loadedPoint = -1
 	}
+
 	if w.folder.SummariesMissing() {
 		// The disk had no room for the summaries file, which describes the sealed segments. Without that file,
 		// recovery cannot tell whether a gap after the old segment is an unsynced tail that a crash lost, or a missing
@@ -117,10 +123,12 @@ func (w *writer) roll(t *task.T, base int64) (err error) {
 			return err
 		}
 	}
+
 	if err := old.Seal(t); err != nil {
 		return w.failed(t, err)
 	}
 	old.Unpin(t)
+
 	if err := w.writeSnapshot(t, base); err != nil {
 		return w.failed(t, err)
 	}
@@ -132,6 +140,7 @@ func (w *writer) roll(t *task.T, base int64) (err error) {
 			return err
 		}
 	}
+
 	s, err := w.folder.NewActive(t, base)
 	if err != nil {
 		return w.failed(t, err)
@@ -142,6 +151,7 @@ func (w *writer) roll(t *task.T, base int64) (err error) {
 	w.sealedDirty = append(w.sealedDirty, old)
 	w.addSegment(s)
 	w.mu.Unlock()
+
 	w.drawJitter()
 	w.observe(Event{Kind: SegmentRolled, Offset: base})
 	w.flushRolled()

@@ -9,6 +9,8 @@ import (
 	"seedlog/storage/producer"
 )
 
+// The overview of appends and syncs is on type syncer.
+
 // pendingPoint is a [folder.SegmentPoint], a recovery point inside a segment, that is not durable yet.
 type pendingPoint struct {
 	folder.SegmentPoint
@@ -25,6 +27,7 @@ func (w *writer) takePoint(t *task.T) *pendingPoint {
 	if w.active().Size() == 0 {
 		return nil
 	}
+
 	s := w.active()
 	if w.folder.Load(t, s) != nil {
 		return nil // if the segment is damaged, Load has already marked it to be scanned and repaired
@@ -33,6 +36,7 @@ func (w *writer) takePoint(t *task.T) *pendingPoint {
 		_ = w.failed(t, err)
 		return nil
 	}
+
 	p := &pendingPoint{seg: s, withdrawals: w.folder.Withdrawals()}
 	w.mu.Lock()
 	end := w.leo.offset

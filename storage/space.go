@@ -82,6 +82,7 @@ func (w *writer) writeBatches(t *task.T, s *segment.Segment, batches []byte, at 
 	if err := w.storeDeferredEpoch(t); err != nil {
 		return err
 	}
+
 	undoable := w.staged == nil && w.topic != MetadataTopic
 	w.keepOpen(t, s.Appender())
 	err := s.Appender().With(t, func(f disk.File) error {
@@ -98,9 +99,13 @@ func (w *writer) writeBatches(t *task.T, s *segment.Segment, batches []byte, at 
 	if err == nil {
 		return nil
 	}
+
+	// The file may now end in a part of a batch. Unless that can be undone, the log must be offline before the Gate is
+	// released. The next append could otherwise succeed in place of the failed one, and be acknowledged.
 	if !undoable || !w.Dir().space.OutOfSpace(t, int64(len(batches)), err) {
 		return w.failed(t, err)
 	}
+
 	if err := s.Appender().Truncate(t, at); err != nil {
 		return w.failed(t, err)
 	}

@@ -5,16 +5,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// With flush.messages=1, nothing is acknowledged or read before it is synced, so writing a small batch ahead
-// of the sync gains nothing. The batch is staged instead: it gets its offsets and enters the producer state,
-// but waits in memory to share one write with the rest of its group commit.
-//
-//	      synced        log end          next offset
-//	────────┼──────────────┼─────────────────┤
-//	durable    in the file       staged
-//
-// Staged batches are above the log end offset, so readers, indexes and checkpoints do not see them. Any other
-// change of the log writes them first (see Log.enter).
+// These limits apply to staged batches, which wait in memory to share one write with the rest of their group commit.
+// The overview of appends and syncs is on type syncer.
 const (
 	stageBatchMax = 32 << 10  // the largest batch that is staged; copying a larger one costs more than the system call it saves
 	stageBytes    = 256 << 10 // the most bytes that one log may have staged
@@ -48,6 +40,7 @@ func (w *writer) tryStage(t *task.T, one []byte, cfg *Config) (staged bool, err 
 	if err != nil || !w.mayStage(&b, t.UnixMilli(), cfg) {
 		return false, err
 	}
+
 	if w.staged == nil {
 		w.staged = w.Dir().takeStage()
 		if w.staged == nil {
@@ -55,11 +48,16 @@ func (w *writer) tryStage(t *task.T, one []byte, cfg *Config) (staged bool, err 
 		}
 		w.staged.fill = w.active().Fill()
 	}
+
 	w.staged.batches = append(w.staged.batches, one...)
+	// Staged batches are written without a roll, so mayStage must count the index entries that they will need.
 	w.staged.fill.Note(b.Bytes, b.MaxTimestamp, cfg.IndexIntervalBytes)
 	w.mu.Lock()
 	w.stagedEnd = b.NextOffset()
 	w.mu.Unlock()
+
+	// Apply the batch now, because the producer's next batch or a retry may be checked before the write. writer.write
+	// does not apply staged batches.
 	return true, w.applyProducer(t, w.active(), &b.Header, one)
 }
 
@@ -76,7 +74,9 @@ func (w *writer) mayStage(b *segment.Batch, nowMs int64, cfg *Config) bool {
 		held = held + int64(len(w.staged.batches))
 		fill = w.staged.fill
 	}
+
 	small := b.Bytes <= batchMax && held <= heldMax
+	// All staged batches go into the active segment with one write, so they must fit there together.
 	sameSegment := written > 0 && s.Fits(b.LastOffset()) && !w.outgrown(s, written+held, &fill, b.MaxTimestamp, nowMs, cfg)
 	return small && sameSegment && b.LeaderEpoch == w.LatestEpoch() && !b.IsControl()
 }
@@ -86,11 +86,13 @@ func (w *writer) writeStaged(t *task.T) error {
 	if w.staged == nil {
 		return nil
 	}
+
 	err := w.Err()
 	if err == nil {
 		cfg := w.Config()
 		err = w.write(t, w.staged.batches, &cfg)
 	}
+
 	w.Dir().giveStage(w.staged)
 	w.staged = nil
 	w.mu.Lock()

@@ -2,12 +2,16 @@ package storage
 
 import "seedlog/clock/task"
 
+// The overview of appends and syncs is on type syncer.
+
 // SyncTo waits until all records below offset are durable. Concurrent callers share a sync: the first one
 // syncs everything appended so far, and the others wait for it. Staged batches are written first. An offset
 // above the log end means the log end.
 func (l *Log) SyncTo(t *task.T, offset int64) (err error) {
 	post := postconditions{l}
 	defer post.synced(offset, post.prior(), &err)
+
+	// The syncer sees only what is in the file. Entering the Gate writes the staged batches.
 	l.mu.Lock()
 	staged := l.stagedEnd > 0
 	l.mu.Unlock()
@@ -15,6 +19,7 @@ func (l *Log) SyncTo(t *task.T, offset int64) (err error) {
 		l.enter(t)
 		l.gate.Leave(t)
 	}
+
 	return l.syncer.until(t, func() bool { return l.synced >= min(offset, l.leo.offset) })
 }
 
@@ -29,9 +34,14 @@ func (l *Log) flushIfDue(t *task.T, info *AppendInfo) error {
 	ms := l.cfg.FlushMs
 	unflushed := l.leo.offset - l.synced
 	l.mu.Unlock()
+
+	// flush.ms needs a timer, because no later append may come to notice that the time has passed.
 	if ms > 0 && unflushed > 0 {
 		l.deferred.scheduleFlush(t, ms)
 	}
+
+	// The append that reaches flush.messages waits for the sync, which bounds the acknowledged records that a power
+	// loss can take from this replica.
 	if messages > 1 && unflushed >= messages {
 		return l.SyncTo(t, info.LastOffset+1)
 	}

@@ -13,12 +13,70 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// syncer runs the syncs of one log, and lets concurrent callers share them (group commit). It never takes the
-// log's Gate (its write lock), so appends continue during a sync.
+// syncer runs the syncs of one log, and lets concurrent callers share them (group commit). This comment follows a batch
+// from its append until recovery can rely on it.
 //
-//   - One task syncs at a time. No shared sync or writeback starts during a truncation, which sets pointMax.
+// A sync takes far longer than an append. So the syncer never takes the log's Gate (its write lock): appends continue
+// during a sync, and the next sync covers them all. A log thus has several ends:
+//
+//	   recovery point     synced end        log end       next offset
+//	─────────┼────────────────┼────────────────┼───────────────┤
+//	              durable        in the file        staged
+//
+// # Invariants
+//
+//   - All records below the synced end are durable, and so are the names of their segments.
+//   - The recovery point passes neither the synced end nor a sealed segment whose indexes or producer snapshot are not
+//     synced. Recovery trusts the segments below that point, and takes a bad batch below it for damage.
+//   - One task syncs at a time. No shared sync or writeback starts while a truncation has set pointMax.
 //   - A sync raises the synced end only if the log was not truncated while the sync ran.
 //   - A failed sync takes the log offline and is never retried.
+//
+// # Steps
+//
+//  1. Under the Gate, writer.appendLeader assigns the offsets and checks the producer's sequence.
+//  2. The batch is written after any roll of the segment, and after a new leader epoch is durable. Only then does the
+//     log end advance, so readers never see a part of a batch.
+//  3. A caller that needs durability calls Log.SyncTo. If no sync is running, that caller syncs for everyone. Otherwise
+//     it waits, and checks whether the finished sync has covered its offset.
+//  4. syncOnce notes the log end, syncs the files and the folder, and then raises the synced end to the noted offset.
+//  5. Dir.CheckpointRecoveryPoints later stores the recovery point. Until then, recovery treats the batches as unsynced,
+//     unless a segment point covers them.
+//
+// # Group commit
+//
+// With flush.messages=1, the leader counts only synced records toward the high watermark. Nothing is acknowledged or
+// read before it is synced, so writing a small batch ahead of the sync gains nothing. Step 2 stages the batch instead:
+// it enters the producer state, but waits in memory above the log end, where readers, indexes and checkpoints do not
+// see it. SyncTo and any other change of the log write the staged batches first (see Log.enter).
+//
+// For example, a log is synced up to its end at 100, and three producers send five records each:
+//
+//	                                        synced end   log end   next offset
+//	A is staged                                100         100         105
+//	SyncTo(105) writes A and begins a sync     100         105         105
+//	B and C are staged during that sync        100         105         115
+//	the sync ends, and covers only A           105         105         115
+//	SyncTo(115): one write and one sync        115         115         115
+//
+// The recovery point is then 114; see recoveryPoint for why it stays below the end of the active segment.
+//
+// # Background syncs
+//
+// Besides that, a directory syncs its written logs after DirConfig.SyncMs or DirConfig.SyncBytes, which limits
+// the data lost in a power failure. It paces their writeback in between. If a log has grown enough, the directory then
+// stores a segment point. That is a recovery point inside the active segment, so recovery need only read the data after
+// it. A roll also has the sealed segment synced in the background. Appends do not wait for these syncs.
+//
+// # Files
+//
+//	append.go, stage.go, roll.go           steps 1 and 2
+//	sync.go, checkpoints.go                steps 3 and 5
+//	syncscheduler.go, backgroundsync.go    the directory's queues of written logs; one log's background sync
+//	segmentpoint.go                        building and withdrawing segment points
+//	node/replica/groupcommit.go            when a leader with flush.messages=1 calls SyncTo
+//
+// See docs/decisions/0017-small-batches-share-their-write.md.
 type syncer struct {
 	owner  syncOwner
 	folder *folder.Folder
@@ -74,6 +132,7 @@ func (s *syncer) until(t *task.T, done func() bool) error {
 		if err := s.owner.dirErr(); err != nil {
 			return err
 		}
+
 		s.mu.Lock()
 		if err := s.owner.errLocked(); err != nil {
 			s.mu.Unlock()
@@ -83,6 +142,7 @@ func (s *syncer) until(t *task.T, done func() bool) error {
 			s.mu.Unlock()
 			return nil
 		}
+
 		if s.syncing || s.state.pointMax != noPointMax {
 			// Wait for the sync or truncation in progress. After a truncation, the data may be gone and need no sync.
 			s.waiters = append(s.waiters, t)
@@ -90,6 +150,7 @@ func (s *syncer) until(t *task.T, done func() bool) error {
 			s.await(t)
 			continue
 		}
+
 		s.syncing = true
 		s.mu.Unlock()
 		err := s.syncOnce(t)
@@ -118,6 +179,7 @@ func (s *syncer) exclusive(t *task.T, sync func(*task.T) error) error {
 	}
 	s.syncing = true
 	s.mu.Unlock()
+
 	defer s.release()
 	if err := sync(t); err != nil {
 		return s.owner.failed(t, err)
@@ -192,16 +254,26 @@ func (s *syncer) syncOnce(t *task.T) error {
 
 	summaries := s.folder.SummarizeSealed(segs, sealed, to) // built before the sync, so that they cover only synced data
 	began := t.Now()
+	// A failure is final. The kernel may have marked the unwritten pages as clean, so a second sync could succeed
+	// without them.
 	err := s.folder.SyncFiles(t, segs, sealed, from, path)
 	if flushMessages > 0 && to-from >= flushMessages { // producers wait for this sync
 		s.owner.noteLive(t, read.LiveSync, began)
 	}
+
+	// A segment point has requested this. Recovery resumes from the point with the index entries that it covers, so
+	// they must be durable even if no segment was sealed.
 	if active := segs[len(segs)-1]; err == nil && indexes.pending() {
 		err = cmp.Or(active.SyncIndexes(t), active.SyncTxns(t))
 	}
+
+	// Syncing a file does not make its name durable. A power loss could otherwise take a whole new segment, with its
+	// synced records.
 	if err == nil && names {
 		err = s.folder.Disk().SyncDir(t, path)
 	}
+
+	// A summary tells recovery that its segment is durable, so it is stored after the segment's files and names.
 	if err == nil {
 		err = s.folder.StoreSummaries(t, summaries)
 	}
@@ -209,6 +281,7 @@ func (s *syncer) syncOnce(t *task.T) error {
 		// The last segment is sealed, which means that the log is shutting down cleanly.
 		err = s.folder.PruneSummaries(t)
 	}
+
 	s.mu.Lock()
 	removed := generation != s.offsets.truncations || s.service.closed
 	s.state.namesDirty = s.state.namesDirty || (names && (err != nil || removed))
@@ -219,10 +292,12 @@ func (s *syncer) syncOnce(t *task.T) error {
 	if err != nil {
 		return s.owner.failed(t, err)
 	}
+
 	// If another log took the directory offline meanwhile, nothing more may be acknowledged.
 	if err := s.owner.dirErr(); err != nil {
 		return err
 	}
+
 	s.mu.Lock()
 	if generation != s.offsets.truncations {
 		// The log was truncated during the sync, so the sync may not cover its current contents. A truncated segment
@@ -230,11 +305,13 @@ func (s *syncer) syncOnce(t *task.T) error {
 		s.mu.Unlock()
 		return nil
 	}
+	// Use the log end from before the sync. Batches that were written while it ran may not have reached the disk.
 	s.state.synced = to
 	s.state.sealedDirty = slices.DeleteFunc(s.state.sealedDirty, func(seg *segment.Segment) bool { return slices.Contains(sealed, seg) })
 	s.indexSyncs.done = indexes.requested
 	fn := s.onSynced
 	s.mu.Unlock()
+
 	if to == from {
 		return nil
 	}
@@ -302,11 +379,14 @@ func (s *syncer) startWriteback(t *task.T, r writtenRange) {
 // that segment rolled, it would end at the recovery point, and recovery would trust its unsynced indexes. The
 // caller holds mu.
 func (s *syncer) recoveryPoint() int64 {
+	// A crash can tear any record above the synced end. Below the recovery point, that would pass for damage and keep
+	// the log offline.
 	at := min(s.state.synced, s.state.pointMax)
 	atEndOfActive := at == s.offsets.leo.offset && at > s.offsets.leo.base && s.offsets.leo.base >= 0
 	if !s.service.closed && atEndOfActive {
 		at--
 	}
+
 	for _, seg := range s.state.sealedDirty {
 		at = min(at, seg.Base)
 	}

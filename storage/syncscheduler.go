@@ -8,6 +8,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
+// The overview of appends and syncs is on type syncer.
+
 const (
 	// A log reports its growth to the scheduler only in steps of DirConfig.SyncBytes/syncSteps bytes. That way
 	// appends seldom take the scheduler's lock, and many slow logs do not cause a burst of small syncs.

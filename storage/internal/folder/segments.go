@@ -75,6 +75,7 @@ func (f *Folder) SyncFiles(t *task.T, segs, sealed []*segment.Segment, from int6
 		first = min(first, s.Base)
 	}
 	segs = segs[max(segment.Floor(segs, first), 0):]
+
 	for i, s := range segs {
 		last := i == len(segs)-1
 		if !last && segs[i+1].Base <= from && !slices.Contains(sealed, s) {
@@ -84,6 +85,9 @@ func (f *Folder) SyncFiles(t *task.T, segs, sealed []*segment.Segment, from int6
 			return err
 		}
 	}
+
+	// The recovery point passes a sealed segment after this sync, and recovery then trusts its indexes without reading
+	// the batches.
 	for _, s := range sealed {
 		if err := s.SyncIndexes(t); err != nil {
 			return err
@@ -92,11 +96,12 @@ func (f *Folder) SyncFiles(t *task.T, segs, sealed []*segment.Segment, from int6
 			return err
 		}
 	}
+
 	if len(sealed) == 0 {
 		return nil
 	}
 	// Also sync the producer snapshot at the end of each sealed segment. That file is named after the next
-	// segment's base offset.
+	// segment's base offset. Once the segment is deleted, no replay could rebuild a snapshot that a crash has torn.
 	for i, s := range segs[:len(segs)-1] {
 		if slices.Contains(sealed, s) {
 			if err := f.syncSnapshotIn(t, path, segs[i+1].Base); err != nil {

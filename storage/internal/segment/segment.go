@@ -174,17 +174,25 @@ func (s *Segment) Activate(t *task.T, create bool) error {
 // rebuilding. The caller holds the log's Gate.
 func (s *Segment) Note(b *Batch, intervalBytes int32) {
 	last := b.LastOffset()
+	// A clean shutdown skips the sync of an untouched segment.
 	s.untouched = false
+
 	s.mu.Lock()
+	// segment.ms counts from the first batch. A busy segment would never be old by its newest one.
 	if b.Pos == 0 {
 		s.rollTs = b.MaxTimestamp
 	}
+
+	// Timestamps need not ascend, but the time index must, so it holds the largest one so far.
 	if b.MaxTimestamp > s.maxTs {
 		s.maxTs = b.MaxTimestamp
 		s.maxTsOffset = last
 	}
+
 	if s.sinceIndex > int64(intervalBytes) && s.offsets.Len() < s.offsets.maxEntries() {
 		var e [index.OffsetEntrySize]byte
+		// An entry pairs a batch's last offset with the position where that batch begins, as in Kafka. A lookup scans
+		// forwards from there, so a later position would skip the batch.
 		o := index.Offset{Rel: int32(last - s.Base), Position: int32(b.Pos)}
 		s.offsets.Append(index.AppendOffset(e[:0], o), offsetKey(o))
 		s.noteTime(false)
