@@ -11,6 +11,8 @@ import (
 	"seedlog/storage/internal/files"
 )
 
+// The overview of recovery is in storage/internal/recovery/load.go.
+
 // cleanMarker is Kafka's clean-shutdown marker with one more field, which Kafka and earlier releases ignore.
 type cleanMarker struct {
 	Version     int   `json:"version"`
@@ -46,11 +48,15 @@ func takeCleanMarker(t *task.T, dk disk.Disk, dir string) (clean bool, brokerEpo
 	case err != nil:
 		return false, checkpoint.NoBrokerEpoch, err
 	}
+
 	if changed, err := recoveryPointsChanged(t, dk, dir); err != nil {
 		return false, checkpoint.NoBrokerEpoch, err
 	} else if changed {
 		brokerEpoch = checkpoint.NoBrokerEpoch
 	}
+
+	// The marker must be gone before loading changes any file. If it outlasted a crash, the next start would trust
+	// files that were being written.
 	return true, brokerEpoch, checkpoint.Remove(t, dk, path)
 }
 

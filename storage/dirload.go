@@ -11,6 +11,8 @@ import (
 	"seedlog/storage/internal/recovery"
 )
 
+// The overview of recovery is in storage/internal/recovery/load.go.
+
 // recoverySyncs is how many more logs may wait for their syncs while others are read after a crash. A file system
 // serves concurrent syncs with one commit of its journal.
 const recoverySyncs = 24
@@ -27,6 +29,7 @@ func (d *Dir) Load(t *task.T, cfgOf func(topic string, id [16]byte) Config, prog
 	if err != nil {
 		return nil, d.fault(t, err)
 	}
+
 	r := d.newLoad(found, cfgOf, progress)
 	logs := r.logs
 	tasks := d.cfg.RecoveryThreads
@@ -44,8 +47,12 @@ func (d *Dir) Load(t *task.T, cfgOf func(topic string, id [16]byte) Config, prog
 			return nil, err
 		}
 	}
+
 	d.noteMissing()
 	d.prune()
+
+	// Correct the checkpoints before the logs take appends. New records would make an outdated entry look plausible at
+	// the next start.
 	if slices.ContainsFunc(logs, d.markAbove) {
 		if err := d.CheckpointHighWatermarks(t); err != nil {
 			return nil, err
@@ -62,6 +69,7 @@ func (d *Dir) Load(t *task.T, cfgOf func(topic string, id [16]byte) Config, prog
 	if err := d.checkCleanerOffsets(t, logs); err != nil {
 		return nil, err
 	}
+
 	d.dropLoaded(logs)
 	return d.Logs(), d.Err()
 }
@@ -199,6 +207,9 @@ func (r *dirLoad) load(t *task.T, i int) (err error) {
 func (r *dirLoad) syncing(t *task.T, sync func(*task.T) error) error {
 	r.readers.TryPop()
 	defer r.readers.Push(t, struct{}{})
+
+	// The log counts as synced to its end once it is loaded. After a kill, its last batches may be in the page cache
+	// only.
 	return sync(t)
 }
 
@@ -218,12 +229,15 @@ func (d *Dir) loadLog(t *task.T, l *Log, opts recovery.Log) error {
 	name := l.Name()
 	d.mu.Lock()
 	point, known := d.points[name]
+	// Recovery skips verification for a clean log. That needs the clean-shutdown marker, and a checkpoint entry to show
+	// that the shutdown covered this log.
 	s := recovery.Stored{
 		Clean: d.clean && known, RecoveryPoint: point, LogStart: d.starts[name], HighWatermark: d.marks[name], Cleaned: d.cleaned[name],
 		Listed: known, StoppedCleanly: d.clean && d.pointsLost, NoCleaner: !d.compacted, StartsLost: d.startsLost,
 	}
 	d.mu.Unlock()
 	s.Clean = s.Clean && !l.Unloaded()
+
 	got, err := l.load(t, s, opts)
 	if err == nil && s.Clean && got.End > s.RecoveryPoint { // after a clean shutdown the recovery point equals the log end, so this checkpoint is outdated
 		d.pointsOld.Store(1)
@@ -232,6 +246,7 @@ func (d *Dir) loadLog(t *task.T, l *Log, opts recovery.Log) error {
 	if !errors.Is(err, ErrCorrupt) {
 		return err
 	}
+
 	l.observe(Event{Kind: LogCorrupt, From: min(got.End, got.Point), Offset: got.Point, Err: err})
 	if got.StorePoint {
 		d.mu.Lock()

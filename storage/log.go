@@ -203,6 +203,8 @@ func (l *Log) SetHighWatermark(hw int64) int64 {
 }
 
 func (l *Log) setHW(hw int64) int64 {
+	// The log may end below the given offset, which can come from a checkpoint before a crash, or from the leader.
+	// Without the upper bound, records that are appended later would count as committed before they are replicated.
 	hw = min(max(hw, l.start), l.leo.offset)
 	if hw != l.hw.offset {
 		l.hw = l.locate(hw)

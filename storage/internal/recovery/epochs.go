@@ -11,6 +11,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
+// The overview of recovery is in load.go.
+
 // epochKeeper brings a log's leader epochs in line with its batches.
 type epochKeeper struct {
 	folder *folder.Folder
@@ -77,10 +79,17 @@ func (k *epochKeeper) finish(t *task.T, from, start, end int64, logUnchanged boo
 	} else if first, _ := k.cache.Earliest(); first.Start != from {
 		k.cache.TruncateFromStart(start) // drop the unverified epoch below the log start; it may predate a truncation
 	}
+
+	// Trimming the start can move an older epoch up to the log start. In an empty log that epoch has no record, and
+	// only a trim of the end that comes afterwards removes it.
 	k.cache.TruncateFromEnd(end)
+
+	// Rebuilt epochs must be stored. Otherwise the next start would read all segments again, and would have no
+	// checkpoint against which to check the epochs of their batches.
 	if k.lost && k.cache.Len() == 0 {
 		return nil // a log without epochs needs no file
 	}
+
 	// A checkpoint counts a line only after that was synced, so an unchanged one needs only the sync of the folder.
 	fileIsComplete := !k.lost && !k.folder.EpochsUncounted()
 	if fileIsComplete && logUnchanged && slices.Equal(before, k.cache.Entries()) {

@@ -11,6 +11,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
+// The overview of recovery is in load.go.
+
 // finisher makes a log whose end the scan has found durable and ready for appends.
 type finisher struct {
 	*scan
@@ -21,6 +23,10 @@ func (f *finisher) run(t *task.T) error {
 	if err := f.removeOrphans(t); err != nil {
 		return err
 	}
+
+	// A crash can keep a raised log start and lose the unsynced batches below it. The log then begins again at that
+	// start. Going back to the end of its batches would lower a log start that clients may have seen, and reuse
+	// offsets.
 	if f.End < f.Start || len(f.Segments) == 0 {
 		if err := f.restart(t, max(f.Start, f.End)); err != nil {
 			return err
@@ -29,17 +35,21 @@ func (f *finisher) run(t *task.T) error {
 	if !f.Eviction.Holds(f.log.Settings) {
 		f.Start = max(f.Start, f.Segments[0].Base)
 	}
+
 	if err := f.activate(t); err != nil {
 		return err
 	}
+
 	// Trim the epochs only now that the log's end is durable. Until then, a power loss can bring back the batches of an
 	// unsynced truncation, which need their epochs.
 	if err := f.epochs.finish(t, f.log.EpochsFrom(f.Start), f.Start, f.End, (f.plan.Clean && !f.truncated) || f.undamaged()); err != nil {
 		return err
 	}
+
 	if err := f.restoreProducers(t); err != nil {
 		return err
 	}
+
 	active := f.Segments[len(f.Segments)-1]
 	point := &f.found.point
 	pointInActive := f.plan.Resumes && point.Base == active.Base
@@ -82,6 +92,7 @@ func (f *finisher) restart(t *task.T, at int64) error {
 	if err := f.withdrawEviction(t); err != nil {
 		return err
 	}
+
 	create := dir.NewActive
 	f.fresh = len(old) == 0
 	if f.fresh {
@@ -98,6 +109,7 @@ func (f *finisher) restart(t *task.T, at int64) error {
 	if f.fresh {
 		return f.markNew(t)
 	}
+
 	// Make the new segment durable first, because a folder without segments counts as damaged.
 	if err := dir.Disk().SyncDir(t, dir.HeldPath()); err != nil {
 		return err
@@ -146,6 +158,7 @@ func (f *finisher) activate(t *task.T) error {
 		s.ActivateUntouched()
 		return nil
 	}
+
 	if s.Appender() == nil {
 		if err := s.Activate(t, false); err != nil {
 			return err
@@ -157,6 +170,7 @@ func (f *finisher) activate(t *task.T) error {
 	if err := settleSnapshots(t, f.log.Folder, &f.Loaded, f.plan.Listed); err != nil {
 		return err
 	}
+
 	if f.log.Syncing != nil {
 		return f.log.Syncing(t, f.syncVerified)
 	}
@@ -189,6 +203,7 @@ func (f *finisher) restoreProducers(t *task.T) (err error) {
 			return err
 		}
 	}
+
 	replay := folder.Replay{Segments: f.Segments, Verified: len(f.checked)}
 	if f.resumed != nil {
 		f.Producers, err = f.log.Folder.ResumeProducers(t, replay, &f.found.point, f.End)
@@ -198,6 +213,7 @@ func (f *finisher) restoreProducers(t *task.T) (err error) {
 	if err != nil {
 		return err
 	}
+
 	return restoreSnapshots(t, f.log, f.Segments)
 }
 

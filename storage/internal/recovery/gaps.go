@@ -13,6 +13,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
+// The overview of recovery is in load.go.
+
 // gapReader gathers the evidence about gaps between segments. Few logs have one, so it reads only on demand.
 type gapReader struct {
 	folder   *folder.Folder

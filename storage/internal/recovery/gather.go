@@ -17,6 +17,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
+// The overview of recovery is in load.go.
+
 // contents is what a log's folder held when recovery began. Gathering it changes no file.
 type contents struct {
 	folder    *folder.Folder

@@ -1,10 +1,60 @@
 // Package recovery turns the files in a partition's folder into a log. It finds the end, truncates writes that a
-// crash left unfinished, and rebuilds indexes, epochs and producer state. It destroys no durable bytes: damage
-// to them is reported as segment.ErrCorrupt.
+// crash left unfinished, and rebuilds indexes, epochs and producer state.
 //
-//	gather ──Evidence──> decision.Decide ──Plan──> scan ──> finisher
+// A power loss can keep any part of what was not synced, so an invalid batch may be an unfinished write, which must be
+// removed. But it may also be a synced batch that the disk has damaged, and truncating there would destroy acknowledged
+// records. The recovery point, below which all offsets were durable, tells the two apart.
 //
-// Any step may return a *decision.Damage, which [Load] turns into ErrCorrupt.
+// # Invariants
+//
+//   - Recovery truncates only at or above the recovery point. It reports the damage that it finds below that point as
+//     segment.ErrCorrupt, and the log stays offline until it is repaired.
+//   - All records of a loaded log are durable, so its synced end is its log end.
+//   - Recovery can itself be interrupted by a crash, so it never overwrites a batch that lies wholly below the
+//     recovery point.
+//
+// # Steps
+//
+//		settle ──► gather ──Evidence──► decision.Decide ──Plan──► scan ──► finisher
+//
+//	 1. Folder.Settle completes or undoes interrupted swaps and deletions, so that the later steps see one set of segments.
+//	 2. gather reads the listing and the small files, and changes none of them.
+//	 3. decision.Decide chooses the log start and the recovery point, and finds missing first segments. It does no I/O.
+//	 4. The scan goes through the segments in order. It trusts those that end at or below the recovery point, and all of
+//	    them after a clean shutdown. In the others it verifies each batch, and rebuilds the indexes. It truncates the log
+//	    at the first invalid batch above the recovery point, even if valid ones follow.
+//	 5. The scan also writes the batches that it keeps above the recovery point again. After a failed sync in an earlier
+//	    process, they can be readable from the page cache although no sync would ever write them.
+//	 6. The finisher syncs the verified segments, and only then trims the leader epochs to the log's end. It then rebuilds
+//	    the transaction indexes and the producer state from the batches that remain.
+//
+// Any step after the second may find a *decision.Damage, which [Load] turns into ErrCorrupt.
+//
+// # Example
+//
+// A log has three segments, and its checkpointed recovery point is 150:
+//
+//	0                 100      150       200           250
+//	├──── trusted ────┼─────────┼─────────┼─────────────┤
+//	                  └─ verified from here on
+//
+// Segment 0 was synced with its indexes. Its batches are not read if its files match its stored summary.
+//
+//   - If the batch at 170 is invalid, the log ends at 170. Segment 200 is removed, and 150-169 are written again.
+//   - If the batch at 120 is invalid, nothing is truncated. The offsets [120, 150) are reported as damaged.
+//   - If segment 100 has a valid segment point at 180, verification begins there, and the recovery point is raised to 179.
+//
+// # Files
+//
+//	gather.go, decision/                 steps 2 and 3
+//	scan.go, trusted.go, unsynced.go     step 4, with gaps.go for gaps between segments
+//	rewrite.go                           step 5
+//	finish.go                            step 6, with epochs.go, txns.go and snapshots.go
+//	storage/internal/folder/swap.go      step 1
+//	storage/dirload.go, cleanmarker.go   loading all logs of a directory; whether its shutdown was clean
+//
+// docs/formats/recovery.md has the rules for lost and old files. See also docs/decisions/0004-recovery-writes-anew.md and
+// docs/decisions/0111-one-policy-destroys-records.md.
 package recovery
 
 import (
@@ -76,6 +126,7 @@ func Load(t *task.T, log Log, s Stored, publish func(Loaded)) (Loaded, error) {
 	if damage, damaged := errors.AsType[*decision.Damage](err); damaged {
 		err = v.corrupt(damage)
 	}
+
 	log.Folder.EndLoading()
 	if err == nil {
 		publish(v.Loaded)
@@ -84,6 +135,7 @@ func Load(t *task.T, log Log, s Stored, publish func(Loaded)) (Loaded, error) {
 	if err == nil {
 		err = log.Folder.SettleClaims(t, v.found.claims, log.Settings.Compact || s.Cleaned > 0)
 	}
+
 	if errors.Is(err, segment.ErrBadBatch) && !errors.Is(err, segment.ErrCorrupt) {
 		err = v.corrupt(&decision.Damage{From: v.Start, Cause: err})
 	}
@@ -107,6 +159,7 @@ func newScan(t *task.T, log *Log, stored Stored) (v *scan, err error) {
 	if err != nil {
 		return v, err
 	}
+
 	found, e, err := gather(t, log, stored, infos)
 	v.found = found
 	v.Segments = found.segments
@@ -116,6 +169,7 @@ func newScan(t *task.T, log *Log, stored Stored) (v *scan, err error) {
 	if err != nil {
 		return v, err
 	}
+
 	log.Folder.BeginLoading(t, e.Snapshots)
 	v.Epochs, e.Epochs = *e.Epochs, &v.Epochs
 	p := decision.Decide(e)

@@ -6,6 +6,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
+// The overview of recovery is in load.go.
+
 // rewriter writes batches back to the position from which they were read. After a failed sync in an earlier
 // process, the kernel may hold clean pages that never reached the disk. They can be read, but a further sync
 // skips them. So recovery rewrites possibly unsynced batches before it syncs them.

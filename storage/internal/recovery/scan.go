@@ -6,6 +6,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
+// The overview of recovery is in load.go.
+
 // scan reads the batches that the plan does not trust, and so finds the end of the log.
 type scan struct {
 	log   *Log
@@ -31,9 +33,12 @@ func (v *scan) run(t *task.T) error {
 	if v.plan.Damage != nil {
 		return v.plan.Damage
 	}
+
 	if err := v.epochs.rebuild(t, v.Segments); err != nil {
 		return err
 	}
+
+	// A truncation shortens v.Segments, so the loop must read its length each time.
 	for i := 0; i < len(v.Segments); i++ {
 		var err error
 		if v.plan.Trusted(i) {
@@ -48,6 +53,8 @@ func (v *scan) run(t *task.T) error {
 			v.log.OnSegment()
 		}
 	}
+
+	// Valid batches alone do not prove that the log is whole. It may have lost durable ones at its end.
 	if damage := v.plan.CheckEnd(v.End); damage != nil {
 		return damage
 	}

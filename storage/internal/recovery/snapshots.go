@@ -10,6 +10,8 @@ import (
 	"seedlog/storage/producer"
 )
 
+// The overview of recovery is in load.go.
+
 // settleSnapshots checks the producer snapshots at or above the recovery point. It removes those that are
 // damaged, and those above the log end, which describe lost batches. It rewrites and syncs the intact ones
 // above the recovery point, since an earlier sync may have failed. The caller must sync the directory, because

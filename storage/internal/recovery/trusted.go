@@ -5,6 +5,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
+// The overview of recovery is in load.go.
+
 // trustedSegment is the loading of s, the scan's i-th segment, which no crash can have damaged.
 type trustedSegment struct {
 	*scan
@@ -114,6 +116,7 @@ func (d trustedSegment) rescan(t *task.T) error {
 	if m, ok := d.summary(); ok && m.TxnsCRC != segment.TxnsCRC(stored.list) {
 		stored.damaged = true
 	}
+
 	aborted, err := d.txns.findAborted(t, d.Segments, d.i, func(sc *segment.Scanner, b *segment.Batch) error {
 		if err := v.Verify(t, sc, b); err != nil {
 			return err
@@ -132,10 +135,14 @@ func (d trustedSegment) rescan(t *task.T) error {
 			return err
 		}
 	}
+
 	indexes, err := s.CompleteIndexes(t, shadow, func() error { return d.distrustIndexes(t) })
 	if err != nil {
 		return err
 	}
+
+	// A missing or shortened transaction index is valid in itself, so it must be compared with the segment's markers.
+	// Otherwise read_committed consumers would get the records of aborted transactions.
 	txns := !stored.covers(aborted)
 	s.SetTxns(stored.list)
 	if txns {
@@ -146,6 +153,7 @@ func (d trustedSegment) rescan(t *task.T) error {
 	if indexes || txns {
 		f.ReportRebuilt(s)
 	}
+
 	d.rescanned = append(d.rescanned, s)
 	err = f.SyncFiles(t, []*segment.Segment{s}, []*segment.Segment{s}, s.Base, f.HeldPath())
 	if err != nil && indexes {

@@ -15,6 +15,8 @@ import (
 	"seedlog/storage/producer"
 )
 
+// The overview of recovery is in load.go.
+
 // storedTxns is a transaction index that is being compared with its segment.
 type storedTxns struct {
 	list    []index.Txn

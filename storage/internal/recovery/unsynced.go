@@ -15,6 +15,8 @@ import (
 	"seedlog/storage/record"
 )
 
+// The overview of recovery is in load.go.
+
 // unsyncedSegment is the verification of s, the scan's i-th segment, which a crash may have damaged.
 type unsyncedSegment struct {
 	*scan
@@ -47,19 +49,25 @@ func (u *unsyncedSegment) check(t *task.T) error {
 		case decision.Continuous:
 		}
 	}
+
 	if err := u.begin(t); err != nil {
 		return err
 	}
+
 	var w rewriter
 	from := u.good
 	durable := extentOf(u.plan, u.Segments, u.i, u.epochs.lost).Verifier(u.End)
 	bad := s.Walk(t, from, s.Size(), segment.ReplayChunk*4, func(sc *segment.Scanner, b *segment.Batch) (more bool, err error) {
 		err = u.checkOrder(t, sc, b)
+		// The CRC covers neither the offset nor the leader epoch. If a raised offset were accepted here, u.End would
+		// leap over the recovery point, and the synced batches after it would be truncated as a torn tail.
 		if err == nil && u.End < u.Point {
 			err = durable.VerifyHeader(t, sc, b)
 		} else if err == nil {
 			err = u.checkTailHeader(t, sc, b)
 		}
+		// Reading a batch does not show that it is on the disk. After a failed sync, only a new write makes the next
+		// sync include it.
 		if err == nil && b.NextOffset() > u.Point {
 			err = w.add(t, sc, b)
 		}
@@ -72,10 +80,12 @@ func (u *unsyncedSegment) check(t *task.T) error {
 		return err
 	}
 	u.Checked += u.good - from
+
 	switch {
 	case bad == nil:
 	case !errors.Is(bad, segment.ErrBadBatch):
 		return bad
+	// No crash can have torn these bytes, because they were synced. Truncating here would destroy durable records.
 	case u.End < u.Point || u.compacted:
 		return &decision.Damage{From: u.sure, Cause: bad}
 	default:
@@ -83,6 +93,7 @@ func (u *unsyncedSegment) check(t *task.T) error {
 			return err
 		}
 	}
+
 	u.checked = append(u.checked, s)
 	return s.FinishIndexing(t)
 }
@@ -98,6 +109,7 @@ func (u *unsyncedSegment) begin(t *task.T) error {
 	}
 	u.s.BeginIndexing()
 	u.s.SetTxns(nil)
+
 	point := &u.found.point
 	if !u.plan.Resumes || point.Base != u.s.Base || u.plan.Inferred {
 		return nil
@@ -105,6 +117,7 @@ func (u *unsyncedSegment) begin(t *task.T) error {
 	if ok, err := u.s.ResumeIndexing(t, &point.Prefix); !ok {
 		return err
 	}
+
 	u.resumed = u.s
 	u.End = point.End
 	u.sure = point.End
@@ -113,6 +126,7 @@ func (u *unsyncedSegment) begin(t *task.T) error {
 	if u.s.Base < u.Start && u.Start <= u.End && u.Epochs.EpochFor(u.End-1) == point.Epoch {
 		u.epochs.startConfirmed = true
 	}
+
 	// The producer state stored with the segment point omits the transactions that ended below the high watermark
 	// of that time. It is therefore valid only if the log's high watermark is at least as high.
 	u.Committed = max(u.Committed, point.HighWatermark)
@@ -121,13 +135,16 @@ func (u *unsyncedSegment) begin(t *task.T) error {
 
 // checkOrder verifies a batch's CRC, and that its offsets and leader epoch may follow the previous batch.
 func (u *unsyncedSegment) checkOrder(t *task.T, sc *segment.Scanner, b *segment.Batch) error {
+	// A crash can keep a batch's header and lose a page of its records. Only the CRC shows that.
 	if err := sc.Check(t, b); err != nil {
 		return err
 	}
+
 	if b.BaseOffset < u.End || !u.s.Fits(b.LastOffset()) {
 		return fmt.Errorf("%w at position %d: offsets [%d, %d], expected %d or above in segment %d",
 			segment.ErrBadBatch, b.Pos, b.BaseOffset, b.LastOffset(), u.End, u.s.Base)
 	}
+
 	// The CRC covers neither the offset nor the epoch. If damage raised an offset, the following synced batches
 	// would seem to lie above the recovery point, and would be truncated. So a gap across the recovery point is
 	// accepted only if compaction can explain it. cleanup.policy is not consulted, because the log may have been
@@ -137,6 +154,7 @@ func (u *unsyncedSegment) checkOrder(t *task.T, sc *segment.Scanner, b *segment.
 	if u.compacted && (u.i+1 == len(u.Segments) || b.NextOffset() > u.Segments[u.i+1].Base) {
 		return fmt.Errorf("%w at position %d: offset %d, expected %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, u.End)
 	}
+
 	if b.LeaderEpoch != record.NoLeaderEpoch && b.LeaderEpoch < u.epoch {
 		return fmt.Errorf("%w at position %d: offset %d has epoch %d, the one before it %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, b.LeaderEpoch, u.epoch)
 	}
@@ -153,14 +171,19 @@ func (u *unsyncedSegment) checkTailHeader(t *task.T, sc *segment.Scanner, b *seg
 	if b.Magic < record.MagicV2 || (!gap && !otherEpoch) {
 		return nil
 	}
+
 	next, err := u.successor(t, sc, b)
 	if err != nil {
 		return err
 	}
+
+	// A gap that compaction does not explain comes from a damaged base offset. If it were accepted, the log end would
+	// lie beyond offsets that this replica lacks, and it would never fetch them.
 	if gap && !u.plan.Accepts(decision.Jump{Expected: u.End, Base: b.BaseOffset, End: b.NextOffset(), Next: next.Start, Again: u.jumped}) {
 		return fmt.Errorf("%w at position %d: offset %d, expected %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, u.End)
 	}
 	u.jumped = u.jumped || gap
+
 	if otherEpoch && !decision.CheckpointIsOld(listed, b.LeaderEpoch, next.Epoch) {
 		// A wrong epoch means damage, not a write torn by a crash.
 		why := fmt.Errorf("%w at position %d: offset %d has leader epoch %d, expected %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, b.LeaderEpoch, listed)
@@ -205,12 +228,14 @@ func (u *unsyncedSegment) cutTail(t *task.T, why error) error {
 	if err := destroy.Check(u.End, math.MaxInt64, destroy.TornTail{RecoveryPoint: u.Point}); err != nil {
 		return &decision.Damage{From: u.End, Cause: err}
 	}
+
 	if err := u.s.WithLog(t, func(f disk.File) error { return f.Truncate(t, u.good) }); err != nil {
 		return err
 	}
 	u.s.SetSize(u.good)
 	u.truncated = true
 	u.log.OnTruncate(u.End, size-u.good, why)
+
 	if u.i+1 < len(u.Segments) {
 		return u.cutFrom(t, u.i+1)
 	}
@@ -222,6 +247,7 @@ func (u *unsyncedSegment) cutFrom(t *task.T, i int) error {
 	if destroy.Check(u.End, math.MaxInt64, destroy.TornTail{RecoveryPoint: u.Point}) != nil {
 		return &decision.Damage{From: u.End, Cause: fmt.Errorf("the next segment begins at %d", u.Segments[i].Base)}
 	}
+
 	var bytes int64
 	for _, s := range u.Segments[i:] {
 		bytes += s.Size()

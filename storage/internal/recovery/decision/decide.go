@@ -75,6 +75,8 @@ func Decide(e Evidence) Plan {
 	}
 	p.Reached = p.reached()
 
+	// If the log simply began at its first remaining segment, one lost file would raise the log start. Followers adopt
+	// their leader's log start, so they would delete their intact copies too.
 	p.MissingHead = p.missingHead()
 	if len(p.MissingHead) > 0 {
 		p.Damage = Missing(p.MissingHead[0], p.Segments[0].Base)
@@ -171,10 +173,13 @@ func (p *Plan) reached() int64 {
 // the leader. A sole replica would assign those offsets again.
 func (p *Plan) CheckEnd(end int64) *Damage {
 	switch gone := max(p.Start, p.Sole.DeletedBelow, p.Eviction.Below); {
+	// A folder without segments looks like a new log. A sole replica that started empty would give used offsets to
+	// other records.
 	case p.Sole.Is && p.Reached > max(end, gone) && len(p.Segments) == 0:
 		return &Damage{p.Start, max(p.Reached, p.HighWatermark), ErrNoSegments}
 	case p.Sole.Is && p.Reached > max(end, gone):
 		return &Damage{end, max(p.Reached, p.HighWatermark), fmt.Errorf("the log ends at %d", end)}
+	// A crash cannot take records below the recovery point, so a log that ends below that point is damaged.
 	case !p.Clean && len(p.Segments) > 0 && p.Point > max(end, p.Start):
 		return &Damage{end, p.Point, fmt.Errorf("the log ends at %d", end)}
 	}

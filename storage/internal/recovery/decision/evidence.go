@@ -4,6 +4,8 @@
 //
 // Evidence that contradicts itself has one outcome, [Damage]. The log then stays offline, unchanged, until another
 // replica or an operator repairs it.
+//
+// The overview of recovery is in storage/internal/recovery/load.go.
 package decision
 
 import "seedlog/storage/epoch"
