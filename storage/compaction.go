@@ -9,6 +9,8 @@ import (
 	"seedlog/storage/internal/logview"
 )
 
+// The overview of compaction is in storage/internal/cleanup/doc.go.
+
 // CompactionNeed describes how much a log needs to be compacted.
 type CompactionNeed struct {
 	// Due is set if the log is above min.cleanable.dirty.ratio or past max.compaction.lag.ms.
@@ -60,6 +62,7 @@ func (c *Compactor) Compact(t *task.T, l *Log, keepExpired bool) (Compacted, err
 	if err != nil {
 		return Compacted{}, err
 	}
+
 	done, err := cleanup.Compact(t, cleanup.Job{
 		Log: logView{l}, Name: l.Name(), View: v, KeepExpired: keepExpired, Throttle: c.Throttle,
 		Map: &c.latest, MapBytes: c.MapBytes, MapLoadPPM: c.MapLoadPPM,
@@ -71,6 +74,9 @@ func (c *Compactor) Compact(t *task.T, l *Log, keepExpired bool) (Compacted, err
 			d.mu.Unlock()
 			l.mu.Lock()
 			defer l.mu.Unlock()
+
+			// A truncation during the pass may have lowered the cleaner offset. Raising it would mark the records
+			// appended since as compacted.
 			if l.invalidations == v.Invalidations {
 				if v.Unconfirmed {
 					l.progress.CleanerOffset = offset

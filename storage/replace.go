@@ -16,14 +16,7 @@ import (
 var ErrInterrupted = logview.ErrInterrupted
 
 // replacement is a new segment that takes the place of consecutive sealed ones. Appends and reads continue while it is
-// written. The directory is synced after each step:
-//
-//	step                                          after a crash, recovery
-//	write and sync <base>.*.cleaned               removes them
-//	rename them to .swap                          removes them while any .cleaned is left
-//	rename the old segments' files to .deleted    completes the swap
-//	rename .log.swap to .log                      completes the swap
-//	rename the indexes                            completes the swap
+// written. The overview of compaction in storage/internal/cleanup/doc.go has the steps of the swap.
 //
 // The new segment must end at the same offset as the old ones, because recovery uses the new segment's offset
 // range to tell which segments to delete.
@@ -40,12 +33,14 @@ type replacement struct {
 func (v logView) Replace(t *task.T, old []*segment.Segment, invalidations int64) (logview.Replacement, error) {
 	l := v.l
 	last := old[len(old)-1]
+	// The old segments must have left sealedDirty. The syncer would otherwise sync files that the swap has discarded.
 	if err := l.syncer.awaitSealed(t, last); err != nil {
 		return nil, err
 	}
 	if err := l.folder.AdmitTemporary(t, 0, 0); err != nil {
 		return nil, err
 	}
+
 	l.replacing.Enter(t)
 	r := &replacement{l: l, dir: l.Path(), invalidations: invalidations, old: old}
 	cfg := l.Config()
@@ -62,9 +57,12 @@ func (r *replacement) Written() int64                    { return r.draft.Writte
 
 // check returns nil while the old segments are in the log, sealed and unchanged.
 func (r *replacement) check() error {
+	// The comparison below is not enough: a truncation can shorten a segment, which is then refilled and sealed again
+	// as the same Segment. The swap would bring the truncated records back in place of the new ones.
 	if err := logview.CheckValid(logView{r.l}, r.invalidations); err != nil {
 		return err
 	}
+
 	segs := *r.l.segs.Load()
 	if i := segment.Floor(segs, r.old[0].Base); i < 0 || i+len(r.old) >= len(segs) || !slices.Equal(segs[i:i+len(r.old)], r.old) {
 		return ErrInterrupted
@@ -95,15 +93,20 @@ func (r *replacement) Commit(t *task.T, aborted []index.Txn, allowed func() bool
 	if err := r.draft.Finish(t, aborted); err != nil {
 		return err
 	}
+
+	// All .cleaned names must be durable before the first rename. Recovery takes a .swap file without a .cleaned one
+	// beside it for a complete replacement.
 	if err := r.syncDir(t); err != nil {
 		return err
 	}
+
 	if err := r.swap(t, allowed); err != nil {
 		return err
 	}
 	if err := r.syncDir(t); err != nil {
 		return err
 	}
+
 	return r.diskError(t, r.l.folder.StoreSummaries(t, r.l.folder.SummarizeSealed(*r.l.segs.Load(), []*segment.Segment{r.seg}, -1)))
 }
 
@@ -131,9 +134,12 @@ func (r *replacement) swap(t *task.T, allowed func() bool) (err error) {
 	defer l.gate.Leave(t)
 	post := postconditions{l}
 	defer post.segmentsReplaced("a swap", post.prior(), &err)
+
+	// Check again under the Gate, because the log could change while the new segment was written.
 	if err := r.check(); err != nil {
 		return err
 	}
+
 	// Remove the stored recovery point inside these segments (a folder.SegmentPoint), if there is one. Recovery
 	// from that point must replay every later transaction marker, and the swap may remove some markers.
 	if err := w.withdrawPoint(t, r.old[len(r.old)-1].Base); err != nil {
@@ -142,6 +148,10 @@ func (r *replacement) swap(t *task.T, allowed func() bool) (err error) {
 	if allowed != nil && !allowed() {
 		return ErrInterrupted
 	}
+
+	// From here on, a failure takes the log offline and leaves the files for recovery, because the new segment may be
+	// the only copy. Each step is durable before the next, or a power loss could keep the removal of the old segments
+	// and lose the renames to .swap.
 	r.swapping = true
 	for _, step := range []func(*task.T) error{r.draft.MarkSwap, r.retire, r.draft.PlaceLog} {
 		if err := step(t); err != nil {
@@ -163,11 +173,13 @@ func (r *replacement) retire(t *task.T) error {
 	l := r.l
 	first, last := r.old[0].Base, r.old[len(r.old)-1].Base
 	r.seg = r.draft.Succeed(r.old[len(r.old)-1])
+
 	l.mu.Lock()
 	segs := *l.segs.Load()
 	i := segment.Floor(segs, first)
 	list := slices.Concat(segs[:i], []*segment.Segment{r.seg}, segs[i+len(r.old):])
 	l.segs.Store(&list)
+	// The batches have moved within the files, so reads in progress must start over, and cached positions are void.
 	l.truncations++
 	l.recent.reset()
 	l.lso = unresolved(-1)
@@ -175,6 +187,7 @@ func (r *replacement) retire(t *task.T) error {
 		l.hw = unresolved(l.hw.offset)
 	}
 	l.mu.Unlock()
+
 	for _, s := range r.old {
 		if err := l.folder.Discard(t, s, false); err != nil {
 			return err
@@ -190,6 +203,7 @@ func (r *replacement) Close(t *task.T) {
 	if r.swapping {
 		return
 	}
+
 	l.enter(t)
 	defer l.gate.Leave(t)
 	if l.Path() != r.dir {

@@ -18,6 +18,8 @@ import (
 	"seedlog/storage/record"
 )
 
+// The overview of compaction is in doc.go.
+
 // Job describes one compaction pass.
 type Job struct {
 	Log  logview.Log
@@ -82,11 +84,13 @@ func (x *compaction) run(t *task.T) error {
 	if err != nil || b.End == 0 {
 		return err
 	}
+
 	// Sync first. Compaction must not remove a record until the newer record for its key is durable, along with
 	// that record's commit marker, if any.
 	if err := x.Log.Sync(t, v.HighWatermark); err != nil {
 		return err
 	}
+
 	o := policy.Options{
 		From: min(max(v.CleanerOffset, v.Segments[0].Base), b.End), To: b.End, LogStart: v.LogStart, NowMs: nowMs,
 		DeleteRetentionMs: v.Settings.DeleteRetentionMs, KeepExpired: x.KeepExpired, InflatedMaxBytes: read.InflatedMaxBytes,
@@ -98,6 +102,7 @@ func (x *compaction) run(t *task.T) error {
 		}
 		o.Aborted = append(o.Aborted, list...)
 	}
+
 	from := o.From
 	bytes := b.DirtyBytes
 	o.AllTombstones = v.Unconfirmed
@@ -105,6 +110,7 @@ func (x *compaction) run(t *task.T) error {
 		from = v.Segments[0].Base
 		bytes = b.CleanBytes + b.DirtyBytes
 	}
+
 	// Estimate the number of keys from both the offset range and the size, because offsets can have wide gaps. If
 	// the map is too small, the pass merely ends early.
 	x.Map.Reset(min(o.To-from, bytes), x.MapBytes, x.MapLoadPPM, x.Seed())
@@ -112,12 +118,14 @@ func (x *compaction) run(t *task.T) error {
 	if err := x.index(t, from); err != nil {
 		return err
 	}
+
 	if err := x.keepProducers(t, o.To); err != nil {
 		return err
 	}
 	if err := x.rewrite(t); err != nil {
 		return err
 	}
+
 	r := &x.result
 	r.From = min(o.From, x.pass.End)
 	r.To = x.pass.End
@@ -134,6 +142,9 @@ func (x *compaction) check(t *task.T) error {
 	if t.Stopping() || !x.allowed() {
 		return logview.ErrInterrupted
 	}
+
+	// After a truncation, the offset map may hold records that the log no longer has. The pass would remove older
+	// values in their favor.
 	return logview.CheckValid(x.Log, x.View.Invalidations)
 }
 
@@ -225,10 +236,12 @@ func (x *compaction) keepProducers(t *task.T, uncleanable int64) error {
 		if err := x.check(t); err != nil {
 			return err
 		}
+
 		state, err := x.folder.ProducersBefore(t, uncleanable, v.Segments[0].Base)
 		if err == nil {
 			err = folder.Replay{Segments: v.Segments}.Apply(t, state, uncleanable)
 		}
+
 		if x.Log.Snapshot().Generation != v.Generation {
 			continue
 		}
@@ -247,10 +260,12 @@ func (x *compaction) rewrite(t *task.T) error {
 	if ms := retentionOf(v).Ms; ms >= 0 {
 		windowMs = max(min(ms, v.Settings.SegmentMs), 1)
 	}
+
 	v.Settings.SegmentBytes = x.folder.Space().LimitSegment(v.Settings.SegmentBytes)
 	// A merged segment must not need more index entries than its files can hold.
 	entries := index.MaxEntries(v.Settings.SegmentIndexBytes, index.TimeEntrySize)
 	maxBytes := min(int64(v.Settings.SegmentBytes), int64(entries-1)*int64(max(v.Settings.IndexIntervalBytes, record.HeaderSize)))
+
 	var described []policy.Segment
 	for i := 0; v.Segments[i].Base < x.pass.End; i++ {
 		d, err := describe(t, v, i, windowMs > 0)
@@ -259,6 +274,7 @@ func (x *compaction) rewrite(t *task.T) error {
 		}
 		described = append(described, d)
 	}
+
 	for i, n := 0, 1; i < len(described); i += n {
 		now := x.Log.Snapshot()
 		if len(now.Segments) == 0 {
@@ -269,6 +285,7 @@ func (x *compaction) rewrite(t *task.T) error {
 		if described[i].Base < now.Segments[0].Base {
 			continue // retention has deleted this segment
 		}
+
 		// If the disk has no room for the merged segment, try merging fewer segments.
 		for limit := maxBytes; ; limit /= 2 {
 			n = policy.Merge(described[i:], limit, windowMs)
@@ -297,6 +314,7 @@ func (x *compaction) rewriteGroup(t *task.T, group []*segment.Segment, described
 		return err
 	}
 	x.pass.AtSnapshot(entries)
+
 	w := groupWriter{x: x, group: group, end: described[len(described)-1].End}
 	defer w.close(t)
 	if len(group) > 1 {
@@ -304,6 +322,7 @@ func (x *compaction) rewriteGroup(t *task.T, group []*segment.Segment, described
 			return err
 		}
 	}
+
 	left := totalSize(described)
 	for i, s := range group {
 		err := x.scan(t, s, 0, described[i].Size, described[i].End, func(b *segment.Batch, whole []byte) (bool, error) {
@@ -318,6 +337,7 @@ func (x *compaction) rewriteGroup(t *task.T, group []*segment.Segment, described
 			return err
 		}
 	}
+
 	if w.out == nil {
 		return nil
 	}

@@ -7,6 +7,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
+// The overview of compaction is in doc.go.
+
 // Need describes how much a log needs to be compacted. See storage.CompactionNeed.
 type Need struct {
 	Due, Expired                  bool
@@ -65,5 +67,8 @@ func backlog(t *task.T, v *logview.Snapshot, nowMs int64) (b policy.Backlog, err
 			return b, err
 		}
 	}
+
+	// Compaction stops at the last stable offset. A record above it may yet be aborted or truncated, and its key would
+	// be left without a value if the older record were gone.
 	return policy.Measure(sealed, v.CleanerOffset, v.LastStable, v.Settings.MinCompactionLagMs, nowMs), nil
 }

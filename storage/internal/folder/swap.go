@@ -12,6 +12,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
+// The overview of compaction is in storage/internal/cleanup/doc.go.
+
 // FinishSwaps completes or undoes the segment replacements of Seedlog or Kafka that a crash interrupted, and
 // removes deleted files. A replacement writes .cleaned files, renames them all to .swap, and then gives them
 // their final names. So a .swap file belongs to a complete replacement unless a .cleaned file with the same or
@@ -26,6 +28,7 @@ func FinishSwaps(t *task.T, d disk.Disk, dir string, infos []disk.Info) (changed
 			minCleaned = min(minCleaned, base)
 		}
 	}
+
 	var incomplete, obsolete, logs, indexes []string
 	for _, in := range infos {
 		switch base := layout.SegmentFileBase(in.Name, layout.SwapSuffix); {
@@ -47,12 +50,16 @@ func FinishSwaps(t *task.T, d disk.Disk, dir string, infos []disk.Info) (changed
 			obsolete = append(obsolete, segmentFiles(infos, base, max(end, base+1))...)
 		}
 	}
+
 	var retired []string
 	if len(logs) > 0 {
 		retired = slices.DeleteFunc(indexesOfDeleted(infos), func(name string) bool { return slices.Contains(obsolete, name) })
 	}
 	obsolete = append(obsolete, orphanedProducers(infos)...)
 	slices.Sort(obsolete)
+
+	// The order keeps a second crash harmless. Incomplete .swap files go before the .cleaned files that show them to be
+	// incomplete. Old segments go before the .log.swap is renamed, because only that file shows which ones it replaces.
 	remove := func(path string) error { return d.Remove(t, path) }
 	rename := func(path string) error { return d.Rename(t, path, strings.TrimSuffix(path, layout.SwapSuffix)) }
 	swaps := len(incomplete)+len(logs)+len(indexes) > 0

@@ -12,6 +12,8 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
+// The overview of compaction is in storage/internal/cleanup/doc.go.
+
 // Draft is a new segment that will replace sealed segments. Its files have the suffix .cleaned while they are
 // written. Only one task uses a Draft.
 type Draft struct {

@@ -1,13 +1,7 @@
 // Package policy decides what retention and compaction remove from a log. It does no I/O: package cleanup passes
 // in descriptions of the segments and their batches, and writes the result.
 //
-//	| clean            | dirty              | uncleanable                  |
-//	first segment      cleaner offset       first segment that is active,
-//	                                        reaches the last stable offset,
-//	                                        or is within min.compaction.lag.ms
-//
-// A compaction pass reads the dirty part into an [OffsetMap], then filters the clean and the
-// dirty part from the oldest batch on.
+// The overview of compaction is in storage/internal/cleanup/doc.go.
 //
 // A batch that loses all its records stays as an empty batch in three cases:
 //

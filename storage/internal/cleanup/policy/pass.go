@@ -69,9 +69,13 @@ func (p *Pass) Index(batch []byte) (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
+
+	// A marker's key only says commit or abort, so by key, one transaction's marker would replace another's. An aborted
+	// record must not replace a committed one either.
 	if h.IsControl() || p.abortedTxn(&h) != nil {
 		return true, nil
 	}
+
 	it := p.iterate(batch)
 	defer it.Close()
 	more = true
@@ -129,12 +133,14 @@ func (p *Pass) Filter(batch []byte, last bool) (Filtered, error) {
 	if err != nil {
 		return Filtered{}, err
 	}
+
 	boundary := last || h.LeaderEpoch > p.epoch
 	p.epoch = max(p.epoch, h.LeaderEpoch)
 	p.Read += int64(h.Count)
 	if h.IsControl() {
 		return p.filterControl(&h, batch, boundary)
 	}
+
 	if h.IsTransactional() {
 		p.seen[h.ProducerID] = true
 	}
@@ -143,9 +149,13 @@ func (p *Pass) Filter(batch []byte, last bool) (Filtered, error) {
 		return Filtered{}, err
 	}
 	p.Removed += int64(h.Count - kept)
+
+	// A producer's recent batch stays even without records. A replica that rebuilds the producer state from this log
+	// would otherwise lack its sequences, and misjudge the producer's next batch or retry.
 	if kept == 0 && !p.recent[h.LastOffset()] {
 		return p.drop(&h, boundary), nil
 	}
+
 	if h.IsTransactional() {
 		p.open[h.ProducerID] = true
 	}
@@ -153,6 +163,7 @@ func (p *Pass) Filter(batch []byte, last bool) (Filtered, error) {
 		p.out = record.AppendEmptyBatch(p.out[:0], h)
 		return Filtered{Changed: h.Count > 0, Batch: p.out}, nil
 	}
+
 	// A tombstone's delete.retention.ms may start only once the values that it deletes are gone. That holds only
 	// for tombstones below p.End.
 	return p.rewrite(&h, batch, kept, tombstones && h.LastOffset() < p.End)
@@ -194,10 +205,14 @@ func (p *Pass) filterControl(h *record.Header, batch []byte, boundary bool) (Fil
 	if _, isMarker, err := producer.ReadMarker(h, batch, producer.Replication); err != nil || !isMarker || h.Count > 1 {
 		return Filtered{}, err
 	}
+
 	seen := p.seen[h.ProducerID]
 	delete(p.seen, h.ProducerID)
 	needed := p.open[h.ProducerID]
 	delete(p.open, h.ProducerID)
+
+	// Only the marker's own transaction decides whether it stays. Without the marker, remaining records would belong to
+	// a transaction that never ends, or to the producer's next one.
 	switch {
 	case needed:
 		return Filtered{Aborted: p.abortedTxn(h)}, nil
@@ -242,6 +257,8 @@ func (p *Pass) drop(h *record.Header, boundary bool) Filtered {
 func (p *Pass) rewrite(h *record.Header, batch []byte, kept int32, expires bool) (f Filtered, err error) {
 	horizon, had := h.DeleteHorizonMs()
 	if expires && !had {
+		// The horizon counts from this pass, not from the record's timestamp. An old tombstone would otherwise expire
+		// at once, and a consumer that has just read the deleted value would never see it.
 		horizon = p.opts.NowMs + min(p.opts.DeleteRetentionMs, math.MaxInt64-p.opts.NowMs)
 	}
 	if expires && (p.NextHorizonMs == 0 || horizon < p.NextHorizonMs) {
@@ -250,6 +267,7 @@ func (p *Pass) rewrite(h *record.Header, batch []byte, kept int32, expires bool)
 	if kept == h.Count && (had || !expires) {
 		return Filtered{}, nil
 	}
+
 	p.builder.Reset(record.Options{
 		BaseOffset: h.BaseOffset, LeaderEpoch: h.LeaderEpoch, Codec: h.Codec(),
 		TimestampType: h.TimestampType(), LogAppendTimeMs: h.MaxTimestamp,
@@ -265,6 +283,9 @@ func (p *Pass) rewrite(h *record.Header, batch []byte, kept int32, expires bool)
 	if err := it.Err(); err != nil {
 		return Filtered{}, err
 	}
+
+	// The last offset also gives the batch's last sequence and the end of its segment, so it stays even if that record
+	// is removed.
 	p.builder.KeepLastOffset(h.LastOffset())
 	p.out, err = p.builder.Build(p.out[:0])
 	return Filtered{Changed: true, Batch: p.out}, err
