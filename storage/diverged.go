@@ -12,6 +12,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
+// The overview of truncation is on writer.truncateTo in storage/truncate.go.
+
 // Divergence describes where a follower's log stops agreeing with its leader's.
 type Divergence struct {
 	Offset int64
@@ -49,16 +51,21 @@ func (w *writer) giveUpTail(t *task.T, d Divergence, truncate func() error) erro
 	if w.Unloaded() {
 		o.LogEnd, o.HighWatermark = o.SyncedEnd, o.SyncedEnd // the log failed to load, so assume that all its durable records are committed
 	}
+
+	// Records below the high watermark were acknowledged, and after an unclean election others may have been too. This
+	// replica may hold their last copy, so the whole range up to the log end must be safe to destroy.
 	why := destroy.Election{HighWatermark: o.HighWatermark, Unclean: max(w.EpochAt(from), 0) < d.UncleanEpoch}
 	if destroy.Check(from, o.LogEnd, why) == nil {
 		return truncate()
 	}
+
 	segs := *w.segs.Load()
 	first := segs[segment.Floor(segs, from)]
 	at, err := w.cutAt(t, segs, from)
 	if err != nil {
 		at = position{first.Base, first.Base, 0} // the truncation point cannot be found in the damaged segment, so save the whole segment
 	}
+
 	bytes, err := w.folder.BeginSetAside(t, w.Dir().retiredPath(w.Log, layout.StrayDirSuffix), w.id, first, at.offset, at.pos)
 	if errors.Is(err, ErrFull) {
 		return fmt.Errorf("offsets %d to %d, which the leader lacks, cannot be set aside; free some space, or stop the node and move %s to another disk: %w",

@@ -30,13 +30,75 @@ func (l *Log) TruncateTo(t *task.T, offset int64) error {
 	return w.truncateTo(t, offset)
 }
 
+// truncateTo removes the log's batches from offset on. This comment explains how that is made safe against crashes.
+//
+// A truncation changes segments, indexes, producer snapshots and several checkpoints, and a crash can come between any
+// two of those changes. Afterwards, other records get the same offsets. So no file may go on claiming something about
+// the removed records that recovery would apply to the new ones.
+//
+// # Invariants
+//
+//   - The stored recovery point and cleaner offset are lowered before any record is removed. Recovery would
+//     otherwise report the missing records as damage, and compaction would skip their successors.
+//   - A leader epoch is removed only once its records cannot come back.
+//   - The Gate is held until the truncation is durable, so no power loss can mix the old tail with later appends.
+//
+// A crash thus leaves a prefix of the old log, which reaches at least the new end if it was synced that far. The
+// follower compares it with its leader's log, and truncates again.
+//
+// # Steps
+//
+//  1. The caller verifies the batches that the later steps will read (checkBeforeCut). Damage then fails the call while
+//     the files are unchanged, and does not take the directory offline.
+//  2. cutAt finds the new end, which is a boundary between batches.
+//  3. invalidateCleanup interrupts a running compaction, and lowers the cleaner offset.
+//  4. lowerRecoveryPoint removes the segment point, and checkpoints a recovery point below the new end.
+//  5. hideAbove lowers the log's offsets in memory, so that no new read reaches the bytes that are about to go.
+//  6. truncateFiles removes the later segments, newest first, and the later producer snapshots. It syncs the folder, and
+//     then shortens the segment that holds the new end. That segment is synced next.
+//  7. afterTruncation trims the leader epochs, and takes the producer state back.
+//  8. lowerMark checkpoints the high watermark if that has fallen. After a crash before this step, Dir.Load does so if
+//     the stored one lies above the log end.
+//
+// # Example
+//
+// A log with the segments 0, 100 and 200 is synced up to its end at 250, and its stored recovery point is 249. It is
+// truncated to 145, which lies in the batch 140-149:
+//
+//	0                 100     140        200           250
+//	├─────────────────┼────────┼──────────┼─────────────┤
+//	                           └─ new end
+//
+// Step 4 stores the recovery point 139. Step 6 removes segment 200 and the snapshot at 200, and shortens segment 100.
+// After a crash between those two changes, the log ends at 200. With the old recovery point, recovery would have
+// reported the offsets [200, 249) as damaged, and kept the log offline.
+//
+// # Emptying a log
+//
+// If the new end lies below the first segment or the log start, truncateFully replaces all segments with an empty one.
+// It also does so if no record would remain and the leader epoch below the log start is unknown. It keeps the recovery
+// point at 0 until the new segment is durable.
+//
+// # Files
+//
+//	diverged.go                           sets records aside first if they may be committed
+//	logview.go, segmentpoint.go           steps 3 and 4
+//	storage/internal/folder/segments.go   removing segments in an order that recovery understands
+//	storage/internal/segment/truncate.go  shortening one segment and its indexes
+//	storage/producer/undo.go              taking batches back from the producer state
+//
+// See docs/decisions/0111-one-policy-destroys-records.md.
 func (w *writer) truncateTo(t *task.T, offset int64) (err error) {
 	defer postconditions{w.Log}.truncated(offset, &err)
+
 	l := w.Log
 	end := l.LogEndOffset()
 	if offset >= end {
+		// There is no record to remove, but this replica may have led an epoch without appending. That epoch would
+		// claim the offsets of the batches that are fetched next, which may have an older epoch.
 		return w.dropEmptyEpochs(t, end)
 	}
+
 	segs := *l.segs.Load()
 	if offset < segs[0].Base {
 		return w.truncateFully(t, min(offset, l.LogStartOffset()))
@@ -54,27 +116,36 @@ func (w *writer) truncateTo(t *task.T, offset int64) (err error) {
 		// drops that state too.
 		return w.truncateFully(t, newEnd.offset)
 	}
+
 	if err := w.invalidateCleanup(t, newEnd.base); err != nil {
 		return err
 	}
 	if err := w.lowerRecoveryPoint(t, newEnd.offset, newEnd.offset-1); err != nil {
 		return err
 	}
+
+	// Note the high watermark before hideAbove lowers it.
 	committed := l.HighWatermark()
 	keep, gone := w.hideAbove(segs, newEnd)
 	l.syncer.wakeWaiters()
+
 	if err := w.truncateFiles(t, keep, gone, newEnd); err != nil {
 		return l.failed(t, err)
 	}
+
+	// The shortened segment must be durable before the epochs are trimmed and before the next append. A power loss
+	// could otherwise bring the removed batches back, without their epochs or behind new batches.
 	if err := w.syncer.exclusive(t, keep.Appender().Sync); err != nil {
 		return err
 	}
+
 	if err := w.afterTruncation(t, newEnd.offset); err != nil {
 		return err
 	}
 	if err := w.lowerMark(t, committed); err != nil {
 		return err
 	}
+
 	w.background.uncover(t, newEnd.pos)
 	l.observe(Event{Kind: LogTruncated, From: end, Offset: newEnd.offset})
 	return nil
@@ -97,6 +168,7 @@ func (w *writer) cutAt(t *task.T, segs []*segment.Segment, offset int64) (positi
 	if offset == s.Base {
 		return position{offset, s.Base, 0}, nil
 	}
+
 	if err := w.folder.Load(t, s); err != nil {
 		return position{}, err
 	}
@@ -105,6 +177,7 @@ func (w *writer) cutAt(t *task.T, segs []*segment.Segment, offset int64) (positi
 	if err != nil {
 		return position{}, err
 	}
+
 	newEnd := position{s.Base, s.Base, pos}
 	err = s.Walk(t, pos, s.Size(), segment.LookupChunk, func(_ *segment.Scanner, b *segment.Batch) (bool, error) {
 		if b.LastOffset() >= offset {
@@ -127,12 +200,17 @@ func (w *writer) lowerRecoveryPoint(t *task.T, offset, most int64) error {
 	if err := w.withdrawPoint(t, anyPoint); err != nil {
 		return err
 	}
+
 	w.mu.Lock()
+	// Compare with most, not with offset. If the synced end equals offset, the stored point may equal it too, and must
+	// still fall below the new log end.
 	lower := most < w.synced
 	w.synced = min(w.synced, offset)
 	w.pointMax = most
+	// A sync that is running now must not raise the synced end to the old log end when it finishes.
 	w.truncations++
 	w.mu.Unlock()
+
 	if !lower {
 		return nil
 	}
@@ -169,14 +247,19 @@ func (w *writer) lowerMark(t *task.T, before int64) error {
 func (w *writer) hideAbove(segs []*segment.Segment, newEnd position) (keep *segment.Segment, gone []*segment.Segment) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+
 	n := segment.Floor(segs, newEnd.base) + 1
 	keep = segs[n-1]
 	gone = segs[n:]
 	list := slices.Clone(segs[:n])
 	w.segs.Store(&list)
+
 	w.truncations++
 	w.synced = min(w.synced, newEnd.offset)
 	w.pointMax = noPointMax
+
+	// New batches will have the removed offsets at other file positions. A read from a cached position could then begin
+	// in the middle of a batch.
 	w.recent.reset()
 	keep.SetSize(newEnd.pos)
 	w.leo = newEnd
@@ -184,6 +267,7 @@ func (w *writer) hideAbove(segs []*segment.Segment, newEnd position) (keep *segm
 	if w.hw.offset >= newEnd.offset {
 		w.hw = newEnd
 	}
+
 	w.sealedDirty = slices.DeleteFunc(w.sealedDirty, func(s *segment.Segment) bool { return s == keep || slices.Contains(gone, s) })
 	return keep, gone
 }
@@ -195,9 +279,11 @@ func (w *writer) truncateFiles(t *task.T, keep *segment.Segment, gone []*segment
 	for _, s := range gone {
 		s.Unpin(t) // the segment has left the log, so nothing else would unpin it after a failure
 	}
+
 	if err := w.folder.WithdrawSummaries(t, gone); err != nil {
 		return err
 	}
+
 	// Passing true empties the .log files, so that readers that still have them open cannot send the removed batches.
 	if err := w.folder.DiscardAfter(t, keep, gone, true); err != nil {
 		return err
@@ -205,6 +291,9 @@ func (w *writer) truncateFiles(t *task.T, keep *segment.Segment, gone []*segment
 	if err := w.folder.RemoveSnapshots(t, func(o int64) bool { return o > newEnd.offset }); err != nil {
 		return err
 	}
+
+	// The removals must be durable before the log grows again. A segment or snapshot that a power loss brought back
+	// could then seem to continue the new batches.
 	if err := w.folder.Disk().SyncDir(t, w.folder.HeldPath()); err != nil {
 		return err
 	}
@@ -218,11 +307,13 @@ func (w *writer) afterTruncation(t *task.T, end int64) error {
 	hw := w.hw.offset
 	undone := w.producers.Undo(end)
 	w.mu.Unlock()
+
 	if next.TruncateFromEnd(end) {
 		if err := w.storeEpochs(t, next); err != nil {
 			return err
 		}
 	}
+
 	if undone {
 		return nil
 	}
@@ -231,10 +322,13 @@ func (w *writer) afterTruncation(t *task.T, end int64) error {
 	if err != nil {
 		return w.failed(t, err)
 	}
+
 	before := ProducerHistory{w.Log}.Census()
 	w.mu.Lock()
 	state.OnHighWatermark(w.hw.offset)
 	state.NoteTruncated(w.producers)
+	// The old state remembers the removed batches. It would acknowledge their retries although the log no longer has
+	// them.
 	w.producers = state
 	ProducerHistory{w.Log}.forget(before, t.UnixMilli()) // the replay has revived the producers that had expired
 	w.mu.Unlock()
@@ -257,6 +351,7 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	if offset < 0 {
 		panic(fmt.Sprintf("storage: %s: truncating to offset %d", w.Name(), offset))
 	}
+
 	if err := w.tier.withdrawEviction(t); err != nil {
 		return err
 	}
@@ -264,15 +359,19 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	if err := w.invalidateCleanup(t, 0); err != nil {
 		return err
 	}
+
 	end := w.LogEndOffset()
 	committed := w.HighWatermark()
 	lowersStart := offset < w.LogStartOffset()
+
 	// A crash may leave any subset of the files. Lower the recovery point to 0, so that recovery trusts none of
-	// them.
+	// them. A point just below offset would not do: offset may lie above the old batches, and recovery would report
+	// those that are already removed as damage.
 	if err := w.lowerRecoveryPoint(t, offset, 0); err != nil {
 		return err
 	}
 	defer w.liftRecoveryPoint()
+
 	segs := *w.segs.Load()
 	if err := w.folder.WithdrawSummaries(t, segs); err != nil {
 		return w.failed(t, err)
@@ -284,11 +383,13 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	if err := w.removeAllSnapshots(t, offset); err != nil {
 		return w.failed(t, err)
 	}
+
 	s, err := w.folder.NewActive(t, offset)
 	if err != nil {
 		return w.failed(t, err)
 	}
 	producers := w.folder.NoProducers(t, offset)
+
 	w.mu.Lock()
 	list := []*segment.Segment{s}
 	w.segs.Store(&list)
@@ -303,12 +404,14 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	producers.NoteTruncated(w.producers)
 	w.producers = producers
 	w.mu.Unlock()
+
 	if err := w.storeEpochs(t, epoch.Cache{}); err != nil {
 		return err
 	}
 	if err := w.folder.Disk().SyncDir(t, w.folder.HeldPath()); err != nil {
 		return w.failed(t, err)
 	}
+
 	// If the log start was lowered, checkpoint it now. Otherwise the next startup would find a log that ends below
 	// its stored start, and empty it. A raised log start can wait for the next checkpoint, because the first
 	// segment's name implies it unless the log is tiered. Waiting saves many checkpoint writes when thousands of
@@ -483,6 +586,7 @@ func (w *writer) checkBeforeCut(t *task.T, segs []*segment.Segment, offset int64
 	if w.topic == MetadataTopic || offset < segs[0].Base || offset >= w.LogEndOffset() {
 		return nil
 	}
+
 	first := max(segment.Floor(segs, min(offset, w.HighWatermark())), 0)
 	last := segment.Floor(segs, offset)
 	// canUndo also loads the indexes of a sealed segment. Without them, TruncationReadsFrom returns the base offset.
@@ -490,6 +594,7 @@ func (w *writer) checkBeforeCut(t *task.T, segs []*segment.Segment, offset int64
 	if !undo {
 		first = w.folder.ReplayStart(t, segs[:first+1])
 	}
+
 	for _, s := range segs[first : last+1] {
 		indexesOnly := undo && !s.Doubtful() // an undo replays nothing, and only the last segment is indexed again
 		if s.Base >= offset || (indexesOnly && s != segs[last]) {

@@ -175,6 +175,8 @@ func (f *Folder) DiscardAll(t *task.T, segs []*segment.Segment, truncate bool) e
 
 func (f *Folder) discardHandle(t *task.T, h *files.Handle) error {
 	dir := f.owner.Directory()
+	// Rename now, although the unlink comes later. After a truncation or a swap, a new segment can have the same name,
+	// and the delayed unlink would remove that segment's file.
 	to := dir.Trash.name(dir.Files.Retire(h))
 	err := dir.Files.Rename(t, h, to)
 	if errors.Is(err, disk.ErrNotExist) {
@@ -183,6 +185,7 @@ func (f *Folder) discardHandle(t *task.T, h *files.Handle) error {
 	if err != nil {
 		return err
 	}
+
 	dir.Trash.add(entry{path: to, handle: h, at: f.DeleteDue(t)})
 	return nil
 }

@@ -8,6 +8,8 @@ import (
 	"seedlog/storage/record"
 )
 
+// The overview of truncation is on writer.truncateTo in storage/truncate.go.
+
 // Truncate shortens the segment to size bytes, and makes it the active segment. The batch before size must end
 // below the offset "end". The caller holds the log's Gate.
 func (s *Segment) Truncate(t *task.T, size, end int64, intervalBytes int32) error {
