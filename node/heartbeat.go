@@ -87,7 +87,7 @@ func (b *brokerLifecycle) heartbeatRequest() *kmsg.BrokerHeartbeatRequest {
 		}
 	}
 	b.reportCordons(req)
-	if b.streamsServed.Load() != 0 && !b.env.image.Load().StreamsGroupsUsed() {
+	if b.streamsServed.Load() && !b.env.image.Load().StreamsGroupsUsed() {
 		tagged.StreamsUsed.Set(&req.UnknownTags)
 	}
 	b.objects.reportUse(req, b.env.image.Load())

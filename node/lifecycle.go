@@ -57,7 +57,7 @@ type brokerLifecycle struct {
 	incarnation   meta.UUID
 	metadataEnd   int64       // end offset of the metadata log at startup
 	epoch         task.Int64  // the broker epoch, or -1 before the first registration
-	streamsServed task.Int64  // nonzero once a streams group has accepted a heartbeat
+	streamsServed task.Bool   // true once a streams group has accepted a heartbeat
 	due           task.Signal // raised to have the next heartbeat sent immediately
 	dirFailed     task.Signal
 
@@ -150,7 +150,7 @@ func (b *brokerLifecycle) fail(t *task.T, err error) {
 
 func (b *brokerLifecycle) heartbeatNow() { b.due.Raise() }
 
-func (b *brokerLifecycle) noteStreamsServed() { b.streamsServed.Store(1) }
+func (b *brokerLifecycle) noteStreamsServed() { b.streamsServed.Store(true) }
 
 // becomeReady records that the partitions are loaded. Heartbeats then stop setting WantFence, so the
 // controller can unfence the broker.

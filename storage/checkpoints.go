@@ -143,7 +143,7 @@ func (d *Dir) replaceOffsets(t *task.T, file string, stored map[string]int64, of
 	}
 	// Write the start offsets first: recovery treats offsets missing between the stored start and the recovery point
 	// as damage. Check only now, because another task may have emptied a log just before its point was read.
-	if file == checkpoint.RecoveryPointFile && d.startsDirty.CompareAndSwap(1, 0) {
+	if file == checkpoint.RecoveryPointFile && d.startsDirty.CompareAndSwap(true, false) {
 		if err := d.replaceOffsets(t, checkpoint.LogStartOffsetFile, d.starts, logStartToStore); err != nil {
 			return err
 		}

@@ -16,7 +16,7 @@ func (d *Dir) OnSuspect(fn func()) { d.onSuspect.Store(&fn) }
 
 // NeedsRepair reports whether the log has or may have damage that Survey and Repair can work on.
 func (l *Log) NeedsRepair() bool {
-	if l.everSuspected.Load() == 0 || l.repairable() != nil {
+	if !l.everSuspected.Load() || l.repairable() != nil {
 		return false
 	}
 	return l.Unloaded() || slices.ContainsFunc(*l.segs.Load(), (*segment.Segment).Doubtful)
@@ -24,7 +24,7 @@ func (l *Log) NeedsRepair() bool {
 
 // Damage lists the damage that Survey has found above the log start offset.
 func (l *Log) Damage() (list []Damage) {
-	if l.everSuspected.Load() == 0 {
+	if !l.everSuspected.Load() {
 		return nil
 	}
 	o := l.Offsets()
@@ -57,9 +57,9 @@ func (l *Log) Survey(t *task.T) error {
 
 // noteSuspicion records, on both the log and its directory, that the log has shown a sign of damage.
 func (l *Log) noteSuspicion() {
-	l.Dir().everSuspected.Store(1)
-	l.everSuspected.Store(1)
+	l.Dir().everSuspected.Store(true)
+	l.everSuspected.Store(true)
 }
 
 // EverSuspected reports whether any log has shown a sign of damage while it was in this directory.
-func (d *Dir) EverSuspected() bool { return d.everSuspected.Load() != 0 }
+func (d *Dir) EverSuspected() bool { return d.everSuspected.Load() }

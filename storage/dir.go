@@ -39,26 +39,26 @@ type Dir struct {
 	reader    read.Reader
 	syncs     syncScheduler
 	onSuspect task.Published[func()]
-	offline   task.Int64 // 1 once err is set; lets requests check for failure without locking mu
+	offline   task.Bool // true once err is set; lets requests check for failure without locking mu
 
 	decompressors folder.Decompressors
 	appends       hotwindow.Sampler[appendPosition]
 
-	everSuspected task.Int64             // see EverSuspected
+	everSuspected task.Bool              // see EverSuspected
 	lastConfig    task.Published[Config] // the cache of shareConfig
 
 	// These fields describe the state in which the previous process left the directory.
 	clean      bool
 	prevEpoch  int64
 	lastEpochs lastEpochs // constant after open
-	pointsOld  task.Int64 // 1 if a log ended above its recovery point after a clean shutdown; see PreviousBrokerEpoch
+	pointsOld  task.Bool  // true if a log ended above its recovery point after a clean shutdown; see PreviousBrokerEpoch
 	pointsLost bool       // the recovery point checkpoint was missing or had no entries
 	startsLost bool       // the log start offset checkpoint was missing or damaged
 
 	// checkpoints is held while checkpoint files are written, so that only one task writes them at a time.
 	checkpoints task.Gate
 	storedMarks writtenOffsets // guarded by checkpoints
-	startsDirty task.Int64     // 1 if a log was emptied and now starts above its checkpointed start offset
+	startsDirty task.Bool      // true if a log was emptied and now starts above its checkpointed start offset
 
 	checkpointCalls task.Int64       // numbers the calls of writeOffsets
 	callsServed     map[string]int64 // for each file, the last call that its content covers; guarded by checkpoints
@@ -204,7 +204,7 @@ func (d *Dir) WasClean() bool { return d.clean }
 // also returns -1 if the recovery point checkpoint is missing or outdated. The checkpoint is known to be
 // outdated if a loaded log ends above its recovery point.
 func (d *Dir) PreviousBrokerEpoch() int64 {
-	if d.pointsOld.Load() != 0 {
+	if d.pointsOld.Load() {
 		return -1
 	}
 	return d.prevEpoch
@@ -212,7 +212,7 @@ func (d *Dir) PreviousBrokerEpoch() int64 {
 
 // Err returns nil while the directory is online, and otherwise an error that wraps ErrOffline and the cause.
 func (d *Dir) Err() error {
-	if d.offline.Load() == 0 {
+	if !d.offline.Load() {
 		return nil
 	}
 	d.mu.Lock()
@@ -236,7 +236,7 @@ func (d *Dir) Fail(err error) {
 		return
 	}
 	d.err = fmt.Errorf("%w: directory %s: %w", ErrOffline, d.path, err)
-	d.offline.Store(1)
+	d.offline.Store(true)
 	out := d.err
 	callbacks := slices.Clone(d.onOffline)
 	logs := d.sortedLogs()

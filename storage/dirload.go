@@ -240,7 +240,7 @@ func (d *Dir) loadLog(t *task.T, l *Log, opts recovery.Log) error {
 
 	got, err := l.load(t, s, opts)
 	if err == nil && s.Clean && got.End > s.RecoveryPoint { // after a clean shutdown the recovery point equals the log end, so this checkpoint is outdated
-		d.pointsOld.Store(1)
+		d.pointsOld.Store(true)
 	}
 	l.pointInferred = got.StorePoint
 	if !errors.Is(err, ErrCorrupt) {

@@ -30,8 +30,8 @@ type Log struct {
 	folder folder.Folder
 	// segs is sorted by offset, and the last segment is active. It is copied on write, under gate and mu.
 	segs          task.Published[[]*segment.Segment]
-	everSuspected task.Int64 // 1 once there was a sign of damage
-	pointInferred bool       // recovery inferred the recovery point; set before the log is shared, or under gate
+	everSuspected task.Bool // true once there was a sign of damage
+	pointInferred bool      // recovery inferred the recovery point; set before the log is shared, or under gate
 
 	// replacing is held while compaction or repair writes a segment that will replace others (a
 	// logview.Replacement). A task that also needs Log.gate takes replacing first.

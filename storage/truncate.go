@@ -421,7 +421,7 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 			return w.failed(t, err)
 		}
 	} else {
-		w.Dir().startsDirty.Store(1)
+		w.Dir().startsDirty.Store(true)
 	}
 	if err := w.lowerMark(t, committed); err != nil {
 		return err

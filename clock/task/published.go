@@ -48,3 +48,17 @@ func (i *Int64) Add(d int64) int64 { return i.v.Add(d) }
 
 // CompareAndSwap is like [atomic.Int64.CompareAndSwap].
 func (i *Int64) CompareAndSwap(old, next int64) bool { return i.v.CompareAndSwap(old, next) }
+
+// Bool is an atomic flag.
+type Bool struct {
+	v atomic.Bool
+}
+
+// Load returns the value.
+func (b *Bool) Load() bool { return b.v.Load() }
+
+// Store publishes v.
+func (b *Bool) Store(v bool) { b.v.Store(v) }
+
+// CompareAndSwap is like [atomic.Bool.CompareAndSwap].
+func (b *Bool) CompareAndSwap(old, next bool) bool { return b.v.CompareAndSwap(old, next) }

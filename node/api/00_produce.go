@@ -86,7 +86,7 @@ type produceOp struct {
 	caller     *caller
 	appendStep func(*task.T, int) // appendPart, bound once so that a request allocates nothing for it
 	mu         task.Mutex         // guards hints, recordErrors and caller.refused during the appends
-	refusals   task.Int64         // 1 if caller.refused may hold a batch
+	anyRefused task.Bool          // true if caller.refused may hold a batch
 }
 
 type producePart = wire.ProducePart[appendState]
@@ -213,7 +213,7 @@ func (op *produceOp) appendAll(t *task.T, c *caller) {
 	}
 	op.caller = c
 	if c.refused.Holds() {
-		op.refusals.Store(1)
+		op.anyRefused.Store(true)
 	}
 
 	part := 0
@@ -232,8 +232,8 @@ func (op *produceOp) appendAll(t *task.T, c *caller) {
 	task.OverlapByKey(t, "append", len(op.Parts), func(i int) key { return key{op.Parts[i].State.topic, op.Parts[i].Index} }, op.appendStep)
 
 	op.caller = nil
-	if op.refusals.Load() != 0 {
-		op.refusals.Store(0)
+	if op.anyRefused.Load() {
+		op.anyRefused.Store(false)
 	}
 }
 
@@ -249,7 +249,7 @@ func (op *produceOp) appendPart(t *task.T, i int) {
 		op.mu.Lock()
 		order{op.caller, topic, found, p}.noteRefusal(now, op.s.Config().ProducerIDExpirationMs)
 		op.mu.Unlock()
-		op.refusals.Store(1)
+		op.anyRefused.Store(true)
 	}
 	p.State.topic = nil
 }
@@ -270,7 +270,7 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 
 	onlyIn := anyLeaderEpoch
 	var notLeading error
-	if op.refusals.Load() != 0 {
+	if op.anyRefused.Load() {
 		now := t.Now()
 		op.mu.Lock()
 		onlyIn, notLeading = order{c, topic, found, p}.keep(now, part)

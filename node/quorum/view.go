@@ -18,7 +18,7 @@ type view struct {
 	leaderMoved  func() // called, if set, when the known leader has changed
 
 	logStatus   task.Int64 // a logStatus: the reason, if any, why this node's log keeps it from taking full part in elections
-	downloading task.Int64 // 1 while a leader's snapshot is being downloaded
+	downloading task.Bool  // true while a leader's snapshot is being downloaded
 
 	mu          *task.Mutex // shared with inbox, termState and publisher; guards the fields below
 	leader      raft.Follow

@@ -61,7 +61,7 @@ func (w *view) notReached(addr string, err error) {
 // implements Host.WithoutLeader.
 func (w *view) explainNoLeader(now clock.Instant) string {
 	w.mu.Lock()
-	inContact := w.leading || w.downloading.Load() != 0 || now < w.contact.leaderUntil
+	inContact := w.leading || w.downloading.Load() || now < w.contact.leaderUntil
 	voters := w.voterSet
 	failures := slices.Clone(w.contact.failures)
 	w.mu.Unlock()
@@ -103,8 +103,8 @@ func (w *view) setLogStatus(s logStatus) { w.logStatus.Store(int64(s)) }
 // setDownloading records whether a snapshot download is running, which counts as contact with the leader.
 func (w *view) setDownloading(active bool) {
 	if active {
-		w.downloading.Store(1)
+		w.downloading.Store(true)
 	} else {
-		w.downloading.Store(0)
+		w.downloading.Store(false)
 	}
 }

@@ -31,7 +31,7 @@ type catalog struct {
 	futures    map[Key]*storage.Log // future logs loaded at startup
 	chooser    dirChooser
 
-	moves task.Int64 // nonzero once a replica's move between log directories was requested or found
+	moved task.Bool // true once a replica's move between log directories was requested or found
 }
 
 func newCatalog(rt task.Runtime) *catalog {
@@ -270,9 +270,9 @@ func (c *catalog) isUnusedFuture(l *storage.Log) bool {
 
 // everMoved reports whether a directory move was requested or found since startup. Most brokers have
 // none, and skip the locking that moves need.
-func (c *catalog) everMoved() bool { return c.moves.Load() > 0 }
+func (c *catalog) everMoved() bool { return c.moved.Load() }
 
-func (c *catalog) noteMove() { c.moves.Add(1) }
+func (c *catalog) noteMove() { c.moved.Store(true) }
 
 // chooseDir chooses and reserves the directory of a new log; see dirChooser.choose.
 func (c *catalog) chooseDir(dirs []Dir, cfg *config.Config, a assignment, at int) (*storage.Dir, error) {

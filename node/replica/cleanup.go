@@ -8,7 +8,7 @@ type cleanable struct{ *Partition }
 // cleanables yields this broker's partitions to the log cleaner. It yields none while topic settings may be
 // stale; see maintenance.settingsCurrent.
 func (m *maintenance) cleanables(yield func(cleaner.Replica) bool) {
-	if m.settingsCurrent.Load() == 0 {
+	if !m.settingsCurrent.Load() {
 		return
 	}
 	for _, p := range m.partitions() {

@@ -24,7 +24,7 @@ type maintenance struct {
 	// settingsCurrent becomes 1 once the metadata includes this broker process's registration, and so is no older
 	// than the process. Cleanup and tiering do nothing until then, because older settings could delete records
 	// that the current ones keep.
-	settingsCurrent task.Int64
+	settingsCurrent task.Bool
 }
 
 // activator puts a replica into service after background work has restored its log. The reconciler
@@ -67,7 +67,7 @@ func (m *maintenance) metadataChanged(d *meta.Delta, registered bool) {
 		m.cleaner.CheckRetention()
 	}
 	if registered {
-		m.settingsCurrent.Store(1)
+		m.settingsCurrent.Store(true)
 	}
 	if m.tiers != nil {
 		m.tiers.MetadataChanged(d)

@@ -89,8 +89,8 @@ func (p *Partition) replacesLost(state *meta.Partition) bool {
 // fetchedFromLeader is called after a fetch. If the log replaces a lost one, the first call reports the log's
 // directory to the controller, which makes the replica electable again; see replacesLost.
 func (p *Partition) fetchedFromLeader() {
-	if p.replaced.Load() == 1 {
-		p.replaced.Store(0)
+	if p.replaced.Load() {
+		p.replaced.Store(false)
 		p.env.reportDir(p.key)
 	}
 }

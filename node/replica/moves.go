@@ -117,7 +117,7 @@ func (m *dirMoves) dirToReport(k Key) (id meta.UUID, ok bool) {
 	if p == nil {
 		return meta.DirLost, lost
 	}
-	if p.replaced.Load() == 1 {
+	if p.replaced.Load() {
 		return meta.UUID{}, false
 	}
 	if m.catalog.everMoved() {

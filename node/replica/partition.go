@@ -69,8 +69,8 @@ type Partition struct {
 	fetchedBy      *fetcher   // the fetcher that replicates this partition, or nil; guarded by fetcherPool.mu
 	readers        followerReaders
 
-	reloading task.Int64 // 1 while a repaired log returns to service
-	replaced  task.Int64 // 1 while the log is an empty replacement for one in a lost log directory; see replacesLost
+	reloading task.Bool // true while a repaired log returns to service
+	replaced  task.Bool // true while the log is an empty replacement for one in a lost log directory; see replacesLost
 
 	historyRounds historyRounds
 

@@ -241,7 +241,7 @@ func (r *reconciler) host(t *task.T, image *meta.Image, a assignment) (*Partitio
 	r.moves.attach(p)
 	r.maintenance.attachTiering(p, r)
 	if p.replacesLost(a.state()) {
-		p.replaced.Store(1)
+		p.replaced.Store(true)
 	}
 	r.catalog.add(p)
 	if future != nil {
@@ -288,8 +288,8 @@ func (r *reconciler) remove(t *task.T, k Key) {
 func (r *reconciler) reload(t *task.T, p *Partition) error {
 	r.gate.Enter(t)
 	defer r.gate.Leave(t)
-	p.reloading.Store(1)
-	defer p.reloading.Store(0)
+	p.reloading.Store(true)
+	defer p.reloading.Store(false)
 	if err := p.log.Reload(t); err != nil || p.isClosed() {
 		return err
 	}

@@ -79,7 +79,7 @@ func (p repairable) DropDamaged(t *task.T, leaderEpoch int32, offset int64) bool
 }
 
 // Repairing reports whether the replica is out of service until its log is repaired.
-func (p *Partition) Repairing() bool { return p.log.Unloaded() || p.reloading.Load() > 0 }
+func (p *Partition) Repairing() bool { return p.log.Unloaded() || p.reloading.Load() }
 
 // registration returns the partition's state in the newest metadata. It does not use p.reg, because p.reg is
 // stale until the replica has taken its role.

@@ -18,8 +18,8 @@ func (p *Partition) applyRole(t *task.T, state *meta.Partition, registered bool)
 	p.brokers.state = state
 	p.mu.Unlock()
 
-	if p.replaced.Load() == 1 && !p.replacesLost(state) {
-		p.replaced.Store(0)
+	if p.replaced.Load() && !p.replacesLost(state) {
+		p.replaced.Store(false)
 	}
 	if p.remote != nil && p.awaitsRemote(t, registration(state), state.Leader == p.env.self && registered) {
 		return nil
@@ -158,7 +158,7 @@ func (p *Partition) follow(t *task.T, reg partition.Registration) {
 
 	// FollowerBegan includes the log end offset, which is unknown for a log that was too damaged to load. For such
 	// a log, emit the event only when it returns to service after its repair (p.reloading).
-	if (began && !p.log.Unloaded()) || p.reloading.Load() > 0 {
+	if (began && !p.log.Unloaded()) || p.reloading.Load() {
 		o := p.log.Offsets()
 		p.env.emit(FollowerBegan{Topic: p.topic, Partition: p.key.Partition, Leader: reg.Leader, LeaderEpoch: reg.LeaderEpoch,
 			Offset: o.LogEnd, Epoch: int64(o.LatestEpoch)})

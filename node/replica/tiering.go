@@ -93,7 +93,7 @@ func (m *maintenance) attachTiering(p *Partition, a activator) {
 }
 
 func (m *maintenance) tieredPartitions(yield func(*tiering.Partition) bool) {
-	if m.settingsCurrent.Load() == 0 {
+	if !m.settingsCurrent.Load() {
 		return
 	}
 	for _, p := range m.partitions() {

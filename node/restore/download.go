@@ -34,7 +34,7 @@ type downloader struct {
 
 	// written counts, for each log, the extents that have been passed to its writer.
 	written []task.Int64
-	failed  task.Int64
+	failed  task.Bool
 	changed task.Signal // raised after each download
 
 	mu task.Mutex // guards splits
@@ -79,10 +79,10 @@ func (d *downloader) run(t *task.T) error {
 			err = d.write(t, x, parts, missing)
 		}
 		if err != nil {
-			d.failed.Store(1)
+			d.failed.Store(true)
 			return err
 		}
-		if n := done.Add(x.Bytes); d.progress != nil && d.failed.Load() == 0 {
+		if n := done.Add(x.Bytes); d.progress != nil && !d.failed.Load() {
 			d.progress(n, total)
 		}
 		return nil
@@ -93,7 +93,7 @@ func (d *downloader) run(t *task.T) error {
 // returns its error.
 func (d *downloader) await(t *task.T, ready func() bool) (bool, error) {
 	for seen := d.changed.Generation(); !ready(); seen = d.changed.Generation() {
-		if d.failed.Load() != 0 {
+		if d.failed.Load() {
 			return false, nil
 		} else if d.changed.Wait(t, seen, clock.Never) != task.Woken {
 			return false, objstore.ErrTimeout

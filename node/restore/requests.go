@@ -63,15 +63,16 @@ func listObjects(t *task.T, s objstore.Store, prefix string) ([]objstore.Info, e
 
 // each calls fn for every i in [0, n), concurrently. It stops once a call has failed.
 func each(t *task.T, n int, fn func(t *task.T, i int) error) error {
-	var next, failed task.Int64
+	var next task.Int64
+	var failed task.Bool
 	errs := make([]error, min(n, parallelism))
 	workers := t.Group().Sub("restore")
 	for w := range errs {
 		workers.Go("restore", func(t *task.T) {
-			for i := int(next.Add(1) - 1); i < n && failed.Load() == 0; i = int(next.Add(1) - 1) {
+			for i := int(next.Add(1) - 1); i < n && !failed.Load(); i = int(next.Add(1) - 1) {
 				errs[w] = fn(t, i)
 				if errs[w] != nil {
-					failed.Store(1)
+					failed.Store(true)
 				}
 			}
 		})

@@ -122,7 +122,7 @@ var instead = map[string]string{
 	"path/filepath":                    "path: disk paths are slash-separated",
 	"net":                              "seedlog/net",
 	"sync":                             "task.Mutex, task.Gate, task.Event; a free list under a Mutex for a pool",
-	"sync/atomic":                      "task.Published or task.Int64",
+	"sync/atomic":                      "task.Published, task.Int64 or task.Bool",
 	"context":                          "t *task.T, deadlines as clock.Instant, task.Group to stop",
 	"log":                              "an event of node/event",
 	"log/slog":                         "an event of node/event",

@@ -36,7 +36,7 @@ const (
 // Clients tracks the connections that use a broker as a leader or a coordinator. A nil *Clients tracks none.
 type Clients struct {
 	rt           task.Runtime
-	stopping     task.Int64 // 1 once BeginStop has been called
+	stopping     task.Bool // true once BeginStop has been called
 	redirectedAt task.Int64
 
 	mu  task.Mutex
@@ -68,10 +68,10 @@ func (c *Clients) Add() *Client {
 }
 
 // BeginStop makes redirections count from now on. An earlier one concerned only some of the client's partitions.
-func (c *Clients) BeginStop() { c.stopping.Store(1) }
+func (c *Clients) BeginStop() { c.stopping.Store(true) }
 
 // Stopping reports whether BeginStop has been called.
-func (c *Clients) Stopping() bool { return c != nil && c.stopping.Load() == 1 }
+func (c *Clients) Stopping() bool { return c != nil && c.stopping.Load() }
 
 // Expected reports whether some client may still need this broker, in order to learn where to go.
 func (c *Clients) Expected(now clock.Instant) bool {

@@ -20,7 +20,7 @@ import (
 // may still point into those segments.
 func (m *Manager) keepMs() int64 {
 	cfg := m.env.Config()
-	if backup := cfg.Backup(); backup.Enabled || m.optedIn.Load() != 0 {
+	if backup := cfg.Backup(); backup.Enabled || m.optedIn.Load() {
 		return max(backup.KeepMs, 2*cfg.ObjectStore().BackupIntervalMs)
 	}
 	return 0

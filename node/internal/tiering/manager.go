@@ -64,8 +64,8 @@ type Manager struct {
 	chunks             *chunkCache
 	ages               *ageCache
 	rechecks           rechecker
-	optedIn            task.Int64 // 1 if a topic's own setting enabled the backup of records when the last pass began
-	searching          task.Gate  // held while a search by timestamp has a whole chunk in memory
+	optedIn            task.Bool // true if a topic's own setting enabled the backup of records when the last pass began
+	searching          task.Gate // held while a search by timestamp has a whole chunk in memory
 
 	mu                    task.Mutex // guards env.Rand and what follows
 	copyQuota, fetchQuota plan.Quota
@@ -113,9 +113,9 @@ func (m *Manager) run(t *task.T) {
 	m.ages.load(t)
 	for t.Sleep(t.Now().Add(millis(min(m.config().TaskIntervalMs, m.env.Config().RetentionCheckMs)))) {
 		if bucket.TopicOptsIn(m.env.Image()) {
-			m.optedIn.Store(1)
+			m.optedIn.Store(true)
 		} else {
-			m.optedIn.Store(0)
+			m.optedIn.Store(false)
 		}
 		for p := range m.env.Partitions {
 			m.copiers.add(p)

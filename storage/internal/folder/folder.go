@@ -78,8 +78,8 @@ type Folder struct {
 	// summarizing serializes the writes of two files: the segment summaries and the [SegmentPoint]. A task that
 	// holds it must not enter another task.Gate of the log.
 	summarizing      task.Gate
-	summariesOwed    bool       // the disk had no room for all or part of the summaries file; guarded by summarizing
-	summariesMissing task.Int64 // 1 if SummariesMissing is true; written while holding summarizing
+	summariesOwed    bool      // the disk had no room for all or part of the summaries file; guarded by summarizing
+	summariesMissing task.Bool // true if SummariesMissing is true; written while holding summarizing
 	segmentPointState
 }
 

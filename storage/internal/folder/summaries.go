@@ -79,7 +79,7 @@ func (f *Folder) writeSummaries(t *task.T, write func(d disk.Disk, path string) 
 	path := f.Path() + "/" + layout.SummariesFile
 	f.summariesOwed, err = g.WriteOptional(t, func(d disk.Disk) error { return write(d, path) })
 	if !f.summariesOwed && err == nil {
-		f.summariesMissing.Store(0)
+		f.summariesMissing.Store(false)
 	}
 	return err
 }
@@ -93,13 +93,13 @@ func (f *Folder) CreateSummaries(t *task.T, list []Summarized) error {
 	f.summarizing.Enter(t)
 	defer f.summarizing.Leave(t)
 	f.summariesOwed = true
-	f.summariesMissing.Store(1)
+	f.summariesMissing.Store(true)
 	return f.replaceSummaries(t)
 }
 
 // SummariesMissing reports whether the summaries file is still absent because the disk had no room for it in
 // CreateSummaries. It does not block.
-func (f *Folder) SummariesMissing() bool { return f.summariesMissing.Load() != 0 }
+func (f *Folder) SummariesMissing() bool { return f.summariesMissing.Load() }
 
 // replaceSummaries rewrites the summaries file, unless the directory is full. The caller holds f.summarizing.
 func (f *Folder) replaceSummaries(t *task.T) error {

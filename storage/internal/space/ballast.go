@@ -95,12 +95,12 @@ func (g *Guard) withProbe(t *task.T, n int64, fn func() error) error {
 // BeginUse creates the empty files that reserve inodes. It is called before the first write to a log and no
 // earlier, so that a node that refuses to start does not leave these files behind.
 func (g *Guard) BeginUse(t *task.T) {
-	if g.inUse.Load() != 0 || g.cfg.BallastBytes <= 0 {
+	if g.inUse.Load() || g.cfg.BallastBytes <= 0 {
 		return
 	}
 	g.gate.Enter(t)
 	defer g.gate.Leave(t)
-	g.inUse.Store(1)
+	g.inUse.Store(true)
 	_ = g.restoreInodeBallast(t) // the directory is usable even if no inodes are reserved
 }
 
@@ -128,7 +128,7 @@ func (g *Guard) restoreBallast(t *task.T) error {
 // restoreInodeBallast creates the empty files that reserve inodes. It creates them in ascending order of their
 // numbers, and releaseInodes removes them in descending order. So if the last file exists, none is missing.
 func (g *Guard) restoreInodeBallast(t *task.T) error {
-	if g.inUse.Load() == 0 {
+	if !g.inUse.Load() {
 		return nil
 	}
 	if inodes, err := g.inodes(t); err != nil || inodes.Total <= 0 {

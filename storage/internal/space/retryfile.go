@@ -18,13 +18,13 @@ import (
 type retryFile struct {
 	disk.File
 	guard    *Guard
-	unsynced task.Int64 // 1 after a write, until the next sync
-	content  []byte     // the data of a checkpoint's .tmp file, which is written in one piece
+	unsynced task.Bool // true after a write, until the next sync
+	content  []byte    // the data of a checkpoint's .tmp file, which is written in one piece
 }
 
 // WriteOnce writes without a retry. On a full disk it fails instead of freeing the directory's reserved space.
 func (f *retryFile) WriteOnce(t *task.T, p []byte, off int64) (int, error) {
-	defer f.unsynced.Store(1)
+	defer f.unsynced.Store(true)
 	return f.File.WriteAt(t, p, off)
 }
 
@@ -49,7 +49,7 @@ func (f *retryFile) Truncate(t *task.T, size int64) error {
 
 func (f *retryFile) Sync(t *task.T) error {
 	t.NoteSync()
-	f.unsynced.Store(0)
+	f.unsynced.Store(false)
 	if f.content == nil {
 		return f.File.Sync(t)
 	}
@@ -69,7 +69,7 @@ func (f *retryFile) Close(t *task.T) error {
 	err := f.File.Close(t)
 	switch {
 	case !errors.Is(err, disk.ErrNoSpace):
-	case f.unsynced.Load() == 0 && f.guard.OutOfSpace(t, 0, err):
+	case !f.unsynced.Load() && f.guard.OutOfSpace(t, 0, err):
 		return nil
 	case !f.isCheckpoint() && !strings.HasSuffix(f.Path(), layout.CleanedSuffix):
 		f.guard.owner.Fail(t, err) // written data may be lost, and a later sync would not report that

@@ -80,7 +80,7 @@ type Guard struct {
 
 	wanted    task.Int64 // while full, the size of the write that was refused first; otherwise 0
 	exhausted task.Int64 // the resources that failed calls lacked, as bits noBlocks and noInodes
-	inUse     task.Int64 // 1 once the directory has logs: see BeginUse
+	inUse     task.Bool  // true once the directory has logs: see BeginUse
 	fileMax   task.Int64 // the limit of a file's size, or 0 before the first measurement
 	renames   task.Int64 // counts renames, so that retryCreate can tell whether one has happened meanwhile
 }
@@ -105,7 +105,7 @@ func (g *Guard) Init(rt task.Runtime, raw disk.Disk, path string, cfg Limits, ow
 // Open restores the ballast and finds out whether the directory is full.
 func (g *Guard) Open(t *task.T, hasLogs bool) error {
 	if hasLogs {
-		g.inUse.Store(1)
+		g.inUse.Store(true)
 	}
 	if err := g.restoreBallast(t); errors.Is(err, disk.ErrNoSpace) {
 		g.OutOfSpace(t, 0, err)

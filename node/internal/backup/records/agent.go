@@ -102,7 +102,7 @@ func (a *Agent) handle(t *task.T, req *request) (response, error) {
 	case stepDemand, stepCheck:
 		return response{}, a.demand(t, req.step)
 	case stepStay:
-		if a.duty.left.Load() != 0 || !a.env.Enabled() {
+		if a.duty.left.Load() || !a.env.Enabled() {
 			return response{}, errors.New("it will make no further backup")
 		}
 		return response{}, nil

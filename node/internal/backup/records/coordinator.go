@@ -97,7 +97,7 @@ func (c *Coordinator) Run(t *task.T) {
 		default:
 			began = t.Now()
 			err = c.attempt(t)
-			if writer == c.env.Self && c.duty.storeFailures.Load()+c.agent.store.failing.Load() > 0 {
+			if writer == c.env.Self && (c.duty.storeFailures.Load() > 0 || c.agent.store.failing.Load()) {
 				c.handOver(t)
 			}
 		}
@@ -225,7 +225,7 @@ func (c *Coordinator) backUp(t *task.T, owner catalog.Owner, check bool) error {
 		return storeError{err}
 	}
 	last.announce(t, announcement, settled)
-	err := k.deleteExpired(t, func() bool { return c.duty.demanded() || c.duty.leaving.Load() != 0 })
+	err := k.deleteExpired(t, func() bool { return c.duty.demanded() || c.duty.leaving.Load() })
 	stuck.Set(c.env.Events, cleanupFailed{err}, err != nil)
 	return incomplete
 }
@@ -269,7 +269,7 @@ func (c *Coordinator) needsComplete(t *task.T, last *cut) bool {
 	} else if !absent || c.keeper.layered {
 		c.completeUntil = 0
 	}
-	return t.Now() < c.completeUntil || c.duty.leaving.Load() != 0
+	return t.Now() < c.completeUntil || c.duty.leaving.Load()
 }
 
 // followMetadata updates the catalog's metadata and topics from the image of a cut.

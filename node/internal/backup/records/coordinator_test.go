@@ -50,9 +50,9 @@ func TestACoordinatorWithNothingToUploadStopsProbingOnceTheStoreAnswers(t *testi
 		w.task.Go("guard", env.Guard.Run)
 		env.Guard.Await(w.task)
 		agent := NewAgent(env)
-		agent.store.failing.Store(1)
+		agent.store.failing.Store(true)
 		NewCoordinator(agent).handOver(w.task)
-		if agent.store.failing.Load() != 0 {
+		if agent.store.failing.Load() {
 			w.Error("the failed upload is remembered, so each backup probes the store again")
 		}
 	})

@@ -43,7 +43,7 @@ func (a *Agent) startCopier(t *task.T, req *request) *copier {
 		}
 		c.reply.packs = keepUploaded(c.reply.results, out.finish(t))
 		if len(c.reply.packs) < len(out.sealed) {
-			a.store.failing.Store(1)
+			a.store.failing.Store(true)
 		}
 		c.buffers = out.release()
 		c.done.Set()

@@ -22,7 +22,7 @@ func (c *Coordinator) handOver(t *task.T) {
 	}
 	cause := c.duty.probe(t, t.Now().Add(stepTimeout))
 	if cause == nil { // this broker may have no further upload that would find that out
-		c.agent.store.failing.Store(0)
+		c.agent.store.failing.Store(false)
 	}
 	for i := 0; cause != nil && i < min(candidates, len(others)); i++ {
 		deputy := others[c.asked%len(others)]

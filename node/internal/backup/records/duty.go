@@ -41,7 +41,7 @@ type duty struct {
 	begun, wanted, toCheck task.Int64
 	ended                  task.Published[outcome]
 	// leaving is 1 once the broker shuts down, and left once it has handed its partitions over.
-	leaving, left task.Int64
+	leaving, left task.Bool
 }
 
 type appointment struct {

@@ -108,7 +108,7 @@ func (a *Agent) Leave(t *task.T, handOver func()) {
 		handOver()
 		return
 	}
-	a.duty.leaving.Store(1)
+	a.duty.leaving.Store(true)
 	ends := a.logEnds()
 	image := a.env.Image()
 	until := t.Now().Add(handOverWait)
@@ -127,7 +127,7 @@ func (a *Agent) Leave(t *task.T, handOver func()) {
 	}
 	missed := slices.ContainsFunc(ends, a.lacks)
 	handOver()
-	a.duty.left.Store(1)
+	a.duty.left.Store(true)
 	if missed {
 		a.env.Events.Emit(lastBackupMissed{cmp.Or(err, errRunning)})
 		return

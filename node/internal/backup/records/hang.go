@@ -19,7 +19,7 @@ var errHangs = fmt.Errorf("%w: the store does not answer a probe", objstore.ErrT
 type watchedStore struct {
 	duty *duty
 	// failing is 1 from a failed upload until the store has answered a probe.
-	failing task.Int64
+	failing task.Bool
 	// slowest is the longest time that a successful probe has taken.
 	slowest task.Int64
 }
@@ -34,7 +34,7 @@ func (s *watchedStore) probe(t *task.T, timeout time.Duration) error {
 	done := task.NewEvent(t.Runtime(), "records.probed")
 	s.duty.env.Tasks.Go("backup probe", func(t *task.T) {
 		if err = s.duty.probe(t, until); err == nil {
-			s.failing.Store(0)
+			s.failing.Store(false)
 			s.slowest.Store(max(s.slowest.Load(), int64(t.Now().Sub(began))))
 		}
 		done.Set()
@@ -48,7 +48,7 @@ func (s *watchedStore) probe(t *task.T, timeout time.Duration) error {
 
 // reach returns nil unless an upload has failed, and the store has not answered a probe since.
 func (s *watchedStore) reach(t *task.T) error {
-	if s.failing.Load() == 0 {
+	if !s.failing.Load() {
 		return nil
 	}
 	return s.probe(t, stepTimeout)

@@ -28,7 +28,7 @@ type offsetCopier struct {
 	*broker
 	source   *source.Cluster
 	selected func(group string) bool
-	busy     task.Int64 // 1 during a pass; unlike a Gate, this can be awaited with a deadline
+	busy     task.Bool // true during a pass; unlike a Gate, this can be awaited with a deadline
 	freed    task.Signal
 	problems task.Published[[]mirror.Problem]
 
@@ -79,7 +79,7 @@ func (o *offsetCopier) run(t *task.T) {
 }
 
 func (o *offsetCopier) enter(t *task.T, until clock.Instant) bool {
-	for seen := o.freed.Generation(); !o.busy.CompareAndSwap(0, 1); seen = o.freed.Generation() {
+	for seen := o.freed.Generation(); !o.busy.CompareAndSwap(false, true); seen = o.freed.Generation() {
 		if o.freed.Wait(t, seen, until) != task.Woken {
 			return false
 		}
@@ -88,7 +88,7 @@ func (o *offsetCopier) enter(t *task.T, until clock.Instant) bool {
 }
 
 func (o *offsetCopier) leave() {
-	o.busy.Store(0)
+	o.busy.Store(false)
 	o.freed.Raise()
 }
 
