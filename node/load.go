@@ -50,7 +50,7 @@ func (l *logDirs) loadDir(t *task.T, d *openDir, image *meta.Image) error {
 	d.SetRecoveryThreads(cfg.NumRecoveryThreads)
 	d.SetCatalog(newCatalog(l.storedTopics, image))
 	defer d.SetCatalog(nil) // Drop the reference, so that this metadata image can be garbage collected.
-	logs, err := d.Load(t, func(topic string, _ [16]byte) storage.Config {
+	logs, err := d.Load(t, func(topic string, _ meta.UUID) storage.Config {
 		settings := cfg.Topic(image.Config(meta.TopicResource, topic).Map())
 		return replica.LogConfig(cfg, &settings)
 	}, func(p storage.Progress) {
@@ -95,23 +95,23 @@ func (c catalog) HasName(topic string, partition int32) bool {
 }
 
 // Replicated reports whether another replica can repair the partition.
-func (c catalog) Replicated(id [16]byte, partition int32) bool {
+func (c catalog) Replicated(id meta.UUID, partition int32) bool {
 	p := c.byID[id].Partition(partition)
 	return p != nil && len(p.Replicas) > 1
 }
 
-func (c catalog) Sole(id [16]byte, partition int32) (deletedBelow int64, sole bool) {
+func (c catalog) Sole(id meta.UUID, partition int32) (deletedBelow int64, sole bool) {
 	if p := c.byID[id].Partition(partition); p != nil {
 		return p.Removals.DeletedBelow, len(p.Replicas) == 1
 	}
 	return 0, false
 }
 
-func (c catalog) KnownID(topic string) (id [16]byte, reused bool) {
+func (c catalog) KnownID(topic string) (id meta.UUID, reused bool) {
 	return c.knownIDs[topic], c.reused[topic]
 }
 
-func (c catalog) Contradicts(id [16]byte, topic string, partition int32) bool {
+func (c catalog) Contradicts(id meta.UUID, topic string, partition int32) bool {
 	known := c.byID[id]
 	return known != nil && (known.Name != topic || !c.HasName(topic, partition))
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"seedlog/clock/task"
+	"seedlog/storage/checkpoint"
 	"seedlog/storage/epoch"
 	"seedlog/storage/internal/segment"
 	"seedlog/storage/producer"
@@ -14,7 +15,7 @@ import (
 // records committed.
 type HighWatermarkRaised struct {
 	Topic     string
-	TopicID   [16]byte
+	TopicID   checkpoint.UUID
 	Partition int32
 	// Epoch is the latest leader epoch of the log.
 	Epoch  int32

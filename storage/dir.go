@@ -321,7 +321,7 @@ func (d *Dir) shareConfig(c Config) *Config {
 }
 
 // newLog returns a log that is not loaded yet. It does no I/O.
-func (d *Dir) newLog(topic string, id [16]byte, partition int32, cfg Config) *Log {
+func (d *Dir) newLog(topic string, id checkpoint.UUID, partition int32, cfg Config) *Log {
 	l := &Log{env: &d.env, topic: topic, id: id, partition: partition}
 	l.cfg = d.shareConfig(cfg.withDefaults())
 	l.dir.Store(d)
@@ -336,7 +336,7 @@ func (d *Dir) newLog(topic string, id [16]byte, partition int32, cfg Config) *Lo
 }
 
 // Create durably creates a log with one empty segment.
-func (d *Dir) Create(t *task.T, topic string, id [16]byte, partition int32, cfg Config) (*Log, error) {
+func (d *Dir) Create(t *task.T, topic string, id checkpoint.UUID, partition int32, cfg Config) (*Log, error) {
 	if err := d.Err(); err != nil {
 		return nil, err
 	}
@@ -432,7 +432,7 @@ func (d *Dir) add(t *task.T, l *Log) error {
 
 // Open loads one log, or creates it if it does not exist. A later Load skips it. A corrupt log is returned
 // offline, together with its error.
-func (d *Dir) Open(t *task.T, topic string, id [16]byte, partition int32, cfg Config) (*Log, error) {
+func (d *Dir) Open(t *task.T, topic string, id checkpoint.UUID, partition int32, cfg Config) (*Log, error) {
 	if err := d.Err(); err != nil {
 		return nil, err
 	}
@@ -445,7 +445,7 @@ func (d *Dir) Open(t *task.T, topic string, id [16]byte, partition int32, cfg Co
 	l := d.newLog(topic, id, partition, cfg)
 	if stored, err := folder.ReadMetadata(t, d.env.Disk, path); err != nil {
 		return nil, d.fault(t, err)
-	} else if stored != ([16]byte{}) {
+	} else if stored != (checkpoint.UUID{}) {
 		l.id = stored
 	} else if err := folder.WriteMetadata(t, d.env.Disk, path, id); err != nil {
 		return nil, d.fault(t, err)

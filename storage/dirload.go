@@ -7,6 +7,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/recovery"
 )
@@ -21,7 +22,7 @@ const recoverySyncs = 24
 // num.recovery.threads.per.data.dir logs at a time. progress, if not nil, is called after every segment. A log
 // with damage below its recovery point is returned too, unchanged, and its Err describes the damage. Load's own
 // error concerns the whole directory.
-func (d *Dir) Load(t *task.T, cfgOf func(topic string, id [16]byte) Config, progress func(Progress)) ([]*Log, error) {
+func (d *Dir) Load(t *task.T, cfgOf func(topic string, id checkpoint.UUID) Config, progress func(Progress)) ([]*Log, error) {
 	if err := d.Err(); err != nil {
 		return nil, err
 	}
@@ -154,7 +155,7 @@ type dirLoad struct {
 }
 
 // newLoad prepares to load the folders that are logs, and warns about the others.
-func (d *Dir) newLoad(found []logFolder, cfgOf func(topic string, id [16]byte) Config, report func(Progress)) *dirLoad {
+func (d *Dir) newLoad(found []logFolder, cfgOf func(topic string, id checkpoint.UUID) Config, report func(Progress)) *dirLoad {
 	r := &dirLoad{report: report, readers: task.NewQueue[struct{}](d.env.RT, "storage.recovery.readers", d.cfg.RecoveryThreads)}
 	r.mu.Init(d.env.RT, "storage.recovery")
 	var last *Log
@@ -176,7 +177,7 @@ func (d *Dir) newLoad(found []logFolder, cfgOf func(topic string, id [16]byte) C
 		}
 		if c, ok := d.catalog.(soleCatalog); ok && !f.future {
 			id := f.id
-			if id == [16]byte{} { // partition.metadata may be lost together with the segments
+			if id == (checkpoint.UUID{}) { // partition.metadata may be lost together with the segments
 				id = d.checkpointedID(c, f.topic, layout.LogName(f.topic, f.partition))
 			}
 			last.sole.DeletedBelow, last.sole.Is = c.Sole(id, f.partition)

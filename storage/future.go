@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"seedlog/clock/task"
+	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/space"
 )
@@ -26,7 +27,7 @@ func (l *Log) Future() bool { return l.future }
 
 // CreateFuture durably creates an empty future log in d, as the target of a move from another directory. It
 // returns ErrExists if d already has the partition's log or a future log for it.
-func (d *Dir) CreateFuture(t *task.T, topic string, id [16]byte, partition int32, cfg Config) (*Log, error) {
+func (d *Dir) CreateFuture(t *task.T, topic string, id checkpoint.UUID, partition int32, cfg Config) (*Log, error) {
 	if err := d.Err(); err != nil {
 		return nil, err
 	}

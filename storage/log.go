@@ -6,6 +6,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/recovery/decision"
@@ -20,7 +21,7 @@ type Log struct {
 	// The following fields do not change once the log has been added to its Dir.
 	env       *Env
 	topic     string
-	id        [16]byte
+	id        checkpoint.UUID
 	partition int32
 	future    bool          // the log is the destination of a move between log directories; see Future
 	noBackups bool          // Dir.Load listed the folder, and found no .damaged backup
@@ -71,9 +72,9 @@ func connectParts(l *Log) {
 }
 
 // Topic, Partition and TopicID name the log.
-func (l *Log) Topic() string     { return l.topic }
-func (l *Log) Partition() int32  { return l.partition }
-func (l *Log) TopicID() [16]byte { return l.id }
+func (l *Log) Topic() string            { return l.topic }
+func (l *Log) Partition() int32         { return l.partition }
+func (l *Log) TopicID() checkpoint.UUID { return l.id }
 
 // Dir returns the log directory (an entry of log.dirs) that holds the log.
 func (l *Log) Dir() *Dir { return l.dir.Load() }

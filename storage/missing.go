@@ -10,6 +10,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/recovery"
@@ -18,14 +19,14 @@ import (
 
 // missingLog is what the checkpoints said about a sole replica whose folder Load did not find.
 type missingLog struct {
-	id                       [16]byte
+	id                       checkpoint.UUID
 	start, end, deletedBelow int64
 }
 
 // checkpointedID returns the ID of the topic that the checkpoints' entries for a log describe, or zero if they may
 // describe a deleted one. The metadata forgets a deletion at its next snapshot, so the deleted log's folder counts too.
 // A clean shutdown leaves no entries of deleted logs.
-func (d *Dir) checkpointedID(c soleCatalog, topic, name string) (none [16]byte) {
+func (d *Dir) checkpointedID(c soleCatalog, topic, name string) (none checkpoint.UUID) {
 	if id, reused := c.KnownID(topic); (!reused && d.deleted[layout.Trimmed(name)] == 0) || d.clean {
 		return id
 	}
@@ -93,7 +94,7 @@ func (d *Dir) noteMissing() {
 // OpenMissing returns the log of a sole replica whose folder Load did not find, although the checkpoints show that it
 // has had records. It returns nil for any other partition. It creates the folder without segments, so the log is
 // offline until they are put back or [Salvage] gives their offsets up.
-func (d *Dir) OpenMissing(t *task.T, topic string, id [16]byte, partition int32, cfg Config) (*Log, error) {
+func (d *Dir) OpenMissing(t *task.T, topic string, id checkpoint.UUID, partition int32, cfg Config) (*Log, error) {
 	l := d.newLog(topic, id, partition, cfg)
 	name := l.Name()
 	path := l.Path()

@@ -8,6 +8,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/space"
@@ -22,21 +23,21 @@ type Catalog interface {
 	HasName(topic string, partition int32) bool
 	// Contradicts reports whether the metadata knows the topic ID, but the topic with that ID has another name or
 	// lacks this partition.
-	Contradicts(id [16]byte, topic string, partition int32) bool
+	Contradicts(id checkpoint.UUID, topic string, partition int32) bool
 }
 
 // replicaCatalog is a Catalog that also knows which partitions can be repaired from other replicas.
 type replicaCatalog interface {
-	Replicated(id [16]byte, partition int32) bool
+	Replicated(id checkpoint.UUID, partition int32) bool
 }
 
 // soleCatalog is a Catalog that also knows which partitions have no other replica to take their offsets from.
 type soleCatalog interface {
 	// Sole reports whether the partition has one replica, and returns the offset of its last DeleteRecords.
-	Sole(id [16]byte, partition int32) (deletedBelow int64, sole bool)
+	Sole(id checkpoint.UUID, partition int32) (deletedBelow int64, sole bool)
 	// KnownID returns the topic's ID if the node knew it before this start, and otherwise zero. It also reports
 	// whether the node knows another topic of that name.
-	KnownID(topic string) (id [16]byte, reused bool)
+	KnownID(topic string) (id checkpoint.UUID, reused bool)
 }
 
 // SetCatalog lets Load recognize folders that only look like partitions, such as an operator's
@@ -51,7 +52,7 @@ type logFolder struct {
 	future      bool
 
 	// The remaining fields are set by examine.
-	id         [16]byte
+	id         checkpoint.UUID
 	files      []disk.Info // only the files that belong to a log
 	segments   int
 	hasBackups bool   // the folder has a .damaged backup
@@ -88,7 +89,7 @@ func (d *Dir) examine(t *task.T, f *logFolder) error {
 	// A crash during a log's creation leaves some of the log's files, without records.
 	unfinishedLog := bytes == 0 && all > 0 && len(files) == all
 	switch {
-	case f.id != [16]byte{}:
+	case f.id != (checkpoint.UUID{}):
 		if d.catalog != nil && d.catalog.Contradicts(f.id, f.topic, f.partition) {
 			f.foreign = "its topic id belongs to a partition of another name"
 		}

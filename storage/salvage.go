@@ -31,7 +31,7 @@ type Salvaged struct {
 // RestoreTopicID writes the partition.metadata of a partition's folder that has lost it, and reports whether the file
 // was missing or damaged. It fails if the file has another ID. The node must be stopped: otherwise the error is
 // disk.ErrLocked.
-func RestoreTopicID(t *task.T, env Env, path string, id [16]byte, dryRun bool) (lost bool, err error) {
+func RestoreTopicID(t *task.T, env Env, path string, id checkpoint.UUID, dryRun bool) (lost bool, err error) {
 	if _, _, err := parseFolder(path); err != nil {
 		return false, err
 	}
@@ -46,7 +46,7 @@ func RestoreTopicID(t *task.T, env Env, path string, id [16]byte, dryRun bool) (
 	switch stored, err := folder.ReadMetadata(t, env.Disk, path); {
 	case err != nil || stored == id:
 		return false, err
-	case stored != [16]byte{}:
+	case stored != (checkpoint.UUID{}):
 		return false, fmt.Errorf("%s belongs to the topic with the ID %s", path, checkpoint.FormatUUID(stored))
 	case dryRun:
 		return true, nil
@@ -93,7 +93,7 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, d.Close(t)) }()
-	l := d.newLog(topic, [16]byte{}, partition, Config{})
+	l := d.newLog(topic, checkpoint.UUID{}, partition, Config{})
 	l.folder.HasPeers = true // Salvage must find missing offsets, which count as damage only if the partition has other replicas
 	var stored [4]int64
 	for i, file := range []string{checkpoint.LogStartOffsetFile, checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile, checkpoint.CleanerOffsetFile} {

@@ -12,6 +12,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/meta"
 )
 
 func (s *Service) deleteTopics(t *task.T, r *conn.Request, req *kmsg.DeleteTopicsRequest) kmsg.Response {
@@ -31,7 +32,7 @@ func (s *Service) deleteTopics(t *task.T, r *conn.Request, req *kmsg.DeleteTopic
 
 func refuseDeletes(req *kmsg.DeleteTopicsRequest, code int16, message string) kmsg.Response {
 	out := kmsg.NewPtrDeleteTopicsResponse()
-	add := func(name *string, id [16]byte) {
+	add := func(name *string, id meta.UUID) {
 		topic := kmsg.NewDeleteTopicsResponseTopic()
 		topic.Topic = name
 		topic.TopicID = id
@@ -40,7 +41,7 @@ func refuseDeletes(req *kmsg.DeleteTopicsRequest, code int16, message string) km
 		out.Topics = append(out.Topics, topic)
 	}
 	for _, name := range req.TopicNames {
-		add(ptr(name), [16]byte{})
+		add(ptr(name), meta.UUID{})
 	}
 	for _, topic := range req.Topics {
 		add(topic.Topic, topic.TopicID)

@@ -238,7 +238,7 @@ func (s *State) alive(old *meta.Broker, r *kmsg.BrokerRegistrationRequest, now c
 	if !inSession || old.Fenced || old.InControlledShutdown {
 		return false
 	}
-	holds := slices.ContainsFunc(r.LogDirs, func(d [16]byte) bool { return slices.Contains(old.LogDirs, d) })
+	holds := slices.ContainsFunc(r.LogDirs, func(d meta.UUID) bool { return slices.Contains(old.LogDirs, d) })
 	sameAddress := slices.EqualFunc(r.Listeners, old.Endpoints, func(l kmsg.BrokerRegistrationRequestListener, e meta.Endpoint) bool {
 		return l.Host == e.Host && l.Port == e.Port
 	})

@@ -66,7 +66,7 @@ func neverHadLog(p *meta.Partition, broker int32) bool {
 }
 
 // offlineDirs unregisters a broker's failed directories, and removes their replicas from ISRs and leadership.
-func (s *State) offlineDirs(b *meta.Broker, offline [][16]byte) []meta.Record {
+func (s *State) offlineDirs(b *meta.Broker, offline []meta.UUID) []meta.Record {
 	online := slices.DeleteFunc(slices.Clone(b.LogDirs), func(d meta.UUID) bool { return slices.Contains(offline, d) })
 	if len(online) == len(b.LogDirs) || len(online) == 0 {
 		return nil // if all directories have failed, the broker is fenced instead
@@ -79,7 +79,7 @@ func (s *State) offlineDirs(b *meta.Broker, offline [][16]byte) []meta.Record {
 		Body: &meta.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, LogDirs: online}})
 }
 
-func allOffline(b *meta.Broker, offline [][16]byte) bool {
+func allOffline(b *meta.Broker, offline []meta.UUID) bool {
 	return len(b.LogDirs) > 0 && !slices.ContainsFunc(b.LogDirs, func(d meta.UUID) bool { return !slices.Contains(offline, d) })
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/internal/tagged"
+	"seedlog/node/meta"
 )
 
 // Records of __consumer_offsets, in Kafka's schemas. A key starts with its version, which
@@ -50,7 +51,7 @@ type Offset struct {
 	Metadata          string
 	CommitTimestampMs int64
 	ExpireTimestampMs int64 // -1: expires according to offsets.retention.minutes
-	TopicID           [16]byte
+	TopicID           meta.UUID
 	// Mirrored is set if the offset was copied from the source of a mirror.
 	Mirrored bool
 }
@@ -140,7 +141,7 @@ func offsetRecord(k OffsetKey, o Offset) Record {
 	switch {
 	case o.ExpireTimestampMs >= 0:
 		v.Version = valueOffsetCommitExpiry
-	case o.TopicID != [16]byte{}:
+	case o.TopicID != (meta.UUID{}):
 		v.Version = valueOffsetCommitTopicID
 	}
 	if o.Mirrored {

@@ -38,7 +38,7 @@ type CopyReply struct {
 // SourceOffset is a committed offset in the source of a mirror.
 type SourceOffset struct {
 	// TopicID is the ID of the mirror, not of the source's topic.
-	TopicID   [16]byte
+	TopicID   meta.UUID
 	Partition int32
 	Offset    int64
 	Metadata  string

@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/meta"
 )
 
 // commit handles an OffsetCommit. It accepts one from a member of the current generation. If the group is
@@ -255,8 +257,8 @@ func (s *Shard) fetchOne(g *group, t kmsg.OffsetFetchRequestGroupTopic, partitio
 
 // belongsTo reports whether the offset belongs to the topic with this id, and not to an earlier topic of the same
 // name. A zero id on either side matches any topic.
-func (o Offset) belongsTo(topic [16]byte) bool {
-	var none [16]byte
+func (o Offset) belongsTo(topic meta.UUID) bool {
+	var none meta.UUID
 	return o.TopicID == none || topic == none || o.TopicID == topic
 }
 

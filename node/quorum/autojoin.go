@@ -14,6 +14,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/node/internal/failure/stuck"
+	"seedlog/node/meta"
 	"seedlog/node/peer"
 	"seedlog/node/raft"
 )
@@ -142,7 +143,7 @@ func (j *joiner) add(t *task.T, addr string) error {
 	return changeError(r.ErrorCode, r.ErrorMessage)
 }
 
-func (j *joiner) remove(t *task.T, addr string, directory [16]byte) error {
+func (j *joiner) remove(t *task.T, addr string, directory meta.UUID) error {
 	resp, err := j.call(t, addr, &kmsg.RemoveRaftVoterRequest{ClusterID: j.self.wireClusterID(), VoterID: j.self.key.ID, VoterDirectoryID: directory})
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/meta"
 	"seedlog/node/raft"
 )
 
@@ -99,7 +100,7 @@ func responseError(code int16) error {
 }
 
 // replicaKey returns the replica that a request names. A negative ID means no replica.
-func replicaKey(id int32, directory [16]byte) raft.ReplicaKey {
+func replicaKey(id int32, directory meta.UUID) raft.ReplicaKey {
 	if id < 0 {
 		return raft.NoReplica()
 	}

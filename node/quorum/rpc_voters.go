@@ -40,7 +40,7 @@ func (s *server) removeVoter(t *task.T, req *kmsg.RemoveRaftVoterRequest) *kmsg.
 	case s.self.isOtherCluster(req.ClusterID):
 		resp.ErrorCode, resp.ErrorMessage = s.self.otherClusterError(*req.ClusterID)
 		return resp
-	case req.VoterID < 0 || req.VoterDirectoryID == [16]byte{}:
+	case req.VoterID < 0 || req.VoterDirectoryID == (meta.UUID{}):
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		resp.ErrorMessage = text("Remove voter request didn't include a valid voter")
 		return resp
@@ -60,7 +60,7 @@ func (s *server) updateVoter(t *task.T, req *kmsg.UpdateRaftVoterRequest, listen
 	case s.self.checkGeneration(req.ClusterID, &resp.UnknownTags) != 0:
 		resp.ErrorCode = kerr.InconsistentClusterID.Code
 		return resp
-	case v.Key.ID < 0 || v.Key.Directory == [16]byte{} || !s.self.reachable(v.Endpoints), v.MinKRaftVersion < 0 || v.MaxKRaftVersion < v.MinKRaftVersion:
+	case v.Key.ID < 0 || v.Key.Directory == (meta.UUID{}) || !s.self.reachable(v.Endpoints), v.MinKRaftVersion < 0 || v.MaxKRaftVersion < v.MinKRaftVersion:
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return resp
 	}

@@ -21,7 +21,7 @@ type maintenance struct {
 	pauses     *cleanupPauses
 	tiers      *tiering.Manager // nil without tiered storage
 
-	// settingsCurrent becomes 1 once the metadata includes this broker process's registration, and so is no older
+	// settingsCurrent becomes true once the metadata includes this broker process's registration, and so is no older
 	// than the process. Cleanup and tiering do nothing until then, because older settings could delete records
 	// that the current ones keep.
 	settingsCurrent task.Bool

@@ -12,6 +12,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/internal/logs/dirmove"
 	"seedlog/node/internal/tiering"
+	"seedlog/node/meta"
 	"seedlog/node/mirror"
 	"seedlog/node/partition"
 	"seedlog/storage"
@@ -28,7 +29,7 @@ var (
 
 // Key identifies a partition. It uses the topic ID because topic names can be reused.
 type Key struct {
-	Topic     [16]byte
+	Topic     meta.UUID
 	Partition int32
 }
 

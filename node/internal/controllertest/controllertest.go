@@ -23,7 +23,7 @@ func Registration(id int32, incarnation byte, previous int64, rack string, featu
 	req.BrokerID = id
 	req.ClusterID = ClusterID
 	req.PreviousBrokerEpoch = previous
-	req.IncarnationID = [16]byte{1, byte(id), incarnation}
+	req.IncarnationID = meta.UUID{1, byte(id), incarnation}
 	if rack != "" {
 		req.Rack = &rack
 	}

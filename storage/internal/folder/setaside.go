@@ -27,7 +27,7 @@ type setAside struct {
 // offset. Until EndSetAside, Discard moves later segments to that folder instead of deleting them, so at most
 // one segment's worth of extra space is needed. BeginSetAside returns the size of the whole tail. The caller
 // holds the log's Gate.
-func (f *Folder) BeginSetAside(t *task.T, to string, topicID [16]byte, s *segment.Segment, offset, pos int64) (bytes int64, err error) {
+func (f *Folder) BeginSetAside(t *task.T, to string, topicID checkpoint.UUID, s *segment.Segment, offset, pos int64) (bytes int64, err error) {
 	bytes = s.Size() - pos
 	if err := f.AdmitTemporary(t, 0, bytes); err != nil {
 		return 0, err

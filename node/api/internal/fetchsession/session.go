@@ -77,7 +77,7 @@ func (s *Session) lastUse() (last clock.Instant, busy bool) {
 // partitionKey identifies a partition by topic name or topic id, whichever the session's client uses.
 type partitionKey struct {
 	topic string
-	id    [16]byte
+	id    meta.UUID
 	index int32
 }
 

@@ -12,6 +12,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"seedlog/node/meta"
 )
 
 // Catalog describes the whole backup at one time.
@@ -74,7 +76,7 @@ type Setting struct{ Name, Value string }
 // Topic is the backup of one topic. If a topic was deleted or has lost records, several entries may have its
 // name, but at most one of them is [Topic.Current].
 type Topic struct {
-	ID       [16]byte
+	ID       meta.UUID
 	Name     string
 	Settings []Setting
 	Replicas int32

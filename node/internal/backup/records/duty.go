@@ -40,7 +40,7 @@ type duty struct {
 	// toCheck is the number of one that must carry out stepCheck.
 	begun, wanted, toCheck task.Int64
 	ended                  task.Published[outcome]
-	// leaving is 1 once the broker shuts down, and left once it has handed its partitions over.
+	// leaving is true once the broker shuts down, and left once it has handed its partitions over.
 	leaving, left task.Bool
 }
 

@@ -18,7 +18,7 @@ var errHangs = fmt.Errorf("%w: the store does not answer a probe", objstore.ErrT
 // may take minutes, and all brokers wait for it.
 type watchedStore struct {
 	duty *duty
-	// failing is 1 from a failed upload until the store has answered a probe.
+	// failing is true from a failed upload until the store has answered a probe.
 	failing task.Bool
 	// slowest is the longest time that a successful probe has taken.
 	slowest task.Int64

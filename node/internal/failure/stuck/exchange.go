@@ -9,6 +9,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/health"
+	"seedlog/node/meta"
 )
 
 const (
@@ -33,7 +34,7 @@ type Exchange struct {
 
 type received struct {
 	health.Report
-	directory [16]byte // the sender's directory ID, which tells processes with the same node.id apart
+	directory meta.UUID // the sender's directory ID, which tells processes with the same node.id apart
 	at        clock.Instant
 }
 

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kbin"
+
+	"seedlog/node/meta"
 )
 
 // Value is the value of a group coordinator record. Its Walk method serves both encoding and decoding. Every
@@ -44,14 +46,14 @@ func field[V any](c *Codec, p *V, read func() V, write func([]byte, V) []byte) {
 
 // Each of these methods encodes or decodes one field of the type that it is named for.
 
-func (c *Codec) Int8(p *int8)     { field(c, p, c.in.Int8, kbin.AppendInt8) }
-func (c *Codec) Int16(p *int16)   { field(c, p, c.in.Int16, kbin.AppendInt16) }
-func (c *Codec) Uint16(p *uint16) { field(c, p, c.in.Uint16, kbin.AppendUint16) }
-func (c *Codec) Int32(p *int32)   { field(c, p, c.in.Int32, kbin.AppendInt32) }
-func (c *Codec) Int64(p *int64)   { field(c, p, c.in.Int64, kbin.AppendInt64) }
-func (c *Codec) UUID(p *[16]byte) { field(c, p, c.in.Uuid, kbin.AppendUuid) }
-func (c *Codec) String(p *string) { field(c, p, c.in.CompactString, kbin.AppendCompactString) }
-func (c *Codec) Bytes(p *[]byte)  { field(c, p, c.in.CompactBytes, kbin.AppendCompactBytes) }
+func (c *Codec) Int8(p *int8)      { field(c, p, c.in.Int8, kbin.AppendInt8) }
+func (c *Codec) Int16(p *int16)    { field(c, p, c.in.Int16, kbin.AppendInt16) }
+func (c *Codec) Uint16(p *uint16)  { field(c, p, c.in.Uint16, kbin.AppendUint16) }
+func (c *Codec) Int32(p *int32)    { field(c, p, c.in.Int32, kbin.AppendInt32) }
+func (c *Codec) Int64(p *int64)    { field(c, p, c.in.Int64, kbin.AppendInt64) }
+func (c *Codec) UUID(p *meta.UUID) { field(c, p, c.in.Uuid, kbin.AppendUuid) }
+func (c *Codec) String(p *string)  { field(c, p, c.in.CompactString, kbin.AppendCompactString) }
+func (c *Codec) Bytes(p *[]byte)   { field(c, p, c.in.CompactBytes, kbin.AppendCompactBytes) }
 func (c *Codec) Nullable(p **string) {
 	field(c, p, c.in.CompactNullableString, kbin.AppendCompactNullableString)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/internal/tagged"
+	"seedlog/node/meta"
 )
 
 const (
@@ -29,7 +30,7 @@ const (
 
 // Report describes one replica's log.
 type Report struct {
-	Topic     [16]byte
+	Topic     meta.UUID
 	Partition int32
 	// LeaderEpoch is the partition's current leader epoch. The partition has no leader in this epoch, so the log
 	// cannot grow until the epoch changes.

@@ -21,6 +21,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/internal/tagged"
+	"seedlog/node/meta"
 	"seedlog/storage"
 	"seedlog/storage/producer"
 )
@@ -47,7 +48,7 @@ var ErrNotReady = errors.New("the other replica cannot send its producer state y
 // that offset.
 type Query struct {
 	Topic                  string
-	TopicID                [16]byte
+	TopicID                meta.UUID
 	Partition, LeaderEpoch int32
 	Offset                 int64
 	// Excerpt asks only for the [storage.ProducerHistory.Excerpt] of ProducerID. Offset is then the leader's high
@@ -105,7 +106,7 @@ func Asked(p *kmsg.ListOffsetsRequestTopicPartition) (q Query, ok bool) {
 	if len(b) != 24 {
 		return q, false
 	}
-	q.TopicID = [16]byte(b)
+	q.TopicID = meta.UUID(b)
 	q.Offset = int64(binary.BigEndian.Uint64(b[16:]))
 	q.Partition = p.Partition
 	q.LeaderEpoch = p.CurrentLeaderEpoch

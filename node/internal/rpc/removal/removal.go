@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/internal/tagged"
+	"seedlog/node/meta"
 )
 
 const (
@@ -41,7 +42,7 @@ const (
 
 // Entry describes a removal from one partition. It affects committed records at offsets less than Below.
 type Entry struct {
-	Topic       [16]byte
+	Topic       meta.UUID
 	Partition   int32
 	LeaderEpoch int32
 	Kind        Kind
@@ -77,7 +78,7 @@ func Entries(req *kmsg.AlterPartitionRequest) (entries []Entry, ok bool) {
 	}
 	for b := range slices.Chunk(all, entryBytes) {
 		entries = append(entries, Entry{
-			Topic: [16]byte(b), Partition: int32(binary.BigEndian.Uint32(b[16:])), LeaderEpoch: int32(binary.BigEndian.Uint32(b[20:])),
+			Topic: meta.UUID(b), Partition: int32(binary.BigEndian.Uint32(b[16:])), LeaderEpoch: int32(binary.BigEndian.Uint32(b[20:])),
 			Kind: Kind(b[24]), Below: int64(binary.BigEndian.Uint64(b[25:])),
 		})
 	}

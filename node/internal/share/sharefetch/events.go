@@ -5,6 +5,7 @@ import (
 
 	"seedlog/node/event"
 	"seedlog/node/internal/share/deadletter"
+	"seedlog/node/meta"
 )
 
 // Subject is the group and partition that an event is about.
@@ -106,7 +107,7 @@ func (e DeadLettersDropped) Fields(f *event.Fields) {
 // RecordsAcquired reports to the simulator that a leader has locked offsets for a member.
 type RecordsAcquired struct {
 	Group, Member          string
-	Topic                  [16]byte
+	Topic                  meta.UUID
 	Partition, LeaderEpoch int32
 	First, Last            int64
 	Count                  int16

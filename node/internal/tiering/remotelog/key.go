@@ -13,6 +13,8 @@ import (
 	"hash/crc32"
 	"strconv"
 	"strings"
+
+	"seedlog/node/meta"
 )
 
 // Root is the prefix of all keys of this package.
@@ -20,14 +22,14 @@ const Root = "topics/"
 
 // Location is where a partition's objects are.
 type Location struct {
-	Topic [16]byte
+	Topic meta.UUID
 	// Generation counts how often tiering was disabled for the topic.
 	Generation int64
 	Partition  int32
 }
 
 // TopicPrefix is the prefix of all objects of a topic.
-func TopicPrefix(topic [16]byte) string { return Root + hex.EncodeToString(topic[:]) + "/" }
+func TopicPrefix(topic meta.UUID) string { return Root + hex.EncodeToString(topic[:]) + "/" }
 
 // Prefix is the prefix of the partition's objects.
 func (l Location) Prefix() string {

@@ -5,6 +5,7 @@ import (
 
 	"seedlog/node/internal/backup/catalog"
 	"seedlog/node/internal/backup/records/plan"
+	"seedlog/node/meta"
 	"seedlog/sim/model"
 	"seedlog/storage/epoch"
 )
@@ -60,7 +61,7 @@ func (m *machine) createTopic() {
 		kind := model.Pick(m.t, "kind", []string{"plain", "plain", "compacted", "tiered"})
 		retention := catalog.Retention{Ms: -1, Bytes: -1, Deletes: true, Compacts: kind == "compacted"}
 		i = len(m.topics)
-		m.topics = append(m.topics, &topic{Topic: plan.Topic{ID: [16]byte{m.created}, Name: name, Retention: retention}, tiered: kind == "tiered"})
+		m.topics = append(m.topics, &topic{Topic: plan.Topic{ID: meta.UUID{m.created}, Name: name, Retention: retention}, tiered: kind == "tiered"})
 	}
 	if t := m.topics[i]; t.Partitions < 3 {
 		t.logs = append(t.logs, &log{Key: plan.Key{Topic: t.ID, Partition: int32(t.Partitions)}, topic: t})

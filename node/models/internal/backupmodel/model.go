@@ -12,6 +12,7 @@ import (
 
 	"seedlog/node/internal/backup/catalog"
 	"seedlog/node/internal/backup/records/plan"
+	"seedlog/node/meta"
 	"seedlog/sim/model"
 )
 
@@ -24,7 +25,7 @@ var Model = model.Model{
 // graceMs is how long a restore may still read the packs of a replaced catalog.
 const graceMs = 20
 
-var offsetsKey = plan.Key{Topic: [16]byte{0xff}}
+var offsetsKey = plan.Key{Topic: meta.UUID{0xff}}
 
 // copied is the contents of an extent.
 type copied struct {
@@ -38,7 +39,7 @@ type machine struct {
 
 	topics  []*topic
 	created byte
-	deleted map[[16]byte]bool
+	deleted map[meta.UUID]bool
 	records []*record // all that were ever written
 	txns    []transaction
 
@@ -54,7 +55,7 @@ type machine struct {
 }
 
 func run(t *model.T) {
-	m := &machine{t: t, nowMs: 1000, deleted: map[[16]byte]bool{}, usedMs: map[catalog.PackName]int64{}}
+	m := &machine{t: t, nowMs: 1000, deleted: map[meta.UUID]bool{}, usedMs: map[catalog.PackName]int64{}}
 	m.limits = plan.Limits{
 		PackBytes: 64, Extents: model.Pick(t, "extents", []int{1, 1000}), MergeWidth: 4,
 		WasteBytes: model.Pick(t, "waste", []int64{1, 1000}), RewriteBytes: model.Pick(t, "rewrite", []int64{1, 1000}),
@@ -144,7 +145,7 @@ func (m *machine) backUp(faults bool) bool {
 	if plan.Reconcile(p.Catalog, m.packs, m.nowMs) > 0 {
 		m.t.Reach("pack missing")
 	}
-	p.Follow(m.describe(), func(id [16]byte) bool { return m.deleted[id] }, m.nowMs)
+	p.Follow(m.describe(), func(id meta.UUID) bool { return m.deleted[id] }, m.nowMs)
 	c := m.copyToCut(faults)
 	if !c.complete && m.t.OneIn(2, "second attempt") {
 		c = m.copyToCut(faults)
@@ -389,7 +390,7 @@ func (m *machine) finish() {
 		}
 	}
 	for id := range m.created {
-		m.deleted[[16]byte{id + 1}] = true
+		m.deleted[meta.UUID{id + 1}] = true
 	}
 	m.topics = nil
 	for range 4 {

@@ -321,7 +321,7 @@ func (m *machine) boot(id int32, previous int64) {
 	n := m.nodes[id]
 	n.incarnation++
 	req := registration(id, n.incarnation, previous, strconv.Itoa(int(id%2)))
-	req.LogDirs = append([][16]byte(nil), n.dirs...)
+	req.LogDirs = append([]meta.UUID(nil), n.dirs...)
 	if old := m.image.Broker(id); old != nil && m.reports {
 		controller.SetPredecessor(req, old.Epoch)
 	}

@@ -2,6 +2,7 @@ package tieringmodel
 
 import (
 	"seedlog/node/internal/tiering/remotelog"
+	"seedlog/node/meta"
 	"seedlog/sim/model"
 )
 
@@ -14,7 +15,7 @@ func checkReload(t *model.T) {
 	m.ID = id()
 	m.TopicName = "t"
 	m.LeaderEpoch = t.Rand.Int32()
-	m.Location = remotelog.Location{Topic: [16]byte{1}, Generation: t.Rand.Int64(), Partition: t.Rand.Int32()}
+	m.Location = remotelog.Location{Topic: meta.UUID{1}, Generation: t.Rand.Int64(), Partition: t.Rand.Int32()}
 	for i := range m.Entries {
 		e := &m.Entries[i]
 		e.ID = id()

@@ -10,6 +10,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/sim/model"
 	"seedlog/storage"
+	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
 )
@@ -349,7 +350,7 @@ func (s *session) converge() {
 	l := s.l
 	k.compare(t, l)
 	expect("records left", len(readCommitted(t, l)), len(table(k.committed)))
-	follower := must(l.Dir().Create(t, "b", [16]byte{2}, 0, k.cfg))
+	follower := must(l.Dir().Create(t, "b", checkpoint.UUID{2}, 0, k.cfg))
 	must(follower.AppendFollower(t, readAll(t, l, storage.ToLogEnd)))
 	k.compare(t, follower)
 	for _, e := range l.Epochs() {

@@ -5,6 +5,7 @@ package logmodel
 import (
 	"seedlog/clock/task"
 	"seedlog/storage"
+	"seedlog/storage/checkpoint"
 	"seedlog/storage/destroy"
 )
 
@@ -16,7 +17,7 @@ func (p *process) move() {
 	if len(p.open) == 1 {
 		p.mc.spare(func() { p.openNextDir() })
 	}
-	future := must(p.open[1-p.home].CreateFuture(p.t, "a", [16]byte{1}, 0, p.cfg))
+	future := must(p.open[1-p.home].CreateFuture(p.t, "a", checkpoint.UUID{1}, 0, p.cfg))
 	from := p.l.LocalStartOffset()
 	for _, b := range p.batches {
 		if b.BaseOffset < from && from < b.NextOffset() {
@@ -61,7 +62,7 @@ func (p *process) deleteOtherLogs() {
 func (p *process) replaceNeighbour() {
 	d := p.l.Dir()
 	p.neighbour = true
-	l := must(d.Open(p.t, "b", [16]byte{2}, 0, p.cfg))
+	l := must(d.Open(p.t, "b", checkpoint.UUID{2}, 0, p.cfg))
 	expect("the end of a new log", l.LogEndOffset(), int64(0))
 	must(l.Append(p.t, 0, p.newBatch(nil), storage.Client))
 	if p.mc.t.OneIn(2, "stray") {

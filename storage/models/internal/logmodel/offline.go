@@ -5,6 +5,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/storage"
+	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/logtest"
 	"seedlog/storage/producer"
 	"seedlog/storage/record"
@@ -41,9 +42,9 @@ func (p *process) checkOffline() {
 	refused("ReadForRepair", l.ReadForRepair(t, p.start, 1, new(storage.Fetched)))
 	refused("Exchange", errorOf(l.Exchange(t, nil, func(*task.T) (bool, error) { return true, nil })))
 	if d.Err() != nil {
-		refused("Create", errorOf(d.Create(t, "c", [16]byte{3}, 0, p.cfg)))
-		refused("CreateFuture", errorOf(d.CreateFuture(t, "c", [16]byte{3}, 0, p.cfg)))
-		refused("Open", errorOf(d.Open(t, "c", [16]byte{3}, 0, p.cfg)))
+		refused("Create", errorOf(d.Create(t, "c", checkpoint.UUID{3}, 0, p.cfg)))
+		refused("CreateFuture", errorOf(d.CreateFuture(t, "c", checkpoint.UUID{3}, 0, p.cfg)))
+		refused("Open", errorOf(d.Open(t, "c", checkpoint.UUID{3}, 0, p.cfg)))
 		refused("Load", errorOf(d.Load(t, nil, nil)))
 		refused("CheckpointRecoveryPoints", d.CheckpointRecoveryPoints(t))
 	}

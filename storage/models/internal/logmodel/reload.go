@@ -7,6 +7,7 @@ import (
 	"errors"
 
 	"seedlog/storage"
+	"seedlog/storage/checkpoint"
 )
 
 // doubt says how far the log may differ from the model if the current operation fails. An operation adds its batches
@@ -126,7 +127,7 @@ func (p *process) findLog() {
 	}
 	switch {
 	case p.home < 0 && copies[0] == nil:
-		copies[0] = must(p.open[0].Create(p.t, "a", [16]byte{1}, 0, p.cfg))
+		copies[0] = must(p.open[0].Create(p.t, "a", checkpoint.UUID{1}, 0, p.cfg))
 	case p.doubt.moving && copies[1-p.home] != nil && (copies[p.home] == nil || p.r.IntN(2) == 0):
 		p.home = 1 - p.home
 		p.storedHW = 0
@@ -144,7 +145,7 @@ func (p *process) findLog() {
 func (p *process) openNextDir() []*storage.Log {
 	d := p.mc.openDir(p.t, p.env, p.dirs[len(p.open)])
 	p.open = append(p.open, d)
-	return must(d.Load(p.t, func(string, [16]byte) storage.Config { return p.cfg }, nil))
+	return must(d.Load(p.t, func(string, checkpoint.UUID) storage.Config { return p.cfg }, nil))
 }
 
 // adopt checks that the log's offsets are legal after a failed operation or a load, and changes the model to match

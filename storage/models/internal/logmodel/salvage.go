@@ -45,13 +45,13 @@ func (k *keyedModel) salvage() {
 	}
 	k.m.d.RemoveFile(logFolder + "/" + checkpoint.PartitionMetadataFile)
 	k.m.boot(func(t *task.T, env storage.Env) {
-		for !k.m.try(t, "restore topic ID", func() { must(storage.RestoreTopicID(t, env, logFolder, [16]byte{1}, false)) }) {
+		for !k.m.try(t, "restore topic ID", func() { must(storage.RestoreTopicID(t, env, logFolder, checkpoint.UUID{1}, false)) }) {
 			k.m.t.Logf("restore the topic ID again")
 		}
 		for !k.m.try(t, "salvage", func() { must(storage.Salvage(t, env, logFolder, false)) }) {
 			if k.m.hasSwapFiles() { // the repair refuses these until the node has started once
 				d := k.m.openDir(t, env, logDir)
-				_, _ = d.Open(t, "a", [16]byte{1}, 0, k.cfg) // the log may still be damaged
+				_, _ = d.Open(t, "a", checkpoint.UUID{1}, 0, k.cfg) // the log may still be damaged
 				check(d.Close(t))
 			}
 		}

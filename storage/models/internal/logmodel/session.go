@@ -28,7 +28,7 @@ func (s *session) load() {
 	var refused bool
 	load := func() {
 		s.dir = s.m.openDir(s.t, s.env, logDir)
-		l, err := s.dir.Open(s.t, "a", [16]byte{1}, 0, s.loadCfg)
+		l, err := s.dir.Open(s.t, "a", checkpoint.UUID{1}, 0, s.loadCfg)
 		refused = errors.Is(err, storage.ErrCorrupt) && s.mayRefuseTornTail()
 		if !refused {
 			s.l = must(l, err)

@@ -10,6 +10,8 @@ import (
 	"fmt"
 
 	"github.com/golang/snappy"
+
+	"seedlog/node/meta"
 )
 
 // MaxBytes limits the size of an encoded value before compression.
@@ -143,7 +145,7 @@ func (c *Coder) Text(values ...*string) {
 }
 
 // UUID writes or reads 16 bytes.
-func (c *Coder) UUID(v *[16]byte) {
+func (c *Coder) UUID(v *meta.UUID) {
 	switch {
 	case !c.reading:
 		c.buf = append(c.buf, v[:]...)

@@ -3,12 +3,13 @@ package plan
 import (
 	"seedlog/node/internal/backup/catalog"
 	"seedlog/node/internal/backup/catalog/codec"
+	"seedlog/node/meta"
 	"seedlog/storage/epoch"
 )
 
 // Key identifies a partition.
 type Key struct {
-	Topic     [16]byte
+	Topic     meta.UUID
 	Partition int32
 }
 

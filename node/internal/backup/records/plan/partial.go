@@ -7,6 +7,7 @@ import (
 
 	"seedlog/node/internal/backup/catalog"
 	"seedlog/node/internal/backup/catalog/codec"
+	"seedlog/node/meta"
 )
 
 // Excluded tells which committed transactions the catalog's cut leaves out.
@@ -53,7 +54,7 @@ type Partial struct {
 	Commits [][]Key
 	TxnEnds []int64
 	// OffsetsTopic is the ID of __consumer_offsets.
-	OffsetsTopic [16]byte
+	OffsetsTopic meta.UUID
 }
 
 // SettlePart advances the cut of each partition that has its backup up to its sample, unless a transaction that

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"seedlog/node/internal/backup/catalog"
+	"seedlog/node/meta"
 )
 
 // Planner holds the next catalog, and what is known about the leaders' logs.
@@ -20,7 +21,7 @@ type Planner struct {
 	limits   Limits
 
 	// current maps a topic ID to the position of its current entry in Catalog.Topics. Follow rebuilds it.
-	current map[[16]byte]int
+	current map[meta.UUID]int
 	// compared holds, for each partition, the leader epoch in which the log was found to match the backup.
 	compared map[Key]int32
 	// outdated holds the partitions that must be copied again from their start; see [Outdated].
@@ -202,7 +203,7 @@ func (p *Planner) covers(b *catalog.Partition, s *Sample) bool {
 
 // Settle makes the samples the catalog's cut. They must form a valid cut of all partitions, Uncovered must have
 // found nothing, and no job of this cut may have ended as Overtaken.
-func (p *Planner) Settle(samples []Sample, offsetsTopic [16]byte, nowMs int64) {
+func (p *Planner) Settle(samples []Sample, offsetsTopic meta.UUID, nowMs int64) {
 	c := p.Catalog
 	var groups []catalog.GroupOffsets
 	for i := range samples {

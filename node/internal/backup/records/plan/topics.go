@@ -4,12 +4,13 @@ import (
 	"slices"
 
 	"seedlog/node/internal/backup/catalog"
+	"seedlog/node/meta"
 	"seedlog/storage/epoch"
 )
 
 // Topic describes a topic of the cluster.
 type Topic struct {
-	ID         [16]byte
+	ID         meta.UUID
 	Name       string
 	Settings   []catalog.Setting
 	Replicas   int32
@@ -32,15 +33,15 @@ type Lost struct {
 // Follow makes the catalog's current topics match the cluster's. wasDeleted reports whether the metadata records
 // the deletion of a topic. If an absent topic has no such record, the metadata may merely be older than the backup,
 // so Follow keeps the topic as lost.
-func (p *Planner) Follow(topics []Topic, wasDeleted func(id [16]byte) bool, nowMs int64) (lost []Lost) {
+func (p *Planner) Follow(topics []Topic, wasDeleted func(id meta.UUID) bool, nowMs int64) (lost []Lost) {
 	c := p.Catalog
-	exists := map[[16]byte]bool{}
+	exists := map[meta.UUID]bool{}
 	optedOut := map[string]bool{}
 	for _, t := range topics {
 		exists[t.ID] = true
 		optedOut[t.Name] = t.OptedOut
 	}
-	p.current = make(map[[16]byte]int, len(topics))
+	p.current = make(map[meta.UUID]int, len(topics))
 	for i := range c.Topics {
 		t := &c.Topics[i]
 		if !t.Current() {
@@ -80,7 +81,7 @@ func (p *Planner) Follow(topics []Topic, wasDeleted func(id [16]byte) bool, nowM
 // keeps the longer retention.
 func (p *Planner) KeepLongerRetention(topics []Topic, nowMs int64) (lost []Lost) {
 	c := p.Catalog
-	retention := map[[16]byte]catalog.Retention{}
+	retention := map[meta.UUID]catalog.Retention{}
 	for _, t := range topics {
 		retention[t.ID] = t.Retention
 	}
