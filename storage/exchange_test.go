@@ -22,7 +22,7 @@ import (
 // copyStep does one step of copying l to the future log f, and reports whether f has caught up.
 func copyStep(t *task.T, l, f *Log) (bool, error) {
 	o := f.Offsets()
-	before := l.Standing(o.LatestEpoch)
+	before := l.OffsetSnapshot(o.LatestEpoch)
 	d := partition.Reconcile(partition.Original{LogStart: before.LogStart, LogEnd: before.LogEnd, Epoch: before.Epoch, EpochEnd: before.EpochEnd},
 		partition.Copied{LogStart: o.LogStart, LogEnd: o.LogEnd, LatestEpoch: o.LatestEpoch}, f)
 	switch d.Step {
@@ -36,7 +36,7 @@ func copyStep(t *task.T, l, f *Log) (bool, error) {
 		return false, f.MoveLogStart(t, d.Offset)
 	}
 	b, err := l.ReadInto(t, o.LogEnd, 3000, ToLogEnd, true, nil)
-	if !l.Stands(before) || errors.Is(err, ErrOffsetOutOfRange) {
+	if !l.UnchangedSince(before) || errors.Is(err, ErrOffsetOutOfRange) {
 		return false, nil
 	}
 	if err != nil {

@@ -40,10 +40,10 @@ func (d *Dir) CreateFuture(t *task.T, topic string, id checkpoint.UUID, partitio
 	return d.create(t, l)
 }
 
-// Standing is a snapshot of a log's offsets, for comparing a future log with it.
-type Standing struct {
+// OffsetSnapshot is a snapshot of a log's offsets, for comparing a future log with it.
+type OffsetSnapshot struct {
 	Offsets
-	// Epoch is the log's largest leader epoch at or below the one passed to [Log.Standing], and EpochEnd is its
+	// Epoch is the log's largest leader epoch at or below the one passed to [Log.OffsetSnapshot], and EpochEnd is its
 	// end offset. Both are -1 if there is none.
 	Epoch    int32
 	EpochEnd int64
@@ -53,33 +53,48 @@ type Standing struct {
 	generation int64
 }
 
-// Standing atomically reads the log's offsets and the end of epoch e.
-func (l *Log) Standing(e int32) Standing {
+// OffsetSnapshot atomically reads the log's offsets and the end of epoch e.
+func (l *Log) OffsetSnapshot(e int32) OffsetSnapshot {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := Standing{Offsets: l.offsets(), LocalStart: l.tier.localStart(), generation: l.truncations}
+	s := OffsetSnapshot{Offsets: l.offsets(), LocalStart: l.tier.localStart(), generation: l.truncations}
 	s.Epoch, s.EpochEnd = l.epochs.EndOffsetFor(e, l.leo.offset)
 	return s
 }
 
-// Stands reports whether the log has been neither truncated nor rewritten since s was taken. If so, batches
+// UnchangedSince reports whether the log has been neither truncated nor rewritten since s was taken. If so, batches
 // read in the meantime are consistent with s.
-func (l *Log) Stands(s Standing) bool {
+func (l *Log) UnchangedSince(s OffsetSnapshot) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.truncations == s.generation
 }
 
+// Standing is the former name of [OffsetSnapshot].
+//
+// Deprecated: Use [OffsetSnapshot].
+type Standing = OffsetSnapshot
+
+// Standing is the former name of [Log.OffsetSnapshot].
+//
+// Deprecated: Use [Log.OffsetSnapshot].
+func (l *Log) Standing(e int32) OffsetSnapshot { return l.OffsetSnapshot(e) }
+
+// Stands is the former name of [Log.UnchangedSince].
+//
+// Deprecated: Use [Log.UnchangedSince].
+func (l *Log) Stands(s OffsetSnapshot) bool { return l.UnchangedSince(s) }
+
 // RestartCopy empties l's future log f and restarts f at the given offset. It gives f the producer state of l
 // at that offset, because f cannot rebuild the state of producers whose batches were deleted. The last
-// argument is an earlier result of l.Standing; if l has been truncated or rewritten since, RestartCopy does
+// argument is an earlier result of l.OffsetSnapshot; if l has been truncated or rewritten since, RestartCopy does
 // nothing. For a tiered log, f restarts at the local start offset instead, and gets the log start offset of l.
-func (l *Log) RestartCopy(t *task.T, f *Log, at int64, before Standing) error {
+func (l *Log) RestartCopy(t *task.T, f *Log, at int64, before OffsetSnapshot) error {
 	if before.LogStart < before.LocalStart {
 		return restartTieredCopy(t, l, f, before)
 	}
 	state, err := l.folder.ProducersAt(t, at)
-	if !l.Stands(before) {
+	if !l.UnchangedSince(before) {
 		return nil
 	}
 	if err != nil {

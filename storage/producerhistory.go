@@ -33,7 +33,7 @@ func (h ProducerHistory) Missing() (below int64, missing bool) {
 // error, the caller can try again.
 func (h ProducerHistory) Export(t *task.T, offset int64) (*producer.State, error) {
 	l := h.Log
-	before := l.Standing(-1)
+	before := l.OffsetSnapshot(-1)
 	segs := *l.segs.Load()
 	if err := l.Err(); err != nil || len(segs) == 0 || offset > before.LogEnd {
 		return nil, err
@@ -46,7 +46,7 @@ func (h ProducerHistory) Export(t *task.T, offset int64) (*producer.State, error
 
 	// Export holds no lock while it reads. After a truncation meanwhile, the state could describe removed batches.
 	switch {
-	case !l.Stands(before):
+	case !l.UnchangedSince(before):
 		return nil, ErrInterrupted
 	case errors.Is(err, segment.ErrBadBatch), errors.Is(err, ErrCorrupt):
 		return nil, nil

@@ -281,13 +281,13 @@ func (w *writer) replaceHistory(t *task.T, epochs *epoch.Cache, state *producer.
 }
 
 // restartTieredCopy is RestartCopy for a log that begins below its first segment.
-func restartTieredCopy(t *task.T, l, f *Log, before Standing) error {
+func restartTieredCopy(t *task.T, l, f *Log, before OffsetSnapshot) error {
 	state, err := l.folder.ProducersAt(t, before.LocalStart)
 	l.mu.Lock()
 	epochs := l.epochs.Clone()
 	generation := l.cfg.TierGeneration
 	l.mu.Unlock()
-	if !l.Stands(before) {
+	if !l.UnchangedSince(before) {
 		return nil
 	}
 	if err != nil {

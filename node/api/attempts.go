@@ -45,9 +45,9 @@ func (s *Service) handleOnce(t *task.T, e *entry, r *conn.Request, req kmsg.Requ
 	o := &cachedResponse{key: r.Key, version: r.Version}
 	o.done.Init(t.Runtime(), "api.cachedResponse")
 	s.attempts.mu.Lock()
-	first, standing := s.attempts.ledger.Enter(a, o)
+	first, status := s.attempts.ledger.Enter(a, o)
 	s.attempts.mu.Unlock()
-	switch standing {
+	switch status {
 	case control.First:
 		defer o.done.Set()
 		resp := e.handle(s, t, r, req)

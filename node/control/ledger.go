@@ -49,12 +49,17 @@ func ParseAttempt(clientID string) (a Attempt, ok bool) {
 	return Attempt{Line: line, Number: n, Epoch: int32(e)}, true
 }
 
-// Standing is a Ledger's classification of an attempt.
-type Standing uint8
+// AttemptStatus is a Ledger's classification of an attempt.
+type AttemptStatus uint8
+
+// Standing is the former name of [AttemptStatus].
+//
+// Deprecated: Use [AttemptStatus].
+type Standing = AttemptStatus
 
 const (
 	// First means that the request is new, and the caller must run it.
-	First Standing = iota
+	First AttemptStatus = iota
 	// Repeated means that the request is running or has run. The caller must respond with that run's result.
 	Repeated
 	// Overtaken means that the sender has moved on to a later request, and no longer waits for this one.
@@ -77,9 +82,9 @@ type ledgerLine[R any] struct {
 }
 
 // Enter classifies the attempt a. The argument run is where the caller will put the request's result. If the
-// Standing is [First], Enter stores run. If it is [Repeated], Enter returns the value that the first attempt
+// AttemptStatus is [First], Enter stores run. If it is [Repeated], Enter returns the value that the first attempt
 // stored.
-func (l *Ledger[R]) Enter(a Attempt, run R) (R, Standing) {
+func (l *Ledger[R]) Enter(a Attempt, run R) (R, AttemptStatus) {
 	i := slices.IndexFunc(l.lines, func(e ledgerLine[R]) bool { return e.newest.Line == a.Line })
 	if i < 0 {
 		if len(l.lines) == LedgerLines {

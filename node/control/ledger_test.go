@@ -27,7 +27,7 @@ func TestARequestRunsOnceInWhateverOrderItsAttemptsArrive(t *testing.T) {
 		line   string
 		number uint64
 		epoch  int32
-		want   Standing
+		want   AttemptStatus
 		run    int // the index of the row that ran the request, and whose result this attempt must get
 	}{
 		{"a", 1, 5, First, 0},

@@ -23,7 +23,7 @@ func (l *Leader) AssertCommitted(minInSync int) error {
 }
 
 // AssertProposal checks the replicas that a new proposal adds to or removes from the ISR.
-func (l *Leader) AssertProposal(p Proposal, w Surroundings) error {
+func (l *Leader) AssertProposal(p Proposal, w ClusterView) error {
 	for _, f := range l.followers {
 		was := l.inISR(f.id)
 		will := p.includes(f.id)
@@ -36,7 +36,7 @@ func (l *Leader) AssertProposal(p Proposal, w Surroundings) error {
 			}
 		case f.endOffset < max(l.hw, l.epochStart):
 			return fmt.Errorf("broker %d is to join the ISR at %d; the high watermark is %d and the epoch starts at %d", f.id, f.endOffset, l.hw, l.epochStart)
-		case b != Standing{Known: true, Epoch: f.brokerEpoch}:
+		case b != BrokerState{Known: true, Epoch: f.brokerEpoch}:
 			return fmt.Errorf("broker %d is to join the ISR with broker epoch %d; the metadata says %+v", f.id, f.brokerEpoch, b)
 		}
 	}

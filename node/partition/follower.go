@@ -196,16 +196,23 @@ func AfterOffsets(local Replica, leaderStart, leaderEnd int64) Decision {
 	return Decision{Step: AskAgain}
 }
 
-// AfterMisfit decides what a follower does with fetched batches that do not begin at its log end. The first
+// AfterOffsetMismatch decides what a follower does with fetched batches that do not begin at its log end. The first
 // batch covers the offsets [first, last]. After DeleteRecords, the leader's log may start inside that batch,
 // and so the follower's log may end inside it. If the follower's log is also empty, or holds only deleted
 // records, the log restarts at offset `first`. Otherwise the follower retries later.
-func AfterMisfit(local Replica, leaderStart, first, last int64) Decision {
+func AfterOffsetMismatch(local Replica, leaderStart, first, last int64) Decision {
 	nothing := local.LogEnd == local.LogStart || local.LogEnd <= leaderStart
 	if nothing && first < local.LogEnd && local.LogEnd <= last {
 		return Decision{RestartAt, first}
 	}
 	return Decision{Step: RetryLater}
+}
+
+// AfterMisfit is the former name of [AfterOffsetMismatch].
+//
+// Deprecated: Use [AfterOffsetMismatch].
+func AfterMisfit(local Replica, leaderStart, first, last int64) Decision {
+	return AfterOffsetMismatch(local, leaderStart, first, last)
 }
 
 // FollowerHighWatermark returns a follower's high watermark after a response without divergence: the leader's,

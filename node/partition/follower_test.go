@@ -96,7 +96,7 @@ func TestBatchesThatDoNotContinueTheLog(t *testing.T) {
 		{"one whose records the leader has deleted", 0, 5, 5, 3, 7, "restart-at 3"},
 		{"one with a record that the leader still has", 0, 5, 4, 3, 7, "retry-later"},
 	} {
-		if got := AfterMisfit(Replica{LogStart: c.start, LogEnd: c.end}, c.leaderStart, c.first, c.last).String(); got != c.want {
+		if got := AfterOffsetMismatch(Replica{LogStart: c.start, LogEnd: c.end}, c.leaderStart, c.first, c.last).String(); got != c.want {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
 		}
 	}

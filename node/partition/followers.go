@@ -129,7 +129,7 @@ func (l *Leader) InSync(id int32) bool { return l.inISR(id) }
 
 // KeepsUp reports whether the high watermark waits for a follower, or will do so after its fetch from the given offset.
 // Throttling such a follower would stop all commits. ownEnd is as in AdvanceHighWatermark.
-func (l *Leader) KeepsUp(id int32, offset, ownEnd int64, w Surroundings) bool {
+func (l *Leader) KeepsUp(id int32, offset, ownEnd int64, w ClusterView) bool {
 	f := l.find(id)
 	if f == nil {
 		return false

@@ -33,7 +33,7 @@ func (l *Leader) Holds() bool { return l.hold.active }
 
 // AdvanceHold notes the followers' progress, or ends the hold if its time is over. It reports whether the result of
 // Released may have changed. ownEnd is as in AdvanceHighWatermark.
-func (l *Leader) AdvanceHold(ownEnd int64, w Surroundings) (changed bool) {
+func (l *Leader) AdvanceHold(ownEnd int64, w ClusterView) (changed bool) {
 	if w.Now >= l.hold.until {
 		l.hold = hold{}
 		return true

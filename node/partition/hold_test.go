@@ -10,7 +10,7 @@ import (
 
 type allActive struct{}
 
-func (allActive) Standing(int32) Standing { return Standing{Known: true, Epoch: 1} }
+func (allActive) Standing(int32) BrokerState { return BrokerState{Known: true, Epoch: 1} }
 
 // heldLeader is broker 1, whose log ends at 100 when a hold of ten seconds begins. Its followers are at 100 and 90.
 type heldLeader struct {
@@ -29,7 +29,7 @@ func newHeldLeader(isr ...int32) *heldLeader {
 }
 
 func (l *heldLeader) advance() {
-	l.AdvanceHold(l.end, Surroundings{Brokers: allActive{}, LagMax: time.Minute, Now: l.now})
+	l.AdvanceHold(l.end, ClusterView{Brokers: allActive{}, LagMax: time.Minute, Now: l.now})
 }
 
 func (l *heldLeader) fetch(id int32, offset int64) {

@@ -199,17 +199,22 @@ func (l *Leader) MaximalISR() []int32 {
 // never is the caughtUpAt of a follower that has not caught up yet. It precedes every real instant.
 const never = clock.Instant(-1 << 62)
 
-// Surroundings holds the broker-wide inputs of [Leader.AdvanceHighWatermark].
-type Surroundings struct {
+// ClusterView holds the broker-wide inputs of [Leader.AdvanceHighWatermark].
+type ClusterView struct {
 	Brokers Brokers
 	LagMax  time.Duration // replica.lag.time.max.ms
 	Now     clock.Instant
 }
 
+// Surroundings is the former name of [ClusterView].
+//
+// Deprecated: Use [ClusterView].
+type Surroundings = ClusterView
+
 // AdvanceHighWatermark raises the high watermark to the lowest end offset among the maximal ISR and the
 // followers that are about to join it, unless the ISR is too small for acks=all. It returns the high watermark
 // and whether it moved. ownEnd is the leader's log end, or its synced end with flush.messages=1.
-func (l *Leader) AdvanceHighWatermark(ownEnd int64, minInSync int, w Surroundings) (int64, bool) {
+func (l *Leader) AdvanceHighWatermark(ownEnd int64, minInSync int, w ClusterView) (int64, bool) {
 	// A record that was committed now would have fewer copies than min.insync.replicas. The members of the ELR would
 	// lack it too, although the controller may elect them.
 	if len(l.reg.ISR) < l.minInSync(minInSync) {
@@ -241,7 +246,7 @@ func (l *Leader) AdvanceHighWatermark(ownEnd int64, minInSync int, w Surrounding
 // awaited reports whether the high watermark must wait for f, a follower outside the ISR. The answer is yes if
 // f keeps up and is eligible for the ISR. A follower must reach the high watermark to join the ISR, and
 // without this wait, steady appends could keep the high watermark ahead of it forever.
-func (l *Leader) awaited(f *follower, ownEnd int64, w Surroundings) bool {
+func (l *Leader) awaited(f *follower, ownEnd int64, w ClusterView) bool {
 	keepsUp := f.endOffset >= ownEnd || w.Now.Sub(f.caughtUpAt) <= w.LagMax
 
 	// A follower that cannot join, for example because its broker is fenced, would only delay commits.

@@ -34,14 +34,14 @@ func propose(l *Leader, isr []int32) {
 // unregistered is a Brokers in which no broker may join an ISR.
 type unregistered struct{}
 
-func (unregistered) Standing(int32) Standing { return Standing{} }
+func (unregistered) Standing(int32) BrokerState { return BrokerState{} }
 
-var alone = Surroundings{Brokers: unregistered{}}
+var alone = ClusterView{Brokers: unregistered{}}
 
 // registeredAll is a Brokers in which every broker may join an ISR.
 type registeredAll struct{}
 
-func (registeredAll) Standing(int32) Standing { return Standing{Known: true, Epoch: 7} }
+func (registeredAll) Standing(int32) BrokerState { return BrokerState{Known: true, Epoch: 7} }
 
 // The high watermark waits for a follower outside the ISR that was recently caught up. That must not apply
 // once the follower has restarted with a new broker epoch, because it may now be far behind.
@@ -51,7 +51,7 @@ func TestHighWatermarkDoesNotWaitForARestartedFollower(t *testing.T) {
 	l.FollowerFetched(FollowerFetch{Replica: 2, BrokerEpoch: 6, Offset: 100, LeaderEnd: 100, Now: now})
 	now = now.Add(time.Second)
 	l.FollowerFetched(FollowerFetch{Replica: 2, BrokerEpoch: 7, Offset: 100, LeaderEnd: 1000, Now: now})
-	if hw, _ := l.AdvanceHighWatermark(1000, 1, Surroundings{Brokers: registeredAll{}, LagMax: 30 * time.Second, Now: now}); hw != 1000 {
+	if hw, _ := l.AdvanceHighWatermark(1000, 1, ClusterView{Brokers: registeredAll{}, LagMax: 30 * time.Second, Now: now}); hw != 1000 {
 		t.Fatalf("high watermark %d, want 1000", hw)
 	}
 }
@@ -63,7 +63,7 @@ func TestAFollowerJoinsUnderASteadyStream(t *testing.T) {
 	l := NewLeader(1, Registration{Leader: 1, LeaderEpoch: 5, PartitionEpoch: 9, Replicas: []int32{1, 2}, ISR: []int32{1}}, 100, 100, 0)
 	now, end := clock.Instant(time.Minute), int64(1000)
 	advance := func() int64 {
-		hw, _ := l.AdvanceHighWatermark(end, 1, Surroundings{Brokers: registeredAll{}, LagMax: lag, Now: now})
+		hw, _ := l.AdvanceHighWatermark(end, 1, ClusterView{Brokers: registeredAll{}, LagMax: lag, Now: now})
 		return hw
 	}
 	fetch := func(offset int64) {

@@ -11,8 +11,8 @@ import (
 	"seedlog/clock"
 )
 
-// Standing is a broker's state in the metadata.
-type Standing struct {
+// BrokerState is a broker's state in the metadata.
+type BrokerState struct {
 	Known        bool // the broker is registered
 	Fenced       bool
 	ShuttingDown bool
@@ -20,9 +20,15 @@ type Standing struct {
 	Epoch        int64 // the broker epoch of its current registration
 }
 
+// Standing is the former name of [BrokerState].
+//
+// Deprecated: Use [BrokerState].
+type Standing = BrokerState
+
 // Brokers looks the brokers of a partition up in the metadata.
 type Brokers interface {
-	Standing(id int32) Standing
+	// Standing returns the state of a broker, or the zero value if it is not registered.
+	Standing(id int32) BrokerState
 }
 
 // Member is a broker in a proposed ISR. BrokerEpoch is the epoch in its last fetch (KIP-903), or -1.

@@ -11,19 +11,19 @@ import (
 )
 
 // cluster is a fake Brokers. In these tests, a broker's epoch is ten times its ID.
-type cluster map[int32]Standing
+type cluster map[int32]BrokerState
 
 func allAlive() cluster {
 	c := cluster{}
 	for id := int32(1); id <= 5; id++ {
-		c[id] = Standing{Known: true, Epoch: int64(id) * 10}
+		c[id] = BrokerState{Known: true, Epoch: int64(id) * 10}
 	}
 	return c
 }
 
-func (c cluster) Standing(id int32) Standing { return c[id] }
+func (c cluster) Standing(id int32) BrokerState { return c[id] }
 
-func (c cluster) change(id int32, fn func(s *Standing)) {
+func (c cluster) change(id int32, fn func(s *BrokerState)) {
 	s := c[id]
 	fn(&s)
 	c[id] = s
@@ -52,12 +52,12 @@ const lag = 30 * time.Second
 // A follower is not proposed if it is fenced, shutting down, unregistered or restarted since its fetch
 // (KIP-841, KIP-903), or if its directory has failed.
 func TestOnlyEligibleReplicasAreProposed(t *testing.T) {
-	for name, change := range map[string]func(*Standing){
-		"fenced":        func(s *Standing) { s.Fenced = true },
-		"shutting down": func(s *Standing) { s.ShuttingDown = true },
-		"disk lost":     func(s *Standing) { s.DirLost = true },
-		"unregistered":  func(s *Standing) { s.Known = false },
-		"restarted":     func(s *Standing) { s.Epoch++ },
+	for name, change := range map[string]func(*BrokerState){
+		"fenced":        func(s *BrokerState) { s.Fenced = true },
+		"shutting down": func(s *BrokerState) { s.ShuttingDown = true },
+		"disk lost":     func(s *BrokerState) { s.DirLost = true },
+		"unregistered":  func(s *BrokerState) { s.Known = false },
+		"restarted":     func(s *BrokerState) { s.Epoch++ },
 	} {
 		c := allAlive()
 		c.change(3, change)
@@ -248,7 +248,7 @@ func TestLowWatermarkIsTheLeastStartOfLivingReplicas(t *testing.T) {
 	if low := l.LowWatermark(5, c); low != 3 {
 		t.Errorf("low watermark %d, want 3", low)
 	}
-	c.change(3, func(s *Standing) { s.Fenced = true })
+	c.change(3, func(s *BrokerState) { s.Fenced = true })
 	if low := l.LowWatermark(5, c); low != 5 {
 		t.Errorf("with 3 fenced the low watermark is %d, want 5", low)
 	}
@@ -266,7 +266,7 @@ func TestAFollowerJoinsOnlyWithTheLeadersLogStart(t *testing.T) {
 	}
 	// A proposed follower counts towards the low watermark even if this leader sees it as fenced, because the
 	// controller may still accept the proposal.
-	c.change(3, func(s *Standing) { s.Fenced = true })
+	c.change(3, func(s *BrokerState) { s.Fenced = true })
 	l.FollowerFetched(FollowerFetch{Replica: 2, BrokerEpoch: 20, Offset: 8, LogStart: 7, LeaderEnd: 8})
 	if low := l.LowWatermark(7, c); low != 5 {
 		t.Errorf("low watermark %d, want that of the proposed follower", low)

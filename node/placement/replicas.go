@@ -54,7 +54,7 @@ func (l *layout) shrink(p, factor int) {
 
 func (l *layout) grow(p, factor int) {
 	for len(l.now[p]) < factor {
-		b := l.vacancy(p)
+		b := l.bestNewBroker(p)
 		if b < 0 {
 			return
 		}
@@ -62,10 +62,10 @@ func (l *layout) grow(p, factor int) {
 	}
 }
 
-// vacancy chooses the broker for a new replica of partition p, among the brokers that may receive replicas
+// bestNewBroker chooses the broker for a new replica of partition p, among the brokers that may receive replicas
 // (l.open). It takes the least loaded one in the racks that have the fewest replicas of p. It returns -1 if
 // every broker in l.open already holds p.
-func (l *layout) vacancy(p int) int32 {
+func (l *layout) bestNewBroker(p int) int32 {
 	best := int32(-1)
 	fewest := len(l.now[p])
 	for _, rack := range l.racks {
@@ -110,7 +110,7 @@ func (l *layout) spreadOnce(p int) bool {
 	if from < 0 {
 		return false
 	}
-	to := l.vacancy(p)
+	to := l.bestNewBroker(p)
 	if to < 0 || l.inRack(l.now[p], to) >= most-1 {
 		return false
 	}

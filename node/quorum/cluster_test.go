@@ -253,7 +253,7 @@ func (inc *incarnation) start(t *task.T) error {
 	inc.g.Go("quorum", func(t *task.T) {
 		if err := host.Run(t); err != nil && !inc.rt.Dead() {
 			inc.err = err
-			if !errors.Is(err, quorum.ErrMisfit) {
+			if !errors.Is(err, quorum.ErrCannotJoin) {
 				c.s.Fail("quorum", "%s ended: %v", m.name, err)
 			}
 		}

@@ -16,8 +16,13 @@ import (
 	"seedlog/storage/checkpoint"
 )
 
-// ErrMisfit means that this node does not belong to the quorum that it found.
-var ErrMisfit = errors.New("this node cannot join the metadata quorum")
+// ErrCannotJoin means that this node does not belong to the quorum that it found.
+var ErrCannotJoin = errors.New("this node cannot join the metadata quorum")
+
+// ErrMisfit is the former name of [ErrCannotJoin].
+//
+// Deprecated: Use [ErrCannotJoin].
+var ErrMisfit = ErrCannotJoin
 
 // duplicateTimeouts is the number of fetch timeouts for which a node tolerates reports of a leader that has
 // the node's own ID but another address. Such reports can be harmless: if a leader restarts on a new address,
@@ -53,7 +58,7 @@ func (g *joinGuard) checkClusterID(addr string, err error) {
 	}
 	g.fail(fmt.Errorf(
 		"%w: INCONSISTENT_CLUSTER_ID: this node has cluster.id %s, but the controller at %s has a different cluster.id; check the quorum's addresses and log.dirs",
-		ErrMisfit, g.self.clusterID, addr))
+		ErrCannotJoin, g.self.clusterID, addr))
 }
 
 // checkLeaderID stops this node if responses keep naming a leader with this node's ID at another address.
@@ -74,7 +79,7 @@ func (g *joinGuard) checkLeaderID(t *task.T, r *raft.Reply) {
 	long := duplicate != "" && t.Now() >= g.since.Add(duplicateTimeouts*g.fetchTimeout)
 	g.mu.Unlock()
 	if long {
-		g.fail(fmt.Errorf("%w: node.id %d is taken by the quorum leader at %s; give each node a node.id of its own", ErrMisfit, g.self.key.ID, duplicate))
+		g.fail(fmt.Errorf("%w: node.id %d is taken by the quorum leader at %s; give each node a node.id of its own", ErrCannotJoin, g.self.key.ID, duplicate))
 	}
 }
 

@@ -178,7 +178,7 @@ func (f *peerFilter) accept(t *task.T, addr string, resp kmsg.Response) (process
 	case from.objection == provenClone:
 		f.guard.fail(fmt.Errorf(
 			"%w: node.id %d is taken by a node that started earlier and still runs, as the controller at %s reports; give each node a node.id of its own, and empty log directories instead of copies",
-			ErrMisfit, f.self.key.ID, addr))
+			ErrCannotJoin, f.self.key.ID, addr))
 		return from, errDuplicateID
 	case from.objection != noObjection:
 		return from, errDuplicateID

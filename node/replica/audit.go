@@ -116,7 +116,7 @@ func (a *auditor) partition(p *Partition) {
 		// an earlier time. Second, another task may have synced the log while the partition's sync task is still
 		// waiting for more appends (gatherTarget > 0).
 		trial := *p.leader
-		w := p.surroundings()
+		w := p.clusterView()
 		w.Now = want.before
 		if hw, moves := trial.AdvanceHighWatermark(p.ownEnd(), want.minInSync, w); moves && p.gatherTarget == 0 {
 			p.assert("I30", fmt.Errorf("the high watermark stays at %d though %d is replicated to the ISR %v", p.leader.HighWatermark(), hw, p.reg.ISR))

@@ -5,19 +5,19 @@ import (
 	"seedlog/node/partition"
 )
 
-// standings implements partition.Brokers for one partition, by looking up the state of its replicas' brokers
+// brokerStates implements partition.Brokers for one partition, by looking up the state of its replicas' brokers
 // in a metadata image.
-type standings struct {
+type brokerStates struct {
 	image *meta.Image
 	state *meta.Partition
 }
 
-func (s *standings) Standing(id int32) partition.Standing {
+func (s *brokerStates) Standing(id int32) partition.BrokerState {
 	b := s.image.Broker(id)
 	if b == nil {
-		return partition.Standing{}
+		return partition.BrokerState{}
 	}
-	return partition.Standing{Known: true, Fenced: b.Fenced, ShuttingDown: b.InControlledShutdown, DirLost: s.state.DirLost(b), Epoch: b.Epoch}
+	return partition.BrokerState{Known: true, Fenced: b.Fenced, ShuttingDown: b.InControlledShutdown, DirLost: s.state.DirLost(b), Epoch: b.Epoch}
 }
 
 // racks implements partition.Racks. It knows only the brokers that have an endpoint for racks.listener.

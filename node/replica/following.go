@@ -198,14 +198,14 @@ func (p *Partition) appendFetched(t *task.T, epoch int32, local partition.Replic
 }
 
 // appendUnaligned handles batches whose append failed because they do not begin at the log end. If
-// partition.AfterMisfit allows, it empties the log, restarts it at a new offset and appends them. Otherwise it
+// partition.AfterOffsetMismatch allows, it empties the log, restarts it at a new offset and appends them. Otherwise it
 // returns its last argument, the error of the failed append.
 func (p *Partition) appendUnaligned(t *task.T, epoch int32, local partition.Replica, leaderStart int64, batches []byte, why error) (storage.AppendInfo, error) {
 	h, err := record.ParseHeader(batches)
 	if err != nil {
 		return storage.AppendInfo{}, why
 	}
-	d := partition.AfterMisfit(local, leaderStart, h.BaseOffset, h.LastOffset())
+	d := partition.AfterOffsetMismatch(local, leaderStart, h.BaseOffset, h.LastOffset())
 	if d.Step != partition.RestartAt {
 		return storage.AppendInfo{}, why
 	}

@@ -86,7 +86,7 @@ func (p *Partition) advanceHold() bool {
 	if p.leader == nil || !p.leader.Holds() {
 		return false
 	}
-	w := p.surroundings()
+	w := p.clusterView()
 	w.Now = p.env.rt.Now()
 	return p.leader.AdvanceHold(p.ownEnd(), w)
 }
@@ -98,7 +98,7 @@ func (p *Partition) mayEndReassignment() bool {
 	if state == nil || !slices.Contains(state.RemovingReplicas, p.env.self) {
 		return false
 	}
-	joins := func(id int32) bool { return p.leader.Joins(id, p.standings()) }
+	joins := func(id int32) bool { return p.leader.Joins(id, p.brokerStates()) }
 	copying := func(id int32) bool { return !p.leader.InSync(id) && !joins(id) }
 	return slices.ContainsFunc(state.Replicas, joins) && !slices.ContainsFunc(state.AddingReplicas, copying)
 }

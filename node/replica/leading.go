@@ -57,7 +57,7 @@ func (p *Partition) FollowerFetched(epoch int32, f partition.FollowerFetch) erro
 	}
 
 	_, startMoved := p.leader.FollowerFetched(f)
-	joins := p.leader.Joins(f.Replica, p.standings()) && f.Now >= p.proposeAfter
+	joins := p.leader.Joins(f.Replica, p.brokerStates()) && f.Now >= p.proposeAfter
 	p.mu.Unlock()
 
 	// A high watermark that moves notifies the waiters itself. If only the follower's log start has moved, they must be
@@ -102,7 +102,7 @@ func (p *Partition) LowWatermark() (int64, error) {
 	}
 	start := p.log.LogStartOffset()
 	p.leader.RequireLogStart(start)
-	return p.leader.LowWatermark(start, p.standings()), nil
+	return p.leader.LowWatermark(start, p.brokerStates()), nil
 }
 
 // NearestInRack returns the preferred read replica for a consumer in the rack (KIP-392), or this broker if no
@@ -154,13 +154,13 @@ func (p *Partition) proposal(t *task.T, lagMax time.Duration, ownEpoch int64) (p
 		return partition.Proposal{}, false // isrKeeper.holdLeavers begins the hold, and the partition is queued again when that is ready
 	}
 
-	what, ok := p.leader.Propose(end, lagMax, p.standings(), ownEpoch, now)
+	what, ok := p.leader.Propose(end, lagMax, p.brokerStates(), ownEpoch, now)
 	if !ok && p.handingOver == p.leader {
 		p.handingOver = nil
 		return p.leader.ProposeHandOver(ownEpoch)
 	}
 	if ok && task.Checked(p.env.rt) {
-		p.assert("I8", p.leader.AssertProposal(what, partition.Surroundings{Brokers: p.standings(), LagMax: lagMax, Now: now}))
+		p.assert("I8", p.leader.AssertProposal(what, partition.ClusterView{Brokers: p.brokerStates(), LagMax: lagMax, Now: now}))
 	}
 	return what, ok
 }

@@ -80,7 +80,7 @@ type Partition struct {
 	mu              task.Mutex
 	leader          *partition.Leader      // nil unless this broker leads
 	reg             partition.Registration // the partition's leader, epochs, replicas and ISR in the newest metadata
-	brokers         standings              // the state of the replicas' brokers in the newest metadata
+	brokers         brokerStates           // the state of the replicas' brokers in the newest metadata
 	closed          bool                   // the replica was removed, or the node is stopping
 	syncing         bool                   // a task is syncing the log
 	unsettled       bool                   // the pending ISR proposal must be sent again
@@ -329,7 +329,7 @@ func (p *Partition) advanceHighWatermark() bool {
 
 // raiseHighWatermark raises a leader's high watermark as far as possible. The caller holds mu.
 func (p *Partition) raiseHighWatermark() bool {
-	hw, moved := p.leader.AdvanceHighWatermark(p.ownEnd(), p.minInSync(), p.surroundings())
+	hw, moved := p.leader.AdvanceHighWatermark(p.ownEnd(), p.minInSync(), p.clusterView())
 	if moved {
 		p.log.SetHighWatermark(hw)
 		if task.Checked(p.env.rt) {
@@ -339,16 +339,16 @@ func (p *Partition) raiseHighWatermark() bool {
 	return moved
 }
 
-// standings returns the state of the replicas' brokers. The caller holds mu while it uses the result.
-func (p *Partition) standings() *standings {
+// brokerStates returns the state of the replicas' brokers. The caller holds mu while it uses the result.
+func (p *Partition) brokerStates() *brokerStates {
 	p.brokers.image = p.env.image.Load()
 	return &p.brokers
 }
 
-// surroundings returns what partition.Leader needs for its decisions besides the log: the brokers' states, the
+// clusterView returns what partition.Leader needs for its decisions besides the log: the brokers' states, the
 // lag limit and the time. It reads the clock only if a replica is outside the ISR.
-func (p *Partition) surroundings() partition.Surroundings {
-	w := partition.Surroundings{Brokers: p.standings(), LagMax: p.isr.lagMax()}
+func (p *Partition) clusterView() partition.ClusterView {
+	w := partition.ClusterView{Brokers: p.brokerStates(), LagMax: p.isr.lagMax()}
 	if !p.leader.Complete() {
 		w.Now = p.env.rt.Now()
 	}

@@ -44,7 +44,7 @@ func (p *Partition) Throttled(t *task.T, follower int32) bool {
 func (p *Partition) KeepsUp(follower int32, offset int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.leader != nil && p.leader.KeepsUp(follower, offset, p.ownEnd(), p.surroundings())
+	return p.leader != nil && p.leader.KeepsUp(follower, offset, p.ownEnd(), p.clusterView())
 }
 
 // SentToFollower counts bytes sent to a follower against the leader throttle.

@@ -37,7 +37,7 @@ func needsOperator(err error) bool {
 	var settings *node.SettingsError
 	return errors.As(err, &settings) || isAny(err, fs.ErrPermission, syscall.ENOTDIR, checkpoint.ErrDamaged,
 		node.ErrNotFormatted, node.ErrRefused,
-		quorum.ErrForeign, quorum.ErrMisfit, quorum.ErrUnsupported, quorum.ErrSuperseded, quorum.ErrLost, quorum.ErrSnapshot)
+		quorum.ErrForeign, quorum.ErrCannotJoin, quorum.ErrUnsupported, quorum.ErrSuperseded, quorum.ErrLost, quorum.ErrSnapshot)
 }
 
 func isAny(err error, targets ...error) bool {

@@ -181,7 +181,7 @@ func identity(h *record.Header) uint32 {
 
 // compare checks that the log has the records of the backup's last extent. It returns Copied if so.
 func (c *logCopy) compare(t *task.T, last catalog.Extent) (plan.Outcome, error) {
-	s := c.log.Standing(last.LastEpoch)
+	s := c.log.OffsetSnapshot(last.LastEpoch)
 	if last.End <= s.LocalStart {
 		c.skipped, c.result.LogEnd = true, plan.NotCompared // the log may have had other records there at the cut
 		return plan.Copied, nil

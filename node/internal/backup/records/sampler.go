@@ -113,7 +113,7 @@ func (s *sampler) readEnds() {
 		if behind && !internal(p.replica.Topic()) && p.replica.Stats().UnderMinISR {
 			// The high watermark cannot rise until a replica returns. Everything that was acknowledged is below the start
 			// of the leader's epoch, and this leader will commit all of that.
-			p.Cut.Offset = p.replica.Log().Standing(p.LeaderEpoch - 1).EpochEnd
+			p.Cut.Offset = p.replica.Log().OffsetSnapshot(p.LeaderEpoch - 1).EpochEnd
 			if p.Cut.Offset >= o.HighWatermark {
 				behind = false
 			}

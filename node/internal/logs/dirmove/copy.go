@@ -25,7 +25,7 @@ func (e copyEpochs) EndOffsetForEpoch(epoch int32) (int32, int64) {
 // admit returns storage.ErrFull unless the uncopied part of the log fits into the target directory. If that
 // directory is so full that it rejects producers, admit also empties the future log to free space. The future
 // log is kept, however, if the move has been announced to the controller.
-func (x *move) admit(t *task.T, source storage.Standing) error {
+func (x *move) admit(t *task.T, source storage.OffsetSnapshot) error {
 	d := x.target.Dir
 	copied := x.future.Size()
 	err := d.AdmitCopy(t, max(x.r.log.Size()-copied, 0))
@@ -37,10 +37,10 @@ func (x *move) admit(t *task.T, source storage.Standing) error {
 
 // positions returns the offsets of the current log and of the future log. It reads the future log's offsets
 // first, and then takes an atomic snapshot of the current log's offsets.
-func (x *move) positions(t *task.T) (storage.Standing, partition.Copied) {
+func (x *move) positions(t *task.T) (storage.OffsetSnapshot, partition.Copied) {
 	o := x.future.Offsets()
 	local := x.future.LocalStartOffset()
-	s := x.r.log.Standing(o.LatestEpoch)
+	s := x.r.log.OffsetSnapshot(o.LatestEpoch)
 	if o.LogEnd < s.LocalStart || local > s.LocalStart || x.epochlessTailDiffers(t, o) {
 		return s, partition.Copied{LogStart: -1, LogEnd: -1, LatestEpoch: -1} // -1 makes the caller restart the copy
 	}
@@ -57,12 +57,12 @@ func (x *move) epochlessTailDiffers(t *task.T, copied storage.Offsets) bool {
 	return err != nil || end < copied.LogEnd
 }
 
-func original(s storage.Standing) partition.Original {
+func original(s storage.OffsetSnapshot) partition.Original {
 	return partition.Original{LogStart: s.LogStart, LogEnd: s.LogEnd, Epoch: s.Epoch, EpochEnd: s.EpochEnd}
 }
 
 // correct applies the decision d to the future log, so that it becomes a prefix of the current log.
-func (x *move) correct(t *task.T, source storage.Standing, d partition.MoveDecision) error {
+func (x *move) correct(t *task.T, source storage.OffsetSnapshot, d partition.MoveDecision) error {
 	f := x.future
 	from := f.LogEndOffset()
 	err := destroy.Check(0, from, destroy.UnfinishedCopy{Unfinished: f.Future()})
@@ -85,7 +85,7 @@ func (x *move) correct(t *task.T, source storage.Standing, d partition.MoveDecis
 
 // copy copies one chunk from the current log to the future log. It discards the chunk if the current log has
 // been truncated since the snapshot in source was taken.
-func (x *move) copy(t *task.T, source storage.Standing) error {
+func (x *move) copy(t *task.T, source storage.OffsetSnapshot) error {
 	log := x.r.log
 	f := x.future
 	at := f.LogEndOffset()
@@ -94,7 +94,7 @@ func (x *move) copy(t *task.T, source storage.Standing) error {
 		x.buf = b[:0]
 	}
 	switch {
-	case !log.Stands(source), errors.Is(err, storage.ErrOffsetOutOfRange), errors.Is(err, storage.ErrNotLocal):
+	case !log.UnchangedSince(source), errors.Is(err, storage.ErrOffsetOutOfRange), errors.Is(err, storage.ErrNotLocal):
 		return nil
 	case err != nil:
 		return err
@@ -112,7 +112,7 @@ func (x *move) copy(t *task.T, source storage.Standing) error {
 	x.r.m.env.Copied(int64(len(b)), t.Now())
 	f.SetHighWatermark(source.HighWatermark)
 	if x.census.Due(f.ProducerCount()) { // keep the expired producers out of the copy's memory and snapshots
-		if census := (storage.ProducerHistory{Log: log}).Census(); log.Stands(source) {
+		if census := (storage.ProducerHistory{Log: log}).Census(); log.UnchangedSince(source) {
 			x.census.Taken(census, storage.ProducerHistory{Log: f}.Forget(census, t.UnixMilli()))
 		}
 	}
@@ -124,13 +124,13 @@ var errNothingCopied = errors.New("the log has no complete batch at the future r
 // appendStraddling handles a failed append of b; its last argument is that append's error. If b's first batch
 // straddles the log start offset, it restarts the future log at that batch's base offset and appends again.
 // Otherwise it returns the error unchanged.
-func (x *move) appendStraddling(t *task.T, source storage.Standing, b []byte, why error) (storage.AppendInfo, error) {
+func (x *move) appendStraddling(t *task.T, source storage.OffsetSnapshot, b []byte, why error) (storage.AppendInfo, error) {
 	h, err := record.ParseHeader(b)
 	if err != nil {
 		return storage.AppendInfo{}, why
 	}
 	o := x.future.Offsets()
-	d := partition.AfterMisfit(partition.Replica{LogStart: o.LogStart, LogEnd: o.LogEnd}, source.LogStart, h.BaseOffset, h.LastOffset())
+	d := partition.AfterOffsetMismatch(partition.Replica{LogStart: o.LogStart, LogEnd: o.LogEnd}, source.LogStart, h.BaseOffset, h.LastOffset())
 	if d.Step != partition.RestartAt {
 		return storage.AppendInfo{}, why
 	}

@@ -50,7 +50,7 @@ type Broker struct {
 	self int32
 	// An AddPartitionsToTxn request may wait for a WriteTxnMarkers request, so the two must not share connections.
 	// The retries of markers have their own too, so that a partition that commits nothing does not occupy them all.
-	enlistments             *sharedRequests[enlistment]
+	adds                    *sharedRequests[addRequest]
 	markers, retriedMarkers *sharedRequests[marker]
 	pools                   []*peerpool.Pool
 	lister                  *lister
@@ -67,8 +67,8 @@ func New(env Env) *Broker {
 	first := peerpool.New(peers, "transaction markers")
 	retries := peerpool.New(peers, "transaction marker retries")
 	b.pools = []*peerpool.Pool{verification, first, retries}
-	b.enlistments = newSharedRequests(env.RT, verification.Connections(), func(t *task.T, broker int32, calls []*call[enlistment]) {
-		requestEnlistments(t, verification, broker, calls)
+	b.adds = newSharedRequests(env.RT, verification.Connections(), func(t *task.T, broker int32, calls []*call[addRequest]) {
+		requestAdds(t, verification, broker, calls)
 	})
 	b.markers = b.markerRequests(first)
 	b.retriedMarkers = b.markerRequests(retries)

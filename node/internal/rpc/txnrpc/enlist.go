@@ -101,27 +101,27 @@ func (b *Broker) addPartitions(t *task.T, add txn.Add, minEpoch int32) func(txn.
 	}
 
 	add.Partitions = txn.Sorted(add.Partitions)
-	c := &call[enlistment]{part: enlistmentOf(add), producer: add.ID, bytes: len(add.ID) + encodedBytes(add.Partitions)}
+	c := &call[addRequest]{part: addRequestOf(add), producer: add.ID, bytes: len(add.ID) + encodedBytes(add.Partitions)}
 	c.codes.missing = kerr.CoordinatorNotAvailable.Code
-	if !b.enlistments.do(t, state.Leader, c) {
+	if !b.adds.do(t, state.Leader, c) {
 		return txn.Failed(kerr.CoordinatorNotAvailable.Code).CodeOf
 	}
 	return c.codes.of
 }
 
-// enlistment is one transaction's part of an AddPartitionsToTxn request.
-type enlistment = kmsg.AddPartitionsToTxnRequestTransaction
+// addRequest is one transaction's part of an AddPartitionsToTxn request.
+type addRequest = kmsg.AddPartitionsToTxnRequestTransaction
 
-func enlistmentOf(add txn.Add) enlistment {
-	tx := enlistment{TransactionalID: add.ID, ProducerID: add.Producer.ID, ProducerEpoch: add.Producer.Epoch, VerifyOnly: add.VerifyOnly}
+func addRequestOf(add txn.Add) addRequest {
+	tx := addRequest{TransactionalID: add.ID, ProducerID: add.Producer.ID, ProducerEpoch: add.Producer.Epoch, VerifyOnly: add.VerifyOnly}
 	for topic, indexes := range txn.ByTopic(add.Partitions) {
 		tx.Topics = append(tx.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: topic, Partitions: indexes})
 	}
 	return tx
 }
 
-// requestEnlistments sends one AddPartitionsToTxn request to another broker.
-func requestEnlistments(t *task.T, pool *peerpool.Pool, coordinator int32, calls []*call[enlistment]) {
+// requestAdds sends one AddPartitionsToTxn request to another broker.
+func requestAdds(t *task.T, pool *peerpool.Pool, coordinator int32, calls []*call[addRequest]) {
 	req := &kmsg.AddPartitionsToTxnRequest{Version: 5}
 	for _, c := range calls {
 		req.Transactions = append(req.Transactions, c.part)

@@ -59,7 +59,7 @@ func (l *leader) advanceHold() {
 	if !l.hold.active {
 		return
 	}
-	l.core.AdvanceHold(l.n.end(), partition.Surroundings{Brokers: l.m, LagMax: lagMax, Now: l.m.now})
+	l.core.AdvanceHold(l.n.end(), partition.ClusterView{Brokers: l.m, LagMax: lagMax, Now: l.m.now})
 	l.hold.active = l.m.now < l.hold.until
 	l.m.expect("the hold lasts", l.core.Holds(), l.hold.active)
 	if !l.hold.active {

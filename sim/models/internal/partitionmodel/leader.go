@@ -91,7 +91,7 @@ func (l *leader) fetched(id int32, offset int64) {
 	x := partition.FollowerFetch{Replica: id, BrokerEpoch: l.m.brokers[id].Epoch, Offset: offset, LeaderEnd: l.n.end(), Now: l.m.now}
 	x.LogStart = model.Range(l.m.t, "log start offset", 0, offset)
 	f.logStart = x.LogStart
-	spared := l.core.KeepsUp(id, offset, x.LeaderEnd, partition.Surroundings{Brokers: l.m, LagMax: lagMax, Now: x.Now})
+	spared := l.core.KeepsUp(id, offset, x.LeaderEnd, partition.ClusterView{Brokers: l.m, LagMax: lagMax, Now: x.Now})
 	if waitedFor := l.inMaximalISR(id) || (l.keepsUp(id) && l.eligible(id)); waitedFor {
 		l.m.expect("a throttle spares the follower that commits wait for", spared, true)
 	}
@@ -122,7 +122,7 @@ func (l *leader) keepsUp(id int32) bool {
 // eligible reports whether a follower may join the ISR. Its broker must be neither fenced nor shutting down
 // (KIP-841), and its fetches must carry the broker's current epoch (KIP-903).
 func (l *leader) eligible(id int32) bool {
-	return l.m.brokers[id] == partition.Standing{Known: true, Epoch: l.followers[id].brokerEpoch}
+	return l.m.brokers[id] == partition.BrokerState{Known: true, Epoch: l.followers[id].brokerEpoch}
 }
 
 // advance lets the partition.Leader advance its high watermark. It compares the result, and the outcome of an
@@ -140,7 +140,7 @@ func (l *leader) advance() {
 	if enough {
 		l.n.hw = max(before, least)
 	}
-	hw, moved := l.core.AdvanceHighWatermark(l.n.end(), m.minISR, partition.Surroundings{Brokers: m, LagMax: lagMax, Now: m.now})
+	hw, moved := l.core.AdvanceHighWatermark(l.n.end(), m.minISR, partition.ClusterView{Brokers: m, LagMax: lagMax, Now: m.now})
 	m.expect("I7: high watermark", hw, l.n.hw)
 	m.expect("the high watermark has moved", moved, hw > before)
 	if moved {
@@ -210,7 +210,7 @@ func (l *leader) propose() bool {
 		return false
 	}
 	m.t.Logf("  %+v", p)
-	m.expect("the leader's own assertion", l.core.AssertProposal(p, partition.Surroundings{Brokers: m, LagMax: lagMax, Now: m.now}), nil)
+	m.expect("the leader's own assertion", l.core.AssertProposal(p, partition.ClusterView{Brokers: m, LagMax: lagMax, Now: m.now}), nil)
 	m.expect("proposed ISR and epochs", fmt.Sprint(ids(p), p.LeaderEpoch, p.PartitionEpoch), fmt.Sprint(want, l.reg.LeaderEpoch, l.reg.PartitionEpoch))
 	for _, member := range p.ISR {
 		if member.ID != l.n.id {

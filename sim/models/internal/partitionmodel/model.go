@@ -23,7 +23,7 @@ type cluster struct {
 	nodes     [3]*replica
 	reg       partition.Registration   // the leader and ISR in the controller's metadata
 	history   []partition.Registration // the values of reg after each step, without repeats
-	brokers   [3]partition.Standing
+	brokers   [3]partition.BrokerState
 	committed []entry
 	named     map[position]int
 	next      int
@@ -32,7 +32,7 @@ type cluster struct {
 }
 
 // Standing implements partition.Brokers.
-func (m *cluster) Standing(id int32) partition.Standing { return m.brokers[id] }
+func (m *cluster) Standing(id int32) partition.BrokerState { return m.brokers[id] }
 
 // Rack implements partition.Racks. Brokers 1 and 2 share a rack.
 func (m *cluster) Rack(id int32) (string, bool) { return [...]string{"a", "b", "b"}[id], true }
@@ -43,7 +43,7 @@ func run(t *model.T) {
 	m.history = append(m.history, m.reg)
 	for i := range m.nodes {
 		m.nodes[i] = &replica{id: int32(i), reg: partition.Registration{Leader: -1, LeaderEpoch: -1, PartitionEpoch: -1}}
-		m.brokers[i] = partition.Standing{Known: true, Epoch: 1}
+		m.brokers[i] = partition.BrokerState{Known: true, Epoch: 1}
 		m.applyMetadata(m.nodes[i], m.reg)
 	}
 	onAny := func(do func(*replica)) func() { return func() { do(m.pick("broker")) } }

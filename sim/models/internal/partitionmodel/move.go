@@ -175,7 +175,7 @@ func checkFollower(t *model.T, leader, follower *batchLog, epoch int32) {
 	first := local.LogEnd - model.Range[int64](t, "below", -1, 2)
 	last := local.LogEnd + model.Range[int64](t, "above", -1, 2)
 	restarts := first < local.LogEnd && local.LogEnd <= last && max(local.LogStart, leader.start) >= local.LogEnd
-	if d := partition.AfterMisfit(local, leader.start, first, last); (d == partition.Decision{Step: partition.RestartAt, Offset: first}) != restarts {
+	if d := partition.AfterOffsetMismatch(local, leader.start, first, last); (d == partition.Decision{Step: partition.RestartAt, Offset: first}) != restarts {
 		t.Fatalf("%+v gets the batch [%d, %d]: %v", local, first, last, d)
 	}
 	// A deletion applies to the records that were written up to its epoch, and to no later ones.

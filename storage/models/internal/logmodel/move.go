@@ -25,7 +25,7 @@ func (p *process) move() {
 		}
 	}
 	if from > 0 {
-		check(p.l.RestartCopy(p.t, future, from, p.l.Standing(-1)))
+		check(p.l.RestartCopy(p.t, future, from, p.l.OffsetSnapshot(-1)))
 	}
 	if batches := readAll(p.t, p.l, storage.ToLogEnd); len(batches) > 0 {
 		must(future.AppendFollower(p.t, batches))
