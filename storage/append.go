@@ -21,10 +21,11 @@ import (
 // The error is ErrOffline after a failed write. With ErrFull, ErrEpoch, ErrBatchTooLarge or an error of
 // package producer, nothing was written.
 func (l *Log) Append(t *task.T, leaderEpoch int32, batches []byte, origin Origin) (AppendInfo, error) {
-	return l.append(t, leaderEpoch, batches, origin, false)
+	return l.appendAndFlushIfDue(t, leaderEpoch, batches, origin, false)
 }
 
-func (l *Log) append(t *task.T, leaderEpoch int32, batches []byte, origin Origin, stage bool) (AppendInfo, error) {
+// appendAndFlushIfDue appends a leader's batches under the Gate, and then applies flush.messages and flush.ms.
+func (l *Log) appendAndFlushIfDue(t *task.T, leaderEpoch int32, batches []byte, origin Origin, stage bool) (AppendInfo, error) {
 	w := l.enterStaged(t)
 	info, err := w.appendLeader(t, leaderEpoch, batches, origin, stage)
 	postconditions{l}.appended(leaderEpoch, &info, &err)

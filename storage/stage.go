@@ -23,7 +23,7 @@ type stage struct {
 // Until then the batches may be in memory only, between LogEndOffset and NextOffset. If writing them fails
 // later, SyncTo returns that error. If Stage returns producer.ErrUnconfirmed, the client must retry.
 func (l *Log) Stage(t *task.T, leaderEpoch int32, batches []byte) (AppendInfo, error) {
-	return l.append(t, leaderEpoch, batches, Client, true)
+	return l.appendAndFlushIfDue(t, leaderEpoch, batches, Client, true)
 }
 
 // NextOffset is the offset that the next record gets: the log end, unless batches are staged.

@@ -94,7 +94,7 @@ func runRandomSteps(tb testTB, seed uint64, steps int, stage bool) (results []st
 					// This is usually the next sequence number, but sometimes a gap or a duplicate.
 					seq = max(known[0].LastSeq()+[]int32{1, 1, 1, 1, 1, 2, 0, -2}[r.IntN(8)], 0)
 				}
-				info, err := l.append(t, epoch, logtest.Batch(1, r.IntN(600), ts, idempotent(7, 0, seq)), Client, stage)
+				info, err := l.appendAndFlushIfDue(t, epoch, logtest.Batch(1, r.IntN(600), ts, idempotent(7, 0, seq)), Client, stage)
 				note(info.BaseOffset, info.Duplicate, err)
 			}
 		}

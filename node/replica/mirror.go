@@ -69,7 +69,7 @@ func (m Mirrored) Abort(t *task.T, e *producer.Entry) error {
 		return err
 	}
 	marker := record.EndTxnMarker{Type: record.Abort, CoordinatorEpoch: max(e.CoordinatorEpoch, 0)}
-	_, err := m.appendIn(t, m.Epoch, record.AppendEndTxnBatch(nil, e.ProducerID, e.Epoch, marker, t.UnixMilli()), storage.Coordinator, nil)
+	_, err := m.appendToLog(t, m.Epoch, record.AppendEndTxnBatch(nil, e.ProducerID, e.Epoch, marker, t.UnixMilli()), storage.Coordinator, nil)
 	return err
 }
 

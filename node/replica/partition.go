@@ -198,12 +198,12 @@ func (p *Partition) Leader() (id, epoch int32) {
 // Append writes validated batches as the leader, and returns the epoch in which it wrote them. If allISR is
 // set, it fails with partition.ErrNotEnoughReplicas when the ISR is too small for acks=all.
 func (p *Partition) Append(t *task.T, batches []byte, origin storage.Origin, allISR bool) (storage.AppendInfo, int32, error) {
-	return p.AppendIn(t, -1, batches, origin, allISR)
+	return p.appendAsLeader(t, -1, batches, origin, allISR, nil)
 }
 
 // AppendIn is like Append, but fails unless the leader epoch is ownEpoch.
 func (p *Partition) AppendIn(t *task.T, ownEpoch int32, batches []byte, origin storage.Origin, allISR bool) (storage.AppendInfo, int32, error) {
-	return p.appendChecked(t, ownEpoch, batches, origin, allISR, nil)
+	return p.appendAsLeader(t, ownEpoch, batches, origin, allISR, nil)
 }
 
 // AppendTxn is like AppendIn for one transactional batch or marker. It fails unless the producer's state in
@@ -211,14 +211,16 @@ func (p *Partition) AppendIn(t *task.T, ownEpoch int32, batches []byte, origin s
 func (p *Partition) AppendTxn(
 	t *task.T, ownEpoch int32, batch []byte, origin storage.Origin, allISR bool, check producer.TxnCheck,
 ) (storage.AppendInfo, error) {
-	info, _, err := p.appendChecked(t, ownEpoch, batch, origin, allISR, &check)
+	info, _, err := p.appendAsLeader(t, ownEpoch, batch, origin, allISR, &check)
 	if errors.Is(err, partition.ErrFencedLeaderEpoch) { // ownEpoch came from this broker, not from a client, so a stale value means lost leadership.
 		err = fmt.Errorf("%s: %w in epoch %d", p, ErrNotLeader, ownEpoch)
 	}
 	return info, err
 }
 
-func (p *Partition) appendChecked(
+// appendAsLeader checks that this broker leads and may accept the batches, and appends them. If the log finds a batch
+// out of order, appendAsLeader may consult the other replicas before it reports that; see storage/producer/doc.go.
+func (p *Partition) appendAsLeader(
 	t *task.T, ownEpoch int32, batches []byte, origin storage.Origin, allISR bool, check *producer.TxnCheck,
 ) (storage.AppendInfo, int32, error) {
 	p.mu.Lock()
@@ -249,10 +251,10 @@ func (p *Partition) appendChecked(
 		return storage.AppendInfo{}, -1, err
 	}
 
-	info, err := p.appendIn(t, epoch, batches, origin, check)
+	info, err := p.appendToLog(t, epoch, batches, origin, check)
 	if errors.Is(err, producer.ErrOutOfOrder) {
 		if found, searchErr := p.searchRetried(t, epoch, batches); found {
-			info, err = p.appendIn(t, epoch, batches, origin, check)
+			info, err = p.appendToLog(t, epoch, batches, origin, check)
 		} else if searchErr != nil {
 			return info, epoch, searchErr
 		}
@@ -265,7 +267,11 @@ func (p *Partition) appendChecked(
 	return info, epoch, err
 }
 
-func (p *Partition) appendIn(t *task.T, epoch int32, batches []byte, origin storage.Origin, check *producer.TxnCheck) (info storage.AppendInfo, err error) {
+// appendToLog hands the batches to the log. It then requests their sync if they need one, and otherwise tries to advance
+// the high watermark.
+func (p *Partition) appendToLog(
+	t *task.T, epoch int32, batches []byte, origin storage.Origin, check *producer.TxnCheck,
+) (info storage.AppendInfo, err error) {
 	defer p.env.diskCalls.Begin(t).End()
 	if check != nil {
 		info, err = p.log.AppendTxn(t, epoch, batches, origin, *check)
