@@ -21,7 +21,7 @@ type Effects struct {
 	// Install, if set, is a snapshot that the host downloads in the background and installs durably. The host then
 	// passes SnapshotInstalled or SnapshotFailed to Core.Step. A later Install replaces an unfinished one.
 	Install *Install
-	// CancelInstall tells the host to abandon the current download.
+	// CancelInstall tells the host to abandon the current download. The host does that before it begins an Install.
 	CancelInstall bool
 	// Follow, if set, is the new leader and epoch, which the host publishes to the rest of the node.
 	Follow *Follow
