@@ -25,10 +25,6 @@ type (
 	Judge = oracle.Judge
 	// ClusterJudge compares the clients' history with the disks of a stopped cluster.
 	ClusterJudge = oracle.ClusterJudge
-	// ClientFactory creates the environment and the task group of a new client.
-	ClientFactory = workload.ClientFactory
-	// Surroundings is the former name of [ClientFactory].
-	//
-	// Deprecated: Use [ClientFactory].
-	Surroundings = ClientFactory
+	// Surroundings creates the environment and the task group of a new client.
+	Surroundings = workload.Surroundings
 )

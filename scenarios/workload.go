@@ -12,7 +12,7 @@ type Workload struct{ clients workload.Clients }
 
 // DrawWorkload draws producers, consumers, group members, admin clients and misbehaving clients
 // for the topics.
-func DrawWorkload(rng *rand.Rand, topics []*client.Topic, env ClientFactory) *Workload {
+func DrawWorkload(rng *rand.Rand, topics []*client.Topic, env Surroundings) *Workload {
 	w := new(Workload)
 	w.clients.AddStandard(rng, topics, env, func(*client.Producer) {})
 	return w
@@ -20,7 +20,7 @@ func DrawWorkload(rng *rand.Rand, topics []*client.Topic, env ClientFactory) *Wo
 
 // DrawDurableWorkload is like DrawWorkload, but all producers are idempotent and use acks=all. The brokers
 // must therefore neither lose nor duplicate an acknowledged record.
-func DrawDurableWorkload(rng *rand.Rand, topics []*client.Topic, env ClientFactory) *Workload {
+func DrawDurableWorkload(rng *rand.Rand, topics []*client.Topic, env Surroundings) *Workload {
 	w := new(Workload)
 	w.clients.AddStandard(rng, topics, env, func(p *client.Producer) {
 		p.Acks = -1

@@ -19,8 +19,8 @@ type Clients struct {
 	cordoned string
 }
 
-// ClientFactory returns the environment and the task group for a new client.
-type ClientFactory func(timeout time.Duration) (client.Env, *task.Group)
+// Surroundings returns the environment and the task group for a new client.
+type Surroundings func(timeout time.Duration) (client.Env, *task.Group)
 
 // Add adds a client whose task calls the given function. The function must return soon after the client's
 // Env.Enough reports true. The text argument describes the client, and its first word becomes the task's name.

@@ -38,11 +38,11 @@ func drawStandard(r *harness.Run, c *Clients) {
 
 // AddStandard adds producers, consumers, group members, admin clients and misbehaving clients for the topics.
 // The last argument is a callback that can adjust each producer's settings.
-func (w *Clients) AddStandard(rng *rand.Rand, topics []*client.Topic, env ClientFactory, also func(*client.Producer)) {
+func (w *Clients) AddStandard(rng *rand.Rand, topics []*client.Topic, env Surroundings, also func(*client.Producer)) {
 	w.addStandard(rng, nil, topics, env, also)
 }
 
-func (w *Clients) addStandard(rng *rand.Rand, profile *harness.Profile, topics []*client.Topic, env ClientFactory, also func(*client.Producer)) {
+func (w *Clients) addStandard(rng *rand.Rand, profile *harness.Profile, topics []*client.Topic, env Surroundings, also func(*client.Producer)) {
 	producers := 0
 	consumers := 0
 	if profile.Draws(rng, harness.Traffic, 1) {

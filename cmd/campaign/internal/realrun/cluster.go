@@ -159,7 +159,7 @@ func (r *clusterRun) env(timeout time.Duration) (client.Env, *task.Group) {
 }
 
 // createTopic creates a topic with a new client.
-func createTopic(newClient scenarios.ClientFactory, t *client.Topic, configs [][2]string) (err error) {
+func createTopic(newClient scenarios.Surroundings, t *client.Topic, configs [][2]string) (err error) {
 	env, group := newClient(5 * time.Second)
 	group.Go("create", func(k *task.T) { err = client.Create(k, &env, t, configs) })
 	if !within(30*time.Second, func() bool { return group.Len() == 0 }) || err != nil {
