@@ -357,8 +357,8 @@ func (w *writer) write(t *task.T, batches []byte, cfg *Config) (err error) {
 		return err
 	}
 
-	// The producer state learns of a batch only after its write has succeeded. Otherwise the retry of a failed write
-	// would be acknowledged as a duplicate.
+	// Unless it was staged, a batch enters the producer state only after its write has succeeded. Otherwise the retry
+	// of a failed write would be acknowledged as a duplicate.
 	pos := at
 	for rest := batches; len(rest) > 0; {
 		b, one, err := segment.FirstStored(rest)

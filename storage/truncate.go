@@ -191,7 +191,7 @@ func (w *writer) cutAt(t *task.T, segs []*segment.Segment, offset int64) (positi
 
 // lowerRecoveryPoint durably lowers the recovery point before a truncation to offset. Otherwise, if a crash
 // tore the records appended after the truncation, recovery would report damage to synced data. The argument
-// "most" caps the recovery point until liftRecoveryPoint is called.
+// "most" caps the recovery point, and holds back shared syncs, until hideAbove or liftRecoveryPoint removes the cap.
 //
 // The call is needed even if only unsynced records are removed, because the stored point may equal offset, the
 // new log end. If the segment then rolled, recovery would trust its unsynced indexes (see

@@ -28,7 +28,8 @@ const (
 //
 //	ISR             the replicas that the high watermark waits for
 //	ELR             eligible leader replicas: they have left the ISR, but the high watermark has not moved since
-//	last known ELR  replicas that had all committed records until they stopped uncleanly
+//	last known ELR  replicas that had all committed records until they stopped uncleanly; while the ISR is empty,
+//	                also its last members, with the last leader first
 //
 // # Invariant
 //
@@ -50,8 +51,9 @@ const (
 //  1. A member of the ISR: the preferred replica in a preferred election, or else the current leader, or else the first
 //     in the assignment. Replicas in change.behind come last.
 //  2. If the ISR is empty, a member of the ELR. It becomes the only member of the ISR.
-//  3. The replica with the longest log. This is unclean recovery: the winner may lack committed records, so it becomes
-//     the only member of the ISR, and the partition is marked as recovering (KIP-704).
+//  3. The replica whose log has the latest leader epoch, and then the highest end; see [change.longest]. This is
+//     unclean recovery: the winner may lack committed records, so it becomes the only member of the ISR, and the
+//     partition is marked as recovering (KIP-704).
 //
 // For step 3, brokers report their logs of leaderless partitions in their heartbeats. The partition stays without a
 // leader until the controller has the reports that the election needs; [change.recoveredLeader] has the details.

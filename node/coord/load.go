@@ -28,8 +28,8 @@ func (s *shard[K]) load(t *task.T) error {
 		}
 	}
 
-	// The load must reach the log end. A new leader's high watermark may be below records that the previous leader has
-	// acknowledged, and this leader will commit the others too.
+	// The load must reach the log end, and not just the high watermark. The previous leader may have acknowledged the
+	// records above the high watermark, and this leader will commit them in any case.
 	start, end := s.log.Bounds()
 	began := t.Now()
 	if task.Buggify(t.Runtime(), "slow-coordinator-load") { // as with far more state than a run can build up

@@ -213,7 +213,8 @@ func (g *group) apply(v *kmsg.GroupMetadataValue, value []byte) {
 		g.state = Empty
 	case !assigned && g.stateAtMs < 0 && v.Version >= 2:
 		// This is the first record of a generation; see Shard.rebalance. As Stable, the group would ignore the leader's
-		// assignment, and give every member an empty one. Records before version 2 have no timestamp to tell by.
+		// assignment, and give each member its previous one, or an empty one after a load. Records before version 2
+		// have no timestamp to tell by.
 		g.state = CompletingRebalance
 	default:
 		g.state = Stable

@@ -16,8 +16,9 @@ type Replica struct {
 
 // EpochCache is the follower's leader-epoch cache.
 type EpochCache interface {
-	// EndOffsetForEpoch returns the largest known epoch at or below e, and that epoch's end offset. It returns
-	// (-1, -1) if there is no such epoch.
+	// EndOffsetForEpoch returns the largest known epoch at or below e, and that epoch's end offset. If e is below all
+	// known epochs, it returns e and the start of the first one. It returns (-1, -1) if e is negative or above the
+	// latest epoch, or if no epoch is known.
 	EndOffsetForEpoch(e int32) (epoch int32, end int64)
 }
 

@@ -69,8 +69,9 @@ type Registration struct {
 //  3. [Leader.Propose] removes the members that have not caught up for replica.lag.time.max.ms, and adds the followers
 //     that have all committed records ([Leader.Joins]). A follower that is added counts from this moment, before the
 //     request is sent. A follower that is removed still counts. Only one proposal is pending at a time.
-//  4. The controller's response ([Leader.Answered]) or newer metadata ([Leader.Update]) ends the proposal. A timeout
-//     does not, because the controller may have applied the request. The leader sends the same proposal again.
+//  4. The proposal ends when the controller accepts it or certainly has not applied it ([Leader.Answered]), or when
+//     newer metadata arrives ([Leader.Update]). After any other error or a timeout it stays pending, because the
+//     controller may have applied it. The leader then waits for the metadata, or sends the same proposal again.
 //
 // # Example
 //

@@ -1,8 +1,8 @@
 // Package raft is the consensus core of the metadata quorum. It decides elections, commits and voter changes
 // (KIP-595, KIP-630, KIP-853, KIP-996). It does no I/O, never waits and never reads a clock.
 //
-// [Core.Step] takes an [Event] and returns [Effects]. The host, package quorum, performs the effects in the
-// order of their fields before it passes the next event. It passes [Tick] when [Core.NextDeadline] is reached.
+// [Core.Step] takes an [Event] and returns [Effects]. The host, package quorum, performs the effects before it
+// passes the next event. It passes [Tick] when [Core.NextDeadline] is reached.
 //
 // # Invariants
 //

@@ -1,7 +1,8 @@
 package raft
 
-// Effects are the actions that the host (the caller of Core.Step) must perform after a step. It performs them
-// in the order of the fields, before it passes the next event. If an action fails, the host skips the rest.
+// Effects are the actions that the host (the caller of Core.Step) must perform after a step, before it passes the next
+// event. It performs them in the order of the fields, except that Resigned comes first and CancelInstall precedes
+// Install. If an action fails, the host skips the rest.
 type Effects struct {
 	// Persist, if set, must be made durable before any other effect except Resigned.
 	Persist *ElectionState
@@ -21,7 +22,7 @@ type Effects struct {
 	// Install, if set, is a snapshot that the host downloads in the background and installs durably. The host then
 	// passes SnapshotInstalled or SnapshotFailed to Core.Step. A later Install replaces an unfinished one.
 	Install *Install
-	// CancelInstall tells the host to abandon the current download. The host does that before it begins an Install.
+	// CancelInstall tells the host to abandon the current download.
 	CancelInstall bool
 	// Follow, if set, is the new leader and epoch, which the host publishes to the rest of the node.
 	Follow *Follow

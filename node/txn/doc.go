@@ -58,7 +58,8 @@
 //
 // # Files
 //
-// end.go has steps 1 and 4, shard.go requests the markers, and timer.go has the timeouts and the waiting commands.
+// end.go has steps 1 and 4, and init.go the abort by a new producer instance. shard.go requests the markers, and
+// timer.go has the timeouts and the waiting commands.
 // node/coord/txncore.go turns the markers into an action that waits for the commit. In node/internal/rpc/txnrpc,
 // send.go is the coordinator's side of step 3, and write.go the leader's. node/coord/participant.go writes the markers
 // of __consumer_offsets, and storage/producer/verify.go refuses delayed ones. pause.go postpones commits for a

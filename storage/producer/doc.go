@@ -33,12 +33,14 @@
 // That error does harm if the gap would have closed: librdkafka bumps its epoch and resends the unacknowledged batches
 // of all partitions, which duplicates those already stored. So if 70-79 was refused or may have gone to the previous
 // leader, a replicated partition first answers 80-89 with the retriable [ErrUnconfirmed]. It reports the gap if the
-// client resends 80-89 without sending an earlier batch first.
+// client resends 80-89 without sending an earlier batch first, and the other ISR members confirm that they know no
+// later leader epoch.
 //
 // A producer that the log does not know may have expired, or its topic may have been created again. So its first batch
 // may have any sequence, as in Kafka. The exception is a batch that was pipelined behind one that this broker refused:
-// appending it would make the refused batch out of order forever (KAFKA-15591). No batch is refused on suspicion alone.
-// After any error, KafkaJS reuses the sequences of the whole request for other records, which then pass for retries.
+// appending it would make the refused batch out of order forever (KAFKA-15591). An unknown producer's batch is never
+// refused on suspicion alone: after any error, KafkaJS reuses the sequences of the whole request for other records,
+// which then pass for retries.
 //
 // # How a replica keeps the state
 //

@@ -82,8 +82,8 @@ func (s *State) NoteRefused(a *Append, leaderEpoch int32) (again bool) {
 
 // CheckFirst checks a batch whose predecessor in sequence is unknown to the log. It accepts the batch unless
 // NoteRefused has recorded an earlier one, which it would overtake. It then returns ErrOutOfOrder, or
-// ErrUnconfirmed if askRetry is set. In the latter case it accepts a retry that no earlier batch has preceded,
-// because the client has given that batch up.
+// ErrUnconfirmed if askRetry is set. If the client answers ErrUnconfirmed by sending the same batch again, with no
+// earlier batch in between, it has given the earlier batch up, and CheckFirst accepts this one.
 func (s *State) CheckFirst(a *Append, leaderEpoch int32, askRetry bool) error {
 	r, refused := s.refusals[a.ProducerID]
 	overtakesRefused := refused && r.holdsFor(a, leaderEpoch) && precedes(r.lowest, a.FirstSeq)

@@ -72,7 +72,7 @@ type change struct {
 //
 // # Steps
 //
-// A leader takes all these steps, and a follower only the last:
+// A leader takes all these steps. A follower takes only the last, and reads the manifest when it needs a newer one:
 //
 //  1. Read the manifest, usually once in each leader epoch. Stop if a later leader has written it, or if the local log
 //     does not continue it.
@@ -106,7 +106,8 @@ type change struct {
 // Suppose instead that a new leader has committed its own manifest 8, with the offsets 200 to 279. The old leader's
 // write can never succeed now, so a sweep deletes its objects. If the old leader's write arrives first, the new leader
 // loses the race and continues from 300. That is safe, because a leader uploads only committed records, which every
-// cleanly elected leader has. After an unclean election, the new leader writes the manifest before it serves (restart.go).
+// cleanly elected leader has. After an unclean election, the new leader writes the manifest before it serves, unless
+// its log has diverged from the remote one (restart.go).
 //
 // # Files
 //

@@ -8,7 +8,7 @@
 //
 //	| clean            | dirty              | uncleanable                  |
 //	first segment      cleaner offset       first segment that is active,
-//	                                        reaches the last stable offset,
+//	                                        ends above the last stable offset,
 //	                                        or is within min.compaction.lag.ms
 //
 // # Invariants

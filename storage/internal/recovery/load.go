@@ -15,18 +15,20 @@
 //
 // # Steps
 //
-//		settle ──► gather ──Evidence──► decision.Decide ──Plan──► scan ──► finisher
+//	settle ──► gather ──Evidence──► decision.Decide ──Plan──► scan ──► finisher
 //
-//	 1. Folder.Settle completes or undoes interrupted swaps and deletions, so that the later steps see one set of segments.
-//	 2. gather reads the listing and the small files, and changes none of them.
-//	 3. decision.Decide chooses the log start and the recovery point, and finds missing first segments. It does no I/O.
-//	 4. The scan goes through the segments in order. It trusts those that end at or below the recovery point, and all of
-//	    them after a clean shutdown. In the others it verifies each batch, and rebuilds the indexes. It truncates the log
-//	    at the first invalid batch above the recovery point, even if valid ones follow.
-//	 5. The scan also writes the batches that it keeps above the recovery point again. After a failed sync in an earlier
-//	    process, they can be readable from the page cache although no sync would ever write them.
-//	 6. The finisher syncs the verified segments, and only then trims the leader epochs to the log's end. It then rebuilds
-//	    the transaction indexes and the producer state from the batches that remain.
+// In detail:
+//
+//  1. Folder.Settle completes or undoes interrupted swaps and deletions, so that the later steps see one set of segments.
+//  2. gather reads the listing and the small files, and changes none of them.
+//  3. decision.Decide chooses the log start and the recovery point, and finds missing first segments. It does no I/O.
+//  4. The scan goes through the segments in order. It trusts those that end at or below the recovery point, and all of
+//     them after a clean shutdown. In the others it verifies each batch, and rebuilds the indexes. It truncates the log
+//     at the first invalid batch above the recovery point, even if valid ones follow.
+//  5. The scan also writes the batches that it keeps above the recovery point again. After a failed sync in an earlier
+//     process, they can be readable from the page cache although no sync would ever write them.
+//  6. The finisher syncs the verified segments, and only then trims the leader epochs to the log's end. It then rebuilds
+//     the transaction indexes and the producer state from the batches that remain.
 //
 // Any step after the second may find a *decision.Damage, which [Load] turns into ErrCorrupt.
 //
