@@ -200,6 +200,10 @@ func TestUndeleteFailsAfterAForcedPromotionOfAPartialCopy(t *testing.T) {
 	s.runAll("mirror promote t --force")
 	s.expect(0, strings.Repeat("new\n", 30), "produce t", "")
 	s.expect(1, "", command, "the topic is incomplete")
+
+	// This deletion hides how many of the 20 old records were copied.
+	s.runAll("topic delete-records t --partition 0 --offset 25")
+	s.expect(0, "", command, "a client has deleted all old offsets of t-0")
 }
 
 func TestUndeleteDoesNotPassOverTheLastTopicOfAName(t *testing.T) {

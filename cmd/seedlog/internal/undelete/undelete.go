@@ -222,8 +222,13 @@ func (j *job) bringBack(ctx context.Context, p *plan) error {
 		}
 		// Until the last step, the topics have no retention that could move their offsets.
 		for _, name := range j.wanted.names() {
-			if err := j.cluster.verify(ctx, p, name); err != nil {
+			emptied, err := j.cluster.verify(ctx, p, name)
+			if err != nil {
 				return err
+			}
+			for _, partition := range emptied {
+				fmt.Fprintf(j.notes, "Warning: a client has deleted all old offsets of %s-%d. If its promotion was forced, they may never have come back.\n",
+					name, partition)
 			}
 		}
 

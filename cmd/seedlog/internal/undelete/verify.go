@@ -21,23 +21,30 @@ func errDeletedAgain(topic string) error {
 }
 
 // verify fails unless the cluster has the topic that the command has created, with all offsets of the plan.
-func (t *target) verify(ctx context.Context, p *plan, topic string) error {
-	var mismatch error
-	err := await(ctx, func() (err error) {
-		mismatch, err = t.compare(ctx, p, topic)
+// It returns the partitions for which nobody can tell any more, because clients have deleted all those offsets.
+func (t *target) verify(ctx context.Context, p *plan, topic string) (emptied []int32, err error) {
+	var found comparison
+	err = await(ctx, func() (err error) {
+		found, err = t.compare(ctx, p, topic)
 		return err
 	})
-	return cmp.Or(err, mismatch)
+	return found.emptied, cmp.Or(err, found.mismatch)
 }
 
-// compare returns how a topic differs from the plan. err is set if the brokers cannot tell yet, as just after a promotion.
-func (t *target) compare(ctx context.Context, p *plan, topic string) (mismatch, err error) {
+// comparison is how a topic differs from the plan.
+type comparison struct {
+	mismatch error
+	emptied  []int32 // the partitions whose log starts after the last offset of the plan
+}
+
+// compare returns an error if the brokers cannot tell yet, as just after a promotion.
+func (t *target) compare(ctx context.Context, p *plan, topic string) (found comparison, err error) {
 	topics, err := cli.Topics(ctx, t.client, topic)
 	if err := cmp.Or(err, topics[topic].Err); err != nil {
-		return nil, err
+		return found, err
 	}
 	if topics[topic].ID.String() != p.TopicIDs[topic] {
-		return errDeletedAgain(topic), nil
+		return comparison{mismatch: errDeletedAgain(topic)}, nil
 	}
 
 	// Clients may have filled the missing offsets of a partial copy. Their records are newer than all that come back.
@@ -57,18 +64,24 @@ func (t *target) compare(ctx context.Context, p *plan, topic string) (mismatch, 
 		end := ends[topic][want.Partition]
 		own := newer[topic][want.Partition]
 		if err := cmp.Or(start.Err, end.Err, own.Err); err != nil {
-			return nil, fmt.Errorf("the offsets of %s-%d: %w", topic, want.Partition, err)
+			return found, fmt.Errorf("the offsets of %s-%d: %w", topic, want.Partition, err)
 		}
 
 		copiedEnd := end.Offset
 		if own.Offset >= 0 {
 			copiedEnd = min(copiedEnd, own.Offset)
 		}
-		// The start is not compared, because clients may delete records as soon as their topic is promoted.
-		if want.Start < want.End && copiedEnd < want.End {
-			return fmt.Errorf("%s-%d has the old records from offset %d up to %d, and the backup from %d up to %d, so %w",
-				topic, want.Partition, start.Offset, copiedEnd, want.Start, want.End, errIncomplete), nil
+
+		// A higher start is no mismatch, because clients may delete records as soon as their topic is promoted.
+		switch {
+		case want.Start >= want.End: // nothing was to come back
+		case start.Offset >= want.End:
+			found.emptied = append(found.emptied, want.Partition)
+		case copiedEnd < want.End:
+			found.mismatch = fmt.Errorf("%s-%d has the old records from offset %d up to %d, and the backup from %d up to %d, so %w",
+				topic, want.Partition, start.Offset, copiedEnd, want.Start, want.End, errIncomplete)
+			return found, nil
 		}
 	}
-	return nil, nil
+	return found, nil
 }
