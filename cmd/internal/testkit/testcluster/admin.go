@@ -23,16 +23,20 @@ const requestTimeout = 5 * time.Second
 // connection error, it is permanent, so the request is not retried.
 var errNeedsPlaintext = errors.New("moves and rebalances need a PLAINTEXT listener for clients")
 
-// CheckAdmin returns an error if the first node has no plaintext listener, which this package needs for its
+// CheckAdmin returns an error if the first node has no listener to which this package can send its
 // administrative requests.
 func (c *Cluster) CheckAdmin() error {
-	_, err := c.nodes[0].plaintextAddr()
+	_, err := c.nodes[0].AdminAddr()
 	return err
 }
 
-func (n *Node) plaintextAddr() (string, error) {
+// AdminAddr returns the address at which a tool reaches the node through [Cluster.DialUnobserved].
+func (n *Node) AdminAddr() (string, error) {
 	cfg := n.spec.Config
 	i := slices.IndexFunc(cfg.Listeners, func(l config.Listener) bool {
+		if n.cluster.login != nil {
+			return l.Name == cfg.InterBrokerListener
+		}
 		return !cfg.IsControllerListener(l.Name) && cfg.Protocol(l.Name) == config.Plaintext
 	})
 	if i < 0 {
@@ -43,7 +47,7 @@ func (n *Node) plaintextAddr() (string, error) {
 
 // request sends req to n and returns the response. The traffic is hidden from packages intercept and audit.
 func request[R kmsg.Response](ctx context.Context, n *Node, req kmsg.Request, version int16) (resp R, err error) {
-	addr, err := n.plaintextAddr()
+	addr, err := n.AdminAddr()
 	if err != nil {
 		return resp, err
 	}

@@ -30,8 +30,16 @@ import (
 // Spec describes a cluster. Its nodes' data directories must be formatted before they start; see
 // [Spec.Format].
 type Spec struct {
-	// Nodes have the IDs 1, 2 and so on.
+	// Nodes have consecutive IDs.
 	Nodes []NodeSpec
+	// FirstID is the ID of the first node. If it is nil, that ID is 1.
+	FirstID *int
+	// Login is set if the nodes' inter-broker listener asks for SASL/PLAIN. The cluster's own requests then use that listener,
+	// so that the security of the clients' listeners does not concern them.
+	Login *Login
+	// ObserveTLS makes faults and the report work on listeners with TLS. Only applications may connect to such listeners,
+	// and they need real TCP.
+	ObserveTLS bool
 	// Network connects the nodes and their clients. If it is nil, they use real TCP.
 	Network Network
 	// NoFaults runs the nodes as production does, without the wrappers that inject faults and audit client
@@ -41,6 +49,13 @@ type Spec struct {
 	PlacementSeed *int
 	// OpenStore opens a node's object store, as stores.OpenForNode does. If it is nil, the nodes have no store.
 	OpenStore StoreOpener
+}
+
+func (s Spec) firstID() int {
+	if s.FirstID == nil {
+		return 1
+	}
+	return *s.FirstID
 }
 
 // StoreOpener returns the object store of a node that is about to start, and a function that closes it.
@@ -76,6 +91,8 @@ type Cluster struct {
 	network       Network
 	placementSeed *int
 	openStore     StoreOpener
+	login         *Login
+	observeTLS    bool
 	noFaults      error // why faults cannot be injected, or nil
 	links         *faulthost.Links
 	interceptor   *intercept.Interceptor
@@ -89,6 +106,8 @@ type Cluster struct {
 func New(spec Spec) *Cluster {
 	c := &Cluster{network: spec.Network, placementSeed: spec.PlacementSeed, failed: make(chan struct{}, 1)}
 	c.image.Store(meta.Empty())
+	c.login = spec.Login
+	c.observeTLS = spec.ObserveTLS
 	c.openStore = spec.OpenStore
 	if c.openStore == nil {
 		c.openStore = noStore
@@ -98,13 +117,14 @@ func New(spec Spec) *Cluster {
 	}
 	nodeAt := map[string]int{}
 	for i, s := range spec.Nodes {
-		c.nodes = append(c.nodes, &Node{cluster: c, id: i + 1, spec: s})
+		id := spec.firstID() + i
+		c.nodes = append(c.nodes, &Node{cluster: c, id: id, spec: s})
 		for _, v := range s.Config.Voters {
 			nodeAt[v.Addr()] = int(v.ID)
 		}
 		for _, l := range slices.Concat(s.Config.Listeners, s.Config.Advertised) {
-			nodeAt[l.Addr()] = i + 1
-			if s.Config.Protocol(l.Name).UsesTLS() {
+			nodeAt[l.Addr()] = id
+			if s.Config.Protocol(l.Name).UsesTLS() && !spec.ObserveTLS {
 				c.noFaults = fmt.Errorf("faults and the report do not work with TLS, which listener %s uses", l.Name)
 			}
 		}
@@ -129,10 +149,12 @@ func (c *Cluster) Nodes() []*Node { return c.nodes }
 
 // Node returns the node with the given ID.
 func (c *Cluster) Node(id int) (*Node, error) {
-	if id < 1 || id > len(c.nodes) {
-		return nil, fmt.Errorf("there is no node %d; IDs are 1 to %d", id, len(c.nodes))
+	first := c.nodes[0].id
+	last := first + len(c.nodes) - 1
+	if id < first || id > last {
+		return nil, fmt.Errorf("there is no node %d; IDs are %d to %d", id, first, last)
 	}
-	return c.nodes[id-1], nil
+	return c.nodes[id-first], nil
 }
 
 // Rules returns the interceptor, which holds the rules that inject faults into responses to clients.
@@ -150,13 +172,21 @@ func (c *Cluster) Dial(ctx context.Context, network, address string) (stdnet.Con
 }
 
 // DialUnobserved connects to a node for a tool that is not part of the application under test. No rule
-// changes the connection's responses, and the report ignores its requests.
+// changes the connection's responses, and the report ignores its requests. With [Spec.Login], the address
+// must be that of an inter-broker listener, and the connection is logged in.
 func (c *Cluster) DialUnobserved(ctx context.Context, network, address string) (stdnet.Conn, error) {
 	conn, err := c.Dial(ctx, network, address)
-	if err != nil || c.noFaults != nil {
-		return conn, err
+	if err != nil {
+		return nil, err
 	}
-	if _, err := conn.Write([]byte{faulthost.Marker}); err != nil {
+
+	if c.noFaults == nil {
+		_, err = conn.Write([]byte{faulthost.Marker})
+	}
+	if err == nil && c.login != nil {
+		err = c.login.authenticate(ctx, conn)
+	}
+	if err != nil {
 		conn.Close()
 		return nil, err
 	}
@@ -166,8 +196,8 @@ func (c *Cluster) DialUnobserved(ctx context.Context, network, address string) (
 // Start starts every stopped node and waits until all serve.
 func (c *Cluster) Start(ctx context.Context) error {
 	first := !c.started.Swap(true)
-	for _, n := range slices.Backward(c.nodes) { // launch node 1 last: it may start an election at once, and needs the others' votes
-		if err := n.launch(first && n.id == 1 && len(c.nodes) > 1); err != nil {
+	for _, n := range slices.Backward(c.nodes) { // launch the first node last: it may start an election at once, and needs the others' votes
+		if err := n.launch(first && n == c.nodes[0] && len(c.nodes) > 1); err != nil {
 			return err
 		}
 	}

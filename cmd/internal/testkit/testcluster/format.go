@@ -28,7 +28,7 @@ func InMemoryAddresses(nodes int) (brokers, controllers []string) {
 func (s Spec) Format(controllers []string) error {
 	var voters []string
 	for i, addr := range controllers {
-		voters = append(voters, fmt.Sprintf("%d@%s:%s", i+1, addr, livenode.RandomID()))
+		voters = append(voters, fmt.Sprintf("%d@%s:%s", s.firstID()+i, addr, livenode.RandomID()))
 	}
 	clusterID := livenode.RandomID()
 	for _, n := range s.Nodes {

@@ -102,6 +102,8 @@ func (c *Cluster) MoveLeader(ctx context.Context, p Partition, to int) error {
 	if err := c.checkAvailable(to); err != nil {
 		return err
 	}
+	target, _ := c.Node(to) // it is available, so it exists
+
 	return retry(ctx, func() error {
 		key, state, err := p.in(c.Image())
 		switch {
@@ -116,9 +118,9 @@ func (c *Cluster) MoveLeader(ctx context.Context, p Partition, to int) error {
 		case reassigning(state):
 			return fmt.Errorf("%v is being reassigned", p)
 		case state.Replicas[0] != int32(to):
-			err = c.nodes[to-1].prefer(ctx, p, state.Replicas)
+			err = target.prefer(ctx, p, state.Replicas)
 		case state.Leader != int32(to):
-			err = c.nodes[to-1].elect(ctx, p)
+			err = target.elect(ctx, p)
 		}
 		if err != nil {
 			return retriableUnlessPermanent(err)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,6 +22,8 @@ import (
 )
 
 const startTimeout = time.Minute
+
+var errRealDisk = errors.New("a real disk cannot lose power: start the cluster with InMemory")
 
 // Node is one node of a Cluster.
 type Node struct {
@@ -108,6 +111,29 @@ func (n *Node) Start(ctx context.Context) error {
 	}
 }
 
+// Rejoin is like [Node.Start], for nodes that return one by one after an outage. No node can serve without a majority, so
+// Rejoin does not wait while most nodes are stopped. The node that completes the majority also
+// waits for those that came before it.
+func (n *Node) Rejoin(ctx context.Context) error {
+	if err := n.launch(false); err != nil {
+		return err
+	}
+	running := slices.DeleteFunc(slices.Clone(n.cluster.nodes), func(other *Node) bool { return !other.Running() })
+	if n.Available() && 2*len(running) <= len(n.cluster.nodes) {
+		return nil
+	}
+
+	if err := n.Start(ctx); err != nil {
+		return err
+	}
+	for _, other := range n.cluster.availableNodes() {
+		if err := other.Start(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // launch starts a stopped node without waiting for it. If headStart is set, the node begins a quorum election
 // at once.
 func (n *Node) launch(headStart bool) error {
@@ -162,6 +188,9 @@ func (n *Node) host(rt *live.Runtime, headStart bool) (node.Host, *faulthost.Pro
 	}
 	if c.noFaults != nil {
 		return host, nil
+	}
+	if c.observeTLS {
+		decryptFirst(&host, n.spec.Config)
 	}
 	process := faulthost.Wrap(&host, n.id, c.links, func(conn net.Conn) faulthost.ClientConn { return c.interceptor.Wrap(n.id, conn) })
 	return host, process
@@ -227,7 +256,7 @@ func (n *Node) Kill() error {
 // PowerOff kills the node and discards the writes that it had not synced to disk.
 func (n *Node) PowerOff() error {
 	if n.spec.Disk == nil {
-		return errors.New("a real disk cannot lose power: start the cluster with InMemory")
+		return errRealDisk
 	}
 	if err := n.Kill(); err != nil {
 		return err

@@ -7,6 +7,32 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// KillAll kills every node that runs. With powerOff, the disks of all nodes also lose what was not synced.
+func (c *Cluster) KillAll(powerOff bool) error {
+	if c.noFaults != nil {
+		return c.noFaults
+	}
+	if powerOff && c.nodes[0].spec.Disk == nil {
+		return errRealDisk
+	}
+
+	// All processes die before the first is waited for. Otherwise the last nodes would have time to take over from the first.
+	c.Image() // the cluster caches the metadata, because there is no node to ask afterwards
+	for _, n := range c.nodes {
+		if r := n.running.Load(); r != nil {
+			r.process.Kill()
+		}
+	}
+	err := c.Stop()
+
+	if powerOff {
+		for _, n := range c.nodes {
+			n.spec.Disk.PowerOff()
+		}
+	}
+	return err
+}
+
 // Restore reconnects, resumes and starts all nodes, including those that have failed. It waits until all replicas are in sync.
 func (c *Cluster) Restore(ctx context.Context) error {
 	c.Heal()
