@@ -73,7 +73,8 @@ type Decoder struct {
 	servers client.Client
 }
 
-func newDecoder(servers client.Client) *Decoder {
+// NewDecoder returns a decoder that loads its schemas from a registry.
+func NewDecoder(servers client.Client) *Decoder {
 	return &Decoder{schemas: newCache(fetchFrom(servers)), servers: servers}
 }
 

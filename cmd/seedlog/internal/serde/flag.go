@@ -60,7 +60,7 @@ func (f *Flag) Decoder(connection *cli.ClientFlags) (*Decoder, error) {
 	if servers == nil {
 		return nil, err
 	}
-	return newDecoder(servers), nil
+	return NewDecoder(servers), nil
 }
 
 func newClient(urls string, props map[string]string) (servers client.Client, err error) {

@@ -239,5 +239,5 @@ func TestMutualTLS(t *testing.T) {
 
 func decoderAt(urls string, props map[string]string) (*Decoder, error) {
 	servers, err := newClient(urls, props)
-	return newDecoder(servers), err
+	return NewDecoder(servers), err
 }
