@@ -2,5 +2,20 @@
 
 from ._cluster import Cluster, Finding, Moment, Report, Rule, Trap
 from ._process import SeedlogError, binary_path
+from ._records import Message, Position, Record
+from ._security import Acl
 
-__all__ = ["Cluster", "Finding", "Moment", "Report", "Rule", "SeedlogError", "Trap", "binary_path"]
+__all__ = [
+    "Acl",
+    "Cluster",
+    "Finding",
+    "Message",
+    "Moment",
+    "Position",
+    "Record",
+    "Report",
+    "Rule",
+    "SeedlogError",
+    "Trap",
+    "binary_path",
+]

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import atexit
+import contextlib
 import os
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Literal, TypedDict
 
 from ._process import FixtureProcess, SeedlogError
+from ._records import Data, Headers, Message, Position, Record, batches_of, record_of
+from ._security import Acl, Login, SecurityProtocol, keyword_arguments
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
@@ -26,6 +29,11 @@ unchecked: set[Cluster] = set()
 def warn_of_unchecked() -> None:
     if unchecked:
         print("seedlog: an expectation was never checked; use `with Cluster()`, or call stop()", file=sys.stderr)
+
+
+def listed(names: str | Iterable[str]) -> list[str]:
+    """Takes one name or several. A string would otherwise count as its letters."""
+    return [names] if isinstance(names, str) else list(names)
 
 
 class Requests(TypedDict, total=False):
@@ -109,7 +117,11 @@ class Cluster:
     """Starts one or three nodes in memory. Use it in a `with` statement, or call `stop`.
 
     `settings` are broker settings, and `apply` names files for `seedlog apply`. If the start or a call takes
-    longer than `timeout`, the cluster is killed. All durations are in seconds, and node IDs begin at 1.
+    longer than `timeout`, the cluster is killed. All durations are in seconds.
+
+    The nodes have free ports of 127.0.0.1 and IDs from 1, unless `port`, `bind_address` or `first_node_id` says
+    otherwise. `users` maps names to passwords and turns SASL on, and `tls` turns TLS on. `security_protocols` instead
+    names the protocols of one or more listeners. `acls` and `super_users` imply `authorizer`.
     """
 
     def __init__(
@@ -121,22 +133,52 @@ class Cluster:
         schema_registry: bool = False,
         memory_mb: int | None = None,
         timeout: float = 180,
+        port: int | None = None,
+        first_node_id: int | None = None,
+        advertised_host: str | None = None,
+        bind_address: str | None = None,
+        users: Mapping[str, str] | None = None,
+        tls: bool = False,
+        security_protocols: SecurityProtocol | Sequence[SecurityProtocol] = (),
+        authorizer: bool = False,
+        super_users: str | Sequence[str] = (),
+        acls: Sequence[Acl] | None = None,
     ) -> None:
         __tracebackhide__ = True
         files = [apply] if isinstance(apply, str | os.PathLike) else apply
         flags = [f"--nodes={nodes}", *(f"--apply={os.fspath(file)}" for file in files)]
         for name, value in (settings or {}).items():
             flags.append(f"--set={name}={str(value).lower() if isinstance(value, bool) else value}")
-        if schema_registry:
-            flags.append("--schema-registry")
-        if memory_mb is not None:
-            flags.append(f"--memory-mb={memory_mb}")
+        for name, password in (users or {}).items():
+            if "=" in name:
+                raise ValueError(f"the name of a user must not contain '=': {name}")
+            flags.append(f"--user={name}={password}")
+        flags += [f"--security-protocol={protocol}" for protocol in listed(security_protocols)]
+        flags += [f"--super-user={name}" for name in listed(super_users)]
+
+        switches = {"schema-registry": schema_registry, "tls": tls, "authorizer": authorizer or acls is not None}
+        flags += [f"--{name}" for name, on in switches.items() if on]
+        values = {
+            "memory-mb": memory_mb,
+            "port": port,
+            "first-node-id": first_node_id,
+            "advertised-host": advertised_host,
+            "bind-address": bind_address,
+        }
+        flags += [f"--{name}={value}" for name, value in values.items() if value is not None]
+
         self._process = FixtureProcess(flags, timeout)
         self._judged = False  # whether the current test has had its verdict
         self._explanation = ""  # the text of a verdict that has passed, in case the test fails later
         self.bootstrap_servers: str = self._process.greeting["bootstrap_servers"]
         self.schema_registry_url: str | None = self._process.greeting["schema_registry_url"]
         self.pid: int = self._process.pid
+        try:
+            if acls:
+                self.add_acls(*acls)
+        except BaseException:
+            self._process.close()
+            raise
 
     def __repr__(self) -> str:
         return f"<seedlog.Cluster {self.bootstrap_servers}>"
@@ -202,6 +244,110 @@ class Cluster:
             self._judged, self._explanation = False, ""
         return result
 
+    def client_settings(self, **login: Unpack[Login]) -> dict[str, Any]:
+        """Returns what any client needs, such as `user`, `password` and the PEM text `ca_certificate`."""
+        return self.command("client_settings", **login)
+
+    def confluent_config(self, **login: Unpack[Login]) -> dict[str, Any]:
+        """Returns the configuration for a client of confluent-kafka."""
+        return dict(self.client_settings(**login)["librdkafka"])
+
+    def aiokafka_config(self, **login: Unpack[Login]) -> dict[str, Any]:
+        """Returns the keyword arguments for a client of aiokafka."""
+        return keyword_arguments(self.client_settings(**login))
+
+    def kafka_python_config(self, **login: Unpack[Login]) -> dict[str, Any]:
+        """Returns the keyword arguments for a client of kafka-python."""
+        return keyword_arguments(self.client_settings(**login))
+
+    def create_user(self, user: str, password: str) -> None:
+        """Adds a user that logs in with SCRAM, or changes the password of such a user."""
+        self.command("create_user", user=user, password=password)
+
+    def add_acls(self, *acls: Acl) -> None:
+        """Adds ACLs, and waits until the nodes apply them."""
+        self.command("add_acls", acls=[vars(acl) for acl in acls])
+
+    def remove_acls(self, *acls: Acl) -> None:
+        """Removes ACLs, and waits until no node applies them."""
+        self.command("remove_acls", acls=[vars(acl) for acl in acls])
+
+    def produce(
+        self,
+        topic: str,
+        value: Data,
+        *,
+        key: Data = None,
+        headers: Headers = (),
+        partition: int | None = None,
+        timestamp_ms: int | None = None,
+        key_schema: str | None = None,
+        value_schema: str | None = None,
+        timeout: float = 60,
+    ) -> Position:
+        """Writes one record, whose parts are those of a `Message`. No rule, trap or ACL applies to it."""
+        message = Message(
+            value,
+            key=key,
+            headers=headers,
+            partition=partition,
+            timestamp_ms=timestamp_ms,
+            key_schema=key_schema,
+            value_schema=value_schema,
+        )
+        return self.produce_all(topic, [message], timeout=timeout)[0]
+
+    def produce_all(self, topic: str, messages: Iterable[Message | Data], *, timeout: float = 60) -> list[Position]:
+        """Writes several records, each given as a `Message` or as its value."""
+        __tracebackhide__ = True
+        if isinstance(messages, str | bytes):
+            raise TypeError("produce_all takes a list of messages; use produce for one")
+        positions: list[Position] = []
+        for batch in batches_of(messages):
+            result = self.command("produce", topic=topic, records=batch, base64=True, timeout_ms=round(timeout * 1000))
+            positions += [Position(record["partition"], record["offset"]) for record in result["records"]]
+        return positions
+
+    def consume(
+        self,
+        topic: str,
+        count: int | None = None,
+        *,
+        partition: int | None = None,
+        offset: int | None = None,
+        decode_keys: bool = False,
+        decode_values: bool = False,
+        timeout: float = 60,
+    ) -> list[Record]:
+        """Returns all committed records of a topic, by partition and offset, once there are at least `count`.
+
+        `decode_keys` and `decode_values` turn the format of the schema registry into JSON.
+        """
+        __tracebackhide__ = True
+        result = self.command(
+            "consume",
+            topic=topic,
+            count=count,
+            partition=partition,
+            offset=offset,
+            decode_keys=decode_keys,
+            decode_values=decode_values,
+            base64=True,
+            timeout_ms=round(timeout * 1000),
+        )
+        return [record_of(fields) for fields in result["records"]]
+
+    def wait_until_assigned(self, group: str, *topics: str, members: int | None = None, timeout: float = 60) -> None:
+        """Waits until a group is stable, and its members have all partitions of their topics or of the given ones."""
+        __tracebackhide__ = True
+        timeout_ms = round(timeout * 1000)
+        self.command("wait_until_assigned", group=group, topics=topics, members=members, timeout_ms=timeout_ms)
+
+    def wait_until_caught_up(self, group: str, *topics: str, timeout: float = 60) -> None:
+        """Waits until a group has committed all records that are now in its topics, or in the given ones."""
+        __tracebackhide__ = True
+        self.command("wait_until_caught_up", group=group, topics=topics, timeout_ms=round(timeout * 1000))
+
     def create_topic(
         self,
         topic: str,
@@ -256,7 +402,7 @@ class Cluster:
         self.command("stop", node=node)
 
     def start_node(self, node: int) -> None:
-        """Starts a stopped or killed node, and waits until it serves."""
+        """Starts a stopped or killed node. It waits until the node serves, unless most nodes are still down."""
         self.command("start", node=node)
 
     def restart_node(self, node: int) -> None:
@@ -278,6 +424,24 @@ class Cluster:
     def heal(self) -> None:
         """Reconnects all isolated nodes."""
         self.command("heal")
+
+    def start_outage(self, *, power_off: bool = False) -> None:
+        """Kills all nodes at once. With `power_off`, their disks also lose what was not synced."""
+        self.command("start_outage", power_off=power_off)
+
+    def end_outage(self) -> None:
+        """Brings all nodes back, and waits until all replicas are in sync."""
+        self.command("end_outage")
+
+    @contextlib.contextmanager
+    def outage(self, *, power_off: bool = False) -> Iterator[None]:
+        """Keeps all nodes down during a `with` statement."""
+        self.start_outage(power_off=power_off)
+        try:
+            yield
+        finally:
+            if not self._process.interrupted:
+                self.end_outage()
 
     def drop_responses(self, api: str, **requests: Unpack[Requests]) -> Rule:
         """Closes the connection after a request, such as `Produce`, has taken effect."""
