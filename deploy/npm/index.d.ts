@@ -26,6 +26,127 @@ export interface Options {
   memoryMb?: number;
   /** The cluster is killed if its start or a call takes longer. The default is three minutes. */
   timeoutMs?: number;
+  /** The first node's port, which the other ports follow. By default, the ports are free ones. */
+  port?: number;
+  /** The default is 1. */
+  firstNodeId?: number;
+  /** The host that clients are told to connect to. */
+  advertisedHost?: string;
+  /** The IP address on which clients are accepted. The default is 127.0.0.1. */
+  bindAddress?: string;
+  /** Passwords by the users' names. Clients must then use SASL. */
+  users?: Record<string, string>;
+  /** Clients must use TLS. The certificate is generated. */
+  tls?: boolean;
+  /** A listener for each of these protocols, instead of the one that `users` and `tls` imply. */
+  securityProtocols?: SecurityProtocol | SecurityProtocol[];
+  /** Clients may do only what an ACL allows. `acls` and `superUsers` imply it. */
+  authorizer?: boolean;
+  /** The names of the users that need no ACL. */
+  superUsers?: string | string[];
+  acls?: Acl[];
+}
+
+export type SecurityProtocol = "PLAINTEXT" | "SSL" | "SASL_PLAINTEXT" | "SASL_SSL";
+export type Mechanism = "PLAIN" | "SCRAM-SHA-256" | "SCRAM-SHA-512";
+
+/** Allows or denies operations on a resource. */
+export interface Acl {
+  /** For example `User:shop`. */
+  principal: string;
+  resource: "topic" | "group" | "transactional-id" | "cluster" | "user" | "delegation-token";
+  /** The resource `cluster` has no name. */
+  name?: string;
+  /** For example `["read", "write"]`. */
+  operations: string[];
+  prefixed?: boolean;
+  deny?: boolean;
+  host?: string;
+}
+
+/** Says how a client connects. The defaults are the cluster's first user and its first security protocol. */
+export interface Login {
+  user?: string;
+  mechanism?: Mechanism;
+  securityProtocol?: SecurityProtocol;
+}
+
+/** What any client needs in order to connect. The certificates and the key are in PEM format. */
+export interface ClientSettings {
+  bootstrapServers: string;
+  securityProtocol: SecurityProtocol;
+  mechanism?: Mechanism;
+  user?: string;
+  password?: string;
+  caCertificate?: string;
+  certificate?: string;
+  key?: string;
+}
+
+type Sasl<M> = M extends string ? { mechanism: M; username: string; password: string } : never;
+
+/** The argument of `new Kafka()` in KafkaJS. */
+export interface KafkajsConfig {
+  brokers: string[];
+  sasl?: Sasl<Lowercase<Mechanism>>;
+  ssl?: { ca?: string; cert?: string; key?: string };
+}
+
+/** Text is written as UTF-8. */
+export type Data = string | Bytes | Uint8Array | null;
+
+/** A record to write. */
+export interface Message {
+  value: Data;
+  key?: Data;
+  /** A list of values repeats its header. */
+  headers?: Record<string, Data | Data[]>;
+  partition?: number;
+  timestampMs?: number;
+  /** A subject of the schema registry. The key is then JSON, and is written in the subject's format. */
+  keySchema?: string;
+  /** The same for the value. */
+  valueSchema?: string;
+}
+
+/** Where a record was written. */
+export interface Position {
+  partition: number;
+  offset: number;
+}
+
+/** A Buffer. This form also compiles in a project without Node's types. */
+export type Bytes = typeof globalThis extends { Buffer: { alloc(size: number): infer B } } ? B : Uint8Array;
+
+/** A record that was read. */
+export interface StoredRecord extends Position {
+  timestampMs: number;
+  key: Bytes | null;
+  value: Bytes | null;
+  /** A header that is repeated has a list of values. */
+  headers: Record<string, Bytes | null | (Bytes | null)[]>;
+}
+
+export interface Wait {
+  /** The call fails after this time. The default is a minute. Other calls to the cluster wait meanwhile. */
+  timeoutMs?: number;
+}
+
+export interface Reading extends Wait {
+  /** Waits until there are at least this many records. */
+  count?: number;
+  partition?: number;
+  /** Leaves out the records before this offset, in each partition. */
+  offset?: number;
+  /** Turns keys in the format of the schema registry into JSON. */
+  decodeKeys?: boolean;
+  /** The same for values. */
+  decodeValues?: boolean;
+}
+
+export interface GroupWait extends Wait {
+  /** By default, the topics in which the group has partitions. */
+  topics?: string | string[];
 }
 
 export interface Outcome {
@@ -93,7 +214,7 @@ export interface Report {
   text: string;
 }
 
-/** A running cluster. Node IDs begin at 1. Calls run one at a time, in order. */
+/** A running cluster. Calls run one at a time, in order. */
 export interface Cluster extends AsyncDisposable {
   /** The value for `bootstrap.servers`. */
   readonly bootstrapServers: string;
@@ -110,6 +231,27 @@ export interface Cluster extends AsyncDisposable {
   reset(outcome?: Outcome): Promise<void>;
   /** Sends any command of the fixture protocol, and returns its result. */
   command(name: string, fields?: object): Promise<Record<string, unknown>>;
+
+  clientSettings(login?: Login): Promise<ClientSettings>;
+  /** Returns the configuration for KafkaJS. */
+  kafkajsConfig(login?: Login): Promise<KafkajsConfig>;
+  /** Returns the configuration for `@confluentinc/kafka-javascript` and node-rdkafka. */
+  confluentConfig(login?: Login): Promise<{ "bootstrap.servers": string }>;
+  /** Adds a user that logs in with SCRAM, or changes the password of such a user. */
+  createUser(user: string, password: string): Promise<void>;
+  /** Adds ACLs, and waits until the nodes apply them. */
+  addAcls(acls: Acl | Acl[]): Promise<void>;
+  /** Removes ACLs, and waits until no node applies them. */
+  removeAcls(acls: Acl | Acl[]): Promise<void>;
+
+  /** Writes records, each given as a message or as its value. No rule, trap or ACL applies to them. */
+  produce(topic: string, messages: Message | Data | (Message | Data)[], options?: Wait): Promise<Position[]>;
+  /** Returns all committed records of a topic, by partition and offset. */
+  consume(topic: string, options?: Reading): Promise<StoredRecord[]>;
+  /** Waits until a group is stable, and its members have all partitions of the topics. */
+  waitUntilAssigned(group: string, options?: GroupWait & { members?: number }): Promise<void>;
+  /** Waits until a group has committed all records that are now in the topics. */
+  waitUntilCaughtUp(group: string, options?: GroupWait): Promise<void>;
 
   /** Creates a topic, and waits until its partitions have leaders. */
   createTopic(topic: string, options?: { partitions?: number; replicas?: number; settings?: Settings }): Promise<void>;
@@ -128,7 +270,7 @@ export interface Cluster extends AsyncDisposable {
   powerOff(node: number): Promise<void>;
   /** Stops a node cleanly. */
   stopNode(node: number): Promise<void>;
-  /** Starts a stopped or killed node, and waits until it serves. */
+  /** Starts a stopped or killed node. It waits until the node serves, unless most nodes are still down. */
   startNode(node: number): Promise<void>;
   /** Stops a node cleanly, and starts it again. */
   restartNode(node: number): Promise<void>;
@@ -140,6 +282,10 @@ export interface Cluster extends AsyncDisposable {
   isolate(node: number): Promise<void>;
   /** Reconnects all isolated nodes. */
   heal(): Promise<void>;
+  /** Kills all nodes at once. With `powerOff`, their disks also lose what was not synced. */
+  startOutage(options?: { powerOff?: boolean }): Promise<void>;
+  /** Brings all nodes back, and waits until all replicas are in sync. */
+  endOutage(): Promise<void>;
 
   /** Closes the connection after a request, such as `Produce`, has taken effect. */
   dropResponses(api: string, requests?: Requests): Promise<Rule>;

@@ -3,6 +3,9 @@
 const { AssertionError } = require("node:assert");
 const { fileURLToPath } = require("node:url");
 const { FixtureProcess, SeedlogError, binaryPath } = require("./fixture.js");
+const { batchesOf, recordOf } = require("./records.js");
+
+const WAIT_MS = 60_000;
 
 /** @typedef {InstanceType<typeof FixtureProcess>} Fixture */
 
@@ -25,15 +28,35 @@ function named(options) {
   return options ?? {};
 }
 
+/** Each of these options is one flag with the same words in its name. */
+const PLAIN_OPTIONS = [
+  "nodes",
+  "schemaRegistry",
+  "memoryMb",
+  "port",
+  "firstNodeId",
+  "advertisedHost",
+  "bindAddress",
+  "tls",
+  "authorizer",
+];
+
 /** @param {api.Options} options */
-function flagsOf({ nodes = 1, settings = {}, apply = [], schemaRegistry = false, memoryMb, ...unknown }) {
-  if (Object.keys(unknown).length > 0) throw new TypeError(`unknown option: ${Object.keys(unknown).join(", ")}`);
+function flagsOf({ settings = {}, apply = [], users = {}, superUsers = [], securityProtocols = [], ...values }) {
+  const unknown = Object.keys(values).filter((name) => !PLAIN_OPTIONS.includes(name));
+  if (unknown.length > 0) throw new TypeError(`unknown option: ${unknown.join(", ")}`);
+  if (Object.keys(users).some((name) => name.includes("="))) {
+    throw new TypeError('the name of a user must not contain "="');
+  }
+
+  const given = Object.entries(snakeCase(values)).filter(([, value]) => value !== undefined);
   return [
-    `--nodes=${nodes}`,
-    `--schema-registry=${schemaRegistry}`,
+    ...given.map(([name, value]) => `--${name.replaceAll("_", "-")}=${value}`),
     ...Object.entries(settings).map(([name, value]) => `--set=${name}=${value}`),
     ...[apply].flat().map((file) => `--apply=${typeof file === "string" ? file : fileURLToPath(file)}`),
-    ...(memoryMb === undefined ? [] : [`--memory-mb=${memoryMb}`]),
+    ...Object.entries(users).map(([name, password]) => `--user=${name}=${password}`),
+    ...[superUsers].flat().map((name) => `--super-user=${name}`),
+    ...[securityProtocols].flat().map((protocol) => `--security-protocol=${protocol}`),
   ];
 }
 
@@ -85,6 +108,13 @@ function clusterOf(fixture, greeting) {
   /** @type {(guarantee: string) => api.Cluster["expectExactlyOnce"]} */
   const expect = (guarantee) => (input, outputs, options) =>
     run("expect", { ...named(options), guarantee, input, outputs: [outputs].flat() });
+  /** @type {(login?: api.Login) => Promise<any>} */
+  const connection = async (login) => command("client_settings", named(login));
+  /** @type {(name: string) => api.Cluster["waitUntilAssigned"]} */
+  const waitForGroup = (name) => async (group, options) => {
+    const { topics = [], timeoutMs = WAIT_MS, ...others } = named(options);
+    await run(name, { ...others, group, topics: [topics].flat(), timeoutMs });
+  };
   /** @type {api.Cluster["stop"]} */
   const stop = async (outcome) => {
     if (stopped) return;
@@ -100,6 +130,27 @@ function clusterOf(fixture, greeting) {
     stop,
     [Symbol.asyncDispose]: stop,
     reset: (outcome) => endTest(fixture, outcome).finally(() => run("reset")),
+    clientSettings: async (login) => clientSettingsOf(await connection(login)),
+    kafkajsConfig: async (login) => kafkajsConfigOf(await connection(login)),
+    confluentConfig: async (login) => (await connection(login)).librdkafka,
+    createUser: (user, password) => run("create_user", { user, password }),
+    addAcls: (acls) => run("add_acls", { acls: [acls].flat() }),
+    removeAcls: (acls) => run("remove_acls", { acls: [acls].flat() }),
+    async produce(topic, messages, options) {
+      const { timeoutMs = WAIT_MS, ...others } = named(options);
+      const positions = [];
+      for (const records of batchesOf([messages].flat())) {
+        positions.push((await command("produce", { ...others, topic, records, base64: true, timeoutMs })).records);
+      }
+      return positions.flat();
+    },
+    async consume(topic, options) {
+      const { timeoutMs = WAIT_MS, ...others } = named(options);
+      const { records } = await command("consume", { ...others, topic, base64: true, timeoutMs });
+      return records.map(recordOf);
+    },
+    waitUntilAssigned: waitForGroup("wait_until_assigned"),
+    waitUntilCaughtUp: waitForGroup("wait_until_caught_up"),
     createTopic: (topic, options) => run("create_topic", { ...named(options), topic }),
     deleteTopic: (topic) => run("delete_topic", { topic }),
     leader: (topic, partition) => findNode("leader", { topic, partition }),
@@ -117,6 +168,8 @@ function clusterOf(fixture, greeting) {
     resume: (node) => run("resume", { node }),
     isolate: (node) => run("isolate", { node }),
     heal: () => run("heal"),
+    startOutage: (options) => run("start_outage", named(options)),
+    endOutage: () => run("end_outage"),
     dropResponses: (api, requests) => addRule("drop_responses", { ...named(requests), api }),
     delayResponses: (api, delayMs, requests) => addRule("delay_responses", { ...named(requests), api, delayMs }),
     failResponses: (api, error, requests) => addRule("fail_responses", { ...named(requests), api, error }),
@@ -133,10 +186,38 @@ function clusterOf(fixture, greeting) {
   };
 }
 
+/** @type {(result: any) => api.ClientSettings} */
+function clientSettingsOf(result) {
+  const { mechanism, user, password, certificate, key } = result;
+  return {
+    bootstrapServers: result.bootstrap_servers,
+    securityProtocol: result.security_protocol,
+    mechanism,
+    user,
+    password,
+    caCertificate: result.ca_certificate,
+    certificate,
+    key,
+  };
+}
+
+/** @type {(result: any) => api.KafkajsConfig} */
+function kafkajsConfigOf(result) {
+  /** @type {api.KafkajsConfig} */
+  const config = { brokers: result.bootstrap_servers.split(",") };
+  if (result.mechanism) {
+    config.sasl = { mechanism: result.mechanism.toLowerCase(), username: result.user, password: result.password };
+  }
+  if (result.security_protocol.endsWith("SSL")) {
+    config.ssl = { ca: result.ca_certificate, cert: result.certificate, key: result.key };
+  }
+  return config;
+}
+
 /** @type {(fixture: Fixture, trap: number) => api.Trap} */
 function trapOf(fixture, trap) {
   return {
-    async wait(timeoutMs = 60_000) {
+    async wait(timeoutMs = WAIT_MS) {
       const held = await fixture.call("await_trap", { trap, timeout_ms: timeoutMs });
       const { step, topic, partition } = held;
       return { step, clientId: held.client_id, topic, partition, fromOffset: held.from, toOffset: held.to };
@@ -161,10 +242,13 @@ function reportOf({ findings, not_checked, text }) {
 
 /** @type {typeof api.start} */
 async function start(options) {
-  const { timeoutMs = 180_000, ...others } = named(options);
+  const { timeoutMs = 180_000, acls, ...others } = named(options);
+  if (acls) others.authorizer = true;
   const fixture = new FixtureProcess(flagsOf(others), timeoutMs);
   try {
-    return clusterOf(fixture, await fixture.greeting);
+    const cluster = clusterOf(fixture, await fixture.greeting);
+    if (acls) await cluster.addAcls(acls);
+    return cluster;
   } catch (error) {
     await fixture.close();
     throw error;
