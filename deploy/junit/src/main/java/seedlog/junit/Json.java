@@ -2,10 +2,12 @@ package seedlog.junit;
 
 import java.math.BigDecimal;
 import java.util.ArrayList;
+import java.util.Base64;
 import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Function;
 import java.util.stream.Collectors;
 
 /** Writes requests and reads the binary's replies. A JSON library could clash with the application's own. */
@@ -26,6 +28,20 @@ final class Json {
 
   static int integer(Map<?, ?> object, String name) {
     return ((Number) object.get(name)).intValue();
+  }
+
+  static long longInteger(Map<?, ?> object, String name) {
+    return ((Number) object.get(name)).longValue();
+  }
+
+  /** Returns the bytes of a field in base64, or null. */
+  static byte[] bytes(Map<?, ?> object, String name) {
+    return object.get(name) instanceof String text ? Base64.getDecoder().decode(text) : null;
+  }
+
+  /** Converts each object in the list of a field. */
+  static <T> List<T> objects(Map<?, ?> object, String name, Function<Map<?, ?>, T> convert) {
+    return ((List<?>) object.get(name)).stream().map(item -> convert.apply((Map<?, ?>) item)).toList();
   }
 
   static String write(Object value) {

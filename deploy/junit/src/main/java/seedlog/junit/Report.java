@@ -7,7 +7,7 @@ import java.util.Map;
 public record Report(List<Finding> findings, List<String> notChecked, String text) {
   static Report of(Map<?, ?> result) {
     return new Report(
-        ((List<?>) result.get("findings")).stream().map(fields -> finding((Map<?, ?>) fields)).toList(),
+        Json.objects(result, "findings", Report::finding),
         ((List<?>) result.get("not_checked")).stream().map(String.class::cast).toList(),
         (String) result.get("text"));
   }

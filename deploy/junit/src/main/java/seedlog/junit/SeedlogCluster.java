@@ -3,8 +3,11 @@ package seedlog.junit;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.BiConsumer;
+import java.util.function.Supplier;
 import org.junit.jupiter.api.extension.AfterAllCallback;
 import org.junit.jupiter.api.extension.AfterEachCallback;
 import org.junit.jupiter.api.extension.BeforeAllCallback;
@@ -12,7 +15,7 @@ import org.junit.jupiter.api.extension.BeforeEachCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
 
 /**
- * A Kafka-compatible cluster in memory, which starts at its first use. Node IDs begin at 1.
+ * A Kafka-compatible cluster in memory, which starts at its first use.
  *
  * <pre>
  * &#64;RegisterExtension
@@ -23,7 +26,10 @@ import org.junit.jupiter.api.extension.ExtensionContext;
  * expectations end with each test. Without the extension, write {@code try (var cluster = new SeedlogCluster().start())}.
  */
 public final class SeedlogCluster implements BeforeAllCallback, BeforeEachCallback, AfterEachCallback, AfterAllCallback, AutoCloseable {
+  static final Duration DEFAULT_WAIT = Duration.ofMinutes(1);
+
   private final List<String> flags = new ArrayList<>();
+  private final List<Acl> firstAcls = new ArrayList<>();
   private Duration timeout = Duration.ofMinutes(3);
   private boolean keepRunning;
   private FixtureProcess process;
@@ -57,6 +63,63 @@ public final class SeedlogCluster implements BeforeAllCallback, BeforeEachCallba
   /** Sets the memory limit in MiB, at which the nodes refuse records. */
   public SeedlogCluster withMemoryMb(int limit) {
     return withFlag("--memory-mb=" + limit);
+  }
+
+  /** Sets the first node's port, which the other ports follow. By default, the ports are free ones. */
+  public SeedlogCluster withPort(int port) {
+    return withFlag("--port=" + port);
+  }
+
+  /** Sets the ID of the first node. The default is 1. */
+  public SeedlogCluster withFirstNodeId(int id) {
+    return withFlag("--first-node-id=" + id);
+  }
+
+  /** Sets the host that clients are told to connect to. */
+  public SeedlogCluster withAdvertisedHost(String host) {
+    return withFlag("--advertised-host=" + host);
+  }
+
+  /** Sets the IP address on which clients are accepted. The default is 127.0.0.1. */
+  public SeedlogCluster withBindAddress(String address) {
+    return withFlag("--bind-address=" + address);
+  }
+
+  /** Adds a user. Clients must then use SASL. */
+  public SeedlogCluster withUser(String name, String password) {
+    if (name.contains("=")) {
+      throw new IllegalArgumentException("the name of a user must not contain '=': " + name);
+    }
+    return withFlag("--user=" + name + "=" + password);
+  }
+
+  /** Makes clients use TLS. The certificate is generated. */
+  public SeedlogCluster withTls() {
+    return withFlag("--tls");
+  }
+
+  /** Adds a listener for each protocol, such as {@code SASL_SSL}, instead of the one that the users and {@code withTls} imply. */
+  public SeedlogCluster withSecurityProtocols(String... protocols) {
+    List.of(protocols).forEach(protocol -> withFlag("--security-protocol=" + protocol));
+    return this;
+  }
+
+  /** Allows clients only what an ACL allows. */
+  public SeedlogCluster withAuthorizer() {
+    return flags.contains("--authorizer") ? this : withFlag("--authorizer");
+  }
+
+  /** Turns the authorizer on, and names users that need no ACL. */
+  public SeedlogCluster withSuperUsers(String... names) {
+    List.of(names).forEach(name -> withFlag("--super-user=" + name));
+    return withAuthorizer();
+  }
+
+  /** Turns the authorizer on, and adds ACLs at the start. */
+  public synchronized SeedlogCluster withAcls(Acl... acls) {
+    requireNotStarted();
+    firstAcls.addAll(List.of(acls));
+    return withAuthorizer();
   }
 
   /** Kills the cluster if its start or a call takes longer. The default is three minutes. */
@@ -96,9 +159,22 @@ public final class SeedlogCluster implements BeforeAllCallback, BeforeEachCallba
       throw new SeedlogException("the cluster was closed; to use it after its test or class, create it with keepRunning()");
     }
     if (process == null) {
-      process = new FixtureProcess(flags, timeout);
+      process = launch();
     }
     return process;
+  }
+
+  private FixtureProcess launch() {
+    FixtureProcess started = new FixtureProcess(flags, timeout);
+    try {
+      if (!firstAcls.isEmpty()) {
+        started.call("add_acls", Acl.fieldsOf(firstAcls));
+      }
+    } catch (RuntimeException e) {
+      started.close();
+      throw e;
+    }
+    return started;
   }
 
   @Override
@@ -179,6 +255,130 @@ public final class SeedlogCluster implements BeforeAllCallback, BeforeEachCallba
     return process().call(name, fields);
   }
 
+  /** Returns the properties for a Java client, as the cluster's first user. The caller may add to the map. */
+  public Map<String, Object> clientProperties() {
+    return clientProperties(Login.byDefault());
+  }
+
+  /** Returns the properties for a Java client with a chosen user, mechanism or security protocol. */
+  public Map<String, Object> clientProperties(Login login) {
+    Map<String, Object> properties = new LinkedHashMap<>();
+    ((Map<?, ?>) command("client_settings", login.fields).get("java")).forEach((name, value) -> properties.put((String) name, value));
+    return properties;
+  }
+
+  /** Points Spring Boot at the cluster. In a {@code @DynamicPropertySource} method, pass {@code registry::add}. */
+  public void registerSpringProperties(BiConsumer<String, Supplier<Object>> registry) {
+    registerSpringProperties(registry, Login.byDefault());
+  }
+
+  /** Points Spring Boot at the cluster, with a chosen user, mechanism or security protocol. */
+  public void registerSpringProperties(BiConsumer<String, Supplier<Object>> registry, Login login) {
+    clientProperties(login).forEach((name, value) -> {
+      String springName = switch (name) {
+        case "bootstrap.servers" -> "bootstrap-servers";
+        case "security.protocol" -> name;
+        default -> "properties." + name;
+      };
+      registry.accept("spring.kafka." + springName, () -> value);
+      if (name.equals("security.protocol")) { // the application's own file may have set it in this form
+        registry.accept("spring.kafka.properties." + name, () -> value);
+      }
+    });
+    if (process().greeting.get("schema_registry_url") instanceof String url) {
+      registry.accept("spring.kafka.properties.schema.registry.url", () -> url);
+    }
+  }
+
+  /** Adds a user that logs in with SCRAM, or changes the password of such a user. */
+  public void createUser(String name, String password) {
+    command("create_user", Map.of("user", name, "password", password));
+  }
+
+  /** Adds ACLs, and waits until the nodes apply them. */
+  public void addAcls(Acl... acls) {
+    command("add_acls", Acl.fieldsOf(List.of(acls)));
+  }
+
+  /** Removes ACLs, and waits until no node applies them. */
+  public void removeAcls(Acl... acls) {
+    command("remove_acls", Acl.fieldsOf(List.of(acls)));
+  }
+
+  /** Writes a record of text. The key and the value may be null. No rule, trap or ACL applies to it. */
+  public Position produce(String topic, String key, String value) {
+    return produce(topic, Message.of(value).key(key));
+  }
+
+  /** Writes a record. */
+  public Position produce(String topic, Message message) {
+    return produce(topic, List.of(message)).get(0);
+  }
+
+  /** Writes several records. */
+  public List<Position> produce(String topic, List<Message> messages) {
+    return produce(topic, messages, DEFAULT_WAIT);
+  }
+
+  /** Writes several records, and fails if they are not confirmed in time. */
+  public List<Position> produce(String topic, List<Message> messages, Duration timeout) {
+    List<Position> positions = new ArrayList<>();
+    for (List<Map<String, ?>> batch : Message.batchesOf(messages)) {
+      Map<?, ?> result = command("produce", Map.of("topic", topic, "records", batch, "base64", true, "timeout_ms", timeout.toMillis()));
+      positions.addAll(Json.objects(result, "records", Position::of));
+    }
+    return positions;
+  }
+
+  /** Returns all committed records of a topic, by partition and offset. */
+  public List<StoredRecord> consume(String topic) {
+    return consume(Reading.of(topic));
+  }
+
+  /** Waits up to a minute until a topic has at least {@code count} committed records, and returns all. */
+  public List<StoredRecord> consume(String topic, int count) {
+    return consume(Reading.of(topic).count(count));
+  }
+
+  /** Returns the committed records that a reading selects. */
+  public List<StoredRecord> consume(Reading reading) {
+    return Json.objects(command("consume", reading.fields), "records", StoredRecord::of);
+  }
+
+  /** Waits up to a minute until a group is stable, and its members have all partitions of their topics or of the given ones. */
+  public void waitUntilAssigned(String group, String... topics) {
+    waitUntilAssigned(group, DEFAULT_WAIT, topics);
+  }
+
+  /** Waits for the assignment for a chosen time. */
+  public void waitUntilAssigned(String group, Duration timeout, String... topics) {
+    command("wait_until_assigned", groupWait(group, timeout, topics));
+  }
+
+  /** Waits up to a minute for the assignment, and until the group has exactly this many members. */
+  public void waitUntilAssigned(String group, int members, String... topics) {
+    waitUntilAssigned(group, members, DEFAULT_WAIT, topics);
+  }
+
+  /** Waits for the assignment and the members for a chosen time. */
+  public void waitUntilAssigned(String group, int members, Duration timeout, String... topics) {
+    command("wait_until_assigned", Json.with(groupWait(group, timeout, topics), "members", members));
+  }
+
+  /** Waits up to a minute until a group has committed all records that are now in its topics, or in the given ones. */
+  public void waitUntilCaughtUp(String group, String... topics) {
+    waitUntilCaughtUp(group, DEFAULT_WAIT, topics);
+  }
+
+  /** Waits for the commits for a chosen time. */
+  public void waitUntilCaughtUp(String group, Duration timeout, String... topics) {
+    command("wait_until_caught_up", groupWait(group, timeout, topics));
+  }
+
+  private static Map<String, ?> groupWait(String group, Duration timeout, String... topics) {
+    return Map.of("group", group, "topics", List.of(topics), "timeout_ms", timeout.toMillis());
+  }
+
   /** Creates a topic with the brokers' defaults, and waits until its partitions have leaders. */
   public void createTopic(String topic) {
     command("create_topic", Map.of("topic", topic));
@@ -244,7 +444,7 @@ public final class SeedlogCluster implements BeforeAllCallback, BeforeEachCallba
     command("stop", Map.of("node", node));
   }
 
-  /** Starts a stopped or killed node, and waits until it serves. */
+  /** Starts a stopped or killed node. It waits until the node serves, unless most nodes are still down. */
   public void startNode(int node) {
     command("start", Map.of("node", node));
   }
@@ -272,6 +472,21 @@ public final class SeedlogCluster implements BeforeAllCallback, BeforeEachCallba
   /** Reconnects all isolated nodes. */
   public void heal() {
     command("heal", Map.of());
+  }
+
+  /** Kills all nodes at once. */
+  public void startOutage() {
+    command("start_outage", Map.of());
+  }
+
+  /** Kills all nodes at once. With {@code powerOff}, their disks also lose what was not synced. */
+  public void startOutage(boolean powerOff) {
+    command("start_outage", Map.of("power_off", powerOff));
+  }
+
+  /** Brings all nodes back, and waits until all replicas are in sync. */
+  public void endOutage() {
+    command("end_outage", Map.of());
   }
 
   /** Closes the connection after a request has taken effect. */

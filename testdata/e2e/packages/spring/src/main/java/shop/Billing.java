@@ -1,6 +1,5 @@
 package shop;
 
-import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.kafka.annotation.KafkaListener;
@@ -10,7 +9,6 @@ import org.springframework.kafka.core.KafkaTemplate;
 @SpringBootApplication
 class Billing {
   private final KafkaTemplate<String, String> kafka;
-  private final AtomicInteger invoices = new AtomicInteger();
 
   Billing(KafkaTemplate<String, String> kafka) {
     this.kafka = kafka;
@@ -19,10 +17,5 @@ class Billing {
   @KafkaListener(topics = "orders", groupId = "billing")
   void bill(ConsumerRecord<String, String> order) {
     kafka.send("invoices", order.key(), "invoice for " + order.value()).join();
-    invoices.incrementAndGet();
-  }
-
-  int invoices() {
-    return invoices.get();
   }
 }
