@@ -66,7 +66,7 @@ test("a cluster has the chosen address, and survives an outage", () =>
 
 test("records are written and read", () =>
   withCluster({}, async (cluster) => {
-    await cluster.createTopic("orders", { partitions: 2 });
+    await cluster.createTopic("orders", { partitions: 2, settings: { "retention.ms": -1 } });
     const value = Buffer.from([255]);
     const message = { key: "é", value, headers: { a: ["1", null], b: "2" }, partition: 1, timestampMs: 7 };
     assert.deepEqual(await cluster.produce("orders", message), [{ partition: 1, offset: 0 }]);

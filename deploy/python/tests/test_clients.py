@@ -84,7 +84,7 @@ def test_records_are_written_and_read(tmp_path: Path) -> None:
     (tmp_path / "id.avsc").write_text('"long"')
     (tmp_path / "cluster.yaml").write_text("schemas: [{subject: ids, file: id.avsc}]")
     with Cluster(schema_registry=True, apply=tmp_path / "cluster.yaml") as cluster:
-        cluster.create_topic("orders", partitions=2)
+        cluster.create_topic("orders", partitions=2, settings={"retention.ms": -1})
         position = cluster.produce("orders", b"\xff", key="é", headers={"a": None}, partition=1, timestamp_ms=7)
         assert position == Position(1, 0)
         assert cluster.consume("orders", partition=1) == [Record(1, 0, 7, "é".encode(), b"\xff", [("a", None)])]

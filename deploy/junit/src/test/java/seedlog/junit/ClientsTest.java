@@ -82,7 +82,7 @@ class ClientsTest {
 
   @Test
   void recordsAreWrittenAndRead() {
-    cluster.createTopic("orders", 2);
+    cluster.createTopic("orders", 2, 1, Map.of("retention.ms", -1));
     Message message = Message.of(new byte[] {-1}).key("order 1").header("a", "1").header("a", "2").partition(1).timestamp(Instant.ofEpochMilli(7));
     assertEquals(List.of(new Position(1, 0), new Position(1, 1)), cluster.produce("orders", List.of(message, Message.tombstone("k").partition(1))));
     List<StoredRecord> records = cluster.consume("orders", 2);
