@@ -56,7 +56,8 @@ func (r *Runner) killWeakLeader(ctx context.Context) error {
 	case <-ctx.Done():
 	case <-time.After(weakSendTimeout):
 	case id := <-r.weak.caught:
-		if victim := r.cluster.Nodes()[id-1]; r.cluster.CheckDispensable(victim) == nil {
+		victim, _ := r.cluster.Node(id) // it has got the request, so it exists
+		if r.cluster.CheckDispensable(victim) == nil {
 			return r.isolateAndKill(ctx, victim, "while it takes a send without acks=all", time.Second, func() {
 				backoff.Sleep(ctx, followerWait)
 				r.weak.hold.Release()
