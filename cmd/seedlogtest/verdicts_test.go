@@ -301,9 +301,14 @@ func TestExpectationsCompareTheKeysOfTwoTopics(t *testing.T) {
 		"a key that the input repeats": func(c client) {
 			c.write("carts", "key=2", "=keyless")
 			c.write(topic, "key=x")
-			c.expectUndecided("may merge")
+			c.expectReport(seedlogtest.MissingKeys, "fewer records for 1 of the 2 keys", "last-value")
 			c.write(topic, "key=y")
 			c.expectUndecided(`1 record of topic "carts" without a key`)
+		},
+		"a record that the input repeats": func(c client) {
+			c.write("carts", "key=1")
+			c.write(topic, "key=x")
+			c.expectUndecided("may merge")
 		},
 		"deleted output": func(c client) {
 			c.deleteRecordsBefore(topic, 1)

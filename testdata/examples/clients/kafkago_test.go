@@ -14,7 +14,7 @@ import (
 )
 
 func kafkaGoProduce(t *testing.T, cluster *seedlogtest.Cluster, values ...string) {
-	transport := &kafka.Transport{Dial: cluster.Dial, ClientID: "kafka-go"}
+	transport := &kafka.Transport{Dial: cluster.Dial, ClientID: "checkout"}
 	defer transport.CloseIdleConnections()
 	writer := &kafka.Writer{
 		Addr: kafka.TCP(cluster.Brokers()...), Transport: transport,
@@ -52,5 +52,5 @@ func TestKafkaGo(t *testing.T) {
 }
 
 func TestKafkaGoRetryIsReported(t *testing.T) {
-	reportsRetry(t, "kafka-go", kafkaGoProduce)
+	reportsRetry(t, "checkout", "Writer cannot retry without copies", kafkaGoProduce)
 }

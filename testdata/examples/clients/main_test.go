@@ -6,6 +6,7 @@ package clients_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -47,12 +48,13 @@ func worksThroughDial(run client) func(*testing.T) {
 }
 
 // reportsRetry drops one response to a producer without idempotence, and checks that Cluster.Report lists the
-// duplicate that the retry has stored.
-func reportsRetry(t *testing.T, clientID string, produce func(*testing.T, *seedlogtest.Cluster, ...string)) {
+// duplicate that the retry has stored, with a remedy for the library.
+func reportsRetry(t *testing.T, clientID, remedy string, produce func(*testing.T, *seedlogtest.Cluster, ...string)) {
 	cluster := seedlogtest.Start(t, seedlogtest.InMemory())
 	cluster.DropResponses(seedlogtest.Requests{API: "Produce", Count: 1})
 	produce(t, cluster, "tea")
-	if report := cluster.Report(); !expect.OneFinding(report, seedlogtest.DuplicateRecords, clientID, "stored 1 record") {
+	report := cluster.Report()
+	if !expect.OneFinding(report, seedlogtest.DuplicateRecords, clientID, "stored 1 record") || !strings.Contains(report[0].Remedy, remedy) {
 		t.Errorf("the report is %v", report)
 	}
 }

@@ -81,7 +81,7 @@ func TestSarama(t *testing.T) {
 }
 
 func TestSaramaRetryIsReported(t *testing.T) {
-	reportsRetry(t, "sarama", saramaProduce)
+	reportsRetry(t, "sarama", "Producer.Idempotent = true", saramaProduce)
 }
 
 // Sarama holds a mutex while it waits for a response, which stops virtual time.

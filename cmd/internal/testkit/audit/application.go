@@ -83,6 +83,25 @@ func (a *Audit) writersOf(topics []string) (clients []string) {
 	return slices.Compact(clients)
 }
 
+// sendsWithoutAcks reports whether a client has sent records to one of the topics with acks=0.
+func (a *Audit) sendsWithoutAcks(topics []string) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for key, o := range a.outcomes {
+		if topic := a.cluster.Image().TopicByID(key.topic); o.noAcks && topic != nil && slices.Contains(topics, topic.Name) {
+			return true
+		}
+	}
+	return false
+}
+
+// libraryOfAny is like libraryOf, and takes the lock.
+func (a *Audit) libraryOfAny(clients []string) diagnose.Library {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.libraryOf(clients...)
+}
+
 // topicsShownMax limits a list of topics in a finding.
 const topicsShownMax = 10
 

@@ -8,7 +8,8 @@
 // events, and bounded tables of hashes: of records that were recently sent, acknowledged or repeated, of unconfirmed ones,
 // and of sequence numbers. Progress also keeps an entry for each ID of an expectation.
 //
-// Package expect defines and matches expectations, and package diagnose finds the cause of a broken one.
+// Package expect defines and matches expectations, package reference compares outputs with those of runs without faults,
+// and package diagnose finds the cause of a difference.
 package audit
 
 import (
@@ -19,6 +20,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/testkit/audit/expect"
+	"seedlog/cmd/internal/testkit/audit/reference"
 	"seedlog/cmd/internal/testkit/intercept"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
@@ -56,6 +59,7 @@ type Audit struct {
 	crashes       int32 // how often an instance of the application has ended
 	sendsInFlight int
 	generation    int // counts the changes of the expectations
+	decoder       expect.Decoder
 }
 
 // recording is the part of an Audit that Reset discards.
@@ -78,6 +82,9 @@ type recording struct {
 	repeaters    map[repeater]*struct{}
 	unchecked    map[string]*struct{} // lines for the report's list of what was not checked
 	expectations []Expectation
+	references   []*reference.Reference
+	writers      map[string]*writers // by topic
+	stored       storedBatches
 
 	journal   journal
 	cursors   map[consumerKey]*cursor         // by client ID
@@ -87,6 +94,7 @@ type recording struct {
 	follower  *follower                       // nil before and during a call of Progress
 	consumes  bool
 	hadPause  bool
+	hasState  bool
 	exited    bool
 	untracked bool // a record without an acknowledgement did not fit into `unconfirmed`
 }
@@ -136,7 +144,7 @@ func newRecording() recording {
 		positioned: map[replica.Key]*struct{}{}, groups: map[string]*group{}, skipped: map[skipKey]*spans{}, transactions: map[string]*transaction{},
 		unconfirmed: unconfirmedRecords{map[payload]*attempt{}, map[recordHash]uint8{}},
 		confirmed:   map[recordHash]bool{}, outcomes: map[producedTopic]*outcomes{},
-		repeaters: map[repeater]*struct{}{}, unchecked: map[string]*struct{}{},
+		repeaters: map[repeater]*struct{}{}, unchecked: map[string]*struct{}{}, writers: map[string]*writers{},
 	}
 }
 

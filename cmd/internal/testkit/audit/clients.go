@@ -27,6 +27,9 @@ func (c *client) isConnected() bool { return c != nil && c.connections > 0 }
 // unnamedLibraries holds the libraries that use version 0 of ApiVersions, by their consumer's newest version of Fetch.
 var unnamedLibraries = map[int16]diagnose.Library{10: diagnose.KafkaGo, 11: diagnose.Aiokafka}
 
+// kafkaGoMetadataVersion is the newest version of Metadata in kafka-go's Writer, which never fetches.
+const kafkaGoMetadataVersion = 8
+
 // recognize notes what a request says about the client's library.
 func (c *client) recognize(body kmsg.Request) {
 	switch req := body.(type) {
@@ -36,6 +39,10 @@ func (c *client) recognize(body kmsg.Request) {
 		c.apiVersions2 = c.apiVersions2 || req.Version == 2
 		c.apiVersions0 = c.apiVersions0 || req.Version == 0
 		c.library = cmp.Or(diagnose.LibraryNamed(req.ClientSoftwareName), c.library)
+	case *kmsg.MetadataRequest:
+		if c.apiVersions0 && req.Version == kafkaGoMetadataVersion {
+			c.library = cmp.Or(c.library, diagnose.KafkaGo)
+		}
 	case *kmsg.FetchRequest:
 		if c.apiVersions0 {
 			c.library = cmp.Or(c.library, unnamedLibraries[req.Version])

@@ -9,6 +9,7 @@ import (
 	"hash/maphash"
 
 	"seedlog/clock/task"
+	"seedlog/cmd/internal/testkit/audit/diagnose"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
 	"seedlog/storage/record"
@@ -132,7 +133,7 @@ func (a *Audit) possibleCopies() map[meta.UUID]map[recordHash]*subject {
 		if !s.deliberate && c != nil && !c.keepsTimestamps {
 			retried = &subject{kind: Duplicated, client: key.client, topic: key.topic,
 				problem: problem{"stored ", " again", ": it retried in another partition a request that had taken effect"},
-				remedy:  "give each record a key or a partition, and set enable.idempotence=true on the producer"}
+				remedy:  string(diagnose.FixedPartition)}
 		}
 		if all[key.topic] == nil {
 			all[key.topic] = map[recordHash]*subject{}

@@ -38,6 +38,13 @@ func (a *Audit) Note(e Event) {
 // NoteCrash is Note(Killed).
 func (a *Audit) NoteCrash() { a.Note(Killed) }
 
+// NoteState records that the application has a file or a database, in which a record may wait as in an outbox.
+func (a *Audit) NoteState() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.hasState = true
+}
+
 // NoteExit records that the application has ended for good, so that the report need not wait for it.
 func (a *Audit) NoteExit() {
 	a.mu.Lock()

@@ -27,6 +27,7 @@ type Evidence struct {
 type topicEvidence struct {
 	name                                 string
 	records, fetched, committed, written int64
+	own                                  bool    // only the program writes the topic
 	fed                                  bool    // the seedlog command has written to the topic
 	unread                               []int32 // the partitions with records that no client has asked for
 }
@@ -56,6 +57,7 @@ func (a *Audit) Evidence() (e Evidence) {
 		for topic := range r.image.Topics() {
 			if byApplication, used := written[topic.ID]; used {
 				te := r.topicEvidence(t, topic.Name, uses, byApplication)
+				te.own = r.own[topic.ID]
 				e.topics = append(e.topics, te)
 				e.Fetched = e.Fetched + te.fetched
 				e.Committed = e.Committed + te.committed
@@ -65,6 +67,11 @@ func (a *Audit) Evidence() (e Evidence) {
 		for _, expectation := range r.expectations {
 			if text := r.judge(t, expectation).verified(); text != "" {
 				e.Verified = append(e.Verified, text)
+			}
+		}
+		for _, ref := range r.references {
+			if s, err := r.compare(t, ref); err == nil && s.Holds() {
+				e.Verified = append(e.Verified, s.Verified())
 			}
 		}
 	})
@@ -132,7 +139,7 @@ func (r *report) topicEvidence(t *task.T, name string, uses map[replica.Key]*par
 func (e Evidence) String() string {
 	var reads, writes []string
 	for _, t := range e.topics {
-		if t.fetched > 0 {
+		if t.fetched > 0 && (!t.own || t.committed > 0) { // a changelog is never committed
 			reads = append(reads, fmt.Sprintf("fetched %d and committed %d of the %s of %q", t.fetched, t.committed, countRecords(t.records), t.name))
 		}
 		if t.written > 0 {
@@ -145,9 +152,10 @@ func (e Evidence) String() string {
 	return "no record was fetched or written"
 }
 
-// FetchedAll reports whether the application has fetched every record of the topics from which it has fetched any.
+// FetchedAll reports whether the application has fetched every record of the topics from which it has fetched any,
+// apart from its own.
 func (e Evidence) FetchedAll() bool {
-	return e.Fetched > 0 && !slices.ContainsFunc(e.topics, func(t topicEvidence) bool { return t.fetched > 0 && t.fetched < t.records })
+	return e.Fetched > 0 && !slices.ContainsFunc(e.topics, func(t topicEvidence) bool { return !t.own && t.fetched > 0 && t.fetched < t.records })
 }
 
 // Lack returns an error if nothing shows that a service has worked on its input.

@@ -44,6 +44,15 @@ func isInput(image *meta.Image, expectations []Expectation, key replica.Key) boo
 	return topic != nil && slices.ContainsFunc(expectations, func(e Expectation) bool { return e.Input == topic.Name })
 }
 
+// isRealInput reports whether a partition belongs to the input of an expectation. Without one, that is any topic but the
+// program's own.
+func (r *report) isRealInput(key replica.Key) bool {
+	if len(r.expectations) == 0 {
+		return !r.own[key.Topic]
+	}
+	return isInput(r.image, r.expectations, key)
+}
+
 // awaitsMarkers reports whether a topic has a transaction whose marker is not written yet. A coordinator
 // writes the markers after it has responded to EndTxn.
 func (a *Audit) awaitsMarkers(name string) bool {
@@ -67,9 +76,10 @@ type comparison struct {
 	lack    error           // why the first input record has no ID
 }
 
-func newComparison(e Expectation) *comparison {
+func newComparison(e Expectation, decoder expect.Decoder) *comparison {
 	c := &comparison{Expectation: e, topics: e.Topics(), tails: tails{}, trimmed: map[string]bool{}}
 	c.tally, c.invalid = expect.NewTally(e)
+	c.tally.Decoder = decoder
 	return c
 }
 

@@ -88,6 +88,7 @@ func (a *Audit) produce(r *intercept.Request, req *kmsg.ProduceRequest) intercep
 				a.endIfFenced(req.TransactionID, p.ErrorCode)
 				if p.ErrorCode == 0 {
 					b.accepted = a.ack(r.Node, b, p.BaseOffset)
+					a.noteStored(b, p.BaseOffset)
 					opened()
 				}
 			}
@@ -143,6 +144,7 @@ func (a *Audit) finishAttempt(b *inFlight, acknowledged bool) {
 			a.addSpan(entry(a, a.acknowledged, key, len(key.client)), b.accepted.offsets)
 		}
 	case b.acks == 0:
+		a.noteStored(b, 0) // no response gives the offsets, which only an input needs
 		a.noteUnchecked("client %q produces with acks=0, and the report cannot see the records that never reached a broker", b.client)
 	default:
 		a.unconfirmed.fail(b.payloads)

@@ -13,11 +13,12 @@ import (
 
 // Backlog is the work that an application has not done yet.
 type Backlog struct {
-	// MissingKeys counts the keys that the outputs of the expectations lack. A topic that cannot be compared yet
-	// counts as more keys than an input may have.
+	// MissingKeys counts the keys and records that the outputs lack, by the expectations and the references. A topic that
+	// cannot be compared yet counts as more keys than an input may have.
 	MissingKeys int64
 	// Uncommitted counts the records after the groups' committed offsets, those that a share group has not acknowledged,
-	// and those that a consumer without a group has yet to fetch. If there are expectations, it covers only their inputs.
+	// and those that a consumer without a group has yet to fetch. It covers only the inputs of the expectations, or
+	// without any, the topics that are not the program's own.
 	Uncommitted int64
 }
 
@@ -26,7 +27,7 @@ func (b Backlog) String() string {
 	case b.MissingKeys > expect.IDsMax:
 		return "a topic of an expectation is missing or unreadable, or its input has no keys"
 	case b.MissingKeys > 0:
-		return fmt.Sprintf("the output lacks %d of the input's keys", b.MissingKeys)
+		return fmt.Sprintf("the output lacks %d of the expected keys or records", b.MissingKeys)
 	}
 	return fmt.Sprintf("the groups have not committed %s", countRecords(b.Uncommitted))
 }
@@ -34,7 +35,7 @@ func (b Backlog) String() string {
 // Progress tells whether waiting longer can change the report.
 type Progress struct {
 	Backlog
-	// OtherUncommitted is like Uncommitted, for the topics that are no input of an expectation.
+	// OtherUncommitted is like Uncommitted, for the other topics.
 	OtherUncommitted int64
 	// Broken means that an output repeats a key against an expectation of exactly once. No later output repairs that.
 	Broken bool
@@ -42,7 +43,7 @@ type Progress struct {
 	// send or transaction is under way. Further output can come only from records that the application itself holds.
 	Drained bool
 	// Overtaken means that keys are missing although a later record of each one's partition has its output. It is
-	// set only with Drained.
+	// set only with Drained. For a reference, Drained is enough.
 	Overtaken bool
 	// Idle is the time since records were last fetched, sent or committed, or since the last Event.
 	Idle time.Duration
@@ -52,6 +53,7 @@ type Progress struct {
 type follower struct {
 	generation  int // of the expectations
 	comparisons []*comparison
+	recorders   []*recorder // for each reference
 	consumed    tails
 }
 
@@ -73,6 +75,7 @@ func (a *Audit) Progress() (p Progress) {
 	consumptions := a.consumptions()
 	if f == nil {
 		f = &follower{generation: a.generation, consumed: tails{}, comparisons: make([]*comparison, len(a.expectations))}
+		f.recorders = make([]*recorder, len(a.references))
 	}
 	a.follower = nil // a concurrent call reads the logs from their start
 	p.Idle = time.Since(a.journal.lastWork)
@@ -108,7 +111,19 @@ func (a *Audit) consumptions() (all []consumption) {
 		group := consumerKey{c.group, key.partition}
 		skippedTo[group] = max(skippedTo[group], c.skippedTo)
 	}
+
+	// A topic of the program's own is a stage of its work if the program commits there. Otherwise it holds state.
+	holdsState := a.ownTopics()
 	for key, offset := range a.positions {
+		if *offset > 0 {
+			delete(holdsState, key.partition.Topic)
+		}
+	}
+
+	for key, offset := range a.positions {
+		if holdsState[key.partition.Topic] {
+			continue
+		}
 		all = append(all, consumption{key.partition, spans{{0, max(*offset, 0)}}, skippedTo[key]})
 		grouped[key.partition] = true
 	}
@@ -119,6 +134,7 @@ func (a *Audit) consumptions() (all []consumption) {
 	// Beside a group, a consumer without one usually loads state, as from a changelog, and need not follow its topic.
 	for key, c := range a.cursors {
 		follows := !grouped[key.partition] && (len(grouped) == 0 || isInput(a.cluster.Image(), a.expectations, key.partition))
+		follows = follows && !holdsState[key.partition.Topic]
 		if follows && c.fetches && a.isApplication(key.name) && a.clients[key.name].isConnected() {
 			all = append(all, consumption{partition: key.partition, done: spans{{0, c.next}}})
 		}
@@ -154,7 +170,7 @@ func (f *follower) measureConsumers(t *task.T, r *report, consumptions []consump
 			left.addAll(spans{{0, log.LocalStartOffset()}}.without(c.done)) // a scan does not read tiered offsets
 			left = left.without(spans{{0, log.LogStartOffset()}})
 		}
-		if len(r.expectations) == 0 || isInput(r.image, r.expectations, c.partition) {
+		if r.isRealInput(c.partition) {
 			p.Uncommitted += left.size()
 		} else {
 			p.OtherUncommitted += left.size()
@@ -167,7 +183,7 @@ func (f *follower) measureExpectations(t *task.T, r *report, p *Progress) {
 	overtaken := p.Drained
 	for i, e := range r.expectations {
 		if f.comparisons[i] == nil || f.comparisons[i].tails.stale(r) {
-			f.comparisons[i] = newComparison(e)
+			f.comparisons[i] = newComparison(e, r.decoder)
 		}
 		c := f.comparisons[i]
 		// The input is read again, because an output may belong to a record that came after the first read.
@@ -176,9 +192,23 @@ func (f *follower) measureExpectations(t *task.T, r *report, p *Progress) {
 			overtaken = false
 			continue
 		}
-		p.MissingKeys += c.tally.Missing
-		p.Broken = p.Broken || (e.ExactlyOnce && c.tally.Repeated > 0 && !c.trimmed[e.Input])
+		p.MissingKeys += c.tally.Missing + c.tally.Shortfall()
+		p.Broken = p.Broken || e.ExactlyOnce && c.tally.Repeated > 0 && !c.trimmed[e.Input]
 		overtaken = overtaken && (c.tally.Missing == 0 || c.tally.Overtaken())
+	}
+
+	for i, ref := range r.references {
+		if f.recorders[i] == nil || f.recorders[i].tails.stale(r) {
+			f.recorders[i] = newRecorder(ref.Spec, ref.Topics())
+		}
+		if f.recorders[i].update(t, r) != nil {
+			p.MissingKeys += expect.IDsMax + 1
+			overtaken = false
+			continue
+		}
+		d := ref.Compare(f.recorders[i].records)
+		p.MissingKeys += int64(d.Backlog())
+		p.Broken = p.Broken || d.Repeats()
 	}
 	p.Overtaken = overtaken && p.MissingKeys > 0
 }

@@ -10,6 +10,8 @@ import (
 	"seedlog/clock/live"
 	"seedlog/clock/task"
 	"seedlog/cmd/internal/testkit/audit/diagnose"
+	"seedlog/cmd/internal/testkit/audit/expect"
+	"seedlog/cmd/internal/testkit/audit/reference"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
 	"seedlog/storage/record"
@@ -30,11 +32,16 @@ const (
 	RepeatedKeys  Kind = "repeated-keys"
 	ReorderedKeys Kind = "reordered-keys"
 	Unverifiable  Kind = "unverifiable-expectation"
+
+	MissingRecords   Kind = "missing-records"
+	RepeatedRecords  Kind = "repeated-records"
+	DifferentRecords Kind = "different-records"
+	DifferentValues  Kind = "different-values"
 )
 
-// OfExpectation reports whether findings of this kind come from an Expectation.
+// OfExpectation reports whether findings of this kind come from an Expectation or a reference.
 func (k Kind) OfExpectation() bool {
-	return slices.Contains([]Kind{MissingKeys, RepeatedKeys, ReorderedKeys, Unverifiable}, k)
+	return slices.Contains([]Kind{MissingKeys, RepeatedKeys, ReorderedKeys, Unverifiable, MissingRecords, RepeatedRecords, DifferentRecords, DifferentValues}, k)
 }
 
 // Finding is one mistake of one client, or an Expectation that does not hold.
@@ -66,7 +73,15 @@ func (a *Audit) Settled(begunBy time.Time) bool {
 	if !a.exited && len(a.openTransactions(begunBy)) > 0 {
 		return false
 	}
-	return !slices.ContainsFunc(a.expectations, func(e Expectation) bool { return slices.ContainsFunc(append(e.Outputs(), e.Input), a.awaitsMarkers) })
+
+	var compared []string
+	for _, e := range a.expectations {
+		compared = append(append(compared, e.Input), e.Outputs()...)
+	}
+	for _, r := range a.references {
+		compared = append(compared, r.Topics()...)
+	}
+	return !slices.ContainsFunc(compared, a.awaitsMarkers)
 }
 
 // Report returns the findings and a list of what could not be checked. It ignores transactions that began
@@ -82,8 +97,8 @@ func (a *Audit) Report(begunBy time.Time) (findings []Finding, unchecked []strin
 	copies := a.possibleCopies()
 	reused := a.sequences.byTopic()
 	r := a.newReport()
-	r.findings = a.openTransactions(begunBy)
-	r.unchecked = slices.Collect(maps.Keys(a.unchecked))
+	r.repeatable = a.repeatableTopics()
+	r.findings, r.unchecked = a.openTransactions(begunBy), slices.Collect(maps.Keys(a.unchecked))
 	if !a.reserveMemory(0) {
 		r.notChecked("the requests after the report had used its %d MiB", stateMaxBytes>>20)
 	}
@@ -97,8 +112,8 @@ func (a *Audit) Report(begunBy time.Time) (findings []Finding, unchecked []strin
 		r.findLost(key, offsets)
 	}
 	live.Main(live.New(live.Options{}), func(t *task.T) {
-		for i := 0; i < len(r.expectations) && !begunBy.IsZero(); i++ {
-			r.checkExpectation(t, r.expectations[i])
+		if !begunBy.IsZero() {
+			r.checkOutputs(t)
 		}
 		for partition, records := range retries {
 			r.findDuplicates(t, partition, records)
@@ -120,6 +135,26 @@ func (a *Audit) Report(begunBy time.Time) (findings []Finding, unchecked []strin
 	slices.SortFunc(r.findings, func(a, b Finding) int { return cmp.Compare(a.String(), b.String()) })
 	slices.Sort(r.unchecked)
 	return slices.Compact(r.findings), slices.Compact(r.unchecked)
+}
+
+func (r *report) checkOutputs(t *task.T) {
+	for _, e := range r.expectations {
+		r.checkExpectation(t, e)
+	}
+	for _, ref := range r.references {
+		r.checkReference(t, ref)
+	}
+}
+
+// Doubts returns those lines of a report's list of what was not checked that limit what the expectations have shown.
+func (a *Audit) Doubts() []string {
+	a.mu.Lock()
+	r := a.newReport()
+	a.mu.Unlock()
+
+	live.Main(live.New(live.Options{}), r.checkOutputs)
+	slices.Sort(r.unchecked)
+	return slices.Compact(r.unchecked)
 }
 
 func cloneSpans[K comparable](m map[K]*spans) map[K]spans {
@@ -146,26 +181,30 @@ type report struct {
 
 	// These fields are copies of the Audit's.
 	expectations []Expectation
+	references   []*reference.Reference
+	decoder      expect.Decoder
 	journal      journal
 	exited       bool
 	hadPause     bool
+	hasState     bool
 
-	lostDespiteAcks map[string]bool // the topics that have lost records for another reason than acks=1
-	complete        []string        // the outputs in which an expectation shows that failed records were replaced
+	own             map[meta.UUID]bool // the result of ownTopics
+	repeatable      map[string]bool    // the result of repeatableTopics
+	lostDespiteAcks map[string]bool    // the topics that have lost records for another reason than acks=1
+	complete        []string           // the outputs in which an expectation shows that failed records were replaced
 }
 
 func (a *Audit) newReport() *report {
 	return &report{
 		audit: a, image: a.cluster.Image(), expectations: a.expectations, journal: a.journal, hadPause: a.hadPause, exited: a.exited,
+		references: a.references, decoder: a.decoder, own: a.ownTopics(), hasState: a.hasState,
 		tallies: map[subject]*tally{}, commits: map[replica.Key]committedOffsets{}, duplicates: map[place]bool{}, lostDespiteAcks: map[string]bool{},
 	}
 }
 
 // advise adds the terms of a client's library to a remedy.
 func (a *Audit) advise(client, remedy string) string {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.libraryOf(client).Advise(diagnose.Advice(remedy))
+	return a.libraryOfAny([]string{client}).Advise(diagnose.Advice(remedy))
 }
 
 func (r *report) notChecked(format string, args ...any) {
@@ -224,6 +263,9 @@ func (r *report) describeTallies() {
 			p.beforeRecords += "at least "
 		}
 		text := fmt.Sprintf("%s%s of topic %q%s (%s)%s", p.beforeRecords, countRecords(t.records), topic, p.beforePlace, place, p.afterPlace)
+		if s.kind == Duplicated && r.repeatable[topic] {
+			s.doubt = "the expectations allow copies in this topic"
+		}
 		if s.doubt == "" {
 			r.findings = append(r.findings, Finding{s.kind, s.client, text, r.audit.advise(s.client, s.remedy)})
 		} else {

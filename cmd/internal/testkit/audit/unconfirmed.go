@@ -86,7 +86,7 @@ type producedTopic struct {
 }
 
 // outcomes summarizes the attempts of one producedTopic.
-type outcomes struct{ failed, repeated bool }
+type outcomes struct{ failed, repeated, noAcks bool }
 
 // noteOutcome detects a client that has failed writes and also writes equal records. An equal record then passes
 // for the copy of a failed one, and can hide that it was abandoned.
@@ -96,6 +96,7 @@ func (a *Audit) noteOutcome(b *inFlight, acknowledged bool) {
 	if o == nil || b.transactional {
 		return
 	}
+	o.noAcks = o.noAcks || b.acks == 0
 	o.failed = o.failed || !acknowledged
 	for i := 0; acknowledged && !o.repeated && i < len(b.payloads); i++ {
 		if len(a.confirmed) >= confirmedMax {
@@ -195,7 +196,7 @@ func (r *report) findUnstored(t *task.T, id meta.UUID, suspects map[payload]susp
 			found.problem = problem{"sent ", " that the topic lacks", ": with acks=0, a producer never learns that a write failed"}
 		} else {
 			if found.doubt == "" && slices.Contains(r.complete, topic.Name) {
-				found.doubt = "every input record has an output, so a dead letter or another instance may have replaced the failed records"
+				found.doubt = "the expected outputs are complete, so a dead letter or another instance may have replaced the failed records"
 			}
 			found.remedy = "check the result of every send and send failed records again, or let the client library retry"
 			if s.kafkaJS {

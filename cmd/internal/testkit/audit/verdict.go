@@ -21,7 +21,7 @@ type verdict struct {
 	order *expect.Order
 	err   error // why the topics cannot be compared
 
-	missing, repeated, merged, early, scattered wrongRecords
+	missing, short, deduplicated, repeated, early, scattered wrongRecords
 	// unmatched holds, for each topic, the records that lack their ID and match no record by their content.
 	unmatched        []wrongRecords
 	outputRecords    int64
@@ -64,10 +64,8 @@ func (w *wrongRecords) add(rec identified, example expect.ID) {
 
 // judge compares the topics of an expectation. It reads them twice, because a tally has only the hashes of the IDs.
 func (r *report) judge(t *task.T, e Expectation) *verdict {
-	v := &verdict{report: r, comparison: newComparison(e)}
-	v.order = expect.NewOrder(v.tally)
-	v.unmatched = make([]wrongRecords, len(v.topics))
-	v.matched = make([]int64, len(v.topics))
+	v := &verdict{report: r, comparison: newComparison(e, r.decoder)}
+	v.order, v.unmatched, v.matched = expect.NewOrder(v.tally), make([]wrongRecords, len(v.topics)), make([]int64, len(v.topics))
 	v.err = v.update(t, r)
 	for topic := len(v.topics) - 1; topic >= 0 && v.err == nil; topic-- { // the order of the input is judged last
 		v.rescan(t, topic, func(rec identified) {
@@ -116,8 +114,10 @@ func (v *verdict) sortInput(rec identified) {
 	case n.Partition != rec.partition.Partition || n.Offset != rec.Offset: // an earlier record has the same ID
 	case n.Missing():
 		v.missing.add(rec, rec.id)
+	case v.tally.Short(n):
+		v.short.add(rec, rec.id)
 	case n.Output < n.Input:
-		v.merged.add(rec, rec.id)
+		v.deduplicated.add(rec, rec.id)
 	case n.Repeated() && v.ExactlyOnce:
 		v.repeated.add(rec, rec.id)
 	}
@@ -144,6 +144,9 @@ func (r *report) checkExpectation(t *task.T, e Expectation) {
 	if v.missing.count > 0 {
 		v.reportMissing(t)
 	}
+	if v.short.count > 0 {
+		v.reportShort()
+	}
 	if v.repeated.count > 0 {
 		v.reportRepeated(t)
 	}
@@ -151,14 +154,14 @@ func (r *report) checkExpectation(t *task.T, e Expectation) {
 		v.reportOrder(t)
 	}
 	v.reportUnmatched()
-	if v.merged.count > 0 {
-		v.notChecked("%s; the input repeats these %s, and the application may merge their records", v.describe("has fewer records for", v.merged), v.noun())
+	if v.deduplicated.count > 0 {
+		v.notChecked("%s; their input records are equal, and the application may merge such copies", v.describe("has fewer records for", v.deduplicated))
 	}
 	for name := range v.trimmed {
 		v.notChecked("some %s of topic %q: %s", v.noun(), name, doubtDeleted)
 	}
 	// A dead letter, or the output of the instance that took over from a paused one, need not resemble the failed record.
-	if v.tally.Missing == 0 && (len(e.OtherOutputs) > 0 || r.hadPause) {
+	if v.tally.Missing+v.short.count == 0 && (len(e.OtherOutputs) > 0 || r.hadPause) {
 		r.complete = append(r.complete, e.Outputs()...)
 	}
 }
@@ -195,6 +198,21 @@ func (v *verdict) reportMissing(t *task.T) {
 		}
 		v.missing.first = e.example
 		v.add(MissingKeys, fmt.Sprintf("%s: %s; %s", v.describe("lacks", v.missing), v.audit.describeCommits(e.shown), e.text), e.Remedy)
+	}
+}
+
+// reportShort has no history to show, because nothing says which of the records that share an ID has no output.
+func (v *verdict) reportShort() {
+	problem := fmt.Sprintf("%s: the input repeats these %s, and %d of their records have no output",
+		v.describe("has fewer records for", v.short), v.noun(), v.tally.Shortfall())
+	switch {
+	case slices.ContainsFunc(v.Outputs(), func(name string) bool { return v.trimmed[name] }):
+		v.notChecked("%s; %s", problem, doubtDeleted)
+	case v.exited && v.repeated.count > 0: // a runner stops a program once Progress.Broken is set
+		v.notChecked("%s; the program had repeated other records, and may have ended before it reached these", problem)
+	default:
+		v.add(MissingKeys, problem, fmt.Sprintf("to see why the records were lost, match by a unique ID, as in IN@json=PATH:OUT; "+
+			"if the application merges or filters records on purpose, use seedlog test --expect-same %[1]s:last-value or --expect-same %[1]s", v.Output))
 	}
 }
 
@@ -257,12 +275,17 @@ func (v *verdict) unverifiable(problem, remedy string) {
 }
 
 func (v *verdict) add(kind Kind, problem, remedy string) {
+	v.addOfOutputs(v.Outputs(), kind, problem, remedy)
+}
+
+// addOfOutputs adds a finding, and names the client that writes the outputs if there is only one.
+func (r *report) addOfOutputs(outputs []string, kind Kind, problem, remedy string) {
 	f := Finding{Kind: kind, Problem: problem, Remedy: remedy}
-	if writers := v.audit.writersOf(v.Outputs()); len(writers) == 1 {
+	if writers := r.audit.writersOf(outputs); len(writers) == 1 {
 		f.ClientID = writers[0]
 		f.Problem += fmt.Sprintf("; client %q writes the output", f.ClientID)
 	}
-	v.findings = append(v.findings, f)
+	r.findings = append(r.findings, f)
 }
 
 // verified says what the comparison has shown to hold. It is empty if no input record has an output.
@@ -279,7 +302,7 @@ func (v *verdict) verified() string {
 	for i := expect.FirstOutput + 1; i < len(v.topics); i++ {
 		text += fmt.Sprintf(" or %q (%s)", v.topics[i].Name, countRecords(v.matched[i]))
 	}
-	if v.ExactlyOnce && cmp.Or(v.repeated.count, v.merged.count) == 0 {
+	if v.ExactlyOnce && cmp.Or(v.repeated.count, v.short.count, v.deduplicated.count) == 0 {
 		text += " exactly once"
 	}
 	if v.order.Pairs > 0 && cmp.Or(v.early.count, v.scattered.count) == 0 {
@@ -288,8 +311,8 @@ func (v *verdict) verified() string {
 	if n := v.unmatched[expect.Input].count; n > 0 {
 		text += fmt.Sprintf(", but %s could not be matched", countRecords(n))
 	}
-	if v.tally.Identified > v.tally.IDs && (!v.ExactlyOnce || v.merged.count > 0) {
-		text += fmt.Sprintf(", but %s share these %s, so a lost one may not show (match by a unique ID, as in IN@json=PATH:OUT)",
+	if v.tally.Identified > v.tally.IDs && (!v.ExactlyOnce || v.short.count+v.deduplicated.count > 0) {
+		text += fmt.Sprintf(", but %s share these %s, so a lost one may not show (match by a unique ID, as in IN@json=PATH:OUT, or use --expect-same)",
 			countRecords(v.tally.Identified), v.noun())
 	}
 	return text

@@ -76,6 +76,11 @@ func Start(c *testcluster.Cluster, cfg Config, out io.Writer) *Runner {
 		cluster: c, began: time.Now(), cancel: cancel, done: make(chan struct{}), turn: make(chan struct{}, 1),
 		drops: map[kmsg.Key]*intercept.Rule{}, skipped: map[Kind]string{}, tally: Tally{}, out: out, timeline: cfg.Timeline,
 	}
+	if cfg.Calm {
+		close(r.done)
+		return r
+	}
+
 	kinds, omitted := cfg.kinds(len(c.Nodes()))
 	r.Printf("seed %d, a fault about every %v: %v", cfg.Seed, cfg.Interval, kinds)
 	if len(omitted) > 0 {

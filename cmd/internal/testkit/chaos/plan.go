@@ -46,6 +46,8 @@ type Config struct {
 	When func() bool
 	// AimAtWeakAcks begins with the kill of a leader to which a producer has sent records without acks=all.
 	AimAtWeakAcks bool
+	// Calm injects no fault. The Runner then only prints the lines of others.
+	Calm bool
 }
 
 // Check validates the Config for a cluster with the given number of nodes.

@@ -58,6 +58,8 @@ type Event struct {
 	From, To int64
 	// These describe the request of Sending and Stored. With NoAcks, Stored directly follows Sending.
 	Transactional, NoAcks bool
+	// Records counts the records of Sending.
+	Records int64
 }
 
 // Where returns the event's partition.

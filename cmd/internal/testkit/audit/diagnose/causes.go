@@ -15,6 +15,8 @@ const Unknown = "the cause is unknown"
 
 const ignoredFailure = "the send failed, and the application did not send the output again"
 
+const unacknowledged = "with acks=0, the producer reports a send as done before a broker has it, and the output never arrived"
+
 // NotReached is the Cause of a record that was neither fetched nor skipped.
 const NotReached = "the application has not reached the record"
 
@@ -80,6 +82,8 @@ func (h History) dropped(fetch, commit int) Diagnosis {
 	switch {
 	case commit == none && end != none && h.Events[end].Kind != Exited:
 		return h.unknown(end, "the record was not fetched again after the restart, so the application may be stuck or need more time")
+	case h.NoAcks && commit != none: // no order of sends and commits is safe then
+		return h.conclude(end, unacknowledged, h.Producer.Advise(AcksAll))
 	case inTransaction && commit != none && !h.Events[commit].Transactional:
 		return h.conclude(end, "the offset was committed outside the transaction, which did not commit", h.Consumer.Advise(OffsetsInTransaction))
 	case abortedBeforeCommit || (inTransaction && commit != none):
@@ -90,17 +94,35 @@ func (h History) dropped(fetch, commit int) Diagnosis {
 	case commit == none && overtaken == none:
 		return h.unknown(none, "the application may be stuck or need more time")
 	case commit != none && end != none:
-		d := h.interrupted(commit, end)
 		if overtaken != none && overtaken < end {
-			d.Cause = Unknown + ": later records have their output, so the application filtered this one or was still at work on it when it ended"
-			d.Remedy = "unless the record is filtered on purpose, " + d.Remedy
+			return h.passedOver(commit, end)
 		}
-		return d
+		return h.interrupted(commit, end)
 	}
 	if rebalance := h.next(commit, Reassigned); commit != none && rebalance != none && rebalance < overtaken {
 		return h.conclude(rebalance, "the record was committed before its output was written, and a rebalance came in between", h.commitLast(commit))
 	}
-	return h.unknown(overtaken, "no output reached a broker, so the application may have filtered the record, swallowed an error or given up the send")
+	if h.HasOutput {
+		return h.conclude(overtaken, "no output reached a broker, so the application swallowed an error or gave up the send", h.Producer.Advise(CheckSends))
+	}
+	d := h.unknown(overtaken, "no output reached a broker, so the application may have filtered the record, swallowed an error or given up the send")
+	d.Remedy = ifFiltered + d.Remedy
+	return d
+}
+
+const ifFiltered = "if the record is filtered on purpose, test the service with --expect-same; otherwise "
+
+// passedOver explains a committed record that had no output at the program's end, although later records had theirs.
+func (h History) passedOver(commit, end int) Diagnosis {
+	d := h.interrupted(commit, end)
+	d.Remedy += "; if handlers run concurrently, commit only up to the oldest unfinished record of each partition"
+	if h.HasOutput {
+		d.Cause = "later records overtook this one, a commit passed it before its output was written, and the program ended in between"
+		return d
+	}
+	d.Cause = Unknown + ": later records have their output, so the application filtered this one or was still at work on it when it ended"
+	d.Remedy = ifFiltered + d.Remedy
+	return d
 }
 
 // interruption returns the index of the first end of the program after an event, unless the program had long moved on.
@@ -130,6 +152,9 @@ func (h History) commitLast(commit int) string {
 	if commit != none && h.Events[commit].Kind == Acknowledged {
 		return "set share.acknowledgement.mode=explicit, and accept a record only after its output is acknowledged"
 	}
+	if h.HasState {
+		return "if the output waits in an outbox, mark it as sent only after its acknowledgement; otherwise " + h.Consumer.Advise(CommitLast)
+	}
 	return h.Consumer.Advise(CommitLast)
 }
 
@@ -145,9 +170,9 @@ func (h History) Repeated() Diagnosis {
 		return h.unknown(none, "the requests that wrote the copies were not recorded")
 	}
 	refetched := h.first(Fetched) != h.last(Fetched)
-	unacknowledged := h.Events[first].Failure != "" || h.first(SendFailed) != none
+	unconfirmed := h.Events[first].Failure != "" || h.first(SendFailed) != none
 	switch {
-	case !refetched && unacknowledged && !h.Events[first].Idempotent:
+	case !refetched && unconfirmed && !h.Events[first].Idempotent:
 		return h.conclude(none, "the producer retried without idempotence a send that had taken effect", h.Producer.Advise(Idempotence))
 	case !refetched:
 		return h.unknown(none, "the application wrote the output again without fetching the record again")

@@ -65,3 +65,45 @@ func TestTheCauseOfARepeatedRecord(t *testing.T) {
 func TestTheCauseOfALateRecord(t *testing.T) {
 	expectDiagnoses(t, History.Late, map[string]string{"fetch time-out overtake write": "enable.idempotence", "fetch refuse overtake write": "hold back"})
 }
+
+func TestALossIsBlamedOnWhatTheRunShows(t *testing.T) {
+	for _, c := range []struct {
+		events string
+		facts  History
+		want   string
+	}{
+		{"fetch commit kill", History{NoAcks: true}, "Remedy:set acks=all"},
+		{"fetch commit kill", History{HasState: true}, "Remedy:if the output waits in an outbox"},
+		{"fetch overtake commit kill", History{HasOutput: true}, "Cause:later records overtook"},
+		{"fetch overtake commit kill", History{}, "--expect-same"},
+		{"fetch overtake commit", History{HasOutput: true}, "Remedy:check the result"},
+	} {
+		c.facts.Events = history(c.events).Events
+		if got := fmt.Sprintf("%+v", c.facts.Missing()); !strings.Contains(got, c.want) {
+			t.Errorf("%q gives %s, want %q", c.events, got, c.want)
+		}
+	}
+}
+
+func TestAdviceNamesNoSettingThatTheLibraryLacks(t *testing.T) {
+	for _, a := range []Advice{Idempotence, FixedPartition, Transactions, OffsetsInTransaction} {
+		if got := KafkaGo.Advise(a); strings.Contains(got, "enable.idempotence") || strings.Contains(got, string(a)) {
+			t.Errorf("kafka-go is told: %s", got)
+		}
+	}
+}
+
+func TestShortCommitsAreExplained(t *testing.T) {
+	for want, lags := range map[string][]Lag{
+		"":                      {{0, 9, 0, 0}},
+		"has not fetched 2":     {{0, 9, 3, 2}},
+		"never committed an":    {{0, 9, 9, 0}, {1, 9, 9, 0}},
+		"plus one":              {{0, 9, 1, 0}, {1, 1, 1, 0}},
+		"of the partitions [1]": {{0, 9, 0, 0}, {1, 9, 9, 0}},
+		"its last 3 records":    {{0, 9, 0, 0}, {1, 9, 3, 0}},
+	} {
+		if got := ShortCommits("g", "t", lags); !strings.Contains(got, want) || (want == "" && got != "") {
+			t.Errorf("%v gives %q, want %q", lags, got, want)
+		}
+	}
+}

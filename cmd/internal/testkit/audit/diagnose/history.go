@@ -68,6 +68,12 @@ type History struct {
 	Gap string
 	// ReadAborted is set if a read_uncommitted consumer fetched an aborted input record with the same ID.
 	ReadAborted bool
+	// NoAcks is set if the output is sent with acks=0.
+	NoAcks bool
+	// HasOutput is set if the record has an output without faults, so that the application does not filter it.
+	HasOutput bool
+	// HasState is set if the application has a file or a database, which may be an outbox.
+	HasState bool
 }
 
 // none is the index of an event that did not happen.

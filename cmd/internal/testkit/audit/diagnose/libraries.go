@@ -48,6 +48,7 @@ type Advice string
 const (
 	AcksAll              Advice = "set acks=all on the producer"
 	Idempotence          Advice = "set enable.idempotence=true on the producer, and leave retries to the client library"
+	FixedPartition       Advice = "give each record a key or a partition, and set enable.idempotence=true on the producer"
 	ResetEarliest        Advice = "set auto.offset.reset=earliest on the consumer, and do not seek to the end"
 	ReadCommitted        Advice = "set isolation.level=read_committed on the consumer"
 	CommitLast           Advice = "commit an offset only after the record's output is acknowledged, which auto-commit does not wait for"
@@ -59,17 +60,46 @@ const (
 	Fencing              Advice = "pass the consumer's group metadata with the offsets, or use one transactional.id for each input partition"
 )
 
-// Advise returns the advice, followed by the library's own terms for it if it has any.
+// Advise returns the advice, followed by the library's own terms for it if it has any. If the library lacks what the
+// advice needs, it returns what to do instead.
 func (l Library) Advise(a Advice) string {
+	if instead := alternatives[l][a]; instead != "" {
+		return instead
+	}
+
 	own := terms[l][a]
 	if a == OffsetsInTransaction && own == "" {
 		own = terms[l][Transactions]
+	}
+	if a == FixedPartition {
+		own = terms[l][Idempotence]
 	}
 	if own == "" {
 		return string(a)
 	}
 	return fmt.Sprintf("%s (in %s: %s)", a, l, own)
 }
+
+const (
+	kafkaGoRetries = "kafka-go's Writer cannot retry without copies, so let consumers drop them by an ID and expect at least once, " +
+		"or use a library such as franz-go"
+	kafkaGoTransactions = "kafka-go's Writer has no transactions, so let consumers drop copies by an ID and expect at least once, " +
+		"or use a library such as franz-go"
+)
+
+var alternatives = map[Library]map[Advice]string{
+	KafkaGo: {
+		Idempotence: kafkaGoRetries, FixedPartition: kafkaGoRetries,
+		Transactions: kafkaGoTransactions, OffsetsInTransaction: kafkaGoTransactions,
+	},
+	KafkaJS: {
+		Fencing: "use one transactionalId for each input partition, because KafkaJS cannot pass the consumer's group metadata",
+	},
+	KafkaPython: {Fencing: onePerPartition},
+	Aiokafka:    {Fencing: onePerPartition},
+}
+
+const onePerPartition = "use one transactional_id for each input partition"
 
 var terms = map[Library]map[Advice]string{
 	Java: {
@@ -117,7 +147,6 @@ var terms = map[Library]map[Advice]string{
 		Flush:         "await every send() before disconnect()",
 		Transactions:  "transactionalId, transaction.sendOffsets() and autoCommit: false",
 		Rewind:        "throw from the handler, or consumer.seek(), after transaction.abort()",
-		Fencing:       "a transactionalId for each input partition",
 	},
 	FranzGo: {
 		AcksAll:       "kgo.RequiredAcks(kgo.AllISRAcks())",
@@ -144,13 +173,11 @@ var terms = map[Library]map[Advice]string{
 	},
 	KafkaGo: {
 		AcksAll:       "RequiredAcks: kafka.RequireAll",
-		Idempotence:   "Writer has no idempotence, so use another library or tolerate copies",
 		ResetEarliest: "StartOffset: kafka.FirstOffset",
 		ReadCommitted: "IsolationLevel: kafka.ReadCommitted",
 		CommitLast:    "FetchMessage and later CommitMessages, because ReadMessage commits at once",
 		CheckSends:    "the error of WriteMessages, with Async: false",
 		Flush:         "Writer.Close()",
-		Transactions:  "Writer has no transactions, so use another library or expect at least once",
 	},
 	KafkaPython: pythonTerms("get() on the result of send()", "producer.flush()"),
 	Aiokafka:    pythonTerms("await send_and_wait()", "await producer.stop()"),

@@ -48,11 +48,11 @@ func Parse(text string, exactlyOnce bool) (Expectation, error) {
 }
 
 func (e *Expectation) parse(text string) error {
-	parts := split(text, ':')
+	parts := Split(text, ':')
 	if len(parts) < 2 {
 		return fmt.Errorf("%q names no output: want two topics as IN:OUT", text)
 	}
-	if len(split(parts[0], ',')) > 1 {
+	if len(Split(parts[0], ',')) > 1 {
 		return fmt.Errorf("%q names several inputs: give each its own expectation", parts[0])
 	}
 	for _, option := range parts[2:] {
@@ -61,13 +61,9 @@ func (e *Expectation) parse(text string) error {
 		}
 		e.Ordered = true
 	}
-	var topics []Topic
-	for _, part := range append([]string{parts[0]}, split(parts[1], ',')...) {
-		name, id, hasID := strings.Cut(part, "@")
-		if hasID && id == "" {
-			return fmt.Errorf("%q has no ID after the @: want %s", part, selectorForms)
-		}
-		topics = append(topics, Topic{name, Selector(id)})
+	topics, err := parseTopics(append([]string{parts[0]}, Split(parts[1], ',')...))
+	if err != nil {
+		return err
 	}
 	e.Input = topics[0].Name
 	e.InputID = topics[0].ID
@@ -77,8 +73,51 @@ func (e *Expectation) parse(text string) error {
 	return nil
 }
 
-// split cuts text at each separator that no backslash escapes. The parts keep their backslashes.
-func split(text string, separator byte) (parts []string) {
+func parseTopics(parts []string) (topics []Topic, err error) {
+	for _, part := range parts {
+		name, id, hasID := strings.Cut(part, "@")
+		if hasID && id == "" {
+			return nil, fmt.Errorf("%q has no ID after the @: want %s", part, selectorForms)
+		}
+		topics = append(topics, Topic{name, Selector(id)})
+	}
+	return topics, nil
+}
+
+// ParseOutputs reads and checks OUT[@ID][,OUT[@ID]...].
+func ParseOutputs(text string) ([]Topic, error) {
+	topics, err := parseTopics(Split(text, ','))
+	if err != nil {
+		return nil, err
+	}
+	return topics, checkTopics(topics)
+}
+
+// CheckName returns an error unless a topic may have the name.
+func CheckName(name string) error {
+	if !topicName().MatchString(name) {
+		return fmt.Errorf("%q is not a valid topic name", name)
+	}
+	return nil
+}
+
+func checkTopics(topics []Topic) error {
+	for i, topic := range topics {
+		if err := CheckName(topic.Name); err != nil {
+			return err
+		}
+		if slices.ContainsFunc(topics[:i], func(t Topic) bool { return t.Name == topic.Name }) {
+			return fmt.Errorf("the output %q is named twice", topic.Name)
+		}
+		if _, err := cmp.Or(topic.ID, Key).compile(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Split cuts text at each separator that no backslash escapes. The parts keep their backslashes.
+func Split(text string, separator byte) (parts []string) {
 	start := 0
 	for i := 0; i < len(text); i++ {
 		switch text[i] {
@@ -101,18 +140,11 @@ func (e Expectation) Check() error {
 		return e.syntaxError
 	}
 	topics := e.Topics()
-	for i, topic := range topics {
-		switch {
-		case !topicName().MatchString(topic.Name):
-			return fmt.Errorf("%q is not a valid topic name", topic.Name)
-		case i > 0 && topic.Name == e.Input:
-			return fmt.Errorf("an expectation needs two topics, and both are %q", e.Input)
-		case slices.ContainsFunc(topics[:i], func(t Topic) bool { return t.Name == topic.Name }):
-			return fmt.Errorf("the output %q is named twice", topic.Name)
-		}
-		if _, err := topic.ID.compile(); err != nil {
-			return err
-		}
+	if CheckName(e.Input) == nil && slices.Contains(e.Outputs(), e.Input) {
+		return fmt.Errorf("an expectation needs two topics, and both are %q", e.Input)
+	}
+	if err := checkTopics(topics); err != nil {
+		return err
 	}
 	if id := topics[0].ID; e.Ordered && (id == Key || strings.HasPrefix(string(id), "key-json=")) {
 		return errors.New(`"ordered" needs an ID that differs between the records of one key: add @value, @header=NAME or @json=PATH to the input`)

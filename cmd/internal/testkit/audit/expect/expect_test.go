@@ -101,3 +101,39 @@ func TestOrderAllowsReplaysAndDeadLetters(t *testing.T) {
 		}
 	}
 }
+
+// All records have one key, and each character is a value.
+func TestALossAmongRecordsThatShareAnIDIsCounted(t *testing.T) {
+	for _, c := range []struct {
+		input, output string
+		shortfall     int64
+	}{
+		{"1234", "xxxx", 0}, {"1234", "xxx", 1}, {"1234", "x", 3},
+		{"11111", "xxxx", 1}, {"11111", "x", 0}, // the second service drops copies on purpose
+	} {
+		e, _ := Parse("in:out", false)
+		tally, _ := NewTally(e)
+		for topic, values := range []string{c.input, c.output} {
+			for _, value := range []byte(values) {
+				tally.Add(topic, 0, &record.Record{Key: []byte("k"), Value: []byte{value}})
+			}
+		}
+		if got := tally.Shortfall(); got != c.shortfall {
+			t.Errorf("%+v: the shortfall is %d", c, got)
+		}
+	}
+}
+
+func TestAPathLeadsIntoDecodedData(t *testing.T) {
+	e, _ := Parse("in@json=id:out", false)
+	tally, _ := NewTally(e)
+	tally.Decoder = func(topic string, _ *record.Record, isKey bool) []byte {
+		if isKey {
+			return nil
+		}
+		return []byte(`{"id": "of ` + topic + `"}`)
+	}
+	if _, text, lack := tally.Identify(FirstOutput, &record.Record{Value: []byte("\x00\x00\x00\x00\x01\x02a")}); string(text) != "of out" {
+		t.Errorf("the ID is %q, %v", text, lack)
+	}
+}

@@ -26,7 +26,7 @@ type extractor func(*record.Record) ([]byte, error)
 var (
 	errAbsent    = errors.New("it is absent, null or empty")
 	errNotJSON   = errors.New("the data is not JSON")
-	errBinary    = errors.New("the data has a schema registry's framing but is not JSON, and Avro and Protobuf are not decoded")
+	errBinary    = errors.New("the data has a schema registry's framing, but is not JSON and was not decoded by a registry")
 	errComposite = errors.New("the field is an object or an array")
 )
 
@@ -41,13 +41,28 @@ func (s Selector) compile() (extractor, error) {
 		names, err := s.unescape([]string{argument})
 		return func(r *record.Record) ([]byte, error) { return lastHeader(r, names[0]) }, err
 	case source == "json":
-		path, err := s.unescape(split(argument, '.'))
+		path, err := s.Path()
 		return func(r *record.Record) ([]byte, error) { return jsonField(r.Value, path) }, err
 	case source == "key-json":
-		path, err := s.unescape(split(argument, '.'))
+		path, err := s.Path()
 		return func(r *record.Record) ([]byte, error) { return jsonField(r.Key, path) }, err
 	}
 	return nil, fmt.Errorf("%q is not an ID: want %s", s, selectorForms)
+}
+
+// Extract returns the ID of a record, or the reason why the record has none.
+func (s Selector) Extract(r *record.Record) ([]byte, error) {
+	extract, err := s.compile()
+	if err != nil {
+		return nil, err
+	}
+	return extract(r)
+}
+
+// Path returns the names in the PATH of a Selector that has one.
+func (s Selector) Path() ([]string, error) {
+	_, path, _ := strings.Cut(string(s), "=")
+	return s.unescape(Split(path, '.'))
 }
 
 // unescape removes the backslashes from the names in s.
@@ -88,8 +103,8 @@ func lastHeader(r *record.Record, name string) ([]byte, error) {
 	return nil, errAbsent
 }
 
-// jsonField returns a field as text, so that it can equal a key or a header.
-func jsonField(data []byte, path []string) ([]byte, error) {
+// ParseJSON parses a key or a value, which may have a schema registry's framing. Numbers become json.Number.
+func ParseJSON(data []byte) (any, error) {
 	data, framed := cutFraming(data)
 	if !json.Valid(data) {
 		if framed {
@@ -101,6 +116,15 @@ func jsonField(data []byte, path []string) ([]byte, error) {
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.UseNumber()
 	if err := decoder.Decode(&value); err != nil {
+		return nil, err
+	}
+	return value, nil
+}
+
+// jsonField returns a field as text, so that it can equal a key or a header.
+func jsonField(data []byte, path []string) ([]byte, error) {
+	value, err := ParseJSON(data)
+	if err != nil {
 		return nil, err
 	}
 	for _, name := range path {

@@ -1,0 +1,77 @@
+package diagnose
+
+import "strings"
+
+// Outline is what the brokers saw of a whole run. It explains a wrong output that stems from no single input record, such
+// as a sum or the result of an HTTP request. Correct applications cause the same events, so it names likely causes only.
+type Outline struct {
+	Producer Library
+	// Consumes is set if the application has fetched input, and Refetched if it has fetched some of it twice.
+	Consumes, Refetched bool
+	Restarted           bool
+	// These describe the sends of the output. Retried is set if one without idempotence has had no acknowledgement.
+	Transactional, NoAcks, Refused, Retried bool
+}
+
+const keepState = "store the state atomically with the input's offsets, as in one transaction with a changelog topic, and restore it at every start; " +
+	"or remember which records the state includes, and skip them"
+
+// Lost explains why outputs are missing.
+func (o Outline) Lost() Diagnosis {
+	if o.NoAcks {
+		return Diagnosis{Cause: unacknowledged, Remedy: o.Producer.Advise(AcksAll)}
+	}
+
+	var events, remedies []string
+	if o.Restarted {
+		events = append(events, "the program ended in mid-run")
+	}
+	if o.Consumes {
+		remedies = append(remedies, o.Producer.Advise(CommitLast))
+	} else {
+		remedies = append(remedies, "answer a request, or mark a row of an outbox as sent, only after its record is acknowledged")
+	}
+	if o.Refused {
+		events = append(events, "a send was refused")
+		remedies = append(remedies, o.Producer.Advise(CheckSends))
+	}
+
+	cause := Unknown + ", because these outputs name no input record"
+	if len(events) > 0 {
+		cause += "; " + strings.Join(events, ", and ")
+	}
+	return Diagnosis{Cause: cause, Remedy: strings.Join(remedies, "; and ")}
+}
+
+// Repeated explains why outputs are repeated.
+func (o Outline) Repeated() Diagnosis {
+	switch {
+	case o.Refetched && o.Transactional:
+		return Diagnosis{Cause: "input records were fetched again", Remedy: o.Producer.Advise(OffsetsInTransaction)}
+	case o.Refetched:
+		return Diagnosis{Cause: "input records were fetched again, and the output has no transactions", Remedy: o.Producer.Advise(Transactions)}
+	case o.Retried:
+		return Diagnosis{Cause: "a send without idempotence may have been retried", Remedy: o.Producer.Advise(Idempotence)}
+	}
+	return Diagnosis{
+		Cause:  Unknown + ": no input record was fetched again, so a caller's retry or an outbox may have repeated the work",
+		Remedy: "expect at least once, because no Kafka transaction covers a request or a database",
+	}
+}
+
+// Changed explains why outputs have other contents, which usually means that the application's state is wrong.
+func (o Outline) Changed() Diagnosis {
+	switch {
+	case o.NoAcks:
+		return o.Lost()
+	case o.Restarted && o.Refetched:
+		return Diagnosis{Cause: "the program restarted and fetched records again, so its state may count them twice or may have been lost", Remedy: keepState}
+	case o.Refetched:
+		return Diagnosis{Cause: "records were fetched again, so the state may count them twice", Remedy: keepState}
+	case o.Restarted:
+		return Diagnosis{Cause: "the program restarted, so it may have lost its state or its last outputs", Remedy: keepState}
+	case o.Retried:
+		return Diagnosis{Cause: "a retry without idempotence may have overtaken a later send", Remedy: o.Producer.Advise(Idempotence)}
+	}
+	return o.Lost()
+}

@@ -1,0 +1,90 @@
+package audit
+
+// This file reads the records that package reference compares.
+
+import (
+	"fmt"
+
+	"seedlog/clock/live"
+	"seedlog/clock/task"
+	"seedlog/cmd/internal/testkit/audit/expect"
+	"seedlog/cmd/internal/testkit/audit/reference"
+	"seedlog/storage/record"
+)
+
+// recordedMaxBytes limits the records of one run that are held for a comparison.
+const recordedMaxBytes = 128 << 20
+
+// ExpectSame sets the references with which later reports compare the outputs.
+func (a *Audit) ExpectSame(references []*reference.Reference) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.references = references
+	a.follower = nil
+	a.generation++
+}
+
+// DecodeWith lets expectations and references read Avro and Protobuf.
+func (a *Audit) DecodeWith(d expect.Decoder) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.decoder = d
+}
+
+// Record returns the records of a run without faults. Call it after the program has ended.
+func (a *Audit) Record(spec reference.Spec) (run reference.Run, err error) {
+	a.mu.Lock()
+	r := a.newReport()
+	fed := a.topicsWritten(func(w writers) bool { return w.outsider })
+	run.Written = a.topicsWritten(func(w writers) bool { return w.program })
+	a.mu.Unlock()
+
+	inputs, outputs := newRecorder(spec, fed), newRecorder(spec, spec.Topics())
+	live.Main(live.New(live.Options{}), func(t *task.T) {
+		// The inputs only help to explain findings, so the comparison can do without them.
+		if inputs.update(t, r) == nil {
+			run.Inputs = inputs.records
+		}
+		err = outputs.update(t, r)
+	})
+	run.Outputs = outputs.records
+	return run, err
+}
+
+// recorder collects the committed records of some topics as they appear.
+type recorder struct {
+	spec    reference.Spec
+	topics  []string
+	tails   tails
+	records []reference.Record
+	bytes   int
+}
+
+func newRecorder(spec reference.Spec, topics []string) *recorder {
+	return &recorder{spec: spec, topics: topics, tails: tails{}}
+}
+
+// update reads the new records. It returns an error if the recorder cannot hold all that the topics have had.
+func (c *recorder) update(t *task.T, r *report) error {
+	for _, name := range c.topics {
+		for _, key := range r.partitionsOf(name) {
+			tl := c.tails.read(t, r, key, func(rec *record.Record) {
+				if c.bytes <= recordedMaxBytes {
+					read := c.spec.Read(name, key.Partition, r.decoder.Apply(name, rec))
+					c.records = append(c.records, read)
+					c.bytes += entryBytes + len(read.Key) + len(read.Value)
+				}
+			})
+
+			switch {
+			case tl == nil:
+				return errUnreadable(name, key)
+			case c.bytes > recordedMaxBytes:
+				return fmt.Errorf("the records of topic %q take more than %d MiB", name, recordedMaxBytes>>20)
+			case tl.trimmed && c.spec.Guarantee != reference.LastValue: // compaction keeps the last value
+				return fmt.Errorf("in topic %q, %s", name, doubtDeleted)
+			}
+		}
+	}
+	return nil
+}

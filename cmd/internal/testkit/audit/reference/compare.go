@@ -1,0 +1,163 @@
+package reference
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Difference is how the outputs of a run with faults differ from the Reference. For LastValue, a key with another last
+// value is both in Missing and in Unexpected.
+type Difference struct {
+	// Missing has the reference's records that the run lacks.
+	Missing []Record
+	// Repeated has the surplus copies of the reference's records. They break only ExactlyOnce.
+	Repeated []Record
+	// Unexpected has the records of the first output that the reference lacks, each once.
+	Unexpected []Record
+	// Diverted counts the records that are not Missing, because a later output has a record in their place.
+	Diverted int
+
+	reference *Reference
+}
+
+// Compare compares the committed records of the outputs, which may come in any order.
+func (r *Reference) Compare(outputs []Record) Difference {
+	d := Difference{reference: r}
+	if r.Guarantee == LastValue {
+		outputs = lastValues(outputs)
+	}
+
+	var letters []Record
+	seen := map[Content]int{}
+	for _, rec := range outputs {
+		seen[rec.Content]++
+		switch required := r.counts[rec.Content]; {
+		case seen[rec.Content] <= required:
+		case required > 0:
+			d.Repeated = append(d.Repeated, rec)
+		case rec.Topic != r.Outputs[0].Name:
+			letters = append(letters, rec)
+		case seen[rec.Content] == 1:
+			d.Unexpected = append(d.Unexpected, rec)
+		}
+	}
+
+	for _, rec := range r.records {
+		seen[rec.Content]--
+		if seen[rec.Content] < 0 {
+			d.Missing = append(d.Missing, rec)
+		}
+	}
+	d.divert(letters)
+	return d
+}
+
+// divert excuses the missing records for which there is a dead letter. A letter stands for all outputs of its source.
+// If either record has no source, it stands for one record with its key or its value.
+func (d *Difference) divert(letters []Record) {
+	if len(letters) == 0 {
+		return
+	}
+	r := d.reference
+	excused := map[Content]bool{}
+	for _, letter := range letters {
+		if source, found := r.Source(letter.Content); found {
+			excused[source] = true
+		}
+	}
+
+	lacking := len(d.Missing)
+	d.Missing = slices.DeleteFunc(d.Missing, func(rec Record) bool {
+		if rec.Topic != r.Outputs[0].Name {
+			return false
+		}
+		source, hasSource := r.Source(rec.Content)
+		if hasSource && excused[source] {
+			return true
+		}
+
+		i := slices.IndexFunc(letters, func(letter Record) bool {
+			alike := (rec.Key != null && letter.Key == rec.Key) || (rec.Value != null && letter.Value == rec.Value)
+			if !alike || !hasSource {
+				return alike
+			}
+			_, ofAnother := r.Source(letter.Content)
+			return !ofAnother
+		})
+		if i >= 0 {
+			letters = slices.Delete(letters, i, i+1)
+		}
+		return i >= 0
+	})
+	d.Diverted = lacking - len(d.Missing)
+}
+
+// Repeats reports whether the run repeats a record against the guarantee. No later output repairs that.
+func (d Difference) Repeats() bool {
+	return d.reference.Guarantee == ExactlyOnce && len(d.Repeated) > 0
+}
+
+// Holds reports whether the run keeps the guarantee.
+func (d Difference) Holds() bool { return len(d.Missing)+len(d.Unexpected) == 0 && !d.Repeats() }
+
+// Backlog counts the differences that later outputs can repair.
+func (d Difference) Backlog() int {
+	if d.reference.Guarantee == LastValue {
+		return d.WrongKeys()
+	}
+	return len(d.Missing)
+}
+
+// WrongKeys counts the keys of the missing and the unexpected records.
+func (d Difference) WrongKeys() int {
+	keys := map[string]bool{}
+	for _, rec := range slices.Concat(d.Missing, d.Unexpected) {
+		keys[rec.Key] = true
+	}
+	return len(keys)
+}
+
+// Change says how the unexpected records differ from the missing ones, or else from the reference's.
+func (d Difference) Change() Change {
+	expected := d.Missing
+	if len(expected) == 0 {
+		expected = d.reference.records
+	}
+	c := changeBetween(d.Unexpected, expected)
+	c.Before, c.After = c.After, c.Before
+	return c
+}
+
+// WrongValue describes one key whose last value differs, in a run that does not keep the guarantee LastValue.
+func (d Difference) WrongValue() string {
+	key := slices.Concat(d.Missing, d.Unexpected)[0].Key
+	valueIn := func(records []Record) string {
+		if i := slices.IndexFunc(records, func(r Record) bool { return r.Key == key }); i >= 0 {
+			return records[i].Value
+		}
+		return "no value"
+	}
+	return fmt.Sprintf("key %.80s has %.200s instead of %.200s", key, valueIn(d.Unexpected), valueIn(d.Missing))
+}
+
+// Verified says what a run that keeps the guarantee has shown.
+func (d Difference) Verified() string {
+	r := d.reference
+	if r.Guarantee == LastValue {
+		return fmt.Sprintf("all %d keys of %s have the last value of the reference runs", r.Size(), r.Name())
+	}
+
+	text := fmt.Sprintf("%s has all %d records of the reference runs", r.Name(), r.Size())
+	if r.Guarantee == ExactlyOnce {
+		text += " exactly once"
+	} else if len(d.Repeated) > 0 {
+		text += fmt.Sprintf(" (repeated: %d)", len(d.Repeated))
+	}
+	if d.Diverted > 0 {
+		text += fmt.Sprintf(", %d of them as dead letters", d.Diverted)
+	}
+	if distinct := len(r.counts); distinct < r.Size() {
+		text += fmt.Sprintf(", but only %d of them differ, so a repeated one can hide a lost one (give each record an ID)", distinct)
+	}
+	return text
+}

@@ -1,0 +1,158 @@
+package reference
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"seedlog/cmd/internal/testkit/audit/expect"
+	"seedlog/storage/record"
+)
+
+// anyName is the element of a path that stands for every field name and array index.
+const anyName = "*"
+
+// null is the text of a key or a value that is null or ignored.
+const null = "null"
+
+// Content is the part of a record that is compared. A key or a value is a JSON object or array with sorted fields, a
+// quoted string for any other data, or null.
+type Content struct{ Topic, Key, Value string }
+
+func (c Content) String() string {
+	if c.Key == null {
+		return fmt.Sprintf("value %.200s", c.Value)
+	}
+	return fmt.Sprintf("key %.80s, value %.200s", c.Key, c.Value)
+}
+
+// Record is a committed record of one run.
+type Record struct {
+	Content
+	Partition         int32
+	Offset, Timestamp int64
+}
+
+// follows reports whether r was written after another record. Between partitions, only timestamps can tell.
+func (r Record) follows(other Record) bool {
+	if r.Partition == other.Partition {
+		return r.Offset > other.Offset
+	}
+	return r.Timestamp > other.Timestamp
+}
+
+// Read reduces a record of an input or an output to what is compared. Avro and Protobuf must have been decoded.
+func (s Spec) Read(topic string, partition int32, r *record.Record) Record {
+	c := Content{topic, s.text(r.Key, true), s.text(r.Value, false)}
+
+	i := slices.IndexFunc(s.Outputs, func(t expect.Topic) bool { return t.Name == topic && t.ID != "" })
+	if i >= 0 {
+		// A record that lacks the ID, such as a tombstone, is compared as a whole.
+		if id, lack := s.Outputs[i].ID.Extract(r); lack == nil {
+			c.Value = strconv.Quote(string(id))
+			if s.Guarantee != LastValue {
+				c.Key = null
+			}
+		}
+	}
+	return Record{c, partition, r.Offset, r.Timestamp}
+}
+
+// text returns a key or a value in the form of a Content, without the ignored fields.
+func (s Spec) text(data []byte, isKey bool) string {
+	if data == nil {
+		return null
+	}
+
+	document, _ := expect.ParseJSON(data) // nil if the data is not JSON
+	for _, f := range s.ignored {
+		switch {
+		case f.inKey != isKey:
+		case len(f.path) == 0:
+			return null
+		default:
+			remove(document, f.path)
+		}
+	}
+
+	switch d := document.(type) {
+	case map[string]any, []any:
+		var text strings.Builder
+		encoder := json.NewEncoder(&text)
+		encoder.SetEscapeHTML(false)
+		_ = encoder.Encode(d) // what was parsed as JSON can be encoded
+		return strings.TrimSuffix(text.String(), "\n")
+	case string:
+		return strconv.Quote(d)
+	}
+	return strconv.Quote(string(data))
+}
+
+// remove deletes the fields at a path. An element of an array becomes null, so that the others keep their indexes.
+func remove(document any, path []string) {
+	matches := func(name string) bool { return path[0] == anyName || path[0] == name }
+	switch d := document.(type) {
+	case map[string]any:
+		for name, child := range d {
+			if matches(name) && len(path) == 1 {
+				delete(d, name)
+			} else if matches(name) {
+				remove(child, path[1:])
+			}
+		}
+	case []any:
+		for i, child := range d {
+			if matches(strconv.Itoa(i)) && len(path) == 1 {
+				d[i] = nil
+			} else if matches(strconv.Itoa(i)) {
+				remove(child, path[1:])
+			}
+		}
+	}
+}
+
+// leaf is a field that has no fields of its own.
+type leaf struct {
+	field
+	text     string
+	isNumber bool
+}
+
+// leaves returns the leaves of the key and the value. The elements of an array share the name anyName.
+func (c Content) leaves() []leaf {
+	return append(leavesOfText(field{inKey: true}, c.Key), leavesOfText(field{}, c.Value)...)
+}
+
+func leavesOfText(f field, text string) []leaf {
+	if text == null {
+		return nil
+	}
+	if strings.HasPrefix(text, `"`) {
+		return []leaf{{field: f, text: text}}
+	}
+	document, _ := expect.ParseJSON([]byte(text))
+	return appendLeaves(nil, f, document)
+}
+
+func appendLeaves(leaves []leaf, f field, document any) []leaf {
+	below := func(name string) field { return field{f.inKey, append(slices.Clip(f.path), name)} }
+	switch d := document.(type) {
+	case map[string]any:
+		for name, child := range d {
+			leaves = appendLeaves(leaves, below(name), child)
+		}
+	case []any:
+		for _, child := range d {
+			leaves = appendLeaves(leaves, below(anyName), child)
+		}
+	case string:
+		leaves = append(leaves, leaf{field: f, text: strconv.Quote(d)})
+	case json.Number:
+		leaves = append(leaves, leaf{field: f, text: string(d), isNumber: true})
+	default:
+		leaves = append(leaves, leaf{field: f, text: fmt.Sprint(d)})
+	}
+	return leaves
+}

@@ -1,0 +1,126 @@
+package reference
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"seedlog/storage/record"
+)
+
+// story replays one paragraph of testdata/histories.txt, which describes its lines.
+type story struct {
+	spec    Spec
+	inputs  []Record
+	runs    []Run
+	verdict string
+}
+
+func (s *story) records(topic string, words []string) (records []Record) {
+	orNull := func(text string) []byte {
+		if text == "" {
+			return nil
+		}
+		return []byte(text)
+	}
+	for i, word := range words {
+		name := topic
+		key, value, _ := strings.Cut(word, "=")
+		if other, rest, found := strings.Cut(key, "/"); found {
+			name, key = other, rest
+		}
+		records = append(records, s.spec.Read(name, 0, &record.Record{Offset: int64(i), Key: orNull(key), Value: orNull(value)}))
+	}
+	return records
+}
+
+func (s *story) reference() (*Reference, error) { return New(s.spec, s.runs[0], s.runs[len(s.runs)-1]) }
+
+func (s *story) step(line string) (err error) {
+	verb, text, _ := strings.Cut(line, " ")
+	words := strings.Fields(text)
+	switch verb {
+	case "expect":
+		*s = story{}
+		s.spec, err = Parse(words[0], words[1:])
+	case "input":
+		s.inputs = s.records("in", words)
+	case "calm":
+		s.runs = append(s.runs, Run{Inputs: s.inputs, Outputs: s.records("out", words)})
+	case "refused":
+		if _, refusal := s.reference(); refusal == nil || !strings.Contains(refusal.Error(), text) {
+			return fmt.Errorf("the error is %v", refusal)
+		}
+	case "passes", "fails":
+		return s.judge(s.records("out", words), verb == "passes")
+	case "says":
+		if !strings.Contains(s.verdict, text) {
+			return fmt.Errorf("the verdict is %s", s.verdict)
+		}
+	default:
+		return fmt.Errorf("unknown verb %q", verb)
+	}
+	return err
+}
+
+func (s *story) judge(outputs []Record, passes bool) error {
+	r, err := s.reference()
+	if err != nil {
+		return err
+	}
+
+	d := r.Compare(outputs)
+	switch {
+	case d.Holds():
+		s.verdict = d.Verified()
+	case r.Guarantee == LastValue:
+		s.verdict = d.WrongValue()
+	default:
+		s.verdict = fmt.Sprintf("missing %v, repeated %v, unexpected %v, %s", d.Missing, d.Repeated, d.Unexpected, d.Change().Flags())
+	}
+	if d.Holds() != passes || (passes && d.Backlog() > 0) {
+		return fmt.Errorf("the verdict is %s, with a backlog of %d", s.verdict, d.Backlog())
+	}
+	return nil
+}
+
+func TestHistoriesGetTheirVerdicts(t *testing.T) {
+	text, err := os.ReadFile("testdata/histories.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var s story
+	for i, line := range strings.Split(string(text), "\n") {
+		if line == "" || line[0] == '#' {
+			continue
+		}
+		if err := s.step(line); err != nil {
+			t.Errorf("line %d, %s: %v", i+1, line, err)
+		}
+	}
+}
+
+func TestAnInvalidSpecIsExplained(t *testing.T) {
+	for text, want := range map[string]string{
+		"in:out": "only output topics", "a,a": "twice", "a@id": "not an ID", "a,b:last-value": "one topic", ":exactly-once": "valid topic",
+		"a at": "not a field", "a header=h": "not compared", "a json=": "empty name", "a key value": "nothing is left", "a:last-value key": "both",
+	} {
+		words := strings.Fields(text)
+		if _, err := Parse(words[0], words[1:]); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s gives the error %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestASumIsNotTakenForAnID(t *testing.T) {
+	var s story
+	inputs := s.records("in", []string{`k={"id":1}`, `k={"id":2}`})
+	outputs := s.records("out", []string{`k={"sum":2}`, `k={"id":2}`})
+	if source, found := newSources(inputs).Source(outputs[0].Content); found {
+		t.Errorf("the sum stems from %v", source)
+	}
+	if source, _ := newSources(inputs).Source(outputs[1].Content); source != inputs[1].Content {
+		t.Errorf("the copy stems from %v", source)
+	}
+}

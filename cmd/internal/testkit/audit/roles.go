@@ -1,0 +1,73 @@
+package audit
+
+// A stream framework reads topics that it writes itself, such as changelogs and repartition topics. They are no input:
+// a changelog is read only at a start, and never committed. Requests do not say which process sent them, so the runner
+// of the program says who writes a topic.
+
+import (
+	"maps"
+	"slices"
+
+	"seedlog/cmd/internal/testkit/audit/reference"
+	"seedlog/node/meta"
+)
+
+// writers says who has sent records to a topic.
+type writers struct{ program, outsider bool }
+
+// NoteWriter records that the program under test, or another client such as its input, sends records to a topic.
+func (a *Audit) NoteWriter(topic string, isProgram bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if w := entry(a, a.writers, topic, len(topic)); w != nil {
+		w.program = w.program || isProgram
+		w.outsider = w.outsider || !isProgram
+	}
+}
+
+// topicsWritten returns the sorted names of the topics whose writers pass a test.
+func (a *Audit) topicsWritten(by func(writers) bool) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(a.writers)), func(name string) bool { return !by(*a.writers[name]) })
+}
+
+// ownTopics returns the topics that only the program writes, apart from the inputs of expectations.
+func (a *Audit) ownTopics() map[meta.UUID]bool {
+	own, image := map[meta.UUID]bool{}, a.cluster.Image()
+	for name, w := range a.writers {
+		named := slices.ContainsFunc(a.expectations, func(e Expectation) bool { return e.Input == name })
+		if topic := image.Topic(name); topic != nil && !w.outsider && !named {
+			own[topic.ID] = true
+		}
+	}
+	return own
+}
+
+// repeatableTopics returns the topics in which the stated guarantees allow a second copy of a record. Those are the
+// outputs that nothing expects exactly once. They are also the topics through which a program passes records to itself,
+// because its outputs show whether a copy there has done harm.
+func (a *Audit) repeatableTopics() map[string]bool {
+	repeatable := map[string]bool{}
+	state := func(outputs []string, exactlyOnce bool) {
+		for _, name := range outputs {
+			allowed, stated := repeatable[name]
+			repeatable[name] = !exactlyOnce && (allowed || !stated)
+		}
+	}
+	for _, e := range a.expectations {
+		state(e.Outputs(), e.ExactlyOnce)
+	}
+	for _, r := range a.references {
+		state(r.Topics(), r.Guarantee == reference.ExactlyOnce)
+	}
+	if len(repeatable) == 0 {
+		return nil
+	}
+
+	own := a.ownTopics()
+	for key := range a.cursors {
+		if topic := a.cluster.Image().TopicByID(key.partition.Topic); topic != nil && own[topic.ID] {
+			state([]string{topic.Name}, false)
+		}
+	}
+	return repeatable
+}

@@ -1,0 +1,198 @@
+package audit
+
+// This file words the findings for outputs that differ from their reference. Package reference decides whether they do.
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"seedlog/clock/task"
+	"seedlog/cmd/internal/testkit/audit/diagnose"
+	"seedlog/cmd/internal/testkit/audit/expect"
+	"seedlog/cmd/internal/testkit/audit/reference"
+	"seedlog/storage/record"
+)
+
+// sameness is the comparison of the logs with one reference.
+type sameness struct {
+	*report
+	reference *reference.Reference
+	reference.Difference
+}
+
+func (r *report) compare(t *task.T, ref *reference.Reference) (sameness, error) {
+	outputs := newRecorder(ref.Spec, ref.Topics())
+	err := outputs.update(t, r)
+	return sameness{r, ref, ref.Compare(outputs.records)}, err
+}
+
+// checkReference adds a finding for each way in which the outputs differ from a reference.
+func (r *report) checkReference(t *task.T, ref *reference.Reference) {
+	s, err := r.compare(t, ref)
+	switch {
+	case err != nil:
+		s.add(Unverifiable, fmt.Sprintf("%s cannot be compared with the reference runs: %v", ref.Name(), err),
+			"give the service a smaller input, and let its outputs keep all records")
+	case s.Holds():
+		r.complete = append(r.complete, ref.Topics()...)
+	case ref.Guarantee == reference.LastValue:
+		s.reportValues()
+	case s.Repeats():
+		s.reportRepeated(t) // the runner has stopped the program early, so missing records prove nothing
+	case len(s.Unexpected) > 0:
+		s.reportUnexpected()
+	default:
+		s.reportMissing(t)
+	}
+}
+
+func (s sameness) add(kind Kind, problem, remedy string) {
+	s.addOfOutputs(s.reference.Topics(), kind, problem, remedy)
+}
+
+func (s sameness) reportMissing(t *task.T) {
+	e := s.explain(t, s.Missing, diagnose.History.Missing)
+	remedy := e.Remedy
+	if others := s.audit.writtenBeyond(s.reference); len(others) > 0 {
+		remedy = fmt.Sprintf("only under faults, the service writes to %.80q; if that is a dead-letter topic, use --expect-same %s,%s; otherwise %s",
+			others, strings.Join(s.reference.Topics(), ","), others[0], remedy)
+	}
+	s.add(MissingRecords, fmt.Sprintf("%s lacks %d of the %d records of the reference runs (%s): %s",
+		s.reference.Name(), len(s.Missing), s.reference.Size(), e.example, e.text), remedy)
+}
+
+// writtenBeyond returns the topics that the program has written, and that the reference does not know.
+func (a *Audit) writtenBeyond(ref *reference.Reference) []string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.DeleteFunc(a.topicsWritten(func(w writers) bool { return w.program }), func(name string) bool {
+		return slices.Contains(ref.Written, name) || slices.Contains(ref.Topics(), name)
+	})
+}
+
+func (s sameness) reportRepeated(t *task.T) {
+	e := s.explain(t, s.Repeated, diagnose.History.Repeated)
+	s.add(RepeatedRecords, fmt.Sprintf("%s has %s more often than the reference runs (%s): %s",
+		s.reference.Name(), countRecords(int64(len(s.Repeated))), e.example, e.text), e.Remedy)
+}
+
+func (s sameness) reportUnexpected() {
+	problem := fmt.Sprintf("topic %q has %s that the reference runs lack (such as %v), and lacks %d of their %d",
+		s.Unexpected[0].Topic, countRecords(int64(len(s.Unexpected))), s.Unexpected[0].Content, len(s.Missing), s.reference.Size())
+	d := s.outline().Changed()
+	remedy := d.Remedy
+
+	if change := s.Change(); len(change.Fields) > 0 {
+		problem += fmt.Sprintf("; the reference differs %v", change)
+		remedy += "; if the field depends on the time or on the attempt, leave it out with " + change.Flags()
+	}
+	if len(s.Missing) == 0 {
+		remedy += "; if the reference runs were stopped before their last output, set --wait"
+	}
+	s.add(DifferentRecords, problem+": "+d.Cause, remedy)
+}
+
+func (s sameness) reportValues() {
+	d := s.outline().Changed()
+	s.add(DifferentValues, fmt.Sprintf("in %s, %d keys end with another value than in the reference runs, which have %d keys (%s): %s",
+		s.reference.Name(), s.WrongKeys(), s.reference.Size(), s.WrongValue(), d.Cause), d.Remedy)
+}
+
+// explain finds the cause of wrong outputs in the histories of their sources, or else in the outline of the whole run.
+func (s sameness) explain(t *task.T, wrong []reference.Record, examine func(diagnose.History) diagnose.Diagnosis) explanation {
+	example := fmt.Sprint("such as ", wrong[0].Content)
+	v, sources := s.traceSources(t, wrong)
+	if len(sources.examples) == 0 {
+		d := s.outline().Lost()
+		if s.Repeats() {
+			d = s.outline().Repeated()
+		}
+		return explanation{Diagnosis: d, text: d.Cause, example: example}
+	}
+
+	e := v.explain(t, sources, func(h diagnose.History) diagnose.Diagnosis {
+		h.HasOutput = true
+		return examine(h)
+	})
+	e.example = example
+	return e
+}
+
+// traceSources returns the IDs of the input records from which wrong outputs stem, and a verdict that knows them. In that
+// verdict, the ID of an input record is its content, and that of an output is the content of its source.
+func (s sameness) traceSources(t *task.T, wrong []reference.Record) (v *verdict, sources wrongRecords) {
+	ref := s.reference
+	var affected []reference.Content
+	isWrong, isAffected := map[reference.Content]bool{}, map[reference.Content]bool{}
+	for _, rec := range wrong[:min(len(wrong), examplesMax)] {
+		isWrong[rec.Content] = true
+		if source, found := ref.Source(rec.Content); found && !isAffected[source] {
+			isAffected[source] = true
+			affected = append(affected, source)
+		}
+	}
+	if len(affected) == 0 {
+		return nil, sources
+	}
+
+	e := Expectation{Input: affected[0].Topic, Output: ref.Outputs[0].Name, OtherOutputs: ref.Outputs[1:]}
+	v = &verdict{report: s.report, comparison: newComparison(e, nil)}
+	v.tally = expect.NewTallyBy(e, func(topic int, rec *record.Record) []byte {
+		name := v.topics[topic].Name
+		content := ref.Read(name, 0, s.decoder.Apply(name, rec)).Content
+		if topic == expect.Input {
+			return label(content)
+		}
+		// The intact outputs of an affected source must not pass for the wrong one.
+		if source, found := ref.Source(content); found && (isWrong[content] || !isAffected[source]) {
+			return label(source)
+		}
+		return nil
+	})
+	for topic := range v.topics {
+		if v.updateTopic(t, s.report, topic) != nil {
+			return nil, sources
+		}
+	}
+
+	for _, source := range affected {
+		if id := v.tally.IDOf(label(source)); v.tally.Count(id).Input > 0 {
+			sources.examples = append(sources.examples, id)
+		}
+	}
+	return v, sources
+}
+
+// label names an input record in a history, which quotes the name itself.
+func label(c reference.Content) []byte {
+	return []byte(strings.ReplaceAll(c.Key+" "+c.Value, `"`, ""))
+}
+
+// outline sums up the events of the whole run that can change the outputs.
+func (s sameness) outline() diagnose.Outline {
+	outputs := s.reference.Topics()
+	writers := s.audit.writersOf(outputs)
+	o := diagnose.Outline{Producer: s.audit.libraryOfAny(writers), NoAcks: s.audit.sendsWithoutAcks(outputs)}
+
+	fetched := offsetSets{}
+	for _, e := range s.journal.entries {
+		topic := s.image.TopicByID(e.partition.Topic)
+		switch {
+		case e.Kind == diagnose.Killed || e.Kind == diagnose.Stopped || e.Kind == diagnose.Failed:
+			o.Restarted = true
+		case topic == nil:
+		case e.Kind == diagnose.Fetched && !s.own[topic.ID]:
+			set := fetched[e.partition]
+			o.Consumes = true
+			o.Refetched = o.Refetched || set.overlaps(e.offsets)
+			set.add(e.offsets)
+			fetched[e.partition] = set
+		case e.Kind == diagnose.Written && slices.Contains(outputs, topic.Name):
+			o.Transactional = o.Transactional || e.Transactional
+			o.Refused = o.Refused || e.Permanent
+			o.Retried = o.Retried || (e.Failure != "" && !e.Permanent && !e.Idempotent)
+		}
+	}
+	return o
+}

@@ -1,0 +1,139 @@
+package seedlogtest_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/internal/testkit/audit"
+	"seedlog/cmd/internal/testkit/audit/reference"
+	"seedlog/cmd/seedlogtest"
+	"seedlog/storage/record"
+)
+
+// expectSame gives the audit the reference of a filter, which turns the input a=1, b=2, c=3, d=4 into the outputs a=x, b=x, d=x.
+func (c client) expectSame(text string) {
+	spec, err := reference.Parse(text, nil)
+	c.must(err)
+	var run reference.Run
+	for i, key := range "abcd" {
+		run.Inputs = append(run.Inputs, spec.Read(topic, 0, &record.Record{Key: []byte{byte(key)}, Value: []byte{byte('1' + i)}}))
+		if key != 'c' {
+			run.Outputs = append(run.Outputs, spec.Read(invoices, 0, &record.Record{Key: []byte{byte(key)}, Value: []byte("x")}))
+		}
+	}
+	ref, err := reference.New(spec, run, run)
+	c.must(err)
+	c.audit().ExpectSame([]*reference.Reference{ref})
+}
+
+func (c client) fetchAll() {
+	for offset := range int64(4) {
+		c.fetchOne(offset)
+	}
+}
+
+// retry stores an invoice twice, as a producer without idempotence does after a lost response.
+func (c client) retry(pair string) {
+	c.DropResponses(seedlogtest.Requests{API: "Produce", Count: 1})
+	_, _ = send[kmsg.Response](c, 1, 12, c.produceRequest(invoices, record.NewOptions(0), pair))
+	c.write(invoices, pair)
+}
+
+func feedFour(c client) {
+	c.feed("a=1", "b=2", "c=3", "d=4")
+	c.askForOffset()
+}
+
+func TestOutputsAreComparedWithAReference(t *testing.T) {
+	inEachCase(t, map[string]func(client){
+		"a retry under at least once": func(c client) {
+			c.expectSame(invoices)
+			c.write(invoices, "a=x", "b=x")
+			c.retry("d=x")
+			c.expectUndecided("the expectations allow copies")
+			c.expectText(c.audit().Evidence(), "has all 3 records of the reference runs (repeated: 1)")
+			c.expectText(len(c.audit().Doubts()), "0")
+		},
+		"a retry under exactly once": func(c client) {
+			c.expectSame(invoices + ":exactly-once")
+			c.write(invoices, "a=x", "b=x")
+			c.retry("d=x")
+			c.expectText(c.Report(), "duplicate-records")
+			c.expectText(c.Report(), "the producer retried without idempotence")
+		},
+		"a commit past an unfinished record": func(c client) {
+			c.expectSame(invoices)
+			c.write(invoices, "a=x", "d=x")
+			c.commit(4)
+			c.NoteCrash()
+			c.expectReport(seedlogtest.FindingKind(audit.MissingRecords), "lacks 1 of the 3", `History of "b 2"`, "oldest unfinished record")
+		},
+		"an unnamed dead-letter topic": func(c client) {
+			c.expectSame(invoices)
+			c.write(invoices, "a=x", "d=x")
+			c.audit().NoteWriter("letters", true)
+			c.expectReport(seedlogtest.FindingKind(audit.MissingRecords), "--expect-same invoices,letters")
+		},
+		"a value that is counted twice": func(c client) {
+			c.expectSame(invoices + ":last-value")
+			c.write(invoices, "a=x", "b=x", "d=x")
+			c.expectNoFindings()
+			c.NoteCrash()
+			c.fetchOne(3)
+			c.write(invoices, "d=xx")
+			c.expectReport(seedlogtest.FindingKind(audit.DifferentValues), `key "d" has "xx" instead of "x"`, "count them twice")
+		},
+	}, func(c client) {
+		feedFour(c)
+		c.fetchAll()
+	})
+}
+
+func TestAFilteredRecordIsNoDebt(t *testing.T) {
+	virtual(t, func(t *testing.T, c client) {
+		c.expectSame(invoices)
+		debts := c.audit().FollowDebts()
+		feedFour(c)
+		c.write(invoices, "a=x", "d=x")
+		if !debts.Unpaid(topic, 0, 0, 4) || debts.Unpaid(topic, 0, 2, 4) {
+			t.Error("want a debt at offset 1 only")
+		}
+		c.write(invoices, "b=x")
+		if debts.Unpaid(topic, 0, 0, 4) {
+			t.Error("a debt is left")
+		}
+	})
+}
+
+func TestALossWithoutAcksIsNotBlamedOnTheCommit(t *testing.T) {
+	virtual(t, func(t *testing.T, c client) {
+		feedFour(c)
+		c.fetchAll()
+		req := c.produceRequest(invoices, record.NewOptions(0), "a=x")
+		req.Acks = 0
+		_, _ = send[kmsg.Response](c.within(time.Second), 1, 12, req) // no response comes
+		c.commit(4)
+		c.NoteCrash()
+		c.expectReport(seedlogtest.MissingKeys, "with acks=0", "set acks=all")
+	}, seedlogtest.ExpectAtLeastOnce(topic, invoices))
+}
+
+func TestOnlyTheRealInputMustBeCommitted(t *testing.T) {
+	virtual(t, func(t *testing.T, c client) {
+		feedFour(c)
+		c.fetchAll()
+		c.expectText(c.audit().ShortCommits(), "has never committed")
+
+		// As the program's own topic without a commit, it is a changelog. With one, it is a later stage.
+		c.audit().NoteWriter(topic, true)
+		c.expectProgress(0, 0, audit.Progress{})
+		c.commit(3)
+		c.expectProgress(0, 0, audit.Progress{OtherUncommitted: 1})
+
+		c.audit().NoteWriter(topic, false)
+		c.expectProgress(0, 1, audit.Progress{})
+		c.expectText(c.audit().ShortCommits(), "plus one")
+	})
+}
