@@ -61,6 +61,7 @@ type Aimed struct {
 	fetchedAt, storedAt, committedAt time.Time
 	work                             int64    // the records fetched and stored in this phase
 	refusable                        bool     // the application has made a send that could be refused
+	transactional                    bool     // it has made one in a transaction
 	refused                          []string // topics
 	spreadFrom                       map[*lane]int64
 
@@ -69,7 +70,8 @@ type Aimed struct {
 	// refusedOwner has not committed since its send was refused. A kill would give it the lost records again.
 	refusedOwner moment.Owner
 	// killed is the victim of the last late kill. Its requests may still arrive.
-	killed moment.Owner
+	killed     moment.Owner
+	riskyKills int
 }
 
 // NewAimed plans the faults of a seed. Where a fault has variants, consecutive seeds take them in turn.
@@ -87,6 +89,10 @@ func NewAimed(cfg Config, kinds []Kind) *Aimed {
 	random.Shuffle(len(order)-1, func(i, j int) { order[i+1], order[j+1] = order[j+1], order[i+1] })
 	for i, t := range order {
 		a.todo = append(a.todo, &injection{tactic: t, variant: uint(cfg.Seed), turn: uint(cfg.Seed + i), size: t.size(targetMin + random.Int64N(targetMin))})
+	}
+
+	if slices.Contains(kinds, Kill) && cfg.Unfinished != nil {
+		a.todo = append(a.todo, &injection{tactic: burst, turn: uint(cfg.Seed + len(order)), size: burst.size(targetMin + random.Int64N(targetMin))})
 	}
 	return a
 }
@@ -130,6 +136,9 @@ func (a *Aimed) Step(e moment.Event, now time.Time) Order {
 			a.current.began = now
 		}
 	}
+	if order, risky := a.killAtRisk(c); risky {
+		return order
+	}
 	if a.phase == injecting {
 		return a.inject(c)
 	}
@@ -142,6 +151,7 @@ func (a *Aimed) Step(e moment.Event, now time.Time) Order {
 // count notes a step, and reports whether it has fetched or stored records.
 func (a *Aimed) count(c trigger) bool {
 	a.refusable = a.refusable || c.refusable
+	a.transactional = a.transactional || (c.refusable && c.Transactional)
 	switch {
 	case c.Step == moment.Committed:
 		a.committedAt = c.now
@@ -220,6 +230,9 @@ func (a *Aimed) canHit(t tactic) bool {
 	if t == refuse {
 		return a.refusable
 	}
+	if t == burst {
+		return len(a.pacedLanes()) > 0
+	}
 	onlyProduces := a.fetchedAt.IsZero() && len(a.lanes) == 0 && !a.storedAt.IsZero()
 	return !t.needsConsumer() || !onlyProduces
 }
@@ -259,11 +272,18 @@ func (a *Aimed) choose(f Facts, now time.Time) {
 		l = slices.MaxFunc(lanes, func(x, y *lane) int { return int(left(x) - left(y)) })
 	}
 	if left(l) > 0 {
-		s.to = l.planned + max(1, min(s.size, left(l)/targetShare))
+		size := max(1, min(s.size, left(l)/targetShare))
+		s.send = a.sendToRefuse(s)
+		if s.send == lastSend {
+			size = 1
+			if !a.emptied(l, now) {
+				return
+			}
+		}
+
 		s.lane = l
-		s.from = l.planned
-		l.limit = s.to
-		l.planned = min(s.to+calmRecords, f.End(l.Partition))
+		s.from, s.to = l.planned, l.planned+size
+		l.limit, l.planned = s.to, min(s.to+calmRecords, f.End(l.Partition))
 		a.begin(now)
 	} else if f.InputEnded && now.Sub(a.since) > quietTimeout { // the application may be about to ask for more partitions
 		a.enter(finished, now)
@@ -278,6 +298,7 @@ func (a *Aimed) inject(c trigger) Order {
 		a.noteHit(a.current.tactic)
 	}
 	if a.current.over {
+		a.retryLastSend(a.current)
 		a.settle(c.now)
 	}
 	return order

@@ -2,6 +2,7 @@
 // steps and the time, and returns orders. Package program carries them out.
 //
 // [Aimed] aims each kind of fault at records that the seed chooses. [Kills] only kills, a given number of times.
+// [Trickle] only paces the input.
 package faultplan
 
 import (
@@ -99,7 +100,7 @@ const (
 	Done
 )
 
-// Plan is implemented by [Aimed] and [Kills].
+// Plan is implemented by [Aimed], [Kills] and [Trickle].
 type Plan interface {
 	// Step gets each event before its message goes on.
 	Step(moment.Event, time.Time) Order
@@ -125,4 +126,6 @@ type Config struct {
 	Interval time.Duration
 	// StartTimeout is how long an instance may take to become ready.
 	StartTimeout time.Duration
+	// Unfinished reports whether a commit passes a record that lacks its output. It is nil if the outputs are unknown.
+	Unfinished func(commit moment.Event) bool
 }

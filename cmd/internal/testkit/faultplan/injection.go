@@ -43,6 +43,8 @@ const (
 	refuse
 	// pause freezes an instance until another has processed its records.
 	pause
+	// burst injects nothing itself. It hands out many records at once, so that concurrent handlers overtake each other.
+	burst
 )
 
 func (t tactic) kinds() []Kind {
@@ -68,6 +70,8 @@ func (t tactic) size(usual int64) int64 {
 		return 2
 	case killAfterCommit:
 		return 2 * usual // enough to keep a worker busy
+	case burst:
+		return 3 * usual
 	}
 	return usual
 }
@@ -90,6 +94,11 @@ type injection struct {
 	size          int64
 	// sink is set if the application writes its results where brokers do not see them.
 	sink bool
+	// send is the send to refuse, and tries counts the earlier injections that have not met it.
+	send  send
+	tries int
+	// sent counts the records of the sends that were let through.
+	sent int64
 
 	// The target is the offsets [from, to) of the lane. Without a lane, it is any record.
 	lane     *lane
@@ -242,10 +251,16 @@ func (s *injection) restart(c trigger) Order {
 
 func (s *injection) refuse(c trigger) Order {
 	if s.acted.IsZero() && c.refusable {
-		s.acted = c.now
-		return refusal(c.Event)
+		s.sent += c.Records
+		if s.send != middleSend || s.sent > (s.to-s.from)/2 {
+			s.acted = c.now
+			return refusal(c.Event)
+		}
 	}
-	s.over = c.after(s.acted, errorPeriod) || c.after(s.began, stepTimeout)
+
+	// A filter may commit the target with fewer sends than the injection waits for.
+	passed := s.send != firstSend && s.acted.IsZero() && s.inTarget(c, moment.Committed) && c.To >= s.to
+	s.over = passed || c.after(s.acted, errorPeriod) || c.after(s.began, stepTimeout)
 	return Order{}
 }
 
