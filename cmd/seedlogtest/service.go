@@ -82,7 +82,7 @@ func (c *Cluster) RunService(s Service) error {
 	if errors.Is(result.Failure, program.ErrNeverConnected) {
 		return fmt.Errorf("%w with Instance.Dial", result.Failure)
 	}
-	for _, what := range result.Unchecked {
+	for _, what := range append(result.Unchecked, result.CrashNotes()...) {
 		fmt.Fprintf(c.tb.Output(), "report: not checked: %s\n", what)
 	}
 	fmt.Fprintf(c.tb.Output(), "service: %v; %s\n", c.inner.Audit().Evidence(), result.Hits)

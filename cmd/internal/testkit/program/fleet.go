@@ -72,6 +72,8 @@ type fleet struct {
 	missing       map[string]bool // the topics that the program has asked for in vain
 	hits          chaos.Tally
 	hitAt         time.Time // of the last fault
+	rhythm        rhythm
+	startedAt     time.Time // of the newest process
 	inspected     bool
 	gaveUp        bool // the plan has skipped faults
 }
@@ -125,6 +127,8 @@ func (f *fleet) start(instance, restarts int) (*launch, error) {
 		return nil, err
 	}
 	f.newest++
+	f.startedAt = time.Now()
+	f.rhythm.prompted = f.startedAt
 	l := &launch{Process: p, owner: f.newest, instance: instance, orders: make(chan faultplan.Action, 4), hold: new(intercept.Hold)}
 	f.launches = append(f.launches, l)
 	return l, nil
@@ -135,8 +139,8 @@ func (f *fleet) startInput() (Process, error) {
 	defer f.mu.Unlock()
 	p, err := f.Input()
 	if err == nil {
-		f.input = p
-		f.begun = true
+		f.input, f.begun = p, true
+		f.rhythm.prompted = time.Now()
 	}
 	return p, err
 }
@@ -216,8 +220,11 @@ func (f *fleet) React(e moment.Event) (r moment.Reaction) {
 	if l != nil {
 		f.note(l, e)
 	}
-	dead := l == nil && e.Owner != moment.Outsider
-	startingUp := !f.begun && e.Step != moment.Positioned
+	if e.Step == moment.Sending {
+		f.audit.NoteWriter(e.Topic, e.Owner != moment.Outsider)
+	}
+
+	dead, startingUp := l == nil && e.Owner != moment.Outsider, !f.begun && e.Step != moment.Positioned
 	if dead || startingUp || f.spared {
 		return r
 	}
@@ -236,7 +243,8 @@ func (f *fleet) React(e moment.Event) (r moment.Reaction) {
 func (f *fleet) note(l *launch, e moment.Event) {
 	l.note(e.Step)
 	f.ever.note(e.Step)
-	f.visible = f.visible || (e.Step == moment.Polling && f.recognized[e.ClientID])
+	f.rhythm.note(e, f.begun, time.Now())
+	f.visible = f.visible || e.Step == moment.Polling && f.recognized[e.ClientID]
 	if e.Step == moment.TopicMissing && !f.begun {
 		f.missing[e.Topic] = true
 	}
@@ -249,6 +257,15 @@ func (f *fleet) inspect(l *launch) {
 	if !f.inspected && f.Inspect != nil {
 		f.inspected = true
 		f.Inspect(l.Process)
+	}
+}
+
+// inspectAny is for a program that has neither committed nor met a fault.
+func (f *fleet) inspectAny() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.launches) > 0 {
+		f.inspect(f.launches[0])
 	}
 }
 
@@ -317,7 +334,8 @@ func (f *fleet) ready() bool {
 type fleetState struct {
 	signs                   // of all launches
 	stage                   faultplan.Stage
-	hitAt                   time.Time
+	rhythm                  rhythm
+	hitAt, startedAt        time.Time
 	begun, ready, restarted bool
 	// resumed means that a running instance fetches, if the program is a consumer.
 	resumed bool
@@ -330,6 +348,7 @@ func (f *fleet) state(rejoinedSince time.Time) fleetState {
 	defer f.mu.Unlock()
 	return fleetState{
 		signs: f.ever, stage: f.plan.Stage(), hitAt: f.hitAt, begun: f.begun, ready: f.ready(), restarted: int(f.newest) > f.Instances,
+		rhythm: f.rhythm, startedAt: f.startedAt,
 		resumed: slices.ContainsFunc(f.launches, func(l *launch) bool { return l.ending == faultplan.Nothing && (l.polled || !f.ever.polled) }),
 		rejoined: f.all(func(l *launch) bool {
 			return l.connected && (f.ever.confirmed.IsZero() || l.confirmed.After(rejoinedSince))

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"seedlog/cmd/internal/testkit/audit"
+	"seedlog/cmd/internal/testkit/audit/reference"
 	"seedlog/cmd/internal/testkit/chaos"
 	"seedlog/cmd/internal/testkit/faultplan"
 	"seedlog/cmd/internal/testkit/testcluster"
@@ -64,11 +65,21 @@ type Config struct {
 	Input func() (Process, error)
 	// MayHide is set if Owns may not know a program's connections, as when the command starts a container.
 	MayHide bool
-	// Inspect, unless it is nil, is called once: at the program's first commit, or before its first fault.
+	// Inspect, unless it is nil, is called once: at the program's first commit, before its first fault, or at the end of
+	// a service's run without faults.
 	Inspect func(Process)
 
 	Chaos        chaos.Config
 	Expectations []audit.Expectation
+	// References hold the outputs of runs without faults, and Pause the longest Result.Pause of those runs.
+	References []*reference.Reference
+	Pause      time.Duration
+	// InputTopics are created and paced like the inputs of the expectations.
+	InputTopics []string
+	// Recorded names the outputs of a run without faults. Such a run ends when they have settled.
+	Recorded []string
+	// Trickle hands the input of such a run out in small batches.
+	Trickle bool
 	// Log receives a line for each fault.
 	Log io.Writer
 	// Faults are aimed at the program. Without any, it is killed and started again as often as Kills says.
@@ -82,6 +93,8 @@ type Config struct {
 	Timeout time.Duration
 	// Wait is how long a service may make no progress after the faults have ended.
 	Wait time.Duration
+	// WaitChosen is set if the user has chosen Wait, and so asks for all of it where a shorter time is only a guess.
+	WaitChosen bool
 	// Stateless, unless it is nil, reports whether a process has no file or database in which a record could wait, as in an
 	// outbox. The run then ends before Wait if the service has passed over the records that its output lacks.
 	Stateless func(Process) bool
@@ -100,6 +113,13 @@ func (c Config) planConfig() faultplan.Config {
 			p.ExactOutputs = append(p.ExactOutputs, e.Outputs()...)
 		}
 	}
+	for _, r := range c.References {
+		p.Outputs = append(p.Outputs, r.Topics()...)
+		if r.Guarantee == reference.ExactlyOnce {
+			p.ExactOutputs = append(p.ExactOutputs, r.Topics()...)
+		}
+	}
+	p.Inputs = append(p.Inputs, c.InputTopics...)
 	p.Inputs = slices.DeleteFunc(p.Inputs, func(topic string) bool { return slices.Contains(p.Outputs, topic) })
 	return p
 }
@@ -118,6 +138,18 @@ type Result struct {
 	Ended time.Time
 	// Unchecked has lines for the report's list of what was not checked.
 	Unchecked []string
+	// Crashes counts the restarts after the program had failed by itself, as a correct one may after a refused send.
+	Crashes int64
+	// Pause is the longest time for which the program has held a recorded output back.
+	Pause time.Duration
+}
+
+// CrashNotes returns the line about Crashes for the list of what was not checked, if there were any.
+func (r Result) CrashNotes() []string {
+	if r.Crashes == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("why the program failed by itself; its restarts after a failure: %d", r.Crashes)}
 }
 
 // Run runs the program until it exits or has served its input, until its time is up, or until ctx ends. The faults
@@ -127,7 +159,8 @@ func Run(ctx context.Context, cluster *testcluster.Cluster, cfg Config) (result 
 	ctx, cancel := context.WithTimeoutCause(ctx, cfg.Timeout, fmt.Errorf("%w of %v (--timeout)", errTimedOut, cfg.Timeout))
 	defer cancel()
 	cluster.Audit().Expect(cfg.Expectations)
-	if cfg.aimed() {
+	cluster.Audit().ExpectSame(cfg.References)
+	if cfg.aimed() || len(cfg.Recorded) > 0 {
 		warmUp, cancel := context.WithTimeout(ctx, warmUpTimeout)
 		_ = cluster.WarmUp(warmUp) // it only saves the program a few retries
 		cancel()
@@ -156,6 +189,8 @@ func (s *supervisor) complete(r *Result) {
 	r.Faults = s.chaos.Faults()
 	r.Kills = hits[chaos.Kind(faultplan.Kill)]
 	r.Hits = fmt.Sprintf("faults of the program: %v; faults of the brokers: %v", hits, s.chaos.Tally())
+	r.Crashes = s.crashes.Load()
+	r.Pause = s.fleet.state(time.Time{}).rhythm.longestPause
 	if !s.connected() {
 		r.Failure = errors.Join(r.Failure, ErrNeverConnected)
 	}
@@ -184,9 +219,6 @@ func (s *supervisor) complete(r *Result) {
 	if s.woken.Load() {
 		r.Unchecked = append(r.Unchecked, "a long stall of send_offsets_to_transaction (librdkafka#5511): the test closed an idle connection to end it; "+
 			"in production it can last for connections.max.idle.ms, and the transaction then times out")
-	}
-	if n := s.crashes.Load(); n > 0 {
-		r.Unchecked = append(r.Unchecked, fmt.Sprintf("why the program failed by itself; its restarts after a failure: %d", n))
 	}
 	if s.lingered.Load() && !errors.Is(r.Failure, errHung) {
 		r.Unchecked = append(r.Unchecked, "the program's shutdown; it was killed because it did not end after SIGTERM")

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -82,6 +83,9 @@ func (s *service) drive(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+	if len(s.Recorded) > 0 {
+		s.fleet.inspectAny()
+	}
 	s.conclude(last)
 	s.result.Ended = time.Now()
 	s.cluster.AwaitClients(s.result.Ended)
@@ -96,7 +100,7 @@ func (s *service) awaitConsumers(ctx context.Context) {
 		timeout = max(s.Wait, producerTimeout)
 	}
 	hint := sync.OnceFunc(func() {
-		s.chaos.Printf("wait until the program fetches all partitions of %q, the input of the expectations", cfg.Inputs)
+		s.chaos.Printf("wait until the program fetches all partitions of %q, its input", cfg.Inputs)
 	})
 	for began := time.Now(); !decision.mayFeed(s.startSigns(cfg.Inputs), time.Now()) && backoff.Sleep(ctx, progressPoll); {
 		if decision.expected && time.Since(began) > hintDelay {
@@ -143,8 +147,7 @@ func (s *service) feed(ctx context.Context) error {
 
 // watch observes the service until a decision of a new judge ends the wait, and returns the last observation.
 func (s *service) watch(ctx context.Context, over func(*judge, observation) bool) observation {
-	j := &judge{wait: s.Wait, aimed: s.aimed()}
-	began := time.Now()
+	j, began := &judge{wait: s.Wait, aimed: s.aimed(), pause: s.Pause}, time.Now()
 	for {
 		o := s.observe(began)
 		// An observation reads logs, and may take at most a fifth of the time.
@@ -165,11 +168,21 @@ func (s *service) observe(rejoinedSince time.Time) observation {
 		s.askedAt = now
 	}
 	o := observation{Progress: progress, fleetState: state, lacking: s.lack != nil || !state.worked, now: now}
-	if s.Checked { // the check may inspect the results of a later stage
+	o.inputLeft = o.Uncommitted
+	if s.Checked || len(s.Expectations) == 0 { // the results may come from a later stage
 		o.Uncommitted += o.OtherUncommitted
 	}
-	if passedOver := o.Drained && (o.Overtaken || o.skipped()); passedOver && o.resumed {
+
+	// A program that is never killed may keep committed records in its memory for all of Wait.
+	mayDie := s.aimed() || s.Kills > 0
+	passedOver := o.Drained && (o.Overtaken || o.skipped())
+	if passedOver && o.resumed && mayDie && !s.WaitChosen {
 		o.dropped = s.isStateless()
+	}
+
+	o.quietPeriod = state.rhythm.quietPeriod(s.Config, false)
+	if o.quietPeriod > 0 && o.Drained && o.resumed {
+		o.quietPeriod = state.rhythm.quietPeriod(s.Config, s.isStateless())
 	}
 	return o
 }
@@ -197,14 +210,28 @@ func (s *service) conclude(o observation) {
 	case !o.resumed:
 		s.result.Failure = fmt.Errorf("the program has not fetched for %v since its restart (--wait)", s.Wait)
 	case o.MissingKeys > 0:
+		if s.Stateless != nil && !s.isStateless() {
+			s.cluster.Audit().NoteState()
+		}
 		s.chaos.Printf("%v, and the program makes no progress; if it only needs more time, set --wait", o.Backlog)
+	case o.Uncommitted == 0 && !o.settled(time.Time{}):
+		s.result.Unchecked = append(s.result.Unchecked, "whether the program has finished: it was still writing records long after its input; "+
+			"if it only needs more time, raise --wait")
 	case o.Uncommitted == 0:
 	case s.Checked && s.cluster.Audit().Evidence().FetchedAll():
 		// A sink may keep its offsets in its database, or write its last batch at its shutdown.
 		s.chaos.Printf("%v, but the program has fetched them and has made no progress for %v (--wait); the check decides", o.Backlog, s.Wait)
-	case len(s.Expectations) == 0:
-		s.result.Failure = fmt.Errorf("the program has not caught up: %v", o.Backlog)
+		for _, line := range s.cluster.Audit().ShortCommits() {
+			s.chaos.Printf("unless the program keeps its offsets elsewhere: %s", line)
+		}
+	case o.inputLeft > 0 && len(s.Expectations)+len(s.References)+len(s.Recorded) == 0:
+		s.result.Failure = fmt.Errorf("the program has not caught up: %s", s.describeLag(o))
 	default:
-		s.result.Unchecked = append(s.result.Unchecked, fmt.Sprintf("whether the program has finished: %v", o.Backlog))
+		s.result.Unchecked = append(s.result.Unchecked, "whether the program has finished: "+s.describeLag(o))
 	}
+}
+
+// describeLag returns the backlog, and what is wrong with the commits.
+func (s *service) describeLag(o observation) string {
+	return strings.Join(append([]string{o.Backlog.String()}, s.cluster.Audit().ShortCommits()...), "; ")
 }

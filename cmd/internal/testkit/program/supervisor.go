@@ -57,14 +57,12 @@ type supervisor struct {
 }
 
 func newSupervisor(cluster *testcluster.Cluster, cfg Config) *supervisor {
-	f := &fleet{Config: cfg, audit: cluster.Audit(), plan: faultplan.NewKills(cfg.planConfig(), cfg.Kills), missing: map[string]bool{}}
-	f.recognized = map[string]bool{}
-	f.hits = chaos.Tally{}
-	if cfg.aimed() {
-		f.plan = faultplan.NewAimed(cfg.planConfig(), cfg.Faults)
-	}
+	f := &fleet{Config: cfg, audit: cluster.Audit(), plan: newPlan(cfg, cluster.Audit()), missing: map[string]bool{}}
+	f.recognized, f.hits = map[string]bool{}, chaos.Tally{}
+	f.rhythm = rhythm{recorded: cfg.Recorded, expected: cfg.planConfig().Outputs, idleSends: map[string]int{}}
 	s := &supervisor{Config: cfg, cluster: cluster, fleet: f, before: cluster.Audit().Traffic(), served: make(chan struct{})}
 	cfg.Chaos.AimAtWeakAcks = cfg.aimed()
+	cfg.Chaos.Calm = len(cfg.Recorded) > 0
 	cfg.Chaos.When = func() bool {
 		state := f.state(time.Time{})
 		return state.begun && state.stage != faultplan.Undisturbed && cluster.Audit().Traffic() != s.before
@@ -73,6 +71,20 @@ func newSupervisor(cluster *testcluster.Cluster, cfg Config) *supervisor {
 	f.chaos = s.chaos
 	s.watcher = moment.Watch(cluster, f)
 	return s
+}
+
+func newPlan(cfg Config, a *audit.Audit) faultplan.Plan {
+	p := cfg.planConfig()
+	switch {
+	case cfg.Trickle:
+		return faultplan.NewTrickle(p)
+	case !cfg.aimed():
+		return faultplan.NewKills(p, cfg.Kills)
+	case len(p.Outputs) > 0:
+		debts := a.FollowDebts()
+		p.Unfinished = func(e moment.Event) bool { return debts.Unpaid(e.Topic, e.Partition, e.From, e.To) }
+	}
+	return faultplan.NewAimed(p, cfg.Faults)
 }
 
 // connected reports whether the program has sent a request. Without an input, every request is the program's.
@@ -86,7 +98,7 @@ func (s *supervisor) supervise(ctx context.Context) error {
 	var instances, ticks sync.WaitGroup
 	ticks.Go(func() {
 		period := tickPeriod
-		if s.aimed() && len(s.Expectations) == 0 {
+		if s.aimed() && len(s.planConfig().Outputs) == 0 {
 			period = sinkTickPeriod
 		}
 		for backoff.Sleep(ctx, period) {

@@ -67,7 +67,11 @@ type observation struct {
 	lacking bool
 	// dropped means that the service has passed over records, and could hold them only in its memory.
 	dropped bool
-	now     time.Time
+	// inputLeft is the part of Uncommitted that is in the real input, and not in a later stage.
+	inputLeft int64
+	// quietPeriod is how long the outputs that no expectation covers must be quiet.
+	quietPeriod time.Duration
+	now         time.Time
 }
 
 func (o observation) caughtUp() bool { return o.Backlog == audit.Backlog{} && !o.lacking }
@@ -76,6 +80,8 @@ func (o observation) caughtUp() bool { return o.Backlog == audit.Backlog{} && !o
 type judge struct {
 	wait  time.Duration
 	aimed bool
+	// pause is the longest time for which the service holds an output back without faults, if that is known.
+	pause time.Duration
 
 	least                  int64
 	wasLacking, hasResumed bool
@@ -124,17 +130,23 @@ func (j *judge) certain(o observation) bool {
 	} else if o.restarted {
 		gracePeriod = repeatGracePeriod
 	}
-	stuck := j.stuck(o)
-	finished := o.caughtUp() && o.resumed
-	switch settled := j.caughtUp.lasts(finished, gracePeriod, o.now); {
+	held := min(pauseFactor*j.pause, j.wait) // so long, the service may still write a wrong or a missing output
+
+	stuck, finished := j.stuck(o), o.caughtUp() && o.resumed
+	switch lasted := j.caughtUp.lasts(finished, max(gracePeriod, held), o.now); {
 	case o.Broken:
 		return true
 	case finished:
-		return settled
+		return lasted && (o.settled(j.caughtUp.since) || o.now.Sub(j.caughtUp.since) >= max(settleTimeout, 2*j.wait))
 	case o.dropped:
-		return stuck >= min(missingOutputTimeout, j.wait)
+		return stuck >= min(max(missingOutputTimeout, held), j.wait)
 	}
 	return stuck >= j.wait
+}
+
+// settled reports whether the outputs have been quiet for long enough after a given time. A restart begins the period again.
+func (o observation) settled(since time.Time) bool {
+	return min(o.now.Sub(since), o.now.Sub(o.rhythm.wroteAt), o.now.Sub(o.startedAt)) >= o.quietPeriod || o.quietPeriod == 0
 }
 
 // skipped reports whether a drained service has moved past records that it never fetched, as after an offset reset.

@@ -15,6 +15,7 @@ import (
 	"seedlog/cmd/internal/testkit/timeline"
 	"seedlog/cmd/seedlog/internal/devchaos"
 	"seedlog/cmd/seedlog/internal/nodeflags"
+	"seedlog/cmd/seedlog/internal/serde"
 	"seedlog/cmd/seedlog/internal/ui"
 	"seedlog/node/config"
 )
@@ -42,6 +43,8 @@ func (f *Flags) chaosHost() devchaos.Host {
 }
 
 func (s *chaosSite) Nodes() localnode.Cluster { return s.nodes }
+
+func (s *chaosSite) Decoder() *serde.Decoder { return s.flags.decoder }
 
 func (s *chaosSite) Load(n *localnode.Node, log *slog.Logger) (*config.Config, error) {
 	return (&nodeflags.Flags{File: n.File()}).Load(log)

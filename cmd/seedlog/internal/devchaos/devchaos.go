@@ -18,6 +18,7 @@ import (
 	"seedlog/cmd/internal/testkit/testcluster"
 	"seedlog/cmd/internal/testkit/timeline"
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/serde"
 	"seedlog/node/config"
 )
 
@@ -32,6 +33,8 @@ type Site interface {
 	// Serve waits until the nodes are ready, and prints their addresses. It serves the schema registry until stop is
 	// called, and also the console if there is a timeline.
 	Serve(context.Context, *cobra.Command, Dial, *timeline.Timeline) (registryURL string, stop func(), err error)
+	// Decoder reads records through the schema registry, once Serve has returned. It is nil if there is no registry.
+	Decoder() *serde.Decoder
 }
 
 // RunCluster runs a cluster under chaos until ctx ends or a node fails.
@@ -46,6 +49,7 @@ func (f *Flags) RunCluster(ctx context.Context, c *cobra.Command, site Site) err
 			return err
 		}
 		defer stop()
+		cluster.Audit().DecodeWith(decoderFor(site.Decoder()))
 		return reportAtEnd(ctx, c.OutOrStdout(), cluster, chaos.Start(cluster, f.config, c.ErrOrStderr()), f.expectations)
 	})
 }

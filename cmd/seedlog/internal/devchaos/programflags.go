@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"seedlog/cmd/internal/testkit/audit/expect"
 	"seedlog/cmd/internal/testkit/faultplan"
 	"seedlog/cmd/internal/testkit/program"
 	"seedlog/cmd/seedlog/internal/cli"
@@ -29,6 +30,8 @@ type programFlags struct {
 	faults, seeds, junit string
 	parallel             int
 	firstSeed, lastSeed  int
+	same                 referenceFlags
+	verbose              bool
 }
 
 func (f *programFlags) register(c *cobra.Command) {
@@ -44,6 +47,9 @@ func (f *programFlags) register(c *cobra.Command) {
 	c.Flags().IntVar(&f.Instances, "instances", 1, "how many copies of COMMAND run at once; each has its number, from 0, in $SEEDLOG_INSTANCE")
 	c.Flags().IntVar(&f.parallel, "parallel", 1, "how many seeds run side by side")
 	c.Flags().StringVar(&f.junit, "junit", "", "write the result of each seed to this `file`, as JUnit XML")
+	c.Flags().StringArrayVar(&f.InputTopics, "input-topic", nil, "create this `topic` first, and start the input when COMMAND reads it; may be repeated")
+	c.Flags().BoolVarP(&f.verbose, "verbose", "v", true, "also list what was not checked if it does not concern the expectations")
+	f.same.register(c)
 }
 
 // check validates the flags and the command. The argument `seed` is the seed to use without --seeds.
@@ -62,7 +68,8 @@ func (f *programFlags) check(c *cobra.Command, seed int) error {
 		return cli.Usagef("name a command after --")
 	case len(f.command) == 0:
 		return refuseFlags(c, "needs --chaos and a command after --",
-			"seeds", "kill-program", "timeout", "restart-program", "input", "wait", "junit", "check", "program-faults", "instances", "parallel")
+			"seeds", "kill-program", "timeout", "restart-program", "input", "wait", "junit", "check", "program-faults", "instances", "parallel",
+			"expect-same", "ignore-field", "input-topic", "verbose")
 	case f.Kills < 0:
 		return cli.Usagef("--kill-program must not be negative")
 	case f.Timeout <= 0 || f.Wait <= 0:
@@ -73,13 +80,21 @@ func (f *programFlags) check(c *cobra.Command, seed int) error {
 		return cli.Usagef("--check is empty")
 	case c.Flags().Changed("wait") && f.input == "":
 		return cli.Usagef("--wait needs --input")
+	case len(f.InputTopics) > 0 && f.input == "":
+		return cli.Usagef("--input-topic needs --input")
+	}
+	for _, name := range f.InputTopics {
+		if err := expect.CheckName(name); err != nil {
+			return cli.Usagef("--input-topic: %v", err)
+		}
 	}
 	if _, err := exec.LookPath(f.command[0]); err != nil {
 		return cli.Usagef("cannot run the program: %v", err)
 	}
 	// Many services exit with 1 on SIGTERM. Only a run that asks for the program's own faults or for a check judges that.
 	f.AnyShutdownCode = !f.test && !f.Checked && f.faults == noFaults
-	return cmp.Or(f.checkFaults(), f.checkParallel(c), f.checkSeeds(c))
+	f.WaitChosen = c.Flags().Changed("wait")
+	return cmp.Or(f.same.parse(), f.checkFaults(), f.checkParallel(c), f.checkSeeds(c))
 }
 
 func (f *programFlags) checkFaults() error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"seedlog/cmd/internal/testkit/audit"
@@ -29,13 +30,23 @@ func reportAtEnd(ctx context.Context, out io.Writer, cluster *testcluster.Cluste
 // printReport prints what the audit of client traffic found during a --chaos run (see package audit). It
 // returns an error if there are any findings.
 func printReport(out io.Writer, cluster *testcluster.Cluster, expectations []audit.Expectation, ended time.Time, alsoUnchecked ...string) error {
+	findings, unchecked := makeReport(cluster, expectations, ended)
+	return printFindings(out, findings, slices.Concat(unchecked, []string{unsentRecords}, alsoUnchecked))
+}
+
+// unsentRecords is what no report can check.
+const unsentRecords = "records that a client gave up before they reached a broker; only the result of each send shows them"
+
+func makeReport(cluster *testcluster.Cluster, expectations []audit.Expectation, ended time.Time) (findings []audit.Finding, unchecked []string) {
 	cluster.Audit().Expect(expectations)
 	cluster.AwaitClients(ended)
 	ctx, cancel := context.WithTimeout(context.Background(), reportTimeout)
 	defer cancel()
-	findings, unchecked := cluster.Report(ctx, ended)
-	unchecked = append(unchecked, "records that a client gave up before they reached a broker; only the result of each send shows them")
-	for _, what := range append(unchecked, alsoUnchecked...) {
+	return cluster.Report(ctx, ended)
+}
+
+func printFindings(out io.Writer, findings []audit.Finding, unchecked []string) error {
+	for _, what := range unchecked {
 		fmt.Fprintf(out, "report: not checked: %s\n", what)
 	}
 	for _, finding := range findings {

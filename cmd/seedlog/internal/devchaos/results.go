@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"seedlog/cmd/internal/junit"
 	"seedlog/cmd/seedlog/internal/cli"
@@ -46,6 +47,16 @@ func (r *seedResults) add(run *seedRun) error {
 		return fmt.Errorf("%s: %w", c.Name, run.err)
 	}
 	_, err := fmt.Fprintf(r.out, "%s: %s\n", c.Name, verdict)
+	return errors.Join(err, saved)
+}
+
+// failReferences records why no seed can run, and returns that error.
+func (r *seedResults) failReferences(err error, took time.Duration) error {
+	r.cases = append(r.cases, junit.Case{Name: "reference runs", Duration: took, Error: &junit.Problem{Message: err.Error()}})
+	saved := r.save()
+	if errors.Is(err, cli.ErrInterrupted) {
+		return cli.ErrInterrupted
+	}
 	return errors.Join(err, saved)
 }
 

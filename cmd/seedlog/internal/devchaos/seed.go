@@ -8,11 +8,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"seedlog/cmd/internal/testkit/audit/reference"
 	"seedlog/cmd/internal/testkit/command"
 	"seedlog/cmd/internal/testkit/program"
 	"seedlog/cmd/internal/testkit/testcluster"
@@ -32,9 +34,13 @@ type Host struct {
 	Prepare func(dir string, port int, settings []string) (Site, error)
 }
 
-// seedRun is the test of a program with one seed.
+// seedRun is the test of a program with one seed, or a reference run.
 type seedRun struct {
-	seed  int
+	seed int
+	// reference is 1 or 2 in a reference run, which has no faults. It leaves a Run for each --expect-same in recorded.
+	reference int
+	recorded  []reference.Run
+
 	flags Flags
 	c     *cobra.Command
 	// The user's commands write to stdout and stderr.
@@ -55,13 +61,30 @@ type seedRun struct {
 	faults, report strings.Builder
 }
 
+// begin starts the run, unless it has an error already. The channel is closed at its end.
+func (r *seedRun) begin(ctx context.Context, host Host) <-chan struct{} {
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		began := time.Now()
+		if r.err == nil {
+			r.err = r.run(ctx, host)
+		}
+		if ctx.Err() != nil {
+			r.err = cli.ErrInterrupted
+		}
+		r.took = time.Since(began)
+	}()
+	return ended
+}
+
 // run tests the command on a new cluster. The error is a failure of the cluster, not of the program.
 func (r *seedRun) run(ctx context.Context, host Host) (err error) {
 	r.flags.config.Seed = r.seed
-	if r.c.Flags().Changed("ui") {
+	if r.c.Flags().Changed("ui") && r.reference == 0 {
 		r.flags.config.Timeline = new(timeline.Timeline)
 	}
-	if !r.c.Flags().Changed("data-dir") {
+	if !r.c.Flags().Changed("data-dir") || r.reference > 0 {
 		if host.Dir, err = os.MkdirTemp("", "seedlog-dev-"); err != nil {
 			return err
 		}
@@ -80,8 +103,8 @@ func (r *seedRun) run(ctx context.Context, host Host) (err error) {
 			return err
 		}
 		defer stop()
-		r.brokers = site.Nodes().Brokers()
-		r.registryURL = url
+		r.brokers, r.registryURL = site.Nodes().Brokers(), url
+		cluster.Audit().DecodeWith(decoderFor(site.Decoder()))
 		return r.test(ctx, cluster)
 	})
 }
@@ -131,9 +154,9 @@ func (r *seedRun) config() program.Config {
 	if r.inspected != nil {
 		cfg.Inspect = func(p program.Process) { r.inspected <- r.shared(p.(*command.Group)) }
 	}
-	// A program that is never killed may keep committed records in its memory for all of --wait.
-	if mayDie := len(f.Faults) > 0 || f.Kills > 0; mayDie && !r.c.Flags().Changed("wait") {
-		cfg.Stateless = func(p program.Process) bool { return !r.usesScratch() && p.(*command.Group).Stateless(r.addresses()) }
+	cfg.Stateless = func(p program.Process) bool { return !r.usesScratch() && p.(*command.Group).Stateless(r.addresses()) }
+	if r.reference > 0 {
+		return r.withoutFaults(cfg)
 	}
 	return cfg
 }
@@ -163,10 +186,16 @@ func (r *seedRun) test(ctx context.Context, cluster *testcluster.Cluster) (err e
 	if errors.Is(r.Failure, program.ErrNeverConnected) {
 		r.Failure = fmt.Errorf("%w to the address in $%s", r.Failure, addressVariable)
 	}
+	if r.reference > 0 {
+		if r.Failure == nil {
+			r.Failure = r.record(cluster)
+		}
+		return nil
+	}
+
 	r.noteUnchecked()
-	out := io.MultiWriter(&r.report, r.c.OutOrStdout())
-	completed := r.Failure == nil && !r.CutShort
-	r.Failure = errors.Join(r.Failure, printReport(out, cluster, r.flags.expectations, r.Ended, r.Unchecked...))
+	out, completed := io.MultiWriter(&r.report, r.c.OutOrStdout()), r.Failure == nil && !r.CutShort
+	r.Failure = errors.Join(r.Failure, r.printReport(out, cluster))
 	// The audit is asked first, because it would take the clients of the check for the program's.
 	evidence := cluster.Audit().Evidence().String()
 	suspicion := cluster.Audit().Suspicion()
@@ -185,6 +214,24 @@ func (r *seedRun) test(ctx context.Context, cluster *testcluster.Cluster) (err e
 	return nil
 }
 
+// printReport returns an error if there are findings. Without --verbose, it lists only the doubts about what the user
+// has asked for. If the user has asked for nothing, those are all doubts about this run.
+func (r *seedRun) printReport(out io.Writer, cluster *testcluster.Cluster) error {
+	findings, unchecked := makeReport(cluster, r.flags.expectations, r.Ended)
+	if r.flags.program.verbose {
+		return printFindings(out, findings, slices.Concat(unchecked, []string{unsentRecords}, r.Unchecked, r.CrashNotes()))
+	}
+	if r.judgesResults() {
+		unchecked = cluster.Audit().Doubts()
+	}
+	return printFindings(out, findings, append(unchecked, r.Unchecked...))
+}
+
+// judgesResults reports whether an expectation or a check says what the program must have done.
+func (r *seedRun) judgesResults() bool {
+	return r.flags.program.Checked || len(r.flags.expectations)+len(r.flags.program.References) > 0
+}
+
 func (r *seedRun) noteUnchecked() {
 	f := &r.flags.program
 	ended := "the program ended"
@@ -199,8 +246,8 @@ func (r *seedRun) noteUnchecked() {
 	if r.Kills < f.Kills {
 		r.Unchecked = append(r.Unchecked, fmt.Sprintf("%s after %d of its %d kills", ended, r.Kills, f.Kills))
 	}
-	if f.input != "" && f.checkCommand == "" && len(r.flags.expectations) == 0 {
-		r.Unchecked = append(r.Unchecked, "whether the service's results are complete; add an expectation or --check")
+	if f.input != "" && !r.judgesResults() {
+		r.Unchecked = append(r.Unchecked, "whether the service's results are complete; add --expect-same or --check")
 	}
 	if f.Checked && r.seed > f.firstSeed && !r.usesScratch() {
 		note := "whether the check sees the results of an earlier seed; keep them in $" + scratchVariable + ", or delete them in each seed"

@@ -34,6 +34,12 @@ func (f *Flags) RunProgram(c *cobra.Command, host Host) error {
 		s.width = 1
 		s.probing = true
 	}
+	if len(f.program.same.specs) > 0 {
+		began := time.Now()
+		if err := s.recordReferences(ctx); err != nil {
+			return results.failReferences(err, time.Since(began))
+		}
+	}
 	if err := s.run(ctx, results); err != nil {
 		return err
 	}
@@ -43,7 +49,7 @@ func (f *Flags) RunProgram(c *cobra.Command, host Host) error {
 // scheduler runs seeds side by side, and prints them in order. A seed that starts when all earlier ones are printed
 // writes directly to the output, and any other to a spool.
 //
-// Unless the user has chosen how many seeds run at once, the first one starts alone. The others join it if its program
+// Unless the user has chosen how many seeds run at once, the first run starts alone. The others join it if its program
 // uses nothing that they would share, such as a port or a database.
 type scheduler struct {
 	flags *Flags
@@ -86,9 +92,13 @@ func (s *scheduler) run(ctx context.Context, results *seedResults) error {
 	return nil
 }
 
-func (s *scheduler) start(ctx context.Context, seed int) {
+func (s *scheduler) newRun(seed int) *seedRun {
 	own := *s.c // with writers of its own
-	run := &seedRun{seed: seed, flags: *s.flags, c: &own, stdout: os.Stdout, stderr: os.Stderr}
+	return &seedRun{seed: seed, flags: *s.flags, c: &own, stdout: os.Stdout, stderr: os.Stderr}
+}
+
+func (s *scheduler) start(ctx context.Context, seed int) {
+	run := s.newRun(seed)
 	if s.probing {
 		run.inspected = s.inspected
 		s.probing = false
@@ -99,14 +109,7 @@ func (s *scheduler) start(ctx context.Context, seed int) {
 	s.unprinted = append(s.unprinted, run)
 	s.running++
 	go func() {
-		began := time.Now()
-		if run.err == nil {
-			run.err = run.run(ctx, s.host)
-		}
-		if ctx.Err() != nil {
-			run.err = cli.ErrInterrupted
-		}
-		run.took = time.Since(began)
+		<-run.begin(ctx, s.host)
 		s.ended <- run
 	}()
 }

@@ -20,12 +20,14 @@ $SEEDLOG_BOOTSTRAP_SERVERS. It is killed and restarted, and some of its sends fa
 die, move leadership and lose responses. If COMMAND exits after an error, it is started again.
 
 A service does not exit, so name a command that writes a few hundred records for it with --input.
-Say what the service must have done with an expectation, or with --check. Keep its files in
-$SEEDLOG_SCRATCH, which is a new folder for each seed.
+Name its output topic with --expect-same. The service then first runs twice without faults, and
+each seed must give the same outputs. For results outside Kafka, use --check. Keep the service's
+files in $SEEDLOG_SCRATCH, which is a new folder for each run.
 
 The seeds run side by side, unless COMMAND is seen to use a port, a server or a file that they
 would share. Topics have three partitions by default. The exit code is 1 if a seed fails.`
-	c.Example = "  seedlog test --input ./place-orders --expect-at-least-once orders:invoices -- python service.py\n" +
+	c.Example = "  seedlog test --input ./place-orders --expect-same invoices -- python service.py\n" +
+		"  seedlog test --input ./place-orders --expect-same totals:last-value --ignore-field json=updated_at -- python totals.py\n" +
 		"  seedlog test --input ./place-orders --check 'python count_rows.py' -- python sink.py\n" +
 		"  seedlog test --seed 3 --instances 2 --input ./place-orders --expect-exactly-once orders:invoices -- java -jar billing.jar"
 	for name, value := range map[string]string{
@@ -34,6 +36,7 @@ would share. Topics have three partitions by default. The exit code is 1 if a se
 		"parallel":        "5",
 		"program-faults":  allFaults,
 		"restart-program": "true",
+		"verbose":         "false",
 		"chaos-interval":  program.QuickInterval.String(),
 	} {
 		flag := c.Flags().Lookup(name)

@@ -1,0 +1,51 @@
+package program
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"seedlog/cmd/internal/testkit/moment"
+)
+
+// In each history the input has ended, and is consumed, at second 0.
+func TestAServiceHasFinishedWhenItsOutputsHaveSettled(t *testing.T) {
+	check, recording := Config{Checked: true, Wait: time.Minute}, Config{Recorded: []string{"out"}, Wait: time.Minute}
+	patient := Config{Checked: true, Wait: 30 * time.Second, WaitChosen: true}
+	var forever []int64
+	for second := range int64(1000) {
+		forever = append(forever, second)
+	}
+
+	for name, c := range map[string]struct {
+		cfg       Config
+		stateless bool
+		// idle counts the sends before the input.
+		idle   int
+		writes []int64
+		want   int64
+	}{
+		"a sink":                              {cfg: check, want: 0},
+		"a service that nothing judges":       {cfg: Config{Wait: time.Minute}, writes: []int64{0, 5}, want: 0},
+		"a filter":                            {cfg: recording, stateless: true, writes: []int64{0}, want: 3},
+		"a service without an output":         {cfg: recording, stateless: true, want: 60},
+		"a relay":                             {cfg: check, writes: []int64{0, 5, 10, 15}, want: 30},
+		"a relay that slows down":             {cfg: recording, writes: []int64{0, 10, 29}, want: 67},
+		"a slow relay with a chosen wait":     {cfg: patient, writes: []int64{0, 25, 50, 75}, want: 105},
+		"a heartbeat":                         {cfg: check, idle: 2, writes: forever, want: 0},
+		"a service that never ceases to send": {cfg: check, writes: forever, want: 180},
+	} {
+		j := judge{wait: c.cfg.Wait}
+		r := rhythm{recorded: c.cfg.Recorded, idleSends: map[string]int{"out": c.idle}, prompted: time.Unix(1, 0)}
+		got := secondsUntil(func(second int64, now time.Time) bool {
+			if slices.Contains(c.writes, second) {
+				r.note(moment.Event{Step: moment.Stored, Topic: "out"}, true, now)
+			}
+			state := fleetState{resumed: true, rejoined: true, rhythm: r}
+			return j.certain(observation{fleetState: state, quietPeriod: r.quietPeriod(c.cfg, c.stateless), now: now})
+		})
+		if got != c.want {
+			t.Errorf("%s is stopped after %d s, want %d s", name, got, c.want)
+		}
+	}
+}
