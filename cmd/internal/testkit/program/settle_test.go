@@ -49,3 +49,16 @@ func TestAServiceHasFinishedWhenItsOutputsHaveSettled(t *testing.T) {
 		}
 	}
 }
+
+func TestAServiceThatWritesWithoutCommitsIsNotStuck(t *testing.T) {
+	j := judge{wait: time.Minute}
+	got := secondsUntil(func(second int64, now time.Time) bool {
+		state := fleetState{resumed: true, rhythm: rhythm{wroteAt: time.Unix(1+min(second, 100), 0)}}
+		o := observation{fleetState: state, quietPeriod: 15 * time.Second, now: now}
+		o.Uncommitted = 200
+		return j.certain(o)
+	})
+	if got != 115 {
+		t.Errorf("a service that writes for 100 s is stopped after %d s, want 115 s", got)
+	}
+}

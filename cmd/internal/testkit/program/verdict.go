@@ -132,14 +132,18 @@ func (j *judge) certain(o observation) bool {
 	}
 	held := min(pauseFactor*j.pause, j.wait) // so long, the service may still write a wrong or a missing output
 
+	patience := max(settleTimeout, 2*j.wait)
+
 	stuck, finished := j.stuck(o), o.caughtUp() && o.resumed
 	switch lasted := j.caughtUp.lasts(finished, max(gracePeriod, held), o.now); {
 	case o.Broken:
 		return true
 	case finished:
-		return lasted && (o.settled(j.caughtUp.since) || o.now.Sub(j.caughtUp.since) >= max(settleTimeout, 2*j.wait))
+		return lasted && (o.settled(j.caughtUp.since) || o.now.Sub(j.caughtUp.since) >= patience)
 	case o.dropped:
 		return stuck >= min(max(missingOutputTimeout, held), j.wait)
+	case o.now.Sub(o.rhythm.wroteAt) < o.quietPeriod: // a service that commits seldom shows its progress only in its outputs
+		return stuck >= patience
 	}
 	return stuck >= j.wait
 }

@@ -103,19 +103,24 @@ func (h History) dropped(fetch, commit int) Diagnosis {
 		return h.conclude(rebalance, "the record was committed before its output was written, and a rebalance came in between", h.commitLast(commit))
 	}
 	if h.HasOutput {
-		return h.conclude(overtaken, "no output reached a broker, so the application swallowed an error or gave up the send", h.Producer.Advise(CheckSends))
+		d := h.unknown(overtaken, "no output reached a broker, so the application swallowed an error, or its handler never finished the record")
+		d.Remedy = h.Producer.Advise(CheckSends) + ifConcurrent
+		return d
 	}
 	d := h.unknown(overtaken, "no output reached a broker, so the application may have filtered the record, swallowed an error or given up the send")
 	d.Remedy = ifFiltered + d.Remedy
 	return d
 }
 
-const ifFiltered = "if the record is filtered on purpose, test the service with --expect-same; otherwise "
+const (
+	ifFiltered   = "if the record is filtered on purpose, use seedlog test --expect-same; otherwise "
+	ifConcurrent = "; if handlers run concurrently, commit only up to the oldest unfinished record of each partition"
+)
 
 // passedOver explains a committed record that had no output at the program's end, although later records had theirs.
 func (h History) passedOver(commit, end int) Diagnosis {
 	d := h.interrupted(commit, end)
-	d.Remedy += "; if handlers run concurrently, commit only up to the oldest unfinished record of each partition"
+	d.Remedy += ifConcurrent
 	if h.HasOutput {
 		d.Cause = "later records overtook this one, a commit passed it before its output was written, and the program ended in between"
 		return d
