@@ -26,6 +26,7 @@ func (c client) expectSame(text string) {
 	ref, err := reference.New(spec, run, run)
 	c.must(err)
 	c.audit().ExpectSame([]*reference.Reference{ref})
+	c.t.Cleanup(func() { c.audit().ExpectSame(nil) }) // the cluster's last report would fail the test
 }
 
 func (c client) fetchAll() {

@@ -95,7 +95,7 @@ func (s sameness) reportUnexpected() {
 
 func (s sameness) reportValues() {
 	d := s.outline().Changed()
-	s.add(DifferentValues, fmt.Sprintf("in %s, %d keys end with another value than in the reference runs, which have %d keys (%s): %s",
+	s.add(DifferentValues, fmt.Sprintf("%s differs from the reference runs in the last value of %d of their %d keys (%s): %s",
 		s.reference.Name(), s.WrongKeys(), s.reference.Size(), s.WrongValue(), d.Cause), d.Remedy)
 }
 
