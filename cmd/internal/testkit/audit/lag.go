@@ -36,7 +36,8 @@ func (a *Audit) ShortCommits() (lines []string) {
 			left := tl.records.without(spans{{0, max(offset, 0)}})
 			s := subscription{key.name, topic.Name}
 			lags[s] = append(lags[s], diagnose.Lag{
-				Partition: key.partition.Partition, Records: tl.records.size(), Uncommitted: left.size(), Unfetched: left.without(uses[key.partition].fetched).size(),
+				Partition: key.partition.Partition, Records: tl.records.size(),
+				Uncommitted: left.size(), Unfetched: left.without(uses[key.partition].fetched).size(),
 			})
 		}
 	})

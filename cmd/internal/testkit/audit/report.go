@@ -41,7 +41,8 @@ const (
 
 // OfExpectation reports whether findings of this kind come from an Expectation or a reference.
 func (k Kind) OfExpectation() bool {
-	return slices.Contains([]Kind{MissingKeys, RepeatedKeys, ReorderedKeys, Unverifiable, MissingRecords, RepeatedRecords, DifferentRecords, DifferentValues}, k)
+	kinds := []Kind{MissingKeys, RepeatedKeys, ReorderedKeys, Unverifiable, MissingRecords, RepeatedRecords, DifferentRecords, DifferentValues}
+	return slices.Contains(kinds, k)
 }
 
 // Finding is one mistake of one client, or an Expectation that does not hold.

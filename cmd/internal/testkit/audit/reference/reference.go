@@ -129,7 +129,8 @@ func (r *Reference) disagreement(onlyFirst, onlySecond []Record, first, second R
 	}
 	last := lastValues(first.Outputs)
 	if len(last) < len(first.Outputs) && maps.Equal(count(last), count(lastValues(second.Outputs))) {
-		remedies = append(remedies, fmt.Sprintf("the last value of each key is the same, so for an aggregation use --expect-same %s:%s", r.Outputs[0], LastValue))
+		flag := fmt.Sprintf("--expect-same %s:%s", r.Outputs[0], LastValue)
+		remedies = append(remedies, "the last value of each key is the same, so for an aggregation use "+flag)
 	}
 	switch {
 	case slices.Contains(change.Fields, "value"):
