@@ -12,7 +12,8 @@ import (
 // caller must not pause or kill a node during the call.
 func (a *Audit) ShortCommits() (lines []string) {
 	a.mu.Lock()
-	r, uses := a.newReport(), a.partitionUses()
+	r := a.newReport()
+	uses := a.partitionUses()
 	positions := map[consumerKey]int64{}
 	for key, offset := range a.positions {
 		positions[key] = *offset

@@ -193,7 +193,7 @@ func (f *follower) measureExpectations(t *task.T, r *report, p *Progress) {
 			continue
 		}
 		p.MissingKeys += c.tally.Missing + c.tally.Shortfall()
-		p.Broken = p.Broken || e.ExactlyOnce && c.tally.Repeated > 0 && !c.trimmed[e.Input]
+		p.Broken = p.Broken || (e.ExactlyOnce && c.tally.Repeated > 0 && !c.trimmed[e.Input])
 		overtaken = overtaken && (c.tally.Missing == 0 || c.tally.Overtaken())
 	}
 

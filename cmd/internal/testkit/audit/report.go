@@ -99,7 +99,8 @@ func (a *Audit) Report(begunBy time.Time) (findings []Finding, unchecked []strin
 	reused := a.sequences.byTopic()
 	r := a.newReport()
 	r.repeatable = a.repeatableTopics()
-	r.findings, r.unchecked = a.openTransactions(begunBy), slices.Collect(maps.Keys(a.unchecked))
+	r.findings = a.openTransactions(begunBy)
+	r.unchecked = slices.Collect(maps.Keys(a.unchecked))
 	if !a.reserveMemory(0) {
 		r.notChecked("the requests after the report had used its %d MiB", stateMaxBytes>>20)
 	}

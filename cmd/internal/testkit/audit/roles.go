@@ -32,7 +32,8 @@ func (a *Audit) topicsWritten(by func(writers) bool) []string {
 
 // ownTopics returns the topics that only the program writes, apart from the inputs of expectations.
 func (a *Audit) ownTopics() map[meta.UUID]bool {
-	own, image := map[meta.UUID]bool{}, a.cluster.Image()
+	own := map[meta.UUID]bool{}
+	image := a.cluster.Image()
 	for name, w := range a.writers {
 		named := slices.ContainsFunc(a.expectations, func(e Expectation) bool { return e.Input == name })
 		if topic := image.Topic(name); topic != nil && !w.outsider && !named {

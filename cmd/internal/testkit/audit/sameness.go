@@ -124,7 +124,8 @@ func (s sameness) explain(t *task.T, wrong []reference.Record, examine func(diag
 func (s sameness) traceSources(t *task.T, wrong []reference.Record) (v *verdict, sources wrongRecords) {
 	ref := s.reference
 	var affected []reference.Content
-	isWrong, isAffected := map[reference.Content]bool{}, map[reference.Content]bool{}
+	isWrong := map[reference.Content]bool{}
+	isAffected := map[reference.Content]bool{}
 	for _, rec := range wrong[:min(len(wrong), examplesMax)] {
 		isWrong[rec.Content] = true
 		if source, found := ref.Source(rec.Content); found && !isAffected[source] {

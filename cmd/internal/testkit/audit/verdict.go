@@ -65,7 +65,9 @@ func (w *wrongRecords) add(rec identified, example expect.ID) {
 // judge compares the topics of an expectation. It reads them twice, because a tally has only the hashes of the IDs.
 func (r *report) judge(t *task.T, e Expectation) *verdict {
 	v := &verdict{report: r, comparison: newComparison(e, r.decoder)}
-	v.order, v.unmatched, v.matched = expect.NewOrder(v.tally), make([]wrongRecords, len(v.topics)), make([]int64, len(v.topics))
+	v.order = expect.NewOrder(v.tally)
+	v.unmatched = make([]wrongRecords, len(v.topics))
+	v.matched = make([]int64, len(v.topics))
 	v.err = v.update(t, r)
 	for topic := len(v.topics) - 1; topic >= 0 && v.err == nil; topic-- { // the order of the input is judged last
 		v.rescan(t, topic, func(rec identified) {

@@ -283,7 +283,8 @@ func (a *Aimed) choose(f Facts, now time.Time) {
 
 		s.lane = l
 		s.from, s.to = l.planned, l.planned+size
-		l.limit, l.planned = s.to, min(s.to+calmRecords, f.End(l.Partition))
+		l.limit = s.to
+		l.planned = min(s.to+calmRecords, f.End(l.Partition))
 		a.begin(now)
 	} else if f.InputEnded && now.Sub(a.since) > quietTimeout { // the application may be about to ask for more partitions
 		a.enter(finished, now)

@@ -98,7 +98,9 @@ func (x *exchange) produce(req *kmsg.ProduceRequest) {
 				x.transaction(*req.TransactionID, h.ProducerID, h.ProducerEpoch)
 			}
 			e := x.in(t.Topic, t.TopicID, p.Partition)
-			e.Transactional, e.NoAcks, counts[e.Where()] = req.TransactionID != nil, req.Acks == 0, int64(h.Count)
+			e.Transactional = req.TransactionID != nil
+			e.NoAcks = req.Acks == 0
+			counts[e.Where()] = int64(h.Count)
 			e.Records = int64(h.Count)
 			x.emit(Sending, e)
 			if e.NoAcks {

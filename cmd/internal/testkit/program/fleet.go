@@ -139,7 +139,8 @@ func (f *fleet) startInput() (Process, error) {
 	defer f.mu.Unlock()
 	p, err := f.Input()
 	if err == nil {
-		f.input, f.begun = p, true
+		f.input = p
+		f.begun = true
 		f.rhythm.prompted = time.Now()
 	}
 	return p, err
@@ -224,7 +225,8 @@ func (f *fleet) React(e moment.Event) (r moment.Reaction) {
 		f.audit.NoteWriter(e.Topic, e.Owner != moment.Outsider)
 	}
 
-	dead, startingUp := l == nil && e.Owner != moment.Outsider, !f.begun && e.Step != moment.Positioned
+	dead := l == nil && e.Owner != moment.Outsider
+	startingUp := !f.begun && e.Step != moment.Positioned
 	if dead || startingUp || f.spared {
 		return r
 	}
@@ -244,7 +246,7 @@ func (f *fleet) note(l *launch, e moment.Event) {
 	l.note(e.Step)
 	f.ever.note(e.Step)
 	f.rhythm.note(e, f.begun, time.Now())
-	f.visible = f.visible || e.Step == moment.Polling && f.recognized[e.ClientID]
+	f.visible = f.visible || (e.Step == moment.Polling && f.recognized[e.ClientID])
 	if e.Step == moment.TopicMissing && !f.begun {
 		f.missing[e.Topic] = true
 	}

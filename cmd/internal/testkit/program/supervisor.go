@@ -58,7 +58,8 @@ type supervisor struct {
 
 func newSupervisor(cluster *testcluster.Cluster, cfg Config) *supervisor {
 	f := &fleet{Config: cfg, audit: cluster.Audit(), plan: newPlan(cfg, cluster.Audit()), missing: map[string]bool{}}
-	f.recognized, f.hits = map[string]bool{}, chaos.Tally{}
+	f.recognized = map[string]bool{}
+	f.hits = chaos.Tally{}
 	f.rhythm = rhythm{recorded: cfg.Recorded, expected: cfg.planConfig().Outputs, idleSends: map[string]int{}}
 	s := &supervisor{Config: cfg, cluster: cluster, fleet: f, before: cluster.Audit().Traffic(), served: make(chan struct{})}
 	cfg.Chaos.AimAtWeakAcks = cfg.aimed()

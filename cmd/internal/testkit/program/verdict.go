@@ -134,7 +134,8 @@ func (j *judge) certain(o observation) bool {
 
 	patience := max(settleTimeout, 2*j.wait)
 
-	stuck, finished := j.stuck(o), o.caughtUp() && o.resumed
+	stuck := j.stuck(o)
+	finished := o.caughtUp() && o.resumed
 	switch lasted := j.caughtUp.lasts(finished, max(gracePeriod, held), o.now); {
 	case o.Broken:
 		return true

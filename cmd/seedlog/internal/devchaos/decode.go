@@ -20,9 +20,11 @@ func decoderFor(registry *serde.Decoder) expect.Decoder {
 		return nil
 	}
 	return func(topic string, r *record.Record, isKey bool) []byte {
-		part, data := serde.Value, r.Value
+		part := serde.Value
+		data := r.Value
 		if isKey {
-			part, data = serde.Key, r.Key
+			part = serde.Key
+			data = r.Key
 		}
 		var headers []kgo.RecordHeader
 		for _, h := range r.Headers {

@@ -103,7 +103,8 @@ func (r *seedRun) run(ctx context.Context, host Host) (err error) {
 			return err
 		}
 		defer stop()
-		r.brokers, r.registryURL = site.Nodes().Brokers(), url
+		r.brokers = site.Nodes().Brokers()
+		r.registryURL = url
 		cluster.Audit().DecodeWith(decoderFor(site.Decoder()))
 		return r.test(ctx, cluster)
 	})
@@ -194,7 +195,8 @@ func (r *seedRun) test(ctx context.Context, cluster *testcluster.Cluster) (err e
 	}
 
 	r.noteUnchecked()
-	out, completed := io.MultiWriter(&r.report, r.c.OutOrStdout()), r.Failure == nil && !r.CutShort
+	out := io.MultiWriter(&r.report, r.c.OutOrStdout())
+	completed := r.Failure == nil && !r.CutShort
 	r.Failure = errors.Join(r.Failure, r.printReport(out, cluster))
 	// The audit is asked first, because it would take the clients of the check for the program's.
 	evidence := cluster.Audit().Evidence().String()

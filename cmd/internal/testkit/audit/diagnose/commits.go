@@ -13,7 +13,8 @@ type Lag struct {
 func ShortCommits(group, topic string, lags []Lag) string {
 	var total Lag
 	var untouched []int32
-	behind, oneShort := 0, 0
+	behind := 0
+	oneShort := 0
 	for _, l := range lags {
 		total.Records += l.Records
 		total.Uncommitted += l.Uncommitted

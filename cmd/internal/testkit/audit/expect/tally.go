@@ -133,7 +133,8 @@ func (t *Tally) Add(topic int, partition int32, r *record.Record) {
 	if topic == Input {
 		content := uint32(maphash.Comparable(t.seed, [2]uint64{maphash.Bytes(t.seed, r.Key), maphash.Bytes(t.seed, r.Value)}))
 		if c.Input == 0 {
-			c.Partition, c.Offset = partition, r.Offset
+			c.Partition = partition
+			c.Offset = r.Offset
 			c.ByContent = lack != nil
 			c.content = content
 		}

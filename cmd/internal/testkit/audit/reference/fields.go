@@ -61,10 +61,12 @@ func changeBetween(before, after []Record) (change Change) {
 	differing := map[string]bool{}
 	for _, r := range before[:min(len(before), pairsMax)] {
 		own := r.fields()
-		best, bestScore := -1, 0
+		best := -1
+		bestScore := 0
 		for i, candidate := range candidates {
 			if score := resemblance(own, candidate); score > bestScore && after[i].Topic == r.Topic {
-				best, bestScore = i, score
+				best = i
+				bestScore = score
 			}
 		}
 		if best < 0 {

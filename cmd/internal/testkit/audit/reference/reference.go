@@ -42,7 +42,8 @@ func New(spec Spec, first, second Run) (*Reference, error) {
 
 	other := &Reference{Spec: spec}
 	other.require(second.Outputs)
-	onlyFirst, onlySecond := r.without(other), other.without(r)
+	onlyFirst := r.without(other)
+	onlySecond := other.without(r)
 	if len(onlyFirst)+len(onlySecond) > 0 {
 		return nil, r.disagreement(onlyFirst, onlySecond, first, second)
 	}
