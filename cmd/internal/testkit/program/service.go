@@ -147,8 +147,11 @@ func (s *service) feed(ctx context.Context) error {
 
 // watch observes the service until a decision of a new judge ends the wait, and returns the last observation.
 func (s *service) watch(ctx context.Context, over func(*judge, observation) bool) observation {
-	j := &judge{wait: s.Wait, aimed: s.aimed(), pause: s.Pause}
-	began := time.Now()
+	j, began := &judge{wait: s.Wait, aimed: s.aimed(), pause: s.Pause}, time.Now()
+	if deadline, limited := ctx.Deadline(); limited && s.Checked {
+		j.settleBy = deadline.Add(-shutdownReserve) // the wait is a precaution, and must not fail a seed by itself
+	}
+
 	for {
 		o := s.observe(began)
 		// An observation reads logs, and may take at most a fifth of the time.
@@ -216,8 +219,8 @@ func (s *service) conclude(o observation) {
 		}
 		s.chaos.Printf("%v, and the program makes no progress; if it only needs more time, set --wait", o.Backlog)
 	case o.Uncommitted == 0 && !o.settled(time.Time{}):
-		s.result.Unchecked = append(s.result.Unchecked, "whether the program has finished: it was still writing records long after its input; "+
-			"if it only needs more time, raise --wait")
+		s.result.Unchecked = append(s.result.Unchecked, "whether the program has finished: its outputs had not settled when it was stopped; "+
+			"if it only needs more time, raise --wait and --timeout")
 	case o.Uncommitted == 0:
 	case s.Checked && s.cluster.Audit().Evidence().FetchedAll():
 		// A sink may keep its offsets in its database, or write its last batch at its shutdown.

@@ -18,6 +18,8 @@ const (
 	pauseFactor = 2
 	// settleTimeout, or twice Config.Wait, is how long outputs may go on after the input is consumed.
 	settleTimeout = 3 * time.Minute
+	// shutdownReserve is the last part of Config.Timeout, in which a check no longer waits for quiet outputs.
+	shutdownReserve = 35 * time.Second
 )
 
 // rhythm follows the outputs whose end no expectation can tell.

@@ -62,3 +62,14 @@ func TestAServiceThatWritesWithoutCommitsIsNotStuck(t *testing.T) {
 		t.Errorf("a service that writes for 100 s is stopped after %d s, want 115 s", got)
 	}
 }
+
+func TestTheWaitForQuietOutputsEndsBeforeTheTimeout(t *testing.T) {
+	j := judge{wait: 10 * time.Minute, settleBy: time.Unix(40, 0)}
+	got := secondsUntil(func(_ int64, now time.Time) bool {
+		state := fleetState{resumed: true, rejoined: true, rhythm: rhythm{wroteAt: time.Unix(1, 0)}}
+		return j.certain(observation{fleetState: state, quietPeriod: j.wait, now: now})
+	})
+	if got != 40 {
+		t.Errorf("the service is stopped after %d s, want 40 s", got)
+	}
+}

@@ -82,6 +82,8 @@ type judge struct {
 	aimed bool
 	// pause is the longest time for which the service holds an output back without faults, if that is known.
 	pause time.Duration
+	// settleBy, unless it is zero, ends the wait for quiet outputs.
+	settleBy time.Time
 
 	least                  int64
 	wasLacking, hasResumed bool
@@ -133,6 +135,9 @@ func (j *judge) certain(o observation) bool {
 	held := min(pauseFactor*j.pause, j.wait) // so long, the service may still write a wrong or a missing output
 
 	patience := max(settleTimeout, 2*j.wait)
+	if !j.settleBy.IsZero() && o.now.After(j.settleBy) {
+		o.quietPeriod = 0
+	}
 
 	stuck := j.stuck(o)
 	finished := o.caughtUp() && o.resumed
@@ -143,7 +148,7 @@ func (j *judge) certain(o observation) bool {
 		return lasted && (o.settled(j.caughtUp.since) || o.now.Sub(j.caughtUp.since) >= patience)
 	case o.dropped:
 		return stuck >= min(max(missingOutputTimeout, held), j.wait)
-	case o.now.Sub(o.rhythm.wroteAt) < o.quietPeriod: // a service that commits seldom shows its progress only in its outputs
+	case o.quietPeriod > 0 && o.now.Sub(o.rhythm.wroteAt) < o.quietPeriod: // a service that commits seldom shows its progress only in its outputs
 		return stuck >= patience
 	}
 	return stuck >= j.wait
