@@ -144,7 +144,11 @@ func (d Difference) WrongValue() string {
 func (d Difference) Verified() string {
 	r := d.reference
 	if r.Guarantee == LastValue {
-		return fmt.Sprintf("all %d keys of %s have the last value of the reference runs", r.Size(), r.Name())
+		text := fmt.Sprintf("all %d keys of %s have the last value of the reference runs", r.Size(), r.Name())
+		if slices.ContainsFunc(r.records, func(rec Record) bool { return rec.Key == null }) {
+			text += ", but only the last of the records without a key is compared (give each record a key, or leave out :last-value)"
+		}
+		return text
 	}
 
 	text := fmt.Sprintf("%s has all %d records of the reference runs", r.Name(), r.Size())
