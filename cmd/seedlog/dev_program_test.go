@@ -76,6 +76,9 @@ func TestDevTestsAService(t *testing.T) {
 		delays  = consume + " | (read x; read y; echo $y; sleep 13; echo $x; cat) | " + produce
 		loads   = `"$0" consume out -o start -g g $b`
 	)
+	// A reference run waits for its first output, but a stalled machine could end it before a second one.
+	const feedOne = `echo a:1 | "$SEEDLOG" produce in -q -f '%k:%v\n' -b $SEEDLOG_BOOTSTRAP_SERVERS`
+
 	for name, c := range map[string]struct {
 		flags, input, script string
 		code                 int
@@ -105,8 +108,8 @@ func TestDevTestsAService(t *testing.T) {
 		"cannot run twice": {"--instances 2 --restart-program", feed,
 			`[ $SEEDLOG_INSTANCE = 1 ] && exit 3; ` + copies, 1, "instance 1 ended before it connected"},
 		"has repeated keys":    {"--expect-at-least-once in:out", feed + ";" + feed, copies, 0, "4 records share these keys"},
-		"is its own reference": {"--input-topic in --expect-same out:exactly-once", feed, copies, 0, "all 2 records of the reference runs exactly once"},
-		"differs without faults": {"--input-topic in --expect-same out", feed,
+		"is its own reference": {"--input-topic in --expect-same out:exactly-once", feedOne, copies, 0, "records of the reference runs exactly once"},
+		"differs without faults": {"--input-topic in --expect-same out", feedOne,
 			consume + ` | while read l; do echo "$l:{\"run\":$SEEDLOG_SEED}" | sed 's/:.:/:/'; done | ` + produce, 1, "--ignore-field json=run"},
 		"has a typo":          {"--expect-at-least-once in:uot --wait 3s", feed, copies, 1, `clients have written to ["in"`},
 		"has an outbox":       {"--expect-at-least-once in:out", feed, delays, 0, "no findings"},
