@@ -138,3 +138,50 @@ func TestOnlyTheRealInputMustBeCommitted(t *testing.T) {
 		c.expectText(c.audit().ShortCommits(), "plus one")
 	})
 }
+
+func TestRecordsThatShareAKeyAreMergedOrLost(t *testing.T) {
+	merges := func(c client) {
+		c.expectUndecided("--expect-same invoices:last-value")
+		c.expectText(c.audit().Doubts(), "may merge")
+		if backlog := c.audit().Backlog(); backlog != (audit.Backlog{}) {
+			c.t.Errorf("the backlog is %#v", backlog)
+		}
+	}
+	cases := map[string]func(client){
+		"a merge": func(c client) {
+			c.fetchOne(2)
+			c.fetchOne(3)
+			c.write(invoices, "a=4")
+			c.commit(4)
+			merges(c)
+		},
+		"a merge that a crash repeats": func(c client) {
+			c.fetchOne(2)
+			c.NoteCrash()
+			c.fetchOne(2)
+			c.fetchOne(3)
+			c.write(invoices, "a=4")
+			c.commit(4)
+			c.NoteCrash()
+			merges(c)
+		},
+		"a loss": func(c client) {
+			c.fetchOne(2)
+			c.commit(3)
+			c.NoteCrash()
+			c.fetchOne(3)
+			c.write(invoices, "a=4")
+			c.commit(4)
+			c.expectReport(seedlogtest.MissingKeys, "1 of their records have no output")
+		},
+	}
+	for _, expectation := range []seedlogtest.Option{seedlogtest.ExpectAtLeastOnce(topic, invoices), seedlogtest.ExpectExactlyOnce(topic, invoices)} {
+		inEachCase(t, cases, func(c client) {
+			c.feed("a=1", "a=2", "a=3", "a=4")
+			c.askForOffset()
+			c.fetchOne(0)
+			c.fetchOne(1)
+			c.write(invoices, "a=1", "a=2")
+		}, expectation)
+	}
+}

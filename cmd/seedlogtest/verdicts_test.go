@@ -301,7 +301,7 @@ func TestExpectationsCompareTheKeysOfTwoTopics(t *testing.T) {
 		"a key that the input repeats": func(c client) {
 			c.write("carts", "key=2", "=keyless")
 			c.write(topic, "key=x")
-			c.expectReport(seedlogtest.MissingKeys, "fewer records for 1 of the 2 keys", "last-value")
+			c.expectUndecided("may merge")
 			c.write(topic, "key=y")
 			c.expectUndecided(`1 record of topic "carts" without a key`)
 		},

@@ -13,7 +13,7 @@ import (
 
 const journalMaxBytes = 24 << 20
 
-// journal holds the latest events in their order. It explains findings, and never decides whether there is one.
+// journal holds the latest events in their order. It explains findings, and tells a loss from a merge of records.
 type journal struct {
 	entries   []*journalEntry // never changed once added, so a report can read them without the lock
 	bytes     int

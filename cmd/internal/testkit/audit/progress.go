@@ -192,8 +192,12 @@ func (f *follower) measureExpectations(t *task.T, r *report, p *Progress) {
 			overtaken = false
 			continue
 		}
-		p.MissingKeys += c.tally.Missing + c.tally.Shortfall()
-		p.Broken = p.Broken || (e.ExactlyOnce && c.tally.Repeated > 0 && !c.trimmed[e.Input])
+		p.MissingKeys += c.tally.Missing
+		// The outputs of an application that merges records never catch up, so a shortfall counts only if it would be a finding.
+		if v := (&verdict{report: r, comparison: c}); p.Uncommitted == 0 && c.tally.Shortfall() > 0 && v.losesSharers(t) {
+			p.MissingKeys += c.tally.Shortfall()
+		}
+		p.Broken = p.Broken || e.ExactlyOnce && c.tally.Repeated > 0 && !c.trimmed[e.Input]
 		overtaken = overtaken && (c.tally.Missing == 0 || c.tally.Overtaken())
 	}
 

@@ -146,8 +146,12 @@ func (r *report) checkExpectation(t *task.T, e Expectation) {
 	if v.missing.count > 0 {
 		v.reportMissing(t)
 	}
-	if v.short.count > 0 {
+	lost := v.short.count > 0 && v.losesSharers(t)
+	if lost {
 		v.reportShort()
+	} else if v.short.count > 0 {
+		v.notChecked("%s; the input repeats these %s, and the application may merge their records; to find a loss among them, use seedlog test "+
+			"--expect-same %[3]s:last-value or --expect-same %[3]s", v.describe("has fewer records for", v.short), v.noun(), v.Output)
 	}
 	if v.repeated.count > 0 {
 		v.reportRepeated(t)
@@ -163,7 +167,7 @@ func (r *report) checkExpectation(t *task.T, e Expectation) {
 		v.notChecked("some %s of topic %q: %s", v.noun(), name, doubtDeleted)
 	}
 	// A dead letter, or the output of the instance that took over from a paused one, need not resemble the failed record.
-	if v.tally.Missing+v.short.count == 0 && (len(e.OtherOutputs) > 0 || r.hadPause) {
+	if v.tally.Missing == 0 && !lost && (len(e.OtherOutputs) > 0 || r.hadPause) {
 		r.complete = append(r.complete, e.Outputs()...)
 	}
 }
@@ -205,7 +209,7 @@ func (v *verdict) reportMissing(t *task.T) {
 
 // reportShort has no history to show, because nothing says which of the records that share an ID has no output.
 func (v *verdict) reportShort() {
-	problem := fmt.Sprintf("%s: the input repeats these %s, and %d of their records have no output",
+	problem := fmt.Sprintf("%s: the input repeats these %s, and %d of their records have no output, although each has one where no fault hit the application",
 		v.describe("has fewer records for", v.short), v.noun(), v.tally.Shortfall())
 	switch {
 	case slices.ContainsFunc(v.Outputs(), func(name string) bool { return v.trimmed[name] }):
@@ -213,8 +217,8 @@ func (v *verdict) reportShort() {
 	case v.exited && v.repeated.count > 0: // a runner stops a program once Progress.Broken is set
 		v.notChecked("%s; the program had repeated other records, and may have ended before it reached these", problem)
 	default:
-		v.add(MissingKeys, problem, fmt.Sprintf("to see why the records were lost, match by a unique ID, as in IN@json=PATH:OUT; "+
-			"if the application merges or filters records on purpose, use seedlog test --expect-same %[1]s:last-value or --expect-same %[1]s", v.Output))
+		v.add(MissingKeys, problem, fmt.Sprintf("commit an offset only after the record's output is acknowledged; to see why the records were lost, "+
+			"match by a unique ID, as in IN@json=PATH:OUT, or use seedlog test --expect-same %s", v.Output))
 	}
 }
 
