@@ -43,11 +43,11 @@ func (v *verdict) losesSharers(t *task.T) bool {
 		r.collect(t, topic)
 	}
 
-	fetches := r.lastFetches()
+	fetches := r.fetches()
 	for _, e := range v.journal.entries {
 		switch e.Kind {
 		case diagnose.Fetched:
-			r.ledger.Fetch(fetches[e])
+			r.ledger.Fetch(fetches[e].last, fetches[e].replayed)
 		case diagnose.Written:
 			r.send(e)
 		case diagnose.Killed, diagnose.Stopped, diagnose.Failed:
@@ -70,12 +70,14 @@ func (r *replay) collect(t *task.T, topic int) {
 	})
 }
 
-// take returns the sharers of an event that `taken` lacks, and adds the event's offsets to it.
-func (r *replay) take(e *journalEntry, taken offsetSets) (fresh []sharer) {
+// take splits the sharers of an event by whether `taken` has them, and adds the event's offsets to it.
+func (r *replay) take(e *journalEntry, taken offsetSets) (fresh, known []sharer) {
 	all, set := r.sharers[e.partition], taken[e.partition]
 	i, _ := slices.BinarySearchFunc(all, e.offsets.from, func(s sharer, offset int64) int { return cmp.Compare(s.offset, offset) })
 	for ; i < len(all) && all[i].offset < e.offsets.to; i++ {
-		if !set.contains(all[i].offset) {
+		if set.contains(all[i].offset) {
+			known = append(known, all[i])
+		} else {
 			fresh = append(fresh, all[i])
 		}
 	}
@@ -84,27 +86,36 @@ func (r *replay) take(e *journalEntry, taken offsetSets) (fresh []sharer) {
 		set.add(e.offsets)
 		taken[e.partition] = set
 	}
-	return fresh
+	return fresh, known
 }
 
-// lastFetches returns, for each fetch of the application, the IDs of the input records that it never fetched again.
-func (r *replay) lastFetches() map[*journalEntry][]expect.ID {
+// fetchedIDs holds the IDs of one fetch, by whether the application fetches their records again.
+type fetchedIDs struct{ last, replayed []expect.ID }
+
+// fetches returns the application's fetches of the input.
+func (r *replay) fetches() map[*journalEntry]fetchedIDs {
 	apps := map[replica.Key]application{}
 	for _, key := range r.partitionsOf(r.Input) {
 		apps[key] = r.audit.applicationOf(key, r.Outputs())
 	}
 
-	fetches := map[*journalEntry][]expect.ID{}
+	fetches := map[*journalEntry]fetchedIDs{}
 	later := offsetSets{}
 	for _, e := range slices.Backward(r.journal.entries) {
 		if e.Kind != diagnose.Fetched || !apps[e.partition].owns(e) {
 			continue
 		}
-		for _, s := range r.take(e, later) {
-			fetches[e] = append(fetches[e], s.id)
-		}
+		last, replayed := r.take(e, later)
+		fetches[e] = fetchedIDs{idsOf(last), idsOf(replayed)}
 	}
 	return fetches
+}
+
+func idsOf(sharers []sharer) (ids []expect.ID) {
+	for _, s := range sharers {
+		ids = append(ids, s.id)
+	}
+	return ids
 }
 
 func (r *replay) send(e *journalEntry) {
@@ -113,7 +124,7 @@ func (r *replay) send(e *journalEntry) {
 		return
 	}
 
-	stored := r.take(e, r.written)
+	stored, _ := r.take(e, r.written)
 	for _, s := range stored {
 		if s.committed {
 			r.ledger.Write(s.id, s.content)

@@ -13,6 +13,8 @@ const (
 // A stretch is the time between two crashes of the application.
 type Ledger struct {
 	open map[ID]*account // in this stretch
+	// replayed counts the records of this stretch that will be fetched again, and whose outputs are therefore spare.
+	replayed map[ID]int
 	// lost counts the records of earlier stretches that no output has followed.
 	lost map[ID]int
 	// kept counts the records that were fetched together with another of their ID, and still got an output of their own.
@@ -33,12 +35,18 @@ type account struct {
 }
 
 // NewLedger returns an empty Ledger.
-func NewLedger() *Ledger { return &Ledger{open: map[ID]*account{}, lost: map[ID]int{}} }
+func NewLedger() *Ledger {
+	return &Ledger{open: map[ID]*account{}, replayed: map[ID]int{}, lost: map[ID]int{}}
+}
 
-// Fetch notes the records of one fetch. It must get each record only at its last fetch, because a replay replaces earlier work.
-func (l *Ledger) Fetch(ids []ID) {
+// Fetch notes the records of one fetch. Only those that are fetched for the last time must get an output.
+func (l *Ledger) Fetch(last, replayed []ID) {
+	for _, id := range replayed {
+		l.replayed[id]++
+	}
+
 	counts := map[ID]int{}
-	for _, id := range ids {
+	for _, id := range last {
 		counts[id]++
 	}
 
@@ -57,6 +65,10 @@ func (l *Ledger) Fetch(ids []ID) {
 // Write notes an output with the hash of its content.
 func (l *Ledger) Write(id ID, content uint64) {
 	a := l.open[id]
+	if a == nil && l.replayed[id] > 0 {
+		l.replayed[id]--
+		return
+	}
 	if a == nil {
 		delete(l.lost, id) // the records have survived the crash, in an outbox or in another instance
 		return
@@ -89,6 +101,7 @@ func (l *Ledger) Crash() {
 		l.outlived = l.outlived || (a.owed > lost && a.fetches > 1)
 	}
 	clear(l.open)
+	clear(l.replayed)
 }
 
 // ShowsLoss reports whether the application has one output for each input record, except where a fault has hit it.

@@ -6,7 +6,7 @@ import (
 )
 
 // In a history, "<aab" fetches three records with two IDs, ">ab" writes two outputs, "!a" sends one in vain, "^a" sends that
-// one again, and "kill" is a crash.
+// one again, "?a" fetches a record that will be replayed, and "kill" is a crash.
 func TestALedgerTellsALossFromAMerge(t *testing.T) {
 	for name, c := range map[string]struct {
 		history string
@@ -14,6 +14,7 @@ func TestALedgerTellsALossFromAMerge(t *testing.T) {
 	}{
 		"a commit before the sends":           {"<aab >aab <abab kill <ab >ab", true},
 		"a crash in the middle of a batch":    {"<aaab >aaab <aabb >a kill <ab >ab", true},
+		"a loss and a later replay":           {"<aaa kill ?a >a <a >a", true},
 		"a swallowed error":                   {"<aab !a >ab <a >a", true},
 		"a handler that is overtaken":         {"<aaaaabbbbb >aaaaabbbbb <aaab >aab kill <a >a", true},
 		"keys that seldom repeat":             {"<ab >ab <a kill <b >b", true},
@@ -36,7 +37,9 @@ func TestALedgerTellsALossFromAMerge(t *testing.T) {
 
 			switch step[0] {
 			case '<':
-				l.Fetch(ids)
+				l.Fetch(ids, nil)
+			case '?':
+				l.Fetch(nil, ids)
 			case '>':
 				for _, id := range ids {
 					l.Write(id, 0)
