@@ -197,7 +197,7 @@ func (f *follower) measureExpectations(t *task.T, r *report, p *Progress) {
 		if v := (&verdict{report: r, comparison: c}); p.Uncommitted == 0 && c.tally.Shortfall() > 0 && v.losesSharers(t) {
 			p.MissingKeys += c.tally.Shortfall()
 		}
-		p.Broken = p.Broken || e.ExactlyOnce && c.tally.Repeated > 0 && !c.trimmed[e.Input]
+		p.Broken = p.Broken || (e.ExactlyOnce && c.tally.Repeated > 0 && !c.trimmed[e.Input])
 		overtaken = overtaken && (c.tally.Missing == 0 || c.tally.Overtaken())
 	}
 

@@ -72,7 +72,8 @@ func (r *replay) collect(t *task.T, topic int) {
 
 // take splits the sharers of an event by whether `taken` has them, and adds the event's offsets to it.
 func (r *replay) take(e *journalEntry, taken offsetSets) (fresh, known []sharer) {
-	all, set := r.sharers[e.partition], taken[e.partition]
+	all := r.sharers[e.partition]
+	set := taken[e.partition]
 	i, _ := slices.BinarySearchFunc(all, e.offsets.from, func(s sharer, offset int64) int { return cmp.Compare(s.offset, offset) })
 	for ; i < len(all) && all[i].offset < e.offsets.to; i++ {
 		if set.contains(all[i].offset) {

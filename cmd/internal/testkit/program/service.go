@@ -147,7 +147,8 @@ func (s *service) feed(ctx context.Context) error {
 
 // watch observes the service until a decision of a new judge ends the wait, and returns the last observation.
 func (s *service) watch(ctx context.Context, over func(*judge, observation) bool) observation {
-	j, began := &judge{wait: s.Wait, aimed: s.aimed(), pause: s.Pause}, time.Now()
+	j := &judge{wait: s.Wait, aimed: s.aimed(), pause: s.Pause}
+	began := time.Now()
 	if deadline, limited := ctx.Deadline(); limited && s.Checked {
 		j.settleBy = deadline.Add(-shutdownReserve) // the wait is a precaution, and must not fail a seed by itself
 	}
