@@ -37,6 +37,8 @@ type observer struct {
 	images map[*harness.Server]*meta.Image
 	// aheadMs is the most by which a standby node's wall clock has been ahead of the simulated time.
 	aheadMs int64
+	// clicksStart is the highest log start offset that a source replica of clicksTopic has had.
+	clicksStart int64
 }
 
 type logKey struct {
@@ -48,9 +50,10 @@ type logKey struct {
 }
 
 func observe(s *Scenario) *observer {
-	o := &observer{s, map[logKey]int64{}, map[*harness.Server]*meta.Image{}, 0}
+	o := &observer{Scenario: s, ends: map[logKey]int64{}, images: map[*harness.Server]*meta.Image{}}
 	s.checker.Standby = o.standbyCopies
 	s.source.OnFact(o.sourceFact)
+	s.source.Observe(o.noteClicksStart)
 	s.standby.OnFact(o.standbyFact)
 	watchLogStarts(o)
 	s.source.Wire().OnRequest(o.request)
@@ -89,6 +92,12 @@ func (o *observer) standbyCopies() (copies []*mirrors.Copy) {
 	return copies
 }
 
+func (o *observer) noteClicksStart(_ *harness.Server, e event.Event) {
+	if move, ok := e.(event.Storage); ok && move.Kind == "log-start-moved" && move.Topic == clicksTopic {
+		o.clicksStart = max(o.clicksStart, move.Offset)
+	}
+}
+
 func (o *observer) sourceFact(from *harness.Server, fact any) {
 	o.tick()
 	switch f := fact.(type) {
@@ -99,7 +108,7 @@ func (o *observer) sourceFact(from *harness.Server, fact any) {
 			}
 		}
 	case storage.RetentionDecided:
-		if index, ok := strings.CutPrefix(path.Base(f.Path), sideTopic+"-"); ok { // no other topic of the source has a limit
+		if index, ok := strings.CutPrefix(path.Base(f.Path), sideTopic+"-"); ok { // the checker judges no other topic with a limit
 			partition, _ := strconv.Atoi(index)
 			source := o.checker.Source(sideTopic, int32(partition))
 			source.DeletedBelow = max(source.DeletedBelow, f.Offset)

@@ -141,8 +141,11 @@ func (o *operator) maintain(c *session) mirror.Response {
 
 func (o *operator) check(c *session, topic *meta.Topic, p mirror.Partition) {
 	intact := topic.Name != sideTopic || o.s.fate == intact
+
+	// Faults can stop the standby for longer than the few seconds for which the source keeps its clicks.
+	expiredUncopied := topic.Name == clicksTopic && o.s.observer.clicksStart > p.LogEnd
 	switch {
-	case p.Condition == mirror.Overtaken, p.Condition == mirror.Unreadable, p.Condition == mirror.Denied,
+	case p.Condition == mirror.Overtaken && !expiredUncopied, p.Condition == mirror.Unreadable, p.Condition == mirror.Denied,
 		p.Condition == mirror.Outdated && !o.s.checker.Source(topic.Name, p.Index).Compacted:
 		c.site.Failf(checker.MirrorsCatchUp, partitionOf(topic, p.Index).String(), "is %s without cause: %s", p.Condition, p.Detail)
 	case p.CaughtUpMs > 0 && intact:
