@@ -1,4 +1,4 @@
-"""Measures Seedlog beside Apache Kafka. docs/benchmarks.md has the method, and docs/performance.md the results."""
+"""Measures Seedlog beside Apache Kafka. docs/internals/benchmark-methods.md has the method, and docs/performance.md the results."""
 
 import argparse
 import signal
