@@ -16,5 +16,5 @@
 //   - [seedlog/sim] runs nodes in a deterministic simulation, with the workloads of [seedlog/scenarios] and the checks
 //     of [seedlog/checker]. The command [seedlog/cmd/campaign] runs many simulations.
 //
-// docs/internals/architecture-reference.md describes all packages.
+// docs/internals/architecture-reference.md is a map of the packages.
 package seedlog
