@@ -1,4 +1,4 @@
-# .ci/release runs GoReleaser, and adds the images, the test packages, the chart and the checksums.
+# .ci/release runs GoReleaser, and adds the images, the test packages, the chart, the manual's site and the checksums.
 version: 2
 project_name: seedlog
 
@@ -10,7 +10,7 @@ builds:
     goos: [linux, darwin, windows]
     goarch: [amd64, arm64]
 
-# The manual links to the workflows.
+# The manual names the workflows as examples.
 archives:
   - wrap_in_directory: true
     format_overrides:
