@@ -14,6 +14,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/yuin/goldmark"
 	"github.com/yuin/goldmark/ast"
+	"github.com/yuin/goldmark/extension"
+	extast "github.com/yuin/goldmark/extension/ast"
 	"github.com/yuin/goldmark/text"
 	"go.yaml.in/yaml/v3"
 )
@@ -79,8 +81,8 @@ func TestBrokenMarkdownLinksAreReported(t *testing.T) {
 	}
 }
 
-// brokenLinks checks every Markdown file outside hidden directories and installed packages.
-func brokenLinks(t *testing.T, files fs.FS) (problems []string) {
+// projectFiles lists the files outside hidden directories and installed packages.
+func projectFiles(t *testing.T, files fs.FS) (names []string) {
 	t.Helper()
 	err := fs.WalkDir(files, ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
@@ -88,18 +90,30 @@ func brokenLinks(t *testing.T, files fs.FS) (problems []string) {
 			return err
 		case entry.IsDir() && (strings.HasPrefix(entry.Name(), ".") || holdsInstalledPackages(files, name)):
 			return fs.SkipDir
-		case path.Ext(name) != ".md":
-			return nil
-		}
-		for _, link := range readMarkdown(t, files, name).links {
-			if problem := checkLink(t, files, name, link); problem != "" {
-				problems = append(problems, fmt.Sprintf("%s: link to %s: %s", name, link, problem))
-			}
+		case !entry.IsDir():
+			names = append(names, name)
 		}
 		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
+	}
+	return names
+}
+
+// brokenLinks checks every Markdown file of the project.
+func brokenLinks(t *testing.T, files fs.FS) (problems []string) {
+	t.Helper()
+	for _, name := range projectFiles(t, files) {
+		if path.Ext(name) != ".md" {
+			continue
+		}
+
+		for _, link := range readMarkdown(t, files, name).links {
+			if problem := checkLink(t, files, name, link); problem != "" {
+				problems = append(problems, fmt.Sprintf("%s: link to %s: %s", name, link, problem))
+			}
+		}
 	}
 	return problems
 }
@@ -131,6 +145,7 @@ func checkLink(t *testing.T, files fs.FS, from, link string) string {
 type markdownPage struct {
 	links   []string
 	anchors map[string]bool
+	cells   []string // of tables, as Markdown
 }
 
 func readMarkdown(t *testing.T, files fs.FS, name string) markdownPage {
@@ -140,7 +155,8 @@ func readMarkdown(t *testing.T, files fs.FS, name string) markdownPage {
 		t.Fatal(err)
 	}
 	page := markdownPage{anchors: map[string]bool{}}
-	page.collect(goldmark.DefaultParser().Parse(text.NewReader(source)), source)
+	parser := goldmark.New(goldmark.WithExtensions(extension.Table)).Parser()
+	page.collect(parser.Parse(text.NewReader(source)), source)
 	return page
 }
 
@@ -150,6 +166,8 @@ func (p *markdownPage) collect(node ast.Node, source []byte) {
 		p.links = append(p.links, string(n.Destination))
 	case *ast.Image:
 		p.links = append(p.links, string(n.Destination))
+	case *extast.TableCell:
+		p.cells = append(p.cells, string(n.Lines().Value(source)))
 	case *ast.Heading:
 		p.addAnchor(string(n.Lines().Value(source)))
 	}

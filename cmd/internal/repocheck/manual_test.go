@@ -1,6 +1,8 @@
 package repocheck
 
 import (
+	"fmt"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -8,7 +10,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 
+	"github.com/google/go-cmp/cmp"
 	"go.yaml.in/yaml/v3"
 )
 
@@ -78,6 +82,103 @@ func TestTheArchitecturePagesNameFilesThatExist(t *testing.T) {
 			if _, err := os.Stat(name[1]); err != nil {
 				t.Errorf("%s: %v", page, err)
 			}
+		}
+	}
+}
+
+// Error messages, help texts, comments and the Helm chart send people to pages of the manual.
+func TestAddressesInCodeResolve(t *testing.T) {
+	for _, problem := range brokenAddresses(t, os.DirFS(".")) {
+		t.Error(problem)
+	}
+}
+
+func TestBrokenAddressesAreReported(t *testing.T) {
+	files := fstest.MapFS{
+		"docs/disks.md": {Data: []byte("# Disks\n## A disk is full\n")},
+		"main.go":       {Data: []byte(`errors.New("see docs/disks.md#a-disk-is-full, or docs/gone.md.")`)},
+		"values.yaml":   {Data: []byte("# docs/disks.md#renamed\n")},
+	}
+	want := []string{"main.go: docs/gone.md: no such file", "values.yaml: docs/disks.md#renamed: no such heading"}
+	if diff := cmp.Diff(want, brokenAddresses(t, files)); diff != "" {
+		t.Errorf("broken addresses (-want +got):\n%s", diff)
+	}
+}
+
+// brokenAddresses checks the paths of pages, with their anchors, in source and deployment files. It leaves out Go tests,
+// which make up pages.
+func brokenAddresses(t *testing.T, files fs.FS) (problems []string) {
+	t.Helper()
+	address := regexp.MustCompile(`docs/[\w/-]+\.md(#[\w-]+)?`)
+	extensions := words(".go .py .js .mjs .ts .java .html .json .yaml .tpl .txt .service .properties")
+	for _, name := range projectFiles(t, files) {
+		if !slices.Contains(extensions, path.Ext(name)) || strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+
+		source, err := fs.ReadFile(files, name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, link := range address.FindAllString(string(source), -1) {
+			if problem := checkLink(t, files, "README.md", link); problem != "" {
+				problems = append(problems, fmt.Sprintf("%s: %s: %s", name, link, problem))
+			}
+		}
+	}
+	return problems
+}
+
+func TestTableCellsAreShort(t *testing.T) {
+	for _, problem := range longCells(t, archiveFiles(t)) {
+		t.Errorf("%s; use prose or numbered steps", problem)
+	}
+}
+
+func TestLongTableCellsAreReported(t *testing.T) {
+	table := "| A | B |\n|---|---|\n| " + strings.Repeat("fits ", 39) + "| " + strings.Repeat("long ", 40) + "|\n"
+	files := fstest.MapFS{
+		"docs/written.md":  {Data: []byte(table)},
+		"docs/example.md":  {Data: []byte("```\n" + table + "```\n")},
+		"docs/settings.md": {Data: []byte(table)},
+	}
+	want := []string{`docs/written.md: the table cell "long long long long long ..." has 40 words`}
+	if diff := cmp.Diff(want, longCells(t, files)); diff != "" {
+		t.Errorf("long cells (-want +got):\n%s", diff)
+	}
+}
+
+// longCells finds the paragraphs in the tables of written pages. In a narrow column, such a cell fills the screen.
+func longCells(t *testing.T, files fs.FS) (problems []string) {
+	t.Helper()
+	const maxWords = 39
+	generated := words("docs/apis.md docs/commands.md docs/events.md docs/settings.md")
+	for _, name := range projectFiles(t, files) {
+		if path.Ext(name) != ".md" || slices.Contains(generated, name) {
+			continue
+		}
+
+		for _, cell := range readMarkdown(t, files, name).cells {
+			if text := strings.Fields(cell); len(text) > maxWords {
+				problems = append(problems, fmt.Sprintf(`%s: the table cell "%s ..." has %d words`, name, strings.Join(text[:5], " "), len(text)))
+			}
+		}
+	}
+	return problems
+}
+
+func TestReleaseNotesBeginWithRequiredActions(t *testing.T) {
+	releases := strings.Split(readFile(t, "CHANGELOG.md"), "\n## ")[1:]
+	if len(releases) < 2 {
+		t.Fatalf("CHANGELOG.md has %d releases", len(releases))
+	}
+
+	// Nobody upgrades to the oldest release.
+	for _, notes := range releases[:len(releases)-1] {
+		version, _, _ := strings.Cut(notes, "\n")
+		_, sections, _ := strings.Cut(notes, "\n### ")
+		if !strings.HasPrefix(sections, "Required actions\n") {
+			t.Errorf(`CHANGELOG.md: the first section of %s must be "Required actions", even if it only says "None."`, version)
 		}
 	}
 }
