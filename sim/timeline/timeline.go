@@ -18,7 +18,8 @@ type Kind string
 const (
 	// Fault is an injected fault or its effect on a process, disk or link.
 	Fault Kind = "fault"
-	// Change is a node's event, such as an election, an ISR change or a truncation.
+	// Change is a node's event, such as an election, an ISR change or a truncation. Without an actor, it is the
+	// beginning of another part of the run.
 	Change Kind = "change"
 	// Operation is a client's request with its result.
 	Operation Kind = "operation"
@@ -139,6 +140,9 @@ func words(text string) []string {
 // stuck reports whether a node says with this entry that one of its failures has lasted long.
 func (e Entry) stuck() bool { return e.Warning && strings.HasPrefix(e.Text, "node-stuck ") }
 
+// phase reports whether the entry begins another part of the run, such as a restore.
+func (e Entry) phase() bool { return e.Kind == Change && e.Actor == "" }
+
 // About returns the entries that concern either the given partition, group or topic, or the whole cluster. If
 // subject is "", it returns all entries.
 func (t *Timeline) About(subject string) []Entry {
@@ -177,6 +181,9 @@ func (t *Timeline) Excerpt() (entries []Entry, omitted int) {
 func (t *Timeline) anchor() time.Duration {
 	if i := slices.IndexFunc(t.Entries, func(e Entry) bool { return e.Cited }); i >= 0 {
 		return t.Entries[i].At
+	}
+	if faults := t.lines(func(e Entry) bool { return e.Kind == Fault }); t.Healed > 0 && len(faults) > 0 {
+		return max(t.Healed, faults[len(faults)-1].At) // a drill or a restore may follow the healing
 	}
 	return cmp.Or(t.Healed, t.End)
 }

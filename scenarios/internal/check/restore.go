@@ -46,6 +46,8 @@ func (restores) Verify(r *harness.Run) {
 	}
 	w := sim.New(r.Options.Seed, sched.Calm(), simnet.Calm(), nil)
 	defer w.Close()
+	harness.EnterWorld(r, w, "a new cluster is restored from the object store")
+	defer harness.LeaveWorld(r)
 	for _, key := range r.World.Store.Keys("") {
 		object, _ := r.World.Store.Object(key)
 		w.Store.Set(key, object)

@@ -19,12 +19,14 @@ import (
 type recording struct {
 	timeline.Timeline
 	r *Run
+	stage
+	// left is the run's own stage while another world is recorded, and otherwise nil.
+	left *departure
 	// stamps holds the simulated time of each event in the clients' history, indexed by event number.
-	stamps     []time.Duration
-	links      []string
-	diskKinds  []simdisk.Fault
-	diskFaults [][]int64 // how often each disk fault had fired at the last sample, by node and by index in diskKinds
-	failed     bool
+	stamps    []time.Duration
+	diskKinds []simdisk.Fault
+	failed    bool
+	ending    bool // the final shutdown has begun
 
 	lastFault   timeline.Entry // the latest fault entry, with its time left zero
 	lastFaultAt time.Duration
@@ -32,8 +34,7 @@ type recording struct {
 
 func (r *Run) record() {
 	r.recording = &recording{r: r, diskKinds: simdisk.AllFaults()}
-	r.World.OnEvent(r.recording.event)
-	r.World.OnStep(r.recording.sample)
+	r.recording.watch(r.World, 0)
 }
 
 // NoteFault adds a fault to the run's timeline. machine may be empty.
@@ -46,11 +47,19 @@ func (r *Run) NoteFault(machine, format string, args ...any) {
 	}
 }
 
+// NotePhase adds the beginning of another part of the run to its timeline. A failure's report shows the last one.
+func NotePhase(r *Run, what string) {
+	if r.recording != nil {
+		r.writeTranscript("-", "phase", what)
+		r.recording.add(timeline.Entry{Kind: timeline.Change, Text: what})
+	}
+}
+
 func (c *recording) add(e timeline.Entry) {
 	if c.failed {
 		return
 	}
-	now := time.Duration(c.r.World.Now())
+	now := c.now()
 	if e.Kind == timeline.Fault {
 		if e == c.lastFault && now < c.lastFaultAt+time.Second {
 			return // repeats of the same fault within a second share one entry
@@ -110,7 +119,7 @@ func (c *recording) event(m *sim.Machine, e event.Event) {
 // of the scheduler.
 func (c *recording) sample() {
 	r := c.r
-	now := time.Duration(c.r.World.Now())
+	now := c.now()
 	for last := int(r.Rec.LastStamp()); len(c.stamps) <= last; {
 		c.stamps = append(c.stamps, now)
 	}
@@ -126,27 +135,38 @@ func (c *recording) sample() {
 		c.Healed = now
 		r.NoteFault("", "all faults are healed")
 	}
-	for i, s := range r.allServers {
-		if i == len(c.Nodes) {
-			c.Nodes = append(c.Nodes, &timeline.Node{Name: s.Name, Replicas: make(map[string]*timeline.Series[timeline.Replica])})
+	for i, m := range c.world.Machines() {
+		if i == len(c.diskFaults) {
 			c.diskFaults = append(c.diskFaults, make([]int64, len(c.diskKinds)))
 		}
 		for k, f := range c.diskKinds {
-			if fired := s.Disk.Count(f).Fired; fired > c.diskFaults[i][k] {
+			if fired := m.Disk.Count(f).Fired; fired > c.diskFaults[i][k] {
 				c.diskFaults[i][k] = fired
-				r.NoteFault(s.Name, "disk: %v", f)
+				r.NoteFault(m.Name, "disk: %v", f)
 			}
 		}
-		c.sampleProcess(c.Nodes[i], s)
+
+		n := c.node(m.Name)
+		c.sampleProcess(n, m)
 		if due {
-			sampleReplicas(c.Nodes[i], s, previous)
+			c.sampleReplicas(n, m, previous)
 		}
 	}
 	c.sampleLinks()
 	c.failed = failed
 }
 
-func (c *recording) sampleProcess(n *timeline.Node, s *Server) {
+// node returns the history of the named machine. A machine of another world continues that of its namesake.
+func (c *recording) node(name string) *timeline.Node {
+	if i := slices.IndexFunc(c.Nodes, func(n *timeline.Node) bool { return n.Name == name }); i >= 0 {
+		return c.Nodes[i]
+	}
+	n := &timeline.Node{Name: name, Replicas: make(map[string]*timeline.Series[timeline.Replica])}
+	c.Nodes = append(c.Nodes, n)
+	return n
+}
+
+func (c *recording) sampleProcess(n *timeline.Node, s *sim.Machine) {
 	state := timeline.Running
 	switch {
 	case !s.Up():
@@ -156,13 +176,25 @@ func (c *recording) sampleProcess(n *timeline.Node, s *Server) {
 	case s.Stopping():
 		state = timeline.Stopping
 	}
-	// The first start and the final shutdown are not faults.
-	if n.States.Set(c.End, state) && len(n.States) > 1 && (len(n.States) > 2 || state != timeline.Running) && c.r.FinalCatalog == nil {
+	if !n.States.Set(c.End, state) || len(n.States) == 1 {
+		return
+	}
+
+	// The cluster's first start and its final shutdown are not faults.
+	ownWorld := c.left == nil
+	switch {
+	case ownWorld && !c.r.Stopping && len(n.States) == 2 && state == timeline.Running:
+	case ownWorld && c.r.FinalCatalog != nil:
+		if !c.ending {
+			NotePhase(c.r, "the nodes are stopped for the final checks")
+		}
+		c.ending = true
+	default:
 		c.r.NoteFault(s.Name, "process is %s", state)
 	}
 }
 
-func sampleReplicas(n *timeline.Node, s *Server, at time.Duration) {
+func (c *recording) sampleReplicas(n *timeline.Node, s *sim.Machine, at time.Duration) {
 	open := make(map[string]bool, len(n.Replicas))
 	if s.Up() {
 		for _, p := range s.Incarnation().Node.Replicas() {
@@ -174,8 +206,8 @@ func sampleReplicas(n *timeline.Node, s *Server, at time.Duration) {
 			_, epoch := p.Leader()
 			open[name] = true
 			state := timeline.Replica{Open: true, Leader: p.Leads(epoch), LeaderEpoch: epoch, LogEnd: offsets.LogEnd, HighWatermark: offsets.HighWatermark}
-			if n.Replicas[name].Set(at, state) && s.r.Options.Transcript != nil {
-				s.r.writeTranscript(s.Name, "replica", fmt.Sprintf("%s leader=%t epoch=%d %+v", name, state.Leader, epoch, offsets))
+			if n.Replicas[name].Set(at, state) && c.r.Options.Transcript != nil {
+				c.r.writeTranscript(s.Name, "replica", fmt.Sprintf("%s leader=%t epoch=%d %+v", name, state.Leader, epoch, offsets))
 			}
 		}
 	}
@@ -188,11 +220,11 @@ func sampleReplicas(n *timeline.Node, s *Server, at time.Duration) {
 
 func (c *recording) sampleLinks() {
 	i := 0
-	c.r.World.Net.EachLink(func(from, to, state string) {
+	c.world.Net.EachLink(func(from, to, state string) {
 		if i == len(c.links) {
 			c.links = append(c.links, "healed")
 		}
-		if c.links[i] != state && !c.r.Stopping {
+		if c.links[i] != state && (!c.r.Stopping || c.left != nil) {
 			c.r.NoteFault(from, "link to %s is %s", to, state)
 		}
 		c.links[i] = state

@@ -5,7 +5,6 @@ import (
 	"io"
 	"reflect"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -14,21 +13,9 @@ import (
 	"seedlog/sim"
 )
 
-// transcribe writes every request, response and node event to Options.Transcript, and also what the nodes
+// transcribe writes every request and response to Options.Transcript, and also what the nodes
 // report only to the simulator (see [Run.OnFact]). It does not change the run's trace.
 func (r *Run) transcribe() {
-	r.World.OnEvent(func(m *sim.Machine, e event.Event) {
-		var fields event.Fields
-		e.Fields(&fields)
-		text := e.Name()
-		for _, f := range fields.List {
-			if f.IsNum {
-				f.Text = fmt.Sprint(f.Num)
-			}
-			text += " " + f.Key + "=" + f.Text
-		}
-		r.writeTranscript(m.Name, "event", text)
-	})
 	r.OnFact(func(s *Server, fact any) { r.writeTranscript(s.Name, "fact", fmt.Sprintf("%T%s", fact, compact(fact))) })
 	tap := r.Wire()
 	tap.OnRequest(func(x *wiretap.Exchange) {
@@ -40,9 +27,22 @@ func (r *Run) transcribe() {
 	})
 }
 
+func (r *Run) transcribeEvent(m *sim.Machine, e event.Event) {
+	var fields event.Fields
+	e.Fields(&fields)
+	text := e.Name()
+	for _, f := range fields.List {
+		if f.IsNum {
+			f.Text = fmt.Sprint(f.Num)
+		}
+		text += " " + f.Key + "=" + f.Text
+	}
+	r.writeTranscript(m.Name, "event", text)
+}
+
 func (r *Run) writeTranscript(actor, kind, text string) {
 	if w := r.Options.Transcript; w != nil {
-		fmt.Fprintf(w, "%.6f %s %s %s\n", time.Duration(r.World.Now()).Seconds(), actor, kind, strings.ReplaceAll(text, "\n", `\n`))
+		fmt.Fprintf(w, "%.6f %s %s %s\n", r.recording.now().Seconds(), actor, kind, strings.ReplaceAll(text, "\n", `\n`))
 	}
 }
 

@@ -107,6 +107,7 @@ func (s *Scenario) restoreCluster(from, to string) bool {
 	if !s.awaitTrials() {
 		return false
 	}
+	harness.NotePhase(s.r, fmt.Sprintf("all disks are lost, and the backup is restored as the cluster %q", to))
 	var commands []*command
 	var brokers []int32
 	for _, server := range s.r.Servers {

@@ -11,6 +11,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/quorum"
 	"seedlog/node/restore"
+	"seedlog/scenarios/internal/harness"
 	"seedlog/sim"
 	"seedlog/sim/sched"
 	"seedlog/sim/simdisk"
@@ -162,6 +163,7 @@ func (s *Scenario) inspect(c *command) (contents backup.Contents) {
 	if !s.ok() || !s.finish(c) {
 		return contents
 	}
+	harness.NotePhase(s.r, "the restore on "+m.Name+" is started and read")
 	m.PowerLoss() // a finished restore must be durable
 	m.Store.CalmDown()
 	process := m.Boot(c.spec.Config)

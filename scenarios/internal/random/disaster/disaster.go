@@ -142,6 +142,7 @@ func (c *Check) Verify(r *harness.Run) {
 	}
 	d := newDrill(c)
 	defer d.world.Close()
+	defer harness.LeaveWorld(r)
 	r.EnableFault("quorum-recovery")
 	r.CountFault("quorum-recovery", true)
 	if err := d.run(); errors.Is(err, errNoSurvivor) {

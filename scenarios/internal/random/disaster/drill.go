@@ -48,6 +48,7 @@ type machine struct {
 // same random IDs again.
 func newDrill(c *Check) *drill {
 	d := &drill{Check: c, world: sim.New(c.rng.Uint64(), sched.Calm(), simnet.Calm(), nil)}
+	harness.EnterWorld(c.r, d.world, "a new cluster starts from copies of the disks")
 	for _, key := range slices.Sorted(maps.Keys(c.bucket.objects)) {
 		d.world.Store.Set(key, c.bucket.objects[key])
 	}

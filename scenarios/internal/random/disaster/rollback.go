@@ -116,6 +116,7 @@ func (c *Rollback) Verify(r *harness.Run) {
 	}
 	d.drill = newDrill(state)
 	defer func() { d.world.Close() }()
+	defer harness.LeaveWorld(r)
 	d.settings = map[string]string{
 		"remote.log.sweep.interval.ms": "2000", "log.retention.check.interval.ms": "500", "remote.log.manager.task.retry.backoff.max.ms": "1000",
 	}

@@ -53,6 +53,8 @@ func inWorld(mishap func(*world)) func(*harness.Run) {
 		rng := r.Rand("mishap")
 		w := &world{World: sim.New(rng.Uint64(), sched.Calm(), simnet.Calm(), r.World.Trace), rng: rng, voters: 3, static: rng.IntN(2) == 0}
 		defer w.Close()
+		harness.EnterWorld(r, w.World, "the cluster of the mishap starts")
+		defer harness.LeaveWorld(r)
 		mishap(w)
 		if f := w.Failure(); f != nil {
 			r.Failf(checker.MetadataOnMajority, "mishap", "%v", f)
