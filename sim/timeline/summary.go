@@ -36,7 +36,7 @@ func (t *Timeline) Summary() string {
 
 	shown := map[int]bool{}
 	section := func(title string, bytes int, lines []line) string {
-		slices.SortStableFunc(lines, func(a, b line) int { return cmp.Compare(a.index, b.index) })
+		slices.SortStableFunc(lines, inOrder)
 		text := ""
 		for _, l := range lines {
 			if !shown[l.index] {
@@ -64,6 +64,8 @@ type line struct {
 	index int
 }
 
+func inOrder(a, b line) int { return cmp.Compare(a.index, b.index) }
+
 // latest returns what happened last to the subject. Each kind of entry has its own limit, so that a busy client
 // cannot push out the last fault.
 func (t *Timeline) latest(s subject) []line {
@@ -82,14 +84,16 @@ func (t *Timeline) earlier(s subject, warnings []line) (title string, lines []li
 		return "around the affected operation", slices.Concat(cited[:1], closest(faults, at, earlierShown), closest(changes, at, earlierShown))
 	}
 
-	first := t.End
-	for _, w := range warnings {
-		if s.mentionedBy(w.Entry) {
-			first = min(first, w.At)
-		}
+	title = "before the faults ended"
+	until := t.Healed
+	if about := slices.DeleteFunc(slices.Clone(warnings), func(w line) bool { return !s.mentionedBy(w.Entry) }); len(about) > 0 {
+		until = slices.MinFunc(about, inOrder).At
+		title = fmt.Sprintf("before the warning at %.3fs", until.Seconds())
 	}
-	title = fmt.Sprintf("before the warning at %.3fs", first.Seconds())
-	return title, append(t.faults(s, first, earlierShown), t.changes(s, first, earlierShown)...)
+	if until == 0 {
+		return "", nil
+	}
+	return title, append(t.faults(s, until, earlierShown), t.changes(s, until, earlierShown)...)
 }
 
 // subject is the partition, group or topic that a violation is about. The zero value stands for the whole cluster.

@@ -37,3 +37,29 @@ func TestASummaryFindsTheCauseOfAMissedDeadline(t *testing.T) {
 		t.Errorf("too much in:\n%s", got)
 	}
 }
+
+func TestASummaryShowsWhatCameLast(t *testing.T) {
+	change := Entry{Kind: Change, Actor: "b1", Topic: "t", Partition: "t-1"}
+	for _, first := range []Entry{
+		{At: time.Second, Kind: Change, Actor: "b1", Topic: "t", Partition: "t-1", Text: "early-warning", Warning: true},
+		{At: time.Second, Kind: Operation, Topic: "t", Partition: "t-1", Text: "the lost write", Cited: true},
+	} {
+		run := &Timeline{Nodes: []*Node{{Name: "b1"}}, Violation: "I4 t-1: gone", Healed: 2 * time.Second, End: time.Minute, Entries: []Entry{first}}
+		for i := range 50 {
+			change.At = 2 * time.Second
+			change.Text = fmt.Sprint("change #", i)
+			run.Entries = append(run.Entries, change, Entry{At: change.At, Kind: Fault, Text: fmt.Sprint("fault #", i)})
+		}
+		run.Entries = append(run.Entries, Entry{At: run.End - 12*time.Millisecond, Kind: Fault, Actor: "b1", Text: "process is stopping"})
+		for i := range 20 {
+			run.Entries = append(run.Entries, Entry{At: run.End, Kind: Fault, Actor: "b1", Text: fmt.Sprint("link #", i)})
+		}
+
+		got := run.Summary()
+		for _, want := range []string{first.Text, "change #49", "process is stopping", "link #19"} {
+			if strings.Count(got, want) != 1 {
+				t.Errorf("want %q once in:\n%s", want, got)
+			}
+		}
+	}
+}

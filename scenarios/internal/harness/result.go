@@ -124,7 +124,8 @@ func (r *Result) violation() string {
 // structs, quoted strings, booleans, ids, and words with digits.
 var variableDetails = regexp.MustCompile(`\{.*\}|\[[^\])]*[\])]+|"[^"]*"|[\w/.#-]*\d[\w/.#µ-]*|\b(true|false)\b`)
 
-// Signature is the first violation without its numbers and names, or "" if the run passed.
+// Signature is the first violation without its numbers and names, or "" if the run passed. After a panic it
+// also names the function, because unrelated panics have the same text.
 func (r *Result) Signature() string {
 	var text string
 	switch {
@@ -137,9 +138,20 @@ func (r *Result) Signature() string {
 	default:
 		text = r.Verdict.Violations[0].Text
 	}
-	text, _, _ = strings.Cut(text, "\n")
-	return fmt.Sprintf("%s: %.160s", checker.Label(r.Found()), variableDetails.ReplaceAllString(text, "_"))
+
+	text, stack, _ := strings.Cut(text, "\n") // the failure of a model includes its stack
+	if r.Failure != nil {
+		stack = r.Failure.Stack
+	}
+	signature := fmt.Sprintf("%s: %.160s", checker.Label(r.Found()), variableDetails.ReplaceAllString(text, "_"))
+	if frame := ownFrame.FindStringSubmatch(panicSite(stack)); frame != nil && strings.Contains(stack, "\npanic(") {
+		signature += " in " + frame[1]
+	}
+	return signature
 }
+
+// ownFrame matches a stack's line for a function of this module, and captures the function's name.
+var ownFrame = regexp.MustCompile(`(?m)^seedlog/(\S+)\(.*\)$`)
 
 // OK reports whether the run passed.
 func (r *Result) OK() bool { return r.Failure == nil && r.Verdict.OK() }
