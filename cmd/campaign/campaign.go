@@ -171,7 +171,7 @@ func (c *campaign) runJob(ctx context.Context, w *worker, j job) error {
 	c.shard.Pending = slices.DeleteFunc(c.shard.Pending, func(p uint64) bool { return p == j.n })
 	c.shard.Totals.Add(o.totals(run.Scenario))
 	if !o.OK {
-		isNew := c.shard.AddGroup(results.Group{Signature: o.Signature, Count: 1, Examples: []scenarios.Replay{run}, Report: o.Report})
+		isNew := c.shard.AddGroup(o.group(run))
 		if isNew || c.store == nil {
 			fmt.Println(o.Report)
 		}

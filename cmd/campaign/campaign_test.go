@@ -99,6 +99,15 @@ func TestKilledShardResumesAndMerges(t *testing.T) {
 			t.Errorf("the report contains %q: %v", text, !want)
 		}
 	}
+
+	// A red report is written too, and an unusable previous one is never taken for an empty history.
+	history := filepath.Join(dir, "report.json")
+	expect(reportCommand([]string{dir, "-o", path, "-previous", history}), "no such file")
+	expect(reportCommand([]string{dir, "-o", path, "-previous", ""}), "no such file")
+	expect(reportCommand([]string{dir, "-o", path, "-json", history, "-check"}), "core is red")
+	expect(reportCommand([]string{dir, "-o", history, "-previous", history}), "would overwrite")
+	expect(reportCommand([]string{dir, "-o", path, "-previous", history}), "already includes")
+
 	var suite struct {
 		Failures []string `xml:"testcase>failure"`
 	}

@@ -10,7 +10,6 @@ import (
 	"os"
 
 	"seedlog/checker"
-	"seedlog/cmd/campaign/internal/results"
 	"seedlog/cmd/campaign/internal/runpage"
 	"seedlog/scenarios"
 )
@@ -65,29 +64,6 @@ func writePage(path string, w *worker, run scenarios.Replay, zoom runpage.Zoom) 
 		title += ", shrunk"
 	}
 	return writeHTML(path, runpage.Page{Title: title, Report: o.Report, Timeline: o.Timeline, Zoom: zoom}.Write)
-}
-
-func reportCommand(args []string) error {
-	f := flag.NewFlagSet("report", flag.ExitOnError)
-	out := f.String("o", "report.html", "page to write")
-	var dirs []string
-	for _ = f.Parse(args); f.NArg() > 0; _ = f.Parse(f.Args()[1:]) { // flags may follow directories
-		dirs = append(dirs, f.Arg(0))
-	}
-	if len(dirs) == 0 {
-		return errors.New("report needs the directories that `campaign run -out` wrote")
-	}
-	r, err := results.Merge(dirs)
-	if err != nil {
-		return err
-	}
-	fmt.Printf("shards=%d runs=%d failures=%d signatures=%d\n", len(r.Shards), r.Totals.Runs, r.Totals.Failures, len(r.Groups))
-	for _, warning := range r.Warnings {
-		fmt.Println("incomplete: " + warning)
-	}
-	printScenarios(os.Stdout, r.Totals)
-	printGroups(os.Stdout, r.Groups)
-	return writeHTML(*out, r.Write)
 }
 
 func writeHTML(path string, write func(io.Writer) error) error {

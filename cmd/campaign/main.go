@@ -2,7 +2,7 @@
 //
 //	campaign run     -seeds A-B [-workers W] [-scenario NAME]   run, and report
 //	campaign run     -duration D -shard I/N -out DIR            run one shard of a long campaign
-//	campaign report  DIR...                                     merge shards into one page
+//	campaign report  [-previous FILE] DIR...                    merge shards, and compare with earlier campaigns
 //	campaign shrink  -seed N                                    reduce a failure to a replay file
 //	campaign explain -seed N                                    show a run as an HTML page
 //	campaign replay  -seed N                                    print the report of a run
@@ -81,7 +81,7 @@ func usage() {
 	fmt.Fprintln(os.Stderr, `usage:
   campaign run       -seeds A-B [-workers W] [-scenario NAME] [-ops N]
   campaign run       -duration D [-shard I/N] [-out DIR] [-seeds A-] [-shrink D] [-mutant NAME]
-  campaign report    [-o FILE] DIR...
+  campaign report    [-o FILE] [-json FILE] [-previous FILE] [-check] DIR...
   campaign shrink    (-seed N [-scenario NAME] [-mutant NAME] | -replay FILE) [-o FILE] [-budget D]
   campaign explain   (-seed N [-scenario NAME] [-mutant NAME] | -replay FILE) [-o FILE] [-zoom D] [-at D]
   campaign replay    (-seed N [-scenario NAME] [-mutant NAME] | -replay FILE)

@@ -20,6 +20,7 @@ func (o *outcome) totals(scenario string) results.Totals {
 		Runs: 1, Failures: one[!o.OK], Events: o.Events, Ops: o.Ops, CPU: o.CPU, Sim: o.Sim,
 		Rolled: one[o.Probes["segment-rolled"] >= 3], Probes: o.Probes, Counts: o.Counts, Faults: make(map[string]results.FaultTotal),
 		Scenarios: map[string]results.ScenarioTotal{scenario: {Runs: 1, Failures: one[!o.OK], CPU: o.CPU}},
+		Areas:     map[results.Area]int{results.AreaOf(o.Found, scenario, o.Faults): 1},
 	}
 	for _, f := range o.Faults {
 		t.Faults[f.Name] = results.FaultTotal{
@@ -30,6 +31,15 @@ func (o *outcome) totals(scenario string) results.Totals {
 		}
 	}
 	return t
+}
+
+// group converts the outcome of a failing run to a group of one.
+func (o *outcome) group(run scenarios.Replay) results.Group {
+	area := results.AreaOf(o.Found, run.Scenario, o.Faults)
+	return results.Group{
+		Signature: o.Signature, Count: 1, Examples: []scenarios.Replay{run}, Report: o.Report,
+		Areas: map[results.Area]results.Occurrences{area: {Count: 1, Example: run}},
+	}
 }
 
 func printSummary(out io.Writer, s *results.Shard) {

@@ -23,6 +23,8 @@ type Report struct {
 	Shards []*Shard
 	// Warnings say why the report may be incomplete.
 	Warnings []string
+	// History is set by [Report.Continue].
+	History History
 }
 
 // Merge reads the shards in and below dirs. If it finds several copies of a shard, it uses the one that ran
@@ -36,13 +38,6 @@ func Merge(dirs []string) (*Report, error) {
 	}
 	slices.SortStableFunc(r.Shards, func(a, b *Shard) int { return cmp.Compare(a.Plan.Index, b.Plan.Index) })
 	present := make(map[string]map[uint64]bool)
-	campaign := func(p Plan) string {
-		name := fmt.Sprintf("build %s, scenarios %v, first seed %d, %d shards", p.Build, p.Scenarios, p.First, p.Count)
-		if p.Mutant != "" {
-			name += ", mutant " + p.Mutant
-		}
-		return name
-	}
 	for _, s := range r.Shards {
 		r.Totals.Add(s.Totals)
 		for _, g := range s.Groups {
@@ -51,14 +46,14 @@ func Merge(dirs []string) (*Report, error) {
 		if !s.Finished {
 			r.Warnings = append(r.Warnings, s.Plan.Name()+" has not finished")
 		}
-		name := campaign(s.Plan)
+		name := s.Plan.campaign()
 		if present[name] == nil {
 			present[name] = make(map[uint64]bool)
 		}
 		present[name][s.Plan.Index] = true
 	}
 	for _, s := range r.Shards {
-		name := campaign(s.Plan)
+		name := s.Plan.campaign()
 		if n := uint64(len(present[name])); n > 0 && n < s.Plan.Count {
 			r.Warnings = append(r.Warnings, fmt.Sprintf("%s: %d missing", name, s.Plan.Count-n))
 		}
@@ -110,6 +105,11 @@ func mergeCopies(kept, other *Shard) *Shard {
 		}
 	}
 	return kept
+}
+
+// GroupIndex returns the position of a signature in r.Groups, for the links of the page.
+func (r *Report) GroupIndex(signature string) int {
+	return slices.IndexFunc(r.Groups, func(g *Group) bool { return g.Signature == signature })
 }
 
 // Write writes the report as one HTML page.

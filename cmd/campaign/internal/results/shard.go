@@ -4,6 +4,7 @@ package results
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -29,6 +30,15 @@ type Plan struct {
 
 // Name is the base name of the shard's files.
 func (p Plan) Name() string { return fmt.Sprintf("shard-%d-of-%d", p.Index, p.Count) }
+
+// campaign describes what all shards of one campaign have in common.
+func (p Plan) campaign() string {
+	name := fmt.Sprintf("build %s, scenarios %v, first seed %d, %d shards", p.Build, p.Scenarios, p.First, p.Count)
+	if p.Mutant != "" {
+		name += ", mutant " + p.Mutant
+	}
+	return name
+}
 
 // Run returns the shard's nth run, or false if it has fewer.
 func (p Plan) Run(n uint64) (scenarios.Replay, bool) {
@@ -87,6 +97,20 @@ type Group struct {
 	Shrunk   *Shrunk            `json:"shrunk,omitempty"`
 	// NotShrunk says why shrinking failed.
 	NotShrunk string `json:"not_shrunk,omitempty"`
+	// Areas divides Count among the areas.
+	Areas map[Area]Occurrences `json:"areas,omitempty"`
+}
+
+func (g *Group) addAreas(more map[Area]Occurrences) {
+	if g.Areas == nil {
+		g.Areas = make(map[Area]Occurrences)
+	}
+	for area, found := range more {
+		if old, ok := g.Areas[area]; ok {
+			found = Occurrences{old.Count + found.Count, old.Example}
+		}
+		g.Areas[area] = found
+	}
 }
 
 // maxExamples limits Group.Examples, to keep the saved state small when most seeds fail.
@@ -110,6 +134,7 @@ type Shrunk struct {
 func (f *Findings) AddGroup(g Group) bool {
 	i := slices.IndexFunc(f.Groups, func(old *Group) bool { return old.Signature == g.Signature })
 	if i < 0 {
+		g.Areas = maps.Clone(g.Areas)
 		f.Groups = append(f.Groups, &g)
 		return true
 	}
@@ -117,7 +142,8 @@ func (f *Findings) AddGroup(g Group) bool {
 	old.Count += g.Count
 	old.Examples = slices.Concat(old.Examples, g.Examples)
 	old.Examples = old.Examples[:min(len(old.Examples), maxExamples)]
-	if old.Shrunk == nil {
+	old.addAreas(g.Areas)
+	if old.Shrunk == nil || (g.Shrunk != nil && g.Shrunk.After.Compare(old.Shrunk.After) < 0) {
 		old.Shrunk = g.Shrunk
 	}
 	return false
@@ -138,6 +164,8 @@ type Totals struct {
 	// Counts has the number of cases that each check examined or exempted.
 	Counts    checker.Counts           `json:"counts"`
 	Scenarios map[string]ScenarioTotal `json:"scenarios,omitempty"`
+	// Areas has the number of runs in each area.
+	Areas map[Area]int `json:"areas,omitempty"`
 }
 
 // ScenarioTotal counts the runs of one scenario.
@@ -172,6 +200,12 @@ func (t *Totals) Add(o Totals) {
 	}
 	if t.Scenarios == nil {
 		t.Scenarios = make(map[string]ScenarioTotal)
+	}
+	if t.Areas == nil {
+		t.Areas = make(map[Area]int)
+	}
+	for area, runs := range o.Areas {
+		t.Areas[area] += runs
 	}
 	for name, b := range o.Scenarios {
 		a := t.Scenarios[name]

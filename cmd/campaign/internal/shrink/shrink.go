@@ -41,9 +41,9 @@ func (s Size) String() string {
 	return fmt.Sprintf("faults=%d clients=%d operations=%d", s.Faults, s.Clients, s.Ops)
 }
 
-// compare orders sizes by the number of faults, and then by clients plus operations, where a client counts as
+// Compare orders sizes by the number of faults, and then by clients plus operations, where a client counts as
 // two operations.
-func (s Size) compare(o Size) int {
+func (s Size) Compare(o Size) int {
 	return cmp.Or(cmp.Compare(s.Faults, o.Faults), cmp.Compare(2*s.Clients+s.Ops, 2*o.Clients+o.Ops))
 }
 
@@ -86,7 +86,7 @@ func Minimize(failing Run, try func(scenarios.Replay) (Run, bool), exhausted fun
 		if size := s.current.Size(); settled || (size.Faults <= fewFaults && size.Clients <= 4) {
 			s.reduceWork()
 		}
-		if s.best.Size().compare(before) < 0 {
+		if s.best.Size().Compare(before) < 0 {
 			idle = 0
 		} else if settled {
 			idle++
@@ -140,7 +140,7 @@ func (s *search) try(change func(*scenarios.Reduction)) bool {
 	}
 	r.Replay = c
 	s.current = r
-	if r.Size().compare(s.best.Size()) <= 0 {
+	if r.Size().Compare(s.best.Size()) <= 0 {
 		s.best = r
 	}
 	return true
