@@ -15,6 +15,9 @@ on:
 permissions:
   contents: read
 
+# Each report continues the previous one, so two nights must not overlap.
+concurrency: nightly-${{ github.ref }}
+
 # One night would use most of the free minutes that a private repository has in a month.
 jobs:
   campaign:
@@ -30,25 +33,39 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
-      - run: go build -o bin/ ./cmd/campaign
       - name: Run fresh seeds of the mix
         timeout-minutes: 345
         env:
           DURATION: ${{ inputs.duration || '5h' }}
           SHARD: ${{ matrix.shard }}/${{ strategy.job-total }}
-        run: bin/campaign run -duration "$DURATION" -shard "$SHARD" -seeds "${GITHUB_RUN_NUMBER}00000000-" -out results
+        run: .ci/campaign shard "$GITHUB_RUN_NUMBER" -shard "$SHARD" -duration "$DURATION"
       - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: shard-${{ matrix.shard }}
-          path: results
+          path: nights/${{ github.run_number }}/shards
           overwrite: true
 
+  canary:
+    if: ${{ !github.event.repository.private || github.event_name == 'workflow_dispatch' || vars.SEEDLOG_ALL_JOBS == 'true' }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - run: .ci/campaign canary "$GITHUB_RUN_NUMBER"
+
+  # This job also runs after a cancellation, so that the failures found until then are remembered.
   report:
     needs: campaign
-    if: ${{ !cancelled() && needs.campaign.result != 'skipped' }}
+    if: ${{ always() && needs.campaign.result != 'skipped' }}
     runs-on: ubuntu-24.04
     timeout-minutes: 30
+    permissions:
+      actions: read
+      contents: read
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
@@ -57,15 +74,28 @@ jobs:
       - uses: actions/download-artifact@v8
         with:
           pattern: shard-*
-          path: results
-      - name: Merge the shards
-        shell: bash
-        run: go run ./cmd/campaign report results | sed 's/^/    /' | tee -a "$GITHUB_STEP_SUMMARY"
+          path: nights/${{ github.run_number }}/shards
+      - name: Fetch the previous report
+        id: fetch
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: .ci/campaign fetch
+      - name: Merge the shards, and compare them with the previous report
+        if: always()
+        run: .ci/campaign report "$GITHUB_RUN_NUMBER"
       - uses: actions/upload-artifact@v7
-        if: ${{ !cancelled() }}
+        if: always()
         with:
           name: report
-          path: report.html
+          path: nights/${{ github.run_number }}/report.html
+          overwrite: true
+      # After a failed download, this night's report lacks the earlier ones and must not take their place.
+      - uses: actions/upload-artifact@v7
+        if: ${{ always() && steps.fetch.outcome == 'success' }}
+        with:
+          name: history
+          path: nights/${{ github.run_number }}/report.json
+          if-no-files-found: error
           overwrite: true
 
   checks:
