@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// onTerminal runs command with a pseudo-terminal as its standard output, and returns what that shows.
-func (s shell) onTerminal(stdin, command string) string {
+// onTerminal runs command with a pseudo-terminal as its standard output, and returns what that shows. It expects the exit code.
+func (s shell) onTerminal(code int, stdin, command string) string {
 	s.t.Helper()
 	check := func(err error) {
 		s.t.Helper()
@@ -32,7 +32,9 @@ func (s shell) onTerminal(stdin, command string) string {
 	check(cmd.Start())
 	check(theirs.Close())
 	shown, _ := io.ReadAll(ours) // the end of the output is an error
-	check(cmd.Wait())
+	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != code {
+		s.t.Fatalf("%s ended with %v, want exit code %d", command, err, code)
+	}
 	return strings.ReplaceAll(string(shown), "\r\n", "\n")
 }
 
@@ -49,11 +51,24 @@ func TestOutputOnATerminal(t *testing.T) {
 		"consume t -o 1 -n 1 --format json": `"value":"\u009b"}`,
 		"topic describe t":                  "PARTITION  LEADER  EPOCH  REPLICAS  ISR  START  END\n0          1       0      1         1    0      2\n",
 	} {
-		if got := s.onTerminal("", command); !strings.Contains(got, want) {
+		if got := s.onTerminal(0, "", command); !strings.Contains(got, want) {
 			t.Errorf("%s shows %q, want %q", command, got, want)
 		}
 	}
-	if got := s.onTerminal(numbers(1, 500), "produce t"); strings.Count(got, "\n") != 11 || !strings.Contains(got, "500 records") {
+	if got := s.onTerminal(0, numbers(1, 500), "produce t"); strings.Count(got, "\n") != 11 || !strings.Contains(got, "500 records") {
 		t.Errorf("produce shows %.900q", got)
 	}
+}
+
+func TestHealthShortensItsListsOnlyOnATerminal(t *testing.T) {
+	t.Parallel()
+	d := startDev(t, 3, "-1s", longSession)
+	leader := int(d.info().Controller)
+	s := shell{t, d.brokers[leader-1]}
+	s.expect(0, "", "topic create t -p 22 -r 3", "")
+	d.kill(leader%3 + 1)
+
+	s.awaitFailure("cluster health", " t-19 t-20 t-21]\n")
+	requireText(t, s.onTerminal(1, "", "cluster health --all"), " t-19 t-20 t-21]\n")
+	requireText(t, s.onTerminal(1, "", "cluster health"), " t-19] and 2 more\n", "Add --all")
 }

@@ -142,13 +142,13 @@ func WarnOfOfflineCoordinators(ctx context.Context, cl *kgo.Client, topic string
 	}
 }
 
-// namesShown is the most names that SomeNames lists.
-const namesShown = 20
+// NamesShown is the most names that SomeNames lists.
+const NamesShown = 20
 
-// SomeNames formats up to namesShown names, followed by the number of names that it left out.
+// SomeNames formats up to NamesShown names, followed by the number of names that it left out.
 func SomeNames(names []string) string {
-	if len(names) > namesShown {
-		return fmt.Sprintf("%v and %d more", names[:namesShown], len(names)-namesShown)
+	if len(names) > NamesShown {
+		return fmt.Sprintf("%v and %d more", names[:NamesShown], len(names)-NamesShown)
 	}
 	return fmt.Sprint(names)
 }

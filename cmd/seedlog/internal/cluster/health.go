@@ -74,6 +74,7 @@ const voterSilentMaxMs = 9000
 
 func clusterHealth() *cobra.Command {
 	var f cli.ClientFlags
+	var all bool
 	c := &cobra.Command{
 		Use:   "health",
 		Short: "Check for offline brokers and offline or under-replicated partitions",
@@ -103,8 +104,10 @@ exit code. One of them names the partitions that span fewer zones (broker.rack) 
 				case err != nil:
 				case asJSON:
 					err = cli.PrintJSON(c.OutOrStdout(), h)
+				case !all && cli.IsTerminal(c.OutOrStdout()):
+					h.printBrief(c.OutOrStdout())
 				default:
-					err = h.print(c.OutOrStdout())
+					h.print(c.OutOrStdout(), allNames)
 				}
 				if err == nil && !h.Healthy {
 					err = errors.New("the cluster is not healthy")
@@ -114,6 +117,7 @@ exit code. One of them names the partitions that span fewer zones (broker.rack) 
 		},
 	}
 	f.Register(c)
+	c.Flags().BoolVar(&all, "all", false, "name every partition of each problem on a terminal, as in a pipe, not only the first 20")
 	return c
 }
 

@@ -88,3 +88,21 @@ func TestAVoterIsSilentOnceItsNodeFetchesFromAnotherDirectory(t *testing.T) {
 		t.Errorf("silent: %v", got)
 	}
 }
+
+func TestBriefHealthCountsWhatItLeavesOut(t *testing.T) {
+	for name, tc := range map[string]struct {
+		health Health
+		end    string
+	}{
+		"short list": {Health{Offline: slices.Repeat([]string{"t-0"}, 20)}, " t-0]\n"},
+		"long list":  {Health{Offline: slices.Repeat([]string{"t-0"}, 900)}, " t-0] and 880 more\nAdd --all to see every partition.\n"},
+		"damage":     {Health{Damaged: make([]DamagedReplica, 21)}, "Damaged replicas that are not shown: 1\nAdd --all to see every partition.\n"},
+		"uploads":    {Health{StuckUploads: make([]StuckUpload, 900)}, "Stuck uploads that are not shown: 880\nAdd --all to see every partition.\n"},
+	} {
+		var out strings.Builder
+		tc.health.printBrief(&out)
+		if got := out.String(); strings.Count(got, "-0") != 20 || !strings.HasSuffix(got, tc.end) {
+			t.Errorf("%s: want 20 partitions and the end %q:\n%s", name, tc.end, got)
+		}
+	}
+}

@@ -21,9 +21,7 @@ func TestHealthNamesImpairedBrokers(t *testing.T) {
 		h.addImpairment(int32(id), resp)
 	}
 	var out strings.Builder
-	if err := h.print(&out); err != nil {
-		t.Fatal(err)
-	}
+	h.print(&out, allNames)
 	want := `Broker 1 is isolated from the cluster, and sends its clients away
 Broker 2 has a disk that hangs
 Broker 2 cannot reach the inter-broker listener of: 3

@@ -65,17 +65,43 @@ func (h *Health) sections(list func([]string) string, idList func([]int32) strin
 	}
 }
 
-func (h *Health) print(w io.Writer) error {
+func allNames(names []string) string { return fmt.Sprint(names) }
+
+// print prints the report. The function `list` formats a list of names.
+func (h *Health) print(w io.Writer, list func([]string) string) {
 	if h.Healthy {
 		fmt.Fprintln(w, "Healthy")
 	}
-	for _, s := range h.sections(func(names []string) string { return fmt.Sprint(names) }, cli.IDList) {
+	for _, s := range h.sections(list, cli.IDList) {
 		s.print(w)
 	}
 	for _, warning := range h.Warnings {
 		fmt.Fprintln(w, "Warning:", warning)
 	}
-	return nil
+}
+
+// printBrief prints the report for a terminal. It names only the first partitions of each problem, because the hundreds
+// of one stopped broker would push that cause off the screen.
+func (h *Health) printBrief(w io.Writer) {
+	brief := *h
+	brief.Damaged = h.Damaged[:min(len(h.Damaged), cli.NamesShown)]
+	brief.StuckUploads = h.StuckUploads[:min(len(h.StuckUploads), cli.NamesShown)]
+
+	longest := max(len(h.Damaged), len(h.StuckUploads))
+	brief.print(w, func(names []string) string {
+		longest = max(longest, len(names))
+		return cli.SomeNames(names)
+	})
+
+	if more := len(h.Damaged) - len(brief.Damaged); more > 0 {
+		fmt.Fprintln(w, "Damaged replicas that are not shown:", more)
+	}
+	if more := len(h.StuckUploads) - len(brief.StuckUploads); more > 0 {
+		fmt.Fprintln(w, "Stuck uploads that are not shown:", more)
+	}
+	if longest > cli.NamesShown {
+		fmt.Fprintln(w, "Add --all to see every partition.")
+	}
 }
 
 // Problem is one reason why a cluster is unhealthy. The text may have several lines.

@@ -165,6 +165,7 @@ func clusterUnregisterController() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "unregister-controller",
 		Short:   "Remove the registration of a controller that was removed from the quorum and stopped",
+		Long:    "Remove the registration of a controller that was removed from the quorum and stopped.\nIt needs metadata.version 4.4-IV2.",
 		Example: "  seedlog cluster unregister-controller --id 3",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
