@@ -1,5 +1,5 @@
 // Command seedlog is the broker and its command line. Each group of subcommands is a package
-// under internal, listed in main.
+// under internal, listed in rootCommand.
 package main
 
 import (
@@ -40,6 +40,19 @@ import (
 )
 
 func main() {
+	root := rootCommand()
+	if !osfs.Supported {
+		refuseDiskCommands(root)
+	}
+
+	stdout := new(cli.Stdout)
+	root.SetOut(stdout)
+	os.Exit(stdout.ExitCode(cli.Execute(root)))
+}
+
+func rootCommand() *cobra.Command {
+	cobra.EnableCommandSorting = false // the help lists commands in the order in which they are added
+
 	root := &cobra.Command{
 		Use:     "seedlog",
 		Version: versionText(),
@@ -53,46 +66,33 @@ func main() {
   seedlog consume orders -o start -e          read it back`,
 	}
 	root.SetVersionTemplate("{{.Version}}\n")
+
 	quorum := cluster.QuorumCommand(new(nodeflags.Flags))
 	quorum.AddCommand(recovery.Command())
 	topics := topic.Command()
 	topics.AddCommand(undelete.Command())
-	root.AddCommand(
-		start.Command(),
-		dev.Command(),
-		devchaos.TestCommand(dev.Command()),
-		container.Command(),
-		container.TestContainerCommand(),
-		fixture.Command(version),
-		kubernetes.Command(),
-		storagecmd.Command(),
-		cluster.Command(),
-		quorum,
-		cluster.FeatureCommand(),
-		settings.Command(),
-		topics,
-		apply.Command(),
-		apply.ExportCommand(),
-		mirrors.Command(),
-		user.Command(),
-		acl.Command(),
-		quota.Command(),
-		transaction.Command(),
-		produce.Command(),
-		consume.Command(),
-		groups.Command(),
-		registrycmd.Command(),
-		schemacmd.Command(),
-		ui.Command(),
-		logs.Command(),
-		verify.Command(),
-		bench.Command(),
-		versionCommand(),
-	)
-	if !osfs.Supported {
-		refuseDiskCommands(root)
+
+	addGroup(root, "Run a cluster", start.Command(), dev.Command(), ui.Command(), registrycmd.Command())
+	addGroup(root, "Work with topics and records", topics, produce.Command(), consume.Command(), groups.Command(), transaction.Command(), schemacmd.Command())
+	addGroup(root, "Test and measure", devchaos.TestCommand(dev.Command()), verify.Command(), bench.Command())
+	addGroup(root, "Manage settings and access", settings.Command(), user.Command(), acl.Command(), quota.Command(), apply.Command(), apply.ExportCommand())
+	addGroup(root, "Operate and recover", cluster.Command(), quorum, cluster.FeatureCommand(), mirrors.Command(), storagecmd.Command(), logs.Command())
+
+	const about = "Get help"
+	addGroup(root, about, versionCommand())
+	root.SetHelpCommandGroupID(about)
+	root.SetCompletionCommandGroupID(about)
+
+	addGroup(root, "Used by images, test packages and the Helm chart",
+		container.Command(), container.TestContainerCommand(), fixture.Command(version), kubernetes.Command())
+	return root
+}
+
+// addGroup adds commands that the help lists under one title, which is also the group's ID.
+func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+	for _, c := range commands {
+		c.GroupID = title
+		root.AddCommand(c)
 	}
-	stdout := new(cli.Stdout)
-	root.SetOut(stdout)
-	os.Exit(stdout.ExitCode(cli.Execute(root)))
 }

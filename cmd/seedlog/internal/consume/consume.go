@@ -43,6 +43,13 @@ func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "consume TOPIC...",
 		Short: "Print records",
+		Long: `Print records. By default the command waits for new ones, until you press Ctrl-C.
+
+Positions apply to each partition. A time means the partition's first record whose timestamp is that time
+or later. If timestamps are out of order, older records can follow that one. --until stops at the log end
+at the latest, unless its time is in the future.
+
+--key and --header compare the stored bytes, and do not work in a group.`,
 		Example: `  seedlog consume orders -o start -e
   seedlog consume orders -g billing -f '%t %p %o %k %v\n'
   seedlog consume orders invoices -o 1h --until 15m --key customer-7
@@ -71,7 +78,7 @@ func Command() *cobra.Command {
 	c.Flags().Int32SliceVarP(&f.partitions, "partition", "p", nil, "only these partitions")
 	c.Flags().Int64VarP(&f.max, "num", "n", 0, "stop after this many records")
 	c.Flags().Int64Var(&f.max, "max-messages", 0, "the same as -n")
-	c.Flags().BoolVar(&f.fromBeginning, "from-beginning", false, "the same as -o start")
+	c.Flags().BoolVar(&f.fromBeginning, "from-beginning", false, "the same as -o start; it overrides -o")
 	c.Flags().BoolVarP(&f.exitAtEnd, "exit-at-end", "e", false, "stop at the offsets where the log ended when the command started")
 	c.Flags().StringVar(&f.isolation, "isolation-level", "read_uncommitted", "read_committed hides open and aborted transactions")
 	c.Flags().Uint32Var(&f.timeoutMs, "timeout-ms", 0, "stop when no record arrives for this long, and fail if some are unread; 0 is never")

@@ -90,7 +90,7 @@ the service has caught up, the service gets SIGTERM.`,
 	c.Flags().StringVar(&f.ownRegistry.Address, "registry", defaultRegistryAddress,
 		"loopback host:port of the built-in schema registry; empty, or with --schema-registry: none")
 	f.registry.Register(c)
-	f.chaos.Register(c)
+	cli.AddFlagSection(c, "Flags for fault tests", f.chaos.Register)
 	return c
 }
 

@@ -38,6 +38,13 @@ func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "produce TOPIC",
 		Short: "Write one record for each line of standard input or of files",
+		Long: `Write one record for each line of standard input or of files.
+
+The command prints each record's partition and offset. On a terminal it prints only the first ten and a sum,
+unless you type the records.
+
+After Ctrl-C or SIGTERM, it waits up to 5 seconds for records in flight. Then, and after --timeout, it reports
+how many records were written and how many are unconfirmed.`,
 		Example: `  echo hello | seedlog produce orders
   printf 'k1\tv1\n' | seedlog produce orders -f '%k\t%v\n'
   seedlog produce orders --file saved.json --input-format json`,
@@ -64,7 +71,7 @@ func Command() *cobra.Command {
 	c.Flags().BoolVarP(&f.quiet, "quiet", "q", false, "do not print each record's partition and offset")
 	c.Flags().BoolVar(&f.ignoreError, "ignore-error", false, "write a line that does not match -f as a value without a key")
 	c.Flags().BoolVar(&f.keepCR, "keep-cr", false, "keep the CR of a line that ends in CR LF")
-	c.Flags().StringVar(&f.nullMarker, "null-marker", "", "a key or value with this text is null")
+	c.Flags().StringVar(&f.nullMarker, "null-marker", "", "a key or value with this text is null, as for a tombstone")
 	c.Flags().DurationVar(&f.timeout, "timeout", 2*time.Minute, "fail if records wait and none is acknowledged for this long")
 	return c
 }

@@ -49,7 +49,10 @@ func Command() *cobra.Command {
 
 Without a file it is one node on 127.0.0.1:9092 with its data in ./seedlog-data, which is
 formatted on the first start. With a file the directories must have been formatted with
-"seedlog storage format", so that a node does not start empty when its disk is not mounted.`,
+"seedlog storage format", so that a node does not start empty when its disk is not mounted.
+
+SIGTERM or Ctrl-C stops the node cleanly. A second signal ends it immediately, and the next start recovers
+the logs. SIGHUP stops the node cleanly if it runs in a terminal without nohup, and is otherwise ignored.`,
 		Example: "  seedlog start\n" +
 			"  seedlog start server.properties --override num.partitions=3\n" +
 			"  seedlog start --listen 127.0.0.1:9999 --data-dir /tmp/seedlog --set num.partitions=3",

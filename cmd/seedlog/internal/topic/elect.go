@@ -23,9 +23,9 @@ func topicElect() *cobra.Command {
 		Short: "Run a preferred or unclean leader election",
 		Long: `Run a preferred or unclean leader election.
 
-preferred  makes each partition's first replica its leader, if that replica is in sync.
-unclean    elects the live replica with the longest log for a partition without a leader. Records
-           that only other replicas have are lost.`,
+  preferred  makes each partition's first replica its leader, if that replica is in sync.
+  unclean    elects the live replica with the longest log for a partition without a leader. Records
+             that only other replicas have are lost.`,
 		Example: "  seedlog topic elect-leaders --election-type preferred --all-topic-partitions\n  seedlog topic elect-leaders orders --election-type unclean --partition 3",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -57,7 +57,10 @@ func topicReassign() *cobra.Command {
   --verify    reports progress; when it is complete, removes the topics' throttle, and the
               brokers' throttle unless other reassignments are in progress
   --cancel    cancels the plan's reassignments and restores the original replicas
-  --list      lists the reassignments in progress`,
+  --list      lists the reassignments in progress
+
+A plan has Kafka's JSON format, and at most 64 MiB. Its fields "version" and "log_dirs" are optional. Nothing moves
+if any entry has an unknown, repeated or missing field, or an unknown partition, broker or directory.`,
 		Example: `  seedlog topic reassign --generate --topics orders --broker-list 1,2,3 > plan.json
   seedlog topic reassign --execute --reassignment-json-file plan.json --throttle 50000000
   seedlog topic reassign --verify --reassignment-json-file plan.json`,

@@ -44,7 +44,11 @@ func Command() *cobra.Command {
 The command creates a topic and a group, runs concurrent producers, consumers and offset commits,
 and checks their history. It works with any Kafka-compatible endpoint.
 
-It deletes its topic and group afterwards, unless it found a violation.`,
+It deletes its topic and group afterwards, unless it found a violation.
+It does not test transactions or rebalances. The limits are 2,000,000 records, 1,000 partitions and 32 clients.
+
+The exit code is 1 after a violation. It is also 1, with "no verdict", if the endpoint refuses a request or
+makes no progress for --timeout.`,
 		Example: "  seedlog verify -b 127.0.0.1:9092 --duration 5m --records 100000",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {

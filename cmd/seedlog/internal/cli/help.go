@@ -1,0 +1,55 @@
+package cli
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// sectionAnnotation is the annotation of a flag that has the title of its section.
+const sectionAnnotation = "section"
+
+// FlagSection is a list of flags that a command's help shows under one title.
+type FlagSection struct {
+	Title string
+	Flags *pflag.FlagSet
+}
+
+// AddFlagSection adds the flags that register defines to c. The help of c lists them under their own title.
+func AddFlagSection(c *cobra.Command, title string, register func(*cobra.Command)) {
+	var section cobra.Command
+	register(&section)
+	section.Flags().VisitAll(func(flag *pflag.Flag) {
+		c.Flags().AddFlag(flag)
+		_ = c.Flags().SetAnnotation(flag.Name, sectionAnnotation, []string{title}) // fails only for an unknown flag
+	})
+
+	// Cobra can group commands but not flags, so its one list of flags is replaced.
+	cobra.AddTemplateFunc("flagSections", FlagSections)
+	c.SetUsageTemplate(strings.Replace(c.UsageTemplate(),
+		"\n\nFlags:\n{{.LocalFlags.FlagUsages | trimTrailingWhitespaces}}",
+		"{{range flagSections .}}\n\n{{.Title}}:\n{{.Flags.FlagUsages | trimTrailingWhitespaces}}{{end}}", 1))
+}
+
+// FlagSections returns the flags of c. The first section has those that AddFlagSection did not add.
+func FlagSections(c *cobra.Command) (sections []FlagSection) {
+	byTitle := map[string]*pflag.FlagSet{}
+	section := func(title string) *pflag.FlagSet {
+		if byTitle[title] == nil {
+			byTitle[title] = pflag.NewFlagSet(title, pflag.ContinueOnError)
+			sections = append(sections, FlagSection{title, byTitle[title]})
+		}
+		return byTitle[title]
+	}
+
+	general := section("Flags")
+	c.LocalFlags().VisitAll(func(flag *pflag.Flag) {
+		if title, ok := flag.Annotations[sectionAnnotation]; ok {
+			section(title[0]).AddFlag(flag)
+		} else {
+			general.AddFlag(flag)
+		}
+	})
+	return sections
+}
