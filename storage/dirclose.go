@@ -192,8 +192,16 @@ func (l *Log) closeClean(t *task.T) error {
 	if err := l.Err(); err != nil {
 		return err // write no producer snapshot for a failed log, whose producer state may include batches that were never written
 	}
-	if err := l.folder.SyncEpochCount(t, l.unclean && l.LogEndOffset() > 0); err != nil {
+
+	// The marker also vouches for the two files that grow in place, and that recovery leaves as they are.
+	inherited := l.unclean && l.LogEndOffset() > 0
+	if err := l.folder.SyncEpochCount(t, inherited); err != nil {
 		return l.failed(t, err)
+	}
+	if inherited {
+		if err := l.folder.RenewSummaries(t); err != nil {
+			return l.failed(t, err)
+		}
 	}
 
 	if w.untouched() {

@@ -221,7 +221,7 @@ func (w *writer) replaceEmpty(t *task.T, base int64) error {
 			return err
 		}
 	}
-	if err := w.folder.Discard(t, gone, true); err != nil {
+	if err := w.folder.DiscardDurably(t, []*segment.Segment{gone}, true); err != nil {
 		return w.failed(t, err)
 	}
 	return nil

@@ -261,17 +261,7 @@ func (w *writer) restartAt(t *task.T, generation, uploaded int64, epochs epoch.C
 
 // replaceHistory durably removes all segments and snapshots, and then writes the epochs and the producers.
 func (w *writer) replaceHistory(t *task.T, epochs *epoch.Cache, state *producer.State) error {
-	segs := *w.segs.Load()
-	if err := w.folder.WithdrawSummaries(t, segs); err != nil {
-		return err
-	}
-	if err := w.folder.DiscardAll(t, segs, true); err != nil {
-		return err
-	}
-	if err := w.folder.RemoveSnapshots(t, func(int64) bool { return true }); err != nil {
-		return err
-	}
-	if err := w.folder.Disk().SyncDir(t, w.folder.HeldPath()); err != nil {
+	if err := w.removeTail(t, *w.segs.Load(), -1); err != nil {
 		return err
 	}
 	if err := w.folder.WriteEpochs(t, epochs); err != nil {

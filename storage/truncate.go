@@ -280,24 +280,31 @@ func (w *writer) truncateFiles(t *task.T, keep *segment.Segment, gone []*segment
 		s.Unpin(t) // the segment has left the log, so nothing else would unpin it after a failure
 	}
 
+	if err := w.removeTail(t, gone, newEnd.offset); err != nil {
+		return err
+	}
+	return keep.Truncate(t, newEnd.pos, newEnd.offset, w.Config().IndexIntervalBytes)
+}
+
+// removeTail durably removes a log's last segments, or all of them, and the producer snapshots above an offset.
+func (w *writer) removeTail(t *task.T, gone []*segment.Segment, above int64) error {
 	if err := w.folder.WithdrawSummaries(t, gone); err != nil {
 		return err
 	}
 
 	// Passing true empties the .log files, so that readers that still have them open cannot send the removed batches.
-	if err := w.folder.DiscardAfter(t, keep, gone, true); err != nil {
-		return err
-	}
-	if err := w.folder.RemoveSnapshots(t, func(o int64) bool { return o > newEnd.offset }); err != nil {
+	if err := w.folder.DiscardDurably(t, gone, true); err != nil {
 		return err
 	}
 
-	// The removals must be durable before the log grows again. A segment or snapshot that a power loss brought back
-	// could then seem to continue the new batches.
-	if err := w.folder.Disk().SyncDir(t, w.folder.HeldPath()); err != nil {
+	// The snapshots go last, because a segment that remains after a crash needs the one at its base offset.
+	if err := w.folder.RemoveSnapshots(t, func(o int64) bool { return o > above }); err != nil {
 		return err
 	}
-	return keep.Truncate(t, newEnd.pos, newEnd.offset, w.Config().IndexIntervalBytes)
+
+	// The removals must be durable before the log grows again. A snapshot that a power loss brought back would seem to
+	// describe the new batches, or to show that segments before them are lost.
+	return w.folder.Disk().SyncDir(t, w.folder.HeldPath())
 }
 
 // afterTruncation restores the epochs and the producer state as of the new log end.
@@ -364,7 +371,7 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	committed := w.HighWatermark()
 	lowersStart := offset < w.LogStartOffset()
 
-	// A crash may leave any subset of the files. Lower the recovery point to 0, so that recovery trusts none of
+	// A crash may leave any prefix of the segments. Lower the recovery point to 0, so that recovery trusts none of
 	// them. A point just below offset would not do: offset may lie above the old batches, and recovery would report
 	// those that are already removed as damage.
 	if err := w.lowerRecoveryPoint(t, offset, 0); err != nil {
@@ -372,15 +379,8 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	}
 	defer w.liftRecoveryPoint()
 
-	segs := *w.segs.Load()
-	if err := w.folder.WithdrawSummaries(t, segs); err != nil {
-		return w.failed(t, err)
-	}
 	// Remove the old segments first, because the new one may have the same name as one of them.
-	if err := w.folder.DiscardAll(t, segs, true); err != nil {
-		return w.failed(t, err)
-	}
-	if err := w.removeAllSnapshots(t, offset); err != nil {
+	if err := w.removeTail(t, *w.segs.Load(), -1); err != nil {
 		return w.failed(t, err)
 	}
 
@@ -428,21 +428,6 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	}
 	w.observe(Event{Kind: LogTruncated, From: end, Offset: offset})
 	return nil
-}
-
-// removeAllSnapshots removes the producer snapshots of a log that will begin again at start. The removal is durable
-// if a snapshot has that offset. After a crash, such a snapshot would tell recovery that the new segment comes from a
-// roll, and that the segments before it are lost.
-func (w *writer) removeAllSnapshots(t *task.T, start int64) error {
-	atStart := false
-	err := w.folder.RemoveSnapshots(t, func(offset int64) bool {
-		atStart = atStart || offset == start
-		return true
-	})
-	if err != nil || !atStart {
-		return err
-	}
-	return w.folder.Disk().SyncDir(t, w.folder.HeldPath())
 }
 
 // DeleteRecords durably raises the log start offset to the given offset, and returns the resulting log start.

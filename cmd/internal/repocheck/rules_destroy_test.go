@@ -18,7 +18,7 @@ import (
 // destructive lists the functions that remove records without calling destroy.Check themselves.
 var destructive = words(`
 	disk.Disk.Remove disk.File.Truncate checkpoint.Remove files.Active.Truncate segment.Segment.Truncate
-	folder.Folder.Discard folder.Folder.DiscardAfter folder.Folder.DiscardAll
+	folder.Folder.Discard folder.Folder.DiscardDurably storage.writer.removeTail
 	folder.Folder.discardHandle folder.Folder.SwapCleaned folder.Trash.AddFolder folder.Trash.add
 	logview.Log.Replace logview.Log.RaiseStart storage.logView.Replace storage.logView.RaiseStart storage.replacement.retire
 	repair.Repairer.CutUnloaded storage.writer.cutUnloaded
@@ -36,7 +36,7 @@ var asksPolicy = words(`destroy.Check storage.writer.giveUpTail storage.Log.Star
 // they remove.
 var needsNoDecision = map[string][]string{
 	"indexes, producer snapshots and markers": words(`
-		segment.Segment.EmptyIndexes segment.Segment.StoreTxns segment.txnFile.reset segment.indexFile.seal segment.indexFile.save
+		segment.txnFile.reset segment.indexFile.seal segment.indexFile.save
 		segment.indexFile.activate recovery.finisher.removeOrphans folder.Folder.discardFile folder.Folder.writeSnapshotFiles folder.Folder.WithdrawSegmentPoint
 		folder.Folder.SettleClaims storage.takeCleanMarker storage.takeLastEpochs storage.Dir.unmark storage.gapMarker.expire restore.remove
 		metadir.EndCatchUp offline.ApplyRecovery offline.StoppedNode.giveUpHistory`),

@@ -167,9 +167,6 @@ func (c *Cache) Sync(t *task.T, h *Handle) error {
 	return c.With(t, h, func(f disk.File) error { return f.Sync(t) })
 }
 
-// SyncUncached is like Sync, but opens a separate descriptor.
-func (c *Cache) SyncUncached(t *task.T, h *Handle) error { return Sync(t, c.disk, h.path) }
-
 // ReadWhole returns the contents of a small file. It never creates a missing file, whatever the handle's mode.
 func (c *Cache) ReadWhole(t *task.T, h *Handle) ([]byte, error) {
 	c.mu.Lock()
@@ -223,15 +220,20 @@ func (c *Cache) OpenCount() int {
 func (c *Cache) Drop(t *task.T, h *Handle) error {
 	c.mu.Lock()
 	h.dead = true
-	var closing []disk.File
+	closing := c.takeIdle(h)
+	c.mu.Unlock()
+	return c.closeAll(t, closing)
+}
+
+// takeIdle removes h's descriptor from the cache, unless it is in use. The caller holds mu, and must close the result.
+func (c *Cache) takeIdle(h *Handle) (closing []disk.File) {
 	if h.refs.Load() == 0 && h.file != nil {
 		c.unlink(h)
 		closing = append(closing, h.file)
 		h.file = nil
 		c.open--
 	}
-	c.mu.Unlock()
-	return c.closeAll(t, closing)
+	return closing
 }
 
 // Close closes all idle files, including those of deleted segments. A file in use is closed by its last user.
@@ -257,12 +259,7 @@ func (c *Cache) SetMode(t *task.T, h *Handle, mode disk.Mode) error {
 	var closing []disk.File
 	if h.mode != mode {
 		h.mode = mode
-		if h.file != nil && h.refs.Load() == 0 {
-			c.unlink(h)
-			closing = append(closing, h.file)
-			h.file = nil
-			c.open--
-		}
+		closing = c.takeIdle(h)
 	}
 	c.mu.Unlock()
 	return c.closeAll(t, closing)

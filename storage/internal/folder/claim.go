@@ -19,7 +19,14 @@ func (f *Folder) Claim(t *task.T) error {
 	if f.summariesOwed || f.Space().Full() {
 		return nil
 	}
-	noRoom, err := f.Space().WriteOptional(t, func(d disk.Disk) error { return files.Touch(t, d, f.path+"/"+layout.ClaimFile) })
+
+	noRoom, err := f.Space().WriteOptional(t, func(d disk.Disk) error {
+		// The claim vouches for the summaries, which an earlier process may have failed to sync.
+		if err := files.Renew(t, d, f.path+"/"+layout.SummariesFile); err != nil {
+			return err
+		}
+		return files.Touch(t, d, f.path+"/"+layout.ClaimFile)
+	})
 	f.claimed = err == nil && !noRoom
 	return err
 }

@@ -58,9 +58,12 @@ func (f *Folder) AppendEpoch(t *task.T, c *epoch.Cache) error {
 }
 
 // SyncEpochCount makes the count that AppendEpoch has written durable. If the log was not shut down cleanly, the
-// previous process may have left such a count too.
+// previous process may have left such a count too, and may have failed to sync it.
 func (f *Folder) SyncEpochCount(t *task.T, wasUnclean bool) error {
-	if !f.epochCountUnsynced && !wasUnclean {
+	if wasUnclean {
+		return files.Renew(t, f.Disk(), f.epochsPath())
+	}
+	if !f.epochCountUnsynced {
 		return nil
 	}
 	if err := files.Sync(t, f.Disk(), f.epochsPath()); !errors.Is(err, disk.ErrNotExist) {

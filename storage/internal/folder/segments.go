@@ -3,7 +3,6 @@ package folder
 import (
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -115,6 +114,9 @@ func (f *Folder) SyncFiles(t *task.T, segs, sealed []*segment.Segment, from int6
 // Discard renames a segment's files to .deleted, so that their names can be reused at once. A background task
 // unlinks the files later. If `truncate` is true, the .log is emptied first, so that any connection that is still
 // sending records from that file fails and closes.
+//
+// A power loss may undo any of the renames. So a durable record must already exclude the segment: the log start offset,
+// an eviction or a .log.swap. Without one, use DiscardDurably.
 func (f *Folder) Discard(t *task.T, s *segment.Segment, truncate bool) error {
 	s.Unpin(t)
 	handles := s.Handles()
@@ -139,38 +141,19 @@ func (f *Folder) Discard(t *task.T, s *segment.Segment, truncate bool) error {
 	return nil
 }
 
-// DiscardAfter discards the segments that follow the segment `keep`, newest first. A crash may undo any of these
-// removals, and recovery then cuts the log at the first gap. It accepts a gap that is too wide for one segment,
-// however. So the removal of a segment that far from `keep` is made durable before the next one begins.
-func (f *Folder) DiscardAfter(t *task.T, keep *segment.Segment, later []*segment.Segment, truncate bool) error {
-	for _, s := range slices.Backward(later) {
+// DiscardDurably discards segments, newest first, and makes each removal durable before the next change. A crash thus
+// leaves a prefix of them, without a gap that recovery would have to explain. See the rule for names in
+// storage/internal/recovery/load.go.
+func (f *Folder) DiscardDurably(t *task.T, segs []*segment.Segment, truncate bool) error {
+	for _, s := range slices.Backward(segs) {
 		if err := f.Discard(t, s, truncate); err != nil {
-			return err
-		}
-		if s.Base-keep.Base > math.MaxInt32 {
-			if err := f.Disk().SyncDir(t, f.path); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// DiscardAll discards all segments of a log. It removes the first one only when the other removals are
-// durable, so that a crash does not leave a log that seems to have lost its first segments.
-func (f *Folder) DiscardAll(t *task.T, segs []*segment.Segment, truncate bool) error {
-	if len(segs) == 0 {
-		return nil
-	}
-	if len(segs) > 1 {
-		if err := f.DiscardAfter(t, segs[0], segs[1:], truncate); err != nil {
 			return err
 		}
 		if err := f.Disk().SyncDir(t, f.path); err != nil {
 			return err
 		}
 	}
-	return f.Discard(t, segs[0], truncate)
+	return nil
 }
 
 func (f *Folder) discardHandle(t *task.T, h *files.Handle) error {

@@ -52,11 +52,11 @@ func (f *Folder) ReadSnapshot(t *task.T, offset int64) ([]producer.Entry, error)
 	return producer.DecodeSnapshot(b)
 }
 
-// RenewSnapshot reports whether the producer snapshot at offset is intact. It also rewrites and syncs an
-// intact snapshot, unless the durable argument says that the snapshot is already synced.
+// RenewSnapshot reports whether the producer snapshot at offset is intact. It also replaces an
+// intact snapshot, unless the durable argument says that the snapshot is already synced. The caller syncs the folder.
 //
 // Pass irreplaceable=true if the batches below offset are deleted, so that no replay could rebuild the
-// snapshot. The rewrite is then atomic, so that a failure cannot damage the snapshot.
+// snapshot. It is then kept even without its .producers file.
 func (f *Folder) RenewSnapshot(t *task.T, offset int64, durable, irreplaceable bool) (ok bool, err error) {
 	abridged, full, err := f.readSnapshotFiles(t, offset)
 	if err != nil {
@@ -73,10 +73,7 @@ func (f *Folder) RenewSnapshot(t *task.T, offset int64, durable, irreplaceable b
 	case !producer.Matches(abridged, full), state.Len() > 0 && len(full) == len(abridged):
 		return false, nil // the .producers file was lost in the crash; a replay rebuilds it
 	}
-	if err := f.PutSnapshot(t, offset, full); err != nil {
-		return false, err
-	}
-	return true, f.SyncSnapshot(t, offset)
+	return true, f.ReplaceSnapshot(t, offset, full)
 }
 
 // writeSnapshotFiles calls write for each file of a snapshot.
@@ -119,16 +116,7 @@ func (f *Folder) syncSnapshotIn(t *task.T, dir string, offset int64) error {
 // an existing snapshot at the same offset: recovery relies on the snapshots below the recovery point. The
 // caller syncs the directory.
 func (f *Folder) ReplaceSnapshot(t *task.T, offset int64, full []byte) error {
-	return f.writeSnapshotFiles(t, offset, full, func(path string, b []byte) error {
-		temp := path + layout.CleanedSuffix // if a crash leaves this file behind, Seedlog and Kafka both remove it at startup
-		if err := files.Put(t, f.Disk(), temp, b); err != nil {
-			return err
-		}
-		if err := files.Sync(t, f.Disk(), temp); err != nil {
-			return err
-		}
-		return f.Disk().Rename(t, temp, path)
-	})
+	return f.writeSnapshotFiles(t, offset, full, func(path string, b []byte) error { return files.Replace(t, f.Disk(), path, b) })
 }
 
 var errNoRoom = errors.New("no room for an optional file")

@@ -110,10 +110,10 @@ func (f *Folder) replaceSummaries(t *task.T) error {
 }
 
 // WithdrawSummaries removes the summaries of the segments that a truncation is about to delete. Recovery uses
-// summaries to detect missing segments. If a power loss brought back only some of the deleted segments,
-// leftover summaries would make recovery report the rest as lost. The caller holds the log's Gate.
+// summaries to detect missing segments. A leftover one would vouch for a later segment with the same offsets,
+// which a power loss may rightly take. The caller holds the log's Gate.
 func (f *Folder) WithdrawSummaries(t *task.T, gone []*segment.Segment) error {
-	if len(gone) < 2 {
+	if len(gone) == 0 {
 		return nil
 	}
 	f.summarizing.Enter(t)
@@ -187,15 +187,10 @@ func appendSummaries(t *task.T, d disk.Disk, path string, b []byte) (size int64,
 	return size + int64(len(b)), f.Sync(t)
 }
 
-// DistrustSummary stores a summary with impossible index sizes, so that the next start verifies the indexes.
-func (f *Folder) DistrustSummary(t *task.T, m segment.Summary) error {
+// RenewSummaries makes the summaries that an earlier process has appended durable, if the disk has room for that.
+func (f *Folder) RenewSummaries(t *task.T) error {
 	f.summarizing.Enter(t)
 	defer f.summarizing.Leave(t)
-	owed := f.summariesOwed
-	err := f.writeSummaries(t, func(d disk.Disk, path string) error {
-		_, err := appendSummaries(t, d, path, segment.AppendSummary(nil, m.WithoutIndexes()))
-		return err
-	})
-	f.summariesOwed = f.summariesOwed || owed
+	_, err := f.Space().WriteOptional(t, func(d disk.Disk) error { return files.Renew(t, d, f.path+"/"+layout.SummariesFile) })
 	return err
 }

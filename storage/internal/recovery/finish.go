@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"seedlog/clock/task"
+	"seedlog/storage/checkpoint"
 	"seedlog/storage/destroy"
 	"seedlog/storage/internal/files"
 	"seedlog/storage/internal/folder"
@@ -111,10 +112,10 @@ func (f *finisher) restart(t *task.T, at int64) error {
 	}
 
 	// Make the new segment durable first, because a folder without segments counts as damaged.
-	if err := dir.Disk().SyncDir(t, dir.HeldPath()); err != nil {
+	if err := f.log.syncFolder(t); err != nil {
 		return err
 	}
-	if err := dir.DiscardAll(t, old, false); err != nil {
+	if err := dir.DiscardDurably(t, old, false); err != nil {
 		return err
 	}
 	f.Segments = []*segment.Segment{s}
@@ -143,12 +144,16 @@ func (f *finisher) withdrawEviction(t *task.T) error {
 // caller syncs the directory.
 func (f *finisher) markNew(t *task.T) error {
 	f.Marked = true
-	for _, name := range [...]string{layout.NewLogMarker, layout.SummariesFile} {
-		if err := files.PutEmpty(t, f.log.Folder.Disk(), f.log.Folder.HeldPath()+"/"+name); err != nil {
-			return err
-		}
+	dir := f.log.Folder
+	if err := files.Touch(t, dir.Disk(), dir.HeldPath()+"/"+layout.NewLogMarker); err != nil {
+		return err
 	}
-	return nil
+
+	summaries := dir.HeldPath() + "/" + layout.SummariesFile
+	if f.found.sizes[layout.SummariesFile] > 0 { // they describe segments that are gone
+		return checkpoint.Replace(t, dir.Disk(), summaries, nil)
+	}
+	return files.Touch(t, dir.Disk(), summaries)
 }
 
 // activate opens the last segment for appending, and syncs the segments that may not be durable.
@@ -167,17 +172,21 @@ func (f *finisher) activate(t *task.T) error {
 	if err := s.WriteIndexes(t, true); err != nil {
 		return err
 	}
-	if err := settleSnapshots(t, f.log.Folder, &f.Loaded, f.plan.Listed); err != nil {
+	snapshotsChanged, err := settleSnapshots(t, f.log.Folder, &f.Loaded, f.plan)
+	if err != nil {
 		return err
 	}
 
-	if f.log.Syncing != nil {
-		return f.log.Syncing(t, f.syncVerified)
-	}
-	return f.syncVerified(t)
+	namesChanged := snapshotsChanged || len(f.plan.Orphans) > 0 || !f.undamaged()
+	return f.log.awaitDisk(t, func(t *task.T) error {
+		if err := f.syncVerified(t); err != nil || !namesChanged {
+			return err
+		}
+		return f.log.syncFolder(t)
+	})
 }
 
-// syncVerified syncs the segments that may not be durable, and the folder.
+// syncVerified syncs the segments that may not be durable.
 func (f *finisher) syncVerified(t *task.T) error {
 	for i, s := range f.Segments {
 		if f.fresh || (i+1 < len(f.Segments) && f.plan.Durable(i)) {
@@ -186,6 +195,9 @@ func (f *finisher) syncVerified(t *task.T) error {
 		if err := s.SyncLog(t); err != nil {
 			return err
 		}
+		if i+1 < len(f.Segments) {
+			continue // the scan has replaced the indexes
+		}
 		if f.undamaged() {
 			continue // the indexes are synced when the segment is sealed or gets a segment point
 		}
@@ -193,7 +205,7 @@ func (f *finisher) syncVerified(t *task.T) error {
 			return err
 		}
 	}
-	return f.log.Folder.Disk().SyncDir(t, f.log.Folder.HeldPath())
+	return nil
 }
 
 // restoreProducers rebuilds the transaction indexes and the producer state.

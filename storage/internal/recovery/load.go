@@ -10,8 +10,24 @@
 //   - Recovery truncates only at or above the recovery point. It reports the damage that it finds below that point as
 //     segment.ErrCorrupt, and the log stays offline until it is repaired.
 //   - All records of a loaded log are durable, so its synced end is its log end.
-//   - Recovery can itself be interrupted by a crash, so it never overwrites a batch that lies wholly below the
-//     recovery point.
+//   - Recovery can itself be interrupted by a crash, so it never overwrites a batch that lies wholly below a
+//     stored recovery point.
+//
+// # Two rules
+//
+// Every change of a log's files follows two rules, so that recovery need not know which change a crash has interrupted.
+// TestEveryCrashPoint in package storage checks them at each disk call.
+//
+// The rule for names: a change of names is durable before any change that depends on it. The names are the only list of
+// a log's segments, and a power loss keeps any subset of the unsynced ones. So segments go either after a durable record
+// has excluded them (Folder.Discard), or one by one from the end (Folder.DiscardDurably). Recovery depends on all that
+// it has listed, so it syncs the folder before it acts on its plan.
+//
+// The rule for contents: a file counts as durable only if a stored record vouches for it, or if this process has written
+// and synced it. Reading proves nothing, and neither does another sync, because a failed sync can leave pages in the
+// cache that no later one writes. The records are the recovery point, the segment point, the summaries and the
+// clean-shutdown marker. So what they do not cover is written again before they come to cover it (rewriter,
+// files.Renew). What they cover changes only after the record is withdrawn, or through a new file (files.Replace).
 //
 // # Steps
 //
@@ -96,6 +112,18 @@ type Log struct {
 	OnTruncate func(offset, bytes int64, why error)
 	// Syncing, if not nil, must call sync. That step only waits for the disk, so other logs can be read meanwhile.
 	Syncing func(t *task.T, sync func(*task.T) error) error
+}
+
+// awaitDisk calls sync through log.Syncing, if that is set.
+func (log *Log) awaitDisk(t *task.T, sync func(*task.T) error) error {
+	if log.Syncing != nil {
+		return log.Syncing(t, sync)
+	}
+	return sync(t)
+}
+
+func (log *Log) syncFolder(t *task.T) error {
+	return log.Folder.Disk().SyncDir(t, log.Folder.HeldPath())
 }
 
 // Loaded is the state of a log after loading. After ErrCorrupt, the offsets [End, Point) are damaged.
@@ -186,6 +214,14 @@ func newScan(t *task.T, log *Log, stored Stored) (v *scan, err error) {
 	v.epochs = epochKeeper{folder: log.Folder, plan: &p, cache: &v.Epochs, lost: p.EpochsLost}
 	v.gaps = gapReader{folder: log.Folder, plan: &p, segments: v.Segments[p.Dropped:], compacted: swapped}
 	v.txns = txnIndexer{found: found, snapshots: p.Snapshots}
+
+	// After a kill, the listing can show changes that a power loss would still undo, while it kept what recovery has
+	// done because of them.
+	if !p.Clean && len(infos) > 0 {
+		if err := log.awaitDisk(t, log.syncFolder); err != nil {
+			return v, err
+		}
+	}
 	return v, v.removeObsolete(t)
 }
 

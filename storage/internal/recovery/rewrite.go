@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"seedlog/clock/task"
+	"seedlog/disk"
 	"seedlog/storage/internal/files"
 	"seedlog/storage/internal/segment"
 )
@@ -33,4 +34,9 @@ func (w *rewriter) add(t *task.T, sc *segment.Scanner, b *segment.Batch) error {
 	}
 	w.Buf = append(w.Buf, whole...)
 	return nil
+}
+
+// finish writes the batches of s that are still queued.
+func (w *rewriter) finish(t *task.T, s *segment.Segment) error {
+	return s.WithLog(t, func(f disk.File) error { return w.Flush(t, f) })
 }

@@ -6,40 +6,37 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/recovery/decision"
 	"seedlog/storage/internal/segment"
 	"seedlog/storage/producer"
 )
 
 // The overview of recovery is in load.go.
 
-// settleSnapshots checks the producer snapshots at or above the recovery point. It removes those that are
-// damaged, and those above the log end, which describe lost batches. It rewrites and syncs the intact ones
-// above the recovery point, since an earlier sync may have failed. The caller must sync the directory, because
-// no later startup checks a snapshot once the recovery point has passed it.
-func settleSnapshots(t *task.T, f *folder.Folder, log *Loaded, listed bool) error {
-	list, err := f.Snapshots(t)
-	if err != nil {
-		return err
-	}
+// settleSnapshots checks the producer snapshots at or above plan.Vouched. It removes those that are damaged, and those
+// above the log end, which describe lost batches. It replaces the intact ones above that offset, since an earlier sync
+// may have failed. If it reports a change, the caller must sync the directory, because no later startup checks a snapshot
+// once the recovery point has passed it.
+func settleSnapshots(t *task.T, f *folder.Folder, log *Loaded, plan *decision.Plan) (changed bool, err error) {
 	var bad []int64
-	for _, o := range list {
-		switch {
-		case o > log.End:
-			bad = append(bad, o)
-		case o >= log.Point:
-			ok, err := f.RenewSnapshot(t, o, o == log.Point, o <= log.Segments[0].Base)
-			if ok && o == log.Point && !listed { // the recovery point was inferred, not read from a checkpoint, so the snapshot may be unsynced
-				err = f.SyncSnapshot(t, o)
-			}
-			if err != nil {
-				return err
-			}
-			if !ok {
-				bad = append(bad, o)
-			}
+	for _, o := range f.ListedSnapshots() {
+		ok := o <= log.End
+		if ok && o >= plan.Vouched {
+			ok, err = f.RenewSnapshot(t, o, o == plan.Vouched, o <= log.Segments[0].Base)
 		}
+		if ok && o <= plan.Vouched && !plan.Listed { // the folder may be a copy that nobody has synced
+			err = f.SyncSnapshot(t, o)
+		}
+		if err != nil {
+			return false, err
+		}
+
+		if !ok {
+			bad = append(bad, o)
+		}
+		changed = changed || !ok || o > plan.Vouched
 	}
-	return f.RemoveSnapshots(t, func(o int64) bool { return slices.Contains(bad, o) })
+	return changed, f.RemoveSnapshots(t, func(o int64) bool { return slices.Contains(bad, o) })
 }
 
 // restoreSnapshots rewrites the missing or torn producer snapshots at segment boundaries. Without those

@@ -79,7 +79,7 @@ func (d trustedSegment) restoreIndexes(t *task.T) error {
 		return badTrusted(d.s, d.End, err)
 	}
 	d.log.Folder.ReportRebuilt(d.s)
-	return d.s.StoreRebuilt(t)
+	return d.s.ReplaceIndexes(t)
 }
 
 // summary returns the stored summary, if it describes the batches that the segment has now.
@@ -101,8 +101,8 @@ func (d trustedSegment) indexesIntact(t *task.T) (bool, error) {
 	return d.s.TrustSummary(t, m, offsets, times, txns)
 }
 
-// rescan verifies a segment whose index files are not confirmed by a stored segment summary. It rewrites
-// incomplete indexes, and syncs all the segment's files.
+// rescan verifies a segment whose index files are not confirmed by a stored segment summary. It replaces
+// incomplete indexes, and syncs all the segment's files. If nothing vouches for the segment, it first writes them all again.
 func (d trustedSegment) rescan(t *task.T) error {
 	s := d.s
 	f := d.log.Folder
@@ -117,6 +117,8 @@ func (d trustedSegment) rescan(t *task.T) error {
 		stored.damaged = true
 	}
 
+	var w rewriter
+	unvouched := !d.plan.Clean && s.Base >= d.plan.Vouched
 	aborted, err := d.txns.findAborted(t, d.Segments, d.i, func(sc *segment.Scanner, b *segment.Batch) error {
 		if err := v.Verify(t, sc, b); err != nil {
 			return err
@@ -124,6 +126,9 @@ func (d trustedSegment) rescan(t *task.T) error {
 		shadow.Note(b, d.log.Settings.IndexIntervalBytes)
 		stored.note(b)
 		d.Checked += b.Bytes
+		if unvouched {
+			return w.add(t, sc, b)
+		}
 		return nil
 	})
 	d.End = v.Next
@@ -136,7 +141,14 @@ func (d trustedSegment) rescan(t *task.T) error {
 		}
 	}
 
-	indexes, err := s.CompleteIndexes(t, shadow, func() error { return d.distrustIndexes(t) })
+	if err := w.finish(t, s); err != nil {
+		return err
+	}
+
+	indexes, err := s.CompleteIndexes(t, shadow)
+	if err == nil && (indexes || unvouched) {
+		err = s.ReplaceIndexes(t)
+	}
 	if err != nil {
 		return err
 	}
@@ -144,8 +156,11 @@ func (d trustedSegment) rescan(t *task.T) error {
 	// A missing or shortened transaction index is valid in itself, so it must be compared with the segment's markers.
 	// Otherwise read_committed consumers would get the records of aborted transactions.
 	txns := !stored.covers(aborted)
-	s.SetTxns(stored.list)
-	if txns {
+	if !txns {
+		aborted = stored.list
+	}
+	s.SetTxns(aborted)
+	if txns || unvouched {
 		if err := d.txns.write(t, s, aborted); err != nil {
 			return err
 		}
@@ -155,19 +170,5 @@ func (d trustedSegment) rescan(t *task.T) error {
 	}
 
 	d.rescanned = append(d.rescanned, s)
-	err = f.SyncFiles(t, []*segment.Segment{s}, []*segment.Segment{s}, s.Base, f.HeldPath())
-	if err != nil && indexes {
-		s.EmptyIndexes(t)
-	}
-	return err
-}
-
-// distrustIndexes invalidates the index sizes in the segment's stored summary before the indexes are rewritten.
-// Without this, if the node crashed before it synced the new indexes, the next startup would take their
-// matching sizes as proof that they are durable.
-func (d trustedSegment) distrustIndexes(t *task.T) error {
-	if m, stored := d.found.summaries[d.s.Base]; stored {
-		return d.log.Folder.DistrustSummary(t, m)
-	}
-	return nil
+	return f.SyncFiles(t, []*segment.Segment{s}, []*segment.Segment{s}, s.Base, f.HeldPath())
 }

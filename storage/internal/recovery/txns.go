@@ -76,13 +76,13 @@ func (x *txnIndexer) rebuild(t *task.T, segs []*segment.Segment, i int, resumed 
 	return x.write(t, segs[i], append(before, aborted...))
 }
 
-// write replaces the transaction index of s with the given entries, and syncs the file.
+// write durably replaces the transaction index of s with the given entries.
 func (x *txnIndexer) write(t *task.T, s *segment.Segment, list []index.Txn) error {
 	s.SetTxns(list)
 	if _, exists := x.found.sizeOf(s.Base, layout.TxnsSuffix); !exists && len(list) == 0 {
 		return nil
 	}
-	return s.StoreTxns(t)
+	return s.ReplaceTxns(t)
 }
 
 // findAborted replays segs[i], and returns the transactions that were aborted in it. It calls visit before

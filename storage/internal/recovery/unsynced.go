@@ -68,7 +68,7 @@ func (u *unsyncedSegment) check(t *task.T) error {
 		}
 		// Reading a batch does not show that it is on the disk. After a failed sync, only a new write makes the next
 		// sync include it.
-		if err == nil && b.NextOffset() > u.Point {
+		if err == nil && b.NextOffset() > u.plan.Vouched {
 			err = w.add(t, sc, b)
 		}
 		if err == nil {
@@ -76,7 +76,7 @@ func (u *unsyncedSegment) check(t *task.T) error {
 		}
 		return err == nil, err
 	})
-	if err := s.WithLog(t, func(f disk.File) error { return w.Flush(t, f) }); err != nil {
+	if err := w.finish(t, s); err != nil {
 		return err
 	}
 	u.Checked += u.good - from
@@ -95,7 +95,22 @@ func (u *unsyncedSegment) check(t *task.T) error {
 	}
 
 	u.checked = append(u.checked, s)
-	return s.FinishIndexing(t)
+	return u.storeIndexes(t)
+}
+
+// storeIndexes writes the rebuilt offset and time indexes. The usual case is an active segment whose new entries nothing
+// vouches for yet. Writing those in place saves each log of a directory several syncs.
+func (u *unsyncedSegment) storeIndexes(t *task.T) error {
+	s := u.s
+	s.FinishIndexing()
+
+	_, _, _, exist := u.found.indexSizes(s.Base)
+	sealed := u.i+1 < len(u.Segments)
+	belowSegmentPoint := u.plan.Resumes && u.found.point.Base == s.Base && u.resumed != s
+	if sealed || belowSegmentPoint || !exist {
+		return s.ReplaceIndexes(t)
+	}
+	return s.OverwriteIndexes(t)
 }
 
 // begin chooses where the verification starts. That is the segment point if it lies in the segment and matches the
@@ -229,16 +244,19 @@ func (u *unsyncedSegment) cutTail(t *task.T, why error) error {
 		return &decision.Damage{From: u.End, Cause: err}
 	}
 
+	// The later segments go first, so that another crash leaves no gap before them.
+	if u.i+1 < len(u.Segments) {
+		if err := u.cutFrom(t, u.i+1); err != nil {
+			return err
+		}
+	}
+
 	if err := u.s.WithLog(t, func(f disk.File) error { return f.Truncate(t, u.good) }); err != nil {
 		return err
 	}
 	u.s.SetSize(u.good)
 	u.truncated = true
 	u.log.OnTruncate(u.End, size-u.good, why)
-
-	if u.i+1 < len(u.Segments) {
-		return u.cutFrom(t, u.i+1)
-	}
 	return nil
 }
 
@@ -252,7 +270,7 @@ func (u *unsyncedSegment) cutFrom(t *task.T, i int) error {
 	for _, s := range u.Segments[i:] {
 		bytes += s.Size()
 	}
-	if err := u.log.Folder.DiscardAfter(t, u.Segments[i-1], u.Segments[i:], false); err != nil {
+	if err := u.log.Folder.DiscardDurably(t, u.Segments[i:], false); err != nil {
 		return err
 	}
 	u.Segments = u.Segments[:i]

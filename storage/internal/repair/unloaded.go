@@ -178,10 +178,7 @@ func (r Repairer) CutUnloaded(t *task.T, s *segment.Segment, h segment.Hole) err
 	if n == 0 {
 		return nil // SurveyFiles has run again, and s is no longer in the segment list
 	}
-	if err := r.folder.DiscardAfter(t, s, segs[n:], false); err != nil {
-		return err
-	}
-	if err := r.folder.Disk().SyncDir(t, r.folder.HeldPath()); err != nil || h.Missing {
+	if err := r.folder.DiscardDurably(t, segs[n:], false); err != nil || h.Missing {
 		return err
 	}
 	return s.WithLog(t, func(f disk.File) error { return errors.Join(f.Truncate(t, h.Pos), f.Sync(t)) })

@@ -125,9 +125,9 @@ func (s *Segment) Rebuild(t *task.T, intervalBytes int32) (*Segment, error) {
 }
 
 // CompleteIndexes loads the offset and time indexes of a sealed segment, and compares them with the rebuilt
-// ones in shadow (see Shadow). If the loaded indexes are incomplete, it calls before(), overwrites their files
-// with the rebuilt indexes, and returns true.
-func (s *Segment) CompleteIndexes(t *task.T, shadow *Segment, before func() error) (replaced bool, err error) {
+// ones in shadow (see Shadow). If the loaded indexes are incomplete, it adopts the rebuilt ones and
+// returns true. The caller must then call ReplaceIndexes.
+func (s *Segment) CompleteIndexes(t *task.T, shadow *Segment) (replaced bool, err error) {
 	shadow.noteTime(true)
 	offsets, times, err := s.readTables(t)
 	if err != nil && !errors.Is(err, index.ErrDamaged) && !errors.Is(err, disk.ErrNotExist) {
@@ -145,29 +145,24 @@ func (s *Segment) CompleteIndexes(t *task.T, shadow *Segment, before func() erro
 	s.mu.Lock()
 	s.setTables(offsets, times)
 	s.mu.Unlock()
-	if !replaced {
-		return false, nil
-	}
-	if err := before(); err != nil {
-		return false, err
-	}
-	return true, s.saveTables(t)
+	return replaced, nil
 }
 
-func (s *Segment) saveTables(t *task.T) error {
+// OverwriteIndexes writes rebuilt offset and time indexes in place, and does not sync them. No stored record may vouch for
+// the entries that it writes. The segment must not be shared yet.
+func (s *Segment) OverwriteIndexes(t *task.T) error {
 	if err := s.offsets.save(t, s.files, &s.mu); err != nil {
 		return err
 	}
 	return s.times.save(t, s.files, &s.mu)
 }
 
-// EmptyIndexes truncates the offset and time index files to zero bytes, ignoring errors. Call it after their
-// sync has failed. The next startup would otherwise find them complete in the page cache, and not write them
-// again.
-func (s *Segment) EmptyIndexes(t *task.T) {
-	for _, x := range []*indexFile{&s.offsets, &s.times} {
-		_ = x.createAndChange(t, s.files, func(f disk.File) error { return f.Truncate(t, 0) })
+// ReplaceIndexes durably replaces the files of the offset and time indexes. The segment must not be shared yet.
+func (s *Segment) ReplaceIndexes(t *task.T) error {
+	if err := s.offsets.replace(t, s.files); err != nil {
+		return err
 	}
+	return s.times.replace(t, s.files)
 }
 
 // BeginIndexing starts to build the indexes from scratch, ignoring their files. The caller must then call Note
@@ -179,25 +174,11 @@ func (s *Segment) BeginIndexing() {
 	s.sinceIndex = 0
 }
 
-// FinishIndexing writes the offset and time indexes that the calls to Note have built.
-func (s *Segment) FinishIndexing(t *task.T) error {
+// FinishIndexing completes the offset and time indexes that the calls to Note have built.
+func (s *Segment) FinishIndexing() {
 	s.mu.Lock()
 	s.noteTime(true) // add the time index's final entry, as a clean shutdown and Kafka's recovery also do
 	s.mu.Unlock()
-	return s.saveTables(t)
-}
-
-// StoreRebuilt writes and syncs the indexes that Load has rebuilt. The segment must not be shared yet.
-func (s *Segment) StoreRebuilt(t *task.T) error {
-	for _, x := range []*indexFile{&s.offsets, &s.times} {
-		if err := x.save(t, s.files, &s.mu); err != nil {
-			return err
-		}
-		if err := s.files.SyncUncached(t, x.h); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // LastIndexed returns the last offset in the offset index, or the segment's base offset if the index is empty.

@@ -114,6 +114,21 @@ func (x *indexFile) save(t *task.T, c *files.Cache, mu *task.Mutex) error {
 	return x.seal(t, c, mu)
 }
 
+// replace is like save, but writes all entries to a new file, durably.
+func (x *indexFile) replace(t *task.T, c *files.Cache) error {
+	all, err := x.entries(t, c)
+	if err != nil {
+		return err
+	}
+	if err := c.Replace(t, x.h, all); err != nil {
+		return err
+	}
+
+	pending, _ := x.Unwritten(true)
+	x.Wrote(len(pending))
+	return nil
+}
+
 // read reads n bytes at off into buf.
 func (x *indexFile) read(t *task.T, c *files.Cache, off int64, n int, buf []byte) ([]byte, error) {
 	f, err := c.Acquire(t, x.h)

@@ -133,9 +133,3 @@ func (s *Segment) TrustSummary(t *task.T, m Summary, offsets, times, txns int64)
 	s.summary = m
 	return true, nil
 }
-
-// WithoutIndexes returns the summary with invalid index sizes, so that no index files match it.
-func (m Summary) WithoutIndexes() Summary {
-	m.indexSizes = indexSizes{-1, -1, -1}
-	return m
-}

@@ -15,9 +15,10 @@ import (
 // txnFile is a segment's .txnindex file, which lists its aborted transactions. Most segments have no aborted
 // transactions, and then the file does not exist.
 type txnFile struct {
-	h      files.Handle
-	list   []index.Txn // guarded by the segment's Mutex; append only
-	loaded bool
+	h         files.Handle
+	list      []index.Txn // guarded by the segment's Mutex; append only
+	loaded    bool
+	truncated bool // the file needs a sync even if the list is empty; guarded by the segment's Mutex
 }
 
 // add appends e to the file and then to the list. The caller holds the log's Gate.
@@ -42,6 +43,7 @@ func (x *txnFile) reset(t *task.T, c *files.Cache, mu *task.Mutex, n int) error 
 	had := len(x.list)
 	x.list = slices.Clip(x.list[:min(n, had)]) // clipped, so that an append cannot overwrite removed entries that readers still use
 	x.loaded = true
+	x.truncated = true
 	mu.Unlock()
 	return c.With(t, &x.h, func(f disk.File) error { return f.Truncate(t, int64(n*index.TxnEntrySize)) })
 }
@@ -109,27 +111,17 @@ func (s *Segment) SetTxns(list []index.Txn) {
 	s.txns.loaded = true
 }
 
-// StoreTxns writes and syncs the whole transaction index. No other task may have access to the segment yet.
-func (s *Segment) StoreTxns(t *task.T) error {
-	return s.files.With(t, &s.txns.h, func(f disk.File) error {
-		if err := f.Truncate(t, 0); err != nil {
-			return err
-		}
-		if len(s.txns.list) > 0 {
-			if _, err := f.WriteAt(t, encodeTxns(s.txns.list), 0); err != nil {
-				return err
-			}
-		}
-		return f.Sync(t)
-	})
+// ReplaceTxns durably replaces the file of the transaction index. No other task may have access to the segment yet.
+func (s *Segment) ReplaceTxns(t *task.T) error {
+	return s.files.Replace(t, &s.txns.h, encodeTxns(s.txns.list))
 }
 
-// SyncTxns makes the transaction index durable, if it has entries.
+// SyncTxns makes the transaction index durable, if it has or had entries.
 func (s *Segment) SyncTxns(t *task.T) error {
 	s.mu.Lock()
-	empty := len(s.txns.list) == 0
+	unused := len(s.txns.list) == 0 && !s.txns.truncated
 	s.mu.Unlock()
-	if empty {
+	if unused {
 		return nil
 	}
 	return s.files.Sync(t, &s.txns.h)

@@ -40,6 +40,9 @@ type Plan struct {
 	Inferred bool // the stored recovery point is lost
 	Resumes  bool // the segment point is valid; any other must be removed
 	Raised   bool // the segment point has raised Point
+	// Vouched is the offset below which the files count as durable. Recovery writes the later ones again. It equals Point,
+	// unless that is inferred from batches that may be in the page cache only.
+	Vouched int64
 	// Reached is an offset that the log is known to have reached, and that no crash can have taken back.
 	Reached int64
 
@@ -73,6 +76,7 @@ func Decide(e Evidence) Plan {
 	if p.Raised {
 		p.Point = p.SegmentPoint.End - 1
 	}
+	p.Vouched = p.vouched()
 	p.Reached = p.reached()
 
 	// If the log simply began at its first remaining segment, one lost file would raise the log start. Followers adopt
@@ -146,6 +150,20 @@ func (p *Plan) segmentPointFits() bool {
 	return x.End <= p.Start || p.Epochs.EpochFor(x.End-1) == x.Epoch
 }
 
+// vouched returns the value of p.Vouched. The summaries stand in for a lost recovery point. A folder that lacks them too
+// is usually a copy, and writing it again would take as long as the copying did.
+func (p *Plan) vouched() int64 {
+	if !p.Inferred || p.StoppedCleanly || !p.Traces.Summaries {
+		return p.Point
+	}
+	for i, s := range p.Segments {
+		if _, summarized := p.SummaryOfSize(i); !summarized {
+			return min(s.Base, p.Point)
+		}
+	}
+	return p.Point
+}
+
 func (p *Plan) reached() int64 {
 	reached := p.RecoveryPoint
 	if p.Clean || p.StoppedCleanly {
@@ -187,8 +205,8 @@ func (p *Plan) CheckEnd(end int64) *Damage {
 }
 
 // Durable reports whether segment i is sealed and lies wholly below the recovery point, and so was synced with its
-// indexes and producer snapshot. Recovery must not write to a durable segment, because a crash during that write
-// could damage the segment.
+// indexes and producer snapshot. Recovery must not change the files of a durable segment in place, because a
+// crash during that write could damage them.
 func (p *Plan) Durable(i int) bool { return i+1 < len(p.Segments) && p.Segments[i+1].Base <= p.Point }
 
 // Trusted reports whether no crash can have damaged segment i.
