@@ -139,10 +139,14 @@ func (r *Result) Signature() string {
 		text = r.Verdict.Violations[0].Text
 	}
 
-	text, stack, _ := strings.Cut(text, "\n") // the failure of a model includes its stack
+	text, rest, _ := strings.Cut(text, "\n")
+	stack := ""
 	if r.Failure != nil {
 		stack = r.Failure.Stack
+	} else if strings.Contains(text, "runtime error") {
+		stack = rest // a model reports a panic as a violation
 	}
+
 	signature := fmt.Sprintf("%s: %.160s", checker.Label(r.Found()), variableDetails.ReplaceAllString(text, "_"))
 	if frame := ownFrame.FindStringSubmatch(panicSite(stack)); frame != nil && strings.Contains(stack, "\npanic(") {
 		signature += " in " + frame[1]

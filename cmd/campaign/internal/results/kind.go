@@ -19,6 +19,7 @@ var sameProperty = map[string]string{
 	checker.AtomicTransactions:        checker.ReadCommittedExact,
 	checker.NoFailedWriteStored:       checker.ReadCommittedExact,
 	checker.NoTornTransaction:         checker.ReadCommittedExact,
+	checker.CopiedOutcomesEqual:       checker.ReadCommittedExact,
 	checker.OffsetsStay:               checker.OffsetsLinearizable,
 }
 
