@@ -7,7 +7,7 @@
 // durable before its data, leaving zeros or garbage. An unsynced truncation or rename may be undone.
 //
 // After a failed Sync, the unsynced data may be lost even if a retry succeeds. The caller must stop using the
-// file, reopen it and verify its contents.
+// file. Reading it proves nothing, even in a new process: only data that is written again becomes durable.
 //
 // Any call may block, and the process may die during any call. Several tasks may use a file at once, but the
 // caller must order overlapping writes.
