@@ -1,6 +1,7 @@
 package logtest
 
 import (
+	"bytes"
 	"math/rand/v2"
 	"path"
 	"strings"
@@ -16,6 +17,7 @@ import (
 type Disk interface {
 	List(dir string) []disk.Info
 	ReadFile(name string) ([]byte, bool)
+	ReadDurable(name string) ([]byte, bool)
 	WriteFile(name string, content []byte)
 	RemoveFile(name string)
 }
@@ -37,6 +39,21 @@ func SegmentBytes(d Disk, folder string) map[string]string {
 		}
 	}
 	return out
+}
+
+// NotDurable lists the matching files of a folder that would be missing or different without their unsynced changes.
+func NotDurable(d Disk, folder string, match func(name string) bool) (names []string) {
+	for _, in := range d.List(folder) {
+		if !match(in.Name) {
+			continue
+		}
+		cached, _ := d.ReadFile(folder + "/" + in.Name)
+		durable, exists := d.ReadDurable(folder + "/" + in.Name)
+		if !exists || !bytes.Equal(cached, durable) {
+			names = append(names, in.Name)
+		}
+	}
+	return names
 }
 
 // Lose removes or truncates random derived files of a partition folder and its log directory, and passes their

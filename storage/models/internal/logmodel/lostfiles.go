@@ -189,6 +189,11 @@ func (k *keyedModel) playLoss(r lossRound) {
 		s.load()
 	})
 	k.inSession(func(s *session) {
+		// If the recovery point and the summaries are both lost, nothing shows which files a failed sync has affected.
+		if segs := s.l.Segments(); len(k.m.d.Forgotten()) == 0 {
+			k.m.expectDurableIndexes(s.l, segs[len(segs)-1].BaseOffset)
+		}
+
 		after := s.observe()
 		if k.end == end {
 			expect("the segments are unchanged", maps.Equal(logtest.SegmentBytes(k.m.d, logFolder), segments), true)

@@ -8,6 +8,7 @@ package logmodel
 
 import (
 	"fmt"
+	"strings"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
@@ -17,6 +18,8 @@ import (
 	"seedlog/sim/simdisk"
 	"seedlog/sim/trace"
 	"seedlog/storage"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/internal/segment"
 )
 
@@ -88,6 +91,14 @@ func (m *machine) crashing(d disk.Disk, left *int) disk.Disk {
 			}
 		}
 	}}
+}
+
+// expectDurableIndexes checks the indexes of the segments below an offset, which no later start reads or syncs.
+func (m *machine) expectDurableIndexes(l *storage.Log, below int64) {
+	names := logtest.NotDurable(m.d, l.Path(), func(name string) bool {
+		return strings.HasSuffix(name, "index") && layout.SegmentFileBase(name, "") < below
+	})
+	ensure(len(names) == 0, "these indexes count as durable, and are not: %v", names)
 }
 
 // failf fails the current test case by panicking, which works from inside a simulated task.

@@ -76,6 +76,7 @@ func (p *process) closeClean() {
 	if done {
 		p.synced = p.end
 		p.storedHW = p.hw
+		p.mc.expectDurableIndexes(p.l, p.end+1)
 	}
 	p.open[p.home] = nil
 }
