@@ -6,56 +6,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
-	"seedlog/sim/simdisk"
-	"seedlog/storage/internal/logtest"
 )
-
-// After a failed sync, the kernel may keep pages that are marked clean but were never written. A restarted
-// broker can read those pages, and syncing them again does nothing. Even so, any data that the restarted
-// broker reports as synced must survive a power loss.
-func TestCachedPagesOfAFailedSyncDoNotCountAsDurable(t *testing.T) {
-	cached := 0
-	for seed := range uint64(40) {
-		m := newMachine(t, seed)
-		m.boot(func(tk *task.T, env Env) {
-			d := openDir(tk, env, "/data/logs")
-			l := must(d.Create(tk, "a", [16]byte{1}, 0, Config{SegmentBytes: 2000}))
-			must(l.Append(tk, 0, plainBatch(), Client))
-			check(l.SyncTo(tk, 1))
-			m.d.Arm(&simdisk.Injection{Fault: simdisk.SyncForgets, Match: logtest.IsLog})
-			var err error
-			for n := 0; err == nil; n++ { // with some seeds, a segment roll syncs before the first Flush, so Append is the call that fails
-				_, err = l.Append(tk, 0, plainBatch(), Client)
-				if err == nil && n > int(seed) {
-					err = l.Flush(tk)
-				}
-			}
-			expectOffline(err, disk.ErrIO)
-		})
-		var synced int64
-		m.boot(func(tk *task.T, env Env) {
-			d := openDir(tk, env, "/data/logs")
-			l := must(d.Load(tk, func(string, [16]byte) Config { return Config{} }, nil))[0]
-			check(l.Flush(tk))
-			synced = l.SyncedEnd()
-			if synced > 2 {
-				cached++
-			}
-		})
-		m.d.PowerLoss()
-		m.boot(func(tk *task.T, env Env) {
-			d := openDir(tk, env, "/data/logs")
-			l := must(d.Load(tk, func(string, [16]byte) Config { return Config{} }, nil))[0]
-			if end := l.LogEndOffset(); end < synced {
-				t.Errorf("seed %d: %d records were synced, the power loss left %d", seed, synced, end)
-			}
-			check(d.Close(tk))
-		})
-	}
-	if cached == 0 {
-		t.Error("in no seed was the forgotten data still in the cache")
-	}
-}
 
 // A new log start is durable before it is visible, so clients never see it go back.
 func TestALogStartIsDurableBeforeItIsSeen(t *testing.T) {

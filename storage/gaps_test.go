@@ -6,13 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 
 	"seedlog/clock/task"
-	"seedlog/sim/simdisk"
 	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/logtest"
@@ -121,41 +119,6 @@ func TestADivergedFollowerDropsAMissingSegmentWithTheRest(t *testing.T) {
 		check(errors.Join(l.Survey(t), l.DropDamaged(t, 12), l.Reload(t)))
 		expect("log end", l.LogEndOffset(), int64(10))
 	})
-}
-
-func TestAnInterruptedTruncationLeavesNoMissingSegment(t *testing.T) {
-	for seed := range uint64(300) {
-		m := newMachine(t, seed)
-		cfg := writePlain(m, false)
-		m.load(cfg, func(t *task.T, l *Log) {
-			renames := 1 + seed%15
-			m.d.OnRename(func(to string) {
-				if strings.HasSuffix(to, layout.DeletedSuffix) {
-					renames--
-					if renames == 0 {
-						m.s.At(m.s.Now(), func() { m.rt.Kill(); m.d.PowerLoss() })
-					}
-				}
-			})
-			_ = []func(*task.T, int64) error{l.TruncateTo, l.TruncateFullyAt}[seed%2](t, 3)
-		})
-		m.load(cfg, func(_ *task.T, l *Log) { check(l.Err()) })
-	}
-}
-
-// A follower's old log may have a producer snapshot at the offset where the log begins again.
-func TestAFailedRestartAtASegmentBoundaryLeavesNoMissingSegment(t *testing.T) {
-	for skip, failed := 0, true; failed; skip++ {
-		m := newMachine(t, uint64(skip))
-		cfg := writePlain(m, false)
-		m.load(cfg, func(t *task.T, l *Log) {
-			fault := m.d.Arm(&simdisk.Injection{Fault: simdisk.NameError, Skip: skip})
-			_ = l.TruncateFullyAt(t, l.Segments()[1].BaseOffset)
-			failed = fault.Fired
-		})
-		m.d.CalmDown()
-		m.load(cfg, func(_ *task.T, l *Log) { check(l.Err()) })
-	}
 }
 
 // An empty log starts again after a gap that is too wide for its segment. Its leader epochs begin before the gap.

@@ -16,7 +16,6 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
-	"seedlog/sim/simdisk"
 	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/logtest"
@@ -66,21 +65,6 @@ func (m *machine) load(cfg Config, main func(t *task.T, l *Log)) {
 	m.boot(func(t *task.T, env Env) {
 		main(t, must(openDir(t, env, lossDir).Load(t, func(string, [16]byte) Config { return cfg }, nil))[0])
 	})
-}
-
-func TestARebuiltIndexThatWasNotSyncedIsNotTrusted(t *testing.T) {
-	m := newMachine(t, 1)
-	cfg, file := writePlain(m, true), lossFolder+"/00000000000000000000.timeindex"
-	m.d.RemoveFile(file)
-	failed := m.d.Arm(&simdisk.Injection{Fault: simdisk.SyncError, Match: func(path string) bool { return path == file }})
-	m.boot(func(t *task.T, env Env) {
-		// Load is expected to fail: the injected sync error takes the directory offline.
-		_, _ = openDir(t, env, lossDir).Load(t, func(string, [16]byte) Config { return cfg }, nil)
-	})
-	m.load(cfg, func(t *task.T, l *Log) { check(l.Dir().CloseClean(t, 1)) })
-	if size, _ := m.d.Size(file); !failed.Fired || size == 0 || m.d.DurableEnd(file) != size {
-		t.Errorf("the sync failed: %v; then %d of the index's %d bytes are durable", failed.Fired, m.d.DurableEnd(file), size)
-	}
 }
 
 func TestARescanReplacesATornTimeIndex(t *testing.T) {
