@@ -75,7 +75,7 @@ func (m *impairmentMonitor) heartbeatWhileStalled(t *task.T, build heartbeatBuil
 				}
 			}
 		}
-		if m.changed.Wait(t, seen, next) == task.Stopping || t.Stopping() {
+		if m.changed.Sleep(t, seen, next) == task.Stopping || t.Stopping() {
 			return
 		}
 	}

@@ -135,7 +135,7 @@ func (b *brokerLifecycle) run(t *task.T) {
 			pause = backoff.After(failures)
 			failures++
 		}
-		if b.due.Wait(t, seen, t.Now().Add(pause)) == task.Stopping {
+		if b.due.Sleep(t, seen, t.Now().Add(pause)) == task.Stopping {
 			return
 		}
 	}

@@ -283,7 +283,17 @@ func (m *Machine) JumpedMs() int64 { return m.jumped }
 // Audit runs the node's registered assertions that hold only while the node is idle. It does nothing unless
 // the node is serving and idle.
 func (m *Machine) Audit() {
-	if m.Ready() && !m.inc.stopping && !m.inc.mount.Busy() {
+	if m.auditable() {
 		m.inc.rt.AuditIfIdle()
 	}
 }
+
+// Nudge checks that no task of an idle node sleeps on work; see [sched.Runtime.NudgeIfIdle]. Call it from a callback.
+func (m *Machine) Nudge() (tasks int, err error) {
+	if !m.auditable() {
+		return 0, nil
+	}
+	return m.inc.rt.NudgeIfIdle()
+}
+
+func (m *Machine) auditable() bool { return m.Ready() && !m.inc.stopping && !m.inc.mount.Busy() }

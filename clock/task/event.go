@@ -81,6 +81,15 @@ func (s *Signal) Raise() {
 
 // Wait waits until the generation is greater than the argument "seen", and then returns Woken. It returns
 // early if the deadline passes or t's group stops.
+//
+// Wait is for a task that has nothing to do, and that looks at its state again afterwards. The simulator checks the
+// first: it sometimes ends the wait of a broker's task without a Raise, and fails the run if the task then finds work.
 func (s *Signal) Wait(t *T, seen uint64, until clock.Instant) Reason {
+	return await(t, &s.mu, &s.waiters, func() bool { return s.gen > seen || nudged(s.mu.policy, t) }, until)
+}
+
+// Sleep is like Wait, for a task that acts whenever the wait ends. An example is the pause between two heartbeats, which
+// a Raise cuts short. The simulator never ends it without a Raise.
+func (s *Signal) Sleep(t *T, seen uint64, until clock.Instant) Reason {
 	return await(t, &s.mu, &s.waiters, func() bool { return s.gen > seen }, until)
 }

@@ -66,3 +66,9 @@ func Report(rt Runtime, fact any) {
 		x.Report(fact)
 	}
 }
+
+// nudged reports whether the simulator has woken t to find out whether t sleeps on work. It is false in production.
+func nudged(p Policy, t *T) bool {
+	x, ok := p.(interface{ Nudged(t *T) bool })
+	return ok && x.Nudged(t)
+}

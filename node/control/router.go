@@ -388,7 +388,7 @@ func (r *Router) retrySignal() *task.Signal {
 
 // pause waits for d, or until the leader changes or this node becomes the active controller.
 func (r *Router) pause(t *task.T, seen uint64, d time.Duration, until clock.Instant) error {
-	reason := r.retrySignal().Wait(t, seen, min(until, t.Now().Add(d)))
+	reason := r.retrySignal().Sleep(t, seen, min(until, t.Now().Add(d)))
 	r.mu.Lock()
 	closed := r.closed
 	r.mu.Unlock()

@@ -238,7 +238,7 @@ func (f *fetcher) run(t *task.T) {
 			continue
 		}
 		if now := t.Now(); now < f.retryAt {
-			f.changed.Wait(t, seen, f.retryAt)
+			f.changed.Sleep(t, seen, f.retryAt)
 			if t.Now() < f.retryAt && f.failures > 1 {
 				continue // after repeated failures, wait out the whole back-off even if f.changed is raised
 			}

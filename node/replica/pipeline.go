@@ -107,7 +107,7 @@ func (p *fetchPipeline) sendNews(t *task.T) {
 			p.refill(t)
 		}
 		p.turn.Leave(t)
-		p.f.changed.Wait(t, seen, clock.Never)
+		p.f.changed.Sleep(t, seen, clock.Never)
 	}
 }
 

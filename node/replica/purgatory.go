@@ -235,7 +235,7 @@ func (p *purgatoryShard) beginWait(d *Delayed, until clock.Instant) bool {
 func (p *Purgatory) Park(t *task.T, s *task.Signal, seen uint64, until clock.Instant) task.Reason {
 	shard := p.shards.Of(t.Number())
 	shard.parked.Add(1)
-	reason := s.Wait(t, seen, until)
+	reason := s.Sleep(t, seen, until)
 	shard.parked.Add(-1)
 	return reason
 }

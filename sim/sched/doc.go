@@ -66,5 +66,5 @@
 // # Files
 //
 // sched.go has the loop, heap.go the events, policy.go the picks and holds, and proc.go the coroutines. runtime.go and
-// locks.go are what tasks call. stream.go and window.go derive the random streams.
+// locks.go are what tasks call. stream.go and window.go derive the random streams. nudge.go finds lost wake-ups.
 package sched

@@ -49,6 +49,10 @@ type proc struct {
 	dumping  bool
 	stack    string
 
+	until  instant // the deadline of the last Park, on the process's clock
+	nudged bool    // set while NudgeIfIdle wakes the task
+	spared bool    // set if NudgeIfIdle must leave the current wait alone
+
 	prev, next *proc // links in the runtime's task list, in start order
 }
 

@@ -101,6 +101,11 @@ func (rt *Runtime) SimTime(local clock.Instant) clock.Instant {
 func (rt *Runtime) Jump(ms int64) {
 	rt.clock.SkewMs += ms
 	rt.s.log.Add(trace.Jump, rt.id, uint64(ms), 0)
+
+	// A jump can make work due, and no real machine wakes a task for that.
+	for p := rt.first; p != nil; p = p.next {
+		p.spared = true
+	}
 }
 
 // Clock returns the clock parameters to pass to the machine's next incarnation.
@@ -153,6 +158,9 @@ func (rt *Runtime) Park(t *task.T, until clock.Instant) task.Reason {
 	if len(p.locks) > 0 {
 		s.failHere(Locked, "parks while it holds %s", p.locks[0].Class())
 	}
+
+	p.until = until
+	p.spared = false
 
 	at := rt.SimTime(until)
 	switch {

@@ -29,6 +29,7 @@ type Scheduler struct {
 	world    *Runtime
 	nextProc uint64
 	streams  uint64
+	draws    uint64 // the events in the trace that are random draws
 	boots    map[string]int
 
 	keying keying

@@ -84,6 +84,7 @@ func (src *source) Uint64() uint64 {
 
 	v := src.pcg.Uint64()
 	if src.id != 0 {
+		src.s.draws++
 		src.s.log.Add(trace.Draw, src.id, v, 0)
 	}
 	return v

@@ -63,14 +63,22 @@ func (rt *Runtime) Audit(check func()) { rt.audits = append(rt.audits, check) }
 // AuditIfIdle runs the checks registered with Audit, if every task of the process is parked. The caller must
 // ensure that no task is waiting for the disk, because such a task is parked in the middle of its work.
 func (rt *Runtime) AuditIfIdle() {
-	for p := rt.first; p != nil; p = p.next {
-		if p.state != parked {
-			return
-		}
+	if !rt.idle() {
+		return
 	}
 	for _, check := range rt.audits {
 		check()
 	}
+}
+
+// idle reports whether every task of the process is parked.
+func (rt *Runtime) idle() bool {
+	for p := rt.first; p != nil; p = p.next {
+		if p.state != parked {
+			return false
+		}
+	}
+	return true
 }
 
 // stall stops the running task for as long as the Stall hook says.

@@ -35,7 +35,7 @@ func (p *Partition) await(t *task.T, until clock.Instant, offset int64, try func
 		if s := p.known(v.at); offset >= 0 && p.isBelowStart(s, offset) {
 			return errLogChanged
 		}
-		if !tiered || t.Now() >= until || p.loaded.Wait(t, seen, min(until, t.Now().Add(millis(p.m.config().BackoffMs)))) == task.Stopping {
+		if !tiered || t.Now() >= until || p.loaded.Sleep(t, seen, min(until, t.Now().Add(millis(p.m.config().BackoffMs)))) == task.Stopping {
 			return cmp.Or(p.replica.Log().Err(), readError(err))
 		}
 	}

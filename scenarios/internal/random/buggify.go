@@ -4,15 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
-	"time"
 
-	"seedlog/clock"
 	"seedlog/scenarios/internal/harness"
-	"seedlog/sim/simdisk"
 )
-
-// auditEvery is the mean simulated time between two audits, in which a node checks its own in-memory state.
-const auditEvery = 150 * time.Millisecond
 
 // instrument enables the test hooks in the nodes' code: knobs, which vary internal limits and timeouts; buggify
 // points, which inject faults; and periodic audits. Each knob and point has its own random stream, so adding one
@@ -77,26 +71,4 @@ func drawBuggifyPoint(r *harness.Run, name string) *buggifyPoint {
 		return nil
 	}
 	return &buggifyPoint{rng: r.World.Sched.Timed("buggify calls/" + name), odds: cmp.Or(odds, 2<<rng.IntN(4)), decays: odds == 0}
-}
-
-func scheduleAudits(r *harness.Run) {
-	rng := r.World.Sched.Timed("audits")
-	refused := map[*harness.Server]simdisk.Counter{}
-	busyUntil := map[*harness.Server]clock.Instant{}
-	var audit func()
-	audit = func() {
-		for _, s := range r.AllServers() {
-			// Delay the audit after the node has run out of file descriptors. An audit needs an idle node, and a task that
-			// sleeps until it gets a descriptor looks idle but is in the middle of a disk call.
-			if n := s.Disk.Count(simdisk.TooManyFiles); n != refused[s] {
-				refused[s] = n
-				busyUntil[s] = r.World.Now().Add(time.Second)
-			}
-			if !s.Offline && r.World.Now() > busyUntil[s] {
-				s.Audit()
-			}
-		}
-		r.World.Sched.At(r.World.Now().Add(time.Duration(rng.Int64N(int64(2*auditEvery)))), audit)
-	}
-	audit()
 }

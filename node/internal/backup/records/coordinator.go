@@ -86,14 +86,14 @@ func (c *Coordinator) Run(t *task.T) {
 		due := began.Add(c.pauseAfter(err))
 		switch writer, coordinates := c.duty.coordinatesFor(t.Now()); {
 		case !enabled || !coordinates:
-			c.duty.changed.Wait(t, seen, c.standBy(t, enabled))
+			c.duty.changed.Sleep(t, seen, c.standBy(t, enabled))
 		case c.keeper == nil:
 			c.keeper = &keeper{env: c.env, store: &c.agent.store}
 			c.behindSince = clock.Never
 			err = errBacklog
 			c.completeUntil = t.Deadline(absentFor)
 		case t.Now() < due && !c.duty.demanded():
-			c.duty.changed.Wait(t, seen, min(due, t.Now().Add(checkEvery)))
+			c.duty.changed.Sleep(t, seen, min(due, t.Now().Add(checkEvery)))
 		default:
 			began = t.Now()
 			err = c.attempt(t)

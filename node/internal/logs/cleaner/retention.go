@@ -13,7 +13,7 @@ func (c *Cleaner) runRetention(t *task.T) {
 	cfg := c.env.Config()
 	next := t.Now().Add(millis(min(cfg.RetentionInitialDelayMs, cfg.RetentionCheckMs)))
 	var failed []RetentionFailed
-	for seen := c.retentionDue.Generation(); c.retentionDue.Wait(t, seen, next) != task.Stopping && !t.Stopping(); {
+	for seen := c.retentionDue.Generation(); c.retentionDue.Sleep(t, seen, next) != task.Stopping && !t.Stopping(); {
 		seen = c.retentionDue.Generation()
 		next = t.Now().Add(millis(cfg.RetentionCheckMs))
 		c.env.ExpireMirrors(t)

@@ -51,7 +51,7 @@ func (f *finisher) run(t *task.T) {
 		if unfinished || len(promoting) > 0 {
 			until = t.Now().Add(pause)
 		}
-		if f.wake.Wait(t, seen, until) == task.Woken {
+		if f.wake.Sleep(t, seen, until) == task.Woken {
 			pause = 0
 		}
 	}

@@ -72,7 +72,7 @@ func (f *topicFollower) run(t *task.T) {
 			problems = slices.Concat(problems, f.followPatterns(t), f.followSome(t))
 		}
 		f.problems.Store(&problems)
-		f.wake.Wait(t, seen, t.Now().Add(f.source.MetadataMaxAge))
+		f.wake.Sleep(t, seen, t.Now().Add(f.source.MetadataMaxAge))
 	}
 }
 

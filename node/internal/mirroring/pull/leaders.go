@@ -15,7 +15,7 @@ func (u *Puller) WatchLeaders(t *task.T) {
 			u.review(t, running)
 		}
 		if t.Sleep(began.Add(interval / 10)) {
-			u.rerouted.Wait(t, seen, began.Add(interval))
+			u.rerouted.Sleep(t, seen, began.Add(interval))
 		}
 	}
 }

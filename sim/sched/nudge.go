@@ -1,0 +1,113 @@
+package sched
+
+import (
+	"fmt"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+)
+
+const (
+	// nudgeSlack is how much later than necessary a task may plan to wake up. Timers round their deadlines.
+	nudgeSlack = 20 * time.Millisecond
+	// nudgeSteps limits the steps of a nudged task and of the tasks that it wakes.
+	nudgeSteps = 1000
+)
+
+// NudgeIfIdle checks that no task of an idle process sleeps on work that it could do. It returns how many tasks it has
+// checked, and an error about the first that had work. As for [Runtime.AuditIfIdle], no task may be waiting for the disk.
+//
+// A lost wake-up rarely fails a run, because a timeout or the next event wakes the task anyway. So this check wakes
+// each task without a reason, while the time stands still. A task that was right to sleep looks at its state, finds
+// nothing to do, and waits again. A task has slept on work if it, or a task that it wakes, does one of these instead:
+//
+//   - It adds an event to the trace, for example by sending a message, logging an event, starting a task or ending.
+//   - It waits for an earlier deadline than before. That shows a timer which it had missed, or a disk call.
+//
+// The check cannot see work that only changes memory, or work that the task's own state does not mention.
+func (rt *Runtime) NudgeIfIdle() (nudged int, err error) {
+	if rt.paused || !rt.idle() {
+		return 0, nil
+	}
+
+	s := rt.s
+	defer s.suspendDisturbances()()
+
+	for p := rt.first; p != nil; p = p.next {
+		if p.spared || p.until.Sub(rt.Now()) <= nudgeSlack {
+			continue
+		}
+
+		nudged++
+		if work := s.nudge(p); work != "" {
+			return nudged, fmt.Errorf("the task %s slept on work: when it is woken, %s", p.t.Name(), work)
+		}
+	}
+	return nudged, nil
+}
+
+// Nudged reports whether NudgeIfIdle has ended t's last Park, and then forgets that. [task.Signal] calls it.
+func (rt *Runtime) Nudged(t *task.T) bool {
+	p := t.Impl.(*proc)
+	nudged := p.nudged
+	p.nudged = false
+	return nudged
+}
+
+// suspendDisturbances lets tasks run straight to their next wait, until the returned function is called.
+func (s *Scheduler) suspendDisturbances() (restore func()) {
+	cfg := s.cfg
+	hooks := s.hooks
+
+	s.cfg = Calm()
+	s.cfg.EpochMs = cfg.EpochMs
+	s.hooks.Stall = nil
+	s.hooks.Buggify = nil
+
+	return func() {
+		s.cfg = cfg
+		s.hooks = hooks
+	}
+}
+
+// nudge runs p and the tasks that it wakes until all wait again. It describes their first work, or returns "".
+func (s *Scheduler) nudge(p *proc) (work string) {
+	others := len(s.runnable) // the tasks of other processes, which must not run now
+	p.nudged = true
+	s.ready(p, task.Woken)
+
+	for range nudgeSteps {
+		last := len(s.runnable) - 1
+		if last < others {
+			return ""
+		}
+
+		next := s.runnable[last]
+		s.runnable = s.runnable[:last]
+		work = s.nudgeStep(next)
+		p.nudged = false
+		if work != "" {
+			return next.t.Name() + " " + work
+		}
+	}
+	return "the process stays busy"
+}
+
+// nudgeStep runs p until it waits, and describes the work that it did, or returns "".
+func (s *Scheduler) nudgeStep(p *proc) (work string) {
+	events := s.log.Count() - s.draws
+	until := p.until
+	s.resume(p)
+
+	// A deadline that counts from now would never arrive if each nudge postponed it.
+	p.spared = p.until > until
+
+	switch {
+	case s.log.Count()-s.draws > events || p.state == ended:
+		return "acts"
+	case p.until != clock.Never && until.Sub(p.until) > nudgeSlack:
+		return fmt.Sprintf("finds something due in %v", p.until.Sub(p.rt.Now()))
+	}
+	return ""
+}
