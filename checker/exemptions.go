@@ -85,6 +85,7 @@ const (
 	UnreplicatedRecords
 	FutureDeletion
 	ExpiredDeletion
+	UnrecognizedRetry
 
 	numExemptions
 )
@@ -194,6 +195,8 @@ var exemptions = [numExemptions]struct {
 		"Until it learns of its successor, a group coordinator repeats its last generation and offsets. It can commit nothing."},
 	UnreplicatedRecords: {"unreplicated-records", OneKey, Contract, "old-folder-stays-eligible",
 		"The damaged node cannot repair this partition, and no other replica may lead it. The operator moves the folder away or restores its topic ID, as the contract says."},
+	UnrecognizedRetry: {"unrecognized-retry", OneKey, Contract, "gap-reported-at-once",
+		"This batch may have left both the leader's producer state and its local log. As in Kafka, its retry is out of order, and the producer stops."},
 	FutureDeletion: {"future-deletion", OneRange, SettledTiers, "failed-uploads-stay",
 		"A node whose clock was ahead recorded the deletion of these remote segments or of their topic. They stay until every clock has reached that time."},
 	ExpiredDeletion: {"expired-deletion", OneRange, RestoredRecords, "restore-drops-batch-after-gap",

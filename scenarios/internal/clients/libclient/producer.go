@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/contract"
 	"seedlog/checker/logfile"
 	"seedlog/clock"
@@ -138,6 +139,7 @@ func (p *Producer) complete(b *batch, code int16, offset int64, now clock.Instan
 	if r == sequence && p.mayBeForgotten(b) && (p.mayHaveLeftLocalLog(b) || p.wasCompacted(b)) {
 		// The leader cannot recognize this retry, and Kafka cannot either. The contract excludes that case, so the
 		// model ends the producer, which leaves the outcomes of its batches unknown.
+		p.Env.Rec.Excuse(checker.Contract, checker.UnrecognizedRetry)
 		p.Close()
 		return
 	}

@@ -201,8 +201,8 @@ func (o *operator) promote(c *session, req mirror.Request, meanwhile func()) {
 		for _, topic := range resp.Topics {
 			o.notes = append(o.notes, topic.Notes...)
 			for _, text := range topic.Skips {
-				// Only readerGroup runs on both clusters, and only shareGroup can stay ahead of an offset that the source has moved back.
-				if !strings.Contains(text, strconv.Quote(readerGroup)) && !strings.Contains(text, strconv.Quote(shareGroup)) {
+				// Only readerGroup runs on both clusters.
+				if !strings.Contains(text, strconv.Quote(readerGroup)) && !o.s.shareMoves.explainSkip(topic.Name, text) {
 					c.site.Failf(checker.CopiedOffsetsSafe, topic.Name, "the promotion doubts a group that cannot be ahead on the standby: %s", text)
 				}
 				req.RefuseSkips = false // as --keep-offsets does

@@ -15,6 +15,30 @@ import (
 // shareGroup is a share group of the source.
 const shareGroup = "workers"
 
+// shareMove is a request to set the share group's start offset in the first partition of a source topic.
+type shareMove struct {
+	topic  string
+	offset int64
+}
+
+type shareMoves []shareMove
+
+// movedBack reports whether the source's share group may have moved back, from at least the offset "from" to at most the
+// offset "to". Only then can the standby be ahead, because the group has no members there. The order of the two requests
+// is ignored, since a delayed request can overtake a later one.
+func (moves shareMoves) movedBack(topic string, from, to int64) bool {
+	wasAhead := slices.ContainsFunc(moves, func(m shareMove) bool { return m.topic == topic && m.offset >= from })
+	isBehind := slices.ContainsFunc(moves, func(m shareMove) bool { return m.topic == topic && m.offset <= to })
+	return wasAhead && isBehind
+}
+
+// explainSkip reports whether a promotion's text names offsets over which the share group has moved back.
+func (moves shareMoves) explainSkip(topic, text string) bool {
+	var first, last int64
+	_, err := fmt.Sscanf(text, `group "`+shareGroup+`" may have skipped offsets %d to %d of partition 0:`, &first, &last)
+	return err == nil && moves.movedBack(topic, last+1, first)
+}
+
 // coordinate sends a request to the share group's coordinator, and returns nil unless it succeeds.
 func (c *session) coordinate(req kmsg.Request) kmsg.Response {
 	found, ok := c.call(c.anyServer(), &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: shareGroup}).(*kmsg.FindCoordinatorResponse)
@@ -34,8 +58,12 @@ func (s *Scenario) moveShareGroup(c *session) {
 		if start, end := c.bounds(topic, 0); 0 <= start && start <= end && !s.leaving {
 			before := s.shareInDoubt
 			s.shareInDoubt = true
+
+			// The move is recorded first, because a request that seems to fail may still take effect.
+			offset := start + c.Rand.Int64N(end-start+1)
+			s.shareMoves = append(s.shareMoves, shareMove{topic.Name, offset})
 			if c.coordinate(&kmsg.AlterShareGroupOffsetsRequest{GroupID: shareGroup, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{
-				Topic: topic.Name, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: start + c.Rand.Int64N(end-start+1)}},
+				Topic: topic.Name, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: offset}},
 			}}}) != nil && !s.leaving {
 				s.shareInDoubt = before
 			}

@@ -73,6 +73,7 @@ type Scenario struct {
 	// queue is set if the source has a share group. shareInDoubt is set if a request may change its offsets after the
 	// source's clients should have stopped.
 	queue, shareInDoubt bool
+	shareMoves          shareMoves
 	// leaving is set once the source's consumers must stop. movedAt is when the applications restarted, or 0.
 	leaving bool
 	movedAt clock.Instant
