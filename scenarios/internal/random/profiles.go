@@ -16,7 +16,7 @@ var (
 	connections  = []string{"reset", "half-open", "clog", "stalled-reader"}
 	files        = []string{"kill-in-recovery", "lost-derived-files", "unreadable-dir", "slow-files"}
 	resources    = []string{"disk-full", "no-inodes", "disk-quota", "no-descriptors", "read-only", "foreign-file"}
-	leaders      = []string{"leader-flips", "absent-leader", "lagging-node", "isolated-broker", "broker-partition", "message-delay"}
+	leaders      = []string{"leader-flips", "leader-round-trip", "absent-leader", "lagging-node", "isolated-broker", "broker-partition", "message-delay"}
 	controllers  = []string{"controller-kill", "controller-pause", "isolated-broker", "broker-partition", "message-delay", "lagging-node"}
 	losses       = []string{"kill-several", "power-loss-of-several", "wiped-disk", "outage-with-new-disk", "lost-replica", "flipped-last-offset"}
 	coordinators = faults(crashes, races, leaders, []string{"disk-full"})

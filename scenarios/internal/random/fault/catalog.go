@@ -56,6 +56,7 @@ func catalog() []kind {
 		{name: "slow-files", fault: when{anyRun, (*Plan).slowFiles}, often: true},
 		{name: "stalled-log", fault: when{anyRun, (*Plan).stallLog}},
 		{name: "leader-flips", fault: when{severalNodes, (*Plan).flipLeader}, often: true},
+		{name: roundTripName, fault: new(roundTrips), often: true},
 		{name: "absent-leader", fault: when{severalNodes, (*Plan).absentLeader}},
 		{name: "lagging-node", fault: when{severalNodes, (*Plan).lagOne}, often: true},
 		{name: "broker-partition", fault: when{severalNodes, (*Plan).cut}},

@@ -15,7 +15,7 @@ var contractFaults = []string{
 	"kill", "power-loss", "kill-in-recovery", "clean-restart", "pause", "disk-full", "read-only", "partition", "clog", "reset", "half-open",
 	"triggered", "message-delay", "slow-files", "stalled-log", "leader-flips", "absent-leader", "lagging-node", "broker-partition",
 	"isolated-broker", "unreachable-broker", "bridge", "hung-disk", "false-suspicion", "broker-clog", "controller-kill", "controller-pause",
-	"kill-several", "rolling-restart", "txn-coordinator-failover", "stale-dns",
+	"kill-several", "rolling-restart", "txn-coordinator-failover", "stale-dns", roundTripName,
 }
 
 // NewContractPlan picks random faults and operator mistakes for a run that is checked through its clients (see
