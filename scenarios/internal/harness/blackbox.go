@@ -20,11 +20,13 @@ import (
 	"seedlog/storage/checkpoint"
 )
 
-// BlackBox supports runs that are checked only through what their applications observe. Such runs use it in
-// place of oracle.Monitor, which inspects the disks. BlackBox checks nothing itself. It only tracks the state
+// BlackBox supports runs whose own checks see only what their applications observe. Such runs use it in
+// place of Run.Monitor, which inspects the disks. BlackBox checks nothing itself. It only tracks the state
 // that an operator could see, so that the faults can avoid making more than one node at a time lose data.
 type BlackBox struct {
 	r *Run
+	// Inspector checks the disks in most seeds, and is nil in the others. The scenario learns nothing from it.
+	Inspector *oracle.Inspector
 	// Image is the newest metadata that a node has published.
 	Image           *meta.Image
 	controller      *Server
@@ -61,7 +63,8 @@ type BlackBox struct {
 func (r *Run) UseBlackBox() {
 	b := &BlackBox{r: r, Image: meta.Empty(), withoutLog: map[string]bool{}}
 	r.BlackBox = b
-	r.OnFact(func(_ *Server, fact any) {
+	r.OnFact(func(s *Server, fact any) {
+		b.Inspector.HandleFact(s.ID, fact)
 		if f, ok := fact.(quorum.Publishing); ok && f.Image.Offset > b.Image.Offset {
 			b.Image = f.Image
 		}
@@ -71,6 +74,20 @@ func (r *Run) UseBlackBox() {
 	noise := r.World.Sched.Config()
 	noise.HoldMaxNs = min(noise.HoldMaxNs, int64(5*time.Millisecond))
 	r.World.Sched.SetConfig(noise)
+}
+
+// drawInspector starts the Inspector in seven of eight seeds. The other seeds show what the clients' checks find alone.
+func (b *BlackBox) drawInspector(voters []cluster.Voter) {
+	r := b.r
+	if r.Rand("inspector").IntN(8) == 0 {
+		return
+	}
+
+	var nodes []*oracle.Node
+	for _, s := range r.Servers {
+		nodes = append(nodes, s.Node)
+	}
+	b.Inspector = oracle.NewInspector(r.Oracle, nodes, voters, r.Settings)
 }
 
 // Reset forgets the cluster's state. The caller has stopped all nodes and replaced their disks.
@@ -101,6 +118,8 @@ func (b *BlackBox) Settle(done func() bool) bool {
 }
 
 func (b *BlackBox) handleEvent(s *Server, e event.Event) {
+	b.Inspector.HandleEvent(s.ID, e)
+
 	switch e := e.(type) {
 	case quorum.Noted:
 		if e.Note.Kind == raft.BecameLeader && e.Note.Epoch > b.controllerEpoch {
@@ -161,6 +180,7 @@ func (b *BlackBox) Clone(s *Server, m *sim.Machine, d time.Duration) {
 	if err != nil {
 		panic(err) // unreachable: s has already started with these settings
 	}
+	b.Inspector.Stop() // it knows only one disk for each node
 	m.Boot(cfg)
 	b.damaged = s
 	b.damagedAt = 0
@@ -223,6 +243,9 @@ func (b *BlackBox) crash(s *Server, power bool) {
 		if _, err := inc.Ended(); b.OldMetadata && err != nil && strings.Contains(err.Error(), "move "+oracle.MetadataDir+" out of") {
 			b.refused = oracle.MetadataDir
 		}
+		if b.refused != "" || b.unidentified != "" {
+			b.Inspector.Stop()
+		}
 		for _, dir := range s.Recovery.LogDirs {
 			if name := b.unidentified; name != "" && len(s.Disk.List(dir+"/"+name)) > 0 {
 				id := b.Image.Topic(b.r.Cluster.Partition(name).Topic).ID
@@ -236,13 +259,13 @@ func (b *BlackBox) crash(s *Server, power bool) {
 		b.unidentified = ""
 	}
 	if !power {
-		s.Kill()
+		b.Inspector.Crash(s.ID, false, s.Kill)
 		return
 	}
 	if s.Up() {
 		b.Damage(s)
 	}
-	s.PowerLoss()
+	b.Inspector.Crash(s.ID, true, s.PowerLoss)
 }
 
 // CaughtUp reports whether a voter has fetched again all the metadata that it may have lost.

@@ -151,10 +151,9 @@ func (r *Run) StartCluster(sh Shape) bool {
 	}
 	if r.BlackBox == nil {
 		r.Monitor = oracle.NewMonitor(r.Oracle, voters)
-		if n, err := strconv.Atoi(r.Settings["min.insync.replicas"]); err == nil {
-			r.Monitor.Quorum.State.DefaultMinISR = n
-		}
-		r.Monitor.Quorum.State.DefaultUnclean = r.Settings["unclean.leader.election.enable"] == "true"
+		r.Monitor.SetDefaults(r.Settings)
+	} else {
+		r.BlackBox.drawInspector(voters)
 	}
 	for _, s := range r.Servers {
 		if !c.Format(s) {

@@ -108,6 +108,8 @@ func (s *Server) Start() bool {
 	s.Offline = false
 	if s.r.BlackBox == nil {
 		s.BeforeBoot(cfg)
+	} else {
+		s.r.BlackBox.Inspector.BeforeBoot(s.ID, cfg)
 	}
 	if o := s.r.Options.Observer; o != nil {
 		o.Started(s.allSettings())

@@ -43,6 +43,15 @@ func (r *Run) AddSite(prefix, clusterID string) *Run {
 	return site
 }
 
+// stopInspectors adds the results of all sites' inspectors to the verdict.
+func (r *Run) stopInspectors() {
+	for _, site := range r.sites {
+		if site.BlackBox != nil {
+			site.BlackBox.Inspector.Stop()
+		}
+	}
+}
+
 // AllServers returns the servers of all sites.
 func (r *Run) AllServers() []*Server { return r.allServers }
 

@@ -65,21 +65,28 @@ type decision struct {
 // WatchCleanup starts the checks of [Cleanup] on all nodes. The caller must forward the nodes' events to
 // HandleEvent, and the values that they pass to task.Report to HandleFact.
 func (r *Oracle) WatchCleanup() *Cleanup {
+	c := newCleanup(r)
+	for _, s := range r.nodes {
+		s.OnRename(func(to string) { c.renamed(s, to) })
+	}
+	return c
+}
+
+func newCleanup(r *Oracle) *Cleanup {
 	c := &Cleanup{r: r, Policies: map[string][]store.Policy{}, starts: map[string]int64{}, passes: map[replicaName]*pass{}}
 	c.decisions = map[replicaName][]decision{}
 	h, _, _, _ := r.Rec.Take()
 	h.Compacted = func(log int, offset int64) bool { return r.archives[r.Rec.Name(log)].Removed(offset) }
-	for _, s := range r.nodes {
-		s.Disk.OnRename(func(to string) {
-			switch {
-			case strings.HasSuffix(to, ".log.swap"):
-				c.swapped(s, to)
-			case Base(to) == "log-start-offset-checkpoint":
-				c.startsStored(s, to)
-			}
-		})
-	}
 	return c
+}
+
+func (c *Cleanup) renamed(s *Node, to string) {
+	switch {
+	case strings.HasSuffix(to, ".log.swap"):
+		c.swapped(s, to)
+	case Base(to) == "log-start-offset-checkpoint":
+		c.startsStored(s, to)
+	}
 }
 
 // HandleEvent takes an event of node s, and uses it to track which compactions are in progress.

@@ -47,6 +47,14 @@ func NewMonitor(r *Oracle, voters []cluster.Voter) *Monitor {
 	return g
 }
 
+// SetDefaults takes the defaults of topic settings from the brokers' settings.
+func (g *Monitor) SetDefaults(settings map[string]string) {
+	if n, err := strconv.Atoi(settings["min.insync.replicas"]); err == nil {
+		g.Quorum.State.DefaultMinISR = n
+	}
+	g.Quorum.State.DefaultUnclean = settings["unclean.leader.election.enable"] == "true"
+}
+
 // Refresh reads the changes to the metadata logs and partition logs on all disks since the previous scan.
 func (g *Monitor) Refresh() {
 	g.refreshMetadata()

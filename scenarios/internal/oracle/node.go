@@ -59,19 +59,30 @@ type Node struct {
 	movedTo map[string]string
 	// resigned holds the terms that the process's group coordinator has stopped serving.
 	resigned map[shardTerm]bool
+	onRename []func(to string)
 }
 
 // shardTerm is one leader epoch of a partition of __consumer_offsets.
 type shardTerm struct{ partition, epoch int32 }
 
-// AddNode starts to watch a machine. Node ids count from 1.
-func (r *Oracle) AddNode(m *sim.Machine) *Node {
+func (r *Oracle) newNode(m *sim.Machine) *Node {
 	s := &Node{Machine: m, r: r, ID: int32(len(r.nodes) + 1), movedTo: make(map[string]string), recoveredFrom: make(map[string]int)}
 	s.deletedAt = map[string]history.Stamp{}
 	s.Segments = disklog.NewReader(m.Disk)
 	s.resigned = map[shardTerm]bool{}
 	r.nodes = append(r.nodes, s)
 	s.Recovery = newRecovery(s)
+	return s
+}
+
+// AddNode starts to watch a machine. Node ids count from 1.
+func (r *Oracle) AddNode(m *sim.Machine) *Node {
+	s := r.newNode(m)
+	s.Disk.OnRename(func(to string) {
+		for _, fn := range s.onRename {
+			fn(to)
+		}
+	})
 	s.Disk.OnReuse(func(path, what string) {
 		if strings.HasSuffix(path, ".log") {
 			r.Rec.Failf(checker.NoAckAfterDiskFailure, s.Where(path), "is %s again by the process that saw it fail", what)
@@ -87,6 +98,9 @@ func (r *Oracle) AddNode(m *sim.Machine) *Node {
 	})
 	return s
 }
+
+// OnRename adds a function that is called right after each rename on the node's disk. It must not wait.
+func (s *Node) OnRename(fn func(to string)) { s.onRename = append(s.onRename, fn) }
 
 // BeforeBoot records what the process that is about to start must recover.
 func (s *Node) BeforeBoot(cfg *config.Config) {
@@ -118,6 +132,19 @@ func (s *Node) Where(path string) string {
 // Crash ends the process, by a power loss if power is set and by a kill otherwise. It scans the disks just
 // before and after, so that the checks know what the crash destroyed.
 func (s *Node) Crash(power bool) {
+	s.observeCrash(power, func() {
+		switch {
+		case power:
+			s.PowerLoss()
+		case s.Up() || s.Incarnation() == nil:
+			s.Kill()
+		default:
+			s.Reap()
+		}
+	})
+}
+
+func (s *Node) observeCrash(power bool, end func()) {
 	if c := s.r.Monitor; c != nil {
 		c.Refresh()
 	}
@@ -131,14 +158,7 @@ func (s *Node) Crash(power bool) {
 		ended, err := inc.Ended()
 		stopped = ended && err == nil
 	}
-	switch {
-	case power:
-		s.PowerLoss()
-	case s.Up() || s.Incarnation() == nil:
-		s.Kill()
-	default:
-		s.Reap()
-	}
+	end()
 	s.Recovery.crashed(power, stopped)
 }
 

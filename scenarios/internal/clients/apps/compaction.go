@@ -18,7 +18,7 @@ func (a *Apps) watchCompaction() {
 		return compacted[id] && !slices.ContainsFunc(a.r.Servers, func(s *harness.Server) bool { return s.Addr() == addr && holdsWhole(s.Node, id) })
 	}
 	for _, s := range a.r.Servers {
-		s.Disk.OnRename(func(path string) {
+		s.OnRename(func(path string) {
 			partition := oracle.Base(oracle.Parent(path))
 			if !strings.HasSuffix(path, ".log.swap") || strings.HasPrefix(partition, "__") {
 				return

@@ -57,6 +57,7 @@ func (s *Scenario) copyState() {
 // strike records that the disaster happens now.
 func (s *Scenario) strike() {
 	s.struck = true
+	s.r.BlackBox.Inspector.Stop()
 	s.r.NoteFault("", "disaster %s", s.disaster.name)
 	s.r.CountFault(s.disaster.name, true)
 }
@@ -190,7 +191,7 @@ func (s *Scenario) electUncleanly() bool {
 	if !s.heal() || !r.CreateTopic(topic, configs) || (s.rng.IntN(4) > 0 && !s.write(topic)) || !s.wait(s.draw(s.interval/4, 2*s.interval)) {
 		return false
 	}
-	follower.Kill()
+	follower.Crash(false)
 	if !s.write(topic) || !s.awaitBackup() {
 		return false
 	}

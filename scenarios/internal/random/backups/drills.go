@@ -267,7 +267,7 @@ func (s *Scenario) breakOneBroker() bool {
 	fault := []simstore.Fault{simstore.Outage, simstore.ExpiredCredentials, simstore.Hang}[s.rng.IntN(3)]
 	within := takeOverWithin
 	if s.rng.IntN(3) == 0 {
-		broken.Kill()
+		broken.Crash(false)
 	} else {
 		r.World.Store.SetFault(broken.Name, fault, 1)
 		if fault == simstore.Hang && s.rng.IntN(2) == 0 {

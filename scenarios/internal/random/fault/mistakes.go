@@ -141,6 +141,7 @@ func (m *mistake) apply(p *Plan, v *volume) {
 	s := v.s
 	down := harness.LogUniform(v.rng, 10*time.Millisecond, 3*time.Second)
 	s.Crash(false)
+	p.Run.BlackBox.Inspector.Stop()
 	v.files = s.Disk.Backup(wholeDisk)
 	p.Run.BlackBox.Unreplicated = map[string]bool{}
 	v.noteUnreplicated()
