@@ -65,7 +65,7 @@ func (l *logDirs) open(t *task.T, descriptorsPerDir int) error {
 	for _, path := range dirPaths(l.env.cfg) {
 		metadata := path == l.env.cfg.MetadataLogDir
 		cfg := storage.DirConfig{
-			BallastBytes:     ballastBytes,
+			BallastBytes:     task.Knob[int64](l.env.RT, "ballast-bytes", 128<<10, ballastBytes),
 			ReserveBytes:     reserveBytes,
 			DescriptorLimit:  descriptorsPerDir,
 			ColdReadPercent:  l.env.cfg.ColdReadPercent,

@@ -104,12 +104,22 @@ func (s *Scheduler) worker(p *proc) *worker {
 
 func (w *worker) loop(yield func(struct{}) bool) {
 	w.yield = yield
+	growStack(0)
 	for w.p != nil {
 		w.p.run()
 		if !yield(struct{}{}) {
 			return
 		}
 	}
+}
+
+// growStack makes Go enlarge the caller's stack while that is still empty. Most tasks need this much. Go would otherwise
+// double the stack several times, and adjust every frame on it each time. The argument keeps the array from being optimized away.
+//
+//go:noinline
+func growStack(i int) byte {
+	var frame [12 << 10]byte
+	return frame[i]
 }
 
 func (p *proc) run() {

@@ -22,7 +22,7 @@ func watchPolicies(r *harness.Run, l *ledger.Ledger) {
 			return
 		}
 		r.Count(checker.TopicPolicies, 1)
-		before, after := ledger.Settings(r.Servers[0], from), ledger.Settings(r.Servers[0], v.Image)
+		before, after := r.Servers[0].SettingsIn(from), r.Servers[0].SettingsIn(v.Image)
 		rules := before.TopicPolicy()
 		fail := func(topic, rule string) {
 			if rule != "" && !strings.HasPrefix(topic, "__") {

@@ -22,7 +22,6 @@ import (
 	"seedlog/node/restore"
 	"seedlog/scenarios/internal/clients/wire"
 	"seedlog/scenarios/internal/harness"
-	"seedlog/scenarios/internal/observers/ledger"
 	"seedlog/sim"
 	"seedlog/sim/sched"
 	"seedlog/sim/simdisk"
@@ -174,7 +173,7 @@ func (x *restoredNode) restore(t *task.T, rt *sched.Runtime, logs []*remote.Log)
 // records that the cluster has deleted since, and a restore returns them.
 func backupTurnedOff(r *harness.Run) bool {
 	return r.Settings[config.BackupRecords] == "true" && slices.ContainsFunc(r.BrokerNodes, func(s *harness.Server) bool {
-		return s.Image() != nil && !ledger.Settings(s, s.Image()).Backup().Enabled
+		return s.Image() != nil && !s.SettingsIn(s.Image()).Backup().Enabled
 	})
 }
 

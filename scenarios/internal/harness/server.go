@@ -35,6 +35,7 @@ type Server struct {
 	wasSpaceLimited bool
 	// failedAtStart is the result of failedDiskCalls when the process started.
 	failedAtStart int64
+	resolved      resolvedSettings
 }
 
 // addServer adds a machine to the run.

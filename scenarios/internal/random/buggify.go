@@ -17,12 +17,18 @@ func instrument(r *harness.Run) {
 	scheduleAudits(r)
 }
 
+// ballastKnob has its least value unless the seed draws another, because each start on a new disk writes the whole ballast.
+const ballastKnob = "ballast-bytes"
+
 // drawInternalKnobs makes each knob small in a third of the runs.
 func drawInternalKnobs(r *harness.Run) {
 	knobs := make(map[string]int64)
 	r.World.Sched.Hooks().Knob = func(name string, least, usual int64) int64 {
 		if knobs[name] == 0 {
 			knobs[name] = usual
+			if name == ballastKnob {
+				knobs[name] = least
+			}
 			if rng := r.Rand("knob/" + name); rng.IntN(3) == 0 && r.Gate(harness.TimingPart, "knob:"+name).Pass() {
 				knobs[name] = harness.LogUniform(rng, least, min(usual, 32*least))
 				r.Description += fmt.Sprintf("; %s=%d", name, knobs[name])

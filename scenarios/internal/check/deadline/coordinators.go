@@ -256,7 +256,7 @@ func (w *watcher) belowMinISR(topic string, p *meta.Partition) bool {
 		return p.Leader < 0
 	}
 	image := w.l.Metadata.Latest().Image
-	settings := ledger.Settings(w.r.Servers[p.Leader-1], image).Topic(image.Config(meta.TopicResource, topic).Map())
+	settings := w.r.Servers[p.Leader-1].SettingsIn(image).Topic(image.Config(meta.TopicResource, topic).Map())
 	return len(p.ISR) < int(settings.MinInsyncReplicas)
 }
 

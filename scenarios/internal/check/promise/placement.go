@@ -88,7 +88,7 @@ func (p *placements) checkMoves(s *harness.Server, from, to *meta.Image) {
 	operators, inProgress := p.movesIn(from)
 	for t := range to.Topics() {
 		for index, now := range t.Partitions {
-			m := automaticMove{s, from, from.Partition(t.ID, int32(index)), now, ledger.Settings(s, from).Rebalance}
+			m := automaticMove{s, from, from.Partition(t.ID, int32(index)), now, s.SettingsIn(from).Rebalance}
 			if slices.Equal(targetOf(m.old), targetOf(now)) {
 				continue
 			}

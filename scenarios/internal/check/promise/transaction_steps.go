@@ -168,7 +168,7 @@ func (w *watcher) producerWrote(s *harness.Server, b *ledger.Batch) {
 			}
 			w.judge(checker.Markers, checker.MarkersMatchDecision, s, p, err)
 		}
-	} else if b.IsTransactional() && ledger.Settings(s, w.l.Metadata.Latest().Image).TxnVerification {
+	} else if b.IsTransactional() && s.SettingsIn(w.l.Metadata.Latest().Image).TxnVerification {
 		absent := fmt.Errorf("%v is appended for producer %d in epoch %d, which has not added the partition to a transaction", b, key.producer, key.epoch)
 		w.judge(checker.TransactionSteps, checker.TransactionsEnd, s, p, anyOf(w.transactions.opened[key], absent, (*ledger.Batch).Committed))
 	}

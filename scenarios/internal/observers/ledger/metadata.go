@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"encoding/json"
 	"slices"
-	"strconv"
 
 	"seedlog/checker/cluster"
 	"seedlog/clock"
-	"seedlog/node/config"
 	"seedlog/node/meta"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
@@ -288,9 +286,9 @@ func (l *Ledger) partitionChanged(v *Version, topic *meta.Topic, index int32) {
 func (l *Ledger) updateRules(v *Version, topic *meta.Topic) {
 	settings, ok := l.settings[topic.ID]
 	if !ok {
-		settings = Settings(l.r.Servers[0], v.Image).Topic(v.Config(meta.TopicResource, topic.Name).Map())
+		settings = l.r.Servers[0].SettingsIn(v.Image).Topic(v.Config(meta.TopicResource, topic.Name).Map())
 		for _, s := range l.r.Servers[1:] { // each broker can have its own defaults for these two delays, so use the longest
-			own := Settings(s, v.Image).Topic(v.Config(meta.TopicResource, topic.Name).Map())
+			own := s.SettingsIn(v.Image).Topic(v.Config(meta.TopicResource, topic.Name).Map())
 			settings.FlushMs = max(settings.FlushMs, own.FlushMs)
 			settings.FileDeleteDelayMs = max(settings.FileDeleteDelayMs, own.FileDeleteDelayMs)
 		}
@@ -305,14 +303,4 @@ func (l *Ledger) updateRules(v *Version, topic *meta.Topic) {
 			log.rules = append(log.rules, rule)
 		}
 	}
-}
-
-// Settings returns a node's configuration with the dynamic broker settings of image applied.
-func Settings(s *harness.Server, image *meta.Image) *config.Config {
-	own := image.Config(meta.BrokerResource, strconv.Itoa(int(s.ID)))
-	shared := image.Config(meta.BrokerResource, "")
-	if len(own)+len(shared) == 0 {
-		return s.Config
-	}
-	return s.Config.WithDynamic(own.Map(), shared.Map())
 }

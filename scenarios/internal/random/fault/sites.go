@@ -59,12 +59,13 @@ func drawSiteFaults(p *Plan) *siteFaults {
 	if !p.Run.Profile.Draws(rng, harness.SiteFaults, 4) {
 		return nil
 	}
-	f := &siteFaults{p: p, odds: int(harness.LogUniform[int64](rng, 12, 96)), salt: rng.Uint64(), sites: make(map[site]*sitePlan)}
+	f := &siteFaults{p: p, odds: int(harness.LogUniform[int64](rng, 4, 32)), salt: rng.Uint64(), sites: make(map[site]*sitePlan)}
 	for _, fault := range []simdisk.Fault{
 		simdisk.NameError, simdisk.ReadError, simdisk.WriteError, simdisk.SyncError, simdisk.SyncForgets, simdisk.CloseError,
 		simdisk.NameFull, simdisk.WriteFull, simdisk.SyncFull, simdisk.CloseFull, simdisk.TooManyFiles, simdisk.Slow,
 	} {
-		if rng.IntN(2) == 0 {
+		// Each enabled fault costs a walk of the stack at every call that it could hit. So a run has few faults, at many sites.
+		if rng.IntN(6) == 0 {
 			f.faults = append(f.faults, fault)
 			p.Run.Prompt = p.Run.Prompt && fault != simdisk.Slow
 		}
