@@ -122,6 +122,15 @@ func (t *T) Park(until clock.Instant) Reason {
 	return r
 }
 
+// Poll is like Park, for a task that may have work although nothing has woken it, and that looks again at the deadline.
+// The simulator does not report such a task as sleeping on work; see [Signal.Wait].
+func (t *T) Poll(until clock.Instant) Reason {
+	if x, ok := t.rt.Policy().(nudger); ok {
+		x.Spare(t)
+	}
+	return t.Park(until)
+}
+
 // ParkHard waits until t is woken, even if its group stops. It is for short waits, such as for a Gate or for a
 // turn to do disk I/O, where stopping must not interrupt a sequence of writes. It may return spuriously.
 func (t *T) ParkHard() { t.rt.Park(t, clock.Never) }

@@ -67,8 +67,14 @@ func Report(rt Runtime, fact any) {
 	}
 }
 
+// nudger is the optional interface of a [Policy] that looks for lost wake-ups.
+type nudger interface {
+	Nudged(t *T) bool
+	Spare(t *T)
+}
+
 // nudged reports whether the simulator has woken t to find out whether t sleeps on work. It is false in production.
 func nudged(p Policy, t *T) bool {
-	x, ok := p.(interface{ Nudged(t *T) bool })
+	x, ok := p.(nudger)
 	return ok && x.Nudged(t)
 }

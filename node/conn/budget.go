@@ -123,7 +123,7 @@ func (b *Budget) grow(t *task.T, a *arrival) []byte {
 	b.enqueue(c)
 	for !c.granted {
 		b.mu.Unlock()
-		reason := t.Park(t.Now().Add(sweepDelay))
+		reason := t.Poll(t.Now().Add(sweepDelay))
 		if reason == task.TimedOut {
 			b.closeStalled(t.Now())
 		}

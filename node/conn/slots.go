@@ -65,7 +65,7 @@ func (s *server) awaitRoom(t *task.T) bool {
 		if oldest != nil {
 			oldest.shut(refuse("the listener is full (max.connections), and too many connections wait")) // closing the connection also wakes t
 		}
-		if t.Park(t.Now().Add(fullPollInterval)) == task.Stopping {
+		if t.Poll(t.Now().Add(fullPollInterval)) == task.Stopping {
 			return false
 		}
 	}
@@ -106,7 +106,7 @@ func (c *Conn) acquireSlot(t *task.T) error {
 		if err := c.flushHeld(t); err != nil {
 			return err
 		}
-		if slot.closed || t.Park(t.Now().Add(fullPollInterval)) == task.Stopping {
+		if slot.closed || t.Poll(t.Now().Add(fullPollInterval)) == task.Stopping {
 			return errStopped
 		}
 		s.reclaim(t.Now())

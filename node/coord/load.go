@@ -95,7 +95,7 @@ func (s *shard[K]) read(t *task.T, offset int64) ([]byte, error) {
 		}
 
 		s.c.report(LoadDelayed{Partition: s.partition, Offset: offset, Err: err})
-		t.Park(t.Now().Add(pause))
+		t.Poll(t.Now().Add(pause))
 	}
 }
 

@@ -85,18 +85,14 @@ func (f *historyFiles) runWriter(t *task.T, dir metadir.HistoryDir) {
 	failing := false
 	for !dir.Offline() {
 		seen := f.due.Generation()
-		retry := clock.Never
 		last := t.Stopping()
 		if f.wanted.Load() > stored {
 			known := f.known.Load()
 			err := checkpoint.Replace(t, dir.Disk, dir.Path+"/"+metadir.HistoryFile, known.Encode())
 			if err == nil {
 				stored = known.Last().To
-			} else {
-				retry = t.Deadline(historyRetry)
-				if !failing {
-					f.reportFailure(dir.Path, err)
-				}
+			} else if !failing {
+				f.reportFailure(dir.Path, err)
 			}
 			failing = err != nil
 			if dir.Data == nil {
@@ -107,7 +103,12 @@ func (f *historyFiles) runWriter(t *task.T, dir metadir.HistoryDir) {
 		if last {
 			return
 		}
-		f.due.Wait(t, seen, retry)
+
+		if failing {
+			f.due.Sleep(t, seen, t.Deadline(historyRetry))
+		} else {
+			f.due.Wait(t, seen, clock.Never)
+		}
 	}
 }
 

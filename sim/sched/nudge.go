@@ -55,6 +55,9 @@ func (rt *Runtime) Nudged(t *task.T) bool {
 	return nudged
 }
 
+// Spare makes NudgeIfIdle leave t's next Park alone. [task.T.Poll] calls it.
+func (rt *Runtime) Spare(t *task.T) { t.Impl.(*proc).spared = true }
+
 // suspendDisturbances lets tasks run straight to their next wait, until the returned function is called.
 func (s *Scheduler) suspendDisturbances() (restore func()) {
 	cfg := s.cfg
@@ -101,7 +104,7 @@ func (s *Scheduler) nudgeStep(p *proc) (work string) {
 	s.resume(p)
 
 	// A deadline that counts from now would never arrive if each nudge postponed it.
-	p.spared = p.until > until
+	p.spared = p.spared || p.until > until
 
 	switch {
 	case s.log.Count()-s.draws > events || p.state == ended:

@@ -160,8 +160,6 @@ func (rt *Runtime) Park(t *task.T, until clock.Instant) task.Reason {
 	}
 
 	p.until = until
-	p.spared = false
-
 	at := rt.SimTime(until)
 	switch {
 	case p.token:
@@ -175,6 +173,7 @@ func (rt *Runtime) Park(t *task.T, until clock.Instant) task.Reason {
 
 	// The task yields even if it need not wait. A task that polls would otherwise never let time advance or others run.
 	p.yield()
+	p.spared = false
 	return p.reason
 }
 

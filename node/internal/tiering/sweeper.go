@@ -141,11 +141,11 @@ func (s *sweeper) run(t *task.T) {
 		stuck.Set(s.m.env.Failures, SweepFailed{err}, err != nil)
 		if err == nil || t.Stopping() {
 			failures = 0
-			wakeAt := scanAt
 			if len(s.kept) > 0 {
-				wakeAt = min(wakeAt, t.Now().Add(s.m.keptSweepInterval()))
+				s.changed.Sleep(t, seen, min(scanAt, t.Now().Add(s.m.keptSweepInterval())))
+			} else {
+				s.changed.Wait(t, seen, scanAt)
 			}
-			s.changed.Wait(t, seen, wakeAt)
 			continue
 		}
 		s.m.count(&s.m.totals.TaskErrors, 1)

@@ -112,7 +112,7 @@ func (r *Repairer) Run(t *task.T) {
 			}
 		}
 		retries = hosted
-		r.due.Wait(t, seen, next)
+		r.due.Sleep(t, seen, next)
 	}
 }
 

@@ -353,7 +353,7 @@ func (c *Cache[K, V]) next(t *task.T) *item[K, V] {
 		if fits {
 			return x
 		} else if !cancelled {
-			c.freed.Wait(t, seen, now.Add(readerGrace/4))
+			c.freed.Sleep(t, seen, now.Add(readerGrace/4))
 		}
 	}
 }

@@ -72,7 +72,7 @@ func (f *roundTrips) chooses(rng *rand.Rand, taskName, class string) bool {
 	kind, _, _ := strings.Cut(taskName, " ")
 	at := lockSite{kind, class}
 	f.seen[at]++
-	return rng.IntN(64*f.seen[at]) == 0
+	return rng.IntN(32*f.seen[at]) == 0
 }
 
 // movableLeaderships lists the partitions that s leads, and that another replica could take over.
@@ -85,7 +85,13 @@ func movableLeaderships(r *harness.Run, s *harness.Server) []*cluster.Partition 
 // moveAwayAndBack requests the elections. The fault counts as effective if s leads a partition again within the given time.
 func moveAwayAndBack(p *Plan, s *harness.Server, rng *rand.Rand, within time.Duration) {
 	led := movableLeaderships(p.Run, s)
-	returned := false
+	counted := false
+	count := func(returned bool) {
+		if !counted {
+			counted = true
+			p.Run.CountFault(roundTripName, returned)
+		}
+	}
 
 	for _, i := range rng.Perm(len(led))[:min(len(led), roundTripPartitions)] {
 		name := led[i].Name()
@@ -103,7 +109,7 @@ func moveAwayAndBack(p *Plan, s *harness.Server, rng *rand.Rand, within time.Dur
 
 		// The pause sometimes lets the other leader write records, so that the log is another one when the task continues.
 		p.on(begins("follower-began"), func(signal) { p.After(soon(rng), electAgain) })
-		p.on(begins("leader-began"), func(signal) { returned = true })
+		p.on(begins("leader-began"), func(signal) { count(true) })
 	}
-	p.After(within, func() { p.Run.CountFault(roundTripName, returned) })
+	p.After(within, func() { count(false) })
 }

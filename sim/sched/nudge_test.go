@@ -1,0 +1,107 @@
+package sched_test
+
+import (
+	"testing"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/sim/sched"
+)
+
+// sleeper is the state of a task whose work arrives without a wake-up.
+type sleeper struct {
+	changed, next *task.Signal
+	pending       bool
+}
+
+// work starts a task, which is something that the trace shows.
+func (x *sleeper) work(t *task.T) {
+	if x.pending {
+		x.pending = false
+		t.Go("work", func(*task.T) {})
+	}
+}
+
+func TestANudgeFindsWorkThatWokeNoTask(t *testing.T) {
+	inAMinute := func(t *task.T) clock.Instant { return t.Now().Add(time.Minute) }
+	for _, c := range []struct {
+		name  string
+		round func(t *task.T, x *sleeper)
+		found bool
+	}{
+		{"a wait for a signal", func(t *task.T, x *sleeper) {
+			x.work(t)
+			x.changed.Wait(t, 0, inAMinute(t))
+		}, true},
+		{"a park", func(t *task.T, x *sleeper) {
+			x.work(t)
+			t.Park(clock.Never)
+		}, true},
+		{"a missed timer", func(t *task.T, x *sleeper) {
+			if x.pending {
+				t.Park(inAMinute(t))
+			}
+			t.Park(clock.Never)
+		}, true},
+		{"work for another task", func(t *task.T, x *sleeper) {
+			if x.pending {
+				x.next.Raise()
+			}
+			t.Park(clock.Never)
+		}, true},
+		{"a pause", func(t *task.T, x *sleeper) {
+			x.work(t)
+			x.changed.Sleep(t, 0, inAMinute(t))
+		}, false},
+		{"a poll", func(t *task.T, x *sleeper) {
+			x.work(t)
+			t.Poll(inAMinute(t))
+		}, false},
+	} {
+		for _, pending := range []bool{false, true} {
+			s, rt := world(t, sched.Calm())
+			x := &sleeper{changed: task.NewSignal(rt, "changed"), next: task.NewSignal(rt, "next")}
+			spawn(rt, "next", func(t *task.T) { x.next.Sleep(t, 0, clock.Never) })
+			spawn(rt, "sleeper", func(t *task.T) {
+				for {
+					c.round(t, x)
+				}
+			})
+
+			var err error
+			s.At(s.Now().Add(time.Second), func() {
+				x.pending = pending
+				_, err = rt.NudgeIfIdle()
+			})
+			s.Run(nil, s.Now().Add(2*time.Second))
+
+			if want := pending && c.found; (err != nil) != want {
+				t.Errorf("%s, with pending=%v: the nudge returned %v", c.name, pending, err)
+			}
+		}
+	}
+}
+
+func TestNudgesLetATimeoutExpire(t *testing.T) {
+	s, rt := world(t, sched.Calm())
+	expired := false
+	spawn(rt, "idle", func(t *task.T) {
+		for !expired {
+			expired = t.Park(t.Now().Add(5*time.Second)) == task.TimedOut
+		}
+	})
+
+	for i := range 20 {
+		s.At(s.Now().Add(time.Duration(i)*time.Second), func() {
+			if _, err := rt.NudgeIfIdle(); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	s.Run(nil, s.Now().Add(20*time.Second))
+
+	if !expired {
+		t.Error("a nudge in each second has postponed a timeout of five seconds for twenty")
+	}
+}
