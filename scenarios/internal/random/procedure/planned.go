@@ -73,6 +73,7 @@ func (o *Operator) RenewBroker(s *harness.Server, whileGone func() bool) bool {
 			return false
 		}
 		if !s.Voter {
+			o.Run.BlackBox.Inspector.Stop()
 			o.onMachine(s.Disk.Wipe)
 			o.format(s, s.Disk.Wipe)
 		}
