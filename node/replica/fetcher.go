@@ -250,7 +250,7 @@ func (f *fetcher) run(t *task.T) {
 		more := f.buildRequest(t, anyChange)
 		if len(f.requested) == 0 {
 			f.session.reset() // buildRequest has updated the session for a request that will not be sent.
-			f.changed.Wait(t, seen, more)
+			f.changed.Sleep(t, seen, more)
 			continue
 		}
 		f.fetch(t, more)

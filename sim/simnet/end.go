@@ -10,6 +10,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/net"
+	"seedlog/sim/sched"
 	"seedlog/sim/trace"
 )
 
@@ -188,6 +189,11 @@ func (e *end) room(t *task.T, until clock.Instant) (int, error) {
 			return 0, e.err("write", net.ErrTimeout)
 		}
 		e.blocked = true
+
+		// The network wakes a writer when the peer reads, but not whenever room appears, for example because a dead peer's data is dropped.
+		if rt, ok := t.Runtime().(*sched.Runtime); ok {
+			rt.Spare(t)
+		}
 		late = e.park(t, &e.writer, until) == task.TimedOut
 	}
 }

@@ -65,22 +65,7 @@ func New(s *sched.Scheduler, cfg Config) *Net {
 }
 
 // SetConfig replaces the configuration.
-func (n *Net) SetConfig(cfg Config) {
-	grows := cfg.Window > n.cfg.Window
-	n.cfg = cfg
-	if !grows {
-		return
-	}
-
-	// A blocked writer may have room now.
-	for _, e := range n.open {
-		for _, side := range [...]*end{e, e.peer} {
-			if side.writer != nil {
-				side.writer.Wake()
-			}
-		}
-	}
-}
+func (n *Net) SetConfig(cfg Config) { n.cfg = cfg }
 
 // Config returns the current configuration.
 func (n *Net) Config() Config { return n.cfg }

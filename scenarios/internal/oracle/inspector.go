@@ -1,9 +1,13 @@
 package oracle
 
 import (
+	"strings"
+
 	"seedlog/checker/cluster"
 	"seedlog/node/config"
 	"seedlog/node/event"
+	"seedlog/node/meta"
+	"seedlog/node/quorum"
 	"seedlog/scenarios/client"
 	"seedlog/storage"
 )
@@ -19,12 +23,14 @@ type Inspector struct {
 	run, own *Oracle
 	cleanup  *Cleanup
 	stopped  bool
+	// compacted has the IDs of the compacted topics, by name.
+	compacted map[string]meta.UUID
 }
 
 // NewInspector starts to watch a cluster whose nodes have not started yet. The nodes are in the order of their IDs.
 func NewInspector(run *Oracle, nodes []*Node, voters []cluster.Voter, settings map[string]string) *Inspector {
 	own := New(run.World, client.NewRecorder(), func() []*client.Topic { return nil })
-	x := &Inspector{run: run, own: own, cleanup: newCleanup(own)}
+	x := &Inspector{run: run, own: own, cleanup: newCleanup(own), compacted: map[string]meta.UUID{}}
 	for _, node := range nodes {
 		s := own.newNode(node.Machine)
 		node.OnRename(func(to string) {
@@ -112,6 +118,11 @@ func (x *Inspector) HandleFact(id int32, fact any) {
 		return
 	}
 
+	if published, ok := fact.(quorum.Publishing); ok && x.recreatesCompacted(published.Image) {
+		x.Stop()
+		return
+	}
+
 	s := x.own.nodes[id-1]
 	s.HandleFact(fact)
 	x.cleanup.HandleFact(s, fact)
@@ -119,4 +130,18 @@ func (x *Inspector) HandleFact(id int32, fact any) {
 		x.own.Monitor.Committed(s, raised)
 	}
 	x.stopIfFailed()
+}
+
+// recreatesCompacted reports whether a compacted topic has got a new ID, as when a mirror starts over. The oracle keeps the
+// batches that compaction has removed under the partition's name, and would mix those of the two topics.
+func (x *Inspector) recreatesCompacted(image *meta.Image) bool {
+	for topic := range image.Topics() {
+		if id, known := x.compacted[topic.Name]; known && id != topic.ID {
+			return true
+		}
+		if policy, _ := image.Config(meta.TopicResource, topic.Name).Get("cleanup.policy"); strings.Contains(policy, "compact") {
+			x.compacted[topic.Name] = topic.ID
+		}
+	}
+	return false
 }

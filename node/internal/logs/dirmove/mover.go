@@ -114,7 +114,7 @@ func (v *mover) run(t *task.T) {
 			next = min(next, at)
 		}
 		if next > t.Now() {
-			v.changed.Wait(t, seen, next)
+			v.changed.Sleep(t, seen, next) // new records do not wake a move that waits for the controller
 		}
 	}
 }
