@@ -63,7 +63,7 @@ func (c *Config) DescribeTopic(overrides map[string]string) []Entry {
 func (c *Config) DescribeBroker() []Entry {
 	out := make([]Entry, 0, len(brokerDefs))
 	for _, d := range slices.Concat(brokerDefs, c.listenerDefs()) {
-		if _, _, set := c.lookup(d.Name); d.Internal && !set {
+		if _, _, set := c.lookup(d.Name); d.Internal && !set && !c.derivesProducerEntries(d.Name) {
 			continue
 		}
 		e := Entry{Name: d.Name, Type: d.Type, Doc: d.documentation(), ReadOnly: d.Scope == ReadOnly, Sensitive: d.sensitive()}

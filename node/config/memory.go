@@ -6,7 +6,8 @@ import (
 )
 
 const (
-	memoryLimitSetting = "memory.limit.bytes"
+	memoryLimitSetting     = "memory.limit.bytes"
+	producerEntriesSetting = "producer.state.max.entries"
 	// ampleMemoryBytes is the limit from which a node has all of its default budgets.
 	ampleMemoryBytes = 4 << 30
 	// minMemoryBytes is the lowest limit from which budgets are derived.
@@ -85,8 +86,18 @@ func memoryDivisor(name string) int64 {
 	return 0
 }
 
+// derivesProducerEntries reports whether name is producer.state.max.entries, and a memory limit decides its default.
+// Unlike the other derived defaults, this one also grows with a large limit.
+func (c *Config) derivesProducerEntries(name string) bool {
+	return name == producerEntriesSetting && c.MemoryLimit() > 0
+}
+
 // defaultOf returns this node's default of the named setting, given the default of a node without a memory limit.
 func (c *Config) defaultOf(name, unlimited string) string {
+	if c.derivesProducerEntries(name) {
+		return strconv.FormatInt(c.MemoryLimit().producerEntries(), 10)
+	}
+
 	divisor := memoryDivisor(name)
 	if divisor == 0 {
 		return unlimited

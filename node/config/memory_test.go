@@ -30,3 +30,22 @@ func TestAMemoryLimitLowersDefaultsButNotExplicitSettings(t *testing.T) {
 		t.Error("a limit of 512 bytes is accepted")
 	}
 }
+
+func TestTheProducerLimitIsDescribedUnderAMemoryLimit(t *testing.T) {
+	for limit, want := range map[string]string{"-1": "", "0": "", "536870912": "524288", "17179869184": "16777216"} {
+		c, _, err := Parse(map[string]string{"memory.limit.bytes": limit})
+		if err != nil {
+			t.Fatal(err)
+		}
+
+		got := ""
+		for _, e := range c.DescribeBroker() {
+			if e.Name == "producer.state.max.entries" && e.Source == SourceDefault {
+				got = e.Value
+			}
+		}
+		if got != want {
+			t.Errorf("with a limit of %s, the default is described as %q, want %q", limit, got, want)
+		}
+	}
+}
