@@ -37,6 +37,7 @@ func (c *cluster) in(m *member, sub, topic string) (ids []int32) {
 // Only the partitions in a failed directory lose their leader. The broker chose each replica's directory
 // itself, so this works only if it has reported those choices to the controller.
 func TestAFailedDirectoryLosesItsLeadershipAndNothingElse(t *testing.T) {
+	fullOnly(t)
 	c := newCluster(t, 3, false, map[string]string{subdirs: "meta,a,b", "min.insync.replicas": "2"})
 	c.start()
 	adm := c.admin()
@@ -107,6 +108,7 @@ func (c *cluster) moveReplicas(m *member, topic, from, to string) []int32 {
 // Leaders and followers move between directories while a producer writes. No replica leaves the ISR, the
 // controller learns the new directories, and a restart finds the replicas.
 func TestReplicasMoveBetweenDirectories(t *testing.T) {
+	fullOnly(t)
 	c := newCluster(t, 3, false, map[string]string{subdirs: "meta,a,b", "min.insync.replicas": "2"})
 	c.start()
 	adm := c.admin()

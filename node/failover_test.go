@@ -110,6 +110,7 @@ func (c *cluster) finish(w *writer) {
 // Each node in turn, including the active controller, is stopped cleanly and started again while a producer
 // writes with acks=all. No acknowledged record may be lost or duplicated.
 func TestARollingRestartLosesNothing(t *testing.T) {
+	fullOnly(t)
 	c := newCluster(t, 3, false, map[string]string{"min.insync.replicas": "2"})
 	c.start()
 	c.createTopic("t", 3, 3, nil)
@@ -160,6 +161,7 @@ func (m *member) partitions(topic string) []kmsg.MetadataResponseTopicPartition 
 
 // A broker that an administrator unregisters by mistake while it runs comes back by itself.
 func TestARunningBrokerThatIsUnregisteredRegistersAgain(t *testing.T) {
+	fullOnly(t)
 	c := newCluster(t, 3, false, nil)
 	c.start()
 	cl := c.client()

@@ -95,7 +95,7 @@ func TestBombsTakeABoundedAmountOfMemory(t *testing.T) {
 	r.createTopic("uncompressed", 1, map[string]string{"compression.type": "uncompressed"})
 	r.createTopic("gzip", 1, map[string]string{"compression.type": "gzip"})
 	large, invalid := kerr.MessageTooLarge.Code, kerr.InvalidRecord.Code
-	for _, c := range []struct {
+	bombs := []struct {
 		codec   record.Codec
 		topic   string
 		n       int
@@ -103,16 +103,17 @@ func TestBombsTakeABoundedAmountOfMemory(t *testing.T) {
 		code    int16
 		clients int
 	}{
-		{record.Zstd, "plain", 2<<30 - 1<<10, false, large, 2}, // decompression stops after 1 GiB
 		{record.Zstd, "plain", 64 << 20, false, 0, 12},
 		{record.Zstd, "plain", 64 << 20, true, invalid, 12},
+		{record.Zstd, "plain", 2<<30 - 1<<10, false, large, 2}, // decompression stops after 1 GiB
 		{record.Gzip, "plain", 64 << 20, true, invalid, 12},
 		{record.Lz4, "plain", 64 << 20, true, invalid, 12},
 		{record.Snappy, "plain", 19 << 20, true, invalid, 12},
 		{record.Zstd, "uncompressed", 64 << 20, false, large, 12},
 		{record.Zstd, "gzip", 200 << 20, false, large, 12},
 		{record.Zstd, "gzip", 50 << 20, false, 0, 12},
-	} {
+	}
+	for _, c := range bombs[:testSize(2, len(bombs))] {
 		c.clients = min(c.clients, testSize(6, 12)) // six bombs of 64 MiB exceed the limit below if they are held at once
 		b := bomb(t, c.codec, c.n, c.lying)
 		began := time.Now()

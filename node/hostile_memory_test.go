@@ -53,11 +53,11 @@ func testSize(quick, full int) int {
 	return quick
 }
 
-// exceedsTheBudget skips a test that has no smaller size, unless SEEDLOG_FULL is set.
-func exceedsTheBudget(t *testing.T) {
+// fullOnly skips a long variant of a test, unless SEEDLOG_FULL is set.
+func fullOnly(t *testing.T) {
 	t.Helper()
 	if os.Getenv("SEEDLOG_FULL") == "" {
-		t.Skip("NOT TESTED: needs more than the node's memory budget; set SEEDLOG_FULL=1, as .ci/run does")
+		t.Skip("NOT TESTED: a long variant; set SEEDLOG_FULL=1, as .ci/run does")
 	}
 }
 

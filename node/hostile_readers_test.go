@@ -124,7 +124,7 @@ func TestALargeFrameThatTricklesInHoldsNoMoreThanItself(t *testing.T) {
 // A request of a hundred bytes can have a response of many megabytes. The node holds at most 256 MiB of unread
 // responses, and a client that reads still gets its whole response.
 func TestLargeAnswersThatNobodyReadsAreBoundedInSum(t *testing.T) {
-	exceedsTheBudget(t)
+	fullOnly(t)
 	const clients, groups, each = 50, 16, 900 << 10
 	r := start(t, t.TempDir(), map[string]string{"offsets.topic.num.partitions": "1"}, nil)
 	defer r.stop()

@@ -12,6 +12,7 @@ import (
 
 // The most expensive requests of the maximum size each get the right response.
 func TestTheLargestRequestsAreAnswered(t *testing.T) {
+	fullOnly(t)
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
 	r.createTopic("x", 3, nil)
@@ -140,6 +141,7 @@ func largest() []large {
 }
 
 func TestDescribeConfigsResponseIsBounded(t *testing.T) {
+	fullOnly(t)
 	const name = "leader.replication.throttled.replicas"
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()

@@ -23,7 +23,7 @@ func wideFetch(wait time.Duration) *kmsg.FetchRequest {
 // Waiting fetches of thousands of partitions share one memory budget. Each gets its response, and other
 // clients are served meanwhile.
 func TestWideFetchesThatWaitShareTheirMemory(t *testing.T) {
-	exceedsTheBudget(t)
+	fullOnly(t)
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
 	r.createTopic("x", 1, nil)
@@ -52,6 +52,7 @@ func TestWideFetchesThatWaitShareTheirMemory(t *testing.T) {
 // Requests with many partitions release their memory whether they succeed or are rejected. The test sends them
 // six times, by when a leak would have used up the memory budget and blocked a request forever.
 func TestWideRequestsGiveBackWhatTheyHeld(t *testing.T) {
+	fullOnly(t)
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
 	r.createTopic("x", 1, nil)

@@ -108,6 +108,7 @@ func TestInvalidDescribeTopicPartitionsCursor(t *testing.T) {
 }
 
 func TestRequestsForManyTopics(t *testing.T) {
+	fullOnly(t)
 	const topics = 60_000
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()

@@ -42,6 +42,7 @@ func fetchBeyond(
 // A consumer that has read from another replica may ask a follower for an offset that the follower does not
 // have yet. The follower must not report that as divergence; only the leader may.
 func TestALaggingFollowerReportsNoDivergence(t *testing.T) {
+	fullOnly(t)
 	c := newCluster(t, 3, false, nil)
 	c.start()
 	adm := c.admin()

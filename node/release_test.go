@@ -1,6 +1,8 @@
 package node_test
 
-import "testing"
+import (
+	"testing"
+)
 
 // release describes the data directories that a released version has written. The table of the same name in
 // cmd/seedlog has its backups, mirrors and tiered storage.
@@ -37,8 +39,11 @@ func findRelease(t *testing.T, version string) release {
 
 func TestOpensDataOfEachRelease(t *testing.T) {
 	t.Parallel()
-	for _, old := range releases {
+	for i, old := range releases {
 		t.Run(old.version, func(t *testing.T) {
+			if i < len(releases)-1 {
+				fullOnly(t)
+			}
 			t.Parallel()
 			if old.basic {
 				testBasicRelease(t, old)

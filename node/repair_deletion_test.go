@@ -14,6 +14,7 @@ import (
 // Broker 3 is down while records are deleted, and loses a segment with some of them. It is then elected, and no
 // replica can supply that segment.
 func TestARepairSkipsRecordsThatWereDeletedMeanwhile(t *testing.T) {
+	fullOnly(t)
 	c := newCluster(t, 3, false, nil)
 	c.start()
 	c.createOn("t", 2, 3)

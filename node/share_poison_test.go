@@ -74,6 +74,7 @@ func TestASingleNodeNeedsNoACLForDeadLetters(t *testing.T) {
 }
 
 func TestALastAttemptExcludesTheRecordsOfOtherBrokers(t *testing.T) {
+	fullOnly(t)
 	c := newCluster(t, 2, false, withShareCoordinator(map[string]string{"group.share.delivery.count.limit": "2"}))
 	c.start()
 	c.createOn("__share_group_state", 1)

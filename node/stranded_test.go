@@ -82,6 +82,7 @@ func (r *relay) copy(to, from net.Conn) {
 // A broker that cannot reach the controller still stops promptly, even while forwarded requests with long
 // timeouts are pending.
 func TestABrokerStopsWhileTheControllerIsSilent(t *testing.T) {
+	fullOnly(t)
 	c := newCluster(t, 1, false, nil)
 	at := freePorts(t, 2)
 	r := newRelay(t, at[0], c.members[0].control)

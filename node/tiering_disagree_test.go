@@ -58,6 +58,7 @@ func (c *tiered) dropRange(from, to int64) {
 }
 
 func TestALostManifestErasesNothingAndIsRepaired(t *testing.T) {
+	fullOnly(t)
 	for name, lose := range map[string]func(c *tiered, key string, old []byte){
 		"damaged": func(c *tiered, key string, _ []byte) { c.store.set(key, []byte("x")) },
 		"missing, like the checkpoints": func(c *tiered, key string, _ []byte) {
@@ -192,6 +193,7 @@ func TestFutureTimestampsDelayNeitherUploadsNorEviction(t *testing.T) {
 }
 
 func TestDeletedSegmentsStayWhileTheBackupKeepsDeletedRecords(t *testing.T) {
+	fullOnly(t)
 	const keep = "remote.storage.backup.deleted.retention.ms"
 	c := newTiered(t, 1, map[string]string{
 		"remote.storage.backup.records.enable": "true", "remote.log.sweep.interval.ms": "50",

@@ -309,6 +309,7 @@ func TestTieringIsDisabledAndEnabledAgain(t *testing.T) {
 }
 
 func TestANewFollowerStartsFromTheStore(t *testing.T) {
+	fullOnly(t)
 	t.Parallel()
 	for _, fromLast := range []bool{false, true} {
 		t.Run(fmt.Sprint(fromLast), func(t *testing.T) {
@@ -339,6 +340,7 @@ func TestANewFollowerStartsFromTheStore(t *testing.T) {
 // A leader that has lost its local files continues from the log in the object store. The lost files include a
 // transaction's marker, so only the store knows that transaction's outcome.
 func TestALeaderWithoutItsFilesContinuesTheRemoteLog(t *testing.T) {
+	fullOnly(t)
 	for _, outcome := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort} {
 		t.Run(fmt.Sprint(outcome), func(t *testing.T) {
 			c := newTiered(t, 1, nil, 1)
@@ -362,6 +364,7 @@ func TestALeaderWithoutItsFilesContinuesTheRemoteLog(t *testing.T) {
 // that makes it the only replica must not complete, because after a restart an only replica leads without
 // reading the store.
 func TestAnUncleanLeaderThatBecomesTheSoleReplicaContinuesTheRemoteLog(t *testing.T) {
+	fullOnly(t)
 	c := newTiered(t, 3, nil, 1)
 	c.set("unclean.leader.election.enable=true")
 	c.produce(30)
@@ -429,6 +432,7 @@ func TestLostFilesOfATieredLogComeBackFromTheStore(t *testing.T) {
 }
 
 func TestSegmentsThatAreLostWithTheEpochsComeBackFromTheStore(t *testing.T) {
+	fullOnly(t)
 	// A segment has 7 records. The leader epoch changes at offset 38, and the uploaded records end at offset 56.
 	for _, lost := range [][]int64{{35}, {49}, {35, 42}} {
 		t.Run(fmt.Sprint(lost), func(t *testing.T) {
@@ -486,6 +490,7 @@ func TestALostObjectIsReportedUntilItsRecordsAreDeleted(t *testing.T) {
 }
 
 func TestALostIndexDoesNotKeepAPartitionWithoutALeader(t *testing.T) {
+	fullOnly(t)
 	c := newTiered(t, 1, nil, 1)
 	c.produce(30)
 	c.awaitEvicted(1)

@@ -55,6 +55,7 @@ func TestTheFirstUploadAttemptAllowsForASlowLink(t *testing.T) {
 }
 
 func TestARefusedDownloadIsRepeatedAfterItsClientHasLeft(t *testing.T) {
+	fullOnly(t)
 	c := newTiered(t, 1, nil, 1)
 	c.produce(10)
 	c.awaitEvicted(1)

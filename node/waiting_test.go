@@ -10,6 +10,7 @@ import (
 // Only one of three voters starts, so no leader is elected. Both that voter and a broker report what they wait
 // for. Like Kafka (KAFKA-14658), they refuse clients meanwhile.
 func TestNodesWithoutAQuorumSayWhatTheyWaitFor(t *testing.T) {
+	fullOnly(t)
 	c := newCluster(t, 3, false, nil)
 	broker := c.addBroker(4, freePorts(t, 1)[0])
 	c.members[0].run()

@@ -27,6 +27,9 @@ func changes(r *scenarios.Result, until time.Duration) []timeline.Entry {
 }
 
 func TestABranchKeepsTheRunUpToItsPoint(t *testing.T) {
+	if os.Getenv("SEEDLOG_FULL") == "" {
+		t.Skip("NOT TESTED: a long variant; set SEEDLOG_FULL=1, as .ci/run does")
+	}
 	o := scenarios.Options{Scenario: scenarios.ClusterOfThree, Seed: 2, Ops: 100}
 	parent := execute(t, o)
 	o.Branches = o.Branches.Add(scenarios.Branch{At: parent.SafetyLength / 2, Salt: 7, Node: "b1"})
@@ -54,11 +57,10 @@ func TestInvalidBranchesAreRefused(t *testing.T) {
 // A harness.Reduction that keeps every fault, client and topic must reproduce the original run, because the
 // shrinking of a failed run starts from such a reduction.
 func TestAReductionWithAllPartsRepeatsTheRun(t *testing.T) {
-	seeds := uint64(1)
-	if os.Getenv("SEEDLOG_FULL") != "" {
-		seeds = 4
+	if os.Getenv("SEEDLOG_FULL") == "" {
+		t.Skip("NOT TESTED: a long variant; set SEEDLOG_FULL=1, as .ci/run does")
 	}
-	for seed := range seeds {
+	for seed := range uint64(4) {
 		o := scenarios.Options{Scenario: scenarios.ClusterOfThree, Seed: seed, Ops: 100}
 		whole := execute(t, o)
 		o.Reduction = &scenarios.Reduction{Length: whole.SafetyLength, Windows: whole.Activity}

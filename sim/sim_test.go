@@ -17,7 +17,7 @@ import (
 
 var (
 	seed       = flag.Uint64("seed", 0, "run this seed only")
-	scenario   = flag.String("scenario", "", "scenario to run (default: swarm with -seed, otherwise all)")
+	scenario   = flag.String("scenario", "", "scenario to run (default: swarm with -seed, otherwise a sample, or all with SEEDLOG_FULL)")
 	replayPath = flag.String("replay", "", "replay file of campaign shrink; a relative path starts at the repository's root")
 	ops        = flag.Int("ops", 0, "client operations of the run with -seed")
 	branches   = flag.String("branches", "", "deprecated: instants at which the run with -seed is reseeded")
@@ -25,8 +25,8 @@ var (
 	events     = flag.String("events", "", "file to write every event of the run to")
 	transcript = flag.String("transcript", "", "file to write the faults, requests, responses and node events of the run to")
 	details    = flag.Bool("details", false, "also print the choices of the run with -seed or -replay, and all violations and stacks")
-	seeds      = flag.Int("seeds", testSize(10, 150), "how many swarm seeds to run if no seed is given")
-	clusters   = flag.Int("clusters", testSize(4, 60), "how many cluster seeds to run if no seed is given")
+	seeds      = flag.Int("seeds", testSize(2, 150), "how many swarm seeds to run if no seed is given")
+	clusters   = flag.Int("clusters", testSize(1, 60), "how many cluster seeds to run if no seed is given")
 )
 
 func TestMain(m *testing.M) {
@@ -39,11 +39,40 @@ func TestMain(m *testing.M) {
 
 // testSize returns its second argument if the environment variable SEEDLOG_FULL is set, as it is in .ci/run,
 // and its first argument otherwise.
-func testSize(quick, full int) int {
+func testSize[T any](quick, full T) T {
 	if os.Getenv("SEEDLOG_FULL") != "" {
 		return full
 	}
 	return quick
+}
+
+// quickScenarios are those that run without SEEDLOG_FULL and -scenario: the main random ones, and a script for each
+// part of the broker. The models have tests in their own packages.
+var quickScenarios = []string{
+	scenarios.Swarm, scenarios.Cluster, "backup", "mirror", "dense-transactions", "dense-shares",
+	"reference-experiment", "retention-by-time", "cleaner-scheduling", "self-repair", "failed-fsync", "disk-full", "lost-directory",
+	"idempotence", "error-codes", "fetch-sessions", "rebalances", "coordinator-durability",
+	"high-watermark", "acks-table", "eligible-leaders", "controlled-shutdown", "reassignment", "fast-failover", "voter-changes",
+}
+
+// The full run does not use the list, so it would not notice a renamed scenario otherwise.
+func TestTheQuickScenariosExist(t *testing.T) {
+	for _, name := range quickScenarios {
+		if _, err := scenarios.Find(name); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// selectedScenarios returns the names of the scenarios that TestSim runs.
+func selectedScenarios() (names []string) {
+	if *scenario != "" {
+		return []string{*scenario}
+	}
+	for _, s := range scenarios.All() {
+		names = append(names, s.Name)
+	}
+	return testSize(quickScenarios, names)
 }
 
 // seedCount returns the number of seeds that TestSim runs of the named scenario.
@@ -62,8 +91,8 @@ func seedCount(name string) int {
 	return 1
 }
 
-// TestSim replays the run that -seed or -replay selects. Without these flags, it runs every
-// scripted scenario and some seeds of each random scenario.
+// TestSim replays the run that -seed or -replay selects. Without these flags, it runs each selected
+// script once, and some seeds of each selected random scenario.
 func TestSim(t *testing.T) {
 	given := make(map[string]bool)
 	flag.Visit(func(f *flag.Flag) { given[f.Name] = true })
@@ -82,12 +111,9 @@ func TestSim(t *testing.T) {
 		t.Fatal("-events, -transcript, -ops, -branches and -schedule need -seed")
 	}
 	var runs []scenarios.Options
-	for _, s := range scenarios.All() {
-		if *scenario != "" && *scenario != s.Name {
-			continue
-		}
-		for i := range seedCount(s.Name) {
-			runs = append(runs, scenarios.Options{Seed: uint64(i + 1), Scenario: s.Name})
+	for _, name := range selectedScenarios() {
+		for i := range seedCount(name) {
+			runs = append(runs, scenarios.Options{Seed: uint64(i + 1), Scenario: name})
 		}
 	}
 	parallel(runs, func(o scenarios.Options) {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"seedlog/cmd/internal/testsize"
 )
 
 var withAuthorizer = []string{"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"}
@@ -77,6 +79,7 @@ func TestApplyChangesNothingIfAnythingIsRefused(t *testing.T) {
 }
 
 func TestDevIsReadyAfterItsFileIsApplied(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "cluster.yaml")
 	if err := os.WriteFile(file, []byte("topics: [{name: orders, replicas: 3}]"), 0o600); err != nil {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlog/internal/cluster"
 	"seedlog/node/restore"
 )
@@ -41,9 +42,7 @@ func startRehearsal(t *testing.T, flags ...string) *devCluster {
 }
 
 func TestDeletionsAreUndoneBesideTheRunningCluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("NOT TESTED: four clusters take seconds; leave -short out")
-	}
+	testsize.FullOnly(t)
 	t.Parallel()
 	store := t.TempDir()
 	d := startDev(t, 1, "-1s", append(tieredSettings(store), backupEnabled)...)
@@ -106,6 +105,7 @@ func TestATopicOptsInAndIsBackedUpOnDemandAndAtAStop(t *testing.T) {
 }
 
 func TestADemandedBackupReplacesLostObjects(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	store := t.TempDir()
 	d := startDev(t, 1, "-1s", "remote.log.storage.system.enable=true", "remote.storage.dir="+store, "remote.storage.backup.interval.ms=3600000", backupEnabled)
@@ -146,6 +146,7 @@ func TestADemandedBackupReplacesLostObjects(t *testing.T) {
 }
 
 func TestRecordsOfAnIncompleteCutCountAsBackedUp(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	d := startDev(t, 3, "-1s", append(tieredSettings(t.TempDir()), backupEnabled)...)
 	d.must("", "topic", "create", "lonely", "-p", "3", "-r", "1")
@@ -167,9 +168,7 @@ func TestATopicCannotOptInWithoutAStore(t *testing.T) {
 }
 
 func TestAnOutageAndADamagedBackupAreReported(t *testing.T) {
-	if testing.Short() {
-		t.Skip("NOT TESTED: a cluster takes seconds; leave -short out")
-	}
+	testsize.FullOnly(t)
 	t.Parallel()
 	store, moved := filepath.Join(t.TempDir(), "store"), filepath.Join(t.TempDir(), "moved")
 	d := startDev(t, 1, "-1s", append(tieredSettings(store), backupEnabled)...)

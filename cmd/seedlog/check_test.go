@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"seedlog/cmd/internal/harness/localnode"
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlog/internal/checklist"
 	"seedlog/cmd/seedlog/internal/cluster"
 	"seedlog/node/config"
@@ -65,9 +66,7 @@ func startStatic(t *testing.T, settings ...string) *devCluster {
 }
 
 func TestThePrintedCommandsMakeAClusterPassTheCheck(t *testing.T) {
-	if testing.Short() {
-		t.Skip("NOT TESTED: a cluster and its reassignments take seconds; leave -short out")
-	}
+	testsize.FullOnly(t)
 	t.Parallel()
 	settings := append(tieredSettings(t.TempDir()), "min.insync.replicas=1", "offsets.topic.replication.factor=1", "unclean.leader.election.enable=true")
 	d := startStatic(t, settings...)
@@ -114,6 +113,7 @@ func TestTheCheckFailsWhileABrokerIsDown(t *testing.T) {
 }
 
 func TestTheCheckNamesWhatACLsHide(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	n := startSecured(t, "authorizer.class.name="+config.StandardAuthorizer, "super.users=User:admin")
 	admin, alice := n.login("admin", "s3cret,1"), n.login("alice", "s3cret")

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlogtest"
 	"seedlog/node/config"
 )
@@ -65,6 +66,7 @@ func TestARestorePausesCleanupAndPrintsWhatItChanges(t *testing.T) {
 }
 
 func TestAForcedPromotionPausesCleanupForTheChosenTime(t *testing.T) {
+	testsize.FullOnly(t)
 	_, _, from, to := startMirroring(t, 1)
 	from.expect(0, numbered(0, 10), "produce clicks", "")
 	from.expect(0, "", "group seek billing --topic clicks --to 4", "")
@@ -81,6 +83,7 @@ func TestAForcedPromotionPausesCleanupForTheChosenTime(t *testing.T) {
 }
 
 func TestCleanupStatusFailsIfATopicsGroupsAreHidden(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	source := seedlogtest.Start(t).Brokers()[0]
 	target := seedlogtest.Start(t, seedlogtest.Setting("mirror.source.old.bootstrap.servers", source),

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/internal/testsize"
 )
 
 // shell runs client commands, given as one string, against a broker.
@@ -70,6 +72,7 @@ func TestProduceKeepsTheLinesBeforeAMalformedOne(t *testing.T) {
 }
 
 func TestProduceWritesWhatTheTopicAllows(t *testing.T) {
+	testsize.FullOnly(t)
 	b, _ := runningBroker(t, "message.max.bytes=200")
 	s := shell{t, b.Addr}
 	s.expect(0, numbers(1, 300), "produce small", "offset 299")
@@ -114,6 +117,7 @@ func TestSignalsAndClosedPipes(t *testing.T) {
 
 // Compaction can leave a log whose last batch has offsets but no records.
 func TestConsumeEndsAtAnEmptyBatch(t *testing.T) {
+	testsize.FullOnly(t)
 	b, _ := runningBroker(t)
 	shell{t, b.Addr}.expect(0, "1\n2\n", "produce t", "offset 1")
 	b.Kill()

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlog/internal/cluster"
 	"seedlog/node/config"
 )
@@ -23,9 +24,7 @@ func (s shell) awaitFailure(command, want string) {
 // One node of three dies, and later a second. Commands must refuse changes that would reduce availability
 // further, and still describe the remaining nodes.
 func TestCommandsOnADegradedCluster(t *testing.T) {
-	if testing.Short() {
-		t.Skip("NOT TESTED: a refused change and a lost quorum take seconds; leave -short out")
-	}
+	testsize.FullOnly(t)
 	t.Parallel()
 	d := startDev(t, 3, "-1s", longSession, "offsets.topic.num.partitions=3", "offsets.topic.replication.factor=1")
 	leader := int(d.info().Controller)
@@ -69,6 +68,7 @@ func TestCommandsOnADegradedCluster(t *testing.T) {
 }
 
 func TestConsumeReadsThePartitionsThatHaveALeader(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	d := startDev(t, 3, "-1s", longSession)
 	leader := int(d.info().Controller)
@@ -85,6 +85,7 @@ func TestConsumeReadsThePartitionsThatHaveALeader(t *testing.T) {
 }
 
 func TestHealthIgnoresAReplicaThatIsBeingAdded(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	d := startDev(t, 2, "-1s", longSession)
 	s := shell{t, d.brokers[0]}

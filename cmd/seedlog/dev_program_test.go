@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"seedlog/cmd/internal/testsize"
 )
 
 // devProgram returns a command that runs a shell script under chaos, with seedlog as $0. At the end of the
@@ -79,6 +81,7 @@ func TestDevTestsAService(t *testing.T) {
 	// A reference run waits for its first output, but a stalled machine could end it before a second one.
 	const feedOne = `echo a:1 | "$SEEDLOG" produce in -q -f '%k:%v\n' -b $SEEDLOG_BOOTSTRAP_SERVERS`
 
+	quick := []string{"correct", "repeats at restarts", "crashes once", "fails its check", "is its own reference"}
 	for name, c := range map[string]struct {
 		flags, input, script string
 		code                 int
@@ -122,6 +125,9 @@ func TestDevTestsAService(t *testing.T) {
 		"has a bad input":     {"--expect-at-least-once in:out", "exit 4", consume, 1, "the input command failed: exit status 4"},
 	} {
 		t.Run(name, func(t *testing.T) {
+			if !slices.Contains(quick, name) {
+				testsize.FullOnly(t)
+			}
 			t.Parallel()
 			dev := devService(t, c.flags, c.input, c.script)
 			if out, _ := dev.CombinedOutput(); dev.ProcessState.ExitCode() != c.code || !strings.Contains(string(out), c.want) {
@@ -191,6 +197,7 @@ func TestDevEndsItsProgramWhenInterrupted(t *testing.T) {
 }
 
 func TestDevRefusesProgramsThatCannotRun(t *testing.T) {
+	testsize.FullOnly(t)
 	for flags, want := range map[string]string{
 		"-- true":                                 "needs --chaos",
 		"--chaos true":                            `unexpected argument "true"`,

@@ -16,6 +16,7 @@ import (
 
 	"seedlog/cmd/internal/harness/child"
 	"seedlog/cmd/internal/harness/localnode"
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/cluster"
 )
@@ -210,9 +211,7 @@ func (d *devCluster) await(what string, holds func(cluster.Health) bool) {
 // One of three nodes is killed between two writes. No acknowledged record is lost, and `cluster health`
 // reports the outage until the node returns.
 func TestDevThroughAKill(t *testing.T) {
-	if testing.Short() {
-		t.Skip("NOT TESTED: three nodes and a session that runs out take seconds; leave -short out")
-	}
+	testsize.FullOnly(t)
 	t.Parallel()
 	d := startDev(t, 3, "-1s", "broker.session.timeout.ms=1500", "broker.heartbeat.interval.ms=200")
 	d.await("healthy", func(h cluster.Health) bool { return h.Healthy })
@@ -248,9 +247,7 @@ func TestDevThroughAKill(t *testing.T) {
 
 // Two of three nodes are killed. The remaining node reports that there is no controller.
 func TestHealthWithoutAController(t *testing.T) {
-	if testing.Short() {
-		t.Skip("NOT TESTED: a leader that gives up takes seconds; leave -short out")
-	}
+	testsize.FullOnly(t)
 	t.Parallel()
 	d := startDev(t, 3, "-1s", longSession)
 	leader := int(d.info().Controller)
@@ -267,9 +264,7 @@ func TestHealthWithoutAController(t *testing.T) {
 // A throttled reassignment moves partitions off a broker that is down. A rejected plan leaves no throttle
 // behind.
 func TestReassignFromABrokerThatIsDown(t *testing.T) {
-	if testing.Short() {
-		t.Skip("NOT TESTED: a session that runs out takes seconds; leave -short out")
-	}
+	testsize.FullOnly(t)
 	t.Parallel()
 	d := startDev(t, 3, "-1s", "broker.session.timeout.ms=1500", "broker.heartbeat.interval.ms=200")
 	if _, code := d.run("", "topic", "create", "t", "-r", "3"); code != 0 {

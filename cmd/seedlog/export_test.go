@@ -14,18 +14,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlogtest"
 )
 
 // After random administration, an export applies to the same cluster without a change, and to a new one with the same result.
 func TestAnExportReproducesItsCluster(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
-	seeds := uint64(1)
+	seeds := uint64(2)
 	if os.Getenv("SEEDLOG_LONG") != "" {
 		seeds = 12
-	} else if os.Getenv("SEEDLOG_FULL") != "" {
-		seeds = 2
 	}
 	source := shell{t, seedlogtest.Start(t).Brokers()[0]}
 	source.runAll("topic create promoted -p 2 -c cleanup.policy=compact", "topic create copy-1 -c retention.ms=5000000 -c flush.ms=9")
@@ -177,6 +177,7 @@ func TestTheExportOfANewClusterDeclaresNothing(t *testing.T) {
 }
 
 func TestExportWarnsOfTopicsThatACLsHide(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	b, _ := runningBroker(t, withAuthorizer[0], "allow.everyone.if.no.acl.found=true")
 	s := shell{t, b.Addr}

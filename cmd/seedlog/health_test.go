@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlog/internal/cluster"
 	"seedlog/node/config"
 )
@@ -60,6 +61,7 @@ func TestSetAsideDataIsListedDumpedAndRemoved(t *testing.T) {
 }
 
 func TestRemovingSetAsideDataNeedsAlterOnTheCluster(t *testing.T) {
+	testsize.FullOnly(t)
 	dir := t.TempDir()
 	n := startSecured(t, "authorizer.class.name="+config.StandardAuthorizer, "super.users=User:admin", "log.dirs="+dir)
 	admin, alice := n.login("admin", "s3cret,1"), n.login("alice", "s3cret")
@@ -77,9 +79,7 @@ func TestRemovingSetAsideDataNeedsAlterOnTheCluster(t *testing.T) {
 // Three nodes are stuck: a broker cannot create a replica, a process with a duplicate node ID cannot register,
 // and a backup fills the disk of a controller-only node.
 func TestHealthNamesStuckNodesOfEveryRole(t *testing.T) {
-	if testing.Short() {
-		t.Skip("NOT TESTED: a failure must last 15 seconds; leave -short out")
-	}
+	testsize.FullOnly(t)
 	t.Parallel()
 	d := startDev(t, 1, "-1s")
 	id := d.info().ClusterID

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/internal/harness/localnode"
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlog/internal/cluster"
 )
 
@@ -37,6 +38,7 @@ var longSession = fmt.Sprint("broker.session.timeout.ms=", waitTimeout.Milliseco
 
 // A node that cannot join exits with code 1 and one error line, and leaves the cluster unaffected.
 func TestANodeThatCannotJoinReportsOneError(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	d := startDev(t, 3, "-1s", longSession)
 	clusterID := d.info().ClusterID
@@ -88,6 +90,7 @@ func (d *devCluster) unregister(id int32) {
 // A paused broker is unregistered, and a successor starts from a copy of its directory. When the first broker
 // resumes, it exits because another process has registered with its id.
 func TestAStaleIncarnationReportsOneError(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	d := startDev(t, 1, "-1s", longSession)
 	file, data := d.formatExtraBroker(7, d.info().ClusterID)

@@ -4,6 +4,8 @@ import (
 	"flag"
 	"os"
 	"testing"
+
+	"seedlog/cmd/internal/testsize"
 )
 
 // runAsProgram is the environment variable that makes the test binary run main instead of the tests.
@@ -17,7 +19,7 @@ func TestMain(m *testing.M) {
 	os.Setenv(runAsProgram, "1") // child processes inherit the variable, so they run main instead of the tests
 	// The parallel tests mostly wait for timeouts and other processes, so run eight even on fewer cores.
 	parallel := "8"
-	if os.Getenv("SEEDLOG_FULL") != "" {
+	if testsize.Full() {
 		parallel = "4" // the full sizes, here and in the packages that run meanwhile, leave less CPU time
 	}
 	_ = flag.Set("test.parallel", parallel)

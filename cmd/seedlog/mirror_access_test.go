@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlogtest"
 	"seedlog/node/config"
 )
@@ -84,6 +85,7 @@ func TestCopyAccessAddsNoAllowAfterARefusedDeny(t *testing.T) {
 }
 
 func TestCopyAccessNeverTakesARefusalForNone(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	n := startSecured(t, "authorizer.class.name="+config.StandardAuthorizer, "super.users=User:admin")
 	admin := n.login("admin", "s3cret,1")

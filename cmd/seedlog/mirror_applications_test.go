@@ -7,9 +7,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/internal/declared"
+	"seedlog/cmd/internal/testsize"
 )
 
 func TestPromotionRefusesAGroupThatStartedWithoutItsOffsets(t *testing.T) {
+	testsize.FullOnly(t)
 	_, _, from, to := startMirroring(t, 1)
 	for _, topic := range []string{"orders", "jobs", "moved"} {
 		from.expect(0, numbers(0, 9), "produce "+topic, "")
@@ -89,6 +91,7 @@ func TestADeclaredFileWaitsForThePromotionOfAMirror(t *testing.T) {
 }
 
 func TestRestoringADeletedTopicWarnsOfItsApplications(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	store := t.TempDir()
 	d := startDev(t, 1, "-1s", append(tieredSettings(store), backupEnabled)...)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"seedlog/cmd/internal/harness/testca"
+	"seedlog/cmd/internal/testsize"
 	"seedlog/node/config"
 )
 
@@ -25,6 +26,7 @@ func mountSecret(t *testing.T, dir string, files map[string]string) {
 }
 
 func TestMirrorCredentialsRotateWithoutARestart(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	source, dir := startSecured(t, "connections.max.reauth.ms=2000"), t.TempDir() // so that the mirror keeps reconnecting
 	admin := source.login("admin", "s3cret,1")
@@ -91,6 +93,7 @@ func TestMirrorCredentialsRotateWithoutARestart(t *testing.T) {
 
 // Open connections keep their principal, so the mirror must replace them when the source withdraws its permissions.
 func TestAMirrorFollowsARotationToAnotherUser(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	source, dir := startSecured(t, "authorizer.class.name="+config.StandardAuthorizer, "super.users=User:admin"), t.TempDir()
 	admin := source.login("admin", "s3cret,1")

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlogtest"
 	"seedlog/node/mirror"
 )
@@ -83,6 +84,7 @@ func TestMirrorPromotionLetsAGroupContinue(t *testing.T) {
 }
 
 func TestMirrorPromotionWaitsForATransactionUnlessForced(t *testing.T) {
+	testsize.FullOnly(t)
 	source, _, from, to := startMirroring(t, 1)
 	from.expect(0, "first\n", "produce orders", "")
 	id, _, err := from.openTransaction("orders").ProducerID(t.Context())
@@ -108,6 +110,7 @@ func TestMirrorPromotionWaitsForATransactionUnlessForced(t *testing.T) {
 }
 
 func TestMirrorPromotionSurvivesTheLossOfItsBroker(t *testing.T) {
+	testsize.FullOnly(t)
 	_, target, from, to := startMirroring(t, 3)
 	from.expect(0, "", "topic create orders", "")
 	producer := from.openTransaction("orders")
@@ -137,6 +140,7 @@ func TestForcedPromotionWarnsOfAnUnknownLoss(t *testing.T) {
 }
 
 func TestForcedPromotionGivesTheAgeEvenAfterARestart(t *testing.T) {
+	testsize.FullOnly(t)
 	source, target, from, to := startMirroring(t, 1)
 	from.expect(0, "a\n", "produce orders", "")
 	to.expect(0, "", "mirror create orders --source old", "")
@@ -153,6 +157,7 @@ func TestForcedPromotionGivesTheAgeEvenAfterARestart(t *testing.T) {
 }
 
 func TestADryRunListsWhatBlocksAndWhatStaysBehind(t *testing.T) {
+	testsize.FullOnly(t)
 	_, _, from, to := startMirroring(t, 1)
 	from.expect(0, "", "topic create jobs -c flush.messages=1 -c min.insync.replicas=2 -c segment.jitter.ms=5", "")
 	for _, topic := range []string{"jobs", "held", "gone", "other"} {
@@ -201,6 +206,7 @@ func TestAPatternTakesExclusionsAndReportsWhatItCannotCreate(t *testing.T) {
 }
 
 func TestMirrorPatterns(t *testing.T) {
+	testsize.FullOnly(t)
 	_, _, from, to := startMirroring(t, 1)
 	for _, name := range []string{"shop-a", "shop-local", "my-shop-a"} {
 		from.expect(0, "", "topic create "+name, "")
@@ -260,6 +266,7 @@ func TestMirrorArgumentsAreCheckedBeforeAnyRequest(t *testing.T) {
 }
 
 func TestMirrorPromotionDoesNotWarnOfAGroupThatMovedFirst(t *testing.T) {
+	testsize.FullOnly(t)
 	_, _, from, to := startMirroring(t, 1)
 	from.expect(0, numbers(0, 9), "produce orders", "")
 	from.prints("consume orders -g billing -o start -n 4", numbers(0, 3))

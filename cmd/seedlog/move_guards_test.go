@@ -3,12 +3,14 @@ package main
 import (
 	"testing"
 
+	"seedlog/cmd/internal/testsize"
 	"seedlog/node/config"
 )
 
 const longRegistrationTimeout = "initial.broker.registration.timeout.ms=60000"
 
 func TestMovesBelowMinISRPauseNoWrites(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	d := startDev(t, 2, "1s", longSession)
 	s := shell{t, d.brokers[0]}
@@ -20,6 +22,7 @@ func TestMovesBelowMinISRPauseNoWrites(t *testing.T) {
 }
 
 func TestABrokerWithTheOnlyRackThatThenGoesDown(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	d := startDev(t, 1, "-1s")
 	s := shell{t, d.brokers[0]}
@@ -44,6 +47,7 @@ func TestABrokerWithTheOnlyRackThatThenGoesDown(t *testing.T) {
 // Metadata responses omit a topic that the user is not authorized to describe. Commands that check whether a
 // broker can be stopped or removed must still notice that topic's replicas.
 func TestGuardsNoticeHiddenTopics(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	settings := []string{longSession, "authorizer.class.name=" + config.StandardAuthorizer, "allow.everyone.if.no.acl.found=true", longRegistrationTimeout}
 	d := startDev(t, 1, "1s", settings...)
@@ -61,9 +65,7 @@ func TestGuardsNoticeHiddenTopics(t *testing.T) {
 }
 
 func TestAMoveWithoutAControllerSaysWhatItWaitsFor(t *testing.T) {
-	if testing.Short() {
-		t.Skip("NOT TESTED: a request without a controller takes seconds; leave -short out")
-	}
+	testsize.FullOnly(t)
 	t.Parallel()
 	d := startDev(t, 2, "-1s", longSession)
 	leader := int(d.info().Controller)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlog/internal/cluster"
 )
 
@@ -93,6 +94,7 @@ func TestDecommissionRebalanceAndReplicationFactor(t *testing.T) {
 }
 
 func TestAnInterruptedMoveResumesAndRemovesOnlyItsThrottle(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	d := startDev(t, 2, "1s", "replica.fetch.max.bytes=1")
 	s := shell{t, d.brokers[0]}

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/internal/registry/store"
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/ui"
 	"seedlog/cmd/seedlogtest"
@@ -88,6 +89,7 @@ func largeRecords(n int) string {
 
 // The quota of remote reads makes the broker answer without records and without a throttle time, as a slow store does.
 func TestReadersWaitForTieredRecords(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	const rate = "remote.log.manager.fetch.max.bytes.per.second="
 	b, _ := runningBroker(t, "remote.log.storage.system.enable=true", "remote.storage.dir="+t.TempDir(), "offsets.topic.num.partitions=1", rate+"300000",
@@ -114,6 +116,7 @@ func TestReadersWaitForTieredRecords(t *testing.T) {
 
 // The cleaner of Kafka 3 can remove the last batches of a log, which then ends with an empty segment after a gap.
 func TestReadersPassAGapAtTheEndOfTheLog(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	b, _ := runningBroker(t)
 	s := shell{t, b.Addr}
@@ -147,6 +150,7 @@ func TestReadersPassAGapAtTheEndOfTheLog(t *testing.T) {
 }
 
 func TestReadersWaitForAQuota(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	b, _ := runningBroker(t, "quota.window.num=1", "offsets.topic.num.partitions=1")
 	s, records := shell{t, b.Addr}, largeRecords(3)
@@ -157,6 +161,7 @@ func TestReadersWaitForAQuota(t *testing.T) {
 }
 
 func TestReadersRetryAFetchThatAFormerLeaderRefuses(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	c := seedlogtest.Start(t, seedlogtest.Setting("offsets.topic.num.partitions", "1"))
 	s := shell{t, c.Brokers()[0]}
@@ -199,6 +204,7 @@ func TestConsumeEndsBeforeAnOpenTransaction(t *testing.T) {
 }
 
 func TestConsumeIsCompleteOrFailsWhenTheLogChanges(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	c := seedlogtest.Start(t, seedlogtest.Nodes(2))
 	s, records := shell{t, c.Brokers()[0]}, largeRecords(6)
@@ -224,6 +230,7 @@ func TestConsumeIsCompleteOrFailsWhenTheLogChanges(t *testing.T) {
 }
 
 func TestAGroupStartsWhereTheLogWasWhenConsumeBegan(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	b, _ := runningBroker(t, "offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=1500")
 	s := shell{t, b.Addr}
@@ -242,6 +249,7 @@ func TestAGroupStartsWhereTheLogWasWhenConsumeBegan(t *testing.T) {
 }
 
 func TestOutputThatIsClosedOrFull(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	b, _ := runningBroker(t, "offsets.topic.num.partitions=1")
 	s := shell{t, b.Addr}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"seedlog/cmd/internal/harness/localnode"
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlog/internal/cluster"
 )
 
@@ -122,6 +123,7 @@ func requireText(t *testing.T, got string, want ...string) {
 
 // Node 3 is destroyed. Node 2 is presumed lost, but returns later with a topic that node 1 does not know.
 func TestRecoverFromTheLossOfTwoControllers(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	c := newManualCluster(t, false)
 	c.must("", "topic", "create", "orders", "-p", "1")
@@ -169,6 +171,7 @@ func TestRecoverFromTheLossOfTwoControllers(t *testing.T) {
 }
 
 func TestRecoverWithADamagedLogAndAnOutdatedPlan(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	c := newManualCluster(t, true)
 	for id := 1; id <= 3; id++ {
@@ -225,6 +228,7 @@ func TestRecoverAStaticQuorumAtNewAddresses(t *testing.T) {
 }
 
 func TestAutoJoinReplacesTheVoterOfAnOldDisk(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	c := newManualCluster(t, false)
 	c.end(3, syscall.SIGKILL)

@@ -15,15 +15,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlog/internal/cluster"
 )
 
 // Topics are repeatedly created, written to and deleted while the nodes are killed in turn. Afterwards the
 // nodes must have no directory and no open file of these topics.
 func TestRecreatedTopicsLeaveNothing(t *testing.T) {
-	if testing.Short() {
-		t.Skip("recreating topics takes seconds: not with -short")
-	}
+	testsize.FullOnly(t)
 	d := startDev(t, 3, "50ms", "broker.session.timeout.ms=1500", "broker.heartbeat.interval.ms=200", "log.segment.delete.delay.ms=50")
 	d.await("healthy", func(h cluster.Health) bool { return h.Healthy })
 	cl, err := kgo.NewClient(kgo.SeedBrokers(d.brokers...), kgo.AlwaysRetryEOF(), kgo.RetryTimeout(20*time.Second))
@@ -32,10 +31,7 @@ func TestRecreatedTopicsLeaveNothing(t *testing.T) {
 	}
 	defer cl.Close()
 	const topics = 4
-	recreations := 10 // how often each topic is created and deleted
-	if os.Getenv("SEEDLOG_FULL") != "" {
-		recreations = 50
-	}
+	const recreations = 50 // how often each topic is created and deleted
 	killEvery := topics * recreations * 3 / 10
 	failed := make(chan error, topics)
 	done := make(chan int, topics*recreations)

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlog/internal/rig"
 	"seedlog/storage/record"
 )
@@ -304,6 +305,7 @@ func (r *reference) expectFetchOf4730() {
 var sendfileCall = regexp.MustCompile(`sendfile\(\d+, \d+, \[(\d+)\] => \[\d+\], \d+\) = (\d+)`)
 
 func TestFetchesUseSendfile(t *testing.T) {
+	testsize.FullOnly(t)
 	trace := filepath.Join(t.TempDir(), "trace")
 	wrap := []string{"strace", "-D", "-f", "-qq", "--seccomp-bpf", "-e", "trace=sendfile", "-e", "signal=none", "-o", trace}
 	if out, err := exec.Command(wrap[0], append(wrap[1:], "true")...).CombinedOutput(); err != nil {

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"seedlog/cmd/internal/harness/localnode"
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlog/internal/cluster"
 	"seedlog/cmd/seedlogtest"
 )
@@ -75,6 +76,7 @@ func copyDir(t *testing.T, from string) string {
 }
 
 func TestARestoredRegistryReusesNoID(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	store, used := t.TempDir(), schemaIDs{}
 	d := startDev(t, 1, "-1s", "remote.log.storage.system.enable=true", "remote.storage.dir="+store, "remote.storage.backup.interval.ms=3600000", backupEnabled)
@@ -142,6 +144,7 @@ func TestARunningRegistryRecordsThatTheDisksAreOlder(t *testing.T) {
 }
 
 func TestARegistryMayStartEarlyOnAStandby(t *testing.T) {
+	testsize.FullOnly(t)
 	_, _, from, to := startMirroring(t, 1)
 	primary := from.startRegistry()
 	standby := to.startRegistry()
@@ -177,6 +180,7 @@ func TestAStandbyKeepsItsOwnSchemasIfTheSourceHasNone(t *testing.T) {
 }
 
 func TestAStandbyWithItsOwnSchemas(t *testing.T) {
+	testsize.FullOnly(t)
 	_, _, from, to := startMirroring(t, 1)
 	standby, used := to.startRegistry(), schemaIDs{}
 	requireText(t, standby.register("own"), `"id":1,`) // the source has no _schemas yet
@@ -214,6 +218,7 @@ func TestARegistryWhoseTopicWasDeletedReusesNoID(t *testing.T) {
 }
 
 func TestVersionsStayDenseAfterAPromotion(t *testing.T) {
+	testsize.FullOnly(t)
 	for _, flags := range []string{"", "--force"} {
 		t.Run(flags, func(t *testing.T) {
 			_, _, from, to := startMirroring(t, 1)
@@ -236,6 +241,7 @@ func TestVersionsStayDenseAfterAPromotion(t *testing.T) {
 }
 
 func TestRoutineChecksWarnOfABackupWithoutTheSchemas(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	const warning = "The backup leaves out _schemas"
 	d := startDev(t, 1, "-1s", tieredSettings(t.TempDir())...)

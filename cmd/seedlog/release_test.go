@@ -4,6 +4,8 @@ import (
 	"flag"
 	"slices"
 	"testing"
+
+	"seedlog/cmd/internal/testsize"
 )
 
 // release lists the archives that a released version has written, apart from the plain data directories. Those are in the
@@ -44,11 +46,14 @@ var (
 
 func TestContinuesFromEachRelease(t *testing.T) {
 	t.Parallel()
-	for _, r := range releases {
+	for i, r := range releases {
 		t.Run(r.version, func(t *testing.T) {
 			t.Parallel()
 			for _, kind := range r.archives {
 				t.Run(kind.name, func(t *testing.T) {
+					if i < len(releases)-1 || kind.name != pausedCleanup.name {
+						testsize.FullOnly(t)
+					}
 					t.Parallel()
 					kind.test(t, r.folder())
 				})

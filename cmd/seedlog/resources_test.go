@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/internal/harness/child"
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlog/internal/rig"
 )
 
@@ -55,6 +56,7 @@ func runningBroker(t *testing.T, settings ...string) (*rig.Broker, *rig.Conn) {
 }
 
 func TestFiveThousandIdleConnectionsAreCheap(t *testing.T) {
+	testsize.FullOnly(t)
 	const conns = 5000
 	b, _ := runningBroker(t)
 	before, descriptors := resources(t, b)
@@ -103,12 +105,11 @@ func TestFiveThousandIdleConnectionsAreCheap(t *testing.T) {
 
 // Creating and then deleting partitions must not leak file descriptors, memory or directories.
 func TestDeletedPartitionsLeaveNothing(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
-	partitions := int32(100)
+	partitions := int32(500)
 	if os.Getenv("SEEDLOG_LONG") != "" {
 		partitions = 10_000
-	} else if os.Getenv("SEEDLOG_FULL") != "" {
-		partitions = 500
 	}
 	b, c := runningBroker(t, "log.segment.delete.delay.ms=500")
 	before, descriptors := resources(t, b)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlog/internal/cluster"
 	"seedlog/node/restore"
 )
@@ -86,6 +87,7 @@ func (d *devCluster) wantRecords(topic string, from, to int) {
 }
 
 func TestARestoreKeepsTheBackupAndTheRetention(t *testing.T) {
+	testsize.FullOnly(t)
 	withBackup(t, []string{"remote.storage.backup.deleted.retention.ms=999999999", "log.retention.ms=888888888"}, func(t *testing.T, n backedUpNode) {
 		n.must("", "topic", "create", "cache", "-c", "remote.storage.backup.records.enable=false", "-c", "max.message.bytes=7777")
 		n.must(numbered(0, 5), "produce", "cache")
@@ -110,6 +112,7 @@ func TestARestoreKeepsTheBackupAndTheRetention(t *testing.T) {
 }
 
 func TestFormerTopicsAreRecoverable(t *testing.T) {
+	testsize.FullOnly(t)
 	withBackup(t, nil, func(t *testing.T, n backedUpNode) {
 		n.must("", "consume", "orders", "-g", "billing", "-o", "start", "-n", "4")
 		n.must("", "cluster", "backup")
@@ -144,6 +147,7 @@ func TestFormerTopicsAreRecoverable(t *testing.T) {
 }
 
 func TestNothingDeletedIsKeptWithoutRetention(t *testing.T) {
+	testsize.FullOnly(t)
 	withBackup(t, []string{"remote.storage.backup.deleted.retention.ms=0"}, func(t *testing.T, n backedUpNode) {
 		n.must("", "topic", "delete", "orders")
 		n.await("rid of the packs", func(cluster.Health) bool {
@@ -157,6 +161,7 @@ func TestNothingDeletedIsKeptWithoutRetention(t *testing.T) {
 }
 
 func TestABackupThatIsTurnedOffStaysAndAges(t *testing.T) {
+	testsize.FullOnly(t)
 	withBackup(t, nil, func(t *testing.T, n backedUpNode) {
 		n.must("", "config", "alter", "--broker-defaults", "-c", "remote.storage.backup.records.enable=false")
 		n.awaitDryRun("without a cut", func(r restore.Report) bool { return r.BackupMs != 0 && r.CutMs == 0 })
@@ -174,6 +179,7 @@ func TestABackupThatIsTurnedOffStaysAndAges(t *testing.T) {
 }
 
 func TestLossesStayInHealthUntilTheyAreAccepted(t *testing.T) {
+	testsize.FullOnly(t)
 	withBackup(t, nil, func(t *testing.T, n backedUpNode) {
 		lost, _ := filepath.Glob(filepath.Join(n.store, "records", "packs", "*"))
 		n.must(numbered(10, 20), "produce", "orders")
@@ -197,6 +203,7 @@ func TestLossesStayInHealthUntilTheyAreAccepted(t *testing.T) {
 }
 
 func TestEarlierStatesAndDeletedRecordsAreRecoverable(t *testing.T) {
+	testsize.FullOnly(t)
 	withBackup(t, nil, func(t *testing.T, n backedUpNode) {
 		offsets := func(flags ...string) string {
 			r, errs := n.restoreNode(1, append(flags, "--dry-run")...)
@@ -224,6 +231,7 @@ func TestEarlierStatesAndDeletedRecordsAreRecoverable(t *testing.T) {
 }
 
 func TestABackupThatWasDeletedWhileOffBeginsAgain(t *testing.T) {
+	testsize.FullOnly(t)
 	withBackup(t, nil, func(t *testing.T, n backedUpNode) {
 		n.must("", "config", "alter", "--broker-defaults", "-c", "remote.storage.backup.records.enable=false")
 		n.awaitDryRun("without a cut", func(r restore.Report) bool { return r.BackupMs != 0 && r.CutMs == 0 })
@@ -238,6 +246,7 @@ func TestABackupThatWasDeletedWhileOffBeginsAgain(t *testing.T) {
 }
 
 func TestVerifyFailsWithoutTheCatalogOfAnEnabledBackup(t *testing.T) {
+	testsize.FullOnly(t)
 	withBackup(t, nil, func(t *testing.T, n backedUpNode) {
 		n.stop()
 		if err := os.RemoveAll(filepath.Join(n.store, "records")); err != nil {
@@ -251,6 +260,7 @@ func TestVerifyFailsWithoutTheCatalogOfAnEnabledBackup(t *testing.T) {
 }
 
 func TestARestoreReturnsGroupOffsetsAndAddsUsers(t *testing.T) {
+	testsize.FullOnly(t)
 	withBackup(t, nil, func(t *testing.T, n backedUpNode) {
 		n.must("", "consume", "orders", "-g", "billing", "-o", "start", "-n", "4")
 		d, _ := n.replace("--add-scram", "SCRAM-SHA-256=[name=admin,password=secret]")

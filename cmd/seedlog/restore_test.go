@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlog/internal/cluster"
 	"seedlog/node/restore"
 )
@@ -102,9 +103,7 @@ func (d *devCluster) metrics(id int) string {
 
 // Three nodes lose their disks. The cluster is restored from the object store, and a group resumes where it was.
 func TestRestoreAfterLosingAllDisks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("NOT TESTED: two clusters of three nodes take seconds; leave -short out")
-	}
+	testsize.FullOnly(t)
 	t.Parallel()
 	d := startDev(t, 3, "-1s", tieredSettings(t.TempDir())...)
 	d.must("", "topic", "create", "orders", "-p", "1", "-r", "3", "-c", "remote.storage.enable=true", "-c", "local.retention.ms=100", "-c", "retention.ms=-1")
@@ -174,9 +173,7 @@ func TestRestoreAfterLosingAllDisks(t *testing.T) {
 }
 
 func TestASecondClusterCannotUseTheSameStore(t *testing.T) {
-	if testing.Short() {
-		t.Skip("NOT TESTED: two clusters take seconds; leave -short out")
-	}
+	testsize.FullOnly(t)
 	t.Parallel()
 	settings := append(tieredSettings(t.TempDir()), backupEnabled)
 	first := startDev(t, 1, "-1s", settings...)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"seedlog/cmd/internal/harness/testca"
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlog/internal/rig"
 )
 
@@ -90,6 +91,7 @@ func TestUsersLogInUntilTheyAreDeleted(t *testing.T) {
 }
 
 func TestKeyStoreFileIsReloaded(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	n := startSecured(t)
 	admin, next := n.login("admin", "s3cret,1"), testca.New()

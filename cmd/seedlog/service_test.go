@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"seedlog/cmd/internal/harness/localnode"
+	"seedlog/cmd/internal/testsize"
 )
 
 // service is a node that runs as under systemd: without a terminal, and with a socket for notifications.
@@ -70,6 +71,7 @@ func formatVoters(t *testing.T, nodes int) (files []string) {
 }
 
 func TestServicesStartOneAfterAnotherAndIgnoreSIGHUP(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	files := formatVoters(t, 2)
 	first := startService(t, files[0])

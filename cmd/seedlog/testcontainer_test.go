@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/internal/testsize"
 )
 
 // testContainer runs the commands of the test image with the variables that Java's Kafka module of Testcontainers sets.
@@ -145,6 +147,7 @@ func TestContainersRefuseFaultsThatCannotWork(t *testing.T) {
 }
 
 func TestTheTestContainerFitsAProductionFileToOneNode(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	file := write(t, filepath.Join(t.TempDir(), "cluster.yaml"), "topics: [{name: jobs, replicas: 3, settings: {min.insync.replicas: 2}}]")
 	c := newTestContainer(t, "SEEDLOG_APPLY="+file, "KAFKA_CREATE_TOPICS=orders:1:3", "KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS=2",
@@ -168,6 +171,7 @@ func TestTheTestContainerFitsAProductionFileToOneNode(t *testing.T) {
 }
 
 func TestTheTestContainerAddsTheDeclaredReplicasWhenABrokerJoinsLate(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	file := write(t, filepath.Join(t.TempDir(), "cluster.yaml"), "settings: {topic.policy.min.replication.factor: 2}\ntopics: [{name: jobs, replicas: 2}]")
 	first := newTestContainer(t, "SEEDLOG_APPLY="+file, "KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1")

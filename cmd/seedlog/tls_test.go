@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/internal/harness/testca"
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlog/internal/rig"
 )
 
@@ -84,6 +85,7 @@ func TestEmptySubjectIsNotAnonymous(t *testing.T) {
 }
 
 func TestRunningListenersChangeOnlyTheirStores(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	n := formatMutual(t, "ssl.allow.san.changes=true", "listener.name.missing.ssl.client.auth=none").start()
 	for _, setting := range []string{"listener.name.client.ssl.client.auth=none", "listener.name.client.ssl.client.auth=requested", "ssl.client.auth=none"} {

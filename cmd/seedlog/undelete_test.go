@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlog/internal/cluster"
 	"seedlog/cmd/seedlogtest"
 )
@@ -38,6 +39,7 @@ func (s shell) writeOld(topic string, count int) {
 }
 
 func TestDeletedTopicsComeBackUnderRunningConsumersDespiteAKill(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	work := t.TempDir()
 	d := startDev(t, 1, "-1s", append(tieredSettings(t.TempDir()), backupEnabled, "group.initial.rebalance.delay.ms=0")...)
@@ -140,6 +142,7 @@ func startUndelete(t *testing.T) (s shell, command string, kill func()) {
 }
 
 func TestNobodyWritesToATopicThatIsBeingUndeleted(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	s, command, kill := startUndelete(t)
 
@@ -181,6 +184,7 @@ func TestNobodyWritesToATopicThatIsBeingUndeleted(t *testing.T) {
 }
 
 func TestAnUndeleteStopsIfAnotherHasTakenTheAddress(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	s, command, _ := startUndelete(t)
 	s.runAll("config alter --broker-defaults -c mirror.undelete.servers=" + s.addr)
@@ -194,6 +198,7 @@ func TestAnUndeleteStopsIfAnotherHasTakenTheAddress(t *testing.T) {
 }
 
 func TestUndeleteFailsAfterAForcedPromotionOfAPartialCopy(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	s, command, kill := startUndelete(t)
 	kill()
@@ -207,6 +212,7 @@ func TestUndeleteFailsAfterAForcedPromotionOfAPartialCopy(t *testing.T) {
 }
 
 func TestUndeleteDoesNotPassOverTheLastTopicOfAName(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	s := startDev(t, 1, "-1s", append(tieredSettings(t.TempDir()), backupEnabled, "log.retention.ms=-1")...).shell()
 	command := "topic undelete --dry-run --work-dir " + t.TempDir() + " "

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"seedlog/cmd/internal/harness/localnode"
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlog/internal/cluster"
 )
 
@@ -36,6 +37,7 @@ func (s shell) addBroker(d *devCluster, id int, settings ...string) {
 }
 
 func TestTheCommandThatHealthNamesMakesEveryZoneSafeToStop(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	d := startVoters(t, []string{"broker.rack=a"}, []string{"broker.rack=b"}, []string{"broker.rack=c"})
 	s := d.shell()
@@ -74,6 +76,7 @@ func TestTheCommandThatHealthNamesMakesEveryZoneSafeToStop(t *testing.T) {
 }
 
 func TestAZoneIncludesItsControllersAsFarAsTheyAreKnown(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	d := startVoters(t, []string{"broker.rack=a"}, []string{controllerOnly, "broker.rack=b"}, []string{controllerOnly})
 	s := shell{t, d.brokers[0]}

@@ -6,11 +6,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"seedlog/cmd/internal/testsize"
 	"seedlog/node/mirror"
 )
 
 // Followers with full disks hold up the copying, and need the source's deletions to recover. A stopped one stands in for them.
 func TestAMirrorFollowsDeletionsWhileItWaitsForItsFollowers(t *testing.T) {
+	testsize.FullOnly(t)
 	const (
 		recordBytes = 900_000
 		// A mirror copies two windows of 32 MiB ahead of its followers.

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlogtest"
 	"seedlog/node/mirror"
 )
@@ -50,6 +51,7 @@ func compactedSource(t *testing.T, nodes int, deleteRetentionMs string) *site {
 }
 
 func TestAMirrorThatMissedATombstoneBeginsAgain(t *testing.T) {
+	testsize.FullOnly(t)
 	for local, restarts := range map[string]bool{"": true, "min.compaction.lag.ms": false} {
 		t.Run(local, func(t *testing.T) {
 			src := compactedSource(t, 1, "500")
@@ -83,6 +85,7 @@ func TestAMirrorThatMissedATombstoneBeginsAgain(t *testing.T) {
 }
 
 func TestAFirstCopyStaysWithItsReplicaWhenTheLeaderMoves(t *testing.T) {
+	testsize.FullOnly(t)
 	src := compactedSource(t, 3, "86400000")
 	dst := startStandby(t, src, 1)
 	throttle := func(rate string) {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlogtest"
 	"seedlog/node/mirror"
 )
@@ -150,6 +151,7 @@ func (s *site) awaitCommit(group string, offset int64) {
 }
 
 func TestPlannedPromotionKeepsOffsetsAndAcceptsAnEqualProducerID(t *testing.T) {
+	testsize.FullOnly(t)
 	src, dst := startSites(t, 3)
 	src.check(nil, src.produce(src.client, "a", "b", "c"))
 	src.deleteBelow(1)

@@ -45,6 +45,8 @@ func TestDecodingTakesNoMoreThanIsReserved(t *testing.T) {
 		first := e.max
 		if os.Getenv("SEEDLOG_FULL") != "" {
 			first = e.min
+		} else if e.key > kmsg.OffsetFetch.Int16() {
+			continue // the default run takes the first APIs as a sample
 		}
 		for version := first; version <= e.max; version++ {
 			if version > e.min+1 && version < e.max && version != e.flexible {

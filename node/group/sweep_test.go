@@ -2,6 +2,7 @@ package group_test
 
 import (
 	"fmt"
+	"os"
 	"testing"
 	"time"
 
@@ -20,6 +21,9 @@ func (h *host) commitMany(id, topic string, n int32) {
 }
 
 func TestSweepsOfManyBatchesDeleteExactlyTheirOffsets(t *testing.T) {
+	if os.Getenv("SEEDLOG_FULL") == "" {
+		t.Skip("NOT TESTED: a long variant; set SEEDLOG_FULL=1, as .ci/run does")
+	}
 	const many = 2*group.SweepMax + 100
 	cfg := group.DefaultConfig()
 	cfg.OffsetsRetentionMs = time.Hour.Milliseconds()

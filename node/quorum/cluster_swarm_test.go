@@ -18,7 +18,7 @@ import (
 // I31 and I35).
 func TestNoHistoryOfFaultsSplitsTheQuorum(t *testing.T) {
 	full := os.Getenv("SEEDLOG_FULL") != ""
-	seeds := uint64(4)
+	seeds := uint64(1)
 	if full {
 		seeds = 50
 	}

@@ -14,6 +14,7 @@ import (
 
 	"seedlog/cmd/internal/registry/catalog"
 	"seedlog/cmd/internal/registry/rest"
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlogtest"
 )
 
@@ -217,6 +218,7 @@ func TestTheTopicsLimitAppliesBeforeParsing(t *testing.T) {
 }
 
 func TestKnownSchemasAreServedWhileTheClusterIsDown(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	cluster := seedlogtest.Start(t, seedlogtest.InMemory())
 	r := startInstance(t, cluster)

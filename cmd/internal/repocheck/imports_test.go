@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"seedlog/cmd/internal/testsize"
 )
 
 // cloudAdapters matches the packages whose job is to open an object store of a cloud.
@@ -22,6 +24,7 @@ var (
 
 // These libraries are a large part of the time that a build takes.
 func TestOnlyPackagesThatNeedACloudLinkIt(t *testing.T) {
+	testsize.FullOnly(t)
 	out, err := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Deps " "}}`, "./...").Output()
 	if err != nil {
 		t.Fatal(err)

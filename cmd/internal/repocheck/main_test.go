@@ -3,6 +3,7 @@ package repocheck
 import (
 	"log"
 	"os"
+	"runtime/debug"
 	"testing"
 )
 
@@ -10,6 +11,11 @@ import (
 func TestMain(m *testing.M) {
 	if err := os.Chdir("../../.."); err != nil {
 		log.Fatal(err)
+	}
+
+	// The syntax and types of the module stay in use until the end, so most garbage collections would free little.
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(300)
 	}
 	m.Run()
 }

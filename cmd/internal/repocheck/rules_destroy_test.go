@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/tools/go/packages"
+
+	"seedlog/cmd/internal/testsize"
 )
 
 // Records may be removed from a log only if the policy in storage/destroy allows it. This file enforces that
@@ -78,6 +80,7 @@ func TestOnlyThePolicyDestroysRecords(t *testing.T) {
 }
 
 func TestTheRuleFindsRemovalsWithoutThePolicy(t *testing.T) {
+	testsize.FullOnly(t)
 	var got []string
 	for _, p := range unaskedRemovals(loadSamples(t, "./testdata/fixtures/rules/removals")[0], map[string]bool{}) {
 		got = append(got, strings.Fields(p.text)[0])

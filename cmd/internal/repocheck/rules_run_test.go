@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"golang.org/x/tools/go/packages"
+
+	"seedlog/cmd/internal/testsize"
 )
 
 // typeCheck type-checks packages from source; what they import comes from the build cache.
@@ -149,6 +151,7 @@ func lengths(t *testing.T, pkg *packages.Package, path string) (out []problem) {
 var want = regexp.MustCompile("// want `([^`]*)`")
 
 func TestEveryBanFires(t *testing.T) {
+	testsize.FullOnly(t)
 	dirs, err := filepath.Glob("testdata/fixtures/rules/*")
 	if err != nil || len(dirs) == 0 {
 		t.Fatalf("no snippets: %v", err)

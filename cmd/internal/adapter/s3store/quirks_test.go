@@ -10,6 +10,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/cmd/internal/testsize"
 	"seedlog/disk/objstore"
 	"seedlog/disk/objstore/storetest"
 )
@@ -32,6 +33,7 @@ func quirky(tb testing.TB, fake *fakeS3, before func(r *http.Request) (int, stri
 }
 
 func TestConformanceOfAStoreThatWantsUnquotedETags(t *testing.T) {
+	testsize.FullOnly(t)
 	storetest.Run(t, func(tb testing.TB) storetest.Host {
 		s := quirky(tb, &fakeS3{}, func(r *http.Request) (int, string) {
 			if tag := r.Header.Get("If-Match"); tag != "" {

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"seedlog/cmd/internal/schema"
+	"seedlog/cmd/internal/testsize"
 )
 
 // inherited returns a catalog in which another registry or Seedlog 0.6.0 has written these versions of the subject "s".
@@ -53,6 +54,7 @@ var messageStatement = regexp.MustCompile(`message \w+`)
 
 // Java's serializer and deserializer count the message statements of their texts. A normalizing serializer skips entry types.
 func TestAnIDDecodesWhatItsProducerWrote(t *testing.T) {
+	testsize.FullOnly(t)
 	rapid.Check(t, func(t *rapid.T) {
 		c := inherited(rapid.Bool().Draw(t, "foreign"), rapid.SliceOfN(rapid.Custom(drawSpelling), 0, 3).Draw(t, "stored")...)
 		scope := rapid.SampledFrom([]string{"", "s"}).Draw(t, "scope")

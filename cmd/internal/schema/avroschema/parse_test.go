@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"seedlog/cmd/internal/schema"
+	"seedlog/cmd/internal/testsize"
 )
 
 // q lets a test write JSON with single quotes.
@@ -216,6 +217,7 @@ func TestCountsAreCheckedBeforeATreeIsBuilt(t *testing.T) {
 }
 
 func TestReferencesThatDoubleAreNotExpanded(t *testing.T) {
+	testsize.FullOnly(t)
 	texts := []string{record("D0")}
 	for i := range schema.ReferencesMax {
 		half := fmt.Sprintf("'D%d'", i)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"seedlog/cmd/internal/schema"
+	"seedlog/cmd/internal/testsize"
 )
 
 // numbered formats the numbers below n, each with its successor, and joins the results with commas.
@@ -97,6 +98,7 @@ func TestChoicesThatMultiply(t *testing.T) {
 }
 
 func TestLongChainOfReferences(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	chain := func(last string) schema.Schema {
 		level := `'d%d':{'minLength':1,'allOf':[{'$ref':'#/definitions/d%d'}]}`

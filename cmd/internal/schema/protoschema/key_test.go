@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"seedlog/cmd/internal/schema"
+	"seedlog/cmd/internal/testsize"
 )
 
 const tagsEntry = `message TagsEntry { option map_entry = true; string key = 1; string value = 2; }`
@@ -174,6 +175,7 @@ func (r record) checkDecoded(t rapid.TB, text string, stored *Schema) {
 }
 
 func TestEverySchemaThatAProducerFindsDecodesItsRecords(t *testing.T) {
+	testsize.FullOnly(t)
 	rapid.Check(t, func(r *rapid.T) {
 		parts := drawParts(r, []string{"message"}, 2, new(int))
 		producers := make([]producer, 4)

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"seedlog/cmd/internal/testkit/intercept"
+	"seedlog/cmd/internal/testsize"
 	"seedlog/node/meta"
 )
 
@@ -57,6 +58,7 @@ func TestTheJournalDropsItsOldestEntries(t *testing.T) {
 }
 
 func TestMemoryStaysBelowTheLimitAndTheReportSaysSo(t *testing.T) {
+	testsize.FullOnly(t)
 	heap := func() int64 {
 		var stats runtime.MemStats
 		runtime.GC()

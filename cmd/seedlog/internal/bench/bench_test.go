@@ -13,6 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/cobra"
+
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlog/internal/inprocess"
 	"seedlog/cmd/seedlog/internal/rig"
 )
@@ -54,6 +57,7 @@ func TestBenchBatchesAreAsLargeAsTheyMayBe(t *testing.T) {
 
 // A short run of `bench limits` must print every figure. The values are not checked.
 func TestBenchLimitsMeasuresEverything(t *testing.T) {
+	testsize.FullOnly(t)
 	c := benchLimitsCommand()
 	var out bytes.Buffer
 	c.SetOut(&out)
@@ -83,6 +87,7 @@ func TestBenchLimitsMeasuresEverything(t *testing.T) {
 
 // A short run of `bench cluster` must print every table.
 func TestBenchClusterMeasuresEverything(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	c := benchClusterCommand()
 	var out bytes.Buffer
@@ -103,6 +108,27 @@ func TestBenchClusterMeasuresEverything(t *testing.T) {
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("it left %v behind (%v)", left, err)
+	}
+}
+
+func TestBenchMeasuresOnlyWhatIsSelected(t *testing.T) {
+	for want, tc := range map[string]struct {
+		command *cobra.Command
+		args    []string
+	}{
+		"exec to first acknowledged produce": {benchLimitsCommand(), []string{"--only", "start", "--starts", "1", "--dir", t.TempDir()}},
+		"cluster, acks=all":                  {benchClusterCommand(), []string{"--only", "latency", "--requests", "10"}},
+	} {
+		var out bytes.Buffer
+		tc.command.SetOut(&out)
+		tc.command.SetArgs(append(tc.args, "--rounds", "1", "--memory-dir", t.TempDir()))
+		if err := tc.command.ExecuteContext(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+
+		if !strings.Contains(out.String(), want) || strings.Contains(out.String(), " 1048473 ") {
+			t.Errorf("want %q and no row for 1 MiB requests in\n%s", want, &out)
+		}
 	}
 }
 

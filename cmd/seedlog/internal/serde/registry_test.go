@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/internal/harness/testca"
+	"seedlog/cmd/internal/testsize"
 )
 
 const stringSchema = `{"schema": "\"string\""}`
@@ -58,6 +59,7 @@ func TestBadSettingsAreRefusedWithoutThePassword(t *testing.T) {
 }
 
 func TestFailuresNameTheCauseButNotThePassword(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Parallel()
 	status := func(code int) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) {

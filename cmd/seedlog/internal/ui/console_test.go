@@ -20,6 +20,7 @@ import (
 
 	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/internal/testkit/timeline"
+	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlog/internal/checklist"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/groups"
@@ -130,6 +131,7 @@ func TestBrowsingCreatesNoTopic(t *testing.T) {
 }
 
 func TestChecklistAndHealthShowTheirCommands(t *testing.T) {
+	testsize.FullOnly(t)
 	f := start(t, seedlogtest.Nodes(3))
 	f.fill(1, 0)
 	f.expect("/check", 200, "meets the conditions", "advice racks")
@@ -188,6 +190,7 @@ func TestPagesOfRecordsListEachRecordOnce(t *testing.T) {
 }
 
 func TestOversizedBatchDoesNotHideItsNeighbors(t *testing.T) {
+	testsize.FullOnly(t)
 	f := start(t)
 	f.fill(1, 1)
 	cl := f.client(kgo.ProducerBatchMaxBytes(batchMaxBytes+1<<20), kgo.ProducerBatchCompression(kgo.Lz4Compression()))
@@ -292,6 +295,7 @@ func TestLagIsALowerBoundWhileAPartitionHasNoCommit(t *testing.T) {
 }
 
 func TestDegradedClusterGivesPartialPages(t *testing.T) {
+	testsize.FullOnly(t)
 	f := start(t, seedlogtest.Nodes(3))
 	f.fill(3, 21)
 	f.expect("/topics/orders", 200, `(Broker \d (leader|in sync) 7 .*){9}`)

@@ -1,6 +1,7 @@
 package records
 
 import (
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -86,6 +87,9 @@ func (w *writer) isCurrent(c *catalog.Catalog) bool {
 }
 
 func TestUploadsDoNotGrowWithTheBackupsAge(t *testing.T) {
+	if os.Getenv("SEEDLOG_FULL") == "" {
+		t.Skip("NOT TESTED: a long variant; set SEEDLOG_FULL=1, as .ci/run does")
+	}
 	withWriter(t, func(w *writer) {
 		early := w.backUp(100)
 		if late := w.backUp(300); late > early*5/4 {

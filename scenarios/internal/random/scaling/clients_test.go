@@ -27,6 +27,10 @@ func clientRows() []row {
 			warm[i].scans = with(segments) // as in Kafka, these look at each segment's aborted transactions or largest timestamp
 		}
 	}
+	if !full() {
+		return warm
+	}
+
 	all := slices.Clone(warm)
 	for _, r := range warm {
 		if slices.Contains(afterRestart, r.name) {

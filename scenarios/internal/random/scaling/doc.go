@@ -5,9 +5,9 @@
 // test case (a row) lists the dimensions with which its cost may grow linearly, and the cost must not grow
 // with the others.
 //
-// The requests of producers and consumers are also measured with ten times the topics, right after a restart, and,
-// if SEEDLOG_FULL is set, in a build that counts the brokers' function calls and loop iterations until the
-// response.
+// The requests of producers and consumers are also measured with ten times the topics, right after a restart, and
+// in a build that counts the brokers' function calls and loop iterations until the response. Those restarts, that
+// build, and the rows of admin requests and background jobs need SEEDLOG_FULL.
 //
 // Leader changes, coordinator loads and the requests that brokers send each other about producers have their own rows.
 //

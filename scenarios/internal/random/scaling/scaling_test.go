@@ -118,6 +118,9 @@ func (g growth) limitPercent(proportional []dimension) int64 {
 }
 
 func TestCostsGrowOnlyWithTheWork(t *testing.T) {
+	if !full() {
+		t.Skip("NOT TESTED: a long variant; set SEEDLOG_FULL=1, as .ci/run does")
+	}
 	checkGrowth(t, rows(), baseSize())
 }
 
