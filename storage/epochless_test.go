@@ -105,6 +105,7 @@ func TestOldFormatsAreCopiedMovedAndRecoveredUnchanged(t *testing.T) {
 }
 
 func TestAnyChangedByteOfAnOldMessageIsRepaired(t *testing.T) {
+	fullOnly(t)
 	eachOldFormat(t, func(m *machine, messages [][]byte) {
 		m.boot(func(tk *task.T, env Env) {
 			l, good := oldReplica(tk, env, 1, 0, messages), oldReplica(tk, env, 2, 0, messages)

@@ -328,6 +328,7 @@ func chooseLog(t *task.T, logs []*Log, seen map[string]int) *Log {
 }
 
 func TestACrashDuringAMoveLeavesOneLogOrTheOther(t *testing.T) {
+	fullOnly(t)
 	seen := map[string]int{}
 	for seed := range uint64(moveCrashSeeds) {
 		moveCrashRun(t, seed, seen)

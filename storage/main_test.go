@@ -13,3 +13,11 @@ func TestMain(m *testing.M) {
 	}
 	m.Run()
 }
+
+// fullOnly skips a long variant of a test, unless SEEDLOG_FULL is set.
+func fullOnly(t *testing.T) {
+	t.Helper()
+	if os.Getenv("SEEDLOG_FULL") == "" {
+		t.Skip("NOT TESTED: a long variant; set SEEDLOG_FULL=1, as .ci/run does")
+	}
+}

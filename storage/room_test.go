@@ -92,6 +92,7 @@ func TestMovedReplicaLeavesSpaceForProducers(t *testing.T) {
 }
 
 func TestEveryLackOfRoomIsFull(t *testing.T) {
+	fullOnly(t)
 	limits := map[string]func(d *simdisk.Disk){
 		"inodes":          func(d *simdisk.Disk) { d.SetInodes(d.UsedInodes()) },
 		"quota of bytes":  func(d *simdisk.Disk) { d.SetQuota(d.Used(), 0) },

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"seedlog/cmd/campaign/internal/results"
+	"seedlog/cmd/internal/testsize"
 	"seedlog/scenarios"
 )
 
@@ -53,6 +54,7 @@ func TestShardsRunEverySeedOnce(t *testing.T) {
 }
 
 func TestKilledShardResumesAndMerges(t *testing.T) {
+	testsize.FullOnly(t)
 	dir := t.TempDir()
 	run := func(flags string) error {
 		return runCommand(append(strings.Fields("-seeds 1-8 -ops 20 -workers 2 "+flags), "-out", dir))

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"math/rand/v2"
+	"os"
 	"runtime"
 	"testing"
 
@@ -128,6 +129,9 @@ func bomb(t *testing.T, codec record.Codec, n int) []byte {
 }
 
 func TestABombDoesNotFillTheMemory(t *testing.T) {
+	if os.Getenv("SEEDLOG_FULL") == "" {
+		t.Skip("NOT TESTED: a long variant; set SEEDLOG_FULL=1, as .ci/run does")
+	}
 	for codec, inflated := range map[record.Codec]int{record.Zstd: 1 << 30, record.Gzip: 1 << 27, record.Lz4: 1 << 28} {
 		// The worst case is a record length near 2^31, which makes validation decompress all the data in search of the
 		// record's end.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/tools/cover"
+
+	"seedlog/cmd/internal/testsize"
 )
 
 const program = `package main
@@ -46,6 +48,7 @@ func main() { _ = partly(1, nil) }
 `
 
 func TestTheBranchesThatAProgramMissesAreListed(t *testing.T) {
+	testsize.FullOnly(t)
 	t.Chdir(t.TempDir())
 	const test = "package main\nimport \"testing\"\nfunc TestProgram(*testing.T) { main() }\n"
 	for name, content := range map[string]string{"main.go": program, "main_test.go": test, "go.mod": "module seedlog\ngo 1.26\n"} {

@@ -3,9 +3,12 @@ package realrun
 import (
 	"strings"
 	"testing"
+
+	"seedlog/cmd/internal/testsize"
 )
 
 func TestFranzGoSeesTheContractUnderChaos(t *testing.T) {
+	testsize.FullOnly(t)
 	if err := ContractCommand([]string{"-client", "franz-go", "-duration", "5s"}); err != nil {
 		t.Error(err)
 	}
