@@ -8,6 +8,7 @@ import (
 	"path"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"testing/fstest"
 
@@ -148,15 +149,23 @@ type markdownPage struct {
 	cells   []string // of tables, as Markdown
 }
 
+// parsedPages has each markdownPage under its text, because thousands of links lead to a hundred pages.
+var parsedPages sync.Map
+
 func readMarkdown(t *testing.T, files fs.FS, name string) markdownPage {
 	t.Helper()
 	source, err := fs.ReadFile(files, name)
 	if err != nil {
 		t.Fatal(err)
 	}
+	if page, ok := parsedPages.Load(string(source)); ok {
+		return page.(markdownPage)
+	}
+
 	page := markdownPage{anchors: map[string]bool{}}
 	parser := goldmark.New(goldmark.WithExtensions(extension.Table)).Parser()
 	page.collect(parser.Parse(text.NewReader(source)), source)
+	parsedPages.Store(string(source), page)
 	return page
 }
 
