@@ -67,6 +67,22 @@ func (m *machine) load(cfg Config, main func(t *task.T, l *Log)) {
 	})
 }
 
+// A new file costs a rename, a sync of the folder and free space, which add up over thousands of segments.
+func TestRecoveryAfterAKillReplacesNoIntactFile(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(t *task.T, _ Env) {
+		r := &scriptRun{t: t, disk: m.d}
+		check(r.run("kill start create p sync checkpoint t x | p t x | t x sync kill"))
+
+		m.d.OnRename(func(to string) {
+			ensure(layout.SegmentFileBase(filepath.Base(to), "") < 0, "recovery has replaced %s", to)
+		})
+		check(r.run("start"))
+		expect("the log end", r.log.LogEndOffset(), int64(8))
+		r.kill()
+	})
+}
+
 func TestARescanReplacesATornTimeIndex(t *testing.T) {
 	m := newMachine(t, 1)
 	cfg, file := writePlain(m, true), lossFolder+"/00000000000000000000.timeindex"

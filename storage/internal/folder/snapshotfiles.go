@@ -52,7 +52,7 @@ func (f *Folder) ReadSnapshot(t *task.T, offset int64) ([]producer.Entry, error)
 	return producer.DecodeSnapshot(b)
 }
 
-// RenewSnapshot reports whether the producer snapshot at offset is intact. It also replaces an
+// RenewSnapshot reports whether the producer snapshot at offset is intact. It also rewrites an
 // intact snapshot, unless the durable argument says that the snapshot is already synced. The caller syncs the folder.
 //
 // Pass irreplaceable=true if the batches below offset are deleted, so that no replay could rebuild the
@@ -73,7 +73,7 @@ func (f *Folder) RenewSnapshot(t *task.T, offset int64, durable, irreplaceable b
 	case !producer.Matches(abridged, full), state.Len() > 0 && len(full) == len(abridged):
 		return false, nil // the .producers file was lost in the crash; a replay rebuilds it
 	}
-	return true, f.ReplaceSnapshot(t, offset, full)
+	return true, f.writeSnapshotFiles(t, offset, full, func(path string, b []byte) error { return files.Rewrite(t, f.Disk(), path, b) })
 }
 
 // writeSnapshotFiles calls write for each file of a snapshot.

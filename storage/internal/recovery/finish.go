@@ -196,7 +196,7 @@ func (f *finisher) syncVerified(t *task.T) error {
 			return err
 		}
 		if i+1 < len(f.Segments) {
-			continue // the scan has replaced the indexes
+			continue // the scan has synced the indexes
 		}
 		if f.undamaged() {
 			continue // the indexes are synced when the segment is sealed or gets a segment point

@@ -27,7 +27,8 @@
 // and synced it. Reading proves nothing, and neither does another sync, because a failed sync can leave pages in the
 // cache that no later one writes. The records are the recovery point, the segment point, the summaries and the
 // clean-shutdown marker. So what they do not cover is written again before they come to cover it (rewriter,
-// files.Renew). What they cover changes only after the record is withdrawn, or through a new file (files.Replace).
+// files.Renew, files.Rewrite). What they cover changes only after the record is withdrawn, or through a new file
+// (files.Replace).
 //
 // # Steps
 //

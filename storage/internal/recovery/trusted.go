@@ -161,7 +161,7 @@ func (d trustedSegment) rescan(t *task.T) error {
 	}
 	s.SetTxns(aborted)
 	if txns || unvouched {
-		if err := d.txns.write(t, s, aborted); err != nil {
+		if err := d.txns.write(t, s, aborted, s.ReplaceTxns); err != nil {
 			return err
 		}
 	}

@@ -73,16 +73,16 @@ func (x *txnIndexer) rebuild(t *task.T, segs []*segment.Segment, i int, resumed 
 	if err != nil {
 		return err
 	}
-	return x.write(t, segs[i], append(before, aborted...))
+	return x.write(t, segs[i], append(before, aborted...), segs[i].RewriteTxns)
 }
 
-// write durably replaces the transaction index of s with the given entries.
-func (x *txnIndexer) write(t *task.T, s *segment.Segment, list []index.Txn) error {
+// write gives the transaction index of s the given entries. It calls store if the index has or needs a file.
+func (x *txnIndexer) write(t *task.T, s *segment.Segment, list []index.Txn, store func(*task.T) error) error {
 	s.SetTxns(list)
 	if _, exists := x.found.sizeOf(s.Base, layout.TxnsSuffix); !exists && len(list) == 0 {
 		return nil
 	}
-	return s.ReplaceTxns(t)
+	return store(t)
 }
 
 // findAborted replays segs[i], and returns the transactions that were aborted in it. It calls visit before

@@ -104,10 +104,13 @@ func (u *unsyncedSegment) storeIndexes(t *task.T) error {
 	s := u.s
 	s.FinishIndexing()
 
+	if sealed := u.i+1 < len(u.Segments); sealed {
+		return s.RewriteIndexes(t)
+	}
+
 	_, _, _, exist := u.found.indexSizes(s.Base)
-	sealed := u.i+1 < len(u.Segments)
 	belowSegmentPoint := u.plan.Resumes && u.found.point.Base == s.Base && u.resumed != s
-	if sealed || belowSegmentPoint || !exist {
+	if belowSegmentPoint || !exist {
 		return s.ReplaceIndexes(t)
 	}
 	return s.OverwriteIndexes(t)

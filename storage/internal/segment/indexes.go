@@ -159,10 +159,18 @@ func (s *Segment) OverwriteIndexes(t *task.T) error {
 
 // ReplaceIndexes durably replaces the files of the offset and time indexes. The segment must not be shared yet.
 func (s *Segment) ReplaceIndexes(t *task.T) error {
-	if err := s.offsets.replace(t, s.files); err != nil {
+	if err := s.offsets.store(t, s.files, s.files.Replace); err != nil {
 		return err
 	}
-	return s.times.replace(t, s.files)
+	return s.times.store(t, s.files, s.files.Replace)
+}
+
+// RewriteIndexes is like ReplaceIndexes, for a segment that ends above the recovery point; see [files.Rewrite].
+func (s *Segment) RewriteIndexes(t *task.T) error {
+	if err := s.offsets.store(t, s.files, s.files.Rewrite); err != nil {
+		return err
+	}
+	return s.times.store(t, s.files, s.files.Rewrite)
 }
 
 // BeginIndexing starts to build the indexes from scratch, ignoring their files. The caller must then call Note

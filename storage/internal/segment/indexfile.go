@@ -114,13 +114,13 @@ func (x *indexFile) save(t *task.T, c *files.Cache, mu *task.Mutex) error {
 	return x.seal(t, c, mu)
 }
 
-// replace is like save, but writes all entries to a new file, durably.
-func (x *indexFile) replace(t *task.T, c *files.Cache) error {
+// store is like save, but passes all entries to write, which makes them durable.
+func (x *indexFile) store(t *task.T, c *files.Cache, write func(*task.T, *files.Handle, []byte) error) error {
 	all, err := x.entries(t, c)
 	if err != nil {
 		return err
 	}
-	if err := c.Replace(t, x.h, all); err != nil {
+	if err := write(t, x.h, all); err != nil {
 		return err
 	}
 

@@ -116,6 +116,11 @@ func (s *Segment) ReplaceTxns(t *task.T) error {
 	return s.files.Replace(t, &s.txns.h, encodeTxns(s.txns.list))
 }
 
+// RewriteTxns is like ReplaceTxns, for a segment that recovery does not trust; see [files.Rewrite].
+func (s *Segment) RewriteTxns(t *task.T) error {
+	return s.files.Rewrite(t, &s.txns.h, encodeTxns(s.txns.list))
+}
+
 // SyncTxns makes the transaction index durable, if it has or had entries.
 func (s *Segment) SyncTxns(t *task.T) error {
 	s.mu.Lock()
