@@ -109,6 +109,9 @@ func TestKilledShardResumesAndMerges(t *testing.T) {
 	expect(reportCommand([]string{dir, "-o", path, "-json", history, "-check"}), "core is red")
 	expect(reportCommand([]string{dir, "-o", history, "-previous", history}), "would overwrite")
 	expect(reportCommand([]string{dir, "-o", path, "-previous", history}), "already includes")
+	expect(reportCommand([]string{dir, "-o", path, "-json", ""}), "needs a file name")
+	relative := must(filepath.Rel(must(filepath.EvalSymlinks(must(os.Getwd()))), history))
+	expect(reportCommand([]string{dir, "-o", relative, "-previous", history}), "would overwrite")
 
 	var suite struct {
 		Failures []string `xml:"testcase>failure"`

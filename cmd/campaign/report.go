@@ -25,8 +25,11 @@ func reportCommand(args []string) error {
 	if len(dirs) == 0 {
 		return errors.New("report needs the directories that `campaign run -out` wrote")
 	}
+	if isSet(f, "json") && *jsonOut == "" {
+		return errors.New("-json needs a file name")
+	}
 	for _, path := range []string{*jsonOut, *previous} {
-		if path != "" && filepath.Clean(path) == filepath.Clean(*out) {
+		if path != "" && sameFile(path, *out) {
 			return fmt.Errorf("-o %s would overwrite a JSON report", *out)
 		}
 	}
@@ -60,6 +63,16 @@ func reportCommand(args []string) error {
 		return r.Check()
 	}
 	return nil
+}
+
+// sameFile reports whether two paths are equal, or lead to the same existing file.
+func sameFile(a, b string) bool {
+	first, errA := os.Stat(a)
+	second, errB := os.Stat(b)
+	if errA != nil || errB != nil {
+		return filepath.Clean(a) == filepath.Clean(b)
+	}
+	return os.SameFile(first, second)
 }
 
 func printReport(out io.Writer, r *results.Report) {
