@@ -1,7 +1,7 @@
 //go:build linux
 
 // Package limits measures what this machine can do without a broker: raw loops with
-// which the broker's own paths are compared in the same run (see docs/benchmarks.md).
+// which the broker's own paths are compared in the same run (see docs/internals/benchmark-methods.md).
 //
 //	Produce   client -> TCP -> read, CRC-32C, pwrite at the end of a file -> small reply
 //	Fetch     client -> small request -> page cache, sendfile -> TCP -> client
