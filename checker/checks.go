@@ -271,7 +271,7 @@ var checks = [numChecks]struct {
 	ElectionCounts: {"election-counts", ProfileRuns, "partial failures"},
 
 	DelayedOperations: {"delayed-operations", AllRuns, "waiting requests on an idle broker, for each partition"},
-	SleepingTasks:     {"sleeping-tasks", AllRuns, "waiting tasks of an idle node"},
+	SleepingTasks:     {"sleeping-tasks", AllRuns, "needless wake-ups on an idle node"},
 
 	AuditedChanges: {"audited-changes", AllRuns, "administrative changes"},
 	TopicPolicies:  {"topic-policies", ProfileRuns, "metadata batches under a topic policy"},

@@ -250,7 +250,11 @@ func (f *fetcher) run(t *task.T) {
 		more := f.buildRequest(t, anyChange)
 		if len(f.requested) == 0 {
 			f.session.reset() // buildRequest has updated the session for a request that will not be sent.
-			f.changed.Sleep(t, seen, more)
+			if more == clock.Never {
+				f.changed.Wait(t, seen, more)
+			} else {
+				f.changed.Sleep(t, seen, more) // a partition backs off
+			}
 			continue
 		}
 		f.fetch(t, more)

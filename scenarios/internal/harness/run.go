@@ -186,7 +186,7 @@ func execute(s Scenario, o Options, random, record bool) (*Result, *timeline.Tim
 		r.observeRequests()
 	}
 	s.Run(r)
-	r.stopInspectors()
+	r.finishInspectors()
 	res := r.result(s.Name, began)
 	if record {
 		return res, r.recording.finish(res)

@@ -43,11 +43,11 @@ func (r *Run) AddSite(prefix, clusterID string) *Run {
 	return site
 }
 
-// stopInspectors adds the results of all sites' inspectors to the verdict.
-func (r *Run) stopInspectors() {
+// finishInspectors adds the results of all sites' inspectors to the verdict.
+func (r *Run) finishInspectors() {
 	for _, site := range r.sites {
 		if site.BlackBox != nil {
-			site.BlackBox.Inspector.Stop()
+			site.BlackBox.Inspector.Finish()
 		}
 	}
 }

@@ -59,13 +59,24 @@ func (x *Inspector) scanLater() {
 	})
 }
 
-// Stop ends the checks, and adds their results to the run's verdict. Call it at the end of the run, and before anything
-// other than a node changes a node's files, because the Monitor would take that change for the node's mistake.
+// Stop ends the checks early, which a probe counts. Call it before anything other than a node changes a node's files,
+// because the Monitor would take that change for the node's mistake.
 func (x *Inspector) Stop() {
-	if !x.active() {
-		return
+	if x.active() {
+		x.run.World.Probe("monitor-stopped-early")
+		x.Finish()
 	}
+}
 
+// Finish checks the disks a last time, and adds the results of all checks to the run's verdict.
+func (x *Inspector) Finish() {
+	if x.active() {
+		x.own.Monitor.Check()
+		x.report()
+	}
+}
+
+func (x *Inspector) report() {
 	x.stopped = true
 	x.own.Monitor.flushVerdict()
 	_, _, _, failures := x.own.Rec.Take()
@@ -77,7 +88,7 @@ func (x *Inspector) Stop() {
 
 func (x *Inspector) stopIfFailed() {
 	if !x.own.Verdict.OK() || x.own.Rec.Failed() {
-		x.Stop()
+		x.report()
 	}
 }
 

@@ -104,7 +104,7 @@ func (s *Scenario) Run() {
 	if s.ok() && s.awaitFirstBackup() && s.runFaults() && s.disaster.run(s) && s.runDrill() && s.runCalm() && s.rng.IntN(3) == 0 {
 		s.checkIdle()
 	}
-	s.r.BlackBox.Inspector.Stop()
+	s.r.BlackBox.Inspector.Finish()
 	for _, server := range s.r.Servers { // checkTrials needs only the spare machines, and simulating the cluster would slow it down
 		server.Kill()
 	}

@@ -36,7 +36,7 @@ func (f *roundTrips) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 	s := p.PickServer(rng)
 	scheduler := p.Run.World.Sched
 	hooks := scheduler.Hooks()
-	if len(movableLeaderships(p.Run, s)) == 0 {
+	if hooks.Stall != nil || len(movableLeaderships(p.Run, s)) == 0 {
 		return false, false
 	}
 

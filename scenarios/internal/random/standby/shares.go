@@ -19,17 +19,27 @@ const shareGroup = "workers"
 type shareMove struct {
 	topic  string
 	offset int64
+	// confirmed is set if the request has succeeded. Any other request may take effect after later ones.
+	confirmed bool
 }
 
 type shareMoves []shareMove
 
 // movedBack reports whether the source's share group may have moved back, from at least the offset "from" to at most the
-// offset "to". Only then can the standby be ahead, because the group has no members there. The order of the two requests
-// is ignored, since a delayed request can overtake a later one.
+// offset "to". Only then can the standby be ahead, because the group has no members there.
 func (moves shareMoves) movedBack(topic string, from, to int64) bool {
-	wasAhead := slices.ContainsFunc(moves, func(m shareMove) bool { return m.topic == topic && m.offset >= from })
-	isBehind := slices.ContainsFunc(moves, func(m shareMove) bool { return m.topic == topic && m.offset <= to })
-	return wasAhead && isBehind
+	ahead := slices.IndexFunc(moves, func(m shareMove) bool { return m.topic == topic && m.offset >= from })
+	if ahead < 0 {
+		return false
+	}
+
+	for i, m := range moves {
+		mayFollow := i > ahead || !m.confirmed
+		if mayFollow && m.topic == topic && m.offset <= to {
+			return true
+		}
+	}
+	return false
 }
 
 // explainSkip reports whether a promotion's text names offsets over which the share group has moved back.
@@ -61,11 +71,12 @@ func (s *Scenario) moveShareGroup(c *session) {
 
 			// The move is recorded first, because a request that seems to fail may still take effect.
 			offset := start + c.Rand.Int64N(end-start+1)
-			s.shareMoves = append(s.shareMoves, shareMove{topic.Name, offset})
+			s.shareMoves = append(s.shareMoves, shareMove{topic: topic.Name, offset: offset})
 			if c.coordinate(&kmsg.AlterShareGroupOffsetsRequest{GroupID: shareGroup, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{
 				Topic: topic.Name, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: offset}},
 			}}}) != nil && !s.leaving {
 				s.shareInDoubt = before
+				s.shareMoves[len(s.shareMoves)-1].confirmed = true
 			}
 		}
 	}
