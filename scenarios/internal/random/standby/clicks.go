@@ -168,6 +168,9 @@ func (k *clicks) endPause(c *session, short bool) {
 		switch {
 		case !c.topic(clicksTopic).Partition(0).CleanupPaused():
 			return ""
+		case fills && !hasClicks(server):
+			// The node has lost its replica, and needs room to create it again. Until then, ending the pause would free nothing there.
+			server.RestoreSpace()
 		case fills:
 			c.site.World.Probe("cleanup-pause-full-disk")
 			server.SpaceLimited = true
@@ -187,5 +190,13 @@ func (k *clicks) endPause(c *session, short bool) {
 			return fmt.Sprintf("offsets %d to %d do not expire after the pause of cleanup", start, end-1)
 		}
 		return ""
+	})
+}
+
+// hasClicks reports whether the server's disk has a replica of clicksTopic.
+func hasClicks(s *harness.Server) bool {
+	return slices.ContainsFunc(s.Recovery.LogDirs, func(dir string) bool {
+		_, found := s.Recovery.TopicID(dir + "/" + clicksTopic + "-0")
+		return found
 	})
 }
