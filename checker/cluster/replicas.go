@@ -286,6 +286,8 @@ func (r *Replicas) CheckReplicas(pending func(topic ID, index int32) bool, usabl
 				r.v.Excuse(checker.Electable, checker.CrashedReplica)
 			case !usable(node, p.name):
 				r.v.Excuse(checker.Electable, checker.OfflineReplica)
+			case m.DeletedBelow > p.reported:
+				// A mirror skips to its source's log start. The metadata has deleted all committed records, so each replica empties its log.
 			default:
 				p.checkReplica(r.v, node, checker.ElectableReplicasComplete)
 			}
