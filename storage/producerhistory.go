@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"time"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
@@ -26,6 +27,14 @@ func (h ProducerHistory) Missing() (below int64, missing bool) {
 		return segs[0].Base, true
 	}
 	return 0, false
+}
+
+// LostWithin reports whether the log's producer state is incomplete, and has been so for less than d.
+func (h ProducerHistory) LostWithin(t *task.T, d time.Duration) bool {
+	nowMs := t.UnixMilli()
+	h.Log.mu.Lock()
+	defer h.Log.mu.Unlock()
+	return h.Log.producers.LostWithin(nowMs, d.Milliseconds())
 }
 
 // Export returns the producer state as of offset, or as of the first segment's base offset if that is higher.

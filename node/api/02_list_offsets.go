@@ -219,7 +219,8 @@ func (q *offsetQuery) producers(t *task.T, c *caller, sync producersync.Query, r
 	if code == 0 {
 		_, _, err := part.Serves(sync.LeaderEpoch, sync.Offset != producersync.CensusOffset)
 		code = errorCode(err)
-		if code == 0 && *room > 0 {
+		deferred := sync.WantsState() && part.AwaitsProducerState(t, q.req.ReplicaID)
+		if code == 0 && *room > 0 && !deferred {
 			log = part.Log()
 		}
 	}

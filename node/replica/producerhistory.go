@@ -28,7 +28,7 @@ const (
 	historyQueries = 128
 	// historyTimeout is how long a Produce request waits for one follower to send its producer state.
 	historyTimeout = 2 * time.Second
-	// absentReplicaTimeout is how long a forgotten retry waits for a replica that is out of sync.
+	// absentReplicaTimeout is how long a leader waits for the producer state of a replica that is out of sync.
 	absentReplicaTimeout = 5 * time.Minute //fixed: follows librdkafka's delivery timeout, which is not shortened
 )
 
@@ -111,6 +111,8 @@ type historySearch struct {
 	next    int32         // one more than the partition epoch whose ISR members were last asked for their producer state
 	giveUp  clock.Instant // when Produce requests stop failing because an ISR member has not responded; 0 if not set yet
 	pending bool          // completeHistory is running
+	// answered is one more than the last partition epoch whose ISR members have all responded to completeHistory.
+	answered int32
 
 	absentIn    int32         // one more than the partition epoch in which a retry last waited for a replica that is out of sync
 	absentSince clock.Instant // when that wait began
@@ -210,6 +212,7 @@ func (p *Partition) completeHistory(t *task.T) {
 		// Clear the flag under the same lock that reads the ISR. Otherwise a change of the ISR could find the flag set
 		// and start no task, although this one is about to return.
 		p.history.pending = more
+		p.history.answered = max(p.history.answered, answered+1)
 		p.mu.Unlock()
 
 		switch {

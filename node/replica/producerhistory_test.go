@@ -11,6 +11,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/internal/rpc/producersync"
+	"seedlog/node/meta"
 	"seedlog/node/partition"
 	"seedlog/storage"
 	"seedlog/storage/producer"
@@ -140,4 +141,24 @@ func retryUntilRefused(t *testing.T, isr ...int32) {
 			c.tk.Sleep(c.tk.Now().Add(20 * time.Second))
 		}
 	})
+}
+
+func TestOnlyARebuildingFollowerWaitsForALeadersProducerState(t *testing.T) {
+	for name, c := range map[string]struct {
+		state meta.Partition
+		want  bool
+	}{
+		"the ISR has not answered":         {meta.Partition{PartitionEpoch: 5, ISR: []int32{1, 2}}, true},
+		"the ISR has answered":             {meta.Partition{PartitionEpoch: 4, ISR: []int32{1, 2}}, false},
+		"the follower is in sync":          {meta.Partition{PartitionEpoch: 5, ISR: []int32{1, 2, 3}}, false},
+		"an eligible replica is away":      {meta.Partition{ISR: []int32{1}, ELR: []int32{2}}, true},
+		"an eligible replica has crashed":  {meta.Partition{ISR: []int32{1}, LastKnownELR: []int32{2}}, true},
+		"the follower is the eligible one": {meta.Partition{ISR: []int32{1}, ELR: []int32{3}}, false},
+		"no other replica was complete":    {meta.Partition{ISR: []int32{1}}, false},
+	} {
+		h := historySearch{answered: 5}
+		if got := h.defers(&c.state, 3); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
 }

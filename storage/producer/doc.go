@@ -51,7 +51,7 @@
 //   - A log that begins above offset 0 without a snapshot cannot replay the earlier batches, and would store their
 //     retries twice ([State.Incomplete]). Such a follower requests the state from its leader before it fetches, and so
 //     before it joins the ISR. Such a leader requests it from the other ISR members whenever the ISR changes, and at the
-//     latest before it appends a producer's batch.
+//     latest before it appends a producer's batch. Followers that rebuild their logs wait for that search.
 //   - Copying old batches revives producers that have expired. A follower drops them again by its leader's [Census].
 //
 // # Files
@@ -65,6 +65,7 @@
 //	storage/producerhistory.go            exporting and importing the state
 //	storage/internal/folder/producers.go  loading the state from snapshots and segments
 //	node/replica/producerhistory.go       when a replica asks others for the state, and producercensus.go for a census
+//	node/replica/historywait.go           when a leader without the state lets a follower wait
 //	node/replica/refusals.go              which error a gap gets
 //	node/internal/rpc/producersync        the requests between replicas
 //	node/api/internal/refused             refusals that a connection remembers, even before the log exists

@@ -22,6 +22,13 @@ func NewWithoutHistory(offset, nowMs int64) *State {
 // start of this replica's log.
 func (s *State) Incomplete() bool { return s.incompleteMs != 0 }
 
+// LostWithin reports whether the state is incomplete, and became so less than periodMs before or after nowMs. The second
+// bound keeps a clock that was set back from prolonging the period without limit.
+func (s *State) LostWithin(nowMs, periodMs int64) bool {
+	age := nowMs - s.incompleteMs
+	return s.Incomplete() && -periodMs < age && age < periodMs
+}
+
 // Merge adds to s what another replica's state knows about batches below s.End(). It does not copy open
 // transactions, for two reasons. If s does not know a transaction's producer, this replica no longer has the
 // transaction's records. And compaction may have removed the marker, so that the transaction would stay open

@@ -67,6 +67,11 @@ func (q Query) field() tagged.Bytes {
 	return tagged.ProducerState
 }
 
+// WantsState reports whether the query asks for the whole producer state.
+func (q Query) WantsState() bool {
+	return q.field() == tagged.ProducerState && q.Offset != NoStateOffset
+}
+
 // Request returns the ListOffsets request that carries the queries. self is the sending broker's ID.
 func Request(self int32, queries ...Query) *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()

@@ -31,6 +31,7 @@ var Scenarios = []harness.Scenario{
 		Run:  expiredProducersStayExpired,
 	},
 	{Name: "retries-after-lost-snapshots", Doc: "invariant I17: followers and leaders get lost producers from another replica", Run: retriesAfterLostSnapshots},
+	{Name: "rebuilt-replica-awaits-producers", Doc: "invariant I17: a leader's loss of producers does not spread", Run: rebuiltReplicaAwaitsProducers},
 	{
 		Name: "isolated-txn-coordinator",
 		Doc:  "C5: a coordinator that may have been replaced returns no fatal error",

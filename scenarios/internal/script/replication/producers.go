@@ -255,6 +255,37 @@ func retriesAfterLostSnapshots(r *harness.Run) {
 	})
 }
 
+func rebuiltReplicaAwaitsProducers(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(sc *script.Script) {
+		s := sequencer{sc, sc.ReplicatedTopic("t", []int32{4, 5},
+			[2]string{"internal.segment.bytes", "1200"}, [2]string{"retention.ms", "-1"}, [2]string{"min.insync.replicas", "2"})}
+		s.sendEight(4, -1)
+		s.deleteEight(4)
+
+		// A reassignment replaces node 5, which alone has the producers.
+		s.Stop(5)
+		s.restartWithout(4, ".snapshot")
+		s.AwaitLeader(s.topic, 4)
+		s.Reassign(s.topic, []int32{4, 6})
+		s.Wait(5 * time.Second)
+		s.send(4, -1, 7, kerr.NotEnoughReplicas)
+		s.Start(5)
+		s.Until("the reassignment ends", 20*time.Second, func() bool { return len(s.Partition(s.topic).Replicas) == 2 })
+		s.Wait(time.Second)
+		s.retryEight(4)
+
+		// The node that has the producers stays down.
+		s.Stop(6)
+		s.restartWithout(4, ".snapshot")
+		s.AwaitLeader(s.topic, 4)
+		s.Reassign(s.topic, []int32{4, 5})
+		s.Wait(5 * time.Minute)
+		s.AwaitISR(s.topic, 2)
+		s.send(4, -1, 8, nil)
+		s.Start(6)
+	})
+}
+
 func expiredProducersStayExpired(r *harness.Run) {
 	r.Set("producer.id.expiration.ms", "60000")
 	r.Set("producer.id.expiration.check.interval.ms", "1000")

@@ -1,0 +1,48 @@
+package replica
+
+// This file keeps a leader's loss of producer state from spreading to the followers that rebuild their logs. The overview
+// of retries is in storage/producer/doc.go.
+
+import (
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/node/meta"
+	"seedlog/storage"
+)
+
+// AwaitsProducerState reports whether a follower that asks for this leader's producer state must ask again later, because the
+// leader lacks that state and another replica may still bring it.
+//
+// The follower does not fetch until it has an answer. With the incomplete state it would join the ISR. That could reach
+// min.insync.replicas, or complete a reassignment, without any ISR member that recognizes the earlier batches.
+func (p *Partition) AwaitsProducerState(t *task.T, follower int32) bool {
+	// Only the batches from before the loss are unknown, and their retries end with the delivery timeout.
+	recent := storage.ProducerHistory{Log: p.log}.LostWithin(t, absentReplicaTimeout)
+	if !recent || p.env.dial == nil {
+		return false
+	}
+
+	p.mu.Lock()
+	reg := p.reg
+	awaits := p.leader != nil && p.history.defers(p.brokers.state, follower)
+	p.mu.Unlock()
+
+	if awaits {
+		p.completeHistorySoon(reg) // no search has begun if the log was emptied after the last change of the ISR
+	}
+	return awaits
+}
+
+// defers reports whether a leader with incomplete producer state lets the given follower wait for a better answer.
+func (h *historySearch) defers(state *meta.Partition, follower int32) bool {
+	// These replicas had all committed batches. If one of them asks, two have lost the state, and waiting would only stop writes.
+	complete := slices.Concat(state.ISR, state.ELR, state.LastKnownELR)
+	switch {
+	case slices.Contains(complete, follower):
+		return false
+	case len(state.ISR) > 1:
+		return h.answered <= state.PartitionEpoch
+	}
+	return len(complete) > 1
+}
