@@ -27,6 +27,28 @@ type nodeLosses struct {
 	// Undecided and Unreadable are the node's additions to the fields of the same names in [Report].
 	Undecided  []Lost   `json:"undecidedTransactions,omitempty"`
 	Unreadable []string `json:"unreadableObjects,omitempty"`
+	// Reduced has the lines of Report.Partitions that the download has changed, because it found damage.
+	Reduced []Partition `json:"reducedPartitions,omitempty"`
+}
+
+// noteReduced sets n.Reduced from the report's lines before and after the download.
+func (n *nodeLosses) noteReduced(planned, written []Partition) {
+	for i, line := range written {
+		if line != planned[i] {
+			n.Reduced = append(n.Reduced, line)
+		}
+	}
+}
+
+// applyReduced replaces lines with those of n.Reduced, which are in the same order.
+func (n *nodeLosses) applyReduced(lines []Partition) {
+	left := n.Reduced
+	for i, line := range lines {
+		if len(left) > 0 && left[0].Topic == line.Topic && left[0].Partition == line.Partition {
+			lines[i] = left[0]
+			left = left[1:]
+		}
+	}
 }
 
 // lossesIn returns the losses that the stale extents of a plan's contents show.

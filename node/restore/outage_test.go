@@ -15,8 +15,10 @@ import (
 	"seedlog/node/internal/backup/catalog"
 	"seedlog/node/internal/bucket"
 	"seedlog/node/internal/tiering/remotelog"
+	"seedlog/node/meta"
 	"seedlog/node/restore"
 	"seedlog/sim/sched"
+	"seedlog/sim/simdisk"
 	"seedlog/sim/simstore"
 	"seedlog/storage"
 	"seedlog/storage/record"
@@ -216,6 +218,35 @@ func TestTieredRecordsThatVanishAfterTheCutAreLost(t *testing.T) {
 		if errors.Is(err, restore.ErrIncomplete) != (cutMs != 0) {
 			t.Errorf("cut at %d: a strict restore returns %v", cutMs, err)
 		}
+	}
+}
+
+func TestADeletionThatOnlyTheCatalogRecordsIsNoLoss(t *testing.T) {
+	optIn := &meta.ConfigRecord{ResourceType: meta.TopicResource, ResourceName: "plain", Name: "remote.storage.backup.records.enable", Value: new("true")}
+	w := newWorld(t, 1, optIn).backUp()
+	w.editCatalog(func(c *catalog.Catalog) { c.Topics[1].Partitions[0].Start = 50 }) // the manifest still begins at 20
+	if r := w.mustRestore(3, strict); r.Partitions[0].Start != 50 {
+		t.Errorf("orders-0 is restored as %+v", r.Partitions[0])
+	}
+}
+
+func TestARestoreThatWasInterruptedAfterItsDownloadCountsOnlyWhatCameBack(t *testing.T) {
+	w := newWorld(t, 1).backUp()
+	pack, _ := w.store.Object(packKey(99))
+	w.store.Set(packKey(99), make([]byte, len(pack)))
+
+	var rt *sched.Runtime
+	w.disk(3).OnCall(func(simdisk.Op, string) {
+		if _, formatted := w.disk(3).Size("/a/meta.properties"); formatted && !rt.Dead() {
+			rt.Kill()
+		}
+	})
+	rt = w.start(3, func(t *task.T, spec restore.Spec) { _, _ = restore.Run(t, spec) })
+	w.finish()
+
+	want := restore.Partition{Topic: "plain", End: packs, Bytes: 99 * int64(len(pack)) / 2, NewestMs: 98}
+	if got := w.mustRestore(3).Partitions; !slices.Contains(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
 

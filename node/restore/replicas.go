@@ -76,7 +76,9 @@ func (w *replicaWriter) write(t *task.T) (err error) {
 	}
 	if err == nil && len(w.contents.Topics) > 0 {
 		list := w.localReplicas(dirs)
+		planned := w.report().Partitions
 		if err = w.writeRecords(t, list); err == nil {
+			w.losses.noteReduced(planned, w.report().Partitions)
 			err = w.spec.accept(w.report())
 		}
 		if err == nil {

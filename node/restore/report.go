@@ -311,6 +311,7 @@ func (p *plan) finalReport(spec *Spec, contents *catalog.Catalog, found nodeLoss
 	r.Unreadable = slices.Clone(r.Unreadable)
 	if p.TieredSizes {
 		r.addLocalLogs(contents)
+		found.applyReduced(r.Partitions)
 	}
 	for _, l := range found.Lost {
 		r.addLost(l)

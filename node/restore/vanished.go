@@ -35,6 +35,9 @@ func (b *recordBackup) findVanished(t *task.T, c *cluster, logs *remoteLogs, ver
 			}
 		} else if m := logs.manifests[p.location()]; !verifies {
 			had = salvage.Range{From: m.Start, To: m.End}
+			if entry := p.topic.backup; entry != nil && int(p.index) < len(entry.Partitions) {
+				had.From = max(had.From, entry.Partitions[p.index].Start) // the manifest may lag behind a deletion that the catalog has recorded
+			}
 		}
 
 		had.To = min(had.To, p.start())
