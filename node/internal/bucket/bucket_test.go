@@ -192,6 +192,32 @@ func TestAStoreWithoutConditionsIsRefused(t *testing.T) {
 	}
 }
 
+// lateAttempt is a store that applies the last unconditional write once more, after the next conditional one.
+type lateAttempt struct {
+	objstore.Store
+	body objstore.Source
+}
+
+func (s *lateAttempt) Put(t *task.T, key string, body objstore.Source, cond objstore.Condition, until clock.Instant) (objstore.Version, error) {
+	version, err := s.Store.Put(t, key, body, cond, until)
+	if cond == (objstore.Condition{}) {
+		s.body = body
+	} else if err == nil && s.body != nil {
+		_, err = s.Store.Put(t, key, s.body, objstore.Condition{}, until)
+		s.body = nil
+	}
+	return version, err
+}
+
+func TestALateAttemptOfAWriteDoesNotFailTheProbe(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		entropy := w.task.Runtime().(*sched.Runtime).Entropy("probe")
+		if err := bucket.Probe(w.task, &lateAttempt{Store: w.client}, "test", entropy); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestAStoreThatAllowsOneWritePerKeyAndSecondIsClaimed(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		w.store.Config.RewriteInterval = time.Second

@@ -43,13 +43,15 @@ func Probe(t *task.T, s objstore.Store, name string, entropy func([]byte)) error
 		return v, err
 	}
 	refuses := func(header string, cond objstore.Condition) error {
-		_, err := put(cond)
-		if err == nil {
-			return fmt.Errorf("%w: it ignores %s", ErrNoConditions, header)
-		} else if errors.Is(err, objstore.ErrPrecondition) {
-			return nil
+		// One accepted write proves nothing. If the first write was retried, a late attempt brings its ETag back.
+		for range verdicts {
+			if _, err := put(cond); errors.Is(err, objstore.ErrPrecondition) {
+				return nil
+			} else if err != nil {
+				return err
+			}
 		}
-		return err
+		return fmt.Errorf("%w: it ignores %s", ErrNoConditions, header)
 	}
 	first, err := put(objstore.Condition{})
 	if err != nil {

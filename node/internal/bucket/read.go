@@ -20,7 +20,7 @@ const (
 	RequestTimeout = task.Timeout(10 * time.Second)
 	// slowBytesPerSecond is the slowest transfer that does not time out.
 	slowBytesPerSecond = 256 << 10
-	// verdicts is how many reads must find an object damaged or forbidden before that result is believed.
+	// verdicts is how many requests must have a result before it is believed, if a passing fault can cause that result too.
 	verdicts = 4
 	// contradictions is how often a read may miss an object that a listing has.
 	contradictions = 8
@@ -43,16 +43,21 @@ func isDamage(err error) bool {
 func IsLost(err error) bool { return isDamage(err) || errors.Is(err, objstore.ErrNotExist) }
 
 // Settle calls read, which reads and checks one object, until the outcome is certain. The error is
-// objstore.ErrNotExist only if a listing lacks the key too, and a package's ErrDamaged or [ErrUnreadable] only after
+// objstore.ErrNotExist only if a listing lacks the key too, and a package's ErrDamaged, [ErrNewer] or [ErrUnreadable] only after
 // several reads. No other error says anything about the object. Settle does not repeat a request that has failed;
 // a [Retrier] does.
 func Settle(t *task.T, s objstore.Store, key string, read func() error) error {
-	var damaged, denied, missed int
+	var damaged, newer, denied, missed int
 	for {
 		switch err := read(); {
 		case isDamage(err):
 			damaged++
 			if damaged == verdicts {
+				return err
+			}
+		case errors.Is(err, ErrNewer): // no checksum covers the version, so it may have been damaged on its way
+			newer++
+			if newer == verdicts {
 				return err
 			}
 		case errors.Is(err, objstore.ErrDenied):

@@ -34,17 +34,19 @@ func TestAnObjectIsLostOnlyOnEvidence(t *testing.T) {
 		want             error
 		lost             bool
 	}{
-		"missing":                  {false, always, objstore.ErrNotExist, nil, objstore.ErrNotExist, true},
-		"missing, but listed":      {true, always, objstore.ErrNotExist, nil, objstore.ErrUnavailable, false},
-		"missing for a moment":     {true, 2, objstore.ErrNotExist, nil, nil, false},
-		"missing, with no listing": {false, always, objstore.ErrNotExist, objstore.ErrTimeout, objstore.ErrTimeout, false},
-		"damaged in transit":       {true, 3, bucket.ErrDamaged, nil, nil, false},
-		"a damaged backup":         {true, always, bucket.ErrDamaged, nil, bucket.ErrDamaged, true},
-		"a damaged catalog":        {true, always, catalog.ErrDamaged, nil, catalog.ErrDamaged, true},
-		"a damaged segment":        {true, always, remotelog.ErrDamaged, nil, remotelog.ErrDamaged, true},
-		"archived":                 {true, always, objstore.ErrDenied, nil, bucket.ErrUnreadable, false},
-		"expired credentials":      {true, always, objstore.ErrDenied, objstore.ErrDenied, objstore.ErrDenied, false},
-		"a timeout":                {false, 1, objstore.ErrTimeout, nil, objstore.ErrTimeout, false},
+		"missing":                      {false, always, objstore.ErrNotExist, nil, objstore.ErrNotExist, true},
+		"missing, but listed":          {true, always, objstore.ErrNotExist, nil, objstore.ErrUnavailable, false},
+		"missing for a moment":         {true, 2, objstore.ErrNotExist, nil, nil, false},
+		"missing, with no listing":     {false, always, objstore.ErrNotExist, objstore.ErrTimeout, objstore.ErrTimeout, false},
+		"damaged in transit":           {true, 3, bucket.ErrDamaged, nil, nil, false},
+		"a damaged backup":             {true, always, bucket.ErrDamaged, nil, bucket.ErrDamaged, true},
+		"a damaged catalog":            {true, always, catalog.ErrDamaged, nil, catalog.ErrDamaged, true},
+		"a damaged segment":            {true, always, remotelog.ErrDamaged, nil, remotelog.ErrDamaged, true},
+		"a version changed in transit": {true, 3, bucket.ErrNewer, nil, nil, false},
+		"a newer version":              {true, always, bucket.ErrNewer, nil, bucket.ErrNewer, false},
+		"archived":                     {true, always, objstore.ErrDenied, nil, bucket.ErrUnreadable, false},
+		"expired credentials":          {true, always, objstore.ErrDenied, objstore.ErrDenied, objstore.ErrDenied, false},
+		"a timeout":                    {false, 1, objstore.ErrTimeout, nil, objstore.ErrTimeout, false},
 	} {
 		inWorld(t, 1, func(w *world) {
 			w.store.Set("key.other", nil)
