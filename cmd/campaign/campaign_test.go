@@ -110,6 +110,7 @@ func TestKilledShardResumesAndMerges(t *testing.T) {
 	expect(reportCommand([]string{dir, "-o", history, "-previous", history}), "would overwrite")
 	expect(reportCommand([]string{dir, "-o", path, "-previous", history}), "already includes")
 	expect(reportCommand([]string{dir, "-o", path, "-json", ""}), "needs a file name")
+	expect(reportCommand([]string{dir, "-o", path, "-json", filepath.Join(dir, "shard-0-of-2.json")}), "name of a shard")
 	relative := must(filepath.Rel(must(filepath.EvalSymlinks(must(os.Getwd()))), history))
 	expect(reportCommand([]string{dir, "-o", relative, "-previous", history}), "would overwrite")
 

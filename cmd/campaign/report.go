@@ -33,6 +33,11 @@ func reportCommand(args []string) error {
 			return fmt.Errorf("-o %s would overwrite a JSON report", *out)
 		}
 	}
+	for _, path := range []string{*out, *jsonOut} {
+		if results.IsShardFile(path) {
+			return fmt.Errorf("%s has the name of a shard's results; choose another", path)
+		}
+	}
 
 	r, err := results.Merge(dirs)
 	if err != nil {

@@ -63,6 +63,12 @@ func Merge(dirs []string) (*Report, error) {
 	return r, nil
 }
 
+// IsShardFile reports whether a report would read the file at path as a shard's results.
+func IsShardFile(path string) bool {
+	matches, _ := filepath.Match("shard-*-of-*.json", filepath.Base(path))
+	return matches
+}
+
 func (r *Report) read(dir string) error {
 	root, err := filepath.EvalSymlinks(dir)
 	if err != nil {
@@ -70,7 +76,7 @@ func (r *Report) read(dir string) error {
 	}
 	found := false
 	err = filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
-		if isState, _ := filepath.Match("shard-*-of-*.json", filepath.Base(path)); err != nil || !isState {
+		if err != nil || !IsShardFile(path) {
 			return err
 		}
 		s, err := readShard(path)
