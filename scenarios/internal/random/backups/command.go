@@ -1,7 +1,7 @@
 package backups
 
 import (
-	"slices"
+	"fmt"
 	"time"
 
 	"seedlog/checker"
@@ -118,11 +118,29 @@ func (s *Scenario) checkReport(c *command) {
 	if _, recorded := c.machine.Disk.Size(dataDir + "/restore-losses"); recorded != (len(got.Losses()) > 0) {
 		s.r.Failf(checker.BackupComplete, c.machine.Name, "has the losses %q, and a record of losses: %t", got.Losses(), recorded)
 	}
-	if want != nil && !(slices.EqualFunc(got.Partitions, want.Partitions, c.restoredAsPreviewed) && slices.Equal(got.Lost, want.Lost) &&
-		slices.Equal(got.Undecided, want.Undecided) && slices.Equal(got.Skipped, want.Skipped) && slices.Equal(got.Rewound, want.Rewound) &&
-		slices.Equal(got.Recoverable, want.Recoverable) && got.Groups == want.Groups && got.Offsets == want.Offsets && got.CutMs == want.CutMs) {
-		s.r.Failf(checker.BackupComplete, c.machine.Name, "the dry run reports %+v, but the restore %+v", *want, *got)
+	if want == nil {
+		return
 	}
+
+	compare := func(what string, previewed, restored any) {
+		if a, b := fmt.Sprintf("%+v", previewed), fmt.Sprintf("%+v", restored); a != b {
+			s.r.Failf(checker.BackupComplete, c.machine.Name, "the dry run reports the %s %s, but the restore %s", what, a, b)
+		}
+	}
+	compare("number of partitions", len(want.Partitions), len(got.Partitions))
+	for i := range min(len(want.Partitions), len(got.Partitions)) {
+		if !c.restoredAsPreviewed(got.Partitions[i], want.Partitions[i]) {
+			compare("partition", want.Partitions[i], got.Partitions[i])
+		}
+	}
+	compare("lost offsets", want.Lost, got.Lost)
+	compare("undecided transactions", want.Undecided, got.Undecided)
+	compare("skipped offsets", want.Skipped, got.Skipped)
+	compare("rewound offsets", want.Rewound, got.Rewound)
+	compare("recoverable records", want.Recoverable, got.Recoverable)
+	compare("number of groups", want.Groups, got.Groups)
+	compare("number of offsets", want.Offsets, got.Offsets)
+	compare("cut", want.CutMs, got.CutMs)
 }
 
 // restoredAsPreviewed compares a restored partition with its line in the dry run. A dry run counts whole tiered
