@@ -46,12 +46,14 @@ func beginCut(t *task.T, env *Env, cut uint64) *sampler {
 			continue
 		}
 		log := r.Log()
-		localStart := log.LocalStartOffset() // before the log start, so that a deletion in between does not look like an eviction
+		// Read these before the log start, so that a deletion in between does not look like an upload or an eviction.
+		tier := r.Tiering()
+		localStart := log.LocalStartOffset()
 		p := &ledPartition{replica: r, Sample: plan.Sample{
 			Key: plan.Key(r.Key()), Leader: leader, LeaderEpoch: epoch, TieredGeneration: r.Settings().Tiering.Generation,
 			Start: log.LogStartOffset(), Bytes: log.Size(), CleanerOffset: log.CleanerOffset(), TieredExact: true,
 		}}
-		if tier := r.Tiering(); tier.Tiered {
+		if tier.Tiered {
 			p.TieredEnd = tier.RemoteEnd
 			p.TieredExact = tier.Known
 			if localStart > p.Start { // otherwise the earlier records were deleted, and may never have been uploaded

@@ -33,6 +33,7 @@ type record struct {
 	epoch     int32
 	key       int
 	compacted bool
+	uploaded  bool // tiered storage has it; an upload leaves out deleted records
 	// promised is set if the backup must hold the record. deletedMs is when a user deleted it, or 0.
 	promised  bool
 	deletedMs int64
@@ -121,6 +122,9 @@ func (m *machine) cleanUp(l *log) {
 	end := model.Range(m.t, "below", l.start, l.end())
 	if l.topic.tiered {
 		l.tieredEnd = max(l.tieredEnd, end)
+		for _, r := range l.records[l.start:end] {
+			r.uploaded = true
+		}
 	}
 	for _, r := range l.records[:end] {
 		r.compacted = r.compacted || (l.topic.Retention.Compacts && replaced(r, l.records[:end]))

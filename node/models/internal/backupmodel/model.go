@@ -350,7 +350,7 @@ func (m *machine) checkRecords(c *catalog.Catalog) {
 		}
 	}
 	for _, r := range m.records {
-		if r.promised && !found[r] && r.offset >= r.log.tieredEnd && (r.deletedMs == 0 || m.nowMs-r.deletedMs < c.KeepMs) {
+		if r.promised && !found[r] && !r.uploaded && (r.deletedMs == 0 || m.nowMs-r.deletedMs < c.KeepMs) {
 			m.t.Fatalf("at %d, the backup lacks offset %d of %x-%d (epoch %d, deleted at %d): %+v",
 				m.nowMs, r.offset, r.log.Topic[0], r.log.Partition, r.epoch, r.deletedMs, c.Topics)
 		}

@@ -62,6 +62,8 @@ type Job struct {
 	// Compare holds the partition's last extent if the leader must first check that its log has the same records.
 	// It is empty otherwise.
 	Compare []catalog.Extent
+
+	logStart int64 // the sample's Start, which only the planner needs
 }
 
 // Fields encodes or decodes j.

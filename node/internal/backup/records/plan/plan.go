@@ -88,7 +88,7 @@ func (p *Planner) Jobs(samples []Sample, rewrite bool) map[int32][]Job {
 }
 
 func (s *Sample) job(from, to int64, rewrite bool) Job {
-	return Job{Key: s.Key, LeaderEpoch: s.LeaderEpoch, From: from, To: to, CutOffset: s.Cut.Offset, Rewrite: rewrite}
+	return Job{Key: s.Key, LeaderEpoch: s.LeaderEpoch, From: from, To: to, CutOffset: s.Cut.Offset, Rewrite: rewrite, logStart: s.Start}
 }
 
 // observe updates the partition backup b with what the sample says about tiered storage. If b has no extents,
@@ -161,7 +161,7 @@ func (p *Planner) replace(b *catalog.Partition, j Job, copied []catalog.Extent, 
 			before = append(before, e)
 		case e.Base >= j.To:
 			after = append(after, e)
-		case e.Base < j.From && j.From > b.TieredEnd:
+		case e.Base < j.logStart:
 			addDeleted(b, e, nowMs)
 		}
 	}
@@ -221,7 +221,8 @@ func (p *Planner) Settle(samples []Sample, offsetsTopic meta.UUID, nowMs int64) 
 			b.Start = max(b.Start, s.Start)
 			b.Cut = s.Cut
 			for ; len(b.Extents) > 0 && b.Extents[0].End <= floor(b, s); b.Extents = b.Extents[1:] {
-				if b.Extents[0].End <= b.Start {
+				// Keep a partly deleted extent too. An upload begins at the log start, so tiered storage may have only its rest.
+				if b.Extents[0].Base < b.Start {
 					addDeleted(b, b.Extents[0], nowMs)
 				}
 			}
