@@ -41,6 +41,10 @@ func (s *Node) HandleFact(fact any) {
 		s.noteProducerWrite(partitionOfFolder(Base(f.Path)), f.LastOffset)
 	case storage.ProducersExpired:
 		s.noteExpiry(partitionOfFolder(Base(f.Path)), f.LogEnd, f.IDs)
+	case storage.ProducersDropped:
+		if g := s.r.Monitor; g != nil {
+			g.restarting(s, partitionOfFolder(Base(f.Path)), f.Offset)
+		}
 	case storage.ProducersForgotten:
 		s.noteForgetting(partitionOfFolder(Base(f.Path)), f)
 	}

@@ -11,6 +11,12 @@ func (g *Monitor) readStart(s *Node, name string) {
 	}
 }
 
+// restarting records that s begins to empty its log and to restart it at offset. Until it has done so, its files end
+// below that offset. That loses nothing as far as some replica has deleted the records before.
+func (g *Monitor) restarting(s *Node, name string, offset int64) {
+	g.Replicas.Starts(s.ID, name, min(offset, g.starts[name]))
+}
+
 // HighestStart returns the highest log start offset that any node has had for the named partition, including
 // the offset now on the disk of s. ok is false if the partition is not in the clients' history. The result is
 // unreliable then, because a workload may have written that partition's files directly.
