@@ -42,9 +42,8 @@ func Probe(t *task.T, s objstore.Store, name string, entropy func([]byte)) error
 		}
 		return v, err
 	}
-	refuses := func(header string, cond objstore.Condition) error {
-		// One accepted write proves nothing. If the first write was retried, a late attempt brings its ETag back.
-		for range verdicts {
+	refuses := func(header string, cond objstore.Condition, attempts int) error {
+		for range attempts {
 			if _, err := put(cond); errors.Is(err, objstore.ErrPrecondition) {
 				return nil
 			} else if err != nil {
@@ -57,13 +56,14 @@ func Probe(t *task.T, s objstore.Store, name string, entropy func([]byte)) error
 	if err != nil {
 		return err
 	}
-	if err := refuses("If-None-Match", objstore.IfAbsent()); err != nil {
+	if err := refuses("If-None-Match", objstore.IfAbsent(), 1); err != nil {
 		return err
 	}
 	if _, err := put(objstore.IfVersion(first)); err != nil {
 		return fmt.Errorf("a write with If-Match and the current ETag failed: %w", err)
 	}
-	if err := refuses("If-Match", objstore.IfVersion(first)); err != nil {
+	// One accepted write proves nothing here. If the first write was retried, a late attempt brings its ETag back.
+	if err := refuses("If-Match", objstore.IfVersion(first), verdicts); err != nil {
 		return err
 	}
 	if _, _, err := s.List(t, key, "", t.Deadline(RequestTimeout)); err != nil {
