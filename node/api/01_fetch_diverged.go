@@ -32,7 +32,7 @@ func (op *fetchOp) diverged(target *fetchsession.Target, result *wire.FetchResul
 	var epoch int32
 	var end int64
 	if target.Leads && op.fromReplica() {
-		epoch, end = replicaEpochEnd(target, result)
+		epoch, end = replicaEpochEnd(target, op.ReplicaID, result)
 	} else {
 		epoch, end = log.EndOffsetForEpoch(requested.LastFetchedEpoch)
 	}
@@ -58,7 +58,10 @@ func (op *fetchOp) diverged(target *fetchsession.Target, result *wire.FetchResul
 // If that is exactly the leader's log start, and the leader does not know the epoch of the preceding offset,
 // it cannot verify the follower's earlier records. It then returns one offset less, so that the follower
 // counts as diverged and does not join the ISR with unverified records.
-func replicaEpochEnd(target *fetchsession.Target, result *wire.FetchResult) (epoch int32, end int64) {
+//
+// The exception is a follower whose producer state the leader needs. The metadata shows that it had the committed
+// records, and those include all below the log start.
+func replicaEpochEnd(target *fetchsession.Target, follower int32, result *wire.FetchResult) (epoch int32, end int64) {
 	requested := target.Request
 	log := target.Replica.Log()
 
@@ -72,7 +75,8 @@ func replicaEpochEnd(target *fetchsession.Target, result *wire.FetchResult) (epo
 	start := log.LogStartOffset()
 	result.ChecksStart = start > 0
 	endsAtStart := start > 0 && end == start
-	if endsAtStart && requested.LogStart < start && log.EpochAt(start-1) < 0 {
+	unverified := endsAtStart && requested.LogStart < start && log.EpochAt(start-1) < 0
+	if unverified && !target.Replica.NeedsProducerStateOf(follower) {
 		end--
 	}
 	return epoch, end

@@ -1,9 +1,11 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
 
 	"seedlog/node/event"
+	"seedlog/node/internal/rpc/producersync"
 	"seedlog/node/partition"
 )
 
@@ -165,4 +167,7 @@ func (e FetchRefused) Fields(f *event.Fields) {
 	partitionFields(f, e.Topic, e.Partition)
 	f.Int("code", int64(e.Code))
 	f.Err(e.Err)
+	if errors.Is(e.Err, producersync.ErrNotReady) {
+		f.Str("remedy", "start the partition's other replicas; a leader that has lost its producer state waits up to five minutes for theirs")
+	}
 }

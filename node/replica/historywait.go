@@ -1,7 +1,7 @@
 package replica
 
-// This file keeps a leader's loss of producer state from spreading to the followers that rebuild their logs. The overview
-// of retries is in storage/producer/doc.go.
+// This file keeps a leader's loss of producer state from spreading to its followers. The overview of retries is
+// in storage/producer/doc.go.
 
 import (
 	"slices"
@@ -17,7 +17,7 @@ import (
 // The follower does not fetch until it has an answer. With the incomplete state it would join the ISR. That could reach
 // min.insync.replicas, or complete a reassignment, without any ISR member that recognizes the earlier batches.
 func (p *Partition) AwaitsProducerState(t *task.T, follower int32) bool {
-	// Only the batches from before the loss are unknown, and their retries end with the delivery timeout.
+	// Only the batches from before the loss are unknown, and most clients give them up within this time.
 	recent := storage.ProducerHistory{Log: p.log}.LostWithin(t, absentReplicaTimeout)
 	if !recent || p.env.dial == nil {
 		return false
@@ -34,13 +34,26 @@ func (p *Partition) AwaitsProducerState(t *task.T, follower int32) bool {
 	return awaits
 }
 
+// NeedsProducerStateOf reports whether this leader lacks producer state, and the follower had all committed batches. Such a
+// follower must not be told to empty its log, because it may have the last copy of that state.
+func (p *Partition) NeedsProducerStateOf(follower int32) bool {
+	_, missing := storage.ProducerHistory{Log: p.log}.Missing()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return missing && p.leader != nil && slices.Contains(hadAllCommitted(p.brokers.state), follower)
+}
+
+// hadAllCommitted lists the replicas that the high watermark has not passed, unless they have lost files since.
+func hadAllCommitted(state *meta.Partition) []int32 {
+	return slices.Concat(state.ISR, state.ELR, state.LastKnownELR)
+}
+
 // defers reports whether a leader with incomplete producer state lets the given follower wait for a better answer.
 func (h *historySearch) defers(state *meta.Partition, follower int32) bool {
-	// These replicas had all committed batches. If one of them asks, two have lost the state, and waiting would only stop writes.
-	complete := slices.Concat(state.ISR, state.ELR, state.LastKnownELR)
+	complete := hadAllCommitted(state)
 	switch {
 	case slices.Contains(complete, follower):
-		return false
+		return false // two of them have lost the state, so waiting would only stop writes
 	case len(state.ISR) > 1:
 		return h.answered <= state.PartitionEpoch
 	}

@@ -65,7 +65,7 @@
 //	storage/producerhistory.go            exporting and importing the state
 //	storage/internal/folder/producers.go  loading the state from snapshots and segments
 //	node/replica/producerhistory.go       when a replica asks others for the state, and producercensus.go for a census
-//	node/replica/historywait.go           when a leader without the state lets a follower wait
+//	node/replica/historywait.go           how a leader without the state treats its followers
 //	node/replica/refusals.go              which error a gap gets
 //	node/internal/rpc/producersync        the requests between replicas
 //	node/api/internal/refused             refusals that a connection remembers, even before the log exists

@@ -2,6 +2,7 @@ package replication
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"time"
 
@@ -76,19 +77,19 @@ func (s sequencer) deleteEight(node int32) {
 	})
 }
 
-// restartWithout stops node, removes the partition's files whose names end in suffix, and starts the node
-// again.
-func (s sequencer) restartWithout(node int32, suffix string) {
+// restartWithout stops node, removes the partition's files whose names end in one of the suffixes, and starts
+// the node again.
+func (s sequencer) restartWithout(node int32, suffixes ...string) {
 	s.Stop(node)
 	dir, _, _ := script.LocateReplica(s.Node(node), "t-0")
 	removed := 0
 	for _, in := range s.Node(node).Disk.List(dir + "/t-0") {
-		if strings.HasSuffix(in.Name, suffix) {
+		if slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(in.Name, suffix) }) {
 			s.Node(node).Disk.RemoveFile(dir + "/t-0/" + in.Name)
 			removed++
 		}
 	}
-	s.Must(removed > 0, checker.ProducerStateMatchesLog, "node %d has no %s file", node, suffix)
+	s.Must(removed > 0, checker.ProducerStateMatchesLog, "node %d has no %s file", node, suffixes)
 	s.Start(node)
 }
 
@@ -256,15 +257,20 @@ func retriesAfterLostSnapshots(r *harness.Run) {
 }
 
 func rebuiltReplicaAwaitsProducers(r *harness.Run) {
+	r.Set("log.initial.task.delay.ms", "1000")
+	r.Set("log.retention.check.interval.ms", "1000")
 	script.Cluster(r, script.SixNodes(1), func(sc *script.Script) {
 		s := sequencer{sc, sc.ReplicatedTopic("t", []int32{4, 5},
 			[2]string{"internal.segment.bytes", "1200"}, [2]string{"retention.ms", "-1"}, [2]string{"min.insync.replicas", "2"})}
 		s.sendEight(4, -1)
-		s.deleteEight(4)
 
-		// A reassignment replaces node 5, which alone has the producers.
+		// A reassignment replaces node 5, which alone has the producers. The leader cannot confirm its last epoch either.
 		s.Stop(5)
-		s.restartWithout(4, ".snapshot")
+		s.deleteEight(4)
+		s.Until("the last segment is deleted", 20*time.Second, func() bool {
+			return s.Node(4).Incarnation().Node.Replicas()[0].Log().Segments()[0].BaseOffset == 8
+		})
+		s.restartWithout(4, ".snapshot", "leader-epoch-checkpoint")
 		s.AwaitLeader(s.topic, 4)
 		s.Reassign(s.topic, []int32{4, 6})
 		s.Wait(5 * time.Second)
