@@ -59,8 +59,8 @@ func (op *fetchOp) diverged(target *fetchsession.Target, result *wire.FetchResul
 // it cannot verify the follower's earlier records. It then returns one offset less, so that the follower
 // counts as diverged and does not join the ISR with unverified records.
 //
-// The exception is a follower whose producer state the leader needs. The metadata shows that it had the committed
-// records, and those include all below the log start.
+// The exception is a follower whose producer state the leader needs. Unless a second node has lost data, that
+// follower has the committed records, and those include all below the log start.
 func replicaEpochEnd(target *fetchsession.Target, follower int32, result *wire.FetchResult) (epoch int32, end int64) {
 	requested := target.Request
 	log := target.Replica.Log()

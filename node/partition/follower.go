@@ -127,6 +127,7 @@ func (d Decision) String() string {
 //
 //   - The leader cannot confirm records that it has deleted. If a truncation would keep only those, the follower
 //     restarts with an empty log at the leader's log start. See [Answer.ChecksStart] for a log that ends exactly there.
+//     A leader may accept such a log unconfirmed if it needs its producer state; see node/replica/historywait.go.
 //   - Removed records that may have been committed, as after an unclean election, are saved in a -stray folder.
 //     See docs/decisions/0111-one-policy-destroys-records.md.
 //   - Messages of magic 0 and 1 have no epoch. node/api/01_fetch_epochless.go compares those.

@@ -168,6 +168,6 @@ func (e FetchRefused) Fields(f *event.Fields) {
 	f.Int("code", int64(e.Code))
 	f.Err(e.Err)
 	if errors.Is(e.Err, producersync.ErrNotReady) {
-		f.Str("remedy", "start the partition's other replicas; a leader that has lost its producer state waits up to five minutes for theirs")
+		f.Str("remedy", "check the leader's log, and start any stopped replica: a leader without producer state waits five minutes for its copy")
 	}
 }

@@ -43,7 +43,8 @@ func (p *Partition) NeedsProducerStateOf(follower int32) bool {
 	return missing && p.leader != nil && slices.Contains(hadAllCommitted(p.brokers.state), follower)
 }
 
-// hadAllCommitted lists the replicas that the high watermark has not passed, unless they have lost files since.
+// hadAllCommitted lists the replicas that the high watermark has not passed. That holds while only one node has lost
+// data. After another loss, the last known ELR may also list replicas that an election merely had to compare.
 func hadAllCommitted(state *meta.Partition) []int32 {
 	return slices.Concat(state.ISR, state.ELR, state.LastKnownELR)
 }

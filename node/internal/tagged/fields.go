@@ -5,7 +5,8 @@ package tagged
 // once it is released. Tests and docs/internals/protocol-tags.md use these comments.
 const (
 	// ChecksStart promises that the leader checks for divergence even at its log start. If a follower's log ends
-	// exactly there, the leader reports a diverging epoch unless it can confirm the follower's last record.
+	// exactly there, the leader reports a diverging epoch unless it can confirm the follower's last record, or needs
+	// that follower's producer state.
 	ChecksStart Flag = 10000 // Fetch response partition
 	// HandOver asks for the election of another in-sync replica. The proposal itself changes nothing.
 	HandOver Flag = 10000 // AlterPartition request partition
