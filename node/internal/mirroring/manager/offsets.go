@@ -338,5 +338,10 @@ func (o *offsetCopier) copyFinal(t *task.T, links []*link.Link, dryRun bool, r *
 	if s.Failure != nil {
 		return s.Failure
 	}
+
+	// The writer skips a group that has left this broker meanwhile, and the new coordinator may not have copied it either.
+	if link.Leadership(o.Image().Topic(meta.OffsetsTopic)) != r.Coordinators && coordinators != nil {
+		return errors.New("a group coordinator of this cluster has moved")
+	}
 	return nil
 }
