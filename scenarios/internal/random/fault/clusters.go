@@ -5,7 +5,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/meta"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/sim/simnet"
 )
 
 // NewLinkedPlan is like NewContractPlan, for one of two clusters. It picks fewer faults, and adds some on the links
@@ -16,6 +20,7 @@ func NewLinkedPlan(r, other *harness.Run, rng *rand.Rand, withMistakes bool) *Pl
 	p.enable(rng, rng.IntN(2), slices.Concat(retryFaults(), kindsNamed("triggered", "leader-flips")))
 	p.enable(rng, rng.IntN(3), kindsNamed("store-errors", "store-outage", "store-errors-at-start"))
 	p.enable(rng, rng.IntN(3)/2, []kind{{name: "cluster-links", fault: clusterLinks{other}}})
+	p.enable(rng, rng.IntN(3)/2, []kind{{name: "coordinator-leaves-copy", fault: when{anyRun, (*Plan).moveCopyingCoordinator}}})
 	if withMistakes {
 		p.enable(rng, rng.IntN(3)/2, mistakes())
 	}
@@ -47,4 +52,35 @@ func (f clusterLinks) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 		}
 	}
 	return fired, effective
+}
+
+// moveCopyingCoordinator waits until a broker asks the other cluster for group offsets. It delays the responses, and moves
+// that broker's group coordinators away meanwhile.
+func (p *Plan) moveCopyingCoordinator(rng *rand.Rand) (fired, effective bool) {
+	var s *harness.Server
+	asks := func(x signal) bool {
+		i := slices.IndexFunc(p.Run.Servers, func(o *harness.Server) bool { return o.Name == x.machine })
+		if i < 0 || x.source != fromNetwork || x.message != (messageKind{key: kmsg.OffsetFetch}) {
+			return false
+		}
+		s = p.Run.Servers[i]
+		return true
+	}
+	move := func() {
+		moved := false
+		for _, m := range movableLeaderships(p.Run, s) {
+			if m.Topic == meta.OffsetsTopic {
+				p.elect(m, m.ISR[(slices.Index(m.ISR, s.ID)+1)%len(m.ISR)])
+				moved = true
+			}
+		}
+		p.Run.CountFault("coordinator-leaves-copy", moved)
+	}
+
+	p.on(asks, func(signal) {
+		d := harness.LogUniform(rng, 20*time.Millisecond, 300*time.Millisecond)
+		p.disturb(messageKind{key: kmsg.OffsetFetch, response: true}, "", s.Name, simnet.Fate{Delay: d}, d)
+		p.After(0, move)
+	})
+	return false, false
 }
