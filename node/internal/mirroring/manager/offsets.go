@@ -317,6 +317,10 @@ func (o *offsetCopier) copyFinal(t *task.T, links []*link.Link, dryRun bool, r *
 		return f
 	}
 	found.compare(o.Image(), s, links)
+	if !dryRun {
+		// These are older than what is stored now. Drop them even without a group to copy, because a group may move back here.
+		o.safe, o.held = nil, nil
+	}
 	switch {
 	case len(s.Groups) == 0:
 	case coordinators == nil: // no group of this cluster is in the way
@@ -325,9 +329,6 @@ func (o *offsetCopier) copyFinal(t *task.T, links []*link.Link, dryRun bool, r *
 			return errNoOffsetsTopic
 		}
 	default:
-		if !dryRun {
-			o.safe, o.held = nil, nil // these are older than what is stored now
-		}
 		if f := w.readShareStates(t, s); f != nil {
 			return f
 		}
