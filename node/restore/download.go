@@ -170,7 +170,7 @@ func (d *downloader) fetch(t *task.T, x *rebuild.Download, buf []byte) (parts, d
 					parts[i] = buf[from:to]
 				} else if parts[i] == nil {
 					// Keep the best read, because one may have been damaged further on its way.
-					if read := buf[min(from, n):min(to, n)]; damaged[i] == nil || rebuild.IntactBytes(*e, read) > rebuild.IntactBytes(*e, damaged[i]) {
+					if read := buf[min(from, n):min(to, n)]; damaged[i] == nil || rebuild.LessDamaged(*e, read, damaged[i]) {
 						damaged[i] = read
 					}
 					err = fmt.Errorf("%s: %w", key, remotelog.ErrDamaged)

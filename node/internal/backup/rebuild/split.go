@@ -34,9 +34,11 @@ func Split(e catalog.Extent, data []byte, previousEpoch int32) (parts []catalog.
 	}
 	for i, b := range batches {
 		limit := e.End
+		nextPos := int(e.Bytes)
 		nextEpoch := e.LastEpoch
 		if i+1 < len(batches) {
 			limit = batches[i+1].BaseOffset
+			nextPos = batches[i+1].pos
 			nextEpoch = batches[i+1].LeaderEpoch
 		}
 		maxEpoch := min(max(nextEpoch, minEpoch), e.LastEpoch)
@@ -44,7 +46,8 @@ func Split(e catalog.Extent, data []byte, previousEpoch int32) (parts []catalog.
 		previousEpoch = b.LeaderEpoch
 		adjoinsPrevious := b.BaseOffset == next
 		afterGap := b.BaseOffset > next
-		adjoinsNext := b.NextOffset() == limit && (afterGap || b.pos == 0)
+		touchesNext := b.pos+b.Size() == nextPos // otherwise a lost batch needs offsets in between
+		adjoinsNext := touchesNext && b.NextOffset() == limit && (afterGap || b.pos == 0)
 		betweenGaps := afterGap && b.NextOffset() < limit
 		placed := adjoinsPrevious || adjoinsNext || (damageFound && betweenGaps)
 		endFits := next < b.NextOffset() && b.NextOffset() <= e.End
@@ -72,8 +75,19 @@ func Split(e catalog.Extent, data []byte, previousEpoch int32) (parts []catalog.
 	return parts
 }
 
-// IntactBytes returns the size of the batches that Split keeps.
-func IntactBytes(e catalog.Extent, data []byte) (bytes uint32) {
+// LessDamaged reports whether a is a better read of a damaged extent than b. Valid checksums count first. A read that has
+// lost a batch on its way may keep more bytes, but only because that batch would have exposed its neighbor's wrong offset.
+func LessDamaged(e catalog.Extent, a, b []byte) bool {
+	_, validA := scan(a)
+	_, validB := scan(b)
+	if validA != validB {
+		return validA > validB
+	}
+	return intactBytes(e, a) > intactBytes(e, b)
+}
+
+// intactBytes returns the size of the batches that Split keeps.
+func intactBytes(e catalog.Extent, data []byte) (bytes uint32) {
 	for _, part := range Split(e, data, record.NoLeaderEpoch) {
 		bytes += part.Bytes
 	}

@@ -61,3 +61,21 @@ func TestADamagedEpochIsNotKeptInAFirstExtent(t *testing.T) {
 		}
 	}
 }
+
+func TestAShortReadDoesNotHideAWrongOffset(t *testing.T) {
+	first, _ := record.AppendBatch(nil, record.NewOptions(0), nil, make([]record.Record, 4)...)
+	second, _ := record.AppendBatch(nil, record.NewOptions(4), nil, record.Record{})
+	record.Stamp(first, 1, 5) // the base offset should be 0
+	record.Stamp(second, 4, 5)
+	whole := slices.Concat(first, second)
+
+	e := catalog.Extent{End: 5, Pack: 1, Bytes: uint32(len(whole)), LastEpoch: 5}
+	if parts := Split(e, first, 5); len(parts) != 1 || !parts[0].Stale {
+		t.Errorf("the first batch took the second one's offset: %+v", parts)
+	}
+
+	e.End = 9 // after compaction, only the second batch shows that the first is misplaced
+	if LessDamaged(e, first, whole) || !LessDamaged(e, whole, first) {
+		t.Error("the short read counts as the better one")
+	}
+}
