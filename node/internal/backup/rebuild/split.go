@@ -1,6 +1,8 @@
 package rebuild
 
 import (
+	"slices"
+
 	"seedlog/node/internal/backup/catalog"
 	"seedlog/storage/record"
 )
@@ -44,7 +46,7 @@ func Split(e catalog.Extent, data []byte, previousEpoch int32) (parts []catalog.
 		maxEpoch := min(max(nextEpoch, minEpoch), e.LastEpoch)
 		epochTrusted := damageFound || b.LeaderEpoch == previousEpoch || b.LeaderEpoch == nextEpoch || b.LeaderEpoch == e.LastEpoch
 		previousEpoch = b.LeaderEpoch
-		adjoinsPrevious := b.BaseOffset == next
+		adjoinsPrevious := b.pos == pos && b.BaseOffset == next
 		afterGap := b.BaseOffset > next
 		touchesNext := b.pos+b.Size() == nextPos // otherwise a lost batch needs offsets in between
 		adjoinsNext := touchesNext && b.NextOffset() == limit && (afterGap || b.pos == 0)
@@ -78,6 +80,9 @@ func Split(e catalog.Extent, data []byte, previousEpoch int32) (parts []catalog.
 // LessDamaged reports whether a is a better read of a damaged extent than b. Valid checksums count first. A read that has
 // lost a batch on its way may keep more bytes, but only because that batch would have exposed its neighbor's wrong offset.
 func LessDamaged(e catalog.Extent, a, b []byte) bool {
+	if slices.Equal(a, b) {
+		return false
+	}
 	_, validA := scan(a)
 	_, validB := scan(b)
 	if validA != validB {

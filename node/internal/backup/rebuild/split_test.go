@@ -62,6 +62,15 @@ func TestADamagedEpochIsNotKeptInAFirstExtent(t *testing.T) {
 	}
 }
 
+func TestABatchDoesNotTakeTheOffsetOfALostPredecessor(t *testing.T) {
+	second, _ := record.AppendBatch(nil, record.NewOptions(1), nil, record.Record{})
+	record.Stamp(second, 0, 5) // the base offset should be 1
+	data := slices.Concat(make([]byte, len(second)), second)
+	if parts := Split(catalog.Extent{End: 2, Pack: 1, Bytes: uint32(len(data)), LastEpoch: 5}, data, 5); len(parts) != 1 || !parts[0].Stale {
+		t.Errorf("got %+v", parts)
+	}
+}
+
 func TestAShortReadDoesNotHideAWrongOffset(t *testing.T) {
 	first, _ := record.AppendBatch(nil, record.NewOptions(0), nil, make([]record.Record, 4)...)
 	second, _ := record.AppendBatch(nil, record.NewOptions(4), nil, record.Record{})
