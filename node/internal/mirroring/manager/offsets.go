@@ -229,6 +229,16 @@ func (o *offsetCopier) hold(t *task.T, s *snapshot, links []*link.Link, until cl
 	}
 }
 
+// forget keeps the snapshot's offsets from being stored for the given mirrors. Those of other mirrors keep their turn.
+func (s *snapshot) forget(links []*link.Link) {
+	if s == nil {
+		return
+	}
+	for _, l := range links {
+		delete(s.ids, l.Name)
+	}
+}
+
 // rewindTo takes the offsets that are lower in a newer snapshot. A group that was moved back needs no outputs.
 func (s *snapshot) rewindTo(newer *snapshot) {
 	if s == nil {
@@ -318,8 +328,10 @@ func (o *offsetCopier) copyFinal(t *task.T, links []*link.Link, dryRun bool, r *
 	}
 	found.compare(o.Image(), s, links)
 	if !dryRun {
-		// These are older than what is stored now. Drop them even without a group to copy, because a group may move back here.
-		o.safe, o.held = nil, nil
+		// These are older than what is stored now. That matters even without a group to copy, because a group may move back here.
+		for _, older := range append(slices.Clone(o.held), o.safe) {
+			older.forget(links)
+		}
 	}
 	switch {
 	case len(s.Groups) == 0:
