@@ -4,6 +4,7 @@ package logmodel
 
 import (
 	"errors"
+	"time"
 
 	"seedlog/clock/task"
 	"seedlog/sim/model"
@@ -54,7 +55,9 @@ func (m *spec) endBelow(offset int64) int64 {
 func (p *process) restartAt() {
 	p.empty(model.Range(p.mc.t, "offset", max(p.start-3, 0), p.end+5))
 	history := storage.ProducerHistory{Log: p.l}
-	if _, missing := history.Missing(); !missing || p.plain || !p.mc.t.OneIn(2, "import") {
+	_, missing := history.Missing()
+	ensure(history.LostWithin(p.t, time.Hour) == missing && !history.LostWithin(p.t, 0), "the loss of the producers has a wrong age")
+	if !missing || p.plain || !p.mc.t.OneIn(2, "import") {
 		return
 	}
 	const id = 99
@@ -64,6 +67,7 @@ func (p *process) restartAt() {
 	leader.SetEnd(p.start)
 	check(history.Import(p.t, leader))
 	ensure(p.l.HasProducer(id), "the imported producer is unknown")
+	ensure(!history.LostWithin(p.t, time.Hour), "the producers still count as lost after the import")
 }
 
 func (p *process) empty(at int64) {
