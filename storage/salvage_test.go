@@ -7,6 +7,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
@@ -76,6 +77,28 @@ func TestSalvageKeepsTheBatchBetweenAGapAndADamagedOffset(t *testing.T) {
 		ensure(len(found) == 1 && found[0].Restored, "found %+v", found)
 		got := storedOffsets(tk, loadReplica(tk, env, 1))
 		ensure(slices.Equal(got, want), "offsets %v", got)
+	})
+}
+
+func TestALogThatEndsWithGivenUpOffsetsOpensWithoutItsCheckpoints(t *testing.T) {
+	m := newMachine(t, 7)
+	m.boot(func(tk *task.T, env Env) {
+		uncompacted := Config{IndexIntervalBytes: 200}
+		l := must(openDir(tk, env, "/data/1").Create(tk, "a", [16]byte{1}, 0, uncompacted))
+		batch := must(record.AppendBatch(nil, record.NewOptions(0), nil, make([]record.Record, 3)...))
+		record.Stamp(batch, 0, 2)
+		must(l.AppendFetched(tk, 2, batch))
+		check(l.Dir().CloseClean(tk, 1))
+
+		// The repair leaves an empty batch at offset 2, which differs from the expected offset 0 in one bit.
+		m.d.FlipBits(layout.SegmentName(l.Path(), 0, layout.LogSuffix), int64(len(batch)-1), 1)
+		must(Salvage(tk, env, l.Path(), false))
+		for _, name := range []string{checkpoint.RecoveryPointFile, "replication-offset-checkpoint", ".kafka_cleanshutdown"} {
+			m.d.RemoveFile("/data/1/" + name)
+		}
+
+		l = must(openDir(tk, env, "/data/1").Load(tk, func(string, [16]byte) Config { return uncompacted }, nil))[0]
+		ensure(l.Err() == nil && l.LogEndOffset() == 3, "the log ends at %d: %v", l.LogEndOffset(), l.Err())
 	})
 }
 

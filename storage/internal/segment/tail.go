@@ -15,7 +15,8 @@ import (
 type Tail struct {
 	Offset, Pos int64
 	WholeBatch  bool // the tail may start with a batch that is complete but corrupt
-	// GapFrom and GapTo are the offsets that are skipped directly before the last intact batch, or both 0.
+	// GapFrom and GapTo are the offsets that are skipped directly before the last intact batch, or both 0. They are
+	// also 0 if that batch is the placeholder with which a repair ends the offsets that it gives up.
 	GapFrom, GapTo int64
 }
 
@@ -42,7 +43,8 @@ func (s *Segment) FindTail(t *task.T) (tail Tail, err error) {
 			switch {
 			case err == nil && follows:
 				next := Tail{Offset: b.NextOffset(), Pos: b.End()}
-				if pos == tail.Pos && b.Magic == record.MagicV2 && b.BaseOffset > tail.Offset {
+				placeholder := b.Count == 0 && b.LastOffsetDelta == 0 && !b.HasProducerID()
+				if pos == tail.Pos && b.Magic == record.MagicV2 && b.BaseOffset > tail.Offset && !placeholder {
 					next.GapFrom, next.GapTo = tail.Offset, b.BaseOffset
 				}
 				tail = next
