@@ -187,6 +187,13 @@ func (c *Cleanup) repaired(s *Node, swap string) {
 			start = max(start, o.Recovery.ReadCheckpoint(dir + "/log-start-offset-checkpoint")[name])
 		}
 	}
+	if g := c.r.Monitor; g != nil { // a DeleteRecords that has timed out may be recorded, although no replica has applied it yet
+		g.refreshMetadata()
+		if m := g.Quorum.State.Named(name); m != nil {
+			start = max(start, m.DeletedBelow)
+		}
+	}
+
 	before, _ := s.Segments.Segment(strings.TrimSuffix(swap, ".swap"))
 	after, _ := s.Disk.ReadFile(swap)
 	kept, _, _ := logfile.Scan(after)
