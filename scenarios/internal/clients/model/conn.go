@@ -26,6 +26,8 @@ type Client struct {
 	client.Env
 	Run *harness.Run
 	T   *task.T
+
+	idleSteps int // how many steps in a row have taken no time
 }
 
 // conn is a connection to one process. After the first error every call fails.
@@ -116,7 +118,18 @@ func (c *Client) step(kind string, operations ...func()) {
 	for i := range names {
 		names[i] = kind + strconv.Itoa(i)
 	}
+	before := c.T.Now()
 	operations[slices.Index(names, c.Operation(names...))]()
+
+	// A Repertoire may have only operations that return at once, such as a request on a closed connection. The client must
+	// then let time pass, or its loop would never end.
+	const idleStepsMax = 100
+	c.idleSteps++
+	if c.T.Now() != before {
+		c.idleSteps = 0
+	} else if c.idleSteps > idleStepsMax {
+		c.rest(time.Second)
+	}
 }
 
 func pick[T any](rng *rand.Rand, from ...T) T { return from[rng.IntN(len(from))] }
