@@ -300,9 +300,15 @@ func (s *session) park(t *task.T, until clock.Instant, ignored int) (offers []of
 	wait := s.contenders == 0 && !s.pauseChanged && len(s.ready) <= ignored
 	s.parked = wait
 	s.mu.Unlock()
-	if wait {
+
+	switch {
+	case wait && ignored > 0:
+		// The fetch polls the entries that are ready already, so it may read their logs whenever this wait ends.
+		s.changed.Sleep(t, seen, until)
+	case wait:
 		s.changed.Wait(t, seen, until)
 	}
+
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	offers = s.offers
