@@ -2,6 +2,7 @@ package sched
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"seedlog/clock"
@@ -91,10 +92,24 @@ func (s *Scheduler) nudge(p *proc) (work string) {
 		work = s.nudgeStep(next)
 		p.nudged = false
 		if work != "" {
-			return next.t.Name() + " " + work
+			return next.t.Name() + " " + work + s.nextWait(next)
 		}
 	}
 	return "the process stays busy"
+}
+
+// nextWait says where p waits now, because a name such as that of a connection's task does not tell what it was doing.
+func (s *Scheduler) nextWait(p *proc) string {
+	var frames []string
+	for line := range strings.Lines(s.stackOf(p)) {
+		frames = append(frames, strings.TrimSpace(line))
+	}
+	if len(frames) == 0 {
+		return ""
+	}
+
+	// A signature has only the first line of a message, and must not change with the callers.
+	return "\nand then waits in " + strings.Join(frames, ", from ")
 }
 
 // nudgeStep runs p until it waits, and describes the work that it did, or returns "".

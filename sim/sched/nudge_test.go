@@ -1,6 +1,7 @@
 package sched_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -80,6 +81,22 @@ func TestANudgeFindsWorkThatWokeNoTask(t *testing.T) {
 				t.Errorf("%s, with pending=%v: the nudge returned %v", c.name, pending, err)
 			}
 		}
+	}
+}
+
+func TestANudgeSaysWhereTheTaskWaits(t *testing.T) {
+	s, rt := world(t, sched.Calm())
+	spawn(rt, "sleeper", func(t *task.T) {
+		t.Park(clock.Never)
+		t.Park(t.Now().Add(time.Minute))
+	})
+
+	var err error
+	s.At(s.Now().Add(time.Second), func() { _, err = rt.NudgeIfIdle() })
+	s.Run(nil, s.Now().Add(2*time.Second))
+
+	if err == nil || !strings.Contains(err.Error(), "nudge_test.go:") {
+		t.Errorf("the error does not name the waiting code: %v", err)
 	}
 }
 
