@@ -27,47 +27,17 @@ type worker struct {
 	used time.Duration // processor time of the seeds that the process has finished
 	in   io.WriteCloser
 	out  *bufio.Reader
-	err  *tail
+	err  *errorOutput
 }
 
 func workerOf(binary string) *worker {
 	return &worker{binary: binary, env: []string{"GOMAXPROCS=1"}}
 }
 
-// tail keeps the end of what a process writes to its standard error.
-type tail struct {
-	mu  sync.Mutex
-	buf []byte
-}
-
-const tailBytes = 64 << 10
-
-func (t *tail) Write(p []byte) (int, error) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.buf = append(t.buf, p...)
-	if n := len(t.buf); n > tailBytes {
-		t.buf = append(t.buf[:0], t.buf[n-tailBytes:]...)
-	}
-	return len(p), nil
-}
-
-func (t *tail) reset() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.buf = t.buf[:0]
-}
-
-func (t *tail) String() string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return string(t.buf)
-}
-
 func (w *worker) start() error {
 	w.cmd = exec.Command(w.binary, append([]string{"worker"}, w.args...)...)
 	w.cmd.Env = append(os.Environ(), w.env...)
-	w.err = new(tail)
+	w.err = new(errorOutput)
 	w.used = 0
 	w.cmd.Stderr = w.err
 	var err error
