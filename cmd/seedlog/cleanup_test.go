@@ -65,6 +65,21 @@ func TestARestorePausesCleanupAndPrintsWhatItChanges(t *testing.T) {
 	s.awaitExpiry("clicks")
 }
 
+func TestCleanupStatusCountsAPartitionWithoutACommittedOffset(t *testing.T) {
+	t.Parallel()
+	store := t.TempDir()
+	old := startDev(t, 1, "-1s", append(tieredSettings(store), backupEnabled)...).shell()
+	old.expect(0, "", "topic create clicks", "")
+	old.expect(0, numbered(0, 10), "produce clicks", "")
+	old.expect(0, "", "group seek billing --topic clicks --to 10", "")
+	old.expect(0, "", "topic alter clicks --partitions 2", "")
+	old.expect(0, numbered(0, 7), "produce clicks --partition 1", "")
+	old.expect(0, "", "cluster backup", "")
+
+	s := startRehearsal(t, "--source-dir", store).shell()
+	s.shows("cluster cleanup status", "LAG billing Empty clicks 7")
+}
+
 func TestAForcedPromotionPausesCleanupForTheChosenTime(t *testing.T) {
 	testsize.FullOnly(t)
 	_, _, from, to := startMirroring(t, 1)

@@ -99,10 +99,11 @@ func checkVisible(ctx context.Context, cl *kgo.Client, paused []health.PausedTop
 	return err
 }
 
-// backlogsOf sums a group's lag in the given partitions, which are sorted.
+// backlogsOf sums a group's lag in the given partitions, which are sorted. Where the group reads a topic but has not
+// committed in one of its partitions, all records of that partition count.
 func backlogsOf(d *groups.Description, partitions map[string][]int32) (found []backlog, err error) {
 	lags := map[string]int64{}
-	for _, p := range d.Partitions {
+	for _, p := range slices.Concat(d.Partitions, d.Uncommitted) {
 		switch _, paused := slices.BinarySearch(partitions[p.Topic], p.Partition); {
 		case !paused:
 		case p.End == nil:

@@ -26,6 +26,8 @@ type Description struct {
 	Partitions []*Progress `json:"partitions"`
 	// Unlisted counts the other partitions of the same topics that may have records. They have no member and no committed offset.
 	Unlisted int `json:"-"`
+	// Uncommitted has all partitions of the group's topics that lack a committed offset. Their Lag counts from the log start.
+	Uncommitted []*Progress `json:"-"`
 
 	leftOut map[string][]string // the partitions that Lag leaves out, by reason
 }

@@ -86,7 +86,27 @@ func (d *Description) addOffsets(ctx context.Context, cl *kgo.Client) error {
 			d.leaveOut(end.Topic, end.Partition, end.Err)
 		}
 	})
+	d.Uncommitted = uncommitted(committed, starts, ends)
 	return ctx.Err()
+}
+
+// uncommitted returns the partitions without a committed offset. End and Lag are nil if a partition's bounds are unknown.
+func uncommitted(committed kadm.OffsetResponses, starts, ends kadm.ListedOffsets) (found []*Progress) {
+	ends.Each(func(listed kadm.ListedOffset) {
+		if committedOffset(committed, listed.Topic, listed.Partition) != nil {
+			return
+		}
+
+		p := &Progress{Topic: listed.Topic, Partition: listed.Partition}
+		start := listedOffset(starts, p.Topic, p.Partition)
+		end := listedOffset(ends, p.Topic, p.Partition)
+		if start != nil && end != nil {
+			p.End = end
+			p.Lag = new(max(*end-*start, 0))
+		}
+		found = append(found, p)
+	})
+	return found
 }
 
 // leaveOut notes that d.Lag lacks a partition that may have unread records. err is nil if the group has no offset there.
