@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"seedlog/cmd/internal/testsize"
 	"seedlog/cmd/seedlogtest"
 	"seedlog/node/mirror"
@@ -47,4 +49,50 @@ func TestAPlannedPromotionCopiesAGroupWhoseCoordinatorMoves(t *testing.T) {
 			}
 		})
 	}
+}
+
+func (s *site) moveShareGroup(group string, offset int64) {
+	s.t.Helper()
+	req := kmsg.AlterShareGroupOffsetsRequest{GroupID: group, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{
+		Topic: "t", Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: offset}},
+	}}}
+	for until := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
+		resp, err := req.RequestWith(s.t.Context(), s.client)
+		if err == nil && resp.ErrorCode == 0 && resp.Topics[0].Partitions[0].ErrorCode == 0 {
+			return
+		}
+		if time.Now().After(until) {
+			s.t.Fatalf("moving the share group still returns %+v, %v", resp, err)
+		}
+	}
+}
+
+func (s *site) awaitShareStart(group string, offset int64) {
+	s.t.Helper()
+	req := kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}}
+	s.eventually(func() bool {
+		resp, err := req.RequestWith(s.t.Context(), s.client)
+		return err == nil && len(resp.Groups[0].Topics) == 1 && resp.Groups[0].Topics[0].Partitions[0].StartOffset == offset
+	})
+}
+
+func TestANewCoordinatorFollowsAShareGroupThatIsMovedBack(t *testing.T) {
+	src, dst := startSites(t, 3)
+	src.check(nil, src.produce(src.client, "a", "b", "c"))
+	src.moveShareGroup("workers", 3)
+	dst.ask(request(mirror.Create))
+	dst.awaitShareStart("workers", 3)
+
+	successor := dst.GroupCoordinator("workers")%3 + 1
+	dst.MoveGroupCoordinator("workers", successor)
+
+	// Two copies of another group show that the successor has made a whole pass.
+	dst.MoveGroupCoordinator("witness", successor)
+	for offset := range int64(2) {
+		src.commit("witness", offset+1)
+		dst.awaitCommit("witness", offset+1)
+	}
+
+	src.moveShareGroup("workers", 1)
+	dst.awaitShareStart("workers", 1)
 }

@@ -15,9 +15,12 @@ import (
 	"seedlog/node/internal/share/sharestate"
 )
 
-// copiedStarts holds the start offsets that this broker has given to share groups. Share state cannot mark a copy, so
-// only these may be moved back.
-type copiedStarts map[sharestate.Key]struct{ reported, stored int64 }
+// copiedStarts holds the start offsets that this broker has given to share groups, or has found equal to the source's.
+// Share state cannot mark a copy, so only these may be moved back.
+type copiedStarts map[sharestate.Key]copiedStart
+
+// copiedStart is the start offset that the source has reported, and the one that this cluster has for it.
+type copiedStart struct{ reported, stored int64 }
 
 // sourceKey names the share-partition of an offset in the source.
 func (s *snapshot) sourceKey(id, topic string, partition int32) sharestate.Key {
@@ -100,9 +103,9 @@ func (w shareWriter) store(t *task.T, offsets []mirroredCommit) (out storeResult
 		case next > have, next < have && mayRewind, !exists && have < 0:
 			starts = append(starts, sharegroup.Start{Topic: o.topicID, Partition: o.Partition, Offset: next})
 			changed = append(changed, o.Topic)
-			last.reported = o.Offset
-			last.stored = next
-			copied[keys[i]] = last
+			copied[keys[i]] = copiedStart{reported: o.Offset, stored: next}
+		case have == o.Offset && next == have && !ours: // an earlier coordinator has made this copy
+			copied[keys[i]] = copiedStart{reported: have, stored: have}
 		case next < have:
 			out.Ahead = append(out.Ahead, o.Topic)
 			out.Own = append(out.Own, group.SourceOffset{TopicID: o.topicID, Partition: o.Partition, Offset: have})

@@ -92,7 +92,7 @@ func (c *session) shareStart(topic string) (offset int64, ok bool) {
 	return resp.(*kmsg.DescribeShareGroupOffsetsResponse).Groups[0].Topics[0].Partitions[0].StartOffset, true
 }
 
-// shareDifference compares the share group's start offset in both clusters. Only the broker that has copied an offset
+// shareDifference compares the share group's start offset in both clusters. Only a broker that knows an offset to be a copy
 // moves it back, so the standby's may be higher, provided that a promotion says so.
 func (s *Scenario) shareDifference(c *session, topic *meta.Topic, promoted bool) string {
 	if !s.queue || (promoted && s.shareInDoubt) {
