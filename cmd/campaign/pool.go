@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -86,10 +87,12 @@ func (w *worker) exchange(seed uint64, input string) (*outcome, error) {
 		_ = w.cmd.Wait()
 		state := w.cmd.ProcessState
 		what := "crash"
+		signature := "crash: " + cmp.Or(w.err.reason(), state.String())
 		if hung {
 			what = "hang"
+			signature = what
 		}
-		o := &outcome{Seed: seed, Found: what, Signature: what, Kind: what, CPU: max(0, state.UserTime()+state.SystemTime()-w.used),
+		o := &outcome{Seed: seed, Found: what, Signature: signature, Kind: what, CPU: max(0, state.UserTime()+state.SystemTime()-w.used),
 			Line:   fmt.Sprintf("sim: seed=%d verdict=%s", seed, what),
 			Report: fmt.Sprintf("sim: seed=%d verdict=%s\nthe worker ended with %v\n%s", seed, what, state, w.err.String())}
 		w.cmd = nil
