@@ -59,4 +59,17 @@ func TestOnlyCopyIsReportedAndRepairedByHand(t *testing.T) {
 	start()
 	expect("value-0\nvalue-2\n", "", "consume", "orders", "-o", "start", "-e", "-b", b.Addr)
 	expect("Healthy", "", "cluster", "health", "-b", b.Addr)
+
+	if err := b.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	segments, _ := filepath.Glob(filepath.Join(folder, "*.log"))
+	for _, path := range segments {
+		if err := os.Remove(path); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, errs, code := runSeedlog(t, "", "log", "repair", "--dry-run", folder); code != 0 || !strings.Contains(errs, "a mirror or a backup") {
+		t.Errorf("without segments, the dry run exits with %d and prints %q", code, errs)
+	}
 }

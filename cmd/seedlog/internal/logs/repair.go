@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -44,7 +45,7 @@ With --topic-id, the command only writes a missing or damaged partition.metadata
 				if env := (storage.Env{RT: rt, Disk: osfs.New(osfs.Options{})}); c.Flags().Changed("topic-id") {
 					damaged, err = restoreTopicID(t, env, c.OutOrStdout(), folder, topicID, dryRun)
 				} else {
-					damaged, err = salvage(t, env, c.OutOrStdout(), folder, dryRun)
+					damaged, err = salvage(t, env, c, folder, dryRun)
 				}
 			})
 			if errors.Is(err, disk.ErrLocked) {
@@ -61,10 +62,19 @@ With --topic-id, the command only writes a missing or damaged partition.metadata
 	return c
 }
 
-func salvage(t *task.T, env storage.Env, w io.Writer, folder string, dryRun bool) (damaged bool, err error) {
+const missingSegmentsWarning = `Warning: a mirror or a backup may still have the missing records. If all segments are missing, a repair moves
+the log start past them, and those copies then delete them too. Pause the topic's mirrors and save the
+records before you start the repaired node.`
+
+func salvage(t *task.T, env storage.Env, c *cobra.Command, folder string, dryRun bool) (damaged bool, err error) {
 	found, err := storage.Salvage(t, env, folder, dryRun)
 	if err == nil || len(found) > 0 {
-		printRepair(w, filepath.Base(folder), found, dryRun)
+		printRepair(c.OutOrStdout(), filepath.Base(folder), found, dryRun)
+	}
+
+	missing := func(s storage.Salvaged) bool { return !s.Restored && s.Bytes == 0 }
+	if slices.ContainsFunc(found, missing) {
+		c.PrintErrln(missingSegmentsWarning)
 	}
 	return len(found) > 0, err
 }
