@@ -85,14 +85,34 @@ func TestANewCoordinatorFollowsAShareGroupThatIsMovedBack(t *testing.T) {
 
 	successor := dst.GroupCoordinator("workers")%3 + 1
 	dst.MoveGroupCoordinator("workers", successor)
-
-	// Two copies of another group show that the successor has made a whole pass.
 	dst.MoveGroupCoordinator("witness", successor)
-	for offset := range int64(2) {
-		src.commit("witness", offset+1)
-		dst.awaitCommit("witness", offset+1)
-	}
+	awaitPass(src, dst)
 
 	src.moveShareGroup("workers", 1)
 	dst.awaitShareStart("workers", 1)
+}
+
+func TestAShareGroupKeepsItsOwnProgressWhenTheSourceIsMovedBack(t *testing.T) {
+	src, dst := startSites(t, 1)
+	src.check(nil, src.produce(src.client, "a", "b", "c"))
+	src.moveShareGroup("workers", 1)
+	dst.ask(request(mirror.Create))
+	dst.awaitShareStart("workers", 1)
+
+	dst.moveShareGroup("workers", 3)
+	src.moveShareGroup("workers", 3)
+	awaitPass(src, dst)
+
+	src.moveShareGroup("workers", 0)
+	awaitPass(src, dst)
+	dst.awaitShareStart("workers", 3)
+}
+
+// awaitPass waits until the coordinator of the group "witness" has copied all its groups' present offsets. One copy of
+// the witness would not show that, because that pass may have read the other groups earlier, or may still be storing them.
+func awaitPass(src, dst *site) {
+	for offset := range int64(3) {
+		src.commit("witness", offset+1)
+		dst.awaitCommit("witness", offset+1)
+	}
 }

@@ -13,14 +13,18 @@ import (
 	"seedlog/node/internal/mirroring/plan"
 	"seedlog/node/internal/share/sharegroup"
 	"seedlog/node/internal/share/sharestate"
+	"seedlog/node/meta"
 )
 
-// copiedStarts holds the start offsets that this broker has given to share groups, or has found equal to the source's.
-// Share state cannot mark a copy, so only these may be moved back.
+// copiedStarts holds the start offsets that this broker has given to share groups, or that it found equal to the
+// source's after it became their coordinator. Share state cannot mark a copy, so only these may be moved back.
 type copiedStarts map[sharestate.Key]copiedStart
 
 // copiedStart is the start offset that the source has reported, and the one that this cluster has for it.
-type copiedStart struct{ reported, stored int64 }
+type copiedStart struct {
+	reported, stored int64
+	coordinatorEpoch int32
+}
 
 // sourceKey names the share-partition of an offset in the source.
 func (s *snapshot) sourceKey(id, topic string, partition int32) sharestate.Key {
@@ -79,6 +83,7 @@ func (w shareWriter) store(t *task.T, offsets []mirroredCommit) (out storeResult
 	copied := copiedStarts{}
 	wanted := make([]sharestate.State, len(offsets))
 	final := w.findings != nil
+	epoch := w.coordinatorEpoch()
 	for i, o := range offsets {
 		wanted[i].StartOffset = min(o.Offset, o.partition.HighWatermark)
 		if final {
@@ -94,18 +99,20 @@ func (w shareWriter) store(t *task.T, offsets []mirroredCommit) (out storeResult
 		}
 		have := local[i].StartOffset
 		next := wanted[i].StartOffset
-		last, ours := w.starts[keys[i]]
-		ours = ours && last.stored == have
+		last, remembered := w.starts[keys[i]]
+		ours := remembered && last.stored == have
+		newCoordinator := !remembered || last.coordinatorEpoch != epoch
 		_, exists := slices.BinarySearchFunc(known, keys[i], sharestate.Key.Compare)
 		mayRewind := ours && (final || o.Offset < last.reported)
 		switch {
+		case newCoordinator && have >= 0 && have == o.Offset && have == next:
+			// An earlier coordinator has made this copy. This case comes first, because passes are held while a mirror lags.
+			copied[keys[i]] = copiedStart{reported: have, stored: have, coordinatorEpoch: epoch}
 		case w.held && have >= 0 && next >= have:
 		case next > have, next < have && mayRewind, !exists && have < 0:
 			starts = append(starts, sharegroup.Start{Topic: o.topicID, Partition: o.Partition, Offset: next})
 			changed = append(changed, o.Topic)
-			copied[keys[i]] = copiedStart{reported: o.Offset, stored: next}
-		case have == o.Offset && next == have && !ours: // an earlier coordinator has made this copy
-			copied[keys[i]] = copiedStart{reported: have, stored: have}
+			copied[keys[i]] = copiedStart{reported: o.Offset, stored: next, coordinatorEpoch: epoch}
 		case next < have:
 			out.Ahead = append(out.Ahead, o.Topic)
 			out.Own = append(out.Own, group.SourceOffset{TopicID: o.topicID, Partition: o.Partition, Offset: have})
@@ -123,6 +130,15 @@ func (w shareWriter) store(t *task.T, offsets []mirroredCommit) (out storeResult
 		out.Code = w.writeBatches(t, keys, wanted)
 	}
 	return out
+}
+
+// coordinatorEpoch returns the leader epoch of the group's partition of __consumer_offsets, or -1.
+func (w shareWriter) coordinatorEpoch() int32 {
+	state := w.Image().Topic(meta.OffsetsTopic).Partition(w.Groups.PartitionFor(w.id))
+	if state == nil {
+		return -1
+	}
+	return state.LeaderEpoch
 }
 
 func (w shareWriter) alter(t *task.T, starts []sharegroup.Start) (code int16) {
