@@ -100,12 +100,15 @@ func TestAShareGroupKeepsItsOwnProgressWhenTheSourceIsMovedBack(t *testing.T) {
 	dst.awaitShareStart("workers", 1)
 
 	dst.moveShareGroup("workers", 3)
-	src.moveShareGroup("workers", 3)
-	awaitPass(src, dst)
+	dst.moveShareGroup("never-copied", 3)
+	for _, offset := range []int64{2, 3, 0} {
+		src.moveShareGroup("workers", offset)
+		src.moveShareGroup("never-copied", offset)
+		awaitPass(src, dst)
+	}
 
-	src.moveShareGroup("workers", 0)
-	awaitPass(src, dst)
 	dst.awaitShareStart("workers", 3)
+	dst.awaitShareStart("never-copied", 3)
 }
 
 // awaitPass waits until the coordinator of the group "witness" has copied all its groups' present offsets. One copy of

@@ -24,6 +24,8 @@ type copiedStarts map[sharestate.Key]copiedStart
 type copiedStart struct {
 	reported, stored int64
 	coordinatorEpoch int32
+	// own replaces the offsets if the coordinator found the group ahead of the source, so that its start is no copy.
+	own bool
 }
 
 // sourceKey names the share-partition of an offset in the source.
@@ -100,7 +102,7 @@ func (w shareWriter) store(t *task.T, offsets []mirroredCommit) (out storeResult
 		have := local[i].StartOffset
 		next := wanted[i].StartOffset
 		last, remembered := w.starts[keys[i]]
-		ours := remembered && last.stored == have
+		ours := remembered && !last.own && last.stored == have
 		newCoordinator := !remembered || last.coordinatorEpoch != epoch
 		_, exists := slices.BinarySearchFunc(known, keys[i], sharestate.Key.Compare)
 		mayRewind := ours && (final || o.Offset < last.reported)
@@ -114,6 +116,9 @@ func (w shareWriter) store(t *task.T, offsets []mirroredCommit) (out storeResult
 			changed = append(changed, o.Topic)
 			copied[keys[i]] = copiedStart{reported: o.Offset, stored: next, coordinatorEpoch: epoch}
 		case next < have:
+			if newCoordinator && !ours && o.Offset < have {
+				copied[keys[i]] = copiedStart{own: true, coordinatorEpoch: epoch}
+			}
 			out.Ahead = append(out.Ahead, o.Topic)
 			out.Own = append(out.Own, group.SourceOffset{TopicID: o.topicID, Partition: o.Partition, Offset: have})
 		}
