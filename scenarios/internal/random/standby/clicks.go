@@ -171,6 +171,9 @@ func (k *clicks) endPause(c *session, short bool) {
 		case fills && !hasClicks(server):
 			// The node has lost its replica, and needs room to create it again. Until then, ending the pause would free nothing there.
 			server.RestoreSpace()
+		case fills && !server.Ready():
+			// The node may have a replaced disk without ballast. It then needs room for the metadata, from which it learns of the pause.
+			server.RestoreSpace()
 		case fills:
 			c.site.World.Probe("cleanup-pause-full-disk")
 			server.SpaceLimited = true
