@@ -230,7 +230,7 @@ func TestEqualRecordsCostOneBatchHeaderForEachSegment(t *testing.T) {
 }
 
 func TestOtherRecordsInAnyRemoteSegmentKeepTheLocalOnes(t *testing.T) {
-	for remote, differs := range map[string]bool{"ab cd ef": false, "ab cd Xf": true, "ab XY ef": true, "aX cd ef": true} {
+	for remote, differs := range map[string]bool{"ab cd ef": false, "ab cd Xf": true, "ab XY ef": true, "aX cd ef": true, "abcde": false, "VWXYZ": true} {
 		withReplica(t, "abcde", remote, func(r *restartedReplica) {
 			if got := r.setsAside(); got != differs {
 				t.Errorf("%s: a restart from the store sets the records aside: %v", remote, got)

@@ -1,8 +1,6 @@
 package plan
 
 import (
-	"cmp"
-	"slices"
 	"sort"
 
 	"seedlog/node/internal/tiering/remotelog"
@@ -15,14 +13,14 @@ import (
 // earlier segments, because a leader may have added its own uploads to those of another history.
 //
 // Disks are put back only while the node is stopped. Such a segment was therefore uploaded before the process started,
-// and its sequence number is at most inherited. A segment with the offsets, size and largest timestamp of a local
-// one needs no comparison.
+// and its sequence number is at most inherited. Equal offsets, sizes and timestamps prove nothing, because an application
+// that processes its input again may write other values in the same batches.
 func OffsetsToCompare(m *remotelog.Manifest, l Log, inherited, end int64) (offsets []int64) {
 	for _, e := range m.From(l.LocalStart) {
 		if max(e.Base, l.LocalStart) >= end {
 			break
 		}
-		if e.ID.Sequence > inherited || e.Bytes == 0 || e.IsGap() || isLocal(e, l.Segments) {
+		if e.ID.Sequence > inherited || e.Bytes == 0 || e.IsGap() {
 			continue
 		}
 		from, to := max(e.Base, l.LocalStart), min(e.End, end)
@@ -35,12 +33,6 @@ func OffsetsToCompare(m *remotelog.Manifest, l Log, inherited, end int64) (offse
 		}
 	}
 	return offsets
-}
-
-// isLocal reports whether a local segment has the offsets, size and largest timestamp of the remote segment e.
-func isLocal(e remotelog.Entry, local []Segment) bool {
-	i, found := slices.BinarySearchFunc(local, e.Base, func(s Segment, base int64) int { return cmp.Compare(s.Base, base) })
-	return found && local[i].End == e.End && local[i].Size == e.Bytes && local[i].NewestMs == e.MaxTimestamp
 }
 
 // Contradicts reports whether the remote batches have other records at the offsets of the first local batch. A batch

@@ -12,7 +12,7 @@ import (
 	"seedlog/storage/epoch"
 )
 
-func TestOnlyUnknownSegmentsFromBeforeTheStartAreCompared(t *testing.T) {
+func TestOnlySegmentsFromBeforeTheStartAreCompared(t *testing.T) {
 	m := &remotelog.Manifest{End: 40}
 	for i := range int64(4) {
 		m.Entries = append(m.Entries, remotelog.Entry{ID: remotelog.ID{Sequence: i + 1}, Base: 10 * i, End: 10*i + 10, Bytes: 100, MaxTimestamp: 7})
@@ -22,14 +22,14 @@ func TestOnlyUnknownSegmentsFromBeforeTheStartAreCompared(t *testing.T) {
 	for _, c := range []struct {
 		inherited, end int64
 		want           []int64
-	}{{4, 40, []int64{19, 29, 39}}, {4, 25, []int64{19, 24}}, {2, 40, []int64{19}}, {4, 10, nil}} {
+	}{{4, 40, []int64{9, 19, 29, 39}}, {4, 25, []int64{9, 19, 24}}, {2, 40, []int64{9, 19}}, {4, 10, []int64{9}}, {0, 40, nil}} {
 		if got := OffsetsToCompare(m, l, c.inherited, c.end); !slices.Equal(got, c.want) {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}
 	m.Epochs = []epoch.Entry{{Epoch: 5}, {Epoch: 6, Start: 23}}
 	l.EpochAt = func(int64) int32 { return 5 }
-	if got := OffsetsToCompare(m, l, 4, 40); !slices.Equal(got, []int64{19, 22}) {
+	if got := OffsetsToCompare(m, l, 4, 40); !slices.Equal(got, []int64{9, 19, 22}) {
 		t.Errorf("with other epochs from offset 23 on: got %v", got)
 	}
 }

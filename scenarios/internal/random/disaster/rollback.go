@@ -16,6 +16,7 @@ import (
 	"seedlog/node/event"
 	"seedlog/node/quorum"
 	"seedlog/node/restore"
+	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/sim/sched"
 	"seedlog/sim/simstore"
@@ -80,7 +81,7 @@ func (c *Rollback) Verify(r *harness.Run) {
 		return
 	}
 	state := &Check{r: r, rng: c.rng, survivors: copyAllDisks(r), bucket: copyBucket(r)}
-	d := &rollbackDrill{partitions: committedLogs(state)}
+	d := &rollbackDrill{partitions: committedLogs(state), lastBatches: map[*expectedLog][][]client.Record{}}
 	var kind string
 	var steps []func() error
 	switch c.rng.IntN(9) {
@@ -164,6 +165,8 @@ type rollbackDrill struct {
 	partitions []*expectedLog
 	// usedOffsets holds the former end offsets of the sole replicas that have lost files.
 	usedOffsets map[*expectedLog]int64
+	// lastBatches holds what writeSome has last produced to each partition.
+	lastBatches map[*expectedLog][][]client.Record
 }
 
 // start kills the nodes that run, and starts all nodes.

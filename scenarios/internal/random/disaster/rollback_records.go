@@ -141,9 +141,11 @@ func (d *rollbackDrill) writeSome() error {
 	return d.do(func(t *task.T, c *conn) error {
 		for _, l := range d.partitions {
 			p := image.Partition(l.topic.ID, l.index)
-			for n := d.rng.IntN(8); n > 0 && p != nil && p.Leader >= 0; n-- {
+			for _, records := range d.nextBatches(l, t.UnixMilli()) {
+				if p == nil || p.Leader < 0 {
+					break
+				}
 				addr := d.nodes[p.Leader-1].Addr()
-				records := slices.Repeat([]client.Record{{Timestamp: t.UnixMilli()}}, 1+d.rng.IntN(20))
 				batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, records)
 				offset, err := c.produce(t, addr, image.TopicByID(l.topic.ID).Name, l.index, batch)
 				if err != nil {
@@ -156,6 +158,22 @@ func (d *rollbackDrill) writeSome() error {
 		}
 		return nil
 	})
+}
+
+// nextBatches returns the records for one call of writeSome. They often differ from those of the previous call only in
+// their values, as when an application processes its input again after a rollback.
+func (d *rollbackDrill) nextBatches(l *expectedLog, nowMs int64) [][]client.Record {
+	if d.lastBatches[l] == nil || d.rng.IntN(2) == 0 {
+		d.lastBatches[l] = nil
+		for range d.rng.IntN(8) {
+			d.lastBatches[l] = append(d.lastBatches[l], slices.Repeat([]client.Record{{Timestamp: nowMs}}, 1+d.rng.IntN(20)))
+		}
+	}
+
+	for _, records := range d.lastBatches[l] {
+		records[0].Value = fmt.Appendf(nil, "%08x", d.rng.Uint32())
+	}
+	return d.lastBatches[l]
 }
 
 // requireReports requires that each partition is readable, or that its leader reports a problem with the store.
