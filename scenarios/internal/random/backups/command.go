@@ -44,9 +44,8 @@ func (s *Scenario) start(c *command) {
 func (s *Scenario) attempt(c *command) {
 	w := s.r.World
 	kill := c.machine.StartTool("restore", func(t *task.T, d disk.Disk) {
-		began := s.now()
 		report, err := s.execute(t, d, c)
-		if err != nil && !t.Runtime().(*sched.Runtime).Dead() && c.outage.excuses(s.now()-began) {
+		if err != nil && !t.Runtime().(*sched.Runtime).Dead() && c.outage.excuses() {
 			w.Probe("restore-failed")
 			report, err = s.execute(t, d, c)
 		}
@@ -90,6 +89,7 @@ func (s *Scenario) execute(t *task.T, d disk.Disk, c *command) (*restore.Report,
 		spec.Source = readOnly{c.outage.wrap(c.source.Attach(rt)), s.r}
 	}
 	if c.choose != nil {
+		c.outage.beginCommand()
 		preview, err := restore.Preview(t, *spec)
 		if err != nil {
 			return nil, err
@@ -103,11 +103,13 @@ func (s *Scenario) execute(t *task.T, d disk.Disk, c *command) (*restore.Report,
 		verify.Verify = true
 		verify.DryRun = true
 		verify.Objects = readOnly{spec.Objects, s.r}
+		c.outage.beginCommand()
 		var err error
 		if c.dryRun, err = restore.Run(t, verify); err != nil {
 			return nil, err
 		}
 	}
+	c.outage.beginCommand()
 	return restore.Run(t, *spec)
 }
 

@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -24,6 +25,8 @@ type outage struct {
 	skip int
 	// until is the end of the outage, or 0 before it begins.
 	until time.Duration
+	// answered is set once a store has answered the running command. deniedAtOnce is set if access was denied before then.
+	answered, deniedAtOnce bool
 }
 
 // drawOutage returns the outage of a command, or nil.
@@ -58,15 +61,29 @@ func (o *outage) check(key string, reads bool) error {
 		o.s.r.World.Probe("restore-outage")
 	}
 	if o.s.now() < o.until {
+		o.deniedAtOnce = o.deniedAtOnce || (o.err == objstore.ErrDenied && !o.answered)
 		return fmt.Errorf("%s: %w", key, o.err)
 	}
 	return nil
 }
 
+// beginCommand notes the start of a preview, a dry run or a restore. Each is a command of its own for the operator.
+func (o *outage) beginCommand() {
+	if o != nil {
+		o.answered = false
+		o.deniedAtOnce = false
+	}
+}
+
+// note records the result of a request that the outage has not affected.
+func (o *outage) note(err error) {
+	o.answered = o.answered || err == nil || errors.Is(err, objstore.ErrNotExist)
+}
+
 // excuses reports whether a restore that has just failed had a right to. It then ends the outage. A restore does not
-// wait if its first request is denied, which can happen if it was interrupted during the outage.
-func (o *outage) excuses(took time.Duration) bool {
-	if o == nil || o.s.now() >= o.until || (!o.lasting && (o.err != objstore.ErrDenied || took > time.Second)) {
+// wait if its first request is denied, because its credentials are then probably wrong.
+func (o *outage) excuses() bool {
+	if o == nil || o.s.now() >= o.until || (!o.lasting && !o.deniedAtOnce) {
 		return false
 	}
 	o.until = o.s.now()
@@ -90,19 +107,25 @@ func (s failingStore) Get(t *task.T, key string, off int64, p []byte, until cloc
 	if err := s.outage.check(key, true); err != nil {
 		return 0, objstore.Info{}, err
 	}
-	return s.Store.Get(t, key, off, p, until)
+	n, info, err := s.Store.Get(t, key, off, p, until)
+	s.outage.note(err)
+	return n, info, err
 }
 
 func (s failingStore) List(t *task.T, prefix, token string, until clock.Instant) ([]objstore.Info, string, error) {
 	if err := s.outage.check(prefix, false); err != nil {
 		return nil, "", err
 	}
-	return s.Store.List(t, prefix, token, until)
+	page, next, err := s.Store.List(t, prefix, token, until)
+	s.outage.note(err)
+	return page, next, err
 }
 
 func (s failingStore) Put(t *task.T, key string, body objstore.Source, cond objstore.Condition, until clock.Instant) (objstore.Version, error) {
 	if err := s.outage.check(key, false); err != nil {
 		return "", err
 	}
-	return s.Store.Put(t, key, body, cond, until)
+	version, err := s.Store.Put(t, key, body, cond, until)
+	s.outage.note(err)
+	return version, err
 }
