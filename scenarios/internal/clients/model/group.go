@@ -20,6 +20,7 @@ import (
 type group struct {
 	*Client
 	name, coordinator string
+	coordinators      coordinators
 	session           time.Duration
 	members           []*member
 	generation        int32
@@ -47,8 +48,9 @@ type member struct {
 
 // CheckGroups takes groups through joins, leaves, restarts and timeouts, and checks every response.
 func (c *Client) CheckGroups(topic string) {
+	coordinators := watchCoordinators(c.Run)
 	for n := 0; c.pause(time.Second); n++ {
-		g := &group{Client: c, name: fmt.Sprintf("%s-group%d", c.Name, n), topic: topic, offset: -1, began: c.now()}
+		g := &group{Client: c, name: fmt.Sprintf("%s-group%d", c.Name, n), topic: topic, offset: -1, began: c.now(), coordinators: coordinators}
 		g.session = harness.LogUniform(c.Rand, 500*time.Millisecond, 3*time.Second).Truncate(time.Millisecond)
 		if g.findCoordinator() {
 			g.add()
@@ -119,6 +121,14 @@ func (g *group) renew(m *member, byCommit bool) {
 	sent := g.T.Now()
 	if (byCommit && g.expect(g.commit(m, g.generation), nil, "a commit")) ||
 		(!byCommit && g.expect(g.retried(m, g.heartbeat, g.generation), nil, "a heartbeat")) {
+		g.noteRenewal(m, sent)
+	}
+}
+
+// noteRenewal records that g.coordinator has accepted a request of m. That renews nothing if another broker has become the
+// coordinator. As in Kafka, the former one accepts heartbeats until it learns of that, while the new one's sessions already run.
+func (g *group) noteRenewal(m *member, sent clock.Instant) {
+	if !g.coordinators.replaced(g.name, g.coordinator) {
 		m.renewed = sent
 	}
 }
@@ -289,7 +299,7 @@ func (g *group) awaitRebalance(members []*member, within time.Duration) {
 				return
 			}
 			g.must(!preparing || g.wasLoading(m, loads), checker.GenerationsIncrease, "a heartbeat does not announce the rebalance that DescribeGroups shows")
-			m.renewed = sent
+			g.noteRenewal(m, sent)
 		}
 		g.must(g.T.Now() < due, checker.TimelyResponses, "a silent member is not removed after its session of %v", g.session)
 		g.rest(g.session / 4)
