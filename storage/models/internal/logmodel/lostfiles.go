@@ -128,8 +128,19 @@ func (k *keyedModel) inSession(main func(s *session)) {
 
 // observe returns what the log serves.
 func (s *session) observe() (now served) {
-	s.do("read", func() { now = observeLog(s.t, s.l) })
+	s.read("read", func() { now = observeLog(s.t, s.l) })
 	return now
+}
+
+// read is like do, for an operation whose result must describe the log afterwards. If a background sync fails just after
+// the operation, the log is loaded again and may lack unsynced records, so read then repeats the operation.
+func (s *session) read(name string, operation func()) {
+	for end := int64(-1); end != s.end; {
+		s.do(name, func() {
+			end = s.end
+			operation()
+		})
+	}
 }
 
 // playBeforeLoss makes the round's changes to the log, and returns what the log then serves.
@@ -155,7 +166,7 @@ func (s *session) playBeforeLoss(r lossRound) served {
 		})
 	}
 	var before served
-	s.do("read and checkpoint", func() {
+	s.read("read and checkpoint", func() {
 		before = observeLog(t, s.l)
 		check(errors.Join(s.dir.CheckpointCleanerOffsets(t), s.dir.CheckpointHighWatermarks(t), s.l.Err()))
 	})
