@@ -14,7 +14,7 @@ func TestALongStackDumpKeepsTheRunningGoroutine(t *testing.T) {
 	for id := range 10_000 {
 		fmt.Fprintf(&output, "goroutine %d gp=0x1 m=nil [coroutine, 2 minutes]:\nmain.wait()\n\n", id)
 		if id == 5000 {
-			fmt.Fprintln(&output, running)
+			fmt.Fprint(&output, running, "\n")
 		}
 	}
 
