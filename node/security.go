@@ -84,10 +84,13 @@ func (s *security) controllerClient(name string) *peer.Client {
 	return peer.NewClient(s.peerEnv(s.authn.ToControllers()), name)
 }
 
+// fetcherClient returns a client for replica fetches, repairs and copies of producer state.
 func (s *security) fetcherClient(name string) replica.Remote {
 	env := s.peerEnv(s.authn.ToBrokers())
 	env.Buffers = net.Buffers(s.env.cfg.FetcherBuffers())
-	return peer.NewClient(env, name)
+	client := peer.NewClient(env, name)
+	client.AllowSlowTransfers(nil)
+	return client
 }
 
 func (s *security) peerEnv(credentials peer.Credentials) peer.Env {

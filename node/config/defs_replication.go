@@ -41,7 +41,7 @@ func replicationDefs() []*Def {
 			in(leaderSelector, RackAwareSelector),
 		def("replica.socket.receive.buffer.bytes", Int, "65536",
 			"The receive buffer of a follower's connections to its leaders, in bytes. Less than 32768 counts as that."+kernelSizes),
-		def("replica.socket.timeout.ms", Int, "30000", "How long a follower waits for a fetch response, in milliseconds."),
+		def("replica.socket.timeout.ms", Int, "30000", "How long a follower waits for the next bytes of a fetch response, in milliseconds. The whole response may take longer."),
 		def("request.timeout.ms", Int, "30000", "How long a broker waits for another node's response, in milliseconds.").atLeast(0),
 		def("unclean.leader.election.enable", Boolean, "false", "The default of the topic setting.").dynamic(ClusterWide),
 		def("unclean.leader.election.interval.ms", Long, "300000", "How often unclean elections are tried where they are enabled, in milliseconds.").atLeast(1),

@@ -75,7 +75,7 @@ func (c *Client) authenticate(t *task.T, conn net.Conn, until clock.Instant) err
 		if err != nil {
 			return nil, err
 		}
-		return c.exchange(t, conn, "", req, until)
+		return c.exchange(t, conn, "", req, deadline{at: until})
 	})
 	if lifetimeMs > 0 {
 		c.replaceAt = start.Add(time.Duration(min(lifetimeMs, sessionMaxMs)) * time.Millisecond * 3 / 4)

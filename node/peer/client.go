@@ -64,6 +64,10 @@ type Client struct {
 	name      string
 	formatter *kmsg.RequestFormatter
 
+	// AllowSlowTransfers sets these fields.
+	slowTransfers bool
+	progress      func(*task.T)
+
 	mu       task.Mutex // guards the fields below
 	closed   bool
 	busy     bool      // a call is using the connection
@@ -111,6 +115,7 @@ func (c *Client) Do(t *task.T, addr string, req kmsg.Request, until clock.Instan
 
 // DoAs is like Do, but a non-empty clientID replaces Env.ClientID in the request header.
 func (c *Client) DoAs(t *task.T, addr, clientID string, req kmsg.Request, until clock.Instant) (kmsg.Response, error) {
+	limit := c.deadlineOf(t, until)
 	if err := c.enter(t, until); err != nil {
 		return nil, fmt.Errorf("%s: %w: %w", c.name, ErrUnsent, err)
 	}
@@ -126,7 +131,7 @@ func (c *Client) DoAs(t *task.T, addr, clientID string, req kmsg.Request, until 
 		c.leave()
 		return nil, err
 	}
-	resp, err := c.exchange(t, conn, clientID, req, until)
+	resp, err := c.exchange(t, conn, clientID, req, limit)
 	if err != nil {
 		err = fmt.Errorf("%s: %w", c.name, c.fail(addr, err))
 	} else {
@@ -204,18 +209,17 @@ func (c *Client) leave() {
 }
 
 // exchange sends one request and reads its response.
-func (c *Client) exchange(t *task.T, conn net.Conn, clientID string, req kmsg.Request, until clock.Instant) (kmsg.Response, error) {
+func (c *Client) exchange(t *task.T, conn net.Conn, clientID string, req kmsg.Request, limit deadline) (kmsg.Response, error) {
 	c.correlation++
 	formatter := c.formatter
 	if clientID != "" {
 		formatter = kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID))
 	}
 	c.out = formatter.AppendRequest(reuse(c.out), req, c.correlation)
-	c.parts[0] = net.Part{Bytes: c.out}
-	if err := conn.Write(t, c.parts[:], until); err != nil {
+	if err := c.write(t, conn, &limit); err != nil {
 		return nil, err
 	}
-	frame, err := c.read(t, conn, until)
+	frame, err := c.read(t, conn, &limit)
 	if err != nil {
 		return nil, err
 	}

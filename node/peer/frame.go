@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/net"
 	"seedlog/node/conn"
@@ -23,13 +22,30 @@ const (
 	readMin = 4 << 10
 	// readAheadMax limits the bytes that are read beyond a frame, because the next read must move them.
 	readAheadMax = 16 << 10
+	// writePiece is how many bytes of a request count as progress. A write does not tell how far it has got.
+	writePiece = 128 << 10
 )
 
+// write sends c.out.
+func (c *Client) write(t *task.T, conn net.Conn, limit *deadline) error {
+	rest := c.out
+	for limit.silence > 0 && len(rest) > writePiece {
+		c.parts[0] = net.Part{Bytes: rest[:writePiece]}
+		if err := conn.Write(t, c.parts[:], limit.at); err != nil {
+			return err
+		}
+		rest = rest[writePiece:]
+		limit.extend(t)
+	}
+	c.parts[0] = net.Part{Bytes: rest}
+	return conn.Write(t, c.parts[:], limit.at)
+}
+
 // read reads one frame and returns it without its size prefix. The result points into c.in.
-func (c *Client) read(t *task.T, conn net.Conn, until clock.Instant) ([]byte, error) {
+func (c *Client) read(t *task.T, conn net.Conn, limit *deadline) ([]byte, error) {
 	c.in = append(reuse(c.in), c.rest...)
 	c.rest = nil
-	if err := c.fill(t, conn, sizeBytes, until); err != nil {
+	if err := c.fill(t, conn, sizeBytes, limit); err != nil {
 		return nil, err
 	}
 	size := int32(binary.BigEndian.Uint32(c.in))
@@ -37,7 +53,7 @@ func (c *Client) read(t *task.T, conn net.Conn, until clock.Instant) ([]byte, er
 		return nil, fmt.Errorf("%w: frame of %d bytes, at most %d are read", ErrProtocol, size, c.env.MaxBytes)
 	}
 	whole := sizeBytes + int(size)
-	if err := c.fill(t, conn, whole, until); err != nil {
+	if err := c.fill(t, conn, whole, limit); err != nil {
 		return nil, err
 	}
 	c.rest = c.in[whole:]
@@ -50,12 +66,15 @@ func (c *Client) hasFrame() bool {
 }
 
 // fill reads until c.in has n bytes.
-func (c *Client) fill(t *task.T, conn net.Conn, n int, until clock.Instant) error {
+func (c *Client) fill(t *task.T, conn net.Conn, n int, limit *deadline) error {
 	for len(c.in) < n {
+		if len(c.in) > 0 {
+			c.receivedPart(t, limit)
+		}
 		if len(c.in) == cap(c.in) {
 			c.in = slices.Grow(c.in, max(readMin, min(cap(c.in), n-len(c.in))))
 		}
-		got, err := conn.Read(t, c.in[len(c.in):min(cap(c.in), n+readAheadMax)], until)
+		got, err := conn.Read(t, c.in[len(c.in):min(cap(c.in), n+readAheadMax)], limit.at)
 		c.in = c.in[:len(c.in)+got]
 		if errors.Is(err, io.EOF) {
 			return fmt.Errorf("%w after %d bytes of a response", net.ErrReset, len(c.in))
@@ -65,6 +84,14 @@ func (c *Client) fill(t *task.T, conn net.Conn, n int, until clock.Instant) erro
 		}
 	}
 	return nil
+}
+
+// receivedPart notes that more bytes of an incomplete response have arrived.
+func (c *Client) receivedPart(t *task.T, limit *deadline) {
+	extended := limit.extend(t)
+	if extended && c.progress != nil {
+		c.progress(t)
+	}
 }
 
 // decode decodes the response to req.

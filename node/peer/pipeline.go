@@ -52,15 +52,16 @@ func (p *Pipeline) Flush(t *task.T, until clock.Instant) error {
 	if len(c.out) == 0 {
 		return nil
 	}
-	c.parts[0] = net.Part{Bytes: c.out}
-	err := p.conn.Write(t, c.parts[:], until)
+	limit := c.deadlineOf(t, until)
+	err := c.write(t, p.conn, &limit)
 	c.out = reuse(c.out)
 	return err
 }
 
 // Receive returns the response to the oldest request that has none yet. It is valid until the next Receive.
 func (p *Pipeline) Receive(t *task.T, until clock.Instant) (kmsg.Response, error) {
-	frame, err := p.c.read(t, p.conn, until)
+	limit := p.c.deadlineOf(t, until)
+	frame, err := p.c.read(t, p.conn, &limit)
 	if err != nil {
 		return nil, err
 	}

@@ -91,7 +91,7 @@ func (c *Client) loadVersions(t *task.T, conn net.Conn, until clock.Instant) err
 	if !c.env.External {
 		req = identity.Request(c.env.ClusterID)
 	}
-	resp, err := c.exchange(t, conn, "", req, until)
+	resp, err := c.exchange(t, conn, "", req, deadline{at: until})
 	if err != nil {
 		return err
 	}

@@ -35,6 +35,8 @@ type fetcher struct {
 	source  source
 	other   *fetcher // the source's other fetcher; see catchup.go
 	changed task.Signal
+	// receiving tells a fetchPipeline that the response for which it waits has begun to arrive.
+	receiving task.Bool
 
 	mu     *task.Mutex // shared with f.other
 	parts  map[Key]*followedPartition
@@ -340,7 +342,7 @@ func (f *fetcher) do(t *task.T, req kmsg.Request) (kmsg.Response, error) {
 	}
 	f.mu.Lock()
 	if f.remote == nil && !f.closed {
-		f.remote = f.env.dial(f.source.String())
+		f.remote = f.dial()
 		f.dialed = image.Broker(f.source.broker).Epoch
 	}
 	remote := f.remote
@@ -355,6 +357,22 @@ func (f *fetcher) do(t *task.T, req kmsg.Request) (kmsg.Response, error) {
 	return resp, err
 }
 
+// dial returns a new client for the leader.
+func (f *fetcher) dial() Remote {
+	remote := f.env.dial(f.source.String())
+	if client, ok := remote.(*peer.Client); ok {
+		client.AllowSlowTransfers(f.receivedPart)
+	}
+	return remote
+}
+
+// receivedPart notes that a part of a response has arrived.
+func (f *fetcher) receivedPart(*task.T) {
+	f.receiving.Store(true)
+	f.env.watchdog.ResponseArriving(f.source.broker)
+}
+
+// socketDeadline returns until when the leader may stay silent. Each part of a response postpones that deadline.
 func (f *fetcher) socketDeadline(t *task.T) clock.Instant {
 	return t.Now().Add(millis(int64(f.env.config().ReplicaSocketTimeoutMs)))
 }

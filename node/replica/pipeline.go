@@ -103,7 +103,10 @@ func (p *fetchPipeline) sendNews(t *task.T) {
 	for !t.Stopping() {
 		seen := p.f.changed.Generation()
 		p.turn.Enter(t)
-		if p.inFlight() < 2*p.depth { // otherwise responses are under way, and each of them sends the news too
+		// Responses that are under way send the news too. One that is arriving on an expired connection must be left to do
+		// so, because refill would close that connection, and the transfer would start again.
+		wouldInterrupt := p.conn.Expired(t) && p.f.receiving.Load()
+		if p.inFlight() < 2*p.depth && !wouldInterrupt {
 			p.refill(t)
 		}
 		p.turn.Leave(t)
@@ -169,6 +172,7 @@ func (p *fetchPipeline) add() {
 // receive waits for the next response and applies it. It returns the leader's error. An error of the connection is in p.lost.
 func (p *fetchPipeline) receive(t *task.T) error {
 	f := p.f
+	f.receiving.Store(false)
 	p.turn.Leave(t)
 	f.env.watchdog.RequestBegan(f.source.broker)
 	resp, err := p.conn.Receive(t, f.socketDeadline(t))

@@ -44,7 +44,7 @@ type peerPath struct {
 	epoch   int64 // the other broker's epoch
 	waiting int   // requests in progress
 	last    outcome
-	silent  int // ticks for which a response has been outstanding
+	silent  int // ticks for which a response has been outstanding, and no part of one has arrived
 }
 
 // view computes a Status from the observed progress of heartbeats, disk calls and requests to other brokers.
@@ -70,6 +70,8 @@ func (v *view) link(broker int32) *peerPath {
 }
 
 func (v *view) began(broker int32) { v.link(broker).waiting++ }
+
+func (v *view) heard(broker int32) { v.link(broker).silent = 0 }
 
 func (v *view) ended(broker int32, o outcome) {
 	l := v.link(broker)

@@ -86,6 +86,17 @@ func (w *Watchdog) RequestBegan(broker int32) {
 	w.view.began(broker)
 }
 
+// ResponseArriving notes that a part of a response has arrived from another broker. That broker is reachable, even if
+// the transfer fills the link so that probes time out.
+func (w *Watchdog) ResponseArriving(broker int32) {
+	if w == nil {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.view.heard(broker)
+}
+
 // RequestEnded records the result of a request.
 func (w *Watchdog) RequestEnded(broker int32, err error) {
 	if w != nil {
