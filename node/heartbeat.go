@@ -80,7 +80,11 @@ func (b *brokerLifecycle) heartbeatRequest() *kmsg.BrokerHeartbeatRequest {
 	b.mu.Lock()
 	req.WantFence = !b.ready
 	req.WantShutdown = b.shuttingDown
+	justStarted := !b.ready || b.env.RT.Now() < b.readyAt.Add(lastLeaderWait)
 	b.mu.Unlock()
+	if justStarted && b.cleanRestart {
+		tagged.JustRestarted.Set(&req.UnknownTags)
+	}
 	for _, d := range b.dirs {
 		if d.failedSinceStart() {
 			req.OfflineLogDirs = append(req.OfflineLogDirs, d.id)

@@ -30,6 +30,9 @@ const (
 	shutdownInterval = 50 * time.Millisecond
 	// controlledShutdownMax bounds a controlled shutdown. After that, the broker stops anyway.
 	controlledShutdownMax = task.Timeout(time.Minute)
+	// lastLeaderWait is how long after a clean restart the broker waits for the last leaders of its partitions, which may have
+	// longer logs; see node/controller/coldstart.go. It is half of a Java producer's default delivery timeout.
+	lastLeaderWait = time.Minute //fixed: operators rely on it when they start a cluster
 )
 
 // lifecycleDeps are the immutable dependencies of a brokerLifecycle.
@@ -56,6 +59,7 @@ type brokerLifecycle struct {
 	lifecycleDeps
 	incarnation   meta.UUID
 	metadataEnd   int64       // end offset of the metadata log at startup
+	cleanRestart  bool        // the previous process stopped cleanly
 	epoch         task.Int64  // the broker epoch, or -1 before the first registration
 	streamsServed task.Bool   // true once a streams group has accepted a heartbeat
 	due           task.Signal // raised to have the next heartbeat sent immediately
@@ -70,6 +74,7 @@ type brokerLifecycle struct {
 
 	mu           task.Mutex    // guards the fields below
 	ready        bool          // the partitions are loaded
+	readyAt      clock.Instant // when ready was set
 	shuttingDown bool          // a controlled shutdown has begun
 	lastResponse clock.Instant // when the controller last accepted a heartbeat
 	offlineDirs  []meta.UUID   // the failed directories that the controller has acknowledged
@@ -80,6 +85,7 @@ func newBrokerLifecycle(deps lifecycleDeps) *brokerLifecycle {
 	b := &brokerLifecycle{lifecycleDeps: deps}
 	b.env.Entropy(b.incarnation[:])
 	b.epoch.Store(-1)
+	b.cleanRestart = b.previousEpoch() >= 0
 	b.mu.Init(b.env.RT, "node.brokerLifecycle")
 	b.due.Init(b.env.RT, "node.brokerLifecycle.due")
 	b.dirFailed.Init(b.env.RT, "node.brokerLifecycle.dirFailed")
@@ -157,6 +163,7 @@ func (b *brokerLifecycle) noteStreamsServed() { b.streamsServed.Store(true) }
 func (b *brokerLifecycle) becomeReady() {
 	b.mu.Lock()
 	b.ready = true
+	b.readyAt = b.env.RT.Now()
 	b.mu.Unlock()
 	b.due.Raise()
 }

@@ -22,6 +22,10 @@ type session struct {
 	until clock.Instant
 	// heard is set once the broker's current process has contacted this controller.
 	heard bool
+	// inService is set if the broker's absence would be a failure: this controller has seen the process run unfenced or
+	// die, and the process has not asked to stop. established is set if its last heartbeat lacked tagged.JustRestarted.
+	// See coldstart.go.
+	inService, established bool
 	// offset is the metadata offset in the broker's last heartbeat.
 	offset int64
 	// shutdownOffset is the metadata offset that every active broker must reach before this broker may stop. It is
@@ -117,7 +121,8 @@ func (s *State) Expire(now clock.Instant) (records []meta.Record, next clock.Ins
 			continue
 		}
 		x.shutdownOffset = -1
-		return s.fence(b), now // one broker per call, so that the next decision sees these records
+		records = s.dissolveStaleISRs(b.ID, inISR(b.ID))
+		return append(records, s.after(records).fence(b)...), now // one broker per call, so that the next decision sees these records
 	}
 	records, at := s.elections(now)
 	next = min(next, at)
@@ -197,6 +202,9 @@ func (s *State) stopped(r *kmsg.BrokerRegistrationRequest, cleanly bool) []meta.
 	intact := func(p *meta.Partition) bool {
 		dir, _ := p.Dir(id)
 		return cleanly && meta.HasDir(r.LogDirs, dir)
+	}
+	if dissolved := s.dissolveStaleISRs(id, intact); len(dissolved) > 0 {
+		return append(dissolved, s.after(dissolved).stopped(r, cleanly)...)
 	}
 	if !s.elrEnabled() {
 		return append(s.doubtLastMember(id, intact), s.partitionUpdates(brokerEvent{removed: id, added: -1, unclean: -1}, inISR(id))...)

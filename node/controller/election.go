@@ -50,7 +50,8 @@ const (
 //
 //  1. A member of the ISR: the preferred replica in a preferred election, or else the current leader, or else the first
 //     in the assignment. Replicas in change.behind come last.
-//  2. If the ISR is empty, a member of the ELR. It becomes the only member of the ISR.
+//  2. If the ISR is empty, a member of the ELR. It becomes the only member of the ISR. The last leader comes first, and
+//     after a restart the others wait for it for a limited time; see coldstart.go.
 //  3. The replica whose log has the latest leader epoch, and then the highest end; see [change.longest]. This is
 //     unclean recovery: the winner may lack committed records, so it becomes the only member of the ISR, and the
 //     partition is marked as recovering (KIP-704).
@@ -118,8 +119,8 @@ func (c *change) leader() (broker int32, unclean bool) {
 	if c.election == electPreferred && c.mayBeElected(c.replicas[0]) {
 		return c.replicas[0], false
 	}
-	if c.mayBeElected(c.partition.Leader) {
-		return c.partition.Leader, false
+	if last := lastLeader(c.partition); c.mayBeElected(last) {
+		return last, false
 	}
 	for _, b := range c.replicas {
 		if c.mayBeElected(b) && !slices.Contains(c.behind, b) {
@@ -160,6 +161,9 @@ func (c *change) leader() (broker int32, unclean bool) {
 // mayBeElected reports whether the broker may lead without losing anything: it is in the
 // ISR, or in the ELR while the ISR is empty.
 func (c *change) mayBeElected(b int32) bool {
+	if c.awaitsLastLeader(b) {
+		return false
+	}
 	eligible := slices.Contains(c.isr, b) || (len(c.isr) == 0 && slices.Contains(c.targetELR, b))
 	return b >= 0 && eligible && !lastMemberInDoubt(c.partition) && c.acceptable(b)
 }

@@ -161,8 +161,8 @@ func (s *State) fencedLeaveISR() []meta.Record {
 	return out
 }
 
-// elrEnds returns the records that clear all ELRs when the feature is disabled. An empty ISR gets the first
-// ELR member as its only member. If the ELR is empty too, the ISR gets the last known leader, and the
+// elrEnds returns the records that clear all ELRs when the feature is disabled. An empty ISR gets one ELR member, if
+// possible the last leader, as its only member. If the ELR is empty too, the ISR gets the last known leader, and the
 // partition is marked as recovering because that broker may lack records.
 func (s *State) elrEnds() []meta.Record {
 	var out []meta.Record
@@ -178,7 +178,7 @@ func (s *State) elrEnds() []meta.Record {
 
 			// From now on, only the ISR records which replica has all committed records.
 			if len(p.ISR) == 0 {
-				if eligible := within(p.Replicas, p.ELR); len(eligible) > 0 {
+				if eligible := within(append([]int32{lastLeader(p)}, p.Replicas...), p.ELR); len(eligible) > 0 {
 					r.ISR = eligible[:1]
 				} else if len(p.LastKnownELR) > 0 {
 					r.ISR = p.LastKnownELR[:1]

@@ -223,11 +223,12 @@ func partitionEvents(topic string, id int32, old, now *meta.Partition, planned b
 		emit(ISRAltered{topic, id, now.PartitionEpoch, now.ISR, now.ELR, len(without(old.ISR, now.ISR...)), len(without(now.ISR, old.ISR...))})
 	}
 	if old.Leader != now.Leader {
-		previous := old.Leader
-		if previous < 0 && len(old.LastKnownELR) > 0 {
-			previous = old.LastKnownELR[0]
+		previous := lastLeader(old)
+		how := electionKind(old, now)
+		emit(LeaderChanged{topic, id, now.Leader, previous, now.LeaderEpoch, how, planned})
+		if how == HowELR && now.Leader != previous {
+			emit(lastLeaderReplaced{topic, id, now.Leader, previous})
 		}
-		emit(LeaderChanged{topic, id, now.Leader, previous, now.LeaderEpoch, electionKind(old, now), planned})
 	}
 }
 

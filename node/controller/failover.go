@@ -30,5 +30,6 @@ func (s *State) BrokerRefused(r Refusal, now clock.Instant) {
 		return
 	}
 	x.until = min(x.until, now)
+	x.inService = x.inService || (!x.heard && s.active(r.Broker)) // the broker has died together with the previous controller
 	x.trustedUntil = now.Add(earlyFencingPause)
 }

@@ -190,16 +190,16 @@ func TestEveryNodeMustSupportALevel(t *testing.T) {
 func TestELRIsSwitchedOffAndOn(t *testing.T) {
 	w := newWorld(t, map[string]string{"min.insync.replicas": "2"})
 	w.start(3)
-	w.create("t", 1, 2, 3)
+	w.create("t", 2, 1, 3)
 	w.fence(3)
-	w.fence(1)
 	w.fence(2)
-	w.want("t", "leader=-1 isr=[] elr=[1 2] last=[2] recovering=0")
+	w.fence(1)
+	w.want("t", "leader=-1 isr=[] elr=[1 2] last=[1] recovering=0")
 	const elr = meta.ELRVersionFeature
 	if why := w.finalize(safeDowngrade, false, elr, 0); why != "" {
 		t.Fatal(why)
 	}
-	// With the ELR disabled, the former ELR member is the only member of the ISR.
+	// With the ELR disabled, the last leader is the only member of the ISR.
 	w.want("t", "leader=-1 isr=[1] elr=[] last=[] recovering=0")
 	w.heartbeat(3, nil)
 	w.heartbeat(1, nil)

@@ -56,7 +56,11 @@ func (s *State) heartbeat(r *kmsg.BrokerHeartbeatRequest, in Input) Decision {
 	next := s.after(records)
 	b = next.image.Broker(r.BrokerID)
 	v := next.nextTransition(b, x, r)
+	waitEnded := x.noteRestart(r, v)
 	moved := next.transitionRecords(b, v)
+	if waitEnded && v == staysUnfenced {
+		moved = next.endWait(b.ID)
+	}
 	if len(reports) > 0 {
 		next = next.after(moved)
 	}

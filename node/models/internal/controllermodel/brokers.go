@@ -124,6 +124,45 @@ func (m *machine) checkCleanRestart(id int32, before *meta.Image) {
 	}
 }
 
+// coldStart stops all brokers after the quorum, so that the metadata still lists them as running, and starts them in any
+// order. Each partition whose leader was intact must get that leader back, because its log is the longest.
+func (m *machine) coldStart() {
+	for id := int32(1); id <= brokers; id++ {
+		if n := m.nodes[id]; !m.reports || !n.running || !m.registered(id) {
+			return
+		}
+	}
+	before := m.image
+	for id := int32(1); id <= brokers; id++ {
+		m.nodes[id].running = false
+	}
+	m.failover()
+
+	for _, i := range m.t.Rand.Perm(brokers) {
+		if m.t.OneIn(3, "late start") {
+			m.now = m.now.Add(sessionTimeout)
+			for id := int32(1); id <= brokers; id++ {
+				if m.nodes[id].running {
+					m.heartbeat(id, nil)
+				}
+			}
+			m.expire()
+		}
+		id := int32(i + 1)
+		m.boot(id, before.Broker(id).Epoch)
+		m.heartbeat(id, nil)
+	}
+
+	for t := range before.Topics() {
+		for i, was := range t.Partitions {
+			intact := was.Leader >= 0 && m.serves(was, was.Leader) && was.LeaderRecoveryState == 0 && !reassigning(was)
+			if p := m.image.Partition(t.ID, int32(i)); intact && !m.uncleanElection(t.Name) && p.Leader != was.Leader {
+				m.t.Fatalf("a clean restart of the cluster changes the leader of %s-%d: %+v after %+v", t.Name, i, *p, *was)
+			}
+		}
+	}
+}
+
 // checkOldDisk runs after the given broker has registered with an outdated disk, a copy from an earlier clean
 // shutdown. In a partition where that broker was the only ISR or ELR member, any other replica might now have
 // more records. Those replicas must therefore all be in LastKnownELR, so that the election compares their
@@ -159,6 +198,7 @@ func (m *machine) refuseConnection() {
 		m.heartbeat(b.ID, nil)
 	default:
 		n.refusedEpoch = b.Epoch
+		n.watched = true
 	}
 	m.state.BrokerRefused(r, m.now)
 	m.expire()

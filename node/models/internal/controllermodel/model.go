@@ -17,6 +17,7 @@ import (
 	"seedlog/node/internal/failure/insync"
 	"seedlog/node/internal/handover"
 	"seedlog/node/internal/rpc/logreport"
+	"seedlog/node/internal/tagged"
 	"seedlog/node/meta"
 	"seedlog/sim/model"
 )
@@ -67,6 +68,7 @@ func run(t *model.T) {
 		"grow":            {Weight: 1, Do: m.createPartitions},
 		"list":            {Weight: 1, Do: m.listReassignments},
 		"port-refused":    {Weight: 1, Do: m.refuseConnection},
+		"cold-start":      {Weight: 1, Do: m.coldStart},
 		"heal":            {Weight: 3, Do: m.heal},
 	}, nil)
 	m.finish()
@@ -111,8 +113,11 @@ func (m *machine) ask(req kmsg.Request) kmsg.Response {
 
 func (m *machine) heartbeat(id int32, change func(*kmsg.BrokerHeartbeatRequest)) *kmsg.BrokerHeartbeatResponse {
 	from := len(m.log)
-	m.nodes[id].knows = m.image
-	m.nodes[id].heardAt = m.now
+	n := m.nodes[id]
+	n.knows = m.image
+	n.heardAt = m.now
+	n.established = m.now >= n.waitsUntil
+	stops := false
 	resp := m.world.heartbeat(id, func(q *kmsg.BrokerHeartbeatRequest) {
 		q.Version = 2
 		q.OfflineLogDirs = m.nodes[id].broken
@@ -120,10 +125,15 @@ func (m *machine) heartbeat(id int32, change func(*kmsg.BrokerHeartbeatRequest))
 			logreport.Attach(q, m.logReports(id))
 			handover.Report{Notice: m.image.Offset, Behind: []int32{id%brokers + 1}}.Attach(q)
 		}
+		if !n.established {
+			tagged.JustRestarted.Set(&q.UnknownTags)
+		}
 		if change != nil {
 			change(q)
 		}
+		stops = q.WantShutdown
 	})
+	n.watched = !stops && (n.watched || !resp.IsFenced)
 	m.judge(m.log[from:])
 	return resp
 }
@@ -331,6 +341,12 @@ func (m *machine) boot(id int32, previous int64) {
 	case 0:
 		n.running = true
 		n.lossy = false
+		n.established = false
+		n.watched = false
+		n.waitsUntil = m.now
+		if previous >= 0 && m.reports {
+			n.waitsUntil = m.now.Add(time.Minute)
+		}
 	case kerr.DuplicateBrokerRegistration.Code:
 	default:
 		m.t.Fatalf("broker %d: %v", id, kerr.ErrorForCode(resp.ErrorCode))
@@ -420,6 +436,10 @@ func (m *machine) expire() {
 func (m *machine) failover() {
 	t, _, _ := m.drawPartition()
 	m.activatedAt = m.now
+	for id := int32(1); id <= brokers; id++ {
+		m.nodes[id].established = false
+		m.nodes[id].watched = false
+	}
 	if m.t.OneIn(4, "open transaction") {
 		m.append([]meta.Record{{Body: &meta.BeginTransactionRecord{}}, {Body: &meta.RemoveTopicRecord{TopicID: t.ID}}})
 	}

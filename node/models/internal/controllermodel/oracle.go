@@ -57,6 +57,13 @@ type node struct {
 	heardAt clock.Instant
 	// refusedEpoch is the last broker epoch in which the controller has found the broker's port closed.
 	refusedEpoch int64
+	// waitsUntil is when the broker stops waiting for last leaders, after a clean restart.
+	waitsUntil clock.Instant
+	// established is set if the broker has told the current controller that it does not wait.
+	established bool
+	// watched is set if the current controller has had a heartbeat of the unfenced process, or has found its port closed.
+	// A request to shut down clears it.
+	watched bool
 }
 
 // trueLog is the actual state of a partition's replicas.
@@ -165,7 +172,7 @@ func (g *oracle) judge(records []meta.Record) {
 				g.follow(k, old, p)
 			}
 			g.judgeMembers(k, p)
-			g.judgeLeader(p)
+			g.judgeLeader(k, p)
 		}
 	}
 	for b := range g.image.Brokers() {
@@ -232,6 +239,7 @@ func (g *oracle) follow(k partitionKey, old, now *meta.Partition) {
 	if now.Leader != old.Leader {
 		g.judgeElection(k, old, now)
 		g.judgeRecovery(k, old, now)
+		g.judgeColdStart(k, old, now)
 		if now.LeaderRecoveryState == 1 || !g.elrEnabled() {
 			l.hw = min(l.hw, l.leo[now.Leader]) // losing committed records is permitted if the election is marked as unclean, or if ELR is disabled
 		}
@@ -254,6 +262,27 @@ func (g *oracle) judgeElection(k partitionKey, old, now *meta.Partition) {
 	})
 	if len(eligible) > 0 && !doubted(old) && !known && !g.proposed && !g.forced && !g.uncleanElection(topic) {
 		g.t.Fatalf("%v: %d is elected uncleanly from %+v", k, now.Leader, *old)
+	}
+}
+
+// mayWait reports whether broker b, a member of the ELR, may still be waiting for the partition's last leader.
+func (g *oracle) mayWait(k partitionKey, p *meta.Partition, b int32) bool {
+	if len(p.ISR) > 0 || len(p.LastKnownELR) == 0 || g.uncleanElection(g.image.TopicByID(k.topic).Name) {
+		return false
+	}
+	last := p.LastKnownELR[0]
+	return b != last && slices.Contains(p.ELR, last) && !g.nodes[b].established
+}
+
+// judgeColdStart checks that a broker which has just restarted does not replace a last leader that has stopped cleanly.
+func (g *oracle) judgeColdStart(k partitionKey, old, now *meta.Partition) {
+	if g.forced || !g.mayWait(k, old, now.Leader) {
+		return
+	}
+	last := old.LastKnownELR[0]
+	unchanged := g.before.Broker(last) == g.image.Broker(last) && slices.Equal(old.Directories, now.Directories)
+	if unchanged && slices.Contains(now.Replicas, last) && g.dirOnline(old, last) && !g.nodes[last].watched {
+		g.t.Fatalf("%v: %d does not wait for the last leader: %+v", k, now.Leader, *old)
 	}
 }
 
@@ -328,7 +357,7 @@ func (g *oracle) judgeMembers(k partitionKey, p *meta.Partition) {
 }
 
 // judgeLeader checks that a partition is leaderless only if no replica can be elected.
-func (g *oracle) judgeLeader(p *meta.Partition) {
+func (g *oracle) judgeLeader(k partitionKey, p *meta.Partition) {
 	if p.Leader >= 0 {
 		return
 	}
@@ -343,7 +372,7 @@ func (g *oracle) judgeLeader(p *meta.Partition) {
 		candidates = p.LastKnownELR
 	}
 	for _, b := range candidates {
-		if g.active(b) && g.dirOnline(p, b) {
+		if g.active(b) && g.dirOnline(p, b) && !g.mayWait(k, p, b) {
 			g.t.Fatalf("%d could lead and does not: %+v", b, *p)
 		}
 	}

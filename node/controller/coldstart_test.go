@@ -1,0 +1,108 @@
+package controller
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/internal/tagged"
+)
+
+func justRestarted(r *kmsg.BrokerHeartbeatRequest) { tagged.JustRestarted.Set(&r.UnknownTags) }
+
+// stoppedWorld has three stopped brokers, of which broker 2 led topic t to the end. The controller knows of the
+// first `recorded` stops.
+func stoppedWorld(t *testing.T, props map[string]string, recorded int) *world {
+	w := newWorld(t, props)
+	w.start(3)
+	w.create("t", 2, 1, 3)
+	for _, id := range []int32{1, 3, 2}[:recorded] {
+		w.heartbeat(id, func(r *kmsg.BrokerHeartbeatRequest) { r.WantShutdown = true })
+	}
+	if recorded < 3 {
+		w.append(w.state.Activate(w.now, nil))
+	}
+	return w
+}
+
+func (w *world) restartCleanly(id int32) {
+	w.register(id, 2, w.state.image.Broker(id).Epoch, "")
+	w.heartbeat(id, justRestarted)
+}
+
+// expireOthers ends the sessions of all but the given brokers, which have just restarted.
+func (w *world) expireOthers(running ...int32) {
+	w.now = w.now.Add(10 * time.Second)
+	for _, id := range running {
+		w.heartbeat(id, justRestarted)
+	}
+	for range 3 {
+		records, _ := w.state.Expire(w.now)
+		w.append(records)
+	}
+}
+
+func TestOnlyTheLastLeaderIsElectedAfterAColdStart(t *testing.T) {
+	between := map[string]func(w *world, running []int32){
+		"at once":        func(*world, []int32) {},
+		"slowly":         func(w *world, running []int32) { w.expireOthers(running...) },
+		"new controller": func(w *world, _ []int32) { w.append(w.state.Activate(w.now, nil)) },
+	}
+	for _, order := range [][]int32{{1, 2, 3}, {1, 3, 2}, {2, 1, 3}, {2, 3, 1}, {3, 1, 2}, {3, 2, 1}} {
+		for _, least := range []string{"1", "2", "3"} {
+			for recorded := range 4 {
+				for name, pause := range between {
+					t.Run(fmt.Sprintf("%v/min ISR %s/%d recorded/%s", order, least, recorded, name), func(t *testing.T) {
+						w := stoppedWorld(t, minISR(least), recorded)
+						for i, id := range order {
+							pause(w, order[:i])
+							w.restartCleanly(id)
+						}
+						w.wantLeader(2)
+						if n := w.events[HowELR] + w.events[HowOnline]; n != 1 || w.events["last-leader-replaced"] > 0 {
+							t.Errorf("want one election and no warning: %v", w.events)
+						}
+					})
+				}
+			}
+		}
+	}
+}
+
+func TestTheWaitForTheLastLeaderEndsWithAWarning(t *testing.T) {
+	for name, end := range map[string]func(*world){
+		"the time passes":         func(w *world) { w.heartbeat(3, nil) },
+		"the leader has crashed":  func(w *world) { w.register(2, 2, -1, "") },
+		"an operator gives it up": func(w *world) { w.do(&kmsg.ElectLeadersRequest{ElectionType: uncleanElectionType}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := stoppedWorld(t, minISR("2"), 2)
+			w.restartCleanly(3)
+			w.expireOthers(3)
+			w.wantLeader(-1)
+
+			end(w)
+			w.wantLeader(3)
+			if w.events["last-leader-replaced"] != 1 {
+				t.Errorf("want one warning: %v", w.events)
+			}
+		})
+	}
+}
+
+func TestAFailoverDoesNotWaitForTheLastLeader(t *testing.T) {
+	w := stoppedWorld(t, minISR("2"), 2)
+	w.heartbeat(2, nil)
+	w.restartCleanly(3)
+	w.expireOthers(3)
+	w.wantLeader(3)
+
+	// The leader dies together with the controller, whose successor has heard from no broker yet.
+	w = stoppedWorld(t, minISR("2"), 0)
+	w.state.BrokerRefused(Refusal{Broker: 2, Epoch: w.state.image.Broker(2).Epoch}, w.now)
+	records, _ := w.state.Expire(w.now)
+	w.append(records)
+	w.want("t", "leader=1 isr=[1 3] elr=[] last=[] recovering=0")
+}
