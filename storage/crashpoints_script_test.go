@@ -82,6 +82,10 @@ func (r *scriptRun) step(verb, arg string) error {
 		return r.empty(r.minStart, offset, func() error { return r.log.RestartAfter(r.t, prefix) })
 	case "delete":
 		return r.deleteRecords(offset)
+	case "store-start": // the first half of a deletion, which the next start completes
+		r.minStart, r.maxStart = offset, offset
+		r.log.PlanLogStart(r.t, offset)
+		return r.dir.CheckpointLogStarts(r.t)
 	case "evict":
 		r.evicted = offset
 		_, err := r.log.Evict(r.t, 0, offset, r.log.EpochAt(offset-1))

@@ -77,6 +77,10 @@ func crashCases() []crashCase {
 		{name: "deletion of a log", replica: sole, setup: "p p delete:1 checkpoint", steps: "drop unlink create"},
 
 		{name: "clean stop", replica: sole, setup: "p epoch t x", steps: "stop"},
+		{name: "clean stop after a deletion", setup: three + "delete:4", steps: "stop", thenLose: "checkpoint"},
+		{name: "clean stop after a deletion in an idle log", setup: three + "stop start delete:4", steps: "stop", thenLose: "checkpoint"},
+		{name: "clean stop after a deletion of one record", setup: "p | p sync checkpoint delete:1", steps: "stop", thenLose: "offset-checkpoint"},
+		{name: "clean stop after a resumed deletion", setup: three + "store-start:4 kill start", steps: "stop", thenLose: "checkpoint"},
 		{name: "clean start", replica: compact, setup: two + "stop", steps: "start stop"},
 
 		{name: "recovery of an unsynced eviction", replica: tiered, setup: three + "fail-eviction:4 kill", steps: "start"},
@@ -163,12 +167,20 @@ type callFailure struct {
 	draws  constantSource
 }
 
+// A lack of space is a failure of its own, because a log repeats or skips such a call and carries on.
 var callFailures = map[simdisk.Op][]callFailure{
-	simdisk.OpRead:  {{"a failed read", []simdisk.Fault{simdisk.ReadError}, keepPages}},
-	simdisk.OpWrite: {{"a failed write", []simdisk.Fault{simdisk.WriteError}, keepPages}},
-	simdisk.OpMeta:  {{"a failure", []simdisk.Fault{simdisk.NameError, simdisk.CloseError}, keepPages}},
+	simdisk.OpRead: {{"a failed read", []simdisk.Fault{simdisk.ReadError}, keepPages}},
+	simdisk.OpWrite: {
+		{"a failed write", []simdisk.Fault{simdisk.WriteError}, keepPages},
+		{"a write without space", []simdisk.Fault{simdisk.WriteFull}, keepPages},
+	},
+	simdisk.OpMeta: {
+		{"a failure", []simdisk.Fault{simdisk.NameError, simdisk.CloseError}, keepPages},
+		{"a lack of space", []simdisk.Fault{simdisk.NameFull, simdisk.CloseFull}, keepPages},
+	},
 	simdisk.OpSync: {
 		{"a failed sync", []simdisk.Fault{simdisk.SyncError}, keepPages},
+		{"a sync without space", []simdisk.Fault{simdisk.SyncFull}, keepPages},
 		{"a failed sync that marks its pages clean", []simdisk.Fault{simdisk.SyncForgets}, keepPages},
 		{"a failed sync that evicts its pages", []simdisk.Fault{simdisk.SyncForgets}, evictPages},
 	},

@@ -531,6 +531,12 @@ func (w *writer) applyStart(t *task.T, to int64) (err error) {
 	if n == 0 {
 		return nil
 	}
+
+	// The summaries go before their segments. If the checkpoints were lost, recovery would take a segment that only the
+	// summaries still list for a missing one.
+	if err := w.folder.WithdrawSummaries(t, segs[:n]); err != nil {
+		return w.failed(t, err)
+	}
 	return w.removeFront(t, segs, n)
 }
 

@@ -109,9 +109,9 @@ func (f *Folder) replaceSummaries(t *task.T) error {
 	return f.writeSummaries(t, func(d disk.Disk, path string) error { return checkpoint.Replace(t, d, path, f.liveSummaries()) })
 }
 
-// WithdrawSummaries removes the summaries of the segments that a truncation is about to delete. Recovery uses
-// summaries to detect missing segments. A leftover one would vouch for a later segment with the same offsets,
-// which a power loss may rightly take. The caller holds the log's Gate.
+// WithdrawSummaries removes the summaries of the segments that a truncation or a new log start is about to delete.
+// Recovery uses summaries to detect missing segments. After a truncation, a leftover one would also vouch for a later
+// segment with the same offsets, which a power loss may rightly take. The caller holds the log's Gate.
 func (f *Folder) WithdrawSummaries(t *task.T, gone []*segment.Segment) error {
 	if len(gone) == 0 {
 		return nil
@@ -191,6 +191,7 @@ func appendSummaries(t *task.T, d disk.Disk, path string, b []byte) (size int64,
 func (f *Folder) RenewSummaries(t *task.T) error {
 	f.summarizing.Enter(t)
 	defer f.summarizing.Leave(t)
-	_, err := f.Space().WriteOptional(t, func(d disk.Disk) error { return files.Renew(t, d, f.path+"/"+layout.SummariesFile) })
+	noRoom, err := f.Space().WriteOptional(t, func(d disk.Disk) error { return files.Renew(t, d, f.path+"/"+layout.SummariesFile) })
+	f.summariesOwed = f.summariesOwed || noRoom // the file's sync may have failed, so nothing may be appended to it
 	return err
 }

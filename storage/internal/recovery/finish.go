@@ -232,8 +232,22 @@ func (f *finisher) restoreProducers(t *task.T) (err error) {
 // storeSummaries stores the summaries of the sealed segments that loading has read and synced.
 func (f *finisher) storeSummaries(t *task.T) error {
 	list := f.log.Folder.SummarizeSealed(f.Segments, slices.Concat(f.rescanned, f.checked), -1)
-	if f.plan.Traces.Summaries || f.fresh {
-		return f.log.Folder.StoreSummaries(t, list)
+	if !f.plan.Traces.Summaries && !f.fresh {
+		return f.log.Folder.CreateSummaries(t, list)
 	}
-	return f.log.Folder.CreateSummaries(t, list)
+	if err := f.log.Folder.StoreSummaries(t, list); err != nil || !f.summarizesDeleted() {
+		return err
+	}
+	return f.log.Folder.PruneSummaries(t)
+}
+
+// summarizesDeleted reports whether the stored summaries list a segment that a new log start has deleted. That happens if
+// recovery has completed the deletion, or if a release up to 0.8.0 made it.
+func (f *finisher) summarizesDeleted() bool {
+	for base := range f.plan.Summaries { //order: any match
+		if base < min(f.Start, f.Segments[0].Base) {
+			return true
+		}
+	}
+	return false
 }

@@ -32,7 +32,8 @@ func (p *Plan) missingHead() []int64 {
 	}
 	// The +1 is needed because Seedlog, unlike Kafka, keeps the epoch of the record just below the log start.
 	byEpochs := hasEpochs && earliest.Start+1 < first.Base
-	// Only a clean shutdown summarizes the active segment, and it drops the summaries of deleted segments.
+	// A deletion withdraws the summaries of its segments, but releases up to 0.8.0 leave that to the next clean shutdown.
+	// Only such a shutdown summarizes the active segment.
 	_, summariesCurrent := p.SummaryOfSize(len(p.Segments) - 1)
 	bases := p.formerSegments(start, first.Base)
 	mayHaveEvicted := p.Tiered || p.Eviction.Happened
