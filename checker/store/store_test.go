@@ -286,6 +286,29 @@ func TestEpochEndsMustMatchTheBatches(t *testing.T) {
 	}
 }
 
+// The log starts at offset 2. The offsets 2-4 have leader epoch 2, and the offsets 5 and 6 have epoch 3.
+func TestAnUnknownEpochMayEndAtTheFirstBatchThatCompactionKept(t *testing.T) {
+	for _, c := range []struct {
+		told        EpochEnd
+		dropped, ok bool
+	}{
+		{EpochEnd{Asked: 1, Epoch: 1, End: 5, Closed: true}, true, true},
+		{EpochEnd{Asked: 1, Epoch: 1, End: 5, Closed: true}, false, false},
+		{EpochEnd{Asked: 1, Epoch: 1, End: 6, Closed: true}, true, false},
+		{EpochEnd{Asked: 1, Epoch: 0, End: 5, Closed: true}, true, false},
+		{EpochEnd{Asked: 2, Epoch: 2, End: 2, Closed: true}, true, false}, // a consumer would take this for a truncation
+	} {
+		p, _ := Parse("t-0", []File{{logName(2, "log"), join(batch(2, 3, 2, 7, 0), batch(5, 2, 3, 7, 3))}})
+		p.archive = NewArchive()
+		if c.dropped {
+			p.archive.add(&p.Segments[0].Batches[0], nil)
+		}
+		if v := p.CheckEpochEnds([]EpochEnd{c.told}, 2); v.OK() != c.ok {
+			t.Errorf("%+v, dropped %v: %v", c.told, c.dropped, v.Violations)
+		}
+	}
+}
+
 // Offsets 2 and 3 were damaged, and the log start moved to 4 while the replica was refetching them from a
 // peer. The replica then wrote a batch only for offset 3, which left a gap at offset 2.
 func TestRecoveryAcceptsAGapBelowTheLogStart(t *testing.T) {

@@ -347,6 +347,9 @@ func (op *fetchOp) readOne(t *task.T, target *fetchsession.Target, result *wire.
 		minOne = false
 	}
 	err := op.compareEpochless(t, target, result)
+	if err == nil {
+		err = op.compareCompactedStart(t, target, result)
+	}
 	if err != nil {
 		return errorCode(err)
 	}

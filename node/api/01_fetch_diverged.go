@@ -5,8 +5,10 @@ package api
 import (
 	"math"
 
+	"seedlog/clock/task"
 	"seedlog/node/api/internal/fetchsession"
 	"seedlog/node/api/internal/wire"
+	"seedlog/storage"
 )
 
 // diverged compares the epoch of the client's last record with the log, and records any divergence in result
@@ -80,4 +82,36 @@ func replicaEpochEnd(target *fetchsession.Target, follower int32, result *wire.F
 		end--
 	}
 	return epoch, end
+}
+
+// compareCompactedStart handles a follower whose log ends between the leader's log start and the leader's first batch,
+// at offsets that compaction has removed. Leader epochs that were rebuilt from the batches begin only at that first batch,
+// so every earlier epoch seems to reach it, and the follower would keep records that were never committed.
+//
+// The leader can verify none of that follower's records, and all committed ones are deleted or compacted away. So it
+// responds as replicaEpochEnd does to an unverified follower, which then restarts at the log start. Recovery does not
+// extend the first epoch over the gap instead, because a consumer in the gap would be told of a truncation that never was.
+func (op *fetchOp) compareCompactedStart(t *task.T, target *fetchsession.Target, result *wire.FetchResult) error {
+	// replicaEpochEnd sets ChecksStart for a follower that ends in an earlier leader's epoch.
+	requested := target.Request
+	hasRecords := requested.Offset > requested.LogStart
+	if !result.ChecksStart || result.Diverges || !hasRecords {
+		return nil
+	}
+
+	log := target.Replica.Log()
+	start := log.LogStartOffset()
+	endsBeforeEpochs := requested.Offset >= start && log.EpochAt(max(requested.Offset-1, start)) < 0
+	if !endsBeforeEpochs || target.Replica.NeedsProducerStateOf(op.ReplicaID) {
+		return nil
+	}
+
+	// Messages of magic 0 and 1 also precede the first epoch. Only the first batch tells them from a gap.
+	first, found, err := storage.StoredEpoch(t, log, start)
+	if found && first > requested.LastFetchedEpoch {
+		result.Diverges = true
+		result.DivergeEpoch = requested.LastFetchedEpoch
+		result.DivergeOffset = start - 1
+	}
+	return err
 }

@@ -159,6 +159,11 @@ var Scenarios = []harness.Scenario{
 	{Name: "forgotten-deletion", Doc: "invariant I24: a DeleteRecords holds although every replica loses its log start offset", Run: forgottenDeletion},
 	{Name: "missed-tombstone", Doc: "invariant I23: an old copy of a replica does not bring back a key whose tombstone has expired", Run: missedTombstone},
 	{
+		Name: "diverged-in-compacted-start",
+		Doc:  "a follower keeps no uncommitted records at offsets whose leader epochs its leader has lost",
+		Run:  divergedInCompactedStart,
+	},
+	{
 		Name: "damaged-tombstone",
 		Doc:  "invariant I23: a repair does not bring back a key whose tombstone has expired on the other replica",
 		Run:  damagedTombstone,

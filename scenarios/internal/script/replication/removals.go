@@ -127,26 +127,77 @@ func withDeletedKey(r *harness.Run, fault func(s *script.Script, topic *client.T
 		r.Observe(func(n *harness.Server, e event.Event) { watch.HandleEvent(n.Node, e) })
 		topic := s.ReplicatedTopic("users", []int32{4, 5},
 			[2]string{"cleanup.policy", "compact"}, [2]string{"delete.retention.ms", "1000"}, [2]string{"max.compaction.lag.ms", "3000"})
-		write := func(key string, value []byte) {
-			s.ClientAt(4, "produce", func(t *task.T, p *client.Plain) {
-				batch := client.Encode(script.NoProducer, []client.Record{{Timestamp: t.UnixMilli(), Key: []byte(key), Value: value}})
-				a, err := p.Produce(t, topic, 0, 9, -1, batch)
-				_ = s.NoError(err, "produce") && s.ExpectCode(a.Code, nil, "produce")
-			})
-		}
+		write := func(key string, value []byte) { writeKey(s, 4, topic, -1, key, value) }
 		write("deleted", []byte("1"))
 		write("kept", []byte("1"))
 		fault(s, topic, func() {
 			write("deleted", nil)
 			s.Wait(10 * time.Second)
-			s.Must(slices.Equal(readKeys(s, 4, topic, 3), []string{"kept"}), checker.StepsSucceed, "the tombstone has not expired")
+			s.Must(slices.Equal(readKeys(s, 4, topic, 0, 3), []string{"kept"}), checker.StepsSucceed, "the tombstone has not expired")
 		})
 		s.AwaitISR(topic, 2)
 		s.Stop(4)
 		s.AwaitLeader(topic, 5)
 		s.Wait(time.Second)
-		keys := readKeys(s, 5, topic, 3)
+		keys := readKeys(s, 5, topic, 0, 3)
 		s.Must(slices.Equal(keys, []string{"kept"}), checker.CompactionKeepsLatest, "node 5 has the keys %q", keys)
+	})
+}
+
+// In divergedInCompactedStart, node 6 copies a log whose first offsets are compacted away, and loses its leader epoch
+// checkpoint. It then leads node 4, whose uncommitted records end at the log start, inside that gap, at its end or beyond it:
+//
+//	offsets   0-1       2-3       4-10        11
+//	node 4    kept      never     never ...
+//	node 6    deleted   deleted   compacted   kept
+func divergedInCompactedStart(r *harness.Run) {
+	const start, end = 4, 12
+	uncommitted := []int{2, 4, 9, 11}[r.Rand("tail").IntN(4)]
+	r.Set("log.cleaner.backoff.ms", "200")
+	r.Set("replica.lag.time.max.ms", "30000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		watch := r.WatchCleanup()
+		r.Observe(func(n *harness.Server, e event.Event) { watch.HandleEvent(n.Node, e) })
+		topic := s.ReplicatedTopic("users", []int32{4, 5, 6}, [2]string{"cleanup.policy", "compact,delete"}, [2]string{"max.compaction.lag.ms", "3000"})
+		write := func(id int32, acks int16, key string, count int) {
+			for range count {
+				writeKey(s, id, topic, acks, key, []byte("1"))
+			}
+		}
+		awaitLeader := func(id int32) {
+			s.AwaitLeader(topic, id)
+			s.Wait(time.Second)
+		}
+
+		s.Stop(6)
+		write(4, -1, "kept", 2)
+		s.Disconnect(4, 5)
+		write(4, 1, "never", uncommitted)
+		s.Kill(4)
+		s.Reconnect()
+
+		awaitLeader(5)
+		write(5, -1, "kept", 10)
+		s.Wait(10 * time.Second)
+		s.ClientAt(5, "delete", func(t *task.T, p *client.Plain) { s.ExpectCode(s.DeleteRecords(t, p, topic, start), nil, "DeleteRecords") })
+		s.Start(6)
+		s.AwaitISR(topic, 2)
+
+		s.Stop(6)
+		s.Node(6).Disk.RemoveFile("/data/users-0/leader-epoch-checkpoint")
+		s.Node(6).Recovery.LostDerivedFiles("/data/users-0", nil)
+		s.Start(6)
+		s.AwaitISR(topic, 2)
+		s.Stop(5)
+
+		awaitLeader(6)
+		s.Start(4)
+		s.AwaitISR(topic, 2)
+		s.Stop(6)
+
+		awaitLeader(4)
+		keys := readKeys(s, 4, topic, start, end)
+		s.Must(slices.Equal(keys, []string{"kept"}), checker.TruncationByEpoch, "node 4 has the keys %q", keys)
 	})
 }
 
@@ -162,11 +213,20 @@ func copyDisk(s *script.Script, n *harness.Server) (restore func()) {
 	}
 }
 
-// readKeys fetches partition 0 of the topic from node id, up to the offset end, and returns the keys of the
+// writeKey writes one record to partition 0 of the topic on node id.
+func writeKey(s *script.Script, id int32, topic *client.Topic, acks int16, key string, value []byte) {
+	s.ClientAt(id, "produce", func(t *task.T, p *client.Plain) {
+		batch := client.Encode(script.NoProducer, []client.Record{{Timestamp: t.UnixMilli(), Key: []byte(key), Value: value}})
+		a, err := p.Produce(t, topic, 0, 9, acks, batch)
+		_ = s.NoError(err, "produce") && s.ExpectCode(a.Code, nil, "produce")
+	})
+}
+
+// readKeys fetches the offsets [start, end) of the topic's partition 0 from node id, and returns the keys of the
 // records.
-func readKeys(s *script.Script, id int32, topic *client.Topic, end int64) (keys []string) {
+func readKeys(s *script.Script, id int32, topic *client.Topic, start, end int64) (keys []string) {
 	s.ClientAt(id, "fetch", func(t *task.T, p *client.Plain) {
-		for next := int64(0); next < end && !s.Failed; {
+		for next := start; next < end && !s.Failed; {
 			f, err := p.Fetch(t, topic, 0, 11, next, -1)
 			s.Must(err == nil && len(f.Batches) > 0, checker.StepsSucceed, "no batch at offset %d: %s (%v)", next, client.CodeName(f.Code), err)
 			for _, b := range f.Batches {
