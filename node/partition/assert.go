@@ -31,7 +31,7 @@ func (l *Leader) AssertProposal(p Proposal, w ClusterView) error {
 		switch {
 		case was == will:
 		case was:
-			if lag := w.Now.Sub(f.caughtUpAt); lag <= w.LagMax {
+			if lag := w.Now.Sub(f.lagsSince()); lag <= w.LagMax {
 				return fmt.Errorf("broker %d is to leave the ISR after a lag of only %v", f.id, lag)
 			}
 		case f.endOffset < max(l.hw, l.epochStart):

@@ -19,6 +19,7 @@ type FollowerFetch struct {
 	LogStart    int64 // the follower's log start offset, or -1 if not sent
 	LeaderEnd   int64 // the leader's log end offset at the time of the fetch
 	Now         clock.Instant
+	LagMax      time.Duration // replica.lag.time.max.ms
 }
 
 // Has reports whether a broker is one of the followers.
@@ -40,7 +41,7 @@ func (l *Leader) find(id int32) *follower {
 
 // FollowerFetched records a follower's fetch. It reports whether the fetching broker is an assigned replica of
 // the partition, and whether that replica's log start offset moved. It runs for every partition of every
-// fetch, and does not allocate.
+// fetch, and allocates only while the history of log ends grows.
 //
 // A delayed fetch from an older broker epoch is ignored, because the broker may have lost records when it
 // restarted. A fetch without a broker epoch might also predate a restart, so it is only allowed to lower the
@@ -68,6 +69,10 @@ func (l *Leader) FollowerFetched(x FollowerFetch) (assigned, startMoved bool) {
 		f.caughtUpAt = max(f.caughtUpAt, f.lastFetchAt)
 	}
 
+	l.ends.add(pastEnd{x.LeaderEnd, x.Now}, x.LagMax/lagSteps)
+	l.ends.forget(l.isrEnd)
+	f.completeUntil = min(l.ends.completeUntil(x.Offset), x.Now)
+
 	startMoved = f.logStart != x.LogStart
 	f.endOffset = x.Offset
 	f.logStart = x.LogStart
@@ -90,13 +95,13 @@ func (l *Leader) FollowerCaughtUp(id int32, at clock.Instant) {
 // does not count as the follower's lag. If the follower's lag was within lagMax when the interval began, it is
 // treated as caught up when the interval ended.
 func (l *Leader) Excuse(id int32, from, to clock.Instant, lagMax time.Duration) {
-	if f := l.find(id); f != nil && f.caughtUpAt >= from.Add(-lagMax) {
+	if f := l.find(id); f != nil && f.lagsSince() >= from.Add(-lagMax) {
 		f.caughtUpAt = max(f.caughtUpAt, to)
 	}
 }
 
-// OutOfSync lists the ISR members that have not caught up with the leader's log end for longer than
-// replica.lag.time.max.ms. The lag in records does not matter.
+// OutOfSync lists the ISR members that lack a record which is older than replica.lag.time.max.ms, or that lack any
+// record and have not fetched for that long. The lag in records does not matter.
 func (l *Leader) OutOfSync(leaderEnd int64, lagMax time.Duration, now clock.Instant) []int32 {
 	var out []int32
 	for i := range l.followers {
@@ -111,7 +116,7 @@ func (l *Leader) outOfSync(f *follower, leaderEnd int64, lagMax time.Duration, n
 	// A follower that has the whole log holds nothing back, however long it has been silent. Any other gets exactly
 	// lagMax: less would shrink the ISR in a pause that the operator allows, and more would block commits for longer.
 	caughtUp := f.known && f.endOffset >= leaderEnd
-	return l.inISR(f.id) && !caughtUp && now.Sub(f.caughtUpAt) > lagMax
+	return l.inISR(f.id) && !caughtUp && now.Sub(f.lagsSince()) > lagMax
 }
 
 func (l *Leader) inISR(id int32) bool {
@@ -138,15 +143,18 @@ func (l *Leader) KeepsUp(id int32, offset, ownEnd int64, w ClusterView) bool {
 	return l.inMaximalISR(id) || l.awaited(f, ownEnd, w) || catchesUp
 }
 
-// CanJoin reports whether a follower outside the ISR has reached both the high watermark and the start of this
-// epoch. The high watermark alone is not enough: on a new leader it may be below what the previous leader had
-// committed. During a hold the follower could be elected at once, so it also needs the records that the hold has released.
+// CanJoin reports whether a follower outside the ISR has all records that its members have in common. Usually those are
+// the records below the high watermark. There are three exceptions:
+//
+//   - Below min.insync.replicas the high watermark stands still, while writes with acks=1 go on.
+//   - On a new leader it may be below what the previous leader had committed, so the follower needs the start of this epoch.
+//   - During a hold the follower could be elected at once, so it also needs the records that the hold has released.
 func (l *Leader) CanJoin(id int32) bool {
 	f := l.find(id)
 	if f == nil || l.inMaximalISR(id) {
 		return false
 	}
-	return f.known && f.endOffset >= max(l.hw, l.epochStart, l.hold.replicated)
+	return f.known && f.endOffset >= max(l.isrEnd, l.epochStart, l.hold.replicated)
 }
 
 // RequireLogStart lets a follower join the ISR only once its log start offset is at least offset. Otherwise a

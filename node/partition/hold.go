@@ -42,7 +42,7 @@ func (l *Leader) AdvanceHold(ownEnd int64, w ClusterView) (changed bool) {
 	least := ownEnd
 	for i := range l.followers {
 		f := &l.followers[i]
-		counts := l.inMaximalISR(f.id) || l.awaited(f, ownEnd, w)
+		counts := l.electable(f, w.Brokers) || l.awaited(f, ownEnd, w)
 		if end := l.heldEnd(f); counts && end >= l.hold.replicated {
 			least = min(least, end)
 		}
@@ -50,6 +50,18 @@ func (l *Leader) AdvanceHold(ownEnd int64, w ClusterView) (changed bool) {
 	changed = least > l.hold.replicated
 	l.hold.replicated = max(l.hold.replicated, least)
 	return changed
+}
+
+// electable reports whether the controller could elect a follower after a hold. Below min.insync.replicas, any running
+// follower with the committed records may be in the ELR. The leader cannot be sure, because the controller's responses
+// do not show that list.
+func (l *Leader) electable(f *follower, brokers Brokers) bool {
+	if l.inMaximalISR(f.id) {
+		return true
+	}
+	b := brokers.Standing(f.id)
+	running := b.Known && !b.Fenced && !b.ShuttingDown
+	return l.belowMinimum && running && !b.DirLost && l.heldEnd(f) >= l.hw
 }
 
 // heldEnd returns how much of the log a follower is known to have.
@@ -67,7 +79,7 @@ func (l *Leader) Released(end int64) bool { return !l.hold.active || end <= l.ho
 func (l *Leader) HoldReady() bool { return l.Released(l.hold.mark) }
 
 // SkipLaggards makes the hold ready without the followers that are still behind, so that they no longer delay writes.
-// It returns those of them that could be elected. The caller must then call AdvanceHold.
+// It returns those of them that are in the maximal ISR. The caller must then call AdvanceHold.
 func (l *Leader) SkipLaggards() (behind []int32) {
 	if l.HoldReady() {
 		return nil
@@ -79,4 +91,36 @@ func (l *Leader) SkipLaggards() (behind []int32) {
 	}
 	l.hold.replicated = l.hold.mark
 	return behind
+}
+
+// AcknowledgesAlone records that a write with acks=1 or acks=0 is about to be appended.
+func (l *Leader) AcknowledgesAlone() { l.acksAlone = true }
+
+// Successor is a follower that the controller may elect after a hold.
+type Successor struct {
+	ID  int32
+	End int64
+	// Behind is set if the follower lacks records from before the hold, or records that the hold has released.
+	Behind bool
+	// Loses is set if those may include acknowledged records. Producers with acks=all would only send theirs again.
+	Loses bool
+}
+
+// Successors returns the followers that could be elected, or nil without a hold.
+func (l *Leader) Successors(brokers Brokers) (list []Successor) {
+	if !l.hold.active {
+		return nil
+	}
+	for i := range l.followers {
+		f := &l.followers[i]
+		if !l.electable(f, brokers) {
+			continue
+		}
+
+		// This leader does not know how the records of earlier epochs were acknowledged.
+		end := l.heldEnd(f)
+		behind := end < max(l.hold.mark, l.hold.replicated)
+		list = append(list, Successor{ID: f.id, End: end, Behind: behind, Loses: behind && (l.acksAlone || end < l.epochStart)})
+	}
+	return list
 }

@@ -62,12 +62,12 @@ type Registration struct {
 // # Steps
 //
 //  1. A follower fetches from offset N, which proves that it has all records below N. [Leader.FollowerFetched] records
-//     N, and when the follower was last caught up. A new leader knows no follower's log end, and commits nothing more
+//     N, and the follower's lag (see [endHistory]). A new leader knows no follower's log end, and commits nothing more
 //     until each follower in the ISR has fetched in its epoch or has left the ISR.
 //  2. [Leader.AdvanceHighWatermark] takes the minimum. Package replica calls it after appends, syncs, followers'
 //     fetches and ISR changes, and then wakes the waiting requests.
-//  3. [Leader.Propose] removes the members that have not caught up for replica.lag.time.max.ms, and adds the followers
-//     that have all committed records ([Leader.Joins]). A follower that is added counts from this moment, before the
+//  3. [Leader.Propose] removes the members that lag by more than replica.lag.time.max.ms, and adds the followers
+//     that have as much as the members ([Leader.Joins]). A follower that is added counts from this moment, before the
 //     request is sent. A follower that is removed still counts. Only one proposal is pending at a time.
 //  4. The proposal ends when the controller accepts it or certainly has not applied it ([Leader.Answered]), or when
 //     newer metadata arrives ([Leader.Update]). After any other error or a timeout it stays pending, because the
@@ -87,7 +87,7 @@ type Registration struct {
 //
 // # Files
 //
-//   - leader.go, followers.go and proposal.go have the decisions.
+//   - leader.go, followers.go, lag.go and proposal.go have the decisions.
 //   - node/api/01_fetch_replica.go reports each follower's fetch.
 //   - node/replica/role.go creates the Leader. partition.go and leading.go there call it under the partition's mutex.
 //   - node/replica/isr.go sends the proposals, and node/controller/isr.go checks them.
@@ -101,7 +101,13 @@ type Leader struct {
 	epochStart int64
 	logStart   int64 // the lowest log start offset with which a follower may join the ISR; see RequireLogStart
 	hw         int64
-	hold       hold
+	// isrEnd is where the high watermark would be if it did not stand still below min.insync.replicas.
+	isrEnd       int64
+	belowMinimum bool
+	ends         endHistory
+	hold         hold
+	// acksAlone is set once this leader has accepted a write that it may acknowledge without its followers.
+	acksAlone bool
 }
 
 // follower is what the leader learned from a replica's fetches in this leader epoch.
@@ -111,7 +117,10 @@ type follower struct {
 	logStart    int64 // -1 while it is not known
 	brokerEpoch int64 // the broker epoch in the follower's last fetch; -1 if the follower was not registered
 	known       bool
-	caughtUpAt  clock.Instant
+	// caughtUpAt is the time of the last response that has brought the follower to the log end.
+	caughtUpAt clock.Instant
+	// completeUntil is the time until which the follower has all records, even if it never reaches the log end.
+	completeUntil clock.Instant
 	// The leader's log end at the follower's previous fetch, and the time of that fetch. A follower that reaches
 	// this offset counts as caught up at that time.
 	lastLeaderEnd int64
@@ -121,7 +130,7 @@ type follower struct {
 // NewLeader returns the state of a new leader, whose epoch starts at logEnd. hw is the replica's current high
 // watermark. The followers' positions start unknown, because fetches from earlier epochs do not count.
 func NewLeader(self int32, reg Registration, logEnd, hw int64, now clock.Instant) *Leader {
-	l := &Leader{self: self, reg: reg, epochStart: logEnd, hw: hw}
+	l := &Leader{self: self, reg: reg, epochStart: logEnd, hw: hw, isrEnd: hw}
 	l.setFollowers(now)
 	return l
 }
@@ -134,7 +143,7 @@ func (l *Leader) setFollowers(now clock.Instant) {
 			continue
 		}
 
-		f := follower{id: id, logStart: -1, brokerEpoch: -1, caughtUpAt: never, lastFetchAt: now}
+		f := follower{id: id, logStart: -1, brokerEpoch: -1, caughtUpAt: never, completeUntil: never, lastFetchAt: now}
 		if i := slices.IndexFunc(old, func(o follower) bool { return o.id == id }); i >= 0 {
 			f = old[i]
 		}
@@ -216,12 +225,7 @@ type Surroundings = ClusterView
 // followers that are about to join it, unless the ISR is too small for acks=all. It returns the high watermark
 // and whether it moved. ownEnd is the leader's log end, or its synced end with flush.messages=1.
 func (l *Leader) AdvanceHighWatermark(ownEnd int64, minInSync int, w ClusterView) (int64, bool) {
-	// A record that was committed now would have fewer copies than min.insync.replicas. The members of the ELR would
-	// lack it too, although the controller may elect them.
-	if len(l.reg.ISR) < l.minInSync(minInSync) {
-		return l.hw, false
-	}
-
+	l.belowMinimum = len(l.reg.ISR) < l.minInSync(minInSync)
 	least := ownEnd
 	for i := range l.followers {
 		f := &l.followers[i]
@@ -236,6 +240,13 @@ func (l *Leader) AdvanceHighWatermark(ownEnd int64, minInSync int, w ClusterView
 			least = min(least, f.endOffset)
 		}
 	}
+	l.isrEnd = max(l.isrEnd, least)
+
+	// A record that was committed now would have fewer copies than min.insync.replicas. The members of the ELR would
+	// lack it too, although the controller may elect them.
+	if l.belowMinimum {
+		return l.hw, false
+	}
 
 	if least <= l.hw {
 		return l.hw, false
@@ -247,6 +258,9 @@ func (l *Leader) AdvanceHighWatermark(ownEnd int64, minInSync int, w ClusterView
 // awaited reports whether the high watermark must wait for f, a follower outside the ISR. The answer is yes if
 // f keeps up and is eligible for the ISR. A follower must reach the high watermark to join the ISR, and
 // without this wait, steady appends could keep the high watermark ahead of it forever.
+//
+// A lag within the limit is not enough for this wait. All commits would stop until the follower had copied up to
+// replica.lag.time.max.ms of records.
 func (l *Leader) awaited(f *follower, ownEnd int64, w ClusterView) bool {
 	keepsUp := f.endOffset >= ownEnd || w.Now.Sub(f.caughtUpAt) <= w.LagMax
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"seedlog/clock"
+	"seedlog/node/partition"
 )
 
 // HeldUntil returns the end of the last hold, or 0 if there has been none. If a write with acks=1 was appended before
@@ -66,18 +67,30 @@ func (p *Partition) holdReady() bool {
 	return p.leader == nil || p.leader.HoldReady()
 }
 
-// skipLaggards stops waiting for the followers that have not caught up, and returns them.
-func (p *Partition) skipLaggards() (behind []int32) {
+// successors returns the followers that could be elected, if this broker leads and a hold lasts.
+func (p *Partition) successors() []partition.Successor {
+	if p.log.Err() != nil {
+		return nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.leader == nil || p.closed {
+		return nil
+	}
+	return p.leader.Successors(p.brokerStates())
+}
+
+// skipLaggards stops holding writes for the followers that have not caught up.
+func (p *Partition) skipLaggards() {
 	p.mu.Lock()
 	if p.leader != nil {
-		behind = p.leader.SkipLaggards()
+		p.leader.SkipLaggards()
 	}
 	p.mu.Unlock()
 
 	if !p.advanceHighWatermark() {
 		p.notifyWaiters()
 	}
-	return behind
 }
 
 // advanceHold notes the followers' progress during a hold, and reports whether writes may have been released. The

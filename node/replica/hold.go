@@ -10,6 +10,7 @@ import (
 	"seedlog/node/event"
 	"seedlog/node/internal/handover"
 	"seedlog/node/meta"
+	"seedlog/node/partition"
 )
 
 const (
@@ -17,6 +18,13 @@ const (
 	// decision and its way back to this broker, because a write that is acknowledged after the hold can be lost.
 	holdMax    = task.Timeout(10 * time.Second)
 	catchUpMax = task.Timeout(handover.CatchUpMax)
+
+	// drainMax is how long a stop may wait for followers that lack acknowledged records; see handover.Drain. It is the
+	// default of replica.lag.time.max.ms, by which an in-sync follower may be behind.
+	drainMax = task.Timeout(30 * time.Second)
+	// drainSilence is how long such a follower may take for one response.
+	drainSilence = task.Timeout(10 * time.Second)
+	drainPoll    = 50 * time.Millisecond
 )
 
 // holdKeeper prepares this broker's leaders for planned leader changes; package handover has the overview. It begins
@@ -24,7 +32,7 @@ const (
 //
 //	the controller's notice  --> begin --> queue --> await --> a heartbeat reports the notice
 //	a reassignment's end     --> begin --> queue --> await --> isrKeeper proposes the last ISR
-//	the broker stops         --> prepareStop: begin, await --> a heartbeat asks for the shutdown
+//	the broker stops         --> prepareStop: begin, await, drain --> a heartbeat asks for the shutdown
 type holdKeeper struct {
 	env     *brokerEnv
 	catalog *catalog
@@ -99,7 +107,15 @@ func (k *holdKeeper) run(t *task.T) {
 }
 
 func (k *holdKeeper) finish(t *task.T, held heldPartitions) {
-	behind := k.await(t, held.partitions, held.until)
+	if !k.await(t, held.partitions, held.until) {
+		return
+	}
+
+	// A stop may be waiting for the same followers, which could never catch up if the writes were released.
+	if stopping := k.env.heldUntil.Load() != 0; !stopping {
+		skipLaggards(held.partitions, held.notice == 0)
+	}
+	survey := k.conclude(held.partitions)
 	if held.notice == 0 {
 		for _, p := range held.partitions {
 			p.isr.enqueue(p)
@@ -108,7 +124,7 @@ func (k *holdKeeper) finish(t *task.T, held heldPartitions) {
 	}
 
 	k.mu.Lock()
-	k.report = handover.Report{Notice: held.notice, Behind: behind}
+	k.report = handover.Report{Notice: held.notice, Behind: survey.Losing}
 	k.mu.Unlock()
 	if k.answer != nil {
 		k.answer()
@@ -119,22 +135,30 @@ func (k *holdKeeper) finish(t *task.T, held heldPartitions) {
 func (k *holdKeeper) prepareStop(t *task.T) {
 	// This broker can be elected until the controller learns of the stop. So publish the hold for those new leaders
 	// first, and list the partitions afterwards.
-	end := t.Deadline(holdMax)
+	latest := t.Deadline(drainMax)
+	end := latest.Add(holdMax.In(k.env.rt))
 	k.env.heldUntil.Store(int64(end))
 	partitions := k.catalog.all()
 	for _, p := range partitions {
 		p.beginHold(end)
 	}
 
-	behind := k.await(t, partitions, t.Deadline(catchUpMax))
+	drain := handover.NewDrain(surveyOf(partitions), drainSilence.In(k.env.rt), t.Now())
+	running := k.await(t, partitions, t.Deadline(catchUpMax))
+	for running && t.Now() < latest && drain.GoesOn(surveyOf(k.catalog.all()), t.Now()) {
+		running = t.Sleep(t.Now().Add(drainPoll))
+	}
+
+	partitions = k.catalog.all()
+	skipLaggards(partitions, false)
+	survey := k.conclude(partitions)
 	k.mu.Lock()
-	k.report.Behind = behind
+	k.report.Behind = survey.Avoided()
 	k.mu.Unlock()
 }
 
-// await waits until the holds are ready, and returns the followers that were still behind at the deadline.
-func (k *holdKeeper) await(t *task.T, partitions []*Partition, until clock.Instant) (behind []int32) {
-	late := 0
+// await waits until the holds are ready or the deadline passes. It returns false if t's group stops.
+func (k *holdKeeper) await(t *task.T, partitions []*Partition, until clock.Instant) bool {
 	for _, p := range partitions {
 		if p.holdReady() {
 			continue
@@ -143,21 +167,39 @@ func (k *holdKeeper) await(t *task.T, partitions []*Partition, until clock.Insta
 		wait.done.Init(k.env.rt, "replica.holdWait")
 		k.env.purgatory.Watch(&wait.delayed, wait, until, &p.Committed)
 		if wait.done.Wait(t, clock.Never) == task.Stopping {
-			return nil
-		}
-
-		if laggards := p.skipLaggards(); len(laggards) > 0 {
-			behind = append(behind, laggards...)
-			late++
+			return false
 		}
 	}
+	return true
+}
 
-	slices.Sort(behind)
-	behind = slices.Compact(behind)
-	if late > 0 {
-		k.env.emit(followersBehind{partitions: late, brokers: behind})
+// skipLaggards stops holding writes for the followers that would lose records anyway. A follower that lacks only records
+// with acks=all may be elected, so a first write with acks=1 must still wait for it. If all is set, it is skipped too,
+// because a reassignment ends only when the hold is ready.
+func skipLaggards(partitions []*Partition, all bool) {
+	loses := func(s partition.Successor) bool { return s.Loses }
+	for _, p := range partitions {
+		if !p.holdReady() && (all || slices.ContainsFunc(p.successors(), loses)) {
+			p.skipLaggards()
+		}
 	}
-	return behind
+}
+
+func surveyOf(partitions []*Partition) (s handover.Survey) {
+	for _, p := range partitions {
+		s.Add(p.successors())
+	}
+	return s
+}
+
+// conclude returns the state of the followers at the end of a wait, and warns if acknowledged records are at risk. Call it
+// after skipLaggards, so that the result covers every follower for which writes no longer wait.
+func (k *holdKeeper) conclude(partitions []*Partition) handover.Survey {
+	survey := surveyOf(partitions)
+	if len(survey.Losing) > 0 {
+		k.env.emit(followersBehind{partitions: survey.AtRisk(), brokers: survey.Losing})
+	}
+	return survey
 }
 
 func (k *holdKeeper) lastReport() handover.Report {
@@ -176,7 +218,7 @@ type holdWait struct {
 func (w *holdWait) Ready() bool   { return w.p.holdReady() }
 func (w *holdWait) Complete(bool) { w.done.Set() }
 
-// followersBehind reports that in-sync followers did not catch up before a planned leader change. If one of them is
+// followersBehind reports that followers did not catch up before a planned leader change. If one of them is
 // elected, records that were acknowledged with acks=1 are lost.
 type followersBehind struct {
 	partitions int

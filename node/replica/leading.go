@@ -56,6 +56,7 @@ func (p *Partition) FollowerFetched(epoch int32, f partition.FollowerFetch) erro
 		return fmt.Errorf("%s: %w (any more)", p, ErrNotLeader)
 	}
 
+	f.LagMax = p.isr.lagMax()
 	_, startMoved := p.leader.FollowerFetched(f)
 	joins := p.leader.Joins(f.Replica, p.brokerStates()) && f.Now >= p.proposeAfter
 	p.mu.Unlock()

@@ -234,6 +234,9 @@ func (p *Partition) appendAsLeader(
 	if err == nil && allISR {
 		err = p.leader.CheckMinInSync(p.minInSync())
 	}
+	if err == nil && !allISR {
+		p.leader.AcknowledgesAlone()
+	}
 	var toSearch partition.Registration
 	if err == nil && origin == storage.Client && p.leader.Registration().PartitionEpoch+1 != p.history.next {
 		toSearch = p.leader.Registration()

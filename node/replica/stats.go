@@ -5,8 +5,8 @@ import "time"
 // Stats is a partition's replication state as its leader sees it. It is zero on a follower.
 type Stats struct {
 	Leads, UnderReplicated, UnderMinISR bool
-	// LagRecords and Lag say how far the slowest followers are behind, in records and in time since they were last
-	// caught up. See [partition.Leader.FollowerLag].
+	// LagRecords and Lag say how far the slowest followers are behind, in records and in the age of the oldest
+	// record that they lack. See [partition.Leader.FollowerLag].
 	LagRecords int64
 	Lag        time.Duration
 	// Proposing means that the controller may still apply an ISR change that the leader has proposed.

@@ -32,7 +32,7 @@ import (
 
 const (
 	// CatchUpMax is how long a leader waits for its followers. It is also the longest that a follower which is already
-	// behind delays writes.
+	// behind delays writes. Only a stop may wait longer; see [Drain].
 	CatchUpMax = 2 * time.Second
 	// WaitMax is how long the controller waits for the leaders. It leaves them time to report a slow follower.
 	WaitMax = CatchUpMax + time.Second
@@ -44,7 +44,7 @@ const (
 type Report struct {
 	// Notice is the ID of the last notice for which the broker has finished waiting, or 0.
 	Notice int64
-	// Behind lists the followers that did not catch up in the broker's last wait, whatever began that wait.
+	// Behind lists the followers that should not be elected after the broker's last wait, whatever began that wait.
 	Behind []int32
 }
 

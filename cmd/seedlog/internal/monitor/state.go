@@ -126,6 +126,6 @@ func (s scrape) replicas(replicas []*replica.Partition, maxSeries int) {
 	s.single("under_min_isr_partitions", "Led partitions below min.insync.replicas.", underMinISR)
 	s.single("damaged_replicas", "Replicas that wait for repair.", damaged)
 	s.single("replica_max_lag_records", "The most records that a follower of this broker lacks.", lagRecords)
-	s.single("replica_max_lag_seconds", "The longest time since a lagging follower was caught up.", lagSeconds)
+	s.single("replica_max_lag_seconds", "The longest time by which a follower is behind its leader.", lagSeconds)
 	s.single("last_stable_offset_max_lag_records", "The most records that an open transaction holds back in a partition.", unstable)
 }

@@ -117,6 +117,7 @@ func (p *Progress) Sent(next, logEnd int64, now clock.Instant) {
 // CaughtUp returns when the follower was caught up, if its acknowledgement proves that. Kafka's rule is that a fetch
 // reaches the log end of the previous one. Under steady load a pipelined request never does, because the next response
 // has left by then. So the acknowledgement of a response that reached the log end counts instead.
+// The high watermark then waits for a follower outside the ISR, so that it can join.
 func (p *Progress) CaughtUp(acknowledged int64) (at clock.Instant, ok bool) {
 	if p.logEnd == 0 || acknowledged < p.logEnd {
 		return 0, false

@@ -19,6 +19,10 @@ type hold struct {
 
 // stepHold begins a hold, or gives up on the followers that keep the current one from being ready.
 func (l *leader) stepHold() {
+	if l.m.t.OneIn(4, "a write with acks=1") {
+		l.acksAlone = true
+		l.core.AcknowledgesAlone()
+	}
 	if !l.hold.active || l.m.t.OneIn(2, "begin again") {
 		l.hold = hold{active: true, until: l.m.now.Add(3 * lagMax), start: l.n.hw, mark: l.n.end()}
 		for id, f := range l.followers {
@@ -30,10 +34,21 @@ func (l *leader) stepHold() {
 
 	ready := l.core.HoldReady()
 	behind := l.core.SkipLaggards()
+	successors := l.core.Successors(l.m)
 	for _, id := range l.reg.Replicas {
 		lags := !ready && id != l.n.id && l.inMaximalISR(id) && l.heldEnd(id) < l.hold.mark
 		l.m.expect("the follower is reported as behind", slices.Contains(behind, id), lags)
 		l.hold.excused[id] = l.hold.excused[id] || lags
+
+		acknowledged := l.epochStart
+		if l.acksAlone {
+			acknowledged = l.released()
+		}
+		loses := id != l.n.id && l.heldEnd(id) < acknowledged
+		reported := slices.ContainsFunc(successors, func(s partition.Successor) bool { return s.ID == id && s.Loses })
+		if reported || l.inMaximalISR(id) {
+			l.m.expect("the follower's election could lose records", reported, loses)
+		}
 	}
 	l.m.expect("the hold is ready without its laggards", l.core.HoldReady(), true)
 }

@@ -27,8 +27,13 @@ type leader struct {
 	logStart   int64 // the offset below which DeleteRecords has deleted in this epoch
 	followers  [3]follower
 	hold       hold
-	pending    *partition.Proposal
-	respond    func() // delivers the controller's response; nil if none is on its way
+	// shared is the log end that the ISR has reached, whatever min.insync.replicas is.
+	shared int64
+	// endedAt has the time of the last fetch at each of the leader's log ends.
+	endedAt   map[int64]clock.Instant
+	acksAlone bool
+	pending   *partition.Proposal
+	respond   func() // delivers the controller's response; nil if none is on its way
 }
 
 // follower is the leader's view of a follower, from its fetches in this leader epoch.
@@ -37,14 +42,17 @@ type follower struct {
 	leaderEnd             int64 // the leader's log end offset at fetchedAt
 	fetchedAt, caughtUpAt clock.Instant
 	logStart              int64
+	// completeAt is the last time at which the leader had no record that the follower lacks now.
+	completeAt clock.Instant
 }
 
 const longAgo = clock.Instant(-time.Hour)
 
 func newLeader(m *cluster, n *replica, reg partition.Registration) *leader {
-	l := &leader{m: m, n: n, core: partition.NewLeader(n.id, reg, n.end(), n.hw, m.now), epochStart: n.end()}
+	l := &leader{m: m, n: n, core: partition.NewLeader(n.id, reg, n.end(), n.hw, m.now), epochStart: n.end(), shared: n.hw}
+	l.endedAt = map[int64]clock.Instant{}
 	for id := range l.followers {
-		l.followers[id] = follower{offset: -1, logStart: -1, brokerEpoch: -1, fetchedAt: longAgo, caughtUpAt: longAgo}
+		l.followers[id] = follower{offset: -1, logStart: -1, brokerEpoch: -1, fetchedAt: longAgo, caughtUpAt: longAgo, completeAt: longAgo}
 	}
 	l.reg.PartitionEpoch = -1
 	l.update(reg)
@@ -104,6 +112,8 @@ func (l *leader) fetched(id int32, offset int64) {
 	case offset >= f.leaderEnd:
 		f.caughtUpAt = max(f.caughtUpAt, f.fetchedAt)
 	}
+	l.endedAt[x.LeaderEnd] = x.Now
+	f.completeAt = l.completeAt(offset)
 	l.hold.excused[id] = l.hold.excused[id] || offset < l.heldEnd(id)
 	f.offset = offset
 	f.brokerEpoch = x.BrokerEpoch
@@ -115,6 +125,29 @@ func (l *leader) fetched(id int32, offset int64) {
 	}
 }
 
+// completeAt returns the time of the last fetch at which the log was no longer than offset. A follower gets no credit
+// for a time that the whole ISR has left behind.
+func (l *leader) completeAt(offset int64) clock.Instant {
+	lastUpTo := func(limit int64) clock.Instant {
+		for end := limit; end >= 0; end-- {
+			if at, ok := l.endedAt[end]; ok {
+				return at
+			}
+		}
+		return longAgo
+	}
+	if at := lastUpTo(offset); at >= lastUpTo(l.shared) {
+		return at
+	}
+	return longAgo
+}
+
+// lags reports whether a member must leave the ISR.
+func (l *leader) lags(id int32) bool {
+	return !l.keepsUp(id) && l.m.now.Sub(l.followers[id].completeAt) > lagMax
+}
+
+// keepsUp is Kafka's rule for a follower that has caught up.
 func (l *leader) keepsUp(id int32) bool {
 	return l.followers[id].offset == l.n.end() || l.m.now.Sub(l.followers[id].caughtUpAt) <= lagMax
 }
@@ -136,6 +169,7 @@ func (l *leader) advance() {
 			least = min(least, l.followers[id].offset)
 		}
 	}
+	l.shared = max(l.shared, least)
 	enough := len(l.reg.ISR) >= min(m.minISR, len(l.reg.Replicas))
 	if enough {
 		l.n.hw = max(before, least)
@@ -200,9 +234,9 @@ func (l *leader) propose() bool {
 	m := l.m
 	want := slices.DeleteFunc(slices.Clone(l.reg.Replicas), func(id int32) bool {
 		if slices.Contains(l.reg.ISR, id) {
-			return id != l.n.id && !l.keepsUp(id)
+			return id != l.n.id && l.lags(id)
 		}
-		return !l.eligible(id) || l.followers[id].offset < max(l.n.hw, l.epochStart, l.released()) || l.followers[id].logStart < l.logStart
+		return !l.eligible(id) || l.followers[id].offset < max(l.shared, l.epochStart, l.released()) || l.followers[id].logStart < l.logStart
 	})
 	p, ok := l.core.Propose(l.n.end(), lagMax, m, m.brokers[l.n.id].Epoch, m.now)
 	m.expect("an ISR is proposed", ok, l.pending == nil && !slices.Equal(want, l.reg.ISR))
@@ -239,7 +273,7 @@ func (l *leader) stall() {
 	from := l.m.now
 	l.m.now = from.Add(2 * lagMax)
 	for id := range l.followers {
-		if f := &l.followers[id]; from.Sub(f.caughtUpAt) <= lagMax {
+		if f := &l.followers[id]; from.Sub(max(f.caughtUpAt, f.completeAt)) <= lagMax {
 			f.caughtUpAt = l.m.now
 		}
 		l.core.Excuse(int32(id), from, l.m.now, lagMax)
@@ -278,7 +312,7 @@ func (l *leader) inspect() {
 		if l.inMaximalISR(id) {
 			maximal = append(maximal, id)
 		}
-		if id != l.n.id && inISR && !l.keepsUp(id) {
+		if id != l.n.id && inISR && l.lags(id) {
 			lagging = append(lagging, id)
 		}
 		if f.offset >= 0 {
