@@ -182,7 +182,13 @@ func (e *end) room(t *task.T, until clock.Instant) (int, error) {
 		if err := e.usable(); err != nil {
 			return 0, err
 		}
-		if room := e.window() - e.out.size(); room > 0 {
+
+		// As in TCP, a sender on a slow link does not fill every small gap. Its pieces would get ever smaller.
+		gap := 0
+		if e.out.l.bytesPerSec > 0 {
+			gap = e.window() / 4
+		}
+		if room := e.window() - e.out.size(); room > gap {
 			return room, nil
 		}
 		if late {

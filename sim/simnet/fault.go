@@ -90,6 +90,7 @@ func (n *Net) HealAll() {
 	n.filtered = nil
 	n.stale = nil
 	for _, l := range n.linkList {
+		l.bytesPerSec = 0
 		l.unblock()
 		l.refusesUntil = 0
 	}

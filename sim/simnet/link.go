@@ -1,6 +1,7 @@
 package simnet
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"time"
 
@@ -21,6 +22,7 @@ type link struct {
 	held     []*pipe       // the pipes that wait for the block to end, oldest first
 
 	refusesUntil clock.Instant // new connections are refused until then
+	bytesPerSec  int64         // replaces Config.BytesPerSec unless it is 0
 
 	key               uint64 // a hash of the two machines' names, so that each link draws its own random values
 	latency, loss     *rand.Rand
@@ -50,6 +52,9 @@ func (n *Net) link(from, to string) *link {
 	}
 	return l
 }
+
+// Limit sets the bandwidth from one machine to another until [Net.HealAll]. Zero selects that of the Config.
+func (n *Net) Limit(from, to string, bytesPerSec int64) { n.link(from, to).bytesPerSec = bytesPerSec }
 
 // Permit registers fn, which can veto each randomly drawn Tail, Loss or Reset fault by returning false. A veto
 // does not change any other random draw.
@@ -86,7 +91,7 @@ func (l *link) delay() int64 {
 // bandwidth, a random latency, and retransmission after a random loss.
 func (l *link) arrival(size int) clock.Instant {
 	at := l.n.s.Now()
-	if bps := l.n.cfg.BytesPerSec; bps > 0 {
+	if bps := cmp.Or(l.bytesPerSec, l.n.cfg.BytesPerSec); bps > 0 {
 		l.free = max(l.free, at) + clock.Instant(int64(size)*int64(time.Second)/bps)
 		at = l.free
 	}

@@ -19,10 +19,13 @@ type Part struct {
 
 var parts = []Part{
 	// The check of the durability contract.
-	{scenarios.Contract, 13, 310},
+	{scenarios.Contract, 12, 310},
 
 	// Planned work without faults.
-	{"maintenance", 4, 660},
+	{"maintenance", 3, 660},
+
+	// Sustained load.
+	{"saturation", 3, 420},
 
 	// Model-based tests of the broker's state machines, which do no I/O.
 	{"model-raft", 2.5, 24},
@@ -71,7 +74,7 @@ var parts = []Part{
 	// Failures and procedures that need a cluster without other faults, or a second cluster.
 	{"drills", 2, 300},
 	{"restores", 0.5, 300},
-	{"backup", 5, 990},
+	{"backup", 4, 990},
 	{"mirror", 4, 970},
 	{"rollbacks", 1, 540},
 	{"quorum-recoveries", 2, 670},

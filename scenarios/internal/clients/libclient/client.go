@@ -97,6 +97,8 @@ type Client struct {
 	FetchWait time.Duration
 	// Rack is client.rack, with which a consumer reads from the closest replica.
 	Rack string
+	// Padding is appended to the value of each record that the client writes.
+	Padding string
 
 	conns        map[string]*client.Conn
 	coordinators map[coordinator]string

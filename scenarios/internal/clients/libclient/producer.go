@@ -104,7 +104,7 @@ func (p *Producer) Send(t *task.T, to Partition, unixMilli int64, records ...con
 			out.Key = []byte(r.Key)
 		}
 		if !r.Tombstone {
-			out.Value = []byte(r.ID)
+			out.Value = []byte(r.ID + p.Padding)
 		}
 		var expires time.Duration
 		if p.Edit != nil {
@@ -263,7 +263,8 @@ func (c *Client) WriteToLeader(t *task.T, to Partition, r contract.Record) bool 
 	op := c.begin(contract.Op{Kind: contract.Send, Partition: to.String(), Record: r})
 	spec := client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}
 	req := &kmsg.ProduceRequest{Acks: 1, TimeoutMillis: int32(c.Env.RequestTimeout.Milliseconds())}
-	wire.AddProduce(req, to.Topic.Name, to.Topic.ID, to.Index, client.Encode(spec, []client.Record{{Timestamp: t.UnixMilli(), Value: []byte(r.ID)}}))
+	out := client.Record{Timestamp: t.UnixMilli(), Headers: []logfile.Header{{Key: r.ID}}, Value: []byte(r.ID + c.Padding)}
+	wire.AddProduce(req, to.Topic.Name, to.Topic.ID, to.Index, client.Encode(spec, []client.Record{out}))
 
 	resp, reaction := c.try(t, c.leader(&Cursor{Partition: to}, new(int32)), req)
 	if reaction == succeed {

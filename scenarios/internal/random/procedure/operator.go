@@ -4,6 +4,7 @@
 package procedure
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -31,6 +32,8 @@ type Operator struct {
 	client.Env
 	Run *harness.Run
 	T   *task.T
+	// StepTimeout replaces stepTimeout unless it is 0.
+	StepTimeout time.Duration
 }
 
 // Work follows the procedure again and again until the faults end.
@@ -51,7 +54,7 @@ const stepTimeout = 15 * time.Second
 // retry calls step until it returns true. It gives up and returns false after stepTimeout, or when the faults
 // end.
 func (o *Operator) retry(step func() bool) bool {
-	for until := o.T.Now().Add(stepTimeout); !step(); {
+	for until := o.T.Now().Add(cmp.Or(o.StepTimeout, stepTimeout)); !step(); {
 		if o.T.Now() > until || !o.sleep(200*time.Millisecond) {
 			return false
 		}

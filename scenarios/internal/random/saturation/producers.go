@@ -1,0 +1,196 @@
+package saturation
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"seedlog/checker"
+	"seedlog/checker/contract"
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/clients/libclient"
+	"seedlog/scenarios/internal/workload"
+	"seedlog/sim/timeline"
+)
+
+const (
+	// requestTimeout is the default of request.timeout.ms.
+	requestTimeout = 30 * time.Second
+	// inFlight is how many batches an idempotent producer sends before it waits.
+	inFlight = 5
+)
+
+// load is the producers of a run, and the ledger of their records.
+//
+// Real producers fill a cluster up to their buffers, and so keep a steady backlog. These do the same with few records:
+// they look at the true backlog of their partition, and write whenever it is below the size that the seed has drawn.
+// While a replica is out of sync they slow down, because no follower can catch up on a link that has nothing to spare.
+type load struct {
+	workload.Clients
+	*truth
+	history libclient.History
+	flows   []*flow
+	named   int
+}
+
+// flow is the writes to one partition.
+type flow struct {
+	libclient.Partition
+	// leaderOnly is set if the producers use acks=1.
+	leaderOnly bool
+	// backlog is by how many records the producers keep the slowest follower behind.
+	backlog   int64
+	writtenAt time.Duration
+	exposures []exposure
+}
+
+// exposure is an event after which docs/durability.md permits the loss of records with acks=1. It covers the records
+// from an offset on that were sent until some time.
+type exposure struct {
+	from  int64
+	until time.Duration
+}
+
+func newLoad(truth *truth, rng *rand.Rand) *load {
+	l := &load{truth: truth}
+	l.history = libclient.History{Now: l.now, OnReturn: func(op *contract.Op) {
+		l.r.NoteOperation(func() timeline.Entry {
+			return timeline.Entry{Actor: op.Client, Partition: op.Partition, Text: op.String()}
+		})
+	}}
+
+	topics := 1 + rng.IntN(3)
+	for i := range topics {
+		topic := &client.Topic{Name: "load" + strconv.Itoa(i), Partitions: 1, Replication: int16(2 + rng.IntN(2))}
+		minInSync := 1 + rng.IntN(int(topic.Replication))
+		l.r.CreateTopic(topic, [][2]string{{"min.insync.replicas", strconv.Itoa(minInSync)}})
+
+		// Partitions that share a link can together exceed the limit of the lag, so ISRs also shrink for good reasons.
+		f := &flow{Partition: libclient.Partition{Topic: topic}, leaderOnly: rng.IntN(3) > 0}
+		f.backlog = 4 + rng.Int64N(int64(l.lagMax/recordTime)*2/3)
+		l.flows = append(l.flows, f)
+		l.r.TopicText = append(l.r.TopicText, fmt.Sprintf("%s*%d min-isr=%d acks-1=%v backlog=%d", topic.Name, topic.Replication, minInSync, f.leaderOnly, f.backlog))
+		l.addProducers(f, rng)
+	}
+	return l
+}
+
+func (l *load) addProducers(f *flow, rng *rand.Rand) {
+	producers := min(f.backlog/inFlight+1, 8)
+	produce := l.writeToAll
+	if f.leaderOnly {
+		producers = 2
+		produce = l.writeToLeader
+	}
+	for range producers {
+		env, group := l.r.Env(requestTimeout)
+		library := []*libclient.Library{libclient.Java, libclient.Librdkafka}[rng.IntN(2)]
+		l.Add(group, fmt.Sprintf("producer %s (%s)", env.Name, library.Name), func(t *task.T) { produce(t, l.newClient(env, library), f) })
+	}
+}
+
+func (l *load) newClient(env client.Env, library *libclient.Library) *libclient.Client {
+	return &libclient.Client{Env: env, Library: library, History: &l.history, Name: env.Name, Padding: padding}
+}
+
+// padding leaves room for the headers of a batch and of its response.
+var padding = strings.Repeat(".", recordBytes-256)
+
+func (l *load) record() contract.Record {
+	l.named++
+	return contract.Record{ID: "r" + strconv.Itoa(l.named)}
+}
+
+// awaitTurn waits until the flow needs another record. It returns false when the client must end.
+func (l *load) awaitTurn(t *task.T, c *libclient.Client, f *flow) bool {
+	for c.Alive() && !c.Env.Enough() {
+		pause := recordTime / 4
+		if !l.allInSync {
+			pause = 2 * (recordTime + l.roundTrip) * time.Duration(len(l.flows))
+		}
+		wait := f.writtenAt + pause - l.now()
+		if l.backlogOf(f.String()) >= f.backlog {
+			wait = sampleInterval
+		}
+		if wait <= 0 {
+			f.writtenAt = l.now()
+			return true
+		}
+		if !t.Sleep(t.Now().Add(wait)) {
+			break
+		}
+	}
+	return false
+}
+
+func (l *load) writeToLeader(t *task.T, c *libclient.Client, f *flow) {
+	defer c.Close()
+	for l.awaitTurn(t, c, f) {
+		c.WriteToLeader(t, f.Partition, l.record())
+	}
+}
+
+func (l *load) writeToAll(t *task.T, c *libclient.Client, f *flow) {
+	p := &libclient.Producer{Client: c}
+	defer p.Close()
+	p.Start(t)
+	for l.awaitTurn(t, c, f) {
+		p.Send(t, f.Partition, t.UnixMilli(), l.record())
+		p.Flush(t, inFlight-1)
+	}
+	p.Flush(t, 0)
+}
+
+// expose permits the loss of the uncommitted records with acks=1 in the matching partitions, and of those that are
+// sent within the given time.
+func (l *load) expose(within time.Duration, matches func(*partition) bool) {
+	for _, f := range l.flows {
+		if p := l.partitions[f.String()]; f.leaderOnly && matches(p) {
+			f.exposures = append(f.exposures, exposure{p.highWatermark, l.now() + within})
+		}
+	}
+}
+
+// readAll writes a last record to each partition, and reads each from all its replicas.
+func (l *load) readAll(t *task.T, env *client.Env) {
+	l.history.Begin(contract.Op{Kind: contract.Healed})
+	c := l.newClient(*env, libclient.Java)
+	c.Settled = true
+	producer := &libclient.Producer{Client: c}
+	producer.Start(t)
+	for _, f := range l.flows {
+		producer.Send(t, f.Partition, t.UnixMilli(), l.record())
+	}
+	producer.Flush(t, 0)
+	producer.Close()
+
+	env.Routes = &client.Routes{Bootstrap: env.Routes.Bootstrap}
+	c = l.newClient(*env, libclient.Java)
+	c.Settled = true
+	defer c.Close()
+	for _, f := range l.flows {
+		for _, id := range l.r.Cluster.Partition(f.String()).Replicas {
+			c.ReadAll(t, f.Partition, l.r.Servers[id-1].Addr())
+		}
+	}
+}
+
+// judge checks the contract. An exposed record counts as one whose outcome is unknown.
+func (l *load) judge() checker.Verdict {
+	ops := l.history.Ops()
+	for i := 0; ops[i].Kind != contract.Healed; i++ {
+		op := &ops[i]
+		covers := func(e exposure) bool { return op.Record.Offset >= e.from && op.Call <= e.until }
+		exposes := func(f *flow) bool { return slices.ContainsFunc(f.exposures, covers) && f.String() == op.Partition }
+		if op.Kind == contract.Send && op.OK && slices.ContainsFunc(l.flows, exposes) {
+			l.r.Excuse(checker.Contract, checker.LeaderOnlyAck)
+			op.OK = false
+			op.Record.Offset = -1
+		}
+	}
+	return contract.Check(ops)
+}

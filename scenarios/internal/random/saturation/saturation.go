@@ -1,0 +1,148 @@
+// Package saturation is the random scenario of a cluster under sustained load. Producers write faster than the links
+// between the brokers or a disk can carry, so the followers stay behind, by different amounts in different partitions.
+// Meanwhile an operator restarts nodes or the whole cluster, and moves partitions. Some seeds also have faults.
+//
+// The byte limits are scaled down, so that a run stays cheap: a link carries about 16 records a second.
+//
+//	producers.go  keeps the backlogs, and has the ledger
+//	operator.go   does the planned work, and injects the faults
+//	truth.go      samples the replicas' logs, and judges the ISR, readiness and the transfers by those samples
+package saturation
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"time"
+
+	"seedlog/scenarios/internal/harness"
+	"seedlog/sim/simdisk"
+	"seedlog/sim/simnet"
+)
+
+const (
+	// recordBytes is about the size of a batch, which has one record.
+	recordBytes = 2 << 10
+	// recordTime is how long the slowest link or disk takes for one batch.
+	recordTime     = time.Second / 16
+	bytesPerSecond = recordBytes * int64(time.Second/recordTime)
+)
+
+// setup is what a seed draws besides the cluster's shape and its topics.
+type setup struct {
+	r         *harness.Run
+	roundTrip time.Duration
+	lagMax    time.Duration
+	pipelined bool
+	// responseRecords is how many records fit into one response to a follower.
+	responseRecords int64
+	// slowDisks is set if the disks are the bottleneck, and not the links.
+	slowDisks bool
+	faults    bool
+}
+
+// Run runs the scenario.
+func Run(r *harness.Run) {
+	rng := r.Rand("saturation")
+	s := &setup{
+		r: r, roundTrip: harness.LogUniform(rng, time.Millisecond, 40*time.Millisecond), lagMax: time.Duration(4+rng.IntN(5)) * time.Second,
+		pipelined: rng.IntN(4) > 0, responseRecords: 1 + rng.Int64N(4), slowDisks: rng.IntN(4) == 0, faults: rng.IntN(3) == 0,
+	}
+	s.configure(rng)
+	disks := new(diskSpeed)
+	shape := harness.Shape{Nodes: 3 + rng.IntN(2), Voters: 3, Dynamic: rng.IntN(2) == 0, ELR: 1, Strict: true, Latency: disks}
+	if rng.IntN(3) == 0 {
+		shape.Controllers = 3
+		shape.Nodes += shape.Controllers
+	}
+	r.UseBlackBox()
+	if !r.StartCluster(shape) || !r.Require("every node is ready", time.Minute, r.BringUp) {
+		return
+	}
+	r.JudgeExits()
+
+	truth := newTruth(s)
+	load := newLoad(truth, rng)
+	operator := addOperator(load, rng)
+	r.Description = fmt.Sprintf("round-trip=%v lag-max=%v pipelined=%v response-records=%d slow-disks=%v faults=%v; %s; %v",
+		s.roundTrip, s.lagMax, s.pipelined, s.responseRecords, s.slowDisks, s.faults, r.Cluster.Text, r.TopicText)
+	if !r.Verdict.OK() || !r.BlackBox.AwaitSteady() {
+		r.CollectClientFailures()
+		return
+	}
+
+	disks.slow = s.slowDisks
+	if !s.slowDisks {
+		s.limitLinks(rng)
+	}
+	truth.watch()
+	r.Ops *= 10 // the operator ends the run
+	r.RunSafetyPhase(func() { load.StartWith(r.StartClient) }, func() bool { return operator.finished })
+
+	disks.slow = false
+	judged := r.BlackBox.Settle(load.Done) && r.Do("final reader", time.Minute, load.readAll)
+	r.CollectClientFailures()
+	if judged {
+		r.Verdict.Merge(load.judge())
+	}
+}
+
+// configure removes all noise from the world, and scales the brokers' limits down.
+func (s *setup) configure(rng *rand.Rand) {
+	r := s.r
+	r.Heal()
+	network := simnet.Calm()
+	network.LatencyMinNs, network.LatencyMaxNs = int64(s.roundTrip*2/5), int64(s.roundTrip/2)
+	network.Window = 2 * recordBytes // the connections of a link queue behind each other's windows
+	r.World.Net.SetConfig(network)
+
+	set := func(name string, value int64) { r.Set(name, strconv.FormatInt(value, 10)) }
+	set("replica.lag.time.max.ms", s.lagMax.Milliseconds())
+	set("log.index.size.max.bytes", 4096)
+	if !s.slowDisks && rng.IntN(5) == 0 {
+		// A full response takes longer than the timeout, as one of the default size does at 2.5 Mbit/s.
+		s.responseRecords = 32
+		set("replica.socket.timeout.ms", 1500)
+	}
+
+	window := s.responseRecords * recordBytes
+	if s.pipelined {
+		window *= 8 // a pipelined response has an eighth of the limit
+	} else {
+		set("replica.fetch.max.in.flight", 1)
+	}
+	set("replica.fetch.response.max.bytes", window)
+	if rng.IntN(4) == 0 {
+		r.EnableSASL("PLAIN", "PLAIN")
+	}
+}
+
+// limitLinks gives each link between two brokers a bandwidth of its own, so that the followers of one leader differ.
+func (s *setup) limitLinks(rng *rand.Rand) {
+	for _, from := range s.r.BrokerNodes {
+		for _, to := range s.r.BrokerNodes {
+			if from != to {
+				s.r.World.Net.Limit(from.Name, to.Name, bytesPerSecond*(8+rng.Int64N(3))/8)
+			}
+		}
+	}
+}
+
+// responseTime is the longest that a full response takes. The two fetchers of a follower may share a link.
+func (s *setup) responseTime() time.Duration {
+	return time.Duration(2*s.responseRecords)*recordTime + s.roundTrip
+}
+
+func (s *setup) now() time.Duration { return time.Duration(s.r.World.Now()) }
+
+// diskSpeed is the latency of all disks. A slow disk takes recordTime to write a batch.
+type diskSpeed struct{ slow bool }
+
+// Draw implements simdisk.Latency.
+func (d *diskSpeed) Draw(op simdisk.Op, bytes int, r *rand.Rand) time.Duration {
+	took := time.Duration(20+r.IntN(80)) * time.Microsecond
+	if d.slow && op == simdisk.OpWrite {
+		took += time.Duration(min(bytes, 8*recordBytes)) * recordTime / recordBytes // only the ballast file and recovery write more
+	}
+	return took
+}

@@ -1,0 +1,248 @@
+package saturation
+
+import (
+	"slices"
+	"sort"
+	"time"
+
+	"seedlog/checker"
+	"seedlog/checker/cluster"
+	"seedlog/node/event"
+	"seedlog/node/quorum"
+	"seedlog/node/replica"
+	"seedlog/scenarios/internal/harness"
+)
+
+const (
+	sampleInterval = 100 * time.Millisecond
+	// hearsay is how long a leader may take to learn of a follower's log end, besides the time for a response. It
+	// covers replica.fetch.wait.max.ms and the queue of a busy link.
+	hearsay = time.Second
+	// reaction is how long a healthy cluster may take to act on what a leader knows.
+	reaction = 5 * time.Second
+)
+
+// truth samples the log ends of all replicas, and judges the brokers' claims by them. A follower's lag is the age of the
+// oldest record that it lacks. The rules are:
+//
+//   - A follower whose lag is within replica.lag.time.max.ms stays in the ISR, and one that is far beyond it leaves.
+//   - A follower that keeps up with the log end joins the ISR.
+//   - A broker that has been down is in the ISR, and ready, only when it has what all other replicas got meanwhile.
+//   - A follower that lacks records receives some.
+type truth struct {
+	*setup
+	partitions map[string]*partition
+	allInSync  bool
+	// applied has the metadata offset that each node has acted on.
+	applied map[int32]int64
+	// disturbedAt is when a node last did not serve. Without a controller, for example, no ISR can change.
+	disturbedAt time.Duration
+}
+
+// partition is the samples of one partition in one leader epoch.
+type partition struct {
+	*cluster.Partition
+	highWatermark int64
+	samples       []sample
+	replicas      map[int32]*follower
+}
+
+type sample struct {
+	at time.Duration
+	// ends has the log end of each replica by broker ID. It keeps the last known one while the broker is down.
+	ends map[int32]int64
+}
+
+// follower has, for each rule, the last time at which that rule demanded nothing.
+type follower struct {
+	mayLeaveAt, mayStayAt, mayStayOutAt, advancedAt time.Duration
+	// owed is the log end that the replica needs before it has caught up.
+	owed int64
+}
+
+func newTruth(s *setup) *truth {
+	w := &truth{setup: s, partitions: map[string]*partition{}, applied: map[int32]int64{}}
+	s.r.OnFact(func(node *harness.Server, fact any) {
+		if published, ok := fact.(quorum.Publishing); ok && published.Done {
+			w.applied[node.ID] = published.Image.Offset
+		}
+	})
+	s.r.Observe(func(_ *harness.Server, e event.Event) {
+		if change, ok := e.(replica.ISRChanged); ok && !s.r.Stopping {
+			w.checkShrink(w.partitions[harness.PartitionOf(e)], change)
+		}
+	})
+	return w
+}
+
+func serves(s *harness.Server) bool { return s.Ready() && !s.Stopping() && !s.Paused() }
+
+// watch takes samples until the run heals.
+func (w *truth) watch() {
+	if w.r.Stopping {
+		return
+	}
+	if slices.ContainsFunc(w.r.Servers, func(s *harness.Server) bool { return !serves(s) }) {
+		w.disturbedAt = w.now()
+	}
+
+	w.allInSync = w.disturbedAt < w.now()
+	for _, state := range w.r.Cluster.Partitions() {
+		p := w.sample(state)
+		w.allInSync = w.allInSync && len(p.ISR) == len(p.Replicas)
+		for _, id := range p.Replicas {
+			if id != p.Leader && p.Leader >= 0 {
+				w.checkLag(p, id)
+				w.checkCaughtUp(p, id)
+			}
+		}
+	}
+	w.r.World.Sched.At(w.r.World.Now().Add(sampleInterval), w.watch)
+}
+
+func (w *truth) sample(state *cluster.Partition) *partition {
+	p := w.partitions[state.Name()]
+	if p == nil {
+		p = new(partition)
+		w.partitions[state.Name()] = p
+	}
+	if p.Partition == nil || p.Leader != state.Leader {
+		// The followers may truncate their logs now, so the earlier samples say nothing about them.
+		*p = partition{highWatermark: p.highWatermark, replicas: map[int32]*follower{}}
+	}
+
+	now := sample{at: w.now(), ends: map[int32]int64{}}
+	for _, id := range state.Replicas {
+		if p.replicas[id] == nil || !slices.Contains(p.Replicas, id) {
+			p.replicas[id] = &follower{mayStayAt: now.at, mayStayOutAt: now.at, advancedAt: now.at, mayLeaveAt: -time.Hour}
+		}
+		now.ends[id] = p.ago(0).ends[id]
+		if local := replicaOn(w.r.Servers[id-1], state.Topic); local != nil {
+			offsets := local.Log().Offsets()
+			now.ends[id] = offsets.LogEnd
+			p.highWatermark = max(p.highWatermark, offsets.HighWatermark)
+		}
+	}
+	p.Partition = state
+	p.samples = append(p.samples, now)
+	return p
+}
+
+// replicaOn returns a broker's replica of a topic's only partition, or nil.
+func replicaOn(s *harness.Server, topic string) *replica.Partition {
+	if !s.Ready() {
+		return nil
+	}
+	for _, p := range s.Incarnation().Node.Replicas() {
+		if p.Topic() == topic {
+			return p
+		}
+	}
+	return nil
+}
+
+// ago returns the sample of the given age. It is empty if the leader is not that old.
+func (p *partition) ago(age time.Duration) sample {
+	if i := len(p.samples) - 1 - int(age/sampleInterval); i >= 0 {
+		return p.samples[i]
+	}
+	return sample{}
+}
+
+// lag returns the age of the oldest record that a replica lacks.
+func (p *partition) lag(id int32) time.Duration {
+	now := p.ago(0)
+	first := sort.Search(len(p.samples), func(i int) bool { return p.samples[i].ends[p.Leader] > now.ends[id] })
+	return time.Duration(len(p.samples)-first) * sampleInterval
+}
+
+// backlogOf returns how many records the slowest member of a partition's ISR lacks.
+func (w *truth) backlogOf(name string) (records int64) {
+	p := w.partitions[name]
+	ends := p.ago(0).ends
+	for _, id := range p.ISR {
+		records = max(records, ends[p.Leader]-ends[id])
+	}
+	return records
+}
+
+func (w *truth) checkLag(p *partition, id int32) {
+	f := p.replicas[id]
+	now := w.now()
+	lag := p.lag(id)
+	inISR := slices.Contains(p.ISR, id)
+	s := w.r.Servers[id-1]
+
+	leavesAnyway := !serves(s) || !w.r.Cluster.Unfenced(s)
+	if leavesAnyway || lag > w.lagMax-w.responseTime()-hearsay {
+		f.mayLeaveAt = now
+	}
+	if !inISR || lag <= w.lagMax {
+		f.mayStayAt = now
+	}
+	if inISR || lag > hearsay {
+		f.mayStayOutAt = now
+	}
+	if lag == 0 || p.ago(0).ends[id] != p.ago(sampleInterval).ends[id] {
+		f.advancedAt = now
+	}
+
+	since := func(at time.Duration) time.Duration { return now - max(at, w.disturbedAt) }
+	turn := time.Duration(len(w.partitions)+8) * w.responseTime() // after the other partitions, and a window of theirs
+	switch {
+	case since(f.mayStayAt) > 2*w.lagMax+reaction: // a new member has lagMax to catch up, and the check is periodic
+		w.r.Rec.Failf(checker.ISRFollowsLag, p.Name(), "broker %d is still in the ISR with a lag of %v", id, lag)
+	case since(f.mayStayOutAt) > reaction:
+		w.r.Rec.Failf(checker.ISRFollowsLag, p.Name(), "broker %d has kept up for %v, and is not in the ISR", id, reaction)
+	case since(f.advancedAt) > turn+reaction:
+		w.r.Rec.Failf(checker.Liveness, p.Name(), "broker %d is behind, and has received nothing for %v", id, now-f.advancedAt)
+	}
+}
+
+// checkShrink judges a change of the ISR as its leader reports it.
+func (w *truth) checkShrink(p *partition, change replica.ISRChanged) {
+	if p == nil || change.Left == 0 || change.LeaderEpoch != p.LeaderEpoch {
+		return
+	}
+
+	// The leader's proposal may have waited for a controller, or for the end of the leader's own pause.
+	delay := reaction
+	if w.now()-w.disturbedAt < reaction {
+		delay = time.Minute
+	}
+	explained := 0
+	for _, id := range p.Replicas {
+		if !slices.Contains(change.ISR, id) && (w.now()-p.replicas[id].mayLeaveAt < delay || !serves(w.r.Servers[id-1])) {
+			explained++
+		}
+	}
+	if explained < change.Left {
+		w.r.Rec.Failf(checker.ISRFollowsLag, p.Name(), "the ISR shrinks to %v, although the followers were less than %v behind; the log ends are %v",
+			change.ISR, w.lagMax-w.responseTime()-hearsay, p.ago(0).ends)
+	}
+}
+
+func (w *truth) checkCaughtUp(p *partition, id int32) {
+	f := p.replicas[id]
+	s := w.r.Servers[id-1]
+	inISR := slices.Contains(p.ISR, id)
+	if !inISR && !w.r.Cluster.Unfenced(s) && serves(w.r.Servers[p.Leader-1]) {
+		known := p.ago(w.responseTime() + hearsay).ends
+		f.owed = known[p.Leader]
+		for _, other := range p.Replicas {
+			if other != id {
+				f.owed = min(f.owed, known[other])
+			}
+		}
+	}
+
+	end := p.ago(0).ends[id]
+	switch {
+	case end >= f.owed || !serves(s) || !w.r.Cluster.Unfenced(s):
+	case inISR:
+		w.r.Rec.Failf(checker.ISRFollowsLag, p.Name(), "broker %d is in the ISR at offset %d; the others had %d before it returned", id, end, f.owed)
+	case w.applied[id] < w.r.BlackBox.Image.Offset: // the broker may not know yet that it was fenced, or that there is a leader
+	case s.Incarnation().Node.CheckInSync() == nil:
+		w.r.Rec.Failf(checker.ISRFollowsLag, p.Name(), "broker %d is ready at offset %d; the others had %d before it returned", id, end, f.owed)
+	}
+}
