@@ -12,6 +12,7 @@ type release struct {
 	port           int  // the lowest port of the archived cluster, in which each node had two consecutive ports
 	basic          bool // the archives hold only records, settings and group offsets
 	leavesSessions bool // its `seedlog dev` stops the brokers without fencing them
+	notices        bool // it announces planned leader changes in the metadata log, and so has noticesArchive
 }
 
 var releases = []release{
@@ -22,6 +23,7 @@ var releases = []release{
 	{version: "0.5.0", commit: "133931f2", port: 16520},
 	{version: "0.6.0", commit: "fcc0c2de", port: 16530, leavesSessions: true},
 	{version: "0.7.0", commit: "4d81c33e", port: 16540, leavesSessions: true},
+	{version: "0.8.0", commit: "3763be63", port: 16550, leavesSessions: true, notices: true},
 }
 
 func (r release) folder() string { return "../testdata/fixtures/release-" + r.commit }
@@ -49,6 +51,9 @@ func TestOpensDataOfEachRelease(t *testing.T) {
 				testBasicRelease(t, old)
 			} else {
 				testExtendedRelease(t, old)
+			}
+			if old.notices {
+				t.Run(noticesArchive, func(t *testing.T) { testNotices(t, old) })
 			}
 		})
 	}

@@ -32,6 +32,9 @@ func TestWriteRelease(t *testing.T) {
 	} else {
 		writeExtendedRelease(t, *releaseBinary, old)
 	}
+	if old.notices {
+		writeNotices(t, *releaseBinary, old)
+	}
 }
 
 // writeRelease runs a released Seedlog binary as one node and as three, fills each cluster with data, and
@@ -52,13 +55,7 @@ func writeRelease(t *testing.T, binary string, old release, settings []string, f
 		for _, setting := range settings {
 			c.args = append(c.args, "--set", setting)
 		}
-		cmd := exec.CommandContext(t.Context(), binary, append(c.args, "--data-dir", dir,
-			"--set", "offsets.topic.num.partitions=5", "--set", "log.index.size.max.bytes=1024",
-			"--set", "metadata.log.max.record.bytes.between.snapshots=1500")...)
-		// Send SIGTERM instead of the default SIGKILL, so that "seedlog dev" can stop its nodes.
-		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-		cmd.Stderr = t.Output()
-		requireNoError(t, cmd.Start())
+		cmd := startRelease(t, binary, dir, append(c.args, "--set", "metadata.log.max.record.bytes.between.snapshots=1500")...)
 		fillRelease(t, addr, c.nodes)
 		fillMore(dir, addr, c.nodes)
 		requireNoError(t, cmd.Process.Signal(c.stop))
@@ -67,6 +64,17 @@ func writeRelease(t *testing.T, binary string, old release, settings []string, f
 		}
 		packRelease(t, dir, filepath.Join(old.folder(), c.name+".zip"))
 	}
+}
+
+// startRelease starts a released binary with its data in dir.
+func startRelease(t *testing.T, binary, dir string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(t.Context(), binary, append(args, "--data-dir", dir,
+		"--set", "offsets.topic.num.partitions=5", "--set", "log.index.size.max.bytes=1024")...)
+	// Send SIGTERM instead of the default SIGKILL, so that "seedlog dev" can stop its nodes.
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	cmd.Stderr = t.Output()
+	requireNoError(t, cmd.Start())
+	return cmd
 }
 
 func fillRelease(t *testing.T, addr string, nodes int16) {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"strings"
 	"testing"
 
 	"seedlog/cmd/seedlog/internal/cluster"
@@ -98,7 +99,10 @@ func writePausedCleanup(t *testing.T, folder string) {
 			write(t, filepath.Join(responses, subject), registry.call("GET", "/subjects/"+subject+"/versions/1", ""))
 		}
 	})
-	s.await("", "cluster cleanup status", "clicks  1           21") // the pause has begun, and ends in the next century
+	eventually(t, "the pause has begun, and ends in the next century", func() bool {
+		words := strings.Fields(s.expect(0, "", "cluster cleanup status", ""))
+		return strings.Contains(strings.Join(words, " "), "clicks 1 21")
+	})
 	if err := node.Terminate(waitTimeout); err != nil {
 		t.Fatal(err)
 	}

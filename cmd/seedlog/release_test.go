@@ -21,6 +21,7 @@ var releases = []release{
 	{"0.5.0", "133931f2", []archiveKind{tieredData, layeredBackup, mirroredTopics}},
 	{"0.6.0", "fcc0c2de", []archiveKind{tieredData, backupWithSchemas, mirroredTopics, liftedRetention}},
 	{"0.7.0", "4d81c33e", []archiveKind{tieredData, backupWithSchemas, mirroredTopics, pausedCleanup, skippedSchemaIDs, mirroredDeletion}},
+	{"0.8.0", "3763be63", []archiveKind{tieredData, backupWithSchemas, mirroredTopics, pausedCleanup, skippedSchemaIDs, mirroredDeletion, killedUndelete}},
 }
 
 func (r release) folder() string { return "../../testdata/fixtures/release-" + r.commit + "/" }
@@ -39,6 +40,7 @@ var (
 	backupWithSchemas = archiveKind{"backup-with-schemas", writeBackupWithSchemas, testBackupWithSchemas}
 	mirroredTopics    = archiveKind{"mirror", writeArchivedMirror, testArchivedMirror}
 	mirroredDeletion  = archiveKind{"mirror-deletions", writeRecordedDeletion, testRecordedDeletion}
+	killedUndelete    = archiveKind{"undelete", writeInterruptedUndelete, testInterruptedUndelete}
 	liftedRetention   = archiveKind{"lifted-retention", writeLiftedRetention, testLiftedRetention}
 	pausedCleanup     = archiveKind{"paused-cleanup", writePausedCleanup, testPausedCleanup}
 	skippedSchemaIDs  = archiveKind{"skipped-schema-ids", nil, testSkippedSchemaIDs} // uses the archive of pausedCleanup
