@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/clock"
@@ -131,8 +132,15 @@ func checkAndExtendRelease(t *testing.T, connect func(...kgo.Opt) *kgo.Client, e
 	checkReleaseConfigs(t, admin, otherTopics)
 	same := func(a, b kadm.Offset) bool { return a.At == b.At && a.Metadata == b.Metadata }
 	for i, group := range releaseGroups {
-		got, err := admin.FetchOffsets(timeout(t), group)
-		requireNoError(t, err, got.Error())
+		// Right after a start, a broker may not know yet that the coordinator's partition has a leader again.
+		var got kadm.OffsetResponses
+		pollUntil(t, "the offsets of "+group, func() (err error) {
+			got, err = admin.FetchOffsets(timeout(t), group)
+			if !kerr.IsRetriable(err) {
+				requireNoError(t, err, got.Error())
+			}
+			return err
+		})
 		if got, want := got.Offsets()["orders"], releaseOffsets(i, end)["orders"]; !maps.EqualFunc(got, want, same) {
 			t.Errorf("group %s has offsets %v, want %v", group, got, want)
 		}
