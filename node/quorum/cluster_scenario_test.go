@@ -14,6 +14,7 @@ import (
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 	"seedlog/sim/sched"
+	"seedlog/sim/simnet"
 )
 
 func TestThreeHostsElectAndReplicate(t *testing.T) {
@@ -124,6 +125,34 @@ func TestALaggingVoterInstallsASnapshot(t *testing.T) {
 	c.converge()
 	if o.inc.log.LogStartOffset() == 0 {
 		t.Error("the observer began at offset 0")
+	}
+}
+
+func TestALargeBatchAndASnapshotCrossASlowLinkOnce(t *testing.T) {
+	for _, snapshot := range []bool{false, true} {
+		c := newCluster(t, 5, 1, sched.Calm())
+		if snapshot {
+			c.snapshotBytes = 4 << 10
+		}
+		c.members[0].silent = true
+		c.format(c.members[0], 1)
+		c.members[0].boot()
+		c.until("a leader", time.Second, func() bool { return c.leader() != nil })
+		last := c.append(meta.Record{Body: &meta.ConfigRecord{ResourceType: meta.BrokerResource, Name: "large", Value: new(strings.Repeat("x", 30_000))}})
+		c.pass(time.Second)
+
+		slow := simnet.Calm()
+		slow.BytesPerSec = 3000
+		slow.Window = 512
+		c.net.SetConfig(slow)
+		o := c.add()
+		o.observer = true
+		c.format(o, 0)
+		o.boot()
+		c.until("a transfer of 10 s", 12*time.Second, func() bool { return o.seen >= last })
+		if installed := c.counts["metadata-snapshot-installed"] > 0; installed != snapshot {
+			t.Errorf("a snapshot was installed: %t, want %t", installed, snapshot)
+		}
 	}
 }
 

@@ -84,6 +84,7 @@ func (dl *downloader) run(t *task.T) {
 			if target != nil {
 				client = dl.dialer.newClient("quorum snapshot fetcher")
 				client.Expect(target.To.ID)
+				client.AllowSlowTransfers(reportProgress(t, dl.inbox, 0, dl.limit.timeout))
 				number++
 				c := client
 				d := &download{target: target, part: dl.partPath(target, number)}

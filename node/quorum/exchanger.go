@@ -17,6 +17,7 @@ import (
 type exchanger struct {
 	codec          *codec
 	dialer         dialer
+	inbox          *inbox
 	view           *view
 	filter         *peerFilter
 	guard          *joinGuard
@@ -55,6 +56,7 @@ func (x *exchanger) roundTrip(t *task.T, c *memberConn, addr string, s *raft.Sen
 	f, fetch := s.Body.(raft.Fetch)
 	if fetch {
 		wait += f.MaxWait
+		c.client.AllowSlowTransfers(reportProgress(t, x.inbox, s.Seq, x.fetchLimit.timeout)) // this client sends only fetches
 	}
 	c.client.Expect(s.To.ID)
 	sent := t.Now()

@@ -97,7 +97,7 @@ func (b *inbox) enqueue(t *task.T, in inbound) bool {
 }
 
 // post queues a message even if the inbox is full. It is for this node's own tasks, such as those that send
-// Raft requests. Each has only one result outstanding, so the queue stays bounded.
+// Raft requests. Each has only one request outstanding, so the queue stays bounded.
 func (b *inbox) post(in inbound) {
 	b.mu.Lock()
 	if !b.closed {

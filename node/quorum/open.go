@@ -73,7 +73,7 @@ func assemble(t *task.T, env *Env, cfg *Config, l *loader, core *raft.Core) *Hos
 	}
 	filter.init(t, env, cfg.FetchTimeout)
 	exchanger := &exchanger{
-		codec: codec, dialer: dialer, view: view, filter: filter, guard: guard, events: events,
+		codec: codec, dialer: dialer, inbox: inbox, view: view, filter: filter, guard: guard, events: events,
 		fetchLimit: newSharedLimit(env.RT, cfg, cfg.FetchMaxBytes), requestTimeout: cfg.RequestTimeout, fastFailover: cfg.FastFailover,
 	}
 	transport := &transport{

@@ -9,18 +9,18 @@ func TestAFollowerCatchesUpOverALinkOfAnySpeed(t *testing.T) {
 	const timeout, backlog = 2 * time.Second, 16 << 20
 	for _, bytesPerSecond := range []int64{1 << 10, 100 << 10, 3 << 20, 1 << 30} {
 		var limit responseLimit
-		abandoned := 0
-		for left := int64(backlog); left > 0 && abandoned <= 5; {
+		late := 0
+		for left := int64(backlog); left > 0 && late <= 5; {
 			n := min(left, int64(limit.next(fetchMaxBytes)))
-			if took := time.Duration(n * int64(time.Second) / bytesPerSecond); took > timeout {
-				abandoned++
-			} else {
-				limit.responded(took, timeout)
-				left -= n
+			took := time.Duration(n * int64(time.Second) / bytesPerSecond)
+			if took > timeout {
+				late++
 			}
+			limit.responded(took, timeout)
+			left -= n
 		}
-		if abandoned > 5 {
-			t.Errorf("at %d bytes/s, more than 5 responses were abandoned", bytesPerSecond)
+		if late > 5 {
+			t.Errorf("at %d bytes/s, more than 5 responses were late", bytesPerSecond)
 		}
 	}
 }

@@ -228,6 +228,7 @@ func (c *Core) onEnd(id uint64, m EndQuorumEpoch, s *step) {
 		c.observe(m.Epoch, m.LeaderID, m.Endpoints, s)
 		if c.Role() == Follower {
 			c.fetch.heard = false
+			c.fetch.resigned = true
 			c.roleDeadline = s.now.Add(c.successionDelay(m.Preferred))
 		}
 	}

@@ -46,6 +46,10 @@ type Response struct {
 // NoResponse reports that a Send failed, or got no valid response.
 type NoResponse struct{ Seq uint64 }
 
+// ResponseArriving reports that more bytes of an incomplete response have arrived. Seq is that of a Fetch, or 0 for
+// a FetchSnapshot request that carries out Effects.Install.
+type ResponseArriving struct{ Seq uint64 }
+
 // SnapshotPart delivers the leader's reply to one of the FetchSnapshot requests that the host sends to carry
 // out Effects.Install.
 type SnapshotPart struct{ Reply Reply }
@@ -81,6 +85,7 @@ func (KRaftVersionChanged) event() {}
 func (Request) event()             {}
 func (Response) event()            {}
 func (NoResponse) event()          {}
+func (ResponseArriving) event()    {}
 func (SnapshotPart) event()        {}
 func (SnapshotInstalled) event()   {}
 func (SnapshotFailed) event()      {}

@@ -14,6 +14,8 @@ type fetchState struct {
 	failures int
 	// heard is true if the current leader has responded, and has not resigned or refused a connection since.
 	heard bool
+	// resigned is true once the current leader has sent EndQuorumEpoch.
+	resigned bool
 	// appending is true from an Append or Truncate effect until the host passes Synced.
 	appending bool
 	// leaderHW is the high watermark in the leader's last response.
@@ -73,6 +75,21 @@ func (c *Core) fetchFailed(s *step) {
 	c.fetch.due = s.now.Add(c.backoff(c.fetch.failures))
 	c.fetch.seq = 0
 	c.fetch.failures++
+}
+
+// onResponseArriving restarts the timeouts, so that they measure silence. A batch that needs longer than they allow
+// could otherwise never cross a slow link, and a download would lose all its earlier chunks.
+func (c *Core) onResponseArriving(seq uint64, s *step) {
+	awaited := seq == c.fetch.seq && (seq != 0 || c.fetch.installing != nil)
+	if c.failed || !awaited {
+		return
+	}
+	c.fetch.due = max(c.fetch.due, s.now.Add(c.cfg.RequestTimeout))
+
+	// The last response of a leader that has resigned must not delay the election of its successor.
+	if c.role == Follower && !c.fetch.resigned {
+		c.roleDeadline = s.now.Add(c.cfg.FetchTimeout)
+	}
 }
 
 // onFetchResponse handles a Fetch response. It first takes note of the epoch and leader that the response

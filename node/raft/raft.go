@@ -158,6 +158,8 @@ func (c *Core) dispatch(e Event, s *step) {
 		c.onNoResponse(e.Seq, s)
 	case ConnectionRefused:
 		c.onConnectionRefused(e.Seq, s)
+	case ResponseArriving:
+		c.onResponseArriving(e.Seq, s)
 	case SnapshotPart:
 		c.onSnapshotPart(e, s)
 	case SnapshotInstalled:

@@ -21,7 +21,7 @@ import (
 //	vote from=2 epoch=2 end=OFFSET,EPOCH pre=1 | begin from=2 epoch=2 | end from=2 epoch=2 preferred=1,3
 //	fetch from=2 epoch=1 at=OFFSET,EPOCH wait=500 | fetchsnapshot from=2 epoch=1 | add 4 | remove 2 | update from=2 epoch=1 host=h | raise 1 epoch=1 dry=1
 //	reply SEQ epoch=1 leader=2 code=0 granted=1 records=1*2 hw=5 diverging=EPOCH,END snapshot=END,EPOCH level=1
-//	silent SEQ | part epoch=1 leader=2
+//	silent SEQ | arriving SEQ | part epoch=1 leader=2
 type transcript struct {
 	core    *Core
 	disk    store
@@ -155,6 +155,8 @@ func (st *transcript) play(line string) error {
 		id := SnapshotID{a.get("", 0, 0), int32(a.get("", 1, 0))}
 		st.disk = store{start: id.EndOffset, snap: &snapshot{id: id}, state: st.disk.state}
 		st.step(SnapshotInstalled{id, votersOf(a.ints("voters"), 1), 1})
+	case "arriving":
+		st.step(ResponseArriving{uint64(a.get("", 0, 0))})
 	case "part":
 		st.step(SnapshotPart{st.reply(a)})
 	case "reply":
