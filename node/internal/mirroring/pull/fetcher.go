@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/mirroring/plan"
@@ -38,6 +39,9 @@ type fetcher struct {
 		added   []*partition
 		recalls bool // some partition has sharedState.recalled set
 	}
+
+	// slowTransferAt is the clock.Instant at which a part of a slow response last arrived, or 0.
+	slowTransferAt task.Int64
 
 	session  session
 	requests int64
@@ -176,6 +180,7 @@ func (f *fetcher) fetch(t *task.T, client *peer.Client) {
 	req := f.session.request(&env.Source.MirrorSource, f.key.byID, env.Throttle.fetchBytes(env.Source.FetchMaxBytes))
 	x := exchange{sentMs: t.UnixMilli()}
 	sent := t.Now()
+	client.AllowSlowTransfers(func(t *task.T) { f.receivedPart(t, sent) })
 	resp, err := client.Do(t, f.key.addr, peer.Ranged{Request: req, Min: fetchMin}, t.Now().Add(env.Source.FetchMaxWait+env.Source.RequestTimeout))
 	if err != nil {
 		f.releaseAll(t, source.Classify(err))
@@ -208,6 +213,14 @@ func (f *fetcher) fetch(t *task.T, client *peer.Client) {
 	t.Sleep(received.Add(min(time.Duration(x.ThrottleMillis)*time.Millisecond, env.Source.RequestTimeout)))
 	if bytes > 0 && x.Version < fetchByID && t.Now().Sub(received) > env.Source.MetadataMaxAge {
 		f.releaseAll(t, nil) // recheck the topic IDs: this Fetch version has none, and a topic may have been recreated meanwhile
+	}
+}
+
+// receivedPart notes that a part of a response has arrived. Only a slow response counts as progress for all partitions.
+// Otherwise the records of busy partitions would hide that the source sends none for another.
+func (f *fetcher) receivedPart(t *task.T, sent clock.Instant) {
+	if now := t.Now(); now.Sub(sent) > stalledAfter.In(t.Runtime())/2 {
+		f.slowTransferAt.Store(int64(now))
 	}
 }
 

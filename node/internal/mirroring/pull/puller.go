@@ -135,6 +135,9 @@ func (u *Puller) Describe(topic meta.UUID, out *mirror.Partition, now clock.Inst
 		s = p.shared
 	}
 	u.mu.Unlock()
+	if s.fetcher != nil {
+		s.progressAt = max(s.progressAt, clock.Instant(s.fetcher.slowTransferAt.Load()))
+	}
 	out.SourceEnd = s.sourceEnd
 	out.Unconfirmed = s.unconfirmed
 	out.CaughtUpMs = max(out.CaughtUpMs, s.caughtUpMs)

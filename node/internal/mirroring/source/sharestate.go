@@ -61,6 +61,11 @@ func (c *Cluster) replayShareStates(
 	}
 	client := c.Dial(route.Addr)
 	defer c.HangUp(client)
+	client.AllowSlowTransfers(func(t *task.T) {
+		if t.Now() >= until { // the caller may owe an operator a response
+			client.Close()
+		}
+	})
 	for offset := max(b.Start, 0); b.Failure == nil && offset < b.HighWatermark; {
 		req := kmsg.NewPtrFetchRequest()
 		entry := kmsg.NewFetchRequestTopicPartition()
