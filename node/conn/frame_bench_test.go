@@ -4,10 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	"seedlog/clock"
 	"seedlog/clock/live"
 	"seedlog/clock/task"
+	"seedlog/net"
 	"seedlog/net/tcp"
 )
 
@@ -50,6 +52,53 @@ func sendFrames(b *testing.B, t *task.T, size int) error {
 	b.ResetTimer()
 	for i := 0; i < b.N && err == nil; i++ {
 		err = errors.Join(c.write(t, frame), c.expect(t, 1, nil))
+	}
+	return err
+}
+
+// BenchmarkLargeResponses compares a response that is written in pieces with a single write.
+func BenchmarkLargeResponses(b *testing.B) {
+	body := make([]byte, 10<<20)
+	for name, splitBytes := range map[string]int{"whole": 0, "pieces": len(body)} {
+		b.Run(name, func(b *testing.B) {
+			live.Main(live.New(live.Options{}), func(t *task.T) {
+				if err := writeResponses(b, t, body, splitBytes); err != nil {
+					b.Error(err)
+				}
+			})
+		})
+	}
+}
+
+func writeResponses(b *testing.B, t *task.T, body []byte, splitBytes int) error {
+	n := tcp.New(tcp.Config{})
+	ln, err := n.Listen(t, "127.0.0.1:0")
+	if err != nil {
+		return err
+	}
+	defer ln.Close()
+	reader, err := n.Dial(t, ln.Addr(), clock.Never)
+	if err != nil {
+		return err
+	}
+	defer reader.Close()
+	c := &Conn{idle: time.Minute}
+	if c.nc, err = ln.Accept(t); err != nil {
+		return err
+	}
+	defer c.nc.Close()
+
+	t.Go("read", func(t *task.T) {
+		buf := make([]byte, 1<<20)
+		for {
+			if _, err := reader.Read(t, buf, clock.Never); err != nil {
+				return
+			}
+		}
+	})
+	b.SetBytes(int64(len(body)))
+	for i := 0; i < b.N && err == nil; i++ {
+		err = c.writeParts(t, []net.Part{{Bytes: body}}, splitBytes)
 	}
 	return err
 }

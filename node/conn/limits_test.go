@@ -364,6 +364,44 @@ func TestRangesOfRepliesAreSentAndReleased(t *testing.T) {
 	})
 }
 
+func TestALargeResponseIsDroppedOnlyIfItStandsStill(t *testing.T) {
+	const size = 6 << 20
+	body := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(body)
+	slow := calm
+	slow.BytesPerSec = graceRate * 2 / 3
+
+	for _, reads := range []bool{true, false} {
+		onSim(t, 1, slow, func(e *env) {
+			e.svc.serve = func(t *task.T, r *Request, reply *Reply) { e.svc.park(reply) }
+		}, func(e *env, t *task.T) error {
+			d := simdisk.New(simdisk.Config{Rand: func(name string) *rand.Rand { return sched.Stream(1, name) }})
+			f, err := d.Mount(t.Runtime()).Open(t, "/f", disk.Create)
+			if err != nil {
+				return err
+			}
+			c, err := e.dial(t)
+			if err != nil {
+				return err
+			}
+			_, err = f.WriteAt(t, body, 0)
+			if err := errors.Join(err, c.send(t, 3, 1, nil), e.svc.waitParked(t, 1)); err != nil {
+				return err
+			}
+
+			// Pieces end twice within the range, then exactly at its end, and then within the bytes.
+			const boundary = 3*writePiece - 8
+			e.svc.take(0).Send([]net.Part{{File: f.Range(0, boundary)}, {Bytes: body[boundary:]}})
+			if reads {
+				return c.expect(t, 1, body)
+			}
+			t.Sleep(t.Now().Add(time.Minute*9/8 + transferTime(size)))
+			_, err = e.events.closed(t, 0)
+			return err
+		})
+	}
+}
+
 // TestSteadyStateAllocatesNothing counts the allocations of both client and server for one request and
 // response over TCP.
 func TestSteadyStateAllocatesNothing(t *testing.T) {

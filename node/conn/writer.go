@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/net"
 )
@@ -9,6 +10,8 @@ const (
 	// batchMax and batchBytes limit the responses in one write.
 	batchMax   = 64
 	batchBytes = 1 << 20
+	// writePiece is how many bytes of a large response count as progress. A write does not tell how far it has got.
+	writePiece = 1 << 20
 	// bufferKept is the largest encoding buffer that a connection keeps.
 	bufferKept = 16 << 10
 	// A connection keeps up to spareMin finished Reply values for reuse. It keeps up to spareMax if each has a
@@ -92,16 +95,63 @@ func (c *Conn) writeBatch(t *task.T) error {
 	if len(c.out) == 0 {
 		return nil
 	}
-	// The write deadline is the idle timeout plus an allowance for the transfer, so a client that never reads is
-	// dropped, but a slow one is not. The deadline is extended in large steps, because each change resets a timer.
-	if now, least := t.Now(), c.idle+transferTime(c.outBytes); c.writeUntil.Sub(now) < least {
-		c.writeUntil = now.Add(least + c.idle/8)
-	}
 	c.s.sockets.noteTraffic(t, c.socket, c.outBytes)
-	err := c.nc.Write(t, c.out, c.writeUntil)
+	err := c.writeParts(t, c.out, c.outBytes)
 	clear(c.out)
 	c.out = c.out[:0]
 	return err
+}
+
+// writeParts writes parts, which have at least the given number of bytes. It writes a large response in pieces, and each
+// piece renews the deadline, because a client on a slow link would only ask for the same response again.
+func (c *Conn) writeParts(t *task.T, parts []net.Part, bytes int) error {
+	for ; bytes > 2*writePiece; bytes -= writePiece {
+		last, off := locate(parts, writePiece)
+		head, tail := splitPart(parts[last], off)
+		parts[last] = head
+		err := c.nc.Write(t, parts[:last+1], c.writeDeadline(t, bytes))
+
+		parts = parts[last:]
+		parts[0] = tail
+		if err != nil {
+			releaseParts(parts)
+			return err
+		}
+	}
+	return c.nc.Write(t, parts, c.writeDeadline(t, bytes))
+}
+
+// writeDeadline returns the deadline of a write, given how many bytes of the responses remain. That is the idle timeout plus
+// an allowance for the transfer, so a client that never reads is dropped, but a slow one is not. The deadline is extended
+// in large steps, because each change resets a timer.
+func (c *Conn) writeDeadline(t *task.T, bytes int) clock.Instant {
+	if now, least := t.Now(), c.idle+transferTime(bytes); c.writeUntil.Sub(now) < least {
+		c.writeUntil = now.Add(least + c.idle/8)
+	}
+	return c.writeUntil
+}
+
+// locate returns the part in which the first n bytes end, and how many of them it has.
+func locate(parts []net.Part, n int) (index, bytes int) {
+	for n > partLen(parts[index]) {
+		n -= partLen(parts[index])
+		index++
+	}
+	return index, n
+}
+
+// splitPart divides p after n bytes. The results replace p, whose file range is released.
+func splitPart(p net.Part, n int) (head, tail net.Part) {
+	switch {
+	case n == partLen(p):
+		return p, net.Part{}
+	case p.File == nil:
+		return net.Part{Bytes: p.Bytes[:n]}, net.Part{Bytes: p.Bytes[n:]}
+	}
+	head.File = p.File.Slice(0, int64(n))
+	tail.File = p.File.Slice(int64(n), p.File.Len-int64(n))
+	p.File.Release() // only now, because the last release may close the file
+	return head, tail
 }
 
 // retire frees the memory of a completed reply. Exactly one task calls it for each reply, normally the one
