@@ -9,6 +9,9 @@
 // [Rejected] is true for the error. A retry can therefore get ErrPrecondition because of its own first
 // attempt.
 //
+// A store that can observe a transfer should postpone the deadline while the bytes keep moving, because a retry would
+// take just as long. The stores of the seedlog command do so.
+//
 // Keys are slash-separated names; see [CheckKey]. Callers must not use a key together with keys below it, such
 // as "a" and "a/b". All methods may be called by several tasks at once.
 package objstore

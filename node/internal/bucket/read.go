@@ -18,7 +18,7 @@ import (
 const (
 	// RequestTimeout bounds a request, not counting the time to transfer its bytes.
 	RequestTimeout = task.Timeout(10 * time.Second)
-	// slowBytesPerSecond is the slowest transfer that does not time out.
+	// slowBytesPerSecond is the slowest transfer that does not time out, even if the store cannot observe its progress.
 	slowBytesPerSecond = 256 << 10
 	// verdicts is how many requests must have a result before it is believed, if a passing fault can cause that result too.
 	verdicts = 4

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"seedlog/clock"
@@ -20,6 +21,25 @@ func run(main func(t *task.T)) { live.Main(live.New(live.Options{}), main) }
 
 func TestConformance(t *testing.T) {
 	storetest.Run(t, func(tb testing.TB) storetest.Host { return storetest.Host{Store: New(tb.TempDir()), Run: run} })
+}
+
+// slowSource takes a minute for each read.
+type slowSource struct{ objstore.Bytes }
+
+func (s slowSource) ReadAt(t *task.T, p []byte, off int64) (int, error) {
+	t.Sleep(t.Now().Add(time.Minute))
+	return s.Bytes.ReadAt(t, p, off)
+}
+
+func TestASlowCopyOutlastsItsDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		run(func(tk *task.T) {
+			body := slowSource{make([]byte, 2*copyBytes)}
+			if _, err := New(t.TempDir()).Put(tk, "k", body, objstore.Condition{}, tk.Now().Add(time.Second)); err != nil {
+				t.Error(err)
+			}
+		})
+	})
 }
 
 // increment adds one to the counter in the object "a/counter". The object's size in bytes never changes.

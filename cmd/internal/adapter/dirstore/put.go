@@ -41,9 +41,14 @@ func (s *Store) Put(t *task.T, key string, body objstore.Source, cond objstore.C
 			s.prune(filepath.Dir(path))
 		}
 	}()
-	if err := write(t, temp, body, until); err != nil {
+	// The copy does not count toward the deadline. A deadline cannot interrupt a file system that hangs, and on one that
+	// is merely slow it would only make the upload start again.
+	began := t.Now()
+	if err := write(t, temp, body); err != nil {
 		return "", err
 	}
+	until = until.Add(t.Now().Sub(began))
+
 	// Sync all parent directories, even those that already existed. Another process may have created them and died
 	// before syncing them.
 	for dir := filepath.Dir(path); dir != s.root; dir = filepath.Dir(dir) {
@@ -101,7 +106,7 @@ func (s *Store) mkdirs(dir string) error {
 	return nil
 }
 
-func write(t *task.T, f *os.File, body objstore.Source, until clock.Instant) error {
+func write(t *task.T, f *os.File, body objstore.Source) error {
 	size := body.Size()
 	buf := make([]byte, min(size, copyBytes))
 	for off := int64(0); off < size; off += copyBytes {
@@ -112,8 +117,8 @@ func write(t *task.T, f *os.File, body objstore.Source, until clock.Instant) err
 		if _, err := f.Write(p); err != nil {
 			return osError(err)
 		}
-		if err := expired(t, until); err != nil {
-			return err
+		if t.Stopping() {
+			return objstore.ErrTimeout
 		}
 	}
 	return osError(f.Sync())

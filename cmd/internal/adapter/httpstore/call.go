@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"seedlog/clock"
@@ -17,6 +18,32 @@ import (
 // not enough, because for a large upload it may be an hour away. The timeout is long because a slow upload
 // shows no progress while the socket buffers drain: 10 MiB take 40 s at 256 KiB/s.
 const stallTimeout = 45 * time.Second
+
+// progressBytes is how many bytes a request must transfer to renew its deadline. A small request thus keeps the
+// caller's deadline, and so does a response that merely drips.
+const progressBytes = 16 << 10
+
+// transfer measures the progress of a request. The HTTP client's goroutines update it.
+type transfer struct {
+	began time.Time
+	bytes atomic.Int64
+	// extension is the time.Duration from began until the request last completed another progressBytes.
+	extension atomic.Int64
+}
+
+func (x *transfer) moved(bytes int) {
+	after := x.bytes.Add(int64(bytes))
+	before := after - int64(bytes)
+	if after/progressBytes > before/progressBytes {
+		x.extension.Store(int64(time.Since(x.began)))
+	}
+}
+
+// deadline postpones the caller's deadline, so that the request has its whole time again after each progress. A
+// transfer that is too large for a slow link would otherwise start again forever.
+func (x *transfer) deadline(until clock.Instant) clock.Instant {
+	return until.Add(time.Duration(x.extension.Load()))
+}
 
 // request is the part of a call that talks to the server.
 type request func(ctx context.Context) error
@@ -30,12 +57,13 @@ func call(t *task.T, until clock.Instant, step func() error, do request) error {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	done := make(chan error, 1)
+	x := &transfer{began: time.Now()}
 	go func() {
-		done <- attempt(ctx, do)
+		done <- attempt(ctx, x, do)
 		t.Wake()
 	}()
 	for {
-		err := expired(t, until)
+		err := expired(t, x.deadline(until))
 		if err == nil && step != nil {
 			err = step()
 		}
@@ -52,7 +80,7 @@ func call(t *task.T, until clock.Instant, step func() error, do request) error {
 			}
 			return err
 		}
-		t.Park(until)
+		t.Park(x.deadline(until))
 	}
 }
 
@@ -64,12 +92,16 @@ func expired(t *task.T, until clock.Instant) error {
 }
 
 // attempt runs one request, and cancels it if its transfer stalls.
-func attempt(ctx context.Context, do request) error {
+func attempt(ctx context.Context, x *transfer, do request) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stall := time.AfterFunc(stallTimeout, func() { cancel(fmt.Errorf("%w: no byte has moved for %v", objstore.ErrTimeout, stallTimeout)) })
 	defer stall.Stop()
-	switch err := do(context.WithValue(ctx, progressKey{}, func() { stall.Reset(stallTimeout) })); {
+	progress := func(bytes int) {
+		stall.Reset(stallTimeout)
+		x.moved(bytes)
+	}
+	switch err := do(context.WithValue(ctx, progressKey{}, progress)); {
 	case err == nil, objstore.Rejected(err), errors.Is(err, objstore.ErrNotExist):
 		return err
 	case ctx.Err() != nil:

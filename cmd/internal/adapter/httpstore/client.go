@@ -55,12 +55,12 @@ func Proxy(r *http.Request) (*url.URL, error) {
 	return http.ProxyFromEnvironment(r)
 }
 
-// progressKey is the context key of a func() to call whenever a part of a body is sent or received.
+// progressKey is the context key of a func(bytes int) to call whenever a part of a body is sent or received.
 type progressKey struct{}
 
 // Do sends a request.
 func (c *Client) Do(req *http.Request) (*http.Response, error) {
-	progress, ok := req.Context().Value(progressKey{}).(func())
+	progress, ok := req.Context().Value(progressKey{}).(func(int))
 	if !ok {
 		return c.Transport.RoundTrip(req)
 	}
@@ -84,10 +84,11 @@ func (c *Client) Do(req *http.Request) (*http.Response, error) {
 // watchedBody calls progress after each read.
 type watchedBody struct {
 	io.ReadCloser
-	progress func()
+	progress func(bytes int)
 }
 
 func (w watchedBody) Read(p []byte) (int, error) {
-	defer w.progress()
-	return w.ReadCloser.Read(p)
+	n, err := w.ReadCloser.Read(p)
+	w.progress(n)
+	return n, err
 }
