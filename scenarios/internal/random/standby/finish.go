@@ -34,6 +34,7 @@ func (s *Scenario) Finish() {
 	if s.source.BlackBox.Settle(done) && s.do("mirror checks", s.checkMirrors) && s.source.BlackBox.Settle(done) &&
 		s.do("mirror reader", s.readMirrors) && home.Do("final reader", time.Minute, s.apps.ReadAll) {
 		s.judge()
+		s.checkSlowLinks()
 	} else if !s.source.Aborted() && s.Promotes() && s.movedAt == 0 {
 		s.source.Failf(checker.Liveness, "promotion", "the applications have not moved; the last attempt was: %s", s.operator.lastAttempt)
 	}
