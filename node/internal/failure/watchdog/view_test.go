@@ -74,6 +74,20 @@ func TestASlowFetchIsNoBrokenLink(t *testing.T) {
 	}
 }
 
+func TestAResponseThatArrivesOutweighsFailedProbes(t *testing.T) {
+	v := newView()
+	v.began(2)
+	for range 5 {
+		if s := v.pass(timeoutTicks, true, failed, answered); s.Any() {
+			t.Fatalf("while the response arrives: %+v", s)
+		}
+		v.heard(2)
+	}
+	if s := v.pass(timeoutTicks+1, true, failed, answered); len(s.Unreachable) != 1 {
+		t.Errorf("after the response has stopped: %+v", s)
+	}
+}
+
 func TestATickMayBeLongerThanHalfASession(t *testing.T) {
 	v := newView()
 	v.sessionTicks = sessionTicks(9*time.Second, 6*time.Second)
