@@ -25,9 +25,10 @@ func clusterDefs() []*Def {
 		def("controller.quorum.fetch.snapshot.max.bytes", Int, "1048576",
 			"The most of a metadata snapshot that a node fetches at once, in bytes. A leader sends at most 8 MiB.").
 			atLeast(1),
-		def("controller.quorum.fetch.timeout.ms", Int, "2000", "How long a voter waits for the leader before it starts an election, in milliseconds.").
+		def("controller.quorum.fetch.timeout.ms", Int, "2000", "How long the leader may be silent before a voter starts an election, in milliseconds.").
 			atLeast(1),
-		def("controller.quorum.request.timeout.ms", Int, "2000", "The timeout of requests between members of the quorum, in milliseconds.").atLeast(1),
+		def("controller.quorum.request.timeout.ms", Int, "2000",
+			"The timeout of requests between members of the quorum, in milliseconds. A fetch may take longer while its response keeps arriving.").atLeast(1),
 		def("controller.quorum.retry.backoff.ms", Int, "20", "How long a member of the quorum pauses after a failed request, in milliseconds.").atLeast(0),
 		def("controller.quorum.voters", List, "", "The static voters of the quorum: id@host:port,..."),
 		def("controller.socket.timeout.ms", Int, "30000", "").noEffect(notImplemented),

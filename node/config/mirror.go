@@ -44,7 +44,8 @@ func sourceDefs() []*Def {
 		def("num.fetchers", Int, "2", "How many connections fetch from each broker of the source.").between(1, 64),
 		def("promotion.quiet.ms", Int, "5000", "How long the source's end offsets and group offsets must stay unchanged before a planned promotion.").
 			atLeast(0),
-		def("request.timeout.ms", Int, "30000", "How long a response of the source may take.").atLeast(1),
+		def("request.timeout.ms", Int, "30000",
+			"How long a response of the source may take. A fetch may take longer while its response keeps arriving.").atLeast(1),
 		def("sasl.mechanism", String, "GSSAPI", "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER. Kafka's default is not supported."),
 		def("security.protocol", String, "PLAINTEXT", "PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL.").in(protocolNames[:]...).anyCase(),
 	}
