@@ -61,6 +61,7 @@ func newBrokerRole(s *services, h *handles) *brokerRole {
 		clusterID: s.dirs.identity.ClusterID, dirs: s.dirs.all, advertised: s.listeners.advertised(e.cfg.AdvertisedBrokers()),
 		logReports: func(limit int) ([]logreport.Report, bool) { return b.replicas.LogReports(limit) },
 		handOver:   func() handover.Report { return b.replicas.HandOverReport() },
+		unfit:      func() handover.Unfit { return b.replicas.UnfitReplicas() },
 	})
 	b.clients = redirect.New(e.RT)
 	b.replicas = b.newReplicaManager()

@@ -97,6 +97,7 @@ func (b *brokerLifecycle) heartbeatRequest() *kmsg.BrokerHeartbeatRequest {
 	b.objects.reportUse(req, b.env.image.Load())
 	b.watchdog.Status().Attach(&req.UnknownTags)
 	b.handOver().Attach(req)
+	b.unfit().Attach(req)
 	return req
 }
 

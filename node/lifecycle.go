@@ -47,6 +47,7 @@ type lifecycleDeps struct {
 	advertised []config.Listener
 	logReports func(limit int) (reports []logreport.Report, more bool)
 	handOver   func() handover.Report
+	unfit      func() handover.Unfit
 }
 
 // brokerLifecycle keeps a broker registered with the active controller and sends its heartbeats:

@@ -51,6 +51,11 @@ type session struct {
 	// handOver is the report in the broker's last heartbeat. ignoresNotices is set if that heartbeat had none.
 	handOver       handover.Report
 	ignoresNotices bool
+	// unfit has the full directories and damaged logs in the broker's last heartbeat.
+	unfit handover.Unfit
+	// troubled is set if the process has been full, stalled, unreachable or silent since the last periodic pass of the
+	// leaderBalancer.
+	troubled bool
 }
 
 func newSession(epoch int64) *session {
@@ -121,6 +126,7 @@ func (s *State) Expire(now clock.Instant) (records []meta.Record, next clock.Ins
 			continue
 		}
 		x.shutdownOffset = -1
+		x.troubled = true
 		records = s.dissolveStaleISRs(b.ID, inISR(b.ID))
 		return append(records, s.after(records).fence(b)...), now // one broker per call, so that the next decision sees these records
 	}

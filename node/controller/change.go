@@ -27,6 +27,8 @@ type change struct {
 	election election
 	// acceptable reports whether a broker may lead now.
 	acceptable func(broker int32) bool
+	// unfit reports whether a broker's replica is full, damaged or stalled. It is elected only if no other can be.
+	unfit func(broker int32) bool
 	// waitsFor reports whether a broker waits for the last leader; see coldstart.go.
 	waitsFor func(broker, last int32) bool
 	// behind lists brokers that may lack records which were acknowledged with acks=1. Any other replica is elected first.
@@ -63,6 +65,7 @@ func (s *State) newChange(t *meta.Topic, id int32) *change {
 		partition: p, topic: t.ID, id: id, minISR: s.minISR(t.Name), elr: s.elrEnabled(),
 		tiered:           s.static.Tiering.Enabled && s.image.IsTiered(t.Name),
 		acceptable:       func(b int32) bool { return s.active(b) && s.dirOnline(p, b) },
+		unfit:            func(b int32) bool { return s.unfit(t, id, b) },
 		waitsFor:         func(b, last int32) bool { return s.waitsFor(p, b, last) },
 		defaultDir:       s.defaultDir,
 		sendsNoReports:   s.sendsNoReports,

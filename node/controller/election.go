@@ -49,7 +49,7 @@ const (
 // [change.leader] takes the first of these that is available:
 //
 //  1. A member of the ISR: the preferred replica in a preferred election, or else the current leader, or else the first
-//     in the assignment. Replicas in change.behind come last.
+//     in the assignment. Unfit replicas come after the others, and those in change.behind come last.
 //  2. If the ISR is empty, a member of the ELR. It becomes the only member of the ISR. The last leader comes first, and
 //     after a restart the others wait for it for a limited time; see coldstart.go.
 //  3. The replica whose log has the latest leader epoch, and then the highest end; see [change.longest]. This is
@@ -122,6 +122,12 @@ func (c *change) leader() (broker int32, unclean bool) {
 	if last := lastLeader(c.partition); c.mayBeElected(last) {
 		return last, false
 	}
+	for _, b := range c.replicas {
+		if c.mayBeElected(b) && !slices.Contains(c.behind, b) && !c.unfit(b) {
+			return b, false
+		}
+	}
+	// An unfit replica can hand the partition on, whereas one that is behind would lose records.
 	for _, b := range c.replicas {
 		if c.mayBeElected(b) && !slices.Contains(c.behind, b) {
 			return b, false

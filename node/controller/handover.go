@@ -5,6 +5,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/node/internal/handover"
+	"seedlog/node/meta"
 )
 
 // announced returns d if its leader changes may happen now. Otherwise it returns a decision that announces them and
@@ -34,15 +35,36 @@ func (s *State) handOverReport(broker int32) (r handover.Report, listens bool) {
 	return x.handOver, !x.ignoresNotices
 }
 
-// handOver elects the next in-sync replica after the leader in the replica list, wrapping around, so that
-// repeated hand-overs reach every replica. If there is no other in-sync replica, the leader does not change.
-func (c *change) handOver() {
-	at := slices.Index(c.replicas, c.partition.Leader)
-	for i := 1; i < len(c.replicas); i++ {
-		next := c.replicas[(at+i)%len(c.replicas)]
-		if c.mayBeElected(next) && !slices.Contains(c.removing, next) {
-			c.acceptable = func(b int32) bool { return b == next }
-			return
-		}
+// handOver elects the next fit in-sync replica after the leader in the replica list, wrapping around. If none is fit, it
+// elects the next one that may serve more than the leader, so that repeated hand-overs reach every such replica. If there is
+// none either, the leader does not change.
+func (s *State) handOver(c *change) {
+	p := c.partition
+	at := slices.Index(c.replicas, p.Leader)
+	successors := slices.DeleteFunc(slices.Concat(c.replicas[at+1:], c.replicas[:at]), func(b int32) bool {
+		bothFull := s.dirFull(p, p.Leader) && s.dirFull(p, b)
+		noBetter := bothFull && !s.sessions[p.Leader].unfit.Damaged(c.topic, c.id)
+		return !c.mayBeElected(b) || slices.Contains(c.removing, b) || noBetter
+	})
+	if len(successors) == 0 {
+		return
 	}
+
+	next := successors[0]
+	if fit := slices.DeleteFunc(successors, c.unfit); len(fit) > 0 {
+		next = fit[0]
+	}
+	c.acceptable = func(b int32) bool { return b == next }
+}
+
+// unfit reports whether a broker has reported a problem for which it would lose the leadership of a partition again.
+func (s *State) unfit(t *meta.Topic, id, broker int32) bool {
+	x := s.sessions[broker]
+	return x != nil && (s.dirFull(t.Partitions[id], broker) || x.unfit.Damaged(t.ID, id) || s.diskStalled(broker))
+}
+
+func (s *State) dirFull(p *meta.Partition, broker int32) bool {
+	x := s.sessions[broker]
+	dir, _ := p.Dir(broker)
+	return x != nil && x.unfit.Full(dir)
 }

@@ -161,3 +161,62 @@ func TestSettingsDecideWhenLeadershipsReturn(t *testing.T) {
 		w.wantLeader(2)
 	}
 }
+
+func fullDir(r *kmsg.BrokerHeartbeatRequest) {
+	handover.Unfit{FullDirs: []meta.UUID{dirOf(r.BrokerID)}}.Attach(r)
+}
+
+// passWith lets time go by in which broker 1 sends the given heartbeats. No broker answers notices, so elections do not wait.
+func (w *world) passWith(d time.Duration, report func(*kmsg.BrokerHeartbeatRequest)) {
+	w.now = w.now.Add(d)
+	w.heartbeat(1, report)
+	w.heartbeat(2, nil)
+	w.heartbeat(3, nil)
+	records, _ := w.state.Expire(w.now)
+	w.append(records)
+}
+
+func TestAnUnfitReplicaIsPassedOver(t *testing.T) {
+	for _, problem := range []string{"full", "damaged"} {
+		t.Run(problem, func(t *testing.T) {
+			w := displacedWorld(t, nil)
+			report := fullDir
+			if problem == "damaged" {
+				var u handover.Unfit
+				u.AddDamaged(w.state.image.Topic("t").ID, 0)
+				report = u.Attach
+			}
+
+			w.append(w.state.Activate(w.now, nil))
+			w.passWith(10*time.Second, report)
+			w.passWith(5*time.Minute, report)
+			w.wantLeader(2)
+			w.fence(2)
+			w.wantLeader(3)
+			w.fence(3)
+			w.wantLeader(1)
+		})
+	}
+}
+
+func TestABrokerThatHasFailedWaitsForThePeriodicPass(t *testing.T) {
+	w := displacedWorld(t, nil)
+	w.heartbeat(1, fullDir)
+	w.passWith(10*time.Second, nil)
+	w.wantLeader(2)
+	w.passWith(5*time.Minute, nil)
+	w.wantLeader(1)
+}
+
+func TestAFullLeaderHandsOverOnlyToAReplicaWithSpace(t *testing.T) {
+	for want, full := range map[int32][]int32{3: {2}, 1: {2, 3}, 2: {1, 2, 3}} {
+		w := displacedWorld(t, nil)
+		for _, id := range full {
+			w.heartbeat(id, fullDir)
+		}
+		c := w.state.newChange(w.state.image.Topic("t"), 0)
+		w.state.handOver(c)
+		w.append(w.state.appendChange(nil, c))
+		w.wantLeader(want)
+	}
+}

@@ -45,6 +45,7 @@ func (s *State) heartbeat(r *kmsg.BrokerHeartbeatRequest, in Input) Decision {
 	b := s.image.Broker(r.BrokerID)
 	x := s.renewSession(b, r, in.Now)
 	s.noteImpairment(x, r, in.Now)
+	s.noteTrouble(x)
 	reports, supported := logreport.Read(r)
 	if !supported && !x.noReports { // this broker cannot report its log ends, so retry any unclean election that waits for them
 		s.timers.uncleanAt = in.Now
@@ -89,6 +90,7 @@ func (s *State) renewSession(b *meta.Broker, r *kmsg.BrokerHeartbeatRequest, now
 	report, listens := handover.DecodeReport(r)
 	x.handOver = report
 	x.ignoresNotices = !listens
+	x.unfit = handover.DecodeUnfit(r)
 	return x
 }
 

@@ -71,7 +71,7 @@ func (s *State) alterOne(
 	c.isr = isr
 	c.recovery = x.LeaderRecoveryState
 	if tagged.HandOver.In(&x.UnknownTags) { // the leader's disk is full, or its log is damaged
-		c.handOver()
+		s.handOver(c)
 	}
 	records = s.appendChange(nil, c)
 	if c.elr && !c.isrSuffices() && s.mayHaveStaleMinISR(r.BrokerID) {

@@ -16,8 +16,9 @@ const returnDelay = 10 * time.Second //fixed: a pure core has no runtime
 // leaderBalancer is the state of auto.leader.rebalance.enable, which moves leadership back to the preferred replicas.
 //
 // As in Kafka, a periodic pass covers all brokers. Its default interval of five minutes would leave a restarted broker
-// idle for long, so a broker that is back in sync also gets a pass of its own. A shorter interval would not do: it
-// would keep electing a broker that has given a partition up because its disk is full.
+// idle for long, so a broker that is back in sync also gets a pass of its own. That pass is meant for restarts. It leaves
+// out a process that has had a failure, which may well recur; see session.troubled. Neither pass elects a replica that is
+// unfit now.
 type leaderBalancer struct {
 	checkAt clock.Instant // the next periodic pass
 
@@ -76,6 +77,18 @@ func (s *State) noteReturn(broker int32, at clock.Instant) {
 	}
 	b.returned[broker] = true
 	b.returnAt = min(b.returnAt, at)
+}
+
+// noteTrouble marks the processes in which the last heartbeat of the session x has reported a failure.
+func (s *State) noteTrouble(x *session) {
+	if x.impairment.DiskStalled || len(x.unfit.FullDirs) > 0 {
+		x.troubled = true
+	}
+	for _, m := range x.impairment.Unreachable {
+		if other := s.sessions[m.ID]; other != nil && other.epoch == m.BrokerEpoch {
+			other.troubled = true
+		}
+	}
 }
 
 // retryLater schedules another pass for the brokers that were behind. Each attempt may hold up writes while the leaders wait
@@ -140,13 +153,18 @@ func (s *State) beginPass(now clock.Instant) {
 	case now >= b.checkAt:
 		b.brokers = s.imbalanced(percentage)
 		b.checkAt = now.Add(s.balanceInterval())
+		for _, x := range s.sessions { //order: each is independent
+			x.troubled = false
+		}
 	case now >= b.returnAt:
 		if !cfg.IsSet("leader.imbalance.per.broker.percentage") {
 			percentage = 0 // the last few partitions of a broker that catches up slowly must return too
 		}
 		b.brokers = s.imbalanced(percentage)
 		for broker := range b.brokers { //order: a set
-			b.brokers[broker] = b.brokers[broker] && b.returned[broker]
+			x := s.sessions[broker]
+			healthy := x != nil && !x.troubled
+			b.brokers[broker] = b.brokers[broker] && b.returned[broker] && healthy
 		}
 		b.returned = nil
 		b.returnAt = clock.Never
@@ -164,6 +182,11 @@ func (s *State) preferredElections() (records []meta.Record) {
 		for id, p := range t.Partitions {
 			preferred := p.Replicas[0]
 			if p.Leader == preferred || !b.brokers[preferred] || len(records) >= electionsAtOnce || !b.wait.Admits(t.ID, int32(id)) {
+				continue
+			}
+
+			// A new controller knows nothing of a broker before its first heartbeat, not even that it runs.
+			if x := s.sessions[preferred]; x == nil || !x.heard || s.unfit(t, int32(id), preferred) {
 				continue
 			}
 

@@ -3,9 +3,12 @@ package deadline
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"seedlog/checker"
+	"seedlog/node/event"
 	"seedlog/node/meta"
+	"seedlog/scenarios/internal/harness"
 )
 
 // pollController checks that the controller moves leadership back to preferred replicas in time (R7 in
@@ -34,10 +37,44 @@ func (w *watcher) pollController() {
 			if id := p.Replicas[0]; awaitsPreferred(v.Image, p) && elsewhere[id]*100 > preferred[id]*s.Config.LeaderImbalancePercentage {
 				subject := fmt.Sprintf("%s-%d in partition epoch %d and quorum epoch %d", t.Name, index, p.PartitionEpoch, v.Epoch)
 				election := duty{checker.ClusterTimes, s, "the election of a preferred leader", subject}
-				w.owes(election, checker.PreferredLeaderReturns, millis(s.Config.LeaderImbalanceCheckMs))
+				w.owesElection(election, w.r.Servers[id-1], replicaName{t.Name, int32(index)})
 			}
 		}
 	}
+}
+
+// owesElection requires the election of the preferred broker's replica, once that replica is fit to lead.
+func (w *watcher) owesElection(election duty, preferred *harness.Server, name replicaName) {
+	if w.damaged[hostedReplica{process{preferred, preferred.Boots}, name}] > 0 {
+		w.postpone(election)
+		return
+	}
+
+	limit := millis(election.server.Config.LeaderImbalanceCheckMs)
+	if preferred.WasShortOfSpace() || preferred.Disk.HadFlaws("/") {
+		// The broker notices free space within a second, and its next heartbeat tells the controller.
+		limit += time.Second + millis(preferred.Config.BrokerHeartbeatMs)
+	}
+	w.owes(election, checker.PreferredLeaderReturns, limit)
+}
+
+type hostedReplica struct {
+	process
+	replicaName
+}
+
+func (w *watcher) watchDamage() {
+	w.damaged = map[hostedReplica]int{}
+	w.r.Observe(func(s *harness.Server, e event.Event) {
+		stored, _ := e.(event.Storage)
+		replica := hostedReplica{process{s, s.Boots}, replicaName{stored.Topic, stored.Partition}}
+		switch stored.Kind {
+		case "log-damaged":
+			w.damaged[replica]++
+		case "log-repaired":
+			w.damaged[replica] = max(w.damaged[replica]-1, 0)
+		}
+	})
 }
 
 func awaitsPreferred(image *meta.Image, p *meta.Partition) bool {

@@ -45,6 +45,8 @@ type watcher struct {
 	// reports counts the partial failures, such as a stalled disk or an unreachable peer, that each process still
 	// reports.
 	reports map[process]int
+	// damaged counts, for each replica, the damaged ranges that its broker has found and not repaired.
+	damaged map[hostedReplica]int
 }
 
 // duty is something that a node must do in time. A change of any field makes it a new duty.
@@ -74,6 +76,7 @@ func Watch(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap) {
 	w.watchLogs()
 	w.watchStore()
 	w.watchReports()
+	w.watchDamage()
 	w.watchEarly(tap)
 	tap.OnResponse(w.responded)
 	var poll func()

@@ -39,6 +39,8 @@ func Drill(r *harness.Run) {
 		d.failover()
 	case d.drawn(4) && d.settle():
 		d.laggingFollower()
+	case d.drawn(4):
+		d.fullDisk()
 	case d.drawn(1):
 		d.partialFailure()
 	}
@@ -125,16 +127,29 @@ func (d drill) hasQuorumWithout(s *harness.Server) bool {
 	return others > len(q.Voters())/2
 }
 
+// stop stops a node cleanly, and reports whether its process has ended in time.
+func (d drill) stop(s *harness.Server) bool {
+	inc := s.Incarnation()
+	s.Stop()
+	stopped := func() bool { ended, _ := inc.Ended(); return ended }
+	return d.within(checker.ClusterTimes, checker.ShutdownMovesLeaders, s.Name+" stops", time.Minute+settleTime, stopped)
+}
+
+// drawBrokers returns the IDs of three different brokers.
+func (d drill) drawBrokers() (brokers [3]int32) {
+	for i, at := range d.rng.Perm(len(d.BrokerNodes))[:3] {
+		brokers[i] = d.BrokerNodes[at].ID
+	}
+	return brokers
+}
+
 // failover restarts a random node cleanly. It then kills or pauses either that node or the active controller.
 func (d drill) failover() {
 	s := d.Servers[d.rng.IntN(len(d.Servers))]
-	inc := s.Incarnation()
 	if !quiet(d.Run) || s.Gone {
 		return
 	}
-	s.Stop()
-	stopped := func() bool { ended, _ := inc.Ended(); return ended }
-	if !d.within(checker.ClusterTimes, checker.ShutdownMovesLeaders, s.Name+" stops", time.Minute+settleTime, stopped) || !d.recover() || !d.settle() {
+	if !d.stop(s) || !d.recover() || !d.settle() {
 		return
 	}
 	// The controller does not use fast failover for a process that it once wrongly suspected of being dead. So

@@ -53,10 +53,7 @@ type partialDrill struct {
 // partialFailure injects a partial failure into one broker under load. Writes must resume in time, after few
 // elections (R13).
 func (d drill) partialFailure() {
-	var brokers [3]int32
-	for i, at := range d.rng.Perm(len(d.BrokerNodes))[:3] {
-		brokers[i] = d.BrokerNodes[at].ID
-	}
+	brokers := d.drawBrokers()
 	victim := d.Servers[brokers[0]-1]
 	unfit := func(s *harness.Server) bool { return s.Gone || s.Config.PartialFailureTimeoutMs == 0 }
 	if slices.ContainsFunc(d.Servers, unfit) || !d.settle() || !d.hasQuorumWithout(victim) {
