@@ -13,6 +13,7 @@ import (
 	"seedlog/node/coord"
 	"seedlog/node/event"
 	"seedlog/node/internal/limits/topicpolicy"
+	"seedlog/node/internal/tagged"
 	"seedlog/node/meta"
 )
 
@@ -32,27 +33,7 @@ func (s *Service) createMissing(t *task.T, r *conn.Request, names []string) (cod
 	create.Version = 7
 	create.TimeoutMillis = autoCreateMaxMs
 	for _, name := range names {
-		topic := kmsg.NewCreateTopicsRequestTopic()
-		topic.Topic = name
-		topic.NumPartitions = -1
-		topic.ReplicationFactor = -1
-		if name == coord.Topic {
-			topic.NumPartitions = cfg.OffsetsTopicPartitions
-			topic.ReplicationFactor = cfg.OffsetsTopicReplication
-			topic.Configs = offsetsTopicConfig(cfg)
-		}
-		if name == coord.TxnTopic {
-			topic.NumPartitions = cfg.TxnTopicPartitions
-			topic.ReplicationFactor = cfg.TxnTopicReplication
-			topic.Configs = txnTopicConfig(cfg)
-		}
-		if name == meta.ShareStateTopic {
-			share := cfg.ShareCoordinator()
-			topic.NumPartitions = share.TopicPartitions
-			topic.ReplicationFactor = share.TopicReplication
-			topic.Configs = shareStateTopicConfig(share)
-		}
-		create.Topics = append(create.Topics, topic)
+		create.Topics = append(create.Topics, automaticTopic(cfg, name))
 	}
 	codes = map[string]int16{}
 	for _, topic := range s.createImplicitly(t, r, create) {
@@ -68,6 +49,42 @@ func (s *Service) createMissing(t *task.T, r *conn.Request, names []string) (cod
 		}
 	}
 	return codes, created
+}
+
+// automaticTopic returns the request for a topic that is created automatically.
+func automaticTopic(cfg *config.Config, name string) kmsg.CreateTopicsRequestTopic {
+	topic := kmsg.CreateTopicsRequestTopic{Topic: name}
+	switch name {
+	case coord.Topic:
+		topic.NumPartitions = cfg.OffsetsTopicPartitions
+		topic.ReplicationFactor = cfg.OffsetsTopicReplication
+		topic.Configs = offsetsTopicConfig(cfg)
+	case coord.TxnTopic:
+		topic.NumPartitions = cfg.TxnTopicPartitions
+		topic.ReplicationFactor = cfg.TxnTopicReplication
+		topic.Configs = txnTopicConfig(cfg)
+	case meta.ShareStateTopic:
+		share := cfg.ShareCoordinator()
+		topic.NumPartitions = share.TopicPartitions
+		topic.ReplicationFactor = share.TopicReplication
+		topic.Configs = shareStateTopicConfig(share)
+	default:
+		// As in Kafka, the broker asks for its own defaults. Unlike in Kafka, larger defaults of the controller win.
+		// Up to 0.8.0 only those counted, and an upgrade must not give new topics fewer replicas or partitions.
+		topic.NumPartitions = orControllerDefault(cfg.NumPartitions)
+		topic.ReplicationFactor = orControllerDefault(cfg.DefaultReplicationFactor)
+		tagged.AtLeastDefaults.Set(&topic.UnknownTags)
+	}
+	return topic
+}
+
+// orControllerDefault replaces a count of 1 with -1, which selects the controller's default. That default is never
+// smaller, and so it also wins on a controller that does not know tagged.AtLeastDefaults.
+func orControllerDefault[N int16 | int32](count N) N {
+	if count == 1 {
+		return -1
+	}
+	return count
 }
 
 // createImplicitly creates topics that a request of another API needs. r is that request, or nil if the broker

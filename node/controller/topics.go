@@ -12,6 +12,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/security/acl"
+	"seedlog/node/internal/tagged"
 	"seedlog/node/meta"
 )
 
@@ -270,11 +271,12 @@ func (s *State) assignments(req *kmsg.CreateTopicsRequestTopic, in Input) ([][]i
 	cfg := s.brokerConfig()
 	partitions := req.NumPartitions
 	factor := req.ReplicationFactor
-	if partitions == -1 {
-		partitions = cfg.NumPartitions
+	atLeastDefaults := tagged.AtLeastDefaults.In(&req.UnknownTags)
+	if partitions == -1 || atLeastDefaults {
+		partitions = max(partitions, cfg.NumPartitions)
 	}
-	if factor == -1 {
-		factor = cfg.DefaultReplicationFactor
+	if factor == -1 || atLeastDefaults {
+		factor = max(factor, cfg.DefaultReplicationFactor)
 	}
 	if partitions > maxRecordsPerRequest {
 		return nil, failf(kerr.PolicyViolation, "Unable to perform excessively large batch operation.")

@@ -88,6 +88,8 @@ const (
 	SharePause Bytes = 10095 // ReadShareGroupStateSummary request/response
 	// Identity asks which node and cluster a connection has reached. See package identity.
 	Identity Bytes = 10100 // ApiVersions request/response
+	// AtLeastDefaults asks to raise the partition count and the replication factor to the controller's defaults.
+	AtLeastDefaults Flag = 10110 // CreateTopics request topic
 	// Predecessor holds the int64 broker epoch that the registration replaces.
 	Predecessor Bytes = 0x5eed // BrokerRegistration request
 	// LogReports says where the logs of partitions without a leader end. See package logreport.
