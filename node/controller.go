@@ -58,6 +58,9 @@ func (c *controllerRole) start(g *task.Group) {
 func (c *controllerRole) serve() {
 	d := c.apiDeps("controllers' fetch sessions")
 	d.Control = c.host
+	if !c.env.cfg.IsBroker { // no broker can check this node's TLS and SASL settings
+		d.CheckSecurity = c.security.authn.Check
+	}
 	c.serving = task.NewGroup(c.env.RT, "controller connections")
 	c.listeners.accept(c.serving, controllerListener, api.New(d, api.Controller), nil)
 }

@@ -91,6 +91,9 @@ func (s *Service) securityProblem(t *task.T, from *caller, broker string, overri
 	if code := from.Authorize(acl.AlterConfigs, acl.Cluster()); code != 0 || s.CheckSecurity == nil {
 		return code, nil
 	}
+	if !own && s.role == Controller {
+		return 0, nil // a controller cannot read another node's files, and relies on the forwarding broker's check
+	}
 	if !own {
 		return kerr.InvalidRequest.Code, ptr("a broker must check its own TLS and SASL settings: send the request to the broker that it changes")
 	}

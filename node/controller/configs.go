@@ -313,7 +313,7 @@ func (s *State) checkBrokerConfig(a alteration) *apiError {
 		if err != nil {
 			return failf(kerr.InvalidRequest, "Unable to parse broker name as a base 10 number.")
 		}
-		if s.image.Broker(int32(id)) == nil {
+		if !s.knowsNode(int32(id)) {
 			return failf(kerr.BrokerIDNotRegistered, "No broker with id %d found.", id)
 		}
 	}
@@ -343,6 +343,12 @@ func (s *State) checkBrokerConfig(a alteration) *apiError {
 		}
 	}
 	return nil
+}
+
+// knowsNode reports whether id is a broker or a controller. Both have dynamic settings of their own (KIP-919).
+func (s *State) knowsNode(id int32) bool {
+	staticVoter := slices.ContainsFunc(s.static.Voters, func(v config.Voter) bool { return v.ID == id })
+	return staticVoter || s.image.Broker(id) != nil || s.image.Controller(id) != nil
 }
 
 // checkSecurityScope rejects a TLS or SASL setting as a default for all brokers. Such a setting must name one
