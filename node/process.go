@@ -173,8 +173,12 @@ func (p *process) applySettings(t *task.T, d *meta.Delta) {
 	warnOfRefusedSettings(p.env.Events, d)
 	for _, r := range d.Configs {
 		if r.Type == meta.BrokerResource {
-			p.env.settings.Store(p.env.settingsIn(d.To))
-			p.security.authn.Reconfigure(t, p.env.settings.Load())
+			old, next := p.env.settings.Load(), p.env.settingsIn(d.To)
+			p.env.settings.Store(next)
+			p.security.authn.Reconfigure(t, next)
+			if p.broker != nil {
+				p.broker.settingsChanged(old, next)
+			}
 			return
 		}
 	}

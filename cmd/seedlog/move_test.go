@@ -139,8 +139,8 @@ func TestCordoningByPath(t *testing.T) {
 	if t.Failed() {
 		t.FailNow()
 	}
-	// Poll by creating topics, because the controller learns that the log directory is cordoned only from the
-	// broker's next heartbeat.
+	// Poll by creating topics, because the controller learns that the log directory is cordoned only from a
+	// heartbeat, for which the command waits just briefly.
 	n := 0
 	creates := func() bool {
 		n++

@@ -19,9 +19,15 @@ func (s *Service) incrementalAlterConfigs(t *task.T, r *conn.Request, req *kmsg.
 		return &kmsg.IncrementalAlterConfigsResponse{Resources: local}
 	}
 	local = append(local, s.screenIncrementalConfigs(t, callerOf(r), req)...)
+	cordons := s.requestedCordons(req)
 	resp, err := s.propose(t, r, req, alterConfigsMaxMs)
 	if err == nil {
 		out := resp.(*kmsg.IncrementalAlterConfigsResponse)
+		for _, res := range out.Resources {
+			if cordons != nil && res.ErrorCode == 0 && s.isThisBroker(res.ResourceType, res.ResourceName) {
+				s.awaitCordons(t, cordons)
+			}
+		}
 		out.Resources = append(out.Resources, local...)
 		return out
 	}

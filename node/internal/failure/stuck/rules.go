@@ -50,7 +50,7 @@ func ruleFor(kind string) rule {
 	// stuck.
 	case "leader-elected", "leader-recovered", "log-cut", "log-truncated", "log-stray", "index-rebuilt", "foreign-file", "log-repaired",
 		"dead-letter-incomplete", "cleanup-pause-cut-short", "last-leader-replaced",
-		"records-set-aside", "listener-warning", "setting-not-applied", "dead-letters-dropped", "share-state-lost",
+		"records-set-aside", "listener-warning", "setting-not-applied", "min-isr-overridden", "dead-letters-dropped", "share-state-lost",
 		"mirror-transaction-aborted", "mirror-input-gone",
 		"group-record-skipped", "txn-record-skipped", "share-state-record-skipped":
 		return rule{counting: never}
