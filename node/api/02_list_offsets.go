@@ -181,10 +181,7 @@ func (q *offsetQuery) run(t *task.T) kmsg.ListOffsetsResponseTopicPartition {
 	if q.req.Version >= 4 {
 		current = q.p.CurrentLeaderEpoch
 	}
-	// A debugging client may ask any replica for its log end offset. A request that names a leader epoch is meant
-	// for the leader, so a follower refuses it.
-	anyReplica := q.req.ReplicaID == debuggingReplica && q.p.Timestamp == timeLatest && current < 0
-	epoch, _, err := part.Serves(current, anyReplica)
+	epoch, _, err := part.Serves(current, q.allowsFollower(current))
 	if err != nil {
 		return q.failed(errorCode(err))
 	}
@@ -206,6 +203,16 @@ func (q *offsetQuery) run(t *task.T) kmsg.ListOffsetsResponseTopicPartition {
 		return q.failed(kerr.NotLeaderForPartition.Code)
 	}
 	return found
+}
+
+// allowsFollower reports whether a follower may answer the query, which names the given leader epoch or -1. Only a
+// debugging client may ask a follower.
+func (q *offsetQuery) allowsFollower(epoch int32) bool {
+	// A mirror asks for its source's log end in this way, and must not mistake a follower's for the leader's.
+	wantsLeadersEnd := q.p.Timestamp == timeLatest && epoch >= 0
+	// Lookups in the object store are left to the leader, which maintains the remote log.
+	needsStore := q.until != 0
+	return q.req.ReplicaID == debuggingReplica && !wantsLeadersEnd && !needsStore
 }
 
 // producers serves another replica's query for producer state; see package producersync. *room is the number

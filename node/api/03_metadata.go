@@ -244,6 +244,14 @@ func describePartition(image *meta.Image, p *meta.Partition, index int32, listen
 	out.Replicas = p.Replicas
 	out.ISR = p.ISR
 	out.OfflineReplicas = offlineReplicas(image, p, listener)
+	if version == 0 { // clients of this version look up each replica in the response's list of brokers
+		unlisted := func(id int32) bool {
+			_, _, alive := aliveBroker(image, id, listener)
+			return !alive
+		}
+		out.Replicas = slices.DeleteFunc(slices.Clone(p.Replicas), unlisted)
+		out.ISR = slices.DeleteFunc(slices.Clone(p.ISR), unlisted)
+	}
 	out.Leader = p.Leader
 	if _, _, ok := aliveBroker(image, p.Leader, listener); !ok {
 		out.Leader = -1

@@ -8,6 +8,8 @@ package api
 //	2  directories, voters' endpoints, messages (KIP-853)
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -25,6 +27,7 @@ func (s *Service) describeQuorum(t *task.T, r *conn.Request, req *kmsg.DescribeQ
 		resp := s.Quorum.Describe(t, req)
 		leads := len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 || resp.Topics[0].Partitions[0].ErrorCode != kerr.NotLeaderForPartition.Code
 		s.Reports.AttachAll(&resp.UnknownTags)
+		fillErrorMessages(resp)
 		return resp, leads
 	}, func(code int16) kmsg.Response {
 		resp := kmsg.NewPtrDescribeQuorumResponse()
@@ -34,4 +37,15 @@ func (s *Service) describeQuorum(t *task.T, r *conn.Request, req *kmsg.DescribeQ
 		}
 		return resp
 	})
+}
+
+// fillErrorMessages replaces null messages with empty ones, which Kafka sends in this API.
+func fillErrorMessages(resp *kmsg.DescribeQuorumResponse) {
+	resp.ErrorMessage = cmp.Or(resp.ErrorMessage, ptr(""))
+	for _, topic := range resp.Topics {
+		for i := range topic.Partitions {
+			p := &topic.Partitions[i]
+			p.ErrorMessage = cmp.Or(p.ErrorMessage, ptr(""))
+		}
+	}
 }
