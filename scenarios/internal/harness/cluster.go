@@ -72,6 +72,8 @@ type Shape struct {
 	Levels []meta.FeatureLevel
 	Strict bool
 	Skew   func() sched.ClockParams
+	// Configure may add settings of its own to each node, before that is formatted. It may be nil.
+	Configure func(*Server)
 }
 
 // routes returns the routing table for a new client. It holds only the bootstrap addresses, one for each
@@ -148,6 +150,9 @@ func (r *Run) StartCluster(sh Shape) bool {
 		s.Settings["offsets.topic.replication.factor"] = strconv.Itoa(min(3, sh.Nodes))
 		s.Settings["share.coordinator.state.topic.replication.factor"] = strconv.Itoa(min(3, len(r.BrokerNodes)))
 		s.Settings["share.coordinator.state.topic.min.isr"] = strconv.Itoa(min(2, len(r.BrokerNodes)))
+		if sh.Configure != nil {
+			sh.Configure(s)
+		}
 	}
 	if r.BlackBox == nil {
 		r.Monitor = oracle.NewMonitor(r.Oracle, voters)

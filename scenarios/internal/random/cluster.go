@@ -46,6 +46,7 @@ func exploreCluster(r *harness.Run, rng *rand.Rand, sh harness.Shape) {
 	r.Prompt = false
 	drawKnobs(r, rng)
 	drawClusterKnobs(r, rng, sh)
+	sh.Configure = func(s *harness.Server) { drawNodeKnobs(r, s) }
 	explore(r, rng, func() bool { return r.StartCluster(sh) && createClusterTopics(r, rng, sh) })
 }
 
@@ -121,6 +122,25 @@ func drawClusterKnobs(r *harness.Run, rng *rand.Rand, sh harness.Shape) {
 	}
 	if r.Profile.Draws(rng, harness.FollowerReads, 3) {
 		r.Set("replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector")
+	}
+}
+
+// drawNodeKnobs draws settings in which the nodes' files may differ: because the roles have files of their own, or
+// because an operator has changed only some nodes so far. It leaves those alone that the run sets for all nodes.
+func drawNodeKnobs(r *harness.Run, s *harness.Server) {
+	rng := r.Rand("settings of " + s.Name)
+	set := func(odds int, name string, value int) {
+		if rng.IntN(odds) == 0 && r.Settings[name] == "" {
+			s.Settings[name] = strconv.Itoa(value)
+			r.Description += fmt.Sprintf(" %s:%s=%d", s.Name, name, value)
+		}
+	}
+	set(3, "num.partitions", 1+rng.IntN(3))
+	set(2, "default.replication.factor", 1+rng.IntN(min(3, len(r.BrokerNodes))))
+	set(6, "controller.quorum.election.backoff.max.ms", 20+rng.IntN(980))
+	if !s.ControllerOnly {
+		set(6, "num.replica.fetchers", 1+rng.IntN(3))
+		set(6, "replica.fetch.max.in.flight", 1+rng.IntN(8))
 	}
 }
 
