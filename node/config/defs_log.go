@@ -36,7 +36,7 @@ func logDefs() []*Def {
 		def("log.segment.bytes", Int, "1073741824", "The default of segment.bytes.").atLeast(MinSegmentBytes).dynamic(ClusterWide),
 		def("max.decompressed.message.bytes", Int, "2147483639", "").between(1, 2147483639).dynamic(ClusterWide).refused(notImplemented),
 		def("message.max.bytes", Int, "1048588", "The default of max.message.bytes.").atLeast(0).dynamic(ClusterWide),
-		def("num.partitions", Int, "1", "How many partitions an automatically created topic gets.").atLeast(1),
+		def("num.partitions", Int, "1", "How many partitions a topic gets if its creator names no count.").atLeast(1),
 		def("num.recovery.threads.per.data.dir", Int, "2", "How many logs of a directory are recovered at once.").atLeast(1).dynamic(ClusterWide),
 	}
 }

@@ -8,7 +8,7 @@ func replicationDefs() []*Def {
 		def("auto.leader.rebalance.enable", Boolean, "true", "Whether leadership moves back to the preferred replicas by itself."),
 		def("fast.failover.enable", Boolean, "true", "Whether a node whose port refuses connections is replaced before its timeout expires."),
 		def("controlled.shutdown.enable", Boolean, "true", "Whether a broker moves leadership away before it stops."),
-		def("default.replication.factor", Int, "1", "The replication factor of an automatically created topic.").between(1, 32767),
+		def("default.replication.factor", Int, "1", "The replication factor of a topic whose creator names none.").between(1, 32767),
 		def("follower.replication.throttled.rate", Long, maxLong, "How fast a follower fetches throttled replicas, in bytes a second.").
 			atLeast(0).dynamic(PerBroker),
 		def("leader.imbalance.check.interval.seconds", Long, "300",

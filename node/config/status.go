@@ -52,12 +52,17 @@ func (d *Def) documentation() string {
 	return d.Doc
 }
 
-// Ignored returns the static settings that were given but have no effect, sorted by name.
+// Ignored returns the static settings that were given but have no effect, sorted by name. They include settings
+// about durability and security that belong to a role which this node lacks.
 func (c *Config) Ignored() []*Def {
 	var out []*Def
 	for _, name := range sortedKeys(c.static) {
-		if d := BrokerDef(name); d.Status != Supported {
+		d := BrokerDef(name)
+		if d.Status != Supported {
 			out = append(out, d)
+		} else if why := c.whyMisplaced(d); why != "" {
+			misplaced := *d
+			out = append(out, misplaced.noEffect(why))
 		}
 	}
 	return out

@@ -137,10 +137,6 @@ func (f *Flags) Load(log *slog.Logger) (*config.Config, error) {
 		if config.BrokerDef(name) != nil && f.Source.HasUTF8(name) {
 			WarnOfUTF8(log, name)
 		}
-		if config.BrokerDef(name) != nil && strings.HasPrefix(name, config.TopicPolicyPrefix) && !cfg.IsController {
-			log.Warn("setting has no effect", "name", name,
-				"reason", "only controllers enforce topic policies; set it with `seedlog config alter --broker-defaults`")
-		}
 	}
 	err = cmp.Or(checkPrefixCase(props), checkJVMOptions(cfg, props), checkHTTPAddress(cfg.HTTPAddress), checkDistinctAddresses(cfg), stores.Check(cfg))
 	if err != nil {
