@@ -42,6 +42,9 @@ type flow struct {
 	libclient.Partition
 	// leaderOnly is set if the producers use acks=1.
 	leaderOnly bool
+	// trickles is set if the producers slow down by writing small records, several in each round trip. The log end has
+	// then always moved on when a follower's fetch arrives.
+	trickles bool
 	// backlog is by how many records the producers keep the slowest follower behind.
 	backlog   int64
 	writtenAt time.Duration
@@ -72,6 +75,7 @@ func newLoad(truth *truth, rng *rand.Rand) *load {
 		// Partitions that share a link can together exceed the limit of the lag, so ISRs also shrink for good reasons.
 		f := &flow{Partition: libclient.Partition{Topic: topic}, leaderOnly: rng.IntN(3) > 0}
 		f.backlog = 4 + rng.Int64N(int64(l.lagMax/recordTime)*2/3)
+		f.trickles = f.leaderOnly && i == 0 && l.roundTrip == distant
 		l.flows = append(l.flows, f)
 		l.r.TopicText = append(l.r.TopicText, fmt.Sprintf("%s*%d min-isr=%d acks-1=%v backlog=%d", topic.Name, topic.Replication, minInSync, f.leaderOnly, f.backlog))
 		l.addProducers(f, rng)
@@ -83,7 +87,7 @@ func (l *load) addProducers(f *flow, rng *rand.Rand) {
 	producers := min(f.backlog/inFlight+1, 8)
 	produce := l.writeToAll
 	if f.leaderOnly {
-		producers = 2
+		producers = 2 + int64(4*l.roundTrip/distant)
 		produce = l.writeToLeader
 	}
 	for range producers {
@@ -94,7 +98,7 @@ func (l *load) addProducers(f *flow, rng *rand.Rand) {
 }
 
 func (l *load) newClient(env client.Env, library *libclient.Library) *libclient.Client {
-	return &libclient.Client{Env: env, Library: library, History: &l.history, Name: env.Name, Padding: padding}
+	return &libclient.Client{Env: env, Library: library, History: &l.history, Name: env.Name}
 }
 
 // padding leaves room for the headers of a batch and of its response.
@@ -109,7 +113,13 @@ func (l *load) record() contract.Record {
 func (l *load) awaitTurn(t *task.T, c *libclient.Client, f *flow) bool {
 	for c.Alive() && !c.Env.Enough() {
 		pause := recordTime / 4
-		if !l.allInSync {
+		c.Padding = padding
+		switch {
+		case l.allInSync:
+		case f.trickles:
+			pause = distant / 4
+			c.Padding = ""
+		default:
 			pause = 2 * (recordTime + l.roundTrip) * time.Duration(len(l.flows))
 		}
 		wait := f.writtenAt + pause - l.now()

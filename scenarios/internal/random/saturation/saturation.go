@@ -26,6 +26,8 @@ const (
 	// recordTime is how long the slowest link or disk takes for one batch.
 	recordTime     = time.Second / 16
 	bytesPerSecond = recordBytes * int64(time.Second/recordTime)
+	// distant is a round trip in which many small records can be under way at once.
+	distant = 100 * time.Millisecond
 )
 
 // setup is what a seed draws besides the cluster's shape and its topics.
@@ -47,6 +49,9 @@ func Run(r *harness.Run) {
 	s := &setup{
 		r: r, roundTrip: harness.LogUniform(rng, time.Millisecond, 40*time.Millisecond), lagMax: time.Duration(4+rng.IntN(5)) * time.Second,
 		pipelined: rng.IntN(4) > 0, responseRecords: 1 + rng.Int64N(4), slowDisks: rng.IntN(4) == 0, faults: rng.IntN(3) == 0,
+	}
+	if s.pipelined && rng.IntN(4) == 0 {
+		s.roundTrip = distant
 	}
 	s.configure(rng)
 	disks := new(diskSpeed)
