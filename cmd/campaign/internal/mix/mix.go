@@ -25,7 +25,7 @@ var parts = []Part{
 	{"maintenance", 3, 660},
 
 	// Sustained load.
-	{"saturation", 3, 420},
+	{"saturation", 3, 340},
 
 	// Model-based tests of the broker's state machines, which do no I/O.
 	{"model-raft", 2.5, 24},

@@ -77,7 +77,8 @@ func newLoad(truth *truth, rng *rand.Rand) *load {
 		f.backlog = 4 + rng.Int64N(int64(l.lagMax/recordTime)*2/3)
 		f.trickles = f.leaderOnly && i == 0 && l.roundTrip == distant
 		l.flows = append(l.flows, f)
-		l.r.TopicText = append(l.r.TopicText, fmt.Sprintf("%s*%d min-isr=%d acks-1=%v backlog=%d", topic.Name, topic.Replication, minInSync, f.leaderOnly, f.backlog))
+		l.r.TopicText = append(l.r.TopicText,
+			fmt.Sprintf("%s*%d min-isr=%d acks-1=%v backlog=%d", topic.Name, topic.Replication, minInSync, f.leaderOnly, f.backlog))
 		l.addProducers(f, rng)
 	}
 	return l

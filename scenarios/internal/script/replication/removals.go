@@ -179,7 +179,9 @@ func divergedInCompactedStart(r *harness.Run) {
 		awaitLeader(5)
 		write(5, -1, "kept", 10)
 		s.Wait(10 * time.Second)
-		s.ClientAt(5, "delete", func(t *task.T, p *client.Plain) { s.ExpectCode(s.DeleteRecords(t, p, topic, start), nil, "DeleteRecords") })
+		s.ClientAt(5, "delete", func(t *task.T, p *client.Plain) {
+			s.ExpectCode(s.DeleteRecords(t, p, topic, start), nil, "DeleteRecords")
+		})
 		s.Start(6)
 		s.AwaitISR(topic, 2)
 
