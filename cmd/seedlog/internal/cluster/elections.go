@@ -57,6 +57,12 @@ func (h *Health) pendingElection(topic string, p *cli.PartitionState) (e Pending
 			e.WaitsFor = p.Replicas
 		}
 	}
+
+	// After a restart, an eligible replica that is online leaves the partition to the last leader for a while.
+	lastLeaderEligible := len(p.LastKnownELR) > 0 && slices.Contains(p.EligibleLeaderReplicas, p.LastKnownELR[0])
+	if lastLeaderEligible && !e.CompareLogs && slices.ContainsFunc(e.WaitsFor, online) {
+		e.WaitsFor = p.LastKnownELR[:1]
+	}
 	e.WaitsFor = slices.DeleteFunc(slices.Clone(e.WaitsFor), online)
 	if len(e.WaitsFor) == 0 && (e.CompareLogs || len(p.ISR) == 1) {
 		// The expected brokers are all online, so infer that the controller waits for the other replicas.

@@ -14,6 +14,7 @@ func TestHealthSaysWhatAnElectionWaitsFor(t *testing.T) {
 		force                           bool
 	}{
 		"eligible replicas":   {[]int32{2, 3}, []int32{3}, []int32{2, 3}, []int32{1}, "one of the brokers 2,3, which were in sync", true},
+		"the last leader":     {[]int32{1, 2, 3}, []int32{3}, []int32{2, 3}, []int32{1}, "the replica on broker 3, which was in sync", true},
 		"a last known member": {nil, []int32{3, 2}, []int32{1, 2}, []int32{3}, "the replica on broker 2, which may have the longest log", true},
 		"another longer log":  {nil, []int32{3}, []int32{2}, []int32{1, 3}, "the replica on broker 2, which may have the longest log", true},
 		"a replaced disk":     {nil, []int32{3}, []int32{1, 2, 3}, []int32{3}, "the replicas on brokers 1,2, any of which", true},
