@@ -12,6 +12,7 @@ const (
 	// departureMax shortens that wait after a slow hand-over. Docker kills a container 10 s after asking it to stop, and
 	// the logs must be synced by then.
 	departureMax = task.Timeout(8 * time.Second)
+	dockerGrace  = task.Timeout(10 * time.Second)
 	// redirectPoll is how often the broker checks its clients meanwhile.
 	redirectPoll = 50 * time.Millisecond
 )
@@ -20,6 +21,7 @@ const (
 // broker moves its leaderships to other brokers, and then sends its clients after them.
 func (b *brokerRole) depart(t *task.T) {
 	latest := t.Deadline(departureMax)
+	killedAt := t.Deadline(dockerGrace)
 	moved := false
 	b.backup.leave(t, func() {
 		if !b.env.cfg.ControlledShutdown || b.env.state.last.IsSet() {
@@ -33,7 +35,11 @@ func (b *brokerRole) depart(t *task.T) {
 		return
 	}
 
-	until := min(t.Deadline(redirectMax), latest)
+	// A broker that has waited for its followers beyond killedAt has been given more time, so its clients get theirs.
+	until := t.Deadline(redirectMax)
+	if t.Now() < killedAt {
+		until = min(until, latest)
+	}
 	for t.Now() < until && b.clients.Expected(t.Now()) && b.othersServe() {
 		if !t.Sleep(min(until, t.Now().Add(redirectPoll))) {
 			return
