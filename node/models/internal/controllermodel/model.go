@@ -125,6 +125,13 @@ func (m *machine) heartbeat(id int32, change func(*kmsg.BrokerHeartbeatRequest))
 			logreport.Attach(q, m.logReports(id))
 			handover.Report{Notice: m.image.Offset, Behind: []int32{id%brokers + 1}}.Attach(q)
 		}
+		if m.reports && m.t.OneIn(8, "damaged logs") { // they may change who is elected, but never leave a partition without a leader
+			var unfit handover.Unfit
+			for topic := range m.image.Topics() {
+				unfit.AddDamaged(topic.ID, 0)
+			}
+			unfit.Attach(q)
+		}
 		if !n.established {
 			tagged.JustRestarted.Set(&q.UnknownTags)
 		}

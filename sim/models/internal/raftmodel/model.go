@@ -189,6 +189,8 @@ func (m *cluster) lost(e envelope) {
 	if n := m.nodes[e.from-1]; n.core != nil && n.boot == e.boot && e.seq != snapshotSeq {
 		if m.nodes[e.to-1].core == nil {
 			n.step(raft.ConnectionRefused{Seq: e.seq}, nil)
+		} else if m.rnd.IntN(4) == 0 { // the link falls silent within the response, so only a timeout ends the request
+			n.step(raft.ResponseArriving{Seq: e.seq}, nil)
 		} else {
 			n.step(raft.NoResponse{Seq: e.seq}, nil)
 		}
