@@ -220,3 +220,13 @@ func TestAFullLeaderHandsOverOnlyToAReplicaWithSpace(t *testing.T) {
 		w.wantLeader(want)
 	}
 }
+
+func TestANewControllerElectsABrokerWhoseFirstHeartbeatIsLate(t *testing.T) {
+	w := displacedWorld(t, nil)
+	w.append(w.state.Activate(w.now, nil))
+	w.now = w.now.Add(10 * time.Second)
+	w.append(w.state.balanceLeaders(w.now))
+	w.wantLeader(2)
+	w.passWith(time.Second, nil)
+	w.wantLeader(1)
+}

@@ -43,6 +43,7 @@ func (s *State) heartbeat(r *kmsg.BrokerHeartbeatRequest, in Input) Decision {
 		return Decision{Response: resp}
 	}
 	b := s.image.Broker(r.BrokerID)
+	s.noteFirstHeartbeat(b.ID, in.Now) // before the session counts as heard
 	x := s.renewSession(b, r, in.Now)
 	s.noteImpairment(x, r, in.Now)
 	s.noteTrouble(x)

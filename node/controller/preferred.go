@@ -79,6 +79,13 @@ func (s *State) noteReturn(broker int32, at clock.Instant) {
 	b.returnAt = min(b.returnAt, at)
 }
 
+// noteFirstHeartbeat repeats a new controller's pass for a broker that it had not heard from in time.
+func (s *State) noteFirstHeartbeat(broker int32, now clock.Instant) {
+	if x := s.sessions[broker]; x != nil && !x.heard && !s.balancer.returned[broker] {
+		s.noteReturn(broker, now)
+	}
+}
+
 // noteTrouble marks the processes in which the last heartbeat of the session x has reported a failure.
 func (s *State) noteTrouble(x *session) {
 	if x.impairment.DiskStalled || len(x.unfit.FullDirs) > 0 {
