@@ -230,3 +230,15 @@ func TestANewControllerElectsABrokerWhoseFirstHeartbeatIsLate(t *testing.T) {
 	w.passWith(time.Second, nil)
 	w.wantLeader(1)
 }
+
+func TestAReturnIsPutOffIfTheLeaderDoesNotAnswer(t *testing.T) {
+	w := displacedWorld(t, nil)
+	for _, pause := range []time.Duration{10 * time.Second, handover.WaitMax} {
+		w.now = w.now.Add(pause)
+		w.heartbeat(2, handover.Report{}.Attach)
+		w.append(w.state.balanceLeaders(w.now))
+		w.wantLeader(2)
+	}
+	w.passWith(10*time.Second, nil)
+	w.wantLeader(1)
+}

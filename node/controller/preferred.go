@@ -133,7 +133,7 @@ func (s *State) balanceLeaders(now clock.Instant) []meta.Record {
 		return nil
 	}
 
-	records := s.preferredElections()
+	records := s.preferredElections(now)
 	b.full = b.full || len(records) >= electionsAtOnce
 	if notices := b.wait.Announce(s.image, records, s.handOverReport, now); len(notices) > 0 {
 		return notices
@@ -183,7 +183,7 @@ func (s *State) beginPass(now clock.Instant) {
 
 // preferredElections returns the records that move partitions back to the brokers of the current pass. It also
 // adds to the brokers that the pass has put off.
-func (s *State) preferredElections() (records []meta.Record) {
+func (s *State) preferredElections(now clock.Instant) (records []meta.Record) {
 	b := &s.balancer
 	for t := range s.image.Topics() {
 		for id, p := range t.Partitions {
@@ -198,8 +198,12 @@ func (s *State) preferredElections() (records []meta.Record) {
 			}
 
 			// Nobody has asked for this election, so it is not worth the records that a slow replica lacks.
-			report, _ := s.handOverReport(p.Leader)
+			// If the leader has not answered, any replica may be such a one.
+			report, listens := s.handOverReport(p.Leader)
 			behind := b.wait.Answered(p.Leader, report) && slices.Contains(report.Behind, preferred)
+			if listens && b.wait.Missed(t.ID, int32(id), p.Leader, report, now) {
+				behind = true
+			}
 			if behind && !slices.Contains(b.putOff, preferred) {
 				b.putOff = append(b.putOff, preferred)
 			}

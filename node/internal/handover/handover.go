@@ -32,7 +32,7 @@ import (
 
 const (
 	// CatchUpMax is how long a leader waits for its followers. It is also the longest that a follower which is already
-	// behind delays writes. Only a stop may wait longer; see [Drain].
+	// behind delays writes. Only a stop may wait longer; see node/replica/hold.go.
 	CatchUpMax = 2 * time.Second
 	// WaitMax is how long the controller waits for the leaders. It leaves them time to report a slow follower.
 	WaitMax = CatchUpMax + time.Second
@@ -160,4 +160,10 @@ func (w *Wait) Admits(topic meta.UUID, index int32) bool {
 // Answered reports whether a broker's report is its answer to this Wait, and not to an earlier one.
 func (w *Wait) Answered(broker int32, r Report) bool {
 	return w.notices[broker] > 0 && r.Notice >= w.notices[broker]
+}
+
+// Missed reports whether the time is up, and a partition's leader, whose last report is r, has answered no notice for it.
+func (w *Wait) Missed(topic meta.UUID, index, leader int32, r Report, now clock.Instant) bool {
+	unprepared := w.leaders[partitionKey{topic, index}] != leader || r.Notice < w.notices[leader]
+	return w.leaders != nil && now >= w.until && unprepared
 }

@@ -49,7 +49,7 @@ func ruleFor(kind string) rule {
 	// These events report completed work. They recur after restarts or changes of settings, without anything being
 	// stuck.
 	case "leader-elected", "leader-recovered", "log-cut", "log-truncated", "log-stray", "index-rebuilt", "foreign-file", "log-repaired",
-		"dead-letter-incomplete", "cleanup-pause-cut-short", "last-leader-replaced",
+		"dead-letter-incomplete", "cleanup-pause-cut-short", "last-leader-replaced", "followers-behind",
 		"records-set-aside", "listener-warning", "setting-not-applied", "min-isr-overridden", "dead-letters-dropped", "share-state-lost",
 		"mirror-transaction-aborted", "mirror-input-gone",
 		"group-record-skipped", "txn-record-skipped", "share-state-record-skipped":
