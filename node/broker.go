@@ -62,6 +62,7 @@ func newBrokerRole(s *services, h *handles) *brokerRole {
 		logReports: func(limit int) ([]logreport.Report, bool) { return b.replicas.LogReports(limit) },
 		handOver:   func() handover.Report { return b.replicas.HandOverReport() },
 		unfit:      func() handover.Unfit { return b.replicas.UnfitReplicas() },
+		metLeaders: func() bool { return b.replicas.MetLeaders() },
 	})
 	b.clients = redirect.New(e.RT)
 	b.replicas = b.newReplicaManager()

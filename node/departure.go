@@ -28,7 +28,8 @@ func (b *brokerRole) depart(t *task.T) {
 			return
 		}
 		b.clients.BeginStop()
-		b.replicas.PrepareStop(t) // the followers must have the acknowledged records before one of them is elected
+		// The followers must have the acknowledged records before one of them is elected.
+		b.replicas.PrepareStopWhile(t, b.lifecycle.hasSession)
 		moved = b.lifecycle.controlledShutdown(t)
 	})
 	if !moved || b.env.StopsPromptly {

@@ -80,9 +80,14 @@ func (b *brokerLifecycle) heartbeatRequest() *kmsg.BrokerHeartbeatRequest {
 	b.mu.Lock()
 	req.WantFence = !b.ready
 	req.WantShutdown = b.shuttingDown
-	justStarted := !b.ready || b.env.RT.Now() < b.readyAt.Add(lastLeaderWait)
+	waitEnds := b.readyAt.Add(lastLeaderWait)
 	b.mu.Unlock()
-	if justStarted && b.cleanRestart {
+
+	// A broker that has met all its leaders has joined a running cluster, in which a failover must not wait.
+	if b.awaitsLeaders && b.unfenced.IsSet() {
+		b.awaitsLeaders = b.env.RT.Now() < waitEnds && !b.metLeaders()
+	}
+	if b.awaitsLeaders {
 		tagged.JustRestarted.Set(&req.UnknownTags)
 	}
 	for _, d := range b.dirs {

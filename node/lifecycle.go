@@ -48,6 +48,7 @@ type lifecycleDeps struct {
 	logReports func(limit int) (reports []logreport.Report, more bool)
 	handOver   func() handover.Report
 	unfit      func() handover.Unfit
+	metLeaders func() bool
 }
 
 // brokerLifecycle keeps a broker registered with the active controller and sends its heartbeats:
@@ -60,7 +61,7 @@ type brokerLifecycle struct {
 	lifecycleDeps
 	incarnation   meta.UUID
 	metadataEnd   int64       // end offset of the metadata log at startup
-	cleanRestart  bool        // the previous process stopped cleanly
+	awaitsLeaders bool        // the previous process stopped cleanly, and the wait for the last leaders is not over
 	epoch         task.Int64  // the broker epoch, or -1 before the first registration
 	streamsServed task.Bool   // true once a streams group has accepted a heartbeat
 	due           task.Signal // raised to have the next heartbeat sent immediately
@@ -86,7 +87,7 @@ func newBrokerLifecycle(deps lifecycleDeps) *brokerLifecycle {
 	b := &brokerLifecycle{lifecycleDeps: deps}
 	b.env.Entropy(b.incarnation[:])
 	b.epoch.Store(-1)
-	b.cleanRestart = b.previousEpoch() >= 0
+	b.awaitsLeaders = b.previousEpoch() >= 0
 	b.mu.Init(b.env.RT, "node.brokerLifecycle")
 	b.due.Init(b.env.RT, "node.brokerLifecycle.due")
 	b.dirFailed.Init(b.env.RT, "node.brokerLifecycle.dirFailed")
@@ -244,6 +245,13 @@ func (b *brokerLifecycle) controlledShutdown(t *task.T) (moved bool) {
 		}
 		b.mayShutDown.Wait(t, until)
 	}
+}
+
+// hasSession reports whether a controller has accepted a heartbeat within broker.session.timeout.ms.
+func (b *brokerLifecycle) hasSession() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.env.RT.Now().Sub(b.lastResponse) < millis(b.env.cfg.BrokerSessionTimeoutMs)
 }
 
 // requestTimeout bounds one request to the controller. Half a session leaves time for a retry.

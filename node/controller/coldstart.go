@@ -14,8 +14,10 @@ package controller
 //	3 starts                                 3       3    2
 //
 // The metadata already names the last leader. The time limit is the waiting broker's: its heartbeats carry
-// tagged.JustRestarted for a while after a clean restart. A change of controller therefore neither ends nor extends the
-// wait. A failover does not wait, because the successor has kept running, or the controller has seen the leader fail.
+// tagged.JustRestarted for a while after a clean restart, unless it has met the leaders of all its replicas. A change of
+// controller therefore neither ends nor extends the wait.
+//
+// A failover does not wait, because the successor has kept running, or the controller has seen the leader fail.
 //
 // Topics that allow unclean elections prefer availability, and never wait.
 

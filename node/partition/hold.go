@@ -98,8 +98,7 @@ func (l *Leader) AcknowledgesAlone() { l.acksAlone = true }
 
 // Successor is a follower that the controller may elect after a hold.
 type Successor struct {
-	ID  int32
-	End int64
+	ID int32
 	// Behind is set if the follower lacks records from before the hold, or records that the hold has released.
 	Behind bool
 	// Loses is set if those may include acknowledged records. Producers with acks=all would only send theirs again.
@@ -120,7 +119,7 @@ func (l *Leader) Successors(brokers Brokers) (list []Successor) {
 		// This leader does not know how the records of earlier epochs were acknowledged.
 		end := l.heldEnd(f)
 		behind := end < max(l.hold.mark, l.hold.replicated)
-		list = append(list, Successor{ID: f.id, End: end, Behind: behind, Loses: behind && (l.acksAlone || end < l.epochStart)})
+		list = append(list, Successor{ID: f.id, Behind: behind, Loses: behind && (l.acksAlone || end < l.epochStart)})
 	}
 	return list
 }

@@ -46,6 +46,9 @@ func (f *fetcher) apply(t *task.T, r *kmsg.FetchResponse, starts pipelining.Star
 		if p.step == partition.Append {
 			o := x.p.log.Offsets()
 			x.requested.offset, x.requested.lastEpoch = o.LogEnd, o.LatestEpoch
+			if !x.answered {
+				x.p.metLeader.Store(true)
+			}
 			x.answered = true
 			continue
 		}

@@ -19,12 +19,10 @@ const (
 	holdMax    = task.Timeout(10 * time.Second)
 	catchUpMax = task.Timeout(handover.CatchUpMax)
 
-	// drainMax is how long a stop may wait for followers that lack acknowledged records; see handover.Drain. It is the
-	// default of replica.lag.time.max.ms, by which an in-sync follower may be behind.
-	drainMax = task.Timeout(30 * time.Second)
-	// drainSilence is how long such a follower may take for one response.
-	drainSilence = task.Timeout(10 * time.Second)
-	drainPoll    = 50 * time.Millisecond
+	// drainMax is how long a stop may wait for followers that lack acknowledged records. With the controlled shutdown, that
+	// stays within the three minutes that the shipped deployments allow.
+	drainMax  = task.Timeout(90 * time.Second)
+	drainPoll = 50 * time.Millisecond
 )
 
 // holdKeeper prepares this broker's leaders for planned leader changes; package handover has the overview. It begins
@@ -115,7 +113,7 @@ func (k *holdKeeper) finish(t *task.T, held heldPartitions) {
 	if stopping := k.env.heldUntil.Load() != 0; !stopping {
 		skipLaggards(held.partitions, held.notice == 0)
 	}
-	survey := k.conclude(held.partitions)
+	losing, _ := k.conclude(held.partitions)
 	if held.notice == 0 {
 		for _, p := range held.partitions {
 			p.isr.enqueue(p)
@@ -124,7 +122,7 @@ func (k *holdKeeper) finish(t *task.T, held heldPartitions) {
 	}
 
 	k.mu.Lock()
-	k.report = handover.Report{Notice: held.notice, Behind: survey.Losing}
+	k.report = handover.Report{Notice: held.notice, Behind: losing}
 	k.mu.Unlock()
 	if k.answer != nil {
 		k.answer()
@@ -132,7 +130,14 @@ func (k *holdKeeper) finish(t *task.T, held heldPartitions) {
 }
 
 // prepareStop begins the holds of all leaders, and waits for their followers.
-func (k *holdKeeper) prepareStop(t *task.T) {
+//
+// Under sustained load, in-sync followers can be many seconds behind. The hold slows the producers down, so those followers
+// catch up if the broker stays. It stays for each that lacks acknowledged records, even if another could take over, because
+// in a stop of the whole cluster the other one is about to leave too.
+//
+// The leader does not judge whether such a follower has failed, because on a slow link one response can take very long. The
+// controller fences a failed follower, which ends the wait. Without a controller, nobody is fenced or elected, so that ends it too.
+func (k *holdKeeper) prepareStop(t *task.T, hasController func() bool) {
 	// This broker can be elected until the controller learns of the stop. So publish the hold for those new leaders
 	// first, and list the partitions afterwards.
 	latest := t.Deadline(drainMax)
@@ -143,17 +148,19 @@ func (k *holdKeeper) prepareStop(t *task.T) {
 		p.beginHold(end)
 	}
 
-	drain := handover.NewDrain(surveyOf(partitions), drainSilence.In(k.env.rt), t.Now())
 	running := k.await(t, partitions, t.Deadline(catchUpMax))
-	for running && t.Now() < latest && drain.GoesOn(surveyOf(k.catalog.all()), t.Now()) {
-		running = t.Sleep(t.Now().Add(drainPoll))
+	for running && t.Now() < latest && slices.ContainsFunc(k.catalog.all(), atRisk) {
+		running = hasController() && t.Sleep(t.Now().Add(drainPoll))
 	}
 
 	partitions = k.catalog.all()
 	skipLaggards(partitions, false)
-	survey := k.conclude(partitions)
+	losing, behind := k.conclude(partitions)
+	if len(losing) > 0 {
+		behind = losing // the list applies to all partitions, so a longer one could leave the controller no better choice
+	}
 	k.mu.Lock()
-	k.report.Behind = survey.Avoided()
+	k.report.Behind = behind
 	k.mu.Unlock()
 }
 
@@ -177,29 +184,44 @@ func (k *holdKeeper) await(t *task.T, partitions []*Partition, until clock.Insta
 // with acks=all may be elected, so a first write with acks=1 must still wait for it. If all is set, it is skipped too,
 // because a reassignment ends only when the hold is ready.
 func skipLaggards(partitions []*Partition, all bool) {
-	loses := func(s partition.Successor) bool { return s.Loses }
 	for _, p := range partitions {
-		if !p.holdReady() && (all || slices.ContainsFunc(p.successors(), loses)) {
+		if !p.holdReady() && (all || atRisk(p)) {
 			p.skipLaggards()
 		}
 	}
 }
 
-func surveyOf(partitions []*Partition) (s handover.Survey) {
-	for _, p := range partitions {
-		s.Add(p.successors())
-	}
-	return s
+// atRisk reports whether an election could lose acknowledged records of a held partition.
+func atRisk(p *Partition) bool {
+	return slices.ContainsFunc(p.successors(), func(s partition.Successor) bool { return s.Loses })
 }
 
-// conclude returns the state of the followers at the end of a wait, and warns if acknowledged records are at risk. Call it
-// after skipLaggards, so that the result covers every follower for which writes no longer wait.
-func (k *holdKeeper) conclude(partitions []*Partition) handover.Survey {
-	survey := surveyOf(partitions)
-	if len(survey.Losing) > 0 {
-		k.env.emit(followersBehind{partitions: survey.AtRisk(), brokers: survey.Losing})
+// conclude returns the followers that may lack acknowledged records at the end of a wait, and all that are behind. It warns
+// of the former. Call it after skipLaggards, so that the result covers every follower for which writes no longer wait.
+func (k *holdKeeper) conclude(partitions []*Partition) (losing, behind []int32) {
+	late := 0
+	for _, p := range partitions {
+		before := len(losing)
+		for _, s := range p.successors() {
+			if s.Behind {
+				behind = append(behind, s.ID)
+			}
+			if s.Loses {
+				losing = append(losing, s.ID)
+			}
+		}
+		if len(losing) > before {
+			late++
+		}
 	}
-	return survey
+
+	slices.Sort(behind)
+	slices.Sort(losing)
+	losing = slices.Compact(losing)
+	if late > 0 {
+		k.env.emit(followersBehind{partitions: late, brokers: losing})
+	}
+	return losing, slices.Compact(behind)
 }
 
 func (k *holdKeeper) lastReport() handover.Report {

@@ -151,7 +151,22 @@ func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) {
 
 // PrepareStop gets this broker's leaders ready for their replacement. It waits, for a limited time, until their
 // followers have all acknowledged records.
-func (m *Manager) PrepareStop(t *task.T) { m.holds.prepareStop(t) }
+func (m *Manager) PrepareStop(t *task.T) { m.PrepareStopWhile(t, func() bool { return true }) }
+
+// PrepareStopWhile is like PrepareStop, but ends a long wait once hasController returns false.
+func (m *Manager) PrepareStopWhile(t *task.T, hasController func() bool) {
+	m.holds.prepareStop(t, hasController)
+}
+
+// MetLeaders reports whether each replica has led, or has had a response from a leader, since the broker started.
+func (m *Manager) MetLeaders() bool {
+	for _, p := range m.catalog.all() {
+		if !p.metLeader.Load() {
+			return false
+		}
+	}
+	return true
+}
 
 // HandOverReport returns what the next heartbeat must tell the controller about planned leader changes.
 func (m *Manager) HandOverReport() handover.Report { return m.holds.lastReport() }

@@ -70,6 +70,7 @@ type Partition struct {
 	fetchedBy      *fetcher   // the fetcher that replicates this partition, or nil; guarded by fetcherPool.mu
 	readers        followerReaders
 
+	metLeader task.Bool // see Manager.MetLeaders
 	reloading task.Bool // true while a repaired log returns to service
 	replaced  task.Bool // true while the log is an empty replacement for one in a lost log directory; see replacesLost
 

@@ -111,6 +111,7 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 	p.raiseHighWatermark() // consumers must not see the stale high watermark from the checkpoint
 	p.mu.Unlock()
 
+	p.metLeader.Store(true)
 	p.syncTail(t)
 	p.advanceHighWatermark()
 	p.notifyWaiters()

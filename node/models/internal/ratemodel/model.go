@@ -1,6 +1,5 @@
 // Package ratemodel checks the cores that measure time. A client that always wants more must get about the configured
-// rate from each limiter, and the clock of liveness timers must leave out stalls and nothing else. A stopping leader must wait
-// for as long as its followers copy.
+// rate from each limiter, and the clock of liveness timers must leave out stalls and nothing else.
 package ratemodel
 
 import (
@@ -15,7 +14,7 @@ import (
 	"seedlog/sim/model"
 )
 
-// Model is the model of quotas, throttles, back-offs, drains and the stall clock.
+// Model is the model of quotas, throttles, back-offs and the stall clock.
 var Model = model.Model{Name: "rates", Doc: "quotas and throttles keep their rates, and stalls do not count as time", Run: run, Cases: 130}
 
 func run(t *model.T) {
@@ -24,7 +23,6 @@ func run(t *model.T) {
 		"tiering":      {Weight: 1, Do: func() { checkTieringQuota(t) }},
 		"replication":  {Weight: 1, Do: func() { checkReplicationThrottle(t) }},
 		"back-off":     {Weight: 1, Do: func() { checkBackoff(t) }},
-		"drain":        {Weight: 1, Do: func() { checkDrain(t) }},
 		"stalls":       {Weight: 1, Do: func() { checkStalls(t) }},
 	}, nil)
 }
