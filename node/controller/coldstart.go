@@ -17,7 +17,7 @@ package controller
 // tagged.JustRestarted for a while after a clean restart, unless it has met the leaders of all its replicas. A change of
 // controller therefore neither ends nor extends the wait.
 //
-// A failover does not wait, because the successor has kept running, or the controller has seen the leader fail.
+// A failover does not wait, because the successor has met the leader since it started, or the controller has seen the leader fail.
 //
 // Topics that allow unclean elections prefer availability, and never wait.
 

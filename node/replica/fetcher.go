@@ -35,6 +35,7 @@ type fetcher struct {
 	source  source
 	other   *fetcher // the source's other fetcher; see catchup.go
 	changed task.Signal
+	heard   task.Bool // receivedPart has been called
 	// receiving tells a fetchPipeline that the response for which it waits has begun to arrive.
 	receiving task.Bool
 
@@ -370,6 +371,16 @@ func (f *fetcher) dial() Remote {
 func (f *fetcher) receivedPart(*task.T) {
 	f.receiving.Store(true)
 	f.env.watchdog.ResponseArriving(f.source.broker)
+
+	// On a slow link the first response takes long, but its beginning already shows that the leader serves.
+	if !f.heard.Load() {
+		f.heard.Store(true)
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		for _, x := range f.parts { //order: each is independent
+			x.p.metLeader.Store(true)
+		}
+	}
 }
 
 // socketDeadline returns until when the leader may stay silent. Each part of a response postpones that deadline.
