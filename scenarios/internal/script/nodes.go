@@ -130,3 +130,11 @@ func (s *Script) StopBroker() bool {
 	s.Broker.Reap()
 	return true
 }
+
+// StopAhead is like Stop, for a leader with records that a running, eligible follower cannot fetch. Such a leader first
+// waits 90 seconds for that follower.
+func (s *Script) StopAhead(id int32) bool {
+	inc := s.Node(id).Incarnation()
+	s.Node(id).Stop()
+	return s.Until("the node stops", 110*time.Second, func() bool { return !s.Node(id).Up() }) && s.AwaitStop(id, inc)
+}

@@ -43,13 +43,14 @@ func oldCopyOfLastReplica(r *harness.Run) {
 // Its folder is then replaced by a copy with that tail, which is longer than the committed log.
 func oldFolderOfLastReplica(r *harness.Run) {
 	const folder = "/data/orders-0"
+	r.Set("replica.lag.time.max.ms", "600000") // the followers must stay in the ISR while the leader waits for them
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("orders", []int32{4, 5, 6})
 		n := s.Node(4)
 		s.Produce(4, topic, -1, 2, nil)
 		s.Disconnect(4, 5, 6)
 		s.Produce(4, topic, 1, 4, nil)
-		s.Stop(4)
+		s.StopAhead(4)
 		old := n.Disk.Backup(folder)
 		s.AwaitLeader(topic, 5, 6)
 		s.Reconnect()
