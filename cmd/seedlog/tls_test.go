@@ -154,6 +154,59 @@ func TestABrokerRefusesTheSecuritySettingsOfAnother(t *testing.T) {
 	}
 }
 
+func TestADedicatedControllerRefusesBadTLSSettings(t *testing.T) {
+	t.Parallel()
+	n := &securedNode{t: t, dir: t.TempDir(), ca: testca.New()}
+	port := freePorts(t, 2)
+	admin := fmt.Sprintf("127.0.0.1:%d", port)
+	secured := fmt.Sprintf("127.0.0.1:%d", port+1)
+	data := filepath.Join(n.dir, "data")
+	server := n.file("server.properties", "node.id=101", "process.roles=controller", "log.dirs="+data, "controller.quorum.voters=101@"+secured,
+		"listeners=CONTROLLER://"+secured+",ADMIN://"+admin, "controller.listener.names=CONTROLLER,ADMIN",
+		"listener.security.protocol.map=CONTROLLER:SSL,ADMIN:PLAINTEXT", "ssl.client.auth=required",
+		"ssl.keystore.location="+n.file("server.pem", n.ca.KeyStore("node", "127.0.0.1")), "ssl.truststore.location="+n.file("ca.pem", n.ca.TrustStore()))
+	mustRunSeedlog(t, "storage", "format", "--config", server, "--cluster-id", aCluster)
+	n.serve(admin, data, seedlogCommand(context.Background(), t, "start", server))
+
+	cl, err := kgo.NewClient(kgo.SeedBrokers(admin))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	alter := func(name, value string) kmsg.IncrementalAlterConfigsResponseResource {
+		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+		req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: "101",
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "listener.name.controller.ssl." + name, Value: &value}},
+		}}
+		resp, err := req.RequestWith(t.Context(), cl.SeedBrokers()[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		return resp.Resources[0]
+	}
+
+	renewed := n.file("renewed.pem", n.ca.KeyStore("node", "127.0.0.1"))
+	eventually(t, "a good key store is accepted", func() bool { return alter("keystore.location", renewed).ErrorCode == 0 })
+	eventually(t, "it is loaded", func() bool { return n.logged("certificates-reloaded listener=CONTROLLER") })
+
+	other := testca.New()
+	for _, c := range []struct{ name, value, want string }{
+		{"keystore.location", filepath.Join(n.dir, "missing.pem"), "no such file"},
+		{"keystore.location", n.file("foreign.pem", other.KeyStore("node", "127.0.0.1")), "unknown authority"},
+		{"keystore.location", n.file("server-only.pem", n.ca.EditedKeyStore(serverOnly, "node", "127.0.0.1")), "key usage"},
+		{"truststore.location", n.file("foreign-ca.pem", other.TrustStore()), "unknown authority"},
+		{"client.auth", "none", "restart the node"},
+	} {
+		got := alter(c.name, c.value)
+		if got.ErrorCode != kerr.InvalidRequest.Code || got.ErrorMessage == nil {
+			t.Errorf("%s=%s: error code %d, want INVALID_REQUEST with a message", c.name, c.value, got.ErrorCode)
+		} else if !strings.Contains(*got.ErrorMessage, c.want) {
+			t.Errorf("%s=%s: got %q, want %q", c.name, c.value, *got.ErrorMessage, c.want)
+		}
+	}
+}
+
 // A certificate signed with SHA-1 causes only a warning. Java clients accept it, and a sole broker has no peer
 // that would have to verify it.
 func TestNodeStartsWithACertificateSignedWithSHA1(t *testing.T) {
