@@ -14,7 +14,8 @@ type Cluster struct {
 	// ControllerListeners are the listener names in controller.listener.names. The list is empty only on a
 	// standalone node (see [Config.Alone]).
 	ControllerListeners []string
-	// InterBrokerListener is the name of the listener that brokers use to fetch from each other.
+	// InterBrokerListener is the name of the listener that brokers use to fetch from each other. Controllers watch
+	// that listener for dead processes. On a dedicated controller, the name is empty unless it is set.
 	InterBrokerListener string
 	// Voters are the static voters of controller.quorum.voters (kraft.version 0).
 	Voters []Voter
@@ -165,6 +166,9 @@ func (c *Config) checkCluster() error {
 	}
 	if c.IsBroker {
 		return c.checkBrokerListeners()
+	}
+	if name := strings.ToUpper(c.text("inter.broker.listener.name")); !c.IsControllerListener(name) {
+		c.InterBrokerListener = name
 	}
 	return c.checkAdvertised()
 }

@@ -10,7 +10,7 @@ func networkDefs() []*Def {
 		unset("early.start.listeners", List, "").noEffect(notImplemented),
 		def("fetch.max.bytes", Int, "57671680", "The largest fetch response, in bytes.").atLeast(1024),
 		def("fetch.purgatory.purge.interval.requests", Int, "1000", "").noEffect(jvmTuning),
-		unset("inter.broker.listener.name", String, "The listener that brokers use among themselves."),
+		unset("inter.broker.listener.name", String, "The listener that brokers use among themselves. Controllers watch it to detect dead brokers."),
 		def("listener.security.protocol.map", String, "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT",
 			"The protocol of each listener name: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL."),
 		def("listeners", List, "PLAINTEXT://:9092", "Where the node listens: NAME://host:port,..."),

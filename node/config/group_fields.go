@@ -73,12 +73,17 @@ func (f groupField) set(value string, lower, upper int64) (inside bool) {
 	return err != nil || held == n
 }
 
-// bound returns the name and value of the broker setting that limits the group setting TYPE.NAME. That is
-// group.TYPE.min.NAME if side is "min", and group.TYPE.max.NAME if it is "max". If there is no such setting,
+// boundName returns the name of the broker setting that would limit the group setting TYPE.NAME. That is
+// group.TYPE.min.NAME if side is "min", and group.TYPE.max.NAME if it is "max".
+func boundName(setting, side string) string {
+	typ, rest, _ := strings.Cut(setting, ".")
+	return "group." + typ + "." + side + "." + strings.TrimPrefix(rest, "num.")
+}
+
+// bound returns the name and value of the broker setting that limits a group setting. If there is no such setting,
 // the value is the argument `none`.
 func (c *Config) bound(setting, side string, none int64) (name string, n int64) {
-	typ, rest, _ := strings.Cut(setting, ".")
-	name = "group." + typ + "." + side + "." + strings.TrimPrefix(rest, "num.")
+	name = boundName(setting, side)
 	if brokerByName[name] == nil {
 		return "the limit", none
 	}

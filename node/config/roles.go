@@ -40,7 +40,7 @@ var readers = [...]settingNames{
 	brokerRole: {
 		"add.partitions.to.txn.", "auto.create.topics.enable", "broker.heartbeat.interval.ms", "broker.rack", "compression.",
 		"controlled.shutdown.enable", "cordoned.log.dirs", "errors.deadletterqueue.", "fetch.max.bytes", "follower.", "group.",
-		"initial.broker.registration.timeout.ms", "inter.broker.listener.name", "leader.replication.throttled.rate", "log.",
+		"initial.broker.registration.timeout.ms", "leader.replication.throttled.rate", "log.",
 		"max.incremental.fetch.session.cache.slots", "max.request.partition.size.limit", "message.max.bytes", "mirror.",
 		"num.recovery.threads.per.data.dir", "num.replica.", "offset.metadata.max.bytes", "offsets.", "producer.", "reassignment.",
 		"remote.", "replica.", "replication.quota.", "request.timeout.ms", "sasl.mechanism.inter.broker.protocol",
@@ -56,8 +56,8 @@ var readers = [...]settingNames{
 		"quota.", "sasl.", "socket.", "ssl.", "super.users",
 		// Each role has its own part in these features.
 		"broker.session.timeout.ms", "default.replication.factor", "delegation.token.secret.key", "delete.topic.enable",
-		"fast.failover.enable", "min.insync.replicas", "mirror.patterns", "num.partitions", "partial.failure.timeout.ms",
-		"remote.log.storage.system.enable",
+		"fast.failover.enable", "inter.broker.listener.name", "min.insync.replicas", "mirror.patterns", "num.partitions",
+		"partial.failure.timeout.ms", "remote.log.storage.system.enable",
 		// Brokers apply these defaults, and the controller validates a topic's settings against them.
 		"log.cleaner.delete.retention.ms", "log.cleaner.max.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms",
 		"log.cleanup.policy", "log.local.retention.", "log.remote.copy.lag.", "log.retention.bytes", "log.retention.hours",
@@ -65,14 +65,13 @@ var readers = [...]settingNames{
 	}, groupLimits()),
 }
 
-// groupLimits returns the settings against which the controller validates the settings of a group.
+// groupLimits returns the limits against which the controller validates the settings of a group, and the defaults
+// that they limit. The two belong in the same files, because no node starts with a default outside its limits.
 func groupLimits() (list settingNames) {
-	for _, kind := range []string{"group.consumer.", "group.share.", "group.streams."} {
-		limits := settingNames{kind + "min.", kind + "max.", kind + "heartbeat.interval.ms", kind + "session.timeout.ms"}
-		for _, d := range brokerDefs {
-			limitsCoordinator := d.Name == kind+"max.size" || d.Name == kind+"max.share.sessions"
-			if limits.match(d.Name) > 0 && !limitsCoordinator {
-				list = append(list, d.Name)
+	for _, d := range groupSettingDefs {
+		for _, side := range []string{"min", "max"} {
+			if limit := boundName(d.Name, side); brokerByName[limit] != nil {
+				list = append(list, limit, "group."+d.Name)
 			}
 		}
 	}

@@ -44,3 +44,32 @@ func TestASafeguardOfTheOtherRoleIsReportedAsIgnored(t *testing.T) {
 		}
 	}
 }
+
+// fileOf adds to a node's settings those of the given names and values that its role reads.
+func fileOf(node map[string]string, r role, settings ...string) map[string]string {
+	for pair := range slices.Chunk(settings, 2) {
+		if readersOf(pair[0])&r != 0 {
+			node[pair[0]] = pair[1]
+		}
+	}
+	return node
+}
+
+func TestEachRoleStartsWithLimitsThatExcludeKafkasDefaults(t *testing.T) {
+	settings := []string{
+		"group.consumer.min.assignment.interval.ms", "2000", "group.consumer.assignment.interval.ms", "2000",
+		"group.consumer.min.session.timeout.ms", "50000", "group.consumer.session.timeout.ms", "50000",
+		"group.streams.min.task.offset.interval.ms", "90000", "group.streams.task.offset.interval.ms", "90000",
+	}
+	mustParse(t, fileOf(brokerOnly(), brokerRole, settings...))
+	mustParse(t, fileOf(controllerOnly(), controllerRole, settings...))
+}
+
+func TestADedicatedControllerKnowsTheInterBrokerListener(t *testing.T) {
+	for value, want := range map[string]string{"internal": "INTERNAL", "": "", "CONTROLLER": ""} {
+		c := mustParse(t, fileOf(controllerOnly(), controllerRole, "inter.broker.listener.name", value))
+		if c.InterBrokerListener != want {
+			t.Errorf("inter.broker.listener.name=%s gives %q, want %q", value, c.InterBrokerListener, want)
+		}
+	}
+}
