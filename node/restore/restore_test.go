@@ -84,6 +84,22 @@ func TestManifestsShowWhatIsNewerThanTheBackup(t *testing.T) {
 	}
 }
 
+func TestAControllerWarnsThatItCannotCheckTheBrokersRetention(t *testing.T) {
+	for _, onBroker := range []bool{true, false} {
+		w := newWorld(t, 1, &meta.ConfigRecord{ResourceType: meta.BrokerResource, Name: "log.retention.ms"})
+		var old bucket.Backup
+		if data, _ := w.store.Object(bucket.MetadataKey); bucket.Decode(data, &old) != nil {
+			t.Fatal("no backup")
+		}
+		old.Retention = &bucket.Retention{Ms: 604_800_000, Bytes: -1, Deletes: true}
+		w.store.Set(bucket.MetadataKey, bucket.Encode(old))
+		report := w.mustRestore(1, func(s *restore.Spec) { s.Config.IsBroker = onBroker })
+		if warns(report, "log.retention.ms=604800000") == onBroker {
+			t.Errorf("on a broker: %t, warnings: %q", onBroker, report.Warnings)
+		}
+	}
+}
+
 func TestTieredTopicsKeepTheRetentionThatTheyInherited(t *testing.T) {
 	w := newWorld(t, 1, &meta.ConfigRecord{ResourceType: meta.BrokerResource, Name: "log.retention.ms"})
 	var old bucket.Backup

@@ -56,6 +56,7 @@ func (c *cluster) keepRetention(old *bucket.Retention, node *config.Config) {
 	if old.Compacts {
 		policy = strings.TrimSuffix("compact,"+policy, ",")
 	}
+	var inherited []string // the old defaults that topics with records will take from the new brokers
 	for _, s := range []struct {
 		name, value string
 		differs     bool
@@ -68,6 +69,9 @@ func (c *cluster) keepRetention(old *bucket.Retention, node *config.Config) {
 		for _, t := range c.sorted() {
 			_, overridden := t.settings[s.name]
 			hasRecords := t.tiered() || t.backup != nil
+			if !s.differs && hasRecords && !overridden {
+				inherited = append(inherited, "log."+s.name+"="+s.value)
+			}
 			if s.differs && hasRecords && !overridden {
 				t.settings[s.name] = s.value
 				if t.tiered() { // a tiered topic is never compacted, whatever the default
@@ -79,6 +83,10 @@ func (c *cluster) keepRetention(old *bucket.Retention, node *config.Config) {
 		if changed > 0 {
 			c.warnf("This node's default differs from the old cluster's, so %d topics get the override %s=%s.", changed, s.name, s.value)
 		}
+	}
+	if !node.IsBroker && len(inherited) > 0 {
+		c.warnf("The restore began on a dedicated controller, so the brokers' default retention is not checked. "+
+			"Make sure that they keep records as long as the old cluster did: %s.", strings.Join(slices.Compact(inherited), ", "))
 	}
 }
 
