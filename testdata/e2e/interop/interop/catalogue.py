@@ -34,6 +34,7 @@ CASES = [
     Case("matrix-roll", roll.case, ["kafka", "go/matrix"]),
     Case("verdicts", verdicts.case, ["go/matrix"]),
     Case("differential", differential.case, ["kafka", "go/differential"], quick=True),
+    Case("differential-dedicated", differential.dedicated_case, ["kafka", "go/differential"]),
     Case("kafka-tools", tools.case, ["kafka"], quick=True),
     Case("kafka-dump-log", dumps.seedlog_written_case, ["kafka", "go/franz"], quick=True),
     Case("kafka-written", dumps.kafka_written_case, ["java"]),

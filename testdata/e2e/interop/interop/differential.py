@@ -2,8 +2,12 @@
 
 import json
 import subprocess
+from collections.abc import Callable
+from contextlib import AbstractContextManager
 from functools import partial
+from pathlib import Path
 
+import dedicated
 from harness import Run
 from world import (
     CLUSTER_ID,
@@ -14,6 +18,7 @@ from world import (
     Failure,
     Kafka,
     Refused,
+    Server,
     run,
     tail,
     write_properties,
@@ -26,6 +31,26 @@ def case(r: Run) -> None:
     """Seedlog and a Kafka broker receive the same requests, and the responses are compared field by field.
     Each [suite](go/differential) starts with its allowed differences and their reasons.
     """
+    run_suites(r, combined_node)
+
+
+def dedicated_case(r: Run) -> None:
+    """The differential suites, where Seedlog and Kafka each have one broker and three dedicated controllers.
+    A node gets only the settings that the settings reference lists for its role.
+    """
+    run_suites(r, dedicated.running_broker)
+
+
+def combined_node(directory: Path, binary: Path | None, settings: list[str]) -> Server:
+    if binary is None:
+        return Kafka(directory, settings)
+    seedlog = Broker(directory)
+    seedlog.properties = write_properties(seedlog, settings)
+    run([binary, "storage", "format", "--config", seedlog.properties, "--cluster-id", CLUSTER_ID])
+    return seedlog
+
+
+def run_suites(r: Run, start: Callable[[Path, Path | None, list[str]], AbstractContextManager[Server]]) -> None:
     suites: dict[str, str] = {suite["Name"]: suite["Settings"] for suite in json.loads(run([PROGRAM, "-list"]))}
     by_settings: dict[str, list[str]] = {}
     for name in r.select(list(suites)):
@@ -34,10 +59,10 @@ def case(r: Run) -> None:
         if "LocalTieredStorage" in settings and not any(KAFKA_LIBS.glob("kafka-storage-*-test-fixtures.jar")):
             r.check(names[0], lacks_fixtures)
             continue
-        seedlog = Broker(r.directory / names[0] / "seedlog")
-        seedlog.properties = write_properties(seedlog, settings.splitlines())
-        run([SEEDLOG, "storage", "format", "--config", seedlog.properties, "--cluster-id", CLUSTER_ID])
-        with seedlog, Kafka(r.directory / names[0] / "kafka", settings.splitlines()) as kafka:
+        with (
+            start(r.directory / names[0] / "seedlog", SEEDLOG, settings.splitlines()) as seedlog,
+            start(r.directory / names[0] / "kafka", None, settings.splitlines()) as kafka,
+        ):
             print(f"-- Seedlog at {seedlog.address}, Kafka at {kafka.address}", flush=True)
             for name in names:
                 r.check(name, partial(compare, name, seedlog, kafka, r))
@@ -47,7 +72,7 @@ def lacks_fixtures() -> None:
     raise Refused(f"{KAFKA_LIBS} lacks the test-fixtures jar of kafka-storage")
 
 
-def compare(suite: str, seedlog: Broker, kafka: Kafka, r: Run) -> None:
+def compare(suite: str, seedlog: Server, kafka: Server, r: Run) -> None:
     argv = [str(PROGRAM), "-seedlog", seedlog.address, "-kafka", kafka.address, f"-v={r.verbose}", *r.random_flags, suite]
     # The random suite may run for hours, so its output is not held back. Each of its waits has a limit.
     if suite == "random":

@@ -36,6 +36,10 @@ class Node(Server):
     def command(self) -> list[str]:
         return [str(self.binary), "start", "--config", str(self.properties)] if self.binary else java("kafka.Kafka", self.properties)
 
+    def format(self, cluster_id: str, *flags: str) -> None:
+        tool = [str(self.binary), "storage"] if self.binary else java("kafka.tools.StorageTool")
+        run([*tool, "format", "-t", cluster_id, "--config", self.properties, *flags, *self.format_flags])
+
     def cli(self, *args: object) -> str:
         return run([SEEDLOG, *args, "-b", self.address])
 
@@ -64,8 +68,7 @@ def running_cluster(nodes: list[Node], settings: Iterable[str], dynamic: bool = 
     with ExitStack() as running:
         for n in nodes:
             write_properties(n, [f"node.id={n.id}", *quorum, *settings, *n.own_settings])
-            tool = [str(n.binary), "storage"] if n.binary else java("kafka.tools.StorageTool")
-            run([*tool, "format", "-t", cluster_id, "--config", n.properties, *flags, *n.format_flags])
+            n.format(cluster_id, *flags)
             n.spawn()
             running.callback(n.kill)
         for n in nodes:

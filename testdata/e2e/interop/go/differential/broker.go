@@ -18,6 +18,7 @@ type broker struct {
 	admin, login login
 	conns        map[login]*wire.Conn
 	vars         map[string]any // the values that requests can refer to, keyed by variable name including the "$"
+	active       int32          // the ID of the active controller
 	changes      int            // number of metadata changes that broker.settle has made
 	requests     int            // number of requests sent
 	settleTopic  string         // the topic whose settings broker.settle changes
@@ -32,6 +33,9 @@ func newBroker(addr string, admin login) *broker {
 func (b *broker) do(key kmsg.Key, version int16, body string) kmsg.Response {
 	resp := b.send(b.request(key, version, body))
 	b.remember(resp)
+	if r, ok := resp.(*kmsg.DescribeClusterResponse); ok && b.login.controller && r.ErrorCode == 0 {
+		r.ControllerID -= b.active // the two clusters may have elected different controllers
+	}
 	return resp
 }
 
@@ -46,7 +50,7 @@ func (b *broker) request(key kmsg.Key, version int16, body string) kmsg.Request 
 func (b *broker) send(req kmsg.Request) kmsg.Response {
 	b.requests++
 	if b.conns[b.login] == nil {
-		conn, refusal := dial(b.addr, b.login)
+		conn, refusal := b.dial()
 		if conn == nil {
 			return refusal
 		}
@@ -106,11 +110,14 @@ func (b *broker) retry(key kmsg.Key, version int16, body string) {
 }
 
 // prepare creates the topic that broker.settle uses, and waits until the broker can coordinate groups and
-// assign producer IDs.
+// assign producer IDs. It defines $active as the ID of the active controller.
 func (b *broker) prepare() {
 	b.retry(kmsg.CreateTopics, 7, `Topics:[{Topic:~settle NumPartitions:1 ReplicationFactor:1}]`)
 	b.retry(kmsg.FindCoordinator, 3, `CoordinatorKey:g`)
 	b.retry(kmsg.InitProducerID, 4, ``)
+	quorum := b.do(kmsg.DescribeQuorum, 1, `Topics:[{Topic:__cluster_metadata Partitions:[{Partition:0}]}]`)
+	b.active = quorum.(*kmsg.DescribeQuorumResponse).Topics[0].Partitions[0].LeaderID
+	b.vars["$active"] = b.active
 	b.settle()
 	for i := range 50 { // consecutive one-character group IDs cover all 50 partitions of __consumer_offsets
 		b.retry(kmsg.OffsetFetch, 7, fmt.Sprintf(`Group:%c Topics:[]`, 200+i))

@@ -23,7 +23,7 @@ const waitMax = 2 * time.Minute
 // authentication.
 type login struct {
 	user, password string
-	// controller selects the controller listener, whose port is the broker listener's plus one.
+	// controller selects the active controller's listener.
 	controller bool
 	// token means that user and password are those of a delegation token, for SCRAM-SHA-256.
 	token bool
@@ -31,10 +31,13 @@ type login struct {
 
 // dial connects and authenticates. If authentication fails, it returns no connection and the
 // response that reported the failure, if any.
-func dial(addr string, l login) (*wire.Conn, kmsg.Response) {
+func (b *broker) dial() (*wire.Conn, kmsg.Response) {
+	addr := b.addr
+	l := b.login
 	if l.controller {
+		// The ports after the broker's are those of the combined node 1, or of the dedicated controllers 101 to 103.
 		broker := netip.MustParseAddrPort(addr)
-		addr = netip.AddrPortFrom(broker.Addr(), broker.Port()+1).String()
+		addr = netip.AddrPortFrom(broker.Addr(), broker.Port()+uint16(b.active%100)).String()
 	}
 	socket, err := net.DialTimeout("tcp", addr, waitMax)
 	if err != nil {

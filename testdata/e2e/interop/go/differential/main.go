@@ -2,8 +2,8 @@
 // responses. It fails on a difference that no allow-list explains, and on an allow-list entry
 // that matches no difference.
 //
-// Both brokers must be disposable single nodes with node.id=1: the suites create topics and
-// alter broker settings. interop/differential.py starts such a pair.
+// Each broker must have node.id=1 and be the only broker of a disposable cluster: the suites
+// create topics and alter broker settings. interop/differential.py starts such a pair.
 //
 //	differential -list
 //	differential -seedlog HOST:PORT -kafka HOST:PORT [-v] SUITE

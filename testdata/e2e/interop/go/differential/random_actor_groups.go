@@ -174,7 +174,7 @@ func (a *actor) finishRejoins(group string, pending map[string]<-chan kmsg.Respo
 // start sends a request on a connection of its own, because a broker serves one request of a connection at a time.
 func (a *actor) start(req kmsg.Request) <-chan kmsg.Response {
 	a.requests++
-	conn, _ := dial(a.addr, a.login)
+	conn, _ := a.dial()
 	done := make(chan kmsg.Response, 1)
 	go func() {
 		defer conn.Close()

@@ -160,7 +160,7 @@ var sharedCalls = []apiCall{
 	{kmsg.AlterUserSCRAMCredentials, 0, `Deletions:[{Name:none Mechanism:1}]`, ""},
 	{kmsg.DescribeQuorum, 1, `Topics:[{Topic:__cluster_metadata Partitions:[{Partition:0}]}]`, "Topics"},
 	{kmsg.UpdateFeatures, 2, `ValidateOnly:true FeatureUpdates:[{Feature:none MaxVersionLevel:1 UpgradeType:1}]`, ""},
-	{kmsg.UnregisterController, 0, `ControllerID:1`, ""},
+	{kmsg.UnregisterController, 0, `ControllerID:$active`, ""},
 	{kmsg.UnregisterBroker, 0, `BrokerID:99`, ""},
 	{kmsg.AddRaftVoter, 0, `ClusterID:other TimeoutMillis:30000`, ""},
 	{kmsg.RemoveRaftVoter, 0, `ClusterID:other`, ""},

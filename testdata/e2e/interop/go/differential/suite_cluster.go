@@ -29,7 +29,7 @@ func cluster(p *pair) {
 	p.send("no authorizer", kmsg.DescribeACLs, 3, anyACL)
 	p.send("no authorizer", kmsg.DeleteACLs, 3, `Filters:[{`+anyACL+`}]`)
 	p.send("unknown broker", kmsg.UnregisterBroker, 0, `BrokerID:99`)
-	p.send("active controller", kmsg.UnregisterController, 0, `ControllerID:1`)
+	p.send("active controller", kmsg.UnregisterController, 0, `ControllerID:$active`)
 	p.send("unknown feature", kmsg.UpdateFeatures, 2, `ValidateOnly:true FeatureUpdates:[{Feature:nope MaxVersionLevel:1 UpgradeType:1}]`)
 	p.send("brokers", kmsg.ListConfigResources, 1, `ResourceTypes:[4]`)
 	p.send("no producers", kmsg.DescribeProducers, 0, `Topics:[{Topic:~p Partitions:[0]}]`)
