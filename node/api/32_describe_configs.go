@@ -6,9 +6,9 @@ package api
 //
 //	1  source and synonyms     3  type and documentation     4  flexible
 //
-// Topics, groups and brokers have tables of known settings. Client metrics resources return only the values
-// set on them, and loggers return their levels. A resource that a request names repeatedly gets only one
-// result. Otherwise each six-byte repetition could add 30 kB to the response.
+// Topics, groups, brokers and client metrics subscriptions have tables of known settings, and loggers return
+// their levels. A resource that a request names repeatedly gets only one result. Otherwise each six-byte
+// repetition could add 30 kB to the response.
 
 import (
 	"slices"
@@ -22,12 +22,10 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/conn"
 	"seedlog/node/controller"
+	"seedlog/node/internal/clientmetrics"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 )
-
-// sourceClientMetrics is Kafka's config source for client metrics, which config.Source does not define.
-const sourceClientMetrics = 7
 
 func (s *Service) describeConfigs(t *task.T, r *conn.Request, req *kmsg.DescribeConfigsRequest) kmsg.Response {
 	image := s.Image()
@@ -110,7 +108,7 @@ func (s *Service) configsOf(image *meta.Image, requested *kmsg.DescribeConfigsRe
 	if kind == meta.GroupResource {
 		return cfg.DescribeGroup(image.Config(kind, name).Map()), 0, ""
 	}
-	return cfg.DescribeDynamic(image.Config(kind, name).Map(), sourceClientMetrics), 0, ""
+	return clientmetrics.Describe(image.Config(kind, name).Map()), 0, ""
 }
 
 // checkBrokerID refuses a broker id that is not this broker's.

@@ -2,7 +2,6 @@ package controller
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/config"
+	"seedlog/node/internal/clientmetrics"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 )
@@ -287,7 +287,10 @@ func (s *State) checkConfig(a alteration, next map[string]string) *apiError {
 		}
 		return nil
 	}
-	return checkClientMetrics(next)
+	if code, message := clientmetrics.Check(next); code != nil {
+		return failf(code, "%s", message)
+	}
+	return nil
 }
 
 func (s *State) checkTopicConfig(overrides map[string]string) *apiError {
@@ -376,21 +379,6 @@ func (s *State) checkBrokerChange(a alteration, name string) *apiError {
 	return nil
 }
 
-// clientMetricsDef defines one setting of a client metrics subscription (KIP-714): its type, default and
-// range.
-type clientMetricsDef struct {
-	name     string
-	typ      config.Type
-	dflt     string
-	min, max int64
-}
-
-var clientMetricsDefs = [...]clientMetricsDef{
-	{name: "interval.ms", typ: config.Int, dflt: "300000", min: 100, max: 3600000},
-	{name: "match", typ: config.List},
-	{name: "metrics", typ: config.List},
-}
-
 // definition returns the type and the default of the named setting of resource type t. The bool result is
 // false if there is no such setting.
 func definition(t meta.ResourceType, name string) (typ config.Type, dflt string, known bool) {
@@ -403,57 +391,10 @@ func definition(t meta.ResourceType, name string) (typ config.Type, dflt string,
 	case meta.GroupResource:
 		d = config.GroupDef(name)
 	default:
-		for _, o := range clientMetricsDefs {
-			if o.name == name {
-				return o.typ, o.dflt, true
-			}
-		}
+		return clientmetrics.Definition(name)
 	}
 	if d == nil {
 		return 0, "", false
 	}
 	return d.Type, d.Default, true
-}
-
-// clientMatchNames are the properties by which a subscription can select clients (KIP-714).
-var clientMatchNames = []string{
-	"client_instance_id", "client_id", "client_software_name", "client_software_version", "client_source_address", "client_source_port",
-}
-
-// badClientMatch does not check the regular expression, because Java's syntax is wider than Go's.
-func badClientMatch(pattern string) bool {
-	name, _, ok := strings.Cut(pattern, "=")
-	return !ok || !slices.Contains(clientMatchNames, strings.TrimSpace(name))
-}
-
-func checkClientMetrics(next map[string]string) *apiError {
-	unknown := len(next)
-	for _, d := range clientMetricsDefs {
-		value, set := next[d.name]
-		if !set {
-			continue
-		}
-		unknown--
-		bad := func(code *kerr.Error, why string) *apiError {
-			return failf(code, "%s", &config.ValueError{Name: d.name, Value: value, Why: why})
-		}
-		if d.name == "match" && strings.TrimSpace(value) != "" && slices.ContainsFunc(strings.Split(value, ","), badClientMatch) {
-			return bad(kerr.InvalidConfig, "Each pattern must be NAME=REGEX, with one of the names "+strings.Join(clientMatchNames, ", "))
-		}
-		if d.typ == config.Int {
-			n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 32)
-			switch {
-			case errors.Is(err, strconv.ErrSyntax) || errors.Is(err, strconv.ErrRange):
-				return bad(kerr.InvalidConfig, "Not a number of type INT")
-			case n < d.min:
-				return bad(kerr.InvalidRequest, "Value must be at least "+decimal(d.min))
-			case n > d.max:
-				return bad(kerr.InvalidRequest, "Value must be no more than "+decimal(d.max))
-			}
-		}
-	}
-	if unknown > 0 {
-		return failf(kerr.InvalidRequest, "Unknown client metrics setting. The settings are interval.ms, match and metrics.")
-	}
-	return nil
 }

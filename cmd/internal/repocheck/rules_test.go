@@ -7,7 +7,7 @@ var pure = []string{
 	"node/internal/backup/catalog/...", "node/internal/backup/records/plan", "node/internal/rpc/backuprpc", "node/internal/logs/batchtrim",
 	"node/quorum/internal/lineage", "node/quorum/internal/clones", "node/internal/failure/insync",
 	"node/placement", "node/internal/handover", "node/internal/retry", "node/internal/tiering/remotelog", "node/internal/tiering/plan",
-	"node/internal/security/acl", "node/internal/limits/quota", "node/internal/limits/topicpolicy",
+	"node/internal/security/acl", "node/internal/limits/quota", "node/internal/limits/topicpolicy", "node/internal/clientmetrics",
 	"node/internal/rpc/pipelining",
 	"node/internal/rpc/logreport", "node/internal/rpc/identity", "node/internal/rpc/removal", "node/internal/failure/stall", "node/health",
 	"node/api/internal/refused", "node/mirror", "node/internal/mirroring/link", "node/internal/mirroring/plan",
