@@ -105,7 +105,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [seeds, reach, race, race_tests, flakes, contract, power, interop, differential, stores, registry, examples, table, console,
+        part: [seeds, reach, race, race_tests, flakes, contract, power, interop, differential, kafka_suite, stores, registry, examples, table, console,
                packaging, packages, wine, arm64, compose, testcontainers, kubernetes, memory, soak, aged, fuzz, last_release]
         include:
           - {part: mutants, shard: 0/4}
@@ -123,6 +123,7 @@ jobs:
           SEEDLOG_AGED_MAX_PERCENT: "40" # the full size needs 20 GB, and a runner promises 14
           SEEDLOG_MUTANT_SHARD: ${{ matrix.shard }}
           SEEDLOG_CONTRACT_OUT: ${{ runner.temp }}/contract
+          SEEDLOG_KAFKA_SUITE_OUT: ${{ runner.temp }}/kafka-suite
           SEEDLOG_REACH_OUT: ${{ runner.temp }}/reach.txt
           SEEDLOG_TABLE_OUT: ${{ runner.temp }}/table
       - uses: actions/upload-artifact@v7
@@ -136,6 +137,12 @@ jobs:
         with:
           name: reach
           path: ${{ runner.temp }}/reach.txt
+          overwrite: true
+      - uses: actions/upload-artifact@v7
+        if: ${{ failure() && matrix.part == 'kafka_suite' }}
+        with:
+          name: kafka-suite
+          path: ${{ runner.temp }}/kafka-suite
           overwrite: true
       - name: Take over the files of the power cuts from root
         if: ${{ failure() && matrix.part == 'power' }}
