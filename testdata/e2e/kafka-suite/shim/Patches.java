@@ -32,6 +32,7 @@ public final class Patches {
     var patches = new Patches();
     patches.useReleasedVersions();
     patches.saveTime();
+    patches.removeChance();
     patches.write(args[0] + "/common");
 
     patches.replaceServers();
@@ -55,14 +56,14 @@ public final class Patches {
     method("org.apache.kafka.connect.runtime.WorkerConfig", "pluginDiscovery")
         .setBody("return org.apache.kafka.connect.runtime.isolation.PluginDiscoveryMode.SERVICE_LOAD;");
     // The kit would make key stores for every cluster.
-    method("org.apache.kafka.common.test.KafkaClusterTestKit$Builder", "build").instrument(new ExprEditor() {
-      @Override
-      public void edit(MethodCall call) throws CannotCompileException {
-        if (call.getMethodName().equals("createSslConfig")) {
-          call.replace("if ((brokerSecurityProtocol + controllerSecurityProtocol).contains(\"SSL\")) $_ = $proceed($$); else $_ = new java.util.HashMap();");
-        }
-      }
-    });
+    replaceCalls(method("org.apache.kafka.common.test.KafkaClusterTestKit$Builder", "build"), "createSslConfig",
+        "if ((brokerSecurityProtocol + controllerSecurityProtocol).contains(\"SSL\")) $_ = $proceed($$); else $_ = new java.util.HashMap();");
+  }
+
+  /** This test restarts the first eligible replica. If that happened to be the last leader, it would miss a listed difference. */
+  private void removeChance() throws Exception {
+    replaceCalls(method("org.apache.kafka.server.EligibleLeaderReplicasIntegrationTest", "testElrMemberShouldBeKickOutWhenUncleanShutdown"), "elr",
+        "{ $_ = new java.util.ArrayList($proceed()); $_.removeAll($0.lastKnownElr()); }");
   }
 
   private void replaceServers() throws Exception {
@@ -106,6 +107,17 @@ public final class Patches {
     CtMethod check = method(type, name);
     check.setBody("shim.Problems.note(\"left out: " + name + "\");");
     return check;
+  }
+
+  private static void replaceCalls(CtMethod caller, String called, String replacement) throws CannotCompileException {
+    caller.instrument(new ExprEditor() {
+      @Override
+      public void edit(MethodCall call) throws CannotCompileException {
+        if (call.getMethodName().equals(called)) {
+          call.replace(replacement);
+        }
+      }
+    });
   }
 
   private static void redirect(CtMethod method, String sharedServer) throws CannotCompileException {
