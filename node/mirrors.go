@@ -22,7 +22,10 @@ func (s *security) loadSources(t *task.T) error {
 		}
 		s.sources = append(s.sources, source.New(s.env.RT, s.env.Net, s.env.Rand("mirror source "+cfg.Name), cfg, credentials))
 	}
-	s.sources = append(s.sources, source.New(s.env.RT, s.env.Net, s.env.Rand("backup source"), s.env.cfg.BackupMirrorSource(), nil))
+
+	backup := s.env.cfg.BackupMirrorSource()
+	key := source.NewBackupKey(s.env.RT, s.env.Security, backup.Security)
+	s.sources = append(s.sources, source.New(s.env.RT, s.env.Net, s.env.Rand("backup source"), backup, key))
 	return nil
 }
 

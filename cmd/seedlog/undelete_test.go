@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"hash/crc32"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -124,6 +126,106 @@ func TestUndeleteReplacesNoTopicAndGuessesNoVersion(t *testing.T) {
 	s.prints("consume orders -o start -e", "first\n")
 }
 
+func TestATopicComesBackBesideItsNamesake(t *testing.T) {
+	testsize.FullOnly(t)
+	t.Parallel()
+	s := startDev(t, 1, "-1s", append(tieredSettings(t.TempDir()), backupEnabled)...).shell()
+	command := "topic undelete --work-dir " + t.TempDir() + " "
+	s.runAll("topic create t -c remote.storage.enable=true -c internal.segment.bytes=4000 -c local.retention.bytes=1 -c retention.ms=-1")
+	s.writeOld("t", 20)
+	s.runAll("group seek billing --topic t:0 --to 18", "cluster backup", "topic delete t")
+	s.expect(0, "new\n", "produce t", "")
+
+	s.expect(1, "", command+"t", "--as t-undeleted")
+	s.expect(2, "", command+"t --as a/b", "--as")
+	s.expect(0, "", command+"t --as old --dry-run", "comes back as old")
+	s.runAll("config alter --broker-defaults -c mirror.throttled.rate=1")
+	killed := launch(t, seedlogCommand(t.Context(), t, s.args(command+"t --as old")...))
+	s.awaitMirrors("", "old @backup")
+	killed.Kill()
+	s.runAll("config alter --broker-defaults --delete-config mirror.throttled.rate")
+	s.expect(1, "", command+"t --as other", "has begun to bring back t as old")
+	s.expect(0, "", command+"t", "Undeleted old.")
+	s.prints("consume old -g billing -n 2 -f %k,", "18,19,")
+	s.prints("consume t -o start -e", "new\n")
+
+	producer := s.client()
+	go func() {
+		for producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr() == nil {
+			time.Sleep(50 * time.Millisecond)
+		}
+	}()
+	s.expect(0, "", command+"t@1", "Undeleted t-undeleted.")
+	s.prints("consume t-undeleted -o start -n 2 -f %k,", "0,1,")
+}
+
+func TestTheDryRunOfAnUndeleteFailsWhereTheRunWould(t *testing.T) {
+	t.Parallel()
+	s := startDev(t, 1, "-1s", append(tieredSettings(t.TempDir()), backupEnabled)...).shell()
+	s.runAll("topic create t -p 2", "cluster backup", "topic delete t", "cluster backup")
+	command := "topic undelete t --dry-run --work-dir " + t.TempDir()
+
+	s.expect(0, "", command, "between its last backup at ")
+	s.expect(1, "", command+" -r 2", "INVALID_REPLICATION_FACTOR")
+	s.expect(1, "", command+" --listen "+s.addr, "cannot use --listen")
+	s.expect(1, "", command+" --work-dir "+os.DevNull, os.DevNull)
+	s.runAll("config alter --broker-defaults -c topic.policy.max.partitions=1")
+	s.expect(1, "", command, "POLICY_VIOLATION")
+}
+
+func TestEachUndeleteRaisesTheEpochAndFencesOldPositions(t *testing.T) {
+	testsize.FullOnly(t)
+	t.Parallel()
+	s := startDev(t, 1, "-1s", append(tieredSettings(t.TempDir()), backupEnabled, "group.initial.rebalance.delay.ms=0")...).shell()
+	s.runAll("topic create t -c retention.ms=-1")
+	s.writeOld("t", 20)
+	s.runAll("group seek billing --topic t:0 --to 5")
+
+	// With this quota, the copy from the spare node would take hours.
+	quota := kadm.AlterClientQuotaEntry{
+		Entity: kadm.ClientQuotaEntity{{Type: "client-id", Name: new("seedlog-mirror")}},
+		Ops:    []kadm.AlterClientQuotaOp{{Key: "consumer_byte_rate", Value: 1}},
+	}
+	_, err := kadm.NewClient(s.client()).AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{quota})
+	s.must(err)
+
+	// This member never notices the deletion.
+	member := s.client(kgo.MaxVersions(kversion.V2_1_0()))
+	joined, err := (&kmsg.JoinGroupRequest{
+		Group: "billing", SessionTimeoutMillis: 600_000, RebalanceTimeoutMillis: 600_000, ProtocolType: "consumer",
+		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: (&kmsg.ConsumerMemberMetadata{Topics: []string{"t"}}).AppendTo(nil)}},
+	}).RequestWith(t.Context(), member)
+	s.must(err)
+	s.must(kerr.ErrorForCode(joined.ErrorCode))
+	assigned := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: "t", Partitions: []int32{0}}}}
+	_, err = (&kmsg.SyncGroupRequest{
+		Group: "billing", MemberID: joined.MemberID, Generation: joined.Generation,
+		GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{{MemberID: joined.MemberID, MemberAssignment: assigned.AppendTo(nil)}},
+	}).RequestWith(t.Context(), member)
+	s.must(err)
+
+	var last int32
+	for _, version := range []string{"t@1", "t@2"} { // the second has no batch with its leader epoch
+		s.runAll("cluster backup", "topic delete t", "cluster backup", "topic undelete "+version+" --work-dir "+t.TempDir())
+		topics, err := kadm.NewClient(s.client()).ListTopics(t.Context(), "t")
+		s.must(err)
+		epoch := topics["t"].Partitions[0].LeaderEpoch
+		if epoch < last+1000 {
+			t.Errorf("%s comes back with the leader epoch %d after %d", version, epoch, last)
+		}
+		last = epoch
+	}
+
+	committed, err := (&kmsg.OffsetCommitRequest{
+		Group: "billing", MemberID: joined.MemberID, Generation: joined.Generation,
+		Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 30}}}},
+	}).RequestWith(t.Context(), member)
+	s.must(err)
+	if code := committed.Topics[0].Partitions[0].ErrorCode; code != kerr.UnknownMemberID.Code {
+		t.Errorf("the commit of a position in the deleted topic gets %v", kerr.ErrorForCode(code))
+	}
+}
+
 // startUndelete deletes a topic t of 20 old records, and returns a run that is held back while it copies them.
 func startUndelete(t *testing.T) (s shell, command string, kill func()) {
 	s = startDev(t, 1, "-1s", append(tieredSettings(t.TempDir()), backupEnabled, "mirror.throttled.rate=1",
@@ -167,17 +269,35 @@ func TestNobodyWritesToATopicThatIsBeingUndeleted(t *testing.T) {
 		t.Errorf("AddPartitionsToTxn gets %v", kerr.ErrorForCode(code))
 	}
 
+	fetch := kmsg.NewPtrFetchRequest()
+	position := kmsg.NewFetchRequestTopicPartition()
+	position.FetchOffset = 25
+	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{position}}}
+	fetched, err := fetch.RequestWith(t.Context(), broker)
+	s.must(err)
+	if code := fetched.Topics[0].Partitions[0].ErrorCode; code != kerr.UnknownTopicOrPartition.Code {
+		t.Errorf("a Fetch beyond the copy gets %v", kerr.ErrorForCode(code))
+	}
+
 	setting := regexp.MustCompile(`undelete.servers=(\S+)`)
-	spare := shell{t, setting.FindStringSubmatch(s.expect(0, "", "config describe --broker-defaults", "undelete.servers"))[1]}
-	spare.expect(1, "stray\n", "produce t", "AUTHORIZATION_FAILED")
-	spare.expect(1, "", "topic delete-records t --partition 0 --offset 5", "AUTHORIZATION_FAILED")
-	spare.expect(1, "", "acl list", "AUTHORIZATION_FAILED")
+	defaults := s.expect(0, "", "config describe --broker-defaults", "undelete.key")
+	if strings.Contains(defaults, "PRIVATE KEY") {
+		t.Error("the brokers reveal the key")
+	}
+	spare := shell{t, setting.FindStringSubmatch(defaults)[1]}
+	for name, opts := range map[string][]kgo.Opt{"TLS": nil, "the key": {kgo.DialTLSConfig(&tls.Config{InsecureSkipVerify: true})}} {
+		if err := spare.client(opts...).Ping(t.Context()); err == nil {
+			t.Errorf("the spare node serves a client without %s", name)
+		}
+	}
 
 	s.expect(1, "", command+" --give-up", "cannot lock")
 	kill()
 	s.runAll("cluster backup")
 	s.expect(0, "", command+" --give-up", "unfinished copies [t]")
-	eventually(t, "the address is gone", func() bool { return !setting.MatchString(s.expect(0, "", "config describe --broker-defaults", "")) })
+	eventually(t, "the address and the key are gone", func() bool {
+		return !strings.Contains(s.expect(0, "", "config describe --broker-defaults", ""), "undelete")
+	})
 
 	s.runAll("cluster backup")
 	s.expect(0, "", command+" --dry-run", "t@1, deleted at ")

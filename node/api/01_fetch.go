@@ -362,7 +362,7 @@ func (op *fetchOp) readOne(t *task.T, target *fetchsession.Target, result *wire.
 		result.Data.WholeBatches = op.Pipelined
 		err = target.Replica.Log().Read(t, target.From, limit, bound, minOne, &result.Data)
 		if errors.Is(err, storage.ErrOffsetOutOfRange) {
-			err = op.checkOutOfRange(target, result, err)
+			err = op.hideUndeleting(target, op.checkOutOfRange(target, result, err))
 		} else if err == storage.ErrNotLocal {
 			err = op.readRemote(t, target, result, limit, minOne)
 		}

@@ -74,9 +74,9 @@ func (s *Service) offsetCommit(t *task.T, r *conn.Request, req *kmsg.OffsetCommi
 
 func commitTopic(image *meta.Image, version int16, rt *kmsg.OffsetCommitRequestTopic) (topic *meta.Topic, missing int16) {
 	if version >= offsetCommitByID {
-		return image.TopicByID(rt.TopicID), kerr.UnknownTopicID.Code
+		return unlessHidden(image, image.TopicByID(rt.TopicID)), kerr.UnknownTopicID.Code
 	}
-	return image.Topic(rt.Topic), kerr.UnknownTopicOrPartition.Code
+	return unlessHidden(image, image.Topic(rt.Topic)), kerr.UnknownTopicOrPartition.Code
 }
 
 // commitValid sends the valid partitions to the coordinator, and stores their error codes in slots.

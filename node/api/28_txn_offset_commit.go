@@ -58,10 +58,10 @@ func (s *Service) resolveTxnOffsets(
 	allDenied := cmp.Or(c.Authorize(acl.Write, acl.TransactionalID(req.TransactionalID)), c.Authorize(acl.Read, acl.Group(req.Group)))
 	image := s.Image()
 	for _, rt := range req.Topics {
-		topic := image.Topic(rt.Topic)
+		topic := unlessHidden(image, image.Topic(rt.Topic))
 		unknown := kerr.UnknownTopicOrPartition.Code
 		if req.Version >= 6 {
-			topic = image.TopicByID(rt.TopicID)
+			topic = unlessHidden(image, image.TopicByID(rt.TopicID))
 			if topic == nil {
 				unknown = kerr.UnknownTopicID.Code
 			}

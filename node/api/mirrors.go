@@ -5,10 +5,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/node/api/internal/fetchsession"
 	"seedlog/node/conn"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
+	"seedlog/node/replica"
 )
 
 // This file refuses writes to mirrors; see package mirror.
@@ -30,6 +32,14 @@ func (m *mirrorRefusal) final(t *task.T, topic string) bool {
 	return m.current && state.ReadOnly() && state != mirror.Promoting
 }
 
+// unlessHidden returns the topic, or nil while it is being undeleted. A client that names such a topic means the deleted one.
+func unlessHidden(image *meta.Image, topic *meta.Topic) *meta.Topic {
+	if topic != nil && link.Undeleting(image, topic.Name) {
+		return nil
+	}
+	return topic
+}
+
 // hideUndeleting replaces the refusal of a topic that is being undeleted with the error of a missing topic, which
 // producers retry.
 func (op *produceOp) hideUndeleting(found *meta.Topic, p *producePart) {
@@ -40,6 +50,15 @@ func (op *produceOp) hideUndeleting(found *meta.Topic, p *producePart) {
 	default:
 		p.Fail(kerr.UnknownTopicOrPartition.Code, "")
 	}
+}
+
+// hideUndeleting replaces the error for an offset that a topic lacks while it is being undeleted. A consumer that still
+// knows the deleted topic's leader would reset its position, although its records may be about to arrive.
+func (op *fetchOp) hideUndeleting(target *fetchsession.Target, err error) error {
+	if err != nil && !op.fromReplica() && link.Undeleting(op.image, target.Topic) {
+		return replica.ErrUnknownPartition
+	}
+	return err
 }
 
 // confirmMirrors replaces each POLICY_VIOLATION that is not final with an error that producers retry.

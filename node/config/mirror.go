@@ -11,10 +11,11 @@ import (
 const sourcePrefix = "mirror.source."
 
 // `seedlog topic undelete` serves restored topics as the source BackupSource, whose address it puts in the dynamic setting
-// BackupSourceServers. That source has no credentials, and no properties file can define one of its name.
+// BackupSourceServers. Its only credential is that run's BackupSourceKey. No properties file can define a source of its name.
 const (
 	BackupSource        = "@backup"
 	BackupSourceServers = "mirror.undelete.servers"
+	BackupSourceKey     = "mirror.undelete.key"
 )
 
 // mirrorDefs are the broker settings of mirroring that do not belong to one source.
@@ -23,6 +24,8 @@ func mirrorDefs() []*Def {
 		unset("mirror.patterns", String, "The patterns by which mirrors are created. The controller maintains it.").internal(),
 		unset(BackupSourceServers, List, "Where the brokers copy deleted topics from, as host:port. `seedlog topic undelete` maintains it.").
 			checkedBy(checkAddresses).dynamic(ClusterWide).internal(),
+		unset(BackupSourceKey, Password, "The TLS key and certificate for mirror.undelete.servers, in PEM format. `seedlog topic undelete` maintains it.").
+			dynamic(ClusterWide).internal(),
 		def("mirror.throttled.rate", Long, maxLong, "How many bytes per second a broker copies from all mirror sources.").
 			atLeast(1).dynamic(ClusterWide).internal(),
 	}
@@ -120,6 +123,20 @@ func (c *Config) BackupMirrorSource() MirrorSource {
 	return s
 }
 
+// BackupSourceTLS returns the settings with which both ends of a connection use a value of [BackupSourceKey]. They trust
+// only its certificate, so the host name does not matter.
+func BackupSourceTLS(pem string) Security {
+	const begin = "-----BEGIN CERTIFICATE-----"
+	key, rest, _ := strings.Cut(pem, begin)
+	certificate := begin + rest
+
+	return Security{
+		"ssl.keystore.type": "PEM", "ssl.keystore.key": key, "ssl.keystore.certificate.chain": certificate,
+		"ssl.truststore.type": "PEM", "ssl.truststore.certificates": certificate,
+		"ssl.client.auth": "required", "ssl.endpoint.identification.algorithm": "",
+	}
+}
+
 func (c *Config) mirrorSource(name string) MirrorSource {
 	s := securityDefaults()
 	for _, d := range sourceDefs() {
@@ -155,8 +172,10 @@ func (c *Config) checkMirrorSources() error {
 	if _, set := c.static["mirror.patterns"]; set {
 		return rulef("mirror.patterns cannot be set in the properties file: run seedlog mirror create --pattern")
 	}
-	if _, set := c.static[BackupSourceServers]; set {
-		return rulef("%s cannot be set in the properties file: run seedlog topic undelete", BackupSourceServers)
+	for _, name := range []string{BackupSourceServers, BackupSourceKey} {
+		if _, set := c.static[name]; set {
+			return rulef("%s cannot be set in the properties file: run seedlog topic undelete", name)
+		}
 	}
 	for _, s := range c.MirrorSources() {
 		prefix := s.Prefix()

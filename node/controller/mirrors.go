@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -93,11 +94,11 @@ func (c mirrorChange) decide() ([]meta.Record, *apiError) {
 	case c.Kind == link.Promote && copying && l.Source == config.BackupSource:
 		pauses := c.pauseCleanup(l)
 		paused := link.Of(c.s.after(pauses).image, c.Topic) // the fence's deletions replace each partition's removals
-		return slices.Concat(forgetRestart(l), pauses, c.fence(paused, mirror.Promoting)), nil
+		return c.raiseEpochs(slices.Concat(forgetRestart(l), pauses, c.fence(paused, mirror.Promoting))), nil
 	case c.Kind == link.Promote && copying:
 		return append(forgetRestart(l), c.fence(l, mirror.Promoting)...), nil
 	case c.Kind == link.ForcePromote && beforePromotion:
-		return slices.Concat(noteForced(l), c.pauseCleanup(l), c.fence(l, mirror.Promoting)), nil
+		return c.raiseEpochs(slices.Concat(noteForced(l), c.pauseCleanup(l), c.fence(l, mirror.Promoting))), nil
 	case c.Kind == link.RecordAborts && l.State == mirror.Promoting && l.Get(link.AbortedSetting) == "":
 		return append(c.copyEnds(l), setMirrorSetting(l, link.AbortedSetting, c.Text)...), checkValueSize(c.Text)
 	case c.Kind == link.Finish && l.State == mirror.Promoting:
@@ -137,6 +138,25 @@ func (c mirrorChange) fence(l *link.Link, state mirror.State) []meta.Record {
 			records = appendLogStart(records, l, int32(id), c.LogStarts[id])
 		}
 		records = c.appendNewEpoch(records, l, int32(id))
+	}
+	return records
+}
+
+// raiseEpochs completes the records that begin a promotion. If the topic is being undeleted, it lifts the leader epochs
+// above those of the deleted topic, because running clients ignore a leader with a lower epoch than they remember.
+//
+// The copied batches keep their low epochs. A consumer that asks where its old epoch ends thus gets the end of the
+// copy, and goes back to it if it had read further. With high epochs from the start, it would read the whole topic again.
+func (c mirrorChange) raiseEpochs(records []meta.Record) []meta.Record {
+	if !link.Undeleting(c.s.image, c.Topic) {
+		return records
+	}
+
+	for id, p := range c.s.after(records).image.Topic(c.Topic).Partitions {
+		r := p.Record(c.ID, int32(id)) // a PartitionChangeRecord can only add one
+		r.LeaderEpoch = max(r.LeaderEpoch+recreatedEpochGap, min(c.LeaderEpoch, math.MaxInt32/2))
+		r.PartitionEpoch++
+		records = append(records, meta.Record{Version: meta.PartitionVersion(c.s.image.MetadataVersion()), Body: r})
 	}
 	return records
 }

@@ -72,12 +72,15 @@ func (s *Shard) copyOffsets(c CopyOffsets) {
 		if tp := (topicPartition{topic.Name, from.Partition}); g != nil {
 			old, ok := g.offsets[tp]
 			ok = ok && old.belongsTo(topic.ID)
+			unseen := g.commitsOffsets() && link.Undeleting(s.image(), topic.Name) // no member can read the topic yet
+			if unseen && !old.Mirrored {
+				ok = false // a broker of Seedlog 0.8.0 has accepted a position in the deleted topic
+			}
 			stored = ok
 			if ok && !old.Mirrored && old.Offset.Offset > from.Offset {
 				reply.Ahead = append(reply.Ahead, topic.Name)
 				reply.Own = append(reply.Own, SourceOffset{TopicID: topic.ID, Partition: from.Partition, Offset: old.Offset.Offset})
 			}
-			unseen := g.commitsOffsets() && link.Undeleting(s.image(), topic.Name) // no member can read the topic yet
 			if !unseen && !g.takesCopies(topic.Name) {
 				if !ok || old.Offset.Offset < next.Offset {
 					reply.Behind = append(reply.Behind, topic.Name)

@@ -2,11 +2,11 @@ package meta
 
 // MirrorFeature is listed in the registration of nodes that support mirrors. It is never finalized, and is hidden
 // from clients. While any mirror is read-only, the controller rejects the registration of a node without it. Level 2
-// adds the exclusions of patterns, and level 3 the [CleanupPause].
+// adds the exclusions of patterns, level 3 the [CleanupPause], and level 4 the key and the leader epochs of an undelete.
 const MirrorFeature = "seedlog.mirror.version"
 
 // WithMirrors returns the levels with MirrorFeature added.
-func (l Levels) WithMirrors() Levels { return l.with(FeatureRange{MirrorFeature, 0, 3}) }
+func (l Levels) WithMirrors() Levels { return l.with(FeatureRange{MirrorFeature, 0, 4}) }
 
 // NodeWithout returns a registered node that does not list the feature, if there is one.
 func (i *Image) NodeWithout(feature string) (id int32, found bool) { return i.NodeBelow(feature, 1) }

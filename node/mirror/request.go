@@ -71,6 +71,8 @@ type Request struct {
 	// CleanupPauseMs is how long cleanup waits after a forced promotion, or after that of an undeleted topic.
 	// 0 selects the topic's retention.ms, but at least an hour and at most a day. A negative value selects no pause.
 	CleanupPauseMs int64 `json:"cleanupPauseMs,omitempty"`
+	// MinLeaderEpoch is the lowest leader epoch that an undeleted topic has after a planned Promote. Seedlog 0.8 ignores it.
+	MinLeaderEpoch int32 `json:"minLeaderEpoch,omitempty"`
 	// TimeoutMs limits how long the broker works on the request. 0 selects 8 seconds.
 	TimeoutMs int32 `json:"timeoutMs,omitempty"`
 }
@@ -92,6 +94,9 @@ type Response struct {
 	Problems []Problem `json:"problems,omitempty"`
 	// NowMs is the broker's time, from which ages are measured. Seedlog 0.4 does not set it.
 	NowMs int64 `json:"nowMs,omitempty"`
+	// SecuresUndelete means that all nodes support mirror.undelete.key and Request.MinLeaderEpoch. Only a Status whose
+	// Request.Source is that of an undelete sets it.
+	SecuresUndelete bool `json:"securesUndelete,omitempty"`
 }
 
 // ErrUnsupported means that the broker's response lacks ResponseField, so the broker does not support

@@ -1,7 +1,7 @@
 package restore
 
-// This file finds the group offsets of deleted topics. A cluster deletes them with the topic, so only the earlier
-// catalogs have them.
+// This file finds the group offsets and leader epochs of deleted topics. A cluster deletes them with the topic, so only
+// the earlier catalogs have them.
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 	"seedlog/node/group"
+	"seedlog/node/internal/backup/catalog"
 	"seedlog/node/internal/backup/records"
 	"seedlog/node/internal/bucket"
 )
@@ -37,6 +38,9 @@ func (b *recordBackup) addFormerOffsets(t *task.T, s objstore.Store, c *cluster,
 				existed[x.name] = x
 			}
 		}
+		if len(existed) > 0 {
+			adoptEpochs(earlier, pending)
+		}
 		then, err := cutOffsets(earlier)
 		if err != nil {
 			return err
@@ -54,6 +58,23 @@ func (b *recordBackup) addFormerOffsets(t *task.T, s objstore.Store, c *cluster,
 		c.warnf("The backup no longer has a cut from before the deletion of these topics, so their group offsets may be missing: %s.", someNames(unknown))
 	}
 	return nil
+}
+
+// adoptEpochs raises the topics' leader epochs to those in a catalog's metadata. The batches show only the epoch of the
+// last write, and a recovery may have skipped many since.
+func adoptEpochs(earlier *catalog.Catalog, topics []*topic) {
+	_, image, err := parseMetadata(bucketRecords(earlier.Metadata))
+	if err != nil {
+		return // the records can be restored without it
+	}
+
+	for _, x := range topics {
+		for _, p := range x.partitions {
+			if then := image.Partition(x.id, p.index); then != nil {
+				p.epoch = max(p.epoch, then.LeaderEpoch)
+			}
+		}
+	}
 }
 
 // replaceOffsets returns list, sorted, with the offsets that earlier has for the given topics. It drops those of later

@@ -77,6 +77,9 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	if err != nil {
 		return nil, err
 	}
+	if spec.Spare != nil {
+		spec.Spare.rename(c, &offsets)
+	}
 	p := &plan{Stamp: bucket.Stamp{MetadataOffset: -1, WrittenMs: t.UnixMilli()}, Retention: c.retention, Selection: spec.selection(), TieredSizes: true}
 	p.CleanupPauseMs = spec.CleanupPauseMs
 	var recorded deletions
@@ -140,6 +143,9 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	p.Offsets = metadata.OffsetRecords(committed)
 	p.Shares = metadata.OffsetRecords(shares)
 	for _, r := range c.records() {
+		if spec.Spare != nil && concernsClients(r) {
+			continue
+		}
 		p.Metadata = append(p.Metadata, bucket.Record{Value: meta.AppendRecord(nil, r)})
 	}
 	p.Report = c.finishReport(spec)

@@ -58,6 +58,8 @@ type Spec struct {
 	// Topics selects the topics to restore; none means all. A name that no topic has selects the last deleted topic
 	// of that name. A [Recoverable].Name is accepted too. Run accepts Topics, Deleted and AtMs only with a Source.
 	Topics []string
+	// Spare, if not nil, restores Topics for a node that has no clients of its own.
+	Spare *Spare
 	// Deleted also restores the deleted topics and records that the backup still has.
 	Deleted bool
 	// AtMs, if not 0, selects the last state of the backup from that time or before.

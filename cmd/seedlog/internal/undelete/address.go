@@ -1,6 +1,6 @@
 package undelete
 
-// This file maintains the broker setting with the spare node's address, which only one run can have at a time.
+// This file maintains the broker settings with the spare node's address and key, which only one run can have at a time.
 
 import (
 	"cmp"
@@ -60,8 +60,8 @@ func (t *target) source(ctx context.Context) (addr string, err error) {
 	return addr, err
 }
 
-// useSource gives the brokers the spare node's address, and waits until each has reached it.
-func (t *target) useSource(ctx context.Context, addr string) error {
+// useSource gives the brokers the spare node's address and key, and waits until each has reached it.
+func (t *target) useSource(ctx context.Context, addr, key string) error {
 	// Another run may have begun during the restore. But a killed run may have left the address that this one now has.
 	former, err := t.source(ctx)
 	if err == nil && former != "" && former != addr {
@@ -71,7 +71,7 @@ func (t *target) useSource(ctx context.Context, addr string) error {
 		return err
 	}
 
-	if err := t.alterSource(ctx, kadm.AlterConfig{Op: kadm.SetConfig, Value: &addr}); err != nil {
+	if err := t.alterSource(ctx, addr, key); err != nil {
 		return err
 	}
 	for _, broker := range t.brokers {
@@ -93,7 +93,7 @@ func (t *target) watchSource(ctx context.Context, addr string) error {
 	return nil
 }
 
-// forgetSource takes the address back, even after an interruption. It leaves any other address.
+// forgetSource takes the address and the key back, even after an interruption. It leaves any other address.
 func (t *target) forgetSource(ctx context.Context, addr string) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), learnMax)
 	defer cancel()
@@ -106,10 +106,18 @@ func (t *target) forgetSource(ctx context.Context, addr string) error {
 	if err != nil || now == "" || now != addr {
 		return err
 	}
-	return t.alterSource(ctx, kadm.AlterConfig{Op: kadm.DeleteConfig})
+	return t.alterSource(ctx, "", "")
 }
 
-func (t *target) alterSource(ctx context.Context, change kadm.AlterConfig) error {
-	change.Name = config.BackupSourceServers
-	return t.session.Retry(ctx, func() error { return alterError(t.admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{change})) })
+// alterSource changes both settings in one step. An empty value removes its setting.
+func (t *target) alterSource(ctx context.Context, addr, key string) error {
+	change := func(name, value string) kadm.AlterConfig {
+		if value == "" {
+			return kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name}
+		}
+		return kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: &value}
+	}
+
+	changes := []kadm.AlterConfig{change(config.BackupSourceServers, addr), change(config.BackupSourceKey, key)}
+	return t.session.Retry(ctx, func() error { return alterError(t.admin.AlterBrokerConfigs(ctx, changes)) })
 }

@@ -44,6 +44,8 @@ type plan struct {
 	TopicIDs map[string]string
 	// Address is the last one that a run has given to the brokers.
 	Address string
+	// CompleteMs has the time up to which the backup has all records of each topic, where that is known.
+	CompleteMs map[string]int64
 }
 
 // deletedMs returns when the chosen version of a topic was deleted, or -1 if the backup has not recorded that.
@@ -137,16 +139,21 @@ func (j *job) choose(ctx context.Context, source objstore.Store) (*plan, error) 
 		return nil, err
 	}
 
-	p := &plan{Selectors: maps.Clone(j.wanted)}
+	p := &plan{Selectors: maps.Clone(j.wanted), CompleteMs: map[string]int64{}}
 	for name, selector := range j.wanted {
-		if selector != name {
+		if selector != formerName(selector) {
+			if j.isAwaited(report, selector) {
+				return nil, errUnnoticed(formerName(selector))
+			}
 			continue
 		}
-		if p.Selectors[name], err = j.soleVersion(ctx, source, report, name); err != nil {
+		if p.Selectors[name], err = j.soleVersion(ctx, source, report, selector); err != nil {
 			return nil, err
 		}
 	}
-	if p.Report, err = j.preview(ctx, source, p.Selectors, 0); err != nil {
+
+	// A run finds damaged objects during its download, so a dry run must read them too.
+	if p.Report, err = j.runRestore(ctx, restore.Preview, restore.Spec{Source: source, Verify: j.dryRun}, p.Selectors); err != nil {
 		return nil, err
 	}
 
@@ -157,16 +164,46 @@ func (j *job) choose(ctx context.Context, source objstore.Store) (*plan, error) 
 		if mirror.State(t.Settings[stateSetting]).ReadOnly() {
 			return nil, fmt.Errorf("%s was a mirror when it was deleted: create the mirror again, or choose an earlier version", p.Selectors[t.Topic])
 		}
+		p.CompleteMs[t.Topic] = j.lastCutMs(ctx, source, p, t)
 	}
-	return p, errors.Join(j.checkCopies(p), j.checkLosses(p))
+	return p, errors.Join(j.checkCopies(p), j.checkLosses(p), j.preflight(ctx, p))
+}
+
+// lastCutMs returns the time of the last stored cut in which a topic existed, or 0 if the backup does not show it.
+func (j *job) lastCutMs(ctx context.Context, source objstore.Store, p *plan, t restore.Selected) int64 {
+	if !t.Deleted {
+		return p.Report.CutMs
+	}
+
+	name := formerName(p.Selectors[t.Topic])
+	for _, atMs := range slices.Backward(p.Report.Times) {
+		if atMs > p.deletedMs(t.Topic) {
+			continue
+		}
+
+		r, err := j.preview(ctx, source, selectors{name: name}, atMs)
+		if err != nil {
+			return 0 // only the report needs the time
+		}
+		if slices.ContainsFunc(r.Selected, func(then restore.Selected) bool { return then.ID == t.ID && !then.Deleted }) {
+			return r.CutMs
+		}
+	}
+	return 0
 }
 
 // awaitDeletions returns a report from a backup that knows of the topics' deletion. An older one would restore them with
 // their retention, and could have only an earlier topic of the same name as recoverable. A dry run does not wait.
 func (j *job) awaitDeletions(ctx context.Context, source objstore.Store) (*restore.Report, error) {
+	// The backup has no NAME@N before it knows of the deletion, so ask for the names alone.
+	former := selectors{}
+	for _, selector := range j.wanted {
+		former[formerName(selector)] = formerName(selector)
+	}
+
 	for began, first := time.Now(), true; ; first = false {
-		report, err := j.preview(ctx, source, j.wanted, 0)
-		if err != nil || j.dryRun || !slices.ContainsFunc(j.wanted.names(), func(name string) bool { return j.isUnnoticed(report, name) }) {
+		report, err := j.preview(ctx, source, former, 0)
+		if err != nil || j.dryRun || !slices.ContainsFunc(j.wanted.names(), func(name string) bool { return j.isAwaited(report, j.wanted[name]) }) {
 			return report, err
 		}
 
@@ -184,10 +221,20 @@ func (j *job) awaitDeletions(ctx context.Context, source objstore.Store) (*resto
 	}
 }
 
+// isAwaited reports whether a selector may mean a topic whose deletion the backup has yet to record.
+func (j *job) isAwaited(r *restore.Report, selector string) bool {
+	recorded := slices.ContainsFunc(r.Recoverable, func(x restore.Recoverable) bool { return x.Name == selector })
+	return !recorded && j.isUnnoticed(r, formerName(selector))
+}
+
+func errUnnoticed(name string) error {
+	return fmt.Errorf("the backup has not recorded the last deletion of %s yet: run seedlog cluster backup, and try again", name)
+}
+
 // isUnnoticed reports whether the backup still takes a deleted topic for an existing one.
 func (j *job) isUnnoticed(r *restore.Report, name string) bool {
-	exists := slices.ContainsFunc(r.Selected, func(t restore.Selected) bool { return t.Topic == name && !t.Deleted })
-	return exists && j.stages[name].kind == absent && slices.Contains(r.BackedUp, name)
+	exists := slices.ContainsFunc(r.Selected, func(t restore.Selected) bool { return t.Topic == name && !t.Deleted && t.ID != j.stages[name].backupID })
+	return exists && j.stages[name].kind != copying && slices.Contains(r.BackedUp, name)
 }
 
 // checkLosses fails if objects are missing or damaged, unless the user accepts that.
@@ -246,6 +293,7 @@ func (j *job) runRestore(
 	spec.Disk = host.Disk
 	spec.Rand = host.Rand("restore")
 	spec.Topics = slices.Sorted(maps.Values(topics))
+	spec.Spare = &restore.Spare{Names: topics.newNames()}
 	spec.Brokers = []int32{spec.Config.NodeID}
 	spec.Waiting = func(cause error, left time.Duration) {
 		fmt.Fprintf(j.notes, "Waiting for the object store for another %v: %v\n", left.Round(time.Second), cause)

@@ -12,11 +12,7 @@ import (
 )
 
 // giveUp removes what an interrupted run has left: its hidden topics, its address and its work folder.
-func (j *job) giveUp(ctx context.Context, c *cobra.Command) error {
-	saved, err := j.work.load()
-	if err != nil {
-		return err
-	}
+func (j *job) giveUp(ctx context.Context, c *cobra.Command, saved *plan) error {
 	if err := j.cluster.checkReady(ctx); err != nil {
 		return err
 	}
@@ -39,7 +35,8 @@ func (j *job) giveUp(ctx context.Context, c *cobra.Command) error {
 		}
 	}
 	if saved == nil {
-		fmt.Fprintf(j.notes, "Warning: the run's work folder is not here, so that folder and the setting %s may be left.\n", config.BackupSourceServers)
+		fmt.Fprintf(j.notes, "Warning: the run's work folder is not here, so that folder and the settings %s and %s may be left.\n",
+			config.BackupSourceServers, config.BackupSourceKey)
 	} else if err := j.cluster.forgetSource(ctx, saved.Address); err != nil {
 		return err
 	}

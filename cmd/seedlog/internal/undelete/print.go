@@ -1,6 +1,7 @@
 package undelete
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -35,6 +36,8 @@ type undeleted struct {
 	DeletedMs int64             `json:"deletedMs"`
 	Replicas  int               `json:"replicationFactor"`
 	Settings  map[string]string `json:"settings"`
+	// CompleteMs is the time up to which the backup has all records, or -1 if that is unknown.
+	CompleteMs int64 `json:"completeMs"`
 }
 
 func formatTime(ms int64) string {
@@ -50,9 +53,11 @@ func (j *job) print(c *cobra.Command, p *plan, defaults *config.Config) error {
 		if j.replicas > 0 {
 			t.Replicas = int(j.replicas)
 		}
-		r.Topics = append(r.Topics, undeleted{t.Topic, p.Selectors[t.Topic], p.deletedMs(t.Topic), t.Replicas, ownSettings(t)})
+		completeMs := cmp.Or(p.CompleteMs[t.Topic], -1)
+		r.Topics = append(r.Topics, undeleted{t.Topic, p.Selectors[t.Topic], p.deletedMs(t.Topic), t.Replicas, ownSettings(t), completeMs})
 		r.Warnings = append(r.Warnings, j.expiryWarnings(p.Report, t, defaults)...)
 	}
+	r.Warnings = slices.Concat(r.Warnings, consequences(r.Topics), j.warnings)
 
 	conclusion := "Nothing was changed."
 	if !j.dryRun {
@@ -99,6 +104,42 @@ func warnings(r *restore.Report) []string {
 		}
 	}
 	return list
+}
+
+// consequences says which records may be missing, and what readers and standbys need. A deleted topic leaves no trace of
+// where it ended, so the command cannot tell that nothing is missing.
+func consequences(topics []undeleted) (list []string) {
+	keepsName := false
+	for _, t := range topics {
+		former := formerName(t.Version)
+		from, to := "the NEWEST RECORD of each partition", "its deletion"
+		if t.CompleteMs >= 0 {
+			from = "its last backup at " + formatTime(t.CompleteMs)
+		}
+		if t.DeletedMs >= 0 {
+			to += ", at " + formatTime(t.DeletedMs) + " or earlier,"
+		}
+		list = append(list, fmt.Sprintf("Records and commits that %s got between %s and %s may be missing.", former, from, to))
+
+		if former == t.Topic {
+			keepsName = true
+		} else {
+			list = append(list, fmt.Sprintf("%s comes back as %s, with its groups' offsets. Its readers must subscribe to that name, and need ACLs for it. "+
+				"A topic %s that exists stays as it is. Its offsets have begun again at 0, so readers that remember the old ones must go back to its start.",
+				t.Version, t.Topic, former))
+		}
+	}
+
+	if keepsName {
+		list = append(list,
+			"New records get the offsets from END on. Readers that keep their own offsets, such as Flink, or that assign partitions themselves, "+
+				"skip new records if they had read beyond END: stop them, and move them back to END.",
+			"Groups continue from their offsets in the backup. Give a group that had none an offset with seedlog group seek. "+
+				"Restart the clients that use franz-go, and any others that do not continue.")
+	}
+	return append(list, "A standby's mirror of a deleted topic does not continue, and holds back the group offsets of its other mirrors. "+
+		"It may have records that do not come back, such as those from END on, so save them. "+
+		"Then delete the topic on the standby, and run seedlog mirror create unless a pattern covers it.")
 }
 
 // decidesExpiry reports whether a broker setting is a default for when records expire.

@@ -1,6 +1,6 @@
 package undelete
 
-// This file runs the spare node. The brokers do not log in to it, so its ACLs let anyone read, and nobody change anything.
+// This file runs the spare node. Its listener admits only those who have the run's key, and its ACLs let them only read.
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
@@ -48,22 +49,74 @@ func (w workFolder) config(listen string, changes map[string]string) (*config.Co
 	return cfg, err
 }
 
-// serve lets the brokers read the topics from the spare node until fn returns.
-func (w workFolder) serve(ctx context.Context, listen string, topics []string, fn func(addr string) error) error {
-	if err := w.restrict(ctx, topics); err != nil {
-		return fmt.Errorf("the ACLs of the spare node: %w", err)
+// spare describes the running spare node.
+type spare struct {
+	addr string
+	// epoch is the highest leader epoch of the topics. The restore has put it well above those in the backup.
+	epoch int32
+	// groups are the groups that have offsets in the topics.
+	groups []string
+}
+
+// serve lets the brokers read the topics from the spare node until fn returns. Without a key, its listener is plaintext.
+func (w workFolder) serve(ctx context.Context, listen, key string, topics []string, fn func(spare) error) error {
+	var s spare
+	err := w.administer(func(cl *kgo.Client) error {
+		if err := deleteACLs(ctx, cl); err != nil { // a restore by Seedlog 0.8.0 has copied the cluster's
+			return err
+		}
+		if err := createACLs(ctx, cl, mirrorACLs(topics)); err != nil {
+			return err
+		}
+		return await(ctx, func() error { return s.inspect(ctx, cl, topics) })
+	})
+	if err != nil {
+		return fmt.Errorf("preparing the spare node: %w", err)
 	}
 
-	cfg, err := w.config(listen, nil)
+	var secured map[string]string
+	if key != "" {
+		secured = config.BackupSourceTLS(key)
+		secured["listeners"] = "SSL://" + listen
+		secured["inter.broker.listener.name"] = "SSL"
+	}
+	cfg, err := w.config(listen, secured)
 	if err != nil {
 		return err
 	}
-	return w.runNode(cfg, fn)
+	return w.runNode(cfg, func(addr string) error {
+		s.addr = addr
+		return fn(s)
+	})
 }
 
-// restrict replaces the cluster's ACLs, which the restore has copied. For that, the node runs on loopback, with a super
-// user whose password only this process knows.
-func (w workFolder) restrict(ctx context.Context, topics []string) error {
+// inspect sets s.epoch and s.groups. It fails while the node is loading its groups.
+func (s *spare) inspect(ctx context.Context, cl *kgo.Client, topics []string) error {
+	listed, err := cli.Topics(ctx, cl)
+	if err != nil {
+		return err
+	}
+	for _, topic := range topics {
+		for _, p := range listed[topic].Partitions {
+			s.epoch = max(s.epoch, p.LeaderEpoch)
+		}
+	}
+
+	// The list of groups would silently omit those of a partition that has no leader yet.
+	admin := kadm.NewClient(cl)
+	if listed.Has(meta.OffsetsTopic) {
+		ends, err := admin.ListEndOffsets(ctx, meta.OffsetsTopic)
+		if err := cmp.Or(err, ends.Error()); err != nil {
+			return err
+		}
+	}
+	groups, err := admin.ListGroups(ctx)
+	s.groups = groups.Groups()
+	return err
+}
+
+// administer runs the node on loopback, and gives fn the client of a super user whose password only this process knows.
+func (w workFolder) administer(fn func(*kgo.Client) error) error {
 	login := plain.Auth{User: "undelete", Pass: rand.Text()}
 	cfg, err := w.config("", map[string]string{
 		"listeners":                            "UNDELETE://127.0.0.1:0",
@@ -80,16 +133,12 @@ func (w workFolder) restrict(ctx context.Context, topics []string) error {
 	}
 
 	return w.runNode(cfg, func(addr string) error {
-		cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.SASL(login.AsMechanism()))
+		cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.SASL(login.AsMechanism()), kgo.MetadataMinAge(learnPoll))
 		if err != nil {
 			return err
 		}
 		defer cl.Close()
-
-		if err := deleteACLs(ctx, cl); err != nil {
-			return err
-		}
-		return createACLs(ctx, cl, mirrorACLs(topics))
+		return fn(cl)
 	})
 }
 
@@ -99,7 +148,7 @@ func mirrorACLs(topics []string) (acls []kmsg.CreateACLsRequestCreation) {
 		for _, operation := range operations {
 			acls = append(acls, kmsg.CreateACLsRequestCreation{
 				ResourceType: kind, ResourceName: name, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
-				Principal: "User:ANONYMOUS", Host: "*", Operation: operation, PermissionType: kmsg.ACLPermissionTypeAllow,
+				Principal: "User:*", Host: "*", Operation: operation, PermissionType: kmsg.ACLPermissionTypeAllow,
 			})
 		}
 	}

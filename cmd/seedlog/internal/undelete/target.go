@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,6 +24,7 @@ import (
 	"seedlog/cmd/seedlog/internal/mirrors"
 	"seedlog/cmd/seedlog/internal/restorecmd"
 	"seedlog/node/config"
+	"seedlog/node/meta"
 	"seedlog/node/mirror"
 	"seedlog/node/restore"
 )
@@ -47,6 +50,8 @@ type target struct {
 	session *cli.Session
 	id      string
 	brokers []int32
+	// onLoopback means that all brokers advertise a loopback address.
+	onLoopback bool
 }
 
 func connect(ctx context.Context, cl *kgo.Client, notes io.Writer) (*target, error) {
@@ -57,6 +62,7 @@ func connect(ctx context.Context, cl *kgo.Client, notes io.Writer) (*target, err
 	}
 	t.id = m.Cluster
 	t.brokers = m.Brokers.NodeIDs()
+	t.onLoopback = !slices.ContainsFunc(m.Brokers, func(b kadm.BrokerDetail) bool { return b.Host != "localhost" && !net.ParseIP(b.Host).IsLoopback() })
 	return t, err
 }
 
@@ -73,9 +79,9 @@ type stage struct {
 	kind stageKind
 	// sourceID is the ID of the deleted topic that is being copied.
 	sourceID string
-	// id is the ID of the topic in the cluster.
-	id        string
-	overrides map[string]string
+	// id is the ID of the topic in the cluster, as plans store it. backupID is the same ID as the backup spells it.
+	id, backupID string
+	overrides    map[string]string
 }
 
 // hidden reports whether a topic with these settings is a copy of this command that no client has seen yet.
@@ -103,7 +109,7 @@ func (t *target) stages(ctx context.Context, names []string) (map[string]stage, 
 			return nil, fmt.Errorf("the brokers do not list topic %s: it was just deleted, or the user may not describe it", name)
 		}
 
-		s := stage{kind: foreign, id: listed[name].ID.String(), overrides: map[string]string{}}
+		s := stage{kind: foreign, id: listed[name].ID.String(), backupID: meta.UUIDString(meta.UUID(listed[name].ID)), overrides: map[string]string{}}
 		for _, x := range settings {
 			if x.Source == kmsg.ConfigSourceDynamicTopicConfig {
 				s.overrides[x.Name] = cli.Text(x.Value)
@@ -120,6 +126,18 @@ func (t *target) stages(ctx context.Context, names []string) (map[string]stage, 
 
 // brokerSettings returns some of a broker's settings, and defaults for the others. The broker does not reveal secrets.
 func (t *target) brokerSettings(ctx context.Context, wanted func(name string) bool) (*config.Config, error) {
+	props, err := t.brokerProperties(ctx)
+	if err != nil {
+		return nil, err
+	}
+
+	maps.DeleteFunc(props, func(name, _ string) bool { return !wanted(name) })
+	cfg, _, err := config.Parse(props)
+	return cfg, err
+}
+
+// brokerProperties returns the settings that a broker has been given.
+func (t *target) brokerProperties(ctx context.Context) (map[string]string, error) {
 	described, err := t.admin.DescribeBrokerConfigs(ctx, t.brokers[0])
 	if err != nil {
 		return nil, err
@@ -130,14 +148,12 @@ func (t *target) brokerSettings(ctx context.Context, wanted func(name string) bo
 			return nil, broker.Err
 		}
 		for _, s := range broker.Configs {
-			if wanted(s.Key) && s.Value != nil && s.Source != kmsg.ConfigSourceDefaultConfig {
+			if s.Value != nil && s.Source != kmsg.ConfigSourceDefaultConfig {
 				props[s.Key] = *s.Value
 			}
 		}
 	}
-
-	cfg, _, err := config.Parse(props)
-	return cfg, err
+	return props, nil
 }
 
 // objectStore returns the store that a broker's settings name.

@@ -7,13 +7,16 @@
 package undelete
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -22,12 +25,14 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/mirrors"
 	"seedlog/cmd/seedlog/internal/restorecmd"
+	"seedlog/node/controller"
+	"seedlog/node/mirror"
 )
 
 type flags struct {
 	cli.ClientFlags
 	source                      restorecmd.SourceFlags
-	topic, listen, workDir      string
+	topic, as, listen, workDir  string
 	replicas                    int16
 	pauseMs                     int64
 	dryRun, acceptLosses, quiet bool
@@ -43,14 +48,17 @@ func Command() *cobra.Command {
 		Long: `Bring deleted topics back from the backup, with their settings, records, offsets and groups' positions.
 
 The command restores the topics into a work folder on this machine, and the brokers mirror them from there.
-Clients may keep running: they find a topic only when it is complete. Only share groups must be stopped.
-A topic that exists is never changed. If the command is interrupted, run it again, and it continues.
+Clients find a topic only when it is complete. Share groups must be stopped, and the report says which other
+readers must act. If the command is interrupted, run it again, and it continues.
+
+A topic that exists is never changed. If a client has created the topic again, --as gives the deleted one another
+name. NAME@N comes back as NAME-undeleted by itself if the command sees that producers are writing to NAME.
 
 It reads the object store that the brokers' settings name, with this machine's credentials, unless a --source
 flag names another way to it. If a name was deleted several times, choose one as NAME@N from the error's list.
 
-The brokers must reach this machine at --listen. That listener has no TLS and no login, so others there can read the topics.`,
-		Example: "  seedlog topic undelete orders --dry-run\n  seedlog topic undelete orders\n" +
+The brokers must reach this machine at --listen. That listener uses TLS, with a key that only this run and the brokers have.`,
+		Example: "  seedlog topic undelete orders --dry-run\n  seedlog topic undelete orders\n  seedlog topic undelete orders --as orders-old\n" +
 			"  seedlog topic undelete orders@2 --source-config server.properties --listen 10.0.0.7:19192",
 		RunE: func(c *cobra.Command, args []string) error {
 			wanted, err := f.parse(args)
@@ -67,20 +75,17 @@ The brokers must reach this machine at --listen. That listener has no TLS and no
 	c.Flag(cleanup.Flag).Usage = "the `duration` for which cleanup skips the topics, such as 72h or 3d, or 0; the default is 24h"
 
 	fs := c.Flags()
-	fs.BoolVar(&f.dryRun, "dry-run", false, "only print what would come back")
+	fs.BoolVar(&f.dryRun, "dry-run", false, "only check the backup and the cluster, and print what would come back")
+	fs.StringVar(&f.as, "as", "", "bring the topic back under this `name`")
 	fs.BoolVar(&f.givesUp, "give-up", false, "remove what an interrupted run for these topics has left, instead of continuing it")
-	fs.StringVar(&f.listen, "listen", "127.0.0.1:0", "host:port of this machine from which the brokers copy; port 0 is any")
+	fs.StringVar(&f.listen, "listen", cmp.Or(os.Getenv("SEEDLOG_UNDELETE_LISTEN"), "127.0.0.1:0"),
+		"host:port of this machine from which the brokers copy; port 0 is any; SEEDLOG_UNDELETE_LISTEN sets the default")
 	fs.StringVar(&f.workDir, "work-dir", "", "where to make the work folder, which needs room for the topics; the default is the user's cache")
 	fs.Int16VarP(&f.replicas, "replication-factor", "r", 0, "number of replicas; 0 is each topic's former number")
 	fs.BoolVar(&f.acceptLosses, "accept-losses", false, "leave out records whose objects are missing or damaged, instead of failing")
 	fs.BoolVarP(&f.quiet, "quiet", "q", false, "no progress bar")
 	return c
 }
-
-// selectors maps the name of each topic to NAME or NAME@N.
-type selectors map[string]string
-
-func (s selectors) names() []string { return cli.SortedKeys(s) }
 
 // parse checks the flags, and returns the topics.
 func (f *flags) parse(args []string) (selectors, error) {
@@ -99,9 +104,21 @@ func (f *flags) parse(args []string) (selectors, error) {
 	if err != nil {
 		return nil, err
 	}
+	if f.as != "" {
+		if len(list) > 1 {
+			return nil, cli.Usagef("--as takes one topic at a time")
+		}
+		if why := controller.CheckTopicName(f.as); why != "" {
+			return nil, cli.Usagef("--as: %s", why)
+		}
+		if strings.HasPrefix(f.as, "__") {
+			return nil, cli.Usagef("--as: names that begin with __ are for internal topics")
+		}
+	}
+
 	wanted := selectors{}
 	for _, selector := range list {
-		name, _, _ := strings.Cut(selector, "@")
+		name := formerName(selector)
 		if name == "" || wanted[name] != "" {
 			return nil, cli.Usagef("name each topic once, as NAME or NAME@N")
 		}
@@ -119,6 +136,14 @@ type job struct {
 	// stages has how far each topic had come when the run began.
 	stages map[string]stage
 	notes  io.Writer
+	// key secures the spare node's listener; see chooseKey.
+	key string
+	// warnings are this run's additions to the report.
+	warnings []string
+}
+
+func (j *job) warnf(format string, args ...any) {
+	j.warnings = append(j.warnings, fmt.Sprintf(format, args...))
 }
 
 func (f *flags) run(ctx context.Context, c *cobra.Command, cl *kgo.Client, wanted selectors) (err error) {
@@ -136,19 +161,23 @@ func (f *flags) run(ctx context.Context, c *cobra.Command, cl *kgo.Client, wante
 		}
 		defer unlock()
 	}
-	if j.stages, err = j.cluster.stages(ctx, wanted.names()); err != nil {
+	saved, err := j.work.load()
+	if err != nil {
+		return err
+	}
+	if err := j.chooseNames(ctx, saved); err != nil {
 		return err
 	}
 
 	if f.givesUp {
-		return j.giveUp(ctx, c)
+		return j.giveUp(ctx, c, saved)
 	}
 
 	defaults, err := j.cluster.brokerSettings(ctx, decidesExpiry)
 	if err != nil {
 		return err
 	}
-	p, err := j.prepare(ctx)
+	p, err := j.prepare(ctx, saved)
 	if err != nil {
 		return err
 	}
@@ -163,11 +192,7 @@ func (f *flags) run(ctx context.Context, c *cobra.Command, cl *kgo.Client, wante
 }
 
 // prepare returns the plan. Unless this is a dry run, the work folder then has the restored topics.
-func (j *job) prepare(ctx context.Context) (*plan, error) {
-	saved, err := j.work.load()
-	if err != nil {
-		return nil, err
-	}
+func (j *job) prepare(ctx context.Context, saved *plan) (_ *plan, err error) {
 	if saved != nil && saved.Promoted && saved.serves(j.wanted) && j.hasTopicsOf(saved) {
 		return saved, nil
 	}
@@ -180,10 +205,16 @@ func (j *job) prepare(ctx context.Context) (*plan, error) {
 	if err := j.cluster.checkReady(ctx); err != nil {
 		return nil, err
 	}
+	if j.key, err = j.cluster.chooseKey(ctx, j.wanted.names()); err != nil {
+		return nil, err
+	}
+	if j.key == "" {
+		j.warnf("A node runs an earlier release, so the copy has no TLS, and running clients may hang. Restart the clients of the topics.")
+	}
 
 	// Once the brokers copy, the backup is no longer needed, and may have expired.
 	if saved != nil && saved.Restored && !saved.Promoted && j.anyIs(copying) && saved.serves(j.wanted) {
-		return saved, j.checkCopies(saved)
+		return saved, errors.Join(j.checkCopies(saved), j.preflight(ctx, saved))
 	}
 	return j.restore(ctx, saved)
 }
@@ -199,11 +230,6 @@ func (j *job) anyIs(kind stageKind) bool {
 	return slices.ContainsFunc(j.wanted.names(), func(name string) bool { return j.stages[name].kind == kind })
 }
 
-func errExists(topic string) error {
-	return fmt.Errorf("topic %s exists, and stays as it is. If a client or a declared file has created it since the deletion, "+
-		"stop what creates it, save its records, delete it, and run the command again", topic)
-}
-
 // checkCopies fails if an earlier run has begun to copy another topic of the same name than the plan has.
 func (j *job) checkCopies(p *plan) error {
 	for _, t := range p.Report.Selected {
@@ -217,7 +243,7 @@ func (j *job) checkCopies(p *plan) error {
 // bringBack takes the restored topics into the cluster, and empties the work folder.
 func (j *job) bringBack(ctx context.Context, p *plan) error {
 	if !p.Promoted {
-		if err := j.work.serve(ctx, j.listen, j.wanted.names(), func(addr string) error { return j.copyFrom(ctx, addr, p) }); err != nil {
+		if err := j.work.serve(ctx, j.listen, j.key, j.wanted.names(), func(s spare) error { return j.copyFrom(ctx, s, p) }); err != nil {
 			return err
 		}
 		// Until the last step, the topics have no retention that could move their offsets.
@@ -247,25 +273,25 @@ func (j *job) bringBack(ctx context.Context, p *plan) error {
 	return j.work.empty()
 }
 
-// copyFrom has the brokers mirror the topics from the spare node at addr, and promotes them.
-func (j *job) copyFrom(ctx context.Context, addr string, p *plan) (err error) {
-	p.Address = addr
+// copyFrom has the brokers mirror the topics from the spare node, and promotes them.
+func (j *job) copyFrom(ctx context.Context, s spare, p *plan) (err error) {
+	p.Address = s.addr
 	if err := j.work.save(p); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, j.cluster.forgetSource(ctx, addr)) }()
-	if err := j.cluster.useSource(ctx, addr); err != nil {
+	defer func() { err = errors.Join(err, j.cluster.forgetSource(ctx, s.addr)) }()
+	if err := j.cluster.useSource(ctx, s.addr, j.key); err != nil {
 		return err
 	}
 
 	watched, cancel := context.WithCancel(ctx)
 	lost := make(chan error, 1)
 	go func() {
-		lost <- j.cluster.watchSource(watched, addr)
+		lost <- j.cluster.watchSource(watched, s.addr)
 		cancel()
 	}()
 
-	err = j.mirror(watched, p)
+	err = j.mirror(watched, s, p)
 	cancel()
 	if cause := <-lost; err != nil && cause != nil {
 		return cause
@@ -274,7 +300,7 @@ func (j *job) copyFrom(ctx context.Context, addr string, p *plan) (err error) {
 }
 
 // mirror creates the missing mirrors, notes the IDs of all in the plan, and promotes them.
-func (j *job) mirror(ctx context.Context, p *plan) (err error) {
+func (j *job) mirror(ctx context.Context, s spare, p *plan) (err error) {
 	p.TopicIDs = map[string]string{}
 	for _, t := range p.Report.Selected {
 		id := j.stages[t.Topic].id
@@ -290,5 +316,14 @@ func (j *job) mirror(ctx context.Context, p *plan) (err error) {
 	if j.quiet {
 		out = struct{ io.Writer }{out} // only a terminal gets a bar
 	}
-	return mirrors.Promote(ctx, j.cluster.client, j.wanted.names(), j.pauseMs, out)
+	if err := mirrors.AwaitCopies(ctx, j.cluster.session, j.wanted.names(), out); err != nil {
+		return err
+	}
+
+	// This comes as late as possible, because a member that joins while a topic is hidden may take minutes to notice it.
+	// After the promotion, a member could already have committed its position.
+	j.removeStaleMembers(ctx, s.groups)
+
+	req := mirror.Request{Action: mirror.Promote, Topics: j.wanted.names(), CleanupPauseMs: j.pauseMs, MinLeaderEpoch: p.firstEpoch(s.epoch, time.Now())}
+	return mirrors.Promote(ctx, j.cluster.client, req, out)
 }

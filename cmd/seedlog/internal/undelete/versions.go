@@ -32,7 +32,7 @@ func (j *job) soleVersion(ctx context.Context, source objstore.Store, r *restore
 	case unnoticed && !slices.ContainsFunc(deleted, filled):
 		return name, nil
 	case unnoticed:
-		return "", fmt.Errorf("the backup has not recorded the last deletion of %s yet: run seedlog cluster backup, and try again", name)
+		return "", errUnnoticed(name)
 	case len(deleted) == 0:
 		return "", fmt.Errorf("the backup has no deleted topic %s: it was not backed up, or %s has passed", name, config.BackupKeep)
 	case slices.ContainsFunc(deleted[:len(deleted)-1], filled):
@@ -72,7 +72,9 @@ func (j *job) versions(ctx context.Context, source objstore.Store, r *restore.Re
 // records has no version, so only the metadata in the stored states shows it.
 func (j *job) wasFollowed(ctx context.Context, source objstore.Store, newest *restore.Report, v version) (bool, error) {
 	follows := func(t restore.Selected) bool {
-		return t.Topic == v.topic.Topic && !t.Deleted && t.ID != v.topic.ID && !hidden(t.Settings)
+		exists := t.ID == j.stages[t.Topic].backupID // the user cannot mean that one
+		other := t.Topic == v.topic.Topic && t.ID != v.topic.ID
+		return other && !t.Deleted && !exists && !hidden(t.Settings)
 	}
 	if slices.ContainsFunc(newest.Selected, follows) {
 		return true, nil

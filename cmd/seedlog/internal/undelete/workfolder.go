@@ -92,7 +92,7 @@ func (w workFolder) empty() error {
 // unlock removes the folder if it is empty.
 func (w workFolder) lock() (unlock func(), err error) {
 	if err := os.MkdirAll(string(w), 0o700); err != nil {
-		return nil, err
+		return nil, errWorkFolder(err)
 	}
 	dir, err := os.Open(string(w))
 	if err != nil {

@@ -42,7 +42,7 @@ const (
 	Pause          Kind = "pause"
 	Resume         Kind = "resume"
 	Fail           Kind = "fail"          // Partition, LeaderEpoch, Text
-	Promote        Kind = "promote"       // Leadership, LogStarts; PauseMs for config.BackupSource
+	Promote        Kind = "promote"       // Leadership, LogStarts; PauseMs and the lowest new LeaderEpoch for config.BackupSource
 	ForcePromote   Kind = "force-promote" // PauseMs
 	RecordAborts   Kind = "record-aborts" // Leadership, LogEnds, Text: stores Text in AbortedSetting
 	Finish         Kind = "finish"        // Leadership, LogEnds: completes a promotion

@@ -139,8 +139,7 @@ func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) {
 	})
 	for _, r := range d.Configs {
 		if r.Type == meta.BrokerResource { // mirror patterns are stored in a broker setting, so they may have changed
-			servers, _ := d.To.Config(meta.BrokerResource, "").Get(config.BackupSourceServers)
-			m.source(config.BackupSource).Redirect(config.SplitList(servers))
+			m.redirectBackup(t, d.To.Config(meta.BrokerResource, ""))
 			m.findUndefined(d.To)
 			for _, s := range m.sources {
 				s.topics.wake.Raise()
@@ -162,6 +161,17 @@ func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) {
 	for _, s := range m.sources {
 		s.puller.SetMirrors(links, t.Now())
 	}
+}
+
+// redirectBackup gives config.BackupSource the key and the address in the brokers' defaults. The key comes first, so
+// that no connection to the new address lacks it.
+func (m *Manager) redirectBackup(t *task.T, defaults meta.Config) {
+	backup := m.source(config.BackupSource)
+	key, _ := defaults.Get(config.BackupSourceKey)
+	backup.Credentials.(*source.BackupKey).Use(t, key)
+
+	servers, _ := defaults.Get(config.BackupSourceServers)
+	backup.Redirect(config.SplitList(servers))
 }
 
 // findUndefined updates m.undefined. Every source must be defined even on a broker that leads no mirror. That

@@ -76,6 +76,7 @@ func (p *promoter) try(t *task.T, links []*link.Link, req *mirror.Request, until
 	for _, l := range a.mirrors {
 		c := l.Change(link.Promote)
 		c.PauseMs = req.CleanupPauseMs
+		c.LeaderEpoch = req.MinLeaderEpoch
 		for _, b := range a.bounds[l.Name] {
 			c.LogStarts = append(c.LogStarts, b.Start)
 		}

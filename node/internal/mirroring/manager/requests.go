@@ -11,6 +11,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/config"
 	"seedlog/node/controller"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/mirroring/plan"
@@ -239,6 +240,9 @@ func (c *call) status(t *task.T) mirror.Response {
 	links := c.named(c.Topics)
 	all := c.gather(t, links, c.until)
 	resp := mirror.Response{Topics: c.describe(links, all), Patterns: link.Patterns(c.Image())}
+	_, outdated := c.Image().NodeBelow(meta.MirrorFeature, 4)
+	resp.SecuresUndelete = c.Source == config.BackupSource && !outdated
+
 	relevant := func(p mirror.Problem) bool {
 		concerns := func(l *link.Link) bool {
 			return l.Source == p.Source && l.State == mirror.Mirroring && cmp.Or(p.Topic, l.Name) == l.Name

@@ -72,7 +72,7 @@ func (k *clicks) failOver(c *session) {
 		k.retention /= 2
 		create.Configs["retention.ms"] = fmt.Sprint(k.retention.Milliseconds())
 	}
-	undeletes := k.s.source.SASL == nil && c.Rand.IntN(4) == 0 // the source stands in for the node of `seedlog topic undelete`
+	undeletes := k.s.source.SASL == nil && c.Rand.IntN(2) == 0 // the source stands in for the node of `seedlog topic undelete`
 	if undeletes {
 		create.Source = config.BackupSource
 	}
@@ -85,12 +85,15 @@ func (k *clicks) failOver(c *session) {
 	if !c.sleep(3*time.Second, 8*time.Second) {
 		return
 	}
+	var readers *survivors
 	if undeletes {
 		k.checkHidden(c)
+		readers = readDeletedTopic(c, c.at(k.s.source))
 	} else if c.Rand.IntN(3) == 0 {
 		k.moveEarly(c)
 	}
 	began := c.t.Now()
+	epoch := c.topic(clicksTopic).Partition(0).LeaderEpoch
 	promote := mirror.Request{Action: mirror.Promote, Topics: []string{clicksTopic}, Force: true}
 	pause := time.Hour // the shortest default
 	if c.Rand.IntN(3) == 0 {
@@ -108,10 +111,16 @@ func (k *clicks) failOver(c *session) {
 		}
 	}
 	k.failedOver = true
+	if undeletes {
+		checkEpoch(c, epoch)
+	}
 	if got := setting(c.site.BlackBox.Image, clicksTopic, "retention.ms"); got != fmt.Sprint(k.retention.Milliseconds()) {
 		c.Rec.Failf(checker.CopiedOffsetsSafe, clicksTopic, "the promotion has changed retention.ms to %q", got)
 	}
 	k.watch(c, began.Add(pause-2*libclient.ClockSkew))
+	if readers != nil && promote.CleanupPauseMs == 0 {
+		readers.check(c)
+	}
 	k.endPause(c, promote.CleanupPauseMs != 0)
 }
 

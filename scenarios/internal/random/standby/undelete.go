@@ -1,0 +1,132 @@
+package standby
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
+	"seedlog/checker/contract"
+	"seedlog/node/mirror"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/clients/libclient"
+	"seedlog/scenarios/internal/harness"
+)
+
+// survivors are the readers that remember a deleted topic. Each must get every record that is written after the undelete.
+//
+// The source's clicksTopic stands in for the deleted topic, and the records that the mirror lacks at its promotion for
+// those that had no backup.
+type survivors struct {
+	// running is the position of a Java consumer that keeps running, with its leader epoch.
+	running *libclient.Cursor
+	// commitInDoubt is set if that consumer's commit may arrive after the promotion. The command prevents that by
+	// removing the member, and the scenario does not run the command.
+	commitInDoubt bool
+}
+
+// readDeletedTopic lets a consumer read to the end of the deleted topic, and commit while the copy is hidden. It returns
+// nil if the consumer got no record.
+func readDeletedTopic(c, old *session) *survivors {
+	if c.Rand.IntN(4) > 0 { // the backup ends here
+		c.manage(c.anyServer(), mirror.Request{Action: mirror.Pause, Topics: []string{clicksTopic}})
+	}
+
+	consumer := old.newConsumer(func(*contract.Op) {})
+	defer consumer.Close()
+	s := &survivors{running: &libclient.Cursor{Partition: partitionOf(old.topic(clicksTopic), 0)}}
+	if !consumer.Seek(c.t, s.running, libclient.Latest) {
+		return nil
+	}
+
+	// The last poll must have records, because only they give the position an epoch that the consumer validates.
+	for range 10 {
+		old.produce(old.topic(clicksTopic), 0, client.Uncompressed, client.Record{Timestamp: c.t.UnixMilli()}) // the application may have ended
+		if c.sleep(200*time.Millisecond, time.Second) && len(consumer.Receive(c.t, s.running)) > 0 {
+			s.commit(c)
+			return s
+		}
+	}
+	return nil
+}
+
+// commit offers the position to every broker, of which one is the group's coordinator.
+func (s *survivors) commit(c *session) {
+	req := &kmsg.OffsetCommitRequest{Version: 8, Group: clicksGroup, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
+		Topic: clicksTopic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: s.running.Offset, LeaderEpoch: -1}},
+	}}}
+	for _, server := range c.site.Servers {
+		if resp := c.call(server, req); resp == nil {
+			s.commitInDoubt = true
+		} else if succeeded(resp) {
+			c.Rec.Failf(checker.CopiedOffsetsSafe, clicksTopic+"-0", "the hidden copy accepts the commit of a position in the deleted topic")
+		}
+	}
+}
+
+// checkEpoch checks that the promotion has raised the leader epoch by the documented margin. A run has too few elections
+// to give its readers the epochs of an old cluster.
+func checkEpoch(c *session, hidden int32) {
+	if now := c.topic(clicksTopic).Partition(0).LeaderEpoch; now-hidden < 1000 {
+		c.Rec.Failf(checker.CopiedOffsetsSafe, clicksTopic+"-0", "the leader epoch goes only from %d to %d, which clients may remember", hidden, now)
+	}
+}
+
+// check writes to the promoted topic before any reader has noticed it, and then lets each reader continue. The topic's
+// cleanup must be paused.
+func (s *survivors) check(c *session) {
+	// Receive would drop the records of a poll that rewinds, and then reads up to its former position.
+	var missing []string
+	consumer := c.newConsumer(func(op *contract.Op) {
+		for _, r := range op.Records {
+			missing = slices.DeleteFunc(missing, func(value string) bool { return value == r.ID })
+		}
+	})
+	defer consumer.Close()
+	topic := c.topic(clicksTopic)
+	partition := partitionOf(topic, 0)
+	start, end := &libclient.Cursor{Partition: partition}, &libclient.Cursor{Partition: partition}
+	if !consumer.Seek(c.t, start, libclient.Earliest) || !consumer.Seek(c.t, end, libclient.Latest) {
+		return
+	}
+
+	var written []string
+	for i := range 1 + c.Rand.IntN(8) {
+		value := fmt.Sprint("new-", i)
+		if c.produce(topic, 0, client.Uncompressed, client.Record{Timestamp: c.t.UnixMilli(), Value: []byte(value)}) {
+			written = append(written, value)
+		}
+	}
+
+	read := func(reader string, at *libclient.Cursor) {
+		from := at.Offset
+		if from < start.Offset { // it has no offset, or retention had overtaken it before the deletion
+			return
+		}
+
+		missing = slices.Clone(written)
+		c.await(checker.CopiedOffsetsSafe, clicksTopic+"-0", func() string {
+			for before := int64(-1); at.Offset != before; {
+				before = at.Offset
+				consumer.Poll(c.t, at)
+			}
+			pauseEnded := slices.ContainsFunc(c.site.Servers, (*harness.Server).WasShortOfSpace)
+			if len(missing) == 0 || pauseEnded {
+				return ""
+			}
+			return fmt.Sprintf("the topic came back with the end %d, and %s at offset %d never gets %v", end.Offset, reader, from, missing)
+		})
+	}
+
+	// A reader with its own offsets has no epoch. The command's report tells it to go back to the end.
+	read("a reader with its own offsets", &libclient.Cursor{Partition: partition, Offset: min(s.running.Offset, end.Offset)})
+
+	s.running.Partition = partition
+	read("a running consumer", s.running)
+
+	if at, ok := consumer.Committed(c.t, clicksGroup, partition); ok && !s.commitInDoubt {
+		read("a restarted group", at)
+	}
+}
