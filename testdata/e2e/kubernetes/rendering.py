@@ -65,6 +65,14 @@ class Rendering(unittest.TestCase):
             (mounted,) = (o for o in objects if o["kind"] == "ConfigMap" and o["metadata"]["name"] == volumes["input"]["configMap"]["name"])
             self.assertEqual(base64.b64decode(mounted["binaryData"]["apply.yaml"]), b"topics: []")
 
+    def test_an_undelete_has_a_port_and_a_folder(self) -> None:
+        objects = render()
+        container = pods(objects, "StatefulSet")[0]["spec"]["containers"][0]
+        variables = {v["name"]: v.get("value") for v in container["env"]}
+        between_pods = specs(objects, "NetworkPolicy")[0]["ingress"][0]
+        self.assertIn({"port": int(variables["SEEDLOG_UNDELETE_LISTEN"].split(":")[1])}, between_pods["ports"])
+        self.assertIn(variables["XDG_CACHE_HOME"], [m["mountPath"] for m in container["volumeMounts"] if not m.get("readOnly")])
+
     def test_openshift_assigns_the_ids(self) -> None:
         for pod in pods(render("policies.yaml"), "StatefulSet", "Job"):
             self.assertEqual(pod["spec"]["securityContext"].keys(), {"runAsNonRoot", "fsGroupChangePolicy", "seccompProfile"})

@@ -41,6 +41,8 @@ env:
   - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
   - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
   - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
+  - {name: SEEDLOG_UNDELETE_LISTEN, value: "$(POD).{{ include "seedlog.podDomain" . }}:9096"}
+  - {name: XDG_CACHE_HOME, value: /var/cache/seedlog}
   {{- range .Values.extraEnv }}
   - {{ toJson . }}
   {{- end }}
@@ -52,6 +54,7 @@ volumeMounts:
   - {name: data, mountPath: /var/lib/kafka/data}
   - {name: config, mountPath: /etc/seedlog, readOnly: true}
   - {name: run, mountPath: /run/seedlog}
+  - {name: seedlog-cache, mountPath: /var/cache/seedlog}
   {{- if include "seedlog.secretSources" . }}
   - {name: secrets, mountPath: /etc/seedlog-secrets, readOnly: true}
   {{- end }}

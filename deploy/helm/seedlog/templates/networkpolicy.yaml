@@ -8,8 +8,8 @@ spec:
       {{- include "seedlog.nodeLabels" . | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
-    {{- /* The registry verifies its logins on the clients' port. */}}
-    - ports: [{port: 9093}, {port: 9094}{{ if (.Values.registry | default dict).enabled }}, {port: 9092}{{ end }}]
+    {{- /* The registry verifies its logins on the clients' port. The brokers copy from `topic undelete` on port 9096. */}}
+    - ports: [{port: 9093}, {port: 9094}, {port: 9096}{{ if (.Values.registry | default dict).enabled }}, {port: 9092}{{ end }}]
       from:
         - podSelector:
             matchLabels:

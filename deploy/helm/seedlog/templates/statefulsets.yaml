@@ -30,9 +30,9 @@ spec:
         seedlog/settings-checksum: {{ include "seedlog.serverProperties" (list $ .) | sha256sum | quote }}
         {{- end }}
         {{- end }}
-        {{- with $.Values.podAnnotations }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+        {{- /* Without this annotation, the work folder of `topic undelete` would keep the autoscaler from moving the pod. */}}
+        {{- $evictable := dict "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "seedlog-cache" }}
+        {{- mergeOverwrite $evictable ($.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
     spec:
       serviceAccountName: {{ $name }}
       terminationGracePeriodSeconds: {{ $.Values.terminationGracePeriodSeconds }}
@@ -111,6 +111,8 @@ spec:
           configMap: {name: {{ $name }}}
         - name: run
           emptyDir: {medium: Memory}
+        - name: seedlog-cache
+          emptyDir: {}
         {{- with include "seedlog.secretSources" $ }}
         - name: secrets
           projected:
