@@ -25,6 +25,7 @@ import streams_groups
 import tiering
 import tools
 import transactions
+import undelete
 import verdicts
 from harness import Case
 
@@ -32,6 +33,7 @@ CASES = [
     Case("clients", clients.case, ["go/franz"], quick=True),
     Case("matrix", matrix.case, ["kafka", "go/matrix"], quick=True),
     Case("matrix-roll", roll.case, ["kafka", "go/matrix"]),
+    Case("matrix-undelete", undelete.case),
     Case("verdicts", verdicts.case, ["go/matrix"]),
     Case("differential", differential.case, ["kafka", "go/differential"], quick=True),
     Case("differential-dedicated", differential.dedicated_case, ["kafka", "go/differential"]),
