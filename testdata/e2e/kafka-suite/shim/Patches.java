@@ -60,8 +60,11 @@ public final class Patches {
         "if ((brokerSecurityProtocol + controllerSecurityProtocol).contains(\"SSL\")) $_ = $proceed($$); else $_ = new java.util.HashMap();");
   }
 
-  /** This test restarts the first eligible replica. If that happened to be the last leader, it would miss a listed difference. */
   private void removeChance() throws Exception {
+    // If the classic consumer seeks while its first reset is in flight, each later seek takes the answer to the one before.
+    replaceCalls(method("kafka.api.PlaintextAdminIntegrationTest", "testSeekAfterDeleteRecords"), "subscribeAndWaitForAssignment",
+        "{ $proceed($$); $2.position(topicPartition()); }");
+    // This test restarts the first eligible replica. If that happened to be the last leader, it would miss a listed difference.
     replaceCalls(method("org.apache.kafka.server.EligibleLeaderReplicasIntegrationTest", "testElrMemberShouldBeKickOutWhenUncleanShutdown"), "elr",
         "{ $_ = new java.util.ArrayList($proceed()); $_.removeAll($0.lastKnownElr()); }");
   }
