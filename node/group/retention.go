@@ -1,12 +1,16 @@
 package group
 
 import (
+	"cmp"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"seedlog/clock"
 	"seedlog/node/internal/mirroring/link"
 )
 
 // The limits of one batch of tombstones. Bytes are limited too, because each key contains a group id, which
-// may be long. A batch too large for the log would be retried forever and block all later expiry.
+// may be long. They suit the default max.message.bytes; [Shard.sweepRefused] handles a lower one.
 const (
 	sweepMax   = 1000
 	sweepBytes = 256 << 10
@@ -22,6 +26,7 @@ type expiryPass struct {
 	at      clock.Instant // when the next pass begins
 	groups  []string      // the groups that the current pass has not finished
 	expired []OffsetKey   // the expired offsets of groups[0] that are not deleted yet
+	limit   int           // the most records in a batch, if the log has refused a larger one during this pass; otherwise 0
 }
 
 // scheduleRetention ends the current scan for expired offsets and schedules the next.
@@ -36,10 +41,13 @@ type sweep struct {
 	records []Record
 	bytes   int // the total size of the keys
 	offsets int
-	groups  int
+	groups  []*group
+	limit   int // replaces sweepMax unless it is 0
 }
 
-func (w *sweep) full() bool { return len(w.records) >= sweepMax || w.bytes >= sweepBytes }
+func (w *sweep) full() bool {
+	return len(w.records) >= cmp.Or(w.limit, sweepMax) || w.bytes >= sweepBytes
+}
 
 func (w *sweep) offset(k OffsetKey) {
 	w.add(offsetTombstone(k))
@@ -50,7 +58,7 @@ func (w *sweep) group(g *group) {
 	for _, r := range g.tombstones() {
 		w.add(r)
 	}
-	w.groups++
+	w.groups = append(w.groups, g)
 }
 
 func (w *sweep) add(r Record) {
@@ -61,7 +69,7 @@ func (w *sweep) add(r Record) {
 // expireOffsets writes one batch of tombstones for expired offsets, offsets of deleted topics, and empty
 // groups without offsets. If more work remains, it schedules the next step immediately.
 func (s *Shard) expireOffsets() {
-	w := &sweep{}
+	w := &sweep{limit: s.expiry.limit}
 	s.sweepObsolete(w)
 	e := &s.expiry
 	due := s.now.Mono >= e.at
@@ -92,9 +100,36 @@ func (s *Shard) proposeSweep(w *sweep) {
 	}
 	s.propose(stage{
 		records: w.records,
-		applied: func() { s.emit(OffsetsExpired{w.offsets, w.groups}) },
-		refused: func(int16) { s.scheduleRetention() },
+		applied: func() { s.emit(OffsetsExpired{w.offsets, len(w.groups)}) },
+		refused: func(code int16) { s.sweepRefused(w, code) },
 	})
+}
+
+// sweepRefused decides how expiry goes on after the log has refused a batch. Usually the log lacks replicas or space, and the
+// next pass tries again. But a batch that is too large would fail in every pass, and block all the tombstones behind it.
+func (s *Shard) sweepRefused(w *sweep, code int16) {
+	if code != kerr.UnknownServerError.Code { // the code of a batch that is too large, as in Kafka
+		s.scheduleRetention()
+		return
+	}
+
+	// A group that was never stored can go without a tombstone. Its id may be too long for any batch.
+	for _, g := range w.groups {
+		g.kept = false
+		s.dropUnused(g)
+	}
+
+	switch {
+	case w.limit != 1:
+		// The pass begins again with smaller batches.
+		size := min(len(w.records), cmp.Or(w.limit, sweepMax))
+		s.expiry = expiryPass{at: s.now.Mono, limit: max(size/2, 1)}
+		s.setTimer(TimerKey{Kind: TimerRetention}, s.now.Mono)
+	case len(s.obsolete) > 0:
+		// No batch is smaller, so the pass skips this tombstone. It has moved past an expired offset already, but an offset of
+		// a deleted topic is still first in its queue.
+		s.obsolete = s.obsolete[1:]
+	}
 }
 
 // sweepGroup adds tombstones for a group's expired offsets, and for the group itself if it is empty and has no

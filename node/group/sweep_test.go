@@ -3,6 +3,7 @@ package group_test
 import (
 	"fmt"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -53,4 +54,31 @@ func TestSweepsOfManyBatchesDeleteExactlyTheirOffsets(t *testing.T) {
 	h.commitMany("b", "kept", 7)
 	h.Advance(30 * time.Minute)
 	left("after the retention", "map[kept:map[b:7]]")
+}
+
+func TestExpiryFitsALoweredMaxMessageBytes(t *testing.T) {
+	cfg := group.DefaultConfig()
+	cfg.OffsetsRetentionMs = time.Hour.Milliseconds()
+	h := newHost(t, cfg)
+	tooLong := strings.Repeat("a", 300)
+	for _, id := range []string{tooLong, "b", "c"} {
+		h.commitMany(id, "deleted", 2)
+		h.commitMany(id, "expired", 20)
+	}
+
+	h.MaxBytes = 200
+	h.commitMany(tooLong+" and never stored", "expired", 1)
+	h.Do(group.TopicsDeleted{Topics: []string{"deleted"}})
+	h.Advance(2 * time.Hour)
+	got := strings.ReplaceAll(fmt.Sprint(h.Shard.Readers()), tooLong, "too-long")
+	if want := "map[deleted:map[too-long:2] expired:map[too-long:20]]"; got != want {
+		t.Errorf("the offsets by topic and group are %s, want %s", got, want)
+	}
+
+	h.MaxBytes = 0
+	written := len(h.Log)
+	h.Advance(time.Hour)
+	if got, want := len(h.Log)-written, 22; got != want || len(h.Shard.Readers()) > 0 {
+		t.Errorf("without the limit, %d tombstones are written, want one for each of the %d offsets that were left", got, want)
+	}
 }

@@ -50,6 +50,7 @@ type Host struct {
 	AppendedMs []int64                 // the wall-clock time at which each record of Log was appended
 	Open       map[group.Ticket]string // the requests without a reply
 	Refuse     int16                   // the code that the next append fails with
+	MaxBytes   int                     // if not 0, the log refuses a batch with more bytes of keys and values
 	OnReply    func(group.Ticket, any)
 	OnEffects  func(group.Effects)
 
@@ -116,6 +117,13 @@ func (h *Host) Do(c group.Command) {
 	h.Finish(fx)
 	if fx.Records == nil {
 		return
+	}
+	size := 0
+	for _, r := range fx.Records {
+		size += len(r.Key) + len(r.Value)
+	}
+	if h.MaxBytes > 0 && size > h.MaxBytes {
+		h.Refuse = kerr.UnknownServerError.Code
 	}
 	h.observer.Appending(fx.Records, h.Refuse)
 	if code := h.Refuse; code != 0 {
