@@ -28,6 +28,7 @@ import (
 type brokerRole struct {
 	*services
 	lifecycle   *brokerLifecycle
+	startup     *startup
 	impairments *impairmentMonitor
 	objects     *objectStore  // nil without tiered storage
 	backup      *recordBackup // nil without tiered storage
@@ -64,6 +65,7 @@ func newBrokerRole(s *services, h *handles) *brokerRole {
 		unfit:      func() handover.Unfit { return b.replicas.UnfitReplicas() },
 		metLeaders: func() bool { return b.replicas.MetLeaders() },
 	})
+	b.startup = newStartup(s, b.lifecycle)
 	b.clients = redirect.New(e.RT)
 	b.replicas = b.newReplicaManager()
 	h.setReplicas(b.replicas)
@@ -160,14 +162,13 @@ func (b *brokerRole) recoverLogs(t *task.T, d *meta.Delta) {
 // start registers the broker, waits until its logs are loaded and it is unfenced, and then accepts
 // connections.
 func (b *brokerRole) start(t *task.T) error {
-	state := &b.env.state
 	b.lifecycle.start(b.tasks)
-	if err := state.await(t, b.lifecycle.registered.IsSet); err != nil {
+	if err := b.startup.await(t, b.lifecycle.registered.IsSet); err != nil {
 		return err
 	}
 	// Wait until the logs are loaded. Before that, the broker must neither serve requests nor mark a log directory
 	// as cleanly shut down.
-	if err := state.await(t, state.loaded.IsSet); err != nil {
+	if err := b.startup.await(t, b.env.state.loaded.IsSet); err != nil {
 		return err
 	}
 	// Clients learn of the broker as soon as it is unfenced, so its ports must be open by then.
@@ -175,7 +176,7 @@ func (b *brokerRole) start(t *task.T) error {
 		return err
 	}
 	b.lifecycle.becomeReady()
-	if err := state.await(t, b.lifecycle.unfenced.IsSet); err != nil {
+	if err := b.startup.await(t, b.lifecycle.unfenced.IsSet); err != nil {
 		return err
 	}
 	b.objects.start(b.tasks)

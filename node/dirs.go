@@ -179,6 +179,11 @@ func (l *logDirs) closeClean(t *task.T, brokerEpoch int64) error {
 	})
 }
 
+// closeUnloaded closes the directories before their partitions were loaded, and puts their clean shutdown markers back.
+func (l *logDirs) closeUnloaded(t *task.T) error {
+	return l.closeEach(func(d *openDir) error { return d.CloseUnloaded(t) })
+}
+
 func (l *logDirs) closeEach(closeDir func(*openDir) error) error {
 	var failures []error
 	for _, d := range l.all {

@@ -109,7 +109,7 @@ func (n *Node) Run(t *task.T) error {
 	}
 	clean := err == nil
 	if errors.Is(err, errStopped) {
-		err = state.failure() // a requested stop during startup is no failure, but is unclean: log recovery might be unfinished
+		err = state.failure() // a requested stop during startup is no failure; see the type startup
 	}
 	n.env.reportStage("stopping", 0, "")
 	err = errors.Join(err, p.stop(t, clean))

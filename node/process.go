@@ -232,5 +232,8 @@ func (p *process) stop(t *task.T, clean bool) error {
 	if cleanBroker {
 		return p.dirs.closeClean(t, p.broker.lifecycle.epoch.Load())
 	}
+	if p.broker != nil && p.broker.startup.keepsMarkers() {
+		return p.dirs.closeUnloaded(t)
+	}
 	return p.dirs.close(t)
 }

@@ -71,6 +71,24 @@ func (s *runState) await(t *task.T, holds func() bool) error {
 	}
 }
 
+// awaitDespiteStop is like await, but it puts off a requested stop until the given time.
+func (s *runState) awaitDespiteStop(t *task.T, until clock.Instant, holds func() bool) error {
+	for {
+		seen := s.changed.Generation()
+		switch {
+		case s.failure() != nil:
+			return s.failure()
+		case s.last.IsSet():
+			return errStopped
+		case holds():
+			return nil
+		case t.Now() >= until:
+			return errStopped
+		}
+		s.changed.Wait(t, seen, until)
+	}
+}
+
 // goCritical runs the given function as a new task of g. If the function returns an error, the node stops with
 // that error.
 func (s *runState) goCritical(g *task.Group, name string, run func(*task.T) error) {

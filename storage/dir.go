@@ -101,7 +101,7 @@ type Dir struct {
 func (d *Dir) SetRecoveryThreads(n int) { d.cfg.RecoveryThreads = max(n, 1) }
 
 // OpenDir locks the directory, creating it if necessary, and reads its checkpoints. It reads and durably
-// removes the clean-shutdown marker, so the next shutdown counts as clean only if CloseClean is called.
+// removes the clean-shutdown marker, so the next shutdown counts as clean only if CloseClean or CloseUnloaded is called.
 func OpenDir(t *task.T, env Env, path string, cfg DirConfig) (*Dir, error) {
 	d := newDir(env, path, cfg)
 	env = d.env

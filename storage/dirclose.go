@@ -124,6 +124,21 @@ func countTouched(t *task.T, logs []*Log) (n int) {
 // CloseClean flushes and closes every log and writes the checkpoints. If all that succeeds, it writes the
 // clean-shutdown marker with the broker's epoch. It then releases the directory's lock.
 func (d *Dir) CloseClean(t *task.T, brokerEpoch int64) error {
+	return d.closeClean(t, brokerEpoch, lastEpochsOf)
+}
+
+// CloseUnloaded closes a directory in which no log but the metadata log was opened. If the previous shutdown was clean,
+// the other logs are still as it left them, so its marker is written again. Otherwise CloseUnloaded is like Close.
+func (d *Dir) CloseUnloaded(t *task.T) error {
+	// A clean close writes all checkpoints, and would hide from recovery that one of them was lost.
+	epoch := d.PreviousBrokerEpoch()
+	if epoch < 0 || d.startsLost || d.Err() != nil {
+		return d.Close(t)
+	}
+	return d.closeClean(t, epoch, func([]*Log) lastEpochs { return d.lastEpochs })
+}
+
+func (d *Dir) closeClean(t *task.T, brokerEpoch int64, epochsOf func([]*Log) lastEpochs) error {
 	d.stop(t)
 	err := d.Err()
 	all := d.Logs()
@@ -136,7 +151,7 @@ func (d *Dir) CloseClean(t *task.T, brokerEpoch int64) error {
 		err = errors.Join(d.CheckpointRecoveryPoints(t), d.CheckpointLogStarts(t), d.CheckpointHighWatermarks(t))
 	}
 	if err == nil {
-		err = writeLastEpochs(t, d, logs, brokerEpoch)
+		err = writeLastEpochs(t, d, epochsOf(logs), brokerEpoch)
 	}
 	// If a log is offline, it is still damaged. Write no marker then, so that the next startup verifies the log.
 	if err == nil && !corrupt {

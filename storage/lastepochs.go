@@ -21,19 +21,32 @@ const lastEpochsFile = "last-epoch-checkpoint"
 // if the log was truncated after the backup was taken, the backup may be as long as the log, or longer.
 type lastEpochs map[string]int32
 
-// writeLastEpochs writes lastEpochsFile. It skips the file if all logs are still in leader epoch 0, or if the
-// disk is full.
-func writeLastEpochs(t *task.T, d *Dir, logs []*Log, brokerEpoch int64) error {
-	list := []checkpoint.Offset{{Topic: MetadataTopic, Offset: brokerEpoch}}
+// lastEpochsOf returns the last epochs of the logs, or nil if all of them are still in leader epoch 0.
+func lastEpochsOf(logs []*Log) lastEpochs {
+	epochs := lastEpochs{}
 	changed := false
 	for _, l := range logs {
 		if e := l.EpochAt(l.LogEndOffset() - 1); e >= 0 && l.topic != MetadataTopic {
 			changed = changed || l.LatestEpoch() > 0
-			list = append(list, checkpoint.Offset{Topic: l.topic, Partition: l.partition, Offset: int64(e)})
+			epochs[l.Name()] = e
 		}
 	}
-	if !changed || brokerEpoch < 0 || d.space.Full() {
+	if !changed {
 		return nil
+	}
+	return epochs
+}
+
+// writeLastEpochs writes lastEpochsFile. It skips the file if there are no epochs, or if the disk is full.
+func writeLastEpochs(t *task.T, d *Dir, epochs lastEpochs, brokerEpoch int64) error {
+	if len(epochs) == 0 || brokerEpoch < 0 || d.space.Full() {
+		return nil
+	}
+	list := []checkpoint.Offset{{Topic: MetadataTopic, Offset: brokerEpoch}}
+	for name, e := range epochs { //order: WriteOffsets sorts
+		if topic, partition, ok := layout.ParseLogDir(name); ok {
+			list = append(list, checkpoint.Offset{Topic: topic, Partition: partition, Offset: int64(e)})
+		}
 	}
 	_, err := d.space.WriteOptional(t, func(dk disk.Disk) error { return checkpoint.WriteOffsets(t, dk, d.path+"/"+lastEpochsFile, list) })
 	return err

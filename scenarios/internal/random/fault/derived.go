@@ -26,11 +26,10 @@ func (p *Plan) lostDerivedFiles(rng *rand.Rand) (fired, effective bool) {
 	}
 	strike := func(power, synced bool) {
 		p.Crash(s, power)
-		loss := fileLoss{s: s, rng: rng, tiered: p.Run.IsTiered, odds: map[string]int{}, namesSynced: synced}
-		for _, dir := range s.Recovery.LogDirs {
-			loss.inDirectory(dir)
+		LoseDerivedFiles(p.Run, s, rng, synced)
+		if rng.IntN(4) == 0 {
+			p.interruptNextStart(s, rng)
 		}
-		p.Run.CountFault("lost-derived-files", loss.files > 0)
 	}
 	if rng.IntN(3) == 0 {
 		power := rng.IntN(2) == 0 && p.Run.CanLoseData(s)
@@ -51,6 +50,15 @@ func (p *Plan) lostDerivedFiles(rng *rand.Rand) (fired, effective bool) {
 	}
 	poll()
 	return false, false
+}
+
+// LoseDerivedFiles does the damage of [Plan.lostDerivedFiles] to a stopped node. The flag says whether its directories are synced.
+func LoseDerivedFiles(r *harness.Run, s *harness.Server, rng *rand.Rand, synced bool) {
+	loss := fileLoss{s: s, rng: rng, tiered: r.IsTiered, odds: map[string]int{}, namesSynced: synced}
+	for _, dir := range s.Recovery.LogDirs {
+		loss.inDirectory(dir)
+	}
+	r.CountFault("lost-derived-files", loss.files > 0)
 }
 
 // fileLoss is the state of one lostDerivedFiles fault on a stopped node.

@@ -152,7 +152,23 @@ func (p *Plan) cleanRestart(rng *rand.Rand) (fired, effective bool) {
 		return false, false
 	}
 	s.Stop()
+	if rng.IntN(4) == 0 {
+		p.interruptNextStart(s, rng)
+	}
 	return true, true
+}
+
+// interruptNextStart asks the next process of s to stop before it serves.
+func (p *Plan) interruptNextStart(s *harness.Server, rng *rand.Rand) {
+	boots := s.Boots
+	delay := harness.LogUniform(rng, 100*time.Microsecond, time.Second)
+	p.on(func(x signal) bool { return x.machine == s.Name && s.Boots > boots }, func(signal) {
+		p.After(delay, func() {
+			if s.Up() && !s.Ready() {
+				s.Stop()
+			}
+		})
+	})
 }
 
 func (p *Plan) pause(rng *rand.Rand) (fired, effective bool) {

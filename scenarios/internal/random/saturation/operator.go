@@ -101,13 +101,31 @@ func (o *operator) restartCluster() bool {
 	}
 
 	longest := 20 * time.Second / time.Duration(len(o.Run.Servers)-1)
-	for _, s := range o.shuffled(o.Run.Servers) {
+	for i, s := range o.shuffled(o.Run.Servers) {
 		if !o.pause(200*time.Millisecond, longest) {
+			return false
+		}
+		// A stop at the very moment when the quorum forms may count as a crash.
+		quorumSettled := i == 0 || o.Run.Cluster.Controller() != nil
+		if quorumSettled && o.Rand.IntN(3) == 0 && !o.interruptStart(s) {
 			return false
 		}
 		o.start(s)
 	}
 	return true
+}
+
+// interruptStart starts a node and stops it again, usually before it serves.
+func (o *operator) interruptStart(s *harness.Server) bool {
+	o.start(s)
+	if !o.pause(time.Millisecond, time.Second) {
+		return false
+	}
+	o.Run.NoteFault(s.Name, "an operator stops the node again")
+	s.Stop()
+	for s.Up() && o.pause(100*time.Millisecond, 500*time.Millisecond) {
+	}
+	return !s.Up()
 }
 
 // soon has the scheduler call fn, because a task cannot act on a machine. Once the run heals, it starts the nodes itself.

@@ -1,0 +1,63 @@
+package node
+
+import (
+	"errors"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/storage"
+)
+
+const (
+	// contactGrace lets a registration that is under way get its response.
+	contactGrace = task.Timeout(time.Second)
+	// startGrace is how long a broker that has reached the controllers may take to finish its start.
+	startGrace = task.Timeout(20 * time.Second)
+)
+
+// startup handles a stop that is requested while a broker starts. If the broker's last shutdown was clean, this one must be
+// clean too. Otherwise the controller would assume a crash, and might elect a replica with a shorter log.
+//
+// Usually such a broker is waiting for the quorum. It has changed nothing, so it keeps its clean-shutdown markers, as in Kafka.
+// A broker that has reached the controllers cannot do that, because its new registration outdates the markers. It finishes
+// its start, and then stops like any running broker.
+type startup struct {
+	state       *runState
+	lifecycle   *brokerLifecycle
+	metadataLog *storage.Log
+	wasClean    bool
+	giveUpAt    clock.Instant // 0 until a stop is requested
+}
+
+func newStartup(s *services, lifecycle *brokerLifecycle) *startup {
+	log := s.dirs.metadataDir().Logs()[0] // no other log is open this early
+	return &startup{state: &s.env.state, lifecycle: lifecycle, metadataLog: log, wasClean: lifecycle.previousEpoch() >= 0}
+}
+
+// await waits for one step of the start. It returns errStopped if the broker must stop without that step.
+func (s *startup) await(t *task.T, done func() bool) error {
+	err := s.state.await(t, done)
+	if !errors.Is(err, errStopped) || !s.wasClean {
+		return err
+	}
+
+	if s.giveUpAt == 0 {
+		s.giveUpAt = t.Deadline(startGrace)
+	}
+	if err := s.state.awaitDespiteStop(t, t.Deadline(contactGrace), s.reachedControllers); err != nil {
+		return err
+	}
+	return s.state.awaitDespiteStop(t, s.giveUpAt, done)
+}
+
+// reachedControllers reports whether the broker has registered, or its metadata log has changed. The log counts because the
+// controller recognizes an old copy of a disk by where that log ended at the shutdown.
+func (s *startup) reachedControllers() bool {
+	return s.lifecycle.epoch.Load() >= 0 || s.metadataLog.LogEndOffset() != s.lifecycle.metadataEnd
+}
+
+// keepsMarkers reports whether the markers of the last shutdown still hold. The node's tasks must have ended.
+func (s *startup) keepsMarkers() bool {
+	return s.wasClean && s.state.failure() == nil && !s.state.loaded.IsSet() && !s.reachedControllers()
+}
