@@ -67,6 +67,7 @@ var Scenarios = []harness.Scenario{
 		Doc:  "KIP-966, KAFKA-15583: an eligible leader replica takes over when the last ISR member loses its log's tail",
 		Run:  eligibleLeaders,
 	},
+	{Name: "failover-during-first-fetch", Doc: "a follower that has heard from its leader does not wait for it in a failover", Run: failoverDuringFirstFetch},
 	{Name: "preferred-leader", Doc: "leadership returns to the preferred replica, by command and automatically", Run: preferredLeader},
 	{Name: "controlled-shutdown", Doc: "a controlled shutdown moves leadership before the node stops", Run: controlledShutdown},
 	{Name: "reassignment", Doc: "a reassignment keeps offsets, and can be cancelled", Run: reassignment},

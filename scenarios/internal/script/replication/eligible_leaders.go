@@ -285,3 +285,24 @@ func levelOfELR(s *script.Script, level int16) {
 		}
 	})
 }
+
+// In failoverDuringFirstFetch, node 5 restarts, and its leader fails together with the controller while the first response
+// still arrives. That is a failover and not a restart of the cluster, so node 5 does not wait a minute for the last leader.
+func failoverDuringFirstFetch(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("orders", []int32{4, 5}, [2]string{"min.insync.replicas", "2"})
+		s.Produce(4, topic, -1, 2, nil)
+		s.Stop(5)
+		s.AwaitISR(topic, 1)
+		writeKey(s, 4, topic, 1, "large", make([]byte, 900<<10))
+
+		s.World.Net.Limit(s.Node(4).Name, s.Node(5).Name, 32<<10)
+		s.Start(5)
+		s.Wait(10 * time.Second)
+		s.Must(s.LogEnds(topic)[5] == 2, checker.StepsSucceed, "the first response has arrived already")
+		if controller := s.AwaitController(func(*harness.Server) bool { return true }); controller != nil {
+			s.PowerOff(4, controller.ID)
+		}
+		s.AwaitLeader(topic, 5)
+	})
+}
