@@ -7,6 +7,7 @@ import (
 
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/random"
+	"seedlog/scenarios/internal/random/absence"
 	"seedlog/scenarios/internal/random/maintenance"
 	"seedlog/scenarios/internal/random/mishap"
 	"seedlog/scenarios/internal/random/saturation"
@@ -42,6 +43,7 @@ var randomScenarios = slices.Concat([]Scenario{
 	{Name: Contract, Doc: "applications with realistic clients, under the faults that the contract covers", Run: random.Contract},
 	{Name: "maintenance", Doc: "applications without faults, while an operator restarts nodes and moves partitions", Run: maintenance.Run},
 	{Name: "saturation", Doc: "producers keep links or disks saturated, during restarts, moves and some faults", Run: saturation.Run},
+	{Name: "absence", Doc: "a replica is away while the others trim, compact, copy and recover their logs", Run: absence.Run},
 	{Name: "backup", Doc: "applications on a cluster whose continuous backup is restored at random times", Run: random.Backup},
 	{Name: "mirror", Doc: "applications whose topics a second cluster mirrors and promotes", Run: random.Mirror},
 	{Name: Swarm + tieredSuffix, Doc: "a single broker that always has tiered storage", Run: random.Tiered(random.Single)},

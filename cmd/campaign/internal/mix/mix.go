@@ -27,6 +27,9 @@ var parts = []Part{
 	// Sustained load.
 	{"saturation", 3, 340},
 
+	// Replicas that return to a log that has changed much.
+	{"absence", 1, 300},
+
 	// Model-based tests of the broker's state machines, which do no I/O.
 	{"model-raft", 2.5, 24},
 	{"model-partition", 1, 14},

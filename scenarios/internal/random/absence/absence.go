@@ -1,0 +1,240 @@
+// Package absence is a random scenario in which one replica of a partition is away while much happens to the others.
+//
+// In the other scenarios a node returns within seconds, and producers never rest. In production, the log that a replica
+// left may since have been trimmed, compacted, copied and recovered, and may have been idle in between. So this scenario
+// takes one random step at a time, and lets each finish. It therefore knows exactly what every replica must hold.
+package absence
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"seedlog/checker"
+	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/random/fault"
+	"seedlog/scenarios/internal/script"
+	"seedlog/sim/sched"
+	"seedlog/sim/simnet"
+)
+
+const (
+	folder        = "/data/users-0"
+	compactionLag = 500 * time.Millisecond
+)
+
+var brokers = []int32{1, 2, 3}
+
+// walk is one run.
+type walk struct {
+	*script.Script
+	rng   *rand.Rand
+	topic *client.Topic
+	keys  int
+
+	committed []entry // indexed by offset
+	start     int64
+	compacted bool
+
+	absent    int32 // 0 while all brokers run
+	absentEnd int64
+	written   int
+}
+
+// entry is a record. Its value is unique in the run.
+type entry struct{ key, value string }
+
+// Run runs the scenario.
+func Run(r *harness.Run) {
+	rng := r.Rand("absence")
+	// A step must have a known result, so only the steps disturb the cluster.
+	r.World.Sched.SetConfig(sched.Calm())
+	r.World.Net.SetConfig(simnet.Calm())
+	r.Set("log.cleaner.backoff.ms", "200")
+	r.Set("replica.lag.time.max.ms", "30000")
+	r.EnableFault("lost-derived-files")
+	r.EnableFault("lost-replica")
+
+	script.Cluster(r, harness.Shape{Nodes: 4, Voters: 1, Controllers: 1, ELR: 1}, func(s *script.Script) {
+		watch := r.WatchCleanup()
+		r.Observe(func(n *harness.Server, e event.Event) { watch.HandleEvent(n.Node, e) })
+		w := &walk{Script: s, rng: rng, keys: int(harness.LogUniform[int64](rng, 1, 4)), compacted: rng.IntN(4) > 0}
+		w.createTopic()
+		w.settle()
+
+		for round := 0; round < 3 && !w.Failed; round++ {
+			w.takeSteps(rng.IntN(3))
+			w.leave()
+			w.commit()
+			w.takeSteps(2 + rng.IntN(12))
+			w.comeBack()
+		}
+	})
+}
+
+func (w *walk) createTopic() {
+	configs := [][2]string{
+		{"internal.segment.bytes", fmt.Sprint(harness.LogUniform[int64](w.rng, 100, 400))},
+		{"segment.index.bytes", "4096"},
+	}
+	if w.compacted {
+		configs = append(configs, [2]string{"cleanup.policy", "compact,delete"}, [2]string{"max.compaction.lag.ms", fmt.Sprint(compactionLag.Milliseconds())})
+	}
+	w.Description = fmt.Sprintf("keys=%d %v", w.keys, configs)
+	w.topic = w.ReplicatedTopic("users", brokers, configs...)
+}
+
+func (w *walk) takeSteps(n int) {
+	steps := []func(){w.commit, w.commit, w.deleteRecords, w.deleteRecords, w.idle, w.roll, w.roll}
+	for ; n > 0 && !w.Failed; n-- {
+		steps[w.rng.IntN(len(steps))]()
+	}
+}
+
+func (w *walk) leader() int32 { return w.Partition(w.topic).Leader }
+
+func (w *walk) present() []int32 {
+	return slices.DeleteFunc(slices.Clone(brokers), func(id int32) bool { return id == w.absent })
+}
+
+// settle waits until the running brokers are in sync, and checks their logs.
+func (w *walk) settle() {
+	w.AwaitLeader(w.topic, w.present()...)
+	w.AwaitISR(w.topic, len(w.present()))
+	for _, id := range w.present() {
+		w.check(id)
+	}
+}
+
+// leave kills a broker. A leader first takes records that no follower gets.
+func (w *walk) leave() {
+	w.absent = w.leader()
+	if w.rng.IntN(3) == 0 {
+		w.absent = brokers[w.rng.IntN(len(brokers))]
+	}
+	if w.Failed {
+		return
+	}
+
+	w.absentEnd = int64(len(w.committed))
+	if w.absent == w.leader() {
+		w.Disconnect(w.absent, w.present()...)
+		w.absentEnd += int64(len(w.produce(1, w.rng.IntN(8))))
+	}
+	w.NoteFault(w.Node(w.absent).Name, "leaves with a log that ends at %d", w.absentEnd)
+	w.Kill(w.absent)
+	w.Reconnect()
+	w.settle()
+}
+
+func (w *walk) comeBack() {
+	w.Start(w.absent)
+	w.absent = 0
+	w.settle()
+}
+
+func (w *walk) commit() { w.committed = append(w.committed, w.produce(-1, 1+w.rng.IntN(10))...) }
+
+// produce writes one batch for each of n records.
+func (w *walk) produce(acks int16, n int) (written []entry) {
+	w.ClientAt(w.leader(), "produce", func(t *task.T, p *client.Plain) {
+		for range n {
+			w.written++
+			e := entry{fmt.Sprint("k", w.rng.IntN(w.keys)), fmt.Sprint(w.written)}
+			batch := client.Encode(script.NoProducer, []client.Record{{Timestamp: t.UnixMilli(), Key: []byte(e.key), Value: []byte(e.value)}})
+			answer, err := p.Produce(t, w.topic, 0, 9, acks, batch)
+			if !w.NoError(err, "produce") || !w.ExpectCode(answer.Code, nil, "produce") {
+				return
+			}
+			written = append(written, e)
+		}
+	})
+	return written
+}
+
+// deleteRecords raises the log start, often to about where the absent replica's log ends.
+func (w *walk) deleteRecords() {
+	end := int64(len(w.committed))
+	offset := w.start + w.rng.Int64N(end-w.start+1)
+	if w.absent != 0 && w.rng.IntN(3) > 0 {
+		offset = w.absentEnd + 1 - w.rng.Int64N(4)
+	}
+	w.start = min(max(offset, w.start), end)
+	w.ClientAt(w.leader(), "delete records", func(t *task.T, p *client.Plain) {
+		w.ExpectCode(w.DeleteRecords(t, p, w.topic, w.start), nil, "DeleteRecords")
+	})
+}
+
+// idle gives the cleaner time to compact the whole log.
+func (w *walk) idle() { w.Wait(3 * compactionLag) }
+
+// roll restarts the running brokers in a random order, and sometimes ends early.
+func (w *walk) roll() {
+	present := w.present()
+	for _, i := range w.rng.Perm(len(present)) {
+		w.restart(w.Node(present[i]))
+		if w.Failed || w.rng.IntN(4) == 0 {
+			return
+		}
+	}
+}
+
+// restart stops and starts a broker, which may lose its replica or files that it can rebuild.
+func (w *walk) restart(s *harness.Server) {
+	if !w.Stop(s.ID) {
+		return
+	}
+
+	switch w.rng.IntN(6) {
+	case 0:
+		w.NoteFault(s.Name, "loses its replica")
+		w.Monitor.FolderRemoved(s.Node, folder)
+		s.Disk.RemoveFolder(folder)
+		w.CountFault("lost-replica", true)
+	case 1, 2, 3, 4:
+		fault.LoseDerivedFiles(w.Run, s, w.rng, true)
+	}
+	w.Start(s.ID)
+	w.settle()
+}
+
+// check reads a replica as a consumer. The replica must have only committed records, and all of them from the log start on,
+// except those that compaction may have removed.
+func (w *walk) check(id int32) {
+	found := w.read(id)
+	for offset := w.start; offset < int64(len(w.committed)); offset++ {
+		want := w.committed[offset]
+		if got, ok := found[offset]; ok {
+			w.Must(got == want, checker.TruncationByEpoch, "node %d has %v at offset %d, where %v was committed", id, got, offset, want)
+			continue
+		}
+		replaced := slices.ContainsFunc(w.committed[offset+1:], func(e entry) bool { return e.key == want.key })
+		w.Must(w.compacted && replaced, checker.AckedRecordsStay, "node %d lacks %v at offset %d", id, want, offset)
+	}
+}
+
+func (w *walk) read(id int32) map[int64]entry {
+	found := map[int64]entry{}
+	w.ClientAt(id, "fetch", func(t *task.T, p *client.Plain) {
+		// A follower serves a record only once it has learned the high watermark.
+		until := t.Now().Add(5 * time.Second)
+		for next := w.start; next < int64(len(w.committed)) && !w.Failed; {
+			f, err := p.Fetch(t, w.topic, 0, 11, next, -1)
+			if len(f.Batches) == 0 {
+				w.Must(err == nil && t.Now() < until, checker.StepsSucceed, "node %d has no batch at offset %d: %s (%v)", id, next, client.CodeName(f.Code), err)
+				t.Sleep(t.Now().Add(100 * time.Millisecond))
+			}
+			for _, b := range f.Batches {
+				if records, _ := b.Records(); len(records) > 0 {
+					found[b.Base] = entry{string(records[0].Key), string(records[0].Value)}
+				}
+				next = b.Last + 1
+			}
+		}
+	})
+	return found
+}
