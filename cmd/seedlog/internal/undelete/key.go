@@ -3,7 +3,6 @@ package undelete
 // This file secures the connections from the brokers to the spare node.
 
 import (
-	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -11,13 +10,9 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
-	"errors"
-	"slices"
-	"strings"
 	"time"
 
 	"seedlog/cmd/seedlog/internal/mirrors"
-	"seedlog/node/config"
 )
 
 // newKey returns a value for config.BackupSourceKey. Only this run's spare node accepts it, so its dates need not limit
@@ -46,36 +41,11 @@ func newKey() (string, error) {
 	return string(text), nil
 }
 
-// chooseKey returns the key of this run. Nodes of Seedlog 0.8.0 cannot use one. It then returns "" if anyone can read
-// the cluster's topics anyway, and otherwise fails.
+// chooseKey returns the key of this run, or "" if the cluster has a node of Seedlog 0.8.0, which cannot use one.
 func (t *target) chooseKey(ctx context.Context, topics []string) (string, error) {
 	status, err := mirrors.Status(ctx, t.session, topics)
-	if err != nil {
+	if err != nil || !status.SecuresUndelete {
 		return "", err
 	}
-	if status.SecuresUndelete {
-		return newKey()
-	}
-
-	settings, err := t.brokerProperties(ctx)
-	if err == nil && !isOpen(settings) {
-		err = errors.New("a node runs a release that would copy the topics without TLS and without a login: upgrade all nodes first")
-	}
-	return "", err
-}
-
-// isOpen reports whether a broker with these settings has no ACLs, and only plaintext listeners.
-func isOpen(settings map[string]string) bool {
-	protocols := map[string]string{}
-	for _, entry := range config.SplitList(strings.ToUpper(settings["listener.security.protocol.map"])) {
-		name, protocol, _ := strings.Cut(entry, ":")
-		protocols[strings.TrimSpace(name)] = strings.TrimSpace(protocol)
-	}
-
-	secured := func(listener string) bool {
-		name, _, _ := strings.Cut(listener, ":")
-		protocol, _ := config.ParseProtocol(cmp.Or(protocols[name], name))
-		return protocol.UsesTLS() || protocol.UsesSASL()
-	}
-	return settings["authorizer.class.name"] == "" && !slices.ContainsFunc(config.SplitList(strings.ToUpper(settings["listeners"])), secured)
+	return newKey()
 }

@@ -126,18 +126,6 @@ func (t *target) stages(ctx context.Context, names []string) (map[string]stage, 
 
 // brokerSettings returns some of a broker's settings, and defaults for the others. The broker does not reveal secrets.
 func (t *target) brokerSettings(ctx context.Context, wanted func(name string) bool) (*config.Config, error) {
-	props, err := t.brokerProperties(ctx)
-	if err != nil {
-		return nil, err
-	}
-
-	maps.DeleteFunc(props, func(name, _ string) bool { return !wanted(name) })
-	cfg, _, err := config.Parse(props)
-	return cfg, err
-}
-
-// brokerProperties returns the settings that a broker has been given.
-func (t *target) brokerProperties(ctx context.Context) (map[string]string, error) {
 	described, err := t.admin.DescribeBrokerConfigs(ctx, t.brokers[0])
 	if err != nil {
 		return nil, err
@@ -148,12 +136,14 @@ func (t *target) brokerProperties(ctx context.Context) (map[string]string, error
 			return nil, broker.Err
 		}
 		for _, s := range broker.Configs {
-			if s.Value != nil && s.Source != kmsg.ConfigSourceDefaultConfig {
+			if wanted(s.Key) && s.Value != nil && s.Source != kmsg.ConfigSourceDefaultConfig {
 				props[s.Key] = *s.Value
 			}
 		}
 	}
-	return props, nil
+
+	cfg, _, err := config.Parse(props)
+	return cfg, err
 }
 
 // objectStore returns the store that a broker's settings name.

@@ -11,20 +11,3 @@ func TestAPlanIsStaleOnceAnotherTopicHasTheName(t *testing.T) {
 		}
 	}
 }
-
-func TestOnlyAnOpenClusterMayCopyInPlaintext(t *testing.T) {
-	for _, c := range []struct {
-		listeners, protocols, authorizer string
-		open                             bool
-	}{
-		{"PLAINTEXT://:9092,CONTROLLER://:9093", "", "", true},
-		{"PLAINTEXT://:9092", "", "org.apache.kafka.metadata.authorizer.StandardAuthorizer", false},
-		{"PLAINTEXT://:9092,SSL://:9093", "", "", false},
-		{"in://:9092", "IN:sasl_plaintext", "", false},
-	} {
-		settings := map[string]string{"listeners": c.listeners, "listener.security.protocol.map": c.protocols, "authorizer.class.name": c.authorizer}
-		if isOpen(settings) != c.open {
-			t.Errorf("%v: want %v", settings, c.open)
-		}
-	}
-}
