@@ -64,6 +64,7 @@ func crashCases() []crashCase {
 		{name: "truncation of everything", setup: two, steps: "empty:9"},
 		{name: "truncation of everything at a boundary", setup: two, steps: "empty:3"},
 		{name: "truncation of everything at the start", setup: "p t x stop start", steps: "empty:0"},
+		{name: "truncation of everything after a crash", setup: "p p stop start p kill start", steps: "empty:9"},
 		{name: "truncation below the start", setup: two + "delete:4", steps: "empty:1"},
 		{name: "truncation for the object store", replica: tiered, setup: "p | p | p sync evict:1 checkpoint", steps: "remote:9"},
 

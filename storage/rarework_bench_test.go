@@ -118,3 +118,27 @@ func benchTruncation(b *testing.B, batchKB int, replay, whole bool) {
 		}
 	})
 }
+
+// Each deletion of segments rewrites the summaries of the remaining ones, so its cost grows with their number.
+func BenchmarkDeletionOfASegment(b *testing.B) {
+	for _, segments := range []int{10, 10_000} {
+		b.Run(fmt.Sprint(segments), func(b *testing.B) {
+			benchLog(b, Config{SegmentBytes: 1500}, func(t *task.T, l *Log) {
+				add := func(n int) {
+					for range n {
+						must(l.Append(t, 0, logtest.Batch(1, 1000, t.UnixMilli(), idempotent(7, 0, int32(l.LogEndOffset()))), Client))
+					}
+					l.SetHighWatermark(l.LogEndOffset())
+					check(l.Flush(t))
+				}
+				add(segments)
+				for b.Loop() {
+					must(l.DeleteRecords(t, l.LogStartOffset()+1))
+					b.StopTimer()
+					add(1)
+					b.StartTimer()
+				}
+			})
+		})
+	}
+}

@@ -3,6 +3,7 @@ package folder
 import (
 	"bytes"
 	"errors"
+	"slices"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
@@ -122,10 +123,21 @@ func (f *Folder) WithdrawSummaries(t *task.T, gone []*segment.Segment) error {
 	for _, s := range gone {
 		stored = s.WithdrawSummary() || stored
 	}
+
+	// The file can also have a summary that its segment does not know, because recovery has not used it. For example, a
+	// clean stop summarizes the active segment, and the start after a later crash reads that segment instead.
+	path := f.path + "/" + layout.SummariesFile
 	if !stored {
-		return nil
+		b, err := files.Read(t, f.Disk(), path)
+		if err != nil && !errors.Is(err, disk.ErrNotExist) {
+			return err
+		}
+		listed := segment.ParseSummaries(b)
+		if !slices.ContainsFunc(gone, func(s *segment.Segment) bool { return listed[s.Base] != segment.Summary{} }) {
+			return nil
+		}
 	}
-	return checkpoint.Replace(t, f.Disk(), f.path+"/"+layout.SummariesFile, f.liveSummaries())
+	return checkpoint.Replace(t, f.Disk(), path, f.liveSummaries())
 }
 
 // liveSummaries encodes the stored summaries of the segments that the log has now.
