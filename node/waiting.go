@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"time"
 
 	"seedlog/clock/task"
@@ -81,7 +82,7 @@ func (w *waitReporter) current() nodeWaiting {
 	case b == nil:
 		return nodeWaiting{}
 	case w.env.state.stop.IsSet() && b.unfenced.IsSet() && !b.mayShutDown.IsSet() && w.env.cfg.ControlledShutdown:
-		return nodeWaiting{what: "the controller to move leadership away", detail: b.lastFailure()}
+		return nodeWaiting{what: "the controller to move leadership away", detail: cmp.Or(b.lastFailure(), "followers may still be copying")}
 	case w.env.state.stop.IsSet():
 		return nodeWaiting{}
 	}

@@ -32,7 +32,7 @@ func clusterDefs() []*Def {
 		def("controller.quorum.retry.backoff.ms", Int, "20", "How long a member of the quorum pauses after a failed request, in milliseconds.").atLeast(0),
 		def("controller.quorum.voters", List, "", "The static voters of the quorum: id@host:port,..."),
 		def("controller.socket.timeout.ms", Int, "30000", "").noEffect(notImplemented),
-		def("initial.broker.registration.timeout.ms", Int, "60000", "How long a broker tries to register before it gives up, in milliseconds.").atLeast(0),
+		def("initial.broker.registration.timeout.ms", Int, "60000", "How long a broker tries to register while its ID is in use, in milliseconds.").atLeast(0),
 		def("internal.metadata.delete.delay.millis", Long, "60000", "").internal().noEffect(notImplemented),
 		unset("internal.metadata.log.segment.bytes", Int, "").internal().noEffect(notImplemented),
 		def("internal.metadata.max.batch.size.in.bytes", Int, "8388608", "").internal().noEffect(notImplemented),
