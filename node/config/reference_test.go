@@ -55,7 +55,7 @@ func settingsTable(kind string, defs []*Def) string {
 		}
 		status := [...]string{Supported: "works", NoEffect: "no effect", Refused: "refused"}[d.Status]
 		if kind == "Broker" && d.Status == Supported {
-			status += [...]string{brokerRole: " on brokers", controllerRole: " on controllers", bothRoles: " on all nodes"}[readersOf(d.Name)]
+			status += " on " + rolesText(d.Name)
 		}
 		if d.Internal {
 			status += ", hidden"
@@ -65,6 +65,13 @@ func settingsTable(kind string, defs []*Def) string {
 	return fmt.Sprintf("\n## %s settings\n\nWorking: %d. Without effect: %d. Refused: %d.\n\n"+
 		"| Setting | Default | Dynamic | Status | Description |\n|---|---|---|---|---|\n%s",
 		kind, count[Supported], count[NoEffect], count[Refused], &rows)
+}
+
+func rolesText(name string) string {
+	if validatedAgainst.match(name) > 0 {
+		return "brokers; controllers only validate against it"
+	}
+	return [...]string{brokerRole: "brokers", controllerRole: "controllers", bothRoles: "all nodes"}[readersOf(name)]
 }
 
 func defaultCell(d *Def) string {

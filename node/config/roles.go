@@ -58,12 +58,16 @@ var readers = [...]settingNames{
 		"broker.session.timeout.ms", "default.replication.factor", "delegation.token.secret.key", "delete.topic.enable",
 		"fast.failover.enable", "inter.broker.listener.name", "min.insync.replicas", "mirror.patterns", "num.partitions",
 		"partial.failure.timeout.ms", "remote.log.storage.system.enable",
-		// Brokers apply these defaults, and the controller validates a topic's settings against them.
-		"log.cleaner.delete.retention.ms", "log.cleaner.max.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms",
-		"log.cleanup.policy", "log.local.retention.", "log.remote.copy.lag.", "log.retention.bytes", "log.retention.hours",
-		"log.retention.minutes", "log.retention.ms",
-	}, groupLimits()),
+	}, validatedAgainst),
 }
+
+// validatedAgainst lists the defaults and limits that only brokers apply. The controller reads them to validate the
+// settings of a topic or a group.
+var validatedAgainst = slices.Concat(settingNames{
+	"log.cleaner.delete.retention.ms", "log.cleaner.max.compaction.lag.ms", "log.cleaner.min.compaction.lag.ms",
+	"log.cleanup.policy", "log.local.retention.", "log.remote.copy.lag.", "log.retention.bytes", "log.retention.hours",
+	"log.retention.minutes", "log.retention.ms",
+}, groupLimits())
 
 // groupLimits returns the limits against which the controller validates the settings of a group, and the defaults
 // that they limit. The two belong in the same files, because no node starts with a default outside its limits.
@@ -88,6 +92,12 @@ func readersOf(name string) (roles role) {
 		}
 	}
 	return roles
+}
+
+// ControllersRead reports whether name is a supported broker setting that the controller role reads.
+func ControllersRead(name string) bool {
+	d := BrokerDef(name)
+	return d != nil && d.Status == Supported && readersOf(name)&controllerRole != 0
 }
 
 // safeguards are the settings about durability and security that only one role reads. An operator who gives one to

@@ -311,6 +311,7 @@ func (s *State) checkTopicConfig(overrides map[string]string) *apiError {
 }
 
 func (s *State) checkBrokerConfig(a alteration) *apiError {
+	dedicatedController := false
 	if a.resource.Name != "" {
 		id, err := strconv.ParseInt(a.resource.Name, 10, 32)
 		if err != nil {
@@ -319,6 +320,7 @@ func (s *State) checkBrokerConfig(a alteration) *apiError {
 		if !s.knowsNode(int32(id)) {
 			return failf(kerr.BrokerIDNotRegistered, "No broker with id %d found.", id)
 		}
+		dedicatedController = s.image.Broker(int32(id)) == nil
 	}
 	for _, c := range a.changes {
 		if err := s.checkBrokerChange(a, c.Name); err != nil {
@@ -329,6 +331,10 @@ func (s *State) checkBrokerConfig(a alteration) *apiError {
 		}
 		if err := config.CheckDynamicBroker(c.Name, c.Value); err != nil {
 			return failf(kerr.InvalidRequest, "%s", err)
+		}
+		if dedicatedController && !controllerAccepts(c) {
+			return failf(kerr.InvalidRequest, "Controller %s would ignore its own value of %s. "+
+				"Set the cluster-wide default, with seedlog config alter --broker-defaults or kafka-configs --entity-default.", a.resource.Name, c.Name)
 		}
 		if err := s.static.CheckBackup(map[string]string{c.Name: c.Value}); err != nil {
 			return failf(kerr.InvalidConfig, "%s", err)
@@ -352,6 +358,17 @@ func (s *State) checkBrokerConfig(a alteration) *apiError {
 func (s *State) knowsNode(id int32) bool {
 	staticVoter := slices.ContainsFunc(s.static.Voters, func(v config.Voter) bool { return v.ID == id })
 	return staticVoter || s.image.Broker(id) != nil || s.image.Controller(id) != nil
+}
+
+// controllerAccepts reports whether a dedicated controller may have c, a valid setting, as its own. Its listeners
+// use its own settings, but its decisions use the cluster-wide ones, except in [State.uncleanElection].
+// As in Kafka, it stores a setting that no controller reads.
+func controllerAccepts(c meta.ConfigEntry) bool {
+	if c.Name == uncleanElectionName {
+		return isFalse(c.Value)
+	}
+	connectionLimit := strings.Contains(c.Name, "max.connection") // with or without a listener's prefix
+	return connectionLimit || config.IsSecurity(c.Name) || !config.ControllersRead(c.Name)
 }
 
 // checkSecurityScope rejects a TLS or SASL setting as a default for all brokers. Such a setting must name one

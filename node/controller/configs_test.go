@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/config"
 	"seedlog/node/internal/controllertest"
 	"seedlog/node/meta"
 )
@@ -233,4 +234,69 @@ func TestALowerMinISRClearsTheELR(t *testing.T) {
 	w.want("t", "leader=1 isr=[1] elr=[2] last=[] recovering=0")
 	w.alterOps(meta.TopicResource, "t", "set min.insync.replicas=1")
 	w.want("t", "leader=1 isr=[1] elr=[] last=[] recovering=0")
+}
+
+// newDedicatedWorld returns a world whose active controller is node 101, which is not a broker.
+func newDedicatedWorld(t *testing.T, props map[string]string) *world {
+	w := newWorld(t, props)
+	w.state.static.NodeID = 101
+	w.state.static.Voters = []config.Voter{{ID: 101}}
+	return w
+}
+
+func TestADedicatedControllerRefusesOwnSettingsThatItWouldIgnore(t *testing.T) {
+	w := newDedicatedWorld(t, nil)
+	w.start(1)
+	for op, want := range map[string]error{
+		"set unclean.leader.election.enable=true":                     kerr.InvalidRequest,
+		"set auto.replica.rebalance.enable=false":                     kerr.InvalidRequest,
+		"set log.retention.ms=-1":                                     kerr.InvalidRequest,
+		"set leader.replication.throttled.rate=1000":                  nil,
+		"set unclean.leader.election.enable=false":                    nil,
+		"set max.connections.per.ip=50":                               nil,
+		"set listener.name.controller.max.connection.creation.rate=9": nil,
+		"set listener.name.controller.ssl.keystore.location=new.pem":  nil,
+		"set num.io.threads=9":                                        nil,
+		"delete log.retention.ms":                                     nil,
+	} {
+		r := w.alterOps(meta.BrokerResource, "101", op)
+		if got := kerr.ErrorForCode(r.ErrorCode); got != want {
+			t.Errorf("%s: got %v, want %v", op, got, want)
+		} else if want != nil && !strings.Contains(*r.ErrorMessage, "--broker-defaults") {
+			t.Errorf("%s: no remedy in %q", op, *r.ErrorMessage)
+		}
+		if code := w.alterOps(meta.BrokerResource, "1", op).ErrorCode; code != 0 {
+			t.Errorf("%s for a broker: %v", op, kerr.ErrorForCode(code))
+		}
+	}
+}
+
+func TestAControllersOwnSettingForbidsUncleanElections(t *testing.T) {
+	for _, allow := range []func(*world){
+		func(w *world) { w.configure("t", uncleanElectionName, "true") },
+		func(w *world) { w.alterOps(meta.BrokerResource, "101", "delete "+uncleanElectionName) },
+	} {
+		w := newDedicatedWorld(t, map[string]string{uncleanElectionName: "true"})
+		w.start(2)
+		w.create("t", 1, 2)
+		w.alterOps(meta.BrokerResource, "101", "set "+uncleanElectionName+"=false")
+		w.propose(1)
+		w.fence(1)
+		w.configure("", uncleanElectionName, "true")
+		w.want("t", "leader=-1 isr=[] elr=[1] last=[1] recovering=0")
+		allow(w)
+		w.want("t", "leader=2 isr=[2] elr=[] last=[] recovering=1")
+	}
+}
+
+func TestACombinedNodesOwnSettingAllowsNoUncleanElection(t *testing.T) {
+	w := newWorld(t, map[string]string{"node.id": "2"})
+	w.start(2)
+	w.create("t", 1, 2)
+	if code := w.alterOps(meta.BrokerResource, "2", "set "+uncleanElectionName+"=true").ErrorCode; code != 0 {
+		t.Fatal(kerr.ErrorForCode(code))
+	}
+	w.propose(1)
+	w.fence(1)
+	w.want("t", "leader=-1 isr=[] elr=[1] last=[1] recovering=0")
 }

@@ -260,12 +260,23 @@ func (s *State) minISR(topic string) int {
 }
 
 // uncleanElection is the topic's unclean.leader.election.enable.
+//
+// Kafka ranks the active controller's own dynamic value between the topic's and the cluster-wide one. Here that
+// value can only forbid the elections. Releases up to 0.8.0 stored it for combined nodes and ignored it, so a
+// forgotten "true" would begin to lose records after an upgrade.
 func (s *State) uncleanElection(topic string) bool {
+	_, topicDecides := s.image.Config(meta.TopicResource, topic).Get(uncleanElectionName)
+	own, _ := s.image.Config(meta.BrokerResource, decimal(s.static.NodeID)).Get(uncleanElectionName)
+	if !topicDecides && isFalse(own) {
+		return false
+	}
 	if v, ok := s.setting(topic, uncleanElectionName); ok {
 		return strings.EqualFold(strings.TrimSpace(v), "true")
 	}
 	return s.defaults.UncleanLeaderElection
 }
+
+func isFalse(value string) bool { return strings.EqualFold(strings.TrimSpace(value), "false") }
 
 // setting returns a topic's override of a setting, or else the cluster-wide broker setting of the same name.
 func (s *State) setting(topic, name string) (string, bool) {
