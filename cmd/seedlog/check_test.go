@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -136,5 +137,32 @@ func TestTheCheckNamesWhatACLsHide(t *testing.T) {
 	out, _, _ := runSeedlog(t, "", "cluster", "check", "--command-config", alice)
 	if strings.Contains(out, "UNCHECKED") || !strings.Contains(out, "[hidden listed readable]") {
 		t.Error(out)
+	}
+}
+
+func TestTheCheckFindsAControllerWithoutTheAuthorizer(t *testing.T) {
+	t.Parallel()
+	for name, authorizer := range map[string]string{"without": "", "with": config.StandardAuthorizer} {
+		t.Run(name, func(t *testing.T) {
+			port := freePorts(t, 2)
+			controller := fmt.Sprint("127.0.0.1:", port)
+			broker := fmt.Sprint("127.0.0.1:", port+1)
+			start := func(addr string, settings ...string) {
+				n := &securedNode{t: t, dir: t.TempDir()}
+				data := filepath.Join(n.dir, "data")
+				file := n.file("server.properties", append(settings, "log.dirs="+data, "super.users=User:ANONYMOUS",
+					"controller.listener.names=CONTROLLER", "controller.quorum.voters=101@"+controller)...)
+				mustRunSeedlog(t, "storage", "format", "--config", file, "--cluster-id", aCluster)
+				n.serve(addr, data, seedlogCommand(context.Background(), t, "start", file))
+			}
+			start(controller, "node.id=101", "process.roles=controller", "listeners=CONTROLLER://"+controller, "authorizer.class.name="+authorizer)
+			start(broker, "node.id=1", "process.roles=broker", "listeners=PLAINTEXT://"+broker, "authorizer.class.name="+config.StandardAuthorizer)
+
+			eventually(t, "the check judges the controller", func() bool {
+				out, _, _ := runSeedlog(t, "", "cluster", "check", "-b", broker)
+				complete := strings.Contains(out, "controller-settings") && !strings.Contains(out, "UNCHECKED")
+				return complete && strings.Contains(out, "controller-authorizer") == (authorizer == "")
+			})
+		})
 	}
 }

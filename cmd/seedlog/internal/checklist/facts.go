@@ -18,6 +18,8 @@ type Facts struct {
 	// Voters and Features are nil if they are unknown.
 	Voters   []int32
 	Features Features
+	// ControllerLacksAuthorizer means that the active controller has said so, although a broker has an authorizer.
+	ControllerLacksAuthorizer bool
 	// Gaps must explain every fact that is unknown.
 	Gaps []Gap
 }

@@ -77,9 +77,9 @@ func (c *checker) elrMayLowerMinISR() bool {
 	return !insufficient && c.highest(minISR) > 0 && (own || len(c.dedicatedControllers()) > 0)
 }
 
-func (c *checker) dedicatedControllers() []int32 {
-	return slices.DeleteFunc(slices.Clone(c.Voters), func(id int32) bool {
-		return slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.ID == id })
+func (f *Facts) dedicatedControllers() []int32 {
+	return slices.DeleteFunc(slices.Clone(f.Voters), func(id int32) bool {
+		return slices.ContainsFunc(f.Brokers, func(b Broker) bool { return b.ID == id })
 	})
 }
 

@@ -65,4 +65,17 @@ func (c *checker) adviseOnListeners() {
 		Remedy: "Set authorizer.class.name=" + config.StandardAuthorizer +
 			" and super.users on every node, grant access with `seedlog acl add`, and leave allow.everyone.if.no.acl.found false.",
 	})
+	if c.ControllerLacksAuthorizer {
+		c.add(Finding{
+			Check: "controller-authorizer", Level: Advice,
+			Message: "The active controller has no authorizer, so a user without ACLs can change topics, settings and SCRAM credentials",
+			Remedy:  "Copy authorizer.class.name and super.users to every controller's file, and restart one at a time. super.users must include all nodes.",
+		})
+	}
+}
+
+// NeedsAuthorizerProbe reports whether brokers enforce ACLs while a controller's file cannot be read.
+func (f *Facts) NeedsAuthorizerProbe() bool {
+	enforcing := f.brokersWhere(func(b Broker) bool { return !b.Settings.is("authorizer.class.name", "") })
+	return len(enforcing) > 0 && len(f.dedicatedControllers()) > 0
 }

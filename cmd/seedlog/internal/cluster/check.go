@@ -34,7 +34,12 @@ quorum does not change the exit code. The command changes nothing, and works wit
 				if err != nil {
 					return err
 				}
-				report := survey.Check(ctx, cl)
+				facts := survey.readFacts(ctx, cl)
+				// Survey.Check leaves out this probe, because the console sends only requests that read.
+				if facts.NeedsAuthorizerProbe() {
+					facts.ControllerLacksAuthorizer = controllerLacksAuthorizer(ctx, cl)
+				}
+				report := checklist.Evaluate(facts)
 				if err := ctx.Err(); err != nil {
 					return err
 				}

@@ -19,6 +19,10 @@ import (
 // Check reads the remaining facts for `cluster check`, and evaluates them. It sends three requests to each
 // broker, and one for every 500 topics. Its client must meet the same condition as that of Finish.
 func (s *Survey) Check(ctx context.Context, cl *kgo.Client) checklist.Report {
+	return checklist.Evaluate(s.readFacts(ctx, cl))
+}
+
+func (s *Survey) readFacts(ctx context.Context, cl *kgo.Client) *checklist.Facts {
 	r := factReader{State: s.state, facts: checklist.Facts{Connection: s.state.connection, ClusterID: s.ClusterID, Features: s.state.levels}}
 	if s.Quorum != nil {
 		r.facts.Voters = s.Quorum.voters()
@@ -29,7 +33,25 @@ func (s *Survey) Check(ctx context.Context, cl *kgo.Client) checklist.Report {
 	}
 	r.addTopics(ctx, cl)
 	r.addBrokers(ctx, cl)
-	return checklist.Evaluate(&r.facts)
+	return &r.facts
+}
+
+// controllerLacksAuthorizer reports whether the active controller refuses ACL changes with SECURITY_DISABLED. A
+// broker answers DescribeAcls itself, so the probe is a DeleteAcls request. Its filter cannot match, because an ACL
+// on the cluster must have the name kafka-cluster.
+//
+// The probe needs no permission: a denial shows that there is an authorizer. A failed probe is no gap, because it
+// serves only advice, and the report says anyway that the controllers' files are not checked.
+func controllerLacksAuthorizer(ctx context.Context, cl *kgo.Client) bool {
+	ctx, cancel := context.WithTimeout(ctx, cli.BrokerTimeout)
+	defer cancel()
+	req := kmsg.NewPtrDeleteACLsRequest()
+	req.Filters = []kmsg.DeleteACLsRequestFilter{{
+		ResourceType: kmsg.ACLResourceTypeCluster, ResourceName: new("seedlog-cluster-check"), ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+		Principal: new("User:seedlog-cluster-check"), Operation: kmsg.ACLOperationDescribe, PermissionType: kmsg.ACLPermissionTypeAllow,
+	}}
+	resp, err := req.RequestWith(ctx, cl)
+	return err == nil && len(resp.Results) == 1 && resp.Results[0].ErrorCode == kerr.SecurityDisabled.Code
 }
 
 type factReader struct {
