@@ -6,6 +6,7 @@
 package absence
 
 import (
+	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -67,10 +68,14 @@ func Run(r *harness.Run) {
 		w.settle()
 
 		for round := 0; round < 3 && !w.Failed; round++ {
-			w.takeSteps(rng.IntN(3))
+			if rng.IntN(3) == 0 {
+				w.changeLog()
+			}
 			w.leave()
-			w.commit()
-			w.takeSteps(2 + rng.IntN(12))
+			for more := true; more && !w.Failed; more = rng.IntN(3) == 0 {
+				w.changeLog()
+				w.restartSome()
+			}
 			w.comeBack()
 		}
 	})
@@ -78,7 +83,7 @@ func Run(r *harness.Run) {
 
 func (w *walk) createTopic() {
 	configs := [][2]string{
-		{"internal.segment.bytes", fmt.Sprint(harness.LogUniform[int64](w.rng, 100, 400))},
+		{"internal.segment.bytes", fmt.Sprint(harness.LogUniform[int64](w.rng, 100, 2000))},
 		{"segment.index.bytes", "4096"},
 	}
 	if w.compacted {
@@ -88,10 +93,16 @@ func (w *walk) createTopic() {
 	w.topic = w.ReplicatedTopic("users", brokers, configs...)
 }
 
-func (w *walk) takeSteps(n int) {
-	steps := []func(){w.commit, w.commit, w.deleteRecords, w.deleteRecords, w.idle, w.roll, w.roll}
-	for ; n > 0 && !w.Failed; n-- {
-		steps[w.rng.IntN(len(steps))]()
+// changeLog usually writes records, and then takes some of the steps in a random order.
+func (w *walk) changeLog() {
+	if w.rng.IntN(5) > 0 {
+		w.commit()
+	}
+	steps := []func(){w.commit, w.deleteRecords, w.idle}
+	for _, i := range w.rng.Perm(len(steps)) {
+		if !w.Failed && w.rng.IntN(4) > 0 {
+			steps[i]()
+		}
 	}
 }
 
@@ -107,6 +118,7 @@ func (w *walk) settle() {
 	w.AwaitISR(w.topic, len(w.present()))
 	for _, id := range w.present() {
 		w.check(id)
+		w.checkSummaries(w.Node(id))
 	}
 }
 
@@ -123,7 +135,7 @@ func (w *walk) leave() {
 	w.absentEnd = int64(len(w.committed))
 	if w.absent == w.leader() {
 		w.Disconnect(w.absent, w.present()...)
-		w.absentEnd += int64(len(w.produce(1, w.rng.IntN(8))))
+		w.absentEnd += int64(len(w.produce(1, w.rng.IntN(10))))
 	}
 	w.NoteFault(w.Node(w.absent).Name, "leaves with a log that ends at %d", w.absentEnd)
 	w.Kill(w.absent)
@@ -137,7 +149,7 @@ func (w *walk) comeBack() {
 	w.settle()
 }
 
-func (w *walk) commit() { w.committed = append(w.committed, w.produce(-1, 1+w.rng.IntN(10))...) }
+func (w *walk) commit() { w.committed = append(w.committed, w.produce(-1, 1+w.rng.IntN(20))...) }
 
 // produce writes one batch for each of n records.
 func (w *walk) produce(acks int16, n int) (written []entry) {
@@ -161,42 +173,58 @@ func (w *walk) deleteRecords() {
 	end := int64(len(w.committed))
 	offset := w.start + w.rng.Int64N(end-w.start+1)
 	if w.absent != 0 && w.rng.IntN(3) > 0 {
-		offset = w.absentEnd + 1 - w.rng.Int64N(4)
+		offset = w.absentEnd + 1 - w.rng.Int64N(5)
 	}
 	w.start = min(max(offset, w.start), end)
 	w.ClientAt(w.leader(), "delete records", func(t *task.T, p *client.Plain) {
 		w.ExpectCode(w.DeleteRecords(t, p, w.topic, w.start), nil, "DeleteRecords")
 	})
+	w.settle()
 }
 
 // idle gives the cleaner time to compact the whole log.
 func (w *walk) idle() { w.Wait(3 * compactionLag) }
 
-// roll restarts the running brokers in a random order, and sometimes ends early.
-func (w *walk) roll() {
+// restartSome makes up to three rolling restarts. Most brokers of a roll suffer the same loss, as when an operator
+// replaces all disks or runs one faulty script everywhere.
+func (w *walk) restartSome() {
+	losses := []func(*harness.Server){w.loseReplica, w.loseFiles, w.loseFiles}
 	present := w.present()
-	for _, i := range w.rng.Perm(len(present)) {
-		w.restart(w.Node(present[i]))
-		if w.Failed || w.rng.IntN(4) == 0 {
-			return
+	for _, i := range w.rng.Perm(len(losses)) {
+		if w.rng.IntN(4) == 0 {
+			continue
+		}
+		for _, b := range w.rng.Perm(len(present)) {
+			if !w.Failed && w.rng.IntN(8) > 0 {
+				w.restart(w.Node(present[b]), losses[i])
+			}
 		}
 	}
 }
 
-// restart stops and starts a broker, which may lose its replica or files that it can rebuild.
-func (w *walk) restart(s *harness.Server) {
-	if !w.Stop(s.ID) {
+func (w *walk) loseReplica(s *harness.Server) {
+	w.NoteFault(s.Name, "loses its replica")
+	w.Monitor.FolderRemoved(s.Node, folder)
+	s.Disk.RemoveFolder(folder)
+	w.CountFault("lost-replica", true)
+}
+
+func (w *walk) loseFiles(s *harness.Server) { fault.LoseDerivedFiles(w.Run, s, w.rng, true) }
+
+// restart stops a broker or cuts its power, and starts it again.
+func (w *walk) restart(s *harness.Server, lose func(*harness.Server)) {
+	if w.rng.IntN(3) == 0 {
+		w.PowerOff(s.ID)
+		w.AwaitISR(w.topic, len(w.present())-1)
+	} else {
+		w.Stop(s.ID)
+	}
+	if w.Failed {
 		return
 	}
 
-	switch w.rng.IntN(6) {
-	case 0:
-		w.NoteFault(s.Name, "loses its replica")
-		w.Monitor.FolderRemoved(s.Node, folder)
-		s.Disk.RemoveFolder(folder)
-		w.CountFault("lost-replica", true)
-	case 1, 2, 3, 4:
-		fault.LoseDerivedFiles(w.Run, s, w.rng, true)
+	if w.rng.IntN(8) > 0 {
+		lose(s)
 	}
 	w.Start(s.ID)
 	w.settle()
@@ -214,6 +242,19 @@ func (w *walk) check(id int32) {
 		}
 		replaced := slices.ContainsFunc(w.committed[offset+1:], func(e entry) bool { return e.key == want.key })
 		w.Must(w.compacted && replaced, checker.AckedRecordsStay, "node %d lacks %v at offset %d", id, want, offset)
+	}
+}
+
+// checkSummaries checks that no summary outlasts the deletion of its segment. A start without checkpoints would take that
+// segment for lost, but few starts lack just those files. docs/formats/recovery.md has the rule and the file's layout.
+func (w *walk) checkSummaries(s *harness.Server) {
+	const summaryBytes = 68
+	segments := s.Recovery.ParseLogs(folder).Segments
+	file, _ := s.Disk.ReadDurable(folder + "/segment-summaries")
+	for ; len(file) >= summaryBytes && len(segments) > 0; file = file[summaryBytes:] {
+		base := int64(binary.BigEndian.Uint64(file))
+		deleted := base < segments[0].Base && segments[0].Base <= w.start
+		w.Must(!deleted, checker.RecoveryKeepsPrefix, "%s still has the summary of the deleted segment %d", s.Name, base)
 	}
 }
 
