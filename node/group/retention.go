@@ -2,6 +2,7 @@ package group
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -43,6 +44,8 @@ type sweep struct {
 	offsets int
 	groups  []*group
 	limit   int // replaces sweepMax unless it is 0
+
+	lastGroup string // the group of the last record
 }
 
 func (w *sweep) full() bool {
@@ -52,6 +55,7 @@ func (w *sweep) full() bool {
 func (w *sweep) offset(k OffsetKey) {
 	w.add(offsetTombstone(k))
 	w.offsets++
+	w.lastGroup = k.Group
 }
 
 func (w *sweep) group(g *group) {
@@ -59,6 +63,7 @@ func (w *sweep) group(g *group) {
 		w.add(r)
 	}
 	w.groups = append(w.groups, g)
+	w.lastGroup = g.id
 }
 
 func (w *sweep) add(r Record) {
@@ -119,16 +124,23 @@ func (s *Shard) sweepRefused(w *sweep, code int16) {
 		s.dropUnused(g)
 	}
 
-	switch {
-	case w.limit != 1:
+	e := &s.expiry
+	if w.limit != 1 {
 		// The pass begins again with smaller batches.
 		size := min(len(w.records), cmp.Or(w.limit, sweepMax))
-		s.expiry = expiryPass{at: s.now.Mono, limit: max(size/2, 1)}
+		*e = expiryPass{at: s.now.Mono, limit: max(size/2, 1)}
 		s.setTimer(TimerKey{Kind: TimerRetention}, s.now.Mono)
-	case len(s.obsolete) > 0:
-		// No batch is smaller, so the pass skips this tombstone. It has moved past an expired offset already, but an offset of
-		// a deleted topic is still first in its queue.
-		s.obsolete = s.obsolete[1:]
+		return
+	}
+
+	// No batch is smaller, so this pass skips the group.
+	s.obsolete = slices.DeleteFunc(s.obsolete, func(o obsoleteOffset) bool { return o.key.Group == w.lastGroup })
+	if len(e.groups) > 0 && e.groups[0] == w.lastGroup {
+		e.groups = e.groups[1:]
+		e.expired = nil
+		if len(e.groups) == 0 { // otherwise the next step would begin the same pass again
+			s.scheduleRetention()
+		}
 	}
 }
 
@@ -152,6 +164,9 @@ func (s *Shard) sweepGroup(g *group, w *sweep) (finished bool) {
 	}
 	abandoned := left+len(g.open) == 0 && g.empty() && len(g.pendingJoin) == 0
 	if abandoned && g.needsTombstone() && g.commitsOffsets() {
+		if w.full() {
+			return false
+		}
 		w.group(g)
 	}
 	return true

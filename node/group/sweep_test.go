@@ -57,11 +57,16 @@ func TestSweepsOfManyBatchesDeleteExactlyTheirOffsets(t *testing.T) {
 }
 
 func TestExpiryFitsALoweredMaxMessageBytes(t *testing.T) {
+	for _, letter := range []string{"a", "z"} { // the group that fits no batch comes first or last
+		t.Run(letter, func(t *testing.T) { expireBeside(t, strings.Repeat(letter, 300)) })
+	}
+}
+
+func expireBeside(t *testing.T, tooLong string) {
 	cfg := group.DefaultConfig()
 	cfg.OffsetsRetentionMs = time.Hour.Milliseconds()
 	h := newHost(t, cfg)
-	tooLong := strings.Repeat("a", 300)
-	for _, id := range []string{tooLong, "b", "c"} {
+	for _, id := range []string{tooLong, strings.Repeat("b", 150), "c"} {
 		h.commitMany(id, "deleted", 2)
 		h.commitMany(id, "expired", 20)
 	}
@@ -78,7 +83,7 @@ func TestExpiryFitsALoweredMaxMessageBytes(t *testing.T) {
 	h.MaxBytes = 0
 	written := len(h.Log)
 	h.Advance(time.Hour)
-	if got, want := len(h.Log)-written, 22; got != want || len(h.Shard.Readers()) > 0 {
-		t.Errorf("without the limit, %d tombstones are written, want one for each of the %d offsets that were left", got, want)
+	if got, want := len(h.Log)-written, 22+1; got != want || len(h.Shard.Readers()) > 0 {
+		t.Errorf("without the limit, %d tombstones are written, want %d for the group that was left and its offsets", got, want)
 	}
 }
