@@ -266,7 +266,7 @@ func (w *walk) read(id int32) map[int64]entry {
 		for next := w.start; next < int64(len(w.committed)) && !w.Failed; {
 			f, err := p.Fetch(t, w.topic, 0, 11, next, -1)
 			if len(f.Batches) == 0 {
-				w.Must(err == nil && t.Now() < until, checker.StepsSucceed, "node %d has no batch at offset %d: %s (%v)", id, next, client.CodeName(f.Code), err)
+				w.Must(err == nil && t.Now() < until, checker.StepsSucceed, "node %d has no batch at %d: %s (%v)", id, next, client.CodeName(f.Code), err)
 				t.Sleep(t.Now().Add(100 * time.Millisecond))
 			}
 			for _, b := range f.Batches {
