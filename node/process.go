@@ -232,8 +232,8 @@ func (p *process) stop(t *task.T, clean bool) error {
 	if cleanBroker {
 		return p.dirs.closeClean(t, p.broker.lifecycle.epoch.Load())
 	}
-	if p.broker != nil && p.broker.startup.keepsMarkers() {
-		return p.dirs.closeUnloaded(t)
+	if p.broker != nil {
+		return p.broker.startup.closeDirs(t, p.dirs)
 	}
 	return p.dirs.close(t)
 }

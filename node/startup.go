@@ -27,7 +27,8 @@ type startup struct {
 	lifecycle   *brokerLifecycle
 	metadataLog *storage.Log
 	wasClean    bool
-	giveUpAt    clock.Instant // 0 until a stop is requested
+
+	stoppedAt, giveUpAt clock.Instant // 0 until a stop interrupts the start after a clean shutdown
 }
 
 func newStartup(s *services, lifecycle *brokerLifecycle) *startup {
@@ -43,6 +44,7 @@ func (s *startup) await(t *task.T, done func() bool) error {
 	}
 
 	if s.giveUpAt == 0 {
+		s.stoppedAt = t.Now()
 		s.giveUpAt = t.Deadline(startGrace)
 	}
 	if err := s.state.awaitDespiteStop(t, t.Deadline(contactGrace), s.reachedControllers); err != nil {
@@ -57,7 +59,20 @@ func (s *startup) reachedControllers() bool {
 	return s.lifecycle.epoch.Load() >= 0 || s.metadataLog.LogEndOffset() != s.lifecycle.metadataEnd
 }
 
-// keepsMarkers reports whether the markers of the last shutdown still hold. The node's tasks must have ended.
-func (s *startup) keepsMarkers() bool {
-	return s.wasClean && s.state.failure() == nil && !s.state.loaded.IsSet() && !s.reachedControllers()
+// closeDirs closes the directories of a broker that has failed, or has not finished its start. The node's tasks must have ended.
+func (s *startup) closeDirs(t *task.T, dirs *logDirs) error {
+	epoch := s.lifecycle.epoch.Load()
+	loaded := s.state.loaded.IsSet()
+	switch {
+	case s.giveUpAt == 0 || s.state.failure() != nil: // the broker has failed, or its last shutdown was not clean either
+		return dirs.close(t)
+	case loaded && epoch >= 0: // it has only waited to be unfenced
+		return dirs.closeClean(t, epoch)
+	case !loaded && !s.reachedControllers():
+		return dirs.closeUnloaded(t)
+	}
+
+	const risk = "the broker stops without it, which counts as a crash"
+	s.lifecycle.env.Events.Emit(nodeWaiting{what: "the registration to complete", waited: t.Now().Sub(s.stoppedAt), detail: risk})
+	return dirs.close(t)
 }
