@@ -83,7 +83,7 @@ func expireBeside(t *testing.T, tooLong string) {
 	h.MaxBytes = 0
 	written := len(h.Log)
 	h.Advance(time.Hour)
-	if got, want := len(h.Log)-written, 22+1; got != want || len(h.Shard.Readers()) > 0 {
-		t.Errorf("without the limit, %d tombstones are written, want %d for the group that was left and its offsets", got, want)
+	if got, want := len(h.Log)-written, 22; got != want || len(h.Shard.Readers()) > 0 {
+		t.Errorf("without the limit, %d tombstones are written, want one for each of the %d offsets that were left", got, want)
 	}
 }
