@@ -7,6 +7,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/segment"
 	"seedlog/storage/producer"
@@ -144,6 +145,12 @@ func (d *Dir) closeClean(t *task.T, brokerEpoch int64, epochsOf func([]*Log) las
 	all := d.Logs()
 	logs := slices.DeleteFunc(all, func(l *Log) bool { return l.ownErr() != nil })
 	corrupt := len(logs) < len(all)
+
+	// The new checkpoints hide a lost tail from the next start. If the controller does not know of the loss yet, the marker
+	// must not assure it that the broker has all its records.
+	if slices.ContainsFunc(logs, hasUntoldLoss) {
+		brokerEpoch = checkpoint.NoBrokerEpoch
+	}
 	if err == nil {
 		err = d.closeLogs(t, logs)
 	}
@@ -159,6 +166,12 @@ func (d *Dir) closeClean(t *task.T, brokerEpoch int64, epochsOf func([]*Log) las
 		err = writeCleanMarker(t, d.env.Disk, d.path, brokerEpoch, !hasMetadata)
 	}
 	return errors.Join(err, d.release(t))
+}
+
+func hasUntoldLoss(l *Log) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lossUntold
 }
 
 // Close closes the directory without flushing or writing the clean-shutdown marker. The next startup runs

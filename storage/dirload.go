@@ -44,6 +44,7 @@ func (d *Dir) Load(t *task.T, cfgOf func(topic string, id checkpoint.UUID) Confi
 		return nil, d.fault(t, err)
 	}
 	for _, l := range logs {
+		l.lossUntold = l.lostTail // no other task has the log yet
 		if err := d.add(t, l); err != nil {
 			return nil, err
 		}
@@ -320,6 +321,7 @@ func (l *Log) LostTail() bool {
 // replica.
 func (l *Log) AcceptLostTail(t *task.T) error {
 	l.mu.Lock()
+	l.lossUntold = false
 	stored := l.storedPoint.dir != nil
 	l.mu.Unlock()
 	if stored {

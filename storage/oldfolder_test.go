@@ -58,3 +58,17 @@ func TestACleanStopCountsOnlyWithItsRecoveryPoints(t *testing.T) {
 		m.load(Config{}, func(_ *task.T, l *Log) { expect("the epoch with "+points, l.Dir().PreviousBrokerEpoch(), want) })
 	}
 }
+
+func TestACleanStopDoesNotHideALostTail(t *testing.T) {
+	write := func(t *task.T, l *Log) { sealKeyed(t, l, "a=1") }
+	for accepted, want := range map[bool]int64{true: 2, false: -1} {
+		m := withOldFolder(t, Config{}, write, write)
+		m.load(Config{}, func(t *task.T, l *Log) {
+			if accepted {
+				check(l.AcceptLostTail(t))
+			}
+			check(l.Dir().CloseClean(t, 2))
+		})
+		m.load(Config{}, func(_ *task.T, l *Log) { expect("the previous broker epoch", l.Dir().PreviousBrokerEpoch(), want) })
+	}
+}

@@ -78,6 +78,7 @@ type serviceState struct {
 	unloaded   bool // the log is offline because its recovery met damage; see Unloaded
 	unclean    bool // the log was recovered after an unclean shutdown; see WasUnclean
 	lostTail   bool // loading found durable records missing from the log's end; see LostTail
+	lossUntold bool // Dir.Load has found such a loss, and AcceptLostTail has not been called
 }
 
 // cleanupState is a log's state for retention and compaction.
