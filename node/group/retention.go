@@ -2,7 +2,6 @@ package group
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -133,8 +132,13 @@ func (s *Shard) sweepRefused(w *sweep, code int16) {
 		return
 	}
 
-	// No batch is smaller, so this pass skips the group.
-	s.obsolete = slices.DeleteFunc(s.obsolete, func(o obsoleteOffset) bool { return o.key.Group == w.lastGroup })
+	// No batch is smaller. The offsets of deleted topics are swept first, and such an offset now stays until it expires.
+	if len(s.obsolete) > 0 {
+		s.obsolete = s.obsolete[1:]
+		return
+	}
+
+	// This pass skips the rest of the group.
 	if len(e.groups) > 0 && e.groups[0] == w.lastGroup {
 		e.groups = e.groups[1:]
 		e.expired = nil
