@@ -24,7 +24,7 @@ import (
 var withoutModel = map[string][]string{
 	"formats and settings, which keep no state of a protocol": words(`
 		storage/record storage/record/internal/gunzip storage/index node/meta node/config node/event node/sasl node/health
-		node/mirror node/internal/mirroring/link
+		node/mirror node/internal/mirroring/link node/internal/clientmetrics
 		node/internal/backup/catalog/... node/internal/tiering/remotelog node/internal/logs/batchtrim node/internal/rpc/... node/internal/tagged`),
 	"they judge runs, and are no part of the broker":           words(`checker/...`),
 	"each rule is one comparison, which a model would repeat":  words(`storage/destroy`),
