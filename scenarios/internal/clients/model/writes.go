@@ -42,6 +42,12 @@ type written struct {
 	by     *conn
 }
 
+// mayHaveCopyAt reports whether an earlier attempt may have stored the batch at an offset. As in Kafka, a retry is stored
+// again only if its producer has expired since that attempt.
+func (b written) mayHaveCopyAt(offset int64, expiredBetween func(from, to int64) bool) bool {
+	return 0 <= offset && offset < b.offset && expiredBetween(offset, b.offset)
+}
+
 // CheckWrites produces with sequences and epochs near their limits. It mixes in retries, gaps, stale epochs
 // and invalid batches. The topic's max.message.bytes must equal topic.MaxBatchBytes.
 func (c *Client) CheckWrites(topic *client.Topic) {
@@ -178,6 +184,11 @@ func (w *writer) overtake() {
 func (w *writer) resend(back int) {
 	old := w.acked[len(w.acked)-1-back]
 	code, offset := w.produce(old.bytes)
+	expired := func(from, to int64) bool { return w.Run.ExpiredBetween(w.topic.Name+"-0", from, to) }
+	if code == 0 && old.mayHaveCopyAt(offset, expired) && w.Rec.Excuse(checker.ModelWrites, checker.ExpiredProducer) {
+		return
+	}
+
 	mayBeGone := old.offset < w.deletedBelow || w.Run.Tiers != nil
 	unproven := back >= 5 && mayBeGone && is(code, kerr.OutOfOrderSequenceNumber)
 	if (code == 0 && offset != old.offset) || (code > 0 && !unproven && w.knowsProducer()) {
