@@ -132,7 +132,7 @@ func (s *Shard) sweepRefused(w *sweep, code int16) {
 		return
 	}
 
-	// No batch is smaller. The offsets of deleted topics are swept first, and such an offset now stays until it expires.
+	// No batch is smaller. The offsets of deleted topics are swept first, and such an offset is left to later passes.
 	if len(s.obsolete) > 0 {
 		s.obsolete = s.obsolete[1:]
 		return
