@@ -11,6 +11,9 @@ import (
 
 // Copy is the history of a mirror's partition, before and after its promotion.
 type Copy struct {
+	// LeaderEpoch is the partition's last leader epoch in which it was copying. The caller keeps it up to date.
+	LeaderEpoch int32
+
 	verdict *checker.Verdict
 	source  *Source
 	// failed holds the invariants that have been reported as violated. Each is reported only once, because further
@@ -21,6 +24,8 @@ type Copy struct {
 	records []*record
 	end     int64
 	open    transactions
+	// epochs has the first committed offset of each leader epoch.
+	epochs []epochStart
 	// deletedBelow is the highest offset in a DeleteRecords request to the promoted mirror; see [Copy.Delete].
 	deletedBelow int64
 	// last is the source's record that was copied last, or nil.
@@ -31,6 +36,21 @@ type Copy struct {
 	promoting, promoted int32
 	// forced has the source's IDs of the producers whose transactions the promotion has aborted.
 	forced []int64
+}
+
+type epochStart struct {
+	epoch  int32
+	offset int64
+}
+
+// epochBefore returns the leader epoch of the last batch below an offset, or 0.
+func (c *Copy) epochBefore(offset int64) int32 {
+	for _, e := range slices.Backward(c.epochs) {
+		if e.offset < offset {
+			return e.epoch
+		}
+	}
+	return 0
 }
 
 func newCopy(v *checker.Verdict, s *Source) *Copy {
@@ -52,6 +72,9 @@ func (c *Copy) Commit(b logfile.Batch) {
 	records, err := decode(b)
 	if err != nil {
 		c.fail(checker.CopiesEqual, "the mirror's batch at offset %d is invalid: %v", b.Base, err)
+	}
+	if b.Epoch > c.epochBefore(b.Base) {
+		c.epochs = append(c.epochs, epochStart{b.Epoch, b.Base})
 	}
 	c.verdict.Count(checker.MirroredRecords, len(records))
 	for _, r := range records {

@@ -139,8 +139,10 @@ func (c *Checker) checkCopiedOffset(key offsetKey, v *kmsg.OffsetCommitValue) {
 	raised := mirror.promoting != math.MaxInt32 && v.Offset <= mirror.source.DeletedBelow && g.copied[key] < v.Offset
 	g.copied[key] = v.Offset
 	switch local := g.local[key]; {
-	case v.LeaderEpoch != -1:
-		fail("has the leader epoch %d", v.LeaderEpoch)
+	case v.LeaderEpoch > mirror.LeaderEpoch:
+		fail("has the leader epoch %d, for which a consumer waits in epoch %d", v.LeaderEpoch, mirror.LeaderEpoch)
+	case !raised && max(v.LeaderEpoch, 0) < mirror.epochBefore(v.Offset):
+		fail("has the leader epoch %d, although leaders before epoch %d lack that offset", v.LeaderEpoch, mirror.epochBefore(v.Offset))
 	case raised:
 		g.raised = append(g.raised, contract.Op{Kind: contract.Commit, Client: "promotion", Group: key.group, Partition: mirror.source.name, Offset: v.Offset})
 	case v.Offset > highest:

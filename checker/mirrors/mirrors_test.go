@@ -147,6 +147,20 @@ func TestCopiedOffsetsAreChecked(t *testing.T) {
 	valid := groupOffset(2, -1, true)
 	check(t, "valid", "", upTo(3), func(f fixture) { f.stores(groupOffset(1, 0, false), valid) })
 	check(t, "epoch", checker.CopiedOffsetsSafe, upTo(3), func(f fixture) { f.stores(groupOffset(2, 7, true)) })
+	afterElection := func(offset int64, epoch int32) func(fixture) {
+		return func(f fixture) {
+			f.promoting, f.promoted = 5, 6
+			f.LeaderEpoch = 4
+			e := sourceEntries[1]
+			e.producer += 100
+			f.Commit(e.at(1, 3))
+			f.stores(groupOffset(offset, epoch, true))
+		}
+	}
+	check(t, "own epoch", "", upTo(1), afterElection(2, 4))
+	check(t, "no epoch before an election", "", upTo(1), afterElection(1, -1))
+	check(t, "no epoch after an election", checker.CopiedOffsetsSafe, upTo(1), afterElection(2, -1))
+	check(t, "deposed leader's epoch", checker.CopiedOffsetsSafe, upTo(1), afterElection(2, 2))
 	check(t, "beyond the source", checker.CopiedOffsetsSafe, upTo(3), func(f fixture) { f.stores(groupOffset(3, -1, true)) })
 	check(t, "beyond the mirror", checker.CopiedOffsetsSafe, upTo(1), func(f fixture) { f.stores(valid) })
 	check(t, "active group", checker.CopiedOffsetsSafe, upTo(3), func(f fixture) { f.stores(members, valid) })

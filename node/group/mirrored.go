@@ -1,6 +1,8 @@
 package group
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/node/internal/mirroring/link"
@@ -46,6 +48,8 @@ type SourceOffset struct {
 	// consumer could not resume above it.
 	HighWatermark int64
 	LogStart      int64
+	// LeaderEpoch is the epoch of the mirror's leader that has reported HighWatermark, or 0.
+	LeaderEpoch int32
 }
 
 func (s *Shard) copyOffsets(c CopyOffsets) {
@@ -62,10 +66,11 @@ func (s *Shard) copyOffsets(c CopyOffsets) {
 		if topic == nil {
 			continue
 		}
-		// The copy has no leader epoch. The source's epochs mean nothing here, and would make a Java consumer rewind
-		// or wait forever.
+		// The source's epochs mean nothing here, and would make a Java consumer rewind or wait forever. The mirror's own
+		// epoch keeps the consumer away from a deposed leader, for which the offset may be out of range. Epoch 0 has no
+		// such leader before it.
 		next := Offset{
-			Offset: min(from.Offset, from.HighWatermark), LeaderEpoch: -1, Metadata: from.Metadata,
+			Offset: min(from.Offset, from.HighWatermark), LeaderEpoch: cmp.Or(from.LeaderEpoch, -1), Metadata: from.Metadata,
 			CommitTimestampMs: s.now.UnixMs, ExpireTimestampMs: -1, TopicID: topic.ID, Mirrored: true,
 		}
 		stored := false

@@ -114,7 +114,7 @@ func (w *offsetWriter) storeCommits(t *task.T, id string, offsets []mirroredComm
 			size += 64 + len(id) + len(o.Topic) + len(o.Metadata)
 			c.Offsets = append(c.Offsets, group.SourceOffset{
 				TopicID: o.topicID, Partition: o.Partition, Offset: o.Offset, Metadata: o.Metadata,
-				HighWatermark: o.partition.HighWatermark, LogStart: o.partition.LogStart,
+				HighWatermark: o.partition.HighWatermark, LogStart: o.partition.LogStart, LeaderEpoch: o.partition.LeaderEpoch,
 			})
 		}
 		msg, code := w.Groups.Do(t, id, func(k group.Ticket) group.Command {

@@ -131,6 +131,10 @@ func (m *Manager) describeLed(l *link.Link) (led []mirror.Partition) {
 		out := blank(i, "")
 		out.Open = openTransactions(l, p)
 		o := p.Log().Offsets()
+		if _, err := p.LeaderEpoch(p.Epoch); err != nil { // copied group offsets get this epoch, so the offsets must be from it
+			led = append(led, blank(i, err.Error()))
+			continue
+		}
 		out.LogStart = o.LogStart
 		out.LastStable = o.LastStable
 		out.HighWatermark = o.HighWatermark
