@@ -102,6 +102,8 @@ func TestMirrorPromotionWaitsForATransactionUnlessForced(t *testing.T) {
 	to.awaitMirrors("", "orders old mirroring - 1 unreachable orders-0 (unreachable): ")
 
 	aborted := fmt.Sprintf("Aborted in orders-0: the transaction of the source's producer %d, from offset 1.\n", id)
+	to.expect(0, "", "mirror promote orders --force --dry-run", "transactional producers write to [orders]")
+	to.expect(0, "", "mirror promote orders --force --dry-run", "orders-0=2")
 	to.prints("mirror promote orders --force", "Promoted topic orders.\n"+aborted)
 	to.expect(0, "", "mirror promote orders --force --format json", `"abortedCount": 1`)
 	to.expect(0, "", "mirror status", aborted)

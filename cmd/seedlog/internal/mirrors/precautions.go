@@ -57,7 +57,9 @@ func (f *promoteFlags) checkApplications(ctx context.Context, c *cobra.Command, 
 		warnOfSubscribers(ctx, c, cl, namesOf(selected.Topics),
 			"They continue from their own offsets, and have skipped records if they started before their offsets were copied.")
 		c.PrintErrln(sourceReturns)
+		warnOfReusedOffsets(c, selected.Topics)
 	}
+	warnOfTransactions(ctx, c, cl, selected.Topics)
 	local, err := cli.Topics(ctx, cl)
 	all, statusErr := send(ctx, cli.Bootstrap(cl), mirror.Request{Action: mirror.Status})
 	if err := errors.Join(err, statusErr); err != nil {

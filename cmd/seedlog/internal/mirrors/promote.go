@@ -46,8 +46,8 @@ before its offsets were copied. --keep-offsets lets such a group continue from w
 with 1 if something blocks it.
 
 --force needs no source. It gives the age of each copy, gives up the records that were not copied, and aborts
-and lists open transactions. It names the groups whose unread records are gone. It pauses cleanup in the topics,
-so that their readers can catch up; see "seedlog cluster cleanup".`,
+and lists open transactions. It names the groups whose unread records are gone, and the offsets from which other
+readers must continue. It pauses cleanup in the topics, so that their readers can catch up; see "seedlog cluster cleanup".`,
 		Example: `  seedlog mirror promote --source old --dry-run
   seedlog mirror promote orders payments
   seedlog mirror promote --source primary --force`,

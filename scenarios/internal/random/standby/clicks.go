@@ -88,9 +88,11 @@ func (k *clicks) failOver(c *session) {
 	var readers *survivors
 	if undeletes {
 		k.checkHidden(c)
-		readers = readDeletedTopic(c, c.at(k.s.source))
+		readers = readAhead(c, c.at(k.s.source), true)
 	} else if c.Rand.IntN(3) == 0 {
 		k.moveEarly(c)
+	} else if c.Rand.IntN(2) == 0 {
+		readers = readAhead(c, c.at(k.s.source), false)
 	}
 	began := c.t.Now()
 	epoch := c.topic(clicksTopic).Partition(0).LeaderEpoch

@@ -15,28 +15,33 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// survivors are the readers that remember a deleted topic. Each must get every record that is written after the undelete.
+// survivors are the readers that remember a lost source or a deleted topic. Each must get every record that is written
+// after the forced promotion or the undelete, if it does what the command says.
 //
-// The source's clicksTopic stands in for the deleted topic, and the records that the mirror lacks at its promotion for
-// those that had no backup.
+// In an undelete, the source's clicksTopic stands in for the deleted topic, and the records that the mirror lacks at its
+// promotion for those that had no backup.
 type survivors struct {
 	// running is the position of a Java consumer that keeps running, with its leader epoch.
 	running *libclient.Cursor
 	// commitInDoubt is set if that consumer's commit may arrive after the promotion. The command prevents that by
 	// removing the member, and the scenario does not run the command.
 	commitInDoubt bool
+	// undeletes is not set for a failover. That command tells running consumers to restart, and prints copyEnd, the end
+	// of the copy before the promotion.
+	undeletes bool
+	copyEnd   int64
 }
 
-// readDeletedTopic lets a consumer read to the end of the deleted topic, and commit while the copy is hidden. It returns
-// nil if the consumer got no record.
-func readDeletedTopic(c, old *session) *survivors {
-	if c.Rand.IntN(4) > 0 { // the backup ends here
+// readAhead lets a consumer read to the end of the old topic. In an undelete, it also commits while the copy is hidden.
+// The result is nil if the consumer got no record.
+func readAhead(c, old *session, undeletes bool) *survivors {
+	if c.Rand.IntN(4) > 0 { // the copy ends here
 		c.manage(c.anyServer(), mirror.Request{Action: mirror.Pause, Topics: []string{clicksTopic}})
 	}
 
 	consumer := old.newConsumer(func(*contract.Op) {})
 	defer consumer.Close()
-	s := &survivors{running: &libclient.Cursor{Partition: partitionOf(old.topic(clicksTopic), 0)}}
+	s := &survivors{undeletes: undeletes, running: &libclient.Cursor{Partition: partitionOf(old.topic(clicksTopic), 0)}}
 	if !consumer.Seek(c.t, s.running, libclient.Latest) {
 		return nil
 	}
@@ -45,11 +50,24 @@ func readDeletedTopic(c, old *session) *survivors {
 	for range 10 {
 		old.produce(old.topic(clicksTopic), 0, client.Uncompressed, client.Record{Timestamp: c.t.UnixMilli()}) // the application may have ended
 		if c.sleep(200*time.Millisecond, time.Second) && len(consumer.Receive(c.t, s.running)) > 0 {
-			s.commit(c)
+			if undeletes {
+				s.commit(c)
+			} else {
+				s.noteCopyEnd(c)
+			}
 			return s
 		}
 	}
 	return nil
+}
+
+// noteCopyEnd sets s.copyEnd as the command finds it, or to -1 if that is unknown.
+func (s *survivors) noteCopyEnd(c *session) {
+	s.copyEnd = -1
+	status, _ := c.manage(c.anyServer(), mirror.Request{Action: mirror.Status, Topics: []string{clicksTopic}})
+	if len(status.Topics) == 1 && len(status.Topics[0].Partitions) == 1 {
+		s.copyEnd = status.Topics[0].Partitions[0].HighWatermark
+	}
 }
 
 // commit offers the position to every broker, of which one is the group's coordinator.
@@ -120,11 +138,16 @@ func (s *survivors) check(c *session) {
 		})
 	}
 
-	// A reader with its own offsets has no epoch. The command's report tells it to go back to the end.
-	read("a reader with its own offsets", &libclient.Cursor{Partition: partition, Offset: min(s.running.Offset, end.Offset)})
+	if s.undeletes {
+		s.copyEnd = end.Offset
+	}
+	// A reader with its own offsets has no epoch. The command tells it to go back to the end of the copy.
+	read("a reader with its own offsets", &libclient.Cursor{Partition: partition, Offset: min(s.running.Offset, s.copyEnd)})
 
-	s.running.Partition = partition
-	read("a running consumer", s.running)
+	if s.undeletes {
+		s.running.Partition = partition
+		read("a running consumer", s.running)
+	}
 
 	if at, ok := consumer.Committed(c.t, clicksGroup, partition); ok && !s.commitInDoubt {
 		read("a restarted group", at)
