@@ -102,7 +102,12 @@ func (d *devCluster) metrics(id int) string {
 }
 
 // Three nodes lose their disks. The cluster is restored from the object store, and a group resumes where it was.
-func TestRestoreAfterLosingAllDisks(t *testing.T) {
+func TestRestoreAfterLosingAllDisks(t *testing.T) { restoreAllDisks(t, 0) }
+
+// The gap is longer than a segment can span.
+func TestRestoreWithAnOffsetGap(t *testing.T) { restoreAllDisks(t, 3_000_000_000) }
+
+func restoreAllDisks(t *testing.T, gap int64) {
 	testsize.FullOnly(t)
 	t.Parallel()
 	d := startDev(t, 3, "-1s", tieredSettings(t.TempDir())...)
@@ -131,7 +136,7 @@ func TestRestoreAfterLosingAllDisks(t *testing.T) {
 	}
 	d.stop()
 
-	flags := []string{"--from", old.From, "--cluster-id", "restored", "--initial-controllers", d.nodes.InitialControllers()}
+	flags := []string{"--from", old.From, "--cluster-id", "restored", "--initial-controllers", d.nodes.InitialControllers(), "--offset-gap", fmt.Sprint(gap)}
 	if _, errs := d.restoreNode(1, flags...); !strings.Contains(errs, "restore into empty directories") {
 		t.Fatalf("a restore over a node's data: %q", errs)
 	}
@@ -155,6 +160,14 @@ func TestRestoreAfterLosingAllDisks(t *testing.T) {
 	if got := d.must("", "consume", "orders", "-o", "start", "-e"); got != numbered(0, 1100) {
 		t.Errorf("the topic has %d records, want 1100", strings.Count(got, "\n"))
 	}
+	if gap > 0 {
+		if got := d.must("", "consume", "orders", "-p", "0", "-o", "1050", "-e"); got != numbered(1000, 1100) {
+			t.Errorf("a reader with its own offset got %d of 100 new records", strings.Count(got, "\n"))
+		}
+	}
+	if log := d.log(1) + d.log(2) + d.log(3); strings.Contains(log, "replica-missing") {
+		t.Errorf("a restored replica is reported as missing:\n%s", log)
+	}
 	d.must("later\n", "produce", "transfers")
 	if got := d.must("", "consume", "transfers", "-o", "start", "-n", "3", "--isolation-level", "read_committed"); got != committed+"later\n" {
 		t.Errorf("read_committed got %q", got)
@@ -168,7 +181,7 @@ func TestRestoreAfterLosingAllDisks(t *testing.T) {
 	}
 	d.await("stored by the restored cluster", func(cluster.Health) bool {
 		report, _ := d.restoreNode(1, "--dry-run")
-		return report.From == "restored" && report.Partitions[0].End == 1100
+		return report.From == "restored" && report.Partitions[0].End == gap+1100
 	})
 }
 

@@ -92,6 +92,8 @@ type partition struct {
 	local catalog.Partition
 	// overlap is the size of the batches in local that the manifest has too.
 	overlap int64
+	// gapEnd is the first offset after the partition's gap, or 0 if it has none.
+	gapEnd int64
 }
 
 func (p *partition) end() int64 { return max(p.manifest.End, p.local.End()) }
@@ -343,6 +345,9 @@ func (c *cluster) keepOffsets(offsets []group.CommittedOffset) (kept []group.Com
 		if end := p.end(); o.Offset.Offset > end && !p.unreadable {
 			c.report.Rewound = append(c.report.Rewound, Rewound{o.Key.Group, t.name, o.Key.Partition, o.Offset.Offset, end})
 			o.Offset.Offset = end
+		}
+		if p.gapEnd > 0 && o.Offset.Offset == p.end() { // the gap would count as lag until the group commits a new record
+			o.Offset.Offset, o.Offset.LeaderEpoch = p.gapEnd, -1
 		}
 		if len(kept) == 0 || kept[len(kept)-1].Key.Group != o.Key.Group {
 			c.report.Groups++

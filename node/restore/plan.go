@@ -55,6 +55,9 @@ const (
 
 // newPlan builds a plan from the old cluster's backups and remote logs. store is the new cluster's store.
 func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, error) {
+	if spec.OffsetGap < 0 || spec.OffsetGap > MaxOffsetGap {
+		return nil, fmt.Errorf("the offset gap is %d, and must be between 0 and %d", spec.OffsetGap, int64(MaxOffsetGap))
+	}
 	source := cmp.Or(spec.Source, store)
 	// The catalog omits records that are already in tiered storage. Read it before listing the remote logs, so
 	// that the listing has all of those records even if the old cluster is still uploading.
@@ -99,6 +102,13 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 		if err := errors.Join(b.measure(t, c, logs), b.findVanished(t, c, logs, verifies)); err != nil {
 			return nil, err
 		}
+	}
+	if spec.OffsetGap > 0 { // before readPrefixes, because a gap is part of the local log
+		earlier, err := readEarlierGaps(t, source, spec)
+		if err != nil {
+			return nil, err
+		}
+		c.planGaps(spec.OffsetGap, earlier)
 	}
 	if why == restoring {
 		if err = recorded.record(t, store, c, (*partition).end); err == nil { // the new cluster uses the later offsets again
@@ -196,15 +206,19 @@ func (p *plan) contents() (*catalog.Catalog, error) {
 // selection describes the options on which all nodes of a restore must agree. It is empty if none is set.
 // It omits the value of AtMs, because an age such as "--at 90m" gives each node a later time than the one before.
 func (s *Spec) selection() string {
-	if s.Source == nil && !s.PartialTransactions {
+	if s.Source == nil && !s.PartialTransactions && s.OffsetGap == 0 {
 		return ""
 	}
 	source := ""
 	if s.Source != nil {
 		source = s.From
 	}
-	return fmt.Sprintf("source=%s topics=%s deleted=%t at=%t partial-transactions=%t",
+	text := fmt.Sprintf("source=%s topics=%s deleted=%t at=%t partial-transactions=%t",
 		source, strings.Join(slices.Sorted(slices.Values(s.Topics)), ","), s.Deleted, s.AtMs != 0, s.PartialTransactions)
+	if s.OffsetGap != 0 { // without a gap, the text must equal that in a plan of Seedlog 0.8.0
+		text += fmt.Sprint(" offset-gap=", s.OffsetGap)
+	}
+	return text
 }
 
 // readOffsets returns the offsets below bucket.OffsetsPrefix. It skips an object that is missing or damaged, and

@@ -33,7 +33,7 @@ type replicaWriter struct {
 	losses nodeLosses
 }
 
-// localReplica is a replica of this node that gets records from the backup.
+// localReplica is a replica of this node.
 type localReplica struct {
 	topic  *meta.Topic
 	index  int32
@@ -42,6 +42,7 @@ type localReplica struct {
 	dir    *storage.Dir
 	config storage.Config
 	mirror bool
+	gap    rebuild.Gap
 	// firstAborted is the result of rebuild.Writer.FirstAborted, once the replica is written.
 	firstAborted int64
 }
@@ -58,12 +59,8 @@ func (w *replicaWriter) write(t *task.T) (err error) {
 	if limited, ok := w.spec.Disk.(disk.DescriptorLimiter); ok {
 		cfg.DescriptorLimit = max(limited.DescriptorLimit(), 0) / 2 / len(paths)
 	}
-	needed := len(paths)
-	if len(w.contents.Topics) == 0 {
-		needed = min(needed, 1) // for the group offsets
-	}
 	var dirs []*storage.Dir
-	for i := 0; i < needed && err == nil; i++ {
+	for i := 0; i < len(paths) && err == nil; i++ {
 		// Each directory draws random numbers under its own lock, so they must not share a generator.
 		env := storage.Env{RT: t.Runtime(), Disk: w.spec.Disk, Rand: rand.New(rand.NewPCG(w.spec.Rand.Uint64(), 0))}
 		var dir *storage.Dir
@@ -74,8 +71,12 @@ func (w *replicaWriter) write(t *task.T) (err error) {
 	if err == nil {
 		err = writeOffsets(t, dirs[0], w.spec.Config.NodeID, w.plan, w.image)
 	}
+	var list, empty []localReplica
+	if err == nil {
+		list, empty = w.localReplicas(dirs)
+		err = each(t, len(empty), func(t *task.T, i int) error { return empty[i].writeEmpty(t) })
+	}
 	if err == nil && len(w.contents.Topics) > 0 {
-		list := w.localReplicas(dirs)
 		planned := w.report().Partitions
 		if err = w.writeRecords(t, list); err == nil {
 			w.losses.noteReduced(planned, w.report().Partitions)
@@ -115,32 +116,73 @@ func (w *replicaWriter) checkCase(t *task.T) error {
 	return nil
 }
 
-// localReplicas lists the replicas to write, and spreads them over the directories by size.
-func (w *replicaWriter) localReplicas(dirs []*storage.Dir) (list []localReplica) {
+// localReplicas lists the replicas that get records from the backup, and those that get none. It spreads the first kind
+// over the directories by size, and the second evenly.
+func (w *replicaWriter) localReplicas(dirs []*storage.Dir) (list, empty []localReplica) {
 	cfg := w.spec.Config.WithDynamic(nil, w.image.Config(meta.BrokerResource, "").Map())
 	used := make([]int64, len(dirs))
-	prefixes := map[replica.Key]*storage.RemotePrefix{}
+	gaps := endsOf(w.plan.Report.Gaps)
+	prefixes := map[partitionName]*storage.RemotePrefix{}
 	for i, p := range w.plan.Prefixes {
-		prefixes[replica.Key{Topic: w.image.Topic(p.Topic).ID, Partition: p.Partition}] = &w.plan.Prefixes[i].Prefix
+		prefixes[partitionName{p.Topic, p.Partition}] = &w.plan.Prefixes[i].Prefix
 	}
+	backups := map[string][]catalog.Partition{}
 	for _, entry := range w.contents.Topics {
-		topic := w.image.TopicByID(entry.ID)
-		overrides := w.image.Config(meta.TopicResource, entry.Name).Map()
-		logConfig := replica.LogConfig(cfg, new(cfg.Topic(overrides)))
-		for i := range int32(len(entry.Partitions)) {
-			from := &entry.Partitions[i]
-			if from.End() == 0 || !w.hosts(w.spec.Config.NodeID, entry.Name, i) {
-				continue
-			}
+		backups[entry.Name] = entry.Partitions
+	}
+
+	for _, p := range w.plan.Report.Partitions {
+		if !w.hosts(w.spec.Config.NodeID, p.Topic, p.Partition) {
+			continue
+		}
+
+		name := partitionName{p.Topic, p.Partition}
+		overrides := w.image.Config(meta.TopicResource, p.Topic).Map()
+		r := localReplica{
+			topic: w.image.Topic(p.Topic), index: p.Partition, tiered: prefixes[name],
+			config: replica.LogConfig(cfg, new(cfg.Topic(overrides))), mirror: mirrors(overrides),
+		}
+		r.gap = rebuild.Gap{
+			End: gaps[name], LeaderEpoch: r.topic.Partitions[r.index].LeaderEpoch, NowMs: w.plan.WrittenMs,
+			ProducerID: w.image.NextProducerID() - 1, // the last of those that producerIDGap skips
+		}
+
+		if stored := backups[p.Topic]; int(r.index) < len(stored) && stored[r.index].End() > 0 {
 			emptiest := slices.Index(used, slices.Min(used))
-			used[emptiest] += 1 + extentBytes(from)
-			list = append(list, localReplica{
-				topic: topic, index: i, from: from, tiered: prefixes[replica.Key{Topic: entry.ID, Partition: i}],
-				dir: dirs[emptiest], config: logConfig, mirror: mirrors(overrides),
-			})
+			r.from = &stored[r.index]
+			r.dir = dirs[emptiest]
+			used[emptiest] += 1 + extentBytes(r.from)
+			list = append(list, r)
+		} else {
+			r.from = &catalog.Partition{Start: p.Start}
+			r.dir = dirs[len(empty)%len(dirs)]
+			empty = append(empty, r)
 		}
 	}
-	return list
+	return list, empty
+}
+
+// writeEmpty creates a log that has at most a gap. Without the log, the broker would report the replica as missing.
+//
+// The transactions that are open at the end of a remote log stay open, because the first leader takes their outcomes from
+// the store.
+func (r *localReplica) writeEmpty(t *task.T) error {
+	log, err := r.dir.Open(t, r.topic.Name, r.topic.ID, r.index, r.config)
+	if err != nil || r.gap.End == 0 {
+		return err
+	}
+	if err := rebuild.Reset(t, log, 0); err != nil {
+		return err
+	}
+
+	w, err := rebuild.NewWriter(t, log, r.from, r.tiered)
+	if err != nil {
+		return err
+	}
+	if err := w.LeaveGap(t, r.gap); err != nil {
+		return err
+	}
+	return w.Finish(t)
 }
 
 func (w *replicaWriter) hosts(node int32, topic string, partition int32) bool {
@@ -204,6 +246,9 @@ func (w *replicaWriter) finishLogs(t *task.T, list []localReplica, d *downloader
 			if err := d.writers[i].EndTransactions(t, r.topic.Partitions[r.index].LeaderEpoch, w.plan.WrittenMs); err != nil {
 				return err
 			}
+		}
+		if err := d.writers[i].LeaveGap(t, r.gap); err != nil {
+			return err
 		}
 		if err := d.writers[i].Finish(t); err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"seedlog/node/coord"
 	"seedlog/node/group"
 	"seedlog/node/internal/backup/catalog"
 	"seedlog/node/internal/tiering/remotelog"
@@ -46,6 +47,10 @@ type Report struct {
 	Undecided []Lost `json:"undecidedTransactions,omitempty"`
 	// Unreadable lists the keys of objects that are missing or damaged.
 	Unreadable []string `json:"unreadableObjects,omitempty"`
+	// Gaps lists the offsets that stay unused because of Spec.OffsetGap. New records begin at or after a gap's End.
+	Gaps []Lost `json:"offsetGaps,omitempty"`
+	// Transactional means that the old cluster has had transactional producers. Their state is not restored.
+	Transactional bool `json:"transactional,omitempty"`
 
 	// BackupMs is when the backup of records last changed, or 0 if there is none. CutMs is the time up to which
 	// transactions and group offsets are restored consistently, or 0 if they are not.
@@ -133,6 +138,7 @@ type Rewound struct {
 func (c *cluster) finishReport(spec *Spec) Report {
 	c.report.Brokers = c.brokers()
 	c.report.MetadataMs = c.stamp.WrittenMs
+	c.report.Transactional = c.image.Topic(coord.TxnTopic) != nil
 	for _, t := range c.sorted() {
 		if t.name == meta.OffsetsTopic || t.name == meta.ShareStateTopic {
 			continue

@@ -51,6 +51,8 @@ type Spec struct {
 	// CleanupPauseMs is how long cleanup waits in the topics of Report.Paused. 0 selects each topic's retention.ms, but
 	// at least an hour and at most a day. A negative value selects no pause.
 	CleanupPauseMs int64
+	// OffsetGap is how many offsets stay unused after each partition's restored end; see Report.Gaps.
+	OffsetGap int64
 
 	// Source, if not nil, is the old cluster's store. The restore only reads it, so that cluster may keep running.
 	// Objects must then be empty, and From may be omitted.

@@ -22,6 +22,26 @@ import (
 	"seedlog/sim/simstore"
 )
 
+func TestAGapFollowsTheRestoredEndAndAnyEarlierGap(t *testing.T) {
+	w := newWorld(t, 1)
+	gap := func(s *restore.Spec) { s.OffsetGap = 1000 }
+	if got, want := fmt.Sprint(w.mustRestore(1, gap).Gaps), "[{orders 0 120 1120} {orders 1 0 1000} {plain 0 0 1000}]"; got != want {
+		t.Errorf("gaps %s, want %s", got, want)
+	}
+	if _, offsets := w.read(1); !slices.Equal(offsets, []string{"0: b orders-0 1120", "1: a orders-0 70", "1: a plain-0 1000"}) {
+		t.Errorf("only the groups at the end must move past the gap: %q", offsets)
+	}
+	if _, err := w.restore(2); err == nil || !strings.Contains(err.Error(), "offset-gap=1000") {
+		t.Errorf("a node without the gap would have other logs: %v", err)
+	}
+
+	// The new cluster is lost before its first backup.
+	again := w.mustRestore(3, gap, func(s *restore.Spec) { s.From, s.Format.ClusterID = "new", "third" })
+	if got, want := fmt.Sprint(again.Gaps), "[{orders 0 120 2120} {orders 1 0 2000} {plain 0 0 2000}]"; got != want {
+		t.Errorf("gaps %s, want %s", got, want)
+	}
+}
+
 func TestMetadataAndOffsetsAreRestored(t *testing.T) {
 	w := newWorld(t, 1)
 	report := w.mustRestore(1)

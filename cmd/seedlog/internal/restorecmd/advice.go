@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"seedlog/cmd/internal/registry/store"
+	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/node/config"
 	"seedlog/node/restore"
 )
@@ -15,14 +16,40 @@ func (f *flags) applicationAdvice(r *restore.Report) (lines string) {
 	if undoesDeletion && r.Groups > 0 {
 		lines += "Before you copy records back to the original cluster, stop their consumers there. " +
 			"A group that has lost its offsets follows auto.offset.reset, and can skip all of them.\n"
-	} else if r.Groups > 0 {
-		lines += "Restart the consumers that will use this cluster. A running one can keep its position, and skip the new records below it.\n"
+	} else if !undoesDeletion {
+		lines += "Restart the consumers that will use this cluster. A running one can keep its position, and skip the new records below it.\n" +
+			"A group without an offset in the backup follows auto.offset.reset. Give it one with seedlog group seek, or start it before the producers.\n" +
+			"Delete the local state of Kafka Streams applications, because it can hold the results of lost records.\n"
 	}
+	lines += f.checkpointAdvice(r)
 	if undoesDeletion {
 		lines += "A declared file sets a topic's limits again, which deletes its old records. Leave recovered topics out of it until they have been read.\n"
 	}
 	if hasSchemasTopic(r) {
 		lines += "Restart the producers that use the schema registry. They cache IDs, and would keep writing with those of lost schemas.\n"
+	}
+	return lines
+}
+
+// checkpointAdvice returns the lines for applications that keep offsets or transactions outside the cluster.
+func (f *flags) checkpointAdvice(r *restore.Report) (lines string) {
+	const (
+		reuse = "New records reuse the offsets from END on. Readers that keep their own offsets, such as Flink, skip new records if they had read beyond END. "
+		gap   = "--offset-gap 100000000"
+	)
+	switch {
+	case f.choices.OffsetGap > 0:
+		lines = "New records get the offsets from NEXT on. Readers that keep their own offsets, such as Flink, can continue from any offset up to NEXT. " +
+			"Move a higher one back to END.\n"
+	case f.dryRun:
+		lines = reuse + "To prevent that, add " + gap + " on every node.\n"
+	default:
+		lines = reuse + "Move them back to END. Or, if no client has written to this cluster yet, restore again with " + gap +
+			"; see docs/backup.md#leave-a-gap-in-the-offsets.\n"
+	}
+
+	if r.Transactional {
+		lines += "The old cluster had transactional producers, whose state is not restored. " + cli.FlinkSinkAdvice + "\n"
 	}
 	return lines
 }

@@ -28,7 +28,7 @@ type restoreOutput struct {
 	// AgeMs is the time since the backup's last cut or, without one, since records were stored. It is set only in a
 	// dry run, and only if there is a backup of records.
 	AgeMs *int64 `json:"ageMs,omitempty"`
-	// Advice has a line for each precaution that running applications need. A dry run has none.
+	// Advice has a line for each precaution that running applications need. A dry run has only those that need preparing.
 	Advice string `json:"advice,omitempty"`
 }
 
@@ -85,14 +85,28 @@ func printReport(out io.Writer, r restoreOutput, conclusion string) error {
 	return w.Flush()
 }
 
+// printRestoredPartitions adds the column NEXT, with the offset after the gap, only if there are gaps.
 func printRestoredPartitions(w io.Writer, r *restore.Report) {
-	fmt.Fprintln(w, "TOPIC\tPARTITION\tSTART\tEND\tBYTES\tNEWEST RECORD")
+	next := ""
+	if len(r.Gaps) > 0 {
+		next = "NEXT\t"
+	}
+	fmt.Fprintf(w, "TOPIC\tPARTITION\tSTART\tEND\t%sBYTES\tNEWEST RECORD\n", next)
+
+	gaps := r.Gaps // in the order of the partitions
 	for _, p := range r.Partitions {
+		if len(gaps) > 0 && gaps[0].Topic == p.Topic && gaps[0].Partition == p.Partition {
+			next = fmt.Sprint(gaps[0].End, "\t")
+			gaps = gaps[1:]
+		} else if next != "" {
+			next = "-\t"
+		}
+
 		newest := formatTime(p.NewestMs)
 		if _, backedUp := slices.BinarySearch(r.BackedUp, p.Topic); !p.Tiered && !backedUp {
 			newest = "none: not tiered or backed up"
 		}
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s\n", cli.Cell(p.Topic), p.Partition, p.Start, p.End, p.Bytes, newest)
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%s%d\t%s\n", cli.Cell(p.Topic), p.Partition, p.Start, p.End, next, p.Bytes, newest)
 	}
 	fmt.Fprintln(w)
 }

@@ -57,6 +57,9 @@ Such a cluster neither mirrors nor backs up until you ask it to.
 and fails where that would. If the store fails, the command waits for three minutes. If a restore fails or is
 interrupted, run it again, and it continues.
 
+New records reuse the offsets of the lost ones, so a reader that keeps its own offsets can skip them. To prevent
+that, pass an --offset-gap above the number of records that any partition has lost, such as 100000000.
+
 Cleanup pauses in the restored topics, so that their readers can catch up; see "seedlog cluster cleanup".
 The report lists every setting that the restore changes, with its old value.
 
@@ -85,6 +88,7 @@ fails until you accept the loss.`,
 	fs.StringVar(&f.at, "at", "", "use the last backup up to a time such as 2026-01-31T12:00:00Z, or an age such as 90m; needs a source")
 	fs.BoolVar(&f.choices.PartialTransactions, "partial-transactions", false,
 		"keep transactions that the backup may hold only in part, instead of aborting them")
+	fs.Int64Var(&f.choices.OffsetGap, "offset-gap", 0, "leave this many offsets unused after the restored end of each partition")
 	fs.BoolVarP(&f.quiet, "quiet", "q", false, "no progress bar")
 	fs.BoolVar(&f.choices.Join, "join", false, "restore this node although the new cluster has started")
 	fs.StringVar(&f.output, "format", "text", "format of the report: text or json")
@@ -119,6 +123,8 @@ func (f *flags) parse(c *cobra.Command) error {
 		return cli.Usagef("--format %q: want text or json", f.output)
 	case c.Flag("topic").Changed && (len(s.Topics) == 0 || slices.Contains(s.Topics, "")):
 		return cli.Usagef("--topic is empty")
+	case s.OffsetGap < 0 || s.OffsetGap > restore.MaxOffsetGap:
+		return cli.Usagef("--offset-gap must be between 0 and %d", int64(restore.MaxOffsetGap))
 	case takesOver && f.source.profile != "":
 		return cli.Usagef("--source-profile needs --source-config or --source-prefix")
 	case c.Flag("max-age").Changed && (f.maxAge <= 0 || !f.dryRun):
@@ -236,13 +242,16 @@ func (f *flags) conclude(w io.Writer, r *restore.Report, nodeID int32, now time.
 			conclusion = "The restore is incomplete: see the warnings. The cluster is unhealthy until you accept that.\n" + conclusion
 		}
 		out.Advice = f.applicationAdvice(r)
-		conclusion = out.Advice + conclusion
 	case f.choices.Verify && len(r.Unreadable)+losses > 0, f.choices.Strict && losses > 0:
 		failure = fmt.Errorf("the backup is incomplete (missing or damaged objects: %d, lost offset ranges: %d, other losses: %d)",
 			len(r.Unreadable), len(r.Lost), losses-len(r.Lost))
 	case f.choices.Verify:
 		conclusion = "All objects are intact. " + conclusion
 	}
+	if monitors := f.choices.Verify || f.maxAge > 0; f.dryRun && !monitors {
+		out.Advice = f.checkpointAdvice(r)
+	}
+	conclusion = out.Advice + conclusion
 	failure = errors.Join(failure, out.checkAge(f.maxAge))
 	if f.output == "json" {
 		return errors.Join(cli.PrintJSON(w, out), failure)

@@ -370,6 +370,34 @@ func (w *Writer) appendMarkers(t *task.T, limit int64, leaderEpoch int32, nowMs 
 	return nil
 }
 
+// Gap describes the unused offsets that follow a restored log.
+type Gap struct {
+	// End is the first offset after the gap.
+	End         int64
+	LeaderEpoch int32
+	// ProducerID and NowMs are those of the gap's marker. No client may have that ID.
+	ProducerID, NowMs int64
+}
+
+// LeaveGap extends the log to g.End with empty batches. It must follow EndTransactions, if that is called.
+//
+// The last offset gets the marker of an empty transaction. Every client moves past a marker, but kafka-go and KafkaJS
+// cannot get past an empty batch at the end of a log.
+func (w *Writer) LeaveGap(t *task.T, g Gap) error {
+	if err := w.pad(t, record.NoLeaderEpoch); err != nil || w.end() >= g.End {
+		return err
+	}
+
+	w.covered = g.End - 1
+	if err := w.pad(t, g.LeaderEpoch); err != nil {
+		return err
+	}
+
+	marker := record.AppendEndTxnBatch(nil, g.ProducerID, 0, record.EndTxnMarker{Type: record.Abort}, g.NowMs)
+	record.Stamp(marker, w.end(), g.LeaderEpoch)
+	return w.write(t, marker)
+}
+
 // Finish sets the log's start offset and high watermark, and syncs the log.
 func (w *Writer) Finish(t *task.T) error {
 	if err := w.pad(t, record.NoLeaderEpoch); err != nil {

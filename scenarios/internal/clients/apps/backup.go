@@ -3,6 +3,7 @@ package apps
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"seedlog/checker/backup"
@@ -31,6 +32,8 @@ type BackedUp struct {
 	owned []*client.Topic
 	// kills has a function for each started application, which cuts the power of its machine.
 	kills []func()
+	// positions has where the last instance of each role "tail" is.
+	positions []libclient.Cursor
 }
 
 // role is an application that each call of BackedUp.Prepare adds.
@@ -52,13 +55,16 @@ func NewBackedUp(r *harness.Run, rng *rand.Rand, tiered bool) *BackedUp {
 	}
 	b.partitions = append(events, table...)
 	b.roles = []role{{"producer", nil, (*process).produce}}
+	b.addTail(events[0])
 	if rng.IntN(3) == 0 {
 		expiring := b.createTopic("expiring", backup.Topic{Retention: harness.LogUniform(rng, time.Second, 5*time.Second)})
 		b.partitions = append(b.partitions, expiring...)
 		b.roles = append(b.roles, role{"laggard", libclient.Java, func(p *process, t *task.T) { lag(p, t, expiring[0]) }})
 	}
 	if rng.IntN(4) == 0 {
-		b.partitions = append(b.partitions, b.createTopic("excluded", backup.Topic{OptedOut: true})...)
+		excluded := b.createTopic("excluded", backup.Topic{OptedOut: true})
+		b.partitions = append(b.partitions, excluded...)
+		b.addTail(excluded[0])
 	}
 	for i := range rng.IntN(3) {
 		b.roles = append(b.roles, role{"transactions", nil, func(p *process, t *task.T) { p.transact(t, fmt.Sprint("txn", i)) }})
@@ -145,6 +151,26 @@ func lag(p *process, t *task.T, from libclient.Partition) {
 		}
 	}
 }
+
+// addTail adds a consumer without a group that stays near the end of a partition, and so is often ahead of the backup.
+func (b *BackedUp) addTail(from libclient.Partition) {
+	i := len(b.positions)
+	b.positions = append(b.positions, libclient.Cursor{Partition: from})
+	b.roles = append(b.roles, role{"tail", libclient.Java, func(p *process, t *task.T) {
+		c := p.newClient()
+		defer c.Close()
+		at := libclient.Cursor{Partition: from}
+		for last := false; !last && !t.Stopping(); {
+			last = p.round(t)
+			if len(c.Receive(t, &at)) > 0 {
+				b.positions[i] = at
+			}
+		}
+	}})
+}
+
+// Positions returns where the consumers without a group are now.
+func (b *BackedUp) Positions() []libclient.Cursor { return slices.Clone(b.positions) }
 
 // OriginalName returns the name that a restored topic has in the applications' history. The two names differ
 // if the bucket held only the topic's first tiered segment. The restore then cannot know the name, and calls

@@ -138,6 +138,7 @@ func (s *Scenario) checkReport(c *command) {
 	compare("lost offsets", want.Lost, got.Lost)
 	compare("undecided transactions", want.Undecided, got.Undecided)
 	compare("skipped offsets", want.Skipped, got.Skipped)
+	compare("gaps", want.Gaps, got.Gaps)
 	compare("rewound offsets", want.Rewound, got.Rewound)
 	compare("recoverable records", want.Recoverable, got.Recoverable)
 	compare("number of groups", want.Groups, got.Groups)

@@ -103,7 +103,7 @@ func (s *Scenario) loseDisks() bool {
 // restoreCluster wipes all nodes, restores them, and checks the result. Its arguments are the old and the new
 // cluster ID.
 func (s *Scenario) restoreCluster(from, to string) bool {
-	x := &result{Restore: s.expectation(), base: s.base, name: "the cluster " + to}
+	x := new(s.newResult("the cluster " + to))
 	s.wipe()
 	if !s.awaitTrials() {
 		return false
@@ -121,7 +121,7 @@ func (s *Scenario) restoreCluster(from, to string) bool {
 		}
 		format.ClusterID = to
 		format.Records = nil
-		c := &command{machine: server.Machine, spec: restore.Spec{Config: server.Config, Format: format, From: from, Brokers: brokers}}
+		c := &command{machine: server.Machine, spec: restore.Spec{Config: server.Config, Format: format, From: from, Brokers: brokers, OffsetGap: x.gap}}
 		commands = append(commands, c)
 		setRestoreFaults(server.Store, server.Name, s.rng)
 		s.sometimeWithin(s.draw(10*time.Millisecond, 3*time.Second), func() { s.start(c) })
@@ -135,7 +135,11 @@ func (s *Scenario) restoreCluster(from, to string) bool {
 	x.report = commands[0].report
 	x.Read.To = s.now()
 	s.complete = s.now()
+	s.restored = *x.report
 	s.judge(x)
+	if s.ok() {
+		s.checkReaders(x, nil)
+	}
 	return s.ok()
 }
 

@@ -105,6 +105,16 @@ type result struct {
 	damaged bool
 	// expiring means that the running cluster may have removed the objects of deleted records before the restore read them.
 	expiring bool
+	// gap is the restore's offset gap, and earlier is the report of the restore that created the old cluster, if any.
+	gap     int64
+	earlier restore.Report
+	// readers has the positions of consumers when the restore began.
+	readers []libclient.Cursor
+}
+
+// newResult describes a restore that begins now.
+func (s *Scenario) newResult(name string) result {
+	return result{Restore: s.expectation(), base: s.base, name: name, gap: s.drawGap(), earlier: s.restored, readers: s.apps.Positions()}
 }
 
 // timeOf converts a broker's timestamp to the latest simulated time that it can stand for.
@@ -158,6 +168,7 @@ func (s *Scenario) judge(x *result) {
 	x.Complete = max(x.Complete, s.timeOf(x.report.CutMs-1)-libclient.ClockSkew)
 	var v checker.Verdict
 	x.Logs = maps.Clone(x.Logs)
+	x.Offsets = maps.Clone(x.Offsets)
 	x.Starts = map[string]int64{}
 	x.Gone = map[backup.Position][]backup.Range{}
 	for _, g := range x.report.Gone {
@@ -170,9 +181,11 @@ func (s *Scenario) judge(x *result) {
 		if n := len(log.Records); !exists || log.End < p.End || (n > 0 && log.Records[n-1].Offset >= p.End) {
 			v.Failf(checker.BackupComplete, name, "is reported with the offsets [%d, %d), but has %v", p.Start, p.End, log.Range)
 		}
+		end := log.End
 		log.End = p.End // leave out the markers that the restore has appended
 		x.Logs[name] = log
 		x.Starts[name] = p.Start
+		x.closeGap(&v, name, p, end)
 	}
 	history := s.history(x.base)
 	v.Merge(backup.Check(history, &x.Restore))

@@ -14,6 +14,7 @@ import (
 
 	"seedlog/checker/backup"
 	"seedlog/node/config"
+	"seedlog/node/restore"
 	"seedlog/scenarios/internal/clients/apps"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/random/fault"
@@ -39,6 +40,8 @@ type Scenario struct {
 	complete time.Duration
 	// struck is set once the disaster has happened.
 	struck bool
+	// restored is the report of the restore that created the cluster, or zero.
+	restored restore.Report
 	// trials lists the restores to spare machines that have not been checked yet.
 	trials []*trial
 	old    oldCopies

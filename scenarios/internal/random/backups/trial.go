@@ -61,7 +61,8 @@ func spareConfig(m *sim.Machine, more ...string) *config.Config {
 func (s *Scenario) startTrial() {
 	w := s.r.World
 	c := s.newSpare()
-	x := &trial{c, result{Restore: s.expectation(), base: s.base, name: c.machine.Name}}
+	x := &trial{c, s.newResult(c.machine.Name)}
+	c.spec.OffsetGap = x.gap
 	if s.rng.IntN(3) > 0 {
 		c.source = copyBucket(simstore.New(w.Sched), w.Store)
 		if s.rng.IntN(4) == 0 {
@@ -141,11 +142,13 @@ func (s *Scenario) awaitTrials() bool {
 
 func (s *Scenario) checkTrials() {
 	for _, x := range s.trials {
-		x.Contents = s.inspect(x.cmd)
+		x.Contents = s.inspect(x.cmd, func() {
+			x.report = x.cmd.report
+			s.checkReaders(&x.result, x.cmd.machine)
+		})
 		if !s.ok() {
 			return
 		}
-		x.report = x.cmd.report
 		if x.cmd.source == s.r.World.Store {
 			// The cluster keeps replaced objects only for a while, so a slow rehearsal may find some of them gone.
 			x.Read.To = x.cmd.ended
@@ -157,8 +160,9 @@ func (s *Scenario) checkTrials() {
 	}
 }
 
-// inspect waits for the restore to a spare machine, starts the node and reads its contents.
-func (s *Scenario) inspect(c *command) (contents backup.Contents) {
+// inspect waits for the restore to a spare machine, starts the node and reads its contents. It runs any further
+// steps before it stops the node.
+func (s *Scenario) inspect(c *command, then ...func()) (contents backup.Contents) {
 	m := c.machine
 	if !s.ok() || !s.finish(c) {
 		return contents
@@ -176,6 +180,9 @@ func (s *Scenario) inspect(c *command) (contents backup.Contents) {
 	contents = s.read(m)
 	if _, enabled := process.Node.Backup(); c.source != nil && (enabled || len(m.Store.Keys(packPrefix)) > 0) {
 		s.r.Failf(checker.BackupComplete, m.Name, "the rehearsal makes a backup of its own")
+	}
+	for _, step := range then {
+		step()
 	}
 	return contents
 }

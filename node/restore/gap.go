@@ -1,0 +1,69 @@
+package restore
+
+// This file plans the gaps that Spec.OffsetGap asks for.
+//
+// A restore loses the newest records. A reader that keeps its own offsets may have read them, and would skip the new
+// records that get the same offsets. A gap leaves those offsets unused, so the reader continues with the first new record.
+
+import (
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/bucket"
+	"seedlog/node/meta"
+)
+
+// MaxOffsetGap is the largest Spec.OffsetGap. A segment spans about two billion offsets, so larger gaps cost many files.
+const MaxOffsetGap = 10_000_000_000
+
+// partitionName identifies a line of a report.
+type partitionName struct {
+	topic string
+	index int32
+}
+
+// gapEnds has the first offset after each partition's gap.
+type gapEnds map[partitionName]int64
+
+func endsOf(gaps []Lost) gapEnds {
+	ends := make(gapEnds, len(gaps))
+	for _, gap := range gaps {
+		ends[partitionName{gap.Topic, gap.Partition}] = gap.End
+	}
+	return ends
+}
+
+// readEarlierGaps returns the gaps of the restore that created the old cluster. Its readers are beyond those gaps, even
+// if the cluster was lost before it had backed them up.
+func readEarlierGaps(t *task.T, source objstore.Store, spec *Spec) (gapEnds, error) {
+	var earlier plan
+	_, err := bucket.Read(t, source, bucket.RestoreKey, &earlier)
+	if bucket.IsLost(err) || (err == nil && earlier.ClusterID == spec.Format.ClusterID) {
+		return nil, nil
+	}
+	return endsOf(earlier.Report.Gaps), err
+}
+
+// planGaps gives each partition a gap of the given length. A mirror gets none, because its offsets are its source's.
+func (c *cluster) planGaps(length int64, earlier gapEnds) {
+	var unknown []string
+	for _, t := range c.sorted() {
+		if t.name == meta.OffsetsTopic || mirrors(t.settings) {
+			continue
+		}
+		if t.backup == nil {
+			unknown = append(unknown, t.name)
+		}
+
+		for _, p := range t.partitions {
+			if p.unreadable {
+				p.notes = append(p.notes, "It gets no gap, because its end is unknown.")
+				continue
+			}
+			p.gapEnd = max(p.end(), earlier[partitionName{t.name, p.index}]) + length
+			c.report.Gaps = append(c.report.Gaps, Lost{t.name, p.index, p.end(), p.gapEnd})
+		}
+	}
+	if len(unknown) > 0 {
+		c.warnf("These topics are not in the backup of records, so their readers may be beyond the gap: %s.", someNames(unknown))
+	}
+}
