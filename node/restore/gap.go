@@ -6,6 +6,9 @@ package restore
 // records that get the same offsets. A gap leaves those offsets unused, so the reader continues with the first new record.
 
 import (
+	"errors"
+	"fmt"
+
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 	"seedlog/node/internal/bucket"
@@ -32,15 +35,29 @@ func endsOf(gaps []Lost) gapEnds {
 	return ends
 }
 
-// readEarlierGaps returns the gaps of the restore that created the old cluster. Its readers are beyond those gaps, even
-// if the cluster was lost before it had backed them up.
-func readEarlierGaps(t *task.T, source objstore.Store, spec *Spec) (gapEnds, error) {
+// addGaps plans the gaps that the spec asks for. It first reads those of the restore that created the old cluster. That
+// cluster's readers are beyond them, even if it was lost before it had backed them up.
+func addGaps(t *task.T, spec *Spec, source objstore.Store, c *cluster) error {
+	if spec.OffsetGap == 0 {
+		return nil
+	}
+	if spec.OffsetGap < 0 || spec.OffsetGap > MaxOffsetGap {
+		return fmt.Errorf("the offset gap is %d, and must be between 0 and %d", spec.OffsetGap, int64(MaxOffsetGap))
+	}
+
 	var earlier plan
 	_, err := bucket.Read(t, source, bucket.RestoreKey, &earlier)
-	if bucket.IsLost(err) || (err == nil && earlier.ClusterID == spec.Format.ClusterID) {
-		return nil, nil
+	if err != nil && !bucket.IsLost(err) {
+		return err
 	}
-	return endsOf(earlier.Report.Gaps), err
+	if errors.Is(err, bucket.ErrDamaged) {
+		c.warnf("%s is damaged. If the last restore left a gap that has no backup, readers may be beyond the new gap.", bucket.RestoreKey)
+	}
+	if earlier.ClusterID == spec.Format.ClusterID { // another node has stored the plan of this very restore
+		earlier = plan{}
+	}
+	c.planGaps(spec.OffsetGap, endsOf(earlier.Report.Gaps))
+	return nil
 }
 
 // planGaps gives each partition a gap of the given length. A mirror gets none, because its offsets are its source's.

@@ -55,9 +55,6 @@ const (
 
 // newPlan builds a plan from the old cluster's backups and remote logs. store is the new cluster's store.
 func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, error) {
-	if spec.OffsetGap < 0 || spec.OffsetGap > MaxOffsetGap {
-		return nil, fmt.Errorf("the offset gap is %d, and must be between 0 and %d", spec.OffsetGap, int64(MaxOffsetGap))
-	}
 	source := cmp.Or(spec.Source, store)
 	// The catalog omits records that are already in tiered storage. Read it before listing the remote logs, so
 	// that the listing has all of those records even if the old cluster is still uploading.
@@ -103,12 +100,8 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 			return nil, err
 		}
 	}
-	if spec.OffsetGap > 0 { // before readPrefixes, because a gap is part of the local log
-		earlier, err := readEarlierGaps(t, source, spec)
-		if err != nil {
-			return nil, err
-		}
-		c.planGaps(spec.OffsetGap, earlier)
+	if err := addGaps(t, spec, source, c); err != nil { // before readPrefixes, because a gap is part of the local log
+		return nil, err
 	}
 	if why == restoring {
 		if err = recorded.record(t, store, c, (*partition).end); err == nil { // the new cluster uses the later offsets again
@@ -130,14 +123,7 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 		c.report.lossf("The backup of records is enabled, but there is no readable %s. It was deleted, or the first backup has not finished.",
 			catalog.LatestKey)
 	}
-	c.keepRecovered(spec)
-	c.keepRetention(c.retention, spec.Config)
-	if spec.Source == nil {
-		c.keepBackupSettings(b, spec.Config)
-	} else {
-		c.stopMirroring()
-		c.stopBackup(b, spec.Config)
-	}
+	c.adaptSettings(spec, b)
 	if len(offsets.committed)+len(offsets.shares) > 0 {
 		c.needOffsetsTopic(spec.Config)
 	}

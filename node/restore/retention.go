@@ -17,6 +17,18 @@ func (c *cluster) settingsOn(node *config.Config) *config.Config {
 	return node.WithDynamic(nil, c.image.Config(meta.BrokerResource, "").Map())
 }
 
+// adaptSettings changes the settings with which the new cluster would lose records, or disturb the old one.
+func (c *cluster) adaptSettings(spec *Spec, b *recordBackup) {
+	c.keepRecovered(spec)
+	c.keepRetention(c.retention, spec.Config)
+	if spec.Source == nil {
+		c.keepBackupSettings(b, spec.Config)
+	} else {
+		c.stopMirroring()
+		c.stopBackup(b, spec.Config)
+	}
+}
+
 // keepRecovered turns off the retention and compaction that would remove recovered records again.
 func (c *cluster) keepRecovered(spec *Spec) {
 	settings := c.settingsOn(spec.Config)
