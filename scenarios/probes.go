@@ -26,6 +26,7 @@ var Probes = []string{
 	"group-member-fenced", "group-member-removed", "group-rebalanced", "group-shard-ended",
 	"group-shard-loaded", "group-stable", "group-migrated", "group-offsets-expired",
 	// Transactions.
+	"txn-commit-repeated", "txn-repeated-commit-refused",
 	"txn-committed", "txn-timed-out", "txn-producer-fenced", "txn-id-expired", "txn-epoch-exhausted", "txn-append-refused",
 	"txn-late-request", "txn-history-checked", "txn-failover-at-Empty", "txn-failover-at-Ongoing", "txn-failover-at-PrepareCommit",
 	"txn-failover-at-PrepareAbort", "txn-failover-at-CompleteCommit", "txn-failover-at-CompleteAbort",

@@ -12,6 +12,11 @@ func (c End) apply(s *Shard, k Ticket) {
 	code := e.checkProducer(c.Producer)
 
 	switch {
+	case e != nil && c.Commit && !c.V2 && e.provesCommitOf(c.Producer):
+		// Flink commits in version 2, and repeats that commit in version 1 when a job starts from a checkpoint. This case
+		// precedes the wait for the markers, because an earlier waiter could replace the proof with a new state. The
+		// result is not Repeated, because even a replaced coordinator is right that this epoch has ended in a commit.
+		s.reply(k, Result{Producer: c.Producer})
 	case e != nil && e.prepared():
 		s.awaitMarkers(e, k, c)
 	case e != nil && c.repeats(e):

@@ -65,6 +65,17 @@ func (m *metadata) bumpedFrom() Producer {
 	return Producer{m.producer.ID, m.producer.Epoch - 1}
 }
 
+// provesCommitOf reports whether m records that p has ended its epoch with a commit in version 2 of the protocol.
+//
+// Only such a commit writes PrepareCommit together with a bumped epoch. After a commit in version 1, the previous epoch
+// belongs to a fenced producer, whose transaction may have been aborted. The next Init, Add or abort replaces the
+// outcome, so nothing is known about p from then on.
+func (m *metadata) provesCommitOf(p Producer) bool {
+	committed := m.state == prepareCommit || m.state == completeCommit
+	known := p.ID != NoProducerID // a record without the optional previous ID decodes to NoProducerID
+	return committed && known && m.version >= Version2 && p == m.bumpedFrom()
+}
+
 func (m *metadata) has(p Partition) bool {
 	_, found := slices.BinarySearchFunc(m.partitions, p, comparePartitions)
 	return found

@@ -26,6 +26,7 @@ type transactions struct {
 	// `states` those of __transaction_state.
 	logs, tables, states []txnclient.Partition
 	pipelines            []*txnclient.Producer // one producer per transactional id
+	producers            []*txnclient.Producer // also the zombies
 	// stuck is set if no transaction could commit after the faults were healed.
 	stuck bool
 	// pending is what the final reader was still waiting for when its time ran out.
@@ -151,10 +152,11 @@ func (w *transactions) producer(r *harness.Run, id string, input txnclient.Parti
 	p = &txnclient.Producer{
 		TxnID: id, V2: w.rng.IntN(2) == 0, Timeout: harness.LogUniform(w.rng, 200*time.Millisecond, 5*time.Second), Txns: r.Ops / 10,
 		Input: input, Logs: w.logs, Tables: w.tables, StallOdds: odds(), DuplicateOdds: odds(), CancelOdds: int(harness.LogUniform[int64](w.rng, 3, 48)),
-		Probe: r.World.Probe,
+		RepeatOdds: w.rng.IntN(5), Probe: r.World.Probe,
 	}
 	p.Client, group = w.client(r)
 	p.RediscoverOdds = w.rng.IntN(4)
+	w.producers = append(w.producers, p)
 	return p, group, fmt.Sprintf("transactional %s v2=%v timeout=%v", id, p.V2, p.Timeout.Round(time.Millisecond))
 }
 

@@ -110,6 +110,12 @@ func (w *transactions) Verify(r *harness.Run) {
 	if w.pending != "" {
 		r.Failf(checker.TransactionsEnd, "transactions", "%v after the last client left, %s", txnsEndWithin, w.pending)
 	}
+	for _, p := range w.producers {
+		for _, refusal := range p.WrongRefusals() {
+			r.Failf(checker.KafkaErrorCodes, refusal.Txn.String(), "was the last of its ID and committed, but its repeated commit got %s",
+				client.CodeName(refusal.Code))
+		}
+	}
 	w.history.TableLogs = storedLogs(r, w.tables)
 	r.Verdict.Merge(w.history.Check(storedLogs(r, w.logs), storedLogs(r, w.states)))
 }

@@ -3,6 +3,7 @@ package promise
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -71,6 +72,12 @@ func offsetsAdded(m *message, req *kmsg.AddOffsetsToTxnRequest, resp *kmsg.AddOf
 	}
 }
 
+// endedEpoch reports whether t's decision has ended the given producer epoch, as in version 2 of the protocol.
+func endedEpoch(t *coordinator.Transaction, id int64, epoch int16) bool {
+	exhausted := epoch == math.MaxInt16-1 && t.PreviousProducerID == id && t.ProducerEpoch == 0
+	return t.ClientTransactionVersion >= 2 && (exhausted || ownedBy(t, id, epoch+1))
+}
+
 func transactionEnded(m *message, req *kmsg.EndTxnRequest, resp *kmsg.EndTxnResponse) {
 	if resp.ErrorCode != 0 {
 		return
@@ -80,7 +87,8 @@ func transactionEnded(m *message, req *kmsg.EndTxnRequest, resp *kmsg.EndTxnResp
 		case (!t.Prepared() && !t.Completed()) || t.Commits() != req.Commit:
 			return false
 		case req.Version < 5:
-			return ownedBy(t, req.ProducerID, req.ProducerEpoch)
+			repeatsCommit := req.Commit && endedEpoch(t, req.ProducerID, req.ProducerEpoch)
+			return repeatsCommit || ownedBy(t, req.ProducerID, req.ProducerEpoch)
 		case resp.ProducerID == req.ProducerID:
 			return ownedBy(t, resp.ProducerID, resp.ProducerEpoch) && resp.ProducerEpoch == req.ProducerEpoch+1
 		}

@@ -34,6 +34,8 @@ type Producer struct {
 	// DuplicateOdds for delivering a request again later, and CancelOdds for aborting while a Produce is in
 	// flight.
 	StallOdds, DuplicateOdds, CancelOdds int
+	// RepeatOdds is the same kind of rate for repeating an earlier commit as Flink does. It applies only with V2.
+	RepeatOdds int
 	// Probe counts a named situation, so that tests can check that runs reach it.
 	Probe func(name string)
 
@@ -42,6 +44,7 @@ type Producer struct {
 	sequences map[Partition]int32
 	delayed   *task.Group
 	retry     func() // if not nil, resends a Produce request whose response the producer stopped waiting for
+	repeats   repeats
 }
 
 // Run attempts transactions until p.Txns has counted down to 0 or p.Enough reports true.
@@ -80,6 +83,7 @@ func (p *Producer) begin() *transaction.Txn {
 	x.Producer = p.Name
 	x.ProducerID = p.id
 	x.Epoch = p.epoch
+	p.repeats.provable = nil
 	return x
 }
 
@@ -87,6 +91,7 @@ func (p *Producer) begin() *transaction.Txn {
 // forgets the producer id and epoch, as a restarted producer would.
 func (p *Producer) init(t *task.T) bool {
 	p.unanswered = false
+	p.repeats.provable = nil
 	resp, code := p.call(t, txnCoordinator(p.TxnID), &kmsg.InitProducerIDRequest{
 		Version: p.between(0, 5), TransactionalID: &p.TxnID, TransactionTimeoutMillis: int32(p.Timeout.Milliseconds()),
 		ProducerID: p.id, ProducerEpoch: p.epoch,
@@ -116,9 +121,13 @@ func (p *Producer) succeeded(code int16) bool {
 // transact runs one transaction. It returns false if the producer must get a new epoch with Producer.init
 // before its next transaction.
 func (p *Producer) transact(t *task.T) bool {
+	refusal := p.repeatCommit(t)
 	x := p.begin()
 	first := pick(p.Client, p.Logs)
 	ok := p.write(t, x, first)
+	if ok {
+		p.repeats.opened(x, refusal)
+	}
 	for steps := p.Rand.IntN(4); ok && steps > 0; steps-- {
 		if p.oneIn(p.StallOdds) {
 			p.sleep(t, p.Timeout/2, 2*p.Timeout)
@@ -129,6 +138,7 @@ func (p *Producer) transact(t *task.T) bool {
 			ok = p.write(t, x, pick(p.Client, pick(p.Client, [][]Partition{p.Logs, p.Tables})))
 		}
 	}
+	p.repeatCommit(t) // now the coordinator's state is that of a later transaction
 	if ok && p.Sometimes("abandon-transaction", 20) {
 		return false // imitates a crash; the next init or the timeout aborts the transaction
 	}
@@ -248,6 +258,9 @@ func (p *Producer) end(t *task.T, x *transaction.Txn, commit bool, partition Par
 	}
 	if !ok || !p.V2 {
 		return ok
+	}
+	if commit {
+		p.repeats.provable = x
 	}
 	r := resp.(*kmsg.EndTxnResponse)
 	if r.ProducerID != p.id {

@@ -16,7 +16,7 @@ var Model = model.Model{
 	Name: "txn", Doc: "the transaction coordinator answers, writes and times out as Kafka's does", Run: run, Cases: 8,
 	Probes: []string{
 		"PRODUCER_FENCED", "INVALID_PRODUCER_ID_MAPPING", "INVALID_TXN_STATE", "CONCURRENT_TRANSACTIONS", "COORDINATOR_NOT_AVAILABLE",
-		"init-retried", "end-retried", "completion-retried", "timed-out", "id-expired",
+		"init-retried", "end-retried", "commit-repeated-in-version-1", "completion-retried", "timed-out", "id-expired",
 		"exhausted-in-Empty", "exhausted-in-Ongoing", "exhausted-in-CompleteAbort",
 		"loaded-Empty", "loaded-Ongoing", "loaded-PrepareCommit", "loaded-PrepareAbort", "loaded-CompleteCommit", "loaded-CompleteAbort",
 	},

@@ -188,6 +188,11 @@ func (s *spec) handle(r request) {
 			return
 		}
 	}
+	if c, ends := r.command.(txn.End); ends && s.repeatsCommitInVersion1(c) {
+		s.t.Reach("commit-repeated-in-version-1")
+		s.reply(r, txn.Result{Producer: c.Producer})
+		return
+	}
 	if s.prepared() {
 		r.untilMs = s.monoMs + s.cfg.PrepareWaitMs
 		s.waiting = append(s.waiting, r)
@@ -201,6 +206,13 @@ func (s *spec) handle(r request) {
 	case txn.End:
 		s.endTxn(r, c)
 	}
+}
+
+// repeatsCommitInVersion1 reports whether c uses version 1 of the protocol to repeat the last decision, and that
+// decision was a commit in version 2.
+func (s *spec) repeatsCommitInVersion1(c txn.End) bool {
+	committed := s.state == prepareCommit || s.state == completeCommit
+	return committed && c.Commit && !c.V2 && s.ended != nobody && c.Producer == s.ended
 }
 
 // owns reports whether p is the current producer ID and epoch. If not, it answers r with an error.

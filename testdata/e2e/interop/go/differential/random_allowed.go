@@ -9,6 +9,7 @@ var randomAllowed = []allowance{
 	{"ConsumerGroupHeartbeat v* (classic * to classic *)", "ErrorCode: seedlog=UNKNOWN_MEMBER_ID kafka=GROUP_ID_NOT_FOUND",
 		"A member that was removed before a downgrade joins again. Kafka's code stops the consumer."},
 	{"EndTxn v5*Commit:true (CompleteAbort, epoch -1)", "ErrorCode: seedlog=PRODUCER_FENCED kafka=INVALID_TXN_STATE", fencedAfterAbort},
+	{"EndTxn v*Commit:true (CompleteCommit, epoch -1)", "ErrorCode: seedlog=NONE kafka=*PRODUCER*", provenCommit},
 	{"ListOffsets v*Timestamp:-3* (" + belowLogStart + ")", "Topics[*].Offset|Timestamp: *", deletedLargestTimestamp},
 	{"ListOffsets v*Timestamp:-3* (" + belowLogStart + ")", "Topics[*].LeaderEpoch: seedlog=-1 kafka=0", deletedLargestTimestamp},
 	{"ListOffsets v*IsolationLevel:1*Timestamp:-1* (" + belowLogStart + ")", "Topics[*].Offset: *", stableBelowStart},

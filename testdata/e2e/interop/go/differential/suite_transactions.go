@@ -17,6 +17,7 @@ var transactionsAllowed = []allowance{
 	{"InitProducerID v*: init, ongoing, epoch +1", "ErrorCode: seedlog=*PRODUCER* kafka=NONE", abortsBeforeCheck},
 	{"EndTxn v5: commit=true, *, epoch -1", "ErrorCode: seedlog=PRODUCER_FENCED kafka=INVALID_TXN_STATE", fencedAfterAbort},
 	{"EndTxn v5: * in version 1, epoch -1", "ErrorCode: seedlog=PRODUCER_FENCED kafka=*", noRetryInVersion1},
+	{"EndTxn v*: commit=true, committed in version 2, epoch -1", "ErrorCode: seedlog=NONE kafka=*PRODUCER*", provenCommit},
 }
 
 const (
@@ -24,6 +25,7 @@ const (
 	abortsBeforeCheck = "Kafka aborts before it checks the epoch, so an epoch that nobody was given passes on the retry."
 	fencedAfterAbort  = "Kafka Streams recovers only from PRODUCER_FENCED after a timeout (KAFKA-20785)."
 	noRetryInVersion1 = "Version 1 bumped no epoch, so this is no retry. Kafka can give the fenced producer its successor's epoch."
+	provenCommit      = "Flink repeats a commit of version 2 in version 1, and reports a loss of data if it is fenced."
 )
 
 // A txnStep is one request in a transaction. Its body can use the variables $txn (the transactional ID),
