@@ -4,7 +4,7 @@ package config
 func metricsDefs() []*Def {
 	return []*Def{
 		def("http.address", String, "", "The host:port that serves /metrics, /healthz and /readyz. Empty switches them off."),
-		def("http.metrics.max.series", Int, "10000", "The most series of one per-partition or per-group metric.").atLeast(0),
+		def("http.metrics.max.series", Int, "10000", "The most series of one per-topic, per-partition or per-group metric.").atLeast(0),
 		def("http.pprof.enable", Boolean, "false", "Whether http.address also serves Go's profiles below /debug/pprof/."),
 		def("kafka.metrics.polling.interval.secs", Int, "10", "").atLeast(1).noEffect(noJMX),
 		def("kafka.metrics.reporters", List, "", "").noEffect(noJMX),

@@ -60,7 +60,8 @@ func settingsTable(kind string, defs []*Def) string {
 		if d.Internal {
 			status += ", hidden"
 		}
-		fmt.Fprintf(&rows, "| `%s` | %s | %s | %s | %s |\n", d.Name, defaultCell(d), dynamic, status, descriptionCell(d))
+		anchor := strings.ToLower(kind) + "configs_" + d.Name // as in Kafka's manual
+		fmt.Fprintf(&rows, "| `%s` | %s | %s | %s | <a id=%q></a>%s [#](#%s) |\n", d.Name, defaultCell(d), dynamic, status, anchor, descriptionCell(d), anchor)
 	}
 	return fmt.Sprintf("\n## %s settings\n\nWorking: %d. Without effect: %d. Refused: %d.\n\n"+
 		"| Setting | Default | Dynamic | Status | Description |\n|---|---|---|---|---|\n%s",

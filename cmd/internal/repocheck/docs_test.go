@@ -177,6 +177,10 @@ func (p *markdownPage) collect(node ast.Node, source []byte) {
 		p.links = append(p.links, string(n.Destination))
 	case *extast.TableCell:
 		p.cells = append(p.cells, string(n.Lines().Value(source)))
+	case *ast.RawHTML:
+		if id, ok := strings.CutPrefix(string(n.Segments.Value(source)), `<a id="`); ok {
+			p.anchors[strings.TrimSuffix(id, `">`)] = true
+		}
 	case *ast.Heading:
 		p.addAnchor(string(n.Lines().Value(source)))
 	}
