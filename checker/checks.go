@@ -137,6 +137,9 @@ const (
 	// Lost wake-ups.
 	SleepingTasks
 
+	// Monitoring.
+	Counters
+
 	numChecks
 )
 
@@ -272,6 +275,8 @@ var checks = [numChecks]struct {
 
 	DelayedOperations: {"delayed-operations", AllRuns, "waiting requests on an idle broker, for each partition"},
 	SleepingTasks:     {"sleeping-tasks", AllRuns, "needless wake-ups on an idle node"},
+
+	Counters: {"counters", AllRuns, "comparisons of a node's metrics with its traffic"},
 
 	AuditedChanges: {"audited-changes", AllRuns, "administrative changes"},
 	TopicPolicies:  {"topic-policies", ProfileRuns, "metadata batches under a topic policy"},

@@ -136,6 +136,7 @@ const (
 	ACLsEnforced          = "authorization"
 	ChangesAudited        = "audit"
 	TopicPoliciesEnforced = "topic-policy"
+	MetricsMatch          = "metrics"
 	QuotasEnforced        = "quota"
 	NoDamageServed        = "damage-served"
 	ForeignFilesStay      = "foreign-file-lost"

@@ -195,6 +195,7 @@ var invariants = map[string]struct{ name, statement string }{
 	ACLsEnforced:            {"", "A request succeeds or has an effect only if an ACL permits it, and no ACL is lost."},
 	ChangesAudited:          {"", "Every administrative change is logged with its principal before it takes effect."},
 	TopicPoliciesEnforced:   {"", "No committed change breaks the topic policies in force."},
+	MetricsMatch:            {"", "A node's metrics agree with its responses and with the committed metadata."},
 	QuotasEnforced:          {"", "A broker throttles clients as their current quotas require."},
 	NoDamageServed:          {"", "Damaged bytes are never served as records."},
 	ForeignFilesStay:        {"", "A node leaves files that it did not create."},

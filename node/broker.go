@@ -97,6 +97,7 @@ func (b *brokerRole) newReplicaManager() *replica.Manager {
 	return replica.NewManager(replica.Env{
 		RT: e.RT, Self: e.cfg.NodeID, Config: e.settings.Load, Dirs: b.dirs.replicaDirs(), Events: e.Events,
 		Dial:                b.security.fetcherClient,
+		Metrics:             &e.metrics.Topics,
 		InterBrokerListener: e.cfg.InterBrokerListener,
 		Controller:          b.routers.partitions,
 		BrokerEpoch:         b.lifecycle.epoch.Load,

@@ -24,6 +24,7 @@ func newControllerRole(t *task.T, s *services) *controllerRole {
 	host := control.New(s.env.RT, s.quorum, s.env.cfg, s.env.Rand("controller"))
 	host.Events = s.env.Events
 	host.Audit = s.env.audit
+	host.Metrics = &s.env.metrics.Controller
 	host.PlacementRand = s.env.PlacementRand
 	host.IgnoresCase = slices.ContainsFunc(s.env.cfg.LogDirs, func(dir string) bool {
 		return disk.IgnoresCase(t, s.env.Disk, dir+"/meta.properties")

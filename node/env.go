@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"seedlog/clock/task"
+	"seedlog/internal/metrics"
 	"seedlog/node/config"
 	"seedlog/node/event"
 	"seedlog/node/internal/security/audit"
@@ -15,9 +16,10 @@ import (
 // refers to no component, and is safe for concurrent use.
 type env struct {
 	Host
-	cfg   *config.Config // the static settings
-	state runState
-	audit *audit.Trail // nil if audit.log.enable is false
+	cfg     *config.Config // the static settings
+	state   runState
+	metrics *metrics.Node
+	audit   *audit.Trail // nil if audit.log.enable is false
 
 	// The next two fields are written only by the callbacks that receive metadata changes.
 	image    task.Published[meta.Image]    // the metadata that requests see
@@ -27,6 +29,7 @@ type env struct {
 func (e *env) init(h Host, cfg *config.Config) {
 	e.Host = h
 	e.cfg = cfg
+	e.metrics = metrics.New(h.RT)
 	if cfg.AuditEnabled() {
 		e.audit = audit.New(h.RT, h.Events)
 	}

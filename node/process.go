@@ -34,7 +34,7 @@ func (s *services) apiDeps(randStream string) api.Deps {
 		RT: s.env.RT, Disk: s.env.Disk, NodeID: s.env.cfg.NodeID, ClusterID: s.dirs.identity.ClusterID,
 		Config: s.env.settings.Load, Image: s.env.image.Load, Quorum: s.quorum, Usage: s.listeners.usage, Events: s.env.Events, Loggers: s.env.Loggers,
 		Rand: s.env.Rand(randStream), BrokerEpoch: func() int64 { return -1 }, DecodeBytesMax: decodeBytesMax,
-		Reports: s.health.reports, SetAside: s.health.setAside, Audit: s.env.audit,
+		Reports: s.health.reports, SetAside: s.health.setAside, Audit: s.env.audit, Metrics: s.env.metrics,
 	}
 }
 
@@ -118,6 +118,7 @@ func (p *process) openQuorum(t *task.T, cfg quorum.Config) error {
 		TagFetch:    p.health.reports.Send,
 		DataDirs:    p.dirs.dataOnly,
 		DiskFull:    d.Full,
+		Metrics:     &e.metrics.Quorum,
 		DiskCalls:   p.diskCalls,
 		HeldBack:    func() bool { return e.cfg.IsBroker && !e.state.loaded.IsSet() },
 	}, cfg, log, d.Path()+"/"+log.Name())

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/internal/metrics"
 	"seedlog/net"
 	"seedlog/node/group"
 	"seedlog/node/meta"
@@ -85,23 +86,31 @@ func (n *Node) Stats() (s Stats, ok bool) {
 	return s, true
 }
 
+// Metrics returns the node's counters. They may be read at any time.
+func (n *Node) Metrics() *metrics.Node { return n.env.metrics }
+
+// Groups lists the groups that this node coordinates, or nothing while the coordinator loads.
+func (n *Node) Groups(t *task.T) (groups []kmsg.ListGroupsResponseGroup) {
+	if !n.env.state.running() || processOf(n).broker == nil {
+		return nil
+	}
+	lists, _ := processOf(n).broker.groups.All(t, func(k group.Ticket) group.Command {
+		return group.List{Ticket: k, Req: kmsg.NewPtrListGroupsRequest()}
+	})
+	for _, list := range lists {
+		groups = append(groups, list.(*kmsg.ListGroupsResponse).Groups...)
+	}
+	return groups
+}
+
 // CommittedOffsets yields the offsets of the groups that this node coordinates, or nothing while the
 // coordinator loads. Like OffsetFetch, it waits for pending commits.
 func (n *Node) CommittedOffsets(t *task.T) iter.Seq[kmsg.OffsetFetchResponseGroup] {
 	return func(yield func(kmsg.OffsetFetchResponseGroup) bool) {
-		if !n.env.state.running() || processOf(n).broker == nil {
-			return
-		}
-		groups := processOf(n).broker.groups
-		lists, _ := groups.All(t, func(k group.Ticket) group.Command {
-			return group.List{Ticket: k, Req: kmsg.NewPtrListGroupsRequest()}
-		})
-		for _, list := range lists {
-			for _, g := range list.(*kmsg.ListGroupsResponse).Groups {
-				msg, _ := groups.Do(t, g.Group, func(k group.Ticket) group.Command { return group.Fetch{Ticket: k, Group: g.Group} })
-				if reply, ok := msg.(group.FetchReply); ok && !yield(reply.Group) {
-					return
-				}
+		for _, g := range n.Groups(t) {
+			msg, _ := processOf(n).broker.groups.Do(t, g.Group, func(k group.Ticket) group.Command { return group.Fetch{Ticket: k, Group: g.Group} })
+			if reply, ok := msg.(group.FetchReply); ok && !yield(reply.Group) {
+				return
 			}
 		}
 	}

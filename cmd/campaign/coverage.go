@@ -47,7 +47,7 @@ func coverageCommand(args []string) error {
 	b := new(build)
 	defer b.remove()
 	// A program writes its coverage counters only if its main package is instrumented too.
-	if b.shared, err = b.compile("campaign", make(overlay.Files), "-coverpkg=./node/...,./storage/...,./cmd/campaign"); err != nil {
+	if b.shared, err = b.compile("campaign", make(overlay.Files), "-coverpkg=./node/...,./storage/...,./internal/...,./cmd/campaign"); err != nil {
 		return err
 	}
 	inputs, runErr := runCovered(b, plan, *workers, *budget)

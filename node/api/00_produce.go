@@ -28,6 +28,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/internal/metrics"
 	"seedlog/node/api/internal/wire"
 	"seedlog/node/conn"
 	"seedlog/node/internal/limits/quota"
@@ -81,6 +82,7 @@ type produceOp struct {
 	producers    newProducers
 	logsDeadline clock.Instant // the end of newLogsWait; set only with acks=0
 	client       *redirect.Client
+	timer        produceTimer
 
 	// The appends of a request overlap once one of them has waited for a sync. They take mu only after a failure.
 	caller     *caller
@@ -103,6 +105,10 @@ type appendState struct {
 	// With acks=1, the response waits for these instead of the high watermark.
 	mustSync  bool          // the leader's sync
 	heldUntil clock.Instant // if not 0, the followers' fetches, until this time
+
+	// These serve only the metrics.
+	traffic    *metrics.Traffic // nil if the partition is not hosted here
+	awaitsSync bool             // the response needs the leader's sync, either directly or for the high watermark
 }
 
 // onlyHeld reports whether a write with acks=1 lacks nothing but its release by a hold.
@@ -157,6 +163,7 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 	}
 	op.appendAll(t, c)
 	op.confirmMirrors(t, r)
+	op.timer.appended(t, s.Metrics, r.Received)
 
 	// Charge the quotas now, because finish may encode the response and release the request's body. The connection is
 	// muted for the longest of the delays. A request with acks=0 is exempt from the quota of request time.
@@ -165,7 +172,7 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 	op.ThrottleMs = max(throttleMs, s.throttle(t, r, max(mute, s.chargeBytes(t, c, quota.Produce, int64(len(r.Body))))))
 
 	// This must come last: once the response is sent, possibly by another task, op belongs to the next request.
-	op.finish(t)
+	op.finish()
 }
 
 // authorize sets Denied on the topics that the client is not allowed to write to. If any batch is
@@ -245,6 +252,7 @@ func (op *produceOp) appendPart(t *task.T, i int) {
 	op.append(t, op.caller, topic, found, p)
 	if p.Code != 0 {
 		op.hideUndeleting(found, p) // first, because only a retriable refusal keeps later batches from overtaking
+		op.countRefused(found, p)
 		now := t.Now()
 		op.mu.Lock()
 		order{op.caller, topic, found, p}.noteRefusal(now, op.s.Config().ProducerIDExpirationMs)
@@ -378,11 +386,13 @@ func (op *produceOp) appended(t *task.T, p *producePart, part *replica.Partition
 	p.BaseOffset = done.BaseOffset
 	p.AppendTimeMs = done.LogAppendTimeMs
 	p.LogStart = done.LogStartOffset
+	countAccepted(p, part, done.LastOffset-done.BaseOffset+1)
 
 	// A retry that the log has recognized as a duplicate waits like a new batch. Its offsets are those of the original,
 	// which may not be committed or synced yet.
 	p.State.required = done.LastOffset + 1
 	p.State.epoch = epoch
+	p.State.awaitsSync = done.MustSync && (op.Acks == acksLeader || part.Settings().FlushMessages == 1)
 	switch {
 	case op.Acks == acksAll:
 		p.State.part = part
@@ -400,7 +410,7 @@ func (op *produceOp) appended(t *task.T, p *producePart, part *replica.Partition
 }
 
 // finish sends the response, or parks the request in the purgatory until the response is ready.
-func (op *produceOp) finish(t *task.T) {
+func (op *produceOp) finish() {
 	if op.Acks == acksNone {
 		op.finishUnacknowledged()
 		return
@@ -418,11 +428,12 @@ func (op *produceOp) finish(t *task.T) {
 			op.watch = append(op.watch, &op.Parts[i].State.part.Committed)
 		}
 	}
+	op.timer.beginWait(op.Parts, op.Acks)
 
 	// Release the frame first, so that a long wait does not keep other requests from its memory. After Watch, another
 	// task may have sent the response and recycled op.
 	op.reply.ReleaseBody()
-	op.s.Replicas.Purgatory().Watch(&op.delayed, op, op.deadline(t.Now()), op.watch...)
+	op.s.Replicas.Purgatory().Watch(&op.delayed, op, op.deadline(op.timer.appendedAt), op.watch...)
 }
 
 // deadline returns until when the request may wait. The request's timeout does not apply to a hold, because Kafka
@@ -442,6 +453,7 @@ func (op *produceOp) deadline(now clock.Instant) clock.Instant {
 
 // finishUnacknowledged ends an acks=0 request. Closing the connection is the only way to report an error.
 func (op *produceOp) finishUnacknowledged() {
+	op.countErrors()
 	code := int16(0)
 	for i := range op.Parts {
 		if c := op.Parts[i].Code; c != 0 {
@@ -459,6 +471,7 @@ func (op *produceOp) finishUnacknowledged() {
 // Ready implements replica.Operation. It reports whether every partition has a final result. It runs after
 // each partition's commit, so it begins at the partition that was pending last time.
 func (op *produceOp) Ready() bool {
+	op.timer.noteSyncs(op.s.RT, op.Parts)
 	from := int(op.pending.Load())
 	for n := range op.Parts {
 		i := (from + n) % len(op.Parts)
@@ -520,6 +533,8 @@ func (op *produceOp) Complete(expired bool) {
 		}
 	}
 
+	op.countErrors()
+	op.timer.endWait(op.s.RT)
 	op.reply.SendBody(op.Encode(op.reply.Buffer(), op.hints.endpoints))
 	op.recycle()
 }

@@ -491,6 +491,7 @@ func (op *fetchOp) selectResults() {
 
 func (op *fetchOp) send(t *task.T, r *conn.Request, reply *conn.Reply) {
 	op.out.ThrottleMs = op.s.throttle(t, r, op.chargeQuota(t))
+	op.count(t, t.Now().Sub(r.Received))
 	reply.Send(op.encode(reply))
 	op.recycle()
 }

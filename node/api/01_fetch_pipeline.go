@@ -240,6 +240,7 @@ func (p *fetchPipeline) respond(t *task.T) {
 
 	oldest := p.waiting[0]
 	oldest.r.Received = p.began() // for the metrics of requests
+	op.count(t, now.Sub(oldest.r.Received))
 	p.waiting = slices.Delete(p.waiting, 0, 1)
 	p.answeredAt = now
 	if now >= p.answerBy {

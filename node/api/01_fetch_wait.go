@@ -55,6 +55,10 @@ func (op *fetchOp) limitByNews(received clock.Instant) clock.Instant {
 // wait parks until there may be enough to read, or the deadline. It reports false if the
 // node stops.
 func (op *fetchOp) wait(t *task.T, deadline clock.Instant) bool {
+	waiting := &op.s.Metrics.Requests.Of(t.Number()).WaitingFetches
+	waiting.Add(1)
+	defer waiting.Add(-1)
+
 	if op.loading {
 		deadline = min(deadline, t.Now().Add(remoteRetry))
 	}

@@ -117,5 +117,6 @@ func (s *Service) rejectVersion(reply *conn.Reply) {
 	resp.Version = 0
 	resp.ErrorCode = kerr.UnsupportedVersion.Code
 	resp.ApiKeys = append(resp.ApiKeys, s.entry(int16(kmsg.ApiVersions)).listed())
+	s.countErrors(resp)
 	reply.SendBody(resp.AppendTo(reply.Buffer()))
 }

@@ -98,6 +98,7 @@ func (s *Service) sendShareFetch(t *task.T, r *conn.Request, reply *conn.Reply, 
 	var bytes int64
 	for _, result := range results {
 		bytes += result.Bytes
+		s.countShareFetch(result)
 	}
 	w := wire.Writer{Buf: reply.Buffer(), Flexible: true}
 	w.Int32(s.throttle(t, r, s.chargeBytes(t, callerOf(r), quota.Fetch, bytes)))

@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/internal/metrics"
 	"seedlog/node/api/internal/fetchsession"
 	"seedlog/node/conn"
 	"seedlog/node/event"
@@ -72,6 +73,9 @@ func New(d Deps, role Role) *Service {
 	s.streamsFailures.mu.Init(d.RT, "api.streamsFailures")
 	if s.Usage == nil {
 		s.Usage = throttle.NewUsage(d.RT, d.Config().Quotas, d.Events)
+	}
+	if s.Metrics == nil {
+		s.Metrics = metrics.New(d.RT)
 	}
 	s.producerIDs.init(d.RT)
 	initFreeLists(&s.produces, d.RT, "api.produces")

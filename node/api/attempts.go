@@ -52,6 +52,7 @@ func (s *Service) handleOnce(t *task.T, e *entry, r *conn.Request, req kmsg.Requ
 		defer o.done.Set()
 		resp := e.handle(s, t, r, req)
 		resp.SetVersion(r.Version)
+		s.countErrors(resp)
 		body := resp.AppendTo(reply.Buffer())
 		if len(body) <= cachedResponseBytesMax {
 			o.body = append([]byte{}, body...)

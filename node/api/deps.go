@@ -8,6 +8,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/internal/metrics"
 	"seedlog/node/config"
 	"seedlog/node/coord"
 	"seedlog/node/event"
@@ -103,4 +104,6 @@ type Deps struct {
 	BrokerEpoch func() int64
 	// DecodeBytesMax limits the total memory of the requests being decoded.
 	DecodeBytesMax int64
+	// Metrics counts requests and their errors. It may be nil.
+	Metrics *metrics.Node
 }

@@ -99,6 +99,7 @@ func (s *Service) fetchMetadata(t *task.T, r *conn.Request, reply *conn.Reply) {
 	reply.ReleaseBody()
 	resp := s.Quorum.Fetch(t, fetch, listener)
 	resp.SetVersion(fetch.Version)
+	s.countErrors(resp)
 	reply.SendBody(resp.AppendTo(reply.Buffer()))
 }
 

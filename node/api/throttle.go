@@ -26,6 +26,9 @@ func (s *Service) throttle(t *task.T, r *conn.Request, delay time.Duration) int3
 		used := t.StopStopwatch() + requestOverhead
 		delay = max(delay, s.Usage.ChargeAgain(&c.buckets[quota.RequestTime], *limit, used.Nanoseconds(), t.Now()))
 	}
+	if delay >= time.Millisecond {
+		s.Metrics.Requests.Of(t.Number()).Throttle.Observe(delay)
+	}
 	r.Conn.Mute(delay.Truncate(time.Millisecond))
 	return int32(delay.Milliseconds())
 }
@@ -47,6 +50,7 @@ func (s *Service) respond(t *task.T, r *conn.Request, reply *conn.Reply, resp km
 		ms, _ = throttled.Throttle()
 	}
 	setThrottle(resp, s.throttle(t, r, millis(int64(ms))))
+	s.countErrors(resp)
 	reply.SendBody(resp.AppendTo(reply.Buffer()))
 }
 

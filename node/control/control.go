@@ -22,6 +22,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/internal/metrics"
 	"seedlog/node/config"
 	"seedlog/node/controller"
 	"seedlog/node/event"
@@ -59,6 +60,8 @@ type Host struct {
 	PlacementRand func(topic string) *rand.Rand
 	// IgnoresCase is passed on in each [controller.Input]. It must be set before Run.
 	IgnoresCase bool
+	// Metrics measures the commands. It may be replaced before Run.
+	Metrics *metrics.Controller
 
 	q    *quorum.Host
 	cfg  *config.Config
@@ -88,6 +91,7 @@ type Host struct {
 type command struct {
 	req     kmsg.Request
 	decided task.Event
+	arrived clock.Instant
 	// handOver is the state of the command while it is deferred. Only the controller task uses it.
 	handOver handover.Wait
 
@@ -101,7 +105,7 @@ type command struct {
 
 // New returns a Host that appends to q. rand is used for topic IDs and replica placement.
 func New(rt task.Runtime, q *quorum.Host, cfg *config.Config, rand *rand.Rand) *Host {
-	h := &Host{q: q, cfg: cfg, rand: rand}
+	h := &Host{q: q, cfg: cfg, rand: rand, Metrics: new(metrics.Controller)}
 	h.mu.Init(rt, "control.Host")
 	h.arrived.Init(rt, "control.Host.arrived")
 	h.activated.Init(rt, "control.Host.activated")
@@ -123,13 +127,17 @@ func (h *Host) Propose(t *task.T, req kmsg.Request, until clock.Instant) (resp k
 // The check keeps a delayed request from being applied twice: if the epoch has changed, the sender may already
 // have retried the request with another leader.
 func (h *Host) ProposeIn(t *task.T, epoch int32, req kmsg.Request, until clock.Instant) (resp kmsg.Response, offset int64, err error) {
-	c := &command{req: req}
+	c := &command{req: req, arrived: t.Now()}
 	c.decided.Init(t.Runtime(), "control.command")
 	if err := h.push(t, c, epoch, until); err != nil {
 		return nil, -1, err
 	}
-	switch c.decided.Wait(t, until) {
+	h.Metrics.Queued.Add(1)
+	reason := c.decided.Wait(t, until)
+	h.Metrics.Queued.Add(-1)
+	switch reason {
 	case task.TimedOut:
+		h.Metrics.TimedOut.Add(1)
 		return nil, -1, ErrTimeout
 	case task.Stopping:
 		return nil, -1, errStopped
@@ -361,6 +369,10 @@ func (h *Host) take() []*command {
 
 // decide handles the command c and stores its result in c. A returned error ends the controller's term.
 func (h *Host) decide(t *task.T, c *command) error {
+	began := t.Now()
+	h.Metrics.Wait.Observe(began.Sub(c.arrived))
+	defer func() { h.Metrics.Decision.Observe(t.Now().Sub(began)) }()
+
 	in := controller.Input{Rand: h.rand, PlacementRand: h.PlacementRand, IgnoresCase: h.IgnoresCase, UnixMs: t.UnixMilli()}
 	req, err := h.admit(c.req, &in)
 	if err != nil {

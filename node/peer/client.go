@@ -10,6 +10,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/internal/metrics"
 	"seedlog/net"
 	"seedlog/node/event"
 	"seedlog/node/internal/rpc/identity"
@@ -56,6 +57,8 @@ type Env struct {
 	External bool
 	// ClusterID is the cluster of the nodes that [Client.Expect] names. If it is empty, only node IDs are compared.
 	ClusterID string
+	// Metrics counts the requests and responses. It may be nil.
+	Metrics *metrics.Channel
 }
 
 // Client sends requests to one node at a time. Concurrent calls take turns.

@@ -28,6 +28,11 @@ const (
 
 // write sends c.out.
 func (c *Client) write(t *task.T, conn net.Conn, limit *deadline) error {
+	if m := c.env.Metrics; m != nil {
+		m.Requests.Add(1)
+		m.RequestBytes.Add(int64(len(c.out)))
+	}
+
 	rest := c.out
 	for limit.silence > 0 && len(rest) > writePiece {
 		c.parts[0] = net.Part{Bytes: rest[:writePiece]}
@@ -57,6 +62,10 @@ func (c *Client) read(t *task.T, conn net.Conn, limit *deadline) ([]byte, error)
 		return nil, err
 	}
 	c.rest = c.in[whole:]
+	if m := c.env.Metrics; m != nil {
+		m.Responses.Add(1)
+		m.ResponseBytes.Add(int64(whole))
+	}
 	return c.in[sizeBytes:whole], nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/internal/metrics"
 	"seedlog/net"
 	"seedlog/node/event"
 	"seedlog/node/internal/failure/watchdog"
@@ -45,6 +46,8 @@ type Env struct {
 	// DataDirs, if set, lists the log directories that do not hold the metadata log. In each of them the Host
 	// keeps a file that records which metadata is committed.
 	DataDirs func() []*storage.Dir
+	// Metrics receives the node's state in the quorum. It may be nil.
+	Metrics *metrics.Quorum
 }
 
 // Config holds the settings of a Host.

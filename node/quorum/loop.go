@@ -53,6 +53,7 @@ type raftLoop struct {
 	replay     *replayer
 	deletions  *deletions
 	assertions raft.Assertions
+	meter      meter
 	clock      stall.Clock      // the core's clock, which stops while this task is stalled
 	now        clock.Instant    // the time of the current step, by that clock
 	followUps  []raft.Event     // events that the core must see before the next message
@@ -193,6 +194,7 @@ func (l *raftLoop) drainEvents(t *task.T) error {
 	}
 	l.followUps = nil
 	l.view.setLogStatus(logStatusOf(l.core, l.now))
+	l.meter.observe(l.core, l.log.LogEndOffset(), t.Now())
 	return nil
 }
 

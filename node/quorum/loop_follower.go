@@ -25,9 +25,11 @@ func (l *raftLoop) appendFetched(t *task.T) error {
 		return nil
 	}
 
+	base := l.log.LogEndOffset()
 	if _, err := l.log.AppendFollower(t, batches); err != nil {
 		return err
 	}
+	l.meter.Fetched.Add(l.log.LogEndOffset() - base)
 	for _, c := range controls {
 		if err := l.reportControl(c.offset, c.value); err != nil {
 			return err

@@ -55,6 +55,7 @@ func (l *raftLoop) resigned() {
 
 // write appends the batches in ops to the log, and then syncs the log once.
 func (l *raftLoop) write(t *task.T, ops []appendOp) error {
+	began := t.Now()
 	for len(ops) > 0 {
 		epoch := ops[0].epoch
 		base := ops[0].base
@@ -69,6 +70,7 @@ func (l *raftLoop) write(t *task.T, ops []appendOp) error {
 		if _, err := l.log.Append(t, epoch, batches, storage.RaftLeader); err != nil {
 			return err
 		}
+		l.meter.appended(base, l.log.LogEndOffset(), began)
 	}
 	return l.sync(t)
 }

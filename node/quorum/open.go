@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 
 	"seedlog/clock/task"
+	"seedlog/internal/metrics"
 	"seedlog/node/meta"
 	"seedlog/node/raft"
 )
@@ -20,6 +21,9 @@ const (
 func Open(t *task.T, env Env, cfg Config, log Log, path string) (*Host, error) {
 	if env.Rand == nil {
 		env.Rand = rand.New(rand.NewPCG(0, uint64(cfg.NodeID)))
+	}
+	if env.Metrics == nil {
+		env.Metrics = new(metrics.Quorum)
 	}
 	if cfg.Features == nil {
 		cfg.Features = meta.SupportedFeatures()
@@ -61,6 +65,7 @@ func assemble(t *task.T, env *Env, cfg *Config, l *loader, core *raft.Core) *Hos
 
 	codec := &codec{self: self, tagFetch: env.TagFetch}
 	dialer := newDialer(env, cfg.NodeID)
+	dialer.env.Metrics = &env.Metrics.Channel
 	conflicts := &conflicts{events: events}
 	guard := &joinGuard{
 		self: self, disk: env.Disk, path: l.path, fetchTimeout: cfg.FetchTimeout,
@@ -97,6 +102,7 @@ func assemble(t *task.T, env *Env, cfg *Config, l *loader, core *raft.Core) *Hos
 		shared: shared, inbox: inbox, term: term, view: view, publisher: publisher,
 		transport: transport, downloader: downloader, snapshotter: snapshotter, snapshots: l.snapshots, guard: guard, conflicts: conflicts,
 		core: core, log: l.log, replay: l.replay, history: l.history, deletions: l.deletions, calls: map[uint64]*call{},
+		meter: meter{Quorum: env.Metrics},
 	}
 	return &Host{
 		self: self, bootstrap: l.bootstrap, loop: loop, inbox: inbox, term: term, view: view, publisher: publisher, filter: filter,

@@ -98,6 +98,9 @@ func (c *Core) Role() Role {
 // Epoch returns the current epoch.
 func (c *Core) Epoch() int32 { return c.state.Epoch }
 
+// VotedID returns the node that has this node's vote in the current epoch, or None.
+func (c *Core) VotedID() int32 { return c.state.Voted.ID }
+
 // LeaderID returns the leader of the current epoch, or None if it is unknown.
 func (c *Core) LeaderID() int32 {
 	switch {

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"seedlog/clock/task"
+	"seedlog/internal/metrics"
 	"seedlog/node/config"
 	"seedlog/node/event"
 	"seedlog/node/internal/failure/watchdog"
@@ -23,6 +24,7 @@ type brokerEnv struct {
 	assignDirectory func(Key)
 	watchdog        *watchdog.Watchdog
 	diskCalls       *watchdog.DiskCalls
+	metrics         *metrics.Topics
 
 	group     *task.Group // runs all background tasks
 	purgatory *Purgatory
@@ -40,11 +42,14 @@ func newBrokerEnv(env Env) *brokerEnv {
 	e := &brokerEnv{
 		rt: env.RT, self: env.Self, brokerEpoch: env.BrokerEpoch, config: env.Config, dirs: env.Dirs, events: env.Events,
 		dial: env.Dial, listener: env.InterBrokerListener, controller: env.Controller, assignDirectory: env.Placed,
-		watchdog: env.Watchdog, diskCalls: env.DiskCalls,
+		watchdog: env.Watchdog, diskCalls: env.DiskCalls, metrics: env.Metrics,
 		purgatory: NewPurgatory(env.RT), group: task.NewGroup(env.RT, "replica"),
 	}
 	if e.brokerEpoch == nil {
 		e.brokerEpoch = func() int64 { return -1 }
+	}
+	if e.metrics == nil {
+		e.metrics = &metrics.New(e.rt).Topics
 	}
 	e.image.Init(e.rt, meta.Empty())
 	e.news.Changed.Init(e.rt)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"seedlog/clock/task"
+	"seedlog/internal/metrics"
 	"seedlog/node/internal/failure/stuck"
 	"seedlog/node/partition"
 	"seedlog/storage"
@@ -176,6 +177,10 @@ func (p *Partition) appendFetched(t *task.T, epoch int32, local partition.Replic
 		case info.Batches > 0:
 			p.bytes.Add(int64(len(batches)))
 			local.LogEnd = info.LastOffset + 1
+			p.traffic.Add(metrics.ReplicationBytesIn, int64(len(batches)))
+			if p.beingAdded(p.env.self) {
+				p.traffic.Add(metrics.ReassignmentBytesIn, int64(len(batches)))
+			}
 		}
 	}
 

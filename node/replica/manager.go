@@ -3,6 +3,7 @@ package replica
 import (
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/internal/metrics"
 	"seedlog/node/config"
 	"seedlog/node/event"
 	"seedlog/node/health"
@@ -52,6 +53,8 @@ type Env struct {
 	// hanging disk. Both may be nil.
 	Watchdog  *watchdog.Watchdog
 	DiskCalls *watchdog.DiskCalls
+	// Metrics holds the counters of the replicas' topics. It may be nil.
+	Metrics *metrics.Topics
 }
 
 // Dir is a log directory with its id from meta.properties.
@@ -190,6 +193,14 @@ func (m *Manager) Partitions() []*Partition { return m.catalog.all() }
 
 // Partition returns a hosted partition. The errors are ErrUnknownPartition and storage.ErrOffline.
 func (m *Manager) Partition(k Key) (*Partition, error) { return m.catalog.lookup(k) }
+
+// Traffic returns the counters of a hosted partition, or nil.
+func (m *Manager) Traffic(k Key) *metrics.Traffic {
+	if p := m.catalog.partitions.Get(k); p != nil {
+		return p.traffic
+	}
+	return nil
+}
 
 // MoveTo starts moving a replica to the log directory at path (KIP-113). The records are copied to a future
 // log there, which replaces the replica's log once it has caught up. If the replica was already moving to a

@@ -55,12 +55,27 @@ func (m Mirrored) AppendCopied(t *task.T, batches []byte) error {
 	if errors.Is(err, storage.ErrFull) {
 		m.handOver(t, err)
 	}
+	if err == nil {
+		m.countCopies(batches)
+	}
 	m.bytes.Add(int64(len(batches)))
 	m.syncTail(t)
 	if !m.advanceHighWatermark() {
 		m.env.purgatory.Check(&m.Appended)
 	}
 	return err
+}
+
+// countCopies counts copied batches as the topic's input. Their offsets may have gaps, so it reads their headers.
+func (m Mirrored) countCopies(batches []byte) {
+	for len(batches) > 0 {
+		h, err := record.ParseHeader(batches)
+		if err != nil || h.Size() > len(batches) {
+			return
+		}
+		m.traffic.Appended(int64(h.Count), h.Size())
+		batches = batches[h.Size():]
+	}
 }
 
 // Abort ends a copied producer's open transaction with an abort marker.

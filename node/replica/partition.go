@@ -9,6 +9,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/internal/metrics"
 	"seedlog/node/config"
 	"seedlog/node/internal/logs/dirmove"
 	"seedlog/node/internal/tiering"
@@ -51,6 +52,7 @@ type Partition struct {
 	env       *brokerEnv
 	isr       *isrKeeper
 	log       *storage.Log
+	traffic   *metrics.Traffic
 	// remote is nil on a broker without tiered storage.
 	remote *tiering.Partition
 
@@ -113,6 +115,7 @@ func newPartition(env *brokerEnv, isr *isrKeeper, key Key, log *storage.Log, set
 	p.Appended.Init(env.rt)
 	p.Committed.Init(env.rt)
 	p.settings.Init(env.rt, settings)
+	p.traffic = env.metrics.AddReplica(p.topic, key.Partition)
 	return p
 }
 
@@ -124,6 +127,9 @@ func (p *Partition) Topic() string { return p.topic }
 
 // Log is the replica's log.
 func (p *Partition) Log() *storage.Log { return p.log }
+
+// Traffic holds the partition's counters for monitoring.
+func (p *Partition) Traffic() *metrics.Traffic { return p.traffic }
 
 // Settings are the topic's settings. Partitions share them, so the caller must not change them.
 func (p *Partition) Settings() *config.Topic { return p.settings.Load() }
@@ -286,6 +292,11 @@ func (p *Partition) appendToLog(
 	}
 	if err != nil {
 		return info, err
+	}
+
+	if origin != storage.Client { // the handler of Produce counts a client's batch, whose original size only it knows
+		p.traffic.Add(metrics.Produces, 1)
+		p.traffic.Appended(info.LastOffset-info.BaseOffset+1, len(batches))
 	}
 
 	// Count the bytes before any waiter is notified, because waiting fetches compare that count with their min_bytes.

@@ -278,6 +278,7 @@ func (r *reconciler) remove(t *task.T, k Key) {
 	if cancelMove := p.close(); cancelMove != nil {
 		cancelMove(t)
 	}
+	r.env.metrics.RemoveReplica(p.topic)
 	if err := deleteLog(t, p.log, why); err != nil {
 		r.env.emit(event.PartitionFailed{Topic: p.topic, Partition: k.Partition, Err: err})
 	}

@@ -3,6 +3,7 @@ package replica
 import (
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/internal/metrics"
 	"seedlog/node/config"
 	"seedlog/node/partition"
 )
@@ -58,6 +59,9 @@ func (p *Partition) SentToFollower(t *task.T, bytes int64) {
 func (p *Partition) SentToReplica(t *task.T, follower int32, bytes int64) {
 	p.SentToFollower(t, bytes)
 	p.countCopied(t, &p.env.copiesSent, follower, bytes)
+	if bytes > 0 && p.beingAdded(follower) {
+		p.traffic.Add(metrics.ReassignmentBytesOut, bytes)
+	}
 }
 
 // copyRate returns reassignment.throttled.rate and whether it applies to the given broker's replica. It

@@ -17,6 +17,7 @@ func All() []harness.Check {
 		resources{},
 		readiness{},
 		addresses{},
+		new(counters),
 		new(groupSessions),
 		promises{},
 		restores{}, // this check and those after it come last, because they run only if all others have passed

@@ -1,0 +1,67 @@
+package metrics
+
+import (
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/live"
+)
+
+func TestCountsOutliveTheirReplicaAndTopic(t *testing.T) {
+	topics := &New(live.New(live.Options{})).Topics
+	topics.AddReplica("t", 0).Add(BytesIn, 1)
+	last := topics.AddReplica("t", 7)
+	last.Add(BytesIn, 2)
+	topics.RemoveReplica("t")
+	if list, _ := topics.Read(); len(list) != 1 || list[0].Counts[BytesIn] != 3 {
+		t.Errorf("after one replica has left: %+v", list)
+	}
+
+	var requests sync.WaitGroup
+	for range 4 {
+		requests.Go(func() {
+			for range 1000 {
+				last.Add(BytesIn, 1)
+			}
+		})
+	}
+	topics.RemoveReplica("t")
+	requests.Wait()
+	if list, total := topics.Read(); len(list) != 0 || total[BytesIn] != 4003 {
+		t.Errorf("after the topic has left: %d topics and %d bytes, want 0 and 4003", len(list), total[BytesIn])
+	}
+}
+
+func TestErrorsAreFoundAtEveryDepth(t *testing.T) {
+	var e Errors
+	for key := range int16(kmsg.MaxKey + 1) {
+		if empty := kmsg.ResponseForKey(key); empty != nil {
+			e.AddResponse(empty)
+		}
+	}
+	e.AddResponse(&kmsg.OffsetFetchResponse{Version: 8, Groups: []kmsg.OffsetFetchResponseGroup{
+		{ErrorCode: 30000},
+		{ErrorCode: 16},
+		{Topics: []kmsg.OffsetFetchResponseGroupTopic{{Partitions: []kmsg.OffsetFetchResponseGroupTopicPartition{{ErrorCode: 3}, {}, {ErrorCode: 3}}}}},
+	}})
+	want := []ErrorCount{{kmsg.OffsetFetch, -1, 1}, {kmsg.OffsetFetch, 3, 2}, {kmsg.OffsetFetch, 16, 1}}
+	if got := e.Read(); !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+// BenchmarkProduce does the counting for a Produce request that need not wait.
+func BenchmarkProduce(b *testing.B) {
+	rt := live.New(live.Options{})
+	n := New(rt)
+	p := n.Topics.AddReplica("t", 0)
+	for b.Loop() {
+		p.Add(Produces, 1)
+		p.Appended(1, 100)
+		n.Requests.Of(1).Append.Observe(time.Duration(rt.Now()) % time.Microsecond)
+	}
+}

@@ -1,0 +1,182 @@
+package api
+
+// This file counts what requests did; see package metrics.
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/internal/metrics"
+	"seedlog/node/internal/share/sharefetch"
+	"seedlog/node/meta"
+	"seedlog/node/replica"
+)
+
+// countErrors counts the error codes in a response.
+func (s *Service) countErrors(resp kmsg.Response) {
+	configs, encoded := resp.(*configsResponse)
+	if !encoded {
+		s.Metrics.Errors.AddResponse(resp)
+		return
+	}
+	for _, resource := range configs.resources {
+		s.Metrics.Errors.Add(kmsg.DescribeConfigs, int16(binary.BigEndian.Uint16(resource))) // the code is the first field
+	}
+}
+
+// countPartitionError counts a partition's error code, unless it is 0. traffic is nil if the partition is not hosted here.
+func (s *Service) countPartitionError(api kmsg.Key, code int16, traffic *metrics.Traffic) {
+	if code == 0 {
+		return
+	}
+	s.Metrics.Errors.Add(api, code)
+	if traffic != nil {
+		traffic.Failed(api, code)
+	}
+}
+
+// trafficOf returns a partition's counters, or nil if the topic is nil or the partition is not hosted here.
+func (s *Service) trafficOf(topic *meta.Topic, index int32) *metrics.Traffic {
+	if topic == nil {
+		return nil
+	}
+	return s.Replicas.Traffic(replica.Key{Topic: topic.ID, Partition: index})
+}
+
+// countAccepted counts a batch that the log has accepted. As in Kafka, its size is that before any recompression, and a
+// duplicate counts again.
+func countAccepted(p *producePart, part *replica.Partition, records int64) {
+	p.State.traffic = part.Traffic()
+	p.State.traffic.Add(metrics.Produces, 1)
+	p.State.traffic.Appended(records, len(p.Records))
+}
+
+// countRefused counts a batch that was not appended.
+func (op *produceOp) countRefused(topic *meta.Topic, p *producePart) {
+	traffic := op.s.trafficOf(topic, p.Index)
+	if traffic == nil {
+		return
+	}
+	p.State.traffic = traffic
+	traffic.Add(metrics.Produces, 1)
+	if p.Code == kerr.MessageTooLarge.Code {
+		traffic.Add(metrics.BytesRejected, int64(len(p.Records)))
+	}
+}
+
+// countErrors counts the partitions' final error codes.
+func (op *produceOp) countErrors() {
+	for i := range op.Parts {
+		op.s.countPartitionError(kmsg.Produce, op.Parts[i].Code, op.Parts[i].State.traffic)
+	}
+}
+
+// produceTimer divides the time of a Produce request into three stages: the appends, the leader's sync, and the followers'
+// fetches. With acks=all the last two do not overlap, because followers get a record that must be synced only after its sync.
+type produceTimer struct {
+	shard      *metrics.Requests
+	appendedAt clock.Instant
+	waiting    bool
+	// What a waiting request needs.
+	forSync, forReplicas bool
+
+	// Several tasks may call noteSyncs at once.
+	synced   task.Int64 // how many of the first partitions are known to need no sync any more
+	syncedAt task.Int64 // the clock.Instant at which that was true of all, or 0
+}
+
+// appended ends the first stage.
+func (m *produceTimer) appended(t *task.T, all *metrics.Node, received clock.Instant) {
+	*m = produceTimer{shard: all.Requests.Of(t.Number()), appendedAt: t.Now()}
+	m.shard.Append.Observe(m.appendedAt.Sub(received))
+}
+
+// beginWait is called before the request enters the purgatory.
+func (m *produceTimer) beginWait(parts []producePart, acks int16) {
+	m.waiting = true
+	m.shard.WaitingProduces.Add(1)
+	for i := range parts {
+		state := &parts[i].State
+		m.forSync = m.forSync || state.awaitsSync
+		m.forReplicas = m.forReplicas || acks == acksAll || state.heldUntil != 0
+	}
+}
+
+// noteSyncs ends the second stage once all partitions are synced.
+func (m *produceTimer) noteSyncs(rt task.Runtime, parts []producePart) {
+	if !m.forSync || !m.forReplicas || m.syncedAt.Load() != 0 {
+		return
+	}
+	for i := m.synced.Load(); i < int64(len(parts)); i++ {
+		if state := &parts[i].State; state.awaitsSync && !state.part.Synced(state.required) {
+			m.synced.Store(i)
+			return
+		}
+	}
+	m.syncedAt.CompareAndSwap(0, int64(rt.Now()))
+}
+
+// endWait records the waits of a request whose response is ready.
+func (m *produceTimer) endWait(rt task.Runtime) {
+	if !m.waiting {
+		return
+	}
+	m.shard.WaitingProduces.Add(-1)
+
+	now := rt.Now()
+	syncedAt := m.appendedAt
+	if m.forSync {
+		syncedAt = clock.Instant(m.syncedAt.Load())
+		if syncedAt == 0 {
+			syncedAt = now
+		}
+		m.shard.SyncWait.Observe(syncedAt.Sub(m.appendedAt))
+	}
+	if m.forReplicas {
+		m.shard.ReplicaWait.Observe(now.Sub(syncedAt))
+	}
+}
+
+// count counts a Fetch whose response is ready, after the given time.
+func (op *fetchOp) count(t *task.T, took time.Duration) {
+	shard := op.s.Metrics.Requests.Of(t.Number())
+	duration, bytes := &shard.ConsumerFetch, metrics.BytesOut
+	if op.fromReplica() {
+		duration, bytes = &shard.FollowerFetch, metrics.ReplicationBytesOut
+	}
+	duration.Observe(took)
+	op.s.Metrics.Errors.Add(kmsg.Fetch, op.out.Code)
+
+	for i := range op.targets {
+		result := &op.results[i]
+		var traffic *metrics.Traffic
+		switch {
+		case op.targets[i].Replica != nil:
+			traffic = op.targets[i].Replica.Traffic()
+		case op.Version >= 13:
+			traffic = op.s.trafficOf(op.image.TopicByID(result.ID), result.Index)
+		default:
+			traffic = op.s.trafficOf(op.image.Topic(result.Topic), result.Index)
+		}
+		op.s.countPartitionError(kmsg.Fetch, result.Code, traffic)
+		if traffic != nil {
+			traffic.Add(metrics.Fetches, 1)
+			traffic.Add(bytes, result.Data.Size)
+		}
+	}
+}
+
+// countShareFetch counts one partition of a ShareFetch response.
+func (s *Service) countShareFetch(result *sharefetch.Result) {
+	traffic := s.Replicas.Traffic(result.Key)
+	s.countPartitionError(kmsg.ShareFetch, result.Failure.Code, traffic)
+	s.countPartitionError(kmsg.ShareFetch, result.AckFailure.Code, traffic)
+	if traffic != nil {
+		traffic.Add(metrics.BytesOut, result.Bytes)
+	}
+}

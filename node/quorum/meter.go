@@ -1,0 +1,56 @@
+package quorum
+
+import (
+	"seedlog/clock"
+	"seedlog/internal/metrics"
+	"seedlog/node/raft"
+)
+
+// meter keeps the quorum's metrics up to date. Only the Raft loop's task uses it.
+type meter struct {
+	*metrics.Quorum
+	uncommitted   []timedWrite // in the order of their offsets
+	electing      bool
+	electingSince clock.Instant
+}
+
+// timedWrite is a write of the leader to its log.
+type timedWrite struct {
+	end   int64
+	began clock.Instant
+}
+
+// appended notes that the leader has written the records from base up to end.
+func (m *meter) appended(base, end int64, began clock.Instant) {
+	m.Appended.Add(end - base)
+	m.uncommitted = append(m.uncommitted, timedWrite{end, began})
+}
+
+// observe publishes the core's state, and times the commits and the election that have ended since the last call.
+func (m *meter) observe(core *raft.Core, logEnd int64, now clock.Instant) {
+	role := core.Role()
+	m.Role.Store(int64(role))
+	m.Epoch.Store(int64(core.Epoch()))
+	m.Leader.Store(int64(core.LeaderID()))
+	m.Vote.Store(int64(core.VotedID()))
+	m.LogEnd.Store(logEnd)
+	m.HighWatermark.Store(core.HighWatermark())
+
+	if role != raft.Leader {
+		m.uncommitted = nil // another leader may replace these records
+	}
+	for len(m.uncommitted) > 0 && m.uncommitted[0].end <= core.HighWatermark() {
+		m.Commit.Observe(now.Sub(m.uncommitted[0].began))
+		m.uncommitted = m.uncommitted[1:]
+	}
+
+	stands := role == raft.Prospective || role == raft.Candidate
+	switch {
+	case stands && !m.electing:
+		m.electing = true
+		m.electingSince = now
+	case !stands && m.electing && core.LeaderID() != raft.None:
+		m.electing = false
+		m.Election.Observe(now.Sub(m.electingSince))
+	}
+}
