@@ -125,6 +125,7 @@ mirrorSources: {}
 monitoring:
   podMonitor: false
   rules: false
+  kafkaRules: false  # records the metrics under Kafka's names; the PodMonitor then adds the labels that Strimzi's dashboards select
   manualURL: ""  # where you serve the folder docs, for the alerts' links to their runbooks
   dashboard: false
   interval: 15s

@@ -13,7 +13,7 @@ hooks:
         nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/arch, operator: In, values: [amd64]}]}]
 controllers: {separate: true}
 racks: {enabled: true}
-monitoring: {podMonitor: true, rules: true, dashboard: true, labels: {team: payments, release: prometheus}}
+monitoring: {podMonitor: true, rules: true, kafkaRules: true, dashboard: true, labels: {team: payments, release: prometheus}}
 auth: {enabled: true}
 tls:
   enabled: true

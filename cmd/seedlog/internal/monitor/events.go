@@ -25,6 +25,9 @@ var fieldMetrics = []struct {
 	{"compaction-backlog", "max-delay-ms", 1e-3, true, "cleaner_max_delay_seconds", "The longest overrun of max.compaction.lag.ms."},
 	{"compaction-backlog", "uncleanable-partitions", 1, true, "cleaner_uncleanable_partitions", "Logs whose last compaction failed."},
 	{"log-scrubbed", "bytes", 1, false, "scrubber_verified_bytes_total", "Bytes verified in complete passes over a log."},
+	{"metadata-snapshot", "bytes", 1, true, "metadata_snapshot_size_bytes", "Size of the last metadata snapshot that this process wrote."},
+	{"group-shard-loaded", "took_ms", 1e-3, false, "group_load_seconds_total", "Time that the group coordinator spent loading its partitions."},
+	{"txn-shard-loaded", "took_ms", 1e-3, false, "transaction_load_seconds_total", "Time that the transaction coordinator spent loading its partitions."},
 }
 
 // watchedEvents lists the events whose counters are exported as 0 before they first occur, because
@@ -32,13 +35,14 @@ var fieldMetrics = []struct {
 var watchedEvents = []string{
 	"authentication-failed", "authorization-denied", "security-reload-failed", "quota-exceeded",
 	"log-damaged", "log-repaired", "group-rebalanced", "txn-timed-out", "remote-log-gap",
+	"isr-proposal-failed", "sasl-session-expired", "metadata-snapshot-installed", "broker-fenced",
 }
 
 // eventCounter counts events and forwards them to the sink `next`. It uses only constant strings as label
 // values, so the number of series is bounded.
 type eventCounter struct {
 	next                                       event.Sink
-	events                                     *prometheus.CounterVec
+	events, elections                          *prometheus.CounterVec
 	shrinks, expands, unclean, commits, aborts prometheus.Counter
 	// fields has the functions that update fieldMetrics, keyed by event name and then by field name.
 	fields map[string]map[string]func(int64)
@@ -47,17 +51,21 @@ type eventCounter struct {
 func newEventCounter(m *Metrics, next event.Sink) *eventCounter {
 	transactions := m.counter("transactions_total", "Transactions that this coordinator completed.", "result")
 	c := &eventCounter{
-		next:    next,
-		events:  m.counter("events_total", "Log events of all levels.", "event"),
-		shrinks: m.counter("isr_shrinks_total", "ISR shrinks that this leader requested.").WithLabelValues(),
-		expands: m.counter("isr_expands_total", "ISR expansions that this leader requested.").WithLabelValues(),
-		unclean: m.counter("unclean_leader_elections_total", "Elections that may have lost records.").WithLabelValues(),
-		commits: transactions.WithLabelValues("commit"),
-		aborts:  transactions.WithLabelValues("abort"),
-		fields:  map[string]map[string]func(int64){},
+		next:      next,
+		events:    m.counter("events_total", "Log events of all levels.", "event"),
+		elections: m.counter("leader_elections_total", "Changes of a partition's leader that this controller made.", "how"),
+		shrinks:   m.counter("isr_shrinks_total", "ISR shrinks that this leader requested.").WithLabelValues(),
+		expands:   m.counter("isr_expands_total", "ISR expansions that this leader requested.").WithLabelValues(),
+		unclean:   m.counter("unclean_leader_elections_total", "Elections that may have lost records.").WithLabelValues(),
+		commits:   transactions.WithLabelValues("commit"),
+		aborts:    transactions.WithLabelValues("abort"),
+		fields:    map[string]map[string]func(int64){},
 	}
 	for _, name := range watchedEvents {
 		c.events.WithLabelValues(name)
+	}
+	for _, how := range []string{controller.HowOnline, controller.HowPreferred, controller.HowELR} {
+		c.elections.WithLabelValues(how)
 	}
 	for _, f := range fieldMetrics {
 		var record func(float64)
@@ -83,6 +91,7 @@ func (c *eventCounter) Emit(e event.Event) {
 		c.shrinks.Add(oneIf(e.Left > 0))
 		c.expands.Add(oneIf(e.Joined > 0))
 	case controller.LeaderChanged:
+		c.elections.WithLabelValues(e.How).Inc()
 		c.unclean.Add(oneIf(e.How == controller.HowUnclean || e.How == controller.HowLastKnown))
 	case txn.StateChanged:
 		c.commits.Add(oneIf(e.State == kmsg.TransactionStateCompleteCommit))

@@ -17,6 +17,7 @@ const (
 )
 
 var (
+	groupTotal  = describe("groups", "Groups that this broker coordinates.", "type", "state")
 	groupOffset = describe("group_committed_offset", "A group's committed offset, on its coordinator.", "group", "topic", "partition")
 	groupLag    = describe("group_local_lag_records", "A group's lag, for partitions with a replica on its coordinator.", "group", "topic", "partition")
 	shareStart  = describe("share_group_start_offset", "A share group's first unfinished offset, on its coordinator.", "group", "topic", "partition")
@@ -53,6 +54,31 @@ func readOffsets(rt *live.Runtime, n *node.Node, limit int) (list []committed) {
 		}
 	})
 	return list
+}
+
+// groupCount is the number of groups of one type and state.
+type groupCount struct {
+	labels [2]string
+	count  float64
+}
+
+func readGroups(rt *live.Runtime, n *node.Node) (list []groupCount) {
+	counts := map[[2]string]float64{}
+	live.Main(rt, func(t *task.T) {
+		for _, g := range n.Groups(t) {
+			counts[[2]string{g.GroupType, g.GroupState}]++
+		}
+	})
+	for labels, count := range counts {
+		list = append(list, groupCount{labels, count})
+	}
+	return list
+}
+
+func (s scrape) groupCounts(list []groupCount) {
+	for _, g := range list {
+		s.gauge(groupTotal, g.count, g.labels[:]...)
+	}
 }
 
 // readShareLags returns the lags of a node's share groups. It returns up to limit+1, so that the caller can

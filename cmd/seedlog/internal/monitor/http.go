@@ -25,23 +25,24 @@ const (
 
 // Serve serves n's metrics and health checks over HTTP until the returned server is closed. It may be called
 // before n has started.
-func (m *Metrics) Serve(rt *live.Runtime, n *node.Node, cfg config.Monitoring, log *slog.Logger) (*http.Server, error) {
+func (m *Metrics) Serve(rt *live.Runtime, n *node.Node, settings *config.Config, log *slog.Logger) (*http.Server, error) {
+	cfg := settings.Monitoring
 	ln, err := tcp.ListenExclusive(cfg.HTTPAddress)
 	if err != nil {
 		return nil, fmt.Errorf("http.address (--http) must be a free host:port: %w", err)
 	}
-	state := &stateCollector{node: n, maxSeries: cfg.MetricsMaxSeries}
+	state := &stateCollector{others: m.registry, node: n, cfg: settings, maxSeries: cfg.MetricsMaxSeries}
 	state.offsets.read = func() []committed { return readOffsets(rt, n, cfg.MetricsMaxSeries) }
 	state.shareLags.read = func() []node.SharePartitionLag { return readShareLags(rt, n, cfg.MetricsMaxSeries) }
 	state.hotWindows.read = func() []hotWindow { return readHotWindows(rt, n) }
-	m.registry.MustRegister(state)
+	state.groups.read = func() []groupCount { return readGroups(rt, n) }
 	if cfg.Pprof {
 		runtime.SetMutexProfileFraction(mutexSampleEvery)
 		runtime.SetBlockProfileRate(int(blockSampleEvery))
 	}
 	errorLog := slog.NewLogLogger(log.Handler(), slog.LevelWarn)
 	server := &http.Server{
-		Addr: ln.Addr().String(), Handler: m.routes(n, cfg.Pprof, errorLog), ErrorLog: errorLog,
+		Addr: ln.Addr().String(), Handler: m.routes(n, state, cfg.Pprof, errorLog), ErrorLog: errorLog,
 		ConnState: limitConnections(), ConnContext: withConn,
 		ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, MaxHeaderBytes: 64 << 10,
 	}
@@ -54,9 +55,9 @@ func (m *Metrics) Serve(rt *live.Runtime, n *node.Node, cfg config.Monitoring, l
 	return server, nil
 }
 
-func (m *Metrics) routes(n *node.Node, profiles bool, log promhttp.Logger) http.Handler {
+func (m *Metrics) routes(n *node.Node, state *stateCollector, profiles bool, log promhttp.Logger) http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", limitScrapes(promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{
+	mux.Handle("GET /metrics", limitScrapes(promhttp.HandlerFor(state, promhttp.HandlerOpts{
 		ErrorLog: log, ErrorHandling: promhttp.ContinueOnError,
 	})))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })

@@ -3,6 +3,9 @@
 package monitor
 
 import (
+	"fmt"
+	"os"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -10,12 +13,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"seedlog/disk/osfs"
+	"seedlog/internal/metrics"
 	"seedlog/node"
 )
 
 const prefix = "seedlog_"
 
-var latencyBuckets = [...]float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 10, 30}
+var syncDuration = describe("sync_duration_seconds", "Time to sync a file to disk.")
 
 // Metrics holds the measurements of one node.
 type Metrics struct {
@@ -23,7 +27,7 @@ type Metrics struct {
 	AlsoReady func() error
 
 	registry *prometheus.Registry
-	syncs    prometheus.Observer
+	syncs    metrics.Histogram
 }
 
 // Instrument changes h so that its requests, events and file syncs are recorded in the returned metrics. It
@@ -33,15 +37,11 @@ func Instrument(h *node.Host) *Metrics {
 	m.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	requests := newRequestMetrics(h.RT)
 	m.registry.MustRegister(requests)
-	m.syncs = m.histogram("sync_duration_seconds", "Time to sync a file to disk.").WithLabelValues()
+	m.registry.MustRegister(prometheus.CollectorFunc(m.collectDisk))
 	h.Disk = osfs.New(osfs.Options{Syncs: m})
 	h.Meter = requests.meter
 	h.Events = newEventCounter(m, h.Events)
 	return m
-}
-
-func (m *Metrics) histogram(name, help string, labels ...string) *prometheus.HistogramVec {
-	return promauto.With(m.registry).NewHistogramVec(prometheus.HistogramOpts{Name: prefix + name, Help: help, Buckets: latencyBuckets[:]}, labels)
 }
 
 func (m *Metrics) counter(name, help string, labels ...string) *prometheus.CounterVec {
@@ -49,4 +49,17 @@ func (m *Metrics) counter(name, help string, labels ...string) *prometheus.Count
 }
 
 // SyncDone implements osfs.SyncMeter.
-func (m *Metrics) SyncDone(took time.Duration) { m.syncs.Observe(took.Seconds()) }
+func (m *Metrics) SyncDone(took time.Duration) { m.syncs.Observe(took) }
+
+func (m *Metrics) collectDisk(out chan<- prometheus.Metric) {
+	s := scrape(out)
+	s.histogram(syncDuration, &m.syncs)
+
+	text, _ := os.ReadFile("/proc/self/io") // other systems lack the file, and so these metrics
+	_, counters, _ := strings.Cut(string(text), "read_bytes:")
+	var read, written int64
+	if _, err := fmt.Sscanf(counters, "%d\nwrite_bytes: %d", &read, &written); err == nil {
+		s.count("disk_read_bytes_total", "Bytes that the process read from disks, on Linux.", read)
+		s.count("disk_written_bytes_total", "Bytes that the process wrote to disks, on Linux.", written)
+	}
+}

@@ -47,7 +47,7 @@ func newTestNode(t *testing.T, setting, value string) *testNode {
 	host.Format = true
 	metrics := Instrument(&host)
 	n.node = node.New(host, *cfg)
-	server, err := metrics.Serve(n.rt, n.node, cfg.Monitoring, log)
+	server, err := metrics.Serve(n.rt, n.node, cfg, log)
 	n.must(err)
 	t.Cleanup(func() { server.Close() })
 	n.url = "http://" + server.Addr

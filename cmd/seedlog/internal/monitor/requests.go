@@ -1,9 +1,7 @@
 package monitor
 
 import (
-	"math"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/internal/metrics"
 	"seedlog/node/conn"
 )
 
@@ -43,9 +42,8 @@ type listenerMeter struct {
 }
 
 type requestCounts struct {
-	seconds                     floatSum
+	duration                    metrics.Histogram
 	requestBytes, responseBytes atomic.Int64
-	buckets                     [len(latencyBuckets) + 1]atomic.Uint64 // requests per latency bucket; unlike Prometheus buckets, these are not cumulative
 }
 
 func (m *requestMetrics) meter(listener string) conn.Meter {
@@ -70,9 +68,7 @@ func (l *listenerMeter) RequestDone(key int16, took time.Duration, requestBytes,
 		api.CompareAndSwap(nil, shards)
 	}
 	c := api.Load().Of(rand.Uint32())
-	bucket, _ := slices.BinarySearch(latencyBuckets[:], took.Seconds())
-	c.buckets[bucket].Add(1)
-	c.seconds.add(took.Seconds())
+	c.duration.Observe(took)
 	c.requestBytes.Add(requestBytes)
 	c.responseBytes.Add(responseBytes)
 }
@@ -97,36 +93,15 @@ func (m *requestMetrics) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-func (m *requestMetrics) collectAPI(out chan<- prometheus.Metric, shards *task.Shards[requestCounts], labels ...string) {
-	var count uint64
-	var seconds, received, sent float64
-	buckets := map[float64]uint64{}
+func (m *requestMetrics) collectAPI(s scrape, shards *task.Shards[requestCounts], labels ...string) {
+	var duration metrics.Distribution
+	var received, sent float64
 	for c := range shards.All() {
-		var below uint64
-		for i, bound := range latencyBuckets {
-			below += c.buckets[i].Load()
-			buckets[bound] += below
-		}
-		count += below + c.buckets[len(latencyBuckets)].Load()
-		seconds += c.seconds.load()
+		duration.Add(&c.duration)
 		received += float64(c.requestBytes.Load())
 		sent += float64(c.responseBytes.Load())
 	}
-	out <- prometheus.MustNewConstHistogram(m.duration, count, seconds, buckets, labels...)
-	out <- prometheus.MustNewConstMetric(m.requestBytes, prometheus.CounterValue, received, labels...)
-	out <- prometheus.MustNewConstMetric(m.responseBytes, prometheus.CounterValue, sent, labels...)
-}
-
-// floatSum is an atomic sum that cannot overflow.
-type floatSum struct{ bits atomic.Uint64 }
-
-func (s *floatSum) load() float64 { return math.Float64frombits(s.bits.Load()) }
-
-func (s *floatSum) add(v float64) {
-	for {
-		old := s.bits.Load()
-		if s.bits.CompareAndSwap(old, math.Float64bits(math.Float64frombits(old)+v)) {
-			return
-		}
-	}
+	s.distribution(m.duration, &duration, labels...)
+	s.counter(m.requestBytes, received, labels...)
+	s.counter(m.responseBytes, sent, labels...)
 }

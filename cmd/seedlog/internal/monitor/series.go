@@ -7,6 +7,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"seedlog/internal/metrics"
 )
 
 // labelMaxBytes is the length above which a label value is shortened. Every topic name fits, but a group ID
@@ -40,6 +42,23 @@ func (s scrape) counter(d *prometheus.Desc, value float64, labels ...string) {
 
 // single reports a gauge without labels.
 func (s scrape) single(name, help string, value float64) { s.gauge(describe(name, help), value) }
+
+// count reports a counter without labels.
+func (s scrape) count(name, help string, n int64) { s.counter(describe(name, help), float64(n)) }
+
+func (s scrape) histogram(d *prometheus.Desc, h *metrics.Histogram) {
+	var sum metrics.Distribution
+	sum.Add(h)
+	s.distribution(d, &sum)
+}
+
+func (s scrape) distribution(d *prometheus.Desc, sum *metrics.Distribution, labels ...string) {
+	buckets := map[float64]uint64{}
+	for i, n := range sum.AtMost {
+		buckets[metrics.Bound(i).Seconds()] = n
+	}
+	s <- prometheus.MustNewConstHistogram(d, sum.Count, sum.Seconds, buckets, labels...)
+}
 
 func oneIf(b bool) float64 {
 	if b {

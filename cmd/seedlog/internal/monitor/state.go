@@ -1,41 +1,72 @@
 package monitor
 
 import (
+	"errors"
+	"slices"
 	"strconv"
+	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
 
 	"seedlog/node"
+	"seedlog/node/config"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
 	"seedlog/storage"
 )
 
 var (
-	partitionSize = describe("partition_size_bytes", "Size of a replica's log segments.", "topic", "partition")
-	highWatermark = describe("partition_high_watermark", "The high watermark, on the leader.", "topic", "partition")
-	dirSize       = describe("log_dir_size_bytes", "Size of the partitions in a log directory.", "dir")
-	dirOffline    = describe("log_dir_offline", "1 if the log directory has failed.", "dir")
-	dirFull       = describe("log_dir_full", "1 if the log directory refuses producers.", "dir")
-	coldReads     = describe("cold_read_bytes_total", "Bytes fetched from outside the page cache.", "dir")
-	truncated     = describe("series_truncated", "1 if http.metrics.max.series left series out.", "kind")
+	nodeInfo   = describe("node_info", "1 for each of the node's roles, broker and controller.", "id", "role")
+	dirSize    = describe("log_dir_size_bytes", "Size of the partitions in a log directory.", "dir")
+	dirOffline = describe("log_dir_offline", "1 if the log directory has failed.", "dir")
+	dirFull    = describe("log_dir_full", "1 if the log directory refuses producers.", "dir")
+	coldReads  = describe("cold_read_bytes_total", "Bytes fetched from outside the page cache.", "dir")
+	truncated  = describe("series_truncated", "1 if http.metrics.max.series left series out.", "kind")
 )
 
 // stateCollector reads a node's state from memory, so scrapes work while a disk hangs.
 type stateCollector struct {
+	others     prometheus.Gatherer // the metrics that do not come from the node
+	cfg        *config.Config
 	node       *node.Node
 	maxSeries  int
 	offsets    backgroundReader[committed]
 	shareLags  backgroundReader[node.SharePartitionLag]
 	hotWindows backgroundReader[hotWindow]
+	groups     backgroundReader[groupCount]
 }
 
-// Describe implements prometheus.Collector. It declares nothing, because the metrics depend on the node's state.
-func (c *stateCollector) Describe(chan<- *prometheus.Desc) {}
+// Gather implements prometheus.Gatherer. Each scrape fills a table of its own, and so needs its own registry.
+func (c *stateCollector) Gather() ([]*dto.MetricFamily, error) {
+	t := table{}
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(undeclared(func(s scrape) { c.collect(s, t) }))
+	state, stateErr := registry.Gather()
+	others, err := c.others.Gather()
+	return t.mergeInto(append(state, others...)), errors.Join(stateErr, err)
+}
 
-// Collect implements prometheus.Collector.
-func (c *stateCollector) Collect(out chan<- prometheus.Metric) {
-	s := scrape(out)
+// undeclared is a prometheus.Collector that declares no metrics, because they depend on the node's state.
+type undeclared func(scrape)
+
+func (undeclared) Describe(chan<- *prometheus.Desc)       {}
+func (u undeclared) Collect(out chan<- prometheus.Metric) { u(out) }
+
+func (c *stateCollector) collect(s scrape, t table) {
+	counters := c.node.Metrics()
+	id := strconv.Itoa(int(c.cfg.NodeID))
+	if c.cfg.IsBroker {
+		s.gauge(nodeInfo, 1, id, "broker")
+		s.waits(counters)
+	}
+	if c.cfg.IsController {
+		s.gauge(nodeInfo, 1, id, "controller")
+		s.controller(&counters.Controller)
+	}
+	s.errors(&counters.Errors)
+	s.quorum(&counters.Quorum)
+
 	s.single("ready", "1 if /readyz succeeds.", oneIf(c.node.CheckReady() == nil))
 	s.single("in_sync", "1 if /readyz/in-sync succeeds.", oneIf(c.node.CheckInSync() == nil))
 	s.stuck(c.node.Stuck())
@@ -58,16 +89,26 @@ func (c *stateCollector) Collect(out chan<- prometheus.Metric) {
 	s.hotWindows(c.hotWindows.recent())
 	s.setAside(&stats)
 	s.replicas(replicas, c.maxSeries)
+	if c.cfg.IsBroker {
+		s.assignments(replicas, stats.Metadata, c.cfg.NodeID)
+		s.topics(t, &counters.Topics, stats.Metadata, c.maxSeries)
+		t.partitions(replicas, stats.Metadata, c.maxSeries)
+	}
 	s.tiering(stats.ObjectStore, replicas, c.maxSeries)
 	s.mirrors(c.node.Mirrors(), c.maxSeries)
 	s.backup(c.node.Backup())
 	s.shareDelivery(stats.Shares)
+
+	// Both reads may wait for the group coordinator, so they overlap.
+	var counting sync.WaitGroup
+	counting.Go(func() { s.groupCounts(c.groups.recent()) })
 	s.groups(c.offsets.recent(), replicas, c.maxSeries)
+	counting.Wait()
 	s.shareGroups(c.shareLags.recent(), c.maxSeries)
 }
 
 func (s scrape) cluster(image *meta.Image) {
-	var active, fenced, offline float64
+	var active, fenced, offline, imbalanced float64
 	for b := range image.Brokers() {
 		active += oneIf(!b.Fenced)
 		fenced += oneIf(b.Fenced)
@@ -75,11 +116,16 @@ func (s scrape) cluster(image *meta.Image) {
 	for topic := range image.Topics() {
 		for _, p := range topic.Partitions {
 			offline += oneIf(p.Leader == meta.NoLeader)
+			imbalanced += oneIf(p.Leader != p.Replicas[0])
 		}
 	}
 	s.single("active_brokers", "Unfenced brokers in the cluster.", active)
 	s.single("fenced_brokers", "Fenced brokers in the cluster.", fenced)
 	s.single("offline_partitions", "Partitions in the cluster without a leader.", offline)
+	s.single("topics", "Topics in the cluster.", float64(image.NumTopics()))
+	s.single("partitions", "Partitions in the cluster.", float64(image.NumPartitions()))
+	s.single("imbalanced_partitions", "Partitions in the cluster that their preferred replica does not lead.", imbalanced)
+	s.single("metadata_version", "The level of the feature metadata.version.", float64(image.MetadataVersion()))
 	s.single("metadata_offset", "The last metadata offset that this node applied.", float64(image.Offset))
 }
 
@@ -100,7 +146,7 @@ func (s scrape) dirs(dirs []*storage.Dir, replicas []*replica.Partition) {
 
 func (s scrape) replicas(replicas []*replica.Partition, maxSeries int) {
 	var leaders, underReplicated, underMinISR, damaged, lagRecords, lagSeconds, unstable float64
-	for i, p := range replicas {
+	for _, p := range replicas {
 		stats := p.Stats()
 		offsets := p.Log().Offsets()
 		leaders += oneIf(stats.Leads)
@@ -110,14 +156,6 @@ func (s scrape) replicas(replicas []*replica.Partition, maxSeries int) {
 		lagRecords = max(lagRecords, float64(stats.LagRecords))
 		lagSeconds = max(lagSeconds, stats.Lag.Seconds())
 		unstable = max(unstable, float64(offsets.HighWatermark-offsets.LastStable))
-		if i >= maxSeries {
-			continue
-		}
-		topic, index := labelValue(p.Topic()), strconv.Itoa(int(p.Key().Partition))
-		s.gauge(partitionSize, float64(p.Log().Size()), topic, index)
-		if stats.Leads {
-			s.gauge(highWatermark, float64(offsets.HighWatermark), topic, index)
-		}
 	}
 	s.gauge(truncated, oneIf(len(replicas) > maxSeries), "partition")
 	s.single("replicas", "Replicas on this broker.", float64(len(replicas)))
@@ -128,4 +166,28 @@ func (s scrape) replicas(replicas []*replica.Partition, maxSeries int) {
 	s.single("replica_max_lag_records", "The most records that a follower of this broker lacks.", lagRecords)
 	s.single("replica_max_lag_seconds", "The longest time by which a follower is behind its leader.", lagSeconds)
 	s.single("last_stable_offset_max_lag_records", "The most records that an open transaction holds back in a partition.", unstable)
+}
+
+// assignments compares the replicas of the broker self with the metadata.
+func (s scrape) assignments(replicas []*replica.Partition, image *meta.Image, self int32) {
+	var assigned, usable, atMinISR, reassigning float64
+	for topic := range image.Topics() {
+		for _, state := range topic.Partitions {
+			assigned += oneIf(slices.Contains(state.Replicas, self))
+		}
+	}
+	for _, p := range replicas {
+		state := image.Partition(p.Key().Topic, p.Key().Partition)
+		if state == nil || !slices.Contains(state.Replicas, self) {
+			continue
+		}
+		usable += oneIf(p.Log().Err() == nil)
+		if state.Leader == self {
+			atMinISR += oneIf(len(state.ISR) == minISR(p, state))
+			reassigning += oneIf(len(state.AddingReplicas)+len(state.RemovingReplicas) > 0)
+		}
+	}
+	s.single("offline_replicas", "Replicas of this broker whose log has failed, or is not created yet.", assigned-usable)
+	s.single("at_min_isr_partitions", "Led partitions that refuse acks=all if one more replica leaves the ISR.", atMinISR)
+	s.single("reassigning_partitions", "Led partitions with a reassignment in progress.", reassigning)
 }

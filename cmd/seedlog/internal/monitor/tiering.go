@@ -38,12 +38,11 @@ func (s scrape) tiering(store *node.ObjectStoreStats, replicas []*replica.Partit
 	s.single("remote_backup_failing_seconds", "The time for which storing metadata or group offsets has failed.", store.BackupFailing.Seconds())
 
 	totals := store.Totals
-	count := func(name, help string, n int64) { s.counter(describe(name, help), float64(n)) }
-	count("remote_uploads_total", "Uploaded segments.", totals.Uploads)
-	count("remote_upload_bytes_total", "Bytes of uploaded segments.", totals.UploadBytes)
-	count("remote_deleted_objects_total", "Objects deleted from the store.", totals.DeletedObjects)
-	count("remote_download_bytes_total", "Bytes downloaded from the store.", totals.DownloadBytes)
-	count("remote_fetch_bytes_total", "Bytes of remote records sent to consumers.", totals.FetchBytes)
+	s.count("remote_uploads_total", "Uploaded segments.", totals.Uploads)
+	s.count("remote_upload_bytes_total", "Bytes of uploaded segments.", totals.UploadBytes)
+	s.count("remote_deleted_objects_total", "Objects deleted from the store.", totals.DeletedObjects)
+	s.count("remote_download_bytes_total", "Bytes downloaded from the store.", totals.DownloadBytes)
+	s.count("remote_fetch_bytes_total", "Bytes of remote records sent to consumers.", totals.FetchBytes)
 	s.counter(remoteErrors, float64(totals.TaskErrors), "task")
 	s.counter(remoteErrors, float64(totals.ReadErrors), "read")
 	s.counter(remoteCache, float64(totals.CacheHits), "hit")

@@ -157,7 +157,7 @@ func (f *Flags) serve(log *slog.Logger, setup Setup) error {
 	service := systemd.Watch(&host)
 	n := node.New(host, *cfg)
 	if metrics != nil {
-		server, err := metrics.Serve(rt, n, cfg.Monitoring, log)
+		server, err := metrics.Serve(rt, n, cfg, log)
 		if err != nil {
 			return systemd.StartFailure(err)
 		}

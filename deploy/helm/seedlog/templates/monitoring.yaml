@@ -16,6 +16,11 @@ spec:
         # The rules expect one job for each cluster, with a name that starts with "seedlog".
         - {action: replace, targetLabel: job, replacement: seedlog/{{ .Release.Namespace }}/{{ .Release.Name }}}
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+        {{- if $monitoring.kafkaRules }}
+        - {action: replace, targetLabel: kubernetes_pod_name, sourceLabels: [__meta_kubernetes_pod_name]}
+        - {action: replace, targetLabel: strimzi_io_cluster, replacement: {{ include "seedlog.name" . }}}
+        - {action: replace, targetLabel: strimzi_io_name, replacement: {{ include "seedlog.name" . }}-kafka}
+        {{- end }}
 {{- end }}
 {{- if $monitoring.rules }}
 ---
@@ -24,6 +29,14 @@ kind: PrometheusRule
 {{ include "seedlog.metadata" (list . "" $monitoring.labels) }}
 spec:
   {{- .Files.Get "files/rules.yaml" | replace "runbook_url: docs/" (printf "runbook_url: %s/" ($monitoring.manualURL | default "docs" | trimSuffix "/")) | nindent 2 }}
+{{- end }}
+{{- if $monitoring.kafkaRules }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+{{ include "seedlog.metadata" (list . "-kafka" $monitoring.labels) }}
+spec:
+  {{- .Files.Get "files/kafka-rules.yaml" | nindent 2 }}
 {{- end }}
 {{- if $monitoring.dashboard }}
 ---

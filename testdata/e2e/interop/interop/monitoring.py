@@ -1,15 +1,18 @@
 """Prometheus with the rules and the dashboard of deploy/monitoring."""
 
 import json
+import re
 import subprocess
+from contextlib import suppress
 from pathlib import Path
+from typing import Any, Self
 from urllib.error import URLError
 from urllib.parse import urlencode
 from urllib.request import ProxyHandler, build_opener
 
 from cluster import NODES, Cluster, eventually
 from harness import Run
-from world import HERE, SEEDLOG, WORK, Broker, expect, free_ports, run
+from world import HERE, SEEDLOG, WORK, Broker, Failure, expect, free_ports, run
 
 BIN = WORK / "prometheus" / "usr" / "bin"
 DEPLOY = HERE.parents[2] / "deploy" / "monitoring"
@@ -23,23 +26,36 @@ def get(url: str) -> str:
 class Prometheus:
     """A server on the loopback interface that scrapes the targets every two seconds."""
 
-    def __init__(self, directory: Path, targets: list[str]) -> None:
+    def __init__(self, directory: Path, targets: list[str], rules: list[Path]) -> None:
         self.address = f"127.0.0.1:{free_ports(1)}"
         config = directory / "prometheus.yaml"
         config.write_text(json.dumps({
             "global": {"scrape_interval": "2s", "evaluation_interval": "2s"},
-            "rule_files": [str(DEPLOY / "rules.yaml")],
+            "rule_files": [str(path) for path in rules],
             "scrape_configs": [{"job_name": "seedlog", "static_configs": [{"targets": targets}]}],
         }))
         flags = [f"--config.file={config}", f"--storage.tsdb.path={directory}/tsdb", f"--web.listen-address={self.address}"]
         self.process = subprocess.Popen([BIN / "prometheus", "--log.level=error", *flags])
 
-    def returns_data(self, query: str) -> bool:
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.process.kill()
+        self.process.wait()
+
+    def failed_rule_groups(self) -> list[str]:
+        return re.findall(r"prometheus_rule_evaluation_failures_total(\{.*\}) [1-9]", get(f"http://{self.address}/metrics"))
+
+    def query(self, query: str) -> list[dict[str, Any]]:
         try:
             answer = json.loads(get(f"http://{self.address}/api/v1/query?{urlencode({'query': query})}"))
         except URLError:  # it is still starting
-            return False
-        return any(series["value"][1] != "NaN" for series in answer["data"]["result"])
+            return []
+        return list(answer["data"]["result"])
+
+    def returns_data(self, query: str) -> bool:
+        return any(series["value"][1] != "NaN" for series in self.query(query))
 
     def wait_for(self, *queries: str) -> None:
         for query in queries:
@@ -66,6 +82,10 @@ def observe(r: Run, cluster: Cluster, source: Broker, prometheus: Prometheus) ->
     prometheus.wait_for('seedlog:group_lag_records{group="billing"} == 0')
     seedlog("produce", "orders", records=40)
     r.check("group lag is exact", lambda: prometheus.wait_for('seedlog:group_lag_records{group="billing"} == 40'))
+    r.check("so is kafka_exporter's", lambda: prometheus.wait_for('kafka_consumergroup_lag{consumergroup="billing",partition="0"} == 40'))
+    seedlog("topic", "create", "tiny", "-c", "max.message.bytes=1")
+    with suppress(Failure):  # the dashboard needs a refused write
+        seedlog("produce", "tiny", records=1)
     run([SEEDLOG, "produce", "copied", "-b", source.address], stdin="value\n")
     seedlog("mirror", "create", "copied", "--source", "old")
     r.check("every dashboard query returns data", lambda: prometheus.wait_for(*dashboard_queries()))
@@ -96,13 +116,8 @@ def case(r: Run) -> None:
     settings = [*backup, f"mirror.source.old.bootstrap.servers={source.address}"]
     cluster = Cluster(r.directory, "--http", targets[0], "--restart=-1s", *intervals, *(f"--set={s}" for s in settings))
     try:
-        prometheus = Prometheus(r.directory, targets)
-        try:
-            with source:
-                observe(r, cluster, source, prometheus)
-        finally:
-            prometheus.process.kill()
-            prometheus.process.wait()
+        with Prometheus(r.directory, targets, [DEPLOY / "rules.yaml", DEPLOY / "kafka-rules.yaml"]) as prometheus, source:
+            observe(r, cluster, source, prometheus)
         metrics = get(f"http://{targets[0]}/metrics")
         r.check("promtool accepts the metrics", lambda: run([BIN / "promtool", "check", "metrics"], stdin=metrics))
         cluster.stop()

@@ -1,0 +1,1 @@
+../../../monitoring/kafka-rules.yaml

@@ -1,0 +1,382 @@
+# Optional recording rules for dashboards and alerts that were written for Kafka. They give Seedlog's metrics the names and
+# labels that jmx_exporter gives with its usual rules (lower case, PerSec as _total), and those of kafka_exporter.
+#
+# The comment above a rule names its original in Kafka. After a change, regenerate docs/metrics.md:
+#   go test ./cmd/seedlog/internal/monitor -run MetricsPage -update
+groups:
+  # As in Kafka, the series without a topic is the broker's total.
+  - name: seedlog-kafka-topics
+    rules:
+      # kafka.server:type=BrokerTopicMetrics,name=MessagesInPerSec
+      - record: kafka_server_brokertopicmetrics_messagesin_total
+        expr: seedlog_topic_records_in_total or seedlog_records_in_total
+      # kafka.server:type=BrokerTopicMetrics,name=BytesInPerSec
+      - record: kafka_server_brokertopicmetrics_bytesin_total
+        expr: seedlog_topic_in_bytes_total or seedlog_in_bytes_total
+      # kafka.server:type=BrokerTopicMetrics,name=BytesOutPerSec
+      - record: kafka_server_brokertopicmetrics_bytesout_total
+        expr: seedlog_topic_out_bytes_total or seedlog_out_bytes_total
+      # kafka.server:type=BrokerTopicMetrics,name=BytesRejectedPerSec
+      - record: kafka_server_brokertopicmetrics_bytesrejected_total
+        expr: seedlog_topic_rejected_bytes_total or seedlog_rejected_bytes_total
+      # kafka.server:type=BrokerTopicMetrics,name=TotalProduceRequestsPerSec
+      - record: kafka_server_brokertopicmetrics_totalproducerequests_total
+        expr: seedlog_topic_produces_total or seedlog_produces_total
+      # kafka.server:type=BrokerTopicMetrics,name=TotalFetchRequestsPerSec
+      - record: kafka_server_brokertopicmetrics_totalfetchrequests_total
+        expr: seedlog_topic_fetches_total or seedlog_fetches_total
+      # kafka.server:type=BrokerTopicMetrics,name=FailedProduceRequestsPerSec
+      - record: kafka_server_brokertopicmetrics_failedproducerequests_total
+        expr: |
+          sum without (api, error) (seedlog_topic_errors_total{api="Produce", error=~"NOT_ENOUGH_REPLICAS|INVALID_(RECORD|TIMESTAMP|PRODUCER_EPOCH)|OUT_OF_ORDER_SEQUENCE_NUMBER|UNKNOWN_SERVER_ERROR"})
+          or sum without (api, error) (seedlog_request_errors_total{api="Produce", error=~"NOT_ENOUGH_REPLICAS|INVALID_(RECORD|TIMESTAMP|PRODUCER_EPOCH)|OUT_OF_ORDER_SEQUENCE_NUMBER|UNKNOWN_SERVER_ERROR"})
+          or 0 * seedlog_topic_produces_total or 0 * seedlog_produces_total
+      # kafka.server:type=BrokerTopicMetrics,name=FailedFetchRequestsPerSec
+      - record: kafka_server_brokertopicmetrics_failedfetchrequests_total
+        expr: |
+          sum without (api, error) (seedlog_topic_errors_total{api="Fetch", error=~"CORRUPT_MESSAGE|UNKNOWN_SERVER_ERROR"})
+          or sum without (api, error) (seedlog_request_errors_total{api="Fetch", error=~"CORRUPT_MESSAGE|UNKNOWN_SERVER_ERROR"})
+          or 0 * seedlog_topic_fetches_total or 0 * seedlog_fetches_total
+      # kafka.server:type=BrokerTopicMetrics,name=InvalidMessageCrcRecordsPerSec
+      - record: kafka_server_brokertopicmetrics_invalidmessagecrcrecords_total
+        expr: sum without (api, error) (seedlog_request_errors_total{api="Produce", error="CORRUPT_MESSAGE"}) and on (job, instance) seedlog_node_info{role="broker"}
+      # kafka.server:type=BrokerTopicMetrics,name=ReplicationBytesInPerSec
+      - record: kafka_server_brokertopicmetrics_replicationbytesin_total
+        expr: seedlog_replication_in_bytes_total
+      # kafka.server:type=BrokerTopicMetrics,name=ReplicationBytesOutPerSec
+      - record: kafka_server_brokertopicmetrics_replicationbytesout_total
+        expr: seedlog_replication_out_bytes_total
+      # kafka.server:type=BrokerTopicMetrics,name=ReassignmentBytesInPerSec
+      - record: kafka_server_brokertopicmetrics_reassignmentbytesin_total
+        expr: seedlog_reassignment_in_bytes_total
+      # kafka.server:type=BrokerTopicMetrics,name=ReassignmentBytesOutPerSec
+      - record: kafka_server_brokertopicmetrics_reassignmentbytesout_total
+        expr: seedlog_reassignment_out_bytes_total
+      # kafka.server:type=BrokerTopicMetrics,name=RemoteCopyBytesPerSec
+      - record: kafka_server_brokertopicmetrics_remotecopybytes_total
+        expr: seedlog_remote_upload_bytes_total
+      # kafka.server:type=BrokerTopicMetrics,name=RemoteCopyRequestsPerSec
+      - record: kafka_server_brokertopicmetrics_remotecopyrequests_total
+        expr: seedlog_remote_uploads_total
+      # kafka.server:type=BrokerTopicMetrics,name=RemoteFetchBytesPerSec
+      - record: kafka_server_brokertopicmetrics_remotefetchbytes_total
+        expr: seedlog_remote_fetch_bytes_total
+      # kafka.server:type=BrokerTopicMetrics,name=RemoteCopyLagBytes
+      - record: kafka_server_brokertopicmetrics_remotecopylagbytes
+        expr: seedlog_remote_upload_lag_bytes
+      # kafka.server:type=BrokerTopicMetrics,name=RemoteCopyLagSegments
+      - record: kafka_server_brokertopicmetrics_remotecopylagsegments
+        expr: seedlog_remote_upload_lag_segments
+      # kafka.server:type=BrokerTopicMetrics,name=RemoteFetchErrorsPerSec
+      - record: kafka_server_brokertopicmetrics_remotefetcherrors_total
+        expr: sum without (kind) (seedlog_remote_errors_total{kind="read"})
+      # kafka.server:type=BrokerTopicMetrics,name=RemoteLogSizeBytes
+      - record: kafka_server_brokertopicmetrics_remotelogsizebytes
+        expr: sum without (partition) (seedlog_partition_remote_size_bytes)
+
+  # Percentiles cover the last five minutes.
+  - name: seedlog-kafka-requests
+    rules:
+      # kafka.network:type=RequestMetrics,name=ErrorsPerSec
+      - record: kafka_network_requestmetrics_errors_total
+        expr: |
+          sum without (api, listener) (label_replace(label_replace(label_replace(label_replace(label_replace(
+            seedlog_request_errors_total, "request", "$1", "api", "(.*)"),
+            "request", "${1}Id$2", "api", "(.*)ID(s?)"), "request", "${1}Acls", "api", "(.*)ACLs"), "request", "${1}Scram$2", "api", "(.*)SCRAM(.*)"),
+            "request", "AlterPartitionReassignments", "api", "AlterPartitionAssignments"))
+      # kafka.network:type=RequestMetrics,name=RequestsPerSec
+      - record: kafka_network_requestmetrics_requests_total
+        expr: |
+          sum without (api, listener) (label_replace(label_replace(label_replace(label_replace(label_replace(
+            seedlog_request_duration_seconds_count, "request", "$1", "api", "(.*)"),
+            "request", "${1}Id$2", "api", "(.*)ID(s?)"), "request", "${1}Acls", "api", "(.*)ACLs"), "request", "${1}Scram$2", "api", "(.*)SCRAM(.*)"),
+            "request", "AlterPartitionReassignments", "api", "AlterPartitionAssignments"))
+          or sum without (from) (label_replace(label_replace(
+            seedlog_fetch_duration_seconds_count, "request", "FetchConsumer", "from", "consumer"), "request", "FetchFollower", "from", "follower"))
+      - record: seedlog:request_duration_seconds_bucket:rate5m
+        expr: |
+          sum without (api, listener) (label_replace(label_replace(label_replace(label_replace(label_replace(
+            rate(seedlog_request_duration_seconds_bucket[5m]), "request", "$1", "api", "(.*)"),
+            "request", "${1}Id$2", "api", "(.*)ID(s?)"), "request", "${1}Acls", "api", "(.*)ACLs"), "request", "${1}Scram$2", "api", "(.*)SCRAM(.*)"),
+            "request", "AlterPartitionReassignments", "api", "AlterPartitionAssignments"))
+          or sum without (from) (label_replace(label_replace(
+            rate(seedlog_fetch_duration_seconds_bucket[5m]), "request", "FetchConsumer", "from", "consumer"), "request", "FetchFollower", "from", "follower"))
+      # kafka.network:type=RequestMetrics,name=TotalTimeMs
+      - record: kafka_network_requestmetrics_totaltimems
+        expr: |
+          label_replace(1000 * histogram_quantile(0.50, seedlog:request_duration_seconds_bucket:rate5m), "quantile", "0.50", "", "")
+          or label_replace(1000 * histogram_quantile(0.95, seedlog:request_duration_seconds_bucket:rate5m), "quantile", "0.95", "", "")
+          or label_replace(1000 * histogram_quantile(0.99, seedlog:request_duration_seconds_bucket:rate5m), "quantile", "0.99", "", "")
+      # kafka.network:type=RequestMetrics,name=LocalTimeMs
+      - record: kafka_network_requestmetrics_localtimems
+        expr: |
+          label_replace(1000 * histogram_quantile(0.50, sum without (stage) (rate(seedlog_produce_stage_duration_seconds_bucket{stage="append"}[5m]))), "quantile", "0.50", "", "")
+          or label_replace(1000 * histogram_quantile(0.95, sum without (stage) (rate(seedlog_produce_stage_duration_seconds_bucket{stage="append"}[5m]))), "quantile", "0.95", "", "")
+          or label_replace(1000 * histogram_quantile(0.99, sum without (stage) (rate(seedlog_produce_stage_duration_seconds_bucket{stage="append"}[5m]))), "quantile", "0.99", "", "")
+        labels: {request: Produce}
+      # kafka.network:type=RequestMetrics,name=RemoteTimeMs
+      - record: kafka_network_requestmetrics_remotetimems
+        expr: |
+          label_replace(1000 * histogram_quantile(0.50, sum without (stage) (rate(seedlog_produce_stage_duration_seconds_bucket{stage="replicas"}[5m]))), "quantile", "0.50", "", "")
+          or label_replace(1000 * histogram_quantile(0.95, sum without (stage) (rate(seedlog_produce_stage_duration_seconds_bucket{stage="replicas"}[5m]))), "quantile", "0.95", "", "")
+          or label_replace(1000 * histogram_quantile(0.99, sum without (stage) (rate(seedlog_produce_stage_duration_seconds_bucket{stage="replicas"}[5m]))), "quantile", "0.99", "", "")
+        labels: {request: Produce}
+      # kafka.server:type=DelayedOperationPurgatory,name=PurgatorySize
+      - record: kafka_server_delayedoperationpurgatory_purgatorysize
+        expr: sum without (api) (label_replace(seedlog_waiting_requests, "delayedOperation", "$1", "api", "(.*)"))
+      # kafka.server:type=socket-server-metrics connection-count
+      - record: kafka_server_socket_server_metrics_connection_count
+        expr: seedlog_connections + seedlog_connections_over_limit
+      # kafka.network:type=SocketServer,name=ExpiredConnectionsKilledCount
+      - record: kafka_network_socketserver_expiredconnectionskilledcount
+        expr: sum without (event) (seedlog_events_total{event="sasl-session-expired"})
+
+  # Dashboards count brokers by these series, so a node that is only a controller has none of the replica manager's.
+  - name: seedlog-kafka-brokers
+    rules:
+      # kafka.server:type=ReplicaManager,name=LeaderCount
+      - record: kafka_server_replicamanager_leadercount
+        expr: seedlog_leader_partitions and on (job, instance) seedlog_node_info{role="broker"}
+      # kafka.server:type=ReplicaManager,name=PartitionCount
+      - record: kafka_server_replicamanager_partitioncount
+        expr: seedlog_replicas and on (job, instance) seedlog_node_info{role="broker"}
+      # kafka.server:type=ReplicaManager,name=UnderReplicatedPartitions
+      - record: kafka_server_replicamanager_underreplicatedpartitions
+        expr: seedlog_under_replicated_partitions and on (job, instance) seedlog_node_info{role="broker"}
+      # kafka.server:type=ReplicaManager,name=UnderMinIsrPartitionCount
+      - record: kafka_server_replicamanager_underminisrpartitioncount
+        expr: seedlog_under_min_isr_partitions and on (job, instance) seedlog_node_info{role="broker"}
+      # kafka.server:type=ReplicaManager,name=IsrShrinksPerSec
+      - record: kafka_server_replicamanager_isrshrinks_total
+        expr: seedlog_isr_shrinks_total and on (job, instance) seedlog_node_info{role="broker"}
+      # kafka.server:type=ReplicaManager,name=IsrExpandsPerSec
+      - record: kafka_server_replicamanager_isrexpands_total
+        expr: seedlog_isr_expands_total and on (job, instance) seedlog_node_info{role="broker"}
+      # kafka.server:type=ReplicaManager,name=FailedIsrUpdatesPerSec
+      - record: kafka_server_replicamanager_failedisrupdates_total
+        expr: sum without (event) (seedlog_events_total{event="isr-proposal-failed"}) and on (job, instance) seedlog_node_info{role="broker"}
+      # kafka.server:type=ReplicaManager,name=AtMinIsrPartitionCount
+      - record: kafka_server_replicamanager_atminisrpartitioncount
+        expr: seedlog_at_min_isr_partitions
+      # kafka.server:type=ReplicaManager,name=OfflineReplicaCount
+      - record: kafka_server_replicamanager_offlinereplicacount
+        expr: seedlog_offline_replicas
+      # kafka.server:type=ReplicaManager,name=ReassigningPartitions
+      - record: kafka_server_replicamanager_reassigningpartitions
+        expr: seedlog_reassigning_partitions
+      # kafka.server:type=ReplicaManager,name=ProducerIdCount
+      - record: kafka_server_replicamanager_produceridcount
+        expr: seedlog_producer_state_entries
+      # kafka.server:type=ReplicaFetcherManager,name=MaxLag
+      - record: kafka_server_replicafetchermanager_maxlag
+        expr: seedlog_replica_max_lag_records and on (job, instance) seedlog_node_info{role="broker"}
+        labels: {clientId: Replica}
+      # kafka.cluster:type=Partition,name=ReplicasCount
+      - record: kafka_cluster_partition_replicascount
+        expr: seedlog_partition_replicas
+      # kafka.cluster:type=Partition,name=InSyncReplicasCount
+      - record: kafka_cluster_partition_insyncreplicascount
+        expr: seedlog_partition_in_sync_replicas
+      # kafka.cluster:type=Partition,name=UnderReplicated
+      - record: kafka_cluster_partition_underreplicated
+        expr: seedlog_partition_in_sync_replicas < bool seedlog_partition_replicas
+      # kafka.cluster:type=Partition,name=AtMinIsr
+      - record: kafka_cluster_partition_atminisr
+        expr: seedlog_partition_in_sync_replicas == bool seedlog_partition_min_in_sync_replicas
+      # kafka.cluster:type=Partition,name=UnderMinIsr
+      - record: kafka_cluster_partition_underminisr
+        expr: seedlog_partition_in_sync_replicas < bool seedlog_partition_min_in_sync_replicas
+      # kafka.cluster:type=Partition,name=LastStableOffsetLag
+      - record: kafka_cluster_partition_laststableoffsetlag
+        expr: seedlog_partition_high_watermark - seedlog_partition_last_stable_offset or 0 * seedlog_partition_high_watermark
+      # kafka.log:type=Log,name=Size
+      - record: kafka_log_log_size
+        expr: seedlog_partition_size_bytes
+      # kafka.log:type=Log,name=NumLogSegments
+      - record: kafka_log_log_numlogsegments
+        expr: seedlog_partition_segments
+      # kafka.log:type=Log,name=LogStartOffset
+      - record: kafka_log_log_logstartoffset
+        expr: seedlog_partition_log_start_offset
+      # kafka.log:type=Log,name=LogEndOffset
+      - record: kafka_log_log_logendoffset
+        expr: seedlog_partition_log_end_offset
+      # kafka.log:type=LogManager,name=OfflineLogDirectoryCount
+      - record: kafka_log_logmanager_offlinelogdirectorycount
+        expr: sum without (dir) (seedlog_log_dir_offline) and on (job, instance) seedlog_node_info{role="broker"}
+      # kafka.log:type=LogFlushStats,name=LogFlushRateAndTimeMs
+      - record: kafka_log_logflushstats_logflushrateandtimems_count
+        expr: seedlog_sync_duration_seconds_count
+      # kafka.log:type=LogFlushStats,name=LogFlushRateAndTimeMs
+      - record: kafka_log_logflushstats_logflushrateandtimems
+        expr: |
+          label_replace(1000 * histogram_quantile(0.50, rate(seedlog_sync_duration_seconds_bucket[5m])), "quantile", "0.50", "", "")
+          or label_replace(1000 * histogram_quantile(0.95, rate(seedlog_sync_duration_seconds_bucket[5m])), "quantile", "0.95", "", "")
+          or label_replace(1000 * histogram_quantile(0.99, rate(seedlog_sync_duration_seconds_bucket[5m])), "quantile", "0.99", "", "")
+      # kafka.log:type=LogCleanerManager,name=max-dirty-percent
+      - record: kafka_log_logcleanermanager_max_dirty_percent
+        expr: 100 * seedlog_cleaner_max_dirty_ratio and on (job, instance) seedlog_node_info{role="broker"}
+      # kafka.log:type=LogCleanerManager,name=uncleanable-partitions-count
+      - record: kafka_log_logcleanermanager_uncleanable_partitions_count
+        expr: seedlog_cleaner_uncleanable_partitions and on (job, instance) seedlog_node_info{role="broker"}
+      # kafka.log:type=LogCleaner,name=max-compaction-delay-secs
+      - record: kafka_log_logcleaner_max_compaction_delay_secs
+        expr: seedlog_cleaner_max_delay_seconds and on (job, instance) seedlog_node_info{role="broker"}
+      # kafka.server:type=KafkaServer,name=linux-disk-read-bytes
+      - record: kafka_server_kafkaserver_linux_disk_read_bytes
+        expr: seedlog_disk_read_bytes_total
+      # kafka.server:type=KafkaServer,name=linux-disk-write-bytes
+      - record: kafka_server_kafkaserver_linux_disk_write_bytes
+        expr: seedlog_disk_written_bytes_total
+      # kafka.server:type=broker-metadata-metrics last-applied-record-offset
+      - record: kafka_server_brokermetadatametrics_last_applied_record_offset
+        expr: seedlog_metadata_offset and on (job, instance) seedlog_node_info{role="broker"}
+
+  # As in Kafka, every controller reports the state of the cluster, and every node its state in the quorum.
+  - name: seedlog-kafka-controllers
+    rules:
+      # kafka.controller:type=KafkaController,name=ActiveControllerCount
+      - record: kafka_controller_kafkacontroller_activecontrollercount
+        expr: seedlog_active_controller and on (job, instance) seedlog_node_info{role="controller"}
+      # kafka.controller:type=KafkaController,name=ActiveBrokerCount
+      - record: kafka_controller_kafkacontroller_activebrokercount
+        expr: seedlog_active_brokers and on (job, instance) seedlog_node_info{role="controller"}
+      # kafka.controller:type=KafkaController,name=FencedBrokerCount
+      - record: kafka_controller_kafkacontroller_fencedbrokercount
+        expr: seedlog_fenced_brokers and on (job, instance) seedlog_node_info{role="controller"}
+      # kafka.controller:type=KafkaController,name=GlobalTopicCount
+      - record: kafka_controller_kafkacontroller_globaltopiccount
+        expr: seedlog_topics and on (job, instance) seedlog_node_info{role="controller"}
+      # kafka.controller:type=KafkaController,name=GlobalPartitionCount
+      - record: kafka_controller_kafkacontroller_globalpartitioncount
+        expr: seedlog_partitions and on (job, instance) seedlog_node_info{role="controller"}
+      # kafka.controller:type=KafkaController,name=OfflinePartitionsCount
+      - record: kafka_controller_kafkacontroller_offlinepartitionscount
+        expr: seedlog_offline_partitions and on (job, instance) seedlog_node_info{role="controller"}
+      # kafka.controller:type=KafkaController,name=PreferredReplicaImbalanceCount
+      - record: kafka_controller_kafkacontroller_preferredreplicaimbalancecount
+        expr: seedlog_imbalanced_partitions and on (job, instance) seedlog_node_info{role="controller"}
+      # kafka.controller:type=KafkaController,name=LastAppliedRecordOffset
+      - record: kafka_controller_kafkacontroller_lastappliedrecordoffset
+        expr: seedlog_metadata_offset and on (job, instance) seedlog_node_info{role="controller"}
+      # kafka.controller:type=KafkaController,name=LastCommittedRecordOffset
+      - record: kafka_controller_kafkacontroller_lastcommittedrecordoffset
+        expr: seedlog_quorum_high_watermark - 1 and on (job, instance) seedlog_node_info{role="controller"}
+      # kafka.controller:type=KafkaController,name=EventQueueOperationsStartedCount
+      - record: kafka_controller_kafkacontroller_eventqueueoperationsstartedcount
+        expr: seedlog_controller_queue_duration_seconds_count
+      # kafka.controller:type=KafkaController,name=EventQueueOperationsTimedOutCount
+      - record: kafka_controller_kafkacontroller_eventqueueoperationstimedoutcount
+        expr: seedlog_controller_timeouts_total
+      # kafka.controller:type=ControllerStats,name=UncleanLeaderElectionsPerSec
+      - record: kafka_controller_controllerstats_uncleanleaderelections_total
+        expr: seedlog_unclean_leader_elections_total and on (job, instance) seedlog_node_info{role="controller"}
+      # kafka.controller:type=ControllerStats,name=ElectionFromEligibleLeaderReplicasPerSec
+      - record: kafka_controller_controllerstats_electionfromeligibleleaderreplicas_total
+        expr: sum without (how) (seedlog_leader_elections_total{how="elr"}) and on (job, instance) seedlog_node_info{role="controller"}
+      # kafka.controller:type=ControllerEventManager,name=EventQueueTimeMs
+      - record: kafka_controller_controllereventmanager_eventqueuetimems
+        expr: |
+          label_replace(1000 * histogram_quantile(0.50, rate(seedlog_controller_queue_duration_seconds_bucket[5m])), "quantile", "0.50", "", "")
+          or label_replace(1000 * histogram_quantile(0.95, rate(seedlog_controller_queue_duration_seconds_bucket[5m])), "quantile", "0.95", "", "")
+          or label_replace(1000 * histogram_quantile(0.99, rate(seedlog_controller_queue_duration_seconds_bucket[5m])), "quantile", "0.99", "", "")
+      # kafka.controller:type=ControllerEventManager,name=EventQueueProcessingTimeMs
+      - record: kafka_controller_controllereventmanager_eventqueueprocessingtimems
+        expr: |
+          label_replace(1000 * histogram_quantile(0.50, rate(seedlog_controller_decision_duration_seconds_bucket[5m])), "quantile", "0.50", "", "")
+          or label_replace(1000 * histogram_quantile(0.95, rate(seedlog_controller_decision_duration_seconds_bucket[5m])), "quantile", "0.95", "", "")
+          or label_replace(1000 * histogram_quantile(0.99, rate(seedlog_controller_decision_duration_seconds_bucket[5m])), "quantile", "0.99", "", "")
+      # kafka.server:type=MetadataLoader,name=CurrentMetadataVersion
+      - record: kafka_server_metadataloader_currentmetadataversion
+        expr: seedlog_metadata_version
+      # kafka.server:type=SnapshotEmitter,name=LatestSnapshotGeneratedBytes
+      - record: kafka_server_snapshotemitter_latestsnapshotgeneratedbytes
+        expr: seedlog_metadata_snapshot_size_bytes
+      # kafka.server:type=raft-metrics current-state
+      - record: kafka_server_raftmetrics_current_state
+        expr: sum without (state) (label_replace(seedlog_quorum_state, "current_state", "$1", "state", "(.*)"))
+      # kafka.server:type=raft-metrics current-leader
+      - record: kafka_server_raftmetrics_current_leader
+        expr: seedlog_quorum_leader
+      # kafka.server:type=raft-metrics current-vote
+      - record: kafka_server_raftmetrics_current_vote
+        expr: seedlog_quorum_vote
+      # kafka.server:type=raft-metrics current-epoch
+      - record: kafka_server_raftmetrics_current_epoch
+        expr: seedlog_quorum_epoch
+      # kafka.server:type=raft-metrics high-watermark
+      - record: kafka_server_raftmetrics_high_watermark
+        expr: seedlog_quorum_high_watermark
+      # kafka.server:type=raft-metrics log-end-offset
+      - record: kafka_server_raftmetrics_log_end_offset
+        expr: seedlog_quorum_log_end_offset
+      # kafka.server:type=raft-metrics append-records-rate
+      - record: kafka_server_raftmetrics_append_records_rate
+        expr: rate(seedlog_quorum_appended_records_total[2m])
+      # kafka.server:type=raft-metrics fetch-records-rate
+      - record: kafka_server_raftmetrics_fetch_records_rate
+        expr: rate(seedlog_quorum_fetched_records_total[2m])
+      # kafka.server:type=raft-metrics commit-latency-avg
+      - record: kafka_server_raftmetrics_commit_latency_avg
+        expr: 1000 * rate(seedlog_quorum_commit_duration_seconds_sum[5m]) / rate(seedlog_quorum_commit_duration_seconds_count[5m])
+      # kafka.server:type=raft-metrics election-latency-avg
+      - record: kafka_server_raftmetrics_election_latency_avg
+        expr: 1000 * rate(seedlog_quorum_election_duration_seconds_sum[5m]) / rate(seedlog_quorum_election_duration_seconds_count[5m])
+      # kafka.server:type=raft-channel-metrics request-total
+      - record: kafka_server_raftchannelmetrics_request_total
+        expr: seedlog_quorum_requests_total
+      # kafka.server:type=raft-channel-metrics response-total
+      - record: kafka_server_raftchannelmetrics_response_total
+        expr: seedlog_quorum_responses_total
+      # kafka.server:type=raft-channel-metrics outgoing-byte-total
+      - record: kafka_server_raftchannelmetrics_outgoing_byte_total
+        expr: seedlog_quorum_request_bytes_total
+      # kafka.server:type=raft-channel-metrics incoming-byte-total
+      - record: kafka_server_raftchannelmetrics_incoming_byte_total
+        expr: seedlog_quorum_response_bytes_total
+
+  # These series belong to the cluster, and must not change with a leader. Add your own labels of a cluster beside namespace.
+  - name: seedlog-kafka-exporter
+    rules:
+      # kafka_exporter
+      - record: kafka_brokers
+        expr: max by (job, namespace, strimzi_io_cluster) (seedlog_active_brokers)
+      # kafka_exporter
+      - record: kafka_broker_info
+        expr: max by (job, namespace, strimzi_io_cluster, id) (seedlog_node_info{role="broker"})
+      # kafka_exporter
+      - record: kafka_topic_partitions
+        expr: max by (job, namespace, strimzi_io_cluster, topic) (seedlog_topic_partitions)
+      # kafka_exporter
+      - record: kafka_topic_partition_current_offset
+        expr: max by (job, namespace, strimzi_io_cluster, topic, partition) (seedlog_partition_high_watermark)
+      # kafka_exporter
+      - record: kafka_topic_partition_oldest_offset
+        expr: max by (job, namespace, strimzi_io_cluster, topic, partition) (seedlog_partition_log_start_offset)
+      # kafka_exporter
+      - record: kafka_topic_partition_replicas
+        expr: max by (job, namespace, strimzi_io_cluster, topic, partition) (seedlog_partition_replicas)
+      # kafka_exporter
+      - record: kafka_topic_partition_in_sync_replica
+        expr: max by (job, namespace, strimzi_io_cluster, topic, partition) (seedlog_partition_in_sync_replicas)
+      # kafka_exporter
+      - record: kafka_topic_partition_under_replicated_partition
+        expr: max by (job, namespace, strimzi_io_cluster, topic, partition) (seedlog_partition_in_sync_replicas < bool seedlog_partition_replicas)
+      # kafka_exporter
+      - record: kafka_topic_partition_leader_is_preferred
+        expr: max by (job, namespace, strimzi_io_cluster, topic, partition) (seedlog_partition_leader_is_preferred)
+      # kafka_exporter
+      - record: kafka_consumergroup_current_offset
+        expr: max by (job, namespace, strimzi_io_cluster, consumergroup, topic, partition) (label_replace(seedlog_group_committed_offset, "consumergroup", "$1", "group", "(?s)(.*)"))
+      # kafka_exporter
+      - record: kafka_consumergroup_lag
+        expr: |
+          clamp_min(
+            max by (job, topic, partition) (seedlog_partition_high_watermark)
+            - on (job, topic, partition) group_right () kafka_consumergroup_current_offset{job=~"seedlog.*"}, 0)
+      # kafka_exporter
+      - record: kafka_consumergroup_lag_sum
+        expr: sum without (partition) (kafka_consumergroup_lag{job=~"seedlog.*"})
+      # kafka_exporter
+      - record: kafka_consumergroup_current_offset_sum
+        expr: sum without (partition) (kafka_consumergroup_current_offset{job=~"seedlog.*"})
