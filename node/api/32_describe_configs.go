@@ -89,7 +89,7 @@ func (s *Service) configsOf(image *meta.Image, requested *kmsg.DescribeConfigsRe
 		if image.Topic(name) == nil {
 			return nil, kerr.UnknownTopicOrPartition.Code, ""
 		}
-		return cfg.DescribeTopic(image.Config(meta.TopicResource, name).Map()), 0, ""
+		return cfg.ForTopic(name).DescribeTopic(image.Config(meta.TopicResource, name).Map()), 0, ""
 	case meta.BrokerResource:
 		if name == "" {
 			return cfg.DescribeDynamic(image.Config(meta.BrokerResource, "").Map(), config.SourceDynamicDefault), 0, ""

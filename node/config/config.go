@@ -93,6 +93,7 @@ type Config struct {
 	static     map[string]string
 	perBroker  map[string]string
 	allBrokers map[string]string
+	forSchemas bool // see ForTopic
 }
 
 // Listener is one NAME://host:port.

@@ -52,7 +52,11 @@ func (c *Config) DescribeTopic(overrides map[string]string) []Entry {
 			e.Synonyms = []Synonym{{Name: d.Name, Value: d.canonical(v), Source: SourceTopic}}
 		}
 		e.Value = d.canonical(e.Value)
-		e.Synonyms = append(e.Synonyms, c.layers(d.synonyms)...)
+		if c.forSchemas && d.Name == "flush.messages" {
+			e.Synonyms = append(e.Synonyms, Synonym{Name: d.Name, Value: "1", Source: SourceDefault})
+		} else {
+			e.Synonyms = append(e.Synonyms, c.layers(d.synonyms)...)
+		}
 		out = append(out, e)
 	}
 	return out

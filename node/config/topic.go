@@ -55,6 +55,19 @@ type Topic struct {
 	DeadLetters bool
 }
 
+// ForTopic returns the settings from which the named topic inherits. For most topics that is c itself.
+//
+// A schema registry's topic, such as _schemas, inherits flush.messages=1, because a lost schema's ID would be given to
+// another schema. The registry cannot always set that itself: its user may lack the permission.
+func (c *Config) ForTopic(name string) *Config {
+	if !strings.HasPrefix(name, "_") || !strings.Contains(name, "schemas") {
+		return c
+	}
+	own := *c
+	own.forSchemas = true
+	return &own
+}
+
 // Topic resolves a topic's settings from its overrides, which may be nil. The controller has validated them,
 // so an override that does not parse just falls back to the default.
 func (c *Config) Topic(overrides map[string]string) Topic {
@@ -149,6 +162,9 @@ func (r topicResolver) flag(name string) bool { return strings.EqualFold(r.text(
 // topicDefault returns the value of d for a topic that does not override it. That is the value of the first
 // broker setting in d.synonyms that is set, converted to d's unit. If none is set, it is the default.
 func (c *Config) topicDefault(d *Def) (string, Source) {
+	if c.forSchemas && d.Name == "flush.messages" {
+		return "1", SourceDefault
+	}
 	for _, s := range d.synonyms {
 		if v, src, ok := c.lookup(s.name); ok {
 			if d.Name == "retention.ms" && strings.HasPrefix(v, "-") {

@@ -359,7 +359,7 @@ func (s *State) describeCreated(out *kmsg.CreateTopicsResponseTopic, t *newTopic
 	out.TopicID = t.id
 	out.NumPartitions = int32(t.partitions)
 	out.ReplicationFactor = int16(t.replicas)
-	entries := s.brokerConfig().DescribeTopic(t.overrides)
+	entries := s.brokerConfig().ForTopic(out.Topic).DescribeTopic(t.overrides)
 	slices.SortFunc(entries, func(a, b config.Entry) int { return cmp.Compare(a.Name, b.Name) })
 	for _, e := range entries {
 		c := kmsg.NewCreateTopicsResponseTopicConfig()

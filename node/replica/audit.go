@@ -142,7 +142,7 @@ func (a *auditor) expected(p *Partition, image *meta.Image) *auditState {
 	overrides := image.Config(meta.TopicResource, p.topic)
 	paused := cleanupPaused(image, p.key)
 	if want.broker != broker || want.paused != paused || !slices.Equal(want.overrides, overrides) {
-		topic := effectiveSettings(broker, overrides, paused)
+		topic := effectiveSettings(broker.ForTopic(p.topic), overrides, paused)
 		want.broker = broker
 		want.overrides = overrides
 		want.paused = paused

@@ -21,6 +21,7 @@ type derivedSettings struct {
 // settingsOf returns the settings of a partition. It caches the last result, so consecutive calls with the same inputs
 // return the same pointer.
 func (r *reconciler) settingsOf(broker *config.Config, image *meta.Image, topic string, k Key) *config.Topic {
+	broker = broker.ForTopic(topic)
 	overrides := image.Config(meta.TopicResource, topic)
 	last := r.lastSettings.Load()
 	if paused := cleanupPaused(image, k); last.broker != broker || last.paused != paused || !slices.Equal(last.overrides, overrides) {

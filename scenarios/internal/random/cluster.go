@@ -195,7 +195,11 @@ func createClusterTopics(r *harness.Run, rng *rand.Rand, sh harness.Shape) bool 
 		set("min.insync.replicas", int64(topic.MinInsync))
 		if rng.IntN(5) == 0 {
 			topic.Synced = true
-			set("flush.messages", 1)
+			if i == 1 {
+				topic.Name = "_schemas" // a registry's topic is synced without a setting
+			} else {
+				set("flush.messages", 1)
+			}
 		} else {
 			topic.Synced = r.Rec.OffsetsSynced
 		}

@@ -125,9 +125,12 @@ func createTopics(r *harness.Run, rng *rand.Rand) bool {
 		switch rng.IntN(6) {
 		case 0, 1:
 			topic.Synced = true
-			if rng.IntN(4) == 0 {
+			switch rng.IntN(4) {
+			case 0:
 				set("flush.ms", 0)
-			} else {
+			case 1:
+				topic.Name = fmt.Sprintf("_schemas%d", i) // a registry's topic is synced without a setting
+			default:
 				set("flush.messages", 1)
 			}
 		case 2:

@@ -132,7 +132,7 @@ func (a *attempt) followSettings(t *task.T) {
 	problems := a.follow(t, a.view, a.mirrors, settings, a.until)
 	for _, l := range a.mirrors {
 		if now, first := link.Of(a.Image(), l.Name), &a.view.Topics[l.Name].Partitions[0]; now != nil {
-			a.add(l, mirror.Findings{Omissions: settings[l.Name].Omissions(now, a.Config().Topic(now.Settings.Map()), len(first.Replicas))})
+			a.add(l, mirror.Findings{Omissions: settings[l.Name].Omissions(now, a.Config().ForTopic(l.Name).Topic(now.Settings.Map()), len(first.Replicas))})
 		}
 	}
 	a.block(func(l *link.Link) string {

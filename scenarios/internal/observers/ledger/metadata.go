@@ -286,7 +286,7 @@ func (l *Ledger) partitionChanged(v *Version, topic *meta.Topic, index int32) {
 func (l *Ledger) updateRules(v *Version, topic *meta.Topic) {
 	settings, ok := l.settings[topic.ID]
 	if !ok {
-		settings = l.r.Servers[0].SettingsIn(v.Image).Topic(v.Config(meta.TopicResource, topic.Name).Map())
+		settings = l.r.Servers[0].SettingsIn(v.Image).ForTopic(topic.Name).Topic(v.Config(meta.TopicResource, topic.Name).Map())
 		for _, s := range l.r.Servers[1:] { // each broker can have its own defaults for these two delays, so use the longest
 			own := s.SettingsIn(v.Image).Topic(v.Config(meta.TopicResource, topic.Name).Map())
 			settings.FlushMs = max(settings.FlushMs, own.FlushMs)
