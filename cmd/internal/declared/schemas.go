@@ -15,6 +15,7 @@ import (
 	"seedlog/cmd/internal/registry/catalog"
 	"seedlog/cmd/internal/registry/client"
 	"seedlog/cmd/internal/schema"
+	"seedlog/cmd/internal/schema/protoschema"
 )
 
 // Schema is a schema that a subject must have among its versions.
@@ -62,6 +63,9 @@ func (s *Schema) read(dir, path, typeName string) (err error) {
 	defer file.Close()
 	text, err := readText(file, schema.SourceMaxBytes)
 	s.Text = string(text)
+	if s.Type == schema.Protobuf {
+		s.Text = protoschema.WithLineFeeds(s.Text) // another registry would not do that
+	}
 	if err == nil && !utf8.Valid(text) {
 		err = fmt.Errorf("%s is not UTF-8", path)
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"seedlog/cmd/internal/schema"
+	"seedlog/cmd/internal/schema/protoschema"
 )
 
 // candidate is the schema of a request. It is parsed leniently, so that it finds a version that would be refused today.
@@ -49,12 +50,14 @@ func (c *Catalog) newCandidate(subject string, d Definition, normalize bool) (n 
 	if d.References, err = c.pin(d.References); err != nil {
 		return nil, err
 	}
+	lineEndErr := c.convertLineEnds(subject, &d)
 	parsed, err := c.Parse(&d, schema.Lenient)
 	if err != nil {
-		return nil, invalidSchema(&d, err)
+		return nil, cmp.Or(lineEndErr, invalidSchema(&d, err))
 	}
 	n = &candidate{Definition: d, parsed: parsed, given: d, givenParsed: parsed, own: d}
 	n.contract, n.storeErr = parseContract(d.Metadata, d.RuleSet)
+	n.storeErr = cmp.Or(lineEndErr, n.storeErr)
 	n.inherited = c.inherit(subject, n.contract, newest(c.subjects[subject], false))
 	// A serializer that has not asked for normalizing writes the message indexes of its own text.
 	messages, indexed := parsed.(schema.Indexed)
@@ -88,6 +91,19 @@ func (c *Catalog) newCandidate(subject string, d Definition, normalize bool) (n 
 		return SpellingKey(d.Type, parsed)
 	})
 	return n, nil
+}
+
+// convertLineEnds makes a .proto text whose lines end in CR readable. A text that the subject has stored stays as it is, so that
+// it still finds its version. The error is for mixed line ends that hide a part of the text, which must not become a new version.
+func (c *Catalog) convertLineEnds(subject string, d *Definition) error {
+	if d.Type != schema.Protobuf || slices.ContainsFunc(visible(c.subjects[subject], false), func(v *stored) bool { return v.sameSource(d) }) {
+		return nil
+	}
+	d.Text = protoschema.WithLineFeeds(d.Text)
+	if err := protoschema.CheckLineEnds(d.Text); err != nil {
+		return invalidSchema(d, err)
+	}
+	return nil
 }
 
 // pin replaces Latest by the present numbers.

@@ -168,3 +168,33 @@ func TestRulesAreInheritedAndMerged(t *testing.T) {
 		t.Errorf("got %v with %s, %v", v.GUID(), v.RuleSet, err)
 	}
 }
+
+func TestLineEndsOfAProtoFile(t *testing.T) {
+	const file = "syntax = \"proto3\";\nmessage A {}\n// it's B\nmessage B { // x = 1;\n  int32 b = 1;\n}\n"
+	const cut = `syntax = "proto3"; message A {}`
+	withCR := strings.ReplaceAll(file, "\n", "\r")
+	mixed := strings.Replace(withCR, "\r", "\n", 1)
+	const crInString = "syntax = \"proto3\";\noption go_package = \"a\r//b\";\n"
+	for name, c := range map[string]struct {
+		stored, given string
+		id            int // 0 for a refusal
+	}{
+		"CR":                              {file, withCR, 1},
+		"CR and a last LF":                {file, withCR + "\n", 1},
+		"CR LF":                           {file, strings.ReplaceAll(file, "\n", "\r\n"), 1},
+		"CR before more of a comment":     {file, strings.Replace(file, "it's", "it\ris", 1), 1},
+		"CR in a string":                  {crInString, strings.ReplaceAll(crInString, "\n", "\r"), 1},
+		"mixed":                           {file, mixed, 0},
+		"mixed and invalid":               {file, strings.Replace(withCR, "\r", "\n", 3), 0},
+		"mixed and registered before":     {cut, mixed, 1},
+		"registered without its end":      {cut, withCR, 2},
+		"a stored text keeps its ID":      {withCR, withCR, 1},
+		"a stored text keeps its meaning": {withCR, cut, 1},
+	} {
+		catalog := inherited(true, Definition{Type: schema.Protobuf, Text: c.stored})
+		v, _, err := catalog.Register("s", Registration{Definition: Definition{Type: schema.Protobuf, Text: c.given}}, false)
+		if v.ID != c.id || (err != nil && !strings.Contains(err.Error(), "carriage return")) {
+			t.Errorf("%s: got the ID %d and %v, want %d", name, v.ID, err, c.id)
+		}
+	}
+}

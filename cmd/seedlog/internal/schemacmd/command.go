@@ -17,6 +17,7 @@ import (
 	"seedlog/cmd/internal/registry/catalog"
 	"seedlog/cmd/internal/registry/client"
 	"seedlog/cmd/internal/schema"
+	"seedlog/cmd/internal/schema/protoschema"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/serde"
 )
@@ -190,6 +191,9 @@ func (in *invocation) read(ctx context.Context, file string) (d catalog.Definiti
 	d.Text = strings.TrimPrefix(string(cli.ToUTF8(text)), "\uFEFF")
 	if !utf8.ValidString(d.Text) {
 		return d, fmt.Errorf("%s is not UTF-8", file)
+	}
+	if d.Type == schema.Protobuf {
+		d.Text = protoschema.WithLineFeeds(d.Text) // another registry would not do that
 	}
 	return in.registry.Pin(ctx, d)
 }
