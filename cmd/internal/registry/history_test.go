@@ -182,7 +182,7 @@ func (h *history) client(r *rand.Rand, until time.Time) {
 	}
 }
 
-// disturb kills instances, often during a write, isolates the leader of the topic, and pauses nodes.
+// disturb kills instances, often during a write, isolates the leader of the topic, pauses nodes, and cuts the power.
 func (h *history) disturb(cluster *seedlogtest.Cluster, r *rand.Rand, until time.Time) {
 	for time.Now().Before(until) {
 		time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(3*time.Second + time.Duration(r.IntN(16))*time.Millisecond)))
@@ -196,13 +196,32 @@ func (h *history) disturb(cluster *seedlogtest.Cluster, r *rand.Rand, until time
 			frozen.Pause()
 			time.Sleep(time.Duration(r.IntN(15)) * time.Second)
 			frozen.Resume()
+		} else if r.IntN(4) == 0 {
+			h.cutPower(cluster, r.IntN(2) == 0)
 		}
 	}
 }
 
-func createCompactedTopic(t *testing.T, cluster *seedlogtest.Cluster) {
+// cutPower takes all that is not synced from all nodes. If the instances lose power too, nothing remembers the IDs but the disks.
+func (h *history) cutPower(cluster *seedlogtest.Cluster, ofInstances bool) {
+	for id := 1; id <= 3; id++ {
+		cluster.Node(id).PowerOff()
+	}
+	if ofInstances {
+		for i := range h.instances {
+			h.instances[i].Swap(startInstance(h.t, cluster)).kill()
+		}
+	}
+	cluster.Start()
+}
+
+// createCompactedTopic creates the topic as another registry would. If it overrides the brokers' syncs, the instances must correct that.
+func createCompactedTopic(t *testing.T, cluster *seedlogtest.Cluster, unsynced bool) {
 	settings := map[string]*string{
 		"cleanup.policy": new("compact"), "segment.ms": new("3000"), "min.cleanable.dirty.ratio": new("0.01"), "delete.retention.ms": new("30000"),
+	}
+	if unsynced {
+		settings["flush.messages"] = new("1000000")
 	}
 	if _, err := kadm.NewClient(newClient(t, cluster)).CreateTopic(t.Context(), 1, 3, settings, "_schemas"); err != nil {
 		t.Fatal(err)
@@ -235,7 +254,7 @@ func (h *history) record(t *testing.T, seed int) {
 	h.t = t
 	frequentCleaning := seedlogtest.Setting("log.cleaner.backoff.ms", "1000")
 	cluster := seedlogtest.Start(t, seedlogtest.Nodes(3), seedlogtest.InMemory(), seedlogtest.Chaos(seed), frequentCleaning)
-	createCompactedTopic(t, cluster)
+	createCompactedTopic(t, cluster, seed%2 == 0)
 	for i := range h.instances {
 		h.instances[i].Store(startInstance(t, cluster))
 	}

@@ -32,6 +32,8 @@ type origin struct {
 	promoted bool
 	// forced is set if that promotion was forced.
 	forced bool
+	// volatile is set if the topic has one replica and is not synced, so that any restart of its broker may have been a loss.
+	volatile bool
 	// The remaining fields are set only while the topic is empty or missing.
 	restored bool
 	// mirrors is set if the cluster has, or may be about to get, records with the IDs of another cluster's registry.
@@ -53,6 +55,8 @@ func (o origin) doubt(last lastRecord, end int64, epoch int32) string {
 		return "the topic was copied from another cluster"
 	case empty && o.mirrors:
 		return "the cluster mirrors the topics of another cluster, but not its schemas"
+	case o.volatile && epoch > last.epoch:
+		return "the topic lacks flush.messages=1, and its only replica may have lost power"
 	}
 	return ""
 }

@@ -49,6 +49,8 @@ type Store struct {
 	writing   chan struct{} // a lock, held during a write
 	// unmarkedLoss wakes recordLosses.
 	unmarkedLoss chan struct{}
+	// alterFailed is when ensureSynced last failed. The lock `writing` guards it.
+	alterFailed time.Time
 
 	roundMu sync.Mutex
 	next    *round // the round that has not begun yet

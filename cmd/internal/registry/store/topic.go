@@ -48,9 +48,15 @@ func (p *partition) create(ctx context.Context, dryRun bool) error {
 	if dryRun {
 		create = admin.ValidateCreateTopics
 	}
-	results, err := create(ctx, 1, int16(replicas), map[string]*string{
+	settings := map[string]*string{
 		"cleanup.policy": new("compact"), "unclean.leader.election.enable": new("false"), "min.insync.replicas": new(strconv.Itoa((replicas + 1) / 2)),
-	}, p.topic)
+		flushSetting: new("1"),
+	}
+	results, err := create(ctx, 1, int16(replicas), settings, p.topic)
+	if refusal := results.Error(); errors.Is(refusal, kerr.PolicyViolation) || errors.Is(refusal, kerr.InvalidConfig) {
+		delete(settings, flushSetting) // a hosted service may forbid it, and ensureSynced then warns
+		results, err = create(ctx, 1, int16(replicas), settings, p.topic)
+	}
 	err = cmp.Or(err, results.Error())
 	switch {
 	case errors.Is(err, kerr.TopicAlreadyExists):
@@ -74,12 +80,14 @@ func (p *partition) reportsPermissions(ctx context.Context) (bool, error) {
 // expirationMin is the shortest producer.id.expiration.ms with which a broker still knows the producer of any batch in flight.
 const expirationMin = 10 * time.Minute
 
+// topicSettings has the values that the partition's leader describes, in lower case.
+type topicSettings map[string]string
+
 // checkSettings refuses a topic that can lose records. It also checks the leader's settings, if the user may read those.
-// It reports whether the topic is or was a mirror, and whether its promotion was forced.
-func (p *partition) checkSettings(ctx context.Context) (mirrored, forced bool, err error) {
-	ofTopic := []string{"cleanup.policy", "unclean.leader.election.enable", "mirror.state", "mirror.failure"}
-	settings := map[string]string{}
-	_, err = toLeader(ctx, p, func(at *placement) kmsg.Request {
+func (p *partition) checkSettings(ctx context.Context) (topicSettings, error) {
+	ofTopic := []string{"cleanup.policy", "unclean.leader.election.enable", "mirror.state", "mirror.failure", flushSetting, "flush.ms"}
+	settings := topicSettings{}
+	_, err := toLeader(ctx, p, func(at *placement) kmsg.Request {
 		return &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
 			{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: p.topic, ConfigNames: ofTopic},
 			{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(at.leader)), ConfigNames: []string{"producer.id.expiration.ms"}},
@@ -98,12 +106,12 @@ func (p *partition) checkSettings(ctx context.Context) (mirrored, forced bool, e
 		return nil
 	})
 	if err != nil {
-		return false, false, err
+		return nil, err
 	}
-	return settings["mirror.state"] != "", settings["mirror.failure"] != "", p.checkValues(settings)
+	return settings, p.checkValues(settings)
 }
 
-func (p *partition) checkValues(settings map[string]string) error {
+func (p *partition) checkValues(settings topicSettings) error {
 	for name, want := range map[string]string{"cleanup.policy": "compact", "unclean.leader.election.enable": "false"} {
 		if value, known := settings[name]; known && value != want {
 			return refusef("the topic %s can lose schemas, because it has %s=%s: set it to %s, but only if the topic holds nothing but schemas",

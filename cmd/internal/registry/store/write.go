@@ -149,8 +149,15 @@ func (s *Store) prepare(ctx context.Context) (from origin, err error) {
 				return err
 			}
 		}
-		from.promoted, from.forced, err = p.checkSettings(ctx)
-		return err
+		settings, err := p.checkSettings(ctx)
+		if err != nil {
+			return err
+		}
+		from.promoted = settings["mirror.state"] != ""
+		from.forced = settings["mirror.failure"] != ""
+		synced := s.ensureSynced(ctx, settings)
+		from.volatile = !synced && len(p.current().replicas) == 1
+		return nil
 	})
 	return from, err
 }
@@ -159,10 +166,17 @@ func (s *Store) prepare(ctx context.Context) (from origin, err error) {
 // a mirror, so there Open only checks that the first write could create it. forLogins creates the topic anyway if the cluster
 // does not report a user's permissions on a missing topic, as Seedlog 0.6 does not.
 func (s *Store) Open(ctx context.Context, forLogins bool) error {
+	if err := s.beginWrite(ctx); err != nil {
+		return err
+	}
+	defer s.endWrite()
 	p := s.partition
 	return retry(ctx, func() error {
 		if p.exists() {
-			_, _, err := p.checkSettings(ctx)
+			settings, err := p.checkSettings(ctx)
+			if err == nil {
+				s.ensureSynced(ctx, settings) // also for an instance that only reads, because the writer may be of an earlier release
+			}
 			return err
 		}
 		setup, err := p.mirrorSetup(ctx)

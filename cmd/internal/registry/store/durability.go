@@ -1,0 +1,70 @@
+package store
+
+// If a power loss took a schema from the topic, the next schema would get its ID, and records would decode wrongly. The
+// topic therefore has flush.messages=1. Its high watermark then passes only synced records, and since a store reads no
+// further than that, no instance can give out an ID that is not on disk.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+const (
+	flushSetting = "flush.messages"
+	// alterInterval is the pause after a failed attempt to change the setting, so that not every write waits for one.
+	alterInterval = time.Minute
+)
+
+// unsynced reports whether the topic commits records before they are on disk. It is false for a broker without the setting.
+func (s topicSettings) unsynced() bool {
+	messages, known := s[flushSetting]
+	return known && messages != "1" && s["flush.ms"] != "0"
+}
+
+// ensureSynced gives the topic flush.messages=1 if it needs that, and reports whether the topic is synced now. A failure is only
+// logged, because the registry also serves users without AlterConfigs. origin.doubt then protects the IDs. The caller holds s.writing.
+func (s *Store) ensureSynced(ctx context.Context, settings topicSettings) bool {
+	if !settings.unsynced() {
+		return true
+	}
+	if time.Since(s.alterFailed) < alterInterval {
+		return false
+	}
+
+	topic := s.partition.topic
+	if err := s.partition.syncEveryRecord(ctx); err != nil {
+		s.alterFailed = time.Now()
+		s.log.Warn("registry-topic-not-synced", "topic", topic, "error", err,
+			"remedy", "a power loss can lose schemas: as a user with AlterConfigs, run seedlog topic alter "+topic+" -c flush.messages=1")
+		return false
+	}
+	s.log.Info("registry-topic-synced", "topic", topic)
+	return true
+}
+
+// syncEveryRecord sets flush.messages=1, and waits until the partition's leader knows it.
+func (p *partition) syncEveryRecord(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	return retry(ctx, func() error {
+		results, err := kadm.NewClient(p.client).AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: flushSetting, Value: new("1")}}, p.topic)
+		for _, result := range results {
+			err = cmp.Or(err, result.Err)
+		}
+		if err != nil && unlessRefused(err) == nil {
+			return Refusal{err}
+		} else if err != nil {
+			return err
+		}
+
+		settings, err := p.checkSettings(ctx)
+		if err == nil && settings.unsynced() {
+			return errors.New("the partition's leader has not applied the setting")
+		}
+		return err
+	})
+}
