@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/seedlogtest"
+	"seedlog/node/config"
 	"seedlog/storage/record"
 )
 
@@ -75,6 +77,30 @@ func TestTxnCommandsFreeTheLastStableOffset(t *testing.T) {
 	if cl.EndTransaction(t.Context(), kgo.TryCommit) == nil {
 		t.Error("an aborted transaction was committed")
 	}
+}
+
+func TestATransactionWithAHiddenIDDoesNotHang(t *testing.T) {
+	t.Parallel()
+	cluster := seedlogtest.Start(t, seedlogtest.Setting("authorizer.class.name", config.StandardAuthorizer),
+		seedlogtest.Setting("allow.everyone.if.no.acl.found", "true"))
+	s := shell{t, cluster.Brokers()[0]}
+	s.expect(0, "", "topic create orders", "")
+	s.openTransaction("orders")
+	s.expect(0, "", "acl add --allow-principal User:shop --transactional-id * --operation all", "")
+	if out := s.expect(1, "", "txn find-hanging", "DESCRIBE on all transactional IDs"); strings.Contains(out, "orders") {
+		t.Errorf("a transaction in progress is listed as hanging: %s", out)
+	}
+	s.expect(1, "", "txn abort --topic orders -p 0 --start-offset 0", "DESCRIBE on all transactional IDs")
+}
+
+func TestACopiedTransactionDoesNotHang(t *testing.T) {
+	_, _, from, to := startMirroring(t, 1)
+	from.expect(0, "", "topic create orders", "")
+	from.openTransaction("orders")
+	to.expect(0, "", "mirror create orders --source old", "")
+	to.awaitMirrors("--partitions", "orders 0 1 copying 0 1 1 0 1")
+	to.prints("txn find-hanging --format json", "[]\n")
+	to.expect(1, "", "txn abort --topic orders -p 0 --start-offset 0", "is a mirror")
 }
 
 func TestBenchTxnComparesTwoClusters(t *testing.T) {

@@ -25,7 +25,12 @@ func abortCommand() *cobra.Command {
 		Long: `Abort a transaction.
 
 With a transactional id, the coordinator aborts the open transaction on all its partitions.
-With --topic, --partition and --start-offset, a hanging transaction is aborted on that partition.`,
+With --topic, --partition and --start-offset, a hanging transaction is aborted on that partition.
+
+An abort loses the transaction's records unless the application writes them again. A stopped Flink job
+does not: it commits the transactions of its last checkpoint when it starts. So first try to start the
+application, before the transaction times out. A hanging transaction may be committed on other partitions.
+To save the records, run "seedlog consume" with --isolation-level read_uncommitted.`,
 		Example: "  seedlog txn abort payments-1\n  seedlog txn abort --topic orders --partition 0 --start-offset 1200",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -82,8 +87,14 @@ func abortHanging(ctx context.Context, cl *kgo.Client, s scope, start int64) (Op
 		return OpenTxn{}, cmp.Or(err, fmt.Errorf("no open transaction starts at offset %d of %s-%d", start, s.topic, s.partition))
 	}
 	o := open[i]
-	if !o.Hanging {
-		return o, fmt.Errorf("the transaction is still in progress; abort it on all its partitions with `seedlog txn abort %s`", printable(o.ID))
+	switch {
+	case err != nil:
+		return o, err
+	case o.mirrored:
+		return o, fmt.Errorf("%s is a mirror, so the transaction ends when it ends in the source", o.Topic)
+	case !o.Hanging:
+		return o, fmt.Errorf("the transaction is still in progress, so let its application end it; `seedlog txn abort %s` aborts it on all its partitions, "+
+			"which loses the records of a stopped Flink job", printable(o.ID))
 	}
 	results, err := kadm.NewClient(cl).WriteTxnMarkers(ctx, kadm.TxnMarkers{
 		ProducerID: o.ProducerID, ProducerEpoch: o.ProducerEpoch, CoordinatorEpoch: max(o.producer.CoordinatorEpoch, 0),

@@ -8,9 +8,12 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/node/mirror"
 )
 
 // scope selects all partitions, the partitions of one topic, or a single partition.
@@ -43,7 +46,57 @@ func (s *scope) findOpen(ctx context.Context, cl *kgo.Client) ([]OpenTxn, error)
 		}
 		partitions = kadm.TopicsSet{s.topic: {s.partition: {}}}
 	}
-	return findOpen(ctx, cl, partitions)
+	open, err := findOpen(ctx, cl, partitions)
+	excuseMirrors(ctx, cl, open)
+	return open, errors.Join(err, excuseHidden(ctx, cl, open))
+}
+
+// excuseMirrors clears Hanging for the transactions that a mirror has copied, because the source's coordinator ends them.
+// If the user may not read a topic's settings, the topic counts as an ordinary one. A mirror refuses an abort anyway.
+func excuseMirrors(ctx context.Context, cl *kgo.Client, open []OpenTxn) {
+	mirrors := map[string]bool{}
+	for _, o := range open {
+		if o.Hanging {
+			mirrors[o.Topic] = false
+		}
+	}
+	described, _ := kadm.NewClient(cl).DescribeTopicConfigs(ctx, cli.SortedKeys(mirrors)...)
+	for _, topic := range described {
+		mirrors[topic.Name] = slices.ContainsFunc(topic.Configs, func(c kadm.Config) bool {
+			return c.Key == "mirror.state" && c.MaybeValue() != "" && c.MaybeValue() != string(mirror.Promoted)
+		})
+	}
+	for i, o := range open {
+		if mirrors[o.Topic] {
+			open[i].mirrored = true
+			open[i].Hanging = false
+		}
+	}
+}
+
+// madeUpID is a transactional ID that only a wildcard ACL covers.
+const madeUpID = "any-id.seedlog"
+
+// excuseHidden clears Hanging, and fails, if a transaction has no known owner and ACLs may hide that owner. Coordinators list only the IDs
+// that the user may describe. Aborting a live transaction on one partition would lose records that its producer then commits.
+func excuseHidden(ctx context.Context, cl *kgo.Client, open []OpenTxn) error {
+	ownerless := func(o OpenTxn) bool { return o.Hanging && o.ID == "" }
+	if !slices.ContainsFunc(open, ownerless) {
+		return nil
+	}
+
+	// Any broker checks the permission, whether or not it is the coordinator.
+	resp, err := (&kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{madeUpID}}).RequestWith(ctx, cli.Bootstrap(cl))
+	if err == nil && len(resp.TransactionStates) == 1 && resp.TransactionStates[0].ErrorCode == kerr.TransactionalIDAuthorizationFailed.Code {
+		err = errors.New("you lack DESCRIBE on all transactional IDs")
+	}
+	if err == nil {
+		return nil
+	}
+	for i, o := range open {
+		open[i].Hanging = o.Hanging && !ownerless(o)
+	}
+	return fmt.Errorf("cannot tell whether the transactions without a known ID hang: %w", err)
 }
 
 // FindAllOpen lists the transactions that are open on any partition. On an error it also returns the partial

@@ -65,6 +65,7 @@ type OpenTxn struct {
 	Since   time.Time `json:"since,omitzero"`
 
 	producer kadm.DescribedProducer
+	mirrored bool // its coordinator is in the mirror's source
 }
 
 const openHeader = "TOPIC\tPARTITION\tSTART OFFSET\tPRODUCER\tEPOCH\tTRANSACTIONAL ID\tHOLDS LSO\tHANGING\tSINCE"
