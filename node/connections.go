@@ -66,6 +66,7 @@ type listenerFull struct {
 
 func (listenerFull) Name() string       { return "listener-full" }
 func (listenerFull) Level() event.Level { return event.Warn }
+func (e listenerFull) Refusing() bool   { return e.Connections >= e.Limit }
 func (e listenerFull) Fields(f *event.Fields) {
 	limit := "the node's limit of open files"
 	if e.configured {

@@ -55,6 +55,7 @@ type Health struct {
 
 	Elections []PendingElection `json:"pendingElections"`
 
+	// Stuck includes the limits that are only near, which Warnings repeats.
 	Stuck    []StuckCondition `json:"stuckConditions"`
 	SetAside []SetAsideTotal  `json:"setAside"`
 	// RestoreLosses lists the files in which a restore has recorded losses that no operator has accepted yet.
@@ -90,7 +91,8 @@ With the backup of records, the command prints the age of the oldest record with
 if that age exceeds three backup intervals plus 10 seconds.
 After a restore that lost records, it fails until you accept the loss.
 For an offline partition it names the brokers that the election waits for. Warnings do not change the
-exit code. One of them names the partitions that span fewer zones (broker.rack) than they could.`,
+exit code. They name limits that are near but refuse no client, and partitions that span fewer zones
+(broker.rack) than they could.`,
 		Example: "  seedlog cluster health --format json",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -170,7 +172,7 @@ func (s *State) checkHealth(ctx context.Context, cl *kgo.Client) (*Health, error
 	h.addReports(h.reports)
 	h.readSetAside(ctx, cl, s.usable(h.Unreachable))
 	h.readElections(ctx, cl, leaderless)
-	nodeProblems := len(h.FencedBrokers) + len(h.SilentVoters) + len(h.Unreachable) + len(h.Impaired) + len(h.Stuck)
+	nodeProblems := len(h.FencedBrokers) + len(h.SilentVoters) + len(h.Unreachable) + len(h.Impaired) + len(h.failures())
 	partitionProblems := len(h.Offline) + len(h.UnderMinISR) + len(h.UnderReplicated)
 	storageProblems := len(h.Damaged) + len(h.FullDirs) + len(h.StuckUploads) + len(h.StoreProblems) + len(h.RestoreLosses)
 	h.Healthy = !h.NoController && !h.backupOverdue() && nodeProblems+partitionProblems+storageProblems == 0

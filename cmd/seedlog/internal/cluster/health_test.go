@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"seedlog/node/health"
 )
 
 func TestHealthListsOnlyAPartitionsWorstProblem(t *testing.T) {
@@ -103,6 +105,24 @@ func TestBriefHealthCountsWhatItLeavesOut(t *testing.T) {
 		tc.health.printBrief(&out)
 		if got := out.String(); strings.Count(got, "-0") != 20 || !strings.HasSuffix(got, tc.end) {
 			t.Errorf("%s: want 20 partitions and the end %q:\n%s", name, tc.end, got)
+		}
+	}
+}
+
+func TestALimitThatIsOnlyNearIsAWarning(t *testing.T) {
+	for condition, failures := range map[health.Condition]int{
+		{Kind: "transactional-ids-high"}:              0,
+		{Kind: "set-aside-fills-disk"}:                0,
+		{Kind: "listener-full"}:                       0,
+		{Kind: "producer-state-full"}:                 0,
+		{Kind: "listener-full", Refusing: true}:       1,
+		{Kind: "producer-state-full", Refusing: true}: 1,
+		{Kind: "dir-offline"}:                         1,
+	} {
+		var h Health
+		h.addReports([]health.Report{{Node: 1, Stuck: []health.Condition{condition}}})
+		if len(h.Stuck) != 1 || len(h.Problems(allNames)) != failures || len(h.Warnings) != 1-failures {
+			t.Errorf("%+v gives the problems %v and the warnings %q", condition, h.Problems(allNames), h.Warnings)
 		}
 	}
 }

@@ -22,6 +22,23 @@ type StuckCondition struct {
 	health.Condition
 }
 
+// onlyNear reports whether the condition is a limit that affects no client yet. That is a warning: a restart would not
+// end it, so a rolling restart must not wait for it. The command decides this, so that it also holds for older brokers.
+func (c StuckCondition) onlyNear() bool {
+	switch c.Kind {
+	case "listener-full", "producer-state-full", "transactional-ids-high", "set-aside-fills-disk":
+		return !c.Refusing
+	}
+	return false
+}
+
+func (c StuckCondition) name() string { return cli.Cell(strings.TrimSpace(c.Kind + " " + c.Subject)) }
+
+// failures returns the conditions that make the cluster unhealthy.
+func (h *Health) failures() []StuckCondition {
+	return slices.DeleteFunc(slices.Clone(h.Stuck), StuckCondition.onlyNear)
+}
+
 // SetAsideTotal is the number and size of the stray folders and backups that a node keeps.
 type SetAsideTotal struct {
 	Node int32 `json:"node"`
@@ -46,6 +63,11 @@ func (h *Health) addReports(reports []health.Report) {
 	}
 	slices.SortStableFunc(h.Stuck, compare)
 	h.Stuck = slices.CompactFunc(h.Stuck, func(a, b StuckCondition) bool { return compare(a, b) == 0 })
+	for _, c := range h.Stuck {
+		if c.onlyNear() {
+			h.Warnings = append(h.Warnings, fmt.Sprintf("node %d reports %s: %s. %s", c.Node, c.name(), cli.Cell(c.Cause), cli.Cell(c.Remedy)))
+		}
+	}
 	for _, node := range cli.SortedKeys(omitted) {
 		h.Warnings = append(h.Warnings, fmt.Sprintf("node %d has at least %d more stuck conditions. Look for node-stuck in its log.", node, omitted[node]))
 	}
@@ -92,9 +114,9 @@ func (h *Health) printRestoreLosses(w io.Writer) {
 }
 
 func (h *Health) printStuck(w io.Writer) {
-	for _, c := range h.Stuck {
+	for _, c := range h.failures() {
 		lasted := (time.Duration(c.DurationMs) * time.Millisecond).Round(time.Second)
-		fmt.Fprintf(w, "Node %d is stuck for %v: %s\n", c.Node, lasted, cli.Cell(strings.TrimSpace(c.Kind+" "+c.Subject)))
+		fmt.Fprintf(w, "Node %d is stuck for %v: %s\n", c.Node, lasted, c.name())
 		if c.Cause != "" {
 			fmt.Fprintf(w, "  Cause: %s\n", cli.Cell(c.Cause))
 		}

@@ -49,11 +49,19 @@ func describe(e event.Event) (c health.Condition, byClient bool) {
 	}
 	cause := cmp.Or(values["error"], values["detail"], values["code"], strings.Join(others, " "))
 	if strings.Contains(cause, kerr.DuplicateBrokerRegistration.Message) {
-		values["remedy"] = "Stop this process: another one serves under its node.id. Give it a node.id of its own and empty log directories."
+		values["remedy"] = "Stop this process: another one serves under its node.id. " +
+			"Keep its log directories, which may have records that the other lacks. Give it a node.id of its own and new directories."
 	}
 	remedy := cmp.Or(values["remedy"], ruleFor(e.Name()).remedy, "Look up "+e.Name()+" in docs/events.md and in the node's log.")
-	return health.Condition{Kind: e.Name(), Subject: clip(strings.Join(subject, ", ")), Cause: clip(cause), Remedy: clip(remedy)}, values["remote"] != ""
+	c = health.Condition{Kind: e.Name(), Subject: clip(strings.Join(subject, ", ")), Cause: clip(cause), Remedy: clip(remedy)}
+	if limit, ok := e.(limitEvent); ok {
+		c.Refusing = limit.Refusing()
+	}
+	return c, values["remote"] != ""
 }
+
+// limitEvent reports a limit from before it affects clients. Refusing tells whether it does by now.
+type limitEvent interface{ Refusing() bool }
 
 func codeText(code int16) string {
 	if err := kerr.ErrorForCode(code); err != nil {

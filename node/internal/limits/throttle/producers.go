@@ -32,6 +32,8 @@ const (
 	ownersMax = 1024
 	// ProducerPause is the throttle time of a refused request.
 	ProducerPause = time.Second
+	// refusalReported is how long the health report shows a refusal.
+	refusalReported = 15 * ProducerPause
 )
 
 // Producers keeps a broker's producer state within producer.state.max.entries. It is safe for concurrent use.
@@ -47,6 +49,8 @@ type Producers struct {
 	largest   *producerOwner
 	modest    int64 // the sum of the owners' reserveShare
 	uncounted int64 // the entries added since the last count
+
+	refusingUntil clock.Instant // refusalReported after the last refusal
 }
 
 // ProducerClient is the state of one connection. Only one task may use it.
@@ -105,6 +109,7 @@ func (p *Producers) Admit(c *ProducerClient, n int64) bool {
 	}
 	if refuse {
 		p.throttled.Add(1)
+		p.refusingUntil = p.clock.Now().Add(refusalReported)
 	}
 	return !refuse
 }
@@ -232,7 +237,7 @@ func (p *Producers) Failures(yield func(event.Event) bool) {
 		return
 	}
 	p.mu.Lock()
-	e := producersFull{p.entries.Load(), p.limit(), *p.largest}
+	e := producersFull{p.entries.Load(), p.limit(), *p.largest, p.clock.Now() < p.refusingUntil}
 	p.mu.Unlock()
 	yield(e)
 }
@@ -241,10 +246,12 @@ func (p *Producers) Failures(yield func(event.Event) bool) {
 type producersFull struct {
 	entries, limit int64
 	largest        producerOwner
+	refusing       bool
 }
 
 func (producersFull) Name() string       { return "producer-state-full" }
 func (producersFull) Level() event.Level { return event.Warn }
+func (e producersFull) Refusing() bool   { return e.refusing }
 func (e producersFull) Fields(f *event.Fields) {
 	client := "they were added through other brokers, or before this one started"
 	if o := e.largest; o.floods(e.limit) {
@@ -253,6 +260,6 @@ func (e producersFull) Fields(f *event.Fields) {
 		client = "no client has created many producers through this broker since it started"
 	}
 	f.Str("detail", fmt.Sprintf("%d of %d entries of producer state are in use; %s", e.entries, e.limit, client))
-	f.Str("remedy",
-		"New producers are throttled near the limit. Make the client reuse its producers, lower producer.id.expiration.ms, or raise producer.state.max.entries.")
+	f.Str("remedy", "New producers are throttled near the limit. Make the client reuse its producers, or raise producer.state.max.entries. "+
+		"If you lower producer.id.expiration.ms, keep it above the producers' delivery timeouts, or retries are stored twice. A registry needs ten minutes.")
 }

@@ -222,3 +222,17 @@ func TestAWideFloodAfterARestartLeavesRoomForOtherClients(t *testing.T) {
 		}
 	}
 }
+
+func TestTheReportTellsANearLimitFromRefusals(t *testing.T) {
+	b := newProducerBroker(testLimit*85/100, 0)
+	for _, want := range []bool{false, true} {
+		var report producersFull
+		for e := range b.Failures {
+			report = e.(producersFull)
+		}
+		if report.entries == 0 || report.Refusing() != want {
+			t.Errorf("got %+v, want a report with refusing=%v", report, want)
+		}
+		b.flood(func(int) string { return "User:a" })
+	}
+}

@@ -29,5 +29,6 @@ func (manyTransactionalIDs) Level() event.Level { return event.Warn }
 func (e manyTransactionalIDs) Fields(f *event.Fields) {
 	f.Str("detail", fmt.Sprintf("this broker coordinates %d transactional IDs, which take about %d KiB of memory and have no limit", e.ids, e.bytes>>10))
 	f.Str("remedy", "Find the application with seedlog txn list, and make it reuse its transactional IDs. "+
-		"Otherwise lower transactional.id.expiration.ms, or raise producer.state.max.entries if there is memory for them.")
+		"Otherwise raise producer.state.max.entries if there is memory for them. If you lower transactional.id.expiration.ms, "+
+		"keep it above the longest time that a producer is idle or a Flink job is stopped, because an expired ID cannot commit.")
 }
