@@ -116,7 +116,8 @@ func (l *logDirs) mayFormat(t *task.T, paths, missing []string) error {
 		for _, name := range names {
 			nested := func(p string) bool { return strings.HasPrefix(path.Clean(p)+"/", path.Join(dir, name)+"/") }
 			if !slices.ContainsFunc(paths, nested) {
-				return fmt.Errorf(`%w: %s has no meta.properties and contains %q; use an empty directory, or run "seedlog storage format"`,
+				return fmt.Errorf(`%w: %s has no meta.properties and contains %q; if it has a node's data, put that file back; `+
+					`otherwise use an empty directory, or run "seedlog storage format"`,
 					ErrNotFormatted, dir, name)
 			}
 		}

@@ -61,7 +61,8 @@ func parseFolder(folder string) (topic string, partition int32, err error) {
 		return "", 0, fmt.Errorf("%s is not a partition's folder, which is named <topic>-<partition>", folder)
 	}
 	if topic == MetadataTopic {
-		return "", 0, errors.New("the metadata log cannot be repaired, because all of its records are needed: replace the node's disk")
+		return "", 0, errors.New("the metadata log cannot be repaired, because all of its records are needed: " +
+			"keep the other folders, and see docs/quorum-recovery.md#lost-metadata-on-one-node")
 	}
 	return topic, partition, nil
 }

@@ -24,7 +24,7 @@ func (TooFewBrokers) Name() string { return "too-few-brokers" }
 func (TooFewBrokers) Level() Level { return Warn }
 func (e TooFewBrokers) Fields(f *Fields) {
 	f.Str("topic", e.Topic)
-	f.Str("remedy", "the topic cannot be created: start more brokers, or lower "+e.Setting)
+	f.Str("remedy", "the topic cannot be created: start more brokers, or lower "+e.Setting+" if the cluster will have no more")
 }
 
 // CheckpointFailed reports that a periodic checkpoint could not be written.

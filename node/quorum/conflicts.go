@@ -15,7 +15,8 @@ import (
 const conflictLogInterval = task.Timeout(time.Minute)
 
 const divergedRemedy = `Voters that started empty or from old copies formed another quorum. Nothing was deleted. ` +
-	`Stop all nodes, and choose the side to keep. Give the other side empty log directories. Start the kept voters first, and then all other nodes. ` +
+	`Stop all nodes, and choose the side to keep. Save the other side's log directories, which may have records of their own. ` +
+	`Give the other side empty log directories. Start the kept voters first, and then all other nodes. ` +
 	`If no voter is kept, or no leader is elected, run "seedlog quorum recover" with only the kept nodes. See docs/quorum-recovery.md.`
 
 // conflicts logs, at a limited rate, the nodes whose messages are rejected because their metadata has diverged
@@ -70,5 +71,6 @@ func (e cloneRefused) Fields(f *event.Fields) {
 	f.Int("peer", int64(e.id))
 	f.Str("addr", e.addr)
 	f.Err(fmt.Errorf("a second process runs as node %d", e.id))
-	f.Str("remedy", "Keep the newer process stopped. Give it a node.id of its own and empty log directories.")
+	f.Str("remedy", "Keep the newer process stopped, and keep its log directories, which may have records that the other lacks. "+
+		"Give it a node.id of its own and new directories.")
 }

@@ -27,7 +27,7 @@ var (
 	ErrCordoned = errors.New("the log directory is cordoned")
 
 	errCopyOnly = errors.New(
-		"only an incomplete future replica was found: bring the source log directory back, or delete the -future folder to give up its records")
+		"only an incomplete future replica was found: bring the source log directory back, or give up its records by moving the -future folder out of the log directory; keep that folder if no other replica has the records")
 )
 
 // dirMoves starts moves between log directories, and decides which directory is reported to the controller

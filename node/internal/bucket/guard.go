@@ -223,10 +223,11 @@ func remedyFor(err error) string {
 	case errors.Is(err, ErrNoConditions):
 		return "upgrade the object store, or use another"
 	case errors.Is(err, ErrForeign):
-		return "give each cluster its own remote.storage.s3.prefix, .azure.prefix or .gcs.prefix; to recover a lost cluster, run seedlog storage restore"
+		return "give each cluster its own remote.storage.s3.prefix, .azure.prefix or .gcs.prefix; " +
+			"only if the other cluster is lost, run seedlog storage restore, which takes the prefix from it"
 	case errors.Is(err, errEmpty):
-		return "correct the bucket, prefix or directory; to give up the tiered data, remove " + MarkerFile + " on each broker, restart it, " +
-			"and then disable and enable remote.storage.enable on each tiered topic"
+		return "correct the bucket, prefix or directory; only if the objects are lost for good, give up the tiered data: remove " + MarkerFile +
+			" on each broker, restart it, and then disable and enable remote.storage.enable on each tiered topic"
 	case errors.Is(err, errRolledBack), errors.Is(err, errBehind):
 		return "run seedlog storage restore into empty directories; to give up what is newer, remove " + MetadataKey +
 			" from the store and " + rollbackFile + " on each broker"

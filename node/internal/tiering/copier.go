@@ -22,7 +22,8 @@ var (
 	errFenced   = errors.New("the manifest was written in a later leader epoch")
 	errRaced    = errors.New("another leader has changed the manifest")
 	errDiverged = errors.New("the log does not continue the remote log, so nothing is uploaded or evicted; " +
-		"elect another leader, or give the remote records up with DeleteRecords")
+		"elect another leader, " +
+		"or save the remote and the local records, and give both up with DeleteRecords")
 )
 
 // copierState is the state that a partition keeps between calls of [Partition.maintain]. Each call is one

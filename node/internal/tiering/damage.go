@@ -60,7 +60,8 @@ func (p *Partition) noteDownload(now clock.Instant, key chunkKey, from, to int64
 		x.last = now
 		if x.lost == nil && x.failures >= lostAfter && p.stored != x.manifest && p.stored.Start < x.to {
 			x.lost = fmt.Errorf(
-				"offsets %d to %d cannot be read; put the object back, set remote.storage.repair.enable=true to skip them, or delete the records below offset %d: %w",
+				"offsets %d to %d cannot be read; put the object back, set remote.storage.repair.enable=true to skip them, "+
+					"or delete the records below offset %d, including the readable ones: %w",
 				x.from, x.to-1, x.to, err)
 			lost = x.lost
 		}

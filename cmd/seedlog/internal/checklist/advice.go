@@ -104,7 +104,8 @@ func (c *checker) adviseOnRecoveredTopics() {
 	f := Finding{
 		Check: "unlimited-topics", Level: Advice,
 		Message: "Topics have their retention or compaction turned off, as recovered topics do, so they grow without limit",
-		Remedy:  "Unless that is intended, set the old values that the restore has printed, with `seedlog topic alter`.",
+		Remedy: "Unless that is intended, set the old values that the restore has printed, with `seedlog topic alter`. " +
+			"That deletes the older records, so let the readers catch up first.",
 	}
 	for _, t := range c.Topics {
 		own := func(name, value string) bool { return t.Settings[name].Own && t.Settings.is(name, value) }

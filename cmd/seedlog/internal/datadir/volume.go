@@ -43,7 +43,8 @@ func (v Volume) readClusterID(t *task.T, d disk.Disk) (string, error) {
 	}
 	names, err := quorum.Contents(t, d, dir)
 	if err == nil && len(names) > 0 {
-		err = fmt.Errorf("%s has no meta.properties, but holds %s: put the file back, or replace the volume", dir, cli.SomeNames(names))
+		err = fmt.Errorf("%s has no meta.properties, but holds %s: put the file back, "+
+			"or replace the volume, which loses the records that only it has", dir, cli.SomeNames(names))
 	}
 	return "", err
 }

@@ -22,7 +22,8 @@ func (backupIncomplete) Name() string       { return "backup-incomplete" }
 func (backupIncomplete) Level() event.Level { return event.Warn }
 func (e backupIncomplete) Fields(f *event.Fields) {
 	f.Err(e.err)
-	f.Str("remedy", "check the object store and the named broker or partition; a topic with remote.storage.backup.records.enable=false is not waited for")
+	f.Str("remedy", "check the object store and the named broker or partition; "+
+		"a topic with remote.storage.backup.records.enable=false is not waited for, but loses its backup")
 }
 
 // cleanupFailed reports that expired objects of the backup could not be deleted.

@@ -86,7 +86,10 @@ func ruleFor(kind string) rule {
 	case "repair-failed":
 		return rule{remedy: "Start the partition's other replicas. If none has the records, see: seedlog log repair --help."}
 	case "dir-offline":
-		return rule{counting: never, remedy: "Repair or replace the disk, or remove it from log.dirs, and restart the node."}
+		return rule{
+			counting: never,
+			remedy:   "Repair the disk, and restart the node. Replacing it, or removing it from log.dirs, loses the records that only it has.",
+		}
 	case "checkpoint-failed", "metadata-history-failed", "compaction-failed", "move-failed",
 		"group-load-delayed", "txn-load-delayed", "share-state-load-delayed":
 		return rule{remedy: checkDisk}
@@ -103,7 +106,7 @@ func ruleFor(kind string) rule {
 	case "share-state-unavailable", "share-state-change-failed":
 		return rule{remedy: "Check the partitions of __share_group_state."}
 	case "dead-letter-failed":
-		return rule{remedy: "Make the group's dead-letter topic writable, or remove it from the group's settings."}
+		return rule{remedy: "Make the group's dead-letter topic writable. Removing it from the group's settings drops the waiting records."}
 	case "security-reload-failed":
 		return rule{remedy: "Correct the listener's key store or trust store. The node uses the old one until it restarts."}
 	case "tiering-failed", "remote-sweep-failed", "backup-failed":

@@ -81,7 +81,8 @@ func (c *Change) admit(req *kmsg.StreamsGroupHeartbeatRequest, owned tasks) *mem
 		case c.topology.Epoch == noEpoch:
 			c.Put(typeTopology, "", t)
 		case t.Epoch >= c.topology.Epoch && !t.equal(&c.topology):
-			return membership.Errorf(kerr.InvalidRequest, "The topology of group %s cannot be changed. Delete the group or use another application.id.", c.ID)
+			return membership.Errorf(kerr.InvalidRequest, "The topology of group %s cannot be changed. "+
+				"Delete the group or use another application.id. Both start without offsets, so note the present ones first, and set them again.", c.ID)
 		}
 	}
 	l := c.currentLayout()

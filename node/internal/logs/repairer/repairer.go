@@ -141,7 +141,7 @@ func (r *Repairer) attempt(t *task.T, p Replica, s *schedule) {
 		s.warnFrom = now.Add(warnInterval.In(t.Runtime()))
 	}
 	if errors.Is(err, storage.ErrNoCopy) && !alone {
-		err = fmt.Errorf("%w. Start all replicas. If another one is intact, stop this node and move %s out of the log directory. "+
+		err = fmt.Errorf("%w. Start all replicas. If another one is intact and in sync, stop this node and move %s out of the log directory. "+
 			"Only if none is, give the offsets up with: seedlog log repair %[2]s", err, p.Log().Path())
 	} else if errors.Is(err, storage.ErrNoCopy) {
 		err = fmt.Errorf("%w; to give them up, stop the node and run: seedlog log repair %s", err, p.Log().Path())

@@ -25,7 +25,7 @@ func (scanFailed) Level() event.Level { return event.Warn }
 func (e scanFailed) Fields(f *event.Fields) {
 	f.Str("dir", e.dir)
 	f.Err(e.err)
-	f.Str("remedy", "Make the folder readable, or move it out of the log directory.")
+	f.Str("remedy", "Make the folder readable. Move it out of the log directory only if it is not a partition's folder.")
 }
 
 // fillsDisk reports that a log directory's set-aside data exceeds the free space of its disk.

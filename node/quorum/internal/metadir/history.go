@@ -70,7 +70,7 @@ func ReadHistory(t *task.T, dirs []HistoryDir, skipped func(dir string, err erro
 		all, ok = all.Merge(one)
 		if !ok {
 			return all, fmt.Errorf(
-				"%w: %s/%s describes other metadata than this node's other log directories, although the cluster.id is the same; mount the right disk, or replace it with an empty one",
+				"%w: %s/%s describes other metadata than this node's other log directories, although the cluster.id is the same; mount the right disk, or keep this one's records elsewhere and replace it with an empty one",
 				ErrForeign, dir.Path, HistoryFile)
 		}
 	}

@@ -122,7 +122,7 @@ func (p *RecoveryPlan) checkReplaces(in *Scan, image *meta.Image) error {
 	}
 	if !image.Continues(has.ID) {
 		return errors.New(
-			"this node has applied another plan, and all nodes need the same: restore its backup if it has not started since, or else replace it with an empty node")
+			"this node has applied another plan, and all nodes need the same: restore its backup if it has not started since, or else save its log directories and replace it with an empty node")
 	}
 	if in.End.EndOffset >= r.Offset || in.End.Epoch >= p.Epoch {
 		return fmt.Errorf("this node's metadata log, at offset %d in epoch %d, is too far ahead of the plan", in.End.EndOffset, in.End.Epoch)
@@ -139,7 +139,7 @@ func (p *RecoveryPlan) checkKeptLog(id Identity, at LogPosition) error {
 		return nil
 	}
 	return fmt.Errorf(
-		"node %d has lost its metadata log since the export: if the recovered quorum runs, replace the node's disk, or else export and plan again",
+		"node %d has lost its metadata log since the export: if the recovered quorum runs, save the node's log directories and replace its disk, or else export and plan again",
 		id.NodeID)
 }
 

@@ -55,7 +55,7 @@ func PlanRecovery(spec RecoverySpec) (*RecoveryPlan, error) {
 	for _, e := range exports {
 		if !image.Continues(e.RecoveryID) {
 			return nil, fmt.Errorf(
-				"nodes %d and %d were recovered with different plans, so their partitions may hold different records in the same leader epoch: keep the nodes of one plan, and replace the others with empty ones",
+				"nodes %d and %d were recovered with different plans, so their partitions may hold different records in the same leader epoch: keep the nodes of one plan, save the others' log directories, and replace the others with empty ones",
 				source.NodeID, e.NodeID)
 		}
 		p.Survivors = append(p.Survivors, e.Survivor)
