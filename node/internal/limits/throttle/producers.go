@@ -33,7 +33,7 @@ const (
 	// ProducerPause is the throttle time of a refused request.
 	ProducerPause = time.Second
 	// refusalReported is how long the health report shows a refusal.
-	refusalReported = 15 * ProducerPause
+	refusalReported = 15 * ProducerPause //fixed: must exceed the pause between the retries of a refused client
 )
 
 // Producers keeps a broker's producer state within producer.state.max.entries. It is safe for concurrent use.
