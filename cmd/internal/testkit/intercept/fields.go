@@ -4,6 +4,7 @@ package intercept
 
 import (
 	"bytes"
+	"cmp"
 	"reflect"
 	"slices"
 
@@ -99,4 +100,36 @@ func removeResults(structs []reflect.Value) {
 			p.AcquiredRecords = nil
 		}
 	}
+}
+
+// Failure is an error code in a response. Topic and Message are empty if the response has none for it.
+type Failure struct {
+	Code           int16
+	Topic, Message string
+}
+
+// Failures returns the errors at all nesting levels of a response.
+func Failures(resp kmsg.Response) []Failure {
+	return appendFailures(nil, reflect.ValueOf(resp).Elem(), "")
+}
+
+// appendFailures adds the errors in a struct. topic is the one that the enclosing structs name.
+func appendFailures(all []Failure, s reflect.Value, topic string) []Failure {
+	topic = cmp.Or(textField(s, "Topic"), topic)
+	if code := s.FieldByName("ErrorCode"); code.CanInt() && code.Int() != 0 {
+		all = append(all, Failure{int16(code.Int()), topic, textField(s, "ErrorMessage")})
+	}
+	for _, field := range s.Fields() {
+		for i := 0; isStructArray(field.Type()) && i < field.Len(); i++ {
+			all = appendFailures(all, field.Index(i), topic)
+		}
+	}
+	return all
+}
+
+func textField(s reflect.Value, name string) string {
+	if f := reflect.Indirect(s.FieldByName(name)); f.Kind() == reflect.String {
+		return f.String()
+	}
+	return ""
 }
