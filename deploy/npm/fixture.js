@@ -1,11 +1,19 @@
 // Runs `seedlog fixture`, and speaks the protocol of docs/fixture-protocol.md.
 const { spawn } = require("node:child_process");
+const { performance } = require("node:perf_hooks");
 const { createInterface } = require("node:readline");
 const { clearTimeout, setTimeout } = require("node:timers"); // a test may replace the global timers with fakes
+const { checkJson, wrongType } = require("./arguments.js");
 
 const PROTOCOL = 1;
 const MAX_OUTPUT_CHARACTERS = 8192;
 const MAX_TIMER_MS = 2 ** 31 - 1;
+const CANCEL = '{"id":"cancel","command":"cancel"}\n';
+
+/**
+ * A call without a result yet. Its state says what happens if it waits while a current call is queued behind it.
+ * @typedef {{ state: "current" | "postponed" | "cancelled" }} Call
+ */
 
 class SeedlogError extends Error {}
 SeedlogError.prototype.name = "SeedlogError";
@@ -28,6 +36,12 @@ function runnerPid() {
   return NODE_TEST_CONTEXT || isForkedWorker ? process.ppid : process.pid;
 }
 
+/** @param {any} reply */
+function resultOf(reply) {
+  if (!reply.ok) throw new SeedlogError(reply.error.message);
+  return reply.result;
+}
+
 class FixtureProcess {
   #child;
   #closed;
@@ -37,12 +51,17 @@ class FixtureProcess {
   #queue = Promise.resolve();
   /** @type {(line?: string) => void} */
   #deliver = () => {};
+  /** @type {Set<Call>} */
+  #calls = new Set();
+  /** @type {Call | undefined} The call that the process is carrying out, until it is asked to cancel that. */
+  #running;
 
   /**
    * @param {string[]} flags
    * @param {number} timeoutMs
    */
   constructor(flags, timeoutMs) {
+    if (typeof timeoutMs !== "number") throw wrongType("timeoutMs", "a number", timeoutMs);
     if (!(timeoutMs > 0)) throw new RangeError(`timeoutMs must be a positive number, not ${timeoutMs}`);
     const binary = binaryPath();
     const command = ["fixture", `--protocol=${PROTOCOL}`, `--owner-pid=${runnerPid()}`, ...flags];
@@ -55,7 +74,9 @@ class FixtureProcess {
     child.stderr.setEncoding("utf8").on("data", (text) => {
       output = (output + text).slice(0, MAX_OUTPUT_CHARACTERS);
     });
-    createInterface({ input: child.stdout }).on("line", (line) => this.#deliver(line));
+    createInterface({ input: child.stdout }).on("line", (line) => {
+      if (!line.startsWith('{"id":"cancel"')) this.#deliver(line);
+    });
     this.#closed = new Promise((resolve) => {
       child.on("close", (code, signal) => {
         this.#ended ||= `the seedlog process ended unexpectedly with ${signal ?? `the code ${code}`}\n${output}`.trim();
@@ -68,20 +89,70 @@ class FixtureProcess {
     // A cluster that a failed test has left running must not keep Node alive. During a call, the watchdog does that.
     for (const handle of this.#handles()) handle.unref();
     this.pid = child.pid ?? 0;
-    this.greeting = this.#exchange("the start", "");
+    this.greeting = this.#exchange("the start", "").then(resultOf);
   }
 
   /** @type {(command: string, fields?: Record<string, unknown>) => Promise<any>} */
   async call(command, fields) {
-    const request = `${JSON.stringify({ ...fields, command })}\n`;
-    const result = this.#queue.then(() => this.#exchange(command, request, Number(fields?.timeout_ms) || 0));
-    this.#queue = result.catch(() => {});
+    checkJson("the fields", fields);
+    const request = JSON.parse(JSON.stringify({ ...fields, command })); // the caller may change its objects while the call is queued
+    /** @type {Call} */
+    const call = { state: "current" };
+    this.#calls.add(call);
+    this.#makeWay();
     try {
-      return await result;
+      let reply = await this.#enqueue(call, request);
+      while (reply.error?.code === "cancelled" && call.state === "postponed")
+        reply = await this.#enqueue(call, request);
+      return resultOf(reply);
     } catch (error) {
       Error.captureStackTrace(/** @type {Error} */ (error)); // names the test's line
       throw error;
+    } finally {
+      this.#calls.delete(call);
     }
+  }
+
+  /** Lets the next call end the unfinished waits with an error. */
+  cancelWaits() {
+    for (const call of this.#calls) call.state = "cancelled";
+  }
+
+  /**
+   * Lets later calls overtake the unfinished waits. A runner does not tell a promise that its test has timed out, so such
+   * a wait may be abandoned, or may belong to a concurrent test that still needs it.
+   */
+  postponeWaits() {
+    for (const call of this.#calls) {
+      if (call.state === "current") call.state = "postponed";
+    }
+  }
+
+  /** Interrupts the running call if it is from an earlier test and keeps a current one waiting. */
+  #makeWay() {
+    if (!this.#running || this.#running.state === "current") return;
+    if (![...this.#calls].some((call) => call.state === "current")) return;
+    this.#running = undefined;
+    this.#child.stdin.write(CANCEL);
+  }
+
+  /**
+   * Sends a request after the earlier ones, and returns its reply. It takes the time used off the request's timeout.
+   * @type {(call: Call, request: any) => Promise<any>}
+   */
+  #enqueue(call, request) {
+    const reply = this.#queue.then(() => {
+      const began = performance.now();
+      const sent = this.#exchange(request.command, `${JSON.stringify(request)}\n`, Number(request.timeout_ms) || 0);
+      this.#running = call;
+      this.#makeWay();
+      return sent.finally(() => {
+        this.#running = undefined;
+        request.timeout_ms &&= Math.max(0, Math.round(request.timeout_ms - (performance.now() - began)));
+      });
+    });
+    this.#queue = reply.catch(() => {});
+    return reply;
   }
 
   /** Kills the process, which has no files. */
@@ -114,9 +185,7 @@ class FixtureProcess {
     });
     clearTimeout(watchdog);
     if (line === undefined) throw new SeedlogError(this.#ended);
-    const reply = JSON.parse(line);
-    if (!reply.ok) throw new SeedlogError(reply.error.message);
-    return reply.result;
+    return JSON.parse(line);
   }
 }
 

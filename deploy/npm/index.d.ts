@@ -227,7 +227,10 @@ export interface Cluster extends AsyncDisposable {
 
   /** Ends the cluster. Throws an AssertionError if an expectation does not hold or a node has failed. */
   stop(outcome?: Outcome): Promise<void>;
-  /** Checks as `stop` does, and then removes all faults and expectations for the next test. Topics stay. */
+  /**
+   * Checks as `stop` does, and then removes all faults and expectations for the next test. Topics stay.
+   * Unfinished waits no longer delay other calls. With `failed`, they end with an error.
+   */
   reset(outcome?: Outcome): Promise<void>;
   /** Sends any command of the fixture protocol, and returns its result. */
   command(name: string, fields?: object): Promise<Record<string, unknown>>;

@@ -2,6 +2,7 @@
 /** @import * as api from "./index.d.ts" */
 const { AssertionError } = require("node:assert");
 const { fileURLToPath } = require("node:url");
+const { entriesOf, named, oneNode, scalar, text, wrongType } = require("./arguments.js");
 const { FixtureProcess, SeedlogError, binaryPath } = require("./fixture.js");
 const { batchesOf, recordOf } = require("./records.js");
 
@@ -16,17 +17,6 @@ process.on("exit", () => {
   console.error("seedlog: an expectation was never checked; end the test with `await cluster.stop()`");
   process.exitCode ||= 1;
 });
-
-/**
- * Refuses a number or the like in place of options, as in `start(3)`. Spreading would ignore it.
- * @type {<T extends object>(options?: T) => Partial<T>}
- */
-function named(options) {
-  if (options !== undefined && typeof options !== "object") {
-    throw new TypeError(`expected an object with options, not the ${typeof options} ${options}`);
-  }
-  return options ?? {};
-}
 
 /** Each of these options is one flag with the same words in its name. */
 const PLAIN_OPTIONS = [
@@ -48,27 +38,41 @@ function flagsOf({ settings = {}, apply = [], users = {}, superUsers = [], secur
   if (Object.keys(users).some((name) => name.includes("="))) {
     throw new TypeError('the name of a user must not contain "="');
   }
+  text("advertisedHost", values.advertisedHost ?? "");
 
   const given = Object.entries(snakeCase(values)).filter(([, value]) => value !== undefined);
   return [
-    ...given.map(([name, value]) => `--${name.replaceAll("_", "-")}=${value}`),
-    ...Object.entries(settings).map(([name, value]) => `--set=${name}=${value}`),
+    ...given.map(([name, value]) => `--${name.replaceAll("_", "-")}=${scalar(name, value)}`),
+    ...entriesOf("settings", settings).map(([name, value]) => `--set=${name}=${settingOf(name, value)}`),
     ...[apply].flat().map((file) => `--apply=${typeof file === "string" ? file : fileURLToPath(file)}`),
-    ...Object.entries(users).map(([name, password]) => `--user=${name}=${password}`),
-    ...[superUsers].flat().map((name) => `--super-user=${name}`),
-    ...[securityProtocols].flat().map((protocol) => `--security-protocol=${protocol}`),
+    ...entriesOf("users", users).map(([name, password]) => `--user=${name}=${text("a password", password)}`),
+    ...[superUsers].flat().map((name) => `--super-user=${text("a super user", name)}`),
+    ...[securityProtocols].flat().map((protocol) => `--security-protocol=${text("a protocol", protocol)}`),
   ];
+}
+
+/** @type {(name: string, value: unknown) => string} Kafka writes a list with commas. */
+function settingOf(name, value) {
+  return [value]
+    .flat()
+    .map((item) => scalar(`the setting ${name}`, item))
+    .join(",");
 }
 
 /** Renames fields such as clientId to the protocol's client_id. The binary refuses those that it does not know. */
 function snakeCase(fields = {}) {
   return Object.fromEntries(
-    Object.entries(fields).map(([name, value]) => [name.replace(/[A-Z]/g, "_$&").toLowerCase(), value]),
+    Object.entries(named(fields)).map(([name, value]) => [name.replace(/[A-Z]/g, "_$&").toLowerCase(), value]),
   );
 }
 
 /** @type {(fixture: Fixture, outcome?: api.Outcome) => Promise<void>} */
-async function endTest(fixture, { failed } = {}) {
+async function endTest(fixture, outcome) {
+  const { failed } = named(outcome);
+  if (typeof (failed ?? false) !== "boolean") throw wrongType("failed", "true or false", failed);
+  if (failed) fixture.cancelWaits();
+  else fixture.postponeWaits();
+
   try {
     const { passed, text } = await fixture.call("end_test", { failed });
     if (!passed) throw new AssertionError({ message: text, operator: "fail" });
@@ -119,6 +123,7 @@ function clusterOf(fixture, greeting) {
   const stop = async (outcome) => {
     if (stopped) return;
     stopped = true;
+    fixture.cancelWaits();
     await endTest(fixture, outcome).finally(() => fixture.close());
   };
   return {
@@ -161,9 +166,9 @@ function clusterOf(fixture, greeting) {
     moveTransactionCoordinator: (transactionalId, to) => run("move_transaction_coordinator", { transactionalId, to }),
     kill: (node) => run("kill", { node }),
     powerOff: (node) => run("power_off", { node }),
-    stopNode: (node) => run("stop", { node }),
-    startNode: (node) => run("start", { node }),
-    restartNode: (node) => run("restart", { node }),
+    stopNode: async (node) => run("stop", oneNode(node)),
+    startNode: async (node) => run("start", oneNode(node)),
+    restartNode: async (node) => run("restart", oneNode(node)),
     pause: (node) => run("pause", { node }),
     resume: (node) => run("resume", { node }),
     isolate: (node) => run("isolate", { node }),
@@ -243,6 +248,7 @@ function reportOf({ findings, not_checked, text }) {
 /** @type {typeof api.start} */
 async function start(options) {
   const { timeoutMs = 180_000, acls, ...others } = named(options);
+  if (typeof (acls ?? []) !== "object") throw wrongType("acls", "a list", acls);
   if (acls) others.authorizer = true;
   const fixture = new FixtureProcess(flagsOf(others), timeoutMs);
   try {

@@ -1,5 +1,6 @@
 // Converts the records that a test writes and reads to and from their form in the fixture protocol.
 /** @import * as api from "./index.d.ts" */
+const { entriesOf, typeOf, wrongType } = require("./arguments.js");
 
 // A request has at most 1 MiB. This leaves room for its other fields.
 const BATCH_MAX_BYTES = 1_000_000;
@@ -10,7 +11,7 @@ function encode(data) {
   if (typeof data === "string") return Buffer.from(data).toString("base64");
   // Under Jest, a Buffer is no instance of the test's Uint8Array.
   if (ArrayBuffer.isView(data)) return Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString("base64");
-  throw new TypeError(`a key, a value or a header must be a string, a Buffer or null, not of the type ${typeof data}`);
+  throw wrongType("a key, a value or a header", "a string, a Buffer or null", data);
 }
 
 /** @param {string | null} text */
@@ -21,14 +22,24 @@ function decode(text) {
 /** @param {api.Message | api.Data} message */
 function fieldsOf(message) {
   if (message === undefined) throw new TypeError("a message is undefined");
-  if (typeof message !== "object" || message === null || ArrayBuffer.isView(message)) return { value: encode(message) };
+  if (typeOf(message) !== "Object") return { value: encode(/** @type {api.Data} */ (message)) };
 
-  const { key, value, headers = {}, timestampMs, keySchema, valueSchema, ...others } = message;
+  const {
+    key,
+    value,
+    headers = {},
+    timestampMs,
+    keySchema,
+    valueSchema,
+    ...others
+  } = /** @type {api.Message} */ (message);
+  const keyOnly = key !== undefined && !("value" in Object(message)); // a short form of a tombstone
+  if (value === undefined && !keyOnly) throw new TypeError("a message needs a value, which is null for a tombstone");
   return {
     ...others, // the binary refuses the fields that it does not know
     key: encode(key),
     value: encode(value),
-    headers: Object.entries(headers).flatMap(([name, values]) =>
+    headers: entriesOf("headers", headers).flatMap(([name, values]) =>
       [values].flat().map((one) => ({ name, value: encode(one) })),
     ),
     timestamp_ms: timestampMs,

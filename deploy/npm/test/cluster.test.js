@@ -145,3 +145,44 @@ test("a trap holds a send, a rule refuses one, and an expectation matches by a f
     await cluster.expectAtLeastOnce("orders", ["invoices", "rejected"], { match: "json=id", ordered: true });
     assert.match((await cluster.report()).text, /missing-keys/);
   }));
+
+test("an unfinished wait does not block the next test", async (t) => {
+  const printed = t.mock.method(console, "error", () => {});
+  const cluster = await start();
+  const wait = { count: 1, timeoutMs: 600_000 };
+  const concurrent = cluster.consume("orders", wait);
+  const abandoned = assert.rejects(cluster.consume("invoices", wait), /cancelled/);
+  await cluster.reset();
+  assert.match(String(printed.mock.calls[0].arguments), /Cancelled waits.*invoices/s);
+  await cluster.produce("orders", "a book");
+  assert.equal((await concurrent).length, 1);
+  await cluster.reset({ failed: true });
+  await abandoned;
+  await Promise.all([assert.rejects(cluster.waitUntilAssigned("billing"), /cancelled/), cluster.stop()]);
+});
+
+test("an argument of a wrong type never becomes other data", () =>
+  withCluster({}, async (/** @type {any} */ cluster) => {
+    await cluster.createTopic("orders");
+    const headers = ["ab", [["a", "b"]], new Map([["a", "b"]])].map((headers) => ({ value: "", headers }));
+    for (const message of [
+      new Date(),
+      new ArrayBuffer(1),
+      new Set("a"),
+      Promise.resolve("a"),
+      {},
+      [[]],
+      1,
+      ...headers,
+    ]) {
+      await assert.rejects(cluster.produce("orders", message), TypeError);
+    }
+    await assert.rejects(cluster.consume("orders", { count: Number.NaN }), /count .* not NaN/);
+    await assert.rejects(cluster.createTopic("other", { settings: new Map() }), /settings .* Map/);
+    await assert.rejects(cluster.stopNode(undefined), TypeError);
+    assert.deepEqual(await cluster.consume("orders"), []);
+
+    /** @type {any[]} */
+    const wrong = [{ users: { shop: undefined } }, { users: ["shop"] }, { settings: { "broker.rack": {} } }, new Map()];
+    for (const options of wrong) await assert.rejects(start(options), TypeError);
+  }));

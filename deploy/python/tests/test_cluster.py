@@ -11,6 +11,7 @@ import time
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import Any
 
 import pytest
 from confluent_kafka import Producer
@@ -143,3 +144,40 @@ def test_ctrl_c_does_not_wait_for_a_trap(request: pytest.FixtureRequest) -> None
         threading.Timer(0.1, signal.pthread_kill, [threading.get_ident(), signal.SIGINT]).start()
         trap.wait(120)
     assert time.monotonic() - began < 120
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="needs signals")
+def test_an_interrupted_wait_is_cancelled(seedlog_cluster: Cluster, request: pytest.FixtureRequest) -> None:
+    usual = signal.signal(signal.SIGUSR1, lambda *_: pytest.fail("timeout"))  # as pytest-timeout does
+    request.addfinalizer(lambda: signal.signal(signal.SIGUSR1, usual))
+    with pytest.raises(pytest.fail.Exception):
+        threading.Timer(0.2, signal.pthread_kill, [threading.get_ident(), signal.SIGUSR1]).start()
+        seedlog_cluster.consume("invoices", 1, timeout=600)
+    assert seedlog_cluster.produce("orders", "a book").offset == 0
+
+
+def test_reset_cancels_the_wait_of_another_thread(seedlog_cluster: Cluster) -> None:
+    with ThreadPoolExecutor() as pool:
+        wait = pool.submit(seedlog_cluster.wait_until_assigned, "billing")
+        while not wait.done():
+            seedlog_cluster.reset()
+    assert "cancelled" in str(wait.exception())
+
+
+def test_an_argument_of_a_wrong_type_never_becomes_other_data(seedlog_cluster: Any) -> None:
+    start: Any = Cluster
+    seedlog_cluster.create_topic("orders")
+    for call in (
+        lambda: start(tls="false"),
+        lambda: start(acls=False),
+        lambda: start(users={"shop": b"secret"}),
+        lambda: start(super_users=b"admin"),
+        lambda: start(settings={"broker.rack": None}),
+        lambda: seedlog_cluster.produce_all("orders", {"order 1": "a book"}),
+        lambda: seedlog_cluster.produce("orders", "a book", headers=("id", "42")),
+        lambda: seedlog_cluster.produce("orders", "a book", headers=[{"name": "id", "value": "42"}]),
+        lambda: seedlog_cluster.consume("orders", timeout=True),
+        lambda: seedlog_cluster.stop_node(None),
+    ):
+        pytest.raises(TypeError, call)
+    assert seedlog_cluster.consume("orders") == []

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Literal, TypedDict
 
+from ._arguments import milliseconds, one_node, pairs, scalar, seconds, string, strings, switch, wrong_type
 from ._process import FixtureProcess, SeedlogError
 from ._records import Data, Headers, Message, Position, Record, batches_of, record_of
 from ._security import Acl, Login, SecurityProtocol, keyword_arguments
@@ -29,11 +30,6 @@ unchecked: set[Cluster] = set()
 def warn_of_unchecked() -> None:
     if unchecked:
         print("seedlog: an expectation was never checked; use `with Cluster()`, or call stop()", file=sys.stderr)
-
-
-def listed(names: str | Iterable[str]) -> list[str]:
-    """Takes one name or several. A string would otherwise count as its letters."""
-    return [names] if isinstance(names, str) else list(names)
 
 
 class Requests(TypedDict, total=False):
@@ -101,7 +97,7 @@ class Trap:
 
     def wait(self, timeout: float = 60) -> Moment:
         """Waits until the trap holds a client. Other calls to the cluster wait meanwhile."""
-        held = self._cluster.command("await_trap", trap=self._id, timeout_ms=round(timeout * 1000))
+        held = self._cluster.command("await_trap", trap=self._id, timeout_ms=milliseconds(timeout))
         return Moment(held["step"], held["client_id"], held["topic"], held["partition"], held["from"], held["to"])
 
     def release(self) -> None:
@@ -146,28 +142,30 @@ class Cluster:
     ) -> None:
         __tracebackhide__ = True
         files = [apply] if isinstance(apply, str | os.PathLike) else apply
-        flags = [f"--nodes={nodes}", *(f"--apply={os.fspath(file)}" for file in files)]
-        for name, value in (settings or {}).items():
-            flags.append(f"--set={name}={str(value).lower() if isinstance(value, bool) else value}")
-        for name, password in (users or {}).items():
+        flags = [f"--nodes={nodes}", *(f"--apply={os.fsdecode(file)}" for file in files)]
+        for name, value in pairs("settings", settings):
+            flags.append(f"--set={name}={scalar(name, value)}")
+        for name, password in pairs("users", users):
             if "=" in name:
                 raise ValueError(f"the name of a user must not contain '=': {name}")
-            flags.append(f"--user={name}={password}")
-        flags += [f"--security-protocol={protocol}" for protocol in listed(security_protocols)]
-        flags += [f"--super-user={name}" for name in listed(super_users)]
+            flags.append(f"--user={name}={string('a password', password)}")
+        flags += [f"--security-protocol={protocol}" for protocol in strings("security_protocols", security_protocols)]
+        flags += [f"--super-user={name}" for name in strings("super_users", super_users)]
 
+        if isinstance(acls, bool | str | Mapping):
+            raise wrong_type("acls", "a list of Acl", acls)
         switches = {"schema-registry": schema_registry, "tls": tls, "authorizer": authorizer or acls is not None}
-        flags += [f"--{name}" for name, on in switches.items() if on]
+        flags += [f"--{name}" for name, on in switches.items() if switch(name, on)]
         values = {
             "memory-mb": memory_mb,
             "port": port,
             "first-node-id": first_node_id,
-            "advertised-host": advertised_host,
+            "advertised-host": None if advertised_host is None else string("advertised_host", advertised_host),
             "bind-address": bind_address,
         }
         flags += [f"--{name}={value}" for name, value in values.items() if value is not None]
 
-        self._process = FixtureProcess(flags, timeout)
+        self._process = FixtureProcess(flags, seconds(timeout))
         self._judged = False  # whether the current test has had its verdict
         self._explanation = ""  # the text of a verdict that has passed, in case the test fails later
         self.bootstrap_servers: str = self._process.greeting["bootstrap_servers"]
@@ -232,12 +230,18 @@ class Cluster:
         except SeedlogError as error:
             return str(error)
 
+    def _explain_shared_failure(self) -> str:
+        """Explains a failed test, and leaves the verdict to the fixture that owns this cluster."""
+        if self._judged:
+            return self._explain_failure()
+        return str(self._process.call("diagnostics", {}, ends_test=True)["text"])
+
     def command(self, name: str, /, **fields: Any) -> dict[str, Any]:
         """Sends any command of the fixture protocol, and returns its result."""
         __tracebackhide__ = True
         if name in ("end_test", "report"):
             unchecked.discard(self)
-        result = self._process.call(name, fields)
+        result = self._process.call(name, fields, ends_test=name in ("end_test", "reset"))
         if name == "expect":
             unchecked.add(self)
         if name in ("expect", "reset"):
@@ -300,11 +304,11 @@ class Cluster:
     def produce_all(self, topic: str, messages: Iterable[Message | Data], *, timeout: float = 60) -> list[Position]:
         """Writes several records, each given as a `Message` or as its value."""
         __tracebackhide__ = True
-        if isinstance(messages, str | bytes):
+        if isinstance(messages, str | bytes | bytearray | Mapping):
             raise TypeError("produce_all takes a list of messages; use produce for one")
         positions: list[Position] = []
         for batch in batches_of(messages):
-            result = self.command("produce", topic=topic, records=batch, base64=True, timeout_ms=round(timeout * 1000))
+            result = self.command("produce", topic=topic, records=batch, base64=True, timeout_ms=milliseconds(timeout))
             positions += [Position(record["partition"], record["offset"]) for record in result["records"]]
         return positions
 
@@ -333,20 +337,20 @@ class Cluster:
             decode_keys=decode_keys,
             decode_values=decode_values,
             base64=True,
-            timeout_ms=round(timeout * 1000),
+            timeout_ms=milliseconds(timeout),
         )
         return [record_of(fields) for fields in result["records"]]
 
     def wait_until_assigned(self, group: str, *topics: str, members: int | None = None, timeout: float = 60) -> None:
         """Waits until a group is stable, and its members have all partitions of their topics or of the given ones."""
         __tracebackhide__ = True
-        timeout_ms = round(timeout * 1000)
+        timeout_ms = milliseconds(timeout)
         self.command("wait_until_assigned", group=group, topics=topics, members=members, timeout_ms=timeout_ms)
 
     def wait_until_caught_up(self, group: str, *topics: str, timeout: float = 60) -> None:
         """Waits until a group has committed all records that are now in its topics, or in the given ones."""
         __tracebackhide__ = True
-        self.command("wait_until_caught_up", group=group, topics=topics, timeout_ms=round(timeout * 1000))
+        self.command("wait_until_caught_up", group=group, topics=topics, timeout_ms=milliseconds(timeout))
 
     def create_topic(
         self,
@@ -358,7 +362,11 @@ class Cluster:
     ) -> None:
         """Creates a topic, and waits until its partitions have leaders."""
         self.command(
-            "create_topic", topic=topic, partitions=partitions, replicas=replicas, settings=dict(settings or {})
+            "create_topic",
+            topic=topic,
+            partitions=partitions,
+            replicas=replicas,
+            settings=dict(pairs("settings", settings)),
         )
 
     def delete_topic(self, topic: str) -> None:
@@ -399,15 +407,15 @@ class Cluster:
 
     def stop_node(self, node: int) -> None:
         """Stops a node cleanly."""
-        self.command("stop", node=node)
+        self.command("stop", node=one_node(node))
 
     def start_node(self, node: int) -> None:
         """Starts a stopped or killed node. It waits until the node serves, unless most nodes are still down."""
-        self.command("start", node=node)
+        self.command("start", node=one_node(node))
 
     def restart_node(self, node: int) -> None:
         """Stops a node cleanly, and starts it again."""
-        self.command("restart", node=node)
+        self.command("restart", node=one_node(node))
 
     def pause(self, node: int) -> None:
         """Freezes a node as SIGSTOP does."""
@@ -449,7 +457,7 @@ class Cluster:
 
     def delay_responses(self, api: str, delay: float, **requests: Unpack[Requests]) -> Rule:
         """Delays responses by `delay` seconds."""
-        return Rule(self, self.command("delay_responses", api=api, delay_ms=round(delay * 1000), **requests))
+        return Rule(self, self.command("delay_responses", api=api, delay_ms=milliseconds(delay), **requests))
 
     def fail_responses(self, api: str, error: str, **requests: Unpack[Requests]) -> Rule:
         """Responds with an error, such as `REQUEST_TIMED_OUT`, after the request has taken effect."""
@@ -469,7 +477,7 @@ class Cluster:
 
     def start_chaos(self, seed: int, *, faults: Sequence[str] | None = None, interval: float | None = None) -> None:
         """Injects a seeded sequence of faults, with a mean pause of `interval` seconds."""
-        interval_ms = None if interval is None else round(interval * 1000)
+        interval_ms = None if interval is None else milliseconds(interval)
         self.command("start_chaos", seed=seed, faults=faults, interval_ms=interval_ms)
 
     def stop_chaos(self) -> int:

@@ -6,11 +6,14 @@ import os
 import subprocess
 import sys
 import threading
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 PROTOCOL = 1
 MAX_OUTPUT_CHARACTERS = 8192
+CANCEL = b'{"id":"cancel","command":"cancel"}\n'
+CANCEL_INTERVAL_SECONDS = 0.1
 
 
 class SeedlogError(Exception):
@@ -48,14 +51,29 @@ class FixtureProcess:
             self.close()
             raise
 
-    def call(self, command: str, fields: dict[str, Any]) -> dict[str, Any]:
+    def call(self, command: str, fields: dict[str, Any], ends_test: bool = False) -> dict[str, Any]:
         __tracebackhide__ = True
-        with self._lock:
+        with self._turn(ends_test):
             if self._ended:
                 raise SeedlogError(self._ended)
             self._id += 1
             request = json.dumps({**fields, "id": self._id, "command": command}).encode() + b"\n"
             return self._exchange(command, request, self._timeout + (fields.get("timeout_ms") or 0) / 1000)
+
+    @contextlib.contextmanager
+    def _turn(self, ends_test: bool) -> Iterator[None]:
+        """Waits for the calls of other threads. At the end of a test, it cancels their waits, which are abandoned."""
+        while not self._lock.acquire(timeout=CANCEL_INTERVAL_SECONDS if ends_test else -1):
+            self._send(CANCEL)
+        try:
+            yield
+        finally:
+            self._lock.release()
+
+    def _send(self, request: bytes) -> None:
+        with contextlib.suppress(OSError, ValueError):  # the process has ended, and its output says why
+            self._requests.write(request)
+            self._requests.flush()
 
     def close(self) -> None:
         """Kills the process, which has no files. Closing its input would not end it while a fork holds the pipe."""
@@ -76,13 +94,12 @@ class FixtureProcess:
         watchdog.daemon = True
         watchdog.start()
         try:
-            with contextlib.suppress(OSError):  # the process has ended, and its output says why
-                self._requests.write(request)
-                self._requests.flush()
+            self._send(request)
             reply = self._read_reply()
             self.interrupted = False
-        except KeyboardInterrupt:
-            self.interrupted = True
+        except BaseException as error:  # such as Ctrl-C, or the signal of pytest-timeout
+            self.interrupted = isinstance(error, KeyboardInterrupt)
+            self._send(CANCEL)
             raise
         finally:
             watchdog.cancel()

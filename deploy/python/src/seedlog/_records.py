@@ -8,6 +8,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from typing import Any
 
+from ._arguments import pairs
+
 Data = str | bytes | None
 Headers = Mapping[str, Data] | Sequence[tuple[str, Data]]
 
@@ -68,7 +70,7 @@ def decode(text: str | None) -> bytes | None:
 def fields_of(message: Message | Data) -> dict[str, Any]:
     if not isinstance(message, Message):
         return {"value": encode(message)}
-    headers = message.headers.items() if isinstance(message.headers, Mapping) else message.headers
+    headers = pairs("headers", message.headers)
     return {
         **vars(message),
         "key": encode(message.key),

@@ -63,7 +63,7 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
     arguments = getattr(item, "funcargs", None) or {}
     for shared in {value for value in arguments.values() if type(value) is Cluster and value is not own}:
         try:
-            texts.append(shared._explain_failure() if shared._judged else shared.diagnostics())
+            texts.append(shared._explain_shared_failure())
         except SeedlogError as error:
             texts.append(str(error))
     report.sections.extend(("seedlog", text) for text in texts if text)

@@ -1,17 +1,26 @@
 package seedlog.junit;
 
+import java.io.File;
 import java.math.BigDecimal;
+import java.net.URI;
+import java.net.URL;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.UUID;
 import java.util.function.Function;
 import java.util.stream.Collectors;
 
 /** Writes requests and reads the binary's replies. A JSON library could clash with the application's own. */
 final class Json {
+  // For these types, toString() returns the value itself. For an array, an Optional or a Duration, it returns other data.
+  private static final List<Class<?>> SCALARS = List.of(
+      CharSequence.class, Character.class, Number.class, Boolean.class, Enum.class, Path.class, File.class, URI.class, URL.class, UUID.class);
+
   private final String text;
   private int position;
 
@@ -44,6 +53,15 @@ final class Json {
     return ((List<?>) object.get(name)).stream().map(item -> convert.apply((Map<?, ?>) item)).toList();
   }
 
+  /** Returns the text of a single value. The name is for the error. */
+  static String text(String name, Object value) {
+    if (SCALARS.stream().noneMatch(type -> type.isInstance(value))) {
+      String found = value == null ? "null" : value.getClass().getTypeName();
+      throw new IllegalArgumentException(name + " must be a string, a number or a boolean, not " + found);
+    }
+    return value.toString();
+  }
+
   static String write(Object value) {
     if (value == null || value instanceof Number || value instanceof Boolean) {
       return String.valueOf(value);
@@ -55,7 +73,7 @@ final class Json {
       return list.stream().map(Json::write).collect(Collectors.joining(",", "[", "]"));
     }
     StringBuilder quoted = new StringBuilder("\"");
-    for (char c : value.toString().toCharArray()) {
+    for (char c : text("a value", value).toCharArray()) {
       quoted.append(c < ' ' || c == '"' || c == '\\' ? String.format("\\u%04x", (int) c) : String.valueOf(c));
     }
     return quoted.append('"').toString();

@@ -1,5 +1,7 @@
 package seedlog.junit;
 
+import static java.util.Objects.requireNonNull;
+
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -47,12 +49,12 @@ public final class SeedlogCluster implements BeforeAllCallback, BeforeEachCallba
 
   /** Sets a broker setting on every node. */
   public SeedlogCluster withSetting(String name, Object value) {
-    return withFlag("--set=" + name + "=" + value);
+    return withFlag("--set=" + name + "=" + Json.text("the setting " + name, value));
   }
 
   /** Creates what a file for {@code seedlog apply} declares. */
   public SeedlogCluster withApply(Path file) {
-    return withFlag("--apply=" + file);
+    return withFlag("--apply=" + requireNonNull(file, "file"));
   }
 
   /** Also runs a schema registry. */
@@ -77,7 +79,7 @@ public final class SeedlogCluster implements BeforeAllCallback, BeforeEachCallba
 
   /** Sets the host that clients are told to connect to. */
   public SeedlogCluster withAdvertisedHost(String host) {
-    return withFlag("--advertised-host=" + host);
+    return withFlag("--advertised-host=" + requireNonNull(host, "host"));
   }
 
   /** Sets the IP address on which clients are accepted. The default is 127.0.0.1. */
@@ -90,7 +92,7 @@ public final class SeedlogCluster implements BeforeAllCallback, BeforeEachCallba
     if (name.contains("=")) {
       throw new IllegalArgumentException("the name of a user must not contain '=': " + name);
     }
-    return withFlag("--user=" + name + "=" + password);
+    return withFlag("--user=" + name + "=" + requireNonNull(password, "password"));
   }
 
   /** Makes clients use TLS. The certificate is generated. */
@@ -142,7 +144,8 @@ public final class SeedlogCluster implements BeforeAllCallback, BeforeEachCallba
     return this;
   }
 
-  private synchronized SeedlogCluster withFlag(String flag) {
+  /** Adds any flag of {@code seedlog fixture}, such as {@code --lenient}. */
+  public synchronized SeedlogCluster withFlag(String flag) {
     requireNotStarted();
     flags.add(flag);
     return this;
@@ -211,6 +214,9 @@ public final class SeedlogCluster implements BeforeAllCallback, BeforeEachCallba
       return;
     }
     try {
+      if (failure != null || !reuse) { // otherwise, a wait may belong to a test that runs in parallel
+        process.cancelWaits();
+      }
       Map<?, ?> verdict = process.call("end_test", Map.of("failed", failure != null));
       String text = (String) verdict.get("text");
       if (failure == null && !(Boolean) verdict.get("passed")) {
@@ -243,6 +249,11 @@ public final class SeedlogCluster implements BeforeAllCallback, BeforeEachCallba
       return url;
     }
     throw new IllegalStateException("the cluster has no schema registry; create it with withSchemaRegistry()");
+  }
+
+  /** Returns the version of Seedlog that the nodes run. */
+  public String version() {
+    return (String) process().greeting.get("version");
   }
 
   /** Returns the ID of the process that runs all nodes. */

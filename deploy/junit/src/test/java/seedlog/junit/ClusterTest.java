@@ -2,6 +2,7 @@ package seedlog.junit;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.nio.file.Path;
@@ -98,6 +99,33 @@ class ClusterTest {
   void failedOrSlowStartSaysWhy() {
     assertFails(SeedlogException.class, "absent.yaml", new SeedlogCluster().withApply(Path.of("absent.yaml"))::bootstrapServers);
     assertFails(SeedlogException.class, "did not finish", () -> new SeedlogCluster().withNodes(3).withTimeout(Duration.ofMillis(1)).restartNode(1));
+  }
+
+  @Test
+  void abandonedWaitsAreCancelled() throws Exception {
+    cluster.createTopic("orders");
+    Runnable wait = () -> cluster.waitUntilAssigned("billing", Duration.ofMinutes(10));
+    assertFails(AssertionError.class, "timed out", () -> assertTimeoutPreemptively(Duration.ofMillis(200), wait::run));
+    assertEquals(0, cluster.produce("orders", "order 1", "a book").offset());
+
+    var left = new FutureTask<>(wait, null);
+    Thread thread = new Thread(left);
+    thread.start();
+    while (thread.isAlive() && thread.getState() != Thread.State.TIMED_WAITING) {
+      Thread.sleep(1);
+    }
+    cluster.close();
+    assertFails(ExecutionException.class, "cancelled", left::get);
+  }
+
+  @Test
+  void argumentsOfWrongTypesNeverBecomeText() {
+    for (Object value : new Object[] {null, new byte[1], List.of("a"), Duration.ZERO}) {
+      assertFails(IllegalArgumentException.class, "broker.rack", () -> cluster.withSetting("broker.rack", value));
+    }
+    assertFails(NullPointerException.class, "password", () -> cluster.withUser("shop", null));
+    Map<String, ?> fields = Map.of("topic", "orders", "records", List.of(Map.of("value", new byte[1])));
+    assertFails(IllegalArgumentException.class, "byte[]", () -> cluster.command("produce", fields));
   }
 
   @Test
