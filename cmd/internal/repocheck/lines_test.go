@@ -25,7 +25,7 @@ var (
 	// Scripts have no extension, and are recognized by their first line.
 	sourceExtensions = []string{".go", ".py", ".java", ".js", ".mjs", ".ts", ".sh", ".css", ".proto"}
 	// outputDirs are the directories that builds and local brokers create.
-	outputDirs = []string{"bin", "dist", "seedlog-data", "seedlog-dev", "deploy/junit/target", "deploy/python/src/seedlog/bin"}
+	outputDirs = []string{"bin", "dist", "seedlog-data", "seedlog-dev", "deploy/junit/target", "deploy/spring/target", "deploy/python/src/seedlog/bin"}
 
 	generatedFile = regexp.MustCompile(`(?m)^(//|#) Code generated .* DO NOT EDIT\.$`)
 	singleString  = regexp.MustCompile(`^(?P<indent>\s*)` +

@@ -1,0 +1,100 @@
+package org.springframework.kafka.test;
+
+import java.util.Arrays;
+import java.util.List;
+import kafka.server.KafkaServer;
+import org.springframework.kafka.test.core.BrokerAddress;
+import seedlog.spring.BrokerProperties;
+import seedlog.spring.EmbeddedCluster;
+import seedlog.spring.Installer.Replacement;
+
+/**
+ * Stands in for the broker with ZooKeeper, which is the default of Spring Boot 3 and does not use Kafka's test kit.
+ * It extends Spring's broker for KRaft, which does. No ZooKeeper runs, so the options for it have no effect.
+ */
+@Replacement
+public class EmbeddedKafkaZKBroker extends EmbeddedKafkaKraftBroker {
+  private static final int DEFAULT_PARTITIONS = 2;
+
+  public EmbeddedKafkaZKBroker(int count) {
+    this(count, false);
+  }
+
+  public EmbeddedKafkaZKBroker(int count, boolean controlledShutdown, String... topics) {
+    this(count, controlledShutdown, DEFAULT_PARTITIONS, topics);
+  }
+
+  /** Describes the brokers, with the defaults in which Spring's two classes differ. */
+  public EmbeddedKafkaZKBroker(int count, boolean controlledShutdown, int partitions, String... topics) {
+    super(count, partitions, topics);
+    kafkaPorts(new int[count]);
+    brokerProperty("default.replication.factor", count);
+  }
+
+  /** Converts the value, because the superclass takes only text before Kafka 3.9. */
+  @Override
+  public final EmbeddedKafkaBroker brokerProperty(String name, Object value) {
+    return super.brokerProperty(name, BrokerProperties.textOf(value));
+  }
+
+  @Override
+  public EmbeddedKafkaZKBroker kafkaPorts(int... ports) {
+    super.kafkaPorts(ports); // it only checks their number
+    brokerProperty(BrokerProperties.PORTS, Arrays.stream(ports).boxed().toList());
+    return this;
+  }
+
+  /** Returns the bootstrap servers, with the host that Spring's own class gives. */
+  @Override
+  public String getBrokersAsString() {
+    return super.getBrokersAsString().replaceAll("[^,]+:", LOOPBACK + ":");
+  }
+
+  public BrokerAddress[] getBrokerAddresses() {
+    return Arrays.stream(getBrokersAsString().split(",")).map(BrokerAddress::fromAddress).toArray(BrokerAddress[]::new);
+  }
+
+  public BrokerAddress getBrokerAddress(int index) {
+    return getBrokerAddresses()[index];
+  }
+
+  /** Stops the broker at an address. */
+  public void bounce(BrokerAddress address) {
+    int node = Arrays.stream(getBrokerAddresses()).map(BrokerAddress::getPort).toList().indexOf(address.getPort());
+    if (node < 0) {
+      throw new IllegalArgumentException("there is no broker at " + address);
+    }
+    getCluster().seedlog().stopNode(node);
+  }
+
+  /** Starts a stopped broker. */
+  public void restart(int index) throws Exception {
+    getCluster().seedlog().startNode(index);
+  }
+
+  public EmbeddedKafkaZKBroker zkPort(int port) {
+    return this;
+  }
+
+  public void setZkPort(int port) {}
+
+  public EmbeddedKafkaZKBroker zkConnectionTimeout(int milliseconds) {
+    return this;
+  }
+
+  public EmbeddedKafkaZKBroker zkSessionTimeout(int milliseconds) {
+    return this;
+  }
+
+  public String getZookeeperConnectionString() {
+    throw EmbeddedCluster.needsKafka("getZookeeperConnectionString()");
+  }
+
+  public List<KafkaServer> getKafkaServers() {
+    throw EmbeddedCluster.needsKafka("getKafkaServers()");
+  }
+
+  public KafkaServer getKafkaServer(int index) {
+    throw EmbeddedCluster.needsKafka("getKafkaServer()");
+  }
+}

@@ -1,0 +1,39 @@
+package shop;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+
+import java.net.ConnectException;
+import java.net.Socket;
+import java.util.List;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.springframework.kafka.test.EmbeddedKafkaZKBroker;
+
+/** Only Spring Boot 3 has this broker. */
+class ZooKeeperTest {
+  final EmbeddedKafkaZKBroker broker = new EmbeddedKafkaZKBroker(1);
+
+  @AfterEach
+  void stop() {
+    broker.destroy();
+  }
+
+  @Test
+  void listenersChooseThePort() throws Exception {
+    int port = ListenersTest.freePort();
+    broker.brokerProperty("listeners", "PLAINTEXT://localhost:" + port).afterPropertiesSet();
+    assertEquals("127.0.0.1:" + port, broker.getBrokersAsString());
+    assertEquals(List.of(port), ListenersTest.portsSeenAt(port));
+  }
+
+  @Test
+  void brokerReturnsOnItsPort() throws Exception {
+    int port = ListenersTest.freePort();
+    broker.kafkaPorts(port).afterPropertiesSet();
+    broker.bounce(broker.getBrokerAddress(0));
+    assertThrows(ConnectException.class, () -> new Socket("localhost", port).close());
+    broker.restart(0);
+    assertEquals(List.of(port), ListenersTest.portsSeenAt(port));
+  }
+}
