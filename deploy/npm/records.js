@@ -33,8 +33,9 @@ function fieldsOf(message) {
     valueSchema,
     ...others
   } = /** @type {api.Message} */ (message);
-  const keyOnly = key !== undefined && !("value" in Object(message)); // a short form of a tombstone
-  if (value === undefined && !keyOnly) throw new TypeError("a message needs a value, which is null for a tombstone");
+  // A message with other fields may leave out its value. An undefined one is usually a misspelled property.
+  const omitted = Object.keys(Object(message)).length > 0 && !("value" in Object(message));
+  if (value === undefined && !omitted) throw new TypeError("a message needs a value, which is null for a tombstone");
   return {
     ...others, // the binary refuses the fields that it does not know
     key: encode(key),
