@@ -9,6 +9,7 @@ import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.springframework.kafka.test.EmbeddedKafkaZKBroker;
+import org.springframework.kafka.test.core.BrokerAddress;
 
 /** Only Spring Boot 3 has this broker. */
 class ZooKeeperTest {
@@ -31,7 +32,7 @@ class ZooKeeperTest {
   void brokerReturnsOnItsPort() throws Exception {
     int port = ListenersTest.freePort();
     broker.kafkaPorts(port).afterPropertiesSet();
-    broker.bounce(broker.getBrokerAddress(0));
+    broker.bounce(new BrokerAddress("localhost", port));
     assertThrows(ConnectException.class, () -> new Socket("localhost", port).close());
     broker.restart(0);
     assertEquals(List.of(port), ListenersTest.portsSeenAt(port));
