@@ -143,7 +143,7 @@ func (w *replicaWriter) localReplicas(dirs []*storage.Dir) (list, empty []localR
 			config: replica.LogConfig(cfg, new(cfg.Topic(overrides))), mirror: mirrors(overrides),
 		}
 		r.gap = rebuild.Gap{
-			End: gaps[name], LeaderEpoch: r.topic.Partitions[r.index].LeaderEpoch, NowMs: w.plan.WrittenMs,
+			End: gaps[name], LeaderEpoch: r.topic.Partitions[r.index].LeaderEpoch,
 			ProducerID: w.image.NextProducerID() - 1, // the last of those that producerIDGap skips
 		}
 

@@ -20,7 +20,7 @@ import (
 func warnOfReusedOffsets(c *cobra.Command, topics []mirror.Topic) {
 	c.PrintErrln("Warning: new records reuse the offsets that were not copied, so a reader that has read those in the source skips new records. " +
 		"Restart all consumers, and delete the local state of Kafka Streams applications. " +
-		"A group without a copied offset follows auto.offset.reset: give it one with seedlog group seek, or start it before the producers. " +
+		"Where a group has no copied offset, it follows auto.offset.reset: give it one with seedlog group seek, or start it before the producers. " +
 		"If a reader keeps its own offsets, as Flink does, move each that is above the copy's end back to that end:")
 
 	unknown := false
@@ -65,7 +65,7 @@ func warnOfTransactions(ctx context.Context, c *cobra.Command, cl *kgo.Client, t
 			err = p.Err
 		}
 		for _, producer := range p.ActiveProducers {
-			hasMarker := producer.CoordinatorEpoch >= 0
+			hasMarker := producer.CoordinatorEpoch >= 0 && producer.LastTimestamp >= 0 // the marker after an offset gap has no timestamp
 			if hasMarker || producer.CurrentTxnStartOffset >= 0 {
 				written[p.Topic] = true
 			}

@@ -18,7 +18,7 @@ func (f *flags) applicationAdvice(r *restore.Report) (lines string) {
 			"A group that has lost its offsets follows auto.offset.reset, and can skip all of them.\n"
 	} else if !undoesDeletion {
 		lines += "Restart the consumers that will use this cluster. A running one can keep its position, and skip the new records below it.\n" +
-			"A group without an offset in the backup follows auto.offset.reset. Give it one with seedlog group seek, or start it before the producers.\n" +
+			"Where a group has no restored offset, it follows auto.offset.reset. Give it one with seedlog group seek, or start it before the producers.\n" +
 			"Delete the local state of Kafka Streams applications, because it can hold the results of lost records.\n"
 	}
 	lines += f.checkpointAdvice(r)

@@ -375,8 +375,8 @@ type Gap struct {
 	// End is the first offset after the gap.
 	End         int64
 	LeaderEpoch int32
-	// ProducerID and NowMs are those of the gap's marker. No client may have that ID.
-	ProducerID, NowMs int64
+	// ProducerID is that of the gap's marker. No client may have that ID.
+	ProducerID int64
 }
 
 // LeaveGap extends the log to g.End with empty batches. It must follow EndTransactions, if that is called.
@@ -388,12 +388,18 @@ func (w *Writer) LeaveGap(t *task.T, g Gap) error {
 		return err
 	}
 
+	// In the segment of the restored records, the gap would expire with them, and its readers would be out of range.
+	// A segment without timestamps ages from its last change.
+	if err := w.log.Roll(t); err != nil {
+		return err
+	}
+
 	w.covered = g.End - 1
 	if err := w.pad(t, g.LeaderEpoch); err != nil {
 		return err
 	}
 
-	marker := record.AppendEndTxnBatch(nil, g.ProducerID, 0, record.EndTxnMarker{Type: record.Abort}, g.NowMs)
+	marker := record.AppendEndTxnBatch(nil, g.ProducerID, 0, record.EndTxnMarker{Type: record.Abort}, record.NoTimestamp)
 	record.Stamp(marker, w.end(), g.LeaderEpoch)
 	return w.write(t, marker)
 }

@@ -120,6 +120,7 @@ func (s *Scenario) checkReport(c *command) {
 	if _, recorded := c.machine.Disk.Size(dataDir + "/restore-losses"); recorded != (len(got.Losses()) > 0) {
 		s.r.Failf(checker.BackupComplete, c.machine.Name, "has the losses %q, and a record of losses: %t", got.Losses(), recorded)
 	}
+	s.checkGapSegments(c)
 	if want == nil {
 		return
 	}

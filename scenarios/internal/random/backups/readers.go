@@ -5,6 +5,8 @@ package backups
 import (
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"seedlog/checker"
@@ -34,6 +36,23 @@ func gapEnd(r *restore.Report, topic string, partition int32) int64 {
 		}
 	}
 	return 0
+}
+
+// checkGapSegments checks that no gap shares a segment with the restored records, because it would expire with them.
+func (s *Scenario) checkGapSegments(c *command) {
+	const markersMax = 10 // the markers of open transactions come first, and may fill a short gap
+	for _, gap := range c.report.Gaps {
+		name := fmt.Sprintf("%s-%d", gap.Topic, gap.Partition)
+		files := c.machine.Disk.List(dataDir + "/" + name)
+		separate := len(files) == 0 || gap.End-gap.Start <= markersMax
+		for _, file := range files {
+			base, err := strconv.ParseInt(strings.TrimSuffix(file.Name, ".log"), 10, 64)
+			separate = separate || (err == nil && gap.Start <= base && base <= gap.Start+markersMax)
+		}
+		if !separate {
+			s.r.Failf(checker.RestoreConsistent, name, "no segment on %s begins with the gap at offset %d", c.machine.Name, gap.Start)
+		}
+	}
 }
 
 // closeGap checks that a partition has the reported gap. It moves the groups from the gap's end back to the restored end,
