@@ -378,3 +378,34 @@ func TestProduceWarnsOfRecordsThatHaveExpired(t *testing.T) {
 		}
 	}
 }
+
+func TestUndeleteLooksAfterABusyMemberAndPartitionsWithoutOffsets(t *testing.T) {
+	testsize.FullOnly(t)
+	t.Parallel()
+	s := startDev(t, 1, "-1s", append(tieredSettings(t.TempDir()), backupEnabled)...).shell()
+	s.runAll("topic create orders -p 3")
+	s.expect(0, "read\n", "produce orders -p 0", "")
+	s.expect(0, "unread\n", "produce orders -p 1", "")
+	s.runAll("group seek billing --topic orders:0 --to 1", "cluster backup")
+
+	// This member sends no further heartbeat, so it never gives up the deleted topic's partitions.
+	cl := s.client()
+	join := &kmsg.ConsumerGroupHeartbeatRequest{
+		Group: "billing", MemberID: "busy", RebalanceTimeoutMillis: 300_000, SubscribedTopicNames: []string{"orders"},
+		Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+	}
+	if resp, err := join.RequestWith(t.Context(), cl); err != nil || resp.ErrorCode != 0 {
+		t.Fatal(resp, err)
+	}
+	s.runAll("topic delete orders")
+	s.expect(0, "", "topic undelete orders --work-dir "+t.TempDir(), `Group "billing" has no offset in [orders-1].`)
+
+	admin := kadm.NewClient(cl)
+	if groups, err := admin.DescribeConsumerGroups(t.Context(), "billing"); err != nil || groups["billing"].State != "Empty" {
+		t.Errorf("the member can still commit its old position: %+v, %v", groups, err)
+	}
+	offsets, err := admin.FetchOffsets(t.Context(), "billing")
+	if empty, found := offsets.Lookup("orders", 2); err != nil || !found || empty.At != 0 || len(offsets["orders"]) != 2 {
+		t.Errorf("only the empty partition must get an offset: %+v, %v", offsets, err)
+	}
+}

@@ -16,6 +16,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -23,6 +24,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/seedlog/internal/cli"
 )
 
 // firstEpoch returns a leader epoch above all that clients remember. restored is the highest one of the spare node.
@@ -39,8 +42,55 @@ func (p *plan) firstEpoch(restored int32, now time.Time) int32 {
 	return int32(min(int64(restored)+seconds, math.MaxInt32))
 }
 
+// completeOffsets looks on the spare node for partitions in which a reader of the topic has never committed. A member
+// that joins again with auto.offset.reset=latest would skip the first new records there.
+//
+// In an empty partition, both values of that setting mean the same offset, so the group gets it. The other partitions
+// need the user, and the result has a warning for each group with such partitions.
+func completeOffsets(ctx context.Context, admin *kadm.Client, groups kadm.ListedGroups, topics []string) (warnings []string, _ error) {
+	starts, startErr := admin.ListStartOffsets(ctx, topics...)
+	ends, endErr := admin.ListEndOffsets(ctx, topics...)
+	if err := cmp.Or(startErr, endErr, starts.Error(), ends.Error()); err != nil {
+		return nil, err
+	}
+
+	for _, g := range groups.Sorted() {
+		if g.GroupType == "share" {
+			continue
+		}
+		committed, err := admin.FetchOffsets(ctx, g.Group)
+		if err := cmp.Or(err, committed.Error()); err != nil {
+			return nil, err
+		}
+
+		var empty kadm.Offsets
+		var undecided []string
+		for _, end := range ends.Offsets().Sorted() {
+			_, hasOffset := committed.Lookup(end.Topic, end.Partition)
+			switch {
+			case hasOffset || len(committed[end.Topic]) == 0:
+			case starts[end.Topic][end.Partition].Offset == end.At:
+				empty.AddOffset(end.Topic, end.Partition, end.At, -1)
+			default:
+				undecided = append(undecided, fmt.Sprintf("%s-%d", end.Topic, end.Partition))
+			}
+		}
+
+		if len(empty) > 0 {
+			if err := admin.CommitAllOffsets(ctx, g.Group, empty); err != nil {
+				return nil, err
+			}
+		}
+		if len(undecided) > 0 {
+			warnings = append(warnings, fmt.Sprintf("Group %q has no offset in %s. With auto.offset.reset=latest it can skip new records there: "+
+				"stop it, and set those partitions to END with seedlog group seek.", g.Group, cli.SomeNames(undecided)))
+		}
+	}
+	return warnings, nil
+}
+
 // removeStaleMembers removes the members that may have a position in a deleted topic from the given groups. It warns
-// of each group for which that fails, since the user needs no access to groups for anything else.
+// of the groups for which that fails, since the user needs no access to groups for anything else.
 func (j *job) removeStaleMembers(ctx context.Context, groups []string) {
 	// A topic that is visible has members with valid positions, and one with a new name has none.
 	var topics []string
@@ -54,35 +104,60 @@ func (j *job) removeStaleMembers(ctx context.Context, groups []string) {
 		return
 	}
 
+	var failed []string
+	var cause error
 	for _, group := range groups {
-		err := j.cluster.session.Retry(ctx, func() error { return j.removeFrom(ctx, group, topics) })
-		if err != nil {
-			j.warnf("If group %q has kept running, it may skip new records. Stop it, and move its offsets back to END with seedlog group seek. "+
-				"Its members could not be made to join again: %v", group, err)
+		if err := j.cluster.session.Retry(ctx, func() error { return j.removeFrom(ctx, group, topics) }); err != nil {
+			failed = append(failed, group)
+			cause = err
 		}
+	}
+	if cause != nil {
+		j.warnf("The groups %q may skip new records if they have kept running, because their members could not be made to join again (%v). "+
+			"Stop such a group, and move each offset that is above END back to END with seedlog group seek. Leave its lower offsets as they are.",
+			failed, cause)
 	}
 }
 
+// holders returns the members of a group that may have a position in the topics.
+func (t *target) holders(ctx context.Context, group string, topics []string) (members []kmsg.LeaveGroupRequestMember, _ error) {
+	add := func(id string, instance *string) {
+		members = append(members, kmsg.LeaveGroupRequestMember{MemberID: id, InstanceID: instance, Reason: new("topic undelete")})
+	}
+
+	described, err := t.admin.DescribeGroups(ctx, group)
+	classic := described[group]
+	for _, m := range classic.Members {
+		if mayHold(&classic, &m, topics) {
+			add(m.MemberID, m.InstanceID)
+		}
+	}
+	if err := cmp.Or(err, classic.Err); !errors.Is(err, kerr.GroupIDNotFound) {
+		return members, err
+	}
+
+	// The coordinator of a consumer group revokes a deleted topic's partitions, but a busy member still has them. The
+	// description omits those partitions, so the subscription decides.
+	consumers, err := t.admin.DescribeConsumerGroups(ctx, group)
+	for _, m := range consumers[group].Members {
+		byName := slices.ContainsFunc(m.SubscribedTopics, func(topic string) bool { return slices.Contains(topics, topic) })
+		if byName || cli.Text(m.SubscribedTopicRegex) != "" {
+			add(m.MemberID, m.InstanceID)
+		}
+	}
+	if err := cmp.Or(err, consumers[group].Err); !errors.Is(err, kerr.GroupIDNotFound) {
+		return members, err
+	}
+	return nil, nil
+}
+
 func (j *job) removeFrom(ctx context.Context, group string, topics []string) error {
-	described, err := j.cluster.admin.DescribeGroups(ctx, group)
-	g := described[group]
-	err = cmp.Or(err, g.Err)
-	if errors.Is(err, kerr.GroupIDNotFound) {
-		return nil // it is no classic group, so its coordinator has revoked the partitions by their topic ID
-	} else if err != nil {
+	members, err := j.cluster.holders(ctx, group, topics)
+	if err != nil || len(members) == 0 {
 		return err
 	}
 
-	req := &kmsg.LeaveGroupRequest{Group: group}
-	for _, m := range g.Members {
-		if mayHold(&g, &m, topics) {
-			req.Members = append(req.Members, kmsg.LeaveGroupRequestMember{MemberID: m.MemberID, InstanceID: m.InstanceID, Reason: new("topic undelete")})
-		}
-	}
-	if len(req.Members) == 0 {
-		return nil
-	}
-
+	req := &kmsg.LeaveGroupRequest{Group: group, Members: members}
 	resp, err := req.RequestWith(ctx, j.cluster.client)
 	if err != nil {
 		return err

@@ -56,6 +56,8 @@ type spare struct {
 	epoch int32
 	// groups are the groups that have offsets in the topics.
 	groups []string
+	// warnings is the result of completeOffsets.
+	warnings []string
 }
 
 // serve lets the brokers read the topics from the spare node until fn returns. Without a key, its listener is plaintext.
@@ -68,7 +70,7 @@ func (w workFolder) serve(ctx context.Context, listen, key string, topics []stri
 		if err := createACLs(ctx, cl, mirrorACLs(topics)); err != nil {
 			return err
 		}
-		return await(ctx, func() error { return s.inspect(ctx, cl, topics) })
+		return await(ctx, func() error { return s.prepare(ctx, cl, topics) })
 	})
 	if err != nil {
 		return fmt.Errorf("preparing the spare node: %w", err)
@@ -90,8 +92,8 @@ func (w workFolder) serve(ctx context.Context, listen, key string, topics []stri
 	})
 }
 
-// inspect sets s.epoch and s.groups. It fails while the node is loading its groups.
-func (s *spare) inspect(ctx context.Context, cl *kgo.Client, topics []string) error {
+// prepare completes the groups' offsets, and sets the fields of s apart from addr. It fails while the node is loading its groups.
+func (s *spare) prepare(ctx context.Context, cl *kgo.Client, topics []string) error {
 	listed, err := cli.Topics(ctx, cl)
 	if err != nil {
 		return err
@@ -111,7 +113,11 @@ func (s *spare) inspect(ctx context.Context, cl *kgo.Client, topics []string) er
 		}
 	}
 	groups, err := admin.ListGroups(ctx)
+	if err != nil {
+		return err
+	}
 	s.groups = groups.Groups()
+	s.warnings, err = completeOffsets(ctx, admin, groups, topics)
 	return err
 }
 

@@ -279,6 +279,7 @@ func (j *job) bringBack(ctx context.Context, p *plan) error {
 
 // copyFrom has the brokers mirror the topics from the spare node, and promotes them.
 func (j *job) copyFrom(ctx context.Context, s spare, p *plan) (err error) {
+	j.warnings = append(j.warnings, s.warnings...)
 	p.Address = s.addr
 	if err := j.work.save(p); err != nil {
 		return err
