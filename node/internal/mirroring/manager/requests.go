@@ -202,10 +202,13 @@ func (c *call) promote(t *task.T) {
 	}
 	for _, l := range links {
 		if l.State == mirror.Failed {
-			c.errs[l.Name] = link.Errorf(kerr.InvalidRequest, "the mirror has failed (%s): force the promotion, or delete it and create it again",
+			c.errs[l.Name] = link.Errorf(kerr.InvalidRequest,
+				"the mirror has failed (%s): force the promotion, or delete it and create it again; either gives up the records that only the other copy has",
 				l.Get(link.FailureSetting))
 		} else if l.State != mirror.Mirroring {
-			c.errs[l.Name] = link.Errorf(kerr.InvalidRequest, "the mirror is %s: resume it, or force the promotion", l.State)
+			c.errs[l.Name] = link.Errorf(kerr.InvalidRequest,
+				"the mirror is %s: resume it, or force the promotion; resuming repeats the source's deletions, and forcing gives up what is not copied",
+				l.State)
 		} else if c.source(l.Source) == nil {
 			c.errs[l.Name] = c.unconfigured(l.Source)
 		}
