@@ -6,8 +6,10 @@ import clients
 import cluster
 import compaction
 import configured
+import debezium
 import differential
 import dumps
+import flink
 import frameworks
 import franz_tests
 import gaps
@@ -54,6 +56,8 @@ CASES = [
     Case("kafka-streams", frameworks.streams_case, ["java"]),
     Case("kafka-streams-groups", streams_groups.tools_case, ["java"]),
     Case("kafka-connect", frameworks.connect_case, ["java"]),
+    Case("flink", flink.case, ["flink"]),
+    Case("debezium", debezium.case, ["java", "debezium", "postgresql"]),
     Case("franz-go-tests", franz_tests.case, ["go/franz"]),
     Case("cluster-tools", cluster.tools_case, ["kafka"]),
     Case("monitoring", monitoring.case, ["prometheus"]),
