@@ -110,9 +110,6 @@ def faults(job: Job) -> None:
         numbers.feed()
         numbers.expect_exact()
 
-    ids = len(re.findall(r"copy-\d+-\d+", job.cluster.cli("txn", "list")))
-    print(f"   {numbers.count} numbers, {ids} transactional IDs", flush=True)
-
 
 def move(job: Job) -> None:
     job.stop_with_a_transaction()
