@@ -4,7 +4,7 @@ import json
 import os
 import shutil
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
@@ -29,7 +29,6 @@ CONNECTOR = {
     "value.converter.schemas.enable": "false",
     "status.update.interval.ms": "1000",
 }
-TRUST_OFFSET = {"offset.mismatch.strategy": "trust_offset"}
 
 
 def case(r: Run) -> None:
@@ -40,8 +39,8 @@ def case(r: Run) -> None:
     parts = {
         "faults": ("exact through kills of each node and of the worker, and a rolling restart", faults),
         "move": ("exact through a planned move", move),
-        "restore": ("after a restore, trust_offset stops the connector, and a snapshot brings back the lost rows", restore),
-        "restore-default": ("after a restore, the default settings skip the lost rows until a snapshot", restore_with_defaults),
+        "restore-fails": ("after a restore to before the slot's restart_lsn, the task fails until a snapshot", restore_that_fails),
+        "restore-skips": ("after a restore to a later position, the lost rows are skipped until a snapshot", restore_that_skips),
     }
     for part in r.select(list(parts)):
         name, work = parts[part]
@@ -68,7 +67,8 @@ def postgresql() -> Iterator[Database]:
             shutil.chown(directory, "postgres")
             control = ["runuser", "-u", "postgres", "--", *control]
         run([*control, "init", "-o", "-U postgres -A trust -E UTF8 --no-locale --no-sync"])
-        run([*control, "start", "-l", f"{directory}/log", "-o", f"-h 127.0.0.1 -p {database.port} -k {directory} -c wal_level=logical"])
+        options = f"-h 127.0.0.1 -p {database.port} -k {directory} -c wal_level=logical -c max_prepared_transactions=1"
+        run([*control, "start", "-l", f"{directory}/log", "-o", options])
         try:
             yield database
         finally:
@@ -128,7 +128,7 @@ class Capture:
 def faults(capture: Capture) -> None:
     numbers = capture.numbers
     with capture.running():
-        capture.create(TRUST_OFFSET)
+        capture.create({})
         with numbers.flowing():
             capture.cluster.restart_each(Node.kill, numbers.await_progress)
             capture.cluster.restart_each(Node.stop, numbers.await_progress)
@@ -139,7 +139,7 @@ def faults(capture: Capture) -> None:
 
 def move(capture: Capture) -> None:
     with capture.running():
-        capture.create(TRUST_OFFSET)
+        capture.create({})
         with capture.numbers.flowing():
             capture.numbers.await_progress()
             capture.worker.process.terminate()
@@ -151,38 +151,50 @@ def move(capture: Capture) -> None:
         capture.numbers.expect_exact()
 
 
-def lose_changes(capture: Capture, settings: dict[str, str]) -> range:
-    """Restores a backup that the replication slot has passed. Returns the rows that the backup lacks."""
-    with capture.running():
-        capture.create(settings)
-        capture.cluster.cli("cluster", "backup")
-        lost = capture.numbers.feed()
-        position = capture.database.sql("SELECT pg_current_wal_lsn()")
-        capture.numbers.expect_exact()
-        with capture.numbers.flowing():  # the connector confirms a position only when later changes arrive
-            until("confirmed slot", lambda: capture.database.sql(f"SELECT confirmed_flush_lsn >= '{position}' FROM pg_replication_slots") == "t")
-    capture.cluster.lose_and_restore()
+def outrun_backup(capture: Capture, slot_column: str) -> range:
+    """Takes a backup, and inserts rows that it lacks. Returns them once the given position of the replication slot has passed them."""
+    sql = capture.database.sql
+    capture.cluster.cli("cluster", "backup")
+    lost = capture.numbers.feed()
+    position = sql("SELECT pg_current_wal_lsn()")
+
+    def passed() -> bool:
+        sql("CHECKPOINT")  # writes a record to which restart_lsn can advance
+        capture.numbers.feed(1)  # the connector confirms a position only when later changes arrive
+        return sql(f"SELECT {slot_column} >= '{position}' FROM pg_replication_slots") == "t"
+
+    until(f"advance of {slot_column}", passed)
     return lost
 
 
-def restore(capture: Capture) -> None:
-    lost = lose_changes(capture, TRUST_OFFSET)
+def expect_snapshot_to_repair(capture: Capture, lost: range, present: Collection[int]) -> None:
+    capture.snapshot_again()
+    capture.numbers.await_output(lost)
+    capture.numbers.feed()
+    capture.numbers.expect_exact(repeated=present)
+
+
+def restore_that_fails(capture: Capture) -> None:
+    with capture.running():
+        capture.create({})
+        lost = outrun_backup(capture, "restart_lsn")
+    capture.cluster.lose_and_restore()
     with capture.running():
         until("failed task", lambda: "FAILED" in capture.status())
-        expect("no longer available on the server" in capture.status(), capture.status())
-        capture.snapshot_again()
-        capture.numbers.await_output(lost)
-        capture.numbers.feed()
-        capture.numbers.expect_exact(repeated=range(lost.start))
+        expect("this is no longer available on the server" in capture.status(), capture.status())
+        expect_snapshot_to_repair(capture, lost, range(lost.start))
 
 
-def restore_with_defaults(capture: Capture) -> None:
-    lost = lose_changes(capture, {})
+def restore_that_skips(capture: Capture) -> None:
+    with capture.running():
+        capture.create({"offset.mismatch.strategy": "trust_offset"})  # even this strict setting does not notice the loss
+        capture.database.sql("BEGIN; CREATE TABLE other (); PREPARE TRANSACTION 'open'")  # restart_lsn stays before an open transaction
+        capture.numbers.await_output(capture.numbers.feed())
+        lost = outrun_backup(capture, "confirmed_flush_lsn")
+    capture.cluster.lose_and_restore()
     with capture.running():
         capture.numbers.await_output(capture.numbers.feed())
-        before = capture.output()
-        expect(set(lost).isdisjoint(before), "the connector has sent the lost rows again")
-        capture.snapshot_again()
-        capture.numbers.await_output(lost)
-        capture.numbers.feed()
-        capture.numbers.expect_exact(repeated=before)
+        capture.database.sql("ROLLBACK PREPARED 'open'")
+        present = capture.output()
+        expect(set(lost).isdisjoint(present), "the connector has sent the lost rows again")
+        expect_snapshot_to_repair(capture, lost, present)
