@@ -318,6 +318,29 @@ groups:
           summary: "Group {{ $labels.group }} is over ten minutes behind."
           runbook_url: docs/runbooks.md#seedloggrouplagging
 
+      # Retries do not cure these errors. Those that a change of leader can cause are left out.
+      - alert: SeedlogWritesRefused
+        expr: |
+          sum by (job, topic, error) (rate(seedlog_topic_errors_total{
+            api="Produce",
+            error=~".*_TOO_LARGE|.*_AUTHORIZATION_FAILED|CORRUPT_MESSAGE|INVALID_(RECORD|TIMESTAMP|REQUIRED_ACKS)|POLICY_VIOLATION|UNSUPPORTED_.*|UNKNOWN_SERVER_ERROR"
+          }[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Writes to {{ $labels.topic }} keep failing with {{ $labels.error }}."
+          runbook_url: docs/runbooks.md#seedlogwritesrefused
+
+      # Keep the time above transaction.max.timeout.ms, which is 15 minutes by default.
+      - alert: SeedlogLastStableOffsetStuck
+        expr: |
+          max by (job, topic, partition) (seedlog_partition_last_stable_offset)
+          == max by (job, topic, partition) (seedlog_partition_last_stable_offset offset 20m)
+        labels: {severity: critical}
+        annotations:
+          summary: "An open transaction holds back the read_committed consumers of {{ $labels.topic }}-{{ $labels.partition }}."
+          runbook_url: docs/runbooks.md#seedloglaststableoffsetstuck
+
       - alert: SeedlogDeadLettersFailing
         expr: seedlog_share_dead_letters_pending > 0 and rate(seedlog_share_dead_letter_failures_total[2m]) > 0
         for: 5m
