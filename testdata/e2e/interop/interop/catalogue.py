@@ -16,6 +16,7 @@ import gaps
 import groups
 import markers
 import matrix
+import metrics
 import migration
 import mirroring
 import monitoring
@@ -61,6 +62,7 @@ CASES = [
     Case("franz-go-tests", franz_tests.case, ["go/franz"]),
     Case("cluster-tools", cluster.tools_case, ["kafka"]),
     Case("monitoring", monitoring.case, ["prometheus"]),
+    Case("metrics", metrics.case, ["java", "prometheus"]),
     Case("cluster-kills", cluster.kills_case, ["java", "go/franz", "kcat"]),
     Case("cluster-static-quorum", configured.case, ["kafka"]),
     Case("tiering", tiering.case, ["seaweedfs", "go/sparse"]),
