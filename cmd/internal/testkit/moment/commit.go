@@ -69,6 +69,9 @@ func (x *exchange) endTxn(req *kmsg.EndTxnRequest) {
 	}
 	onResponse(x, func(resp *kmsg.EndTxnResponse) {
 		if resp.ErrorCode != 0 {
+			if req.Commit && x.aborted[txn.Transaction] {
+				x.abortedTooEarly = txn.ID
+			}
 			return
 		}
 		if x.transactions[txn.ID] == txn {

@@ -37,6 +37,10 @@ func (x *exchange) begin(body kmsg.Request) {
 		x.txnOffsetCommit(req)
 	case *kmsg.EndTxnRequest:
 		x.endTxn(req)
+	case *kmsg.InitProducerIDRequest:
+		x.initProducerID(req)
+	case *kmsg.OffsetFetchRequest:
+		x.offsetFetch(req)
 	case *kmsg.MetadataRequest:
 		onResponse(x, x.metadata)
 	default:
@@ -93,11 +97,12 @@ func (x *exchange) produce(req *kmsg.ProduceRequest) {
 	counts := map[testcluster.Partition]int64{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
+			e := x.in(t.Topic, t.TopicID, p.Partition)
 			h, err := record.ParseHeader(p.Records)
 			if err == nil && req.TransactionID != nil {
-				x.transaction(*req.TransactionID, h.ProducerID, h.ProducerEpoch)
+				txn := x.transaction(*req.TransactionID, h.ProducerID, h.ProducerEpoch)
+				put(txn.partitions, e.Where(), true)
 			}
-			e := x.in(t.Topic, t.TopicID, p.Partition)
 			e.Transactional = req.TransactionID != nil
 			e.NoAcks = req.Acks == 0
 			counts[e.Where()] = int64(h.Count)

@@ -16,8 +16,10 @@ const expireTimeout = 15 * time.Second
 // transaction is a transaction that has not ended.
 type transaction struct {
 	testcluster.Transaction
-	conns   []*connection // those that have carried its requests
-	commits []commit
+	conns      []*connection // those that have carried its requests
+	commits    []commit
+	partitions map[testcluster.Partition]bool // those to which it has sent records
+	orphan     *orphan                        // nil while a running process has the transaction
 }
 
 func (x *exchange) transaction(id string, producerID int64, epoch int16) *transaction {
@@ -25,13 +27,14 @@ func (x *exchange) transaction(id string, producerID int64, epoch int16) *transa
 	txn := x.transactions[id]
 	if txn == nil || txn.Transaction != named {
 		fenced := txn != nil && txn.ProducerID == producerID && txn.Epoch > epoch
-		txn = &transaction{Transaction: named}
+		txn = &transaction{Transaction: named, partitions: map[testcluster.Partition]bool{}}
 		if !fenced {
 			put(x.transactions, id, txn)
 		}
 	}
 	if !slices.Contains(txn.conns, x.conn) {
 		txn.conns = append(txn.conns, x.conn)
+		txn.orphan = nil
 	}
 	return txn
 }
@@ -71,31 +74,29 @@ func (x *exchange) membership(body kmsg.Request) {
 	}
 }
 
-// Expire removes a process from its groups. If its connections are closed, it also aborts its open transactions. Its
-// successor then need not wait for their timeouts.
+// Expire removes a process from its groups, so that its successor need not wait for the session timeout. If its
+// connections are closed, its open transactions become orphans.
 func (w *Watcher) Expire(ctx context.Context, owner Owner) {
 	w.expire(ctx, func(c *connection) bool { return c.owner == owner })
 }
 
-// ExpireDisconnected is like Expire, for all clients whose connections are closed.
+// ExpireDisconnected is like Expire, for all clients whose connections are closed. It also aborts their transactions.
 func (w *Watcher) ExpireDisconnected(ctx context.Context) {
 	w.expire(ctx, func(c *connection) bool { return w.conns[c.id] == nil })
+	w.AbortOrphans(ctx)
 }
 
-// expire ignores errors. They usually mean that the session or transaction has ended already.
+// expire ignores errors. They usually mean that the session has ended already.
 func (w *Watcher) expire(ctx context.Context, gone func(*connection) bool) {
 	ctx, cancel := context.WithTimeout(ctx, expireTimeout)
 	defer cancel()
-	sessions, transactions := w.takeExpired(gone)
-	for _, t := range transactions {
-		_ = w.cluster.ExpireTransaction(ctx, t)
-	}
-	for _, s := range sessions {
+	for _, s := range w.abandon(gone) {
 		_ = w.cluster.ExpireSession(ctx, s)
 	}
 }
 
-func (w *Watcher) takeExpired(gone func(*connection) bool) (sessions []testcluster.Session, transactions []testcluster.Transaction) {
+// abandon turns the transactions of the given connections into orphans, and returns their sessions.
+func (w *Watcher) abandon(gone func(*connection) bool) (sessions []testcluster.Session) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for s, c := range w.sessions {
@@ -104,11 +105,11 @@ func (w *Watcher) takeExpired(gone func(*connection) bool) (sessions []testclust
 			delete(w.sessions, s)
 		}
 	}
-	for id, t := range w.transactions {
-		if !slices.ContainsFunc(t.conns, func(c *connection) bool { return !gone(c) || w.conns[c.id] != nil }) {
-			transactions = append(transactions, t.Transaction)
-			delete(w.transactions, id)
+	for _, t := range w.transactions {
+		open := slices.ContainsFunc(t.conns, func(c *connection) bool { return w.conns[c.id] != nil })
+		if !open && slices.ContainsFunc(t.conns, gone) {
+			t.orphan = new(orphan)
 		}
 	}
-	return sessions, transactions
+	return sessions
 }

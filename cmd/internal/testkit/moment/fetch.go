@@ -18,6 +18,7 @@ const (
 
 func (x *exchange) fetch(req *kmsg.FetchRequest) {
 	x.emit(Polling, Event{})
+	x.conn.readsCommitted = req.IsolationLevel != 0
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			e := x.in(t.Topic, t.TopicID, p.Partition).between(p.FetchOffset, p.FetchOffset)

@@ -102,15 +102,19 @@ type Watcher struct {
 	sessions     map[testcluster.Session]*connection // the connection of each member's last request
 	transactions map[string]*transaction
 	offsetsCalls map[string]*offsetsCall // by transactional ID
+
+	aborted         map[testcluster.Transaction]bool // the orphans that the Watcher has aborted
+	abortedTooEarly string
 }
 
 type connection struct {
-	id         uint64
-	owner      Owner
-	client     string
-	socket     intercept.Socket
-	used       time.Time // of the last request
-	librdkafka bool
+	id             uint64
+	owner          Owner
+	client         string
+	socket         intercept.Socket
+	used           time.Time // of the last request
+	librdkafka     bool
+	readsCommitted bool
 	// positions holds the fetch offsets, which the requests of a fetch session name only when they change.
 	positions map[testcluster.Partition]int64
 }
@@ -126,6 +130,7 @@ func newWatcher(cluster *testcluster.Cluster, hooks Hooks) *Watcher {
 	return &Watcher{
 		cluster: cluster, hooks: hooks, conns: map[uint64]*connection{}, committed: map[groupPartition]int64{},
 		sessions: map[testcluster.Session]*connection{}, transactions: map[string]*transaction{}, offsetsCalls: map[string]*offsetsCall{},
+		aborted: map[testcluster.Transaction]bool{},
 	}
 }
 

@@ -154,7 +154,7 @@ func (r Result) CrashNotes() []string {
 
 // Run runs the program until it exits or has served its input, until its time is up, or until ctx ends. The faults
 // begin with the program's first request or with its input, so that a slow start does not use them up. No process
-// outlives the call. The error is a failure of the cluster.
+// outlives the call. The error is a failure of the cluster or of the test itself.
 func Run(ctx context.Context, cluster *testcluster.Cluster, cfg Config) (result Result, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, cfg.Timeout, fmt.Errorf("%w of %v (--timeout)", errTimedOut, cfg.Timeout))
 	defer cancel()
@@ -179,6 +179,11 @@ func Run(ctx context.Context, cluster *testcluster.Cluster, cfg Config) (result 
 	}
 	cluster.Audit().NoteExit()
 	err = s.chaos.Stop()
+	s.watcher.AbortOrphans(ctx) // they would hide later records from a check
+	if id := s.watcher.AbortedTooEarly(); id != "" {
+		err = errors.Join(err, fmt.Errorf("the test has no verdict: it aborted the transaction %q of a dead process because that blocked the program, "+
+			"and the program then tried to commit it; raise --wait, or let the program commit before it reads", id))
+	}
 	s.complete(&result)
 	return result, err
 }

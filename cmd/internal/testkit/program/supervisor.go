@@ -23,6 +23,8 @@ const (
 	tickPeriod, sinkTickPeriod = 25 * time.Millisecond, 5 * time.Millisecond
 	exitPoll                   = 20 * time.Millisecond
 	stallPoll                  = 500 * time.Millisecond
+	// orphanDivisor divides Config.Wait into the time for which the transaction of a dead process may block a reader.
+	orphanDivisor = 6
 	// restartDelay lets the nodes read the last requests of a killed program before the next one starts.
 	restartDelay = 500 * time.Millisecond
 	// A process gets shutdownTimeout between SIGTERM and SIGKILL, as in Kubernetes. If the run is given up, it gets abortTimeout.
@@ -107,6 +109,7 @@ func (s *supervisor) supervise(ctx context.Context) error {
 		}
 	})
 	ticks.Go(func() { s.wakeStalled(ctx) })
+	ticks.Go(func() { s.abortBlocking(ctx) })
 	failures := make([]error, s.Instances)
 	for i := range failures {
 		instances.Go(func() {
@@ -132,6 +135,15 @@ func (s *supervisor) wakeStalled(ctx context.Context) {
 			s.woken.Store(true)
 			s.chaos.Printf("client %q has stalled for %v in send_offsets_to_transaction after a broker's kill, which matches the bug librdkafka#5511; "+
 				"close an idle connection, as a broker does after connections.max.idle.ms", client, moment.StallTimeout)
+		}
+	}
+}
+
+// abortBlocking ends the transactions of dead processes for whose timeout the program would otherwise wait.
+func (s *supervisor) abortBlocking(ctx context.Context) {
+	for backoff.Sleep(ctx, progressPoll) {
+		for _, id := range s.watcher.AbortBlockingOrphans(ctx, s.Wait/orphanDivisor) {
+			s.chaos.Printf("the program waits for the open transaction %q of a dead process; abort it, as its timeout would", id)
 		}
 	}
 }
@@ -217,7 +229,7 @@ func (s *supervisor) explainExit(ending faultplan.Action, terminated bool, exit 
 	return audit.Failed, err
 }
 
-// cleanUp ends what a dead process has left, so that its successor need not wait for timeouts.
+// cleanUp ends the group sessions of a dead process, so that its successor need not wait for their timeouts.
 func (s *supervisor) cleanUp(ctx context.Context, l *launch, how audit.Event) {
 	time.Sleep(restartDelay)
 	s.cluster.Audit().Note(how)
