@@ -137,6 +137,31 @@ func TestDevTestsAService(t *testing.T) {
 	}
 }
 
+func TestASavedReferenceReplacesTheRunsUnlessItIsStale(t *testing.T) {
+	testsize.FullOnly(t)
+	t.Parallel()
+	const copies = `"$0" consume in -o start $b | "$0" produce out -q $b`
+	path := t.TempDir() + "/reference.json"
+	for i, c := range []struct {
+		flags, value string
+		code         int
+		want         string
+	}{
+		{"out --settle 1s --save-reference", "a", 0, "the reference is saved"},
+		{"out --reference", "a", 0, "has all 1 records"},
+		{"out --reference", "b", 1, "the reference is stale"},
+		{"out:exactly-once --reference", "a", 2, "it was saved with --expect-same"},
+	} {
+		input := "echo " + c.value + ` | "$SEEDLOG" produce in -q -b $SEEDLOG_BOOTSTRAP_SERVERS`
+		dev := devService(t, "--input-topic in --expect-same "+c.flags+" "+path, input, copies)
+		out, _ := dev.CombinedOutput()
+		recorded := strings.Contains(string(out), "reference run 1:")
+		if dev.ProcessState.ExitCode() != c.code || !strings.Contains(string(out), c.want) || recorded != (i == 0) {
+			t.Fatalf("%+v: %v:\n%s", c, dev.ProcessState, out)
+		}
+	}
+}
+
 func TestSeedsRunSideBySideUnlessTheyShareAFile(t *testing.T) {
 	t.Parallel()
 	const script = `b="-b $SEEDLOG_BOOTSTRAP_SERVERS"; echo $SEEDLOG_SEED >> "$SEEDLOG_SCRATCH/starts"; touch started$SEEDLOG_SEED

@@ -38,7 +38,7 @@ type Finding struct {
 	Kind FindingKind
 	// ClientID names the client. For an expectation, it is set only if a single client ID writes the output.
 	ClientID string
-	// Problem describes what happened, and Remedy what to change. The wording may change between releases.
+	// Problem describes what happened, and Remedy what to change, if the cause is known. The wording may change between releases.
 	Problem, Remedy string
 }
 

@@ -127,8 +127,10 @@ func TestOnlyTheRealInputMustBeCommitted(t *testing.T) {
 		c.fetchAll()
 		c.expectText(c.audit().ShortCommits(), "has never committed")
 
-		// As the program's own topic without a commit, it is a changelog. With one, it is a later stage.
+		// As the program's own topic that it reads after a restart and never commits, it is a changelog. Otherwise it is a later stage.
 		c.audit().NoteWriter(topic, true)
+		c.expectProgress(0, 0, audit.Progress{OtherUncommitted: 4})
+		c.NoteCrash()
 		c.expectProgress(0, 0, audit.Progress{})
 		c.commit(3)
 		c.expectProgress(0, 0, audit.Progress{OtherUncommitted: 1})
@@ -136,6 +138,24 @@ func TestOnlyTheRealInputMustBeCommitted(t *testing.T) {
 		c.audit().NoteWriter(topic, false)
 		c.expectProgress(0, 1, audit.Progress{})
 		c.expectText(c.audit().ShortCommits(), "plus one")
+	})
+}
+
+func TestASubscribedTopicOfTheProgramIsAwaited(t *testing.T) {
+	virtual(t, func(t *testing.T, c client) {
+		c.feed("a=1", "b=2", "c=3", "d=4")
+		c.audit().NoteWriter(topic, true)
+		c.audit().NoteSubscription("retries", topic)
+		c.expectProgress(0, 0, audit.Progress{OtherUncommitted: 4})
+		c.expectText(c.audit().Unfinished(), "has fetched 0 and committed 0 of its 4 records")
+
+		c.askForOffset()
+		c.fetchAll()
+		c.NoteCrash()
+		c.expectProgress(0, 0, audit.Progress{OtherUncommitted: 4})
+		c.expectText(c.audit().Unfinished(), "has fetched 4 and committed 0")
+		c.commit(4)
+		c.expectText(c.audit().Unfinished(), "[]")
 	})
 }
 

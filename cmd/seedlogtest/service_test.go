@@ -4,6 +4,7 @@ package seedlogtest_test
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlogtest"
 )
@@ -208,4 +210,58 @@ func TestRunServiceFailsIfASlowStartMakesItSkipFaults(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The first start leaves a transaction open and fails. The second commits it after a slow start, as Flink does with that of its
+// checkpoint. Or it waits to read past the transaction, as a service does that restores a changelog.
+func TestRunServiceAbortsALeftTransactionOnlyIfItBlocksTheService(t *testing.T) {
+	for commits, want := range map[bool]string{true: "left", false: "later"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := start(t, seedlogtest.InMemory())
+			c.createTopic("invoices", -1)
+			c.createTopic("state", -1)
+			service := copier("commits last").service(c, 1, 1)
+			service.Faults = []seedlogtest.ServiceFault{seedlogtest.ServiceKills}
+			run := service.Run
+
+			var checkpoint *kmsg.EndTxnRequest
+			var first string
+			service.Run = func(ctx context.Context, in *seedlogtest.Instance) error {
+				if first != "" {
+					return run(ctx, in)
+				}
+				opts := []kgo.Opt{kgo.SeedBrokers(c.Brokers()...), kgo.Dialer(in.Dial), kgo.DefaultProduceTopic("state")}
+				if checkpoint == nil {
+					checkpoint = c.leaveTransaction(ctx, opts)
+					return errors.New("crash")
+				}
+
+				time.Sleep(20 * time.Second)
+				cl, err := kgo.NewClient(append(opts, kgo.ConsumeTopics("state"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
+				c.must(err)
+				defer cl.Close()
+				if commits {
+					_, err = checkpoint.RequestWith(ctx, cl)
+					c.must(err)
+				}
+				c.must(cl.ProduceSync(ctx, kgo.StringRecord("later")).FirstErr())
+				cl.PollRecords(ctx, 1).EachRecord(func(r *kgo.Record) { first = string(r.Value) })
+				return run(ctx, in)
+			}
+			if err := c.RunService(service); err != nil || first != want {
+				t.Errorf("the result is %v, and the first committed record %q, want %q", err, first, want)
+			}
+		})
+	}
+}
+
+// leaveTransaction writes a record in a transaction, and returns the request that commits it.
+func (c client) leaveTransaction(ctx context.Context, opts []kgo.Opt) *kmsg.EndTxnRequest {
+	cl, err := kgo.NewClient(append(opts, kgo.TransactionalID("job"), kgo.TransactionTimeout(15*time.Minute))...)
+	c.must(err)
+	defer cl.Close()
+	c.must(cl.BeginTransaction())
+	r, err := cl.ProduceSync(ctx, kgo.StringRecord("left")).First()
+	c.must(err)
+	return &kmsg.EndTxnRequest{TransactionalID: "job", ProducerID: r.ProducerID, ProducerEpoch: r.ProducerEpoch, Commit: true}
 }

@@ -86,6 +86,8 @@ type recording struct {
 	writers      map[string]*writers // by topic
 	stored       storedBatches
 
+	subscriptions map[subscription]*bool // false after the consumer has left
+
 	journal   journal
 	cursors   map[consumerKey]*cursor         // by client ID
 	positions map[consumerKey]*int64          // the committed offsets, by group
@@ -145,6 +147,7 @@ func newRecording() recording {
 		unconfirmed: unconfirmedRecords{map[payload]*attempt{}, map[recordHash]uint8{}},
 		confirmed:   map[recordHash]bool{}, outcomes: map[producedTopic]*outcomes{},
 		repeaters: map[repeater]*struct{}{}, unchecked: map[string]*struct{}{}, writers: map[string]*writers{},
+		subscriptions: map[subscription]*bool{},
 	}
 }
 

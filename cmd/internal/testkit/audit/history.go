@@ -134,6 +134,7 @@ func (v *verdict) traceSends(topic int, traces []*trace) {
 func (v *verdict) history(tr *trace) diagnose.History {
 	app := v.audit.applicationOf(tr.partition, v.Outputs())
 	h := diagnose.History{Consumer: app.consumer, Producer: app.producer, NoAcks: v.audit.sendsWithoutAcks(v.Outputs()), HasState: v.hasState}
+	h.Forwarded = v.forwarded[tr.id]
 	entries := v.journal.entries
 	stored := slices.IndexFunc(entries, func(e *journalEntry) bool { return e.Kind == diagnose.Written && tr.isIn(e) })
 	// Where a group has no offset, a seek to the end looks like a reset. The consumer's other moves tell them apart.

@@ -20,7 +20,6 @@ func (a *Audit) ShortCommits() (lines []string) {
 	}
 	a.mu.Unlock()
 
-	type subscription struct{ group, topic string }
 	lags := map[subscription][]diagnose.Lag{}
 	live.Main(live.New(live.Options{}), func(t *task.T) {
 		read := tails{}

@@ -112,14 +112,7 @@ func (a *Audit) consumptions() (all []consumption) {
 		skippedTo[group] = max(skippedTo[group], c.skippedTo)
 	}
 
-	// A topic of the program's own is a stage of its work if the program commits there. Otherwise it holds state.
-	holdsState := a.ownTopics()
-	for key, offset := range a.positions {
-		if *offset > 0 {
-			delete(holdsState, key.partition.Topic)
-		}
-	}
-
+	holdsState := a.stateTopics()
 	for key, offset := range a.positions {
 		if holdsState[key.partition.Topic] {
 			continue
@@ -137,6 +130,14 @@ func (a *Audit) consumptions() (all []consumption) {
 		follows = follows && !holdsState[key.partition.Topic]
 		if follows && c.fetches && a.isApplication(key.name) && a.clients[key.name].isConnected() {
 			all = append(all, consumption{partition: key.partition, done: spans{{0, c.next}}})
+		}
+	}
+	// A consumer may notice a new topic of its subscription only after minutes.
+	for id, topic := range a.awaitedTopics() {
+		for i := range topic.Partitions {
+			if key := (replica.Key{Topic: id, Partition: int32(i)}); !grouped[key] && a.positioned[key] == nil {
+				all = append(all, consumption{partition: key})
+			}
 		}
 	}
 	return all

@@ -33,22 +33,33 @@ func (a *Audit) DecodeWith(d expect.Decoder) {
 
 // Record returns the records of a run without faults. Call it after the program has ended.
 func (a *Audit) Record(spec reference.Spec) (run reference.Run, err error) {
+	run, _ = a.RecordInputs(spec) // the comparison can do without the inputs
+	run.Outputs, err = a.recordTopics(spec, spec.Topics())
+	return run, err
+}
+
+// RecordInputs is like Record, without the outputs. The caller must not pause or kill a node during the call.
+func (a *Audit) RecordInputs(spec reference.Spec) (run reference.Run, err error) {
 	a.mu.Lock()
-	r := a.newReport()
 	fed := a.topicsWritten(func(w writers) bool { return w.outsider })
 	run.Written = a.topicsWritten(func(w writers) bool { return w.program })
 	a.mu.Unlock()
 
-	inputs, outputs := newRecorder(spec, fed), newRecorder(spec, spec.Topics())
-	live.Main(live.New(live.Options{}), func(t *task.T) {
-		// The inputs only help to explain findings, so the comparison can do without them.
-		if inputs.update(t, r) == nil {
-			run.Inputs = inputs.records
-		}
-		err = outputs.update(t, r)
-	})
-	run.Outputs = outputs.records
+	run.Inputs, err = a.recordTopics(spec, fed)
 	return run, err
+}
+
+func (a *Audit) recordTopics(spec reference.Spec, topics []string) (records []reference.Record, err error) {
+	a.mu.Lock()
+	r := a.newReport()
+	a.mu.Unlock()
+
+	c := newRecorder(spec, topics)
+	live.Main(live.New(live.Options{}), func(t *task.T) { err = c.update(t, r) })
+	if err != nil {
+		return nil, err
+	}
+	return c.records, nil
 }
 
 // recorder collects the committed records of some topics as they appear.

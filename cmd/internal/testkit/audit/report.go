@@ -47,16 +47,21 @@ func (k Kind) OfExpectation() bool {
 
 // Finding is one mistake of one client, or an Expectation that does not hold.
 type Finding struct {
-	Kind            Kind
-	ClientID        string
-	Problem, Remedy string
+	Kind     Kind
+	ClientID string
+	Problem  string
+	Remedy   string // empty if the cause is unknown
 }
 
 func (f Finding) String() string {
+	text := fmt.Sprintf("%s: client %q %s.", f.Kind, f.ClientID, f.Problem)
 	if f.Kind.OfExpectation() {
-		return fmt.Sprintf("%s: %s. Fix: %s.", f.Kind, f.Problem, f.Remedy)
+		text = fmt.Sprintf("%s: %s.", f.Kind, f.Problem)
 	}
-	return fmt.Sprintf("%s: client %q %s. Fix: %s.", f.Kind, f.ClientID, f.Problem, f.Remedy)
+	if f.Remedy == "" {
+		return text
+	}
+	return fmt.Sprintf("%s Fix: %s.", text, f.Remedy)
 }
 
 // Grace is how long a running application gets to end its transactions and to retry before a report.

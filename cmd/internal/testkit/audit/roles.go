@@ -43,6 +43,28 @@ func (a *Audit) ownTopics() map[meta.UUID]bool {
 	return own
 }
 
+// stateTopics returns the program's own topics that are no stage of its work. A topic is a stage if the program subscribes
+// to it or commits there. It is also one if a group reads it before any restart, when there is no state to restore.
+func (a *Audit) stateTopics() map[meta.UUID]bool {
+	state := a.ownTopics()
+	for id := range a.awaitedTopics() {
+		delete(state, id)
+	}
+	for key, offset := range a.positions {
+		if *offset > 0 {
+			delete(state, key.partition.Topic)
+		}
+	}
+	image := a.cluster.Image()
+	for key, c := range a.cursors {
+		readByGroup := a.crashes == 0 && c.group != "" && c.next > 0
+		if topic := image.TopicByID(key.partition.Topic); readByGroup && topic != nil && !isCompacted(image, topic) {
+			delete(state, topic.ID)
+		}
+	}
+	return state
+}
+
 // repeatableTopics returns the topics in which the stated guarantees allow a second copy of a record. Those are the
 // outputs that nothing expects exactly once. They are also the topics through which a program passes records to itself,
 // because its outputs show whether a copy there has done harm.

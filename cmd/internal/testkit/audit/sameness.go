@@ -4,6 +4,7 @@ package audit
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -36,6 +37,7 @@ func (r *report) checkReference(t *task.T, ref *reference.Reference) {
 			"give the service a smaller input, and let its outputs keep all records")
 	case s.Holds():
 		r.complete = append(r.complete, ref.Topics()...)
+		s.reportUntouched()
 	case ref.Guarantee == reference.LastValue:
 		s.reportValues()
 	case s.Repeats():
@@ -47,19 +49,47 @@ func (r *report) checkReference(t *task.T, ref *reference.Reference) {
 	}
 }
 
+// reportUntouched warns if the outputs agree, but the compared ones may have met no fault. The journal has the faults of the
+// program, and of the brokers' faults only the sends that they have failed.
+func (s sameness) reportUntouched() {
+	var faulted, wroteSince bool
+	ends := map[int32]int64{} // of the first output's partitions
+	var endsAtFault map[int32]int64
+	for _, e := range s.journal.entries {
+		if e.Kind == diagnose.Killed || e.Kind == diagnose.Stopped || e.Kind == diagnose.Failed || e.Kind == diagnose.Paused {
+			endsAtFault = maps.Clone(ends)
+			faulted = true
+		}
+		faulted = faulted || e.Failure != ""
+		if topic := s.image.TopicByID(e.partition.Topic); e.Kind == diagnose.Written && topic != nil && topic.Name == s.reference.Outputs[0].Name {
+			ends[e.partition.Partition] = max(ends[e.partition.Partition], e.offsets.to)
+			wroteSince = wroteSince || faulted
+		}
+	}
+
+	if faulted && !wroteSince && !s.journal.truncated {
+		s.notChecked("whether a fault can lose records of %s: all were written before the first fault; let more of the input have such outputs",
+			s.reference.Name())
+	}
+	// Without a fault of the program, those of the brokers have lasted for the whole run.
+	early := func(r reference.Record) bool { return endsAtFault == nil || r.Offset < endsAtFault[r.Partition] }
+	if doubt := s.Doubt(early); doubt != "" {
+		s.notChecked("%s", doubt)
+	}
+}
+
 func (s sameness) add(kind Kind, problem, remedy string) {
 	s.addOfOutputs(s.reference.Topics(), kind, problem, remedy)
 }
 
 func (s sameness) reportMissing(t *task.T) {
 	e := s.explain(t, s.Missing, diagnose.History.Missing)
-	remedy := e.Remedy
 	if others := s.audit.writtenBeyond(s.reference); len(others) > 0 {
-		remedy = fmt.Sprintf("only under faults, the service writes to %.80q; if that is a dead-letter topic, use --expect-same %s,%s; otherwise %s",
-			others, strings.Join(s.reference.Topics(), ","), others[0], remedy)
+		e.text += fmt.Sprintf("; only under faults, the service writes to %.80q; if that is a dead-letter topic, use --expect-same %s,%s",
+			others, strings.Join(s.reference.Topics(), ","), others[0])
 	}
 	s.add(MissingRecords, fmt.Sprintf("%s lacks %d of the %d records of the reference runs (%s): %s",
-		s.reference.Name(), len(s.Missing), s.reference.Size(), e.example, e.text), remedy)
+		s.reference.Name(), len(s.Missing), s.reference.Size(), e.example, e.text), e.Remedy)
 }
 
 // writtenBeyond returns the topics that the program has written, and that the reference does not know.
@@ -81,22 +111,21 @@ func (s sameness) reportUnexpected() {
 	problem := fmt.Sprintf("topic %q has %s that the reference runs lack (such as %v), and lacks %d of their %d",
 		s.Unexpected[0].Topic, countRecords(int64(len(s.Unexpected))), s.Unexpected[0].Content, len(s.Missing), s.reference.Size())
 	d := s.outline().Changed()
-	remedy := d.Remedy
 
 	if change := s.Change(); len(change.Fields) > 0 {
 		problem += fmt.Sprintf("; the reference differs %v", change)
-		remedy += "; if the field depends on the time or on the attempt, leave it out with " + change.Flags()
+		d.Cause += "; if the field depends on the time or on the attempt, leave it out with " + change.Flags()
 	}
 	if len(s.Missing) == 0 {
-		remedy += "; if the reference runs were stopped before their last output, set --wait"
+		d.Cause += "; if the reference runs were stopped before their last output, set --settle"
 	}
-	s.add(DifferentRecords, problem+": "+d.Cause, remedy)
+	s.add(DifferentRecords, problem+": "+d.Cause, d.Remedy)
 }
 
 func (s sameness) reportValues() {
 	d := s.outline().Changed()
-	s.add(DifferentValues, fmt.Sprintf("%s differs from the reference runs in the last value of %d of their %d keys (%s): %s",
-		s.reference.Name(), s.WrongKeys(), s.reference.Size(), s.WrongValue(), d.Cause), d.Remedy)
+	s.add(DifferentValues, fmt.Sprintf("%s differs from the reference runs in the last value of %d of their %d %s (%s): %s",
+		s.reference.Name(), s.WrongKeys(), s.reference.Size(), s.reference.Results(), s.WrongValue(), d.Cause), d.Remedy)
 }
 
 // explain finds the cause of wrong outputs in the histories of their sources, or else in the outline of the whole run.
@@ -111,6 +140,7 @@ func (s sameness) explain(t *task.T, wrong []reference.Record, examine func(diag
 		return explanation{Diagnosis: d, text: d.Cause, example: example}
 	}
 
+	s.traceStages(t, v)
 	e := v.explain(t, sources, func(h diagnose.History) diagnose.Diagnosis {
 		h.HasOutput = true
 		return examine(h)
@@ -165,6 +195,29 @@ func (s sameness) traceSources(t *task.T, wrong []reference.Record) (v *verdict,
 	return v, sources
 }
 
+// traceStages finds the input records that the program has passed to itself through a topic.
+func (s sameness) traceStages(t *task.T, v *verdict) {
+	var names []string
+	s.audit.mu.Lock()
+	state := s.audit.stateTopics()
+	for key := range s.audit.positions {
+		if topic := s.image.TopicByID(key.partition.Topic); topic != nil && s.own[topic.ID] && !state[topic.ID] {
+			names = append(names, topic.Name)
+		}
+	}
+	s.audit.mu.Unlock()
+	slices.Sort(names)
+
+	stages := newRecorder(s.reference.Spec, slices.Compact(names))
+	_ = stages.update(t, s.report) // the records that could be read are still evidence
+	v.forwarded = map[expect.ID]string{}
+	for _, rec := range stages.records {
+		if source, found := s.reference.Source(rec.Content); found {
+			v.forwarded[v.tally.IDOf(label(source))] = rec.Topic
+		}
+	}
+}
+
 // label names an input record in a history, which quotes the name itself.
 func label(c reference.Content) []byte {
 	return []byte(strings.ReplaceAll(c.Key+" "+c.Value, `"`, ""))
@@ -185,7 +238,6 @@ func (s sameness) outline() diagnose.Outline {
 		case topic == nil:
 		case e.Kind == diagnose.Fetched && !s.own[topic.ID]:
 			set := fetched[e.partition]
-			o.Consumes = true
 			o.Refetched = o.Refetched || set.overlaps(e.offsets)
 			set.add(e.offsets)
 			fetched[e.partition] = set

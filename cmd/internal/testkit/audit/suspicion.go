@@ -23,11 +23,10 @@ func (a *Audit) Suspicion() string {
 	if s.skipped != "" {
 		text += ". If results are missing: " + s.skipped
 	} else if len(s.interrupted) > 0 {
-		text += fmt.Sprintf(". If results are missing, look just before these commits: %s; %s", strings.Join(s.interrupted, "; "),
-			"commit an offset only after the record's result is stored, which auto-commit does not wait for")
+		text += ". If results are missing, look just before these commits: " + strings.Join(s.interrupted, "; ")
 	}
 	if s.refetched != "" {
-		text += ". If results are repeated: " + s.refetched + "; make the write idempotent, or store the offset in the same database transaction"
+		text += ". If results are repeated: " + s.refetched
 	}
 	return text
 }

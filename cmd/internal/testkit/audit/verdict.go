@@ -20,6 +20,8 @@ type verdict struct {
 	*comparison
 	order *expect.Order
 	err   error // why the topics cannot be compared
+	// forwarded holds History.Forwarded for each input record, if a reference shows it.
+	forwarded map[expect.ID]string
 
 	missing, short, deduplicated, repeated, early, scattered wrongRecords
 	// unmatched holds, for each topic, the records that lack their ID and match no record by their content.

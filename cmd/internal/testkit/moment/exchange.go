@@ -126,11 +126,38 @@ func (x *exchange) produce(req *kmsg.ProduceRequest) {
 }
 
 // subscribe handles a subscription at the coordinator, for which a client need not ask for metadata.
-func (x *exchange) subscribe(topics []string) {
+func (x *exchange) subscribe(group string, epoch int32, topics []string) {
+	if epoch < 0 {
+		x.emit(Left, Event{Group: group})
+		return
+	}
 	for _, topic := range topics {
+		x.emit(Subscribed, Event{Group: group, Topic: topic})
 		if x.cluster.Image().Topic(topic) == nil {
 			x.emit(TopicMissing, Event{Topic: topic})
 		}
+	}
+}
+
+// assigned handles an assignment of the coordinator. Only that shows the topics of a subscription by a regular expression.
+func (x *exchange) assigned(group string, assignment *kmsg.ConsumerGroupHeartbeatResponseAssignment) {
+	if assignment == nil {
+		return
+	}
+	for _, t := range assignment.Topics {
+		x.emit(Subscribed, Event{Group: group, Topic: x.in("", t.TopicID, 0).Topic})
+	}
+}
+
+// join handles the subscription of a member of a classic group.
+func (x *exchange) join(req *kmsg.JoinGroupRequest) {
+	if req.ProtocolType != "consumer" || len(req.Protocols) == 0 {
+		return
+	}
+	var member kmsg.ConsumerMemberMetadata
+	_ = member.ReadFrom(req.Protocols[0].Metadata) // the topics come first, and some clients omit later fields of their version
+	for _, topic := range member.Topics {
+		x.emit(Subscribed, Event{Group: req.Group, Topic: topic})
 	}
 }
 

@@ -50,7 +50,10 @@ func (x *exchange) membership(body kmsg.Request) {
 		}
 	}
 	switch req := body.(type) {
+	case *kmsg.LeaveGroupRequest:
+		x.emit(Left, Event{Group: req.Group})
 	case *kmsg.JoinGroupRequest:
+		x.join(req)
 		note(kmsg.Heartbeat, req.Group, &req.MemberID, false)
 		onResponse(x, func(r *kmsg.JoinGroupResponse) { note(kmsg.Heartbeat, req.Group, &r.MemberID, false) })
 	case *kmsg.SyncGroupRequest:
@@ -58,12 +61,13 @@ func (x *exchange) membership(body kmsg.Request) {
 	case *kmsg.HeartbeatRequest:
 		onResponse(x, func(r *kmsg.HeartbeatResponse) { note(kmsg.Heartbeat, req.Group, &req.MemberID, r.ErrorCode == 0) })
 	case *kmsg.ConsumerGroupHeartbeatRequest:
-		x.subscribe(req.SubscribedTopicNames)
+		x.subscribe(req.Group, req.MemberEpoch, req.SubscribedTopicNames)
 		onResponse(x, func(r *kmsg.ConsumerGroupHeartbeatResponse) {
+			x.assigned(req.Group, r.Assignment)
 			note(kmsg.ConsumerGroupHeartbeat, req.Group, r.MemberID, r.ErrorCode == 0)
 		})
 	case *kmsg.ShareGroupHeartbeatRequest:
-		x.subscribe(req.SubscribedTopicNames)
+		x.subscribe(req.GroupID, req.MemberEpoch, req.SubscribedTopicNames)
 		onResponse(x, func(r *kmsg.ShareGroupHeartbeatResponse) {
 			note(kmsg.ShareGroupHeartbeat, req.GroupID, &req.MemberID, r.ErrorCode == 0)
 		})

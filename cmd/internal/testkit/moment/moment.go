@@ -37,6 +37,8 @@ const (
 	Positioned Step = "positioned"
 	// Confirmed means that a coordinator has accepted a request of a group's member.
 	Confirmed Step = "confirmed"
+	// Subscribed means that a member of a Group subscribes to a topic, and Left that a member leaves.
+	Subscribed, Left Step = "subscribed", "left"
 	// TopicMissing means that a client has asked for a topic that does not exist.
 	TopicMissing Step = "topic-missing"
 )
@@ -52,6 +54,7 @@ type Event struct {
 	Step      Step
 	Owner     Owner
 	ClientID  string
+	Group     string // of Subscribed and Left
 	Topic     string
 	Partition int32
 	// The step concerns the offsets from From up to, but not including, To. Both are zero if the records have no offsets yet.

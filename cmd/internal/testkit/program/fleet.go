@@ -250,8 +250,13 @@ func (f *fleet) note(l *launch, e moment.Event) {
 	if e.Step == moment.TopicMissing && !f.begun {
 		f.missing[e.Topic] = true
 	}
-	if e.Step == moment.Committing {
+	switch e.Step {
+	case moment.Committing:
 		f.inspect(l)
+	case moment.Subscribed:
+		f.audit.NoteSubscription(e.Group, e.Topic)
+	case moment.Left:
+		f.audit.NoteLeave(e.Group)
 	}
 }
 

@@ -63,6 +63,8 @@ type Config struct {
 	Instances int
 	// Input feeds the program. If it is set, the program is a service, which must not exit.
 	Input func() (Process, error)
+	// CheckInput, unless it is nil, is called when the input has ended. Its error ends the run, and becomes Result.Failure.
+	CheckInput func() error
 	// MayHide is set if Owns may not know a program's connections, as when the command starts a container.
 	MayHide bool
 	// Inspect, unless it is nil, is called once: at the program's first commit, before its first fault, or at the end of
@@ -95,6 +97,8 @@ type Config struct {
 	Wait time.Duration
 	// WaitChosen is set if the user has chosen Wait, and so asks for all of it where a shorter time is only a guess.
 	WaitChosen bool
+	// Settle, unless it is zero, is how long outputs must be quiet before they count as complete.
+	Settle time.Duration
 	// Stateless, unless it is nil, reports whether a process has no file or database in which a record could wait, as in an
 	// outbox. The run then ends before Wait if the service has passed over the records that its output lacks.
 	Stateless func(Process) bool
@@ -138,6 +142,8 @@ type Result struct {
 	Ended time.Time
 	// Unchecked has lines for the report's list of what was not checked.
 	Unchecked []string
+	// Unfinished has those of the lines which say that the outputs may be incomplete.
+	Unfinished []string
 	// Crashes counts the restarts after the program had failed by itself, as a correct one may after a refused send.
 	Crashes int64
 	// Pause is the longest time for which the program has held a recorded output back.
@@ -171,6 +177,7 @@ func Run(ctx context.Context, cluster *testcluster.Cluster, cfg Config) (result 
 		s.fleet.begin()
 		result.Failure = s.supervise(ctx)
 		result.Ended = time.Now()
+		s.noteUnfinished(&result, false)
 	} else {
 		result = (&service{supervisor: s}).run(ctx)
 	}
@@ -184,8 +191,22 @@ func Run(ctx context.Context, cluster *testcluster.Cluster, cfg Config) (result 
 		err = errors.Join(err, fmt.Errorf("the test has no verdict: it aborted the transaction %q of a dead process because that blocked the program, "+
 			"and the program then tried to commit it; raise --wait, or let the program commit before it reads", id))
 	}
+	result.Unchecked = slices.Clone(result.Unfinished)
 	s.complete(&result)
 	return result, err
+}
+
+// noteUnfinished lists what the program has left in the topics to which it subscribes. If the run must be complete, records that
+// the program has passed to itself and never read are a failure.
+func (s *supervisor) noteUnfinished(r *Result, mustBeComplete bool) {
+	defer s.chaos.Suspend()()
+	for _, u := range s.cluster.Audit().Unfinished() {
+		if u.Pending && mustBeComplete && r.Failure == nil {
+			r.Failure = fmt.Errorf("its outputs are incomplete: %v; if the program only needs more time, raise --wait, "+
+				"and if it has not noticed the new topic, create that first with --apply", u)
+		}
+		r.Unfinished = append(r.Unfinished, fmt.Sprintf("the outputs of unfinished records: %v; if it only needs more time, raise --wait", u))
+	}
 }
 
 // complete adds the faults to a result, and fails a run that has tested nothing.

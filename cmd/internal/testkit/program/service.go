@@ -29,6 +29,7 @@ type service struct {
 	// stateful is set once any instance was seen with state of its own.
 	stateful    bool
 	inspectedAt time.Time
+	explained   bool // the wait for quiet outputs
 }
 
 func (s *service) run(ctx context.Context) Result {
@@ -87,6 +88,10 @@ func (s *service) drive(ctx context.Context) error {
 		s.fleet.inspectAny()
 	}
 	s.conclude(last)
+	if !last.Broken {
+		// A program that keeps writing to itself, as with a heartbeat, always has a few records under way.
+		s.noteUnfinished(&s.result, len(s.Recorded) > 0 && last.OtherUncommitted > 0 && last.Idle > s.Wait/2)
+	}
 	s.result.Ended = time.Now()
 	s.cluster.AwaitClients(s.result.Ended)
 	return nil
@@ -142,12 +147,16 @@ func (s *service) feed(ctx context.Context) error {
 	}
 	s.fleet.locked(func() { s.fleet.inputEnded = true })
 	s.chaos.Printf("the input has ended")
-	return nil
+	if s.CheckInput == nil {
+		return nil
+	}
+	defer s.chaos.Suspend()()
+	return s.CheckInput()
 }
 
 // watch observes the service until a decision of a new judge ends the wait, and returns the last observation.
 func (s *service) watch(ctx context.Context, over func(*judge, observation) bool) observation {
-	j := &judge{wait: s.Wait, aimed: s.aimed(), pause: s.Pause}
+	j := &judge{wait: max(s.Wait, s.Settle), aimed: s.aimed(), pause: s.Pause}
 	began := time.Now()
 	if deadline, limited := ctx.Deadline(); limited && s.Checked {
 		j.settleBy = deadline.Add(-shutdownReserve) // the wait is a precaution, and must not fail a seed by itself
@@ -155,10 +164,19 @@ func (s *service) watch(ctx context.Context, over func(*judge, observation) bool
 
 	for {
 		o := s.observe(began)
+		s.explainQuiet(o)
 		// An observation reads logs, and may take at most a fifth of the time.
 		if over(j, o) || !backoff.Sleep(ctx, max(progressPoll, 4*time.Since(o.now))) {
 			return o
 		}
+	}
+}
+
+// explainQuiet says once why a run without faults goes on although nothing happens.
+func (s *service) explainQuiet(o observation) {
+	if len(s.Recorded) > 0 && !s.explained && o.caughtUp() && o.Idle > hintDelay && o.quietPeriod > longQuiet {
+		s.explained = true
+		s.chaos.Printf("the program may still hold outputs back; wait until they have been quiet for %v (--settle)", o.quietPeriod.Round(time.Second))
 	}
 }
 
@@ -220,7 +238,7 @@ func (s *service) conclude(o observation) {
 		}
 		s.chaos.Printf("%v, and the program makes no progress; if it only needs more time, set --wait", o.Backlog)
 	case o.Uncommitted == 0 && !o.settled(time.Time{}):
-		s.result.Unchecked = append(s.result.Unchecked, "whether the program has finished: its outputs had not settled when it was stopped; "+
+		s.result.Unfinished = append(s.result.Unfinished, "whether the program has finished: its outputs had not settled when it was stopped; "+
 			"if it only needs more time, raise --wait and --timeout")
 	case o.Uncommitted == 0:
 	case s.Checked && s.cluster.Audit().Evidence().FetchedAll():
@@ -232,7 +250,7 @@ func (s *service) conclude(o observation) {
 	case o.inputLeft > 0 && len(s.Expectations)+len(s.References)+len(s.Recorded) == 0:
 		s.result.Failure = fmt.Errorf("the program has not caught up: %s", s.describeLag(o))
 	default:
-		s.result.Unchecked = append(s.result.Unchecked, "whether the program has finished: "+s.describeLag(o))
+		s.result.Unfinished = append(s.result.Unfinished, "whether the program has finished: "+s.describeLag(o))
 	}
 }
 

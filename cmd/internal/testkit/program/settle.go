@@ -32,16 +32,38 @@ type rhythm struct {
 	// prompted is the last time at which the service got work or wrote an output.
 	prompted, wroteAt time.Time
 	longestPause      time.Duration
-	writesOthers      bool // than the recorded topics
+	// others names the topics beside the recorded ones that the service writes. It reads one of them if loops is set.
+	others []string
+	loops  bool
+	// inputs counts the records fetched from the remaining topics, and outputs those sent to the recorded ones.
+	inputs, outputs int64
+}
+
+// count follows the records of a run without faults. It takes a send's request, because a fetch may overtake the response.
+func (r *rhythm) count(e moment.Event) {
+	own := slices.Contains(r.others, e.Topic)
+	switch {
+	case e.Step == moment.Fetched && own:
+		r.loops = true
+	case e.Step == moment.Fetched:
+		r.inputs += e.To - e.From
+	case e.Step != moment.Sending:
+	case slices.Contains(r.recorded, e.Topic):
+		r.outputs += e.Records
+	case !own:
+		r.others = append(r.others, e.Topic)
+	}
 }
 
 func (r *rhythm) note(e moment.Event, begun bool, now time.Time) {
+	if len(r.recorded) > 0 {
+		r.count(e)
+	}
 	switch {
 	case e.Step == moment.Fetched:
 		r.prompted = now
 	case e.Step != moment.Stored:
 	case len(r.recorded) > 0 && !slices.Contains(r.recorded, e.Topic):
-		r.writesOthers = true
 	case len(r.recorded) == 0 && !begun:
 		r.idleSends[e.Topic]++
 	case len(r.recorded) == 0 && (slices.Contains(r.expected, e.Topic) || r.idleSends[e.Topic] > 1):
@@ -53,18 +75,27 @@ func (r *rhythm) note(e moment.Event, begun bool, now time.Time) {
 }
 
 // quietPeriod returns how long the outputs must be quiet. A service is stateless if it has committed all of its input, and
-// has no file or database.
+// has no file or database. A run without faults has plainly finished if such a service has also written as many records as
+// it has read. With fewer, the service may be a filter, or may hold the rest in its memory.
 func (r rhythm) quietPeriod(cfg Config, stateless bool) time.Duration {
 	recording := len(r.recorded) > 0
+	fewer := r.outputs < r.inputs
+	least := longQuiet
 	switch {
 	case !recording && (!cfg.Checked || r.wroteAt.IsZero()):
 		return 0
-	case recording && (cfg.WaitChosen || r.wroteAt.IsZero()):
+	case r.wroteAt.IsZero():
+		return max(cfg.Wait, cfg.Settle)
+	case cfg.Settle > 0:
+		return cfg.Settle
+	case fewer && r.loops, cfg.WaitChosen && !stateless:
 		return cfg.Wait
-	case stateless && !r.writesOthers:
-		return min(max(shortQuiet, pauseFactor*r.longestPause), cfg.Wait)
-	case cfg.WaitChosen:
+	case fewer && cfg.WaitChosen && len(r.others) > 0: // another topic may hold the service's state
 		return cfg.Wait
+	case fewer && cfg.WaitChosen:
+		least = DefaultWait
+	case stateless && len(r.others) == 0:
+		least = shortQuiet
 	}
-	return min(max(longQuiet, pauseFactor*r.longestPause), cfg.Wait)
+	return min(max(least, pauseFactor*r.longestPause), cfg.Wait)
 }

@@ -73,3 +73,35 @@ func TestTheWaitForQuietOutputsEndsBeforeTheTimeout(t *testing.T) {
 		t.Errorf("the service is stopped after %d s, want 40 s", got)
 	}
 }
+
+func TestALongerWaitSlowsOnlyAServiceThatMayHoldOutputsBack(t *testing.T) {
+	usual := Config{Wait: DefaultWait}
+	patient := Config{Wait: 3 * time.Minute, WaitChosen: true}
+	for name, c := range map[string]struct {
+		cfg               Config
+		outputs           int64 // for 200 inputs
+		retries, stateful bool
+		want              time.Duration
+	}{
+		"a copy":            {cfg: patient, outputs: 200, want: shortQuiet},
+		"a filter":          {cfg: patient, outputs: 180, want: DefaultWait},
+		"an outbox":         {cfg: patient, outputs: 200, stateful: true, want: patient.Wait},
+		"finished retries":  {cfg: patient, outputs: 200, retries: true, want: longQuiet},
+		"retries in memory": {cfg: usual, outputs: 180, retries: true, want: DefaultWait},
+		"a chosen period":   {cfg: Config{Wait: time.Hour, WaitChosen: true, Settle: time.Second}, outputs: 180, stateful: true, want: time.Second},
+	} {
+		events := []moment.Event{
+			{Step: moment.Fetched, Topic: "in", To: 200}, {Step: moment.Sending, Topic: "out", Records: c.outputs}, {Step: moment.Stored, Topic: "out"},
+		}
+		if c.retries {
+			events = append(events, moment.Event{Step: moment.Sending, Topic: "retry"}, moment.Event{Step: moment.Fetched, Topic: "retry", To: 20})
+		}
+		r := rhythm{recorded: []string{"out"}}
+		for _, e := range events {
+			r.note(e, true, time.Unix(1, 0))
+		}
+		if got := r.quietPeriod(c.cfg, !c.stateful); got != c.want {
+			t.Errorf("%s must be quiet for %v, want %v", name, got, c.want)
+		}
+	}
+}

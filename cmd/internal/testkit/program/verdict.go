@@ -134,7 +134,7 @@ func (j *judge) certain(o observation) bool {
 	}
 	held := min(pauseFactor*j.pause, j.wait) // so long, the service may still write a wrong or a missing output
 
-	patience := max(settleTimeout, 2*j.wait)
+	patience := max(settleTimeout, 2*j.wait, 2*o.quietPeriod)
 	if !j.settleBy.IsZero() && o.now.After(j.settleBy) {
 		o.quietPeriod = 0
 	}

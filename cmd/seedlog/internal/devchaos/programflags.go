@@ -41,6 +41,8 @@ func (f *programFlags) register(c *cobra.Command) {
 	c.Flags().BoolVar(&f.Restart, "restart-program", false, "start COMMAND again if it fails after it has connected, as a supervisor does")
 	c.Flags().StringVar(&f.input, "input", "", "a shell `command` that feeds COMMAND, which is then a service that does not exit")
 	c.Flags().DurationVar(&f.Wait, "wait", program.DefaultWait, "with --input, how long the service may make no progress after the faults")
+	c.Flags().DurationVar(&f.Settle, "settle", 0,
+		"how long the service's outputs must be quiet before a run without faults ends or --check runs (default: from 3s to --wait)")
 	c.Flags().StringVar(&f.checkCommand, "check", "", "a shell `command` that runs after COMMAND has stopped; the seed fails unless it exits with 0")
 	c.Flags().StringVar(&f.faults, "program-faults", noFaults,
 		fmt.Sprintf("faults of COMMAND itself: all, none, or comma-separated `kinds` from %v", faultplan.Kinds()))
@@ -69,7 +71,7 @@ func (f *programFlags) check(c *cobra.Command, seed int) error {
 	case len(f.command) == 0:
 		return refuseFlags(c, "needs --chaos and a command after --",
 			"seeds", "kill-program", "timeout", "restart-program", "input", "wait", "junit", "check", "program-faults", "instances", "parallel",
-			"expect-same", "ignore-field", "input-topic", "verbose")
+			"expect-same", "ignore-field", "input-topic", "verbose", "settle", "reference", "save-reference")
 	case f.Kills < 0:
 		return cli.Usagef("--kill-program must not be negative")
 	case f.Timeout <= 0 || f.Wait <= 0:
@@ -80,6 +82,8 @@ func (f *programFlags) check(c *cobra.Command, seed int) error {
 		return cli.Usagef("--check is empty")
 	case c.Flags().Changed("wait") && f.input == "":
 		return cli.Usagef("--wait needs --input")
+	case c.Flags().Changed("settle") && (f.Settle <= 0 || f.input == ""):
+		return cli.Usagef("--settle must be positive, and needs --input")
 	case len(f.InputTopics) > 0 && f.input == "":
 		return cli.Usagef("--input-topic needs --input")
 	}
@@ -94,7 +98,10 @@ func (f *programFlags) check(c *cobra.Command, seed int) error {
 	// Many services exit with 1 on SIGTERM. Only a run that asks for the program's own faults or for a check judges that.
 	f.AnyShutdownCode = !f.test && !f.Checked && f.faults == noFaults
 	f.WaitChosen = c.Flags().Changed("wait")
-	return cmp.Or(f.same.parse(), f.checkFaults(), f.checkParallel(c), f.checkSeeds(c))
+	if err := f.same.parse(); err != nil {
+		return err
+	}
+	return cmp.Or(f.checkReferenceFile(c), f.checkFaults(), f.checkParallel(c), f.checkSeeds(c))
 }
 
 func (f *programFlags) checkFaults() error {

@@ -15,17 +15,22 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// referenceFlags holds --expect-same and --ignore-field.
+// referenceFlags holds --expect-same and the flags that go with it.
 type referenceFlags struct {
-	texts, ignored []string
-	specs          []reference.Spec
+	texts, ignored   []string
+	specs            []reference.Spec
+	loadFrom, saveTo string
+	// unchecked holds the doubts about the reference, which each seed repeats.
+	unchecked []string
 }
 
 func (f *referenceFlags) register(c *cobra.Command) {
 	c.Flags().StringArrayVar(&f.texts, "expect-same", nil, "expect the same records in the topic `OUT` as in runs without faults; may be repeated;\n"+
-		"in full OUT[@ID][,DEAD-LETTERS...][:at-least-once|:exactly-once|:last-value]")
+		"in full OUT[@ID][,DEAD-LETTERS...][:at-least-once|:exactly-once|:last-value[:by=FIELD,...]]")
 	c.Flags().StringArrayVar(&f.ignored, "ignore-field", nil,
 		"a `field` that --expect-same leaves out: json=PATH, key-json=PATH, key or value; may be repeated")
+	c.Flags().StringVar(&f.saveTo, "save-reference", "", "write the records of the runs without faults to this `file`, as JSON")
+	c.Flags().StringVar(&f.loadFrom, "reference", "", "compare with this `file` of --save-reference, in place of the runs without faults")
 }
 
 func (f *referenceFlags) parse() error {
@@ -54,15 +59,26 @@ func (s *scheduler) recordReferences(ctx context.Context) error {
 	}
 
 	f := &s.flags.program
-	f.Pause = max(runs[0].Pause, runs[1].Pause)
+	unchecked := slices.Concat(runs[0].Unfinished, runs[1].Unfinished)
+	slices.Sort(unchecked)
+	saved := reference.Saved{InputCommand: f.input, Pause: max(runs[0].Pause, runs[1].Pause), Unchecked: slices.Compact(unchecked)}
 	for i, spec := range f.same.specs {
 		ref, err := reference.New(spec, runs[0].recorded[i], runs[1].recorded[i])
 		if err != nil {
 			return err
 		}
-		f.References = append(f.References, ref)
+		saved.References = append(saved.References, ref)
 	}
-	return nil
+	f.useReference(saved)
+	return s.saveReference(saved)
+}
+
+func (f *programFlags) useReference(saved reference.Saved) {
+	f.References = saved.References
+	f.Pause = saved.Pause
+	for _, what := range saved.Unchecked {
+		f.same.unchecked = append(f.same.unchecked, "in the reference runs, "+what)
+	}
 }
 
 // runWithoutFaults starts the second run when the first has ended, or has shown that they can run side by side. In

@@ -90,7 +90,7 @@ func replayLine(args []string, commandWords, seed int) string {
 	var words []string
 	for i := 0; i < dash; i++ {
 		name, _, hasValue := strings.Cut(args[i], "=")
-		if !slices.Contains([]string{"--seed", "--seeds", "--data-dir", "--junit", "--schema-registry"}, name) {
+		if !slices.Contains([]string{"--seed", "--seeds", "--data-dir", "--junit", "--save-reference", "--schema-registry"}, name) {
 			words = append(words, args[i])
 		} else if !hasValue {
 			i++

@@ -180,7 +180,9 @@ func (r *seedRun) shared(g *command.Group) string {
 
 // test runs the command, prints the report and runs the check. Findings count as a failure of the program.
 func (r *seedRun) test(ctx context.Context, cluster *testcluster.Cluster) (err error) {
-	r.Result, err = program.Run(ctx, cluster, r.config())
+	cfg := r.config()
+	cfg.CheckInput = func() error { return r.checkInput(cluster, false) }
+	r.Result, err = program.Run(ctx, cluster, cfg)
 	if err != nil || ctx.Err() != nil {
 		return err
 	}
@@ -192,6 +194,13 @@ func (r *seedRun) test(ctx context.Context, cluster *testcluster.Cluster) (err e
 			r.Failure = r.record(cluster)
 		}
 		return nil
+	}
+
+	if errors.Is(r.Failure, reference.ErrStale) {
+		return r.Failure
+	}
+	if err := r.checkInput(cluster, r.Failure == nil); err != nil {
+		return err
 	}
 
 	r.noteUnchecked()
@@ -220,6 +229,10 @@ func (r *seedRun) test(ctx context.Context, cluster *testcluster.Cluster) (err e
 // has asked for. If the user has asked for nothing, those are all doubts about this run.
 func (r *seedRun) printReport(out io.Writer, cluster *testcluster.Cluster) error {
 	findings, unchecked := makeReport(cluster, r.flags.expectations, r.Ended)
+	if path := r.flags.program.same.loadFrom; path != "" && len(findings) > 0 {
+		note := fmt.Sprintf("whether the service still gives the outputs of %q without faults; if it has changed, save them again", path)
+		r.Unchecked = append(r.Unchecked, note)
+	}
 	if r.flags.program.verbose {
 		return printFindings(out, findings, slices.Concat(unchecked, []string{unsentRecords}, r.Unchecked, r.CrashNotes()))
 	}
@@ -236,6 +249,7 @@ func (r *seedRun) judgesResults() bool {
 
 func (r *seedRun) noteUnchecked() {
 	f := &r.flags.program
+	r.Unchecked = append(r.Unchecked, f.same.unchecked...)
 	ended := "the program ended"
 	remedy := "let it run longer"
 	if f.input != "" {

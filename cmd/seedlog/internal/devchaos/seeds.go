@@ -34,7 +34,7 @@ func (f *Flags) RunProgram(c *cobra.Command, host Host) error {
 		s.width = 1
 		s.probing = true
 	}
-	if len(f.program.same.specs) > 0 {
+	if len(f.program.same.specs) > 0 && f.program.same.loadFrom == "" {
 		began := time.Now()
 		if err := s.recordReferences(ctx); err != nil {
 			return results.failReferences(err, time.Since(began))

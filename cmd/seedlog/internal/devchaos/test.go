@@ -24,6 +24,9 @@ Name its output topic with --expect-same. The service then first runs twice with
 each seed must give the same outputs. For results outside Kafka, use --check. Keep the service's
 files in $SEEDLOG_SCRATCH, which is a new folder for each run.
 
+To review what the runs without faults wrote, use --save-reference. To skip those runs later,
+give that file to --reference.
+
 The seeds run side by side, unless COMMAND is seen to use a port, a server or a file that they
 would share. Topics have three partitions by default. The exit code is 1 if a seed fails.`
 	c.Example = "  seedlog test --input ./place-orders --expect-same invoices -- python service.py\n" +

@@ -1,13 +1,16 @@
 package diagnose
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // Diagnosis is the explanation of one record's fate.
 type Diagnosis struct {
 	// Cause has no details of the record, so records with the same cause have equal texts.
 	Cause   string
 	History string
-	Remedy  string
+	Remedy  string // empty if the cause is Unknown
 }
 
 // Unknown begins the Cause of a record whose history shows none.
@@ -29,7 +32,7 @@ func (h History) conclude(until int, cause, remedy string) Diagnosis {
 }
 
 func (h History) unknown(until int, reason string) Diagnosis {
-	return h.conclude(until, Unknown+": "+reason, "follow this record in the application's own log")
+	return h.conclude(until, Unknown+": "+reason, "")
 }
 
 // Missing explains why no output has the record.
@@ -80,6 +83,8 @@ func (h History) dropped(fetch, commit int) Diagnosis {
 	abortedBeforeCommit := abort != none && (abort < commit || (commit == none && h.next(fetch, Aborted) != none))
 	committedDespiteRefusal := failure != none && failure < commit && h.Events[failure].Permanent
 	switch {
+	case commit != none && h.Forwarded != "":
+		return h.unknown(end, fmt.Sprintf("the application passed the record on to topic %q, and no output followed", h.Forwarded))
 	case commit == none && end != none && h.Events[end].Kind != Exited:
 		return h.unknown(end, "the record was not fetched again after the restart, so the application may be stuck or need more time")
 	case h.NoAcks && commit != none: // no order of sends and commits is safe then
@@ -103,30 +108,22 @@ func (h History) dropped(fetch, commit int) Diagnosis {
 		return h.conclude(rebalance, "the record was committed before its output was written, and a rebalance came in between", h.commitLast(commit))
 	}
 	if h.HasOutput {
-		d := h.unknown(overtaken, "no output reached a broker, so the application swallowed an error, or its handler never finished the record")
-		d.Remedy = h.Producer.Advise(CheckSends) + ifConcurrent
-		return d
+		return h.unknown(overtaken, "no output reached a broker, so the application swallowed an error, or its handler never finished the record")
 	}
-	d := h.unknown(overtaken, "no output reached a broker, so the application may have filtered the record, swallowed an error or given up the send")
-	d.Remedy = ifFiltered + d.Remedy
-	return d
+	const reason = "no output reached a broker, so the application may have filtered the record, swallowed an error or given up the send"
+	return h.unknown(overtaken, reason+ifFiltered)
 }
 
-const (
-	ifFiltered   = "if the record is filtered on purpose, use seedlog test --expect-same; otherwise "
-	ifConcurrent = "; if handlers run concurrently, commit only up to the oldest unfinished record of each partition"
-)
+const ifFiltered = " (to test a filter, use seedlog test --expect-same)"
 
 // passedOver explains a committed record that had no output at the program's end, although later records had theirs.
 func (h History) passedOver(commit, end int) Diagnosis {
-	d := h.interrupted(commit, end)
-	d.Remedy += ifConcurrent
-	if h.HasOutput {
-		d.Cause = "later records overtook this one, a commit passed it before its output was written, and the program ended in between"
-		return d
+	if !h.HasOutput {
+		return h.unknown(end, "later records have their output, so the application filtered this one or was still at work on it when it ended"+ifFiltered)
 	}
-	d.Cause = Unknown + ": later records have their output, so the application filtered this one or was still at work on it when it ended"
-	d.Remedy = ifFiltered + d.Remedy
+	d := h.interrupted(commit, end)
+	d.Cause = "later records overtook this one, a commit passed it before its output was written, and the program ended in between"
+	d.Remedy += "; if handlers run concurrently, commit only up to the oldest unfinished record of each partition"
 	return d
 }
 

@@ -24,6 +24,9 @@ func history(text string) (h History) {
 func expectDiagnoses(t *testing.T, examine func(History) Diagnosis, cases map[string]string) {
 	t.Helper()
 	for text, want := range cases {
+		if d := examine(history(text)); strings.HasPrefix(d.Cause, Unknown) != (d.Remedy == "") {
+			t.Errorf("%q gives %+v, want a remedy if and only if the cause is known", text, d)
+		}
 		if got := fmt.Sprintf("%+v", examine(history(text))); !strings.Contains(got, want) {
 			t.Errorf("%q gives %s, want %q", text, got, want)
 		}
@@ -76,7 +79,8 @@ func TestALossIsBlamedOnWhatTheRunShows(t *testing.T) {
 		{"fetch commit kill", History{HasState: true}, "Remedy:if the output waits in an outbox"},
 		{"fetch overtake commit kill", History{HasOutput: true}, "Cause:later records overtook"},
 		{"fetch overtake commit kill", History{}, "--expect-same"},
-		{"fetch overtake commit", History{HasOutput: true}, "Remedy:check the result"},
+		{"fetch overtake commit", History{HasOutput: true}, "Remedy:}"},
+		{"fetch commit kill", History{Forwarded: "retries"}, `on to topic "retries"`},
 	} {
 		c.facts.Events = history(c.events).Events
 		if got := fmt.Sprintf("%+v", c.facts.Missing()); !strings.Contains(got, c.want) {

@@ -74,6 +74,9 @@ type History struct {
 	HasOutput bool
 	// HasState is set if the application has a file or a database, which may be an outbox.
 	HasState bool
+	// Forwarded names a topic through which the application has passed the record to itself, such as a retry topic. The
+	// commit of the input was then in order.
+	Forwarded string
 }
 
 // none is the index of an event that did not happen.

@@ -6,15 +6,12 @@ import "strings"
 // as a sum or the result of an HTTP request. Correct applications cause the same events, so it names likely causes only.
 type Outline struct {
 	Producer Library
-	// Consumes is set if the application has fetched input, and Refetched if it has fetched some of it twice.
-	Consumes, Refetched bool
-	Restarted           bool
+	// Refetched is set if the application has fetched some of its input twice.
+	Refetched bool
+	Restarted bool
 	// These describe the sends of the output. Retried is set if one without idempotence has had no acknowledgement.
 	Transactional, NoAcks, Refused, Retried bool
 }
-
-const keepState = "store the state atomically with the input's offsets, as in one transaction with a changelog topic, and restore it at every start; " +
-	"or remember which records the state includes, and skip them"
 
 // Lost explains why outputs are missing.
 func (o Outline) Lost() Diagnosis {
@@ -22,25 +19,19 @@ func (o Outline) Lost() Diagnosis {
 		return Diagnosis{Cause: unacknowledged, Remedy: o.Producer.Advise(AcksAll)}
 	}
 
-	var events, remedies []string
+	var events []string
 	if o.Restarted {
 		events = append(events, "the program ended in mid-run")
 	}
-	if o.Consumes {
-		remedies = append(remedies, o.Producer.Advise(CommitLast))
-	} else {
-		remedies = append(remedies, "answer a request, or mark a row of an outbox as sent, only after its record is acknowledged")
-	}
 	if o.Refused {
 		events = append(events, "a send was refused")
-		remedies = append(remedies, o.Producer.Advise(CheckSends))
 	}
 
 	cause := Unknown + ", because these outputs name no input record"
 	if len(events) > 0 {
 		cause += "; " + strings.Join(events, ", and ")
 	}
-	return Diagnosis{Cause: cause, Remedy: strings.Join(remedies, "; and ")}
+	return Diagnosis{Cause: cause}
 }
 
 // Repeated explains why outputs are repeated.
@@ -53,10 +44,7 @@ func (o Outline) Repeated() Diagnosis {
 	case o.Retried:
 		return Diagnosis{Cause: "a send without idempotence may have been retried", Remedy: o.Producer.Advise(Idempotence)}
 	}
-	return Diagnosis{
-		Cause:  Unknown + ": no input record was fetched again, so a caller's retry or an outbox may have repeated the work",
-		Remedy: "expect at least once, because no Kafka transaction covers a request or a database",
-	}
+	return Diagnosis{Cause: Unknown + ": no input record was fetched again, so a caller's retry or an outbox may have repeated the work"}
 }
 
 // Changed explains why outputs have other contents, which usually means that the application's state is wrong.
@@ -65,13 +53,13 @@ func (o Outline) Changed() Diagnosis {
 	case o.NoAcks:
 		return o.Lost()
 	case o.Restarted && o.Refetched:
-		return Diagnosis{Cause: "the program restarted and fetched records again, so its state may count them twice or may have been lost", Remedy: keepState}
+		return Diagnosis{Cause: Unknown + ": the program restarted and fetched records again, so its state may count them twice or may have been lost"}
 	case o.Refetched:
-		return Diagnosis{Cause: "records were fetched again, so the state may count them twice", Remedy: keepState}
+		return Diagnosis{Cause: Unknown + ": records were fetched again, so the state may count them twice"}
 	case o.Restarted:
-		return Diagnosis{Cause: "the program restarted, so it may have lost its state or its last outputs", Remedy: keepState}
+		return Diagnosis{Cause: Unknown + ": the program restarted, so it may have lost its state or its last outputs"}
 	case o.Retried:
-		return Diagnosis{Cause: "a retry without idempotence may have overtaken a later send", Remedy: o.Producer.Advise(Idempotence)}
+		return Diagnosis{Cause: Unknown + ": a retry without idempotence may have overtaken a later send"}
 	}
 	return o.Lost()
 }

@@ -136,7 +136,7 @@ func jsonField(data []byte, path []string) ([]byte, error) {
 	case string:
 		return present([]byte(v))
 	case json.Number:
-		return []byte(plainDecimal(string(v))), nil
+		return []byte(PlainDecimal(string(v))), nil
 	case bool:
 		return strconv.AppendBool(nil, v), nil
 	}
@@ -167,12 +167,12 @@ func child(parent any, name string) any {
 	return nil
 }
 
-// exponentMax bounds the zeros that plainDecimal writes. It covers every float64.
+// exponentMax bounds the zeros that PlainDecimal writes. It covers every float64.
 const exponentMax = 400
 
-// plainDecimal rewrites a JSON number without an exponent and without needless zeros, and loses no digit.
+// PlainDecimal rewrites a JSON number without an exponent and without needless zeros, and loses no digit.
 // Libraries differ in how they write one number: 1000, 1000.0 or 1e3.
-func plainDecimal(number string) string {
+func PlainDecimal(number string) string {
 	unsigned, negative := strings.CutPrefix(strings.ToLower(number), "-")
 	mantissa, exponentText, hasExponent := strings.Cut(unsigned, "e")
 	exponent, err := strconv.Atoi(exponentText)

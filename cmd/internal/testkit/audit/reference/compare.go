@@ -3,6 +3,7 @@ package reference
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // Difference is how the outputs of a run with faults differ from the Reference. For LastValue, a key with another last
@@ -18,11 +19,12 @@ type Difference struct {
 	Diverted int
 
 	reference *Reference
+	outputs   []Record
 }
 
 // Compare compares the committed records of the outputs, which may come in any order.
 func (r *Reference) Compare(outputs []Record) Difference {
-	d := Difference{reference: r}
+	d := Difference{reference: r, outputs: outputs}
 	if r.Guarantee == LastValue {
 		outputs = lastValues(outputs)
 	}
@@ -108,11 +110,11 @@ func (d Difference) Backlog() int {
 	return len(d.Missing)
 }
 
-// WrongKeys counts the keys of the missing and the unexpected records.
+// WrongKeys counts the results of the missing and the unexpected records.
 func (d Difference) WrongKeys() int {
-	keys := map[string]bool{}
+	keys := map[result]bool{}
 	for _, rec := range slices.Concat(d.Missing, d.Unexpected) {
-		keys[rec.Key] = true
+		keys[rec.result()] = true
 	}
 	return len(keys)
 }
@@ -130,22 +132,44 @@ func (d Difference) Change() Change {
 
 // WrongValue describes one key whose last value differs, in a run that does not keep the guarantee LastValue.
 func (d Difference) WrongValue() string {
-	key := slices.Concat(d.Missing, d.Unexpected)[0].Key
+	key := slices.Concat(d.Missing, d.Unexpected)[0].result()
 	valueIn := func(records []Record) string {
-		if i := slices.IndexFunc(records, func(r Record) bool { return r.Key == key }); i >= 0 {
+		if i := slices.IndexFunc(records, func(r Record) bool { return r.result() == key }); i >= 0 {
 			return records[i].Value
 		}
 		return "no value"
 	}
-	return fmt.Sprintf("key %.80s has %.200s instead of %.200s", key, valueIn(d.Unexpected), valueIn(d.Missing))
+	return fmt.Sprintf("%v has %.200s instead of %.200s", key, valueIn(d.Unexpected), valueIn(d.Missing))
 }
 
 // Verified says what a run that keeps the guarantee has shown.
 func (d Difference) Verified() string {
 	r := d.reference
+	compared := []string{"keys and values"}
+	if id := r.Outputs[0].ID; id != "" {
+		compared[0] = "only " + string(id)
+	}
+	if len(r.ignored) > 0 {
+		compared = append(compared, "without "+strings.Join(r.ignoredNames(), " and "))
+	}
 	if r.Guarantee == LastValue {
-		text := fmt.Sprintf("all %d keys of %s have the last value of the reference runs", r.Size(), r.Name())
-		if slices.ContainsFunc(r.records, func(rec Record) bool { return rec.Key == null }) {
+		identity := "key"
+		for _, selector := range r.By {
+			identity += " and " + string(selector)
+		}
+		compared = append(compared, fmt.Sprintf("in %d of %d records, the last for each %s", r.Size(), len(d.outputs), identity))
+	}
+	if inputs := len(count(r.inputs)); len(r.owed) > 0 && len(r.owed) < inputs {
+		compared = append(compared, fmt.Sprintf("in outputs that name %d of the %d input records", len(r.owed), inputs))
+	}
+	return fmt.Sprintf("%s (compared: %s)", d.agreement(), strings.Join(compared, ", "))
+}
+
+func (d Difference) agreement() string {
+	r := d.reference
+	if r.Guarantee == LastValue {
+		text := fmt.Sprintf("all %d %s of %s have the last value of the reference runs", r.Size(), r.Results(), r.Name())
+		if slices.ContainsFunc(r.records, func(rec Record) bool { return rec.Key == null && rec.By == "" }) {
 			text += ", but only the last of the records without a key is compared (give each record a key, or leave out :last-value)"
 		}
 		return text

@@ -19,7 +19,11 @@ const null = "null"
 
 // Content is the part of a record that is compared. A key or a value is a JSON object or array with sorted fields, a
 // quoted string for any other data, or null.
-type Content struct{ Topic, Key, Value string }
+type Content struct {
+	Topic, Key, Value string
+	// By is a JSON object with those fields of Spec.By that the record has. It is empty if Spec.By is.
+	By string
+}
 
 func (c Content) String() string {
 	if c.Key == null {
@@ -45,7 +49,10 @@ func (r Record) follows(other Record) bool {
 
 // Read reduces a record of an input or an output to what is compared. Avro and Protobuf must have been decoded.
 func (s Spec) Read(topic string, partition int32, r *record.Record) Record {
-	c := Content{topic, s.text(r.Key, true), s.text(r.Value, false)}
+	c := Content{Topic: topic, Key: s.text(r.Key, true), Value: s.text(r.Value, false)}
+	if len(s.By) > 0 && topic == s.Outputs[0].Name {
+		c.By = s.identify(r)
+	}
 
 	i := slices.IndexFunc(s.Outputs, func(t expect.Topic) bool { return t.Name == topic && t.ID != "" })
 	if i >= 0 {
@@ -79,15 +86,37 @@ func (s Spec) text(data []byte, isKey bool) string {
 
 	switch d := document.(type) {
 	case map[string]any, []any:
-		var text strings.Builder
-		encoder := json.NewEncoder(&text)
-		encoder.SetEscapeHTML(false)
-		_ = encoder.Encode(d) // what was parsed as JSON can be encoded
-		return strings.TrimSuffix(text.String(), "\n")
+		return encode(withPlainNumbers(d))
 	case string:
 		return strconv.Quote(d)
 	}
 	return strconv.Quote(string(data))
+}
+
+// withPlainNumbers gives equal numbers one spelling, because a formatter may turn 1.50 into 1.5 in a saved reference.
+func withPlainNumbers(document any) any {
+	switch d := document.(type) {
+	case json.Number:
+		return json.Number(expect.PlainDecimal(string(d)))
+	case map[string]any:
+		for name, child := range d {
+			d[name] = withPlainNumbers(child)
+		}
+	case []any:
+		for i, child := range d {
+			d[i] = withPlainNumbers(child)
+		}
+	}
+	return document
+}
+
+// encode returns JSON on one line, with sorted fields.
+func encode(document any) string {
+	var text strings.Builder
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(document) // callers pass only strings, numbers and parsed JSON
+	return strings.TrimSuffix(text.String(), "\n")
 }
 
 // remove deletes the fields at a path. An element of an array becomes null, so that the others keep their indexes.

@@ -24,20 +24,23 @@ type Reference struct {
 	// Written names all topics to which the service writes without faults.
 	Written []string
 
-	// records has each required record as often as it is required. For LastValue, those are the last of each key.
+	// records has each required record as often as it is required. For LastValue, those are the last of each result.
 	records []Record
 	counts  map[Content]int
 	// owed holds the outputs of each input record that is a source.
 	owed map[Content][]Content
+	// inputVaries is set if the two runs had different input records, as with a field for the time.
+	inputVaries bool
 }
 
 // New returns the reference that two runs agree on. The error says how they differ, or that they have no output.
 func New(spec Spec, first, second Run) (*Reference, error) {
 	r := &Reference{Spec: spec, sources: newSources(first.Inputs), Written: first.Written, owed: map[Content][]Content{}}
+	r.inputVaries = !sameInputs(first, second)
 	r.require(first.Outputs)
 	if len(r.records) == 0 && len(second.Outputs) == 0 {
 		return nil, fmt.Errorf("without faults, the service leaves no record in %s; it has written to %.80q. "+
-			"Check the topic's name, and raise --wait if the service needs more time", r.Name(), first.Written)
+			"Check the topic's name, and raise --settle if the service needs more time", r.Name(), first.Written)
 	}
 
 	other := &Reference{Spec: spec}
@@ -63,7 +66,7 @@ func New(spec Spec, first, second Run) (*Reference, error) {
 			r.owed[source] = append(r.owed[source], rec.Content)
 		}
 	}
-	return r, nil
+	return r, r.checkBy()
 }
 
 func (r *Reference) require(outputs []Record) {
@@ -80,22 +83,6 @@ func count(records []Record) map[Content]int {
 		counts[r.Content]++
 	}
 	return counts
-}
-
-// lastValues returns the last record of each key, in the order of the keys. A key that ends with a tombstone has none.
-func lastValues(records []Record) (last []Record) {
-	byKey := map[string]Record{}
-	for _, r := range records {
-		if earlier, known := byKey[r.Key]; !known || r.follows(earlier) {
-			byKey[r.Key] = r
-		}
-	}
-	for _, key := range slices.Sorted(maps.Keys(byKey)) {
-		if byKey[key].Value != null {
-			last = append(last, byKey[key])
-		}
-	}
-	return last
 }
 
 // without returns the records that another run lacks. More copies of a record count only for ExactlyOnce.
@@ -125,7 +112,7 @@ func (r *Reference) disagreement(onlyFirst, onlySecond []Record, first, second R
 	}
 
 	var remedies []string
-	if !maps.Equal(count(first.Inputs), count(second.Inputs)) {
+	if r.inputVaries {
 		remedies = append(remedies, "the input differs too, so let it write the same records in every run")
 	}
 	last := lastValues(first.Outputs)
@@ -140,7 +127,7 @@ func (r *Reference) disagreement(onlyFirst, onlySecond []Record, first, second R
 		remedies = append(remedies, "leave out what depends on the time or on chance, with "+change.Flags())
 	default:
 		remedies = append(remedies, "make the outputs depend on the input alone, begin each run with an empty database, "+
-			"and set --wait if a run was stopped before its last output")
+			"and set --settle if a run was stopped before its last output")
 	}
 	return errors.New(text.String() + ". Fix: " + strings.Join(remedies, "; or "))
 }

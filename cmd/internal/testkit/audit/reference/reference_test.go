@@ -1,6 +1,8 @@
 package reference
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -70,10 +72,19 @@ func (s *story) judge(outputs []Record, passes bool) error {
 		return err
 	}
 
+	// The verdict must be the same with a saved reference.
+	saved, err := Load(Saved{References: []*Reference{r}}.Marshal(), []Spec{s.spec}, "")
+	if err != nil {
+		return err
+	}
+	if saved.References[0].Compare(outputs).Holds() != passes {
+		return errors.New("the saved reference gives the wrong verdict")
+	}
+
 	d := r.Compare(outputs)
 	switch {
 	case d.Holds():
-		s.verdict = d.Verified()
+		s.verdict = d.Verified() + "; " + cmp.Or(d.Doubt(func(r Record) bool { return r.Offset < 2 }), "no doubt")
 	case r.Guarantee == LastValue:
 		s.verdict = d.WrongValue()
 	default:
@@ -105,6 +116,7 @@ func TestAnInvalidSpecIsExplained(t *testing.T) {
 	for text, want := range map[string]string{
 		"in:out": "only output topics", "a,a": "twice", "a@id": "not an ID", "a,b:last-value": "one topic", ":exactly-once": "valid topic",
 		"a at": "not a field", "a header=h": "not compared", "a json=": "empty name", "a key value": "nothing is left", "a:last-value key": "both",
+		"a:by=key": "must follow", "a:last-value:by=start": "cannot identify", "a:last-value:by=json=": "empty name",
 	} {
 		words := strings.Fields(text)
 		if _, err := Parse(words[0], words[1:]); err == nil || !strings.Contains(err.Error(), want) {

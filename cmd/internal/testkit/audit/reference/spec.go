@@ -41,19 +41,33 @@ type Spec struct {
 	Outputs   []expect.Topic
 	Guarantee Guarantee
 
-	ignored []field
+	// By names the fields that identify a result of LastValue together with its key.
+	By []expect.Selector
+
+	identified bool // the user has said what identifies a result
+	ignored    []field
 }
 
-// Parse reads OUT[@ID][,OUT[@ID]...][:GUARANTEE], with the IDs of package expect. The ignored fields have the form
+// Parse reads OUT[@ID][,OUT[@ID]...][:GUARANTEE][:by=ID[,ID...]], with the IDs of package expect. The ignored fields have the form
 // key, value, json=PATH or key-json=PATH, and a * in a PATH stands for any name or index.
 func Parse(text string, ignored []string) (s Spec, err error) {
 	parts := expect.Split(text, ':')
+	if fields, found := strings.CutPrefix(parts[len(parts)-1], "by="); found && len(parts) > 1 {
+		parts = parts[:len(parts)-1]
+		if err := s.parseBy(fields); err != nil {
+			return s, err
+		}
+	}
 	s.Guarantee = AtLeastOnce
 	if len(parts) > 1 {
 		s.Guarantee = Guarantee(strings.Join(parts[1:], ":"))
 	}
 	if !slices.Contains([]Guarantee{AtLeastOnce, ExactlyOnce, LastValue}, s.Guarantee) {
 		return s, fmt.Errorf("name only output topics: %s, %s or %s may follow the colon, but not %q", AtLeastOnce, ExactlyOnce, LastValue, s.Guarantee)
+	}
+
+	if s.identified && s.Guarantee != LastValue {
+		return s, errors.New("by= must follow :last-value")
 	}
 
 	if s.Outputs, err = expect.ParseOutputs(parts[0]); err != nil {
@@ -71,13 +85,38 @@ func Parse(text string, ignored []string) (s Spec, err error) {
 		s.ignored = append(s.ignored, f)
 	}
 	withoutKey, withoutValue := slices.Contains(ignored, "key"), slices.Contains(ignored, "value")
+	unidentified := withoutKey && len(s.By) == 0
 	switch {
 	case withoutKey && withoutValue:
 		return s, errors.New("nothing is left to compare without the key and the value")
-	case s.Guarantee == LastValue && (withoutKey || withoutValue):
+	case s.Guarantee == LastValue && (unidentified || withoutValue):
 		return s, errors.New("last-value needs both the key and the value")
 	}
 	return s, nil
+}
+
+// String returns a text for Parse. It is equal for Specs that compare the same.
+func (s Spec) String() string {
+	var outputs, by []string
+	for _, topic := range s.Outputs {
+		outputs = append(outputs, topic.String())
+	}
+	for _, selector := range s.By {
+		by = append(by, string(selector))
+	}
+	text := strings.Join(outputs, ",") + ":" + string(s.Guarantee)
+	if len(by) > 0 {
+		text += ":by=" + strings.Join(by, ",")
+	}
+	return text
+}
+
+func (s Spec) ignoredNames() (names []string) {
+	for _, f := range s.ignored {
+		names = append(names, f.String())
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // Topics returns the names of the outputs.
