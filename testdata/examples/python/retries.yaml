@@ -1,0 +1,3 @@
+topics:
+  - {name: orders, partitions: 3}
+  - {name: orders.retry, partitions: 3}
