@@ -5,11 +5,11 @@ import (
 	"time"
 
 	"seedlog/clock/task"
-	"seedlog/internal/metrics"
 	"seedlog/node/config"
 	"seedlog/node/event"
 	"seedlog/node/internal/security/audit"
 	"seedlog/node/meta"
+	"seedlog/node/metrics"
 )
 
 // env holds what all components of a node share: the Host, the settings, the metadata and the run state. It

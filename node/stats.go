@@ -7,10 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
-	"seedlog/internal/metrics"
 	"seedlog/net"
 	"seedlog/node/group"
 	"seedlog/node/meta"
+	"seedlog/node/metrics"
 	"seedlog/node/partition"
 	"seedlog/storage"
 )

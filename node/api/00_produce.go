@@ -28,7 +28,6 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/internal/metrics"
 	"seedlog/node/api/internal/wire"
 	"seedlog/node/conn"
 	"seedlog/node/internal/limits/quota"
@@ -36,6 +35,7 @@ import (
 	"seedlog/node/internal/rpc/txnrpc"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
+	"seedlog/node/metrics"
 	"seedlog/node/partition"
 	"seedlog/node/replica"
 	"seedlog/storage"

@@ -23,7 +23,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
-	"seedlog/internal/metrics"
 	"seedlog/node/api/internal/fetchsession"
 	"seedlog/node/conn"
 	"seedlog/node/event"
@@ -32,6 +31,7 @@ import (
 	"seedlog/node/internal/limits/turnstile"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/internal/security/audit"
+	"seedlog/node/metrics"
 )
 
 // Service implements conn.Service for the listeners of one role.

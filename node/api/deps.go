@@ -8,7 +8,6 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk"
-	"seedlog/internal/metrics"
 	"seedlog/node/config"
 	"seedlog/node/coord"
 	"seedlog/node/event"
@@ -26,6 +25,7 @@ import (
 	"seedlog/node/internal/share/sharelag"
 	"seedlog/node/internal/share/sharerpc"
 	"seedlog/node/meta"
+	"seedlog/node/metrics"
 	"seedlog/node/quorum"
 	"seedlog/node/replica"
 )

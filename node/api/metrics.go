@@ -11,9 +11,9 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/internal/metrics"
 	"seedlog/node/internal/share/sharefetch"
 	"seedlog/node/meta"
+	"seedlog/node/metrics"
 	"seedlog/node/replica"
 )
 

@@ -22,7 +22,6 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/internal/metrics"
 	"seedlog/node/config"
 	"seedlog/node/controller"
 	"seedlog/node/event"
@@ -30,6 +29,7 @@ import (
 	"seedlog/node/internal/handover"
 	"seedlog/node/internal/security/audit"
 	"seedlog/node/meta"
+	"seedlog/node/metrics"
 	"seedlog/node/quorum"
 )
 

@@ -10,10 +10,10 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/internal/metrics"
 	"seedlog/net"
 	"seedlog/node/event"
 	"seedlog/node/internal/rpc/identity"
+	"seedlog/node/metrics"
 )
 
 // Errors of Do, which wraps them with the client's name. Do also returns the errors of package net, such as

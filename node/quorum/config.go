@@ -8,11 +8,11 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
-	"seedlog/internal/metrics"
 	"seedlog/net"
 	"seedlog/node/event"
 	"seedlog/node/internal/failure/watchdog"
 	"seedlog/node/meta"
+	"seedlog/node/metrics"
 	"seedlog/node/peer"
 	"seedlog/node/raft"
 	"seedlog/storage"

@@ -2,7 +2,7 @@ package quorum
 
 import (
 	"seedlog/clock"
-	"seedlog/internal/metrics"
+	"seedlog/node/metrics"
 	"seedlog/node/raft"
 )
 

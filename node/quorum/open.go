@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 
 	"seedlog/clock/task"
-	"seedlog/internal/metrics"
 	"seedlog/node/meta"
+	"seedlog/node/metrics"
 	"seedlog/node/raft"
 )
 

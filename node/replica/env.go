@@ -2,11 +2,11 @@ package replica
 
 import (
 	"seedlog/clock/task"
-	"seedlog/internal/metrics"
 	"seedlog/node/config"
 	"seedlog/node/event"
 	"seedlog/node/internal/failure/watchdog"
 	"seedlog/node/meta"
+	"seedlog/node/metrics"
 )
 
 // brokerEnv holds the broker-wide services that partitions and the parts of a Manager share. It has no

@@ -7,8 +7,8 @@ import (
 	"fmt"
 
 	"seedlog/clock/task"
-	"seedlog/internal/metrics"
 	"seedlog/node/internal/failure/stuck"
+	"seedlog/node/metrics"
 	"seedlog/node/partition"
 	"seedlog/storage"
 	"seedlog/storage/destroy"

@@ -3,7 +3,6 @@ package replica
 import (
 	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/internal/metrics"
 	"seedlog/node/config"
 	"seedlog/node/event"
 	"seedlog/node/health"
@@ -11,6 +10,7 @@ import (
 	"seedlog/node/internal/handover"
 	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/meta"
+	"seedlog/node/metrics"
 	"seedlog/storage"
 )
 

@@ -9,11 +9,11 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/internal/metrics"
 	"seedlog/node/config"
 	"seedlog/node/internal/logs/dirmove"
 	"seedlog/node/internal/tiering"
 	"seedlog/node/meta"
+	"seedlog/node/metrics"
 	"seedlog/node/mirror"
 	"seedlog/node/partition"
 	"seedlog/storage"

@@ -3,8 +3,8 @@ package replica
 import (
 	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/internal/metrics"
 	"seedlog/node/config"
+	"seedlog/node/metrics"
 	"seedlog/node/partition"
 )
 

@@ -38,7 +38,7 @@ var waiting = []string{
 	"node/internal/share/sharerpc", "node/internal/share/sharelag", "node/internal/share/sharefetch", "node/internal/share/deadletter",
 	"node/internal/share/pause",
 	"node/internal/bucket", "node/internal/backup/metadata", "node/internal/backup/records", "node/internal/backup/rebuild", "node/restore",
-	"node/internal/failure/stuck", "node/internal/logs/setaside", "internal/metrics",
+	"node/internal/failure/stuck", "node/internal/logs/setaside", "node/metrics",
 }
 
 // In the packages of these three lists, only the imports are checked.
@@ -112,7 +112,7 @@ var importExceptions = map[string]string{
 	"node/sasl github.com/xdg-go/scram":                       "it is given its nonces, and never waits under its lock",
 	"node/internal/security/authn golang.org/x/text/cases":    "tables: Java's case mapping of user names",
 	"node/internal/security/authn golang.org/x/text/language": "names the language of that mapping",
-	"internal/metrics reflect":                                "finds the error codes in all of kmsg's responses; it reads no map or address",
+	"node/metrics reflect":                                    "finds the error codes in all of kmsg's responses; it reads no map or address",
 	"checker/logfile compress/gzip":                           "its own reader: another library than the broker's",
 }
 

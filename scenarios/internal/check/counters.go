@@ -9,9 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/internal/metrics"
 	"seedlog/node"
 	"seedlog/node/control"
+	"seedlog/node/metrics"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/observers/wiretap"
 	"seedlog/sim"

@@ -13,8 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"seedlog/disk/osfs"
-	"seedlog/internal/metrics"
 	"seedlog/node"
+	"seedlog/node/metrics"
 )
 
 const prefix = "seedlog_"

@@ -1,7 +1,7 @@
 package monitor
 
 import (
-	"seedlog/internal/metrics"
+	"seedlog/node/metrics"
 	"seedlog/node/raft"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
-	"seedlog/internal/metrics"
 	"seedlog/node/conn"
+	"seedlog/node/metrics"
 )
 
 // requestMetrics counts requests in sharded counters, which each scrape adds up. With the Prometheus library's

@@ -8,7 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"seedlog/internal/metrics"
+	"seedlog/node/metrics"
 )
 
 // labelMaxBytes is the length above which a label value is shortened. Every topic name fits, but a group ID

@@ -7,8 +7,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"seedlog/internal/metrics"
 	"seedlog/node/meta"
+	"seedlog/node/metrics"
 	"seedlog/node/partition"
 	"seedlog/node/replica"
 )
