@@ -85,11 +85,7 @@ func excuseHidden(ctx context.Context, cl *kgo.Client, open []OpenTxn) error {
 		return nil
 	}
 
-	// Any broker checks the permission, whether or not it is the coordinator.
-	resp, err := (&kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{madeUpID}}).RequestWith(ctx, cli.Bootstrap(cl))
-	if err == nil && len(resp.TransactionStates) == 1 && resp.TransactionStates[0].ErrorCode == kerr.TransactionalIDAuthorizationFailed.Code {
-		err = errors.New("you lack DESCRIBE on all transactional IDs")
-	}
+	err := checkSeesAllIDs(ctx, cl)
 	if err == nil {
 		return nil
 	}
@@ -140,4 +136,36 @@ consumers cannot pass it. --all also shows the transactions that are still in pr
 	s.register(c)
 	c.Flags().BoolVar(&all, "all", false, "show transactions in progress too")
 	return c
+}
+
+// checkSeesAllIDs fails if the user may not describe some transactional IDs. It tries one ID for each ACL, because a DENY, or
+// another user's ACL under allow.everyone.if.no.acl.found, hides single IDs. A user who may not list the ACLs tries only madeUpID.
+func checkSeesAllIDs(ctx context.Context, cl *kgo.Client) error {
+	acls, err := (&kmsg.DescribeACLsRequest{
+		ResourceType: kmsg.ACLResourceTypeTransactionalId, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+	}).RequestWith(ctx, cli.Bootstrap(cl))
+	if err != nil {
+		return err
+	}
+
+	ids := []string{madeUpID}
+	for _, r := range acls.Resources {
+		if r.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed {
+			r.ResourceName += madeUpID
+		}
+		ids = append(ids, r.ResourceName)
+	}
+
+	// Any broker checks the permission, whether or not it is the coordinator.
+	resp, err := (&kmsg.DescribeTransactionsRequest{TransactionalIDs: ids}).RequestWith(ctx, cli.Bootstrap(cl))
+	if err != nil {
+		return err
+	}
+	for _, state := range resp.TransactionStates {
+		if state.ErrorCode == kerr.TransactionalIDAuthorizationFailed.Code {
+			return errors.New("you lack DESCRIBE on all transactional IDs")
+		}
+	}
+	return nil
 }
