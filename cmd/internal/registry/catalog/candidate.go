@@ -63,6 +63,9 @@ func (c *Catalog) newCandidate(subject string, d Definition, normalize bool) (n 
 	messages, indexed := parsed.(schema.Indexed)
 	n.normalize = normalize || (c.EffectiveConfig(subject).normalizes() && (!indexed || !messages.NormalizingMovesMessages()))
 	n.Text = parsed.Stored(n.normalize)
+	if n.Text == "" { // a replay skips a record without a text, so the next schema would get the same ID
+		n.storeErr = cmp.Or[error](n.storeErr, Errorf(InvalidSchema, "Empty schema: it has only comments"))
+	}
 	if n.normalize {
 		n.References = normalizeReferences(d.References)
 		n.own = n.Definition

@@ -36,7 +36,7 @@ func CheckLineEnds(text string) error {
 		text = text[len(token):]
 		if strings.HasPrefix(token, "//") {
 			for shown := range strings.SplitSeq(token, "\r") {
-				if code, _, _ := strings.Cut(shown, "//"); strings.ContainsAny(code, ";{}=") {
+				if code, _, _ := strings.Cut(shown, "//"); looksDeclared(code) {
 					return fmt.Errorf("the comment in line %d hides %.60q, because a carriage return (CR) alone does not end it: "+
 						"save the file with LF or CR LF at the end of every line", line, strings.TrimSpace(code))
 				}
@@ -45,4 +45,10 @@ func CheckLineEnds(text string) error {
 		line += strings.Count(token, "\n")
 	}
 	return nil
+}
+
+// looksDeclared reports whether a line has a declaration, or the label of the field on the next line.
+func looksDeclared(line string) bool {
+	word := strings.TrimSpace(line)
+	return strings.ContainsAny(line, ";{}=") || word == "repeated" || word == "optional" || word == "required"
 }
