@@ -112,8 +112,15 @@ groups:
           summary: "{{ $labels.instance }} is isolated, its disk hangs, or it cannot reach another broker."
           runbook_url: docs/runbooks.md#seedlogpartialfailure
 
+      - alert: SeedlogNodeNearLimit
+        expr: seedlog_stuck_seconds{kind=~"transactional-ids-high|set-aside-fills-disk"} > 60
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reports {{ $labels.kind }}, and still serves normally. `seedlog cluster health` gives a remedy."
+          runbook_url: docs/runbooks.md#seedlognodenearlimit
+
       - alert: SeedlogNodeStuck
-        expr: seedlog_stuck_seconds > 60
+        expr: seedlog_stuck_seconds{kind!~"transactional-ids-high|set-aside-fills-disk"} > 60
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} is stuck in {{ $labels.kind }}. `seedlog cluster health` and node-stuck in its log give the cause and a remedy."

@@ -59,8 +59,8 @@ type Condition struct {
 	Cause      string `json:"cause"`
 	Remedy     string `json:"remedy"`
 	DurationMs int64  `json:"durationMs"`
-	// Refusing is set for a limit at which clients are refused or must wait, as opposed to one that is only near.
-	Refusing bool `json:"refusing,omitempty"`
+	// Near is set for a limit on clients that refuses or delays none yet. Seedlog 0.8.0 never sets it.
+	Near bool `json:"near,omitempty"`
 }
 
 // MaxConditions is the maximum number of conditions in a Report.

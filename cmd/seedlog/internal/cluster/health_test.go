@@ -111,13 +111,13 @@ func TestBriefHealthCountsWhatItLeavesOut(t *testing.T) {
 
 func TestALimitThatIsOnlyNearIsAWarning(t *testing.T) {
 	for condition, failures := range map[health.Condition]int{
-		{Kind: "transactional-ids-high"}:              0,
-		{Kind: "set-aside-fills-disk"}:                0,
-		{Kind: "listener-full"}:                       0,
-		{Kind: "producer-state-full"}:                 0,
-		{Kind: "listener-full", Refusing: true}:       1,
-		{Kind: "producer-state-full", Refusing: true}: 1,
-		{Kind: "dir-offline"}:                         1,
+		{Kind: "transactional-ids-high"}:          0,
+		{Kind: "set-aside-fills-disk"}:            0,
+		{Kind: "listener-full", Near: true}:       0,
+		{Kind: "producer-state-full", Near: true}: 0,
+		{Kind: "listener-full"}:                   1,
+		{Kind: "producer-state-full"}:             1,
+		{Kind: "dir-offline"}:                     1,
 	} {
 		var h Health
 		h.addReports([]health.Report{{Node: 1, Stuck: []health.Condition{condition}}})

@@ -23,13 +23,9 @@ type StuckCondition struct {
 }
 
 // onlyNear reports whether the condition is a limit that affects no client yet. That is a warning: a restart would not
-// end it, so a rolling restart must not wait for it. The command decides this, so that it also holds for older brokers.
+// end it, so a rolling restart must not wait for it. Two kinds never refuse a client, in any release.
 func (c StuckCondition) onlyNear() bool {
-	switch c.Kind {
-	case "listener-full", "producer-state-full", "transactional-ids-high", "set-aside-fills-disk":
-		return !c.Refusing
-	}
-	return false
+	return c.Near || c.Kind == "transactional-ids-high" || c.Kind == "set-aside-fills-disk"
 }
 
 func (c StuckCondition) name() string { return cli.Cell(strings.TrimSpace(c.Kind + " " + c.Subject)) }

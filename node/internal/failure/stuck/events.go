@@ -55,7 +55,7 @@ func describe(e event.Event) (c health.Condition, byClient bool) {
 	remedy := cmp.Or(values["remedy"], ruleFor(e.Name()).remedy, "Look up "+e.Name()+" in docs/events.md and in the node's log.")
 	c = health.Condition{Kind: e.Name(), Subject: clip(strings.Join(subject, ", ")), Cause: clip(cause), Remedy: clip(remedy)}
 	if limit, ok := e.(limitEvent); ok {
-		c.Refusing = limit.Refusing()
+		c.Near = !limit.Refusing()
 	}
 	return c, values["remote"] != ""
 }

@@ -177,7 +177,7 @@ func fullListener(r *harness.Run) {
 			t.Sleep(t.Now().Add(20 * time.Second))
 			stuck := node.Stuck()
 			reported := len(stuck) == 1 && stuck[0].Kind == "listener-full" && strings.Contains(stuck[0].Cause, `client ID "leaky"`)
-			s.Must(reported && !stuck[0].Refusing, checker.NotLate, "at 90%% of the limit the node reports %v", stuck)
+			s.Must(reported && stuck[0].Near, checker.NotLate, "at 90%% of the limit the node reports %v", stuck)
 			s.Must(served("a") && served("b") && !served("c"), checker.TimelyResponses, "the listener does not serve exactly 20 clients")
 			stats, _ := node.Stats()
 			l := stats.Listeners[0]
@@ -185,7 +185,7 @@ func fullListener(r *harness.Run) {
 			s.Must(served("seedlog"), checker.TimelyResponses, "a full listener does not serve the seedlog command")
 			t.Sleep(t.Now().Add(2 * time.Second))
 			stuck = node.Stuck()
-			s.Must(len(stuck) == 1 && stuck[0].Refusing, checker.NotLate, "at the limit the node reports %v", stuck)
+			s.Must(len(stuck) == 1 && !stuck[0].Near, checker.NotLate, "at the limit the node reports %v", stuck)
 			for _, conn := range conns {
 				conn.Close()
 			}
