@@ -401,7 +401,10 @@ func (w *Writer) LeaveGap(t *task.T, g Gap) error {
 
 	marker := record.AppendEndTxnBatch(nil, g.ProducerID, 0, record.EndTxnMarker{Type: record.Abort}, record.NoTimestamp)
 	record.Stamp(marker, w.end(), g.LeaderEpoch)
-	return w.write(t, marker)
+	if err := w.write(t, marker); err != nil {
+		return err
+	}
+	return w.log.Roll(t) // a new record may have an old timestamp too
 }
 
 // Finish sets the log's start offset and high watermark, and syncs the log.
