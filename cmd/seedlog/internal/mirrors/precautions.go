@@ -118,8 +118,8 @@ func (f *promoteFlags) matchedByPatterns(names []string, selected mirror.Respons
 		if !slices.ContainsFunc(selected.Topics, func(t mirror.Topic) bool { return t.Source == p.Source }) {
 			continue
 		}
-		excluded := matching(names, p.Exclude)
-		for _, name := range matching(names, p.Pattern) {
+		excluded := Matching(names, p.Exclude)
+		for _, name := range Matching(names, p.Pattern) {
 			if f.includes(p.Source, name) && !slices.Contains(excluded, name) {
 				matched = append(matched, name)
 			}

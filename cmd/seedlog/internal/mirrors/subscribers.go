@@ -78,7 +78,7 @@ func (s subscribers) findConsumer(ctx context.Context, groups kadm.ListedGroups)
 	for id, g := range described {
 		for _, m := range g.Members {
 			s.add(id, m.SubscribedTopics...)
-			s.add(id, matching(s.topics, cli.Text(m.SubscribedTopicRegex))...)
+			s.add(id, Matching(s.topics, cli.Text(m.SubscribedTopicRegex))...)
 		}
 	}
 	return err
@@ -109,8 +109,8 @@ func (s subscribers) findStreams(ctx context.Context, groups kadm.ListedGroups) 
 	return nil
 }
 
-// matching returns the names that an RE2 expression matches as a whole. An empty or invalid one matches none.
-func matching(names []string, expression string) []string {
+// Matching returns the names that an RE2 expression matches as a whole. An empty or invalid one matches none.
+func Matching(names []string, expression string) []string {
 	re, err := regexp.Compile(expression)
 	if err != nil || expression == "" {
 		return nil

@@ -26,6 +26,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/mirrors"
 )
 
 // firstEpoch returns a leader epoch above all that clients remember. restored is the highest one of the spare node.
@@ -141,7 +142,7 @@ func (t *target) holders(ctx context.Context, group string, topics []string) (me
 	consumers, err := t.admin.DescribeConsumerGroups(ctx, group)
 	for _, m := range consumers[group].Members {
 		byName := slices.ContainsFunc(m.SubscribedTopics, func(topic string) bool { return slices.Contains(topics, topic) })
-		if byName || cli.Text(m.SubscribedTopicRegex) != "" {
+		if byName || len(mirrors.Matching(topics, cli.Text(m.SubscribedTopicRegex))) > 0 {
 			add(m.MemberID, m.InstanceID)
 		}
 	}
