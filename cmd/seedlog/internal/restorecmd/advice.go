@@ -19,7 +19,8 @@ func (f *flags) applicationAdvice(r *restore.Report) (lines string) {
 	} else if !undoesDeletion {
 		lines += "Restart the consumers that will use this cluster. A running one can keep its position, and skip the new records below it.\n" +
 			"Where a group has no restored offset, it follows auto.offset.reset. Give it one with seedlog group seek, or start it before the producers.\n" +
-			"Delete the local state of Kafka Streams applications, because it can hold the results of lost records.\n"
+			"Delete the local state of Kafka Streams applications, because it can hold the results of lost records.\n" +
+			"Let Debezium take a new snapshot, because it does not send lost changes again; see docs/flink-and-debezium.md#debezium-with-postgresql.\n"
 	}
 	lines += f.checkpointAdvice(r)
 	if undoesDeletion {
