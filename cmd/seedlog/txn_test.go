@@ -81,12 +81,19 @@ func TestTxnCommandsFreeTheLastStableOffset(t *testing.T) {
 
 func TestATransactionWithAHiddenIDDoesNotHang(t *testing.T) {
 	t.Parallel()
+	for _, ids := range []string{"*", "payments", "pay --resource-pattern-type prefixed"} {
+		t.Run(ids, func(t *testing.T) { checkHiddenIDs(t, ids) })
+	}
+}
+
+func checkHiddenIDs(t *testing.T, ids string) {
+	t.Parallel()
 	cluster := seedlogtest.Start(t, seedlogtest.Setting("authorizer.class.name", config.StandardAuthorizer),
 		seedlogtest.Setting("allow.everyone.if.no.acl.found", "true"))
 	s := shell{t, cluster.Brokers()[0]}
 	s.expect(0, "", "topic create orders", "")
 	s.openTransaction("orders")
-	s.expect(0, "", "acl add --allow-principal User:shop --transactional-id * --operation all", "")
+	s.expect(0, "", "acl add --allow-principal User:shop --operation all --transactional-id "+ids, "")
 	if out := s.expect(1, "", "txn find-hanging", "DESCRIBE on all transactional IDs"); strings.Contains(out, "orders") {
 		t.Errorf("a transaction in progress is listed as hanging: %s", out)
 	}

@@ -185,6 +185,7 @@ func TestLineEndsOfAProtoFile(t *testing.T) {
 		"CR before more of a comment":     {file, strings.Replace(file, "it's", "it\ris", 1), 1},
 		"CR in a string":                  {crInString, strings.ReplaceAll(crInString, "\n", "\r"), 1},
 		"mixed":                           {file, mixed, 0},
+		"a hidden label":                  {file, strings.Replace(file, "// x = 1;", "// x\r repeated", 1) + "message C {}", 0},
 		"mixed and invalid":               {file, strings.Replace(withCR, "\r", "\n", 3), 0},
 		"mixed and registered before":     {cut, mixed, 1},
 		"registered without its end":      {cut, withCR, 2},
@@ -195,6 +196,15 @@ func TestLineEndsOfAProtoFile(t *testing.T) {
 		v, _, err := catalog.Register("s", Registration{Definition: Definition{Type: schema.Protobuf, Text: c.given}}, false)
 		if v.ID != c.id || (err != nil && !strings.Contains(err.Error(), "carriage return")) {
 			t.Errorf("%s: got the ID %d and %v, want %d", name, v.ID, err, c.id)
+		}
+	}
+}
+
+func TestAProtoFileWithOnlyCommentsGetsNoID(t *testing.T) {
+	for _, text := range []string{"// to do\n", "/* to do */"} {
+		catalog := inherited(true, Definition{Type: schema.Protobuf, Text: `syntax = "proto3"; message A {}`})
+		if v, _, err := catalog.Register("other", Registration{Definition: Definition{Type: schema.Protobuf, Text: text}}, false); err == nil {
+			t.Errorf("%q gets the ID %d, which the next schema would get too", text, v.ID)
 		}
 	}
 }
