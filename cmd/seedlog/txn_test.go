@@ -81,7 +81,7 @@ func TestTxnCommandsFreeTheLastStableOffset(t *testing.T) {
 
 func TestATransactionWithAHiddenIDDoesNotHang(t *testing.T) {
 	t.Parallel()
-	for _, ids := range []string{"*", "payments", "pay --resource-pattern-type prefixed"} {
+	for _, ids := range []string{"*", "orders", "ord --resource-pattern-type prefixed"} {
 		t.Run(ids, func(t *testing.T) { checkHiddenIDs(t, ids) })
 	}
 }
