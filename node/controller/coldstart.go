@@ -91,16 +91,19 @@ func (s *State) endWait(broker int32) []meta.Record {
 // Brokers that stop after the quorum stay in the metadata as leaders and ISR members. The usual election would pass the
 // leadership to a follower that is down too, and forget which replica led last. So if this controller has heard from
 // none of the followers, the whole ISR moves to the ELR. A follower that runs after all is elected at its first heartbeat.
+//
+// The usual elections do apply if a running member of the ELR has ended its wait, because no later heartbeat would elect it.
 func (s *State) dissolveStaleISRs(leader int32, intact func(*meta.Partition) bool) (records []meta.Record) {
 	if !s.mayHaveStoppedCleanly(leader) {
 		return nil
 	}
 	heardFollower := func(b int32) bool { return b != leader && s.sessions[b] != nil && s.sessions[b].heard }
+	endedWait := func(b int32) bool { return s.active(b) && s.sessions[b] != nil && s.sessions[b].established }
 
 	for t := range s.image.Topics() {
 		for id, p := range t.Partitions {
 			stale := p.Leader == leader && len(p.ISR) > 1 && !slices.ContainsFunc(p.ISR, heardFollower)
-			if !stale || !intact(p) || s.uncleanElection(t.Name) {
+			if !stale || !intact(p) || s.uncleanElection(t.Name) || slices.ContainsFunc(p.ELR, endedWait) {
 				continue
 			}
 

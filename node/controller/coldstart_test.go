@@ -106,3 +106,15 @@ func TestAFailoverDoesNotWaitForTheLastLeader(t *testing.T) {
 	w.append(records)
 	w.want("t", "leader=1 isr=[1 3] elr=[] last=[] recovering=0")
 }
+
+func TestAnEligibleReplicaWhoseWaitHasEndedReplacesAStaleISR(t *testing.T) {
+	w := stoppedWorld(t, minISR("3"), 1)
+	w.restartCleanly(1)
+	w.now = w.now.Add(10 * time.Second)
+	w.heartbeat(1, nil)
+	for range 3 {
+		records, _ := w.state.Expire(w.now)
+		w.append(records)
+	}
+	w.wantLeader(1)
+}
