@@ -49,6 +49,7 @@ func CheckLineEnds(text string) error {
 
 // looksDeclared reports whether a line has a declaration, or the label of the field on the next line.
 func looksDeclared(line string) bool {
-	word := strings.TrimSpace(line)
+	code, _, _ := strings.Cut(line, "/*")
+	word := strings.TrimSpace(code)
 	return strings.ContainsAny(line, ";{}=") || word == "repeated" || word == "optional" || word == "required"
 }
