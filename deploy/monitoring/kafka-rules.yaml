@@ -127,6 +127,12 @@ groups:
       # kafka.server:type=socket-server-metrics connection-count
       - record: kafka_server_socket_server_metrics_connection_count
         expr: seedlog_connections + seedlog_connections_over_limit
+      # kafka.server:type=socket-server-metrics failed-authentication-total
+      - record: kafka_server_socket_server_metrics_failed_authentication_total
+        expr: sum without (event) (seedlog_events_total{event="authentication-failed"})
+      # kafka.server:type=socket-server-metrics failed-authentication-rate
+      - record: kafka_server_socket_server_metrics_failed_authentication_rate
+        expr: sum without (event) (rate(seedlog_events_total{event="authentication-failed"}[2m]))
       # kafka.network:type=SocketServer,name=ExpiredConnectionsKilledCount
       - record: kafka_network_socketserver_expiredconnectionskilledcount
         expr: sum without (event) (seedlog_events_total{event="sasl-session-expired"})
@@ -201,6 +207,18 @@ groups:
       # kafka.log:type=Log,name=LogEndOffset
       - record: kafka_log_log_logendoffset
         expr: seedlog_partition_log_end_offset
+      # kafka.log:type=Log,name=RetentionSizeInPercent
+      - record: kafka_log_log_retentionsizeinpercent
+        expr: floor(100 * seedlog_partition_size_bytes / seedlog_partition_retention_bytes)
+      # kafka.log:type=LogManager,name=LogDirectoryOffline
+      - record: kafka_log_logmanager_logdirectoryoffline
+        expr: sum without (dir) (label_replace(seedlog_log_dir_offline, "logDirectory", "$1", "dir", "(.*)")) and on (job, instance) seedlog_node_info{role="broker"}
+      # kafka.log:type=LogManager,name=remainingLogsToRecover
+      - record: kafka_log_logmanager_remaininglogstorecover
+        expr: seedlog_log_dir_logs_to_load
+      # kafka.log:type=LogManager,name=remainingSegmentsToRecover
+      - record: kafka_log_logmanager_remainingsegmentstorecover
+        expr: seedlog_log_dir_segments_to_load
       # kafka.log:type=LogManager,name=OfflineLogDirectoryCount
       - record: kafka_log_logmanager_offlinelogdirectorycount
         expr: sum without (dir) (seedlog_log_dir_offline) and on (job, instance) seedlog_node_info{role="broker"}
@@ -231,6 +249,65 @@ groups:
       # kafka.server:type=broker-metadata-metrics last-applied-record-offset
       - record: kafka_server_brokermetadatametrics_last_applied_record_offset
         expr: seedlog_metadata_offset and on (job, instance) seedlog_node_info{role="broker"}
+
+  - name: seedlog-kafka-groups
+    rules:
+      # kafka.server:type=group-coordinator-metrics group-count
+      - record: kafka_server_group_coordinator_metrics_group_count
+        expr: sum without (type, state) (label_replace(seedlog_groups, "protocol", "$1", "type", "(.*)"))
+      # kafka.server:type=group-coordinator-metrics classic-group-count
+      - record: kafka_server_group_coordinator_metrics_classic_group_count
+        expr: sum without (type) (seedlog_groups{type="classic"})
+      # kafka.server:type=group-coordinator-metrics consumer-group-count
+      - record: kafka_server_group_coordinator_metrics_consumer_group_count
+        expr: sum without (type) (seedlog_groups{type="consumer"})
+      # kafka.server:type=group-coordinator-metrics streams-group-count
+      - record: kafka_server_group_coordinator_metrics_streams_group_count
+        expr: sum without (type) (seedlog_groups{type="streams"})
+      # kafka.server:type=group-coordinator-metrics share-group-count
+      - record: kafka_server_group_coordinator_metrics_share_group_count
+        expr: sum without (type) (seedlog_groups{type="share"})
+      # kafka.coordinator.group:type=GroupMetadataManager,name=NumGroups
+      - record: kafka_coordinator_group_groupmetadatamanager_numgroups
+        expr: sum without (type, state) (seedlog_groups{type="classic"})
+      # kafka.coordinator.group:type=GroupMetadataManager,name=NumGroupsEmpty
+      - record: kafka_coordinator_group_groupmetadatamanager_numgroupsempty
+        expr: sum without (type, state) (seedlog_groups{type="classic", state="Empty"})
+      # kafka.coordinator.group:type=GroupMetadataManager,name=NumGroupsPreparingRebalance
+      - record: kafka_coordinator_group_groupmetadatamanager_numgroupspreparingrebalance
+        expr: sum without (type, state) (seedlog_groups{type="classic", state="PreparingRebalance"})
+      # kafka.coordinator.group:type=GroupMetadataManager,name=NumGroupsCompletingRebalance
+      - record: kafka_coordinator_group_groupmetadatamanager_numgroupscompletingrebalance
+        expr: sum without (type, state) (seedlog_groups{type="classic", state="CompletingRebalance"})
+      # kafka.coordinator.group:type=GroupMetadataManager,name=NumGroupsStable
+      - record: kafka_coordinator_group_groupmetadatamanager_numgroupsstable
+        expr: sum without (type, state) (seedlog_groups{type="classic", state="Stable"})
+      # kafka.coordinator.group:type=GroupMetadataManager,name=NumGroupsDead
+      - record: kafka_coordinator_group_groupmetadatamanager_numgroupsdead
+        expr: sum without (type, state) (seedlog_groups{type="classic", state="Dead"})
+      # kafka.server:type=group-coordinator-metrics group-completed-rebalance-count
+      - record: kafka_server_group_coordinator_metrics_group_completed_rebalance_count
+        expr: sum without (event) (seedlog_events_total{event="group-stable"}) and on (job, instance) seedlog_node_info{role="broker"}
+      # kafka.server:type=group-coordinator-metrics group-completed-rebalance-rate
+      - record: kafka_server_group_coordinator_metrics_group_completed_rebalance_rate
+        expr: sum without (event) (rate(seedlog_events_total{event="group-stable"}[2m])) and on (job, instance) seedlog_node_info{role="broker"}
+      # kafka.server:type=group-coordinator-metrics offset-expiration-count
+      - record: kafka_server_group_coordinator_metrics_offset_expiration_count
+        expr: seedlog_group_expired_offsets_total and on (job, instance) seedlog_node_info{role="broker"}
+      # kafka.server:type=group-coordinator-metrics offset-expiration-rate
+      - record: kafka_server_group_coordinator_metrics_offset_expiration_rate
+        expr: rate(seedlog_group_expired_offsets_total[2m]) and on (job, instance) seedlog_node_info{role="broker"}
+      # kafka.server:type=ShareSessionCache,name=ShareSessionsCount
+      - record: kafka_server_sharesessioncache_sharesessionscount
+        expr: seedlog_share_sessions and on (job, instance) seedlog_node_info{role="broker"}
+      # kafka.server:type=ShareGroupMetrics,name=RecordAcknowledgementsPerSec
+      - record: kafka_server_sharegroupmetrics_recordacknowledgements_total
+        expr: |
+          sum without (outcome) (label_replace(label_replace(label_replace(label_replace(
+            seedlog_share_records_total{outcome=~"accepted|released|rejected|renewed"},
+            "ackType", "Accept", "outcome", "accepted"), "ackType", "Release", "outcome", "released"),
+            "ackType", "Reject", "outcome", "rejected"), "ackType", "Renew", "outcome", "renewed"))
+          and on (job, instance) seedlog_node_info{role="broker"}
 
   # As in Kafka, every controller reports the state of the cluster, and every node its state in the quorum.
   - name: seedlog-kafka-controllers
@@ -362,6 +439,9 @@ groups:
       # kafka_exporter
       - record: kafka_topic_partition_under_replicated_partition
         expr: max by (job, namespace, strimzi_io_cluster, topic, partition) (seedlog_partition_in_sync_replicas < bool seedlog_partition_replicas)
+      # kafka_exporter
+      - record: kafka_topic_partition_leader
+        expr: max by (job, namespace, strimzi_io_cluster, topic, partition) (0 * seedlog_partition_high_watermark + on (job, instance) group_left () seedlog_node_id)
       # kafka_exporter
       - record: kafka_topic_partition_leader_is_preferred
         expr: max by (job, namespace, strimzi_io_cluster, topic, partition) (seedlog_partition_leader_is_preferred)

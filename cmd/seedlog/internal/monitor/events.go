@@ -2,7 +2,6 @@ package monitor
 
 import (
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promauto"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/controller"
@@ -27,6 +26,8 @@ var fieldMetrics = []struct {
 	{"log-scrubbed", "bytes", 1, false, "scrubber_verified_bytes_total", "Bytes verified in complete passes over a log."},
 	{"metadata-snapshot", "bytes", 1, true, "metadata_snapshot_size_bytes", "Size of the last metadata snapshot that this process wrote."},
 	{"group-shard-loaded", "took_ms", 1e-3, false, "group_load_seconds_total", "Time that the group coordinator spent loading its partitions."},
+	{"group-offsets-expired", "offsets", 1, false, "group_expired_offsets_total", "Committed offsets that have expired."},
+	{"share-state-shard-loaded", "took_ms", 1e-3, false, "share_load_seconds_total", "Time that the share coordinator spent loading its partitions."},
 	{"txn-shard-loaded", "took_ms", 1e-3, false, "transaction_load_seconds_total", "Time that the transaction coordinator spent loading its partitions."},
 }
 
@@ -35,15 +36,16 @@ var fieldMetrics = []struct {
 var watchedEvents = []string{
 	"authentication-failed", "authorization-denied", "security-reload-failed", "quota-exceeded",
 	"log-damaged", "log-repaired", "group-rebalanced", "txn-timed-out", "remote-log-gap",
-	"isr-proposal-failed", "sasl-session-expired", "metadata-snapshot-installed", "broker-fenced",
+	"isr-proposal-failed", "sasl-session-expired", "metadata-snapshot-installed", "broker-fenced", "group-stable",
 }
 
-// eventCounter counts events and forwards them to the sink `next`. It uses only constant strings as label
-// values, so the number of series is bounded.
+// eventCounter counts events and forwards them to the sink `next`. It uses only constant strings and log directories
+// as label values, so the number of series is bounded.
 type eventCounter struct {
 	next                                       event.Sink
 	events, elections                          *prometheus.CounterVec
 	shrinks, expands, unclean, commits, aborts prometheus.Counter
+	logsLeft, segmentsLeft                     *prometheus.GaugeVec
 	// fields has the functions that update fieldMetrics, keyed by event name and then by field name.
 	fields map[string]map[string]func(int64)
 }
@@ -60,6 +62,9 @@ func newEventCounter(m *Metrics, next event.Sink) *eventCounter {
 		commits:   transactions.WithLabelValues("commit"),
 		aborts:    transactions.WithLabelValues("abort"),
 		fields:    map[string]map[string]func(int64){},
+
+		logsLeft:     m.gauge("log_dir_logs_to_load", "Logs that the starting node has yet to load or recover.", "dir"),
+		segmentsLeft: m.gauge("log_dir_segments_to_load", "Segments that the starting node has yet to load or recover.", "dir"),
 	}
 	for _, name := range watchedEvents {
 		c.events.WithLabelValues(name)
@@ -70,7 +75,7 @@ func newEventCounter(m *Metrics, next event.Sink) *eventCounter {
 	for _, f := range fieldMetrics {
 		var record func(float64)
 		if f.gauge {
-			record = promauto.With(m.registry).NewGauge(prometheus.GaugeOpts{Name: prefix + f.name, Help: f.help}).Set
+			record = m.gauge(f.name, f.help).WithLabelValues().Set
 		} else {
 			record = m.counter(f.name, f.help).WithLabelValues().Add
 		}
@@ -93,6 +98,12 @@ func (c *eventCounter) Emit(e event.Event) {
 	case controller.LeaderChanged:
 		c.elections.WithLabelValues(e.How).Inc()
 		c.unclean.Add(oneIf(e.How == controller.HowUnclean || e.How == controller.HowLastKnown))
+	case event.Loading:
+		if e.LogsDone == e.Logs {
+			e.SegmentsDone = e.Segments // the load of a corrupt log may end before its last segment
+		}
+		c.logsLeft.WithLabelValues(labelValue(e.Dir)).Set(float64(e.Logs - e.LogsDone))
+		c.segmentsLeft.WithLabelValues(labelValue(e.Dir)).Set(float64(e.Segments - e.SegmentsDone))
 	case txn.StateChanged:
 		c.commits.Add(oneIf(e.State == kmsg.TransactionStateCompleteCommit))
 		c.aborts.Add(oneIf(e.State == kmsg.TransactionStateCompleteAbort))

@@ -62,8 +62,21 @@ type groupCount struct {
 	count  float64
 }
 
+// groupStates lists the states of each type of group. They are exported as 0 while no group has them, as in Kafka.
+var groupStates = map[string][]string{
+	"classic":  {"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead"},
+	"consumer": {"Empty", "Assigning", "Reconciling", "Stable", "Dead"},
+	"streams":  {"Empty", "NotReady", "Assigning", "Reconciling", "Stable", "Dead"},
+	"share":    {"Empty", "Stable", "Dead"},
+}
+
 func readGroups(rt *live.Runtime, n *node.Node) (list []groupCount) {
 	counts := map[[2]string]float64{}
+	for groupType, states := range groupStates {
+		for _, state := range states {
+			counts[[2]string{groupType, state}] = 0
+		}
+	}
 	live.Main(rt, func(t *task.T) {
 		for _, g := range n.Groups(t) {
 			counts[[2]string{g.GroupType, g.GroupState}]++

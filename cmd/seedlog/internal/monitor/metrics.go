@@ -48,6 +48,10 @@ func (m *Metrics) counter(name, help string, labels ...string) *prometheus.Count
 	return promauto.With(m.registry).NewCounterVec(prometheus.CounterOpts{Name: prefix + name, Help: help}, labels)
 }
 
+func (m *Metrics) gauge(name, help string, labels ...string) *prometheus.GaugeVec {
+	return promauto.With(m.registry).NewGaugeVec(prometheus.GaugeOpts{Name: prefix + name, Help: help}, labels)
+}
+
 // SyncDone implements osfs.SyncMeter.
 func (m *Metrics) SyncDone(took time.Duration) { m.syncs.Observe(took) }
 

@@ -42,6 +42,7 @@ func (s scrape) errors(counters *metrics.Errors) {
 	for _, e := range usualRefusals {
 		counts[[2]string{kmsg.Produce.Name(), errorName(e.Code)}] = 0
 	}
+	counts[[2]string{kmsg.Metadata.Name(), kerr.TopicAuthorizationFailed.Message}] = 0 // a producer without any ACL gets no further
 	for _, e := range counters.Read() {
 		counts[[2]string{e.API.Name(), errorName(e.Code)}] += e.Count
 	}

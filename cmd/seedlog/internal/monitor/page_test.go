@@ -21,7 +21,7 @@ const (
 
 var (
 	// A metric's definition is a call with its name, its help and its labels.
-	definitionCall = regexp.MustCompile(`\b(?:describe|describeColumn|single|count|counter)\("(\w+)",\s*"([^"]+)"((?:,\s*"\w+")*)`)
+	definitionCall = regexp.MustCompile(`\b(?:describe|describeColumn|single|count|counter|gauge)\("(\w+)",\s*"([^"]+)"((?:,\s*"\w+")*)`)
 	metricName     = regexp.MustCompile(`\bseedlog_\w+`)
 	histogramPart  = regexp.MustCompile(`_(bucket|sum|count)$`)
 	// A rule in kafka-rules.yaml: the original in its comment, if any, its name and its expression.

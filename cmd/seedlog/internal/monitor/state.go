@@ -11,6 +11,7 @@ import (
 
 	"seedlog/node"
 	"seedlog/node/config"
+	"seedlog/node/event"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
 	"seedlog/storage"
@@ -64,12 +65,14 @@ func (c *stateCollector) collect(s scrape, t table) {
 		s.gauge(nodeInfo, 1, id, "controller")
 		s.controller(&counters.Controller)
 	}
+	s.single("node_id", "The value of node.id.", float64(c.cfg.NodeID))
 	s.errors(&counters.Errors)
 	s.quorum(&counters.Quorum)
 
 	s.single("ready", "1 if /readyz succeeds.", oneIf(c.node.CheckReady() == nil))
 	s.single("in_sync", "1 if /readyz/in-sync succeeds.", oneIf(c.node.CheckInSync() == nil))
-	s.stuck(c.node.Stuck())
+	stuck := c.node.Stuck()
+	s.stuck(stuck)
 	stats, ok := c.node.Stats()
 	if !ok {
 		return
@@ -91,6 +94,7 @@ func (c *stateCollector) collect(s scrape, t table) {
 	s.replicas(replicas, c.maxSeries)
 	if c.cfg.IsBroker {
 		s.assignments(replicas, stats.Metadata, c.cfg.NodeID)
+		s.single("offline_replicas", "Replicas of this broker whose log or directory has failed.", countOffline(replicas, stuck, stats.Metadata, c.cfg.NodeID))
 		s.topics(t, &counters.Topics, stats.Metadata, c.maxSeries)
 		t.partitions(replicas, stats.Metadata, c.maxSeries)
 	}
@@ -101,7 +105,9 @@ func (c *stateCollector) collect(s scrape, t table) {
 
 	// Both reads may wait for the group coordinator, so they overlap.
 	var counting sync.WaitGroup
-	counting.Go(func() { s.groupCounts(c.groups.recent()) })
+	if c.cfg.IsBroker {
+		counting.Go(func() { s.groupCounts(c.groups.recent()) })
+	}
 	s.groups(c.offsets.recent(), replicas, c.maxSeries)
 	counting.Wait()
 	s.shareGroups(c.shareLags.recent(), c.maxSeries)
@@ -168,26 +174,47 @@ func (s scrape) replicas(replicas []*replica.Partition, maxSeries int) {
 	s.single("last_stable_offset_max_lag_records", "The most records that an open transaction holds back in a partition.", unstable)
 }
 
-// assignments compares the replicas of the broker self with the metadata.
-func (s scrape) assignments(replicas []*replica.Partition, image *meta.Image, self int32) {
-	var assigned, usable, atMinISR, reassigning float64
-	for topic := range image.Topics() {
-		for _, state := range topic.Partitions {
-			assigned += oneIf(slices.Contains(state.Replicas, self))
+// countOffline counts the failed replicas of the broker self. A replica without an open log usually waits for its
+// creation, so it counts only if its directory is lost, or if the node is stuck on it.
+func countOffline(replicas []*replica.Partition, stuck []node.StuckCondition, image *meta.Image, self int32) (offline float64) {
+	open := make(map[replica.Key]bool, len(replicas))
+	for _, p := range replicas {
+		open[p.Key()] = true
+		err := p.Log().Err()
+		offline += oneIf(err != nil && !errors.Is(err, storage.ErrClosed))
+	}
+
+	failed := map[string]bool{}
+	for _, c := range stuck {
+		if c.Kind == (event.PartitionFailed{}).Name() {
+			failed[c.Subject] = true
 		}
 	}
+	broker := image.Broker(self)
+	for topic := range image.Topics() {
+		for i, state := range topic.Partitions {
+			if slices.Contains(state.Replicas, self) && !open[replica.Key{Topic: topic.ID, Partition: int32(i)}] {
+				lost := broker != nil && state.DirLost(broker)
+				offline += oneIf(lost || failed["partition "+topic.Name+"-"+strconv.Itoa(i)])
+			}
+		}
+	}
+	return offline
+}
+
+// assignments compares the replicas of the broker self with the metadata.
+func (s scrape) assignments(replicas []*replica.Partition, image *meta.Image, self int32) {
+	var atMinISR, reassigning float64
 	for _, p := range replicas {
 		state := image.Partition(p.Key().Topic, p.Key().Partition)
 		if state == nil || !slices.Contains(state.Replicas, self) {
 			continue
 		}
-		usable += oneIf(p.Log().Err() == nil)
 		if state.Leader == self {
 			atMinISR += oneIf(len(state.ISR) == minISR(p, state))
 			reassigning += oneIf(len(state.AddingReplicas)+len(state.RemovingReplicas) > 0)
 		}
 	}
-	s.single("offline_replicas", "Replicas of this broker whose log has failed, or is not created yet.", assigned-usable)
 	s.single("at_min_isr_partitions", "Led partitions that refuse acks=all if one more replica leaves the ISR.", atMinISR)
 	s.single("reassigning_partitions", "Led partitions with a reassignment in progress.", reassigning)
 }

@@ -44,6 +44,7 @@ var (
 		"Errors of a topic's partitions in Produce, Fetch and ShareFetch, except those of outdated metadata.", "api", "error", "topic")
 
 	partitionSize = describeColumn("partition_size_bytes", "Size of a replica's log segments.", "partition", "topic")
+	sizeLimit     = describeColumn("partition_retention_bytes", "A replica's retention.bytes, if positive and not tiered.", "partition", "topic")
 	segments      = describeColumn("partition_segments", "A replica's local log segments.", "partition", "topic")
 	logStart      = describeColumn("partition_log_start_offset", "A replica's log start offset.", "partition", "topic")
 	logEnd        = describeColumn("partition_log_end_offset", "A replica's log end offset.", "partition", "topic")
@@ -116,6 +117,9 @@ func (t table) partitions(replicas []*replica.Partition, image *meta.Image, maxS
 		t.add(segments, r, float64(len(p.Log().Segments())))
 		t.add(logStart, r, float64(offsets.LogStart))
 		t.add(logEnd, r, float64(offsets.LogEnd))
+		if settings := p.Settings(); settings.RetentionBytes > 0 && !settings.Tiering.Enabled {
+			t.add(sizeLimit, r, float64(settings.RetentionBytes))
+		}
 		if leads {
 			t.add(highWatermark, r, float64(offsets.HighWatermark))
 			t.add(replicaCount, r, float64(len(state.Replicas)-len(state.AddingReplicas)))

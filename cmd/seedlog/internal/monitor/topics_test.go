@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node"
 )
 
 func (n *testNode) client(options ...kgo.Opt) *kgo.Client {
@@ -51,6 +53,26 @@ func TestOnlyExistingTopicsHaveSeries(t *testing.T) {
 	n.must(err)
 	n.awaitAbsence(`topic="`)
 	n.expect("/metrics", 200, "seedlog_in_bytes_total 345")
+}
+
+func TestAReplicaWithoutALogIsOfflineOnlyIfItHasFailed(t *testing.T) {
+	n := newTestNode(t, "node.id", "1")
+	n.start()
+	stats, _ := n.node.Stats()
+	if got := countOffline(nil, nil, stats.Metadata, 1); got != 0 {
+		t.Errorf("%v offline replicas before the log is created, want 0", got)
+	}
+	stuck := []node.StuckCondition{{Kind: "partition-failed", Subject: "partition t-0"}}
+	if got := countOffline(nil, stuck, stats.Metadata, 1); got != 1 {
+		t.Errorf("%v offline replicas after the creation has failed, want 1", got)
+	}
+}
+
+func TestRetentionAndGroupStates(t *testing.T) {
+	n := newTestNode(t, "log.retention.bytes", "1000")
+	n.start("g")
+	n.expect("/metrics", 200, `seedlog_partition_retention_bytes{partition="0",topic="t"} 1000`,
+		`seedlog_groups{state="Empty",type="classic"} 1`, `seedlog_groups{state="Stable",type="classic"} 0`)
 }
 
 func TestAnOpenTransactionShowsBeyondTheLimitOnPartitions(t *testing.T) {

@@ -25,7 +25,7 @@ COMPARED = [
     ("Size|Log(Start|End)Offset|NumLogSegments|(InSync)?ReplicasCount|AtMinIsr|LastStableOffsetLag", {"topic": TOPICS}),
     ("(Leader|Partition|AtMinIsrPartition|ActiveController|ActiveBroker|GlobalTopic|GlobalPartition)Count", {}),
 ]
-CLIENT_ALERTS = 'ALERTS{alertname=~"SeedlogWritesRefused|SeedlogLastStableOffsetStuck"}'
+CLIENT_ALERTS = 'ALERTS{alertname=~"Seedlog(WritesRefused|BatchesTooLarge|ClientsDenied|LastStableOffsetStuck)"}'
 
 Values = dict[tuple[str, ...], float]
 
@@ -122,8 +122,8 @@ def beside_kafka(r: Run) -> None:
         until("commit marker", lambda: "Complete" in nodes[0].cli("txn", "list"))
         attributes = read_mbeans(nodes)
     originals = set(re.findall(r"# (kafka\..*)", KAFKA_RULES.read_text()))
-    # Kafka registers the others only with tiered storage, or at its first flush.
-    unknown = {name for name in originals - {a.original() for a in attributes} if not re.search("BrokerTopicMetrics,name=Remote|LogFlush", name)}
+    # Kafka registers the others only with tiered storage, at its first flush, or during log recovery.
+    unknown = {name for name in originals - {a.original() for a in attributes} if not re.search("BrokerTopicMetrics,name=Remote|LogFlush|ToRecover", name)}
     r.check("Kafka has each MBean that a rule names", lambda: expect(not unknown, unknown))
 
     directory = r.directory / "seedlog"
