@@ -18,6 +18,18 @@ groups:
           / on (job, topic, partition) group_left ()
           (delta(seedlog:partition_high_watermark[10m]) / 600 > 0)
           or seedlog:group_lag_records == 0
+      # The series of an error begins with its first burst, which increase() misses. So the whole value counts if the series
+      # or the process is new. A series that was absent only because Prometheus did not scrape the node is not new.
+      - record: seedlog:topic_errors:increase5m
+        expr: |
+          ((seedlog_topic_errors_total unless seedlog_topic_errors_total offset 5m) and on (job, instance) (up offset 5m == 1))
+          or (seedlog_topic_errors_total and on (job, instance) (time() - process_start_time_seconds < 300))
+          or increase(seedlog_topic_errors_total[5m])
+      - record: seedlog:request_errors:increase5m
+        expr: |
+          ((seedlog_request_errors_total unless seedlog_request_errors_total offset 5m) and on (job, instance) (up offset 5m == 1))
+          or (seedlog_request_errors_total and on (job, instance) (time() - process_start_time_seconds < 300))
+          or increase(seedlog_request_errors_total[5m])
 
       - alert: SeedlogNodeDown
         expr: up{job=~"seedlog.*"} == 0
@@ -326,17 +338,47 @@ groups:
           runbook_url: docs/runbooks.md#seedloggrouplagging
 
       # Retries do not cure these errors. Those that a change of leader can cause are left out.
+      # Java's producer cures MESSAGE_TOO_LARGE by splitting the batch, and then delivers more records than it had refusals.
       - alert: SeedlogWritesRefused
         expr: |
+          sum by (job, topic, error) (rate(seedlog_topic_errors_total{api="Produce", error="MESSAGE_TOO_LARGE"}[5m]))
+            > on (job, topic) group_left () sum by (job, topic) (rate(seedlog_topic_records_in_total[5m]))
+          or
           sum by (job, topic, error) (rate(seedlog_topic_errors_total{
             api="Produce",
-            error=~".*_TOO_LARGE|.*_AUTHORIZATION_FAILED|CORRUPT_MESSAGE|INVALID_(RECORD|TIMESTAMP|REQUIRED_ACKS)|POLICY_VIOLATION|UNSUPPORTED_.*|UNKNOWN_SERVER_ERROR"
+            error=~"RECORD_LIST_TOO_LARGE|.*_AUTHORIZATION_FAILED|CORRUPT_MESSAGE|INVALID_(RECORD|TIMESTAMP|REQUIRED_ACKS)|POLICY_VIOLATION|UNSUPPORTED_.*|UNKNOWN_SERVER_ERROR"
           }[5m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Writes to {{ $labels.topic }} keep failing with {{ $labels.error }}."
           runbook_url: docs/runbooks.md#seedlogwritesrefused
+
+      # The remaining cases of MESSAGE_TOO_LARGE. The metrics do not show whether the producer splits these batches or drops them.
+      - alert: SeedlogBatchesTooLarge
+        expr: |
+          sum by (job, topic, error) (rate(seedlog_topic_errors_total{api="Produce", error="MESSAGE_TOO_LARGE"}[5m])) > 0
+          unless
+          sum by (job, topic, error) (rate(seedlog_topic_errors_total{api="Produce", error="MESSAGE_TOO_LARGE"}[5m]))
+            > on (job, topic) group_left () sum by (job, topic) (rate(seedlog_topic_records_in_total[5m]))
+        for: 10m
+        labels: {severity: info}
+        annotations:
+          summary: "Some batches for {{ $labels.topic }} are too large. Check whether their producer splits or drops them."
+          runbook_url: docs/runbooks.md#seedlogbatchestoolarge
+
+      # A producer without an ACL usually stops at one of these requests, and sends no Produce.
+      # The range is long, because librdkafka may ask for metadata only every five minutes.
+      - alert: SeedlogClientsDenied
+        expr: |
+          sum by (job, api, error) (rate(seedlog_request_errors_total{
+            api=~"Metadata|FindCoordinator|InitProducerID|AddPartitionsToTxn", error=~".*_AUTHORIZATION_FAILED"
+          }[10m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.api }} requests keep failing with {{ $labels.error }}. See authorization-denied in the brokers' logs."
+          runbook_url: docs/runbooks.md#seedlogclientsdenied
 
       # Keep the time above transaction.max.timeout.ms, which is 15 minutes by default.
       - alert: SeedlogLastStableOffsetStuck

@@ -108,6 +108,7 @@ def case(r: Run) -> None:
     """Debian's Prometheus scrapes `seedlog dev --nodes 3` with the rules in `deploy/monitoring`. Every query of the dashboard
     must return data, and killing a node must fire alerts."""
     r.check("promtool accepts the rules", lambda: run([BIN / "promtool", "check", "config", DEPLOY / "prometheus.yaml"]))
+    r.check("the rules pass their unit tests", lambda: run([BIN / "promtool", "test", "rules", HERE / "rules-test.yaml"]))
     port = free_ports(NODES)
     targets = [f"127.0.0.1:{port + i}" for i in range(NODES)]
     intervals = [f"--set=log.{name}.ms=1000" for name in ("cleaner.backoff", "retention.check.interval", "scrub.interval")]
