@@ -1,6 +1,8 @@
 package seedlogtest_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -77,6 +79,14 @@ func TestOutputsAreComparedWithAReference(t *testing.T) {
 			c.audit().NoteWriter("letters", true)
 			c.expectReport(seedlogtest.FindingKind(audit.MissingRecords), "--expect-same invoices,letters")
 		},
+		"an output of another input record": func(c client) {
+			c.expectSame(invoices)
+			c.write(invoices, "a=x", "b=x", "c=x", "d=x")
+			c.expectReport(seedlogtest.FindingKind(audit.DifferentRecords), "lacks 0 of their 3")
+			if text := fmt.Sprint(c.Report()); strings.Contains(text, "--ignore-field") {
+				c.t.Errorf("the report advises hiding the difference: %s", text)
+			}
+		},
 		"a value that is counted twice": func(c client) {
 			c.expectSame(invoices + ":last-value")
 			c.write(invoices, "a=x", "b=x", "d=x")
@@ -89,6 +99,32 @@ func TestOutputsAreComparedWithAReference(t *testing.T) {
 	}, func(c client) {
 		feedFour(c)
 		c.fetchAll()
+	})
+}
+
+func TestOnlyAnOutputThatNamesARecordAnswersIt(t *testing.T) {
+	virtual(t, func(t *testing.T, c client) {
+		spec, err := reference.Parse(invoices, nil)
+		c.must(err)
+		specs := []reference.Spec{spec}
+
+		// The topic in which the client commits serves as the retry topic.
+		c.createTopic("requests", -1)
+		c.audit().NoteWriter("requests", false)
+		c.audit().NoteWriter(topic, true)
+		c.write("requests", "a=1", "b=2")
+		c.feed("b=2")
+		c.askForOffset()
+		c.fetchOne(0)
+		c.commit(1)
+
+		c.write(invoices, "a=x", "a=y")
+		c.expectText(c.audit().Answered(specs), "false")
+		c.expectText(c.audit().UnansweredStages(specs), "passed to itself")
+
+		c.write(invoices, "b=x")
+		c.expectText(c.audit().Answered(specs), "true")
+		c.expectText(c.audit().UnansweredStages(specs), "[]")
 	})
 }
 

@@ -65,6 +65,21 @@ func (a *Audit) stateTopics() map[meta.UUID]bool {
 	return state
 }
 
+// stageTopics returns the sorted names of the topics through which the program passes records to itself.
+func (a *Audit) stageTopics() (names []string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	own := a.ownTopics()
+	state := a.stateTopics()
+	for key := range a.positions {
+		if topic := a.cluster.Image().TopicByID(key.partition.Topic); topic != nil && own[topic.ID] && !state[topic.ID] {
+			names = append(names, topic.Name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 // repeatableTopics returns the topics in which the stated guarantees allow a second copy of a record. Those are the
 // outputs that nothing expects exactly once. They are also the topics through which a program passes records to itself,
 // because its outputs show whether a copy there has done harm.

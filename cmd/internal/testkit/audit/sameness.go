@@ -114,7 +114,9 @@ func (s sameness) reportUnexpected() {
 
 	if change := s.Change(); len(change.Fields) > 0 {
 		problem += fmt.Sprintf("; the reference differs %v", change)
-		d.Cause += "; if the field depends on the time or on the attempt, leave it out with " + change.Flags()
+		if s.reference.SameSource(change.Before, change.After) {
+			d.Cause += "; if the field depends on the time or on the attempt, leave it out with " + change.Flags()
+		}
 	}
 	if len(s.Missing) == 0 {
 		d.Cause += "; if the reference runs were stopped before their last output, set --settle"
@@ -197,18 +199,7 @@ func (s sameness) traceSources(t *task.T, wrong []reference.Record) (v *verdict,
 
 // traceStages finds the input records that the program has passed to itself through a topic.
 func (s sameness) traceStages(t *task.T, v *verdict) {
-	var names []string
-	s.audit.mu.Lock()
-	state := s.audit.stateTopics()
-	for key := range s.audit.positions {
-		if topic := s.image.TopicByID(key.partition.Topic); topic != nil && s.own[topic.ID] && !state[topic.ID] {
-			names = append(names, topic.Name)
-		}
-	}
-	s.audit.mu.Unlock()
-	slices.Sort(names)
-
-	stages := newRecorder(s.reference.Spec, slices.Compact(names))
+	stages := newRecorder(s.reference.Spec, s.audit.stageTopics())
 	_ = stages.update(t, s.report) // the records that could be read are still evidence
 	v.forwarded = map[expect.ID]string{}
 	for _, rec := range stages.records {

@@ -79,7 +79,7 @@ type Config struct {
 	// InputTopics are created and paced like the inputs of the expectations.
 	InputTopics []string
 	// Recorded names the outputs of a run without faults. Such a run ends when they have settled.
-	Recorded []string
+	Recorded []reference.Spec
 	// Trickle hands the input of such a run out in small batches.
 	Trickle bool
 	// Log receives a line for each fault.
@@ -206,6 +206,9 @@ func (s *supervisor) noteUnfinished(r *Result, mustBeComplete bool) {
 				"and if it has not noticed the new topic, create that first with --apply", u)
 		}
 		r.Unfinished = append(r.Unfinished, fmt.Sprintf("the outputs of unfinished records: %v; if it only needs more time, raise --wait", u))
+	}
+	if len(s.Recorded) > 0 {
+		r.Unfinished = append(r.Unfinished, s.cluster.Audit().UnansweredStages(s.Recorded)...)
 	}
 }
 

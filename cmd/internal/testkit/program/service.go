@@ -30,6 +30,9 @@ type service struct {
 	stateful    bool
 	inspectedAt time.Time
 	explained   bool // the wait for quiet outputs
+	// answered is set once each input record is named by an output.
+	answered bool
+	tracedAt time.Time
 }
 
 func (s *service) run(ctx context.Context) Result {
@@ -203,11 +206,20 @@ func (s *service) observe(rejoinedSince time.Time) observation {
 		o.dropped = s.isStateless()
 	}
 
-	o.quietPeriod = state.rhythm.quietPeriod(s.Config, false)
+	o.quietPeriod = state.rhythm.quietPeriod(s.Config, false, s.answered)
 	if o.quietPeriod > 0 && o.Drained && o.resumed {
-		o.quietPeriod = state.rhythm.quietPeriod(s.Config, s.isStateless())
+		o.quietPeriod = state.rhythm.quietPeriod(s.Config, s.isStateless(), s.hasAnswered())
 	}
 	return o
+}
+
+// hasAnswered reads the logs at most once a second, because that is costly.
+func (s *service) hasAnswered() bool {
+	if len(s.Recorded) > 0 && !s.answered && time.Since(s.tracedAt) > time.Second {
+		s.answered = s.cluster.Audit().Answered(s.Recorded)
+		s.tracedAt = time.Now()
+	}
+	return s.answered
 }
 
 // isStateless inspects the processes at most once a second, because that is costly.

@@ -35,29 +35,22 @@ type rhythm struct {
 	// others names the topics beside the recorded ones that the service writes. It reads one of them if loops is set.
 	others []string
 	loops  bool
-	// inputs counts the records fetched from the remaining topics, and outputs those sent to the recorded ones.
-	inputs, outputs int64
 }
 
-// count follows the records of a run without faults. It takes a send's request, because a fetch may overtake the response.
-func (r *rhythm) count(e moment.Event) {
+// noteTopic follows the topics of a run without faults. It takes a send's request, because a fetch may overtake the response.
+func (r *rhythm) noteTopic(e moment.Event) {
 	own := slices.Contains(r.others, e.Topic)
 	switch {
 	case e.Step == moment.Fetched && own:
 		r.loops = true
-	case e.Step == moment.Fetched:
-		r.inputs += e.To - e.From
-	case e.Step != moment.Sending:
-	case slices.Contains(r.recorded, e.Topic):
-		r.outputs += e.Records
-	case !own:
+	case e.Step == moment.Sending && !own && !slices.Contains(r.recorded, e.Topic):
 		r.others = append(r.others, e.Topic)
 	}
 }
 
 func (r *rhythm) note(e moment.Event, begun bool, now time.Time) {
 	if len(r.recorded) > 0 {
-		r.count(e)
+		r.noteTopic(e)
 	}
 	switch {
 	case e.Step == moment.Fetched:
@@ -75,11 +68,10 @@ func (r *rhythm) note(e moment.Event, begun bool, now time.Time) {
 }
 
 // quietPeriod returns how long the outputs must be quiet. A service is stateless if it has committed all of its input, and
-// has no file or database. A run without faults has plainly finished if such a service has also written as many records as
-// it has read. With fewer, the service may be a filter, or may hold the rest in its memory.
-func (r rhythm) quietPeriod(cfg Config, stateless bool) time.Duration {
+// has no file or database. It has answered if each input record is named by an output. Otherwise it may be a filter, or may
+// hold the rest in its memory.
+func (r rhythm) quietPeriod(cfg Config, stateless, answered bool) time.Duration {
 	recording := len(r.recorded) > 0
-	fewer := r.outputs < r.inputs
 	least := longQuiet
 	switch {
 	case !recording && (!cfg.Checked || r.wroteAt.IsZero()):
@@ -88,12 +80,10 @@ func (r rhythm) quietPeriod(cfg Config, stateless bool) time.Duration {
 		return max(cfg.Wait, cfg.Settle)
 	case cfg.Settle > 0:
 		return cfg.Settle
-	case fewer && r.loops, cfg.WaitChosen && !stateless:
+	case cfg.WaitChosen && !stateless:
 		return cfg.Wait
-	case fewer && cfg.WaitChosen && len(r.others) > 0: // another topic may hold the service's state
+	case recording && !answered && (cfg.WaitChosen || r.loops):
 		return cfg.Wait
-	case fewer && cfg.WaitChosen:
-		least = DefaultWait
 	case stateless && len(r.others) == 0:
 		least = shortQuiet
 	}

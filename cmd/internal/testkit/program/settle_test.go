@@ -5,12 +5,17 @@ import (
 	"testing"
 	"time"
 
+	"seedlog/cmd/internal/testkit/audit/reference"
 	"seedlog/cmd/internal/testkit/moment"
 )
 
 // In each history the input has ended, and is consumed, at second 0.
 func TestAServiceHasFinishedWhenItsOutputsHaveSettled(t *testing.T) {
-	check, recording := Config{Checked: true, Wait: time.Minute}, Config{Recorded: []string{"out"}, Wait: time.Minute}
+	out, err := reference.Parse("out", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	check, recording := Config{Checked: true, Wait: time.Minute}, Config{Recorded: []reference.Spec{out}, Wait: time.Minute}
 	patient := Config{Checked: true, Wait: 30 * time.Second, WaitChosen: true}
 	var forever []int64
 	for second := range int64(1000) {
@@ -36,13 +41,13 @@ func TestAServiceHasFinishedWhenItsOutputsHaveSettled(t *testing.T) {
 		"a service that never ceases to send": {cfg: check, writes: forever, want: 180},
 	} {
 		j := judge{wait: c.cfg.Wait}
-		r := rhythm{recorded: c.cfg.Recorded, idleSends: map[string]int{"out": c.idle}, prompted: time.Unix(1, 0)}
+		r := rhythm{recorded: reference.TopicsOf(c.cfg.Recorded), idleSends: map[string]int{"out": c.idle}, prompted: time.Unix(1, 0)}
 		got := secondsUntil(func(second int64, now time.Time) bool {
 			if slices.Contains(c.writes, second) {
 				r.note(moment.Event{Step: moment.Stored, Topic: "out"}, true, now)
 			}
 			state := fleetState{resumed: true, rejoined: true, rhythm: r}
-			return j.certain(observation{fleetState: state, quietPeriod: r.quietPeriod(c.cfg, c.stateless), now: now})
+			return j.certain(observation{fleetState: state, quietPeriod: r.quietPeriod(c.cfg, c.stateless, false), now: now})
 		})
 		if got != c.want {
 			t.Errorf("%s is stopped after %d s, want %d s", name, got, c.want)
@@ -79,19 +84,19 @@ func TestALongerWaitSlowsOnlyAServiceThatMayHoldOutputsBack(t *testing.T) {
 	patient := Config{Wait: 3 * time.Minute, WaitChosen: true}
 	for name, c := range map[string]struct {
 		cfg               Config
-		outputs           int64 // for 200 inputs
+		answered          bool
 		retries, stateful bool
 		want              time.Duration
 	}{
-		"a copy":            {cfg: patient, outputs: 200, want: shortQuiet},
-		"a filter":          {cfg: patient, outputs: 180, want: DefaultWait},
-		"an outbox":         {cfg: patient, outputs: 200, stateful: true, want: patient.Wait},
-		"finished retries":  {cfg: patient, outputs: 200, retries: true, want: longQuiet},
-		"retries in memory": {cfg: usual, outputs: 180, retries: true, want: DefaultWait},
-		"a chosen period":   {cfg: Config{Wait: time.Hour, WaitChosen: true, Settle: time.Second}, outputs: 180, stateful: true, want: time.Second},
+		"a copy":            {cfg: patient, answered: true, want: shortQuiet},
+		"a filter":          {cfg: patient, want: patient.Wait},
+		"an outbox":         {cfg: patient, answered: true, stateful: true, want: patient.Wait},
+		"finished retries":  {cfg: patient, answered: true, retries: true, want: longQuiet},
+		"retries in memory": {cfg: usual, retries: true, want: DefaultWait},
+		"a chosen period":   {cfg: Config{Wait: time.Hour, WaitChosen: true, Settle: time.Second}, stateful: true, want: time.Second},
 	} {
 		events := []moment.Event{
-			{Step: moment.Fetched, Topic: "in", To: 200}, {Step: moment.Sending, Topic: "out", Records: c.outputs}, {Step: moment.Stored, Topic: "out"},
+			{Step: moment.Fetched, Topic: "in", To: 200}, {Step: moment.Sending, Topic: "out"}, {Step: moment.Stored, Topic: "out"},
 		}
 		if c.retries {
 			events = append(events, moment.Event{Step: moment.Sending, Topic: "retry"}, moment.Event{Step: moment.Fetched, Topic: "retry", To: 20})
@@ -100,7 +105,7 @@ func TestALongerWaitSlowsOnlyAServiceThatMayHoldOutputsBack(t *testing.T) {
 		for _, e := range events {
 			r.note(e, true, time.Unix(1, 0))
 		}
-		if got := r.quietPeriod(c.cfg, !c.stateful); got != c.want {
+		if got := r.quietPeriod(c.cfg, !c.stateful, c.answered); got != c.want {
 			t.Errorf("%s must be quiet for %v, want %v", name, got, c.want)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/internal/testkit/audit"
+	"seedlog/cmd/internal/testkit/audit/reference"
 	"seedlog/cmd/internal/testkit/chaos"
 	"seedlog/cmd/internal/testkit/faultplan"
 	"seedlog/cmd/internal/testkit/moment"
@@ -62,7 +63,7 @@ func newSupervisor(cluster *testcluster.Cluster, cfg Config) *supervisor {
 	f := &fleet{Config: cfg, audit: cluster.Audit(), plan: newPlan(cfg, cluster.Audit()), missing: map[string]bool{}}
 	f.recognized = map[string]bool{}
 	f.hits = chaos.Tally{}
-	f.rhythm = rhythm{recorded: cfg.Recorded, expected: cfg.planConfig().Outputs, idleSends: map[string]int{}}
+	f.rhythm = rhythm{recorded: reference.TopicsOf(cfg.Recorded), expected: cfg.planConfig().Outputs, idleSends: map[string]int{}}
 	s := &supervisor{Config: cfg, cluster: cluster, fleet: f, before: cluster.Audit().Traffic(), served: make(chan struct{})}
 	cfg.Chaos.AimAtWeakAcks = cfg.aimed()
 	cfg.Chaos.Calm = len(cfg.Recorded) > 0

@@ -139,9 +139,7 @@ func (r *seedRun) withoutFaults(cfg program.Config) program.Config {
 	cfg.Checked = false
 	cfg.AnyShutdownCode = true
 	cfg.Trickle = r.reference == 2
-	for _, spec := range r.flags.program.same.specs {
-		cfg.Recorded = append(cfg.Recorded, spec.Topics()...)
-	}
+	cfg.Recorded = r.flags.program.same.specs
 
 	// The other expectations would make the run wait for outputs that it does not record. Their inputs must still exist.
 	for _, e := range cfg.Expectations {

@@ -118,7 +118,7 @@ func (d Difference) Doubt(early func(Record) bool) string {
 	for _, last := range lastValues(d.outputs) {
 		all := updates[last.result()]
 		touched = touched || slices.ContainsFunc(all, early)
-		if !r.identified && !isRunningTotal(all) {
+		if !r.identified {
 			hidden = append(hidden, slices.DeleteFunc(all, func(rec Record) bool { return rec == last || !early(rec) })...)
 		}
 	}
@@ -132,27 +132,4 @@ func (d Difference) Doubt(early func(Record) bool) string {
 			"and otherwise %[4]s:last-value:by=key", len(hidden), r.Name(), hidden[0].Content, r.Outputs[0])
 	}
 	return ""
-}
-
-// isRunningTotal reports whether the values have one number, which grows, and differ in nothing else. No field is then left
-// that could name a window.
-func isRunningTotal(updates []Record) bool {
-	var totals []float64
-	others := map[string]string{}
-	for i, rec := range updates {
-		for _, l := range leavesOfText(field{}, rec.Value) {
-			if number, err := strconv.ParseFloat(strings.Trim(l.text, `"`), 64); err == nil {
-				totals = append(totals, number)
-				continue
-			}
-			if i > 0 && others[l.field.String()] != l.text {
-				return false
-			}
-			others[l.field.String()] = l.text
-		}
-		if len(totals) != i+1 {
-			return false
-		}
-	}
-	return slices.IsSorted(totals) && totals[0] < totals[len(totals)-1]
 }

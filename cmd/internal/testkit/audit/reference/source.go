@@ -53,3 +53,22 @@ func (s sources) Source(output Content) (Content, bool) {
 	}
 	return s.inputs[source].Content, true
 }
+
+// Named returns the input records that are the source of any of the outputs.
+func Named(inputs, outputs []Record) map[Content]bool {
+	s := newSources(inputs)
+	named := map[Content]bool{}
+	for _, rec := range outputs {
+		if source, found := s.Source(rec.Content); found {
+			named[source] = true
+		}
+	}
+	return named
+}
+
+// SameSource reports whether two outputs are known to stem from one input record.
+func (s sources) SameSource(a, b Content) bool {
+	first, found := s.Source(a)
+	second, _ := s.Source(b)
+	return found && first == second
+}

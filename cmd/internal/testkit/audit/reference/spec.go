@@ -166,3 +166,11 @@ func (f field) String() string {
 	}
 	return "json=" + strings.Join(names, ".")
 }
+
+// TopicsOf returns the outputs of several specs.
+func TopicsOf(specs []Spec) (topics []string) {
+	for _, s := range specs {
+		topics = append(topics, s.Topics()...)
+	}
+	return topics
+}
