@@ -42,12 +42,12 @@ function scalar(name, value) {
 }
 
 /**
- * Refuses a missing ID, which the protocol takes for all nodes.
- * @param {number} node
+ * Refuses a missing number, which the protocol takes for a default, such as all nodes or partition 0.
+ * @type {(name: string, value: number) => number}
  */
-function oneNode(node) {
-  if (!Number.isInteger(node)) throw wrongType("the node", "a whole number", node);
-  return { node };
+function integer(name, value) {
+  if (!Number.isInteger(value)) throw wrongType(name, "a whole number", value);
+  return value;
 }
 
 /**
@@ -64,4 +64,4 @@ function checkJson(name, value) {
   }
 }
 
-module.exports = { checkJson, entriesOf, named, oneNode, scalar, text, typeOf, wrongType };
+module.exports = { checkJson, entriesOf, integer, named, scalar, text, typeOf, wrongType };

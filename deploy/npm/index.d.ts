@@ -229,7 +229,7 @@ export interface Cluster extends AsyncDisposable {
   stop(outcome?: Outcome): Promise<void>;
   /**
    * Checks as `stop` does, and then removes all faults and expectations for the next test. Topics stay.
-   * Unfinished waits no longer delay other calls. With `failed`, they end with an error.
+   * Unfinished waits no longer delay other calls.
    */
   reset(outcome?: Outcome): Promise<void>;
   /** Sends any command of the fixture protocol, and returns its result. */

@@ -2,7 +2,7 @@
 /** @import * as api from "./index.d.ts" */
 const { AssertionError } = require("node:assert");
 const { fileURLToPath } = require("node:url");
-const { entriesOf, named, oneNode, scalar, text, wrongType } = require("./arguments.js");
+const { entriesOf, integer, named, scalar, text, wrongType } = require("./arguments.js");
 const { FixtureProcess, SeedlogError, binaryPath } = require("./fixture.js");
 const { batchesOf, recordOf } = require("./records.js");
 
@@ -70,8 +70,7 @@ function snakeCase(fields = {}) {
 async function endTest(fixture, outcome) {
   const { failed } = named(outcome);
   if (typeof (failed ?? false) !== "boolean") throw wrongType("failed", "true or false", failed);
-  if (failed) fixture.cancelWaits();
-  else fixture.postponeWaits();
+  fixture.postponeWaits();
 
   try {
     const { passed, text } = await fixture.call("end_test", { failed });
@@ -159,16 +158,17 @@ function clusterOf(fixture, greeting) {
     createTopic: (topic, options) => run("create_topic", { ...named(options), topic }),
     deleteTopic: (topic) => run("delete_topic", { topic }),
     leader: (topic, partition) => findNode("leader", { topic, partition }),
-    moveLeader: (topic, partition, to) => run("move_leader", { topic, partition, to }),
+    moveLeader: async (topic, partition, to) =>
+      run("move_leader", { topic, partition: integer("the partition", partition), to }),
     groupCoordinator: (group) => findNode("group_coordinator", { group }),
     moveGroupCoordinator: (group, to) => run("move_group_coordinator", { group, to }),
     transactionCoordinator: (transactionalId) => findNode("transaction_coordinator", { transactionalId }),
     moveTransactionCoordinator: (transactionalId, to) => run("move_transaction_coordinator", { transactionalId, to }),
     kill: (node) => run("kill", { node }),
     powerOff: (node) => run("power_off", { node }),
-    stopNode: async (node) => run("stop", oneNode(node)),
-    startNode: async (node) => run("start", oneNode(node)),
-    restartNode: async (node) => run("restart", oneNode(node)),
+    stopNode: async (node) => run("stop", { node: integer("the node", node) }),
+    startNode: async (node) => run("start", { node: integer("the node", node) }),
+    restartNode: async (node) => run("restart", { node: integer("the node", node) }),
     pause: (node) => run("pause", { node }),
     resume: (node) => run("resume", { node }),
     isolate: (node) => run("isolate", { node }),

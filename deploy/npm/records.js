@@ -5,13 +5,13 @@ const { entriesOf, typeOf, wrongType } = require("./arguments.js");
 // A request has at most 1 MiB. This leaves room for its other fields.
 const BATCH_MAX_BYTES = 1_000_000;
 
-/** @param {api.Data | undefined} data */
+/** @param {api.Data} data */
 function encode(data) {
-  if (data === null || data === undefined) return null;
+  if (data === null) return null;
   if (typeof data === "string") return Buffer.from(data).toString("base64");
   // Under Jest, a Buffer is no instance of the test's Uint8Array.
-  if (ArrayBuffer.isView(data)) return Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString("base64");
-  throw wrongType("a key, a value or a header", "a string, a Buffer or null", data);
+  if (typeOf(data) !== "Uint8Array") throw wrongType("a key, a value or a header", "a string, a Buffer or null", data);
+  return Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString("base64");
 }
 
 /** @param {string | null} text */
@@ -38,8 +38,8 @@ function fieldsOf(message) {
   if (value === undefined && !omitted) throw new TypeError("a message needs a value, which is null for a tombstone");
   return {
     ...others, // the binary refuses the fields that it does not know
-    key: encode(key),
-    value: encode(value),
+    key: encode(key ?? null),
+    value: encode(value ?? null),
     headers: entriesOf("headers", headers).flatMap(([name, values]) =>
       [values].flat().map((one) => ({ name, value: encode(one) })),
     ),

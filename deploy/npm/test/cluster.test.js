@@ -154,11 +154,10 @@ test("an unfinished wait does not block the next test", async (t) => {
   const abandoned = assert.rejects(cluster.consume("invoices", wait), /cancelled/);
   await cluster.reset();
   assert.match(String(printed.mock.calls[0].arguments), /Cancelled waits.*invoices/s);
+  await cluster.reset({ failed: true });
   await cluster.produce("orders", "a book");
   assert.equal((await concurrent).length, 1);
-  await cluster.reset({ failed: true });
-  await abandoned;
-  await Promise.all([assert.rejects(cluster.waitUntilAssigned("billing"), /cancelled/), cluster.stop()]);
+  await Promise.all([abandoned, assert.rejects(cluster.waitUntilAssigned("billing"), /cancelled/), cluster.stop()]);
 });
 
 test("an argument of a wrong type never becomes other data", () =>
@@ -168,6 +167,8 @@ test("an argument of a wrong type never becomes other data", () =>
     for (const message of [
       new Date(),
       new ArrayBuffer(1),
+      new Float64Array(1),
+      { value: "", headers: { id: undefined } },
       new Set("a"),
       Promise.resolve("a"),
       {},
@@ -179,6 +180,7 @@ test("an argument of a wrong type never becomes other data", () =>
     }
     await assert.rejects(cluster.consume("orders", { count: Number.NaN }), /count .* not NaN/);
     await assert.rejects(cluster.createTopic("other", { settings: new Map() }), /settings .* Map/);
+    await assert.rejects(cluster.moveLeader("orders", undefined, 1), TypeError);
     await assert.rejects(cluster.stopNode(undefined), TypeError);
     assert.deepEqual(await cluster.consume("orders"), []);
 

@@ -156,11 +156,16 @@ def test_an_interrupted_wait_is_cancelled(seedlog_cluster: Cluster, request: pyt
     assert seedlog_cluster.produce("orders", "a book").offset == 0
 
 
-def test_reset_cancels_the_wait_of_another_thread(seedlog_cluster: Cluster) -> None:
-    with ThreadPoolExecutor() as pool:
-        wait = pool.submit(seedlog_cluster.wait_until_assigned, "billing")
+def test_only_stop_cancels_the_wait_of_another_thread() -> None:
+    with ThreadPoolExecutor() as pool, Cluster() as cluster:
+        wait = pool.submit(cluster.wait_until_assigned, "billing", timeout=1)
         while not wait.done():
-            seedlog_cluster.reset()
+            cluster.reset()
+        assert "after 1s" in str(wait.exception())
+
+        wait = pool.submit(cluster.wait_until_assigned, "billing")
+        while not cluster._process._lock.locked():
+            time.sleep(0.01)
     assert "cancelled" in str(wait.exception())
 
 
@@ -178,6 +183,7 @@ def test_an_argument_of_a_wrong_type_never_becomes_other_data(seedlog_cluster: A
         lambda: seedlog_cluster.produce("orders", "a book", headers=[{"name": "id", "value": "42"}]),
         lambda: seedlog_cluster.consume("orders", timeout=True),
         lambda: seedlog_cluster.stop_node(None),
+        lambda: seedlog_cluster.move_leader("orders", None, 1),
     ):
         pytest.raises(TypeError, call)
     assert seedlog_cluster.consume("orders") == []

@@ -68,8 +68,8 @@ def milliseconds(duration: float) -> int:
     return round(seconds(duration) * 1000)
 
 
-def one_node(node: int | None) -> int:
-    """Refuses None, which the protocol takes for all nodes."""
-    if node is None:
-        raise wrong_type("the node", "an int", node)
-    return node
+def required(name: str, number: int | None) -> int:
+    """Refuses None, which the protocol takes for a default, such as all nodes or partition 0."""
+    if number is None:
+        raise wrong_type(name, "an int", number)
+    return number

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Literal, TypedDict
 
-from ._arguments import milliseconds, one_node, pairs, scalar, seconds, string, strings, switch, wrong_type
+from ._arguments import milliseconds, pairs, required, scalar, seconds, string, strings, switch, wrong_type
 from ._process import FixtureProcess, SeedlogError
 from ._records import Data, Headers, Message, Position, Record, batches_of, record_of
 from ._security import Acl, Login, SecurityProtocol, keyword_arguments
@@ -165,6 +165,7 @@ class Cluster:
         }
         flags += [f"--{name}={value}" for name, value in values.items() if value is not None]
 
+        self._stopping = False
         self._process = FixtureProcess(flags, seconds(timeout))
         self._judged = False  # whether the current test has had its verdict
         self._explanation = ""  # the text of a verdict that has passed, in case the test fails later
@@ -195,6 +196,7 @@ class Cluster:
     def stop(self) -> None:
         """Ends the cluster. Raises AssertionError if an expectation does not hold or a node has failed."""
         __tracebackhide__ = True
+        self._stopping = True
         try:
             self._judge()
         finally:
@@ -234,14 +236,16 @@ class Cluster:
         """Explains a failed test, and leaves the verdict to the fixture that owns this cluster."""
         if self._judged:
             return self._explain_failure()
-        return str(self._process.call("diagnostics", {}, ends_test=True)["text"])
+        return str(self._process.call("diagnostics", {}, cancel_others=True)["text"])
 
     def command(self, name: str, /, **fields: Any) -> dict[str, Any]:
         """Sends any command of the fixture protocol, and returns its result."""
         __tracebackhide__ = True
         if name in ("end_test", "report"):
             unchecked.discard(self)
-        result = self._process.call(name, fields, ends_test=name in ("end_test", "reset"))
+        # After a test that has passed, another thread may still need its wait.
+        abandoned = name == "end_test" and (self._stopping or bool(fields.get("failed")))
+        result = self._process.call(name, fields, cancel_others=abandoned)
         if name == "expect":
             unchecked.add(self)
         if name in ("expect", "reset"):
@@ -379,7 +383,7 @@ class Cluster:
 
     def move_leader(self, topic: str, partition: int, to: int) -> None:
         """Makes a node the leader of a partition."""
-        self.command("move_leader", topic=topic, partition=partition, to=to)
+        self.command("move_leader", topic=topic, partition=required("the partition", partition), to=to)
 
     def group_coordinator(self, group: str) -> int:
         """Returns the node that coordinates a group."""
@@ -407,15 +411,15 @@ class Cluster:
 
     def stop_node(self, node: int) -> None:
         """Stops a node cleanly."""
-        self.command("stop", node=one_node(node))
+        self.command("stop", node=required("the node", node))
 
     def start_node(self, node: int) -> None:
         """Starts a stopped or killed node. It waits until the node serves, unless most nodes are still down."""
-        self.command("start", node=one_node(node))
+        self.command("start", node=required("the node", node))
 
     def restart_node(self, node: int) -> None:
         """Stops a node cleanly, and starts it again."""
-        self.command("restart", node=one_node(node))
+        self.command("restart", node=required("the node", node))
 
     def pause(self, node: int) -> None:
         """Freezes a node as SIGSTOP does."""

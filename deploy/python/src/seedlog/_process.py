@@ -51,9 +51,9 @@ class FixtureProcess:
             self.close()
             raise
 
-    def call(self, command: str, fields: dict[str, Any], ends_test: bool = False) -> dict[str, Any]:
+    def call(self, command: str, fields: dict[str, Any], cancel_others: bool = False) -> dict[str, Any]:
         __tracebackhide__ = True
-        with self._turn(ends_test):
+        with self._turn(cancel_others):
             if self._ended:
                 raise SeedlogError(self._ended)
             self._id += 1
@@ -61,9 +61,9 @@ class FixtureProcess:
             return self._exchange(command, request, self._timeout + (fields.get("timeout_ms") or 0) / 1000)
 
     @contextlib.contextmanager
-    def _turn(self, ends_test: bool) -> Iterator[None]:
-        """Waits for the calls of other threads. At the end of a test, it cancels their waits, which are abandoned."""
-        while not self._lock.acquire(timeout=CANCEL_INTERVAL_SECONDS if ends_test else -1):
+    def _turn(self, cancel_others: bool) -> Iterator[None]:
+        """Waits for the calls of other threads. With `cancel_others`, it ends their waits."""
+        while not self._lock.acquire(timeout=CANCEL_INTERVAL_SECONDS if cancel_others else -1):
             self._send(CANCEL)
         try:
             yield

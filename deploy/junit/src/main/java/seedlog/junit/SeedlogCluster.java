@@ -32,6 +32,7 @@ public final class SeedlogCluster implements BeforeAllCallback, BeforeEachCallba
 
   private final List<String> flags = new ArrayList<>();
   private final List<Acl> firstAcls = new ArrayList<>();
+  private final List<String> running = new ArrayList<>(); // the unique IDs of the tests and classes that use the cluster now
   private Duration timeout = Duration.ofMinutes(3);
   private boolean keepRunning;
   private FixtureProcess process;
@@ -188,13 +189,16 @@ public final class SeedlogCluster implements BeforeAllCallback, BeforeEachCallba
 
   @Override
   public synchronized void beforeEach(ExtensionContext context) {
+    running.add(context.getUniqueId());
     managed = true;
     closed = false;
   }
 
   @Override
   public synchronized void afterEach(ExtensionContext context) {
-    endTest(context.getExecutionException().orElse(null), keepRunning || runningClasses > 0);
+    running.remove(context.getUniqueId());
+    boolean alone = running.stream().allMatch(context.getUniqueId()::startsWith); // an ID begins with those of the enclosing classes
+    endTest(context.getExecutionException().orElse(null), keepRunning || runningClasses > 0, alone);
   }
 
   @Override
@@ -206,15 +210,15 @@ public final class SeedlogCluster implements BeforeAllCallback, BeforeEachCallba
   /** Ends the cluster. Throws an AssertionError if an expectation does not hold or a node has failed. */
   @Override
   public synchronized void close() {
-    endTest(null, false);
+    endTest(null, false, true);
   }
 
-  private void endTest(Throwable failure, boolean reuse) {
+  private void endTest(Throwable failure, boolean reuse, boolean alone) {
     if (process == null) {
       return;
     }
     try {
-      if (failure != null || !reuse) { // otherwise, a wait may belong to a test that runs in parallel
+      if ((failure != null && alone) || !reuse) { // otherwise, a wait may belong to a test that runs in parallel
         process.cancelWaits();
       }
       Map<?, ?> verdict = process.call("end_test", Map.of("failed", failure != null));

@@ -4,13 +4,18 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Nested;
 import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.api.parallel.Execution;
+import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.junit.platform.engine.discovery.DiscoverySelectors;
 import org.junit.platform.launcher.core.LauncherDiscoveryRequestBuilder;
 import org.junit.platform.launcher.core.LauncherFactory;
@@ -23,7 +28,10 @@ class ExtensionTest {
   private static List<Throwable> failuresOf(Class<?> tests) {
     pids.clear();
     var listener = new SummaryGeneratingListener();
-    LauncherFactory.create().execute(LauncherDiscoveryRequestBuilder.request().selectors(DiscoverySelectors.selectClass(tests)).build(), listener);
+    var request = LauncherDiscoveryRequestBuilder.request().selectors(DiscoverySelectors.selectClass(tests))
+        .configurationParameter("junit.jupiter.execution.parallel.enabled", "true") // only for classes with @Execution
+        .configurationParameter("junit.jupiter.execution.parallel.config.dynamic.factor", "3");
+    LauncherFactory.create().execute(request.build(), listener);
     assertTrue(pids.stream().allMatch(pid -> ProcessHandle.of(pid).isEmpty()), "a cluster is still running");
     return listener.getSummary().getFailures().stream().map(failure -> failure.getException()).toList();
   }
@@ -54,6 +62,33 @@ class ExtensionTest {
     assertThrows(IllegalStateException.class, () -> cluster.expectExactlyOnce("orders", "invoices"));
     cluster.start().expectExactlyOnce("orders", "invoices");
     assertThrows(AssertionError.class, cluster::close);
+  }
+
+  @Execution(ExecutionMode.CONCURRENT)
+  static class Parallel {
+    @RegisterExtension
+    static final SeedlogCluster cluster = new SeedlogCluster();
+    static final CountDownLatch started = new CountDownLatch(1);
+
+    @Test
+    void waitsForItsWholeTimeout() {
+      pids.add(cluster.pid());
+      started.countDown();
+      var error = assertThrows(SeedlogException.class, () -> cluster.waitUntilAssigned("billing", Duration.ofSeconds(1)));
+      assertTrue(error.getMessage().contains("after 1s"), error::getMessage);
+    }
+
+    @Test
+    void fails() throws InterruptedException {
+      assertTrue(started.await(1, TimeUnit.MINUTES));
+      Thread.sleep(200);
+      throw new AssertionError("its own");
+    }
+  }
+
+  @Test
+  void failureDoesNotCancelTheWaitOfAnotherTest() {
+    assertEquals(List.of("its own"), failuresOf(Parallel.class).stream().map(Throwable::getMessage).toList());
   }
 
   static class Shared {

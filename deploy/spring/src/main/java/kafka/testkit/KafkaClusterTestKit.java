@@ -2,6 +2,7 @@ package kafka.testkit;
 
 import java.util.HashMap;
 import java.util.Map;
+import seedlog.spring.BrokerProperties;
 import seedlog.spring.EmbeddedCluster;
 import seedlog.spring.Installer.Replacement;
 
@@ -29,7 +30,7 @@ public class KafkaClusterTestKit extends EmbeddedCluster {
 
     /** Sets a property of every broker. */
     public Builder setConfigProp(String name, Object value) {
-      properties.put(name, value);
+      properties.put(name, BrokerProperties.fromKafka3(name, value));
       return this;
     }
 

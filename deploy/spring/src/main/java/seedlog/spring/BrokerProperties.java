@@ -15,6 +15,9 @@ public final class BrokerProperties {
   /** Has a port for each node. Only the stand-in for the broker with ZooKeeper sets it, because Spring ignores {@code ports} with KRaft. */
   public static final String PORTS = "seedlog.ports";
 
+  private static final int KAFKA_3_MIN_SEGMENT_BYTES = 14;
+  private static final int MIN_SEGMENT_BYTES = 1 << 20;
+
   private final Map<String, String> settings = new TreeMap<>();
   private final List<String> ports;
   private final List<String> controllerNames;
@@ -71,6 +74,22 @@ public final class BrokerProperties {
 
   private static List<String> split(String list) {
     return list == null ? List.of() : Arrays.stream(list.split(",")).map(String::trim).filter(item -> !item.isEmpty()).toList();
+  }
+
+  /** Replaces a value that Kafka 3 accepts, and that Kafka 4 and Seedlog refuse. */
+  public static Object fromKafka3(String name, Object value) {
+    String text = textOf(value).trim();
+    if (name.equals("authorizer.class.name") && text.equals("kafka.security.authorizer.AclAuthorizer")) {
+      return "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    }
+    if (name.equals("log.segment.bytes") && text.matches("\\d{1,9}")) {
+      int bytes = Integer.parseInt(text);
+      if (bytes >= KAFKA_3_MIN_SEGMENT_BYTES && bytes < MIN_SEGMENT_BYTES) {
+        System.err.printf("seedlog-spring raises %s from %d to %d, which is Seedlog's minimum%n", name, bytes, MIN_SEGMENT_BYTES);
+        return MIN_SEGMENT_BYTES;
+      }
+    }
+    return value;
   }
 
   /** Returns the text of a value. Besides text and numbers, Kafka takes a list or a class. */

@@ -29,6 +29,16 @@ class ZooKeeperTest {
   }
 
   @Test
+  void valuesOfKafka3AreAccepted() throws Exception {
+    int port = ListenersTest.freePort();
+    broker.brokerProperty("log.segment.bytes", 1024);
+    broker.brokerProperty("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer");
+    broker.brokerProperty("super.users", "User:ANONYMOUS");
+    broker.kafkaPorts(port).afterPropertiesSet();
+    assertEquals(List.of(port), ListenersTest.portsSeenAt(port));
+  }
+
+  @Test
   void brokerReturnsOnItsPort() throws Exception {
     int port = ListenersTest.freePort();
     broker.kafkaPorts(port).afterPropertiesSet();
