@@ -80,9 +80,9 @@ func (r rhythm) quietPeriod(cfg Config, stateless, answered bool) time.Duration 
 		return max(cfg.Wait, cfg.Settle)
 	case cfg.Settle > 0:
 		return cfg.Settle
-	case cfg.WaitChosen && !stateless:
+	case cfg.WaitChosen && (recording || !stateless): // even a service that has answered may hold a second output back
 		return cfg.Wait
-	case recording && !answered && (cfg.WaitChosen || r.loops):
+	case recording && !answered && r.loops:
 		return cfg.Wait
 	case stateless && len(r.others) == 0:
 		least = shortQuiet

@@ -79,7 +79,7 @@ func TestTheWaitForQuietOutputsEndsBeforeTheTimeout(t *testing.T) {
 	}
 }
 
-func TestALongerWaitSlowsOnlyAServiceThatMayHoldOutputsBack(t *testing.T) {
+func TestTheQuietPeriodOfAReferenceRun(t *testing.T) {
 	usual := Config{Wait: DefaultWait}
 	patient := Config{Wait: 3 * time.Minute, WaitChosen: true}
 	for name, c := range map[string]struct {
@@ -88,10 +88,11 @@ func TestALongerWaitSlowsOnlyAServiceThatMayHoldOutputsBack(t *testing.T) {
 		retries, stateful bool
 		want              time.Duration
 	}{
-		"a copy":            {cfg: patient, answered: true, want: shortQuiet},
+		"a copy":            {cfg: usual, answered: true, want: shortQuiet},
+		"a second output":   {cfg: patient, answered: true, want: patient.Wait},
 		"a filter":          {cfg: patient, want: patient.Wait},
 		"an outbox":         {cfg: patient, answered: true, stateful: true, want: patient.Wait},
-		"finished retries":  {cfg: patient, answered: true, retries: true, want: longQuiet},
+		"finished retries":  {cfg: usual, answered: true, retries: true, want: longQuiet},
 		"retries in memory": {cfg: usual, retries: true, want: DefaultWait},
 		"a chosen period":   {cfg: Config{Wait: time.Hour, WaitChosen: true, Settle: time.Second}, stateful: true, want: time.Second},
 	} {
