@@ -104,7 +104,7 @@ func TestHealthNamesStuckNodesOfEveryRole(t *testing.T) {
 	d.await("three stuck nodes", func(h cluster.Health) bool { return len(h.Stuck) >= 3 })
 	out := shell{t, d.brokers[0]}.expect(1, "", "cluster health", "Remedy:")
 	t.Log(out)
-	requireText(t, out, "partition-failed partition orders-0", "register this broker", "Node 7 is stuck", "set-aside-fills-disk")
+	requireText(t, out, "partition-failed partition orders-0", "register this broker", "Warning: node 7 reports set-aside-fills-disk")
 	requireText(t, d.metrics(1), `seedlog_stuck_seconds{kind="partition-failed"}`)
 
 	_, errs, _ := runSeedlog(t, "", "cluster", "set-aside", "remove", "--bootstrap-controller", listener, "--all", "--execute")

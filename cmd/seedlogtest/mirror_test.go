@@ -171,7 +171,8 @@ func TestPlannedPromotionKeepsOffsetsAndAcceptsAnEqualProducerID(t *testing.T) {
 	if m := dst.repeat(request(mirror.Promote), mirror.Topic.Done); len(m.Partitions) != 2 || m.AbortedCount != 0 {
 		t.Errorf("promoted %+v", m)
 	}
-	if o := dst.committed("g"); o.At != 4 || o.LeaderEpoch != -1 || o.Metadata != "note" {
+	// The leader has moved, so the mirror's epoch is above 0. The commit in the source has epoch 7.
+	if o := dst.committed("g"); o.At != 4 || o.LeaderEpoch < 1 || o.LeaderEpoch >= 7 || o.Metadata != "note" {
 		t.Errorf("copied the commit as %+v", o)
 	}
 	src.check(nil, src.produce(src.client, "late"))
