@@ -187,7 +187,7 @@ func checkLedger(t *testing.T, connect func(...kgo.Opt) *kgo.Client, committed b
 	want := []string{"first", "first", "second", "second"}
 	offset := int64(-1)
 	if committed {
-		stable = stable + each
+		stable += each
 		want = append(want, openTxn, openTxn)
 		offset = pendingOffset
 	}

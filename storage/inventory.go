@@ -124,7 +124,7 @@ func (v *Inventory) scanFolder(t *task.T, folder disk.Info, kind string) (items 
 			if strings.HasSuffix(in.Name, layout.OffsetsSuffix) || strings.HasSuffix(in.Name, layout.TimesSuffix) {
 				in.Size = 0 // do not count index files: they are either small, or preallocated and sparse
 			}
-			whole.Bytes = whole.Bytes + in.Size
+			whole.Bytes += in.Size
 			whole.ModifiedMs = max(whole.ModifiedMs, in.ModMillis)
 		}
 	}

@@ -153,7 +153,7 @@ func (s *originalSearch) segmentAtTime(t *task.T, timestamp, stopAt int64) (int,
 				return 0, err
 			}
 			newest = previous.MaxTimestamp()
-			s.budget = s.budget - segment.ReplayChunk
+			s.budget -= segment.ReplayChunk
 		}
 		if newest < timestamp {
 			break

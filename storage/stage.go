@@ -71,7 +71,7 @@ func (w *writer) mayStage(b *segment.Batch, nowMs int64, cfg *Config) bool {
 	held := b.Bytes
 	fill := s.Fill()
 	if w.staged != nil {
-		held = held + int64(len(w.staged.batches))
+		held += int64(len(w.staged.batches))
 		fill = w.staged.fill
 	}
 

@@ -164,7 +164,7 @@ func (r *Replicas) checkStart(p *replicated, m *Partition, b leaderStart) (loss 
 			b.node, b.epoch, offset, b.reported, r.State.MinISR(m), m.maxElectable, p.crashes())
 	}
 	p.reported = min(p.reported, offset)
-	p.lossCount = p.lossCount + 1
+	p.lossCount++
 	p.committed = p.committed[:position(p.committed, offset)]
 	for i := range p.logs {
 		p.logs[i].checked = min(p.logs[i].checked, offset)

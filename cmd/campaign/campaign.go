@@ -62,7 +62,7 @@ func (c *campaign) run(plan results.Plan, workers int) (err error) {
 	if s.Starts > 0 {
 		fmt.Fprintf(os.Stderr, "resuming %s\n", c.status())
 	}
-	s.Starts = s.Starts + 1
+	s.Starts++
 	s.Finished = false
 	s.Revision = revision()
 	c.origin = time.Now().Add(-s.Elapsed)

@@ -87,8 +87,8 @@ func runCovered(b *build, plan results.Plan, workers int, budget time.Duration) 
 	}
 	inputs := make(reach.Inputs)
 	err := drive(workers, start, next, func(run scenarios.Replay, o *outcome) error {
-		runs = runs + 1
-		spent = spent + o.CPU
+		runs++
+		spent += o.CPU
 		inputs.Merge(o.Inputs)
 		if !o.OK {
 			fmt.Fprintf(os.Stderr, "FAIL %s\n  replay: %s\n", o.Signature, replayCommandLine(run))

@@ -113,8 +113,8 @@ func (g *hunter) spendBudget(h *hunt) error {
 			return nil
 		}
 		search.add(run, o)
-		h.Runs = h.Runs + 1
-		h.Spent = h.Spent + o.CPU
+		h.Runs++
+		h.Spent += o.CPU
 		if o.PatchIdle {
 			h.Idle++
 		}

@@ -105,8 +105,8 @@ func (b *build) shrinkRun(ctx context.Context, w *worker, run scenarios.Replay, 
 		if o, err = w.send(request{Run: candidate}); err != nil {
 			return shrink.Run{}, false
 		}
-		spent = spent + o.CPU
-		runs = runs + 1
+		spent += o.CPU
+		runs++
 		result := o.shrinkable()
 		fails := first.sameFailure(o)
 		// Keep a candidate that fails differently from the original run, because it may show a second bug. With an

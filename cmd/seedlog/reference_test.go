@@ -158,7 +158,7 @@ func (r *reference) readAll() int64 {
 				r.t.Fatalf("batch at %d, wanted %d: %v", h.BaseOffset, next, err)
 			}
 			next = h.NextOffset()
-			total = total + int64(h.Size())
+			total += int64(h.Size())
 			b = b[h.Size():]
 		}
 	}

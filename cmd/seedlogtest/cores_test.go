@@ -159,7 +159,7 @@ func (s *stream) pass(batch []byte) error {
 	}
 	s.offset = fetched.Topics[0].Partitions[0].HighWatermark
 	s.session = fetched.SessionID
-	s.epoch = s.epoch + 1
+	s.epoch++
 	return nil
 }
 

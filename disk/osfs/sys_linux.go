@@ -69,7 +69,7 @@ func (f *file) pwritev(bufs [][]byte, off int64) (int64, error) {
 				bufs = bufs[1:]
 				skip = 0
 			} else {
-				skip = skip + m
+				skip += m
 				m = 0
 			}
 		}

@@ -100,11 +100,11 @@ func parseISODuration(text string) (ms int64, ok bool) {
 			var fraction string
 			digits, fraction, _ = strings.Cut(strings.Replace(digits, ",", ".", 1), ".")
 			ns, err := strconv.ParseUint((fraction + "000000000")[:max(len(fraction), 9)], 10, 30)
-			ms = ms + int64(ns/1e6)
+			ms += int64(ns / 1e6)
 			ok = ok && err == nil && len(fraction) <= 9
 		}
 		n, err := strconv.ParseUint(digits, 10, 36) // 36 bits, so that the total in milliseconds cannot overflow
-		ms = ms + int64(n)*unitMs
+		ms += int64(n) * unitMs
 		ok = ok && err == nil
 		*from = rest
 	}

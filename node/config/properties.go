@@ -189,7 +189,7 @@ func unescape(s string) (string, error) {
 				low, _ := strconv.ParseUint(rest[2:6], 16, 32)
 				if pair := utf16.DecodeRune(r, rune(low)); pair != unicode.ReplacementChar {
 					r = pair
-					i = i + 6
+					i += 6
 				}
 			}
 			b.WriteRune(r)

@@ -135,7 +135,7 @@ func (c *Conn) makeRoom(n int) {
 	c.mu.Lock()
 	if in.live > 0 || size != len(in.small) {
 		in.small = make([]byte, size)
-		in.gen = in.gen + 1
+		in.gen++
 		in.live = 0
 	}
 	c.mu.Unlock()

@@ -87,8 +87,8 @@ func (d *aclDeletion) add(acls *meta.ACLs, filter *acl.Filter, result *kmsg.Dele
 		return false
 	}
 	matches, examined := filter.Select(acls)
-	d.examined = d.examined + examined
-	d.matched = d.matched + len(matches)
+	d.examined += examined
+	d.matched += len(matches)
 	records := d.records
 	for _, e := range matches {
 		if !d.removed[e.ID] {

@@ -93,7 +93,7 @@ func NewReport(node int32, conditions []Condition) Report {
 			}
 			if b, err := json.Marshal(c); err == nil && len(b) <= room {
 				r.Stuck = append(r.Stuck, c)
-				room = room - len(b)
+				room -= len(b)
 			}
 		}
 	}

@@ -115,8 +115,8 @@ type Plan struct {
 func (p Plan) Copies() (replicas int, bytes int64) {
 	for _, m := range p.Moves {
 		n := len(m.Added())
-		replicas = replicas + n
-		bytes = bytes + int64(n)*m.Bytes
+		replicas += n
+		bytes += int64(n) * m.Bytes
 	}
 	return replicas, bytes
 }

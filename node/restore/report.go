@@ -189,7 +189,7 @@ func (p *partition) describe() Partition {
 func (d *Partition) addSegments(entries []remotelog.Entry) {
 	for _, e := range entries {
 		if !e.IsGap() {
-			d.Bytes = d.Bytes + e.Bytes
+			d.Bytes += e.Bytes
 			d.NewestMs = max(d.NewestMs, e.MaxTimestamp)
 		}
 	}
@@ -199,7 +199,7 @@ func (d *Partition) addSegments(entries []remotelog.Entry) {
 func (d *Partition) add(extents []catalog.Extent) {
 	for _, e := range extents {
 		if !e.Stale {
-			d.Bytes = d.Bytes + int64(e.Bytes)
+			d.Bytes += int64(e.Bytes)
 			d.NewestMs = max(d.NewestMs, e.MaxTimestamp)
 		}
 	}

@@ -72,7 +72,7 @@ func (b *recordBackup) bytesBelow(t *task.T, s objstore.Store, extents []catalog
 			if err != nil || h.NextOffset() > offset {
 				return false
 			}
-			n = n + int64(len(batch))
+			n += int64(len(batch))
 			data = data[len(batch):]
 		}
 		return true

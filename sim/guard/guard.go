@@ -117,7 +117,7 @@ func (c *Counter) first(taken bool) {
 	o := Outcome(2 * c.site)
 	if taken {
 		c.taken = true
-		o = o + 1
+		o++
 	} else {
 		c.passed = true
 	}

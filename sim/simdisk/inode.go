@@ -138,7 +138,7 @@ func (n *inode) read(d *Disk, p []byte, off int64) int {
 		if gap > 0 { // a hole
 			clear(p[:gap])
 			p = p[gap:]
-			off = off + gap
+			off += gap
 			continue
 		}
 		s := &n.sectors[i]
@@ -153,8 +153,8 @@ func (n *inode) read(d *Disk, p []byte, off int64) int {
 			d.sawDamage(s)
 		}
 		p = p[k:]
-		off = off + k
-		i = i + 1
+		off += k
+		i++
 	}
 	return total
 }
@@ -194,7 +194,7 @@ func (n *inode) write(d *Disk, p []byte, off int64) int {
 	start := off
 	filled := n.appendFiller(d, p, off)
 	p = p[filled:]
-	off = off + int64(filled)
+	off += int64(filled)
 	i := n.find(off / sectorSize)
 	for len(p) > 0 {
 		no, at := off/sectorSize, off%sectorSize
@@ -212,8 +212,8 @@ func (n *inode) write(d *Disk, p []byte, off int64) int {
 			s.bad = nil
 		}
 		p = p[k:]
-		off = off + k
-		i = i + 1
+		off += k
+		i++
 	}
 	n.clearFlaws(start, off-start)
 	n.changed(start, off-start)
@@ -399,6 +399,6 @@ func (n *inode) poke(d *Disk, p []byte, off int64, why *Damage) {
 		copy(s.unshare(d)[at:], p[:k])
 		s.bad = why
 		p = p[k:]
-		off = off + k
+		off += k
 	}
 }

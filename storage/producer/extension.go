@@ -65,7 +65,7 @@ func (s *State) FullSnapshot() []byte {
 		x.n = 1
 		x.TxnFirstOffset = extTimeBase - min(max(fields.Timestamp, record.NoTimestamp), math.MaxInt64+extTimeBase)
 		b = appendEntry(b, &x)
-		unusedID = unusedID - 1
+		unusedID--
 	}
 	for e := range s.entries.all() {
 		b = appendEntry(b, e)

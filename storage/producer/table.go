@@ -148,6 +148,6 @@ func (t *table) removeIf(gone func(*Entry) bool) (ids []int64) {
 	}
 	clear(t.pages[len(kept):])
 	t.pages = kept
-	t.len = t.len - len(ids)
+	t.len -= len(ids)
 	return ids
 }

@@ -72,7 +72,7 @@ func visibleBatches(b []byte, base int64) (visible []byte, table batchTable, err
 				copy(b[table.size:], b[pos:end])
 			}
 			base = s.next
-			table.size = table.size + s.size
+			table.size += s.size
 			table.emptyTail = s.empty
 		}
 		pos = end

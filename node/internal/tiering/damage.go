@@ -56,7 +56,7 @@ func (p *Partition) noteDownload(now clock.Instant, key chunkKey, from, to int64
 	var lost error
 	p.suspect = x
 	if x != nil && x.key == key && isLoss(err) {
-		x.failures = x.failures + 1
+		x.failures++
 		x.last = now
 		if x.lost == nil && x.failures >= lostAfter && p.stored != x.manifest && p.stored.Start < x.to {
 			x.lost = fmt.Errorf(

@@ -253,8 +253,8 @@ func (p *Partition) Stats() Stats {
 		segments := p.replica.Log().Segments()
 		for i := 1; i < len(segments); i++ {
 			if segments[i].BaseOffset > max(out.RemoteEnd, l.Start) {
-				out.LagBytes = out.LagBytes + segments[i-1].Size
-				out.LagSegments = out.LagSegments + 1
+				out.LagBytes += segments[i-1].Size
+				out.LagSegments++
 			}
 		}
 	}

@@ -203,8 +203,8 @@ func (p *Partition) readAhead(now clock.Instant, s *cachedManifest, c remotelog.
 		}
 		index, loaded := p.m.indexes.Prefetch(now, indexKey(s.Location, e), p.indexSource(s.Location, e), until)
 		if !loaded {
-			window = window - 1
-			indexes = indexes - 1
+			window--
+			indexes--
 			continue
 		}
 		chunks := index.From(c.End)
@@ -212,8 +212,8 @@ func (p *Partition) readAhead(now clock.Instant, s *cachedManifest, c remotelog.
 			key, source := p.m.chunks.source(p, into, s.Location, e, chunks[i], consumer.inOrder && consumer.last)
 			into.Prefetch(now, key, source, until)
 		}
-		window = window - len(chunks)
-		indexes = indexes - len(chunks)
+		window -= len(chunks)
+		indexes -= len(chunks)
 	}
 }
 

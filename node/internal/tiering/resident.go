@@ -62,7 +62,7 @@ func (rs *residents) add(r *resident) bool {
 	if rs.bytes+int64(cap(r.buf)) > rs.limit {
 		return false
 	}
-	rs.bytes = rs.bytes + int64(cap(r.buf))
+	rs.bytes += int64(cap(r.buf))
 	rs.list = append(rs.list, r)
 	return true
 }
@@ -105,7 +105,7 @@ func (r *resident) release() {
 	r.users--
 	last := r.users == 0
 	if last {
-		rs.bytes = rs.bytes - int64(cap(r.buf))
+		rs.bytes -= int64(cap(r.buf))
 		rs.list = slices.DeleteFunc(rs.list, func(x *resident) bool { return x == r })
 	}
 	rs.mu.Unlock()

@@ -58,8 +58,8 @@ func (r *Run) faultCounts() []FaultCount {
 			var sum simdisk.Counter
 			for _, s := range r.allServers {
 				c := s.Disk.Count(f)
-				sum.Fired = sum.Fired + c.Fired
-				sum.Effective = sum.Effective + c.Effective
+				sum.Fired += c.Fired
+				sum.Effective += c.Effective
 			}
 			add("disk:"+f.String(), sum.Fired, sum.Effective)
 		}

@@ -24,7 +24,7 @@ func LocateReplica(s *harness.Server, name string) (dir string, copied bool, log
 			switch {
 			case info.Name == name:
 				dir = d
-				logs = logs + 1
+				logs++
 			case strings.HasPrefix(info.Name, name+".") && strings.HasSuffix(info.Name, "-future"):
 				copied = true
 			}

@@ -76,7 +76,7 @@ func retainedFrom(t *task.T, v *logview.Snapshot, nowMs int64, remember func(log
 		}
 		if d.End <= start || limits.Deletes(d, size, v.HighWatermark, nowMs) {
 			start = max(start, d.End)
-			size = size - d.Size
+			size -= d.Size
 			continue
 		}
 		if err != nil || !v.Exact() || start == v.HighWatermark {

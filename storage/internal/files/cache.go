@@ -179,7 +179,7 @@ func (c *Cache) ReadWhole(t *task.T, h *Handle) ([]byte, error) {
 // access to h yet.
 func (c *Cache) CreateAs(t *task.T, h *Handle, suffix string) error {
 	mode := h.mode
-	h.path = h.path + suffix
+	h.path += suffix
 	h.mode = disk.CreateNew
 	if _, err := c.Acquire(t, h); err != nil {
 		return err

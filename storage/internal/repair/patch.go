@@ -156,7 +156,7 @@ func (p *patch) take(data PeerData, at int64, emit func([]byte) error) (int64, e
 		}
 		p.lastEpoch = max(p.lastEpoch, b.LeaderEpoch)
 		p.next = b.NextOffset()
-		p.bytes = p.bytes + int64(len(one))
+		p.bytes += int64(len(one))
 		at = b.NextOffset()
 		uncompacted := b.Count == b.LastOffsetDelta+1
 		fitsHole := p.Open || p.bytes <= p.End-p.Pos

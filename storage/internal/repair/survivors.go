@@ -103,7 +103,7 @@ func (s *survivorSearch) run(t *task.T) (found []survivor) {
 				}
 			}
 		}
-		pos = pos + 1
+		pos++
 		atBatch = false
 	}
 	return found
@@ -176,7 +176,7 @@ func (s *survivorSearch) intactRun(t *task.T, pos, end int64) (run []survivor, a
 		}
 		pos = v.end
 		stated = v.To
-		counted = counted + v.To - v.From
+		counted += v.To - v.From
 	}
 	return run, pos
 }

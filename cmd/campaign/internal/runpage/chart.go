@@ -99,7 +99,7 @@ func (c *chart) addTicks() {
 func (c *chart) addLane(name string, height int) *lane {
 	l := &lane{Name: name, Y: c.Height, Height: height}
 	c.Lanes = append(c.Lanes, l)
-	c.Height = c.Height + height + laneGap
+	c.Height += height + laneGap
 	return l
 }
 

@@ -97,7 +97,7 @@ func (s *search) removeLikely() bool {
 	gain := 0.0
 	harmless := 1.0
 	for i, u := range units {
-		gain = gain + u.gain
+		gain += u.gain
 		harmless = harmless * (1 - u.needed)
 		if gain*harmless > best {
 			n = i + 1

@@ -172,6 +172,6 @@ func (r *uploadReader) Read(p []byte) (int, error) {
 	}
 	n := copy(p, r.rest)
 	r.rest = r.rest[n:]
-	r.sent = r.sent + int64(n)
+	r.sent += int64(n)
 	return n, nil
 }

@@ -36,8 +36,8 @@ func checkNode(ctx context.Context, n *cluster.Node, want sizes) error {
 	var partitions, segments int
 	for _, p := range layout(want.partitions) {
 		files := segmentFiles(n.Data(), p)
-		partitions = partitions + min(len(files), 1)
-		segments = segments + len(files)
+		partitions += min(len(files), 1)
+		segments += len(files)
 	}
 	return errors.Join(err1, err2, err3, atLeast("entries of producer state on "+n.Name, int(entries), want.producers),
 		atLeast("partitions on "+n.Name, partitions, want.partitions), atLeast("segments on "+n.Name, segments, want.segments))

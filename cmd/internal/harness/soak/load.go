@@ -100,8 +100,8 @@ func (l *load) repeat(ctx context.Context, w *workload) {
 func (l *load) record(w *workload, handled int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	w.turns = w.turns + 1
-	w.handled = w.handled + handled
+	w.turns++
+	w.handled += handled
 	if handled > 0 {
 		w.progressAt = time.Now()
 	}

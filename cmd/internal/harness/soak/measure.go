@@ -97,7 +97,7 @@ func checkBackgroundWork(ctx context.Context, c *site) (err error) {
 		for _, n := range c.nodes {
 			metrics, getErr := n.Get(ctx, "/metrics")
 			value, findErr := cluster.Find(metrics, "seedlog_"+name+"_total")
-			total = total + value
+			total += value
 			err = errors.Join(err, getErr, findErr)
 		}
 		if total == 0 {

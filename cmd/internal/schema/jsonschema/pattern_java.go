@@ -107,7 +107,7 @@ func javaClassLength(text string) int {
 		case rangeStart == 0 && r != '&':
 			previous = r
 		}
-		i = i + size
+		i += size
 		empty = r == '['
 		if depth == 0 {
 			return i

@@ -131,7 +131,7 @@ func countMeta(options []byte) (tokens int) {
 			if size < 0 {
 				return tokens + len(options)*tokensPerValue
 			}
-			tokens = tokens + tokensPerValue
+			tokens += tokensPerValue
 			data = data[size:]
 		}
 	}

@@ -59,9 +59,9 @@ func (a *Audit) Evidence() (e Evidence) {
 				te := r.topicEvidence(t, topic.Name, uses, byApplication)
 				te.own = r.own[topic.ID]
 				e.topics = append(e.topics, te)
-				e.Fetched = e.Fetched + te.fetched
-				e.Committed = e.Committed + te.committed
-				e.Written = e.Written + te.written
+				e.Fetched += te.fetched
+				e.Committed += te.committed
+				e.Written += te.written
 			}
 		}
 		for _, expectation := range r.expectations {

@@ -54,7 +54,7 @@ func (m model) play(t *testing.T, plan Plan) (faults []string) {
 			faults = append(faults, order.Text)
 			plan.Exited(owner, now)
 			// For the second half of its start, the service is in its group and has no partitions.
-			owner = owner + 1
+			owner++
 			step = 0
 			up = now.Add(m.startPause / 2)
 			due = now.Add(m.startPause)

@@ -119,7 +119,7 @@ func (r *response) edit() (delay time.Duration) {
 		if h.Edit != nil && r.body() != nil {
 			edited, wait := h.Edit(r.body())
 			changed = changed || edited
-			delay = delay + wait
+			delay += wait
 		}
 	}
 	if changed {

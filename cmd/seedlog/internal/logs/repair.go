@@ -103,7 +103,7 @@ func printRepair(w io.Writer, name string, found []storage.Salvaged, dryRun bool
 		outcome := "restored"
 		if !s.Restored {
 			outcome = "lost"
-			lost = lost + s.To - s.From
+			lost += s.To - s.From
 		}
 		fmt.Fprintf(w, "%s: offsets %d to %d %s (%d bytes): %v\n", filepath.Base(s.Segment), s.From, s.To-1, outcome, s.Bytes, s.Cause)
 		if s.Backup != "" && (i+1 == len(found) || found[i+1].Backup != s.Backup) {

@@ -24,8 +24,8 @@ func (s scrape) tiering(store *node.ObjectStoreStats, replicas []*replica.Partit
 		if !stats.Tiered || !p.Stats().Leads {
 			continue
 		}
-		lagBytes = lagBytes + float64(stats.LagBytes)
-		lagSegments = lagSegments + float64(stats.LagSegments)
+		lagBytes += float64(stats.LagBytes)
+		lagSegments += float64(stats.LagSegments)
 		failing = max(failing, stats.Failing.Seconds())
 		if stats.Known && i < maxSeries {
 			s.gauge(remoteSize, float64(stats.RemoteBytes), labelValue(p.Topic()), strconv.Itoa(int(p.Key().Partition)))

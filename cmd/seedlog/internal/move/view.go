@@ -106,8 +106,8 @@ func (b *broker) setDirs(dirs kadm.DescribedLogDirs) {
 	open := 0
 	for _, d := range dirs {
 		if d.Err == nil && !d.IsCordoned {
-			open = open + 1
-			b.freeBytes = b.freeBytes + d.UsableBytes
+			open++
+			b.freeBytes += d.UsableBytes
 		}
 	}
 	switch {

@@ -110,8 +110,8 @@ func (t *total) add(n int64) {
 		t.Missing++
 		return
 	}
-	t.Sum = t.Sum + n
-	t.Known = t.Known + 1
+	t.Sum += n
+	t.Known++
 }
 
 // Number and Bytes format the total as a count and as a size.

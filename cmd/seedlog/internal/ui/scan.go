@@ -53,7 +53,7 @@ func (s *scan) stepForward(ctx context.Context) {
 	if s.err == nil {
 		rows, examined := s.match(b, span{s.position, s.log.End})
 		s.rows = append(s.rows, rows...)
-		s.examined = s.examined + examined
+		s.examined += examined
 		s.position = min(b.End, s.log.End)
 	}
 }
@@ -87,7 +87,7 @@ func (s *scan) stepBack(ctx context.Context, width int64) int64 {
 	}
 	covered := s.position - from
 	s.rows = append(s.rows, found...)
-	s.examined = s.examined + examined
+	s.examined += examined
 	s.position = from
 	if len(found) > 0 && len(s.search) == 0 {
 		width = covered * rowsPerPage / int64(len(found))

@@ -55,16 +55,16 @@ func diff(old, body []byte) (p Patch) {
 		}
 		n := blockBytes
 		for at > done && from > 0 && body[at-1] == old[from-1] {
-			at = at - 1
-			from = from - 1
-			n = n + 1
+			at--
+			from--
+			n++
 		}
 		for at+n < len(body) && from+n < len(old) && body[at+n] == old[from+n] {
 			n++
 		}
 		p = append(p, edit{body[done:at], from - oldDone, n})
 		done = at + n
-		at = at + n
+		at += n
 		oldDone = from + n
 	}
 	return append(p, edit{added: body[done:]})

@@ -68,7 +68,7 @@ func Split(e catalog.Extent, data []byte, previousEpoch int32) (parts []catalog.
 		minEpoch = b.LeaderEpoch
 		last := &parts[len(parts)-1]
 		last.End = next
-		last.Bytes = last.Bytes + uint32(b.Size())
+		last.Bytes += uint32(b.Size())
 		last.LastEpoch = minEpoch
 		last.MaxTimestamp = max(last.MaxTimestamp, b.MaxTimestamp)
 	}
@@ -108,8 +108,8 @@ func scan(data []byte) (batches []foundBatch, bytes int) {
 		}
 		if h, batch, err := catalog.FirstBatch(data[pos:]); err == nil && record.CheckCRC(batch) == nil {
 			batches = append(batches, foundBatch{h, pos})
-			bytes = bytes + len(batch)
-			pos = pos + len(batch) - 1
+			bytes += len(batch)
+			pos += len(batch) - 1
 		}
 	}
 	return batches, bytes

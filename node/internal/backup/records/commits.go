@@ -52,7 +52,7 @@ func (c *cut) partial(t *task.T, from []int64) (out plan.Partial, ok bool) {
 		}
 		if job.From != job.To {
 			jobs[s.Leader] = append(jobs[s.Leader], job)
-			missing = missing + 1
+			missing++
 		}
 	}
 	out = plan.Partial{TxnEnds: ends, OffsetsTopic: c.offsetsTopic()}

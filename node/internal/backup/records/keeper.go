@@ -147,7 +147,7 @@ func (k *keeper) commit(t *task.T, complete bool) error {
 		}
 	}
 	next := k.planner.Storable()
-	next.Sequence = next.Sequence + 1
+	next.Sequence++
 	next.WrittenMs = t.UnixMilli()
 	body, sum, err := encode(next)
 	fresh := next.CutMs-k.storedCutMs < task.Knob(t.Runtime(), "backup-idle-refresh", 20*time.Second, idleRefresh).Milliseconds()

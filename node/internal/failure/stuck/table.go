@@ -81,7 +81,7 @@ func (t *table) note(now clock.Instant, c health.Condition, how source) {
 		t.subjects[k.kind]++
 	}
 	if pause := now.Sub(e.last); pause >= burst {
-		e.attempts = e.attempts + 1
+		e.attempts++
 		e.last = now
 		e.longestPause = max(e.longestPause, pause)
 	}

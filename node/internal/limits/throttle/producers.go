@@ -153,8 +153,8 @@ func (p *Producers) Added(c *ProducerClient, clientID string, producerID, n int6
 	p.modest -= reserveShare(o, limit)
 	if c.lastID != producerID {
 		c.lastID = producerID
-		c.ids = c.ids + 1
-		o.ids = o.ids + 1
+		c.ids++
+		o.ids++
 	}
 	c.drainedAt = o.expired + c.held(o) + n
 	c.charged = o

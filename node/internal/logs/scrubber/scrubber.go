@@ -80,7 +80,7 @@ func (s *scrubber) round(t *task.T) (worked bool) {
 			s.logs[log] = e
 		}
 		e.round = s.rounds
-		listed = listed + 1
+		listed++
 		worked = s.turn(t, log, &e.position) || worked
 	}
 	if len(s.logs) > listed {
@@ -115,7 +115,7 @@ func (s *scrubber) turn(t *task.T, log *storage.Log, at *position) (worked bool)
 	}
 	next, bytes := log.Scrub(t, at.next, chunk, &s.buf)
 	at.next = next
-	at.bytes = at.bytes + bytes
+	at.bytes += bytes
 	for began := t.Now(); ; { // sleep in steps, because the configured rate may change during the wait
 		rate := s.Config().ScrubBytesPerSecond
 		until := began.Add(time.Duration(max(bytes, minCharge) * int64(time.Second) / max(rate, 1)))

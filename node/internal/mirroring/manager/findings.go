@@ -68,7 +68,7 @@ func (f *groupFindings) compare(image *meta.Image, s *snapshot, links []*link.Li
 			if _, asked := f.Findings[c.Topic]; asked {
 				sum := sha256.Sum256(fmt.Appendf(nil, "%d %d %d %s", c.Partition, c.Offset, c.Lag, id))
 				topics = append(topics, c.Topic)
-				f.Digests[c.Topic] = f.Digests[c.Topic] + binary.BigEndian.Uint64(sum[:])
+				f.Digests[c.Topic] += binary.BigEndian.Uint64(sum[:])
 			} else if image.Topic(c.Topic) == nil {
 				unmirrored = append(unmirrored, c.Topic)
 			}

@@ -25,7 +25,7 @@ func (c *Copy) CheckInvariants(end, highWatermark int64) error {
 			return fmt.Errorf("the batch at offset %d: %w", next, err)
 		}
 		next = batches.Header().NextOffset()
-		size = size + len(batches.Bytes())
+		size += len(batches.Bytes())
 	}
 	if next != c.End || size != len(c.Batches) {
 		return fmt.Errorf("the copy has %d bytes up to offset %d, and its batches have %d up to %d", len(c.Batches), c.End, size, next)

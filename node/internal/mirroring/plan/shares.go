@@ -25,7 +25,7 @@ func ShareProgress(start, lag, end int64, stored *sharestate.State) (s sharestat
 			s.StartOffset = b.Last + 1
 		case finished:
 			s.Batches = append(s.Batches, b)
-			s.Completed = s.Completed + int32(b.Last-b.First+1)
+			s.Completed += int32(b.Last - b.First + 1)
 		default:
 			s.Batches = append(s.Batches, b)
 		}

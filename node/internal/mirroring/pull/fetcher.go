@@ -338,7 +338,7 @@ func (f *fetcher) copy(t *task.T, p *partition, l *link.Link, r *kmsg.FetchRespo
 		}
 		p.end = c.End
 		p.sourceEpoch = c.SourceEpoch
-		p.windowUsed = p.windowUsed + int64(len(c.Batches))
+		p.windowUsed += int64(len(c.Batches))
 	}
 	p.caughtUp = p.end >= r.HighWatermark
 	return len(c.Batches), nil

@@ -116,7 +116,7 @@ func (r *round) admit(p *partition) bool {
 		s.failure = nil
 	} else if s.turn != admitted {
 		s.turn = admitted
-		r.free = r.free - 1
+		r.free--
 	}
 	return p.shared.turn == admitted
 }

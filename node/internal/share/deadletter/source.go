@@ -110,7 +110,7 @@ func (s *source) loadMessage(message []byte, offset int64) error {
 func (s *source) keep(r *record.Record, from int64) {
 	if r.Offset >= from {
 		s.records = append(s.records, record.Record{Offset: r.Offset, Key: slices.Clone(r.Key), Value: slices.Clone(r.Value)})
-		s.bytes = s.bytes + sizeOf(r)
+		s.bytes += sizeOf(r)
 		s.end = r.Offset + 1
 	}
 }

@@ -211,7 +211,7 @@ func (r *Rules) redeliverySize(s *span) (most int64, limited bool) {
 // lock acquires the offsets of s, which lie in one span or beyond the window.
 func (a *acquisition) lock(s span) {
 	s.State = Acquired
-	s.Count = s.Count + 1
+	s.Count++
 	s.holder = a.Holder
 	s.deadline = a.Deadline
 	if w, n := a.w, len(a.w.spans); s.First == w.end && n > 0 && s.continues(&w.spans[n-1]) {

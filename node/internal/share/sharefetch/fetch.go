@@ -197,8 +197,8 @@ func (f *fetch) acquireFrom(t *task.T, e *entry) bool {
 		for _, a := range acquired {
 			records += a.Last - a.First + 1
 		}
-		f.MaxRecords = f.MaxRecords - records
-		f.MaxBytes = f.MaxBytes - result.Bytes
+		f.MaxRecords -= records
+		f.MaxBytes -= result.Bytes
 		f.s.m.totals.acquired.Add(records)
 	}
 	f.s.m.putReader(r)

@@ -294,7 +294,7 @@ func (r *reader) slices(acquired []delivery.Range) (ranges []*disk.Range, bytes 
 	}
 	for _, run := range runs {
 		ranges = append(ranges, run.in.Slice(run.pos, run.size))
-		bytes = bytes + run.size
+		bytes += run.size
 	}
 	return ranges, bytes
 }

@@ -24,7 +24,7 @@ func (q *Quota) Delay(rate int64, now clock.Instant) time.Duration {
 		q.owed = 0
 		q.at = now
 	} else if paid > 0 {
-		q.owed = q.owed - paid
+		q.owed -= paid
 		q.at = q.at.Add(time.Duration(mulDiv(paid, int64(time.Second), rate)))
 	}
 	if q.owed < rate {

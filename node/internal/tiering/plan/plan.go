@@ -133,7 +133,7 @@ func LogStart(m *remotelog.Manifest, l Log, retention Limits, nowMs int64) int64
 			break
 		}
 		start = e.End
-		total = total - e.Bytes
+		total -= e.Bytes
 	}
 	return start
 }

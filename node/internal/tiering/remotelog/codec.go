@@ -215,7 +215,7 @@ func DecodeUnlistedIndex(b []byte, id ID, base int64) (Index, Entry, error) {
 		r.require(c.End > c.Base && c.Bytes >= 0 && c.Bytes < 1<<32, "a chunk is impossible")
 		x.Chunks = append(x.Chunks, c)
 		e.End = c.End
-		e.Bytes = e.Bytes + c.Bytes
+		e.Bytes += c.Bytes
 		e.MaxTimestamp = max(e.MaxTimestamp, c.MaxTimestamp)
 	}
 	r.require(storedID == id && e.End > base, "it is the index of another segment")

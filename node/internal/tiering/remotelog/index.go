@@ -54,7 +54,7 @@ func (x *Index) AddBatch(batch []byte, next, maxTimestamp, chunkBytes int64) {
 	}
 	c := &x.Chunks[len(x.Chunks)-1]
 	c.End = next
-	c.Bytes = c.Bytes + int64(len(batch))
+	c.Bytes += int64(len(batch))
 	c.MaxTimestamp = max(c.MaxTimestamp, maxTimestamp)
 	c.CRC = crc32.Update(c.CRC, castagnoli, batch)
 }
@@ -68,7 +68,7 @@ func (x *Index) Finish(id ID, base, end, nowMs int64) (Entry, []byte) {
 	x.Chunks[0].Base, x.Chunks[len(x.Chunks)-1].End = base, end
 	e := Entry{ID: id, Base: base, End: end, MaxTimestamp: -1, UploadedMs: nowMs}
 	for _, c := range x.Chunks {
-		e.Bytes = e.Bytes + c.Bytes
+		e.Bytes += c.Bytes
 		e.MaxTimestamp = max(e.MaxTimestamp, c.MaxTimestamp)
 	}
 	b := x.encode(id)

@@ -154,7 +154,7 @@ func (m *machine) loseRecords(l *log) {
 		r.promised = r.promised && !(r.log == l && r.compacted)
 	}
 	l.records = slices.Clone(l.records[:end])
-	l.epoch = l.epoch + 1
+	l.epoch++
 	l.damaged = true
 	l.current = false
 }

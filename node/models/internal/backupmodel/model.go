@@ -252,7 +252,7 @@ func (m *machine) store() {
 		m.t.Fatalf("%v", err)
 	}
 	c := m.planner.Catalog
-	c.Sequence = c.Sequence + 1
+	c.Sequence++
 	c.WrittenMs = m.nowMs
 	next := m.planner.Storable()
 	sinceMs := m.nowMs - max(c.KeepMs, graceMs)

@@ -150,7 +150,7 @@ func (m *spec) acquire(r delivery.Request, from, storedStart int64, batches []de
 				return got
 			}
 			c.state = delivery.Acquired
-			c.count = c.count + 1
+			c.count++
 			c.holder = r.Holder
 			c.deadline = r.Deadline
 			got = append(got, o)
@@ -392,7 +392,7 @@ func (x *machine) flush() {
 		c := x.m.cells[o]
 		if c.state == delivery.Acquired {
 			c.state = delivery.Available
-			c.count = c.count - 1
+			c.count--
 		}
 		if s := x.coordinator.cells[o]; s.state != c.state || s.count != c.count {
 			x.t.Fatalf("offset %d is stored as %+v, want %+v", o, s, c)
@@ -456,7 +456,7 @@ func (x *machine) check() {
 	for _, c := range x.m.cells[x.m.start:] {
 		switch c.state {
 		case delivery.Acquired:
-			locked = locked + 1
+			locked++
 			expiry = min(expiry, c.deadline)
 		case delivery.Archiving:
 			archiving++

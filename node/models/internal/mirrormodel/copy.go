@@ -89,7 +89,7 @@ func run(t *model.T) {
 
 func (c *copier) elect(broker int32) {
 	c.leader = broker
-	c.epoch = c.epoch + 1
+	c.epoch++
 	c.down[broker] = false
 }
 

@@ -72,10 +72,10 @@ func checkPromotion(t *model.T) {
 	changedAt := clock.Instant(0)
 	for now := clock.Instant(time.Second); now < clock.Instant(8*time.Second); now = now.Add(time.Second) {
 		if t.OneIn(4, "produce") {
-			source[0].End = source[0].End + 1
+			source[0].End++
 			changedAt = now
 		} else if t.OneIn(4, "commit") {
-			offsets = offsets + 1
+			offsets++
 			changedAt = now
 		}
 		if quiet := q.Observe(source, offsets, now, now); quiet > now.Sub(changedAt) || quiet < now.Sub(changedAt)-2*time.Second {

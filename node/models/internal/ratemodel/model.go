@@ -35,7 +35,7 @@ func drive(t *model.T, rate int64, burst time.Duration, transfer func(bytes int6
 	now := began
 	for now.Sub(began) < time.Minute {
 		moved, pause := transfer(rate/4+t.Rand.Int64N(rate/4), now)
-		total = total + moved
+		total += moved
 		now = now.Add(pause)
 		if most := rate*(now.Sub(began)+burst).Milliseconds()/1000 + rate; total > most {
 			t.Fatalf("%d bytes have passed after %v, and at most %d may", total, now.Sub(began), most)

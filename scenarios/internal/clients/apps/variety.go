@@ -76,7 +76,7 @@ func (p *process) grow(t *task.T) {
 		if p.oneIn(12) {
 			added := c.AddPartition(t, p.anyPartition().Topic)
 			p.partitions = append(slices.Clip(p.partitions), added)
-			left = left - 1
+			left--
 		}
 	}
 }

@@ -227,7 +227,7 @@ func (p *Producer) finish(b *batch, ok bool, offset int64) {
 // dispatch starts a sender for each broker that has a batch ready.
 func (p *Producer) dispatch(t *task.T) {
 	if p.bumping && p.TransactionalID == "" && !slices.ContainsFunc(p.queues, func(q *queue) bool { return q.inFlight() > 0 }) {
-		p.epoch = p.epoch + 1
+		p.epoch++
 		p.bumping = false
 	}
 	if p.txn.failed {

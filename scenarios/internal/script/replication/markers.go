@@ -61,7 +61,7 @@ func lateMarker(r *harness.Run) {
 			})
 			req := client.ProduceRequest(topic, 0, 9, -1, script.Batch(s.Node(leader).UnixMilli(), spec, 1, 100, int(spec.BaseSequence)))
 			req.TransactionID = &id
-			spec.BaseSequence = spec.BaseSequence + 1
+			spec.BaseSequence++
 			call(leader, req, func(resp kmsg.Response) int16 { return resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode })
 		}
 		write()

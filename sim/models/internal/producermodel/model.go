@@ -135,7 +135,7 @@ func (m *machine) marker() {
 		m.t.Fatalf("marker ended %+v (%v), the model says %d", done, ok, open)
 	}
 	m.log = append(m.log, event{marker: &mk})
-	m.end = m.end + 1
+	m.end++
 	lso := m.end
 	for _, pid := range pids {
 		if o := m.open(pid); o >= 0 {

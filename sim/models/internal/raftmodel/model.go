@@ -253,7 +253,7 @@ func (m *cluster) snapshot(n *node) {
 	gone := end - d.start
 	d.entries = slices.Clone(d.entries[gone:])
 	d.start = end
-	d.synced = d.synced - int(gone)
+	d.synced -= int(gone)
 	m.t.Reach("snapshot")
 }
 

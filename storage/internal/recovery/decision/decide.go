@@ -101,7 +101,7 @@ func (p *Plan) neverWritten() bool {
 func (p *Plan) dropBelow(offset int64) {
 	n := max(p.floor(offset), 0)
 	p.Segments = p.Segments[n:]
-	p.Dropped = p.Dropped + n
+	p.Dropped += n
 }
 
 // startIsForeign reports whether the checkpointed log start cannot belong to this log, for example because an

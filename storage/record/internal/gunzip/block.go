@@ -125,9 +125,9 @@ func (d *Decoder) decodeSymbols() phase {
 		if e&isLiteral != 0 {
 			for {
 				d.out[end&mask] = byte(e.base())
-				end = end + 1
+				end++
 				bits = bits >> e.totalBits()
-				count = count - e.totalBits()
+				count -= e.totalBits()
 				e = d.literals.entries[bits&literalMask]
 				if e&isLiteral == 0 || count < literalBits {
 					break
@@ -141,7 +141,7 @@ func (d *Decoder) decodeSymbols() phase {
 			}
 			if e&isMatch == 0 {
 				bits = bits >> e.totalBits()
-				count = count - e.totalBits()
+				count -= e.totalBits()
 				if e&isLiteral != 0 {
 					d.out[end&mask] = byte(e.base())
 					end++
@@ -156,7 +156,7 @@ func (d *Decoder) decodeSymbols() phase {
 		}
 		length := e.value(bits)
 		bits = bits >> e.totalBits()
-		count = count - e.totalBits()
+		count -= e.totalBits()
 
 		e = d.distances.entries[bits&distanceMask]
 		if e&isLong != 0 {
@@ -164,7 +164,7 @@ func (d *Decoder) decodeSymbols() phase {
 		}
 		from := end - e.value(bits)
 		bits = bits >> e.totalBits()
-		count = count - e.totalBits()
+		count -= e.totalBits()
 		if from < 0 || e&isMatch == 0 {
 			next = unusual
 			break

@@ -90,7 +90,7 @@ func (d *Decoder) Next() ([]byte, error) {
 	}
 	out := d.out[from:d.end]
 	d.crc = crc32.Update(d.crc, crc32.IEEETable, out)
-	d.size = d.size + uint32(len(out))
+	d.size += uint32(len(out))
 	if d.phase == trailer {
 		d.phase = d.readTrailer()
 	}
@@ -120,9 +120,9 @@ func (d *Decoder) afterBlock() phase {
 
 func (d *Decoder) copyStored() phase {
 	n := copy(d.out[d.end:fullAt], d.in.src[d.in.at:d.in.at+d.stored])
-	d.end = d.end + n
-	d.in.at = d.in.at + n
-	d.stored = d.stored - n
+	d.end += n
+	d.in.at += n
+	d.stored -= n
 	if d.stored > 0 {
 		return storedBytes
 	}
@@ -156,7 +156,7 @@ func (r *bitReader) fill() {
 func (r *bitReader) take(n uint) int {
 	v := r.bits & (1<<n - 1)
 	r.bits = r.bits >> n
-	r.count = r.count - n
+	r.count -= n
 	return int(v)
 }
 

@@ -44,13 +44,13 @@ func meanings() (literals [288]entry, distances [32]entry) {
 	for i, base := 0, entry(3); i < 28; i++ {
 		extra := entry(max(i/4-1, 0))
 		literals[endOfBlock+1+i] = base<<16 | isMatch | extra
-		base = base + 1<<extra
+		base += 1 << extra
 	}
 	literals[literalSymbols-1] = 258<<16 | isMatch
 	for i, base := 0, entry(1); i < distanceSymbols; i++ {
 		extra := entry(max(i/2-1, 0))
 		distances[i] = base<<16 | isMatch | extra
-		base = base + 1<<extra
+		base += 1 << extra
 	}
 	return literals, distances
 }
@@ -76,7 +76,7 @@ func (t *table) build(lengths []uint8, meanings []entry, width int) bool {
 	space := 0
 	for n := 1; n <= maxCodeBits; n++ {
 		starts[n] = used
-		used = used + int(t.counts[n])
+		used += int(t.counts[n])
 		space = 2*space + int(t.counts[n])
 	}
 	if space != 1<<maxCodeBits && (used > 1 || used != int(t.counts[1])) {
@@ -117,7 +117,7 @@ func (t *table) long(in uint64) entry {
 			return t.sorted[index+code-first]
 		}
 		first = (first + int(count)) << 1
-		index = index + int(count)
+		index += int(count)
 	}
 	return 0
 }

@@ -33,9 +33,9 @@ func (p *Planner) checkIndexes() error {
 		current++
 		for n := range t.Partitions {
 			k := Key{t.ID, int32(n)}
-			compared = compared + count(p.compared, k)
-			outdated = outdated + count(p.outdated, k)
-			undo = undo + count(p.undo, k)
+			compared += count(p.compared, k)
+			outdated += count(p.outdated, k)
+			undo += count(p.undo, k)
 		}
 	}
 	switch {

@@ -157,8 +157,8 @@ func (p *Planner) sparsePacks() map[int64]bool {
 	var needed, wasted, moved int64
 	for _, pack := range p.Catalog.Packs {
 		if n := min(used[pack.ID], pack.Bytes); n > 0 {
-			needed = needed + n
-			wasted = wasted + pack.Bytes - n
+			needed += n
+			wasted += pack.Bytes - n
 			if 2*n < pack.Bytes {
 				candidates = append(candidates, pack)
 			}
@@ -171,8 +171,8 @@ func (p *Planner) sparsePacks() map[int64]bool {
 			break
 		}
 		chosen[pack.ID] = true
-		wasted = wasted - pack.Bytes + used[pack.ID]
-		moved = moved + used[pack.ID]
+		wasted -= pack.Bytes - used[pack.ID]
+		moved += used[pack.ID]
 	}
 	return chosen
 }

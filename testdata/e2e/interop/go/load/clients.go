@@ -37,7 +37,7 @@ func tail(o *options) result {
 		}
 		for r := range fetches.RecordsAll() {
 			start := time.Duration(binary.BigEndian.Uint64(r.Value[len(r.Value)-8:]))
-			t.bytes = t.bytes + int64(len(r.Value))
+			t.bytes += int64(len(r.Value))
 			t.latencies = append(t.latencies, time.Since(began)-start)
 		}
 	}

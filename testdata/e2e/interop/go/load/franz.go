@@ -116,7 +116,7 @@ func clientConsume(o *options) result {
 				fetches := cl.PollFetches(o.ctx)
 				gen.Fatal(fetches.Err())
 				for r := range fetches.RecordsAll() {
-					t.bytes = t.bytes + int64(len(r.Value))
+					t.bytes += int64(len(r.Value))
 					next = r.Offset + 1
 				}
 				t.latencies = append(t.latencies, time.Since(start))

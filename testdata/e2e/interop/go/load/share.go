@@ -100,7 +100,7 @@ func (s *shareRound) consume(c *wire.Conn, member string, end time.Time) (t tall
 				s.atEnd.Store(true)
 			}
 		}
-		t.bytes = t.bytes + int64(len(got.Records))
+		t.bytes += int64(len(got.Records))
 		t.latencies = append(t.latencies, time.Since(start))
 	}
 	return t

@@ -20,7 +20,7 @@ func trickle(o *options) result {
 				producer.Produce(o.ctx, &kgo.Record{Partition: p, Value: value}, func(_ *kgo.Record, err error) { gen.Fatal(err) })
 			}
 			gen.Fatal(producer.Flush(o.ctx))
-			t.bytes = t.bytes + int64(o.partitions*len(value))
+			t.bytes += int64(o.partitions * len(value))
 			t.latencies = append(t.latencies, time.Since(start))
 		})
 		return t
