@@ -19,6 +19,8 @@ type limitsFlags struct {
 	comparison
 	dir    string
 	starts int
+
+	rawReplica string // set only in the child processes of a rawCluster
 }
 
 func benchLimitsCommand() *cobra.Command {
@@ -35,7 +37,10 @@ func benchLimitsCommand() *cobra.Command {
 
 The broker is a child process of this one. Both clients send prebuilt requests.
 The command also measures allocations per request, the time from exec to
-the first acknowledged produce, and resident memory.`,
+the first acknowledged produce, and resident memory.
+
+--only replicated compares three nodes at acks=all with a raw leader and two raw followers. It counts
+their system calls too, if it runs as root and tracefs is mounted at /sys/kernel/tracing.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
@@ -44,17 +49,20 @@ the first acknowledged produce, and resident memory.`,
 	fl.StringVar(&f.dir, "dir", os.TempDir(), "a directory on the disk to measure")
 	fl.StringVar(&f.memory, "memory-dir", "/dev/shm", "a directory on tmpfs, for the produce and fetch tests")
 	fl.IntVar(&f.starts, "starts", 20, "number of broker starts to time")
-	fl.StringSliceVar(&f.only, "only", []string{"produce", "fetch", "sync", "allocs", "start"}, "what to measure")
+	fl.StringSliceVar(&f.only, "only", []string{"produce", "fetch", "sync", "allocs", "start"}, "what to measure; replicated is also available")
+	fl.StringVar(&f.rawReplica, rawReplicaFlag, "", "run as the raw replica that this JSON object describes")
+	fl.Lookup(rawReplicaFlag).Hidden = true
 	return c
 }
 
 // limitsRun holds the state of one run of `seedlog bench limits`.
 type limitsRun struct {
 	limitsFlags
-	ctx         context.Context
-	progressOut io.Writer
-	rows        []limitsRow
-	notes       []string // results that are printed below the table, one on each line
+	ctx            context.Context
+	progressOut    io.Writer
+	rows           []limitsRow
+	replicatedRows [][]string
+	notes          []string // results that are printed below the table, one on each line
 }
 
 // limitsRow compares the broker's throughput with that of a raw loop, which does the same I/O without a broker
@@ -67,13 +75,17 @@ type limitsRow struct {
 }
 
 func (f *limitsFlags) run(c *cobra.Command) error {
+	if f.rawReplica != "" {
+		return runRawReplica(f.rawReplica)
+	}
 	if err := f.checkFormat(); err != nil {
 		return err
 	}
 	ctx, stop := cli.SignalContext(c.Context())
 	defer stop()
 	r := &limitsRun{limitsFlags: *f, ctx: ctx, progressOut: c.ErrOrStderr()}
-	if err := f.runSelected([]measurement{{"produce", r.produce}, {"fetch", r.fetch}, {"sync", r.sync}, {"allocs", r.allocs}, {"start", r.start}}); err != nil {
+	all := []measurement{{"produce", r.produce}, {"fetch", r.fetch}, {"sync", r.sync}, {"allocs", r.allocs}, {"start", r.start}, {"replicated", r.replicated}}
+	if err := f.runSelected(all); err != nil {
 		return err
 	}
 	r.print(c.OutOrStdout())

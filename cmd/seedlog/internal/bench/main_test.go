@@ -2,6 +2,7 @@ package bench
 
 import (
 	"os"
+	"runtime/pprof"
 	"testing"
 
 	"seedlog/cmd/seedlog/internal/cli"
@@ -13,8 +14,24 @@ import (
 func TestMain(m *testing.M) {
 	const runAsProgram = "SEEDLOG_TEST_IS_PROGRAM"
 	if os.Getenv(runAsProgram) != "" {
-		os.Exit(cli.Execute(cli.Family("seedlog", "", start.Command(), storagecmd.Command())))
+		os.Exit(runProgram())
 	}
 	os.Setenv(runAsProgram, "1")
 	os.Exit(m.Run())
+}
+
+// runProgram runs a command. If SEEDLOG_TEST_PROFILE_DIR is set, a node writes its CPU profile there.
+func runProgram() (exitCode int) {
+	if dir := os.Getenv("SEEDLOG_TEST_PROFILE_DIR"); dir != "" && os.Args[1] == "start" {
+		f, err := os.CreateTemp(dir, "node-*.out")
+		if err != nil {
+			panic(err)
+		}
+		defer f.Close()
+		if err := pprof.StartCPUProfile(f); err != nil {
+			panic(err)
+		}
+		defer pprof.StopCPUProfile()
+	}
+	return cli.Execute(cli.Family("seedlog", "", start.Command(), storagecmd.Command(), Command()))
 }

@@ -7,9 +7,12 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sys/unix"
 
 	"seedlog/clock/task"
@@ -96,6 +99,61 @@ func BenchmarkPath(b *testing.B) {
 			}
 		})
 	})
+}
+
+// BenchmarkReplicated writes to three nodes with acks=all. In one operation, each of 16 idempotent producers sends one batch
+// to its own partition. The nodes are child processes, so see runProgram for their profiles.
+func BenchmarkReplicated(b *testing.B) {
+	dir, remove, err := rig.TempDir("/dev/shm")
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer remove()
+	cluster := threeNodes{ctx: b.Context()}
+	defer cluster.kill()
+	if err := cluster.start(dir); err != nil {
+		b.Fatal(err)
+	}
+
+	producers := make([]*kgo.Client, 16)
+	for i := range producers {
+		producers[i], err = kgo.NewClient(kgo.SeedBrokers(cluster.nodes[0].Addr), kgo.DefaultProduceTopic("path"), kgo.MetadataMinAge(10*time.Millisecond),
+			kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ManualFlushing())
+		if err != nil {
+			b.Fatal(err)
+		}
+		defer producers[i].Close()
+	}
+	if _, err := kadm.NewClient(producers[0]).CreateTopic(b.Context(), int32(len(producers)), 3, nil, "path"); err != nil {
+		b.Fatal(err)
+	}
+	b.Run("record", func(b *testing.B) { produceFromEach(b, producers, 1) })
+	b.Run("16KiB", func(b *testing.B) { produceFromEach(b, producers, 78) })
+	if err := cluster.stop(); err != nil {
+		b.Fatal(err)
+	}
+}
+
+// produceFromEach makes each producer send b.N batches with records of 200 bytes.
+func produceFromEach(b *testing.B, producers []*kgo.Client, records int) {
+	value := recordtest.Event(rand.New(rand.NewPCG(1, 2)), 200)
+	check := func(_ *kgo.Record, err error) {
+		if err != nil {
+			b.Error(err)
+		}
+	}
+	var running sync.WaitGroup
+	for partition, producer := range producers {
+		running.Go(func() {
+			for range b.N {
+				for range records {
+					producer.Produce(b.Context(), &kgo.Record{Partition: int32(partition), Value: value}, check)
+				}
+				check(nil, producer.Flush(b.Context()))
+			}
+		})
+	}
+	running.Wait()
 }
 
 // BenchmarkCompressed produces 64 KiB batches of JSON records, with each value of the compression.validation

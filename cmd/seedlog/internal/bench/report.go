@@ -20,7 +20,15 @@ func (r *limitsRun) print(w io.Writer) {
 			row.name, fmt.Sprint(row.request), spread(row.raw, 0), spread(row.broker, 0), spread(row.broker.dividedBy(row.raw), 2), spread(row.cpu, 2),
 		})
 	}
-	r.printRows(w, head, lines)
+	if len(lines) > 0 || len(r.replicatedRows) == 0 {
+		r.printRows(w, head, lines)
+	}
+	if len(r.replicatedRows) > 0 {
+		if len(lines) > 0 {
+			fmt.Fprintln(w)
+		}
+		r.printRows(w, replicatedHead, r.replicatedRows)
+	}
 	if len(r.notes) > 0 {
 		fmt.Fprintln(w)
 	}
