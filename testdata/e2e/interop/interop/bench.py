@@ -1,10 +1,12 @@
-"""Measures Seedlog beside Apache Kafka. docs/internals/benchmark-methods.md has the method, and docs/performance.md the results."""
+"""Measures Seedlog beside Apache Kafka or another build. docs/internals/benchmark-methods.md has the method, and docs/performance.md the results."""
 
 import argparse
+import os
 import signal
 import sys
 import tempfile
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Generator, Iterable
+from contextlib import closing
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -18,10 +20,13 @@ import bench_mirror
 import bench_network
 import bench_partitions
 import bench_recovery
+import bench_replicated
 import bench_report
 from bench_report import Row
 from seaweed import running_store
 from world import Failure, Refused, need
+
+Measured = Generator[tuple[str, list[Row]], None, None]  # the name and the rows of each workload, as soon as it has run
 
 
 @dataclass(frozen=True)
@@ -55,10 +60,13 @@ COMPARISONS = {
     "disk-limit": Part(1, True, {"disk-limit": bench_disk.limit}),
     "recovery": Part(1, True, {"recovery": bench_recovery.recovery}),
     "replicated": Part(3, False, {
-        "replicated-records": bench_kafka.replicated_records,
-        "replicated-batches": bench_kafka.replicated_batches,
+        "replicated-records": bench_replicated.records,
+        "replicated-batches": bench_replicated.batches,
+        "replicated-tls": bench_replicated.tls,
+        "lone-write": bench_replicated.lone_write,
+        "replicated-memory": partial(bench_kafka.memory, when="3 nodes, memory of each"),
         "catch-up": bench_recovery.catch_up,
-        "failover": bench_kafka.failover,
+        "failover": bench_replicated.failover,  # the last, because a restarted JVM is cold again
     }),
 }
 WORKLOADS = [name for part in COMPARISONS.values() for name in part.workloads]
@@ -69,6 +77,13 @@ PARTITIONS = {
     "partitions-mirrored": (bench_mirror.idle, 5_000),
 }
 OTHER_PARTS = ["mirror", "crowd", "disruptions", "network"]
+BASELINE_DEFAULTS = [
+    "first-memory", "records", "16k", "consume", "commits", "last-memory",
+    "replicated-records", "replicated-batches", "replicated-tls", "lone-write", "replicated-memory",
+    "network-closest", "network-transactions", "network-catch-up", "network-replication", "network-busy", "network-partitions",
+]
+# The workloads of each table, by its heading in docs/performance.md.
+TABLES = {bench_report.MAIN_SECTION: WORKLOADS, "Disruptions": ["disruptions"], "Between zones": bench_network.WORKLOADS}
 
 
 def parser() -> argparse.ArgumentParser:
@@ -82,6 +97,8 @@ def parser() -> argparse.ArgumentParser:
     p.add_argument("names", nargs="*", metavar="NAME", help="parts or workloads to run (default: the whole comparison)")
     p.add_argument("--rounds", type=int, default=3, help="measured rounds of each workload (default 3)")
     p.add_argument("--warm-up", type=float, default=90, metavar="SECONDS", help="longest warm-up of Kafka for each workload (default 90)")
+    p.add_argument("--cluster-warm-up", type=float, default=300, metavar="SECONDS", help="longest shared warm-up of three Kafka nodes (default 300)")
+    p.add_argument("--baseline", type=Path, metavar="BINARY", help=f"compare with this Seedlog instead of Kafka (default names: {' '.join(BASELINE_DEFAULTS)})")
     p.add_argument("--recovery-gb", type=float, default=4.5, metavar="GB", help="data in active segments at kill -9 (default 4.5)")
     p.add_argument("--catch-up-gb", type=float, default=1, metavar="GB", help="data that an empty follower copies (default 1)")
     p.add_argument("--disk-gb", type=float, default=bench_disk.beyond_memory_gb(), metavar="GB", help="data of disk-limit (default: 1.25 times the memory)")
@@ -90,9 +107,13 @@ def parser() -> argparse.ArgumentParser:
     p.add_argument("--memory-dir", default="/dev/shm", help="tmpfs with 4 GiB free (default /dev/shm)")
     p.add_argument("--dir", default="/var/tmp", help="directory on disk with room for --disk-gb (default /var/tmp)")
     p.add_argument("--json", type=Path, metavar="FILE", help="save each result in FILE, beside the other workloads that it has")
-    p.add_argument("--no-run", action="store_true", help="measure nothing, and print the table from the --json file")
-    p.add_argument("--write-docs", action="store_true", help="rewrite the table and the chart of docs/performance.md")
+    p.add_argument("--no-run", action="store_true", help="measure nothing, and print the tables from the --json file")
+    p.add_argument("--write-docs", action="store_true", help="replace the rows of docs/performance.md that have a result, and redraw its chart")
     return p
+
+
+def baseline_name(args: argparse.Namespace) -> str:
+    return "Baseline" if args.baseline else "Kafka"
 
 
 def selected(args: argparse.Namespace, part: str) -> list[str]:
@@ -110,28 +131,36 @@ def arguments() -> tuple[argparse.Namespace, dict[str, list[Row]]]:
         p.error("--rounds, --recovery-gb, --catch-up-gb, --disk-gb and --round-trip must be positive")
     if args.no_run and (args.names or not args.json):
         p.error("--no-run needs --json, and takes no names")
+    if args.baseline:
+        if args.write_docs or "mirror" in args.names:
+            p.error("--write-docs and mirror need Kafka, so leave out --baseline")
+        if not (args.baseline.is_file() and os.access(args.baseline, os.X_OK)):
+            p.error(f"--baseline {args.baseline} is not an executable file")
+        args.baseline = args.baseline.resolve()
+        if not args.names and not args.no_run:
+            args.names = BASELINE_DEFAULTS
     try:
-        results = bench_report.read_json(args.json) if args.json and (args.no_run or args.json.exists()) else {}
+        results = bench_report.read_json(args.json, baseline_name(args)) if args.json and (args.no_run or args.json.exists()) else {}
     except (OSError, ValueError) as e:
         p.error(f"--json {args.json}: {e}")
-    missing = set(WORKLOADS) - {*results, *(name for part in COMPARISONS for name in selected(args, part))}
-    if args.write_docs and missing:
-        p.error(f"--write-docs needs the whole comparison, from this run or from --json; it lacks {' '.join(sorted(missing))}")
     return args, results
 
 
-def compare(args: argparse.Namespace, part: Part, names: list[str], results: dict[str, list[Row]]) -> None:
-    need("seedlog", "go/load", "kafka")
-    options = bench_kafka.Options(args.rounds, args.warm_up, args.recovery_gb, args.catch_up_gb, args.disk_gb)
+def prepare(args: argparse.Namespace) -> bench_kafka.Options:
+    """Installs what a comparison needs, and returns its options."""
+    need("seedlog", "go/load", *([] if args.baseline else ["kafka"]))
+    return bench_kafka.Options(args.rounds, args.warm_up, args.recovery_gb, args.catch_up_gb, args.disk_gb, args.cluster_warm_up, args.baseline)
+
+
+def compare(args: argparse.Namespace, part: Part, names: list[str]) -> Measured:
+    options = prepare(args)
+    start = bench_kafka.pair if part.nodes == 1 else bench_replicated.warm_pair
     with (
         tempfile.TemporaryDirectory(prefix="seedlog-bench-", dir=args.dir if part.on_disk else args.memory_dir) as directory,
-        bench_kafka.pair(Path(directory), part.nodes, options) as pair,
+        start(Path(directory), options) as pair,
     ):
         for name in names:
-            results[name] = list(part.workloads[name](pair))
-            print(*(row.markdown() for row in results[name]), sep="\n", file=sys.stderr)
-            if args.json:
-                bench_report.write_json(args.json, results)
+            yield name, list(part.workloads[name](pair))
 
 
 def idle_partitions(args: argparse.Namespace, name: str) -> None:
@@ -163,56 +192,47 @@ def backup_costs(args: argparse.Namespace, name: str) -> None:
 
 
 def mirror(args: argparse.Namespace) -> None:
-    need("seedlog", "go/load")
-    options = bench_kafka.Options(args.rounds, args.warm_up, args.recovery_gb, args.catch_up_gb, args.disk_gb)
+    options = prepare(args)
     with tempfile.TemporaryDirectory(prefix="seedlog-bench-", dir=args.memory_dir) as directory:
-        print("", bench_report.HEADER[0].replace("Kafka", "MirrorMaker 2 and Kafka"), bench_report.HEADER[1], sep="\n")
-        for row in bench_mirror.compare(Path(directory), options):
-            print(row.markdown(), flush=True)
+        lines = [row.line() for row in bench_mirror.compare(Path(directory), options)]
+    print("\n" + bench_report.table(lines, "MirrorMaker 2 and Kafka"), end="", flush=True)
 
 
-def disruptions(args: argparse.Namespace) -> None:
-    need("seedlog", "go/load", "kafka")
-    with tempfile.TemporaryDirectory(prefix="seedlog-bench-", dir=args.dir) as directory:
-        rows = bench_disruptions.compare(Path(directory), args.partitions or bench_disruptions.PARTITIONS, args.rounds, args.warm_up)
-        print("\n" + bench_report.table(list(rows)), end="", flush=True)
+def comparisons(args: argparse.Namespace) -> Measured:
+    for name, part in COMPARISONS.items():
+        if names := selected(args, name):
+            yield from compare(args, part, names)
 
-
-def network(args: argparse.Namespace, names: list[str]) -> None:
-    need("seedlog", "go/load", "kafka")
-    options = bench_kafka.Options(args.rounds, min(args.warm_up, bench_network.WARM_UP_MAX_SECONDS), args.recovery_gb, args.catch_up_gb, args.disk_gb)
-    rows: list[Row] = []
-
-    def collect(measured: Iterable[Row]) -> None:
-        for row in measured:
-            print(row.markdown(), file=sys.stderr)
-            rows.append(row)
-
-    if lines := [name for name in names if name in bench_network.DELAYED]:
-        with tempfile.TemporaryDirectory(prefix="seedlog-bench-", dir=args.memory_dir) as directory:
-            collect(bench_network.delayed(Path(directory), lines, args.round_trip or [2, 40], options))
-    if bench_network.LAGGING in names:
+    if "disruptions" in args.names:
         with tempfile.TemporaryDirectory(prefix="seedlog-bench-", dir=args.dir) as directory:
-            collect(bench_network.lagging(Path(directory), options))
-    print("\n" + bench_report.table(rows), end="", flush=True)
+            yield "disruptions", list(bench_disruptions.compare(Path(directory), args.partitions or bench_disruptions.PARTITIONS, prepare(args)))
+
+    network = [name for name in bench_network.WORKLOADS if name in args.names or "network" in args.names]
+    if delayed := [name for name in network if name in bench_network.DELAYED]:
+        with tempfile.TemporaryDirectory(prefix="seedlog-bench-", dir=args.memory_dir) as directory:
+            yield from bench_network.delayed(Path(directory), delayed, args.round_trip, prepare(args))
+    if bench_network.LAGGING in network:
+        with tempfile.TemporaryDirectory(prefix="seedlog-bench-", dir=args.dir) as directory:
+            yield bench_network.LAGGING, list(bench_network.lagging(Path(directory), prepare(args)))
 
 
 def main() -> None:
     args, results = arguments()
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # unwind, so that brokers are stopped
-    for name, part in COMPARISONS.items():
-        if names := selected(args, name):
-            compare(args, part, names, results)
-    if rows := [row for name in WORKLOADS for row in results.get(name, [])]:
-        print(bench_report.table(rows), end="", flush=True)
+    with closing(comparisons(args)) as measured:
+        for name, rows in measured:
+            results[name] = rows
+            print(*(row.line(beside_kafka=not args.baseline).markdown() for row in rows), sep="\n", file=sys.stderr)
+            if args.json:
+                bench_report.write_json(args.json, results, baseline_name(args))
+
+    tables = {section: [row.line(beside_kafka=not args.baseline) for name in names for row in results.get(name, [])] for section, names in TABLES.items()}
+    print(*(bench_report.table(lines, baseline_name(args)) for lines in tables.values() if lines), sep="\n", end="", flush=True)
     if args.write_docs:
-        bench_report.write_docs(rows)
+        bench_report.write_docs(tables)
+
     if "mirror" in args.names:
         mirror(args)
-    if "disruptions" in args.names:
-        disruptions(args)
-    if names := [name for name in bench_network.WORKLOADS if name in args.names or "network" in args.names]:
-        network(args, names)
     if "crowd" in args.names:
         crowd(args)
     for name in args.names:

@@ -9,13 +9,38 @@ from pathlib import Path
 
 from background import until
 from nodes import TIMEOUT, Node, running_cluster
-from world import CLUSTER_ID, WORK, Broker, Kafka, production_java, run
+from world import CLUSTER_ID, WORK, Broker, Kafka, free_ports, production_java, run
 
 
 class BenchNode(Node):
     def command(self) -> list[str]:
         self.clean_exit = Broker.clean_exit if self.binary else Kafka.clean_exit
         return super().command() if self.binary else production_java("kafka.Kafka", self.properties)
+
+
+class TwoListenerNode(BenchNode):
+    """A node with a second client listener, which uses TLS. It needs certificate_settings()."""
+
+    def __init__(self, directory: Path, node_id: int, binary: Path | None) -> None:
+        super().__init__(directory, node_id, binary)
+        tls_address = f"127.0.0.1:{free_ports(1)}"
+        self.tls_flags = {"brokers": tls_address, "ca": directory / "ca.pem"}  # for go/load
+        self.own_settings = [
+            f"listeners=PLAINTEXT://$address,SSL://{tls_address},CONTROLLER://$controller",
+            "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT",
+        ]
+
+
+def certificate_settings(directory: Path) -> list[str]:
+    """Creates a cluster's directory with a certificate, ca.pem, and a client.properties that trusts it. Returns the nodes' settings."""
+    directory.mkdir()
+    key, certificate = directory / "key.pem", directory / "ca.pem"
+    subject = ["-subj", "/CN=bench", "-addext", "subjectAltName=IP:127.0.0.1"]
+    run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", *subject, "-keyout", key, "-out", certificate])
+    (directory / "server.pem").write_text(key.read_text() + certificate.read_text())
+    trust = ["ssl.truststore.type=PEM", f"ssl.truststore.location={certificate}"]
+    (directory / "client.properties").write_text("\n".join(["security.protocol=SSL", *trust, ""]))
+    return ["ssl.keystore.type=PEM", f"ssl.keystore.location={directory / 'server.pem'}", *trust]
 
 
 @dataclass(frozen=True)
@@ -56,6 +81,10 @@ class Cluster:
     @property
     def address(self) -> str:
         return ",".join(n.address for n in self.nodes)
+
+    @property
+    def is_kafka(self) -> bool:
+        return self.nodes[0].binary is None
 
     def cpu_seconds(self) -> float:
         return sum(n.cpu_seconds() for n in self.nodes)

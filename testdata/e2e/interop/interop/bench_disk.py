@@ -25,7 +25,7 @@ def to_broker(cluster: Cluster, seconds: int) -> Round:
 
 def sustained(p: Pair) -> Iterator[Row]:
     name = f"100 MB/s to disk for {SECONDS} s"
-    p.warm_kafka(partial(to_broker, seconds=5))
+    p.warm(partial(to_broker, seconds=5))
     results = p.alternate(partial(to_broker, seconds=SECONDS), warm_up=False)
     for measure, value in PERCENTILES.items():
         yield row(name, measure, results, value)
@@ -47,9 +47,9 @@ def limit(p: Pair) -> Iterator[Row]:
             os.sync()
             return cluster.load("send", topic, **{**size, **flags}, connections=PARTITIONS, record_bytes=10_000, batch_bytes=500_000)
 
-    p.seedlog.load_timeout = p.kafka.load_timeout = 3700
-    p.warm_kafka(partial(fill, duration="2s"))
-    ours, (theirs, jit_share) = fill(p.seedlog), p.on_kafka(fill)
+    p.seedlog.load_timeout = p.baseline.load_timeout = 3700
+    p.warm(partial(fill, duration="2s"))
+    ours, (theirs, jit_share) = fill(p.seedlog), p.on_baseline(fill)
     results = Results([ours], [theirs], [jit_share])
     os.sync()
     raw = p.seedlog.load("append", "", **size, dir=directory, record_bytes=500_000)

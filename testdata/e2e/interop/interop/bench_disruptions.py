@@ -2,15 +2,14 @@
 
 import json
 import subprocess
-import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
 from background import until
-from bench_cluster import BenchNode, Cluster, Round, start
-from bench_kafka import cpu_per_operation, note
+from bench_cluster import BenchNode, Cluster, Round, certificate_settings, start
+from bench_kafka import Options, cpu_per_operation, note, settle
 from bench_report import Row
 from world import SEEDLOG, expect, run
 
@@ -34,21 +33,12 @@ class SlowNode(BenchNode):
 
 
 def tls_settings(directory: Path) -> list[str]:
-    directory.mkdir()
-    key, certificate = directory / "key.pem", directory / "ca.pem"
-    subject = ["-subj", "/CN=bench", "-addext", "subjectAltName=IP:127.0.0.1"]
-    run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", *subject, "-keyout", key, "-out", certificate])
-    (directory / "server.pem").write_text(key.read_text() + certificate.read_text())
-    trust = ["ssl.truststore.type=PEM", f"ssl.truststore.location={certificate}"]
-    (directory / "client.properties").write_text("\n".join(["security.protocol=SSL", *trust, ""]))
     return [
         "listeners=SSL://$address,CONTROLLER://$controller",
         "listener.security.protocol.map=SSL:SSL,CONTROLLER:PLAINTEXT",
         "inter.broker.listener.name=SSL",
         "socket.listen.backlog.size=4096",  # Seedlog always uses the kernel's limit
-        "ssl.keystore.type=PEM",
-        f"ssl.keystore.location={directory / 'server.pem'}",
-        *trust,
+        *certificate_settings(directory),
     ]
 
 
@@ -133,26 +123,29 @@ TRIALS = {
 }
 
 
-def measure(directory: Path, binary: Path | None, partitions: int, rounds: int, warm_up: float) -> dict[str, tuple[list[float], float]]:
+def warm_up_pass(cluster: Cluster) -> None:
+    """The trials would leave no CPU time for Kafka's compilers, so the warm-up has a lower rate."""
+    cluster.load("sustain", "wide", partitions=TRICKLED, rate=200, duration="8s")
+
+
+def measure(directory: Path, binary: Path | None, partitions: int, options: Options) -> dict[str, tuple[list[float], float]]:
     """Returns each trial's values, and the JIT compiler's share of the CPU time meanwhile."""
     results = {}
     with start(directory, binary, 3, tls_settings(directory), node=SlowNode) as cluster:
         cluster.load_flags, cluster.load_timeout = {"ca": directory / "ca.pem"}, TIMEOUT
         trials = Trials(cluster, partitions)
         trials.prepare()
-        warm = time.monotonic() + warm_up
-        while time.monotonic() < warm:
-            trials.cpu()
+        paced_jit_share = settle(cluster, warm_up_pass, options.cluster_warm_up)
         for name, (_, _, trial) in TRIALS.items():
             before = cluster.cpu_times()
-            results[name] = [trial(trials) for _ in range(rounds)], cluster.cpu_times().jit_share(before)
+            results[name] = [trial(trials) for _ in range(options.rounds)], max(paced_jit_share, cluster.cpu_times().jit_share(before))
             note(f"{directory.name}, {name}: {results[name]}")
     return results
 
 
-def compare(directory: Path, partitions: int, rounds: int, warm_up: float) -> Iterator[Row]:
+def compare(directory: Path, partitions: int, options: Options) -> Iterator[Row]:
     """Runs one cluster after the other, because an idle one of this size would disturb the other."""
-    ours = measure(directory / "seedlog", SEEDLOG, partitions, rounds, 1)
-    theirs = measure(directory / "kafka", None, partitions, rounds, warm_up)
+    ours = measure(directory / "seedlog", SEEDLOG, partitions, options)
+    theirs = measure(directory / "baseline", options.baseline, partitions, options)
     for name, (workload, unit, _) in TRIALS.items():
         yield Row(workload, unit, ours[name][0], theirs[name][0], [theirs[name][1]])

@@ -1,4 +1,4 @@
-"""The same workloads on Seedlog and on Apache Kafka, in alternating rounds."""
+"""The same workloads on Seedlog and on a baseline, in alternating rounds. The baseline is Apache Kafka, or another build of Seedlog."""
 
 import json
 import re
@@ -27,6 +27,8 @@ class Options:
     recovery_gb: float
     catch_up_gb: float
     disk_gb: float
+    cluster_warm_up: float  # the longest warm-up that the workloads of three Kafka nodes share
+    baseline: Path | None  # a Seedlog binary, or None for Kafka
 
 
 @dataclass(frozen=True)
@@ -34,7 +36,7 @@ class Results(Generic[T]):
     """Each list has one entry per round."""
 
     seedlog: list[T]
-    kafka: list[T]
+    baseline: list[T]
     jit_shares: list[float]  # of Kafka's CPU time
 
 
@@ -42,42 +44,70 @@ def note(text: str) -> None:
     print("--", text, file=sys.stderr)
 
 
+def settle(cluster: Cluster, load: Callable[[Cluster], object], seconds: float) -> float:
+    """Repeats a load until the JIT compiler takes a small share of Kafka's CPU time twice in a row, or the time is up. Returns the last share.
+
+    Seedlog has no such compiler, and runs the load once.
+    """
+    end, shares = time.monotonic() + seconds, [1.0]
+    while True:
+        before = cluster.cpu_times()
+        load(cluster)
+        if not cluster.is_kafka:
+            return 0
+        shares.append(cluster.cpu_times().jit_share(before))
+        left = max(0, end - time.monotonic())
+        note(f"the JIT compiler takes {shares[-1]:.0%} of Kafka's CPU time, with up to {left:.0f} s of warm-up left")
+        if max(shares[-2:]) <= SETTLED_JIT_SHARE or not left:
+            return shares[-1]
+
+
 @dataclass
 class Pair:
     seedlog: Cluster
-    kafka: Cluster
+    baseline: Cluster
     options: Options
 
-    def on_kafka(self, measure: Callable[[Cluster], T]) -> tuple[T, float]:
+    def on_baseline(self, measure: Callable[[Cluster], T]) -> tuple[T, float]:
         """Also returns the JIT compiler's share of the CPU time."""
-        before = self.kafka.cpu_times()
-        result = measure(self.kafka)
-        return result, self.kafka.cpu_times().jit_share(before)
+        before = self.baseline.cpu_times()
+        result = measure(self.baseline)
+        return result, self.baseline.cpu_times().jit_share(before)
 
-    def warm_kafka(self, measure: Callable[[Cluster], object]) -> None:
-        """Repeats a workload until the JIT compiler takes a small share of Kafka's CPU time, twice in a row."""
-        began, shares = time.monotonic(), [1.0]
-        while max(shares[-2:]) > SETTLED_JIT_SHARE and time.monotonic() < began + self.options.warm_up:
-            shares.append(self.on_kafka(measure)[1])
-        if len(shares) > 1:
-            note(f"after {time.monotonic() - began:.0f} s, the JIT compiler takes {shares[-1]:.0%} of Kafka's CPU time")
+    def warm(self, load: Callable[[Cluster], object]) -> float:
+        """Warms up both brokers. Returns the JIT compiler's last share of the CPU time."""
+        load(self.seedlog)
+        return settle(self.baseline, load, self.options.warm_up)
 
-    def alternate(self, measure: Callable[[Cluster], T], warm_up: bool = True) -> Results[T]:
+    def alternate(self, measure: Callable[[Cluster], T], warm_up: bool = True, paced_jit_share: float = 0) -> Results[T]:
+        """Measures the rounds. The brokers take turns to go first, so that a drift of the machine's speed favours neither.
+
+        A load that saturates the cores starves the JIT compiler, which then looks settled. So no round counts as more settled
+        than paced_jit_share, which is the compiler's share at a fixed rate.
+        """
         if warm_up:
-            measure(self.seedlog)
-            self.warm_kafka(measure)
-        rounds = [(measure(self.seedlog), *self.on_kafka(measure)) for _ in range(self.options.rounds)]
-        return Results([r[0] for r in rounds], [r[1] for r in rounds], [r[2] for r in rounds])
+            self.warm(measure)
+        results: Results[T] = Results([], [], [])
+        for i in range(self.options.rounds):
+            if i % 2 == 0:
+                results.seedlog.append(measure(self.seedlog))
+            theirs, jit_share = self.on_baseline(measure)
+            results.baseline.append(theirs)
+            results.jit_shares.append(max(jit_share, paced_jit_share))
+            if i % 2 == 1:
+                results.seedlog.append(measure(self.seedlog))
+        return results
 
 
 @contextmanager
-def pair(directory: Path, size: int, options: Options) -> Iterator[Pair]:
-    with start(directory / "seedlog", SEEDLOG, size) as seedlog, start(directory / "kafka", None, size) as kafka:
-        yield Pair(seedlog, kafka, options)
+def pair(directory: Path, options: Options) -> Iterator[Pair]:
+    """Starts one node of each broker."""
+    with start(directory / "seedlog", SEEDLOG, 1) as seedlog, start(directory / "baseline", options.baseline, 1) as baseline:
+        yield Pair(seedlog, baseline, options)
 
 
 def row(workload: str, measure: str, results: Results[T], value: Callable[[T], float]) -> Row:
-    return Row(workload, measure, [value(r) for r in results.seedlog], [value(r) for r in results.kafka], results.jit_shares)
+    return Row(workload, measure, [value(r) for r in results.seedlog], [value(r) for r in results.baseline], results.jit_shares)
 
 
 def cpu_per_operation(r: Round) -> float:
@@ -113,7 +143,7 @@ def produce(cluster: Cluster, partitions: int = 4, settings: tuple[str, ...] = (
 
 
 def on_topic(p: Pair, topic: str, partitions: int, workload: str, **flags: object) -> Results[Round]:
-    for cluster in (p.seedlog, p.kafka):
+    for cluster in (p.seedlog, p.baseline):
         cluster.create(topic, partitions)
         if workload == "consume":
             cluster.load("produce", topic, partitions=partitions, batch_bytes=16384, max_bytes=1024 * MIB, connections=4, in_flight=5)
@@ -121,7 +151,7 @@ def on_topic(p: Pair, topic: str, partitions: int, workload: str, **flags: objec
 
 
 def memory(p: Pair, when: str) -> Iterator[Row]:
-    ours, theirs = ([median(n.memory_mib() for n in cluster.nodes)] for cluster in (p.seedlog, p.kafka))
+    ours, theirs = ([median(n.memory_mib() for n in cluster.nodes)] for cluster in (p.seedlog, p.baseline))
     yield Row(when, "resident MiB", ours, theirs, [])
 
 
@@ -183,7 +213,7 @@ def tail(p: Pair) -> Iterator[Row]:
 
 
 def shares(p: Pair) -> Iterator[Row]:
-    for cluster in (p.seedlog, p.kafka):
+    for cluster in (p.seedlog, p.baseline):
         cluster.create("queue", 1)
         cluster.load("produce", "queue", batch_bytes=16384, max_bytes=1024 * MIB, in_flight=5)
     for name, consumers in (("Share group, 1 consumer", 1), ("Share group, 64 consumers", 64)):
@@ -199,23 +229,3 @@ def flush(p: Pair) -> Iterator[Row]:
 
 def start_up(p: Pair) -> Iterator[Row]:
     yield row("Start-up", "seconds", p.alternate(lambda c: c.restart(clean=True), warm_up=False), float)
-
-
-def replicated_records(p: Pair) -> Iterator[Row]:
-    yield from request_rows("3 nodes, one record per request", p.alternate(partial(produce, partitions=6, connections=18)))
-
-
-def replicated_batches(p: Pair) -> Iterator[Row]:
-    load = partial(produce, partitions=6, connections=6, batch_bytes=16384, max_bytes=768 * MIB)
-    results = p.alternate(load)
-    yield from byte_rows("3 nodes, 16 KiB batches", results)
-    half = median(map(operations_per_second, results.kafka)) / 2
-    yield row("3 nodes, half of Kafka's maximum", "p99 ms", p.alternate(partial(load, workload="produce", rate=half), warm_up=False), lambda r: r.p99_ms)
-
-
-def failover(p: Pair) -> Iterator[Row]:
-    for cluster in (p.seedlog, p.kafka):
-        cluster.create("failover", 3)
-    for name, controller in (("a leader", False), ("the active controller", True)):
-        kill = partial(Cluster.failover, topic="failover", controller=controller)
-        yield row(f"3 nodes, kill -9 of {name}", "seconds", p.alternate(kill, warm_up=False), float)

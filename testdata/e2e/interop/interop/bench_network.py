@@ -13,8 +13,18 @@ from typing import Any
 
 import bench_kafka
 from bench_cluster import BenchNode, Cluster, Round, start
-from bench_kafka import Options, Pair, Results, mb_per_second, produce, row
+from bench_kafka import (
+    Options,
+    Pair,
+    Results,
+    cpu_per_operation,
+    mb_per_second,
+    produce,
+    row,
+    settle,
+)
 from bench_recovery import Source, fill
+from bench_replicated import PREBUILT, RECORDS
 from bench_report import Row
 from nodes import TIMEOUT
 from sites import Network, Site, helper, network
@@ -23,7 +33,7 @@ from world import SEEDLOG, expect, run
 SHARED_SETTINGS = ["replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector"]
 SEEDLOG_SETTINGS = [f"memory.limit.bytes={2 << 30}"]  # the default of the Helm chart
 KAFKA_SETTINGS = [f"{name}.buffer.bytes=-1" for name in ("socket.send", "socket.receive", "replica.socket.receive")]
-WARM_UP_MAX_SECONDS = 30
+MANY_PARTITIONS = 1000
 IDLE_CONNECTIONS = 40
 BULK: dict[str, Any] = {"ramp": "1s", "duration": "1.5s", "max_bytes": 384 << 20}
 DRAIN_PORT = 9000  # each site has its own ports
@@ -68,6 +78,11 @@ class Backlog(Source):
     PARTITIONS = 12
 
 
+def transaction_rate(cluster: Cluster) -> float:
+    output = cluster.nodes[0].cli("bench", "txn", "--producers", 3, "--format", "json", "--rounds", 1, "--duration", "2s", "--warm-up", "1ms")
+    return float(json.loads(output)["transactionsPerSecond"][0])
+
+
 def median_ms(r: Round) -> float:
     return r.p50_ms
 
@@ -79,9 +94,10 @@ class Lines:
     pair: Pair
     net: Network
     round_trip_ms: float
+    paced_jit_share: float
 
     def _rounds(self, measure: Callable[[Cluster], bench_kafka.T]) -> Results[bench_kafka.T]:
-        return self.pair.alternate(measure, warm_up=False)
+        return self.pair.alternate(measure, warm_up=False, paced_jit_share=self.paced_jit_share)
 
     def _name(self, workload: str) -> str:
         return f"{workload}, {self.round_trip_ms:g} ms"
@@ -92,11 +108,7 @@ class Lines:
         yield row(self._name("To a consumer of the closest replica"), "p50 ms", results, median_ms)
 
     def transactions(self) -> Iterator[Row]:
-        def rate(cluster: Cluster, producers: int) -> float:
-            output = cluster.nodes[0].cli("bench", "txn", "--producers", producers, "--format", "json", "--rounds", 1, "--duration", "2s", "--warm-up", "1ms")
-            return float(json.loads(output)["transactionsPerSecond"][0])
-
-        yield row(self._name("A transaction, 3 producers"), "mean ms", self._rounds(partial(rate, producers=3)), lambda r: 3 * 1000 / r)
+        yield row(self._name("A transaction, 3 producers"), "mean ms", self._rounds(transaction_rate), lambda r: 3 * 1000 / r)
 
     def idle(self) -> Iterator[Row]:
         def send(cluster: Cluster, idle: int) -> Round:
@@ -105,7 +117,7 @@ class Lines:
                 return cluster.load("produce", topic, site=2, batch_bytes=1_000_000, in_flight=5, idle=idle, **BULK)
 
         results = self._rounds(lambda cluster: (send(cluster, 0), send(cluster, IDLE_CONNECTIONS)))
-        yield row(self._name("A distant producer alone"), "MB/s", results, lambda r: mb_per_second(r[0]))
+        yield row(self._name("A distant producer"), "MB/s", results, lambda r: mb_per_second(r[0]))
         yield row(self._name(f"The same beside {IDLE_CONNECTIONS} idle connections"), "MB/s", results, lambda r: mb_per_second(r[1]))
 
     def catch_up(self) -> Iterator[Row]:
@@ -143,6 +155,18 @@ class Lines:
     def busy(self) -> Iterator[Row]:
         yield row(self._name("acks=all, 8 busy producers"), "p50 ms", self._rounds(partial(produce, partitions=1, connections=8)), median_ms)
 
+    def partitions(self) -> Iterator[Row]:
+        for cluster in (self.pair.seedlog, self.pair.baseline):
+            if "wide" not in cluster.nodes[0].cli("topic", "list"):
+                Cluster.create(cluster, "wide", MANY_PARTITIONS)  # all nodes lead
+                cluster.await_health()
+                cluster.load("trickle", "wide", partitions=MANY_PARTITIONS, rate=5)
+
+        results = self._rounds(partial(Cluster.load, workload="sustain", topic="wide", partitions=MANY_PARTITIONS, rate=2000))
+        name = self._name(f"2,000 records/s to {MANY_PARTITIONS:,} partitions")
+        yield row(name, "CPU µs/record", results, cpu_per_operation)
+        yield row(name, "p50 ms", results, median_ms)
+
 
 def steady_beside(cluster: Cluster, topic: str, rate: float, work: Callable[[], object]) -> Round:
     """Measures a producer that sends single records for as long as work() runs."""
@@ -154,6 +178,7 @@ def steady_beside(cluster: Cluster, topic: str, rate: float, work: Callable[[], 
     return Round(**json.loads(output))
 
 
+WIDE = "network-partitions"
 DELAYED: dict[str, Callable[[Lines], Iterator[Row]]] = {
     "network-closest": Lines.closest,
     "network-transactions": Lines.transactions,
@@ -161,26 +186,43 @@ DELAYED: dict[str, Callable[[Lines], Iterator[Row]]] = {
     "network-catch-up": Lines.catch_up,
     "network-replication": Lines.replication,
     "network-busy": Lines.busy,
+    WIDE: Lines.partitions,  # the last, because its topic stays
 }
 LAGGING = "network-lagging"
 WORKLOADS = [*DELAYED, LAGGING]
 
 
-def delayed(directory: Path, names: list[str], round_trips_ms: list[float], options: Options) -> Iterator[Row]:
-    """Measures the named lines of DELAYED at each round-trip time."""
+def warm_up_pass(cluster: Cluster) -> None:
+    transaction_rate(cluster)
+    RECORDS.paced(cluster)
+    PREBUILT.paced(cluster)
+
+
+def default_round_trips_ms(name: str, options: Options) -> list[float]:
+    if name == WIDE:
+        return [2]
+    return [40] if options.baseline else [2, 40]
+
+
+def delayed(directory: Path, names: list[str], round_trips_ms: list[float] | None, options: Options) -> Iterator[tuple[str, list[Row]]]:
+    """Measures the named lines of DELAYED at each round-trip time. Yields each name with its rows."""
     with network(3) as net, ExitStack() as running:
-        def cluster(name: str, binary: Path | None, settings: list[str]) -> SiteCluster:
-            started = start(directory / name, binary, 3, [*SHARED_SETTINGS, *settings], node=partial(SiteNode, sites=net.sites))
+        def cluster(name: str, binary: Path | None) -> SiteCluster:
+            settings = [*SHARED_SETTINGS, *(SEEDLOG_SETTINGS if binary else KAFKA_SETTINGS)]
+            started = start(directory / name, binary, 3, settings, node=partial(SiteNode, sites=net.sites))
             return SiteCluster(running.enter_context(started).nodes, sites=net.sites)
 
-        pair = Pair(cluster("seedlog", SEEDLOG, SEEDLOG_SETTINGS), cluster("kafka", None, KAFKA_SETTINGS), options)
+        pair = Pair(cluster("seedlog", SEEDLOG), cluster("baseline", options.baseline), options)
         # With a delay, too few requests run to warm up a JVM. So all lines share one warm-up without it.
-        pair.warm_kafka(partial(produce, partitions=1, connections=8))
+        warm_up_pass(pair.seedlog)
+        jit_share = settle(pair.baseline, warm_up_pass, options.cluster_warm_up)
 
         for name in names:
-            for ms in round_trips_ms:
+            rows: list[Row] = []
+            for ms in round_trips_ms or default_round_trips_ms(name, options):
                 net.set_round_trip(ms)
-                yield from DELAYED[name](Lines(pair, net, ms))
+                rows += DELAYED[name](Lines(pair, net, ms, jit_share))
+            yield name, rows
 
 
 def evict(cluster: Cluster, topic: str) -> None:
@@ -207,12 +249,12 @@ def replay(cluster: Cluster, tailed: bool) -> float:
 
 def lagging(directory: Path, options: Options) -> Iterator[Row]:
     """Needs a disk instead of a delay, and so runs on single nodes over loopback."""
-    with bench_kafka.pair(directory, 1, options) as pair:
-        for cluster in (pair.seedlog, pair.kafka):
+    with bench_kafka.pair(directory, options) as pair:
+        for cluster in (pair.seedlog, pair.baseline):
             cluster.load_flags = {"record_bytes": 10_000}  # with small records, the consumers' CPU would be the limit
             cluster.create("live", 1)
             cluster.create("old", 8)
             fill(cluster, "old", 8, REPLAY_GB, 500_000)
-        results = pair.alternate(lambda cluster: (replay(cluster, tailed=False), replay(cluster, tailed=True)), warm_up=False)
+        results = pair.alternate(lambda cluster: (replay(cluster, tailed=False), replay(cluster, tailed=True)))
     yield row("8 consumers that read from the disk", "MB/s", results, lambda r: r[0])
     yield row("The same beside 5 live records a second", "MB/s", results, lambda r: r[1])

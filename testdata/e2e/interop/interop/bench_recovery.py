@@ -68,7 +68,7 @@ class Source:
 def catch_up(p: Pair) -> Iterator[Row]:
     gigabytes = p.options.catch_up_gb
     with ExitStack() as topics:
-        ours, theirs = (Source(c, topics.enter_context(c.topic(Source.PARTITIONS, "min.insync.replicas=1")), gigabytes) for c in (p.seedlog, p.kafka))
+        ours, theirs = (Source(c, topics.enter_context(c.topic(Source.PARTITIONS, "min.insync.replicas=1")), gigabytes) for c in (p.seedlog, p.baseline))
         results = p.alternate(lambda c: (ours if c is p.seedlog else theirs).copy())
     name = f"Catch-up of an empty follower, {gigabytes:g} GB"
     yield row(name, "seconds", results, lambda r: r.seconds)

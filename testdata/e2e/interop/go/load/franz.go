@@ -24,7 +24,7 @@ func (o *options) eachClient(prepare func(i int) (*kgo.Client, worker)) result {
 	return o.measure(workers...)
 }
 
-// clientProduce sends records as fast as the clients can. Without -batch-bytes, each client waits for the
+// clientProduce sends records as fast as the clients can, or up to -rate batches a second in all. Without -batch-bytes, each client waits for the
 // acknowledgement of a record before it sends the next one. The result counts the bytes of the values.
 func clientProduce(o *options) result {
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -49,7 +49,8 @@ func clientProduce(o *options) result {
 		}
 		gen.Fatal(cl.ProduceSync(o.ctx, next()).FirstErr())
 		return cl, func(end time.Time) (t tally) {
-			for start := time.Now(); start.Before(end) && t.bytes < o.maxBytes/int64(o.connections); start = time.Now() {
+			began := time.Now()
+			for start := began; start.Before(end) && t.bytes < o.maxBytes/int64(o.connections); start = time.Now() {
 				if o.batchBytes == 0 {
 					gen.Fatal(cl.ProduceSync(o.ctx, next()).FirstErr())
 					t.bytes += int64(o.recordBytes)
@@ -59,6 +60,10 @@ func clientProduce(o *options) result {
 					t.bytes += int64(o.recordBytes)
 				}
 				t.latencies = append(t.latencies, time.Since(start))
+				if o.rate > 0 {
+					dueSeconds := float64(len(t.latencies)*o.connections) / o.rate
+					time.Sleep(time.Duration(dueSeconds*float64(time.Second)) - time.Since(began))
+				}
 			}
 			gen.Fatal(cl.Flush(o.ctx))
 			if o.noAcks {

@@ -3,7 +3,7 @@
 //	load produce  [flags]   sends prebuilt Produce requests, as fast as possible or at -rate
 //	load crowd    [flags]   sends one prebuilt request on each connection, all at once
 //	load share    [flags]   consumes partition 0 in a new share group, and accepts every record
-//	load send     [flags]   sends records with franz-go, as fast as possible
+//	load send     [flags]   sends records with franz-go, as fast as possible or at up to -rate
 //	load consume  [flags]   reads the topic from its start with franz-go
 //	load commit   [flags]   commits offsets with franz-go, one group per client
 //	load tail     [flags]   sends -rate records a second from one franz-go client to another

@@ -17,8 +17,9 @@ func sustain(o *options) result {
 	defer producer.Close()
 	value := event(rand.New(rand.NewPCG(1, 1)), o.recordBytes)
 	for p := range o.partitions {
-		gen.Fatal(producer.ProduceSync(o.ctx, &kgo.Record{Partition: int32(p), Value: value}).FirstErr())
+		producer.Produce(o.ctx, &kgo.Record{Partition: int32(p), Value: value}, failOnError)
 	}
+	gen.Fatal(producer.Flush(o.ctx))
 	return o.measure(func(end time.Time) tally {
 		t := o.pacedTally()
 		sent := 0
