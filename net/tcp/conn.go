@@ -18,6 +18,7 @@ type conn struct {
 	n             *Network
 	c             *stdnet.TCPConn
 	raw           syscall.RawConn
+	stream        stdnet.Conn   // c with cheaper reads and writes
 	tls           *tls.Conn     // nil on plaintext
 	records       *recordWriter // the wrapper around the socket to which c.tls writes its TLS records
 	local, remote string
@@ -39,7 +40,7 @@ func (n *Network) newConn(c *stdnet.TCPConn) (*conn, error) {
 	}
 	// There is no need to set TCP_NODELAY, because the standard library sets it on every connection.
 	cn := &conn{
-		n: n, c: c, raw: raw,
+		n: n, c: c, raw: raw, stream: withDirectCalls(c, raw),
 		local: c.LocalAddr().String(), remote: c.RemoteAddr().String(),
 		readUntil: clock.Never, writeUntil: clock.Never,
 	}
@@ -67,7 +68,7 @@ func (c *conn) Read(t *task.T, p []byte, until clock.Instant) (int, error) {
 	if c.tls != nil {
 		n, err = c.tls.Read(p)
 	} else {
-		n, err = c.c.Read(p)
+		n, err = c.stream.Read(p)
 	}
 	if n > 0 || err == nil {
 		return n, nil

@@ -27,7 +27,7 @@ func TLSClient(c net.Conn, cfg *tls.Config) net.TLSConn { return c.(*conn).start
 type tlsConn struct{ *conn }
 
 func (c *conn) startTLS(side func(stdnet.Conn, *tls.Config) *tls.Conn, cfg *tls.Config) tlsConn {
-	c.records = &recordWriter{Conn: c.c, raw: c.raw}
+	c.records = &recordWriter{Conn: c.stream, raw: c.raw}
 	c.tls = side(c.records, cfg)
 	return tlsConn{c}
 }
