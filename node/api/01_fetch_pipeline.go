@@ -144,8 +144,17 @@ func (p *fetchPipeline) step(t *task.T) bool {
 		p.respond(t)
 		return true
 	}
+
 	op.releaseResults()
-	return op.wait(t, until)
+	p.window.Pause()
+	goesOn := op.wait(t, until)
+
+	// Go runs a woken task before those that were already runnable. Under load, those include connections with more
+	// records, which can share the next response. A lone producer has nothing to share, and must not wait for other work.
+	if p.window.Busy(t.Now()) {
+		t.Yield()
+	}
+	return goesOn
 }
 
 // admitArrivals applies the requests that have arrived to their session. It returns false if the connection has closed.

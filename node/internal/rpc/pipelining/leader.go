@@ -20,6 +20,8 @@ const (
 	nearby = 500 * time.Microsecond
 	// roundTripAge is how long the shortest round trip counts, because routes change.
 	roundTripAge = time.Second
+	// busyAge is how long a window counts as busy after its responses have overlapped.
+	busyAge = 20 * time.Millisecond
 )
 
 // Window has the responses that a follower has not applied yet, and decides what the leader may send after them.
@@ -30,6 +32,9 @@ type Window struct {
 
 	roundTrip  time.Duration // the shortest recent time from a response to its acknowledgement
 	measuredAt clock.Instant
+
+	overlaps  bool // the leader has not paused with an empty window since it last sent records
+	busyUntil clock.Instant
 }
 
 type response struct {
@@ -44,7 +49,21 @@ func (w *Window) Sent(bytes int64, now clock.Instant) {
 	}
 	w.unapplied = append(w.unapplied, response{bytes, now})
 	w.bytes += bytes
+
+	if bytes > 0 {
+		if w.overlaps {
+			w.busyUntil = now.Add(busyAge)
+		}
+		w.overlaps = true
+	}
 }
+
+// Pause records that the leader has no response to send now.
+func (w *Window) Pause() { w.overlaps = w.bytes > 0 }
+
+// Busy reports whether records have recently arrived before the follower had acknowledged the previous ones. A producer
+// that waits for each response never causes that.
+func (w *Window) Busy(now clock.Instant) bool { return now < w.busyUntil }
 
 // Acknowledge takes a request of the pipeline, which has arrived at the given time.
 func (w *Window) Acknowledge(r Request, at clock.Instant) {

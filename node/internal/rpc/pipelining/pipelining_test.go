@@ -113,3 +113,28 @@ func TestAFollowerIsCaughtUpAsOfTheResponseThatReachedTheLogEnd(t *testing.T) {
 		t.Errorf("caught up: %v at %v", ok, when)
 	}
 }
+
+func TestOnlyOverlappingRecordsMakeAWindowBusy(t *testing.T) {
+	var w Window
+	now := at(time.Second)
+	for applied := range uint32(3) {
+		w.Sent(100, now)
+		w.Pause()
+		w.Acknowledge(Request{Applied: applied + 1}, now)
+		w.Pause()
+	}
+	if w.Busy(now) {
+		t.Error("a producer that waits for each response makes the window busy")
+	}
+
+	w.Sent(100, now)
+	w.Pause()
+	w.Acknowledge(Request{Applied: 4}, now)
+	w.Sent(100, now)
+	if !w.Busy(now) {
+		t.Error("records that have waited for an acknowledgement do not make the window busy")
+	}
+	if w.Busy(now.Add(time.Second)) {
+		t.Error("the window stays busy without records")
+	}
+}
