@@ -191,6 +191,11 @@ func (op *fetchOp) read(t *task.T) bool {
 		read++
 
 		result.Reset()
+		if op.Pipelined && target.ReuseRead(result, op.ReplicaID) {
+			urgent = op.urgent(target, result) || urgent
+			continue
+		}
+
 		code := op.resolve(target, result)
 		if code == 0 {
 			code = op.readOne(t, target, result, left, got == 0 && !op.overQuota)
@@ -198,6 +203,8 @@ func (op *fetchOp) read(t *task.T) bool {
 		}
 		if code != 0 {
 			op.fail(target, result, code)
+		} else if op.Pipelined {
+			target.KeepRead(result)
 		}
 		urgent = op.urgent(target, result) || urgent
 

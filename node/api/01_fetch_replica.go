@@ -123,7 +123,7 @@ func (op *fetchOp) chargeReplication(t *task.T) {
 		return
 	}
 	for i := range op.targets {
-		if p := op.targets[i].Replica; p != nil {
+		if p := op.targets[i].Replica; p != nil && op.results[i].Data.Size > 0 {
 			p.SentToReplica(t, op.ReplicaID, op.results[i].Data.Size)
 		}
 	}

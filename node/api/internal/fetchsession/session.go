@@ -163,6 +163,12 @@ func (s *Session) mark(p *Partition) {
 	}
 }
 
+// markWhole is like mark, but the next read must not reuse the result of the last one.
+func (s *Session) markWhole(p *Partition) {
+	p.last.empty.reusable = false
+	s.mark(p)
+}
+
 // countGain subtracts a partition's newly readable bytes from those that the waiting request needs. It reports
 // whether the wait is over. mu must be held.
 func (s *Session) countGain(p *Partition) bool {
@@ -196,7 +202,7 @@ func (s *Session) update(q *wire.FetchRequest) {
 		}
 		part.request = *p
 		part.request.Name = nil
-		s.mark(part)
+		s.markWhole(part)
 	}
 	s.mu.Unlock()
 }
@@ -266,7 +272,7 @@ func (s *Session) activate(view View, now clock.Instant) []*Partition {
 	s.mu.Lock()
 	if view != s.view {
 		for _, p := range s.parts {
-			s.mark(p)
+			s.markWhole(p)
 		}
 	}
 	if now >= s.recheckAt {
@@ -300,7 +306,7 @@ const recheckInterval = 100 * time.Millisecond
 func (s *Session) markRechecks(now clock.Instant) {
 	for _, p := range s.rechecks {
 		p.rechecked = false
-		s.mark(p)
+		s.markWhole(p)
 	}
 	clear(s.rechecks)
 	s.rechecks = s.rechecks[:0]

@@ -35,8 +35,65 @@ type LastRead struct {
 	LogStart, HighWatermark int64
 	Unacknowledged          bool // the follower has been sent records that it has not acknowledged
 
+	empty emptyResult
+
 	Loading     bool  // a download from tiered storage is pending
 	RemoteLoads int64 // what Replica.RemoteLoads returned at the time of the read
+}
+
+// emptyResult is the result of a read that has found nothing to send but offsets.
+type emptyResult struct {
+	// reusable is cleared when the partition needs a whole read although its log has not grown, as when a request names it.
+	reusable                  bool
+	highWatermark, lastStable int64
+}
+
+// KeepRead keeps the result of a pipeline's successful read for ReuseRead, if the follower has been sent the whole log.
+func (t *Target) KeepRead(r *wire.FetchResult) {
+	sentAll := t.From == t.End && !t.HasUnreadable
+	matches := !r.Diverges && !r.ChecksStart // the check at the log start depends on more than the log
+	if sentAll && matches && !t.Throttled {
+		t.empty = emptyResult{reusable: true, highWatermark: r.HighWatermark, lastStable: r.LastStable}
+	}
+}
+
+// ReuseRead fills in r from the last read, and reports whether it could.
+//
+// A pipeline needs two whole reads for a batch: one to send it, and one for its acknowledgement. It meets the partition
+// again when the high watermark moves, and at every wake-up until the next response. Those reads would repeat all checks
+// of an unchanged request.
+func (t *Target) ReuseRead(r *wire.FetchResult, follower int32) bool {
+	p := t.Cached
+	if !p.last.empty.reusable { // other tasks only read p.last, and not this field, so no lock is needed
+		return false
+	}
+
+	// This read takes the notice of a change, so the old result must not serve another. Wait or Finish stores the new one.
+	last := p.last
+	p.last.empty.reusable = false
+	if t.Changed {
+		p.Subscribe(last.Replica) // first, so that a change after the next line is not missed
+		o := last.Replica.Log().Offsets()
+		sameRecords := o.Next == last.End && o.LogStart == last.LogStart && last.Replica.ReplicaBound() == last.Bound
+
+		// The role is checked after the offsets were taken, or they could be those of another leader epoch. A follower
+		// outside the ISR needs a whole read, because that lets it join.
+		if !sameRecords || !last.Replica.Leads(last.Epoch) || !last.Replica.InSync(follower) {
+			return false
+		}
+		last.empty.highWatermark = o.HighWatermark
+		last.empty.lastStable = o.LastStable
+	}
+
+	t.LastRead = last
+	t.From = last.End
+	r.ID = t.Request.ID
+	r.Index = t.Request.Index
+	r.From = t.From
+	r.HighWatermark = last.empty.highWatermark
+	r.LastStable = last.empty.lastStable
+	r.LogStart = last.LogStart
+	return true
 }
 
 // Gained returns how many bytes have become readable since the read. If the second result is true, the
