@@ -117,7 +117,7 @@ func (b *brokerRole) newGroupCoordinator() *coord.Coordinator {
 	e := b.env
 	memory := new(task.Int64)
 	return coord.New(coord.Env{
-		RT: e.RT, Tasks: b.tasks, Events: e.Events, Rand: e.Rand, Act: b.groupAction,
+		RT: e.RT, Tasks: b.tasks, Events: e.Events, Rand: e.Rand, Act: b.groupAction, Metrics: &e.metrics.Groups,
 		CommitTimeout: millis(e.cfg.OffsetsCommitTimeoutMs), Codec: record.Codec(e.cfg.OffsetsTopicCodec),
 		Config: func() group.Config {
 			cfg := coord.GroupConfig(e.settings.Load())

@@ -24,6 +24,8 @@ type memStore struct {
 	mu       sync.Mutex
 	objects  map[string]memObject
 	requests map[string]int // requests for partitions' objects, by method
+
+	refusesDeletes atomic.Bool
 }
 
 // memRequest is an intercepted request. Calling apply carries it out.
@@ -93,6 +95,9 @@ func (s *memStore) Get(t *task.T, key string, off int64, p []byte, until clock.I
 }
 
 func (s *memStore) Delete(t *task.T, key string, _ clock.Instant) error {
+	if s.refusesDeletes.Load() {
+		return objstore.ErrUnavailable
+	}
 	return s.do(t, "delete", key, func() error { delete(s.objects, key); return nil })
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/net"
+	"seedlog/node/coord"
 	"seedlog/node/group"
 	"seedlog/node/meta"
 	"seedlog/node/metrics"
@@ -62,6 +63,8 @@ type Stats struct {
 	Listeners []ListenerStats
 	// Producers is zero on a node that is not a broker.
 	Producers ProducerStats
+	// Coordinators is empty on a node that is not a broker.
+	Coordinators []metrics.Coordinator
 }
 
 // Stats returns the node's state without waiting. ok is false while the node starts or stops.
@@ -82,6 +85,7 @@ func (n *Node) Stats() (s Stats, ok bool) {
 		s.Shares = b.shares.fetches.Stats()
 		s.Producers.Entries, s.Producers.Limit, s.Producers.Throttled = b.producers.Usage()
 		s.Producers.TransactionalIDs, _ = b.txns.Coordinator.Size()
+		s.Coordinators = coord.Stats(b.groups, b.txns.Coordinator, b.shares.state.Coordinator)
 	}
 	return s, true
 }
@@ -90,15 +94,13 @@ func (n *Node) Stats() (s Stats, ok bool) {
 func (n *Node) Metrics() *metrics.Node { return n.env.metrics }
 
 // Groups lists the groups that this node coordinates, or nothing while the coordinator loads.
-func (n *Node) Groups(t *task.T) (groups []kmsg.ListGroupsResponseGroup) {
+func (n *Node) Groups(t *task.T) (groups []group.Summary) {
 	if !n.env.state.running() || processOf(n).broker == nil {
 		return nil
 	}
-	lists, _ := processOf(n).broker.groups.All(t, func(k group.Ticket) group.Command {
-		return group.List{Ticket: k, Req: kmsg.NewPtrListGroupsRequest()}
-	})
+	lists, _ := processOf(n).broker.groups.All(t, func(k group.Ticket) group.Command { return group.Summarize{Ticket: k} })
 	for _, list := range lists {
-		groups = append(groups, list.(*kmsg.ListGroupsResponse).Groups...)
+		groups = append(groups, list.([]group.Summary)...)
 	}
 	return groups
 }

@@ -91,3 +91,23 @@ func TestADamagedChunkIsNotDownloadedForEachRead(t *testing.T) {
 		t.Errorf("a look-up by time: %+v", got)
 	}
 }
+
+func TestSegmentsWaitForTheirDeletionUntilTheStoreAllowsIt(t *testing.T) {
+	c := newTiered(t, 1, nil, 1)
+	c.produce(70)
+	c.awaitEvicted(1)
+	stats := c.replica(1).Tiering
+	before := stats()
+
+	c.store.down.Store(true)
+	c.deleteRecords(15) // a segment has 7 records
+	c.await("a lag in the manifest", func() bool { return stats().DeleteLagSegments == 2 })
+	c.store.refusesDeletes.Store(true)
+	c.store.down.Store(false)
+	c.await("a lag outside the manifest", func() bool {
+		s := stats()
+		return s.DeleteLagSegments == 2 && s.RemoteBytes+s.DeleteLagBytes == before.RemoteBytes
+	})
+	c.store.refusesDeletes.Store(false)
+	c.await("the deletion", func() bool { return stats().DeleteLagSegments == 0 })
+}

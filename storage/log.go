@@ -249,6 +249,9 @@ func (l *Log) Segments() []SegmentInfo {
 	return out
 }
 
+// NumSegments returns the number of local segments.
+func (l *Log) NumSegments() int { return len(*l.segs.Load()) }
+
 // active is the last segment.
 func (l *Log) active() *segment.Segment {
 	segs := *l.segs.Load()

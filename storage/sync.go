@@ -43,7 +43,10 @@ func (l *Log) flushIfDue(t *task.T, info *AppendInfo) error {
 	// The append that reaches flush.messages waits for the sync, which bounds the acknowledged records that a power
 	// loss can take from this replica.
 	if messages > 1 && unflushed >= messages {
-		return l.SyncTo(t, info.LastOffset+1)
+		began := t.Now()
+		err := l.SyncTo(t, info.LastOffset+1)
+		info.SyncWait = t.Now().Sub(began)
+		return err
 	}
 	return nil
 }

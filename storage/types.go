@@ -1,6 +1,10 @@
 package storage
 
-import "seedlog/disk"
+import (
+	"time"
+
+	"seedlog/disk"
+)
 
 // Origin is the source of an append.
 type Origin uint8
@@ -26,6 +30,8 @@ type AppendInfo struct {
 	// MustSync means that flush.messages requires a call of SyncTo(LastOffset+1) before the append is
 	// acknowledged.
 	MustSync bool
+	// SyncWait is how long the append has waited for a sync, because it reached a flush.messages above 1.
+	SyncWait time.Duration
 }
 
 // Bound selects the offset at which a read stops.

@@ -67,6 +67,15 @@ groups:
       # kafka.server:type=BrokerTopicMetrics,name=RemoteCopyLagSegments
       - record: kafka_server_brokertopicmetrics_remotecopylagsegments
         expr: seedlog_remote_upload_lag_segments
+      # kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteLagBytes
+      - record: kafka_server_brokertopicmetrics_remotedeletelagbytes
+        expr: seedlog_remote_delete_lag_bytes
+      # kafka.server:type=BrokerTopicMetrics,name=RemoteDeleteLagSegments
+      - record: kafka_server_brokertopicmetrics_remotedeletelagsegments
+        expr: seedlog_remote_delete_lag_segments
+      # kafka.server:type=BrokerTopicMetrics,name=RemoteLogMetadataCount
+      - record: kafka_server_brokertopicmetrics_remotelogmetadatacount
+        expr: seedlog_remote_segments
       # kafka.server:type=BrokerTopicMetrics,name=RemoteFetchErrorsPerSec
       - record: kafka_server_brokertopicmetrics_remotefetcherrors_total
         expr: sum without (kind) (seedlog_remote_errors_total{kind="read"})
@@ -80,25 +89,25 @@ groups:
       # kafka.network:type=RequestMetrics,name=ErrorsPerSec
       - record: kafka_network_requestmetrics_errors_total
         expr: |
-          sum without (api, listener) (label_replace(label_replace(label_replace(label_replace(label_replace(
+          sum without (api, listener) (label_replace(label_replace(label_replace(label_replace(label_replace(label_replace(
             seedlog_request_errors_total, "request", "$1", "api", "(.*)"),
             "request", "${1}Id$2", "api", "(.*)ID(s?)"), "request", "${1}Acls", "api", "(.*)ACLs"), "request", "${1}Scram$2", "api", "(.*)SCRAM(.*)"),
-            "request", "AlterPartitionReassignments", "api", "AlterPartitionAssignments"))
+            "request", "AlterPartitionReassignments", "api", "AlterPartitionAssignments"), "request", "Sasl$1", "api", "SASL(.*)"))
       # kafka.network:type=RequestMetrics,name=RequestsPerSec
       - record: kafka_network_requestmetrics_requests_total
         expr: |
-          sum without (api, listener) (label_replace(label_replace(label_replace(label_replace(label_replace(
+          sum without (api, listener) (label_replace(label_replace(label_replace(label_replace(label_replace(label_replace(
             seedlog_request_duration_seconds_count, "request", "$1", "api", "(.*)"),
             "request", "${1}Id$2", "api", "(.*)ID(s?)"), "request", "${1}Acls", "api", "(.*)ACLs"), "request", "${1}Scram$2", "api", "(.*)SCRAM(.*)"),
-            "request", "AlterPartitionReassignments", "api", "AlterPartitionAssignments"))
+            "request", "AlterPartitionReassignments", "api", "AlterPartitionAssignments"), "request", "Sasl$1", "api", "SASL(.*)"))
           or sum without (from) (label_replace(label_replace(
             seedlog_fetch_duration_seconds_count, "request", "FetchConsumer", "from", "consumer"), "request", "FetchFollower", "from", "follower"))
       - record: seedlog:request_duration_seconds_bucket:rate5m
         expr: |
-          sum without (api, listener) (label_replace(label_replace(label_replace(label_replace(label_replace(
+          sum without (api, listener) (label_replace(label_replace(label_replace(label_replace(label_replace(label_replace(
             rate(seedlog_request_duration_seconds_bucket[5m]), "request", "$1", "api", "(.*)"),
             "request", "${1}Id$2", "api", "(.*)ID(s?)"), "request", "${1}Acls", "api", "(.*)ACLs"), "request", "${1}Scram$2", "api", "(.*)SCRAM(.*)"),
-            "request", "AlterPartitionReassignments", "api", "AlterPartitionAssignments"))
+            "request", "AlterPartitionReassignments", "api", "AlterPartitionAssignments"), "request", "Sasl$1", "api", "SASL(.*)"))
           or sum without (from) (label_replace(label_replace(
             rate(seedlog_fetch_duration_seconds_bucket[5m]), "request", "FetchConsumer", "from", "consumer"), "request", "FetchFollower", "from", "follower"))
       # kafka.network:type=RequestMetrics,name=TotalTimeMs
@@ -285,12 +294,60 @@ groups:
       # kafka.coordinator.group:type=GroupMetadataManager,name=NumGroupsDead
       - record: kafka_coordinator_group_groupmetadatamanager_numgroupsdead
         expr: sum without (type, state) (seedlog_groups{type="classic", state="Dead"})
+      # kafka.coordinator.group:type=GroupMetadataManager,name=NumOffsets
+      - record: kafka_coordinator_group_groupmetadatamanager_numoffsets
+        expr: seedlog_group_stored_offsets
       # kafka.server:type=group-coordinator-metrics group-completed-rebalance-count
       - record: kafka_server_group_coordinator_metrics_group_completed_rebalance_count
-        expr: sum without (event) (seedlog_events_total{event="group-stable"}) and on (job, instance) seedlog_node_info{role="broker"}
+        expr: sum without (type) (seedlog_group_rebalances_total{type="classic"})
       # kafka.server:type=group-coordinator-metrics group-completed-rebalance-rate
       - record: kafka_server_group_coordinator_metrics_group_completed_rebalance_rate
-        expr: sum without (event) (rate(seedlog_events_total{event="group-stable"}[2m])) and on (job, instance) seedlog_node_info{role="broker"}
+        expr: sum without (type) (rate(seedlog_group_rebalances_total{type="classic"}[2m]))
+      # kafka.server:type=group-coordinator-metrics consumer-group-rebalance-count
+      - record: kafka_server_group_coordinator_metrics_consumer_group_rebalance_count
+        expr: sum without (type) (seedlog_group_rebalances_total{type="consumer"})
+      # kafka.server:type=group-coordinator-metrics consumer-group-rebalance-rate
+      - record: kafka_server_group_coordinator_metrics_consumer_group_rebalance_rate
+        expr: sum without (type) (rate(seedlog_group_rebalances_total{type="consumer"}[2m]))
+      # kafka.server:type=group-coordinator-metrics streams-group-rebalance-count
+      - record: kafka_server_group_coordinator_metrics_streams_group_rebalance_count
+        expr: sum without (type) (seedlog_group_rebalances_total{type="streams"})
+      # kafka.server:type=group-coordinator-metrics streams-group-rebalance-rate
+      - record: kafka_server_group_coordinator_metrics_streams_group_rebalance_rate
+        expr: sum without (type) (rate(seedlog_group_rebalances_total{type="streams"}[2m]))
+      # kafka.server:type=group-coordinator-metrics share-group-rebalance-count
+      - record: kafka_server_group_coordinator_metrics_share_group_rebalance_count
+        expr: sum without (type) (seedlog_group_rebalances_total{type="share"})
+      # kafka.server:type=group-coordinator-metrics share-group-rebalance-rate
+      - record: kafka_server_group_coordinator_metrics_share_group_rebalance_rate
+        expr: sum without (type) (rate(seedlog_group_rebalances_total{type="share"}[2m]))
+      # kafka.server:type=group-coordinator-metrics num-partitions
+      - record: kafka_server_group_coordinator_metrics_num_partitions
+        expr: sum without (coordinator) (seedlog_coordinator_partitions{coordinator="group"})
+      # kafka.server:type=group-coordinator-metrics event-queue-size
+      - record: kafka_server_group_coordinator_metrics_event_queue_size
+        expr: sum without (coordinator) (seedlog_coordinator_queued_requests{coordinator="group"})
+      # kafka.server:type=share-coordinator-metrics num-partitions
+      - record: kafka_server_share_coordinator_metrics_num_partitions
+        expr: sum without (coordinator) (seedlog_coordinator_partitions{coordinator="share"})
+      # kafka.server:type=share-coordinator-metrics event-queue-size
+      - record: kafka_server_share_coordinator_metrics_event_queue_size
+        expr: sum without (coordinator) (seedlog_coordinator_queued_requests{coordinator="share"})
+      # kafka.server:type=group-coordinator-metrics offset-count
+      - record: kafka_server_group_coordinator_metrics_offset_count
+        expr: seedlog_group_stored_offsets
+      # kafka.server:type=group-coordinator-metrics offset-commit-count
+      - record: kafka_server_group_coordinator_metrics_offset_commit_count
+        expr: seedlog_group_committed_offsets_total
+      # kafka.server:type=group-coordinator-metrics offset-commit-rate
+      - record: kafka_server_group_coordinator_metrics_offset_commit_rate
+        expr: rate(seedlog_group_committed_offsets_total[2m])
+      # kafka.server:type=group-coordinator-metrics offset-deletion-count
+      - record: kafka_server_group_coordinator_metrics_offset_deletion_count
+        expr: seedlog_group_deleted_offsets_total
+      # kafka.server:type=group-coordinator-metrics offset-deletion-rate
+      - record: kafka_server_group_coordinator_metrics_offset_deletion_rate
+        expr: rate(seedlog_group_deleted_offsets_total[2m])
       # kafka.server:type=group-coordinator-metrics offset-expiration-count
       - record: kafka_server_group_coordinator_metrics_offset_expiration_count
         expr: seedlog_group_expired_offsets_total and on (job, instance) seedlog_node_info{role="broker"}
@@ -300,6 +357,9 @@ groups:
       # kafka.server:type=ShareSessionCache,name=ShareSessionsCount
       - record: kafka_server_sharesessioncache_sharesessionscount
         expr: seedlog_share_sessions and on (job, instance) seedlog_node_info{role="broker"}
+      # kafka.server:type=ShareSessionCache,name=SharePartitionsCount
+      - record: kafka_server_sharesessioncache_sharepartitionscount
+        expr: seedlog_share_session_partitions and on (job, instance) seedlog_node_info{role="broker"}
       # kafka.server:type=ShareGroupMetrics,name=RecordAcknowledgementsPerSec
       - record: kafka_server_sharegroupmetrics_recordacknowledgements_total
         expr: |
@@ -460,3 +520,6 @@ groups:
       # kafka_exporter
       - record: kafka_consumergroup_current_offset_sum
         expr: sum without (partition) (kafka_consumergroup_current_offset{job=~"seedlog.*"})
+      # kafka_exporter
+      - record: kafka_consumergroup_members
+        expr: max by (job, namespace, strimzi_io_cluster, consumergroup) (label_replace(seedlog_group_members, "consumergroup", "$1", "group", "(?s)(.*)"))

@@ -339,8 +339,11 @@ groups:
 
       # Retries do not cure these errors. Those that a change of leader can cause are left out.
       # Java's producer cures MESSAGE_TOO_LARGE by splitting the batch, and then delivers more records than it had refusals.
+      # No producer can split a batch of a single record, so those count however busy the topic is.
       - alert: SeedlogWritesRefused
         expr: |
+          label_replace(sum by (job, topic) (rate(seedlog_topic_oversized_records_total[5m])) > 0, "error", "MESSAGE_TOO_LARGE", "", "")
+          or
           sum by (job, topic, error) (rate(seedlog_topic_errors_total{api="Produce", error="MESSAGE_TOO_LARGE"}[5m]))
             > on (job, topic) group_left () sum by (job, topic) (rate(seedlog_topic_records_in_total[5m]))
           or
@@ -358,6 +361,7 @@ groups:
       - alert: SeedlogBatchesTooLarge
         expr: |
           sum by (job, topic, error) (rate(seedlog_topic_errors_total{api="Produce", error="MESSAGE_TOO_LARGE"}[5m])) > 0
+          unless on (job, topic) rate(seedlog_topic_oversized_records_total[5m]) > 0
           unless
           sum by (job, topic, error) (rate(seedlog_topic_errors_total{api="Produce", error="MESSAGE_TOO_LARGE"}[5m]))
             > on (job, topic) group_left () sum by (job, topic) (rate(seedlog_topic_records_in_total[5m]))

@@ -108,6 +108,7 @@ type appendState struct {
 
 	// These serve only the metrics.
 	traffic    *metrics.Traffic // nil if the partition is not hosted here
+	syncWait   time.Duration    // how long the append itself waited for a sync
 	awaitsSync bool             // the response needs the leader's sync, either directly or for the high watermark
 }
 
@@ -163,7 +164,7 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 	}
 	op.appendAll(t, c)
 	op.confirmMirrors(t, r)
-	op.timer.appended(t, s.Metrics, r.Received)
+	op.timer.appended(t, s.Metrics, r.Received, op.Parts)
 
 	// Charge the quotas now, because finish may encode the response and release the request's body. The connection is
 	// muted for the longest of the delays. A request with acks=0 is exempt from the quota of request time.
@@ -392,6 +393,7 @@ func (op *produceOp) appended(t *task.T, p *producePart, part *replica.Partition
 	// which may not be committed or synced yet.
 	p.State.required = done.LastOffset + 1
 	p.State.epoch = epoch
+	p.State.syncWait = done.SyncWait
 	p.State.awaitsSync = done.MustSync && (op.Acks == acksLeader || part.Settings().FlushMessages == 1)
 	switch {
 	case op.Acks == acksAll:

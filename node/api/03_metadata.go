@@ -94,6 +94,9 @@ func (s *Service) metadata(t *task.T, r *conn.Request, req *kmsg.MetadataRequest
 			})
 		} else {
 			described := s.describeRequestedTopic(c, image, requested, listener, req)
+			if described.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+				s.countDeniedTopic(c, image, &described)
+			}
 			if late[k.name] {
 				hideLeaders(described.Partitions)
 			}

@@ -4,6 +4,7 @@ package api
 
 import (
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,6 +16,7 @@ import (
 	"seedlog/node/meta"
 	"seedlog/node/metrics"
 	"seedlog/node/replica"
+	"seedlog/storage/record"
 )
 
 // countErrors counts the error codes in a response.
@@ -48,6 +50,29 @@ func (s *Service) trafficOf(topic *meta.Topic, index int32) *metrics.Traffic {
 	return s.Replicas.Traffic(replica.Key{Topic: topic.ID, Partition: index})
 }
 
+// countDeniedTopic counts a topic that a Metadata response denies, if this broker has one of its replicas. A producer
+// without an ACL gets no further than that response, so no Produce request shows which topic it wants.
+func (s *Service) countDeniedTopic(c *caller, image *meta.Image, denied *kmsg.MetadataResponseTopic) {
+	topic := image.TopicByID(denied.TopicID)
+	if denied.Topic != nil {
+		topic = image.Topic(*denied.Topic)
+	}
+	if topic == nil {
+		return
+	}
+
+	for i, p := range topic.Partitions {
+		c.spend(1, describeCost)
+		if !slices.Contains(p.Replicas, s.NodeID) {
+			continue
+		}
+		if traffic := s.trafficOf(topic, int32(i)); traffic != nil {
+			traffic.Failed(kmsg.Metadata, denied.ErrorCode)
+			return
+		}
+	}
+}
+
 // countAccepted counts a batch that the log has accepted. As in Kafka, its size is that before any recompression, and a
 // duplicate counts again.
 func countAccepted(p *producePart, part *replica.Partition, records int64) {
@@ -66,6 +91,9 @@ func (op *produceOp) countRefused(topic *meta.Topic, p *producePart) {
 	traffic.Add(metrics.Produces, 1)
 	if p.Code == kerr.MessageTooLarge.Code {
 		traffic.Add(metrics.BytesRejected, int64(len(p.Records)))
+		if h, err := record.ParseHeader(p.Records); err == nil && h.LastOffsetDelta == 0 {
+			traffic.Add(metrics.OversizedRecords, 1)
+		}
 	}
 }
 
@@ -91,9 +119,18 @@ type produceTimer struct {
 }
 
 // appended ends the first stage.
-func (m *produceTimer) appended(t *task.T, all *metrics.Node, received clock.Instant) {
+func (m *produceTimer) appended(t *task.T, all *metrics.Node, received clock.Instant, parts []producePart) {
 	*m = produceTimer{shard: all.Requests.Of(t.Number()), appendedAt: t.Now()}
-	m.shard.Append.Observe(m.appendedAt.Sub(received))
+
+	// With flush.messages above 1, an append itself may wait for a sync. Such waits overlap, so the longest one counts.
+	var syncWait time.Duration
+	for i := range parts {
+		syncWait = max(syncWait, parts[i].State.syncWait)
+	}
+	if syncWait > 0 {
+		m.shard.SyncWait.Observe(syncWait)
+	}
+	m.shard.Append.Observe(m.appendedAt.Sub(received) - syncWait)
 }
 
 // beginWait is called before the request enters the purgatory.

@@ -5,6 +5,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/net"
 	"seedlog/node/event"
+	"seedlog/node/metrics"
 )
 
 // Request is one request of a client. The connection reuses it, so a Service must not keep the Request or its
@@ -86,6 +87,8 @@ type Config struct {
 	Events event.Sink
 	// Meter, if not nil, receives the duration and sizes of each finished request.
 	Meter Meter
+	// Errors, if not nil, counts the error codes in the responses of SASL exchanges, which the Service does not see.
+	Errors *metrics.Errors
 	// Gauge, if not nil, shows the listener's connections. Each listener needs its own.
 	Gauge *Gauge
 	// Disconnect, if set, closes all open connections each time that it is raised.

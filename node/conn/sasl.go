@@ -34,6 +34,10 @@ type exchange struct {
 	mechanism Mechanism
 	request   header // the header of the last request read
 	bare      bool   // after SaslHandshake v0, messages have a size but no header
+
+	// When the last request arrived, and its size.
+	received     clock.Instant
+	requestBytes int64
 }
 
 // exchangeSASL authenticates a client whose next request is SaslHandshake.
@@ -171,6 +175,9 @@ func (x *exchange) readRequest(t *task.T, key int16, maxBytes int32) (*kbin.Read
 	if err != nil {
 		return nil, err
 	}
+	x.received = t.Now()
+	x.requestBytes = int64(len(frame))
+
 	h, _, err := parseHeader(frame, 0)
 	supported, flexible := x.c.s.svc.Supports(h.key, h.version)
 	if err != nil || h.key != key || !supported {
@@ -218,7 +225,17 @@ func (x *exchange) respond(t *task.T, resp kmsg.Response) error {
 	if resp.IsFlexible() {
 		frame = append(frame, 0) // no tagged fields
 	}
-	return x.writeFrame(t, resp.AppendTo(frame))
+	headerBytes := len(frame)
+	frame = resp.AppendTo(frame)
+
+	if counters := x.c.s.cfg.Errors; counters != nil {
+		counters.AddResponse(resp)
+	}
+	err := x.writeFrame(t, frame)
+	if meter := x.c.s.cfg.Meter; meter != nil {
+		meter.RequestDone(resp.Key(), t.Now().Sub(x.received), x.requestBytes, int64(len(frame)-headerBytes))
+	}
+	return err
 }
 
 func (x *exchange) writeFrame(t *task.T, frame []byte) error {

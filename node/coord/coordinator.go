@@ -10,6 +10,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/node/group"
+	"seedlog/node/metrics"
 	"seedlog/storage/record"
 )
 
@@ -44,6 +45,8 @@ type Env struct {
 	// Act runs an action, such as a request to another broker, for a shard in the given leader epoch. It returns a
 	// command that carries the result. The shard handles that command only if ok is true.
 	Act func(t *task.T, epoch int32, a group.Action) (done group.Command, ok bool)
+	// Metrics may be nil.
+	Metrics *metrics.Groups
 }
 
 // Coordinator is the group coordinator of one broker. It runs one shard for each partition of
@@ -60,12 +63,13 @@ func New(env Env, partitions int32) *Coordinator {
 	c.init(env.RT, "group", env.Tasks, env.Events, partitions)
 	c.commitTimeout = cmp.Or(env.CommitTimeout, c.commitTimeout)
 	c.batches.codec = env.Codec
+	counters := cmp.Or(env.Metrics, new(metrics.Groups))
 	c.runShard = shardsOf(&c.host, func(name string, epoch int32) core[group.TimerKey] {
 		// Each leader epoch has its own random stream. Otherwise the new shard would generate the same member ids as
 		// the shard of the previous epoch.
 		cfg := env.Config()
 		random := env.Rand(fmt.Sprintf("%s epoch %d", name, epoch))
-		return &groupCore{Shard: group.NewShard(cfg, random), cfg: cfg, config: env.Config, epoch: epoch, act: env.Act}
+		return &groupCore{Shard: group.NewShard(cfg, random), cfg: cfg, config: env.Config, epoch: epoch, act: env.Act, counters: counters}
 	})
 	return c
 }

@@ -3,6 +3,7 @@ package coord
 import (
 	"seedlog/clock/task"
 	"seedlog/node/group"
+	"seedlog/node/metrics"
 	"seedlog/storage/record"
 )
 
@@ -12,10 +13,11 @@ type groupEffects = effects[group.TimerKey]
 // through which this package drives all coordinators.
 type groupCore struct {
 	*group.Shard
-	cfg    group.Config
-	config func() group.Config
-	epoch  int32
-	act    func(*task.T, int32, group.Action) (group.Command, bool)
+	cfg      group.Config
+	config   func() group.Config
+	epoch    int32
+	act      func(*task.T, int32, group.Action) (group.Command, bool)
+	counters *metrics.Groups
 
 	checked, loadedDamage bool // used only in simulation; see groupCore.check
 }
@@ -42,7 +44,13 @@ func (g *groupCore) expired(now moment, key group.TimerKey) groupEffects {
 }
 
 func (g *groupCore) appended(now moment, base int64) groupEffects {
-	return g.convert(g.Appended(base, group.Now(now)))
+	fx := g.Appended(base, group.Now(now))
+	g.counters.CommittedOffsets.Add(int64(fx.Counts.CommittedOffsets))
+	g.counters.DeletedOffsets.Add(int64(fx.Counts.DeletedOffsets))
+	if fx.Counts.Rebalanced != "" {
+		g.counters.Rebalances(fx.Counts.Rebalanced).Add(1)
+	}
+	return g.convert(fx)
 }
 
 func (g *groupCore) refused(now moment, code int16) groupEffects {

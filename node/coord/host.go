@@ -6,6 +6,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/event"
+	"seedlog/node/metrics"
 )
 
 // host runs the shards of one coordinator. A shard serves one partition of the coordinator's internal topic
@@ -117,6 +118,29 @@ func (c *host) all() []*mailbox {
 func (c *host) Loaded(partition int32) bool {
 	s := c.shard(partition)
 	return s != nil && s.serving()
+}
+
+// Stats returns the state of a broker's coordinators, without waiting for their shards.
+func Stats(groups *Coordinator, txns *TxnCoordinator, shares *ShareCoordinator) []metrics.Coordinator {
+	return []metrics.Coordinator{groups.stats("group"), txns.stats("transaction"), shares.stats("share")}
+}
+
+func (c *host) stats(name string) metrics.Coordinator {
+	stats := metrics.Coordinator{Name: name}
+	for _, s := range c.all() {
+		s.mu.Lock()
+		switch {
+		case s.phase == phaseLoading:
+			stats.Loading++
+		case s.phase == phaseServing:
+			stats.Active++
+		case s.failure != nil:
+			stats.Failed++
+		}
+		stats.Queued += len(s.requests)
+		s.mu.Unlock()
+	}
+	return stats
 }
 
 func (c *host) emit(e event.Event) {

@@ -208,6 +208,16 @@ type Effects struct {
 	Producer *Producer
 	// Actions start when everything appended so far is committed.
 	Actions []Action
+	// Counts are added to the broker's metrics.
+	Counts Counts
+}
+
+// Counts describes records that have just been appended.
+type Counts struct {
+	// The offsets that clients have committed, and those that they have deleted with OffsetDelete.
+	CommittedOffsets, DeletedOffsets int
+	// Rebalanced is the type of the group that got a new assignment, if any.
+	Rebalanced string
 }
 
 // Action is blocking work, such as a request to another broker. The host (node/coord) runs it in a separate

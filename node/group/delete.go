@@ -62,7 +62,7 @@ func (s *Shard) deleteGroup(c Delete) {
 		if !more {
 			w.group(g)
 		}
-		s.proposeDeletion(c.Ticket, w, DeleteReply{More: more})
+		s.proposeDeletion(c.Ticket, w, DeleteReply{More: more}, Counts{})
 	}
 }
 
@@ -101,7 +101,7 @@ func (s *Shard) deleteOffsets(c DeleteOffsets) {
 		}
 		w := &sweep{}
 		more := w.fill(sortedOffsets(keys))
-		s.proposeDeletion(c.Ticket, w, DeleteReply{More: more, Subscribed: subscribed})
+		s.proposeDeletion(c.Ticket, w, DeleteReply{More: more, Subscribed: subscribed}, Counts{DeletedOffsets: len(w.records)})
 	}
 }
 
@@ -116,12 +116,12 @@ func (w *sweep) fill(keys []OffsetKey) (more bool) {
 	return false
 }
 
-func (s *Shard) proposeDeletion(t Ticket, w *sweep, reply DeleteReply) {
+func (s *Shard) proposeDeletion(t Ticket, w *sweep, reply DeleteReply, counts Counts) {
 	if len(w.records) == 0 {
 		s.reply(t, reply)
 		return
 	}
-	s.propose(stage{records: w.records})
+	s.propose(stage{records: w.records, counts: counts})
 	s.staged.reply(s, t, reply, func(code int16) any { return DeleteReply{Code: code} })
 }
 

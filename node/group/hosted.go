@@ -180,6 +180,7 @@ func (s *Shard) stageChange(id string, out membership.Outcome, err *membership.E
 		}
 		if h := s.groups[id].hosted(); h != nil && out.Assignor != "" {
 			s.emit(Rebalanced{id, h.Epoch(), h.Size(), out.Assignor})
+			s.fx.Counts.Rebalanced = h.Schema().Name
 		}
 		if out.Revoked {
 			// The same change may begin another revocation, which would otherwise get only the rest of this one's time.

@@ -14,21 +14,44 @@ const (
 	typeConsumer = "consumer"
 )
 
+// Summarize describes all groups for monitoring. The reply is a slice of [Summary], sorted by group.
+type Summarize struct{ Ticket Ticket }
+
+func (Summarize) isCommand() {}
+
+// Summary is a group's entry in ListGroups, with the numbers of its members and its committed offsets.
+type Summary struct {
+	kmsg.ListGroupsResponseGroup
+	Members, Offsets int
+}
+
+func (s *Shard) summaries() (list []Summary) {
+	for _, id := range s.sortedGroups() {
+		list = append(list, s.groups[id].summary())
+	}
+	return list
+}
+
+func (g *group) summary() Summary {
+	rg := Summary{Members: len(g.members), Offsets: len(g.offsets)}
+	rg.Group = g.id
+	rg.ProtocolType = g.protocolType
+	rg.GroupState = g.state.String()
+	rg.GroupType = typeClassic
+	if h := g.hosted(); h != nil {
+		rg.ProtocolType = h.Schema().Name
+		rg.GroupState = h.State()
+		rg.GroupType = h.Schema().Name
+		rg.Members = h.Size()
+	}
+	return rg
+}
+
 func (s *Shard) list(c List) {
 	r := kmsg.NewPtrListGroupsResponse()
 	r.Version = c.Req.Version
 	for _, id := range s.sortedGroups() {
-		g := s.groups[id]
-		rg := kmsg.NewListGroupsResponseGroup()
-		rg.Group = id
-		rg.ProtocolType = g.protocolType
-		rg.GroupState = g.state.String()
-		rg.GroupType = typeClassic
-		if h := g.hosted(); h != nil {
-			rg.ProtocolType = h.Schema().Name
-			rg.GroupState = h.State()
-			rg.GroupType = h.Schema().Name
-		}
+		rg := s.groups[id].summary().ListGroupsResponseGroup
 		if listed(c.Req.StatesFilter, rg.GroupState) && listed(c.Req.TypesFilter, rg.GroupType) {
 			r.Groups = append(r.Groups, rg)
 		}

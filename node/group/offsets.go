@@ -43,7 +43,7 @@ func (s *Shard) storeOffsets(t Ticket, req *kmsg.OffsetCommitRequest, code int16
 		s.reply(t, resp)
 		return
 	}
-	s.propose(stage{records: records, producer: producer})
+	s.propose(stage{records: records, producer: producer, counts: Counts{CommittedOffsets: len(records)}})
 	s.staged.reply(s, t, resp, failed)
 }
 

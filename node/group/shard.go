@@ -46,6 +46,8 @@ type stage struct {
 	producer *Producer
 	// group, if not empty, is the group to reset if the records are rejected.
 	group string
+	// counts become those of the Effects if the records are appended.
+	counts Counts
 	// applied is called after the records are replayed. refused is called instead if the log rejects them.
 	applied func()
 	refused func(code int16)
@@ -83,6 +85,8 @@ func (s *Shard) Handle(c Command, now Now) Effects {
 		s.fetch(c)
 	case List:
 		s.list(c)
+	case Summarize:
+		s.reply(c.Ticket, s.summaries())
 	case Describe:
 		s.describe(c)
 	case ConsumerHeartbeat:
@@ -129,6 +133,7 @@ func (s *Shard) Appended(base int64, now Now) Effects {
 			panic(fmt.Sprintf("group: own record does not replay: %v", err))
 		}
 	}
+	s.fx.Counts = st.counts
 	if st.applied != nil {
 		st.applied()
 	}

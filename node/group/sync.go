@@ -120,6 +120,7 @@ func (s *Shard) assign(g *group, req *kmsg.SyncGroupRequest) {
 				}
 			}
 			s.emit(Stabilized{g.id, g.generation, len(g.members)})
+			s.fx.Counts.Rebalanced = typeClassic
 		},
 	})
 }

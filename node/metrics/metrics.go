@@ -19,6 +19,7 @@ type Node struct {
 	Requests   task.Shards[Requests]
 	Quorum     Quorum
 	Controller Controller
+	Groups     Groups
 }
 
 // New returns the counters of a node that has not started.
@@ -64,6 +65,35 @@ type Channel struct {
 type Controller struct {
 	Queued, TimedOut task.Int64
 	Wait, Decision   Histogram
+}
+
+// Groups counts what a broker's group coordinator has written.
+type Groups struct {
+	CommittedOffsets, DeletedOffsets task.Int64
+
+	classic, consumer, share, streams task.Int64
+}
+
+// Rebalances returns the counter of new assignments for a type of group, as ListGroups names it.
+func (g *Groups) Rebalances(groupType string) *task.Int64 {
+	switch groupType {
+	case "consumer":
+		return &g.consumer
+	case "share":
+		return &g.share
+	case "streams":
+		return &g.streams
+	}
+	return &g.classic
+}
+
+// Coordinator is the state of one of a broker's coordinators at one moment.
+type Coordinator struct {
+	Name string
+	// The numbers of partitions in each state.
+	Loading, Active, Failed int
+	// Queued counts the requests that the coordinator has not begun to handle.
+	Queued int
 }
 
 // Buckets is the number of a Histogram's buckets that have an upper bound.

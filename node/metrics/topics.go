@@ -24,6 +24,7 @@ const (
 	ReplicationBytesOut
 	ReassignmentBytesIn
 	ReassignmentBytesOut
+	OversizedRecords // batches of a single record that were too large, which a client cannot cure by splitting them
 
 	kinds
 )

@@ -43,6 +43,8 @@ type TieringStats struct {
 	// LagBytes and LagSegments are the total size and the number of a leader's inactive segments that are not
 	// known to be uploaded.
 	LagBytes, LagSegments int64
+	// DeleteLagBytes and DeleteLagSegments describe the remote segments below the log start that a leader has yet to delete.
+	DeleteLagBytes, DeleteLagSegments int64
 	// Failing is how long the partition's background tiering work has been failing. Err is the latest error.
 	Failing time.Duration
 	Err     error

@@ -123,6 +123,7 @@ func (p *Partition) maintain(t *task.T) clock.Instant {
 	if v != c.view {
 		interval := p.m.keptSweepInterval()
 		*c = copierState{view: v, evictAt: c.evictAt, sweepAt: t.Now().Add(interval - time.Duration(p.m.random()%uint64(interval/2)))}
+		p.forgetUndeleted()
 	}
 	if !ok || v.Recovers {
 		return clock.Never
@@ -406,7 +407,10 @@ func (p *Partition) commitPending(t *task.T, v view) error {
 	if err = destroy.Check(x.base.Start, x.next.Start, destroy.RecordedStart{Offset: p.replica.Log().LogStartOffset()}); err == nil {
 		err = p.m.delete(t, x.unlisted)
 	}
-	c.mayHaveGarbage = c.mayHaveGarbage || err != nil
+	if err != nil {
+		c.mayHaveGarbage = true
+		p.noteUndeleted(x)
+	}
 	return err
 }
 
@@ -481,6 +485,7 @@ func (p *Partition) sweep(t *task.T, v view, s *cachedManifest) error {
 	if err = cmp.Or(err, p.m.delete(t, obsolete)); err != nil {
 		return err
 	}
+	p.forgetUndeleted()
 	if len(obsolete) > 0 {
 		p.m.env.Emit(Swept{v.at.Prefix(), int64(len(obsolete))})
 	}

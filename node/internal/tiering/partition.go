@@ -68,6 +68,7 @@ type Partition struct {
 	failure      error // the error of the latest background work, or nil; see finish
 	failingSince clock.Instant
 	suspect      *suspect
+	undeleted    volume // the segments that this leader has dropped from the manifest, and then failed to delete
 }
 
 // cachedManifest is a manifest as the store had it. It is never changed.
@@ -228,6 +229,8 @@ type Stats struct {
 	// LagBytes and LagSegments are the size and number of a leader's sealed segments that are not known to be
 	// uploaded.
 	LagBytes, LagSegments int64
+	// DeleteLagBytes and DeleteLagSegments describe the remote segments below the log start that a leader has yet to delete.
+	DeleteLagBytes, DeleteLagSegments int64
 	// Failing is the time since background work began to fail, or since a remote object was found to be lost. Err
 	// is the latest error.
 	Failing time.Duration
@@ -243,7 +246,9 @@ func (p *Partition) Stats() Stats {
 	l := p.offsets()
 	now := p.m.tasks.Runtime().Now()
 	out := Stats{Tiered: true, LocalStart: l.LocalStart}
+	var expired volume
 	if s := p.known(v.at); s != nil {
+		expired.addBelow(s, l.Start)
 		out.Known = true
 		out.RemoteEnd = s.End
 		out.RemoteBytes = s.Bytes()
@@ -260,6 +265,10 @@ func (p *Partition) Stats() Stats {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if v.Leads {
+		out.DeleteLagBytes = expired.bytes + p.undeleted.bytes
+		out.DeleteLagSegments = expired.segments + p.undeleted.segments
+	}
 	if p.failure != nil {
 		out.Failing = max(now.Sub(p.failingSince), 1)
 		out.Err = p.failure
@@ -268,6 +277,35 @@ func (p *Partition) Stats() Stats {
 		out.Err = x.lost
 	}
 	return out
+}
+
+// volume is the number and the size of some remote segments.
+type volume struct{ segments, bytes int64 }
+
+// addBelow adds the segments of s whose records are all below an offset.
+func (v *volume) addBelow(s *cachedManifest, offset int64) {
+	for _, e := range s.Entries {
+		if e.End > offset {
+			return
+		}
+		if !e.IsGap() {
+			v.segments++
+			v.bytes += e.Bytes
+		}
+	}
+}
+
+// noteUndeleted counts the segments that x has dropped from the manifest, until forgetUndeleted is called.
+func (p *Partition) noteUndeleted(x *change) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.undeleted.addBelow(x.base, x.next.Start)
+}
+
+func (p *Partition) forgetUndeleted() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.undeleted = volume{}
 }
 
 // finish notes the outcome of background work, counts the failures in a row, and returns when to try again.

@@ -35,6 +35,7 @@ type machineAPI struct {
 type responded struct {
 	inc     *sim.Incarnation
 	traffic metrics.Counts
+	offsets int64                        // how many offsets were committed
 	errors  map[metrics.ErrorCount]int64 // the keys have no Count
 	last    metrics.Counts               // the node's own totals at the last comparison
 }
@@ -59,11 +60,11 @@ func (c *counters) Start(r *harness.Run) {
 	})
 }
 
-// isCounted reports whether a node counts the errors of a response. It does not for a login, or for the stored response
+// isCounted reports whether a node counts the errors of a response. It does not for the stored response
 // to a forwarded request that is sent again.
 func isCounted(x *wiretap.Exchange) bool {
 	_, mayRepeat := control.ParseAttempt(x.ClientID)
-	return !mayRepeat && !slices.Contains([]kmsg.Key{kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate}, kmsg.Key(x.Request.Key()))
+	return !mayRepeat && kmsg.Key(x.Request.Key()) != kmsg.ApiVersions
 }
 
 func (seen *responded) add(x *wiretap.Exchange) {
@@ -75,6 +76,11 @@ func (seen *responded) add(x *wiretap.Exchange) {
 		seen.addProduce(x.Request.(*kmsg.ProduceRequest), resp)
 	case *kmsg.FetchResponse:
 		seen.addFetch(x.Request.(*kmsg.FetchRequest), resp)
+	case *kmsg.OffsetCommitResponse:
+		for _, topic := range resp.Topics {
+			seen.offsets += int64(len(topic.Partitions))
+		}
+		seen.offsets -= int64(len(wiretap.Errors(resp)))
 	case *kmsg.ShareFetchResponse:
 		for _, topic := range resp.Topics {
 			for _, p := range topic.Partitions {
@@ -138,12 +144,16 @@ func (c *counters) compare(r *harness.Run, s *harness.Server, seen *responded) {
 		}
 	}
 	seen.last = total
+	if n := own.Groups.CommittedOffsets.Load(); n < seen.offsets {
+		r.Failf(checker.MetricsMatch, s.Name, "counts %d committed offsets, but has acknowledged %d", n, seen.offsets)
+	}
 
 	byAPIAndCode := func(a, b metrics.ErrorCount) int { return int(a.API-b.API)<<16 + int(a.Code-b.Code) }
 	for _, e := range slices.SortedFunc(maps.Keys(seen.errors), byAPIAndCode) {
 		counted, sent := own.Errors.Count(e.API, e.Code), seen.errors[e]
-		// The broker's own decoders of Produce and Fetch may accept a request that the tap has skipped.
-		exact := e.API != kmsg.Produce && e.API != kmsg.Fetch && c.unanswered[machineAPI{s.Name, e.API}] == 0
+		// The broker's own decoders of these APIs may accept a request that the tap has skipped.
+		ownDecoder := slices.Contains([]kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.SASLHandshake, kmsg.SASLAuthenticate}, e.API)
+		exact := !ownDecoder && c.unanswered[machineAPI{s.Name, e.API}] == 0
 		if counted < sent || (exact && counted > sent) {
 			r.Failf(checker.MetricsMatch, s.Name, "counts error %d of %s %d times, but has sent it %d times", e.Code, e.API.Name(), counted, sent)
 		}
@@ -189,6 +199,10 @@ func checkGauges(id int32, n *node.Node) error {
 	}
 	if waiting < 0 || waiting > int64(stats.Purgatory) {
 		return fmt.Errorf("shows %d waiting requests, but its purgatory has %d", waiting, stats.Purgatory)
+	}
+
+	if shares := stats.Shares; shares.SessionPartitions < 0 || (shares.Sessions == 0 && shares.SessionPartitions > 0) {
+		return fmt.Errorf("shows %d partitions in %d share sessions", shares.SessionPartitions, shares.Sessions)
 	}
 
 	q := &own.Quorum

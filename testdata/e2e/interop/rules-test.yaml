@@ -1,19 +1,23 @@
 # Run with: promtool test rules rules-test.yaml
 rule_files: [../../../deploy/monitoring/rules.yaml, ../../../deploy/monitoring/kafka-rules.yaml]
 tests:
-  - name: split batches raise no warning
+  - name: split batches raise no warning, but single records on a busy topic do
     interval: 1m
     input_series:
       - {series: 'seedlog_topic_errors_total{instance="a", api="Produce", error="MESSAGE_TOO_LARGE", topic="split"}', values: 0+300x20}
       - {series: 'seedlog_topic_records_in_total{topic="split"}', values: 0+2300x20}
       - {series: 'seedlog_topic_errors_total{instance="a", api="Produce", error="MESSAGE_TOO_LARGE", topic="dropped"}', values: 0+300x20}
       - {series: 'seedlog_topic_records_in_total{topic="dropped"}', values: 0+0x20}
+      - {series: 'seedlog_topic_errors_total{instance="a", api="Produce", error="MESSAGE_TOO_LARGE", topic="busy"}', values: 0+1x20}
+      - {series: 'seedlog_topic_oversized_records_total{instance="a", topic="busy"}', values: 0+1x20}
+      - {series: 'seedlog_topic_records_in_total{topic="busy"}', values: 0+2300x20}
     promql_expr_test:
       - expr: count by (alertname, topic) (max_over_time(ALERTS{alertstate="firing"}[1h]))
         eval_time: 20m
         exp_samples:
           - {labels: '{alertname="SeedlogBatchesTooLarge", topic="split"}', value: 1}
           - {labels: '{alertname="SeedlogWritesRefused", topic="dropped"}', value: 1}
+          - {labels: '{alertname="SeedlogWritesRefused", topic="busy"}', value: 1}
 
   - name: a client is denied metadata every five minutes
     interval: 1m

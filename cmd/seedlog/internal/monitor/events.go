@@ -36,7 +36,7 @@ var fieldMetrics = []struct {
 var watchedEvents = []string{
 	"authentication-failed", "authorization-denied", "security-reload-failed", "quota-exceeded",
 	"log-damaged", "log-repaired", "group-rebalanced", "txn-timed-out", "remote-log-gap",
-	"isr-proposal-failed", "sasl-session-expired", "metadata-snapshot-installed", "broker-fenced", "group-stable",
+	"isr-proposal-failed", "sasl-session-expired", "metadata-snapshot-installed", "broker-fenced",
 }
 
 // eventCounter counts events and forwards them to the sink `next`. It uses only constant strings and log directories

@@ -8,6 +8,8 @@ import (
 	"seedlog/clock/live"
 	"seedlog/clock/task"
 	"seedlog/node"
+	"seedlog/node/group"
+	"seedlog/node/metrics"
 	"seedlog/node/replica"
 )
 
@@ -22,6 +24,11 @@ var (
 	groupLag    = describe("group_local_lag_records", "A group's lag, for partitions with a replica on its coordinator.", "group", "topic", "partition")
 	shareStart  = describe("share_group_start_offset", "A share group's first unfinished offset, on its coordinator.", "group", "topic", "partition")
 	shareLag    = describe("share_group_lag_records", "A share group's unfinished offsets, on its coordinator.", "group", "topic", "partition")
+
+	groupMembers          = describeColumn("group_members", "A group's members, on its coordinator.", "group")
+	rebalances            = describe("group_rebalances_total", "New assignments of the groups that this broker coordinates.", "type")
+	coordinatorPartitions = describe("coordinator_partitions", "A coordinator's partitions that are loading, active or failed.", "coordinator", "state")
+	coordinatorQueue      = describe("coordinator_queued_requests", "Requests that wait for the group, transaction or share coordinator.", "coordinator")
 )
 
 type topicPartition struct {
@@ -40,11 +47,11 @@ type committed struct {
 func readOffsets(rt *live.Runtime, n *node.Node, limit int) (list []committed) {
 	live.Main(rt, func(t *task.T) {
 		for g := range n.CommittedOffsets(t) {
-			group := labelValue(g.Group)
+			id := labelValue(g.Group)
 			for _, topic := range g.Topics {
 				for _, p := range topic.Partitions {
 					if p.Offset >= 0 {
-						list = append(list, committed{group, topicPartition{topic.Topic, p.Partition}, p.Offset})
+						list = append(list, committed{id, topicPartition{topic.Topic, p.Partition}, p.Offset})
 					}
 				}
 			}
@@ -56,12 +63,6 @@ func readOffsets(rt *live.Runtime, n *node.Node, limit int) (list []committed) {
 	return list
 }
 
-// groupCount is the number of groups of one type and state.
-type groupCount struct {
-	labels [2]string
-	count  float64
-}
-
 // groupStates lists the states of each type of group. They are exported as 0 while no group has them, as in Kafka.
 var groupStates = map[string][]string{
 	"classic":  {"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead"},
@@ -70,28 +71,49 @@ var groupStates = map[string][]string{
 	"share":    {"Empty", "Stable", "Dead"},
 }
 
-func readGroups(rt *live.Runtime, n *node.Node) (list []groupCount) {
+func readGroups(rt *live.Runtime, n *node.Node) (list []group.Summary) {
+	live.Main(rt, func(t *task.T) { list = n.Groups(t) })
+	return list
+}
+
+// groupSummaries reports the totals of all groups, and the members of the first maxSeries.
+func (s scrape) groupSummaries(t table, list []group.Summary, maxSeries int) {
 	counts := map[[2]string]float64{}
 	for groupType, states := range groupStates {
 		for _, state := range states {
 			counts[[2]string{groupType, state}] = 0
 		}
 	}
-	live.Main(rt, func(t *task.T) {
-		for _, g := range n.Groups(t) {
-			counts[[2]string{g.GroupType, g.GroupState}]++
+	offsets := 0
+	reported := map[string]bool{} // after __consumer_offsets has grown, two of its partitions may have the same group
+	for i, g := range list {
+		counts[[2]string{g.GroupType, g.GroupState}]++
+		offsets += g.Offsets
+		if i < maxSeries && !reported[g.Group] {
+			reported[g.Group] = true
+			t.add(groupMembers, groupMembers.row(labelValue(g.Group)), float64(g.Members))
 		}
-	})
-	for labels, count := range counts {
-		list = append(list, groupCount{labels, count})
 	}
-	return list
+
+	for labels, count := range counts {
+		s.gauge(groupTotal, count, labels[:]...)
+	}
+	s.single("group_stored_offsets", "Committed offsets that this broker's groups have.", float64(offsets))
+	s.gauge(truncated, oneIf(len(list) > maxSeries), "group_members")
 }
 
-func (s scrape) groupCounts(list []groupCount) {
-	for _, g := range list {
-		s.gauge(groupTotal, g.count, g.labels[:]...)
+func (s scrape) coordinators(list []metrics.Coordinator, groups *metrics.Groups) {
+	for _, c := range list {
+		s.gauge(coordinatorPartitions, float64(c.Loading), c.Name, "loading")
+		s.gauge(coordinatorPartitions, float64(c.Active), c.Name, "active")
+		s.gauge(coordinatorPartitions, float64(c.Failed), c.Name, "failed")
+		s.gauge(coordinatorQueue, float64(c.Queued), c.Name)
 	}
+	for groupType := range groupStates {
+		s.counter(rebalances, float64(groups.Rebalances(groupType).Load()), groupType)
+	}
+	s.count("group_committed_offsets_total", "Offsets that clients have committed, including those in transactions.", groups.CommittedOffsets.Load())
+	s.count("group_deleted_offsets_total", "Offsets that OffsetDelete requests have deleted.", groups.DeletedOffsets.Load())
 }
 
 // readShareLags returns the lags of a node's share groups. It returns up to limit+1, so that the caller can

@@ -15,6 +15,7 @@ import (
 	"seedlog/net/tcp"
 	"seedlog/node"
 	"seedlog/node/config"
+	"seedlog/node/group"
 )
 
 // The sampling of the mutex and block profiles, which Go leaves empty by default. Each sample costs a stack trace.
@@ -35,7 +36,7 @@ func (m *Metrics) Serve(rt *live.Runtime, n *node.Node, settings *config.Config,
 	state.offsets.read = func() []committed { return readOffsets(rt, n, cfg.MetricsMaxSeries) }
 	state.shareLags.read = func() []node.SharePartitionLag { return readShareLags(rt, n, cfg.MetricsMaxSeries) }
 	state.hotWindows.read = func() []hotWindow { return readHotWindows(rt, n) }
-	state.groups.read = func() []groupCount { return readGroups(rt, n) }
+	state.groups.read = func() []group.Summary { return readGroups(rt, n) }
 	if cfg.Pprof {
 		runtime.SetMutexProfileFraction(mutexSampleEvery)
 		runtime.SetBlockProfileRate(int(blockSampleEvery))

@@ -35,12 +35,17 @@ type testNode struct {
 	log  bytes.Buffer
 }
 
-func newTestNode(t *testing.T, setting, value string) *testNode {
+// newTestNode takes the names and values of settings in turn.
+func newTestNode(t *testing.T, settings ...string) *testNode {
 	n := &testNode{T: t, rt: live.New(live.Options{})}
-	cfg, _, err := config.Parse(map[string]string{
+	values := map[string]string{
 		"listeners": "PLAINTEXT://127.0.0.1:0", "http.address": "127.0.0.1:0", "log.dirs": t.TempDir(),
-		"offsets.topic.replication.factor": "1", "offsets.topic.num.partitions": "1", setting: value,
-	})
+		"offsets.topic.replication.factor": "1", "offsets.topic.num.partitions": "1",
+	}
+	for i := 0; i < len(settings); i += 2 {
+		values[settings[i]] = settings[i+1]
+	}
+	cfg, _, err := config.Parse(values)
 	n.must(err)
 	log := slog.New(slog.NewTextHandler(&n.log, nil))
 	host := livenode.Host(n.rt, log)
@@ -61,8 +66,7 @@ func (n *testNode) must(err error) {
 	}
 }
 
-// start runs the node, produces five records to topic "t", and commits offset 2 for each of the groups.
-func (n *testNode) start(groups ...string) (stop func()) {
+func (n *testNode) run() (stop func()) {
 	ended := make(chan error, 1)
 	go live.Main(n.rt, func(t *task.T) { ended <- n.node.Run(t) })
 	stop = sync.OnceFunc(func() {
@@ -74,6 +78,12 @@ func (n *testNode) start(groups ...string) (stop func()) {
 	n.Cleanup(stop)
 	live.Main(n.rt, func(t *task.T) { n.node.Ready().Wait(t, clock.Instant(time.Minute)) })
 	n.must(n.node.CheckReady())
+	return stop
+}
+
+// start runs the node, produces five records to topic "t", and commits offset 2 for each of the groups.
+func (n *testNode) start(groups ...string) (stop func()) {
+	stop = n.run()
 	client, err := kgo.NewClient(kgo.SeedBrokers(n.node.Addr()), kgo.DefaultProduceTopic("t"))
 	n.must(err)
 	defer client.Close()
@@ -137,7 +147,7 @@ func TestSeriesAreLimited(t *testing.T) {
 	n := newTestNode(t, "http.metrics.max.series", "1")
 	n.start("a", "b", "c")
 	body := n.expect("/metrics", 200, "seedlog_replicas 2", `seedlog_series_truncated{kind="group"} 1`, `seedlog_series_truncated{kind="partition"} 1`)
-	for _, name := range []string{"seedlog_group_committed_offset", "seedlog_partition_size_bytes"} {
+	for _, name := range []string{"seedlog_group_committed_offset", "seedlog_group_members", "seedlog_partition_size_bytes"} {
 		if got := strings.Count(body, name+"{"); got != 1 {
 			t.Errorf("%s has %d series, want 1", name, got)
 		}

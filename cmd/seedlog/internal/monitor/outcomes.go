@@ -43,6 +43,7 @@ func (s scrape) errors(counters *metrics.Errors) {
 		counts[[2]string{kmsg.Produce.Name(), errorName(e.Code)}] = 0
 	}
 	counts[[2]string{kmsg.Metadata.Name(), kerr.TopicAuthorizationFailed.Message}] = 0 // a producer without any ACL gets no further
+	counts[[2]string{kmsg.SASLAuthenticate.Name(), kerr.SaslAuthenticationFailed.Message}] = 0
 	for _, e := range counters.Read() {
 		counts[[2]string{e.API.Name(), errorName(e.Code)}] += e.Count
 	}

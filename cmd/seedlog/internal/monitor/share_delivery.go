@@ -10,6 +10,7 @@ var (
 
 func (s scrape) shareDelivery(n node.ShareStats) {
 	s.single("share_sessions", "Open share sessions.", float64(n.Sessions))
+	s.single("share_session_partitions", "Partitions in share sessions, counted once for each session.", float64(n.SessionPartitions))
 	s.single("share_partitions", "Pairs of a share group and a led partition that are in use.", float64(n.Partitions))
 	s.single("share_delivery_memory_bytes", "Memory that is charged to share.delivery.memory.max.bytes.", float64(n.MemoryBytes))
 	s.single("share_locked_records", "Records that members of share groups hold.", float64(n.Locked))

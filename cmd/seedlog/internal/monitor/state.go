@@ -12,6 +12,7 @@ import (
 	"seedlog/node"
 	"seedlog/node/config"
 	"seedlog/node/event"
+	"seedlog/node/group"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
 	"seedlog/storage"
@@ -35,7 +36,7 @@ type stateCollector struct {
 	offsets    backgroundReader[committed]
 	shareLags  backgroundReader[node.SharePartitionLag]
 	hotWindows backgroundReader[hotWindow]
-	groups     backgroundReader[groupCount]
+	groups     backgroundReader[group.Summary]
 }
 
 // Gather implements prometheus.Gatherer. Each scrape fills a table of its own, and so needs its own registry.
@@ -96,6 +97,7 @@ func (c *stateCollector) collect(s scrape, t table) {
 		s.assignments(replicas, stats.Metadata, c.cfg.NodeID)
 		s.single("offline_replicas", "Replicas of this broker whose log or directory has failed.", countOffline(replicas, stuck, stats.Metadata, c.cfg.NodeID))
 		s.topics(t, &counters.Topics, stats.Metadata, c.maxSeries)
+		s.coordinators(stats.Coordinators, &counters.Groups)
 		t.partitions(replicas, stats.Metadata, c.maxSeries)
 	}
 	s.tiering(stats.ObjectStore, replicas, c.maxSeries)
@@ -106,7 +108,7 @@ func (c *stateCollector) collect(s scrape, t table) {
 	// Both reads may wait for the group coordinator, so they overlap.
 	var counting sync.WaitGroup
 	if c.cfg.IsBroker {
-		counting.Go(func() { s.groupCounts(c.groups.recent()) })
+		counting.Go(func() { s.groupSummaries(t, c.groups.recent(), c.maxSeries) })
 	}
 	s.groups(c.offsets.recent(), replicas, c.maxSeries)
 	counting.Wait()

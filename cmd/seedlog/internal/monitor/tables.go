@@ -9,7 +9,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 )
 
-// column is a metric with a series for each topic or partition. It is a counter if its name ends in _total.
+// column is a metric with a series for each topic, partition or group. It is a counter if its name ends in _total.
 type column struct {
 	name, help string
 	labels     []string // sorted

@@ -18,22 +18,28 @@ func (s scrape) tiering(store *node.ObjectStoreStats, replicas []*replica.Partit
 	if store == nil {
 		return
 	}
-	var lagBytes, lagSegments, failing float64
+	var stored, lagBytes, lagSegments, expiredBytes, expiredSegments, failing float64
 	for i, p := range replicas {
 		stats := p.Tiering()
 		if !stats.Tiered || !p.Stats().Leads {
 			continue
 		}
+		stored += float64(stats.RemoteSegments)
 		lagBytes += float64(stats.LagBytes)
 		lagSegments += float64(stats.LagSegments)
+		expiredBytes += float64(stats.DeleteLagBytes)
+		expiredSegments += float64(stats.DeleteLagSegments)
 		failing = max(failing, stats.Failing.Seconds())
 		if stats.Known && i < maxSeries {
 			s.gauge(remoteSize, float64(stats.RemoteBytes), labelValue(p.Topic()), strconv.Itoa(int(p.Key().Partition)))
 		}
 	}
 	s.single("remote_store_usable", "1 if the object store has passed its check and the cluster owns the prefix.", oneIf(store.Unusable == nil))
+	s.single("remote_segments", "Remote segments of the led partitions.", stored)
 	s.single("remote_upload_lag_bytes", "Size of the led segments that wait for their upload.", lagBytes)
 	s.single("remote_upload_lag_segments", "Led segments that wait for their upload.", lagSegments)
+	s.single("remote_delete_lag_bytes", "Size of the led remote segments that wait for their deletion.", expiredBytes)
+	s.single("remote_delete_lag_segments", "Led remote segments that wait for their deletion.", expiredSegments)
 	s.single("remote_upload_failing_seconds", "The longest time for which a led partition's uploads have failed.", failing)
 	s.single("remote_backup_failing_seconds", "The time for which storing metadata or group offsets has failed.", store.BackupFailing.Seconds())
 

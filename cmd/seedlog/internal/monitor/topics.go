@@ -41,7 +41,8 @@ var topicTraffic = [...]*column{
 var (
 	topicPartitions = describeColumn("topic_partitions", "A topic's partitions in the whole cluster.", "topic")
 	topicErrors     = describeColumn("topic_errors_total",
-		"Errors of a topic's partitions in Produce, Fetch and ShareFetch, except those of outdated metadata.", "api", "error", "topic")
+		"A topic's denials in Metadata, and its errors in Produce, Fetch and ShareFetch except those of outdated metadata.", "api", "error", "topic")
+	oversized = describeColumn("topic_oversized_records_total", "Batches of a single record that got MESSAGE_TOO_LARGE, if the topic has had any.", "topic")
 
 	partitionSize = describeColumn("partition_size_bytes", "Size of a replica's log segments.", "partition", "topic")
 	sizeLimit     = describeColumn("partition_retention_bytes", "A replica's retention.bytes, if positive and not tiered.", "partition", "topic")
@@ -83,6 +84,9 @@ func (s scrape) topics(t table, counters *metrics.Topics, image *meta.Image, max
 	// Few topics have errors, so those beyond the limit above get these series too.
 	errorSeries := 0
 	for _, topic := range list {
+		if n := topic.Counts[metrics.OversizedRecords]; n > 0 && t.series(oversized) < maxSeries {
+			t.add(oversized, oversized.row(labelValue(topic.Name)), float64(n))
+		}
 		for _, e := range topic.Errors {
 			if slices.Contains(outdatedMetadata, e.Code) {
 				continue
@@ -114,7 +118,7 @@ func (t table) partitions(replicas []*replica.Partition, image *meta.Image, maxS
 		}
 
 		t.add(partitionSize, r, float64(p.Log().Size()))
-		t.add(segments, r, float64(len(p.Log().Segments())))
+		t.add(segments, r, float64(p.Log().NumSegments()))
 		t.add(logStart, r, float64(offsets.LogStart))
 		t.add(logEnd, r, float64(offsets.LogEnd))
 		if settings := p.Settings(); settings.RetentionBytes > 0 && !settings.Tiering.Enabled {

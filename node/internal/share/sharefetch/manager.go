@@ -81,6 +81,7 @@ type totals struct {
 	acquired, expired, refused       task.Int64
 	writes, failedWrites             task.Int64
 	deadLetters, failedDeadLetterOps task.Int64
+	entries                          task.Int64 // of all open sessions
 }
 
 // New returns a Manager without sessions.
@@ -214,6 +215,8 @@ func (m *Manager) MetadataChanged(_ *task.T, d *meta.Delta) {
 type Stats struct {
 	Sessions, Partitions int
 	MemoryBytes          int64
+	// SessionPartitions counts a partition once for each session that has it.
+	SessionPartitions int64
 	// Locked counts the acquired records, and PendingDeadLetters those whose dead letter is not written yet.
 	Locked, PendingDeadLetters int64
 
@@ -232,7 +235,7 @@ func (m *Manager) Stats() Stats {
 		Accepted: n.acknowledged[delivery.Accept].Load(), Released: n.acknowledged[delivery.Release].Load(),
 		Rejected: n.acknowledged[delivery.Reject].Load(), Renewed: n.acknowledged[delivery.Renew].Load(),
 		StateWrites: n.writes.Load(), FailedStateWrites: n.failedWrites.Load(),
-		FailedDeadLetterWrites: n.failedDeadLetterOps.Load(), Refused: n.refused.Load(),
+		FailedDeadLetterWrites: n.failedDeadLetterOps.Load(), Refused: n.refused.Load(), SessionPartitions: n.entries.Load(),
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -201,6 +201,7 @@ func (s *session) close() {
 func (s *session) remove(e *entry) {
 	e.detach()
 	delete(s.entries, e.key)
+	s.m.totals.entries.Add(-1)
 	s.m.memory.Add(-entryBytes)
 }
 
@@ -224,6 +225,7 @@ func (s *session) add(key replica.Key) bool {
 	default:
 		e = &entry{session: s, key: key}
 		s.entries[key] = e
+		s.m.totals.entries.Add(1)
 	}
 	s.wake(e, nil)
 	return true

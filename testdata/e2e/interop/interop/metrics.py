@@ -24,6 +24,16 @@ COMPARED = [
     ("ErrorsPerSec", {"request": "Fetch|InitProducerId", "error": "OFFSET_OUT_OF_RANGE|INVALID_REQUEST"}),
     ("Size|Log(Start|End)Offset|NumLogSegments|(InSync)?ReplicasCount|AtMinIsr|LastStableOffsetLag", {"topic": TOPICS}),
     ("(Leader|Partition|AtMinIsrPartition|ActiveController|ActiveBroker|GlobalTopic|GlobalPartition)Count", {}),
+    ("UnderReplicated|UnderMinIsr|RetentionSizeInPercent", {"topic": TOPICS}),
+    ("(UnderMinIsrPartition|Offline(Replica|Partitions|LogDirectory)|FencedBroker|PreferredReplicaImbalance|ProducerId)Count", {}),
+    ("(UnderReplicated|Reassigning)Partitions|MaxLag|LogDirectoryOffline|uncleanable-partitions-count|ExpiredConnectionsKilledCount", {}),
+    ("(IsrShrinks|IsrExpands|FailedIsrUpdates|UncleanLeaderElections|ElectionFromEligibleLeaderReplicas|ReassignmentBytes(In|Out))PerSec", {}),
+    ("RequestsPerSec", {"request": "Produce|DescribeProducers|OffsetDelete|SyncGroup|LeaveGroup|SaslHandshake"}),
+    ("ErrorsPerSec", {"request": "SaslHandshake", "error": "ILLEGAL_SASL_STATE"}),
+    ("NumGroups.*|NumOffsets|offset-((commit|deletion|expiration)-)?count|.*-rebalance-count|Share(Sessions|Partitions)Count", {}),
+    ("group-count", {"protocol": ".*"}),
+    ("(classic|consumer|share|streams)-group-count|num-partitions", {"state": ".*"}),
+    ("RecordAcknowledgementsPerSec", {"ackType": ".*"}),
 ]
 CLIENT_ALERTS = 'ALERTS{alertname=~"Seedlog(WritesRefused|BatchesTooLarge|ClientsDenied|LastStableOffsetStuck)"}'
 
@@ -62,7 +72,8 @@ class Controller(Observed):
 @contextmanager
 def cluster(directory: Path, binary: Path | None, brokers: int, *settings: str) -> Iterator[list[Observed]]:
     nodes = [*(Observed(directory, i + 1, binary) for i in range(brokers)), Controller(directory, brokers + 1, binary)]
-    with running_cluster([*nodes], ["transaction.state.log.num.partitions=1", "auto.create.topics.enable=false", *settings]):
+    partitions = [f"{topic}.num.partitions=1" for topic in ("transaction.state.log", "share.coordinator.state.topic")]
+    with running_cluster([*nodes], [*partitions, "auto.create.topics.enable=false", *settings]):
         yield nodes
 
 
@@ -75,13 +86,16 @@ class Attribute:
     name: str
     value: str
 
+    def metric(self) -> str:
+        return self.keys.get("name", self.name)
+
     def original(self) -> str:
         """Returns the name in the form that the comments of kafka-rules.yaml use."""
         return f"{self.domain}:type={self.keys['type']}" + (f",name={self.keys['name']}" if "name" in self.keys else f" {self.name}")
 
     def exported(self) -> str:
         """Returns jmx_exporter's name of a meter or a gauge."""
-        return f"{self.domain}.{self.keys['type']}.{self.keys['name']}".replace("PerSec", "_total").replace(".", "_").lower()
+        return re.sub("[.-]", "_", f"{self.domain}.{self.keys['type']}.{self.metric()}").replace("PerSec", "_total").lower()
 
 
 def read_mbeans(nodes: list[Observed]) -> list[Attribute]:
@@ -94,7 +108,7 @@ def compare(attributes: list[Attribute], prometheus: Prometheus) -> dict[tuple[s
     kafka: Values = {}
     seedlog: Values = {}
     for names, labels in COMPARED:
-        named = [a for a in attributes if re.fullmatch(names, a.keys.get("name", ""))]
+        named = [a for a in attributes if re.fullmatch(names, a.metric())]
         expect(named, f"Kafka has no MBean named {names}")
         for a in named:
             if all(re.fullmatch(pattern, a.keys.get(label, "")) for label, pattern in labels.items()):
@@ -120,6 +134,8 @@ def beside_kafka(r: Run) -> None:
     with cluster(r.directory / "kafka", None, 2) as nodes:
         run(java("Counted", "workload", nodes[0].address))
         until("commit marker", lambda: "Complete" in nodes[0].cli("txn", "list"))
+        # Kafka refreshes its numbers of groups once a minute.
+        until("count of groups", lambda: sum(float(a.value) for a in read_mbeans(nodes) if a.keys.get("state") == "Empty") >= 3, 150, poll=10)
         attributes = read_mbeans(nodes)
     originals = set(re.findall(r"# (kafka\..*)", KAFKA_RULES.read_text()))
     # Kafka registers the others only with tiered storage, at its first flush, or during log recovery.
@@ -129,7 +145,7 @@ def beside_kafka(r: Run) -> None:
     directory = r.directory / "seedlog"
     with cluster(directory, SEEDLOG, 2) as nodes, Prometheus(directory, [n.metrics for n in nodes], [KAFKA_RULES]) as prometheus:
         run(java("Counted", "workload", nodes[0].address))
-        r.check("records, bytes, errors and partitions agree", lambda: expect_agreement(attributes, prometheus))
+        r.check("records, bytes, errors, partitions and groups agree", lambda: expect_agreement(attributes, prometheus))
         roles = ["count(kafka_server_replicamanager_leadercount) == 2", "count(kafka_server_raftmetrics_current_leader > 0) == 3"]
         r.check("a dedicated controller is in the quorum, and is no broker", lambda: prometheus.wait_for(*roles))
 
@@ -146,7 +162,8 @@ def roll(r: Run, nodes: list[Observed], prometheus: Prometheus, client: subproce
 
     assert client.stdin
     client.stdin.write(b"\n")
-    r.check("oversized records and an open transaction raise them", lambda: prometheus.wait_for(f"count(count by (alertname) ({CLIENT_ALERTS})) == 2"))
+    raised = [f'ALERTS{{alertname="Seedlog{name}"}}' for name in ("WritesRefused", "LastStableOffsetStuck")]
+    r.check("oversized records and an open transaction raise them", lambda: prometheus.wait_for(*raised))
     stages = "count(sum by (stage) (seedlog_produce_stage_duration_seconds_sum) > 0) == 3"
     r.check("synced writes spend time in each stage", lambda: prometheus.wait_for(stages))
     r.check("no rule has failed", lambda: expect(not prometheus.failed_rule_groups(), prometheus.failed_rule_groups()))

@@ -83,6 +83,7 @@ def observe(r: Run, cluster: Cluster, source: Broker, prometheus: Prometheus) ->
     seedlog("produce", "orders", records=40)
     r.check("group lag is exact", lambda: prometheus.wait_for('seedlog:group_lag_records{group="billing"} == 40'))
     r.check("so is kafka_exporter's", lambda: prometheus.wait_for('kafka_consumergroup_lag{consumergroup="billing",partition="0"} == 40'))
+    r.check("a group's members are known", lambda: prometheus.wait_for('kafka_consumergroup_members{consumergroup="billing"} == 0'))
     seedlog("topic", "create", "tiny", "-c", "max.message.bytes=1")
     with suppress(Failure):  # the dashboard needs a refused write
         seedlog("produce", "tiny", records=1)

@@ -2,19 +2,27 @@ import java.io.DataInputStream;
 import java.io.DataOutputStream;
 import java.net.Socket;
 import java.nio.ByteBuffer;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.ExecutionException;
 import javax.management.ObjectName;
 import javax.management.remote.JMXConnectorFactory;
 import javax.management.remote.JMXServiceURL;
 import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.admin.AlterConfigOp;
+import org.apache.kafka.clients.admin.ConfigEntry;
 import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.admin.OffsetSpec;
+import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.KafkaShareConsumer;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.compress.Compression;
+import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.message.*;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.ApiMessage;
@@ -22,11 +30,13 @@ import org.apache.kafka.common.record.internal.MemoryRecords;
 import org.apache.kafka.common.record.internal.SimpleRecord;
 import org.apache.kafka.common.requests.RequestHeader;
 import org.apache.kafka.common.requests.RequestUtils;
+import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 /** The client of the case "metrics". Usage: workload ADDRESS | transactions ADDRESS | jmx ADDRESS... */
 public final class Counted {
     private static final long TIME = System.currentTimeMillis();
+    private static final int ROUNDS = 7;
     private static Socket socket;
 
     public static void main(String[] args) throws Exception {
@@ -41,14 +51,14 @@ public final class Counted {
     /** Sends most requests without a client library, whose batching and retries would differ between two runs. */
     private static void workload(String address) throws Exception {
         try (Admin admin = Admin.create(Map.of("bootstrap.servers", address))) {
-            create(admin, "plain", List.of(1, 2), Map.of("max.message.bytes", "1000"));
+            create(admin, "plain", List.of(1, 2), Map.of("max.message.bytes", "1000", "retention.bytes", "10000"));
             create(admin, "compacted", List.of(1, 2), Map.of("cleanup.policy", "compact"));
             create(admin, "recompressed", List.of(1), Map.of("compression.type", "uncompressed"));
             create(admin, "elsewhere", List.of(2, 1), Map.of());
             create(admin, "transactional", List.of(1, 2), Map.of());
         }
         socket = new Socket("127.0.0.1", Integer.parseInt(address.split(":")[1]));
-        for (int round = 0; round < 7; round++) {
+        for (int round = 0; round < ROUNDS; round++) {
             write(round);
             read();
         }
@@ -56,6 +66,41 @@ public final class Counted {
             producer.beginTransaction();
             producer.send(new ProducerRecord<>("transactional", "value")).get();
             producer.commitTransaction();
+        }
+        try (Admin admin = Admin.create(Map.of("bootstrap.servers", address))) {
+            commit(address, "classic");
+            commit(address, "consumer");
+            admin.deleteConsumerGroupOffsets("classic", Set.of(new TopicPartition("plain", 0), new TopicPartition("compacted", 0))).all().get();
+            var earliest = new AlterConfigOp(new ConfigEntry("share.auto.offset.reset", "earliest"), AlterConfigOp.OpType.SET);
+            admin.incrementalAlterConfigs(Map.of(new ConfigResource(ConfigResource.Type.GROUP, "share"), List.of(earliest))).all().get();
+            acknowledge(address);
+        }
+    }
+
+    /** Joins a group that is named after its protocol, commits two offsets three times, and leaves. */
+    private static void commit(String address, String protocol) {
+        Map<String, Object> settings = Map.of("bootstrap.servers", address, "group.id", protocol, "group.protocol", protocol, "enable.auto.commit", false);
+        try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
+            consumer.subscribe(List.of("plain", "elsewhere"));
+            while (consumer.assignment().isEmpty()) {
+                consumer.poll(Duration.ofMillis(100));
+            }
+            var offset = new OffsetAndMetadata(1);
+            consumer.assignment().forEach(consumer::position); // first, or the consumer would read from the committed offset
+            for (int i = 0; i < 3; i++) {
+                consumer.commitSync(Map.of(new TopicPartition("plain", 0), offset, new TopicPartition("elsewhere", 0), offset));
+            }
+        }
+    }
+
+    private static void acknowledge(String address) {
+        Map<String, Object> settings = Map.of("bootstrap.servers", address, "group.id", "share");
+        try (var consumer = new KafkaShareConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
+            consumer.subscribe(List.of("plain"));
+            for (int records = 0; records < 3 * ROUNDS; ) {
+                records += consumer.poll(Duration.ofMillis(100)).count();
+            }
+            consumer.commitSync();
         }
     }
 
@@ -109,6 +154,7 @@ public final class Counted {
         send(new DescribeConfigsRequestData().setResources(List.of(resource)), 4);
         send(new InitProducerIdRequestData().setTransactionalId(""), 4);
         send(new HeartbeatRequestData().setGroupId("missing"), 4);
+        send(new SaslHandshakeRequestData().setMechanism("PLAIN"), 1);
     }
 
     private static void send(ApiMessage request, int version) throws Exception {
@@ -128,7 +174,7 @@ public final class Counted {
         return producer;
     }
 
-    /** Commits transactions until a byte arrives on standard input. It then leaves one open, and keeps sending oversized records. */
+    /** Commits transactions until a byte arrives on standard input. It then leaves one open, and keeps sending oversized records among others. */
     private static void transactions(String address) throws Exception {
         var producer = producer(address);
         while (true) {
@@ -145,6 +191,10 @@ public final class Counted {
         var plain = new KafkaProducer<>(Map.of("bootstrap.servers", address), new StringSerializer(), new StringSerializer());
         while (true) {
             plain.send(new ProducerRecord<>("orders", "x".repeat(100_000)));
+            plain.flush();
+            for (int i = 0; i < 10; i++) {
+                plain.send(new ProducerRecord<>("orders", "value"));
+            }
             Thread.sleep(500);
         }
     }
