@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"seedlog/clock/task"
+	"seedlog/disk"
 	"seedlog/node"
 	"seedlog/node/config"
 	"seedlog/node/quorum"
@@ -297,3 +298,23 @@ func (m *Machine) Nudge() (tasks int, err error) {
 }
 
 func (m *Machine) auditable() bool { return m.Ready() && !m.inc.stopping && !m.inc.mount.Busy() }
+
+// StartTool runs a program on the machine's disk, as an operator does while the node is stopped. It returns a
+// function that kills the program. The done callback is called when the program returns or is killed.
+func (m *Machine) StartTool(name string, run func(t *task.T, d disk.Disk), done func()) (kill func()) {
+	w := m.world
+	rt := w.Sched.NewRuntime(m.Name, m.clock)
+	mount := m.Disk.Mount(rt)
+	kill = func() {
+		if !rt.Dead() {
+			mount.Kill()
+			rt.Kill()
+			done()
+		}
+	}
+	task.NewGroup(rt, m.Name+"/"+name).Go(name, func(t *task.T) {
+		run(t, mount)
+		w.Sched.At(w.Now(), kill)
+	})
+	return kill
+}

@@ -13,7 +13,6 @@ import (
 
 	"golang.org/x/tools/cover"
 
-	"seedlog/cmd/campaign/internal/mix"
 	"seedlog/cmd/campaign/internal/overlay"
 	"seedlog/cmd/campaign/internal/reach"
 	"seedlog/cmd/campaign/internal/results"
@@ -40,7 +39,7 @@ func coverageCommand(args []string) error {
 	case *budget > 0:
 		*seeds = cmp.Or(*seeds, "1-")
 	}
-	plan, err := parsePlan(cmp.Or(*seeds, "1-3000"), "0/1", mix.Name)
+	plan, err := parsePlan(cmp.Or(*seeds, "1-3000"), "0/1", results.Mix)
 	if err != nil {
 		return err
 	}

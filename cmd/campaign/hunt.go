@@ -7,10 +7,8 @@ import (
 	"time"
 
 	"seedlog/checker"
-	"seedlog/cmd/campaign/internal/mix"
 	"seedlog/cmd/campaign/internal/mutant"
 	"seedlog/cmd/campaign/internal/results"
-	"seedlog/cmd/campaign/internal/score"
 	"seedlog/scenarios"
 )
 
@@ -59,13 +57,13 @@ type hunt struct {
 type finding struct {
 	Run                 scenarios.Replay
 	By, Signature, Line string
-	Verdict             score.Verdict
+	Verdict             mutantScore
 }
 
-// The hunter assigns these verdicts itself. All other verdicts come from score.Judge.
+// The hunter assigns these verdicts itself. All other verdicts come from mutantJudge.
 const (
-	notNamed   score.Verdict = "the patch names another invariant"
-	unmodified score.Verdict = "found without the patch"
+	notNamed   mutantScore = "the patch names another invariant"
+	unmodified mutantScore = "found without the patch"
 )
 
 // scenarioShare is one scenario's share of a hunt's CPU time.
@@ -95,10 +93,10 @@ func (g *hunter) spendBudget(h *hunt) error {
 	workers := map[string]*worker{"": g.build.worker(""), h.m.Name: g.build.worker(h.m.Name)}
 	defer workers[""].close()
 	defer workers[h.m.Name].close()
-	judge := &score.Judge{Expect: h.m.Expect, Execute: func(run scenarios.Replay) (score.Result, error) {
+	judge := &mutantJudge{Expect: h.m.Expect, Execute: func(run scenarios.Replay) (judgedRun, error) {
 		o, err := workers[run.Mutant].send(request{Run: run})
 		if err != nil {
-			return score.Result{}, err
+			return judgedRun{}, err
 		}
 		if !o.OK && run.Mutant == "" {
 			h.addFinding(finding{run, o.Found, o.Signature, o.Line, unmodified})
@@ -126,7 +124,7 @@ func (g *hunter) spendBudget(h *hunt) error {
 }
 
 // score records a failing run in h.Caught if the mutant caused the failure, and otherwise in h.Findings.
-func (g *hunter) score(h *hunt, judge *score.Judge, run scenarios.Replay, o *outcome) (err error) {
+func (g *hunter) score(h *hunt, judge *mutantJudge, run scenarios.Replay, o *outcome) (err error) {
 	f := finding{run, o.Found, o.Signature, o.Line, notNamed}
 	// Look for a violation that the patch expects, unless the run ended in a panic or a deadlock (o.Kind). Three
 	// more invariants are accepted for every mutant:
@@ -161,11 +159,11 @@ func (h *hunt) addFinding(f finding) {
 	}
 }
 
-func (o *outcome) result() score.Result {
+func (o *outcome) result() judgedRun {
 	if o.OK {
-		return score.Result{PatchIdle: o.PatchIdle}
+		return judgedRun{PatchIdle: o.PatchIdle}
 	}
-	return score.Result{
+	return judgedRun{
 		Failures: append([]string{o.Found}, o.All...), Signature: o.Signature, Broad: o.isBroad(),
 		Died: o.Kind == "crash" || o.Kind == "hang", PatchIdle: o.PatchIdle,
 	}
@@ -198,11 +196,11 @@ func (g *hunter) sharesOf(m *mutant.Mutant) (shares []*scenarioShare) {
 	if g.scenarios != nil {
 		names = g.scenarios
 	} else if g.randomOnly {
-		names = []string{mix.Name}
+		names = []string{results.Mix}
 	}
 	byName := make(map[string]*scenarioShare)
 	for _, name := range names {
-		for _, p := range mix.Expand(name) {
+		for _, p := range results.ExpandMix(name) {
 			if byName[p.Scenario] == nil {
 				byName[p.Scenario] = &scenarioShare{scenario: p.Scenario}
 				shares = append(shares, byName[p.Scenario])

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"seedlog/cmd/campaign/internal/mutant"
-	"seedlog/cmd/campaign/internal/score"
 )
 
 func TestAResultOfOtherCodeIsRefused(t *testing.T) {
@@ -28,7 +27,7 @@ func TestAResultOfOtherCodeIsRefused(t *testing.T) {
 
 func TestAFailureWithoutThePatchFailsTheCommand(t *testing.T) {
 	caught := func(name, signature string, findings ...finding) *hunt {
-		return &hunt{m: &mutant.Mutant{Name: name}, Caught: &finding{Signature: signature, Verdict: score.Named}, Findings: findings}
+		return &hunt{m: &mutant.Mutant{Name: name}, Caught: &finding{Signature: signature, Verdict: scoreNamed}, Findings: findings}
 	}
 	var out strings.Builder
 	err := printHunts(&out, []*hunt{caught("a", "I4: gone"), caught("b", "I3: moved", finding{Signature: "I4: gone", Verdict: unmodified})})

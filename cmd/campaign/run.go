@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"seedlog/cmd/campaign/internal/mix"
 	"seedlog/cmd/campaign/internal/results"
 	"seedlog/scenarios"
 )
@@ -41,7 +40,7 @@ func runCommand(args []string) error {
 		return errors.New("-duration, -shrink and -ops must not be negative")
 	case c.duration > 0:
 		*seeds = cmp.Or(*seeds, "1-")
-		*scenario = cmp.Or(*scenario, mix.Name)
+		*scenario = cmp.Or(*scenario, results.Mix)
 	}
 	plan, err := parsePlan(cmp.Or(*seeds, "1-100"), *shard, *scenario)
 	if err != nil {
@@ -78,11 +77,11 @@ var errInterrupted = errors.New("interrupted")
 
 var errResumable = fmt.Errorf("%w; repeat the command to resume", errInterrupted)
 
-// parseScenarios parses a comma-separated list of scenario names, which may include mix.Name.
+// parseScenarios parses a comma-separated list of scenario names, which may include results.Mix.
 func parseScenarios(list string) (names []string, err error) {
 	for name := range strings.SplitSeq(list, ",") {
 		name = cmp.Or(strings.TrimSpace(name), scenarios.Swarm)
-		if _, err := scenarios.Find(name); err != nil && name != mix.Name {
+		if _, err := scenarios.Find(name); err != nil && name != results.Mix {
 			return nil, err
 		}
 		names = append(names, name)

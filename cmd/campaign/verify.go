@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"sync"
 
-	"seedlog/cmd/campaign/internal/mix"
+	"seedlog/cmd/campaign/internal/results"
 	"seedlog/scenarios"
 	"seedlog/sim/trace"
 )
@@ -28,7 +28,7 @@ func verifyCommand(args []string) error {
 	if err := parseFlags(f, args); err != nil {
 		return err
 	}
-	if _, err := scenarios.Find(mix.Resolve(*scenario, 0)); err != nil {
+	if _, err := scenarios.Find(results.ResolveMix(*scenario, 0)); err != nil {
 		return err
 	}
 	lo, hi, err := parseSeeds(*seeds)
@@ -58,7 +58,7 @@ func verifyCommand(args []string) error {
 				continue
 			}
 			bad++
-			fmt.Printf("replay: %s\n", scenarios.Options{Scenario: mix.Resolve(*scenario, s), Seed: s, Ops: *ops}.Command())
+			fmt.Printf("replay: %s\n", scenarios.Options{Scenario: results.ResolveMix(*scenario, s), Seed: s, Ops: *ops}.Command())
 			if err := explain(self, common, &sides, s); err != nil {
 				return err
 			}

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"seedlog/checker"
-	"seedlog/cmd/campaign/internal/mix"
 	"seedlog/cmd/campaign/internal/reach"
+	"seedlog/cmd/campaign/internal/results"
 	"seedlog/scenarios"
 	"seedlog/sim/mutantswitch"
 	"seedlog/sim/timeline"
@@ -96,7 +96,7 @@ func workerCommand(args []string) error {
 		} else {
 			req = request{Run: scenarios.Replay{Ops: *ops}, Report: true, traceFile: strings.Join(words[1:], " ")}
 			req.Run.Seed, err = strconv.ParseUint(words[0], 10, 64)
-			req.Run.Scenario = mix.Resolve(*scenario, req.Run.Seed)
+			req.Run.Scenario = results.ResolveMix(*scenario, req.Run.Seed)
 		}
 		if err != nil {
 			return err

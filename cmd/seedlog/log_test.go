@@ -6,14 +6,14 @@ import (
 	"strings"
 	"testing"
 
-	"seedlog/cmd/seedlog/internal/inprocess"
+	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/cmd/seedlog/internal/logs"
 	"seedlog/cmd/seedlog/internal/produce"
 )
 
 func TestLogDumpTakesDirectories(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	err := inprocess.Run(dir, func(addr string) error {
+	err := livenode.Run(dir, func(addr string) error {
 		c := produce.Command()
 		c.SetIn(strings.NewReader("hello\n"))
 		c.SetOut(new(bytes.Buffer))

@@ -4,10 +4,13 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/goleak"
 
@@ -55,4 +58,46 @@ func TestStoppedNodeRefusesConnections(t *testing.T) {
 		conn.Close()
 		t.Error("the port is still open")
 	}
+}
+
+func TestApplyCreatesTopicsBeforeStartReturns(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "cluster.yaml")
+	if err := os.WriteFile(file, []byte("topics: [{name: orders, partitions: 5, replicas: 3}]"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c := seedlogtest.Start(t, seedlogtest.Nodes(3), seedlogtest.InMemory(), seedlogtest.Apply(file))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Brokers()[2]), kgo.Dialer(c.Dial))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	topics, err := kadm.NewClient(cl).ListTopics(t.Context())
+	if got := topics["orders"].Partitions; err != nil || len(got) != 5 || len(got[0].Replicas) != 3 {
+		t.Errorf("got %v and %v", got, err)
+	}
+}
+
+func TestATopicIsTieredToADirectory(t *testing.T) {
+	needsDisk(t)
+	dir := filepath.Join(t.TempDir(), "new")
+	c := seedlogtest.Start(t, seedlogtest.Setting("remote.log.storage.system.enable", "true"), seedlogtest.Setting("remote.storage.dir", dir),
+		seedlogtest.Setting("remote.log.manager.task.interval.ms", "50"), seedlogtest.Setting("log.retention.check.interval.ms", "50"))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Brokers()...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	settings := map[string]*string{"remote.storage.enable": new("true"), "local.retention.ms": new("1")}
+	if _, err := kadm.NewClient(cl).CreateTopic(t.Context(), 1, 1, settings, "t"); err != nil {
+		t.Fatal(err)
+	}
+	if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	for until := time.Now().Add(2 * time.Minute); time.Now().Before(until); time.Sleep(10 * time.Millisecond) {
+		if segments, _ := filepath.Glob(filepath.Join(dir, "topics/*/0/0/*.log")); len(segments) > 0 {
+			return
+		}
+	}
+	t.Error("no segment was uploaded")
 }

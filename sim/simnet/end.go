@@ -350,3 +350,15 @@ func (e *end) window() int {
 	window := e.n.cfg.Window
 	return min(window, cmp.Or(e.buffers.Send, window), cmp.Or(e.peer.buffers.Receive, window))
 }
+
+// Abort resets the connection, and discards all data that the peer has not read yet.
+func (e *end) Abort() {
+	if e.ifc.dead() {
+		return
+	}
+	e.out.arrived = 0
+	e.out.discard()
+	e.reset()
+	e.peer.reset()
+	e.shut()
+}

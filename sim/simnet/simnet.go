@@ -29,6 +29,7 @@ import (
 	"math/rand/v2"
 	stdnet "net"
 	"strconv"
+	"time"
 
 	"seedlog/clock"
 	"seedlog/sim/sched"
@@ -187,3 +188,35 @@ func (i *Iface) resolve(addr string) (*machine, int, error) {
 
 // after returns the instant ns nanoseconds from now.
 func (n *Net) after(ns int64) clock.Instant { return n.s.Now() + clock.Instant(ns) }
+
+// EachLink calls fn for every link that was ever used, in a fixed order. The state is "healed" if the link
+// delivers data, "clogged" if it holds data back, and "cut" if it drops data.
+func (n *Net) EachLink(fn func(from, to, state string)) {
+	for _, l := range n.linkList {
+		fn(l.from, l.to, [...]string{flowing: "healed", clogged: "clogged", cut: "cut"}[l.block])
+	}
+}
+
+// Quiet reports whether no fault is affecting the network. Every link must deliver data and accept
+// connections, no connection may be half-open or stalled, and all bytes in flight must be due by now+within.
+func (n *Net) Quiet(within time.Duration) bool {
+	if len(n.filtered) > 0 {
+		return false
+	}
+	now := n.s.Now()
+	for _, l := range n.linkList {
+		if l.block != flowing || l.refusesUntil > now {
+			return false
+		}
+	}
+	for _, e := range n.open {
+		if e.over() {
+			continue
+		}
+		halfOpen := e.vanished || e.peer.vanished || e.broken || e.peer.broken
+		if halfOpen || e.in.stalled || e.out.stalled || max(e.in.last, e.out.last, e.in.resends, e.out.resends) > now.Add(within) {
+			return false
+		}
+	}
+	return true
+}

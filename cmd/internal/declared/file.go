@@ -9,7 +9,10 @@
 package declared
 
 import (
+	"cmp"
 	"fmt"
+	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -175,4 +178,74 @@ func printable(text string) string {
 		return strconv.Quote(text)
 	}
 	return text
+}
+
+// CreateTopicsVariable is the variable in which other images take a list of topics.
+const CreateTopicsVariable = "KAFKA_CREATE_TOPICS"
+
+// AddCreateTopics adds the topics of CreateTopicsVariable, each name:partitions:replicas[:cleanup.policy]. They are
+// only created. A topic that f already has keeps that declaration. An empty separator means a comma.
+func (f *File) AddCreateTopics(list, separator string) error {
+	for entry := range strings.SplitSeq(list, cmp.Or(separator, ",")) {
+		entry = strings.TrimSpace(entry)
+		if entry == "" {
+			continue
+		}
+		t := Topic{Place: CreateTopicsVariable, OnlyCreate: true}
+		parts := append(strings.Split(entry, ":"), "", "")
+		partitions, partitionsErr := strconv.ParseInt(parts[1], 10, 32)
+		replicas, replicasErr := strconv.ParseInt(parts[2], 10, 16)
+		if partitionsErr != nil || replicasErr != nil || replicas < BrokerDefault || replicas == 0 || len(parts) > 6 {
+			return t.errorf("%.300q is not name:partitions:replicas or name:partitions:replicas:cleanup.policy", entry)
+		}
+		t.Name = parts[0]
+		t.Partitions = int32(partitions)
+		t.Replicas = int16(replicas)
+		if err := checkTopicName(t.Name); err != nil {
+			return t.errorf("%w", err)
+		}
+		if parts[3] != "" {
+			t.Settings = []Setting{{Place: t.Place, Name: "cleanup.policy", Value: &parts[3]}}
+		}
+		if i := slices.IndexFunc(f.Topics, func(other Topic) bool { return other.Name == t.Name }); i < 0 {
+			f.Topics = append(f.Topics, t)
+		} else if !reflect.DeepEqual(f.Topics[i], t) {
+			f.Warnings = append(f.Warnings, t.errorf("%.300q is ignored, because %s already declares that topic", entry, f.Topics[i].Place))
+		}
+	}
+	return nil
+}
+
+// replicaCounts are the broker settings that cannot be met if they exceed the number of brokers. min.insync.replicas is not
+// among them, because a partition never needs more in-sync replicas than it has replicas.
+var replicaCounts = []string{
+	"default.replication.factor", "offsets.topic.replication.factor", "transaction.state.log.replication.factor",
+	"share.coordinator.state.topic.replication.factor", "topic.policy.min.replication.factor", "topic.policy.min.insync.replicas",
+}
+
+// Fit lowers the numbers of replicas in f to the number of brokers, so that a file for production works in a small test cluster.
+func (f *File) Fit(brokers int) {
+	for i, t := range f.Topics {
+		f.Topics[i].Replicas = int16(min(int(t.Replicas), brokers))
+	}
+	for i, s := range f.Settings {
+		if s.Value != nil {
+			f.Settings[i].Value = new(FitSetting(s.Name, *s.Value, brokers))
+		}
+	}
+}
+
+// Fits reports whether [File.Fit] would change nothing.
+func (f *File) Fits(brokers int) bool {
+	return !slices.ContainsFunc(f.Topics, func(t Topic) bool { return int(t.Replicas) > brokers }) &&
+		!slices.ContainsFunc(f.Settings, func(s Setting) bool { return s.Value != nil && FitSetting(s.Name, *s.Value, brokers) != *s.Value })
+}
+
+// FitSetting returns the value of a broker setting, lowered to the number of brokers if it asks for more replicas.
+func FitSetting(name, value string, brokers int) string {
+	count, err := strconv.ParseInt(strings.TrimSpace(value), 10, 16)
+	if err == nil && int(count) > brokers && slices.Contains(replicaCounts, name) {
+		return strconv.Itoa(brokers)
+	}
+	return value
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/coord"
 	"seedlog/node/group"
 	"seedlog/node/meta"
 	"seedlog/storage/record"
@@ -235,3 +236,12 @@ func camelName(name string) string {
 
 // upperSnakeName is Kafka's name of a record type: TOPIC_RECORD for TopicRecord.
 func upperSnakeName(name string) string { return strings.ToUpper(strings.Join(words(name), "_")) }
+
+// shareStateRecord shows a record of __share_group_state.
+func shareStateRecord(r *record.Record) (key, value string) {
+	typ, k, v, err := coord.InspectShareRecord(r.Key, r.Value)
+	if err != nil {
+		return fmt.Sprintf("Error at offset %d, skipping. %v", r.Offset, err), ""
+	}
+	return typedRecord(r, typ, k, v)
+}

@@ -3,9 +3,12 @@ package harness
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
 	"seedlog/clock/task"
@@ -349,4 +352,56 @@ func LogUniform[N ~int64](rng *rand.Rand, lo, hi N) N {
 		return hi
 	}
 	return v + N(rng.Int64N(int64(min(v, hi-v))+1))
+}
+
+// Observer is told the settings and requests of a run. It must not change or keep them.
+type Observer interface {
+	// Started is called with the settings of each node that starts.
+	Started(settings map[string]string)
+	// Answered is called for each request that gets a response, with the response's first error code or 0.
+	Answered(req kmsg.Request, code int16)
+}
+
+// HideFromObserver keeps a client's requests from Options.Observer. It is for a client that alters fields blindly,
+// which would make every field seem to be tested.
+func (r *Run) HideFromObserver(client string) { r.hidden = append(r.hidden, client) }
+
+func (r *Run) observeRequests() {
+	r.Wire().OnResponse(func(x *wiretap.Exchange) {
+		if !slices.Contains(r.hidden, x.Client) {
+			r.Options.Observer.Answered(x.Request, wiretap.FirstError(x.Response))
+		}
+	})
+}
+
+// noisySetupFor is how long a run's setup is exposed to the network faults that the seed chose.
+const noisySetupFor = time.Minute
+
+// setupNetwork keeps a lossy network from failing a run's setup, whose requests must succeed. A network can
+// lose so much that brokers are fenced faster than the quorum can replicate the fencing records.
+type setupNetwork struct {
+	noisy bool
+	// drawn saves the network configuration that the seed chose, while the fault-free simnet.Calm replaces it.
+	drawn *simnet.Config
+}
+
+// BeginSetup marks the start of the run's setup. If the setup takes longer than noisySetupFor, the network's
+// faults are turned off until the fault phase begins.
+func (r *Run) BeginSetup() { r.setup.noisy = true }
+
+func (r *Run) calmSlowSetup() {
+	if !r.setup.noisy || time.Duration(r.World.Now()) < noisySetupFor {
+		return
+	}
+	drawn := r.World.Net.Config()
+	r.setup = setupNetwork{drawn: &drawn}
+	r.World.Net.SetConfig(simnet.Calm())
+	r.World.Probe("slow-setup-calmed")
+}
+
+func (r *Run) endSetup() {
+	if r.setup.drawn != nil {
+		r.World.Net.SetConfig(*r.setup.drawn)
+	}
+	r.setup = setupNetwork{}
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"seedlog/checker"
+	"seedlog/checker/history"
+	"seedlog/checker/linear"
 	"seedlog/scenarios/client"
 )
 
@@ -62,6 +64,63 @@ func TestReplicasAreComparedFromTheirLogStarts(t *testing.T) {
 		}
 		if !slices.Equal(got, c.want) {
 			t.Errorf("%s: %v, expected %v", c.name, got, c.want)
+		}
+	}
+}
+
+func TestOnlyAMissingOffsetOfACutGroupIsExcused(t *testing.T) {
+	j := &ClusterJudge{Rec: client.NewRecorder()}
+	j.Rec.GroupCut = func(group string) bool { return group == "cut" }
+	j.Rec.GroupLosses = func(string) checker.Losses { return checker.Losses{{At: 10}} }
+	for name, c := range map[string]struct {
+		op      linear.OffsetOp
+		excused bool
+	}{
+		"missing after the loss":  {linear.OffsetOp{Group: "cut", Return: 20, Offset: -1}, true},
+		"missing before the loss": {linear.OffsetOp{Group: "cut", Return: 5, Offset: -1}, false},
+		"any offset that is read": {linear.OffsetOp{Group: "cut", Return: 20, Offset: 3}, false},
+		"a deletion":              {linear.OffsetOp{Group: "cut", Return: 20, Offset: -1, Commit: true}, false},
+		"another group":           {linear.OffsetOp{Group: "whole", Return: 20, Offset: -1}, false},
+	} {
+		if got := j.missesLostOffset(c.op); got != c.excused {
+			t.Errorf("%s: excused is %v", name, got)
+		}
+	}
+}
+
+// Judge.holds must find a record only if it is in the broker's own log of the given partition.
+func TestRecordLookup(t *testing.T) {
+	s := stoppedNode(t)
+	j := &Judge{Files: s.Disk, LogDirs: []string{"/data"}}
+	batch := func(value string) ([]byte, uint64) {
+		r := client.Record{Value: []byte(value)}
+		return client.Encode(client.BatchSpec{ProducerID: 1}, []client.Record{r}), client.Digest(r.Key, r.Value, r.Headers)
+	}
+	mine, has := batch("mine")
+	other, hasnt := batch("another's")
+	s.Disk.WriteFile(segmentPath(0), mine)
+	s.Disk.WriteFile("/data/t-1/00000000000000000000.log", other)
+	for _, c := range []struct {
+		name   string
+		digest uint64
+		want   history.Held
+	}{
+		{"t-0", has, history.Has},
+		{"t-0", hasnt, history.Hasnt},
+		{"t-1", hasnt, history.Has},
+		{"t-2", has, history.Hasnt},
+	} {
+		if got := j.holds(c.name, c.digest); got != c.want {
+			t.Errorf("%s: %v, want %v", c.name, got, c.want)
+		}
+	}
+	// For a stopped or unknown broker, the result is Unseen.
+	r := &Oracle{Rec: client.NewRecorder(), nodes: []*Node{s}}
+	s.Recovery = &Recovery{Judge: j}
+	log := r.Rec.Log("t", [16]byte{1}, 0)
+	for _, addr := range []string{s.Addr(), "nobody:9092"} {
+		if got := r.holds(log, has, addr); got != history.Unseen {
+			t.Errorf("%s: %v", addr, got)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/cluster"
 	"seedlog/checker/logfile"
+	"seedlog/node/raft"
 	"seedlog/scenarios/internal/observers/disklog"
 )
 
@@ -233,4 +234,57 @@ func (g *Monitor) Watch() {
 		w.Sched.At(w.Now().Add(scanInterval), again)
 	}
 	w.Sched.At(w.Now().Add(scanInterval), again)
+}
+
+// readStart raises g.starts[name] to the partition's log start offset on the disk of s. Watching the node's
+// reports is not enough, since it may have crashed after storing the offset and before reporting it.
+func (g *Monitor) readStart(s *Node, name string) {
+	for _, dir := range s.Recovery.LogDirs {
+		g.starts[name] = max(g.starts[name], s.Recovery.ReadCheckpoint(dir + "/log-start-offset-checkpoint")[name])
+		if w := g.logs[s.ID-1][dir+"/"+name]; w != nil {
+			g.starts[name] = max(g.starts[name], w.Start())
+		}
+	}
+}
+
+// restarting records that s begins to empty its log and to restart it at offset. Until it has done so, its files end
+// below that offset. That loses nothing as far as some replica has deleted the records before.
+func (g *Monitor) restarting(s *Node, name string, offset int64) {
+	g.Replicas.Starts(s.ID, name, min(offset, g.starts[name]))
+}
+
+// HighestStart returns the highest log start offset that any node has had for the named partition, including
+// the offset now on the disk of s. ok is false if the partition is not in the clients' history. The result is
+// unreliable then, because a workload may have written that partition's files directly.
+func (g *Monitor) HighestStart(s *Node, name string) (start int64, ok bool) {
+	g.readStart(s, name)
+	return g.starts[name], g.r.Rec.Index(name) >= 0
+}
+
+// Followed returns the leader from which node s fetches the named partition, or nil if s follows none.
+func (g *Monitor) Followed(s *Node, name string) *Node {
+	c, ok := g.followers[processLog{node: s.ID, boots: s.Boots, name: name}]
+	if leader := g.Replicas.LedIn(name, c.epoch); ok && leader > 0 && leader != s.ID {
+		return g.r.nodes[leader-1]
+	}
+	return nil
+}
+
+// VoterChanged checks that a voter change that was acknowledged to a client is committed (I35 in
+// docs/internals/invariants.md). The last argument is true if the voter was added, and false if it was removed.
+func (g *Monitor) VoterChanged(id int32, directory [16]byte, votes bool) {
+	g.Refresh()
+	g.Quorum.Answered(cluster.Voter{ID: id, Directory: directory}, votes)
+}
+
+// voters checks that a change of the voters, which the leader s has just appended, obeys the rules of I35 in
+// docs/internals/invariants.md.
+func (g *Monitor) voters(s *Node, n raft.Note) {
+	g.Refresh()
+	g.r.Count(checker.MetadataCommits, 1)
+	g.Quorum.Changed(s.ID, n.Offset)
+	if n.Kind == raft.VersionRaised {
+		g.Quorum.Raised(s.ID, n.Offset)
+	}
+	g.flushVerdict()
 }

@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"seedlog/checker"
+	"seedlog/checker/linear"
 	"seedlog/checker/remote"
 	"seedlog/checker/store"
 	"seedlog/scenarios/client"
@@ -73,4 +74,25 @@ func (r *Oracle) Excuse(c checker.Check, e checker.Exemption) bool { return r.Ve
 // Failf notes a broken invariant.
 func (r *Oracle) Failf(invariant, where, format string, args ...any) {
 	r.Verdict.Failf(invariant, where, format, args...)
+}
+
+// Archive returns the partition's archive, creating it if necessary. The archive keeps the batches that
+// compaction, repairs and operators have removed.
+func (r *Oracle) Archive(partition string) *store.Archive {
+	if r.archives[partition] == nil {
+		r.archives[partition] = store.NewArchive()
+		r.archives[partition].OnEmptied = func() { r.Excuse(checker.Swaps, checker.EmptiedByRepair) }
+	}
+	return r.archives[partition]
+}
+
+// Linearization returns porcupine's HTML view of the first linearizability violation, or "".
+func (r *Oracle) Linearization() (string, error) {
+	for _, v := range r.Verdict.Violations {
+		if v.Invariant == checker.Linearizable {
+			_, topics, offsets, _ := r.Rec.Take()
+			return linear.Visualize(v.Where, topics, linear.WithLosses(offsets, r.GroupLosses), nil)
+		}
+	}
+	return "", nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"seedlog/scenarios/internal/check"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/random/backups"
 	"seedlog/scenarios/internal/random/fault"
 	"seedlog/scenarios/internal/workload"
 )
@@ -67,4 +68,36 @@ func drawWidth(r *harness.Run, rng *rand.Rand, mostTopics int) (topics int, part
 		return 1 + rng.IntN(2), 2
 	}
 	return 1 + rng.IntN(mostTopics), 6
+}
+
+// Backup runs applications on a cluster with a continuous backup, and restores that backup at random times.
+func Backup(r *harness.Run) {
+	rng := r.Rand("backup")
+	boundNoise(r)
+	instrument(r)
+	drawContractSettings(r, rng)
+	scenario := backups.Configure(r, rng)
+	r.UseBlackBox()
+	r.BeginSetup()
+	if r.StartCluster(drawContractShape(rng, 3+rng.IntN(4)/3)) {
+		r.Description += "; " + r.Cluster.Text + "; " + knobText(r)
+		scenario.Run()
+	}
+	r.CollectClientFailures()
+}
+
+// drawTiers enables tiered storage in a random quarter of the runs, and in every run for which [Tiered] has
+// set r.Tiers.
+func drawTiers(r *harness.Run) {
+	if rng := r.Rand("tiering"); r.Profile.Draws(rng, harness.Tiering, 4) || r.Tiers != nil {
+		r.Tiers = &harness.Tiers{Rand: rng, Alone: rng.IntN(3) == 0}
+	}
+}
+
+// Tiered returns a variant of a random scenario in which tiered storage is enabled for every seed.
+func Tiered(scenario func(*harness.Run)) func(*harness.Run) {
+	return func(r *harness.Run) {
+		r.Tiers = new(harness.Tiers)
+		scenario(r)
+	}
 }

@@ -8,14 +8,14 @@ import (
 	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/internal/clients/shareadmin"
+	"seedlog/scenarios/internal/clients/shareclient"
 	"seedlog/scenarios/internal/harness"
 )
 
 // shareAdmins joins, alters and deletes share groups, in the runs in which the shareState workload is active.
 type shareAdmins struct {
-	admins  []*shareadmin.Admin
-	results []shareadmin.Result
+	admins  []*shareclient.Admin
+	results []shareclient.AdminResult
 	topic   *client.Topic
 	losses  shareLosses
 }
@@ -30,7 +30,7 @@ func (w *shareAdmins) setup(r *harness.Run, c *Clients, rng *rand.Rand, topic *c
 	w.losses.watch(r)
 	for range 2 {
 		e, tasks := r.Env(harness.LogUniform(rng, time.Second, 20*time.Second))
-		a := &shareadmin.Admin{Env: e, Topic: topic, Think: harness.LogUniform(rng, 100*time.Millisecond, 2*time.Second)}
+		a := &shareclient.Admin{Env: e, Topic: topic, Think: harness.LogUniform(rng, 100*time.Millisecond, 2*time.Second)}
 		w.admins = append(w.admins, a)
 		c.Add(tasks, "share-admin", a.Run)
 	}
@@ -67,7 +67,7 @@ func (w *shareAdmins) Verify(r *harness.Run) {
 // result.Wrong. The loss must affect records written since the partition's offset was last set, in the log of
 // either the share state or the group. The group's log counts because a group that loses records may forget a
 // topic, or delete its state again.
-func (w *shareAdmins) explainedByLoss(r *harness.Run, result shareadmin.Result) bool {
+func (w *shareAdmins) explainedByLoss(r *harness.Run, result shareclient.AdminResult) bool {
 	for _, wrong := range result.Wrong {
 		losses := append(w.losses.of(r, result.Group, w.topic, wrong.Partition), r.GroupLosses(result.Group)...)
 		if !losses.Overlap(wrong.Since, math.MaxInt64) {

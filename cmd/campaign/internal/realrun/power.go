@@ -11,7 +11,6 @@ import (
 
 	"seedlog/cmd/campaign/links"
 	"seedlog/cmd/internal/harness/localnode"
-	"seedlog/cmd/internal/harness/loopdisk"
 )
 
 // inPrivateNamespaces reports whether this process was started by againInPrivateNamespaces.
@@ -35,7 +34,7 @@ func againInPrivateNamespaces(args ...string) error {
 
 // powerSupply cuts the power of nodes whose data is on loop devices.
 type powerSupply struct {
-	disks []*loopdisk.Disk // by node ID - 1
+	disks []*loopDisk // by node ID - 1
 	// synced means that the nodes sync each record before they acknowledge it, so that all may lose power at once.
 	synced bool
 }
@@ -46,7 +45,7 @@ func newPowerSupply(root string, nodes int, synced bool) (*powerSupply, error) {
 	for id := 1; id <= nodes; id++ {
 		n := localnode.Node{Dir: localnode.Dir(root, id)}
 		mount := filepath.Join(n.Dir, "disk")
-		disk, err := loopdisk.New(mount, []string{"xfs", "ext4"}[id%2])
+		disk, err := newLoopDisk(mount, []string{"xfs", "ext4"}[id%2])
 		if err != nil {
 			return nil, err
 		}

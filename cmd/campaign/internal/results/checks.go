@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"seedlog/checker"
-	"seedlog/cmd/campaign/internal/mix"
 	"seedlog/scenarios"
 )
 
@@ -19,7 +18,7 @@ const minRunsForIdle = 1000
 var runsOf = map[string]checker.Runs{
 	scenarios.Swarm:    checker.SingleRuns,
 	scenarios.Cluster:  checker.ClusterRuns,
-	mix.Name:           checker.ProfileRuns,
+	Mix:                checker.ProfileRuns,
 	scenarios.Contract: checker.ContractRuns,
 }
 
@@ -30,7 +29,7 @@ func (s *Shard) IdleChecks() []checker.Check {
 	if p.Ops != 0 || p.Mutant != "" || s.Totals.Runs < minRunsForIdle*len(p.Scenarios) {
 		return nil
 	}
-	if slices.Contains(p.Scenarios, mix.Name) && s.Totals.Scenarios[scenarios.Cluster].Runs < minRunsForIdle {
+	if slices.Contains(p.Scenarios, Mix) && s.Totals.Scenarios[scenarios.Cluster].Runs < minRunsForIdle {
 		return nil
 	}
 	var runs checker.Runs

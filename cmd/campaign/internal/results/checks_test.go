@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"seedlog/checker"
-	"seedlog/cmd/campaign/internal/mix"
 	"seedlog/scenarios"
 )
 
@@ -44,11 +43,11 @@ func TestOnlyTheMixMustExerciseEveryCheck(t *testing.T) {
 		return s.IdleChecks()
 	}
 	for _, c := range []checker.Check{checker.Restores, checker.Contract} {
-		if !slices.Contains(idle(mix.Name, 1000), c) || slices.Contains(idle(scenarios.Cluster, 50_000), c) {
+		if !slices.Contains(idle(Mix, 1000), c) || slices.Contains(idle(scenarios.Cluster, 50_000), c) {
 			t.Errorf("%v must be required of the mix, and not of broad runs", c)
 		}
 	}
-	if got := idle(mix.Name, 999); got != nil {
+	if got := idle(Mix, 999); got != nil {
 		t.Errorf("a mix with few cluster runs must exercise %v", got)
 	}
 }

@@ -1,5 +1,6 @@
 // Package results stores and merges the progress and failures of a campaign, which runs the simulator over
-// many seeds. The seeds are divided into shards that run and resume independently.
+// many seeds. The seeds are divided into shards that run and resume independently. A [Plan] gives each
+// seed its scenario, by default from the [Mix].
 package results
 
 import (
@@ -9,8 +10,8 @@ import (
 	"time"
 
 	"seedlog/checker"
-	"seedlog/cmd/campaign/internal/mix"
 	"seedlog/cmd/campaign/internal/shrink"
+	"seedlog/cmd/internal/junit"
 	"seedlog/scenarios"
 )
 
@@ -45,13 +46,13 @@ func (p Plan) Run(n uint64) (scenarios.Replay, bool) {
 	kinds := uint64(len(p.Scenarios))
 	offset := (p.Index+p.Count-p.First%p.Count)%p.Count + n/kinds*p.Count
 	seed := p.First + offset
-	return scenarios.Replay{Scenario: mix.Resolve(p.Scenarios[n%kinds], seed), Seed: seed, Ops: p.Ops, Mutant: p.Mutant}, offset <= p.Last-p.First
+	return scenarios.Replay{Scenario: ResolveMix(p.Scenarios[n%kinds], seed), Seed: seed, Ops: p.Ops, Mutant: p.Mutant}, offset <= p.Last-p.First
 }
 
-// Expanded returns p.Scenarios, with [mix.Name] replaced by the scenarios that it stands for.
+// Expanded returns p.Scenarios, with [Mix] replaced by the scenarios that it stands for.
 func (p Plan) Expanded() (names []string) {
 	for _, name := range p.Scenarios {
-		for _, part := range mix.Expand(name) {
+		for _, part := range ExpandMix(name) {
 			names = append(names, part.Scenario)
 		}
 	}
@@ -218,4 +219,18 @@ func (t *Totals) Add(o Totals) {
 	for name, n := range o.Probes {
 		t.Probes[name] += n
 	}
+}
+
+// junit returns the results of s as JUnit XML. A Shard is the part of a campaign's seeds that one job runs.
+// The first test case reports whether the job finished, and there is one more for each [Group] of failures.
+func (s *Shard) junit() ([]byte, error) {
+	cases := []junit.Case{{Name: "runs to its end", Duration: s.Elapsed}}
+	if !s.Finished {
+		cases[0].Error = &junit.Problem{Message: fmt.Sprintf("unfinished after %d runs", s.Totals.Runs)}
+	}
+	for _, g := range s.Groups {
+		failure := &junit.Problem{Message: fmt.Sprintf("%d of %d runs", g.Count, s.Totals.Runs), Details: g.Report}
+		cases = append(cases, junit.Case{Name: g.Signature, Failure: failure})
+	}
+	return junit.Marshal("campaign."+s.Plan.Name(), cases)
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"seedlog/cmd/internal/adapter/security/algorithms"
 	"seedlog/node/config"
 	"seedlog/node/sasl"
 )
@@ -68,7 +67,7 @@ func (o *Options) Check(props map[string]string, protocols ...config.Protocol) e
 		if (usesTLS && refusedForTLS(name, o.properties[name])) || (usesHTTPS && restrictsHTTPS(name, o.properties[name])) {
 			return fmt.Errorf("%s: %s", o.describe(name), remedy(name))
 		}
-		if _, err := algorithms.Parse(map[string]string{name: o.properties[name]}); usesTLS && err != nil {
+		if _, err := ParseTLSPolicy(map[string]string{name: o.properties[name]}); usesTLS && err != nil {
 			return fmt.Errorf("%s: %w", o.describe(name), err)
 		}
 	}
@@ -132,12 +131,12 @@ func (o *Options) checkSecurityFile(usesTLS bool) error {
 	for _, name := range slices.Sorted(maps.Keys(file)) {
 		// Refuse named groups (the TLS key exchange curves) here. The JVM reads them only from a system property, so
 		// in this file they would have no effect.
-		unsupportedForTLS := usesTLS && (refusedForTLS(name, file[name]) || name == algorithms.NamedGroups)
+		unsupportedForTLS := usesTLS && (refusedForTLS(name, file[name]) || name == NamedGroups)
 		if unsupportedForTLS || hasPrefix(name, "login.", "policy.", "security.provider.", "include") {
 			return fmt.Errorf("%s: the file sets %s: %s", o.describe(securityFile), name, remedy(name))
 		}
 	}
-	if _, err := algorithms.Parse(file); usesTLS && err != nil {
+	if _, err := ParseTLSPolicy(file); usesTLS && err != nil {
 		return fmt.Errorf("%s: %w", o.describe(securityFile), err)
 	}
 	return nil

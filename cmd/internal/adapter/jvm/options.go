@@ -9,9 +9,14 @@ package jvm
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"sync"
+
+	"seedlog/node/config"
+	"seedlog/node/sasl"
 )
 
 // variables lists the environment variables with JVM options, in the order in which kafka-server-start.sh
@@ -195,4 +200,73 @@ func splitQuoted(text string) ([]string, error) {
 // describe returns a property's name and the environment variable that sets it, for error messages.
 func (o *Options) describe(property string) string {
 	return fmt.Sprintf("-D%s in %s", property, o.sources[property])
+}
+
+// ClientProperties applies the JVM options in this process's environment to a Kafka client's properties. It
+// adds their TLS settings (see [Options.ForTLS]), and the JAAS file's KafkaClient section as sasl.jaas.config.
+func ClientProperties(props map[string]string) (map[string]string, error) {
+	protocol, _ := config.ParseProtocol(props["security.protocol"])
+	if protocol == config.Plaintext {
+		return props, nil
+	}
+	o, err := FromEnvironment()
+	if err != nil {
+		return nil, err
+	}
+	if err := o.Check(props, protocol); err != nil {
+		return nil, err
+	}
+	props = o.ForTLS(props)
+	if mechanism := strings.ToUpper(strings.TrimSpace(props["sasl.mechanism"])); protocol.UsesSASL() && sasl.CheckMechanism(mechanism) == nil {
+		props["sasl.jaas.config"], err = o.clientModule(mechanism, strings.TrimSpace(props["sasl.jaas.config"]))
+	}
+	return props, err
+}
+
+func (o *Options) clientModule(mechanism, jaasConfig string) (text string, err error) {
+	var section []sasl.LoginModule
+	if jaasConfig == "" {
+		if section, err = o.LoginModules("KafkaClient"); err != nil {
+			return "", err
+		}
+	}
+	m, err := sasl.FindModule(mechanism, jaasConfig, section)
+	if m.Class == "" {
+		m.Class = sasl.ModuleClass(mechanism)
+	}
+	if mechanism == sasl.OAuthBearer {
+		m = o.ForIdentityProvider(m)
+	}
+	return m.JAAS(), err
+}
+
+const trustStore = "javax.net.ssl.trustStore"
+
+// ForTLS returns a copy of the ssl.* settings with the JVM's algorithm restrictions added. It also adds the
+// JVM's default trust store if settings has none. It ignores errors in reading the java.security override
+// file; [Options.Check] reports those.
+func (o *Options) ForTLS(settings map[string]string) map[string]string {
+	out := map[string]string{}
+	maps.Copy(out, settings)
+	file, _ := o.securityProperties()
+	out[NamedGroups] = o.properties[NamedGroups]
+	out[DisabledAlgorithms] = strings.Trim(o.properties[DisabledAlgorithms], `"'`) + "," + file[DisabledAlgorithms]
+	maps.DeleteFunc(out, func(name, value string) bool {
+		return slices.Contains(TLSProperties, name) && strings.Trim(value, ",") == ""
+	})
+	if o.properties[trustStore] == "" || settings["ssl.truststore.location"] != "" || settings["ssl.truststore.certificates"] != "" {
+		return out
+	}
+	out["ssl.truststore.location"] = o.properties[trustStore]
+	out["ssl.truststore.password"] = o.properties[trustStore+"Password"]
+	if format := o.properties[trustStore+"Type"]; format != "" {
+		out["ssl.truststore.type"] = format
+	}
+	return out
+}
+
+// ForIdentityProvider applies ForTLS to an OAUTHBEARER module, whose ssl.* options configure HTTPS.
+func (o *Options) ForIdentityProvider(m sasl.LoginModule) sasl.LoginModule {
+	m.Options = o.ForTLS(m.Options)
+	return m
 }

@@ -20,7 +20,7 @@ import (
 	"strings"
 	"syscall"
 
-	"seedlog/cmd/internal/harness/cluster"
+	"seedlog/cmd/internal/harness/loadgen"
 )
 
 // The columns of the table. Each is one run of all steps.
@@ -96,10 +96,10 @@ func (c *check) run(variants []string) (err error) {
 }
 
 func (c *check) runVariant(ctx context.Context, variant string) (err error) {
-	writer := cluster.Seedlog(c.release)
+	writer := loadgen.Seedlog(c.release)
 	writer.Settings = c.limit.setting()
 	if variant == "kafka" {
-		writer = cluster.Kafka(c.kafka)
+		writer = loadgen.Kafka(c.kafka)
 	}
 	results := map[string][]measurement{}
 	for _, column := range c.columns {

@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"seedlog/cmd/internal/harness/cluster"
+	"seedlog/cmd/internal/harness/loadgen"
 )
 
 // checkOldRecords fails unless every replica still begins with the batches that the state has for its partition.
@@ -18,7 +18,7 @@ func (s *site) checkOldRecords(ctx context.Context, state string, partitions int
 	if err = errors.Join(err, starts.Error()); err != nil {
 		return err
 	}
-	return s.nodes.Each(func(n *cluster.Node) error {
+	return s.nodes.Each(func(n *loadgen.Node) error {
 		var faults []error
 		for _, p := range layout(partitions) {
 			want, err1 := readLog(dataIn(state, n), p)

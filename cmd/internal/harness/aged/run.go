@@ -17,13 +17,13 @@ import (
 	"time"
 
 	"seedlog/cmd/internal/backoff"
-	"seedlog/cmd/internal/harness/cluster"
+	"seedlog/cmd/internal/harness/loadgen"
 )
 
 // run is one column: all steps on a copy of a state.
 type run struct {
 	name, dir string
-	writer    cluster.Program // wrote the state, and runs until the upgrade
+	writer    loadgen.Program // wrote the state, and runs until the upgrade
 	binary    string          // runs from the upgrade on
 	sizes     sizes
 	limit     *memoryLimit
@@ -48,7 +48,7 @@ func (r *run) run(ctx context.Context, state string) (err error) {
 	}
 	defer func() {
 		if err = errors.Join(firstOf(r.faults), err, kill()); err == nil {
-			err = r.nodes.Each(func(n *cluster.Node) error { return errors.Join(os.RemoveAll(n.Data()), os.RemoveAll(n.Data()+lost)) })
+			err = r.nodes.Each(func(n *loadgen.Node) error { return errors.Join(os.RemoveAll(n.Data()), os.RemoveAll(n.Data()+lost)) })
 		}
 	}()
 	if err := r.startCopy(ctx, state); err != nil {
@@ -86,7 +86,7 @@ func (r *run) run(ctx context.Context, state string) (err error) {
 // startCopy starts the writer on a copy of the state.
 func (r *run) startCopy(ctx context.Context, state string) error {
 	log.Printf("%s: copying the state", r.name)
-	err := r.nodes.Each(func(n *cluster.Node) error {
+	err := r.nodes.Each(func(n *loadgen.Node) error {
 		if err := os.Mkdir(n.Dir, 0o755); err != nil {
 			return err
 		}
@@ -101,7 +101,7 @@ func (r *run) startCopy(ctx context.Context, state string) error {
 	}
 	syscall.Sync()
 	log.Printf("%s: starting", r.name)
-	if err := r.nodes.Each(func(n *cluster.Node) error { return n.Start(r.writer) }); err != nil {
+	if err := r.nodes.Each(func(n *loadgen.Node) error { return n.Start(r.writer) }); err != nil {
 		return err
 	}
 	err = await(ctx, "a healthy cluster", time.Second, func() error {
@@ -199,4 +199,21 @@ func (r *run) health(ctx context.Context) []finding {
 		return []finding{{noReport, []byte(strconv.Quote(message.String()))}}
 	}
 	return findings
+}
+
+// operationTimeout is how long anything may take. Waits below it are only measured.
+const operationTimeout = 10 * time.Minute
+
+// await repeats try until it succeeds.
+func await(ctx context.Context, what string, pause time.Duration, try func() error) error {
+	for began, logged := time.Now(), time.Now(); ; {
+		if err := try(); err == nil {
+			return nil
+		} else if time.Since(began) > operationTimeout || !backoff.Sleep(ctx, pause) {
+			return fmt.Errorf("waiting for %s: %w", what, cmp.Or(context.Cause(ctx), err))
+		} else if time.Since(logged) > 20*time.Second {
+			log.Printf("waiting for %s: %v", what, err)
+			logged = time.Now()
+		}
+	}
 }

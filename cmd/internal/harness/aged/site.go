@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/internal/backoff"
-	"seedlog/cmd/internal/harness/cluster"
+	"seedlog/cmd/internal/harness/loadgen"
 )
 
 // retryPause replaces the clients' growing pauses, which would hide the cluster's share of a wait.
@@ -24,14 +24,14 @@ const retryPause = 100 * time.Millisecond
 
 // site is a cluster with an administrator's client.
 type site struct {
-	nodes cluster.Cluster
+	nodes loadgen.Cluster
 	raw   *kgo.Client
 	admin *kadm.Client
 }
 
 // newSite empties dir, and starts no node. The context that it returns ends when a node crashes. The function kills the nodes.
 func newSite(ctx context.Context, dir string) (*site, context.Context, func() error, error) {
-	nodes, err := cluster.New(dir, "PLAINTEXT", nil)
+	nodes, err := loadgen.NewCluster(dir, "PLAINTEXT", nil)
 	if err = errors.Join(err, os.RemoveAll(dir), os.MkdirAll(dir, 0o755)); err != nil {
 		return nil, nil, nil, err
 	}
@@ -42,7 +42,7 @@ func newSite(ctx context.Context, dir string) (*site, context.Context, func() er
 	s.admin.SetTimeoutMillis(int32(operationTimeout.Milliseconds()))
 	go func() {
 		for backoff.Sleep(ctx, time.Second) {
-			if err := nodes.Each((*cluster.Node).Crashed); err != nil {
+			if err := nodes.Each((*loadgen.Node).Crashed); err != nil {
 				cancel(err)
 			}
 		}
@@ -50,7 +50,7 @@ func newSite(ctx context.Context, dir string) (*site, context.Context, func() er
 	return s, ctx, func() error {
 		cancel(nil)
 		s.raw.Close()
-		return nodes.Each((*cluster.Node).Kill)
+		return nodes.Each((*loadgen.Node).Kill)
 	}, nil
 }
 
@@ -94,7 +94,7 @@ func (s *site) balance(ctx context.Context) error {
 		all, err := s.placement(ctx)
 		misled := kadm.TopicsSet{}
 		for name, p := range all {
-			if len(p.ISR) < cluster.Size {
+			if len(p.ISR) < loadgen.ClusterSize {
 				return fmt.Errorf("the ISR of %v is %v", name, p.ISR)
 			} else if p.Leader != p.Replicas[0] {
 				misled.Add(name.topic, name.index)

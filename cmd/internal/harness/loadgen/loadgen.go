@@ -1,4 +1,4 @@
-// Package loadgen holds the client operations that the load generators aged, soak and memoryload share. Each
+// Package loadgen holds the cluster and the client operations that the load generators aged, soak and memoryload share. Each
 // generator keeps its own workloads, and judges their results itself.
 package loadgen
 

@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"seedlog/cmd/internal/harness/cluster"
+	"seedlog/cmd/internal/harness/loadgen"
 )
 
 // shortestRun leaves the nodes time to reach their steady state in its first third.
@@ -48,7 +48,7 @@ func main() {
 
 func run(ctx context.Context, binary, dir string, settings []string, duration time.Duration) (err error) {
 	c, err := startSite(binary, dir, settings)
-	defer func() { err = errors.Join(err, c.nodes.Each((*cluster.Node).Stop)) }()
+	defer func() { err = errors.Join(err, c.nodes.Each((*loadgen.Node).Stop)) }()
 	if err != nil {
 		return err
 	}

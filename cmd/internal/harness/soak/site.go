@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"seedlog/cmd/internal/harness/cluster"
+	"seedlog/cmd/internal/harness/loadgen"
 	"seedlog/cmd/internal/harness/testca"
 )
 
@@ -46,7 +46,7 @@ group.streams.initial.rebalance.delay.ms=0
 type site struct {
 	binary, dir string
 	tls         *tls.Config
-	nodes       cluster.Cluster
+	nodes       loadgen.Cluster
 }
 
 // startSite also returns the site after an error, because the caller must stop the nodes that have started.
@@ -54,7 +54,7 @@ func startSite(binary, dir string, extra []string) (c *site, err error) {
 	ca := testca.New()
 	c = &site{binary: binary, dir: dir, tls: &tls.Config{RootCAs: ca.Pool()}}
 	trust := []string{"ssl.truststore.type=PEM", "ssl.truststore.location=" + dir + "/trust.pem"}
-	c.nodes, err = cluster.New(dir, "SSL", slices.Concat(strings.Fields(shortLifetimes), trust, []string{
+	c.nodes, err = loadgen.NewCluster(dir, "SSL", slices.Concat(strings.Fields(shortLifetimes), trust, []string{
 		"ssl.keystore.type=PEM", "ssl.keystore.location=" + dir + "/key.pem", "remote.log.storage.system.enable=true", "remote.storage.dir=" + c.store(),
 	}, extra))
 	err = errors.Join(err, os.Mkdir(c.store(), 0o700), c.write("trust.pem", ca.TrustStore()), c.write("key.pem", ca.KeyStore("broker", "127.0.0.1")),
@@ -62,11 +62,11 @@ func startSite(binary, dir string, extra []string) (c *site, err error) {
 	if err != nil {
 		return c, err
 	}
-	return c, c.nodes.Each(func(n *cluster.Node) error {
-		if err := n.Format(cluster.Seedlog(binary)); err != nil {
+	return c, c.nodes.Each(func(n *loadgen.Node) error {
+		if err := n.Format(loadgen.Seedlog(binary)); err != nil {
 			return err
 		}
-		return n.Start(cluster.Seedlog(binary))
+		return n.Start(loadgen.Seedlog(binary))
 	})
 }
 

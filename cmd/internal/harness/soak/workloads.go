@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/internal/backoff"
-	"seedlog/cmd/internal/harness/cluster"
 	"seedlog/cmd/internal/harness/loadgen"
 )
 
@@ -59,7 +58,7 @@ func (l *load) create(ctx context.Context, topic, settings string) error {
 		name, value, _ := strings.Cut(s, "=")
 		config[name] = &value
 	}
-	_, err := l.admin.CreateTopic(ctx, partitions, cluster.Size, config, topic)
+	_, err := l.admin.CreateTopic(ctx, partitions, loadgen.ClusterSize, config, topic)
 	return err
 }
 

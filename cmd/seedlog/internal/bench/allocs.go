@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"runtime"
 
-	"seedlog/cmd/seedlog/internal/inprocess"
+	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/cmd/seedlog/internal/rig"
 )
 
@@ -18,7 +18,7 @@ func (r *limitsRun) allocs() error {
 		return err
 	}
 	defer remove()
-	return inprocess.Run(dir, func(addr string) error {
+	return livenode.Run(dir, func(addr string) error {
 		c, err := rig.Dial(addr)
 		if err != nil {
 			return err

@@ -15,8 +15,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/cmd/internal/testsize"
-	"seedlog/cmd/seedlog/internal/inprocess"
 	"seedlog/cmd/seedlog/internal/rig"
 )
 
@@ -134,7 +134,7 @@ func TestBenchMeasuresOnlyWhatIsSelected(t *testing.T) {
 
 func TestLoadToolsReadWhatTheyWrote(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	err := inprocess.Run(dir, func(addr string) error {
+	err := livenode.Run(dir, func(addr string) error {
 		var out bytes.Buffer
 		produce, consume := benchProduceCommand(), benchConsumeCommand()
 		produce.SetOut(&out)

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"seedlog/clock/task"
-	"seedlog/cmd/seedlog/internal/inprocess"
+	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/cmd/seedlog/internal/rig"
 	"seedlog/disk"
 	"seedlog/node"
@@ -54,7 +54,7 @@ func withTopic(b *testing.B, settings [][2]string, run func(c *rig.Conn, topic s
 		b.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
-	err = inprocess.Run(filepath.Join(dir, "data"), func(addr string) error {
+	err = livenode.Run(filepath.Join(dir, "data"), func(addr string) error {
 		c, err := rig.Dial(addr)
 		if err != nil {
 			return err
@@ -226,7 +226,7 @@ func benchSync(b *testing.B, dir string, delay time.Duration) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			err = inprocess.Run(filepath.Join(dir, fmt.Sprint("data-", w.size, "-", w.inFlight, "-", b.N)), func(addr string) error {
+			err = livenode.Run(filepath.Join(dir, fmt.Sprint("data-", w.size, "-", w.inFlight, "-", b.N)), func(addr string) error {
 				c, err := rig.Dial(addr)
 				if err != nil {
 					return err

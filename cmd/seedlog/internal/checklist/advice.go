@@ -3,7 +3,9 @@ package checklist
 import (
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
+	"strings"
 
 	"seedlog/node/config"
 )
@@ -115,4 +117,59 @@ func (c *checker) adviseOnRecoveredTopics() {
 		}
 	}
 	c.addIfAny(f)
+}
+
+// Connection holds the flags by which the user's commands reach the cluster.
+type Connection []string
+
+var plainWord = regexp.MustCompile(`^[\w/.-][\w/.,:=@+-]*$`)
+
+// Command returns a `seedlog` command line for a POSIX shell. `words` is fixed text, and `args` are quoted.
+func (c Connection) Command(words string, args ...string) string {
+	line := []string{"seedlog", words}
+	for _, arg := range slices.Concat(args, c) {
+		if !plainWord.MatchString(arg) {
+			arg = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
+		}
+		line = append(line, arg)
+	}
+	return strings.Join(line, " ")
+}
+
+// alterTopic names the topic with a flag, because a name may begin with a dash.
+func (c Connection) alterTopic(name string, args ...string) string {
+	return c.Command("topic alter --topic", append([]string{name}, args...)...)
+}
+
+// Racks says where the brokers are. `cluster check` and `cluster health` both use it to find the partitions
+// that could be in more racks than they are.
+type Racks struct {
+	// Of has the broker.rack of each broker. The rack of any other broker, and an empty one, is unknown.
+	Of map[int32]string
+	// Cordoned lists the brokers that may not receive replicas.
+	Cordoned []int32
+}
+
+// CouldSpread reports whether a partition has two replicas in one rack, and none in another rack that could take one.
+// A replica in an unknown rack is taken to be alone there.
+func (r Racks) CouldSpread(replicas []int32) bool {
+	var used []string
+	shared := false
+	for _, id := range replicas {
+		if rack := r.Of[id]; rack != "" {
+			shared = shared || slices.Contains(used, rack)
+			used = append(used, rack)
+		}
+	}
+	if !shared {
+		return false
+	}
+
+	for id, rack := range r.Of {
+		open := rack != "" && !slices.Contains(r.Cordoned, id)
+		if open && !slices.Contains(used, rack) {
+			return true
+		}
+	}
+	return false
 }

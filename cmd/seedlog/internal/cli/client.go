@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/disk/osfs"
 	"seedlog/net/tcp"
@@ -204,3 +205,53 @@ func acceptsConnections(addr string) bool {
 
 // ClientMaxBytes is the largest request or response that the client library allows.
 const ClientMaxBytes = 1 << 30
+
+// ProducerFlags are the flags of commands that write records.
+type ProducerFlags struct {
+	ClientFlags
+	codec, acks string
+}
+
+// Register adds the flags to a command.
+func (f *ProducerFlags) Register(c *cobra.Command) {
+	f.ClientFlags.Register(c)
+	c.Flags().StringVarP(&f.codec, "compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
+	c.Flags().StringVar(&f.acks, "acks", "all", "0, 1 or all")
+}
+
+// Options returns the client options for writing to a topic.
+func (f *ProducerFlags) Options(topic string) ([]kgo.Opt, error) {
+	opts := []kgo.Opt{kgo.DefaultProduceTopic(topic), kgo.AllowAutoTopicCreation()}
+	codec, ok := map[string]kgo.CompressionCodec{
+		"none":   kgo.NoCompression(),
+		"gzip":   kgo.GzipCompression(),
+		"snappy": kgo.SnappyCompression(),
+		"lz4":    kgo.Lz4Compression(),
+		"zstd":   kgo.ZstdCompression(),
+	}[f.codec]
+	if !ok {
+		return nil, Usagef("--compression is %q: use none, gzip, snappy, lz4 or zstd", f.codec)
+	}
+	opts = append(opts, kgo.ProducerBatchCompression(codec))
+	switch f.acks {
+	case "all", "-1":
+	case "1":
+		opts = append(opts, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+	case "0":
+		opts = append(opts, kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite())
+	default:
+		return nil, Usagef("--acks is %q: use 0, 1 or all", f.acks)
+	}
+	return opts, nil
+}
+
+// TaggedField returns the value of one of Seedlog's tagged fields, and whether the message has that field.
+func TaggedField(tags *kmsg.Tags, tag uint32) (value []byte, ok bool) {
+	tags.Each(func(found uint32, b []byte) {
+		if found == tag {
+			value = b
+			ok = true
+		}
+	})
+	return value, ok
+}

@@ -1,5 +1,5 @@
 // Package container holds the entry points of the two container images. `seedlog container` formats and runs a node from
-// the variables that package image reads, and applies the declared topics, users and ACLs. `seedlog testcontainer` adds
+// the variables that image.go reads, and applies the declared topics, users and ACLs. `seedlog testcontainer` adds
 // defaults for tests, a schema registry, faults, and the line that Testcontainers waits for.
 package container
 
@@ -18,7 +18,6 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/datadir"
 	"seedlog/cmd/seedlog/internal/devchaos"
-	"seedlog/cmd/seedlog/internal/image"
 	"seedlog/cmd/seedlog/internal/nodeflags"
 	"seedlog/cmd/seedlog/internal/start"
 	"seedlog/node/config"
@@ -45,7 +44,7 @@ func Command() *cobra.Command {
 		Long: `Format and run a node from the variables of the apache/kafka image.
 
 KAFKA_NUM_PARTITIONS sets num.partitions: "_" stands for ".", "__" for "_" and "___" for "-".
-The variables override the properties file, by default ` + image.ConfigFile + `.
+The variables override the properties file, by default ` + imageConfigFile + `.
 Bitnami's KAFKA_CFG_ variables and its variables for users and certificates work too.
 Directories that are not formatted yet are formatted with CLUSTER_ID.
 KAFKA_CREATE_TOPICS=name:partitions:replicas[:cleanup.policy],... creates topics.`,
@@ -75,9 +74,9 @@ func (n *container) serve() error { return n.flags.Run(&n.declarations) }
 
 // prepareContainer reads the node's settings and declarations from the container's variables and files, and formats
 // its directories. scram has values of --add-scram. adapt may change the settings, and may be nil.
-func (n *container) prepareContainer(out io.Writer, scram []string, adapt func(*image.Inputs)) (*config.Config, *slog.Logger, error) {
+func (n *container) prepareContainer(out io.Writer, scram []string, adapt func(*imageInputs)) (*config.Config, *slog.Logger, error) {
 	settings := &n.flags.Settings
-	in, err := image.Read(image.Source{Environ: os.Environ(), Root: "/", File: settings.File, QuickStart: nodeflags.QuickStart})
+	in, err := readImage(imageSource{Environ: os.Environ(), Root: "/", File: settings.File, QuickStart: nodeflags.QuickStart})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -108,7 +107,7 @@ func (n *container) prepareContainer(out io.Writer, scram []string, adapt func(*
 }
 
 // formatVolume formats the directories that are not formatted yet.
-func formatVolume(w io.Writer, cfg *config.Config, in *image.Inputs, wait time.Duration, scram ...string) error {
+func formatVolume(w io.Writer, cfg *config.Config, in *imageInputs, wait time.Duration, scram ...string) error {
 	formatter := datadir.Formatter{
 		IgnoreFormatted:    true,
 		Scram:              scram,

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"seedlog/cmd/seedlog/internal/image"
 	"seedlog/node/config"
 )
 
@@ -25,7 +24,7 @@ func TestAControllerWithoutVotersIsFormattedOnlyBesideAQuorum(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return formatVolume(io.Discard, cfg, &image.Inputs{}, 0)
+		return formatVolume(io.Discard, cfg, &imageInputs{}, 0)
 	}
 	const nobody = "127.0.0.1:0"
 	dir := t.TempDir()

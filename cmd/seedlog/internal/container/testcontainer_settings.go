@@ -10,7 +10,6 @@ import (
 
 	"seedlog/cmd/internal/declared"
 	"seedlog/cmd/internal/testkit/testbed"
-	"seedlog/cmd/seedlog/internal/image"
 	"seedlog/cmd/seedlog/internal/nodeflags"
 	"seedlog/node/config"
 )
@@ -19,7 +18,7 @@ import (
 const joinTimeout = 15 * time.Second
 
 // adapt turns the container's settings, which are also t.flags.Settings.Base, into those of a broker for tests.
-func (t *testContainer) adapt(in *image.Inputs) {
+func (t *testContainer) adapt(in *imageInputs) {
 	acceptOldSettings(in.Settings)
 	addDefaults(in.Settings, testbed.Defaults())
 	cfg, err := t.flags.Settings.Load(slog.New(slog.DiscardHandler)) // the caller loads again, and reports the error
@@ -62,7 +61,7 @@ func acceptOldSettings(settings map[string]string) {
 
 // mayBeOnlyBroker reports whether the settings suit a cluster of one node. Being the only controller is not enough, because
 // other containers may join it as brokers. A set-up for one node of Kafka must give the offsets topic one replica.
-func mayBeOnlyBroker(cfg *config.Config, in *image.Inputs) bool {
+func mayBeOnlyBroker(cfg *config.Config, in *imageInputs) bool {
 	if cfg.Alone() {
 		return true
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/internal/declared"
-	"seedlog/cmd/seedlog/internal/image"
 )
 
 func TestOnlyALoneTestContainerLowersItsReplicas(t *testing.T) {
@@ -37,7 +36,7 @@ func TestOnlyALoneTestContainerLowersItsReplicas(t *testing.T) {
 		}
 		var node testContainer
 		node.flags.Settings.Base = settings
-		node.adapt(&image.Inputs{Settings: settings})
+		node.adapt(&imageInputs{Settings: settings})
 		if settings[transactions] != c.wantTxnReplicas || settings[shares] != c.wantShareReplicas {
 			t.Errorf("%+v: got %v", c, settings)
 		}

@@ -17,9 +17,9 @@ import (
 
 	"seedlog/cmd/internal/declared"
 	"seedlog/cmd/internal/harness/localnode"
+	"seedlog/cmd/internal/registry"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/devchaos"
-	"seedlog/cmd/seedlog/internal/embeddedregistry"
 	"seedlog/cmd/seedlog/internal/serde"
 	"seedlog/cmd/seedlog/internal/ui"
 	"seedlog/net/tcp"
@@ -42,7 +42,7 @@ type Flags struct {
 
 	registry    serde.Flag
 	decoder     *serde.Decoder // for the console
-	ownRegistry embeddedregistry.Registry
+	ownRegistry registry.Embedded
 }
 
 // Command returns `seedlog dev`.

@@ -13,10 +13,8 @@ import (
 	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/cmd/internal/adapter/stores"
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/cmd/seedlog/internal/gctune"
 	"seedlog/cmd/seedlog/internal/monitor"
 	"seedlog/cmd/seedlog/internal/nodeflags"
-	"seedlog/cmd/seedlog/internal/systemd"
 	"seedlog/node"
 )
 
@@ -76,7 +74,7 @@ the logs. SIGHUP stops the node cleanly if it runs in a terminal without nohup, 
 // Register adds the flags to a command, and makes it treat SIGHUP and bad flags as a service should.
 func (f *Flags) Register(c *cobra.Command) {
 	c.PreRun = func(*cobra.Command, []string) { ignoreHangupWithoutTerminal() }
-	c.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return systemd.SettingsFailure(err) })
+	c.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return settingsFailure(err) })
 	f.Settings.Register(c)
 	c.Flags().BoolVarP(&f.verbose, "verbose", "v", false, "also log DEBUG events")
 	c.Flags().StringVar(&f.logFormat, "log-format", "text", "format of the log: text or json")
@@ -88,7 +86,7 @@ func (f *Flags) Register(c *cobra.Command) {
 func (f *Flags) Run(setup Setup) error {
 	log, err := f.NewLogger()
 	if err != nil {
-		return systemd.SettingsFailure(err)
+		return settingsFailure(err)
 	}
 	if f.HTTP != "" {
 		f.Settings.Set = append(f.Settings.Set, "http.address="+f.HTTP)
@@ -121,16 +119,16 @@ func (f *Flags) NewLogger() (*slog.Logger, error) {
 func (f *Flags) serve(log *slog.Logger, setup Setup) error {
 	cfg, err := f.Settings.Load(log)
 	if err != nil {
-		return systemd.SettingsFailure(err)
+		return settingsFailure(err)
 	}
 	if cfg.Pprof && cfg.HTTPAddress == "" {
 		log.Warn("setting has no effect", "name", "http.pprof.enable", "reason", "http.address is not set")
 	}
 	if cfg, err = fitMemory(cfg, log); err != nil {
-		return systemd.SettingsFailure(err)
+		return settingsFailure(err)
 	}
-	gctune.PaceCollector()
-	go gctune.ReleaseWhenIdle()
+	paceCollector()
+	go releaseWhenIdle()
 	raiseDescriptors(log)
 
 	rt := live.New(live.Options{})
@@ -141,7 +139,7 @@ func (f *Flags) serve(log *slog.Logger, setup Setup) error {
 	host.Format = f.Settings.File == "" && f.Settings.Base == nil
 	objects, release, err := stores.OpenForNode(cfg, log)
 	if err != nil {
-		return systemd.SettingsFailure(err)
+		return settingsFailure(err)
 	}
 	defer release()
 	host.Objects = objects
@@ -154,12 +152,12 @@ func (f *Flags) serve(log *slog.Logger, setup Setup) error {
 			metrics.AlsoReady = setup.Check
 		}
 	}
-	service := systemd.Watch(&host)
+	service := notifySystemd(&host)
 	n := node.New(host, *cfg)
 	if metrics != nil {
 		server, err := metrics.Serve(rt, n, cfg, log)
 		if err != nil {
-			return systemd.StartFailure(err)
+			return startFailure(err)
 		}
 		defer server.Close()
 	}

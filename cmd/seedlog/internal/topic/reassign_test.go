@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"seedlog/cmd/seedlog/internal/inprocess"
+	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/node/placement"
 )
 
@@ -159,7 +159,7 @@ func serve(t *testing.T) string {
 	ended := make(chan error, 1)
 	go func() {
 		defer close(ready)
-		ended <- inprocess.Run(dir, func(addr string) error {
+		ended <- livenode.Run(dir, func(addr string) error {
 			ready <- addr
 			<-t.Context().Done()
 			return nil

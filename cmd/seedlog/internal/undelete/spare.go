@@ -1,7 +1,5 @@
 package undelete
 
-// This file runs the spare node. Its listener admits only those who have the run's key, and its ACLs let them only read.
-
 import (
 	"cmp"
 	"context"
@@ -17,13 +15,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/cmd/internal/adapter/stores"
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/cmd/seedlog/internal/inprocess"
 	"seedlog/node"
 	"seedlog/node/config"
 	"seedlog/node/meta"
 )
+
+// This file runs the spare node. Its listener admits only those who have the run's key, and its ACLs let them only read.
 
 const (
 	spareClusterID = "seedlog-undelete"
@@ -228,7 +228,7 @@ func (w workFolder) runNode(cfg *config.Config, fn func(addr string) error) erro
 	}
 	defer log.Close()
 
-	return inprocess.RunConfig(cfg, slog.New(slog.NewTextHandler(log, nil)), fn, func(h *node.Host) {
+	return livenode.RunConfig(cfg, slog.New(slog.NewTextHandler(log, nil)), fn, func(h *node.Host) {
 		h.Objects = objects
 		h.Format = false // a missing directory must not pass for an empty topic
 	})

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/cmd/seedlog/internal/inprocess"
 )
 
 var external = flag.String("broker", "", "IP:PORT of a single test broker to use instead of an embedded node")
@@ -24,7 +24,7 @@ func TestVerifyDetectsAFaultyProxy(t *testing.T) {
 	}
 	if *external != "" {
 		_ = run(*external)
-	} else if err := inprocess.Run(t.TempDir(), run); err != nil {
+	} else if err := livenode.Run(t.TempDir(), run); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -1,4 +1,5 @@
 // Package shareclient holds the simulated members of a share group. They record what they do in a queue.History.
+// An [Admin] changes the groups meanwhile.
 package shareclient
 
 import (

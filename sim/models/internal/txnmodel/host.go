@@ -2,6 +2,7 @@ package txnmodel
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -244,4 +245,14 @@ func (h *host) checkList() {
 		}
 	}
 	h.expect("ListTransactions", h.shard.Handle(0, c, h.now()).Replies[0].Msg, want)
+}
+
+// checkInvariants runs the shard's own checks. Only the timers of h.ids are tracked, so all others count as running.
+func (h *host) checkInvariants() {
+	armed := func(id string) bool {
+		return !slices.ContainsFunc(h.ids, func(x *transactionalID) bool { return x.id == id && x.timer == clock.Never })
+	}
+	if err := h.shard.CheckInvariants(armed, -1); err != nil {
+		h.t.Fatalf("%v", err)
+	}
 }

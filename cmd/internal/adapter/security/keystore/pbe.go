@@ -1,8 +1,5 @@
 package keystore
 
-// This file decrypts data under password-based encryption: PBES1 and PBES2 of RFC 8018, and the PKCS12 schemes
-// of RFC 7292.
-
 import (
 	"bytes"
 	"crypto/aes"
@@ -13,13 +10,19 @@ import (
 	"crypto/sha1"
 	"crypto/sha256"
 	"crypto/sha512"
+	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash"
 	"slices"
+	"unicode/utf16"
 )
+
+// This file decrypts data under password-based encryption: PBES1 and PBES2 of RFC 8018, and the PKCS12 schemes
+// of RFC 7292.
 
 const (
 	oidPBES2  = "1.2.840.113549.1.5.13"
@@ -196,4 +199,63 @@ func iterate(h hash.Hash, input []byte, n int) (digest []byte) {
 		input = digest
 	}
 	return digest
+}
+
+// spellings returns the variants of password to try on a store. Kafka reads properties files as ISO 8859-1, so
+// one variant has a character for each byte of the UTF-8 password. An empty password may have been encoded
+// with or without a NUL terminator; as in Java, "\x00" stands for the form without.
+func spellings(password string) []string {
+	if password == "" {
+		return []string{"", "\x00"}
+	}
+	latin1 := make([]rune, len(password))
+	for i, b := range []byte(password) {
+		latin1[i] = rune(b)
+	}
+	return slices.Compact([]string{password, string(latin1)})
+}
+
+// utf16BE encodes text as big-endian UTF-16, the encoding that JKS stores use for passwords.
+func utf16BE(text string) (b []byte) {
+	for _, unit := range utf16.Encode([]rune(text)) {
+		b = binary.BigEndian.AppendUint16(b, unit)
+	}
+	return b
+}
+
+// bmpPassword encodes a password for PKCS #12, as NUL-terminated big-endian UTF-16 (RFC 7292, appendix B.1).
+// The special value "\x00" gives no bytes at all; see spellings.
+func bmpPassword(password string) []byte {
+	if password == "\x00" {
+		return nil
+	}
+	return utf16BE(password + "\x00")
+}
+
+// encryptedKey is EncryptedPrivateKeyInfo of RFC 5208.
+type encryptedKey struct {
+	Scheme pkix.AlgorithmIdentifier
+	Data   []byte
+}
+
+func decryptPKCS8(der []byte, password string) (any, error) {
+	var info encryptedKey
+	if _, err := asn1.Unmarshal(der, &info); err != nil {
+		return nil, errors.New("the encrypted private key is damaged")
+	}
+	plain, err := decrypt(info.Scheme, info.Data, password)
+	if err == errDecrypt {
+		return nil, errKeyPassword
+	} else if err != nil {
+		return nil, err
+	}
+	return parsePKCS8(plain)
+}
+
+func parsePKCS8(der []byte) (any, error) {
+	key, err := x509.ParsePKCS8PrivateKey(der)
+	if err != nil {
+		return nil, errKeyType
+	}
+	return key, nil
 }

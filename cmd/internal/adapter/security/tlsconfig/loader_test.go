@@ -4,9 +4,12 @@ import (
 	"crypto/rsa"
 	"crypto/x509"
 	"math/big"
+	"os"
+	"path/filepath"
+	"strings"
 	"testing"
 
-	"seedlog/cmd/internal/adapter/security/algorithms"
+	"seedlog/cmd/internal/adapter/jvm"
 	"seedlog/cmd/internal/harness/testca"
 )
 
@@ -49,8 +52,8 @@ func TestTheJVMsRestrictionsApplyToBothSides(t *testing.T) {
 	} {
 		var sides []*Config
 		for _, more := range []map[string]string{
-			{algorithms.Disabled: c.disabled, algorithms.NamedGroups: c.groups},
-			{"ssl.enabled.protocols": c.protocols, algorithms.NamedGroups: c.only},
+			{jvm.DisabledAlgorithms: c.disabled, jvm.NamedGroups: c.groups},
+			{"ssl.enabled.protocols": c.protocols, jvm.NamedGroups: c.only},
 		} {
 			more["ssl.keystore.key"] = keys
 			more["ssl.truststore.certificates"] = ca.TrustStore()
@@ -75,7 +78,7 @@ func TestTheJVMsRestrictionsApplyToBothSides(t *testing.T) {
 
 // OpenJDK 17 accepts a trust anchor whose key is below the minimum size, as its java.security file documents.
 func TestTrustAnchorsAreExemptFromKeySizes(t *testing.T) {
-	policy, err := algorithms.Parse(map[string]string{algorithms.Disabled: "RSA keySize < 3072"})
+	policy, err := jvm.ParseTLSPolicy(map[string]string{jvm.DisabledAlgorithms: "RSA keySize < 3072"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,5 +93,29 @@ func TestTrustAnchorsAreExemptFromKeySizes(t *testing.T) {
 		if err := (&Config{policy: policy}).checkKeys([][]*x509.Certificate{chain}); (err == nil) != c.allowed {
 			t.Errorf("keys of %v bits: %v", c.bits, err)
 		}
+	}
+}
+
+func TestAKubernetesSecretIsReloadedOnceBothFilesAreRenewed(t *testing.T) {
+	ca, dir := testca.New(), t.TempDir()
+	s := settings(t, "", ca.TrustStore(), "ssl.keystore.location", dir)
+	var current *Config
+	for range 2 {
+		pem := ca.KeyStore("node")
+		at := strings.Index(pem, "-----BEGIN CERTIFICATE")
+		if err := os.WriteFile(filepath.Join(dir, "tls.key"), []byte(pem[:at]), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Load(s, current); err == nil {
+			t.Fatal("a key was loaded without its certificate")
+		}
+		if err := os.WriteFile(filepath.Join(dir, "tls.crt"), []byte(pem[at:]), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		next, err := Load(s, current)
+		if err != nil || next == current {
+			t.Fatalf("the new pair was not loaded: %v", err)
+		}
+		current = next
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"slices"
 	"strings"
 
-	"seedlog/cmd/internal/adapter/security/algorithms"
+	"seedlog/cmd/internal/adapter/jvm"
 	"seedlog/cmd/internal/adapter/security/keystore"
 	"seedlog/net"
 	"seedlog/net/tcp"
@@ -31,7 +31,7 @@ type Config struct {
 	settings    config.Security
 	keys, trust store
 	pairs       []keystore.KeyPair
-	policy      algorithms.Policy
+	policy      jvm.TLSPolicy
 	tls         *tls.Config
 
 	certificates []net.Certificate
@@ -48,7 +48,7 @@ type store struct {
 // the result.
 func ClientSettings(props map[string]string) (config.Security, error) {
 	s, err := config.ClientSecurity(props)
-	for _, name := range algorithms.Properties {
+	for _, name := range jvm.TLSProperties {
 		if err == nil && props[name] != "" {
 			s[name] = props[name]
 		}
@@ -138,7 +138,7 @@ func (c *Config) decode(l *Loader) (err error) {
 	if err := checkNoPlugins(c.settings); err != nil {
 		return err
 	}
-	if c.policy, err = algorithms.Parse(c.settings); err != nil {
+	if c.policy, err = jvm.ParseTLSPolicy(c.settings); err != nil {
 		return err
 	}
 	// Disable dynamic record sizing, which starts a connection with small TLS records. A Kafka client cannot use a
@@ -248,7 +248,7 @@ func (c *Config) client(host string, verifiesHost bool) *tls.Config {
 	cfg.VerifyConnection = func(state tls.ConnectionState) error {
 		if !c.policy.AllowsSuite(tls.CipherSuiteName(state.CipherSuite)) { // crypto/tls offers all TLS 1.3 suites, even forbidden ones
 			return fmt.Errorf("the server chose %s, which %s does not allow: disable it on the server too, or set ssl.enabled.protocols=TLSv1.2",
-				tls.CipherSuiteName(state.CipherSuite), algorithms.Disabled)
+				tls.CipherSuiteName(state.CipherSuite), jvm.DisabledAlgorithms)
 		}
 		err := c.verifyServerChain(state.PeerCertificates)
 		if err == nil && verifiesHost {
@@ -257,4 +257,25 @@ func (c *Config) client(host string, verifiesHost bool) *tls.Config {
 		return err
 	}
 	return cfg
+}
+
+// partOfJDK lists the JDK's own implementations, by the setting that chooses among them.
+var partOfJDK = []struct {
+	setting string
+	names   []string
+}{
+	{"ssl.keymanager.algorithm", []string{"SunX509", "NewSunX509", "PKIX"}},
+	{"ssl.trustmanager.algorithm", []string{"PKIX", "SunPKIX", "X509", "X.509", "SunX509"}},
+	{"ssl.provider", []string{"SunJSSE"}},
+}
+
+// checkNoPlugins refuses settings that name a Java implementation which partOfJDK does not list. Such a plugin
+// may have its own rules for which certificates to trust, and Seedlog cannot load it.
+func checkNoPlugins(s config.Security) error {
+	for _, p := range partOfJDK {
+		if v := s[p.setting]; v != "" && !slices.ContainsFunc(p.names, func(name string) bool { return strings.EqualFold(name, v) }) {
+			return fmt.Errorf("%s is %q, and Java classes cannot be loaded: remove the setting or use %s", p.setting, v, p.names[0])
+		}
+	}
+	return nil
 }

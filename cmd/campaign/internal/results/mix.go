@@ -1,0 +1,120 @@
+package results
+
+import "seedlog/scenarios"
+
+// This file divides the CPU time of a campaign (a run of the simulator over many seeds) among the random
+// scenarios.
+
+// Mix can be passed to a command in place of a scenario name, to select the whole mix. It is not a scenario
+// itself.
+const Mix = "mix"
+
+// MixPart is one scenario of the mix.
+type MixPart struct {
+	Scenario string
+	// Share is its part of the CPU time, relative to the others. The shares add up to about 100.
+	Share float64
+	// CostMs is the mean CPU time of a run, as the summary of a campaign prints it.
+	CostMs float64
+}
+
+var mixParts = []MixPart{
+	// The check of the durability contract.
+	{scenarios.Contract, 12, 310},
+
+	// Planned work without faults.
+	{"maintenance", 3, 660},
+
+	// Sustained load.
+	{"saturation", 3, 340},
+
+	// Replicas that return to a log that has changed much.
+	{"absence", 1, 300},
+
+	// Model-based tests of the broker's state machines, which do no I/O.
+	{"model-raft", 2.5, 24},
+	{"model-partition", 1, 14},
+	{"model-dir-move", 0.2, 6},
+	{"model-controller", 3, 49},
+	{"model-admin", 0.4, 40},
+	{"model-txn", 0.7, 18},
+	{"model-txn-hold", 0.1, 9},
+	{"model-classic-group", 1.2, 11},
+	{"model-consumer-group", 1, 30},
+	{"model-streams-group", 0.7, 49},
+	{"model-share-group", 0.4, 26},
+	{"model-group-loss", 0.4, 37},
+	{"model-offsets", 0.3, 26},
+	{"model-share-delivery", 0.5, 11},
+	{"model-share-state", 0.4, 11},
+	{"model-tiering", 0.2, 18},
+	{"model-backup", 1.3, 44},
+	{"model-mirror", 0.2, 12},
+	{"model-rates", 0.1, 11},
+	{"model-producer-state", 0.6, 13},
+	{"model-log", 2.7, 29},
+	{"model-compaction", 1, 26},
+	{"model-cleanup-policy", 0.1, 5},
+	{"model-lost-files", 1, 21},
+
+	// Scenarios that each concentrate on one subsystem, weighted by that subsystem's size.
+	{"dense-log", 3, 98},
+	{"dense-disks", 2.5, 160},
+	{"dense-cleanup", 1.5, 290},
+	{"dense-requests", 2.5, 140},
+	{"dense-admin", 2, 270},
+	{"dense-policies", 0.5, 270},
+	{"dense-transactions", 2.5, 310},
+	{"dense-classic-groups", 3, 240},
+	{"dense-groups", 2.5, 280},
+	{"dense-shares", 1.5, 270},
+	{"dense-replication", 5, 460},
+	{"dense-repairs", 1, 530},
+	{"dense-elections", 4, 430},
+	{"dense-quorum", 5, 440},
+	{"dense-moves", 2.5, 430},
+	{"dense-tiering", 1.5, 280},
+
+	// Failures and procedures that need a cluster without other faults, or a second cluster.
+	{"drills", 2, 300},
+	{"restores", 0.5, 300},
+	{"backup", 4, 990},
+	{"mirror", 4, 970},
+	{"rollbacks", 1, 540},
+	{"quorum-recoveries", 2, 670},
+	{"mishaps", 1.5, 140},
+
+	// Scenarios that combine many features.
+	{scenarios.Cluster, 4.5, 1400},
+	{scenarios.Swarm, 3, 380},
+}
+
+// ExpandMix returns all parts of the mix if name is [Mix], and otherwise one part that gives the named scenario
+// all the time.
+func ExpandMix(name string) []MixPart {
+	if name == Mix {
+		return mixParts
+	}
+	return []MixPart{{Scenario: name, Share: 100}}
+}
+
+// ResolveMix returns the scenario that the mix assigns to seed if name is [Mix]. Otherwise it returns name.
+func ResolveMix(name string, seed uint64) string {
+	if name != Mix {
+		return name
+	}
+	total := 0.0
+	for _, p := range mixParts {
+		total += p.Share / p.CostMs
+	}
+	// Map the seed to [0, total) by Fibonacci hashing. The results spread evenly even over a short range of seeds,
+	// or over every nth seed, which is what each machine gets when a campaign is split.
+	at := float64(seed*0x9e3779b97f4a7c15) / (1 << 64) * total
+	for _, p := range mixParts[1:] {
+		at -= p.Share / p.CostMs
+		if at < 0 {
+			return p.Scenario
+		}
+	}
+	return mixParts[0].Scenario
+}

@@ -1,8 +1,0 @@
-package loopdisk
-
-import (
-	"errors"
-	"os"
-)
-
-func writeFrom(*os.File, int64) error { return errors.ErrUnsupported }
