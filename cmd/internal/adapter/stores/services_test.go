@@ -1,4 +1,6 @@
-package httpstore_test
+//go:build !nocloud
+
+package stores_test
 
 import (
 	"errors"
