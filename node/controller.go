@@ -7,7 +7,7 @@ import (
 	"seedlog/disk"
 	"seedlog/node/api"
 	"seedlog/node/control"
-	"seedlog/node/internal/failure/failover"
+	"seedlog/node/internal/failure/watchdog"
 )
 
 // controllerRole is the part of a node that only a controller has. Its methods run on the task that calls
@@ -38,7 +38,7 @@ func (c *controllerRole) watchBrokers(g *task.Group) {
 	if !c.env.cfg.FastFailover {
 		return
 	}
-	d := failover.New(c.env.RT, failover.Env{
+	d := watchdog.NewDeathDetector(c.env.RT, watchdog.DeathEnv{
 		Net: c.env.Net, Self: c.env.cfg.NodeID, Listener: c.env.cfg.InterBrokerListener,
 		SessionTimeout: millis(c.env.cfg.BrokerSessionTimeoutMs),
 		Report:         c.host.BrokerRefused,

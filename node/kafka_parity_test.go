@@ -1,17 +1,19 @@
 package node_test
 
-// The tests in this file expect the results that Kafka 4.4 gives. testdata/e2e/interop/go/differential sends
-// similar requests to a real Kafka.
-
 import (
 	"fmt"
+	"math"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
+
+// The tests in this file expect the results that Kafka 4.4 gives. testdata/e2e/interop/go/differential sends
+// similar requests to a real Kafka.
 
 // allErrorCodes returns the values of all ErrorCode fields in the struct v and its nested lists, in wire
 // order.
@@ -124,4 +126,28 @@ func TestRequestsForManyTopics(t *testing.T) {
 	w.wantCodes(describe, unknown...)
 	w.wantCodes(remove, unknown...)
 	w.wantCodes(metadata, append(unknown, 0)...) // the top-level code comes last
+}
+
+// A protocol string has at most 32,767 bytes. An error message must fit even if it quotes a name of that
+// length.
+func TestErrorMessagesFitIntoAString(t *testing.T) {
+	r := start(t, t.TempDir(), nil, nil)
+	defer r.stop()
+	w, name := r.raw(), strings.Repeat("x", math.MaxInt16)
+	resources := []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name}}
+	configs := w.ask(&kmsg.DescribeConfigsRequest{Version: 2, Resources: resources})
+	users := w.ask(&kmsg.DescribeUserSCRAMCredentialsRequest{Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: name}}})
+	updates := []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: name, MaxVersionLevel: 1, UpgradeType: 1}}
+	features := w.ask(&kmsg.UpdateFeaturesRequest{Version: 2, TimeoutMillis: 30_000, FeatureUpdates: updates})
+	voter := w.ask(&kmsg.RemoveRaftVoterRequest{ClusterID: &name})
+	for api, message := range map[string]*string{
+		"DescribeConfigs":              configs.(*kmsg.DescribeConfigsResponse).Resources[0].ErrorMessage,
+		"DescribeUserScramCredentials": users.(*kmsg.DescribeUserSCRAMCredentialsResponse).Results[0].ErrorMessage,
+		"UpdateFeatures":               features.(*kmsg.UpdateFeaturesResponse).ErrorMessage,
+		"RemoveRaftVoter":              voter.(*kmsg.RemoveRaftVoterResponse).ErrorMessage,
+	} {
+		if message == nil || len(*message) > math.MaxInt16 {
+			t.Errorf("%s has no error message that a string can hold", api)
+		}
+	}
 }

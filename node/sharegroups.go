@@ -16,7 +16,6 @@ import (
 	"seedlog/node/internal/share/deadletter"
 	"seedlog/node/internal/share/pause"
 	"seedlog/node/internal/share/sharefetch"
-	"seedlog/node/internal/share/sharelag"
 	"seedlog/node/internal/share/sharerpc"
 	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
@@ -43,7 +42,7 @@ type shareGroups struct {
 	env             *env
 	groups          *coord.Coordinator
 	state           *sharerpc.Broker
-	lag             *sharelag.Reader
+	lag             *sharerpc.LagReader
 	fetches         *sharefetch.Manager
 	deadLetterPeers *peerpool.Pool
 	pausePeers      *peerpool.Pool
@@ -67,7 +66,7 @@ func newShareGroups(e *env, d shareDeps) *shareGroups {
 		RT: e.RT, Tasks: d.tasks, Events: e.Events, Config: e.settings.Load, Image: e.image.Load, Dial: d.dial, CreateTopic: d.createStateTopic,
 	})
 	peers := peerpool.Env{RT: e.RT, Config: e.settings.Load, Image: e.image.Load, Dial: d.dial}
-	s.lag = &sharelag.Reader{
+	s.lag = &sharerpc.LagReader{
 		Self: e.cfg.NodeID, Image: e.image.Load, Summarize: s.state.Summarize, HighWatermark: d.highWatermark, Peers: peerpool.New(peers, "share lag"),
 	}
 	s.deadLetterPeers = peerpool.New(peers, "dead letters")

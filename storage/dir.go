@@ -13,7 +13,6 @@ import (
 	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/files"
 	"seedlog/storage/internal/folder"
-	"seedlog/storage/internal/hotwindow"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/read"
 	"seedlog/storage/internal/recovery"
@@ -42,7 +41,7 @@ type Dir struct {
 	offline   task.Bool // true once err is set; lets requests check for failure without locking mu
 
 	decompressors folder.Decompressors
-	appends       hotwindow.Sampler[appendPosition]
+	appends       hotSampler[appendPosition]
 
 	everSuspected task.Bool              // see EverSuspected
 	lastConfig    task.Published[Config] // the cache of shareConfig
@@ -460,4 +459,20 @@ func (d *Dir) Open(t *task.T, topic string, id checkpoint.UUID, partition int32,
 		}
 	}
 	return l, err
+}
+
+// each calls fn for every i in [0, n), on at most the given number of concurrent tasks. Once a call has
+// failed, it starts no more calls, and returns that first error.
+func (d *Dir) each(t *task.T, name string, tasks, n int, fn func(t *task.T, i int) error) error {
+	var failed task.Int64
+	var first error
+	task.Spread(t, name+" "+d.path, tasks, tasks, n, func(t *task.T, i int) {
+		if failed.Load() > 0 {
+			return
+		}
+		if err := fn(t, i); err != nil && failed.Add(1) == 1 {
+			first = err
+		}
+	})
+	return first
 }

@@ -164,3 +164,81 @@ func (l *Log) ExpireProducersDurably(t *task.T) {
 		}
 	}
 }
+
+// The overview of retries is in storage/producer/doc.go.
+
+// NoteRefused records that the leader rejected a client's batch with a retriable error. The log accepts any
+// first sequence number from an unknown producer, so without this note such a producer's next batch could be
+// appended ahead of the rejected one.
+func (l *Log) NoteRefused(leaderEpoch int32, batch []byte) {
+	h, err := record.ParseHeader(batch)
+	if err != nil || !h.HasProducerID() {
+		return
+	}
+	a := producer.FromHeader(&h, producer.None, producer.Client)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.producers.NoteRefused(&a, leaderEpoch)
+}
+
+// DeferGap takes a batch whose append has failed with producer.ErrOutOfOrder. It reports whether the leader
+// should answer with a retriable error instead of OUT_OF_ORDER_SEQUENCE_NUMBER; see [producer.State.DeferGap].
+func (l *Log) DeferGap(leaderEpoch int32, epochStart int64, batch []byte) bool {
+	h, err := record.ParseHeader(batch)
+	a := producer.FromHeader(&h, producer.None, producer.Client)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return err == nil && l.producers.DeferGap(&a, leaderEpoch, epochStart)
+}
+
+// SkipsSequences takes a batch whose append has failed with producer.ErrOutOfOrder. It reports whether earlier
+// batches that this log lacks could make it fit.
+func (l *Log) SkipsSequences(batch []byte) bool {
+	h, err := record.ParseHeader(batch)
+	a := producer.FromHeader(&h, producer.None, producer.Client)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return err == nil && !l.producers.Reuses(&a)
+}
+
+// StartVerification returns the Verification to pass along with a producer's transactional batch, or nil if
+// its transaction is already open on this partition; see [producer.State.StartVerification]. The Verification
+// is valid in the current leader epoch only. The second result is the coordinator epoch of the producer's last
+// marker, or -1.
+func (l *Log) StartVerification(id int64, epoch int16, firstSeq int32, nowMs int64) (v *producer.Verification, coordinatorEpoch int32, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	coordinatorEpoch = -1
+	if e, ok := l.producers.Entry(id); ok {
+		coordinatorEpoch = e.CoordinatorEpoch
+	}
+	v, err = l.producers.StartVerification(id, epoch, firstSeq, nowMs)
+	return v, coordinatorEpoch, err
+}
+
+// AppendTxn appends one transactional batch or marker, if it passes the given [producer.TxnCheck]. It behaves
+// like Stage for a client's batch, and like Append for a coordinator's.
+func (l *Log) AppendTxn(t *task.T, leaderEpoch int32, batch []byte, origin Origin, check producer.TxnCheck) (info AppendInfo, err error) {
+	h, err := record.ParseHeader(batch)
+	if err != nil {
+		return info, err
+	}
+	w := l.enterStaged(t)
+	if err = w.admitTxn(leaderEpoch, &h, check); err == nil {
+		info, err = w.appendLeader(t, leaderEpoch, batch, origin, origin == Client)
+	}
+	l.gate.Leave(t)
+	if err == nil && !info.Duplicate {
+		err = l.flushIfDue(t, &info)
+	}
+	return info, err
+}
+
+func (w *writer) admitTxn(leaderEpoch int32, h *record.Header, check producer.TxnCheck) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if leaderEpoch < max(w.epochs.Latest(), w.fence) {
+		return nil // appendLeader will refuse the stale leader epoch, with an error that clients retry
+	}
+	return w.producers.AdmitTxn(h, check)
+}

@@ -1,11 +1,5 @@
 package api
 
-// StreamsGroupHeartbeat: a stream thread joins a streams group, receives its tasks, or leaves (KIP-1071).
-//
-// Changes by version:
-//
-//	1  the status for missing client tags; a wider acceptable recovery lag
-
 import (
 	"cmp"
 	"fmt"
@@ -15,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/controller"
@@ -23,6 +18,12 @@ import (
 	"seedlog/node/internal/groups/streams"
 	"seedlog/node/internal/security/acl"
 )
+
+// StreamsGroupHeartbeat: a stream thread joins a streams group, receives its tasks, or leaves (KIP-1071).
+//
+// Changes by version:
+//
+//	1  the status for missing client tags; a wider acceptable recovery lag
 
 const streamsProtocolDisabled = "The streams group protocol needs the feature streams.version=1, streams in group.coordinator.rebalance.protocols, " +
 	"and a release that serves it on every broker."
@@ -129,4 +130,35 @@ func (s *Service) createStreamsTopics(t *task.T, r *conn.Request, topics []kmsg.
 	why := "; Creation failed: " + streams.Summarize(problems) + "."
 	s.streamsFailures.add(topics[0].Topic, why, t.Now().Add(pause))
 	return why
+}
+
+const creationFailuresMax = 1000
+
+// creationFailures remembers why the internal topics of streams groups could not be created, and when to try
+// again. The key is a group's first missing topic. The map is cleared when it is full, which only makes the
+// groups retry sooner.
+type creationFailures struct {
+	mu      task.Mutex
+	byTopic map[string]creationFailure
+}
+
+type creationFailure struct {
+	why   string
+	until clock.Instant
+}
+
+func (c *creationFailures) find(topic string, now clock.Instant) (why string, pausing bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f, found := c.byTopic[topic]
+	return f.why, found && now < f.until
+}
+
+func (c *creationFailures) add(topic, why string, until clock.Instant) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.byTopic == nil || len(c.byTopic) >= creationFailuresMax {
+		c.byTopic = map[string]creationFailure{}
+	}
+	c.byTopic[topic] = creationFailure{why, until}
 }

@@ -3,7 +3,10 @@ package api
 import (
 	"errors"
 	"fmt"
+	"iter"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
@@ -78,3 +81,23 @@ func (e *entry) cost(r *conn.Request) (int64, error) {
 	}
 	return cost, nil
 }
+
+// firstOfEach yields the first element of list for each distinct key.
+func firstOfEach[E any, K comparable](list []E, key func(E) K) iter.Seq[E] {
+	return func(yield func(E) bool) {
+		seen := make(map[K]bool)
+		for _, e := range list {
+			k := key(e)
+			if !seen[k] && !yield(e) {
+				return
+			}
+			seen[k] = true
+		}
+	}
+}
+
+// unsafeText returns b as a string without copying it. Use the string only for lookups and do not keep it,
+// because b points into a request's buffer, which will be reused.
+func unsafeText(b []byte) string { return kbin.UnsafeString(b) }
+
+func millis(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }

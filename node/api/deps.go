@@ -22,7 +22,6 @@ import (
 	"seedlog/node/internal/rpc/txnrpc"
 	"seedlog/node/internal/security/audit"
 	"seedlog/node/internal/share/sharefetch"
-	"seedlog/node/internal/share/sharelag"
 	"seedlog/node/internal/share/sharerpc"
 	"seedlog/node/meta"
 	"seedlog/node/metrics"
@@ -69,7 +68,7 @@ type Deps struct {
 	// ShareState may be nil; then no share coordinator is available.
 	ShareState *sharerpc.Broker
 	// ShareLag must be non-nil if ShareState is non-nil.
-	ShareLag *sharelag.Reader
+	ShareLag *sharerpc.LagReader
 	// ShareFetches may be nil; then share consumers are refused.
 	ShareFetches *sharefetch.Manager
 	// StreamsServed is called for each heartbeat that a streams group accepts. It may be nil.

@@ -184,3 +184,62 @@ func builtIn(classes ...string) func(name, value string) string {
 		return noPlugins + ": remove the setting or use " + prefix + classes[0]
 	}
 }
+
+// AuditEnabled returns audit.log.enable.
+func (c *Config) AuditEnabled() bool { return c.flag("audit.log.enable") }
+
+// Loggable reports whether a value of this setting may appear in a log. An invalid value may not, because it
+// could be a misplaced secret. Neither may a URL, which can include credentials.
+func (d *Def) Loggable(value string) bool {
+	hidden := BrokerDef(d.Name) != nil && d.sensitive()
+	return !hidden && !strings.Contains(value, "://") && d.Check(value) == nil
+}
+
+// StandardAuthorizer is the value of authorizer.class.name that enables ACLs.
+const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+
+// Authorizer holds the settings of ACLs.
+type Authorizer struct {
+	Enabled      bool
+	SuperUsers   []string
+	AllowIfNoACL bool
+}
+
+func checkAuthorizer(_, class string) string {
+	if class == "" || class == StandardAuthorizer {
+		return ""
+	}
+	return noPlugins + ": for ACLs use " + StandardAuthorizer
+}
+
+func (c *Config) resolveAuthorizer() error {
+	c.Authorizer = Authorizer{Enabled: c.text("authorizer.class.name") != "", AllowIfNoACL: c.flag("allow.everyone.if.no.acl.found")}
+	c.ConsumerGroups.Authorized = c.Authorizer.Enabled
+	for _, user := range strings.Split(c.text("super.users"), ";") {
+		user = strings.TrimSpace(user)
+		switch {
+		case strings.Contains(user, ":"):
+			c.Authorizer.SuperUsers = append(c.Authorizer.SuperUsers, user)
+		case user != "" && c.Authorizer.Enabled:
+			return &ValueError{Name: "super.users", Value: user, Why: "Expected User:NAME;User:NAME"}
+		}
+	}
+	return nil
+}
+
+// DelegationTokens holds the settings of delegation tokens (KIP-48).
+type DelegationTokens struct {
+	// Secret is the key of every token's HMAC. Tokens are disabled if it is empty.
+	Secret                                 string
+	ExpiryMs, MaxLifetimeMs, ExpiryCheckMs int64
+}
+
+// DelegationTokens returns the settings of delegation tokens.
+func (c *Config) DelegationTokens() DelegationTokens {
+	return DelegationTokens{
+		Secret:        c.text("delegation.token.secret.key"),
+		ExpiryMs:      c.num("delegation.token.expiry.time.ms"),
+		MaxLifetimeMs: c.num("delegation.token.max.lifetime.ms"),
+		ExpiryCheckMs: c.millis("delegation.token.expiry.check.interval.ms"),
+	}
+}

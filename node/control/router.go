@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/internal/retry"
+	"seedlog/node/internal/rpc/removal"
 	"seedlog/node/peer"
 )
 
@@ -399,4 +401,32 @@ func (r *Router) pause(t *task.T, seen uint64, d time.Duration, until clock.Inst
 		return ErrTimeout
 	}
 	return nil
+}
+
+// repeatable reports whether a request may safely be applied twice, with other changes in between. That holds
+// if the request only reads, if an epoch or a process's incarnation ID lets the controller reject a stale
+// copy, or if a repeat at worst wastes producer IDs.
+//
+// Other requests must be applied at most once. A repeated CreateTopics could recreate a topic that another
+// client has deleted. A repeated AlterPartition could install an ISR that the partition's leader has already
+// seen rejected.
+func repeatable(req kmsg.Request) bool {
+	switch r := req.(type) {
+	case *ClientRequest:
+		return repeatable(r.Request)
+	case *kmsg.AlterPartitionRequest:
+		return removal.Is(r)
+	case *kmsg.AssignReplicasToDirsRequest, *kmsg.AllocateProducerIDsRequest,
+		*kmsg.BrokerRegistrationRequest, *kmsg.BrokerHeartbeatRequest, *kmsg.ControllerRegistrationRequest,
+		*kmsg.DescribeQuorumRequest, *kmsg.ListPartitionReassignmentsRequest:
+		return true
+	}
+	return false
+}
+
+// unsettled reports whether a response leaves it unknown if the change will be committed, because the
+// controller lost its leadership or timed out.
+func unsettled(resp kmsg.Response) bool {
+	code, ok := codeOf(resp)
+	return ok && code == kerr.RequestTimedOut.Code
 }

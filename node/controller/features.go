@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/internal/tagged"
 	"seedlog/node/meta"
 )
 
@@ -228,4 +229,51 @@ func unsupportedReason(who string, supported []meta.FeatureRange, feature string
 		return ""
 	}
 	return who + " does not support this feature."
+}
+
+// keepGroupHash adds a record to d that persists meta.Image.LegacyGroupHash, if needed. Seedlog's first
+// release maps groups to partitions of __consumer_offsets with a different hash than Kafka. Until the record
+// exists, the only sign that this hash is in use is the registration of a node that runs that release, and d
+// may replace or remove the last such registration.
+func (s *State) keepGroupHash(d Decision) Decision {
+	if len(d.Records) > 0 {
+		d.Records = append(d.Records, s.image.GroupHashRecords()...)
+	}
+	return d
+}
+
+// lacksGroupHash reports whether a node with these features would look for groups in the wrong
+// partitions of __consumer_offsets.
+func (s *State) lacksGroupHash(features []meta.FeatureRange) bool {
+	return meta.OnlyLegacyGroupHash(features) && s.image.Topic(meta.OffsetsTopic) != nil && !s.image.LegacyGroupHash()
+}
+
+// onlyListed returns an error message if an update raises share.version or streams.version while some broker
+// does not implement those group types, and "" otherwise. The usual check of supported levels is not enough,
+// because a broker's registration may list a level that the broker does not implement. The last two arguments
+// are the current and the requested level.
+func (s *State) onlyListed(feature string, now, next int16) string {
+	if next > now && (feature == meta.ShareVersionFeature || feature == meta.StreamsVersionFeature) {
+		if id, found := s.image.BrokerWithoutGroupTypes(); found {
+			return "Broker " + decimal(id) + " does not support this feature."
+		}
+	}
+	return ""
+}
+
+// lacksGroupTypes reports whether share or streams groups are in use, but a broker with these features does
+// not implement them. Registering such a broker would disable those groups.
+func (s *State) lacksGroupTypes(features meta.Levels) bool {
+	shares := s.image.ShareGroupsEnabled() && s.image.Topic(meta.ShareStateTopic) != nil
+	streams := s.image.StreamsGroupsEnabled() && s.image.StreamsGroupsUsed()
+	return !features.ServesGroupTypes() && (shares || streams)
+}
+
+// withStreamsUse makes the metadata remember that streams groups are in use. If the broker heartbeat r is the
+// first to report such a group, it adds meta.StreamsUsedRecord to d's records.
+func (s *State) withStreamsUse(d Decision, r *kmsg.BrokerHeartbeatRequest) Decision {
+	if tagged.StreamsUsed.In(&r.UnknownTags) && !s.image.StreamsGroupsUsed() {
+		d.Records = append(d.Records, meta.StreamsUsedRecord())
+	}
+	return d
 }

@@ -239,3 +239,88 @@ var dependencies = [...]Dependency{
 
 // Dependencies lists the dependencies between feature levels.
 func Dependencies() []Dependency { return append([]Dependency(nil), dependencies[:]...) }
+
+// MirrorFeature is listed in the registration of nodes that support mirrors. It is never finalized, and is hidden
+// from clients. While any mirror is read-only, the controller rejects the registration of a node without it. Level 2
+// adds the exclusions of patterns, level 3 the [CleanupPause], and level 4 the key and the leader epochs of an undelete.
+const MirrorFeature = "seedlog.mirror.version"
+
+// WithMirrors returns the levels with MirrorFeature added.
+func (l Levels) WithMirrors() Levels { return l.with(FeatureRange{MirrorFeature, 0, 4}) }
+
+// NodeWithout returns a registered node that does not list the feature, if there is one.
+func (i *Image) NodeWithout(feature string) (id int32, found bool) { return i.NodeBelow(feature, 1) }
+
+// NodeBelow returns a registered node that does not support a level of the feature, if there is one.
+func (i *Image) NodeBelow(feature string, level int16) (id int32, found bool) {
+	for b := range i.Brokers() {
+		if Levels(b.Features).Newest(feature) < level {
+			return b.ID, true
+		}
+	}
+	for c := range i.Controllers() {
+		if Levels(c.Features).Newest(feature) < level {
+			return c.ControllerID, true
+		}
+	}
+	return -1, false
+}
+
+// MovesFeature marks a broker that keeps partitions writable during a reassignment: as leader, it does not
+// count the replicas being added when it computes the ISR size that acks=all requires. The feature appears
+// only in broker registrations. It is never finalized, and is hidden from clients.
+const MovesFeature = "seedlog.moves.version"
+
+// WritableMovesTag is the empty field of ListPartitionReassignments that asks whether moves keep partitions writable.
+const WritableMovesTag = 10050
+
+// WithMoves returns the supported feature ranges l with MovesFeature added.
+func (l Levels) WithMoves() Levels { return l.with(FeatureRange{MovesFeature, 0, 1}) }
+
+// MovesPauseWrites reports whether any registered broker lacks MovesFeature. Kafka and earlier Seedlog
+// releases lack it. If such a broker leads a partition with fewer replicas than min.insync.replicas, it
+// refuses acks=all writes while a reassignment copies the partition.
+func (i *Image) MovesPauseWrites() bool {
+	for b := range i.Brokers() {
+		if Levels(b.Features).Newest(MovesFeature) == 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// Obstacles returns an error for each part of the image that a node cannot serve if it supports only the given
+// feature levels. Errors about unsupported feature levels come first.
+func (i *Image) Obstacles(served Levels) (list []error) {
+	for name, level := range entries(&i.features) {
+		if err := served.Check(name, level); err != nil {
+			list = append(list, err)
+		}
+	}
+	return append(list, i.tieringObstacles(served)...)
+}
+
+// NumDelegationTokens is the number of delegation tokens.
+func (i *Image) NumDelegationTokens() int { return i.tokens.size }
+
+// RegisteredByKafka reports whether the node's current registration comes from Apache Kafka rather than
+// Seedlog. It decides by the node's lowest supported metadata.version, which is lower in every Kafka up to 4.4
+// than in any Seedlog.
+func (i *Image) RegisteredByKafka(id int32) bool {
+	var features []FeatureRange
+	if b := i.Broker(id); b != nil {
+		features = b.Features
+	} else if c := i.Controller(id); c != nil {
+		features = c.Features
+	}
+	return Levels(features).ofKafka()
+}
+
+func (l Levels) ofKafka() bool {
+	for _, f := range l {
+		if f.Name == MetadataVersionFeature {
+			return f.Min < MetadataVersion39IV0
+		}
+	}
+	return false
+}

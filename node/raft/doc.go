@@ -63,7 +63,7 @@
 //
 // # Files
 //
-// election.go and transition.go have the votes and the roles, and opening.go the first pre-vote after a start. leader.go,
+// election.go and transition.go have the votes and the roles, including the first pre-vote after a start. leader.go,
 // leader_fetch.go and follower.go replicate and commit. membership.go and majority.go change the voters. The host's side
 // is in node/quorum/loop.go and the other loop files there.
 //

@@ -1,13 +1,13 @@
 package raft
 
-// This file has the pre-votes and votes. The package comment has the overview.
-
 import (
 	"cmp"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
+
+// This file has the pre-votes and votes. The package comment has the overview.
 
 // electionBackoffBase is the unit of the exponential back-off after a lost election.
 const electionBackoffBase = 50 * time.Millisecond
@@ -266,4 +266,82 @@ func (c *Core) successionDelay(preferred []ReplicaKey) time.Duration {
 		return 0
 	}
 	return min(longest, longest>>min(n-1, 30)<<min(at-1, 30))
+}
+
+// When a whole cluster starts, nobody leads, and waiting for an election timeout only delays the start. So a voter that
+// starts without a leader to follow holds an opening pre-vote almost at once.
+//
+// It knows nothing yet about the other voters, and one of them may lead. The opening pre-vote therefore needs the
+// grant of every voter, which a leader never gives. If it fails, the usual timeouts apply. The package comment has the
+// overview of elections.
+
+// openingStagger separates the opening pre-votes of voters that start together, so that they do not split the vote.
+const openingStagger = 30 * time.Millisecond
+
+// scheduleOpening schedules the opening pre-vote, after the first election timeout has been set.
+func (c *Core) scheduleOpening(s *step) {
+	c.opening = c.canCampaign() && c.IsVoter()
+	if !c.opening {
+		return
+	}
+	rank := 0
+	if c.role != Resigned { // the last leader has the longest log, and goes first
+		rank = 1 + c.followerRank()
+	}
+	c.openingEnds = c.roleDeadline
+	c.roleDeadline = min(c.roleDeadline, s.now.Add(time.Duration(rank)*openingStagger))
+}
+
+// onOpeningVote decides the opening pre-vote. A voter that does not support pre-votes may be the leader, so its
+// response counts as a rejection here.
+func (c *Core) onOpeningVote(r Reply, s *step) {
+	switch {
+	case !r.Granted && !r.Provisional:
+		c.lostPreVote(s)
+	case len(c.granted) == len(c.Voters()) && c.elected(s):
+		// A majority would not be enough. It could consist of voters that have just started and not yet heard from the
+		// leader.
+		c.becomeCandidate(s)
+	}
+}
+
+// ConnectionRefused is a [NoResponse] whose cause is known: nothing listens at the other node's address.
+type ConnectionRefused struct{ Seq uint64 }
+
+func (ConnectionRefused) event() {}
+
+const (
+	// suspicionDelay is the least time between finding the leader's port closed and starting a pre-vote. The other
+	// followers reject the pre-vote until they have found the port closed too.
+	suspicionDelay = 50 * time.Millisecond
+	// suspicionStagger separates the voters' elections, so that they do not split the vote.
+	suspicionStagger = 100 * time.Millisecond
+)
+
+// onConnectionRefused shortens the fetch timeout if the leader refused the connection for a Fetch. A voter
+// then starts its pre-vote early. A false alarm is harmless, because a pre-vote fails while a majority still
+// hears from the leader. A voter shortens the timeout only if this leader has responded before, and at most
+// once per fetch timeout.
+func (c *Core) onConnectionRefused(seq uint64, s *step) {
+	fromLeader := c.role == Follower && seq != 0 && seq == c.fetch.seq
+	c.onNoResponse(seq, s)
+	switch {
+	case !fromLeader:
+	case !c.IsVoter():
+		c.roleDeadline = min(c.roleDeadline, s.now.Add(suspicionDelay+suspicionStagger))
+	case c.fetch.heard && s.now >= c.suspectAfter:
+		c.fetch.heard = false
+		c.suspectAfter = s.now.Add(c.cfg.FetchTimeout)
+		c.roleDeadline = min(c.roleDeadline, s.now.Add(suspicionDelay+time.Duration(c.followerRank())*suspicionStagger))
+	}
+}
+
+// followerRank counts the voters, other than the leader, whose ID is lower than this node's.
+func (c *Core) followerRank() (rank int) {
+	for _, v := range c.Voters() {
+		if v.Key.ID < c.cfg.Self.ID && v.Key.ID != c.state.LeaderID {
+			rank++
+		}
+	}
+	return rank
 }

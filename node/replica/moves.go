@@ -9,8 +9,10 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/event"
 	"seedlog/node/internal/logs/dirmove"
 	"seedlog/node/meta"
+	"seedlog/node/partition"
 	"seedlog/storage"
 )
 
@@ -146,4 +148,107 @@ func (m *dirMoves) dirReported(k Key, id meta.UUID) {
 	}
 	p.moves.DirectoryAssigned(id)
 	m.wake()
+}
+
+// movable adapts a Partition to dirmove.Host, so that it can be moved to another log directory.
+type movable struct {
+	*Partition
+	catalog *catalog
+}
+
+func (p movable) AssignDirectory()                      { p.env.reportDir(p.key) }
+func (p movable) Delete(t *task.T, future *storage.Log) { p.env.deleteDuplicate(t, future) }
+
+func (p movable) Swapped(from, to *storage.Dir) {
+	if !p.isClosed() {
+		p.catalog.countInDir(from, -1)
+		p.catalog.countInDir(to, 1)
+	}
+	p.synced()
+}
+
+func (p movable) Report(stage dirmove.Stage, to *storage.Dir, offset int64) {
+	stages := [...]MoveStage{dirmove.Began: MoveBegan, dirmove.Resumed: MoveResumed, dirmove.Done: MoveDone, dirmove.Cancelled: MoveCancelled}
+	p.env.emit(ReplicaMove{Topic: p.topic, Partition: p.key.Partition, To: to.Path(), Stage: stages[stage], Offset: offset})
+	if stage == dirmove.Began || stage == dirmove.Resumed {
+		p.catalog.noteMove()
+	}
+}
+
+func (p movable) Diverged(from, to int64, step partition.MoveStep) {
+	p.env.emit(CopyDiverged{Topic: p.topic, Partition: p.key.Partition, From: from, To: to, Step: step})
+}
+
+func (p movable) Failed(err error) {
+	p.env.emit(MoveFailed{Topic: p.topic, Partition: p.key.Partition, Err: err})
+}
+
+// MoveStage is a stage of a replica's move to another log directory.
+type MoveStage uint8
+
+const (
+	// MoveBegan means that an empty future log was created.
+	MoveBegan MoveStage = iota
+	// MoveResumed means that copying continues into a future log from before the restart.
+	MoveResumed
+	// MoveDone means that the replica is in the target directory.
+	MoveDone
+	// MoveCancelled means that the future log was deleted.
+	MoveCancelled
+	// MoveLeftTwo means that a crash left the replica in two directories. The log in the directory ReplicaMove.To
+	// is used.
+	MoveLeftTwo
+)
+
+// ReplicaMove reports that a replica's move to the directory To has reached a stage. Offset is the end offset
+// of the replica's log or, for MoveResumed, of its future log.
+type ReplicaMove struct {
+	Topic     string
+	Partition int32
+	To        string
+	Stage     MoveStage
+	Offset    int64
+}
+
+func (e ReplicaMove) Name() string {
+	return [...]string{"move-began", "move-resumed", "move-done", "move-cancelled", "move-left-two"}[e.Stage]
+}
+func (e ReplicaMove) Fields(f *event.Fields) {
+	f.Str("topic", e.Topic)
+	f.Int("partition", int64(e.Partition))
+	f.Str("to", e.To)
+	f.Int("offset", e.Offset)
+}
+
+// CopyDiverged reports that a future log was truncated or restarted, because it was no longer a prefix of its
+// source log.
+type CopyDiverged struct {
+	Topic     string
+	Partition int32
+	From, To  int64
+	Step      partition.MoveStep
+}
+
+func (CopyDiverged) Name() string { return "copy-diverged" }
+func (e CopyDiverged) Fields(f *event.Fields) {
+	f.Str("topic", e.Topic)
+	f.Int("partition", int64(e.Partition))
+	f.Int("from", e.From)
+	f.Int("to", e.To)
+	f.Str("step", e.Step.String())
+}
+
+// MoveFailed reports that a step of a move failed. The step is retried unless a log is offline.
+type MoveFailed struct {
+	Topic     string
+	Partition int32
+	Err       error
+}
+
+func (MoveFailed) Name() string       { return "move-failed" }
+func (MoveFailed) Level() event.Level { return event.Warn }
+func (e MoveFailed) Fields(f *event.Fields) {
+	f.Str("topic", e.Topic)
+	f.Int("partition", int64(e.Partition))
+	f.Err(e.Err)
 }

@@ -6,7 +6,6 @@ import (
 	"seedlog/sim/model"
 	"seedlog/sim/models"
 	"seedlog/storage/models/internal/logmodel"
-	"seedlog/storage/models/internal/policymodel"
 )
 
 // All returns the models.
@@ -15,6 +14,6 @@ func All() []model.Model {
 		logmodel.Log,
 		logmodel.Compaction,
 		logmodel.LostFiles,
-		policymodel.Model,
+		logmodel.PolicyModel,
 	)
 }

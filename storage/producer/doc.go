@@ -60,11 +60,11 @@
 //	first.go, gaps.go                     unknown producers; gaps that may still close
 //	history.go, census.go, undo.go        merging another replica's state; expiry; truncation
 //	snapshot.go, extension.go             the files that docs/formats/producer-snapshot.md describes
-//	storage/producers.go, refused.go      the log's calls of this package
+//	storage/producers.go                  the log's calls of this package
 //	storage/oldretry.go                   the search for the original of an old retry
 //	storage/producerhistory.go            exporting and importing the state
 //	storage/internal/folder/producers.go  loading the state from snapshots and segments
-//	node/replica/producerhistory.go       when a replica asks others for the state, and producercensus.go for a census
+//	node/replica/producerhistory.go       when a replica asks others for the state, or for a census
 //	node/replica/historywait.go           how a leader without the state treats its followers
 //	node/replica/refusals.go              which error a gap gets
 //	node/internal/rpc/producersync        the requests between replicas

@@ -3,6 +3,7 @@ package record_test
 import (
 	"bytes"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"flag"
 	"math/rand/v2"
@@ -393,5 +394,31 @@ func TestADeleteHorizonReplacesTheBaseTimestamp(t *testing.T) {
 	}
 	if d := diffRecords(records, readBack(t, b, nil)); d != "" {
 		t.Error(d)
+	}
+}
+
+func TestReadsEveryFormatAndCodecOfKafkasEncoder(t *testing.T) {
+	var vectors []struct {
+		Magic int8
+		Codec string
+		Wire  []byte
+	}
+	text, err := os.ReadFile("../../testdata/fixtures/kafka-vectors/record-sets.json")
+	if err == nil {
+		err = json.Unmarshal(text, &vectors)
+	}
+	if err != nil || len(vectors) == 0 {
+		t.Fatalf("%d vectors: %v", len(vectors), err)
+	}
+	for _, v := range vectors {
+		var got []record.Record
+		if v.Magic == record.MagicV2 {
+			got = readBack(t, v.Wire, new(record.Decompressor))
+		} else {
+			got = messages(t, v.Wire)
+		}
+		if diff := diffRecords(legacyRecords(v.Magic), got); diff != "" {
+			t.Errorf("magic %d, %s (-Kafka +parsed):\n%s", v.Magic, v.Codec, diff)
+		}
 	}
 }

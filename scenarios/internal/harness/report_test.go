@@ -67,8 +67,8 @@ func TestTheSignatureOfAPanicNamesItsFunction(t *testing.T) {
 func TestAFailingModelIsReportedOnOneScreen(t *testing.T) {
 	long := strings.Repeat("x", 2000)
 	for want, fail := range map[string]func(*model.T){
-		"the states differ":    func(t *model.T) { t.Fatalf("the states differ%s", strings.Repeat(long+"\n", 100)) },
-		"report_model_test.go": func(*model.T) { panic("broken") },
+		"the states differ": func(t *model.T) { t.Fatalf("the states differ%s", strings.Repeat(long+"\n", 100)) },
+		"report_test.go":    func(*model.T) { panic("broken") },
 	} {
 		failed := model.Model{Cases: 1, Run: func(t *model.T) {
 			for i := range 100 {

@@ -10,8 +10,10 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/segment"
 	"seedlog/storage/internal/space"
+	"seedlog/storage/record"
 )
 
 // Settings are the topic's settings that matter to its files and to their cleanup.
@@ -130,3 +132,44 @@ func (f *Folder) AdmitTemporary(t *task.T, held, n int64) error {
 
 // HasRoom reports whether the disk has enough free space for background work to create a segment.
 func (f *Folder) HasRoom(t *task.T) bool { return f.AdmitTemporary(t, 0, 0) == nil }
+
+// NewFirst creates the active segment of a folder that has no segment files yet. The caller syncs the folder.
+func (f *Folder) NewFirst(t *task.T, base int64) (*segment.Segment, error) {
+	f.Space().ChargeRoll()
+	for _, suffix := range [...]string{layout.LogSuffix, layout.OffsetsSuffix, layout.TimesSuffix} {
+		if err := files.Touch(t, f.Disk(), layout.SegmentName(f.path, base, suffix)); err != nil {
+			return nil, err
+		}
+	}
+	s := f.Describe(base, f.owner.Settings().SegmentIndexBytes)
+	s.Found(disk.Info{ModMillis: t.UnixMilli()})
+	s.LoadEmpty()
+	s.ActivateUntouched()
+	return s, nil
+}
+
+// Decompressors serves the searches by timestamp in one log directory. A search holds a whole batch and a
+// decompressor of several MiB, so only a few searches run at once, however many clients and partitions there are.
+type Decompressors struct {
+	next  task.Int64
+	slots [4]struct {
+		inUse task.Gate
+		record.Decompressor
+	}
+}
+
+// Init prepares d for use.
+func (d *Decompressors) Init(rt task.Runtime) {
+	for i := range d.slots {
+		d.slots[i].inUse.Init(rt, "storage.Dir.decompressor")
+	}
+}
+
+// WithDecompressor waits for one of the log directory's decompressors, and lends it to fn.
+func (f *Folder) WithDecompressor(t *task.T, fn func(d *record.Decompressor)) {
+	d := f.owner.Directory().Decompressors
+	slot := &d.slots[d.next.Add(1)%int64(len(d.slots))]
+	slot.inUse.Enter(t)
+	defer slot.inUse.Leave(t)
+	fn(&slot.Decompressor)
+}

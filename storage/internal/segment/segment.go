@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"errors"
 	"math"
 	"slices"
 
@@ -363,4 +364,62 @@ func Floor(segs []*Segment, offset int64) int {
 		return i
 	}
 	return i - 1
+}
+
+// BadBlockBytes is the size of a disk block. A read error is assumed to affect whole blocks.
+const BadBlockBytes = 4 << 10
+
+// CopyTo copies the segment's .log file, starting at byte pos, into a new file at the path `to`, and syncs the
+// copy. A block that is still unreadable after `reads` attempts is written as zeros.
+func (s *Segment) CopyTo(t *task.T, d disk.Disk, to string, pos int64, reads int) error {
+	return s.WithLog(t, func(f disk.File) error {
+		return files.WriteNew(t, d, to, func(emit func([]byte) error) error {
+			sc := NewScanner(f, pos, s.Size(), files.ChunkBytes, nil)
+			for at := pos; at < s.Size(); {
+				n := int(min(BadBlockBytes-at%BadBlockBytes, s.Size()-at))
+				block, err := sc.Peek(t, at, n)
+				for i := 1; i < reads && errors.Is(err, disk.ErrIO); i++ {
+					block, err = sc.Peek(t, at, n)
+				}
+				if errors.Is(err, disk.ErrIO) {
+					block = make([]byte, n)
+					err = nil
+				}
+				if err == nil {
+					err = emit(block)
+				}
+				if err != nil {
+					return err
+				}
+				at += int64(n)
+			}
+			return nil
+		})
+	})
+}
+
+// ActivateUntouched is like Activate, but opens no file, so the indexes are not padded to their full size. The
+// segment's files must already exist, be durable and contain all index entries. The segment must not be shared
+// yet.
+func (s *Segment) ActivateUntouched() {
+	s.file = s.files.Resume(&s.log)
+	s.untouched = true
+	s.offsets.active = true
+	s.times.active = true
+}
+
+// Untouched reports whether the segment was activated by ActivateUntouched and its files have not changed
+// since. The caller holds the log's Gate, the lock that serializes writers.
+func (s *Segment) Untouched() bool { return s.untouched }
+
+// LoadEmpty replaces Load for a segment whose files are known to be empty: it sets up empty indexes without
+// reading the disk. The segment must not be shared yet.
+func (s *Segment) LoadEmpty() {
+	var offsets, times index.Table
+	offsets.Init(index.OffsetEntrySize)
+	times.Init(index.TimeEntrySize)
+	s.mu.Lock()
+	s.setTables(offsets, times)
+	s.mu.Unlock()
+	s.SetTxns(nil)
 }

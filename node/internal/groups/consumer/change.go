@@ -1,6 +1,8 @@
 package consumer
 
 import (
+	"slices"
+
 	"seedlog/node/config"
 	"seedlog/node/internal/groups/membership"
 	"seedlog/node/meta"
@@ -30,4 +32,46 @@ func (g *Group) Begin(env Env) *Change {
 
 func (c *Change) putTarget(id string, ps partitions) {
 	c.Put(typeTarget, id, &membership.TargetValue{TopicPartitions: membership.ByTopic(ps)})
+}
+
+// update stores a member's subscription and moves the member one step towards its target assignment. The last
+// argument is the set of partitions that the member says it owns, or nil if its request omits them.
+// See [membership.Change.Reconcile] for the overview.
+func (c *Change) update(id string, sub *Subscription, owned partitions) {
+	// Put takes effect at once, so the values to compare with must be read before it.
+	old := c.subscriptionOf(id)
+	assignor := c.preferredAssignor(c.env.Settings)
+	c.Put(typeMember, id, sub)
+
+	// The epoch rises before the target is computed, and the target is computed before the member advances. In another
+	// order, each of these steps would see the change only at a later heartbeat.
+	resubscribed := !slices.Equal(old.SubscribedTopicNames, sub.SubscribedTopicNames) || old.regex() != sub.regex()
+	c.refresh(resubscribed || assignor != c.preferredAssignor(c.env.Settings))
+	if c.AssignmentDue(c.env.Settings.AssignmentIntervalMs) {
+		c.assign()
+	}
+
+	c.Advance(id, membership.Rules[partition]{Owned: owned, Wanted: c.subscribedBy(c.Members[id]), Blocked: c.isHeld, Resubscribed: resubscribed})
+}
+
+func (g *Group) isHeld(p partition) bool { return g.holders[p] > 0 }
+
+// subscriptionOf returns a copy of a member's subscription, or an empty one.
+func (g *Group) subscriptionOf(id string) Subscription {
+	if m := g.Members[id]; m != nil {
+		return *m
+	}
+	return Subscription{SubscribedTopicRegex: new(string)}
+}
+
+func (c *Change) subscribedBy(m *Subscription) func(partition) bool {
+	return func(p partition) bool {
+		topic := c.env.Image.TopicByID(p.Topic)
+		if topic == nil {
+			return false
+		}
+		_, named := slices.BinarySearch(m.SubscribedTopicNames, topic.Name)
+		_, matched := slices.BinarySearch(c.resolved[m.regex()], topic.Name)
+		return named || matched
+	}
 }

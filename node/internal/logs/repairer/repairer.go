@@ -1,5 +1,6 @@
 // Package repairer repairs the damaged logs of a broker from their other replicas, one at a time. It
 // decides when to try and whom to ask. Package storage finds the damage and writes the repair.
+// The [Scrubber] rereads the logs, so that storage also finds damage that no client reads.
 package repairer
 
 import (

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/internal/share/sharestate"
+	"seedlog/node/internal/tagged"
 	"seedlog/node/meta"
 )
 
@@ -174,4 +175,18 @@ func parseDelete(p kmsg.DeleteShareGroupStateRequestTopicPartition) (int32, shar
 
 func parseSummary(p kmsg.ReadShareGroupStateSummaryRequestTopicPartition) (int32, sharestate.State, kmsg.Tags) {
 	return p.Partition, sharestate.State{}, p.UnknownTags
+}
+
+func encodeTags(stamp sharestate.Stamp, keep bool) (tags kmsg.Tags) {
+	if stamp != (sharestate.Stamp{}) {
+		tagged.ShareStamp.Set(&tags, stamp.Append(nil))
+	}
+	if keep {
+		tagged.KeepShareState.Set(&tags)
+	}
+	return tags
+}
+
+func decodeTags(tags kmsg.Tags) (stamp sharestate.Stamp, keep bool) {
+	return sharestate.ParseStamp(tagged.ShareStamp.Value(&tags)), tagged.KeepShareState.In(&tags)
 }

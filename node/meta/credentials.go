@@ -5,6 +5,15 @@ import (
 	"slices"
 )
 
+// ScramCredential returns a user's credential for a SCRAM mechanism, or nil.
+func (i *Image) ScramCredential(mechanism int8, user string) *UserScramCredentialRecord {
+	c, _ := lookup(&i.scram, scramKey(mechanism, user))
+	return c
+}
+
+// ScramCredentials visits the SCRAM credentials, ordered by mechanism and user.
+func (i *Image) ScramCredentials() iter.Seq[*UserScramCredentialRecord] { return values(&i.scram) }
+
 // DelegationToken returns the token with an id, or nil.
 func (i *Image) DelegationToken(id string) *DelegationTokenRecord {
 	t, _ := lookup(&i.tokens, id)

@@ -1,6 +1,4 @@
-// Package policymodel checks which segments retention and compaction choose, by the meaning of Kafka's topic
-// settings. Package logmodel checks what a compaction does to their records.
-package policymodel
+package logmodel
 
 import (
 	"math"
@@ -10,12 +8,15 @@ import (
 	"seedlog/storage/internal/cleanup/policy"
 )
 
-// Model is the model of the rules for segments in package policy.
-var Model = model.Model{Name: "cleanup-policy", Doc: "retention and compaction choose segments as their settings say", Run: run, Cases: 300}
+// This file checks which segments retention and compaction choose, by the meaning of Kafka's topic
+// settings. compaction.go checks what a compaction does to their records.
 
-const nowMs = 100
+// PolicyModel is the model of the rules for segments in package policy.
+var PolicyModel = model.Model{Name: "cleanup-policy", Doc: "retention and compaction choose segments as their settings say", Run: runPolicy, Cases: 300}
 
-func run(t *model.T) {
+const policyNowMs = 100
+
+func runPolicy(t *model.T) {
 	var log []policy.Segment
 	for end, n := int64(0), model.Range(t, "segments", 1, 6); len(log) < n; end = log[len(log)-1].End {
 		offsets := model.Pick(t, "offsets", []int64{1, 2, 5, 1 << 30, 1 << 30})
@@ -43,8 +44,8 @@ func size(log []policy.Segment) (n int64) {
 func checkRetention(t *model.T, log []policy.Segment, hw int64) {
 	r := policy.Retention{Ms: model.Pick(t, "retention.ms", []int64{-1, 0, 50, math.MaxInt64}), Bytes: model.Range[int64](t, "retention.bytes", -1, 15)}
 	for i, s := range log {
-		stays := s.End > hw || ((r.Ms == -1 || nowMs-s.NewestMs <= r.Ms) && (r.Bytes == -1 || size(log[i+1:]) < r.Bytes))
-		if r.Deletes(s, size(log[i:]), hw, nowMs) == stays {
+		stays := s.End > hw || ((r.Ms == -1 || policyNowMs-s.NewestMs <= r.Ms) && (r.Bytes == -1 || size(log[i+1:]) < r.Bytes))
+		if r.Deletes(s, size(log[i:]), hw, policyNowMs) == stays {
 			t.Fatalf("%+v must stay: %t", s, stays)
 		}
 	}
@@ -55,9 +56,9 @@ func checkRetention(t *model.T, log []policy.Segment, hw int64) {
 func checkBacklog(t *model.T, log []policy.Segment, cleanerOffset, lastStable int64) {
 	lagMs := model.Pick(t, "min.compaction.lag.ms", []int64{0, 10, 50})
 	dirty := func(s policy.Segment) bool { return s.Base >= cleanerOffset }
-	b := policy.Measure(log, cleanerOffset, lastStable, lagMs, nowMs)
+	b := policy.Measure(log, cleanerOffset, lastStable, lagMs, policyNowMs)
 	if n := slices.IndexFunc(log, func(s policy.Segment) bool {
-		return s.End > lastStable || (dirty(s) && lagMs > 0 && nowMs-s.NewestMs < lagMs)
+		return s.End > lastStable || (dirty(s) && lagMs > 0 && policyNowMs-s.NewestMs < lagMs)
 	}); n >= 0 {
 		log = log[:n]
 	}

@@ -1,4 +1,4 @@
-package hotwindow
+package storage
 
 import (
 	"testing"
@@ -10,7 +10,7 @@ import (
 
 func TestTheEstimateIsCloseAtEveryScale(t *testing.T) {
 	const day = 24 * time.Hour
-	var s Sampler[time.Duration] // the place of an append is its age at the end of the day
+	var s hotSampler[time.Duration] // the place of an append is its age at the end of the day
 	s.Init(live.New(live.Options{}))
 	for at := time.Duration(0); at < day; at += time.Second {
 		s.Appended(clock.Instant(at), 100, day-at)
@@ -21,7 +21,7 @@ func TestTheEstimateIsCloseAtEveryScale(t *testing.T) {
 			probes++
 			return (age <= want && probes != 3) || (age == day && want < day/2), true // a replay has evicted a new page and loaded the oldest
 		})
-		if !ok || got > want || got < want*8/10 || probes > samplesMax {
+		if !ok || got > want || got < want*8/10 || probes > hotSamplesMax {
 			t.Errorf("got %v with %d probes, want %v", got, probes, want)
 		}
 	}

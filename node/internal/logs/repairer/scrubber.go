@@ -1,7 +1,4 @@
-// Package scrubber reads all logs of a broker again and again at a limited rate, so that damage is found while
-// other replicas can still repair it. The scrubber only reads: each log records the damage that the reads
-// find, and package repairer repairs it.
-package scrubber
+package repairer
 
 import (
 	"iter"
@@ -13,10 +10,14 @@ import (
 	"seedlog/storage"
 )
 
+// The scrubber reads all logs of a broker again and again at a limited rate, so that damage is found while
+// other replicas can still repair it. The scrubber only reads: each log records the damage that the reads
+// find, and the [Repairer] repairs it.
+
 const (
-	// chunk is how much of a log is verified in one turn. Logs take turns, so that a large one
+	// scrubChunk is how much of a log is verified in one turn. Logs take turns, so that a large one
 	// does not delay the small ones.
-	chunk = 1 << 20
+	scrubChunk = 1 << 20
 	// minCharge is the least that a turn counts against the rate limit, in bytes. Even a tiny read costs a seek.
 	minCharge = 32 << 10
 	// pollMax is the longest interval between polls for new partitions and settings, unless pollPerLog times the
@@ -26,25 +27,22 @@ const (
 	pollPerLog = time.Millisecond
 )
 
-// Env is what the scrubber depends on.
-type Env struct {
+// Scrubber verifies the logs of one broker. Set its exported fields, and call [Scrubber.Run].
+type Scrubber struct {
 	// Config returns the broker's newest settings.
 	Config func() *config.Config
 	Logs   iter.Seq[*storage.Log]
 	// Scrubbed is called each time a non-empty log has been verified from start to end.
 	Scrubbed func(log *storage.Log, bytes int64)
-}
 
-type scrubber struct {
-	Env
-	logs   map[*storage.Log]*entry
+	logs   map[*storage.Log]*scrubbedLog
 	rounds int64
 	buf    []byte
 }
 
-type entry struct {
+type scrubbedLog struct {
 	position
-	round int64 // the value of scrubber.rounds when Env.Logs last listed this log; reveals removed logs
+	round int64 // the value of Scrubber.rounds when Scrubber.Logs last listed this log; reveals removed logs
 }
 
 // position is the progress of a pass, which is one verification of a log from start to end.
@@ -55,28 +53,28 @@ type position struct {
 }
 
 // Run scrubs until t's group stops.
-func Run(t *task.T, env Env) {
-	s := &scrubber{Env: env, logs: map[*storage.Log]*entry{}}
-	for t.Sleep(t.Now().Add(min(interval(s.Config()), max(pollMax.In(t.Runtime()), time.Duration(len(s.logs))*pollPerLog)))) {
+func (s *Scrubber) Run(t *task.T) {
+	s.logs = map[*storage.Log]*scrubbedLog{}
+	for t.Sleep(t.Now().Add(min(scrubInterval(s.Config()), max(pollMax.In(t.Runtime()), time.Duration(len(s.logs))*pollPerLog)))) {
 		for busy := true; busy && !t.Stopping(); {
 			busy = s.round(t)
 		}
 	}
 }
 
-func interval(cfg *config.Config) time.Duration {
+func scrubInterval(cfg *config.Config) time.Duration {
 	return time.Duration(cfg.ScrubIntervalMs) * time.Millisecond
 }
 
-// round calls scrubber.turn once for each log, and forgets the logs that Env.Logs no longer lists. It reports
+// round calls Scrubber.turn once for each log, and forgets the logs that Scrubber.Logs no longer lists. It reports
 // whether any log was read.
-func (s *scrubber) round(t *task.T) (worked bool) {
+func (s *Scrubber) round(t *task.T) (worked bool) {
 	s.rounds++
 	listed := 0
 	for log := range s.Logs {
 		e := s.logs[log]
 		if e == nil {
-			e = new(entry)
+			e = new(scrubbedLog)
 			s.logs[log] = e
 		}
 		e.round = s.rounds
@@ -95,9 +93,9 @@ func (s *scrubber) round(t *task.T) (worked bool) {
 
 // turn verifies the next chunk of the log if a pass is due, and then sleeps long enough to stay within the
 // configured scrub rate.
-func (s *scrubber) turn(t *task.T, log *storage.Log, at *position) (worked bool) {
+func (s *Scrubber) turn(t *task.T, log *storage.Log, at *position) (worked bool) {
 	cfg := s.Config()
-	resting := at.finished != 0 && t.Now().Sub(at.finished) < interval(cfg)
+	resting := at.finished != 0 && t.Now().Sub(at.finished) < scrubInterval(cfg)
 	if resting || cfg.ScrubBytesPerSecond == 0 || t.Stopping() {
 		return false
 	}
@@ -113,7 +111,7 @@ func (s *scrubber) turn(t *task.T, log *storage.Log, at *position) (worked bool)
 		*at = position{finished: t.Now()}
 		return false
 	}
-	next, bytes := log.Scrub(t, at.next, chunk, &s.buf)
+	next, bytes := log.Scrub(t, at.next, scrubChunk, &s.buf)
 	at.next = next
 	at.bytes += bytes
 	for began := t.Now(); ; { // sleep in steps, because the configured rate may change during the wait

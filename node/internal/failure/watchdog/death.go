@@ -1,11 +1,4 @@
-// Package failover detects that a broker's process has died, long before its session expires.
-//
-// Every controller, active or not, keeps one idle TCP connection to each unfenced broker. When a
-// process dies the kernel closes that connection and refuses the next one. A port that never
-// accepted a connection proves nothing: the controller may have no route to it.
-//
-// The package only reports. The controller decides whether to fence the broker.
-package failover
+package watchdog
 
 import (
 	"errors"
@@ -22,6 +15,14 @@ import (
 	"seedlog/node/meta"
 )
 
+// This file detects that a broker's process has died, long before its session expires.
+//
+// Every controller, active or not, keeps one idle TCP connection to each unfenced broker. When a
+// process dies the kernel closes that connection and refuses the next one. A port that never
+// accepted a connection proves nothing: the controller may have no route to it.
+//
+// This file only reports. The controller decides whether to fence the broker.
+
 const (
 	// While connections fail or end early, the pause before the next dial doubles from redialMin up to redialMax.
 	redialMin = 5 * time.Millisecond
@@ -33,8 +34,8 @@ const (
 	dialTimeout = time.Second
 )
 
-// Env holds a Detector's dependencies and settings.
-type Env struct {
+// DeathEnv holds a DeathDetector's dependencies and settings.
+type DeathEnv struct {
 	Net  net.Network
 	Self int32
 	// Listener names the broker listener to connect to. If a broker has no listener of that name, its first
@@ -47,25 +48,25 @@ type Env struct {
 	Report func(controller.Refusal)
 }
 
-// Detector keeps a connection to each unfenced broker in the metadata, and reports the brokers that appear to
+// DeathDetector keeps a connection to each unfenced broker in the metadata, and reports the brokers that appear to
 // have died.
-type Detector struct {
-	env     Env
+type DeathDetector struct {
+	env     DeathEnv
 	image   task.Published[meta.Image]
 	changed task.Signal
 }
 
-// New returns a Detector. The caller must subscribe it to metadata changes, and start a task that calls
-// [Detector.Run].
-func New(rt task.Runtime, env Env) *Detector {
-	d := &Detector{env: env}
+// NewDeathDetector returns a DeathDetector. The caller must subscribe it to metadata changes, and start a task that calls
+// [DeathDetector.Run].
+func NewDeathDetector(rt task.Runtime, env DeathEnv) *DeathDetector {
+	d := &DeathDetector{env: env}
 	d.image.Init(rt, meta.Empty())
 	d.changed.Init(rt, "failover.Detector")
 	return d
 }
 
 // MetadataChanged implements quorum.Listener.
-func (d *Detector) MetadataChanged(_ *task.T, delta *meta.Delta) {
+func (d *DeathDetector) MetadataChanged(_ *task.T, delta *meta.Delta) {
 	if len(delta.Brokers) > 0 {
 		d.image.Store(delta.To)
 		d.changed.Raise()
@@ -73,8 +74,8 @@ func (d *Detector) MetadataChanged(_ *task.T, delta *meta.Delta) {
 }
 
 // Run keeps one watch running for each unfenced broker, until t's task group stops.
-func (d *Detector) Run(t *task.T) {
-	watches := map[int32]*watch{}
+func (d *DeathDetector) Run(t *task.T) {
+	watches := map[int32]*brokerWatch{}
 	for {
 		seen := d.changed.Generation()
 		image := d.image.Load()
@@ -90,7 +91,7 @@ func (d *Detector) Run(t *task.T) {
 		}
 		for b := range image.Brokers() {
 			if watches[b.ID] == nil && !b.Fenced && b.ID != d.env.Self && len(b.Endpoints) > 0 {
-				w := &watch{env: &d.env, broker: b}
+				w := &brokerWatch{env: &d.env, broker: b}
 				w.mu.Init(t.Runtime(), "failover.watch")
 				watches[b.ID] = w
 				t.Go(fmt.Sprintf("watch broker %d", b.ID), w.run)
@@ -100,9 +101,9 @@ func (d *Detector) Run(t *task.T) {
 	}
 }
 
-// watch holds the connection to one broker, for one broker epoch.
-type watch struct {
-	env    *Env
+// brokerWatch holds the connection to one broker, for one broker epoch.
+type brokerWatch struct {
+	env    *DeathEnv
 	broker *meta.Broker
 
 	mu    task.Mutex
@@ -110,7 +111,7 @@ type watch struct {
 	ended bool
 }
 
-func (w *watch) run(t *task.T) {
+func (w *brokerWatch) run(t *task.T) {
 	endpoint, ok := w.broker.Endpoint(w.env.Listener)
 	if !ok {
 		endpoint = w.broker.Endpoints[0]
@@ -139,7 +140,7 @@ func (w *watch) run(t *task.T) {
 
 // awaitClose waits until the connection closes or the watch ends. The read blocks until then, because a broker
 // sends nothing without a request.
-func (w *watch) awaitClose(t *task.T, conn net.Conn) {
+func (w *brokerWatch) awaitClose(t *task.T, conn net.Conn) {
 	if w.setConn(conn) {
 		var b [1]byte
 		_, _ = conn.Read(t, b[:], clock.Never)
@@ -148,14 +149,14 @@ func (w *watch) awaitClose(t *task.T, conn net.Conn) {
 }
 
 // setConn stores conn so that watch.end can close it. It returns false if the watch has already ended.
-func (w *watch) setConn(conn net.Conn) bool {
+func (w *brokerWatch) setConn(conn net.Conn) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.conn = conn
 	return !w.ended
 }
 
-func (w *watch) end() {
+func (w *brokerWatch) end() {
 	w.mu.Lock()
 	conn := w.conn
 	w.ended = true
