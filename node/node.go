@@ -1,12 +1,3 @@
-// Package node assembles, starts and stops one node of a cluster: a broker, a controller, or both
-// (process.roles). Production and the simulator run the same code, because time, disk, network,
-// randomness and task scheduling all come from [Host]. A node starts in this order:
-//
-//	open directories -> metadata log -> quorum, controller -> controller listeners
-//	broker: -> registered -> partitions loaded -> unfenced -> broker listeners -> ready
-//
-// It shuts down in reverse, after the controller has moved leadership away. A clean shutdown leaves a
-// marker in each of a broker's directories, and leaks no task, timer or handle.
 package node
 
 import (

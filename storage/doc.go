@@ -42,4 +42,20 @@
 // The package does not decide what is replicated or acknowledged. It keeps the offsets on which those
 // decisions rest: log start, last stable offset, high watermark, synced end and log end. It parses no requests
 // and does not use the network.
+//
+// # Files
+//
+//   - A log: log.go, state.go, types.go, config.go, errors.go, observer.go, folder.go
+//   - Appends: append.go, stage.go, roll.go, mirrored.go
+//   - Syncs: sync.go, syncer.go, syncscheduler.go, backgroundsync.go, deferredwork.go, segmentpoint.go
+//   - Reads: read.go, readview.go, recent.go, time.go, hotwindow.go, scanlog.go
+//   - Epochs and truncation: epochs.go, epochless.go, truncate.go, diverged.go
+//   - Producer state: producers.go, producerhistory.go, oldretry.go
+//   - Retention and compaction: retention.go, logstarts.go, compaction.go, logview.go, replace.go, gapmarker.go
+//   - A log directory: dir.go, dirclose.go, checkpoints.go, housekeeping.go, descriptors.go, space.go, ownership.go, inventory.go
+//   - Recovery: dirload.go, cleanmarker.go, lostpoint.go, lastepochs.go, missing.go, unloaded.go
+//   - Damage: damage.go, repair.go, salvage.go
+//   - Moves between directories: future.go, exchange.go
+//   - Tiered storage: tier.go, tiered.go, export.go
+//   - Assertions: audit.go, postconditions.go
 package storage

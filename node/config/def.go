@@ -1,17 +1,3 @@
-// Package config defines the settings, with Kafka's names, types, defaults, units and error messages. It turns
-// properties into the typed [Config] of a broker and the effective [Topic] settings of a topic, and lists both
-// for DescribeConfigs.
-//
-// Values are layered as in Kafka. The first layer that is set wins:
-//
-//	topic override                    (source DynamicTopic)
-//	broker override, by broker id     (DynamicBroker)
-//	broker override, for all brokers  (DynamicDefaultBroker)
-//	properties file and --set         (StaticBroker)
-//	the default                       (Default)
-//
-// Every setting of Kafka 4.4 is defined, with a [Status]: topic settings in topic_defs.go, broker settings by
-// subject in defs_*.go. The package does no I/O.
 package config
 
 import (

@@ -37,4 +37,13 @@
 // need a resource that it holds: the memory of a stalled frame or an unread response, or one of the
 // max.connections slots while it is idle. Otherwise timeouts close it. Requests of other nodes ([Origin]) have
 // their own memory and need no slot.
+//
+// # Files
+//
+//   - Connections: server.go, conn.go, slots.go, throttle.go, disconnect.go
+//   - Requests: reader.go, arrival.go, header.go, tags.go, request.go, origin.go
+//   - Responses: reply.go, writer.go, hold.go
+//   - Authentication: auth.go, auth_events.go, sasl.go, pace.go
+//   - Memory: budget.go, shares.go, holders.go, freelist.go, sockets.go
+//   - Metrics and assertions: gauge.go, meter.go, audit.go
 package conn

@@ -1,13 +1,3 @@
-// Package controller makes the controller's decisions. It turns a command, which is a Kafka request, into
-// metadata records and a response:
-//
-//  1. Decide returns the records and the response, without changing the image.
-//  2. The caller appends the records to the metadata log, at the offset that it gave to Decide.
-//  3. Replay applies the records. Recovery uses the same path.
-//  4. The caller sends the response once the records are committed.
-//
-// A State holds the newest image, including uncommitted records, and the broker sessions that only the active
-// controller knows. Time and randomness are arguments. The package does no I/O and never waits.
 package controller
 
 import (

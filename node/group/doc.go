@@ -21,4 +21,14 @@
 // The package deliberately differs from Kafka in two ways (docs/decisions/0101-group-generation-is-written-first.md).
 // First, a new generation is written before any member learns its number. Second, the retention of an empty group's
 // offset starts at the group's last state change or at the offset's commit, whichever is later.
+//
+// # Files
+//
+//   - The state machine: shard.go, command.go, replay.go, codec.go, memory.go, events.go, invariants.go
+//   - Classic groups: state.go, join.go, sync.go, leave.go, rebalance.go
+//   - Newer group types: hosted.go, consumer.go, streams.go, share*.go
+//   - Changes of protocol: migrate.go, mixed.go
+//   - Offsets: offsets.go, txn.go, retention.go, deletedtopics.go
+//   - Administration: list.go, delete.go
+//   - Backup and mirroring: export.go, mirrored.go
 package group

@@ -23,4 +23,17 @@
 //
 // This package does not decide what the records contain (see package controller), or who leads and what is
 // committed (see package raft). A Host stops if its metadata directory fails.
+//
+// # Files
+//
+//   - The host: host.go, config.go, localnode.go, term.go, events.go, meter.go
+//   - Startup: format.go, inspect.go, open.go, loader.go
+//   - The Raft loop: loop*.go, inbox.go, raftlog.go, logreader.go
+//   - Committed metadata: replayer.go, publisher.go, deletions.go
+//   - Snapshots: snapshotter.go, snapshotstore.go, downloader.go
+//   - Serving requests: server.go, rpc_*.go, responselimit.go
+//   - Sending requests: transport.go, exchanger.go, codec.go, endpoints.go, tags.go
+//   - Members: view*.go, autojoin.go, catchup.go
+//   - Diverged logs and clones: history*.go, peerfilter.go, joinguard.go, conflicts.go
+//   - Quorum recovery: recovery.go, generation.go
 package quorum

@@ -27,4 +27,21 @@
 // inherit the old logs.
 //
 // The package serves no requests itself; node/api translates them into calls.
+//
+// # Files
+//
+//   - The broker's replicas: manager.go, catalog.go, reconciler.go, env.go, config.go, settings.go, events.go, failures.go,
+//     stats.go, audit.go
+//   - Opening and removing logs: opener.go, creation.go, backlog.go, dirchooser.go, discard.go, missing.go, unclaimed.go,
+//     unidentified.go
+//   - One partition: partition.go, role.go, groupcommit.go
+//   - The leader and the ISR: leading.go, isr.go, brokers.go, stalls.go, news.go, readers.go
+//   - Changes of leader: hold.go, held.go, handover.go, leaderless.go
+//   - Followers: fetch*.go, following.go, pipeline.go, catchup.go, logstart.go
+//   - Delayed operations: purgatory.go, subscription.go
+//   - Producer state: producerhistory.go, historywait.go, refusals.go
+//   - Retention and compaction: maintenance.go, deletions.go, expiry.go, pauses.go
+//   - Moving replicas: adding.go, throttle.go, moves.go, duplicates.go
+//   - Damage: repair.go
+//   - Tiering and mirroring: tiering.go, mirror*.go
 package replica
