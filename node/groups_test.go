@@ -73,6 +73,7 @@ func wantCode(t testing.TB, what string, got int16, want *kerr.Error) {
 }
 
 func TestFindCoordinatorInEveryVersion(t *testing.T) {
+	t.Parallel()
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
 	w := r.raw()
@@ -103,6 +104,7 @@ func TestFindCoordinatorInEveryVersion(t *testing.T) {
 }
 
 func TestOffsetsInEveryVersion(t *testing.T) {
+	t.Parallel()
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
 	r.createTopic("t", 1, nil)
@@ -180,6 +182,7 @@ func (w *raw) staleCommit(id [16]byte) {
 
 // A single member joins, syncs and leaves a group, in every version of each request.
 func TestMembershipInEveryVersion(t *testing.T) {
+	t.Parallel()
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
 	w := r.raw()
@@ -315,6 +318,7 @@ func (w *raw) leaveAlone(group, member string, v int16) {
 // Two consumers, one of them static, read every record of a topic. When one leaves, the other continues from
 // the offsets that both have committed.
 func TestAConsumerTakesOverFromOneThatLeaves(t *testing.T) {
+	t.Parallel()
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
 	r.createTopic("t", 6, nil)

@@ -273,6 +273,7 @@ func values(t *testing.T, got []*kgo.Record, prefix string, n int) {
 }
 
 func TestEveryCodecComesBackAsItWasWritten(t *testing.T) {
+	t.Parallel()
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
 	for name, codec := range map[string]kgo.CompressionCodec{
@@ -289,6 +290,7 @@ func TestEveryCodecComesBackAsItWasWritten(t *testing.T) {
 }
 
 func TestAcknowledgementLevels(t *testing.T) {
+	t.Parallel()
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
 	for name, acks := range map[string]kgo.Acks{"none": kgo.NoAck(), "leader": kgo.LeaderAck(), "all": kgo.AllISRAcks()} {
@@ -303,6 +305,7 @@ func TestAcknowledgementLevels(t *testing.T) {
 }
 
 func TestARestartServesTheSameOffsets(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	r := start(t, dir, nil, nil)
 	r.createTopic("orders", 1, nil)
@@ -326,6 +329,7 @@ func TestARestartServesTheSameOffsets(t *testing.T) {
 // A copy of a running node's directory lacks the clean-shutdown marker, as after a kill. A node that starts on
 // the copy must recover all acknowledged records.
 func TestAKilledNodeComesUpByItself(t *testing.T) {
+	t.Parallel()
 	dir, copied := t.TempDir(), filepath.Join(t.TempDir(), "copy")
 	r := start(t, dir, nil, nil)
 	r.createTopic("orders", 1, nil)
@@ -340,6 +344,7 @@ func TestAKilledNodeComesUpByItself(t *testing.T) {
 }
 
 func TestAGroupResumesAtItsCommittedOffsets(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	r := start(t, dir, nil, nil)
 	r.createTopic("orders", 3, nil)
@@ -369,6 +374,7 @@ func TestAGroupResumesAtItsCommittedOffsets(t *testing.T) {
 }
 
 func TestDeletedTopicsAreGoneAndComeBackEmpty(t *testing.T) {
+	t.Parallel()
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
 	r.createTopic("orders", 1, nil)
@@ -390,6 +396,7 @@ func TestDeletedTopicsAreGoneAndComeBackEmpty(t *testing.T) {
 }
 
 func TestATakenPortAndALockedDirectoryAreErrors(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	r := start(t, dir, nil, nil)
 	defer r.stop()
@@ -480,6 +487,7 @@ func TestADirectoryThatCannotBeReadIsOfflineFromTheStart(t *testing.T) {
 
 // A node needs its metadata directory and at least one data directory.
 func TestANodeDoesNotStartWithoutItsMetadataOrAnyData(t *testing.T) {
+	t.Parallel()
 	for _, lost := range [][]int{{0}, {1, 2}} {
 		dirs, settings := lostDirs(t)
 		start(t, "", settings, nil).stop()

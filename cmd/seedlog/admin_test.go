@@ -34,6 +34,7 @@ func TestKafkaSpellingsStartANode(t *testing.T) {
 }
 
 func TestAlterTopicsAndSettings(t *testing.T) {
+	t.Parallel()
 	b, _ := runningBroker(t)
 	s := shell{t, b.Addr}
 	s.expect(0, numbers(1, 3), "produce t", "")
@@ -58,6 +59,7 @@ func TestAlterTopicsAndSettings(t *testing.T) {
 }
 
 func TestFeatureLevels(t *testing.T) {
+	t.Parallel()
 	b, _ := runningBroker(t)
 	s := shell{t, b.Addr}
 	before := s.expect(0, "", "feature describe", "metadata.version")
@@ -71,6 +73,7 @@ func TestFeatureLevels(t *testing.T) {
 }
 
 func TestMoveBetweenLogDirectories(t *testing.T) {
+	t.Parallel()
 	from, to := t.TempDir(), t.TempDir()
 	b, _ := runningBroker(t, "log.dirs="+from+","+to)
 	s := shell{t, b.Addr}

@@ -60,6 +60,7 @@ func (s shell) start(command string) (*exec.Cmd, io.WriteCloser, io.ReadCloser) 
 }
 
 func TestProduceKeepsTheLinesBeforeAMalformedOne(t *testing.T) {
+	t.Parallel()
 	b, _ := runningBroker(t)
 	s := shell{t, b.Addr}
 	s.expect(1, "a:1\nb:2\nlonely\nc:3\n", `produce -t t -f %k:%v\n`, "line 3")
@@ -92,6 +93,7 @@ func TestProduceWritesWhatTheTopicAllows(t *testing.T) {
 }
 
 func TestSignalsAndClosedPipes(t *testing.T) {
+	t.Parallel()
 	b, _ := runningBroker(t)
 	s := shell{t, b.Addr}
 	cmd, in, out := s.start("produce t")

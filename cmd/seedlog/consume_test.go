@@ -23,6 +23,7 @@ func numbers(from, to int) string {
 
 // Scripts rely on --format json, so every command must support it.
 func TestEveryCommandPrintsJSON(t *testing.T) {
+	t.Parallel()
 	b, _ := runningBroker(t)
 	plan := `{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1]}]}`
 	reassign := []string{"topic", "reassign", "--reassignment-json-file", "-"}
@@ -57,6 +58,7 @@ func TestEveryCommandPrintsJSON(t *testing.T) {
 }
 
 func TestConsumeHonorsStartAndEndFlags(t *testing.T) {
+	t.Parallel()
 	b, _ := runningBroker(t, "offsets.topic.num.partitions=1")
 	run := func(stdin string, args ...string) string {
 		t.Helper()
@@ -93,6 +95,7 @@ func TestConsumeHonorsStartAndEndFlags(t *testing.T) {
 // Another group member owns the only partition, so `seedlog consume` reads nothing. The command must still
 // exit once that member commits the end offset, which happens after the command has joined the group.
 func TestConsumeEndsWhereAnotherMemberReadsToTheEnd(t *testing.T) {
+	t.Parallel()
 	b, _ := runningBroker(t, "offsets.topic.num.partitions=1")
 	if _, errs, code := runSeedlog(t, numbers(1, 10), "produce", "t", "-q", "-b", b.Addr); code != 0 {
 		t.Fatal(errs)

@@ -101,6 +101,7 @@ func TestHealthIgnoresAReplicaThatIsBeingAdded(t *testing.T) {
 }
 
 func TestHealthNamesAWrongAdvertisedAddress(t *testing.T) {
+	t.Parallel()
 	wrong := fmt.Sprint("127.0.0.1:", freePorts(t, 1))
 	b, _ := runningBroker(t, "advertised.listeners=PLAINTEXT://"+wrong)
 	shell{t, b.Addr}.expect(1, "", "cluster health", "advertised.listeners is wrong for this machine: "+wrong)
@@ -113,6 +114,7 @@ func TestDevWithAnAuthorizerNeedsASuperUser(t *testing.T) {
 }
 
 func TestLogLevels(t *testing.T) {
+	t.Parallel()
 	b, _ := runningBroker(t)
 	s := shell{t, b.Addr}
 	s.expect(0, "", "config alter --broker-logger 1 -c root=WARN -c quorum=DEBUG", "")

@@ -58,6 +58,7 @@ func write(t *testing.T, path, text string) string {
 }
 
 func TestALockedDirectoryAndATakenPortReportOneError(t *testing.T) {
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
 	b, _ := listeningBroker(t, nil, dir)
 	expectError(t, 1, []string{"start", "--listen", "127.0.0.1:0", "--data-dir", dir}, dir, "lock")
@@ -113,6 +114,7 @@ func TestDirectoriesThatCannotBeUsedReportOneError(t *testing.T) {
 }
 
 func TestWrongSettingsReportOneError(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	start := func(args ...string) []string {
 		return append([]string{"start", "--listen", "127.0.0.1:0", "--data-dir", dir}, args...)
@@ -147,6 +149,7 @@ func TestWrongSettingsReportOneError(t *testing.T) {
 // With Kafka's default offsets.topic.replication.factor of 3, a single broker cannot create
 // __consumer_offsets, so it has no group coordinator.
 func TestTooFewBrokersForGroupsReportsOneError(t *testing.T) {
+	t.Parallel()
 	b, _ := runningBroker(t, "offsets.topic.replication.factor=3")
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr))
 	if err != nil {
@@ -233,6 +236,7 @@ func TestInvalidArgumentsAreUsageErrors(t *testing.T) {
 
 // Commands must report a missing broker, topic or partition instead of waiting silently.
 func TestAMissingBrokerTopicOrPartitionReportsOneError(t *testing.T) {
+	t.Parallel()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

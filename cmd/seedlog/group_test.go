@@ -24,6 +24,7 @@ func commandChecker(t *testing.T, addr string) func(command string, wantCode int
 }
 
 func TestGroupCommands(t *testing.T) {
+	t.Parallel()
 	b, conn := runningBroker(t, "offsets.topic.num.partitions=1")
 	expect := commandChecker(t, b.Addr)
 	expect("topic create t -p 2", 0, "Created")

@@ -43,6 +43,7 @@ func TestLogDumpTakesDirectories(t *testing.T) {
 }
 
 func TestIndexIntervalZeroIndexesEveryBatch(t *testing.T) {
+	t.Parallel()
 	b, _ := runningBroker(t, "log.index.interval.bytes=0")
 	for range 3 {
 		shell{t, b.Addr}.expect(0, "x", "produce t", "")

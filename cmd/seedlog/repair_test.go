@@ -13,6 +13,7 @@ import (
 )
 
 func TestOnlyCopyIsReportedAndRepairedByHand(t *testing.T) {
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
 	folder := filepath.Join(dir, "orders-0")
 	var b *rig.Broker

@@ -7,6 +7,7 @@ import (
 )
 
 func TestShareGroupCommands(t *testing.T) {
+	t.Parallel()
 	b, conn := runningBroker(t, "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1")
 	expect := commandChecker(t, b.Addr)
 	expect("topic create t -p 2", 0, "Created")
@@ -41,6 +42,7 @@ func TestShareGroupCommands(t *testing.T) {
 }
 
 func TestStreamsGroupCommands(t *testing.T) {
+	t.Parallel()
 	b, conn := runningBroker(t, "offsets.topic.num.partitions=1", "group.streams.initial.rebalance.delay.ms=0")
 	expect := commandChecker(t, b.Addr)
 	expect("topic create t -p 2", 0, "Created")
@@ -69,6 +71,7 @@ func TestStreamsGroupCommands(t *testing.T) {
 }
 
 func TestShareSeekNamesTheMemoryLimit(t *testing.T) {
+	t.Parallel()
 	b, _ := runningBroker(t, "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1", "share.coordinator.memory.max.bytes=1")
 	expect := commandChecker(t, b.Addr)
 	expect("topic create t", 0, "Created")

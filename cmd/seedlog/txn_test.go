@@ -16,6 +16,7 @@ import (
 )
 
 func TestTxnCommandsFreeTheLastStableOffset(t *testing.T) {
+	t.Parallel()
 	b, conn := runningBroker(t, "transaction.partition.verification.enable=false", "transaction.state.log.num.partitions=2")
 	must := func(err error) {
 		t.Helper()
@@ -111,6 +112,7 @@ func TestACopiedTransactionDoesNotHang(t *testing.T) {
 }
 
 func TestBenchTxnComparesTwoClusters(t *testing.T) {
+	t.Parallel()
 	b, _ := runningBroker(t, "transaction.state.log.num.partitions=2")
 	args := strings.Fields("bench txn --producers 2 --rounds 2 --duration 1ms --warm-up 0 --format json -b " + b.Addr + " --baseline " + b.Addr)
 	out, errs, _ := runSeedlog(t, "", args...)
