@@ -100,7 +100,7 @@ func (w workFolder) lock() (unlock func(), err error) {
 	}
 
 	// The run that had the lock until now may have removed the folder.
-	err = syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+	err = tryLock(dir)
 	if errors.Is(err, syscall.EWOULDBLOCK) || (err == nil && !w.is(dir)) {
 		err = errOtherRun
 	}
