@@ -137,6 +137,32 @@ func TestDevTestsAService(t *testing.T) {
 	}
 }
 
+// The seed is 1, so the reference runs have the seeds from 2.
+func TestOnlyOneReferenceRunIdlesUnlessItSeesLateOutputs(t *testing.T) {
+	testsize.FullOnly(t)
+	t.Parallel()
+	const input = `echo a | "$SEEDLOG" produce in -q -b $SEEDLOG_BOOTSTRAP_SERVERS`
+	for name, c := range map[string]struct {
+		then string
+		code int
+		want string
+	}{
+		"has finished":        {"true", 0, "has all 1 records"},
+		"loses a late output": {"[ $SEEDLOG_SEED = 1 ] || { sleep 9; echo late; }", 1, "lacks 1 of the 2 records"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			script := `"$0" consume in -o start $b | (read x; echo $x; ` + c.then + `; cat) | "$0" produce out -q $b`
+			dev := devService(t, "--seed 1 --parallel 2 --wait 15s --input-topic in --expect-same out", input, script)
+			out, _ := dev.CombinedOutput()
+			requireText(t, string(out), "the verdicts follow", c.want)
+			if dev.ProcessState.ExitCode() != c.code || strings.Count(string(out), "\nseed 1: ") != 1 {
+				t.Errorf("%v, want exit code %d and one verdict:\n%s", dev.ProcessState, c.code, out)
+			}
+		})
+	}
+}
+
 func TestASavedReferenceReplacesTheRunsUnlessItIsStale(t *testing.T) {
 	testsize.FullOnly(t)
 	t.Parallel()

@@ -82,6 +82,9 @@ type Config struct {
 	Recorded []reference.Spec
 	// Trickle hands the input of such a run out in small batches.
 	Trickle bool
+	// MayEndEarly lets such a run end before a chosen Wait if the service looks finished. The service may still hold a second
+	// output back, so the caller must confirm the outputs with a run that waits.
+	MayEndEarly bool
 	// Log receives a line for each fault.
 	Log io.Writer
 	// Faults are aimed at the program. Without any, it is killed and started again as often as Kills says.
@@ -148,6 +151,8 @@ type Result struct {
 	Crashes int64
 	// Pause is the longest time for which the program has held a recorded output back.
 	Pause time.Duration
+	// EarlyQuiet is the quiet period of a run that Config.MayEndEarly has shortened, and otherwise zero.
+	EarlyQuiet time.Duration
 }
 
 // CrashNotes returns the line about Crashes for the list of what was not checked, if there were any.

@@ -90,6 +90,9 @@ func (s *service) drive(ctx context.Context) error {
 	if len(s.Recorded) > 0 {
 		s.fleet.inspectAny()
 	}
+	if s.MayEndEarly && last.quietPeriod < s.Wait {
+		s.result.EarlyQuiet = last.quietPeriod
+	}
 	s.conclude(last)
 	if !last.Broken {
 		// A program that keeps writing to itself, as with a heartbeat, always has a few records under way.

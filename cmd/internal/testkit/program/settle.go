@@ -72,6 +72,7 @@ func (r *rhythm) note(e moment.Event, begun bool, now time.Time) {
 // hold the rest in its memory.
 func (r rhythm) quietPeriod(cfg Config, stateless, answered bool) time.Duration {
 	recording := len(r.recorded) > 0
+	endsEarly := cfg.MayEndEarly && stateless && answered
 	least := longQuiet
 	switch {
 	case !recording && (!cfg.Checked || r.wroteAt.IsZero()):
@@ -80,7 +81,7 @@ func (r rhythm) quietPeriod(cfg Config, stateless, answered bool) time.Duration 
 		return max(cfg.Wait, cfg.Settle)
 	case cfg.Settle > 0:
 		return cfg.Settle
-	case cfg.WaitChosen && (recording || !stateless): // even a service that has answered may hold a second output back
+	case cfg.WaitChosen && (recording || !stateless) && !endsEarly: // even a service that has answered may hold a second output back
 		return cfg.Wait
 	case recording && !answered && r.loops:
 		return cfg.Wait

@@ -81,6 +81,7 @@ func TestTheWaitForQuietOutputsEndsBeforeTheTimeout(t *testing.T) {
 
 func TestTheQuietPeriodOfAReferenceRun(t *testing.T) {
 	usual := Config{Wait: DefaultWait}
+	first := Config{Wait: 3 * time.Minute, WaitChosen: true, MayEndEarly: true}
 	patient := Config{Wait: 3 * time.Minute, WaitChosen: true}
 	for name, c := range map[string]struct {
 		cfg               Config
@@ -92,6 +93,9 @@ func TestTheQuietPeriodOfAReferenceRun(t *testing.T) {
 		"a second output":   {cfg: patient, answered: true, want: patient.Wait},
 		"a filter":          {cfg: patient, want: patient.Wait},
 		"an outbox":         {cfg: patient, answered: true, stateful: true, want: patient.Wait},
+		"a copy, first":     {cfg: first, answered: true, want: shortQuiet},
+		"a filter, first":   {cfg: first, want: first.Wait},
+		"an outbox, first":  {cfg: first, answered: true, stateful: true, want: first.Wait},
 		"finished retries":  {cfg: usual, answered: true, retries: true, want: longQuiet},
 		"retries in memory": {cfg: usual, retries: true, want: DefaultWait},
 		"a chosen period":   {cfg: Config{Wait: time.Hour, WaitChosen: true, Settle: time.Second}, stateful: true, want: time.Second},

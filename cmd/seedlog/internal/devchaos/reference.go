@@ -1,5 +1,14 @@
 package devchaos
 
+// A service that has finished looks like one that holds a second output back, so only idling for a chosen --wait tells them
+// apart. One run is enough for that, and the seeds need not wait for it:
+//
+//	run 1  ─────┤ looks finished
+//	run 2   ──────────── idles for --wait ────┤
+//	seeds       ├── compared with run 1 ──┤   printed if run 2 agrees
+//
+// If run 2 has late outputs, run 3 replaces run 1 and idles too. The seeds then start again.
+
 import (
 	"context"
 	"errors"
@@ -57,25 +66,54 @@ func (s *scheduler) recordReferences(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-
-	f := &s.flags.program
-	unchecked := slices.Concat(runs[0].Unfinished, runs[1].Unfinished)
-	slices.Sort(unchecked)
-	saved := reference.Saved{InputCommand: f.input, Pause: max(runs[0].Pause, runs[1].Pause), Unchecked: slices.Compact(unchecked)}
-	for i, spec := range f.same.specs {
-		ref, err := reference.New(spec, runs[0].recorded[i], runs[1].recorded[i])
-		if err != nil {
+	if runs[0].endedTooEarly(runs[1]) {
+		s.discardSeeds()
+		s.c.PrintErrln("reference run 1 may have ended before its last output; replace it with a run that waits for all of --wait")
+		runs[0] = s.newReferenceRun(3)
+		<-runs[0].begin(ctx, s.host)
+		if err := runs[0].referenceFailure(); err != nil {
 			return err
+		}
+	}
+
+	saved, err := s.flags.program.agreement(runs[0], runs[1])
+	if err != nil {
+		return err
+	}
+	if !s.provisional.Covers(saved) {
+		s.discardSeeds()
+	}
+	s.flags.program.useReference(saved)
+	return s.saveReference(saved)
+}
+
+// endedTooEarly reports whether a run was shortened, and may lack outputs that a run with all of --wait has.
+func (r *seedRun) endedTooEarly(full *seedRun) bool {
+	sameSize := slices.EqualFunc(r.recorded, full.recorded, func(a, b reference.Run) bool {
+		return len(a.Outputs) == len(b.Outputs) && len(a.Written) == len(b.Written)
+	})
+	return r.EarlyQuiet > 0 && (!sameSize || full.Pause > r.EarlyQuiet)
+}
+
+// agreement returns the reference of two runs. The error says how they differ.
+func (f *programFlags) agreement(first, second *seedRun) (reference.Saved, error) {
+	unchecked := slices.Concat(first.Unfinished, second.Unfinished)
+	slices.Sort(unchecked)
+	saved := reference.Saved{InputCommand: f.input, Pause: max(first.Pause, second.Pause), Unchecked: slices.Compact(unchecked)}
+	for i, spec := range f.same.specs {
+		ref, err := reference.New(spec, first.recorded[i], second.recorded[i])
+		if err != nil {
+			return reference.Saved{}, err
 		}
 		saved.References = append(saved.References, ref)
 	}
-	f.useReference(saved)
-	return s.saveReference(saved)
+	return saved, nil
 }
 
 func (f *programFlags) useReference(saved reference.Saved) {
 	f.References = saved.References
 	f.Pause = saved.Pause
+	f.same.unchecked = nil
 	for _, what := range saved.Unchecked {
 		f.same.unchecked = append(f.same.unchecked, "in the reference runs, "+what)
 	}
@@ -84,25 +122,20 @@ func (f *programFlags) useReference(saved reference.Saved) {
 // runWithoutFaults starts the second run when the first has ended, or has shown that they can run side by side. In
 // either case it starts later, so that a field with the time differs.
 func (s *scheduler) runWithoutFaults(ctx context.Context) (runs [2]*seedRun, err error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-
-	// The runs get seeds of their own, because a program may derive its port or its database from the seed.
-	for i := range runs {
-		runs[i] = s.newRun(s.flags.program.lastSeed + 1 + i)
-		runs[i].reference = i + 1
-	}
+	runs = [2]*seedRun{s.newReferenceRun(1), s.newReferenceRun(2)}
 	inspected := make(chan string, 1)
 	runs[0].inspected = inspected
 	first := runs[0].begin(ctx, s.host)
 
+	sideBySide := false
 	select {
 	case shared := <-inspected:
 		if s.probing {
 			s.probing = false
 			s.widen(shared)
 		}
-		if s.width == 1 || (shared != "" && !s.c.Flags().Changed("parallel")) {
+		sideBySide = s.width > 1 && (shared == "" || s.c.Flags().Changed("parallel"))
+		if !sideBySide {
 			<-first
 		}
 	case <-first:
@@ -113,12 +146,51 @@ func (s *scheduler) runWithoutFaults(ctx context.Context) (runs [2]*seedRun, err
 
 	<-first
 	if err := runs[0].referenceFailure(); err != nil {
-		cancel()
+		runs[1].cancel()
 		<-second
 		return runs, errors.Join(err, runs[1].unspool(io.Discard, io.Discard))
 	}
+	if runs[0].EarlyQuiet > 0 {
+		s.c.PrintErrf("the verdicts follow when reference run 2 has watched %v for late outputs (--wait); if the program has none, set --settle 5s\n",
+			s.flags.program.Wait)
+		if sideBySide {
+			s.runSeedsAhead(ctx, runs[0], second)
+		}
+	}
 	<-second
 	return runs, errors.Join(runs[1].unspool(s.c.OutOrStdout(), s.c.ErrOrStderr()), runs[1].referenceFailure())
+}
+
+// newReferenceRun gives the run a seed of its own, because a program may derive its port or its database from the seed.
+func (s *scheduler) newReferenceRun(number int) *seedRun {
+	run := s.newRun(s.flags.program.lastSeed + number)
+	run.reference = number
+	return run
+}
+
+// runSeedsAhead runs seeds against the first reference run alone, until the second has ended. It prints none of them.
+func (s *scheduler) runSeedsAhead(ctx context.Context, first *seedRun, secondEnded <-chan struct{}) {
+	f := &s.flags.program
+	if f.Checked || s.c.Flags().Changed("data-dir") {
+		return // a discarded seed would leave its results behind
+	}
+	var err error
+	if s.provisional, err = f.agreement(first, first); err != nil {
+		return // the agreement of both runs reports it
+	}
+	f.useReference(s.provisional)
+
+	for {
+		for s.mayStart(s.width-1) && ctx.Err() == nil { // the second run takes one place
+			s.start(ctx, true)
+		}
+		select {
+		case run := <-s.ended:
+			s.noteEnd(run)
+		case <-secondEnded:
+			return
+		}
+	}
 }
 
 // referenceFailure returns why a run without faults cannot serve as a reference.
@@ -139,6 +211,7 @@ func (r *seedRun) withoutFaults(cfg program.Config) program.Config {
 	cfg.Checked = false
 	cfg.AnyShutdownCode = true
 	cfg.Trickle = r.reference == 2
+	cfg.MayEndEarly = r.reference == 1 && cfg.WaitChosen && cfg.Settle == 0
 	cfg.Recorded = r.flags.program.same.specs
 
 	// The other expectations would make the run wait for outputs that it does not record. Their inputs must still exist.

@@ -37,7 +37,7 @@ type Host struct {
 // seedRun is the test of a program with one seed, or a reference run.
 type seedRun struct {
 	seed int
-	// reference is 1 or 2 in a reference run, which has no faults. It leaves a Run for each --expect-same in recorded.
+	// reference is the number, from 1, of a reference run, which has no faults. It leaves a Run for each --expect-same in recorded.
 	reference int
 	recorded  []reference.Run
 
@@ -48,6 +48,8 @@ type seedRun struct {
 	spools         []*os.File
 	// inspected, unless it is nil, receives what the program would share with other seeds.
 	inspected chan<- string
+	// cancel interrupts a run that has begun.
+	cancel context.CancelFunc
 
 	brokers              []string
 	registryURL, scratch string
@@ -63,9 +65,11 @@ type seedRun struct {
 
 // begin starts the run, unless it has an error already. The channel is closed at its end.
 func (r *seedRun) begin(ctx context.Context, host Host) <-chan struct{} {
+	ctx, r.cancel = context.WithCancel(ctx)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
+		defer r.cancel()
 		began := time.Now()
 		if r.err == nil {
 			r.err = r.run(ctx, host)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"seedlog/cmd/internal/testkit/audit/reference"
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
@@ -30,6 +31,7 @@ func (f *Flags) RunProgram(c *cobra.Command, host Host) error {
 	}
 	defer results.printReplays()
 	s := &scheduler{flags: f, c: c, host: host, width: f.program.parallel, ended: make(chan *seedRun), inspected: make(chan string, 1)}
+	defer s.discardSeeds()
 	if s.width > 1 && !c.Flags().Changed("parallel") && f.program.lastSeed > f.program.firstSeed {
 		s.width = 1
 		s.probing = true
@@ -56,40 +58,47 @@ type scheduler struct {
 	c     *cobra.Command
 	host  Host
 
-	width, running int
-	probing        bool
-	unprinted      []*seedRun
-	ended          chan *seedRun
-	inspected      chan string // what the first seed's program shares, or ""
+	width, started, running int
+	probing                 bool
+	unprinted               []*seedRun
+	ended                   chan *seedRun
+	inspected               chan string // what the first seed's program shares, or ""
+	// provisional is the reference of the seeds that have started before the second reference run has ended.
+	provisional reference.Saved
 }
 
 // unprintedMax limits the spools that wait for a slow seed.
 const unprintedMax = 128
 
 func (s *scheduler) run(ctx context.Context, results *seedResults) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer s.drain()
-	defer cancel()
-	first := s.flags.program.firstSeed
-	more := s.flags.program.lastSeed - s.flags.program.firstSeed
-	for started := 0; started <= more || s.running > 0; {
-		if started <= more && s.running < s.width && len(s.unprinted) < unprintedMax && (ctx.Err() == nil || s.running == 0) {
-			s.start(ctx, first+started)
-			started++
-			continue
+	for {
+		if err := s.print(results); err != nil {
+			return err
+		}
+		for s.mayStart(s.width) && (ctx.Err() == nil || s.running == 0) {
+			s.start(ctx, len(s.unprinted) > 0)
+		}
+		if s.running == 0 {
+			return nil
 		}
 		select {
 		case shared := <-s.inspected:
 			s.widen(shared)
 		case run := <-s.ended:
-			run.finished = true
-			s.running--
-			if err := s.print(results); err != nil {
-				return err
-			}
+			s.noteEnd(run)
 		}
 	}
-	return nil
+}
+
+// mayStart reports whether a seed is left, and whether there is room for it.
+func (s *scheduler) mayStart(width int) bool {
+	f := &s.flags.program
+	return s.started <= f.lastSeed-f.firstSeed && s.running < width && len(s.unprinted) < unprintedMax
+}
+
+func (s *scheduler) noteEnd(run *seedRun) {
+	run.finished = true
+	s.running--
 }
 
 func (s *scheduler) newRun(seed int) *seedRun {
@@ -97,19 +106,22 @@ func (s *scheduler) newRun(seed int) *seedRun {
 	return &seedRun{seed: seed, flags: *s.flags, c: &own, stdout: os.Stdout, stderr: os.Stderr}
 }
 
-func (s *scheduler) start(ctx context.Context, seed int) {
-	run := s.newRun(seed)
+// start starts the next seed.
+func (s *scheduler) start(ctx context.Context, spooled bool) {
+	run := s.newRun(s.flags.program.firstSeed + s.started)
+	s.started++
 	if s.probing {
 		run.inspected = s.inspected
 		s.probing = false
 	}
-	if len(s.unprinted) > 0 {
+	if spooled {
 		run.err = run.spool()
 	}
 	s.unprinted = append(s.unprinted, run)
 	s.running++
+	ended := run.begin(ctx, s.host)
 	go func() {
-		<-run.begin(ctx, s.host)
+		<-ended
 		s.ended <- run
 	}()
 }
@@ -137,14 +149,19 @@ func (s *scheduler) print(results *seedResults) error {
 	return nil
 }
 
-// drain waits for the seeds that were given up, and discards their output.
-func (s *scheduler) drain() {
+// discardSeeds stops the seeds that are not printed, and discards their output. They then count as not started.
+func (s *scheduler) discardSeeds() {
+	for _, run := range s.unprinted {
+		run.cancel()
+	}
 	for ; s.running > 0; s.running-- {
 		<-s.ended
 	}
 	for _, run := range s.unprinted {
-		_ = run.unspool(io.Discard, io.Discard) // the run has failed already
+		_ = run.unspool(io.Discard, io.Discard) // nothing depends on this output
 	}
+	s.started -= len(s.unprinted)
+	s.unprinted = nil
 }
 
 // oneOutput reports whether standard output and error are the same file, in which the order of their lines matters.

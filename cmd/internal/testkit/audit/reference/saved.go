@@ -19,6 +19,15 @@ type Saved struct {
 	Unchecked []string
 }
 
+// pauseNoise is how much the pauses of two runs may differ through scheduling alone.
+const pauseNoise = time.Second
+
+// Covers reports whether a seed that has used s was tested as it would be with another reference for the same expectations.
+func (s Saved) Covers(other Saved) bool {
+	sameRecords := slices.EqualFunc(s.References, other.References, func(a, b *Reference) bool { return maps.Equal(a.counts, b.counts) })
+	return sameRecords && slices.Equal(s.Unchecked, other.Unchecked) && other.Pause <= s.Pause+pauseNoise
+}
+
 // ErrStale marks a saved reference that belongs to another input.
 var ErrStale = errors.New("the reference is stale")
 
