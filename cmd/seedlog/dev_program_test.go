@@ -76,6 +76,7 @@ func TestDevTestsAService(t *testing.T) {
 		produce = `"$0" produce out -q -f '%k:%v\n' $b`
 		copies  = consume + " | " + produce
 		delays  = consume + " | (read x; read y; echo $y; sleep 13; echo $x; cat) | " + produce
+		updates = consume + ` | (read x; printf "a:0\n$x\n"; cat) | ` + produce
 		loads   = `"$0" consume out -o start -g g $b`
 	)
 	// A reference run waits for its first output, but a stalled machine could end it before a second one.
@@ -110,8 +111,11 @@ func TestDevTestsAService(t *testing.T) {
 			`(trap 'sleep 2; exit 3' TERM; ` + copies + ` & wait) & wait`, 0, "its wrapper ended first"},
 		"cannot run twice": {"--instances 2 --restart-program", feed,
 			`[ $SEEDLOG_INSTANCE = 1 ] && exit 3; ` + copies, 1, "instance 1 ended before it connected"},
-		"has repeated keys":    {"--expect-at-least-once in:out", feed + ";" + feed, copies, 0, "4 records share these keys"},
-		"is its own reference": {"--input-topic in --expect-same out:exactly-once", feedOne, copies, 0, "records of the reference runs exactly once"},
+		"has repeated keys":     {"--expect-at-least-once in:out", feed + ";" + feed, copies, 0, "4 records share these keys"},
+		"is its own reference":  {"--input-topic in --expect-same out:exactly-once", feedOne, copies, 0, "records of the reference runs exactly once"},
+		"is compared in full":   {"--strict --input-topic in --expect-same out", feedOne, copies, 0, "verified: "},
+		"overwrites results":    {"--input-topic in --expect-same out:last-value", feedOne, updates, 0, "--strict fails such a seed"},
+		"must not hide results": {"--strict --input-topic in --expect-same out:last-value", feedOne, updates, 1, "FAILED: the comparison is incomplete"},
 		"differs without faults": {"--input-topic in --expect-same out", feedOne,
 			consume + ` | while read l; do echo "$l:{\"run\":$SEEDLOG_SEED}" | sed 's/:.:/:/'; done | ` + produce, 1, "--ignore-field json=run"},
 		"has a typo":          {"--expect-at-least-once in:uot --wait 3s", feed, copies, 1, `clients have written to ["in"`},

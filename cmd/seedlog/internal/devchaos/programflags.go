@@ -31,7 +31,7 @@ type programFlags struct {
 	parallel             int
 	firstSeed, lastSeed  int
 	same                 referenceFlags
-	verbose              bool
+	verbose, strict      bool
 }
 
 func (f *programFlags) register(c *cobra.Command) {
@@ -51,6 +51,7 @@ func (f *programFlags) register(c *cobra.Command) {
 	c.Flags().StringVar(&f.junit, "junit", "", "write the result of each seed to this `file`, as JUnit XML")
 	c.Flags().StringArrayVar(&f.InputTopics, "input-topic", nil, "create this `topic` first, and start the input when COMMAND reads it; may be repeated")
 	c.Flags().BoolVarP(&f.verbose, "verbose", "v", true, "also list what was not checked if it does not concern the expectations")
+	c.Flags().BoolVar(&f.strict, "strict", false, "fail a seed if the report warns that outputs are unfinished or were not compared")
 	f.same.register(c)
 }
 
@@ -71,7 +72,7 @@ func (f *programFlags) check(c *cobra.Command, seed int) error {
 	case len(f.command) == 0:
 		return refuseFlags(c, "needs --chaos and a command after --",
 			"seeds", "kill-program", "timeout", "restart-program", "input", "wait", "junit", "check", "program-faults", "instances", "parallel",
-			"expect-same", "ignore-field", "input-topic", "verbose", "settle", "reference", "save-reference")
+			"expect-same", "ignore-field", "input-topic", "verbose", "settle", "reference", "save-reference", "strict")
 	case f.Kills < 0:
 		return cli.Usagef("--kill-program must not be negative")
 	case f.Timeout <= 0 || f.Wait <= 0:

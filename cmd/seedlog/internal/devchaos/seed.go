@@ -214,6 +214,7 @@ func (r *seedRun) test(ctx context.Context, cluster *testcluster.Cluster) (err e
 	// The audit is asked first, because it would take the clients of the check for the program's.
 	evidence := cluster.Audit().Evidence().String()
 	suspicion := cluster.Audit().Suspicion()
+	gaps := len(cluster.Audit().Doubts()) + len(r.Unfinished) + len(r.flags.program.same.unchecked)
 	if completed && r.flags.program.Checked {
 		evidence = "the check passed; " + evidence
 		if err := r.check(ctx); err != nil && ctx.Err() == nil {
@@ -224,7 +225,20 @@ func (r *seedRun) test(ctx context.Context, cluster *testcluster.Cluster) (err e
 		}
 	}
 	if r.Failure == nil && ctx.Err() == nil {
-		fmt.Fprintf(out, "verified: %s; %s\n", evidence, r.Hits)
+		r.Failure = r.printVerified(out, evidence, gaps > 0)
+	}
+	return nil
+}
+
+// printVerified concludes a seed without findings. A gap in the comparison fails it only under --strict, because a correct service
+// can leave the same gap: a filter behind a topic of its own looks like a lost retry, and a running total like a lost window.
+func (r *seedRun) printVerified(out io.Writer, evidence string, hasGaps bool) error {
+	if hasGaps && r.flags.program.strict {
+		return errors.New(`the comparison is incomplete, as the lines with "not checked" say (--strict)`)
+	}
+	fmt.Fprintf(out, "verified: %s; %s\n", evidence, r.Hits)
+	if hasGaps {
+		r.c.PrintErrln(`warning: this seed does not rule out a loss in what was "not checked"; --strict fails such a seed`)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ give that file to --reference.
 The seeds run side by side, unless COMMAND is seen to use a port, a server or a file that they
 would share. Topics have three partitions by default. The exit code is 1 if a seed fails.`
 	c.Example = "  seedlog test --input ./place-orders --expect-same invoices -- python service.py\n" +
-		"  seedlog test --input ./place-orders --expect-same totals:last-value --ignore-field json=updated_at -- python totals.py\n" +
+		"  seedlog test --input ./place-orders --expect-same totals:last-value:by=key --ignore-field json=updated_at -- python totals.py\n" +
 		"  seedlog test --input ./place-orders --check 'python count_rows.py' -- python sink.py\n" +
 		"  seedlog test --seed 3 --instances 2 --input ./place-orders --expect-exactly-once orders:invoices -- java -jar billing.jar"
 	for name, value := range map[string]string{
