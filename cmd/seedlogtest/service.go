@@ -10,7 +10,6 @@ import (
 
 	"seedlog/cmd/internal/testkit/chaos"
 	"seedlog/cmd/internal/testkit/faultplan"
-	"seedlog/cmd/internal/testkit/function"
 	"seedlog/cmd/internal/testkit/program"
 )
 
@@ -51,7 +50,7 @@ type Service struct {
 type Instance struct {
 	// ID numbers the instances from 0. It stays the same after a restart.
 	ID   int
-	call *function.Call
+	call *program.Call
 }
 
 // Dial connects to a node. Pass it to each Kafka client of the instance.
@@ -92,10 +91,10 @@ func (c *Cluster) RunService(s Service) error {
 func (c *Cluster) serviceConfig(s Service) program.Config {
 	cfg := program.Config{
 		Start: func(id, _ int) (program.Process, error) {
-			return function.Start(c.Dial, func(ctx context.Context, call *function.Call) error { return s.Run(ctx, &Instance{id, call}) }), nil
+			return program.StartFunction(c.Dial, func(ctx context.Context, call *program.Call) error { return s.Run(ctx, &Instance{id, call}) }), nil
 		},
 		Input: func() (program.Process, error) {
-			return function.Start(c.Dial, func(ctx context.Context, _ *function.Call) error { return s.Input(ctx) }), nil
+			return program.StartFunction(c.Dial, func(ctx context.Context, _ *program.Call) error { return s.Input(ctx) }), nil
 		},
 		Instances: cmp.Or(s.Instances, 1), Chaos: chaos.Config{Seed: s.Seed, Interval: program.QuickInterval}, Expectations: c.inner.Audit().Expectations(),
 		Log: c.tb.Output(), Restart: true, Timeout: program.DefaultTimeout + s.Wait, Wait: cmp.Or(s.Wait, program.DefaultWait),

@@ -1,6 +1,7 @@
-// Package function runs a Go function in place of a process, for package program. A goroutine cannot be signalled, so
+package program
+
+// This file runs a Go function in place of a process. A goroutine cannot be signalled, so
 // each signal acts on the function's context and on the connections that it has dialled.
-package function
 
 import (
 	"context"
@@ -33,8 +34,8 @@ type Call struct {
 	resumed chan struct{} // nil unless the Call is paused
 }
 
-// Start calls run in a new goroutine.
-func Start(dial Dialer, run func(context.Context, *Call) error) *Call {
+// StartFunction calls run in a new goroutine.
+func StartFunction(dial Dialer, run func(context.Context, *Call) error) *Call {
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Call{dial: dial, cancel: cancel, exited: make(chan struct{}), conns: map[*conn]bool{}, err: errors.New("its goroutine exited, as after t.Fatal")}
 	c.alive, c.die = context.WithCancel(context.Background())
