@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"time"
 
@@ -15,6 +16,8 @@ import (
 
 	"seedlog/cmd/internal/harness/rawclient"
 	"seedlog/node/config"
+	"seedlog/node/peer"
+	"seedlog/node/sasl"
 )
 
 const requestTimeout = 5 * time.Second
@@ -92,4 +95,21 @@ func firstError(codes ...int16) error {
 func isPermanent(err error) bool {
 	code, isKafka := errors.AsType[*kerr.Error](err)
 	return (isKafka && !code.Retriable) || errors.Is(err, errNeedsPlaintext)
+}
+
+// Login is the user as which the cluster sends its own requests.
+type Login struct{ User, Password string }
+
+// authenticate logs in with SASL/PLAIN on a new connection.
+func (l *Login) authenticate(ctx context.Context, conn net.Conn) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+
+	_, err := peer.Login(sasl.Plain, sasl.PlainClient(l.User, l.Password), rawclient.New(conn, "seedlog").Request)
+	if err != nil {
+		// Clients retry after a network error. The password is right, so the cause is a node that has gone or is silent.
+		return &net.OpError{Op: "dial", Net: "tcp", Addr: conn.RemoteAddr(), Err: err}
+	}
+	return nil
 }
