@@ -80,6 +80,22 @@ func TestAPausedLeaderIsReplacedAfterItsSession(t *testing.T) {
 	}, three)
 }
 
+func TestHealingDoesNotDeliverTheRecordsOfAKilledLeader(t *testing.T) {
+	virtual(t, func(t *testing.T, c client) {
+		c.must(c.produce("tea"))
+		time.Sleep(100 * time.Millisecond) // the followers' next Fetch requests now wait in the leader
+		old := c.leader()
+		c.Isolate(old)
+		c.must(c.produceTo(old, 1, "milk"))
+		time.Sleep(100 * time.Millisecond)
+
+		c.Node(old).Kill()
+		c.Heal()
+		c.eventually(func() error { return c.produce("sugar") })
+		c.expectStored("tea", "sugar")
+	}, three)
+}
+
 func TestAClusterEndsWithFaultsInPlace(t *testing.T) {
 	virtual(t, func(t *testing.T, c client) {
 		c.must(c.produce("tea"))

@@ -16,10 +16,8 @@ import (
 
 const (
 	acksAll = -1
-	// followerWait exceeds the default replica.fetch.wait.max.ms. A fetch that still waits would take the records to its follower.
-	followerWait = 700 * time.Millisecond
 	// weakSendTimeout is how long the kill waits for a send, and acknowledgeTime how long the leader gets to respond to it.
-	weakSendTimeout, acknowledgeTime = 3 * time.Second, 300 * time.Millisecond
+	weakSendTimeout, acknowledgeTime = 3 * time.Second, time.Second
 )
 
 // weakSends watches the Produce requests without acks=all. Once it is armed, it holds the next one.
@@ -59,7 +57,6 @@ func (r *Runner) killWeakLeader(ctx context.Context) error {
 		victim, _ := r.cluster.Node(id) // it has got the request, so it exists
 		if r.cluster.CheckDispensable(victim) == nil {
 			return r.isolateAndKill(ctx, victim, "while it takes a send without acks=all", time.Second, func() {
-				backoff.Sleep(ctx, followerWait)
 				r.weak.hold.Release()
 				backoff.Sleep(ctx, acknowledgeTime)
 			})

@@ -73,6 +73,7 @@ func (n *network) Dial(t *task.T, addr string, until clock.Instant) (net.Conn, e
 	if err := c.awaitLink(t, until); err != nil {
 		return nil, err
 	}
+	c.losses = n.links.lossesOf(to)
 	inner, err := n.inner.Dial(t, addr, until)
 	if err != nil {
 		return nil, err
@@ -179,6 +180,7 @@ type dialled struct {
 	*guardedConn
 	n       *network
 	to      int
+	losses  int  // of the other node, when the connection was opened
 	mark    bool // the marker is still to be sent
 	closed  chan struct{}
 	closing sync.Once
@@ -212,6 +214,14 @@ func (c *dialled) awaitLink(t *task.T, until clock.Instant) error {
 }
 
 func (c *dialled) Read(t *task.T, b []byte, until clock.Instant) (int, error) {
+	n, err := c.readOverLink(t, b, until)
+	if n > 0 && c.n.links.lossesOf(c.to) != c.losses {
+		return 0, errSocketOfDead
+	}
+	return n, err
+}
+
+func (c *dialled) readOverLink(t *task.T, b []byte, until clock.Instant) (int, error) {
 	if len(c.held) == 0 && c.heldErr == nil {
 		n, err := c.guardedConn.Read(t, b, until)
 		if errors.Is(err, net.ErrTimeout) || c.n.links.cut(c.n.id, c.to) == nil {

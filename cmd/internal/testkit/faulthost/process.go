@@ -21,6 +21,8 @@ import (
 // Process stands in for a node's operating system process, from one start until it stops or is killed.
 type Process struct {
 	rt     task.Runtime
+	id     int
+	links  *Links
 	paused atomic.Pointer[chan struct{}] // nil unless paused; tasks block on the channel until Resume closes it
 	diedAt atomic.Pointer[clock.Instant]
 	died   chan struct{}
@@ -37,7 +39,7 @@ type socket interface{ Close() }
 // node, and the given Links can isolate it. Each accepted connection that does not come from another node is
 // wrapped by the callback "client".
 func Wrap(h *node.Host, id int, links *Links, client func(net.Conn) ClientConn) *Process {
-	p := &Process{rt: h.RT, died: make(chan struct{}), sockets: map[socket]struct{}{}, files: map[disk.Closer]struct{}{}}
+	p := &Process{rt: h.RT, id: id, links: links, died: make(chan struct{}), sockets: map[socket]struct{}{}, files: map[disk.Closer]struct{}{}}
 	h.RT = runtime{h.RT, p}
 	h.Disk = guardedDisk{h.Disk, p}
 	h.Net = &network{inner: h.Net, p: p, id: id, links: links, client: client}
@@ -65,6 +67,7 @@ func (p *Process) Kill() {
 	if !p.diedAt.CompareAndSwap(nil, new(p.rt.Now())) {
 		return
 	}
+	p.links.noteKill(p.id)
 	close(p.died)
 	for s := range snapshot(p, p.sockets) {
 		s.Close()
