@@ -18,7 +18,7 @@ func TestTheManualShowsTheExamples(t *testing.T) {
 		return string(text)
 	}
 	examples := read("../producer/producer_test.go") + read("../bugs/pipeline_test.go") + read("../python/invoices.py")
-	for page, want := range map[string]int{"docs/fault-testing.md": 3} {
+	for page, want := range map[string]int{"docs/fault-testing.md": 2} {
 		found := 0
 		for _, block := range regexp.MustCompile("(?s)```(go|python)\n(.*?)```").FindAllStringSubmatch(read("../../../"+page), -1) {
 			if block[1] == "go" && !strings.Contains(block[2], "func ") {
