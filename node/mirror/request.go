@@ -1,5 +1,5 @@
 // Package mirror defines the requests that manage mirrors. A mirror is a read-only copy of another cluster's
-// topic, with the same offsets. Promotion makes it writable.
+// topic, with the same offsets. Promotion makes it writable. Package node/internal/mirroring/manager has the overview.
 //
 // Requests and responses travel as JSON in a tagged field of DescribeCluster, and any broker serves them. Kafka
 // and earlier releases respond without the field.

@@ -107,6 +107,7 @@ func (d *nodeDirs) write(t *task.T, w *replicaWriter) error {
 	format.Records = slices.Concat(slices.Collect(image.Records()), []meta.Record{meta.RestoreIDRecord(p.RestoreID)}, format.Records)
 	format.IgnoreFormatted = true
 	if !d.formatting {
+		// Mark the directories before the first log is written. The next attempt would otherwise refuse them as not empty.
 		for _, dir := range format.LogDirs {
 			if err := create(t, spec.Disk, path.Join(dir, bucket.RestoreFile), format.ClusterID); err != nil {
 				return err
@@ -124,6 +125,8 @@ func (d *nodeDirs) write(t *task.T, w *replicaWriter) error {
 	} else if err := w.recallLosses(t); err != nil {
 		return err
 	}
+
+	// This is the last point at which a strict restore can fail, because a formatted node can start.
 	if err := spec.accept(w.report()); err != nil {
 		return err
 	}

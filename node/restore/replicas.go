@@ -210,6 +210,8 @@ func (w *replicaWriter) writeRecords(t *task.T, list []localReplica) error {
 		d.logs[i] = r.from.Extents
 		d.reached.logs[i] = log
 		d.reached.names[i] = log.Name()
+
+		// Try the furthest position first. After a power loss the log may no longer reach it, and only the synced one fits.
 		saved := []logProgress{unsynced[log.Name()], synced[log.Name()]}
 		slices.SortStableFunc(saved, func(a, b logProgress) int { return b.Extents - a.Extents })
 		for _, at := range saved {
@@ -242,6 +244,8 @@ func (w *replicaWriter) finishLogs(t *task.T, list []localReplica, d *downloader
 		r := &list[i]
 		r.from.Extents = d.result(i)
 		r.firstAborted = d.writers[i].FirstAborted()
+
+		// A mirror's transactions stay open, because a marker would take an offset that belongs to its source.
 		if !r.mirror {
 			if err := d.writers[i].EndTransactions(t, r.topic.Partitions[r.index].LeaderEpoch, w.plan.WrittenMs); err != nil {
 				return err

@@ -1,17 +1,3 @@
-// Package restore creates the nodes of a new cluster from what another cluster stored in its object store.
-//
-// Each node is restored separately, in any order or concurrently. The first one makes the new cluster the owner of
-// the old cluster's key prefix in the store, which locks the old cluster out. It rewrites the manifests, which list
-// each partition's uploaded segments, so that the old cluster's in-flight writes fail. It then stores a plan: the new
-// cluster's initial metadata and group offsets. All nodes are formatted from that plan, so they agree.
-//
-//	check ──> take the prefix ──> rewrite the manifests ──> store the plan ──> write the directories
-//
-// The check builds and validates a plan without writing anything, and a dry run ends there. Every later step can be
-// repeated after an interruption.
-//
-// If the old cluster had the backup of records enabled, each node also downloads the records of its replicas. A
-// rehearsal takes an empty prefix instead of the old cluster's, and only reads the old cluster's objects.
 package restore
 
 import (
@@ -128,10 +114,14 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 	if spec.Format.ClusterID == "" || spec.Format.ClusterID == spec.From {
 		return nil, errors.New("the restored cluster needs a new cluster ID, so that nodes of the old one cannot join it")
 	}
+
+	// The directories are checked before the claim, so that a wrong log.dirs does not lock the old cluster out.
 	dirs, err := inspectDirs(t, &spec)
 	if err != nil {
 		return nil, err
 	}
+
+	// Several nodes may claim the prefix at once. One write wins, and the other nodes then find its restore ID.
 	var owner claim
 	if err := repeatRaces(t, func() (err error) {
 		owner, err = findClaim(t, &spec)
@@ -145,6 +135,8 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 	if spec.DryRun {
 		return dryRun(t, &spec, owner.Owner)
 	}
+
+	// A later restore may take the prefix while this one runs. This one must then stop writing.
 	fenced := bucket.Fenced{Store: objects, Allow: func(t *task.T, changes bool, until clock.Instant) error {
 		if !changes {
 			return nil
@@ -160,6 +152,8 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Another node may have made the plan, with other settings or flags than this one has.
 	image, err := p.check(&spec)
 	if err != nil {
 		return nil, err
@@ -176,6 +170,8 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// A strict restore fails before the download if the plan already shows a loss.
 	w := &replicaWriter{&spec, p, image, contents, store, p.lossesIn(contents)}
 	if err = spec.accept(w.report()); err == nil {
 		err = dirs.write(t, w)

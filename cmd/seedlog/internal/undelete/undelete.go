@@ -1,9 +1,3 @@
-// Package undelete holds the command `seedlog topic undelete`, which brings deleted topics back into a running cluster.
-//
-//	backup --restore--> spare node in this process --mirror--> hidden topic --promote--> the topic's own settings
-//
-// The spare node lives in a work folder. That folder and the topic's mirror settings record how far a run has come, so
-// the next run continues there.
 package undelete
 
 import (
@@ -276,12 +270,16 @@ func (j *job) bringBack(ctx context.Context, p *plan) error {
 			return fmt.Errorf("the settings of %s: %w", t.Topic, err)
 		}
 	}
+
+	// The folder goes last, because a run that continues takes the topics' own settings from its plan.
 	return j.work.empty()
 }
 
 // copyFrom has the brokers mirror the topics from the spare node, and promotes them.
 func (j *job) copyFrom(ctx context.Context, s spare, p *plan) (err error) {
 	j.warnings = append(j.warnings, s.warnings...)
+
+	// Save the address before the brokers get it, so that --give-up can remove it after a crash.
 	p.Address = s.addr
 	if err := j.work.save(p); err != nil {
 		return err
@@ -291,6 +289,7 @@ func (j *job) copyFrom(ctx context.Context, s spare, p *plan) (err error) {
 		return err
 	}
 
+	// The brokers have only one such address. If it is replaced, the copy cannot finish, so stop waiting for it.
 	watched, cancel := context.WithCancel(ctx)
 	lost := make(chan error, 1)
 	go func() {

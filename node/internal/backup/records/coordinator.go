@@ -189,6 +189,8 @@ func (c *Coordinator) backUp(t *task.T, owner catalog.Owner, check bool) error {
 	if err := k.refresh(t); err != nil {
 		return storeError{err}
 	}
+
+	// Each attempt keeps the records that it has copied, so the next one has less to do.
 	var last *cut
 	for attempt := 0; attempt < cutAttempts && (last == nil || last.retriable()); attempt++ {
 		awake := t.Sleep(t.Now().Add(time.Duration(attempt) * firstPause / 10))
@@ -212,6 +214,8 @@ func (c *Coordinator) backUp(t *task.T, owner catalog.Owner, check bool) error {
 		}
 		c.copyUpTo(t, last)
 	}
+
+	// The catalog is stored even without a complete cut, so that one offline partition does not stop the backup of the others.
 	incomplete := last.err
 	announcement := request{step: stepStored}
 	if incomplete != nil {
@@ -224,6 +228,9 @@ func (c *Coordinator) backUp(t *task.T, owner catalog.Owner, check bool) error {
 	if err := k.commit(t, c.needsComplete(t, last)); err != nil {
 		return storeError{err}
 	}
+
+	// Both remaining steps must follow the commit. A stopping broker trusts the announcement, and the previous catalog may
+	// still list the packs that have expired.
 	last.announce(t, announcement, settled)
 	err := k.deleteExpired(t, func() bool { return c.duty.demanded() || c.duty.leaving.Load() })
 	stuck.Set(c.env.Events, cleanupFailed{err}, err != nil)
@@ -278,6 +285,8 @@ func (c *Coordinator) followMetadata(t *task.T, from *cut, owner catalog.Owner) 
 	image := from.image
 	cfg := c.env.Config()
 	sameHistory := cat.Owner == owner
+
+	// Older metadata may lack topics that the catalog has, and following it would retire their backups.
 	if sameHistory && image.Offset < cat.MetadataOffset {
 		c.behindSince = min(c.behindSince, t.Now())
 		if from.dropped {

@@ -67,8 +67,12 @@ func takeCut(t *task.T, env *Env, local *Agent, writer int32, pause time.Duratio
 		}
 	})
 	c.outdated = slices.ContainsFunc(c.broadcast(t, request{step: stepBegin}), func(r response) bool { return r.outdated })
+
+	// A missing leader or broker will hardly return within this backup. The cut still goes on, for the other partitions.
 	c.lasting = c.err != nil
 	c.takenMs = t.UnixMilli()
+
+	// Without the pause, a transaction could commit between two brokers' samples, and the cut would have only a part of it.
 	var commits []commit
 	var committing []int64
 	for _, r := range c.broadcast(t, request{step: stepPause, limitMs: pause.Milliseconds()}) {
@@ -79,6 +83,8 @@ func takeCut(t *task.T, env *Env, local *Agent, writer int32, pause time.Duratio
 			committing = append(committing, x.producerID)
 		}
 	}
+
+	// All group offsets are read before any high watermark, so the cut has the output that preceded each commit.
 	c.broadcast(t, request{step: stepOffsets, committing: committing})
 	c.broadcast(t, request{step: stepSample})
 	c.collect(t, c.broadcast(t, request{step: stepResume}), commits)
@@ -88,6 +94,8 @@ func takeCut(t *task.T, env *Env, local *Agent, writer int32, pause time.Duratio
 // collect fills c.samples from the brokers' responses, and adds the transactions that are being committed. It
 // sets c.err unless each partition was reported by the broker that led it throughout the cut.
 func (c *cut) collect(t *task.T, responses []response, commits []commit) {
+	// Catch up with the metadata of every broker. An older image could lack a topic that already has output, or accept the
+	// sample of a leader that was replaced.
 	until := t.Now().Add(stepTimeout)
 	for _, r := range responses {
 		for c.env.Image().Offset < r.metadataOffset {

@@ -125,6 +125,8 @@ func (a *Agent) Leave(t *task.T, handOver func()) {
 			err = next
 		}
 	}
+
+	// The broker stops even if the backup has failed, because an outage of the store must not block a restart.
 	missed := slices.ContainsFunc(ends, a.lacks)
 	handOver()
 	a.duty.left.Store(true)

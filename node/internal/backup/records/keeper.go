@@ -163,6 +163,8 @@ func (k *keeper) commit(t *task.T, complete bool) error {
 		k.stack = catalog.Stack{} // a failed write may still arrive, so its key must not be used again
 		return err
 	}
+
+	// This write commits the backup. Its condition fails if another coordinator or a restore has replaced the catalog.
 	version, err := putCatalog(t, k.store, catalog.LatestKey, data, objstore.IfVersion(k.version))
 	if err != nil {
 		return err
@@ -173,6 +175,8 @@ func (k *keeper) commit(t *task.T, complete bool) error {
 	k.storedSeries = next.Series
 	k.layered = k.stack.Layers > 0
 	k.env.Events.Emit(catalogStored{next.Sequence, int64(len(data))})
+
+	// The copy comes second, so that a coordinator whose write was refused leaves no copy for a restore to choose.
 	if _, err := putCatalog(t, k.store, next.CopyName().Key(), data, objstore.Condition{}); err != nil {
 		return err
 	}

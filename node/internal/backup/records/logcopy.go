@@ -60,6 +60,8 @@ func (c *logCopy) run(t *task.T, until clock.Instant) (plan.Outcome, error) {
 		if wantsToStop && (c.next == c.job.From || c.next >= c.log.CleanerOffset()) {
 			return plan.Postponed, nil
 		}
+
+		// The leadership is checked after the read, because a replica that has become a follower may have truncated its log meanwhile.
 		batches, e, err := c.read(t)
 		if err = cmp.Or(stillLeads(c.replica, &c.job), err); err != nil {
 			return plan.Failed, err

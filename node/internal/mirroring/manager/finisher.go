@@ -110,6 +110,9 @@ func (f *finisher) advance(t *task.T, links []*link.Link) (delays []event.Event)
 			}
 		}
 	}
+
+	// Raise the groups' offsets before the promotion ends. From below the log start, a consumer with auto.offset.reset=latest
+	// would skip all copied records.
 	if waiting := (resumer{f.broker}).raise(t, last, all, until); waiting != "" {
 		for _, l := range last {
 			delays = append(delays, promotionDelayed{l.Name, waiting})

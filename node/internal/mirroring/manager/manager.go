@@ -1,13 +1,3 @@
-// Package manager runs a broker's part of mirroring, and serves the requests of package mirror.
-//
-//	every leader        copies records (package pull), and aborts open transactions at a promotion (finisher)
-//	every coordinator   copies the offsets of its groups (offsetCopier)
-//	the first broker    follows patterns, partition counts and settings, records ages and restarts outdated mirrors
-//	                    (topicFollower), and completes promotions
-//	the asked broker    checks that a planned promotion loses nothing (promoter)
-//
-// The first broker is the active one with the lowest ID. Two brokers may take that role at once, because the
-// controller checks each change. Each source has its own tasks and connections, so it delays no other.
 package manager
 
 import (

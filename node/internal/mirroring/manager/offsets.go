@@ -193,6 +193,9 @@ func (o *offsetCopier) hold(t *task.T, s *snapshot, links []*link.Link, until cl
 			return !known && o.skips(o.source.Name, name) == nil && beforePromotion
 		})...)
 	}
+
+	// The high watermarks are read after the offsets, so they cover the output that preceded each commit. Only those of
+	// confirmed leaders count, because a leader that is cut off would report too little.
 	var routes []plan.Route
 	s.outputs = plan.Outputs{}
 	survey := o.source.Survey(t, s.view, link.Names(links), until)
@@ -275,6 +278,8 @@ func (o *offsetCopier) release(t *task.T, until clock.Instant) (behind []string,
 	}
 	links := unpromoted(*o.links.Load(), o.source.Name)
 	all := o.gather(t, links, until)
+
+	// Try the newest snapshot first, because storing it makes the older one unnecessary.
 	for i, s := range slices.Backward(o.held) {
 		lacking := filter(links, func(l *link.Link) bool { return !s.outputs.Copied(l.ID, all.partitions(l)) })
 		behind = distinct(append(link.Names(lacking), s.awaited...))

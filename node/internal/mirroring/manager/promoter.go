@@ -20,6 +20,29 @@ import (
 // promoter begins the planned (not forced) promotions of one source's mirrors. It cannot fence the source's
 // clients, so it waits until they have stopped: the source's end offsets and group offsets must stay unchanged
 // for promotion.quiet.ms.
+//
+// A promotion passes through an intermediate state, in which neither the source nor clients add records:
+//
+//	Mirroring --- planned: promoter ---> Promoting --- finisher ---> Promoted
+//	Mirroring, Paused, Failed -- forced ---^
+//
+// It has these steps:
+//
+//  1. The broker that gets the request checks that each high watermark equals the source's log end, and that no transaction
+//     is open. All brokers sync their logs and copy the group offsets. The source's replicas must agree on its leaders.
+//  2. The controller sets Promoting and begins new leader epochs, which ends the copying. It refuses if there was an election
+//     since step 1, because the new leader's log may differ from the one that was checked.
+//  3. The controller records each log's end and the open transactions, and the leaders then abort those. A replica that is
+//     elected later first truncates any copies beyond that end.
+//  4. Once all logs are committed and all running brokers have seen step 2, the coordinators raise the copied offsets to the
+//     log starts. The controller then sets Promoted and begins new epochs again, in which clients may write.
+//
+// Step 1 is repeated with each request until it passes, and the mirror keeps copying if the operator gives up. From step 2 on,
+// the metadata holds the progress, so the promotion ends without the source or the operator. Without open transactions, the
+// log ends are recorded in step 4. mirrorChange.decide in package controller has the controller's part.
+//
+// A forced promotion is for a source that is lost. In place of step 1, it reports the groups that have lost input. Its step 2
+// also pauses cleanup, so that the groups can catch up.
 type promoter struct {
 	topics *topicFollower
 	mu     task.Mutex
@@ -75,6 +98,8 @@ func (p *promoter) try(t *task.T, links []*link.Link, req *mirror.Request, until
 		}
 		return ""
 	})
+
+	// The changes carry the source's log starts, because a leader may not have followed the last deletions yet.
 	var changes []link.Change
 	for _, l := range a.mirrors {
 		c := l.Change(link.Promote)

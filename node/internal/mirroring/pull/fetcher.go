@@ -325,6 +325,8 @@ func (f *fetcher) copy(t *task.T, p *partition, l *link.Link, r *kmsg.FetchRespo
 		p.detour = plan.Detour{}
 		p.freshness.ReadFrom(^int64(p.first.Replica))
 	}
+
+	// An empty mirror has no record that a missed tombstone or marker could affect. Any other must check a gap before the append.
 	if p.empty() {
 		p.freshness.AssumeEmpty(link.CaughtUp{AtMs: sentMs, RetentionMs: p.local.Settings().DeleteRetentionMs})
 	} else if c.Compacted {

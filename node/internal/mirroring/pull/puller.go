@@ -6,7 +6,7 @@
 //	Puller: back off, check the source's IDs, find its leader --> fetcher: compare the last batch, then copy
 //	   ^------------------------------- after any failure -------------------------------'
 //
-// The mirror's log end is the only checkpoint.
+// The mirror's log end is the only checkpoint. Package manager has the overview of mirroring.
 package pull
 
 import (
