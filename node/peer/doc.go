@@ -1,4 +1,5 @@
-// Package peer sends Kafka requests to another node, over one connection and one at a time.
+// Package peer sends Kafka requests to another node, over one connection. Calls of [Client.Do] take turns. A follower
+// keeps several requests in flight with a [Pipeline], which has the connection to itself until it ends.
 //
 //	Do --> wait for earlier calls --> dial if not connected to addr
 //	   --> check which node that is

@@ -12,7 +12,7 @@ import (
 	"seedlog/node/partition"
 )
 
-// Remote is a client for another broker. It sends one request at a time.
+// Remote is a client for another broker. Calls of Do take turns; fetchPipeline keeps several requests in flight.
 type Remote interface {
 	// Do sends req to the broker at addr and waits for the response until the deadline. After an error the request
 	// may or may not have been applied. The response is valid until the next Do.

@@ -16,6 +16,7 @@ import (
 )
 
 // Session is one fetch session. At most one request uses it at a time, from [Cache.Open] to [Cache.Release].
+// In a follower's pipeline, that is the newest request.
 // Only that request's task may access the fields from parts to lastOrder. Between requests, only a
 // task that evicts the session may access them. mu guards the fields below it.
 type Session struct {
