@@ -76,12 +76,33 @@ func TestTheIndexLinksToEveryDecision(t *testing.T) {
 
 // The manual cannot link to source files, so the link check does not cover them.
 func TestTheArchitecturePagesNameFilesThatExist(t *testing.T) {
-	sourceFile := regexp.MustCompile("`((?:clock|net|node|storage)/[\\w/]+\\.go)`")
+	sourceFile := regexp.MustCompile("`((?:clock|cmd|net|node|storage|wheel)/[\\w/]+\\.go)`")
 	for _, page := range []string{"docs/internals/architecture.md", "docs/internals/architecture-reference.md"} {
 		for _, name := range sourceFile.FindAllStringSubmatch(readFile(t, page), -1) {
 			if _, err := os.Stat(name[1]); err != nil {
 				t.Errorf("%s: %v", page, err)
 			}
+		}
+	}
+}
+
+// The scenarios' names are read from their source, because importing them would link the whole simulator into this test.
+func TestTheArchitecturePageNamesScenariosThatExist(t *testing.T) {
+	var source strings.Builder
+	for _, name := range projectFiles(t, os.DirFS("scenarios")) {
+		if path.Ext(name) == ".go" && !strings.HasSuffix(name, "_test.go") {
+			source.WriteString(readFile(t, path.Join("scenarios", name)))
+		}
+	}
+
+	const page = "docs/internals/architecture.md"
+	rows := regexp.MustCompile("(?m)\\.go` \\| `([\\w-]+)` \\|$").FindAllStringSubmatch(readFile(t, page), -1)
+	if len(rows) == 0 {
+		t.Fatalf("%s has no table of files and scenarios", page)
+	}
+	for _, row := range rows {
+		if !regexp.MustCompile(`Name: "` + row[1] + `",\s+Doc:`).MatchString(source.String()) {
+			t.Errorf("%s: there is no scenario %s", page, row[1])
 		}
 	}
 }
