@@ -13,8 +13,9 @@
 //
 // The check comes first because the claim locks the old cluster out for good. A dry run ends after the check.
 //
-// The old cluster may still have writes in flight at the claim. Those that matter are conditional: of the catalog, which
-// lists the backed-up records, and of the manifests, which list each partition's tiered segments. Step 3 makes them fail.
+// The old cluster may still have writes in flight at the claim. Two kinds of object matter: the catalog, which lists the
+// backed-up records, and the manifests, which list each partition's tiered segments. A write of either succeeds only if the
+// object is unchanged, so step 3 makes those writes fail. plan.replaceBackups does the same for the backup of the metadata.
 //
 // # What the new cluster gets
 //

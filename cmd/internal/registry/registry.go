@@ -1,5 +1,5 @@
 // Package registry is the server of a schema registry with Confluent's REST API. It is a client of a cluster, and keeps its
-// state in a topic. It has no flags: the packages registrycmd, embeddedregistry and testbed configure and start it.
+// state in a topic. It has no flags: its callers, such as the packages registrycmd and testbed, configure and start it.
 //
 //	rest (HTTP, logins) ──> store (reads and writes the topic) ──> catalog (state and decisions) ──> schema (parsers)
 package registry

@@ -62,8 +62,9 @@
 // A stopping broker asks for a backup before it hands its partitions over, because a partition without another replica
 // has no leader afterwards ([Agent.Leave]).
 //
-// Seedlog 0.4.0 cannot read a catalog with layers. So catalogs have none while a broker runs that release. They also have
-// none after the coordinator has stopped cleanly, until all brokers are back or an hour has passed.
+// A large catalog is stored as a patch on earlier objects, its layers. Seedlog 0.4.0 cannot read those, so catalogs have
+// none while a broker runs that release. A rollback begins with a clean stop, so they also have none after the coordinator
+// has stopped cleanly, until all brokers are back or an hour has passed.
 //
 // docs/decisions/0116-continuous-backup.md has the alternatives and the cost.
 package records

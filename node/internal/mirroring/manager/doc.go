@@ -35,9 +35,9 @@
 // serves old offsets without an error.
 //
 // Replicas compact independently, so a first copy must read only one of them. The controller first records the source's
-// leader, its high watermark and the time. Below that offset the mirror reads only that replica, even as a follower, so a
-// rolling restart of either cluster costs no progress. If the replica is down, the mirror waits as long as it had been copying,
-// but at least 10 s. Waiting longer than a new copy takes would gain nothing.
+// leader, its high watermark and the time. Below that offset the mirror reads only that replica, even after it has become a
+// follower, so a rolling restart of either cluster costs no progress. If the replica is down, the mirror waits as long as it had
+// been copying, but at least 10 s. Waiting longer than a new copy takes would gain nothing.
 //
 // A mirror that meets an unsafe gap is outdated. A log's offsets cannot go back, so the controller replaces the topic by an
 // empty one with a new ID. It does so only once the source is confirmed to have all that the mirror would lose.
@@ -51,6 +51,8 @@
 //	read      read the groups' offsets in the source
 //	hold      then read the source's high watermarks
 //	release   store the offsets once each mirror's last stable offset has reached those marks
+//
+// The last copy, at a planned promotion, does not wait for the other mirrors (offsetCopier.copyFinal).
 //
 // A group may move to this cluster before the promotion, and must not lose its progress while it restarts. So the coordinator
 // marks the copied offsets, moves an unmarked one only forward, and skips the topics that local members subscribe to.
