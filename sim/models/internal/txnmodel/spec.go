@@ -67,7 +67,8 @@ type environment struct {
 }
 
 // spec is a reference model of Kafka's coordinator for one transactional id (KIP-98, KIP-360, KIP-890), with
-// the differences that docs/differences.md lists. It never reads the state of the txn.Shard under test.
+// the differences that docs/differences.md and docs/internals/protocol-differences.md list.
+// It never reads the state of the txn.Shard under test.
 type spec struct {
 	*environment
 	stored
