@@ -236,7 +236,6 @@ func TestInvalidArgumentsAreUsageErrors(t *testing.T) {
 
 // Commands must report a missing broker, topic or partition instead of waiting silently.
 func TestAMissingBrokerTopicOrPartitionReportsOneError(t *testing.T) {
-	t.Parallel()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

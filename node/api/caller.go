@@ -195,24 +195,3 @@ func (s *Service) logDenial(d acl.Denied) {
 	d.Resource.Name = d.Resource.Name[:min(len(d.Resource.Name), 1024)]
 	s.Events.Emit(d)
 }
-
-// These are rough CPU costs of the work that a client's request can cause (see package turnstile).
-const (
-	decodeByteCost   = 8 * time.Nanosecond
-	inflateByteCost  = 2 * time.Nanosecond
-	compressByteCost = 16 * time.Nanosecond
-	// describeCost is for one partition of a Metadata response.
-	describeCost = 250 * time.Nanosecond
-	// matchCost is for one byte of text and one byte of a regular expression.
-	matchCost = 4 * time.Nanosecond
-	// compileCost is for a regular expression of any size.
-	compileCost = time.Millisecond
-)
-
-// spend counts n units of work toward the current request, which may then wait for its turn.
-func (c *caller) spend(n int, each time.Duration) { c.work.Spend(time.Duration(n) * each) }
-
-// inflation counts decompressed bytes. It implements record.Observer.
-type inflation struct{ *turnstile.Meter }
-
-func (x inflation) Decompressed(bytes int) { x.Spend(time.Duration(bytes) * inflateByteCost) }

@@ -28,8 +28,8 @@ func (s *site) checkState(ctx context.Context, want sizes) error {
 
 func checkNode(ctx context.Context, n *loadgen.Node, want sizes) error {
 	metrics, err1 := n.Get(ctx, "/metrics")
-	entries, err2 := loadgen.FindProgram(metrics, "seedlog_producer_state_entries")
-	allowed, err3 := loadgen.FindProgram(metrics, "seedlog_producer_state_entries_limit")
+	entries, err2 := loadgen.FindValue(metrics, "seedlog_producer_state_entries")
+	allowed, err3 := loadgen.FindValue(metrics, "seedlog_producer_state_entries_limit")
 	if int64(allowed) != want.memory>>10 {
 		err3 = errors.Join(err3, fmt.Errorf("%s allows %.0f entries of producer state, which does not match its memory limit", n.Name, allowed))
 	}

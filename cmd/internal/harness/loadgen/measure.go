@@ -32,8 +32,8 @@ func (n *Node) Get(ctx context.Context, path string) ([]byte, error) {
 	return io.ReadAll(resp.Body)
 }
 
-// FindProgram returns the number on the line that begins with name.
-func FindProgram(page []byte, name string) (float64, error) {
+// FindValue returns the number on the line that begins with name.
+func FindValue(page []byte, name string) (float64, error) {
 	match := regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(name) + `\s+(\S+)`).FindSubmatch(page)
 	if match == nil {
 		return 0, fmt.Errorf("the node does not report %s", name)

@@ -69,9 +69,9 @@ func measure(ctx context.Context, n *loadgen.Node, profilePath string) ([]readin
 	metrics, err1 := n.Get(ctx, "/metrics")
 	profile, err2 := n.Get(ctx, "/debug/pprof/heap?gc=1")
 	summary, err3 := n.Get(ctx, "/debug/pprof/heap?gc=1&debug=1")
-	inUse, err4 := loadgen.FindProgram(summary, `# HeapAlloc =`)
-	goroutines, err5 := loadgen.FindProgram(metrics, "go_goroutines")
-	descriptors, err6 := loadgen.FindProgram(metrics, "process_open_fds")
+	inUse, err4 := loadgen.FindValue(summary, `# HeapAlloc =`)
+	goroutines, err5 := loadgen.FindValue(metrics, "go_goroutines")
+	descriptors, err6 := loadgen.FindValue(metrics, "process_open_fds")
 	return []reading{
 		{n.Name + " heap MiB", inUse / mib, heap}, {n.Name + " goroutines", goroutines, count}, {n.Name + " descriptors", descriptors, count},
 		{n.Name + " disk MiB", diskBytes(n.Data()) / mib, disk},
@@ -96,7 +96,7 @@ func checkBackgroundWork(ctx context.Context, c *site) (err error) {
 		var total float64
 		for _, n := range c.nodes {
 			metrics, getErr := n.Get(ctx, "/metrics")
-			value, findErr := loadgen.FindProgram(metrics, "seedlog_"+name+"_total")
+			value, findErr := loadgen.FindValue(metrics, "seedlog_"+name+"_total")
 			total += value
 			err = errors.Join(err, getErr, findErr)
 		}
