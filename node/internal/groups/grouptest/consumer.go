@@ -76,8 +76,10 @@ func (h *Host) Query(c group.Command) any { return h.Shard.Handle(c, h.Now).Repl
 func (h *Host) MemberEpochs() map[string]int32 {
 	epochs := map[string]int32{}
 	found := []string{}
+	classicMembers := 0
 	if d := h.Query(group.Describe{Ticket: 1, Group: "g"}).(group.DescribeReply); d.Found {
 		found = append(found, "classic", d.Group.State)
+		classicMembers = len(d.Group.Members)
 	}
 	if d := h.Query(group.ConsumerDescribe{Group: "g"}).(kmsg.ConsumerGroupDescribeResponseGroup); d.ErrorCode == 0 {
 		found = append(found, "consumer", d.State)
@@ -108,5 +110,12 @@ func (h *Host) MemberEpochs() map[string]int32 {
 		filter := &kmsg.ListGroupsRequest{TypesFilter: []string{"Consumer", "share"}, StatesFilter: []string{"stable"}}
 		h.Expect("the group passes the filter", list(filter) != nil, fmt.Sprint((found[0] == "consumer" || found[0] == "share") && found[1] == "Stable"))
 	}
+
+	var summarized []string
+	for _, g := range h.Query(group.Summarize{}).([]group.Summary) {
+		summarized = append(summarized, g.GroupType, g.GroupState)
+		h.Expect("the members in the summary", g.Members, fmt.Sprint(classicMembers+len(epochs)))
+	}
+	h.Expect("the summary", summarized, fmt.Sprint(found))
 	return epochs
 }
