@@ -64,6 +64,9 @@ func (r *limitsRun) replicated() error {
 		if load.batch, load.records, err = rig.Batch(shape.frame, r.recordSize); err != nil {
 			return err
 		}
+		if shape.frame > 1 && load.records == 1 {
+			continue // with such large records, this load equals the one with single records
+		}
 		load.requests = max(64, int(r.bytes/shape.share/int64(len(load.batch))))
 		var raw, broker replicaCosts
 		for round := range r.rounds {
@@ -145,7 +148,7 @@ func (l replicatedLoad) measure(send func(n int) error, replicas processes, metr
 	if err != nil {
 		return err
 	}
-	if len(metricsURLs) > 0 {
+	if allocated > 0 {
 		costs.allocations = append(costs.allocations, allocated/float64(l.requests))
 	}
 	if !l.countCalls {

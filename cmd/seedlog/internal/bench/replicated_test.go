@@ -5,9 +5,13 @@ package bench
 import (
 	"bytes"
 	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -82,7 +86,7 @@ func TestBenchLimitsMeasuresOnlyReplication(t *testing.T) {
 	if err := c.ExecuteContext(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{`requests/s \| [1-9]`, `CPU µs \| [1-9]`, `wake-ups \| \d`, `system calls`, `allocations \| - \| \d`} {
+	for _, want := range []string{`requests/s \| [1-9]`, `CPU µs \| [1-9]`, `wake-ups \| \d`, `system calls`, `allocations \| - \|`} {
 		if rows := regexp.MustCompile(`\| (1094|15556) \| [18] \| `+want).FindAllString(out.String(), -1); len(rows) != 4 {
 			t.Errorf("want four rows with %q in\n%s", want, &out)
 		}
@@ -92,5 +96,24 @@ func TestBenchLimitsMeasuresOnlyReplication(t *testing.T) {
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("it left %v behind (%v)", left, err)
+	}
+}
+
+func TestTheScrapesDoNotCountAsAllocations(t *testing.T) {
+	var mallocs, scrapes atomic.Int64
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, "# TYPE go_memstats_mallocs_total counter\ngo_memstats_mallocs_total %d\n", mallocs.Add(100))
+		if scrapes.Add(1) == 1 {
+			mallocs.Add(5000)
+		}
+	}))
+	defer node.Close()
+
+	got, err := allocations([]string{node.URL}, func() error {
+		mallocs.Add(7)
+		return nil
+	})
+	if got != 7 || err != nil {
+		t.Errorf("counted %v of 7 allocations: %v", got, err)
 	}
 }

@@ -120,8 +120,12 @@ func (ps processes) systemCalls(fn func() error) (float64, error) {
 }
 
 // allocations counts the heap allocations of the nodes with the given metrics while fn runs. A scrape allocates too, so the
-// difference between two scrapes in a row is subtracted.
+// difference between two scrapes in a row is subtracted. Scrapes vary, so the result of a short run can be negative.
 func allocations(metricsURLs []string, fn func() error) (float64, error) {
+	// The first scrape after a change allocates more than later ones.
+	if _, err := scrapeMallocs(metricsURLs); err != nil {
+		return 0, err
+	}
 	first, err := scrapeMallocs(metricsURLs)
 	if err != nil {
 		return 0, err
@@ -134,7 +138,7 @@ func allocations(metricsURLs []string, fn func() error) (float64, error) {
 		return 0, err
 	}
 	after, err := scrapeMallocs(metricsURLs)
-	return max(0, (after-before)-(before-first)), err
+	return (after - before) - (before - first), err
 }
 
 func scrapeMallocs(metricsURLs []string) (sum float64, err error) {
