@@ -361,7 +361,6 @@ groups:
       - alert: SeedlogBatchesTooLarge
         expr: |
           sum by (job, topic, error) (rate(seedlog_topic_errors_total{api="Produce", error="MESSAGE_TOO_LARGE"}[5m])) > 0
-          unless on (job, topic) rate(seedlog_topic_oversized_records_total[5m]) > 0
           unless
           sum by (job, topic, error) (rate(seedlog_topic_errors_total{api="Produce", error="MESSAGE_TOO_LARGE"}[5m]))
             > on (job, topic) group_left () sum by (job, topic) (rate(seedlog_topic_records_in_total[5m]))

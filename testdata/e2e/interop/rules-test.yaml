@@ -6,6 +6,7 @@ tests:
     input_series:
       - {series: 'seedlog_topic_errors_total{instance="a", api="Produce", error="MESSAGE_TOO_LARGE", topic="split"}', values: 0+300x20}
       - {series: 'seedlog_topic_records_in_total{topic="split"}', values: 0+2300x20}
+      - {series: 'seedlog_topic_oversized_records_total{instance="a", topic="split"}', values: 0+0x7 1+0x7 2+0x7}
       - {series: 'seedlog_topic_errors_total{instance="a", api="Produce", error="MESSAGE_TOO_LARGE", topic="dropped"}', values: 0+300x20}
       - {series: 'seedlog_topic_records_in_total{topic="dropped"}', values: 0+0x20}
       - {series: 'seedlog_topic_errors_total{instance="a", api="Produce", error="MESSAGE_TOO_LARGE", topic="busy"}', values: 0+1x20}
@@ -18,6 +19,7 @@ tests:
           - {labels: '{alertname="SeedlogBatchesTooLarge", topic="split"}', value: 1}
           - {labels: '{alertname="SeedlogWritesRefused", topic="dropped"}', value: 1}
           - {labels: '{alertname="SeedlogWritesRefused", topic="busy"}', value: 1}
+          - {labels: '{alertname="SeedlogBatchesTooLarge", topic="busy"}', value: 1}
 
   - name: a client is denied metadata every five minutes
     interval: 1m
