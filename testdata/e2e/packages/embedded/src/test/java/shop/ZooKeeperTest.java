@@ -1,6 +1,7 @@
 package shop;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import java.net.ConnectException;
@@ -18,6 +19,8 @@ class ZooKeeperTest {
   @AfterEach
   void stop() {
     broker.destroy();
+    assertNull(System.getProperty("spring.embedded.kafka.brokers"));
+    assertNull(System.getProperty("spring.kafka.bootstrap-servers"));
   }
 
   @Test
@@ -41,7 +44,8 @@ class ZooKeeperTest {
   @Test
   void brokerReturnsOnItsPort() throws Exception {
     int port = ListenersTest.freePort();
-    broker.kafkaPorts(port).afterPropertiesSet();
+    assertEquals("127.0.0.1:" + port, broker.kafkaPorts(port).getBrokersAsString());
+    broker.afterPropertiesSet();
     broker.bounce(new BrokerAddress("localhost", port));
     assertThrows(ConnectException.class, () -> new Socket("localhost", port).close());
     broker.restart(0);

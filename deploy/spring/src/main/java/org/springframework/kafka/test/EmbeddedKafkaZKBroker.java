@@ -2,7 +2,9 @@ package org.springframework.kafka.test;
 
 import java.util.Arrays;
 import java.util.List;
+import java.util.stream.Collectors;
 import kafka.server.KafkaServer;
+import kafka.zookeeper.ZooKeeperClient;
 import org.springframework.kafka.test.core.BrokerAddress;
 import seedlog.spring.BrokerProperties;
 import seedlog.spring.EmbeddedCluster;
@@ -14,7 +16,13 @@ import seedlog.spring.Installer.Replacement;
  */
 @Replacement
 public class EmbeddedKafkaZKBroker extends EmbeddedKafkaKraftBroker {
+  public static final String SPRING_EMBEDDED_ZOOKEEPER_CONNECT = "spring.embedded.zookeeper.connect";
+  public static final int DEFAULT_ZK_SESSION_TIMEOUT = 18000;
+  public static final int DEFAULT_ZK_CONNECTION_TIMEOUT = 18000;
   private static final int DEFAULT_PARTITIONS = 2;
+
+  private String addressesWhileStopped;
+  private String listProperty = "spring.kafka.bootstrap-servers";
 
   public EmbeddedKafkaZKBroker(int count) {
     this(count, false);
@@ -41,12 +49,39 @@ public class EmbeddedKafkaZKBroker extends EmbeddedKafkaKraftBroker {
   public EmbeddedKafkaZKBroker kafkaPorts(int... ports) {
     super.kafkaPorts(ports); // it only checks their number
     brokerProperty(BrokerProperties.PORTS, Arrays.stream(ports).boxed().toList());
+    addressesWhileStopped = Arrays.stream(ports).mapToObj(port -> LOOPBACK + ":" + port).collect(Collectors.joining(","));
     return this;
+  }
+
+  @Override
+  public EmbeddedKafkaBroker brokerListProperty(String name) {
+    listProperty = name;
+    return super.brokerListProperty(name);
+  }
+
+  @Override
+  public void afterPropertiesSet() {
+    super.afterPropertiesSet();
+    addressesWhileStopped = getBrokersAsString();
+  }
+
+  /** Also clears the system properties with the brokers' addresses, which the superclass leaves set. */
+  @Override
+  public void destroy() {
+    System.clearProperty(SPRING_EMBEDDED_KAFKA_BROKERS);
+    String name = listProperty != null ? listProperty : System.getProperty(EmbeddedKafkaBroker.BROKER_LIST_PROPERTY);
+    if (name != null) {
+      System.getProperties().remove(name);
+    }
+    super.destroy();
   }
 
   /** Returns the bootstrap servers, with the host that Spring's own class gives. */
   @Override
   public String getBrokersAsString() {
+    if (getCluster() == null) {
+      return addressesWhileStopped;
+    }
     return super.getBrokersAsString().replaceAll("[^,]+:", LOOPBACK + ":");
   }
 
@@ -86,6 +121,18 @@ public class EmbeddedKafkaZKBroker extends EmbeddedKafkaKraftBroker {
     return this;
   }
 
+  public int getZkPort() {
+    throw EmbeddedCluster.needsKafka("getZkPort()");
+  }
+
+  public EmbeddedZookeeper getZookeeper() {
+    throw EmbeddedCluster.needsKafka("getZookeeper()");
+  }
+
+  public ZooKeeperClient getZooKeeperClient() {
+    throw EmbeddedCluster.needsKafka("getZooKeeperClient()");
+  }
+
   public String getZookeeperConnectionString() {
     throw EmbeddedCluster.needsKafka("getZookeeperConnectionString()");
   }
@@ -96,5 +143,16 @@ public class EmbeddedKafkaZKBroker extends EmbeddedKafkaKraftBroker {
 
   public KafkaServer getKafkaServer(int index) {
     throw EmbeddedCluster.needsKafka("getKafkaServer()");
+  }
+
+  /** Gives {@link #getZookeeper} the signature that it has in Spring. */
+  public static final class EmbeddedZookeeper {
+    public EmbeddedZookeeper(int port) {
+      throw EmbeddedCluster.needsKafka("EmbeddedZookeeper");
+    }
+
+    public int getPort() {
+      throw EmbeddedCluster.needsKafka("getPort()");
+    }
   }
 }
