@@ -157,7 +157,8 @@ function clusterOf(fixture, greeting) {
     waitUntilCaughtUp: waitForGroup("wait_until_caught_up"),
     createTopic: (topic, options) => run("create_topic", { ...named(options), topic }),
     deleteTopic: (topic) => run("delete_topic", { topic }),
-    leader: (topic, partition) => findNode("leader", { topic, partition }),
+    leader: async (topic, partition = 0) =>
+      findNode("leader", { topic, partition: integer("the partition", partition) }),
     moveLeader: async (topic, partition, to) =>
       run("move_leader", { topic, partition: integer("the partition", partition), to }),
     groupCoordinator: (group) => findNode("group_coordinator", { group }),

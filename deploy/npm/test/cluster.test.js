@@ -180,6 +180,7 @@ test("an argument of a wrong type never becomes other data", () =>
     }
     await assert.rejects(cluster.consume("orders", { count: Number.NaN }), /count .* not NaN/);
     await assert.rejects(cluster.createTopic("other", { settings: new Map() }), /settings .* Map/);
+    await assert.rejects(cluster.leader("orders", null), TypeError);
     await assert.rejects(cluster.moveLeader("orders", undefined, 1), TypeError);
     await assert.rejects(cluster.stopNode(undefined), TypeError);
     assert.deepEqual(await cluster.consume("orders"), []);

@@ -183,6 +183,7 @@ def test_an_argument_of_a_wrong_type_never_becomes_other_data(seedlog_cluster: A
         lambda: seedlog_cluster.produce("orders", "a book", headers=[{"name": "id", "value": "42"}]),
         lambda: seedlog_cluster.consume("orders", timeout=True),
         lambda: seedlog_cluster.stop_node(None),
+        lambda: seedlog_cluster.leader("orders", None),
         lambda: seedlog_cluster.move_leader("orders", None, 1),
     ):
         pytest.raises(TypeError, call)

@@ -379,7 +379,7 @@ class Cluster:
 
     def leader(self, topic: str, partition: int = 0) -> int:
         """Returns the node that leads a partition, after a failover that is under way."""
-        return int(self.command("leader", topic=topic, partition=partition)["node"])
+        return int(self.command("leader", topic=topic, partition=required("the partition", partition))["node"])
 
     def move_leader(self, topic: str, partition: int, to: int) -> None:
         """Makes a node the leader of a partition."""
