@@ -78,6 +78,9 @@ func TestDevTestsAService(t *testing.T) {
 		delays  = consume + " | (read x; read y; echo $y; sleep 13; echo $x; cat) | " + produce
 		updates = consume + ` | (read x; printf "a:0\n$x\n"; cat) | ` + produce
 		loads   = `"$0" consume out -o start -g g $b`
+		// The consumer of the retry topic ends without leaving its group, so the second record stays unread.
+		parks = `echo 1 | "$0" produce retry -q $b; f=$SEEDLOG_SCRATCH/read; "$0" consume retry -o start -g r $b > "$f" &
+until [ -s "$f" ]; do sleep 0.1; done; kill -9 $!; echo 2 | "$0" produce retry -q $b; ` + copies
 	)
 	// A reference run waits for its first output, but a stalled machine could end it before a second one.
 	const feedOne = `echo a:1 | "$SEEDLOG" produce in -q -f '%k:%v\n' -b $SEEDLOG_BOOTSTRAP_SERVERS`
@@ -116,6 +119,7 @@ func TestDevTestsAService(t *testing.T) {
 		"is compared in full":   {"--strict --input-topic in --expect-same out", feedOne, copies, 0, "verified: "},
 		"overwrites results":    {"--input-topic in --expect-same out:last-value", feedOne, updates, 0, "--strict fails such a seed"},
 		"must not hide results": {"--strict --input-topic in --expect-same out:last-value", feedOne, updates, 1, "FAILED: the comparison is incomplete"},
+		"parks a retry":         {"--wait 8s --input-topic in --expect-same out", feedOne, parks, 0, `subscribes to topic "retry"`},
 		"differs without faults": {"--input-topic in --expect-same out", feedOne,
 			consume + ` | while read l; do echo "$l:{\"run\":$SEEDLOG_SEED}" | sed 's/:.:/:/'; done | ` + produce, 1, "--ignore-field json=run"},
 		"has a typo":          {"--expect-at-least-once in:uot --wait 3s", feed, copies, 1, `clients have written to ["in"`},
@@ -159,7 +163,7 @@ func TestOnlyOneReferenceRunIdlesUnlessItSeesLateOutputs(t *testing.T) {
 			script := `"$0" consume in -o start $b | (read x; echo $x; ` + c.then + `; cat) | "$0" produce out -q $b`
 			dev := devService(t, "--seed 1 --parallel 2 --wait 15s --input-topic in --expect-same out", input, script)
 			out, _ := dev.CombinedOutput()
-			requireText(t, string(out), "the verdicts follow", c.want)
+			requireText(t, string(out), "the verdicts follow", "reference run 2 ended after", c.want)
 			if dev.ProcessState.ExitCode() != c.code || strings.Count(string(out), "\nseed 1: ") != 1 {
 				t.Errorf("%v, want exit code %d and one verdict:\n%s", dev.ProcessState, c.code, out)
 			}

@@ -87,6 +87,12 @@ func TestOutputsAreComparedWithAReference(t *testing.T) {
 				c.t.Errorf("the report advises hiding the difference: %s", text)
 			}
 		},
+		"a second output of one input record": func(c client) {
+			c.expectSame(invoices)
+			c.write(invoices, "a=x", "b=x", "d=x", "d=late")
+			c.expectReport(seedlogtest.FindingKind(audit.DifferentRecords), "lacks 0 of their 3", "--settle")
+			c.expectText(strings.Contains(fmt.Sprint(c.Report()), "leave it out"), "false")
+		},
 		"a value that is counted twice": func(c client) {
 			c.expectSame(invoices + ":last-value")
 			c.write(invoices, "a=x", "b=x", "d=x")
@@ -114,6 +120,8 @@ func TestOnlyAnOutputThatNamesARecordAnswersIt(t *testing.T) {
 		c.audit().NoteWriter(topic, true)
 		c.write("requests", "a=1", "b=2")
 		c.feed("b=2")
+		c.write(invoices, "b=accepted")
+		time.Sleep(time.Second)
 		c.askForOffset()
 		c.fetchOne(0)
 		c.commit(1)
@@ -124,6 +132,14 @@ func TestOnlyAnOutputThatNamesARecordAnswersIt(t *testing.T) {
 
 		c.write(invoices, "b=x")
 		c.expectText(c.audit().Answered(specs), "true")
+		c.expectText(c.audit().UnansweredStages(specs), "[]")
+
+		// A second attempt needs its own answer, unless it may be a copy after a crash.
+		time.Sleep(time.Second)
+		c.write(topic, "b=2")
+		c.fetchOne(1)
+		c.expectText(c.audit().UnansweredStages(specs), "passed to itself")
+		c.NoteCrash()
 		c.expectText(c.audit().UnansweredStages(specs), "[]")
 	})
 }
@@ -192,6 +208,21 @@ func TestASubscribedTopicOfTheProgramIsAwaited(t *testing.T) {
 		c.expectText(c.audit().Unfinished(), "has fetched 4 and committed 0")
 		c.commit(4)
 		c.expectText(c.audit().Unfinished(), "[]")
+	})
+}
+
+func TestATopicThatAConsumerHasMissedIsNamed(t *testing.T) {
+	virtual(t, func(t *testing.T, c client) {
+		feedFour(c)
+		c.fetchAll()
+		c.write(invoices, "a=x")
+		c.audit().NoteMissingTopic("an admin client", invoices)
+		c.audit().NoteMissingTopic(c.id, topic)
+		c.expectText(c.audit().Unfinished(), "[]")
+
+		c.audit().NoteMissingTopic(c.id, invoices)
+		c.expectText(c.audit().Unfinished(), "create the topic first with --apply")
+		c.expectText(c.audit().Unfinished(invoices), "[]")
 	})
 }
 

@@ -87,6 +87,7 @@ type recording struct {
 	stored       storedBatches
 
 	subscriptions map[subscription]*bool // false after the consumer has left
+	missedTopics  map[missedTopic]*struct{}
 
 	journal   journal
 	cursors   map[consumerKey]*cursor         // by client ID
@@ -147,7 +148,7 @@ func newRecording() recording {
 		unconfirmed: unconfirmedRecords{map[payload]*attempt{}, map[recordHash]uint8{}},
 		confirmed:   map[recordHash]bool{}, outcomes: map[producedTopic]*outcomes{},
 		repeaters: map[repeater]*struct{}{}, unchecked: map[string]*struct{}{}, writers: map[string]*writers{},
-		subscriptions: map[subscription]*bool{},
+		subscriptions: map[subscription]*bool{}, missedTopics: map[missedTopic]*struct{}{},
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 // client is the state of one client ID, which several instances of a client library may share.
 type client struct {
 	connections int // the number of open connections
+	consumes    bool
 	// keepsTimestamps is set if the library's own retry of a record has the timestamp of the first attempt.
 	keepsTimestamps bool
 	// apiVersions2 is set if the library's newest version of ApiVersions is 2. Among current ones, only KafkaJS's is.
@@ -135,7 +136,8 @@ func (a *Audit) noteClient(r *intercept.Request) (closed func()) {
 		return nil
 	}
 	c.recognize(r.Body)
-	a.consumes = a.consumes || (r.ClientID != toolClientID && isConsumerRequest(r.Body))
+	c.consumes = c.consumes || isConsumerRequest(r.Body)
+	a.consumes = a.consumes || (r.ClientID != toolClientID && c.consumes)
 	if a.openConns[conn] {
 		return nil
 	}

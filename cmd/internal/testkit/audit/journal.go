@@ -28,8 +28,9 @@ type journalEntry struct {
 	partition   replica.Key
 	offsets     span
 	conn        uint64
-	seesAborted bool   // a fetch with read_uncommitted
-	batch       []byte // of a send that the log may lack
+	seesAborted bool      // a fetch with read_uncommitted
+	batch       []byte    // of a send that the log may lack
+	arrived     time.Time // of a send's request
 }
 
 func (e *journalEntry) size() int { return entryBytes + len(e.Client) + len(e.Group) + len(e.batch) }
@@ -53,7 +54,7 @@ func (j *journal) add(e journalEntry) {
 }
 
 func (j *journal) addSend(b *inFlight, acknowledged bool) {
-	e := journalEntry{partition: b.partition}
+	e := journalEntry{partition: b.partition, arrived: b.at}
 	e.Event = diagnose.Event{Kind: diagnose.Written, Client: b.client, Transactional: b.transactional, Idempotent: b.idempotent}
 	if b.accepted != nil {
 		e.offsets = b.accepted.offsets

@@ -128,9 +128,9 @@ func (a *Audit) beginAttempt(node int, b *inFlight) {
 
 func (a *Audit) finishAttempt(b *inFlight, acknowledged bool) {
 	b.finished = true
+	a.journal.addSend(b, acknowledged) // first, while b.at is still the time of the request
 	b.at = time.Now()
 	a.sendsInFlight--
-	a.journal.addSend(b, acknowledged)
 	settle(b.sent, acknowledged || b.acks == 0)
 	a.finishCopies(b, acknowledged || b.acks == 0)
 	a.noteOutcome(b, acknowledged)

@@ -4,8 +4,6 @@ package audit
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 
 	"seedlog/clock/live"
 	"seedlog/clock/task"
@@ -49,39 +47,6 @@ func (a *Audit) RecordInputs(spec reference.Spec) (run reference.Run, err error)
 
 	run.Inputs, err = a.recordTopics(spec, fed)
 	return run, err
-}
-
-// Answered reports whether the outputs of each spec name every input record. The caller must not pause or kill a node during the call.
-func (a *Audit) Answered(specs []reference.Spec) bool {
-	run, _ := a.RecordInputs(reference.Spec{}) // an unreadable input has no records
-	lacksAny := func(s reference.Spec) bool { return len(a.namedBy(run.Inputs, s.Topics()...)) < len(run.Inputs) }
-	return len(run.Inputs) > 0 && !slices.ContainsFunc(specs, lacksAny)
-}
-
-// UnansweredStages describes the input records that the program has passed to itself, as through a retry topic, and that no
-// output names. The caller must not pause or kill a node during the call.
-func (a *Audit) UnansweredStages(specs []reference.Spec) (warnings []string) {
-	run, _ := a.RecordInputs(reference.Spec{}) // an unreadable input has no records
-	answered := a.namedBy(run.Inputs, reference.TopicsOf(specs)...)
-	if len(answered) == 0 {
-		return nil // outputs such as sums do not tell which records they cover
-	}
-
-	for _, stage := range a.stageTopics() {
-		left := a.namedBy(run.Inputs, stage)
-		maps.DeleteFunc(left, func(input reference.Content, _ bool) bool { return answered[input] })
-		if len(left) > 0 {
-			warnings = append(warnings, fmt.Sprintf("the outputs of %s that the program has passed to itself through topic %q: "+
-				"no output names them; if the program only needs more time, raise --wait, or --settle if that is set", countRecords(int64(len(left))), stage))
-		}
-	}
-	return warnings
-}
-
-// namedBy returns the input records that some topics name. It reads whole records, because an ignored field may hold the name.
-func (a *Audit) namedBy(inputs []reference.Record, topics ...string) map[reference.Content]bool {
-	records, _ := a.recordTopics(reference.Spec{}, topics) // an unreadable topic names nothing
-	return reference.Named(inputs, records)
 }
 
 func (a *Audit) recordTopics(spec reference.Spec, topics []string) (records []reference.Record, err error) {

@@ -114,12 +114,13 @@ func (s sameness) reportUnexpected() {
 
 	if change := s.Change(); len(change.Fields) > 0 {
 		problem += fmt.Sprintf("; the reference differs %v", change)
-		if s.reference.SameSource(change.Before, change.After) {
+		// If no record is missing, the field may be all that tells a late output from an earlier one.
+		if len(s.Missing) > 0 && s.reference.SameSource(change.Before, change.After) {
 			d.Cause += "; if the field depends on the time or on the attempt, leave it out with " + change.Flags()
 		}
 	}
 	if len(s.Missing) == 0 {
-		d.Cause += "; if the reference runs were stopped before their last output, set --settle"
+		d.Cause += `; if the reference runs were stopped before their last output, set --settle, unless a "not checked" line has other advice`
 	}
 	s.add(DifferentRecords, problem+": "+d.Cause, d.Remedy)
 }

@@ -25,6 +25,16 @@ func (a *Audit) NoteSubscription(group, topic string) {
 	}
 }
 
+type missedTopic struct{ client, topic string }
+
+// NoteMissingTopic records that a client of the program has asked for a missing topic without creating it. That may be the only
+// sign of a subscription: librdkafka leaves such a topic out of JoinGroup, and looks for it again only after minutes.
+func (a *Audit) NoteMissingTopic(client, topic string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	entry(a, a.missedTopics, missedTopic{client, topic}, len(client)+len(topic))
+}
+
 // NoteLeave records that a consumer of the program has left its group, as one does that only loads a table at the start.
 func (a *Audit) NoteLeave(group string) {
 	a.mu.Lock()
@@ -53,43 +63,50 @@ func isCompacted(image *meta.Image, topic *meta.Topic) bool {
 	return strings.Contains(policy, "compact")
 }
 
-// Unfinished describes the records that the program has left in a topic to which it subscribes.
-type Unfinished struct {
-	topicEvidence
-	// Pending is set if the program has passed records to itself, and has never read them. Their outputs cannot exist yet.
-	Pending bool
-}
-
-func (u Unfinished) String() string {
-	return fmt.Sprintf("the program subscribes to topic %q, and has fetched %d and committed %d of its %s",
-		u.name, u.fetched, u.committed, countRecords(u.records))
-}
-
-// Unfinished returns the subscribed topics with unread records, and the program's own with uncommitted ones. The caller
-// must not pause or kill a node during the call.
-func (a *Audit) Unfinished() (all []Unfinished) {
+// Unfinished describes the subscribed topics with unread records, and the program's own with uncommitted ones. It adds those
+// that a consumer has missed and never read, apart from the outputs. The caller must not pause or kill a node during the call.
+func (a *Audit) Unfinished(outputs ...string) (warnings []string) {
 	a.mu.Lock()
 	r := a.newReport()
 	uses := a.partitionUses()
 	awaited := a.awaitedTopics()
-	subscribed := map[string]*meta.Topic{}
-	for s := range a.subscriptions {
-		if topic := r.image.Topic(s.topic); topic != nil {
-			subscribed[s.topic] = topic
+	subscribed := map[string]bool{} // false for a topic that was only missed
+	for m := range a.missedTopics {
+		if c := a.clients[m.client]; c != nil && c.consumes && !slices.Contains(outputs, m.topic) {
+			subscribed[m.topic] = false
 		}
+	}
+	for s := range a.subscriptions {
+		subscribed[s.topic] = true
 	}
 	a.mu.Unlock()
 
 	live.Main(live.New(live.Options{}), func(t *task.T) {
 		for _, name := range slices.Sorted(maps.Keys(subscribed)) {
-			id := subscribed[name].ID
+			topic := r.image.Topic(name)
+			if topic == nil {
+				continue
+			}
+
 			e := r.topicEvidence(t, name, uses, false)
-			unread := e.fetched < e.records
-			unfinishedStage := r.own[id] && awaited[id] != nil && e.committed < e.records
-			if unread || unfinishedStage {
-				all = append(all, Unfinished{e, unread && unfinishedStage})
+			unfinishedStage := r.own[topic.ID] && awaited[topic.ID] != nil && e.committed < e.records
+			switch {
+			case subscribed[name] && (e.fetched < e.records || unfinishedStage):
+				warnings = append(warnings, e.describeUnfinished())
+			case e.records > 0 && e.fetched == 0:
+				warnings = append(warnings, fmt.Sprintf("the outputs of unread records: the program asked for topic %q before it existed, "+
+					"and has fetched none of its %s; create the topic first with --apply", name, countRecords(e.records)))
 			}
 		}
 	})
-	return all
+	return warnings
+}
+
+func (e topicEvidence) describeUnfinished() string {
+	text := fmt.Sprintf("the outputs of unfinished records: the program subscribes to topic %q, and has fetched %d and committed %d of its %s; "+
+		"if it only needs more time, raise --wait", e.name, e.fetched, e.committed, countRecords(e.records))
+	if e.fetched == 0 {
+		text += ", and if it has not noticed the new topic, create that first with --apply"
+	}
+	return text
 }

@@ -42,7 +42,8 @@ func (x *exchange) begin(body kmsg.Request) {
 	case *kmsg.OffsetFetchRequest:
 		x.offsetFetch(req)
 	case *kmsg.MetadataRequest:
-		onResponse(x, x.metadata)
+		mayCreate := req.AllowAutoTopicCreation || req.Version < 4 // older versions lack the field
+		onResponse(x, func(resp *kmsg.MetadataResponse) { x.metadata(resp, mayCreate) })
 	default:
 		x.membership(body)
 	}
@@ -161,10 +162,13 @@ func (x *exchange) join(req *kmsg.JoinGroupRequest) {
 	}
 }
 
-func (x *exchange) metadata(resp *kmsg.MetadataResponse) {
+func (x *exchange) metadata(resp *kmsg.MetadataResponse, mayCreate bool) {
 	for _, t := range resp.Topics {
 		if t.Topic != nil && t.ErrorCode == kerr.UnknownTopicOrPartition.Code {
 			x.emit(TopicMissing, Event{Topic: *t.Topic})
+			if !mayCreate {
+				x.emit(TopicAwaited, Event{Topic: *t.Topic})
+			}
 		}
 	}
 }

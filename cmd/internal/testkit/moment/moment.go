@@ -41,6 +41,8 @@ const (
 	Subscribed, Left Step = "subscribed", "left"
 	// TopicMissing means that a client has asked for a topic that does not exist.
 	TopicMissing Step = "topic-missing"
+	// TopicAwaited follows TopicMissing if a Metadata request has not let the brokers create the topic.
+	TopicAwaited Step = "topic-awaited"
 )
 
 // Owner identifies the process behind a connection. [Hooks] choose the values.

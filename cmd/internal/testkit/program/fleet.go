@@ -255,6 +255,8 @@ func (f *fleet) note(l *launch, e moment.Event) {
 		f.inspect(l)
 	case moment.Subscribed:
 		f.audit.NoteSubscription(e.Group, e.Topic)
+	case moment.TopicAwaited:
+		f.audit.NoteMissingTopic(e.ClientID, e.Topic)
 	case moment.Left:
 		f.audit.NoteLeave(e.Group)
 	}

@@ -85,6 +85,8 @@ type Config struct {
 	// MayEndEarly lets such a run end before a chosen Wait if the service looks finished. The service may still hold a second
 	// output back, so the caller must confirm the outputs with a run that waits.
 	MayEndEarly bool
+	// Traced names the outputs that should answer the records which the program passes to itself. The result warns of the others.
+	Traced []reference.Spec
 	// Log receives a line for each fault.
 	Log io.Writer
 	// Faults are aimed at the program. Without any, it is killed and started again as often as Kills says.
@@ -151,6 +153,8 @@ type Result struct {
 	Crashes int64
 	// Pause is the longest time for which the program has held a recorded output back.
 	Pause time.Duration
+	// Quiet is how long a service had written no output when it was stopped, or zero if it has written none.
+	Quiet time.Duration
 	// EarlyQuiet is the quiet period of a run that Config.MayEndEarly has shortened, and otherwise zero.
 	EarlyQuiet time.Duration
 }
@@ -182,7 +186,7 @@ func Run(ctx context.Context, cluster *testcluster.Cluster, cfg Config) (result 
 		s.fleet.begin()
 		result.Failure = s.supervise(ctx)
 		result.Ended = time.Now()
-		s.noteUnfinished(&result, false)
+		s.noteUnfinished(&result)
 	} else {
 		result = (&service{supervisor: s}).run(ctx)
 	}
@@ -201,19 +205,14 @@ func Run(ctx context.Context, cluster *testcluster.Cluster, cfg Config) (result 
 	return result, err
 }
 
-// noteUnfinished lists what the program has left in the topics to which it subscribes. If the run must be complete, records that
-// the program has passed to itself and never read are a failure.
-func (s *supervisor) noteUnfinished(r *Result, mustBeComplete bool) {
+// noteUnfinished lists what the program has left in the topics to which it subscribes. That is no failure, because a correct
+// program may park a retry for longer than any test runs.
+func (s *supervisor) noteUnfinished(r *Result) {
 	defer s.chaos.Suspend()()
-	for _, u := range s.cluster.Audit().Unfinished() {
-		if u.Pending && mustBeComplete && r.Failure == nil {
-			r.Failure = fmt.Errorf("its outputs are incomplete: %v; if the program only needs more time, raise --wait, "+
-				"and if it has not noticed the new topic, create that first with --apply", u)
-		}
-		r.Unfinished = append(r.Unfinished, fmt.Sprintf("the outputs of unfinished records: %v; if it only needs more time, raise --wait", u))
-	}
-	if len(s.Recorded) > 0 {
-		r.Unfinished = append(r.Unfinished, s.cluster.Audit().UnansweredStages(s.Recorded)...)
+	outputs := slices.Concat(s.planConfig().Outputs, reference.TopicsOf(s.Recorded))
+	r.Unfinished = append(r.Unfinished, s.cluster.Audit().Unfinished(outputs...)...)
+	if len(s.Traced) > 0 {
+		r.Unfinished = append(r.Unfinished, s.cluster.Audit().UnansweredStages(s.Traced)...)
 	}
 }
 

@@ -30,7 +30,7 @@ type service struct {
 	stateful    bool
 	inspectedAt time.Time
 	explained   bool // the wait for quiet outputs
-	// answered is set once each input record is named by an output.
+	// answered is set while each input record is answered by an output.
 	answered bool
 	tracedAt time.Time
 }
@@ -95,8 +95,10 @@ func (s *service) drive(ctx context.Context) error {
 	}
 	s.conclude(last)
 	if !last.Broken {
-		// A program that keeps writing to itself, as with a heartbeat, always has a few records under way.
-		s.noteUnfinished(&s.result, len(s.Recorded) > 0 && last.OtherUncommitted > 0 && last.Idle > s.Wait/2)
+		s.noteUnfinished(&s.result)
+	}
+	if !last.rhythm.wroteAt.IsZero() {
+		s.result.Quiet = last.now.Sub(last.rhythm.wroteAt)
 	}
 	s.result.Ended = time.Now()
 	s.cluster.AwaitClients(s.result.Ended)
@@ -211,14 +213,15 @@ func (s *service) observe(rejoinedSince time.Time) observation {
 
 	o.quietPeriod = state.rhythm.quietPeriod(s.Config, false, s.answered)
 	if o.quietPeriod > 0 && o.Drained && o.resumed {
-		o.quietPeriod = state.rhythm.quietPeriod(s.Config, s.isStateless(), s.hasAnswered())
+		o.quietPeriod = state.rhythm.quietPeriod(s.Config, s.isStateless(), s.hasAnswered(o.Idle))
 	}
 	return o
 }
 
-// hasAnswered reads the logs at most once a second, because that is costly.
-func (s *service) hasAnswered() bool {
-	if len(s.Recorded) > 0 && !s.answered && time.Since(s.tracedAt) > time.Second {
+// hasAnswered reads the logs at most once a second, because that is costly. Later work, such as a retry, can undo an answer.
+func (s *service) hasAnswered(idle time.Duration) bool {
+	age := time.Since(s.tracedAt)
+	if len(s.Recorded) > 0 && age > time.Second && (!s.answered || idle <= age+time.Second) {
 		s.answered = s.cluster.Audit().Answered(s.Recorded)
 		s.tracedAt = time.Now()
 	}

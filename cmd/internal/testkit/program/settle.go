@@ -68,7 +68,7 @@ func (r *rhythm) note(e moment.Event, begun bool, now time.Time) {
 }
 
 // quietPeriod returns how long the outputs must be quiet. A service is stateless if it has committed all of its input, and
-// has no file or database. It has answered if each input record is named by an output. Otherwise it may be a filter, or may
+// has no file or database. It has answered if each input record has its output; see audit.Answered. Otherwise it may be a filter, or may
 // hold the rest in its memory.
 func (r rhythm) quietPeriod(cfg Config, stateless, answered bool) time.Duration {
 	recording := len(r.recorded) > 0

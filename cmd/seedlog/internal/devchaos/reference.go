@@ -15,6 +15,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -117,6 +118,13 @@ func (f *programFlags) useReference(saved reference.Saved) {
 	for _, what := range saved.Unchecked {
 		f.same.unchecked = append(f.same.unchecked, "in the reference runs, "+what)
 	}
+
+	// A restart can make the program read a topic that it has ignored without faults, so the seeds look for unanswered records too.
+	// They would only repeat the warnings of the reference, or bring back those that a review has deleted from its file.
+	f.Traced = nil
+	if len(saved.Unchecked) == 0 && f.same.loadFrom == "" {
+		f.Traced = f.same.specs
+	}
 }
 
 // runWithoutFaults starts the second run when the first has ended, or has shown that they can run side by side. In
@@ -213,6 +221,7 @@ func (r *seedRun) withoutFaults(cfg program.Config) program.Config {
 	cfg.Trickle = r.reference == 2
 	cfg.MayEndEarly = r.reference == 1 && cfg.WaitChosen && cfg.Settle == 0
 	cfg.Recorded = r.flags.program.same.specs
+	cfg.Traced = cfg.Recorded
 
 	// The other expectations would make the run wait for outputs that it does not record. Their inputs must still exist.
 	for _, e := range cfg.Expectations {
@@ -243,5 +252,9 @@ func (r *seedRun) record(cluster *testcluster.Cluster) error {
 		r.c.PrintErrf("reference run %d: not checked: %s\n", r.reference, what)
 	}
 	r.c.PrintErrf("reference run %d: %v\n", r.reference, evidence)
+	if r.Quiet > 0 {
+		r.c.PrintErrf("reference run %d ended after %v without an output; if the program can write one later, set --settle above that delay\n",
+			r.reference, r.Quiet.Round(time.Second))
+	}
 	return nil
 }

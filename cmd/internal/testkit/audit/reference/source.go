@@ -54,13 +54,13 @@ func (s sources) Source(output Content) (Content, bool) {
 	return s.inputs[source].Content, true
 }
 
-// Named returns the input records that are the source of any of the outputs.
-func Named(inputs, outputs []Record) map[Content]bool {
+// BySource groups the outputs that name an input record by that record.
+func BySource(inputs, outputs []Record) map[Content][]Record {
 	s := newSources(inputs)
-	named := map[Content]bool{}
+	named := map[Content][]Record{}
 	for _, rec := range outputs {
 		if source, found := s.Source(rec.Content); found {
-			named[source] = true
+			named[source] = append(named[source], rec)
 		}
 	}
 	return named
