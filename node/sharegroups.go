@@ -16,6 +16,7 @@ import (
 	"seedlog/node/internal/share/deadletter"
 	"seedlog/node/internal/share/pause"
 	"seedlog/node/internal/share/sharefetch"
+	"seedlog/node/internal/share/sharelag"
 	"seedlog/node/internal/share/sharerpc"
 	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
@@ -42,7 +43,7 @@ type shareGroups struct {
 	env             *env
 	groups          *coord.Coordinator
 	state           *sharerpc.Broker
-	lag             *sharerpc.LagReader
+	lag             *sharelag.Reader
 	fetches         *sharefetch.Manager
 	deadLetterPeers *peerpool.Pool
 	pausePeers      *peerpool.Pool
@@ -66,7 +67,7 @@ func newShareGroups(e *env, d shareDeps) *shareGroups {
 		RT: e.RT, Tasks: d.tasks, Events: e.Events, Config: e.settings.Load, Image: e.image.Load, Dial: d.dial, CreateTopic: d.createStateTopic,
 	})
 	peers := peerpool.Env{RT: e.RT, Config: e.settings.Load, Image: e.image.Load, Dial: d.dial}
-	s.lag = &sharerpc.LagReader{
+	s.lag = &sharelag.Reader{
 		Self: e.cfg.NodeID, Image: e.image.Load, Summarize: s.state.Summarize, HighWatermark: d.highWatermark, Peers: peerpool.New(peers, "share lag"),
 	}
 	s.deadLetterPeers = peerpool.New(peers, "dead letters")

@@ -22,6 +22,7 @@ import (
 	"seedlog/node/internal/rpc/txnrpc"
 	"seedlog/node/internal/security/audit"
 	"seedlog/node/internal/share/sharefetch"
+	"seedlog/node/internal/share/sharelag"
 	"seedlog/node/internal/share/sharerpc"
 	"seedlog/node/meta"
 	"seedlog/node/metrics"
@@ -68,7 +69,7 @@ type Deps struct {
 	// ShareState may be nil; then no share coordinator is available.
 	ShareState *sharerpc.Broker
 	// ShareLag must be non-nil if ShareState is non-nil.
-	ShareLag *sharerpc.LagReader
+	ShareLag *sharelag.Reader
 	// ShareFetches may be nil; then share consumers are refused.
 	ShareFetches *sharefetch.Manager
 	// StreamsServed is called for each heartbeat that a streams group accepts. It may be nil.

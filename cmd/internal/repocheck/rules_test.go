@@ -35,7 +35,7 @@ var waiting = []string{
 	"node/internal/limits/throttle", "node/internal/limits/turnstile",
 	"node/internal/rpc/txnrpc", "node/internal/rpc/producersync", "node/internal/logs/dirmove", "node/internal/logs/repairer",
 	"node/internal/rpc/peerpool",
-	"node/internal/share/sharerpc", "node/internal/share/sharefetch", "node/internal/share/deadletter",
+	"node/internal/share/sharerpc", "node/internal/share/sharelag", "node/internal/share/sharefetch", "node/internal/share/deadletter",
 	"node/internal/share/pause",
 	"node/internal/bucket", "node/internal/backup/metadata", "node/internal/backup/records", "node/internal/backup/rebuild", "node/restore",
 	"node/internal/failure/stuck", "node/internal/logs/setaside", "node/metrics",

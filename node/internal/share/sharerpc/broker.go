@@ -1,5 +1,5 @@
 // Package sharerpc routes operations on a share-partition's state to the broker that is its share coordinator,
-// and serves such requests from other brokers. A [LagReader] uses them to work out how far groups are behind.
+// and serves such requests from other brokers.
 //
 // Between brokers, the operations are Kafka's share state requests (API keys 83 to 87). Within a broker they
 // are function calls. While the coordinator moves or loads, an operation is retried until its deadline. Every

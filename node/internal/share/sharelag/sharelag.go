@@ -1,4 +1,6 @@
-package sharerpc
+// Package sharelag works out how far share groups are behind (KIP-1226). It reads start offsets from the
+// share coordinators and end offsets from the partition leaders.
+package sharelag
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,11 +13,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// This file works out how far share groups are behind (KIP-1226). It reads start offsets from the
-// share coordinators and end offsets from the partition leaders.
-
-// LagReader computes the lag of share-partitions on behalf of one broker. It is safe for concurrent use.
-type LagReader struct {
+// Reader computes the lag of share-partitions on behalf of one broker. It is safe for concurrent use.
+type Reader struct {
 	Self      int32
 	Image     func() *meta.Image
 	Peers     *peerpool.Pool
@@ -32,22 +31,22 @@ type Progress struct {
 	Lag int64
 }
 
-type lagPartition = membership.Partition
+type partition = membership.Partition
 
 // Read returns the progress of each share-partition.
-func (r *LagReader) Read(t *task.T, keys []sharestate.Key, until clock.Instant) []Progress {
+func (r *Reader) Read(t *task.T, keys []sharestate.Key, until clock.Instant) []Progress {
 	results := r.Summarize(t, keys, until)
 	started := membership.Partitions{}
 	for i, k := range keys {
 		if results[i].Code == 0 && results[i].StartOffset >= 0 {
-			started[lagPartition{Topic: k.Topic, Index: k.Partition}] = 0
+			started[partition{Topic: k.Topic, Index: k.Partition}] = 0
 		}
 	}
 	ends := r.endOffsets(t, started, until)
 	progress := make([]Progress, len(keys))
 	for i, k := range keys {
 		p := Progress{results[i], -1}
-		if end, ok := ends[lagPartition{Topic: k.Topic, Index: k.Partition}]; ok && p.Code == 0 && p.StartOffset >= 0 {
+		if end, ok := ends[partition{Topic: k.Topic, Index: k.Partition}]; ok && p.Code == 0 && p.StartOffset >= 0 {
 			p.Lag = max(end-p.StartOffset-int64(max(p.Completed, 0)), 0)
 		}
 		progress[i] = p
@@ -59,13 +58,13 @@ func (r *LagReader) Read(t *task.T, keys []sharestate.Key, until clock.Instant) 
 type leaderQuery struct {
 	leader     int32
 	partitions membership.Partitions
-	ends       map[lagPartition]int64
+	ends       map[partition]int64
 }
 
 // endOffsets queries all leaders in parallel. It omits the partitions whose leader does not respond.
-func (r *LagReader) endOffsets(t *task.T, partitions membership.Partitions, until clock.Instant) map[lagPartition]int64 {
+func (r *Reader) endOffsets(t *task.T, partitions membership.Partitions, until clock.Instant) map[partition]int64 {
 	image := r.Image()
-	ends := map[lagPartition]int64{}
+	ends := map[partition]int64{}
 	var queries []*leaderQuery
 	byLeader := map[int32]*leaderQuery{}
 	for _, p := range partitions.Sorted(membership.ComparePartitions) {
@@ -75,7 +74,7 @@ func (r *LagReader) endOffsets(t *task.T, partitions membership.Partitions, unti
 			end := r.HighWatermark(p.Topic, p.Index)
 			membership.Store(ends, p, end, end >= 0)
 		case byLeader[state.Leader] == nil:
-			q := &leaderQuery{state.Leader, membership.Partitions{p: 0}, map[lagPartition]int64{}}
+			q := &leaderQuery{state.Leader, membership.Partitions{p: 0}, map[partition]int64{}}
 			byLeader[state.Leader] = q
 			queries = append(queries, q)
 		default:
@@ -96,7 +95,7 @@ func (r *LagReader) endOffsets(t *task.T, partitions membership.Partitions, unti
 	return ends
 }
 
-func (r *LagReader) ask(t *task.T, image *meta.Image, q *leaderQuery, until clock.Instant) {
+func (r *Reader) ask(t *task.T, image *meta.Image, q *leaderQuery, until clock.Instant) {
 	const latest = -1
 	req := &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1}
 	for _, topic := range membership.ByTopic(q.partitions) {
@@ -111,7 +110,7 @@ func (r *LagReader) ask(t *task.T, image *meta.Image, q *leaderQuery, until cloc
 		for _, listed := range resp.(*kmsg.ListOffsetsResponse).Topics {
 			for _, p := range listed.Partitions {
 				if topic := image.Topic(listed.Topic); topic != nil && p.ErrorCode == 0 && p.Offset >= 0 {
-					q.ends[lagPartition{Topic: topic.ID, Index: p.Partition}] = p.Offset
+					q.ends[partition{Topic: topic.ID, Index: p.Partition}] = p.Offset
 				}
 			}
 		}
