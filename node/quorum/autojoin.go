@@ -57,7 +57,10 @@ func (j *joiner) run(t *task.T) {
 			j.silent = 0
 			j.lastError = ""
 			stuck.Resolve(j.events, joinFailed{})
-			j.committed.Wait(t, seen, clock.Never)
+
+			// The voters change when their record is appended. Sleeping until its commit loses nothing, because the leader
+			// refuses another change before then.
+			j.committed.Sleep(t, seen, clock.Never)
 		} else if t.Sleep(t.Now().Add(j.fetchTimeout)) && j.mayJoin() {
 			j.report(j.try(t))
 		}
