@@ -65,16 +65,18 @@ type hostedReplica struct {
 
 func (w *watcher) watchDamage() {
 	w.damaged = map[hostedReplica]int{}
-	w.r.Observe(func(s *harness.Server, e event.Event) {
-		stored, _ := e.(event.Storage)
-		replica := hostedReplica{process{s, s.Boots}, replicaName{stored.Topic, stored.Partition}}
-		switch stored.Kind {
-		case "log-damaged":
-			w.damaged[replica]++
-		case "log-repaired":
-			w.damaged[replica] = max(w.damaged[replica]-1, 0)
-		}
-	})
+	w.r.Observe(w.noteDamage)
+}
+
+func (w *watcher) noteDamage(s *harness.Server, e event.Event) {
+	stored, _ := e.(event.Storage)
+	replica := hostedReplica{process{s, s.Boots}, replicaName{stored.Topic, stored.Partition}}
+	switch stored.Kind {
+	case "log-damaged":
+		w.damaged[replica]++
+	case "log-repaired":
+		w.damaged[replica] = max(w.damaged[replica]-1, 0)
+	}
 }
 
 func awaitsPreferred(image *meta.Image, p *meta.Partition) bool {

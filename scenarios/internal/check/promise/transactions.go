@@ -82,18 +82,21 @@ func transactionEnded(m *message, req *kmsg.EndTxnRequest, resp *kmsg.EndTxnResp
 	if resp.ErrorCode != 0 {
 		return
 	}
-	m.requireTransaction(req.TransactionalID, func(t *coordinator.Transaction) bool {
-		switch {
-		case (!t.Prepared() && !t.Completed()) || t.Commits() != req.Commit:
-			return false
-		case req.Version < 5:
-			repeatsCommit := req.Commit && endedEpoch(t, req.ProducerID, req.ProducerEpoch)
-			return repeatsCommit || ownedBy(t, req.ProducerID, req.ProducerEpoch)
-		case resp.ProducerID == req.ProducerID:
-			return ownedBy(t, resp.ProducerID, resp.ProducerEpoch) && resp.ProducerEpoch == req.ProducerEpoch+1
-		}
-		return t.NextProducerID == resp.ProducerID || t.ProducerID == resp.ProducerID // The epochs ran out, so the producer got a new ID.
-	})
+	m.requireTransaction(req.TransactionalID, func(t *coordinator.Transaction) bool { return provesEnd(t, req, resp) })
+}
+
+// provesEnd reports whether the stored state t justifies a successful response to EndTxn.
+func provesEnd(t *coordinator.Transaction, req *kmsg.EndTxnRequest, resp *kmsg.EndTxnResponse) bool {
+	switch {
+	case (!t.Prepared() && !t.Completed()) || t.Commits() != req.Commit:
+		return false
+	case req.Version < 5:
+		repeatsCommit := req.Commit && endedEpoch(t, req.ProducerID, req.ProducerEpoch)
+		return repeatsCommit || ownedBy(t, req.ProducerID, req.ProducerEpoch)
+	case resp.ProducerID == req.ProducerID:
+		return ownedBy(t, resp.ProducerID, resp.ProducerEpoch) && resp.ProducerEpoch == req.ProducerEpoch+1
+	}
+	return t.NextProducerID == resp.ProducerID || t.ProducerID == resp.ProducerID // The epochs ran out, so the producer got a new ID.
 }
 
 func transactionsDescribed(m *message, _ *kmsg.DescribeTransactionsRequest, resp *kmsg.DescribeTransactionsResponse) {

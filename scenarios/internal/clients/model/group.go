@@ -345,11 +345,17 @@ type shardLoad struct {
 func watchCoordinators(r *harness.Run) coordinators {
 	c := coordinators{partitions: r.Config.OffsetsTopicPartitions, latest: map[int32]shardLoad{}}
 	r.Observe(func(s *harness.Server, e event.Event) {
-		if loaded, ok := e.(coord.ShardLoaded); ok && loaded.Epoch >= c.latest[loaded.Partition].epoch {
-			c.latest[loaded.Partition] = shardLoad{epoch: loaded.Epoch, addr: s.Addr()}
+		if loaded, ok := e.(coord.ShardLoaded); ok {
+			c.noteLoad(loaded.Partition, shardLoad{epoch: loaded.Epoch, addr: s.Addr()})
 		}
 	})
 	return c
+}
+
+func (c coordinators) noteLoad(partition int32, load shardLoad) {
+	if load.epoch >= c.latest[partition].epoch {
+		c.latest[partition] = load
+	}
 }
 
 // replaced reports whether another broker than the one at addr is known to have taken the group over.

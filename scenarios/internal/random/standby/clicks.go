@@ -179,11 +179,7 @@ func (k *clicks) endPause(c *session, short bool) {
 		switch {
 		case !c.topic(clicksTopic).Partition(0).CleanupPaused():
 			return ""
-		case fills && !hasClicks(server):
-			// The node has lost its replica, and needs room to create it again. Until then, ending the pause would free nothing there.
-			server.RestoreSpace()
-		case fills && !server.Ready():
-			// The node may have a replaced disk without ballast. It then needs room for the metadata, from which it learns of the pause.
+		case fills && !mustEndPauseWhenFull(server):
 			server.RestoreSpace()
 		case fills:
 			c.site.World.Probe("cleanup-pause-full-disk")
@@ -206,6 +202,12 @@ func (k *clicks) endPause(c *session, short bool) {
 		return ""
 	})
 }
+
+// mustEndPauseWhenFull reports whether a full disk obliges the server to end the pause of cleanup of clicksTopic.
+//
+// A node that has lost its replica needs room to create it again. Until then, ending the pause would free nothing there.
+// A starting node may have a replaced disk without ballast. It then needs room for the metadata, from which it learns of the pause.
+func mustEndPauseWhenFull(s *harness.Server) bool { return hasClicks(s) && s.Ready() }
 
 // hasClicks reports whether the server's disk has a replica of clicksTopic.
 func hasClicks(s *harness.Server) bool {
