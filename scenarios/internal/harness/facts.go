@@ -5,6 +5,7 @@ import (
 	"runtime/debug"
 	"strings"
 
+	"seedlog/checker"
 	"seedlog/scenarios/internal/oracle"
 )
 
@@ -51,9 +52,12 @@ func (r *Run) assertionFailed(machine, invariant, text string) {
 	if panicking() { // a deferred assertion sees a half-finished call, and would hide the panic
 		return
 	}
-	mayLackRecords := r.Losses() > 0 || r.LostSince(oracle.OffsetsTopic, 0)
+
+	// A group coordinator's records can contradict each other only after a loss in its own topic.
+	mayLackRecords := r.Rec.PowerLosses() > 0 || r.LostSince(oracle.OffsetsTopic, 0)
 	if mayLackRecords && strings.Contains(text, "the loaded records contradict each other") {
-		r.World.Probe("group-shard-unchecked")
+		r.Count(checker.GroupSteps, 1)
+		r.Excuse(checker.GroupSteps, checker.CutCompactedLog)
 		return
 	}
 	if !r.Found {
