@@ -86,6 +86,15 @@ const (
 	FutureDeletion
 	ExpiredDeletion
 	UnrecognizedRetry
+	StoppedMonitor
+	RestoreOutage
+	DamagedBackup
+	AbandonedRequest
+	StandbyGroupAhead
+	RestartDuringCordon
+	DowngradedCordon
+	UnseenResponse
+	ExpiredTransactionalID
 
 	numExemptions
 )
@@ -201,6 +210,24 @@ var exemptions = [numExemptions]struct {
 		"A node whose clock was ahead recorded the deletion of these remote segments or of their topic. They stay until every clock has reached that time."},
 	ExpiredDeletion: {"expired-deletion", OneRange, RestoredRecords, "restore-drops-batch-after-gap",
 		"The cluster may have removed the objects of deleted records before this restore read them. The report may list them."},
+	StoppedMonitor: {"stopped-monitor", TimeWindow, Electable, "old-folder-stays-eligible",
+		"The monitor would blame a node for files that an operator or a disaster has changed. Only the scenario's own checks judge the rest of the run."},
+	RestoreOutage: {"restore-outage", TimeWindow, RestoredRecords, "restore-outage-drops-records",
+		"The object store denied this restore's first request, or failed for longer than a restore waits. The next attempt must succeed."},
+	DamagedBackup: {"damaged-backup", OneRange, RestoredRecords, "restore-drops-batch-after-gap",
+		"A fault damaged the bucket, or the cluster replaced objects during a slow rehearsal. The restore may lack the offsets that its report lists."},
+	AbandonedRequest: {"abandoned-request", OneKey, MirroredOffsets, "undeleted-topic-takes-old-commits",
+		"A request whose outcome its client does not know may take effect after a promotion, or in a new topic of the same name."},
+	StandbyGroupAhead: {"standby-group-ahead", OneKey, MirroredOffsets, "mirror-offsets-pass-outputs",
+		"This group has also run on the standby, or the source has moved its offset back. The standby may keep the higher offset if a promotion says so."},
+	RestartDuringCordon: {"restart-during-cordon", OneKey, Placements, "cordoned-directory-chosen",
+		"The broker has restarted since this replica was requested. Its other directories may have been offline then, or an operator may have moved the folder."},
+	DowngradedCordon: {"downgraded-cordon", OneKey, MetadataCommits, "B26-snapshot-lacks-registrations",
+		"After an unsafe downgrade of metadata.version, a snapshot may lack the cordoned directories. The rest of the snapshot is compared."},
+	UnseenResponse: {"unseen-response", OneKey, Counters, "refused-writes-not-counted",
+		"A node may have counted this error in a response that the simulator has not seen. Its count may be higher than the simulator's, but not lower."},
+	ExpiredTransactionalID: {"expired-transactional-id", OneKey, TxnStates, "repeated-commit-ignores-the-outcome",
+		"The transaction log has no state for this ID, which may have expired after DescribeTransactions returned it."},
 	ShortLagLimit: {"short-lag-limit", TimeWindow, Resumptions, "stalled-disk-ignored",
 		"replica.lag.time.max.ms ends before this broken link is detected, so the leader may leave no follower in the ISR to take over."},
 }

@@ -100,6 +100,9 @@ func (q *Quorum) compareSnapshot(s *snapshot) {
 	}
 	if got.comparedSum(want.cordonsInDoubt) != want.sum {
 		q.v.Failf(checker.MetadataMatchesLog, s.where, "the snapshot differs from a replay of the log below offset %d%s", s.end, q.diffImage(got, s.end))
+	} else if want.cordonsInDoubt {
+		q.v.Count(checker.MetadataCommits, 1)
+		q.v.Excuse(checker.MetadataCommits, checker.DowngradedCordon)
 	}
 }
 

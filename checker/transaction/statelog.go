@@ -37,8 +37,12 @@ func (j *judge) checkStateLogs(logs []Log) {
 		j.replayStates(log, final)
 	}
 	for _, id := range slices.Sorted(maps.Keys(j.States)) {
-		// Accept an id that has no state in the log: it may have expired after DescribeTransactions returned it.
-		if stored := final[id]; stored != j.States[id] && stored != (State{}) {
+		switch stored := final[id]; stored {
+		case j.States[id]:
+		case State{}:
+			j.Count(checker.TxnStates, 1)
+			j.Excuse(checker.TxnStates, checker.ExpiredTransactionalID)
+		default:
 			j.Failf(checker.TransactionStateDurable, id, "DescribeTransactions returned %v, but the transaction log ends with %v", j.States[id], stored)
 		}
 	}

@@ -148,6 +148,7 @@ func (c *counters) compare(r *harness.Run, s *harness.Server, seen *responded) {
 		r.Failf(checker.MetricsMatch, s.Name, "counts %d committed offsets, but has acknowledged %d", n, seen.offsets)
 	}
 
+	unseen := false
 	byAPIAndCode := func(a, b metrics.ErrorCount) int { return int(a.API-b.API)<<16 + int(a.Code-b.Code) }
 	for _, e := range slices.SortedFunc(maps.Keys(seen.errors), byAPIAndCode) {
 		counted, sent := own.Errors.Count(e.API, e.Code), seen.errors[e]
@@ -157,6 +158,10 @@ func (c *counters) compare(r *harness.Run, s *harness.Server, seen *responded) {
 		if counted < sent || (exact && counted > sent) {
 			r.Failf(checker.MetricsMatch, s.Name, "counts error %d of %s %d times, but has sent it %d times", e.Code, e.API.Name(), counted, sent)
 		}
+		unseen = unseen || (!exact && counted > sent)
+	}
+	if unseen {
+		r.Excuse(checker.Counters, checker.UnseenResponse)
 	}
 }
 

@@ -38,10 +38,12 @@ func (truncatedRecords) Start(r *harness.Run) {
 			end := min(committed[s.Where(name)], e.From)
 			committed[s.Where(name)] = min(end, e.To)
 			start, _ := r.Monitor.HighestStart(s.Node, name)
-			if end <= max(start, e.To, e.DivergeEnd) || r.IsTiered(e.Topic) || s.Disk.HadFlaws("/") || s.DiskLostData() {
+			if end <= max(start, e.To, e.DivergeEnd) || r.IsTiered(e.Topic) || s.HasSetAside(name, end-1) {
 				return
 			}
-			if !s.HasSetAside(name, end-1) {
+			if s.Disk.HadFlaws("/") || s.DiskLostData() {
+				r.Excuse(checker.Truncations, checker.DroppedWrites)
+			} else {
 				r.Failf(checker.AckedRecordsStay, s.Where(name), "the log was truncated to %d, and no -stray folder has the committed offset %d", e.To, end-1)
 			}
 		}

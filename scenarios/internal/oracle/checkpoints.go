@@ -108,7 +108,10 @@ func (g *Recovery) checkAfterRecovery() {
 		after := g.ParseLogs(path)
 		if rec.Corrupt != "" {
 			g.r.Verdict.Merge(rec.CheckUntouched(after))
-		} else if !g.s.Offline { // recovery may not have finished if a log directory went offline
+		} else if g.s.Offline { // recovery may not have finished if a log directory went offline
+			g.r.Count(checker.Recoveries, 1)
+			g.r.Excuse(checker.Recoveries, checker.OfflineReplica)
+		} else {
 			g.r.Verdict.Merge(rec.CheckTail(after))
 		}
 		if g.live(Base(path)) && !slices.ContainsFunc(g.Dirs(), func(now string) bool { return Base(now) == Base(path) }) {
@@ -123,6 +126,8 @@ func (g *Recovery) checkCorrupt(e event.Storage) {
 	path := fmt.Sprintf("%s/%s-%d", e.Dir, e.Topic, e.Partition)
 	if g.s.Disk.HadFlaws(path) {
 		delete(g.expected, path) // injected disk damage explains the report; expect no normal recovery
+		g.r.Count(checker.Recoveries, 1)
+		g.r.Excuse(checker.Recoveries, checker.DroppedWrites)
 		return
 	}
 	if g.expected[path].Corrupt == "" && g.s.Intact(checker.Recoveries, path) {

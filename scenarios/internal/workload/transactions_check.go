@@ -111,7 +111,7 @@ func (w *transactions) Verify(r *harness.Run) {
 		r.Failf(checker.TransactionsEnd, "transactions", "%v after the last client left, %s", txnsEndWithin, w.pending)
 	}
 	for _, p := range w.producers {
-		for _, refusal := range p.WrongRefusals() {
+		for _, refusal := range p.WrongRefusals(&r.Verdict.Tally) {
 			r.Failf(checker.KafkaErrorCodes, refusal.Txn.String(), "was the last of its ID and committed, but its repeated commit got %s",
 				client.CodeName(refusal.Code))
 		}

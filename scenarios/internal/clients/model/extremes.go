@@ -154,6 +154,10 @@ func (w *extremeWriter) readBack(sent extremeBatch) {
 	got := v.fetch(req)
 	batches, _, _ := logfile.Scan(got.RecordBatches)
 	unread := got.ErrorCode != 0 || got.HighWatermark <= sent.offset // the batch may not be readable yet, because a new leader's high watermark can lag
+	if unread && got.ErrorCode == 0 {
+		w.Run.Count(checker.ExtremeRecords, 1)
+		w.Run.Excuse(checker.ExtremeRecords, checker.NewLeaderLag)
+	}
 	if unread || v.downloading(req.Topics[0].Partitions[0].FetchOffset, &got) || (w.compacted && (len(batches) == 0 || batches[0].Base != sent.offset)) {
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/transaction"
 	"seedlog/clock/task"
 )
@@ -72,8 +73,10 @@ func (p *Producer) repeatCommit(t *task.T) *Refusal {
 // WrongRefusals returns the repeated commits that the coordinator refused although its state proved them. In each case
 // the producer could then write in the epoch that the commit had returned, so the ID had neither expired nor been taken
 // by another producer. Call it at the end of the run, when the permitted losses are known.
-func (p *Producer) WrongRefusals() []Refusal {
+func (p *Producer) WrongRefusals(tally *checker.Tally) []Refusal {
 	return slices.DeleteFunc(slices.Clone(p.repeats.refusals), func(r Refusal) bool {
-		return p.History.Excused(r.Txn.Writes[0].Value) || p.History.Excused(r.next.Writes[0].Value)
+		tally.Count(checker.TransactionResponses, 1)
+		lost := p.History.Excused(r.Txn.Writes[0].Value) || p.History.Excused(r.next.Writes[0].Value)
+		return lost && tally.Excuse(checker.TransactionResponses, checker.LossWindow)
 	})
 }

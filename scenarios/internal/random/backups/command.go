@@ -45,8 +45,7 @@ func (s *Scenario) attempt(c *command) {
 	w := s.r.World
 	kill := c.machine.StartTool("restore", func(t *task.T, d disk.Disk) {
 		report, err := s.execute(t, d, c)
-		if err != nil && !t.Runtime().(*sched.Runtime).Dead() && c.outage.excuses() {
-			w.Probe("restore-failed")
+		if err != nil && !t.Runtime().(*sched.Runtime).Dead() && c.outage.excuses(err) {
 			report, err = s.execute(t, d, c)
 		}
 		if t.Runtime().(*sched.Runtime).Dead() {

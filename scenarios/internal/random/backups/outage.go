@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"seedlog/checker"
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
@@ -82,12 +83,19 @@ func (o *outage) note(err error) {
 
 // excuses reports whether a restore that has just failed had a right to. It then ends the outage. A restore does not
 // wait if its first request is denied, because its credentials are then probably wrong.
-func (o *outage) excuses() bool {
+func (o *outage) excuses(failure error) bool {
 	if o == nil || o.s.now() >= o.until || (!o.lasting && !o.deniedAtOnce) {
 		return false
 	}
+
+	// The restore must name the store's error. After a long outage it keeps only the text, so errors.Is would not find it.
+	if !strings.Contains(failure.Error(), o.err.Error()) {
+		return false
+	}
+
 	o.until = o.s.now()
-	return true
+	o.s.r.Count(checker.RestoredRecords, 1)
+	return o.s.r.Excuse(checker.RestoredRecords, checker.RestoreOutage)
 }
 
 // wrap returns a store that is subject to the outage.

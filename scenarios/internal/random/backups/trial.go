@@ -96,7 +96,12 @@ func (s *Scenario) checkDryRun(x *trial, preview *restore.Report) {
 	// recognize such packs.
 	took := s.now() - x.Read.From
 	overtaken := x.cmd.source == s.r.World.Store && took > s.keep && (s.tiered || (took > s.interval && !x.cmd.spec.Verify))
-	if len(preview.Unreadable) > 0 && !x.damaged && !overtaken && !(s.struck && s.disaster.needsSweep) {
+	switch {
+	case len(preview.Unreadable) == 0:
+	case x.damaged, overtaken, s.struck && s.disaster.needsSweep:
+		s.r.Count(checker.RestoredRecords, 1)
+		s.r.Excuse(checker.RestoredRecords, checker.DamagedBackup)
+	default:
 		s.r.Failf(checker.BackupComplete, x.name, "a dry run cannot read %v, although nobody else has changed the bucket", preview.Unreadable)
 	}
 }

@@ -63,11 +63,10 @@ func (o *Operator) checkCordon(s *harness.Server, cordoned, topic string, boots 
 	resp, _ := o.callAt(s, &kmsg.AlterReplicaLogDirsRequest{Version: 2, Dirs: []kmsg.AlterReplicaLogDirsRequestDir{
 		{Dir: cordoned, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: topic, Partitions: []int32{0}}}},
 	}}).(*kmsg.AlterReplicaLogDirsResponse)
-	if s.Boots != boots {
-		return true // skip the check: before the restart the other directory may have been offline, or the folder may have been moved
-	}
 	o.Run.Count(checker.Placements, 1)
 	switch {
+	case s.Boots != boots:
+		o.Run.Excuse(checker.Placements, checker.RestartDuringCordon)
 	case dirs[at].Dir == cordoned:
 		o.Rec.Failf(checker.CordonsObeyed, s.Where(cordoned), "is cordoned, but got the new replica %s-0", topic)
 	case resp != nil && resp.Topics[0].Partitions[0].ErrorCode == 0:

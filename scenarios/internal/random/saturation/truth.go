@@ -241,8 +241,11 @@ func (w *truth) checkCaughtUp(p *partition, id int32) {
 	case end >= f.owed || !serves(s) || !w.r.Cluster.Unfenced(s):
 	case inISR:
 		w.r.Rec.Failf(checker.ISRFollowsLag, p.Name(), "broker %d is in the ISR at offset %d; the others had %d before it returned", id, end, f.owed)
+	case s.Incarnation().Node.CheckInSync() != nil:
 	case w.applied[id] < w.r.BlackBox.Image.Offset: // the broker may not know yet that it was fenced, or that there is a leader
-	case s.Incarnation().Node.CheckInSync() == nil:
+		w.r.Count(checker.Electable, 1)
+		w.r.Excuse(checker.Electable, checker.PendingChange)
+	default:
 		w.r.Rec.Failf(checker.ISRFollowsLag, p.Name(), "broker %d is ready at offset %d; the others had %d before it returned", id, end, f.owed)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/node/meta"
 	"seedlog/scenarios/internal/observers/wiretap"
 )
@@ -95,14 +96,21 @@ func (c *session) shareStart(topic string) (offset int64, ok bool) {
 // shareDifference compares the share group's start offset in both clusters. Only a broker that knows an offset to be a copy
 // moves it back, so the standby's may be higher, provided that a promotion says so.
 func (s *Scenario) shareDifference(c *session, topic *meta.Topic, promoted bool) string {
-	if !s.queue || (promoted && s.shareInDoubt) {
+	if !s.queue || (promoted && s.shareInDoubt && c.excuseOffset(checker.AbandonedRequest)) {
 		return ""
 	}
 	want, inSource := c.at(s.source).shareStart(topic.Name)
 	got, inStandby := c.shareStart(topic.Name)
 	named := slices.ContainsFunc(s.operator.notes, func(text string) bool { return strings.Contains(text, shareGroup+`" is further`) })
-	if inSource && inStandby && (got == want || (got > want && (!promoted || named))) {
+	mayBeAhead := !promoted || named
+	if inSource && inStandby && (got == want || (got > want && mayBeAhead && c.excuseOffset(checker.StandbyGroupAhead))) {
 		return ""
 	}
 	return fmt.Sprintf("share group %s starts at offset %d of %s, but at %d in the source", shareGroup, got, topic.Name, want)
+}
+
+// excuseOffset counts a group offset that an exemption excuses. It always returns true.
+func (c *session) excuseOffset(e checker.Exemption) bool {
+	c.site.Count(checker.MirroredOffsets, 1)
+	return c.site.Excuse(checker.MirroredOffsets, e)
 }

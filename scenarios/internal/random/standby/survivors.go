@@ -149,7 +149,9 @@ func (s *survivors) check(c *session) {
 		read("a running consumer", s.running)
 	}
 
-	if at, ok := consumer.Committed(c.t, clicksGroup, partition); ok && !s.commitInDoubt {
+	if at, ok := consumer.Committed(c.t, clicksGroup, partition); ok && s.commitInDoubt {
+		c.excuseOffset(checker.AbandonedRequest)
+	} else if ok {
 		read("a restarted group", at)
 	}
 }
