@@ -34,16 +34,14 @@ import (
 // fetchOp is one Fetch request from its decoding to its reply.
 type fetchOp struct {
 	wire.FetchRequest
+	fetchAnswer
 	s            *Service
 	pool         *freeList[fetchOp]
 	image        *meta.Image
 	listener     string
 	hints        leaderHints
 	session      *fetchsession.Session
-	full         bool // the response includes every partition, changed or not
-	targets      []fetchsession.Target
-	results      []wire.FetchResult // one for each target
-	out          wire.FetchResponse
+	full         bool   // the response includes every partition, changed or not
 	unknownTopic string // the last unknown topic name that was copied from the frame
 	held         reservation
 	withheld     int64 // the bytes of the fragments that the last read has dropped; as in Kafka, they count toward min_bytes
@@ -67,6 +65,13 @@ type fetchOp struct {
 	woken            task.Signal
 	newsAt           clock.Instant // for a follower, the last news that the deadline accounts for
 	wokenInitialized bool
+}
+
+// fetchAnswer is the part of a request's memory that grows with the partitions that it reads.
+type fetchAnswer struct {
+	targets []fetchsession.Target
+	results []wire.FetchResult // one for each target
+	out     wire.FetchResponse
 }
 
 func (s *Service) fetchPartitions(t *task.T, r *conn.Request, reply *conn.Reply) {

@@ -32,7 +32,8 @@ type fetchPipeline struct {
 
 	// Only the pipeline's task uses the remaining fields.
 	caller     *caller
-	op         *fetchOp // the newest request; nil while none waits
+	op         *fetchOp    // the newest request; nil while none waits
+	spare      fetchAnswer // see swapAnswer
 	waiting    []pipelinedFetch
 	failure    int16 // the error code of the newest request's session
 	window     pipelining.Window
@@ -186,6 +187,7 @@ func (p *fetchPipeline) admit(t *task.T, f pipelinedFetch) {
 	op.client = nil
 	op.receivedAt = f.r.Received
 	p.op = op
+	p.swapAnswer()
 	f.op = nil
 	p.waiting = append(p.waiting, f)
 	p.answerBy = f.r.Received.Add(millis(f.maxWaitMs))
@@ -202,10 +204,16 @@ func (p *fetchPipeline) admit(t *task.T, f pipelinedFetch) {
 func (p *fetchPipeline) dropOp() {
 	if p.op != nil {
 		p.op.closeSession()
+		p.op.forgetResults()
+		p.swapAnswer()
 		p.op.recycle()
 		p.op = nil
 	}
 }
+
+// swapAnswer lends the pipeline's memory for results to the newest request, or takes it back. Even a small request may read all
+// partitions of its session. Each pooled request would otherwise grow to that size, and the pool would drop it above keepParts.
+func (p *fetchPipeline) swapAnswer() { p.op.fetchAnswer, p.spare = p.spare, p.op.fetchAnswer }
 
 // read reads as much as the window allows, and reports whether a response is due.
 func (p *fetchPipeline) read(t *task.T) bool {
