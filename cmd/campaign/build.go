@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"flag"
@@ -29,8 +30,9 @@ type build struct {
 	shared   string
 	switched map[string]bool
 	// build.own maps each mutant that cannot be switched on at run time to the executable compiled for it.
-	own map[string]string
-	tmp string
+	own    map[string]string
+	tmp    string
+	limits runLimits
 }
 
 // newBuild prepares the shared executable. The caller must then call [build.include] for each mutant.
@@ -43,6 +45,9 @@ func newBuild(mutants ...*mutant.Mutant) (b *build, err error) {
 		return nil, err
 	}
 	b.shared = b.self
+	if slices.ContainsFunc(mutants, (*mutant.Mutant).Drawn) {
+		b.limits = drawnLimits
+	}
 	if !needsTree(mutants) {
 		for _, m := range mutants {
 			b.switched[m.Name] = true
@@ -80,6 +85,9 @@ func buildWith(name string) (*build, *mutant.Mutant, error) {
 		return b, nil, err
 	}
 	m, err := mutant.Read(filepath.Join(mutantDir, name+".patch"))
+	if err != nil && mutant.IsDrawn(name) {
+		m, err = mutant.FindDrawn(".", name)
+	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot load the mutant; run this in the repository's root: %w", err)
 	}
@@ -153,10 +161,8 @@ func (b *build) remove() {
 
 // worker returns a worker that runs with the named mutant, or runs the unmodified code if mutantName is "".
 func (b *build) worker(mutantName string) *worker {
-	if binary := b.own[mutantName]; binary != "" {
-		return workerOf(binary)
-	}
-	w := workerOf(b.shared)
+	w := workerOf(cmp.Or(b.own[mutantName], b.shared))
+	w.limits = b.limits
 	w.env = append(w.env, mutantswitch.Variable+"="+mutantName)
 	return w
 }

@@ -21,7 +21,8 @@ const scriptSeeds = 12
 type hunter struct {
 	ctx     context.Context
 	mutants []*mutant.Mutant
-	build   *build // nil until a mutant needs it
+	build   *build  // nil until a mutant needs it
+	survey  *survey // nil until a drawn mutant needs it
 	workers int
 	// budget and shrinkBudget limit the CPU time per mutant for searching and for shrinking. The time spent
 	// deciding whether the mutant caused a failure is not counted.
@@ -46,6 +47,8 @@ type hunt struct {
 	// Idle counts the Runs that called no patched function.
 	Runs, Idle int
 	Spent      time.Duration
+	// NotReached is set if a drawn mutant made no difference in any run.
+	NotReached bool `json:",omitempty"`
 	Caught     *finding
 	// Findings are the failures that do not count as catching the mutant, one for each signature and verdict.
 	Findings  []finding
@@ -70,26 +73,51 @@ const (
 type scenarioShare struct {
 	scenario string
 	weight   float64
-	seeds    uint64
+	first    []uint64 // seeds to run before the others
+	seeds    uint64   // the last of the other seeds that has run
 	spent    time.Duration
 }
 
 // hunt searches where the mutant's patch says. If the mutant survives, it gets the same budget again without those
 // hints, because scenarios and checks that are newer than the patch may catch it.
 func (g *hunter) hunt(h *hunt) error {
-	if err := g.spendBudget(h); err != nil || h.Caught != nil || g.randomOnly || g.scenarios != nil {
+	if h.m.Drawn() {
+		return g.huntDrawn(h)
+	}
+	if err := g.spendBudget(h, g.newSearch(h.m)); err != nil || h.Caught != nil || g.randomOnly || g.scenarios != nil {
 		return err
 	}
 	unhinted := *g
 	unhinted.randomOnly = true
 	unhinted.budget = h.Spent + g.budget
-	return unhinted.spendBudget(h)
+	return unhinted.spendBudget(h, unhinted.newSearch(h.m))
 }
 
-// spendBudget runs the scripted scenarios that the mutant's patch names, and then random scenarios, until the mutant
-// is caught or g.budget is spent.
-func (g *hunter) spendBudget(h *hunt) error {
-	search := g.newSearch(h.m)
+// huntDrawn searches in the scenarios that reach a drawn mutant, and accepts any failure that the mutant causes.
+func (g *hunter) huntDrawn(h *hunt) (err error) {
+	unhinted := *g
+	unhinted.randomOnly = true
+	if g.survey == nil {
+		if g.survey, err = takeSurvey(&unhinted); err != nil {
+			return err
+		}
+		h.Findings = g.survey.findings
+	}
+
+	search, spent := g.survey.searchFor(h.m.Name)
+	h.Spent = min(spent, g.budget)
+	if len(search.shares) > 0 {
+		err = unhinted.spendBudget(h, search)
+	}
+	h.NotReached = h.Runs == h.Idle
+	return err
+}
+
+// finished reports whether the search has a result.
+func (h *hunt) finished() bool { return h.Runs > 0 || h.NotReached }
+
+// spendBudget makes the runs of a search until the mutant is caught or g.budget is spent.
+func (g *hunter) spendBudget(h *hunt, search *search) error {
 	workers := map[string]*worker{"": g.build.worker(""), h.m.Name: g.build.worker(h.m.Name)}
 	defer workers[""].close()
 	defer workers[h.m.Name].close()
@@ -230,8 +258,17 @@ func (s *search) next() (run scenarios.Replay) {
 	behind := slices.MinFunc(s.shares, func(a, b *scenarioShare) int {
 		return cmp.Compare(a.spent.Seconds()/a.weight, b.spent.Seconds()/b.weight)
 	})
-	behind.seeds++
-	return scenarios.Replay{Scenario: behind.scenario, Seed: behind.seeds, Mutant: s.mutant}
+	return scenarios.Replay{Scenario: behind.scenario, Seed: behind.nextSeed(), Mutant: s.mutant}
+}
+
+func (s *scenarioShare) nextSeed() uint64 {
+	if len(s.first) > 0 {
+		seed := s.first[0]
+		s.first = s.first[1:]
+		return seed
+	}
+	s.seeds++
+	return s.seeds
 }
 
 func (s *search) add(run scenarios.Replay, o *outcome) {

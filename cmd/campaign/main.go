@@ -8,6 +8,7 @@
 //	campaign replay  -seed N                                    print the report of a run
 //	campaign verify  -seeds A-B                                 run twice, and compare hashes
 //	campaign mutants [-only NAMES]                              check that injected bugs are caught
+//	campaign mutants -draw N [-packages DIRS] [-since COMMIT]   do so with bugs that nobody chose
 //	campaign coverage -budget D                                 list the branches and inputs that the mix misses
 //	campaign build   -o FILE                                    build with injected bugs
 //	campaign real    -seed N -duration D [-nodes N]             inject faults into real processes
@@ -90,6 +91,7 @@ func usage() {
   campaign verify    -seeds A-B [-scenario NAME] [-ops N]
   campaign mutants   [-only NAMES] [-budget SECONDS] [-workers W] [-pick N -salt TEXT] [-random-only] [-scenario NAMES]
                      [-shrink D] [-state DIR] [-compile] [-dir PATH]
+  campaign mutants   -draw N [-packages DIRS] [-since COMMIT] [-salt TEXT] [-budget SECONDS] [-workers W] [-state DIR]
   campaign coverage  [-budget D] [-seeds A-B] [-workers W] [-o PROFILE]
   campaign build     [-o FILE] [-mutants NAMES|all]
   campaign real      -seed N -duration D [-nodes N] [-network auto|namespaces|relay] [-secure] [-binary PATH] [-dir PATH] [-v]

@@ -19,6 +19,11 @@ func TestCampaignsThatWouldRunNothingAreRefused(t *testing.T) {
 	}{
 		{mutantsCommand, "-compile -only no-such-bug", "no-such-bug"},
 		{mutantsCommand, "-budget 0", "-budget"},
+		{mutantsCommand, "-draw 0", "-draw"},
+		{mutantsCommand, "-since HEAD", "need -draw"},
+		{mutantsCommand, "-draw 1 -packages node/raft,node/no-such-package", "no-such-package"},
+		{mutantsCommand, "-draw 1 -since no-such-commit", "no-such-commit"},
+		{mutantsCommand, "-only node.raft-Core.gone-drop-000000", "Core.gone"},
 		{runCommand, "-seeds 1-1 -workers 0", "-workers"},
 		{runCommand, "-seeds 1-1 -scenario no-such-story", "no-such-story"},
 		{replayCommand, "-seed 1 -branches soon", "invalid branch"},

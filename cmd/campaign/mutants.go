@@ -21,15 +21,12 @@ import (
 	"seedlog/scenarios"
 )
 
-// mutantsCommand implements "campaign mutants". It compiles each patch in testdata/mutants with "go build
-// -overlay", and runs seeds until the injected bug causes a failure.
+// mutantsCommand implements "campaign mutants". It compiles the patches in testdata/mutants, or mechanically drawn
+// mutants, with "go build -overlay". For each, it runs seeds until the injected bug causes a failure.
 func mutantsCommand(args []string) error {
 	f := flag.NewFlagSet("mutants", flag.ExitOnError)
 	g := new(hunter)
-	dir := f.String("dir", mutantDir, "directory of the patches")
-	only := f.String("only", "", "mutants to run, separated by commas")
-	pick := f.Int("pick", 0, "run only this many, chosen by -salt; all are still compiled")
-	salt := f.String("salt", "", "text that seeds the choice of -pick")
+	choice := mutantChoiceFlags(f)
 	budget := f.Float64("budget", 60, "CPU budget for each search for a mutant, in core-seconds")
 	compileOnly := f.Bool("compile", false, "only check that the patches apply and compile")
 	f.IntVar(&g.workers, "workers", runtime.NumCPU(), "worker processes")
@@ -45,21 +42,20 @@ func mutantsCommand(args []string) error {
 		return err
 	}
 	noteGuided(*guided)
-	names := strings.FieldsFunc(*only, func(r rune) bool { return r == ',' })
 	switch {
 	case !(*budget > 0) || g.workers < 1:
 		return errors.New("-budget and -workers must be positive")
-	case *pick < 0 || g.shrinkBudget < 0:
+	case choice.pick < 0 || g.shrinkBudget < 0:
 		return errors.New("-pick and -shrink must not be negative")
 	}
-	list, err := mutant.ReadAll(*dir, names)
+	list, err := choice.read(f)
 	if err != nil {
 		return err
 	}
 	if err := checkScenariosOf(list); err != nil {
 		return err
 	}
-	if *compileOnly || !g.randomOnly {
+	if *compileOnly || (!g.randomOnly && !list[0].Drawn()) {
 		began := time.Now()
 		if err := mutant.CompileAll(".", list); err != nil {
 			return err
@@ -73,7 +69,7 @@ func mutantsCommand(args []string) error {
 	defer stop()
 	g.ctx = ctx
 	g.budget = time.Duration(*budget * float64(time.Second))
-	g.mutants = mutant.Pick(list, *pick, *salt)
+	g.mutants = mutant.Pick(list, choice.pick, choice.salt)
 	defer func() {
 		if g.build != nil {
 			g.build.remove()
@@ -86,7 +82,7 @@ func mutantsCommand(args []string) error {
 	for _, m := range g.mutants {
 		h, err := g.resume(m)
 		if err == nil {
-			fmt.Println(h.line())
+			h.print(os.Stdout)
 		}
 		h.printFindings(os.Stdout) // print now, so that the findings survive a later error or a kill
 		switch {
@@ -100,6 +96,47 @@ func mutantsCommand(args []string) error {
 		hunts = append(hunts, h)
 	}
 	return printHunts(os.Stdout, hunts)
+}
+
+// mutantChoice holds the flags that select mutants.
+type mutantChoice struct {
+	dir, only, salt, packages, since string
+	pick, draw                       int
+}
+
+func mutantChoiceFlags(f *flag.FlagSet) *mutantChoice {
+	c := new(mutantChoice)
+	f.StringVar(&c.dir, "dir", mutantDir, "directory of the patches")
+	f.StringVar(&c.only, "only", "", "mutants to run, separated by commas")
+	f.IntVar(&c.pick, "pick", 0, "run only this many, chosen by -salt; all are still compiled")
+	f.StringVar(&c.salt, "salt", "", "text that seeds the choice of -pick and -draw")
+	f.IntVar(&c.draw, "draw", 0, "draw this many mutants mechanically from the broker's source, instead of reading patches")
+	f.StringVar(&c.packages, "packages", "node/...,storage/...", "directories to draw from, separated by commas; DIR/... includes those below")
+	f.StringVar(&c.since, "since", "", "draw only from the lines that have changed since this commit")
+	return c
+}
+
+// read returns the mutants to compile, of which there is at least one.
+func (c *mutantChoice) read(f *flag.FlagSet) ([]*mutant.Mutant, error) {
+	split := func(list string) []string { return strings.FieldsFunc(list, func(r rune) bool { return r == ',' }) }
+	switch {
+	case !isSet(f, "draw") && (isSet(f, "packages") || isSet(f, "since")):
+		return nil, errors.New("-packages and -since need -draw")
+	case !isSet(f, "draw"):
+		return mutant.ReadAll(c.dir, split(c.only))
+	case c.draw < 1:
+		return nil, errors.New("-draw must be positive")
+	case isSet(f, "only") || isSet(f, "pick") || isSet(f, "dir"):
+		return nil, errors.New("-draw excludes -only, -pick and -dir")
+	}
+
+	all, err := mutant.Candidates(".", split(c.packages), c.since)
+	if err != nil {
+		return nil, err
+	}
+	list := mutant.Pick(all, c.draw, c.salt)
+	fmt.Printf("drew %d of %d possible mutants\n", len(list), len(all))
+	return list, nil
 }
 
 func checkScenariosOf(list []*mutant.Mutant) error {
@@ -146,7 +183,7 @@ func (g *hunter) load(m *mutant.Mutant) (*hunt, error) {
 	path := g.statePath(m) + ".json"
 	content, err := os.ReadFile(path)
 	switch {
-	case g.state == "" || err != nil || json.Unmarshal(content, kept) != nil || kept.Runs == 0:
+	case g.state == "" || err != nil || json.Unmarshal(content, kept) != nil || !kept.finished():
 		return fresh, nil
 	case kept.Code == "":
 		fmt.Fprintf(os.Stderr, "note: %s does not record which source tree it belongs to\n", path)
@@ -160,7 +197,7 @@ func (g *hunter) load(m *mutant.Mutant) (*hunt, error) {
 // already in the state directory. On an error it also returns the partial result.
 func (g *hunter) resume(m *mutant.Mutant) (*hunt, error) {
 	h, err := g.load(m)
-	if err != nil || (h.Runs > 0 && !g.needsShrinking(h)) {
+	if err != nil || (h.finished() && !g.needsShrinking(h)) {
 		return h, err
 	}
 	if g.build == nil {
@@ -172,7 +209,7 @@ func (g *hunter) resume(m *mutant.Mutant) (*hunt, error) {
 		return h, err
 	}
 	defer g.build.exclude(m)
-	if h.Runs == 0 {
+	if !h.finished() {
 		if err := g.saveHunt(h, g.hunt(h)); err != nil {
 			return h, err
 		}
@@ -205,9 +242,24 @@ func (g *hunter) saveHunt(h *hunt, stepErr error) error {
 	return err
 }
 
+func (h *hunt) print(out io.Writer) {
+	fmt.Fprintln(out, h.line())
+	if h.m.Drawn() {
+		fmt.Fprintf(out, "  %s\n", h.m.Doc)
+	}
+}
+
 func (h *hunt) line() string {
 	if c := h.Caught; c != nil {
 		return fmt.Sprintf("%s: caught by %s after %d seeds, %.1f core-seconds (%s): %s", h.m.Name, c.By, h.Runs, h.Spent.Seconds(), c.Verdict, c.Line)
+	}
+	switch {
+	case h.NotReached && h.Spent == 0:
+		return h.m.Name + ": NOT REACHED: no run called its function"
+	case h.NotReached:
+		return h.m.Name + ": NOT REACHED: its function ran, but never in a state in which the change applies"
+	case h.m.Drawn():
+		return fmt.Sprintf("%s: SURVIVED %d seeds, %.1f core-seconds; the change applied in %d", h.m.Name, h.Runs, h.Spent.Seconds(), h.Runs-h.Idle)
 	}
 	return fmt.Sprintf("%s: SURVIVED %d seeds, %.1f core-seconds, expected %v, other findings %d, runs that never called the patched code %d",
 		h.m.Name, h.Runs, h.Spent.Seconds(), h.m.Expect, len(h.Findings), h.Idle)
@@ -240,6 +292,7 @@ func printHunts(out io.Writer, hunts []*hunt) (err error) {
 		}
 	}
 	survived := 0
+	notReached := 0
 	expected := 0
 	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
 	fmt.Fprintf(w, "mutant\tcaught by\tscenario\tseed\tseeds run\tcore-seconds\tfaults\n")
@@ -247,7 +300,12 @@ func printHunts(out io.Writer, hunts []*hunt) (err error) {
 		c := h.Caught
 		if c == nil {
 			survived++
-			fmt.Fprintf(w, "%s\tSURVIVED\t\t\t%d\t%.1f\t\n", h.m.Name, h.Runs, h.Spent.Seconds())
+			result := "SURVIVED"
+			if h.NotReached {
+				notReached++
+				result = "NOT REACHED"
+			}
+			fmt.Fprintf(w, "%s\t%s\t\t\t%d\t%.1f\t\n", h.m.Name, result, h.Runs, h.Spent.Seconds())
 			continue
 		}
 		if slices.Contains(h.m.Expect, c.By) {
@@ -260,7 +318,12 @@ func printHunts(out io.Writer, hunts []*hunt) (err error) {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%.1f\t%s\n", h.m.Name, c.By, c.Run.Scenario, c.Run.Seed, h.Runs, h.Spent.Seconds(), faults)
 	}
 	w.Flush()
-	fmt.Fprintf(out, "caught %d of %d, %d of them by an invariant that the patch names\n", len(hunts)-survived, len(hunts), expected)
+	fmt.Fprintf(out, "caught %d of %d, ", len(hunts)-survived, len(hunts))
+	if slices.ContainsFunc(hunts, func(h *hunt) bool { return h.m.Drawn() }) {
+		fmt.Fprintf(out, "and %d of the others were not reached\n", notReached)
+	} else {
+		fmt.Fprintf(out, "%d of them by an invariant that the patch names\n", expected)
+	}
 	if survived > 0 {
 		err = errors.Join(fmt.Errorf("%d of %d mutants survived", survived, len(hunts)), err)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -52,5 +53,33 @@ func TestARandomHuntTakesNoHintFromThePatch(t *testing.T) {
 	g.scenarios = []string{"drills"}
 	if got := slices.Compact(runs(g, hinted)); !slices.Equal(got, g.scenarios) {
 		t.Errorf("the hunt ran %v, want only %v", got, g.scenarios)
+	}
+}
+
+func TestADrawnMutantIsHuntedWhereItMakesADifference(t *testing.T) {
+	s := &survey{runs: map[string][]surveyedRun{
+		"often":  {{1, time.Second, map[string]int{"a": 0}}, {2, time.Second, map[string]int{"a": 9}}, {3, time.Second, nil}},
+		"rarely": {{1, time.Second, map[string]int{"a": 1}}},
+		"calls":  {{1, time.Second, map[string]int{"a": 0, "b": 0}}, {2, time.Second, nil}},
+	}}
+	for _, c := range []struct {
+		mutant string
+		want   map[string][]uint64
+		spent  time.Duration
+	}{
+		{"a", map[string][]uint64{"often": {2, 4, 5}, "rarely": {1}}, 0},
+		{"b", map[string][]uint64{"calls": {3, 4, 5, 6}}, time.Second},
+		{"c", nil, 0},
+	} {
+		search, spent := s.searchFor(c.mutant)
+		got := make(map[string][]uint64)
+		for i := 0; i < 4 && len(search.shares) > 0; i++ {
+			run := search.next()
+			search.add(run, &outcome{CPU: time.Second})
+			got[run.Scenario] = append(got[run.Scenario], run.Seed)
+		}
+		if !maps.EqualFunc(got, c.want, slices.Equal) || spent != c.spent {
+			t.Errorf("%s: ran %v after %v, want %v after %v", c.mutant, got, spent, c.want, c.spent)
+		}
 	}
 }

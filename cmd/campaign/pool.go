@@ -23,6 +23,7 @@ type worker struct {
 	binary string
 	args   []string
 	env    []string
+	limits runLimits
 
 	cmd  *exec.Cmd
 	used time.Duration // processor time of the seeds that the process has finished
@@ -79,7 +80,7 @@ func (w *worker) exchange(seed uint64, input string) (*outcome, error) {
 		}
 	}
 	w.err.reset()
-	stop := watch(w.cmd.Process)
+	stop := watch(w.cmd.Process, w.limits)
 	fmt.Fprintln(w.in, input)
 	line, err := w.out.ReadBytes('\n')
 	hung := stop()

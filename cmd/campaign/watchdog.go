@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"os"
 	"strconv"
@@ -15,23 +16,36 @@ import (
 // machine.
 const watchdog = 120 * time.Second
 
+// runLimits end a run sooner than the watchdog does. A field that is zero sets no limit.
+type runLimits struct {
+	cpu         time.Duration
+	memoryBytes int64
+}
+
+// drawnLimits apply to drawn mutants, which can make a loop endless. Such a loop may also allocate all of the machine's memory.
+var drawnLimits = runLimits{cpu: 20 * time.Second, memoryBytes: 4 << 30}
+
 // watch monitors a worker process, and makes it dump its stacks and exit if it hangs. The returned function
 // ends the monitoring, and reports whether the process hung.
-func watch(p *os.Process) (stop func() (hung bool)) {
+func watch(p *os.Process, limits runLimits) (stop func() (hung bool)) {
 	done := make(chan struct{})
 	hung := make(chan bool, 1)
 	go func() {
 		defer close(hung)
-		start := processCPU(p.Pid)
+		start, _ := processUsage(p.Pid)
 		last := start
 		progressed := time.Now()
-		for last-start < watchdog && time.Since(progressed) < watchdog {
+		for last-start < cmp.Or(limits.cpu, watchdog) && time.Since(progressed) < watchdog {
 			select {
 			case <-done:
 				return
 			case <-time.After(time.Second):
 			}
-			if now := processCPU(p.Pid); now > last {
+			now, resident := processUsage(p.Pid)
+			if limits.memoryBytes > 0 && resident > limits.memoryBytes {
+				break
+			}
+			if now > last {
 				last = now
 				progressed = time.Now()
 			}
@@ -44,14 +58,15 @@ func watch(p *os.Process) (stop func() (hung bool)) {
 	}
 }
 
-// processCPU returns the user time of a process, or 0 where there is no /proc.
-func processCPU(pid int) time.Duration {
+// processUsage returns the user time and the resident memory of a process, or zeros where there is no /proc.
+func processUsage(pid int) (cpu time.Duration, residentBytes int64) {
 	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	const utime, tick = 11, 10 * time.Millisecond // utime's index among the fields after the name; see proc_pid_stat(5)
+	const utime, rss, tick = 11, 21, 10 * time.Millisecond // indexes among the fields after the name; see proc_pid_stat(5)
 	fields := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
-	if len(fields) <= utime {
-		return 0
+	if len(fields) <= rss {
+		return 0, 0
 	}
 	ticks, _ := strconv.Atoi(fields[utime])
-	return time.Duration(ticks) * tick
+	pages, _ := strconv.Atoi(fields[rss])
+	return time.Duration(ticks) * tick, int64(pages) * int64(os.Getpagesize())
 }

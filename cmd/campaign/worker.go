@@ -42,7 +42,11 @@ type outcome struct {
 
 	// PatchIdle is set if the run tests a mutant (a deliberately injected bug) but never called a function that
 	// the mutant changes. This is known only for mutants that are selected at run time (package mutantswitch).
+	// For a drawn mutant, it is set unless the mutant made a difference.
 	PatchIdle bool
+	// Sites has the drawn mutants whose functions the run called. Each has the number of times that it made a
+	// difference, or would have made one.
+	Sites map[string]int `json:",omitempty"`
 	// Inputs is set if the request asked for it.
 	Inputs reach.Inputs `json:",omitempty"`
 
@@ -131,6 +135,7 @@ func (req request) execute() (_ *outcome, err error) {
 	}
 	cpu := cpuTime()
 	mutantswitch.Ran() // clears the record of patched functions that earlier runs called
+	mutantswitch.TakeSites()
 	r, err := scenarios.Execute(o)
 	if err != nil {
 		return nil, err
@@ -138,7 +143,10 @@ func (req request) execute() (_ *outcome, err error) {
 	w := &outcome{
 		Seed: r.Seed, OK: r.OK(), Found: r.Found(), Line: r.Line(), Events: r.Events, Sim: r.Sim, CPU: cpuTime() - cpu,
 		Ops: r.Ops, Trace: r.Trace, Faults: r.Faults, Probes: r.Probes, Counts: r.Verdict.Counts(),
-		Inputs: inputs, PatchIdle: mutantswitch.Includes(req.Run.Mutant) && !mutantswitch.Ran() && !patchRanAtStart,
+		Sites: mutantswitch.TakeSites(), Inputs: inputs, PatchIdle: mutantswitch.Includes(req.Run.Mutant) && !mutantswitch.Ran() && !patchRanAtStart,
+	}
+	for name, differences := range sitesAtStart {
+		w.Sites[name] += differences
 	}
 	if r.Failure != nil {
 		w.Kind = r.Failure.Kind
@@ -168,6 +176,9 @@ func (req request) execute() (_ *outcome, err error) {
 // patchRanAtStart is set if a function changed by the active mutant ran during package initialization. The
 // mutant may then affect any run, so no run is reported as PatchIdle.
 var patchRanAtStart = mutantswitch.Ran()
+
+// sitesAtStart has the drawn mutants that package initialization has reached, and which may therefore affect any run.
+var sitesAtStart = mutantswitch.TakeSites()
 
 // cpuTime is the processor time of this process.
 func cpuTime() time.Duration {

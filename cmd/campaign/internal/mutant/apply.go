@@ -22,8 +22,13 @@ type edit struct {
 }
 
 // Apply returns the patched contents of the files that m changes in the source tree at root. It writes nothing
-// to disk.
+// to disk. A drawn mutant takes effect only if package mutantswitch selects it.
 func (m *Mutant) Apply(root string) (overlay.Files, error) {
+	if m.Drawn() {
+		files, _, err := Switched(root, []*Mutant{m})
+		return files, err
+	}
+
 	out := make(overlay.Files)
 	edits := make(map[string][]edit)
 	for i, h := range m.hunks {

@@ -11,14 +11,18 @@ import (
 )
 
 // CompileAll applies every mutant and compiles the packages that it changes. Mutants of different files share
-// one build. If that build fails, they are compiled one by one to find the culprit.
+// one build, and so do all drawn mutants. If a build fails, they are compiled one by one to find the culprit.
 func CompileAll(root string, list []*Mutant) error {
 	type batch struct {
 		files   overlay.Files
 		mutants []*Mutant
 	}
+	drawn := &batch{mutants: slices.DeleteFunc(slices.Clone(list), func(m *Mutant) bool { return !m.Drawn() })}
 	var batches []*batch
 	for _, m := range list {
+		if m.Drawn() {
+			continue
+		}
 		files, err := m.Apply(root)
 		if err != nil {
 			return err
@@ -34,6 +38,14 @@ func CompileAll(root string, list []*Mutant) error {
 		maps.Copy(batches[i].files, files)
 		batches[i].mutants = append(batches[i].mutants, m)
 	}
+	if len(drawn.mutants) > 0 {
+		var err error
+		if drawn.files, _, err = Switched(root, drawn.mutants); err != nil {
+			return err
+		}
+		batches = append(batches, drawn)
+	}
+
 	var failures []error
 	for _, b := range batches {
 		if compile(root, b.files) == nil {

@@ -1,5 +1,6 @@
 // Package mutant reads the patches of testdata/mutants, each of which injects a bug that the simulator must
-// catch. It turns them into overlays for go build, so the source tree stays unchanged.
+// catch, and draws further mutants mechanically from the broker's source. It turns both kinds into overlays for
+// go build, so the source tree stays unchanged.
 package mutant
 
 import (
@@ -15,7 +16,7 @@ import (
 )
 
 // Mutant is one patch of testdata/mutants: a header of "# key: value" lines, then hunks. The README in that
-// directory describes the format.
+// directory describes the format. A drawn mutant has a site instead.
 type Mutant struct {
 	Name string
 	// ID changes with the patch's content.
@@ -28,7 +29,11 @@ type Mutant struct {
 	Doc       string
 	imports   []string
 	hunks     []hunk
+	site      *site
 }
+
+// Drawn reports whether m is a mechanical change instead of a patch.
+func (m *Mutant) Drawn() bool { return m.site != nil }
 
 // hunk replaces code in the top-level declaration decl of the package directory pkg. A hunk of a unified diff has
 // a file instead, and replaces exact lines.
@@ -51,7 +56,8 @@ func Read(path string) (*Mutant, error) {
 	return m, nil
 }
 
-// ReadAll reads the named patches of a directory, or all of them if there are no names.
+// ReadAll reads the named patches of a directory, or all of them if there are no names. It looks for a drawn
+// mutant's name in the source tree, whose root must be the working directory.
 func ReadAll(dir string, names []string) (list []*Mutant, err error) {
 	paths, err := filepath.Glob(filepath.Join(dir, "*.patch"))
 	if err != nil || len(paths) == 0 {
@@ -67,9 +73,17 @@ func ReadAll(dir string, names []string) (list []*Mutant, err error) {
 		}
 	}
 	for _, name := range names {
-		if !slices.ContainsFunc(list, func(m *Mutant) bool { return m.Name == name }) {
+		if slices.ContainsFunc(list, func(m *Mutant) bool { return m.Name == name }) {
+			continue
+		}
+		if !IsDrawn(name) {
 			return nil, fmt.Errorf("there is no mutant %s in %s", name, dir)
 		}
+		m, err := FindDrawn(".", name)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, m)
 	}
 	return list, nil
 }

@@ -41,6 +41,7 @@ func Switched(root string, list []*Mutant) (files overlay.Files, included map[st
 		}
 		for _, v := range variants {
 			if all := merged[v.original.path]; all != nil {
+				all.drawn = append(all.drawn, v.drawn...)
 				all.imports = append(all.imports, v.imports...)
 				all.insertions = append(all.insertions, v.insertions...)
 			} else {
@@ -50,6 +51,7 @@ func Switched(root string, list []*Mutant) (files overlay.Files, included map[st
 		included[m.Name] = true
 	}
 	for name, v := range merged {
+		v.wrapSites()
 		slices.Sort(v.imports)
 		for _, spec := range append(slices.Compact(v.imports), `_mutant "seedlog/sim/mutantswitch"`) {
 			v.insert(v.original.syntax.Name.End(), "; import "+spec)
@@ -64,6 +66,7 @@ type variant struct {
 	original   *source
 	imports    []string
 	insertions []overlay.Insertion
+	drawn      []*Mutant
 	// declares lists the new names, each with its package's directory.
 	declares []string
 }
@@ -71,6 +74,10 @@ type variant struct {
 // variants returns the code that m adds to each file that it patches, or nil if m cannot be selected at run
 // time (see [Switched]).
 func (m *Mutant) variants(root string) (list []*variant, err error) {
+	if m.Drawn() {
+		return []*variant{{original: m.site.source, drawn: []*Mutant{m}}}, nil
+	}
+
 	files, err := m.Apply(root)
 	if err != nil {
 		return nil, err

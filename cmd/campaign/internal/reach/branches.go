@@ -64,8 +64,7 @@ type file struct {
 var (
 	errorTest     = regexp.MustCompile(`^[\w.]*[eE]rr != nil$`)
 	assertionCall = regexp.MustCompile(`^panic$|\.Violated$`)
-	// The functions of these files only look for bugs.
-	assertionFile = regexp.MustCompile(`/(assert|postconditions)\.go$|^(storage|node/conn|node/replica)/audit\.go$`)
+	assertionFile = regexp.MustCompile(`/(assert|invariants|postconditions)\.go$|^(storage|node/conn|node/replica)/audit\.go$`)
 )
 
 // readFile returns the functions of a file, and whether it imports package task.
@@ -126,7 +125,7 @@ func (f *file) count(fn *function, k kind, head, open token.Pos, body []ast.Stmt
 	if len(body) > 0 {
 		first, end = body[0].Pos(), body[len(body)-1].End()
 	}
-	if assertionFile.MatchString(f.name) || (k != whole && slices.ContainsFunc(body, asserts)) {
+	if OnlyAsserts(f.name) || (k != whole && slices.ContainsFunc(body, Asserts)) {
 		k = assertion
 	}
 	fn.all[k]++
@@ -147,7 +146,11 @@ func (f *file) count(fn *function, k kind, head, open token.Pos, body []ast.Stmt
 	fn.gaps = append(fn.gaps, &gap{kind: k, line: f.lines.Line(head), text: text, end: end})
 }
 
-func asserts(s ast.Stmt) bool {
+// OnlyAsserts reports whether the functions of a file only look for bugs.
+func OnlyAsserts(file string) bool { return assertionFile.MatchString(file) }
+
+// Asserts reports whether a statement reports a bug.
+func Asserts(s ast.Stmt) bool {
 	if e, ok := s.(*ast.ExprStmt); ok {
 		call, ok := e.X.(*ast.CallExpr)
 		return ok && assertionCall.MatchString(types.ExprString(call.Fun))
