@@ -152,13 +152,6 @@ func checkGrowth(t *testing.T, rows []row, baseSize size) {
 
 func compare(t *testing.T, r row, g growth, small, large cost) {
 	t.Logf("%s: %v, then %v", r.name, small, large)
-
-	// A change to all partitions makes the leaders read them all for their followers. The pooled Fetch requests that
-	// happen to do so may or may not have room for that many results already.
-	poolBytes := int64(0)
-	if full() && slices.Contains(r.grows, partitions) {
-		poolBytes = 192 << 10
-	}
 	for _, m := range []struct {
 		unit                string
 		small, large, noise int64
@@ -168,7 +161,7 @@ func compare(t *testing.T, r row, g growth, small, large cost) {
 		{"steps", small.steps, large.steps, 400},
 		{"allocations", small.allocations, large.allocations, 150},
 		// Allow for more noise here, because the simulated disk allocates memory in large pieces.
-		{"allocated bytes", small.allocatedBytes, large.allocatedBytes, 48<<10 + small.allocatedBytes/4 + poolBytes},
+		{"allocated bytes", small.allocatedBytes, large.allocatedBytes, 48<<10 + small.allocatedBytes/4},
 	} {
 		percent := g.limitPercent(r.grows)
 		if m.unit == "steps" {
