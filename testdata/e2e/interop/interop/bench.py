@@ -97,7 +97,7 @@ def parser() -> argparse.ArgumentParser:
     p.add_argument("names", nargs="*", metavar="NAME", help="parts or workloads to run (default: the whole comparison)")
     p.add_argument("--rounds", type=int, default=3, help="measured rounds of each workload (default 3)")
     p.add_argument("--warm-up", type=float, default=90, metavar="SECONDS", help="longest warm-up of Kafka for each workload (default 90)")
-    p.add_argument("--cluster-warm-up", type=float, default=300, metavar="SECONDS", help="longest shared warm-up of three Kafka nodes (default 300)")
+    p.add_argument("--cluster-warm-up", type=float, default=900, metavar="SECONDS", help="longest shared warm-up of three Kafka nodes (default 900)")
     p.add_argument("--baseline", type=Path, metavar="BINARY", help=f"compare with this Seedlog instead of Kafka (default names: {' '.join(BASELINE_DEFAULTS)})")
     p.add_argument("--recovery-gb", type=float, default=4.5, metavar="GB", help="data in active segments at kill -9 (default 4.5)")
     p.add_argument("--catch-up-gb", type=float, default=1, metavar="GB", help="data that an empty follower copies (default 1)")

@@ -72,13 +72,18 @@ class Row:
             return Line(self.workload, self.measure, number(median(self.seedlog)), "", UNSETTLED)
 
         ratios = [ours / theirs for ours, theirs in zip(self.seedlog, self.baseline)]
-        spread = [f"({min(ratios):.2f}–{max(ratios):.2f})"] if len(ratios) > 1 else []
-        ratio = " ".join([f"{median(ratios):.2f}", *spread, *marks])
+        spread = [f"({share(min(ratios))}–{share(max(ratios))})"] if len(ratios) > 1 else []
+        ratio = " ".join([share(median(ratios)), *spread, *marks])
         return Line(self.workload, self.measure, number(median(self.seedlog)), number(median(self.baseline)), ratio)
 
 
 def number(value: float) -> str:
     return f"{value:,.0f}" if value >= 100 else f"{value:.3g}"
+
+
+def share(ratio: float) -> str:
+    """Gives a third decimal where two would show zero."""
+    return f"{ratio:.2f}" if ratio >= 0.005 else f"{ratio:.3f}"
 
 
 def footnotes(lines: list[Line]) -> list[str]:
@@ -104,7 +109,7 @@ def chart(rows: list[Line]) -> str:
         lines += [
             f'<text x="{left - 8}" y="{y + 14}" text-anchor="end">{escape(r.workload)} <tspan fill="#666">({escape(r.measure)})</tspan></text>',
             f'<rect x="{left}" y="{y + 2}" width="{max(ratio * scale, 1):.0f}" height="16" fill="{"#2a7ab0" if ratio <= 1 else "#c8553d"}"/>',
-            f'<text x="{left + ratio * scale + 6:.0f}" y="{y + 14}">{ratio:.2f} {r.mark}</text>',
+            f'<text x="{left + ratio * scale + 6:.0f}" y="{y + 14}">{share(ratio)} {r.mark}</text>',
         ]
     lines += [f'<text x="10" y="{bottom + step * (i + 1)}" font-size="11" fill="#666">{escape(note)}</text>' for i, note in enumerate(notes)]
     return "\n".join([*lines, "</svg>", ""])
