@@ -20,6 +20,8 @@
 //	mirrors      the records and group offsets of mirrors, against those of their source
 //	logfile      no checks: the parser of record batches that the others use
 //
+// Package internal/lifetime tells them which records deletion, retention and compaction may have removed.
+//
 // They do no I/O and import nothing of the broker, not even its parser, so that a bug there cannot hide a
 // violation. The checks that need the simulator's messages or clocks are under scenarios/internal;
 // docs/internals/simulation-reference.md lists them.

@@ -95,6 +95,10 @@ const (
 	DowngradedCordon
 	UnseenResponse
 	ExpiredTransactionalID
+	EmptiedLog
+	MissedTombstone
+	StoppedBackup
+	ShortenedPause
 
 	numExemptions
 )
@@ -228,6 +232,14 @@ var exemptions = [numExemptions]struct {
 		"A node may have counted this error in a response that the simulator has not seen. Its count may be higher than the simulator's, but not lower."},
 	ExpiredTransactionalID: {"expired-transactional-id", OneKey, TxnStates, "repeated-commit-ignores-the-outcome",
 		"The transaction log has no state for this ID, which may have expired after DescribeTransactions returned it."},
+	EmptiedLog: {"emptied-log", OneRange, Electable, "accepted-isr-alone",
+		"All committed records are deleted, and this replica is about to restart its log after them. Until then, its files end too early."},
+	MissedTombstone: {"missed-tombstone", OneKey, RestoredLogs, "confirmed-log-forgets-producers",
+		"This follower may have missed a tombstone that has expired. It must copy the whole log again, even if its own log matches the leader's."},
+	StoppedBackup: {"stopped-backup", OneRange, Restores, "restore-returns-deleted-segments",
+		"A backup that was turned off keeps the records that the cluster has deleted since, and a restore returns them."},
+	ShortenedPause: {"shortened-pause", TimeWindow, MirroredOffsets, "promotion-lets-unread-input-expire",
+		"A disk was short of space, which ends the pause of cleanup after a promotion. Retention may then remove unread records."},
 	ShortLagLimit: {"short-lag-limit", TimeWindow, Resumptions, "stalled-disk-ignored",
 		"replica.lag.time.max.ms ends before this broken link is detected, so the leader may leave no follower in the ISR to take over."},
 }

@@ -40,6 +40,7 @@ var invariantsOf = map[Check][]string{
 	RemoteReads:         {"I29", "I30"},
 	Removals:            {"I24"},
 	RestoredLogs:        {"I12", "I17"},
+	Restores:            {"I41"},
 	Sends:               {"I4", "G1a", "duplicate", "inconsistent-offsets"},
 	Sequences:           {"I10", "I18"},
 	SettledTiers:        {"I40"},

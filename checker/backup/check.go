@@ -9,6 +9,7 @@ import (
 
 	"seedlog/checker"
 	"seedlog/checker/contract"
+	"seedlog/checker/internal/lifetime"
 )
 
 // Check compares a restored cluster with the history.
@@ -57,7 +58,7 @@ type judge struct {
 	byID    map[string]*write
 	byKey   map[key][]*write
 	commits map[Position][]*write
-	deletes map[string][]*contract.Op
+	topics  map[string]*lifetime.Topic
 	// beforeBase holds the sends from before History.Base.Since, by record ID. The checks expect the contents of
 	// History.Base in their place.
 	beforeBase map[string]*write
@@ -105,7 +106,7 @@ func (w *write) matches(r contract.Record) bool {
 func newJudge(h *History, r *Restore) *judge {
 	j := &judge{
 		h: h, r: r, byID: map[string]*write{}, byKey: map[key][]*write{}, commits: map[Position][]*write{},
-		deletes: map[string][]*contract.Op{}, beforeBase: map[string]*write{},
+		topics: map[string]*lifetime.Topic{}, beforeBase: map[string]*write{},
 	}
 	txns := map[string]*transaction{}
 	for _, op := range h.Ops {
@@ -119,7 +120,7 @@ func newJudge(h *History, r *Restore) *judge {
 		case op.Kind == contract.Send, op.Kind == contract.Commit:
 			j.add(w)
 		case op.Kind == contract.Delete:
-			j.deletes[op.Partition] = append(j.deletes[op.Partition], &w.Op)
+			j.lifetimes(op.Partition).Delete(op.Offset, lifetime.NewRequest(op.Call, op.Return, op.OK))
 		case op.Kind == contract.CommitTxn:
 			w.txn.commit = &w.Op
 		case op.Kind == contract.AbortTxn && op.OK:
@@ -160,6 +161,14 @@ func topicName(partition string) string { return partition[:strings.LastIndexByt
 
 func (j *judge) topic(partition string) *Topic {
 	return cmp.Or(j.h.Topics[topicName(partition)], new(Topic))
+}
+
+func (j *judge) lifetimes(partition string) *lifetime.Log {
+	name := topicName(partition)
+	if j.topics[name] == nil {
+		j.topics[name] = j.h.lifetimeOf(name)
+	}
+	return j.topics[name].Partition(partition)
 }
 
 // included reports whether the restore is meant to return a partition's records.

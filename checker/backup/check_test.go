@@ -47,9 +47,15 @@ func TestCheck(t *testing.T) {
 		h.Topics["in"] = &Topic{DeleteCall: 20 * time.Second, DeleteReturn: 21 * time.Second}
 	}
 	undelete := func(_ *History, r *Restore) { r.Deleted = true }
+	retain := func(d time.Duration) func(*History, *Restore) {
+		return func(h *History, _ *Restore) { h.Topics["in"] = &Topic{Retention: d} }
+	}
+	deleteRecord := func(h *History, _ *Restore) {
+		h.Ops = append(h.Ops, contract.Op{Kind: contract.Delete, Partition: "in-0", Offset: 1, Call: 20 * time.Second, Return: 21 * time.Second, OK: true})
+	}
 	purge := func(h *History, r *Restore) {
 		h.Topics["in"] = &Topic{Purged: true}
-		h.Ops = append(h.Ops, contract.Op{Kind: contract.Delete, Partition: "in-0", Offset: 1, Call: 20 * time.Second, Return: 21 * time.Second, OK: true})
+		deleteRecord(h, r)
 		r.Logs["in-0"], r.Complete = Log{Range: Range{1, 1}}, 2*time.Second
 		clear(r.Offsets)
 	}
@@ -75,6 +81,11 @@ func TestCheck(t *testing.T) {
 		{"deleted key returns", "tombstone", edits{calm}, "was committed at"},
 		{"listed loss", "c", edits{func(_ *History, r *Restore) { r.Unreadable = map[string][]Range{"out-1": {{0, 1}}} }}, ""},
 		{"deleted topic returns", "", edits{calm, deleteTopic}, "topic was deleted"},
+		{"recently deleted topic returns", "", edits{deleteTopic}, ""},
+		{"deleted record returns", "", edits{calm, deleteRecord}, "records below 1 were deleted"},
+		{"recently deleted record returns", "", edits{deleteRecord}, ""},
+		{"record has expired", "a", edits{calm, retain(time.Minute)}, ""},
+		{"record is about to expire", "a", edits{calm, retain(time.Minute + 1)}, "was committed at"},
 		{"deleted topic is not recovered", "a", edits{calm, deleteTopic, undelete}, "was committed at"},
 		{"deleted topic has expired", "a", edits{calm, deleteTopic, undelete, expire}, ""},
 		{"expired input is listed as lost", "b c", edits{purge, name, lose, expire}, ""},

@@ -4,10 +4,12 @@
 package backup
 
 import (
+	"cmp"
 	"math"
 	"time"
 
 	"seedlog/checker/contract"
+	"seedlog/checker/internal/lifetime"
 )
 
 // never is the time of an event that has not happened.
@@ -24,6 +26,29 @@ type History struct {
 	Interval, Keep time.Duration
 	// Skew is how far a broker's clock may be ahead of the applications' clock.
 	Skew time.Duration
+}
+
+// DeletionExpired reports whether a topic was deleted so long before a time that the backup need not keep it any more.
+func (h *History) DeletionExpired(topic string, at time.Duration) bool {
+	return !h.keeps(h.lifetimeOf(topic).DeletableAt(), at)
+}
+
+// keeps reports whether records that were deleted at one time can still be recovered at another.
+func (h *History) keeps(deleted int64, at time.Duration) bool {
+	return int64(at+h.Skew-h.Keep) < deleted
+}
+
+// lifetimeOf returns a new history of a topic, with its retention and its deletion.
+func (h *History) lifetimeOf(name string) *lifetime.Topic {
+	topic := new(lifetime.Topic)
+	facts := cmp.Or(h.Topics[name], new(Topic))
+	if facts.Retention > 0 {
+		topic.Limit(lifetime.Retention{Age: int64(facts.Retention), Bytes: lifetime.Unlimited})
+	}
+	if facts.DeleteCall != 0 { // a restore may have brought back a topic that was deleted before Base.Since
+		topic.Delete(lifetime.NewRequest(facts.DeleteCall, facts.DeleteReturn, facts.DeleteReturn > h.Base.Since))
+	}
+	return topic
 }
 
 // Base is what a cluster held after it was restored or had lost records. The results of all operations before

@@ -3,10 +3,10 @@ package backup
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"seedlog/checker"
 	"seedlog/checker/contract"
+	"seedlog/checker/internal/lifetime"
 )
 
 // checkOrigins checks that an application has committed each restored record of a partition, at the same offset.
@@ -43,16 +43,18 @@ func (j *judge) removedFromBase(name string, r contract.Record) bool {
 
 // checkDeletions checks that deleted topics and records return only on request.
 func (j *judge) checkDeletions(name string) {
-	if j.r.Deleted || !j.included(name) {
+	// The backup has each deletion that was acknowledged two calm intervals before the restore.
+	backedUp := min(j.r.Calm.To, j.r.Read.From) - 2*j.h.Interval
+	if j.r.Deleted || !j.included(name) || backedUp < j.r.Calm.From {
 		return
 	}
-	if at := j.topic(name).DeleteReturn; at > j.h.Base.Since && j.dueInCalm(at) != never && len(j.r.Topics) == 0 {
-		j.Failf(checker.BackupComplete, name, "is restored, although its topic was deleted at %v", at)
+
+	view := j.lifetimes(name).During(int64(backedUp)+1, int64(j.r.Read.To))
+	if view.TopicDeleted && len(j.r.Topics) == 0 {
+		j.Failf(checker.BackupComplete, name, "is restored, although its topic was deleted by %v", backedUp)
 	}
-	for _, op := range j.deletes[name] {
-		if start := j.r.Logs[name].Start; op.OK && j.dueInCalm(op.Return) != never && start < op.Offset {
-			j.Failf(checker.BackupComplete, name, "starts at %d, although the records below %d were deleted at %v", start, op.Offset, op.Return)
-		}
+	if start := j.r.Logs[name].Start; start < view.DeletedBelow {
+		j.Failf(checker.BackupComplete, name, "starts at %d, although the records below %d were deleted by %v", start, view.DeletedBelow, backedUp)
 	}
 }
 
@@ -76,6 +78,8 @@ func (j *judge) findIncompleteTransactions() {
 func (j *judge) checkSend(w *write) {
 	j.Count(checker.RestoredRecords, 1)
 	switch {
+	case !w.restored && j.unreadable(w):
+		j.Excuse(checker.RestoredRecords, checker.DamagedBackup)
 	case !j.missing(w):
 	case w.txn != nil && w.txn.shown != nil:
 		j.Failf(checker.RestoreConsistent, w.Partition, "%v is missing, but %v is restored", w, w.txn.shown)
@@ -101,24 +105,12 @@ func (j *judge) unreadable(w *write) bool {
 
 // deleted reports whether a deletion allows the restore to lack a record.
 func (j *judge) deleted(w *write) bool {
-	at := j.deletableAt(w)
-	recoverable := j.r.Deleted && j.due(w.committed()) <= at && j.r.Read.To+j.h.Skew < at+j.h.Keep
-	return at <= j.r.Read.To && !recoverable
-}
-
-// deletableAt returns the earliest time at which the cluster may have deleted a record, or never.
-func (j *judge) deletableAt(w *write) time.Duration {
-	topic := j.topic(w.Partition)
-	at := cmp.Or(topic.DeleteCall, never)
-	if topic.Retention > 0 {
-		at = min(at, w.Call+topic.Retention-j.h.Skew)
-	}
-	for _, op := range j.deletes[w.Partition] {
-		if op.Offset > w.Record.Offset {
-			return min(at, op.Call)
-		}
-	}
-	return at
+	at := j.lifetimes(w.Partition).DeletableAt(&lifetime.Record{
+		Request: lifetime.NewRequest(w.Call, w.Return, w.OK),
+		Offset:  w.Record.Offset, Unplaced: w.Record.Offset < 0, Timestamp: int64(w.Call - j.h.Skew),
+	})
+	recoverable := j.r.Deleted && int64(j.due(w.committed())) <= at && j.h.keeps(at, j.r.Read.To)
+	return at <= int64(j.r.Read.To) && !recoverable
 }
 
 // compacted reports whether compaction explains the absence of a record. Either the restore has a later record

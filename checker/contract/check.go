@@ -10,18 +10,8 @@ import (
 
 // Check checks the complete history of a run against the durability guarantees.
 func Check(history []Op) checker.Verdict {
-	j := judge{ops: map[Kind][]*Op{}, txns: map[string]*transaction{}}
-	partitions := map[string][]*Op{}
-	for i := range history {
-		op := &history[i]
-		j.ops[op.Kind] = append(j.ops[op.Kind], op)
-		j.end = max(j.end, op.Return)
-		if op.Partition != "" {
-			partitions[op.Partition] = append(partitions[op.Partition], op)
-		}
-	}
+	j, partitions := newJudge(history)
 	j.Count(checker.Contract, len(history))
-	j.endTransactions()
 	// A transaction that is visible in one partition must be visible in all. So first go through all partitions to
 	// learn which transactions were seen, and only then check each log.
 	var logs []*log
@@ -45,6 +35,22 @@ type judge struct {
 	txns map[string]*transaction
 	// end is when the last operation returned.
 	end time.Duration
+}
+
+// newJudge indexes a history. It also returns the operations of each partition.
+func newJudge(history []Op) (*judge, map[string][]*Op) {
+	j := &judge{ops: map[Kind][]*Op{}, txns: map[string]*transaction{}}
+	partitions := map[string][]*Op{}
+	for i := range history {
+		op := &history[i]
+		j.ops[op.Kind] = append(j.ops[op.Kind], op)
+		j.end = max(j.end, op.Return)
+		if op.Partition != "" {
+			partitions[op.Partition] = append(partitions[op.Partition], op)
+		}
+	}
+	j.endTransactions()
+	return j, partitions
 }
 
 // transaction describes a transaction that the application tried to commit, and did not then abort.
@@ -83,6 +89,9 @@ func (j *judge) shows(read, write *Op) {
 		txn.proof = read
 	}
 }
+
+// mayCommit reports whether a write is outside of transactions or in one that the application tried to commit.
+func (j *judge) mayCommit(write *Op) bool { return write.Txn == "" || j.txns[write.Txn] != nil }
 
 // committed reports whether a write is outside of transactions or in one that is known to have committed.
 func (j *judge) committed(write *Op) bool {

@@ -4,9 +4,9 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"time"
 
 	"seedlog/checker"
+	"seedlog/checker/internal/lifetime"
 )
 
 // log is what the applications know about one partition.
@@ -22,6 +22,9 @@ type log struct {
 	offsetOf map[*Op]int64
 	offsets  []int64
 	failed   bool
+	// lifetimes says which records may be gone, and records has its entry for each send.
+	lifetimes *lifetime.Log
+	records   map[*Op]*lifetime.Record
 }
 
 // newLog builds the log of a partition from its ops, and checks that no record has more than one offset.
@@ -94,6 +97,7 @@ func (l *log) received(read *Op, r Record) {
 }
 
 func (l *log) check() {
+	l.traceLifetimes(l.mayHaveCommitted)
 	l.checkOrder()
 	for _, read := range l.reads {
 		l.checkRead(read)
@@ -106,13 +110,13 @@ func (l *log) check() {
 // checkOrder checks that each producer's acknowledged records are stored in the order of their sends.
 func (l *log) checkOrder() {
 	last := map[string]*Op{}
+	atEnd := l.lifetimes.During(lifetime.Beginning, int64(l.end))
 	for _, send := range l.sends {
 		offset, placed := l.offsetOf[send]
 		switch before := last[send.Client]; {
 		case !send.OK:
 		case !placed:
-			deleted := slices.ContainsFunc(l.deletes, func(d *Op) bool { return !d.precedes(send) })
-			if l.committed(send) && !deleted && !send.mayHaveExpired(l.end) && !l.mayBeCompacted(send, math.MaxInt64) {
+			if l.committed(send) && atEnd.MustExist(l.records[send]) {
 				l.fail(checker.ReadOnceInOrder, "record %s was acknowledged without an offset, and never read", send.Record.ID)
 			}
 		case before != nil && l.offsetOf[before] > offset:
@@ -124,41 +128,9 @@ func (l *log) checkOrder() {
 	}
 }
 
-// deletedBelow returns two bounds that DeleteRecords operations place on a read. The first comes from
-// deletions that were acknowledged before the read: the read must not return offsets below it. The second
-// comes from deletions that were requested before the read ended: the read may omit offsets below it.
-func (l *log) deletedBelow(read *Op) (acknowledged, requested int64) {
-	for _, d := range l.deletes {
-		if d.precedes(read) && (read.Current || read.Kind == FinalRead) {
-			acknowledged = max(acknowledged, d.Offset)
-		}
-		if d.Call <= read.Return {
-			requested = max(requested, d.Offset)
-		}
-	}
-	return acknowledged, requested
-}
-
-func (o *Op) mayHaveExpired(at time.Duration) bool { return o.Expires != 0 && o.Expires <= at }
-
-// expiredBelow returns the offset below which retention may have removed the records by the given time, in a log that
-// begins at start. Retention removes only a prefix, so it stops at the first record that has not expired.
-func (l *log) expiredBelow(start int64, at time.Duration) int64 {
-	if !slices.ContainsFunc(l.sends, func(send *Op) bool { return send.mayHaveExpired(at) }) {
-		return start
-	}
-	for _, offset := range l.offsets {
-		if offset >= start && !l.at[offset].mayHaveExpired(at) {
-			return offset
-		}
-	}
-	return math.MaxInt64
-}
-
 // checkRead checks that a read does not repeat a record, skip one, or return a deleted one.
 func (l *log) checkRead(read *Op) {
-	deleted, start := l.deletedBelow(read)
-	start = l.expiredBelow(start, read.Return)
+	view := l.viewOf(read)
 	next := read.From
 	end := read.To
 	if read.Kind == FinalRead {
@@ -170,14 +142,14 @@ func (l *log) checkRead(read *Op) {
 			l.fail(checker.ReadOnceInOrder, "%s went back from offset %d to %d at %v", read.Client, next, to, read.Return)
 		}
 		// Skip the check if the consumer's position may have been deleted: auto.offset.reset may then jump ahead.
-		if next >= start || read.Kind == FinalRead {
-			l.checkGap(read, max(next, start), to)
+		if next >= view.DeletableBelow || read.Kind == FinalRead {
+			l.checkGap(read, view, next, to)
 		}
 		next = to + 1
 	}
 	for _, r := range read.Records {
-		if r.Offset < deleted {
-			l.fail(checker.DeletedStaysDeleted, "%s read offset %d at %v, after the deletion below %d", read.Client, r.Offset, read.Return, deleted)
+		if r.Offset < view.DeletedBelow {
+			l.fail(checker.DeletedStaysDeleted, "%s read offset %d at %v, after the deletion below %d", read.Client, r.Offset, read.Return, view.DeletedBelow)
 		}
 		advance(r.Offset)
 	}
@@ -185,10 +157,10 @@ func (l *log) checkRead(read *Op) {
 }
 
 // checkGap checks that a read was right to return nothing from the offsets in [from, to).
-func (l *log) checkGap(read *Op, from, to int64) {
+func (l *log) checkGap(read *Op, view lifetime.View, from, to int64) {
 	for i, _ := slices.BinarySearch(l.offsets, from); i < len(l.offsets) && l.offsets[i] < to; i++ {
 		send := l.at[l.offsets[i]]
-		if !l.committed(send) || l.mayBeCompacted(send, read.Return) {
+		if !l.committed(send) || !view.MustExist(l.records[send]) {
 			continue
 		}
 		invariant := checker.ReadOnceInOrder
@@ -197,21 +169,6 @@ func (l *log) checkGap(read *Op, from, to int64) {
 		}
 		l.fail(invariant, "%s did not get record %s at offset %d, at %v", read.Client, send.Record.ID, l.offsets[i], read.Return)
 	}
-}
-
-// mayBeCompacted reports whether compaction may have removed a record by the given time: it is a tombstone, or
-// a later record with the same key may have been committed.
-func (l *log) mayBeCompacted(send *Op, at time.Duration) bool {
-	return send.Record.Tombstone || slices.ContainsFunc(l.byKey[send.Record.Key], func(o *Op) bool {
-		if o == send || o.Call > at || (o.Txn != "" && l.txns[o.Txn] == nil) {
-			return false
-		}
-		// A tombstone may have replaced the record even if no client learned the tombstone's offset, since tombstones
-		// expire. Any other newest value of a key appears in the final read, so its offset is known.
-		offset, placed := l.offsetOf[o]
-		later := placed && offset > l.offsetOf[send]
-		return (later && l.committed(o)) || (o.Record.Tombstone && (later || (!placed && !o.precedes(send))))
-	})
 }
 
 // checkKeys checks that the last value that the read returned for each key is that key's newest committed one.

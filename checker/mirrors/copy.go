@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"seedlog/checker"
+	"seedlog/checker/internal/lifetime"
 	"seedlog/checker/logfile"
 )
 
@@ -26,8 +27,8 @@ type Copy struct {
 	open    transactions
 	// epochs has the first committed offset of each leader epoch.
 	epochs []epochStart
-	// deletedBelow is the highest offset in a DeleteRecords request to the promoted mirror; see [Copy.Delete].
-	deletedBelow int64
+	// lifetimes has the mirror's own records, and the deletions after its promotion.
+	lifetimes *lifetime.Log
 	// last is the source's record that was copied last, or nil.
 	last *record
 	// sourceIDs maps the producer IDs of copied records to their IDs in the source.
@@ -56,7 +57,7 @@ func (c *Copy) epochBefore(offset int64) int32 {
 func newCopy(v *checker.Verdict, s *Source) *Copy {
 	return &Copy{
 		verdict: v, source: s, failed: map[string]bool{}, open: transactions{}, sourceIDs: map[int64]int64{},
-		promoting: math.MaxInt32, promoted: math.MaxInt32,
+		promoting: math.MaxInt32, promoted: math.MaxInt32, lifetimes: new(lifetime.Topic).Partition(s.name),
 	}
 }
 
@@ -92,6 +93,7 @@ func (c *Copy) Commit(b logfile.Batch) {
 				c.fail(checker.CopiedOutcomesEqual, "offset %d is %s in the mirror, but %s in the source", o.Offset, o.outcome, o.original.outcome)
 			}
 		}
+		r.addTo(c.lifetimes)
 		c.records = append(c.records, r)
 		c.end = r.Offset + 1
 	}
@@ -145,7 +147,7 @@ func (c *Copy) checkCompacted(r *record) {
 		if slices.ContainsFunc(c.records, func(o *record) bool { return o.outcome == open && c.sourceIDs[o.producer] == r.producer }) {
 			c.fail(checker.CopiedOutcomesEqual, "the mirror skips the marker at offset %d, but has records of its transaction", r.Offset)
 		}
-	case r.outcome == aborted, c.source.superseded(r):
+	case r.outcome == aborted, r.superseded():
 	case r.Value != nil:
 		c.fail(checker.CopiesEqual, "the mirror skips offset %d, which has the newest value of key %s", r.Offset, r.Key)
 	case c.hasValue(r.Key):

@@ -166,3 +166,17 @@ func TestCopiedOffsetsAreChecked(t *testing.T) {
 	check(t, "active group", checker.CopiedOffsetsSafe, upTo(3), func(f fixture) { f.stores(members, valid) })
 	check(t, "rewound local commit", checker.CopiedOffsetsSafe, upTo(3), func(f fixture) { f.stores(groupOffset(3, 0, false), valid) })
 }
+
+// Only DeletedBelow excuses a mirror that skips offsets, or that reports being overtaken. All records have the timestamp 0.
+func TestADecisionOfRetentionCountsOnlyForExpiredRecords(t *testing.T) {
+	skipsTo := func(offset, nowMs int64) func(fixture) {
+		return func(f fixture) {
+			f.source.Compacted = false
+			f.source.Expire(topicID, 1, 1000, nowMs)
+			f.copies(offset)
+		}
+	}
+	check(t, "expired", "", nil, skipsTo(1, 1001))
+	check(t, "removed too early", checker.CopiesEqual, nil, skipsTo(1, 999))
+	check(t, "expired, but not removed", checker.CopiesEqual, nil, skipsTo(2, 1001))
+}

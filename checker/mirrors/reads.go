@@ -6,6 +6,7 @@ import (
 
 	"seedlog/checker"
 	"seedlog/checker/contract"
+	"seedlog/checker/internal/lifetime"
 )
 
 // CheckRead checks a poll or a final read of the mirror by a read_committed consumer.
@@ -34,10 +35,13 @@ func (c *Copy) CheckRead(read *contract.Op) {
 }
 
 // Delete records a DeleteRecords request of an application after the promotion.
-func (c *Copy) Delete(below int64) { c.deletedBelow = max(c.deletedBelow, below) }
+func (c *Copy) Delete(below int64) {
+	c.lifetimes.Delete(below, lifetime.Request{Acknowledged: lifetime.Never})
+}
 
 func (c *Copy) removable(r *record) bool {
-	return c.deleted(r) || r.Offset < c.deletedBelow || (c.source.Compacted && (r.Value == nil || slices.ContainsFunc(c.records, r.replacedBy)))
+	view := c.lifetimes.Latest()
+	return c.deleted(r) || view.MayBeDeleted(&r.life) || (c.source.Compacted && view.MayBeCompacted(&r.life))
 }
 
 // asSent returns the record as package contract describes it. A tombstone has its ID in a header.

@@ -2,9 +2,10 @@ package mirrors
 
 import (
 	"fmt"
-	"slices"
+	"strconv"
 	"time"
 
+	"seedlog/checker/internal/lifetime"
 	"seedlog/checker/logfile"
 )
 
@@ -31,7 +32,20 @@ type record struct {
 	original *record
 	// at is when the source committed the record, and ended when it committed the record's outcome.
 	at, ended time.Duration
+	// life is the record's entry in lifetimes, which is the history of its log.
+	life      lifetime.Record
+	lifetimes *lifetime.Log
 }
+
+// addTo adds the record to the history of its log. The key is quoted, so that an empty key counts as a key too.
+func (r *record) addTo(log *lifetime.Log) {
+	r.life = lifetime.Record{Offset: r.Offset, Timestamp: r.Timestamp, Key: strconv.Quote(string(r.Key)), Tombstone: r.Value == nil, Uncommitted: !r.visible()}
+	r.lifetimes = log
+	log.Write(&r.life)
+}
+
+// superseded reports whether the record's log has committed a later record with the same key.
+func (r *record) superseded() bool { return r.lifetimes.Replaced(&r.life, lifetime.Never) }
 
 // visible reports whether a read_committed consumer gets the record.
 func (r *record) visible() bool { return !r.marker && r.outcome == committed }
@@ -73,6 +87,7 @@ func (x transactions) apply(r *record) (ended []*record) {
 		for _, o := range ended {
 			o.outcome = r.outcome
 			o.ended = r.at
+			o.life.Uncommitted = !o.visible()
 		}
 	case r.outcome == open:
 		x[r.producer] = append(x[r.producer], r)
@@ -85,7 +100,7 @@ func (x transactions) apply(r *record) (ended []*record) {
 type Source struct {
 	// Compacted is set if the topic has cleanup.policy=compact.
 	Compacted bool
-	// DeletedBelow is the highest offset in a DeleteRecords request to the source.
+	// DeletedBelow is the offset below which DeleteRecords or retention may have removed the records.
 	DeletedBelow int64
 
 	name string
@@ -95,15 +110,16 @@ type Source struct {
 }
 
 type sourceLog struct {
-	records []*record // indexed by offset
-	open    transactions
+	records   []*record // indexed by offset
+	open      transactions
+	lifetimes *lifetime.Log
 }
 
 // Commit adds a batch that the topic with the given ID has committed. Batches must come without gaps, and may be
 // repeated. A batch with other records than before replaces the log from its offset on.
 func (s *Source) Commit(topic [16]byte, b logfile.Batch) error {
 	if s.logs[topic] == nil {
-		s.logs[topic] = &sourceLog{open: transactions{}}
+		s.logs[topic] = &sourceLog{open: transactions{}, lifetimes: new(lifetime.Topic).Partition(s.name)}
 	}
 	l := s.logs[topic]
 	records, err := decode(b)
@@ -120,9 +136,20 @@ func (s *Source) Commit(topic [16]byte, b logfile.Batch) error {
 		r.ended = *s.now
 		l.records = append(l.records[:r.Offset], r)
 		s.at[r.Offset] = append(s.at[r.Offset], r)
+		r.addTo(l.lifetimes)
 		l.open.apply(r)
 	}
 	return err
+}
+
+// Expire takes a source broker's decision to remove the records below an offset because of their age. It raises
+// DeletedBelow only as far as the records are older than retentionMs, at the time nowMs on that broker's clock.
+func (s *Source) Expire(topic [16]byte, below, retentionMs, nowMs int64) {
+	if l := s.logs[topic]; l != nil {
+		l.lifetimes.Topic.Limit(lifetime.Retention{Age: retentionMs, Bytes: lifetime.Unlimited})
+		l.lifetimes.Decide(s.DeletedBelow)
+		s.DeletedBelow = max(s.DeletedBelow, min(below, l.lifetimes.During(nowMs, nowMs).DeletableBelow))
+	}
 }
 
 func (s *Source) records(topic [16]byte) []*record {
@@ -130,18 +157,4 @@ func (s *Source) records(topic [16]byte) []*record {
 		return l.records
 	}
 	return nil
-}
-
-// superseded reports whether the source has committed a later record with the same key.
-func (s *Source) superseded(r *record) bool {
-	for offset := r.Offset + 1; s.at[offset] != nil; offset++ {
-		if slices.ContainsFunc(s.at[offset], r.replacedBy) {
-			return true
-		}
-	}
-	return false
-}
-
-func (r *record) replacedBy(o *record) bool {
-	return o.Offset > r.Offset && o.visible() && slices.Equal(o.Key, r.Key)
 }

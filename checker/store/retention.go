@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"seedlog/checker"
+	"seedlog/checker/internal/lifetime"
 	"seedlog/checker/logfile"
 )
 
@@ -18,21 +19,25 @@ type Policy struct {
 // of the policies must allow its deletion. A topic's settings can change, so policies lists every version that
 // the broker may have used. latestMs is the latest time that the broker's clock has shown.
 func (p *Partition) CheckRetention(from, to int64, policies []Policy, latestMs int64) (v checker.Verdict) {
+	// Retention normally deletes whole segments, so `to` should be a segment's base offset. Do not require that in
+	// the compacted part of the log, where segments may have been merged since retention chose the offset.
+	whole := to < p.archive.End() || slices.ContainsFunc(p.Segments, func(s Segment) bool { return s.Base == to })
+	log := new(lifetime.Topic).Partition(p.Name)
+	for _, x := range policies {
+		if x.Delete && (whole || x.Exact) {
+			log.Topic.Limit(lifetime.Retention{Age: x.RetentionMs, Bytes: x.RetentionBytes})
+		}
+	}
+
 	p.Stored().Batches(func(b *logfile.Batch) {
 		if b.Last < from || b.Base >= to || !v.OK() {
 			return
 		}
 		left := p.bytesAbove(b.Last)
-		// Retention normally deletes whole segments, so `to` should be a segment's base offset. Do not require that in
-		// the compacted part of the log, where segments may have been merged since retention chose the offset.
-		whole := to < p.archive.End() || slices.ContainsFunc(p.Segments, func(s Segment) bool { return s.Base == to })
 		records, _ := b.Records()
 		for _, r := range records {
-			allows := func(x Policy) bool {
-				return x.Delete && (whole || x.Exact) &&
-					((x.RetentionMs >= 0 && latestMs-r.Timestamp > x.RetentionMs) || (x.RetentionBytes >= 0 && left >= x.RetentionBytes))
-			}
-			if r.Offset >= from && r.Offset < to && !slices.ContainsFunc(policies, allows) {
+			expired := log.DeletableAt(&lifetime.Record{Offset: r.Offset, Timestamp: r.Timestamp, BytesAfter: left}) < latestMs
+			if r.Offset >= from && r.Offset < to && !expired {
 				v.Failf(checker.ValidLogStart, p.Name,
 					"the log start offset moves from %d to %d, but retention must keep offset %d, which is %d ms old and followed by %d bytes; policies: %+v",
 					from, to, r.Offset, latestMs-r.Timestamp, left, policies)
