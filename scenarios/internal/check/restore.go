@@ -26,6 +26,7 @@ import (
 	"seedlog/sim/sched"
 	"seedlog/sim/simdisk"
 	"seedlog/sim/simnet"
+	"seedlog/sim/simstore"
 )
 
 // restores checks that a cluster can be restored from the object store (I41 in docs/internals/invariants.md), after a
@@ -123,7 +124,7 @@ func (x *restoredNode) restoreAndRead(logs []*remote.Log) (err error) {
 		x.conn = peer.NewClient(peer.Env{RT: t.Runtime(), Net: network, ClientID: "consumer"}, "consumer")
 		defer x.conn.Close()
 		for _, log := range logs {
-			if err := errors.Join(x.checkEarlierStart(t, log), x.read(t, log)); err != nil {
+			if err := errors.Join(x.checkStart(t, log), x.read(t, log)); err != nil {
 				return fmt.Errorf("%s: %w", partitionOf(log), err)
 			}
 		}
@@ -160,9 +161,8 @@ func (x *restoredNode) restore(t *task.T, rt *sched.Runtime, logs []*remote.Log)
 	for _, log := range logs {
 		got := x.bounds[partitionOf(log)]
 		continuedByBackup := x.r.Settings[config.BackupRecords] != "" && got[1] > log.End
-		startFits := got[0] == log.Start || (got[0] < log.Start && backupTurnedOff(x.r)) // checkEarlierStart bounds it
 		endFits := got[1] == log.End || continuedByBackup || x.uploadEndsAt(log, got[1])
-		if !startFits || !endFits {
+		if !endFits {
 			return fmt.Errorf("%s is reported as %v, but its manifest has [%d %d]", partitionOf(log), got, log.Start, log.End)
 		}
 	}
@@ -177,19 +177,33 @@ func backupTurnedOff(r *harness.Run) bool {
 	})
 }
 
-// checkEarlierStart checks a restored log that begins below its manifest's start. The old cluster's store must still
-// hold the first offset, in a backup pack, or else in or after a segment that awaits its deletion.
-func (x *restoredNode) checkEarlierStart(t *task.T, log *remote.Log) error {
-	store := x.r.World.Store
+// checkStart checks that a restored log begins at its manifest's start, unless the backup was turned off.
+func (x *restoredNode) checkStart(t *task.T, log *remote.Log) error {
 	start := x.bounds[partitionOf(log)][0]
+	if start == log.Start {
+		return nil
+	}
+
+	x.r.Count(checker.Restores, 1)
+	x.r.Excuse(checker.Restores, checker.StoppedBackup)
+	return checkOtherStart(x.r.World.Store, log, start, backupTurnedOff(x.r), func() ([]logfile.Batch, error) { return x.fetch(t, log, start) })
+}
+
+// checkOtherStart accepts only an earlier start, from a backup that was turned off. The old cluster's store must still
+// hold the first offset, in a backup pack, or else in or after a segment that awaits its deletion.
+func checkOtherStart(store *simstore.Store, log *remote.Log, start int64, backupOff bool, fetchFirst func() ([]logfile.Batch, error)) error {
+	if start > log.Start || !backupOff {
+		return fmt.Errorf("the log begins at offset %d, but its manifest at %d", start, log.Start)
+	}
+
 	remains := func(s *remote.Segment) bool {
 		_, stored := store.Object(s.Key(log.Location))
 		return stored && s.Base <= start
 	}
-	if start >= log.Start || slices.ContainsFunc(log.Segments, remains) {
+	if slices.ContainsFunc(log.Segments, remains) {
 		return nil
 	}
-	batches, err := x.fetch(t, log, start)
+	batches, err := fetchFirst()
 	if err != nil {
 		return fmt.Errorf("offset %d: %w", start, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"seedlog/checker"
 	"seedlog/checker/contract"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
@@ -264,9 +265,6 @@ func (p *process) deleteRecords(t *task.T, of libclient.Partition) {
 
 // recreate fills a topic, deletes it and creates it again. The deleted topic's records are left out of the
 // history, so the checker reports any consumer that reads one.
-//
-// A request that the producer has abandoned can still arrive after the topic is created again. Without a topic ID it
-// is a valid write to the new topic, in Kafka too. The history then has the send, with an unknown outcome.
 func (p *process) recreate(t *task.T) {
 	producer := &libclient.Producer{Client: p.newClient()}
 	producer.History = &libclient.History{Now: p.history.Now, OnReturn: p.note}
@@ -275,14 +273,24 @@ func (p *process) recreate(t *task.T) {
 	producer.Flush(t, 0)
 	producer.Close()
 	p.sleep(t, time.Second, 8*time.Second)
-	if producer.AbandonedByName {
+	for _, send := range lateSends(producer) {
 		p.mayWriteLate = true
-		for _, send := range producer.History.Ops() {
-			send.OK = false
-			send.Record.Offset = -1
-			p.history.Begin(send)
-		}
+		p.history.Begin(send)
+		p.r.Excuse(checker.Contract, checker.AbandonedRequest)
 	}
 	p.newClient().DeleteTopic(t, p.recreated)
 	p.createAgain(t, &p.env)
+}
+
+// lateSends returns the producer's sends that may reach a new topic of the same name, each with an unknown outcome. A
+// request that the producer has abandoned can arrive that late. Without a topic ID it is then a valid write, in Kafka too.
+func lateSends(producer *libclient.Producer) (sends []contract.Op) {
+	if producer.AbandonedByName {
+		sends = producer.History.Ops()
+	}
+	for i := range sends {
+		sends[i].OK = false
+		sends[i].Record.Offset = -1
+	}
+	return sends
 }

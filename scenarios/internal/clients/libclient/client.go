@@ -62,24 +62,6 @@ func (h *History) Ops() (ops []contract.Op) {
 	return ops
 }
 
-// lowestOffset returns the offset of a sent record if a consumer has read it, and otherwise a lower bound.
-func (h *History) lowestOffset(send *contract.Op) (lowest int64) {
-	for _, op := range h.ops {
-		if op.Partition != send.Partition || !op.OK {
-			continue
-		}
-		for _, read := range op.Records {
-			if read.ID == send.Record.ID {
-				return read.Offset
-			}
-		}
-		if op.Kind == contract.Send && op.Return < send.Call {
-			lowest = max(lowest, op.Record.Offset+1)
-		}
-	}
-	return lowest
-}
-
 // Client is one instance of a simulated client library, such as one producer or consumer.
 type Client struct {
 	Env     client.Env

@@ -136,7 +136,7 @@ func (p *Producer) complete(b *batch, code int16, offset int64, now clock.Instan
 	r := p.react(b.sentTo, kmsg.Produce, code)
 	b.inFlight = false
 	b.retryAt = now.Add(backoff)
-	if r == sequence && p.mayBeForgotten(b) && (p.mayHaveLeftLocalLog(b) || p.wasCompacted(b)) {
+	if r == sequence && p.mayBeForgotten(b) && p.mayHaveLeftLocalLog(b) {
 		// The leader cannot recognize this retry, and Kafka cannot either. The contract excludes that case, so the
 		// model ends the producer, which leaves the outcomes of its batches unknown.
 		p.Env.Rec.Excuse(checker.Contract, checker.UnrecognizedRetry)
@@ -188,30 +188,18 @@ func (p *Producer) mayBeForgotten(b *batch) bool {
 	return tooOld || (p.History.MayHaveForgotten != nil && p.History.MayHaveForgotten(b.sends[0].Call))
 }
 
-// mayHaveLeftLocalLog reports whether tiering or a DeleteRecords may have removed a stored batch from the segments
-// that the leader searches.
+// mayHaveLeftLocalLog reports whether the segments that the leader searches may lack a stored batch, or one of its records.
+// Most records of a compacted topic soon have a successor, so compaction counts only if it has really changed the batch.
 func (p *Producer) mayHaveLeftLocalLog(b *batch) bool {
-	send := b.sends[0]
-	lowest := p.History.lowestOffset(send)
-	deletes := func(op *contract.Op) bool {
-		return op.Kind == contract.Delete && op.Partition == send.Partition && op.Call >= send.Call && op.Offset > lowest
-	}
-	return slices.ContainsFunc(p.History.ops, deletes) || p.Env.Rec.TopicConfigs(b.queue.Topic.Name)["remote.storage.enable"] == "true"
-}
-
-// wasCompacted reports whether compaction has removed a record of a stored batch, so that its retry has no
-// equal in the log. The removal counts only if a tombstone, or a later record with the same key, explains it.
-func (p *Producer) wasCompacted(b *batch) bool {
+	h := p.History
 	id := BatchID{b.sends[0].Partition, b.queue.id, b.queue.epoch, b.sequence}
-	if p.History.Compacted == nil || !p.History.Compacted(b.sentTo, id) {
-		return false
-	}
-	return slices.ContainsFunc(b.sends, func(send *contract.Op) bool {
-		replaces := func(op *contract.Op) bool {
-			return op != send && op.Kind == contract.Send && op.Partition == send.Partition && op.Call >= send.Call && op.Record.Key == send.Record.Key
+	for i, send := range b.sends {
+		deleted, compacted := contract.MayBeRemoved(h.Ops(), send, h.Now())
+		if (deleted && i == 0) || (compacted && h.Compacted != nil && h.Compacted(b.sentTo, id)) {
+			return true
 		}
-		return send.Record.Tombstone || slices.ContainsFunc(p.History.ops, replaces)
-	})
+	}
+	return p.Env.Rec.TopicConfigs(b.queue.Topic.Name)["remote.storage.enable"] == "true"
 }
 
 func (p *Producer) finish(b *batch, ok bool, offset int64) {

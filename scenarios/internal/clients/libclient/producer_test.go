@@ -40,3 +40,53 @@ func TestReactionsToTheResponseForOneOfTwoBatches(t *testing.T) {
 		}
 	}
 }
+
+// The log has an acknowledged record at offset 4. The next batch is retried, and gets OUT_OF_ORDER_SEQUENCE_NUMBER.
+func TestARefusedRetryIsExcusedOnlyIfItsBatchMayBeGone(t *testing.T) {
+	type ops = []contract.Op
+	deletion := func(below int64) contract.Op { return contract.Op{Kind: contract.Delete, Offset: below} }
+	write := func(key, txn string) contract.Op {
+		return contract.Op{Kind: contract.Send, Txn: txn, Record: contract.Record{ID: "later", Key: key, Offset: 9}, OK: true}
+	}
+	readAt7 := contract.Op{Kind: contract.Poll, Records: []contract.Record{{ID: "retried", Key: "k", Offset: 7}}, OK: true}
+	for _, c := range []struct {
+		name                           string
+		later                          ops
+		expires                        time.Duration
+		remembered, compacted, excused bool
+	}{
+		{name: "nothing is removed"},
+		{name: "deleted", later: ops{deletion(6)}, excused: true},
+		{name: "deleted, but among the last five batches", later: ops{deletion(6)}, remembered: true},
+		{name: "deletion ends before it", later: ops{deletion(5)}},
+		{name: "deletion ends where it was read", later: ops{readAt7, deletion(7)}},
+		{name: "expired", expires: time.Second, excused: true},
+		{name: "expires later", expires: time.Hour},
+		{name: "compacted", later: ops{write("k", "")}, compacted: true, excused: true},
+		{name: "replaced, but not compacted", later: ops{write("k", "")}},
+		{name: "compacted without a successor", later: ops{write("other", "")}, compacted: true},
+		{name: "compacted for an open transaction", later: ops{write("k", "open")}, compacted: true},
+	} {
+		h := &History{OnReturn: func(*contract.Op) {}, Compacted: func(string, BatchID) bool { return c.compacted }}
+		h.Now = func() time.Duration { return time.Duration(len(h.ops)) * time.Second }
+		first := contract.Op{Kind: contract.Send, Record: contract.Record{ID: "first", Offset: 4}, Expires: c.expires, OK: true}
+		retried := contract.Op{Kind: contract.Send, Record: contract.Record{ID: "retried", Key: "k", Offset: -1}, Expires: c.expires}
+		for _, op := range append(ops{first, retried}, c.later...) {
+			op.Partition = "t-0"
+			op.Return = h.Now()
+			h.Begin(op)
+		}
+
+		p := &Producer{Client: &Client{Library: Java, History: h, Env: client.Env{Rec: client.NewRecorder()}}}
+		q := &queue{Partition: Partition{Topic: &client.Topic{Name: "t"}}}
+		b := &batch{queue: q, records: make([]client.Record, 1), sends: h.ops[1:2], overtaken: inFlightMax}
+		q.batches = []*batch{b}
+		if c.remembered {
+			b.overtaken--
+		}
+		p.complete(b, kerr.OutOfOrderSequenceNumber.Code, -1, 0)
+		if excused := p.Env.Rec.Tally().Counts().Exemptions["unrecognized-retry"] == 1; excused != c.excused {
+			t.Errorf("%s: excused is %t", c.name, excused)
+		}
+	}
+}

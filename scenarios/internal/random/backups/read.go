@@ -138,15 +138,15 @@ func (s *Scenario) byPartition(list []restore.Lost) map[string][]backup.Range {
 
 // lacksOnlyExpiredTopics reports whether all of a restore's losses are in tiered topics that were deleted longer ago
 // than the backup keeps them. Their segments are swept on time, while the last catalog may still list them.
-func (s *Scenario) lacksOnlyExpiredTopics(x *result, h *backup.History) bool {
+// Only a restore of deleted topics needs those segments.
+func (x *result) lacksOnlyExpiredTopics(h *backup.History, originalName func(string) string) bool {
 	for _, l := range x.report.Lost {
 		tiered := slices.ContainsFunc(x.report.Partitions, func(p restore.Partition) bool { return p.Topic == l.Topic && p.Tiered })
-		topic := h.Topics[s.apps.OriginalName(l.Topic)]
-		if !tiered || topic == nil || topic.DeleteCall == 0 || x.Read.From+h.Skew < topic.DeleteCall+h.Keep {
+		if !tiered || !h.DeletionExpired(originalName(l.Topic), x.Read.From) {
 			return false
 		}
 	}
-	return len(x.report.Lost) > 0 && len(x.report.OtherLosses) == 0
+	return x.Deleted && len(x.report.Lost) > 0 && len(x.report.OtherLosses) == 0
 }
 
 // lacksOnlyFirstOffsets reports whether a restore from an incomplete cut has lost only offsets below its log starts. They
@@ -189,7 +189,7 @@ func (s *Scenario) judge(x *result) {
 	}
 	history := s.history(x.base)
 	v.Merge(backup.Check(history, &x.Restore))
-	x.expiring = x.expiring || (x.Deleted && s.lacksOnlyExpiredTopics(x, history)) || s.lacksOnlyFirstOffsets(x)
+	x.expiring = x.expiring || x.lacksOnlyExpiredTopics(history, s.apps.OriginalName) || s.lacksOnlyFirstOffsets(x)
 	if !x.damaged && len(x.report.Unreadable) > 0 && !(x.expiring && v.Excuse(checker.RestoredRecords, checker.ExpiredDeletion)) {
 		v.Failf(checker.BackupComplete, "restore", "cannot read %v, although nobody else has changed the bucket", x.report.Unreadable)
 	}

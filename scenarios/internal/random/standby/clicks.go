@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// clicksTopic has a short retention, and fails over by itself. Package checker/mirrors does not judge it.
+	// clicksTopic has a short retention, and fails over by itself. Package checker/mirrors does not judge its mirror.
 	clicksTopic = "clicks"
 	clicksGroup = "billing"
 )
@@ -162,13 +162,17 @@ func (k *clicks) watch(c *session, pausedUntil clock.Instant) {
 	}
 	for until := c.t.Now().Add(k.retention); c.t.Now() < until && c.sleep(100*time.Millisecond, 400*time.Millisecond); {
 		start, end := c.bounds(topic, 0)
-		paused := c.t.Now() < pausedUntil && !slices.ContainsFunc(c.site.Servers, (*harness.Server).WasShortOfSpace)
-		if paused && start > at.Offset {
+		if c.t.Now() < pausedUntil && start > at.Offset && !c.excuseShortenedPause() {
 			c.Rec.Failf(checker.CopiedOffsetsSafe, clicksTopic+"-0", "group %s has the offset %d after the promotion, so it skips the offsets %d to %d",
 				clicksGroup, at.Offset, start, end)
 			return
 		}
 	}
+}
+
+// excuseShortenedPause reports whether a lack of space may have ended the pause of cleanup, and then counts the exemption.
+func (c *session) excuseShortenedPause() bool {
+	return slices.ContainsFunc(c.site.Servers, (*harness.Server).WasShortOfSpace) && c.excuseOffset(checker.ShortenedPause)
 }
 
 // endPause lets the pause end by its time, by a request or by a full disk. All records must then expire.

@@ -37,8 +37,6 @@ type observer struct {
 	images map[*harness.Server]*meta.Image
 	// aheadMs is the most by which a standby node's wall clock has been ahead of the simulated time.
 	aheadMs int64
-	// clicksStart is the highest log start offset that a source replica of clicksTopic has had.
-	clicksStart int64
 }
 
 type logKey struct {
@@ -53,7 +51,6 @@ func observe(s *Scenario) *observer {
 	o := &observer{Scenario: s, ends: map[logKey]int64{}, images: map[*harness.Server]*meta.Image{}}
 	s.checker.Standby = o.standbyCopies
 	s.source.OnFact(o.sourceFact)
-	s.source.Observe(o.noteClicksStart)
 	s.standby.OnFact(o.standbyFact)
 	watchLogStarts(o)
 	s.source.Wire().OnRequest(o.request)
@@ -92,12 +89,6 @@ func (o *observer) standbyCopies() (copies []*mirrors.Copy) {
 	return copies
 }
 
-func (o *observer) noteClicksStart(_ *harness.Server, e event.Event) {
-	if move, ok := e.(event.Storage); ok && move.Kind == "log-start-moved" && move.Topic == clicksTopic {
-		o.clicksStart = max(o.clicksStart, move.Offset)
-	}
-}
-
 func (o *observer) sourceFact(from *harness.Server, fact any) {
 	o.tick()
 	switch f := fact.(type) {
@@ -108,10 +99,14 @@ func (o *observer) sourceFact(from *harness.Server, fact any) {
 			}
 		}
 	case storage.RetentionDecided:
-		if index, ok := strings.CutPrefix(path.Base(f.Path), sideTopic+"-"); ok { // the checker judges no other topic with a limit
+		if index, ok := strings.CutPrefix(path.Base(f.Path), sideTopic+"-"); ok { // its retention.bytes is 1
 			partition, _ := strconv.Atoi(index)
 			source := o.checker.Source(sideTopic, int32(partition))
 			source.DeletedBelow = max(source.DeletedBelow, f.Offset)
+		}
+		if image := o.source.BlackBox.Image; path.Base(f.Path) == clicksTopic+"-0" {
+			retentionMs, _ := strconv.ParseInt(setting(image, clicksTopic, "retention.ms"), 10, 64)
+			o.checker.Source(clicksTopic, 0).Expire(image.Topic(clicksTopic).ID, f.Offset, retentionMs, from.LatestUnixMilli())
 		}
 	case storage.HighWatermarkRaised:
 		key := logKey{topic: f.TopicID, partition: f.Partition}
@@ -139,6 +134,9 @@ func (o *observer) standbyFact(from *harness.Server, fact any) {
 			o.noteState(topic, f.Image)
 		}
 	case storage.HighWatermarkRaised:
+		if f.Topic == clicksTopic {
+			return
+		}
 		o.readCommitted(from, f, logKey{topic: f.TopicID, partition: f.Partition}, func(b logfile.Batch) error {
 			if f.Topic == coord.Topic {
 				return o.checker.CommitLocalOffsets(b)
@@ -169,7 +167,7 @@ func (o *observer) noteState(topic *meta.Topic, image *meta.Image) {
 // readCommitted reads the batches that a high watermark passes for the first time. No cleanup can have changed
 // those batches yet.
 func (o *observer) readCommitted(from *harness.Server, f storage.HighWatermarkRaised, key logKey, commit func(logfile.Batch) error) {
-	if f.Offset <= o.ends[key] || f.Topic == localTopic || f.Topic == clicksTopic || (strings.HasPrefix(f.Topic, "__") && f.Topic != coord.Topic) {
+	if f.Offset <= o.ends[key] || f.Topic == localTopic || (strings.HasPrefix(f.Topic, "__") && f.Topic != coord.Topic) {
 		return
 	}
 	name := fmt.Sprintf("%s-%d", f.Topic, f.Partition)

@@ -143,12 +143,12 @@ func (o *operator) check(c *session, topic *meta.Topic, p mirror.Partition) {
 	intact := topic.Name != sideTopic || o.s.fate == intact
 
 	// Faults can stop the standby for longer than the few seconds for which the source keeps its clicks.
-	expiredUncopied := topic.Name == clicksTopic && o.s.observer.clicksStart > p.LogEnd
+	expiredUncopied := topic.Name == clicksTopic && o.s.checker.Source(clicksTopic, 0).DeletedBelow > p.LogEnd
 	switch {
 	case p.Condition == mirror.Overtaken && !expiredUncopied, p.Condition == mirror.Unreadable, p.Condition == mirror.Denied,
 		p.Condition == mirror.Outdated && !o.s.checker.Source(topic.Name, p.Index).Compacted:
 		c.site.Failf(checker.MirrorsCatchUp, partitionOf(topic, p.Index).String(), "is %s without cause: %s", p.Condition, p.Detail)
-	case p.CaughtUpMs > 0 && intact:
+	case p.CaughtUpMs > 0 && intact && topic.Name != clicksTopic: // the checker gets only the source's clicks
 		o.s.checker.Copy(topic.Name, topic.ID, p.Index).CheckAge(o.s.observer.notBefore(p.CaughtUpMs))
 	}
 }
@@ -204,6 +204,8 @@ func (o *operator) promote(c *session, req mirror.Request, meanwhile func()) {
 				// Only readerGroup runs on both clusters.
 				if !strings.Contains(text, strconv.Quote(readerGroup)) && !o.s.shareMoves.explainSkip(topic.Name, text) {
 					c.site.Failf(checker.CopiedOffsetsSafe, topic.Name, "the promotion doubts a group that cannot be ahead on the standby: %s", text)
+				} else {
+					c.excuseOffset(checker.StandbyGroupAhead)
 				}
 				req.RefuseSkips = false // as --keep-offsets does
 			}

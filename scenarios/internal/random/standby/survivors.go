@@ -12,7 +12,6 @@ import (
 	"seedlog/node/mirror"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/clients/libclient"
-	"seedlog/scenarios/internal/harness"
 )
 
 // survivors are the readers that remember a lost source or a deleted topic. Each must get every record that is written
@@ -130,8 +129,7 @@ func (s *survivors) check(c *session) {
 				before = at.Offset
 				consumer.Poll(c.t, at)
 			}
-			pauseEnded := slices.ContainsFunc(c.site.Servers, (*harness.Server).WasShortOfSpace)
-			if len(missing) == 0 || pauseEnded {
+			if len(missing) == 0 || c.excuseShortenedPause() {
 				return ""
 			}
 			return fmt.Sprintf("the topic came back with the end %d, and %s at offset %d never gets %v", end.Offset, reader, from, missing)
