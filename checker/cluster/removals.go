@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"seedlog/checker"
+	"seedlog/checker/internal/lifetime"
 )
 
 // removalsTag is the tagged field that Seedlog adds to NoOpRecord and PartitionRecord. It says up to which
@@ -56,6 +57,33 @@ func (s *State) removals(r removalsChange, at int64) {
 		s.v.Failf(checker.CompactionKeepsLatest, p.Name(), "the expiry bound moves from %d to %d with the ISR %v of the replicas %v (metadata offset %d)",
 			p.ExpiredBelow, r.expiredBelow, p.ISR, p.Replicas, at)
 	}
-	p.DeletedBelow = r.deletedBelow
+	s.recordDeletion(p, r.deletedBelow)
 	p.ExpiredBelow = r.expiredBelow
+}
+
+func (s *State) recordDeletion(p *Partition, below int64) {
+	p.DeletedBelow = below
+	s.history(p.ID).Partition(p.Name()).Decide(below)
+}
+
+// history returns what the cluster has decided to delete of a topic.
+func (s *State) history(topic ID) *lifetime.Topic {
+	if s.histories[topic] == nil {
+		s.histories[topic] = new(lifetime.Topic)
+	}
+	return s.histories[topic]
+}
+
+// NoteDeletion records a decision to delete the named partition's records below an offset, such as a stored log start.
+func (r *Replicas) NoteDeletion(name string, below int64) {
+	if id, ok := r.ID(name); ok {
+		r.State.history(id).Partition(name).Decide(below)
+	}
+}
+
+// DeletableBelow returns the offset below which a replica of the named partition may drop records, because the metadata
+// log or some replica has recorded their deletion.
+func (r *Replicas) DeletableBelow(name string) int64 {
+	id, _ := r.ID(name)
+	return r.State.history(id).Partition(name).Latest().DeletableBelow
 }

@@ -142,6 +142,7 @@ func (r *Replicas) Starts(node int32, name string, offset int64) {
 	if p := r.parts[name]; p != nil {
 		l := p.log(node)
 		l.floor = max(l.floor, offset)
+		r.NoteDeletion(name, offset)
 	}
 }
 
@@ -286,8 +287,6 @@ func (r *Replicas) CheckReplicas(pending func(topic ID, index int32) bool, usabl
 				r.v.Excuse(checker.Electable, checker.CrashedReplica)
 			case !usable(node, p.name):
 				r.v.Excuse(checker.Electable, checker.OfflineReplica)
-			case m.DeletedBelow > p.reported:
-				// A mirror skips to its source's log start. The metadata has deleted all committed records, so each replica empties its log.
 			default:
 				p.checkReplica(r.v, node, checker.ElectableReplicasComplete)
 			}
@@ -368,6 +367,9 @@ func (p *replicated) checkReplica(v *checker.Verdict, node int32, invariant stri
 		p.reported = e // report this only once
 		p.committed = p.committed[:position(p.committed, e)]
 		return
+	}
+	if l.end() < p.reported {
+		v.Excuse(checker.Electable, checker.EmptiedLog)
 	}
 	for i := position(l.entries, max(l.checked, l.floor)); i < len(l.entries); i++ {
 		e := l.entries[i]

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"seedlog/checker"
+	"seedlog/checker/internal/lifetime"
 )
 
 // Partition is a partition's state in the committed metadata.
@@ -110,10 +111,11 @@ type State struct {
 	Partitions []*Partition // in creation order; excludes deleted partitions
 	Brokers    []*Broker
 
-	topics   map[ID]string
-	deleted  map[ID]bool
-	parts    map[partKey]*Partition
-	features map[string]int16
+	topics    map[ID]string
+	deleted   map[ID]bool
+	histories map[ID]*lifetime.Topic
+	parts     map[partKey]*Partition
+	features  map[string]int16
 	// controllers holds the supported features of each registered controller.
 	controllers map[int32][]featureRange
 	configs     map[string]string
@@ -139,6 +141,7 @@ func NewState(v *checker.Verdict) *State {
 		DefaultMinISR: 1,
 		topics:        make(map[ID]string),
 		deleted:       make(map[ID]bool),
+		histories:     make(map[ID]*lifetime.Topic),
 		parts:         make(map[partKey]*Partition),
 		features:      make(map[string]int16),
 		controllers:   make(map[int32][]featureRange),
@@ -157,6 +160,7 @@ func (s *State) load() {
 	fresh.beforeSnapshot = s.parts
 	fresh.AskedUnclean = s.AskedUnclean
 	fresh.deleted = s.deleted
+	fresh.histories = s.histories
 	*s = *fresh
 }
 
@@ -431,7 +435,7 @@ func (s *State) partition(r partitionRecord, at int64) {
 	}
 	s.touch(p)
 	p.Placed = at
-	p.DeletedBelow = r.deletedBelow
+	s.recordDeletion(p, r.deletedBelow)
 	p.ExpiredBelow = r.expiredBelow
 	p.join(r.isr, at)
 	p.Replicas = r.replicas

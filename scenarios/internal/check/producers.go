@@ -29,15 +29,14 @@ func (forgottenProducers) Start(r *harness.Run) {
 func (forgottenProducers) Verify(*harness.Run) {}
 
 // checkDropped checks a follower that empties its log and restarts it at f.Offset, and so discards its
-// producer state. It returns an error if the restart was needless. A restart is needed only if some replica
+// producer state. It returns an error if the restart was needless. A restart is needed only if the cluster
 // has deleted the records below f.Offset, and the leader's epoch cache cannot confirm that the follower's log
 // matches up to there.
 func checkDropped(r *harness.Run, s *harness.Server, f storage.ProducersDropped) error {
 	name := oracle.Base(f.Path)
 	m := r.Cluster.Partition(name)
-	recorded := m != nil && f.Offset == m.DeletedBelow // a DeleteRecords that no replica may have applied yet
-	if start, ok := r.Monitor.HighestStart(s.Node, name); ok && f.Offset > start && !recorded {
-		return fmt.Errorf("the follower restarts its log at offset %d, but no replica has deleted the records from offset %d on", f.Offset, start)
+	if start, ok := r.Monitor.HighestStart(s.Node, name); ok && f.Offset > start {
+		return fmt.Errorf("the follower restarts its log at offset %d, but nothing has deleted the records from offset %d on", f.Offset, start)
 	}
 	// f.Epoch is -1 if the follower no longer has the record at f.Offset-1. Its epoch cache may still know that
 	// record's epoch, because the cache also covers the offset just below the log start.
@@ -47,7 +46,9 @@ func checkDropped(r *harness.Run, s *harness.Server, f storage.ProducersDropped)
 		f.Epoch = own[0].Epoch
 	}
 	if m != nil && s.Recovery.ParseLogs(f.Path).LogEndOffset() < m.ExpiredBelow {
-		return nil // the follower may have missed an expired tombstone, and must then copy the whole log again
+		r.Count(checker.RestoredLogs, 1)
+		r.Excuse(checker.RestoredLogs, checker.MissedTombstone)
+		return nil
 	}
 	leader := r.Monitor.Followed(s.Node, name)
 	if leader == nil || f.Epoch < 0 {

@@ -76,7 +76,7 @@ func newCleanup(r *Oracle) *Cleanup {
 	c := &Cleanup{r: r, Policies: map[string][]store.Policy{}, starts: map[string]int64{}, passes: map[replicaName]*pass{}}
 	c.decisions = map[replicaName][]decision{}
 	h, _, _, _ := r.Rec.Take()
-	h.Compacted = func(log int, offset int64) bool { return r.archives[r.Rec.Name(log)].Removed(offset) }
+	h.Compacted = func(log int, offset int64) bool { return r.archives.named(r.Rec.Name(log)).Removed(offset) }
 	return c
 }
 
@@ -168,13 +168,13 @@ func (c *Cleanup) swapped(s *Node, path string) {
 	}
 	swap.ProducersExpire = true
 	swap.IdleSince = func(offset int64) bool { return c.r.ExpiredBetween(name, offset, math.MaxInt64) }
-	reliesOn, v := c.r.Archive(name).CheckSwap(p, swap)
+	reliesOn, v := c.r.openArchive(name, s.topicIn(dir)).CheckSwap(p, swap)
 	if intact(s, checker.Swaps, dir) {
 		c.r.Verdict.Merge(v)
 		c.r.Found = c.r.Found || !v.OK()
 		c.committed(s, name, reliesOn)
 	}
-	c.checkExpired(s, name)
+	c.checkExpired(s, dir)
 }
 
 // repaired notes the batches that a repair left out of a segment because their records were already deleted.
@@ -183,15 +183,10 @@ func (c *Cleanup) repaired(s *Node, swap string) {
 	name := Base(Parent(swap))
 	start := int64(0)
 	for _, o := range c.r.nodes {
-		for _, dir := range o.Recovery.LogDirs {
-			start = max(start, o.Recovery.ReadCheckpoint(dir + "/log-start-offset-checkpoint")[name])
-		}
+		start = max(start, o.storedStart(name))
 	}
-	if g := c.r.Monitor; g != nil { // a DeleteRecords that has timed out may be recorded, although no replica has applied it yet
-		g.refreshMetadata()
-		if m := g.Quorum.State.Named(name); m != nil {
-			start = max(start, m.DeletedBelow)
-		}
+	if g := c.r.Monitor; g != nil {
+		start = max(start, g.deletableBelow(name))
 	}
 
 	before, _ := s.Segments.Segment(strings.TrimSuffix(swap, ".swap"))
@@ -199,7 +194,9 @@ func (c *Cleanup) repaired(s *Node, swap string) {
 	kept, _, _ := logfile.Scan(after)
 	for _, b := range before.Batches {
 		if b.Last < start && !bytes.Contains(after, b.Raw) {
-			c.r.Archive(name).DropDeleted(b, kept)
+			c.r.Count(checker.Swaps, 1)
+			c.r.Excuse(checker.Swaps, checker.RepairedGap)
+			c.r.openArchive(name, s.topicIn(Parent(swap))).DropDeleted(b, kept)
 		}
 	}
 }
@@ -322,14 +319,15 @@ func (c *Cleanup) Verify(idleSinceMs map[int32]int64) {
 // checkExpired checks I23 for the tombstones and transaction markers that compaction removes because of their
 // age. The committed metadata must record the expiry, so that a replica which never fetched them can detect
 // that it missed some.
-func (c *Cleanup) checkExpired(s *Node, name string) {
-	expired := c.r.archives[name].Expired()
+func (c *Cleanup) checkExpired(s *Node, dir string) {
+	name := Base(dir)
+	expired := s.Recovery.archiveOf(dir).Expired()
 	if c.r.Monitor == nil || len(expired) == 0 {
 		return
 	}
 	c.r.Monitor.Refresh()
 	m := c.r.Monitor.Quorum.State.Named(name)
-	if m == nil {
+	if id, known := s.Recovery.TopicID(dir); m == nil || (known && id != m.ID) { // the topic is deleted
 		return
 	}
 	for _, offset := range expired {

@@ -97,7 +97,6 @@ func (s *Node) HandleEvent(e event.Event) {
 			s.Recovery.startMoved(e)
 			if g, name := s.r.Monitor, fmt.Sprintf("%s-%d", e.Topic, e.Partition); g != nil {
 				g.Replicas.Starts(s.ID, name, e.Offset)
-				g.starts[name] = max(g.starts[name], e.Offset)
 			}
 		}
 	}

@@ -42,7 +42,7 @@ func (s *Node) HandleFact(fact any) {
 	case storage.ProducersExpired:
 		s.noteExpiry(partitionOfFolder(Base(f.Path)), f.LogEnd, f.IDs)
 	case storage.ProducersDropped:
-		if g := s.r.Monitor; g != nil {
+		if g := s.r.Monitor; g != nil && Base(f.Path) != MetadataDir {
 			g.restarting(s, partitionOfFolder(Base(f.Path)), f.Offset)
 		}
 	case storage.ProducersForgotten:

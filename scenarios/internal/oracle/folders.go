@@ -27,7 +27,7 @@ type watched struct {
 // read updates w from the disk. It tolerates torn batch headers only while the process is not serving yet, or
 // after a failed sync has dropped data.
 func (w *watched) read(s *Node, path string) (kept int, changed bool) {
-	return w.Update(s.Segments, path, s.r.archives[Base(path)], !s.serves || s.dropped())
+	return w.Update(s.Segments, path, s.r.archives.of(Base(path), w.id), !s.serves || s.dropped())
 }
 
 // folder is the result of scanning a partition's folder. A node may have several for one replica: a move

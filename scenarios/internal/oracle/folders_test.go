@@ -2,11 +2,7 @@ package oracle
 
 import (
 	"fmt"
-	"slices"
 	"testing"
-
-	"seedlog/checker/store"
-	"seedlog/storage/record"
 )
 
 func writeSegment(s *Node, dir string, base int64, content []byte) {
@@ -58,17 +54,14 @@ func TestALeftoverFolderIsNotTheReplica(t *testing.T) {
 }
 
 func TestARepairMayEmptyOnlyADeletedBatch(t *testing.T) {
-	empty := record.AppendEmptyBatch(nil, record.Header{ProducerID: record.NoProducerID})
-	record.Stamp(empty, 3, 1)
-	repaired := slices.Concat(ledBytes(0, 3), empty, ledBytes(4, 2))
 	for start, ok := range map[int]bool{4: true, 3: false} {
 		s := stoppedNode(t)
 		g := monitorFor(s, "/data")
-		s.r.nodes, s.r.archives = []*Node{s}, map[string]*store.Archive{}
+		s.r.nodes, s.r.archives = []*Node{s}, archives{}
 		writeSegment(s, "/data", 0, ledBytes(0, 6))
 		g.scanNode(0, s)
 		s.Disk.WriteFile("/data/log-start-offset-checkpoint", fmt.Appendf(nil, "0\n1\nt 0 %d\n", start))
-		s.Disk.WriteFile(segmentPath(0)+".swap", repaired)
+		s.Disk.WriteFile(segmentPath(0)+".swap", withEmptyBatch())
 		(&Cleanup{r: s.r}).swapped(s, segmentPath(0)+".swap")
 		g.scanNode(0, s)
 		if g.verdict.OK() != ok {

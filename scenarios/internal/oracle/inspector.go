@@ -1,13 +1,10 @@
 package oracle
 
 import (
-	"strings"
-
+	"seedlog/checker"
 	"seedlog/checker/cluster"
 	"seedlog/node/config"
 	"seedlog/node/event"
-	"seedlog/node/meta"
-	"seedlog/node/quorum"
 	"seedlog/scenarios/client"
 	"seedlog/storage"
 )
@@ -23,14 +20,12 @@ type Inspector struct {
 	run, own *Oracle
 	cleanup  *Cleanup
 	stopped  bool
-	// compacted has the IDs of the compacted topics, by name.
-	compacted map[string]meta.UUID
 }
 
 // NewInspector starts to watch a cluster whose nodes have not started yet. The nodes are in the order of their IDs.
 func NewInspector(run *Oracle, nodes []*Node, voters []cluster.Voter, settings map[string]string) *Inspector {
 	own := New(run.World, client.NewRecorder(), func() []*client.Topic { return nil })
-	x := &Inspector{run: run, own: own, cleanup: newCleanup(own), compacted: map[string]meta.UUID{}}
+	x := &Inspector{run: run, own: own, cleanup: newCleanup(own)}
 	for _, node := range nodes {
 		s := own.newNode(node.Machine)
 		node.OnRename(func(to string) {
@@ -59,11 +54,13 @@ func (x *Inspector) scanLater() {
 	})
 }
 
-// Stop ends the checks early, which a probe counts. Call it before anything other than a node changes a node's files,
+// Stop ends the checks early, which counts as an exemption. Call it before anything other than a node changes a node's files,
 // because the Monitor would take that change for the node's mistake.
 func (x *Inspector) Stop() {
 	if x.active() {
 		x.run.World.Probe("monitor-stopped-early")
+		x.run.Count(checker.Electable, 1)
+		x.run.Excuse(checker.Electable, checker.StoppedMonitor)
 		x.Finish()
 	}
 }
@@ -129,11 +126,6 @@ func (x *Inspector) HandleFact(id int32, fact any) {
 		return
 	}
 
-	if published, ok := fact.(quorum.Publishing); ok && x.recreatesCompacted(published.Image) {
-		x.Stop()
-		return
-	}
-
 	s := x.own.nodes[id-1]
 	s.HandleFact(fact)
 	x.cleanup.HandleFact(s, fact)
@@ -141,18 +133,4 @@ func (x *Inspector) HandleFact(id int32, fact any) {
 		x.own.Monitor.Committed(s, raised)
 	}
 	x.stopIfFailed()
-}
-
-// recreatesCompacted reports whether a compacted topic has got a new ID, as when a mirror starts over. The oracle keeps the
-// batches that compaction has removed under the partition's name, and would mix those of the two topics.
-func (x *Inspector) recreatesCompacted(image *meta.Image) bool {
-	for topic := range image.Topics() {
-		if id, known := x.compacted[topic.Name]; known && id != topic.ID {
-			return true
-		}
-		if policy, _ := image.Config(meta.TopicResource, topic.Name).Get("cleanup.policy"); strings.Contains(policy, "compact") {
-			x.compacted[topic.Name] = topic.ID
-		}
-	}
-	return false
 }

@@ -48,7 +48,7 @@ type Judge struct {
 	Reader int
 	Final  bool
 
-	archives map[string]*store.Archive
+	archives archives
 	// node is the simulated node that owns the disk. It is nil if the Judge reads real directories.
 	node *Node
 	// repaired has the base offsets of the segments that were repaired offline, by partition.
@@ -102,7 +102,7 @@ func (j *Judge) Parse(path string) (*store.Partition, checker.Verdict) {
 // indexes may be large.
 func (j *Judge) ParseLogs(path string) *store.Partition {
 	if j.node != nil {
-		return j.node.Segments.Partition(path).Restored(j.archives[Base(path)])
+		return j.node.Segments.Partition(path).Restored(j.archiveOf(path))
 	}
 	p, _ := j.parse(path, func(name string) bool { return strings.HasSuffix(name, ".log") })
 	return p
@@ -138,7 +138,7 @@ func (j *Judge) parse(path string, wanted func(name string) bool) (*store.Partit
 		}
 	}
 	p, v := store.Parse(Base(path), files)
-	return p.Restored(j.archives[p.Name]), v
+	return p.Restored(j.archiveOf(path)), v
 }
 
 // ReadCheckpoint reads an offset checkpoint: version, count, then "topic partition offset" lines.

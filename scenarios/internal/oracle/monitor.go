@@ -25,14 +25,12 @@ type Monitor struct {
 	lastLoss   map[int]permittedLoss // the last permitted loss of records in each log, by the log's number in the client history
 	watermarks map[processLog][]reportedMark
 	followers  map[processLog]followerStart
-	starts     map[string]int64 // the highest log start offset, by partition
 	rises      int
 }
 
 // NewMonitor returns the monitor of a cluster with these initial voters.
 func NewMonitor(r *Oracle, voters []cluster.Voter) *Monitor {
 	g := &Monitor{r: r, lastLoss: make(map[int]permittedLoss), watermarks: make(map[processLog][]reportedMark), followers: make(map[processLog]followerStart)}
-	g.starts = make(map[string]int64)
 	g.Quorum = cluster.NewQuorum(len(r.nodes), voters, &g.verdict)
 	g.Replicas = cluster.NewReplicas(g.Quorum.State, &g.verdict)
 	for range r.nodes {
@@ -236,29 +234,45 @@ func (g *Monitor) Watch() {
 	w.Sched.At(w.Now().Add(scanInterval), again)
 }
 
-// readStart raises g.starts[name] to the partition's log start offset on the disk of s. Watching the node's
-// reports is not enough, since it may have crashed after storing the offset and before reporting it.
+// readStart records the partition's log start offset on the disk of s. Watching the node's reports is not enough,
+// since it may have crashed after storing the offset and before reporting it.
 func (g *Monitor) readStart(s *Node, name string) {
+	g.Replicas.NoteDeletion(name, s.storedStart(name))
 	for _, dir := range s.Recovery.LogDirs {
-		g.starts[name] = max(g.starts[name], s.Recovery.ReadCheckpoint(dir + "/log-start-offset-checkpoint")[name])
-		if w := g.logs[s.ID-1][dir+"/"+name]; w != nil {
-			g.starts[name] = max(g.starts[name], w.Start())
+		_, evicted := s.Recovery.Eviction(dir + "/" + name) // evicted segments are not deleted
+		if w := g.logs[s.ID-1][dir+"/"+name]; w != nil && !evicted {
+			g.Replicas.NoteDeletion(name, w.Start())
 		}
 	}
 }
 
-// restarting records that s begins to empty its log and to restart it at offset. Until it has done so, its files end
-// below that offset. That loses nothing as far as some replica has deleted the records before.
-func (g *Monitor) restarting(s *Node, name string, offset int64) {
-	g.Replicas.Starts(s.ID, name, min(offset, g.starts[name]))
+// storedStart returns the highest log start offset of a partition in the node's checkpoints.
+func (s *Node) storedStart(name string) (start int64) {
+	for _, dir := range s.Recovery.LogDirs {
+		start = max(start, s.Recovery.ReadCheckpoint(dir + "/log-start-offset-checkpoint")[name])
+	}
+	return start
 }
 
-// HighestStart returns the highest log start offset that any node has had for the named partition, including
+// deletableBelow returns the offset below which any replica may drop records. It reads the metadata logs first, because
+// they record a deletion before any replica applies it.
+func (g *Monitor) deletableBelow(name string) int64 {
+	g.refreshMetadata()
+	return g.Replicas.DeletableBelow(name)
+}
+
+// restarting records that s begins to empty its log and to restart it at offset. Until it has done so, its files end
+// below that offset. That loses nothing as far as the deletion of the records is recorded.
+func (g *Monitor) restarting(s *Node, name string, offset int64) {
+	g.Replicas.Starts(s.ID, name, min(offset, g.deletableBelow(name)))
+}
+
+// HighestStart returns the highest log start offset that the metadata or any node has had for the named partition, including
 // the offset now on the disk of s. ok is false if the partition is not in the clients' history. The result is
 // unreliable then, because a workload may have written that partition's files directly.
 func (g *Monitor) HighestStart(s *Node, name string) (start int64, ok bool) {
 	g.readStart(s, name)
-	return g.starts[name], g.r.Rec.Index(name) >= 0
+	return g.deletableBelow(name), g.r.Rec.Index(name) >= 0
 }
 
 // Followed returns the leader from which node s fetches the named partition, or nil if s follows none.

@@ -38,8 +38,7 @@ type Oracle struct {
 	lostAt map[string]uint64
 	// partitions has the partition counts of the coordinators' topics.
 	partitions map[string]int32
-	// archives holds, for each partition, the originals of the batches that compaction changed or dropped.
-	archives map[string]*store.Archive
+	archives   archives
 	// localStarts holds the highest local log start offset that each replica has had. The replica serves lower
 	// offsets from the object store.
 	localStarts map[replicaName]int64
@@ -51,7 +50,7 @@ type Oracle struct {
 // New returns the oracle of a run. topics lists the topics that are never deleted.
 func New(w *sim.World, rec *client.Recorder, topics func() []*client.Topic) *Oracle {
 	r := &Oracle{World: w, Rec: rec, topics: topics, Dead: make(map[int]bool), IndexInterval: make(map[string]int64), SegmentBytes: make(map[string]int64)}
-	r.archives = make(map[string]*store.Archive)
+	r.archives = archives{}
 	r.lostAt = make(map[string]uint64)
 	r.expiries = make(map[string][]expiry)
 	r.partitions = make(map[string]int32)
@@ -60,7 +59,9 @@ func New(w *sim.World, rec *client.Recorder, topics func() []*client.Topic) *Ora
 	rec.Holds = r.holds
 	rec.GroupLosses = r.GroupLosses
 	rec.OnlyRemote = r.onlyRemote
-	rec.CompactedPast = func(partition string, from, to int64) bool { return r.archives[partition].RemovedWithin(from, to) }
+	rec.CompactedPast = func(partition string, from, to int64) bool {
+		return r.archives.named(partition).RemovedWithin(from, to)
+	}
 	return r
 }
 
@@ -74,16 +75,6 @@ func (r *Oracle) Excuse(c checker.Check, e checker.Exemption) bool { return r.Ve
 // Failf notes a broken invariant.
 func (r *Oracle) Failf(invariant, where, format string, args ...any) {
 	r.Verdict.Failf(invariant, where, format, args...)
-}
-
-// Archive returns the partition's archive, creating it if necessary. The archive keeps the batches that
-// compaction, repairs and operators have removed.
-func (r *Oracle) Archive(partition string) *store.Archive {
-	if r.archives[partition] == nil {
-		r.archives[partition] = store.NewArchive()
-		r.archives[partition].OnEmptied = func() { r.Excuse(checker.Swaps, checker.EmptiedByRepair) }
-	}
-	return r.archives[partition]
 }
 
 // Linearization returns porcupine's HTML view of the first linearizability violation, or "".

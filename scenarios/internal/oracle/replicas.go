@@ -61,7 +61,7 @@ func durableBelow(s *Node, name string, below int64) bool {
 
 // folderDurableBelow is like durableBelow, for one folder.
 func folderDurableBelow(s *Node, path string, below int64) bool {
-	if below <= s.r.archives[Base(path)].End() {
+	if below <= s.Recovery.archiveOf(path).End() {
 		return true // compaction may be replacing this segment, and another check covers the replacement's durability
 	}
 	for _, f := range slices.Backward(disklog.SegmentFiles(s.Disk, path)) {

@@ -131,7 +131,7 @@ func (r *Oracle) RemoteLogAbandoned(partition string, below int64) {
 		r.Rec.Removal(history.Removal{Invoke: r.Rec.Stamp(), Partition: log, Before: below})
 	}
 	if r.Monitor != nil {
-		r.Monitor.starts[partition] = max(r.Monitor.starts[partition], below)
+		r.Monitor.Replicas.NoteDeletion(partition, below)
 	}
 }
 
