@@ -33,7 +33,7 @@ type joiner struct {
 	view           *view
 	dialer         dialer
 	events         event.Sink
-	committed      *task.Signal // raised when more records are committed
+	changed        *task.Signal // raised when the voters change or more records are committed
 	leaderAddr     func() (id, epoch int32, addr string)
 	kraftVersion   func() int16
 	fetchTimeout   time.Duration
@@ -52,15 +52,12 @@ func (j *joiner) run(t *task.T) {
 		j.client.Close()
 	})
 	for !t.Stopping() {
-		seen := j.committed.Generation()
+		seen := j.changed.Generation()
 		if !j.mayJoin() {
 			j.silent = 0
 			j.lastError = ""
 			stuck.Resolve(j.events, joinFailed{})
-
-			// The voters change when their record is appended. Sleeping until its commit loses nothing, because the leader
-			// refuses another change before then.
-			j.committed.Sleep(t, seen, clock.Never)
+			j.changed.Wait(t, seen, clock.Never)
 		} else if t.Sleep(t.Now().Add(j.fetchTimeout)) && j.mayJoin() {
 			j.report(j.try(t))
 		}

@@ -339,6 +339,30 @@ func TestVotersAreAddedAndRemoved(t *testing.T) {
 	c.reached("quorum-voter-added", "quorum-voter-removed", "quorum-removed")
 }
 
+// The quorum is idle, so no commit follows the snapshot from which the node learns of its removal.
+func TestAVoterThatASnapshotRemovesJoinsAgain(t *testing.T) {
+	c := newCluster(t, 5, 3, sched.Calm())
+	c.configure = func(cfg *quorum.Config) { cfg.SnapshotInterval = time.Second }
+	c.up(3)
+	c.moreAcked(10)
+	removed := c.members[int(c.leader().id)%3]
+	removed.inc.g.Go("joiner", removed.inc.host.AutoJoin)
+
+	c.isolate(removed)
+	if code := c.change(func(t *task.T, h *quorum.Host) int16 { return h.RemoveVoter(t, removing(removed)).ErrorCode }); code != 0 {
+		t.Fatal(kerr.ErrorForCode(code))
+	}
+	c.until("a gap after the removed node's log", time.Minute, func() bool { return c.leader().inc.log.LogStartOffset() > removed.inc.log.LogEndOffset() })
+	for _, m := range c.members {
+		m.silent = true
+	}
+	c.pass(5 * time.Second) // the leader writes a snapshot of its whole log
+
+	c.net.HealAll()
+	c.until("three voters", time.Minute, func() bool { return len(c.leader().inc.host.OtherVoters()) == 2 })
+	c.reached("metadata-snapshot-installed")
+}
+
 // A voter change that arrives together with queued records is appended after them.
 func TestAVoterChangeFollowsQueuedRecords(t *testing.T) {
 	c := newCluster(t, 8, 3, sched.Calm())

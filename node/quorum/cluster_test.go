@@ -303,6 +303,10 @@ func (inc *incarnation) answer(t *task.T, req kmsg.Request) kmsg.Response {
 		return inc.host.FetchSnapshot(t, r, listener)
 	case *kmsg.UpdateRaftVoterRequest:
 		return inc.host.UpdateVoter(t, r, listener)
+	case *kmsg.DescribeQuorumRequest:
+		return inc.host.Describe(t, r)
+	case *kmsg.AddRaftVoterRequest:
+		return inc.host.AddVoter(t, r)
 	case *kmsg.ApiVersionsRequest:
 		resp := kmsg.NewPtrApiVersionsResponse()
 		resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: int16(kmsg.Fetch), MaxVersion: 18}, {ApiKey: int16(kmsg.Vote), MaxVersion: 2}}

@@ -349,7 +349,12 @@ func (l *raftLoop) readForFetch(t *task.T, offset int64, c *call) error {
 	return err
 }
 
-func (l *raftLoop) publishVoters() { l.view.setVoters(l.core.Voters()) }
+// publishVoters makes the core's voters visible, and wakes the joiner. The voters of a snapshot become visible after its
+// records, so in an idle quorum no commit would wake the joiner for them.
+func (l *raftLoop) publishVoters() {
+	l.view.setVoters(l.core.Voters())
+	l.term.changed.Raise()
+}
 
 // shutDown gives up any leadership, rejects new messages and wakes all waiters.
 func (l *raftLoop) shutDown(err error) {

@@ -108,7 +108,7 @@ func assemble(t *task.T, env *Env, cfg *Config, l *loader, core *raft.Core) *Hos
 		self: self, bootstrap: l.bootstrap, loop: loop, inbox: inbox, term: term, view: view, publisher: publisher, filter: filter,
 		server: &server{self: self, inbox: inbox, filter: filter, snapshots: l.snapshots},
 		joiner: joiner{
-			self: self, view: view, dialer: dialer, events: events, committed: term.changed,
+			self: self, view: view, dialer: dialer, events: events, changed: term.changed,
 			leaderAddr: filter.trustedLeader, kraftVersion: publisher.kraftVersion,
 			fetchTimeout: cfg.FetchTimeout, requestTimeout: cfg.RequestTimeout,
 		},

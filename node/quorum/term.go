@@ -31,7 +31,7 @@ type appendOp struct {
 // is pending outside a term.
 type termState struct {
 	work    *task.Signal // wakes the loop
-	changed *task.Signal // raised when current, committedTo or err changes
+	changed *task.Signal // raised when current, committedTo, err or the voter set changes
 
 	mu          *task.Mutex // shared with inbox, view and publisher; guards the fields below
 	current     *Term       // nil outside a term
