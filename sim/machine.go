@@ -297,6 +297,14 @@ func (m *Machine) Nudge() (tasks int, err error) {
 	return m.inc.rt.NudgeIfIdle()
 }
 
+// NudgeNewWaits is like Nudge, for the waits that have just begun; see [sched.Runtime.NudgeNewWaits].
+func (m *Machine) NudgeNewWaits() (tasks int, err error) {
+	if !m.auditable() {
+		return 0, nil
+	}
+	return m.inc.rt.NudgeNewWaits()
+}
+
 func (m *Machine) auditable() bool { return m.Ready() && !m.inc.stopping && !m.inc.mount.Busy() }
 
 // StartTool runs a program on the machine's disk, as an operator does while the node is stopped. It returns a

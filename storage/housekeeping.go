@@ -24,7 +24,7 @@ func (d *Dir) Run(t *task.T) {
 		if next <= t.Now() && !t.Stopping() {
 			continue
 		}
-		if t.Park(next) == task.Stopping {
+		if d.awaitWork(t, next) == task.Stopping {
 			break
 		}
 	}
@@ -32,6 +32,14 @@ func (d *Dir) Run(t *task.T) {
 	d.runner = nil
 	d.wakeAt = clock.Never
 	d.mu.Unlock()
+}
+
+// awaitWork waits until housekeeping is due. A full directory polls, because nothing tells it when space becomes free.
+func (d *Dir) awaitWork(t *task.T, until clock.Instant) task.Reason {
+	if d.Full() {
+		return t.Poll(until)
+	}
+	return t.Park(until)
 }
 
 // Housekeep does the work that is due, and returns when to call it again. Callers with their own schedule may

@@ -139,9 +139,20 @@ func (l *raftLoop) turn(t *task.T) error {
 	l.offerSnapshot()
 
 	if len(in) == 0 && len(ops) == 0 {
-		l.inbox.work.Wait(t, seen, l.clock.Idle(t.Now(), min(l.core.NextDeadline(), l.snapshotter.dueAt(l.replay))))
+		l.awaitWork(t, seen)
 	}
 	return nil
+}
+
+// awaitWork waits for a message, an append or the next deadline.
+func (l *raftLoop) awaitWork(t *task.T, seen uint64) {
+	until := l.clock.Idle(t.Now(), min(l.core.NextDeadline(), l.snapshotter.dueAt(l.replay)))
+	if l.replay.sinceBytes >= fullDiskThreshold(l.replay.image) {
+		// A snapshot is due as soon as the disk is full. Polling for that is enough, because the log grows only in a turn.
+		l.inbox.work.Sleep(t, seen, until)
+	} else {
+		l.inbox.work.Wait(t, seen, until)
+	}
 }
 
 // receive handles one message from the inbox.

@@ -2,6 +2,7 @@ package sched
 
 import (
 	"fmt"
+	"math/bits"
 	"strings"
 	"time"
 
@@ -14,6 +15,8 @@ const (
 	nudgeSlack = 20 * time.Millisecond
 	// nudgeSteps limits the steps of a nudged task and of the tasks that it wakes.
 	nudgeSteps = 1000
+	// newWaitDelay is how soon after the start of a new wait Hooks.NewWaits is called. The process is usually idle by then.
+	newWaitDelay = 5 * time.Millisecond
 )
 
 // NudgeIfIdle checks that no task of an idle process sleeps on work that it could do. It returns how many tasks it has
@@ -24,10 +27,47 @@ const (
 // nothing to do, and waits again. A task has slept on work if it, or a task that it wakes, does one of these instead:
 //
 //   - It adds an event to the trace, for example by sending a message, logging an event, starting a task or ending.
-//   - It waits for an earlier deadline than before. That shows a timer which it had missed, or a disk call.
+//   - It waits for a much earlier deadline than before. That shows a timer which it had missed, or a disk call.
 //
 // The check cannot see work that only changes memory, or work that the task's own state does not mention.
 func (rt *Runtime) NudgeIfIdle() (nudged int, err error) {
+	for p := rt.first; p != nil; p = p.next {
+		p.waitLengths = 0
+	}
+	return rt.nudgeTasks(false)
+}
+
+// NudgeNewWaits is like NudgeIfIdle, but wakes only the tasks that are in a new wait. Call it from [Hooks.NewWaits].
+//
+// It finds a poll that is written as a wait for a change. Such a task acts even if it is woken at once. Calls of
+// NudgeIfIdle at random times would miss most short polls, and so report the mistake long after it was made.
+func (rt *Runtime) NudgeNewWaits() (nudged int, err error) { return rt.nudgeTasks(true) }
+
+// noteWait arranges a call of Hooks.NewWaits if the wait that p begins is new.
+//
+// Nudging every wait would double the steps of a run. But a poll has a deadline, and its interval usually tells it from
+// the task's other waits. So a wait is new if the task has had none of about that length since the last NudgeIfIdle.
+func (rt *Runtime) noteWait(p *proc) {
+	hook := rt.s.hooks.NewWaits
+	if hook == nil || p.spared || p.until == clock.Never {
+		return
+	}
+
+	length := p.until.Sub(rt.Now())
+	bit := uint64(1) << bits.Len64(uint64(length))
+	if length <= nudgeSlack || p.waitLengths&bit != 0 {
+		return
+	}
+	p.waitLengths |= bit
+	p.newWait = true
+
+	if now := rt.s.now; now >= rt.newWaitsAt {
+		rt.newWaitsAt = now.Add(newWaitDelay)
+		rt.At(rt.newWaitsAt, func() { hook(rt.machine) })
+	}
+}
+
+func (rt *Runtime) nudgeTasks(onlyNew bool) (nudged int, err error) {
 	if rt.paused || !rt.idle() {
 		return 0, nil
 	}
@@ -36,13 +76,20 @@ func (rt *Runtime) NudgeIfIdle() (nudged int, err error) {
 	defer s.suspendDisturbances()()
 
 	for p := rt.first; p != nil; p = p.next {
-		if p.spared || p.until.Sub(rt.Now()) <= nudgeSlack {
+		if p.spared || (onlyNew && !p.newWait) || p.until.Sub(rt.Now()) <= nudgeSlack {
 			continue
 		}
 
 		nudged++
+		until := p.until
 		if work := s.nudge(p); work != "" {
 			return nudged, fmt.Errorf("the task %s slept on work: when it is woken, %s", p.t.Name(), work)
+		}
+
+		// A deadline that counts from now would never arrive if each nudge postponed it. A new wait must still get its
+		// later nudge, because a wake-up can be lost at any time.
+		if !onlyNew && p.until > until {
+			p.spared = true
 		}
 	}
 	return nudged, nil
@@ -68,6 +115,7 @@ func (s *Scheduler) suspendDisturbances() (restore func()) {
 	s.cfg.EpochMs = cfg.EpochMs
 	s.hooks.Stall = nil
 	s.hooks.Buggify = nil
+	s.hooks.NewWaits = nil
 
 	return func() {
 		s.cfg = cfg
@@ -118,14 +166,16 @@ func (s *Scheduler) nudgeStep(p *proc) (work string) {
 	until := p.until
 	s.resume(p)
 
-	// A deadline that counts from now would never arrive if each nudge postponed it.
-	p.spared = p.spared || p.until > until
+	// A task may wake halfway to its deadline, to detect a pause of its process. So it can halve a wait without having
+	// missed anything. A timer that it has missed still shows, once that timer is near or past.
+	before := until.Sub(p.rt.Now())
+	after := p.until.Sub(p.rt.Now())
 
 	switch {
 	case s.log.Count()-s.draws > events || p.state == ended:
 		return "acts"
-	case p.until != clock.Never && until.Sub(p.until) > nudgeSlack:
-		return fmt.Sprintf("finds something due in %v", p.until.Sub(p.rt.Now()))
+	case p.until != clock.Never && after < (before-nudgeSlack)/2:
+		return fmt.Sprintf("finds something due in %v", after)
 	}
 	return ""
 }

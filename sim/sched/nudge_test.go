@@ -26,6 +26,15 @@ func (x *sleeper) work(t *task.T) {
 
 func TestANudgeFindsWorkThatWokeNoTask(t *testing.T) {
 	inAMinute := func(t *task.T) clock.Instant { return t.Now().Add(time.Minute) }
+	shortensTo := func(wait time.Duration) func(*task.T, *sleeper) {
+		return func(t *task.T, x *sleeper) {
+			if x.pending {
+				t.Park(t.Now().Add(wait))
+			}
+			t.Park(inAMinute(t))
+		}
+	}
+
 	for _, c := range []struct {
 		name  string
 		round func(t *task.T, x *sleeper)
@@ -45,6 +54,8 @@ func TestANudgeFindsWorkThatWokeNoTask(t *testing.T) {
 			}
 			t.Park(clock.Never)
 		}, true},
+		{"a wait that is halved", shortensTo(30 * time.Second), false},
+		{"a wait that is more than halved", shortensTo(29 * time.Second), true},
 		{"work for another task", func(t *task.T, x *sleeper) {
 			if x.pending {
 				x.next.Raise()
@@ -120,5 +131,73 @@ func TestNudgesLetATimeoutExpire(t *testing.T) {
 
 	if !expired {
 		t.Error("a nudge in each second has postponed a timeout of five seconds for twenty")
+	}
+}
+
+// nudgeNewWaits checks each new wait of rt, and collects the errors.
+func nudgeNewWaits(s *sched.Scheduler, rt *sched.Runtime) *[]error {
+	errs := new([]error)
+	s.Hooks().NewWaits = func(string) {
+		if _, err := rt.NudgeNewWaits(); err != nil {
+			*errs = append(*errs, err)
+		}
+	}
+	return errs
+}
+
+func TestAPauseWithTheWrongPurposeFailsAtItsFirstUse(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		pause func(t *task.T, s *task.Signal, until clock.Instant)
+		wrong bool
+	}{
+		{"Poll", func(t *task.T, _ *task.Signal, until clock.Instant) { t.Poll(until) }, false},
+		{"Park", func(t *task.T, _ *task.Signal, until clock.Instant) { t.Park(until) }, true},
+		{"Sleep", func(t *task.T, s *task.Signal, until clock.Instant) { s.Sleep(t, 0, until) }, false},
+		{"Wait", func(t *task.T, s *task.Signal, until clock.Instant) { s.Wait(t, 0, until) }, true},
+		{"Wait for a timer", func(t *task.T, s *task.Signal, until clock.Instant) {
+			for t.Now() < until {
+				s.Wait(t, 0, until)
+			}
+		}, false},
+	} {
+		s, rt := world(t, sched.Calm())
+		errs := nudgeNewWaits(s, rt)
+		spawn(rt, "retrier", func(t *task.T) {
+			t.Sleep(t.Now().Add(time.Second))
+			c.pause(t, task.NewSignal(rt, "changed"), t.Now().Add(30*time.Millisecond))
+			t.Go("retry", func(*task.T) {})
+		})
+		s.Run(nil, s.Now().Add(time.Minute))
+
+		if found := len(*errs) > 0; found != c.wrong {
+			t.Errorf("%s: the nudges returned %v", c.name, *errs)
+		}
+	}
+}
+
+func TestAWaitThatWasRightAtFirstCanStillLoseAWakeUp(t *testing.T) {
+	s, rt := world(t, sched.Calm())
+	errs := nudgeNewWaits(s, rt)
+	x := new(sleeper)
+	rounds := 0
+	spawn(rt, "sleeper", func(t *task.T) {
+		for ; ; rounds++ {
+			x.work(t)
+			t.Park(t.Now().Add(time.Minute))
+		}
+	})
+
+	s.Run(nil, s.Now().Add(time.Second))
+	if rounds != 1 || len(*errs) > 0 {
+		t.Fatalf("the new wait was nudged %d times, with the errors %v", rounds, *errs)
+	}
+
+	x.pending = true
+	var err error
+	s.At(s.Now(), func() { _, err = rt.NudgeIfIdle() })
+	s.Run(nil, s.Now().Add(time.Second))
+	if err == nil {
+		t.Error("the later nudge found no work")
 	}
 }

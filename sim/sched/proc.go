@@ -53,6 +53,9 @@ type proc struct {
 	nudged bool    // set while NudgeIfIdle wakes the task
 	spared bool    // set if NudgeIfIdle must leave the current wait alone
 
+	newWait     bool   // set if NudgeNewWaits has yet to check the current wait
+	waitLengths uint64 // the lengths of the waits since the last NudgeIfIdle, with a bit for each power of two
+
 	prev, next *proc // links in the runtime's task list, in start order
 }
 

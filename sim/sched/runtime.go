@@ -29,6 +29,8 @@ type Runtime struct {
 	frozen  []*proc // runnable tasks that wait for Resume
 	audits  []func()
 
+	newWaitsAt clock.Instant // the simulated time of the last scheduled call of Hooks.NewWaits
+
 	first, last *proc
 }
 
@@ -169,11 +171,13 @@ func (rt *Runtime) Park(t *task.T, until clock.Instant) task.Reason {
 		s.ready(p, task.TimedOut)
 	default:
 		s.park(p, at)
+		rt.noteWait(p)
 	}
 
 	// The task yields even if it need not wait. A task that polls would otherwise never let time advance or others run.
 	p.yield()
 	p.spared = false
+	p.newWait = false
 	return p.reason
 }
 

@@ -21,6 +21,8 @@ type Hooks struct {
 	// Stall is called when a task that holds no lock is about to take one. It returns how long to delay the task.
 	// The argument "class" is the name with which the lock was initialized.
 	Stall func(machine, class string) time.Duration
+	// NewWaits is called from a callback when the machine has waits for [Runtime.NudgeNewWaits] to check.
+	NewWaits func(machine string)
 }
 
 // Hooks returns the scheduler's hooks, for the caller to set.

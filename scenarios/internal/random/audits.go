@@ -5,9 +5,7 @@ import (
 
 	"seedlog/checker"
 	"seedlog/clock"
-	"seedlog/node/event"
 	"seedlog/scenarios/internal/harness"
-	"seedlog/sim"
 	"seedlog/sim/simdisk"
 )
 
@@ -22,23 +20,32 @@ func scheduleAudits(r *harness.Run) {
 	rng := r.World.Sched.Timed("audits")
 	refused := map[*harness.Server]simdisk.Counter{}
 	busyUntil := map[*harness.Server]clock.Instant{}
-	fullDirs := watchFullDirs(r.World)
+
+	// The checks pause after the node has run out of file descriptors. They need an idle node, and a task that sleeps
+	// until it gets a descriptor looks idle but is in the middle of a disk call.
+	checkable := func(s *harness.Server) bool {
+		if n := s.Disk.Count(simdisk.TooManyFiles); n != refused[s] {
+			refused[s] = n
+			busyUntil[s] = r.World.Now().Add(time.Second)
+		}
+		return !s.Offline && r.World.Now() > busyUntil[s]
+	}
+
+	r.World.Sched.Hooks().NewWaits = func(machine string) {
+		for _, s := range r.AllServers() {
+			if s.Name == machine && checkable(s) {
+				checkWaits(r, s, s.NudgeNewWaits)
+			}
+		}
+	}
 
 	var audit func()
 	audit = func() {
 		for _, s := range r.AllServers() {
-			// Delay the audit after the node has run out of file descriptors. An audit needs an idle node, and a task that
-			// sleeps until it gets a descriptor looks idle but is in the middle of a disk call.
-			if n := s.Disk.Count(simdisk.TooManyFiles); n != refused[s] {
-				refused[s] = n
-				busyUntil[s] = r.World.Now().Add(time.Second)
-			}
-			if !s.Offline && r.World.Now() > busyUntil[s] {
+			if checkable(s) {
 				s.Audit()
-
-				// The task of a full directory measures the free space whenever it wakes up, which would look like work.
-				if rng.IntN(auditsPerNudge) == 0 && fullDirs[s.Incarnation()] == 0 {
-					nudge(r, s)
+				if rng.IntN(auditsPerNudge) == 0 {
+					checkWaits(r, s, s.Nudge)
 				}
 			}
 		}
@@ -47,26 +54,12 @@ func scheduleAudits(r *harness.Run) {
 	audit()
 }
 
-// nudge fails the run if a task of s sleeps on work that it could do.
-func nudge(r *harness.Run, s *harness.Server) {
-	tasks, err := s.Nudge()
+// checkWaits fails the run if nudge finds that a task of s sleeps on work that it could do.
+func checkWaits(r *harness.Run, s *harness.Server, nudge func() (tasks int, err error)) {
+	tasks, err := nudge()
 	r.Count(checker.SleepingTasks, tasks)
 	if err != nil && !r.Found {
 		r.Failf(checker.TimelyResponses, s.Name, "%v", err)
 		r.Found = true
 	}
-}
-
-// watchFullDirs returns a map that always has the number of each process's full log directories.
-func watchFullDirs(w *sim.World) map[*sim.Incarnation]int {
-	full := map[*sim.Incarnation]int{}
-	w.OnEvent(func(m *sim.Machine, e event.Event) {
-		switch e.Name() {
-		case "dir-full":
-			full[m.Incarnation()]++
-		case "dir-writable":
-			full[m.Incarnation()]--
-		}
-	})
-	return full
 }
