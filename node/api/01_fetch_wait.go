@@ -80,7 +80,7 @@ func (op *fetchOp) wait(t *task.T, deadline clock.Instant) bool {
 	// own, and would never end if it missed that signal.
 	seen := op.woken.Generation()
 	op.s.Replicas.Purgatory().Watch(&op.delayed, op, deadline, op.watch...)
-	return op.woken.Sleep(t, seen, clock.Never) != task.Stopping
+	return op.woken.Sleep(t, seen, clock.Never) != task.Stopping //unchecked: the signal means that the purgatory has completed op
 }
 
 // Ready implements replica.Operation. It reports whether enough bytes have become readable since the last

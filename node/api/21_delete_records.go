@@ -256,7 +256,7 @@ func (op *deleteOp) wait(t *task.T, s *Service, until clock.Instant) {
 	}
 	seen := op.woken.Generation()
 	s.Replicas.Purgatory().Watch(&op.delayed, op, until, lists...)
-	op.woken.Sleep(t, seen, clock.Never)
+	op.woken.Sleep(t, seen, clock.Never) //unchecked: the signal means that the purgatory has completed op
 }
 
 // Ready implements replica.Operation. It is called whenever any partition makes progress. To avoid rescanning

@@ -20,7 +20,7 @@ func (c *Conn) OnClose(fn func(t *task.T)) { c.onClose = append(c.onClose, fn) }
 
 // disconnectOnSignal closes all connections each time that Config.Disconnect is raised.
 func (s *server) disconnectOnSignal(t *task.T) {
-	for seen := s.cfg.Disconnect.Generation(); s.cfg.Disconnect.Sleep(t, seen, clock.Never) != task.Stopping; {
+	for seen := s.cfg.Disconnect.Generation(); s.cfg.Disconnect.Sleep(t, seen, clock.Never) != task.Stopping; { //unchecked: each signal is a command
 		seen = s.cfg.Disconnect.Generation()
 		s.mu.Lock()
 		conns := slices.Clone(s.conns)

@@ -63,7 +63,7 @@ func (c *cleanupPauses) run(t *task.T) {
 		seen := c.assigned.Generation()
 		dirs := c.check(t)
 		if len(dirs) == 0 {
-			c.assigned.Sleep(t, seen, clock.Never) // an end that was just recorded may not be in the metadata yet
+			c.assigned.Sleep(t, seen, clock.Never) //unchecked: an end that was just recorded may not be in the metadata yet
 		}
 		for next := t.Now().Add(pauseCheckInterval); len(dirs) > 0 && t.Now() < next && t.Sleep(t.Now().Add(spaceCheckInterval)); {
 			if slices.ContainsFunc(dirs, func(d *storage.Dir) bool { return shortOfSpace(t, d) }) {

@@ -110,7 +110,7 @@ func (p *fetchPipeline) sendNews(t *task.T) {
 			p.refill(t)
 		}
 		p.turn.Leave(t)
-		p.f.changed.Sleep(t, seen, clock.Never)
+		p.f.changed.Sleep(t, seen, clock.Never) //unchecked: the next response sends any news that raises no signal
 	}
 }
 

@@ -142,7 +142,7 @@ func (p *progress) saveDuring(t *task.T, fn func() error) error {
 	repeat := func(save func(*task.T) error, least time.Duration, err *error) {
 		seen := p.advanced.Generation()
 		savers.Go("restore progress", func(t *task.T) {
-			for *err == nil && !done.IsSet() && p.advanced.Wait(t, seen, clock.Never) == task.Woken && !done.IsSet() {
+			for *err == nil && !done.IsSet() && p.advanced.Sleep(t, seen, clock.Never) == task.Woken && !done.IsSet() { //unchecked: each signal asks for a save
 				began := t.Now()
 				seen = p.advanced.Generation()
 				*err = save(t)

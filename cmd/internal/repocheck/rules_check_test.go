@@ -93,6 +93,7 @@ func (w *walker) node(n ast.Node) {
 		w.rangeOver(n)
 	case *ast.CallExpr:
 		w.call(n)
+		w.wait(n)
 	case *ast.SelectorExpr:
 		w.name(n)
 	case *ast.BinaryExpr:

@@ -138,7 +138,7 @@ func (a *Trail) Run(t *task.T) {
 		idle := a.repeats.empty()
 		a.mu.Unlock()
 		if idle {
-			a.counting.Sleep(t, seen, clock.Never)
+			a.counting.Sleep(t, seen, clock.Never) //unchecked: the signal begins the interval
 		}
 		running = t.Sleep(t.Deadline(summaryInterval))
 		a.summarize()
