@@ -156,7 +156,15 @@ func (c *command) restoredAsPreviewed(got, want restore.Partition) bool {
 	return got == want
 }
 
-// finish waits until a started command has ended.
+// finish waits until a started command has ended. The random faults of its stores end after half of the time, because
+// no limit holds while they last: a restore can need thousands of requests, and each lost one costs a timeout.
 func (s *Scenario) finish(c *command) bool {
-	return s.r.Require("the restore on "+c.machine.Name+" ends", restoreWithin, func() bool { return c.ended != 0 }) && s.wait(time.Millisecond)
+	ended := func() bool { return c.ended != 0 }
+	if !s.r.World.Run(func() bool { return ended() || s.r.Aborted() }, restoreWithin/2) {
+		c.machine.Store.CalmDown()
+		if c.source != nil {
+			c.source.CalmDown()
+		}
+	}
+	return s.r.Require("the restore on "+c.machine.Name+" ends", restoreWithin/2, ended) && s.wait(time.Millisecond)
 }
