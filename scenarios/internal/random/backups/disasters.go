@@ -182,7 +182,17 @@ func (s *Scenario) revertDisks() bool {
 	}
 	// The brokers may refuse a bucket that is newer than their metadata. The run then ends after checkKept.
 	return s.settle() && s.work(s.interval) && s.wait(s.keep%long+4*s.interval) && s.checkKept() &&
-		s.lagging() == "" && s.rebase() && s.awaitBackup()
+		s.usesBucket() && s.rebase() && s.awaitBackup()
+}
+
+// usesBucket reports whether the backup goes on after revertDisks. Each broker decides for itself whether it refuses
+// the bucket. One that leads no partition has no backup age, so only its file shows the refusal.
+func (s *Scenario) usesBucket() bool {
+	refuses := func(server *harness.Server) bool {
+		_, found := server.Disk.Size(dataDir + "/remote-storage-newer")
+		return found
+	}
+	return s.lagging() == "" && !slices.ContainsFunc(s.r.Servers, refuses)
 }
 
 // electUncleanly makes a partition lose backed-up records in an unclean election, and then reuses their offsets.
