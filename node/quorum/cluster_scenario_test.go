@@ -363,6 +363,32 @@ func TestAVoterThatASnapshotRemovesJoinsAgain(t *testing.T) {
 	c.reached("metadata-snapshot-installed")
 }
 
+// The simulator must check the loop for lost wake-ups however long the log is, but must not blame it for a disk that fills up.
+func TestTheLoopPollsOnlyForAFullDisk(t *testing.T) {
+	c := newCluster(t, 5, 1, sched.Calm())
+	full := false
+	looked := false
+	c.diskFull = func() bool {
+		looked = true
+		return full
+	}
+	c.up(1)
+	c.moreAcked(400) // enough for a snapshot on a full disk
+	leader := c.leader()
+	leader.silent = true
+	c.pass(time.Second)
+
+	full = true
+	looked = false
+	if _, err := leader.inc.rt.NudgeIfIdle(); err != nil || !looked {
+		t.Fatalf("the nudge has reached the loop: %t, and found: %v", looked, err)
+	}
+
+	leader.silent = false
+	c.moreAcked(10)
+	c.reached(quorum.SnapshotWritten{}.Name())
+}
+
 // A voter change that arrives together with queued records is appended after them.
 func TestAVoterChangeFollowsQueuedRecords(t *testing.T) {
 	c := newCluster(t, 8, 3, sched.Calm())

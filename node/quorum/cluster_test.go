@@ -31,6 +31,7 @@ const controllerPort = 9093
 // processes.
 type cluster struct {
 	configure func(*quorum.Config) // if not nil, adjusts each member's configuration before the member starts
+	diskFull  func() bool          // the members' Env.DiskFull, or nil
 	testing.TB
 	s       *sched.Scheduler
 	net     *simnet.Net
@@ -236,7 +237,7 @@ func (inc *incarnation) start(t *task.T) error {
 				Endpoints: []raft.Endpoint{{Name: "CONTROLLER", Host: o.name, Port: controllerPort}}})
 		}
 	}
-	env := quorum.Env{RT: inc.rt, Disk: inc.mount, Net: inc.iface, Rand: inc.rt.Rand("quorum"), Events: inc}
+	env := quorum.Env{RT: inc.rt, Disk: inc.mount, Net: inc.iface, Rand: inc.rt.Rand("quorum"), Events: inc, DiskFull: c.diskFull}
 	host, err := quorum.Open(t, env, cfg, inc.log, inc.log.Path())
 	if err != nil {
 		return err

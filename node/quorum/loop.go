@@ -146,12 +146,14 @@ func (l *raftLoop) turn(t *task.T) error {
 
 // awaitWork waits for a message, an append or the next deadline.
 func (l *raftLoop) awaitWork(t *task.T, seen uint64) {
-	until := l.clock.Idle(t.Now(), min(l.core.NextDeadline(), l.snapshotter.dueAt(l.replay)))
-	if l.replay.sinceBytes >= fullDiskThreshold(l.replay.image) {
-		// A snapshot is due as soon as the disk is full. Polling for that is enough, because the log grows only in a turn.
+	snapshotAt := l.snapshotter.dueAt(l.replay)
+	until := l.clock.Idle(t.Now(), min(l.core.NextDeadline(), snapshotAt))
+	reason := l.inbox.work.Wait(t, seen, until)
+
+	// A disk that has filled up meanwhile makes the snapshot due without a signal. Polling for that is enough, because the
+	// log grows only in a turn. So if the simulator has ended such a wait, its rest is a poll. After a signal, Sleep returns at once.
+	if reason == task.Woken && l.snapshotter.dueAt(l.replay) < snapshotAt {
 		l.inbox.work.Sleep(t, seen, until)
-	} else {
-		l.inbox.work.Wait(t, seen, until)
 	}
 }
 

@@ -63,12 +63,10 @@ func (sn *snapshotter) dueAt(r *replayer) clock.Instant {
 // use up the disk's reserved space.
 func (sn *snapshotter) threshold(image *meta.Image) int64 {
 	if sn.diskFull != nil && sn.diskFull() {
-		return min(sn.snapshotBytes, fullDiskThreshold(image))
+		return min(sn.snapshotBytes, 16<<10+256*int64(image.NumPartitions()))
 	}
 	return sn.snapshotBytes
 }
-
-func fullDiskThreshold(image *meta.Image) int64 { return 16<<10 + 256*int64(image.NumPartitions()) }
 
 // request schedules a snapshot. It replaces an earlier request that has not been started.
 func (sn *snapshotter) request(s *dueSnapshot) {
