@@ -142,6 +142,12 @@ func drawNodeKnobs(r *harness.Run, s *harness.Server) {
 		set(6, "num.replica.fetchers", 1+rng.IntN(3))
 		set(6, "replica.fetch.max.in.flight", 1+rng.IntN(8))
 	}
+
+	// The auto join workload can change a node only for its next start, which comes after most removals of voters.
+	if r.Cluster.Voting == harness.ChangingVoters && r.Profile.Draws(rng, harness.AutoJoin, 4) {
+		s.Settings["controller.quorum.auto.join.enable"] = "true"
+		r.Description += fmt.Sprintf(" %s:auto-join", s.Name)
+	}
 }
 
 // drawFailureTimeouts draws how soon brokers react to partial failures and failed directories.

@@ -13,16 +13,21 @@ type autoJoin struct{ joiners []*harness.Server }
 func (*autoJoin) Configure(*harness.Run) {}
 
 func (w *autoJoin) Setup(r *harness.Run, _ *Clients) {
+	const setting = "controller.quorum.auto.join.enable"
 	rng := r.Rand("auto join")
-	if r.Cluster == nil || !r.Profile.Draws(rng, harness.AutoJoin, 2) {
+	if r.Cluster == nil {
 		return
 	}
+
+	drawn := r.Profile.Draws(rng, harness.AutoJoin, 2)
 	for _, s := range r.Servers {
 		// If the run does not change voters freely, give the setting only to the initial voters. The faults of such a
 		// run assume that the other nodes are not voters, and replace their disks without checking that the quorum
 		// survives.
-		if (s.Voter || r.Cluster.Voting == harness.ChangingVoters) && rng.IntN(4) > 0 {
-			s.Settings["controller.quorum.auto.join.enable"] = "true" // takes effect at the node's next start
+		if drawn && (s.Voter || r.Cluster.Voting == harness.ChangingVoters) && rng.IntN(4) > 0 {
+			s.Settings[setting] = "true" // takes effect at the node's next start
+		}
+		if s.Settings[setting] == "true" { // some nodes have had it from their first start
 			w.joiners = append(w.joiners, s)
 		}
 	}
