@@ -62,6 +62,15 @@ func TestCheck(t *testing.T) {
 	name := func(_ *History, r *Restore) { r.Gone = map[Position][]Range{position: {{0, 1}}} }
 	lose := func(_ *History, r *Restore) { r.Unreadable = map[string][]Range{"in-0": {{0, 1}}} }
 	expire := func(h *History, _ *Restore) { h.Keep = time.Second }
+	unplace := func(op int) func(*History, *Restore) {
+		return func(h *History, _ *Restore) {
+			h.Ops[op].Record.Offset = -1
+			h.Ops[op].Call++ // after the previous operation has returned
+		}
+	}
+	listGap := func(gap Range) func(*History, *Restore) {
+		return func(_ *History, r *Restore) { r.Gaps = map[string][]Range{"in-0": {gap}} }
+	}
 	type edits = []func(*History, *Restore)
 	for _, c := range []struct {
 		name, without string
@@ -79,6 +88,12 @@ func TestCheck(t *testing.T) {
 		{"moved record", "", edits{func(_ *History, r *Restore) { r.Logs["in-0"].Records[0].Offset++ }}, "did not have at that offset"},
 		{"expired tombstone", "value tombstone", edits{calm}, ""},
 		{"deleted key returns", "tombstone", edits{calm}, "was committed at"},
+		{"value without an offset is replaced", "value", edits{calm, unplace(5)}, ""},
+		{"tombstone without an offset is lost", "tombstone", edits{calm, unplace(6)}, "was committed at"},
+		{"record without an offset is lost", "c", edits{unplace(2)}, "is missing, but"},
+		{"record without an offset is deleted", "a", edits{unplace(0), deleteRecord}, ""},
+		{"deletion leaves a listed gap", "a", edits{deleteRecord, undelete, listGap(Range{0, 1})}, ""},
+		{"deletion leaves another gap", "a", edits{deleteRecord, undelete, listGap(Range{1, 2})}, "does not list it"},
 		{"listed loss", "c", edits{func(_ *History, r *Restore) { r.Unreadable = map[string][]Range{"out-1": {{0, 1}}} }}, ""},
 		{"deleted topic returns", "", edits{calm, deleteTopic}, "topic was deleted"},
 		{"recently deleted topic returns", "", edits{deleteTopic}, ""},
@@ -117,5 +132,28 @@ func TestCheckKept(t *testing.T) {
 	}
 	if v := CheckKept(h, r, []Contents{{}}); v.OK() {
 		t.Error("no version has any record, but got no violation")
+	}
+}
+
+func TestAListedLossCountsOnlyIfItExcusesARecord(t *testing.T) {
+	for _, c := range []struct {
+		name              string
+		restored, expired bool
+		want              int64
+	}{{"lost", false, false, 1}, {"restored", true, false, 0}, {"expired anyway", false, true, 0}} {
+		h, r := example()
+		r.Complete = time.Minute
+		r.Unreadable = map[string][]Range{"in-0": {{0, 1}}}
+		if !c.restored {
+			r.Logs["in-0"] = Log{Range: Range{0, 1}}
+		}
+		if c.expired {
+			h.Topics["in"] = &Topic{Retention: time.Second}
+		}
+
+		v := Check(h, r)
+		if got := v.Counts().Exemptions["damaged-backup"]; !v.OK() || got != c.want {
+			t.Errorf("%s: %d uses, want %d; %v", c.name, got, c.want, v.Violations)
+		}
 	}
 }

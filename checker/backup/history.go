@@ -120,6 +120,9 @@ type Restore struct {
 	// Unreadable holds, by partition, the offsets that the report lists as lost. The caller leaves it empty
 	// unless objects were missing or damaged.
 	Unreadable map[string][]Range
+	// Gaps holds, by partition, all offsets that the report lists as skipped, lost or undecided. Unless it is nil, even a deleted
+	// record may be missing from the middle of a log only in these ranges.
+	Gaps map[string][]Range
 	// Starts holds the log start offsets in the report. Gone holds the offsets that it says a group will skip.
 	Starts map[string]int64
 	Gone   map[Position][]Range

@@ -78,18 +78,28 @@ func (j *judge) findIncompleteTransactions() {
 func (j *judge) checkSend(w *write) {
 	j.Count(checker.RestoredRecords, 1)
 	switch {
-	case !w.restored && j.unreadable(w):
+	case w.restored:
+	case j.unreadable(w) && w.mayCount() && !j.deleted(w):
 		j.Excuse(checker.RestoredRecords, checker.DamagedBackup)
+	case j.leavesHole(w) && j.r.Gaps != nil && !slices.ContainsFunc(j.r.Gaps[w.Partition], w.mayBeIn):
+		j.Failf(checker.BackupComplete, w.Partition, "%v is missing between other restored records, and the report does not list it", w)
 	case !j.missing(w):
 	case w.txn != nil && w.txn.shown != nil:
 		j.Failf(checker.RestoreConsistent, w.Partition, "%v is missing, but %v is restored", w, w.txn.shown)
 	case j.due(w.committed()) != never:
 		j.Failf(checker.BackupComplete, w.Partition, "%v was committed at %v, but is missing from the restored offsets %v",
 			w, w.committed(), j.r.Logs[w.Partition].Range)
-	case w.txn == nil && w.OK && w.Record.Key == "" && j.r.Logs[w.Partition].contains(w.Record.Offset):
+	case j.leavesHole(w):
 		j.Failf(checker.BackupComplete, w.Partition, "%v is missing between other restored records", w)
 	}
 }
+
+// leavesHole reports whether an absent record lies within the restored log, and neither an abort nor compaction can hide it.
+func (j *judge) leavesHole(w *write) bool {
+	return w.txn == nil && w.OK && w.Record.Key == "" && j.included(w.Partition) && j.r.Logs[w.Partition].contains(w.Record.Offset)
+}
+
+func (w *write) mayBeIn(r Range) bool { return w.Record.Offset < 0 || r.contains(w.Record.Offset) }
 
 // missing reports whether the restore lacks a record, although the record was neither deleted, compacted nor
 // listed as unreadable.
@@ -98,17 +108,20 @@ func (j *judge) missing(w *write) bool {
 }
 
 func (j *judge) unreadable(w *write) bool {
-	mayHold := func(r Range) bool { return w.Record.Offset < 0 || r.contains(w.Record.Offset) }
 	transactional := cmp.Or(j.beforeBase[w.Record.ID], w).txn != nil
-	return slices.ContainsFunc(j.r.Unreadable[w.Partition], mayHold) || (transactional && slices.ContainsFunc(j.r.Undecided[w.Partition], mayHold))
+	return slices.ContainsFunc(j.r.Unreadable[w.Partition], w.mayBeIn) || (transactional && slices.ContainsFunc(j.r.Undecided[w.Partition], w.mayBeIn))
+}
+
+func (j *judge) recordOf(w *write) *lifetime.Record {
+	return &lifetime.Record{
+		Request: lifetime.NewRequest(w.Call, w.Return, w.OK),
+		Offset:  max(w.Record.Offset, 0), Unplaced: w.Record.Offset < 0, Timestamp: int64(w.Call - j.h.Skew),
+	}
 }
 
 // deleted reports whether a deletion allows the restore to lack a record.
 func (j *judge) deleted(w *write) bool {
-	at := j.lifetimes(w.Partition).DeletableAt(&lifetime.Record{
-		Request: lifetime.NewRequest(w.Call, w.Return, w.OK),
-		Offset:  w.Record.Offset, Unplaced: w.Record.Offset < 0, Timestamp: int64(w.Call - j.h.Skew),
-	})
+	at := j.lifetimes(w.Partition).DeletableAt(j.recordOf(w))
 	recoverable := j.r.Deleted && int64(j.due(w.committed())) <= at && j.h.keeps(at, j.r.Read.To)
 	return at <= int64(j.r.Read.To) && !recoverable
 }
@@ -119,7 +132,7 @@ func (j *judge) compacted(w *write) bool {
 	same := j.byKey[key{w.Partition, w.Record.Key}]
 	keyRestored := slices.ContainsFunc(same, func(o *write) bool { return o.restored })
 	return slices.ContainsFunc(same, func(o *write) bool {
-		if o.Record.Offset >= 0 && o.Record.Offset < w.Record.Offset {
+		if o != w && !j.recordOf(o).MayFollow(j.recordOf(w)) {
 			return false
 		}
 		expired := o.Record.Tombstone && !keyRestored && o.Record.Offset < j.r.Logs[w.Partition].End

@@ -56,7 +56,7 @@ func (r Request) precedes(next Request) bool { return r.Acknowledged < next.Call
 // Record is a record that a client has sent.
 type Record struct {
 	Request
-	// Offset is the record's offset. If Unplaced is set, nobody has learned the offset, and this is a lower bound.
+	// Offset is the record's offset. If Unplaced is set, nobody has learned the offset, and this is a lower bound, at least 0.
 	Offset   int64
 	Unplaced bool
 	// Timestamp is the time from which retention counts the record's age. BytesAfter is the size of the later batches.
@@ -68,12 +68,12 @@ type Record struct {
 	Uncommitted bool
 }
 
-// mayFollow reports whether r may have a higher offset than another record.
-func (r *Record) mayFollow(other *Record) bool {
-	if r.Unplaced || other.Unplaced {
-		return r != other && !r.precedes(other.Request)
+// MayFollow reports whether r may have a higher offset than another record.
+func (r *Record) MayFollow(other *Record) bool {
+	if (r.Unplaced || other.Unplaced) && (r == other || r.precedes(other.Request)) {
+		return false
 	}
-	return r.Offset > other.Offset
+	return r.Unplaced || r.Offset > other.Offset
 }
 
 // Retention is one version of a topic's retention.ms, in the caller's unit of time, and retention.bytes.
@@ -140,6 +140,9 @@ type Log struct {
 	byKey        map[string][]*Record
 }
 
+// NewLog returns the history of a partition for a check that does not follow the topic's other partitions.
+func NewLog() *Log { return new(Topic).Partition("") }
+
 type deletion struct {
 	Request
 	below int64
@@ -179,7 +182,7 @@ func (l *Log) DeletableAt(r *Record) int64 {
 
 // Replaced reports whether a later record with the same key may have been committed by a time.
 func (l *Log) Replaced(r *Record, at int64) bool {
-	return slices.ContainsFunc(l.byKey[r.Key], func(o *Record) bool { return !o.Uncommitted && o.Call <= at && o.mayFollow(r) })
+	return slices.ContainsFunc(l.byKey[r.Key], func(o *Record) bool { return !o.Uncommitted && o.Call <= at && o.MayFollow(r) })
 }
 
 // View says what one read must, may and must not return.

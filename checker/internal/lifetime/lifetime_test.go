@@ -49,6 +49,8 @@ func TestWhetherARecordExists(t *testing.T) {
 		{"replaced after the read", must, []step{write(Record{Key: "k", Offset: 5, Request: Request{31, 32}})}},
 		{"successor is aborted", must, []step{write(Record{Key: "k", Offset: 5, Uncommitted: true})}},
 		{"key has an older record", must, []step{write(Record{Key: "k", Offset: 3})}},
+		{"key has a record above its lowest offset", may, []step{unplaced, write(Record{Key: "k", Offset: 5, Request: Request{1, Never}})}},
+		{"key has a record below its lowest offset", must, []step{unplaced, write(Record{Key: "k", Offset: 3, Request: Request{1, Never}})}},
 		{"older send may arrive late", may, []step{write(Record{Key: "k", Unplaced: true, Request: Request{1, Never}})}},
 		{"older send was acknowledged", must, []step{write(Record{Key: "k", Unplaced: true, Request: Request{1, 2}})}},
 	} {

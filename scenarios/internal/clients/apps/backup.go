@@ -72,6 +72,9 @@ func NewBackedUp(r *harness.Run, rng *rand.Rand, tiered bool) *BackedUp {
 	if rng.IntN(3) == 0 {
 		b.roles = append(b.roles, role{"deleter", libclient.Java, func(p *process, t *task.T) { p.deleteRecords(t, events[len(events)-1]) }})
 	}
+	if rng.IntN(3) == 0 {
+		b.roles = append(b.roles, role{"trimmer", libclient.Java, func(p *process, t *task.T) { trim(p, t, events[0]) }})
+	}
 	if rng.IntN(2) == 0 {
 		b.roles = append(b.roles, role{"topic-owner", libclient.Java, b.ownTopic})
 	}
@@ -148,6 +151,22 @@ func lag(p *process, t *task.T, from libclient.Partition) {
 		if t.Now() >= due && c.Seek(t, at, libclient.Latest) {
 			c.CommitOffset(t, "laggard", at)
 			due = t.Now().Add(harness.LogUniform(p.env.Rand, 500*time.Millisecond, 8*time.Second))
+		}
+	}
+}
+
+// trim deletes all but the last few records now and then. Such a deletion often overtakes the backup or tiering, and ends
+// inside a batch. Unlike deleteRecords, it then leaves the remaining records alone for so long that restores must have them.
+func trim(p *process, t *task.T, of libclient.Partition) {
+	d := &libclient.Deleter{Client: p.newClient(), Partition: of}
+	end := &libclient.Cursor{Partition: of}
+	defer d.Close()
+
+	due := t.Now().Add(harness.LogUniform(p.rng, 500*time.Millisecond, 4*time.Second))
+	for !p.round(t) && d.Alive() && !t.Stopping() {
+		if t.Now() >= due && d.Seek(t, end, libclient.Latest) {
+			d.Delete(t, max(0, end.Offset-harness.LogUniform[int64](p.rng, 1, 4)))
+			due = t.Now().Add(harness.LogUniform(p.rng, 2*time.Second, 8*time.Second))
 		}
 	}
 }

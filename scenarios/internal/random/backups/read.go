@@ -165,6 +165,7 @@ func (s *Scenario) judge(x *result) {
 	if x.damaged {
 		x.Unreadable = s.byPartition(x.report.Lost)
 	}
+	x.Gaps = s.byPartition(slices.Concat(x.report.Skipped, x.report.Lost, x.report.Undecided))
 	x.Complete = max(x.Complete, s.timeOf(x.report.CutMs-1)-libclient.ClockSkew)
 	var v checker.Verdict
 	x.Logs = maps.Clone(x.Logs)
