@@ -208,7 +208,7 @@ var checks = [numChecks]struct {
 	CommittedPolls:       {"read-committed", AllRuns, "polls"},
 	TxnOffsets:           {"transactional-offsets", AllRuns, "offsets read by transactions"},
 	Tables:               {"transactional-tables", AllRuns, "keys"},
-	TxnStates:            {"transaction-states", AllRuns, "stored transitions"},
+	TxnStates:            {"transaction-states", AllRuns, "stored transitions and final states"},
 	Generations:          {"generations", AllRuns, "joins, assignments and commits of classic members"},
 	Ownership:            {"ownership", AllRuns, "commits, epochs and assignments seen by members"},
 	GroupOffsets:         {"group-offsets", AllRuns, "operations on one offset"},

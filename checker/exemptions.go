@@ -99,6 +99,7 @@ const (
 	MissedTombstone
 	StoppedBackup
 	ShortenedPause
+	CompactedEpochStart
 
 	numExemptions
 )
@@ -219,7 +220,7 @@ var exemptions = [numExemptions]struct {
 	RestoreOutage: {"restore-outage", TimeWindow, RestoredRecords, "restore-outage-drops-records",
 		"The object store denied this restore's first request, or failed for longer than a restore waits. The next attempt must succeed."},
 	DamagedBackup: {"damaged-backup", OneRange, RestoredRecords, "restore-drops-batch-after-gap",
-		"A fault damaged the bucket, or the cluster replaced objects during a slow rehearsal. The restore may lack the offsets that its report lists."},
+		"A fault damaged the bucket, or the cluster removed objects or markers that a rehearsal needs. The restore may lack the offsets that it lists."},
 	AbandonedRequest: {"abandoned-request", OneKey, MirroredOffsets, "undeleted-topic-takes-old-commits",
 		"A request whose outcome its client does not know may take effect after a promotion, or in a new topic of the same name."},
 	StandbyGroupAhead: {"standby-group-ahead", OneKey, MirroredOffsets, "mirror-offsets-pass-outputs",
@@ -231,7 +232,7 @@ var exemptions = [numExemptions]struct {
 	UnseenResponse: {"unseen-response", OneKey, Counters, "refused-writes-not-counted",
 		"A node may have counted this error in a response that the simulator has not seen. Its count may be higher than the simulator's, but not lower."},
 	ExpiredTransactionalID: {"expired-transactional-id", OneKey, TxnStates, "repeated-commit-ignores-the-outcome",
-		"The transaction log has no state for this ID, which may have expired after DescribeTransactions returned it."},
+		"This idle ID may have expired after DescribeTransactions returned it. Its state and a tombstone must be in the log, unless that is compacted."},
 	EmptiedLog: {"emptied-log", OneRange, Electable, "accepted-isr-alone",
 		"All committed records are deleted, and this replica is about to restart its log after them. Until then, its files end too early."},
 	MissedTombstone: {"missed-tombstone", OneKey, RestoredLogs, "confirmed-log-forgets-producers",
@@ -240,6 +241,8 @@ var exemptions = [numExemptions]struct {
 		"A backup that was turned off keeps the records that the cluster has deleted since, and a restore returns them."},
 	ShortenedPause: {"shortened-pause", TimeWindow, MirroredOffsets, "promotion-lets-unread-input-expire",
 		"A disk was short of space, which ends the pause of cleanup after a promotion. Retention may then remove unread records."},
+	CompactedEpochStart: {"compacted-epoch-start", OneRange, EpochEnds, "epoch-end-exclusive",
+		"Compaction has dropped the first batches after a deletion. Rebuilt leader epochs begin after those batches, so an older epoch ends there."},
 	ShortLagLimit: {"short-lag-limit", TimeWindow, Resumptions, "stalled-disk-ignored",
 		"replica.lag.time.max.ms ends before this broken link is detected, so the leader may leave no follower in the ISR to take over."},
 }

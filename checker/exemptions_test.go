@@ -23,6 +23,7 @@ var invariantsOf = map[Check][]string{
 	Directories:         {"I32"},
 	DurableFiles:        {"I12", "I13", "I14", "I16"},
 	Electable:           {"I1", "I3"},
+	EpochEnds:           {"I12"},
 	Expiries:            {"I23"},
 	Generations:         {"I25", "I26"},
 	GroupResponses:      {"I25", "I26", "I27"},

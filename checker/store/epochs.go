@@ -26,7 +26,6 @@ func (p *Partition) CheckEpochEnds(told []EpochEnd, logStart int64) checker.Verd
 	var v checker.Verdict
 	firstKept := p.firstKept(logStart)
 	for _, e := range told {
-		showsBeginning := e.End <= logStart || (e.Epoch == e.Asked && e.End <= firstKept)
 		if e.Epoch > e.Asked {
 			v.Failf(checker.ValidEpochCache, p.Name, "OffsetForLeaderEpoch for epoch %d returned the higher epoch %d", e.Asked, e.Epoch)
 		}
@@ -34,17 +33,25 @@ func (p *Partition) CheckEpochEnds(told []EpochEnd, logStart int64) checker.Verd
 			v.Failf(checker.ValidEpochCache, p.Name, "OffsetForLeaderEpoch for the latest epoch %d returned end offset %d, below the high watermark %d",
 				e.Asked, e.End, e.Committed)
 		}
+
+		excused := false
 		p.Batches(func(b *logfile.Batch) {
+			endsLate := b.Epoch > e.Asked && max(b.Base, logStart) < e.End
 			switch {
 			case b.Last < logStart:
 			case b.Epoch > e.Epoch && b.Epoch <= e.Asked:
 				v.Failf(checker.ValidEpochCache, p.Name, "OffsetForLeaderEpoch for epoch %d returned epoch %d, but batch %d-%d has epoch %d",
 					e.Asked, e.Epoch, b.Base, b.Last, b.Epoch)
-			case b.Epoch > e.Asked && b.Base < e.End && !showsBeginning, b.Epoch <= e.Asked && e.Closed && b.Last >= e.End:
+			case endsLate && e.Epoch == e.Asked && e.End <= firstKept:
+				excused = true
+			case endsLate, b.Epoch <= e.Asked && e.Closed && b.Last >= e.End:
 				v.Failf(checker.ValidEpochCache, p.Name, "OffsetForLeaderEpoch for epoch %d returned end offset %d, but batch %d-%d has epoch %d",
 					e.Asked, e.End, b.Base, b.Last, b.Epoch)
 			}
 		})
+		if excused {
+			v.Excuse(checker.EpochEnds, checker.CompactedEpochStart)
+		}
 	}
 	return v
 }

@@ -303,8 +303,9 @@ func TestAnUnknownEpochMayEndAtTheFirstBatchThatCompactionKept(t *testing.T) {
 		if c.dropped {
 			p.archive.add(&p.Segments[0].Batches[0], nil)
 		}
-		if v := p.CheckEpochEnds([]EpochEnd{c.told}, 2); v.OK() != c.ok {
-			t.Errorf("%+v, dropped %v: %v", c.told, c.dropped, v.Violations)
+		v := p.CheckEpochEnds([]EpochEnd{c.told}, 2)
+		if excused := v.Counts().Exemptions["compacted-epoch-start"] == 1; v.OK() != c.ok || excused != c.ok {
+			t.Errorf("%+v, dropped %v: excused %v, %v", c.told, c.dropped, excused, v.Violations)
 		}
 	}
 }

@@ -107,3 +107,35 @@ func TestAnomaliesAreFound(t *testing.T) {
 		}
 	}
 }
+
+// The transaction log has the id "a" as Empty in the epochs 0 and 1, and then its tombstone.
+func TestOnlyAnExpiryExcusesAMissingState(t *testing.T) {
+	last := State{Name: "Empty", Epoch: 1}
+	for _, c := range []struct {
+		name, id       string
+		described      State
+		compactedBelow int
+		idsStay, ok    bool
+	}{
+		{name: "expired", id: "a", described: last, ok: true},
+		{name: "expired too early", id: "a", described: last, idsStay: true},
+		{name: "expired in another state", id: "a", described: State{Name: "Empty"}},
+		{name: "state is compacted", id: "a", described: last, compactedBelow: 2, ok: true},
+		{name: "transaction was open", id: "a", described: State{Name: "Ongoing"}, compactedBelow: 2},
+		{name: "tombstone may be compacted", id: "b", described: last, compactedBelow: 2, ok: true},
+		{name: "never stored", id: "b", described: last},
+	} {
+		r := new(run)
+		r.store(kmsg.TransactionStateEmpty, 0)
+		r.store(kmsg.TransactionStateEmpty, 1)
+		r.state.append(-1, 0, (&kmsg.TxnMetadataKey{TransactionalID: "a"}).AppendTo(nil), nil)
+		r.state.Batches = r.state.Batches[c.compactedBelow:]
+		r.States = map[string]State{c.id: c.described}
+		r.IDsStay = c.idsStay
+
+		v := r.Check(nil, []Log{r.state})
+		if excused := v.Counts().Exemptions["expired-transactional-id"] == 1; v.OK() != c.ok || excused != c.ok {
+			t.Errorf("%s: excused %v, %v", c.name, excused, v.Violations)
+		}
+	}
+}

@@ -96,6 +96,8 @@ type History struct {
 	Offsets map[string]int64
 	States  map[string]State
 	Tables  map[string][]Record
+	// IDsStay means that no transactional id can have reached transactional.id.expiration.ms during the run.
+	IDsStay bool
 	// TableLogs, if set, has for each compacted log every batch that was appended to it, including those that
 	// compaction later removed.
 	TableLogs []Log

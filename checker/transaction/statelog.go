@@ -31,25 +31,45 @@ func follows(before, next string) bool {
 	return next == "" || next == "Empty" || next == "Ongoing" || next == "PrepareAbort" || next == before
 }
 
-func (j *judge) checkStateLogs(logs []Log) {
-	final := map[string]State{}
-	for _, log := range logs {
-		j.replayStates(log, final)
+// storedStates is what the partitions of the transaction log end with.
+type storedStates struct {
+	last map[string]State
+	// previous has the state before each id's last record, unless compaction may have removed that state.
+	previous  map[string]State
+	compacted bool
+}
+
+// mayShowExpiry reports whether the logs fit an id that was idle in the given state, and has then expired.
+func (s *storedStates) mayShowExpiry(id string, described State) bool {
+	if s.last[id] != (State{}) || !follows(described.Name, "") {
+		return false
 	}
+	if previous, known := s.previous[id]; known {
+		return previous == described
+	}
+	return s.compacted
+}
+
+func (j *judge) checkStateLogs(logs []Log) {
+	stored := &storedStates{last: map[string]State{}, previous: map[string]State{}}
+	for _, log := range logs {
+		j.replayStates(log, stored)
+	}
+
+	j.Count(checker.TxnStates, len(j.States))
 	for _, id := range slices.Sorted(maps.Keys(j.States)) {
-		switch stored := final[id]; stored {
-		case j.States[id]:
-		case State{}:
-			j.Count(checker.TxnStates, 1)
+		switch described := j.States[id]; {
+		case described == stored.last[id]:
+		case !j.IDsStay && stored.mayShowExpiry(id, described):
 			j.Excuse(checker.TxnStates, checker.ExpiredTransactionalID)
 		default:
-			j.Failf(checker.TransactionStateDurable, id, "DescribeTransactions returned %v, but the transaction log ends with %v", j.States[id], stored)
+			j.Failf(checker.TransactionStateDurable, id, "DescribeTransactions returned %v, but the transaction log ends with %v", described, stored.last[id])
 		}
 	}
 }
 
 // replayStates checks the transitions that compaction has left visible.
-func (j *judge) replayStates(log Log, final map[string]State) {
+func (j *judge) replayStates(log Log, stored *storedStates) {
 	sinceGap := map[string]State{}
 	next := int64(0)
 	for _, b := range log.Batches {
@@ -60,6 +80,7 @@ func (j *judge) replayStates(log Log, final map[string]State) {
 		for _, r := range records {
 			if r.Offset != next {
 				clear(sinceGap)
+				stored.compacted = true
 			}
 			next = r.Offset + 1
 			j.Count(checker.TxnStates, 1)
@@ -75,8 +96,14 @@ func (j *judge) replayStates(log Log, final map[string]State) {
 				j.Failf(checker.EpochsMonotonic, log.Name, "offset %d: the producer epoch of %s goes from %d to %d", r.Offset, id, before.Epoch, now.Epoch)
 			}
 			sinceGap[id] = now
-			final[id] = now
+			stored.last[id] = now
+			if !known {
+				delete(stored.previous, id)
+			} else if before != now {
+				stored.previous[id] = before
+			}
 		}
+		stored.compacted = stored.compacted || next <= b.Last
 	}
 }
 

@@ -116,6 +116,8 @@ func (w *transactions) Verify(r *harness.Run) {
 				client.CodeName(refusal.Code))
 		}
 	}
+	daysPassed := slices.ContainsFunc(r.Servers, func(s *harness.Server) bool { return s.JumpedMs() > day.Milliseconds() })
+	w.history.IDsStay = r.Settings["transactional.id.expiration.ms"] == "" && !daysPassed // the default is a week
 	w.history.TableLogs = storedLogs(r, w.tables)
 	r.Verdict.Merge(w.history.Check(storedLogs(r, w.logs), storedLogs(r, w.states)))
 }
