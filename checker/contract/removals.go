@@ -15,13 +15,19 @@ func MayBeRemoved(history []Op, send *Op, now time.Duration) (deleted, compacted
 	l.traceLifetimes(j.mayCommit)
 
 	record := l.records[l.byID[send.Record.ID]]
+	for _, d := range l.deletes {
+		if record.Unplaced && d.Call < send.Call { // applications delete only offsets that exist, so a later record lies above those
+			record.Offset = max(record.Offset, d.Offset)
+		}
+	}
+
 	view := l.lifetimes.During(lifetime.Beginning, int64(now))
 	return view.MayBeDeleted(record), view.MayBeCompacted(record)
 }
 
 // traceLifetimes passes the partition's deletions and sends to l.lifetimes.
 func (l *log) traceLifetimes(mayBeCommitted func(send *Op) bool) {
-	l.lifetimes = new(lifetime.Topic).Partition(l.name)
+	l.lifetimes = lifetime.NewLog()
 	l.lifetimes.Topic.Limit(lifetime.Retention{Bytes: lifetime.Unlimited}) // the age is 0, because Op.Expires includes it
 	for _, d := range l.deletes {
 		l.lifetimes.Delete(d.Offset, lifetime.NewRequest(d.Call, d.Return, d.OK))

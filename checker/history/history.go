@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"seedlog/checker"
+	"seedlog/checker/internal/lifetime"
 )
 
 // Outcome is what a client knows of its operation.
@@ -229,6 +230,17 @@ type History struct {
 	// Final means that the last poll of each partition by FinalClient read it to the end.
 	Final       bool
 	FinalClient int
+}
+
+// DeletableBelow returns the offset below which the Removals so far may have deleted a partition's records.
+func (h *History) DeletableBelow(partition int) int64 {
+	log := lifetime.NewLog()
+	for _, r := range h.Removals {
+		if r.Partition == partition {
+			log.Delete(r.Before, lifetime.Request{Call: int64(r.Invoke), Acknowledged: lifetime.Never})
+		}
+	}
+	return log.Latest().DeletableBelow
 }
 
 // Check checks the history and returns the violations that it finds.

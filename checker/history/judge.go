@@ -17,6 +17,8 @@ type judge struct {
 	// resent are the digests of idempotent sends: those that may be sent more than once.
 	resent map[uint64]bool
 	losses [][]Cut
+	// deletableBelow has the result of History.DeletableBelow, by partition.
+	deletableBelow []int64
 }
 
 func newJudge(h *History, v *checker.Verdict) *judge {
@@ -30,6 +32,7 @@ func newJudge(h *History, v *checker.Verdict) *judge {
 		j.losses[c.Partition] = append(j.losses[c.Partition], c)
 	}
 	for p := range h.Partitions {
+		j.deletableBelow = append(j.deletableBelow, h.DeletableBelow(p))
 		slices.SortFunc(j.losses[p], func(a, b Cut) int { return cmp.Compare(a.At, b.At) })
 		j.offsets[p] = make(map[uint64]int64, len(h.Logs[p].Records))
 		for _, r := range h.Logs[p].Records {
@@ -118,18 +121,7 @@ func (j *judge) kept(s *Send) bool {
 
 // removed reports whether retention or DeleteRecords moved the log start past the offset.
 func (j *judge) removed(p int, off int64) bool {
-	if off >= j.h.Logs[p].Start {
-		return false
-	}
-	if j.h.Retention {
-		return true
-	}
-	for _, r := range j.h.Removals {
-		if r.Partition == p && off < r.Before {
-			return true
-		}
-	}
-	return false
+	return off < j.h.Logs[p].Start && (j.h.Retention || off < j.deletableBelow[p])
 }
 
 // expired reports whether a replica of partition p may have expired producers between the appends at the two

@@ -57,7 +57,7 @@ func (c *Copy) epochBefore(offset int64) int32 {
 func newCopy(v *checker.Verdict, s *Source) *Copy {
 	return &Copy{
 		verdict: v, source: s, failed: map[string]bool{}, open: transactions{}, sourceIDs: map[int64]int64{},
-		promoting: math.MaxInt32, promoted: math.MaxInt32, lifetimes: new(lifetime.Topic).Partition(s.name),
+		promoting: math.MaxInt32, promoted: math.MaxInt32, lifetimes: lifetime.NewLog(),
 	}
 }
 

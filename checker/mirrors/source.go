@@ -119,7 +119,7 @@ type sourceLog struct {
 // repeated. A batch with other records than before replaces the log from its offset on.
 func (s *Source) Commit(topic [16]byte, b logfile.Batch) error {
 	if s.logs[topic] == nil {
-		s.logs[topic] = &sourceLog{open: transactions{}, lifetimes: new(lifetime.Topic).Partition(s.name)}
+		s.logs[topic] = &sourceLog{open: transactions{}, lifetimes: lifetime.NewLog()}
 	}
 	l := s.logs[topic]
 	records, err := decode(b)

@@ -22,7 +22,7 @@ func (p *Partition) CheckRetention(from, to int64, policies []Policy, latestMs i
 	// Retention normally deletes whole segments, so `to` should be a segment's base offset. Do not require that in
 	// the compacted part of the log, where segments may have been merged since retention chose the offset.
 	whole := to < p.archive.End() || slices.ContainsFunc(p.Segments, func(s Segment) bool { return s.Base == to })
-	log := new(lifetime.Topic).Partition(p.Name)
+	log := lifetime.NewLog()
 	for _, x := range policies {
 		if x.Delete && (whole || x.Exact) {
 			log.Topic.Limit(lifetime.Retention{Age: x.RetentionMs, Bytes: x.RetentionBytes})

@@ -235,11 +235,7 @@ func (c *Cleanup) startsStored(s *Node, path string) {
 		}
 		c.starts[name] = to
 		h, _, _, _ := c.r.Rec.Take()
-		for _, x := range h.Removals {
-			if x.Partition == log {
-				from = max(from, x.Before)
-			}
-		}
+		from = max(from, h.DeletableBelow(log))
 		if to <= from {
 			continue
 		}

@@ -2,6 +2,7 @@ package libclient
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -51,13 +52,14 @@ func TestARefusedRetryIsExcusedOnlyIfItsBatchMayBeGone(t *testing.T) {
 	readAt7 := contract.Op{Kind: contract.Poll, Records: []contract.Record{{ID: "retried", Key: "k", Offset: 7}}, OK: true}
 	for _, c := range []struct {
 		name                           string
-		later                          ops
+		earlier, later                 ops
 		expires                        time.Duration
 		remembered, compacted, excused bool
 	}{
 		{name: "nothing is removed"},
 		{name: "deleted", later: ops{deletion(6)}, excused: true},
 		{name: "deleted, but among the last five batches", later: ops{deletion(6)}, remembered: true},
+		{name: "deletion timed out before it was sent", earlier: ops{deletion(6)}},
 		{name: "deletion ends before it", later: ops{deletion(5)}},
 		{name: "deletion ends where it was read", later: ops{readAt7, deletion(7)}},
 		{name: "expired", expires: time.Second, excused: true},
@@ -71,7 +73,7 @@ func TestARefusedRetryIsExcusedOnlyIfItsBatchMayBeGone(t *testing.T) {
 		h.Now = func() time.Duration { return time.Duration(len(h.ops)) * time.Second }
 		first := contract.Op{Kind: contract.Send, Record: contract.Record{ID: "first", Offset: 4}, Expires: c.expires, OK: true}
 		retried := contract.Op{Kind: contract.Send, Record: contract.Record{ID: "retried", Key: "k", Offset: -1}, Expires: c.expires}
-		for _, op := range append(ops{first, retried}, c.later...) {
+		for _, op := range slices.Concat(ops{first}, c.earlier, ops{retried}, c.later) {
 			op.Partition = "t-0"
 			op.Return = h.Now()
 			h.Begin(op)
@@ -79,7 +81,7 @@ func TestARefusedRetryIsExcusedOnlyIfItsBatchMayBeGone(t *testing.T) {
 
 		p := &Producer{Client: &Client{Library: Java, History: h, Env: client.Env{Rec: client.NewRecorder()}}}
 		q := &queue{Partition: Partition{Topic: &client.Topic{Name: "t"}}}
-		b := &batch{queue: q, records: make([]client.Record, 1), sends: h.ops[1:2], overtaken: inFlightMax}
+		b := &batch{queue: q, records: make([]client.Record, 1), sends: h.ops[1+len(c.earlier):][:1], overtaken: inFlightMax}
 		q.batches = []*batch{b}
 		if c.remembered {
 			b.overtaken--
