@@ -20,6 +20,7 @@ func All() []model.Model {
 	return append(models.OfNode(),
 		controllermodel.Model,
 		controllermodel.Admin,
+		controllermodel.Leadership,
 		groupmodel.Classic,
 		groupmodel.Consumer,
 		groupmodel.Streams,

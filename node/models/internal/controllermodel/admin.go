@@ -72,6 +72,7 @@ func runAdmin(t *model.T) {
 		"time":         {Weight: 1, Do: m.sweepTokens},
 		"controller":   {Weight: 1, Do: m.changeController},
 		"settings":     {Weight: 4, Do: m.alterSettings},
+		"mirror":       {Weight: 2, Do: m.changeMirror},
 		"failover":     {Weight: 1, Do: m.activate},
 	}, nil)
 	m.reload()

@@ -63,6 +63,7 @@ func run(t *model.T) {
 		"unregister":      {Weight: 1, Do: m.unregister},
 		"validate":        {Weight: 1, Do: m.validateAssignment},
 		"bad-register":    {Weight: 1, Do: m.registerInvalid},
+		"bad-request":     {Weight: 2, Do: m.sendFlawed},
 		"bad-level":       {Weight: 1, Do: m.registerUnsupported},
 		"kafka-records":   {Weight: 1, Do: m.replayKafkaRecords},
 		"grow":            {Weight: 1, Do: m.createPartitions},
@@ -87,11 +88,15 @@ func newMachine(t *model.T) *machine {
 	m := &machine{oracle: oracle{world: newWorld(t), nodes: map[int32]*node{}, logs: map[partitionKey]*trueLog{}, joined: map[memberKey]int64{}}}
 	m.before = m.image
 	m.reports = m.t.OneIn(2, "reports")
+	m.ignoresCase = m.t.OneIn(3, "ignores case")
 	m.onDelta = (&readiness{world: m.world, tracker: insync.NewReplicas(1)}).check
 	for id := int32(1); id <= brokers; id++ {
 		m.nodes[id] = &node{dirs: []meta.UUID{{9, byte(id), 1}, {9, byte(id), 2}}[:1+id%2]}
 		m.boot(id, -1)
 		m.heartbeat(id, nil)
+	}
+	if t.OneIn(5, "without ELR") {
+		m.append([]meta.Record{{Body: &meta.FeatureLevelRecord{Name: meta.ELRVersionFeature}}})
 	}
 	m.create()
 	m.create()
@@ -394,7 +399,7 @@ func (m *machine) breakDir() {
 // assignDirs picks a random replica, and assigns it a log directory if it has none or its directory is gone. A
 // replica whose directory is gone starts again with an empty log.
 func (m *machine) assignDirs() {
-	t, k, p := m.drawPartition()
+	_, k, p := m.drawPartition()
 	b := model.Pick(m.t, "replica", p.Replicas)
 	n := m.nodes[b]
 	if !n.running || n.lossy || !m.registered(b) {
@@ -404,18 +409,15 @@ func (m *machine) assignDirs() {
 	if slices.Contains(n.dirs, now) {
 		return
 	}
-	req := kmsg.NewPtrAssignReplicasToDirsRequest()
-	req.BrokerID, req.BrokerEpoch = b, m.image.Broker(b).Epoch
-	d := kmsg.NewAssignReplicasToDirsRequestDirectory()
-	d.ID = model.Pick(m.t, "dir", n.dirs)
-	x := kmsg.NewAssignReplicasToDirsRequestDirectoryTopic()
-	x.TopicID = t.ID
-	part := kmsg.NewAssignReplicasToDirsRequestDirectoryTopicPartition()
-	part.Partition = k.id
-	x.Partitions = append(x.Partitions, part)
-	d.Topics = append(d.Topics, x)
-	req.Directories = append(req.Directories, d)
-	m.ask(req)
+	m.ask(directoryAssignment(m.image.Broker(b), model.Pick(m.t, "dir", n.dirs), k))
+}
+
+func directoryAssignment(b *meta.Broker, dir meta.UUID, k partitionKey) *kmsg.AssignReplicasToDirsRequest {
+	req := &kmsg.AssignReplicasToDirsRequest{BrokerID: b.ID, BrokerEpoch: b.Epoch}
+	req.Directories = []kmsg.AssignReplicasToDirsRequestDirectory{{ID: dir, Topics: []kmsg.AssignReplicasToDirsRequestDirectoryTopic{
+		{TopicID: k.topic, Partitions: []kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{{Partition: k.id}}},
+	}}}
+	return req
 }
 
 func (m *machine) time() {
@@ -540,11 +542,7 @@ func (m *machine) settlePartition(t *meta.Topic, id int32) {
 			continue
 		}
 		if dir, _ := p.Dir(b); !slices.Contains(m.nodes[b].dirs, dir) {
-			req := kmsg.NewPtrAssignReplicasToDirsRequest()
-			req.BrokerID, req.BrokerEpoch = b, m.image.Broker(b).Epoch
-			req.Directories = []kmsg.AssignReplicasToDirsRequestDirectory{{ID: m.nodes[b].dirs[0], Topics: []kmsg.AssignReplicasToDirsRequestDirectoryTopic{
-				{TopicID: t.ID, Partitions: []kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{{Partition: id}}}}}}
-			m.ask(req)
+			m.ask(directoryAssignment(m.image.Broker(b), m.nodes[b].dirs[0], k))
 		}
 	}
 	p := m.image.Partition(k.topic, id)

@@ -163,10 +163,14 @@ func (m *machine) topics() {
 	}
 }
 
-// create creates a topic with automatic placement. Its name may collide with another, as "t.1" does with "t_1".
+// create creates a topic with automatic placement. Its name may collide with another, as "t.1" does with "t_1", and
+// on some file systems with "T.1".
 func (m *machine) create() {
-	name := fmt.Sprint("t", model.Pick(m.t, "separator", []string{".", "_"}), model.Range(m.t, "name", 0, 3))
+	name := fmt.Sprint(model.Pick(m.t, "prefix", []string{"t.", "t_", "T."}), model.Range(m.t, "name", 0, 3))
 	twin := m.image.Topic(strings.NewReplacer(".", "_", "_", ".").Replace(name))
+	if m.ignoresCase {
+		twin = cmp.Or(twin, m.image.Topic(strings.NewReplacer("t", "T", "T", "t").Replace(name)))
+	}
 	want := cmp.Or(refusal(m.image.Topic(name) != nil, kerr.TopicAlreadyExists), refusal(twin != nil, kerr.InvalidTopicException))
 	req := controllertest.CreateTopic(name, model.Range[int32](m.t, "partitions", 1, 2), model.Range[int16](m.t, "factor", 1, 3))
 	if code := m.ask(req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode; want != nil || code != kerr.InvalidReplicationFactor.Code {
@@ -234,7 +238,14 @@ func (m *machine) createPartitions() {
 
 func (m *machine) listReassignments() {
 	var got, want []string
-	for _, t := range m.ask(&kmsg.ListPartitionReassignmentsRequest{}).(*kmsg.ListPartitionReassignmentsResponse).Topics {
+	req := &kmsg.ListPartitionReassignmentsRequest{}
+	if m.t.OneIn(2, "by name") { // unknown topics and partitions are left out
+		req.Topics = []kmsg.ListPartitionReassignmentsRequestTopic{{Topic: "missing", Partitions: []int32{0}}}
+		for t := range m.image.Topics() {
+			req.Topics = append(req.Topics, kmsg.ListPartitionReassignmentsRequestTopic{Topic: t.Name, Partitions: []int32{0, 1, 2, 3}})
+		}
+	}
+	for _, t := range m.ask(req).(*kmsg.ListPartitionReassignmentsResponse).Topics {
 		for _, p := range t.Partitions {
 			got = append(got, fmt.Sprint(t.Topic, p.Partition, p.Replicas, p.AddingReplicas, p.RemovingReplicas))
 		}

@@ -169,6 +169,7 @@ func (g *oracle) judge(records []meta.Record) {
 			if old != nil {
 				g.judgeEpochs(k, old, p, changes[k])
 				g.judgeReassignment(k, t.Name, old, p)
+				g.judgeDirectories(k, old, p)
 				g.follow(k, old, p)
 			}
 			g.judgeMembers(k, p)
@@ -222,6 +223,22 @@ func (g *oracle) judgeReassignment(k partitionKey, topic string, old, now *meta.
 		fail("there are fewer copies")
 	case len(now.ISR) < min(g.minISR(topic), len(now.Replicas)) && len(within(slices.Concat(old.ISR, old.ELR), old.RemovingReplicas)) > 0:
 		fail("below min.insync.replicas")
+	}
+}
+
+// judgeDirectories checks the placeholder of a replica whose broker has not reported a directory. It changes exactly
+// when the replica leaves the ISR, because an election does not wait for an unassigned replica outside the ISR.
+func (g *oracle) judgeDirectories(k partitionKey, old, now *meta.Partition) {
+	if len(now.ISR)+len(now.ELR)+len(now.LastKnownELR) == 0 {
+		return // without any history, the election waits for every replica
+	}
+	for _, b := range within(old.Replicas, now.Replicas) {
+		was, _ := old.Dir(b)
+		is, _ := now.Dir(b)
+		left := slices.Contains(old.ISR, b) && !slices.Contains(now.ISR, b)
+		if was == meta.DirUnassigned && meta.ReservedUUID(is) && left == (is == was) {
+			g.t.Fatalf("%v: %d has the wrong placeholder for its directory: %+v after %+v", k, b, *now, *old)
+		}
 	}
 }
 

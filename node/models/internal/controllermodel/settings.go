@@ -3,6 +3,7 @@ package controllermodel
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -26,7 +27,7 @@ var settingChanges = []struct {
 }{
 	{meta.TopicResource, "t", "cleanup.policy=compact,delete|compression.gzip.level=9|retention.ms=1 min.cleanable.dirty.ratio=1",
 		"cleanup.policy=shred|compression.gzip.level=0|min.cleanable.dirty.ratio=half|min.cleanable.dirty.ratio=1.1|remote.storage.enable=true|" +
-			"min.compaction.lag.ms=2 max.compaction.lag.ms=1|retention.ms=9 local.retention.ms=ten|colour=red", kerr.InvalidConfig},
+			"min.compaction.lag.ms=2 max.compaction.lag.ms=1|retention.ms=9 local.retention.ms=ten|colour=red|topic.policy.max.partitions=9", kerr.InvalidConfig},
 	{meta.TopicResource, "t", "segment.ms=1", "segment.ms|segment.ms=1 segment.ms=1", kerr.InvalidRequest},
 	{meta.TopicResource, "m", "flush.ms=5|mirror.outdated.allow=true", "retention.ms=5|mirror.state=promoted", kerr.InvalidConfig},
 	{meta.GroupResource, "g", "consumer.session.timeout.ms=45000 share.session.timeout.ms=50000|share.auto.offset.reset=by_duration:P1DT2H3M4.5S|" +
@@ -37,9 +38,11 @@ var settingChanges = []struct {
 	{meta.ClientMetricsResource, "s", "interval.ms=100|interval.ms=3600000", "interval.ms=99|interval.ms=3600001|colour=red", kerr.InvalidRequest},
 	{meta.ClientMetricsResource, "s", "metrics=org.apache,org.other|match=client_id=a.*", "interval.ms=soon|match=bogus|match=colour=red", kerr.InvalidConfig},
 	{meta.BrokerResource, "1", "log.cleanup.policy=compact|max.connections.per.ip.overrides=10.0.0.1:5|listener.name.plaintext.max.connections=9",
-		"log.dirs=e|ssl.keystore.type=PEM|max.connections.per.ip.overrides=10.0.0.1|log.cleanup.policy=shred", kerr.InvalidRequest},
+		"log.dirs=e|ssl.keystore.type=PEM|max.connections.per.ip.overrides=10.0.0.1|log.cleanup.policy=shred|topic.policy.max.partitions=9",
+		kerr.InvalidRequest},
 	{meta.BrokerResource, "1", "message.max.bytes=1000", "min.insync.replicas=1", kerr.InvalidConfig}, // KIP-966
-	{meta.BrokerResource, "", "log.retention.bytes=1000|compression.type=lz4", "ssl.cipher.suites=none|node.id=2|cordoned.log.dirs=d", kerr.InvalidRequest},
+	{meta.BrokerResource, "", "log.retention.bytes=1000|compression.type=lz4|topic.policy.max.partitions=9",
+		"ssl.cipher.suites=none|node.id=2|cordoned.log.dirs=d", kerr.InvalidRequest},
 }
 
 // createResources creates broker 1, the topic "t" and the mirror "m".
@@ -92,13 +95,29 @@ func (m *admin) alterSettings() {
 		}
 		x.Configs, all.Configs = append(x.Configs, c), append(all.Configs, kmsg.AlterConfigsRequestResourceConfig{Name: name, Value: c.Value})
 	}
+	times := 1
+	if want == nil && k.Type == meta.TopicResource && m.t.OneIn(3, "flawed resource") {
+		want = m.spoil([]flaw{
+			{kerr.InvalidConfig, func() { // only a list has these operations
+				replaces = false
+				x.Configs[0].Name = "retention.ms"
+				x.Configs[0].Op = model.Range(m.t, "operation", kmsg.IncrementalAlterConfigOpAppend, kmsg.IncrementalAlterConfigOpSubtract)
+			}},
+			{kerr.InvalidRequest, func() { times = 2 }},
+			{kerr.InvalidRequest, func() { x.ResourceType, all.ResourceType = 0, 0 }},
+		})
+	}
 	var code int16
 	if replaces {
-		req := &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{all}, ValidateOnly: validates}
-		code = m.do(req).(*kmsg.AlterConfigsResponse).Resources[0].ErrorCode
+		req := &kmsg.AlterConfigsRequest{Resources: slices.Repeat([]kmsg.AlterConfigsRequestResource{all}, times), ValidateOnly: validates}
+		r := m.do(req).(*kmsg.AlterConfigsResponse).Resources[0]
+		m.expectSubject([2]any{r.ResourceType, r.ResourceName}, [2]any{x.ResourceType, k.Name})
+		code = r.ErrorCode
 	} else {
-		req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{x}, ValidateOnly: validates}
-		code = m.do(req).(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode
+		req := &kmsg.IncrementalAlterConfigsRequest{Resources: slices.Repeat([]kmsg.IncrementalAlterConfigsRequestResource{x}, times), ValidateOnly: validates}
+		r := m.do(req).(*kmsg.IncrementalAlterConfigsResponse).Resources[0]
+		m.expectSubject([2]any{r.ResourceType, r.ResourceName}, [2]any{x.ResourceType, k.Name})
+		code = r.ErrorCode
 	}
 	if m.expectCode(code, want) && !validates {
 		m.settings[k] = next

@@ -9,7 +9,6 @@ import (
 	"seedlog/clock"
 	"seedlog/node/config"
 	"seedlog/node/controller"
-	"seedlog/node/event"
 	"seedlog/node/internal/controllertest"
 	"seedlog/node/internal/handover"
 	"seedlog/node/internal/security/acl"
@@ -33,9 +32,10 @@ type world struct {
 	log    []meta.Record
 	view   // the metadata as a fully caught-up broker sees it
 
-	caller  acl.Subject
-	written int // the number of records that the last request wrote
-	onDelta func(*meta.Delta)
+	caller      acl.Subject
+	ignoresCase bool // whether the file system does
+	written     int  // the number of records that the last request wrote
+	onDelta     func(*meta.Delta)
 }
 
 func newWorld(t *model.T) *world {
@@ -74,7 +74,7 @@ func (w *world) append(records []meta.Record) {
 	if err := controller.CheckInvariants(delta); err != nil {
 		w.t.Fatalf("%v", err)
 	}
-	controller.Events(delta, w.countEvent)
+	w.checkEvents(delta)
 	if err := controllertest.CheckPartitions(w.image, w.elrEnabled(), w.minISR); err != nil {
 		w.t.Fatalf("%v", err)
 	}
@@ -83,18 +83,11 @@ func (w *world) append(records []meta.Record) {
 	}
 }
 
-// countEvent counts events by name, and elections also by their kind.
-func (w *world) countEvent(e event.Event) {
-	w.t.Reach(e.Name())
-	if l, ok := e.(controller.LeaderChanged); ok {
-		w.t.Reach(l.How)
-	}
-}
-
 func (w *world) do(req kmsg.Request) kmsg.Response {
 	wait := &handover.Wait{Limit: time.Millisecond}
 	decide := func() controller.Decision {
 		in := controller.Input{NextOffset: int64(len(w.log)), Now: w.now, UnixMs: w.unixMs(), Rand: w.t.Rand, Caller: w.caller, HandOver: wait}
+		in.IgnoresCase = w.ignoresCase
 		return w.state.Decide(req, in)
 	}
 

@@ -1,0 +1,156 @@
+package controllermodel
+
+import (
+	"fmt"
+	"slices"
+
+	"seedlog/node/controller"
+	"seedlog/node/event"
+	"seedlog/node/meta"
+)
+
+// reported holds the events of one change of the metadata that the change has not explained yet.
+type reported struct {
+	*world
+	events []event.Event
+}
+
+// checkEvents compares the controller's events with the two images of a delta, by the meanings in docs/events.md.
+// Alerts and the metrics of elections rest on those events.
+func (w *world) checkEvents(d *meta.Delta) {
+	r := reported{world: w}
+	controller.Events(d, func(e event.Event) {
+		w.t.Reach(e.Name())
+		r.events = append(r.events, e)
+	})
+
+	for _, f := range meta.SupportedFeatures().WithMirrors() {
+		if from, to := d.From.Feature(f.Name), d.To.Feature(f.Name); from != to {
+			r.take(controller.FeatureLevel{Feature: f.Name, From: from, To: to})
+		}
+	}
+	for id := int32(1); id <= brokers; id++ {
+		r.explainBroker(d.From.Broker(id), d.To.Broker(id))
+	}
+	for t := range d.To.Topics() {
+		for id, now := range t.Partitions {
+			if old := d.From.Partition(t.ID, int32(id)); old != nil && old != now {
+				r.explainReplicas(t.Name, int32(id), old, now)
+				r.explainLeader(t.Name, int32(id), old, now)
+			}
+		}
+	}
+	if len(r.events) > 0 {
+		w.t.Fatalf("no change of the metadata explains the events %+v", r.events)
+	}
+}
+
+// take removes and returns the event that equals one of the alternatives.
+func (r *reported) take(alternatives ...event.Event) event.Event {
+	for i, e := range r.events {
+		if slices.ContainsFunc(alternatives, func(want event.Event) bool { return e.Name() == want.Name() && fmt.Sprint(e) == fmt.Sprint(want) }) {
+			r.events = slices.Delete(r.events, i, i+1)
+			return e
+		}
+	}
+	r.t.Fatalf("the events %+v include none of %+v", r.events, alternatives)
+	return nil
+}
+
+func (r *reported) explainBroker(old, now *meta.Broker) {
+	if now == nil {
+		if old != nil {
+			r.take(controller.BrokerState{What: "broker-unregistered", ID: old.ID, Epoch: old.Epoch})
+		}
+		return
+	}
+
+	want := controller.BrokerState{What: "broker-registered", ID: now.ID, Epoch: now.Epoch}
+	if old != nil && old.Epoch == now.Epoch {
+		want.DirsLost = len(old.LogDirs) - len(now.LogDirs)
+		switch {
+		case old.Fenced != now.Fenced:
+			want.What = map[bool]string{true: "broker-fenced", false: "broker-unfenced"}[now.Fenced]
+		case now.InControlledShutdown && !old.InControlledShutdown:
+			want.What = "broker-stopping"
+		case want.DirsLost == 0:
+			return
+		}
+	}
+	r.take(want)
+}
+
+func (r *reported) explainReplicas(topic string, id int32, old, now *meta.Partition) {
+	if !slices.Equal(old.ISR, now.ISR) || !slices.Equal(old.ELR, now.ELR) {
+		stayed := len(within(old.ISR, now.ISR))
+		r.take(controller.ISRAltered{
+			Topic: topic, Partition: id, Epoch: now.PartitionEpoch, ISR: now.ISR, ELR: now.ELR, Left: len(old.ISR) - stayed, Joined: len(now.ISR) - stayed,
+		})
+	}
+
+	want := controller.Reassignment{Topic: topic, Partition: id, Replicas: now.Replicas, Adding: now.AddingReplicas, Removing: now.RemovingReplicas}
+	switch {
+	case slices.Equal(old.AddingReplicas, now.AddingReplicas) && slices.Equal(old.RemovingReplicas, now.RemovingReplicas):
+		return
+	case !reassigning(old):
+		want.What = "reassignment-begun"
+	case !reassigning(now) && slices.Equal(now.Replicas, target(old)):
+		want.What = "reassignment-completed"
+	case !reassigning(now) && slices.Equal(now.Replicas, origin(old)):
+		want.What = "reassignment-cancelled"
+	default:
+		want.What = "reassignment-replaced"
+	}
+	r.take(want)
+}
+
+func (r *reported) explainLeader(topic string, id int32, old, now *meta.Partition) {
+	if old.Leader == now.Leader {
+		return
+	}
+	want := controller.LeaderChanged{Topic: topic, Partition: id, Leader: now.Leader, Previous: old.Leader, LeaderEpoch: now.LeaderEpoch}
+	if b := r.image.Broker(old.Leader); b != nil {
+		want.Planned = b.InControlledShutdown
+	} else if old.Leader < 0 && len(old.LastKnownELR) > 0 {
+		want.Previous = old.LastKnownELR[0]
+	}
+	var alternatives []event.Event
+	for _, want.How = range electionKinds(old, now) {
+		alternatives = append(alternatives, want)
+	}
+
+	got := r.take(alternatives...).(controller.LeaderChanged)
+	r.t.Reach(got.How)
+	if warns := got.How == "unclean" || got.How == "last-known" || (got.How == "none" && !got.Planned); warns != (got.Level() == event.Warn) {
+		r.t.Fatalf("%+v has the level %v", got, got.Level())
+	}
+	if got.How == "elr" && got.Leader != got.Previous {
+		i := slices.IndexFunc(r.events, func(e event.Event) bool { return e.Name() == "last-leader-replaced" })
+		if i < 0 {
+			r.t.Fatalf("no warning follows %+v", got)
+		}
+		r.take(r.events[i])
+	}
+}
+
+// electionKinds returns what a change of the leader may be called.
+func electionKinds(old, now *meta.Partition) []string {
+	wasInISR := slices.Contains(old.ISR, now.Leader)
+	wasInELR := slices.Contains(old.ELR, now.Leader)
+	recovers := now.LeaderRecoveryState == 1
+	switch {
+	case now.Leader < 0:
+		return []string{"none"}
+	case wasInELR && !recovers:
+		return []string{"elr"}
+	case wasInELR && old.LeaderRecoveryState == 1: // the images do not show whether this election or an earlier one has set the mark
+		return []string{"elr", "unclean"}
+	case doubted(old) && wasInISR, len(old.ISR)+len(old.ELR) == 0 && slices.Contains(old.LastKnownELR, now.Leader):
+		return []string{"last-known"}
+	case recovers && (!wasInISR || old.LeaderRecoveryState == 0):
+		return []string{"unclean"}
+	case now.Leader == now.Replicas[0] && slices.Contains(now.ISR, old.Leader):
+		return []string{"preferred"}
+	}
+	return []string{"online"}
+}
