@@ -11,6 +11,7 @@ import (
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/random"
 	"seedlog/scenarios/internal/random/absence"
+	"seedlog/scenarios/internal/random/copies"
 	"seedlog/scenarios/internal/random/maintenance"
 	"seedlog/scenarios/internal/random/mishap"
 	"seedlog/scenarios/internal/random/saturation"
@@ -48,6 +49,7 @@ var randomScenarios = slices.Concat([]Scenario{
 	{Name: "maintenance", Doc: "applications without faults, while an operator restarts nodes and moves partitions", Run: maintenance.Run},
 	{Name: "saturation", Doc: "producers keep links or disks saturated, during restarts, moves and some faults", Run: saturation.Run},
 	{Name: "absence", Doc: "a replica is away while the others trim, compact, copy and recover their logs", Run: absence.Run},
+	{Name: "copies", Doc: "replicas are copied to other brokers and log directories, under throttles and with interruptions", Run: copies.Run},
 	{Name: "backup", Doc: "applications on a cluster whose continuous backup is restored at random times", Run: random.Backup},
 	{Name: "mirror", Doc: "applications whose topics a second cluster mirrors and promotes", Run: random.Mirror},
 	{Name: Swarm + tieredSuffix, Doc: "a single broker that always has tiered storage", Run: random.Tiered(random.Single)},

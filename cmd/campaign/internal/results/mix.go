@@ -31,11 +31,15 @@ var mixParts = []MixPart{
 	// Replicas that return to a log that has changed much.
 	{"absence", 1, 300},
 
+	// Throttled and interrupted copies of replicas.
+	{"copies", 1, 150},
+
 	// Model-based tests of the broker's state machines, which do no I/O.
 	{"model-raft", 2.5, 24},
 	{"model-partition", 1, 14},
 	{"model-dir-move", 0.2, 6},
-	{"model-controller", 3, 49},
+	{"model-controller", 2.7, 54},
+	{"model-leadership", 0.3, 27},
 	{"model-admin", 0.4, 40},
 	{"model-txn", 0.7, 18},
 	{"model-txn-hold", 0.1, 9},
