@@ -105,7 +105,8 @@ func (c *catalog) remove(k Key) *Partition {
 	delete(c.failed, k)
 	delete(c.leaderless, k)
 	if p != nil {
-		c.chooser.counts[p.log.Dir()]--
+		c.chooser.counts[p.countedIn]--
+		p.countedIn = nil
 	}
 	return p
 }
@@ -279,6 +280,17 @@ func (c *catalog) chooseDir(dirs []Dir, cfg *config.Config, a assignment, at int
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.chooser.choose(dirs, cfg, a, at)
+}
+
+// countMove counts a partition in the directory to which it has moved, unless it has been removed meanwhile.
+func (c *catalog) countMove(p *Partition, to *storage.Dir) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if p.countedIn != nil {
+		c.chooser.counts[p.countedIn]--
+		c.chooser.counts[to]++
+		p.countedIn = to
+	}
 }
 
 // countInDir adds delta to a directory's number of partitions.

@@ -54,7 +54,10 @@ func newDirMoves(e *brokerEnv, c *catalog) *dirMoves {
 }
 
 // attach initializes the move state of a new partition.
-func (m *dirMoves) attach(p *Partition) { p.moves.Init(m.mover, movable{p, m.catalog}, p.log, &p.mu) }
+func (m *dirMoves) attach(p *Partition) {
+	p.countedIn = p.log.Dir()
+	p.moves.Init(m.mover, movable{p, m.catalog}, p.log, &p.mu)
+}
 
 // wake makes the moves in progress check the metadata and the directories again.
 func (m *dirMoves) wake() {
@@ -159,11 +162,8 @@ type movable struct {
 func (p movable) AssignDirectory()                      { p.env.reportDir(p.key) }
 func (p movable) Delete(t *task.T, future *storage.Log) { p.env.deleteDuplicate(t, future) }
 
-func (p movable) Swapped(from, to *storage.Dir) {
-	if !p.isClosed() {
-		p.catalog.countInDir(from, -1)
-		p.catalog.countInDir(to, 1)
-	}
+func (p movable) Swapped(_, to *storage.Dir) {
+	p.catalog.countMove(p.Partition, to)
 	p.synced()
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"seedlog/clock/task"
 	"seedlog/node/internal/metatest"
 	"seedlog/node/meta"
 	"seedlog/storage"
@@ -476,4 +477,30 @@ func (h *host) reportCount() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return len(h.reported)
+}
+
+// A topic can be deleted after a move has exchanged the logs, and before it has reported that. Both directories are
+// then empty, so each must get one of the next two replicas.
+func TestADeletionAtTheEndOfAMoveKeepsPlacementEven(t *testing.T) {
+	withDirs(t, [2]string{t.TempDir(), t.TempDir()}, "", meta.Empty(), func(h *host) {
+		h.apply(placedTopic("a", 7, meta.UUID{1})...)
+		p := h.partition(7)
+		from, to := h.m.env.dirs[0].Dir, h.m.env.dirs[1].Dir
+		future, err := to.CreateFuture(h.tk, "a", meta.UUID{7}, 0, p.log.Config())
+		if err == nil {
+			_, err = p.log.Exchange(h.tk, future, func(*task.T) (bool, error) { return true, nil })
+		}
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		h.apply(&meta.RemoveTopicRecord{TopicID: meta.UUID{7}})
+		movable{p, h.m.catalog}.Swapped(from, to)
+
+		h.apply(topicOf("b", 8, 0)...)
+		h.apply(topicOf("c", 9, 0)...)
+		if dir := h.partition(8).log.Dir(); dir == h.partition(9).log.Dir() {
+			t.Errorf("both new replicas are in %s", dir.Path())
+		}
+	})
 }

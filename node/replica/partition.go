@@ -79,6 +79,9 @@ type Partition struct {
 	historyRounds historyRounds
 
 	moves dirmove.Replica // the state of the replica's move to another log directory; it uses p.mu as its mutex
+	// countedIn is the directory whose number of partitions includes this one, or nil after its removal. At the end of a
+	// move, it changes later than the log's directory. catalog.mu guards it.
+	countedIn *storage.Dir
 
 	mu              task.Mutex
 	leader          *partition.Leader      // nil unless this broker leads
