@@ -27,7 +27,8 @@ var settingChanges = []struct {
 }{
 	{meta.TopicResource, "t", "cleanup.policy=compact,delete|compression.gzip.level=9|retention.ms=1 min.cleanable.dirty.ratio=1",
 		"cleanup.policy=shred|compression.gzip.level=0|min.cleanable.dirty.ratio=half|min.cleanable.dirty.ratio=1.1|remote.storage.enable=true|" +
-			"min.compaction.lag.ms=2 max.compaction.lag.ms=1|retention.ms=9 local.retention.ms=ten|colour=red|topic.policy.max.partitions=9", kerr.InvalidConfig},
+			"min.compaction.lag.ms=2 max.compaction.lag.ms=1|retention.ms=9 local.retention.ms=ten|colour=red|topic.policy.max.partitions=9",
+		kerr.InvalidConfig},
 	{meta.TopicResource, "t", "segment.ms=1", "segment.ms|segment.ms=1 segment.ms=1", kerr.InvalidRequest},
 	{meta.TopicResource, "m", "flush.ms=5|mirror.outdated.allow=true", "retention.ms=5|mirror.state=promoted", kerr.InvalidConfig},
 	{meta.GroupResource, "g", "consumer.session.timeout.ms=45000 share.session.timeout.ms=50000|share.auto.offset.reset=by_duration:P1DT2H3M4.5S|" +

@@ -91,7 +91,8 @@ func (x *round) reassign(name string) {
 		limited := (id != follower || absent) && q.limits(leader, id, id != follower)
 		end := x.LogEnds(x.topic)[id]
 		x.Must(!limited || end < backlog/2, checker.ReassignmentsWork, "broker %d is throttled, but has copied %d batches", id, end)
-		x.Must(limited || slices.Contains(x.Partition(x.topic).ISR, id), checker.ReassignmentsWork, "broker %d is not throttled, but out of sync at %d", id, end)
+		inSync := slices.Contains(x.Partition(x.topic).ISR, id)
+		x.Must(limited || inSync, checker.ReassignmentsWork, "broker %d is not throttled, but out of sync at %d", id, end)
 		x.checkTraffic(id, id != follower, end)
 	}
 	x.checkLeader()
