@@ -81,7 +81,7 @@ func (f *Folder) Snapshots(t *task.T) ([]int64, error) {
 	}
 	var list []int64
 	for _, in := range infos {
-		if o, ok := layout.OffsetName(in.Name, layout.SnapshotSuffix); ok {
+		if o, ok := layout.OffsetName(in.Name, layout.SnapshotSuffix); ok && !in.Dir {
 			list = append(list, o)
 		}
 	}

@@ -129,7 +129,7 @@ func (f *Folder) SettleListed(t *task.T, infos []disk.Info) (settled []disk.Info
 		return nil, swapped, err
 	}
 	infos, err = f.Disk().ReadDir(t, f.path)
-	return infos, swapped, err
+	return layout.LogFiles(infos), swapped, err
 }
 
 // SwapCleaned replaces each file in paths with its .cleaned version. It renames the .cleaned files to .swap,
