@@ -70,20 +70,27 @@ func lastIndexed(b []byte, suffix string) (rel int32, ok bool) {
 	return 0, false
 }
 
-// searchCompaction sets r.compacted if a segment has skipped offsets within it.
+// searchCompaction sets r.compacted if a segment has skipped offsets within it. A damaged base offset looks like that too,
+// so offsets between batches count only if all batches of the segment are in order.
 func (r *gapReader) searchCompaction(t *task.T) error {
 	for i := 0; i < len(r.segments) && !r.searched && !r.compacted; i++ {
 		s := r.segments[i]
 		next := s.Base
+		end := segment.ExtentOf(r.segments, i).End
+		skips := false
+		ordered := true
 		err := s.Walk(t, 0, s.Size(), segment.ReplayChunk, func(_ *segment.Scanner, b *segment.Batch) (bool, error) {
 			_, expires := b.DeleteHorizonMs()
-			r.compacted = b.BaseOffset > next || b.Count <= b.LastOffsetDelta || expires
+			r.compacted = b.Count <= b.LastOffsetDelta || expires
+			skips = skips || b.BaseOffset > next
+			ordered = ordered && next <= b.BaseOffset && b.LastOffset() < end && s.Fits(b.LastOffset())
 			next = b.NextOffset()
 			return !r.compacted, nil
 		})
 		if err != nil && !errors.Is(err, segment.ErrBadBatch) {
 			return err
 		}
+		r.compacted = r.compacted || (skips && ordered)
 	}
 	r.searched = true
 	return nil

@@ -95,8 +95,8 @@ func holeEnd(t *task.T, x *segment.Extent, sc *segment.Scanner, h *segment.Hole,
 			pos |= segment.BadBlockBytes - 1 // skips an unreadable block
 		} else if x.Segment.Fits(segment.BaseOffsetOf(head)) && segment.BaseOffsetOf(head) > h.From {
 			// A single valid batch proves little, because it may be part of a record's value or of a misdirected write. So
-			// require a long run of valid batches.
-			if offset, ok := s.intactFrom(t, pos, segment.ReplayChunk); ok {
+			// require a long run of valid batches. A shorter one counts if the file ends with it, unless the file is cut after a value.
+			if offset, ok := s.intactFrom(t, pos, segment.ReplayChunk); ok && !sc.IsValue(t, pos, x.Size-pos) {
 				return pos, offset
 			}
 		}

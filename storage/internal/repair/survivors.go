@@ -1,8 +1,6 @@
 package repair
 
 import (
-	"bytes"
-	"encoding/binary"
 	"slices"
 	"sort"
 
@@ -86,7 +84,7 @@ func (s *survivorSearch) run(t *task.T) (found []survivor) {
 		if atBatch || (s.hole.From < offset && offset <= s.hole.To) {
 			run, after := s.intactRun(t, pos, end)
 			if after > pos {
-				if atBatch || !s.isValue(t, pos, after-pos) {
+				if atBatch || !s.sc.IsValue(t, pos, after-pos) {
 					found = append(found, run...)
 				}
 				pos = after
@@ -191,14 +189,6 @@ func (s *survivorSearch) fits(b *segment.Batch) bool {
 	inOpenHole := h.Open && b.BaseOffset <= h.To
 	below := b.NextOffset() < h.To || endsWithHole || inOpenHole
 	return sameEpoch && b.BaseOffset > h.From && below
-}
-
-// isValue reports whether the n bytes at pos are preceded by their length as a varint. If so, they are
-// probably a record's key or value, even if they look like batches.
-func (s *survivorSearch) isValue(t *task.T, pos, n int64) bool {
-	length := binary.AppendVarint(nil, n)
-	before, err := s.sc.Peek(t, max(pos-int64(len(length)), 0), len(length))
-	return err == nil && bytes.Equal(before, length)
 }
 
 // ascending returns the subsequence of the given batches that has ascending offsets and the largest total

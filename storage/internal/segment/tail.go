@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
@@ -32,6 +33,10 @@ func (s *Segment) FindTail(t *task.T) (tail Tail, err error) {
 				return err
 			}
 			follows := BaseOffsetOf(head) >= tail.Offset && s.Fits(BaseOffsetOf(head))
+			if pos == tail.Pos && tail.GapTo > 0 {
+				// If the previous batch would fit exactly between its neighbors, damage has raised its base offset.
+				follows = follows || BaseOffsetOf(head) == tail.GapFrom+tail.Offset-tail.GapTo
+			}
 			if pos > tail.Pos && (!follows || [4]byte(head[8:]) == [4]byte{}) {
 				continue
 			}
@@ -41,6 +46,7 @@ func (s *Segment) FindTail(t *task.T) (tail Tail, err error) {
 				err = sc.Check(t, &b)
 			}
 			switch {
+			case err == nil && pos > tail.Pos && sc.IsValue(t, pos, b.Bytes):
 			case err == nil && follows:
 				next := Tail{Offset: b.NextOffset(), Pos: b.End()}
 				placeholder := b.Count == 0 && b.LastOffsetDelta == 0 && !b.HasProducerID()
@@ -57,6 +63,14 @@ func (s *Segment) FindTail(t *task.T) (tail Tail, err error) {
 		return err
 	})
 	return tail, err
+}
+
+// IsValue reports whether the n bytes at pos are preceded by their length as a varint. If so, they are
+// probably a record's key or value, even if they look like batches.
+func (s *Scanner) IsValue(t *task.T, pos, n int64) bool {
+	length := binary.AppendVarint(nil, n)
+	before, err := s.Peek(t, max(pos-int64(len(length)), 0), len(length))
+	return err == nil && bytes.Equal(before, length)
 }
 
 // minMessageBytes is the size of the smallest batch of any magic: a message of magic 0 without key and value.
