@@ -4,9 +4,11 @@ package models
 
 import (
 	"seedlog/sim/model"
+	"seedlog/sim/models/internal/checkpointmodel"
 	"seedlog/sim/models/internal/partitionmodel"
 	"seedlog/sim/models/internal/producermodel"
 	"seedlog/sim/models/internal/raftmodel"
+	"seedlog/sim/models/internal/recordmodel"
 	"seedlog/sim/models/internal/txnmodel"
 )
 
@@ -16,4 +18,6 @@ func OfNode() []model.Model {
 }
 
 // OfStorage returns the models of packages in storage.
-func OfStorage() []model.Model { return []model.Model{producermodel.Model} }
+func OfStorage() []model.Model {
+	return []model.Model{producermodel.Model, recordmodel.Model, checkpointmodel.Model}
+}

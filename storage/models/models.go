@@ -13,7 +13,9 @@ func All() []model.Model {
 	return append(models.OfStorage(),
 		logmodel.Log,
 		logmodel.Compaction,
+		logmodel.Aging,
 		logmodel.LostFiles,
+		logmodel.Repairs,
 		logmodel.PolicyModel,
 	)
 }

@@ -38,7 +38,7 @@ var areaInvariants = map[Area][]string{
 }
 
 var areaScenarios = map[Area][]string{
-	StorageDamage: {"dense-disks", "dense-repairs", "mishaps", "quorum-recoveries", "model-lost-files"},
+	StorageDamage: {"dense-disks", "dense-repairs", "mishaps", "quorum-recoveries", "model-lost-files", "model-repairs"},
 	Backup: {
 		"backup", "mirror", "restores", "rollbacks", "dense-tiering", "swarm-tiered", "cluster-tiered",
 		"model-backup", "model-mirror", "model-tiering",

@@ -60,6 +60,10 @@ var mixParts = []MixPart{
 	{"model-compaction", 1, 26},
 	{"model-cleanup-policy", 0.1, 5},
 	{"model-lost-files", 1, 21},
+	{"model-aging", 0.4, 12},
+	{"model-repairs", 0.5, 17},
+	{"model-records", 0.3, 19},
+	{"model-checkpoints", 0.1, 7},
 
 	// Scenarios that each concentrate on one subsystem, weighted by that subsystem's size.
 	{"dense-log", 3, 98},

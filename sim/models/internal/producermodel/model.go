@@ -29,6 +29,9 @@ type machine struct {
 	now, end int64
 	// verified holds, by producer, the first write of a transaction while the coordinator checks it.
 	verified map[int64]*verification
+	// undoable is the state that has last learned a high watermark, and undoFrom is where it ended when it first did.
+	undoable *producer.State
+	undoFrom int64
 }
 
 func run(t *model.T) {
@@ -43,7 +46,13 @@ func run(t *model.T) {
 		"gap":            {Weight: 1, Do: m.checkGap},
 		"verify":         {Weight: 3, Do: m.verify},
 		"restart":        {Weight: 1, Do: m.restart},
+		"copy":           {Weight: 1, Do: m.copyAfterGap},
+		"truncate":       {Weight: 1, Do: m.truncate},
+		"damage":         {Weight: 1, Do: m.readDamaged},
 	}, m.compare)
+	if t.OneIn(8, "crowd") {
+		crowd(t)
+	}
 }
 
 // restart replaces the state with one restored from its own snapshot. It moves the model's high watermark to
@@ -150,6 +159,10 @@ func (m *machine) marker() {
 func (m *machine) raiseHighWatermark() {
 	m.hw = model.Range[int64](m.t, "hw", m.hw, m.end)
 	m.s.OnHighWatermark(m.hw)
+	if m.undoable != m.s {
+		m.undoable = m.s
+		m.undoFrom = m.end
+	}
 }
 
 func (m *machine) snapshot() {
@@ -283,7 +296,7 @@ func (m *machine) retryAfterKafkaSnapshot() {
 		return
 	}
 	s.Upgrade(m.now)
-	retry := *model.Pick(m.t, "batch", batches)
+	retry := *model.Pick(m.t, "batch", sinceGap(batches))
 	if from, search := s.SearchFrom(&retry); search {
 		older := producer.NewState(0)
 		for _, b := range batches {

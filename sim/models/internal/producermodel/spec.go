@@ -12,6 +12,13 @@ type event struct {
 	marker *producer.Marker
 }
 
+func (e event) offset() int64 {
+	if e.marker != nil {
+		return e.marker.Offset
+	}
+	return e.append.FirstOffset
+}
+
 // spec is the reference implementation of the producer state. It keeps the whole log, and answers each
 // question by scanning that log.
 type spec struct {
@@ -76,6 +83,7 @@ func (m *spec) check(a *producer.Append) (dup *producer.Append, err error) {
 	if a.FirstSeq == next {
 		return nil, m.checkTxn(a)
 	}
+	batches = sinceGap(batches)
 	appended := map[int32]bool{}
 	for _, b := range batches[:max(0, len(batches)-5)] { // as in Kafka, a part of one of the last five is out of order
 		for s := b.FirstSeq; ; s = addSequence(s, 1) {
@@ -93,6 +101,16 @@ func (m *spec) check(a *producer.Append) (dup *producer.Append, err error) {
 			return nil, producer.ErrDuplicate
 		}
 	}
+}
+
+// sinceGap returns the batches after the last gap in their sequences. The state cannot know which lower sequences were appended.
+func sinceGap(batches []*producer.Append) []*producer.Append {
+	for i := len(batches) - 1; i > 0; i-- {
+		if batches[i].FirstSeq != addSequence(batches[i-1].LastSeq, 1) {
+			return batches[i:]
+		}
+	}
+	return batches
 }
 
 // open is the first offset of the producer's open transaction, -1 if none.

@@ -42,7 +42,7 @@ func (p *process) damage() {
 		p.checkpoint()
 	})
 	b := &live[model.Range(p.mc.t, "batch", 1, len(live)-2)]
-	if p.storedRecoveryPoint() < b.NextOffset() { // recovery would take the damage for a torn write
+	if p.mc.storedRecoveryPoint(p.dirs[p.home]) < b.NextOffset() { // recovery would take the damage for a torn write
 		return
 	}
 	p.doubt.damaged = true

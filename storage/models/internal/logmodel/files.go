@@ -3,6 +3,7 @@ package logmodel
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 
 	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/layout"
@@ -13,6 +14,7 @@ import (
 // verifyFiles reads the disk directly. It checks that the segments hold exactly the expected batches, that
 // synced data is durable, and that no file describes offsets above the log end.
 func (m *spec) verifyFiles() {
+	m.verifyDeletedProducers()
 	rest := m.live()
 	for _, in := range m.mc.d.List(m.folder()) {
 		if offset, ok := layout.OffsetName(in.Name, layout.SnapshotSuffix); ok {
@@ -31,6 +33,24 @@ func (m *spec) verifyFiles() {
 			}
 		}
 	}
+}
+
+// verifyDeletedProducers checks that a power loss could not lose the producers of the segments below the log start.
+// Recovery does not read those segments, so a later snapshot must be durable.
+func (m *spec) verifyDeletedProducers() {
+	var first, snapshot int64
+	for _, in := range m.mc.d.List(m.folder()) {
+		if base, ok := layout.OffsetName(in.Name, layout.LogSuffix); ok && base <= m.start {
+			first = base
+		}
+		if offset, ok := layout.OffsetName(in.Name, layout.SnapshotSuffix); ok {
+			if b, _ := m.mc.d.ReadDurable(m.folder() + "/" + in.Name); len(b) > 0 {
+				snapshot = offset
+			}
+		}
+	}
+	needed := slices.ContainsFunc(m.batches, func(b logtest.Parsed) bool { return b.HasProducerID() && b.BaseOffset < first })
+	ensure(!needed || snapshot >= first, "I17: no durable snapshot has the producers below %d", first)
 }
 
 // verifySegment checks that a segment holds a prefix of the expected batches, and returns the batches after
@@ -74,8 +94,8 @@ func (m *spec) verifySegment(base int64, rest []logtest.Parsed) []logtest.Parsed
 }
 
 // storedRecoveryPoint returns the log's entry in the recovery point checkpoint.
-func (m *spec) storedRecoveryPoint() int64 {
-	b, _ := m.mc.d.ReadDurable(m.dirs[m.home] + "/" + checkpoint.RecoveryPointFile)
+func (m *machine) storedRecoveryPoint(dir string) int64 {
+	b, _ := m.d.ReadDurable(dir + "/" + checkpoint.RecoveryPointFile)
 	for _, o := range must(checkpoint.ParseOffsets(b)) {
 		if o.Topic == "a" {
 			return o.Offset

@@ -51,6 +51,7 @@ func baseOffset(name string) int64 {
 func (m *machine) compactAsKafka(below int64) {
 	segments := logtest.SegmentBytes(m.d, logFolder)
 	names := slices.Sorted(maps.Keys(segments))
+	keepHeaders := m.t.OneIn(2, "empty markers") // Kafka keeps the header of a marker that holds its producer's epoch
 	hasData := map[int64]bool{}
 	names = slices.DeleteFunc(names, func(name string) bool { return baseOffset(name) > below })
 	end := baseOffset(names[len(names)-1])
@@ -61,6 +62,8 @@ func (m *machine) compactAsKafka(below int64) {
 			if h.NextOffset() == end || (h.Count > 0 && (!h.IsControl() || hasData[h.ProducerID])) {
 				kept = append(kept, it.Bytes()...)
 				hasData[h.ProducerID] = !h.IsControl()
+			} else if keepHeaders && h.IsControl() {
+				kept = record.AppendEmptyBatch(kept, *h)
 			}
 		}
 		m.d.WriteFile(logFolder+"/"+name, kept)

@@ -8,6 +8,7 @@ package logmodel
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"seedlog/clock"
@@ -35,13 +36,16 @@ type machine struct {
 	rt    *sched.Runtime // the runtime of the process that boot started last
 	dirs  storage.DirConfig
 	faults
+	events []storage.Event // since the model last cleared them
 }
 
 // newMachine returns a machine whose scheduler the caller must close.
-func newMachine(t *model.T) *machine {
+func newMachine(t *model.T) *machine { return newTimedMachine(t, sched.DrawConfig(t.Rand), nil) }
+
+func newTimedMachine(t *model.T, schedule sched.Config, latency simdisk.Latency) *machine {
 	m := &machine{t: t}
-	m.s = sched.New(t.Rand.Uint64(), sched.DrawConfig(t.Rand), &m.trace)
-	m.d = simdisk.New(simdisk.Config{Rand: m.s.Stream, ID: 1})
+	m.s = sched.New(t.Rand.Uint64(), schedule, &m.trace)
+	m.d = simdisk.New(simdisk.Config{Rand: m.s.Stream, ID: 1, Latency: latency})
 	m.d.MakeDir("/data")
 	m.dirs = storage.DirConfig{RecoveryThreads: 2, MaxOpenFiles: model.Pick(t, "open files", []int{0, 2})}
 	if t.Sometimes(3, "reserved space") {
@@ -66,7 +70,7 @@ func (m *machine) boot(main func(t *task.T, env storage.Env)) {
 	mount := m.d.Mount(rt)
 	g := task.NewGroup(rt, "main")
 	g.Go("main", func(t *task.T) {
-		main(t, storage.Env{RT: rt, Disk: mount, Rand: m.s.Stream(fmt.Sprint("storage", m.boots))})
+		main(t, storage.Env{RT: rt, Disk: mount, Events: m, Rand: m.s.Stream(fmt.Sprint("storage", m.boots))})
 		g.Stop()
 	})
 	m.s.Run(func() bool { return rt.Dead() || g.Len() == 0 }, clock.Never)
@@ -76,6 +80,26 @@ func (m *machine) boot(main func(t *task.T, env storage.Env)) {
 	m.d.Kill()
 	m.kinds, m.faultFired = nil, false // the process may have crashed during a try
 	rt.Kill()
+}
+
+// Observe implements [storage.Observer].
+func (m *machine) Observe(e storage.Event) { m.events = append(m.events, e) }
+
+// reported reports whether the modelled log has had an event of that kind and offset.
+func (m *machine) reported(kind storage.Kind, offset int64) bool {
+	return slices.ContainsFunc(m.events, func(e storage.Event) bool { return e.Kind == kind && e.Offset == offset && e.Topic == "a" })
+}
+
+// countReads returns how often segments are read during an operation.
+func (m *machine) countReads(operation func()) (n int) {
+	m.d.OnCall(func(op simdisk.Op, path string) {
+		if op == simdisk.OpRead && logtest.IsLog(path) {
+			n++
+		}
+	})
+	defer m.d.OnCall(nil)
+	operation()
+	return n
 }
 
 // crashing wraps d in a disk that decrements *left before each change, and kills the process when *left

@@ -35,6 +35,11 @@ func (p *process) move() {
 		p.deleteOtherLogs()
 		return
 	}
+	if p.mc.t.OneIn(6, "cancelled") {
+		expect("the log has moved", must(p.l.Exchange(p.t, future, func(*task.T) (bool, error) { return false, nil })), false)
+		p.deleteOtherLogs()
+		return
+	}
 	p.doubt.moving = true
 	expect("the log has moved", must(p.l.Exchange(p.t, future, func(*task.T) (bool, error) { return true, nil })), true)
 	p.doubt.moving = false

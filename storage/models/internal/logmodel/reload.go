@@ -33,7 +33,12 @@ func (m *spec) mayTruncateTo(end int64) {
 // directory is offline, and sometimes after any other error.
 func (p *process) step(name string, operation func()) {
 	p.settle()
+	p.mc.events = nil
+	before := *p.spec
 	done := p.mc.try(p.t, name, operation)
+	if !p.mc.faultFired && name != "damage" {
+		p.verifyEvents(&before)
+	}
 	if done {
 		p.settle()
 	}

@@ -95,7 +95,7 @@ func (p *process) deleteRecords() {
 	case "planned":
 		_, move, err := p.l.PlanDeleteRecords(p.t, at)
 		check(err)
-		p.applyMove(move)
+		applyMove(p.t, move)
 	case "follower":
 		check(p.l.AdoptLogStart(p.t, destroy.RecordedStart{Offset: at}))
 	}
@@ -103,9 +103,9 @@ func (p *process) deleteRecords() {
 }
 
 // applyMove stores and applies a planned log start. move may be nil.
-func (p *process) applyMove(move *storage.StartMove) {
+func applyMove(t *task.T, move *storage.StartMove) {
 	var err error
-	storage.RaiseLogStarts(p.t, 1,
+	storage.RaiseLogStarts(t, 1,
 		func(*task.T, int) *storage.StartMove { return move },
 		func(t *task.T, _ int, stored storage.StoredStart) { err = stored.Apply(t) })
 	check(err)
@@ -129,7 +129,7 @@ func (p *process) applyRetention() {
 			ensure(expired || max(b.BaseOffset, p.start) >= move.To, "retention deletes up to %d, and the batch at %d is recent", move.To, b.BaseOffset)
 		}
 		p.doubt.maxStart = move.To
-		p.applyMove(move)
+		applyMove(p.t, move)
 		p.drop(move.To)
 	}
 	check(errors.Join(err, p.l.Err()))

@@ -5,7 +5,9 @@ package logmodel
 
 import (
 	"bytes"
+	"errors"
 
+	"seedlog/sim/model"
 	"seedlog/storage"
 	"seedlog/storage/record"
 )
@@ -53,13 +55,39 @@ func (p *process) restartAfterExport() {
 	if !ok {
 		return
 	}
-	p.doubt.emptied = true
 	prefix := storage.RemotePrefix{Generation: p.cfg.TierGeneration, LogStart: p.start, End: x.End, Epochs: x.Epochs, Producers: x.Producers}
+	p.refuseOutdated(prefix)
+	prefix.Incomplete = p.mc.t.OneIn(4, "incomplete")
+	p.doubt.emptied = true
 	check(p.l.RestartAfter(p.t, prefix))
 	p.cut(x.End)
 	p.settle()
 	p.doubt.maxStart = x.End
 	p.disableTiering()
+}
+
+// refuseOutdated makes a request that the log has overtaken since it was planned. It must change nothing.
+func (p *process) refuseOutdated(prefix storage.RemotePrefix) {
+	var err error
+	switch model.Pick(p.mc.t, "outdated", []string{"generation", "remote end", "eviction", "epoch", "export"}) {
+	case "generation":
+		prefix.Generation--
+		err = p.l.RestartAfter(p.t, prefix)
+	case "remote end":
+		prefix.End = p.start - 1
+		err = p.l.RestartAfter(p.t, prefix)
+	case "eviction":
+		_, err = p.l.Evict(p.t, prefix.Generation-1, prefix.End, p.l.EpochAt(prefix.End-1))
+	case "epoch":
+		_, err = p.l.Evict(p.t, prefix.Generation, prefix.End, p.epoch+1)
+	case "export":
+		_, err = p.l.Export(p.t, p.end, func(*record.Header, []byte) {})
+	}
+	if !errors.Is(err, storage.ErrInterrupted) {
+		check(err)
+	}
+	p.verifyOffsets(p.l, "an outdated request")
+	expect("the local start after an outdated request", p.l.LocalStartOffset(), p.start)
 }
 
 // disableTiering gives up the remote records, which raises the log start to the first local offset. Until then the

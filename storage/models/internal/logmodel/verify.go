@@ -157,6 +157,17 @@ func (m *spec) verifyProducers(l *storage.Log) {
 	}
 }
 
+// verifyEvents checks that the events of a step tell an operator how the log has changed.
+func (m *spec) verifyEvents(before *spec) {
+	truncated := m.mc.reported(storage.LogTruncated, m.end)
+	ensure(m.end >= before.end || truncated, "the truncation from %d is not reported; %v", before.end, m)
+	expect("a move is reported", m.mc.reported(storage.LogMoved, m.end), m.home != before.home)
+	for _, e := range m.mc.events {
+		alarms := []storage.Kind{storage.LogCorrupt, storage.LogCut, storage.LogDamaged, storage.LogOffline, storage.DirOffline, storage.ForeignFile}
+		ensure(!slices.Contains(alarms, e.Kind), "a step without a fault reports %v: %v", e.Kind, e.Err)
+	}
+}
+
 // scan reads the log in the ways that replication and the offline tools use.
 func (p *process) scan() {
 	from := p.bound()
