@@ -19,6 +19,7 @@ import (
 //   - the producer state of deleted segments
 //   - the leader epochs of segments that were evicted to the object store
 //   - the recovery point of a log that may be torn
+//   - the last trace of a removed segment
 func (p *Plan) lostDerivedFiles(rng *rand.Rand) (fired, effective bool) {
 	s := p.PickServer(rng)
 	if !s.Ready() || s.Stopping() {
@@ -162,7 +163,9 @@ func (x *fileLoss) inFolder(path string, log *store.Partition, start int64) {
 		before := x.files
 		switch file := path + "/" + in.Name; strings.TrimLeft(in.Name, "0123456789") {
 		case ".index":
-			x.removeOrTruncate(file, 8)
+			if !x.s.Disk.HadFlaws(path) || !isLastTrace(log.Stored(), x.s.Recovery.ParseEpochs(path), in.Name) {
+				x.removeOrTruncate(file, 8)
+			}
 		case ".timeindex":
 			x.removeOrTruncate(file, 12)
 		case ".txnindex":
@@ -192,4 +195,14 @@ func (x *fileLoss) inFolder(path string, log *store.Partition, start int64) {
 		}
 	}
 	x.s.Recovery.LostDerivedFiles(path, unindexed)
+}
+
+// isLastTrace reports whether only the named index would show that another fault has removed the log's first segment.
+// Usually the leader epochs show that too. But they may begin one offset below the log start, so they do not if they
+// cover only the segment's last offset.
+func isLastTrace(log *store.Partition, epochs []store.Epoch, index string) bool {
+	if len(log.Segments) < 2 || len(epochs) == 0 {
+		return false
+	}
+	return index == fmt.Sprintf("%020d.index", log.Segments[0].Base) && epochs[0].Start+1 >= log.Segments[1].Base
 }
