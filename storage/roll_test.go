@@ -50,3 +50,31 @@ func TestAFollowerCopiesWideOffsetGaps(t *testing.T) {
 		}
 	}
 }
+
+// A wide gap replaces the empty active segment, which gives the segment before it a new end and so a new summary. After
+// a restart, nothing has read that segment's indexes yet.
+func TestAWideGapKeepsTheSummaryOfAnUnreadSegment(t *testing.T) {
+	const far = 1 << 32
+	m, cfg := newMachine(t, 1), Config{Compact: true, SegmentBytes: 1 << 20}
+	follow := func(t *task.T, l *Log, offset, timestamp int64) {
+		must(l.AppendFollower(t, logtest.KeyedBatch(timestamp, func(o *record.Options) { o.BaseOffset, o.LeaderEpoch = offset, 0 }, "a=1")))
+	}
+	m.boot(func(t *task.T, env Env) {
+		l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, cfg))
+		follow(t, l, 0, 2000)
+		check(l.Roll(t))
+		check(l.Dir().CloseClean(t, 1))
+	})
+
+	m.load(cfg, func(t *task.T, l *Log) {
+		first := l.folder.Segments()[0]
+		want, _ := first.StoredSummary()
+		want.End = far
+		follow(t, l, far, 1000)
+
+		expect("the first record at 500", must(l.OffsetForTime(t, 500)), TimeOffset{Timestamp: 2000})
+		expect("the newest record", must(l.MaxTimestamp(t)), TimeOffset{Timestamp: 2000})
+		got, _ := first.StoredSummary()
+		expect("the summary", got, want)
+	})
+}

@@ -61,13 +61,20 @@ func ParseSummaries(b []byte) map[int64]Summary {
 	return out
 }
 
-// Summarize describes the segment, given its end offset and last leader epoch. The indexes must be loaded.
+// Summarize describes the segment, given its end offset and last leader epoch. The indexes need not be loaded.
 func (s *Segment) Summarize(end int64, epoch int32) Summary {
 	m := Summary{ID: ID{s.Base, end, s.Size(), epoch}}
 	s.mu.Lock()
 	aborted := s.txns.list
 	m.indexSizes = indexSizes{s.offsets.bytes(), s.times.bytes(), int64(len(aborted) * index.TxnEntrySize)}
 	m.maxTs = s.maxTs
+
+	// Recovery leaves the indexes of a sealed segment unread if their files match its summary. The tables are then empty,
+	// and that summary still describes the files.
+	if !s.offsets.loaded && s.summary.Bytes > 0 {
+		m.indexSizes = s.summary.indexSizes
+		m.maxTs = s.summary.maxTs
+	}
 	s.mu.Unlock()
 	m.TxnsCRC = TxnsCRC(aborted)
 	return m
