@@ -24,7 +24,7 @@ import (
 func coverageCommand(args []string) error {
 	f := flag.NewFlagSet("coverage", flag.ExitOnError)
 	seeds := f.String("seeds", "", "seeds of the mix, A-B or A- (default 1-3000, or 1- with -budget)")
-	budget := f.Duration("budget", 0, "stop after this much CPU time")
+	budget := budgetFlag(f, 0, "stop after this much CPU time")
 	workers := f.Int("workers", runtime.NumCPU(), "worker processes")
 	profile := f.String("o", "", "file to keep the profile in, for go tool cover")
 	f.Bool("lines", true, noEffect)

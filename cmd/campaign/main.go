@@ -29,6 +29,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"seedlog/cmd/campaign/internal/realrun"
 	"seedlog/scenarios"
@@ -89,9 +90,9 @@ func usage() {
   campaign explain   (-seed N [-scenario NAME] [-mutant NAME] | -replay FILE) [-o FILE] [-zoom D] [-at D]
   campaign replay    (-seed N [-scenario NAME] [-mutant NAME] | -replay FILE)
   campaign verify    -seeds A-B [-scenario NAME] [-ops N]
-  campaign mutants   [-only NAMES] [-budget SECONDS] [-workers W] [-pick N -salt TEXT] [-random-only] [-scenario NAMES]
+  campaign mutants   [-only NAMES] [-budget D] [-workers W] [-pick N -salt TEXT] [-random-only] [-scenario NAMES]
                      [-shrink D] [-state DIR] [-compile] [-dir PATH]
-  campaign mutants   -draw N [-packages DIRS] [-since COMMIT] [-salt TEXT] [-budget SECONDS] [-workers W] [-state DIR]
+  campaign mutants   -draw N [-packages DIRS] [-since COMMIT] [-salt TEXT] [-budget D] [-workers W] [-state DIR]
   campaign coverage  [-budget D] [-seeds A-B] [-workers W] [-o PROFILE]
   campaign build     [-o FILE] [-mutants NAMES|all]
   campaign real      -seed N -duration D [-nodes N] [-network auto|namespaces|relay] [-secure] [-binary PATH] [-dir PATH] [-v]
@@ -133,6 +134,25 @@ func noteGuided(asked bool) {
 func isSet(f *flag.FlagSet, name string) (set bool) {
 	f.Visit(func(given *flag.Flag) { set = set || given.Name == name })
 	return set
+}
+
+// budgetValue is the value of -budget: a duration, or a number of seconds.
+type budgetValue struct{ time.Duration }
+
+func budgetFlag(f *flag.FlagSet, initial time.Duration, usage string) *time.Duration {
+	v := &budgetValue{initial}
+	f.Var(v, "budget", usage+" (a `duration` such as 5m, or a number of seconds)")
+	return &v.Duration
+}
+
+func (v *budgetValue) Set(text string) (err error) {
+	if seconds, err := strconv.ParseFloat(text, 64); err == nil {
+		text = strconv.FormatFloat(seconds, 'f', -1, 64) + "s"
+	}
+	if v.Duration, err = time.ParseDuration(text); err != nil {
+		return errors.New("use a duration such as 5m, or a number of seconds")
+	}
+	return nil
 }
 
 // parseSeeds parses an inclusive range of seeds, "A-B", or a single seed, "A".

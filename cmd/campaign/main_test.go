@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"seedlog/cmd/campaign/internal/mutant"
 	"seedlog/scenarios"
@@ -34,6 +35,19 @@ func TestCampaignsThatWouldRunNothingAreRefused(t *testing.T) {
 	} {
 		if err := c.run(strings.Fields(c.args)); err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "seeds failed") {
 			t.Errorf("%s: %v, want %s", c.args, err, c.want)
+		}
+	}
+}
+
+func TestABudgetIsADurationOrANumberOfSeconds(t *testing.T) {
+	const refused = 0
+	for text, want := range map[string]time.Duration{
+		"5": 5 * time.Second, "5s": 5 * time.Second, "0.5": time.Second / 2, "6e1": time.Minute, "2m": 2 * time.Minute,
+		"": refused, "soon": refused, "NaN": refused, "1e30": refused,
+	} {
+		var got budgetValue
+		if err := got.Set(text); got.Duration != want || (err != nil) != (want == refused) {
+			t.Errorf("%q: got %v and %v, want %v", text, got, err, want)
 		}
 	}
 }

@@ -27,7 +27,7 @@ func mutantsCommand(args []string) error {
 	f := flag.NewFlagSet("mutants", flag.ExitOnError)
 	g := new(hunter)
 	choice := mutantChoiceFlags(f)
-	budget := f.Float64("budget", 60, "CPU budget for each search for a mutant, in core-seconds")
+	budget := budgetFlag(f, time.Minute, "CPU time for each search for a mutant")
 	compileOnly := f.Bool("compile", false, "only check that the patches apply and compile")
 	f.IntVar(&g.workers, "workers", runtime.NumCPU(), "worker processes")
 	f.BoolVar(&g.randomOnly, "random-only", false, "run the mix, whatever the patch names, and count any failure that the mutant causes")
@@ -43,7 +43,7 @@ func mutantsCommand(args []string) error {
 	}
 	noteGuided(*guided)
 	switch {
-	case !(*budget > 0) || g.workers < 1:
+	case *budget <= 0 || g.workers < 1:
 		return errors.New("-budget and -workers must be positive")
 	case choice.pick < 0 || g.shrinkBudget < 0:
 		return errors.New("-pick and -shrink must not be negative")
@@ -68,7 +68,7 @@ func mutantsCommand(args []string) error {
 	ctx, stop := interruptible()
 	defer stop()
 	g.ctx = ctx
-	g.budget = time.Duration(*budget * float64(time.Second))
+	g.budget = *budget
 	g.mutants = mutant.Pick(list, choice.pick, choice.salt)
 	defer func() {
 		if g.build != nil {
@@ -299,11 +299,12 @@ func printHunts(out io.Writer, hunts []*hunt) (err error) {
 	for _, h := range hunts {
 		c := h.Caught
 		if c == nil {
-			survived++
 			result := "SURVIVED"
 			if h.NotReached {
 				notReached++
 				result = "NOT REACHED"
+			} else {
+				survived++
 			}
 			fmt.Fprintf(w, "%s\t%s\t\t\t%d\t%.1f\t\n", h.m.Name, result, h.Runs, h.Spent.Seconds())
 			continue
@@ -318,13 +319,16 @@ func printHunts(out io.Writer, hunts []*hunt) (err error) {
 		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%.1f\t%s\n", h.m.Name, c.By, c.Run.Scenario, c.Run.Seed, h.Runs, h.Spent.Seconds(), faults)
 	}
 	w.Flush()
-	fmt.Fprintf(out, "caught %d of %d, ", len(hunts)-survived, len(hunts))
+	fmt.Fprintf(out, "caught %d of %d, ", len(hunts)-survived-notReached, len(hunts))
 	if slices.ContainsFunc(hunts, func(h *hunt) bool { return h.m.Drawn() }) {
 		fmt.Fprintf(out, "and %d of the others were not reached\n", notReached)
 	} else {
 		fmt.Fprintf(out, "%d of them by an invariant that the patch names\n", expected)
 	}
-	if survived > 0 {
+	switch {
+	case notReached > 0:
+		err = errors.Join(fmt.Errorf("%d of %d mutants survived, and %d were not reached", survived, len(hunts), notReached), err)
+	case survived > 0:
 		err = errors.Join(fmt.Errorf("%d of %d mutants survived", survived, len(hunts)), err)
 	}
 	return err

@@ -37,6 +37,21 @@ func TestAFailureWithoutThePatchFailsTheCommand(t *testing.T) {
 	}
 }
 
+func TestAMutantThatWasNotReachedHasNotSurvived(t *testing.T) {
+	m := &mutant.Mutant{Name: "m"}
+	caught := &hunt{m: m, Caught: new(finding)}
+	for want, hunts := range map[string][]*hunt{
+		"1 of 2 mutants survived":                         {caught, {m: m}},
+		"0 of 2 mutants survived, and 1 were not reached": {caught, {m: m, NotReached: true}},
+		"1 of 3 mutants survived, and 1 were not reached": {caught, {m: m}, {m: m, NotReached: true}},
+	} {
+		var out strings.Builder
+		if err := printHunts(&out, hunts); err == nil || err.Error() != want || !strings.Contains(out.String(), "caught 1 of") {
+			t.Errorf("got %v, want %s, after\n%s", err, want, &out)
+		}
+	}
+}
+
 func TestARandomHuntTakesNoHintFromThePatch(t *testing.T) {
 	runs := func(g *hunter, m *mutant.Mutant) (names []string) {
 		for s := g.newSearch(m); len(names) < 100; {

@@ -22,7 +22,7 @@ import (
 func shrinkCommand(args []string) error {
 	f := flag.NewFlagSet("shrink", flag.ExitOnError)
 	out := f.String("o", "", "replay file to write (default SCENARIO-SEED.json)")
-	budget := f.Duration("budget", 2*time.Minute, "CPU time; an interrupt also keeps the best result so far")
+	budget := budgetFlag(f, 2*time.Minute, "CPU time; an interrupt also keeps the best result so far")
 	return withSelection(f, args, func(ctx context.Context, s *selection) error {
 		path := cmp.Or(*out, results.BaseName(s.run)+".json")
 		if err := checkOutput(path); err != nil {
