@@ -237,10 +237,15 @@ func electionKind(old, now *meta.Partition) string {
 	leader := now.Leader
 	lossy := now.LeaderRecoveryState == 1
 	noCleanCandidate := len(old.ISR)+len(old.ELR) == 0 || lastMemberInDoubt(old)
+
+	// One AlterPartition can add a replica to the ISR and make it the leader, if the old leader resigns or a reassignment
+	// removes it. That replica has caught up, even if the old state lists it in the ELR.
+	handedOver := slices.Contains(now.ISR, old.Leader) || (old.Leader >= 0 && reassigned(old, now) == ReassignmentCompleted)
+
 	switch {
 	case leader < 0:
 		return HowNone
-	case slices.Contains(old.ELR, leader) && !slices.Contains(old.ISR, leader) && !lossy:
+	case slices.Contains(old.ELR, leader) && !slices.Contains(old.ISR, leader) && !handedOver && !lossy:
 		return HowELR
 	case lossy && noCleanCandidate && slices.Contains(lastComplete(old), leader):
 		return HowLastKnown

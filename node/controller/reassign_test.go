@@ -311,3 +311,20 @@ func TestListReassignments(t *testing.T) {
 		t.Errorf("none: %q", got)
 	}
 }
+
+func TestAReplicaThatRejoinsAndTakesOverIsNotElectedFromTheELR(t *testing.T) {
+	old := &meta.Partition{Replicas: []int32{1, 2}, RemovingReplicas: []int32{1}, Leader: 1, ISR: []int32{1}, ELR: []int32{2}}
+	for _, c := range []struct {
+		name, want string
+		now        meta.Partition
+	}{
+		{"the reassignment completes", HowOnline, meta.Partition{Replicas: []int32{2}, ISR: []int32{2}}},
+		{"the leader resigns", HowOnline, meta.Partition{Replicas: old.Replicas, RemovingReplicas: old.RemovingReplicas, ISR: []int32{1, 2}}},
+		{"the leader fails", HowELR, meta.Partition{Replicas: old.Replicas, RemovingReplicas: old.RemovingReplicas, ISR: []int32{2}}},
+	} {
+		c.now.Leader = 2
+		if got := electionKind(old, &c.now); got != c.want {
+			t.Errorf("%s: the election is %s, want %s", c.name, got, c.want)
+		}
+	}
+}
