@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"seedlog/node/controller"
 	"seedlog/node/event"
 	"seedlog/node/meta"
@@ -45,15 +47,15 @@ func (w *world) checkEvents(d *meta.Delta) {
 	}
 }
 
-// take removes and returns the event that equals one of the alternatives.
-func (r *reported) take(alternatives ...event.Event) event.Event {
+// take removes and returns the event that equals want.
+func (r *reported) take(want event.Event) event.Event {
 	for i, e := range r.events {
-		if slices.ContainsFunc(alternatives, func(want event.Event) bool { return e.Name() == want.Name() && fmt.Sprint(e) == fmt.Sprint(want) }) {
+		if e.Name() == want.Name() && fmt.Sprint(e) == fmt.Sprint(want) {
 			r.events = slices.Delete(r.events, i, i+1)
 			return e
 		}
 	}
-	r.t.Fatalf("the events %+v include none of %+v", r.events, alternatives)
+	r.t.Fatalf("the events %+v do not include %+v", r.events, want)
 	return nil
 }
 
@@ -114,12 +116,9 @@ func (r *reported) explainLeader(topic string, id int32, old, now *meta.Partitio
 	} else if old.Leader < 0 && len(old.LastKnownELR) > 0 {
 		want.Previous = old.LastKnownELR[0]
 	}
-	var alternatives []event.Event
-	for _, want.How = range electionKinds(old, now) {
-		alternatives = append(alternatives, want)
-	}
+	want.How = r.electionKind(old, now)
 
-	got := r.take(alternatives...).(controller.LeaderChanged)
+	got := r.take(want).(controller.LeaderChanged)
 	r.t.Reach(got.How)
 	if warns := got.How == "unclean" || got.How == "last-known" || (got.How == "none" && !got.Planned); warns != (got.Level() == event.Warn) {
 		r.t.Fatalf("%+v has the level %v", got, got.Level())
@@ -133,24 +132,39 @@ func (r *reported) explainLeader(topic string, id int32, old, now *meta.Partitio
 	}
 }
 
-// electionKinds returns what a change of the leader may be called.
-func electionKinds(old, now *meta.Partition) []string {
-	wasInISR := slices.Contains(old.ISR, now.Leader)
-	wasInELR := slices.Contains(old.ELR, now.Leader)
-	recovers := now.LeaderRecoveryState == 1
-	switch {
-	case now.Leader < 0:
-		return []string{"none"}
-	case wasInELR && !recovers:
-		return []string{"elr"}
-	case wasInELR && old.LeaderRecoveryState == 1: // the images do not show whether this election or an earlier one has set the mark
-		return []string{"elr", "unclean"}
-	case doubted(old) && wasInISR, len(old.ISR)+len(old.ELR) == 0 && slices.Contains(old.LastKnownELR, now.Leader):
-		return []string{"last-known"}
-	case recovers && (!wasInISR || old.LeaderRecoveryState == 0):
-		return []string{"unclean"}
-	case now.Leader == now.Replicas[0] && slices.Contains(now.ISR, old.Leader):
-		return []string{"preferred"}
+// electionKind returns the kind of an election by the table in docs/internals/failure-detection.md. It goes by the request
+// and by what the new leader was before. The controller goes by the recovery state that the election has set, so a wrong
+// state shows here too.
+func (r *reported) electionKind(old, now *meta.Partition) string {
+	if now.Leader < 0 {
+		return "none"
 	}
-	return []string{"online"}
+
+	inSync := slices.Contains(old.ISR, now.Leader)
+	switch req := r.request.(type) {
+	case *kmsg.ElectLeadersRequest:
+		if req.ElectionType == askPreferred && slices.Contains(now.Replicas, old.Leader) {
+			return "preferred"
+		}
+	case *kmsg.AlterPartitionRequest: // the successor must come from the ISR that the leader proposes
+		inSync = true
+	}
+
+	inELR := slices.Contains(old.ELR, now.Leader)
+	recovered := old.LeaderRecoveryState == 0
+	switch {
+	case inSync && doubted(old):
+		return "last-known"
+	case (inSync || inELR) && recovered && len(old.Replicas) > 1 && !r.dirOnline(old, now.Leader):
+		return "unclean"
+	case inSync && now.Leader == now.Replicas[0] && slices.Contains(now.ISR, old.Leader):
+		return "preferred"
+	case inSync:
+		return "online"
+	case inELR && recovered:
+		return "elr"
+	case slices.Contains(old.LastKnownELR, now.Leader) && len(old.ISR)+len(old.ELR) == 0:
+		return "last-known"
+	}
+	return "unclean"
 }

@@ -32,6 +32,7 @@ type world struct {
 	log    []meta.Record
 	view   // the metadata as a fully caught-up broker sees it
 
+	request     kmsg.Request // the request that the controller is deciding, or nil
 	caller      acl.Subject
 	ignoresCase bool // whether the file system does
 	written     int  // the number of records that the last request wrote
@@ -84,6 +85,9 @@ func (w *world) append(records []meta.Record) {
 }
 
 func (w *world) do(req kmsg.Request) kmsg.Response {
+	w.request = req
+	defer func() { w.request = nil }()
+
 	wait := &handover.Wait{Limit: time.Millisecond}
 	decide := func() controller.Decision {
 		in := controller.Input{NextOffset: int64(len(w.log)), Now: w.now, UnixMs: w.unixMs(), Rand: w.t.Rand, Caller: w.caller, HandOver: wait}
