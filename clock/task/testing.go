@@ -1,6 +1,10 @@
 package task
 
-import "fmt"
+import (
+	"fmt"
+
+	"seedlog/clock"
+)
 
 // Tester is an optional interface of a [Policy], through which the simulator varies the broker's behavior and
 // evaluates its assertions. Each method backs the function of the same name in this file. Without a Tester,
@@ -71,6 +75,16 @@ func Report(rt Runtime, fact any) {
 type nudger interface {
 	Nudged(t *T) bool
 	Spare(t *T)
+	NoteHalfway(t *T, until clock.Instant)
+}
+
+// NoteHalfway tells the simulator that t's wait until that instant may end halfway to its next timer, as the waits on a stall
+// clock do. Such a wait may become up to half as long when t is woken without a reason. For any other wait, that shows a
+// missed timer. NoteHalfway has no effect in production.
+func (t *T) NoteHalfway(until clock.Instant) {
+	if x, ok := t.rt.Policy().(nudger); ok {
+		x.NoteHalfway(t, until)
+	}
 }
 
 // nudged reports whether the simulator has woken t to find out whether t sleeps on work. It is false in production.

@@ -335,7 +335,9 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 		}
 		expires = min(expires, sweepAt, h.deferred.deadline())
 		if len(queue) == 0 && len(records) == 0 {
-			h.arrived.Wait(t, seen, h.clock.Idle(t.Now(), expires))
+			until := h.clock.Idle(t.Now(), expires)
+			t.NoteHalfway(until)
+			h.arrived.Wait(t, seen, until)
 		}
 	}
 }

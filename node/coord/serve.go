@@ -24,7 +24,9 @@ func (s *shard[K]) serve(t *task.T) error {
 			return err
 		}
 		if !busy {
-			t.Park(s.wakeAt(t))
+			until := s.wakeAt(t)
+			t.NoteHalfway(until)
+			t.Park(until)
 		} else if task.Buggify(t.Runtime(), "coordinator-reloaded") {
 			s.reload = true
 			return nil

@@ -148,6 +148,7 @@ func (l *raftLoop) turn(t *task.T) error {
 func (l *raftLoop) awaitWork(t *task.T, seen uint64) {
 	snapshotAt := l.snapshotter.dueAt(l.replay)
 	until := l.clock.Idle(t.Now(), min(l.core.NextDeadline(), snapshotAt))
+	t.NoteHalfway(until)
 	reason := l.inbox.work.Wait(t, seen, until)
 
 	// A disk that has filled up meanwhile makes the snapshot due without a signal. Polling for that is enough, because the

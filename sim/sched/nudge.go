@@ -27,7 +27,7 @@ const (
 // nothing to do, and waits again. A task has slept on work if it, or a task that it wakes, does one of these instead:
 //
 //   - It adds an event to the trace, for example by sending a message, logging an event, starting a task or ending.
-//   - It waits for a much earlier deadline than before. That shows a timer which it had missed, or a disk call.
+//   - It waits for an earlier deadline than before. That shows a timer which it had missed, or a disk call.
 //
 // The check cannot see work that only changes memory, or work that the task's own state does not mention.
 func (rt *Runtime) NudgeIfIdle() (nudged int, err error) {
@@ -106,6 +106,9 @@ func (rt *Runtime) Nudged(t *task.T) bool {
 // Spare makes NudgeIfIdle leave t's next Park alone. [task.T.Poll] calls it.
 func (rt *Runtime) Spare(t *task.T) { t.Impl.(*proc).spared = true }
 
+// NoteHalfway lets a nudge halve t's wait, if the new wait has that deadline. [task.T.NoteHalfway] calls it.
+func (rt *Runtime) NoteHalfway(t *task.T, until clock.Instant) { t.Impl.(*proc).halfway = until }
+
 // suspendDisturbances lets tasks run straight to their next wait, until the returned function is called.
 func (s *Scheduler) suspendDisturbances() (restore func()) {
 	cfg := s.cfg
@@ -166,15 +169,19 @@ func (s *Scheduler) nudgeStep(p *proc) (work string) {
 	until := p.until
 	s.resume(p)
 
-	// A task may wake halfway to its deadline, to detect a pause of its process. So it can halve a wait without having
-	// missed anything. A timer that it has missed still shows, once that timer is near or past.
-	before := until.Sub(p.rt.Now())
+	shortest := until.Sub(p.rt.Now()) - nudgeSlack
 	after := p.until.Sub(p.rt.Now())
+
+	// A task that wakes halfway to its timer can halve a wait without having missed anything. A timer that it has missed
+	// still shows, once that timer is near or past.
+	if p.until == p.halfway {
+		shortest /= 2
+	}
 
 	switch {
 	case s.log.Count()-s.draws > events || p.state == ended:
 		return "acts"
-	case p.until != clock.Never && after < (before-nudgeSlack)/2:
+	case p.until != clock.Never && after < shortest:
 		return fmt.Sprintf("finds something due in %v", after)
 	}
 	return ""

@@ -26,12 +26,17 @@ func (x *sleeper) work(t *task.T) {
 
 func TestANudgeFindsWorkThatWokeNoTask(t *testing.T) {
 	inAMinute := func(t *task.T) clock.Instant { return t.Now().Add(time.Minute) }
-	shortensTo := func(wait time.Duration) func(*task.T, *sleeper) {
+	shortensTo := func(wait time.Duration, halfway bool) func(*task.T, *sleeper) {
 		return func(t *task.T, x *sleeper) {
+			until := inAMinute(t)
+			t.NoteHalfway(until) // must not excuse a wait with another deadline
 			if x.pending {
-				t.Park(t.Now().Add(wait))
+				until = t.Now().Add(wait)
 			}
-			t.Park(inAMinute(t))
+			if halfway {
+				t.NoteHalfway(until)
+			}
+			t.Park(until)
 		}
 	}
 
@@ -54,8 +59,10 @@ func TestANudgeFindsWorkThatWokeNoTask(t *testing.T) {
 			}
 			t.Park(clock.Never)
 		}, true},
-		{"a wait that is halved", shortensTo(30 * time.Second), false},
-		{"a wait that is more than halved", shortensTo(29 * time.Second), true},
+		{"a wait that keeps its deadline", shortensTo(59*time.Second, false), false},
+		{"a wait that is a little shorter", shortensTo(58*time.Second, false), true},
+		{"a halfway wait that is halved", shortensTo(30*time.Second, true), false},
+		{"a halfway wait that is more than halved", shortensTo(29*time.Second, true), true},
 		{"work for another task", func(t *task.T, x *sleeper) {
 			if x.pending {
 				x.next.Raise()

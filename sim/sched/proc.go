@@ -49,9 +49,10 @@ type proc struct {
 	dumping  bool
 	stack    string
 
-	until  instant // the deadline of the last Park, on the process's clock
-	nudged bool    // set while NudgeIfIdle wakes the task
-	spared bool    // set if NudgeIfIdle must leave the current wait alone
+	until   instant // the deadline of the last Park, on the process's clock
+	nudged  bool    // set while NudgeIfIdle wakes the task
+	spared  bool    // set if NudgeIfIdle must leave the current wait alone
+	halfway instant // the deadline that was last passed to NoteHalfway
 
 	newWait     bool   // set if NudgeNewWaits has yet to check the current wait
 	waitLengths uint64 // the lengths of the waits since the last NudgeIfIdle, with a bit for each power of two
