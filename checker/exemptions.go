@@ -1,7 +1,8 @@
 package checker
 
 // Exemption identifies a reason why a check accepts what it would otherwise report. It excuses one
-// key, offset range or time window, never a whole check. Each use calls [Tally.Excuse].
+// key, offset range or time window. The widest is [StoppedMonitor], whose window is the rest of a cluster's run, for all
+// checks of its monitor. Each use calls [Tally.Excuse].
 type Exemption uint8
 
 // The exemptions. Each has a row in the table below, unless it is deprecated.
