@@ -3,6 +3,9 @@ package storage
 import (
 	"bytes"
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
 	"testing"
 
 	"seedlog/clock/task"
@@ -73,4 +76,167 @@ func TestAWrongOffsetDoesNotHideThatASegmentHasLostItsEnd(t *testing.T) {
 			ensure(len(found) == 2 && found[0].Damage == Damage{1, 2}, "found %+v, want the loss of offset 1 and the wrong offset", found)
 		})
 	}
+}
+
+// storeSegments writes a committed log with the given batches in each segment, closes it, and returns its folder.
+func storeSegments(t *task.T, env Env, clean bool, segments ...[][]byte) string {
+	d := openDir(t, env, "/data/1")
+	l := must(d.Create(t, "a", [16]byte{1}, 0, Config{}))
+	for i, batches := range segments {
+		if i > 0 {
+			check(l.Roll(t))
+		}
+		for _, b := range batches {
+			must(l.Append(t, 0, b, Client))
+		}
+	}
+	l.SetHighWatermark(l.LogEndOffset())
+	if clean {
+		check(d.CloseClean(t, 1))
+	} else {
+		check(errors.Join(l.Flush(t), d.CheckpointRecoveryPoints(t), d.CheckpointHighWatermarks(t), d.Close(t)))
+	}
+	return l.Path()
+}
+
+func threeBatches() [][]byte { return [][]byte{numberedBatch(0), numberedBatch(1), numberedBatch(2)} }
+
+func (m *machine) editSegment(folder string, base int64, edit func([]byte) []byte) {
+	path := layout.SegmentName(folder, base, layout.LogSuffix)
+	data, _ := m.d.ReadFile(path)
+	m.d.WriteFile(path, edit(bytes.Clone(data)))
+}
+
+func loadUncompacted(t *task.T, env Env) *Log {
+	return must(openDir(t, env, "/data/1").Load(t, func(string, [16]byte) Config { return Config{} }, nil))[0]
+}
+
+// expectSalvage repairs a log, and checks how many offsets are reported as lost and which batches a start then serves.
+func expectSalvage(t *task.T, env Env, folder string, wantLost int64, wantOffsets string) {
+	lost := int64(0)
+	for _, s := range must(Salvage(t, env, folder, false)) {
+		if !s.Restored {
+			lost += s.To - s.From
+		}
+	}
+	l := loadUncompacted(t, env)
+	check(l.Err())
+	expect("the offsets", fmt.Sprint(storedOffsets(t, l)), wantOffsets)
+	expect("lost offsets", lost, wantLost)
+}
+
+func TestALastBatchAfterItsOwnSizeIsKept(t *testing.T) {
+	last := numberedBatch(1)
+	for at := record.HeaderSize; at < len(logtest.BatchEndingIn(1, len(last))); at++ {
+		m := newMachine(t, 1)
+		m.boot(func(tk *task.T, env Env) {
+			folder := storeSegments(tk, env, false, [][]byte{logtest.BatchEndingIn(1, len(last)), last})
+			m.editSegment(folder, 0, func(b []byte) []byte {
+				b[9] ^= 1 // the length
+				b[at] ^= 128
+				return b
+			})
+			m.d.RemoveFile("/data/1/" + checkpoint.RecoveryPointFile)
+			m.d.RemoveFile("/data/1/" + checkpoint.HighWatermarkFile)
+			l := loadUncompacted(tk, env)
+			expect("the log is offline", l.Unloaded(), true)
+			check(l.Dir().Close(tk))
+			expectSalvage(tk, env, folder, 1, "[1]")
+		})
+	}
+}
+
+func TestBatchesBehindTheMisdirectedStartOfALongBatchAreKept(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		folder := storeSegments(tk, env, true, threeBatches())
+		m.editSegment(folder, 0, func(b []byte) []byte {
+			copy(b[:len(b)/3], logtest.KeyedBatch(1, nil, "k="+strings.Repeat("v", 1000)))
+			return b
+		})
+		expectSalvage(tk, env, folder, 1, "[1 2]")
+	})
+}
+
+func TestSeveralBatchesInACutValueAreNotServed(t *testing.T) {
+	inner := threeBatches()
+	for i, b := range inner {
+		record.Stamp(b, int64(1+i), 0)
+	}
+	for _, cut := range []int{1, 10, 1 + len(inner[2])} {
+		m := newMachine(t, 1)
+		m.boot(func(tk *task.T, env Env) {
+			folder := storeSegments(tk, env, true, [][]byte{numberedBatch(0), logtest.KeyedBatch(1, nil, "k="+string(slices.Concat(inner...)))})
+			m.editSegment(folder, 0, func(b []byte) []byte { return b[:len(b)-cut] })
+			expectSalvage(tk, env, folder, 1, "[0]")
+		})
+	}
+}
+
+func TestOneRepairFindsALossBehindAWrongOffset(t *testing.T) {
+	for _, clean := range []bool{true, false} {
+		for _, bit := range []byte{1, 64} {
+			m := newMachine(t, 1)
+			m.boot(func(tk *task.T, env Env) {
+				folder := storeSegments(tk, env, clean, threeBatches(), threeBatches(), threeBatches())
+				m.editSegment(folder, 0, func(b []byte) []byte { return b[:len(b)/3*2] })
+				m.d.FlipBits(layout.SegmentName(folder, 6, layout.LogSuffix), int64(2*len(numberedBatch(0))+7), bit)
+				expectSalvage(tk, env, folder, 1, "[0 1 3 4 5 6 7 8]")
+			})
+		}
+	}
+}
+
+func TestARepairGoesOnUntilASurveyFindsNothing(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		folder := storeSegments(tk, env, true, threeBatches(), threeBatches(), append(threeBatches(), threeBatches()...))
+		m.editSegment(folder, 0, func(b []byte) []byte { return b[:len(b)/3*2] })
+		m.editSegment(folder, 6, func(b []byte) []byte { // together, these two offsets look like compaction
+			b[7] ^= 1
+			b[len(b)/6*5+7] ^= 64
+			return b
+		})
+		expectSalvage(tk, env, folder, 1, "[0 1 3 4 5 6 7 8 9 10 11]")
+	})
+}
+
+func TestARepairRefusesALastBatchThatMayFollowKafkasGap(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		folder := storeSegments(tk, env, false, threeBatches())
+		m.d.FlipBits(layout.SegmentName(folder, 0, layout.LogSuffix), int64(2*len(numberedBatch(0))+7), 1)
+		m.d.RemoveFile(folder + "/segment-summaries")
+		done, err := Salvage(tk, env, folder, false)
+		ensure(len(done) == 0 && strings.Contains(fmt.Sprint(err), "copy the folder"), "the repair returns %v and %v, want a refusal", done, err)
+	})
+}
+
+func TestACommittedLastBatchThatIsRaisedByOneIsRestoredAfterACrash(t *testing.T) {
+	for records := 1; records <= 2; records++ {
+		m := newMachine(t, 1)
+		m.boot(func(tk *task.T, env Env) {
+			folder := storeSegments(tk, env, false, [][]byte{numberedBatch(0), numberedBatch(1), logtest.Batch(records, 1, 1, nil)})
+			m.d.FlipBits(layout.SegmentName(folder, 0, layout.LogSuffix), int64(2*len(numberedBatch(0))+7), 1)
+			expectSalvage(tk, env, folder, 0, "[0 1 2]")
+		})
+	}
+}
+
+func TestAWrongOffsetDoesNotTurnKafkasGapsIntoLosses(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		folder := storeSegments(tk, env, true, threeBatches(), threeBatches(), threeBatches())
+		m.editSegment(folder, 0, func(b []byte) []byte { return b[:len(b)/3*2] })
+		m.editSegment(folder, 3, func(b []byte) []byte {
+			b[len(b)/3*2+7] ^= 64
+			return b[len(b)/3:]
+		})
+		for _, in := range must(env.Disk.ReadDir(tk, folder)) {
+			if strings.HasSuffix(in.Name, "index") || strings.HasSuffix(in.Name, ".producers") || strings.HasPrefix(in.Name, "segment-") {
+				m.d.RemoveFile(folder + "/" + in.Name)
+			}
+		}
+		expectSalvage(tk, env, folder, 0, "[0 1 4 5 6 7 8]")
+	})
 }

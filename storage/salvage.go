@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
@@ -116,11 +117,28 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 	if l.synced == 0 && slices.ContainsFunc(list, func(in disk.Info) bool { return in.Size > 0 && strings.HasSuffix(in.Name, layout.LogSuffix) }) {
 		return nil, fmt.Errorf("the checkpoints in %s do not say where %s ends; repair it inside its log directory", d.path, l.Name())
 	}
+	// One damage can hide another, so the repair is complete only when a survey finds nothing.
+	for range salvageRounds {
+		more, err := l.salvageOnce(t, stored[1], dryRun, reader)
+		done = append(done, more...)
+		if err != nil || dryRun || len(more) == 0 {
+			return done, err
+		}
+		t.Sleep(t.Now().Add(time.Millisecond)) // backups are named by the time, and the next round must not replace one
+	}
+	return done, fmt.Errorf("%s may still be damaged after %d rounds of repair; keep the backups, and check the disk", folder, salvageRounds)
+}
+
+// salvageRounds ends a repair that keeps finding damage, as on a failing disk.
+const salvageRounds = 4
+
+// salvageOnce surveys all segments, and removes the damage that it finds.
+func (l *Log) salvageOnce(t *task.T, recoveryPoint int64, dryRun bool, reader *repair.Rereader) (done []Salvaged, err error) {
 	if err := l.writer.surveyFiles(t, true); err != nil {
 		return nil, err
 	}
 	for _, s := range *l.segs.Load() {
-		more, err := l.repairer().Salvage(t, s, stored[1], dryRun, reader)
+		more, err := l.repairer().Salvage(t, s, recoveryPoint, dryRun, reader)
 		if err != nil {
 			return done, err
 		}

@@ -3,6 +3,7 @@
 package logtest
 
 import (
+	"encoding/binary"
 	"strings"
 
 	"seedlog/storage/index"
@@ -27,6 +28,12 @@ func KeyedBatch(ts int64, edit func(o *record.Options), pairs ...string) []byte 
 		records = append(records, record.Record{Timestamp: ts, Key: append([]byte(nil), key...), Value: append([]byte(nil), value...)})
 	}
 	return build(edit, records)
+}
+
+// BatchEndingIn returns a batch whose last bytes are n as a varint, like the length that precedes a value.
+func BatchEndingIn(ts int64, n int) []byte {
+	headers := []record.RecordHeader{{Key: "h", Value: binary.AppendVarint(nil, int64(n))}}
+	return build(nil, []record.Record{{Timestamp: ts, Value: []byte("v"), Headers: headers}})
 }
 
 func build(edit func(o *record.Options), records []record.Record) []byte {

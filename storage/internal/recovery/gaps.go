@@ -22,6 +22,7 @@ type gapReader struct {
 	segments []*segment.Segment
 
 	searched, compacted bool // whether searchCompaction has scanned the log, and its result
+	raised              bool // Listing.RaisedByOne has found that the last batch ends one offset too late
 }
 
 // check returns the damage if durable batches are missing after segment i, which ends at the given offset.
@@ -70,28 +71,50 @@ func lastIndexed(b []byte, suffix string) (rel int32, ok bool) {
 	return 0, false
 }
 
-// searchCompaction sets r.compacted if a segment has skipped offsets within it. A damaged base offset looks like that too,
-// so offsets between batches count only if all batches of the segment are in order.
-func (r *gapReader) searchCompaction(t *task.T) error {
+// searchCompaction sets r.compacted if a segment has skipped offsets within it.
+func (r *gapReader) searchCompaction(t *task.T) (err error) {
 	for i := 0; i < len(r.segments) && !r.searched && !r.compacted; i++ {
-		s := r.segments[i]
-		next := s.Base
-		end := segment.ExtentOf(r.segments, i).End
-		skips := false
-		ordered := true
-		err := s.Walk(t, 0, s.Size(), segment.ReplayChunk, func(_ *segment.Scanner, b *segment.Batch) (bool, error) {
-			_, expires := b.DeleteHorizonMs()
-			r.compacted = b.Count <= b.LastOffsetDelta || expires
-			skips = skips || b.BaseOffset > next
-			ordered = ordered && next <= b.BaseOffset && b.LastOffset() < end && s.Fits(b.LastOffset())
-			next = b.NextOffset()
-			return !r.compacted, nil
-		})
-		if err != nil && !errors.Is(err, segment.ErrBadBatch) {
+		if r.compacted, err = r.showsCompaction(t, i); err != nil {
 			return err
 		}
-		r.compacted = r.compacted || (skips && ordered)
 	}
 	r.searched = true
 	return nil
+}
+
+// showsCompaction reports whether segment i has skipped offsets within it. A damaged base offset looks like that too. So
+// offsets between batches do not count if the batches need all offsets of the segment.
+func (r *gapReader) showsCompaction(t *task.T, i int) (cleaned bool, err error) {
+	s := r.segments[i]
+	v := extentOf(r.plan, r.segments, i, true).Verifier(s.Base)
+	sealed := i+1 < len(r.segments)
+	_, summarized := r.plan.Summaries[s.Base]
+	counted := s.Base // where the batches would end without gaps
+	end := s.Base
+	skips := false
+	err = s.Walk(t, 0, s.Size(), segment.ReplayChunk, func(_ *segment.Scanner, b *segment.Batch) (bool, error) {
+		_, expires := b.DeleteHorizonMs()
+		cleaned = b.Count <= b.LastOffsetDelta || expires
+		offsets := int64(b.LastOffsetDelta) + 1
+		counted += offsets
+		end = b.NextOffset()
+		if v.CheckOffsets(b) == nil {
+			skips = skips || b.BaseOffset > v.Next
+			v.Next = b.NextOffset()
+		} else {
+			// The offset is damaged. It may hide a gap only in a segment that Kafka's cleaner may have written.
+			skips = skips || (sealed && !summarized)
+			v.Next += offsets
+		}
+		return !cleaned, nil
+	})
+	if err != nil && !errors.Is(err, segment.ErrBadBatch) {
+		return false, err
+	}
+	if sealed {
+		end = r.segments[i+1].Base
+	} else if r.raised {
+		end--
+	}
+	return cleaned || (skips && counted != end), nil
 }

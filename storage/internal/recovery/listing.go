@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"errors"
+	"fmt"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
@@ -10,6 +11,7 @@ import (
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/recovery/decision"
 	"seedlog/storage/internal/segment"
+	"seedlog/storage/record"
 )
 
 // Listing describes the files of a log that could not be loaded. It changes none of them.
@@ -46,6 +48,37 @@ func (l Listing) Close(t *task.T) error { return closeAll(t, l.gaps.segments) }
 func (l Listing) MissingAfter(t *task.T, i int, end int64) (holes []segment.Hole, err error) {
 	bases, dense, err := l.gaps.missingAfter(t, i, end)
 	return l.holes(bases, l.gaps.segments[i+1].Base, dense), err
+}
+
+// RaisedByOne returns a hole if b, a batch of the last segment, begins one offset after the expected one and ends one offset
+// after the committed ones. The verifier allows that, but a start would cut the batch or stay offline.
+// Call it before MissingAfter, which would take the skipped offset for a sign of compaction.
+func (l Listing) RaisedByOne(t *task.T, b *segment.Batch, expected int64) ([]segment.Hole, error) {
+	p := l.gaps.plan
+	if b.Magic != record.MagicV2 || b.IsEmpty() || b.BaseOffset != expected+1 || b.LastOffset() != p.Point || p.Point <= p.Start {
+		return nil, nil
+	}
+	j := decision.Jump{Expected: expected, Base: b.BaseOffset, End: b.NextOffset(), Next: -1}
+	s := l.gaps.segments[len(l.gaps.segments)-1]
+	err := s.Walk(t, b.End(), s.Size(), segment.LookupChunk, func(_ *segment.Scanner, next *segment.Batch) (bool, error) {
+		j.Next = next.BaseOffset
+		return false, nil
+	})
+	cause := fmt.Errorf("%w at position %d: offset %d where %d is next", segment.ErrBadBatch, b.Pos, b.BaseOffset, expected)
+	switch {
+	case err != nil && !errors.Is(err, segment.ErrBadBatch):
+		return nil, err
+	case j.Next >= j.End:
+		return nil, nil
+	case b.LastOffsetDelta > 0: // a start accepts no gap before a batch that the point divides
+	case p.Accepts(j):
+		return nil, nil
+	case !p.Traces.Summarized() && !p.Traces.Claimed:
+		return nil, fmt.Errorf("the files do not show whether the last batch is damaged or follows a gap that compaction left; "+
+			"copy the folder before you start the node, which may cut that batch: %w", cause)
+	}
+	l.gaps.raised = true
+	return []segment.Hole{{Range: segment.Range{From: expected, To: p.Point}, Pos: b.Pos, End: b.End(), Epoch: b.LeaderEpoch, Cause: cause}}, nil
 }
 
 // MissingHead returns a hole for each segment that is missing before the first one.

@@ -1,6 +1,8 @@
 package repair
 
 import (
+	"bytes"
+	"encoding/binary"
 	"slices"
 	"sort"
 
@@ -82,9 +84,18 @@ func (s *survivorSearch) run(t *task.T) (found []survivor) {
 			continue
 		}
 		if atBatch || (s.hole.From < offset && offset <= s.hole.To) {
+			expected := int64(-1)
+			if pos == s.hole.Pos {
+				expected = s.hole.From
+			} else if atBatch {
+				expected = offset
+			}
+			if endsWithin(t, s.Extent, &s.sc, pos, expected) {
+				break
+			}
 			run, after := s.intactRun(t, pos, end)
 			if after > pos {
-				if atBatch || !s.sc.IsValue(t, pos, after-pos) {
+				if atBatch || !s.isValue(t, pos, after-pos) {
 					found = append(found, run...)
 				}
 				pos = after
@@ -99,6 +110,10 @@ func (s *survivorSearch) run(t *task.T) (found []survivor) {
 					pos = b.End() // skip all of b, because anything inside it that resembles a batch is only record data
 					continue
 				}
+			}
+			if after := s.sc.DamagedEnd(t, pos); after > pos {
+				pos = after
+				continue
 			}
 		}
 		pos++
@@ -189,6 +204,14 @@ func (s *survivorSearch) fits(b *segment.Batch) bool {
 	inOpenHole := h.Open && b.BaseOffset <= h.To
 	below := b.NextOffset() < h.To || endsWithHole || inOpenHole
 	return sameEpoch && b.BaseOffset > h.From && below
+}
+
+// isValue reports whether the n bytes at pos are preceded by their length as a varint. If so, they are
+// probably a record's key or value, even if they look like batches.
+func (s *survivorSearch) isValue(t *task.T, pos, n int64) bool {
+	length := binary.AppendVarint(nil, n)
+	before, err := s.sc.Peek(t, max(pos-int64(len(length)), 0), len(length))
+	return err == nil && bytes.Equal(before, length)
 }
 
 // ascending returns the subsequence of the given batches that has ascending offsets and the largest total

@@ -56,7 +56,7 @@ func (r Repairer) SurveyFiles(t *task.T, salvage bool) (segs []*segment.Segment,
 	}
 	r.reportHoles(head)
 	for i := range slices.Backward(list.Segments()) {
-		missing, damaged, err := r.surveyFile(t, &v, list, i)
+		missing, damaged, err := r.surveyFile(t, &v, list, i, salvage)
 		if err != nil {
 			return nil, epochs, errors.Join(err, list.Close(t))
 		}
@@ -72,15 +72,26 @@ func (r Repairer) SurveyFiles(t *task.T, salvage bool) (segs []*segment.Segment,
 
 // surveyFile indexes segment i and finds its holes (damaged ranges). It returns placeholders for any segments
 // that are missing after segment i, and whether it found a hole or a missing segment.
-func (r Repairer) surveyFile(t *task.T, v *logview.Snapshot, list recovery.Listing, i int) (missing []*segment.Segment, damaged bool, err error) {
+func (r Repairer) surveyFile(t *task.T, v *logview.Snapshot, list recovery.Listing, i int, salvage bool) (missing []*segment.Segment, damaged bool, err error) {
 	s := list.Segments()[i]
 	x := list.Extent(i)
 	end := s.Base
+	var last, previous segment.Batch
 	s.BeginIndexing()
 	holes, err := findHoles(t, x, func(b *segment.Batch) {
 		s.Note(b, v.Settings.IndexIntervalBytes)
 		end = b.NextOffset()
+		previous, last = last, *b
 	})
+	if err == nil && salvage && i+1 == len(list.Segments()) && previous.End() == last.Pos {
+		expected := s.Base
+		if last.Pos > 0 {
+			expected = previous.NextOffset()
+		}
+		var raised []segment.Hole
+		raised, err = list.RaisedByOne(t, &last, expected)
+		holes = append(holes, raised...)
+	}
 	s.SetHoles(holes)
 	r.reportHoles(holes)
 	if err != nil || x.End > x.Point || i+1 == len(list.Segments()) {

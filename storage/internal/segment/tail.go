@@ -1,7 +1,6 @@
 package segment
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
@@ -15,7 +14,7 @@ import (
 // Tail describes the data after the last intact batch of a segment.
 type Tail struct {
 	Offset, Pos int64
-	WholeBatch  bool // the tail may start with a batch that is complete but corrupt
+	WholeBatch  bool // the tail may hold a complete batch, so it must not be cut as an unfinished write
 	// GapFrom and GapTo are the offsets that are skipped directly before the last intact batch, or both 0. They are
 	// also 0 if that batch is the placeholder with which a repair ends the offsets that it gives up.
 	GapFrom, GapTo int64
@@ -27,6 +26,7 @@ func (s *Segment) FindTail(t *task.T) (tail Tail, err error) {
 	tail.Offset = s.Base
 	err = s.files.With(t, &s.log, func(f disk.File) error {
 		sc := Scanner{file: f, limit: s.Size(), chunk: ReplayChunk * 4}
+		damagedEnd := int64(0) // where the bad batch at tail.Pos is known to end
 		for pos := int64(0); pos+record.LogOverhead < sc.limit; pos++ {
 			head, err := sc.Peek(t, pos, record.LogOverhead)
 			if err != nil {
@@ -46,7 +46,9 @@ func (s *Segment) FindTail(t *task.T) (tail Tail, err error) {
 				err = sc.Check(t, &b)
 			}
 			switch {
-			case err == nil && pos > tail.Pos && sc.IsValue(t, pos, b.Bytes):
+			case err == nil && follows && pos < damagedEnd:
+				// b is record data, so its offsets are not the log's. Still, only a repair may remove it, because that keeps a backup.
+				tail.WholeBatch = true
 			case err == nil && follows:
 				next := Tail{Offset: b.NextOffset(), Pos: b.End()}
 				placeholder := b.Count == 0 && b.LastOffsetDelta == 0 && !b.HasProducerID()
@@ -57,20 +59,18 @@ func (s *Segment) FindTail(t *task.T) (tail Tail, err error) {
 				pos = b.End() - 1
 			case err != nil && !errors.Is(err, ErrBadBatch):
 				return err
+			case pos == tail.Pos && sc.EndsWithin(t, pos, Range{From: tail.Offset, To: -1}):
+				damagedEnd = sc.limit
+			case pos == tail.Pos:
+				damagedEnd = sc.DamagedEnd(t, pos)
 			}
 		}
-		tail.WholeBatch, err = sc.mayBeWhole(t, tail.Pos)
+		if !tail.WholeBatch {
+			tail.WholeBatch, err = sc.mayBeWhole(t, tail.Pos)
+		}
 		return err
 	})
 	return tail, err
-}
-
-// IsValue reports whether the n bytes at pos are preceded by their length as a varint. If so, they are
-// probably a record's key or value, even if they look like batches.
-func (s *Scanner) IsValue(t *task.T, pos, n int64) bool {
-	length := binary.AppendVarint(nil, n)
-	before, err := s.Peek(t, max(pos-int64(len(length)), 0), len(length))
-	return err == nil && bytes.Equal(before, length)
 }
 
 // minMessageBytes is the size of the smallest batch of any magic: a message of magic 0 without key and value.

@@ -58,7 +58,7 @@ func (x *Extent) Verifier(next int64) verifier { return verifier{x, next, epoch.
 
 // Verify checks a batch that sc has just found.
 func (v *verifier) Verify(t *task.T, sc *Scanner, b *Batch) error {
-	if err := v.checkOffsets(b); err != nil { // checked first, because it needs no disk read
+	if err := v.CheckOffsets(b); err != nil { // checked first, because it needs no disk read
 		return err
 	}
 	if err := sc.Check(t, b); err != nil {
@@ -67,7 +67,8 @@ func (v *verifier) Verify(t *task.T, sc *Scanner, b *Batch) error {
 	return v.VerifyHeader(t, sc, b)
 }
 
-func (v *verifier) checkOffsets(b *Batch) error {
+// CheckOffsets checks that the offsets of b may follow the previous batch, and lie within the segment.
+func (v *verifier) CheckOffsets(b *Batch) error {
 	// Only compaction leaves offset gaps, and it never touches the active segment. So a gap across the recovery
 	// point in that segment is damage.
 	active := v.End == math.MaxInt64
@@ -84,7 +85,7 @@ func (v *verifier) checkOffsets(b *Batch) error {
 
 // VerifyHeader checks the fields that the CRC does not cover.
 func (v *verifier) VerifyHeader(t *task.T, sc *Scanner, b *Batch) error {
-	if err := v.checkOffsets(b); err != nil {
+	if err := v.CheckOffsets(b); err != nil {
 		return err
 	}
 	if b.Magic < record.MagicV2 {

@@ -69,7 +69,7 @@ records before you start the repaired node.`
 func salvage(t *task.T, env storage.Env, c *cobra.Command, folder string, dryRun bool) (damaged bool, err error) {
 	found, err := storage.Salvage(t, env, folder, dryRun)
 	if err == nil || len(found) > 0 {
-		printRepair(c.OutOrStdout(), filepath.Base(folder), found, dryRun)
+		printRepair(c.OutOrStdout(), filepath.Base(folder), found, dryRun, err == nil)
 	}
 
 	missing := func(s storage.Salvaged) bool { return !s.Restored && s.Bytes == 0 }
@@ -97,7 +97,7 @@ func restoreTopicID(t *task.T, env storage.Env, w io.Writer, folder, text string
 	return lost, err
 }
 
-func printRepair(w io.Writer, name string, found []storage.Salvaged, dryRun bool) {
+func printRepair(w io.Writer, name string, found []storage.Salvaged, dryRun, complete bool) {
 	lost := int64(0)
 	for i, s := range found {
 		outcome := "restored"
@@ -111,6 +111,8 @@ func printRepair(w io.Writer, name string, found []storage.Salvaged, dryRun bool
 		}
 	}
 	switch {
+	case !complete && !dryRun:
+		fmt.Fprintf(w, "The repair of %s is not complete. At most %d records are lost so far.\n", name, lost)
 	case len(found) == 0:
 		fmt.Fprintf(w, "%s has no damage.\n", name)
 	case dryRun:

@@ -2,7 +2,7 @@ package logmodel
 
 // This file has the model of a log that is damaged in several places and ways at once. It stays within the limits of
 // repair in docs/formats/recovery.md: the log is not compacted, and a plausible wrong offset or a lost recovery point comes
-// with only one damaged batch.
+// with only one damaged batch. Besides a wrong offset, another segment may lose its end.
 
 import (
 	"bytes"
@@ -34,9 +34,9 @@ type damagedLog struct {
 	batches []placedBatch
 	end     int64
 	point   int64 // the recovery point
-	// needsPoint is set if only the recovery point shows the damage, and needsPeer if the offline repair cannot find it.
-	needsPoint, needsPeer bool
-	clean                 bool // the log was stopped cleanly
+	// needsPoint is set if only the recovery point shows the damage.
+	needsPoint bool
+	clean      bool // the log was stopped cleanly
 }
 
 type placedBatch struct {
@@ -64,7 +64,7 @@ func runRepairs(t *model.T) {
 			d.m.d.RemoveFile(logDir + "/" + checkpoint.RecoveryPointFile)
 			check(d.open().Dir().Close(tk)) // the start infers and stores it
 		}
-		if !d.needsPeer && t.OneIn(2, "offline repair") {
+		if t.OneIn(2, "offline repair") {
 			d.salvage()
 		} else {
 			d.repair()
@@ -84,12 +84,23 @@ func (d *damagedLog) fill() {
 	dir := d.m.openDir(d.t, d.env, logDir)
 	l := must(dir.Create(d.t, "a", checkpoint.UUID{1}, 0, d.cfg))
 	epoch := int32(0)
-	for range 4 + r.IntN(20) {
+	var last []byte
+	for left := 4 + r.IntN(20); left > 0; left-- {
 		epoch += r.Int32N(6) / 5
 		b := logtest.Batch(1+r.IntN(3), r.IntN(40), d.t.UnixMilli(), nil)
-		if r.IntN(5) == 0 { // a value that looks like the next batch
-			record.Stamp(b, d.end+1, epoch)
-			b = logtest.KeyedBatch(d.t.UnixMilli(), nil, "k="+string(b))
+		switch {
+		case last != nil:
+			b = last
+		case left == 2 && r.IntN(3) == 0: // a batch that ends with the size of the last one, as if that were a value
+			last = b
+			b = logtest.BatchEndingIn(d.t.UnixMilli(), len(last))
+		case r.IntN(5) == 0: // a value that looks like the next batch, or like this one and the next
+			var value []byte
+			for offset := d.end + r.Int64N(2); offset <= d.end+1; offset++ {
+				record.Stamp(b, offset, epoch)
+				value = append(value, b...)
+			}
+			b = logtest.KeyedBatch(d.t.UnixMilli(), nil, "k="+string(value))
 		}
 		record.Stamp(b, d.end, epoch)
 		must(l.AppendFollower(d.t, b))
@@ -135,7 +146,9 @@ func (d *damagedLog) damage(i int, only bool) {
 		}
 		content, _ = d.m.d.ReadFile(b.file)
 		d.needsPoint = b.NextOffset() == d.end && content[b.pos+7] == b.Bytes[7]+1
-		d.needsPeer = d.needsPoint && !d.clean
+		if only && b.file != d.batches[0].file && t.OneIn(2, "first segment shortened") {
+			d.shortenFirstSegment()
+		}
 		b.mayGo = !only
 	case "length":
 		flip(8, 12)
@@ -150,7 +163,11 @@ func (d *damagedLog) damage(i int, only bool) {
 		d.m.d.AddFlaw(b.file, b.pos, b.Bytes).Unreadable = true
 		loseFrom(0)
 	case "cut":
-		d.m.d.WriteFile(b.file, slices.Clone(content[:int(b.pos)+model.Range(t, "bytes", 0, len(b.Bytes)-1)]))
+		kept := len(b.Bytes) - 1 // usually the end of the last value
+		if !t.OneIn(3, "last byte only") {
+			kept = model.Range(t, "bytes", 0, kept)
+		}
+		d.m.d.WriteFile(b.file, slices.Clone(content[:int(b.pos)+kept]))
 		loseFrom(b.pos)
 		d.needsPoint = !d.clean
 	case "segment":
@@ -159,6 +176,16 @@ func (d *damagedLog) damage(i int, only bool) {
 			loseFrom(0)
 		}
 	}
+}
+
+// shortenFirstSegment removes the last batch of the first segment. A wrong offset elsewhere must not make that look like compaction.
+func (d *damagedLog) shortenFirstSegment() {
+	n := slices.IndexFunc(d.batches, func(b placedBatch) bool { return b.file != d.batches[0].file })
+	b := &d.batches[n-1]
+	content, _ := d.m.d.ReadFile(b.file)
+	d.m.d.WriteFile(b.file, slices.Clone(content[:b.pos]))
+	b.mayGo = true
+	d.needsPoint = true
 }
 
 // peer returns a replica that answers with up to n batches. If rotten is set, the last of them is damaged.
@@ -265,6 +292,7 @@ func (d *damagedLog) salvage() {
 		backup, _ := d.m.d.ReadDurable(s.Backup)
 		expect("the size of the backup", len(backup), len(before[s.Segment[len(logFolder)+1:]]))
 	}
+	expect("findings of a second repair", len(must(storage.Salvage(d.t, d.env, logFolder, true))), 0)
 	for _, b := range d.lost(d.open()) {
 		ensure(b.mayGo, "the intact batch at %d is lost", b.BaseOffset)
 		told := slices.ContainsFunc(announced, func(s storage.Salvaged) bool { return !s.Restored && s.From <= b.BaseOffset && b.NextOffset() <= s.To })
