@@ -155,6 +155,10 @@ func (p *Partition) LeaderEpoch(currentEpoch int32) (int32, error) {
 
 func (p *Partition) leaderEpoch(currentEpoch int32) (int32, error) {
 	if p.closed {
+		// As in Kafka, only a deleted partition is unknown. A client must look for the leader of one that has moved away.
+		if p.env.image.Load().Partition(p.key.Topic, p.key.Partition) != nil {
+			return -1, fmt.Errorf("%s: %w: the replica is closed", p, ErrNotLeader)
+		}
 		return -1, fmt.Errorf("%s: %w", p, ErrUnknownPartition)
 	}
 	if err := partition.CheckEpoch(currentEpoch, p.reg.LeaderEpoch); err != nil {
