@@ -83,12 +83,15 @@ func (b *brokerLifecycle) heartbeatRequest() *kmsg.BrokerHeartbeatRequest {
 	waitEnds := b.readyAt.Add(lastLeaderWait)
 	b.mu.Unlock()
 
-	// A broker that has met all its leaders has joined a running cluster, in which a failover must not wait.
 	if b.awaitsLeaders && b.unfenced.IsSet() {
-		b.awaitsLeaders = b.env.RT.Now() < waitEnds && !b.metLeaders()
+		b.awaitsLeaders = b.env.RT.Now() < waitEnds
+		b.joined = b.joined || b.metLeaders()
 	}
 	if b.awaitsLeaders {
 		tagged.JustRestarted.Set(&req.UnknownTags)
+		if b.joined {
+			tagged.MetLeaders.Set(&req.UnknownTags)
+		}
 	}
 	for _, d := range b.dirs {
 		if d.failedSinceStart() {

@@ -62,6 +62,7 @@ type brokerLifecycle struct {
 	incarnation   meta.UUID
 	metadataEnd   int64       // end offset of the metadata log at startup
 	awaitsLeaders bool        // the previous process stopped cleanly, and the wait for the last leaders is not over
+	joined        bool        // the broker has met all its leaders during that wait, so the cluster was running
 	epoch         task.Int64  // the broker epoch, or -1 before the first registration
 	streamsServed task.Bool   // true once a streams group has accepted a heartbeat
 	due           task.Signal // raised to have the next heartbeat sent immediately

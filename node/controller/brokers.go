@@ -26,9 +26,9 @@ type session struct {
 	// heard is set once the broker's current process has contacted this controller.
 	heard bool
 	// inService is set if the broker's absence would be a failure: this controller has seen the process run unfenced or
-	// die, and the process has not asked to stop. established is set if its last heartbeat lacked tagged.JustRestarted.
-	// See coldstart.go.
-	inService, established bool
+	// die, and the process has not asked to stop. See coldstart.go, also for stage.
+	inService bool
+	stage     restartStage
 	// offset is the metadata offset in the broker's last heartbeat.
 	offset int64
 	// shutdownOffset is the metadata offset that every active broker must reach before this broker may stop. It is

@@ -14,10 +14,10 @@ package controller
 //	3 starts                                 3       3    2
 //
 // The metadata already names the last leader. The time limit is the waiting broker's: its heartbeats carry
-// tagged.JustRestarted for a while after a clean restart, unless it has met the leaders of all its replicas. A change of
-// controller therefore neither ends nor extends the wait.
+// tagged.JustRestarted for a while after a clean restart. A change of controller therefore neither ends nor extends the wait.
 //
-// A failover does not wait, because the successor has met the leader since it started, or the controller has seen the leader fail.
+// A failover does not wait. Usually the controller has seen the leader fail. If the controller has failed too, its successor
+// cannot tell a failure from a stop. It then assumes a failure if the waiting broker has met its leaders since it started.
 //
 // Topics that allow unclean elections prefer availability, and never wait.
 
@@ -30,6 +30,30 @@ import (
 	"seedlog/node/internal/tagged"
 	"seedlog/node/meta"
 )
+
+// restartStage says for which last leaders a broker waits.
+type restartStage uint8
+
+const (
+	// restarted waits for any last leader that may have stopped cleanly. A broker that this controller has not heard from
+	// may be down or may have just restarted, so it is in this stage until its first heartbeat tells.
+	restarted restartStage = iota
+	// joined has met its leaders, and waits only for one that is known to have stopped cleanly. That leader may have
+	// stopped while this broker was still fenced, and so without letting it catch up.
+	joined
+	// established waits for nobody.
+	established
+)
+
+func stageOf(r *kmsg.BrokerHeartbeatRequest) restartStage {
+	switch {
+	case !tagged.JustRestarted.In(&r.UnknownTags):
+		return established
+	case tagged.MetLeaders.In(&r.UnknownTags):
+		return joined
+	}
+	return restarted
+}
 
 // lastLeader returns the partition's leader or, if it has none, its last leader. It returns NoLeader if that is unknown.
 func lastLeader(p *meta.Partition) int32 {
@@ -50,11 +74,22 @@ func (c *change) awaitsLastLeader(b int32) bool {
 	return b != last && slices.Contains(c.targetELR, last) && c.waitsFor(b, last)
 }
 
-// waitsFor reports whether a broker waits for the last leader of p, which is not active. A broker that this controller
-// has not heard from may be down or may have just restarted, so it waits until its first heartbeat tells.
+// waitsFor reports whether a broker waits for the last leader of p, which is not active.
 func (s *State) waitsFor(p *meta.Partition, broker, last int32) bool {
+	return s.expects(broker, last) && s.dirOnline(p, last)
+}
+
+// expects reports whether a broker waits for the return of another.
+func (s *State) expects(broker, absent int32) bool {
 	x := s.sessions[broker]
-	return x != nil && !x.established && s.mayHaveStoppedCleanly(last) && s.dirOnline(p, last)
+	if x == nil || x.stage == established || !s.mayHaveStoppedCleanly(absent) {
+		return false
+	}
+
+	// A broker that was heard and is not in service has asked to stop, or is starting again.
+	b := s.image.Broker(absent)
+	knownToStop := s.sessions[absent].heard || (b != nil && b.InControlledShutdown)
+	return x.stage == restarted || knownToStop
 }
 
 // mayHaveStoppedCleanly reports whether a broker's absence may be planned. It is false if the broker has failed during
@@ -65,7 +100,7 @@ func (s *State) mayHaveStoppedCleanly(broker int32) bool {
 }
 
 // noteRestart records what a heartbeat, which causes the transition v, tells about the broker's start or stop. It reports
-// whether the broker has just ceased to wait for last leaders.
+// whether the broker has just ceased to wait for some last leaders.
 func (x *session) noteRestart(r *kmsg.BrokerHeartbeatRequest, v transition) (waitEnded bool) {
 	switch {
 	case r.WantShutdown:
@@ -74,9 +109,9 @@ func (x *session) noteRestart(r *kmsg.BrokerHeartbeatRequest, v transition) (wai
 		x.inService = true
 	}
 
-	waited := !x.established
-	x.established = !tagged.JustRestarted.In(&r.UnknownTags)
-	return waited && x.established
+	before := x.stage
+	x.stage = stageOf(r)
+	return x.stage > before
 }
 
 // endWait holds the elections in which the broker has waited for the last leader.
@@ -98,7 +133,7 @@ func (s *State) dissolveStaleISRs(leader int32, intact func(*meta.Partition) boo
 		return nil
 	}
 	heardFollower := func(b int32) bool { return b != leader && s.sessions[b] != nil && s.sessions[b].heard }
-	endedWait := func(b int32) bool { return s.active(b) && s.sessions[b] != nil && s.sessions[b].established }
+	endedWait := func(b int32) bool { return s.active(b) && s.sessions[b] != nil && !s.expects(b, leader) }
 
 	for t := range s.image.Topics() {
 		for id, p := range t.Partitions {

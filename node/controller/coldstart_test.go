@@ -118,3 +118,30 @@ func TestAnEligibleReplicaWhoseWaitHasEndedReplacesAStaleISR(t *testing.T) {
 	}
 	w.wantLeader(1)
 }
+
+func metLeaders(r *kmsg.BrokerHeartbeatRequest) {
+	justRestarted(r)
+	tagged.MetLeaders.Set(&r.UnknownTags)
+}
+
+// A stopping leader does not wait for a follower that is still fenced, although that follower may already fetch.
+func TestAReplicaThatHasMetItsLeaderWaitsOnlyAfterAKnownStop(t *testing.T) {
+	w := stoppedWorld(t, minISR("2"), 3)
+	w.restartCleanly(3)
+	w.heartbeat(3, metLeaders)
+	w.wantLeader(-1)
+
+	w.append(w.state.Activate(w.now, nil))
+	w.heartbeat(3, metLeaders)
+	w.wantLeader(-1)
+
+	w.restartCleanly(2)
+	w.wantLeader(2)
+
+	// The leader disappears together with the controller.
+	w = stoppedWorld(t, minISR("2"), 2)
+	w.restartCleanly(3)
+	w.expireOthers(3)
+	w.heartbeat(3, metLeaders)
+	w.wantLeader(3)
+}

@@ -35,6 +35,8 @@ const (
 	JustRestarted Flag = 10006 // BrokerHeartbeat request
 	// UnfitReplicas lists the broker's full directories and damaged logs, if it has any. See handover.Unfit.
 	UnfitReplicas Bytes = 10007 // BrokerHeartbeat request
+	// MetLeaders says that the broker has met the leaders of all its replicas since its restart.
+	MetLeaders Flag = 10008 // BrokerHeartbeat request
 	// LogHistories holds the leader epochs of the logs in LogReports. See package logreport.
 	LogHistories Bytes = 10010 // BrokerHeartbeat request
 	// MetadataEnd holds the int64 end offset of the metadata log that the broker found on its disk. The offset shows

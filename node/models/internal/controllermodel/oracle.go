@@ -61,6 +61,8 @@ type node struct {
 	waitsUntil clock.Instant
 	// established is set if the broker has told the current controller that it does not wait.
 	established bool
+	// met is set once the process has met its leaders. contacted is set if the current controller has heard from the process.
+	met, contacted bool
 	// watched is set if the current controller has had a heartbeat of the unfenced process, or has found its port closed.
 	// A request to shut down clears it.
 	watched bool
@@ -288,7 +290,12 @@ func (g *oracle) mayWait(k partitionKey, p *meta.Partition, b int32) bool {
 		return false
 	}
 	last := p.LastKnownELR[0]
-	return b != last && slices.Contains(p.ELR, last) && !g.nodes[b].established
+	if b == last || !slices.Contains(p.ELR, last) || g.nodes[b].established {
+		return false
+	}
+	registration := g.image.Broker(last)
+	vanished := !g.nodes[last].contacted && (registration == nil || !registration.InControlledShutdown)
+	return !(vanished && g.nodes[b].met && g.nodes[b].contacted)
 }
 
 // judgeColdStart checks that a broker which has just restarted does not replace a last leader that has stopped cleanly.
