@@ -40,7 +40,7 @@ var withoutGenerator = map[string][]string{
 	"only the scenario mirror sends them": words(`controller.mirrorChange.`),
 	"only scenarios and unit tests reach them": words(`
 		insync.Controller.Check producer.CensusSchedule. sharegroup.Group.Subscribes sharegroup.Restore
-		decision.CheckpointIsOld unread.Pause unread.SpaceMargin unread.SpaceWarning tiering/plan.OffsetsToCompare tiering/plan.Contradicts`),
+		unread.SpaceMargin unread.SpaceWarning tiering/plan.OffsetsToCompare tiering/plan.Contradicts`),
 }
 
 // describes matches the functions that convert or print a value.
