@@ -72,9 +72,6 @@ func scanHoles(t *task.T, x *segment.Extent, sc *segment.Scanner, note func(b *s
 
 // holeEnd finds the position and the offset of the first intact batch after the bad one.
 func holeEnd(t *task.T, x *segment.Extent, sc *segment.Scanner, h *segment.Hole, bad *segment.Batch) (pos, offset int64) {
-	if endsWithin(t, x, sc, h.Pos, h.From) {
-		return x.Size, x.End
-	}
 	s := holeSearch{Extent: x, sc: sc, after: h.From}
 	if bad.Bytes > 0 && bad.Pos == h.Pos {
 		_ = sc.Widen(t, bad) // if Widen cannot determine the batch's offset range, the offsets in its header are used instead
@@ -97,9 +94,6 @@ func holeEnd(t *task.T, x *segment.Extent, sc *segment.Scanner, h *segment.Hole,
 		if err != nil {
 			pos |= segment.BadBlockBytes - 1 // skips an unreadable block
 		} else if x.Segment.Fits(segment.BaseOffsetOf(head)) && segment.BaseOffsetOf(head) > h.From {
-			if endsWithin(t, x, sc, pos, s.offsetAt(pos)) {
-				break
-			}
 			// A single valid batch proves little, because it may be part of a record's value or of a misdirected write. So
 			// require a long run of valid batches.
 			if offset, ok := s.intactFrom(t, pos, segment.ReplayChunk); ok {
@@ -110,11 +104,6 @@ func holeEnd(t *task.T, x *segment.Extent, sc *segment.Scanner, h *segment.Hole,
 	return x.Size, x.End
 }
 
-// endsWithin reports whether x's file ends within the batch at pos. The batch should have the given offset, or -1 if that is unknown.
-func endsWithin(t *task.T, x *segment.Extent, sc *segment.Scanner, pos, offset int64) bool {
-	return sc.EndsWithin(t, pos, segment.Range{From: offset, To: min(x.End, x.Point)})
-}
-
 // holeSearch is the state of a search for the end of a hole, which is a damaged range of a segment.
 type holeSearch struct {
 	*segment.Extent
@@ -123,14 +112,6 @@ type holeSearch struct {
 	// The bad batch's header claims that it ends at the byte position expectedAt. The field "expected" is the
 	// lowest offset that a batch at that position may have.
 	expectedAt, expected int64
-}
-
-// offsetAt returns the offset that the batches before pos lead to, or -1 if none of them ends there.
-func (s *holeSearch) offsetAt(pos int64) int64 {
-	if pos != s.expectedAt {
-		return -1
-	}
-	return s.expected
 }
 
 // intactFrom reports whether a run of intact batches with offsets above s.after begins at pos, and returns its

@@ -84,15 +84,6 @@ func (s *survivorSearch) run(t *task.T) (found []survivor) {
 			continue
 		}
 		if atBatch || (s.hole.From < offset && offset <= s.hole.To) {
-			expected := int64(-1)
-			if pos == s.hole.Pos {
-				expected = s.hole.From
-			} else if atBatch {
-				expected = offset
-			}
-			if endsWithin(t, s.Extent, &s.sc, pos, expected) {
-				break
-			}
 			run, after := s.intactRun(t, pos, end)
 			if after > pos {
 				if atBatch || !s.isValue(t, pos, after-pos) {
@@ -110,10 +101,6 @@ func (s *survivorSearch) run(t *task.T) (found []survivor) {
 					pos = b.End() // skip all of b, because anything inside it that resembles a batch is only record data
 					continue
 				}
-			}
-			if after := s.sc.DamagedEnd(t, pos); after > pos {
-				pos = after
-				continue
 			}
 		}
 		pos++
