@@ -158,6 +158,18 @@ func TestBatchesBehindTheMisdirectedStartOfALongBatchAreKept(t *testing.T) {
 	})
 }
 
+func TestBatchesBetweenAMisdirectedStartAndATornEndAreKept(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		folder := storeSegments(tk, env, true, append(threeBatches(), threeBatches()...))
+		m.editSegment(folder, 0, func(b []byte) []byte {
+			copy(b[:len(b)/6], logtest.KeyedBatch(1, nil, "k="+strings.Repeat("v", 2000)))
+			return b[:len(b)-10]
+		})
+		expectSalvage(tk, env, folder, 2, "[1 2 3 4]")
+	})
+}
+
 func TestSeveralBatchesInACutValueAreNotServed(t *testing.T) {
 	inner := threeBatches()
 	for i, b := range inner {
@@ -238,5 +250,18 @@ func TestAWrongOffsetDoesNotTurnKafkasGapsIntoLosses(t *testing.T) {
 			}
 		}
 		expectSalvage(tk, env, folder, 0, "[0 1 4 5 6 7 8]")
+	})
+}
+
+func TestALastBatchThatAStartWouldCutIsNoSignOfCompaction(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		same := func() [][]byte { return [][]byte{numberedBatch(0), numberedBatch(0)} } // no time index names the second
+		folder := storeSegments(tk, env, false, same(), same(), same())
+		m.editSegment(folder, 0, func(b []byte) []byte { return b[:len(b)/2] })
+		m.d.FlipBits(layout.SegmentName(folder, 4, layout.LogSuffix), int64(len(numberedBatch(0))+6), 64)
+
+		err := loadUncompacted(tk, env).Err()
+		ensure(errors.Is(err, ErrCorrupt), "the log without offset 1 loads with %v", err)
 	})
 }

@@ -72,6 +72,9 @@ func scanHoles(t *task.T, x *segment.Extent, sc *segment.Scanner, note func(b *s
 
 // holeEnd finds the position and the offset of the first intact batch after the bad one.
 func holeEnd(t *task.T, x *segment.Extent, sc *segment.Scanner, h *segment.Hole, bad *segment.Batch) (pos, offset int64) {
+	if sc.EndsWithin(t, h.Pos, restOf(x, h)) {
+		return x.Size, x.End
+	}
 	s := holeSearch{Extent: x, sc: sc, after: h.From}
 	if bad.Bytes > 0 && bad.Pos == h.Pos {
 		_ = sc.Widen(t, bad) // if Widen cannot determine the batch's offset range, the offsets in its header are used instead
@@ -94,6 +97,9 @@ func holeEnd(t *task.T, x *segment.Extent, sc *segment.Scanner, h *segment.Hole,
 		if err != nil {
 			pos |= segment.BadBlockBytes - 1 // skips an unreadable block
 		} else if x.Segment.Fits(segment.BaseOffsetOf(head)) && segment.BaseOffsetOf(head) > h.From {
+			if sc.EndsWithin(t, pos, segment.Range{}) {
+				break
+			}
 			// A single valid batch proves little, because it may be part of a record's value or of a misdirected write. So
 			// require a long run of valid batches.
 			if offset, ok := s.intactFrom(t, pos, segment.ReplayChunk); ok {
@@ -102,6 +108,11 @@ func holeEnd(t *task.T, x *segment.Extent, sc *segment.Scanner, h *segment.Hole,
 		}
 	}
 	return x.Size, x.End
+}
+
+// restOf returns the durable offsets of x from the start of a hole on.
+func restOf(x *segment.Extent, h *segment.Hole) segment.Range {
+	return segment.Range{From: h.From, To: min(x.End, x.Point)}
 }
 
 // holeSearch is the state of a search for the end of a hole, which is a damaged range of a segment.

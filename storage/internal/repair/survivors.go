@@ -84,6 +84,9 @@ func (s *survivorSearch) run(t *task.T) (found []survivor) {
 			continue
 		}
 		if atBatch || (s.hole.From < offset && offset <= s.hole.To) {
+			if s.sc.EndsWithin(t, pos, restOf(s.Extent, &s.hole)) {
+				break
+			}
 			run, after := s.intactRun(t, pos, end)
 			if after > pos {
 				if atBatch || !s.isValue(t, pos, after-pos) {

@@ -26,7 +26,7 @@ func (s *Segment) FindTail(t *task.T) (tail Tail, err error) {
 	tail.Offset = s.Base
 	err = s.files.With(t, &s.log, func(f disk.File) error {
 		sc := Scanner{file: f, limit: s.Size(), chunk: ReplayChunk * 4}
-		damagedEnd := int64(0) // where the bad batch at tail.Pos is known to end
+		cut := false // the file is known to end within the batch at tail.Pos
 		for pos := int64(0); pos+record.LogOverhead < sc.limit; pos++ {
 			head, err := sc.Peek(t, pos, record.LogOverhead)
 			if err != nil {
@@ -46,7 +46,7 @@ func (s *Segment) FindTail(t *task.T) (tail Tail, err error) {
 				err = sc.Check(t, &b)
 			}
 			switch {
-			case err == nil && follows && pos < damagedEnd:
+			case err == nil && follows && cut:
 				// b is record data, so its offsets are not the log's. Still, only a repair may remove it, because that keeps a backup.
 				tail.WholeBatch = true
 			case err == nil && follows:
@@ -59,10 +59,8 @@ func (s *Segment) FindTail(t *task.T) (tail Tail, err error) {
 				pos = b.End() - 1
 			case err != nil && !errors.Is(err, ErrBadBatch):
 				return err
-			case pos == tail.Pos && sc.EndsWithin(t, pos, Range{From: tail.Offset, To: -1}):
-				damagedEnd = sc.limit
 			case pos == tail.Pos:
-				damagedEnd = sc.DamagedEnd(t, pos)
+				cut = sc.EndsWithin(t, pos, Range{})
 			}
 		}
 		if !tail.WholeBatch {

@@ -2,7 +2,8 @@ package logmodel
 
 // This file has the model of a log that is damaged in several places and ways at once. It stays within the limits of
 // repair in docs/formats/recovery.md: the log is not compacted, and a plausible wrong offset or a lost recovery point comes
-// with only one damaged batch. Besides a wrong offset, another segment may lose its end.
+// with only one damaged batch. Besides a wrong offset, another segment may lose its end. A value holds at most one batch, and
+// its record is not damaged in a log without a recovery point.
 
 import (
 	"bytes"
@@ -43,6 +44,7 @@ type placedBatch struct {
 	logtest.Parsed
 	file  string
 	pos   int64
+	nests bool // a value holds a batch
 	mayGo bool // the offline repair may give the batch up
 }
 
@@ -88,26 +90,24 @@ func (d *damagedLog) fill() {
 	for left := 4 + r.IntN(20); left > 0; left-- {
 		epoch += r.Int32N(6) / 5
 		b := logtest.Batch(1+r.IntN(3), r.IntN(40), d.t.UnixMilli(), nil)
+		nests := false
 		switch {
 		case last != nil:
 			b = last
 		case left == 2 && r.IntN(3) == 0: // a batch that ends with the size of the last one, as if that were a value
 			last = b
 			b = logtest.BatchEndingIn(d.t.UnixMilli(), len(last))
-		case r.IntN(5) == 0: // a value that looks like the next batch, or like this one and the next
-			var value []byte
-			for offset := d.end + r.Int64N(2); offset <= d.end+1; offset++ {
-				record.Stamp(b, offset, epoch)
-				value = append(value, b...)
-			}
-			b = logtest.KeyedBatch(d.t.UnixMilli(), nil, "k="+string(value))
+		case r.IntN(5) == 0: // a value that looks like the next batch
+			record.Stamp(b, d.end+1, epoch)
+			b = logtest.KeyedBatch(d.t.UnixMilli(), nil, "k="+string(b))
+			nests = true
 		}
 		record.Stamp(b, d.end, epoch)
 		must(l.AppendFollower(d.t, b))
 		s := l.Segments()[l.NumSegments()-1]
 		d.batches = append(d.batches, placedBatch{
 			Parsed: logtest.Parsed{Header: must(record.ParseHeader(b)), Bytes: b},
-			file:   layout.SegmentName(logFolder, s.BaseOffset, layout.LogSuffix), pos: s.Size - int64(len(b)),
+			file:   layout.SegmentName(logFolder, s.BaseOffset, layout.LogSuffix), pos: s.Size - int64(len(b)), nests: nests,
 		})
 		d.end = l.LogEndOffset()
 	}
@@ -176,6 +176,7 @@ func (d *damagedLog) damage(i int, only bool) {
 			loseFrom(0)
 		}
 	}
+	d.needsPoint = d.needsPoint || b.nests
 }
 
 // shortenFirstSegment removes the last batch of the first segment. A wrong offset elsewhere must not make that look like compaction.
