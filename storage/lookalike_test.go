@@ -265,3 +265,25 @@ func TestALastBatchThatAStartWouldCutIsNoSignOfCompaction(t *testing.T) {
 		ensure(errors.Is(err, ErrCorrupt), "the log without offset 1 loads with %v", err)
 	})
 }
+
+// A clean stop does not sync the files of an empty log, so a power loss can bring their earlier contents back.
+func TestTheIndexesOfAnEmptySegmentAreNotTrusted(t *testing.T) {
+	for _, fill := range []byte{0, 1} {
+		m := newMachine(t, 1)
+		m.boot(func(tk *task.T, env Env) {
+			folder := storeSegments(tk, env, true)
+			offsets := layout.SegmentName(folder, 0, layout.OffsetsSuffix)
+			times := layout.SegmentName(folder, 0, layout.TimesSuffix)
+			m.d.WriteFile(offsets, []byte{3: fill, 7: 70 * fill})
+			m.d.WriteFile(times, []byte{1: fill, 11: 0})
+
+			l := loadUncompacted(tk, env)
+			check(l.Err())
+			check(l.Dir().CloseClean(tk, 1))
+			for _, path := range []string{offsets, times} {
+				size, _ := m.d.Size(path)
+				expect("the size of "+path, size, int64(0))
+			}
+		})
+	}
+}

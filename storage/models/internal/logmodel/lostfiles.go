@@ -205,7 +205,7 @@ func (k *keyedModel) playLoss(r lossRound) {
 	k.inSession(func(s *session) {
 		// If the recovery point and the summaries are both lost, nothing shows which files a failed sync has affected.
 		if segs := s.l.Segments(); len(k.m.d.Forgotten()) == 0 {
-			k.m.expectDurableIndexes(s.l, segs[len(segs)-1].BaseOffset)
+			k.m.expectDurableIndexes(s.l.Path(), segs[len(segs)-1].BaseOffset)
 		}
 
 		after := s.observe()

@@ -118,8 +118,8 @@ func (m *machine) crashing(d disk.Disk, left *int) disk.Disk {
 }
 
 // expectDurableIndexes checks the indexes of the segments below an offset, which no later start reads or syncs.
-func (m *machine) expectDurableIndexes(l *storage.Log, below int64) {
-	names := logtest.NotDurable(m.d, l.Path(), func(name string) bool {
+func (m *machine) expectDurableIndexes(folder string, below int64) {
+	names := logtest.NotDurable(m.d, folder, func(name string) bool {
 		return strings.HasSuffix(name, "index") && layout.SegmentFileBase(name, "") < below
 	})
 	ensure(len(names) == 0, "these indexes count as durable, and are not: %v", names)

@@ -81,7 +81,7 @@ func (p *process) closeClean() {
 	if done {
 		p.synced = p.end
 		p.storedHW = p.hw
-		p.mc.expectDurableIndexes(p.l, p.end+1)
+		p.mc.expectDurableIndexes(p.l.Path(), p.end) // a start does not trust the indexes of an empty last segment
 	}
 	p.open[p.home] = nil
 }
