@@ -63,6 +63,27 @@ func TestRollWaitsForDescriptors(t *testing.T) {
 	})
 }
 
+func TestAStoppingTaskWaitsForDescriptors(t *testing.T) {
+	m := newMachine(t, 2)
+	m.boot(func(tk *task.T, env Env) {
+		d := openWithReserve(tk, env)
+		l := must(d.Create(tk, "a", [16]byte{1}, 0, Config{}))
+		must(l.Append(tk, 0, plainBatch(), Client))
+
+		m.d.ExhaustDescriptors(true)
+		coordinator := task.NewGroup(env.RT, "coordinator")
+		coordinator.Go("roll", func(t *task.T) { check(l.Roll(t)) })
+		tk.Sleep(tk.Now().Add(time.Second))
+		coordinator.Stop()
+		tk.Sleep(tk.Now().Add(time.Hour))
+		m.d.ExhaustDescriptors(false)
+		coordinator.Wait(tk)
+
+		expect("the segments", len(l.Segments()), 2)
+		check(d.CloseClean(tk, 1))
+	})
+}
+
 func TestBallastWaitsForADescriptorWhileAClosedFileLacksSpace(t *testing.T) {
 	for _, synced := range []bool{true, false} {
 		m := newMachine(t, 3)

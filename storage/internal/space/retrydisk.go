@@ -17,8 +17,6 @@ type retryDisk struct {
 
 const (
 	descriptorPauseMax = 100 * time.Millisecond
-	// descriptorStopWait limits how long a stopping task waits for a free file descriptor.
-	descriptorStopWait = task.Timeout(30 * time.Second)
 	// descriptorWarnInterval is the least time between two DescriptorsExhausted events.
 	descriptorWarnInterval = task.Timeout(10 * time.Second)
 	// inodeWait is how long creating a file is retried while the disk has no free inode, because another task's
@@ -27,16 +25,18 @@ const (
 )
 
 // retry repeats a call that needs n bytes of space until it succeeds or fails permanently.
+//
+// A stopping task waits for a descriptor too, as it would for a slow disk. Its node may keep running, for example when a
+// coordinator resigns, and a node that does stop needs descriptors to stop cleanly.
 func (g *Guard) retry(t *task.T, n int64, call func() error) error {
-	var pause, waited time.Duration
+	var pause time.Duration
 	for {
 		err := call()
 		switch {
 		case err == nil:
 			return nil
-		case errors.Is(err, disk.ErrTooManyFiles) && (!t.Stopping() || waited < descriptorStopWait.In(t.Runtime())):
+		case errors.Is(err, disk.ErrTooManyFiles):
 			g.awaitDescriptor(t, pause, err)
-			waited += pause
 			pause = min(2*pause+time.Millisecond, descriptorPauseMax)
 		case g.makeRoom(t, n, err):
 			n = 2*n + BlockBytes // Free more next time, because another process may be taking the freed space.
