@@ -107,6 +107,15 @@ func (m *machine) editSegment(folder string, base int64, edit func([]byte) []byt
 	m.d.WriteFile(path, edit(bytes.Clone(data)))
 }
 
+// removeIndexesAndSummaries makes a folder look as if Kafka had written it.
+func (m *machine) removeIndexesAndSummaries(t *task.T, env Env, folder string) {
+	for _, in := range must(env.Disk.ReadDir(t, folder)) {
+		if strings.HasSuffix(in.Name, "index") || strings.HasSuffix(in.Name, ".producers") || strings.HasPrefix(in.Name, "segment-") {
+			m.d.RemoveFile(folder + "/" + in.Name)
+		}
+	}
+}
+
 func loadUncompacted(t *task.T, env Env) *Log {
 	return must(openDir(t, env, "/data/1").Load(t, func(string, [16]byte) Config { return Config{} }, nil))[0]
 }
@@ -235,6 +244,59 @@ func TestACommittedLastBatchThatIsRaisedByOneIsRestoredAfterACrash(t *testing.T)
 	}
 }
 
+// A follower of a compacted topic copies the batches [0], [1] and [3, 4]. Its recovery point is then 4.
+func TestARepairKeepsAGapOfOneOffsetBeforeTheLastBatch(t *testing.T) {
+	for _, raised := range []bool{false, true} {
+		m := newMachine(t, 1)
+		m.boot(func(tk *task.T, env Env) {
+			d := openDir(tk, env, "/data/1")
+			l := must(d.Create(tk, "a", [16]byte{1}, 0, replicaConfig))
+			copyBatch := func(offset int64, records int) {
+				b := logtest.Batch(records, 1, 1, nil)
+				record.Stamp(b, offset, 0)
+				must(l.AppendFollower(tk, b))
+			}
+			copyBatch(0, 1)
+			copyBatch(1, 1)
+			copyBatch(3, 2)
+			l.SetHighWatermark(2)
+			want := "[0 1 3]"
+			if raised {
+				copyBatch(5, 1)
+				copyBatch(6, 2)
+				l.SetHighWatermark(8)
+				want = "[0 1 3 5 6]"
+			}
+			check(errors.Join(l.Flush(tk), d.CheckpointRecoveryPoints(tk), d.CheckpointHighWatermarks(tk), d.Close(tk)))
+
+			// In the same log, a high watermark within the last batch still shows damage.
+			if raised {
+				m.editSegment(l.Path(), 0, func(b []byte) []byte {
+					b[len(b)-len(logtest.Batch(2, 1, 1, nil))+7] ^= 1
+					return b
+				})
+			}
+			expectSalvage(tk, env, l.Path(), 0, want)
+		})
+	}
+}
+
+func TestARepairDoesNotReportKafkasGapAfterTheSegmentThatItRewrites(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		folder := storeSegments(tk, env, true, append(threeBatches(), threeBatches()...), threeBatches(), threeBatches())
+		m.editSegment(folder, 0, func(b []byte) []byte { return b[:len(b)/6*4] }) // Kafka's cleaner removes the offsets 4 and 5
+		m.removeIndexesAndSummaries(tk, env, folder)
+		m.d.WriteFile("/data/1/"+checkpoint.CleanerOffsetFile, []byte("0\n1\na 0 9\n"))
+		check(loadReplica(tk, env, 1).Dir().CloseClean(tk, 1))
+
+		m.d.FlipBits(layout.SegmentName(folder, 0, layout.LogSuffix), int64(len(numberedBatch(0))+65), 1)
+		found := must(Salvage(tk, env, folder, false))
+		ensure(len(found) == 1 && found[0].Damage == Damage{1, 2}, "found %+v, want only the loss of offset 1", found)
+		check(loadUncompacted(tk, env).Err())
+	})
+}
+
 func TestAWrongOffsetDoesNotTurnKafkasGapsIntoLosses(t *testing.T) {
 	m := newMachine(t, 1)
 	m.boot(func(tk *task.T, env Env) {
@@ -244,11 +306,7 @@ func TestAWrongOffsetDoesNotTurnKafkasGapsIntoLosses(t *testing.T) {
 			b[len(b)/3*2+7] ^= 64
 			return b[len(b)/3:]
 		})
-		for _, in := range must(env.Disk.ReadDir(tk, folder)) {
-			if strings.HasSuffix(in.Name, "index") || strings.HasSuffix(in.Name, ".producers") || strings.HasPrefix(in.Name, "segment-") {
-				m.d.RemoveFile(folder + "/" + in.Name)
-			}
-		}
+		m.removeIndexesAndSummaries(tk, env, folder)
 		expectSalvage(tk, env, folder, 0, "[0 1 4 5 6 7 8]")
 	})
 }

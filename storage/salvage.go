@@ -110,6 +110,7 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 	l.unloaded = true
 	l.start = stored[0]
 	l.synced = max(stored[1], stored[2])
+	l.hw.offset = stored[2]
 	l.progress.CleanerOffset = stored[3]
 	if !has(layout.LogSuffix) {
 		return l.skipLostSegments(t, list, dryRun)
@@ -124,6 +125,10 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 		if err != nil || dryRun || len(more) == 0 {
 			return done, err
 		}
+
+		// A rewritten segment no longer matches its summary, which may have explained a gap that Kafka's cleaner left after it.
+		// The first survey has already reported the gaps that nothing explains, so the later ones must not doubt any.
+		l.folder.HasPeers = false
 		t.Sleep(t.Now().Add(time.Millisecond)) // backups are named by the time, and the next round must not replace one
 	}
 	return done, fmt.Errorf("%s may still be damaged after %d rounds of repair; keep the backups, and check the disk", folder, salvageRounds)

@@ -53,7 +53,7 @@ func (l Listing) MissingAfter(t *task.T, i int, end int64) (holes []segment.Hole
 // RaisedByOne returns a hole if b, a batch of the last segment, begins one offset after the expected one and ends one offset
 // after the committed ones. The verifier allows that, but a start would cut the batch or stay offline.
 // Call it before MissingAfter, which would take the skipped offset for a sign of compaction.
-func (l Listing) RaisedByOne(t *task.T, b *segment.Batch, expected int64) ([]segment.Hole, error) {
+func (l Listing) RaisedByOne(t *task.T, b *segment.Batch, expected, highWatermark int64) ([]segment.Hole, error) {
 	p := l.gaps.plan
 	if b.Magic != record.MagicV2 || b.IsEmpty() || b.BaseOffset != expected+1 || b.LastOffset() != p.Point || p.Point <= p.Start {
 		return nil, nil
@@ -70,7 +70,9 @@ func (l Listing) RaisedByOne(t *task.T, b *segment.Batch, expected int64) ([]seg
 		return nil, err
 	case j.Next >= j.End:
 		return nil, nil
-	case b.LastOffsetDelta > 0: // a start accepts no gap before a batch that the point divides
+	case b.BaseOffset < highWatermark:
+		// A high watermark never divides a batch, so this is damage even if the log may have gaps. The recovery point
+		// would not show that, because it usually lies within the last batch of a running log.
 	case p.Accepts(j):
 		return nil, nil
 	case !p.Traces.Summarized() && !p.Traces.Claimed:

@@ -89,7 +89,7 @@ func (r Repairer) surveyFile(t *task.T, v *logview.Snapshot, list recovery.Listi
 			expected = previous.NextOffset()
 		}
 		var raised []segment.Hole
-		raised, err = list.RaisedByOne(t, &last, expected)
+		raised, err = list.RaisedByOne(t, &last, expected, v.HighWatermark)
 		holes = append(holes, raised...)
 	}
 	s.SetHoles(holes)
