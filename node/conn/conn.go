@@ -53,6 +53,8 @@ type Conn struct {
 	waiting  *task.T // the reading task, while it waits for queued replies to be written; otherwise nil
 	writer   *task.T // the writing task
 
+	holdTimer holdTimer // guarded by mu too
+
 	// Only the task that set c.writing to true may use the following fields.
 	batch      []*Reply
 	out        []net.Part
@@ -154,7 +156,12 @@ func (c *Conn) serve(t *task.T, size int, key, version int16) error {
 	if !late && c.hold(r, key, size) {
 		return nil
 	}
+	followsHeld := c.held.responses > 0
 	c.held = heldResponses{}
+	if followsHeld && !late {
+		// The writing task may have taken the held responses. Waiting for it stops a client that does not read.
+		return c.await(t, 0, 0)
+	}
 	if err := c.flush(t); err != nil || !late {
 		return err
 	}
@@ -345,8 +352,18 @@ func (c *Conn) write(t *task.T) {
 		}
 		c.mu.Lock()
 		over := c.closed
+		holding := c.holdTimer.renew()
 		c.mu.Unlock()
-		if over || t.Park(clock.Never) == task.Stopping {
+
+		switch {
+		case over:
+			return
+		case holding:
+			t.Poll(t.Now().Add(holdMax))
+		default:
+			t.Park(clock.Never)
+		}
+		if t.Stopping() {
 			return
 		}
 	}

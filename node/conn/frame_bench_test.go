@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"testing"
@@ -18,7 +19,7 @@ func BenchmarkLargeFrames(b *testing.B) {
 	for _, size := range []int{16_000, 1_000_000, 24 << 20, 65 << 20} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			live.Main(live.New(live.Options{}), func(t *task.T) {
-				if err := sendFrames(b, t, size); err != nil {
+				if err := sendFrames(b, t, size, 1); err != nil {
 					b.Error(err)
 				}
 			})
@@ -26,12 +27,21 @@ func BenchmarkLargeFrames(b *testing.B) {
 	}
 }
 
+// BenchmarkPipelinedFrames sends five small Produce frames at a time, so that their responses are held.
+func BenchmarkPipelinedFrames(b *testing.B) {
+	live.Main(live.New(live.Options{}), func(t *task.T) {
+		if err := sendFrames(b, t, 200, 5); err != nil {
+			b.Error(err)
+		}
+	})
+}
+
 // anySize wraps a fakeService, and raises its maximum frame size to 100 MiB.
 type anySize struct{ *fakeService }
 
 func (anySize) MaxFrame(_, _ int16) int32 { return 100 << 20 }
 
-func sendFrames(b *testing.B, t *task.T, size int) error {
+func sendFrames(b *testing.B, t *task.T, size, depth int) error {
 	n := tcp.New(tcp.Config{})
 	ln, err := n.Listen(t, "127.0.0.1:0")
 	if err != nil {
@@ -47,11 +57,15 @@ func sendFrames(b *testing.B, t *task.T, size int) error {
 		return err
 	}
 	defer nc.Close()
-	c, frame := &client{nc: nc}, frameOf(0, 3, 1, nil, false, make([]byte, size))
-	b.SetBytes(int64(size))
+	c := &client{nc: nc}
+	frames := bytes.Repeat(frameOf(0, 3, 1, nil, false, make([]byte, size)), depth)
+	b.SetBytes(int64(size * depth))
 	b.ResetTimer()
 	for i := 0; i < b.N && err == nil; i++ {
-		err = errors.Join(c.write(t, frame), c.expect(t, 1, nil))
+		err = c.write(t, frames)
+		for range depth {
+			err = errors.Join(err, c.expect(t, 1, nil))
+		}
 	}
 	return err
 }

@@ -3,10 +3,15 @@ package conn
 // This file holds back responses so that several can share one write. A client that pipelines Produce or Fetch
 // requests gets the responses to all requests that have already arrived in one write. The connection's reading
 // task holds a response only while it can go on without waiting for the client, and writes the held responses
-// before any long wait.
+// before a wait that it expects, such as a Fetch's wait for records.
+//
+// A request can also wait unexpectedly: for a stalled disk, for memory, or for another broker. The earlier responses must
+// not wait with it, because their client would time out and send stored records again. So while a connection holds
+// responses, its writing task looks for ready ones every holdMax.
 
 import (
 	"errors"
+	"time"
 
 	"seedlog/clock/task"
 	"seedlog/net"
@@ -14,6 +19,28 @@ import (
 
 // holdBytes bounds the total size of a connection's held responses and of their requests.
 const holdBytes = 128 << 10
+
+// holdMax bounds how long a response is held.
+const holdMax = 100 * time.Millisecond
+
+// holdTimer decides whether the writing task looks for held responses. Conn.mu guards it.
+//
+// Waking that task for each response would cost more than the shared writes save. So it is woken only for the first one,
+// and then keeps looking until it finds that none was held since its last look.
+type holdTimer struct{ running, held bool }
+
+// noteHold reports whether the writing task must be woken.
+func (h *holdTimer) noteHold() (wake bool) {
+	wake = !h.running
+	*h = holdTimer{running: true, held: true}
+	return wake
+}
+
+// renew reports whether the writing task must look again after holdMax.
+func (h *holdTimer) renew() bool {
+	*h = holdTimer{running: h.held}
+	return h.running
+}
 
 // heldResponses counts the responses that are ready but not yet written. It belongs to the reading task.
 type heldResponses struct {
@@ -45,12 +72,17 @@ func (c *Conn) hold(r *Reply, key int16, requestBytes int) bool {
 			next.bytes += partLen(p)
 		}
 	}
+	ok = ok && next.bytes <= c.s.holdBytes && next.responses < min(batchMax, c.s.cfg.PipelineMax)
+	startTimer := ok && c.holdTimer.noteHold()
 	c.mu.Unlock()
-	if !ok || next.bytes > c.s.holdBytes || next.responses >= min(batchMax, c.s.cfg.PipelineMax) {
-		return false
+
+	if startTimer {
+		c.leaveToWriter(false)
 	}
-	c.held = next
-	return true
+	if ok {
+		c.held = next
+	}
+	return ok
 }
 
 // flushHeld writes the held responses.

@@ -104,3 +104,37 @@ func TestFlushAndPromptWriteAResponseBeforeTheNextRequestWaits(t *testing.T) {
 		})
 	}
 }
+
+// Kafka writes a response before it reads the next request, so no request delays an earlier one's response.
+func TestAHeldResponseIsWrittenWhileALaterRequestStalls(t *testing.T) {
+	const stall = time.Minute
+	onSim(t, 4, simnet.Calm(), func(e *env) {
+		e.svc.serve = func(t *task.T, r *Request, reply *Reply) {
+			work := holdMax / 10
+			if r.CorrelationID == 4 {
+				work = stall
+			}
+			t.Sleep(t.Now().Add(work))
+			reply.SendBody(reply.Buffer())
+		}
+	}, func(e *env, t *task.T) error {
+		c, err := e.dial(t)
+		if err != nil {
+			return err
+		}
+		defer c.nc.Close()
+
+		for range 2 { // the timer stops during the stall, and must start again
+			began := t.Now()
+			err := errors.Join(c.write(t, pipelined(keyProduce, 1, 1, 1, 1)), c.expect(t, 1, nil), c.expect(t, 2, nil), c.expect(t, 3, nil))
+			if took := t.Now().Sub(began); err != nil || took > 2*holdMax {
+				return fmt.Errorf("the earlier responses took %v: %v", took, err)
+			}
+			t.Sleep(began.Add(stall))
+			if err := c.expect(t, 4, nil); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
