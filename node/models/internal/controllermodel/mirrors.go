@@ -35,14 +35,19 @@ var mirrorSteps = []struct {
 
 // changeMirror sends any change of the mirror "copy" in any state, as brokers with old metadata do.
 func (m *admin) changeMirror() {
-	origin := mirror.Pattern{Source: "s", ClusterID: "source"}
+	origin := mirror.Pattern{Source: "s", ClusterID: "source", ReplicationFactor: 1}
 	send := func(c link.Change) {
 		c.Origin = origin
 		c.Partitions = 1
 		m.do(link.Request(1, m.image.Broker(1).Epoch, []link.Change{c}))
 	}
 	if m.image.Topic("copy") == nil {
-		send(link.Change{Kind: link.Create, Topic: "copy", Settings: map[string]string{"retention.ms": "9"}})
+		// A source before Kafka 2.8 has no topic IDs. A mirror that pinned the zero ID would stop once the source is upgraded.
+		id := model.Pick(m.t, "source topic ID", []meta.UUID{{}, {7}})
+		send(link.Change{Kind: link.Create, Topic: "copy", SourceTopicID: id, Settings: map[string]string{"retention.ms": "9"}})
+		if pinned := link.Of(m.image, "copy").Get(link.TopicIDSetting); (pinned == "") != (id == meta.UUID{}) {
+			m.t.Fatalf("the mirror of the topic ID %v has pinned %q", id, pinned)
+		}
 	}
 
 	old := link.Of(m.image, "copy")

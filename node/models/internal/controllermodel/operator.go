@@ -172,10 +172,34 @@ func (m *machine) create() {
 		twin = cmp.Or(twin, m.image.Topic(strings.NewReplacer("t", "T", "T", "t").Replace(name)))
 	}
 	want := cmp.Or(refusal(m.image.Topic(name) != nil, kerr.TopicAlreadyExists), refusal(twin != nil, kerr.InvalidTopicException))
-	req := controllertest.CreateTopic(name, model.Range[int32](m.t, "partitions", 1, 2), model.Range[int16](m.t, "factor", 1, 3))
-	if code := m.ask(req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode; want != nil || code != kerr.InvalidReplicationFactor.Code {
-		m.expectCode(code, want)
+	partitions := model.Range[int32](m.t, "partitions", 1, 2)
+	factor := model.Range[int16](m.t, "factor", 1, 3)
+	req := controllertest.CreateTopic(name, partitions, factor)
+
+	// KIP-464: -1 asks for the default.
+	if partitions == defaultPartitions && m.t.OneIn(2, "default partitions") {
+		req.Topics[0].NumPartitions = -1
 	}
+	if factor == defaultFactor && m.t.OneIn(2, "default factor") {
+		req.Topics[0].ReplicationFactor = -1
+	}
+
+	code := m.ask(req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode
+	if !m.expectCode(code, cmp.Or(want, m.lackOfBrokers(int(factor), code))) {
+		return
+	}
+	created := m.image.Topic(name).Partitions
+	if len(created) != int(partitions) {
+		m.t.Fatalf("%s has %d partitions, want %d", name, len(created), partitions)
+	}
+	m.expectPlaced(created, int(factor))
+}
+
+// lackOfBrokers returns the error that an automatic placement must get. With too few active brokers it may succeed all the
+// same, because fenced brokers may get replicas too. So the given code of the response decides in that case.
+func (m *machine) lackOfBrokers(factor int, code int16) *kerr.Error {
+	usable := slices.DeleteFunc(slices.Collect(m.image.Brokers()), func(b *meta.Broker) bool { return !m.active(b.ID) })
+	return refusal(len(usable) < factor && code != 0, kerr.InvalidReplicationFactor)
 }
 
 // validateAssignment has a manual assignment validated, as the second topic of a request.
@@ -215,12 +239,10 @@ func (m *machine) createPartitions() {
 	t, _, _ := m.drawPartition()
 	count := model.Range[int32](m.t, "count", 1, maxPartitions+1)
 	factor := len(t.Partitions[0].Replicas)
-	usable := slices.DeleteFunc(slices.Collect(m.image.Brokers()), func(b *meta.Broker) bool { return !m.active(b.ID) })
 	req := &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: t.Name, Count: count}}, ValidateOnly: m.t.OneIn(2, "validate")}
 	r := m.ask(req).(*kmsg.CreatePartitionsResponse).Topics[0]
-	lacksBrokers := len(usable) < factor && r.ErrorCode != 0 // fenced brokers may get replicas too
 	want := cmp.Or(refusal(int(count) <= len(t.Partitions), kerr.InvalidPartitions), refusal(count > maxPartitions, kerr.PolicyViolation),
-		refusal(lacksBrokers, kerr.InvalidReplicationFactor))
+		m.lackOfBrokers(factor, r.ErrorCode))
 	if !m.expectCode(r.ErrorCode, want) || req.ValidateOnly {
 		count = int32(len(t.Partitions))
 	}
@@ -229,7 +251,12 @@ func (m *machine) createPartitions() {
 	if !asExpected || topicpolicy.NamesRule(r.ErrorMessage) != (want == kerr.PolicyViolation) {
 		m.t.Fatalf("%s has %d partitions after the response %+v", t.Name, len(now), r)
 	}
-	for _, p := range now[len(t.Partitions):] {
+	m.expectPlaced(now[len(t.Partitions):], factor)
+}
+
+// expectPlaced checks that each new partition has that many different replicas, and an active leader.
+func (m *machine) expectPlaced(partitions []*meta.Partition, factor int) {
+	for _, p := range partitions {
 		if len(slices.Compact(slices.Sorted(slices.Values(p.Replicas)))) != factor || !m.active(p.Leader) {
 			m.t.Fatalf("a new partition is %+v, want %d replicas", *p, factor)
 		}

@@ -53,7 +53,7 @@ func (m *admin) createResources() {
 	epoch := m.do(req).(*kmsg.BrokerRegistrationResponse).BrokerEpoch
 	m.heartbeat(1, nil)
 	m.do(controllertest.CreateTopic("t", 1, 1))
-	origin := mirror.Pattern{Source: "s", ClusterID: "source"}
+	origin := mirror.Pattern{Source: "s", ClusterID: "source", ReplicationFactor: 1}
 	changes := []link.Change{{Kind: link.Create, Topic: "m", Partitions: 1, Origin: origin, Settings: map[string]string{"retention.ms": "9"}}}
 	m.do(link.Request(1, epoch, changes))
 	grow := &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "m", Count: 2}}}

@@ -19,6 +19,8 @@ import (
 const (
 	clusterID           = controllertest.ClusterID
 	maxPartitions       = 3
+	defaultPartitions   = 2
+	defaultFactor       = 2
 	minISRName          = "min.insync.replicas"
 	uncleanElectionName = "unclean.leader.election.enable"
 )
@@ -45,6 +47,8 @@ func newWorld(t *model.T) *world {
 	if w.static, _, err = config.Parse(map[string]string{
 		"log.dirs": "d", minISRName: strconv.Itoa(w.staticMinISR), config.PolicyMaxPartitions: strconv.Itoa(maxPartitions),
 		"authorizer.class.name": config.StandardAuthorizer, "delegation.token.secret.key": "secret",
+		"num.partitions":                            strconv.Itoa(defaultPartitions),
+		"default.replication.factor":                strconv.Itoa(defaultFactor),
 		"delete.topic.enable":                       strconv.FormatBool(!t.OneIn(8, "no deletions")),
 		"delegation.token.expiry.time.ms":           strconv.Itoa(tokenExpiryMs),
 		"delegation.token.max.lifetime.ms":          strconv.Itoa(tokenLifetimeMs),
