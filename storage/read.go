@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"io"
 	"time"
 
 	"seedlog/clock"
@@ -43,16 +44,36 @@ func (l *Log) Read(t *task.T, offset int64, max int32, bound Bound, minOne bool,
 		f.Release()
 		f.FirstBatchIncomplete = false
 		f.Aborted = f.Aborted[:0]
-		if !v.stale() {
+		if !l.overtaken(t, v.generation) {
 			return fmt.Errorf("%s: read at %d: %w", l.Name(), offset, err)
 		}
 	}
+}
+
+// overtaken reports whether segments were truncated, removed or replaced during a read that began in the given generation.
+// A failure of that read is then no damage, and the read must be repeated.
+//
+// A log that is emptied loses its segments before its generation changes, so overtaken waits until that is over. Another
+// task then holds the Gate, so the caller cannot be waiting for itself.
+func (l *Log) overtaken(t *task.T, generation int64) bool {
+	l.mu.Lock()
+	emptying := l.emptying
+	l.mu.Unlock()
+	if emptying {
+		l.gate.Enter(t)
+		l.gate.Leave(t)
+	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.truncations != generation
 }
 
 // beginRead snapshots the log for a read at offset, and stores the log's offsets in f.
 func (l *Log) beginRead(offset int64, bound Bound, f *Fetched) (readView, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	f.generation = l.truncations
 	f.HighWatermark = l.hw.offset
 	f.LogStartOffset = l.start
 	f.LogEndOffset = l.leo.offset
@@ -101,8 +122,9 @@ func (l *Log) ReadInto(t *task.T, offset int64, max int32, bound Bound, minOne b
 		dst = dst[:0]
 		err := f.copyTo(t, &dst)
 		f.Release()
-		truncated := errors.Is(err, disk.ErrClosed) && !errors.Is(err, disk.ErrIO)
-		if !truncated {
+		cut := errors.Is(err, disk.ErrClosed) && !errors.Is(err, disk.ErrIO)
+		emptied := errors.Is(err, io.EOF) && l.overtaken(t, f.generation)
+		if !cut && !emptied {
 			return dst, err
 		}
 	}

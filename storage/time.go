@@ -33,10 +33,10 @@ func (l *Log) lookupTime(t *task.T, search func(segs []*segment.Segment, start i
 		l.mu.Lock()
 		generation := l.truncations
 		start := l.start
-		v := newReadView(l, *l.segs.Load(), generation)
+		segs := *l.segs.Load()
 		l.mu.Unlock()
-		found, err := search(v.segs, start)
-		if v.stale() {
+		found, err := search(segs, start)
+		if l.overtaken(t, generation) {
 			continue
 		}
 		if err != nil {

@@ -380,6 +380,8 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	defer w.liftRecoveryPoint()
 
 	// Remove the old segments first, because the new one may have the same name as one of them.
+	w.setEmptying(true)
+	defer w.setEmptying(false)
 	if err := w.removeTail(t, *w.segs.Load(), -1); err != nil {
 		return w.failed(t, err)
 	}
@@ -428,6 +430,12 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	}
 	w.observe(Event{Kind: LogTruncated, From: end, Offset: offset})
 	return nil
+}
+
+func (w *writer) setEmptying(on bool) {
+	w.mu.Lock()
+	w.emptying = on
+	w.mu.Unlock()
 }
 
 // DeleteRecords durably raises the log start offset to the given offset, and returns the resulting log start.

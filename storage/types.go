@@ -83,8 +83,9 @@ type Fetched struct {
 	// in memory (see Log.Stage).
 	NextOffset int64
 
-	scratch []byte
-	copied  bool // set if the ranges will be copied into memory and released at once, rather than sent to a socket
+	scratch    []byte
+	copied     bool  // set if the ranges will be copied into memory and released at once, rather than sent to a socket
+	generation int64 // the log's generation when the read began
 }
 
 // Release unpins the ranges. Further calls do nothing.

@@ -22,11 +22,14 @@ func (p *process) truncate() {
 	if at < p.end {
 		p.mayTruncateTo(end)
 	}
-	if p.mc.t.OneIn(2, "diverged") {
-		check(p.l.CutDiverged(p.t, storage.Divergence{Offset: at}))
-	} else {
-		check(p.l.TruncateTo(p.t, at))
-	}
+	diverged := p.mc.t.OneIn(2, "diverged")
+	p.readDuring(end, func() {
+		if diverged {
+			check(p.l.CutDiverged(p.t, storage.Divergence{Offset: at}))
+		} else {
+			check(p.l.TruncateTo(p.t, at))
+		}
+	})
 	if at >= p.end {
 		return
 	}
@@ -37,6 +40,49 @@ func (p *process) truncate() {
 	}
 	p.cut(end)
 	p.forgetIfEmpty()
+}
+
+// readDuring has other tasks read and look up timestamps while a truncation removes the records from end on. Consumers of a
+// follower do that, and so does the copy to another log directory. No call may take the truncation for damage, and each
+// lookup must see the log before or after it.
+//
+// A run with failing calls has no such tasks, because it must know which operation has met a failure.
+func (p *process) readDuring(end int64, truncate func()) {
+	if p.mc.failing {
+		truncate()
+		return
+	}
+
+	readers := p.t.Group().Sub("readers")
+	repeat := func(call func(t *task.T)) {
+		readers.Go("reader", func(t *task.T) {
+			for n := 0; n < 20 && !t.Stopping(); n++ {
+				call(t)
+				t.Yield()
+			}
+		})
+	}
+	for range 2 {
+		ts := p.drawTimestamp()
+		before, _ := p.scanTimes(ts)
+		repeat(func(t *task.T) {
+			got, err := p.l.OffsetForTime(t, ts)
+			removed := got.Offset == -1 && before.Offset >= end
+			ensure(err == nil && (got == before || removed), "offset for time %d during a truncation to %d: %+v, %v, was %+v", ts, end, got, err, before)
+		})
+
+		at := p.bound()
+		repeat(func(t *task.T) {
+			_, err := p.l.ReadInto(t, at, 500, storage.ToLogEnd, true, nil)
+			removed := errors.Is(err, storage.ErrOffsetOutOfRange) && at >= end
+			ensure(err == nil || removed, "read at %d during a truncation to %d: %v", at, end, err)
+		})
+	}
+
+	p.t.Yield()
+	truncate()
+	readers.Stop()
+	readers.Wait(p.t)
 }
 
 // endBelow returns the end of the last live batch that ends at or below the offset, or else the log start.
@@ -53,7 +99,8 @@ func (m *spec) endBelow(offset int64) int64 {
 // restartAt empties the log, as a follower does that is behind its leader's log start. It may then import a producer
 // from the leader.
 func (p *process) restartAt() {
-	p.empty(model.Range(p.mc.t, "offset", max(p.start-3, 0), p.end+5))
+	at := model.Range(p.mc.t, "offset", max(p.start-3, 0), p.end+5)
+	p.readDuring(0, func() { p.empty(at) })
 	history := storage.ProducerHistory{Log: p.l}
 	_, missing := history.Missing()
 	ensure(history.LostWithin(p.t, time.Hour) == missing && !history.LostWithin(p.t, 0), "the loss of the producers has a wrong age")

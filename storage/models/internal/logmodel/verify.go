@@ -99,9 +99,22 @@ func (m *spec) begins(got storage.AbortedTxn, want index.Txn) bool {
 
 // verifyTime compares lookups by timestamp with a scan of all records.
 func (m *spec) verifyTime(t *task.T, l *storage.Log) {
-	ts := m.ts - int64(m.r.IntN(20000)) + 2000
-	want := storage.TimeOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
-	wantMax := storage.TimeOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
+	ts := m.drawTimestamp()
+	want, wantMax := m.scanTimes(ts)
+	if got := must(l.OffsetForTime(t, ts)); got != want {
+		failf("offset for time %d: %+v, want %+v, %v", ts, got, want, m)
+	}
+	if got := must(l.MaxTimestamp(t)); got != wantMax {
+		failf("max timestamp: %+v, want %+v, %v", got, wantMax, m)
+	}
+}
+
+func (m *spec) drawTimestamp() int64 { return m.ts - int64(m.r.IntN(20000)) + 2000 }
+
+// scanTimes returns the first record at or after a timestamp, and the first one with the largest timestamp.
+func (m *spec) scanTimes(ts int64) (first, newest storage.TimeOffset) {
+	first = storage.TimeOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
+	newest = first
 	for _, b := range m.live() {
 		it := record.NewRecords(b.Bytes, nil, 0)
 		for it.Next() {
@@ -110,21 +123,16 @@ func (m *spec) verifyTime(t *task.T, l *storage.Log) {
 				continue
 			}
 			found := storage.TimeOffset{Timestamp: r.Timestamp, Offset: r.Offset, LeaderEpoch: b.LeaderEpoch}
-			if want.Offset < 0 && r.Timestamp >= ts {
-				want = found
+			if first.Offset < 0 && r.Timestamp >= ts {
+				first = found
 			}
-			if r.Timestamp > wantMax.Timestamp {
-				wantMax = found
+			if r.Timestamp > newest.Timestamp {
+				newest = found
 			}
 		}
 		it.Close()
 	}
-	if got := must(l.OffsetForTime(t, ts)); got != want {
-		failf("offset for time %d: %+v, want %+v, %v", ts, got, want, m)
-	}
-	if got := must(l.MaxTimestamp(t)); got != wantMax {
-		failf("max timestamp: %+v, want %+v, %v", got, wantMax, m)
-	}
+	return first, newest
 }
 
 // verifyEpochs checks the leader epoch that the log reports for each batch, and the end offset that it reports
