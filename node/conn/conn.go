@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"time"
@@ -83,7 +84,11 @@ func (c *Conn) run(t *task.T) {
 	for err == nil {
 		err = c.serveNext(t)
 	}
-	c.Flush(t) // write the pending responses, so that the requests before a bad frame are still answered
+
+	// Answer the requests before a bad frame. The writing task may have taken their held responses, so wait for it too.
+	if c.held.responses > 0 {
+		err = cmp.Or(c.await(t, 0, 0), err)
+	}
 	c.shut(err)
 	for _, fn := range c.onClose {
 		fn(t)

@@ -27,8 +27,9 @@
 // The reading task writes, without allocating, a reply that is complete when Serve returns. It also writes the
 // replies that it waits for. Responses to Produce and Fetch requests that arrived together share a write. If a
 // Produce is still waiting when the reading task moves on to the next request, a separate writing task writes
-// its response. That task is started on first use. Only one task writes at a time, and it writes all ready
-// responses together. A task that completes a reply only marks it and wakes the connection's tasks.
+// its response. That task also writes the responses that a slow request keeps from sharing a write, and is started
+// on first use. Only one task writes at a time, and it writes all ready responses together. A task that completes a
+// reply only marks it and wakes the connection's tasks.
 //
 // # Slow clients
 //
