@@ -293,7 +293,10 @@ func TestARepairDoesNotReportKafkasGapAfterTheSegmentThatItRewrites(t *testing.T
 		m.d.FlipBits(layout.SegmentName(folder, 0, layout.LogSuffix), int64(len(numberedBatch(0))+65), 1)
 		found := must(Salvage(tk, env, folder, false))
 		ensure(len(found) == 1 && found[0].Damage == Damage{1, 2}, "found %+v, want only the loss of offset 1", found)
-		check(loadUncompacted(tk, env).Err())
+
+		d := openDir(tk, env, "/data/1")
+		d.SetCatalog(allReplicated{}) // a replica with peers doubts each gap that nothing explains
+		check(must(d.Load(tk, func(string, [16]byte) Config { return Config{} }, nil))[0].Err())
 	})
 }
 

@@ -119,16 +119,19 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 		return nil, fmt.Errorf("the checkpoints in %s do not say where %s ends; repair it inside its log directory", d.path, l.Name())
 	}
 	// One damage can hide another, so the repair is complete only when a survey finds nothing.
-	for range salvageRounds {
+	for round := range salvageRounds {
 		more, err := l.salvageOnce(t, stored[1], dryRun, reader)
-		done = append(done, more...)
+		for _, m := range more {
+			// A rewritten segment no longer matches its summary, which may have explained a gap that Kafka's cleaner left after
+			// it. The next round fills that gap, because a start would doubt it too. It is no loss, or the first survey would
+			// have reported it.
+			if round == 0 || !m.MayBeCompacted {
+				done = append(done, Salvaged{Damage(m.Range), m.Segment, m.Backup, m.Bytes, m.Restored, m.Cause})
+			}
+		}
 		if err != nil || dryRun || len(more) == 0 {
 			return done, err
 		}
-
-		// A rewritten segment no longer matches its summary, which may have explained a gap that Kafka's cleaner left after it.
-		// The first survey has already reported the gaps that nothing explains, so the later ones must not doubt any.
-		l.folder.HasPeers = false
 		t.Sleep(t.Now().Add(time.Millisecond)) // backups are named by the time, and the next round must not replace one
 	}
 	return done, fmt.Errorf("%s may still be damaged after %d rounds of repair; keep the backups, and check the disk", folder, salvageRounds)
@@ -138,7 +141,7 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 const salvageRounds = 4
 
 // salvageOnce surveys all segments, and removes the damage that it finds.
-func (l *Log) salvageOnce(t *task.T, recoveryPoint int64, dryRun bool, reader *repair.Rereader) (done []Salvaged, err error) {
+func (l *Log) salvageOnce(t *task.T, recoveryPoint int64, dryRun bool, reader *repair.Rereader) (done []repair.Salvaged, err error) {
 	if err := l.writer.surveyFiles(t, true); err != nil {
 		return nil, err
 	}
@@ -147,9 +150,7 @@ func (l *Log) salvageOnce(t *task.T, recoveryPoint int64, dryRun bool, reader *r
 		if err != nil {
 			return done, err
 		}
-		for _, m := range more {
-			done = append(done, Salvaged{Damage(m.Range), m.Segment, m.Backup, m.Bytes, m.Restored, m.Cause})
-		}
+		done = append(done, more...)
 	}
 	return done, nil
 }

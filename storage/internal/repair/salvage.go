@@ -18,6 +18,8 @@ type Salvaged struct {
 	Bytes           int64
 	Restored        bool
 	Cause           error
+	// MayBeCompacted is set for offsets that are missing between two segments of a log that may have been compacted.
+	MayBeCompacted bool
 }
 
 // Salvage copies s to a backup file, and then removes the damaged batches that a survey (a scan for damage)
@@ -50,7 +52,7 @@ func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dr
 		p := newPatch(&x, h, h.To, []Peer{func(*task.T, int64) PeerData { return PeerData{Batches: restored} }})
 		p.anchor = recoveryPoint
 		patches = append(patches, p)
-		done = append(done, Salvaged{h.Range, file, backup, h.End - h.Pos, restored != nil, h.Cause})
+		done = append(done, Salvaged{h.Range, file, backup, h.End - h.Pos, restored != nil, h.Cause, h.Missing && !h.Dense})
 	}
 	if backup != "" {
 		if err := s.CopyTo(t, r.folder.Disk(), backup, 0, 1); err != nil {
