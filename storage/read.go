@@ -53,13 +53,13 @@ func (l *Log) Read(t *task.T, offset int64, max int32, bound Bound, minOne bool,
 // overtaken reports whether segments were truncated, removed or replaced during a read that began in the given generation.
 // A failure of that read is then no damage, and the read must be repeated.
 //
-// A log that is emptied loses its segments before its generation changes, so overtaken waits until that is over. Another
+// A log that is emptied loses its segments before its generation changes, so overtaken waits for a running truncation. Another
 // task then holds the Gate, so the caller cannot be waiting for itself.
 func (l *Log) overtaken(t *task.T, generation int64) bool {
 	l.mu.Lock()
-	emptying := l.emptying
+	cutting := l.cutting
 	l.mu.Unlock()
-	if emptying {
+	if cutting {
 		l.gate.Enter(t)
 		l.gate.Leave(t)
 	}

@@ -226,8 +226,8 @@ func (w *writer) restartAt(t *task.T, generation, uploaded int64, epochs epoch.C
 		return err
 	}
 	defer w.liftRecoveryPoint()
-	w.setEmptying(true)
-	defer w.setEmptying(false)
+	w.setCutting(true)
+	defer w.setCutting(false)
 	if err := w.replaceHistory(t, &epochs, state); err != nil {
 		return w.failed(t, err)
 	}

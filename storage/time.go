@@ -34,7 +34,17 @@ func (l *Log) lookupTime(t *task.T, search func(segs []*segment.Segment, start i
 		generation := l.truncations
 		start := l.start
 		segs := *l.segs.Load()
+		cutting := l.cutting
 		l.mu.Unlock()
+
+		// A truncation changes the generation before it rebuilds the time index of the segment that it shortens. A search
+		// in between would skip that segment.
+		if cutting {
+			l.gate.Enter(t)
+			l.gate.Leave(t)
+			continue
+		}
+
 		found, err := search(segs, start)
 		if l.overtaken(t, generation) {
 			continue

@@ -124,6 +124,9 @@ func (w *writer) truncateTo(t *task.T, offset int64) (err error) {
 		return err
 	}
 
+	w.setCutting(true)
+	defer w.setCutting(false)
+
 	// Note the high watermark before hideAbove lowers it.
 	committed := l.HighWatermark()
 	keep, gone := w.hideAbove(segs, newEnd)
@@ -380,8 +383,8 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	defer w.liftRecoveryPoint()
 
 	// Remove the old segments first, because the new one may have the same name as one of them.
-	w.setEmptying(true)
-	defer w.setEmptying(false)
+	w.setCutting(true)
+	defer w.setCutting(false)
 	if err := w.removeTail(t, *w.segs.Load(), -1); err != nil {
 		return w.failed(t, err)
 	}
@@ -432,9 +435,9 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	return nil
 }
 
-func (w *writer) setEmptying(on bool) {
+func (w *writer) setCutting(on bool) {
 	w.mu.Lock()
-	w.emptying = on
+	w.cutting = on
 	w.mu.Unlock()
 }
 
