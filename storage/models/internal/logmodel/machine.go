@@ -8,8 +8,10 @@ package logmodel
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
@@ -28,19 +30,37 @@ const logDir, logFolder = "/data/logs", "/data/logs/a-0"
 
 // machine is a simulated disk that outlives its processes.
 type machine struct {
-	t     *model.T
-	s     *sched.Scheduler
-	d     *simdisk.Disk
-	trace trace.Log
-	boots int
-	rt    *sched.Runtime // the runtime of the process that boot started last
-	dirs  storage.DirConfig
+	t       *model.T
+	s       *sched.Scheduler
+	d       *simdisk.Disk
+	trace   trace.Log
+	boots   int
+	rt      *sched.Runtime // the runtime of the process that boot started last
+	dirs    storage.DirConfig
+	latency *diskLatency // nil if the caller of newTimedMachine has chosen another
 	faults
 	events []storage.Event // since the model last cleared them
 }
 
 // newMachine returns a machine whose scheduler the caller must close.
-func newMachine(t *model.T) *machine { return newTimedMachine(t, sched.DrawConfig(t.Rand), nil) }
+func newMachine(t *model.T) *machine {
+	latency := new(diskLatency)
+	m := newTimedMachine(t, sched.DrawConfig(t.Rand), latency)
+	m.latency = latency
+	return m
+}
+
+// diskLatency is the default latency, under which most reads take no time. While slow is set, every call takes some, so
+// that other tasks can run during it.
+type diskLatency struct{ slow bool }
+
+func (l *diskLatency) Draw(op simdisk.Op, bytes int, r *rand.Rand) time.Duration {
+	d := simdisk.Default{}.Draw(op, bytes, r)
+	if l.slow {
+		return max(d, 20*time.Microsecond)
+	}
+	return d
+}
 
 func newTimedMachine(t *model.T, schedule sched.Config, latency simdisk.Latency) *machine {
 	m := &machine{t: t}

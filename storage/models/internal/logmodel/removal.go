@@ -6,8 +6,10 @@ import (
 	"errors"
 	"time"
 
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/sim/model"
+	"seedlog/sim/simdisk"
 	"seedlog/storage"
 	"seedlog/storage/destroy"
 	"seedlog/storage/internal/layout"
@@ -54,13 +56,14 @@ func (p *process) readDuring(end int64, truncate func()) {
 	}
 
 	readers := p.t.Group().Sub("readers")
+	var tasks []*task.T
 	repeat := func(call func(t *task.T)) {
-		readers.Go("reader", func(t *task.T) {
-			for n := 0; n < 20 && !t.Stopping(); n++ {
+		reader := readers.Go("reader", func(t *task.T) {
+			for t.Park(clock.Never) != task.Stopping {
 				call(t)
-				t.Yield()
 			}
 		})
+		tasks = append(tasks, reader)
 	}
 	for range 2 {
 		ts := p.drawTimestamp()
@@ -79,8 +82,18 @@ func (p *process) readDuring(end int64, truncate func()) {
 		})
 	}
 
-	p.t.Yield()
+	// The readers get a turn at each disk call of the truncation, because the states between those calls are short.
+	budget := 100 // their own calls wake them too
+	p.mc.d.OnCall(func(simdisk.Op, string) {
+		budget--
+		if budget >= 0 {
+			tasks[budget%len(tasks)].Wake()
+		}
+	})
+	p.mc.latency.slow = true
 	truncate()
+	p.mc.latency.slow = false
+	p.mc.d.OnCall(nil)
 	readers.Stop()
 	readers.Wait(p.t)
 }
