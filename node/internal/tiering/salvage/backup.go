@@ -56,7 +56,28 @@ func (b *builder) fillFromBackup(start int64) (int64, error) {
 		b.pieces = append(b.pieces, p)
 		next = p.End
 	}
+	if err := b.endBetweenBatches(next); err != nil {
+		return 0, err
+	}
 	return start, b.fill(Range{next, b.end})
+}
+
+// endBetweenBatches lowers b.end to the start of the backed-up batch that spans it, but not below floor. A manifest ends
+// inside a batch if a deletion to that offset has overtaken the uploads. A segment holds only batches that end within
+// it, and the local log omits what lies below the manifest's end, so neither would get that batch's first records.
+func (b *builder) endBetweenBatches(floor int64) error {
+	end := b.end
+	if floor >= end {
+		return nil
+	}
+	return b.Backup.Read(b.t, Range{end - 1, end}, func(extent Range, data []byte) bool {
+		for x := range batches(data) {
+			if x.BaseOffset < end && end < x.NextOffset() {
+				b.end = min(b.end, max(floor, extent.From, x.BaseOffset))
+			}
+		}
+		return true
+	})
 }
 
 // fill appends a piece for each consecutive part of the given offsets that the backup has.

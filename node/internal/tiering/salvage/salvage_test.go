@@ -385,6 +385,34 @@ func TestTheBackupSuppliesOffsetsThatNoSegmentHolds(t *testing.T) {
 	}
 }
 
+// The local log continues at the manifest's end, so the remote log must hold every record below that end.
+func TestTheRemoteLogDoesNotEndInsideABackedUpBatch(t *testing.T) {
+	for deletedBelow, want := range map[int64]int64{21: 21, 22: 21, 23: 21, 24: 24} {
+		withLog(t, func(l *remoteLog) {
+			l.manifest.RaiseStart(deletedBelow)
+			l.Set(at.ManifestKey(), l.manifest.Encode())
+			first, err := record.AppendBatch(nil, record.NewOptions(20), nil, record.Record{Offset: 20})
+			l.check(err)
+			both, err := record.AppendBatch(first, record.NewOptions(21), nil, record.Record{Offset: 21}, record.Record{Offset: 22}, record.Record{Offset: 23})
+			l.check(err)
+			spec := salvage.Spec{Store: l.client, At: at, KeepFrom: new(int64(0))}
+			spec.Objects, err = objstore.ListAll(l.task, l.client, at.Prefix(), time.Minute)
+			l.check(err)
+			spec.Backup = &salvage.Backup{Start: 20, Read: func(_ *task.T, _ salvage.Range, visit func(salvage.Range, []byte) bool) error {
+				visit(salvage.Range{From: 20, To: 24}, both)
+				return nil
+			}}
+
+			result, err := salvage.Rebuild(l.task, spec)
+
+			l.check(err)
+			if m := result.Manifest; m.Start != 0 || m.End != want || len(result.Lost) > 0 {
+				t.Errorf("after a deletion below %d, the manifest has [%d, %d) and lacks %v; want [0, %d)", deletedBelow, m.Start, m.End, result.Lost, want)
+			}
+		})
+	}
+}
+
 func TestLostOffsetsDoNotProveACommitBeforeTheCut(t *testing.T) {
 	withLog(t, func(l *remoteLog) {
 		l.Remove(segmentKey(1))
