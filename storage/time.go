@@ -26,16 +26,17 @@ func (l *Log) MaxTimestamp(t *task.T) (TimeOffset, error) {
 
 // lookupTime runs a search by timestamp, and repeats it if the log was truncated meanwhile.
 func (l *Log) lookupTime(t *task.T, search func(segs []*segment.Segment, start int64) (read.TimeOffset, error)) (TimeOffset, error) {
-	if err := l.ownErr(); err != nil {
-		return TimeOffset(read.NoTime()), err
-	}
 	for {
 		l.mu.Lock()
 		generation := l.truncations
 		start := l.start
 		segs := *l.segs.Load()
 		cutting := l.cutting
+		failure := l.errLocked() // a truncation that has failed since the last round may have left a time index incomplete
 		l.mu.Unlock()
+		if failure != nil {
+			return TimeOffset(read.NoTime()), failure
+		}
 
 		// A truncation changes the generation before it rebuilds the time index of the segment that it shortens. A search
 		// in between would skip that segment.
