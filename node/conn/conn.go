@@ -85,8 +85,9 @@ func (c *Conn) run(t *task.T) {
 		err = c.serveNext(t)
 	}
 
-	// Answer the requests before a bad frame. The writing task may have taken their held responses, so wait for it too.
-	if c.held.responses > 0 {
+	// Kafka has answered every request before it reads a bad frame. The writing task may still be busy with those responses.
+	var bad *clientError
+	if c.held.responses > 0 || errors.As(err, &bad) {
 		err = cmp.Or(c.await(t, 0, 0), err)
 	}
 	c.shut(err)

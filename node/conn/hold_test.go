@@ -138,3 +138,41 @@ func TestAHeldResponseIsWrittenWhileALaterRequestStalls(t *testing.T) {
 		return nil
 	})
 }
+
+// Kafka reads a frame only after it has written the previous response, so a bad frame cuts off no response.
+func TestABadFrameDoesNotCutOffAResponseThatIsBeingWritten(t *testing.T) {
+	narrow := simnet.Calm()
+	narrow.Window = 1024
+	response := bytes.Repeat([]byte{7}, 16*narrow.Window)
+	bad := frameOf(keyFetch, 1, 2, nil, false, nil)
+	bad[12] = 0x7f // the client ID overruns the frame
+	for name, parts := range map[string][2][]byte{"whole": {bad, nil}, "in two parts": {{0xff, 0xff}, {0xff, 0xff}}} {
+		t.Run(name, func(t *testing.T) {
+			onSim(t, 32, narrow, func(e *env) {
+				var reader *task.T
+				e.svc.serve = func(t *task.T, _ *Request, reply *Reply) {
+					reader = t
+					reply.SendBody(append(reply.Buffer(), response...))
+				}
+				e.cfg.Origin = func(*Conn, int16, int16, []byte) Origin { // delays the Fetch until the writing task has taken the response
+					reader.Sleep(reader.Now().Add(2 * holdMax))
+					return FromClient
+				}
+			}, func(e *env, t *task.T) error {
+				c, err := e.dial(t)
+				if err != nil {
+					return err
+				}
+				defer c.nc.Close()
+
+				err = c.write(t, append(pipelined(keyProduce, 1), parts[0]...))
+				t.Sleep(t.Now().Add(time.Second))
+				if parts[1] != nil {
+					err = errors.Join(err, c.write(t, parts[1]))
+					t.Sleep(t.Now().Add(time.Second))
+				}
+				return errors.Join(err, c.expect(t, 1, response), c.expectClosed(t))
+			})
+		})
+	}
+}
