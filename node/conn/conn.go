@@ -85,9 +85,10 @@ func (c *Conn) run(t *task.T) {
 		err = c.serveNext(t)
 	}
 
-	// Kafka has answered every request before it reads a bad frame. The writing task may still be busy with those responses.
+	// Kafka has answered every request before it reads a bad frame or the end of the input. The writing task may still be busy
+	// with those responses.
 	var bad *clientError
-	if c.held.responses > 0 || errors.As(err, &bad) {
+	if c.held.responses > 0 || err == io.EOF || errors.As(err, &bad) {
 		err = cmp.Or(c.await(t, 0, 0), err)
 	}
 	c.shut(err)

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
+	stdnet "net"
 	"strings"
 	"testing"
 	"time"
@@ -319,6 +321,31 @@ func TestNoneHasNoReplyAndCloseComesAfterEarlierReplies(t *testing.T) {
 			err = fmt.Errorf("event %+v", ev)
 		}
 		return err
+	})
+}
+
+// Kafka 4.4 answers a client that has ended only its own direction. The simulated network cannot do that.
+func TestAHalfClosedConnectionGetsItsPendingResponse(t *testing.T) {
+	onTCP(t, func(e *env) {
+		e.svc.serve = func(_ *task.T, _ *Request, reply *Reply) { e.svc.park(reply) }
+	}, func(e *env, t *task.T) error {
+		nc, err := stdnet.Dial("tcp", e.addr)
+		if err != nil {
+			return err
+		}
+		defer nc.Close()
+		_, err = nc.Write(pipelined(keyProduce, 1))
+		if err := errors.Join(err, nc.(*stdnet.TCPConn).CloseWrite(), e.svc.waitParked(t, 1)); err != nil {
+			return err
+		}
+
+		t.Sleep(t.Now().Add(50 * time.Millisecond)) // the server meets the end of the input first
+		e.svc.take(0).SendBody([]byte("parked"))
+
+		if got, err := io.ReadAll(nc); err != nil || !bytes.HasSuffix(got, []byte("parked")) {
+			return fmt.Errorf("the client reads %q: %v", got, err)
+		}
+		return nil
 	})
 }
 

@@ -44,6 +44,11 @@ type env struct {
 // onBoth runs the test fn both on real goroutines with TCP, and in the simulator under several seeds. The
 // function set, if not nil, configures the environment first.
 func onBoth(t *testing.T, set func(e *env), fn func(e *env, t *task.T) error) {
+	onTCP(t, set, fn)
+	onSim(t, 8, simnet.Calm(), set, fn)
+}
+
+func onTCP(t *testing.T, set func(e *env), fn func(e *env, t *task.T) error) {
 	t.Run("tcp", func(t *testing.T) {
 		rt := live.New(live.Options{Chaos: 1})
 		n := tcp.New(tcp.Config{})
@@ -57,7 +62,6 @@ func onBoth(t *testing.T, set func(e *env), fn func(e *env, t *task.T) error) {
 		}
 		e.begin(set, fn)
 	})
-	onSim(t, 8, simnet.Calm(), set, fn)
 }
 
 func onSim(t *testing.T, seeds uint64, net simnet.Config, set func(e *env), fn func(e *env, t *task.T) error) {
