@@ -120,6 +120,10 @@ func (b *recordBackup) localLog(p *partition, from catalog.Partition, deleted bo
 		out.Extents = append(out.Extents, catalog.Extent{Base: next, End: from.TieredEnd, MaxTimestamp: -1, Stale: true})
 		next = from.TieredEnd
 	}
+	if next < from.Start { // the last offsets were deleted before their backup; the log must not give them out again
+		out.Extents = append(out.Extents, catalog.Extent{Base: next, End: from.Start, MaxTimestamp: -1, Stale: true})
+		next = from.Start
+	}
 	if next == p.manifest.End && out.Start == p.manifest.Start {
 		return catalog.Partition{}
 	}
@@ -150,7 +154,7 @@ func (p *partition) findSkipped(from *catalog.Partition) {
 	}
 }
 
-// gapEnd returns where the gap before an extent ends. The extent that localLog adds for tiered offsets is part of it.
+// gapEnd returns where the gap before an extent ends. An extent that localLog adds for offsets without a backup is part of it.
 func gapEnd(e catalog.Extent) int64 {
 	if e.Stale && e.Pack == 0 {
 		return e.End

@@ -337,6 +337,25 @@ func TestRecordsDeletedBeforeTheirBackupAreNoLoss(t *testing.T) {
 	}
 }
 
+func TestRestoringDeletedRecordsKeepsTheEndOfTheLog(t *testing.T) {
+	w := newWorld(t, 1).backUp(func(p *catalog.Partition) {
+		p.Start = 130
+		p.Cut = catalog.Cut{Offset: 130, Stable: 130}
+		p.Deleted = []catalog.DeletedExtent{{Extent: p.Extents[0]}, {Extent: p.Extents[1]}}
+		p.Extents = nil
+	})
+
+	r, err := w.preview(verify, func(s *restore.Spec) { s.Deleted = true })
+
+	if err != nil {
+		t.Fatal(err)
+	}
+	keepsEnd := slices.ContainsFunc(r.Partitions, func(p restore.Partition) bool { return p.Topic == "plain" && p.Start == 0 && p.End == 130 })
+	if !keepsEnd || fmt.Sprint(r.Skipped) != "[{plain 0 2 130}]" || len(r.Lost) > 0 {
+		t.Errorf("%+v", r)
+	}
+}
+
 // lostAnswer stores the first manifest and reports a failed precondition, as a store does when it gets a write twice.
 // If rival is set, the stored manifest looks like that of another node.
 type lostAnswer struct {
