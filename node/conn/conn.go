@@ -86,9 +86,10 @@ func (c *Conn) run(t *task.T) {
 	}
 
 	// Kafka has answered every request before it reads a bad frame or the end of the input. The writing task may still be busy
-	// with those responses.
+	// with those responses. A follower that overlaps its fetches is gone, and its pipeline must end before it reconnects.
 	var bad *clientError
-	if c.held.responses > 0 || err == io.EOF || errors.As(err, &bad) {
+	inputEnded := err == io.EOF || errors.As(err, &bad)
+	if c.held.responses > 0 || (inputEnded && !c.overlaps) {
 		err = cmp.Or(c.await(t, 0, 0), err)
 	}
 	c.shut(err)
