@@ -11,8 +11,15 @@ import (
 // repeater.
 type repetitions struct{ capture *repeater.Capture }
 
+// longestGroupBytes is a segment size that holds the share state of a group with the longest ID, which the repeater may create.
+// With smaller segments, that group's state could never be stored. Kafka's defaults are far larger.
+const longestGroupBytes = 40000
+
+// repeats reports whether the run has the repeater.
+func repeats(r *harness.Run) bool { return r.Profile.Draws(r.Rand("repeater"), harness.Repeater, 3) }
+
 func (w *repetitions) Configure(r *harness.Run) {
-	if r.Profile.Draws(r.Rand("repeater"), harness.Repeater, 3) {
+	if repeats(r) {
 		w.capture = repeater.NewCapture(r)
 	}
 }

@@ -47,10 +47,14 @@ func (w *shareState) Configure(r *harness.Run) {
 // createShareStateTopic creates __share_group_state with few partitions and small segments, unless it exists.
 func createShareStateTopic(r *harness.Run, rng *rand.Rand) (ok bool) {
 	topic := &client.Topic{Name: meta.ShareStateTopic, Partitions: 1 + rng.Int32N(2), Replication: int16(min(3, len(r.BrokerNodes)))}
+	segmentBytes := harness.LogUniform[int64](rng, 4096, 65536)
+	if repeats(r) {
+		segmentBytes = max(segmentBytes, longestGroupBytes)
+	}
 	return createShareTopic(r, topic, [][2]string{
 		{"cleanup.policy", "delete"}, {"retention.ms", "-1"}, {"retention.bytes", "-1"},
 		{"min.insync.replicas", strconv.Itoa(min(int(topic.Replication), 2))},
-		{"internal.segment.bytes", fmt.Sprint(harness.LogUniform[int64](rng, 4096, 65536))},
+		{"internal.segment.bytes", fmt.Sprint(segmentBytes)},
 	})
 }
 

@@ -144,9 +144,8 @@ func (w *shares) createTopics(r *harness.Run) bool {
 		configs = append(configs, [2]string{"flush.messages", "1"})
 	}
 	with := func(more ...[2]string) [][2]string { return slices.Concat(configs, more) }
-	// A segment must hold the state of a group with the longest ID, which the repeater may create.
 	state := &client.Topic{Name: shareStateTopic, Partitions: 1 + w.rng.Int32N(2), Replication: replicas}
-	return createPrivate(r, state, with([2]string{"internal.segment.bytes", "40000"})) &&
+	return createPrivate(r, state, with([2]string{"internal.segment.bytes", fmt.Sprint(longestGroupBytes)})) &&
 		createPrivate(r, &client.Topic{Name: deadLetterTopic, Partitions: 1, Replication: replicas}, with(
 			[2]string{deadLetterSetting, strconv.FormatBool(!w.lateLetters)},
 			[2]string{"internal.segment.bytes", "2097152"},
