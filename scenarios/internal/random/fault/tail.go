@@ -31,7 +31,7 @@ func (p *Plan) flipLastOffset(rng *rand.Rand) (fired, effective bool) {
 			continue
 		}
 		last := batches[len(batches)-1]
-		bit := rng.IntN(24)
+		bit := rng.IntN(1 + rng.IntN(24)) // favors small jumps, because a follower truncates one that passes its leader's end
 		point := s.Recovery.ReadCheckpoint(oracle.Parent(dir) + "/recovery-point-offset-checkpoint")[oracle.Base(dir)]
 		if last.Pos < s.Disk.DurableEnd(segment) || last.Base < point || last.Base>>bit&1 == 1 {
 			continue

@@ -35,6 +35,8 @@ func recreation(r *harness.Run) {
 	script.Cluster(r, harness.Shape{Nodes: 3, Voters: 3, ELR: 1}, func(s *script.Script) {
 		x := &recreating{Script: s, rng: rng, names: []string{"again", "anew", "once-more"}}
 		x.strike()
+		// A snapshot can overtake a deletion only if the broker is slower in its log directory than in its metadata folder.
+		s.Node(1+rng.Int32N(3)).Disk.SetRate(simdisk.Slow, harness.LogUniform[int64](rng, 1, 16), func(path string) bool { return path == "/data" })
 		s.Failed = !s.Do("create and delete topics", 30*time.Minute, x.cycles)
 		r.Stopping = true
 		r.Heal()
