@@ -13,6 +13,7 @@ import "seedlog/clock"
 type hold struct {
 	active bool
 	until  clock.Instant
+	began  clock.Instant // the time of the first AdvanceHold
 	// start is the high watermark at the beginning. An ISR member has that much even before its first fetch.
 	start int64
 	// mark is the log end at the beginning. The records below it may have been acknowledged without waiting.
@@ -25,7 +26,7 @@ type hold struct {
 // BeginHold begins a hold that lasts until the given time, and replaces any earlier one. logEnd must include every
 // record that was appended without regard to the hold.
 func (l *Leader) BeginHold(logEnd int64, until clock.Instant) {
-	l.hold = hold{active: true, until: until, start: l.hw, mark: logEnd, replicated: l.hw}
+	l.hold = hold{active: true, until: until, began: clock.Never, start: l.hw, mark: logEnd, replicated: l.hw}
 }
 
 // Holds reports whether a hold has begun, and AdvanceHold has not ended it.
@@ -39,17 +40,25 @@ func (l *Leader) AdvanceHold(ownEnd int64, w ClusterView) (changed bool) {
 		return true
 	}
 
+	l.hold.began = min(l.hold.began, w.Now)
 	least := ownEnd
 	for i := range l.followers {
 		f := &l.followers[i]
 		counts := l.electable(f, w.Brokers) || l.awaited(f, ownEnd, w)
-		if end := l.heldEnd(f); counts && end >= l.hold.replicated {
+		if end := l.heldEnd(f); counts && (end >= l.hold.replicated || l.aboutToJoin(f, ownEnd, w)) {
 			least = min(least, end)
 		}
 	}
 	changed = least > l.hold.replicated
 	l.hold.replicated = max(l.hold.replicated, least)
 	return changed
+}
+
+// aboutToJoin reports whether a follower outside the ISR has reached the log end during the hold. The hold then waits for it
+// again. It needs the released records to join, and steady writes with acks=1 would otherwise keep those ahead of it.
+func (l *Leader) aboutToJoin(f *follower, ownEnd int64, w ClusterView) bool {
+	caughtUp := f.caughtUpAt > l.hold.began && f.endOffset >= l.hold.mark
+	return caughtUp && !l.inMaximalISR(f.id) && l.awaited(f, ownEnd, w)
 }
 
 // electable reports whether the controller could elect a follower after a hold. Below min.insync.replicas, any running

@@ -81,6 +81,30 @@ func TestAFollowerJoinsDuringAHoldOnlyWithTheReleasedRecords(t *testing.T) {
 	}
 }
 
+func TestAFollowerThatCatchesUpDuringAHoldCanJoinUnderSteadyWrites(t *testing.T) {
+	l := newHeldLeader(1)
+	l.now += clock.Instant(time.Second)
+	l.SkipLaggards()
+	l.end = 110
+	l.fetch(2, 110)
+
+	l.fetch(3, 100)
+	l.end = 120
+	l.fetch(2, 120)
+	if !l.Released(120) {
+		t.Fatal("the hold waits for broker 3, which has not reached the log end")
+	}
+
+	l.fetch(3, 105)
+	l.end = 130
+	l.FollowerCaughtUp(3, l.now)
+	l.fetch(2, 130)
+	l.fetch(3, 120)
+	if !l.CanJoin(3) {
+		t.Fatal("the released records stay ahead of broker 3")
+	}
+}
+
 func TestAHoldEndsByItself(t *testing.T) {
 	l := newHeldLeader(1, 2, 3)
 	l.now = clock.Instant(10 * time.Second)
