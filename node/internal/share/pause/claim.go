@@ -52,10 +52,10 @@ func (b *Broker) Claim(m Member, idleTimeout time.Duration, needed func() bool) 
 	c.mu.Init(b.env.RT, "pause.Claim")
 	b.env.Tasks.Go("share last attempt", func(t *task.T) {
 		c.run(t, idleTimeout, needed)
+		b.resume(m, c.ticket) // first here, because the member's waiting fetch must not depend on another broker's response
 		for _, id := range slices.Backward(slices.Sorted(maps.Keys(c.renewAt))) {
 			b.send(t, id, message{m, c.ticket, true})
 		}
-		b.env.Wake(m)
 	})
 	return c
 }
