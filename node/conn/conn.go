@@ -138,7 +138,6 @@ func (c *Conn) serve(t *task.T, size int, key, version int16) error {
 		limit = c.s.cfg.PipelineMax - 1
 		bytes = c.s.cfg.PipelineBytes
 	}
-	c.overlaps = false
 	// As an exception, a small Fetch does not wait for earlier responses that are only being delayed so that
 	// several can be sent in one write (see hold.go). Their requests have finished, so the client cannot observe
 	// the difference.
@@ -155,6 +154,7 @@ func (c *Conn) serve(t *task.T, size int, key, version int16) error {
 	if err != nil {
 		return err
 	}
+	c.overlaps = false // only now, because run needs it if the frame was cut off
 	c.s.svc.Serve(t, &r.req, r)
 	late := c.served(r)
 	if c.overlaps {

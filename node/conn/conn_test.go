@@ -349,6 +349,31 @@ func TestAHalfClosedConnectionGetsItsPendingResponse(t *testing.T) {
 	})
 }
 
+func TestAFollowersConnectionEndsWithoutWaitingForItsFetches(t *testing.T) {
+	for _, partial := range []int{0, 4, 12} {
+		onSim(t, 2, calm, func(e *env) {
+			e.svc.serve = func(t *task.T, r *Request, reply *Reply) {
+				r.Conn.Overlap(t)
+				e.svc.park(reply)
+			}
+		}, func(e *env, t *task.T) error {
+			c, err := e.dial(t)
+			if err != nil {
+				return err
+			}
+			fetch := pipelined(keyFetch, 100)
+			if err := errors.Join(c.write(t, append(fetch, fetch[:partial]...)), e.svc.waitParked(t, 1)); err != nil {
+				return err
+			}
+
+			c.nc.Close()
+
+			_, err = e.events.closed(t, 0)
+			return err
+		})
+	}
+}
+
 func TestSecondReplyPanics(t *testing.T) {
 	onSim(t, 1, calm, func(e *env) {
 		e.svc.serve = func(t *task.T, r *Request, reply *Reply) {
