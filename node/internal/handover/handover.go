@@ -31,7 +31,7 @@ import (
 )
 
 const (
-	// CatchUpMax is how long a leader waits for its followers. It is also the longest that a follower which is already
+	// CatchUpMax is how long a leader waits for its followers. It is also the longest that a follower which stays
 	// behind delays writes. Only a stop may wait longer; see node/replica/hold.go.
 	CatchUpMax = 2 * time.Second
 	// WaitMax is how long the controller waits for the leaders. It leaves them time to report a slow follower.
