@@ -175,6 +175,7 @@ func (l *Ledger) observe(s *harness.Server, e event.Event) {
 		if log := l.In(s, folder); log != nil && e.Kind == "log-recovered" {
 			// The previous process may have stored a log start offset and ended before reporting it.
 			log.Start = max(log.Start, s.Recovery.ReadCheckpoint(e.Dir + "/log-start-offset-checkpoint")[oracle.Base(folder)])
+			log.noteEnd(l.Metadata.Latest().Partition(log.TopicID, log.Index), e.Offset)
 		} else if log != nil {
 			for _, fn := range l.onStart {
 				fn(s, log, folder, e.Offset)
@@ -183,10 +184,7 @@ func (l *Ledger) observe(s *harness.Server, e event.Event) {
 		}
 	case event.LeaderBegan:
 		if log, _ := l.On(s, e.Topic, e.Partition); log != nil {
-			// A leader applies a recorded DeleteRecords first, even one that a crash kept every replica from applying.
-			if p := l.Metadata.Latest().Partition(log.TopicID, log.Index); p != nil && p.Removals.DeletedBelow == e.Offset {
-				log.Start = max(log.Start, e.Offset)
-			}
+			log.noteEnd(l.Metadata.Latest().Partition(log.TopicID, log.Index), e.Offset)
 			log.replica(s.ID).addTip(l.r.World.Trace.Count(), log.EndOf(s.ID, e.Offset), e.Offset)
 		}
 	}

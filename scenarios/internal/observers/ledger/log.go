@@ -292,6 +292,14 @@ func (b *Batch) replicated(t Term, rule Rule) error {
 	return nil
 }
 
+// noteEnd takes the end of a replica's log at its recovery or election, with the partition's metadata or nil. A replica
+// applies a recorded DeleteRecords even if a crash kept all from applying it. If that empties its log, it reports no new log start.
+func (l *Log) noteEnd(p *meta.Partition, end int64) {
+	if p != nil && p.Removals.DeletedBelow == end {
+		l.Start = max(l.Start, end)
+	}
+}
+
 // CommittedTo is like [Batch.Committed], for all records below an offset.
 func (l *Log) CommittedTo(end int64) error {
 	if end <= l.Start || len(l.Batches) == 0 || end <= l.Batches[0].Base {
