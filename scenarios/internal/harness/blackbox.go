@@ -9,6 +9,7 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/cluster"
 	"seedlog/clock"
+	"seedlog/disk"
 	"seedlog/node/config"
 	"seedlog/node/event"
 	"seedlog/node/meta"
@@ -202,8 +203,22 @@ func (b *BlackBox) Clone(s *Server, m *sim.Machine, d time.Duration) {
 	watch()
 }
 
-// Intact reports whether every node has recovered what it lost.
-func (b *BlackBox) Intact() bool { return b.damaged == nil }
+// Intact reports whether every node has recovered what it lost. A voter that has not fetched the metadata since its first
+// start is as empty as one with a new disk, and the two together could form another quorum.
+func (b *BlackBox) Intact() bool {
+	isNewVoter := func(s *Server) bool {
+		return s.Voter && !hasFetched(s.Disk.List(s.Recovery.LogDirs[0]+"/"+oracle.MetadataDir))
+	}
+	return b.damaged == nil && !slices.ContainsFunc(b.r.Servers, isNewVoter)
+}
+
+// hasFetched reports whether the files of a metadata folder show a log that ends above offset 0.
+func hasFetched(files []disk.Info) bool {
+	return slices.ContainsFunc(files, func(f disk.Info) bool {
+		base, isSegment := strings.CutSuffix(f.Name, ".log")
+		return isSegment && (f.Size > 0 || strings.Trim(base, "0") != "")
+	})
+}
 
 // watch polls the damaged node, and clears b.damaged once the node has stayed recovered for a while.
 func (b *BlackBox) watch() {
