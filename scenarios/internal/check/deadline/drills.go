@@ -205,27 +205,42 @@ func (d drill) replacementTime() time.Duration {
 func (d drill) fenced(s *harness.Server, fast, afterElection bool) {
 	session := millis(d.Config.BrokerSessionTimeoutMs)
 	limit := session
-	deposed := false
-	elected := false
+	var second secondElection
 	if fast {
 		limit = 0
 	}
 	d.Observe(func(by *harness.Server, e event.Event) {
 		switch e.Name() {
 		case "quorum-leader-resigned":
-			deposed = deposed || (afterElection && by != s)
+			if afterElection && by != s {
+				second.deposed = by
+			}
 		case "quorum-leader-elected":
-			elected = deposed
+			second.electedSince = second.deposed != nil
 		}
 	})
 	fenced := func() bool {
 		b := d.metadata().Broker(s.ID)
 		return b == nil || b.Fenced
 	}
-	if d.within(checker.ClusterTimes, checker.NotLate, s.Name+" is fenced", limit+2*detectionSlack, func() bool { return deposed || fenced() }) && deposed {
-		d.within(checker.ClusterTimes, checker.QuorumAvailable, "the quorum elects a second controller", d.replacementTime(), func() bool { return elected })
+	fencedOrDeposed := func() bool { return second.deposed != nil || fenced() }
+	elected := func() bool { return second.decided(d.Cluster.Controller()) }
+	if d.within(checker.ClusterTimes, checker.NotLate, s.Name+" is fenced", limit+2*detectionSlack, fencedOrDeposed) && second.deposed != nil {
+		d.within(checker.ClusterTimes, checker.QuorumAvailable, "the quorum elects a second controller", d.replacementTime(), elected)
 		d.within(checker.ClusterTimes, checker.NotLate, s.Name+" is fenced after a second election", session+2*detectionSlack, fenced)
 	}
+}
+
+// secondElection follows the election that a rival forces on a new controller.
+type secondElection struct {
+	deposed      *harness.Server
+	electedSince bool // some node has won an election since the deposed one resigned
+}
+
+// decided reports whether that election has a winner, given the leader of the newest epoch. The rival may have won before the
+// deposed controller heard of it.
+func (e secondElection) decided(newest *harness.Server) bool {
+	return e.electedSince || (newest != nil && newest != e.deposed)
 }
 
 // laggingFollower cuts a follower off from its leader, while both still reach the controller. The follower
