@@ -88,15 +88,16 @@ func (f *finder) claim(port int) bool {
 
 // firstUsed returns the first port in [from, from+n) that cannot be claimed or bound, or -1.
 func (f *finder) firstUsed(from, n int) int {
+	var network tcp.Network
 	for p := from; p < from+n; p++ {
 		if !f.claim(p) {
 			return p
 		}
-		l, err := tcp.ListenExclusive(fmt.Sprintf("127.0.0.1:%d", p))
-		if err != nil {
+		// The check must not listen. A child process that starts meanwhile keeps the socket open until its exec, so a
+		// listener would take the broker's first connections, and the broker could not bind the port.
+		if err := network.CheckListen(nil, fmt.Sprintf("127.0.0.1:%d", p)); err != nil {
 			return p
 		}
-		l.Close()
 	}
 	return -1
 }

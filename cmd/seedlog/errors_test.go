@@ -236,12 +236,7 @@ func TestInvalidArgumentsAreUsageErrors(t *testing.T) {
 
 // Commands must report a missing broker, topic or partition instead of waiting silently.
 func TestAMissingBrokerTopicOrPartitionReportsOneError(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	nobody := ln.Addr().String()
-	ln.Close()
+	nobody := "127.0.0.1:" + strconv.Itoa(freePorts(t, 1))
 	expectError(t, 1, []string{"produce", "orders", "-b", nobody}, "no broker answers at "+nobody)
 	expectError(t, 1, []string{"consume", "orders", "-b", nobody}, "no broker answers at "+nobody)
 
