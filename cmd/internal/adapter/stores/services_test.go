@@ -5,6 +5,7 @@ package stores_test
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -27,7 +28,11 @@ func whole(head, body string) response {
 	return response(fmt.Sprintf("HTTP/1.1 %s\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s", head, len(body), body))
 }
 
-func (r response) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
+func (r response) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	// Closing before the request has been read resets the connection, and the client may see the reset first.
+	if _, err := io.Copy(io.Discard, req.Body); err != nil {
+		return
+	}
 	if conn, _, err := http.NewResponseController(w).Hijack(); err == nil {
 		fmt.Fprint(conn, r)
 		conn.Close()
