@@ -374,6 +374,35 @@ func TestAFollowersConnectionEndsWithoutWaitingForItsFetches(t *testing.T) {
 	}
 }
 
+func TestOverlapAppliesOnlyToTheRequestThatCalledIt(t *testing.T) {
+	onSim(t, 2, calm, func(e *env) {
+		served := 0
+		e.svc.serve = func(t *task.T, r *Request, reply *Reply) {
+			served++
+			if served == 1 {
+				r.Conn.Overlap(t)
+			}
+			e.svc.park(reply)
+		}
+	}, func(e *env, t *task.T) error {
+		c, err := e.dial(t)
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(c.write(t, bytes.Repeat(pipelined(keyFetch, 100), 3)), e.svc.waitParked(t, 2)); err != nil {
+			return err
+		}
+
+		if e.svc.waitParked(t, 3) == nil {
+			return errors.New("the third Fetch was served before the second had its response")
+		}
+
+		e.svc.take(0).SendBody(nil)
+		e.svc.take(0).SendBody(nil)
+		return e.svc.waitParked(t, 1)
+	})
+}
+
 func TestSecondReplyPanics(t *testing.T) {
 	onSim(t, 1, calm, func(e *env) {
 		e.svc.serve = func(t *task.T, r *Request, reply *Reply) {
