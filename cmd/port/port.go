@@ -94,7 +94,8 @@ func (f *finder) firstUsed(from, n int) int {
 			return p
 		}
 		// The check must not listen. A child process that starts meanwhile keeps the socket open until its exec, so a
-		// listener would take the broker's first connections, and the broker could not bind the port.
+		// listener would take the broker's first connections. A socket that is only bound takes none, and Linux lets the
+		// broker bind the port beside it.
 		if err := network.CheckListen(nil, fmt.Sprintf("127.0.0.1:%d", p)); err != nil {
 			return p
 		}
