@@ -28,6 +28,8 @@ JVM_FLAGS = [
     "-Xmx2g",
     # The tests with Kerberos reload its settings.
     "--add-opens=java.security.jgss/sun.security.krb5=ALL-UNNAMED",
+    # On two cores, CompletableFuture would start threads outside this pool, which Kafka's tests can report as leaks.
+    "-Djava.util.concurrent.ForkJoinPool.common.parallelism=16",
     # Standard output carries the results.
     "-XX:+DisplayVMOutputToStderr",
     "-Xlog:disable",

@@ -19,6 +19,7 @@ import kafka.server.SharedServer;
 /** A process of `seedlog start` that stands in for one of Kafka's servers, in the directories that the test has formatted. */
 final class Node {
   private static final Duration PATIENCE = Duration.ofMinutes(2);
+  private static final long SHORT_TASK_DELAY_MS = 100; // what Kafka's test harness sets
 
   final KafkaConfig config;
   final Settings settings;
@@ -57,6 +58,11 @@ final class Node {
     }
     launch();
     await("/readyz");
+    // Some tests write timestamps of 1970, and rely on a start that lasts beyond the first check of retention.
+    long firstCheckMs = config.getLong("log.initial.task.delay.ms");
+    if (firstCheckMs <= SHORT_TASK_DELAY_MS) {
+      Thread.sleep(firstCheckMs);
+    }
     brokerRunning = true;
   }
 
@@ -107,10 +113,17 @@ final class Node {
     return line.find() ? OptionalLong.of((long) Double.parseDouble(line.group(1))) : OptionalLong.empty();
   }
 
-  private synchronized void launch() throws Exception {
-    if (alive()) {
-      return;
+  private void launch() throws Exception {
+    // Nodes start one at a time. A process that is being started shares the sockets that the test kit has bound for the other nodes,
+    // so closing one of those would not free its port.
+    synchronized (Node.class) {
+      if (!alive()) {
+        startProcess();
+      }
     }
+  }
+
+  private void startProcess() throws Exception {
     Path file = Files.createTempFile("node", ".properties");
     try (var out = Files.newOutputStream(file)) {
       settings.translate(onlyController).store(out, null);
