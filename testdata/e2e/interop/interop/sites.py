@@ -1,4 +1,4 @@
-"""Network namespaces with a delay between them.
+"""Network namespaces with a delay between them, whose links can be limited or cut.
 
 A relay of TCP connections, as in delay.py, acknowledges data early and so hides the size of socket buffers. Here each site
 has a TUN device as its only link, and one process delays the IP packets between these devices. Run as a program, this
@@ -21,13 +21,14 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from background import until
-from world import Refused, expect, run
+from world import Failure, Refused, expect, run
 
 # From linux/if_tun.h. With a virtio header and offloads, a packet carries up to 64 KiB, which keeps the relay's cost low.
 TUNSETIFF, TUNSETOFFLOAD = 0x400454CA, 0x400454D0
 IFF_TUN, IFF_NO_PI, IFF_VNET_HDR = 0x0001, 0x1000, 0x4000
 TUN_F_CSUM, TUN_F_TSO4 = 0x01, 0x02
 VIRTIO_HEADER_BYTES = 10
+SOURCE = slice(VIRTIO_HEADER_BYTES + 12, VIRTIO_HEADER_BYTES + 16)
 DESTINATION = slice(VIRTIO_HEADER_BYTES + 16, VIRTIO_HEADER_BYTES + 20)  # of an IPv4 packet
 PACKET_MAX_BYTES = 1 << 17
 
@@ -50,6 +51,26 @@ class Site:
         """Returns a command that runs argv in this site. It replaces itself with argv, so the process ID is that of argv."""
         return ["nsenter", f"--net=/proc/{self.pid}/ns/net", *map(str, argv)]
 
+    @property
+    def device(self) -> str:
+        return f"site{self.number}"
+
+    @contextmanager
+    def limited(self, kbit: int, queue_ms: int, match: str = "u32 0 0") -> Iterator[None]:
+        """Limits the rate of the packets that this site sends to others. match selects them, as in tc-u32(8)."""
+        rules = [
+            f"qdisc add dev {self.device} root handle 1: htb",
+            f"class add dev {self.device} parent 1: classid 1:1 htb rate 1gbit quantum 65536",
+            f"qdisc add dev {self.device} parent 1:1 tbf rate {kbit}kbit burst 4k latency {queue_ms}ms",
+            f"filter add dev {self.device} parent 1: protocol ip u32 match {match} flowid 1:1",
+        ]
+        try:
+            run(self.command("tc", "-batch", "-"), stdin="\n".join([*rules, ""]))
+        except Failure as e:
+            raise Refused(f"a limited link needs tc, and a kernel with htb, tbf and u32: {e}") from e
+        yield
+        run(self.command("tc", "qdisc", "delete", "dev", self.device, "root"))
+
 
 @dataclass
 class Network:
@@ -57,8 +78,18 @@ class Network:
     relay: subprocess.Popen[str]
 
     def set_round_trip(self, ms: float) -> None:
+        self._tell(f"round-trip={ms}")
+
+    @contextmanager
+    def cut_off(self, site: Site) -> Iterator[None]:
+        """Drops all packets from and to a site, without an error for their senders."""
+        self._tell(f"cut={site.number}")
+        yield
+        self._tell("cut=0")
+
+    def _tell(self, setting: str) -> None:
         expect(self.relay.poll() is None, f"the relay exited with {self.relay.returncode}")
-        print(ms, file=self.relay.stdin, flush=True)
+        print(setting, file=self.relay.stdin, flush=True)
 
 
 @contextmanager
@@ -91,7 +122,7 @@ def network(count: int) -> Iterator[Network]:
         expect(relay.stdout and relay.stdout.readline(), "the relay has failed")
 
         for site in sites:
-            device = f"site{site.number}"
+            device = site.device
             run(hub.command("ip", "link", "set", device, "netns", site.pid))
             run(site.command("ip", "link", "set", "lo", "up"))
             run(site.command("ip", "address", "add", f"{site.host}/24", "dev", device, "noprefixroute"))
@@ -109,12 +140,12 @@ def open_device(number: int) -> int:
 
 
 def relay_packets(count: int) -> None:
-    """Forwards packets until standard input ends. Each line of input is a new round-trip time in milliseconds."""
+    """Forwards packets until standard input ends. Each line of input is round-trip=MILLISECONDS or cut=SITE, where 0 is no site."""
     devices = {socket.inet_aton(host_of(number)): open_device(number) for number in range(1, count + 1)}
     print("ready", flush=True)
 
     commands = sys.stdin.fileno()
-    one_way = 0.0
+    one_way, cut = 0.0, b""
     travelling: deque[tuple[float, bytes]] = deque()
     while True:
         wait = max(0, travelling[0][0] - time.monotonic()) if travelling else None
@@ -124,8 +155,12 @@ def relay_packets(count: int) -> None:
             if source == commands and not data:
                 return
             if source == commands:
-                one_way = float(data.split()[-1]) / 1000 / 2
-            elif data[DESTINATION] in devices:
+                settings = dict(line.split("=") for line in data.decode().split())
+                if "round-trip" in settings:
+                    one_way = float(settings["round-trip"]) / 1000 / 2
+                if "cut" in settings:
+                    cut = socket.inet_aton(host_of(int(settings["cut"])))
+            elif data[DESTINATION] in devices and cut not in (data[SOURCE], data[DESTINATION]):
                 travelling.append((time.monotonic() + one_way, data))
 
         while travelling and travelling[0][0] <= time.monotonic():
