@@ -20,6 +20,7 @@
 //	load create   [flags]   creates the topic on -replicas
 //	load drain    [flags]   discards the bytes of a stream, until its standard input ends
 //	load stream   [flags]   sends a plain TCP stream to each of -peers, without a broker
+//	load degraded [flags]   runs producers, transactions and a group until its standard input ends, and prints their ledgers
 //
 // The first three do not encode or decode records during the round, so that the broker is the
 // bottleneck. Except for "create", the topic must exist.
@@ -89,7 +90,7 @@ func main() {
 		"produce": produce, "crowd": crowd, "send": clientProduce, "consume": clientConsume, "commit": clientCommit,
 		"share": share, "tail": tail, "trickle": trickle,
 		"failover": failover, "resume": resume, "reassign": reassign, "sustain": sustain, "append": appendFiles, "copy": copyBacklog,
-		"steady": steady, "purge": purge, "storm": storm, "create": create, "drain": drain, "stream": stream,
+		"steady": steady, "purge": purge, "storm": storm, "create": create, "drain": drain, "stream": stream, "degraded": degraded,
 	}
 	if len(os.Args) < 2 || workloads[os.Args[1]] == nil {
 		gen.Fatal(fmt.Errorf("usage: load %s [flags]", strings.Join(slices.Sorted(maps.Keys(workloads)), "|")))
@@ -97,7 +98,7 @@ func main() {
 	o := options{ctx: context.Background()}
 	f := flag.NewFlagSet(os.Args[1], flag.ExitOnError)
 	f.StringVar(&o.brokers, "brokers", "", "bootstrap servers")
-	f.StringVar(&o.source, "source", "", "bootstrap servers of the cluster that -brokers mirrors; tail produces there")
+	f.StringVar(&o.source, "source", "", "bootstrap servers of the cluster that -brokers mirrors; tail produces there, and degraded asks it for the leaders")
 	f.StringVar(&o.ca, "ca", "", "certificate to trust; the franz-go clients then use TLS")
 	f.StringVar(&o.topic, "topic", "", "topic")
 	f.StringVar(&o.pids, "pids", "", "broker processes whose CPU time is measured, separated by commas")

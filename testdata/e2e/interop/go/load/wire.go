@@ -40,8 +40,10 @@ func (o *options) client(opts ...kgo.Opt) *kgo.Client {
 	if o.ca != "" {
 		opts = append(opts, kgo.DialTLSConfig(o.tlsConfig()))
 	}
-	return must(kgo.NewClient(append(opts, kgo.SeedBrokers(strings.Split(o.brokers, ",")...), kgo.DefaultProduceTopic(o.topic),
-		kgo.MetadataMinAge(10*time.Millisecond), kgo.UnknownTopicRetries(-1))...))
+	defaults := []kgo.Opt{
+		kgo.SeedBrokers(strings.Split(o.brokers, ",")...), kgo.DefaultProduceTopic(o.topic), kgo.MetadataMinAge(10 * time.Millisecond), kgo.UnknownTopicRetries(-1),
+	}
+	return must(kgo.NewClient(append(defaults, opts...)...))
 }
 
 func (o *options) compression() kgo.CompressionCodec {
