@@ -25,6 +25,7 @@ class Node(Server):
     """A node that runs a Seedlog binary, or Kafka if binary is None."""
 
     health_timeout = TIMEOUT
+    health_poll = 0.1
 
     def __init__(self, directory: Path, node_id: int, binary: Path | None) -> None:
         super().__init__(directory / f"node{node_id}")
@@ -33,11 +34,14 @@ class Node(Server):
         self.own_settings: list[str] = []
         self.format_flags: list[str] = []
 
+    def java(self, main: str, *args: object) -> list[str]:
+        return java(main, *args)
+
     def command(self) -> list[str]:
-        return [str(self.binary), "start", "--config", str(self.properties)] if self.binary else java("kafka.Kafka", self.properties)
+        return [str(self.binary), "start", "--config", str(self.properties)] if self.binary else self.java("kafka.Kafka", self.properties)
 
     def format(self, cluster_id: str, *flags: str) -> None:
-        tool = [str(self.binary), "storage"] if self.binary else java("kafka.tools.StorageTool")
+        tool = [str(self.binary), "storage"] if self.binary else self.java("kafka.tools.StorageTool")
         run([*tool, "format", "-t", cluster_id, "--config", self.properties, *flags, *self.format_flags])
 
     def cli(self, *args: object) -> str:
@@ -55,7 +59,7 @@ class Node(Server):
         wait_for_port(self.port, self.process, TIMEOUT)
 
     def await_health(self) -> None:
-        until(f"healthy cluster at node {self.id}", lambda: self.succeeds("cluster", "health"), self.health_timeout, poll=0.1)
+        until(f"healthy cluster at node {self.id}", lambda: self.succeeds("cluster", "health"), self.health_timeout, self.health_poll)
 
 
 @contextmanager

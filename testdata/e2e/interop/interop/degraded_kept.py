@@ -1,0 +1,74 @@
+"""Keeps the result of each row and broker, under a key of all that it depends on."""
+
+import ast
+import functools
+import hashlib
+import json
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+from degraded_figures import Cells, Figures
+from degraded_rows import Row
+from world import HERE, KAFKA_LIBS, WORK
+
+KEPT = WORK / "degraded"
+# The code that defines the faults, the load and the figures. A row's own parameters are in its key, so a new row keeps the others.
+PYTHON = ["degraded_faults.py", "degraded_figures.py", "degraded_run.py", "disks.py", "sites.py", "small_jvm.py"]
+GO = ["load/degraded.go", "load/degraded_client.go", "load/degraded_ledger.go", "go.mod"]
+
+
+def digest(*parts: object) -> str:
+    return hashlib.sha256(repr(parts).encode()).hexdigest()[:12]
+
+
+def python_code(path: Path) -> str:
+    """Returns a module without its comments and docstrings, which cannot change a result."""
+    tree = ast.parse(path.read_text())
+    for node in ast.walk(tree):
+        if isinstance(node, ast.Module | ast.ClassDef | ast.FunctionDef) and ast.get_docstring(node):
+            del node.body[0]
+    return ast.dump(tree)
+
+
+def go_code(path: Path) -> list[str]:
+    return [line for line in map(str.strip, path.read_text().splitlines()) if line and not line.startswith("//")]
+
+
+@functools.cache
+def method() -> str:
+    return digest([python_code(HERE / "interop" / name) for name in PYTHON], [go_code(HERE / "go" / name) for name in GO])
+
+
+@dataclass(frozen=True)
+class Broker:
+    name: str
+    binary: Path | None  # None is Kafka
+
+    @functools.cached_property
+    def version(self) -> str:
+        if self.binary:
+            return hashlib.sha256(self.binary.read_bytes()).hexdigest()
+        return digest(sorted(jar.name for jar in KAFKA_LIBS.glob("*.jar")))
+
+    def logs(self, row: Row) -> Path:
+        """The directory of the latest run."""
+        return KEPT / "logs" / self.name / row.name
+
+    def _path(self, row: Row) -> Path:
+        key = digest(self.version, method(), asdict(row) | {"fault": row.fault.__name__})
+        return KEPT / "results" / f"{row.name}-{key}.json"
+
+    def kept(self, row: Row) -> Cells | None:
+        path = self._path(row)
+        return {client: Figures(**cell) for client, cell in json.loads(path.read_text()).items()} if path.exists() else None
+
+    def keep(self, row: Row, cells: str) -> None:
+        """Takes the output of degraded_run.py."""
+        path = self._path(row)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        partial = path.with_suffix(".partial")
+        partial.write_text(cells)
+        partial.replace(path)
+
+    def forget(self, row: Row) -> None:
+        self._path(row).unlink(missing_ok=True)

@@ -1,0 +1,64 @@
+"""Prints the table and its findings as Markdown."""
+
+from collections.abc import Iterable, Mapping, Sequence
+
+from degraded_figures import CLIENTS, Cells, Figures
+from degraded_verdict import Finding
+
+Results = Mapping[str, Mapping[str, Cells]]  # by row, and then by broker
+LEGEND = (
+    "A cell has the longest stall. The settled throughput follows if it is below 90% of the load, and the settled median latency\n"
+    "if it is 0.1 s or more. Lost and repeated records follow if there are any."
+)
+
+
+def seconds(value: float) -> str:
+    return f"{value:.0f} s" if value >= 9.95 else f"{value:.1f} s"
+
+
+def amount(measure: str, value: float) -> str:
+    if measure == "throughput":
+        return f"{value:.0%}"
+    if measure == "latency" and value < 1:
+        return f"{value * 1000:.0f} ms"
+    return seconds(value) if measure in ("stall", "latency") else f"{value:.0f}"
+
+
+def cell(f: Figures, full: bool) -> str:
+    """Unless full is set, it leaves out the figures that are as in a healthy cluster."""
+    parts = [seconds(f.stall)]
+    if full or f.throughput < 0.9:
+        parts.append(amount("throughput", f.throughput))
+    if f.latency is not None and (full or f.latency >= 0.1):
+        parts.append(f"median {amount('latency', f.latency)}")
+    parts += [f"{count} {what}" for count, what in ((f.lost, "lost"), (f.repeated, "repeated")) if count]
+    return ", ".join(parts)
+
+
+def markdown(header: Sequence[str], lines: Iterable[Sequence[str]]) -> str:
+    return "\n".join([f"| {' | '.join(header)} |", "|---" * len(header) + "|", *(f"| {' | '.join(line)} |" for line in lines)])
+
+
+def full_table(results: Results, brokers: Sequence[str], findings: Sequence[Finding]) -> str:
+    """Has a line for each row and broker, with all figures. The first broker's red cells are bold."""
+    red = {(f.row, brokers[0], f.client) for f in findings if f.red}
+    lines = []
+    for row, measured in results.items():
+        for broker in brokers:
+            texts = {client: cell(measured[broker][client], full=True) if broker in measured else "not run" for client in CLIENTS}
+            lines.append([row, broker, *(f"**{text}**" if (row, broker, client) in red else text for client, text in texts.items())])
+    return markdown(["Row", "Broker", *CLIENTS.values()], lines)
+
+
+def compact_table(results: Results, brokers: Sequence[str]) -> str:
+    """Has one line for each row."""
+    lines = [
+        [f"`{row}`", *(" / ".join(cell(measured[b][client], full=False) if b in measured else "not run" for b in brokers) for client in CLIENTS)]
+        for row, measured in results.items()
+    ]
+    return f"{LEGEND}\nSlashes separate the brokers: {' / '.join(brokers)}.\n\n{markdown(['Row', *CLIENTS.values()], lines)}"
+
+
+def describe(f: Finding) -> str:
+    verdict = f"accepted by docs/{f.price.section}" if f.price else "RED"
+    return f"{verdict}: {f.row}, {CLIENTS[f.client]}, {f.measure}: {amount(f.measure, f.ours)}, and {amount(f.measure, f.theirs)} on {f.reference}"
