@@ -106,7 +106,7 @@ jobs:
       fail-fast: false
       matrix:
         part: [seeds, reach, race, race_tests, flakes, contract, power, interop, differential, kafka_suite, stores, registry, examples, table, console,
-               packaging, packages, spring, wine, arm64, compose, testcontainers, kubernetes, memory, soak, aged, fuzz, last_release]
+               packaging, packages, spring, wine, arm64, compose, testcontainers, kubernetes, memory, soak, aged, degraded, fuzz, last_release]
         include:
           - {part: mutants, shard: 0/4}
           - {part: mutants, shard: 1/4}
@@ -143,6 +143,13 @@ jobs:
         with:
           name: kafka-suite
           path: ${{ runner.temp }}/kafka-suite
+          overwrite: true
+      - uses: actions/upload-artifact@v7
+        if: ${{ failure() && matrix.part == 'degraded' }}
+        with:
+          name: degraded
+          path: testdata/e2e/interop/.work/degraded
+          include-hidden-files: true
           overwrite: true
       - name: Take over the files of the power cuts from root
         if: ${{ failure() && matrix.part == 'power' }}
