@@ -20,6 +20,8 @@ type FollowerFetch struct {
 	LeaderEnd   int64 // the leader's log end offset at the time of the fetch
 	Now         clock.Instant
 	LagMax      time.Duration // replica.lag.time.max.ms
+	// ReadAt is when the leader's log ended at LeaderEnd, if that was after Now. A pipelined request is read many times.
+	ReadAt clock.Instant
 }
 
 // Has reports whether a broker is one of the followers.
@@ -72,6 +74,8 @@ func (l *Leader) FollowerFetched(x FollowerFetch) (assigned, startMoved bool) {
 	l.ends.add(pastEnd{x.LeaderEnd, x.Now}, x.LagMax/lagSteps)
 	l.ends.forget(l.isrEnd)
 	f.completeUntil = min(l.ends.completeUntil(x.Offset), x.Now)
+	f.pace.note(x.Offset > f.endOffset, x.Offset >= x.LeaderEnd, max(x.Now, x.ReadAt), x.LagMax/distanceShare)
+	l.noteLateness(f, x.Now, x.LagMax)
 
 	startMoved = f.logStart != x.LogStart
 	f.endOffset = x.Offset
@@ -97,11 +101,14 @@ func (l *Leader) FollowerCaughtUp(id int32, at clock.Instant) {
 func (l *Leader) Excuse(id int32, from, to clock.Instant, lagMax time.Duration) {
 	if f := l.find(id); f != nil && f.lagsSince() >= from.Add(-lagMax) {
 		f.caughtUpAt = max(f.caughtUpAt, to)
+		f.lateSince = max(f.lateSince, to)
 	}
 }
 
 // OutOfSync lists the ISR members that lack a record which is older than replica.lag.time.max.ms, or that lack any
 // record and have not fetched for that long. The lag in records does not matter.
+//
+// While min.insync.replicas others remain, it also lists the members that are far slower than those; see slow.go.
 func (l *Leader) OutOfSync(leaderEnd int64, lagMax time.Duration, now clock.Instant) []int32 {
 	var out []int32
 	for i := range l.followers {
@@ -116,7 +123,11 @@ func (l *Leader) outOfSync(f *follower, leaderEnd int64, lagMax time.Duration, n
 	// A follower that has the whole log holds nothing back, however long it has been silent. Any other gets exactly
 	// lagMax: less would shrink the ISR in a pause that the operator allows, and more would block commits for longer.
 	caughtUp := f.known && f.endOffset >= leaderEnd
-	return l.inISR(f.id) && !caughtUp && now.Sub(f.lagsSince()) > lagMax
+	if caughtUp || !l.inISR(f.id) {
+		return false
+	}
+	expired := now.Sub(f.lagsSince()) > lagMax
+	return expired || l.slow(f, leaderEnd, lagMax, now)
 }
 
 func (l *Leader) inISR(id int32) bool {

@@ -29,7 +29,7 @@ func TestLagIsTheAgeOfTheOldestMissingRecord(t *testing.T) {
 				}
 				end := int64(len(appendedAt))
 				l.FollowerFetched(FollowerFetch{Replica: 2, Offset: offset, LeaderEnd: end, Now: now, LagMax: lagMax})
-				l.AdvanceHighWatermark(end, 1, alone)
+				l.AdvanceHighWatermark(end, 2, alone) // the ISR cannot spare a slow follower
 
 				lag := time.Duration(0)
 				if offset < end {

@@ -66,7 +66,7 @@ type Registration struct {
 //     until each follower in the ISR has fetched in its epoch or has left the ISR.
 //  2. [Leader.AdvanceHighWatermark] takes the minimum. Package replica calls it after appends, syncs, followers'
 //     fetches and ISR changes, and then wakes the waiting requests.
-//  3. [Leader.Propose] removes the members that lag by more than replica.lag.time.max.ms, and adds the followers
+//  3. [Leader.Propose] removes the members that hold the others up ([Leader.OutOfSync]), and adds the followers
 //     that have as much as the members ([Leader.Joins]). A follower that is added counts from this moment, before the
 //     request is sent. A follower that is removed still counts. Only one proposal is pending at a time.
 //  4. The proposal ends when the controller accepts it or certainly has not applied it ([Leader.Answered]), or when
@@ -87,7 +87,7 @@ type Registration struct {
 //
 // # Files
 //
-//   - leader.go, followers.go, lag.go and proposal.go have the decisions.
+//   - leader.go, followers.go, lag.go, slow.go and proposal.go have the decisions.
 //   - node/api/01_fetch_replica.go reports each follower's fetch.
 //   - node/replica/role.go creates the Leader. partition.go and leading.go there call it under the partition's mutex.
 //   - node/replica/isr.go sends the proposals, and node/controller/isr.go checks them.
@@ -104,6 +104,7 @@ type Leader struct {
 	// isrEnd is where the high watermark would be if it did not stand still below min.insync.replicas.
 	isrEnd       int64
 	belowMinimum bool
+	required     int // the ISR size that acks=all requires, as of the last AdvanceHighWatermark
 	ends         endHistory
 	hold         hold
 	// acksAlone is set once this leader has accepted a write that it may acknowledge without its followers.
@@ -125,6 +126,9 @@ type follower struct {
 	// this offset counts as caught up at that time.
 	lastLeaderEnd int64
 	lastFetchAt   clock.Instant
+	// lateSince is since when every fetch has found the follower late, or clock.Never. See slow.go, also for pace.
+	lateSince clock.Instant
+	pace      pace
 }
 
 // NewLeader returns the state of a new leader, whose epoch starts at logEnd. hw is the replica's current high
@@ -143,7 +147,10 @@ func (l *Leader) setFollowers(now clock.Instant) {
 			continue
 		}
 
-		f := follower{id: id, logStart: -1, brokerEpoch: -1, caughtUpAt: never, completeUntil: never, lastFetchAt: now}
+		f := follower{
+			id: id, logStart: -1, brokerEpoch: -1, caughtUpAt: never, completeUntil: never, lastFetchAt: now,
+			lateSince: clock.Never, pace: pace{since: now},
+		}
 		if i := slices.IndexFunc(old, func(o follower) bool { return o.id == id }); i >= 0 {
 			f = old[i]
 		}
@@ -225,7 +232,8 @@ type Surroundings = ClusterView
 // followers that are about to join it, unless the ISR is too small for acks=all. It returns the high watermark
 // and whether it moved. ownEnd is the leader's log end, or its synced end with flush.messages=1.
 func (l *Leader) AdvanceHighWatermark(ownEnd int64, minInSync int, w ClusterView) (int64, bool) {
-	l.belowMinimum = len(l.reg.ISR) < l.minInSync(minInSync)
+	l.required = l.minInSync(minInSync)
+	l.belowMinimum = len(l.reg.ISR) < l.required
 	least := ownEnd
 	for i := range l.followers {
 		f := &l.followers[i]
@@ -261,8 +269,11 @@ func (l *Leader) AdvanceHighWatermark(ownEnd int64, minInSync int, w ClusterView
 //
 // A lag within the limit is not enough for this wait. All commits would stop until the follower had copied up to
 // replica.lag.time.max.ms of records.
+//
+// The wait must not undo a removal, so it leaves out a follower that stays late.
 func (l *Leader) awaited(f *follower, ownEnd int64, w ClusterView) bool {
-	keepsUp := f.endOffset >= ownEnd || w.Now.Sub(f.caughtUpAt) <= w.LagMax
+	recent := w.Now.Sub(f.caughtUpAt) <= w.LagMax && !f.staysLate(w.LagMax, w.Now)
+	keepsUp := f.endOffset >= ownEnd || recent
 
 	// A follower that cannot join, for example because its broker is fenced, would only delay commits.
 	return f.known && keepsUp && f.eligible(w.Brokers)
@@ -350,8 +361,10 @@ func (l *Leader) AssertProposal(p Proposal, w ClusterView) error {
 		switch {
 		case was == will:
 		case was:
-			if lag := w.Now.Sub(f.lagsSince()); lag <= w.LagMax {
-				return fmt.Errorf("broker %d is to leave the ISR after a lag of only %v", f.id, lag)
+			lag := w.Now.Sub(f.lagsSince())
+			spared := len(p.ISR) >= l.required && f.staysLate(w.LagMax, w.Now)
+			if lag <= w.LagMax && !spared {
+				return fmt.Errorf("broker %d is to leave the ISR %v after a lag of only %v", f.id, l.reg.ISR, lag)
 			}
 		case f.endOffset < max(l.hw, l.epochStart):
 			return fmt.Errorf("broker %d is to join the ISR at %d; the high watermark is %d and the epoch starts at %d", f.id, f.endOffset, l.hw, l.epochStart)

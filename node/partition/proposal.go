@@ -108,6 +108,7 @@ func (l *Leader) Propose(leaderEnd int64, lagMax time.Duration, brokers Brokers,
 		f := &l.followers[i]
 		if l.Joins(f.id, brokers) {
 			p.ISR = append(p.ISR, Member{f.id, f.brokerEpoch})
+			f.lateSince = clock.Never // the time that it took to catch up does not count against a new member
 			changed = true
 		}
 	}

@@ -1,0 +1,83 @@
+package partition
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"seedlog/clock"
+)
+
+// link is a follower that fetches plainly. A response has at most 1,000 records.
+type link struct {
+	perRecord, roundTrip time.Duration
+
+	offset, sent int64
+	arrivesAt    clock.Instant
+}
+
+// isrUnderLoad returns the ISR after two minutes in which producers with acks=all have offered 4,000 records a second,
+// with at most the given number unacknowledged. The followers are the brokers from 2 on.
+func isrUnderLoad(minInSync int, unacknowledged int64, links []link) []int32 {
+	const lagMax = 30 * time.Second
+	reg := Registration{Leader: 1, Replicas: []int32{1, 2, 3, 4, 5}[:1+len(links)]}
+	reg.ISR = reg.Replicas
+	l := NewLeader(1, reg, 0, 0, 0)
+
+	end := int64(0)
+	for now := clock.Instant(0); now < clock.Instant(2*time.Minute); now = now.Add(time.Millisecond) {
+		end = max(end, min(end+4, l.HighWatermark()+unacknowledged))
+		for i := range links {
+			if f := &links[i]; now >= f.arrivesAt {
+				f.offset = f.sent
+				l.FollowerFetched(FollowerFetch{Replica: int32(i + 2), BrokerEpoch: 7, Offset: f.offset, LeaderEnd: end, Now: now, LagMax: lagMax})
+				f.sent = min(end, f.offset+1000)
+				f.arrivesAt = now.Add(f.roundTrip + time.Duration(f.sent-f.offset)*f.perRecord)
+			}
+		}
+		l.AdvanceHighWatermark(end, minInSync, ClusterView{Brokers: registeredAll{}, LagMax: lagMax, Now: now})
+
+		if p, ok := l.Propose(end, lagMax, registeredAll{}, 7, now); ok {
+			reg.PartitionEpoch++
+			reg.ISR = nil
+			for _, m := range p.ISR {
+				reg.ISR = append(reg.ISR, m.ID)
+			}
+			l.Update(reg, now)
+			l.AdvanceHighWatermark(end, minInSync, ClusterView{Brokers: registeredAll{}, LagMax: lagMax, Now: now})
+		}
+	}
+	return reg.ISR
+}
+
+// The expected results are those of "What in sync means" in docs/durability.md. No lag reaches replica.lag.time.max.ms.
+func TestAFollowerLeavesOnlyIfTheOthersWouldDoBetterWithoutIt(t *testing.T) {
+	fast := link{perRecord: 10 * time.Microsecond}
+	slow := link{perRecord: time.Millisecond} // a quarter of the load
+	slower := link{perRecord: 1500 * time.Microsecond}
+	distant := link{roundTrip: 200 * time.Millisecond}
+
+	for name, c := range map[string]struct {
+		minInSync      int
+		unacknowledged int64
+		links          []link
+		want           []int32
+	}{
+		"one slow follower":                  {2, 15_000, []link{fast, slow}, []int32{1, 2}},
+		"a small backlog":                    {2, 3_000, []link{fast, slow}, []int32{1, 2}},
+		"the fast follower is distant":       {2, 15_000, []link{distant, slow}, []int32{1, 2}},
+		"the ISR may not shrink":             {3, 15_000, []link{fast, slow}, []int32{1, 2, 3}},
+		"too few followers are fast":         {3, 15_000, []link{fast, slow, slow, slow}, []int32{1, 2, 3, 4, 5}},
+		"two slow followers of four":         {3, 15_000, []link{fast, slow, fast, slower}, []int32{1, 2, 4}},
+		"all links are saturated":            {2, 15_000, []link{slow, slower}, []int32{1, 2, 3}},
+		"the same, with one copy required":   {1, 15_000, []link{slow, slower}, []int32{1, 2, 3}},
+		"a distant follower keeps up":        {2, 15_000, []link{fast, distant}, []int32{1, 2, 3}},
+		"a very distant one has little load": {2, 500, []link{fast, {roundTrip: 2 * time.Second}}, []int32{1, 2, 3}},
+		"the only follower is 3 s behind":    {1, 3_000, []link{slow}, []int32{1, 2}},
+		"the only follower is 15 s behind":   {1, 15_000, []link{slow}, []int32{1}},
+	} {
+		if got := isrUnderLoad(c.minInSync, c.unacknowledged, c.links); !slices.Equal(got, c.want) {
+			t.Errorf("%s: the ISR is %v, want %v", name, got, c.want)
+		}
+	}
+}
