@@ -70,6 +70,7 @@ type Client struct {
 	// AllowSlowTransfers sets these fields.
 	slowTransfers bool
 	progress      func(*task.T)
+	received      int64 // see Received
 
 	mu       task.Mutex // guards the fields below
 	closed   bool

@@ -19,6 +19,9 @@ func (c *Client) AllowSlowTransfers(progress func(*task.T)) {
 	c.progress = progress
 }
 
+// Received returns how many bytes of responses the client has read. Only the receiving task may call it.
+func (c *Client) Received() int64 { return c.received }
+
 // deadline is when an exchange fails.
 type deadline struct {
 	at clock.Instant

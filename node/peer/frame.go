@@ -85,6 +85,7 @@ func (c *Client) fill(t *task.T, conn net.Conn, n int, limit *deadline) error {
 		}
 		got, err := conn.Read(t, c.in[len(c.in):min(cap(c.in), n+readAheadMax)], limit.at)
 		c.in = c.in[:len(c.in)+got]
+		c.received += int64(got)
 		if errors.Is(err, io.EOF) {
 			return fmt.Errorf("%w after %d bytes of a response", net.ErrReset, len(c.in))
 		}

@@ -35,7 +35,6 @@ type fetcher struct {
 	source  source
 	other   *fetcher // the source's other fetcher; see catchup.go
 	changed task.Signal
-	heard   task.Bool // receivedPart has been called
 	// receiving tells a fetchPipeline that the response for which it waits has begun to arrive.
 	receiving task.Bool
 
@@ -362,25 +361,14 @@ func (f *fetcher) do(t *task.T, req kmsg.Request) (kmsg.Response, error) {
 func (f *fetcher) dial() Remote {
 	remote := f.env.dial(f.source.String())
 	if client, ok := remote.(*peer.Client); ok {
-		client.AllowSlowTransfers(f.receivedPart)
+		reported := int64(0)
+		client.AllowSlowTransfers(func(*task.T) {
+			f.receiving.Store(true)
+			f.env.watchdog.ResponseArriving(f.source.broker, client.Received()-reported)
+			reported = client.Received()
+		})
 	}
 	return remote
-}
-
-// receivedPart notes that a part of a response has arrived.
-func (f *fetcher) receivedPart(*task.T) {
-	f.receiving.Store(true)
-	f.env.watchdog.ResponseArriving(f.source.broker)
-
-	// On a slow link the first response takes long, but its beginning already shows that the leader serves.
-	if !f.heard.Load() {
-		f.heard.Store(true)
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		for _, x := range f.parts { //order: each is independent
-			x.p.metLeader.Store(true)
-		}
-	}
 }
 
 // socketDeadline returns until when the leader may stay silent. Each part of a response postpones that deadline.

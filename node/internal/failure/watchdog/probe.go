@@ -16,7 +16,7 @@ func (w *Watchdog) probeWhileNeeded(t *task.T, client *peer.Client, broker int32
 	client.Expect(broker)
 	for needed := true; needed; {
 		w.RequestBegan(broker)
-		w.ended(broker, w.probe(t, client, broker))
+		w.probeEnded(broker, w.probe(t, client, broker))
 		running := t.Sleep(t.Now().Add(2 * w.tick))
 		w.mu.Lock()
 		needed = running && w.view.needsProbe(broker)

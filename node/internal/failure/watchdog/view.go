@@ -13,6 +13,9 @@ const (
 	timeoutTicks = 10
 	// suspectTicks is how long a broker may leave a request unanswered before it is probed.
 	suspectTicks = timeoutTicks / 2
+	// trickleTicks is how long a response may arrive without useful progress, although the broker answers probes. With
+	// the defaults that is half of replica.lag.time.max.ms, so the follower is still in the ISR and can take over.
+	trickleTicks = 3 * timeoutTicks
 )
 
 // Status is what a broker knows of its partial failures: faults that leave it running, such as a stalled disk
@@ -44,14 +47,26 @@ type peerPath struct {
 	epoch   int64 // the other broker's epoch
 	waiting int   // requests in progress
 	last    outcome
-	silent  int // ticks for which a response has been outstanding, and no part of one has arrived
+	silent  int // ticks for which a response has been outstanding, without useful progress or a response to a probe
+
+	// These fields describe the fetch responses that have begun to arrive.
+	arrived   int64 // bytes since the last useful progress
+	receiving bool
+	trickling int // ticks since the last useful progress
+}
+
+func (l *peerPath) progressed() {
+	l.silent = 0
+	l.arrived = 0
+	l.trickling = 0
 }
 
 // view computes a Status from the observed progress of heartbeats, disk calls and requests to other brokers.
 // It does no I/O.
 type view struct {
-	sessionTicks     int // broker.session.timeout.ms, in ticks
-	heartbeatTicks   int // the longest expected gap between two heartbeat responses
+	sessionTicks     int   // broker.session.timeout.ms, in ticks
+	heartbeatTicks   int   // the longest expected gap between two heartbeat responses
+	usefulBytes      int64 // how much of a response counts as useful progress
 	controllerSilent int
 	fenced           bool // a peer has reported this broker as fenced since the controller's last response
 
@@ -71,7 +86,24 @@ func (v *view) link(broker int32) *peerPath {
 
 func (v *view) began(broker int32) { v.link(broker).waiting++ }
 
-func (v *view) heard(broker int32) { v.link(broker).silent = 0 }
+// heard records a part of a fetch response. A few bytes prove nothing, because a link that only trickles serves nobody.
+func (v *view) heard(broker int32, bytes int64) {
+	l := v.link(broker)
+	l.receiving = true
+	l.arrived += bytes
+	if l.arrived >= v.usefulBytes {
+		l.progressed()
+	}
+}
+
+// fetchEnded is like ended, for any request but a probe.
+func (v *view) fetchEnded(broker int32, o outcome) {
+	v.ended(broker, o)
+	l := v.link(broker)
+	l.receiving = false
+	l.arrived = 0
+	l.trickling = 0
+}
 
 func (v *view) ended(broker int32, o outcome) {
 	l := v.link(broker)
@@ -91,6 +123,7 @@ func (v *view) controllerAnswered() {
 		for _, p := range v.peers {
 			l := v.link(p.ID)
 			l.silent = min(l.silent, suspectTicks)
+			l.trickling = 0
 		}
 	}
 	v.controllerSilent = 0
@@ -126,6 +159,9 @@ func (v *view) tick(peers []partition.Member, diskProgress bool) {
 		if l.waiting > 0 || l.last >= refused {
 			l.silent++
 		}
+		if l.receiving {
+			l.trickling++
+		}
 	}
 }
 
@@ -139,7 +175,7 @@ func (v *view) needsProbe(broker int32) bool {
 func (v *view) status() (s Status) {
 	cutOff := false
 	for _, p := range v.peers {
-		if l := v.link(p.ID); l.silent > timeoutTicks {
+		if l := v.link(p.ID); l.silent > timeoutTicks || l.trickling > trickleTicks {
 			s.Unreachable = append(s.Unreachable, p)
 			cutOff = cutOff || l.last != refused
 		}

@@ -10,7 +10,7 @@ import (
 
 var others = []partition.Member{{ID: 2, BrokerEpoch: 20}, {ID: 3, BrokerEpoch: 30}}
 
-func newView() *view { return &view{sessionTicks: 18, links: map[int32]*peerPath{}} }
+func newView() *view { return &view{sessionTicks: 18, usefulBytes: 1000, links: map[int32]*peerPath{}} }
 
 // pass advances the view by the given number of ticks. If controller is true, the controller accepts a
 // heartbeat at each tick. The outcomes are the results of probing brokers 2 and 3.
@@ -81,10 +81,29 @@ func TestAResponseThatArrivesOutweighsFailedProbes(t *testing.T) {
 		if s := v.pass(timeoutTicks, true, failed, answered); s.Any() {
 			t.Fatalf("while the response arrives: %+v", s)
 		}
-		v.heard(2)
+		v.heard(2, 1000)
 	}
 	if s := v.pass(timeoutTicks+1, true, failed, answered); len(s.Unreachable) != 1 {
 		t.Errorf("after the response has stopped: %+v", s)
+	}
+}
+
+func TestAResponseThatTricklesServesNobody(t *testing.T) {
+	for probes, patience := range map[outcome]int{failed: timeoutTicks, answered: trickleTicks} {
+		v := newView()
+		v.tick(others, true)
+		v.began(2)
+		for tick := 1; tick <= 2*trickleTicks; tick++ {
+			v.heard(2, 10)
+			if s := v.pass(1, true, probes, answered); s.Any() != (tick > patience) {
+				t.Fatalf("probes end with %d: after %d ticks, the status is %+v", probes, tick, s)
+			}
+		}
+
+		v.fetchEnded(2, answered)
+		if s := v.pass(1, true, probes, answered); s.Any() {
+			t.Errorf("after the response: %+v", s)
+		}
 	}
 }
 

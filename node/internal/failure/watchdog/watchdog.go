@@ -25,6 +25,10 @@ import (
 	"seedlog/node/peer"
 )
 
+// usefulRate is the lowest rate, in bytes a second, at which an arriving response outweighs failed probes. It copies a batch
+// of the default maximum size in about the default replica.lag.time.max.ms.
+const usefulRate = 32 << 10
+
 // Env holds a Watchdog's settings and the parts of the node that it uses.
 type Env struct {
 	Self int32
@@ -56,7 +60,7 @@ func New(rt task.Runtime, env Env) *Watchdog {
 	w := &Watchdog{env: env, tick: max(env.Timeout/timeoutTicks, time.Millisecond), probing: map[int32]*peer.Client{}}
 	w.view = view{
 		sessionTicks: sessionTicks(env.SessionTimeout, w.tick), heartbeatTicks: heartbeatTicks(env.HeartbeatInterval, w.tick),
-		links: map[int32]*peerPath{},
+		usefulBytes: int64(env.Timeout/time.Millisecond) * usefulRate / 1000, links: map[int32]*peerPath{},
 	}
 	w.status.Init(rt, new(Status))
 	w.mu.Init(rt, "watchdog.Watchdog")
@@ -88,25 +92,28 @@ func (w *Watchdog) RequestBegan(broker int32) {
 	w.view.began(broker)
 }
 
-// ResponseArriving notes that a part of a response has arrived from another broker. That broker is reachable, even if
-// the transfer fills the link so that probes time out.
-func (w *Watchdog) ResponseArriving(broker int32) {
+// ResponseArriving notes that a part of a response has arrived from another broker. At usefulRate or more, that broker is
+// reachable, even if the transfer fills the link so that probes time out.
+func (w *Watchdog) ResponseArriving(broker int32, bytes int64) {
 	if w == nil {
 		return
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.view.heard(broker)
+	w.view.heard(broker, bytes)
 }
 
 // RequestEnded records the result of a request.
 func (w *Watchdog) RequestEnded(broker int32, err error) {
-	if w != nil {
-		w.ended(broker, outcomeOf(err))
+	if w == nil {
+		return
 	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.view.fetchEnded(broker, outcomeOf(err))
 }
 
-func (w *Watchdog) ended(broker int32, o outcome) {
+func (w *Watchdog) probeEnded(broker int32, o outcome) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.view.ended(broker, o)
