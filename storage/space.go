@@ -14,6 +14,10 @@ import (
 // Full reports whether the directory refuses producers' appends for lack of space.
 func (d *Dir) Full() bool { return d.space.Full() }
 
+// RefusesReplication reports whether the directory has also refused appends of followers or coordinators. It stays so
+// until the directory is no longer full.
+func (d *Dir) RefusesReplication() bool { return d.space.Starved() }
+
 // AdmitCopy checks whether n bytes of a new replica may be written. It returns ErrFull unless twice the
 // reserve would stay free afterwards. The reserve is the free space below which producers are refused.
 func (d *Dir) AdmitCopy(t *task.T, n int64) error { return d.space.AdmitCopy(t, n) }

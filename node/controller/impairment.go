@@ -8,21 +8,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock"
+	"seedlog/node/internal/handover"
 	"seedlog/node/meta"
 	"seedlog/node/partition"
 )
 
-// Brokers report partial failures in their heartbeats: a stalled disk, and the leaders that they cannot
-// fetch from. The controller then keeps the largest part of each ISR that can still replicate. It elects
+// Brokers report partial failures in their heartbeats: a disk that hangs or has no room for replication, and the leaders that they
+// cannot fetch from. The controller then keeps the largest part of each ISR that can still replicate. It elects
 // only in-sync replicas, in a new leader epoch, so a wrong report costs no committed record.
 
 func (s *State) partialFailureTimeout() time.Duration {
 	return time.Duration(s.static.PartialFailureTimeoutMs) * time.Millisecond
 }
 
-// noteImpairment records the partial failures that a heartbeat reports.
+// noteImpairment records the partial failures and the unfit replicas that a heartbeat reports.
 func (s *State) noteImpairment(x *session, r *kmsg.BrokerHeartbeatRequest, now clock.Instant) {
+	unfit := handover.DecodeUnfit(r)
 	if s.partialFailureTimeout() == 0 {
+		x.unfit = unfit
+		x.unfit.BlockedDirs = nil
 		return
 	}
 	if x.heartbeatAt > 0 && now.Sub(x.heartbeatAt) >= s.partialFailureTimeout() && s.reportedSince(r.BrokerID, x.heartbeatAt) {
@@ -30,14 +34,18 @@ func (s *State) noteImpairment(x *session, r *kmsg.BrokerHeartbeatRequest, now c
 	}
 	x.heartbeatAt = now
 	i := partition.ReadImpairment(&r.UnknownTags)
-	if i.DiskStalled != x.impairment.DiskStalled || !slices.Equal(i.Unreachable, x.impairment.Unreachable) {
+	sameDisks := i.DiskStalled == x.impairment.DiskStalled && slices.Equal(unfit.BlockedDirs, x.unfit.BlockedDirs)
+	if !sameDisks || !slices.Equal(i.Unreachable, x.impairment.Unreachable) {
 		x.impairmentChangedAt = now
 	}
 	x.impairment = i
-	if i.Any() && s.timers.bypassAt == clock.Never {
+	x.unfit = unfit
+	if x.impaired() && s.timers.bypassAt == clock.Never {
 		s.timers.bypassAt = now
 	}
 }
+
+func (x *session) impaired() bool { return x.impairment.Any() || len(x.unfit.BlockedDirs) > 0 }
 
 // reportedSince reports whether the given broker is listed as unreachable in another broker's report, and that
 // report last changed after the given time.
@@ -63,9 +71,16 @@ func (s *State) cannotReach(from, to int32) bool {
 	return x != nil && b != nil && slices.Contains(x.impairment.Unreachable, partition.Member{ID: to, BrokerEpoch: b.Epoch})
 }
 
+// cannotAppend reports whether a broker's disk hangs, or has no room for more records of p.
+func (s *State) cannotAppend(p *meta.Partition, broker int32) bool {
+	x := s.sessions[broker]
+	dir, _ := p.Dir(broker)
+	return x != nil && (x.impairment.DiskStalled || x.unfit.Blocked(dir))
+}
+
 // cannotFollow reports whether a replica is known to be unable to replicate under a leader.
-func (s *State) cannotFollow(replica, leader int32) bool {
-	return s.diskStalled(replica) || s.diskStalled(leader) || s.cannotReach(replica, leader)
+func (s *State) cannotFollow(p *meta.Partition, replica, leader int32) bool {
+	return s.cannotAppend(p, replica) || s.cannotAppend(p, leader) || s.cannotReach(replica, leader)
 }
 
 // impairedLeader reports whether the given broker is unfit to lead p: its disk is stalled, or an ISR member
@@ -77,7 +92,7 @@ func (s *State) impairedLeader(p *meta.Partition, leader int32) bool {
 // checkRejoin keeps an impaired replica out of an ISR that it would have to leave again.
 func (s *State) checkRejoin(t *meta.Topic, p *meta.Partition, isr []int32) *apiError {
 	for _, b := range isr {
-		impaired := s.diskStalled(b) || s.cannotReach(b, p.Leader)
+		impaired := s.cannotAppend(p, b) || s.cannotReach(b, p.Leader)
 		if impaired && !slices.Contains(p.ISR, b) && len(p.ISR) >= s.minISR(t.Name) {
 			return failf(kerr.IneligibleReplica, "")
 		}
@@ -90,7 +105,7 @@ func (s *State) checkRejoin(t *meta.Topic, p *meta.Partition, isr []int32) *apiE
 func (s *State) bypassImpaired(now clock.Instant) (records []meta.Record, next clock.Instant) {
 	var reporters []int32
 	for b := range s.image.Brokers() {
-		if x := s.sessions[b.ID]; x != nil && b.Active() && x.impairment.Any() {
+		if x := s.sessions[b.ID]; x != nil && b.Active() && x.impaired() {
 			reporters = append(reporters, b.ID)
 		}
 	}
@@ -113,7 +128,7 @@ func (s *State) bypassImpaired(now clock.Instant) (records []meta.Record, next c
 // heldUp reports whether a partition waits for an in-sync replica that cannot replicate.
 func (s *State) heldUp(p *meta.Partition, reporters []int32) bool {
 	return p.Leader >= 0 && len(p.ISR) > 1 && slices.ContainsFunc(p.ISR, func(b int32) bool {
-		return slices.Contains(reporters, b) && s.cannotFollow(b, p.Leader)
+		return slices.Contains(reporters, b) && s.cannotFollow(p, b, p.Leader)
 	})
 }
 
@@ -165,20 +180,20 @@ func (s *State) appendBypass(to []meta.Record, c *change) []meta.Record {
 func (s *State) bypass(c *change) (leader int32, followers []int32) {
 	leader = c.partition.Leader
 	least := c.effectiveMinISR()
-	followers = s.followers(leader, c.isr)
+	followers = s.followers(c.partition, leader, c.isr)
 	if 2*len(followers) > len(c.isr) && len(followers) >= least {
 		return leader, followers
 	}
 	active := slices.DeleteFunc(slices.Clone(c.replicas), func(b int32) bool { return !c.acceptable(b) })
-	if best, followers := s.bestLeader(c, c.isr); len(followers) >= least || len(s.followers(leader, active)) >= least {
+	if best, followers := s.bestLeader(c, c.isr); len(followers) >= least || len(s.followers(c.partition, leader, active)) >= least {
 		return best, followers
 	}
 	return s.bestLeader(c, active)
 }
 
 // followers returns those of the members that can replicate under a leader.
-func (s *State) followers(leader int32, members []int32) []int32 {
-	return slices.DeleteFunc(slices.Clone(members), func(b int32) bool { return s.cannotFollow(b, leader) })
+func (s *State) followers(p *meta.Partition, leader int32, members []int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(members), func(b int32) bool { return s.cannotFollow(p, b, leader) })
 }
 
 // bestLeader returns the in-sync replica that the largest number of the given members can follow, and those
@@ -186,14 +201,14 @@ func (s *State) followers(leader int32, members []int32) []int32 {
 // current leader.
 func (s *State) bestLeader(c *change, members []int32) (best int32, most []int32) {
 	best = c.partition.Leader
-	most = s.followers(c.partition.Leader, members)
+	most = s.followers(c.partition, c.partition.Leader, members)
 	for _, candidate := range c.replicas {
 		if !c.mayBeElected(candidate) || slices.Contains(c.removing, candidate) {
 			continue
 		}
 		// No broker fetches from the candidate yet, so none can have reported it as unreachable. If the candidate
 		// cannot reach a broker, assume that the reverse direction fails too.
-		followers := slices.DeleteFunc(s.followers(candidate, members), func(b int32) bool { return s.cannotReach(candidate, b) })
+		followers := slices.DeleteFunc(s.followers(c.partition, candidate, members), func(b int32) bool { return s.cannotReach(candidate, b) })
 		tied := len(followers) == len(most) && len(most) > 0
 		if len(followers) > len(most) || (tied && s.fetchFailureReports(candidate) < s.fetchFailureReports(best)) {
 			best = candidate

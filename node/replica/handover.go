@@ -54,6 +54,9 @@ func (m *Manager) UnfitReplicas() (u handover.Unfit) {
 		if d.Dir.Full() {
 			u.FullDirs = append(u.FullDirs, d.ID)
 		}
+		if d.Dir.RefusesReplication() {
+			u.BlockedDirs = append(u.BlockedDirs, d.ID)
+		}
 		suspected = suspected || d.Dir.EverSuspected()
 	}
 	if !suspected { // a healthy broker need not visit its partitions

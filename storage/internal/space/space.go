@@ -80,6 +80,7 @@ type Guard struct {
 
 	wanted    task.Int64 // while full, the size of the write that was refused first; otherwise 0
 	exhausted task.Int64 // the resources that failed calls lacked, as bits noBlocks and noInodes
+	starved   task.Bool  // a write with priority has been refused since the directory became full
 	inUse     task.Bool  // true once the directory has logs: see BeginUse
 	fileMax   task.Int64 // the limit of a file's size, or 0 before the first measurement
 	renames   task.Int64 // counts renames, so that retryCreate can tell whether one has happened meanwhile
@@ -122,6 +123,9 @@ func (g *Guard) Full() bool { return g.wanted.Load() > 0 }
 // Exhausted reports whether a call has failed for lack of space, and no space has become free since.
 func (g *Guard) Exhausted() bool { return g.exhausted.Load() != 0 }
 
+// Starved reports whether the directory is so full that it has refused writes with priority too.
+func (g *Guard) Starved() bool { return g.Full() && (g.starved.Load() || g.Exhausted()) }
+
 // Admit returns ErrFull unless n more bytes may be written. Writes with priority may use half of
 // the reserve.
 func (g *Guard) Admit(t *task.T, n int64, priority bool) error {
@@ -142,6 +146,9 @@ func (g *Guard) Admit(t *task.T, n int64, priority bool) error {
 	}
 	if !g.Full() || (priority && g.admitsPriority(r, n)) {
 		return nil
+	}
+	if priority {
+		g.starved.Store(true)
 	}
 	return g.FullError()
 }
@@ -205,6 +212,7 @@ func (g *Guard) measure(t *task.T, n int64) (room, error) {
 		_ = g.restoreBallast(t) // the directory is usable even without its ballast
 		g.budget.Store(0)
 		g.wanted.Store(0)
+		g.starved.Store(false)
 		g.owner.BecameWritable(r.bytes.free)
 	}
 	return r, nil
