@@ -69,6 +69,9 @@ func (s *State) heartbeat(r *kmsg.BrokerHeartbeatRequest, in Input) Decision {
 	records = slices.Concat(records, moved, next.takeReports(x, reports, in.Now))
 	resp.IsFenced = v == staysFenced || v == becomesFenced || v == mayStop
 	resp.ShouldShutdown = v == mayStop
+	if r.WantShutdown && len(moved) > 0 && b.Active() {
+		s.departedAt = in.NextOffset + int64(len(records)) - 1
+	}
 	switch v {
 	case beginsShutdown:
 		x.shutdownOffset = in.NextOffset + int64(len(records)) - 1
@@ -91,7 +94,6 @@ func (s *State) renewSession(b *meta.Broker, r *kmsg.BrokerHeartbeatRequest, now
 	report, listens := handover.DecodeReport(r)
 	x.handOver = report
 	x.ignoresNotices = !listens
-	x.unfit = handover.DecodeUnfit(r)
 	return x
 }
 
@@ -114,10 +116,13 @@ func (s *State) nextTransition(b *meta.Broker, x *session, r *kmsg.BrokerHeartbe
 		return s.shutdownTransition(b, x)
 	case !r.WantShutdown:
 		return staysUnfenced
-	case s.leads(b.ID):
-		return beginsShutdown
+	case !s.leads(b.ID):
+		return mayStop
+	case r.CurrentMetadataOffset < s.departedAt && !x.ignoresNotices:
+		// The broker may count on a successor that has left since, or may not know yet that it has become a leader.
+		return staysUnfenced
 	}
-	return mayStop
+	return beginsShutdown
 }
 
 // shutdownTransition lets a broker stop once it leads no partition and every active broker has read the

@@ -46,6 +46,8 @@ type State struct {
 	tokens     tokens
 	// minISRSetAt is the offset of the last record that may have raised a min.insync.replicas.
 	minISRSetAt int64
+	// departedAt is the offset of the last record that may have taken a stopping broker out of its ISRs.
+	departedAt int64
 }
 
 // New returns a controller's state, starting from img.

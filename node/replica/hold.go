@@ -18,11 +18,6 @@ const (
 	// decision and its way back to this broker, because a write that is acknowledged after the hold can be lost.
 	holdMax    = task.Timeout(10 * time.Second)
 	catchUpMax = task.Timeout(handover.CatchUpMax)
-
-	// drainMax is how long a stop may wait for followers that lack acknowledged records. With the controlled shutdown, that
-	// stays within the three minutes that the shipped deployments allow.
-	drainMax  = task.Timeout(90 * time.Second)
-	drainPoll = 50 * time.Millisecond
 )
 
 // holdKeeper prepares this broker's leaders for planned leader changes; package handover has the overview. It begins
@@ -40,6 +35,7 @@ type holdKeeper struct {
 	mu     task.Mutex
 	queue  []heldPartitions
 	report handover.Report
+	drain  *drain // set once a stop has waited for the followers
 }
 
 // heldPartitions are leaders whose holds began together.
@@ -113,7 +109,12 @@ func (k *holdKeeper) finish(t *task.T, held heldPartitions) {
 	if stopping := k.env.heldUntil.Load() != 0; !stopping {
 		skipLaggards(held.partitions, held.notice == 0)
 	}
-	losing, _ := k.conclude(held.partitions)
+
+	// Look after skipLaggards, so that the result covers every follower for which writes no longer wait.
+	losing, _, late := laggards(held.partitions)
+	if late > 0 {
+		k.env.emit(followersBehind{partitions: late, brokers: losing})
+	}
 	if held.notice == 0 {
 		for _, p := range held.partitions {
 			p.isr.enqueue(p)
@@ -130,37 +131,22 @@ func (k *holdKeeper) finish(t *task.T, held heldPartitions) {
 }
 
 // prepareStop begins the holds of all leaders, and waits for their followers.
-//
-// Under sustained load, in-sync followers can be many seconds behind. The hold slows the producers down, so those followers
-// catch up if the broker stays. It stays for each that lacks acknowledged records, even if another could take over, because
-// in a stop of the whole cluster the other one is about to leave too.
-//
-// The leader does not judge whether such a follower has failed, because on a slow link one response can take very long. The
-// controller fences a failed follower, which ends the wait. Without a controller, nobody is fenced or elected, so that ends it too.
 func (k *holdKeeper) prepareStop(t *task.T, hasController func() bool) {
 	// This broker can be elected until the controller learns of the stop. So publish the hold for those new leaders
 	// first, and list the partitions afterwards.
-	latest := t.Deadline(drainMax)
-	end := latest.Add(holdMax.In(k.env.rt))
-	k.env.heldUntil.Store(int64(end))
+	d := &drain{catalog: k.catalog, until: t.Deadline(drainMax)}
+	d.holdsExpire = d.until.Add(holdMax.In(k.env.rt))
+	k.env.heldUntil.Store(int64(d.holdsExpire))
 	partitions := k.catalog.all()
 	for _, p := range partitions {
-		p.beginHold(end)
+		p.beginHold(d.holdsExpire)
 	}
 
-	running := k.await(t, partitions, t.Deadline(catchUpMax))
-	for running && t.Now() < latest && slices.ContainsFunc(k.catalog.all(), atRisk) {
-		running = hasController() && t.Sleep(t.Now().Add(drainPoll))
-	}
-
-	partitions = k.catalog.all()
-	skipLaggards(partitions, false)
-	losing, behind := k.conclude(partitions)
-	if len(losing) > 0 {
-		behind = losing // the list applies to all partitions, so a longer one could leave the controller no better choice
-	}
+	// Healthy followers catch up at once, so first give all of them a chance.
+	k.await(t, partitions, t.Deadline(catchUpMax))
+	d.await(t, k.env, hasController)
 	k.mu.Lock()
-	k.report.Behind = behind
+	k.drain = d
 	k.mu.Unlock()
 }
 
@@ -185,21 +171,17 @@ func (k *holdKeeper) await(t *task.T, partitions []*Partition, until clock.Insta
 // because a reassignment ends only when the hold is ready.
 func skipLaggards(partitions []*Partition, all bool) {
 	for _, p := range partitions {
-		if !p.holdReady() && (all || atRisk(p)) {
+		if !p.holdReady() && (all || slices.ContainsFunc(p.successors(), loses)) {
 			p.skipLaggards()
 		}
 	}
 }
 
-// atRisk reports whether an election could lose acknowledged records of a held partition.
-func atRisk(p *Partition) bool {
-	return slices.ContainsFunc(p.successors(), func(s partition.Successor) bool { return s.Loses })
-}
+func loses(s partition.Successor) bool { return s.Loses }
 
-// conclude returns the followers that may lack acknowledged records at the end of a wait, and all that are behind. It warns
-// of the former. Call it after skipLaggards, so that the result covers every follower for which writes no longer wait.
-func (k *holdKeeper) conclude(partitions []*Partition) (losing, behind []int32) {
-	late := 0
+// laggards returns the followers that may lack acknowledged records of the held partitions, and all that are behind. late
+// counts the partitions of the former.
+func laggards(partitions []*Partition) (losing, behind []int32, late int) {
 	for _, p := range partitions {
 		before := len(losing)
 		for _, s := range p.successors() {
@@ -217,17 +199,23 @@ func (k *holdKeeper) conclude(partitions []*Partition) (losing, behind []int32) 
 
 	slices.Sort(behind)
 	slices.Sort(losing)
-	losing = slices.Compact(losing)
-	if late > 0 {
-		k.env.emit(followersBehind{partitions: late, brokers: losing})
-	}
-	return losing, slices.Compact(behind)
+	return slices.Compact(losing), slices.Compact(behind), late
 }
 
-func (k *holdKeeper) lastReport() handover.Report {
+// currentReport returns what the next heartbeat must say.
+func (k *holdKeeper) currentReport() handover.Report {
 	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.report
+	report := k.report
+	d := k.drain
+	k.mu.Unlock()
+
+	if d != nil {
+		now := k.env.rt.Now()
+		avoid, atRisk := d.review(now)
+		report.Behind = avoid
+		report.Draining = atRisk > 0 && now < d.until
+	}
+	return report
 }
 
 // holdWait is an [Operation] that waits until a partition's hold is ready.

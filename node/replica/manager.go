@@ -152,8 +152,8 @@ func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) {
 	m.holds.metadataChanged(t, d)
 }
 
-// PrepareStop gets this broker's leaders ready for their replacement. It waits, for a limited time, until their
-// followers have all acknowledged records.
+// PrepareStop gets this broker's leaders ready for their replacement. It waits, for a limited time, until each has
+// a successor with all acknowledged records.
 func (m *Manager) PrepareStop(t *task.T) { m.PrepareStopWhile(t, func() bool { return true }) }
 
 // PrepareStopWhile is like PrepareStop, but ends a long wait once hasController returns false.
@@ -162,6 +162,8 @@ func (m *Manager) PrepareStopWhile(t *task.T, hasController func() bool) {
 }
 
 // MetLeaders reports whether each replica has led, or has had a response from a leader, since the broker started.
+//
+// Deprecated: The wait for the last leaders no longer depends on it.
 func (m *Manager) MetLeaders() bool {
 	for _, p := range m.catalog.all() {
 		if !p.metLeader.Load() {
@@ -172,7 +174,7 @@ func (m *Manager) MetLeaders() bool {
 }
 
 // HandOverReport returns what the next heartbeat must tell the controller about planned leader changes.
-func (m *Manager) HandOverReport() handover.Report { return m.holds.lastReport() }
+func (m *Manager) HandOverReport() handover.Report { return m.holds.currentReport() }
 
 // FollowerNews returns what limits the wait of a follower's fetch.
 func (m *Manager) FollowerNews() *FollowerNews { return &m.env.news }

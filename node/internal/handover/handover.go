@@ -46,6 +46,8 @@ type Report struct {
 	Notice int64
 	// Behind lists the followers that should not be elected after the broker's last wait, whatever began that wait.
 	Behind []int32
+	// Draining is not sent. It means that a stopping broker must not ask for its controlled shutdown in this heartbeat.
+	Draining bool
 }
 
 // Attach adds the report to a heartbeat.
