@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -18,15 +19,10 @@ const returnDelay = 10 * time.Second //fixed: a pure core has no runtime
 // As in Kafka, a periodic pass covers all brokers. Its default interval of five minutes would leave a restarted broker
 // idle for long, so a broker that is back in sync also gets a pass of its own. That pass is meant for restarts. It leaves
 // out a process that has had a failure, which may well recur; see session.troubled. Neither pass elects a replica that is
-// unfit now.
+// unfit now, or a broker whose comeback is backing off.
 type leaderBalancer struct {
-	checkAt clock.Instant // the next periodic pass
-
-	// returned has the brokers that have rejoined an ISR since the last pass for such brokers. returnAt is the next one.
-	returned map[int32]bool
-	returnAt clock.Instant
-	// retryDelay is how long the last pass put off the brokers that were behind, or 0 if it put off none.
-	retryDelay time.Duration
+	checkAt   clock.Instant // the next periodic pass
+	comebacks map[int32]comeback
 
 	// The pass in progress elects these brokers. wait is nil between passes.
 	brokers map[int32]bool
@@ -35,8 +31,20 @@ type leaderBalancer struct {
 	putOff  []int32 // the brokers for which the pass has left out a partition because they are behind
 }
 
+// comeback says when a broker gets its leaderships back.
+//
+// Each crash of a leader is a failover, and each election that is put off has held up writes. So each of these setbacks
+// doubles the broker's back-off, up to the interval of the periodic pass. For example, a broker that crashes every 30 s waits
+// for 10 s, then 20 s, and then for longer than it runs.
+type comeback struct {
+	due       bool // the broker has a pass of its own at dueAt
+	dueAt     clock.Instant
+	backoff   time.Duration
+	setbackAt clock.Instant
+}
+
 func (s *State) startBalancer(now clock.Instant) {
-	s.balancer = leaderBalancer{checkAt: clock.Never, returnAt: clock.Never}
+	s.balancer = leaderBalancer{checkAt: clock.Never, comebacks: map[int32]comeback{}}
 	if s.brokerConfig().AutoLeaderRebalance {
 		s.balancer.checkAt = now.Add(s.balanceInterval())
 	}
@@ -65,25 +73,43 @@ func (s *State) noteReturns(records []meta.Record, now clock.Instant) {
 	}
 }
 
-// noteReturn schedules a pass for a broker, no later than the given time. It does nothing if the operator has chosen when
-// leaders are balanced.
+// noteReturn schedules a pass for a broker, no later than the given time or the end of its back-off. It does nothing if the
+// operator has chosen when leaders are balanced.
 func (s *State) noteReturn(broker int32, at clock.Instant) {
 	if cfg := s.brokerConfig(); !cfg.AutoLeaderRebalance || cfg.IsSet("leader.imbalance.check.interval.seconds") {
 		return
 	}
-	b := &s.balancer
-	if b.returned == nil {
-		b.returned = map[int32]bool{}
+	if c := s.balancer.comebacks[broker]; !c.due {
+		c.due = true
+		c.dueAt = max(at, c.setbackAt.Add(c.backoff))
+		s.balancer.comebacks[broker] = c
 	}
-	b.returned[broker] = true
-	b.returnAt = min(b.returnAt, at)
 }
 
 // noteFirstHeartbeat repeats a new controller's pass for a broker that it had not heard from in time.
 func (s *State) noteFirstHeartbeat(broker int32, now clock.Instant) {
-	if x := s.sessions[broker]; x != nil && !x.heard && !s.balancer.returned[broker] {
+	if x := s.sessions[broker]; x != nil && !x.heard {
 		s.noteReturn(broker, now)
 	}
+}
+
+// noteStart records that a broker has registered a new process. A planned restart ends its back-off.
+func (s *State) noteStart(broker int32, crashed bool, now clock.Instant) {
+	if crashed {
+		s.noteSetback(broker, now)
+	} else {
+		delete(s.balancer.comebacks, broker)
+	}
+}
+
+// noteSetback doubles a broker's back-off, which starts anew after two intervals without a setback.
+func (s *State) noteSetback(broker int32, now clock.Instant) {
+	last := s.balancer.comebacks[broker]
+	backoff := returnDelay
+	if now.Sub(last.setbackAt)/2 <= s.balanceInterval() {
+		backoff = max(2*last.backoff, returnDelay)
+	}
+	s.balancer.comebacks[broker] = comeback{backoff: min(backoff, s.balanceInterval()), setbackAt: now}
 }
 
 // noteTrouble marks the processes in which the last heartbeat of the session x has reported a failure.
@@ -98,29 +124,18 @@ func (s *State) noteTrouble(x *session) {
 	}
 }
 
-// retryLater schedules another pass for the brokers that were behind. Each attempt may hold up writes while the leaders wait
-// for a broker, so the delay doubles for as long as one stays behind.
-func (s *State) retryLater(now clock.Instant) {
-	b := &s.balancer
-	if len(b.putOff) == 0 {
-		if b.returned == nil { // otherwise this was a periodic pass, and a retry may still be ahead
-			b.retryDelay = 0
-		}
-		return
-	}
-	b.retryDelay = min(max(2*b.retryDelay, returnDelay), s.balanceInterval())
-	for _, broker := range b.putOff {
-		s.noteReturn(broker, now.Add(b.retryDelay))
-	}
-	b.putOff = nil
-}
-
 // next returns when to call balanceLeaders at the latest. A heartbeat can let a pass go on sooner.
 func (b *leaderBalancer) next() clock.Instant {
 	if b.wait != nil {
 		return b.wait.Deadline()
 	}
-	return min(b.checkAt, b.returnAt)
+	at := b.checkAt
+	for _, c := range b.comebacks { //order: a minimum
+		if c.due {
+			at = min(at, c.dueAt)
+		}
+	}
+	return at
 }
 
 // balanceLeaders takes the next step of a pass, if one is due, and returns the records.
@@ -139,14 +154,18 @@ func (s *State) balanceLeaders(now clock.Instant) []meta.Record {
 		return notices
 	}
 
-	s.retryLater(now)
+	for _, broker := range b.putOff {
+		s.noteSetback(broker, now)
+		s.noteReturn(broker, now)
+	}
+	b.putOff = nil
 	b.wait = nil
 	if b.full && len(records) > 0 {
 		b.wait = &handover.Wait{Limit: handover.WaitMax} // the pass goes on with the next partitions
 	}
 	b.full = false
 	if len(records) == 0 {
-		return s.balanceLeaders(now) // the other kind of pass may be due too
+		return s.balanceLeaders(now) // another pass may have become due
 	}
 	return records
 }
@@ -154,31 +173,38 @@ func (s *State) balanceLeaders(now clock.Instant) []meta.Record {
 // beginPass chooses the brokers of a pass, if one is due.
 func (s *State) beginPass(now clock.Instant) {
 	b := &s.balancer
-	cfg := s.brokerConfig()
-	percentage := int64(cfg.LeaderImbalancePercentage)
-	switch {
-	case now >= b.checkAt:
-		b.brokers = s.imbalanced(percentage)
-		b.checkAt = now.Add(s.balanceInterval())
-		for _, x := range s.sessions { //order: each is independent
-			x.troubled = false
-		}
-	case now >= b.returnAt:
-		if !cfg.IsSet("leader.imbalance.per.broker.percentage") {
-			percentage = 0 // the last few partitions of a broker that catches up slowly must return too
-		}
-		b.brokers = s.imbalanced(percentage)
-		for broker := range b.brokers { //order: a set
-			x := s.sessions[broker]
-			healthy := x != nil && !x.troubled
-			b.brokers[broker] = b.brokers[broker] && b.returned[broker] && healthy
-		}
-		b.returned = nil
-		b.returnAt = clock.Never
-	default:
+	if now < b.next() {
 		return
 	}
+
+	cfg := s.brokerConfig()
+	periodic := now >= b.checkAt
+	if periodic {
+		b.checkAt = now.Add(s.balanceInterval())
+	}
+	imbalances := s.imbalances()
+	b.brokers = map[int32]bool{}
 	b.wait = &handover.Wait{Limit: handover.WaitMax}
+	maps.DeleteFunc(b.comebacks, func(broker int32, _ comeback) bool { return s.sessions[broker] == nil })
+	for broker, x := range s.sessions { //order: each is independent
+		c := b.comebacks[broker]
+		due := c.due && now >= c.dueAt
+		c.due = c.due && !due
+		x.troubled = x.troubled && !periodic
+		backsOff := now < c.setbackAt.Add(c.backoff)
+		if periodic && backsOff { // the broker's turn is put off, and not left out
+			c.due = true
+			c.dueAt = c.setbackAt.Add(c.backoff)
+		}
+		b.comebacks[broker] = c
+
+		tolerated := int64(cfg.LeaderImbalancePercentage)
+		if due && !cfg.IsSet("leader.imbalance.per.broker.percentage") {
+			tolerated = 0 // the last few partitions of a broker that catches up slowly must return too
+		}
+		trusted := !x.troubled && !backsOff
+		b.brokers[broker] = (periodic || due) && trusted && imbalances[broker].exceeds(tolerated)
+	}
 }
 
 // preferredElections returns the records that move partitions back to the brokers of the current pass. It also
@@ -217,22 +243,22 @@ func (s *State) preferredElections(now clock.Instant) (records []meta.Record) {
 	return records
 }
 
-// imbalanced returns the brokers whose imbalance exceeds the given percentage. A broker's imbalance is the
-// share of its preferred partitions that it does not lead.
-func (s *State) imbalanced(percentage int64) map[int32]bool {
-	preferred := make(map[int32]int64)
-	elsewhere := make(map[int32]int64)
+// imbalance counts the partitions of which a broker is the preferred replica, and those of them that it does not lead.
+type imbalance struct{ preferred, elsewhere int64 }
+
+func (i imbalance) exceeds(percentage int64) bool { return i.elsewhere*100 > i.preferred*percentage }
+
+func (s *State) imbalances() map[int32]imbalance {
+	out := make(map[int32]imbalance)
 	for t := range s.image.Topics() {
 		for _, p := range t.Partitions {
-			preferred[p.Replicas[0]]++
+			i := out[p.Replicas[0]]
+			i.preferred++
 			if p.Leader != p.Replicas[0] {
-				elsewhere[p.Replicas[0]]++
+				i.elsewhere++
 			}
+			out[p.Replicas[0]] = i
 		}
-	}
-	out := make(map[int32]bool)
-	for broker, n := range elsewhere { //order: a set
-		out[broker] = n*100 > preferred[broker]*percentage
 	}
 	return out
 }
