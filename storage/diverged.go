@@ -19,7 +19,8 @@ type Divergence struct {
 	Offset int64
 	// Restart means that the leader's log starts at Offset, so the follower keeps nothing.
 	Restart bool
-	// UncleanEpoch is the latest leader epoch that began with an election from outside the ISR and the ELR, or 0.
+	// UncleanEpoch is the latest leader epoch whose leader may lack acknowledged records, such as one from outside the ISR and
+	// the ELR, or 0.
 	UncleanEpoch int32
 }
 

@@ -29,7 +29,7 @@ type (
 		recovering                      int8
 		deletedBelow, expiredBelow      int64
 		removals                        string // all fields of removalsTag, still encoded; see encodedRemovals
-		uncleanEpoch                    int32
+		uncleanEpoch, takeoverEpoch     int32
 	}
 	partitionChange struct {
 		index                                int32
@@ -347,6 +347,8 @@ func (r *reader) partition(version uint64) any {
 			rec.expiredBelow = in.int64()
 		case uncleanEpochTag:
 			rec.uncleanEpoch = in.int32()
+		case takeoverEpochTag:
+			rec.takeoverEpoch = in.int32()
 		}
 	})
 	return rec

@@ -1,6 +1,9 @@
 package cluster
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // image is the state that results from replaying metadata records, stored as a map of text entries with an
 // order-independent checksum. A snapshot's image must equal that of the log it replaces (I31). For an unknown
@@ -184,6 +187,11 @@ func (m *image) cordonSum() (sum uint64) {
 func (m *image) partitionChange(r partitionChange) {
 	p := m.parts[partKey{r.topic, r.index}]
 	p.topic, p.index = r.topic, r.index
+	eligible := slices.Contains(p.elr, r.leader)
+	last := p.leader
+	if last < 0 && len(p.known) > 0 {
+		last = p.known[0]
+	}
 	for _, list := range []struct {
 		to   *[]int32
 		from []int32
@@ -202,6 +210,9 @@ func (m *image) partitionChange(r partitionChange) {
 	if p.recovering == 1 {
 		p.uncleanEpoch = p.leaderEpoch
 	}
+	if eligible && slices.Contains(p.replicas, last) && !slices.Contains(p.isr, last) {
+		p.takeoverEpoch = p.leaderEpoch
+	}
 	if r.dirs != nil {
 		p.dirs = r.dirs
 	}
@@ -213,8 +224,8 @@ func (m *image) setPart(p partitionRecord) {
 	key := partKey{p.topic, p.index}
 	m.parts[key] = p
 	text := fmt.Sprintf(
-		"replicas %d, ISR %d, ELR %d, last known %d, adding %d, removing %d, leader %d in epoch %d, recovery %d, partition epoch %d, directories %x, unclean epoch %d, removals %x",
-		p.replicas, p.isr, p.elr, p.known, p.adding, p.removing, p.leader, p.leaderEpoch, p.recovering, p.epoch, p.dirs, p.uncleanEpoch, p.removals)
+		"replicas %d, ISR %d, ELR %d, last known %d, adding %d, removing %d, leader %d in epoch %d, recovery %d, partition epoch %d, directories %x, unclean epoch %d, takeover epoch %d, removals %x",
+		p.replicas, p.isr, p.elr, p.known, p.adding, p.removing, p.leader, p.leaderEpoch, p.recovering, p.epoch, p.dirs, p.uncleanEpoch, p.takeoverEpoch, p.removals)
 	m.set(partName(key), text)
 }
 

@@ -15,6 +15,10 @@ const removalsTag = 10050
 // that left the leader recovering.
 const uncleanEpochTag = 10051
 
+// takeoverEpochTag is the tagged field of PartitionRecord in which Seedlog keeps the last leader epoch that began when an
+// ELR member replaced another leader.
+const takeoverEpochTag = 10053
+
 // removalsChange is the metadata record that is written when a partition's records are deleted, or its
 // tombstones and markers are allowed to expire.
 type removalsChange struct {

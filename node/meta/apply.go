@@ -205,7 +205,7 @@ func (b *builder) partition(r *PartitionRecord) error {
 		Replicas: r.Replicas, ISR: r.ISR, ELR: orNil(r.EligibleLeaderReplicas), LastKnownELR: orNil(r.LastKnownELR),
 		AddingReplicas: r.AddingReplicas, RemovingReplicas: r.RemovingReplicas, Directories: r.Directories,
 		Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, PartitionEpoch: r.PartitionEpoch,
-		LeaderRecoveryState: r.LeaderRecoveryState, UncleanEpoch: r.UncleanEpoch, Removals: r.Removals,
+		LeaderRecoveryState: r.LeaderRecoveryState, UncleanEpoch: r.UncleanEpoch, TakeoverEpoch: r.TakeoverEpoch, Removals: r.Removals,
 	}
 	return nil
 }
@@ -251,9 +251,20 @@ func (b *builder) partitionChange(r *PartitionChangeRecord) error {
 	if p.LeaderRecoveryState == 1 {
 		p.UncleanEpoch = p.LeaderEpoch
 	}
+	if takesOver(old, &p) {
+		p.TakeoverEpoch = p.LeaderEpoch
+	}
 	p.PartitionEpoch++
 	t.Partitions[r.PartitionID] = &p
 	return nil
+}
+
+// takesOver reports whether a change elects a member of the ELR in place of the last leader. A leader that hands over to
+// a member that has caught up stays in the ISR, unless a reassignment removes it.
+func takesOver(old, now *Partition) bool {
+	last := old.LastLeader()
+	replaced := now.Leader != last && slices.Contains(now.Replicas, last) && !slices.Contains(now.ISR, last)
+	return replaced && slices.Contains(old.ELR, now.Leader)
 }
 
 func (b *builder) clearELR(r *ClearElrRecord) error {

@@ -85,7 +85,7 @@ func everyKind() []Body {
 		&UnregisterBrokerRecord{1, 2},
 		&TopicRecord{"t", UUID{1}},
 		&PartitionRecord{1, UUID{1}, []int32{1}, []int32{2}, []int32{3}, []int32{4}, 5, 1, 7, 8, ids, []int32{9}, []int32{10},
-			Removals{11, 12, 13, CopyEnd{15, 16}, FirstCopy{17, 18, 19, 20, 21}, 22, CleanupPause{23, 24}}, 14},
+			Removals{11, 12, 13, CopyEnd{15, 16}, FirstCopy{17, 18, 19, 20, 21}, 22, CleanupPause{23, 24}}, 14, 25},
 		&ConfigRecord{TopicResource, "t", "n", ptr("v")},
 		&PartitionChangeRecord{1, UUID{1}, []int32{1}, 5, []int32{2}, []int32{3}, []int32{4}, 1, []int32{6}, []int32{7}, ids},
 		&FenceBrokerRecord{1, 2},

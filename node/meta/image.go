@@ -83,7 +83,18 @@ type Partition struct {
 	// UncleanEpoch is the leader epoch of the last partition change after which LeaderRecoveryState was 1. It is 0
 	// if there was no such change.
 	UncleanEpoch int32
-	Removals     Removals
+	// TakeoverEpoch is the last leader epoch in which a member of the ELR took over from another broker, or 0. That broker had
+	// no follower in sync, so it may have acknowledged any number of records with acks=1 that the new leader lacks.
+	TakeoverEpoch int32
+	Removals      Removals
+}
+
+// LastLeader returns the partition's leader or, if it has none, its last leader. It returns NoLeader if that is unknown.
+func (p *Partition) LastLeader() int32 {
+	if p.Leader < 0 && len(p.LastKnownELR) > 0 {
+		return p.LastKnownELR[0]
+	}
+	return p.Leader
 }
 
 // Broker is a registered broker.

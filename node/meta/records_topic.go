@@ -34,8 +34,9 @@ type PartitionRecord struct {
 	LastKnownELR           []int32 // nil for none
 
 	// These are tagged fields that Kafka does not have. See the fields of the same names in [Partition].
-	Removals     Removals `json:",omitzero"`
-	UncleanEpoch int32    `json:",omitzero"`
+	Removals      Removals `json:",omitzero"`
+	UncleanEpoch  int32    `json:",omitzero"`
+	TakeoverEpoch int32    `json:",omitzero"`
 }
 
 func (*PartitionRecord) Key() int16        { return 3 }
@@ -59,6 +60,7 @@ func (r *PartitionRecord) walk(c *codec) {
 		c.since(2, tag{2, r.LastKnownELR != nil, func() { c.nullableInt32s(&r.LastKnownELR) }}),
 		tag{uint64(tagged.StoredRemovals), r.Removals != Removals{}, func() { r.Removals.walk(c) }},
 		tag{uint64(tagged.StoredUncleanEpoch), r.UncleanEpoch != 0, func() { c.int32(&r.UncleanEpoch) }},
+		tag{uint64(tagged.StoredTakeoverEpoch), r.TakeoverEpoch != 0, func() { c.int32(&r.TakeoverEpoch) }},
 	)
 }
 

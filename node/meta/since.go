@@ -66,7 +66,8 @@ func (p *Partition) same(o *Partition) bool {
 		slices.Equal(p.LastKnownELR, o.LastKnownELR) && slices.Equal(p.AddingReplicas, o.AddingReplicas) &&
 		slices.Equal(p.RemovingReplicas, o.RemovingReplicas) && slices.Equal(p.Directories, o.Directories) &&
 		p.Leader == o.Leader && p.LeaderEpoch == o.LeaderEpoch && p.PartitionEpoch == o.PartitionEpoch &&
-		p.LeaderRecoveryState == o.LeaderRecoveryState && p.UncleanEpoch == o.UncleanEpoch && p.Removals == o.Removals
+		p.LeaderRecoveryState == o.LeaderRecoveryState && p.UncleanEpoch == o.UncleanEpoch && p.TakeoverEpoch == o.TakeoverEpoch &&
+		p.Removals == o.Removals
 }
 
 // sameBroker compares every field. Comparing broker epochs is not enough, because a running broker may

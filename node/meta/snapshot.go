@@ -74,6 +74,7 @@ func (p *Partition) Record(topic UUID, partition int32) *PartitionRecord {
 		Leader: p.Leader, LeaderRecoveryState: p.LeaderRecoveryState, LeaderEpoch: p.LeaderEpoch,
 		PartitionEpoch: p.PartitionEpoch, Directories: p.Directories,
 		EligibleLeaderReplicas: p.ELR, LastKnownELR: p.LastKnownELR, Removals: p.Removals, UncleanEpoch: p.UncleanEpoch,
+		TakeoverEpoch: p.TakeoverEpoch,
 	}
 }
 

@@ -123,8 +123,8 @@ func movedAway(image *meta.Image, k Key, broker, lastEpoch int32) bool {
 		return false
 	case image.Recovery().ID != "", image.RestoreID() != "", lastEpoch >= p.LeaderEpoch:
 		return false // the metadata may be older than the log, as after a quorum recovery or a restore from backup
-	case p.UncleanEpoch > max(lastEpoch, 0):
-		return false // after an unclean election, the other replicas may lack some of this log's records
+	case max(p.UncleanEpoch, p.TakeoverEpoch) > max(lastEpoch, 0):
+		return false // after such an election, the other replicas may lack some of this log's acknowledged records
 	}
 	return p.Leader != meta.NoLeader && len(p.ISR) == len(p.Replicas) && len(p.Replicas) > 1
 }

@@ -111,7 +111,7 @@ func (p *Partition) applyResponse(t *task.T, epoch int32, asked position, a part
 func (p *Partition) cutDiverged(t *task.T, d partition.Decision) error {
 	divergence := storage.Divergence{Offset: d.Offset, Restart: d.Step == partition.RestartAt}
 	if state := p.env.image.Load().Partition(p.key.Topic, p.key.Partition); state != nil {
-		divergence.UncleanEpoch = state.UncleanEpoch
+		divergence.UncleanEpoch = max(state.UncleanEpoch, state.TakeoverEpoch)
 	}
 
 	_, epoch := p.Leader()

@@ -47,7 +47,7 @@ func (r TornTail) covers(from, _ int64) bool { return from >= r.RecoveryPoint }
 // might be committed. If they might be, the follower must save them in a folder whose name ends in "-stray".
 type Election struct {
 	HighWatermark int64 // the follower's high watermark, which can lag behind the committed offset
-	// Unclean means that a leader from outside the ISR and the ELR was elected after the records were written.
+	// Unclean means that a leader from outside the ISR was elected after the records were written, and may lack any of them.
 	Unclean bool
 }
 

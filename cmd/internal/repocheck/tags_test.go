@@ -180,7 +180,7 @@ var releasedTags = map[string]uint32{
 	"ChecksStart": 10000, "HandOver": 10000, "Damage": 10000, "DirFull": 10000, "ShareStamp": 10000,
 	"Remote": 10001, "StoreProblem": 10001, "KeepShareState": 10001,
 	"Impairment": 10002, "StreamsUsed": 10003, "StoreUsed": 10004, "HandOverReport": 10005, "LogHistories": 10010, "MetadataEnd": 10010,
-	"JustRestarted": 10006, "UnfitReplicas": 10007, "MetLeaders": 10008,
+	"JustRestarted": 10006, "UnfitReplicas": 10007, "MetLeaders": 10008, "LastLeaderWait": 10009,
 	"MarkerAttempt": 10020, "ProducerState": 10021, "ProducerCensus": 10022, "ProducerExcerpt": 10023, "OpenOnly": 10024,
 	"QuorumProcess": 10030, "CatchingUp": 10031, "Pipelining": 10032,
 	"OwnReport": 10040, "AllReports": 10041, "SetAside": 10042, "CleanupPauses": 10043,
@@ -189,7 +189,7 @@ var releasedTags = map[string]uint32{
 	"AtLeastDefaults": 10110, "Predecessor": 0x5eed, "LogReports": 0x5eed, "QuorumGeneration": 0x5eed,
 
 	"StoredAdvanced": 10000, "StoredStamp": 10001, "StoredRemovals": 10050, "StoredUncleanEpoch": 10051,
-	"StoredHandOver": 10052, "StoredBumpedBy": 10060, "StoredMirrored": 10070,
+	"StoredHandOver": 10052, "StoredTakeoverEpoch": 10053, "StoredBumpedBy": 10060, "StoredMirrored": 10070,
 }
 
 // publicTags lists the only private tags that are also declared outside package tagged, each with its field. They

@@ -35,8 +35,10 @@ const (
 	JustRestarted Flag = 10006 // BrokerHeartbeat request
 	// UnfitReplicas lists the broker's full directories and damaged logs, if it has any. See handover.Unfit.
 	UnfitReplicas Bytes = 10007 // BrokerHeartbeat request
-	// MetLeaders says that the broker has met the leaders of all its replicas since its restart.
+	// MetLeaders is sent only by Seedlog 0.9.0, and is ignored.
 	MetLeaders Flag = 10008 // BrokerHeartbeat request
+	// LastLeaderWait says for how many milliseconds the broker still waits for its partitions' last leaders.
+	LastLeaderWait JSON = 10009 // DescribeLogDirs response
 	// LogHistories holds the leader epochs of the logs in LogReports. See package logreport.
 	LogHistories Bytes = 10010 // BrokerHeartbeat request
 	// MetadataEnd holds the int64 end offset of the metadata log that the broker found on its disk. The offset shows
@@ -113,6 +115,8 @@ const (
 	StoredUncleanEpoch Bytes = 10051 // PartitionRecord
 	// StoredHandOver announces a planned leader change. See meta.HandOverNotice.
 	StoredHandOver Bytes = 10052 // NoOpRecord
+	// StoredTakeoverEpoch holds the int32 leader epoch in which an eligible replica last replaced the last leader.
+	StoredTakeoverEpoch Bytes = 10053 // PartitionRecord
 	// StoredBumpedBy holds the int64 producer ID and the int16 epoch that asked for the last epoch bump.
 	StoredBumpedBy Bytes = 10060 // TransactionLogValue
 	// StoredMirrored says that the offset was copied from a mirror's source.
