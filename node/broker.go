@@ -66,7 +66,6 @@ func newBrokerRole(s *services, h *handles) *brokerRole {
 		logReports: func(limit int) ([]logreport.Report, bool) { return b.replicas.LogReports(limit) },
 		handOver:   func() handover.Report { return b.replicas.HandOverReport() },
 		unfit:      func() handover.Unfit { return b.replicas.UnfitReplicas() },
-		metLeaders: func() bool { return b.replicas.MetLeaders() },
 	})
 	b.startup = newStartup(s, b.lifecycle)
 	b.clients = redirect.New(e.RT)
@@ -205,6 +204,7 @@ func (b *brokerRole) serve() {
 	d.ShareLag = b.shares.lag
 	d.ShareFetches = b.shares.fetches
 	d.StoreProblem = b.objects.problem
+	d.LastLeaderWait = b.lifecycle.lastLeaderWait
 	d.Watchdog = b.impairments.watchdog
 	d.CheckSecurity = b.security.authn.Check
 	d.Backup = b.backup.serve

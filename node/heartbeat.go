@@ -35,13 +35,14 @@ func (b *brokerLifecycle) heartbeat(t *task.T) (pause time.Duration, err error) 
 	b.mu.Lock()
 	b.lastResponse = t.Now()
 	b.offlineDirs = req.OfflineLogDirs
+	shuttingDown := b.shuttingDown
 	b.mu.Unlock()
 	b.watchdog.ControllerAnswered()
 	pause = millis(b.env.cfg.BrokerHeartbeatMs)
 	switch {
 	case req.WantShutdown && r.ShouldShutdown:
 		b.mayShutDown.Set()
-	case req.WantShutdown:
+	case shuttingDown:
 		pause = min(pause, shutdownInterval)
 	case !r.IsFenced && !b.unfenced.IsSet():
 		if !b.awaitUnfenced(t, offset) {
@@ -49,6 +50,9 @@ func (b *brokerLifecycle) heartbeat(t *task.T) (pause time.Duration, err error) 
 		}
 	case r.IsFenced && !req.WantFence && !b.watchdog.Status().DiskStalled, more:
 		pause = min(pause, urgentInterval)
+	}
+	if tagged.JustRestarted.In(&req.UnknownTags) { // the elections wait for the first heartbeat without the flag
+		pause = min(pause, b.lastLeaderWait())
 	}
 	return pause, nil
 }
@@ -62,6 +66,7 @@ func (b *brokerLifecycle) awaitUnfenced(t *task.T, offset int64) bool {
 		image := b.env.image.Load()
 		own := image.Broker(b.env.cfg.NodeID)
 		if own != nil && own.Epoch == b.epoch.Load() && !own.Fenced && image.Offset >= offset {
+			b.waitEnds.Store(int64(t.Now().Add(b.lastLeaderWait())))
 			b.unfenced.Set()
 			b.env.state.changed.Raise()
 			return true
@@ -80,18 +85,15 @@ func (b *brokerLifecycle) heartbeatRequest() *kmsg.BrokerHeartbeatRequest {
 	b.mu.Lock()
 	req.WantFence = !b.ready
 	req.WantShutdown = b.shuttingDown
-	waitEnds := b.readyAt.Add(lastLeaderWait)
 	b.mu.Unlock()
 
-	if b.awaitsLeaders && b.unfenced.IsSet() {
-		b.awaitsLeaders = b.env.RT.Now() < waitEnds
-		b.joined = b.joined || b.metLeaders()
-	}
-	if b.awaitsLeaders {
+	// The report must be at least as new as the offset, by which the controller tells whether the report is outdated.
+	report := b.handOver()
+	report.Attach(req)
+	req.WantShutdown = req.WantShutdown && !report.Draining
+
+	if b.lastLeaderWait() > 0 {
 		tagged.JustRestarted.Set(&req.UnknownTags)
-		if b.joined {
-			tagged.MetLeaders.Set(&req.UnknownTags)
-		}
 	}
 	for _, d := range b.dirs {
 		if d.failedSinceStart() {
@@ -104,7 +106,6 @@ func (b *brokerLifecycle) heartbeatRequest() *kmsg.BrokerHeartbeatRequest {
 	}
 	b.objects.reportUse(req, b.env.image.Load())
 	b.watchdog.Status().Attach(&req.UnknownTags)
-	b.handOver().Attach(req)
 	b.unfit().Attach(req)
 	return req
 }

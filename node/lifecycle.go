@@ -30,9 +30,6 @@ const (
 	shutdownInterval = 50 * time.Millisecond
 	// controlledShutdownMax bounds a controlled shutdown. After that, the broker stops anyway.
 	controlledShutdownMax = task.Timeout(time.Minute)
-	// lastLeaderWait is how long after a clean restart the broker waits for the last leaders of its partitions, which may have
-	// longer logs; see node/controller/coldstart.go. It is half of a Java producer's default delivery timeout.
-	lastLeaderWait = time.Minute //fixed: operators rely on it when they start a cluster
 )
 
 // lifecycleDeps are the immutable dependencies of a brokerLifecycle.
@@ -48,7 +45,6 @@ type lifecycleDeps struct {
 	logReports func(limit int) (reports []logreport.Report, more bool)
 	handOver   func() handover.Report
 	unfit      func() handover.Unfit
-	metLeaders func() bool
 }
 
 // brokerLifecycle keeps a broker registered with the active controller and sends its heartbeats:
@@ -61,8 +57,7 @@ type brokerLifecycle struct {
 	lifecycleDeps
 	incarnation   meta.UUID
 	metadataEnd   int64       // end offset of the metadata log at startup
-	awaitsLeaders bool        // the previous process stopped cleanly, and the wait for the last leaders is not over
-	joined        bool        // the broker has met all its leaders during that wait, so the cluster was running
+	waitEnds      task.Int64  // the clock.Instant until which the broker waits for last leaders; see node/controller/coldstart.go
 	epoch         task.Int64  // the broker epoch, or -1 before the first registration
 	streamsServed task.Bool   // true once a streams group has accepted a heartbeat
 	due           task.Signal // raised to have the next heartbeat sent immediately
@@ -77,7 +72,6 @@ type brokerLifecycle struct {
 
 	mu           task.Mutex    // guards the fields below
 	ready        bool          // the partitions are loaded
-	readyAt      clock.Instant // when ready was set
 	shuttingDown bool          // a controlled shutdown has begun
 	lastResponse clock.Instant // when the controller last accepted a heartbeat
 	offlineDirs  []meta.UUID   // the failed directories that the controller has acknowledged
@@ -88,7 +82,9 @@ func newBrokerLifecycle(deps lifecycleDeps) *brokerLifecycle {
 	b := &brokerLifecycle{lifecycleDeps: deps}
 	b.env.Entropy(b.incarnation[:])
 	b.epoch.Store(-1)
-	b.awaitsLeaders = b.previousEpoch() >= 0
+	if b.previousEpoch() >= 0 && b.env.cfg.LastLeaderWaitMs > 0 {
+		b.waitEnds.Store(int64(clock.Never)) // the time counts from when the broker is unfenced
+	}
 	b.mu.Init(b.env.RT, "node.brokerLifecycle")
 	b.due.Init(b.env.RT, "node.brokerLifecycle.due")
 	b.dirFailed.Init(b.env.RT, "node.brokerLifecycle.dirFailed")
@@ -166,7 +162,6 @@ func (b *brokerLifecycle) noteStreamsServed() { b.streamsServed.Store(true) }
 func (b *brokerLifecycle) becomeReady() {
 	b.mu.Lock()
 	b.ready = true
-	b.readyAt = b.env.RT.Now()
 	b.mu.Unlock()
 	b.due.Raise()
 }
@@ -253,6 +248,12 @@ func (b *brokerLifecycle) hasSession() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.env.RT.Now().Sub(b.lastResponse) < millis(b.env.cfg.BrokerSessionTimeoutMs)
+}
+
+// lastLeaderWait returns for how much longer the broker waits for the last leaders of its partitions.
+func (b *brokerLifecycle) lastLeaderWait() time.Duration {
+	left := clock.Instant(b.waitEnds.Load()).Sub(b.env.RT.Now())
+	return min(max(left, 0), millis(b.env.cfg.LastLeaderWaitMs))
 }
 
 // requestTimeout bounds one request to the controller. Half a session leaves time for a retry.

@@ -17,12 +17,21 @@ func (s *State) Unclean(topic string) bool {
 //   - The topic allows unclean elections, and no ISR or ELR member can lead.
 //
 // A leader elected under an exception must be marked as recovering (KIP-704).
+//
+// The last leader may also return from a crash and lead in place of an ELR member. That election is a clean one, so
+// [Replicas.Losses] requires its log to be as complete as theirs.
 func (s *State) checkElection(was, p *Partition, at int64) {
 	if reassignmentEnded(was, p) && sameSet(p.Replicas, target(was)) {
 		return // the leader may be new to the ISR: the record that completes a reassignment can both add and elect it
 	}
 	doubted := was.doubted()
 	if p.Leader < 0 || (was.Member(p.Leader) && !doubted && !(p.recovering && s.dirLost(was, p.Leader))) {
+		return
+	}
+	ledLast := len(was.ISR) == 0 && slices.Index(was.known, p.Leader) == 0
+	if ledLast && len(was.ELR) > 0 && !p.recovering {
+		p.vouchedEpoch = p.LeaderEpoch
+		p.vouchers = was.ELR
 		return
 	}
 	p.outsiderEpoch = p.LeaderEpoch

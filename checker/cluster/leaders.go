@@ -136,6 +136,9 @@ func (r *Replicas) checkStart(p *replicated, m *Partition, b leaderStart) (loss 
 	if recovered {
 		permitted = p.lostRecords() >= r.State.crashesForLoss(m)
 	}
+	if b.epoch > 0 && b.epoch == m.vouchedEpoch && !recovered {
+		permitted = permitted && slices.ContainsFunc(m.vouchers, p.crashed)
+	}
 	own := p.ownFrom(b)
 	p.checkedEpoch = max(p.checkedEpoch, b.epoch)
 	r.v.Count(checker.Leaderships, 1)

@@ -39,6 +39,10 @@ type Partition struct {
 	// outsiderEpoch is the latest epoch whose leader came from outside the ISR and ELR, by an unclean election or
 	// as the last known leader. It is -1 if there is none.
 	outsiderEpoch int32
+	// vouchedEpoch is the latest epoch in which the last leader was elected because its log continued that of one of the
+	// vouchers, which were the ELR. It is 0 if there is none.
+	vouchedEpoch int32
+	vouchers     []int32
 	// outsiderSpans lists all epochs whose leader came from outside the ISR and ELR, and those whose elections the
 	// checker missed by loading a snapshot.
 	outsiderSpans []epochSpan

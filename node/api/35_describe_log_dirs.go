@@ -34,6 +34,11 @@ func (s *Service) describeLogDirs(t *task.T, r *conn.Request, req *kmsg.Describe
 			health.OwnBackup.Set(&resp.UnknownTags, backup)
 		}
 	}
+	if s.LastLeaderWait != nil {
+		if left := s.LastLeaderWait(); left > 0 {
+			health.LastLeaderWaitMs.Set(&resp.UnknownTags, left.Milliseconds())
+		}
+	}
 	impairment := s.Watchdog.Status().Impairment
 	impairment.Attach(&resp.UnknownTags)
 	s.Reports.AttachOwn(&resp.UnknownTags)

@@ -2,6 +2,7 @@ package api
 
 import (
 	"math/rand/v2"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -87,6 +88,8 @@ type Deps struct {
 	BackupHealth func() (health.Backup, bool)
 	// Watchdog reports whether the broker is isolated or its disk is stalled. It may be nil.
 	Watchdog *watchdog.Watchdog
+	// LastLeaderWait returns for how much longer the broker waits for the last leaders of its partitions. It may be nil.
+	LastLeaderWait func() time.Duration
 	// Reports holds the health reports of this node and others, which list work that keeps failing. It may be nil.
 	Reports *stuck.Exchange
 	// SetAside lists and removes stray folders and backups. It may be nil.

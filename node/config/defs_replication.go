@@ -11,6 +11,9 @@ func replicationDefs() []*Def {
 		def("default.replication.factor", Int, "1", "The replication factor of a topic whose creator names none.").between(1, 32767),
 		def("follower.replication.throttled.rate", Long, maxLong, "How fast a follower fetches throttled replicas, in bytes a second.").
 			atLeast(0).dynamic(PerBroker),
+		def("last.leader.wait.ms", Long, "18000",
+			"How long after a clean restart this broker leaves a partition to its last leader, which may have more records with acks=1, in milliseconds.").
+			atLeast(0),
 		def("leader.imbalance.check.interval.seconds", Long, "300",
 			"How often leadership is checked for balance, in seconds. Unless this is set, a broker that is back in sync is also checked after 10 s.").
 			atLeast(1),

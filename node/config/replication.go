@@ -35,6 +35,7 @@ type Replication struct {
 	FastFailover                 bool
 	AutoJoin                     bool  // a controller adds itself to the voters
 	PartialFailureTimeoutMs      int64 // 0 disables the detection of partial failures, such as a stalled disk
+	LastLeaderWaitMs             int64
 	LogDirFailureTimeoutMs       int64
 	ControlledShutdown           bool
 	InitialRegistrationTimeoutMs int64
@@ -65,6 +66,7 @@ func (c *Config) resolveReplication() error {
 	c.UncleanElectionIntervalMs = c.millis("unclean.leader.election.interval.ms")
 	c.FastFailover = c.flag("fast.failover.enable")
 	c.PartialFailureTimeoutMs = c.millis("partial.failure.timeout.ms")
+	c.LastLeaderWaitMs = c.millis("last.leader.wait.ms")
 	c.LogDirFailureTimeoutMs = c.millis("log.dir.failure.timeout.ms")
 	c.AutoJoin = c.flag("controller.quorum.auto.join.enable")
 	c.ControlledShutdown = c.flag("controlled.shutdown.enable")

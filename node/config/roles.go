@@ -40,7 +40,7 @@ var readers = [...]settingNames{
 	brokerRole: {
 		"add.partitions.to.txn.", "auto.create.topics.enable", "broker.heartbeat.interval.ms", "broker.rack", "compression.",
 		"controlled.shutdown.enable", "cordoned.log.dirs", "errors.deadletterqueue.", "fetch.max.bytes", "follower.", "group.",
-		"initial.broker.registration.timeout.ms", "leader.replication.throttled.rate", "log.",
+		"initial.broker.registration.timeout.ms", "last.leader.wait.ms", "leader.replication.throttled.rate", "log.",
 		"max.incremental.fetch.session.cache.slots", "max.request.partition.size.limit", "message.max.bytes", "mirror.",
 		"num.recovery.threads.per.data.dir", "num.replica.", "offset.metadata.max.bytes", "offsets.", "producer.", "reassignment.",
 		"remote.", "replica.", "replication.quota.", "request.timeout.ms", "sasl.mechanism.inter.broker.protocol",

@@ -26,9 +26,10 @@ type session struct {
 	// heard is set once the broker's current process has contacted this controller.
 	heard bool
 	// inService is set if the broker's absence would be a failure: this controller has seen the process run unfenced or
-	// die, and the process has not asked to stop. See coldstart.go, also for stage.
+	// die, and the process has not asked to stop. See coldstart.go.
 	inService bool
-	stage     restartStage
+	// established is set if the broker's last heartbeat has said that it waits for no last leaders.
+	established bool
 	// offset is the metadata offset in the broker's last heartbeat.
 	offset int64
 	// shutdownOffset is the metadata offset that every active broker must reach before this broker may stop. It is
@@ -89,6 +90,7 @@ func (s *State) Activate(now clock.Instant, bootstrap []meta.Record) []meta.Reco
 	}
 	s.startTimers(now)
 	s.minISRSetAt = s.image.Offset
+	s.departedAt = s.image.Offset
 	var out []meta.Record
 	if s.image.InTransaction() {
 		reason := "Controller failover"
@@ -183,7 +185,9 @@ func (s *State) registerBroker(r *kmsg.BrokerRegistrationRequest, in Input) Deci
 		// shutdown marker. A crash that passed for a clean stop could get an incomplete log elected. A clean stop that
 		// passed for a crash would cost a complete replica its place in the ELR. [change.elect] has the overview.
 		outdated := s.outdatedDisk(r)
-		records = s.stopped(r, old != nil && old.Epoch == r.PreviousBrokerEpoch && !outdated)
+		cleanly := old != nil && old.Epoch == r.PreviousBrokerEpoch && !outdated
+		s.noteStart(r.BrokerID, old != nil && !cleanly, in.Now)
+		records = s.stopped(r, cleanly)
 		if outdated {
 			records = append(records, s.after(records).awaitAllReplicas(r.BrokerID, s.image)...)
 		}
@@ -208,11 +212,15 @@ func (s *State) registerBroker(r *kmsg.BrokerRegistrationRequest, in Input) Deci
 // lead. The same applies to replicas in a directory that the new registration lacks.
 func (s *State) stopped(r *kmsg.BrokerRegistrationRequest, cleanly bool) []meta.Record {
 	id := r.BrokerID
-	intact := func(p *meta.Partition) bool {
+	hasLog := func(p *meta.Partition) bool {
 		dir, _ := p.Dir(id)
-		return cleanly && meta.HasDir(r.LogDirs, dir)
+		return meta.HasDir(r.LogDirs, dir)
 	}
-	if dissolved := s.dissolveStaleISRs(id, intact); len(dissolved) > 0 {
+	intact := func(p *meta.Partition) bool { return cleanly && hasLog(p) }
+
+	// Without the ELR feature, the leader would stay as the only member of the ISR, which it must not do after a crash.
+	mayLeadAgain := func(p *meta.Partition) bool { return intact(p) || (hasLog(p) && s.elrEnabled()) }
+	if dissolved := s.dissolveStaleISRs(id, mayLeadAgain); len(dissolved) > 0 {
 		return append(dissolved, s.after(dissolved).stopped(r, cleanly)...)
 	}
 	if !s.elrEnabled() {
@@ -318,6 +326,7 @@ func (s *State) unregisterBroker(r *kmsg.UnregisterBrokerRequest) Decision {
 		resp.ErrorCode, resp.ErrorMessage = err.code, err.message()
 		return Decision{Response: resp}
 	}
+	delete(s.sessions, b.ID) // first, so that no election waits for the broker
 	records := s.partitionUpdates(brokerEvent{removed: b.ID, added: -1, unclean: b.ID}, func(p *meta.Partition) bool {
 		return slices.Contains(p.ISR, b.ID) || slices.Contains(p.ELR, b.ID)
 	})

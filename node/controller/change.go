@@ -29,8 +29,9 @@ type change struct {
 	acceptable func(broker int32) bool
 	// unfit reports whether a broker's replica is full, damaged or stalled. It is elected only if no other can be.
 	unfit func(broker int32) bool
-	// waitsFor reports whether a broker waits for the last leader; see coldstart.go.
-	waitsFor func(broker, last int32) bool
+	// justRestarted reports whether a broker waits for the last leader, and mayReturn whether the absence of that leader may be
+	// planned; see coldstart.go.
+	justRestarted, mayReturn func(broker int32) bool
 	// behind lists brokers that may lack records which were acknowledged with acks=1. Any other replica is elected first.
 	behind []int32
 	// defaultDir returns the ID of the log directory to record for a new replica on the given broker.
@@ -66,7 +67,8 @@ func (s *State) newChange(t *meta.Topic, id int32) *change {
 		tiered:           s.static.Tiering.Enabled && s.image.IsTiered(t.Name),
 		acceptable:       func(b int32) bool { return s.active(b) && s.dirOnline(p, b) },
 		unfit:            func(b int32) bool { return s.unfit(t, id, b) },
-		waitsFor:         func(b, last int32) bool { return s.waitsFor(p, b, last) },
+		justRestarted:    s.justRestarted,
+		mayReturn:        func(b int32) bool { return s.mayHaveStoppedCleanly(b) && s.dirOnline(p, b) },
 		defaultDir:       s.defaultDir,
 		sendsNoReports:   s.sendsNoReports,
 		uncleanlyStopped: -1, replacedBroker: -1, movedBroker: -1, election: electOnline,

@@ -13,13 +13,18 @@ package controller
 //	2 starts, and waits                      none         2,3  3
 //	3 starts                                 3       3    2
 //
-// The metadata already names the last leader. The time limit is the waiting broker's: its heartbeats carry
-// tagged.JustRestarted for a while after a clean restart. A change of controller therefore neither ends nor extends the wait.
+// The metadata already names the last leader. The time limit is the waiting broker's last.leader.wait.ms: its heartbeats carry
+// tagged.JustRestarted for that long after a clean restart. A change of controller therefore neither ends nor extends the wait.
+// The controller cannot leave the wait out where the last leader has no records of its own, because that leader may have
+// taken writes after the quorum had stopped.
 //
-// A failover does not wait. Usually the controller has seen the leader fail. If the controller has failed too, its successor
-// cannot tell a failure from a stop. It then assumes a failure if the waiting broker has met its leaders since it started.
+// A last leader that returns from a crash has left the ELR, but its log is usually intact. The waiting broker then waits
+// until both have reported their logs, and the last leader is elected if its log continues the other.
 //
-// Topics that allow unclean elections prefer availability, and never wait.
+// If another replica is elected after all, the last leader sets its records aside; see meta.Partition.TakeoverEpoch.
+//
+// A failover does not wait, because the controller has seen the leader fail, or because the other replicas have been running
+// for longer. Topics that allow unclean elections prefer availability, and never wait.
 
 import (
 	"slices"
@@ -31,65 +36,53 @@ import (
 	"seedlog/node/meta"
 )
 
-// restartStage says for which last leaders a broker waits.
-type restartStage uint8
-
-const (
-	// restarted waits for any last leader that may have stopped cleanly. A broker that this controller has not heard from
-	// may be down or may have just restarted, so it is in this stage until its first heartbeat tells.
-	restarted restartStage = iota
-	// joined has met its leaders, and waits only for one that is known to have stopped cleanly. That leader may have
-	// stopped while this broker was still fenced, and so without letting it catch up.
-	joined
-	// established waits for nobody.
-	established
-)
-
-func stageOf(r *kmsg.BrokerHeartbeatRequest) restartStage {
-	switch {
-	case !tagged.JustRestarted.In(&r.UnknownTags):
-		return established
-	case tagged.MetLeaders.In(&r.UnknownTags):
-		return joined
-	}
-	return restarted
-}
-
-// lastLeader returns the partition's leader or, if it has none, its last leader. It returns NoLeader if that is unknown.
-func lastLeader(p *meta.Partition) int32 {
-	if p.Leader < 0 && len(p.LastKnownELR) > 0 {
-		return p.LastKnownELR[0]
-	}
-	return p.Leader
-}
-
 // awaitsLastLeader reports whether the given member of the ELR must leave the leadership to the last leader for now.
 func (c *change) awaitsLastLeader(b int32) bool {
 	if len(c.isr) > 0 || c.election == electUnclean || c.election == electForced {
 		return false
 	}
 
-	// A last leader that has left the ELR may have lost records, so it is not worth waiting for.
-	last := lastLeader(c.partition)
-	return b != last && slices.Contains(c.targetELR, last) && c.waitsFor(b, last)
-}
-
-// waitsFor reports whether a broker waits for the last leader of p, which is not active.
-func (s *State) waitsFor(p *meta.Partition, broker, last int32) bool {
-	return s.expects(broker, last) && s.dirOnline(p, last)
-}
-
-// expects reports whether a broker waits for the return of another.
-func (s *State) expects(broker, absent int32) bool {
-	x := s.sessions[broker]
-	if x == nil || x.stage == established || !s.mayHaveStoppedCleanly(absent) {
+	last := c.partition.LastLeader()
+	if b == last || !c.justRestarted(b) {
 		return false
 	}
+	if slices.Contains(c.targetELR, last) {
+		return c.mayReturn(last)
+	}
 
-	// A broker that was heard and is not in service has asked to stop, or is starting again.
-	b := s.image.Broker(absent)
-	knownToStop := s.sessions[absent].heard || (b != nil && b.InControlledShutdown)
-	return x.stage == restarted || knownToStop
+	hasReturned := c.acceptable(last) || c.mayReturn(last)
+	continues, known := c.logs.continues(last, b)
+	return hasReturned && !c.sendsNoReports(last) && !c.sendsNoReports(b) && (continues || !known)
+}
+
+// continuesELR reports whether a broker outside the ELR can lead an empty ISR, because its log continues that of a member.
+// It then has all committed records, although it has crashed.
+func (c *change) continuesELR(b int32) bool {
+	return len(c.isr) == 0 && c.acceptable(b) && slices.ContainsFunc(c.targetELR, func(member int32) bool {
+		continues, _ := c.logs.continues(b, member)
+		return continues
+	})
+}
+
+// continues reports whether one broker's log has all records of another's, and more. known is false until both have
+// reported. r may be nil.
+func (r *recovery) continues(broker, other int32) (continues, known bool) {
+	if r == nil {
+		return false, false
+	}
+	i := slices.IndexFunc(r.reported, func(x candidate) bool { return x.broker == broker })
+	j := slices.IndexFunc(r.reported, func(x candidate) bool { return x.broker == other })
+	if i < 0 || j < 0 {
+		return false, false
+	}
+	return r.reported[i].Continues(r.reported[j].Report), true
+}
+
+// justRestarted reports whether a broker waits for last leaders. A broker that this controller has not heard from may be down
+// or may have just restarted, so it waits until its first heartbeat tells.
+func (s *State) justRestarted(broker int32) bool {
+	x := s.sessions[broker]
+	return x != nil && !x.established
 }
 
 // mayHaveStoppedCleanly reports whether a broker's absence may be planned. It is false if the broker has failed during
@@ -100,7 +93,7 @@ func (s *State) mayHaveStoppedCleanly(broker int32) bool {
 }
 
 // noteRestart records what a heartbeat, which causes the transition v, tells about the broker's start or stop. It reports
-// whether the broker has just ceased to wait for some last leaders.
+// whether the broker has just ceased to wait for last leaders.
 func (x *session) noteRestart(r *kmsg.BrokerHeartbeatRequest, v transition) (waitEnded bool) {
 	switch {
 	case r.WantShutdown:
@@ -109,9 +102,9 @@ func (x *session) noteRestart(r *kmsg.BrokerHeartbeatRequest, v transition) (wai
 		x.inService = true
 	}
 
-	before := x.stage
-	x.stage = stageOf(r)
-	return x.stage > before
+	waited := !x.established
+	x.established = !tagged.JustRestarted.In(&r.UnknownTags)
+	return waited && x.established
 }
 
 // endWait holds the elections in which the broker has waited for the last leader.
@@ -121,24 +114,24 @@ func (s *State) endWait(broker int32) []meta.Record {
 }
 
 // dissolveStaleISRs returns the records that must precede the end of a leader's session or registration. It handles the
-// partitions for which intact is true.
+// partitions for which hasLog is true.
 //
 // Brokers that stop after the quorum stay in the metadata as leaders and ISR members. The usual election would pass the
 // leadership to a follower that is down too, and forget which replica led last. So if this controller has heard from
 // none of the followers, the whole ISR moves to the ELR. A follower that runs after all is elected at its first heartbeat.
 //
 // The usual elections do apply if a running member of the ELR has ended its wait, because no later heartbeat would elect it.
-func (s *State) dissolveStaleISRs(leader int32, intact func(*meta.Partition) bool) (records []meta.Record) {
+func (s *State) dissolveStaleISRs(leader int32, hasLog func(*meta.Partition) bool) (records []meta.Record) {
 	if !s.mayHaveStoppedCleanly(leader) {
 		return nil
 	}
 	heardFollower := func(b int32) bool { return b != leader && s.sessions[b] != nil && s.sessions[b].heard }
-	endedWait := func(b int32) bool { return s.active(b) && s.sessions[b] != nil && !s.expects(b, leader) }
+	endedWait := func(b int32) bool { return s.active(b) && !s.justRestarted(b) }
 
 	for t := range s.image.Topics() {
 		for id, p := range t.Partitions {
 			stale := p.Leader == leader && len(p.ISR) > 1 && !slices.ContainsFunc(p.ISR, heardFollower)
-			if !stale || !intact(p) || s.uncleanElection(t.Name) || slices.ContainsFunc(p.ELR, endedWait) {
+			if !stale || !hasLog(p) || s.uncleanElection(t.Name) || slices.ContainsFunc(p.ELR, endedWait) {
 				continue
 			}
 

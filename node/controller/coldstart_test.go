@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/internal/tagged"
 )
 
@@ -73,9 +74,9 @@ func TestOnlyTheLastLeaderIsElectedAfterAColdStart(t *testing.T) {
 
 func TestTheWaitForTheLastLeaderEndsWithAWarning(t *testing.T) {
 	for name, end := range map[string]func(*world){
-		"the time passes":         func(w *world) { w.heartbeat(3, nil) },
-		"the leader has crashed":  func(w *world) { w.register(2, 2, -1, "") },
-		"an operator gives it up": func(w *world) { w.do(&kmsg.ElectLeadersRequest{ElectionType: uncleanElectionType}) },
+		"the time passes":            func(w *world) { w.heartbeat(3, nil) },
+		"the leader is unregistered": func(w *world) { w.do(&kmsg.UnregisterBrokerRequest{BrokerID: 2}) },
+		"an operator gives it up":    func(w *world) { w.do(&kmsg.ElectLeadersRequest{ElectionType: uncleanElectionType}) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := stoppedWorld(t, minISR("2"), 2)
@@ -119,29 +120,43 @@ func TestAnEligibleReplicaWhoseWaitHasEndedReplacesAStaleISR(t *testing.T) {
 	w.wantLeader(1)
 }
 
-func metLeaders(r *kmsg.BrokerHeartbeatRequest) {
-	justRestarted(r)
-	tagged.MetLeaders.Set(&r.UnknownTags)
+// reportsLog is the heartbeat of a broker whose log of topic t ends in epoch 0 at the given offset.
+func (w *world) reportsLog(end int64, waits bool) func(*kmsg.BrokerHeartbeatRequest) {
+	topic := w.state.image.Topic("t")
+	return func(r *kmsg.BrokerHeartbeatRequest) {
+		if waits {
+			justRestarted(r)
+		}
+		logreport.Attach(r, []logreport.Report{{Topic: topic.ID, LeaderEpoch: topic.Partitions[0].LeaderEpoch, LogEnd: end}})
+	}
 }
 
-// A stopping leader does not wait for a follower that is still fenced, although that follower may already fetch.
-func TestAReplicaThatHasMetItsLeaderWaitsOnlyAfterAKnownStop(t *testing.T) {
-	w := stoppedWorld(t, minISR("2"), 3)
-	w.restartCleanly(3)
-	w.heartbeat(3, metLeaders)
-	w.wantLeader(-1)
+// The eligible broker 3 has 100 records. The last leader, broker 2, has crashed, and may have kept more or fewer.
+func TestALastLeaderThatHasCrashedIsJudgedByItsLog(t *testing.T) {
+	for end, want := range map[int64]int32{120: 2, 100: 3, 80: 3} {
+		for _, order := range [][]int32{{2, 3}, {3, 2}} {
+			for recorded := 1; recorded <= 3; recorded++ {
+				t.Run(fmt.Sprintf("ends at %d/%v/%d recorded", end, order, recorded), func(t *testing.T) {
+					w := stoppedWorld(t, minISR("2"), recorded)
+					w.state.sessions[2].noReports = false // stoppedWorld's heartbeats are like Kafka's
+					for _, id := range order {
+						if id == 2 {
+							w.register(2, 2, -1, "")
+							w.heartbeat(2, w.reportsLog(end, false))
+						} else {
+							w.register(3, 2, w.state.image.Broker(3).Epoch, "")
+							w.heartbeat(3, w.reportsLog(100, true))
+						}
+					}
+					w.heartbeat(3, w.reportsLog(100, true)) // the leader epoch may have changed since its report
 
-	w.append(w.state.Activate(w.now, nil))
-	w.heartbeat(3, metLeaders)
-	w.wantLeader(-1)
-
-	w.restartCleanly(2)
-	w.wantLeader(2)
-
-	// The leader disappears together with the controller.
-	w = stoppedWorld(t, minISR("2"), 2)
-	w.restartCleanly(3)
-	w.expireOthers(3)
-	w.heartbeat(3, metLeaders)
-	w.wantLeader(3)
+					w.wantLeader(want)
+					p := w.state.image.Topic("t").Partitions[0]
+					if p.LeaderRecoveryState != 0 || (p.TakeoverEpoch == p.LeaderEpoch) != (want == 3) {
+						t.Errorf("the election is clean, and is a takeover only if broker 3 wins: %+v", *p)
+					}
+				})
+			}
+		}
+	}
 }

@@ -51,7 +51,8 @@ const (
 //  1. A member of the ISR: the preferred replica in a preferred election, or else the current leader, or else the first
 //     in the assignment. Unfit replicas come after the others, and those in change.behind come last.
 //  2. If the ISR is empty, a member of the ELR. It becomes the only member of the ISR. The last leader comes first, and
-//     after a restart the others wait for it for a limited time; see coldstart.go.
+//     after a restart the others wait for it for a limited time. After a crash, it still comes first if its log
+//     continues that of a member; see coldstart.go.
 //  3. The replica whose log has the latest leader epoch, and then the highest end; see [change.longest]. This is
 //     unclean recovery: the winner may lack committed records, so it becomes the only member of the ISR, and the
 //     partition is marked as recovering (KIP-704).
@@ -103,7 +104,7 @@ func (c *change) elect() (leader int32) {
 			c.movedTo = c.defaultDir(leader)
 			c.movedBroker = leader
 		}
-	case leader >= 0 && len(c.isr) == 0: // the leader was elected from the ELR
+	case leader >= 0 && len(c.isr) == 0: // the leader was elected from the ELR, or has all that a member has
 		// The leader must leave the ELR as it enters the ISR, because no replica may be in both.
 		c.isr = []int32{leader}
 		c.targetELR = without(c.targetELR, leader)
@@ -119,7 +120,7 @@ func (c *change) leader() (broker int32, unclean bool) {
 	if c.election == electPreferred && c.mayBeElected(c.replicas[0]) {
 		return c.replicas[0], false
 	}
-	if last := lastLeader(c.partition); c.mayBeElected(last) {
+	if last := c.partition.LastLeader(); c.mayBeElected(last) || c.continuesELR(last) {
 		return last, false
 	}
 	for _, b := range c.replicas {

@@ -178,7 +178,7 @@ func (s *State) elrEnds() []meta.Record {
 
 			// From now on, only the ISR records which replica has all committed records.
 			if len(p.ISR) == 0 {
-				if eligible := within(append([]int32{lastLeader(p)}, p.Replicas...), p.ELR); len(eligible) > 0 {
+				if eligible := within(append([]int32{p.LastLeader()}, p.Replicas...), p.ELR); len(eligible) > 0 {
 					r.ISR = eligible[:1]
 				} else if len(p.LastKnownELR) > 0 {
 					r.ISR = p.LastKnownELR[:1]

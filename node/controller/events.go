@@ -223,7 +223,7 @@ func partitionEvents(topic string, id int32, old, now *meta.Partition, planned b
 		emit(ISRAltered{topic, id, now.PartitionEpoch, now.ISR, now.ELR, len(without(old.ISR, now.ISR...)), len(without(now.ISR, old.ISR...))})
 	}
 	if old.Leader != now.Leader {
-		previous := lastLeader(old)
+		previous := old.LastLeader()
 		how := electionKind(old, now)
 		emit(LeaderChanged{topic, id, now.Leader, previous, now.LeaderEpoch, how, planned})
 		if how == HowELR && now.Leader != previous {
@@ -246,6 +246,8 @@ func electionKind(old, now *meta.Partition) string {
 	case leader < 0:
 		return HowNone
 	case slices.Contains(old.ELR, leader) && !slices.Contains(old.ISR, leader) && !handedOver && !lossy:
+		return HowELR
+	case !lossy && len(old.ISR) == 0 && old.Leader < 0 && leader == old.LastLeader(): // its log continues that of an eligible replica
 		return HowELR
 	case lossy && noCleanCandidate && slices.Contains(lastComplete(old), leader):
 		return HowLastKnown

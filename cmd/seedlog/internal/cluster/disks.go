@@ -34,6 +34,7 @@ func (h *Health) readDisks(ctx context.Context, cl *kgo.Client, brokers []int32)
 	h.StoreProblems = []StoreProblem{}
 	h.Impaired = []ImpairedBroker{}
 	h.online = map[replicaID]bool{}
+	h.waitsMs = map[int32]int64{}
 	for _, u := range h.Unreachable {
 		h.UncheckedBrokers = append(h.UncheckedBrokers, u.Broker)
 	}
@@ -46,6 +47,9 @@ func (h *Health) readDisks(ctx context.Context, cl *kgo.Client, brokers []int32)
 		}
 		if r, ok := health.OwnReport.Get(&resp.UnknownTags, health.ResponseMaxBytes); ok {
 			h.reports = append(h.reports, r)
+		}
+		if ms, ok := health.LastLeaderWaitMs.Get(&resp.UnknownTags, health.ResponseMaxBytes); ok {
+			h.waitsMs[brokers[i]] = ms
 		}
 		h.addTiering(brokers[i], resp)
 		h.addBackup(brokers[i], resp)

@@ -21,6 +21,8 @@ type PendingElection struct {
 	CompareLogs bool `json:"compareLogs"`
 	// CanForce is set if an unclean election would find a leader now.
 	CanForce bool `json:"canForce"`
+	// EndsInMs is when an eligible replica stops waiting for the last leader, and is elected. It is 0 if the wait has no known end.
+	EndsInMs int64 `json:"endsInMs,omitempty"`
 }
 
 // replicaID names a replica.
@@ -62,6 +64,13 @@ func (h *Health) pendingElection(topic string, p *cli.PartitionState) (e Pending
 	lastLeaderEligible := len(p.LastKnownELR) > 0 && slices.Contains(p.EligibleLeaderReplicas, p.LastKnownELR[0])
 	if lastLeaderEligible && !e.CompareLogs && slices.ContainsFunc(e.WaitsFor, online) {
 		e.WaitsFor = p.LastKnownELR[:1]
+		for _, b := range p.EligibleLeaderReplicas {
+			ms := h.waitsMs[b]
+			sooner := e.EndsInMs == 0 || ms < e.EndsInMs
+			if online(b) && ms > 0 && sooner {
+				e.EndsInMs = ms
+			}
+		}
 	}
 	e.WaitsFor = slices.DeleteFunc(slices.Clone(e.WaitsFor), online)
 	if len(e.WaitsFor) == 0 && (e.CompareLogs || len(p.ISR) == 1) {
@@ -87,7 +96,17 @@ func printElections(w io.Writer, elections []PendingElection) {
 	for _, reason := range reasons {
 		fmt.Fprintf(w, "  Waiting for %s (%d): %s\n", reason, len(partitions[reason]), cli.SomeNames(partitions[reason]))
 	}
-	if i := slices.IndexFunc(elections, func(e PendingElection) bool { return e.CanForce }); i >= 0 {
+	var endsInMs int64
+	for _, e := range elections {
+		endsInMs = max(endsInMs, e.EndsInMs)
+	}
+	if endsInMs > 0 {
+		fmt.Fprintf(w, "  The wait for a last leader ends within %d s (last.leader.wait.ms). Another replica then leads, and may lack records with acks=1.\n",
+			(endsInMs+999)/1000)
+	}
+
+	needsOperator := func(e PendingElection) bool { return e.CanForce && e.EndsInMs == 0 }
+	if i := slices.IndexFunc(elections, needsOperator); i >= 0 {
 		fmt.Fprintln(w, "  Start those brokers, or wait if they are starting. Force an election only if they cannot return.")
 		fmt.Fprintf(w, "  To elect the longest available log now, and lose the records that it lacks, run for each partition:\n"+
 			"    seedlog topic elect-leaders %s --partition %d --election-type unclean\n", elections[i].Topic, elections[i].Partition)

@@ -36,3 +36,20 @@ func TestHealthSaysWhatAnElectionWaitsFor(t *testing.T) {
 		}
 	}
 }
+
+func TestHealthSaysWhenTheWaitForTheLastLeaderEnds(t *testing.T) {
+	// Broker 4 would stop waiting first, but is not eligible.
+	h := Health{online: map[replicaID]bool{}, waitsMs: map[int32]int64{1: 15_000, 2: 6_500, 4: 1_000}}
+	for b := range h.waitsMs {
+		h.online[replicaID{"orders", 0, b}] = true
+	}
+	e, _ := h.pendingElection("orders", &kmsg.DescribeTopicPartitionsResponseTopicPartition{
+		LeaderID: -1, Replicas: []int32{1, 2, 3, 4}, EligibleLeaderReplicas: []int32{1, 2, 3}, LastKnownELR: []int32{3}, OfflineReplicas: []int32{3},
+	})
+
+	var out strings.Builder
+	printElections(&out, []PendingElection{e})
+	if text := out.String(); !strings.Contains(text, "ends within 7 s") || strings.Contains(text, "elect-leaders") {
+		t.Errorf("want the end of broker 2's wait, and no advice to force an election:\n%s", text)
+	}
+}

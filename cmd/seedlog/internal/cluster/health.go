@@ -69,6 +69,7 @@ type Health struct {
 	dirs    []cli.BrokerDirs
 	reports []health.Report
 	online  map[replicaID]bool // the replicas that their brokers describe as undamaged
+	waitsMs map[int32]int64    // for how much longer each broker waits for the last leaders of its partitions
 }
 
 // voterSilentMaxMs is the time without a fetch after which a voter counts as silent. It equals the default

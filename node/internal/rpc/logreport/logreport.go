@@ -62,8 +62,22 @@ type History struct {
 // Supersedes reports whether r's log is known to have all committed records of the other report's log. The
 // caller must ensure that r.LastEpoch > older.LastEpoch.
 func (r Report) Supersedes(older Report) bool {
-	continues := r.PreviousEpoch == older.LastEpoch && r.LastEpochStart >= older.LogEnd
-	return continues || r.CommittedEpoch > max(older.LastEpoch, 0)
+	return r.followsEpochOf(older) || r.CommittedEpoch > max(older.LastEpoch, 0)
+}
+
+func (r Report) followsEpochOf(older Report) bool {
+	return r.PreviousEpoch == older.LastEpoch && r.LastEpochStart >= older.LogEnd
+}
+
+// Continues reports whether r's log is longer than the other report's log, and is known to have all its committed records.
+// It must not start earlier, because it might then have lost a deletion in a crash.
+func (r Report) Continues(other Report) bool {
+	original := !r.Replaced && !other.Replaced && other.LogEnd != Unusable
+	samePast := r.LastEpoch == other.LastEpoch || (r.LastEpoch > other.LastEpoch && r.followsEpochOf(other))
+
+	// A log that ends in the last leader's epoch is a prefix of that leader's log, which had all committed records.
+	agrees := samePast || r.LastEpoch == r.LeaderEpoch-1
+	return original && agrees && r.LogEnd > other.LogEnd && r.LogStart >= other.LogStart
 }
 
 // Attach adds the reports to a heartbeat.

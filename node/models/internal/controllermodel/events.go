@@ -151,6 +151,7 @@ func (r *reported) electionKind(old, now *meta.Partition) string {
 	}
 
 	inELR := slices.Contains(old.ELR, now.Leader)
+	continuesELR := len(old.ELR) > 0 && old.LastLeader() == now.Leader && now.LeaderRecoveryState == 0
 	recovered := old.LeaderRecoveryState == 0
 	switch {
 	case inSync && doubted(old):
@@ -161,7 +162,7 @@ func (r *reported) electionKind(old, now *meta.Partition) string {
 		return "preferred"
 	case inSync:
 		return "online"
-	case inELR && recovered:
+	case (inELR || continuesELR) && recovered:
 		return "elr"
 	case slices.Contains(old.LastKnownELR, now.Leader) && len(old.ISR)+len(old.ELR) == 0:
 		return "last-known"

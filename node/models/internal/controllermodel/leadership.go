@@ -45,9 +45,10 @@ func runLeadership(t *model.T) {
 	m.healthy = m.image.Topic("t")
 	m.heal()
 	t.Repeat(8, map[string]model.Action{
-		"stall disk": {Weight: 1, Do: m.stallDisk},
+		"stop disk":  {Weight: 1, Do: m.stopDisk},
 		"cut links":  {Weight: 2, Do: m.cutLinks},
 		"restart":    {Weight: 2, Do: m.restart},
+		"crash loop": {Weight: 1, Do: m.crashLoop},
 		"hand over":  {Weight: 1, Do: m.handOver},
 	}, m.heal)
 }
@@ -160,10 +161,19 @@ func (m *leadership) expectSlowReturn(cannotRejoin func(p *meta.Partition) bool)
 	m.expectNoChange("a broker that recovers without a restart waits for the periodic check", func() { m.pass(30 * time.Second) })
 }
 
-func (m *leadership) stallDisk() {
+// stopDisk lets disks hang, or run out of room for replication.
+func (m *leadership) stopDisk() {
+	full := m.t.OneIn(3, "full")
+	stop := func(id int32) {
+		m.impaired[id].DiskStalled = !full
+		if full {
+			m.unfit[id].FullDirs = m.image.Broker(id).LogDirs
+			m.unfit[id].BlockedDirs = m.unfit[id].FullDirs
+		}
+	}
 	if m.t.OneIn(6, "all disks") {
-		for id := range m.impaired {
-			m.impaired[id].DiskStalled = true
+		for id := int32(1); id <= brokers; id++ {
+			stop(id)
 		}
 		m.pass(3 * heartbeatInterval)
 		m.expect("nothing changes if no choice would help", untouched)
@@ -171,12 +181,15 @@ func (m *leadership) stallDisk() {
 	}
 
 	b := model.Range[int32](m.t, "broker", 1, brokers)
-	m.impaired[b].DiskStalled = true
+	stop(b)
 	m.awaitReports()
-	m.expect("a broker with a hanging disk leads nothing, and leaves each ISR that can spare it", func(was, now *meta.Partition) bool {
+	m.expect("a broker that cannot append leads nothing, and leaves each ISR that can spare it", func(was, now *meta.Partition) bool {
 		isr := without(was.ISR, b)
 		if !m.enough(len(isr)) {
 			isr = was.ISR
+			if full { // the leader hands over by itself
+				return was == now
+			}
 		}
 		return slices.Equal(now.ISR, isr) && sameLeader(was, now) == (was.Leader != b)
 	})
@@ -187,7 +200,7 @@ func (m *leadership) stallDisk() {
 func (m *leadership) awaitReports() {
 	if m.t.OneIn(2, "late heartbeat") {
 		b := model.Range[int32](m.t, "broker", 1, brokers)
-		if !m.impaired[b].Any() {
+		if !m.impaired[b].Any() && len(m.unfit[b].BlockedDirs) == 0 {
 			m.silent = b
 		}
 		m.pass(2 * heartbeatInterval)
@@ -274,6 +287,35 @@ func (m *leadership) restart() {
 	}
 	wait()
 	m.expect("a restarted broker leads again within 30 s of catching up", sameLeader)
+}
+
+// crashLoop lets a broker crash again and again, each time after it has run for the same time.
+func (m *leadership) crashLoop() {
+	b := model.Pick(m.t, "leader of", m.healthy.Partitions).Leader
+	uptime := time.Duration(model.Range(m.t, "seconds between crashes", 14, 38)) * time.Second
+	crash := func() {
+		m.silent = b
+		m.pass(sessionTimeout + heartbeatInterval)
+		m.silent = 0
+		m.register(b, -1)
+		m.rejoin()
+	}
+
+	// The broker waits for 10, 20 and 40 s. All of that ends before the next periodic check.
+	crash()
+	m.pass(uptime)
+	crash()
+	m.pass(uptime)
+	crash()
+	m.expectNoChange("a broker that keeps crashing does not lead again", func() { m.pass(uptime) })
+	if m.t.OneIn(2, "planned restart") {
+		m.beat(b, true)
+		m.register(b, m.image.Broker(b).Epoch)
+		m.rejoin()
+		m.pass(14 * time.Second)
+		m.expect("a planned restart ends the back-off", sameLeader)
+	}
+	m.periodicCheck() // the longest back-off
 }
 
 // handOver has a leader with a full directory or a damaged log resign. Another full replica would be no better, but

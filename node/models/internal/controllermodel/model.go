@@ -122,8 +122,6 @@ func (m *machine) heartbeat(id int32, change func(*kmsg.BrokerHeartbeatRequest))
 	n.knows = m.image
 	n.heardAt = m.now
 	n.established = m.now >= n.waitsUntil
-	n.met = n.met || (!n.established && m.leadersRun(id) && m.t.OneIn(2, "meets its leaders"))
-	n.contacted = true
 	stops := false
 	resp := m.world.heartbeat(id, func(q *kmsg.BrokerHeartbeatRequest) {
 		q.Version = 2
@@ -141,9 +139,6 @@ func (m *machine) heartbeat(id int32, change func(*kmsg.BrokerHeartbeatRequest))
 		}
 		if !n.established {
 			tagged.JustRestarted.Set(&q.UnknownTags)
-			if n.met {
-				tagged.MetLeaders.Set(&q.UnknownTags)
-			}
 		}
 		if change != nil {
 			change(q)
@@ -153,19 +148,6 @@ func (m *machine) heartbeat(id int32, change func(*kmsg.BrokerHeartbeatRequest))
 	n.watched = !stops && (n.watched || !resp.IsFenced)
 	m.judge(m.log[from:])
 	return resp
-}
-
-// leadersRun reports whether each replica of a broker has a leader that could answer it.
-func (m *machine) leadersRun(id int32) bool {
-	unserved := func(p *meta.Partition) bool {
-		return slices.Contains(p.Replicas, id) && (p.Leader < 0 || !m.nodes[p.Leader].running)
-	}
-	for topic := range m.image.Topics() {
-		if slices.ContainsFunc(topic.Partitions, unserved) {
-			return false
-		}
-	}
-	return true
 }
 
 func (m *machine) broker() int32 { return model.Range[int32](m.t, "broker", 1, brokers) }
@@ -372,8 +354,6 @@ func (m *machine) boot(id int32, previous int64) {
 		n.running = true
 		n.lossy = false
 		n.established = false
-		n.met = false
-		n.contacted = true
 		n.watched = false
 		n.waitsUntil = m.now
 		if previous >= 0 && m.reports {
@@ -467,7 +447,6 @@ func (m *machine) failover() {
 	m.activatedAt = m.now
 	for id := int32(1); id <= brokers; id++ {
 		m.nodes[id].established = false
-		m.nodes[id].contacted = false
 		m.nodes[id].watched = false
 	}
 	if m.t.OneIn(4, "open transaction") {

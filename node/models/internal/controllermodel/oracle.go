@@ -61,8 +61,6 @@ type node struct {
 	waitsUntil clock.Instant
 	// established is set if the broker has told the current controller that it does not wait.
 	established bool
-	// met is set once the process has met its leaders. contacted is set if the current controller has heard from the process.
-	met, contacted bool
 	// watched is set if the current controller has had a heartbeat of the unfenced process, or has found its port closed.
 	// A request to shut down clears it.
 	watched bool
@@ -289,23 +287,21 @@ func (g *oracle) mayWait(k partitionKey, p *meta.Partition, b int32) bool {
 	if len(p.ISR) > 0 || len(p.LastKnownELR) == 0 || g.uncleanElection(g.image.TopicByID(k.topic).Name) {
 		return false
 	}
-	last := p.LastKnownELR[0]
-	if b == last || !slices.Contains(p.ELR, last) || g.nodes[b].established {
-		return false
-	}
-	registration := g.image.Broker(last)
-	vanished := !g.nodes[last].contacted && (registration == nil || !registration.InControlledShutdown)
-	return !(vanished && g.nodes[b].met && g.nodes[b].contacted)
+	return b != p.LastKnownELR[0] && !g.nodes[b].established
 }
 
-// judgeColdStart checks that a broker which has just restarted does not replace a last leader that has stopped cleanly.
+// judgeColdStart checks that a broker which has just restarted does not replace a last leader that has stopped cleanly,
+// or one that has returned from a crash with a longer log.
 func (g *oracle) judgeColdStart(k partitionKey, old, now *meta.Partition) {
 	if g.forced || !g.mayWait(k, old, now.Leader) {
 		return
 	}
 	last := old.LastKnownELR[0]
 	unchanged := g.before.Broker(last) == g.image.Broker(last) && slices.Equal(old.Directories, now.Directories)
-	if unchanged && slices.Contains(now.Replicas, last) && g.dirOnline(old, last) && !g.nodes[last].watched {
+	stoppedCleanly := slices.Contains(old.ELR, last) && !g.nodes[last].watched
+	longer := g.truth(k).leo[last] > g.truth(k).leo[now.Leader]
+	returned := g.active(last) && g.serves(old, last) && longer && slices.Contains(old.ELR, now.Leader) && !slices.Contains(old.ELR, last)
+	if unchanged && slices.Contains(now.Replicas, last) && g.dirOnline(old, last) && (stoppedCleanly || returned) {
 		g.t.Fatalf("%v: %d does not wait for the last leader: %+v", k, now.Leader, *old)
 	}
 }
