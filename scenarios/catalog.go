@@ -48,6 +48,7 @@ var randomScenarios = slices.Concat([]Scenario{
 	{Name: Contract, Doc: "applications with realistic clients, under the faults that the contract covers", Run: random.Contract},
 	{Name: "maintenance", Doc: "applications without faults, while an operator restarts nodes and moves partitions", Run: maintenance.Run},
 	{Name: "saturation", Doc: "producers keep links or disks saturated, during restarts, moves and some faults", Run: saturation.Run},
+	{Name: "degraded", Doc: "a node is slow, distant or late, which must cost the producers little", Run: saturation.RunDegraded},
 	{Name: "absence", Doc: "a replica is away while the others trim, compact, copy and recover their logs", Run: absence.Run},
 	{Name: "copies", Doc: "replicas are copied to other brokers and log directories, under throttles and with interruptions", Run: copies.Run},
 	{Name: "backup", Doc: "applications on a cluster whose continuous backup is restored at random times", Run: random.Backup},

@@ -92,6 +92,7 @@ func (n *Net) HealAll() {
 	n.stale = nil
 	for _, l := range n.linkList {
 		l.bytesPerSec = 0
+		l.distance = 0
 		l.unblock()
 		l.refusesUntil = 0
 	}

@@ -23,6 +23,7 @@ type link struct {
 
 	refusesUntil clock.Instant // new connections are refused until then
 	bytesPerSec  int64         // replaces Config.BytesPerSec unless it is 0
+	distance     time.Duration // added to the latency
 
 	key               uint64 // a hash of the two machines' names, so that each link draws its own random values
 	latency, loss     *rand.Rand
@@ -55,6 +56,9 @@ func (n *Net) link(from, to string) *link {
 
 // Limit sets the bandwidth from one machine to another until [Net.HealAll]. Zero selects that of the Config.
 func (n *Net) Limit(from, to string, bytesPerSec int64) { n.link(from, to).bytesPerSec = bytesPerSec }
+
+// Delay adds to the latency from one machine to another until [Net.HealAll].
+func (n *Net) Delay(from, to string, d time.Duration) { n.link(from, to).distance = d }
 
 // Permit registers fn, which can veto each randomly drawn Tail, Loss or Reset fault by returning false. A veto
 // does not change any other random draw.
@@ -95,7 +99,7 @@ func (l *link) arrival(size int) clock.Instant {
 		l.free = max(l.free, at) + clock.Instant(int64(size)*int64(time.Second)/bps)
 		at = l.free
 	}
-	at += clock.Instant(l.delay())
+	at += clock.Instant(l.delay()) + clock.Instant(l.distance)
 	if size := l.strikes(Loss, l.n.cfg.LossEvery, l.lost); size != nil {
 		at += clock.Instant(int64(200*time.Millisecond) << size.IntN(6))
 		l.n.count(Loss, true)

@@ -27,6 +27,7 @@ var mixParts = []MixPart{
 
 	// Sustained load.
 	{"saturation", 3, 340},
+	{"degraded", 2, 340},
 
 	// Replicas that return to a log that has changed much.
 	{"absence", 1, 300},

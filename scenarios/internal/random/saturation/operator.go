@@ -20,6 +20,8 @@ type operator struct {
 	// insists is set during an election or a reassignment, which goes ahead even if the successor is behind.
 	insists  bool
 	finished bool
+	// late is the broker that has last started after the others' wait for it.
+	late *harness.Server
 }
 
 // step is planned work or a fault. It reports whether it completed.
@@ -37,10 +39,17 @@ func addOperator(l *load, rng *rand.Rand) *operator {
 		}
 	})
 
+	l.r.Observe(o.checkSetAside)
+
 	steps := 1 + rng.IntN(3)
+	warmUp := 3 * l.lagMax
+	if l.ailment != "" { // no backlog builds up while all nodes are healthy
+		steps = 1
+		warmUp = l.lagMax / 2
+	}
 	l.Add(group, "operator", func(t *task.T) {
 		o.T = t
-		o.pause(l.lagMax/2, 3*l.lagMax)
+		o.pause(warmUp/6, warmUp)
 		for ; steps > 0 && o.pause(time.Second, l.lagMax); steps-- {
 			o.take(o.drawStep())
 		}
@@ -54,6 +63,9 @@ func (o *operator) pause(least, most time.Duration) bool {
 }
 
 func (o *operator) drawStep() step {
+	if o.load.ailment != "" {
+		return step{string(o.load.ailment), o.ail}
+	}
 	steps := []step{{"rolling-restart", o.roll}, {"cluster-restart", o.restartCluster}, {"reassignment", o.reassign}}
 	if o.load.faults {
 		steps = append(steps, step{"kill", o.kill}, step{"pause", o.freeze}, step{"connection-resets", o.resetConnections})
@@ -92,15 +104,17 @@ func (o *operator) roll() bool {
 func (o *operator) restartCluster() bool {
 	together := o.Rand.IntN(3) == 0
 	for _, s := range o.shuffled(o.Run.Servers) {
-		o.Run.NoteFault(s.Name, "an operator stops the node")
-		s.Stop()
-		for !together && s.Up() && o.pause(100*time.Millisecond, 500*time.Millisecond) {
+		if together {
+			o.Run.NoteFault(s.Name, "an operator stops the node")
+			s.Stop()
+		} else {
+			o.stop(s)
 		}
 	}
 	for slices.ContainsFunc(o.Run.Servers, (*harness.Server).Up) && o.pause(100*time.Millisecond, 500*time.Millisecond) {
 	}
 
-	longest := 20 * time.Second / time.Duration(len(o.Run.Servers)-1)
+	longest := o.load.leaderWait / 3 / time.Duration(len(o.Run.Servers)-1)
 	for i, s := range o.shuffled(o.Run.Servers) {
 		if !o.pause(200*time.Millisecond, longest) {
 			return false
@@ -121,11 +135,16 @@ func (o *operator) interruptStart(s *harness.Server) bool {
 	if !o.pause(time.Millisecond, time.Second) {
 		return false
 	}
-	o.Run.NoteFault(s.Name, "an operator stops the node again")
+	o.stop(s)
+	return !s.Up()
+}
+
+// stop stops a node, and waits until it has exited.
+func (o *operator) stop(s *harness.Server) {
+	o.Run.NoteFault(s.Name, "an operator stops the node")
 	s.Stop()
 	for s.Up() && o.pause(100*time.Millisecond, 500*time.Millisecond) {
 	}
-	return !s.Up()
 }
 
 // soon has the scheduler call fn, because a task cannot act on a machine. Once the run heals, it starts the nodes itself.

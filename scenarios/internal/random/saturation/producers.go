@@ -49,6 +49,10 @@ type flow struct {
 	backlog   int64
 	writtenAt time.Duration
 	exposures []exposure
+
+	// These describe the writes with acks=1. stoppedAt is acknowledgedEnd as of the last stop of the whole cluster.
+	longestWrite               time.Duration
+	acknowledgedEnd, stoppedAt int64
 }
 
 // exposure is an event after which docs/durability.md permits the loss of records with acks=1. It covers the records
@@ -61,6 +65,11 @@ type exposure struct {
 func newLoad(truth *truth, rng *rand.Rand) *load {
 	l := &load{truth: truth}
 	l.history = libclient.History{Now: l.now, OnReturn: func(op *contract.Op) {
+		for _, f := range l.flows {
+			if f.leaderOnly && op.Kind == contract.Send && op.OK && op.Partition == f.String() {
+				f.acknowledgedEnd = max(f.acknowledgedEnd, op.Record.Offset+1)
+			}
+		}
 		l.r.NoteOperation(func() timeline.Entry {
 			return timeline.Entry{Actor: op.Client, Partition: op.Partition, Text: op.String()}
 		})
@@ -76,6 +85,13 @@ func newLoad(truth *truth, rng *rand.Rand) *load {
 		f := &flow{Partition: libclient.Partition{Topic: topic}, leaderOnly: rng.IntN(3) > 0}
 		f.backlog = 4 + rng.Int64N(int64(l.lagMax/recordTime)*2/3)
 		f.trickles = f.leaderOnly && i == 0 && l.roundTrip == distant
+		switch l.ailment {
+		case slowFollower: // the back-pressure usually keeps that follower within the limit of the lag
+			f.backlog = 4 + f.backlog/6
+		case tricklingLeader, stopBesideSlow:
+			f.backlog = 40 + rng.Int64N(20)
+		}
+		l.minInSync[f.String()] = minInSync
 		l.flows = append(l.flows, f)
 		l.r.TopicText = append(l.r.TopicText,
 			fmt.Sprintf("%s*%d min-isr=%d acks-1=%v backlog=%d", topic.Name, topic.Replication, minInSync, f.leaderOnly, f.backlog))
@@ -116,6 +132,11 @@ func (l *load) awaitTurn(t *task.T, c *libclient.Client, f *flow) bool {
 		pause := recordTime / 4
 		c.Padding = padding
 		switch {
+		case l.ailment == distantFollower:
+			pause = 4 * recordTime
+			c.Padding = ""
+		case l.ailment != "":
+			pause = recordTime
 		case l.allInSync:
 		case f.trickles:
 			pause = distant / 4
@@ -141,7 +162,9 @@ func (l *load) awaitTurn(t *task.T, c *libclient.Client, f *flow) bool {
 func (l *load) writeToLeader(t *task.T, c *libclient.Client, f *flow) {
 	defer c.Close()
 	for l.awaitTurn(t, c, f) {
+		began := l.now()
 		c.WriteToLeader(t, f.Partition, l.record())
+		f.longestWrite = max(f.longestWrite, l.now()-began)
 	}
 }
 

@@ -2,10 +2,13 @@
 // between the brokers or a disk can carry, so the followers stay behind, by different amounts in different partitions.
 // Meanwhile an operator restarts nodes or the whole cluster, and moves partitions. Some seeds also have faults.
 //
+// In the scenario "degraded", the same load runs on a cluster that has capacity to spare, until one node gets sick.
+//
 // The byte limits are scaled down, so that a run stays cheap: a link carries about 16 records a second.
 //
 //	producers.go  keeps the backlogs, and has the ledger
 //	operator.go   does the planned work, and injects the faults
+//	ailments.go   makes a node sick or absent
 //	truth.go      samples the replicas' logs, and judges the ISR, readiness and the transfers by those samples
 package saturation
 
@@ -41,22 +44,47 @@ type setup struct {
 	// slowDisks is set if the disks are the bottleneck, and not the links.
 	slowDisks bool
 	faults    bool
+	// ailment is set if the cluster is not saturated, but has a sick node.
+	ailment    ailment
+	leaderWait time.Duration // last.leader.wait.ms
 }
 
-// Run runs the scenario.
+// Run runs the scenario "saturation".
 func Run(r *harness.Run) {
 	rng := r.Rand("saturation")
 	s := &setup{
 		r: r, roundTrip: harness.LogUniform(rng, time.Millisecond, 40*time.Millisecond), lagMax: time.Duration(4+rng.IntN(5)) * time.Second,
 		pipelined: rng.IntN(4) > 0, responseRecords: 1 + rng.Int64N(4), slowDisks: rng.IntN(4) == 0, faults: rng.IntN(3) == 0,
+		leaderWait: time.Minute,
 	}
 	if s.pipelined && rng.IntN(4) == 0 {
 		s.roundTrip = distant
 	}
+	s.run(rng)
+}
+
+// RunDegraded runs the scenario "degraded".
+func RunDegraded(r *harness.Run) {
+	rng := r.Rand("degraded")
+	s := &setup{
+		r: r, roundTrip: harness.LogUniform(rng, time.Millisecond, 10*time.Millisecond), lagMax: time.Duration(6+rng.IntN(5)) * time.Second,
+		pipelined: rng.IntN(4) > 0, responseRecords: 1 + rng.Int64N(4),
+		ailment: ailments[rng.IntN(len(ailments))], leaderWait: time.Duration(4+rng.IntN(15)) * time.Second,
+	}
+	if s.ailment == tricklingLeader { // the settings have about the ratios of their defaults
+		s.lagMax = 20 * time.Second
+		s.responseRecords = 32
+		r.Set("partial.failure.timeout.ms", "2000")
+	}
+	s.run(rng)
+}
+
+func (s *setup) run(rng *rand.Rand) {
+	r := s.r
 	s.configure(rng)
 	disks := new(diskSpeed)
 	shape := harness.Shape{Nodes: 3 + rng.IntN(2), Voters: 3, Dynamic: rng.IntN(2) == 0, ELR: 1, Strict: true, Latency: disks}
-	if rng.IntN(3) == 0 {
+	if rng.IntN(3) == 0 || s.ailment == tricklingLeader { // a limit on a link between two nodes would also delay heartbeats
 		shape.Controllers = 3
 		shape.Nodes += shape.Controllers
 	}
@@ -69,15 +97,15 @@ func Run(r *harness.Run) {
 	truth := newTruth(s)
 	load := newLoad(truth, rng)
 	operator := addOperator(load, rng)
-	r.Description = fmt.Sprintf("round-trip=%v lag-max=%v pipelined=%v response-records=%d slow-disks=%v faults=%v; %s; %v",
-		s.roundTrip, s.lagMax, s.pipelined, s.responseRecords, s.slowDisks, s.faults, r.Cluster.Text, r.TopicText)
+	r.Description = fmt.Sprintf("round-trip=%v lag-max=%v pipelined=%v response-records=%d slow-disks=%v faults=%v ailment=%q; %s; %v",
+		s.roundTrip, s.lagMax, s.pipelined, s.responseRecords, s.slowDisks, s.faults, s.ailment, r.Cluster.Text, r.TopicText)
 	if !r.Verdict.OK() || !r.BlackBox.AwaitSteady() {
 		r.CollectClientFailures()
 		return
 	}
 
 	disks.slow = s.slowDisks
-	if !s.slowDisks {
+	if !s.slowDisks && s.ailment == "" {
 		s.limitLinks(rng)
 	}
 	truth.watch()
@@ -104,7 +132,8 @@ func (s *setup) configure(rng *rand.Rand) {
 	set := func(name string, value int64) { r.Set(name, strconv.FormatInt(value, 10)) }
 	set("replica.lag.time.max.ms", s.lagMax.Milliseconds())
 	set("log.index.size.max.bytes", 4096)
-	if !s.slowDisks && rng.IntN(5) == 0 {
+	set("last.leader.wait.ms", s.leaderWait.Milliseconds())
+	if !s.slowDisks && s.ailment == "" && rng.IntN(5) == 0 {
 		// A full response takes longer than the timeout, as one of the default size does at 2.5 Mbit/s.
 		s.responseRecords = 32
 		set("replica.socket.timeout.ms", 1500)
@@ -135,7 +164,11 @@ func (s *setup) limitLinks(rng *rand.Rand) {
 
 // responseTime is the longest that a full response takes. The two fetchers of a follower may share a link.
 func (s *setup) responseTime() time.Duration {
-	return time.Duration(2*s.responseRecords)*recordTime + s.roundTrip
+	batch := recordTime
+	if s.ailment != "" {
+		batch *= slowdownMax
+	}
+	return time.Duration(2*s.responseRecords)*batch + s.roundTrip
 }
 
 func (s *setup) now() time.Duration { return time.Duration(s.r.World.Now()) }

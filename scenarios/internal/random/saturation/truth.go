@@ -25,14 +25,19 @@ const (
 // truth samples the log ends of all replicas, and judges the brokers' claims by them. A follower's lag is the age of the
 // oldest record that it lacks. The rules are:
 //
-//   - A follower whose lag is within replica.lag.time.max.ms stays in the ISR, and one that is far beyond it leaves.
+//   - A follower whose lag is far beyond replica.lag.time.max.ms leaves the ISR.
+//   - So does a follower that stays well behind while the others are mostly idle, if the ISR may shrink.
+//   - Any other follower stays.
 //   - A follower that keeps up with the log end joins the ISR.
 //   - A broker that has been down is in the ISR, and ready, only when it has what all other replicas got meanwhile.
 //   - A follower that lacks records receives some.
 type truth struct {
 	*setup
 	partitions map[string]*partition
+	minInSync  map[string]int
 	allInSync  bool
+	// trickling is set while a broker can hardly reach the others, so that leaders know little about their followers.
+	trickling bool
 	// applied has the metadata offset that each node has acted on.
 	applied map[int32]int64
 	// disturbedAt is when a node last did not serve. Without a controller, for example, no ISR can change.
@@ -55,13 +60,13 @@ type sample struct {
 
 // follower has, for each rule, the last time at which that rule demanded nothing.
 type follower struct {
-	mayLeaveAt, mayStayAt, mayStayOutAt, advancedAt time.Duration
+	mayLeaveAt, mayStayAt, mayStayOutAt, advancedAt, harmlessAt time.Duration
 	// owed is the log end that the replica needs before it has caught up.
 	owed int64
 }
 
 func newTruth(s *setup) *truth {
-	w := &truth{setup: s, partitions: map[string]*partition{}, applied: map[int32]int64{}}
+	w := &truth{setup: s, partitions: map[string]*partition{}, minInSync: map[string]int{}, applied: map[int32]int64{}}
 	s.r.OnFact(func(node *harness.Server, fact any) {
 		if published, ok := fact.(quorum.Publishing); ok && published.Done {
 			w.applied[node.ID] = published.Image.Offset
@@ -82,7 +87,7 @@ func (w *truth) watch() {
 	if w.r.Stopping {
 		return
 	}
-	if slices.ContainsFunc(w.r.Servers, func(s *harness.Server) bool { return !serves(s) }) {
+	if w.trickling || slices.ContainsFunc(w.r.Servers, func(s *harness.Server) bool { return !serves(s) }) {
 		w.disturbedAt = w.now()
 	}
 
@@ -93,6 +98,7 @@ func (w *truth) watch() {
 		for _, id := range p.Replicas {
 			if id != p.Leader && p.Leader >= 0 {
 				w.checkLag(p, id)
+				w.checkSlow(p, id)
 				w.checkCaughtUp(p, id)
 			}
 		}
@@ -114,7 +120,7 @@ func (w *truth) sample(state *cluster.Partition) *partition {
 	now := sample{at: w.now(), ends: map[int32]int64{}}
 	for _, id := range state.Replicas {
 		if p.replicas[id] == nil || !slices.Contains(p.Replicas, id) {
-			p.replicas[id] = &follower{mayStayAt: now.at, mayStayOutAt: now.at, advancedAt: now.at, mayLeaveAt: -time.Hour}
+			p.replicas[id] = &follower{mayStayAt: now.at, mayStayOutAt: now.at, advancedAt: now.at, harmlessAt: now.at, mayLeaveAt: -time.Hour}
 		}
 		now.ends[id] = p.ago(0).ends[id]
 		if local := replicaOn(w.r.Servers[id-1], state.Topic); local != nil {
@@ -173,7 +179,7 @@ func (w *truth) checkLag(p *partition, id int32) {
 	inISR := slices.Contains(p.ISR, id)
 	s := w.r.Servers[id-1]
 
-	leavesAnyway := !serves(s) || !w.r.Cluster.Unfenced(s)
+	leavesAnyway := !serves(s) || !w.r.Cluster.Unfenced(s) || w.trickling
 	if leavesAnyway || lag > w.lagMax-w.responseTime()-hearsay {
 		f.mayLeaveAt = now
 	}
@@ -196,6 +202,46 @@ func (w *truth) checkLag(p *partition, id int32) {
 		w.r.Rec.Failf(checker.ISRFollowsLag, p.Name(), "broker %d has kept up for %v, and is not in the ISR", id, reaction)
 	case since(f.advancedAt) > turn+reaction:
 		w.r.Rec.Failf(checker.Liveness, p.Name(), "broker %d is behind, and has received nothing for %v", id, now-f.advancedAt)
+	}
+}
+
+// idleShare returns the percentage of the last replica.lag.time.max.ms in which a follower had the whole log.
+func (w *truth) idleShare(p *partition, id int32) int {
+	recent := p.samples[max(len(p.samples)-int(w.lagMax/sampleInterval), 0):]
+	idle := 0
+	for _, s := range recent {
+		if s.ends[id] >= s.ends[p.Leader] {
+			idle++
+		}
+	}
+	return 100 * idle / len(recent)
+}
+
+// checkSlow judges a member of the ISR that is behind, by whether the partition would do better without it.
+func (w *truth) checkSlow(p *partition, id int32) {
+	f := p.replicas[id]
+	now := w.now()
+	lag := p.lag(id)
+
+	// suffices reports whether the leader and the other followers that are idle so often would be a large enough ISR.
+	suffices := func(percent int) bool {
+		others := slices.DeleteFunc(slices.Clone(p.ISR), func(b int32) bool { return b == id || b == p.Leader || w.idleShare(p, b) < percent })
+		return 1+len(others) >= w.minInSync[p.Name()] && (len(others) > 0 || len(p.ISR) == 2)
+	}
+	if lag == 0 || !slices.Contains(p.ISR, id) {
+		f.harmlessAt = now
+		return
+	}
+
+	if w.idleShare(p, id) < 10 && suffices(25) {
+		f.mayLeaveAt = now
+	}
+
+	if lag <= w.lagMax/5 || !suffices(75) {
+		f.harmlessAt = now
+	}
+	if harmful := now - max(f.harmlessAt, w.disturbedAt); harmful > w.lagMax+w.lagMax/2+reaction { // the check is periodic
+		w.r.Rec.Failf(checker.ISRFollowsLag, p.Name(), "broker %d alone has held writes up for %v, and is still in the ISR with a lag of %v", id, harmful, lag)
 	}
 }
 
