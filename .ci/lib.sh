@@ -6,7 +6,7 @@ export GOFLAGS="${GOFLAGS:-} -buildvcs=false -trimpath"
 # On Debian, only root has the system's programs on its PATH.
 export PATH=$PATH:/usr/sbin:/sbin
 
-export LAST_RELEASE=3763be63e5498c0502666513de3be5667de10aee # 0.8.0
+export LAST_RELEASE=84c8616099f68542044f33d831dd499fcfd770d0 # 0.9.0
 
 # step NAME COMMAND... runs a command and reports how long it took.
 step() {
