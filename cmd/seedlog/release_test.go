@@ -22,6 +22,9 @@ var releases = []release{
 	{"0.6.0", "fcc0c2de", []archiveKind{tieredData, backupWithSchemas, mirroredTopics, liftedRetention}},
 	{"0.7.0", "4d81c33e", []archiveKind{tieredData, backupWithSchemas, mirroredTopics, pausedCleanup, skippedSchemaIDs, mirroredDeletion}},
 	{"0.8.0", "3763be63", []archiveKind{tieredData, backupWithSchemas, mirroredTopics, pausedCleanup, skippedSchemaIDs, mirroredDeletion, killedUndelete}},
+	{"0.9.0", "84c86160", []archiveKind{
+		tieredData, backupWithSchemas, mirroredTopics, pausedCleanup, skippedSchemaIDs, mirroredDeletion, killedUndelete, offsetGap, ownSettings,
+	}},
 }
 
 func (r release) folder() string { return "../../testdata/fixtures/release-" + r.commit + "/" }
@@ -44,6 +47,8 @@ var (
 	liftedRetention   = archiveKind{"lifted-retention", writeLiftedRetention, testLiftedRetention}
 	pausedCleanup     = archiveKind{"paused-cleanup", writePausedCleanup, testPausedCleanup}
 	skippedSchemaIDs  = archiveKind{"skipped-schema-ids", nil, testSkippedSchemaIDs} // uses the archive of pausedCleanup
+	offsetGap         = archiveKind{"offset-gap", writeOffsetGap, testOffsetGap}
+	ownSettings       = archiveKind{"controller-settings", writeControllerSettings, testControllerSettings}
 )
 
 func TestContinuesFromEachRelease(t *testing.T) {
