@@ -39,7 +39,7 @@ const (
 func (o *operator) ail() bool {
 	victim := o.Run.Servers[o.anyPartition().Replicas[o.Rand.IntN(2)]-1]
 	o.Run.NoteFault(victim.Name, "is the victim")
-	defer o.eachPeer(victim, func(peer string) { o.healLinks(victim.Name, peer) })
+	defer o.heal(victim)
 
 	switch o.load.ailment {
 	case slowFollower: // truth.checkSlow judges this
@@ -64,11 +64,18 @@ func (o *operator) eachPeer(victim *harness.Server, fn func(peer string)) {
 	}
 }
 
-func (o *operator) healLinks(a, b string) {
+func (o *operator) heal(victim *harness.Server) {
 	net := o.Run.World.Net
-	net.Limit(a, b, 0)
-	net.Limit(b, a, 0)
-	net.Delay(b, a, 0)
+	o.eachPeer(victim, func(peer string) {
+		net.Limit(victim.Name, peer, 0)
+		net.Limit(peer, victim.Name, 0)
+		net.Delay(peer, victim.Name, 0)
+	})
+
+	// What a link has accepted still arrives at the old rate.
+	for o.load.trickling && !net.Quiet(sampleInterval) && o.pause(sampleInterval, sampleInterval) {
+	}
+	o.load.trickling = false
 }
 
 // slowDown lets the victim receive a third of one partition's load at most.
@@ -101,7 +108,6 @@ func (o *operator) trickle(victim *harness.Server) bool {
 	o.eachPeer(victim, func(peer string) { o.Run.World.Net.Limit(victim.Name, peer, rate) })
 	o.load.expose(o.load.lagMax+reaction, func(p *partition) bool { return p.Leader == victim.ID })
 	o.load.trickling = true
-	defer func() { o.load.trickling = false }()
 
 	if !o.pause(o.load.lagMax, o.load.lagMax) {
 		return false
@@ -139,7 +145,7 @@ func (o *operator) stopBeside(victim *harness.Server) bool {
 	return o.Restart(stopped, func() bool {
 		for _, f := range spared {
 			if f.longestWrite > heldMax {
-				o.Rec.Failf(checker.WritesResume, f.String(), "a write with acks=1 has taken %v during a stop, although a successor had everything", f.longestWrite)
+				o.Rec.Failf(checker.WritesResume, f.String(), "a write with acks=1 took %v in a stop, although a successor had everything", f.longestWrite)
 			}
 		}
 		return true
@@ -202,7 +208,7 @@ func (o *operator) checkSetAside(s *harness.Server, e event.Event) {
 	for _, f := range o.load.flows {
 		end := min(f.stoppedAt, diverged.From)
 		if f.String() == harness.PartitionOf(e) && diverged.To < end && !s.HasSetAside(f.String(), end-1) {
-			o.Rec.Failf(checker.AckedRecordsStay, s.Where(f.String()), "was truncated to %d, and no -stray folder has the acknowledged offset %d", diverged.To, end-1)
+			o.Rec.Failf(checker.AckedRecordsStay, s.Where(f.String()), "was truncated, and no -stray folder has the acknowledged offset %d", end-1)
 		}
 	}
 }
