@@ -148,7 +148,7 @@ var invariants = map[string]struct{ name, statement string }{
 		"Once faults stop, the backup catches up and its size follows the logs. An idle cluster makes no requests between sweeps."},
 	HighWatermarkIsMinimum:  {"", "The high watermark is the smallest log end offset in the ISR."},
 	FetchCarriesOffsets:     {"", "Fetch requests carry a follower's log end offset to the leader, and responses carry the high watermark back."},
-	ISRFollowsLag:           {"", "A follower leaves the ISR after lagging, or holding up the others, for replica.lag.time.max.ms. It rejoins when it has caught up."},
+	ISRFollowsLag:           {"", "A follower leaves the ISR after lagging or being too slow for replica.lag.time.max.ms, and rejoins once caught up."},
 	AcksObeyed:              {"", "Produce responses follow acks and min.insync.replicas."},
 	TruncationByEpoch:       {"", "Followers truncate by leader epoch, never by high watermark."},
 	ElectionsPermitted:      {"", "Unclean elections happen only where allowed. A leader that may lack committed records is marked as recovering."},

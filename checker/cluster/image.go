@@ -224,8 +224,10 @@ func (m *image) setPart(p partitionRecord) {
 	key := partKey{p.topic, p.index}
 	m.parts[key] = p
 	text := fmt.Sprintf(
-		"replicas %d, ISR %d, ELR %d, last known %d, adding %d, removing %d, leader %d in epoch %d, recovery %d, partition epoch %d, directories %x, unclean epoch %d, takeover epoch %d, removals %x",
-		p.replicas, p.isr, p.elr, p.known, p.adding, p.removing, p.leader, p.leaderEpoch, p.recovering, p.epoch, p.dirs, p.uncleanEpoch, p.takeoverEpoch, p.removals)
+		"replicas %d, ISR %d, ELR %d, last known %d, adding %d, removing %d, leader %d in epoch %d, recovery %d, partition epoch %d, directories %x, "+
+			"unclean epoch %d, takeover epoch %d, removals %x",
+		p.replicas, p.isr, p.elr, p.known, p.adding, p.removing, p.leader, p.leaderEpoch, p.recovering, p.epoch, p.dirs,
+		p.uncleanEpoch, p.takeoverEpoch, p.removals)
 	m.set(partName(key), text)
 }
 

@@ -36,7 +36,7 @@ func (s *Service) describeLogDirs(t *task.T, r *conn.Request, req *kmsg.Describe
 	}
 	if s.LastLeaderWait != nil {
 		if left := s.LastLeaderWait(); left > 0 {
-			health.LastLeaderWaitMs.Set(&resp.UnknownTags, left.Milliseconds())
+			health.LastLeaderWait.Set(&resp.UnknownTags, left.Milliseconds())
 		}
 	}
 	impairment := s.Watchdog.Status().Impairment

@@ -209,7 +209,7 @@ func TestReplicationSettings(t *testing.T) {
 	want := Replication{
 		ReplicaLagTimeMaxMs: 30000, ReplicaFetchMaxBytes: 1 << 20, ReplicaFetchResponseMaxBytes: 10 << 20, ReplicaFetchWaitMaxMs: 500,
 		ReplicaFetchMinBytes: 1, ReplicaFetchBackoffMs: 1000, ReplicaSocketTimeoutMs: 30000, NumReplicaFetchers: 1,
-		ReplicaFetchMaxInFlight: 16, ReplicaFetchFillsResponse: true,
+		ReplicaFetchMaxInFlight: 16, ReplicaFetchFillsResponse: true, LastLeaderWaitMs: 18000,
 		AutoLeaderRebalance: true, LeaderImbalanceCheckMs: 300_000, LeaderImbalancePercentage: 10, UncleanElectionIntervalMs: 300_000,
 		PartialFailureTimeoutMs: 5000, LogDirFailureTimeoutMs: 30000,
 		FastFailover: true, ControlledShutdown: true, InitialRegistrationTimeoutMs: 60000, RequestTimeoutMs: 30000,

@@ -327,6 +327,7 @@ func (s *State) unregisterBroker(r *kmsg.UnregisterBrokerRequest) Decision {
 		return Decision{Response: resp}
 	}
 	delete(s.sessions, b.ID) // first, so that no election waits for the broker
+	delete(s.balancer.comebacks, b.ID)
 	records := s.partitionUpdates(brokerEvent{removed: b.ID, added: -1, unclean: b.ID}, func(p *meta.Partition) bool {
 		return slices.Contains(p.ISR, b.ID) || slices.Contains(p.ELR, b.ID)
 	})

@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -79,7 +78,7 @@ func (s *State) noteReturn(broker int32, at clock.Instant) {
 	if cfg := s.brokerConfig(); !cfg.AutoLeaderRebalance || cfg.IsSet("leader.imbalance.check.interval.seconds") {
 		return
 	}
-	if c := s.balancer.comebacks[broker]; !c.due {
+	if c := s.balancer.comebacks[broker]; !c.due && s.sessions[broker] != nil {
 		c.due = true
 		c.dueAt = max(at, c.setbackAt.Add(c.backoff))
 		s.balancer.comebacks[broker] = c
@@ -185,7 +184,6 @@ func (s *State) beginPass(now clock.Instant) {
 	imbalances := s.imbalances()
 	b.brokers = map[int32]bool{}
 	b.wait = &handover.Wait{Limit: handover.WaitMax}
-	maps.DeleteFunc(b.comebacks, func(broker int32, _ comeback) bool { return s.sessions[broker] == nil })
 	for broker, x := range s.sessions { //order: each is independent
 		c := b.comebacks[broker]
 		due := c.due && now >= c.dueAt

@@ -20,8 +20,8 @@ const (
 	OwnReport = Field[Report](tagged.OwnReport)
 	// AllReports carries the reports of all nodes, in a DescribeQuorum response.
 	AllReports = Field[[]Report](tagged.AllReports)
-	// LastLeaderWaitMs carries what remains of a broker's last.leader.wait.ms, in a DescribeLogDirs response.
-	LastLeaderWaitMs = Field[int64](tagged.LastLeaderWait)
+	// LastLeaderWait carries how many milliseconds remain of a broker's last.leader.wait.ms, in a DescribeLogDirs response.
+	LastLeaderWait = Field[int64](tagged.LastLeaderWait)
 )
 
 // Size limits to pass to [Field.Get].

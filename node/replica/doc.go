@@ -36,7 +36,7 @@
 //     unidentified.go
 //   - One partition: partition.go, role.go, groupcommit.go
 //   - The leader and the ISR: leading.go, isr.go, brokers.go, stalls.go, news.go, readers.go
-//   - Changes of leader: hold.go, held.go, handover.go, leaderless.go
+//   - Changes of leader: hold.go, held.go, drain.go, handover.go, leaderless.go
 //   - Followers: fetch*.go, following.go, pipeline.go, catchup.go, logstart.go
 //   - Delayed operations: purgatory.go, subscription.go
 //   - Producer state: producerhistory.go, historywait.go, refusals.go

@@ -48,7 +48,7 @@ func (h *Health) readDisks(ctx context.Context, cl *kgo.Client, brokers []int32)
 		if r, ok := health.OwnReport.Get(&resp.UnknownTags, health.ResponseMaxBytes); ok {
 			h.reports = append(h.reports, r)
 		}
-		if ms, ok := health.LastLeaderWaitMs.Get(&resp.UnknownTags, health.ResponseMaxBytes); ok {
+		if ms, ok := health.LastLeaderWait.Get(&resp.UnknownTags, health.ResponseMaxBytes); ok {
 			h.waitsMs[brokers[i]] = ms
 		}
 		h.addTiering(brokers[i], resp)

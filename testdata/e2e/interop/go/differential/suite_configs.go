@@ -20,6 +20,7 @@ var configsAllowed = []allowance{
 	{"*names of a broker", "http.*: seedlog=listed kafka=", "Only Seedlog serves metrics over HTTP."},
 	{"*names of a broker", "partial.failure.timeout.ms: seedlog=listed kafka=", "Kafka does not detect partial failures."},
 	{"*names of a broker", "fast.failover.enable: seedlog=listed kafka=", "Kafka detects failures by timeouts alone."},
+	{"*names of a broker", "last.leader.wait.ms: seedlog=listed kafka=", "Kafka does not wait for a last leader."},
 	{"*names of a broker", "replica.fetch.max.in.flight: seedlog=listed kafka=", "A Kafka follower has one Fetch request in flight."},
 	{"*names of a broker", "auto.replica.rebalance.*: seedlog=listed kafka=", "Only Seedlog moves replicas by itself."},
 	{"*names of a broker", "reassignment.throttled.rate*: seedlog=listed kafka=", "Kafka throttles only the replicas that a topic lists."},

@@ -41,7 +41,8 @@ func (o *options) client(opts ...kgo.Opt) *kgo.Client {
 		opts = append(opts, kgo.DialTLSConfig(o.tlsConfig()))
 	}
 	defaults := []kgo.Opt{
-		kgo.SeedBrokers(strings.Split(o.brokers, ",")...), kgo.DefaultProduceTopic(o.topic), kgo.MetadataMinAge(10 * time.Millisecond), kgo.UnknownTopicRetries(-1),
+		kgo.SeedBrokers(strings.Split(o.brokers, ",")...), kgo.DefaultProduceTopic(o.topic),
+		kgo.MetadataMinAge(10 * time.Millisecond), kgo.UnknownTopicRetries(-1),
 	}
 	return must(kgo.NewClient(append(defaults, opts...)...))
 }
