@@ -180,6 +180,9 @@ func (s *State) elrEnds() []meta.Record {
 			if len(p.ISR) == 0 {
 				if eligible := within(append([]int32{p.LastLeader()}, p.Replicas...), p.ELR); len(eligible) > 0 {
 					r.ISR = eligible[:1]
+					if b := eligible[0]; s.active(b) && s.dirOnline(p, b) { // it has waited for the last leader
+						r.Leader = b
+					}
 				} else if len(p.LastKnownELR) > 0 {
 					r.ISR = p.LastKnownELR[:1]
 					r.LeaderRecoveryState = 1

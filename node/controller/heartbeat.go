@@ -101,6 +101,7 @@ func (s *State) renewSession(b *meta.Broker, r *kmsg.BrokerHeartbeatRequest, now
 func (s *State) nextTransition(b *meta.Broker, x *session, r *kmsg.BrokerHeartbeatRequest) transition {
 	wantsFence := r.WantFence || allOffline(b, r.OfflineLogDirs)
 	healthy := !wantsFence && !x.impairment.DiskStalled
+	departedAt := min(s.departedAt, s.image.Offset) // a decision is repeated if its records could not be appended
 	switch {
 	case b.Fenced && r.WantShutdown:
 		return mayStop
@@ -118,7 +119,7 @@ func (s *State) nextTransition(b *meta.Broker, x *session, r *kmsg.BrokerHeartbe
 		return staysUnfenced
 	case !s.leads(b.ID):
 		return mayStop
-	case r.CurrentMetadataOffset < s.departedAt && !x.ignoresNotices:
+	case r.CurrentMetadataOffset < departedAt && !x.ignoresNotices:
 		// The broker may count on a successor that has left since, or may not know yet that it has become a leader.
 		return staysUnfenced
 	}

@@ -116,6 +116,9 @@ func drawClusterKnobs(r *harness.Run, rng *rand.Rand, sh harness.Shape) {
 	if rng := r.Rand("pipelining"); rng.IntN(3) == 0 {
 		r.Set("replica.fetch.max.in.flight", strconv.FormatInt(harness.LogUniform[int64](rng, 1, 30), 10))
 	}
+	if rng := r.Rand("last leader"); rng.IntN(3) == 0 {
+		r.Set("last.leader.wait.ms", strconv.Itoa(rng.IntN(4)*rng.IntN(5000)))
+	}
 	drawFailureTimeouts(r)
 	if sh.Strict {
 		r.Set("min.insync.replicas", "2")
