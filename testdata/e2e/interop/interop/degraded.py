@@ -15,6 +15,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from fnmatch import fnmatch
 from functools import partial
+from itertools import product
 from pathlib import Path
 
 from degraded_kept import KEPT, Broker
@@ -22,7 +23,7 @@ from degraded_prices import PRICES
 from degraded_report import compact_table, describe, full_table
 from degraded_rows import ROWS, Row
 from degraded_run import TOO_BUSY
-from degraded_verdict import judge
+from degraded_verdict import Finding, judge
 from small_jvm import archive_classes
 from world import HERE, SEEDLOG, WORK, Failure, Refused, need, tail
 
@@ -38,8 +39,9 @@ def arguments() -> tuple[argparse.Namespace, list[Row]]:
     p.add_argument("rows", nargs="*", metavar="ROW", help="names or patterns such as 'leader-*' (default: all rows)")
     p.add_argument("--brokers", default=",".join(BROKERS), metavar="LIST", help="the first is judged against the others (default: %(default)s)")
     p.add_argument("--release", metavar="COMMIT", help="the release to compare with (default: LAST_RELEASE of .ci/lib.sh)")
-    p.add_argument("--again", action="store_true", help="measure the first broker even where it has a kept result")
+    p.add_argument("--again", action="store_true", help="discard the first broker's kept results of these rows")
     p.add_argument("--no-run", action="store_true", help="measure nothing, and judge the kept results")
+    p.add_argument("--runs", type=int, default=3, metavar="N", help="most runs of a row that has a red cell (default: %(default)s)")
     p.add_argument("--jobs", type=int, metavar="N", help=f"rows side by side (default for each core: {SEEDLOG_JOBS} of Seedlog, or {KAFKA_JOBS} of Kafka)")
     p.add_argument("--compact", action="store_true", help="print one line for each row, as in the manual")
     args = p.parse_intermixed_args()
@@ -48,8 +50,8 @@ def arguments() -> tuple[argparse.Namespace, list[Row]]:
         p.error(f"--brokers takes each of {', '.join(BROKERS)} at most once")
     if unknown := [pattern for pattern in args.rows if not any(fnmatch(name, pattern) for name in ROWS)]:
         p.error(f"unknown rows {unknown}; --help lists them")
-    if args.jobs is not None and args.jobs < 1:
-        p.error("--jobs must be positive")
+    if args.runs < 1 or (args.jobs is not None and args.jobs < 1):
+        p.error("--runs and --jobs must be positive")
     if args.again and args.no_run:
         p.error("--again contradicts --no-run")
     return args, [row for name, row in ROWS.items() if any(fnmatch(name, pattern) for pattern in args.rows or ["*"])]
@@ -76,7 +78,7 @@ def release_binary(commit: str) -> Path:
 
 def measure(broker: Broker, row: Row, cli: Path, stopping: threading.Event) -> bool:
     """Keeps the result, or prints why there is none. Reports whether the machine was too busy for one."""
-    logs, began = broker.logs(row), time.monotonic()
+    logs, began = broker.logs(row, len(broker.kept(row))), time.monotonic()
     shutil.rmtree(logs, ignore_errors=True)
     logs.mkdir(parents=True)
     argv = [*ISOLATED, sys.executable, "-B", str(HERE / "interop/degraded_run.py"), row.name, str(logs), *([str(broker.binary)] if broker.binary else [])]
@@ -95,9 +97,8 @@ def measure(broker: Broker, row: Row, cli: Path, stopping: threading.Event) -> b
     return outcome.endswith(TOO_BUSY)
 
 
-def measure_missing(broker: Broker, rows: list[Row], jobs: int | None, release: str) -> None:
-    missing = [row for row in rows if not broker.kept(row)]
-    if not missing:
+def measure_each(broker: Broker, rows: list[Row], jobs: int | None, release: str) -> None:
+    if not rows:
         return
     if os.geteuid() != 0 or not shutil.which("unshare"):
         raise Refused("a measurement needs root and util-linux")
@@ -111,10 +112,21 @@ def measure_missing(broker: Broker, rows: list[Row], jobs: int | None, release: 
     jobs = jobs or int(len(os.sched_getaffinity(0)) * (SEEDLOG_JOBS if broker.binary else KAFKA_JOBS))
     with ThreadPoolExecutor(jobs) as pool:
         try:
-            busy = [row for row, again in zip(missing, pool.map(attempt, missing), strict=True) if again]
+            busy = [row for row, again in zip(rows, pool.map(attempt, rows), strict=True) if again]
             list(pool.map(attempt, busy))  # once more, and now with fewer neighbours
         finally:
             stopping.set()
+
+
+def findings_of(row: Row, brokers: list[Broker]) -> list[Finding]:
+    ours = brokers[0].kept(row)
+    return judge(row.name, ours, {b.name: b.kept(row) for b in brokers[1:]}, PRICES) if ours else []
+
+
+def needs_run(row: Row, broker: Broker, brokers: list[Broker], run: int) -> bool:
+    """Each row has one run on each broker. Further ones show whether a red cell is chance, on either side of its comparison."""
+    disputed = any(f.red and broker.name in (brokers[0].name, f.reference) for f in findings_of(row, brokers))
+    return len(broker.kept(row)) == run and (run == 0 or disputed)
 
 
 def main() -> bool:
@@ -124,16 +136,12 @@ def main() -> bool:
     brokers = [install(name, release) for name in args.brokers]
     for row in rows if args.again else []:
         brokers[0].forget(row)
-    for broker in [] if args.no_run else brokers:
-        measure_missing(broker, rows, args.jobs, release)
+    for run, broker in product(range(0 if args.no_run else args.runs), brokers):
+        measure_each(broker, [row for row in rows if needs_run(row, broker, brokers, run)], args.jobs, release)
 
-    results = {row.name: {b.name: cells for b in brokers if (cells := b.kept(row))} for row in rows}
-    judged, *references = args.brokers
-    findings = [
-        finding for row, measured in results.items() if judged in measured
-        for finding in judge(row, measured[judged], {name: measured[name] for name in references if name in measured}, PRICES)
-    ]
-    not_run = [f"NOT RUN: {row} on {name}" for row, measured in results.items() for name in args.brokers if name not in measured]
+    results = {row.name: {b.name: b.kept(row) for b in brokers} for row in rows}
+    findings = [finding for row in rows for finding in findings_of(row, brokers)]
+    not_run = [f"NOT RUN: {row} on {name}" for row, measured in results.items() for name, runs in measured.items() if not runs]
     red = {(f.row, f.client) for f in findings if f.red}
     print(compact_table(results, args.brokers) if args.compact else full_table(results, args.brokers, findings), flush=True)
     summary = f"{len(red)} red cells, and {len(not_run)} measurements not run. The logs are in {KEPT / 'logs'}"

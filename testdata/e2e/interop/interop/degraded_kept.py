@@ -1,10 +1,11 @@
-"""Keeps the result of each row and broker, under a key of all that it depends on."""
+"""Keeps the runs of each row and broker, under a key of all that it depends on."""
 
 import ast
 import functools
 import hashlib
 import json
 from dataclasses import asdict, dataclass
+from itertools import count, takewhile
 from pathlib import Path
 
 from degraded_figures import Cells, Figures
@@ -39,6 +40,10 @@ def method() -> str:
     return digest([python_code(HERE / "interop" / name) for name in PYTHON], [go_code(HERE / "go" / name) for name in GO])
 
 
+def numbered(name: str, run: int) -> str:
+    return f"{name}.{run + 1}" if run else name
+
+
 @dataclass(frozen=True)
 class Broker:
     name: str
@@ -50,25 +55,29 @@ class Broker:
             return hashlib.sha256(self.binary.read_bytes()).hexdigest()
         return digest(sorted(jar.name for jar in KAFKA_LIBS.glob("*.jar")))
 
-    def logs(self, row: Row) -> Path:
-        """The directory of the latest run."""
-        return KEPT / "logs" / self.name / row.name
+    def logs(self, row: Row, run: int) -> Path:
+        """Runs count from 0."""
+        return KEPT / "logs" / self.name / numbered(row.name, run)
 
-    def _path(self, row: Row) -> Path:
+    def _path(self, row: Row, run: int) -> Path:
         key = digest(self.version, method(), asdict(row) | {"fault": row.fault.__name__})
-        return KEPT / "results" / f"{row.name}-{key}.json"
+        return KEPT / "results" / f"{numbered(f'{row.name}-{key}', run)}.json"
 
-    def kept(self, row: Row) -> Cells | None:
-        path = self._path(row)
-        return {client: Figures(**cell) for client, cell in json.loads(path.read_text()).items()} if path.exists() else None
+    def _paths(self, row: Row) -> list[Path]:
+        return list(takewhile(Path.exists, (self._path(row, run) for run in count())))
+
+    def kept(self, row: Row) -> list[Cells]:
+        """Returns the cells of each run."""
+        return [{client: Figures(**cell) for client, cell in json.loads(path.read_text()).items()} for path in self._paths(row)]
 
     def keep(self, row: Row, cells: str) -> None:
-        """Takes the output of degraded_run.py."""
-        path = self._path(row)
+        """Adds a run, from the output of degraded_run.py."""
+        path = self._path(row, len(self._paths(row)))
         path.parent.mkdir(parents=True, exist_ok=True)
         partial = path.with_suffix(".partial")
         partial.write_text(cells)
         partial.replace(path)
 
     def forget(self, row: Row) -> None:
-        self._path(row).unlink(missing_ok=True)
+        for path in self._paths(row):
+            path.unlink()

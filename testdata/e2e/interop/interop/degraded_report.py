@@ -3,9 +3,9 @@
 from collections.abc import Iterable, Mapping, Sequence
 
 from degraded_figures import CLIENTS, Cells, Figures
-from degraded_verdict import Finding
+from degraded_verdict import Finding, values
 
-Results = Mapping[str, Mapping[str, Cells]]  # by row, and then by broker
+Results = Mapping[str, Mapping[str, Sequence[Cells]]]  # the runs by row, and then by broker
 LEGEND = (
     "A cell has the longest stall. The settled throughput follows if it is below 90% of the load, and the settled median latency\n"
     "if it is 0.1 s or more. Lost and repeated records follow if there are any."
@@ -24,8 +24,19 @@ def amount(measure: str, value: float) -> str:
     return seconds(value) if measure in ("stall", "latency") else f"{value:.0f}"
 
 
-def cell(f: Figures, full: bool) -> str:
+def typical(runs: Sequence[Cells], client: str) -> Figures:
+    """Returns the median of each figure, or the worse of the middle two. For records, it returns the most."""
+    stalls, throughputs, latencies = (values(runs, client, measure) for measure in ("stall", "throughput", "latency"))
+    latency = latencies[len(latencies) // 2] if latencies else None
+    lost, repeated = (int(values(runs, client, measure)[-1]) for measure in ("lost", "repeated"))
+    return Figures(stalls[len(runs) // 2], throughputs[len(runs) // 2], latency, lost, repeated)
+
+
+def cell(runs: Sequence[Cells], client: str, full: bool) -> str:
     """Unless full is set, it leaves out the figures that are as in a healthy cluster."""
+    if not runs:
+        return "not run"
+    f = typical(runs, client)
     parts = [seconds(f.stall)]
     if full or f.throughput < 0.9:
         parts.append(amount("throughput", f.throughput))
@@ -45,7 +56,7 @@ def full_table(results: Results, brokers: Sequence[str], findings: Sequence[Find
     lines = []
     for row, measured in results.items():
         for broker in brokers:
-            texts = {client: cell(measured[broker][client], full=True) if broker in measured else "not run" for client in CLIENTS}
+            texts = {client: cell(measured[broker], client, full=True) for client in CLIENTS}
             lines.append([row, broker, *(f"**{text}**" if (row, broker, client) in red else text for client, text in texts.items())])
     return markdown(["Row", "Broker", *CLIENTS.values()], lines)
 
@@ -53,7 +64,7 @@ def full_table(results: Results, brokers: Sequence[str], findings: Sequence[Find
 def compact_table(results: Results, brokers: Sequence[str]) -> str:
     """Has one line for each row."""
     lines = [
-        [f"`{row}`", *(" / ".join(cell(measured[b][client], full=False) if b in measured else "not run" for b in brokers) for client in CLIENTS)]
+        [f"`{row}`", *(" / ".join(cell(measured[b], client, full=False) for b in brokers) for client in CLIENTS)]
         for row, measured in results.items()
     ]
     return f"{LEGEND}\nSlashes separate the brokers: {' / '.join(brokers)}.\n\n{markdown(['Row', *CLIENTS.values()], lines)}"

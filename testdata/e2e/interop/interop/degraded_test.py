@@ -54,7 +54,7 @@ class FiguresTest(unittest.TestCase):
 
 
 def red(ours: Figures, theirs: Figures, client: str = "all", prices: tuple[Price, ...] = ()) -> list[str]:
-    return [f.measure for f in judge("row", {client: ours}, {"kafka": {client: theirs}}, prices) if f.red]
+    return [f.measure for f in judge("row", [{client: ours}], {"kafka": [{client: theirs}]}, prices) if f.red]
 
 
 class VerdictTest(unittest.TestCase):
@@ -80,8 +80,18 @@ class VerdictTest(unittest.TestCase):
         self.assertEqual(red(replace(GOOD, lost=30), GOOD, "one"), ["lost"])
 
     def test_each_reference_counts(self) -> None:
-        findings = judge("row", {"all": DOWN}, {"release": {"all": GOOD}, "kafka": {"all": DOWN}}, [])
+        findings = judge("row", [{"all": DOWN}], {"release": [{"all": GOOD}], "kafka": [{"all": DOWN}]}, [])
         self.assertEqual({f.reference for f in findings}, {"release"})
+
+    def test_a_difference_must_show_in_all_runs(self) -> None:
+        good, down = {"all": GOOD}, {"all": DOWN}
+        self.assertFalse(judge("row", [down, good], {"kafka": [good]}, []))
+        self.assertFalse(judge("row", [down], {"kafka": [good, down]}, []))
+        self.assertTrue(judge("row", [down, down], {"kafka": [good, good]}, []))
+
+    def test_a_good_run_does_not_excuse_a_lost_record(self) -> None:
+        runs = [{"all": replace(GOOD, lost=1)}, {"all": GOOD}]
+        self.assertEqual([f.measure for f in judge("row", runs, {"kafka": [{"all": GOOD}]}, [])], ["lost"])
 
     def test_a_price_covers_only_what_it_names(self) -> None:
         ours, price = replace(GOOD, stall=30), Price(("row",), ("all",), "stall", "kafka", 35, "page.md#section")
@@ -109,9 +119,9 @@ class VerdictTest(unittest.TestCase):
 class ReportTest(unittest.TestCase):
     def test_red_and_missing_cells_show(self) -> None:
         good = dict.fromkeys(CLIENTS, GOOD)
-        results = {"row": {"build": good | {"one": replace(DOWN, lost=9)}, "kafka": good}}
+        results = {"row": {"build": [good | {"one": replace(DOWN, lost=9)}], "release": [], "kafka": [good]}}
         brokers = ["build", "release", "kafka"]
-        table = full_table(results, brokers, judge("row", results["row"]["build"], {"kafka": good}, []))
+        table = full_table(results, brokers, judge("row", results["row"]["build"], {"kafka": [good]}, []))
         self.assertIn("| row | build | 0.2 s, 100%, median 5 ms | **90 s, 0%, 9 lost** |", table)
         self.assertIn("| row | release | not run |", table)
         self.assertIn("| `row` | 0.2 s / not run / 0.2 s | 90 s, 0%, 9 lost / not run / 0.2 s |", compact_table(results, brokers))

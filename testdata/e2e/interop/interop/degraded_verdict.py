@@ -2,8 +2,9 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from itertools import product
 
-from degraded_figures import Cells, Figures
+from degraded_figures import Cells
 
 
 @dataclass(frozen=True)
@@ -46,17 +47,17 @@ WORSE: dict[str, Callable[[float, float], bool]] = {
 }
 
 
-def worse_measures(client: str, ours: Figures, theirs: Figures) -> list[str]:
-    measures = []
-    for measure, worse in WORSE.items():
-        pair = getattr(ours, measure), getattr(theirs, measure)
-        if None not in pair and worse(*pair):  # without a latency, the throughput is zero and decides
-            measures.append(measure)
-    for measure in ("lost", "repeated"):
-        chance = CHANCE.get((client, measure), 0)
-        if getattr(ours, measure) > getattr(theirs, measure) * (1.25 if chance else 1) + chance:
-            measures.append(measure)
-    return measures
+def is_worse(client: str, measure: str, ours: float, theirs: float) -> bool:
+    if measure in WORSE:
+        return WORSE[measure](ours, theirs)
+    chance = CHANCE.get((client, measure))
+    return ours > (1.25 * theirs + chance if chance else theirs)
+
+
+def values(runs: Sequence[Cells], client: str, measure: str) -> list[float]:
+    """Returns a measure of each run that has it, from the best to the worst. Without a latency, the throughput is zero and decides."""
+    measured = (getattr(run[client], measure) for run in runs)
+    return sorted((value for value in measured if value is not None), reverse=measure == "throughput")
 
 
 def covers(price: Price, row: str, client: str, measure: str, reference: str, ours: float) -> bool:
@@ -64,13 +65,19 @@ def covers(price: Price, row: str, client: str, measure: str, reference: str, ou
     return named and (ours >= price.limit if measure == "throughput" else ours <= price.limit)
 
 
-def judge(row: str, ours: Cells, references: Mapping[str, Cells], prices: Sequence[Price]) -> list[Finding]:
-    """Compares each cell of a row with that of each reference."""
+def judge(row: str, ours: Sequence[Cells], references: Mapping[str, Sequence[Cells]], prices: Sequence[Price]) -> list[Finding]:
+    """Compares the runs of a row with those of each reference.
+
+    Runs vary, so our best one must be worse than their worst. But a broken promise counts even if only one run shows it.
+    """
     findings = []
-    for reference, theirs in references.items():
-        for client, cell in ours.items():
-            for measure in worse_measures(client, cell, theirs[client]):
-                value = getattr(cell, measure)
-                price = next((p for p in prices if covers(p, row, client, measure, reference, value)), None)
-                findings.append(Finding(row, client, measure, reference, value, getattr(theirs[client], measure), price))
+    for (reference, theirs), client, measure in product(references.items(), ours[0], [*WORSE, "lost", "repeated"]):
+        our_values, their_values = values(ours, client, measure), values(theirs, client, measure)
+        if not our_values or not their_values:
+            continue
+        promised = measure not in WORSE and (client, measure) not in CHANCE
+        value = our_values[-1 if promised else 0]
+        if is_worse(client, measure, value, their_values[-1]):
+            price = next((p for p in prices if covers(p, row, client, measure, reference, value)), None)
+            findings.append(Finding(row, client, measure, reference, value, their_values[-1], price))
     return findings
