@@ -77,6 +77,9 @@ func (l *Leader) FollowerFetched(x FollowerFetch) (assigned, startMoved bool) {
 	f.pace.note(x.Offset > f.endOffset, x.Offset >= x.LeaderEnd, max(x.Now, x.ReadAt), x.LagMax/distanceShare)
 	l.noteLateness(f, x.Now, x.LagMax)
 
+	if x.Offset > f.endOffset {
+		f.refusals = 0
+	}
 	startMoved = f.logStart != x.LogStart
 	f.endOffset = x.Offset
 	f.logStart = x.LogStart

@@ -129,6 +129,8 @@ type follower struct {
 	// lateSince is since when every fetch has found the follower late, or clock.Never. See slow.go, also for pace.
 	lateSince clock.Instant
 	pace      pace
+	// refusals counts how often the controller has refused to add the follower since it last advanced, as for a full disk.
+	refusals int
 }
 
 // NewLeader returns the state of a new leader, whose epoch starts at logEnd. hw is the replica's current high
@@ -159,6 +161,9 @@ func (l *Leader) setFollowers(now clock.Instant) {
 		// followers lagging before they had a chance to fetch.
 		if f.caughtUpAt == never && l.inISR(id) {
 			f.caughtUpAt = now
+		}
+		if l.inISR(id) {
+			f.refusals = 0
 		}
 		l.followers = append(l.followers, f)
 	}
@@ -276,6 +281,7 @@ func (l *Leader) awaited(f *follower, ownEnd int64, w ClusterView) bool {
 	keepsUp := f.endOffset >= ownEnd || recent
 
 	// A follower that cannot join, for example because its broker is fenced, would only delay commits.
+	keepsUp = keepsUp && f.refusals == 0
 	return f.known && keepsUp && f.eligible(w.Brokers)
 }
 

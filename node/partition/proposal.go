@@ -104,13 +104,10 @@ func (l *Leader) Propose(leaderEnd int64, lagMax time.Duration, brokers Brokers,
 		}
 	}
 
-	for i := range l.followers {
-		f := &l.followers[i]
-		if l.Joins(f.id, brokers) {
-			p.ISR = append(p.ISR, Member{f.id, f.brokerEpoch})
-			f.lateSince = clock.Never // the time that it took to catch up does not count against a new member
-			changed = true
-		}
+	for _, f := range l.joiners(brokers, changed) {
+		p.ISR = append(p.ISR, Member{f.id, f.brokerEpoch})
+		f.lateSince = clock.Never // the time that it took to catch up does not count against a new member
+		changed = true
 	}
 	if !changed {
 		return Proposal{}, false
@@ -119,6 +116,25 @@ func (l *Leader) Propose(leaderEnd int64, lagMax time.Duration, brokers Brokers,
 	// From here on, the high watermark waits for the added followers, so it cannot pass them while the request travels.
 	l.pending = &p
 	return p, true
+}
+
+// joiners returns the followers that the next proposal adds. The controller refuses a proposal as a whole, so a follower that
+// it has refused before must not hold up other changes. Such followers take turns when there is nothing else to propose.
+func (l *Leader) joiners(brokers Brokers, otherChanges bool) (list []*follower) {
+	var retry *follower
+	for i := range l.followers {
+		switch f := &l.followers[i]; {
+		case !l.Joins(f.id, brokers):
+		case f.refusals == 0:
+			list = append(list, f)
+		case retry == nil || f.refusals < retry.refusals:
+			retry = f
+		}
+	}
+	if retry != nil && len(list) == 0 && !otherChanges {
+		return []*follower{retry}
+	}
+	return list
 }
 
 // Pending returns the proposal whose outcome is not known yet.
@@ -173,6 +189,11 @@ func (l *Leader) Answered(to Proposal, code int16, now Registration, at clock.In
 		return Accepted
 	case kerr.IneligibleReplica.Code, kerr.OperationNotAttempted.Code:
 		// These codes mean that the partition epoch was current, so no attempt of this proposal has been applied.
+		for i := range l.followers {
+			if f := &l.followers[i]; to.includes(f.id) && !l.inISR(f.id) && code == kerr.IneligibleReplica.Code {
+				f.refusals++
+			}
+		}
 		l.pending = nil
 		return Refused
 	case kerr.InvalidUpdateVersion.Code, kerr.FencedLeaderEpoch.Code, kerr.InvalidRequest.Code, kerr.NewLeaderElected.Code,

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"seedlog/clock"
 )
 
@@ -79,5 +81,29 @@ func TestAFollowerLeavesOnlyIfTheOthersWouldDoBetterWithoutIt(t *testing.T) {
 		if got := isrUnderLoad(c.minInSync, c.unacknowledged, c.links); !slices.Equal(got, c.want) {
 			t.Errorf("%s: the ISR is %v, want %v", name, got, c.want)
 		}
+	}
+}
+
+// Broker 2 has the whole log, but the controller knows that its disk is full.
+func TestARefusedFollowerHoldsNothingUp(t *testing.T) {
+	w := ClusterView{Brokers: registeredAll{}, LagMax: time.Minute}
+	l := NewLeader(1, three(1), 10, 10, 0)
+	for _, id := range []int32{2, 3} {
+		l.FollowerFetched(FollowerFetch{Replica: id, BrokerEpoch: 7, Offset: 10, LeaderEnd: 10})
+	}
+
+	var proposed [][]Member
+	for range 3 {
+		p, _ := l.Propose(10, w.LagMax, w.Brokers, 7, 0)
+		proposed = append(proposed, p.ISR)
+		l.Answered(p, kerr.IneligibleReplica.Code, Registration{}, 0)
+	}
+	if want := []Member{{1, 7}, {3, 7}}; !slices.Equal(proposed[2], want) {
+		t.Errorf("the proposals are %v, and the third must be %v", proposed, want)
+	}
+
+	l.FollowerFetched(FollowerFetch{Replica: 3, BrokerEpoch: 7, Offset: 11, LeaderEnd: 11})
+	if hw, _ := l.AdvanceHighWatermark(12, 1, w); hw != 11 {
+		t.Errorf("the high watermark is %d, and must wait only for the follower that advances", hw)
 	}
 }
