@@ -11,6 +11,9 @@ const (
 	// windowShares is into how many responses a full window is divided. The follower then applies one while the others
 	// are under way.
 	windowShares = 8
+	// queueTime is how long the records in flight may keep a slow follower busy. The next record of any partition waits that
+	// long, and for one response.
+	queueTime = 500 * time.Millisecond
 	// unappliedMax bounds Window.unapplied. A follower that keeps to the protocol stays far below it.
 	unappliedMax = 16 * DepthMax
 
@@ -32,6 +35,12 @@ type Window struct {
 
 	roundTrip  time.Duration // the shortest recent time from a response to its acknowledgement
 	measuredAt clock.Instant
+
+	// takes is how many bytes in flight keep the follower busy, by its last large acknowledgement. It is 0 before that.
+	takes          int64
+	acknowledgedAt clock.Instant
+	distance       time.Duration // the shortest roundTrip so far, which had no queue in it
+	share          int32         // the size limit of a response
 
 	overlaps  bool // the leader has not paused with an empty window since it last sent records
 	busyUntil clock.Instant
@@ -81,7 +90,19 @@ func (w *Window) Acknowledge(r Request, at clock.Instant) {
 		w.roundTrip = took
 		w.measuredAt = at
 	}
+	if w.distance == 0 || took < w.distance {
+		w.distance = took
+	}
+
+	elapsed := at.Sub(max(w.acknowledgedAt, w.unapplied[0].sentAt))
+	before := w.bytes
 	w.remove(n)
+	w.acknowledgedAt = at
+
+	// The time for a small response says little about the follower's speed.
+	if bytes := before - w.bytes; bytes > int64(w.share/2) && elapsed >= time.Microsecond {
+		w.takes = 1 + bytes*(queueTime+2*w.distance).Microseconds()/elapsed.Microseconds()
+	}
 }
 
 func (w *Window) remove(n int) {
@@ -93,13 +114,16 @@ func (w *Window) remove(n int) {
 }
 
 // Room returns the size limit of the next response, or 0 if the window is full. Records in flight delay every later one,
-// so together they may have only the given size, which is that of a plain response.
+// so together they may have only the given size, which is that of a plain response. A follower with a slow link or disk
+// gets fewer, down to one response at a time.
 func (w *Window) Room(size int32) int32 {
-	share := max(size/windowShares, 1)
-	if w.bytes > 0 && w.bytes+int64(share) > int64(size) {
+	w.share = max(size/windowShares, 1)
+	full := w.bytes > 0 && w.bytes+int64(w.share) > int64(size)
+	busy := w.takes > 0 && w.bytes >= w.takes
+	if full || busy {
 		return 0
 	}
-	return share
+	return w.share
 }
 
 // Gathers reports whether fewer than WorthwhileBytes should wait for the next acknowledgement. Sending ahead helps only

@@ -138,3 +138,32 @@ func TestOnlyOverlappingRecordsMakeAWindowBusy(t *testing.T) {
 		t.Error("the window stays busy without records")
 	}
 }
+
+func TestASlowFollowerGetsFewerResponsesInFlight(t *testing.T) {
+	const size = 8 << 20
+	for name, c := range map[string]struct {
+		roundTrip, perResponse time.Duration
+		want                   int
+	}{
+		"fast":    {time.Millisecond, 10 * time.Millisecond, 8},
+		"slow":    {time.Millisecond, time.Second, 1},
+		"between": {time.Millisecond, 200 * time.Millisecond, 3},
+		"distant": {2 * time.Second, 10 * time.Millisecond, 3}, // the next acknowledgements follow closely, and open the window
+	} {
+		var w Window
+		now := clock.Instant(0)
+		for i, took := range []time.Duration{c.roundTrip, c.roundTrip + c.perResponse} { // an empty response, and a full one
+			w.Sent(int64(i)*int64(w.Room(size)), now)
+			now = now.Add(took)
+			w.Acknowledge(Request{Applied: uint32(i + 1)}, now)
+		}
+
+		got := 0
+		for ; w.Room(size) > 0; got++ {
+			w.Sent(int64(w.Room(size)), now)
+		}
+		if got != c.want {
+			t.Errorf("%s: %d responses in flight, want %d", name, got, c.want)
+		}
+	}
+}
