@@ -28,9 +28,13 @@ func (b *brokerRole) depart(t *task.T) {
 			return
 		}
 		b.clients.BeginStop()
-		// The followers must have the acknowledged records before one of them is elected.
-		b.replicas.PrepareStopWhile(t, b.lifecycle.hasSession)
-		moved = b.lifecycle.controlledShutdown(t)
+
+		// A successor must have the acknowledged records before it is elected. If it stops first, the broker waits for another.
+		for draining := true; draining; {
+			b.replicas.PrepareStopWhile(t, b.lifecycle.hasSession)
+			moved = b.lifecycle.controlledShutdown(t)
+			draining = !moved && b.replicas.HandOverReport().Draining
+		}
 	})
 	if !moved || b.env.StopsPromptly {
 		return

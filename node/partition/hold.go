@@ -1,6 +1,10 @@
 package partition
 
-import "seedlog/clock"
+import (
+	"slices"
+
+	"seedlog/clock"
+)
 
 // hold is the state of a leader that is about to be replaced as planned; see package handover. During a hold, a write
 // with acks=1 is acknowledged only once every follower that could be elected has fetched it.
@@ -102,12 +106,28 @@ func (l *Leader) SkipLaggards() (behind []int32) {
 	return behind
 }
 
+// SkipFollowers releases the writes that wait only for the given followers, which the controller will not elect. It does nothing
+// unless another follower could be elected. The caller must then call AdvanceHold.
+func (l *Leader) SkipFollowers(ids []int32, brokers Brokers) {
+	var ends []int64
+	for i := range l.followers {
+		if f := &l.followers[i]; l.electable(f, brokers) && !slices.Contains(ids, f.id) {
+			ends = append(ends, l.heldEnd(f))
+		}
+	}
+	if l.hold.active && len(ends) > 0 {
+		l.hold.replicated = max(l.hold.replicated, slices.Min(ends))
+	}
+}
+
 // AcknowledgesAlone records that a write with acks=1 or acks=0 is about to be appended.
 func (l *Leader) AcknowledgesAlone() { l.acksAlone = true }
 
 // Successor is a follower that the controller may elect after a hold.
 type Successor struct {
 	ID int32
+	// End is how much of the log the follower is known to have.
+	End int64
 	// Behind is set if the follower lacks records from before the hold, or records that the hold has released.
 	Behind bool
 	// Loses is set if those may include acknowledged records. Producers with acks=all would only send theirs again.
@@ -128,7 +148,7 @@ func (l *Leader) Successors(brokers Brokers) (list []Successor) {
 		// This leader does not know how the records of earlier epochs were acknowledged.
 		end := l.heldEnd(f)
 		behind := end < max(l.hold.mark, l.hold.replicated)
-		list = append(list, Successor{ID: f.id, Behind: behind, Loses: behind && (l.acksAlone || end < l.epochStart)})
+		list = append(list, Successor{ID: f.id, End: end, Behind: behind, Loses: behind && (l.acksAlone || end < l.epochStart)})
 	}
 	return list
 }

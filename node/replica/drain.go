@@ -28,52 +28,79 @@ const (
 // broker may be elected in its place. So each heartbeat decides anew, and the controller does not act on a heartbeat that
 // predates another broker's departure.
 type drain struct {
+	env         *brokerEnv
 	catalog     *catalog
-	until       clock.Instant // when to give up
 	holdsExpire clock.Instant
+	until       task.Int64 // the clock.Instant at which to give up
+	warned      task.Bool
 }
 
-// review adjusts the holds to the followers' progress. It returns the brokers that the controller should elect last, and how
-// many partitions would lose acknowledged records even so.
-func (d *drain) review(now clock.Instant) (avoid []int32, atRisk int) {
+// drainState is the result of a review.
+type drainState struct {
+	avoid []int32 // the brokers that the controller should elect last
+	// waits is set while some partitions would lose acknowledged records even so. progress is the sum of their followers' log ends.
+	waits    bool
+	progress int64
+}
+
+// review adjusts the holds to the followers' progress. It warns if it gives up on a partition.
+func (d *drain) review(now clock.Instant) drainState {
 	partitions := d.catalog.all()
 	losing, behind, _ := laggards(partitions)
 	if len(losing) == 0 {
-		return behind, 0 // such a follower would only make producers with acks=all send their records again
+		return drainState{avoid: behind} // such a follower would only make producers with acks=all send their records again
 	}
 
+	givesUp := now >= clock.Instant(d.until.Load())
+	state := drainState{avoid: losing}
+	atRisk := 0
+
 	// The heartbeat has one list for all partitions, so a successor must not be losing in any of them.
-	usable := func(s partition.Successor) bool { return !s.Loses && !slices.Contains(losing, s.ID) }
+	avoided := func(s partition.Successor) bool { return slices.Contains(losing, s.ID) }
+	usable := func(s partition.Successor) bool { return !s.Loses && !avoided(s) }
 	for _, p := range partitions {
 		successors := p.successors()
-		if !slices.ContainsFunc(successors, loses) {
+		safe := slices.ContainsFunc(successors, usable)
+		if safe && slices.ContainsFunc(successors, avoided) {
+			p.skipFollowers(losing)
+		}
+		if safe || !slices.ContainsFunc(successors, loses) {
 			continue
 		}
 
-		safe := slices.ContainsFunc(successors, usable)
-		if !safe {
-			atRisk++
+		atRisk++
+		for _, s := range successors {
+			state.progress += s.End
 		}
-		if safe || now >= d.until {
+		if givesUp {
 			p.skipLaggards()
 		} else if p.holdReady() { // the hold has skipped a follower that is now needed
 			p.beginHold(d.holdsExpire)
 		}
 	}
-	return losing, atRisk
+
+	if atRisk > 0 && givesUp && !d.warned.Load() {
+		d.warned.Store(true)
+		d.env.emit(followersBehind{partitions: atRisk, brokers: losing})
+	}
+	state.waits = atRisk > 0 && !givesUp
+	return state
 }
 
-// await waits until no partition is at risk, and warns if it must give up. Without a controller, nobody is fenced or
-// elected, so that ends the wait too.
-func (d *drain) await(t *task.T, env *brokerEnv, hasController func() bool) {
-	for {
-		losing, atRisk := d.review(t.Now())
-		if atRisk == 0 {
-			return
+// await waits until no partition is at risk, or the drain gives up. Without a controller, no failed follower is fenced.
+// The drain then gives up if the followers make no progress for a session.
+func (d *drain) await(t *task.T, hasController func() bool) {
+	var progress int64
+	progressAt := t.Now()
+	for state := d.review(t.Now()); state.waits; state = d.review(t.Now()) {
+		if state.progress != progress {
+			progress = state.progress
+			progressAt = t.Now()
 		}
-		if t.Now() >= d.until || !hasController() || !t.Sleep(t.Now().Add(drainPoll)) {
-			env.emit(followersBehind{partitions: atRisk, brokers: losing})
-			return
+
+		stalled := t.Now().Sub(progressAt) >= millis(d.env.config().BrokerSessionTimeoutMs)
+		if (stalled && !hasController()) || !t.Sleep(t.Now().Add(drainPoll)) {
+			d.until.Store(int64(t.Now()))
 		}
 	}
 }

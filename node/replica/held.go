@@ -81,10 +81,17 @@ func (p *Partition) successors() []partition.Successor {
 }
 
 // skipLaggards stops holding writes for the followers that have not caught up.
-func (p *Partition) skipLaggards() {
+func (p *Partition) skipLaggards() { p.loosenHold(func() { p.leader.SkipLaggards() }) }
+
+// skipFollowers stops holding writes for the given followers, if there is another successor.
+func (p *Partition) skipFollowers(ids []int32) {
+	p.loosenHold(func() { p.leader.SkipFollowers(ids, p.brokerStates()) })
+}
+
+func (p *Partition) loosenHold(change func()) {
 	p.mu.Lock()
 	if p.leader != nil {
-		p.leader.SkipLaggards()
+		change()
 	}
 	p.mu.Unlock()
 

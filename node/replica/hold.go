@@ -31,11 +31,11 @@ type holdKeeper struct {
 	catalog *catalog
 	answer  func() // has a heartbeat sent at once; may be nil
 	arrived task.Signal
+	drain   task.Published[drain] // nil until a stop has waited for the followers
 
 	mu     task.Mutex
 	queue  []heldPartitions
 	report handover.Report
-	drain  *drain // set once a stop has waited for the followers
 }
 
 // heldPartitions are leaders whose holds began together.
@@ -49,6 +49,7 @@ func newHoldKeeper(env *brokerEnv, c *catalog, answer func()) *holdKeeper {
 	k := &holdKeeper{env: env, catalog: c, answer: answer}
 	k.mu.Init(env.rt, "replica.holdKeeper")
 	k.arrived.Init(env.rt, "replica.holdKeeper.arrived")
+	k.drain.Init(env.rt, nil)
 	return k
 }
 
@@ -130,12 +131,19 @@ func (k *holdKeeper) finish(t *task.T, held heldPartitions) {
 	}
 }
 
-// prepareStop begins the holds of all leaders, and waits for their followers.
+// prepareStop begins the holds of all leaders, and waits for their followers. A second call only waits again.
 func (k *holdKeeper) prepareStop(t *task.T, hasController func() bool) {
+	if d := k.drain.Load(); d != nil {
+		d.await(t, hasController)
+		return
+	}
+
+	until := t.Deadline(drainMax)
+	d := &drain{env: k.env, catalog: k.catalog, holdsExpire: until.Add(holdMax.In(k.env.rt))}
+	d.until.Store(int64(until))
+
 	// This broker can be elected until the controller learns of the stop. So publish the hold for those new leaders
 	// first, and list the partitions afterwards.
-	d := &drain{catalog: k.catalog, until: t.Deadline(drainMax)}
-	d.holdsExpire = d.until.Add(holdMax.In(k.env.rt))
 	k.env.heldUntil.Store(int64(d.holdsExpire))
 	partitions := k.catalog.all()
 	for _, p := range partitions {
@@ -144,10 +152,8 @@ func (k *holdKeeper) prepareStop(t *task.T, hasController func() bool) {
 
 	// Healthy followers catch up at once, so first give all of them a chance.
 	k.await(t, partitions, t.Deadline(catchUpMax))
-	d.await(t, k.env, hasController)
-	k.mu.Lock()
-	k.drain = d
-	k.mu.Unlock()
+	d.await(t, hasController)
+	k.drain.Store(d)
 }
 
 // await waits until the holds are ready or the deadline passes. It returns false if t's group stops.
@@ -206,14 +212,12 @@ func laggards(partitions []*Partition) (losing, behind []int32, late int) {
 func (k *holdKeeper) currentReport() handover.Report {
 	k.mu.Lock()
 	report := k.report
-	d := k.drain
 	k.mu.Unlock()
 
-	if d != nil {
-		now := k.env.rt.Now()
-		avoid, atRisk := d.review(now)
-		report.Behind = avoid
-		report.Draining = atRisk > 0 && now < d.until
+	if d := k.drain.Load(); d != nil {
+		state := d.review(k.env.rt.Now())
+		report.Behind = state.avoid
+		report.Draining = state.waits
 	}
 	return report
 }

@@ -156,7 +156,7 @@ func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) {
 // a successor with all acknowledged records.
 func (m *Manager) PrepareStop(t *task.T) { m.PrepareStopWhile(t, func() bool { return true }) }
 
-// PrepareStopWhile is like PrepareStop, but ends a long wait once hasController returns false.
+// PrepareStopWhile is like PrepareStop, but ends a wait without progress once hasController returns false.
 func (m *Manager) PrepareStopWhile(t *task.T, hasController func() bool) {
 	m.holds.prepareStop(t, hasController)
 }
