@@ -56,6 +56,8 @@ type sample struct {
 	at time.Duration
 	// ends has the log end of each replica by broker ID. It keeps the last known one while the broker is down.
 	ends map[int32]int64
+	// committed is set if the high watermark is at the leader's log end.
+	committed bool
 }
 
 // follower has, for each rule, the last time at which that rule demanded nothing.
@@ -129,6 +131,7 @@ func (w *truth) sample(state *cluster.Partition) *partition {
 			p.highWatermark = max(p.highWatermark, offsets.HighWatermark)
 		}
 	}
+	now.committed = p.highWatermark >= now.ends[state.Leader]
 	p.Partition = state
 	p.samples = append(p.samples, now)
 	return p
@@ -205,16 +208,16 @@ func (w *truth) checkLag(p *partition, id int32) {
 	}
 }
 
-// idleShare returns the percentage of the last replica.lag.time.max.ms in which a follower had the whole log.
-func (w *truth) idleShare(p *partition, id int32) int {
+// share returns the percentage of the last replica.lag.time.max.ms in which a condition has held.
+func (w *truth) share(p *partition, holds func(sample) bool) int {
 	recent := p.samples[max(len(p.samples)-int(w.lagMax/sampleInterval), 0):]
-	idle := 0
+	count := 0
 	for _, s := range recent {
-		if s.ends[id] >= s.ends[p.Leader] {
-			idle++
+		if holds(s) {
+			count++
 		}
 	}
-	return 100 * idle / len(recent)
+	return 100 * count / len(recent)
 }
 
 // checkSlow judges a member of the ISR that is behind, by whether the partition would do better without it.
@@ -225,15 +228,19 @@ func (w *truth) checkSlow(p *partition, id int32) {
 
 	// suffices reports whether the leader and the other followers that are idle so often would be a large enough ISR.
 	suffices := func(percent int) bool {
-		others := slices.DeleteFunc(slices.Clone(p.ISR), func(b int32) bool { return b == id || b == p.Leader || w.idleShare(p, b) < percent })
+		others := slices.DeleteFunc(slices.Clone(p.ISR), func(b int32) bool {
+			idle := func(s sample) bool { return s.ends[b] >= s.ends[p.Leader] }
+			return b == id || b == p.Leader || w.share(p, idle) < percent
+		})
 		return 1+len(others) >= w.minInSync[p.Name()] && (len(others) > 0 || len(p.ISR) == 2)
 	}
-	if lag == 0 || !slices.Contains(p.ISR, id) {
+	if !slices.Contains(p.ISR, id) {
 		f.harmlessAt = now
 		return
 	}
 
-	if w.idleShare(p, id) < 10 && suffices(25) {
+	// The follower may have the records, and hold the commits up because its acknowledgements are slow.
+	if w.share(p, func(s sample) bool { return s.committed }) < 10 && suffices(25) {
 		f.mayLeaveAt = now
 	}
 

@@ -44,6 +44,8 @@ type follower struct {
 	logStart              int64
 	// completeAt is the last time at which the leader had no record that the follower lacks now.
 	completeAt clock.Instant
+	// refusals counts the proposals with the follower that were refused since it last advanced.
+	refusals int
 }
 
 const longAgo = clock.Instant(-time.Hour)
@@ -70,6 +72,7 @@ func (l *leader) update(reg partition.Registration) {
 		if f := &l.followers[id]; f.caughtUpAt == longAgo {
 			f.caughtUpAt = l.m.now
 		}
+		l.followers[id].refusals = 0
 	}
 }
 
@@ -100,7 +103,7 @@ func (l *leader) fetched(id int32, offset int64) {
 	x.LogStart = model.Range(l.m.t, "log start offset", 0, offset)
 	f.logStart = x.LogStart
 	spared := l.core.KeepsUp(id, offset, x.LeaderEnd, partition.ClusterView{Brokers: l.m, LagMax: lagMax, Now: x.Now})
-	if waitedFor := l.inMaximalISR(id) || (l.keepsUp(id) && l.eligible(id)); waitedFor {
+	if waitedFor := l.inMaximalISR(id) || l.awaited(id); waitedFor {
 		l.m.expect("a throttle spares the follower that commits wait for", spared, true)
 	}
 	l.core.FollowerFetched(x)
@@ -115,6 +118,9 @@ func (l *leader) fetched(id int32, offset int64) {
 	l.endedAt[x.LeaderEnd] = x.Now
 	f.completeAt = l.completeAt(offset)
 	l.hold.excused[id] = l.hold.excused[id] || offset < l.heldEnd(id)
+	if offset > max(f.offset, 0) {
+		f.refusals = 0
+	}
 	f.offset = offset
 	f.brokerEpoch = x.BrokerEpoch
 	f.leaderEnd = x.LeaderEnd
@@ -152,6 +158,12 @@ func (l *leader) keepsUp(id int32) bool {
 	return l.followers[id].offset == l.n.end() || l.m.now.Sub(l.followers[id].caughtUpAt) <= lagMax
 }
 
+// awaited reports whether commits wait for a follower outside the ISR. A follower that the controller has refused may be
+// unable to append, so it must first advance.
+func (l *leader) awaited(id int32) bool {
+	return l.keepsUp(id) && l.eligible(id) && l.followers[id].refusals == 0
+}
+
 // eligible reports whether a follower may join the ISR. Its broker must be neither fenced nor shutting down
 // (KIP-841), and its fetches must carry the broker's current epoch (KIP-903).
 func (l *leader) eligible(id int32) bool {
@@ -165,7 +177,7 @@ func (l *leader) advance() {
 	least := l.n.end()
 	before := l.n.hw
 	for _, id := range l.reg.Replicas {
-		if id != l.n.id && (l.inMaximalISR(id) || (l.keepsUp(id) && l.eligible(id))) {
+		if id != l.n.id && (l.inMaximalISR(id) || l.awaited(id)) {
 			least = min(least, l.followers[id].offset)
 		}
 	}
@@ -223,9 +235,29 @@ func (l *leader) alterPartition() {
 				l.update(reg)
 			} else if code == kerr.IneligibleReplica.Code && l.pending == p {
 				l.pending = nil
+				for _, id := range l.added(ids(*p)) {
+					l.followers[id].refusals++
+				}
 			}
 		}
 	}
+}
+
+// added returns the members of a proposed ISR that are new to it.
+func (l *leader) added(isr []int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(isr), func(id int32) bool { return slices.Contains(l.reg.ISR, id) })
+}
+
+// withoutRefused removes the followers that the controller has refused from a proposed ISR, so that they block no other
+// change. If there is no other change, the one with the fewest refusals gets its turn.
+func (l *leader) withoutRefused(isr []int32) []int32 {
+	refused := slices.DeleteFunc(l.added(isr), func(id int32) bool { return l.followers[id].refusals == 0 })
+	isr = slices.DeleteFunc(isr, func(id int32) bool { return slices.Contains(refused, id) })
+	if len(refused) > 0 && slices.Equal(isr, l.reg.ISR) {
+		isr = append(isr, slices.MinFunc(refused, func(a, b int32) int { return l.followers[a].refusals - l.followers[b].refusals }))
+		slices.Sort(isr)
+	}
+	return isr
 }
 
 // propose lets the partition.Leader propose an ISR change, and compares its decision with the reference
@@ -238,6 +270,7 @@ func (l *leader) propose() bool {
 		}
 		return !l.eligible(id) || l.followers[id].offset < max(l.shared, l.epochStart, l.released()) || l.followers[id].logStart < l.logStart
 	})
+	want = l.withoutRefused(want)
 	p, ok := l.core.Propose(l.n.end(), lagMax, m, m.brokers[l.n.id].Epoch, m.now)
 	m.expect("an ISR is proposed", ok, l.pending == nil && !slices.Equal(want, l.reg.ISR))
 	if !ok {
