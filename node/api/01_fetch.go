@@ -25,6 +25,7 @@ import (
 	"seedlog/node/api/internal/wire"
 	"seedlog/node/conn"
 	"seedlog/node/internal/redirect"
+	"seedlog/node/internal/rpc/pipelining"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
@@ -114,6 +115,7 @@ func (s *Service) fetchPartitions(t *task.T, r *conn.Request, reply *conn.Reply)
 	if op.OffersPipelining && op.mayPipeline() && op.session != nil {
 		op.out.Pipelining = true
 		deadline = r.Received // the follower waits in its pipeline instead
+		op.MaxBytes = pipelining.ResponseBytes(op.MaxBytes)
 	}
 
 	// Each wake-up leads to a whole new read, so the response after a wait is built exactly like an immediate one.

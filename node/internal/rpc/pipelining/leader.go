@@ -113,11 +113,15 @@ func (w *Window) remove(n int) {
 	w.applied += uint32(n)
 }
 
+// ResponseBytes returns the size limit of a response, given that of a plain one. It also applies to the response that accepts
+// an offer, which could otherwise occupy a slow follower's disk for many seconds.
+func ResponseBytes(plain int32) int32 { return max(plain/windowShares, 1) }
+
 // Room returns the size limit of the next response, or 0 if the window is full. Records in flight delay every later one,
 // so together they may have only the given size, which is that of a plain response. A follower with a slow link or disk
 // gets fewer, down to one response at a time.
 func (w *Window) Room(size int32) int32 {
-	w.share = max(size/windowShares, 1)
+	w.share = ResponseBytes(size)
 	full := w.bytes > 0 && w.bytes+int64(w.share) > int64(size)
 	busy := w.takes > 0 && w.bytes >= w.takes
 	if full || busy {
