@@ -90,6 +90,12 @@ func (d *drain) review(now clock.Instant) drainState {
 // await waits until no partition is at risk, or the drain gives up. Without a controller, no failed follower is fenced.
 // The drain then gives up if the followers make no progress for a session.
 func (d *drain) await(t *task.T, hasController func() bool) {
+	// Producers send their next writes as soon as the held ones are released. A write that is under way at the election may
+	// be stored twice, so let those pass first.
+	if state := d.review(t.Now()); len(state.avoid) > 0 {
+		t.Sleep(t.Now().Add(drainPoll))
+	}
+
 	var progress int64
 	progressAt := t.Now()
 	for state := d.review(t.Now()); state.waits; state = d.review(t.Now()) {
