@@ -223,6 +223,9 @@ func (op *fetchOp) read(t *task.T) bool {
 	}
 	clear(op.targets[read:])
 	op.targets = op.targets[:read]
+	if op.session != nil && op.fromReplica() {
+		op.notePace(t.Now(), got > 0)
+	}
 
 	op.need = int64(min(op.MinBytes, op.MaxBytes, op.s.Config().FetchMaxBytes)) - got - op.withheld
 	op.loading = op.loading && got == 0

@@ -13,6 +13,8 @@ package api
 
 import (
 	"errors"
+	"slices"
+	"time"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
@@ -21,6 +23,9 @@ import (
 	"seedlog/node/partition"
 	"seedlog/node/replica"
 )
+
+// pacePeriods is how many times a follower's pace is renewed within replica.lag.time.max.ms.
+const pacePeriods = 6
 
 var (
 	// errUnknownEpoch means that the log does not know where the epoch of the client's last record ended.
@@ -90,7 +95,7 @@ func (op *fetchOp) confirmRead(t *task.T, target *fetchsession.Target, result *w
 	err := target.Replica.FollowerFetched(target.Epoch, partition.FollowerFetch{
 		Replica: op.ReplicaID, BrokerEpoch: op.ReplicaEpoch,
 		Offset: target.Request.Offset, LogStart: target.Request.LogStart,
-		LeaderEnd: boundOffset(op.bound(target), &result.Data), Now: op.heardAt(t), ReadAt: t.Now(),
+		LeaderEnd: boundOffset(op.bound(target), &result.Data), Now: op.heardAt(t), Pace: op.pace(),
 	})
 	if op.Pipelined && err == nil {
 		if at, ok := target.Cached.Sent.CaughtUp(target.Request.Offset); ok {
@@ -100,6 +105,21 @@ func (op *fetchOp) confirmRead(t *task.T, target *fetchsession.Target, result *w
 
 	result.Data.HighWatermark = target.Replica.Log().HighWatermark() // reread it: recording the follower's progress may have advanced it
 	return err
+}
+
+// pace returns the follower's pace, which is unknown without a session.
+func (op *fetchOp) pace() time.Duration {
+	if op.session == nil {
+		return 0
+	}
+	return op.session.Pace.Mean()
+}
+
+// notePace records after a read whether the follower is busy.
+func (op *fetchOp) notePace(now clock.Instant, sendsRecords bool) {
+	unacknowledged := slices.ContainsFunc(op.targets, func(t fetchsession.Target) bool { return t.Unacknowledged })
+	period := millis(op.s.Config().ReplicaLagTimeMaxMs) / pacePeriods
+	op.session.Pace.Read(sendsRecords || unacknowledged || op.windowFull, now, period)
 }
 
 // heardAt returns the time for which a read shows the client's position. The requests of a pipeline can outlive their

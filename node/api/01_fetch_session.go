@@ -15,6 +15,9 @@ func (op *fetchOp) openSession(now clock.Instant) (code int16) {
 	if op.session != nil && (op.full || op.session.Len() > 0) {
 		op.out.SessionID = op.session.ID()
 	}
+	if op.session != nil && len(op.Parts) > 0 {
+		op.session.Pace.Advanced()
+	}
 	return code
 }
 

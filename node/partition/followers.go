@@ -20,8 +20,8 @@ type FollowerFetch struct {
 	LeaderEnd   int64 // the leader's log end offset at the time of the fetch
 	Now         clock.Instant
 	LagMax      time.Duration // replica.lag.time.max.ms
-	// ReadAt is when the leader's log ended at LeaderEnd, if that was after Now. A pipelined request is read many times.
-	ReadAt clock.Instant
+	// Pace is how long the follower takes for a response with any of this leader's partitions, averaged over busy and idle times.
+	Pace time.Duration
 }
 
 // Has reports whether a broker is one of the followers.
@@ -57,6 +57,8 @@ func (l *Leader) FollowerFetched(x FollowerFetch) (assigned, startMoved bool) {
 		return true, false
 	}
 
+	laggedSince := f.lagsSince()
+
 	// Fetching alone does not make a follower caught up, or one that falls ever further behind would stay in the ISR.
 	switch {
 	case x.Offset >= x.LeaderEnd:
@@ -74,12 +76,12 @@ func (l *Leader) FollowerFetched(x FollowerFetch) (assigned, startMoved bool) {
 	l.ends.add(pastEnd{x.LeaderEnd, x.Now}, x.LagMax/lagSteps)
 	l.ends.forget(l.isrEnd)
 	f.completeUntil = min(l.ends.completeUntil(x.Offset), x.Now)
-	f.pace.note(x.Offset > f.endOffset, x.Offset >= x.LeaderEnd, max(x.Now, x.ReadAt), x.LagMax/distanceShare)
-	l.noteLateness(f, x.Now, x.LagMax)
-
+	f.pace = x.Pace
 	if x.Offset > f.endOffset {
+		f.lateness.note(l.late(f, laggedSince, x.Now, x.LagMax), laggedSince, x.Now, x.LagMax)
 		f.refusals = 0
 	}
+
 	startMoved = f.logStart != x.LogStart
 	f.endOffset = x.Offset
 	f.logStart = x.LogStart
@@ -104,7 +106,7 @@ func (l *Leader) FollowerCaughtUp(id int32, at clock.Instant) {
 func (l *Leader) Excuse(id int32, from, to clock.Instant, lagMax time.Duration) {
 	if f := l.find(id); f != nil && f.lagsSince() >= from.Add(-lagMax) {
 		f.caughtUpAt = max(f.caughtUpAt, to)
-		f.lateSince = max(f.lateSince, to)
+		f.lateness.since = max(f.lateness.since, to)
 	}
 }
 

@@ -126,9 +126,8 @@ type follower struct {
 	// this offset counts as caught up at that time.
 	lastLeaderEnd int64
 	lastFetchAt   clock.Instant
-	// lateSince is since when every fetch has found the follower late, or clock.Never. See slow.go, also for pace.
-	lateSince clock.Instant
-	pace      pace
+	lateness      lateness      // see slow.go
+	pace          time.Duration // see FollowerFetch.Pace
 	// refusals counts how often the controller has refused to add the follower since it last advanced, as for a full disk.
 	refusals int
 }
@@ -149,10 +148,7 @@ func (l *Leader) setFollowers(now clock.Instant) {
 			continue
 		}
 
-		f := follower{
-			id: id, logStart: -1, brokerEpoch: -1, caughtUpAt: never, completeUntil: never, lastFetchAt: now,
-			lateSince: clock.Never, pace: pace{since: now},
-		}
+		f := follower{id: id, logStart: -1, brokerEpoch: -1, caughtUpAt: never, completeUntil: never, lastFetchAt: now}
 		if i := slices.IndexFunc(old, func(o follower) bool { return o.id == id }); i >= 0 {
 			f = old[i]
 		}
@@ -277,7 +273,7 @@ func (l *Leader) AdvanceHighWatermark(ownEnd int64, minInSync int, w ClusterView
 //
 // The wait must not undo a removal, so it leaves out a follower that stays late.
 func (l *Leader) awaited(f *follower, ownEnd int64, w ClusterView) bool {
-	recent := w.Now.Sub(f.caughtUpAt) <= w.LagMax && !f.staysLate(w.LagMax, w.Now)
+	recent := w.Now.Sub(f.caughtUpAt) <= w.LagMax && !f.lateness.exceeds(w.LagMax, w.Now)
 	keepsUp := f.endOffset >= ownEnd || recent
 
 	// A follower that cannot join, for example because its broker is fenced, would only delay commits.
@@ -368,7 +364,7 @@ func (l *Leader) AssertProposal(p Proposal, w ClusterView) error {
 		case was == will:
 		case was:
 			lag := w.Now.Sub(f.lagsSince())
-			spared := len(p.ISR) >= l.required && f.staysLate(w.LagMax, w.Now)
+			spared := len(p.ISR) >= l.required && f.lateness.exceeds(w.LagMax, w.Now)
 			if lag <= w.LagMax && !spared {
 				return fmt.Errorf("broker %d is to leave the ISR %v after a lag of only %v", f.id, l.reg.ISR, lag)
 			}

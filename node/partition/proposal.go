@@ -106,7 +106,7 @@ func (l *Leader) Propose(leaderEnd int64, lagMax time.Duration, brokers Brokers,
 
 	for _, f := range l.joiners(brokers, changed) {
 		p.ISR = append(p.ISR, Member{f.id, f.brokerEpoch})
-		f.lateSince = clock.Never // the time that it took to catch up does not count against a new member
+		f.lateness = lateness{} // the time that it took to catch up does not count against a new member
 		changed = true
 	}
 	if !changed {

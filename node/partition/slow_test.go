@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/clock"
+	"seedlog/node/internal/rpc/pipelining"
 )
 
 // link is a follower that fetches plainly. A response has at most 1,000 records.
@@ -16,6 +17,7 @@ type link struct {
 
 	offset, sent int64
 	arrivesAt    clock.Instant
+	pace         pipelining.Pace
 }
 
 // isrUnderLoad returns the ISR after two minutes in which producers with acks=all have offered 4,000 records a second,
@@ -32,7 +34,11 @@ func isrUnderLoad(minInSync int, unacknowledged int64, links []link) []int32 {
 		for i := range links {
 			if f := &links[i]; now >= f.arrivesAt {
 				f.offset = f.sent
-				l.FollowerFetched(FollowerFetch{Replica: int32(i + 2), BrokerEpoch: 7, Offset: f.offset, LeaderEnd: end, Now: now, LagMax: lagMax})
+				f.pace.Advanced()
+				f.pace.Read(f.offset < end, now, lagMax/6)
+				l.FollowerFetched(FollowerFetch{
+					Replica: int32(i + 2), BrokerEpoch: 7, Offset: f.offset, LeaderEnd: end, Now: now, LagMax: lagMax, Pace: f.pace.Mean(),
+				})
 				f.sent = min(end, f.offset+1000)
 				f.arrivesAt = now.Add(f.roundTrip + time.Duration(f.sent-f.offset)*f.perRecord)
 			}
@@ -75,7 +81,8 @@ func TestAFollowerLeavesOnlyIfTheOthersWouldDoBetterWithoutIt(t *testing.T) {
 		"the same, with one copy required":   {1, 15_000, []link{slow, slower}, []int32{1, 2, 3}},
 		"a distant follower keeps up":        {2, 15_000, []link{fast, distant}, []int32{1, 2, 3}},
 		"a very distant one has little load": {2, 500, []link{fast, {roundTrip: 2 * time.Second}}, []int32{1, 2, 3}},
-		"the only follower is 3 s behind":    {1, 3_000, []link{slow}, []int32{1, 2}},
+		"a turn takes 8 s":                   {2, 500, []link{fast, {roundTrip: 8 * time.Second}}, []int32{1, 2}},
+		"the only follower is 2 s behind":    {1, 2_000, []link{slow}, []int32{1, 2}},
 		"the only follower is 15 s behind":   {1, 15_000, []link{slow}, []int32{1}},
 	} {
 		if got := isrUnderLoad(c.minInSync, c.unacknowledged, c.links); !slices.Equal(got, c.want) {

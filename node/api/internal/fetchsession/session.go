@@ -28,6 +28,8 @@ type Session struct {
 	size    int // the number of partitions that this session adds to Cache.parts; written under Cache.mu
 	created clock.Instant
 	replica bool // the client is a follower
+	// Pace is the follower's speed. Only the request that holds the session uses it.
+	Pace pipelining.Pace
 
 	active    []*Partition // the partitions that the next request reads even if they have not changed
 	rechecks  []*Partition // the idle partitions that are read again at recheckAt
