@@ -8,10 +8,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/internal/failure/stuck"
 	"seedlog/node/internal/tagged"
 	"seedlog/node/partition"
 	"seedlog/storage"
@@ -193,10 +195,14 @@ func (p *Partition) applyProposalResult(t *task.T, to partition.Proposal, code i
 	}
 	p.mu.Unlock()
 
-	if verdict == partition.Accepted {
+	failed := ISRProposalFailed{Topic: p.topic, Partition: p.key.Partition, Code: code, Verdict: verdict}
+	switch {
+	case verdict == partition.Accepted:
 		p.emitISRChange(before, after)
-	} else {
-		p.env.emit(ISRProposalFailed{Topic: p.topic, Partition: p.key.Partition, Code: code, Verdict: verdict})
+	case code == kerr.IneligibleReplica.Code: // the fault is the follower's, such as a full disk, so this leader is not stuck
+		stuck.Pass(p.env.events, failed)
+	default:
+		p.env.emit(failed)
 	}
 
 	// The ISR may now be below min.insync.replicas, and a removed or rejected replica no longer holds the
