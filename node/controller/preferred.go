@@ -94,11 +94,16 @@ func (s *State) noteFirstHeartbeat(broker int32, now clock.Instant) {
 
 // noteStart records that a broker has registered a new process. A planned restart ends its back-off.
 func (s *State) noteStart(broker int32, crashed bool, now clock.Instant) {
-	if crashed {
-		s.noteSetback(broker, now)
-	} else {
+	if !crashed {
 		delete(s.balancer.comebacks, broker)
+		return
 	}
+
+	// This controller has crashed with its own broker, and so cannot know of earlier crashes. It assumes two.
+	if broker == s.static.NodeID {
+		s.balancer.comebacks[broker] = comeback{backoff: 2 * returnDelay, setbackAt: now}
+	}
+	s.noteSetback(broker, now)
 }
 
 // noteSetback doubles a broker's back-off, which starts anew after two intervals without a setback.
