@@ -101,7 +101,7 @@ func (s *State) noteStart(broker int32, crashed bool, now clock.Instant) {
 
 	// This controller has crashed with its own broker, and so cannot know of earlier crashes. It assumes two.
 	if broker == s.static.NodeID {
-		s.balancer.comebacks[broker] = comeback{backoff: 2 * returnDelay, setbackAt: now}
+		s.balancer.comebacks[broker] = comeback{backoff: 2 * returnDelay, setbackAt: now} //fixed: a pure core has no runtime
 	}
 	s.noteSetback(broker, now)
 }

@@ -5,6 +5,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/node/partition"
+	"seedlog/sim/model"
 )
 
 // hold is what the model knows of a leader's hold, which precedes a planned leader change.
@@ -32,6 +33,11 @@ func (l *leader) stepHold() {
 		return
 	}
 
+	if l.m.t.OneIn(2, "skip one follower") {
+		l.skipFollower(model.Pick(l.m.t, "follower", l.reg.Replicas))
+		return
+	}
+
 	ready := l.core.HoldReady()
 	behind := l.core.SkipLaggards()
 	successors := l.core.Successors(l.m)
@@ -51,6 +57,21 @@ func (l *leader) stepHold() {
 		}
 	}
 	l.m.expect("the hold is ready without its laggards", l.core.HoldReady(), true)
+}
+
+// skipFollower stops waiting for a follower that will not be elected. advanceHold checks that the others still count.
+func (l *leader) skipFollower(skipped int32) {
+	before := l.released()
+	others := slices.DeleteFunc(l.core.Successors(l.m), func(s partition.Successor) bool { return s.ID == skipped })
+	l.core.SkipFollowers([]int32{skipped}, l.m)
+	l.hold.excused[skipped] = l.hold.excused[skipped] || len(others) > 0
+
+	want := before
+	if len(others) > 0 {
+		slowest := slices.MinFunc(others, func(a, b partition.Successor) int { return int(l.heldEnd(a.ID) - l.heldEnd(b.ID)) })
+		want = max(before, l.heldEnd(slowest.ID))
+	}
+	l.m.expect("the records that the other successors have are released", l.released(), want)
 }
 
 func (l *leader) heldEnd(id int32) int64 {
