@@ -273,7 +273,7 @@ func (l *Leader) AdvanceHighWatermark(ownEnd int64, minInSync int, w ClusterView
 //
 // The wait must not undo a removal, so it leaves out a follower that stays late.
 func (l *Leader) awaited(f *follower, ownEnd int64, w ClusterView) bool {
-	recent := w.Now.Sub(f.caughtUpAt) <= w.LagMax && !f.lateness.exceeds(w.LagMax, w.Now)
+	recent := w.Now.Sub(f.caughtUpAt) <= w.LagMax && !f.lateness.exceeds(w.LagMax)
 	keepsUp := f.endOffset >= ownEnd || recent
 
 	// A follower that cannot join, for example because its broker is fenced, would only delay commits.
@@ -364,7 +364,7 @@ func (l *Leader) AssertProposal(p Proposal, w ClusterView) error {
 		case was == will:
 		case was:
 			lag := w.Now.Sub(f.lagsSince())
-			spared := len(p.ISR) >= l.required && f.lateness.exceeds(w.LagMax, w.Now)
+			spared := len(p.ISR) >= l.required && f.lateness.exceeds(w.LagMax)
 			if lag <= w.LagMax && !spared {
 				return fmt.Errorf("broker %d is to leave the ISR %v after a lag of only %v", f.id, l.reg.ISR, lag)
 			}

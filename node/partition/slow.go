@@ -48,10 +48,9 @@ func (p *lateness) note(late bool, lagsSince, now clock.Instant, lagMax time.Dur
 	p.last = now
 }
 
-// exceeds reports whether the period is longer than lagMax, and has not ended long ago.
-func (p *lateness) exceeds(lagMax time.Duration, now clock.Instant) bool {
-	return p.lasts && now.Sub(p.since) > lagMax && now.Sub(p.last) <= lagMax
-}
+// exceeds reports whether the period is longer than lagMax. Only a fetch changes that, so the passing of time never makes
+// the high watermark wait for a follower again.
+func (p *lateness) exceeds(lagMax time.Duration) bool { return p.lasts && p.last.Sub(p.since) > lagMax }
 
 // late judges a fetch that acknowledges records. laggedSince is when the oldest of them was appended.
 //
@@ -74,7 +73,7 @@ func (l *Leader) onlyFollower(f *follower) bool { return len(l.reg.ISR) == 2 && 
 // slow reports whether a member of the ISR should leave it, so that writes go on at the speed of the others. It stays
 // if fewer than min.insync.replicas members are fast, because writes would then fail or be just as slow.
 func (l *Leader) slow(f *follower, leaderEnd int64, lagMax time.Duration, now clock.Instant) bool {
-	if !f.lateness.exceeds(lagMax, now) {
+	if !f.lateness.exceeds(lagMax) || now.Sub(f.lateness.last) > lagMax {
 		return false
 	}
 
