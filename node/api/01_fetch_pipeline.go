@@ -221,8 +221,9 @@ func (p *fetchPipeline) read(t *task.T) bool {
 	op.s.refreshACLs(op.caller)
 	op.authorizeReplica()
 
-	op.MaxBytes = p.window.Room(p.windowSize)
+	op.MaxBytes = p.window.Room(p.windowSize, t.Now())
 	op.windowFull = op.MaxBytes == 0
+	op.session.Pace.Distance = p.window.Distance()
 	op.MinBytes = p.minBytes
 	if p.window.Gathers(t.Now()) {
 		op.MinBytes = max(op.MinBytes, pipelining.WorthwhileBytes)

@@ -118,8 +118,11 @@ func (op *fetchOp) pace() time.Duration {
 // notePace records after a read whether the follower is busy.
 func (op *fetchOp) notePace(now clock.Instant, sendsRecords bool) {
 	unacknowledged := slices.ContainsFunc(op.targets, func(t fetchsession.Target) bool { return t.Unacknowledged })
-	period := millis(op.s.Config().ReplicaLagTimeMaxMs) / pacePeriods
-	op.session.Pace.Read(sendsRecords || unacknowledged || op.windowFull, now, period)
+	op.session.Pace.Read(sendsRecords || unacknowledged || op.windowFull, now, op.pacePeriod())
+}
+
+func (op *fetchOp) pacePeriod() time.Duration {
+	return millis(op.s.Config().ReplicaLagTimeMaxMs) / pacePeriods
 }
 
 // heardAt returns the time for which a read shows the client's position. The requests of a pipeline can outlive their

@@ -16,7 +16,7 @@ func (op *fetchOp) openSession(now clock.Instant) (code int16) {
 		op.out.SessionID = op.session.ID()
 	}
 	if op.session != nil && len(op.Parts) > 0 {
-		op.session.Pace.Advanced()
+		op.session.Pace.Advanced(now, op.pacePeriod())
 	}
 	return code
 }

@@ -34,7 +34,7 @@ func isrUnderLoad(minInSync int, unacknowledged int64, links []link) []int32 {
 		for i := range links {
 			if f := &links[i]; now >= f.arrivesAt {
 				f.offset = f.sent
-				f.pace.Advanced()
+				f.pace.Advanced(now, lagMax/6)
 				f.pace.Read(f.offset < end, now, lagMax/6)
 				l.FollowerFetched(FollowerFetch{
 					Replica: int32(i + 2), BrokerEpoch: 7, Offset: f.offset, LeaderEnd: end, Now: now, LagMax: lagMax, Pace: f.pace.Mean(),

@@ -21,6 +21,9 @@ const (
 	plainPause = task.Timeout(10 * time.Second)
 	// acknowledgeBytes is how many bytes of records the responses that share an acknowledgement may have.
 	acknowledgeBytes = 64 << 10
+	// acknowledgeWithin is for how long after a request responses may share the next one. On a slow disk, even a few small
+	// responses take long, and commits must not wait for all of them.
+	acknowledgeWithin = 10 * time.Millisecond //fixed: no failure depends on it
 )
 
 // errExpired ends a pipeline whose connection must be replaced. That is no failure.
@@ -37,7 +40,8 @@ type fetchPipeline struct {
 	// turn is held by the task that uses the fetcher's state or the remaining fields.
 	turn          task.Gate
 	sent, applied uint32
-	owed          int   // the bytes of records that were applied since the last request
+	owed          int // the bytes of records that were applied since the last request
+	sentAt        clock.Instant
 	ending        bool  // the last request has been sent
 	lost          error // why the connection has failed
 	tag           []byte
@@ -76,7 +80,7 @@ func (p *fetchPipeline) run(t *task.T) error {
 	p.send(t)
 	for p.inFlight() > 0 && p.lost == nil && refusal == nil {
 		refusal = p.receive(t)
-		sharesAcknowledgement := p.conn.Arrived() && p.owed < acknowledgeBytes
+		sharesAcknowledgement := p.conn.Arrived() && p.owed < acknowledgeBytes && t.Now().Sub(p.sentAt) < acknowledgeWithin
 		if refusal == nil && !sharesAcknowledgement {
 			p.refill(t)
 		}
@@ -146,6 +150,7 @@ func (p *fetchPipeline) send(t *task.T) {
 		p.add()
 	}
 	p.owed = 0
+	p.sentAt = t.Now()
 
 	if err := p.conn.Flush(t, p.f.socketDeadline(t)); err != nil {
 		p.lost = err

@@ -101,8 +101,23 @@ func (w *Window) Acknowledge(r Request, at clock.Instant) {
 
 	// The time for a small response says little about the follower's speed.
 	if bytes := before - w.bytes; bytes > int64(w.share/2) && elapsed >= time.Microsecond {
-		w.takes = 1 + bytes*(queueTime+2*w.distance).Microseconds()/elapsed.Microseconds()
+		w.takes = 1 + bytes*w.longestWait().Microseconds()/elapsed.Microseconds()
 	}
+}
+
+// Distance returns the round trip of a response that waits in no queue, or 0 before the first acknowledgement.
+func (w *Window) Distance() time.Duration { return w.distance }
+
+// longestWait is how long a response should be under way at most.
+func (w *Window) longestWait() time.Duration { return queueTime + 2*w.distance }
+
+// oldestAge returns how long the oldest response with records has been under way. ok is false if there is none.
+func (w *Window) oldestAge(now clock.Instant) (age time.Duration, ok bool) {
+	i := slices.IndexFunc(w.unapplied, func(r response) bool { return r.bytes > 0 })
+	if i < 0 {
+		return 0, false
+	}
+	return now.Sub(w.unapplied[i].sentAt), true
 }
 
 func (w *Window) remove(n int) {
@@ -120,11 +135,15 @@ func ResponseBytes(plain int32) int32 { return max(plain/windowShares, 1) }
 // Room returns the size limit of the next response, or 0 if the window is full. Records in flight delay every later one,
 // so together they may have only the given size, which is that of a plain response. A follower with a slow link or disk
 // gets fewer, down to one response at a time.
-func (w *Window) Room(size int32) int32 {
+func (w *Window) Room(size int32, now clock.Instant) int32 {
 	w.share = ResponseBytes(size)
 	full := w.bytes > 0 && w.bytes+int64(w.share) > int64(size)
 	busy := w.takes > 0 && w.bytes >= w.takes
-	if full || busy {
+
+	// On a saturated disk, a small write can take as long as a large one. Further records must then share one response.
+	age, _ := w.oldestAge(now)
+	overdue := w.bytes < int64(w.share) && w.distance > 0 && age > w.longestWait()
+	if full || busy || overdue {
 		return 0
 	}
 	return w.share
@@ -134,11 +153,11 @@ func (w *Window) Room(size int32) int32 {
 // while the earlier records are on their way. If they have had time to return, then the brokers are the bottleneck, and
 // many small responses would slow them further.
 func (w *Window) Gathers(now clock.Instant) bool {
-	i := slices.IndexFunc(w.unapplied, func(r response) bool { return r.bytes > 0 })
-	if i < 0 || w.roundTrip == 0 {
+	age, ok := w.oldestAge(now)
+	if !ok || w.roundTrip == 0 {
 		return false
 	}
-	return w.roundTrip < nearby || now.Sub(w.unapplied[i].sentAt) > w.roundTrip+w.roundTrip/4
+	return w.roundTrip < nearby || age > w.roundTrip+w.roundTrip/4
 }
 
 // Progress is what the leader has sent of one partition. The zero value stands for nothing.

@@ -14,32 +14,36 @@ import (
 // three times as fast needs a third of the time for the same records, and is idle for two thirds, so its pace is a ninth.
 type Pace struct {
 	mean time.Duration
-	// since is when the follower last advanced, or began or ceased to lack records.
-	since          clock.Instant
-	busy, advanced bool
+	// since is when the follower last advanced, or began to lack records, or was seen to lack none.
+	since clock.Instant
+	busy  bool
+	// Distance is the round trip of a pipeline. Its acknowledgements can follow each other more closely than that, which is
+	// no sign of spare capacity. So each counts with the distance at least.
+	Distance time.Duration
 }
 
 // Mean returns the pace.
 func (p *Pace) Mean() time.Duration { return p.mean }
 
-// Advanced records a request with new offsets.
-func (p *Pace) Advanced() { p.advanced = true }
-
-// Read records whether the follower lacks records after a read of the logs. The mean covers about the given period.
-func (p *Pace) Read(lacks bool, now clock.Instant, period time.Duration) {
-	stillWaits := p.busy && lacks && !p.advanced
-	p.advanced = false
-	if stillWaits {
+// Advanced records a request with new offsets. The mean covers about the given period.
+func (p *Pace) Advanced(now clock.Instant, period time.Duration) {
+	elapsed := now.Sub(p.since)
+	if elapsed <= 0 {
 		return
 	}
 
-	if elapsed := now.Sub(p.since); elapsed > 0 {
-		sample := time.Duration(0)
-		if p.busy {
-			sample = elapsed
-		}
-		p.mean += (sample - p.mean) / (1 + period/elapsed)
-		p.since = now
+	sample := time.Duration(0)
+	if p.busy {
+		sample = max(elapsed, p.Distance)
+	}
+	p.mean += (sample - p.mean) / (1 + period/elapsed)
+	p.since = now
+}
+
+// Read records whether the follower lacks records after a read of the logs.
+func (p *Pace) Read(lacks bool, now clock.Instant, period time.Duration) {
+	if stillWaits := p.busy && lacks; !stillWaits {
+		p.Advanced(now, period)
 	}
 	p.busy = lacks
 }

@@ -37,7 +37,7 @@ func TestAWindowHoldsAtMostItsSizeAndNeverStaysClosed(t *testing.T) {
 		var w Window
 		var inFlight []int64
 		for range 100 {
-			if room := w.Room(size); room > 0 && rapid.Bool().Draw(t, "send") {
+			if room := w.Room(size, 0); room > 0 && rapid.Bool().Draw(t, "send") {
 				inFlight = append(inFlight, rapid.Int64Range(0, int64(room)).Draw(t, "bytes"))
 				w.Sent(inFlight[len(inFlight)-1], 0)
 			} else {
@@ -50,8 +50,8 @@ func TestAWindowHoldsAtMostItsSizeAndNeverStaysClosed(t *testing.T) {
 			for _, bytes := range inFlight {
 				sum += bytes
 			}
-			if sum > int64(size) || (sum <= int64(size)/2 && w.Room(size) == 0) {
-				t.Fatalf("%d of %d bytes are in flight, and there is room for %d", sum, size, w.Room(size))
+			if sum > int64(size) || (sum <= int64(size)/2 && w.Room(size, 0) == 0) {
+				t.Fatalf("%d of %d bytes are in flight, and there is room for %d", sum, size, w.Room(size, 0))
 			}
 		}
 	})
@@ -153,17 +153,35 @@ func TestASlowFollowerGetsFewerResponsesInFlight(t *testing.T) {
 		var w Window
 		now := clock.Instant(0)
 		for i, took := range []time.Duration{c.roundTrip, c.roundTrip + c.perResponse} { // an empty response, and a full one
-			w.Sent(int64(i)*int64(w.Room(size)), now)
+			w.Sent(int64(i)*int64(w.Room(size, now)), now)
 			now = now.Add(took)
 			w.Acknowledge(Request{Applied: uint32(i + 1)}, now)
 		}
 
 		got := 0
-		for ; w.Room(size) > 0; got++ {
-			w.Sent(int64(w.Room(size)), now)
+		for ; w.Room(size, now) > 0; got++ {
+			w.Sent(int64(w.Room(size, now)), now)
 		}
 		if got != c.want {
 			t.Errorf("%s: %d responses in flight, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestSmallResponsesDoNotQueueUpAtASlowFollower(t *testing.T) {
+	const size = 8 << 20
+	for distance, want := range map[time.Duration]bool{time.Millisecond: false, time.Second: true} {
+		var w Window
+		w.Sent(0, 0)
+		w.Acknowledge(Request{Applied: 1}, at(distance))
+		w.Sent(100, at(distance))
+		if got := w.Room(size, at(distance+time.Second)) > 0; got != want {
+			t.Errorf("at a distance of %v, and after a second without an acknowledgement, room is %v", distance, got)
+		}
+
+		w.Acknowledge(Request{Applied: 2}, at(distance+time.Second))
+		if w.Room(size, at(distance+time.Second)) == 0 {
+			t.Errorf("at a distance of %v, the window stays closed", distance)
 		}
 	}
 }
