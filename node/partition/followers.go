@@ -79,6 +79,7 @@ func (l *Leader) FollowerFetched(x FollowerFetch) (assigned, startMoved bool) {
 	f.pace = x.Pace
 	if x.Offset > f.endOffset {
 		f.lateness.note(l.late(f, laggedSince, x.Now, x.LagMax), laggedSince, x.Now, x.LagMax)
+		l.noteChase(f, x)
 		f.refusals = 0
 	}
 
@@ -128,11 +129,8 @@ func (l *Leader) outOfSync(f *follower, leaderEnd int64, lagMax time.Duration, n
 	// A follower that has the whole log holds nothing back, however long it has been silent. Any other gets exactly
 	// lagMax: less would shrink the ISR in a pause that the operator allows, and more would block commits for longer.
 	caughtUp := f.known && f.endOffset >= leaderEnd
-	if caughtUp || !l.inISR(f.id) {
-		return false
-	}
-	expired := now.Sub(f.lagsSince()) > lagMax
-	return expired || l.slow(f, leaderEnd, lagMax, now)
+	expired := !caughtUp && now.Sub(f.lagsSince()) > lagMax
+	return l.inISR(f.id) && (expired || l.slow(f, leaderEnd, lagMax, now))
 }
 
 func (l *Leader) inISR(id int32) bool {

@@ -128,6 +128,8 @@ type follower struct {
 	lastFetchAt   clock.Instant
 	lateness      lateness      // see slow.go
 	pace          time.Duration // see FollowerFetch.Pace
+	chase         chase         // see slow.go
+	overloaded    bool          // see SetOverloaded
 	// refusals counts how often the controller has refused to add the follower since it last advanced, as for a full disk.
 	refusals int
 }
@@ -271,13 +273,14 @@ func (l *Leader) AdvanceHighWatermark(ownEnd int64, minInSync int, w ClusterView
 // A lag within the limit is not enough for this wait. All commits would stop until the follower had copied up to
 // replica.lag.time.max.ms of records.
 //
-// The wait must not undo a removal, so it leaves out a follower that stays late.
+// The wait must not undo a removal, so it leaves out a follower that stays late, unless the ISR is too small without it.
 func (l *Leader) awaited(f *follower, ownEnd int64, w ClusterView) bool {
-	recent := w.Now.Sub(f.caughtUpAt) <= w.LagMax && !f.lateness.exceeds(w.LagMax)
+	tooSlow := f.lateness.exceeds(w.LagMax) && len(l.reg.ISR) >= l.required
+	recent := w.Now.Sub(f.caughtUpAt) <= w.LagMax && !tooSlow
 	keepsUp := f.endOffset >= ownEnd || recent
 
 	// A follower that cannot join, for example because its broker is fenced, would only delay commits.
-	keepsUp = keepsUp && f.refusals == 0
+	keepsUp = keepsUp && f.refusals == 0 && !l.keptOut(f)
 	return f.known && keepsUp && f.eligible(w.Brokers)
 }
 
@@ -364,7 +367,7 @@ func (l *Leader) AssertProposal(p Proposal, w ClusterView) error {
 		case was == will:
 		case was:
 			lag := w.Now.Sub(f.lagsSince())
-			spared := len(p.ISR) >= l.required && f.lateness.exceeds(w.LagMax)
+			spared := len(p.ISR) >= l.required && (f.lateness.exceeds(w.LagMax) || f.overloaded)
 			if lag <= w.LagMax && !spared {
 				return fmt.Errorf("broker %d is to leave the ISR %v after a lag of only %v", f.id, l.reg.ISR, lag)
 			}

@@ -114,3 +114,63 @@ func TestARefusedFollowerHoldsNothingUp(t *testing.T) {
 		t.Errorf("the high watermark is %d, and must wait only for the follower that advances", hw)
 	}
 }
+
+// chasing returns a leader after broker 3, outside the ISR, has copied for 20 s. The log grows by 100 records a second.
+func chasing(recordsPerSecond int64, pace, otherPace time.Duration) (*Leader, clock.Instant) {
+	l := NewLeader(1, three(1, 2), 10_000, 10_000, 0)
+	now := clock.Instant(0)
+	for second := range int64(20) {
+		now = now.Add(time.Second)
+		x := FollowerFetch{BrokerEpoch: 7, LeaderEnd: 10_000 + 100*second, Now: now, LagMax: 30 * time.Second}
+		x.Replica, x.Offset, x.Pace = 2, x.LeaderEnd, otherPace
+		l.FollowerFetched(x)
+		x.Replica, x.Offset, x.Pace = 3, recordsPerSecond*second, pace
+		l.FollowerFetched(x)
+	}
+	return l, now
+}
+
+func TestOnlyASaturatedFollowerThatLosesGroundIsOverloaded(t *testing.T) {
+	const lagMax = 30 * time.Second
+	for name, c := range map[string]struct {
+		recordsPerSecond int64
+		pace, otherPace  time.Duration
+		want             []int32
+	}{
+		"it is too slow":             {50, time.Second, 0, []int32{3}},
+		"it gains ground":            {150, time.Second, 0, nil},
+		"it is throttled":            {50, time.Millisecond, 0, nil},
+		"the other is saturated too": {50, time.Second, time.Second, nil},
+	} {
+		l, now := chasing(c.recordsPerSecond, c.pace, c.otherPace)
+		if got := l.AppendOverloaded(nil, lagMax, now); !slices.Equal(got, c.want) {
+			t.Errorf("%s: %v are overloaded, want %v", name, got, c.want)
+		}
+		if got := l.AppendOverloaded(nil, lagMax, now.Add(3*lagMax)); got != nil {
+			t.Errorf("%s: %v are overloaded long after their last fetch", name, got)
+		}
+	}
+}
+
+func TestAnOverloadedFollowerLeavesOnlyTheISRsThatItDelays(t *testing.T) {
+	const lagMax = 30 * time.Second
+	for name, c := range map[string]struct {
+		minInSync  int
+		pace, idle time.Duration
+		want       []int32
+	}{
+		"it delays commits":      {2, time.Second, 0, []int32{3}},
+		"it is fast here":        {2, time.Millisecond, 0, nil},
+		"the partition is idle":  {2, time.Second, 2 * lagMax, nil},
+		"the ISR may not shrink": {3, time.Second, 0, nil},
+	} {
+		l := NewLeader(1, three(1, 2, 3), 10, 10, 0)
+		l.FollowerFetched(FollowerFetch{Replica: 2, BrokerEpoch: 7, Offset: 10, LeaderEnd: 10, LagMax: lagMax})
+		l.FollowerFetched(FollowerFetch{Replica: 3, BrokerEpoch: 7, Offset: 10, LeaderEnd: 10, LagMax: lagMax, Pace: c.pace})
+		l.AdvanceHighWatermark(10, c.minInSync, ClusterView{Brokers: registeredAll{}, LagMax: lagMax})
+		l.SetOverloaded([]int32{3})
+		if got := l.OutOfSync(10, lagMax, clock.Instant(c.idle)); !slices.Equal(got, c.want) {
+			t.Errorf("%s: %v must leave, want %v", name, got, c.want)
+		}
+	}
+}

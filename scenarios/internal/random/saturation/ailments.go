@@ -17,14 +17,15 @@ import (
 type ailment string
 
 const (
-	slowFollower    ailment = "slow-follower"
-	distantFollower ailment = "distant-follower"
-	tricklingLeader ailment = "trickling-leader"
-	stopBesideSlow  ailment = "stop-beside-slow-follower"
-	lateStart       ailment = "late-start"
+	slowFollower       ailment = "slow-follower"
+	overloadedFollower ailment = "overloaded-follower"
+	distantFollower    ailment = "distant-follower"
+	tricklingLeader    ailment = "trickling-leader"
+	stopBesideSlow     ailment = "stop-beside-slow-follower"
+	lateStart          ailment = "late-start"
 )
 
-var ailments = []ailment{slowFollower, distantFollower, tricklingLeader, stopBesideSlow, lateStart}
+var ailments = []ailment{slowFollower, overloadedFollower, distantFollower, tricklingLeader, stopBesideSlow, lateStart}
 
 const (
 	// heldMax is how long a stop may delay a write with acks=1 if a successor has everything: the 2 s of
@@ -38,6 +39,9 @@ const (
 
 func (o *operator) ail() bool {
 	victim := o.Run.Servers[o.anyPartition().Replicas[o.Rand.IntN(2)]-1]
+	if o.load.ailment == overloadedFollower {
+		victim = o.Run.Servers[o.anyPartition().Replicas[1]-1]
+	}
 	o.Run.NoteFault(victim.Name, "is the victim")
 	defer o.heal(victim)
 
@@ -45,6 +49,8 @@ func (o *operator) ail() bool {
 	case slowFollower: // truth.checkSlow judges this
 		o.slowDown(victim)
 		return o.pause(3*o.load.lagMax, 4*o.load.lagMax)
+	case overloadedFollower:
+		return o.overload(victim)
 	case distantFollower:
 		return o.moveAway(victim)
 	case tricklingLeader:
@@ -82,6 +88,33 @@ func (o *operator) heal(victim *harness.Server) {
 func (o *operator) slowDown(victim *harness.Server) {
 	rate := bytesPerSecond / (3 + o.Rand.Int64N(slowdownMax-2))
 	o.eachPeer(victim, func(peer string) { o.Run.World.Net.Limit(peer, victim.Name, rate) })
+}
+
+// overload makes the victim too slow for one partition, while it could keep up with the quiet ones; truth.checkOverloaded judges
+// that. Then the other follower may stop. The quiet partitions need the victim again, however slow it is.
+func (o *operator) overload(victim *harness.Server) bool {
+	o.slowDown(victim)
+	if !o.pause(4*o.load.lagMax, 5*o.load.lagMax) {
+		return false
+	}
+	if o.Rand.IntN(2) == 0 {
+		return true
+	}
+
+	other := o.Run.Servers[o.anyPartition().Replicas[2]-1]
+	return o.Restart([]*harness.Server{other}, func() bool {
+		wait := o.load.responseTime() + reaction
+		if !o.pause(wait, wait) {
+			return false
+		}
+		for _, f := range o.load.flows {
+			if p := o.Run.Cluster.Partition(f.String()); f.quiet && len(p.ISR) < min(o.load.minInSync[p.Name()], 2) {
+				o.Rec.Failf(checker.WritesResume, p.Name(), "needs %s, which could keep up, but the ISR is still %v", victim.Name, p.ISR)
+			}
+		}
+		o.heal(victim) // the restart ends only when the cluster is healthy
+		return true
+	})
 }
 
 // moveAway puts the victim far away under a light load. It keeps up, so it must stay in every ISR.

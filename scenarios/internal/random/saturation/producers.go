@@ -45,6 +45,8 @@ type flow struct {
 	// trickles is set if the producers slow down by writing small records, several in each round trip. The log end has
 	// then always moved on when a follower's fetch arrives.
 	trickles bool
+	// quiet is set if the producers write a few small records, which even a slow follower can copy.
+	quiet bool
 	// backlog is by how many records the producers keep the slowest follower behind.
 	backlog   int64
 	writtenAt time.Duration
@@ -76,8 +78,20 @@ func newLoad(truth *truth, rng *rand.Rand) *load {
 	}}
 
 	topics := 1 + rng.IntN(3)
+	var assignment [][]int32
+	if l.ailment == overloadedFollower { // all partitions have the same leader, and only the first is busy
+		topics = 2 + rng.IntN(2)
+		assignment = make([][]int32, 1)
+		for _, i := range rng.Perm(len(l.r.BrokerNodes))[:3] {
+			assignment[0] = append(assignment[0], l.r.BrokerNodes[i].ID)
+		}
+	}
 	for i := range topics {
 		topic := &client.Topic{Name: "load" + strconv.Itoa(i), Partitions: 1, Replication: int16(2 + rng.IntN(2))}
+		if assignment != nil {
+			topic.Assignment = assignment
+			topic.Replication = 3
+		}
 		minInSync := 1 + rng.IntN(int(topic.Replication))
 		l.r.CreateTopic(topic, [][2]string{{"min.insync.replicas", strconv.Itoa(minInSync)}})
 
@@ -85,8 +99,9 @@ func newLoad(truth *truth, rng *rand.Rand) *load {
 		f := &flow{Partition: libclient.Partition{Topic: topic}, leaderOnly: rng.IntN(3) > 0}
 		f.backlog = 4 + rng.Int64N(int64(l.lagMax/recordTime)*2/3)
 		f.trickles = f.leaderOnly && i == 0 && l.roundTrip == distant
+		f.quiet = l.ailment == distantFollower || (l.ailment == overloadedFollower && i > 0)
 		switch l.ailment {
-		case slowFollower: // the back-pressure usually keeps that follower within the limit of the lag
+		case slowFollower, overloadedFollower: // the back-pressure usually keeps that follower within the limit of the lag
 			f.backlog = 4 + f.backlog/6
 		case tricklingLeader, stopBesideSlow:
 			f.backlog = 40 + rng.Int64N(20)
@@ -132,7 +147,7 @@ func (l *load) awaitTurn(t *task.T, c *libclient.Client, f *flow) bool {
 		pause := recordTime / 4
 		c.Padding = padding
 		switch {
-		case l.ailment == distantFollower:
+		case f.quiet:
 			pause = 4 * recordTime
 			c.Padding = ""
 		case l.ailment != "":

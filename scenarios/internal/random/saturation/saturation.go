@@ -84,7 +84,7 @@ func (s *setup) run(rng *rand.Rand) {
 	s.configure(rng)
 	disks := new(diskSpeed)
 	shape := harness.Shape{Nodes: 3 + rng.IntN(2), Voters: 3, Dynamic: rng.IntN(2) == 0, ELR: 1, Strict: true, Latency: disks}
-	if rng.IntN(3) == 0 || s.ailment == tricklingLeader { // a limit on a link between two nodes would also delay heartbeats
+	if rng.IntN(3) == 0 || s.ailment == tricklingLeader || s.ailment == overloadedFollower { // a limit on a link between two nodes would also delay heartbeats
 		shape.Controllers = 3
 		shape.Nodes += shape.Controllers
 	}

@@ -27,8 +27,9 @@ const (
 //
 //   - A follower whose lag is far beyond replica.lag.time.max.ms leaves the ISR.
 //   - So does a follower that stays well behind while the others are mostly idle, if the ISR may shrink.
+//   - So does a follower that delays commits while it loses ground in another partition of the leader, if the ISR may shrink.
 //   - Any other follower stays.
-//   - A follower that keeps up with the log end joins the ISR.
+//   - Any other follower that keeps up with the log end joins the ISR.
 //   - A broker that has been down is in the ISR, and ready, only when it has what all other replicas got meanwhile.
 //   - A follower that lacks records receives some.
 type truth struct {
@@ -62,7 +63,9 @@ type sample struct {
 
 // follower has, for each rule, the last time at which that rule demanded nothing.
 type follower struct {
-	mayLeaveAt, mayStayAt, mayStayOutAt, advancedAt, harmlessAt time.Duration
+	mayLeaveAt, mayStayAt, mayStayOutAt, advancedAt, harmlessAt, bearableAt time.Duration
+	// lostGroundAt is when the follower was last outside the ISR, with a growing backlog.
+	lostGroundAt time.Duration
 	// owed is the log end that the replica needs before it has caught up.
 	owed int64
 }
@@ -99,6 +102,7 @@ func (w *truth) watch() {
 		w.allInSync = w.allInSync && len(p.ISR) == len(p.Replicas)
 		for _, id := range p.Replicas {
 			if id != p.Leader && p.Leader >= 0 {
+				w.checkOverloaded(p, id)
 				w.checkLag(p, id)
 				w.checkSlow(p, id)
 				w.checkCaughtUp(p, id)
@@ -122,7 +126,10 @@ func (w *truth) sample(state *cluster.Partition) *partition {
 	now := sample{at: w.now(), ends: map[int32]int64{}}
 	for _, id := range state.Replicas {
 		if p.replicas[id] == nil || !slices.Contains(p.Replicas, id) {
-			p.replicas[id] = &follower{mayStayAt: now.at, mayStayOutAt: now.at, advancedAt: now.at, harmlessAt: now.at, mayLeaveAt: -time.Hour}
+			p.replicas[id] = &follower{
+				mayStayAt: now.at, mayStayOutAt: now.at, advancedAt: now.at, harmlessAt: now.at, bearableAt: now.at,
+				mayLeaveAt: -time.Hour, lostGroundAt: -time.Hour,
+			}
 		}
 		now.ends[id] = p.ago(0).ends[id]
 		if local := replicaOn(w.r.Servers[id-1], state.Topic); local != nil {
@@ -220,31 +227,68 @@ func (w *truth) share(p *partition, holds func(sample) bool) int {
 	return 100 * count / len(recent)
 }
 
+// suffices reports whether the leader and the other followers that are idle so often would be a large enough ISR without one.
+func (w *truth) suffices(p *partition, id int32, percent int) bool {
+	others := slices.DeleteFunc(slices.Clone(p.ISR), func(b int32) bool { return b == id || b == p.Leader })
+	alone := len(others) == 0
+	others = slices.DeleteFunc(others, func(b int32) bool {
+		return w.share(p, func(s sample) bool { return s.ends[b] >= s.ends[p.Leader] }) < percent
+	})
+	return 1+len(others) >= w.minInSync[p.Name()] && (len(others) > 0 || alone)
+}
+
+// checkOverloaded judges a follower by whether it loses ground in any partition of the same leader.
+func (w *truth) checkOverloaded(p *partition, id int32) {
+	f := p.replicas[id]
+	now := w.now()
+	inISR := slices.Contains(p.ISR, id)
+	backlog := func(s sample) int64 { return s.ends[p.Leader] - s.ends[id] }
+	if !inISR && p.lag(id) > w.lagMax/8 && backlog(p.ago(0)) >= backlog(p.ago(w.lagMax/3)) && w.suffices(p, id, 25) {
+		f.lostGroundAt = now
+	}
+
+	lostGroundAt := -time.Hour
+	for _, other := range w.partitions { //order: only the maximum counts
+		if other.Leader == p.Leader && other.replicas[id] != nil {
+			lostGroundAt = max(lostGroundAt, other.replicas[id].lostGroundAt)
+		}
+	}
+
+	// The leader compares the backlogs of acknowledgements that are a third of replica.lag.time.max.ms apart.
+	if now-lostGroundAt < w.lagMax/3+w.responseTime()+hearsay {
+		if w.suffices(p, id, 25) {
+			f.mayLeaveAt = now
+		}
+		if len(p.ISR) >= w.minInSync[p.Name()] {
+			f.mayStayOutAt = now
+		}
+	}
+
+	delays := w.share(p, func(s sample) bool { return s.committed }) < 10
+	if !inISR || !delays || now-lostGroundAt > sampleInterval || !w.suffices(p, id, 75) {
+		f.bearableAt = now
+	}
+	if harmful := now - max(f.bearableAt, w.disturbedAt); harmful > w.lagMax+reaction {
+		w.r.Rec.Failf(checker.ISRFollowsLag, p.Name(), "broker %d has lost ground in another partition for %v, and still delays commits here", id, harmful)
+	}
+}
+
 // checkSlow judges a member of the ISR that is behind, by whether the partition would do better without it.
 func (w *truth) checkSlow(p *partition, id int32) {
 	f := p.replicas[id]
 	now := w.now()
 	lag := p.lag(id)
-
-	// suffices reports whether the leader and the other followers that are idle so often would be a large enough ISR.
-	suffices := func(percent int) bool {
-		others := slices.DeleteFunc(slices.Clone(p.ISR), func(b int32) bool {
-			idle := func(s sample) bool { return s.ends[b] >= s.ends[p.Leader] }
-			return b == id || b == p.Leader || w.share(p, idle) < percent
-		})
-		return 1+len(others) >= w.minInSync[p.Name()] && (len(others) > 0 || len(p.ISR) == 2)
-	}
 	if !slices.Contains(p.ISR, id) {
 		f.harmlessAt = now
 		return
 	}
 
 	// The follower may have the records, and hold the commits up because its acknowledgements are slow.
-	if w.share(p, func(s sample) bool { return s.committed }) < 10 && suffices(25) {
+	if w.share(p, func(s sample) bool { return s.committed }) < 10 && w.suffices(p, id, 25) {
 		f.mayLeaveAt = now
 	}
 
-	if lag <= w.lagMax/5 || !suffices(75) {
+	if lag <= w.lagMax/5 || !w.suffices(p, id, 75) {
 		f.harmlessAt = now
 	}
 	if harmful := now - max(f.harmlessAt, w.disturbedAt); harmful > w.lagMax+w.lagMax/2+reaction { // the check is periodic

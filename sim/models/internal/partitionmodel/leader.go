@@ -46,6 +46,8 @@ type follower struct {
 	completeAt clock.Instant
 	// refusals counts the proposals with the follower that were refused since it last advanced.
 	refusals int
+	// overloaded is set while another partition is too much for the follower's broker.
+	overloaded bool
 }
 
 const longAgo = clock.Instant(-time.Hour)
@@ -161,7 +163,24 @@ func (l *leader) keepsUp(id int32) bool {
 // awaited reports whether commits wait for a follower outside the ISR. A follower that the controller has refused may be
 // unable to append, so it must first advance.
 func (l *leader) awaited(id int32) bool {
-	return l.keepsUp(id) && l.eligible(id) && l.followers[id].refusals == 0
+	return l.keepsUp(id) && l.eligible(id) && l.followers[id].refusals == 0 && !l.keptOut(id)
+}
+
+// keptOut reports whether a follower is overloaded, and the ISR is large enough without it.
+func (l *leader) keptOut(id int32) bool {
+	return l.followers[id].overloaded && len(l.reg.ISR) >= min(l.m.minISR, len(l.reg.Replicas))
+}
+
+// overload changes which followers are overloaded.
+func (l *leader) overload() {
+	var overloaded []int32
+	for id := range l.followers {
+		l.followers[id].overloaded = l.m.t.OneIn(4, "overloaded")
+		if l.followers[id].overloaded {
+			overloaded = append(overloaded, int32(id))
+		}
+	}
+	l.core.SetOverloaded(overloaded)
 }
 
 // eligible reports whether a follower may join the ISR. Its broker must be neither fenced nor shutting down
@@ -268,7 +287,8 @@ func (l *leader) propose() bool {
 		if slices.Contains(l.reg.ISR, id) {
 			return id != l.n.id && l.lags(id)
 		}
-		return !l.eligible(id) || l.followers[id].offset < max(l.shared, l.epochStart, l.released()) || l.followers[id].logStart < l.logStart
+		barred := !l.eligible(id) || l.keptOut(id)
+		return barred || l.followers[id].offset < max(l.shared, l.epochStart, l.released()) || l.followers[id].logStart < l.logStart
 	})
 	want = l.withoutRefused(want)
 	p, ok := l.core.Propose(l.n.end(), lagMax, m, m.brokers[l.n.id].Epoch, m.now)
