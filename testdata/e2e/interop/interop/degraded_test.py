@@ -79,6 +79,12 @@ class VerdictTest(unittest.TestCase):
         self.assertEqual(red(replace(GOOD, lost=2, repeated=2), GOOD, "one"), [])
         self.assertEqual(red(replace(GOOD, lost=30), GOOD, "one"), ["lost"])
 
+    def test_a_consumer_cannot_read_more_than_is_written(self) -> None:
+        theirs = {"all": replace(GOOD, throughput=0.2), "group": replace(GOOD, throughput=0.5)}
+        for read, want in [(0.2, []), (0.05, ["group"])]:
+            ours = theirs | {"group": replace(GOOD, throughput=read)}
+            self.assertEqual([f.client for f in judge("row", [ours], {"kafka": [theirs]}, [])], want)
+
     def test_each_reference_counts(self) -> None:
         findings = judge("row", [{"all": DOWN}], {"release": [{"all": GOOD}], "kafka": [{"all": DOWN}]}, [])
         self.assertEqual({f.reference for f in findings}, {"release"})
