@@ -9,23 +9,12 @@ import (
 	"seedlog/disk"
 )
 
-func TestFunctionNamesDoNotDependOnPackagesOrInlining(t *testing.T) {
-	for full, want := range map[string]string{
-		"seedlog/storage.(*Log).roll":                       "roll",
-		"seedlog/storage/internal/segment.(*Segment).roll":  "roll",
-		"seedlog/storage.retryDisk.Open":                    "Open",
-		"seedlog/storage.each[...]":                         "each",
-		"seedlog/storage.(*cache[...]).crc32":               "crc32",
-		"seedlog/storage.(*Log).roll.func1":                 "",
-		"seedlog/storage.(*Log).Append.(*Log).roll.func2.1": "",
-		"seedlog/storage.(*Log).roll-range1":                "",
-		"seedlog/storage.(*Log).roll.deferwrap1":            "",
-		"seedlog/sim/simdisk.(*Mount).meta":                 "",
-		"seedlog/sim/simdisk.(*Mount).Rename":               "Rename",
-		"runtime.corostart":                                 "",
+func TestSitesLeaveOutTheDisksHelpers(t *testing.T) {
+	for function, want := range map[string]bool{
+		"seedlog/sim/simdisk.(*Mount).meta": true, "seedlog/sim/simdisk.(*Mount).Rename": false, "seedlog/storage.(*Log).roll": false,
 	} {
-		if got := functionName(full); got != want {
-			t.Errorf("%s: got %q, want %q", full, got, want)
+		if got := isHelper(function); got != want {
+			t.Errorf("%s: got %v, want %v", function, got, want)
 		}
 	}
 }
