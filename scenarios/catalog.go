@@ -56,7 +56,7 @@ var randomScenarios = slices.Concat([]Scenario{
 	{Name: Swarm + tieredSuffix, Doc: "a single broker that always has tiered storage", Run: random.Tiered(random.Single)},
 	{Name: Cluster + tieredSuffix, Doc: "a cluster that always has tiered storage", Run: random.Tiered(random.Cluster)},
 	{Name: "mishaps", Doc: "nodes get empty directories, old copies, or copies of a running node's", Run: mishap.Random},
-}, random.Profiles(), modelScenarios())
+}, random.Profiles(), random.Churns(), modelScenarios())
 
 // retired maps the names of released scripts to the random scenarios that now reach their cases.
 var retired = map[string]string{"torn-tail": "dense-log", "fast-failovers": "dense-replication"}

@@ -63,6 +63,8 @@ type Env struct {
 	RequestTimeout time.Duration
 	// Pace, if not zero, is the mean pause between operations against a real broker.
 	Pace time.Duration
+	// MaxBackoff, if not zero, is the longest pause after a failure.
+	MaxBackoff time.Duration
 	// GiveUp reports whether a partition is permanently unavailable because its only replica is damaged.
 	GiveUp func(partition int) bool
 	// Enough reports whether the fault phase is over, after which the client starts no new operations.
@@ -78,7 +80,11 @@ func (e *Env) deadline(t *task.T) clock.Instant { return t.Now().Add(e.RequestTi
 
 // pause sleeps for a random back-off after a failure.
 func (e *Env) pause(t *task.T) bool {
-	return t.Sleep(t.Now().Add(time.Duration(5+e.Rand.IntN(200)) * time.Millisecond))
+	backoff := time.Duration(5+e.Rand.IntN(200)) * time.Millisecond
+	if e.MaxBackoff > 0 {
+		backoff = backoff * (e.MaxBackoff / 205) / time.Millisecond
+	}
+	return t.Sleep(t.Now().Add(backoff))
 }
 
 // throttle sleeps for about Pace, so that a run against a real broker does not record too large a history.

@@ -31,6 +31,8 @@ type Producer struct {
 	MaxRecords int // the most records in a batch
 	MaxValue   int // the most padding bytes in a record
 	Depth      int // the most requests in flight on a connection
+	// Wanted, if set, says to which partitions a producer without Routes may write now.
+	Wanted func(topic string, index int32) bool
 
 	conns   []*brokerConn
 	pid     int64

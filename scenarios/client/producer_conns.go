@@ -75,6 +75,9 @@ func (p *Producer) pickTarget() *target {
 
 // targetsFor returns the partitions that l's broker leads and that have no batch in flight to another broker.
 func (p *Producer) targetsFor(l *brokerConn) []*target {
+	if p.Wanted != nil {
+		return slices.DeleteFunc(slices.Clone(p.targets), func(to *target) bool { return !p.Wanted(to.topic.Name, to.index) })
+	}
 	if p.Routes == nil {
 		return p.targets
 	}

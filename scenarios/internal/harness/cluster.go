@@ -88,6 +88,9 @@ func (c *Cluster) routes() *client.Routes {
 
 // StartCluster adds the machines, formats them and starts the nodes.
 func (r *Run) StartCluster(sh Shape) bool {
+	if r.Churn != nil {
+		sh = sh.withOneController()
+	}
 	c := &Cluster{r: r, probes: newProbeState(), Dynamic: sh.Dynamic, Voting: sh.Voting, Features: sh.Features, Mixed: len(sh.Builds) > 0, strict: sh.Strict}
 	c.levels = slices.Concat(sh.Levels, []meta.FeatureLevel{
 		{Name: meta.MetadataVersionFeature, Level: sh.initialVersion()}, {Name: meta.ELRVersionFeature, Level: sh.ELR},
@@ -153,6 +156,9 @@ func (r *Run) StartCluster(sh Shape) bool {
 		if sh.Configure != nil {
 			sh.Configure(s)
 		}
+	}
+	if r.Churn != nil {
+		r.Churn.watch(r)
 	}
 	if r.BlackBox == nil {
 		r.Monitor = oracle.NewMonitor(r.Oracle, voters)

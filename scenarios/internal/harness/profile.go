@@ -108,6 +108,9 @@ func (r *Run) safetyLimits() (length time.Duration, events uint64) {
 		events = 100_000
 		ops = r.Options.Ops
 	}
+	if r.Churn != nil {
+		events = 300_000
+	}
 	ops = max(ops, defaultOps)
 	return length / defaultOps * time.Duration(ops), events / defaultOps * uint64(ops)
 }

@@ -65,6 +65,7 @@ type Run struct {
 	Cluster     *Cluster         // nil for a single broker
 	Recovery    *oracle.Recovery // checks log recovery on the first server
 	BlackBox    *BlackBox        // nil unless UseBlackBox was called
+	Churn       *Churn           // nil unless the run belongs to the middle tier
 	SASL        *SASL            // nil unless EnableSASL was called
 	Tiers       *Tiers           // nil without tiered storage
 	// ClientCount is the number of clients so far.
@@ -284,6 +285,9 @@ func (r *Run) Env(timeout time.Duration) (client.Env, *task.Group) {
 	}
 	if r.Cluster != nil {
 		e.Routes = r.Cluster.routes()
+	}
+	if r.Churn != nil {
+		e.MaxBackoff = 30 * time.Millisecond
 	}
 	if r.SASL != nil {
 		e.Net = r.SASL.As(iface, ClientUser)

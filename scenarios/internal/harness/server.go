@@ -10,6 +10,7 @@ import (
 	"seedlog/checker/logfile"
 	"seedlog/node/config"
 	"seedlog/node/meta"
+	"seedlog/node/replica"
 	"seedlog/scenarios/internal/oracle"
 	"seedlog/sim"
 	"seedlog/sim/sched"
@@ -172,6 +173,19 @@ func (s *Server) serving() bool {
 		}
 	}
 	return false
+}
+
+// Replica returns a running broker's replica of a partition, or nil. It takes the node's locks, so no task may call it.
+func (s *Server) Replica(topic string, index int32) *replica.Partition {
+	if !s.Ready() {
+		return nil
+	}
+	for _, p := range s.Incarnation().Node.Replicas() {
+		if p.Topic() == topic && p.Key().Partition == index {
+			return p
+		}
+	}
+	return nil
 }
 
 // DeleteFutureReplica deletes a partition's future replica, the copy made by a move between log directories,

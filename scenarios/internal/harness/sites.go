@@ -38,6 +38,9 @@ func (r *Run) AddSite(prefix, clusterID string) *Run {
 		shared: r.shared, Oracle: r.Oracle, World: r.World, Rec: r.Rec, Ops: r.Ops, Options: r.Options, ClientCount: r.ClientCount,
 		Settings: make(map[string]string), prefix: prefix, clusterID: clusterID,
 	}
+	if r.Churn != nil {
+		site.Churn = &Churn{Pace: r.Churn.Pace}
+	}
 	r.sites = append(r.sites, site)
 	r.World.OnEvent(site.dispatchEvent)
 	return site

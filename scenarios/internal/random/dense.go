@@ -26,6 +26,9 @@ func Profiles() (all []harness.Scenario) {
 func (p profile) run(r *harness.Run) {
 	boundNoise(r)
 	r.Profile = p.widen(r)
+	if r.Churn != nil {
+		r.Ops *= 8 // the eager producers would soon use up the usual number
+	}
 	rng := r.Rand(p.name)
 	if nodes := p.nodes[rng.IntN(len(p.nodes))]; nodes > 1 {
 		sh := drawShape(rng)
@@ -57,7 +60,7 @@ func (p profile) widen(r *harness.Run) *harness.Profile {
 	}
 	other := profiles[rng.IntN(len(profiles))]
 	refusesTopics := p.Has(harness.TopicPolicies) || other.Has(harness.TopicPolicies) // also those that other workloads need
-	fits := other.name != p.name && !refusesTopics && !slices.ContainsFunc(other.Always, harness.Feature.FollowsFaults)
+	fits := other.name != p.name && r.Churn == nil && !refusesTopics && !slices.ContainsFunc(other.Always, harness.Feature.FollowsFaults)
 	if rng.IntN(2) == 0 && fits {
 		add(other.Always, slices.DeleteFunc(slices.Clone(other.Maybe), harness.Feature.FollowsFaults), other.Faults)
 		r.Description += "; with " + other.name

@@ -31,6 +31,7 @@ func All() []Workload {
 		tiered,                  // early for the same reason
 		new(credentials),
 		setupOnly(drawStandard),
+		setupOnly(drawEagerProducers),
 		setupOnly(drawOperators),
 		setupOnly(drawReplicaTrimmer),
 		setupOnly(drawModels),

@@ -65,7 +65,7 @@ func (a *Apps) MoveTo(site *harness.Run) {
 	a.r = site
 	a.move = move{firstOp: len(a.history.Ops())}
 	a.watchCompaction()
-	for _, s := range site.Servers {
+	for _, s := range site.BrokerNodes {
 		a.move.bootstrap = append(a.move.bootstrap, s.Addr())
 	}
 }

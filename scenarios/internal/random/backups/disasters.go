@@ -111,7 +111,7 @@ func (s *Scenario) restoreCluster(from, to string) bool {
 	harness.NotePhase(s.r, fmt.Sprintf("all disks are lost, and the backup is restored as the cluster %q", to))
 	var commands []*command
 	var brokers []int32
-	for _, server := range s.r.Servers {
+	for _, server := range s.r.BrokerNodes {
 		brokers = append(brokers, server.ID)
 	}
 	for _, server := range s.r.Servers {
@@ -198,8 +198,8 @@ func (s *Scenario) usesBucket() bool {
 // electUncleanly makes a partition lose backed-up records in an unclean election, and then reuses their offsets.
 func (s *Scenario) electUncleanly() bool {
 	r := s.r
-	order := s.rng.Perm(len(s.r.Servers))
-	leader, follower := r.Servers[order[0]], r.Servers[order[1]]
+	order := s.rng.Perm(len(s.r.BrokerNodes))
+	leader, follower := r.BrokerNodes[order[0]], r.BrokerNodes[order[1]]
 	topic := &client.Topic{Name: "unclean", Partitions: 1, Replication: 2, Assignment: [][]int32{{leader.ID, follower.ID}}}
 	configs := [][2]string{{"unclean.leader.election.enable", "true"}, {"min.insync.replicas", "1"}}
 	if !s.heal() || !r.CreateTopic(topic, configs) || (s.rng.IntN(4) > 0 && !s.write(topic)) || !s.wait(s.draw(s.interval/4, 2*s.interval)) {

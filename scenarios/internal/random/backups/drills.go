@@ -60,7 +60,7 @@ func (s *Scenario) backUpOnDemand() bool {
 func (s *Scenario) demandBackup() bool {
 	s.r.World.Probe("backup-on-demand")
 	return s.r.Do("cluster backup", settleWithin, func(t *task.T, e *client.Env) {
-		p := client.OpenAt(t, e, s.r.Servers[s.rng.IntN(len(s.r.Servers))].Addr())
+		p := client.OpenAt(t, e, s.r.BrokerNodes[s.rng.IntN(len(s.r.BrokerNodes))].Addr())
 		defer p.Close()
 		for progress := (health.BackupProgress{}); !progress.Done && t.Sleep(t.Now().Add(time.Millisecond)); {
 			req := &kmsg.DescribeClusterRequest{EndpointType: 1}
@@ -170,9 +170,9 @@ func (s *Scenario) stopAll() bool {
 		_, is := fact.(storage.ProducerWrote)
 		written = written || is
 	})
-	for n, i := range s.rng.Perm(len(s.r.Servers)) {
-		s.r.Servers[i].Stop()
-		if (inTurn || n == len(s.r.Servers)-1) && !s.r.Require("the nodes stop", 2*time.Minute, s.stopped) {
+	for n, i := range s.rng.Perm(len(s.r.BrokerNodes)) {
+		s.r.BrokerNodes[i].Stop()
+		if (inTurn || n == len(s.r.BrokerNodes)-1) && !s.r.Require("the nodes stop", 2*time.Minute, s.stopped) {
 			return false
 		}
 		s.wait(gap)
@@ -189,10 +189,10 @@ func (s *Scenario) stopAll() bool {
 // If all stop and none warns, a restore must have every acknowledged record.
 func (s *Scenario) stopUnderLoad() bool {
 	r := s.r
-	order := s.rng.Perm(len(s.r.Servers))
+	order := s.rng.Perm(len(s.r.BrokerNodes))
 	topic := &client.Topic{Name: "late", Partitions: 1, Replication: 3, Assignment: [][]int32{nil}}
 	for _, i := range order[:3] {
-		topic.Assignment[0] = append(topic.Assignment[0], r.Servers[i].ID)
+		topic.Assignment[0] = append(topic.Assignment[0], r.BrokerNodes[i].ID)
 	}
 	if !r.CreateTopic(topic, [][2]string{{config.BackupRecords, "true"}}) || !s.write(topic) || !s.awaitBackup() {
 		return false
@@ -212,7 +212,7 @@ func (s *Scenario) stopUnderLoad() bool {
 		}
 	})
 	for _, i := range order {
-		r.Servers[i].Stop()
+		r.BrokerNodes[i].Stop()
 		s.wait(gap)
 	}
 	if !r.Require("the nodes stop", 2*time.Minute, s.stopped) {
@@ -243,18 +243,18 @@ func (s *Scenario) watch(name string) *string {
 }
 
 func (s *Scenario) stopped() bool {
-	return !slices.ContainsFunc(s.r.Servers, func(x *harness.Server) bool { return x.Stopping() })
+	return !slices.ContainsFunc(s.r.BrokerNodes, func(x *harness.Server) bool { return x.Stopping() })
 }
 
 // breakOneBroker takes the store away from one broker, or kills it while it has the only replica of a partition.
 // Restores must still have whole transactions, and must get a later one that involves only the other brokers.
 func (s *Scenario) breakOneBroker() bool {
 	r := s.r
-	order := s.rng.Perm(len(s.r.Servers))
-	broken := r.Servers[order[0]]
+	order := s.rng.Perm(len(s.r.BrokerNodes))
+	broken := r.BrokerNodes[order[0]]
 	included := [][2]string{{config.BackupRecords, "true"}, {"min.insync.replicas", "1"}}
 	lonely := &client.Topic{Name: "lonely", Partitions: 1, Replication: 1, Assignment: [][]int32{{broken.ID}}}
-	ledger := &client.Topic{Name: "ledger", Partitions: 1, Replication: 2, Assignment: [][]int32{{r.Servers[order[1]].ID, r.Servers[order[2]].ID}}}
+	ledger := &client.Topic{Name: "ledger", Partitions: 1, Replication: 2, Assignment: [][]int32{{r.BrokerNodes[order[1]].ID, r.BrokerNodes[order[2]].ID}}}
 	commit := func() bool {
 		return r.Do("commit", time.Minute, func(t *task.T, e *client.Env) { s.apps.WriteTransaction(t, e, ledger) })
 	}

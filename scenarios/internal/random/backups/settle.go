@@ -69,7 +69,7 @@ func (s *Scenario) stuck() (list []string) {
 
 // lagging names a broker that reports records without a backup, or returns "".
 func (s *Scenario) lagging() string {
-	for _, server := range s.r.Servers {
+	for _, server := range s.r.BrokerNodes {
 		if server.Ready() {
 			if stats, _ := server.Incarnation().Node.Backup(); stats.Age > 0 {
 				return fmt.Sprintf("%s has had records without a backup for %v", server.Name, stats.Age)

@@ -27,6 +27,7 @@ type Plan struct {
 	withoutDir bool
 	wire       *wire
 	triggers   triggers
+	script     *script     // nil unless the run has churn
 	sites      *siteFaults // nil unless faults are chosen by call site
 }
 
@@ -125,6 +126,9 @@ func (p *Plan) Start() {
 	if p.sites != nil {
 		p.sites.start()
 	}
+	if p.Run.Churn != nil {
+		p.startScript()
+	}
 	p.supervise()
 }
 
@@ -141,7 +145,7 @@ func (p *Plan) schedule(c *class) {
 func (p *Plan) inject(c *class) {
 	c.injections++
 	name := fmt.Sprintf("%s#%d", c.name, c.injections)
-	if !p.Run.Gate(harness.FaultPart, name).Pass() {
+	if p.script.awaitsReplicas() || !p.Run.Gate(harness.FaultPart, name).Pass() {
 		return
 	}
 	p.Run.NoteFault("", "inject %s", name)
@@ -196,8 +200,11 @@ func (p *Plan) restartIfNeeded(s *harness.Server, rng *rand.Rand) {
 	}
 }
 
-// PickServer returns a random server.
+// PickServer returns a random server. In a run with churn, that is a broker.
 func (p *Plan) PickServer(rng *rand.Rand) *harness.Server {
+	if p.Run.Churn != nil {
+		return p.Run.BrokerNodes[rng.IntN(len(p.Run.BrokerNodes))]
+	}
 	if len(p.Run.Servers) == 1 {
 		return p.Run.Servers[0]
 	}

@@ -2,6 +2,7 @@ package fault
 
 import (
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"seedlog/scenarios/internal/harness"
@@ -39,6 +40,41 @@ func (p *Plan) stallLocks(rng *rand.Rand) (fired, effective bool) {
 		return harness.LogUniform(stalls, longest/16, longest)
 	}
 	return true, s.Up()
+}
+
+// stallAtSites delays tasks for 1 to 64 ms before they take a lock, at an eighth of the call sites and for the whole run. A lock class has
+// many sites, so stallLocks mostly delays both tasks of a race. Here one can stall while the other goes on.
+func (p *Plan) stallAtSites() {
+	r := p.Run
+	rng := r.Rand("lock sites")
+	salt := rng.Uint64()
+	odds := 4 << rng.IntN(5)
+	sites := sched.Sites{Depth: 1, Skips: func(function string) bool {
+		return strings.HasPrefix(function, "seedlog/clock/task.") || strings.Contains(function, "stallAtSites")
+	}}
+	gates := map[[2]string]*harness.Gate{} // nil for a site that is not delayed
+	calls := r.World.Sched.Timed("stalls at lock sites")
+	r.Prompt = false
+	r.EnableFault("lock-site")
+
+	r.World.Sched.Hooks().Stall = func(_, class string) time.Duration {
+		if r.Stopping || calls.IntN(odds) > 0 { // draw first, because finding the site is slow
+			return 0
+		}
+		site := [2]string{sites.Caller(), class}
+		gate, drawn := gates[site]
+		if !drawn {
+			if name := "lock-site:" + site[0] + ":" + class; sched.Stream(salt, name).IntN(8) == 0 {
+				gate = r.Gate(harness.FaultPart, name)
+			}
+			gates[site] = gate
+		}
+		if gate == nil || !gate.Pass() {
+			return 0
+		}
+		r.CountFault("lock-site", true)
+		return harness.LogUniform(calls, time.Millisecond, 64*time.Millisecond)
+	}
 }
 
 // slowFiles slows one kind of disk call on one type of file, so that other work overtakes it.

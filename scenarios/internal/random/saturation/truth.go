@@ -132,7 +132,7 @@ func (w *truth) sample(state *cluster.Partition) *partition {
 			}
 		}
 		now.ends[id] = p.ago(0).ends[id]
-		if local := replicaOn(w.r.Servers[id-1], state.Topic); local != nil {
+		if local := w.r.Servers[id-1].Replica(state.Topic, 0); local != nil {
 			offsets := local.Log().Offsets()
 			now.ends[id] = offsets.LogEnd
 			p.highWatermark = max(p.highWatermark, offsets.HighWatermark)
@@ -142,19 +142,6 @@ func (w *truth) sample(state *cluster.Partition) *partition {
 	p.Partition = state
 	p.samples = append(p.samples, now)
 	return p
-}
-
-// replicaOn returns a broker's replica of a topic's only partition, or nil.
-func replicaOn(s *harness.Server, topic string) *replica.Partition {
-	if !s.Ready() {
-		return nil
-	}
-	for _, p := range s.Incarnation().Node.Replicas() {
-		if p.Topic() == topic {
-			return p
-		}
-	}
-	return nil
 }
 
 // ago returns the sample of the given age. It is empty if the leader is not that old.

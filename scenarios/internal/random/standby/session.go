@@ -42,7 +42,7 @@ func setting(image *meta.Image, topic, name string) string {
 	return value
 }
 
-func (c *session) anyServer() *harness.Server { return pick(c.Rand, c.site.Servers...) }
+func (c *session) anyServer() *harness.Server { return pick(c.Rand, c.site.BrokerNodes...) }
 
 // leader returns a partition's leader, or any server if the partition has no leader.
 func (c *session) leader(topic *meta.Topic, partition int32) *harness.Server {
@@ -118,7 +118,7 @@ func (c *session) newConsumer(onReturn func(*contract.Op)) *libclient.Client {
 	// run's Recorder would report as a violation.
 	env.Routes = new(client.Routes)
 	env.Rec = client.NewRecorder()
-	for _, s := range c.site.Servers {
+	for _, s := range c.site.BrokerNodes {
 		env.Routes.Bootstrap = append(env.Routes.Bootstrap, s.Addr())
 	}
 	now := func() time.Duration { return time.Duration(c.site.World.Now()) }

@@ -74,7 +74,7 @@ func (s *survivors) commit(c *session) {
 	req := &kmsg.OffsetCommitRequest{Version: 8, Group: clicksGroup, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
 		Topic: clicksTopic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: s.running.Offset, LeaderEpoch: -1}},
 	}}}
-	for _, server := range c.site.Servers {
+	for _, server := range c.site.BrokerNodes {
 		if resp := c.call(server, req); resp == nil {
 			s.commitInDoubt = true
 		} else if succeeded(resp) {
