@@ -245,6 +245,7 @@ func (l *Ledger) wrote(s *harness.Server, seg *segment, from, to int64) {
 	seg.synced = min(seg.synced, n)
 	seg.flushed = min(seg.flushed, n)
 	batches := s.Segments.Between(seg.file, at, to)
+	inCopy := strings.Contains(seg.file.Path(seg.path), "-future/")
 	for i := range batches {
 		if seg.log.EndsRepairedGap(&batches[i]) {
 			l.OnRepairedGap()
@@ -254,7 +255,7 @@ func (l *Ledger) wrote(s *harness.Server, seg *segment, from, to int64) {
 		if n := len(seg.batches); n > 0 {
 			after = seg.batches[n-1].Batch
 		}
-		b, first := seg.log.wrote(s.ID, &batches[i], l.r.World)
+		b, first := seg.log.wrote(s.ID, &batches[i], inCopy, l.r.World)
 		seg.batches = append(seg.batches, placed{b, batches[i].Pos + batches[i].Size()})
 		seg.log.replica(s.ID).files[b] = seg
 		if !first {
@@ -275,7 +276,7 @@ func (l *Ledger) adopt(s *harness.Server, path string) {
 	file, _ := s.Segments.Segment(path)
 	batches := file.Batches
 	for i := range batches {
-		b, _ := log.wrote(s.ID, &batches[i], l.r.World)
+		b, _ := log.wrote(s.ID, &batches[i], false, l.r.World)
 		if n := slices.Index(log.Batches, b); n > 0 {
 			b.Prev = log.Batches[n-1]
 			b.Base = b.Prev.Last + 1 // extend the batch over the preceding gap

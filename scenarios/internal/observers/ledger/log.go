@@ -163,8 +163,8 @@ func (l *Log) EndOf(node int32, end int64) *Batch {
 }
 
 // wrote records that a node has written a batch to its disk. It returns the corresponding Batch, and whether
-// the node wrote that batch for the first time.
-func (l *Log) wrote(node int32, stored *logfile.Batch, w *sim.World) (b *Batch, first bool) {
+// the node wrote that batch for the first time. inCopy is set for a write to the copy that a move between log directories makes.
+func (l *Log) wrote(node int32, stored *logfile.Batch, inCopy bool, w *sim.World) (b *Batch, first bool) {
 	r := l.replica(node)
 	end := stored.Last + 1
 	b = l.Find(stored.Epoch, stored.Last)
@@ -174,11 +174,8 @@ func (l *Log) wrote(node int32, stored *logfile.Batch, w *sim.World) (b *Batch, 
 		l.byEnd[end] = append(l.byEnd[end], b)
 		r.addTip(b.Event, b, end)
 	}
-	// Do not let a rewritten batch displace a newer one. Recovery may rewrite the tail of a leftover folder, while
-	// the replica's current folder has batches of a later epoch.
-	old := r.ends[end]
 	first = !b.written.has(node)
-	if first || old == nil || old.Epoch <= b.Epoch || r.files[old] == nil || !r.files[old].holds(old) {
+	if first || r.rewriteCounts(b, inCopy) {
 		r.ends[end] = b
 	}
 	b.written.add(node)
@@ -187,6 +184,14 @@ func (l *Log) wrote(node int32, stored *logfile.Batch, w *sim.World) (b *Batch, 
 		r.ends[x.Last+1] = x
 	}
 	return b, first
+}
+
+// rewriteCounts reports whether a batch that the node writes once more is now in its log. Usually it is, as after a truncation.
+// But a move may copy a batch that the replica has truncated since the move read it. And recovery may rewrite the tail of
+// a leftover folder, while the replica's current folder has batches of a later epoch.
+func (r *replica) rewriteCounts(b *Batch, inCopy bool) bool {
+	old := r.ends[b.Last+1]
+	return old == nil || (!inCopy && (old.Epoch <= b.Epoch || r.files[old] == nil || !r.files[old].holds(old)))
 }
 
 // EndsRepairedGap reports whether b is the empty batch that a repair writes at the last offset of a gap in the
