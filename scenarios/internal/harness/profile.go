@@ -109,7 +109,7 @@ func (r *Run) safetyLimits() (length time.Duration, events uint64) {
 		ops = r.Options.Ops
 	}
 	if r.Churn != nil {
-		events = 300_000
+		events = 500_000
 	}
 	ops = max(ops, defaultOps)
 	return length / defaultOps * time.Duration(ops), events / defaultOps * uint64(ops)

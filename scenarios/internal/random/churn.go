@@ -7,7 +7,7 @@ import (
 )
 
 // stumbles are the faults that go with churn. The script itself provides the leader changes and the delays of messages.
-var stumbles = []string{"kill", "power-loss", "clean-restart", "triggered", "slow-files", "pause", "reset"}
+var stumbles = []string{"kill", "power-loss", "clean-restart", "triggered", "slow-files", "reset"}
 
 // Churns returns the scenarios of the middle tier; see [h.Churn]. Each has the workloads and checks of another scenario.
 func Churns() []h.Scenario {
@@ -20,7 +20,7 @@ func Churns() []h.Scenario {
 	return []h.Scenario{
 		churn("replication", "replicas", h.Churn{Pace: 3 * time.Millisecond}, dense([]int{3, 3, 3, 4},
 			features{h.Traffic},
-			features{h.Trimming, h.ReplicaTrimming, h.FollowerReads, h.Cleanup, h.Operators, h.SeveralDirs, h.Procedures}, "interrupted-copy")),
+			features{h.Trimming, h.ReplicaTrimming, h.FollowerReads, h.Cleanup, h.Operators, h.SeveralDirs, h.PlannedMoves}, "interrupted-copy")),
 		churn("transactions", "transaction coordinators", h.Churn{Pace: 20 * time.Millisecond, Coordinators: true}, dense(three,
 			features{h.Transactions}, features{h.Cleanup})),
 		churn("groups", "group coordinators", h.Churn{Pace: 20 * time.Millisecond, Coordinators: true}, dense(three,

@@ -200,15 +200,21 @@ func (p *Plan) restartIfNeeded(s *harness.Server, rng *rand.Rand) {
 	}
 }
 
-// PickServer returns a random server. In a run with churn, that is a broker.
-func (p *Plan) PickServer(rng *rand.Rand) *harness.Server {
+// victims returns the servers that faults may pick. With churn, the only controller is spared, because the script needs it.
+func (p *Plan) victims() []*harness.Server {
 	if p.Run.Churn != nil {
-		return p.Run.BrokerNodes[rng.IntN(len(p.Run.BrokerNodes))]
+		return p.Run.BrokerNodes
 	}
-	if len(p.Run.Servers) == 1 {
-		return p.Run.Servers[0]
+	return p.Run.Servers
+}
+
+// PickServer returns a random one of the victims.
+func (p *Plan) PickServer(rng *rand.Rand) *harness.Server {
+	victims := p.victims()
+	if len(victims) == 1 {
+		return victims[0]
 	}
-	return p.Run.Servers[rng.IntN(len(p.Run.Servers))]
+	return victims[rng.IntN(len(victims))]
 }
 
 // Has reports whether a class of faults is part of the run.
@@ -226,6 +232,9 @@ func (p *Plan) Crash(s *harness.Server, power bool) {
 func (p *Plan) BootIn(s *harness.Server, d time.Duration) {
 	if s.Booting {
 		return
+	}
+	if p.Run.Churn != nil {
+		d /= 8 // a burst with a broker down makes few logs diverge
 	}
 	s.Booting = true
 	p.After(d, func() {

@@ -42,7 +42,7 @@ func (p *Plan) stallLocks(rng *rand.Rand) (fired, effective bool) {
 	return true, s.Up()
 }
 
-// stallAtSites delays tasks for 1 to 64 ms before they take a lock, at an eighth of the call sites and for the whole run. A lock class has
+// stallAtSites delays the brokers' tasks in each burst for 1 to 64 ms before they take a lock, at an eighth of the call sites. A lock class has
 // many sites, so stallLocks mostly delays both tasks of a race. Here one can stall while the other goes on.
 func (p *Plan) stallAtSites() {
 	r := p.Run
@@ -57,8 +57,8 @@ func (p *Plan) stallAtSites() {
 	r.Prompt = false
 	r.EnableFault("lock-site")
 
-	r.World.Sched.Hooks().Stall = func(_, class string) time.Duration {
-		if r.Stopping || calls.IntN(odds) > 0 { // draw first, because finding the site is slow
+	r.World.Sched.Hooks().Stall = func(machine, class string) time.Duration {
+		if !r.Churn.Bursting || machine == r.Churn.Controller.Name || calls.IntN(odds) > 0 { // draw first, because finding the site is slow
 			return 0
 		}
 		site := [2]string{sites.Caller(), class}

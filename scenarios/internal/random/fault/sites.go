@@ -77,7 +77,7 @@ func drawSiteFaults(p *Plan) *siteFaults {
 func (f *siteFaults) String() string { return fmt.Sprintf("%s%v/%d", siteFaultName, f.faults, f.odds) }
 
 func (f *siteFaults) start() {
-	for _, s := range f.p.Run.Servers {
+	for _, s := range f.p.victims() {
 		s.Disk.SetChooser(f.faults, func(c simdisk.Call) bool { return f.choose(s, c) })
 	}
 }
