@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"seedlog/checker"
+	"seedlog/clock"
 	"seedlog/node/event"
 	"seedlog/node/meta"
 	"seedlog/scenarios/internal/harness"
@@ -45,7 +46,7 @@ func (w *watcher) pollController() {
 
 // owesElection requires the election of the preferred broker's replica, once that replica is fit to lead.
 func (w *watcher) owesElection(election duty, preferred *harness.Server, name replicaName) {
-	if w.damaged[hostedReplica{process{preferred, preferred.Boots}, name}] > 0 {
+	if w.damaged[hostedReplica{process{preferred, preferred.Boots}, name}] > 0 || w.notices.mayLast(w.r.World.Now()) {
 		w.postpone(election)
 		return
 	}
@@ -57,6 +58,21 @@ func (w *watcher) owesElection(election duty, preferred *harness.Server, name re
 	}
 	w.owes(election, checker.PreferredLeaderReturns, limit)
 }
+
+// noticeWait is the controller's wait for leaders to answer its notices of planned leader changes. A leader that lags can get a
+// snapshot in place of a notice. The controller then waits for its whole limit, and backs off only afterwards; see
+// docs/decisions/0127-planned-leader-changes.md. In a calm period, each leader must answer at once.
+type noticeWait struct{ until clock.Instant }
+
+const noticeWaitMax = 3 * time.Second
+
+func (n *noticeWait) note(notices int, now, calmSince clock.Instant) {
+	if notices > 0 && now < calmSince {
+		n.until = now.Add(noticeWaitMax)
+	}
+}
+
+func (n *noticeWait) mayLast(now clock.Instant) bool { return now < n.until }
 
 type hostedReplica struct {
 	process

@@ -50,6 +50,7 @@ type watcher struct {
 	reports map[process]int
 	// damaged counts, for each replica, the damaged ranges that its broker has found and not repaired.
 	damaged map[hostedReplica]int
+	notices noticeWait
 }
 
 // duty is something that a node must do in time. A change of any field makes it a new duty.
@@ -80,6 +81,7 @@ func Watch(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap) {
 	w.watchStore()
 	w.watchReports()
 	w.watchDamage()
+	l.OnMetadata(func(v *ledger.Version) { w.notices.note(len(v.Delta.HandOvers), r.World.Now(), w.calmSince) })
 	w.watchEarly(tap)
 	tap.OnResponse(w.responded)
 	var poll func()
