@@ -49,7 +49,7 @@ func testSize[T any](quick, full T) T {
 // quickScenarios are those that run without SEEDLOG_FULL and -scenario: the main random ones, and a script for each
 // part of the broker. The models have tests in their own packages.
 var quickScenarios = []string{
-	scenarios.Swarm, scenarios.Cluster, "backup", "mirror", "dense-transactions", "dense-shares",
+	scenarios.Swarm, scenarios.Cluster, "backup", "mirror", "dense-transactions", "dense-shares", "churn-replication",
 	"reference-experiment", "retention-by-time", "cleaner-scheduling", "self-repair", "failed-fsync", "disk-full", "lost-directory",
 	"idempotence", "error-codes", "fetch-sessions", "rebalances", "coordinator-durability",
 	"high-watermark", "acks-table", "eligible-leaders", "controlled-shutdown", "reassignment", "fast-failover", "voter-changes",

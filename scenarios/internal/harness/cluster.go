@@ -244,6 +244,9 @@ func DirectoryID(id int32) (out meta.UUID) {
 // CanLoseData reports whether a fault may destroy the unsynced data of s now. It is false if that would exceed
 // the number of failures that this run allows at a time.
 func (r *Run) CanLoseData(s *Server) bool {
+	if r.Churn != nil && s == r.Churn.Controller {
+		return false // the contract needs three voters for that
+	}
 	if b := r.BlackBox; b != nil {
 		return b.Intact() && b.Image.Feature(meta.ELRVersionFeature) > 0 // without ELR, the last ISR member leads again even after losing data
 	}

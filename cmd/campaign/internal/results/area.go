@@ -41,7 +41,7 @@ var areaScenarios = map[Area][]string{
 	StorageDamage: {"dense-disks", "dense-repairs", "mishaps", "quorum-recoveries", "model-lost-files", "model-repairs"},
 	Backup: {
 		"backup", "mirror", "restores", "rollbacks", "dense-tiering", "swarm-tiered", "cluster-tiered",
-		"model-backup", "model-mirror", "model-tiering",
+		"churn-backup", "churn-mirror", "churn-tiering", "model-backup", "model-mirror", "model-tiering",
 	},
 }
 

@@ -10,10 +10,10 @@ import (
 
 // two returns two different servers, chosen at random.
 func (p *Plan) two(rng *rand.Rand) (a, b *harness.Server) {
-	n := len(p.Run.Servers)
-	i := rng.IntN(n)
-	j := (i + 1 + rng.IntN(n-1)) % n
-	return p.Run.Servers[i], p.Run.Servers[j]
+	victims := p.victims()
+	i := rng.IntN(len(victims))
+	j := (i + 1 + rng.IntN(len(victims)-1)) % len(victims)
+	return victims[i], victims[j]
 }
 
 // cut cuts the link between two brokers, one way or both.

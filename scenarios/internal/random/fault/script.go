@@ -23,7 +23,7 @@ const (
 	calmPoll = 10 * time.Millisecond
 	// quietAfter is how long a calm may last before the other faults pause, because they could free a replica that is stuck.
 	quietAfter = time.Second
-	// handOverTag is the field of AlterPartition with which a leader asks for a successor; see docs/formats/tags.md.
+	// handOverTag is the field of AlterPartition with which a leader asks for a successor; see docs/internals/protocol-tags.md.
 	handOverTag = 10000
 )
 
