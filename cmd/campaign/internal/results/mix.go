@@ -35,6 +35,15 @@ var mixParts = []MixPart{
 	// Throttled and interrupted copies of replicas.
 	{"copies", 1, 150},
 
+	// The middle tier, in which a script changes leaders and ISRs in bursts.
+	{"churn-replication", 8, 600},
+	{"churn-transactions", 2, 500},
+	{"churn-groups", 2, 600},
+	{"churn-shares", 1.5, 600},
+	{"churn-tiering", 2, 600},
+	{"churn-backup", 3, 800},
+	{"churn-mirror", 3, 1000},
+
 	// Model-based tests of the broker's state machines, which do no I/O.
 	{"model-raft", 2.5, 24},
 	{"model-partition", 1, 14},
