@@ -100,6 +100,7 @@ func (m *Machine) Boot(cfg *config.Config) *Incarnation {
 	inc := &Incarnation{Machine: m, rt: rt, mount: m.Disk.Mount(rt), iface: w.Net.Attach(rt)}
 	m.inc = inc
 	inc.group = task.NewGroup(rt, m.Name)
+	rt.Account("files pinned for sending", func() (held, needed int64) { return int64(inc.mount.PinnedFiles()), 0 })
 	inc.Node = node.New(node.Host{
 		RT: rt, Disk: inc.mount, Net: inc.iface, Rand: rt.Rand, Entropy: rt.Entropy("ids"),
 		Events: sink{m, rt.Dead}, Format: true, Objects: m.Store.Attach(rt),
@@ -107,6 +108,9 @@ func (m *Machine) Boot(cfg *config.Config) *Incarnation {
 	inc.group.Go("node", func(t *task.T) {
 		err := inc.Node.Run(t)
 		if !rt.Dead() {
+			if err == nil {
+				inc.checkReleased()
+			}
 			inc.ended = true
 			inc.err = err
 			if m.onExit != nil {
@@ -115,6 +119,18 @@ func (m *Machine) Boot(cfg *config.Config) *Incarnation {
 		}
 	})
 	return inc
+}
+
+// Accounts lists the resources that the process must give back; see task.Account.
+func (i *Incarnation) Accounts() []sched.Account { return i.rt.Accounts() }
+
+// checkReleased fails the run if a process that has stopped cleanly still holds anything.
+func (i *Incarnation) checkReleased() {
+	for _, a := range i.Accounts() {
+		if held, _ := a.Read(); held != 0 {
+			task.Violated(i.rt, "clean-stop", "%s: %d are held after a clean stop", a.Name, held)
+		}
+	}
 }
 
 // Format formats the machine's directories, as an operator does before the first start.

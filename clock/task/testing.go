@@ -71,6 +71,21 @@ func Report(rt Runtime, fact any) {
 	}
 }
 
+// accountant is the optional interface of a [Policy] that looks for leaks.
+type accountant interface {
+	Account(name string, read func() (held, needed int64))
+}
+
+// Account registers a budget, queue, pin or kind of waiter that the simulator checks for leaks. read returns how much is
+// held, and how much of that is needed by something that may last, such as a waiting request or a cached value. The two
+// must become equal on a calm node, and held must be 0 after a clean stop. read may run between any two steps of the
+// tasks, and must neither lock nor wait. Call Account only if [Checked], so that production allocates nothing.
+func Account(rt Runtime, name string, read func() (held, needed int64)) {
+	if x, ok := rt.Policy().(accountant); ok {
+		x.Account(name, read)
+	}
+}
+
 // nudger is the optional interface of a [Policy] that looks for lost wake-ups.
 type nudger interface {
 	Nudged(t *T) bool

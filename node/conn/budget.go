@@ -90,6 +90,9 @@ func NewBudget(rt task.Runtime, limit int64) *Budget {
 	b.unread.init(rt, "an unread response", unreadMax)
 	b.handshakes.init(rt, "an incomplete SASL message", handshakesMax)
 	task.Audit(rt, func() { b.audit(rt) })
+	if task.Checked(rt) {
+		b.openAccounts(rt)
+	}
 	return b
 }
 

@@ -251,6 +251,7 @@ func (c *Conn) begin(t *task.T, key, version int16, f frame) (*Reply, error) {
 		Key: key, Version: version, CorrelationID: h.correlationID,
 		ClientID: c.clientID(h), Body: body, Conn: c, Received: now,
 	}
+	c.s.countReplies(1)
 	c.requests++
 	c.active = now
 	c.queued += r.cost

@@ -46,5 +46,5 @@
 //   - Responses: reply.go, writer.go, hold.go
 //   - Authentication: auth.go, auth_events.go, sasl.go, pace.go
 //   - Memory: budget.go, shares.go, holders.go, freelist.go, sockets.go
-//   - Metrics and assertions: gauge.go, meter.go, audit.go
+//   - Metrics and assertions: gauge.go, meter.go, audit.go, accounts.go
 package conn

@@ -30,6 +30,7 @@ type server struct {
 	holdBytes int
 	logins    turnstile.Turnstile
 	sockets   *socketPool
+	unretired *task.Int64 // counts the replies from Conn.begin to Conn.retire; nil in production
 
 	mu          task.Mutex
 	conns       []*Conn
@@ -56,6 +57,9 @@ func Serve(t *task.T, cfg Config, ln net.Listener, svc Service) {
 	s.sockets = newSocketPool(s.rt, &s.cfg)
 	s.cfg.Gauge.server.Store(s)
 	task.Audit(s.rt, s.audit)
+	if task.Checked(s.rt) {
+		s.openAccounts()
+	}
 	s.group.Go("accept-"+cfg.Name, s.accept)
 	if cfg.Disconnect != nil {
 		s.group.Go("disconnect-"+cfg.Name, s.disconnectOnSignal)

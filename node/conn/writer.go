@@ -158,6 +158,7 @@ func splitPart(p net.Part, n int) (head, tail net.Part) {
 // that wrote it. On a closed connection, the caller is whichever of Reply.complete, Conn.served and Conn.shut
 // runs last.
 func (c *Conn) retire(r *Reply) {
+	c.s.countReplies(-1)
 	releaseParts(r.parts)
 	c.releaseFrame(&r.frame)
 	r.req.Body = nil

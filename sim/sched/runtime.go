@@ -27,7 +27,9 @@ type Runtime struct {
 	dead    bool
 	paused  bool
 	frozen  []*proc // runnable tasks that wait for Resume
-	audits  []func()
+
+	audits   []func()
+	accounts []Account
 
 	newWaitsAt clock.Instant // the simulated time of the last scheduled call of Hooks.NewWaits
 

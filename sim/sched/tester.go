@@ -73,6 +73,20 @@ func (rt *Runtime) AuditIfIdle() {
 	}
 }
 
+// Account is a resource that a process must give back; see task.Account.
+type Account struct {
+	Name string
+	Read func() (held, needed int64)
+}
+
+// Account implements task.Account.
+func (rt *Runtime) Account(name string, read func() (held, needed int64)) {
+	rt.accounts = append(rt.accounts, Account{name, read})
+}
+
+// Accounts returns the process's accounts, in the order of their registration.
+func (rt *Runtime) Accounts() []Account { return rt.accounts }
+
 // idle reports whether every task of the process is parked.
 func (rt *Runtime) idle() bool {
 	for p := rt.first; p != nil; p = p.next {

@@ -60,6 +60,16 @@ func (m *Mount) OpenFiles() []string {
 	return paths
 }
 
+// PinnedFiles counts the files of which a disk.Range has not been released.
+func (m *Mount) PinnedFiles() (n int) {
+	for _, f := range m.files {
+		if f.pins.Any() {
+			n++
+		}
+	}
+	return n
+}
+
 // OpenNow lists the open files by their current paths, sorted. A deleted file appears as "unlinked:" plus the
 // path it was opened with.
 func (m *Mount) OpenNow() []string {

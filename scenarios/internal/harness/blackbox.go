@@ -115,7 +115,7 @@ func (b *BlackBox) Settle(done func() bool) bool {
 		return false
 	}
 	r.World.Run(r.Aborted, time.Second)
-	return inSync()
+	return inSync() && r.AwaitReleased()
 }
 
 func (b *BlackBox) handleEvent(s *Server, e event.Event) {

@@ -26,7 +26,6 @@ const (
 	drainWithin  = 5 * time.Minute
 	readWithin   = 3 * time.Minute
 	StopWithin   = 2 * time.Minute
-	framesWithin = time.Minute
 )
 
 // readyPoll is the interval for polling a starting server.
@@ -239,19 +238,7 @@ func (r *Run) drain() bool {
 		return false
 	}
 	r.World.Run(r.Aborted, time.Second)
-	// The nodes of a cluster keep sending each other requests, so their request memory never drops to zero.
-	return r.Cluster != nil || r.AwaitFramesFreed()
-}
-
-// AwaitFramesFreed waits until all request memory is released. With no client connected, each remaining
-// request ends by its deadline.
-func (r *Run) AwaitFramesFreed() bool {
-	held := int64(0)
-	if !r.World.Run(func() bool { held = r.Broker.FrameBytes(); return held == 0 || r.Aborted() }, framesWithin) {
-		r.Failf(checker.CleanStop, "requests", "%d bytes of request memory are still held, although no client is connected", held)
-		r.CollectClientFailures()
-	}
-	return !r.Aborted() && held == 0
+	return r.AwaitReleased()
 }
 
 // drained reports whether no client is connected to any server, and no disk call is still delayed by a fault.

@@ -69,6 +69,9 @@ func (c *Cache) Init(rt task.Runtime, d disk.Disk, limit, total int) {
 	c.total = total
 	c.mu.Init(rt, "storage.fileCache")
 	c.idle.prev, c.idle.next = &c.idle, &c.idle
+	if task.Checked(rt) {
+		task.Account(rt, "segment files in use", func() (held, needed int64) { return int64(c.open - c.idles), c.pinned.Load() })
+	}
 }
 
 // Acquire opens the file if necessary, and keeps it open until Release.

@@ -150,7 +150,7 @@ func brokenFrames(r *harness.Run) {
 			q.Close()
 		})
 		s.World.Run(func() bool { return s.Broker.Connections() == 0 }, time.Minute)
-		s.AwaitFramesFreed()
+		s.AwaitReleased()
 	})
 }
 
