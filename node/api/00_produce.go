@@ -535,6 +535,9 @@ func (op *produceOp) Complete(expired bool) {
 		}
 	}
 
+	if op.s.checked {
+		op.assertResponse(expired)
+	}
 	op.countErrors()
 	op.timer.endWait(op.s.RT)
 	op.reply.SendBody(op.Encode(op.reply.Buffer(), op.hints.endpoints))

@@ -132,6 +132,7 @@ func (s *Service) fetchPartitions(t *task.T, r *conn.Request, reply *conn.Reply)
 		r.Conn.Flush(t)
 		if !op.wait(t, until) {
 			op.closeSession()
+			op.held.release()
 			reply.Close("stopping")
 			return // op may still be in the purgatory, so it must not be recycled
 		}
@@ -515,6 +516,9 @@ func (op *fetchOp) send(t *task.T, r *conn.Request, reply *conn.Reply) {
 
 // encode returns op.out as the parts of a reply.
 func (op *fetchOp) encode(reply *conn.Reply) []net.Part {
+	if op.s.checked {
+		op.assertResponse()
+	}
 	if op.Version >= 16 {
 		op.out.Endpoints = op.hints.endpoints
 	}

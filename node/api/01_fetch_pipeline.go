@@ -255,6 +255,9 @@ func (p *fetchPipeline) respond(t *task.T) {
 	p.window.Sent(op.noteSent(now), now)
 	op.selectResults()
 	op.chargeReplication(t)
+	if op.s.checked {
+		p.assertResponse()
+	}
 
 	oldest := p.waiting[0]
 	oldest.r.Received = p.began() // for the metrics of requests

@@ -19,6 +19,7 @@ import (
 type Service struct {
 	Deps
 	role                      Role
+	checked                   bool     // the result of task.Checked
 	entries                   []*entry // indexed by API key; nil for unsupported keys
 	private                   []privateEntry
 	budget                    budget // memory for requests that use none of the budgets below
@@ -64,6 +65,10 @@ func New(d Deps, role Role) *Service {
 	s.codecs.init(d.RT)
 	s.turnstile.Init(d.RT)
 	s.fitMemory(d.Config().MemoryLimit())
+	if task.Checked(d.RT) {
+		s.checked = true
+		s.openAccounts()
+	}
 	s.private = s.privateEntries()
 	for _, e := range table() {
 		if e.at&role == 0 || (e.txn && d.Txns == nil) {
@@ -153,6 +158,9 @@ func (s *Service) Serve(t *task.T, r *conn.Request, reply *conn.Reply) {
 	if err != nil {
 		s.malformed(r, reply, err)
 		return
+	}
+	if s.checked {
+		defer held.noteHandling()()
 	}
 	if denied := e.access.check(c, req); denied != nil {
 		s.respond(t, r, reply, denied)

@@ -21,6 +21,7 @@ type budget struct {
 	all       demand
 	owners    map[string]demand
 	freed     task.Signal
+	handling  task.Int64 // the bytes of the requests whose handlers are running; counted only in simulation
 }
 
 // demand is the bytes that requests hold, and the bytes that they wait for.
@@ -115,6 +116,9 @@ func (b *budget) reserve(t *task.T, owner string, n int64) error {
 		seen := b.freed.Generation()
 		b.mu.Unlock()
 		if b.freed.Wait(t, seen, clock.Never) == task.Stopping {
+			b.mu.Lock()
+			b.add(owner, 0, -n)
+			b.mu.Unlock()
 			return errStopping
 		}
 	}

@@ -28,4 +28,5 @@
 //   - Settings: cordon_configs.go, security_configs.go, loggers.go
 //   - Shared by handlers: topics.go, share_sessions.go, mirrors.go
 //   - Observers of requests: metrics.go, redirect.go
+//   - Assertions for the simulator: invariants.go, accounts.go
 package api

@@ -55,6 +55,10 @@ func (c *Cache) Init(rt task.Runtime, rand *rand.Rand, slots int) {
 	c.slots = slots
 	c.partsMax = slots * partitionsPerSlot
 	c.byID.Init(rt, "fetchsession.Cache.byID", func(id int32) uint32 { return uint32(id) })
+	if task.Checked(rt) {
+		task.Audit(rt, c.audit)
+		task.Account(rt, "fetch sessions in use", c.account)
+	}
 }
 
 // IsFull reports whether q is a full request, which lists all of its partitions, and not an incremental one.
