@@ -59,6 +59,9 @@ func (f *fetcher) buildRequest(t *task.T, scope requestScope) (more clock.Instan
 	if more != clock.Never {
 		req.MaxWaitMillis = min(req.MaxWaitMillis, int32(max(more.Sub(t.Now()).Milliseconds(), 1)))
 	}
+	if task.Checked(f.env.rt) {
+		f.assertRequest()
+	}
 	return more
 }
 

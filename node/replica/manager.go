@@ -99,6 +99,10 @@ func NewManager(env Env) *Manager {
 		moves: m.moves, maintenance: m.maintenance, incarnation: env.Incarnation, created: env.Created,
 	}
 	m.reconciler.init()
+	if task.Checked(e.rt) {
+		m.openAccounts()
+		task.Audit(e.rt, m.auditFetchers)
+	}
 	return m
 }
 

@@ -1,0 +1,89 @@
+package replica
+
+// This file has the assertions about fetchers. Only the simulator evaluates them. It runs one task at a time, so they
+// read the fetchers' state without locks.
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/node/meta"
+)
+
+// checkedPartitionsMax bounds the work of fetcher.assertRequest, which runs before every Fetch.
+const checkedPartitionsMax = 64
+
+// auditFetchers asserts on an idle broker that each follower is in one fetcher of its leader, and in no other fetcher.
+func (m *Manager) auditFetchers() {
+	if !m.reconciler.gate.Held(nil) || m.env.dial == nil {
+		return
+	}
+	for _, f := range m.fetchers.ordered {
+		for _, k := range slices.SortedFunc(maps.Keys(f.parts), Key.Compare) {
+			if x := f.parts[k]; x.f != f || (x.p.fetchedBy != f && x.p.fetchedBy != f.other) {
+				x.p.assert("assertion", fmt.Errorf("%s has the replica, which is not assigned to it", f.source))
+			}
+		}
+	}
+	for _, p := range m.catalog.all() {
+		if p.log.Err() == nil && !p.closed {
+			p.assert("assertion", m.fetchers.checkAssignment(p))
+		}
+	}
+}
+
+func (fp *fetcherPool) checkAssignment(p *Partition) error {
+	f := p.fetchedBy
+	switch leader := p.reg.Leader; {
+	case f != nil && (p.leader != nil || leader == meta.NoLeader):
+		return fmt.Errorf("%s has the replica, whose leader is %d", f.source, leader)
+	case leader == meta.NoLeader || leader == fp.env.self:
+		return nil
+	case f == nil || f.source != sourceOf(leader, p.key, fp.perBroker):
+		return fmt.Errorf("the follower is not assigned to its fetcher for broker %d", leader)
+	}
+
+	x, y := f.parts[p.key], f.other.parts[p.key]
+	switch entry := cmp.Or(x, y); {
+	case entry == nil || entry.p != p || entry.epoch != p.reg.LeaderEpoch:
+		return fmt.Errorf("%s does not have the follower in leader epoch %d", f.source, p.reg.LeaderEpoch)
+	case x != nil && y != nil && !x.takesOverFrom(y) && !y.takesOverFrom(x):
+		return errors.New("both fetchers of the leader have the follower, and neither is taking it over")
+	case (x == nil || y == nil) && entry.leaving:
+		return errors.New("the follower has been handed to a fetcher that does not have it")
+	}
+	return nil
+}
+
+func (x *followedPartition) takesOverFrom(old *followedPartition) bool {
+	return x.replaces == old && old.leaving && x.epoch == old.epoch
+}
+
+// assertRequest checks that the leader's session, once it has f.req, asks for what the fetcher expects. It also checks that
+// the fetcher will look again at each partition that the session lacks.
+func (f *fetcher) assertRequest() {
+	if len(f.session.sent) != len(f.requested) {
+		task.Violated(f.env.rt, "assertion", "%s expects %d partitions, and its session has %d", f.source, len(f.requested), len(f.session.sent))
+	}
+	if len(f.parts) > checkedPartitionsMax {
+		return
+	}
+	for _, k := range slices.SortedFunc(maps.Keys(f.requested), Key.Compare) {
+		x := f.requested[k]
+		switch sent := f.session.sent[k]; {
+		case sent.position != x.requested || sent.leaderEpoch != x.epoch:
+			x.p.assert("assertion", fmt.Errorf("%s expects %+v in epoch %d, and its session has %+v", f.source, x.requested, x.epoch, sent))
+		case f.parts[k] != x && !slices.Contains(f.dirty, k):
+			x.p.assert("assertion", fmt.Errorf("%s goes on requesting the replica in epoch %d", f.source, x.epoch))
+		}
+	}
+	for _, k := range slices.SortedFunc(maps.Keys(f.parts), Key.Compare) {
+		if x := f.parts[k]; f.requested[k] != x && !x.abandoned && !slices.Contains(f.revisit, k) && !slices.Contains(f.dirty, k) {
+			x.p.assert("assertion", fmt.Errorf("%s neither requests the replica nor will examine it again", f.source))
+		}
+	}
+}
