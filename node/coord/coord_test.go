@@ -286,6 +286,19 @@ func TestALongLoadIsAnError(t *testing.T) {
 	})
 }
 
+// The broker still leads while it stops, so a core with only a part of the records could write. In the simulator, an assertion
+// fails if such a core is started.
+func TestAStoppedLoadStartsNoCore(t *testing.T) {
+	inBoth(t, func(w *world) {
+		w.lead(1)
+		w.want("commit", w.commit(1), int16(0))
+		w.boot()
+		w.c.Lead(0, 2, w.log)
+		w.close()
+		w.want("serves", w.c.Loaded(0), false)
+	})
+}
+
 // A member joins and goes silent. Its session must expire through timers alone.
 func TestTimersDriveAGroup(t *testing.T) {
 	inBoth(t, func(w *world) {

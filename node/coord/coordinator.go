@@ -64,6 +64,9 @@ func New(env Env, partitions int32) *Coordinator {
 	c.commitTimeout = cmp.Or(env.CommitTimeout, c.commitTimeout)
 	c.batches.codec = env.Codec
 	counters := cmp.Or(env.Metrics, new(metrics.Groups))
+	if task.Checked(env.RT) {
+		c.accountMemory(env.Config)
+	}
 	c.runShard = shardsOf(&c.host, func(name string, epoch int32) core[group.TimerKey] {
 		// Each leader epoch has its own random stream. Otherwise the new shard would generate the same member ids as
 		// the shard of the previous epoch.

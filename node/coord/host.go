@@ -28,6 +28,8 @@ type host struct {
 	mu     task.Mutex
 	shards map[int32]*mailbox
 	count  int32
+
+	running task.Int64 // the tasks of shards, including those that were stopped and have not ended
 }
 
 func (c *host) init(rt task.Runtime, kind string, tasks *task.Group, events event.Sink, partitions int32) {
@@ -40,6 +42,9 @@ func (c *host) init(rt task.Runtime, kind string, tasks *task.Group, events even
 	c.commitTimeout = defaultCommitTimeout
 	c.mu.Init(rt, "coord.host")
 	c.batches.mu.Init(rt, "coord.batchBuilder")
+	if task.Checked(rt) {
+		c.openAccounts()
+	}
 }
 
 // SetPartitions sets the number of partitions of the coordinator's topic.
@@ -118,6 +123,14 @@ func (c *host) all() []*mailbox {
 func (c *host) Loaded(partition int32) bool {
 	s := c.shard(partition)
 	return s != nil && s.serving()
+}
+
+// ShardEpoch returns the leader epoch of the partition's shard, if it has one. It is for the simulator's assertions.
+func (c *host) ShardEpoch(partition int32) (epoch int32, ok bool) {
+	if s := c.shard(partition); s != nil {
+		return s.epoch, true
+	}
+	return -1, false
 }
 
 // Stats returns the state of a broker's coordinators, without waiting for their shards.

@@ -2,7 +2,9 @@ package coord
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"slices"
 
 	"seedlog/clock/task"
 	"seedlog/node/group"
@@ -16,8 +18,34 @@ func (s *shard[K]) assertStep(t *task.T) {
 		return
 	}
 	armed := func(k K) bool { return s.timers.byKey[k] != nil }
-	if err := s.core.check(armed, len(s.waiting)); err != nil {
+	s.checkedCore = s.core
+	if err := cmp.Or(s.core.check(armed, len(s.waiting)), s.checkReplies()); err != nil {
 		task.Violated(t.Runtime(), "assertion", "%s in epoch %d: %v", s.name, s.epoch, err)
+	}
+}
+
+// checkReplies returns an error if a request is lost, or a reply could come from a core that lacks records of the log.
+func (s *shard[K]) checkReplies() error {
+	if s.inflight != len(s.waiting)+len(s.deferred) {
+		return fmt.Errorf("%d requests were taken, but %d wait in the core and %d for a commit", s.inflight, len(s.waiting), len(s.deferred))
+	}
+	if !slices.IsSortedFunc(s.deferred, func(a, b deferredReply) int { return cmp.Compare(a.next, b.next) }) {
+		return errors.New("the replies that wait for a commit are out of order")
+	}
+
+	// The leadership is checked last, because the log of a replaced leader may have changed in any way.
+	if s.written < s.inherited {
+		if _, err := s.log.Committed(0); err == nil {
+			return fmt.Errorf("replies wait for offset %d, and the log ended at %d before the load", s.written, s.inherited)
+		}
+	}
+	return nil
+}
+
+// assertEnded checks that a shard that has ended leaves no request waiting.
+func (s *shard[K]) assertEnded() {
+	if task.Checked(s.c.rt) && s.inflight+len(s.requests) != 0 {
+		task.Violated(s.c.rt, "I30", "%s has ended in epoch %d, and %d requests have no reply", s.name, s.epoch, s.inflight+len(s.requests))
 	}
 }
 

@@ -39,6 +39,7 @@ type mailbox struct {
 	notifications []command // commands that have no reply
 	watching      bool      // a call of Log.Watch is pending, and will wake the task
 	inflight      int       // requests that were taken and are not yet completed
+	checkedCore   any       // the core of the last step that was checked; set only in simulation
 }
 
 // op is a request that a handler has submitted to a shard.

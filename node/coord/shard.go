@@ -36,6 +36,8 @@ type shard[K comparable] struct {
 	written  int64           // new replies wait until the high watermark reaches this offset
 	builder  []byte
 	reload   bool // set only in simulation: a new shard takes over the mailbox, as after a change of the leader
+
+	inherited int64 // set only in simulation: the log end offset before the load
 }
 
 // deferredReply is a reply that waits until the high watermark reaches deferredReply.next.
@@ -55,6 +57,8 @@ type pendingAction struct {
 // shardsOf returns a value for [host.runShard] whose shards run the cores that newCore creates.
 func shardsOf[K comparable](c *host, newCore func(name string, epoch int32) core[K]) func(*task.T, *mailbox, Log) {
 	return func(t *task.T, m *mailbox, log Log) {
+		c.running.Add(1)
+		defer c.running.Add(-1)
 		for reload := true; reload; {
 			s := &shard[K]{mailbox: m, c: c, log: log, waiting: map[ticket]*op{}}
 			s.run(t, newCore)
@@ -84,14 +88,20 @@ func (s *shard[K]) run(t *task.T, newCore func(name string, epoch int32) core[K]
 	s.clock = stall.NewClock(t.Now(), defaultCommitTimeout)
 	s.timers.init(s.now(t).Mono)
 
+	if task.Checked(t.Runtime()) {
+		_, s.inherited = s.log.Bounds()
+	}
+
+	// A load that was stopped leaves a core with only the older records, which must not act on them.
 	err := s.load(t)
-	if err == nil {
+	if err == nil && !s.ending(t) {
 		err = s.serve(t)
 	}
 
 	// The requests fail before the wait for the actions, so that a slow action does not keep clients from the next coordinator.
 	s.running.Stop()
 	s.end(err)
+	s.assertEnded()
 	s.running.Wait(t)
 }
 

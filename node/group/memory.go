@@ -29,6 +29,9 @@ func (s *Shard) charge(bytes int64) int64 {
 	return s.cfg.Memory.Add(bytes)
 }
 
+// MemoryBytes returns the shard's part of Config.Memory.
+func (s *Shard) MemoryBytes() int64 { return s.bytes }
+
 // hasRoom reports whether memory use can grow by the given number of bytes within Config.MemoryMaxBytes.
 // Existing groups and members (newcomer is false) may exceed that limit by a quarter, so that they can still
 // rebalance and commit. Replaying the log is not subject to the limit.

@@ -41,6 +41,9 @@ func (h *Listener) WithLateLogs(rt task.Runtime) *Listener {
 	h.order = new(task.Gate)
 	h.image = meta.Empty()
 	h.order.Init(rt, "hosted.Listener")
+	if task.Checked(rt) {
+		task.Audit(rt, func() { h.audit(rt) })
+	}
 	return h
 }
 
@@ -85,6 +88,7 @@ type shards interface {
 	Lead(partition, epoch int32, log coord.Log)
 	Resign(partition, epoch int32)
 	Failed(partition, epoch int32, err error)
+	ShardEpoch(partition int32) (epoch int32, ok bool)
 }
 
 // MetadataChanged implements quorum.Listener.

@@ -91,6 +91,9 @@ func New(env Env) *Manager {
 	m.Pauses = pause.New(pause.Env{
 		RT: env.RT, Tasks: env.Tasks, Self: env.Config().NodeID, Image: env.Image, Peers: env.Peers, Holds: m.holds, Wake: m.wake,
 	})
+	if task.Checked(env.RT) {
+		task.Account(env.RT, "bytes of share sessions and delivery state", m.account)
+	}
 	return m
 }
 
@@ -109,6 +112,17 @@ func (m *Manager) reserve(bytes int64) bool {
 	}
 	m.memory.Add(-bytes)
 	return false
+}
+
+// account returns the memory that is charged, and that of the current sessions and partitions; see task.Account.
+func (m *Manager) account() (held, needed int64) {
+	for _, s := range m.sessions { //order: a sum
+		needed += s.fixedBytes() + entryBytes*int64(len(s.entries))
+	}
+	for _, p := range m.partitions { //order: a sum
+		needed += p.fixedBytes() + p.windowBytes
+	}
+	return m.memory.Load(), needed
 }
 
 func (m *Manager) memoryExhausted() bool {
