@@ -13,6 +13,7 @@ type buffers struct {
 	rt   task.Runtime
 	mu   task.Mutex
 	free [][]byte
+	lent int  // the buffers that get has returned and put has not taken back
 	used bool // get was called since the last call of release
 }
 
@@ -27,6 +28,7 @@ func (b *buffers) get(n int64) []byte {
 	pooled := n >= bufferBytes/2 && n <= bufferBytes
 	b.mu.Lock()
 	b.used = true
+	b.lent++
 	if last := len(b.free) - 1; pooled && last >= 0 {
 		buf = b.free[last]
 		b.free[last] = nil
@@ -46,6 +48,7 @@ func (b *buffers) get(n int64) []byte {
 func (b *buffers) put(buf []byte) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.lent--
 	if cap(buf) == bufferBytes {
 		b.free = append(b.free, buf)
 	}

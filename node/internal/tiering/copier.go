@@ -421,7 +421,7 @@ func (p *Partition) commit(t *task.T, v view, x *change) error {
 		return storage.ErrInterrupted
 	}
 	if task.Checked(t.Runtime()) && x.base.CheckInvariants() == nil { // the store may have returned any manifest
-		if err := x.next.CheckInvariants(); err != nil {
+		if err := cmp.Or(x.next.CheckInvariants(), x.checkSuccession(v)); err != nil {
 			task.Violated(t.Runtime(), "assertion", "manifest %s: %v", v.at.ManifestKey(), err)
 		}
 	}

@@ -97,6 +97,11 @@ func New(g *task.Group, env Env) *Manager {
 	m.indexes = cache.New[chunkKey, *remotelog.Index](g, func() cache.Limits { return m.cacheLimits(indexBytes) }, nil)
 	m.chunks = newChunkCache(m)
 	m.ages = &ageCache{m: m}
+	if rt := g.Runtime(); task.Checked(rt) {
+		task.Audit(rt, m.copiers.audit)
+		task.Audit(rt, m.followers.audit)
+		m.chunks.openAccounts(rt)
+	}
 	return m
 }
 

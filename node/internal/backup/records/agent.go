@@ -151,6 +151,9 @@ func (a *Agent) advance(t *task.T, req *request) (resp response) {
 		a.sampler.readEnds()
 	case stepResume:
 		resp.samples = a.sampler.resume(t)
+		if task.Checked(t.Runtime()) {
+			assertSampled(t.Runtime(), resp.samples)
+		}
 	case stepCopy:
 		a.copier = a.startCopier(t, req)
 		clear(a.buffers[:])

@@ -45,6 +45,9 @@ func (a *Agent) startCopier(t *task.T, req *request) *copier {
 		if len(c.reply.packs) < len(out.sealed) {
 			a.store.failing.Store(true)
 		}
+		if task.Checked(t.Runtime()) {
+			assertCopied(t.Runtime(), req.jobs, &c.reply)
+		}
 		c.buffers = out.release()
 		c.done.Set()
 		c.tasks.Stop()

@@ -220,6 +220,9 @@ func (k *keeper) deleteExpired(t *task.T, hurry func() bool) error {
 	for _, pack := range plan.ExpiredPacks(k.planner.Storable(), sinceMs) {
 		keys = append(keys, pack.Name.Key())
 	}
+	if task.Checked(t.Runtime()) {
+		k.assertDeletable(t.Runtime(), keys)
+	}
 	deleted, err := k.deleteAll(t, keys, stop)
 	if len(keys) > 0 {
 		k.copies = slices.DeleteFunc(k.copies, func(name catalog.CopyName) bool { return deleted[name.Key()] })

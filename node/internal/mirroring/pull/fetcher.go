@@ -315,6 +315,7 @@ func (f *fetcher) copy(t *task.T, p *partition, l *link.Link, r *kmsg.FetchRespo
 		return 0, plan.Failf(mirror.Unreadable, "%v", err)
 	}
 	f.puller.assert(func() error { return c.CheckInvariants(p.end, r.HighWatermark) })
+	f.puller.assert(p.checkCopying)
 	if failure := p.checkReplica(l); failure != nil {
 		return 0, failure
 	}

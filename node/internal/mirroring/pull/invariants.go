@@ -76,3 +76,18 @@ func (f *fetcher) checkInvariants() error {
 	}
 	return nil
 }
+
+// checkCopying returns an error unless fetched records may be appended to p. The caller owns p.
+func (p *partition) checkCopying() error {
+	// The leadership is read last, because the log of a replaced leader may have changed in any way.
+	end := p.local.Log().LogEndOffset()
+	switch {
+	case p.compareBytes > 0 || p.suspect || p.divergence != nil:
+		return fmt.Errorf("%s copies although its last batch is not known to match the source's", p.local)
+	case p.local.Epoch != p.epoch:
+		return fmt.Errorf("%s copies for leader epoch %d into epoch %d", p.local, p.epoch, p.local.Epoch)
+	case end < p.end && p.local.Leads(p.epoch):
+		return fmt.Errorf("%s copies from offset %d, and its log ends at %d", p.local, p.end, end)
+	}
+	return nil
+}

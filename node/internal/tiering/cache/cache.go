@@ -98,6 +98,10 @@ func New[K comparable, V any](g *task.Group, limits func() Limits, drop func(t *
 	c := &Cache[K, V]{tasks: g, limits: limits, drop: drop, items: map[K]*item[K, V]{}}
 	c.mu.Init(g.Runtime(), "cache.Cache")
 	c.freed.Init(g.Runtime(), "cache.Cache.freed")
+	if rt := g.Runtime(); task.Checked(rt) {
+		task.Audit(rt, c.audit)
+		task.Account(rt, "loaders of a remote cache", func() (held, needed int64) { return int64(c.loaders), 0 })
+	}
 	return c
 }
 
