@@ -91,7 +91,7 @@ func (r *tier) storeEviction(t *task.T, generation, below int64) error {
 		}
 	}
 	e := folder.Eviction{Happened: true, Generation: generation, Below: below}
-	if err := r.folder.WriteEviction(t, e); err != nil {
+	if err := r.folder.ReplaceEviction(t, r.evicted, e); err != nil {
 		return r.owner.failed(t, err)
 	}
 	r.mu.Lock()

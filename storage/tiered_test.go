@@ -107,6 +107,39 @@ func TestARestartFromTheStoreIsWholeOrAbsentAfterAPowerLoss(t *testing.T) {
 	}
 }
 
+// Emptying a log withdraws its eviction. The evicted segments must not count as missing then.
+func TestALogThatHasEvictedLoadsAfterAPowerLossWhileItIsEmptied(t *testing.T) {
+	disabled := tieredConfig
+	disabled.Tiered = false
+	disabled.TierGeneration = 1
+	for name, cfg := range map[string]Config{"tiered": tieredConfig, "disabled": disabled} {
+		t.Run(name, func(t *testing.T) {
+			ends := map[int64]bool{}
+			for seed := range uint64(300) {
+				m := newMachine(t, seed)
+				m.boot(func(t *task.T, env Env) {
+					l := tieredLog(t, env)
+					must(l.Evict(t, 0, 24, 2))
+					l.SetConfig(cfg)
+					after := time.Duration(rand.New(rand.NewPCG(seed, 1)).Int64N(int64(time.Millisecond << (seed % 7))))
+					m.s.At(m.s.Now().Add(after), func() { m.rt.Kill(); m.d.PowerLoss() })
+					check(l.TruncateFullyAt(t, 100))
+					for t.Park(clock.Never) == task.Woken {
+					}
+				})
+				m.boot(func(t *task.T, env Env) {
+					l := loadTiered(t, env, cfg)
+					expectThat(!l.NeedsRepair(), l)
+					ends[l.LogEndOffset()] = true
+				})
+			}
+			if !ends[40] || !ends[100] {
+				t.Errorf("log ends after the crashes: %v", ends)
+			}
+		})
+	}
+}
+
 func TestALogForgetsTheRemoteLogOfAnotherGeneration(t *testing.T) {
 	disabled, enabledAgain := tieredConfig, tieredConfig
 	disabled.Tiered = false

@@ -45,7 +45,18 @@ func (f *Folder) ReadEviction(t *task.T) (Eviction, error) {
 	return e, nil
 }
 
-// WriteEviction replaces the remote log checkpoint, durably.
-func (f *Folder) WriteEviction(t *task.T, e Eviction) error {
-	return checkpoint.Replace(t, f.Disk(), f.path+"/"+layout.RemoteLogFile, e.encode())
+// ReplaceEviction replaces the stored eviction with the next one, durably.
+//
+// Only stored.Below tells recovery that the evicted segments are not missing. So all that is left of them goes before
+// that offset falls: their summaries, and the files that a power loss could bring back.
+func (f *Folder) ReplaceEviction(t *task.T, stored, next Eviction) error {
+	if next.Below < stored.Below {
+		if err := f.withdrawSummariesBelow(t, stored.Below); err != nil {
+			return err
+		}
+		if err := f.Disk().SyncDir(t, f.path); err != nil {
+			return err
+		}
+	}
+	return checkpoint.Replace(t, f.Disk(), f.path+"/"+layout.RemoteLogFile, next.encode())
 }

@@ -3,6 +3,7 @@ package folder
 import (
 	"bytes"
 	"errors"
+	"maps"
 	"slices"
 
 	"seedlog/clock/task"
@@ -138,6 +139,29 @@ func (f *Folder) WithdrawSummaries(t *task.T, gone []*segment.Segment) error {
 		}
 	}
 	return checkpoint.Replace(t, f.Disk(), path, f.liveSummaries())
+}
+
+// withdrawSummariesBelow removes the summaries of the segments that begin below an offset, and have left the log.
+func (f *Folder) withdrawSummariesBelow(t *task.T, offset int64) error {
+	f.summarizing.Enter(t)
+	defer f.summarizing.Leave(t)
+	path := f.path + "/" + layout.SummariesFile
+	b, err := files.Read(t, f.Disk(), path)
+	if err != nil && !errors.Is(err, disk.ErrNotExist) {
+		return err
+	}
+
+	listed := segment.ParseSummaries(b)
+	bases := slices.Sorted(maps.Keys(listed))
+	gone, _ := slices.BinarySearch(bases, offset)
+	if gone == 0 {
+		return nil
+	}
+	var kept []byte
+	for _, base := range bases[gone:] {
+		kept = segment.AppendSummary(kept, listed[base])
+	}
+	return checkpoint.Replace(t, f.Disk(), path, kept)
 }
 
 // liveSummaries encodes the stored summaries of the segments that the log has now.

@@ -136,8 +136,9 @@ func (f *finisher) withdrawEviction(t *task.T) error {
 	if next == f.Eviction {
 		return nil
 	}
+	stored := f.Eviction
 	f.Eviction = next
-	return f.log.Folder.WriteEviction(t, f.Eviction)
+	return f.log.Folder.ReplaceEviction(t, stored, next)
 }
 
 // markNew creates the files that distinguish a new log from a log written by Kafka or an earlier release. The
