@@ -95,7 +95,7 @@ func Find(name string) (Scenario, error) {
 func Execute(o Options) (*Result, error) {
 	s, err := Find(o.Scenario)
 	if err == nil {
-		err = checkBranches(o)
+		err = checkSchedule(o)
 	}
 	if err != nil {
 		return nil, err

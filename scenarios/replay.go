@@ -19,22 +19,21 @@ type (
 	PartKind = harness.PartKind
 	// Usage records the activity of one Part during a run.
 	Usage = harness.Usage
-	// Branch is an instant at which all random streams of a run are reseeded, so that the run continues
-	// differently.
+	// Branch is an element of Branches.
 	//
-	// Deprecated: Only guided search used it, which was removed.
+	// Deprecated: It has no effect on a run.
 	Branch = harness.Branch
-	// Branches lists the branches of a run.
+	// Branches is a field of replay files.
 	//
-	// Deprecated: Only guided search used it, which was removed.
+	// Deprecated: It has no effect on a run.
 	Branches = harness.Branches
-	// Locator gives code outside a run access to the run's current Position.
+	// Locator locates nothing.
 	//
-	// Deprecated: Only guided search used it, which was removed.
+	// Deprecated: No run reports its position.
 	Locator = harness.Locator
-	// Position identifies a moment in a run, and the node that is executing at that moment.
+	// Position is the result of a Locator.
 	//
-	// Deprecated: Only guided search used it, which was removed.
+	// Deprecated: No run reports its position.
 	Position = harness.Position
 )
 
@@ -51,9 +50,10 @@ type Replay struct {
 	Scenario string `json:"scenario"`
 	Seed     uint64 `json:"seed"`
 	Ops      int    `json:"ops,omitempty"`
-	// Branches and Schedule have the same meaning as in [Options].
+	// Branches has no effect.
 	Branches Branches `json:"branches,omitempty"`
-	Schedule uint64   `json:"schedule,omitempty"`
+	// Schedule has the same meaning as in [Options].
+	Schedule uint64 `json:"schedule,omitempty"`
 	// Mutant, if set, names the patch in testdata/mutants that injects a bug into the broker for this run.
 	Mutant string `json:"mutant,omitempty"`
 	// Verdict and Trace are the result of the run when the file was written.
@@ -64,7 +64,7 @@ type Replay struct {
 
 // Options returns the options that repeat the run.
 func (r Replay) Options() Options {
-	return Options{Seed: r.Seed, Scenario: r.Scenario, Ops: r.Ops, Reduction: r.Reduction, Branches: r.Branches, Schedule: r.Schedule}
+	return Options{Seed: r.Seed, Scenario: r.Scenario, Ops: r.Ops, Reduction: r.Reduction, Schedule: r.Schedule}
 }
 
 // Drift returns a one-line warning if the trace hash of a rerun differs from r.Trace. Otherwise it returns "".
@@ -103,13 +103,12 @@ func (r Replay) Validate() error {
 	if _, err := Find(r.Scenario); err != nil {
 		return err
 	}
-	return checkBranches(r.Options())
+	return checkSchedule(r.Options())
 }
 
-func checkBranches(o Options) error {
-	if (o.Branches != "" || o.Schedule != 0) && !IsRandom(o.Scenario) {
-		return fmt.Errorf("%s is a scripted scenario; only random ones have branches and schedules", o.Scenario)
+func checkSchedule(o Options) error {
+	if o.Schedule != 0 && !IsRandom(o.Scenario) {
+		return fmt.Errorf("%s is a scripted scenario; only random ones have schedules", o.Scenario)
 	}
-	_, err := o.Branches.List()
-	return err
+	return nil
 }

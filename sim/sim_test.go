@@ -20,7 +20,7 @@ var (
 	scenario   = flag.String("scenario", "", "scenario to run (default: swarm with -seed, otherwise a sample, or all with SEEDLOG_FULL)")
 	replayPath = flag.String("replay", "", "replay file of campaign shrink; a relative path starts at the repository's root")
 	ops        = flag.Int("ops", 0, "client operations of the run with -seed")
-	branches   = flag.String("branches", "", "deprecated: instants at which the run with -seed is reseeded")
+	_          = flag.String("branches", "", "has no effect")
 	schedule   = flag.Uint64("schedule", 0, "run the faults of -seed under another schedule")
 	events     = flag.String("events", "", "file to write every event of the run to")
 	transcript = flag.String("transcript", "", "file to write the faults, requests, responses and node events of the run to")
@@ -99,16 +99,16 @@ func TestSim(t *testing.T) {
 	switch _, err := scenarios.Find(*scenario); {
 	case err != nil:
 		t.Fatal(err)
-	case given["replay"] && (given["seed"] || given["scenario"] || given["ops"] || given["branches"] || given["schedule"]):
-		t.Fatal("-replay excludes -seed, -scenario, -ops, -branches and -schedule")
+	case given["replay"] && (given["seed"] || given["scenario"] || given["ops"] || given["schedule"]):
+		t.Fatal("-replay excludes -seed, -scenario, -ops and -schedule")
 	case given["replay"]:
 		replayFile(t)
 		return
 	case given["seed"]:
-		replay(t, scenarios.Replay{Seed: *seed, Scenario: *scenario, Ops: *ops, Branches: scenarios.Branches(*branches), Schedule: *schedule})
+		replay(t, scenarios.Replay{Seed: *seed, Scenario: *scenario, Ops: *ops, Schedule: *schedule})
 		return
-	case given["events"] || given["transcript"] || given["ops"] || given["branches"] || given["schedule"]:
-		t.Fatal("-events, -transcript, -ops, -branches and -schedule need -seed")
+	case given["events"] || given["transcript"] || given["ops"] || given["schedule"]:
+		t.Fatal("-events, -transcript, -ops and -schedule need -seed")
 	}
 	var runs []scenarios.Options
 	for _, name := range selectedScenarios() {

@@ -126,7 +126,7 @@ func guidedFlag(f *flag.FlagSet) *bool { return f.Bool("guided", false, noEffect
 // noteGuided prints a notice if the flags asked for guided search.
 func noteGuided(asked bool) {
 	if asked {
-		fmt.Fprintln(os.Stderr, "note: guided search was removed; -guided and -corpus have no effect, and only ordinary seeds run")
+		fmt.Fprintln(os.Stderr, "note: guided search was removed; -guided, -corpus and branches have no effect, and only ordinary seeds run")
 	}
 }
 

@@ -27,7 +27,6 @@ func TestCampaignsThatWouldRunNothingAreRefused(t *testing.T) {
 		{mutantsCommand, "-only node.raft-Core.gone-drop-000000", "Core.gone"},
 		{runCommand, "-seeds 1-1 -workers 0", "-workers"},
 		{runCommand, "-seeds 1-1 -scenario no-such-story", "no-such-story"},
-		{replayCommand, "-seed 1 -branches soon", "invalid branch"},
 		{shrinkCommand, "-seed 1 -o no-such-directory/bug.json", "no-such-directory"},
 		{coverageCommand, "-budget -1s", "-budget"},
 		{verifyCommand, "-seeds 1-1 -scenario no-such-story", "no-such-story"},

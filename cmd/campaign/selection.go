@@ -26,7 +26,7 @@ func withSelection(f *flag.FlagSet, args []string, fn func(context.Context, *sel
 	f.Uint64Var(&s.run.Seed, "seed", 0, "seed; with -mutant, the default is the first that fails")
 	f.StringVar(&s.run.Scenario, "scenario", "", "scenario (default swarm, or the random scenario that the mutant names)")
 	f.IntVar(&s.run.Ops, "ops", 0, "client operations")
-	f.StringVar((*string)(&s.run.Branches), "branches", "", "deprecated: instants at which the run is reseeded")
+	branches := f.String("branches", "", noEffect)
 	f.Uint64Var(&s.run.Schedule, "schedule", 0, "run the same faults under another schedule")
 	f.StringVar(&s.run.Mutant, "mutant", "", "patch of testdata/mutants to apply")
 	file := f.String("replay", "", "replay file, instead of the other flags that select a run")
@@ -37,13 +37,11 @@ func withSelection(f *flag.FlagSet, args []string, fn func(context.Context, *sel
 	hasSeed := isSet(f, "seed")
 	switch {
 	case *file != "" && (hasSeed || s.run != scenarios.Replay{}):
-		return errors.New("-replay excludes -seed, -scenario, -ops, -branches, -schedule and -mutant")
+		return errors.New("-replay excludes -seed, -scenario, -ops, -schedule and -mutant")
 	case *file != "":
 		s.run, err = scenarios.ReadReplay(*file)
 	case !hasSeed && s.run.Mutant == "":
 		return fmt.Errorf("%s needs -seed, -replay or -mutant", f.Name())
-	case !hasSeed && s.run.Branches != "":
-		return errors.New("-branches needs -seed")
 	default:
 		run := s.run
 		run.Scenario = cmp.Or(run.Scenario, scenarios.Swarm)
@@ -52,6 +50,7 @@ func withSelection(f *flag.FlagSet, args []string, fn func(context.Context, *sel
 	if err != nil {
 		return err
 	}
+	noteGuided(*branches != "" || s.run.Branches != "")
 	ctx, stop := interruptible()
 	defer stop()
 	var m *mutant.Mutant

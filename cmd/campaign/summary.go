@@ -124,9 +124,6 @@ func replayCommandLine(run scenarios.Replay) string {
 		return run.Options().Command()
 	}
 	line := fmt.Sprintf("go run ./cmd/campaign replay -mutant %s -scenario %s -seed %d -ops %d", run.Mutant, run.Scenario, run.Seed, run.Ops)
-	if run.Branches != "" {
-		line += " -branches " + string(run.Branches)
-	}
 	if run.Schedule != 0 {
 		line += fmt.Sprint(" -schedule ", run.Schedule)
 	}

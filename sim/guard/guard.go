@@ -1,6 +1,6 @@
-// Package guard records which way the branches of the broker's code went in a simulated run.
+// Package guard has only released names, and records nothing.
 //
-// Deprecated: Guided search was removed, and no build calls this package any more. Use "campaign coverage".
+// Deprecated: Use "campaign coverage".
 package guard
 
 import "time"
@@ -47,81 +47,23 @@ type Hits struct {
 	Nodes    []string
 }
 
-// Counter records which of one site's two outcomes have occurred in the current run.
-type Counter struct {
-	site          int32
-	taken, passed bool
-}
+// Counter counts nothing.
+type Counter struct{}
 
-var (
-	sites    []Site
-	counters [][]Counter
-	hits     Hits
-	locate   func() (at time.Duration, node string, ok bool)
-)
+// Register does nothing.
+func Register([]Counter, []Site) {}
 
-// Register adds the sites of one file and their counters.
-func Register(c []Counter, s []Site) {
-	for i := range c {
-		c[i].site = int32(len(sites) + i)
-	}
-	sites = append(sites, s...)
-	counters = append(counters, c)
-}
+// Sites returns nil.
+func Sites() []Site { return nil }
 
-// Sites lists all sites. It is empty unless the executable is instrumented.
-func Sites() []Site { return sites }
-
-// Record calls run() and returns the outcomes that occur meanwhile. It calls where() to get the time and node
-// of each outcome, and ignores the outcome if where() returns ok == false. That lets the caller exclude
-// clients and checkers, which also call some of the broker's packages.
-func Record(where func() (at time.Duration, node string, ok bool), run func()) Hits {
-	for _, file := range counters {
-		for i := range file {
-			file[i].taken = false
-			file[i].passed = false
-		}
-	}
-	hits = Hits{}
-	locate = where
-	defer func() { locate = nil }()
+// Record calls run, and returns no outcomes.
+func Record(_ func() (at time.Duration, node string, ok bool), run func()) Hits {
 	run()
-	return hits
+	return Hits{}
 }
 
-// The If method records whether the site's branch is taken, and returns its argument.
-func (c *Counter) If(taken bool) bool {
-	if (taken && !c.taken) || (!taken && !c.passed) {
-		c.first(taken)
-	}
-	return taken
-}
+// If returns its argument.
+func (*Counter) If(taken bool) bool { return taken }
 
-// Case records that a switch took one clause and skipped the others.
-func Case(clauses []Counter, taken int) {
-	if !clauses[taken].taken {
-		for i := range clauses {
-			clauses[i].If(i == taken)
-		}
-	}
-}
-
-func (c *Counter) first(taken bool) {
-	if locate == nil {
-		return
-	}
-	at, node, ok := locate()
-	if !ok {
-		return
-	}
-	o := Outcome(2 * c.site)
-	if taken {
-		c.taken = true
-		o++
-	} else {
-		c.passed = true
-	}
-	hits.Outcomes = append(hits.Outcomes, o)
-	hits.At = append(hits.At, at)
-	hits.Nodes = append(hits.Nodes, node)
-}
+// Case does nothing.
+func Case([]Counter, int) {}

@@ -48,7 +48,7 @@
 // There is no common random stream, because removing one fault from a failing run would then shift all later draws,
 // and the failure would vanish. Each kind of task on each machine has its own stream, as has each link, disk and
 // client. [Scheduler.Timed] streams are also reseeded every [Window], so that one draw more or less changes only the
-// rest of that window. A [Branch] reseeds every stream at an instant.
+// rest of that window.
 //
 // # Processes and failures
 //

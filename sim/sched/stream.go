@@ -23,8 +23,7 @@ func split(seed uint64, name string) (uint64, uint64) {
 // Stream returns the named random stream for a seed. Streams with different names are independent.
 func Stream(seed uint64, name string) *rand.Rand { return rand.New(rand.NewPCG(split(seed, name))) }
 
-// streamKind determines when a random stream is reseeded. Every kind is reseeded at a branch, the point at
-// which a replay deliberately departs from the original run.
+// streamKind determines when a random stream is reseeded.
 type streamKind uint8
 
 const (
@@ -59,11 +58,11 @@ func (src *source) currentKey() uint64 {
 	k := &src.s.keying
 	switch src.kind {
 	case timed:
-		return mix(k.salt, k.window)
+		return mix(0, k.window)
 	case noise:
-		return mix(mix(k.salt, k.window), k.schedule)
+		return mix(mix(0, k.window), k.schedule)
 	}
-	return mix(k.salt, src.step)
+	return mix(0, src.step)
 }
 
 func (src *source) restart() {

@@ -9,9 +9,10 @@ import (
 // Window is the interval of simulated time at which the random streams from [Scheduler.Timed] are reseeded.
 const Window = 50 * time.Millisecond
 
-// Branch is an instant at which all random streams are reseeded, so that the run continues differently.
+// Branch has no effect.
+//
+// Deprecated: A run depends only on its seed and its schedule.
 type Branch struct {
-	// At counts from the call of StartWindows. Everything up to that instant is unchanged.
 	At   time.Duration
 	Salt uint64
 }
@@ -22,36 +23,25 @@ type keying struct {
 	origin   clock.Instant
 	window   uint64 // the number of the current Window, starting at 1; 0 before StartWindows
 	schedule uint64
-	salt     uint64   // the combined salt of the branches taken so far
-	branches []Branch // the branches that have not been taken yet
-	// next is when the next window begins or the next branch is taken. epoch counts those changes.
+	// next is when the next window begins. epoch counts those changes.
 	next  clock.Instant
 	epoch uint64
 }
 
 // StartWindows makes timed streams reseed once per [Window] from now on. schedule is an extra seed for the
-// [Scheduler.Noise] streams only; 0 leaves them unchanged. Each of the branches, which must be in time order,
-// reseeds every stream.
-func (s *Scheduler) StartWindows(schedule uint64, branches []Branch) {
+// [Scheduler.Noise] streams only; 0 leaves them unchanged. The branches have no effect.
+func (s *Scheduler) StartWindows(schedule uint64, _ []Branch) {
 	k := &s.keying
 	k.origin = s.now
 	k.schedule = schedule
-	k.branches = branches
 	k.advance(s.now)
 }
 
 func (k *keying) advance(now clock.Instant) {
 	elapsed := now.Sub(k.origin)
-	for len(k.branches) > 0 && k.branches[0].At < elapsed {
-		k.salt = mix(k.salt+1, k.branches[0].Salt)
-		k.branches = k.branches[1:]
-	}
 	k.epoch++
 	k.window = 1 + uint64(elapsed/Window)
 	k.next = k.origin.Add(time.Duration(k.window) * Window)
-	if len(k.branches) > 0 {
-		k.next = min(k.next, k.origin.Add(k.branches[0].At+1))
-	}
 }
 
 // mix hashes two words with the finalizer of SplitMix64. mix(0, 0) is 0.

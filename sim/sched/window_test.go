@@ -12,10 +12,10 @@ import (
 
 // sample draws one random number in each of ten consecutive periods of length sched.Window, from the generator
 // that open returns. In the third period it also draws `extra` numbers, and discards them.
-func sample(t *testing.T, open func(*sched.Scheduler) *rand.Rand, extra int, schedule uint64, branches ...sched.Branch) (draws []uint64) {
+func sample(t *testing.T, open func(*sched.Scheduler) *rand.Rand, extra int, schedule uint64) (draws []uint64) {
 	s, _ := world(t, sched.Calm())
 	r := open(s)
-	s.StartWindows(schedule, branches)
+	s.StartWindows(schedule, nil)
 	for i := range 10 {
 		s.At(clock.Instant(0).Add(time.Duration(i)*sched.Window+time.Millisecond), func() {
 			draws = append(draws, r.Uint64())
@@ -47,19 +47,6 @@ func TestAScheduleChangesOnlyNoise(t *testing.T) {
 	}
 	if sample(t, noise, 0, 0)[0] == sample(t, noise, 0, 1)[0] {
 		t.Error("a schedule did not change the noise")
-	}
-}
-
-func TestABranchChangesEveryStreamAfterItsInstant(t *testing.T) {
-	at := 4*sched.Window + time.Millisecond // the instant of the fifth draw
-	for _, open := range []func(*sched.Scheduler) *rand.Rand{sequential, timed, noise} {
-		plain, branched := sample(t, open, 0, 0), sample(t, open, 0, 0, sched.Branch{At: at})
-		other := sample(t, open, 0, 0, sched.Branch{At: at, Salt: 1})
-		for i := range plain {
-			if same := i < 5; (plain[i] == branched[i]) != same || (other[i] == branched[i]) != same {
-				t.Errorf("draw %d is %x, and %x and %x in two branches", i, plain[i], branched[i], other[i])
-			}
-		}
 	}
 }
 

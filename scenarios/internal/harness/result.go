@@ -26,13 +26,12 @@ type Options struct {
 	// Reduction, if set, runs a random scenario with only some of its faults and clients, to narrow down a
 	// failure.
 	Reduction *Reduction
-	// Branches lists the times at which a random scenario is reseeded, to explore another continuation of the same
-	// run.
+	// Branches has no effect.
 	Branches Branches
 	// Schedule, unless it is 0, runs the same faults and clients of a random scenario with other task
 	// orders and latencies.
 	Schedule uint64
-	// Locator, if set, is attached to the run, so that the caller can query the run's Position while it executes.
+	// Locator has no effect.
 	Locator *Locator
 	// Transcript, if set, gets a line for each fault, request, response, node event and call of task.Report.
 	Transcript io.Writer
@@ -51,9 +50,6 @@ func (o Options) Command() string {
 	}
 	if o.Ops != 0 && o.Ops != defaultOps {
 		s += fmt.Sprintf(" -ops=%d", o.Ops)
-	}
-	if o.Branches != "" {
-		s += " -branches=" + string(o.Branches)
 	}
 	if o.Schedule != 0 {
 		s += fmt.Sprintf(" -schedule=%d", o.Schedule)
@@ -187,5 +183,5 @@ func (r *Result) Line() string {
 
 // Replay returns the command that repeats the run.
 func (r *Result) Replay() string {
-	return Options{Seed: r.Seed, Scenario: r.Scenario, Ops: r.options.Ops, Branches: r.options.Branches, Schedule: r.options.Schedule}.Command()
+	return Options{Seed: r.Seed, Scenario: r.Scenario, Ops: r.options.Ops, Schedule: r.options.Schedule}.Command()
 }

@@ -132,7 +132,6 @@ func Execute(s Scenario, o Options, random bool) *Result {
 	res, _ := execute(s, o, random, false)
 	res.timeline = sync.OnceValue(func() *timeline.Timeline {
 		o.Log = new(trace.Log)
-		o.Locator = nil
 		o.Transcript = nil
 		o.Observer = nil
 		if again, t := execute(s, o, random, true); again.Trace == res.Trace {
@@ -171,10 +170,6 @@ func execute(s Scenario, o Options, random, record bool) (*Result, *timeline.Tim
 	r.World = sim.New(o.Seed, sc, nc, o.Log)
 	defer r.World.Close()
 	r.World.Net.Permit(r.permitOnLink)
-	if o.Locator != nil {
-		o.Locator.r = r
-		defer func() { o.Locator.r = nil }()
-	}
 	r.Description = fmt.Sprintf("%v; %v", sc, nc)
 	r.Prompt = sc.HoldEvery == 0 || sc.HoldMaxNs <= int64(100*time.Millisecond)
 	r.World.OnEvent(r.dispatchEvent)

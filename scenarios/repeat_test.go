@@ -1,9 +1,8 @@
-//lint:file-ignore SA1019 branches stay for the replay files of earlier releases
-
 package scenarios_test
 
 import (
 	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -26,31 +25,17 @@ func changes(r *scenarios.Result, until time.Duration) []timeline.Entry {
 	return slices.DeleteFunc(slices.Clone(r.Timeline().Entries), func(e timeline.Entry) bool { return e.Kind != timeline.Change || e.At > until })
 }
 
-func TestABranchKeepsTheRunUpToItsPoint(t *testing.T) {
-	if os.Getenv("SEEDLOG_FULL") == "" {
-		t.Skip("NOT TESTED: a long variant; set SEEDLOG_FULL=1, as .ci/run does")
+func TestTheBranchesOfAReplayFileHaveNoEffect(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "replay.json")
+	if err := os.WriteFile(path, []byte(`{"scenario": "swarm", "seed": 2, "ops": 20, "branches": "0.001s/7/b1"}`), 0o600); err != nil {
+		t.Fatal(err)
 	}
-	o := scenarios.Options{Scenario: scenarios.ClusterOfThree, Seed: 2, Ops: 100}
-	parent := execute(t, o)
-	o.Branches = o.Branches.Add(scenarios.Branch{At: parent.SafetyLength / 2, Salt: 7, Node: "b1"})
-	child := execute(t, o)
-	point := parent.Timeline().Healed - parent.SafetyLength/2 - time.Millisecond
-	if before := changes(parent, point); len(before) == 0 || !slices.Equal(before, changes(child, point)) {
-		t.Errorf("the runs differ before the branch at %v", point)
+	replay, err := scenarios.ReadReplay(path)
+	if err != nil {
+		t.Fatal(err)
 	}
-	if end := parent.Timeline().End; slices.Equal(changes(parent, end), changes(child, end)) {
-		t.Error("the runs are equal after the branch")
-	}
-	if again := execute(t, o); again.Trace != child.Trace {
-		t.Error("the branch does not replay")
-	}
-}
-
-func TestInvalidBranchesAreRefused(t *testing.T) {
-	for _, text := range []scenarios.Branches{"1s", "x/1/b1", "2s/1/,1s/1/", "-1s/1/", "1s/-1/", "1s/1/,", "2562047h/1/"} {
-		if _, err := scenarios.Execute(scenarios.Options{Branches: text}); err == nil {
-			t.Errorf("%q was accepted", text)
-		}
+	if execute(t, replay.Options()).Trace != execute(t, scenarios.Options{Seed: 2, Ops: 20}).Trace {
+		t.Error("the branch changes the run")
 	}
 }
 
