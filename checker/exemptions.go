@@ -1,7 +1,7 @@
 package checker
 
 // Exemption identifies a reason why a check accepts what it would otherwise report. It excuses one
-// key, offset range or time window. The widest is [StoppedMonitor], whose window is the rest of a cluster's run, for all
+// key, offset range or time window. The widest is [StoppedMonitor], whose window can be the rest of a cluster's run, for all
 // checks of its monitor. Each use calls [Tally.Excuse].
 type Exemption uint8
 
@@ -217,7 +217,7 @@ var exemptions = [numExemptions]struct {
 	ExpiredDeletion: {"expired-deletion", OneRange, RestoredRecords, "restore-drops-batch-after-gap",
 		"The cluster may have removed the objects of deleted records before this restore read them. The report may list them."},
 	StoppedMonitor: {"stopped-monitor", TimeWindow, Electable, "old-folder-stays-eligible",
-		"The monitor would blame a node for files that an operator or a disaster has changed. Only the scenario's own checks judge the rest of the run."},
+		"The monitor would blame a node for files that an operator has changed. It skips that node's files until it has recovered. After a disaster, it ends."},
 	RestoreOutage: {"restore-outage", TimeWindow, RestoredRecords, "restore-outage-drops-records",
 		"The object store denied this restore's first request, or failed for longer than a restore waits. The next attempt must succeed."},
 	DamagedBackup: {"damaged-backup", OneRange, RestoredRecords, "restore-drops-batch-after-gap",

@@ -181,7 +181,9 @@ func (b *BlackBox) Clone(s *Server, m *sim.Machine, d time.Duration) {
 	if err != nil {
 		panic(err) // unreachable: s has already started with these settings
 	}
-	b.Inspector.Stop() // it knows only one disk for each node
+	if !s.Voter {
+		b.Inspector.Stop() // it knows only one disk for each node
+	}
 	m.Boot(cfg)
 	b.damaged = s
 	b.damagedAt = 0
@@ -225,7 +227,8 @@ func (b *BlackBox) watch() {
 	now := b.r.World.Now()
 	if b.damaged != nil && !b.recovered(b.damaged) {
 		b.unhealthyAt = now
-	} else if now.Sub(b.unhealthyAt) > 300*time.Millisecond {
+	} else if b.damaged != nil && now.Sub(b.unhealthyAt) > 300*time.Millisecond {
+		b.Inspector.Recovered(b.damaged.ID)
 		b.damaged = nil
 		b.OldMetadata = false
 		b.Unreplicated = nil
@@ -259,19 +262,8 @@ func (b *BlackBox) crash(s *Server, power bool) {
 			b.refused = oracle.MetadataDir
 		}
 		if b.refused != "" || b.unidentified != "" {
-			b.Inspector.Stop()
+			defer b.Inspector.Edit(s.ID, func() { b.followError(s) })
 		}
-		for _, dir := range s.Recovery.LogDirs {
-			if name := b.unidentified; name != "" && len(s.Disk.List(dir+"/"+name)) > 0 {
-				id := b.Image.Topic(b.r.Cluster.Partition(name).Topic).ID
-				defer s.Disk.WriteFile(dir+"/"+name+"/"+checkpoint.PartitionMetadataFile, checkpoint.EncodePartitionMetadata(id))
-			}
-			if b.refused != "" {
-				defer s.Disk.RemoveFolder(dir + "/" + b.refused)
-			}
-		}
-		b.refused = ""
-		b.unidentified = ""
 	}
 	if !power {
 		b.Inspector.Crash(s.ID, false, s.Kill)
@@ -281,6 +273,21 @@ func (b *BlackBox) crash(s *Server, power bool) {
 		b.Damage(s)
 	}
 	b.Inspector.Crash(s.ID, true, s.PowerLoss)
+}
+
+// followError does to a stopped node what its error has asked for: it restores a topic ID, or moves a folder away.
+func (b *BlackBox) followError(s *Server) {
+	for _, dir := range s.Recovery.LogDirs {
+		if b.refused != "" {
+			s.Disk.RemoveFolder(dir + "/" + b.refused)
+		}
+		if name := b.unidentified; name != "" && len(s.Disk.List(dir+"/"+name)) > 0 {
+			id := b.Image.Topic(b.r.Cluster.Partition(name).Topic).ID
+			s.Disk.WriteFile(dir+"/"+name+"/"+checkpoint.PartitionMetadataFile, checkpoint.EncodePartitionMetadata(id))
+		}
+	}
+	b.refused = ""
+	b.unidentified = ""
 }
 
 // CaughtUp reports whether a voter has fetched again all the metadata that it may have lost.

@@ -24,10 +24,10 @@ type watched struct {
 	snapshots map[string]bool
 }
 
-// read updates w from the disk. It tolerates torn batch headers only while the process is not serving yet, or
-// after a failed sync has dropped data.
+// read updates w from the disk. It tolerates torn batch headers only while the process is not serving yet,
+// after a failed sync has dropped data, or after an operator has changed the files.
 func (w *watched) read(s *Node, path string) (kept int, changed bool) {
-	return w.Update(s.Segments, path, s.r.archives.of(Base(path), w.id), !s.serves || s.dropped())
+	return w.Update(s.Segments, path, s.r.archives.of(Base(path), w.id), !s.serves || s.dropped() || s.edited)
 }
 
 // folder is the result of scanning a partition's folder. A node may have several for one replica: a move

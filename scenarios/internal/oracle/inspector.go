@@ -54,8 +54,31 @@ func (x *Inspector) scanLater() {
 	})
 }
 
-// Stop ends the checks early, which counts as an exemption. Call it before anything other than a node changes a node's files,
-// because the Monitor would take that change for the node's mistake.
+// Edit calls edit, which changes the files of a stopped node as an operator does. Until [Inspector.Recovered], the
+// checks of that node's own files are excused. Its replicas count as lost until they are back in sync, as on a new disk.
+// The checks of the metadata log, of new leaders and of the other nodes go on.
+func (x *Inspector) Edit(id int32, edit func()) {
+	if x.active() {
+		x.own.Monitor.Check()
+		x.stopIfFailed()
+	}
+	edit()
+	if x.active() {
+		x.run.World.Probe("monitor-saw-edit")
+		x.own.Monitor.edited(x.own.nodes[id-1])
+	}
+}
+
+// Recovered records that a node has restored all that it had lost.
+func (x *Inspector) Recovered(id int32) {
+	if x.active() && x.own.nodes[id-1].edited {
+		x.run.World.Probe("monitor-resumed")
+		x.own.nodes[id-1].edited = false
+	}
+}
+
+// Stop ends all checks early, which counts as an exemption. Call it before a change that [Inspector.Edit] cannot describe,
+// because the Monitor would take that change for a node's mistake.
 func (x *Inspector) Stop() {
 	if x.active() {
 		x.run.World.Probe("monitor-stopped-early")

@@ -7,6 +7,7 @@ import (
 
 	"seedlog/checker"
 	"seedlog/checker/cluster"
+	"seedlog/node/config"
 	"seedlog/scenarios/client"
 	"seedlog/sim"
 	"seedlog/sim/sched"
@@ -61,6 +62,43 @@ func TestTheInspectorOverlooksLostMetadataOnlyAfterItsStop(t *testing.T) {
 		reported := slices.ContainsFunc(v.Violations, func(v checker.Violation) bool { return v.Invariant == checker.MetadataOnMajority })
 		if stops := x.run.World.Probes()["monitor-stopped-early"]; reported != c.reported || stops != c.stops {
 			t.Errorf("%s: got the violations %v, and %d stops", c.name, v.Violations, stops)
+		}
+	}
+}
+
+func TestTheInspectorExcusesAnEditedNodeOnlyUntilItHasRecovered(t *testing.T) {
+	const checkpoint = "/data/recovery-point-offset-checkpoint"
+	cfg := new(config.Config)
+	cfg.LogDirs = []string{"/data"}
+	for _, recovered := range []bool{false, true} {
+		x, d := inspectedVoter(t)
+		x.Edit(1, func() { d.WriteFile(checkpoint, []byte("torn")) })
+		if recovered {
+			x.Recovered(1)
+		}
+		x.BeforeBoot(1, cfg)
+		x.Finish()
+
+		if v := x.run.Verdict; v.OK() == recovered {
+			t.Errorf("recovered=%t: got the violations %v", recovered, v.Violations)
+		}
+	}
+}
+
+func TestTheInspectorWatchesTheMetadataOfAnEditedNode(t *testing.T) {
+	for _, byOperator := range []bool{true, false} {
+		x, d := inspectedVoter(t)
+		empty := func() { d.WriteFile(metadataSegment, nil) }
+		if byOperator {
+			x.Edit(1, empty)
+		} else {
+			x.Edit(1, func() {})
+			empty()
+		}
+		x.Finish()
+
+		if v := x.run.Verdict; v.OK() != byOperator {
+			t.Errorf("byOperator=%t: got the violations %v", byOperator, v.Violations)
 		}
 	}
 }

@@ -97,13 +97,16 @@ func (g *Recovery) beforeBoot() {
 	g.checkLeaderEpochs()
 	for _, path := range g.Dirs() {
 		g.Rec.Reload(g.s.Addr(), Base(path))
+		g.r.Count(checker.Recoveries, 1)
+		if g.s.excusedByEdit(checker.Recoveries) {
+			continue
+		}
 		rec := g.Recovered(path)
 		if rec.Corrupt != "" && !g.damaged(path) {
 			g.r.Failf(checker.CleanMeansDurable, Base(path), "the log is corrupt %s, but no fault damaged the disk", rec.Corrupt)
 		}
 		g.topicIDs[path] = g.topicID(path)
 		g.expected[path] = rec
-		g.r.Count(checker.Recoveries, 1)
 		if rec.GapBelowStart {
 			g.r.Excuse(checker.Recoveries, checker.RepairedGap)
 		}

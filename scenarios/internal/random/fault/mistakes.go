@@ -141,7 +141,6 @@ func (m *mistake) apply(p *Plan, v *volume) {
 	s := v.s
 	down := harness.LogUniform(v.rng, 10*time.Millisecond, 3*time.Second)
 	s.Crash(false)
-	p.Run.BlackBox.Inspector.Stop()
 	v.files = s.Disk.Backup(wholeDisk)
 	p.Run.BlackBox.Unreplicated = map[string]bool{}
 	v.noteUnreplicated()
@@ -155,9 +154,11 @@ func (m *mistake) apply(p *Plan, v *volume) {
 	p.Run.BlackBox.OldMetadata = m.needsCopy && slices.Contains(v.changed, metadataLog+"/")
 	p.Run.CountFault(m.name, true)
 	p.Run.NoteFault(s.Name, "%s %s", m.name, v.changed)
-	s.Disk.Wipe()
-	s.RestoreSpace()
-	s.Disk.Restore(v.files)
+	p.Run.BlackBox.Inspector.Edit(s.ID, func() {
+		s.Disk.Wipe()
+		s.RestoreSpace()
+		s.Disk.Restore(v.files)
+	})
 	s.Formatting = len(v.files) == 0
 	if s.Formatting {
 		p.formatAgain(s, down)
