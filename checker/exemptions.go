@@ -101,6 +101,7 @@ const (
 	StoppedBackup
 	ShortenedPause
 	CompactedEpochStart
+	SecondQuorum
 
 	numExemptions
 )
@@ -212,6 +213,8 @@ var exemptions = [numExemptions]struct {
 		"The damaged node cannot repair this partition, and no other replica may lead it. The operator moves the folder away or restores its topic ID, as the contract says."},
 	UnrecognizedRetry: {"unrecognized-retry", OneKey, Contract, "gap-reported-at-once",
 		"This batch may have left both the leader's producer state and its local log. As in Kafka, its retry is out of order, and the producer stops."},
+	SecondQuorum: {"second-quorum", OneKey, Contract, "old-folder-stays-eligible",
+		"Two empty voters have formed another quorum. The operator discards its producer IDs and offsets, so the client sends this request again."},
 	FutureDeletion: {"future-deletion", OneRange, SettledTiers, "failed-uploads-stay",
 		"A node whose clock was ahead recorded the deletion of these remote segments or of their topic. They stay until every clock has reached that time."},
 	ExpiredDeletion: {"expired-deletion", OneRange, RestoredRecords, "restore-drops-batch-after-gap",

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/checker"
-	"seedlog/checker/cluster"
 	"seedlog/node/event"
 	"seedlog/node/quorum"
 	"seedlog/node/raft"
@@ -83,42 +82,5 @@ func (b *BlackBox) ForbidElections() {
 				r.Rec.Failf(checker.QuorumAvailable, p.Name(), "gets leader epoch %d and the ISR %v without a fault", p.LeaderEpoch, p.ISR)
 			}
 		}
-	})
-}
-
-// KillForGood ends a node of a steady cluster, which then never returns. It counts as the damaged node. KillForGood
-// calls replaced once other nodes have taken over all its work.
-func (b *BlackBox) KillForGood(s *Server, power bool, replaced func()) {
-	b.r.NoteFault(s.Name, "dies for good")
-	b.r.CountFault("dead-node", true)
-	s.Crash(power)
-	b.Damage(s)
-	b.dead = s
-	s.Gone = true
-	var watch func()
-	watch = func() {
-		needed := slices.ContainsFunc(b.partitions(), func(p *cluster.Partition) bool { return mayWaitFor(s.ID, p, b.hasLog) })
-		registration := b.Image.Broker(s.ID)
-		getsNewPartitions := registration != nil && !registration.Fenced
-		if b.controller == s || needed || getsNewPartitions {
-			b.r.World.Sched.At(b.r.World.Now().Add(100*time.Millisecond), watch)
-		} else if !b.r.Stopping {
-			replaced()
-		}
-	}
-	watch()
-}
-
-// mayWaitFor reports whether an election would wait for a dead broker, if the other replicas crashed now. It would if that
-// broker is still eligible, or if an eligible replica has not created its log: after a crash, that log looks lost.
-func mayWaitFor(dead int32, p *cluster.Partition, hasLog func(broker int32, p *cluster.Partition) bool) bool {
-	lacksLog := func(id int32) bool { return p.Member(id) && !hasLog(id, p) }
-	return p.Member(dead) || (slices.Contains(p.Replicas, dead) && slices.ContainsFunc(p.Replicas, lacksLog))
-}
-
-func (b *BlackBox) hasLog(broker int32, p *cluster.Partition) bool {
-	return slices.ContainsFunc(b.r.BrokerNodes, func(s *Server) bool {
-		isReplica := func(r *replica.Partition) bool { return r.String() == p.Name() }
-		return s.ID == broker && s.Ready() && slices.ContainsFunc(s.Incarnation().Node.Replicas(), isReplica)
 	})
 }

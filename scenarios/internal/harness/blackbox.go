@@ -9,7 +9,6 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/cluster"
 	"seedlog/clock"
-	"seedlog/disk"
 	"seedlog/node/config"
 	"seedlog/node/event"
 	"seedlog/node/meta"
@@ -41,6 +40,9 @@ type BlackBox struct {
 	AbridgedAt, ForgottenBefore clock.Instant
 	// dead is a node that never returns, or nil.
 	dead *Server
+	// crashedEarly has the partitions of which a replica has crashed while the dead node was eligible to lead.
+	crashedEarly map[string]bool
+	emptyVoters
 	// unhealthyAt is when the damaged node was last seen not to have recovered.
 	unhealthyAt clock.Instant
 	// OldMetadata is set if the damaged node's metadata folder, but not its whole disk, was replaced by an old
@@ -66,8 +68,8 @@ func (r *Run) UseBlackBox() {
 	r.BlackBox = b
 	r.OnFact(func(s *Server, fact any) {
 		b.Inspector.HandleFact(s.ID, fact)
-		if f, ok := fact.(quorum.Publishing); ok && f.Image.Offset > b.Image.Offset {
-			b.Image = f.Image
+		if f, ok := fact.(quorum.Publishing); ok {
+			b.published(s, f.Image)
 		}
 	})
 	b.watch()
@@ -96,7 +98,8 @@ func (b *BlackBox) Reset() {
 	*b = BlackBox{r: b.r, Image: meta.Empty(), withoutLog: map[string]bool{}, operations: b.operations}
 }
 
-// Settle heals all faults, and waits until the applications are done and the replicas of all sites are in sync.
+// Settle heals all faults, and acts as the manual asks of an operator. It then waits until the applications are done and the
+// replicas of all sites are in sync.
 func (b *BlackBox) Settle(done func() bool) bool {
 	r := b.r
 	r.World.Phase("liveness")
@@ -110,7 +113,8 @@ func (b *BlackBox) Settle(done func() bool) bool {
 		})
 	}
 	cloned := func(site *Run) bool { return site.BlackBox.cloned }
-	if !r.requireReady(time.Minute, func() bool { return !slices.ContainsFunc(r.sites, cloned) && r.BringUp() }) ||
+	if slices.ContainsFunc(r.sites, func(site *Run) bool { return !site.BlackBox.uniteQuorum() }) ||
+		!r.requireReady(time.Minute, func() bool { return !slices.ContainsFunc(r.sites, cloned) && r.BringUp() }) || !b.electWithoutDead() ||
 		!r.Require("every application finishes", ReadyWithin, r.withRestarts(done)) || !inSync() {
 		return false
 	}
@@ -144,6 +148,7 @@ func (b *BlackBox) handleEvent(s *Server, e event.Event) {
 		if e.Name() == "node-stuck" && s == b.damaged {
 			b.findUnidentified(s)
 		}
+		b.diverged = b.diverged || e.Name() == "metadata-diverged"
 		if e.Name() == "dir-full" {
 			s.TimesFull++
 		}
@@ -205,22 +210,8 @@ func (b *BlackBox) Clone(s *Server, m *sim.Machine, d time.Duration) {
 	watch()
 }
 
-// Intact reports whether every node has recovered what it lost. A voter that has not fetched the metadata since its first
-// start is as empty as one with a new disk, and the two together could form another quorum.
-func (b *BlackBox) Intact() bool {
-	isNewVoter := func(s *Server) bool {
-		return s.Voter && !hasFetched(s.Disk.List(s.Recovery.LogDirs[0]+"/"+oracle.MetadataDir))
-	}
-	return b.damaged == nil && !slices.ContainsFunc(b.r.Servers, isNewVoter)
-}
-
-// hasFetched reports whether the files of a metadata folder show a log that ends above offset 0.
-func hasFetched(files []disk.Info) bool {
-	return slices.ContainsFunc(files, func(f disk.Info) bool {
-		base, isSegment := strings.CutSuffix(f.Name, ".log")
-		return isSegment && (f.Size > 0 || strings.Trim(base, "0") != "")
-	})
-}
+// Intact reports whether every node has recovered what it lost.
+func (b *BlackBox) Intact() bool { return b.damaged == nil }
 
 // watch polls the damaged node, and clears b.damaged once the node has stayed recovered for a while.
 func (b *BlackBox) watch() {
@@ -238,7 +229,8 @@ func (b *BlackBox) watch() {
 
 func (b *BlackBox) recovered(s *Server) bool {
 	broker := b.Image.Broker(s.ID)
-	return !b.cloned && s.Ready() && (!s.Voter || s.CaughtUp()) && (s.ControllerOnly || (broker != nil && broker.Epoch >= b.damagedAt)) &&
+	return !b.cloned && len(b.strangers) == 0 && s.Ready() && (!s.Voter || s.CaughtUp()) &&
+		(s.ControllerOnly || (broker != nil && broker.Epoch >= b.damagedAt)) &&
 		!slices.ContainsFunc(b.partitions(), func(p *cluster.Partition) bool {
 			return slices.Contains(p.Replicas, s.ID) && (!slices.Contains(p.ISR, s.ID) || len(p.ISR) < min(2, len(p.Replicas)))
 		})
@@ -257,12 +249,17 @@ func (b *BlackBox) partitions() (all []*cluster.Partition) {
 }
 
 func (b *BlackBox) crash(s *Server, power bool) {
+	if inc := s.Incarnation(); inc != nil {
+		if ended, err := inc.Ended(); !ended || err != nil || s.Offline {
+			b.noteEarlyCrash(s)
+		}
+	}
 	if inc := s.Incarnation(); inc != nil && s == b.damaged {
 		if _, err := inc.Ended(); b.OldMetadata && err != nil && strings.Contains(err.Error(), "move "+oracle.MetadataDir+" out of") {
 			b.refused = oracle.MetadataDir
 		}
 		if b.refused != "" || b.unidentified != "" {
-			defer b.Inspector.Edit(s.ID, func() { b.followError(s) })
+			defer b.EditFiles(s, func() { b.followError(s) })
 		}
 	}
 	if !power {

@@ -29,6 +29,7 @@ func (a openAccount) settled() bool {
 // The nodes of a cluster keep sending each other requests, so there may be no moment at which all accounts are in
 // balance. Each must be so at some moment, which an account with a leak never is.
 func (r *Run) AwaitReleased() bool {
+	r.resetConnectionsToGone()
 	var open []openAccount
 	for _, s := range r.allServers {
 		if s.Ready() {
@@ -53,4 +54,16 @@ func (r *Run) AwaitReleased() bool {
 		return false
 	}
 	return true
+}
+
+// resetConnectionsToGone ends the connections to machines that never return. As in Kafka, a response to such a machine would
+// otherwise stay queued until connections.max.idle.ms has passed.
+func (r *Run) resetConnectionsToGone() {
+	for _, gone := range r.allServers {
+		for _, s := range r.allServers {
+			if gone.Gone && !s.Gone {
+				r.World.Net.ResetAll(s.Name, gone.Name)
+			}
+		}
+	}
 }

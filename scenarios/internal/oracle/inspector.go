@@ -77,6 +77,14 @@ func (x *Inspector) Recovered(id int32) {
 	}
 }
 
+// AskedUnclean records that an operator has asked for an unclean election in a topic.
+func (x *Inspector) AskedUnclean(topic string) {
+	if x.active() {
+		state := x.own.Monitor.Quorum.State
+		state.AskedUnclean = append(state.AskedUnclean, topic)
+	}
+}
+
 // Stop ends all checks early, which counts as an exemption. Call it before a change that [Inspector.Edit] cannot describe,
 // because the Monitor would take that change for a node's mistake.
 func (x *Inspector) Stop() {

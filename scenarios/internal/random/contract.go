@@ -18,7 +18,7 @@ import (
 )
 
 // Contract runs client applications under random faults. It uses only faults that docs/durability.md
-// guarantees the cluster to survive.
+// guarantees the cluster to survive, by itself or with the remedy that it names.
 func Contract(r *harness.Run) {
 	rng := r.Rand("contract")
 	spec, favorites := drawApps(rng)
@@ -30,12 +30,18 @@ func Contract(r *harness.Run) {
 		spec.Recreator, spec.Grower = false, false // Kafka returns errors for a partition that is just being created
 		r.Heal()
 	} else {
+		spec.Grower = spec.Grower || dies // a new partition's logs can make it wait for the dead node
 		instrument(r)
 	}
 	r.UseBlackBox()
 	r.BeginSetup()
 	if !r.StartCluster(sh) {
 		return
+	}
+	var late *harness.Server
+	lateRNG := r.Rand("late-voter")
+	if !dies && !spec.Calm && sh.ELR > 0 && lateRNG.IntN(6) == 0 {
+		late = fault.HoldBackVoter(r, lateRNG)
 	}
 	r.JudgeExits()
 	a := apps.New(r, rng, spec)
@@ -50,16 +56,20 @@ func Contract(r *harness.Run) {
 			a.AddOperators(rng, r)
 		}
 	}
-	r.Description += fmt.Sprintf("; %s; %s; %s; %s; %s dead-node=%v", r.Cluster.Text, knobText(r), strings.Join(r.TopicText, ", "), &a.Clients, p, dies)
+	r.Description += fmt.Sprintf("; %s; %s; %s; %s; %s dead-node=%v late-voter=%v",
+		r.Cluster.Text, knobText(r), strings.Join(r.TopicText, ", "), &a.Clients, p, dies, late != nil)
 	// Scale the duration by r.Ops, whose default is 500.
 	end := r.World.Now().Add(harness.LogUniform(rng, 8*time.Second, 16*time.Second) * time.Duration(r.Ops) / 500)
 	if spec.Transactions > 0 && p.Has("late-requests") {
 		end = end.Add(fault.CoordinatorTimeout) // run long enough for a coordinator to resend a delayed marker, and for more transactions to follow
 	}
 	r.RunSafetyPhase(func() {
-		if dies {
+		switch {
+		case dies:
 			p.StartAfterDeath(rng)
-		} else if !spec.Calm {
+		case late != nil:
+			p.StartWithLateVoter(late, lateRNG)
+		case !spec.Calm:
 			p.Start()
 		}
 		a.StartWith(r.StartClient)

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/contract"
 	"seedlog/clock"
 	"seedlog/clock/task"
@@ -36,6 +37,8 @@ type History struct {
 	// Compacted, if set, reports whether compaction has removed a record of a batch, and the broker at addr has no
 	// complete copy of that batch.
 	Compacted func(addr string, id BatchID) bool
+	// Discarded, if set, reports whether the broker at addr belongs to a second quorum, whose state an operator will discard.
+	Discarded func(addr string) bool
 	ops       []*contract.Op
 }
 
@@ -196,6 +199,10 @@ func (c *Client) try(t *task.T, to destination, req kmsg.Request) (kmsg.Response
 	resp := c.exchange(t, addr, req)
 	if c.closed || t.Stopping() {
 		return nil, fatal
+	}
+	if resp != nil && c.History != nil && c.History.Discarded != nil && c.History.Discarded(addr) {
+		c.Env.Rec.Excuse(checker.Contract, checker.SecondQuorum)
+		resp = nil
 	}
 	c.code = noResponse
 	if resp != nil {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"seedlog/node/meta"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/sim/simdisk"
 )
@@ -92,22 +91,4 @@ func (p *Plan) slowDisk(rng *rand.Rand) (fired, effective bool) {
 	s.Disk.SetRate(simdisk.Slow, harness.LogUniform[int64](rng, 1, 8), nil)
 	p.After(harness.LogUniform(rng, time.Second, 10*time.Second), func() { s.Disk.SetRate(simdisk.Slow, 0, nil) })
 	return true, s.Up()
-}
-
-// StartAfterDeath kills a node for good once the cluster is healthy, and starts the plan when the others have taken
-// over. Earlier faults could leave the dead node as the only one that may lead.
-func (p *Plan) StartAfterDeath(rng *rand.Rand) {
-	r := p.Run
-	p.After(harness.LogUniform(rng, 300*time.Millisecond, 3*time.Second), func() {
-		if len(r.Cluster.UnderReplicated()) > 0 || slices.ContainsFunc(r.Servers, (*harness.Server).Unsteady) {
-			p.StartAfterDeath(rng)
-		} else if r.Gate(harness.FaultPart, "dead-node").Pass() {
-			r.BlackBox.KillForGood(p.PickServer(rng), rng.IntN(2) == 0, func() {
-				// Without ELR, a crash of the last ISR member makes the election wait for every replica.
-				if r.BlackBox.Image.Feature(meta.ELRVersionFeature) > 0 {
-					p.Start()
-				}
-			})
-		}
-	})
 }

@@ -26,7 +26,7 @@ const (
 // a bug.
 func mistakes() (kinds []kind) {
 	for _, m := range []*mistake{
-		{name: "empty-volume", edit: func(v *volume) { clear(v.files) }},
+		emptyVolume(),
 		{name: "old-volume", edit: (*volume).revert, needsCopy: true},
 		{name: "old-folder", edit: func(v *volume) { v.replaceFolders(v.old) }, needsCopy: true},
 		{name: "lost-topic-ids", edit: (*volume).loseTopicIDs},
@@ -39,6 +39,10 @@ func mistakes() (kinds []kind) {
 		kinds = append(kinds, kind{name: m.name, fault: m})
 	}
 	return append(kinds, kind{name: "clone", fault: when{anyRun, (*Plan).clone}})
+}
+
+func emptyVolume() *mistake {
+	return &mistake{name: "empty-volume", edit: func(v *volume) { clear(v.files) }}
 }
 
 // mistake stops a node, changes its files and starts it again.
@@ -154,7 +158,7 @@ func (m *mistake) apply(p *Plan, v *volume) {
 	p.Run.BlackBox.OldMetadata = m.needsCopy && slices.Contains(v.changed, metadataLog+"/")
 	p.Run.CountFault(m.name, true)
 	p.Run.NoteFault(s.Name, "%s %s", m.name, v.changed)
-	p.Run.BlackBox.Inspector.Edit(s.ID, func() {
+	p.Run.BlackBox.EditFiles(s, func() {
 		s.Disk.Wipe()
 		s.RestoreSpace()
 		s.Disk.Restore(v.files)
