@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"math"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
@@ -58,7 +59,8 @@ func (v *readView) fetch(t *task.T, offset, max int64, bound Bound, minOne bool,
 		return err
 	}
 	consumer := !f.copied && bound <= ToLastStable
-	for i := segment.Floor(v.segs, offset); i >= 0 && i < len(v.segs) && offset < v.bound.offset; {
+	first := segment.Floor(v.segs, offset)
+	for i := first; i >= 0 && i < len(v.segs) && offset < v.bound.offset; {
 		s := v.segs[i]
 		limit := v.limit(s)
 		// A limit of 0 does not always mean that the read has reached its bound. Kafka's cleaner may leave empty
@@ -100,6 +102,11 @@ func (v *readView) fetch(t *task.T, offset, max int64, bound Bound, minOne bool,
 		if n <= 0 || (!f.copied && !s.MaySend(t)) {
 			return nil
 		}
+		f.Readable = v.limit(s) - pos
+		if v.segs[first].Base < v.bound.base {
+			f.Readable = math.MaxInt64
+		}
+
 		if consumer {
 			err = v.pinVisible(t, s, at, offset, n, f)
 		} else if f.WholeBatches && n >= size {

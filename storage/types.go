@@ -65,6 +65,9 @@ type Fetched struct {
 	// least one whole batch (Read's minOne argument).
 	FirstBatchIncomplete bool
 	Aborted              []AbortedTxn
+	// Readable is how many bytes the read would have found without a size limit. It is math.MaxInt64 if they go on in a later
+	// segment, and 0 if the read has found nothing. Release keeps it.
+	Readable int64
 
 	// If the caller sets WholeBatches, a read for a follower cuts no batch short, and sets the next two fields.
 	WholeBatches bool

@@ -15,6 +15,7 @@ package api
 
 import (
 	"errors"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -45,7 +46,6 @@ type fetchOp struct {
 	full         bool   // the response includes every partition, changed or not
 	unknownTopic string // the last unknown topic name that was copied from the frame
 	held         reservation
-	withheld     int64 // the bytes of the fragments that the last read has dropped; as in Kafka, they count toward min_bytes
 
 	caller        *caller
 	client        *redirect.Client
@@ -180,11 +180,10 @@ func (op *fetchOp) read(t *task.T) bool {
 		op.results = append(op.results, wire.FetchResult{})
 	}
 	left := int64(max(min(op.MaxBytes, op.s.Config().FetchMaxBytes), 0))
-	got := int64(0)
+	var got, readable int64
 	urgent := false
 	op.remote = false
 	op.loading = false
-	op.withheld = 0
 	read := 0
 	for i := range op.targets {
 		// A pipeline reads several times for each response, so it leaves out the partitions that only wait for room.
@@ -217,6 +216,7 @@ func (op *fetchOp) read(t *task.T) bool {
 		urgent = op.urgent(target, result) || urgent
 
 		got += result.Data.Size
+		readable += countedBytes(target, result)
 		if result.Data.Full && left <= int64(target.Request.MaxBytes) {
 			left = 0 // the response lacks only the part of a batch
 		}
@@ -228,12 +228,22 @@ func (op *fetchOp) read(t *task.T) bool {
 		op.notePace(t.Now(), got > 0)
 	}
 
-	op.need = int64(min(op.MinBytes, op.MaxBytes, op.s.Config().FetchMaxBytes)) - got - op.withheld
+	op.need = int64(min(op.MinBytes, op.MaxBytes, op.s.Config().FetchMaxBytes)) - readable
 	op.loading = op.loading && got == 0
 	if op.loading || op.windowFull {
 		op.need = max(op.need, 1)
 	}
 	return urgent || op.need <= 0 || empty || op.remote
+}
+
+// countedBytes returns how much a result counts toward min_bytes. As in Kafka, that is what is readable up to the partition's
+// size limit, even if the response has less. Records in an older segment are always enough: a read ends with its segment, so
+// a wait would add nothing to them.
+func countedBytes(target *fetchsession.Target, result *wire.FetchResult) int64 {
+	if result.Data.Readable == math.MaxInt64 {
+		return math.MaxInt32
+	}
+	return max(result.Data.Size, min(result.Data.Readable, int64(target.Request.MaxBytes)))
 }
 
 // urgent reports whether a result must be sent at once, whatever min_bytes is.
@@ -397,7 +407,6 @@ func (op *fetchOp) readOne(t *task.T, target *fetchsession.Target, result *wire.
 	}
 	if result.Data.FirstBatchIncomplete {
 		// As in Kafka, send nothing instead of a fragment. The Java consumer fails if a partition has bytes but no batch.
-		op.withheld += result.Data.Size
 		result.Data.Release()
 		result.Data.FirstBatchIncomplete = false
 		result.Data.Aborted = result.Data.Aborted[:0]

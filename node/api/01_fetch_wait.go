@@ -10,8 +10,11 @@ import (
 	"seedlog/node/replica"
 )
 
-// releaseResults unpins the file ranges of a read that will not be sent.
+// releaseResults unpins the file ranges of a read that will not be sent, because the request waits for more.
 func (op *fetchOp) releaseResults() {
+	if op.s.checked {
+		op.assertWait()
+	}
 	for i := range op.targets {
 		op.results[i].Data.Release()
 	}

@@ -5,12 +5,14 @@ package api
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/clock/task"
 	"seedlog/node/api/internal/fetchsession"
 	"seedlog/node/api/internal/wire"
+	"seedlog/storage"
 )
 
 // assertResponse checks the results of the last read, before they are encoded.
@@ -80,6 +82,22 @@ func (op *fetchOp) checkReplicated(target *fetchsession.Target, r *wire.FetchRes
 		return fmt.Errorf("the records end at offset %d, and the follower may read up to %d", r.Data.End, target.End)
 	}
 	return nil
+}
+
+// assertWait checks that a request that is about to wait has no backlog. It looks at the segments, not at what the read has counted.
+func (op *fetchOp) assertWait() {
+	for i := range op.targets {
+		target := &op.targets[i]
+		if op.results[i].Data.Size == 0 {
+			continue
+		}
+		segments := target.Replica.Log().Segments()
+		later := slices.IndexFunc(segments, func(s storage.SegmentInfo) bool { return target.From < s.BaseOffset && s.BaseOffset < target.End })
+		if later >= 0 && target.Replica.ServesStill(target.Epoch, target.Leads) {
+			task.Violated(op.s.RT, "late", "a Fetch of replica %d from %v at offset %d waits for %d bytes, although it may read from %d to %d in later segments",
+				op.ReplicaID, target.Replica, target.From, op.MinBytes, segments[later].BaseOffset, target.End)
+		}
+	}
 }
 
 // assertResponse checks the pipeline's state once it has recorded a response as sent.

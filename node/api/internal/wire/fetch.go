@@ -188,6 +188,7 @@ func (p *FetchResult) Reset() {
 	p.Data.Release()
 	data := p.Data
 	data.Full = false
+	data.Readable = 0
 	*p = FetchResult{Data: data, HighWatermark: -1, LastStable: -1, LogStart: -1}
 }
 

@@ -109,8 +109,7 @@ func (r *reader) read(t *task.T, led *replica.Partition, pl plan, bytes int64, m
 	return err
 }
 
-// readableBytes returns how many bytes a fetch from p would find now. The argument "most" is the size limit of
-// the read.
+// readableBytes returns how many bytes count toward min_bytes, up to most. As in Kafka, records in an older segment are always enough.
 func (p *partition) readableBytes(t *task.T, most int64) int64 {
 	pl := p.plan(1)
 	if pl.window == nil {
@@ -121,7 +120,10 @@ func (p *partition) readableBytes(t *task.T, most int64) int64 {
 	if r.read(t, p.led, pl, most, true) != nil {
 		return most // claim enough bytes, so that the fetch stops waiting for data and reports the read error now
 	}
-	return r.fetched.Size
+	if r.fetched.Size > 0 && r.fetched.Readable == 0 {
+		return most // the records are in tiered storage, so the local log has later ones
+	}
+	return min(r.fetched.Readable, most)
 }
 
 // acquire reads batch headers into r, and acquires records of those batches for the fetching member. It
