@@ -23,9 +23,9 @@ type CompactionNeed struct {
 }
 
 // CheckCompaction measures the log's need for compaction. It rolls an active segment that is older
-// than max.compaction.lag.ms. Repeating the check on an unchanged log reads nothing.
+// than max.compaction.lag.ms, at most once within that time. Repeating the check on an unchanged log reads nothing.
 func (l *Log) CheckCompaction(t *task.T) (need CompactionNeed, err error) {
-	measured, err := cleanup.CheckCompaction(t, logView{l})
+	measured, err := cleanup.CheckCompaction(t, logView{l}, &l.overdueRolls)
 	return CompactionNeed(measured), err
 }
 

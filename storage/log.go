@@ -8,6 +8,7 @@ import (
 	"seedlog/disk"
 	"seedlog/storage/checkpoint"
 	"seedlog/storage/epoch"
+	"seedlog/storage/internal/cleanup"
 	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/recovery/decision"
@@ -34,6 +35,7 @@ type Log struct {
 	segs          task.Published[[]*segment.Segment]
 	everSuspected task.Bool // true once there was a sign of damage
 	pointInferred bool      // recovery inferred the recovery point; set before the log is shared, or under gate
+	overdueRolls  cleanup.OverdueRolls
 
 	// replacing is held while compaction or repair writes a segment that will replace others (a
 	// logview.Replacement). A task that also needs Log.gate takes replacing first.

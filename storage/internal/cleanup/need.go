@@ -15,17 +15,31 @@ type Need struct {
 	DirtyBytes, DirtyPPM, DelayMs int64
 }
 
+// OverdueRolls limits a log to one roll for max.compaction.lag.ms within that time.
+//
+// Records with current timestamps never need more, because the first record after a roll becomes overdue one lag later.
+// Records with old timestamps, as in a replay, are overdue on arrival. Without the limit, each check would roll them and
+// rewrite the whole log. With it, they are compacted at most one lag after they have arrived.
+type OverdueRolls struct{ lastMs task.Int64 }
+
+func (r *OverdueRolls) allowed(nowMs, lagMs int64) bool {
+	since := nowMs - r.lastMs.Load()
+	return since > lagMs || since < 0 // the clock was set back
+}
+
 // CheckCompaction measures the log's need for compaction. It rolls an active segment that is older
 // than max.compaction.lag.ms.
-func CheckCompaction(t *task.T, l logview.Log) (need Need, err error) {
+func CheckCompaction(t *task.T, l logview.Log, rolls *OverdueRolls) (need Need, err error) {
 	v := l.Snapshot()
 	nowMs := t.UnixMilli()
 	if !v.Settings.Compact || len(v.Segments) == 0 || l.Err() != nil { // v has no segments if it was taken just before a repair brought the log back online.
 		return need, nil
 	}
 	delay, err := compactionDelay(t, &v, len(v.Segments)-1, nowMs)
-	if err == nil && delay > 0 && v.Folder.HasRoom(t) {
-		err = l.Roll(t)
+	if err == nil && delay > 0 && rolls.allowed(nowMs, v.Settings.MaxCompactionLagMs) && v.Folder.HasRoom(t) {
+		if err = l.Roll(t); err == nil {
+			rolls.lastMs.Store(nowMs)
+		}
 		v = l.Snapshot()
 	}
 	if err != nil || len(v.Segments) == 0 {

@@ -36,6 +36,8 @@ type aging struct {
 
 	segments                []storedSegment // as the previous step has left them
 	start, hw, end, cleaned int64
+	overdueRollMs           int64 // when max.compaction.lag.ms last rolled the log since it was opened
+	skewMs                  int64 // how far the records' timestamps are from the clock
 	producers               [4]agingProducer
 	foreign                 []string // the paths of files that the broker must leave alone
 }
@@ -93,6 +95,8 @@ func runAging(t *model.T) {
 func (a *aging) drawConfig() {
 	t := a.m.t
 	seconds := func(name string, from ...int64) int64 { return max(1000*model.Pick(t, name, from), -1) }
+	const monthMs = 30 * 24 * 3600_000
+	a.skewMs = model.Pick(t, "skew", []int64{0, 0, 0, 0, -monthMs, monthMs})
 	a.cfg = storage.Config{
 		Compact: true, Delete: t.OneIn(2, "delete"), ExactRetention: t.OneIn(2, "exact"), IndexIntervalBytes: 100, ProducerExpirationMs: 4000,
 		SegmentBytes: model.Range[int32](t, "segment.bytes", 300, 1200), SegmentMs: seconds("segment", 2, 5, 1000),
@@ -176,7 +180,7 @@ func (a *aging) newBatch(id int, sequence int32) []byte {
 	r := a.m.t.Rand
 	records := make([]record.Record, 1+r.IntN(3))
 	for i := range records {
-		records[i] = record.Record{Timestamp: a.t.UnixMilli() - 1000*(r.Int64N(4)-1), Key: fmt.Append(nil, r.IntN(12))}
+		records[i] = record.Record{Timestamp: a.t.UnixMilli() + a.skewMs - 1000*(r.Int64N(4)-1), Key: fmt.Append(nil, r.IntN(12))}
 		if r.IntN(4) > 0 {
 			records[i].Value = fmt.Append(nil, a.end)
 		}

@@ -35,7 +35,12 @@ func (a *aging) checkNeed() {
 		return a.t.UnixMilli() - s.firstMs - a.cfg.MaxCompactionLagMs
 	}
 	got := must(a.l.CheckCompaction(a.t))
-	a.expectRoll(overdueMs(a.active()) > 0)
+	// Kafka rolls by the timestamps' distance, so a steady stream costs it one roll for each lag, however old the stream is.
+	rolls := overdueMs(a.active()) > 0 && a.active().size > 0 && a.t.UnixMilli()-a.overdueRollMs > a.cfg.MaxCompactionLagMs
+	a.expectRoll(rolls)
+	if rolls {
+		a.overdueRollMs = a.t.UnixMilli()
+	}
 	a.checkStep()
 	end, clean, dirty := a.cleanable()
 	delayMs := int64(0)

@@ -37,6 +37,7 @@ func (c soleReplica) Contradicts(_ checkpoint.UUID, topic string, partition int3
 func (a *aging) open() {
 	d := a.m.openDir(a.t, a.env, logDir)
 	d.SetCatalog(soleReplica{})
+	a.overdueRollMs = 0
 	var last storage.Progress
 	logs := must(d.Load(a.t, func(string, checkpoint.UUID) storage.Config { return a.cfg }, func(p storage.Progress) { last = p }))
 	ensure(len(logs) <= 1 && last.LogsDone == len(logs) && last.LogsTotal == len(logs), "%d logs are loaded: %+v", len(logs), last)
