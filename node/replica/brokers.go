@@ -5,15 +5,28 @@ import (
 	"seedlog/node/partition"
 )
 
-// brokerStates implements partition.Brokers for one partition, by looking up the state of its replicas' brokers
-// in a metadata image.
+// registrations holds the registered brokers of one metadata image, by ID.
+//
+// An idle partition keeps the value that it has used last. If that were the image, each topic that was created by itself would
+// keep an old version of all metadata alive.
+type registrations map[int32]*meta.Broker
+
+func registrationsOf(image *meta.Image) *registrations {
+	all := registrations{}
+	for b := range image.Brokers() {
+		all[b.ID] = b
+	}
+	return &all
+}
+
+// brokerStates implements partition.Brokers for one partition.
 type brokerStates struct {
-	image *meta.Image
-	state *meta.Partition
+	brokers registrations
+	state   *meta.Partition
 }
 
 func (s *brokerStates) Standing(id int32) partition.BrokerState {
-	b := s.image.Broker(id)
+	b := s.brokers[id]
 	if b == nil {
 		return partition.BrokerState{}
 	}

@@ -28,7 +28,8 @@ type brokerEnv struct {
 
 	group     *task.Group // runs all background tasks
 	purgatory *Purgatory
-	image     task.Published[meta.Image] // the newest metadata; only the reconciler stores it
+	image     task.Published[meta.Image]    // the newest metadata; only the reconciler stores it
+	brokers   task.Published[registrations] // those of image
 
 	historyTurns historyTurns
 	news         FollowerNews
@@ -52,6 +53,7 @@ func newBrokerEnv(env Env) *brokerEnv {
 		e.metrics = &metrics.New(e.rt).Topics
 	}
 	e.image.Init(e.rt, meta.Empty())
+	e.brokers.Init(e.rt, &registrations{})
 	e.news.Changed.Init(e.rt)
 	e.sent.init(e.rt)
 	e.received.init(e.rt)

@@ -369,7 +369,7 @@ func (p *Partition) raiseHighWatermark() bool {
 
 // brokerStates returns the state of the replicas' brokers. The caller holds mu while it uses the result.
 func (p *Partition) brokerStates() *brokerStates {
-	p.brokers.image = p.env.image.Load()
+	p.brokers.brokers = *p.env.brokers.Load()
 	return &p.brokers
 }
 

@@ -50,6 +50,9 @@ func (r *reconciler) start() {
 func (r *reconciler) apply(t *task.T, d *meta.Delta) {
 	r.gate.Enter(t)
 	defer r.gate.Leave(t)
+	if len(d.Brokers) > 0 {
+		r.env.brokers.Store(registrationsOf(d.To))
+	}
 	r.env.image.Store(d.To)
 	if d.From.Offset < 0 {
 		r.catalog.setDeletedTopics(d.Deleted)

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"slices"
 
 	"seedlog/clock/task"
@@ -95,24 +94,30 @@ func (r *reconciler) configsChanged(t *task.T, d *meta.Delta) {
 }
 
 // eachReconfigured calls fn for each partition whose settings may have changed. A change of the broker's
-// settings affects all partitions, because topics inherit them.
+// settings affects all partitions, because topics inherit them. fn may be called twice for a partition.
 func (r *reconciler) eachReconfigured(d *meta.Delta, fn func(*Partition, *config.Topic)) {
-	if len(d.Configs) == 0 && !changesPause(d) {
-		return
-	}
-	cfg := r.env.config()
-	broker := slices.ContainsFunc(d.Configs, func(r meta.ConfigResource) bool { return r.Type == meta.BrokerResource })
-	changed := func(topic string) bool {
-		_, found := slices.BinarySearchFunc(d.Configs, meta.ConfigResource{Type: meta.TopicResource, Name: topic}, compareResource)
-		return found
-	}
-	for _, p := range r.catalog.all() {
-		if broker || changed(p.topic) || cleanupPaused(d.From, p.key) != cleanupPaused(d.To, p.key) {
-			fn(p, r.settingsOf(cfg, d.To, p.topic, p.key))
+	reconfigure := func(p *Partition) {
+		if p != nil {
+			fn(p, r.settingsOf(r.env.config(), d.To, p.topic, p.key))
 		}
 	}
-}
+	if slices.ContainsFunc(d.Configs, func(r meta.ConfigResource) bool { return r.Type == meta.BrokerResource }) {
+		for _, p := range r.catalog.all() {
+			reconfigure(p)
+		}
+		return
+	}
 
-func compareResource(a, b meta.ConfigResource) int {
-	return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name))
+	for _, resource := range d.Configs {
+		if topic := d.To.Topic(resource.Name); topic != nil && resource.Type == meta.TopicResource {
+			for i := range topic.Partitions {
+				reconfigure(r.catalog.hosted(Key{topic.ID, int32(i)}))
+			}
+		}
+	}
+	for _, topic := range d.Topics {
+		for _, i := range changedPauses(topic) {
+			reconfigure(r.catalog.hosted(Key{topic.ID, i}))
+		}
+	}
 }
