@@ -10,7 +10,8 @@ import (
 )
 
 // releaseWithin is how long a calm node may hold more than it needs. A request whose client has gone ends by its deadline.
-const releaseWithin = time.Minute
+// A response to a machine that has lost its power stays queued until TCP gives up, which takes the simulated network up to 150 s.
+const releaseWithin = 3 * time.Minute
 
 // openAccount is an account of a process that has not been seen in balance yet.
 type openAccount struct {
@@ -29,7 +30,6 @@ func (a openAccount) settled() bool {
 // The nodes of a cluster keep sending each other requests, so there may be no moment at which all accounts are in
 // balance. Each must be so at some moment, which an account with a leak never is.
 func (r *Run) AwaitReleased() bool {
-	r.resetConnectionsToGone()
 	var open []openAccount
 	for _, s := range r.allServers {
 		if s.Ready() {
@@ -54,16 +54,4 @@ func (r *Run) AwaitReleased() bool {
 		return false
 	}
 	return true
-}
-
-// resetConnectionsToGone ends the connections to machines that never return. As in Kafka, a response to such a machine would
-// otherwise stay queued until connections.max.idle.ms has passed.
-func (r *Run) resetConnectionsToGone() {
-	for _, gone := range r.allServers {
-		for _, s := range r.allServers {
-			if gone.Gone && !s.Gone {
-				r.World.Net.ResetAll(s.Name, gone.Name)
-			}
-		}
-	}
 }
