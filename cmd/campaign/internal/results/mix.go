@@ -18,93 +18,94 @@ type MixPart struct {
 	CostMs float64
 }
 
+// The shares follow what each scenario has caught for its CPU time. "The mix" in docs/internals/campaigns.md has the method.
 var mixParts = []MixPart{
 	// The check of the durability contract.
-	{scenarios.Contract, 12, 310},
+	{scenarios.Contract, 8, 310},
 
 	// Planned work without faults.
-	{"maintenance", 3, 660},
+	{"maintenance", 2.5, 660},
 
 	// Sustained load.
-	{"saturation", 3, 340},
-	{"degraded", 2, 340},
+	{"saturation", 2.5, 340},
+	{"degraded", 1.5, 340},
 
 	// Replicas that return to a log that has changed much.
-	{"absence", 1, 300},
+	{"absence", 0.7, 300},
 
 	// Throttled and interrupted copies of replicas.
-	{"copies", 1, 150},
+	{"copies", 0.8, 150},
 
 	// The middle tier, in which a script changes leaders and ISRs in bursts.
-	{"churn-replication", 8, 600},
-	{"churn-transactions", 2, 500},
-	{"churn-groups", 2, 600},
-	{"churn-shares", 1.5, 600},
-	{"churn-tiering", 2, 600},
+	{"churn-replication", 6, 600},
+	{"churn-transactions", 1.5, 500},
+	{"churn-groups", 1.5, 600},
+	{"churn-shares", 1, 600},
+	{"churn-tiering", 1.5, 600},
 	{"churn-backup", 3, 800},
-	{"churn-mirror", 3, 1000},
+	{"churn-mirror", 2.5, 1000},
 
 	// Model-based tests of the broker's state machines, which do no I/O.
-	{"model-raft", 2.5, 24},
-	{"model-partition", 1, 14},
+	{"model-raft", 1.5, 24},
+	{"model-partition", 1.2, 14},
 	{"model-dir-move", 0.2, 6},
-	{"model-controller", 2.7, 54},
+	{"model-controller", 2, 54},
 	{"model-leadership", 0.3, 27},
-	{"model-admin", 0.4, 40},
+	{"model-admin", 0.3, 40},
 	{"model-txn", 0.7, 18},
 	{"model-txn-hold", 0.1, 9},
-	{"model-classic-group", 1.2, 11},
-	{"model-consumer-group", 1, 30},
-	{"model-streams-group", 0.7, 49},
+	{"model-classic-group", 0.8, 11},
+	{"model-consumer-group", 0.7, 30},
+	{"model-streams-group", 0.5, 49},
 	{"model-share-group", 0.4, 26},
 	{"model-group-loss", 0.4, 37},
 	{"model-offsets", 0.3, 26},
 	{"model-share-delivery", 0.5, 11},
 	{"model-share-state", 0.4, 11},
 	{"model-tiering", 0.2, 18},
-	{"model-backup", 1.3, 44},
+	{"model-backup", 1.5, 44},
 	{"model-mirror", 0.2, 12},
 	{"model-rates", 0.1, 11},
 	{"model-producer-state", 0.6, 13},
-	{"model-log", 2.7, 29},
+	{"model-log", 3.2, 29},
 	{"model-compaction", 1, 26},
 	{"model-cleanup-policy", 0.1, 5},
-	{"model-lost-files", 1, 21},
+	{"model-lost-files", 1.5, 21},
 	{"model-aging", 0.4, 12},
 	{"model-repairs", 0.5, 17},
 	{"model-records", 0.3, 19},
 	{"model-checkpoints", 0.1, 7},
 
-	// Scenarios that each concentrate on one subsystem, weighted by that subsystem's size.
-	{"dense-log", 3, 98},
-	{"dense-disks", 2.5, 160},
-	{"dense-cleanup", 1.5, 290},
-	{"dense-requests", 2.5, 140},
-	{"dense-admin", 2, 270},
-	{"dense-policies", 0.5, 270},
-	{"dense-transactions", 2.5, 310},
-	{"dense-classic-groups", 3, 240},
-	{"dense-groups", 2.5, 280},
-	{"dense-shares", 1.5, 270},
-	{"dense-replication", 5, 460},
-	{"dense-repairs", 1, 530},
-	{"dense-elections", 4, 430},
-	{"dense-quorum", 5, 440},
-	{"dense-moves", 2.5, 430},
-	{"dense-tiering", 1.5, 280},
+	// Scenarios that each concentrate on one subsystem.
+	{"dense-log", 1.5, 98},
+	{"dense-disks", 2, 160},
+	{"dense-cleanup", 1.3, 290},
+	{"dense-requests", 1.5, 140},
+	{"dense-admin", 1.2, 270},
+	{"dense-policies", 0.3, 270},
+	{"dense-transactions", 1.5, 310},
+	{"dense-classic-groups", 1.5, 240},
+	{"dense-groups", 1.5, 280},
+	{"dense-shares", 0.8, 270},
+	{"dense-replication", 3.5, 460},
+	{"dense-repairs", 1.4, 530},
+	{"dense-elections", 2, 430},
+	{"dense-quorum", 4, 440},
+	{"dense-moves", 1.8, 430},
+	{"dense-tiering", 1.2, 280},
 
 	// Failures and procedures that need a cluster without other faults, or a second cluster.
-	{"drills", 2, 300},
-	{"restores", 0.5, 300},
-	{"backup", 4, 990},
-	{"mirror", 4, 970},
-	{"rollbacks", 1, 540},
-	{"quorum-recoveries", 2, 670},
-	{"mishaps", 1.5, 140},
+	{"drills", 1.5, 300},
+	{"restores", 0.7, 300},
+	{"backup", 5, 990},
+	{"mirror", 3, 970},
+	{"rollbacks", 0.7, 540},
+	{"quorum-recoveries", 1.1, 670},
+	{"mishaps", 1, 140},
 
 	// Scenarios that combine many features.
 	{scenarios.Cluster, 4.5, 1400},
-	{scenarios.Swarm, 3, 380},
+	{scenarios.Swarm, 2.5, 380},
 }
 
 // ExpandMix returns all parts of the mix if name is [Mix], and otherwise one part that gives the named scenario
