@@ -26,6 +26,9 @@ func (s *shard[K]) assertStep(t *task.T) {
 
 // checkReplies returns an error if a request is lost, or a reply could come from a core that lacks records of the log.
 func (s *shard[K]) checkReplies() error {
+	if !s.replayed {
+		return errors.New("the core runs although its load has not reached the log end")
+	}
 	if s.inflight != len(s.waiting)+len(s.deferred) {
 		return fmt.Errorf("%d requests were taken, but %d wait in the core and %d for a commit", s.inflight, len(s.waiting), len(s.deferred))
 	}

@@ -59,6 +59,7 @@ func (s *shard[K]) load(t *task.T) error {
 	// The last records may not be committed yet. A reply that did not wait for them could show state that the next
 	// failover takes back.
 	s.written = end
+	s.replayed = true
 	s.c.report(ShardLoaded{Partition: s.partition, Epoch: s.epoch, Start: start, End: end, Records: l.records,
 		Malformed: l.malformed, Unserved: s.core.unserved(), TookMs: t.Now().Sub(began).Milliseconds()})
 	return nil

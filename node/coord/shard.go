@@ -37,7 +37,9 @@ type shard[K comparable] struct {
 	builder  []byte
 	reload   bool // set only in simulation: a new shard takes over the mailbox, as after a change of the leader
 
-	inherited int64 // set only in simulation: the log end offset before the load
+	// These are for assertions.
+	inherited int64 // the log end offset before the load; set only in simulation
+	replayed  bool  // the load has reached the log end
 }
 
 // deferredReply is a reply that waits until the high watermark reaches deferredReply.next.

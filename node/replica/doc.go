@@ -31,7 +31,7 @@
 // # Files
 //
 //   - The broker's replicas: manager.go, catalog.go, reconciler.go, env.go, config.go, settings.go, events.go, failures.go,
-//     stats.go, audit.go, accounts.go
+//     stats.go, audit.go, accounts.go, invariants.go
 //   - Opening and removing logs: opener.go, creation.go, backlog.go, dirchooser.go, discard.go, missing.go, unclaimed.go,
 //     unidentified.go
 //   - One partition: partition.go, role.go, groupcommit.go

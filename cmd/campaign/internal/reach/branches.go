@@ -64,7 +64,7 @@ type file struct {
 var (
 	errorTest     = regexp.MustCompile(`^[\w.]*[eE]rr != nil$`)
 	assertionCall = regexp.MustCompile(`^panic$|\.Violated$`)
-	assertionFile = regexp.MustCompile(`/(assert|invariants|postconditions)\.go$|^(storage|node/conn|node/replica)/audit\.go$`)
+	assertionFile = regexp.MustCompile(`/(accounts|assert|invariants|postconditions)\.go$|^(storage|node/conn|node/replica)/audit\.go$`)
 )
 
 // readFile returns the functions of a file, and whether it imports package task.
