@@ -22,6 +22,8 @@ type FollowerFetch struct {
 	LagMax      time.Duration // replica.lag.time.max.ms
 	// Pace is how long the follower takes for a response with any of this leader's partitions, averaged over busy and idle times.
 	Pace time.Duration
+	// RecentPace is like Pace, but forgets the past three times as fast.
+	RecentPace time.Duration
 }
 
 // Has reports whether a broker is one of the followers.
@@ -77,6 +79,7 @@ func (l *Leader) FollowerFetched(x FollowerFetch) (assigned, startMoved bool) {
 	l.ends.forget(l.isrEnd)
 	f.completeUntil = min(l.ends.completeUntil(x.Offset), x.Now)
 	f.pace = x.Pace
+	f.recentPace = x.RecentPace
 	if x.Offset > f.endOffset {
 		f.lateness.note(l.late(f, laggedSince, x.Now, x.LagMax), laggedSince, x.Now, x.LagMax)
 		l.noteChase(f, x)

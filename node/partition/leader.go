@@ -128,6 +128,7 @@ type follower struct {
 	lastFetchAt   clock.Instant
 	lateness      lateness      // see slow.go
 	pace          time.Duration // see FollowerFetch.Pace
+	recentPace    time.Duration // see FollowerFetch.RecentPace
 	chase         chase         // see slow.go
 	overloaded    bool          // see SetOverloaded
 	// refusals counts how often the controller has refused to add the follower since it last advanced, as for a full disk.

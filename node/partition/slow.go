@@ -18,6 +18,7 @@ package partition
 // A slow follower that has left the ISR goes on copying, so its link or disk stays saturated. It may keep up with quiet
 // partitions, but their commits wait in the same queue. While it loses ground in one partition, it therefore counts as
 // overloaded in all that this broker leads. It leaves the ISRs that it delays, and joins none that can do without it.
+// Another partition's load never leaves a partition with a single copy.
 
 import (
 	"slices"
@@ -88,8 +89,16 @@ func (l *Leader) onlyFollower(f *follower) bool {
 func (l *Leader) slow(f *follower, leaderEnd int64, lagMax time.Duration, now clock.Instant) bool {
 	active := now.Sub(f.lateness.last) <= lagMax // nobody waits for the follower of an idle partition
 	staysLate := f.lateness.exceeds(lagMax) && f.endOffset < leaderEnd
-	delays := f.overloaded && f.pace > lagMax/noticeableShare
-	return active && (staysLate || delays) && l.outpaced(f, leaderEnd, lagMax, now)
+	return active && (staysLate || l.delays(f, lagMax, now)) && l.outpaced(f, leaderEnd, lagMax, now)
+}
+
+// delays reports whether an overloaded follower still holds up this partition's commits.
+//
+// The busy partition gets a connection of its own when the follower leaves its ISR, and that often ends the delay. So only what
+// was measured since then counts, which is at least one period of a chase.
+func (l *Leader) delays(f *follower, lagMax time.Duration, now clock.Instant) bool {
+	measured := now.Sub(f.lateness.last) <= lagMax/chaseShare
+	return f.overloaded && measured && min(f.pace, f.recentPace) > lagMax/noticeableShare && !l.onlyFollower(f)
 }
 
 // outpaced reports whether min.insync.replicas members of the ISR are much faster than a follower. Otherwise writes
@@ -155,4 +164,6 @@ func (l *Leader) SetOverloaded(ids []int32) {
 }
 
 // keptOut reports whether a follower must stay outside the ISR even if it has all records.
-func (l *Leader) keptOut(f *follower) bool { return f.overloaded && len(l.reg.ISR) >= l.required }
+func (l *Leader) keptOut(f *follower) bool {
+	return f.overloaded && len(l.reg.ISR) >= max(l.required, 2)
+}

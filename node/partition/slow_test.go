@@ -155,18 +155,20 @@ func TestOnlyASaturatedFollowerThatLosesGroundIsOverloaded(t *testing.T) {
 func TestAnOverloadedFollowerLeavesOnlyTheISRsThatItDelays(t *testing.T) {
 	const lagMax = 30 * time.Second
 	for name, c := range map[string]struct {
-		minInSync  int
-		pace, idle time.Duration
-		want       []int32
+		isr              []int32
+		minInSync        int
+		recentPace, idle time.Duration
+		want             []int32
 	}{
-		"it delays commits":      {2, time.Second, 0, []int32{3}},
-		"it is fast here":        {2, time.Millisecond, 0, nil},
-		"the partition is idle":  {2, time.Second, 2 * lagMax, nil},
-		"the ISR may not shrink": {3, time.Second, 0, nil},
+		"it delays commits":          {[]int32{1, 2, 3}, 2, time.Second, 0, []int32{3}},
+		"it has become fast here":    {[]int32{1, 2, 3}, 2, time.Millisecond, 0, nil},
+		"the last write is too old":  {[]int32{1, 2, 3}, 2, time.Second, lagMax / 2, nil},
+		"the ISR may not shrink":     {[]int32{1, 2, 3}, 3, time.Second, 0, nil},
+		"it has the only other copy": {[]int32{1, 3}, 1, time.Second, 0, nil},
 	} {
-		l := NewLeader(1, three(1, 2, 3), 10, 10, 0)
+		l := NewLeader(1, three(c.isr...), 10, 10, 0)
 		l.FollowerFetched(FollowerFetch{Replica: 2, BrokerEpoch: 7, Offset: 10, LeaderEnd: 10, LagMax: lagMax})
-		l.FollowerFetched(FollowerFetch{Replica: 3, BrokerEpoch: 7, Offset: 10, LeaderEnd: 10, LagMax: lagMax, Pace: c.pace})
+		l.FollowerFetched(FollowerFetch{Replica: 3, BrokerEpoch: 7, Offset: 10, LeaderEnd: 10, LagMax: lagMax, Pace: time.Second, RecentPace: c.recentPace})
 		l.AdvanceHighWatermark(10, c.minInSync, ClusterView{Brokers: registeredAll{}, LagMax: lagMax})
 		l.SetOverloaded([]int32{3})
 		if got := l.OutOfSync(10, lagMax, clock.Instant(c.idle)); !slices.Equal(got, c.want) {

@@ -8,6 +8,7 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/cluster"
 	"seedlog/node/event"
+	"seedlog/node/meta"
 	"seedlog/node/quorum"
 	"seedlog/node/replica"
 	"seedlog/scenarios/internal/harness"
@@ -75,6 +76,8 @@ func newTruth(s *setup) *truth {
 	s.r.OnFact(func(node *harness.Server, fact any) {
 		if published, ok := fact.(quorum.Publishing); ok && published.Done {
 			w.applied[node.ID] = published.Image.Offset
+		} else if ok {
+			w.noteFenced(published.Image)
 		}
 	})
 	s.r.Observe(func(_ *harness.Server, e event.Event) {
@@ -83,6 +86,17 @@ func newTruth(s *setup) *truth {
 		}
 	})
 	return w
+}
+
+// noteFenced lets fenced brokers leave their ISRs. A restart can be over before the next sample.
+func (w *truth) noteFenced(image *meta.Image) {
+	for _, p := range w.partitions { //order: each is independent
+		for id, f := range p.replicas { //order: each is independent
+			if b := image.Broker(id); b != nil && b.Fenced {
+				f.mayLeaveAt = w.now()
+			}
+		}
+	}
 }
 
 func serves(s *harness.Server) bool { return s.Ready() && !s.Stopping() && !s.Paused() }
@@ -241,18 +255,20 @@ func (w *truth) checkOverloaded(p *partition, id int32) {
 		}
 	}
 
+	othersHaveCopy := slices.ContainsFunc(p.ISR, func(other int32) bool { return other != id && other != p.Leader })
+
 	// The leader compares the backlogs of acknowledgements that are a third of replica.lag.time.max.ms apart.
 	if now-lostGroundAt < w.lagMax/3+w.responseTime()+hearsay {
-		if w.suffices(p, id, 25) {
+		if w.suffices(p, id, 25) && othersHaveCopy {
 			f.mayLeaveAt = now
 		}
-		if len(p.ISR) >= w.minInSync[p.Name()] {
+		if len(p.ISR) >= w.minInSync[p.Name()] && othersHaveCopy {
 			f.mayStayOutAt = now
 		}
 	}
 
 	delays := w.share(p, func(s sample) bool { return s.committed }) < 10
-	if !inISR || !delays || now-lostGroundAt > sampleInterval || !w.suffices(p, id, 75) {
+	if !inISR || !othersHaveCopy || !delays || now-lostGroundAt > sampleInterval || !w.suffices(p, id, 75) {
 		f.bearableAt = now
 	}
 	if harmful := now - max(f.bearableAt, w.disturbedAt); harmful > w.lagMax+reaction {
