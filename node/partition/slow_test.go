@@ -121,11 +121,12 @@ func chasing(recordsPerSecond int64, pace, otherPace time.Duration) (*Leader, cl
 	now := clock.Instant(0)
 	for second := range int64(20) {
 		now = now.Add(time.Second)
-		x := FollowerFetch{BrokerEpoch: 7, LeaderEnd: 10_000 + 100*second, Now: now, LagMax: 30 * time.Second}
-		x.Replica, x.Offset, x.Pace = 2, x.LeaderEnd, otherPace
-		l.FollowerFetched(x)
-		x.Replica, x.Offset, x.Pace = 3, recordsPerSecond*second, pace
-		l.FollowerFetched(x)
+		end := 10_000 + 100*second
+		fetch := func(id int32, offset int64, pace time.Duration) {
+			l.FollowerFetched(FollowerFetch{Replica: id, BrokerEpoch: 7, Offset: offset, LeaderEnd: end, Now: now, LagMax: 30 * time.Second, Pace: pace})
+		}
+		fetch(2, end, otherPace)
+		fetch(3, recordsPerSecond*second, pace)
 	}
 	return l, now
 }

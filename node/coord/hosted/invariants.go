@@ -25,7 +25,8 @@ func (h *Listener) audit(rt task.Runtime) {
 			_, err := h.replicas.Partition(replica.Key{Topic: topic.ID, Partition: int32(i)})
 			leads := p.Leader == h.self
 			if (hasShard && (!leads || epoch != p.LeaderEpoch)) || (!hasShard && leads && err == nil) {
-				task.Violated(rt, "assertion", "%s-%d is led by %d in epoch %d, and the shard of broker %d has epoch %d", name, i, p.Leader, p.LeaderEpoch, h.self, epoch)
+				task.Violated(rt, "assertion", "%s-%d is led by %d in epoch %d, and the shard of broker %d has epoch %d",
+					name, i, p.Leader, p.LeaderEpoch, h.self, epoch)
 			}
 		}
 	}

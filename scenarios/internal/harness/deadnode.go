@@ -90,7 +90,9 @@ func (b *BlackBox) electWithoutDead() bool {
 // elect asks for an unclean election until the partition has a leader.
 func (b *BlackBox) elect(t *task.T, e *client.Env, p *cluster.Partition) {
 	req := kmsg.NewPtrElectLeadersRequest()
-	req.Version, req.ElectionType, req.TimeoutMillis = 2, 1, 1000
+	req.Version = 2
+	req.ElectionType = 1 // unclean
+	req.TimeoutMillis = 1000
 	req.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: p.Topic, Partitions: []int32{p.Index}}}
 	via := b.r.BrokerNodes[slices.IndexFunc(b.r.BrokerNodes, func(s *Server) bool { return !s.Gone })]
 	for ; p != nil && p.Leader < 0; p = b.r.Cluster.Partition(p.Name()) {

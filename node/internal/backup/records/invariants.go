@@ -17,7 +17,8 @@ import (
 func assertSampled(rt task.Runtime, samples []plan.Sample) {
 	for _, s := range samples {
 		if s.Start > s.Cut.Stable || s.Cut.Stable > s.Cut.Offset {
-			task.Violated(rt, "assertion", "the backup's sample of partition %d of topic %x starts at %d and has the cut %+v", s.Partition, s.Topic, s.Start, s.Cut)
+			task.Violated(rt, "assertion", "the backup's sample of partition %d of topic %x starts at %d and has the cut %+v",
+				s.Partition, s.Topic, s.Start, s.Cut)
 		}
 	}
 }
