@@ -18,7 +18,7 @@ package partition
 // A slow follower that has left the ISR goes on copying, so its link or disk stays saturated. It may keep up with quiet
 // partitions, but their commits wait in the same queue. While it loses ground in one partition, it therefore counts as
 // overloaded in all that this broker leads. It leaves the ISRs that it delays, and joins none that can do without it.
-// Another partition's load never leaves a partition with a single copy.
+// That rule spares a partition's only follower, which leaves only if it is slow in that partition too.
 
 import (
 	"slices"
