@@ -166,9 +166,9 @@ func (l *leader) awaited(id int32) bool {
 	return l.keepsUp(id) && l.eligible(id) && l.followers[id].refusals == 0 && !l.keptOut(id)
 }
 
-// keptOut reports whether a follower is overloaded, and the ISR is large enough without it.
+// keptOut reports whether a follower is overloaded, and the ISR is large enough without it and has another follower.
 func (l *leader) keptOut(id int32) bool {
-	return l.followers[id].overloaded && len(l.reg.ISR) >= min(l.m.minISR, len(l.reg.Replicas))
+	return l.followers[id].overloaded && len(l.reg.ISR) >= max(min(l.m.minISR, len(l.reg.Replicas)), 2)
 }
 
 // overload changes which followers are overloaded.
