@@ -112,11 +112,6 @@ type appendState struct {
 	awaitsSync bool             // the response needs the leader's sync, either directly or for the high watermark
 }
 
-// onlyHeld reports whether a write with acks=1 lacks nothing but its release by a hold.
-func (a *appendState) onlyHeld() bool {
-	return a.heldUntil != 0 && (!a.mustSync || a.part.Synced(a.required))
-}
-
 // produce handles a Produce request. It appends all batches before it returns, which keeps a connection's requests in
 // order. The response may follow later, from the purgatory.
 func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
@@ -477,7 +472,7 @@ func (op *produceOp) Ready() bool {
 	from := int(op.pending.Load())
 	for n := range op.Parts {
 		i := (from + n) % len(op.Parts)
-		if _, done := produceOutcome(&op.Parts[i]); !done {
+		if _, stage := produceOutcome(&op.Parts[i]); stage != writeFinal {
 			if i != from {
 				op.pending.Store(int64(i))
 			}
@@ -487,43 +482,63 @@ func (op *produceOp) Ready() bool {
 	return true
 }
 
-// produceOutcome returns the partition's error code. done is false while the batch awaits its commit or sync.
-func produceOutcome(p *producePart) (code int16, done bool) {
-	if p.State.part == nil {
-		return p.Code, true
+// writeStage says what an appended batch still waits for.
+type writeStage uint8
+
+const (
+	writePending writeStage = iota // its commit or sync
+	writeHeld                      // only its release by a hold
+	writeFinal                     // nothing
+)
+
+// produceOutcome returns the partition's error code, which is valid in the stage writeFinal.
+func produceOutcome(p *producePart) (code int16, _ writeStage) {
+	a := &p.State
+	if a.part == nil {
+		return p.Code, writeFinal
 	}
 
-	if p.State.heldUntil != 0 {
-		released, err := p.State.part.Released(p.State.required, p.State.epoch)
-		if err != nil || !released || !p.State.mustSync {
-			return errorCode(err), released
+	// Read the sync before the role. A replica that has lost its leadership may have truncated the batch, and then the
+	// synced offset belongs to other records.
+	synced := !a.mustSync || a.part.Synced(a.required)
+	released := true
+	if a.heldUntil != 0 {
+		var err error
+		if released, err = a.part.Released(a.required, a.epoch); err != nil {
+			return errorCode(err), writeFinal
 		}
 	}
-	if p.State.mustSync && p.State.part.Leads(p.State.epoch) {
-		return 0, p.State.part.Synced(p.State.required)
+	if a.heldUntil != 0 || (a.mustSync && a.part.Leads(a.epoch)) {
+		switch {
+		case !synced:
+			return 0, writePending
+		case !released:
+			return 0, writeHeld
+		}
+		return 0, writeFinal
 	}
 
-	done, err := p.State.part.CommittedTo(p.State.required, p.State.epoch)
+	done, err := a.part.CommittedTo(a.required, a.epoch)
 	if !done {
-		return 0, false
+		return 0, writePending
 	}
 
 	code = errorCode(err)
 	if code == kerr.NotEnoughReplicas.Code {
 		code = kerr.NotEnoughReplicasAfterAppend.Code
 	}
-	return code, true
+	return code, writeFinal
 }
 
 // Complete implements replica.Operation. It sends the response.
 func (op *produceOp) Complete(expired bool) {
 	for i := range op.Parts {
 		p := &op.Parts[i]
-		code, done := produceOutcome(p)
+		code, stage := produceOutcome(p)
 		switch {
-		case !done && p.State.onlyHeld():
+		case stage == writeHeld:
 			// The hold has ended and this broker still leads, so the write is acknowledged like any other with acks=1.
-		case !done:
+		case stage == writePending:
 			// The batch is in the log, but a change of leader or a crash may still remove it, so it must not be
 			// acknowledged.
 			p.Code = kerr.RequestTimedOut.Code
