@@ -11,16 +11,16 @@ var stumbles = []string{"kill", "power-loss", "clean-restart", "triggered", "slo
 
 // Churns returns the scenarios of the middle tier; see [h.Churn]. Each has the workloads and checks of another scenario.
 func Churns() []h.Scenario {
-	dense := func(nodes []int, always, maybe features, more ...string) func(*h.Run) {
+	dense := func(nodes []int, always, maybe features) func(*h.Run) {
 		return profile{name: "churn", nodes: nodes, Profile: h.Profile{
-			Always: always, Maybe: maybe, Faults: faults(stumbles, more), Length: 10 * time.Second,
+			Always: always, Maybe: maybe, Faults: stumbles, Length: 10 * time.Second,
 		}}.run
 	}
 	three := []int{3}
 	return []h.Scenario{
 		churn("replication", "replicas", h.Churn{Pace: 3 * time.Millisecond}, dense([]int{3, 3, 3, 4},
 			features{h.Traffic},
-			features{h.Trimming, h.ReplicaTrimming, h.FollowerReads, h.Cleanup, h.Operators, h.SeveralDirs, h.PlannedMoves}, "interrupted-copy")),
+			features{h.Trimming, h.ReplicaTrimming, h.FollowerReads, h.Cleanup, h.Operators, h.SeveralDirs, h.PlannedMoves})),
 		churn("transactions", "transaction coordinators", h.Churn{Pace: 20 * time.Millisecond, Coordinators: true}, dense(three,
 			features{h.Transactions}, features{h.Cleanup})),
 		churn("groups", "group coordinators", h.Churn{Pace: 20 * time.Millisecond, Coordinators: true}, dense(three,

@@ -21,7 +21,7 @@ import (
 
 const (
 	calmPoll = 10 * time.Millisecond
-	// quietAfter is how long a calm may last before the other faults pause, because they could free a replica that is stuck.
+	// quietAfter is how long a calm may last before the injected faults pause, because they could free a replica that is stuck.
 	quietAfter = time.Second
 	// handOverTag is the field of AlterPartition with which a leader asks for a successor; see docs/internals/protocol-tags.md.
 	handOverTag = 10000
@@ -34,7 +34,7 @@ const (
 // metadata therefore has only records that a controller can write. To the brokers, a decision looks like the reaction to a false
 // suspicion: a follower leaves the ISR, or a successor is elected without a hold.
 //
-// A calm has no deadline. If a replica is stuck, nothing changes any more, and the liveness phase reports that replica.
+// A calm has no deadline. If a replica is stuck, the script changes nothing any more, so the liveness phase usually reports that replica.
 type script struct {
 	p       *Plan
 	churn   *harness.Churn
@@ -216,11 +216,18 @@ func (s *script) awaitConvergence(t *task.T) {
 	}
 }
 
-// inStep reports whether a partition has a leader, and each running replica is in the ISR with that leader's log end. It leaves
-// out the replicas that a reassignment adds, which may be throttled.
+// able reports whether a broker can replicate. Waiting for any other would waste the run's time without finding a stuck replica.
+func (s *script) able(id int32) bool {
+	broker := s.p.Run.Servers[id-1]
+	registered := s.churn.Image(s.churn.Controller).Broker(id)
+	return broker.Ready() && !broker.Stopping() && !broker.Offline && registered != nil && !registered.Fenced
+}
+
+// inStep reports whether a partition has a leader, and each replica on an able broker is in the ISR with that leader's log end. It
+// leaves out the replicas that a reassignment adds, which may be throttled.
 func (s *script) inStep(topic string, index int32, p *meta.Partition) bool {
 	if p.Leader < 0 {
-		return false
+		return slices.ContainsFunc(p.Replicas, func(id int32) bool { return !s.able(id) }) // the election may wait for that broker
 	}
 	leader := s.p.Run.Servers[p.Leader-1].Replica(topic, index)
 	if leader == nil {
@@ -229,11 +236,10 @@ func (s *script) inStep(topic string, index int32, p *meta.Partition) bool {
 
 	want := leader.Log().Offsets()
 	for _, id := range p.Replicas {
-		broker := s.p.Run.Servers[id-1]
-		if !broker.Ready() || slices.Contains(p.AddingReplicas, id) {
+		if !s.able(id) || slices.Contains(p.AddingReplicas, id) {
 			continue
 		}
-		local := broker.Replica(topic, index)
+		local := s.p.Run.Servers[id-1].Replica(topic, index)
 		if local == nil || !slices.Contains(p.ISR, id) || local.Log().LogEndOffset() != want.LogEnd {
 			return false
 		}
