@@ -109,6 +109,9 @@ func (l *leader) fetched(id int32, offset int64) {
 		l.m.expect("a throttle spares the follower that commits wait for", spared, true)
 	}
 	l.core.FollowerFetched(x)
+	// These responses take no time, so the follower is not saturated here, however far it falls behind or is overloaded elsewhere.
+	l.m.expect("this partition overloads the follower", l.core.Overloads(id), false)
+	l.m.expect("this partition overloads any follower", len(l.core.AppendOverloaded(nil, lagMax, x.Now)) > 0, false)
 	switch {
 	case offset == x.LeaderEnd:
 		f.caughtUpAt = x.Now
