@@ -72,18 +72,29 @@ func (f *fetcher) assertRequest() {
 	if len(f.parts) > checkedPartitionsMax {
 		return
 	}
-	for _, k := range slices.SortedFunc(maps.Keys(f.requested), Key.Compare) {
-		x := f.requested[k]
-		switch sent := f.session.sent[k]; {
-		case sent.position != x.requested || sent.leaderEpoch != x.epoch:
-			x.p.assert("assertion", fmt.Errorf("%s expects %+v in epoch %d, and its session has %+v", f.source, x.requested, x.epoch, sent))
-		case f.parts[k] != x && !slices.Contains(f.dirty, k):
-			x.p.assert("assertion", fmt.Errorf("%s goes on requesting the replica in epoch %d", f.source, x.epoch))
+
+	// Sorting the keys would show in the scaling tests. The violation with the smallest key is reported instead.
+	var worst *followedPartition
+	var violation error
+	note := func(x *followedPartition, err error) {
+		if worst == nil || x.p.key.Compare(worst.p.key) < 0 {
+			worst, violation = x, err
 		}
 	}
-	for _, k := range slices.SortedFunc(maps.Keys(f.parts), Key.Compare) {
-		if x := f.parts[k]; f.requested[k] != x && !x.abandoned && !slices.Contains(f.revisit, k) && !slices.Contains(f.dirty, k) {
-			x.p.assert("assertion", fmt.Errorf("%s neither requests the replica nor will examine it again", f.source))
+	for k, x := range f.requested { //order: see note
+		switch sent := f.session.sent[k]; {
+		case sent.position != x.requested || sent.leaderEpoch != x.epoch:
+			note(x, fmt.Errorf("%s expects %+v in epoch %d, and its session has %+v", f.source, x.requested, x.epoch, sent))
+		case f.parts[k] != x && !slices.Contains(f.dirty, k):
+			note(x, fmt.Errorf("%s goes on requesting the replica in epoch %d", f.source, x.epoch))
 		}
+	}
+	for k, x := range f.parts { //order: see note
+		if f.requested[k] != x && !x.abandoned && !slices.Contains(f.revisit, k) && !slices.Contains(f.dirty, k) {
+			note(x, fmt.Errorf("%s neither requests the replica nor will examine it again", f.source))
+		}
+	}
+	if worst != nil {
+		worst.p.assert("assertion", violation)
 	}
 }

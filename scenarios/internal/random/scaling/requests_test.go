@@ -252,7 +252,7 @@ func replicaRows() []row {
 		{name: "ListPartitionReassignments", request: always(&kmsg.ListPartitionReassignmentsRequest{TimeoutMillis: 30_000})},
 		{name: "ElectLeaders, not needed", code: kerr.ElectionNotNeeded.Code, request: always(electPreferred("small", 1))},
 		{
-			name: "ElectLeaders of a wide topic", grows: with(partitions),
+			name: "ElectLeaders of a wide topic", grows: with(partitions), races: true,
 			prepare: func(c *cluster) {
 				setReplicas(2, 1)(c)
 				c.must(electPreferred("wide", c.size[partitions]))

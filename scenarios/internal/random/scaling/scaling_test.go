@@ -51,6 +51,9 @@ type row struct {
 	request func(c *cluster) kmsg.Request
 	// action is measured like a request. It may be nil.
 	action func(c *cluster)
+	// races doubles the limits of a row whose cost depends on which broker applies a change first. If the follower does, the
+	// new leader refuses each of its partitions once.
+	races bool
 	// code is the error that the response may have.
 	code int16
 	// event, if set, names a node event that must be emitted during each measurement.
@@ -166,6 +169,9 @@ func compare(t *testing.T, r row, g growth, small, large cost) {
 		percent := g.limitPercent(r.grows)
 		if m.unit == "steps" {
 			percent = g.limitPercent(slices.Concat(r.grows, r.scans))
+		}
+		if r.races {
+			percent *= 2
 		}
 		if limit := m.small*percent/100 + m.noise; m.large > limit {
 			t.Errorf("%s: %d %s become %d with %v; the limit is %d", r.name, m.small, m.unit, m.large, g, limit)

@@ -97,6 +97,9 @@ func writeOverlay(root, scratch string) (string, error) {
 			if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") {
 				return err
 			}
+			if filepath.Base(path) == "invariants.go" { // production does not run assertions
+				return nil
+			}
 			source, err := os.ReadFile(path)
 			if err == nil {
 				sources[path], err = countSteps(source)
