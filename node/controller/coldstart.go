@@ -42,8 +42,9 @@ func (c *change) awaitsLastLeader(b int32) bool {
 		return false
 	}
 
+	// A last leader whose replica this change removes, as when a reassignment is cancelled, can never lead again.
 	last := c.partition.LastLeader()
-	if b == last || !c.justRestarted(b) {
+	if b == last || !c.justRestarted(b) || !slices.Contains(c.replicas, last) {
 		return false
 	}
 	if slices.Contains(c.targetELR, last) {
