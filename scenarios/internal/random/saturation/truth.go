@@ -277,6 +277,14 @@ func (w *truth) checkOverloaded(p *partition, id int32) {
 }
 
 // checkSlow judges a member of the ISR that is behind, by whether the partition would do better without it.
+// outpacedFromAfar reports whether the ISR would be large enough with the other followers that lag only by their distance. Under
+// a steady load such a follower never has the log end, so it never looks idle.
+func (w *truth) outpacedFromAfar(p *partition, id int32) bool {
+	distance := w.roundTrip + sampleInterval
+	fast := slices.DeleteFunc(slices.Clone(p.ISR), func(b int32) bool { return b == id || b == p.Leader || p.lag(b) > distance })
+	return len(fast) > 0 && 1+len(fast) >= w.minInSync[p.Name()] && p.lag(id) > 3*distance
+}
+
 func (w *truth) checkSlow(p *partition, id int32) {
 	f := p.replicas[id]
 	now := w.now()
@@ -287,7 +295,7 @@ func (w *truth) checkSlow(p *partition, id int32) {
 	}
 
 	// The follower may have the records, and hold the commits up because its acknowledgements are slow.
-	if w.share(p, func(s sample) bool { return s.committed }) < 10 && w.suffices(p, id, 25) {
+	if w.share(p, func(s sample) bool { return s.committed }) < 10 && (w.suffices(p, id, 25) || w.outpacedFromAfar(p, id)) {
 		f.mayLeaveAt = now
 	}
 
