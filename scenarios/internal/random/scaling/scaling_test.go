@@ -5,6 +5,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -51,7 +52,7 @@ type row struct {
 	request func(c *cluster) kmsg.Request
 	// action is measured like a request. It may be nil.
 	action func(c *cluster)
-	// races doubles the limits of a row whose cost depends on which broker applies a change first. If the follower does, the
+	// races doubles the limits on allocations of a row whose cost depends on which broker applies a change first. If the follower does, the
 	// new leader refuses each of its partitions once.
 	races bool
 	// code is the error that the response may have.
@@ -170,7 +171,7 @@ func compare(t *testing.T, r row, g growth, small, large cost) {
 		if m.unit == "steps" {
 			percent = g.limitPercent(slices.Concat(r.grows, r.scans))
 		}
-		if r.races {
+		if r.races && strings.HasPrefix(m.unit, "alloc") {
 			percent *= 2
 		}
 		if limit := m.small*percent/100 + m.noise; m.large > limit {
