@@ -60,7 +60,9 @@ func (d *Dir) Load(t *task.T, cfgOf func(topic string, id checkpoint.UUID) Confi
 			return nil, err
 		}
 	}
-	if slices.ContainsFunc(logs, d.startNotStored) {
+	// A new directory gets the file at once. Without it, a first segment that held one record and is missing looks deleted.
+	isNew := d.startsLost && len(logs) == 0
+	if isNew || slices.ContainsFunc(logs, d.startNotStored) {
 		if err := d.CheckpointLogStarts(t); err != nil {
 			return nil, err
 		}

@@ -60,6 +60,12 @@ func noPoint(e *Evidence) {
 	e.HighWatermark = 0
 	e.Tail.Offset = 27
 }
+func noFirstRecord(e *Evidence) {
+	e.Segments[0].Base = 1
+	e.Summaries = nil
+}
+func noStarts(e *Evidence) { e.StartsLost = true }
+
 func isNew(e *Evidence) { e.Stored, e.Traces.NewLog = Stored{}, true }
 
 // describe lists the decisions for a log whose batches end at the given offset.
@@ -124,6 +130,11 @@ func TestDecide(t *testing.T) {
 		{"a removed segment before an empty one", all(emptied, func(e *Evidence) { e.Snapshots = []int64{20} }), 20, "start=0 point=0 damaged=[0,20)"},
 		{"an interrupted truncation of the whole log", emptied, 20, "start=0 point=0"},
 		{"a deleted first segment", all(noHead, func(e *Evidence) { e.LogStart, e.Epochs = 10, epochsFrom(9) }), 30, "start=10 point=25"},
+		{"a removed first segment of one record", noFirstRecord, 30, "start=0 point=25 damaged=[0,1)"},
+		{"the same in a sole replica", all(noFirstRecord, sole), 30, "start=0 point=25 damaged=[0,1)"},
+		{"the same in a new log", all(noFirstRecord, isNew), 30, "start=0 point=0 damaged=[0,1)"},
+		{"a deleted first segment of one record", all(noFirstRecord, func(e *Evidence) { e.LogStart = 1 }), 30, "start=1 point=25"},
+		{"the same without stored log starts", all(noFirstRecord, noStarts), 30, "start=0 point=25"},
 		{"an evicted first segment", all(noHead, tiered, func(e *Evidence) { e.Eviction.Below = 10 }), 30, "start=0 point=25"},
 		{
 			"a removed segment after the evicted ones",

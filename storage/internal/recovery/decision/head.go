@@ -30,8 +30,7 @@ func (p *Plan) missingHead() []int64 {
 	if start >= first.Base {
 		return nil
 	}
-	// The +1 is needed because Seedlog, unlike Kafka, keeps the epoch of the record just below the log start.
-	byEpochs := hasEpochs && earliest.Start+1 < first.Base
+	byEpochs := hasEpochs && p.firstCovered(earliest.Start) < first.Base
 	// A deletion withdraws the summaries of its segments, but releases up to 0.8.0 leave that to the next clean shutdown.
 	// Only such a shutdown summarizes the active segment.
 	_, summariesCurrent := p.SummaryOfSize(len(p.Segments) - 1)
@@ -51,6 +50,19 @@ func (p *Plan) missingHead() []int64 {
 		return bases
 	}
 	return nil
+}
+
+// firstCovered returns the lowest offset that the log must have, given the offset at which its leader epochs begin.
+//
+// That is usually the next offset, because Seedlog, unlike Kafka, keeps the epoch of the record just below the log
+// start. Epochs that begin at the stored log start include no such record, as in a log that starts at 0. Without this
+// exception, the loss of a first segment that held one record would pass for a deletion. Nothing tells the two
+// apart if the stored log start is lost too.
+func (p *Plan) firstCovered(epochsFrom int64) int64 {
+	if epochsFrom == p.Start && !p.StartsLost {
+		return epochsFrom
+	}
+	return epochsFrom + 1
 }
 
 // lostAboveEviction reports whether the segment at which the last eviction ended is missing, although the log start

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 
 	"seedlog/clock/task"
 	"seedlog/sim/model"
@@ -84,6 +85,7 @@ func (d *damagedLog) open() *storage.Log {
 func (d *damagedLog) fill() {
 	r := d.m.t.Rand
 	dir := d.m.openDir(d.t, d.env, logDir)
+	must(dir.Load(d.t, nil, nil)) // as a node does, although the directory is empty
 	l := must(dir.Create(d.t, "a", checkpoint.UUID{1}, 0, d.cfg))
 	epoch := int32(0)
 	var last []byte
@@ -110,6 +112,9 @@ func (d *damagedLog) fill() {
 			file:   layout.SegmentName(logFolder, s.BaseOffset, layout.LogSuffix), pos: s.Size - int64(len(b)), nests: nests,
 		})
 		d.end = l.LogEndOffset()
+		if d.end == 1 && r.IntN(2) == 0 { // as in a quiet topic
+			check(l.Roll(d.t))
+		}
 	}
 	l.SetHighWatermark(d.end)
 	if d.clean {
@@ -173,6 +178,11 @@ func (d *damagedLog) damage(i int, only bool) {
 	case "segment":
 		if b.file != d.batches[len(d.batches)-1].file { // [Aging] loses the last segments
 			d.m.d.RemoveFile(b.file)
+			if t.OneIn(2, "with its indexes") {
+				base := strings.TrimSuffix(b.file, layout.LogSuffix)
+				d.m.d.RemoveFile(base + layout.OffsetsSuffix)
+				d.m.d.RemoveFile(base + layout.TimesSuffix)
+			}
 			loseFrom(0)
 		}
 	}
