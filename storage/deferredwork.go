@@ -37,7 +37,8 @@ type deferredOwner interface {
 
 // housekeeper is the part of a Dir that deferredWork uses.
 type housekeeper interface {
-	schedule(w *deferredWork, list bool, at clock.Instant)
+	list(w *deferredWork)
+	wakeBy(at clock.Instant)
 }
 
 // due returns the earliest deadline, or clock.Never.
@@ -61,35 +62,44 @@ func (w *deferredWork) next() clock.Instant {
 
 // scheduleIndexWrite makes housekeeping write the new index entries of s within indexDelay.
 func (w *deferredWork) scheduleIndexWrite(t *task.T, s *segment.Segment) {
-	if !s.IndexesDirty() {
-		return
+	if s.IndexesDirty() {
+		w.schedule(&w.index, t.Now().Add(indexDelay)/indexTick*indexTick)
 	}
-	w.mu.Lock()
-	if w.index != 0 {
-		w.mu.Unlock()
-		return
-	}
-	at := t.Now().Add(indexDelay) / indexTick * indexTick
-	w.index = at
-	list := !w.listed
-	w.listed = true
-	w.mu.Unlock()
-	w.owner.housekeeper().schedule(w, list, at)
 }
 
-// scheduleFlush makes housekeeping sync the log within ms milliseconds.
-func (w *deferredWork) scheduleFlush(t *task.T, ms int64) {
+// scheduleFlush makes housekeeping sync the log within ms milliseconds. It does nothing if that time never comes, as
+// with the default of flush.ms.
+func (w *deferredWork) scheduleFlush(rt task.Runtime, ms int64) {
+	if ms > 0 && ms < maxDelayMs {
+		w.schedule(&w.flush, rt.Now().Add(time.Duration(ms)*time.Millisecond))
+	}
+}
+
+// schedule sets one of the two deadlines, unless it is already set to that time or an earlier one. A later one must
+// give way, because flush.ms may have been lowered since it was set.
+func (w *deferredWork) schedule(deadline *clock.Instant, at clock.Instant) {
 	w.mu.Lock()
-	if w.flush != 0 {
+	if at == clock.Never || (*deadline != 0 && *deadline <= at) {
 		w.mu.Unlock()
 		return
 	}
-	at := t.Now().Add(time.Duration(min(ms, maxDelayMs)) * time.Millisecond)
-	w.flush = at
+	*deadline = at
 	list := !w.listed
 	w.listed = true
 	w.mu.Unlock()
-	w.owner.housekeeper().schedule(w, list, at)
+
+	if h := w.owner.housekeeper(); list {
+		w.enlist(h)
+	} else {
+		h.wakeBy(at)
+	}
+}
+
+// enlist adds the log to the list of h. It reads the deadlines only afterwards: another task may have set an earlier
+// one meanwhile, and woken h while the list still lacked the log.
+func (w *deferredWork) enlist(h housekeeper) {
+	h.list(w)
+	h.wakeBy(w.due())
 }
 
 // maxDelayMs is the longest delay that a Duration holds.
@@ -136,11 +146,10 @@ func (w *deferredWork) leaveDir() {
 // joinDir passes a pending flush to the log's new directory.
 func (w *deferredWork) joinDir(h housekeeper) {
 	w.mu.Lock()
-	at := w.flush
-	list := at != 0 && !w.listed
+	list := w.flush != 0 && !w.listed
 	w.listed = w.listed || list
 	w.mu.Unlock()
 	if list {
-		h.schedule(w, true, at)
+		w.enlist(h)
 	}
 }

@@ -29,7 +29,7 @@ func (d *Dir) sweepLater(t *task.T, logs ...*Log) {
 	d.pinning = append(d.pinning, logs...)
 	at := d.sweepAt
 	d.mu.Unlock()
-	d.schedule(nil, false, at)
+	d.wakeBy(at)
 }
 
 // sweepDue is the time of the next sweep. The caller holds mu.

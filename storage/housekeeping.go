@@ -18,7 +18,7 @@ func (d *Dir) Run(t *task.T) {
 		d.mu.Lock()
 		d.wakeAt = next
 		d.mu.Unlock()
-		// No work is missed: nextDue sees what was scheduled before d.wakeAt was set, and Dir.schedule wakes this task
+		// No work is missed: nextDue sees what was scheduled before d.wakeAt was set, and Dir.wakeBy wakes this task
 		// for what is scheduled afterwards.
 		next = min(next, d.nextDue())
 		if next <= t.Now() && !t.Stopping() {
@@ -79,13 +79,16 @@ func (d *Dir) nextDue() clock.Instant {
 	return at
 }
 
-// schedule makes housekeeping run no later than the given time. If the argument `list` is true, it also adds w
-// to d.pending.
-func (d *Dir) schedule(w *deferredWork, list bool, at clock.Instant) {
+// list adds a log's deadlines to those that housekeeping looks at.
+func (d *Dir) list(w *deferredWork) {
 	d.mu.Lock()
-	if list {
-		d.pending = append(d.pending, w)
-	}
+	defer d.mu.Unlock()
+	d.pending = append(d.pending, w)
+}
+
+// wakeBy makes housekeeping run no later than the given time.
+func (d *Dir) wakeBy(at clock.Instant) {
+	d.mu.Lock()
 	wake := d.wakeFor(at)
 	d.mu.Unlock()
 	if wake != nil {

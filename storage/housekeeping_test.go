@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"math"
 	"slices"
 	"testing"
 	"time"
@@ -31,4 +32,29 @@ func TestHousekeepingListsALogUntilItsFlushIsDone(t *testing.T) {
 		}
 		check(d.Close(tk))
 	})
+}
+
+func TestALoweredFlushMsAppliesToUnsyncedRecords(t *testing.T) {
+	for _, before := range []int64{math.MaxInt64, 3_600_000} {
+		for _, appendAgain := range []bool{false, true} {
+			newMachine(t, 1).boot(func(tk *task.T, env Env) {
+				d := openDir(tk, env, "/data/logs")
+				l := must(d.Create(tk, "a", [16]byte{1}, 0, Config{FlushMs: before}))
+				must(l.Append(tk, 0, plainBatch(), Client))
+				if appendAgain {
+					check(l.Flush(tk))
+				}
+				l.SetConfig(Config{FlushMs: 100})
+				if appendAgain {
+					must(l.Append(tk, 0, plainBatch(), Client))
+				}
+				pause(tk, 100*time.Millisecond)
+				d.Housekeep(tk)
+				if l.SyncedEnd() != l.LogEndOffset() {
+					t.Errorf("flush.ms went from %d to 100, and %d of %d records are synced", before, l.SyncedEnd(), l.LogEndOffset())
+				}
+				check(d.Close(tk))
+			})
+		}
+	}
 }

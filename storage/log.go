@@ -127,10 +127,12 @@ func (l *Log) Config() Config {
 	return *l.cfg
 }
 
-// SetConfig replaces the settings. Index sizes apply from the next segment on.
+// SetConfig replaces the settings. Index sizes apply from the next segment on. As in Kafka, a new flush.ms also applies to
+// the records that are not synced yet.
 func (l *Log) SetConfig(c Config) {
 	l.mu.Lock()
 	c = c.withDefaults()
+	flush := c.FlushMs != l.cfg.FlushMs && l.synced < l.leo.offset
 	if c != *l.cfg {
 		if l.cfg.Tiered && (!c.Tiered || c.TierGeneration != l.cfg.TierGeneration) {
 			l.tier.forgetRemote()
@@ -140,6 +142,9 @@ func (l *Log) SetConfig(c Config) {
 	}
 	l.mu.Unlock()
 	l.drawJitter()
+	if flush {
+		l.deferred.scheduleFlush(l.Dir().env.RT, c.FlushMs)
+	}
 }
 
 // WasUnclean reports whether the log was recovered after an unclean shutdown.

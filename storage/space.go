@@ -144,7 +144,7 @@ func (g guardedDir) Fail(t *task.T, err error)    { g.d.failed(t, err) }
 
 func (g guardedDir) BecameFull(t *task.T, cause error) {
 	g.observe(Event{Kind: DirFull, Err: cause})
-	g.d.schedule(nil, false, t.Now())
+	g.d.wakeBy(t.Now())
 }
 
 func (g guardedDir) BecameWritable(free int64) { g.observe(Event{Kind: DirWritable, Bytes: free}) }

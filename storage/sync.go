@@ -36,8 +36,8 @@ func (l *Log) flushIfDue(t *task.T, info *AppendInfo) error {
 	l.mu.Unlock()
 
 	// flush.ms needs a timer, because no later append may come to notice that the time has passed.
-	if ms > 0 && unflushed > 0 {
-		l.deferred.scheduleFlush(t, ms)
+	if unflushed > 0 {
+		l.deferred.scheduleFlush(t.Runtime(), ms)
 	}
 
 	// The append that reaches flush.messages waits for the sync, which bounds the acknowledged records that a power

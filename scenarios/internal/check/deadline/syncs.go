@@ -33,11 +33,13 @@ type unsyncedBatch struct {
 }
 
 // awaitSync requires that s syncs b within limit, unless s stops being a replica of the partition. setting
-// names the configuration key that demands the sync.
+// names the configuration key that demands the sync. A rise of flush.ms withdraws its demand, because s may never see the
+// lower value.
 func (w *watcher) awaitSync(s *harness.Server, b *ledger.Batch, setting string, limit time.Duration) {
 	w.start(s, fmt.Sprintf("the sync of %v of %v for %s", b, b.Log, setting), checker.FlushSettingsObeyed, limit, func() bool {
 		p := w.l.Metadata.Latest().Partition(b.Log.TopicID, b.Log.Index)
-		return p != nil && slices.Contains(p.Replicas, s.ID) && b.Unsynced(s.ID)
+		withdrawn := setting == "flush.ms" && millis(b.Log.FlushMs) > limit
+		return p != nil && slices.Contains(p.Replicas, s.ID) && b.Unsynced(s.ID) && !withdrawn
 	})
 }
 
@@ -50,7 +52,7 @@ func (w *watcher) syncByAge(s *harness.Server, b, _ *ledger.Batch) {
 		setting = "log.background.sync.ms"
 		limit = other
 	}
-	if limit == 0 || limit > time.Minute || w.calmSince == clock.Never {
+	if limit == 0 || limit > time.Minute {
 		return
 	}
 	key := file{s, b.Log.String()}
