@@ -310,7 +310,7 @@ func (p *Partition) expire(t *task.T, l plan.Log, recorded, start int64) error {
 	if err := p.replica.Log().MoveLogStart(t, start); err != nil {
 		return err
 	}
-	p.replica.Changed()
+	p.Loaded() // reads and look-ups may be waiting for the new start; see adoptStart
 	p.m.env.Emit(Expired{p.id(), l.Start, start})
 	return nil
 }

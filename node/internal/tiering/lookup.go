@@ -79,7 +79,12 @@ func (p *Partition) lookUp(
 		var remote []remotelog.Entry
 		var err error
 		if l.Start < l.LocalStart {
-			err = p.await(t, until, -1, func() (err error) { s, err = p.covering(t, l.LocalStart-1, l.LocalStart); return err })
+			err = p.await(t, until, -1, func() (err error) {
+				if s, err = p.covering(t, l.LocalStart-1, l.LocalStart); err == nil && s.Start > p.replica.Log().LogStartOffset() {
+					return p.adoptStart()
+				}
+				return err
+			})
 			if err == nil {
 				l.Start = max(l.Start, s.Start)
 				remote = s.From(l.Start)

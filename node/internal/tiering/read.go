@@ -1,6 +1,7 @@
 package tiering
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -54,11 +55,7 @@ func (p *Partition) Read(t *task.T, offset int64, maxBytes int32, bound storage.
 		case err != nil:
 			return err
 		case r.offset < s.Start:
-			p.m.copiers.add(p)
-			if p.replica.Role().Leads {
-				return ErrPending // until this replica adopts s.Start, an out-of-range error would reset the consumer to a deleted offset again
-			}
-			return fmt.Errorf("%w: the remote log starts at %d, asked for %d", storage.ErrOffsetOutOfRange, s.Start, r.offset)
+			return cmp.Or(p.adoptStart(), fmt.Errorf("%w: the remote log starts at %d, asked for %d", storage.ErrOffsetOutOfRange, s.Start, r.offset))
 		case r.offset >= s.End:
 			r.offset = local
 		case p.skipGap(s.Location, &r):
@@ -67,6 +64,17 @@ func (p *Partition) Read(t *task.T, offset int64, maxBytes int32, bound storage.
 				return readError(err)
 			}
 		}
+	}
+	return nil
+}
+
+// adoptStart is called if the manifest starts above the log, because an earlier leader has applied retention. It has the
+// copier raise the log start offset. On a leader it returns ErrPending, because ListOffsets gives the old log start until
+// then: an out-of-range error would reset a consumer to a deleted offset, and a look-up by time would seem to skip records.
+func (p *Partition) adoptStart() error {
+	p.m.copiers.add(p)
+	if p.replica.Role().Leads {
+		return ErrPending
 	}
 	return nil
 }
