@@ -84,22 +84,28 @@ func (d *rollbackDrill) inStore(filter func(key string) bool) batchSet {
 	return held
 }
 
-// onDisks returns the batches on the nodes' disks, including those that a broker has set aside in "-stray"
-// folders.
+// onDisks returns the batches on the nodes' disks.
 func (d *rollbackDrill) onDisks() batchSet {
 	held := batchSet{}
 	for _, m := range d.nodes {
-		for _, f := range copyOf(m.Disk).folders() {
-			name := f.path
-			if strings.HasSuffix(name, "-stray") {
-				name = name[:strings.LastIndexByte(name, '.')]
-			}
-			if strings.Contains(oracle.Base(name), "-") { // an operator's folder may have segments too
-				held.add(f.topic, oracle.PartitionOfFolder(name), f.batches)
-			}
-		}
+		held.addFolders(copyOf(m.Disk).folders())
 	}
 	return held
+}
+
+// addFolders adds the batches of a disk's logs, including those that a broker has set aside in "-stray" folders. It leaves
+// out the "-delete" folders, such as the old copy of a moved log, because the broker has already decided to remove them.
+func (s batchSet) addFolders(folders []*folder) {
+	for _, f := range folders {
+		name := f.path
+		if strings.HasSuffix(name, "-stray") {
+			name = name[:strings.LastIndexByte(name, '.')]
+		}
+		isLog := strings.Contains(oracle.Base(name), "-") // an operator's folder may have segments too
+		if isLog && !strings.HasSuffix(name, "-delete") {
+			s.add(f.topic, oracle.PartitionOfFolder(name), f.batches)
+		}
+	}
 }
 
 // keepHeld reduces d.partitions to the batches that exist when the drill begins. The disks count only if they are
