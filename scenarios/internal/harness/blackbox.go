@@ -58,6 +58,8 @@ type BlackBox struct {
 	unidentified string
 	// cloned is set while a copy of the damaged node runs.
 	cloned bool
+	// clones has the machines of all copies so far.
+	clones []string
 	// operations counts the calls of NoteOperation.
 	operations int
 }
@@ -190,6 +192,7 @@ func (b *BlackBox) Clone(s *Server, m *sim.Machine, d time.Duration) {
 		b.Inspector.Stop() // it knows only one disk for each node
 	}
 	m.Boot(cfg)
+	b.clones = append(b.clones, m.Name)
 	b.damaged = s
 	b.damagedAt = 0
 	w := b.r.World
@@ -208,6 +211,11 @@ func (b *BlackBox) Clone(s *Server, m *sim.Machine, d time.Duration) {
 		}
 	}
 	watch()
+}
+
+// IsNode reports whether a machine runs a node of this cluster, or a copy that [BlackBox.Clone] has made of one.
+func (b *BlackBox) IsNode(machine string) bool {
+	return b.r.ServerNamed(machine) != nil || slices.Contains(b.clones, machine)
 }
 
 // Intact reports whether every node has recovered what it lost.

@@ -207,8 +207,8 @@ func (o *observer) knowsTopics(image *meta.Image) bool {
 }
 
 func (o *observer) request(x *wiretap.Exchange) {
-	toSource := o.source.ServerNamed(x.Server) != nil
-	if toSource && o.standby.ServerNamed(x.Client) != nil {
+	toSource := o.source.BlackBox.IsNode(x.Server)
+	if toSource && o.standby.BlackBox.IsNode(x.Client) {
 		o.source.Count(checker.SourceRequests, 1)
 		if !onlyReads(x.Request) {
 			o.source.Rec.Failf(checker.SourceUntouched, x.Client, "sends %s to the source: %+v", kmsg.NameForKey(x.Request.Key()), x.Request)
