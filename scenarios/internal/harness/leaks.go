@@ -13,6 +13,12 @@ import (
 // A response to a machine that has lost its power stays queued until TCP gives up, which takes the simulated network up to 150 s.
 const releaseWithin = 3 * time.Minute
 
+// longestCompaction returns how long the cleaner's throttle can make the node's compactions take, during which they keep their
+// files open. A compaction reads a log twice and writes it once.
+func (s *Server) longestCompaction() time.Duration {
+	return time.Duration(3*s.Disk.Used()/s.Config.CleanerBytesPerSecond) * time.Second
+}
+
 // openAccount is an account of a process that has not been seen in balance yet.
 type openAccount struct {
 	sched.Account
@@ -31,8 +37,10 @@ func (a openAccount) settled() bool {
 // balance. Each must be so at some moment, which an account with a leak never is.
 func (r *Run) AwaitReleased() bool {
 	var open []openAccount
+	limit := releaseWithin
 	for _, s := range r.allServers {
 		if s.Ready() {
+			limit = max(limit, releaseWithin+s.longestCompaction())
 			for _, a := range s.Incarnation().Accounts() {
 				open = append(open, openAccount{a, s.Incarnation()})
 			}
@@ -42,7 +50,7 @@ func (r *Run) AwaitReleased() bool {
 		open = slices.DeleteFunc(open, openAccount.settled)
 		return len(open) == 0 || r.Aborted()
 	}
-	if !released() && !r.World.Run(released, releaseWithin) && !r.Aborted() {
+	if !released() && !r.World.Run(released, limit) && !r.Aborted() {
 		for _, a := range open {
 			held, needed := a.Read()
 			r.Failf(checker.CleanStop, a.process.Machine.Name, "%s: %d are held on a calm node, which needs %d", a.Name, held, needed)
