@@ -57,8 +57,32 @@ func produced(m *message, req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) 
 					return m.stored(log, &sent, p.BaseOffset, req.Acks)
 				})
 			})
+			m.requireOfLog(checker.ProduceAcks, checker.AppendTimeStamped, m.logs(t.Topic, t.TopicID, p.Partition), func(log *ledger.Log) error {
+				return m.stamped(log, sent, &p)
+			})
 		}
 	}
+}
+
+// stamped checks the timestamp type of the batch that a request has added, and the time in the response.
+func (m *message) stamped(log *ledger.Log, sent []logfile.Batch, p *kmsg.ProduceResponseTopicPartition) error {
+	if len(sent) != 1 {
+		return nil
+	}
+	added := slices.DeleteFunc(slices.Clone(log.EndingAt(p.BaseOffset+int64(sent[0].Count))), func(b *ledger.Batch) bool {
+		return b.Base != p.BaseOffset || b.Writer != m.sender.ID || b.Event < m.Asked
+	})
+	return anyOf(added, nil, func(b *ledger.Batch) error {
+		switch {
+		case !b.LogAppendTime() && !log.HadCreateTime:
+			return fmt.Errorf("%v keeps the producer's time in a topic with LogAppendTime", b)
+		case b.LogAppendTime() && !log.HadLogAppendTime:
+			return fmt.Errorf("%v has the broker's time in a topic with CreateTime", b)
+		case b.LogAppendTime() && p.LogAppendTime != b.MaxTs:
+			return fmt.Errorf("%v has the time %d, and the response %d", b, b.MaxTs, p.LogAppendTime)
+		}
+		return nil
+	})
 }
 
 func sentBatches(req *kmsg.ProduceRequest, name string, id meta.UUID, index int32) (sent []logfile.Batch) {

@@ -27,8 +27,10 @@ type Log struct {
 	Start int64
 	// Deleted is set once the topic's deletion is committed.
 	Deleted bool
-	// FlushMs and FileDeleteDelayMs are the largest values that these settings have had.
+	// FlushMs is the current flush.ms, and FileDeleteDelayMs the largest value that file.delete.delay.ms has had.
 	FlushMs, FileDeleteDelayMs int64
+	// HadCreateTime and HadLogAppendTime say which values message.timestamp.type has had.
+	HadCreateTime, HadLogAppendTime bool
 
 	rules    []Rule
 	byEnd    map[int64][]*Batch

@@ -296,7 +296,9 @@ func (l *Ledger) updateRules(v *Version, topic *meta.Topic) {
 	}
 	for index, p := range topic.Partitions {
 		log := l.Log(topic.ID, int32(index))
-		log.FlushMs = max(log.FlushMs, settings.FlushMs)
+		log.FlushMs = settings.FlushMs
+		log.HadCreateTime = log.HadCreateTime || !settings.LogAppendTime
+		log.HadLogAppendTime = log.HadLogAppendTime || settings.LogAppendTime
 		log.FileDeleteDelayMs = max(log.FileDeleteDelayMs, settings.FileDeleteDelayMs)
 		rule := Rule{MinISR: min(int(settings.MinInsyncReplicas), len(p.Replicas)-len(p.AddingReplicas)), Synced: settings.FlushMessages == 1, from: v.Offset}
 		if n := len(log.rules); n == 0 || log.rules[n-1].MinISR != rule.MinISR || log.rules[n-1].Synced != rule.Synced {
