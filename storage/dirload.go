@@ -61,7 +61,8 @@ func (d *Dir) Load(t *task.T, cfgOf func(topic string, id checkpoint.UUID) Confi
 		}
 	}
 	// A new directory gets the file at once. Without it, a first segment that held one record and is missing looks deleted.
-	isNew := d.startsLost && len(logs) == 0
+	// A full directory does without, because a failed write would take it offline.
+	isNew := d.startsLost && len(logs) == 0 && !d.Full()
 	if isNew || slices.ContainsFunc(logs, d.startNotStored) {
 		if err := d.CheckpointLogStarts(t); err != nil {
 			return nil, err

@@ -372,7 +372,7 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 
 	end := w.LogEndOffset()
 	committed := w.HighWatermark()
-	lowersStart := offset < w.LogStartOffset()
+	raisesStartBy := offset - w.LogStartOffset()
 
 	// A crash may leave any prefix of the segments. Lower the recovery point to 0, so that recovery trusts none of
 	// them. A point just below offset would not do: offset may lie above the old batches, and recovery would report
@@ -420,8 +420,9 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	// If the log start was lowered, checkpoint it now. Otherwise the next startup would find a log that ends below
 	// its stored start, and empty it. A raised log start can wait for the next checkpoint, because the first
 	// segment's name implies it unless the log is tiered. Waiting saves many checkpoint writes when thousands of
-	// logs are emptied at once.
-	if lowersStart || w.topic == MetadataTopic || w.Config().Tiered {
+	// logs are emptied at once. The exception is a rise by one, which recovery would take for a missing segment of one record.
+	storeNow := raisesStartBy < 0 || raisesStartBy == 1
+	if storeNow || w.topic == MetadataTopic || w.Config().Tiered {
 		if err := w.Dir().CheckpointLogStarts(t); err != nil {
 			return w.failed(t, err)
 		}

@@ -57,9 +57,10 @@ func (p *Plan) missingHead() []int64 {
 // That is usually the next offset, because Seedlog, unlike Kafka, keeps the epoch of the record just below the log
 // start. Epochs that begin at the stored log start include no such record, as in a log that starts at 0. Without this
 // exception, the loss of a first segment that held one record would pass for a deletion. Nothing tells the two
-// apart if the stored log start is lost too.
+// apart if the stored log start is unknown.
 func (p *Plan) firstCovered(epochsFrom int64) int64 {
-	if epochsFrom == p.Start && !p.StartsLost {
+	copiedHere := !p.Listed && !p.Traces.NewLog // the directory's checkpoints then say nothing about the log
+	if epochsFrom == p.Start && !p.StartsLost && !copiedHere {
 		return epochsFrom
 	}
 	return epochsFrom + 1

@@ -182,6 +182,8 @@ func (d *damagedLog) damage(i int, only bool) {
 				base := strings.TrimSuffix(b.file, layout.LogSuffix)
 				d.m.d.RemoveFile(base + layout.OffsetsSuffix)
 				d.m.d.RemoveFile(base + layout.TimesSuffix)
+				// A folder that no checkpoint lists may have been copied from another directory, after a deletion of one record.
+				d.needsPoint = d.needsPoint || (b.NextOffset() == 1 && d.batches[1].file != b.file)
 			}
 			loseFrom(0)
 		}
