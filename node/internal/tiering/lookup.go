@@ -80,7 +80,8 @@ func (p *Partition) lookUp(
 		var err error
 		if l.Start < l.LocalStart {
 			err = p.await(t, until, -1, func() (err error) {
-				if s, err = p.covering(t, l.LocalStart-1, l.LocalStart); err == nil && s.Start > p.replica.Log().LogStartOffset() {
+				s, err = p.covering(t, l.LocalStart-1, l.LocalStart)
+				if err == nil && s.Start > p.replica.Log().LogStartOffset() && !p.diverged() {
 					return p.adoptStart()
 				}
 				return err
@@ -98,6 +99,13 @@ func (p *Partition) lookUp(
 			return found, err
 		}
 	}
+}
+
+// diverged reports whether the log is known not to continue the remote log. It then never adopts the remote log's start.
+func (p *Partition) diverged() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return errors.Is(p.failure, errDiverged)
 }
 
 // OffsetForTime is storage.Log.OffsetForTime over both tiers.
