@@ -44,7 +44,7 @@ func (w *watcher) awaitSync(s *harness.Server, b *ledger.Batch, setting string, 
 }
 
 // syncByAge checks that s syncs batches within flush.ms or log.background.sync.ms, whichever is shorter. It
-// tracks one unsynced batch per replica at a time.
+// tracks one unsynced batch per replica and limit at a time.
 func (w *watcher) syncByAge(s *harness.Server, b, _ *ledger.Batch) {
 	setting := "flush.ms"
 	limit := millis(b.Log.FlushMs)
@@ -55,7 +55,7 @@ func (w *watcher) syncByAge(s *harness.Server, b, _ *ledger.Batch) {
 	if limit == 0 || limit > time.Minute {
 		return
 	}
-	key := file{s, b.Log.String()}
+	key := file{s, fmt.Sprint(b.Log, limit)}
 	if last := w.logs.flushing[key]; last == nil || !last.Unsynced(s.ID) {
 		w.logs.flushing[key] = b
 		w.awaitSync(s, b, setting, limit)
