@@ -29,7 +29,7 @@ type Export struct {
 	Producers []byte
 }
 
-// RollIfExpired rolls the active segment if it is older than segment.ms.
+// RollIfExpired rolls the active segment if it is older than segment.ms, at most once within that time.
 func (l *Log) RollIfExpired(t *task.T) error {
 	w := l.enter(t)
 	defer l.gate.Leave(t)
@@ -39,9 +39,10 @@ func (l *Log) RollIfExpired(t *task.T) error {
 	s := l.active()
 	cfg := l.Config()
 	nowMs := t.UnixMilli()
-	if s.Size() == 0 || !w.segmentExpired(s, nowMs, nowMs, &cfg) {
+	if s.Size() == 0 || !w.segmentExpired(s, nowMs, nowMs, &cfg) || !l.overdueRolls.Allowed(nowMs, cfg.SegmentMs-cfg.SegmentJitterMs) {
 		return nil
 	}
+	l.overdueRolls.Note(nowMs)
 	return w.roll(t, l.LogEndOffset())
 }
 

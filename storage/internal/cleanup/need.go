@@ -15,17 +15,22 @@ type Need struct {
 	DirtyBytes, DirtyPPM, DelayMs int64
 }
 
-// OverdueRolls limits a log to one roll for max.compaction.lag.ms within that time.
+// OverdueRolls limits the rolls that compare a segment's timestamps with the clock to one within their lag. That is
+// max.compaction.lag.ms for a compacted log, and segment.ms for an idle tiered one.
 //
 // Records with current timestamps never need more, because the first record after a roll becomes overdue one lag later.
-// Records with old timestamps, as in a replay, are overdue on arrival. Without the limit, each check would roll them and
-// rewrite the whole log. With it, they are compacted at most one lag after they have arrived.
+// Records with old timestamps, as in a replay, are overdue on arrival. Without the limit, each check would roll them, and
+// then rewrite the whole log or upload a tiny segment. With it, they are rolled at most one lag after they have arrived.
 type OverdueRolls struct{ lastMs task.Int64 }
 
-func (r *OverdueRolls) allowed(nowMs, lagMs int64) bool {
+// Allowed reports whether the last roll is more than lagMs ago.
+func (r *OverdueRolls) Allowed(nowMs, lagMs int64) bool {
 	since := nowMs - r.lastMs.Load()
 	return since > lagMs || since < 0 // the clock was set back
 }
+
+// Note records a roll.
+func (r *OverdueRolls) Note(nowMs int64) { r.lastMs.Store(nowMs) }
 
 // CheckCompaction measures the log's need for compaction. It rolls an active segment that is older
 // than max.compaction.lag.ms.
@@ -36,9 +41,9 @@ func CheckCompaction(t *task.T, l logview.Log, rolls *OverdueRolls) (need Need, 
 		return need, nil
 	}
 	delay, err := compactionDelay(t, &v, len(v.Segments)-1, nowMs)
-	if err == nil && delay > 0 && rolls.allowed(nowMs, v.Settings.MaxCompactionLagMs) && v.Folder.HasRoom(t) {
+	if err == nil && delay > 0 && rolls.Allowed(nowMs, v.Settings.MaxCompactionLagMs) && v.Folder.HasRoom(t) {
 		if err = l.Roll(t); err == nil {
-			rolls.lastMs.Store(nowMs)
+			rolls.Note(nowMs)
 		}
 		v = l.Snapshot()
 	}

@@ -36,7 +36,7 @@ type aging struct {
 
 	segments                []storedSegment // as the previous step has left them
 	start, hw, end, cleaned int64
-	overdueRollMs           int64 // when max.compaction.lag.ms last rolled the log since it was opened
+	overdueRollMs           int64 // when a check of the active segment's age last rolled the log since it was opened
 	skewMs                  int64 // how far the records' timestamps are from the clock
 	producers               [4]agingProducer
 	foreign                 []string // the paths of files that the broker must leave alone
@@ -231,7 +231,11 @@ func (a *aging) expectRoll(due bool) {
 
 func (a *aging) rollIfExpired() {
 	check(a.l.RollIfExpired(a.t))
-	a.expectRoll(a.t.UnixMilli()-a.active().firstMs > a.cfg.SegmentMs)
+	rolls := a.active().size > 0 && a.t.UnixMilli()-max(a.active().firstMs, a.overdueRollMs) > a.cfg.SegmentMs
+	a.expectRoll(rolls)
+	if rolls {
+		a.overdueRollMs = a.t.UnixMilli()
+	}
 }
 
 // skipSequence sends a batch after a gap in its producer's sequences. That is legal only if the producer is unknown, or
