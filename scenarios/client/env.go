@@ -31,6 +31,9 @@ type Topic struct {
 	Unclean bool
 	// Keys, if not 0, is how many different keys producers use, and means that every record has a key.
 	Keys int
+	// A [Producer] adds TimestampShift to the timestamps of its batches, except for UnshiftedPercent of them.
+	TimestampShift   time.Duration
+	UnshiftedPercent int
 }
 
 // Replicated reports whether the replication factor is above 1.

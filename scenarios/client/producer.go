@@ -254,8 +254,12 @@ func (p *Producer) newBatch(t *task.T, to *target) *outgoing {
 	o := &outgoing{to: to, n: int32(n), loads: p.Rec.Loads()}
 	records := make([]Record, n)
 	stamp := p.Rec.Stamp()
+	shifted := to.topic.TimestampShift != 0 && p.Rand.IntN(100) >= to.topic.UnshiftedPercent
 	for i := range records {
 		records[i] = p.record(t, to.topic.maxPadding(n), to.topic.Keys)
+		if shifted {
+			records[i].Timestamp += to.topic.TimestampShift.Milliseconds()
+		}
 		o.sends = append(o.sends, p.Rec.Send(history.Send{
 			Client: p.ID, Partition: to.log, Digest: Digest(records[i].Key, records[i].Value, records[i].Headers),
 			Invoke: stamp, Offset: -1, Acks: int8(p.Acks), Idempotent: p.Idempotent, BatchOrdinal: i,

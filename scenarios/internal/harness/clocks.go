@@ -6,9 +6,13 @@ import "time"
 // simulation injects.
 const maxClockSkew = 10 * time.Second
 
-// ProducersMayExpire reports whether any clock advanced enough for producer state to expire.
+// ProducersMayExpire reports whether any clock advanced enough, or any timestamp is old enough, for producer state to expire.
 func (r *Run) ProducersMayExpire() bool {
-	return r.Config.ProducerIDExpirationMs <= r.World.Now().Sub(0).Milliseconds()+maxJumpSkew(r)+maxClockSkew.Milliseconds()
+	backdated := time.Duration(0)
+	for _, topic := range r.Topics {
+		backdated = max(backdated, -topic.TimestampShift)
+	}
+	return r.Config.ProducerIDExpirationMs <= r.World.Now().Sub(0).Milliseconds()+maxJumpSkew(r)+(maxClockSkew+backdated).Milliseconds()
 }
 
 // MaxJumpSkew returns the largest difference that jumps can have caused between two readings of the nodes' clocks.

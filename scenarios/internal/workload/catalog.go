@@ -25,10 +25,11 @@ func All() []Workload {
 	tiered := &tiers{cleanup: cleanups}
 	moved := new(moves)
 	return []Workload{
-		checkOnly(moved.settle), // first, because the other checks need all reassignments to have ended
-		damages,                 // early, because its Check waits for repairs, and the other checks need repaired logs
-		cleanups,                // early, so that the later workloads also use the topic that it creates
-		tiered,                  // early for the same reason
+		checkOnly(moved.settle),   // first, because the other checks need all reassignments to have ended
+		damages,                   // early, because its Check waits for repairs, and the other checks need repaired logs
+		cleanups,                  // early, so that the later workloads also use the topic that it creates
+		tiered,                    // early for the same reason
+		setupOnly(drawTimestamps), // for the topics that exist so far
 		new(credentials),
 		setupOnly(drawStandard),
 		setupOnly(drawEagerProducers),

@@ -117,8 +117,8 @@ func (w *cleanup) createTopic(r *harness.Run) *client.Topic {
 	if rng.IntN(4) == 0 {
 		policy.MinCompactionLagMs = w.draw(100, 3_000)
 	}
-	if rng.IntN(3) == 0 {
-		maxLagMs = policy.MinCompactionLagMs + w.draw(200, 5_000)
+	if rng.IntN(2) == 0 {
+		maxLagMs = policy.MinCompactionLagMs + w.draw(200, 20_000)
 	}
 	configs := w.nextPolicy(topic, policy)
 	set := func(name string, v any) { configs = append(configs, [2]string{name, fmt.Sprint(v)}) }
