@@ -140,6 +140,9 @@ const (
 	// Monitoring.
 	Counters
 
+	// Compaction, retention, tiering and the backup.
+	BackgroundWork
+
 	numChecks
 )
 
@@ -277,6 +280,8 @@ var checks = [numChecks]struct {
 	SleepingTasks:     {"sleeping-tasks", AllRuns, "needless wake-ups on an idle node"},
 
 	Counters: {"counters", AllRuns, "comparisons of a node's metrics with its traffic"},
+
+	BackgroundWork: {"background-work", AllRuns, "rolls, compaction passes, checkpoints and uploads"},
 
 	AuditedChanges: {"audited-changes", AllRuns, "administrative changes"},
 	TopicPolicies:  {"topic-policies", ProfileRuns, "metadata batches under a topic policy"},

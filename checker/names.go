@@ -123,6 +123,7 @@ const (
 const (
 	Liveness              = "liveness"
 	NotLate               = "late"
+	WorkIsDue             = "needless-work"
 	NotEarly              = "early"
 	ReadyOnlyInSync       = "ready-before-in-sync"
 	CleanStop             = "clean-stop"

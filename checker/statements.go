@@ -188,6 +188,7 @@ var invariants = map[string]struct{ name, statement string }{
 	KafkaErrorCodes:         {"", "A response has the error code that Kafka returns."},
 	StaleRequestsFenced:     {"", "A request with a stale epoch, generation or id is refused with Kafka's error."},
 	OfflineRepairSafe:       {"", "An offline repair finds the damage, keeps a backup and changes nothing else."},
+	WorkIsDue:               {"", "Compaction, retention, tiering and the backup do no more work than is due."},
 	TimelyExpiry:            {"", "Records, producers and committed offsets expire after their periods, and not before."},
 	Linearizable:            {"", "Each operation takes effect at one instant between its request and its response."},
 	FeatureLevelsFit:        {"", "Every registered node and every metadata record fits the finalized feature levels."},

@@ -19,7 +19,7 @@ func All() []harness.Check {
 		addresses{},
 		new(counters),
 		new(groupSessions),
-		promises{},
+		new(promises),
 		restores{}, // this check and those after it come last, because they run only if all others have passed
 		new(disaster.Check),
 		new(disaster.Rollback),
