@@ -30,6 +30,7 @@ func All() []Workload {
 		cleanups,                  // early, so that the later workloads also use the topic that it creates
 		tiered,                    // early for the same reason
 		setupOnly(drawTimestamps), // for the topics that exist so far
+		new(replay),
 		new(credentials),
 		setupOnly(drawStandard),
 		setupOnly(drawEagerProducers),

@@ -38,7 +38,8 @@ func Tiered() []Workload {
 	cleanups := new(cleanup)
 	tiered := &tiers{cleanup: cleanups}
 	return []Workload{
-		cleanups, tiered, setupOnly(drawTimestamps), setupOnly(drawStandard), recordBackup{}, checkOnly(tiered.settle), checkOnly(requireNothingStuck),
+		cleanups, tiered, setupOnly(drawTimestamps), new(replay), setupOnly(drawStandard), recordBackup{},
+		checkOnly(tiered.settle), checkOnly(requireNothingStuck),
 	}
 }
 
@@ -141,10 +142,6 @@ func (w *tiers) addExpiring(c *Clients) {
 	if by&2 != 0 {
 		policy.RetentionBytes = localBytes + w.draw(1<<10, 16<<10)
 	}
-	idleRolls := policy.RetentionMs < 0 && rng.IntN(2) == 0
-	if idleRolls {
-		localMs = -2 // no limit, so that only segment.ms rolls the log when it is idle
-	}
 	w.cleanup.watch.Policies[topic.Name] = []store.Policy{policy}
 	enable := [][2]string{
 		{"remote.storage.enable", "true"}, {"remote.log.copy.disable", "false"},
@@ -155,9 +152,6 @@ func (w *tiers) addExpiring(c *Clients) {
 	set("retention.ms", policy.RetentionMs)
 	set("retention.bytes", policy.RetentionBytes)
 	set("internal.segment.bytes", topic.MaxBatchBytes)
-	if idleRolls {
-		set("segment.ms", w.draw(2_000, 60_000))
-	}
 	set("segment.index.bytes", 4096)
 	set("message.timestamp.after.max.ms", int64(1<<62))
 	if !createShared(r, rng, topic, configs) {

@@ -87,6 +87,14 @@ func (c *Client) CheckTiers(topics []*client.Topic) {
 	}
 }
 
+// AppendOld tries to append a record of the given age to partition 0.
+func (c *Client) AppendOld(topic *client.Topic, age time.Duration) {
+	leader := c.dialLeader(topic, 0)
+	defer leader.close()
+	batch := client.Encode(anonymous, []client.Record{{Timestamp: c.T.UnixMilli() - age.Milliseconds()}})
+	leader.call(client.ProduceRequest(topic, 0, 9, -1, batch))
+}
+
 // AppendAndRead appends a record to partition 0 with acks=all, and then fetches from the log start offset. It
 // returns the duration of the Produce and the error code of the Fetch. The last result is false if ListOffsets
 // or Produce returned an error code, as they do after a leader change.
