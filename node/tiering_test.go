@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -276,6 +277,39 @@ func TestAnOutageDelaysOnlyRemoteReads(t *testing.T) {
 	c.store.down.Store(false)
 	c.awaitEvicted(1)
 	c.readBack()
+}
+
+// Nothing signals the end of a quota's delay or of a backoff, so the fetch must poll although another partition has records.
+func TestAFetchWithTooFewLocalBytesRetriesItsRemoteRead(t *testing.T) {
+	c := newTiered(t, 1, nil, 1)
+	c.produce(30)
+	c.awaitEvicted(1)
+	c.createOn("local", 1)
+	cl := c.client()
+	defer cl.Close()
+	if err := cl.ProduceSync(timeout(t), &kgo.Record{Topic: "local"}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	var gets atomic.Int64
+	c.store.intercept.Store(new(func(r memRequest) error {
+		if r.method == "get" && gets.Add(1) <= 3 {
+			return objstore.ErrUnavailable
+		}
+		return r.apply()
+	}))
+
+	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	p.PartitionMaxBytes = 1 << 20
+	req.Version = 12
+	req.MinBytes = 1 << 20
+	req.MaxWaitMillis = int32(2 * stepTimeout.Milliseconds())
+	for _, topic := range []string{"t", "local"} {
+		req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: topic, Partitions: []kmsg.FetchRequestTopicPartition{p}})
+	}
+	w := (&running{t: t, addr: c.members[0].broker}).raw()
+	if got := w.ask(req).(*kmsg.FetchResponse).Topics[0].Partitions[0]; len(got.RecordBatches) == 0 || gets.Load() <= 3 {
+		t.Errorf("after %d downloads, the tiered partition returns %+v", gets.Load(), got)
+	}
 }
 
 // No record is lost when tiering is disabled and enabled again. Kafka 4.4 fails this: it remembers the old end

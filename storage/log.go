@@ -260,6 +260,15 @@ func (l *Log) Segments() []SegmentInfo {
 // NumSegments returns the number of local segments.
 func (l *Log) NumSegments() int { return len(*l.segs.Load()) }
 
+// SegmentBase returns the base offset of the local segment that offset falls into, or -1 if there is none.
+func (l *Log) SegmentBase(offset int64) int64 {
+	segs := *l.segs.Load()
+	if i := segment.Floor(segs, offset); i >= 0 {
+		return segs[i].Base
+	}
+	return -1
+}
+
 // active is the last segment.
 func (l *Log) active() *segment.Segment {
 	segs := *l.segs.Load()

@@ -52,7 +52,8 @@ type fetchOp struct {
 	deniedReplica bool // the request has a replica id, but its principal lacks CLUSTER_ACTION
 	overQuota     bool // the client is so far over its quota that it gets no records
 	remote        bool // the last read found records in tiered storage
-	loading       bool // the last read found no records, and a download from tiered storage is pending
+	loading       bool // the last read of a partition waits for tiered storage
+	onlyLoading   bool // loading is set, and no other partition had records
 
 	// These are set only for the newest request of a follower's pipeline.
 	receivedAt clock.Instant
@@ -229,8 +230,8 @@ func (op *fetchOp) read(t *task.T) bool {
 	}
 
 	op.need = int64(min(op.MinBytes, op.MaxBytes, op.s.Config().FetchMaxBytes)) - readable
-	op.loading = op.loading && got == 0
-	if op.loading || op.windowFull {
+	op.onlyLoading = op.loading && got == 0
+	if op.onlyLoading || op.windowFull {
 		op.need = max(op.need, 1)
 	}
 	return urgent || op.need <= 0 || empty || op.remote

@@ -42,7 +42,7 @@ func (op *fetchOp) readRemote(t *task.T, target *fetchsession.Target, result *wi
 // records yet waits for a pending download even beyond its max_wait_ms. Otherwise a client with a short wait
 // would never get remote records.
 func (op *fetchOp) respondBy(received, deadline clock.Instant) clock.Instant {
-	if !op.loading || op.session.Evicted() {
+	if !op.onlyLoading || op.session.Evicted() {
 		return deadline
 	}
 	return max(deadline, received.Add(millis(op.s.Config().Tiering.FetchMaxWaitMs)))

@@ -61,6 +61,9 @@ func (op *fetchOp) wait(t *task.T, deadline clock.Instant) bool {
 	waiting := &op.s.Metrics.Requests.Of(t.Number()).WaitingFetches
 	waiting.Add(1)
 	defer waiting.Add(-1)
+	if op.s.checked {
+		defer op.noteWait()()
+	}
 
 	if op.loading {
 		deadline = min(deadline, t.Now().Add(remoteRetry))

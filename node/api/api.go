@@ -38,6 +38,7 @@ type Service struct {
 	nextTooFewBrokers task.Int64          // the earliest clock.Instant at which another TooFewBrokers event may be emitted
 
 	streamsFailures creationFailures
+	waitingFetches  []*fetchOp // only if checked is set
 }
 
 // New returns the service for the listeners of one role, Broker or Controller.
@@ -68,6 +69,7 @@ func New(d Deps, role Role) *Service {
 	if task.Checked(d.RT) {
 		s.checked = true
 		s.openAccounts()
+		task.Audit(d.RT, s.auditWaits)
 	}
 	s.private = s.privateEntries()
 	for _, e := range table() {

@@ -100,6 +100,39 @@ func (op *fetchOp) assertWait() {
 	}
 }
 
+// noteWait lets Service.auditWaits see the request until the caller calls the result.
+func (op *fetchOp) noteWait() (ended func()) {
+	s := op.s
+	s.waitingFetches = append(s.waitingFetches, op)
+	return func() {
+		s.waitingFetches = slices.DeleteFunc(s.waitingFetches, func(other *fetchOp) bool { return other == op })
+	}
+}
+
+// auditWaits checks that nothing has happened since the last read of a waiting Fetch that should have ended its wait.
+func (s *Service) auditWaits() {
+	for _, op := range s.waitingFetches {
+		gained := int64(0)
+		check := func(r *fetchsession.LastRead, request *wire.FetchPart, from int64) {
+			bytes, err := r.Overdue(from)
+			if err != nil {
+				task.Violated(s.RT, "late", "a Fetch of replica %d from %v at offset %d still waits, although %v", op.ReplicaID, r.Replica, from, err)
+			}
+			gained += min(bytes, int64(request.MaxBytes))
+		}
+		for i := range op.targets {
+			check(&op.targets[i].LastRead, op.targets[i].Request, op.targets[i].From)
+		}
+		if op.session != nil {
+			op.session.EachSkipped(check)
+		}
+		if gained >= op.need {
+			task.Violated(s.RT, "late", "a Fetch of replica %d still waits for %d bytes, although at least %d have become readable",
+				op.ReplicaID, op.need, gained)
+		}
+	}
+}
+
 // assertResponse checks the pipeline's state once it has recorded a response as sent.
 func (p *fetchPipeline) assertResponse() {
 	op := p.op

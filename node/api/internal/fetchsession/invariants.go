@@ -5,7 +5,9 @@ import (
 	"fmt"
 
 	"seedlog/clock/task"
+	"seedlog/node/api/internal/wire"
 	"seedlog/storage"
+	"seedlog/storage/record"
 )
 
 // account counts the sessions that a request holds, and those in which it waits for records; see task.Account.
@@ -23,6 +25,41 @@ func (c *Cache) account() (held, needed int64) {
 
 // Ended tells the simulator that p has left its session, and so must not be subscribed to a replica.
 func (p *Partition) Ended() bool { return p.at < 0 }
+
+// EachSkipped calls visit for the partitions that the last read has skipped as idle, with the offset that the client reads next.
+func (s *Session) EachSkipped(visit func(r *LastRead, request *wire.FetchPart, from int64)) {
+	for _, p := range s.parts {
+		if !p.active {
+			visit(&p.last, &p.request, p.Sent.From(p.request.Offset))
+		}
+	}
+}
+
+// Overdue returns at least how many bytes have become readable since the read, for a client at the given offset. It returns an error
+// if the client must not wait for any number of bytes. Unlike Gained, it looks only at the log's offsets and segments.
+func (r *LastRead) Overdue(from int64) (bytes int64, _ error) {
+	// The news of a sync may wait for more appends.
+	if r.Replica == nil || r.Throttled || r.Bound == storage.ToSynced || r.Replica.Log().Err() != nil {
+		return 0, nil
+	}
+	if !r.Replica.ServesStill(r.Epoch, r.Leads) {
+		return 0, fmt.Errorf("its role in leader epoch %d has ended", r.Epoch)
+	}
+
+	end := r.readable()
+	if end < from && from <= r.End {
+		return 0, fmt.Errorf("it was truncated to offset %d", end)
+	}
+	if end <= max(from, r.End) {
+		return 0, nil
+	}
+	for _, s := range r.Replica.Log().Segments() {
+		if from < s.BaseOffset && r.End <= s.BaseOffset && s.BaseOffset < end {
+			return 0, fmt.Errorf("later segments have [%d, %d)", s.BaseOffset, end)
+		}
+	}
+	return record.HeaderSize, nil
+}
 
 // audit checks the cache and its sessions while the node is idle.
 func (c *Cache) audit() {

@@ -104,8 +104,15 @@ func (r *LastRead) Gained() (bytes int64, now bool) {
 		return 0, false
 	case !r.Replica.ServesStill(r.Epoch, r.Leads), r.Loading && r.Replica.RemoteLoads() != r.RemoteLoads, r.offsetsMoved():
 		return 0, true
-	case r.readable() <= r.End, r.Throttled:
+	}
+
+	switch end := r.readable(); {
+	case end == r.End, r.Throttled:
 		return 0, false
+	case end < r.End:
+		return 0, true // the log was truncated, so the client's offset may be out of range
+	case r.Replica.Log().SegmentBase(end-1) >= r.End:
+		return 0, true // the log has rolled, and records in an older segment are enough for any min_bytes
 	case r.HasUnreadable:
 		// r.BytesAppended already includes records that have only now become readable, so the difference below would
 		// miss them.
