@@ -268,6 +268,21 @@ func TestAShareFetchWaitsForItsMinimumBytes(t *testing.T) {
 	}
 }
 
+func TestAShareFetchWithoutMinimumBytesWaitsOnlyForTheShareState(t *testing.T) {
+	q := newWorkQueue(t, t.TempDir(), nil)
+	defer q.stop()
+	q.initialize(1, 0)
+	q.write(1)
+	a := q.worker("a")
+	for _, want := range []string{"0-0:1", ""} {
+		req := a.request(2 * stepTimeout)
+		req.MinBytes = 0
+		if got := acquired(a.fetch(req)); got != want {
+			t.Errorf("acquired %q, want %q", got, want)
+		}
+	}
+}
+
 func TestADeadLetterIsKeptUntilItsTopicTakesIt(t *testing.T) {
 	dir := t.TempDir()
 	q := newWorkQueue(t, dir, nil)

@@ -37,6 +37,7 @@ type fetch struct {
 	acquired bool     // the response has records
 	failed   bool     // the response has an error that the client should act on now
 	final    bool     // the fetch will not wait again
+	loading  bool     // the latest visit of any entries has left one waiting for the share coordinator
 	resting  []*entry // entries that this fetch does not read again, because they would return the same error
 
 	began      clock.Instant
@@ -46,9 +47,10 @@ type fetch struct {
 }
 
 // Fetch acquires records from the session's partitions. If none are available, it waits for records until
-// limits.Deadline.
+// limits.Deadline. As in Kafka, a session without partitions does not wait, and a fetch without MinBytes waits only for the
+// share coordinator.
 func (op *Operation) Fetch(t *task.T, limits Limits) {
-	if op.closing || limits.MaxRecords <= 0 {
+	if op.closing || limits.MaxRecords <= 0 || len(op.s.entries) == len(op.s.forgotten) {
 		return
 	}
 	f := fetch{Operation: op, Limits: limits, began: t.Now()}
@@ -64,8 +66,11 @@ func (op *Operation) Fetch(t *task.T, limits Limits) {
 		}
 		endOffers(offers)
 		offers = nil
-		if f.acquired || f.failed || f.final {
+		if f.acquired || f.failed || f.final || (f.MinBytes <= 0 && !f.loading) {
 			break
+		}
+		if task.Checked(op.s.m.env.RT) {
+			f.assertWait()
 		}
 		f.shortenForPause(t.Now())
 		until := f.Deadline
@@ -94,6 +99,7 @@ func endOffers(offers []offer) {
 func (f *fetch) visitReady(t *task.T) {
 	ready := f.s.takeReady()
 	var served []*entry
+	f.loading = f.loading && len(ready) == 0
 	f.deferred = 0
 	f.needsClaim = nil
 	ready = slices.DeleteFunc(ready, func(e *entry) bool {
@@ -158,7 +164,8 @@ func (f *fetch) prepare(e *entry) entryAction {
 	if m := f.s.m; e.partition == nil && !m.join(e, led, epoch) {
 		return f.rest(e, m.refuse(f.s.key.Group, kerr.UnknownServerError.Code, m.memoryMessage()))
 	}
-	admitted, closed := e.partition.admit(e, f.final || f.alone)
+	admitted, loading, closed := e.partition.admit(e, f.final || f.alone)
+	f.loading = f.loading || loading
 	switch {
 	case closed.Code != 0:
 		e.detach()

@@ -244,21 +244,22 @@ func (p *partition) endOffer(e *entry) {
 
 // admit reports whether e may read records now. If not, it either queues e to be woken later, or returns the
 // reason that the partition is closed. If skipQueue is true, e may read available records ahead of the entries
-// in p.waiting.
-func (p *partition) admit(e *entry, skipQueue bool) (admitted bool, closed Failure) {
+// in p.waiting. loading means that e waits for the share coordinator.
+func (p *partition) admit(e *entry, skipQueue bool) (admitted, loading bool, closed Failure) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
 	case p.closed.Code != 0:
-		return false, p.closed
+		return false, false, p.closed
 	case p.readsDone < e.read:
 		p.loading = append(p.loading, e)
+		return false, true, Failure{}
 	case p.hasRecords() && (skipQueue || p.isTurnOf(e)):
-		return true, Failure{}
+		return true, false, Failure{}
 	default:
 		p.waiting = append(p.waiting, e)
 	}
-	return false, Failure{}
+	return false, false, Failure{}
 }
 
 // isTurnOf reports whether no read is backing off, and no entry other than e was offered the records. The caller

@@ -120,10 +120,14 @@ func (p *partition) readableBytes(t *task.T, most int64) int64 {
 	if r.read(t, p.led, pl, most, true) != nil {
 		return most // claim enough bytes, so that the fetch stops waiting for data and reports the read error now
 	}
+	bytes := min(r.fetched.Readable, most)
 	if r.fetched.Size > 0 && r.fetched.Readable == 0 {
-		return most // the records are in tiered storage, so the local log has later ones
+		bytes = most // the records are in tiered storage, so the local log has later ones
 	}
-	return min(r.fetched.Readable, most)
+	if bytes < most && task.Checked(p.m.env.RT) {
+		p.assertNoBacklog(pl, &r.fetched)
+	}
+	return bytes
 }
 
 // acquire reads batch headers into r, and acquires records of those batches for the fetching member. It

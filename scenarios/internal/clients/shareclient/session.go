@@ -176,7 +176,8 @@ func (s *session) fetchRequest(all []*sent, renewal bool) *kmsg.ShareFetchReques
 	if !s.draining {
 		req.MaxWaitMillis = s.Rand.Int32N(4) * 200
 		req.MaxRecords = 1 << s.Rand.IntN(8)
-		req.MinBytes, req.MaxBytes = 1<<(s.Rand.IntN(8)/7*11), 1<<(6+s.Rand.IntN(15))
+		req.MinBytes = []int32{0, 1, 1, 1, 1, 1, 1 << 11, 1 << 16}[s.Rand.IntN(8)]
+		req.MaxBytes = 1 << (6 + s.Rand.IntN(15))
 	}
 	if renewal { // such a request must not fetch (KIP-1222)
 		req.Version = 2
