@@ -35,6 +35,24 @@ func (q *Quotas) All() iter.Seq[*ClientQuotaRecord] {
 	return values(&q.records)
 }
 
+// Named visits the records of one quota name. They are adjacent, because a key begins with the name.
+func (q *Quotas) Named(name string) iter.Seq[*ClientQuotaRecord] {
+	return func(yield func(*ClientQuotaRecord) bool) {
+		if q == nil {
+			return
+		}
+		chunk, at, _ := locate(&q.records, QuotaKey(name, nil))
+		for _, c := range q.records.chunks[chunk:] {
+			for _, e := range c[at:] {
+				if e.value.QuotaName != name || !yield(e.value) {
+					return
+				}
+			}
+			at = 0
+		}
+	}
+}
+
 // QuotaKey returns a map key for the named quota of an entity. The key does not depend on the order of the
 // entity's parts, such as user and client ID.
 func QuotaKey(name string, entity []QuotaEntity) string {

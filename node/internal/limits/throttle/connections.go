@@ -47,9 +47,9 @@ func (c *Connections) Update(t *task.T, cfg *config.Config, quotas *meta.Quotas)
 	if !slices.Equal(old.cfg.Quotas.HostLimits, cfg.Quotas.HostLimits) {
 		next.counts = c.resolve(t, cfg.Quotas.HostLimits)
 	}
-	for r := range quotas.All() {
+	for r := range quotas.Named(quota.Connections.String()) {
 		switch {
-		case r.QuotaName != quota.Connections.String() || len(r.Entity) != 1:
+		case len(r.Entity) != 1:
 		case r.Entity[0].Name == nil:
 			next.rates[""] = quota.RateOf(r.Value)
 		default:
