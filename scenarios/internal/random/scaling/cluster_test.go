@@ -32,6 +32,8 @@ const (
 	periodMs = "2000"
 )
 
+const clusterID = "AAAAAAAAQACAAAAAAAAAAA"
+
 // cluster is two brokers. Broker 1 is the controller and leads every partition, and broker 2 follows.
 type cluster struct {
 	t        *testing.T
@@ -64,7 +66,7 @@ func newCluster(t *testing.T, s size) *cluster {
 	for id := int32(1); id <= 2; id++ {
 		m := c.world.AddMachine(fmt.Sprint("b", id), simdisk.Config{Latency: c}, sched.ClockParams{})
 		c.check(m.Format(quorum.FormatSpec{
-			LogDirs: []string{"/data", "/more"}, NodeID: id, ClusterID: "AAAAAAAAQACAAAAAAAAAAA", Voters: quorum.NoVoters, Records: c.initialRecords(),
+			LogDirs: []string{"/data", "/more"}, NodeID: id, ClusterID: clusterID, Voters: quorum.NoVoters, Records: c.initialRecords(),
 		}))
 	}
 	c.start(nil)
@@ -112,11 +114,16 @@ func (c *cluster) start(settings map[string]string) {
 		m.Boot(c.config(i + 1))
 		c.until("the broker serves", m.Ready)
 	}
+	c.dial("b1:9092")
+	c.wait(period)
+}
+
+// dial opens the connection for the next requests.
+func (c *cluster) dial(address string) {
 	c.do(func(t *task.T) (err error) {
-		c.conn, err = client.Dial(t, c.net, "b1:9092", "client", t.Now().Add(time.Minute))
+		c.conn, err = client.Dial(t, c.net, address, "client", t.Now().Add(time.Minute))
 		return err
 	})
-	c.wait(period)
 }
 
 func (c *cluster) check(err error) {
@@ -221,6 +228,9 @@ func (c *cluster) measure(r row) cost {
 	}
 	if r.event != "" && c.events[r.event] == seen {
 		c.t.Errorf("%s: no %s event", r.name, r.event)
+	}
+	if r.writes && after.diskCalls == before.diskCalls {
+		c.t.Errorf("%s: nothing was written", r.name)
 	}
 	return cost{
 		after.diskCalls - before.diskCalls,

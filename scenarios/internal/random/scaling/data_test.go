@@ -34,8 +34,9 @@ func (c *cluster) populate() {
 	c.must(createTopic("wide", c.size[partitions]))
 	c.must(createTopic("long", 1, segmentSize))
 	for _, name := range c.manyTopics() {
-		c.must(createTopic(name, 1))
+		c.must(createTopic(name, 1, "retention.ms=86400000"))
 	}
+	c.createEntities()
 	c.wait(period)
 	for _, name := range c.manyTopics() {
 		c.fill(name, 1, 1)
@@ -174,4 +175,34 @@ func createACL(topic string) kmsg.Request {
 		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: topic, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
 		Principal: "User:a", Host: "*", Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeAllow,
 	}}}
+}
+
+func setQuota(user string, remove bool) kmsg.Request {
+	return &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
+		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user", Name: &user}},
+		Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: 1000, Remove: remove}},
+	}}}
+}
+
+func createUser(name string) kmsg.Request {
+	return &kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{
+		Name: name, Mechanism: 1, Iterations: 4096, Salt: []byte("salt"), SaltedPassword: make([]byte, 32),
+	}}}
+}
+
+// setTransactionVersion returns a request that changes the feature from the other of the levels 1 and 2.
+func setTransactionVersion(level int16) kmsg.Request {
+	return &kmsg.UpdateFeaturesRequest{Version: 1, TimeoutMillis: 30_000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{
+		Feature: "transaction.version", MaxVersionLevel: level, UpgradeType: int8(3 - level),
+	}}}
+}
+
+func (c *cluster) createEntities() {
+	for i := range c.size[entities] {
+		name := fmt.Sprint("entity-", i)
+		c.must(createACL(name))
+		c.must(setQuota(name, false))
+		c.must(createUser(name))
+		c.must(setConfig(kmsg.ConfigResourceTypeGroupConfig, name, "consumer.session.timeout.ms", 50_000))
+	}
 }

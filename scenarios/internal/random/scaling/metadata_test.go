@@ -18,39 +18,156 @@ func TestMetadataChangesCostOnlyWhatTheyTouch(t *testing.T) {
 		rerunWithSteps(t)
 		return
 	}
-	checkGrowth(t, metadataRows(), size{partitions: 40, topics: 40})
+	checkGrowth(t, metadataRows(), size{partitions: 40, topics: 40, entities: 100})
 }
 
-// metadataRows returns a row for each kind of change that touches at most one partition.
+// metadataRows returns a row for each kind of change. Delegation tokens are missing, because they need an authenticated client.
 func metadataRows() []row {
 	others := []string{
 		"CreateTopics", "CreatePartitions", "DeleteTopics, unread", "AlterConfigs", "UpdateFeatures",
-		"CreateAcls", "DeleteAcls", "AlterClientQuotas", "AlterUserScramCredentials",
+		"CreateAcls", "AlterClientQuotas", "AlterUserScramCredentials",
 	}
 	rows := slices.DeleteFunc(requestRows(), func(r row) bool { return !slices.Contains(others, r.name) })
-	rows = append(rows,
-		row{name: "CreateTopics with a setting", request: func(c *cluster) kmsg.Request {
-			return createTopic(c.name("topic"), 1, "retention.ms=86400000")
-		}},
-		row{
+	rows = slices.Concat(rows, settingRows(), removalRows(), partitionRows(), brokerRows())
+	for i := range rows {
+		change := rows[i].action
+		rows[i].writes = true
+		rows[i].action = func(c *cluster) {
+			if change != nil {
+				change(c)
+			}
+			c.wait(period / 20) // the second broker applies the change after the response
+		}
+	}
+	return rows
+}
+
+func settingRows() []row {
+	set := func(kind kmsg.ConfigResourceType, resource, name string) func(*cluster) kmsg.Request {
+		return func(c *cluster) kmsg.Request { return setConfig(kind, resource, name, 50_000+c.round) }
+	}
+	inherited := with(partitions, topics)
+	return []row{
+		{name: "CreateTopics with a setting", request: func(c *cluster) kmsg.Request { return createTopic(c.name("topic"), 1, "retention.ms=86400000") }},
+		{name: "a setting of a group", request: set(kmsg.ConfigResourceTypeGroupConfig, "group-0", "consumer.session.timeout.ms")},
+		{name: "a setting of client metrics", request: set(kmsg.ConfigResourceTypeClientMetrics, "subscription", "interval.ms")},
+		{name: "a setting of one broker", grows: inherited, request: set(kmsg.ConfigResourceTypeBroker, "1", "log.retention.bytes")},
+		{name: "a setting of all brokers", grows: inherited, request: set(kmsg.ConfigResourceTypeBroker, "", "log.retention.bytes")},
+	}
+}
+
+func removalRows() []row {
+	return []row{
+		{
 			name:    "DeleteTopics with a setting",
 			prepare: func(c *cluster) { c.create(c.name("topic"), 1, "retention.ms=86400000") },
 			request: func(c *cluster) kmsg.Request { return deleteTopic(c.name("topic")) },
 		},
-		row{name: "IncrementalAlterConfigs of a group", request: func(c *cluster) kmsg.Request {
-			return setConfig(kmsg.ConfigResourceTypeGroupConfig, "group-0", "consumer.session.timeout.ms", 50_000+c.round)
-		}},
-		row{
-			name:    "AlterPartitionReassignments of one partition",
-			prepare: func(c *cluster) { c.create(c.name("topic"), 1) },
-			request: func(c *cluster) kmsg.Request { return reassign(c.name("topic"), 1, 2) },
+		{
+			name:    "DeleteAcls of one topic",
+			prepare: func(c *cluster) { c.settle(createACL("small")) },
+			request: always(&kmsg.DeleteACLsRequest{Version: 3, Filters: []kmsg.DeleteACLsRequestFilter{{
+				ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: new("small"), ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+				Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+			}}}),
 		},
-		leaderChange("small", "leader-began"),
-	)
-	for i := range rows {
-		rows[i].action = func(c *cluster) { c.wait(period / 20) } // the second broker applies the change after the response
+		{name: "removal of a quota", prepare: func(c *cluster) { c.settle(setQuota("user", false)) }, request: always(setQuota("user", true))},
+		{
+			name:    "removal of a SCRAM user",
+			prepare: func(c *cluster) { c.settle(createUser("user")) },
+			request: always(&kmsg.AlterUserSCRAMCredentialsRequest{Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "user", Mechanism: 1}}}),
+		},
 	}
-	return rows
+}
+
+// partitionRows returns the changes of one partition.
+func partitionRows() []row {
+	return []row{
+		leaderChange("small", "leader-began"),
+		{name: "removal of a replica", prepare: func(c *cluster) { c.elect("small", 1, 2) }, request: always(reassign("small", 1, 1))},
+		{
+			name: "a new replica joins the ISR", event: "isr-expanded",
+			prepare: func(c *cluster) {
+				req := createTopic(c.name("topic"), 1).(*kmsg.CreateTopicsRequest)
+				req.Topics[0].ReplicaAssignment[0].Replicas = []int32{1}
+				c.settle(req)
+			},
+			request: func(c *cluster) kmsg.Request { return reassign(c.name("topic"), 1, 1, 2) },
+		},
+		// A move writes checkpoint files, which have a line for each partition of their directory.
+		{
+			name: "a replica moves to another directory", grows: with(partitions, topics),
+			prepare: func(c *cluster) { c.settle(moveReplicas("small", 1, "/data")) },
+			request: always(moveReplicas("small", 1, "/more")),
+		},
+		{name: "DeleteRecords", prepare: func(c *cluster) { c.fill("small", 1, 1) }, request: always(deleteRecords("small", 1))},
+	}
+}
+
+// brokerRows returns the changes that a third broker causes, which has no replicas. Each broker looks at its own replicas when
+// another's state changes, because that usually concerns a fixed share of them.
+func brokerRows() []row {
+	var epoch int64
+	register := func(c *cluster) { epoch = c.registerThird() }
+	unregister := func(c *cluster) {
+		c.call(&kmsg.UnregisterBrokerRequest{BrokerID: 3})
+		c.wait(period)
+	}
+	heartbeat := func(c *cluster, fence bool) {
+		req := &kmsg.BrokerHeartbeatRequest{Version: 1, BrokerID: 3, BrokerEpoch: epoch, CurrentMetadataOffset: epoch, WantFence: fence}
+		if c.askController(req).(*kmsg.BrokerHeartbeatResponse).IsFenced != fence {
+			c.t.Fatalf("broker 3 asked for fenced=%v in vain", fence)
+		}
+	}
+	registered := func(c *cluster) {
+		unregister(c)
+		register(c)
+		c.wait(period / 20)
+	}
+	unfenced := func(c *cluster) {
+		registered(c)
+		heartbeat(c, false)
+		c.wait(period / 20)
+	}
+	hosted := with(partitions, topics)
+	return []row{
+		{name: "registration of a broker", scans: hosted, prepare: unregister, action: register},
+		{name: "unfencing of a broker", scans: hosted, prepare: registered, action: func(c *cluster) { heartbeat(c, false) }},
+		{name: "fencing of a broker", scans: hosted, prepare: unfenced, action: func(c *cluster) { heartbeat(c, true) }},
+		{name: "UnregisterBroker", scans: hosted, prepare: registered, request: always(&kmsg.UnregisterBrokerRequest{BrokerID: 3})},
+		{name: "AllocateProducerIds", prepare: registered, action: func(c *cluster) {
+			c.askController(&kmsg.AllocateProducerIDsRequest{BrokerID: 3, BrokerEpoch: epoch})
+		}},
+	}
+}
+
+// settle sends a request, and waits until both brokers have applied it.
+func (c *cluster) settle(req kmsg.Request) {
+	c.must(req)
+	c.wait(period)
+}
+
+// askController is like must, but sends the request to the controller's listener.
+func (c *cluster) askController(req kmsg.Request) kmsg.Response {
+	broker := c.conn
+	c.dial("b1:9093")
+	resp := c.must(req)
+	c.conn.Close()
+	c.conn = broker
+	return resp
+}
+
+// registerThird registers a broker 3 that supports the same features as broker 1, and returns its epoch.
+func (c *cluster) registerThird() int64 {
+	req := &kmsg.BrokerRegistrationRequest{
+		Version: 4, BrokerID: 3, ClusterID: clusterID, IncarnationID: [16]byte{3}, LogDirs: [][16]byte{{3}}, PreviousBrokerEpoch: -1,
+		Listeners: []kmsg.BrokerRegistrationRequestListener{{Name: "PLAINTEXT", Host: "b3", Port: 9092}},
+	}
+	stats, _ := c.world.Machines()[0].Incarnation().Node.Stats()
+	for _, f := range stats.Metadata.Broker(1).Features {
+		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
+	}
+	return c.askController(req).(*kmsg.BrokerRegistrationResponse).BrokerEpoch
 }
 
 // Images share most of their memory, but each has its own list of chunks. A broker that kept an old image for each topic would

@@ -134,12 +134,7 @@ func clusterRows() []row {
 			name: "UnregisterController, at the default metadata.version", code: kerr.UnsupportedVersion.Code,
 			request: always(&kmsg.UnregisterControllerRequest{ControllerID: 3}),
 		},
-		{name: "UpdateFeatures", request: func(c *cluster) kmsg.Request {
-			level := int16(1 + c.round%2)
-			return &kmsg.UpdateFeaturesRequest{Version: 1, TimeoutMillis: 30_000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{
-				Feature: "transaction.version", MaxVersionLevel: level, UpgradeType: int8(3 - level),
-			}}}
-		}},
+		{name: "UpdateFeatures", prepare: func(c *cluster) { c.must(setTransactionVersion(1)) }, request: always(setTransactionVersion(2))},
 		{name: "ListConfigResources", request: always(&kmsg.ListConfigResourcesRequest{Version: 1})},
 		{name: "DescribeConfigs", request: always(&kmsg.DescribeConfigsRequest{
 			Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: topic, ResourceName: "wide"}},
@@ -174,18 +169,9 @@ func securityRows() []row {
 				Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
 			}}}),
 		},
-		{name: "AlterClientQuotas", request: func(c *cluster) kmsg.Request {
-			return &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
-				Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user", Name: new(c.name("user"))}},
-				Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: 1000}},
-			}}}
-		}},
+		{name: "AlterClientQuotas", request: func(c *cluster) kmsg.Request { return setQuota(c.name("user"), false) }},
 		{name: "DescribeClientQuotas", request: always(&kmsg.DescribeClientQuotasRequest{})},
-		{name: "AlterUserScramCredentials", request: func(c *cluster) kmsg.Request {
-			return &kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{
-				Name: c.name("user"), Mechanism: 1, Iterations: 4096, Salt: []byte("salt"), SaltedPassword: make([]byte, 32),
-			}}}
-		}},
+		{name: "AlterUserScramCredentials", request: func(c *cluster) kmsg.Request { return createUser(c.name("user")) }},
 		{name: "DescribeUserScramCredentials", request: always(&kmsg.DescribeUserSCRAMCredentialsRequest{})},
 		// The client has not authenticated, so only the refusal is measured.
 		{name: "CreateDelegationToken", code: kerr.DelegationTokenRequestNotAllowed.Code, request: always(&kmsg.CreateDelegationTokenRequest{Version: 2})},

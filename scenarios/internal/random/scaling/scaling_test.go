@@ -21,6 +21,7 @@ const (
 	groups     dimension = "groups"     // the number of groups, each with one committed offset for the topic "small"
 	offsets    dimension = "offsets"    // the number of offsets that each of a fixed set of groups has committed for the topic "read"
 	producers  dimension = "producers"  // the number of transactional IDs, and also of producer IDs in the topic "small"
+	entities   dimension = "entities"   // the number of ACLs, and also of quotas, of SCRAM users and of groups with a setting
 )
 
 type size map[dimension]int
@@ -59,6 +60,8 @@ type row struct {
 	code int16
 	// event, if set, names a node event that must be emitted during each measurement.
 	event string
+	// writes means that each measurement must reach a disk. A change that is already in effect does not.
+	writes bool
 }
 
 func rows() []row { return append(requestRows(), jobRows()...) }
