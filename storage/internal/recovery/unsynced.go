@@ -240,13 +240,10 @@ func (u *unsyncedSegment) accept(b *segment.Batch) {
 	u.epoch = max(u.epoch, b.LeaderEpoch)
 }
 
-// refuseCut returns the damage of a log that must not be truncated at u.End, or nil.
-func (u *unsyncedSegment) refuseCut(cause error) *decision.Damage {
-	if destroy.Check(u.End, math.MaxInt64, destroy.TornTail{RecoveryPoint: u.Point}) != nil {
-		return &decision.Damage{From: u.End, Cause: cause}
-	}
-	// A sole replica can be known to have synced more than its recovery point. It stays offline if it ends below that, and
-	// a truncation would only destroy the bytes from which `seedlog log repair` can restore batches.
+// damageIfCut returns the damage for which the log would stay offline if it ended at u.End, or nil. A sole replica can be
+// known to have synced more than its recovery point. A truncation below that would only destroy the bytes from which
+// `seedlog log repair` can restore batches.
+func (u *unsyncedSegment) damageIfCut(cause error) *decision.Damage {
 	if damage := u.plan.CheckEnd(u.End); damage != nil {
 		return &decision.Damage{From: u.End, To: damage.To, Cause: cause}
 	}
@@ -256,7 +253,10 @@ func (u *unsyncedSegment) refuseCut(cause error) *decision.Damage {
 // cutTail removes the damaged end of the segment and all later segments.
 func (u *unsyncedSegment) cutTail(t *task.T, why error) error {
 	size := u.s.Size()
-	if damage := u.refuseCut(why); damage != nil {
+	if err := destroy.Check(u.End, math.MaxInt64, destroy.TornTail{RecoveryPoint: u.Point}); err != nil {
+		return &decision.Damage{From: u.End, Cause: err}
+	}
+	if damage := u.damageIfCut(why); damage != nil {
 		return damage
 	}
 
@@ -278,7 +278,11 @@ func (u *unsyncedSegment) cutTail(t *task.T, why error) error {
 
 // cutFrom removes the segments from the i-th on, the last one first.
 func (u *unsyncedSegment) cutFrom(t *task.T, i int) error {
-	if damage := u.refuseCut(fmt.Errorf("the next segment begins at %d", u.Segments[i].Base)); damage != nil {
+	gap := fmt.Errorf("the next segment begins at %d", u.Segments[i].Base)
+	if destroy.Check(u.End, math.MaxInt64, destroy.TornTail{RecoveryPoint: u.Point}) != nil {
+		return &decision.Damage{From: u.End, Cause: gap}
+	}
+	if damage := u.damageIfCut(gap); damage != nil {
 		return damage
 	}
 
