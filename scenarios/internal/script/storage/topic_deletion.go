@@ -13,6 +13,7 @@ import (
 
 	"seedlog/checker"
 	"seedlog/clock/task"
+	"seedlog/disk"
 	"seedlog/node/event"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/clients/wire"
@@ -158,6 +159,13 @@ func (x *recreating) checkLeftovers() {
 	x.Cluster.CheckDirectories(topics)
 }
 
+// isSetAsideTail reports whether a folder has the records that an election has cut from a log. They stay until an operator
+// removes them. Unlike a whole replica that the node has taken for a stray, such a folder has no index.
+func isSetAsideTail(d *simdisk.Disk, path string) bool {
+	isIndex := func(file disk.Info) bool { return strings.HasSuffix(file.Name, ".index") }
+	return strings.HasSuffix(path, "-stray") && !slices.ContainsFunc(d.List(path), isIndex)
+}
+
 // leftovers lists the stored or open files that belong to no replica.
 func (x *recreating) leftovers() (out []string) {
 	x.Monitor.Refresh()
@@ -169,7 +177,7 @@ func (x *recreating) leftovers() (out []string) {
 				path := dir + "/" + info.Name
 				p := x.Monitor.Quorum.State.Named(info.Name)
 				owned[path] = info.Name == oracle.MetadataDir || (p != nil && slices.Contains(p.Replicas, s.ID))
-				if info.Dir && !owned[path] {
+				if info.Dir && !owned[path] && !isSetAsideTail(s.Disk, path) {
 					out = append(out, s.Where(path))
 				}
 			}
