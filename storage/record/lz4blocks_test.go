@@ -46,12 +46,13 @@ func TestEveryKindOfLz4FrameIsRead(t *testing.T) {
 		frame  []byte
 		direct bool
 	}{
-		"small blocks":     {lz4Frame(t, content, small, lz4.ChecksumOption(false)), true},
-		"one large block":  {lz4Frame(t, content, lz4.ChecksumOption(false)), true},
-		"content checksum": {lz4Frame(t, content), false},
-		"block checksums":  {lz4Frame(t, content, small, lz4.BlockChecksumOption(true)), false},
-		"content size":     {lz4Frame(t, content, small, lz4.SizeOption(uint64(len(content)))), false},
-		"two frames":       {append(lz4Frame(t, content[:9], small), lz4Frame(t, content[9:], small)...), false},
+		"small blocks":            {lz4Frame(t, content, small, lz4.ChecksumOption(false)), true},
+		"one large block":         {lz4Frame(t, content, lz4.ChecksumOption(false)), true},
+		"content checksum":        {lz4Frame(t, content), true},
+		"checksum of many blocks": {lz4Frame(t, content, small), false},
+		"block checksums":         {lz4Frame(t, content, small, lz4.BlockChecksumOption(true)), false},
+		"content size":            {lz4Frame(t, content, small, lz4.SizeOption(uint64(len(content)))), false},
+		"two frames":              {append(lz4Frame(t, content[:9], small), lz4Frame(t, content[9:], small)...), false},
 	} {
 		d := new(Decompressor)
 		got, err := inflateLz4(d, c.frame)
@@ -64,9 +65,25 @@ func TestEveryKindOfLz4FrameIsRead(t *testing.T) {
 	}
 }
 
+func TestTheChecksumsOfTheLibraryAreAcceptedForEveryLength(t *testing.T) {
+	content := lz4Content(rand.New(rand.NewPCG(5, 6)), 40)
+	d := new(Decompressor)
+	for n := 1; n <= len(content); n++ {
+		if got, err := inflateLz4(d, lz4Frame(t, content[:n])); err != nil || !bytes.Equal(got, content[:n]) || d.lz4 != nil {
+			t.Errorf("%d bytes: got %q, %v", n, got, err)
+		}
+	}
+}
+
 func TestDamagedLz4FramesFareAsInTheLibrary(t *testing.T) {
-	r, d := rand.New(rand.NewPCG(3, 4)), new(Decompressor)
-	good := lz4Frame(t, lz4Content(r, 40), lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false))
+	content := lz4Content(rand.New(rand.NewPCG(3, 4)), 40)
+	for _, checksum := range []bool{false, true} {
+		compareDamagedFrames(t, lz4Frame(t, content, lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(checksum)))
+	}
+}
+
+func compareDamagedFrames(t *testing.T, good []byte) {
+	d := new(Decompressor)
 	for at := range good {
 		frames := [][]byte{good[:max(at, 1)], slices.Delete(slices.Clone(good), at, at+1)}
 		for bit := range 8 {

@@ -16,6 +16,7 @@ const (
 	lz4HeadMax      = 4 + 2 + 8 + 4 + 1 // magic, FLG, BD, content size, dictionary, checksum
 	lz4FlagAlone    = 1 << 5            // blocks do not depend on the ones before
 	lz4FlagSize     = 1 << 3
+	lz4FlagChecksum = 1 << 2 // a checksum of the content follows the end mark
 	lz4FlagDictID   = 1 << 0
 	lz4MinHeadBytes = 7
 )
@@ -73,9 +74,11 @@ func (h *lz4Head) Read(p []byte) (int, error) {
 	return h.rest.Read(p)
 }
 
-// lz4HeadChecksum returns the header checksum for the LZ4 frame descriptor b, which is the second byte of its
-// XXH32 hash with seed 0. It implements XXH32 only for inputs shorter than 16 bytes, as all descriptors are.
-func lz4HeadChecksum(b []byte) byte {
+// lz4HeadChecksum returns the header checksum for the LZ4 frame descriptor b.
+func lz4HeadChecksum(b []byte) byte { return byte(xxh32(b) >> 8) }
+
+// xxh32 returns the XXH32 hash of b with seed 0, which is the checksum of the LZ4 frame format. The LZ4 library does not export its own.
+func xxh32(b []byte) uint32 {
 	const (
 		p1 = 2654435761
 		p2 = 2246822519
@@ -83,7 +86,22 @@ func lz4HeadChecksum(b []byte) byte {
 		p4 = 668265263
 		p5 = 374761393
 	)
-	h := uint32(p5) + uint32(len(b))
+	size := uint32(len(b))
+	h := uint32(p5)
+	if len(b) >= 16 {
+		round := func(lane uint32, word []byte) uint32 {
+			return bits.RotateLeft32(lane+binary.LittleEndian.Uint32(word)*p2, 13) * p1
+		}
+		var v1, v2, v3, v4 uint32 = (p1 + p2) % (1 << 32), p2, 0, 1<<32 - p1
+		for ; len(b) >= 16; b = b[16:] {
+			v1 = round(v1, b[0:4])
+			v2 = round(v2, b[4:8])
+			v3 = round(v3, b[8:12])
+			v4 = round(v4, b[12:16])
+		}
+		h = bits.RotateLeft32(v1, 1) + bits.RotateLeft32(v2, 7) + bits.RotateLeft32(v3, 12) + bits.RotateLeft32(v4, 18)
+	}
+	h += size
 	for ; len(b) >= 4; b = b[4:] {
 		h = bits.RotateLeft32(h+binary.LittleEndian.Uint32(b)*p3, 17) * p4
 	}
@@ -94,6 +112,5 @@ func lz4HeadChecksum(b []byte) byte {
 	h *= p2
 	h ^= h >> 13
 	h *= p3
-	h ^= h >> 16
-	return byte(h >> 8)
+	return h ^ h>>16
 }
