@@ -23,6 +23,8 @@ type Options struct {
 	Chaos uint64
 	// WallOffset is added to the wall clock, for tests that open data that was written on another date.
 	WallOffset time.Duration
+	// Profiled labels the samples of CPU profiles with their tasks, and enables [Runtime.LockTimer]. Chaos overrides the latter.
+	Profiled bool
 }
 
 // Runtime is a task.Runtime on goroutines.
@@ -30,11 +32,16 @@ type Runtime struct {
 	start  time.Time
 	offset time.Duration
 	policy task.Policy
+	labels *labels // nil unless Options.Profiled is set
 }
 
 // New returns a runtime whose monotonic clock starts now.
 func New(o Options) *Runtime {
 	rt := &Runtime{start: time.Now(), offset: o.WallOffset}
+	if o.Profiled {
+		rt.labels = &labels{byName: map[string]*slots{}}
+		rt.policy = task.NewLockTimer(rt.Now)
+	}
 	if o.Chaos != 0 {
 		rt.policy = &chaos{seed: o.Chaos}
 	}
@@ -47,8 +54,14 @@ func (rt *Runtime) Now() clock.Instant { return clock.Instant(time.Since(rt.star
 // UnixMilli is the machine's wall clock, plus Options.WallOffset.
 func (rt *Runtime) UnixMilli() int64 { return time.Now().UnixMilli() + rt.offset.Milliseconds() }
 
-// Policy is nil unless Options.Chaos was set.
+// Policy is nil unless Options.Chaos or Options.Profiled was set.
 func (rt *Runtime) Policy() task.Policy { return rt.policy }
+
+// LockTimer returns what measures the runtime's mutexes, or nil without Options.Profiled.
+func (rt *Runtime) LockTimer() *task.LockTimer {
+	timer, _ := rt.policy.(*task.LockTimer)
+	return timer
+}
 
 // Cores implements task.Parallel.
 func (rt *Runtime) Cores() int { return runtime.GOMAXPROCS(0) }
@@ -64,6 +77,9 @@ type parker struct {
 func (rt *Runtime) Start(t *task.T, fn func(t *task.T)) {
 	t.Impl = &parker{token: make(chan struct{}, 1)}
 	go func() {
+		if rt.labels != nil {
+			defer rt.labels.leave(t.Name(), rt.labels.enter(t.Name()))
+		}
 		returned := false
 		defer func() {
 			if !returned {

@@ -43,7 +43,7 @@ func (m *Metrics) Serve(rt *live.Runtime, n *node.Node, settings *config.Config,
 	}
 	errorLog := slog.NewLogLogger(log.Handler(), slog.LevelWarn)
 	server := &http.Server{
-		Addr: ln.Addr().String(), Handler: m.routes(n, state, cfg.Pprof, errorLog), ErrorLog: errorLog,
+		Addr: ln.Addr().String(), Handler: m.routes(rt, n, state, cfg.Pprof, errorLog), ErrorLog: errorLog,
 		ConnState: limitConnections(), ConnContext: withConn,
 		ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, MaxHeaderBytes: 64 << 10,
 	}
@@ -56,7 +56,7 @@ func (m *Metrics) Serve(rt *live.Runtime, n *node.Node, settings *config.Config,
 	return server, nil
 }
 
-func (m *Metrics) routes(n *node.Node, state *stateCollector, profiles bool, log promhttp.Logger) http.Handler {
+func (m *Metrics) routes(rt *live.Runtime, n *node.Node, state *stateCollector, profiles bool, log promhttp.Logger) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", limitScrapes(promhttp.HandlerFor(state, promhttp.HandlerOpts{
 		ErrorLog: log, ErrorHandling: promhttp.ContinueOnError,
@@ -68,6 +68,9 @@ func (m *Metrics) routes(n *node.Node, state *stateCollector, profiles bool, log
 		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
 		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+		if timer := rt.LockTimer(); timer != nil {
+			mux.Handle("GET /debug/pprof/held", heldLocks(timer))
+		}
 	}
 	return mux
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -37,7 +38,7 @@ type testNode struct {
 
 // newTestNode takes the names and values of settings in turn.
 func newTestNode(t *testing.T, settings ...string) *testNode {
-	n := &testNode{T: t, rt: live.New(live.Options{})}
+	n := &testNode{T: t, rt: live.New(live.Options{Profiled: slices.Contains(settings, "http.pprof.enable")})}
 	values := map[string]string{
 		"listeners": "PLAINTEXT://127.0.0.1:0", "http.address": "127.0.0.1:0", "log.dirs": t.TempDir(),
 		"offsets.topic.replication.factor": "1", "offsets.topic.num.partitions": "1",

@@ -4,8 +4,11 @@ import (
 	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"seedlog/clock/task"
 )
 
 // contend makes a goroutine wait for a mutex.
@@ -35,5 +38,32 @@ func TestMutexAndBlockProfilesHaveSamples(t *testing.T) {
 			}
 			contend()
 		}
+	}
+}
+
+func TestTheHeldLocksAreMeasuredForALimitedTime(t *testing.T) {
+	n := newTestNode(t, "http.pprof.enable", "true")
+	defer runtime.SetMutexProfileFraction(0)
+	defer runtime.SetBlockProfileRate(0)
+	for _, seconds := range []string{"0", "51", "x"} {
+		n.expect("/debug/pprof/held?seconds="+seconds, 400)
+	}
+
+	var done atomic.Bool
+	var user sync.WaitGroup
+	user.Go(func() {
+		for m := task.NewMutex(n.rt, "busy"); !done.Load(); time.Sleep(10 * time.Microsecond) {
+			for range 100 {
+				m.Lock()
+				done.Load()
+				m.Unlock()
+			}
+		}
+	})
+	page := n.expect("/debug/pprof/held?seconds=1", 200)
+	done.Store(true)
+	user.Wait()
+	if !strings.Contains(page, " busy\n") {
+		t.Errorf("the page lacks the mutex: %s", page)
 	}
 }

@@ -131,7 +131,7 @@ func (f *Flags) serve(log *slog.Logger, setup Setup) error {
 	go releaseWhenIdle()
 	raiseDescriptors(log)
 
-	rt := live.New(live.Options{})
+	rt := live.New(live.Options{Profiled: cfg.Monitoring.Pprof && cfg.HTTPAddress != ""})
 	host := livenode.Host(rt, log)
 	host.Net = networkWithin(cfg.MemoryLimit())
 	// Only a node without a properties file formats its directory automatically. A configured node whose disk is
