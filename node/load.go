@@ -47,7 +47,7 @@ func (l *logDirs) checkLoaded(failures []error) error {
 
 func (l *logDirs) loadDir(t *task.T, d *openDir, image *meta.Image) error {
 	cfg := l.env.settings.Load()
-	d.SetRecoveryThreads(cfg.NumRecoveryThreads)
+	d.SetRecoveryThreads(cfg.RecoveryThreads(task.Cores(t.Runtime())))
 	d.SetCatalog(newCatalog(l.storedTopics, image))
 	defer d.SetCatalog(nil) // Drop the reference, so that this metadata image can be garbage collected.
 	logs, err := d.Load(t, func(topic string, _ meta.UUID) storage.Config {

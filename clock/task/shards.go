@@ -11,13 +11,13 @@ type Parallel interface {
 	Cores() int
 }
 
-// Cores returns the number of tasks that rt may run at once. Use it only to size pools and shards. In
-// simulation it does not depend on the machine.
+// Cores returns the number of tasks that rt may run at once. Use it only to size pools, shards and
+// defaults. In simulation it comes from the seed, and does not depend on the real machine.
 func Cores(rt Runtime) int {
 	if p, ok := rt.(Parallel); ok {
 		return p.Cores()
 	}
-	return Knob(rt, "cores", 1, 2)
+	return 2
 }
 
 // Padding keeps the fields before and after it on different cache lines.

@@ -20,9 +20,9 @@ import (
 // and its listings are always empty.
 type fakeS3 struct {
 	url string
-	// Each GET is delayed by `latency` nanoseconds, plus size/bytesPerSecond seconds unless bytesPerSecond is 0.
+	// Each GET and each dropped upload is delayed by `latency` nanoseconds, plus size/bytesPerSecond seconds unless bytesPerSecond is 0.
 	latency, bytesPerSecond atomic.Int64
-	// If dropSegments is set, uploaded segments are counted in `dropped` and discarded, so that they do not fill
+	// If dropSegments is set, uploaded segments and packs are counted in `dropped` and discarded, so that they do not fill
 	// the heap that this server shares with the broker.
 	dropSegments atomic.Bool
 	dropped      atomic.Int64
@@ -91,8 +91,10 @@ func (s *fakeS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *fakeS3) readBody(r *http.Request) ([]byte, error) {
-	if s.dropSegments.Load() && strings.HasSuffix(r.URL.Path, ".log") {
+	if s.dropSegments.Load() && (strings.HasSuffix(r.URL.Path, ".log") || strings.Contains(r.URL.Path, "/packs/")) {
+		ends := time.Now().Add(s.delay(r.ContentLength))
 		n, err := io.CopyBuffer(struct{ io.Writer }{io.Discard}, r.Body, make([]byte, 256<<10))
+		time.Sleep(time.Until(ends))
 		s.dropped.Add(n)
 		return nil, err
 	}
@@ -101,16 +103,21 @@ func (s *fakeS3) readBody(r *http.Request) ([]byte, error) {
 	return body, err
 }
 
-func (s *fakeS3) get(w http.ResponseWriter, r *http.Request, o fakeObject) {
+// delay returns how long a request takes that transfers the given bytes.
+func (s *fakeS3) delay(bytes int64) time.Duration {
 	delay := time.Duration(s.latency.Load())
+	if rate := s.bytesPerSecond.Load(); rate > 0 {
+		delay += time.Duration(bytes) * time.Second / time.Duration(rate)
+	}
+	return delay
+}
+
+func (s *fakeS3) get(w http.ResponseWriter, r *http.Request, o fakeObject) {
 	first := 0
 	last := len(o.data)
 	// The error is ignored: without a Range header, first and last already cover the whole object.
 	_, _ = fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-%d", &first, &last)
-	if rate := s.bytesPerSecond.Load(); rate > 0 {
-		delay += time.Duration(min(last, len(o.data))-first) * time.Second / time.Duration(rate)
-	}
-	time.Sleep(delay)
+	time.Sleep(s.delay(int64(min(last, len(o.data)) - first)))
 	w.Header().Set("ETag", o.etag)
 	w.Header().Set("Content-Type", "application/octet-stream")
 	http.ServeContent(w, r, "", time.Unix(1e9, 0), bytes.NewReader(o.data))

@@ -234,6 +234,25 @@ func BenchmarkProduceDuringUploads(b *testing.B) {
 	b.ReportMetric(p99(latencies[true])*1e3, "p99-ms")
 }
 
+// BenchmarkBackup reports how fast one broker backs up a backlog, if the store takes 30 ms and moves 80 MB/s for each request.
+// Use -cpu to choose the cores from which the broker derives its uploads.
+func BenchmarkBackup(b *testing.B) {
+	s3, opts := startS3(b)
+	s3.dropSegments.Store(true)
+	s3.latency.Store(int64(30 * time.Millisecond))
+	s3.bytesPerSecond.Store(80e6)
+	x := newTieredBench(b, append(opts, seedlogtest.Setting("remote.storage.backup.interval.ms", "20000")), "remote.log.copy.disable=true")
+	x.set("remote.storage.backup.records.enable=true")
+
+	// The first backup begins at a time of the broker's choice, so the measurement begins with its first pack.
+	x.poll(func() bool { return s3.dropped.Load() > 0 })
+	began := time.Now().Add(-s3.delay(8 << 20))
+	size := int64(*tieredMiB) << 20
+	x.poll(func() bool { return s3.dropped.Load() >= size })
+	b.ReportMetric(float64(size)/1e6/time.Since(began).Seconds(), "MB/s")
+	b.ReportMetric(0, "ns/op")
+}
+
 // BenchmarkNewFollower reports how many bytes a new replica of a tiered partition copies, and how long it
 // takes to join the ISR.
 func BenchmarkNewFollower(b *testing.B) {

@@ -12,6 +12,8 @@ const BackupRecords = "remote.storage.backup.records.enable"
 // BackupKeep is the name of the broker setting for [Backup].KeepMs.
 const BackupKeep = "remote.storage.backup.deleted.retention.ms"
 
+const backupPacksSetting = "remote.storage.backup.max.in.flight"
+
 // Backup holds the settings of the continuous backup of records.
 type Backup struct {
 	Enabled bool
@@ -23,6 +25,8 @@ func backupDefs() []*Def {
 	return []*Def{
 		def(BackupKeep, Long, "86400000", "How long the backup of records keeps deleted topics and records, in milliseconds; 0 keeps none.").
 			atLeast(0).dynamic(ClusterWide),
+		def(backupPacksSetting, Int, "4", "How many packs of 8 MiB a broker's backup of records holds in memory and uploads at once. "+
+			"If it is not set, a node with more than six cores has three for every four cores.").between(2, 256).dynamic(ClusterWide),
 		def(BackupRecords, Boolean, "false", "Whether the committed records of all topics are backed up to the object store.").dynamic(ClusterWide),
 	}
 }

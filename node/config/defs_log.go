@@ -37,6 +37,7 @@ func logDefs() []*Def {
 		def("max.decompressed.message.bytes", Int, "2147483639", "").between(1, 2147483639).dynamic(ClusterWide).refused(notImplemented),
 		def("message.max.bytes", Int, "1048588", "The default of max.message.bytes.").atLeast(0).dynamic(ClusterWide),
 		def("num.partitions", Int, "1", "How many partitions a topic gets if its creator names no count.").atLeast(1),
-		def("num.recovery.threads.per.data.dir", Int, "2", "How many logs of a directory are recovered at once.").atLeast(1).dynamic(ClusterWide),
+		def("num.recovery.threads.per.data.dir", Int, "2", "How many logs of a directory are recovered at once. "+
+			"If it is not set, it is the number of cores divided by the number of directories, and at least 2.").atLeast(1).dynamic(ClusterWide),
 	}
 }

@@ -37,45 +37,48 @@ func (s source) String() string {
 	return name
 }
 
-// sourceOf picks the fetcher for partition k. It hashes k, to spread one leader's partitions over the given
-// number of fetchers.
-func sourceOf(leader int32, k Key, fetchers int32) source {
-	h := uint32(k.Partition)
-	for _, b := range k.Topic {
-		h = h*31 + uint32(b)
-	}
-	return source{broker: leader, index: int32(h % uint32(max(fetchers, 1)))}
-}
-
 // fetcherPool owns the fetchers. It assigns a fetcher to each follower replica, and stores that fetcher in
 // Partition.fetchedBy. A fetcher starts when it is first needed, and runs until the broker stops.
 type fetcherPool struct {
 	env       *brokerEnv
-	perBroker int32 // the value of num.replica.fetchers; guarded by reconciler.gate
+	perBroker int32 // see config.Config.ReplicaFetchers; guarded by reconciler.gate
 
 	mu       task.Mutex // also guards Partition.fetchedBy; never held together with a fetcher's mu
 	bySource map[source]*fetcher
-	ordered  []*fetcher // the values of bySource and their fetchers for catching up, in the order of creation
+	// dealt counts the partitions that have been dealt to each broker's fetchers.
+	dealt   map[int32]uint32
+	ordered []*fetcher // the values of bySource and their fetchers for catching up, in the order of creation
 }
 
 func newFetcherPool(env *brokerEnv) *fetcherPool {
-	fp := &fetcherPool{env: env, perBroker: env.config().NumReplicaFetchers, bySource: map[source]*fetcher{}}
+	fp := &fetcherPool{env: env, perBroker: 1, bySource: map[source]*fetcher{}, dealt: map[int32]uint32{}}
 	fp.mu.Init(env.rt, "replica.fetcherPool")
 	return fp
 }
 
 // assign moves p to a fetcher for reg.Leader, or stops fetching if no other broker leads. Call it after p has
 // taken its new role and leader epoch, so that p rejects late responses of the previous fetcher as stale.
-func (fp *fetcherPool) assign(p *Partition, reg partition.Registration) {
+func (fp *fetcherPool) assign(p *Partition, reg partition.Registration) { fp.deal(p, reg, true) }
+
+// deal gives p to the leader's fetcher whose turn it is. If keep is set, p stays with a fetcher that is already for that leader.
+//
+// Taking turns spreads a topic evenly. A hash of the partition would not: with three brokers, a leader has every third
+// partition, and those would use only four of twelve fetchers.
+func (fp *fetcherPool) deal(p *Partition, reg partition.Registration, keep bool) {
 	if fp.env.dial == nil {
 		return
 	}
-	var next *fetcher
-	if reg.Leader != meta.NoLeader && reg.Leader != fp.env.self {
-		next = fp.fetcher(sourceOf(reg.Leader, p.key, fp.perBroker))
-	}
 	fp.mu.Lock()
 	before := p.fetchedBy
+	var next *fetcher
+	switch {
+	case reg.Leader == meta.NoLeader || reg.Leader == fp.env.self:
+	case keep && before != nil && before.source.broker == reg.Leader:
+		next = before
+	default:
+		next = fp.fetcher(source{broker: reg.Leader, index: int32(fp.dealt[reg.Leader] % uint32(fp.perBroker))})
+		fp.dealt[reg.Leader]++
+	}
 	p.fetchedBy = next
 	fp.mu.Unlock()
 	if before != nil && before != next {
@@ -86,23 +89,28 @@ func (fp *fetcherPool) assign(p *Partition, reg partition.Registration) {
 	}
 }
 
-// resize sets the number of fetchers per broker and redistributes the partitions. A fetcher that is left
-// without partitions disconnects and idles.
-func (fp *fetcherPool) resize(fetchers int32, partitions func() []*Partition) {
+// resize fits the number of fetchers per broker to the settings and the cluster, and redistributes the partitions. A
+// fetcher that is left without partitions disconnects and idles.
+//
+// Fenced brokers count too, so that a failure or a restart moves no partition between fetchers.
+func (fp *fetcherPool) resize(image *meta.Image, partitions func() []*Partition) {
+	brokers := 0
+	for range image.Brokers() {
+		brokers++
+	}
+	fetchers := fp.env.config().ReplicaFetchers(task.Cores(fp.env.rt), brokers)
 	if fetchers == fp.perBroker {
 		return
 	}
 	fp.perBroker = fetchers
 	for _, p := range partitions() {
 		leader, epoch := p.Leader()
-		fp.assign(p, partition.Registration{Leader: leader, LeaderEpoch: epoch})
+		fp.deal(p, partition.Registration{Leader: leader, LeaderEpoch: epoch}, false)
 	}
 }
 
-// fetcher returns the fetcher for s, starting it if necessary.
+// fetcher returns the fetcher for s, starting it if necessary. The caller holds mu.
 func (fp *fetcherPool) fetcher(s source) *fetcher {
-	fp.mu.Lock()
-	defer fp.mu.Unlock()
 	f := fp.bySource[s]
 	if f == nil {
 		f, _ = newFetchers(fp.env, s)

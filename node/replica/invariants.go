@@ -43,7 +43,7 @@ func (fp *fetcherPool) checkAssignment(p *Partition) error {
 		return fmt.Errorf("%s has the replica, whose leader is %d", f.source, leader)
 	case leader == meta.NoLeader || leader == fp.env.self:
 		return nil
-	case f == nil || f.source != sourceOf(leader, p.key, fp.perBroker):
+	case f == nil || f.source.broker != leader || f.source.index >= fp.perBroker:
 		return fmt.Errorf("the follower is not assigned to its fetcher for broker %d", leader)
 	}
 

@@ -75,6 +75,9 @@ func (r *reconciler) apply(t *task.T, d *meta.Delta) {
 	}
 	r.deleteTopics(t, deleted)
 	r.raiseMinISR(d)
+	if d.From.Offset < 0 || len(d.Brokers)+len(d.Configs) > 0 {
+		r.fetchers.resize(d.To, r.catalog.all)
+	}
 	r.assignAll(t, d.To, append(r.backlog.postpone(work), r.postponedLeaders(d)...))
 	if d.From.Offset < 0 {
 		r.logs.discardUnclaimed(t)

@@ -448,7 +448,7 @@ func TestAThrottledFollowerCatchesUpSlowly(t *testing.T) {
 func TestTheNumberOfFetchersChangesWhileTheyCopy(t *testing.T) {
 	inCluster(t, 2, nil, func(c *cluster) {
 		var keys []Key
-		for _, id := range []byte{1, 2, 9, 10, 17, 18} { // these topic IDs give each of three fetchers some partitions
+		for _, id := range []byte{1, 2, 9, 10, 17, 18} {
 			keys = append(keys, c.create(id, 1, 2))
 		}
 		c.publish()
@@ -510,6 +510,25 @@ func TestIdleProducersAreForgotten(t *testing.T) {
 			if p := c.part(id, k).Log().Producers(); len(p) != 1 || p[0].ProducerID != 6 {
 				t.Errorf("broker %d remembers %+v", id, p)
 			}
+		}
+	})
+}
+
+// With three brokers, a leader has every third partition of a topic. That must not leave two of three fetchers idle.
+func TestAnyPartitionsAreSpreadEvenlyOverTheFetchers(t *testing.T) {
+	inCluster(t, 3, map[string]string{"num.replica.fetchers": "3"}, func(c *cluster) {
+		var keys []Key
+		for id := range byte(18) {
+			keys = append(keys, c.create(1+id, []int32{1, 2, 3}[id%3], []int32{2, 3, 1}[id%3]))
+		}
+		c.publish()
+		shares := map[source]int{}
+		for i, k := range keys {
+			shares[c.part([]int32{2, 3, 1}[i%3], k).fetchedBy.source]++
+		}
+		expect("fetchers in use", len(shares), 9)
+		for s, n := range shares {
+			expect(s.String(), n, 2)
 		}
 	})
 }

@@ -59,7 +59,6 @@ func (r *reconciler) configsChanged(t *task.T, d *meta.Delta) {
 		return
 	}
 	cfg := r.env.config()
-	r.fetchers.resize(cfg.NumReplicaFetchers, r.catalog.all)
 	var newlyTiered []*storage.Dir
 	var remote []*Partition
 	r.eachReconfigured(d, func(p *Partition, settings *config.Topic) {

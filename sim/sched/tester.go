@@ -12,6 +12,8 @@ type Hooks struct {
 	// Knob chooses a value in the range [least, usual] for the named internal constant. If Knob is nil, every
 	// constant has its usual value.
 	Knob func(name string, least, usual int64) int64
+	// Cores returns the number of cores by which a machine's processes size their work. If Cores is nil, each has two.
+	Cores func(machine string) int
 	// Buggify decides whether the node takes the named rare code path. If Buggify is nil, it never does.
 	Buggify func(name string) bool
 	// Violated receives a failed assertion. The default is to fail the run.
@@ -34,6 +36,14 @@ func (rt *Runtime) Knob(name string, least, usual int64) int64 {
 		return knob(name, least, usual)
 	}
 	return usual
+}
+
+// Cores implements task.Parallel. The scheduler still runs one task at a time.
+func (rt *Runtime) Cores() int {
+	if cores := rt.s.hooks.Cores; cores != nil {
+		return cores(rt.machine)
+	}
+	return 2
 }
 
 // Buggify implements task.Tester.

@@ -13,6 +13,7 @@ import (
 // does not change the others.
 func instrument(r *harness.Run) {
 	drawInternalKnobs(r)
+	r.DrawCores()
 	drawBuggifyPoints(r)
 	scheduleAudits(r)
 }

@@ -44,7 +44,7 @@ type Agent struct {
 	sampler *sampler
 	copier  *copier // nil until the cut reaches stepCopy
 	// buffers holds the pack buffers of the previous copier, for the next copier to reuse.
-	buffers [packBuffers][]byte
+	buffers [][]byte
 }
 
 // storedCut is what this broker knows to be in the store.
@@ -156,12 +156,12 @@ func (a *Agent) advance(t *task.T, req *request) (resp response) {
 		}
 	case stepCopy:
 		a.copier = a.startCopier(t, req)
-		clear(a.buffers[:])
+		a.buffers = nil
 	case stepCommits:
 		resp = readCommits(t, a.env, req.jobs)
 	case stepStored, stepPartStored:
 		a.noteStored(req)
-		clear(a.buffers[:])
+		a.buffers = nil
 		if a.copier != nil && a.copier.done.IsSet() {
 			a.buffers = a.copier.buffers
 		}

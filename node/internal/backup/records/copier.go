@@ -17,7 +17,7 @@ type copier struct {
 	done  task.Event
 	// reply and buffers may be read once done is set.
 	reply   response
-	buffers [packBuffers][]byte
+	buffers [][]byte
 }
 
 func (a *Agent) startCopier(t *task.T, req *request) *copier {

@@ -15,8 +15,6 @@ import (
 )
 
 const (
-	// packBuffers is how many packs a broker holds in memory. It fills one, and uploads the others.
-	packBuffers = 4
 	putAttempts = 3
 	// smallPackBytes is the size up to which a pack's buffer grows gradually, so that a quiet broker uses little
 	// memory. Beyond it, the buffer grows to a full pack's size at once.
@@ -54,6 +52,8 @@ type packer struct {
 	name  catalog.PackName
 	limit int
 	meter *meter
+	// most is how many packs may be in memory. The packer fills one, and uploads the others. buffers is how many it has needed.
+	most, buffers int
 	// throttled is set once the quota has delayed this packer.
 	throttled bool
 
@@ -71,17 +71,32 @@ type upload struct {
 }
 
 // newPacker returns a packer that reuses the given buffers, which come from [packer.release].
-func newPacker(t *task.T, env *Env, store objstore.Store, name catalog.PackName, meter *meter, buffers [packBuffers][]byte) *packer {
+func newPacker(t *task.T, env *Env, store objstore.Store, name catalog.PackName, meter *meter, buffers [][]byte) *packer {
+	most := env.Config().BackupPacks(task.Cores(t.Runtime()))
 	p := &packer{
-		env: env, store: store, name: name, limit: int(packBytes(t.Runtime())), meter: meter,
-		free: task.NewQueue[[]byte](t.Runtime(), "records.packer", packBuffers), uploads: t.Group().Sub("backup uploads"),
+		env: env, store: store, name: name, limit: int(packBytes(t.Runtime())), meter: meter, most: most,
+		free: task.NewQueue[[]byte](t.Runtime(), "records.packer", most), uploads: t.Group().Sub("backup uploads"),
 	}
 	p.failure.Init(t.Runtime(), nil)
-	p.buf = buffers[0]
-	for _, buf := range buffers[1:] {
+	for _, buf := range buffers[:min(len(buffers), most)] {
 		p.free.TryPush(buf)
+		p.buffers++
 	}
+	p.open(t)
 	return p
+}
+
+// open begins a pack. It adds a buffer only if no upload has ended yet, so that a fast store needs few.
+func (p *packer) open(t *task.T) {
+	var found bool
+	p.buf, found = p.free.TryPop()
+	switch {
+	case found:
+	case p.buffers < p.most:
+		p.buffers++
+	default:
+		p.buf, _ = p.free.Pop(t, clock.Never)
+	}
 }
 
 // openID returns the ID of the open pack. A packer numbers its packs from 1.
@@ -110,7 +125,7 @@ func (p *packer) progressed() bool { return len(p.sealed) > 0 || (p.throttled &&
 func (p *packer) makeRoom(t *task.T) error {
 	if len(p.buf) >= p.limit {
 		p.seal()
-		p.buf, _ = p.free.Pop(t, clock.Never)
+		p.open(t)
 	}
 	for d := p.meter.delay(t, p.env); d > 0 && t.Sleep(t.Now().Add(d)); d = p.meter.delay(t, p.env) {
 		p.throttled = true
@@ -130,7 +145,7 @@ func (p *packer) seal() {
 	p.sealed = append(p.sealed, u)
 	p.buf = nil
 	p.uploads.Go("backup upload", func(t *task.T) {
-		u.err = putPack(t, p.store, u.pack.Name.Key(), body)
+		u.err = p.put(t, u.pack.Name.Key(), body)
 		if u.err != nil {
 			p.failure.Store(&u.err)
 		} else {
@@ -151,23 +166,22 @@ func (p *packer) finish(t *task.T) []*upload {
 }
 
 // release returns the buffers for the next packer, after finish has returned. It returns none unless a pack was
-// full, so that only a busy broker holds on to this memory.
-func (p *packer) release() (buffers [packBuffers][]byte) {
+// full, and no more than there were packs, so that only a busy broker holds on to this memory.
+func (p *packer) release() (buffers [][]byte) {
 	if len(p.sealed) > 1 {
-		for i := range buffers {
-			buffers[i], _ = p.free.TryPop()
+		for buf, found := p.free.TryPop(); found; buf, found = p.free.TryPop() {
+			buffers = append(buffers, buf)
 		}
-		slices.SortStableFunc(buffers[:], func(a, b []byte) int { return cap(b) - cap(a) })
+		slices.SortStableFunc(buffers, func(a, b []byte) int { return cap(b) - cap(a) })
 	}
-	return buffers
+	return buffers[:min(len(buffers), len(p.sealed))]
 }
 
-func putPack(t *task.T, s objstore.Store, key string, body []byte) error {
+func (p *packer) put(t *task.T, key string, body []byte) error {
 	pauses := retry.Backoff{Min: 100 * time.Millisecond, Max: time.Second}
 	for attempt := 1; ; attempt++ {
-		// Allow time for packBuffers times the pack's size, because that many uploads may share the broker's
-		// bandwidth.
-		_, err := s.Put(t, key, objstore.Bytes(body), objstore.Condition{}, bucket.Deadline(t, packBuffers*int64(len(body))))
+		// Allow time for all packs in memory, because their uploads may share the broker's bandwidth.
+		_, err := p.store.Put(t, key, objstore.Bytes(body), objstore.Condition{}, bucket.Deadline(t, int64(p.most*len(body))))
 		if err == nil || attempt == putAttempts || err == errHangs || errors.Is(err, objstore.ErrDenied) || !t.Sleep(t.Now().Add(pauses.After(attempt-1))) {
 			return err
 		}

@@ -51,6 +51,7 @@ type entry struct{ key, value string }
 
 // Run runs the scenario.
 func Run(r *harness.Run) {
+	r.DrawCores()
 	rng := r.Rand("absence")
 	// A step must have a known result, so only the steps disturb the cluster.
 	r.World.Sched.SetConfig(sched.Calm())

@@ -66,6 +66,9 @@ func Configure(r *harness.Run, rng *rand.Rand) *Scenario {
 	if rng.IntN(6) == 0 {
 		r.Set("remote.log.manager.copy.max.bytes.per.second", fmt.Sprint(harness.LogUniform[int64](rng, 20_000, 200_000)))
 	}
+	if packs := r.Rand("packs"); packs.IntN(4) == 0 {
+		r.Set("remote.storage.backup.max.in.flight", fmt.Sprint(harness.LogUniform[int64](packs, 2, 32)))
+	}
 	if rng.IntN(6) == 0 {
 		r.World.Store.Config.RewriteInterval = time.Second // until the faults end
 	}

@@ -41,6 +41,7 @@ type round struct {
 
 // Run runs the scenario.
 func Run(r *harness.Run) {
+	r.DrawCores()
 	rng := r.Rand("copies")
 	r.World.Sched.SetConfig(sched.Calm())
 	r.World.Net.SetConfig(simnet.Calm())

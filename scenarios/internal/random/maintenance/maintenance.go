@@ -44,6 +44,7 @@ const longPoll = 20 * time.Second
 
 // Run runs the scenario.
 func Run(r *harness.Run) {
+	r.DrawCores()
 	rng := r.Rand("maintenance")
 	d := &day{
 		r: r, roundTrip: harness.LogUniform(rng, 500*time.Microsecond, 80*time.Millisecond),

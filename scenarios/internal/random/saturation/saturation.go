@@ -123,6 +123,7 @@ func (s *setup) run(rng *rand.Rand) {
 // configure removes all noise from the world, and scales the brokers' limits down.
 func (s *setup) configure(rng *rand.Rand) {
 	r := s.r
+	r.DrawCores()
 	r.Heal()
 	network := simnet.Calm()
 	network.LatencyMinNs, network.LatencyMaxNs = int64(s.roundTrip*2/5), int64(s.roundTrip/2)

@@ -1,0 +1,54 @@
+package config
+
+// This file derives the defaults that grow with a node's cores.
+
+const (
+	// bytesPerCore is the memory that a node needs for each core by which its defaults grow. Each core may add a fetcher's
+	// responses, a pack of the backup and garbage, which are about 40 MiB in all.
+	bytesPerCore = 512 << 20
+	// mostCores is the number of cores beyond which no default grows.
+	mostCores = 64
+	// connectionsPerFetcher leaves three quarters of max.connections.per.ip to other uses. A fetcher has up to two connections.
+	connectionsPerFetcher = 8
+)
+
+// Cores returns for how many of the given cores a node with this memory limit sizes its work.
+func (m MemoryLimit) Cores(cores int) int {
+	if m > 0 {
+		cores = min(cores, int(m/bytesPerCore))
+	}
+	return min(max(cores, 1), mostCores)
+}
+
+// ReplicaFetchers returns the number of fetchers for each source broker, in a cluster with the given number of brokers.
+//
+// A fetcher is one task on the follower and one on the leader, and a task uses one core at most. So unless
+// num.replica.fetchers is set, the cores are divided among the brokers. More fetchers would only cost CPU time, because
+// the partitions of one Produce request share fewer Fetch responses. A small node or a large cluster gets one, as in Kafka.
+func (c *Config) ReplicaFetchers(cores, brokers int) int32 {
+	if c.IsSet("num.replica.fetchers") {
+		return c.NumReplicaFetchers
+	}
+	n := int32(c.MemoryLimit().Cores(cores) / max(brokers, 2))
+	// The leaders probably have the same limit, and would close the connections beyond it.
+	return max(min(n, c.MaxConnectionsPerIP/connectionsPerFetcher), c.NumReplicaFetchers)
+}
+
+// BackupPacks returns how many packs the backup of records may hold in memory. A request to a cloud's store moves less than
+// 100 MB/s, so a broker that takes more needs many at once.
+func (c *Config) BackupPacks(cores int) int {
+	packs := int(c.num(backupPacksSetting))
+	if c.IsSet(backupPacksSetting) {
+		return packs
+	}
+	return max(packs, c.MemoryLimit().Cores(cores)*3/4)
+}
+
+// RecoveryThreads returns how many logs of a directory a start loads at once. The directories are loaded side by side, so they
+// share the cores.
+func (c *Config) RecoveryThreads(cores int) int {
+	if c.IsSet("num.recovery.threads.per.data.dir") {
+		return c.NumRecoveryThreads
+	}
+	return max(c.NumRecoveryThreads, c.MemoryLimit().Cores(cores)/max(len(c.LogDirs), 1))
+}
