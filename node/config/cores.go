@@ -12,8 +12,8 @@ const (
 	connectionsPerFetcher = 8
 )
 
-// Cores returns for how many of the given cores a node with this memory limit sizes its work.
-func (m MemoryLimit) Cores(cores int) int {
+// cores returns for how many of the given cores a node with this memory limit sizes its work.
+func (m MemoryLimit) cores(cores int) int {
 	if m > 0 {
 		cores = min(cores, int(m/bytesPerCore))
 	}
@@ -29,7 +29,7 @@ func (c *Config) ReplicaFetchers(cores, brokers int) int32 {
 	if c.IsSet("num.replica.fetchers") {
 		return c.NumReplicaFetchers
 	}
-	n := int32(c.MemoryLimit().Cores(cores) / max(brokers, 2))
+	n := int32(c.MemoryLimit().cores(cores) / max(brokers, 2))
 	// The leaders probably have the same limit, and would close the connections beyond it.
 	return max(min(n, c.MaxConnectionsPerIP/connectionsPerFetcher), c.NumReplicaFetchers)
 }
@@ -41,7 +41,7 @@ func (c *Config) BackupPacks(cores int) int {
 	if c.IsSet(backupPacksSetting) {
 		return packs
 	}
-	return max(packs, c.MemoryLimit().Cores(cores)*3/4)
+	return max(packs, c.MemoryLimit().cores(cores)*3/4)
 }
 
 // RecoveryThreads returns how many logs of a directory a start loads at once. The directories are loaded side by side, so they
@@ -50,5 +50,5 @@ func (c *Config) RecoveryThreads(cores int) int {
 	if c.IsSet("num.recovery.threads.per.data.dir") {
 		return c.NumRecoveryThreads
 	}
-	return max(c.NumRecoveryThreads, c.MemoryLimit().Cores(cores)/max(len(c.LogDirs), 1))
+	return max(c.NumRecoveryThreads, c.MemoryLimit().cores(cores)/max(len(c.LogDirs), 1))
 }
