@@ -157,3 +157,16 @@ func TestAListedLossCountsOnlyIfItExcusesARecord(t *testing.T) {
 		}
 	}
 }
+
+func TestARestoreMayHaveWhatRetentionHadRemovedFromTheReplicaOfTheBase(t *testing.T) {
+	for retention, ok := range map[time.Duration]bool{0: false, time.Second: true} {
+		h, r := example()
+		h.Ops = h.Ops[:1]
+		h.Topics["in"] = &Topic{Retention: retention}
+		h.Base = Base{Contents: Contents{Logs: map[string]Log{"in-0": {Range: Range{0, 1}}}}, Since: 10 * time.Second}
+		r.Contents = Contents{Logs: map[string]Log{"in-0": r.Logs["in-0"]}}
+		if v := Check(h, r); v.OK() != ok {
+			t.Errorf("with a retention of %v: %v", retention, v.Violations)
+		}
+	}
+}

@@ -37,7 +37,13 @@ func (j *judge) removedFromBase(name string, r contract.Record) bool {
 		return false
 	}
 	base, exists := j.h.Base.Logs[name]
-	return !exists || r.Offset < base.Start || (r.Key != "" && (r.Tombstone || len(j.r.Unreadable[name]) > 0 ||
+	// The base is read from any replica, but its start from the leader. A follower applies retention by itself, and can be ahead.
+	first := base.End
+	if len(base.Records) > 0 {
+		first = base.Records[0].Offset
+	}
+	expired := j.topic(name).Retention > 0 && r.Offset < first
+	return !exists || r.Offset < base.Start || expired || (r.Key != "" && (r.Tombstone || len(j.r.Unreadable[name]) > 0 ||
 		slices.ContainsFunc(j.r.Logs[name].Records, func(o contract.Record) bool { return o.Key == r.Key && o.Offset > r.Offset })))
 }
 
