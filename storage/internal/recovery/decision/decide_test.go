@@ -135,6 +135,7 @@ func TestDecide(t *testing.T) {
 		{"the same in a new log", all(noFirstRecord, isNew), 30, "start=0 point=0 damaged=[0,1)"},
 		{"a deleted first segment of one record", all(noFirstRecord, func(e *Evidence) { e.LogStart = 1 }), 30, "start=1 point=25"},
 		{"the same in a folder from another directory", all(noFirstRecord, noPoint), 27, "start=0 point=27 inferred"},
+		{"the same in a sole replica's new folder", all(noFirstRecord, isNew, sole), 30, "start=0 point=0"},
 		{"the same without stored log starts", all(noFirstRecord, noStarts), 30, "start=0 point=25"},
 		{"an evicted first segment", all(noHead, tiered, func(e *Evidence) { e.Eviction.Below = 10 }), 30, "start=0 point=25"},
 		{

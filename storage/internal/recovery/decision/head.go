@@ -59,8 +59,10 @@ func (p *Plan) missingHead() []int64 {
 // exception, the loss of a first segment that held one record would pass for a deletion. Nothing tells the two
 // apart if the stored log start is unknown.
 func (p *Plan) firstCovered(epochsFrom int64) int64 {
-	copiedHere := !p.Listed && !p.Traces.NewLog // the directory's checkpoints then say nothing about the log
-	if epochsFrom == p.Start && !p.StartsLost && !copiedHere {
+	// A folder that the checkpoints do not list is new, or was copied from another directory. The marker of a new log may have been
+	// copied with it, so it counts only if another replica can settle the doubt.
+	known := p.Listed || (p.Traces.NewLog && p.HasPeers)
+	if epochsFrom == p.Start && !p.StartsLost && known {
 		return epochsFrom
 	}
 	return epochsFrom + 1
