@@ -2,14 +2,14 @@ package config
 
 // This file derives the defaults that grow with a node's cores.
 
+import "math"
+
 const (
 	// bytesPerCore is the memory that a node needs for each core by which its defaults grow. Each core may add a fetcher's
 	// responses, a pack of the backup and garbage, which are about 40 MiB in all.
 	bytesPerCore = 512 << 20
 	// mostCores is the number of cores beyond which no default grows.
 	mostCores = 64
-	// connectionsPerFetcher leaves three quarters of max.connections.per.ip to other uses. A fetcher has up to two connections.
-	connectionsPerFetcher = 8
 )
 
 // cores returns for how many of the given cores a node with this memory limit sizes its work.
@@ -26,12 +26,17 @@ func (m MemoryLimit) cores(cores int) int {
 // num.replica.fetchers is set, the cores are divided among the brokers. More fetchers would only cost CPU time, because
 // the partitions of one Produce request share fewer Fetch responses. A small node or a large cluster gets one, as in Kafka.
 func (c *Config) ReplicaFetchers(cores, brokers int) int32 {
-	if c.IsSet("num.replica.fetchers") {
+	if c.IsSet("num.replica.fetchers") || c.limitsConnections() {
 		return c.NumReplicaFetchers
 	}
-	n := int32(c.MemoryLimit().cores(cores) / max(brokers, 2))
-	// The leaders probably have the same limit, and would close the connections beyond it.
-	return max(min(n, c.MaxConnectionsPerIP/connectionsPerFetcher), c.NumReplicaFetchers)
+	return max(int32(c.MemoryLimit().cores(cores)/max(brokers, 2)), c.NumReplicaFetchers)
+}
+
+// limitsConnections reports whether the operator has limited the number or the rate of connections. The leaders probably have
+// the same limit, and it may have been chosen for one fetcher. More would take the places of clients.
+func (c *Config) limitsConnections() bool {
+	limited := min(c.MaxConnections, c.MaxConnectionsPerIP) < math.MaxInt32
+	return limited || len(c.Quotas.HostLimits)+len(c.Quotas.ConnectionRates) > 0
 }
 
 // BackupPacks returns how many packs the backup of records may hold in memory. A request to a cloud's store moves less than

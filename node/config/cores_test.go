@@ -18,7 +18,11 @@ func TestDefaultsFollowTheCoresUnlessTheyAreSet(t *testing.T) {
 		{"1 GiB", map[string]string{"memory.limit.bytes": "1073741824"}, 32, 3, 1, 4},
 		{"4 GiB", map[string]string{"memory.limit.bytes": "4294967296"}, 32, 3, 2, 6},
 		{"no memory limit", map[string]string{"memory.limit.bytes": "-1"}, 32, 3, 10, 24},
-		{"few connections", map[string]string{"max.connections.per.ip": "20"}, 32, 3, 2, 24},
+		{"limited connections", map[string]string{"max.connections": "1000"}, 32, 3, 1, 24},
+		{"limited for each address", map[string]string{"max.connections.per.ip": "1000"}, 32, 3, 1, 24},
+		{"limited for one address", map[string]string{"max.connections.per.ip.overrides": "10.0.0.1:24"}, 32, 3, 1, 24},
+		{"a limited rate of connections", map[string]string{"max.connection.creation.rate": "5"}, 32, 3, 1, 24},
+		{"limited, but set", map[string]string{"max.connections": "1000", "num.replica.fetchers": "8"}, 32, 3, 8, 24},
 		{"set to Kafka's defaults", map[string]string{"num.replica.fetchers": "1", backupPacksSetting: "4"}, 32, 3, 1, 4},
 		{"set high", map[string]string{"num.replica.fetchers": "7", backupPacksSetting: "40", "memory.limit.bytes": "1073741824"}, 2, 100, 7, 40},
 	} {

@@ -152,6 +152,13 @@ func (e FetcherFailed) Fields(f *event.Fields) {
 	f.Err(e.Err)
 }
 
+// fetchersResized reports a new number of fetchers for each source broker. DescribeConfigs does not show a derived one.
+type fetchersResized struct{ perBroker int32 }
+
+func (fetchersResized) Name() string             { return "fetchers-resized" }
+func (fetchersResized) Level() event.Level       { return event.Info }
+func (e fetchersResized) Fields(f *event.Fields) { f.Int("per-broker", int64(e.perBroker)) }
+
 // FetchRefused reports that a leader returned an error for one partition, or records that could not be
 // appended.
 type FetchRefused struct {

@@ -103,6 +103,7 @@ func (fp *fetcherPool) resize(image *meta.Image, partitions func() []*Partition)
 		return
 	}
 	fp.perBroker = fetchers
+	fp.env.emit(fetchersResized{perBroker: fetchers})
 	for _, p := range partitions() {
 		leader, epoch := p.Leader()
 		fp.deal(p, partition.Registration{Leader: leader, LeaderEpoch: epoch}, false)

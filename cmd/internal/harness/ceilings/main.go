@@ -35,7 +35,7 @@ type options struct {
 func main() {
 	var o options
 	flag.IntVar(&o.cores, "cores", 32, "GOMAXPROCS of the nodes")
-	flag.IntVar(&o.seconds, "seconds", 20, "length of each profile, up to 50")
+	flag.IntVar(&o.seconds, "seconds", 30, "length of each profile, up to 50")
 	flag.BoolVar(&o.spread, "spread", false, "let each node lead a third of the partitions")
 	only := flag.String("only", "", "the loads to run, separated by commas")
 	flag.Func("set", "an additional broker setting, as NAME=VALUE", func(s string) error {
