@@ -3,6 +3,7 @@ package oracle
 import (
 	"seedlog/checker"
 	"seedlog/checker/cluster"
+	"seedlog/checker/logfile"
 	"seedlog/node/config"
 	"seedlog/node/event"
 	"seedlog/scenarios/client"
@@ -66,6 +67,14 @@ func (x *Inspector) Edit(id int32, edit func()) {
 	if x.active() {
 		x.run.World.Probe("monitor-saw-edit")
 		x.own.Monitor.edited(x.own.nodes[id-1])
+	}
+}
+
+// Misplace records that an edit raises the base offset of one copy of a batch. The offsets that it then skips are no gap of
+// compaction, even once another replica has compacted them.
+func (x *Inspector) Misplace(partition string, b *logfile.Batch, base int64) {
+	if x.active() {
+		x.own.Archive(partition).Misplace(b, base)
 	}
 }
 

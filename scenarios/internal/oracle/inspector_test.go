@@ -7,6 +7,7 @@ import (
 
 	"seedlog/checker"
 	"seedlog/checker/cluster"
+	"seedlog/checker/logfile"
 	"seedlog/node/config"
 	"seedlog/scenarios/client"
 	"seedlog/sim"
@@ -99,6 +100,24 @@ func TestTheInspectorWatchesTheMetadataOfAnEditedNode(t *testing.T) {
 
 		if v := x.run.Verdict; v.OK() != byOperator {
 			t.Errorf("byOperator=%t: got the violations %v", byOperator, v.Violations)
+		}
+	}
+}
+
+func TestTheInspectorFillsNoGapBeforeAMisplacedBatch(t *testing.T) {
+	batches, _, _ := logfile.Scan(append(ledBytes(0, 2), ledBytes(2, 3)...))
+	last := batches[len(batches)-1:]
+	for misplaced, want := range map[bool]int{false: len(batches), true: 1} {
+		x, _ := inspectedVoter(t)
+		if misplaced {
+			x.Misplace("t-0", &last[0], last[0].Base)
+		}
+		archive := x.own.Archive("t-0")
+		for _, b := range batches[:len(batches)-1] {
+			archive.Drop(b)
+		}
+		if got := archive.Restore(0, -1, last); len(got) != want {
+			t.Errorf("misplaced=%t: %d batches, want %d", misplaced, len(got), want)
 		}
 	}
 }

@@ -344,7 +344,12 @@ func (v *volume) flipLastOffsets() {
 		name := folder[len(folder)-1]
 		batches, _, _ := logfile.Scan(v.files[name].Content)
 		if _, gaps := v.files[path.Dir(name)+"/offset-gaps-pending"]; !gaps && len(batches) > 0 && batches[len(batches)-1].Pos >= v.s.Disk.DurableEnd(name) {
-			v.files[name].Content[batches[len(batches)-1].Pos+7] |= 1 << v.rng.IntN(4)
+			last := &batches[len(batches)-1]
+			bit := byte(1) << v.rng.IntN(4)
+			if base := last.Base | int64(bit); base != last.Base {
+				v.r.BlackBox.Inspector.Misplace(path.Base(path.Dir(name)), last, base)
+			}
+			v.files[name].Content[last.Pos+7] |= bit
 			v.changed = append(v.changed, name)
 		}
 	}
