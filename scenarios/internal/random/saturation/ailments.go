@@ -103,9 +103,7 @@ func (o *operator) overload(victim *harness.Server) bool {
 
 	other := o.Run.Servers[o.anyPartition().Replicas[2]-1]
 	return o.Restart([]*harness.Server{other}, func() bool {
-		// One response is under way, and the next brings the backlog. Writes with acks=1 go on meanwhile, and a follower
-		// joins only with those too (partition.Leader.CanJoin). The leader waits for it after a third, and a fourth brings them.
-		wait := 4*o.load.responseTime() + reaction
+		wait := o.load.responseTime() + reaction
 		if !o.pause(wait, wait) {
 			return false
 		}
