@@ -82,6 +82,47 @@ func TestReadCommittedReachesTheLastStableOffsetThroughEmptyBatches(t *testing.T
 	})
 }
 
+// Seedlog 0.9.0 ended an offset gap with a marker. The markers with which a restore ends real transactions look the same.
+func TestTheMarkerOfAGapCountsAsAnEmptyBatch(t *testing.T) {
+	const producerID = 1<<32 + 999
+	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
+		replicate := func(b []byte) {
+			record.Stamp(b, l.LogEndOffset(), 0)
+			must(l.AppendFollower(tk, b))
+		}
+		marker := func(id int64, outcome record.ControlType) {
+			replicate(record.AppendEndTxnBatch(nil, id, 0, record.EndTxnMarker{Type: outcome}, record.NoTimestamp))
+		}
+		transaction := func(id int64, outcome record.ControlType) {
+			replicate(logtest.Batch(1, 10, 1, func(o *record.Options) {
+				idempotent(id, 0, 0)(o)
+				o.Transactional = true
+			}))
+			marker(id, outcome)
+		}
+
+		replicateBatch(tk, l, 10)
+		marker(producerID, record.Abort)
+		transaction(producerID+1, record.Abort)
+		transaction(producerID+2, record.Commit)
+		replicateBatch(tk, l, 10)
+		marker(producerID+3, record.Abort)
+		l.SetHighWatermark(l.LogEndOffset())
+
+		for _, bound := range []Bound{ToHighWatermark, ToLastStable} {
+			expect("a consumer", fmt.Sprint(consumeOffsets(tk, l, 0, 1<<20, bound)), "[0 2 3 4 5 6 7]")
+			expect("the read before the last marker", fmt.Sprint(fetchOffsets(tk, l, 6, 1<<20, bound)), "[6]")
+			for offset := range l.LogEndOffset() {
+				var f Fetched
+				check(l.Read(tk, offset, 1<<20, bound, true, &f))
+				f.Release()
+				expect(fmt.Sprint("no records from offset ", offset), f.NoRecords, offset == 7)
+			}
+		}
+		expect("a follower", fmt.Sprint(consumeOffsets(tk, l, 0, 1<<20, ToLogEnd)), "[0 1 2 3 4 5 6 7]")
+	})
+}
+
 func TestEmptyBatchesDoNotShortenARead(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 		for i := range 4 * read.RangesMax {

@@ -26,6 +26,7 @@ func (l *Log) Read(t *task.T, offset int64, max int32, bound Bound, minOne bool,
 	f.FirstBatchIncomplete = false
 	f.Full = false
 	f.Readable = 0
+	f.NoRecords = false
 	f.Aborted = f.Aborted[:0]
 	if err := l.ownErr(); err != nil {
 		return err
@@ -45,6 +46,7 @@ func (l *Log) Read(t *task.T, offset int64, max int32, bound Bound, minOne bool,
 		f.Release()
 		f.FirstBatchIncomplete = false
 		f.Readable = 0
+		f.NoRecords = false
 		f.Aborted = f.Aborted[:0]
 		if !l.overtaken(t, v.generation) {
 			return fmt.Errorf("%s: read at %d: %w", l.Name(), offset, err)

@@ -84,13 +84,16 @@ func (v *readView) fetch(t *task.T, offset, max int64, bound Bound, minOne bool,
 			i++ // offset is in a gap at the end of this segment, so continue in the next one
 			continue
 		}
-		if consumer && size == record.HeaderSize && wanted > 0 {
-			asked := offset
-			if offset, err = read.SkipHidden(t, v.folder, s, at, offset, wanted, v.bound.offset); err != nil {
+		if consumer && wanted > 0 && v.mayBeEmpty(s, at) {
+			next, endsEmpty, err := read.SkipHidden(t, v.folder, s, at, offset, wanted, v.bound.offset)
+			if err != nil {
 				return err
-			} else if offset > asked {
+			}
+			if next > offset {
+				offset = next
 				continue
 			}
+			f.NoRecords = endsEmpty
 		}
 		n := min(max, limit-pos)
 		if n < size {
@@ -121,6 +124,16 @@ func (v *readView) fetch(t *task.T, offset, max int64, bound Bound, minOne bool,
 		return err
 	}
 	return nil
+}
+
+// mayBeEmpty reports whether the first batch of a span may be one that consumers do not get, so that its header must be read.
+func (v *readView) mayBeEmpty(s *segment.Segment, at read.Span) bool {
+	if at.Size > read.EmptyBytesMax {
+		return false
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return at.Size == record.HeaderSize || !s.NonEmpty.Covers(at.Pos, at.Pos+at.Size)
 }
 
 // limit returns the position in s up to which the bound allows reading.

@@ -121,7 +121,7 @@ func (s *Service) fetchPartitions(t *task.T, r *conn.Request, reply *conn.Reply)
 
 	// Each wake-up leads to a whole new read, so the response after a wait is built exactly like an immediate one.
 	for !op.read(t) {
-		until := min(op.respondBy(r.Received, deadline), op.limitByNews(r.Received))
+		until := min(op.respondBy(r.Received, op.outlastClient(deadline)), op.limitByNews(r.Received))
 		if t.Now() >= until {
 			break
 		}
@@ -216,8 +216,11 @@ func (op *fetchOp) read(t *task.T) bool {
 		}
 		urgent = op.urgent(target, result) || urgent
 
-		got += result.Data.Size
-		readable += countedBytes(target, result)
+		// An empty batch comes again with each request, so it must not take the exception for a large first batch either.
+		if !op.waitsBehind(result) {
+			got += result.Data.Size
+			readable += countedBytes(target, result)
+		}
 		if result.Data.Full && left <= int64(target.Request.MaxBytes) {
 			left = 0 // the response lacks only the part of a batch
 		}
@@ -390,6 +393,9 @@ func (op *fetchOp) readOne(t *task.T, target *fetchsession.Target, result *wire.
 	} else {
 		result.Data.WholeBatches = op.Pipelined
 		err = target.Replica.Log().Read(t, target.From, limit, bound, minOne, &result.Data)
+		for errors.Is(err, storage.ErrOffsetOutOfRange) && op.skipExpiredEmptyEnd(target, result) {
+			err = target.Replica.Log().Read(t, target.From, limit, bound, minOne, &result.Data)
+		}
 		if errors.Is(err, storage.ErrOffsetOutOfRange) {
 			err = op.hideUndeleting(target, op.checkOutOfRange(target, result, err))
 		} else if err == storage.ErrNotLocal {
@@ -418,6 +424,7 @@ func (op *fetchOp) readOne(t *task.T, target *fetchsession.Target, result *wire.
 	result.LogStart = result.Data.LogStartOffset
 	target.Bound = bound
 	target.End = boundOffset(bound, &result.Data)
+	op.handleEmptyEnd(target, result)
 	// NextOffset, unlike the log end, includes batches that are staged but not yet written. Their bytes may already be
 	// in BytesAppended, so the count alone would not end a wait when they become readable.
 	target.HasUnreadable = result.Data.NextOffset > target.End

@@ -28,13 +28,13 @@ func (op *fetchOp) readRemote(t *task.T, target *fetchsession.Target, result *wi
 		return storage.ErrNotLocal
 	}
 	target.RemoteLoads = target.Replica.RemoteLoads()
-	err := target.Replica.ReadRemote(t, target.Request.Offset, limit, op.bound(target), minOne, &result.Data)
+	err := target.Replica.ReadRemote(t, target.From, limit, op.bound(target), minOne, &result.Data)
 	target.Loading = errors.Is(err, replica.ErrRemotePending)
 	if target.Loading {
 		op.loading = true
 		return nil
 	}
-	op.remote = op.remote || result.Data.Size > 0
+	op.remote = op.remote || (result.Data.Size > 0 && !op.waitsBehind(result))
 	return err
 }
 

@@ -36,6 +36,7 @@ type caller struct {
 
 	pipeline  *fetchPipeline   // nil until a follower's first pipelined Fetch
 	redirects *redirect.Client // nil until the client's first request to a leader or a coordinator
+	emptyEnds emptyEnds
 	refused   refused.Batches
 	producers throttle.ProducerClient
 	work      turnstile.Meter // the CPU cost of the current request

@@ -35,6 +35,8 @@ func (op *fetchOp) assertResponse() {
 		case err != nil:
 		case !isListed && (op.full || size > 0 || result.Code != 0 || result.Diverges):
 			err = errors.New("the response omits the result")
+		case op.waitsBehind(result):
+			continue
 		case size > 0 && bytes > 0 && exceeds:
 			err = fmt.Errorf("%d bytes follow %d others, with limits of %d and %d", size, bytes, target.Request.MaxBytes, op.MaxBytes)
 		}
@@ -88,7 +90,7 @@ func (op *fetchOp) checkReplicated(target *fetchsession.Target, r *wire.FetchRes
 func (op *fetchOp) assertWait() {
 	for i := range op.targets {
 		target := &op.targets[i]
-		if op.results[i].Data.Size == 0 {
+		if op.results[i].Data.Size == 0 || op.waitsBehind(&op.results[i]) {
 			continue
 		}
 		segments := target.Replica.Log().Segments()

@@ -12,6 +12,10 @@ import (
 
 var errEmptyBatch = fmt.Errorf("%w: a consumer was sent an empty batch", ErrProtocol)
 
+// GapProducerID is the producer of the markers that stand for those with which Seedlog 0.9.0 ended an offset gap. No client
+// gets this ID.
+const GapProducerID = 1<<32 - 1
+
 // invariantOf returns the name of the invariant to report for an ErrProtocol error.
 func invariantOf(err error) string {
 	if errors.Is(err, errEmptyBatch) {
@@ -23,6 +27,8 @@ func invariantOf(err error) string {
 // checkEmptyBatches rejects a consumer's Fetch response that has a batch without records, unless that batch
 // ends at the high watermark (for read_committed, at the last stable offset). Such batches break real clients:
 // kafka-go reads again from offset 1, and KafkaJS gets stuck.
+//
+// kafka-go would hand a gap's marker to the application, so that counts as an empty batch, and must not follow other batches.
 func checkEmptyBatches(req kmsg.Request, resp kmsg.Response) error {
 	fetch, ok := req.(*kmsg.FetchRequest)
 	if !ok || fetch.ReplicaID >= 0 || fetch.ReplicaState.ID >= 0 {
@@ -35,8 +41,9 @@ func checkEmptyBatches(req kmsg.Request, resp kmsg.Response) error {
 				end = p.LastStableOffset
 			}
 			batches, _, _ := logfile.Scan(p.RecordBatches)
-			for _, b := range batches {
-				if b.Count == 0 && b.Last+1 != end {
+			for i, b := range batches {
+				endsGap := b.ProducerID == GapProducerID
+				if ((b.Count == 0 || endsGap) && b.Last+1 != end) || (endsGap && i > 0) {
 					return fmt.Errorf("%w: partition %d, offsets %d-%d, end offset %d", errEmptyBatch, p.Partition, b.Base, b.Last, end)
 				}
 			}

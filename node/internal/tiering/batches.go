@@ -2,10 +2,12 @@ package tiering
 
 import (
 	"fmt"
+	"slices"
 	"sort"
 
 	"seedlog/clock/task"
 	"seedlog/node/internal/tiering/remotelog"
+	"seedlog/storage/index"
 	"seedlog/storage/record"
 )
 
@@ -20,9 +22,9 @@ const (
 type batchTable struct {
 	size  int64
 	marks []sparseEntry
-	// emptyTail is true if the chunk's last batch has no records. That batch is sent to a consumer only if it ends
-	// the range of offsets that the consumer may read.
-	emptyTail bool
+	// emptyTail is the size of the chunk's last batch if that counts as empty, and otherwise 0. Such a batch is sent to a
+	// consumer only by itself, and only if it ends the range of offsets that the consumer may read.
+	emptyTail int64
 }
 
 // sparseEntry is a sparse index entry: all batches before pos have offsets below offset.
@@ -33,6 +35,8 @@ type batchBounds struct {
 	next  int64 // the first offset after the batch
 	size  int64
 	empty bool
+
+	mayBeGapMarker bool
 }
 
 // parseSpan reads the header of a batch of any magic.
@@ -44,6 +48,7 @@ func parseSpan(b []byte) (batchBounds, error) {
 		h, err = record.ParseHeader(b)
 		s.next = h.NextOffset()
 		s.empty = h.Count == 0
+		s.mayBeGapMarker = h.MayBeGapMarker()
 	}
 	if err != nil {
 		return s, fmt.Errorf("%w: %v", remotelog.ErrDamaged, err)
@@ -52,9 +57,12 @@ func parseSpan(b []byte) (batchBounds, error) {
 }
 
 // visibleBatches removes, in place, the empty batches that compaction has left in a chunk, because some
-// clients cannot get past them. It keeps the last batch even if that is empty. base is the chunk's first
-// offset.
-func visibleBatches(b []byte, base int64) (visible []byte, table batchTable, err error) {
+// clients cannot get past them. It keeps the last batch even if that is empty. The marker that ends an offset gap of
+// Seedlog 0.9.0 counts as empty. base is the chunk's first offset, and x is the index of its segment.
+func visibleBatches(b []byte, base int64, x *remotelog.Index) (visible []byte, table batchTable, err error) {
+	abortsRecords := func(offset int64) bool {
+		return slices.ContainsFunc(x.Aborted, func(a index.Txn) bool { return a.LastOffset == offset })
+	}
 	for pos := int64(0); pos < int64(len(b)); {
 		s, err := parseSpan(b[pos:])
 		if err != nil {
@@ -64,7 +72,8 @@ func visibleBatches(b []byte, base int64) (visible []byte, table batchTable, err
 		if end > int64(len(b)) {
 			return nil, table, fmt.Errorf("%w: a batch reaches beyond its chunk", remotelog.ErrDamaged)
 		}
-		if !s.empty || end == int64(len(b)) {
+		empty := s.empty || (s.mayBeGapMarker && record.IsGapMarker(b[pos:end], abortsRecords))
+		if !empty || end == int64(len(b)) {
 			if n := len(table.marks); n == 0 || table.size-table.marks[n-1].pos >= markInterval {
 				table.marks = append(table.marks, sparseEntry{base, table.size})
 			}
@@ -73,7 +82,9 @@ func visibleBatches(b []byte, base int64) (visible []byte, table batchTable, err
 			}
 			base = s.next
 			table.size += s.size
-			table.emptyTail = s.empty
+			if empty {
+				table.emptyTail = s.size
+			}
 		}
 		pos = end
 	}

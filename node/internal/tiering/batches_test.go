@@ -1,10 +1,33 @@
 package tiering
 
 import (
+	"slices"
 	"testing"
 
+	"seedlog/node/internal/tiering/remotelog"
+	"seedlog/storage/index"
 	"seedlog/storage/record"
 )
+
+func TestAChunkKeepsAGapsMarkerOnlyAtItsEnd(t *testing.T) {
+	var b []byte
+	for offset, outcome := range []record.ControlType{record.Abort, record.Abort, record.Commit, record.Abort} {
+		marker := record.AppendEndTxnBatch(nil, 1<<32+999, 0, record.EndTxnMarker{Type: outcome}, record.NoTimestamp)
+		record.Stamp(marker, int64(offset), 0)
+		b = append(b, marker...)
+	}
+	size := int64(len(b) / 4)
+
+	// The marker at offset 1 aborts records, and that at offset 2 commits some.
+	visible, table, err := visibleBatches(b, 0, &remotelog.Index{Aborted: []index.Txn{{LastOffset: 1}}})
+	var offsets []int64
+	for it := record.NewBatches(visible); it.Next(); {
+		offsets = append(offsets, it.Header().BaseOffset)
+	}
+	if err != nil || !slices.Equal(offsets, []int64{1, 2, 3}) || table.emptyTail != size {
+		t.Errorf("offsets %v with an empty tail of %d bytes: %v", offsets, table.emptyTail, err)
+	}
+}
 
 func TestAWalkByTimeVisitsAnUnreadableBatchOnce(t *testing.T) {
 	o := record.NewOptions(10)

@@ -162,7 +162,7 @@ var errNoDisk = fmt.Errorf("%w: no log directory takes the cache's files", ErrPe
 
 // source returns a chunk's cache key and loader. once is true if only one consumer is expected to read the chunk.
 func (c *chunkCache) source(
-	p *Partition, into *cache.Cache[chunkKey, *chunk], at remotelog.Location, e remotelog.Entry, want remotelog.Chunk, once bool,
+	p *Partition, into *cache.Cache[chunkKey, *chunk], at remotelog.Location, e remotelog.Entry, index *remotelog.Index, want remotelog.Chunk, once bool,
 ) (chunkKey, cache.Source[*chunk]) {
 	load := func(t *task.T) (*chunk, error) {
 		var b []byte
@@ -180,14 +180,14 @@ func (c *chunkCache) source(
 		err := p.download(t, at, e, want, b)
 		c.m.rechecks.note(recheck{p, chunkKey{at, e.ID, want.End}, want.End, func(now clock.Instant) error {
 			from := c.current(now)
-			key, source := c.source(p, from, at, e, want, false)
+			key, source := c.source(p, from, at, e, index, want, false)
 			_, err := from.Get(now, key, source, p)
 			return err
 		}}, err)
 		if err != nil {
 			return nil, err
 		}
-		b, x.batchTable, err = visibleBatches(b, want.Base)
+		b, x.batchTable, err = visibleBatches(b, want.Base, index)
 		if err != nil || into == c.memory {
 			x.memory = b
 			return x, err
@@ -253,9 +253,11 @@ func (c *chunkCache) writeFile(t *task.T, d *storage.Dir, path string, b []byte)
 
 // open returns a cached chunk and a file with its bytes, and pins the chunk in the cache. The caller must
 // close the file. The error is ErrPending until the chunk is downloaded.
-func (c *chunkCache) open(t *task.T, p *Partition, at remotelog.Location, e remotelog.Entry, want remotelog.Chunk) (*chunk, chunkFile, error) {
+func (c *chunkCache) open(
+	t *task.T, p *Partition, at remotelog.Location, e remotelog.Entry, index *remotelog.Index, want remotelog.Chunk,
+) (*chunk, chunkFile, error) {
 	from := c.current(t.Now())
-	key, source := c.source(p, from, at, e, want, false)
+	key, source := c.source(p, from, at, e, index, want, false)
 	x, err := from.Get(t.Now(), key, source, p)
 	if err != nil {
 		return nil, nil, err

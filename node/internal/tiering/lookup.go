@@ -179,7 +179,7 @@ func (p *Partition) walk(
 		}
 		var walkErr error
 		err := p.await(t, until, c.End-1, func() error {
-			x, f, err := p.m.chunks.open(t, p, s.Location, e, c)
+			x, f, err := p.m.chunks.open(t, p, s.Location, e, index, c)
 			if err != nil {
 				return err
 			}

@@ -14,7 +14,6 @@ import (
 	"seedlog/node/internal/tiering/cache"
 	"seedlog/node/internal/tiering/remotelog"
 	"seedlog/storage"
-	"seedlog/storage/record"
 )
 
 // ErrPending means that a read cannot be answered now, because of a download, a quota or an outage.
@@ -141,7 +140,7 @@ func (p *Partition) readChunk(t *task.T, s *cachedManifest, r *fetch) (done bool
 	key := chunkKey{s.Location, e.ID, c.End}
 	chunks := p.m.chunks.current(t.Now())
 	consumer := p.noteRead(t.Now(), key, r.offset)
-	x, f, err := p.m.chunks.open(t, p, s.Location, e, c)
+	x, f, err := p.m.chunks.open(t, p, s.Location, e, index, c)
 	chunks.Hold(key, consumer.holdUntil(t.Now()))
 	p.m.indexes.Hold(key.index(), consumer.holdUntil(t.Now()))
 	p.readAhead(t.Now(), s, c, consumer)
@@ -153,8 +152,8 @@ func (p *Partition) readChunk(t *task.T, s *cachedManifest, r *fetch) (done bool
 	limit := x.size
 	if err == nil && r.end < c.End {
 		limit, _, err = x.find(t, f, r.end)
-	} else if x.emptyTail && c.End < r.end {
-		limit -= record.HeaderSize
+	} else if tail := x.size - x.emptyTail; c.End < r.end || pos < tail {
+		limit = tail
 	}
 	if pos+max(r.maxBytes, size) >= limit { // this read finishes the chunk
 		if c.End >= p.replica.Log().LocalStartOffset() { // noteRead normally releases a chunk at the next remote read, but the consumer's next read is local
@@ -178,6 +177,7 @@ func (p *Partition) readChunk(t *task.T, s *cachedManifest, r *fetch) (done bool
 	}
 	r.out.Ranges = append(r.out.Ranges, f.Range(pos, n))
 	r.out.Size = n
+	r.out.NoRecords = pos == x.size-x.emptyTail
 	if task.Buggify(t.Runtime(), "chunk-evicted-before-send") {
 		chunks.Forget(t, key)
 	}
@@ -218,7 +218,7 @@ func (p *Partition) readAhead(now clock.Instant, s *cachedManifest, c remotelog.
 		}
 		chunks := index.From(c.End)
 		for i := 0; i < min(window, len(chunks)) && chunks[i].Base < local; i++ {
-			key, source := p.m.chunks.source(p, into, s.Location, e, chunks[i], consumer.inOrder && consumer.last)
+			key, source := p.m.chunks.source(p, into, s.Location, e, index, chunks[i], consumer.inOrder && consumer.last)
 			into.Prefetch(now, key, source, until)
 		}
 		window -= len(chunks)

@@ -10,6 +10,7 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/clients/model"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/storage/record"
 )
 
 // drawExtremes adds, in some runs, a client that writes records with extreme values. Its topic may have the
@@ -51,7 +52,8 @@ func drawExtremes(r *harness.Run, c *Clients) {
 }
 
 // gappedSegments returns segment contents, keyed by base offset, with the huge offset gaps that years of
-// compaction leave. A segment's offsets can span the full 31-bit range that its index supports.
+// compaction leave. A segment's offsets can span the full 31-bit range that its index supports. Some gaps end in a
+// marker, like those of a restore by Seedlog 0.9.0.
 func gappedSegments(r *harness.Run, rng *rand.Rand, partition string) map[int64][]byte {
 	segments := map[int64][]byte{}
 	next := int64(0)
@@ -64,6 +66,9 @@ func gappedSegments(r *harness.Run, rng *rand.Rand, partition string) map[int64]
 			}
 			batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1},
 				[]client.Record{{Timestamp: r.BrokerNodes[0].LatestUnixMilli(), Key: []byte{byte(rng.IntN(8))}, Value: []byte("old")}})
+			if offset > next && rng.IntN(4) == 0 {
+				batch = record.AppendEndTxnBatch(nil, client.GapProducerID, 0, record.EndTxnMarker{Type: record.Abort}, record.NoTimestamp)
+			}
 			binary.BigEndian.PutUint64(batch, uint64(offset))
 			binary.BigEndian.PutUint32(batch[12:], 0) // the leader epoch
 			segments[base] = append(segments[base], batch...)

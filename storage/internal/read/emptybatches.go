@@ -1,20 +1,27 @@
 package read
 
 import (
+	"slices"
+
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/storage/index"
 	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/segment"
 	"seedlog/storage/record"
 )
 
-// Compaction and repair leave empty batches that replicas and recovery need (see package cleanup/policy).
+// Compaction, repair and restore leave empty batches that replicas and recovery need (see package cleanup/policy).
 // kafka-go and KafkaJS cannot get past a response that holds only empty batches, so these are withheld from
 // consumers. The exception is an empty batch that ends at the read's bound: the high watermark, or the last
 // stable offset for read_committed. Kafka keeps that batch too (KAFKA-17076): without it a consumer's position
 // would never reach the end offset.
+//
+// The marker that ends an offset gap of Seedlog 0.9.0 counts as an empty batch; see record.IsGapMarker.
 
 const (
+	// EmptyBytesMax is the size of the largest batch that counts as empty: a gap's marker with a delete horizon.
+	EmptyBytesMax = 87
 	// RangesMax limits the number of byte ranges in one read. Leaving out empty batches splits a read into several
 	// ranges.
 	RangesMax = 256
@@ -23,31 +30,48 @@ const (
 	hopBytes = 8 << 10
 )
 
-// hidden reports whether batch b is withheld from consumers: it is empty, and ends before the offset that
-// bounds the read. hidden checks the CRC, so that a damaged batch is not mistaken for an empty one.
-func hidden(t *task.T, sc *segment.Scanner, b *segment.Batch, bound int64) (bool, error) {
-	if !b.IsEmpty() || b.NextOffset() >= bound {
+// countsAsEmpty reports whether batch b of segment s has nothing for consumers. It checks the CRC, so that a damaged batch is
+// not mistaken for an empty one.
+func countsAsEmpty(t *task.T, s *segment.Segment, sc *segment.Scanner, b *segment.Batch) (bool, error) {
+	if b.IsEmpty() {
+		return true, sc.Check(t, b)
+	}
+	if !b.MayBeGapMarker() {
 		return false, nil
 	}
-	return true, sc.Check(t, b)
+
+	aborted, err := s.LoadTxns(t)
+	if err != nil {
+		return false, err
+	}
+	whole, err := sc.Verified(t, b)
+	abortsRecords := func(offset int64) bool {
+		return slices.ContainsFunc(aborted, func(x index.Txn) bool { return x.LastOffset == offset })
+	}
+	return err == nil && record.IsGapMarker(whole, abortsRecords), err
 }
 
 // SkipHidden skips up to about n bytes of hidden batches (empty ones that are withheld from consumers) at the
-// start of the given span. It returns the offset after them, or its offset argument if there are none.
-func SkipHidden(t *task.T, f *folder.Folder, s *segment.Segment, at Span, offset, n, bound int64) (int64, error) {
-	next := offset
-	err := s.Walk(t, at.Pos, at.Limit, segment.LookupChunk, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
-		hide, err := hidden(t, sc, b, bound)
-		if !hide || err != nil {
+// start of the given span. It returns the offset after them, or its offset argument if there are none. endsEmpty
+// reports whether it has stopped at the empty batch that ends at the bound.
+func SkipHidden(t *task.T, f *folder.Folder, s *segment.Segment, at Span, offset, n, bound int64) (next int64, endsEmpty bool, err error) {
+	next = offset
+	err = s.Walk(t, at.Pos, at.Limit, segment.LookupChunk, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
+		empty, err := countsAsEmpty(t, s, sc, b)
+		if !empty || err != nil {
 			return false, err
+		}
+		if b.NextOffset() >= bound {
+			endsEmpty = true
+			return false, nil
 		}
 		next = max(next, b.NextOffset())
 		return b.End() < at.Pos+n, nil
 	})
 	if next > offset {
-		return next, nil // an error from Walk can be dropped here, because the next read starts at `next` and meets it again
+		return next, endsEmpty, nil // an error from Walk can be dropped here, because the next read starts at `next` and meets it again
 	}
-	return offset, f.Suspect(s, offset, err)
+	return offset, endsEmpty, f.Suspect(s, offset, err)
 }
 
 // VisibleSpan is a run of consecutive batches, none of which is withheld from consumers.
@@ -83,9 +107,13 @@ func appendVisible(t *task.T, visible []VisibleSpan, sc *segment.Scanner, size, 
 			return visible, err
 		}
 		size = b.Bytes
-		if hide, err := hidden(t, sc, &b, bound); err != nil {
-			return visible, err
-		} else if hide {
+		if b.MayBeGapMarker() {
+			break // the next read begins with it, so SkipHidden decides
+		}
+		if b.IsEmpty() && b.NextOffset() < bound {
+			if err := sc.Check(t, &b); err != nil { // a damaged batch must not be mistaken for an empty one
+				return visible, err
+			}
 			continue
 		}
 		if visible[len(visible)-1].To != b.Pos {

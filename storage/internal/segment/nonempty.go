@@ -22,7 +22,7 @@ func (k *NonEmptySpans) Covers(from, to int64) bool {
 // NoteAppend records that b was appended. After a truncation, b may be at the position of a removed batch.
 func (k *NonEmptySpans) NoteAppend(b *Batch) {
 	switch {
-	case b.IsEmpty():
+	case b.IsEmpty(), b.MayBeGapMarker():
 		*k = NonEmptySpans{}
 	case k.appended.to == b.Pos:
 		k.appended.to = b.End()

@@ -189,6 +189,7 @@ func (p *FetchResult) Reset() {
 	data := p.Data
 	data.Full = false
 	data.Readable = 0
+	data.NoRecords = false
 	*p = FetchResult{Data: data, HighWatermark: -1, LastStable: -1, LogStart: -1}
 }
 
