@@ -99,6 +99,9 @@ func checkAndExtendGaps(s shell) {
 	s.prints("consume orders -o start -e -f %o=%v,", atOffsets(5, 5, 29)+atOffsets(ordersGapEnd, 30, 39))
 	s.prints("consume ledger -o start -e -f %o,", "0,2,4,")
 
+	s.looksOrdinary("orders", 30, 10)
+	s.looksOrdinary("ledger", 6, 0)
+
 	// The restore has moved only the group that had read everything to the end of the gap.
 	admin := kadm.NewClient(s.client())
 	for group, want := range map[string]int64{"billing": 15, "audit": ordersGapEnd} {

@@ -4,10 +4,12 @@ package restore
 //
 // A restore loses the newest records. A reader that keeps its own offsets may have read them, and would skip the new
 // records that get the same offsets. A gap leaves those offsets unused, so the reader continues with the first new record.
+// But a reader that waits for the record before the end offset then waits for a new one, so the operator can choose the topics.
 
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
@@ -38,15 +40,22 @@ func endsOf(gaps []Lost) gapEnds {
 // addGaps plans the gaps that the spec asks for. It first reads those of the restore that created the old cluster. That
 // cluster's readers are beyond them, even if it was lost before it had backed them up.
 func addGaps(t *task.T, spec *Spec, source objstore.Store, c *cluster) error {
+	if spec.OffsetGap == 0 && len(spec.OffsetGapTopics) > 0 {
+		return errors.New("--offset-gap-topic needs --offset-gap")
+	}
 	if spec.OffsetGap == 0 {
 		return nil
 	}
 	if spec.OffsetGap < 0 || spec.OffsetGap > MaxOffsetGap {
 		return fmt.Errorf("the offset gap is %d, and must be between 0 and %d", spec.OffsetGap, int64(MaxOffsetGap))
 	}
+	topics, err := c.gapTopics(spec.OffsetGapTopics)
+	if err != nil {
+		return err
+	}
 
 	var earlier plan
-	_, err := bucket.Read(t, source, bucket.RestoreKey, &earlier)
+	_, err = bucket.Read(t, source, bucket.RestoreKey, &earlier)
 	if err != nil && !bucket.IsLost(err) {
 		return err
 	}
@@ -56,17 +65,36 @@ func addGaps(t *task.T, spec *Spec, source objstore.Store, c *cluster) error {
 	if earlier.ClusterID == spec.Format.ClusterID { // another node has stored the plan of this very restore
 		earlier = plan{}
 	}
-	c.planGaps(spec.OffsetGap, endsOf(earlier.Report.Gaps))
+	c.planGaps(topics, spec.OffsetGap, endsOf(earlier.Report.Gaps))
 	return nil
 }
 
-// planGaps gives each partition a gap of the given length. A mirror gets none, because its offsets are its source's.
-func (c *cluster) planGaps(length int64, earlier gapEnds) {
-	var unknown []string
+// gapTopics returns the topics that get a gap: those with the given names, or all if there are no names. A mirror gets none,
+// because its offsets are its source's.
+func (c *cluster) gapTopics(names []string) ([]*topic, error) {
+	var topics []*topic
+	left := slices.Clone(names)
 	for _, t := range c.sorted() {
-		if t.name == meta.OffsetsTopic || mirrors(t.settings) {
-			continue
+		named := slices.Contains(names, t.name)
+		switch {
+		case named && mirrors(t.settings):
+			return nil, fmt.Errorf("--offset-gap-topic: %q is a mirror, which must keep the offsets of its source", t.name)
+		case t.name == meta.OffsetsTopic, mirrors(t.settings):
+		case named, len(names) == 0:
+			topics = append(topics, t)
+			left = slices.DeleteFunc(left, func(name string) bool { return name == t.name })
 		}
+	}
+	if len(left) > 0 {
+		return nil, fmt.Errorf("--offset-gap-topic: %q is not among the restored topics; --dry-run without that flag lists them", left[0])
+	}
+	return topics, nil
+}
+
+// planGaps gives each partition of the topics a gap of the given length.
+func (c *cluster) planGaps(topics []*topic, length int64, earlier gapEnds) {
+	var unknown []string
+	for _, t := range topics {
 		if t.backup == nil {
 			unknown = append(unknown, t.name)
 		}

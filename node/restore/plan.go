@@ -204,6 +204,9 @@ func (s *Spec) selection() string {
 	if s.OffsetGap != 0 { // without a gap, the text must equal that in a plan of Seedlog 0.8.0
 		text += fmt.Sprint(" offset-gap=", s.OffsetGap)
 	}
+	if len(s.OffsetGapTopics) > 0 { // likewise for a plan of Seedlog 0.9.0
+		text += " offset-gap-topics=" + strings.Join(slices.Compact(slices.Sorted(slices.Values(s.OffsetGapTopics))), ",")
+	}
 	return text
 }
 

@@ -39,6 +39,8 @@ type Spec struct {
 	CleanupPauseMs int64
 	// OffsetGap is how many offsets stay unused after each partition's restored end; see Report.Gaps.
 	OffsetGap int64
+	// OffsetGapTopics names the restored topics that get the gap; none means all.
+	OffsetGapTopics []string
 
 	// Source, if not nil, is the old cluster's store. The restore only reads it, so that cluster may keep running.
 	// Objects must then be empty, and From may be omitted.

@@ -42,6 +42,32 @@ func TestAGapFollowsTheRestoredEndAndAnyEarlierGap(t *testing.T) {
 	}
 }
 
+func TestOnlyTheNamedTopicsGetAGap(t *testing.T) {
+	w := newWorld(t, 1)
+	gapIn := func(topics ...string) func(*restore.Spec) {
+		return func(s *restore.Spec) {
+			s.OffsetGap = 1000
+			s.OffsetGapTopics = topics
+		}
+	}
+
+	// A mistyped name must be refused before the restore takes the store, or the next cluster ID could not restore from it.
+	_, err := w.restore(1, gapIn("plain", "ordres"), func(s *restore.Spec) { s.Format.ClusterID = "mistyped" })
+	if err == nil || !strings.Contains(err.Error(), `"ordres" is not among the restored topics`) {
+		t.Errorf("a mistyped name: %v", err)
+	}
+
+	if got, want := fmt.Sprint(w.mustRestore(1, gapIn("plain")).Gaps), "[{plain 0 0 1000}]"; got != want {
+		t.Errorf("gaps %s, want %s", got, want)
+	}
+	if _, offsets := w.read(1); !slices.Equal(offsets, []string{"0: b orders-0 120", "1: a orders-0 70", "1: a plain-0 1000"}) {
+		t.Errorf("only the group in the topic with a gap must move: %q", offsets)
+	}
+	if _, err := w.restore(2, gapIn()); err == nil || !strings.Contains(err.Error(), "offset-gap-topics=plain") {
+		t.Errorf("a node with other gaps would have other logs: %v", err)
+	}
+}
+
 func TestMetadataAndOffsetsAreRestored(t *testing.T) {
 	w := newWorld(t, 1)
 	report := w.mustRestore(1)

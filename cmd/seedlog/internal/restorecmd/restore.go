@@ -59,6 +59,7 @@ interrupted, run it again, and it continues.
 
 New records reuse the offsets of the lost ones, so a reader that keeps its own offsets can skip them. To prevent
 that, pass an --offset-gap above the number of records that any partition has lost, such as 100000000.
+Name the topics of such readers with --offset-gap-topic, because a gap stops Debezium's schema history from loading.
 
 Cleanup pauses in the restored topics, so that their readers can catch up; see "seedlog cluster cleanup".
 The report lists every setting that the restore changes, with its old value.
@@ -89,6 +90,7 @@ fails until you accept the loss.`,
 	fs.BoolVar(&f.choices.PartialTransactions, "partial-transactions", false,
 		"keep transactions that the backup may hold only in part, instead of aborting them")
 	fs.Int64Var(&f.choices.OffsetGap, "offset-gap", 0, "leave this many offsets unused after the restored end of each partition")
+	fs.StringSliceVar(&f.choices.OffsetGapTopics, "offset-gap-topic", nil, "with --offset-gap, leave the gap only in these topics instead of in all")
 	fs.BoolVarP(&f.quiet, "quiet", "q", false, "no progress bar")
 	fs.BoolVar(&f.choices.Join, "join", false, "restore this node although the new cluster has started")
 	fs.StringVar(&f.output, "format", "text", "format of the report: text or json")
@@ -125,6 +127,10 @@ func (f *flags) parse(c *cobra.Command) error {
 		return cli.Usagef("--topic is empty")
 	case s.OffsetGap < 0 || s.OffsetGap > restore.MaxOffsetGap:
 		return cli.Usagef("--offset-gap must be between 0 and %d", int64(restore.MaxOffsetGap))
+	case c.Flag("offset-gap-topic").Changed && (len(s.OffsetGapTopics) == 0 || slices.Contains(s.OffsetGapTopics, "")):
+		return cli.Usagef("--offset-gap-topic is empty")
+	case len(s.OffsetGapTopics) > 0 && s.OffsetGap == 0:
+		return cli.Usagef("--offset-gap-topic needs --offset-gap, such as --offset-gap 100000000")
 	case takesOver && f.source.profile != "":
 		return cli.Usagef("--source-profile needs --source-config or --source-prefix")
 	case c.Flag("max-age").Changed && (f.maxAge <= 0 || !f.dryRun):
@@ -250,6 +256,11 @@ func (f *flags) conclude(w io.Writer, r *restore.Report, nodeID int32, now time.
 	}
 	if monitors := f.choices.Verify || f.maxAge > 0; f.dryRun && !monitors {
 		out.Advice = f.checkpointAdvice(r)
+	}
+	if len(r.Gaps) > 0 && len(f.choices.OffsetGapTopics) == 0 {
+		out.Advice += "Every topic gets the gap. A reader that waits for the record before the end offset, such as Debezium's schema history, " +
+			"cannot start until its topic has a new record. To leave its topic out, name the others with --offset-gap-topic; " +
+			"see docs/flink-and-debezium.md#debeziums-schema-history.\n"
 	}
 	conclusion = out.Advice + conclusion
 	failure = errors.Join(failure, out.checkAge(f.maxAge))

@@ -108,6 +108,8 @@ type result struct {
 	// gap is the restore's offset gap, and earlier is the report of the restore that created the old cluster, if any.
 	gap     int64
 	earlier restore.Report
+	// gapTopics are the topics that get the gap; none means all.
+	gapTopics []string
 	// readers has the positions of consumers when the restore began.
 	readers []libclient.Cursor
 }

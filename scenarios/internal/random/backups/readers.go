@@ -28,6 +28,27 @@ func (s *Scenario) drawGap() int64 {
 	return harness.LogUniform(s.rng, 1, limit)
 }
 
+// chooseGapTopics limits every second gap to some of the given topics, which the restore must have.
+func (s *Scenario) chooseGapTopics(x *result, topics []string) {
+	if x.gap == 0 || s.rng.IntN(2) == 0 {
+		return
+	}
+	for _, topic := range topics {
+		if s.rng.IntN(2) == 0 {
+			x.gapTopics = append(x.gapTopics, topic)
+			s.r.World.Probe("restore-gap-in-some-topics")
+		}
+	}
+}
+
+// gapOf returns the length of the gap that the restore was asked to leave in a topic.
+func (x *result) gapOf(topic string) int64 {
+	if len(x.gapTopics) > 0 && !slices.Contains(x.gapTopics, topic) {
+		return 0
+	}
+	return x.gap
+}
+
 // gapEnd returns the end that a report gives for a partition's gap, or 0.
 func gapEnd(r *restore.Report, topic string, partition int32) int64 {
 	for _, gap := range r.Gaps {
@@ -40,11 +61,10 @@ func gapEnd(r *restore.Report, topic string, partition int32) int64 {
 
 // checkGapSegments checks that no gap shares a segment with the restored records, because it would expire with them.
 func (s *Scenario) checkGapSegments(c *command) {
-	const markersMax = 10 // the markers of open transactions come first, and may fill a short gap
 	for _, gap := range c.report.Gaps {
 		name := fmt.Sprintf("%s-%d", gap.Topic, gap.Partition)
 		files := c.machine.Disk.List(dataDir + "/" + name)
-		separate := len(files) == 0 || gap.End-gap.Start <= markersMax
+		separate := len(files) == 0 || gap.End-gap.Start <= markersMax // the markers come first, and may fill a short gap
 		for _, file := range files {
 			base, err := strconv.ParseInt(strings.TrimSuffix(file.Name, ".log"), 10, 64)
 			separate = separate || (err == nil && gap.Start <= base && base <= gap.Start+markersMax)
@@ -59,6 +79,9 @@ func (s *Scenario) checkGapSegments(c *command) {
 // which is the same position, because the checker knows no gaps.
 func (x *result) closeGap(v *checker.Verdict, name string, p restore.Partition, logEnd int64) {
 	next := gapEnd(x.report, p.Topic, p.Partition)
+	if next > 0 && x.gapOf(p.Topic) == 0 {
+		v.Failf(checker.RestoreConsistent, name, "has a gap up to offset %d, which only the topics %v should have", next, x.gapTopics)
+	}
 	if logEnd < next {
 		v.Failf(checker.RestoreConsistent, name, "is reported with a gap up to offset %d, but ends at %d", next, logEnd)
 	}
@@ -76,11 +99,24 @@ func (s *Scenario) checkReaders(x *result, spare *sim.Machine) {
 		if spare != nil {
 			e.Routes.Bootstrap = []string{spare.Addr()}
 		}
+		var waiting []*idleReader
 		for _, at := range x.readers {
 			i := slices.IndexFunc(x.report.Partitions, func(p restore.Partition) bool { return p.Topic == at.Topic.Name && p.Partition == at.Index })
-			if i >= 0 {
-				s.resume(t, e, x, at, x.report.Partitions[i], spare != nil)
+			if i < 0 {
+				continue
 			}
+			if r := s.readIdle(t, e, x, at.Partition, x.report.Partitions[i]); r != nil {
+				waiting = append(waiting, r)
+			}
+			s.resume(t, e, x, at, x.report.Partitions[i], spare != nil)
+		}
+
+		// This comes last, because it deletes records. The cluster must keep its records for the checks that follow.
+		for _, r := range waiting {
+			if spare != nil {
+				r.outlastRetention(t, e)
+			}
+			r.conn.Close()
 		}
 	})
 }
@@ -112,8 +148,9 @@ func (s *Scenario) resume(t *task.T, e *client.Env, x *result, running libclient
 	// tells the others to go back.
 	own := libclient.Cursor{Partition: running.Partition, Offset: running.Offset}
 	covered := restored.End
-	if x.gap > 0 {
-		covered = max(covered, gapEnd(&x.earlier, restored.Topic, restored.Partition)) + x.gap
+	gap := x.gapOf(restored.Topic)
+	if gap > 0 {
+		covered = max(covered, gapEnd(&x.earlier, restored.Topic, restored.Partition)) + gap
 	}
 	if own.Offset > covered {
 		own.Offset = restored.End
@@ -130,7 +167,7 @@ func (s *Scenario) resume(t *task.T, e *client.Env, x *result, running libclient
 		for offset := first.Offset; offset < end.Offset; offset++ {
 			if !received[offset] {
 				s.r.Failf(checker.RestoreConsistent, at.String(), "%s ends at %d with a gap of %d, and %s at offset %d skips the new record at %d",
-					x.name, restored.End, x.gap, reader, from, offset)
+					x.name, restored.End, gap, reader, from, offset)
 				return
 			}
 		}

@@ -83,6 +83,8 @@ func (s *Scenario) startTrial() {
 		if c.source != nil {
 			s.chooseOptions(x, preview)
 		}
+		s.chooseGapTopics(&x.result, x.certainTopics(preview, c.source == w.Store))
+		c.spec.OffsetGapTopics = x.gapTopics
 	}
 	s.r.NoteFault(c.machine.Name, "a restore begins")
 	s.trials = append(s.trials, x)
@@ -138,6 +140,21 @@ func (s *Scenario) chooseOptions(x *trial, preview *restore.Report) {
 	x.Topics = spec.Topics
 	x.Deleted = spec.Deleted
 	x.name += fmt.Sprintf(" rehearsal topics=%v deleted=%v at=%d", spec.Topics, spec.Deleted, spec.AtMs)
+}
+
+// certainTopics returns topics that the restore is sure to have. A dry run cannot tell them if the restore reads the live
+// bucket, or an earlier state of the backup.
+func (x *trial) certainTopics(preview *restore.Report, live bool) (topics []string) {
+	spec := &x.cmd.spec
+	if live || spec.AtMs != 0 {
+		return nil
+	}
+	for _, p := range preview.Partitions {
+		if p.Partition == 0 && !strings.HasPrefix(p.Topic, "restored-") && (spec.Topics == nil || slices.Contains(spec.Topics, p.Topic)) {
+			topics = append(topics, p.Topic)
+		}
+	}
+	return topics
 }
 
 // awaitTrials waits for the rehearsals that read the live bucket.

@@ -1,0 +1,116 @@
+package backups
+
+// This file checks that a restored partition, while it gets no new record, looks ordinary to kafka-go and KafkaJS. Those
+// libraries move only past records and markers, so they stay before any offsets without records at the end of a partition.
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
+	"seedlog/checker/logfile"
+	"seedlog/clock/task"
+	"seedlog/node/restore"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/clients/libclient"
+	"seedlog/scenarios/internal/clients/wire"
+)
+
+// The newest versions of Fetch that the libraries have. Neither uses a fetch session.
+const (
+	kafkaGo = 10
+	kafkaJS = 11
+)
+
+const (
+	idleWait = 100 * time.Millisecond
+	// markersMax is the most markers with which a restore ends the open transactions of a partition.
+	markersMax = 10
+)
+
+// idleReader reads one partition on one connection. Any error ends it, because other checks cover errors.
+type idleReader struct {
+	libclient.Partition
+	s       *Scenario
+	conn    *client.Conn
+	version int16
+	offset  int64
+	end     int64 // the last high watermark
+}
+
+// readIdle reads the end of a restored partition. It returns the reader if that now waits below the end offset, and otherwise nil.
+func (s *Scenario) readIdle(t *task.T, e *client.Env, x *result, p libclient.Partition, restored restore.Partition) *idleReader {
+	addr, _ := e.Find(t, p.Topic, p.Index)
+	conn, err := client.Dial(t, e.Net, addr, e.Name, t.Now().Add(e.RequestTimeout))
+	if err != nil {
+		return nil
+	}
+	r := &idleReader{Partition: p, s: s, conn: conn, version: int16(kafkaGo + e.Rand.IntN(2))}
+	r.offset = max(restored.Start, restored.End-1-e.Rand.Int64N(20))
+	next := gapEnd(x.report, restored.Topic, restored.Partition)
+
+	for {
+		from := r.offset
+		began := t.Now()
+		batches, code := r.fetch(t, e)
+		waited := t.Now().Sub(began)
+		for _, b := range batches {
+			if b.Count > 0 && restored.End+markersMax <= b.Base && b.Base < next {
+				r.failf("gets a record or marker at offset %d of a gap, which nobody has written", b.Base)
+			}
+		}
+		switch {
+		case code != 0, r.offset >= r.end:
+			conn.Close()
+			return nil
+		case r.offset > from:
+			continue
+		case waited < idleWait/2: // a broker's clock may run fast
+			r.failf("gets a response without records after %v, and so fetches without a pause", waited)
+		case r.version == kafkaGo && len(batches) > 0:
+			r.failf("gets only an empty batch, after which kafka-go reads again from offset 1")
+		}
+		s.r.World.Probe("restore-reader-before-empty-end")
+		return r
+	}
+}
+
+// fetch sends one request, and moves past the records in the response. Without a response, the error code is NETWORK_EXCEPTION.
+func (r *idleReader) fetch(t *task.T, e *client.Env) (batches []logfile.Batch, code int16) {
+	req, _ := wire.Fetch(r.version, r.Topic.Name, r.Topic.ID, r.Index, r.offset)
+	req.MaxWaitMillis = int32(idleWait.Milliseconds())
+	req.MinBytes = 1
+	resp, err := r.conn.Call(t, req, t.Now().Add(e.RequestTimeout))
+	if err != nil {
+		return nil, kerr.NetworkException.Code
+	}
+
+	p := &resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
+	r.end = p.HighWatermark
+	batches, _, _ = logfile.Scan(p.RecordBatches)
+	for _, b := range batches {
+		if b.Count > 0 {
+			r.offset = b.Last + 1
+		}
+	}
+	return batches, p.ErrorCode
+}
+
+// outlastRetention deletes everything that the partition had when the reader began to wait, as retention does in time. The
+// reader has missed no record, so it must continue.
+func (r *idleReader) outlastRetention(t *task.T, e *client.Env) {
+	deleted, err := r.conn.Call(t, wire.DeleteRecords(2, e.RequestTimeout, r.Topic.Name, r.Index, r.end), t.Now().Add(2*e.RequestTimeout))
+	if err != nil || deleted.(*kmsg.DeleteRecordsResponse).Topics[0].Partitions[0].LowWatermark != r.end {
+		return
+	}
+	r.s.r.World.Probe("restore-empty-end-expires")
+	if _, code := r.fetch(t, e); code == kerr.OffsetOutOfRange.Code {
+		r.failf("is out of range, although only offsets without records have expired after it")
+	}
+}
+
+func (r *idleReader) failf(format string, args ...any) {
+	r.s.r.Failf(checker.RestoreConsistent, r.String(), "a consumer with Fetch version %d at offset %d "+format, append([]any{r.version, r.offset}, args...)...)
+}
