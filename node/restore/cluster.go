@@ -325,7 +325,7 @@ func (c *cluster) place(spec *Spec) error {
 // keepOffsets returns the committed offsets of restored partitions. It lowers an offset beyond the partition's
 // end to that end, because the group would otherwise skip the next records written there. It raises one below
 // the log start, from where auto.offset.reset=latest would skip all records.
-func (c *cluster) keepOffsets(offsets []group.CommittedOffset) (kept []group.CommittedOffset) {
+func (c *cluster) keepOffsets(offsets []group.CommittedOffset, share bool) (kept []group.CommittedOffset) {
 	for _, o := range offsets {
 		t := c.topics[o.Key.Topic]
 		if t == nil || o.Key.Partition < 0 || int(o.Key.Partition) >= len(t.partitions) {
@@ -353,6 +353,7 @@ func (c *cluster) keepOffsets(offsets []group.CommittedOffset) (kept []group.Com
 			c.report.Groups++
 		}
 		kept = append(kept, o)
+		c.report.Positions = append(c.report.Positions, Position{o.Key.Group, t.name, p.index, share})
 	}
 	c.report.Offsets += len(kept)
 	if len(kept) < len(offsets) {

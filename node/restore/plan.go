@@ -133,8 +133,8 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	if err := c.place(spec); err != nil {
 		return nil, err
 	}
-	committed := c.keepOffsets(offsets.committed)
-	shares := c.keepOffsets(offsets.shares)
+	committed := c.keepOffsets(offsets.committed, false)
+	shares := c.keepOffsets(offsets.shares, true)
 	c.pauseCleanup(spec, t.UnixMilli())
 	p.Offsets = metadata.OffsetRecords(committed)
 	p.Shares = metadata.OffsetRecords(shares)

@@ -64,6 +64,15 @@ type Report struct {
 	Recoverable []Recoverable `json:"recoverable,omitempty"`
 	// Selected describes the topics of Spec.Topics.
 	Selected []Selected `json:"selectedTopics,omitempty"`
+	// Positions lists the offsets that Offsets counts, by group. There can be millions, so the JSON form leaves them out.
+	Positions []Position `json:"-"`
+}
+
+// Position is a partition in which a group has a restored offset. Share marks a share group.
+type Position struct {
+	Group, Topic string
+	Partition    int32
+	Share        bool
 }
 
 // Selected describes a topic as it was in the old cluster.
