@@ -206,7 +206,8 @@ func (m *Manager) Failures(yield func(event.Event) bool) {
 				p.Detail = l.Get(link.FailureSetting)
 			}
 			if p.Condition.Failing() {
-				failures = append(failures, pull.Failed{Topic: l.Name, Partition: p.Index, Failure: plan.Failure{Condition: p.Condition, Detail: p.Detail}})
+				failure := plan.Failure{Condition: p.Condition, Detail: p.Detail}
+				failures = append(failures, pull.Failed{Source: l.Source, Topic: l.Name, Partition: p.Index, Failure: failure})
 			}
 		}
 	}

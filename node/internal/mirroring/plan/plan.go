@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"seedlog/node/config"
 	"seedlog/node/mirror"
 )
 
@@ -40,8 +41,12 @@ func Refusal(code int16) *Failure {
 	return Failf(condition, "the source responds with %s", kerr.TypedErrorForCode(code).Message)
 }
 
-// Remedy says what an operator can do about a lasting condition.
-func Remedy(c mirror.Condition) string {
+// Remedy says what an operator can do about a lasting condition of a mirror of the named source.
+func Remedy(source string, c mirror.Condition) string {
+	if source == config.BackupSource { // a forced promotion would show clients a part of the topic
+		return "This mirror belongs to an undelete. If that has stopped, run the same seedlog topic undelete again, or add --give-up to remove the copy."
+	}
+
 	switch c {
 	case mirror.Unconfigured:
 		return "Define the source in the properties file of every broker, and restart them."

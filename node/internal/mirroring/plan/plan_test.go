@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/config"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
@@ -266,5 +267,16 @@ func TestAShareGroupContinuesWithItsUnfinishedRecords(t *testing.T) {
 		if got.StartOffset != c.start || !slices.Equal(got.Batches, c.batches) || repeats != c.repeats {
 			t.Errorf("%s: got %+v, %t", name, got, repeats)
 		}
+	}
+}
+
+func TestNoRemedyForcesAnUndelete(t *testing.T) {
+	for _, c := range []mirror.Condition{mirror.Unconfigured, mirror.Unreachable, mirror.Missing, mirror.Diverged, mirror.Denied} {
+		if remedy := Remedy(config.BackupSource, c); strings.Contains(remedy, "--force") || !strings.Contains(remedy, "topic undelete") {
+			t.Errorf("%s: %s", c, remedy)
+		}
+	}
+	if remedy := Remedy("old", mirror.Unreachable); !strings.Contains(remedy, "promote --force") {
+		t.Errorf("a lost source: %s", remedy)
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 // Failed reports that a mirror's partition is not being copied.
 type Failed struct {
+	Source    string
 	Topic     string
 	Partition int32
 	Failure   plan.Failure
@@ -33,7 +34,7 @@ func (e Failed) Fields(f *event.Fields) {
 	f.Int("partition", int64(e.Partition))
 	f.Str("condition", string(e.Failure.Condition))
 	f.Str("error", string(e.Failure.Condition)+": "+e.Failure.Detail)
-	f.Str("remedy", plan.Remedy(e.Failure.Condition))
+	f.Str("remedy", plan.Remedy(e.Source, e.Failure.Condition))
 }
 
 // copying reports that the copying of a partition has resumed after a failure, or has begun although the

@@ -290,6 +290,6 @@ func (u *Puller) backOff(p *partition, f *plan.Failure, now clock.Instant) {
 	s.failure = cmp.Or(f, s.failure)
 	u.mu.Unlock()
 	if fresh {
-		u.env.Events.Emit(Failed{p.topic, p.key.Partition, *f})
+		u.env.Events.Emit(Failed{u.env.Source.Name, p.topic, p.key.Partition, *f})
 	}
 }
