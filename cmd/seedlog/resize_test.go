@@ -18,7 +18,7 @@ import (
 	"seedlog/cmd/internal/harness/localnode"
 )
 
-// resizedCluster is a cluster that a test builds with the commands of docs/cluster.md.
+// resizedCluster is a cluster that a test builds with the commands of docs/create-cluster.md, docs/cluster.md and docs/moving-replicas.md.
 type resizedCluster struct {
 	shell
 	id     string

@@ -189,7 +189,7 @@ func (s *Server) Replica(topic string, index int32) *replica.Partition {
 }
 
 // DeleteFutureReplica deletes a partition's future replica, the copy made by a move between log directories,
-// if there is one. disks.md tells operators to do so when the original folder is lost.
+// if there is one. moving-replicas.md tells operators to do so when the original folder is lost.
 func (s *Server) DeleteFutureReplica(folder string) (deleted bool) {
 	for _, dir := range s.Recovery.LogDirs {
 		for _, in := range s.Disk.List(dir) {

@@ -1,5 +1,5 @@
 // Package backupmodel runs the planner of the continuous backup against logs and an object store in memory. It
-// checks the promises of docs/backup-reference.md on every catalog that is stored:
+// checks the promises of docs/how-backup-works.md on every catalog that is stored:
 //
 //   - A record that was below a cut stays restorable, until KeepMs after a user has deleted it. That holds even if
 //     the cluster loses the record.

@@ -19,7 +19,7 @@ import (
 
 const moveRate = "replica.alter.log.dirs.io.max.bytes.per.second"
 
-// move is a replica's move between the log directories of a broker, by KIP-113 and docs/disks.md.
+// move is a replica's move between the log directories of a broker, by KIP-113 and docs/moving-replicas.md.
 type move struct {
 	*round
 	broker   int32

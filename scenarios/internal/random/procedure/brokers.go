@@ -15,7 +15,7 @@ import (
 )
 
 // replaceBroker drains, stops, unregisters and restarts a random broker, as the sections "Move partitions",
-// "Remove a broker" and "Add a broker" of docs/cluster.md describe. The broker restarts with an empty disk,
+// "Remove a broker" and "Add a broker" of docs/moving-replicas.md describe. The broker restarts with an empty disk,
 // unless it still hosts replicas or may be a voter.
 func (o *Operator) replaceBroker() bool {
 	s := o.anyServer()

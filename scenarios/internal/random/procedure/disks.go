@@ -141,7 +141,7 @@ func mayMove(r *harness.Run, s *harness.Server, folder string) bool {
 		!s.DiskLostData() && !s.Disk.HadFlaws(folder) && !hasForeignFiles(s, folder) && !s.SpaceLimited && !s.Recovery.Rebuilding(folder)
 }
 
-// abandonMove starts a throttled move between log directories, and abandons it as disks.md describes: it stops
+// abandonMove starts a throttled move between log directories, and abandons it as moving-replicas.md describes: it stops
 // the broker and deletes the future replica.
 func (o *Operator) abandonMove() bool {
 	s := o.anyServer()

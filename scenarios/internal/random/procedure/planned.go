@@ -61,7 +61,7 @@ func (o *Operator) Balance() bool {
 	}) && o.ElectPreferred()
 }
 
-// RenewBroker follows "Remove a broker" of docs/cluster.md, calls whileGone, and then follows "Add a broker". A voter
+// RenewBroker follows "Remove a broker" of docs/moving-replicas.md, calls whileGone, and then follows "Add a broker". A voter
 // keeps its vote, and therefore its disk.
 func (o *Operator) RenewBroker(s *harness.Server, whileGone func() bool) bool {
 	unregister := func() bool {

@@ -1,4 +1,4 @@
-"""Applications move from a distant, secured Kafka to Seedlog by the steps of docs/mirroring.md."""
+"""Applications move from a distant, secured Kafka to Seedlog by the steps of docs/move-in.md."""
 
 import json
 import shlex
