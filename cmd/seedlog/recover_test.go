@@ -144,7 +144,8 @@ func TestRecoverFromTheLossOfTwoControllers(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	requireText(t, c.offline(c.plan("--lost", "2,3", c.file("export", 1))...), "The metadata of node 1 is the newest", "only the lost nodes have (2,3)")
+	requireText(t, c.offline(c.plan("--lost", "2,3", c.file("export", 1))...), "The metadata of node 1 is the newest", "only the lost nodes have (2,3)",
+		"fix the groups that it warns of")
 	expectError(t, 1, c.apply(3), "has no meta.properties")
 	expectError(t, 1, c.apply(1, "--set", "log.dirs="+c.node(2).Data()), "has node.id 2")
 	requireText(t, c.offline(c.apply(1)...), filepath.Join(c.node(1).Data(), "quorum-backup.1"))

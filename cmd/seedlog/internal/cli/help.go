@@ -53,7 +53,3 @@ func FlagSections(c *cobra.Command) (sections []FlagSection) {
 	})
 	return sections
 }
-
-// FlinkSinkAdvice is what the commands say whose new cluster does not know the old one's transactions.
-const FlinkSinkAdvice = "A Flink job with an exactly-once sink needs a new sink uid and transactional ID prefix, or it restarts without end; " +
-	"see docs/flink-and-debezium.md#after-a-move-or-a-restore."

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"strconv"
 
@@ -151,4 +152,14 @@ func SomeNames(names []string) string {
 		return fmt.Sprintf("%v and %d more", names[:NamesShown], len(names)-NamesShown)
 	}
 	return fmt.Sprint(names)
+}
+
+// Matching returns the names that an RE2 expression matches as a whole. An empty or invalid one matches none.
+func Matching(names []string, expression string) []string {
+	re, err := regexp.Compile(expression)
+	if err != nil || expression == "" {
+		return nil
+	}
+	re.Longest()
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return re.FindString(name) != name })
 }

@@ -20,6 +20,7 @@ import (
 	"seedlog/cmd/seedlog/internal/cleanup"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/move"
+	"seedlog/internal/readers"
 	"seedlog/node/health"
 	"seedlog/node/partition"
 )
@@ -66,6 +67,11 @@ type Health struct {
 	// PausedCleanup lists the topics whose cleanup waits after a recovery. Warnings names them too.
 	PausedCleanup []health.PausedTopic `json:"pausedCleanup,omitempty"`
 
+	// GroupsAtRisk lists the groups whose offsets make them skip new records. Warnings names the first of them. GroupsError says why
+	// some groups could not be checked.
+	GroupsAtRisk []readers.Risk `json:"groupsAtRisk,omitempty"`
+	GroupsError  string         `json:"groupsError,omitempty"`
+
 	dirs    []cli.BrokerDirs
 	reports []health.Report
 	online  map[replicaID]bool // the replicas that their brokers describe as undamaged
@@ -94,8 +100,9 @@ With the backup of records, the command prints the age of the oldest record with
 if that age exceeds three backup intervals plus 10 seconds.
 After a restore that lost records, it fails until you accept the loss.
 For an offline partition it names the brokers that the election waits for. Warnings do not change the
-exit code. They name limits that are near but refuse no client, and partitions that span fewer zones
-(broker.rack) than they could.`,
+exit code. They name limits that are near but refuse no client, partitions that span fewer zones
+(broker.rack) than they could, and groups whose offsets lie beyond the end of their partitions, with the
+commands that move them back. Only the groups that you may describe are checked.`,
 		Example: "  seedlog cluster health --format json",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -132,7 +139,13 @@ func readHealth(ctx context.Context, cl *kgo.Client, connection []string) (*Heal
 		return nil, err
 	}
 	s.connection = connection
-	return s.checkHealth(ctx, cl)
+	h, err := s.checkHealth(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	// The console leaves this out, because it would read every group's offsets at each reload.
+	h.readGroups(ctx, cl, s)
+	return h, ctx.Err()
 }
 
 func (s *State) checkHealth(ctx context.Context, cl *kgo.Client) (*Health, error) {

@@ -1,43 +1,59 @@
 package mirrors
 
-// This file warns of what a promotion does to applications that keep offsets or transactions outside the cluster.
+// This file warns of what a promotion does to readers, and to applications that keep transactions outside the cluster.
 
 import (
 	"context"
-	"fmt"
-	"strings"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"seedlog/cmd/seedlog/internal/census"
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/internal/readers"
 	"seedlog/node/mirror"
 )
 
-// warnOfReusedOffsets says where readers must continue after a forced promotion. It needs the status from before the
-// promotion, because a later end could already include new records.
-func warnOfReusedOffsets(c *cobra.Command, topics []mirror.Topic) {
-	c.PrintErrln("Warning: new records reuse the offsets that were not copied, so a reader that has read those in the source skips new records. " +
-		"Restart all consumers, and delete the local state of Kafka Streams applications. " +
-		"Where a group has no copied offset, it follows auto.offset.reset: give it one with seedlog group seek, or start it before the producers. " +
-		"If a reader keeps its own offsets, as Flink does, move each that is above the copy's end back to that end:")
-
-	unknown := false
+// forcedPromotion describes the topics for package readers. It needs the status from before the promotion, because a later end
+// could already include new records.
+func forcedPromotion(topics []mirror.Topic) readers.Recovery {
+	r := readers.Recovery{Kind: readers.ForcedPromotion}
 	for _, t := range topics {
-		var ends []string
 		for _, p := range t.Partitions {
-			end := fmt.Sprint(p.HighWatermark)
-			if p.HighWatermark < 0 {
-				end = "unknown"
-				unknown = true
-			}
-			ends = append(ends, fmt.Sprintf("%s-%d=%s", t.Name, p.Index, end))
+			r.Logs = append(r.Logs, readers.Log{Partition: readers.Partition{Topic: t.Name, Index: p.Index}, End: max(p.HighWatermark, readers.Unknown)})
 		}
-		c.PrintErrln(" ", strings.Join(ends, " "))
 	}
-	if unknown {
-		c.PrintErrln("Look up the unknown ends with seedlog topic describe, before you start the producers.")
+	return r
+}
+
+// warnOfGroups names the groups that can skip new records in the topics. It follows the promotion, which may still write offsets.
+func (f *promoteFlags) warnOfGroups(ctx context.Context, c *cobra.Command, cl *kgo.Client, before []mirror.Topic) {
+	r := forcedPromotion(slices.DeleteFunc(slices.Clone(before), promotionBegun))
+	if len(r.Logs) == 0 || ctx.Err() != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, cli.ListTimeout)
+	defer cancel()
+	r.Seek = census.Seek(f.Args())
+	r.Groups, r.Unchecked = census.AllGroups(ctx, cl)
+
+	// A mirror that was not paused may have copied more since its status, and a group may have read that.
+	now, _ := census.Logs(ctx, cl, r.Groups)
+	ends := map[readers.Partition]int64{}
+	for _, l := range now {
+		ends[l.Partition] = l.End
+	}
+	for i := range r.Logs {
+		r.Logs[i].Next = ends[r.Logs[i].Partition]
+	}
+	warn(c, r.GroupAdvice())
+}
+
+func warn(c *cobra.Command, advice []string) {
+	for _, text := range advice {
+		c.PrintErrln("Warning:", text)
 	}
 }
 
@@ -74,8 +90,8 @@ func warnOfTransactions(ctx context.Context, c *cobra.Command, cl *kgo.Client, t
 
 	if len(written) > 0 {
 		c.PrintErrf("Notice: transactional producers write to %s, and their state is not copied. %s\n",
-			cli.SomeNames(cli.SortedKeys(written)), cli.FlinkSinkAdvice)
+			cli.SomeNames(cli.SortedKeys(written)), readers.FlinkSinkAdvice)
 	} else if err != nil {
-		c.PrintErrf("Notice: cannot check for transactional producers (%v). %s\n", err, cli.FlinkSinkAdvice)
+		c.PrintErrf("Notice: cannot check for transactional producers (%v). %s\n", err, readers.FlinkSinkAdvice)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/internal/registry/store"
+	"seedlog/cmd/seedlog/internal/census"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/node/mirror"
 )
@@ -46,6 +47,22 @@ func warnAfterCreation(ctx context.Context, c *cobra.Command, cl *kgo.Client, to
 	}
 }
 
+// warnOfSubscribers names the groups whose members on this cluster subscribe to some of the topics, and what follows from that.
+func warnOfSubscribers(ctx context.Context, c *cobra.Command, cl *kgo.Client, topics []string, consequence string) {
+	if len(topics) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, cli.ListTimeout)
+	defer cancel()
+	groups, _, err := census.Subscribers(ctx, cl, topics)
+	if err != nil {
+		c.PrintErrf("Warning: cannot check for running consumers: %v\n", err)
+	}
+	for _, g := range groups {
+		c.PrintErrf("Warning: group %q has members on this cluster that subscribe to %s. %s\n", g.Name, cli.SomeNames(g.Subscribed), consequence)
+	}
+}
+
 // checkApplications warns of what the applications would find after the promotion. It refuses if the source's schemas should have
 // been mirrored, and this cluster has others instead.
 func (f *promoteFlags) checkApplications(ctx context.Context, c *cobra.Command, cl *kgo.Client, selected mirror.Response) error {
@@ -57,7 +74,7 @@ func (f *promoteFlags) checkApplications(ctx context.Context, c *cobra.Command, 
 		warnOfSubscribers(ctx, c, cl, namesOf(selected.Topics),
 			"They continue from their own offsets, and have skipped records if they started before their offsets were copied.")
 		c.PrintErrln(sourceReturns)
-		warnOfReusedOffsets(c, selected.Topics)
+		warn(c, forcedPromotion(selected.Topics).GeneralAdvice())
 	}
 	warnOfTransactions(ctx, c, cl, selected.Topics)
 	local, err := cli.Topics(ctx, cl)
@@ -118,8 +135,8 @@ func (f *promoteFlags) matchedByPatterns(names []string, selected mirror.Respons
 		if !slices.ContainsFunc(selected.Topics, func(t mirror.Topic) bool { return t.Source == p.Source }) {
 			continue
 		}
-		excluded := Matching(names, p.Exclude)
-		for _, name := range Matching(names, p.Pattern) {
+		excluded := cli.Matching(names, p.Exclude)
+		for _, name := range cli.Matching(names, p.Pattern) {
 			if f.includes(p.Source, name) && !slices.Contains(excluded, name) {
 				matched = append(matched, name)
 			}

@@ -107,14 +107,18 @@ func (f *promoteFlags) run(ctx context.Context, c *cobra.Command, cl *kgo.Client
 	}
 	switch {
 	case f.dryRun && f.force:
+		f.warnOfGroups(ctx, c, cl, before.Topics)
 		return f.checkForced(ctx, c, session, before.Topics)
 	case f.dryRun:
 		return f.check(ctx, c, session, namesOf(before.Topics))
 	}
 	request := mirror.Request{Action: mirror.Promote, Force: f.force, RefuseSkips: !f.keepOffsets, CleanupPauseMs: f.pauseMs}
-	p := &promotion{session: session, request: request, waiting: before.Topics, warned: map[[2]string]bool{}}
+	p := &promotion{session: session, request: request, waiting: slices.Clone(before.Topics), warned: map[[2]string]bool{}}
 	err = p.await(ctx, newProgress(c.ErrOrStderr(), len(before.Topics)))
 	p.ended = f.skipDeleted(c, p.ended)
+	if f.force && err == nil {
+		f.warnOfGroups(ctx, c, cl, before.Topics)
+	}
 	var text strings.Builder
 	for _, t := range p.ended {
 		if t.Error == nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/node/config"
 	"seedlog/node/mirror"
 )
 
@@ -222,9 +223,12 @@ func topicNotes(t mirror.Topic) (lines []string) {
 	if t.Waiting != "" {
 		lines = append(lines, fmt.Sprintf("The promotion of %s waits: %s", t.Name, cli.Cell(t.Waiting)))
 	}
+	if t.Source == config.BackupSource && t.State.ReadOnly() {
+		lines = append(lines, fmt.Sprintf("Notice: seedlog topic undelete copies %s. If that command has stopped, run it again, or add --give-up.", t.Name))
+	}
 	groups := byCondition(t)
 	for _, condition := range cli.SortedKeys(groups) {
-		if p := groups[condition][0]; condition == mirror.Missing {
+		if p := groups[condition][0]; condition == mirror.Missing && t.Source != config.BackupSource {
 			lines = append(lines, fmt.Sprintf("Notice: the source no longer has %s. Delete the mirror, or keep its records with promote --force.", t.Name))
 		} else if condition.Failing() && p.Detail != "" && p.Detail != t.Failure {
 			lines = append(lines, fmt.Sprintf("%s-%d (%s): %s", t.Name, p.Index, condition, cli.Cell(p.Detail)))

@@ -5,9 +5,14 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
+	"strings"
 	"text/tabwriter"
 
+	"seedlog/cmd/seedlog/internal/census"
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/internal/readers"
+	"seedlog/node/coord"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 )
@@ -39,8 +44,28 @@ func printPlan(w io.Writer, p *quorum.RecoveryPlan, file string) error {
 	if p.Tiered {
 		fmt.Fprintln(w, "The new quorum takes the object store over. The old nodes can no longer use it.")
 	}
+	for _, text := range readerAdvice(p) {
+		fmt.Fprintln(w, text)
+	}
 	_, err := fmt.Fprintf(w, "Wrote %s. Apply it to every node above, and then start them.\n", file)
 	return err
+}
+
+// readerAdvice says what readers need if the plan gives up any node. The groups cannot be named yet, because no coordinator runs.
+func readerAdvice(p *quorum.RecoveryPlan) []string {
+	if len(p.Lost) == 0 {
+		return nil
+	}
+
+	r := readers.Recovery{Kind: readers.QuorumRecovery, Seek: census.Seek(nil)}
+	for _, name := range p.Unavailable {
+		dash := strings.LastIndexByte(name, '-')
+		index, _ := strconv.ParseInt(name[dash+1:], 10, 32)
+		if topic := name[:dash]; topic != meta.OffsetsTopic && topic != meta.ShareStateTopic && topic != coord.TxnTopic {
+			r.Logs = append(r.Logs, readers.Log{Partition: readers.Partition{Topic: topic, Index: int32(index)}})
+		}
+	}
+	return r.GeneralAdvice()
 }
 
 func printDamage(w io.Writer, s quorum.Survivor) {

@@ -3,56 +3,61 @@ package restorecmd
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"seedlog/cmd/internal/registry/store"
-	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/census"
+	"seedlog/internal/readers"
 	"seedlog/node/config"
 	"seedlog/node/restore"
 )
 
-// applicationAdvice returns the lines that warn of what running applications do in the steps after a restore.
-func (f *flags) applicationAdvice(r *restore.Report) (lines string) {
-	undoesDeletion := len(f.choices.Topics) > 0 || f.choices.Deleted || f.at != ""
-	if undoesDeletion && r.Groups > 0 {
-		lines += "Before you copy records back to the original cluster, stop their consumers there. " +
-			"A group that has lost its offsets follows auto.offset.reset, and can skip all of them.\n"
-	} else if !undoesDeletion {
-		lines += "Restart the consumers that will use this cluster. A running one can keep its position, and skip the new records below it.\n" +
-			"Where a group has no restored offset, it follows auto.offset.reset. Give it one with seedlog group seek, or start it before the producers.\n" +
-			"Delete the local state of Kafka Streams applications, because it can hold the results of lost records.\n" +
-			"Let Debezium take a new snapshot, because it does not send lost changes again; see docs/flink-and-debezium.md#debezium-with-postgresql.\n"
+// Readers returns what a restore's report says about the partitions and their groups.
+func Readers(r *restore.Report) (logs []readers.Log, groups []readers.Group) {
+	next := map[readers.Partition]int64{}
+	for _, gap := range r.Gaps {
+		next[readers.Partition{Topic: gap.Topic, Index: gap.Partition}] = gap.End
 	}
-	lines += f.checkpointAdvice(r)
-	if undoesDeletion {
-		lines += "A declared file sets a topic's limits again, which deletes its old records. Leave recovered topics out of it until they have been read.\n"
+	for _, p := range r.Partitions {
+		at := readers.Partition{Topic: p.Topic, Index: p.Partition}
+		logs = append(logs, readers.Log{Partition: at, End: p.End, Next: next[at]})
 	}
-	if hasSchemasTopic(r) {
-		lines += "Restart the producers that use the schema registry. They cache IDs, and would keep writing with those of lost schemas.\n"
+
+	for i, p := range r.Positions {
+		if i == 0 || r.Positions[i-1].Group != p.Group {
+			groups = append(groups, readers.Group{Name: p.Group})
+		}
+		g := &groups[len(groups)-1]
+		if p.Share {
+			g.Type = readers.Share
+		}
+		at := readers.Partition{Topic: p.Topic, Index: p.Partition}
+		// The offset itself needs no check, because the restore has lowered it if it was beyond the end.
+		g.Commits = append(g.Commits, readers.Commit{Partition: at, Offset: readers.Unknown, Epoch: readers.Unknown})
 	}
-	return lines
+	return logs, groups
 }
 
-// checkpointAdvice returns the lines for applications that keep offsets or transactions outside the cluster.
-func (f *flags) checkpointAdvice(r *restore.Report) (lines string) {
-	const (
-		reuse = "New records reuse the offsets from END on. Readers that keep their own offsets, such as Flink, skip new records if they had read beyond END. "
-		gap   = "--offset-gap 100000000"
-	)
-	switch {
-	case f.choices.OffsetGap > 0:
-		lines = "New records get the offsets from NEXT on. Readers that keep their own offsets, such as Flink, can continue from any offset up to NEXT. " +
-			"Move a higher one back to END.\n"
-	case f.dryRun:
-		lines = reuse + "To prevent that, add " + gap + " on every node.\n"
-	default:
-		lines = reuse + "Move them back to END. Or, if no client has written to this cluster yet, restore again with " + gap +
-			"; see docs/backup.md#leave-a-gap-in-the-offsets.\n"
+// advice returns the lines that say what applications must do after the restore. A dry run has only those that need preparing.
+func (f *flags) advice(r *restore.Report) string {
+	recovery := readers.Recovery{Kind: readers.Restore, Planned: f.dryRun, Transactional: r.Transactional, Schemas: hasSchemasTopic(r), Seek: census.Seek(nil)}
+	recovery.Logs, recovery.Groups = Readers(r)
+	if len(f.choices.Topics) > 0 || f.choices.Deleted || f.at != "" {
+		recovery.Kind = readers.Extraction
 	}
 
-	if r.Transactional {
-		lines += "The old cluster had transactional producers, whose state is not restored. " + cli.FlinkSinkAdvice + "\n"
+	lines := recovery.GeneralAdvice()
+	if !f.dryRun {
+		lines = recovery.Advice()
 	}
-	return lines
+	if recovery.Kind == readers.Extraction && !f.dryRun {
+		lines = append(lines, "A declared file sets a topic's limits again, which deletes its old records. "+
+			"Leave recovered topics out of it until they have been read.")
+	}
+	if len(lines) == 0 {
+		return ""
+	}
+	return strings.Join(lines, "\n") + "\n"
 }
 
 func hasSchemasTopic(r *restore.Report) bool {

@@ -247,7 +247,7 @@ func (f *flags) conclude(w io.Writer, r *restore.Report, nodeID int32, now time.
 		if losses > 0 {
 			conclusion = "The restore is incomplete: see the warnings. The cluster is unhealthy until you accept that.\n" + conclusion
 		}
-		out.Advice = f.applicationAdvice(r)
+		out.Advice = f.advice(r)
 	case f.choices.Verify && len(r.Unreadable)+losses > 0, f.choices.Strict && losses > 0:
 		failure = fmt.Errorf("the backup is incomplete (missing or damaged objects: %d, lost offset ranges: %d, other losses: %d)",
 			len(r.Unreadable), len(r.Lost), losses-len(r.Lost))
@@ -255,7 +255,7 @@ func (f *flags) conclude(w io.Writer, r *restore.Report, nodeID int32, now time.
 		conclusion = "All objects are intact. " + conclusion
 	}
 	if monitors := f.choices.Verify || f.maxAge > 0; f.dryRun && !monitors {
-		out.Advice = f.checkpointAdvice(r)
+		out.Advice = f.advice(r)
 	}
 	if len(r.Gaps) > 0 && len(f.choices.OffsetGapTopics) == 0 {
 		out.Advice += "Every topic gets the gap. A reader that waits for the record before the end offset, such as Debezium's schema history, " +

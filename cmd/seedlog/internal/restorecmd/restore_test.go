@@ -115,6 +115,18 @@ Nothing was changed.
 	}
 }
 
+func TestAdviceNamesAGroupThatLacksAnOffset(t *testing.T) {
+	advice := new(flags).advice(&restore.Report{
+		Partitions: []restore.Partition{{Topic: "orders", End: 7}, {Topic: "orders", Partition: 1, End: 9}},
+		Positions: []restore.Position{
+			{Group: "partial", Topic: "orders"}, {Group: "settled", Topic: "orders"}, {Group: "settled", Topic: "orders", Partition: 1},
+		},
+	})
+	if !strings.Contains(advice, "\n  seedlog group seek partial --topic orders:1 --to 9\n") || strings.Contains(advice, "settled") {
+		t.Errorf("got:\n%s", advice)
+	}
+}
+
 func TestRestoreProgressNeverGoesBackWithinAStage(t *testing.T) {
 	p := Progress{Quiet: true}
 	defer p.End()

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/seedlog/internal/cli"
 )
@@ -25,7 +26,8 @@ func topicElect() *cobra.Command {
 
   preferred  makes each partition's first replica its leader, if that replica is in sync.
   unclean    elects the live replica with the longest log for a partition without a leader. Records
-             that only other replicas have are lost.`,
+             that only other replicas have are lost, and new records get their offsets. The command
+             names the groups that had read them, and the commands that move those groups back.`,
 		Example: "  seedlog topic elect-leaders --election-type preferred --all-topic-partitions\n  seedlog topic elect-leaders orders --election-type unclean --partition 3",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -37,9 +39,16 @@ func topicElect() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return f.Admin(c, func(ctx context.Context, a *kadm.Client) error {
+			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
+				a := kadm.NewClient(cl)
 				if set != nil && len(partitions) == 0 {
 					if err := addAll(ctx, a, set); err != nil {
+						return err
+					}
+				}
+				var before kadm.TopicDetails
+				if how == kadm.ElectLiveReplica {
+					if before, err = cli.Topics(ctx, cl); err != nil {
 						return err
 					}
 				}
@@ -47,7 +56,9 @@ func topicElect() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return printElected(&f, c, results)
+				err = printElected(&f, c, results)
+				warnOfReaders(ctx, cl, f.Args(), c.ErrOrStderr(), before, results)
+				return err
 			})
 		},
 	}

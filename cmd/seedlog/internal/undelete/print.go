@@ -57,7 +57,7 @@ func (j *job) print(c *cobra.Command, p *plan, defaults *config.Config) error {
 		r.Topics = append(r.Topics, undeleted{t.Topic, p.Selectors[t.Topic], p.deletedMs(t.Topic), t.Replicas, ownSettings(t), completeMs})
 		r.Warnings = append(r.Warnings, j.expiryWarnings(p.Report, t, defaults)...)
 	}
-	r.Warnings = slices.Concat(r.Warnings, consequences(r.Topics), j.warnings)
+	r.Warnings = slices.Concat(r.Warnings, consequences(r.Topics), j.warnings, j.readerAdvice(p))
 
 	conclusion := "Nothing was changed."
 	if !j.dryRun {
@@ -106,12 +106,12 @@ func warnings(r *restore.Report) []string {
 	return list
 }
 
-// consequences says which records may be missing, and what readers and standbys need. A deleted topic leaves no trace of
+// consequences says which records may be missing, and what a new name and a standby need. A deleted topic leaves no trace of
 // where it ended, so the command cannot tell that nothing is missing.
 func consequences(topics []undeleted) (list []string) {
-	keepsName := false
+	var periods []string
+	names := map[string][]string{}
 	for _, t := range topics {
-		former := formerName(t.Version)
 		from, to := "the NEWEST RECORD of each partition", "its deletion"
 		if t.CompleteMs >= 0 {
 			from = "its last backup at " + formatTime(t.CompleteMs)
@@ -119,27 +119,27 @@ func consequences(topics []undeleted) (list []string) {
 		if t.DeletedMs >= 0 {
 			to += ", at " + formatTime(t.DeletedMs) + " or earlier,"
 		}
-		list = append(list, fmt.Sprintf("Records and commits that %s got between %s and %s may be missing.", former, from, to))
+		period := from + " and " + to
+		if names[period] == nil {
+			periods = append(periods, period)
+		}
+		names[period] = append(names[period], formerName(t.Version))
+	}
+	for _, period := range periods {
+		list = append(list, fmt.Sprintf("Records and commits that %s got between %s may be missing.", strings.Join(names[period], " or "), period))
+	}
+	if len(list) > 0 { // a cluster does not know whether it is mirrored
+		list[len(list)-1] += " If you have a standby, it may have them, and needs a new mirror; see docs/backup-reference.md#a-standby-after-an-undelete."
+	}
 
-		if former == t.Topic {
-			keepsName = true
-		} else {
+	for _, t := range topics {
+		if former := formerName(t.Version); former != t.Topic {
 			list = append(list, fmt.Sprintf("%s comes back as %s, with its groups' offsets. Its readers must subscribe to that name, and need ACLs for it. "+
 				"A topic %s that exists stays as it is. Its offsets have begun again at 0, so readers that remember the old ones must go back to its start.",
 				t.Version, t.Topic, former))
 		}
 	}
-
-	if keepsName {
-		list = append(list,
-			"New records get the offsets from END on. Readers that keep their own offsets, such as Flink, or that assign partitions themselves, "+
-				"skip new records if they had read beyond END: stop them, and move them back to END.",
-			"Groups continue from their offsets in the backup. Give a group that had none an offset with seedlog group seek. "+
-				"Restart the clients that use franz-go, and any others that do not continue.")
-	}
-	return append(list, "A standby's mirror of a deleted topic does not continue, and holds back the group offsets of its other mirrors. "+
-		"It may have records that do not come back, such as those from END on, so save them. "+
-		"Then delete the topic on the standby, and run seedlog mirror create unless a pattern covers it.")
+	return list
 }
 
 // decidesExpiry reports whether a broker setting is a default for when records expire.

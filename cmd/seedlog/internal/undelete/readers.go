@@ -10,7 +10,7 @@ package undelete
 //   - Just before the promotion, the command removes the members that still hold the topic from their groups. They can
 //     no longer commit their positions, join again, and continue from the restored offsets.
 //
-// The report tells all other readers what to do.
+// Package readers tells all other readers what to do.
 
 import (
 	"cmp"
@@ -25,8 +25,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/backoff"
+	"seedlog/cmd/seedlog/internal/census"
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/cmd/seedlog/internal/mirrors"
+	"seedlog/cmd/seedlog/internal/restorecmd"
+	"seedlog/internal/readers"
+)
+
+const (
+	// rebalanceWait is how long the command waits to see what a rebalancing group reads. It exceeds the default of
+	// group.initial.rebalance.delay.ms.
+	rebalanceWait = 5 * time.Second
+	rebalancePoll = 500 * time.Millisecond
 )
 
 // firstEpoch returns a leader epoch above all that clients remember. restored is the highest one of the spare node.
@@ -43,81 +53,121 @@ func (p *plan) firstEpoch(restored int32, now time.Time) int32 {
 	return int32(min(int64(restored)+seconds, math.MaxInt32))
 }
 
-// completeOffsets looks on the spare node for partitions in which a reader of the topic has never committed. A member
-// that joins again with auto.offset.reset=latest would skip the first new records there.
-//
-// In an empty partition, both values of that setting mean the same offset, so the group gets it. The other partitions
-// need the user, and the result has a warning for each group with such partitions.
-func completeOffsets(ctx context.Context, admin *kadm.Client, groups kadm.ListedGroups, topics []string) (warnings []string, _ error) {
+// completeOffsets gives the groups on the spare node an offset in each empty partition of their topics in which they have never
+// committed. A member that joins again with auto.offset.reset=latest would otherwise skip the first new records there. In
+// the other partitions, the two values of that setting mean different offsets, so the user must choose.
+func completeOffsets(ctx context.Context, admin *kadm.Client, groups []readers.Group, topics []string) error {
 	starts, startErr := admin.ListStartOffsets(ctx, topics...)
 	ends, endErr := admin.ListEndOffsets(ctx, topics...)
 	if err := cmp.Or(startErr, endErr, starts.Error(), ends.Error()); err != nil {
-		return nil, err
+		return err
 	}
-
-	for _, g := range groups.Sorted() {
-		if g.GroupType == "share" {
-			continue
+	var empty []readers.Log
+	ends.Each(func(end kadm.ListedOffset) {
+		if starts[end.Topic][end.Partition].Offset == end.Offset {
+			empty = append(empty, readers.Log{Partition: readers.Partition{Topic: end.Topic, Index: end.Partition}, End: end.Offset})
 		}
-		committed, err := admin.FetchOffsets(ctx, g.Group)
-		if err := cmp.Or(err, committed.Error()); err != nil {
-			return nil, err
-		}
+	})
 
-		var empty kadm.Offsets
-		var undecided []string
-		for _, end := range ends.Offsets().Sorted() {
-			_, hasOffset := committed.Lookup(end.Topic, end.Partition)
-			switch {
-			case hasOffset || len(committed[end.Topic]) == 0:
-			case starts[end.Topic][end.Partition].Offset == end.At:
-				empty.AddOffset(end.Topic, end.Partition, end.At, -1)
-			default:
-				undecided = append(undecided, fmt.Sprintf("%s-%d", end.Topic, end.Partition))
+	for i := range groups {
+		g := &groups[i]
+		var offsets kadm.Offsets
+		for _, m := range g.WithoutOffset(empty) {
+			if g.Type != readers.Share {
+				offsets.AddOffset(m.Topic, m.Index, m.To, -1)
+				g.Commits = append(g.Commits, readers.Commit{Partition: m.Partition, Offset: m.To, Epoch: readers.Unknown})
 			}
 		}
-
-		if len(empty) > 0 {
-			if err := admin.CommitAllOffsets(ctx, g.Group, empty); err != nil {
-				return nil, err
+		if len(offsets) > 0 {
+			if err := admin.CommitAllOffsets(ctx, g.Name, offsets); err != nil {
+				return err
 			}
 		}
-		if len(undecided) > 0 {
-			warnings = append(warnings, fmt.Sprintf("Group %q has no offset in %s. With auto.offset.reset=latest it can skip new records there: "+
-				"stop it, and set those partitions to END with seedlog group seek.", g.Group, cli.SomeNames(undecided)))
-		}
 	}
-	return warnings, nil
+	return nil
 }
 
-// removeStaleMembers removes the members that may have a position in a deleted topic from the given groups. It warns
-// of the groups for which that fails, since the user needs no access to groups for anything else.
-func (j *job) removeStaleMembers(ctx context.Context, groups []string) {
-	// A topic that is visible has members with valid positions, and one with a new name has none.
-	var topics []string
-	for name, selector := range j.wanted {
+// returning returns the topics that running members may still have a position in. A topic that is visible has members with
+// valid positions, and one with a new name has none.
+func (j *job) returning() (topics []string) {
+	for _, name := range j.wanted.names() {
 		s := j.stages[name]
-		if name == formerName(selector) && (s.kind == absent || hidden(s.overrides)) {
+		if name == formerName(j.wanted[name]) && (s.kind == absent || hidden(s.overrides)) {
 			topics = append(topics, name)
 		}
 	}
+	return topics
+}
+
+// findGroups sets j.groups to the groups of the backup, and those that subscribe to the topics now. A group that began after the
+// last backup is only among the latter. A failure is only reported, since the user needs no access to groups for anything else.
+func (j *job) findGroups(ctx context.Context, saved []readers.Group) {
+	j.groups = slices.Clone(saved)
+	topics := j.returning()
+	if len(topics) == 0 {
+		return
+	}
+	index := map[string]int{}
+	for i, g := range saved {
+		index[g.Name] = i
+	}
+
+	// A group shows no subscriptions while it rebalances, so look again until each has been seen at rest once.
+	ctx, cancel := context.WithTimeout(ctx, cli.ListTimeout)
+	defer cancel()
+	var unseen []string
+	for began, first := time.Now(), true; ; first = false {
+		running, rebalancing, err := census.Subscribers(ctx, j.cluster.client, topics)
+		for _, g := range running {
+			if i, known := index[g.Name]; known {
+				g.Commits = j.groups[i].Commits
+				j.groups[i] = g
+			} else {
+				index[g.Name] = len(j.groups)
+				j.groups = append(j.groups, g)
+			}
+		}
+		unseen = slices.DeleteFunc(rebalancing, func(name string) bool {
+			_, known := index[name]
+			return known || (!first && !slices.Contains(unseen, name))
+		})
+
+		j.unchecked = err
+		if err == nil && len(unseen) > 0 {
+			j.unchecked = fmt.Errorf("the groups %q are rebalancing. Restart those that read the topics", unseen)
+		}
+		mayPass := len(unseen) > 0 || kerr.IsRetriable(err)
+		if !mayPass || time.Since(began) > rebalanceWait || !backoff.Sleep(ctx, rebalancePoll) {
+			return
+		}
+	}
+}
+
+// removeStaleMembers removes the members that may have a position in a deleted topic from j.groups, and notes the outcome there.
+func (j *job) removeStaleMembers(ctx context.Context) {
+	topics := j.returning()
 	if len(topics) == 0 {
 		return
 	}
 
-	var failed []string
-	var cause error
-	for _, group := range groups {
-		if err := j.cluster.session.Retry(ctx, func() error { return j.removeFrom(ctx, group, topics) }); err != nil {
-			failed = append(failed, group)
-			cause = err
-		}
+	for i := range j.groups {
+		g := &j.groups[i]
+		g.Unfenced = j.cluster.session.Retry(ctx, func() (err error) {
+			g.Rejoined, err = j.removeFrom(ctx, g.Name, topics)
+			return err
+		})
 	}
-	if cause != nil {
-		j.warnf("The groups %q may skip new records if they have kept running, because their members could not be made to join again (%v). "+
-			"Stop such a group, and move each offset that is above END back to END with seedlog group seek. Leave its lower offsets as they are.",
-			failed, cause)
+}
+
+// readerAdvice says what the topics' readers must do.
+func (j *job) readerAdvice(p *plan) []string {
+	r := readers.Recovery{Kind: readers.Undelete, Planned: j.dryRun, Groups: j.groups, Unchecked: j.unchecked, Seek: census.Seek(j.Args())}
+	r.Logs, _ = restorecmd.Readers(p.Report)
+	for i := range r.Logs {
+		l := &r.Logs[i]
+		l.Renamed = l.Topic != formerName(p.Selectors[l.Topic])
 	}
+	return r.Advice()
 }
 
 // holders returns the members of a group that may have a position in the topics.
@@ -142,7 +192,7 @@ func (t *target) holders(ctx context.Context, group string, topics []string) (me
 	consumers, err := t.admin.DescribeConsumerGroups(ctx, group)
 	for _, m := range consumers[group].Members {
 		byName := slices.ContainsFunc(m.SubscribedTopics, func(topic string) bool { return slices.Contains(topics, topic) })
-		if byName || len(mirrors.Matching(topics, cli.Text(m.SubscribedTopicRegex))) > 0 {
+		if byName || len(cli.Matching(topics, cli.Text(m.SubscribedTopicRegex))) > 0 {
 			add(m.MemberID, m.InstanceID)
 		}
 	}
@@ -152,22 +202,19 @@ func (t *target) holders(ctx context.Context, group string, topics []string) (me
 	return nil, nil
 }
 
-func (j *job) removeFrom(ctx context.Context, group string, topics []string) error {
+// removeFrom removes the holders of the topics from a group, and reports whether there were any.
+func (j *job) removeFrom(ctx context.Context, group string, topics []string) (bool, error) {
 	members, err := j.cluster.holders(ctx, group, topics)
 	if err != nil || len(members) == 0 {
-		return err
+		return false, err
 	}
 
 	req := &kmsg.LeaveGroupRequest{Group: group, Members: members}
 	resp, err := req.RequestWith(ctx, j.cluster.client)
-	if err != nil {
-		return err
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode) // a member's own error means that it has left or was replaced
 	}
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil { // a member's own error means that it has left or was replaced
-		return err
-	}
-	j.warnf("Group %q was still running, so %d of its members must join again. Restart them if they do not continue.", group, len(req.Members))
-	return nil
+	return err == nil, err
 }
 
 // mayHold reports whether a member may have partitions of the topics. A group that is rebalancing shows no assignments.

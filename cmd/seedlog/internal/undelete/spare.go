@@ -17,7 +17,9 @@ import (
 
 	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/cmd/internal/adapter/stores"
+	"seedlog/cmd/seedlog/internal/census"
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/internal/readers"
 	"seedlog/node"
 	"seedlog/node/config"
 	"seedlog/node/meta"
@@ -55,9 +57,7 @@ type spare struct {
 	// epoch is the highest leader epoch of the topics. The restore has put it well above those in the backup.
 	epoch int32
 	// groups are the groups that have offsets in the topics.
-	groups []string
-	// warnings is the result of completeOffsets.
-	warnings []string
+	groups []readers.Group
 }
 
 // serve lets the brokers read the topics from the spare node until fn returns. Without a key, its listener is plaintext.
@@ -104,21 +104,10 @@ func (s *spare) prepare(ctx context.Context, cl *kgo.Client, topics []string) er
 		}
 	}
 
-	// The list of groups would silently omit those of a partition that has no leader yet.
-	admin := kadm.NewClient(cl)
-	if listed.Has(meta.OffsetsTopic) {
-		ends, err := admin.ListEndOffsets(ctx, meta.OffsetsTopic)
-		if err := cmp.Or(err, ends.Error()); err != nil {
-			return err
-		}
-	}
-	groups, err := admin.ListGroups(ctx)
-	if err != nil {
+	if s.groups, err = census.AllGroups(ctx, cl); err != nil {
 		return err
 	}
-	s.groups = groups.Groups()
-	s.warnings, err = completeOffsets(ctx, admin, groups, topics)
-	return err
+	return completeOffsets(ctx, kadm.NewClient(cl), s.groups, topics)
 }
 
 // administer runs the node on loopback, and gives fn the client of a super user whose password only this process knows.

@@ -20,6 +20,7 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/mirrors"
 	"seedlog/cmd/seedlog/internal/restorecmd"
+	"seedlog/internal/readers"
 	"seedlog/node/config"
 	"seedlog/node/controller"
 	"seedlog/node/mirror"
@@ -47,8 +48,8 @@ The command restores the topics into a work folder on this machine, and the brok
 Clients find a topic only when it is complete. Share groups must be stopped, and the report says which other
 readers must act. If the command is interrupted, run it again, and it continues.
 
-A topic that exists is never changed. If a client has created the topic again, --as gives the deleted one another
-name. NAME@N comes back as NAME-undeleted by itself if the command sees that producers are writing to NAME.
+A topic that exists is never changed. If a client has created the topic again, choose the name under which the
+deleted one comes back with --as.
 
 It reads the object store that the brokers' settings name, with this machine's credentials, unless a --source
 flag names another way to it. If a name was deleted several times, choose one as NAME@N from the error's list.
@@ -137,6 +138,9 @@ type job struct {
 	key string
 	// warnings are this run's additions to the report.
 	warnings []string
+	// groups are the topics' readers, from the backup and from the cluster. unchecked says why some may be missing.
+	groups    []readers.Group
+	unchecked error
 }
 
 func (j *job) warnf(format string, args ...any) {
@@ -178,12 +182,15 @@ func (f *flags) run(ctx context.Context, c *cobra.Command, cl *kgo.Client, wante
 	if err != nil {
 		return err
 	}
-	if !f.dryRun {
-		if err := j.bringBack(ctx, p); errors.Is(err, errIncomplete) {
-			return err
-		} else if err != nil {
-			return fmt.Errorf("%w\nThe restored records stay in %s. To continue, run the command again. To stop, add --give-up", err, j.work)
+	if f.dryRun {
+		// The plan of an interrupted run has no offsets, so that every running group would seem to lack them.
+		if _, saved := restorecmd.Readers(p.Report); len(saved) > 0 || p.Report.Groups == 0 {
+			j.findGroups(ctx, saved)
 		}
+	} else if err := j.bringBack(ctx, p); errors.Is(err, errIncomplete) {
+		return err
+	} else if err != nil {
+		return fmt.Errorf("%w\nThe restored records stay in %s. To continue, run the command again. To stop, add --give-up", err, j.work)
 	}
 	return j.print(c, p, defaults)
 }
@@ -277,8 +284,6 @@ func (j *job) bringBack(ctx context.Context, p *plan) error {
 
 // copyFrom has the brokers mirror the topics from the spare node, and promotes them.
 func (j *job) copyFrom(ctx context.Context, s spare, p *plan) (err error) {
-	j.warnings = append(j.warnings, s.warnings...)
-
 	// Save the address before the brokers get it, so that --give-up can remove it after a crash.
 	p.Address = s.addr
 	if err := j.work.save(p); err != nil {
@@ -328,7 +333,8 @@ func (j *job) mirror(ctx context.Context, s spare, p *plan) (err error) {
 
 	// This comes as late as possible, because a member that joins while a topic is hidden may take minutes to notice it.
 	// After the promotion, a member could already have committed its position.
-	j.removeStaleMembers(ctx, s.groups)
+	j.findGroups(ctx, s.groups)
+	j.removeStaleMembers(ctx)
 
 	req := mirror.Request{Action: mirror.Promote, Topics: j.wanted.names(), CleanupPauseMs: j.pauseMs, MinLeaderEpoch: p.firstEpoch(s.epoch, time.Now())}
 	return mirrors.Promote(ctx, j.cluster.client, req, out)

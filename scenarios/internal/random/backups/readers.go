@@ -12,6 +12,7 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/contract"
 	"seedlog/clock/task"
+	"seedlog/internal/readers"
 	"seedlog/node/restore"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/clients/libclient"
@@ -144,16 +145,18 @@ func (s *Scenario) resume(t *task.T, e *client.Env, x *result, running libclient
 	}
 	c.Seek(t, &end, libclient.Latest)
 
-	// The manual lets a reader keep an offset that the gap covers, counted from the end of any earlier gap. The report
-	// tells the others to go back.
-	own := libclient.Cursor{Partition: running.Partition, Offset: running.Offset}
+	// The reader goes where the command's advice sends it. The manual promises that it can keep an offset that the gap covers,
+	// counted from the end of any earlier gap.
+	log := readers.Log{End: restored.End, Next: gapEnd(x.report, restored.Topic, restored.Partition)}
+	own := libclient.Cursor{Partition: running.Partition, Offset: log.Resume(running.Offset)}
 	covered := restored.End
 	gap := x.gapOf(restored.Topic)
 	if gap > 0 {
 		covered = max(covered, gapEnd(&x.earlier, restored.Topic, restored.Partition)) + gap
 	}
-	if own.Offset > covered {
-		own.Offset = restored.End
+	if running.Offset <= covered && own.Offset != running.Offset {
+		s.r.Failf(checker.RestoreConsistent, own.String(), "%s ends at %d with a gap of %d, but a reader at offset %d must go back",
+			x.name, restored.End, gap, running.Offset)
 	} else if own.Offset > restored.End {
 		s.r.World.Probe("restore-reader-in-gap")
 	}

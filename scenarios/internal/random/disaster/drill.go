@@ -73,7 +73,7 @@ func newDrill(c *Check) *drill {
 
 func (d *drill) run() error {
 	return runSteps(
-		d.configureAll, d.makePlan, d.recoverSurvivors, d.expectLogs, d.readLogs, d.checkNumbers, d.writeLogs,
+		d.configureAll, d.makePlan, d.recoverSurvivors, d.expectLogs, d.readLogs, d.checkNumbers, d.writeLogs, d.checkReaders,
 		d.refuseOldNodes, d.rejoin, d.awaitSync, d.readLogs, d.compareReplicas, d.checkKept, d.checkBucket, d.replaceVoter,
 	)
 }

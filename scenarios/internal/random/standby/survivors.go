@@ -9,6 +9,7 @@ import (
 
 	"seedlog/checker"
 	"seedlog/checker/contract"
+	"seedlog/internal/readers"
 	"seedlog/node/mirror"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/clients/libclient"
@@ -139,8 +140,10 @@ func (s *survivors) check(c *session) {
 	if s.undeletes {
 		s.copyEnd = end.Offset
 	}
-	// A reader with its own offsets has no epoch. The command tells it to go back to the end of the copy.
-	read("a reader with its own offsets", &libclient.Cursor{Partition: partition, Offset: min(s.running.Offset, s.copyEnd)})
+	// A reader with its own offsets has no epoch. It goes where the command's advice sends it.
+	if s.copyEnd != readers.Unknown {
+		read("a reader with its own offsets", &libclient.Cursor{Partition: partition, Offset: readers.Log{End: s.copyEnd}.Resume(s.running.Offset)})
+	}
 
 	if s.undeletes {
 		s.running.Partition = partition

@@ -1,34 +1,31 @@
-package mirrors
+package census
 
 import (
 	"context"
 	"errors"
-	"regexp"
 	"slices"
 
-	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/internal/readers"
 )
 
-// warnOfSubscribers names the groups whose members on this cluster subscribe to some of the topics, and what follows from that.
-func warnOfSubscribers(ctx context.Context, c *cobra.Command, cl *kgo.Client, topics []string, consequence string) {
-	if len(topics) == 0 {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, cli.ListTimeout)
-	defer cancel()
+// Subscribers returns the groups whose members subscribe to some of the topics, sorted and without their offsets. It also returns
+// the classic groups that are rebalancing, which show no subscriptions. With an error, it returns the groups that it has found.
+func Subscribers(ctx context.Context, cl *kgo.Client, topics []string) (groups []readers.Group, rebalancing []string, err error) {
 	s := subscribers{client: cl, topics: slices.Sorted(slices.Values(topics)), byGroup: map[string][]string{}}
-	if err := s.find(ctx); err != nil {
-		c.PrintErrf("Warning: cannot check for running consumers: %v\n", err)
+	listed, err := kadm.NewClient(cl).ListGroups(ctx)
+	err = errors.Join(err, s.find(ctx, listed))
+
+	for _, name := range cli.SortedKeys(s.byGroup) {
+		read := slices.Compact(slices.Sorted(slices.Values(s.byGroup[name])))
+		groups = append(groups, readers.Group{Name: name, Type: listed[name].GroupType, Running: true, Subscribed: read})
 	}
-	for _, group := range cli.SortedKeys(s.byGroup) {
-		read := slices.Compact(slices.Sorted(slices.Values(s.byGroup[group])))
-		c.PrintErrf("Warning: group %q has members on this cluster that subscribe to %s. %s\n", group, cli.SomeNames(read), consequence)
-	}
+	slices.Sort(s.rebalancing)
+	return groups, s.rebalancing, err
 }
 
 // subscribers finds the groups that subscribe to some topics. Assignments would not do, because a topic that was just
@@ -37,9 +34,11 @@ type subscribers struct {
 	client  *kgo.Client
 	topics  []string // sorted
 	byGroup map[string][]string
+
+	rebalancing []string
 }
 
-func (s subscribers) add(group string, subscribed ...string) {
+func (s *subscribers) add(group string, subscribed ...string) {
 	for _, topic := range subscribed {
 		if _, wanted := slices.BinarySearch(s.topics, topic); wanted {
 			s.byGroup[group] = append(s.byGroup[group], topic)
@@ -47,8 +46,7 @@ func (s subscribers) add(group string, subscribed ...string) {
 	}
 }
 
-func (s subscribers) find(ctx context.Context) error {
-	listed, err := kadm.NewClient(s.client).ListGroups(ctx)
+func (s *subscribers) find(ctx context.Context, listed kadm.ListedGroups) (err error) {
 	byType := map[string]kadm.ListedGroups{"classic": {}, "consumer": {}, "share": {}, "streams": {}}
 	for id, g := range listed {
 		if g.State != "Empty" && byType[g.GroupType] != nil {
@@ -65,26 +63,29 @@ func (s subscribers) find(ctx context.Context) error {
 	return err
 }
 
-func (s subscribers) findClassic(ctx context.Context, groups kadm.ListedGroups) error {
+func (s *subscribers) findClassic(ctx context.Context, groups kadm.ListedGroups) error {
 	described, err := kadm.NewClient(s.client).DescribeGroups(ctx, groups.Groups()...)
 	for id, g := range described {
 		s.add(id, g.JoinTopics()...)
-	}
-	return err
-}
-
-func (s subscribers) findConsumer(ctx context.Context, groups kadm.ListedGroups) error {
-	described, err := kadm.NewClient(s.client).DescribeConsumerGroups(ctx, groups.Groups()...)
-	for id, g := range described {
-		for _, m := range g.Members {
-			s.add(id, m.SubscribedTopics...)
-			s.add(id, Matching(s.topics, cli.Text(m.SubscribedTopicRegex))...)
+		if g.ProtocolType == "consumer" && g.State != "Stable" && len(g.Members) > 0 {
+			s.rebalancing = append(s.rebalancing, id)
 		}
 	}
 	return err
 }
 
-func (s subscribers) findShare(ctx context.Context, groups kadm.ListedGroups) error {
+func (s *subscribers) findConsumer(ctx context.Context, groups kadm.ListedGroups) error {
+	described, err := kadm.NewClient(s.client).DescribeConsumerGroups(ctx, groups.Groups()...)
+	for id, g := range described {
+		for _, m := range g.Members {
+			s.add(id, m.SubscribedTopics...)
+			s.add(id, cli.Matching(s.topics, cli.Text(m.SubscribedTopicRegex))...)
+		}
+	}
+	return err
+}
+
+func (s *subscribers) findShare(ctx context.Context, groups kadm.ListedGroups) error {
 	described, err := kadm.NewClient(s.client).DescribeShareGroups(ctx, groups.Groups()...)
 	for id, g := range described {
 		for _, m := range g.Members {
@@ -94,7 +95,7 @@ func (s subscribers) findShare(ctx context.Context, groups kadm.ListedGroups) er
 	return err
 }
 
-func (s subscribers) findStreams(ctx context.Context, groups kadm.ListedGroups) error {
+func (s *subscribers) findStreams(ctx context.Context, groups kadm.ListedGroups) error {
 	for id, listed := range groups {
 		resp, err := (&kmsg.StreamsGroupDescribeRequest{Groups: []string{id}}).RequestWith(ctx, s.client.Broker(int(listed.Coordinator)))
 		if err != nil {
@@ -107,14 +108,4 @@ func (s subscribers) findStreams(ctx context.Context, groups kadm.ListedGroups) 
 		}
 	}
 	return nil
-}
-
-// Matching returns the names that an RE2 expression matches as a whole. An empty or invalid one matches none.
-func Matching(names []string, expression string) []string {
-	re, err := regexp.Compile(expression)
-	if err != nil || expression == "" {
-		return nil
-	}
-	re.Longest()
-	return slices.DeleteFunc(slices.Clone(names), func(name string) bool { return re.FindString(name) != name })
 }

@@ -1,0 +1,217 @@
+package main
+
+// These tests run the commands that a recovery prints for its readers, and check what the readers then get.
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/internal/testsize"
+	"seedlog/cmd/seedlog/internal/cluster"
+)
+
+// commit commits an offset in partition 0. Unlike `group seek`, it accepts an offset beyond the end.
+func (s shell) commit(group, topic string, offset int64, epoch int32) {
+	s.t.Helper()
+	var offsets kadm.Offsets
+	offsets.AddOffset(topic, 0, offset, epoch)
+	admin := kadm.NewClient(s.client())
+	eventually(s.t, group+" commits", func() bool { return admin.CommitAllOffsets(s.t.Context(), group, offsets) == nil })
+}
+
+// followAdvice runs the `group seek` commands in a text, of which there must be n.
+func (s shell) followAdvice(text string, n int) {
+	s.t.Helper()
+	commands := regexp.MustCompile(`(?m)^  seedlog (group seek .*)$`).FindAllStringSubmatch(text, -1)
+	if len(commands) != n {
+		s.t.Fatalf("got %d commands, want %d:\n%s", len(commands), n, text)
+	}
+	for _, command := range commands {
+		eventually(s.t, command[1], func() bool {
+			_, _, code := runSeedlog(s.t, "", strings.Fields(command[1])...)
+			return code == 0
+		})
+	}
+}
+
+func TestHealthWarnsOfGroupsBeyondTheEnd(t *testing.T) {
+	t.Parallel()
+	b, _ := runningBroker(t, "offsets.topic.num.partitions=1")
+	s := shell{t, b.Addr}
+	s.runAll("topic create clicks")
+	s.expect(0, numbers(1, 10), "produce clicks", "")
+	for i := range 30 { // more than the first request names
+		s.commit(fmt.Sprint("settled-", i), "clicks", 10, -1)
+	}
+	s.prints("cluster health", "Healthy\n")
+
+	s.commit("-ahead", "clicks", 11, -1)
+	var h cluster.Health
+	s.must(json.Unmarshal([]byte(s.expect(0, "", "cluster health --format json", "")), &h))
+	if !h.Healthy || len(h.GroupsAtRisk) != 1 || h.GroupsAtRisk[0].Group != "-ahead" || h.GroupsAtRisk[0].Moves[0].To != 10 {
+		t.Errorf("got %+v", h)
+	}
+	s.followAdvice(s.expect(0, "", "cluster health", `Warning: Group "-ahead" has offsets beyond the end of their partitions, [clicks-0=11]`), 1)
+	s.prints("cluster health", "Healthy\n")
+}
+
+func TestHealthAsksLittleOfAUserWhoMayNotDescribeGroups(t *testing.T) {
+	t.Parallel()
+	b, _ := runningBroker(t, "offsets.topic.num.partitions=1", "allow.everyone.if.no.acl.found=true",
+		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+	s := shell{t, b.Addr}
+	s.runAll("topic create clicks")
+	for i := range 30 {
+		s.commit(fmt.Sprint("hidden-", i), "clicks", 5, -1)
+	}
+	s.runAll("acl add --deny-principal User:ANONYMOUS --operation All --group *")
+
+	s.await("", "cluster health --format json", `"groupsError": "GROUP_AUTHORIZATION_FAILED`)
+	s.prints("cluster health", "Healthy\n")
+	denied := map[string]bool{}
+	for _, name := range regexp.MustCompile(`(hidden-\d+).*DENIED`).FindAllStringSubmatch(b.Output(), -1) {
+		denied[name[1]] = true
+	}
+	if len(denied) == 0 || len(denied) == 30 {
+		t.Errorf("the log names %d of the 30 groups", len(denied))
+	}
+}
+
+func TestReadersAfterAnUncleanElectionAndANewDisk(t *testing.T) {
+	testsize.FullOnly(t)
+	t.Parallel()
+	c := newManualCluster(t, true)
+	s := shell{t, c.brokers[0]}
+	create := kmsg.NewPtrCreateTopicsRequest()
+	for topic, replicas := range map[string][]int32{"orders": {2, 3}, "clicks": {2}} {
+		create.Topics = append(create.Topics, kmsg.CreateTopicsRequestTopic{
+			Topic: topic, NumPartitions: -1, ReplicationFactor: -1,
+			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}},
+			Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new("1")}},
+		})
+	}
+	_, err := create.RequestWith(t.Context(), s.client())
+	s.must(err)
+	s.await("", "topic describe orders", "")
+	s.await("", "topic describe clicks", "")
+	s.expect(0, numbered(0, 100), "produce orders", "")
+	s.expect(0, numbered(0, 20), "produce clicks", "")
+	s.commit("settled", "orders", 100, -1)
+	s.await("", "group seek workers --share --topic clicks --to 20", "")
+	c.awaitVoters(3)
+
+	c.end(3, syscall.SIGTERM)
+	s.expect(0, numbered(100, 150), "produce orders", "")
+	s.commit("billing", "orders", 150, -1)
+	s.commit("late", "clicks", 20, 0)
+	c.end(2, syscall.SIGKILL)
+	c.start(3)
+	c.await("only the partitions of node 2 are offline", func(h cluster.Health) bool { return len(h.Offline) == 2 && c.active(3) && len(h.UnderMinISR) == 0 })
+
+	out, advice, code := runSeedlog(t, "", s.args("topic elect-leaders orders --election-type unclean")...)
+	if code != 0 || out != "Elected a leader for orders-0.\n" || strings.Contains(advice, "settled") {
+		t.Fatalf("exit code %d: %s%s", code, out, advice)
+	}
+	requireText(t, advice, `Group "billing"`, "orders-0=100")
+	s.expect(0, numbered(200, 300), "produce orders", "")
+	s.followAdvice(advice, 1)
+	s.prints("consume orders -g billing -n 100", numbered(200, 300))
+
+	s.must(os.RemoveAll(c.node(2).Data()))
+	_, notice, _ := runSeedlog(t, "", "storage", "format", "--config", c.node(2).File(), "--cluster-id", recoveredClusterID,
+		"--no-initial-controllers", "--ignore-formatted")
+	requireText(t, notice, "begin again at offset 0")
+	c.start(2)
+	c.awaitVoters(3)
+	s.expect(0, numbered(0, 5), "produce clicks", "")
+	s.await("", "cluster health", `Group "workers"`)
+	s.followAdvice(regexp.MustCompile(`(?m)^.*seek workers .*$`).FindString(s.expect(0, "", "cluster health", `Group "late"`)), 1)
+
+	// New records pass the offset of the other group, whose leader epoch still gives it away.
+	s.expect(0, numbered(5, 30), "produce clicks", "")
+	s.followAdvice(s.expect(0, "", "cluster health", `Group "late" has offsets beyond the end of the leader epochs`), 1)
+	s.prints("consume clicks -g late -n 30", numbered(0, 30))
+	s.prints("consume clicks --share-group workers -n 30", numbered(0, 30))
+}
+
+// joinForGood adds a member that holds partition 0 of a topic, and never notices its deletion. It returns the member's heartbeat.
+func (s shell) joinForGood(group, topic string) (heartbeat func() error) {
+	cl, ctx := s.client(), s.t.Context()
+	join := &kmsg.JoinGroupRequest{
+		Group: group, SessionTimeoutMillis: 600_000, RebalanceTimeoutMillis: 600_000, ProtocolType: "consumer",
+		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: (&kmsg.ConsumerMemberMetadata{Topics: []string{topic}}).AppendTo(nil)}},
+	}
+	var joined *kmsg.JoinGroupResponse
+	eventually(s.t, group+" has a member", func() bool {
+		var err error
+		joined, err = join.RequestWith(ctx, cl)
+		s.must(err)
+		join.MemberID = joined.MemberID
+		return joined.ErrorCode == 0
+	})
+	assigned := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: topic, Partitions: []int32{0}}}}
+	_, err := (&kmsg.SyncGroupRequest{
+		Group: group, MemberID: joined.MemberID, Generation: joined.Generation, ProtocolType: joined.ProtocolType, Protocol: joined.Protocol,
+		GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{{MemberID: joined.MemberID, MemberAssignment: assigned.AppendTo(nil)}},
+	}).RequestWith(ctx, cl)
+	s.must(err)
+
+	return func() error {
+		resp, err := (&kmsg.HeartbeatRequest{Group: group, MemberID: joined.MemberID, Generation: joined.Generation}).RequestWith(ctx, cl)
+		s.must(err)
+		return kerr.ErrorForCode(resp.ErrorCode)
+	}
+}
+
+func TestUndeleteFindsAGroupThatIsNewerThanTheBackup(t *testing.T) {
+	testsize.FullOnly(t)
+	t.Parallel()
+	s := startDev(t, 1, "-1s", append(tieredSettings(t.TempDir()), backupEnabled, "group.initial.rebalance.delay.ms=0")...).shell()
+	s.runAll("topic create orders", "topic create other")
+	s.expect(0, numbers(1, 10), "produce orders", "")
+	s.runAll("group seek settled --topic orders --to 5", "cluster backup")
+	fresh, unrelated := s.joinForGood("fresh", "orders"), s.joinForGood("unrelated", "other")
+	s.runAll("topic delete orders")
+
+	const named = `Group "fresh" has no offset in [orders-0].`
+	s.expect(0, "", "topic undelete orders --dry-run --work-dir "+t.TempDir(), named)
+	s.must(fresh())
+	report := s.expect(0, "", "topic undelete orders --work-dir "+t.TempDir(), named)
+	if fresh() == nil || unrelated() != nil || strings.Contains(report, "settled") || strings.Count(report, "Warning:") != 4 {
+		t.Errorf("the members get %v and %v, after:\n%s", fresh(), unrelated(), report)
+	}
+
+	s.expect(0, "new\n", "produce orders", "")
+	s.followAdvice(report, 1)
+	s.prints("consume orders -g fresh -n 1", "new\n")
+}
+
+func TestAForcedPromotionNamesAGroupThatLacksAnOffset(t *testing.T) {
+	t.Parallel()
+	old, _ := runningBroker(t, "offsets.topic.num.partitions=1")
+	standby, _ := runningBroker(t, "offsets.topic.num.partitions=1", "mirror.source.old.bootstrap.servers="+old.Addr)
+	from, to := shell{t, old.Addr}, shell{t, standby.Addr}
+	from.runAll("topic create orders -p 2")
+	from.expect(0, numbers(1, 3), "produce orders -p 1", "")
+	from.runAll("group seek partial --topic orders:0 --to 0", "group seek settled --topic orders --to end")
+	to.runAll("mirror create orders --source old")
+	to.await("", "group describe partial", "orders")
+	to.await("", "topic describe orders", "End: 3")
+
+	_, advice, code := runSeedlog(t, "", to.args("mirror promote orders --force")...)
+	if code != 0 || !strings.Contains(advice, `Group "partial" has no offset in [orders-1].`) {
+		t.Fatalf("exit code %d: %s", code, advice)
+	}
+	to.expect(0, "new\n", "produce orders -p 1", "")
+	to.followAdvice(regexp.MustCompile(`(?m)^.*seek partial .*$`).FindString(advice), 1)
+	to.prints("consume orders -g partial -n 1", "new\n")
+}
