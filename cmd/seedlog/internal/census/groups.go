@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -54,29 +55,36 @@ func Retry(ctx context.Context, step func() error) error {
 	return err
 }
 
-// AllGroups is Groups for all active brokers, with retries. It also fails if some groups have no coordinator.
+// AllGroups is Groups for all active brokers, with retries until ctx ends. It also fails if some groups have no coordinator.
 func AllGroups(ctx context.Context, cl *kgo.Client) (groups []readers.Group, err error) {
 	err = Retry(ctx, func() error {
-		req := kmsg.NewPtrMetadataRequest()
-		req.Topics = []kmsg.MetadataRequestTopic{{Topic: new(meta.OffsetsTopic)}}
-		resp, err := req.RequestWith(ctx, cli.Bootstrap(cl))
+		cluster, err := kadm.NewClient(cl).BrokerMetadata(ctx)
 		if err != nil {
 			return err
 		}
-
-		var brokers []int32
-		for _, b := range resp.Brokers {
-			brokers = append(brokers, b.NodeID)
-		}
-		groups, err = Groups(ctx, cl, brokers)
-		for _, t := range resp.Topics {
-			if err == nil && slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 }) {
-				err = fmt.Errorf("a partition of %s has no leader", meta.OffsetsTopic)
-			}
-		}
-		return err
+		leadersErr := checkCoordinators(ctx, cl)
+		groups, err = Groups(ctx, cl, cluster.Brokers.NodeIDs())
+		return cmp.Or(err, leadersErr)
 	})
 	return groups, err
+}
+
+// checkCoordinators fails unless a broker leads each partition of the offsets topic, because a list of groups silently omits
+// those of the others. The metadata names a new leader before that broker has taken over, so it asks the leaders too.
+func checkCoordinators(ctx context.Context, cl *kgo.Client) error {
+	topics, err := cli.Topics(ctx, cl, meta.OffsetsTopic)
+	if err != nil {
+		return err
+	}
+
+	var queries []*epochQuery
+	for _, p := range topics[meta.OffsetsTopic].Partitions {
+		if p.Leader < 0 {
+			return fmt.Errorf("a partition of %s has no leader", meta.OffsetsTopic)
+		}
+		queries = append(queries, &epochQuery{PartitionDetail: p, epochs: []int32{p.LeaderEpoch}})
+	}
+	return askLeaders(ctx, cl, queries)
 }
 
 // Groups returns the groups that the brokers coordinate, with their offsets. With an error, it returns those that it could read.

@@ -104,7 +104,9 @@ func (s *spare) prepare(ctx context.Context, cl *kgo.Client, topics []string) er
 		}
 	}
 
-	if s.groups, err = census.AllGroups(ctx, cl); err != nil {
+	limited, cancel := context.WithTimeout(ctx, learnMax)
+	defer cancel()
+	if s.groups, err = census.AllGroups(limited, cl); err != nil {
 		return err
 	}
 	return completeOffsets(ctx, kadm.NewClient(cl), s.groups, topics)
