@@ -21,6 +21,7 @@ import migration
 import mirroring
 import monitoring
 import move_in
+import recovered
 import roll
 import security
 import share_groups
@@ -37,6 +38,7 @@ CASES = [
     Case("matrix", matrix.case, ["kafka", "go/matrix"], quick=True),
     Case("matrix-roll", roll.case, ["kafka", "go/matrix"]),
     Case("matrix-undelete", undelete.case),
+    Case("matrix-recovery", recovered.case),
     Case("verdicts", verdicts.case, ["go/matrix"]),
     Case("differential", differential.case, ["kafka", "go/differential"], quick=True),
     Case("differential-dedicated", differential.dedicated_case, ["kafka", "go/differential"]),
