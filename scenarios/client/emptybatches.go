@@ -16,8 +16,11 @@ var errEmptyBatch = fmt.Errorf("%w: a consumer was sent an empty batch", ErrProt
 // gets this ID.
 const GapProducerID = 1<<32 - 1
 
-// invariantOf returns the name of the invariant to report for an ErrProtocol error.
-func invariantOf(err error) string {
+// CountsAsEmpty reports whether a batch has nothing for a consumer: it has no records, or is the marker of a gap.
+func CountsAsEmpty(b *logfile.Batch) bool { return b.Count == 0 || b.ProducerID == GapProducerID }
+
+// InvariantOf returns the name of the invariant to report for an ErrProtocol error.
+func InvariantOf(err error) string {
 	if errors.Is(err, errEmptyBatch) {
 		return checker.FetchesComplete
 	}
@@ -42,8 +45,7 @@ func checkEmptyBatches(req kmsg.Request, resp kmsg.Response) error {
 			}
 			batches, _, _ := logfile.Scan(p.RecordBatches)
 			for i, b := range batches {
-				endsGap := b.ProducerID == GapProducerID
-				if ((b.Count == 0 || endsGap) && b.Last+1 != end) || (endsGap && i > 0) {
+				if (CountsAsEmpty(&b) && b.Last+1 != end) || (b.ProducerID == GapProducerID && i > 0) {
 					return fmt.Errorf("%w: partition %d, offsets %d-%d, end offset %d", errEmptyBatch, p.Partition, b.Base, b.Last, end)
 				}
 			}

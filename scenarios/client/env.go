@@ -109,7 +109,7 @@ func (e *Env) openBy(t *task.T, addr string, deadline clock.Instant) *Conn {
 	if err != nil {
 		return nil
 	}
-	c.onViolation = func(err error) { e.Rec.Failf(invariantOf(err), e.Name, "%v", err) }
+	c.onViolation = func(err error) { e.Rec.Failf(InvariantOf(err), e.Name, "%v", err) }
 	return c
 }
 

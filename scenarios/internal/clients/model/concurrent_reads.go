@@ -8,6 +8,7 @@ import (
 
 	"seedlog/checker"
 	"seedlog/checker/logfile"
+	"seedlog/scenarios/client"
 )
 
 // manyWaiters sends long-polling fetches for the log end offset on many connections. The node's own assertions
@@ -73,7 +74,11 @@ func (v *logView) allPartitions() {
 	total := 0
 	limit := int(req.MaxBytes)
 	for _, p := range resp.Topics[0].Partitions {
-		if batches, _, _ := logfile.Scan(p.RecordBatches); total == 0 && len(batches) > 0 {
+		batches, _, _ := logfile.Scan(p.RecordBatches)
+		if req.Version < 12 && len(batches) == 1 && client.CountsAsEmpty(&batches[0]) {
+			continue // older clients may get this batch with every response, so it does not count as the first
+		}
+		if total == 0 && len(batches) > 0 {
 			limit = max(limit, len(batches[0].Raw))
 		}
 		total += len(p.RecordBatches)

@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -75,7 +74,7 @@ func (c *conn) receive() kmsg.Response {
 	}
 	_, resp, err := c.c.Receive(c.T, c.T.Now().Add(c.RequestTimeout))
 	if errors.Is(err, client.ErrProtocol) {
-		c.Rec.Failf(checker.TimelyResponses, c.Name, "%v", err)
+		c.Rec.Failf(client.InvariantOf(err), c.Name, "%v", err)
 	}
 	if err != nil {
 		c.close()

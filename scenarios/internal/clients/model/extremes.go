@@ -44,6 +44,7 @@ type extremeBatch struct {
 // topic.MaxBatchBytes.
 func (c *Client) CheckExtremes(topic *client.Topic, compacted, headerOnly bool) {
 	w := &extremeWriter{Client: c, topic: topic, compacted: compacted, headerOnly: headerOnly, budget: 100<<10 + topic.MaxBatchBytes}
+	w.crossGaps() // before compaction changes them
 	for c.rest(time.Second) {
 		w.acked = slices.DeleteFunc(w.acked, func(b extremeBatch) bool { return c.lostSince(topic, b.sentAt) })
 		if w.budget > 0 {
@@ -61,7 +62,27 @@ func (c *Client) CheckExtremes(topic *client.Topic, compacted, headerOnly bool) 
 			}
 		case 2, 3, 4:
 			w.writeMangled()
+		case 5:
+			w.crossGaps()
 		}
+	}
+}
+
+// crossGaps reads the first batches of the log, which may have huge gaps between them. The connection checks each response for
+// batches that consumers must not get.
+func (w *extremeWriter) crossGaps() {
+	const batchesMax = 12 // as many as the log can begin with
+	v := &logView{conn: w.dialLeader(w.topic, 0), topic: w.topic, epoch: -1}
+	defer v.close()
+	next := int64(0)
+	for range batchesMax {
+		req := v.fetchRequest(next)
+		req.Topics[0].Partitions[0].PartitionMaxBytes = pick[int32](w.Rand, 1, 1000)
+		batches, _, _ := logfile.Scan(v.fetch(req).RecordBatches)
+		if len(batches) == 0 {
+			return
+		}
+		next = batches[len(batches)-1].Last + 1
 	}
 }
 

@@ -90,6 +90,10 @@ func (v *logView) read() bool {
 	for next, fetches := v.start, 0; next < v.highWatermark && fetches < 20; fetches++ {
 		batches, _, _ := logfile.Scan(v.fetch(v.fetchRequest(next)).RecordBatches)
 		for _, b := range batches {
+			next = b.Last + 1
+			if client.CountsAsEmpty(&b) {
+				continue // a fetch returns this batch only while it ends the log, and not in every version
+			}
 			records, _ := b.Records()
 			for _, r := range records {
 				if b.LogAppendTime() {
@@ -100,7 +104,6 @@ func (v *logView) read() bool {
 				}
 			}
 			v.batches = append(v.batches, b)
-			next = b.Last + 1
 		}
 	}
 	if len(v.records) > 0 && earliest.LeaderEpoch != v.batches[0].Epoch {
