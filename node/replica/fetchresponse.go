@@ -114,9 +114,7 @@ func (f *fetcher) applyOne(t *task.T, i int) {
 	hasRecords := len(p.response.RecordBatches) > 0
 	p.step = f.handlePartition(t, p.x, p.response)
 
-	// Only a replica that has been catching up can be about to join the ISR. Any other one that is not behind may still have
-	// left the ISR, because the response is older than a pause of this broker.
-	if f.source.catchUp && hasRecords && !p.x.p.behind() {
+	if hasRecords && !p.x.p.behind() && f.aboutToJoin(p.x, t.Now()) {
 		p.x.awaitedUntil = t.Now().Add(millis(f.env.config().ReplicaLagTimeMaxMs))
 	}
 }
