@@ -216,6 +216,9 @@ func (a *Archive) gap(from int64, epoch int32, b *logfile.Batch) (out []logfile.
 	if len(a.misplaced) > 0 && slices.Contains(a.misplaced, idOf(b)) {
 		return nil
 	}
+	if from == 0 {
+		epoch = 0 // the only epoch whose first batch may be dropped
+	}
 	for end := b.Base; end > from; {
 		var best *archived
 		for _, e := range a.byLast[end-1] {

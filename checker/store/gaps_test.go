@@ -1,6 +1,10 @@
 package store
 
-import "testing"
+import (
+	"testing"
+
+	"seedlog/checker/logfile"
+)
 
 func TestOnlyTheKnownGapIsAccepted(t *testing.T) {
 	const far = 1<<31 - 2
@@ -38,5 +42,21 @@ func TestPlaceholderMustLieInADroppedBatch(t *testing.T) {
 		if got := p.Restored(a).Recover(0, 0, true); (got.LogEndOffset == 6) != want {
 			t.Errorf("with %d dropped batches: the log ends at %d", dropped, got.LogEndOffset)
 		}
+	}
+}
+
+// After an unclean election, replicas may have dropped different batches at the same offsets. Compaction keeps the first batch
+// of every epoch but 0, so a gap at offset 0 can only be that epoch's.
+func TestAGapAtTheFirstOffsetIsOfEpochZero(t *testing.T) {
+	parse := func(batches ...[]byte) []logfile.Batch {
+		p, _ := Parse("t-0", []File{{Name: logName(0, "log"), Data: join(batches...)}})
+		return p.Segments[0].Batches
+	}
+	a := NewArchive()
+	for _, b := range append(parse(batch(0, 2, 0, -1, -1), batch(2, 2, 0, -1, -1)), parse(batch(2, 2, 6, -1, -1))...) {
+		a.Drop(b)
+	}
+	if got := a.Restore(0, -1, parse(batch(4, 1, 16, -1, -1))); len(got) != 3 || got[1].Epoch != 0 {
+		t.Errorf("the restored batches are %+v", got)
 	}
 }
