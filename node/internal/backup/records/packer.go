@@ -174,7 +174,7 @@ func (p *packer) release() (buffers [][]byte) {
 		}
 		slices.SortStableFunc(buffers, func(a, b []byte) int { return cap(b) - cap(a) })
 	}
-	return buffers[:min(len(buffers), len(p.sealed))]
+	return slices.Delete(buffers, min(len(buffers), len(p.sealed)), len(buffers)) // a shorter slice alone would keep the others alive
 }
 
 func (p *packer) put(t *task.T, key string, body []byte) error {
