@@ -54,6 +54,7 @@ type fetchOp struct {
 	remote        bool // the last read found records in tiered storage
 	loading       bool // the last read of a partition waits for tiered storage
 	onlyLoading   bool // loading is set, and no other partition had records
+	heldBack      bool // a replication throttle has kept a partition's records out of the last read
 
 	// These are set only for the newest request of a follower's pipeline.
 	receivedAt clock.Instant
@@ -63,6 +64,7 @@ type fetchOp struct {
 	rackCopy         []byte // a copy of the request's rack ID, because the frame is released before the wait
 	delayed          replica.Delayed
 	watch            []*replica.Watchers
+	waited           bool  // the targets have been read before, and that was not enough
 	need             int64 // the bytes by which the last read fell short of min_bytes
 	woken            task.Signal
 	newsAt           clock.Instant // for a follower, the last news that the deadline accounts for
@@ -98,6 +100,7 @@ func (s *Service) fetchPartitions(t *task.T, r *conn.Request, reply *conn.Reply)
 	op.authorizeReplica()
 	op.limitToQuota(t)
 	op.windowFull = false
+	op.waited = false
 	op.Pipelined = op.Pipelined && op.mayPipeline() && !fetchsession.IsFull(&op.FetchRequest)
 	if op.Pipelined {
 		op.submitToPipeline(t, r, reply)
@@ -138,6 +141,7 @@ func (s *Service) fetchPartitions(t *task.T, r *conn.Request, reply *conn.Reply)
 			return // op may still be in the purgatory, so it must not be recycled
 		}
 
+		op.waited = true
 		if op.session.Evicted() {
 			deadline = t.Now()
 		}
@@ -185,6 +189,7 @@ func (op *fetchOp) read(t *task.T) bool {
 	urgent := false
 	op.remote = false
 	op.loading = false
+	op.heldBack = false
 	read := 0
 	for i := range op.targets {
 		// A pipeline reads several times for each response, so it leaves out the partitions that only wait for room.
@@ -252,7 +257,8 @@ func countedBytes(target *fetchsession.Target, result *wire.FetchResult) int64 {
 
 // urgent reports whether a result must be sent at once, whatever min_bytes is.
 func (op *fetchOp) urgent(target *fetchsession.Target, result *wire.FetchResult) bool {
-	if result.Code != 0 || result.Diverges || result.HasPreferred {
+	rolled := op.waited && result.Data.Size > 0 && target.Rolled()
+	if result.Code != 0 || result.Diverges || result.HasPreferred || rolled {
 		return true
 	}
 	if !op.fromReplica() || target.Cached == nil {
@@ -367,6 +373,7 @@ func (op *fetchOp) readOne(t *task.T, target *fetchsession.Target, result *wire.
 	// Take the count before the read. An append during the read then counts as new, which at worst ends a wait early.
 	// In the other order, its bytes would be neither in the result nor counted as gained.
 	target.BytesAppended = target.Replica.BytesAppended()
+	target.NoteSegment(op.waited)
 	limit := int32(min(int64(max(target.Request.MaxBytes, 0)), left))
 	if task.Buggify(t.Runtime(), "short-read") { // as at the end of a segment
 		limit /= 8
@@ -377,6 +384,7 @@ func (op *fetchOp) readOne(t *task.T, target *fetchsession.Target, result *wire.
 	if target.Throttled {
 		limit = 0
 		minOne = false
+		op.heldBack = op.heldBack || !op.windowFull
 	}
 	err := op.compareEpochless(t, target, result)
 	if err == nil {

@@ -4,11 +4,17 @@ package api
 // replica.Purgatory has the overview.
 
 import (
+	"time"
+
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/replica"
 )
+
+// throttleRetry is how often a waiting Fetch checks whether a replication throttle still holds. Kafka checks at each append,
+// which would read all the request's throttled partitions again each time.
+const throttleRetry = 100 * time.Millisecond //fixed: no failure depends on it
 
 // releaseResults unpins the file ranges of a read that will not be sent, because the request waits for more.
 func (op *fetchOp) releaseResults() {
@@ -67,6 +73,9 @@ func (op *fetchOp) wait(t *task.T, deadline clock.Instant) bool {
 
 	if op.loading {
 		deadline = min(deadline, t.Now().Add(remoteRetry))
+	}
+	if op.heldBack {
+		deadline = min(deadline, t.Now().Add(throttleRetry))
 	}
 	if s := op.session; s != nil {
 		return s.Wait(t, op.s.Replicas.Purgatory(), op.targets, op.need, deadline, op.news(), op.newsAt)

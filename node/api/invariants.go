@@ -94,7 +94,10 @@ func (op *fetchOp) assertWait() {
 			continue
 		}
 		segments := target.Replica.Log().Segments()
-		later := slices.IndexFunc(segments, func(s storage.SegmentInfo) bool { return target.From < s.BaseOffset && s.BaseOffset < target.End })
+		later := slices.IndexFunc(segments, func(s storage.SegmentInfo) bool {
+			beganMeanwhile := op.waited && target.Segment >= 0 && target.Segment < s.BaseOffset
+			return (target.From < s.BaseOffset || beganMeanwhile) && s.BaseOffset < target.End
+		})
 		if later >= 0 && target.Replica.ServesStill(target.Epoch, target.Leads) {
 			task.Violated(op.s.RT, "late", "a Fetch of replica %d from %v at offset %d waits for %d bytes, although later segments have [%d, %d)",
 				op.ReplicaID, target.Replica, target.From, op.MinBytes, segments[later].BaseOffset, target.End)

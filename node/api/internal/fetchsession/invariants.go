@@ -54,7 +54,7 @@ func (r *LastRead) Overdue(from int64) (bytes int64, _ error) {
 		return 0, nil
 	}
 	for _, s := range r.Replica.Log().Segments() {
-		if from < s.BaseOffset && r.End <= s.BaseOffset && s.BaseOffset < end {
+		if r.Segment < s.BaseOffset && r.End <= s.BaseOffset && s.BaseOffset < end {
 			return 0, fmt.Errorf("later segments have [%d, %d)", s.BaseOffset, end)
 		}
 	}

@@ -27,6 +27,7 @@ type LastRead struct {
 	Bound         storage.Bound
 	BytesAppended int64 // what Replica.BytesAppended returned at the time of the read
 	End           int64 // the offset up to which the client could read
+	Segment       int64 // the base offset of the segment that the client's offset was in, or -1 if that is not local
 	HasUnreadable bool  // the log had records beyond End, which BytesAppended already includes
 	Throttled     bool  // replication is throttled, so new records do not complete a waiting Fetch
 
@@ -111,14 +112,35 @@ func (r *LastRead) Gained() (bytes int64, now bool) {
 		return 0, false
 	case end < r.End:
 		return 0, true // the log was truncated, so the client's offset may be out of range
-	case r.Replica.Log().SegmentBase(end-1) >= r.End:
-		return 0, true // the log has rolled, and records in an older segment are enough for any min_bytes
+	case r.inLaterSegment(end):
+		return 0, true
 	case r.HasUnreadable:
 		// r.BytesAppended already includes records that have only now become readable, so the difference below would
 		// miss them.
 		return 0, true
 	}
 	return r.Replica.BytesAppended() - r.BytesAppended, false
+}
+
+// inLaterSegment reports whether the records below end reach into a segment after the client's. As in Kafka, that is enough for
+// any min_bytes, even if the client was at the log's end, and all that it can read is in the new segment.
+func (r *LastRead) inLaterSegment(end int64) bool {
+	return r.Replica.Log().SegmentBase(end-1) > r.Segment
+}
+
+// Rolled reports whether the last read has reached a segment after the one in which the request has found the client.
+func (r *LastRead) Rolled() bool { return r.Segment >= 0 && r.inLaterSegment(r.End) }
+
+// NoteSegment sets t.Segment before a read. A request that has waited keeps the segment of its earlier read, because the
+// client's offset now belongs to any segment that has begun there.
+func (t *Target) NoteSegment(waited bool) {
+	switch {
+	case waited && t.Cached == nil:
+	case waited && t.Cached.last.Replica == t.Replica:
+		t.Segment = t.Cached.last.Segment
+	default:
+		t.Segment = t.Replica.Log().SegmentBase(t.From)
+	}
 }
 
 // offsetsMoved reports whether the log start or the high watermark has passed what a follower needs to know.
