@@ -78,8 +78,12 @@ func newCluster(t *testing.T, s size) *cluster {
 func (c *cluster) config(id int) *config.Config {
 	const never = "2000000000"
 	props := map[string]string{
-		"node.id": fmt.Sprint(id), "log.dirs": "/data,/more", "process.roles": "broker", "listeners": fmt.Sprintf("PLAINTEXT://b%d:9092", id),
-		"controller.listener.names": "CONTROLLER", "controller.quorum.voters": "1@b1:9093",
+		"node.id": fmt.Sprint(id), "log.dirs": "/data,/more", "process.roles": "broker",
+		"listeners":                      fmt.Sprintf("PLAINTEXT://b%d:9092,SASL_PLAINTEXT://b%[1]d:9094", id),
+		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT",
+		"sasl.enabled.mechanisms":        "PLAIN", "delegation.token.secret.key": "secret",
+		"listener.name.sasl_plaintext.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required user_owner="secret";`,
+		"controller.listener.names":                           "CONTROLLER", "controller.quorum.voters": "1@b1:9093",
 		"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:ANONYMOUS",
 		"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1",
 

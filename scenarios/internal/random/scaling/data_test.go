@@ -203,6 +203,7 @@ func (c *cluster) createEntities() {
 		c.must(createACL(name))
 		c.must(setQuota(name, false))
 		c.must(createUser(name))
+		c.createToken()
 		c.must(setConfig(kmsg.ConfigResourceTypeGroupConfig, name, "consumer.session.timeout.ms", 50_000))
 	}
 }

@@ -5,11 +5,14 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+	"time"
 	"weak"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/clock/task"
 	"seedlog/node/meta"
+	"seedlog/scenarios/client"
 )
 
 // A change of metadata costs the controller and the brokers nothing for the topics that it does not touch.
@@ -21,14 +24,14 @@ func TestMetadataChangesCostOnlyWhatTheyTouch(t *testing.T) {
 	checkGrowth(t, metadataRows(), size{partitions: 40, topics: 40, entities: 100})
 }
 
-// metadataRows returns a row for each kind of change. Delegation tokens are missing, because they need an authenticated client.
+// metadataRows returns a row for each kind of change.
 func metadataRows() []row {
 	others := []string{
 		"CreateTopics", "CreatePartitions", "DeleteTopics, unread", "AlterConfigs", "UpdateFeatures",
 		"CreateAcls", "AlterClientQuotas", "AlterUserScramCredentials",
 	}
 	rows := slices.DeleteFunc(requestRows(), func(r row) bool { return !slices.Contains(others, r.name) })
-	rows = slices.Concat(rows, settingRows(), removalRows(), partitionRows(), brokerRows())
+	rows = slices.Concat(rows, settingRows(), removalRows(), tokenRows(), partitionRows(), brokerRows())
 	for i := range rows {
 		change := rows[i].action
 		rows[i].writes = true
@@ -138,7 +141,68 @@ func brokerRows() []row {
 		{name: "AllocateProducerIds", prepare: registered, action: func(c *cluster) {
 			c.askController(&kmsg.AllocateProducerIDsRequest{BrokerID: 3, BrokerEpoch: epoch})
 		}},
+		{name: "registration of a controller", action: (*cluster).registerController},
+		{
+			name: "UnregisterController",
+			prepare: func(c *cluster) {
+				c.settle(&kmsg.UpdateFeaturesRequest{Version: 1, TimeoutMillis: 30_000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{
+					Feature: meta.MetadataVersionFeature, MaxVersionLevel: meta.MetadataVersion44IV2, UpgradeType: 1,
+				}}})
+				c.registerController()
+				c.wait(period / 20)
+			},
+			action: func(c *cluster) { c.askController(&kmsg.UnregisterControllerRequest{ControllerID: 4}) },
+		},
 	}
+}
+
+func tokenRows() []row {
+	var hmac []byte
+	create := func(c *cluster) { hmac = c.createToken() }
+	created := func(c *cluster) {
+		create(c)
+		c.wait(period)
+	}
+	return []row{
+		{name: "CreateDelegationToken", action: create},
+		{name: "RenewDelegationToken", prepare: created, action: func(c *cluster) {
+			c.askAsOwner(&kmsg.RenewDelegationTokenRequest{Version: 2, HMAC: hmac, RenewTimeMillis: 3_600_000})
+		}},
+		{name: "ExpireDelegationToken", prepare: created, action: func(c *cluster) {
+			c.askAsOwner(&kmsg.ExpireDelegationTokenRequest{Version: 2, HMAC: hmac, ExpiryPeriodMillis: -1})
+		}},
+	}
+}
+
+// createToken creates a delegation token, and returns its HMAC.
+func (c *cluster) createToken() []byte {
+	return c.askAsOwner(&kmsg.CreateDelegationTokenRequest{Version: 3, MaxLifetimeMillis: -1}).(*kmsg.CreateDelegationTokenResponse).HMAC
+}
+
+// askAsOwner is like must, but logs in first, which the requests for delegation tokens need.
+func (c *cluster) askAsOwner(req kmsg.Request) kmsg.Response {
+	anonymous := c.conn
+	c.do(func(t *task.T) (err error) {
+		c.conn, err = client.Dial(t, client.WithPlain(c.net, "owner", "secret"), "b1:9094", "client", t.Now().Add(time.Minute))
+		return err
+	})
+	resp := c.must(req)
+	c.conn.Close()
+	c.conn = anonymous
+	return resp
+}
+
+// registerController registers a controller 4 that supports the same features as controller 1.
+func (c *cluster) registerController() {
+	req := &kmsg.ControllerRegistrationRequest{
+		ControllerID: 4, IncarnationID: [16]byte{4, byte(c.round)},
+		Listeners: []kmsg.ControllerRegistrationRequestListener{{Name: "CONTROLLER", Host: "b4", Port: 9093}},
+	}
+	stats, _ := c.world.Machines()[0].Incarnation().Node.Stats()
+	for _, f := range stats.Metadata.Controller(1).Features {
+		req.Features = append(req.Features, kmsg.ControllerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
+	}
+	c.askController(req)
 }
 
 // settle sends a request, and waits until both brokers have applied it.

@@ -72,7 +72,9 @@ func costs(t *testing.T, s size, rows []row) map[string]cost {
 	c, all := newCluster(t, s), map[string]cost{}
 	defer c.world.Close()
 	for _, r := range rows {
-		a, b := c.measure(r), c.measure(r)
+		a := c.measure(r)
+		c.wait(period / 53) // a heartbeat or an expiring Fetch that coincides with one measurement must miss the other
+		b := c.measure(r)
 		all[r.name] = cost{
 			min(a.diskCalls, b.diskCalls),
 			min(a.diskBytes, b.diskBytes),
