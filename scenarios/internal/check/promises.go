@@ -23,6 +23,10 @@ func (p *promises) Start(r *harness.Run) {
 	watchPolicies(r, l)
 }
 
+// BoundEffort starts only the checks of package effort, for a scenario that judges the rest as an application would. It must be
+// called before the run creates its nodes.
+func BoundEffort(r *harness.Run) *effort.Watcher { return effort.Watch(r, ledger.New(r)) }
+
 func (*promises) Drill(r *harness.Run) { deadline.Drill(r) }
 
 func (p *promises) Verify(*harness.Run) { p.effort.Stop() }

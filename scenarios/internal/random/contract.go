@@ -9,6 +9,7 @@ import (
 
 	"seedlog/node/meta"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/check"
 	"seedlog/scenarios/internal/clients/apps"
 	"seedlog/scenarios/internal/clients/libclient"
 	"seedlog/scenarios/internal/harness"
@@ -34,6 +35,7 @@ func Contract(r *harness.Run) {
 		instrument(r)
 	}
 	r.UseBlackBox()
+	check.BoundEffort(r)
 	r.BeginSetup()
 	if !r.StartCluster(sh) {
 		return

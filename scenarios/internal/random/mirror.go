@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"seedlog/scenarios/internal/check"
 	"seedlog/scenarios/internal/clients/apps"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/random/standby"
@@ -20,6 +21,7 @@ func Mirror(r *harness.Run) {
 	for _, site := range sites {
 		drawContractSettings(site, rng)
 		site.UseBlackBox()
+		check.BoundEffort(site)
 	}
 	s := standby.Configure(r, second, rng)
 	instrument(r)

@@ -78,6 +78,7 @@ func Backup(r *harness.Run) {
 	drawContractSettings(r, rng)
 	scenario := backups.Configure(r, rng)
 	r.UseBlackBox()
+	check.BoundEffort(r)
 	r.BeginSetup()
 	if r.StartCluster(drawContractShape(rng, 3+rng.IntN(4)/3)) {
 		r.Description += "; " + r.Cluster.Text + "; " + knobText(r)

@@ -46,6 +46,10 @@ type process struct {
 	replicas map[string]*localLog // by the partition's name
 	// checkpoints holds the log start checkpoints that retention has written, by path.
 	checkpoints map[string]*checkpoint
+
+	requests      map[request]repeats
+	otherRequests int64 // the requests for anything but the bucket's owner
+	mostKeys      int   // the most keys that a listing has had to return
 }
 
 // localLog is what is known about a log since it was last opened, truncated or repaired.
@@ -77,6 +81,7 @@ func Watch(r *harness.Run, l *ledger.Ledger) *Watcher {
 	w.watchRetention()
 	w.watchTiering()
 	w.watchBackup()
+	w.watchRequests()
 	return w
 }
 
@@ -103,7 +108,10 @@ func (w *Watcher) runs(names []string) bool {
 func (w *Watcher) process(s *harness.Server) *process {
 	p := w.processes[s]
 	if p == nil || p.boots != s.Boots {
-		p = &process{boots: s.Boots, limits: map[string]*limits{}, replicas: map[string]*localLog{}, checkpoints: map[string]*checkpoint{}}
+		p = &process{
+			boots: s.Boots, limits: map[string]*limits{}, replicas: map[string]*localLog{}, checkpoints: map[string]*checkpoint{},
+			requests: map[request]repeats{},
+		}
 		w.processes[s] = p
 	}
 	return p

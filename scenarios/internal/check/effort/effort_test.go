@@ -2,9 +2,11 @@ package effort
 
 import (
 	"testing"
+	"time"
 
 	"seedlog/checker/logfile"
 	"seedlog/checker/remote"
+	"seedlog/clock"
 )
 
 func TestPaceAllowsDelayedStepsButNoHigherRate(t *testing.T) {
@@ -67,5 +69,24 @@ func TestOnlyASetbackRepeatsAnUpload(t *testing.T) {
 		if ok := x.put("0-1-8-a-c.log", remote.SegmentKind); ok != (setbacks > 0) {
 			t.Errorf("a second upload after %d setbacks: %v", setbacks, ok)
 		}
+	}
+}
+
+func TestARequestIsRepeatedOnlyForAReason(t *testing.T) {
+	sent := func(period, apart time.Duration, changes bool) (n int64) {
+		var x repeats
+		var c circumstances
+		for ; n < 1000 && x.add(c, clock.Instant(0).Add(time.Duration(n)*apart), period, 1); n++ {
+			if changes {
+				c.images++
+			}
+		}
+		return n
+	}
+	if sent(time.Second, time.Second, false) < 1000 || sent(time.Second, 0, true) < 1000 || sent(0, 0, true) < 1000 {
+		t.Error("a request in each period, or after each change, exceeds the bound")
+	}
+	if sent(time.Second, time.Second/6, false) > 20 || sent(0, time.Hour, false) > 3 {
+		t.Error("six requests in each period, or a deletion in each hour, keep the bound")
 	}
 }

@@ -147,17 +147,14 @@ func (w *Watcher) watchBackup() {
 
 func (w *Watcher) packStored(c simstore.Change) {
 	b := &w.backup
-	effects := int64(0)
-	for _, f := range simstore.Faults() {
-		effects += w.r.World.Store.Effects(f)
-	}
-	if effects != b.storeEffects {
+	if effects := w.storeEffects(); effects != b.storeEffects {
 		b.storeEffects = effects
 		b.restart()
 	}
 
 	const usualExtents = 100_000 // more than a run writes
-	allowed := b.allowed(w.r.World.Sched.Hooks().Knob("backup-extents", 1, usualExtents) < usualExtents)
+	hooks := w.r.World.Sched.Hooks()
+	allowed := b.allowed(hooks != nil && hooks.Knob("backup-extents", 1, usualExtents) < usualExtents)
 	b.uploaded += int64(len(c.New))
 	w.require(b.uploaded <= allowed, c.Machine, "the backup has uploaded %d bytes without a fault, but the records justify only %d", b.uploaded, allowed)
 }
