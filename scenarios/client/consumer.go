@@ -26,6 +26,9 @@ type Consumer struct {
 	SeekOdds int   // each poll is preceded by a seek with probability 1/SeekOdds; 0 means never
 	Polls    int   // the number of polls left
 	Think    time.Duration
+	// Unfenced makes the consumer send no leader epoch, as kafka-go and KafkaJS do. It also stays with a broker for stubbornFor,
+	// whatever the errors. A former leader then goes on serving it as a follower.
+	Unfenced bool
 	// ToEnd makes the consumer read each partition from its log start, and stop once it has reached both the high
 	// watermark and the partition's offset in Ends. The keys of Ends are log numbers (see [Recorder.Partition]).
 	ToEnd bool
@@ -63,6 +66,7 @@ type position struct {
 	// preferred is the address of the preferred read replica, or "". It expires at preferredUntil.
 	preferred      string
 	preferredUntil clock.Instant
+	staysUntil     clock.Instant // see Consumer.Unfenced
 }
 
 // Run polls until c.Polls reaches 0, the fault phase ends, or the task stops. With c.ToEnd, it instead polls
@@ -207,18 +211,21 @@ func (c *Consumer) request(src *source) *kmsg.FetchRequest {
 		}
 		p.fetchOffset = p.next
 		leader, epoch := c.Leader(p.topic, p.index)
+		if c.Unfenced {
+			epoch = -1
+		}
 		if incremental && p.sent == p.next && p.epoch == epoch {
 			continue
 		}
 		p.sent = p.next
 		p.epoch = epoch
-		if leader == src.addr {
+		if leader == src.addr && !c.Unfenced {
 			p.ledIn = epoch
 		}
 		part := wire.AddFetch(req, p.topic.Name, p.topic.ID, p.index, p.next)
 		part.PartitionMaxBytes = c.MaxBytes
 		part.CurrentLeaderEpoch = epoch
-		if c.Routes != nil {
+		if c.Routes != nil && !c.Unfenced {
 			part.LastFetchedEpoch = p.lastEpoch
 		}
 	}

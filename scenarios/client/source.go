@@ -57,6 +57,11 @@ func (c *Consumer) choose(t *task.T) *source {
 			c.move(p, nil)
 			continue
 		}
+		if c.Unfenced && p.from != nil && !p.unset && t.Now() < p.staysUntil {
+			ready = append(ready, p)
+			continue
+		}
+		p.staysUntil = t.Now().Add(stubbornFor)
 		addr := p.preferred
 		ledIn := int32(noEpoch)
 		if addr == "" || t.Now() > p.preferredUntil {
@@ -119,6 +124,9 @@ func (c *Consumer) dropPreferred(src *source) {
 // leads reports whether p is fetched from src as the partition's leader, rather than as a preferred read
 // replica.
 func (c *Consumer) leads(src *source, p *position) bool { return p.preferred == "" && p.from == src }
+
+// stubbornFor is how long an unfenced consumer keeps its broker.
+const stubbornFor = 15 * time.Second
 
 // preferredTTL is how long a consumer uses a preferred read replica.
 const preferredTTL = 5 * time.Second

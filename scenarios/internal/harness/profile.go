@@ -25,6 +25,7 @@ const (
 	VoterChanges
 	Snapshots // metadata snapshots, with a log so short that nodes must fetch them
 	FollowerReads
+	UncleanElections // all topics allow them, and a fault causes them
 	SeveralDirs
 	Cleanup
 	Damage
@@ -58,6 +59,9 @@ const (
 	QuorumRecovery
 	Rollback
 )
+
+// UncleanSuccessor is the [Run.Focus] of a run with the feature UncleanElections.
+const UncleanSuccessor = "unclean-successor"
 
 // FollowsFaults reports whether the feature takes place after the faults. A run can have only one such feature.
 func (f Feature) FollowsFaults() bool { return f >= Drills }

@@ -46,6 +46,10 @@ func exploreCluster(r *harness.Run, rng *rand.Rand, sh harness.Shape) {
 	r.Prompt = false
 	drawKnobs(r, rng)
 	drawClusterKnobs(r, rng, sh)
+	if !sh.Strict && r.Profile.Adds(rng, harness.UncleanElections) {
+		r.Focus = harness.UncleanSuccessor
+		r.Set("unclean.leader.election.interval.ms", "500")
+	}
 	sh.Configure = func(s *harness.Server) { drawNodeKnobs(r, s) }
 	explore(r, rng, func() bool { return r.StartCluster(sh) && createClusterTopics(r, rng, sh) })
 }
@@ -193,7 +197,7 @@ func createClusterTopics(r *harness.Run, rng *rand.Rand, sh harness.Shape) bool 
 			topic.MinInsync = max(topic.MinInsync, 2)
 		}
 		odds := rng.IntN(5)
-		topic.Unclean = !sh.Strict && (odds == 0 || (odds < 3 && r.Tiers != nil))
+		topic.Unclean = !sh.Strict && (odds == 0 || (odds < 3 && r.Tiers != nil) || r.Focus == harness.UncleanSuccessor)
 		segment := harness.LogUniform[int64](rng, 1<<10, 64<<10)
 		topic.MaxBatchBytes = int(segment)
 		var configs [][2]string

@@ -92,7 +92,7 @@ var profiles = []profile{
 	}},
 	{"dense-elections", "elections after several replicas fail or lose data", []int{3, 4, 5}, h.Profile{
 		Always: features{h.Traffic},
-		Maybe:  features{h.Operators, h.Procedures, h.AdminModels, h.RecordBackup},
+		Maybe:  features{h.Operators, h.Procedures, h.AdminModels, h.RecordBackup, h.UncleanElections},
 		Faults: faults(crashes, losses, leaders, []string{"rolling-restart", "stale-dns"}), Length: 8 * time.Second,
 	}},
 	{"dense-quorum", "the metadata quorum, its voters, snapshots and feature levels", []int{3, 3, 4, 5}, h.Profile{

@@ -34,6 +34,13 @@ func drawStandard(r *harness.Run, c *Clients) {
 		}
 	})
 	c.addStandard(r.Choices, r.Profile, r.Topics, env, func(*client.Producer) {})
+	if r.Focus == harness.UncleanSuccessor {
+		for range 3 { // these are nearly always waiting at a log's end, so they meet its truncation
+			e, group := r.Env(time.Second)
+			waiting := &client.Consumer{Env: e, Topics: r.Topics, Version: 11, Unfenced: true, MaxWait: time.Second, MinBytes: 5000, MaxBytes: 1 << 20, Polls: 1 << 30}
+			c.Add(group, "waiting consumer", waiting.Run)
+		}
+	}
 }
 
 // AddStandard adds producers, consumers, group members, admin clients and misbehaving clients for the topics.
@@ -82,7 +89,8 @@ func (w *Clients) addStandard(rng *rand.Rand, profile *harness.Profile, topics [
 			MinBytes: int32(harness.LogUniform[int64](rng, 1, 5000)), MaxBytes: int32(harness.LogUniform[int64](rng, 100, 1<<20)),
 			SeekOdds: rng.IntN(40), Polls: 1 << 30, Think: harness.LogUniform(rng, time.Millisecond, time.Second),
 		}
-		w.Add(group, fmt.Sprintf("consumer v%d", c.Version), c.Run)
+		c.Unfenced = e.Routes != nil && c.Version >= 11 && e.Rand.IntN(2) == 0
+		w.Add(group, fmt.Sprintf("consumer v%d unfenced=%v", c.Version, c.Unfenced), c.Run)
 	}
 	if profile.Draws(rng, harness.Members, 2) {
 		session := harness.LogUniform(rng, 400*time.Millisecond, 10*time.Second)

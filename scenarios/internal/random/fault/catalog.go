@@ -84,6 +84,7 @@ func catalog() []kind {
 		{name: "store-errors-at-start", fault: when{tieredRun, (*Plan).storeErrorsAtStart}, often: true},
 		{name: "bad-download", fault: when{tieredRun, (*Plan).badDownload}, often: true},
 		{name: "stale-successor", fault: new(badSuccessor), often: true},
+		{name: harness.UncleanSuccessor, fault: new(uncleanSuccessor), often: true},
 		{name: "newer-build", fault: when{mixedBuilds, (*Plan).upgrade}, always: true},
 		{name: "older-build", fault: when{mixedBuilds, (*Plan).downgrade}, always: true},
 	}

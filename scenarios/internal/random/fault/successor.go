@@ -10,6 +10,7 @@ import (
 
 	"seedlog/checker/cluster"
 	"seedlog/clock"
+	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/sim/simdisk"
 	"seedlog/sim/simnet"
@@ -34,13 +35,29 @@ func (f *badSuccessor) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 			if state.Unclean(m.Topic) && (state.ELR() || rng.IntN(3) == 0) {
 				step = succession.stale
 			}
-			followers := slices.DeleteFunc(slices.Clone(m.ISR), func(id int32) bool { return id == m.Leader })
-			session := time.Duration(r.Config.BrokerSessionTimeoutMs) * time.Millisecond
-			f.until = r.World.Now().Add(step(succession{p, rng, m, r.Servers[followers[rng.IntN(len(followers))]-1], session}))
+			f.until = r.World.Now().Add(step(newSuccession(p, rng, m, "segment-uploaded")))
 			r.CountFault("stale-successor", true)
 		})
 	})
 	return false, false
+}
+
+// uncleanSuccessor causes an unclean election while the replicas that have more records keep running. Their consumers stay
+// connected, and meet the truncation.
+type uncleanSuccessor struct{ until clock.Instant }
+
+func (*uncleanSuccessor) Applies(r *harness.Run) bool {
+	return severalNodes(r) && slices.ContainsFunc(r.Topics, func(t *client.Topic) bool { return t.Unclean })
+}
+
+func (f *uncleanSuccessor) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
+	state := p.Run.Monitor.Quorum.State
+	candidates := slices.DeleteFunc(slices.Clone(state.Partitions), func(m *cluster.Partition) bool { return len(m.ISR) < 2 || !state.Unclean(m.Topic) })
+	if len(candidates) == 0 || p.Run.World.Now() < f.until {
+		return false, false
+	}
+	f.until = p.Run.World.Now().Add(newSuccession(p, rng, candidates[rng.IntN(len(candidates))], "").stale())
+	return true, true
 }
 
 // succession forces a partition's leadership onto one follower, the successor, by making it the only replica
@@ -51,6 +68,14 @@ type succession struct {
 	partition *cluster.Partition
 	successor *harness.Server
 	session   time.Duration
+	cue       string // the event that stale waits for before it silences the others, or "" for any
+}
+
+// newSuccession chooses one of the partition's in-sync followers as the successor.
+func newSuccession(p *Plan, rng *rand.Rand, m *cluster.Partition, cue string) succession {
+	followers := slices.DeleteFunc(slices.Clone(m.ISR), func(id int32) bool { return id == m.Leader })
+	session := time.Duration(p.Run.Config.BrokerSessionTimeoutMs) * time.Millisecond
+	return succession{p, rng, m, p.Run.Servers[followers[rng.IntN(len(followers))]-1], session, cue}
 }
 
 // stale makes the successor lag until it has left the ISR, so that it may be elected uncleanly. The successor
@@ -61,7 +86,7 @@ func (x succession) stale() time.Duration {
 	lag := 2*x.session + harness.LogUniform(x.rng, time.Second, 4*time.Second)
 	x.holdRecords(x.successor, lag)
 	x.silence(x.successor, x.session+x.session/2)
-	x.then("segment-uploaded", func() bool { return !m.Member(x.successor.ID) }, func() {
+	x.then(x.cue, func() bool { return !m.Member(x.successor.ID) }, func() {
 		d := x.session + harness.LogUniform(x.rng, time.Second, 3*time.Second)
 		diverge := x.rng.IntN(3) > 0
 		for _, s := range x.others() {
