@@ -57,11 +57,13 @@ func (c *Consumer) choose(t *task.T) *source {
 			c.move(p, nil)
 			continue
 		}
-		if c.Unfenced && p.from != nil && !p.unset && t.Now() < p.staysUntil {
-			ready = append(ready, p)
-			continue
+		if c.Unfenced {
+			if p.from != nil && !p.unset && t.Now() < p.staysUntil {
+				ready = append(ready, p)
+				continue
+			}
+			p.staysUntil = t.Now().Add(stubbornFor)
 		}
-		p.staysUntil = t.Now().Add(stubbornFor)
 		addr := p.preferred
 		ledIn := int32(noEpoch)
 		if addr == "" || t.Now() > p.preferredUntil {

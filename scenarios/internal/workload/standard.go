@@ -37,7 +37,9 @@ func drawStandard(r *harness.Run, c *Clients) {
 	if r.Focus == harness.UncleanSuccessor {
 		for range 3 { // these are nearly always waiting at a log's end, so they meet its truncation
 			e, group := r.Env(time.Second)
-			waiting := &client.Consumer{Env: e, Topics: r.Topics, Version: 11, Unfenced: true, MaxWait: time.Second, MinBytes: 5000, MaxBytes: 1 << 20, Polls: 1 << 30}
+			waiting := &client.Consumer{
+				Env: e, Topics: r.Topics, Version: 11, Unfenced: true, MaxWait: time.Second, MinBytes: 5000, MaxBytes: 1 << 20, Polls: 1 << 30,
+			}
 			c.Add(group, "waiting consumer", waiting.Run)
 		}
 	}
