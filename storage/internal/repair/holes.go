@@ -52,7 +52,7 @@ func scanHoles(t *task.T, x *segment.Extent, sc *segment.Scanner, note func(b *s
 		if !segment.IsDamage(err) {
 			return nil, err
 		}
-		h := segment.Hole{Range: segment.Range{From: v.Next}, Pos: pos, Epoch: epoch, Cause: err}
+		h := segment.Hole{Range: segment.Range{From: v.Next}, Pos: pos, Epoch: epoch, Limit: x.End, Cause: err}
 		h.End, h.To = holeEnd(t, x, sc, &h, &b)
 		if h.To > x.Point {
 			h.End = x.Size

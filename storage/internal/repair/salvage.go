@@ -1,10 +1,13 @@
 package repair
 
 import (
+	"errors"
 	"fmt"
+	"path"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/storage/checkpoint"
 	"seedlog/storage/destroy"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/segment"
@@ -27,25 +30,24 @@ type Salvaged struct {
 // as its disk.
 func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dryRun bool, reader *Rereader) (done []Salvaged, err error) {
 	x, err := r.folder.Extent(s)
-	if err != nil || len(x.Holes) == 0 {
+	if err != nil {
 		return nil, err
+	}
+	holes, err := r.damagedParts(t, &x, recoveryPoint)
+	if err != nil || len(holes)+len(x.Holes) == 0 {
+		return nil, err
+	}
+	if len(holes) == 0 { // the survey has met a read error that has since gone
+		return nil, reader.Confirm(t)
 	}
 	file := layout.SegmentName(r.folder.HeldPath(), s.Base, layout.LogSuffix)
 	backup := ""
 	if !dryRun && x.Size > 0 {
 		backup = fmt.Sprintf("%s.%d.damaged", file, t.UnixMilli())
 	}
-	var holes []segment.Hole
-	for _, h := range x.Holes {
-		parts, err := splitHole(t, &x, h)
-		if err != nil {
-			return nil, err
-		}
-		holes = append(holes, parts...)
-	}
 	var patches []*patch
 	for _, h := range holes {
-		restored, err := restamp(t, &x, h)
+		restored, err := r.restamp(t, &x, h)
 		if err != nil {
 			return nil, err
 		}
@@ -70,54 +72,95 @@ func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dr
 	return done, err
 }
 
+// damagedParts returns the parts of a surveyed segment that hold none of the log's own batches.
+func (r Repairer) damagedParts(t *task.T, x *segment.Extent, recoveryPoint int64) ([]segment.Hole, error) {
+	if len(x.Holes) > 0 && x.Holes[0].Missing {
+		return x.Holes, nil
+	}
+	// The survey stops at the recovery point, so it has not read all of the segment that contains that offset.
+	holdsPoint := x.Segment.Base <= x.Point && x.Point < x.End
+	if len(x.Holes) == 0 && !holdsPoint {
+		return nil, nil
+	}
+	if len(x.Holes) > 0 && x.Holes[0].Limit > 0 {
+		x.End = min(x.End, x.Holes[0].Limit)
+	}
+	found, err := findSurvivors(t, x)
+	if err != nil {
+		return nil, err
+	}
+	_, err = r.folder.Disk().Stat(t, path.Join(path.Dir(r.folder.HeldPath()), checkpoint.CleanShutdownFile))
+	if err != nil && !errors.Is(err, disk.ErrNotExist) {
+		return nil, err
+	}
+	return lineage{Extent: x, found: found, anchor: recoveryPoint, stoppedCleanly: err == nil}.damagedParts(), nil
+}
+
 // restamp tries to repair h, a damaged part of a segment, by correcting the base offsets and leader epochs of
 // its batches. The CRC does not cover those fields. It returns the corrected batches if their CRCs are right
 // and they fill h's offset range exactly, and otherwise nil.
-func restamp(t *task.T, x *segment.Extent, h segment.Hole) (batches []byte, err error) {
-	if h.Missing {
+func (r Repairer) restamp(t *task.T, x *segment.Extent, h segment.Hole) (batches []byte, err error) {
+	if h.Missing || h.From == h.To {
 		return nil, nil
 	}
+	var renumbered []segment.Batch
 	err = x.Segment.WithLog(t, func(f disk.File) error {
 		sc := segment.NewScanner(f, h.Pos, h.End, segment.ReplayChunk, nil)
-		batches = restampFrom(t, x, &sc, h, h.From)
-		if batches != nil {
-			return nil
+		next := h.From
+		for pos := h.Pos; pos < h.End; {
+			b, one, err := readUnstamped(t, &sc, pos, h.End)
+			if err != nil {
+				batches = nil
+				return nil
+			}
+			if b.BaseOffset != next {
+				renumbered = append(renumbered, b)
+			}
+			last := next + int64(b.LastOffsetDelta)
+			at := len(batches)
+			batches = append(batches, one...)
+			record.Stamp(batches[at:], next, max(x.Epochs.EpochFor(last), h.Epoch))
+			next = last + 1
+			pos = b.End()
 		}
-		// The first batch of h may be intact, and start above h.From because compaction left a gap. The scan for
-		// damage includes such a batch in h if the next batch is too damaged to confirm the jump in offsets. So try
-		// again, numbering from the first batch's own offset.
-		first, _, err := readUnstamped(t, &sc, h.Pos, h.End)
-		if err != nil || h.Open {
-			return nil
-		}
-		followsGap := h.From < first.BaseOffset && first.BaseOffset < h.To
-		if followsGap && first.End() < h.End {
-			batches = restampFrom(t, x, &sc, h, first.BaseOffset)
+		if next < h.To || (next > h.To && !h.Open) {
+			batches = nil
 		}
 		return nil
 	})
-	return batches, err
+	if err != nil || batches == nil {
+		return nil, err
+	}
+	// A write may have overwritten some of its own originals, but not both the first and the last.
+	if n := len(renumbered); n > 0 && (r.isCopy(t, x.Segment, &renumbered[0]) || (n > 1 && r.isCopy(t, x.Segment, &renumbered[n-1]))) {
+		return nil, nil
+	}
+	return batches, nil
 }
 
-// restampFrom returns a hole's batches renumbered consecutively from the given offset. It returns nil unless
-// the new offsets end where the hole ends.
-func restampFrom(t *task.T, x *segment.Extent, sc *segment.Scanner, h segment.Hole, next int64) (batches []byte) {
-	for pos := h.Pos; pos < h.End; {
-		b, one, err := readUnstamped(t, sc, pos, h.End)
-		if err != nil {
-			return nil
+// isCopy reports whether the log has the batch b of the segment s a second time, at the offset that b states. A
+// misdirected write has then put b over another batch of the same size, whose offsets it must not get.
+func (r Repairer) isCopy(t *task.T, s *segment.Segment, b *segment.Batch) (found bool) {
+	segs := r.folder.Segments()
+	home := segs[max(segment.Floor(segs, b.BaseOffset), 0)]
+	// Open the file by its name, because Salvage may have replaced it since the survey.
+	f, err := r.folder.Disk().Open(t, layout.SegmentName(r.folder.HeldPath(), home.Base, layout.LogSuffix), disk.Read)
+	if err != nil {
+		return false
+	}
+	defer f.Close(t)
+	size, _ := f.Size(t)
+	sc := segment.NewScanner(f, 0, size, segment.ReplayChunk, nil)
+	for other, ok, _ := sc.Next(t); ok; other, ok, _ = sc.Next(t) {
+		if other.CRC != b.CRC || (home == s && other.Pos == b.Pos) {
+			continue
 		}
-		last := next + int64(b.LastOffsetDelta)
-		at := len(batches)
-		batches = append(batches, one...)
-		record.Stamp(batches[at:], next, max(x.Epochs.EpochFor(last), h.Epoch))
-		next = last + 1
-		pos = b.End()
+		if other.BaseOffset != b.BaseOffset { // the producer repeats its batches, so an equal one proves nothing
+			return false
+		}
+		found = true
 	}
-	if next < h.To || (next > h.To && !h.Open) {
-		return nil
-	}
-	return batches
+	return found
 }
 
 // readUnstamped reads the batch at a position and checks its CRC. It accepts any base offset, even a negative

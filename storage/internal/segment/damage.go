@@ -25,7 +25,9 @@ type Hole struct {
 	// if that is unknown.
 	Missing bool
 	Dense   bool // set if the log is known never to have been compacted, so that its offsets have no gaps
-	Cause   error
+	// Limit is the Extent.End with which the hole was found, or 0. It may come from the segment's summary.
+	Limit int64
+	Cause error
 }
 
 // integrity records the known and suspected damage of a segment. The segment's mu guards it.

@@ -105,7 +105,11 @@ func printRepair(w io.Writer, name string, found []storage.Salvaged, dryRun, com
 			outcome = "lost"
 			lost += s.To - s.From
 		}
-		fmt.Fprintf(w, "%s: offsets %d to %d %s (%d bytes): %v\n", filepath.Base(s.Segment), s.From, s.To-1, outcome, s.Bytes, s.Cause)
+		what := fmt.Sprintf("offsets %d to %d %s", s.From, s.To-1, outcome)
+		if s.From == s.To {
+			what = fmt.Sprintf("surplus data before offset %d removed", s.To)
+		}
+		fmt.Fprintf(w, "%s: %s (%d bytes): %v\n", filepath.Base(s.Segment), what, s.Bytes, s.Cause)
 		if s.Backup != "" && (i+1 == len(found) || found[i+1].Backup != s.Backup) {
 			fmt.Fprintf(w, "Backup: %s\n", s.Backup)
 		}

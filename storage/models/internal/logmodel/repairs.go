@@ -3,7 +3,7 @@ package logmodel
 // This file has the model of a log that is damaged in several places and ways at once. It stays within the limits of
 // repair in docs/formats/recovery.md: the log is not compacted, and a plausible wrong offset or a lost recovery point comes
 // with only one damaged batch. Besides a wrong offset, another segment may lose its end. A value holds at most one batch, and
-// its record is not damaged in a log without a recovery point.
+// its record is not damaged in a log without a recovery point. Half of the cases have the damage of misplaced.go instead.
 
 import (
 	"bytes"
@@ -24,7 +24,7 @@ import (
 // Repairs is the model of the repair from other replicas, and of the offline repair.
 var Repairs = model.Model{
 	Name: "repairs", Doc: "other replicas restore all damaged batches, and the offline repair gives up no others", Run: runRepairs, Cases: 4,
-	Probes: []string{"repaired", "salvaged", "operation failed"},
+	Probes: []string{"repaired", "salvaged", "operation failed", "misplaced batches removed"},
 }
 
 // damagedLog is a log with the batches that it had before the damage.
@@ -56,6 +56,10 @@ func runRepairs(t *model.T) {
 		d.t = tk
 		d.env = env
 		d.clean = t.OneIn(2, "clean stop")
+		if t.OneIn(2, "misplaced batches") {
+			d.misplace()
+			return
+		}
 		d.fill()
 		d.point = d.m.storedRecoveryPoint(logDir)
 		places := model.Range(t, "places", 1, 3)
@@ -91,7 +95,7 @@ func (d *damagedLog) fill() {
 	var last []byte
 	for left := 4 + r.IntN(20); left > 0; left-- {
 		epoch += r.Int32N(6) / 5
-		b := logtest.Batch(1+r.IntN(3), r.IntN(40), d.t.UnixMilli(), nil)
+		b := logtest.Batch(1+r.IntN(3), r.IntN(40), d.t.UnixMilli()+d.end, nil) // equal batches would look like misdirected copies
 		nests := false
 		switch {
 		case last != nil:
