@@ -24,6 +24,7 @@ func newRecordBackup(b *brokerRole) *recordBackup {
 	e := b.env
 	r := &recordBackup{env: records.Env{
 		Tasks: b.tasks, Self: e.cfg.NodeID, Events: e.Events, Entropy: e.Entropy, Config: e.settings.Load, Image: e.image.Load,
+		Controller: b.routers.partitions, BrokerEpoch: b.lifecycle.epoch.Load,
 		Guard: b.objects.guard, Replicas: b.replicas, Groups: b.groups, Txns: b.txns.Coordinator, ShareOffsets: b.shareOffsets,
 		Peers: peerpool.New(peerpool.Env{RT: e.RT, Config: e.settings.Load, Image: e.image.Load, Dial: b.security.brokerClient}, "backup"),
 	}}
@@ -40,6 +41,7 @@ func (r *recordBackup) start() {
 	if r != nil {
 		r.started = true
 		r.env.Tasks.Go("record backup", records.NewCoordinator(r.agent).Run)
+		r.env.Tasks.Go("deleted topics", records.NewForgetter(&r.env).Run)
 	}
 }
 

@@ -23,6 +23,10 @@ func (s *State) recordRemovals(r *kmsg.AlterPartitionRequest, nowMs int64) Decis
 	codes := make([]int16, len(entries))
 	seen := map[*meta.Partition]bool{}
 	for i, e := range entries {
+		if e.Kind == removal.TopicErased {
+			records = append(records, s.image.ForgetDeletion(e.Topic)...)
+			continue
+		}
 		p := s.image.Partition(e.Topic, e.Partition)
 		switch err := checkRemoval(r.BrokerID, p, e); {
 		case err != nil:

@@ -24,6 +24,8 @@ type State struct {
 	// FirstEpoch is the leader epoch and partition epoch of a new partition. It is 0, except in simulations that
 	// imitate a long-lived cluster with high epochs.
 	FirstEpoch int32
+	// RecentDeletions is meta.RecentDeletionsKept, except in simulations.
+	RecentDeletions int
 
 	clusterID string
 	static    *config.Config // the settings of this process
@@ -52,7 +54,9 @@ type State struct {
 
 // New returns a controller's state, starting from img.
 func New(clusterID string, cfg *config.Config, img *meta.Image) *State {
-	return &State{clusterID: clusterID, static: cfg, image: img, sessions: make(map[int32]*session), defaults: cfg.Topic(nil)}
+	return &State{
+		clusterID: clusterID, static: cfg, image: img, sessions: make(map[int32]*session), defaults: cfg.Topic(nil), RecentDeletions: meta.RecentDeletionsKept,
+	}
 }
 
 // Image returns the newest image, including uncommitted records.

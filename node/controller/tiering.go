@@ -55,20 +55,21 @@ func (s *State) keepTieringGeneration(a *alteration, next map[string]string) *ap
 // withDeletionTimes takes a list of RemoveTopicRecords, and prepends records that store the deletion time of
 // each topic that may have data in the object store. A broker that later finds a topic's objects deletes them
 // only if the metadata shows that the topic was deleted. If the cluster has an object store, any topic may
-// have data there, because brokers may be backing up its records.
+// have data there, because brokers may be backing up its records. A cluster has an instance ID once it has had a
+// store, even if this controller is not configured for one.
 func (s *State) withDeletionTimes(removals []meta.Record, nowMs int64) []meta.Record {
 	var ids []meta.UUID
 	for _, r := range removals {
 		t := s.image.TopicByID(r.Body.(*meta.RemoveTopicRecord).TopicID)
 		_, wasTiered := s.image.Config(meta.TopicResource, t.Name).Get(config.TieringGeneration)
-		if wasTiered || s.image.IsTiered(t.Name) || s.static.Tiering.Enabled {
+		if wasTiered || s.image.IsTiered(t.Name) || s.static.Tiering.Enabled || s.image.InstanceID() != "" {
 			ids = append(ids, t.ID)
 		}
 		if holdsSchemas(t.Name) {
 			ids = append(ids, nameID(t.Name))
 		}
 	}
-	return append(s.image.TopicDeletedRecords(ids, nowMs), removals...)
+	return append(s.image.DeletionRecords(ids, nowMs, s.RecentDeletions), removals...)
 }
 
 // lacksTiering reports whether the cluster has tiered topics although a node with these features does not

@@ -190,27 +190,3 @@ func TestTieringAfterAQuorumRecoverySkipsTheGenerationsOfLostRecords(t *testing.
 		t.Errorf("changes %v, error %v", a.changes, err)
 	}
 }
-
-func TestTheMetadataRemembersTheLatestDeletionsOfTieredTopics(t *testing.T) {
-	w := tieringWorld(t)
-	var ids []meta.UUID
-	for range 1010 {
-		if got := w.do(controllertest.CreateTopic("u", 1, 1, "remote.storage.enable=true")).(*kmsg.CreateTopicsResponse).Topics[0]; got.ErrorCode != 0 {
-			t.Fatal(*got.ErrorMessage)
-		}
-		ids = append(ids, w.state.image.Topic("u").ID)
-		w.do(&kmsg.DeleteTopicsRequest{TopicNames: []string{"u"}})
-		if _, ok := w.state.image.TopicDeletedAt(ids[len(ids)-1]); !ok {
-			t.Fatalf("deletion %d is not recorded", len(ids))
-		}
-	}
-	remembered := 0
-	for _, id := range ids {
-		if _, ok := w.state.image.TopicDeletedAt(id); ok {
-			remembered++
-		}
-	}
-	if remembered != 1001 {
-		t.Errorf("%d deletions are remembered, want the last and the 1,000 before it", remembered)
-	}
-}

@@ -43,6 +43,9 @@ type builder struct {
 	topics  map[UUID]*Topic
 	touched map[UUID]bool
 	order   []UUID // the keys of touched, in insertion order
+	// If hasCopiedConfig is set, the settings of copiedConfig are such a copy too.
+	copiedConfig    ConfigResource
+	hasCopiedConfig bool
 }
 
 // step applies r. If a metadata transaction is open, it instead buffers r until the transaction ends.
@@ -317,8 +320,14 @@ func (b *builder) removeTopic(r *RemoveTopicRecord) error {
 
 func (b *builder) config(r *ConfigRecord) {
 	resource := ConfigResource{r.ResourceType, r.ResourceName}
-	old, _ := lookup(&b.configs, resource)
-	next := old.with(r.Name, r.Value)
+	next, _ := lookup(&b.configs, resource)
+	// Consecutive records of one resource share a copy, because broker -1 may have a setting for each of thousands of deleted topics.
+	if !b.hasCopiedConfig || b.copiedConfig != resource {
+		next = slices.Clone(next)
+		b.copiedConfig = resource
+		b.hasCopiedConfig = true
+	}
+	next = next.set(r.Name, r.Value)
 	if len(next) == 0 {
 		b.configs = withoutKey(b.configs, resource)
 	} else {

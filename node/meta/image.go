@@ -178,20 +178,19 @@ func (c Config) find(name string) (int, bool) {
 	return slices.BinarySearchFunc(c, name, func(e ConfigEntry, n string) int { return cmp.Compare(e.Name, n) })
 }
 
-// with returns a copy of c in which name is set to *value, or is removed if value is nil.
-func (c Config) with(name string, value *string) Config {
+// set sets name to *value, or removes it if value is nil. It changes c in place, so only the result may be used afterwards.
+func (c Config) set(name string, value *string) Config {
 	i, found := c.find(name)
-	next := slices.Clone(c)
 	switch {
 	case value == nil && found:
-		return slices.Delete(next, i, i+1)
+		return slices.Delete(c, i, i+1)
 	case value == nil:
-		return next
+		return c
 	case found:
-		next[i].Value = *value
-		return next
+		c[i].Value = *value
+		return c
 	}
-	return slices.Insert(next, i, ConfigEntry{name, *value})
+	return slices.Insert(c, i, ConfigEntry{name, *value})
 }
 
 // Feature is the finalized level of a feature, 0 if there is none.

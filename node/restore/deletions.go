@@ -1,15 +1,17 @@
 package restore
 
-// This file remembers which tiered offsets the old cluster had deleted. A restore lowers the log start offsets of the
-// manifests to return deleted records, so the next attempt or restore could no longer tell their gaps from losses.
+// This file remembers which topics and tiered offsets the old cluster had deleted. A restore lowers the log start offsets
+// of the manifests to return deleted records, so the next attempt or restore could no longer tell their gaps from losses.
 
 import (
 	"maps"
+	"slices"
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 	"seedlog/node/internal/backup/catalog"
 	"seedlog/node/internal/bucket"
+	"seedlog/node/meta"
 )
 
 // deletions is the object at deletionsKey. It maps the key prefix of a remote log to partition.deletedBelow.
@@ -51,4 +53,19 @@ func (d *deletions) record(t *task.T, s objstore.Store, c *cluster, limit func(*
 	data := objstore.Bytes(bucket.Encode(next))
 	_, err := s.Put(t, deletionsKey, data, objstore.Condition{}, bucket.Deadline(t, data.Size()))
 	return err
+}
+
+// pendingDeletions returns the metadata records with which the new cluster finishes the old one's deletions of topics.
+// It could not remove their tiered segments otherwise, because a topic that the metadata merely lacks is left alone.
+func pendingDeletions(t *task.T, s objstore.Store, c *cluster) (records []meta.Record, err error) {
+	var stored bucket.Backup
+	if _, err := bucket.Read(t, s, bucket.MetadataKey, &stored); err != nil && !bucket.IsLost(err) {
+		return nil, err
+	}
+	for _, text := range slices.Sorted(maps.Keys(stored.Deleted)) {
+		if id, err := meta.ParseUUID(text); err == nil && c.byID[id] == nil {
+			records = append(records, meta.DeletedTopic{ID: id, UnixMs: stored.Deleted[text]}.Record())
+		}
+	}
+	return records, nil
 }

@@ -32,8 +32,9 @@ type sweeper struct {
 	m       *Manager
 	changed task.Signal
 
-	mu   task.Mutex // guards dead
-	dead []deadObjects
+	mu     task.Mutex // guards dead, and queued, which has the same elements
+	dead   []deadObjects
+	queued map[deadObjects]bool
 
 	// kept lists the deleted topics whose objects stay for now; see kept.go. Only run uses it.
 	kept []keptTopic
@@ -62,7 +63,7 @@ func (d deadObjects) reason(image *meta.Image) destroy.Reason {
 }
 
 func newSweeper(m *Manager) *sweeper {
-	s := &sweeper{m: m}
+	s := &sweeper{m: m, queued: map[deadObjects]bool{}}
 	s.mu.Init(m.tasks.Runtime(), "tiering.sweeper")
 	s.changed.Init(m.tasks.Runtime(), "tiering.sweeper.changed")
 	return s
@@ -113,7 +114,8 @@ func (s *sweeper) checkAbandoned(at remotelog.Location) {
 
 func (s *sweeper) add(d deadObjects) {
 	s.mu.Lock()
-	if !slices.Contains(s.dead, d) {
+	if !s.queued[d] {
+		s.queued[d] = true
 		s.dead = append(s.dead, d)
 	}
 	s.mu.Unlock()
@@ -203,6 +205,7 @@ func (s *sweeper) deleteDead(t *task.T) error {
 	s.mu.Lock()
 	dead := s.dead
 	s.dead = nil
+	clear(s.queued)
 	s.mu.Unlock()
 	backedUp := len(s.kept) > 0 || s.m.keepMs() > 0
 	if len(dead) > 0 && !backedUp {
@@ -230,10 +233,15 @@ func (s *sweeper) deleteDead(t *task.T) error {
 // topic waits in s.kept, and is returned by the first call at least keepMs after its deletion.
 func (s *sweeper) dueOf(dead []deadObjects, keepMs, nowMs int64) (due []deadObjects) {
 	image := s.m.env.Image()
+	waiting := map[meta.UUID]bool{}
+	for i := 0; i < len(s.kept) && len(dead) > 0; i++ {
+		waiting[s.kept[i].id] = true
+	}
 	for _, d := range dead {
 		if keepMs == 0 || (d.generation != allGenerations && image.TopicByID(d.topic) != nil) {
 			due = append(due, d)
-		} else if !slices.ContainsFunc(s.kept, func(k keptTopic) bool { return k.id == d.topic }) {
+		} else if !waiting[d.topic] {
+			waiting[d.topic] = true
 			deletedMs, _ := image.TopicDeletedAt(d.topic)
 			s.kept = append(s.kept, keptTopic{d.topic, cmp.Or(deletedMs, nowMs)})
 		}

@@ -34,6 +34,15 @@ func ImageRecords(image *meta.Image) (records []bucket.Record) {
 	return records
 }
 
+// deletedTopics returns the value of bucket.Backup.Deleted.
+func deletedTopics(image *meta.Image) map[string]int64 {
+	times := map[string]int64{}
+	for _, d := range image.Deletions() {
+		times[meta.UUIDString(d.ID)] = d.UnixMs
+	}
+	return times
+}
+
 func kept(c *meta.ConfigRecord) bool {
 	if c.ResourceType != meta.BrokerResource {
 		return true

@@ -13,6 +13,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -151,7 +152,9 @@ func (w *Writer) pass(t *task.T, self bucket.Owner) (err error) {
 	stamp := bucket.Stamp{Owner: self, MetadataOffset: image.Offset}
 	if bucket.Writer(image) == w.env.Self && !image.InTransaction() {
 		err = w.update(t, bucket.MetadataKey, position{offset: image.Offset}, stamp, func(*bucket.Backup) (bucket.Backup, error) {
-			return bucket.Backup{Records: ImageRecords(image), Writer: bucket.RegistrationOf(image, w.env.Self), Retention: w.env.Retention()}, nil
+			return bucket.Backup{
+				Records: ImageRecords(image), Deleted: deletedTopics(image), Writer: bucket.RegistrationOf(image, w.env.Self), Retention: w.env.Retention(),
+			}, nil
 		})
 	}
 	if w.env.OffsetsCovered != nil && w.env.OffsetsCovered() {
@@ -243,7 +246,7 @@ func sameContents(a, b *bucket.Backup) bool {
 	sameRetention := b.Retention == nil || (a.Retention != nil && *a.Retention == *b.Retention)
 	// bucket.Guard needs a current Writer to detect disks that were rolled back.
 	sameWriter := b.Writer == nil || (a.Writer != nil && *a.Writer == *b.Writer)
-	return sameRecords && sameRetention && sameWriter
+	return sameRecords && sameRetention && sameWriter && maps.Equal(a.Deleted, b.Deleted)
 }
 
 type backupStored struct {

@@ -66,5 +66,10 @@
 // none while a broker runs that release. A rollback begins with a clean stop, so they also have none after the coordinator
 // has stopped cleanly, until all brokers are back or an hour has passed.
 //
+// # Deleted topics
+//
+// The backup gives up a topic only if the metadata records its deletion. The [Forgetter] ends that record once neither the
+// backup nor tiered storage has anything of the topic.
+//
 // docs/decisions/0116-continuous-backup.md has the alternatives and the cost.
 package records

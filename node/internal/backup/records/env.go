@@ -25,6 +25,9 @@ type Env struct {
 	Config  func() *config.Config
 	Image   func() *meta.Image
 
+	Controller  replica.Controller
+	BrokerEpoch func() int64
+
 	Guard    *bucket.Guard
 	Peers    *peerpool.Pool
 	Replicas *replica.Manager

@@ -38,6 +38,9 @@ const (
 	PauseServed
 	// PauseEnd ends a meta.CleanupPause early. Any broker may send it.
 	PauseEnd
+	// TopicErased says that the object store has nothing of a deleted topic, so that the metadata can forget the
+	// deletion. Only Entry.Topic is set. Releases up to 0.9.0 answer that the topic is unknown.
+	TopicErased
 )
 
 // Entry describes a removal from one partition. It affects committed records at offsets less than Below.

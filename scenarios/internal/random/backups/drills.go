@@ -28,6 +28,9 @@ const takeOverWithin = 20 * time.Second
 
 // runDrill runs one drill or none, and leaves a healthy cluster with a complete backup.
 func (s *Scenario) runDrill() bool {
+	if rng := s.r.Rand("erasure"); s.keep < long && s.sweep < long && rng.IntN(2) == 0 {
+		return s.eraseTopic(rng)
+	}
 	switch s.rng.IntN(8) {
 	case 0:
 		return s.work(s.interval/2) && s.backUpOnDemand()

@@ -23,10 +23,12 @@ const (
 	storeTimeout = 11 * time.Second
 	// wasteBytes is the most obsolete data that the backup may keep for a partition regardless of the log's size.
 	wasteBytes = 256
+	// recentDeletions is the most deletions of topics that the metadata keeps whether or not they need work.
+	recentDeletions = 2
 )
 
-// scaleDown makes the backup remove obsolete data even from logs as small as those of a run. If layered is set, it
-// also stores catalogs of any size in layers.
+// scaleDown makes the backup remove obsolete data even from logs as small as those of a run, and lets the metadata
+// forget deletions early. If layered is set, it also stores catalogs of any size in layers.
 func scaleDown(r *harness.Run, layered bool) {
 	hooks := r.World.Sched.Hooks()
 	knob := hooks.Knob
@@ -35,6 +37,8 @@ func scaleDown(r *harness.Run, layered bool) {
 			usual = wasteBytes
 		} else if name == "backup-layered-bytes" && layered {
 			usual = least
+		} else if name == "recent-deletions" {
+			usual = recentDeletions
 		}
 		return knob(name, least, usual)
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"seedlog/node/internal/backup/catalog"
+	"seedlog/node/meta"
 )
 
 // expire drops the topics and extents that were deleted Catalog.KeepMs ago, and notes which packs have become
@@ -85,6 +86,27 @@ func LastBeforeDeletions(c *catalog.Catalog, copies []catalog.CopyName) map[int6
 		}
 	}
 	return times
+}
+
+// Erased returns the deleted topics that the stored catalog c does not list, and that no later catalog can list. c is nil if
+// there is none. While the backup is running, its coordinator may be about to store a topic that it has seen in older
+// metadata. So c must then be from after the deletion, and from the metadata of this owner, because offsets of others are
+// not comparable.
+func Erased(c *catalog.Catalog, owner catalog.Owner, running bool, deleted []meta.DeletedTopic) (erased []meta.DeletedTopic) {
+	if c == nil {
+		c = new(catalog.Catalog)
+	}
+	listed := make(map[meta.UUID]bool, len(c.Topics))
+	for _, t := range c.Topics {
+		listed[t.ID] = true
+	}
+	for _, d := range deleted {
+		followed := c.Owner == owner && c.MetadataOffset > d.Offset
+		if !listed[d.ID] && (followed || !running) {
+			erased = append(erased, d)
+		}
+	}
+	return erased
 }
 
 // Reconcile compares the catalog with a listing of the packs in the store. It marks the extents of missing packs

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"seedlog/node/internal/backup/catalog"
+	"seedlog/node/meta"
 	"seedlog/storage/epoch"
 )
 
@@ -241,5 +242,38 @@ func TestExtentsThatWereNeverComparedAreCopiedAgainIfTheLogStartFalls(t *testing
 	s.Start = 0
 	if jobs := c.jobs(); len(jobs) != 1 || jobs[0].From != 0 || jobs[0].To != 10 || !jobs[0].Rewrite {
 		t.Errorf("the jobs are %+v", jobs)
+	}
+}
+
+func TestADeletionIsErasedOnlyIfNoCatalogCanListItsTopic(t *testing.T) {
+	owner := catalog.Owner{ClusterID: "c", InstanceID: "i"}
+	deleted := []meta.DeletedTopic{{ID: meta.UUID{1}, Offset: 10}}
+	listing := func(entry catalog.Topic) *catalog.Catalog {
+		c := new(catalog.Catalog)
+		c.Owner = owner
+		c.MetadataOffset = 11
+		c.Topics = []catalog.Topic{entry}
+		return c
+	}
+	other := listing(catalog.Topic{ID: meta.UUID{2}})
+	older, foreign := *other, *other
+	older.MetadataOffset = 10
+	foreign.Owner.InstanceID = "former"
+	for name, c := range map[string]struct {
+		catalog         *catalog.Catalog
+		running, erased bool
+	}{
+		"a later catalog lacks it":      {other, true, true},
+		"there has been no backup":      {nil, false, true},
+		"the first backup is under way": {nil, true, false},
+		"the catalog is older":          {&older, true, false},
+		"the catalog is another's":      {&foreign, true, false},
+		"the backup is off and has it":  {listing(catalog.Topic{ID: meta.UUID{1}}), false, false},
+		"it is set aside":               {listing(catalog.Topic{ID: meta.UUID{1}, Version: 1, LostMs: 5}), true, false},
+		"it is recoverable":             {listing(catalog.Topic{ID: meta.UUID{1}, Version: 1, DeletedMs: 5}), true, false},
+	} {
+		if got := len(Erased(c.catalog, owner, c.running, deleted)) > 0; got != c.erased {
+			t.Errorf("%s: erased is %t", name, got)
+		}
 	}
 }

@@ -1,0 +1,115 @@
+package backups
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"seedlog/checker"
+	"seedlog/checker/backup"
+	"seedlog/checker/remote"
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/clients/libclient"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/sim/simstore"
+)
+
+// eraseTopic deletes a topic with unlimited retention, and then so many others that its deletion is no longer a recent one.
+// The store may be down meanwhile, and the nodes may be killed or lose their disks. The topic must still leave the
+// bucket, and then the metadata must forget it (invariant I49).
+func (s *Scenario) eraseTopic(rng *rand.Rand) bool {
+	r := s.r
+	topic := &client.Topic{Name: "erased", Partitions: 1, Replication: 3}
+	configs := [][2]string{{config.BackupRecords, "true"}, {"retention.ms", "-1"}}
+	if s.tiered {
+		configs = append(configs, [2]string{"remote.storage.enable", "true"}, [2]string{"segment.ms", "1"})
+	}
+	facts := new(backup.Topic)
+	s.apps.History().Topics[topic.Name] = facts
+	if !r.CreateTopic(topic, configs) || !s.write(topic) || !s.wait(s.interval) || !s.write(topic) || !s.demandBackup() || !s.awaitTrials() {
+		return false
+	}
+	if !s.wait(s.draw(s.interval, 4*time.Second)) { // for the upload of a segment
+		return false
+	}
+
+	storeIsDown := rng.IntN(2) == 0
+	if storeIsDown {
+		r.World.Store.SetFault(simstore.All, simstore.Outage, 1)
+	}
+	facts.DeleteCall = s.now()
+	deleted := s.deleteTopic(topic)
+	facts.DeleteReturn = s.now()
+	for i := 0; deleted && i <= recentDeletions; i++ {
+		other := &client.Topic{Name: fmt.Sprint("short-lived-", i), Partitions: 1, Replication: 1}
+		s.apps.History().Topics[other.Name] = &backup.Topic{OptedOut: true}
+		deleted = r.CreateTopic(other, [][2]string{{config.BackupRecords, "false"}}) && s.deleteTopic(other)
+	}
+	if !deleted || !s.wait(s.draw(s.interval/4, 3*s.sweep)) {
+		return false
+	}
+	r.World.Probe("deletion-overdue")
+	return s.interruptErasure(rng, storeIsDown) && s.checkErased(topic) && s.wait(storeTimeout) && s.awaitBackup()
+}
+
+func (s *Scenario) deleteTopic(topic *client.Topic) bool {
+	return s.r.Do("delete "+topic.Name, time.Minute, func(t *task.T, e *client.Env) {
+		c := &libclient.Client{Env: *e, Library: libclient.Java}
+		defer c.Close()
+		c.DeleteTopic(t, topic)
+	})
+}
+
+// interruptErasure may make the nodes forget what they hold in memory. It leaves a healthy cluster and store.
+func (s *Scenario) interruptErasure(rng *rand.Rand, storeIsDown bool) bool {
+	// A restore knows only of the deletions that the store has been told of.
+	if !storeIsDown && !s.struck && rng.IntN(2) == 0 {
+		return s.wait(2*s.interval) && s.demandBackup() && s.restoreCluster(harness.ClusterID, "restored")
+	}
+	for _, server := range s.r.Servers {
+		if rng.IntN(2) == 0 {
+			server.Kill()
+		}
+	}
+	s.r.World.Store.CalmDown()
+	return s.settle()
+}
+
+// checkErased waits until a deleted topic has left tiered storage and the metadata, and checks that it has left the backup.
+func (s *Scenario) checkErased(topic *client.Topic) bool {
+	r := s.r
+	if !s.await(func() string {
+		if keys := r.World.Store.Keys(fmt.Sprintf("%s%x/", remote.Root, topic.ID)); len(keys) > 0 {
+			return "the store still has " + keys[0] + " of a deleted topic"
+		}
+		remembers := func(server *harness.Server) bool {
+			stats, started := server.Incarnation().Node.Stats()
+			if !started {
+				return true
+			}
+			_, ok := stats.Metadata.TopicDeletedAt(topic.ID)
+			return ok
+		}
+		if slices.ContainsFunc(r.BrokerNodes, remembers) {
+			return "the metadata still has the deletion of the topic " + topic.Name
+		}
+		return ""
+	}) || !s.wait(s.keep+3*s.interval) || !s.demandBackup() {
+		return false
+	}
+	c := s.newSpare()
+	c.source = copyBucket(simstore.New(r.World.Sched), r.World.Store)
+	s.start(c)
+	if !s.finish(c) {
+		return false
+	}
+	for _, version := range c.report.Recoverable {
+		if version.Name == topic.Name+"@1" {
+			r.Failf(checker.BackupSettles, topic.Name, "was deleted, but stays in the backup: %+v", version)
+		}
+	}
+	return s.ok()
+}
