@@ -138,7 +138,13 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	c.pauseCleanup(spec, t.UnixMilli())
 	p.Offsets = metadata.OffsetRecords(committed)
 	p.Shares = metadata.OffsetRecords(shares)
-	for _, r := range c.records() {
+	var pending []meta.Record
+	if why == restoring && spec.Source == nil { // only a cluster that takes the prefix over has the old one's objects
+		if pending, err = pendingDeletions(t, store, c); err != nil {
+			return nil, err
+		}
+	}
+	for _, r := range append(c.records(), pending...) {
 		if spec.Spare != nil && concernsClients(r) {
 			continue
 		}
