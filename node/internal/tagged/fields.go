@@ -69,7 +69,8 @@ const (
 	SetAside JSON = 10042 // DescribeCluster request/response
 	// CleanupPauses lists or ends the pauses of cleanup.
 	CleanupPauses JSON = 10043 // DescribeCluster request/response
-	// Removals records a DeleteRecords, the expiry of tombstones, or a step of a pause of cleanup. See package removal.
+	// Removals records a DeleteRecords, the expiry of tombstones, a step of a pause of cleanup, or that a deleted topic has
+	// left the object store. See package removal.
 	Removals Bytes = 10050 // AlterPartition request/response
 	// WritableMoves asks whether partitions stay writable during a reassignment. The controller echoes it unless
 	// meta.Image.MovesPauseWrites is true.

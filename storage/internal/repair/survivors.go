@@ -56,7 +56,9 @@ type survivorSearch struct {
 
 func (s *survivorSearch) run(t *task.T) error {
 	holes := s.Holes
-	for pos, next, lastEpoch := int64(0), s.Segment.Base, int32(0); pos < s.Size; {
+	next := s.Segment.Base
+	lastEpoch := int32(0)
+	for pos := int64(0); pos < s.Size; {
 		switch {
 		case len(holes) > 0 && holes[0].Pos <= pos:
 			s.hole = holes[0]

@@ -17,7 +17,7 @@ import (
 const (
 	// forgetEvery is the longest time between two searches for deletions that have been carried out. It is also the least
 	// age of such a deletion, because an upload that began before the deletion may arrive after it.
-	forgetEvery = 10 * time.Minute
+	forgetEvery = 10 * time.Minute //fixed: remote.log.sweep.interval.ms shortens it
 	// forgetWithin is how long the controller may take to answer.
 	forgetWithin = task.Timeout(30 * time.Second)
 )

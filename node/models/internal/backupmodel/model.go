@@ -281,6 +281,26 @@ func (m *machine) store() {
 	}
 	m.checkRecords(stored)
 	m.checkTransactions(stored)
+	m.forgetErased(stored)
+}
+
+// forgetErased forgets the deletions that the plan calls erased. The catalog must have no records of their topics left.
+func (m *machine) forgetErased(c *catalog.Catalog) {
+	var deleted []meta.DeletedTopic
+	for n := range int(m.created) + 1 {
+		if id := (meta.UUID{byte(n)}); m.deleted[id] {
+			deleted = append(deleted, meta.DeletedTopic{ID: id, Offset: c.MetadataOffset - 1})
+		}
+	}
+	for _, d := range plan.Erased(c, c.Owner, true, deleted) {
+		m.t.Reach("deletion forgotten")
+		for t, b := range c.Partitions {
+			if t.ID == d.ID && len(b.Extents)+len(b.Deleted) > 0 {
+				m.t.Fatalf("the deletion of %s is forgotten while the backup has its records", t.Selector())
+			}
+		}
+		delete(m.deleted, d.ID)
+	}
 }
 
 // checkLastBeforeDeletions checks that exactly the newest catalog before each deletion is kept for its group offsets.

@@ -23,7 +23,7 @@ import (
 
 // Repairs is the model of the repair from other replicas, and of the offline repair.
 var Repairs = model.Model{
-	Name: "repairs", Doc: "other replicas restore all damaged batches, and the offline repair gives up no others", Run: runRepairs, Cases: 4,
+	Name: "repairs", Doc: "other replicas restore all damaged batches, and the offline repair gives up no others", Run: runRepairs, Cases: 8,
 	Probes: []string{"repaired", "salvaged", "operation failed", "misplaced batches removed"},
 }
 
@@ -63,8 +63,15 @@ func runRepairs(t *model.T) {
 		d.fill()
 		d.point = d.m.storedRecoveryPoint(logDir)
 		places := model.Range(t, "places", 1, 3)
-		for i, left := t.Rand.IntN(len(d.batches)), places; i < len(d.batches) && left > 0; left-- {
-			d.damage(i, places == 1)
+		first := t.Rand.IntN(len(d.batches))
+		kinds := []string{"offset", "length", "epoch", "contents", "contents", "zeros", "bad block", "cut", "segment"}
+		// A start has its own rules for the header of a batch above the recovery point, which is at most the last one here.
+		if last := len(d.batches) - 1; d.batches[last].BaseOffset >= d.point && t.OneIn(2, "header above the recovery point") {
+			first = last
+			kinds = []string{"offset", "epoch"}
+		}
+		for i, left := first, places; i < len(d.batches) && left > 0; left-- {
+			d.damage(i, model.Pick(t, "kind", kinds), places == 1)
 			i += 1 + t.Rand.IntN(4)
 		}
 		if places == 1 && !d.needsPoint && t.OneIn(2, "recovery point lost") {
@@ -129,7 +136,7 @@ func (d *damagedLog) fill() {
 }
 
 // damage damages batch i. If that is the only damage and the CRC still matches, the offline repair must restore the batch.
-func (d *damagedLog) damage(i int, only bool) {
+func (d *damagedLog) damage(i int, kind string, only bool) {
 	t := d.m.t
 	b := &d.batches[i]
 	t.Logf("damage [%d, %d) of %d, at %d in %s", b.BaseOffset, b.NextOffset(), d.end, b.pos, b.file)
@@ -146,7 +153,7 @@ func (d *damagedLog) damage(i int, only bool) {
 		}
 	}
 	b.mayGo = true
-	switch model.Pick(t, "kind", []string{"offset", "length", "epoch", "contents", "contents", "zeros", "bad block", "cut", "segment"}) {
+	switch kind {
 	case "offset":
 		if only {
 			flip(model.Pick(t, "from", []int{0, 7}), 8)
