@@ -16,6 +16,7 @@ import (
 
 // The keys of the backup's objects; see docs/formats/backup.md.
 const (
+	metadataKey = "cluster/metadata"
 	catalogKey  = "records/catalog"
 	packPrefix  = "records/packs/"
 	layerPrefix = "records/layers/"

@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"seedlog/checker/remote"
 	"seedlog/clock/task"
 	"seedlog/node/config"
+	"seedlog/node/meta"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/clients/libclient"
 	"seedlog/scenarios/internal/harness"
@@ -36,8 +38,9 @@ func (s *Scenario) eraseTopic(rng *rand.Rand) bool {
 		return false
 	}
 
-	storeIsDown := rng.IntN(2) == 0
-	if storeIsDown {
+	// A restore knows only of the deletions that have reached the store, so it does not follow an outage.
+	restores := s.tiered && !s.struck && rng.IntN(4) > 0
+	if !restores && rng.IntN(2) == 0 {
 		r.World.Store.SetFault(simstore.All, simstore.Outage, 1)
 	}
 	facts.DeleteCall = s.now()
@@ -48,11 +51,11 @@ func (s *Scenario) eraseTopic(rng *rand.Rand) bool {
 		s.apps.History().Topics[other.Name] = &backup.Topic{OptedOut: true}
 		deleted = r.CreateTopic(other, [][2]string{{config.BackupRecords, "false"}}) && s.deleteTopic(other)
 	}
-	if !deleted || !s.wait(s.draw(s.interval/4, 3*s.sweep)) {
-		return false
-	}
 	r.World.Probe("deletion-overdue")
-	return s.interruptErasure(rng, storeIsDown) && s.checkErased(topic) && s.wait(storeTimeout) && s.awaitBackup()
+	if restores {
+		return deleted && s.restoreAfterDeletion(topic) && s.checkErased(topic) && s.awaitBackup()
+	}
+	return deleted && s.interruptErasure(rng) && s.checkErased(topic) && s.wait(storeTimeout) && s.awaitBackup()
 }
 
 func (s *Scenario) deleteTopic(topic *client.Topic) bool {
@@ -63,11 +66,20 @@ func (s *Scenario) deleteTopic(topic *client.Topic) bool {
 	})
 }
 
-// interruptErasure may make the nodes forget what they hold in memory. It leaves a healthy cluster and store.
-func (s *Scenario) interruptErasure(rng *rand.Rand, storeIsDown bool) bool {
-	// A restore knows only of the deletions that the store has been told of.
-	if !storeIsDown && !s.struck && rng.IntN(2) == 0 {
-		return s.wait(2*s.interval) && s.demandBackup() && s.restoreCluster(harness.ClusterID, "restored")
+// restoreAfterDeletion loses all disks as soon as the store knows of a deletion, when it still keeps the topic's segments.
+func (s *Scenario) restoreAfterDeletion(topic *client.Topic) bool {
+	return s.demandBackup() && s.await(func() string {
+		if object, _ := s.r.World.Store.Object(metadataKey); !bytes.Contains(object, []byte(`"`+meta.UUIDString(topic.ID)+`":`)) {
+			return metadataKey + " lacks the deletion of the topic " + topic.Name
+		}
+		return ""
+	}) && s.restoreCluster(harness.ClusterID, "restored")
+}
+
+// interruptErasure may kill nodes, so that they forget what they hold in memory. It leaves a healthy cluster and store.
+func (s *Scenario) interruptErasure(rng *rand.Rand) bool {
+	if !s.wait(s.draw(s.interval/4, 3*s.sweep)) {
+		return false
 	}
 	for _, server := range s.r.Servers {
 		if rng.IntN(2) == 0 {
