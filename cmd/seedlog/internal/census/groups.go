@@ -19,8 +19,8 @@ import (
 	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/seedlog/internal/checklist"
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/internal/readers"
 	"seedlog/node/meta"
+	"seedlog/node/readers"
 )
 
 const (

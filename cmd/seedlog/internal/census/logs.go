@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/internal/readers"
+	"seedlog/node/readers"
 )
 
 // Logs returns the partitions in which the groups have offsets, as an Unexplained recovery needs them. It leaves out partitions

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/internal/readers"
+	"seedlog/node/readers"
 )
 
 // Subscribers returns the groups whose members subscribe to some of the topics, sorted and without their offsets. It also returns

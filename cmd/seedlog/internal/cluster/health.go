@@ -20,9 +20,9 @@ import (
 	"seedlog/cmd/seedlog/internal/cleanup"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/move"
-	"seedlog/internal/readers"
 	"seedlog/node/health"
 	"seedlog/node/partition"
+	"seedlog/node/readers"
 )
 
 // Health is the output of `cluster health`. Its lists name the cluster's problems.

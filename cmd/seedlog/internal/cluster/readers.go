@@ -9,7 +9,7 @@ import (
 
 	"seedlog/cmd/seedlog/internal/census"
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/internal/readers"
+	"seedlog/node/readers"
 )
 
 // readGroups warns of the groups that would skip new records. It never makes the cluster unhealthy, because a rolling restart

@@ -12,8 +12,8 @@ import (
 
 	"seedlog/cmd/seedlog/internal/census"
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/internal/readers"
 	"seedlog/node/mirror"
+	"seedlog/node/readers"
 )
 
 // forcedPromotion describes the topics for package readers. It needs the status from before the promotion, because a later end

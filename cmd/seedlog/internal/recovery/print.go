@@ -11,10 +11,10 @@ import (
 
 	"seedlog/cmd/seedlog/internal/census"
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/internal/readers"
 	"seedlog/node/coord"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
+	"seedlog/node/readers"
 )
 
 func printPlan(w io.Writer, p *quorum.RecoveryPlan, file string) error {

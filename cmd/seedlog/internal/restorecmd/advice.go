@@ -7,8 +7,8 @@ import (
 
 	"seedlog/cmd/internal/registry/store"
 	"seedlog/cmd/seedlog/internal/census"
-	"seedlog/internal/readers"
 	"seedlog/node/config"
+	"seedlog/node/readers"
 	"seedlog/node/restore"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"seedlog/cmd/seedlog/internal/datadir"
 	"seedlog/cmd/seedlog/internal/nodeflags"
-	"seedlog/internal/readers"
+	"seedlog/node/readers"
 )
 
 // formatFlags holds the flags of `storage format`, named as in kafka-storage.

@@ -11,7 +11,7 @@ import (
 
 	"seedlog/cmd/seedlog/internal/census"
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/internal/readers"
+	"seedlog/node/readers"
 )
 
 // warnOfReaders names the readers that an unclean election has put at risk. before is the metadata from before the election.

@@ -29,7 +29,7 @@ import (
 	"seedlog/cmd/seedlog/internal/census"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/restorecmd"
-	"seedlog/internal/readers"
+	"seedlog/node/readers"
 )
 
 const (

@@ -19,10 +19,10 @@ import (
 	"seedlog/cmd/internal/adapter/stores"
 	"seedlog/cmd/seedlog/internal/census"
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/internal/readers"
 	"seedlog/node"
 	"seedlog/node/config"
 	"seedlog/node/meta"
+	"seedlog/node/readers"
 )
 
 // This file runs the spare node. Its listener admits only those who have the run's key, and its ACLs let them only read.

@@ -20,10 +20,10 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/mirrors"
 	"seedlog/cmd/seedlog/internal/restorecmd"
-	"seedlog/internal/readers"
 	"seedlog/node/config"
 	"seedlog/node/controller"
 	"seedlog/node/mirror"
+	"seedlog/node/readers"
 )
 
 type flags struct {

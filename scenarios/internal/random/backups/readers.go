@@ -12,7 +12,7 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/contract"
 	"seedlog/clock/task"
-	"seedlog/internal/readers"
+	"seedlog/node/readers"
 	"seedlog/node/restore"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/clients/libclient"

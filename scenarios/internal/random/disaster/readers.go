@@ -9,7 +9,7 @@ import (
 
 	"seedlog/checker/logfile"
 	"seedlog/clock/task"
-	"seedlog/internal/readers"
+	"seedlog/node/readers"
 )
 
 // checkReaders follows writeLogs. It takes each replica of the old cluster for the last one that a group has read, and judges

@@ -9,8 +9,8 @@ import (
 
 	"seedlog/checker"
 	"seedlog/checker/contract"
-	"seedlog/internal/readers"
 	"seedlog/node/mirror"
+	"seedlog/node/readers"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/clients/libclient"
 )
