@@ -6,13 +6,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/net"
 	"seedlog/node/coord"
 	"seedlog/node/group"
+	"seedlog/node/internal/groups/membership"
 	"seedlog/node/meta"
 	"seedlog/node/metrics"
 	"seedlog/node/partition"
+	"seedlog/node/replica"
 	"seedlog/storage"
 )
 
@@ -110,10 +113,35 @@ func (n *Node) Groups(t *task.T) (groups []group.Summary) {
 func (n *Node) CommittedOffsets(t *task.T) iter.Seq[kmsg.OffsetFetchResponseGroup] {
 	return func(yield func(kmsg.OffsetFetchResponseGroup) bool) {
 		for _, g := range n.Groups(t) {
-			msg, _ := processOf(n).broker.groups.Do(t, g.Group, func(k group.Ticket) group.Command { return group.Fetch{Ticket: k, Group: g.Group} })
-			if reply, ok := msg.(group.FetchReply); ok && !yield(reply.Group) {
+			if offsets, ok := n.GroupOffsets(t, g.Group); ok && !yield(offsets) {
 				return
 			}
 		}
 	}
+}
+
+// GroupOffsets returns the offsets of one of the groups that [Node.Groups] has listed.
+func (n *Node) GroupOffsets(t *task.T, id string) (offsets kmsg.OffsetFetchResponseGroup, ok bool) {
+	if !n.env.state.running() || processOf(n).broker == nil {
+		return offsets, false
+	}
+	msg, _ := processOf(n).broker.groups.Do(t, id, func(k group.Ticket) group.Command { return group.Fetch{Ticket: k, Group: id} })
+	reply, ok := msg.(group.FetchReply)
+	return reply.Group, ok
+}
+
+// HighWatermarks asks the leaders of the partitions for their high watermarks. It omits those that it does not get in time.
+func (n *Node) HighWatermarks(t *task.T, partitions []replica.Key, until clock.Instant) map[replica.Key]int64 {
+	if !n.env.state.running() || processOf(n).broker == nil {
+		return nil
+	}
+	wanted := membership.Partitions{}
+	for _, k := range partitions {
+		wanted[membership.Partition{Topic: k.Topic, Index: k.Partition}] = 0
+	}
+	ends := map[replica.Key]int64{}
+	for p, end := range processOf(n).broker.shares.lag.EndOffsets(t, wanted, until) { //order: into a map
+		ends[replica.Key{Topic: p.Topic, Partition: p.Index}] = end
+	}
+	return ends
 }

@@ -50,6 +50,8 @@ type Quorum struct {
 	// Role is a raft.Role. Leader and Vote are node IDs, or -1.
 	Role, Epoch, Leader, Vote task.Int64
 	HighWatermark, LogEnd     task.Int64
+	// SilentVoters counts the voters that do not fetch from this node while it leads.
+	SilentVoters task.Int64
 	// Appended counts the records that the node wrote as the leader, and Fetched those that it got from a leader.
 	Appended, Fetched task.Int64
 	Commit, Election  Histogram

@@ -1,10 +1,15 @@
 package quorum
 
 import (
+	"time"
+
 	"seedlog/clock"
 	"seedlog/node/metrics"
 	"seedlog/node/raft"
 )
+
+// voterSilentAfter is the time without a Fetch after which a voter counts as silent, as in `seedlog cluster health`.
+const voterSilentAfter = 9 * time.Second //fixed: only a metric depends on it
 
 // meter keeps the quorum's metrics up to date. Only the Raft loop's task uses it.
 type meter struct {
@@ -32,7 +37,12 @@ func (m *meter) observe(core *raft.Core, logEnd int64, now clock.Instant) {
 	m.Role.Store(int64(role))
 	m.Epoch.Store(int64(core.Epoch()))
 	m.Leader.Store(int64(core.LeaderID()))
-	m.Vote.Store(int64(core.VotedID()))
+	if role == raft.Leader {
+		m.Vote.Store(int64(core.LeaderID())) // the stored state no longer has the vote with which the leader won
+	} else {
+		m.Vote.Store(int64(core.VotedID()))
+	}
+	m.SilentVoters.Store(int64(core.SilentVoters(now.Add(-voterSilentAfter))))
 	m.LogEnd.Store(logEnd)
 	m.HighWatermark.Store(core.HighWatermark())
 

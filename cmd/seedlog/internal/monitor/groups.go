@@ -1,6 +1,8 @@
 package monitor
 
 import (
+	"cmp"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -10,7 +12,6 @@ import (
 	"seedlog/node"
 	"seedlog/node/group"
 	"seedlog/node/metrics"
-	"seedlog/node/replica"
 )
 
 const (
@@ -19,49 +20,15 @@ const (
 )
 
 var (
-	groupTotal  = describe("groups", "Groups that this broker coordinates.", "type", "state")
-	groupOffset = describe("group_committed_offset", "A group's committed offset, on its coordinator.", "group", "topic", "partition")
-	groupLag    = describe("group_local_lag_records", "A group's lag, for partitions with a replica on its coordinator.", "group", "topic", "partition")
-	shareStart  = describe("share_group_start_offset", "A share group's first unfinished offset, on its coordinator.", "group", "topic", "partition")
-	shareLag    = describe("share_group_lag_records", "A share group's unfinished offsets, on its coordinator.", "group", "topic", "partition")
+	groupTotal = describe("groups", "Groups that this broker coordinates.", "type", "state")
+	shareStart = describe("share_group_start_offset", "A share group's first unfinished offset, on its coordinator.", "group", "topic", "partition")
+	shareLag   = describe("share_group_lag_records", "A share group's unfinished offsets, on its coordinator.", "group", "topic", "partition")
 
 	groupMembers          = describeColumn("group_members", "A group's members, on its coordinator.", "group")
 	rebalances            = describe("group_rebalances_total", "New assignments of the groups that this broker coordinates.", "type")
 	coordinatorPartitions = describe("coordinator_partitions", "A coordinator's partitions that are loading, active or failed.", "coordinator", "state")
 	coordinatorQueue      = describe("coordinator_queued_requests", "Requests that wait for the group, transaction or share coordinator.", "coordinator")
 )
-
-type topicPartition struct {
-	topic     string
-	partition int32
-}
-
-type committed struct {
-	group string
-	topicPartition
-	offset int64
-}
-
-// readOffsets returns the committed offsets of the groups that n coordinates. It adds whole groups, and stops
-// once the list has more than `limit` entries.
-func readOffsets(rt *live.Runtime, n *node.Node, limit int) (list []committed) {
-	live.Main(rt, func(t *task.T) {
-		for g := range n.CommittedOffsets(t) {
-			id := labelValue(g.Group)
-			for _, topic := range g.Topics {
-				for _, p := range topic.Partitions {
-					if p.Offset >= 0 {
-						list = append(list, committed{id, topicPartition{topic.Topic, p.Partition}, p.Offset})
-					}
-				}
-			}
-			if len(list) > limit {
-				return
-			}
-		}
-	})
-	return list
-}
 
 // groupStates lists the states of each type of group. They are exported as 0 while no group has them, as in Kafka.
 var groupStates = map[string][]string{
@@ -71,8 +38,34 @@ var groupStates = map[string][]string{
 	"share":    {"Empty", "Stable", "Dead"},
 }
 
-func readGroups(rt *live.Runtime, n *node.Node) (list []group.Summary) {
+// groupOrder decides which groups keep their series when http.metrics.max.series is reached. It is safe for concurrent use.
+type groupOrder struct {
+	mu    sync.Mutex
+	ranks map[string]int // the order in which the present groups were first seen
+	next  int
+}
+
+// sort puts the groups with members first, because consoles and anonymous listeners leave any number of empty ones. Otherwise
+// the older group comes first, so that one whose consumers have died keeps the series that its alert needs.
+func (o *groupOrder) sort(list []group.Summary) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	ranks := make(map[string]int, len(list))
+	for _, g := range list {
+		if ranks[g.Group] = o.ranks[g.Group]; ranks[g.Group] == 0 {
+			o.next++
+			ranks[g.Group] = o.next
+		}
+	}
+	o.ranks = ranks
+	slices.SortStableFunc(list, func(a, b group.Summary) int {
+		return cmp.Or(cmp.Compare(oneIf(a.Members == 0), oneIf(b.Members == 0)), cmp.Compare(ranks[a.Group], ranks[b.Group]))
+	})
+}
+
+func readGroups(rt *live.Runtime, n *node.Node, order *groupOrder) (list []group.Summary) {
 	live.Main(rt, func(t *task.T) { list = n.Groups(t) })
+	order.sort(list)
 	return list
 }
 
@@ -174,21 +167,6 @@ func (s scrape) shareGroups(lags []node.SharePartitionLag, maxSeries int) {
 		}
 		if p.Lag >= 0 {
 			s.gauge(shareLag, float64(p.Lag), labels...)
-		}
-	}
-}
-
-func (s scrape) groups(offsets []committed, replicas []*replica.Partition, maxSeries int) {
-	local := make(map[topicPartition]*replica.Partition, len(replicas))
-	for _, p := range replicas {
-		local[topicPartition{p.Topic(), p.Key().Partition}] = p
-	}
-	s.gauge(truncated, oneIf(len(offsets) > maxSeries), "group")
-	for _, o := range offsets[:min(len(offsets), maxSeries)] {
-		labels := []string{o.group, labelValue(o.topic), strconv.Itoa(int(o.partition))}
-		s.gauge(groupOffset, float64(o.offset), labels...)
-		if p := local[o.topicPartition]; p != nil {
-			s.gauge(groupLag, float64(max(p.Log().HighWatermark()-o.offset, 0)), labels...)
 		}
 	}
 }

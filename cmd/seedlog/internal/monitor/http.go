@@ -33,10 +33,11 @@ func (m *Metrics) Serve(rt *live.Runtime, n *node.Node, settings *config.Config,
 		return nil, fmt.Errorf("http.address (--http) must be a free host:port: %w", err)
 	}
 	state := &stateCollector{others: m.registry, node: n, cfg: settings, maxSeries: cfg.MetricsMaxSeries}
-	state.offsets.read = func() []committed { return readOffsets(rt, n, cfg.MetricsMaxSeries) }
+	order := new(groupOrder)
+	state.offsets.read = func() []committed { return readOffsets(rt, n, order, cfg.MetricsMaxSeries) }
 	state.shareLags.read = func() []node.SharePartitionLag { return readShareLags(rt, n, cfg.MetricsMaxSeries) }
 	state.hotWindows.read = func() []hotWindow { return readHotWindows(rt, n) }
-	state.groups.read = func() []group.Summary { return readGroups(rt, n) }
+	state.groups.read = func() []group.Summary { return readGroups(rt, n, order) }
 	if cfg.Pprof {
 		runtime.SetMutexProfileFraction(mutexSampleEvery)
 		runtime.SetBlockProfileRate(int(blockSampleEvery))

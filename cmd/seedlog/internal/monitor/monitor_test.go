@@ -23,6 +23,7 @@ import (
 	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/node"
 	"seedlog/node/config"
+	"seedlog/node/group"
 	"seedlog/node/event"
 )
 
@@ -125,7 +126,7 @@ func TestEndpointFromStartToStop(t *testing.T) {
 	n.expect("/healthz", 200, "ok")
 	n.expect("/readyz", 503, "starting")
 	n.expect("/readyz/in-sync", 503, "starting")
-	n.expect("/metrics", 200, "seedlog_ready 0")
+	n.expect("/metrics", 200, "seedlog_ready 0", "seedlog_active_controller 0")
 	n.expect("/debug/pprof/heap", 200)
 	n.expect("/debug/pprof/cmdline", 404)
 	stop := n.start("a\"b\n")
@@ -135,6 +136,8 @@ func TestEndpointFromStartToStop(t *testing.T) {
 		`seedlog_partition_high_watermark{partition="0",topic="t"} 5`,
 		`seedlog_group_committed_offset{group="a\"b\n",partition="0",topic="t"} 2`,
 		`seedlog_group_local_lag_records{group="a\"b\n",partition="0",topic="t"} 3`,
+		`seedlog_group_lag_records{group="a\"b\n",partition="0",topic="t"} 3`,
+		"seedlog_quorum_vote 1", "seedlog_quorum_silent_voters 0",
 		`seedlog_request_duration_seconds_count{api="Produce",listener="PLAINTEXT"} 5`)
 	stop()
 	n.expect("/readyz", 503, "stopping")
@@ -154,6 +157,28 @@ func TestSeriesAreLimited(t *testing.T) {
 		}
 	}
 	n.expect("/debug/pprof/", 404)
+}
+
+func TestGroupsWithMembersAndOlderGroupsKeepTheirSeries(t *testing.T) {
+	var order groupOrder
+	sorted := func(members map[string]int, names ...string) (out []string) {
+		var list []group.Summary
+		for _, name := range names {
+			var g group.Summary
+			g.Group, g.Members = name, members[name]
+			list = append(list, g)
+		}
+		order.sort(list)
+		for _, g := range list {
+			out = append(out, g.Group)
+		}
+		return out
+	}
+	sorted(map[string]int{"dies": 1}, "dies")
+	got := sorted(map[string]int{"live": 1}, "abandoned", "dies", "live")
+	if want := []string{"live", "dies", "abandoned"}; !slices.Equal(got, want) {
+		t.Errorf("the order is %v, want %v", got, want)
+	}
 }
 
 func TestLabelsAreValidShortAndDistinct(t *testing.T) {

@@ -18,6 +18,7 @@ func (s scrape) quorum(q *metrics.Quorum) {
 	s.single("quorum_epoch", "The epoch of the metadata quorum.", float64(q.Epoch.Load()))
 	s.single("quorum_leader", "The ID of the quorum's leader, or -1.", float64(q.Leader.Load()))
 	s.single("quorum_vote", "The ID of the node that has this node's vote in this epoch, or -1.", float64(q.Vote.Load()))
+	s.single("quorum_silent_voters", "On the quorum's leader, the voters that have not fetched for 9 s.", float64(q.SilentVoters.Load()))
 	s.single("quorum_high_watermark", "The high watermark of the metadata log, or -1.", float64(q.HighWatermark.Load()))
 	s.single("quorum_log_end_offset", "The end offset of this node's metadata log.", float64(q.LogEnd.Load()))
 	s.count("quorum_appended_records_total", "Metadata records that this node wrote as the leader.", q.Appended.Load())

@@ -14,6 +14,7 @@ import (
 	"seedlog/node/event"
 	"seedlog/node/group"
 	"seedlog/node/meta"
+	"seedlog/node/raft"
 	"seedlog/node/replica"
 	"seedlog/storage"
 )
@@ -75,10 +76,12 @@ func (c *stateCollector) collect(s scrape, t table) {
 	stuck := c.node.Stuck()
 	s.stuck(stuck)
 	stats, ok := c.node.Stats()
+	// A starting node reports this too, or a cluster that cannot elect a leader would have no series to alert on.
+	leadsWhileStarting := !ok && raft.Role(counters.Quorum.Role.Load()) == raft.Leader
+	s.single("active_controller", "1 on the active controller.", oneIf(stats.ActiveController || leadsWhileStarting))
 	if !ok {
 		return
 	}
-	s.single("active_controller", "1 on the active controller.", oneIf(stats.ActiveController))
 	s.single("purgatory_requests", "Requests that wait for data or replication.", float64(stats.Purgatory))
 	s.single("request_memory_bytes", "Memory held by request frames.", float64(c.node.FrameBytes()))
 	s.single("isolated", "1 if the broker is cut off from the cluster.", oneIf(stats.Impairment.Isolated))

@@ -42,7 +42,7 @@ func (r *Reader) Read(t *task.T, keys []sharestate.Key, until clock.Instant) []P
 			started[partition{Topic: k.Topic, Index: k.Partition}] = 0
 		}
 	}
-	ends := r.endOffsets(t, started, until)
+	ends := r.EndOffsets(t, started, until)
 	progress := make([]Progress, len(keys))
 	for i, k := range keys {
 		p := Progress{results[i], -1}
@@ -61,8 +61,8 @@ type leaderQuery struct {
 	ends       map[partition]int64
 }
 
-// endOffsets queries all leaders in parallel. It omits the partitions whose leader does not respond.
-func (r *Reader) endOffsets(t *task.T, partitions membership.Partitions, until clock.Instant) map[partition]int64 {
+// EndOffsets returns high watermarks, for which it queries all leaders in parallel. It omits the partitions whose leader does not respond.
+func (r *Reader) EndOffsets(t *task.T, partitions membership.Partitions, until clock.Instant) map[partition]int64 {
 	image := r.Image()
 	ends := map[partition]int64{}
 	var queries []*leaderQuery
