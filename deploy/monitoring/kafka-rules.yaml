@@ -473,46 +473,49 @@ groups:
         expr: seedlog_quorum_response_bytes_total
 
   # These series belong to the cluster, and must not change with a leader. Add your own labels of a cluster beside namespace.
+  # They leave out a node that is not ready, because it may be cut off, and would report the cluster as it last saw it.
   - name: seedlog-kafka-exporter
     rules:
       # kafka_exporter
       - record: kafka_brokers
-        expr: max by (job, namespace, strimzi_io_cluster) (seedlog_active_brokers)
+        expr: max by (job, namespace, strimzi_io_cluster) (seedlog_active_brokers unless on (job, instance) seedlog_ready == 0)
       # kafka_exporter
       - record: kafka_broker_info
-        expr: max by (job, namespace, strimzi_io_cluster, id) (seedlog_node_info{role="broker"})
+        expr: max by (job, namespace, strimzi_io_cluster, id) (seedlog_node_info{role="broker"} unless on (job, instance) seedlog_ready == 0)
       # kafka_exporter
       - record: kafka_topic_partitions
-        expr: max by (job, namespace, strimzi_io_cluster, topic) (seedlog_topic_partitions)
+        expr: max by (job, namespace, strimzi_io_cluster, topic) (seedlog_topic_partitions unless on (job, instance) seedlog_ready == 0)
       # kafka_exporter
       - record: kafka_topic_partition_current_offset
-        expr: max by (job, namespace, strimzi_io_cluster, topic, partition) (seedlog_partition_high_watermark)
+        expr: max by (job, namespace, strimzi_io_cluster, topic, partition) (seedlog_partition_high_watermark unless on (job, instance) seedlog_ready == 0)
       # kafka_exporter
       - record: kafka_topic_partition_oldest_offset
-        expr: max by (job, namespace, strimzi_io_cluster, topic, partition) (seedlog_partition_log_start_offset)
+        expr: max by (job, namespace, strimzi_io_cluster, topic, partition) (seedlog_partition_log_start_offset unless on (job, instance) seedlog_ready == 0)
       # kafka_exporter
       - record: kafka_topic_partition_replicas
-        expr: max by (job, namespace, strimzi_io_cluster, topic, partition) (seedlog_partition_replicas)
+        expr: max by (job, namespace, strimzi_io_cluster, topic, partition) (seedlog_partition_replicas unless on (job, instance) seedlog_ready == 0)
       # kafka_exporter
       - record: kafka_topic_partition_in_sync_replica
-        expr: max by (job, namespace, strimzi_io_cluster, topic, partition) (seedlog_partition_in_sync_replicas)
+        expr: max by (job, namespace, strimzi_io_cluster, topic, partition) (seedlog_partition_in_sync_replicas unless on (job, instance) seedlog_ready == 0)
       # kafka_exporter
       - record: kafka_topic_partition_under_replicated_partition
-        expr: max by (job, namespace, strimzi_io_cluster, topic, partition) (seedlog_partition_in_sync_replicas < bool seedlog_partition_replicas)
+        expr: max by (job, namespace, strimzi_io_cluster, topic, partition) (seedlog_partition_in_sync_replicas < bool seedlog_partition_replicas unless on (job, instance) seedlog_ready == 0)
       # kafka_exporter
       - record: kafka_topic_partition_leader
-        expr: max by (job, namespace, strimzi_io_cluster, topic, partition) (0 * seedlog_partition_high_watermark + on (job, instance) group_left () seedlog_node_id)
+        expr: max by (job, namespace, strimzi_io_cluster, topic, partition) (0 * seedlog_partition_high_watermark + on (job, instance) group_left () seedlog_node_id unless on (job, instance) seedlog_ready == 0)
       # kafka_exporter
       - record: kafka_topic_partition_leader_is_preferred
-        expr: max by (job, namespace, strimzi_io_cluster, topic, partition) (seedlog_partition_leader_is_preferred)
+        expr: max by (job, namespace, strimzi_io_cluster, topic, partition) (seedlog_partition_leader_is_preferred unless on (job, instance) seedlog_ready == 0)
       # kafka_exporter
       - record: kafka_consumergroup_current_offset
-        expr: max by (job, namespace, strimzi_io_cluster, consumergroup, topic, partition) (label_replace(seedlog_group_committed_offset, "consumergroup", "$1", "group", "(?s)(.*)"))
+        expr: max by (job, namespace, strimzi_io_cluster, consumergroup, topic, partition) (label_replace(seedlog_group_committed_offset, "consumergroup", "$1", "group", "(?s)(.*)") unless on (job, instance) seedlog_ready == 0)
       # kafka_exporter
       - record: kafka_consumergroup_lag
         expr: |
-          clamp_min(
-            max by (job, topic, partition) (seedlog_partition_high_watermark)
+          min by (job, namespace, strimzi_io_cluster, consumergroup, topic, partition) (
+            label_replace(seedlog_group_lag_records, "consumergroup", "$1", "group", "(?s)(.*)") unless on (job, instance) seedlog_ready == 0)
+          or clamp_min(
+            max by (job, topic, partition) (seedlog_partition_high_watermark unless on (job, instance) seedlog_ready == 0)
             - on (job, topic, partition) group_right () kafka_consumergroup_current_offset{job=~"seedlog.*"}, 0)
       # kafka_exporter
       - record: kafka_consumergroup_lag_sum
@@ -522,4 +525,4 @@ groups:
         expr: sum without (partition) (kafka_consumergroup_current_offset{job=~"seedlog.*"})
       # kafka_exporter
       - record: kafka_consumergroup_members
-        expr: max by (job, namespace, strimzi_io_cluster, consumergroup) (label_replace(seedlog_group_members, "consumergroup", "$1", "group", "(?s)(.*)"))
+        expr: max by (job, namespace, strimzi_io_cluster, consumergroup) (label_replace(seedlog_group_members, "consumergroup", "$1", "group", "(?s)(.*)") unless on (job, instance) seedlog_ready == 0)

@@ -3,11 +3,16 @@
 groups:
   - name: seedlog
     rules:
+      # A node that is not ready may be cut off, and would report the cluster as it last saw it. The rules leave it out,
+      # but they do believe the active controller about fenced brokers and offline partitions.
       - record: seedlog:partition_high_watermark
-        expr: max by (job, topic, partition) (seedlog_partition_high_watermark)
+        expr: max by (job, topic, partition) (seedlog_partition_high_watermark unless on (job, instance) seedlog_ready == 0)
+      # The coordinator reads both offsets at once. The second form is for a coordinator that did not reach the leader, or that
+      # runs Seedlog 0.9.0 or earlier. It is off by the records that are written between the scrapes of the two nodes.
       - record: seedlog:group_lag_records
         expr: |
-          clamp_min(
+          min by (job, group, topic, partition) (seedlog_group_lag_records unless on (job, instance) seedlog_ready == 0)
+          or clamp_min(
             seedlog:partition_high_watermark
             - on (job, topic, partition) group_right ()
             max by (job, group, topic, partition) (seedlog_group_committed_offset), 0)
@@ -31,6 +36,21 @@ groups:
           or (seedlog_request_errors_total and on (job, instance) (time() - process_start_time_seconds < 300))
           or increase(seedlog_request_errors_total[5m])
 
+      # The same holds for the events that raise an alert, which often happen before a new process is first scraped.
+      - record: seedlog:events:increase1h
+        expr: |
+          (seedlog_events_total{event=~"log-repaired|remote-log-gap"} and on (job, instance) (time() - process_start_time_seconds < 3600))
+          or increase(seedlog_events_total{event=~"log-repaired|remote-log-gap"}[1h])
+
+      # Kubernetes removes the target of a pod that has no address, so SeedlogNodeDown may have nothing to fire for.
+      - alert: SeedlogClusterMissing
+        expr: count by (job) (max_over_time(up{job=~"seedlog.*"}[6h])) unless count by (job) (up{job=~"seedlog.*"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has no scrape targets any more."
+          runbook_url: docs/runbooks.md#seedlogclustermissing
+
       - alert: SeedlogNodeDown
         expr: up{job=~"seedlog.*"} == 0
         for: 30s
@@ -48,15 +68,24 @@ groups:
           runbook_url: docs/runbooks.md#seedlognodenotready
 
       - alert: SeedlogNoActiveController
-        expr: max by (job) (seedlog_active_controller) == 0
+        # A starting node of Seedlog 0.9.0 reports only its state in the quorum.
+        expr: max by (job) (seedlog_active_controller or on (job, instance) seedlog_quorum_state{state="leader"} or on (job, instance) 0 * seedlog_ready) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} has no active controller. Start a majority of the voters."
           runbook_url: docs/runbooks.md#seedlognoactivecontroller
 
+      - alert: SeedlogVoterSilent
+        expr: max by (job) (seedlog_quorum_silent_voters) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} voters of {{ $labels.job }} do not fetch. `seedlog quorum describe` names them."
+          runbook_url: docs/runbooks.md#seedlogvotersilent
+
       - alert: SeedlogBrokerFenced
-        expr: max by (job) (seedlog_fenced_brokers) > 0
+        expr: max by (job) (seedlog_fenced_brokers unless on (job, instance) seedlog_ready + seedlog_active_controller == 0) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -64,7 +93,7 @@ groups:
           runbook_url: docs/runbooks.md#seedlogbrokerfenced
 
       - alert: SeedlogOfflinePartitions
-        expr: max by (job) (seedlog_offline_partitions) > 0
+        expr: max by (job) (seedlog_offline_partitions unless on (job, instance) seedlog_ready + seedlog_active_controller == 0) > 0
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -72,7 +101,7 @@ groups:
           runbook_url: docs/runbooks.md#seedlogofflinepartitions
 
       - alert: SeedlogUnderMinISR
-        expr: sum by (job) (seedlog_under_min_isr_partitions) > 0
+        expr: sum by (job) (seedlog_under_min_isr_partitions unless on (job, instance) seedlog_ready == 0) > 0
         for: 30s
         labels: {severity: critical}
         annotations:
@@ -80,7 +109,7 @@ groups:
           runbook_url: docs/runbooks.md#seedlogunderminisr
 
       - alert: SeedlogUnderReplicatedPartitions
-        expr: sum by (job) (seedlog_under_replicated_partitions) > 0
+        expr: sum by (job) (seedlog_under_replicated_partitions unless on (job, instance) seedlog_ready == 0) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -96,7 +125,10 @@ groups:
           runbook_url: docs/runbooks.md#seedlogisrflapping
 
       - alert: SeedlogUncleanElection
-        expr: increase(seedlog_unclean_leader_elections_total[10m]) > 0
+        # increase() misses the elections that a process makes before its first scrape.
+        expr: |
+          (seedlog_unclean_leader_elections_total > 0 and on (job, instance) (time() - process_start_time_seconds < 600))
+          or increase(seedlog_unclean_leader_elections_total[10m]) > 0
         labels: {severity: critical}
         annotations:
           summary: "An election in {{ $labels.job }} may have lost records."
@@ -171,7 +203,7 @@ groups:
           runbook_url: docs/runbooks.md#seedlogdamagedreplicas
 
       - alert: SeedlogDamageRepaired
-        expr: increase(seedlog_events_total{event="log-repaired"}[1h]) > 0
+        expr: seedlog:events:increase1h{event="log-repaired"} > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} repaired damaged data. Check its disks."
@@ -255,7 +287,7 @@ groups:
           runbook_url: docs/runbooks.md#seedlogremotecachemisses
 
       - alert: SeedlogRemoteLogGap
-        expr: increase(seedlog_events_total{event="remote-log-gap"}[1h]) > 0
+        expr: seedlog:events:increase1h{event="remote-log-gap"} > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} lost local records before their upload."
@@ -330,7 +362,13 @@ groups:
           runbook_url: docs/runbooks.md#seedlogcertificateexpired
 
       - alert: SeedlogGroupLagging
-        expr: max by (job, group) (seedlog:group_lag_seconds) > 600
+        # The second form needs no recent writes: the group has not reached the end that the partition had ten minutes ago.
+        # It allows for the transaction markers that can follow the last record that a group has committed.
+        expr: |
+          max by (job, group) (seedlog:group_lag_seconds) > 600
+          or max by (job, group) (
+            seedlog:partition_high_watermark offset 10m
+            - on (job, topic, partition) group_right () max by (job, group, topic, partition) (seedlog_group_committed_offset)) > 10
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -386,7 +424,7 @@ groups:
       # Keep the time above transaction.max.timeout.ms, which is 15 minutes by default.
       - alert: SeedlogLastStableOffsetStuck
         expr: |
-          max by (job, topic, partition) (seedlog_partition_last_stable_offset)
+          max by (job, topic, partition) (seedlog_partition_last_stable_offset unless on (job, instance) seedlog_ready == 0)
           == max by (job, topic, partition) (seedlog_partition_last_stable_offset offset 20m)
         labels: {severity: critical}
         annotations:

@@ -86,3 +86,69 @@ tests:
         eval_time: 1m
         exp_samples:
           - {labels: '{state="NotReady"}', value: 2}
+
+  - name: a dead consumer of an hourly topic lags, and one that stays before a transaction's marker does not
+    interval: 1m
+    input_series:
+      - {series: 'seedlog_partition_high_watermark{topic="t", partition="0"}', values: 1000+0x59 2000+0x59}
+      - {series: 'seedlog_group_committed_offset{topic="t", partition="0", group="dead"}', values: 1000+0x119}
+      - {series: 'seedlog_group_committed_offset{topic="t", partition="0", group="live"}', values: 999+0x60 1999+0x58}
+    promql_expr_test:
+      - expr: count by (alertname, group) (max_over_time(ALERTS{alertstate="firing"}[2h]))
+        eval_time: 119m
+        exp_samples:
+          - {labels: '{alertname="SeedlogGroupLagging", group="dead"}', value: 1}
+
+  - name: the coordinator's lag wins, and an earlier release still has one
+    interval: 1m
+    input_series:
+      - {series: 'seedlog_partition_high_watermark{job="seedlog", instance="a", topic="t", partition="0"}', values: 5000+0x1}
+      - {series: 'seedlog_group_committed_offset{job="seedlog", instance="b", topic="t", partition="0", group="new"}', values: 1000+0x1}
+      - {series: 'seedlog_group_lag_records{job="seedlog", instance="b", topic="t", partition="0", group="new"}', values: 3+0x1}
+      - {series: 'seedlog_group_committed_offset{job="seedlog", instance="c", topic="t", partition="0", group="old"}', values: 1000+0x1}
+    promql_expr_test:
+      - expr: sum by (group) (seedlog:group_lag_records)
+        eval_time: 1m
+        exp_samples: [{labels: '{group="new"}', value: 3}, {labels: '{group="old"}', value: 4000}]
+      - expr: sum by (consumergroup) (kafka_consumergroup_lag)
+        eval_time: 1m
+        exp_samples: [{labels: '{consumergroup="new"}', value: 3}, {labels: '{consumergroup="old"}', value: 4000}]
+
+  - name: silence is not health
+    interval: 1m
+    input_series:
+      - {series: 'up{job="seedlog-gone"}', values: 1+0x2 stale}
+      - {series: 'seedlog_ready{job="starting"}', values: 0+0x4 stale}
+      - {series: 'seedlog_quorum_state{job="starting", state="prospective"}', values: 1+0x4 stale}
+      - {series: 'seedlog_ready{job="loading"}', values: 0+0x4 stale}
+      - {series: 'seedlog_quorum_state{job="loading", state="leader"}', values: 1+0x4 stale}
+      - {series: 'seedlog_quorum_silent_voters{job="voter"}', values: 1+0x10}
+      - {series: 'process_start_time_seconds{job="restarted"}', values: 0+0x10}
+      - {series: 'seedlog_unclean_leader_elections_total{job="restarted"}', values: 1+0x10}
+      - {series: 'seedlog_events_total{job="restarted", event="log-repaired"}', values: 1+0x10}
+      - {series: 'process_start_time_seconds{job="old"}', values: -9000+0x10}
+      - {series: 'seedlog_unclean_leader_elections_total{job="old"}', values: 1+0x10}
+    promql_expr_test:
+      - expr: count by (alertname, job) (max_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="SeedlogClusterMissing", job="seedlog-gone"}', value: 1}
+          - {labels: '{alertname="SeedlogNoActiveController", job="starting"}', value: 1}
+          - {labels: '{alertname="SeedlogVoterSilent", job="voter"}', value: 1}
+          - {labels: '{alertname="SeedlogUncleanElection", job="restarted"}', value: 1}
+          - {labels: '{alertname="SeedlogDamageRepaired", job="restarted"}', value: 1}
+
+  - name: a node that is cut off does not speak for the cluster
+    interval: 1m
+    input_series:
+      - {series: 'seedlog_ready{instance="cut"}', values: 0+0x3}
+      - {series: 'seedlog_active_controller{instance="cut"}', values: 0+0x3}
+      - {series: 'seedlog_offline_partitions{instance="cut"}', values: 4+0x3}
+      - {series: 'seedlog_active_brokers{instance="cut"}', values: 3+0x3}
+      - {series: 'seedlog_ready{instance="a"}', values: 1+0x3}
+      - {series: 'seedlog_active_controller{instance="a"}', values: 1+0x3}
+      - {series: 'seedlog_active_brokers{instance="a"}', values: 2+0x3}
+    promql_expr_test:
+      - expr: sum(kafka_brokers) unless on () ALERTS{alertstate="firing"}
+        eval_time: 3m
+        exp_samples: [{labels: '{}', value: 2}]

@@ -36,7 +36,8 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 {{ include "seedlog.metadata" (list . "-kafka" $monitoring.labels) }}
 spec:
-  {{- .Files.Get "files/kafka-rules.yaml" | nindent 2 }}
+  {{- /* A recorded counter must be evaluated once for each scrape, or irate() gives zero and double rates. */}}
+  {{- regexReplaceAll "(?m)^(  - name: .*)$" (.Files.Get "files/kafka-rules.yaml") (printf "${1}\n    interval: %s" $monitoring.interval) | nindent 2 }}
 {{- end }}
 {{- if $monitoring.dashboard }}
 ---
