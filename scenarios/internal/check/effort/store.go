@@ -153,8 +153,8 @@ func (w *Watcher) packStored(c simstore.Change) {
 	}
 
 	const usualExtents = 100_000 // more than a run writes
-	hooks := w.r.World.Sched.Hooks()
-	allowed := b.allowed(hooks != nil && hooks.Knob("backup-extents", 1, usualExtents) < usualExtents)
+	knob := w.r.World.Sched.Hooks().Knob // nil in a run without faults
+	allowed := b.allowed(knob != nil && knob("backup-extents", 1, usualExtents) < usualExtents)
 	b.uploaded += int64(len(c.New))
 	w.require(b.uploaded <= allowed, c.Machine, "the backup has uploaded %d bytes without a fault, but the records justify only %d", b.uploaded, allowed)
 }
