@@ -149,6 +149,7 @@ func (p *fetchPipeline) step(t *task.T) bool {
 	op.releaseResults()
 	p.window.Pause()
 	goesOn := op.wait(t, until)
+	op.waited = true
 
 	// Go runs a woken task before those that were already runnable. Under load, those include connections with more
 	// records, which can share the next response. A lone producer has nothing to share, and must not wait for other work.
@@ -245,6 +246,7 @@ func (p *fetchPipeline) deadline() clock.Instant {
 func (p *fetchPipeline) respond(t *task.T) {
 	op := p.op
 	now := t.Now()
+	op.waited = false // the same request may read for the next response too
 	op.out.Reset(op.Version)
 	op.out.Code = p.failure
 	op.out.Pipelining = true

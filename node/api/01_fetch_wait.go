@@ -12,10 +12,6 @@ import (
 	"seedlog/node/replica"
 )
 
-// throttleRetry is how often a waiting Fetch checks whether a replication throttle still holds. Kafka checks at each append,
-// which would read all the request's throttled partitions again each time.
-const throttleRetry = 100 * time.Millisecond //fixed: no failure depends on it
-
 // releaseResults unpins the file ranges of a read that will not be sent, because the request waits for more.
 func (op *fetchOp) releaseResults() {
 	if op.s.checked {
@@ -75,7 +71,8 @@ func (op *fetchOp) wait(t *task.T, deadline clock.Instant) bool {
 		deadline = min(deadline, t.Now().Add(remoteRetry))
 	}
 	if op.heldBack {
-		deadline = min(deadline, t.Now().Add(throttleRetry))
+		// A throttle measures its rate in whole seconds of the clock, so it has no room before the next one; see partition.Throttle.
+		deadline = min(deadline, clock.Instant(time.Duration(t.Now()).Truncate(time.Second)+time.Second))
 	}
 	if s := op.session; s != nil {
 		return s.Wait(t, op.s.Replicas.Purgatory(), op.targets, op.need, deadline, op.news(), op.newsAt)

@@ -35,8 +35,8 @@ func (f *fetcher) belongsToOther(x *followedPartition, now clock.Instant) bool {
 }
 
 // aboutToJoin reports whether a replica that has reached the leader's high watermark waits to join the ISR. Usually it has
-// been catching up. If the leader keeps it out, it goes on waiting for as long as it keeps up. Otherwise it would return to
-// the queue of large responses whenever it is a few records behind, and take that much longer when the ISR needs it.
+// been catching up. If the leader keeps it out, it goes on waiting for as long as it gets new records and keeps up. Otherwise it would
+// return to the queue of large responses whenever it is a few records behind, and take that much longer when the ISR needs it.
 //
 // Any other replica may have left the ISR and be far behind, because the response is older than a pause of this broker.
 func (f *fetcher) aboutToJoin(x *followedPartition, now clock.Instant) bool {
