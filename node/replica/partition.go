@@ -389,8 +389,19 @@ func (p *Partition) notifyWaiters() {
 	p.env.purgatory.Check(&p.Appended)
 }
 
-// Synced reports whether everything below offset is durable.
-func (p *Partition) Synced(offset int64) bool { return p.log.SyncedEnd() >= offset }
+// Synced reports whether everything below offset is durable. On a partition's only replica, it must also be below the high
+// watermark, which follows the sync in a step of its own. A client could otherwise get its acknowledgement, and then miss the record.
+func (p *Partition) Synced(offset int64) bool {
+	if p.log.SyncedEnd() < offset {
+		return false
+	}
+	if p.log.HighWatermark() >= offset {
+		return true
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.reg.Replicas) > 1
+}
 
 // CommittedTo reports the outcome of an acks=all append, given its end offset and the leader epoch in which it
 // was written. It returns false while the append must still wait. If it returns true and a nil error, the
