@@ -3,6 +3,7 @@ package repair
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 
 	"seedlog/clock/task"
@@ -91,6 +92,11 @@ func (r Repairer) surveyFile(t *task.T, v *logview.Snapshot, list recovery.Listi
 		var raised []segment.Hole
 		raised, err = list.RaisedByOne(t, &last, expected, v.HighWatermark)
 		holes = append(holes, raised...)
+	}
+	// findHoles stops at the recovery point. If the segment is known to end there too, a start refuses any further bytes.
+	if err == nil && salvage && len(holes) == 0 && x.End == x.Point && last.End() < x.Size {
+		cause := fmt.Errorf("%w at position %d: the segment ends at offset %d", segment.ErrBadBatch, last.End(), x.End)
+		holes = append(holes, segment.Hole{Range: segment.Range{From: end, To: end}, Pos: last.End(), End: x.Size, Limit: x.End, Cause: cause})
 	}
 	s.SetHoles(holes)
 	r.reportHoles(holes)
