@@ -134,11 +134,14 @@ func TestReadersAfterAnUncleanElectionAndANewDisk(t *testing.T) {
 	c.awaitVoters(3)
 	s.expect(0, numbered(0, 5), "produce clicks", "")
 	s.await("", "cluster health", `Group "workers"`)
-	s.followAdvice(regexp.MustCompile(`(?m)^.*seek workers .*$`).FindString(s.expect(0, "", "cluster health", `Group "late"`)), 1)
+	// Producers have written since the loss, so the group needs the second of its two fixes.
+	s.followAdvice(regexp.MustCompile(`(?m)^Otherwise .*\n.*seek workers .*$`).FindString(s.expect(0, "", "cluster health", `Group "late"`)), 1)
 
-	// New records pass the offset of the other group, whose leader epoch still gives it away.
+	// New records pass the offset of the other group. It now looks like a healthy Sarama group, and its client must check the epoch.
 	s.expect(0, numbered(5, 30), "produce clicks", "")
-	s.followAdvice(s.expect(0, "", "cluster health", `Group "late" has offsets beyond the end of the leader epochs`), 1)
+	if report := s.expect(0, "", "cluster health", ""); strings.Contains(report, "Group") {
+		t.Errorf("health warns of an offset within the log:\n%s", report)
+	}
 	s.prints("consume clicks -g late -n 30", numbered(0, 30))
 	s.prints("consume clicks --share-group workers -n 30", numbered(0, 30))
 }
@@ -180,19 +183,22 @@ func TestUndeleteFindsAGroupThatIsNewerThanTheBackup(t *testing.T) {
 	s.expect(0, numbers(1, 10), "produce orders", "")
 	s.runAll("group seek settled --topic orders --to 5", "cluster backup")
 	fresh, unrelated := s.joinForGood("fresh", "orders"), s.joinForGood("unrelated", "other")
+	// One group is left without members and offsets, as KafkaJS leaves its own. The other plainly reads something else.
+	s.runAll("group seek idle --topic other --to end", "topic delete other", "topic create third", "group seek elsewhere --topic third --to end")
 	s.runAll("topic delete orders")
 
 	const named = `Group "fresh" has no offset in [orders-0].`
 	s.expect(0, "", "topic undelete orders --dry-run --work-dir "+t.TempDir(), named)
 	s.must(fresh())
 	report := s.expect(0, "", "topic undelete orders --work-dir "+t.TempDir(), named)
-	if fresh() == nil || unrelated() != nil || strings.Contains(report, "settled") || strings.Count(report, "Warning:") != 4 {
+	if fresh() == nil || unrelated() != nil || strings.Contains(report, "settled") || strings.Count(report, "Warning:") != 5 {
 		t.Errorf("the members get %v and %v, after:\n%s", fresh(), unrelated(), report)
 	}
+	requireText(t, report, `The groups ["idle"] have no members and no offsets.`, "[orders-0=10]")
 
 	s.expect(0, "new\n", "produce orders", "")
 	s.followAdvice(report, 1)
-	s.prints("consume orders -g fresh -n 1", "new\n")
+	s.prints("consume orders -g fresh -n 11", numbers(1, 10)+"new\n")
 }
 
 func TestAForcedPromotionNamesAGroupThatLacksAnOffset(t *testing.T) {
@@ -213,5 +219,5 @@ func TestAForcedPromotionNamesAGroupThatLacksAnOffset(t *testing.T) {
 	}
 	to.expect(0, "new\n", "produce orders -p 1", "")
 	to.followAdvice(regexp.MustCompile(`(?m)^.*seek partial .*$`).FindString(advice), 1)
-	to.prints("consume orders -g partial -n 1", "new\n")
+	to.prints("consume orders -g partial -n 4", numbers(1, 3)+"new\n")
 }

@@ -64,6 +64,14 @@ func (r Recovery) GroupAdvice() (advice []string) {
 			"Stop the streams groups %q, and delete their local state, because it can hold the results of lost records.")
 		about(func(g Group) bool { return g.Type == Share && g.Running && r.Planned }, "Stop the share groups %q before the undelete.")
 	}
+	if len(r.Idle) > 0 {
+		var names []string
+		for _, name := range slices.Sorted(slices.Values(r.Idle)) {
+			names = append(names, strconv.Quote(name))
+		}
+		advice = append(advice, fmt.Sprintf("The groups %s have no members and no offsets. If they read the topics, they can skip new records, "+
+			"so wait until seedlog group list shows them as Stable before you start the producers.", some(names)))
+	}
 
 	if r.Unchecked != nil {
 		advice = append(advice, fmt.Sprintf("Could not check all groups for offsets that would skip new records: %v", r.Unchecked))
@@ -73,42 +81,47 @@ func (r Recovery) GroupAdvice() (advice []string) {
 
 // String describes the risk, with a line for each command.
 func (k Risk) String() string {
+	if k.Reason == NoOffset {
+		return k.withoutOffset()
+	}
+
 	var places []string
+	var repeated int64
 	for _, m := range k.Moves {
-		if m.From == Unknown {
-			places = append(places, m.Partition.String())
-		} else {
-			places = append(places, fmt.Sprintf("%v=%d", m.Partition, m.From))
+		places = append(places, fmt.Sprintf("%v=%d", m.Partition, m.From))
+		repeated += m.End - m.To
+	}
+	text := fmt.Sprintf("Group %q has offsets beyond the end of their partitions, %s, and skips the new records below them. Stop it", k.Group, some(places))
+	if k.Type == Streams {
+		text += ", delete its local state"
+	}
+	if k.EndCommands == nil {
+		return text + ", and run:" + indented(k.Commands)
+	}
+	return text + ", and choose one fix. If no producer has written there since the loss, run:" + indented(k.EndCommands) +
+		fmt.Sprintf("\nOtherwise run this instead, which skips nothing, but repeats up to %d records:", repeated) + indented(k.Commands)
+}
+
+func (k Risk) withoutOffset() string {
+	var places, ends []string
+	for _, m := range k.Moves {
+		places = append(places, m.Partition.String())
+		if m.End != 0 {
+			ends = append(ends, fmt.Sprintf("%v=%s", m.Partition, endText(m.End)))
 		}
 	}
-
-	var text string
-	switch k.Reason {
-	case BeyondEnd:
-		text = fmt.Sprintf("Group %q has offsets beyond the end of their partitions, %s, and skips the new records below them.", k.Group, some(places))
-	case Passed:
-		text = fmt.Sprintf("Group %q has offsets beyond the end of the leader epochs that it has read, %s. "+
-			"It skips records unless its client checks the epochs.", k.Group, some(places))
-	case NoOffset:
-		setting := "auto.offset.reset"
-		if k.Type == Share {
-			setting = "share." + setting
-		}
-		text = fmt.Sprintf("Group %q has no offset in %s. With %s=latest it can skip new records there.", k.Group, some(places), setting)
-	}
-	if slices.ContainsFunc(k.Moves, func(m Move) bool { return m.Cautious }) {
-		text += " Its offsets do not show where the loss began, so the fix below repeats records. If no producer has written since the loss, use --to end."
+	setting := "auto.offset.reset"
+	if k.Type == Share {
+		setting = "share." + setting
 	}
 
-	switch {
-	case k.Reason == NoOffset:
-		text += " To prevent that, run while it is stopped:"
-	case k.Type == Streams:
-		text += " Stop it, delete its local state, and run:"
-	default:
-		text += " Stop it, and run:"
+	text := fmt.Sprintf("Group %q has no offset in %s. With %s=latest it can skip new records there. To prevent that, run while it is stopped:",
+		k.Group, some(places), setting) + indented(k.Commands)
+	if len(ends) > 0 {
+		text += fmt.Sprintf("\nIt then gets all records there, also those that it has read before. To skip all records from before the loss, "+
+			"read or not, give --to each partition's end instead: %s.", some(ends))
 	}
-	return text + indented(k.Commands)
+	return text
 }
 
 // commands returns the command lines for moves that are sorted by partition. A command has one target, so partitions with the same
@@ -134,8 +147,8 @@ func (r Recovery) commands(group string, moves []Move) (lines []string) {
 			flags = append(flags, "--topic", topic)
 		}
 		position := strconv.FormatInt(to, 10)
-		if to == Unknown {
-			position = "end"
+		if to == 0 {
+			position = "start"
 		}
 		lines = append(lines, r.Seek(group, append(flags, "--to", position)...))
 	}
@@ -149,9 +162,9 @@ func (r Recovery) GeneralAdvice() (advice []string) {
 		state   = "Kafka Streams must delete its local state, which can hold the results of lost records, and Debezium must take a new snapshot; see " +
 			table + "."
 		newGroups = "A group that has no offsets here follows auto.offset.reset. Give it some with seedlog group seek, or start it before the producers."
-		// A commit without a leader epoch looks right once new records have passed it.
+		// A commit looks right once new records have passed it.
 		checkFirst = "Keep their producers and consumers stopped until seedlog cluster health succeeds, and fix the groups that it warns of. " +
-			"It can miss a group once new records have passed its offset. For other readers, see " + table + "."
+			"It misses a group once new records have passed its offset. For other readers, see " + table + "."
 	)
 	add := func(applies bool, texts ...string) {
 		if applies {
@@ -222,11 +235,8 @@ func (r Recovery) endsAdvice() string {
 	var lines []string
 	unknown := false
 	for i, l := range r.Logs {
-		end := strconv.FormatInt(l.End, 10)
-		if l.End == Unknown {
-			end = "unknown"
-			unknown = true
-		}
+		end := endText(l.End)
+		unknown = unknown || l.End == Unknown
 		if i > 0 && r.Logs[i-1].Topic == l.Topic {
 			lines[len(lines)-1] += fmt.Sprintf(" %v=%s", l.Partition, end)
 		} else {
@@ -240,6 +250,13 @@ func (r Recovery) endsAdvice() string {
 		text += "\nLook up the unknown ends with seedlog topic describe, before you start the producers."
 	}
 	return text
+}
+
+func endText(end int64) string {
+	if end == Unknown {
+		return "unknown"
+	}
+	return strconv.FormatInt(end, 10)
 }
 
 func indented(lines []string) string { return "\n  " + strings.Join(lines, "\n  ") }

@@ -78,7 +78,8 @@ func (l Log) Resume(offset int64) int64 {
 type Commit struct {
 	Partition
 	Offset int64
-	// Epoch is the leader epoch of the last record that the group has read. Many clients commit Unknown.
+	// Epoch is the leader epoch of the last record that the group has read. Many clients commit Unknown, and Sarama can commit
+	// an older one: always 0 in a transaction, and otherwise the one that it found at its start. So an old epoch is no sign of a loss.
 	Epoch int32
 }
 
@@ -111,6 +112,8 @@ type Recovery struct {
 	Planned bool
 	Logs    []Log
 	Groups  []Group
+	// Idle names the groups that have neither members nor offsets, so that nothing shows which topics they read.
+	Idle []string
 	// Unchecked says why Groups may be incomplete.
 	Unchecked error
 	// Transactional means that the old cluster had transactional producers, and Schemas that the registry's topic is among Logs.
@@ -125,28 +128,31 @@ type Reason string
 const (
 	// BeyondEnd is an offset that the log has not reached again, or that is known to be from before the loss.
 	BeyondEnd Reason = "beyond-end"
-	// Passed is an offset that new records have passed. Only the leader epoch of its commit shows that it is from before the loss.
-	Passed Reason = "passed"
 	// NoOffset is a partition in which the group follows auto.offset.reset.
 	NoOffset Reason = "no-offset"
 )
 
 // Move takes a group to an offset from which it gets every new record. From is Unknown if the group has no offset.
+// A To of 0 stands for the log start.
 type Move struct {
 	Partition
 	From int64 `json:"from"`
 	To   int64 `json:"to"`
-	// Cautious means that the place of the loss is unknown, and that To is the earliest one possible.
-	Cautious bool `json:"cautious,omitempty"`
+	// End is the partition's [Log.End]. If it is above To, only the user knows whether the group needs the records between them.
+	End int64 `json:"end"`
 }
 
 // Risk is a group that can skip new records, with the moves that prevent it.
 type Risk struct {
-	Group    string   `json:"group"`
-	Type     string   `json:"type"`
-	Reason   Reason   `json:"reason"`
-	Moves    []Move   `json:"offsets"`
+	Group  string `json:"group"`
+	Type   string `json:"type"`
+	Reason Reason `json:"reason"`
+	Moves  []Move `json:"offsets"`
+	// Commands skip no record, but can repeat some.
 	Commands []string `json:"commands"`
+	// EndCommands replace Commands if no producer has written since the loss, and then repeat nothing. Only a group that is
+	// beyond the end has them, and only if they differ.
+	EndCommands []string `json:"endCommands,omitempty"`
 }
 
 // Risks returns the groups that can skip new records, sorted by name. A group appears once for each of its reasons.
@@ -163,8 +169,8 @@ func (r Recovery) Risks() (risks []Risk) {
 		moves := map[Reason][]Move{}
 		for _, c := range g.Commits {
 			if l := logs[c.Partition]; l != nil {
-				if m, reason := r.judge(g, c, l); reason != "" {
-					moves[reason] = append(moves[reason], m)
+				if m, needed := r.judge(c, l); needed {
+					moves[BeyondEnd] = append(moves[BeyondEnd], m)
 				}
 			}
 		}
@@ -176,10 +182,9 @@ func (r Recovery) Risks() (risks []Risk) {
 			moves[NoOffset] = g.WithoutOffset(read)
 		}
 
-		for _, reason := range []Reason{BeyondEnd, Passed, NoOffset} {
+		for _, reason := range []Reason{BeyondEnd, NoOffset} {
 			if list := moves[reason]; len(list) > 0 {
-				slices.SortFunc(list, func(a, b Move) int { return a.compare(b.Partition) })
-				risks = append(risks, Risk{Group: g.Name, Type: g.Type, Reason: reason, Moves: list, Commands: r.commands(g.Name, list)})
+				risks = append(risks, r.risk(g, reason, list))
 			}
 		}
 	}
@@ -187,31 +192,33 @@ func (r Recovery) Risks() (risks []Risk) {
 	return risks
 }
 
-// judge returns the move that a commit needs. The reason is empty if it needs none.
-func (r Recovery) judge(g Group, c Commit, l *Log) (Move, Reason) {
-	m := Move{Partition: c.Partition, From: c.Offset, To: l.Resume(c.Offset)}
-	if r.Kind != Unexplained {
-		hasReadNewRecords := l.FirstEpoch > 0 && c.Epoch >= l.FirstEpoch
-		if m.To == m.From || hasReadNewRecords {
-			return m, ""
+func (r Recovery) risk(g Group, reason Reason, moves []Move) Risk {
+	slices.SortFunc(moves, func(a, b Move) int { return a.compare(b.Partition) })
+	k := Risk{Group: g.Name, Type: g.Type, Reason: reason, Moves: moves, Commands: r.commands(g.Name, moves)}
+	if reason == BeyondEnd && slices.ContainsFunc(moves, func(m Move) bool { return m.To < m.End }) {
+		// The commands name the offsets, because `--to end` would skip what producers write before the user runs them.
+		toEnd := slices.Clone(moves)
+		for i := range toEnd {
+			toEnd[i].To = toEnd[i].End
 		}
-		return m, BeyondEnd
+		k.EndCommands = r.commands(g.Name, toEnd)
 	}
+	return k
+}
 
-	// The log may have new records already. A move to its end would skip them, so the leader epochs decide.
-	epochEnd, known := l.EpochEnds[c.OldestEpoch()]
-	exact := known && c.Epoch != Unknown
-	switch {
-	case m.To < m.From:
-		m.To = min(epochEnd, l.End) // without the epoch's end, this is 0, which stands for the log start
-		m.Cautious = !exact && m.To < l.End
-		return m, BeyondEnd
-	case exact && epochEnd < c.Offset && !g.Running:
-		// A running group is left out, because Sarama repeats the epoch that it found at its start in every commit.
-		m.To = epochEnd
-		return m, Passed
+// judge returns the move for a commit, and whether it needs one.
+func (r Recovery) judge(c Commit, l *Log) (Move, bool) {
+	m := Move{Partition: c.Partition, From: c.Offset, To: l.Resume(c.Offset), End: l.End}
+	if m.To == m.From {
+		return m, false
 	}
-	return m, ""
+	if r.Kind == Unexplained {
+		// The log may have new records already, so go to the earliest place of the loss. Without the epoch's end, that is 0.
+		m.To = min(l.EpochEnds[c.OldestEpoch()], l.End)
+		return m, true
+	}
+	hasReadNewRecords := l.FirstEpoch > 0 && c.Epoch >= l.FirstEpoch
+	return m, !hasReadNewRecords
 }
 
 // losesOffsets reports whether the groups' offsets come from an older copy, which may lack some.
@@ -220,6 +227,7 @@ func (r Recovery) losesOffsets() bool {
 }
 
 // WithoutOffset returns a move for each of the logs in which the group has no offset, although it reads the topic.
+// The move goes to the log start, because a group with auto.offset.reset=earliest may not have read the partition yet.
 func (g Group) WithoutOffset(logs []Log) (moves []Move) {
 	committed := make(map[Partition]bool, len(g.Commits))
 	for _, c := range g.Commits {
@@ -228,7 +236,7 @@ func (g Group) WithoutOffset(logs []Log) (moves []Move) {
 	topics := g.topics()
 	for _, l := range logs {
 		if _, reads := slices.BinarySearch(topics, l.Topic); reads && !committed[l.Partition] {
-			moves = append(moves, Move{Partition: l.Partition, From: Unknown, To: l.End})
+			moves = append(moves, Move{Partition: l.Partition, From: Unknown, To: 0, End: l.End})
 		}
 	}
 	return moves

@@ -30,37 +30,38 @@ func TestWhereAGroupGoes(t *testing.T) {
 		kind        Kind
 		end, offset int64
 		epoch       int32
-		running     bool
 		want        string
 	}{
-		"at the end":                         {Unexplained, 100, 100, 1, false, ""},
-		"beyond the end":                     {Unexplained, 100, 150, 1, true, "beyond-end 100"},
-		"beyond some new records":            {Unexplained, 120, 150, 1, false, "beyond-end 100"},
-		"beyond them, without an epoch":      {Unexplained, 120, 150, Unknown, false, "beyond-end 40 cautious"},
-		"with an epoch of another cluster":   {Unexplained, 120, 150, 77, false, "beyond-end 0 cautious"},
-		"passed by new records":              {Unexplained, 300, 150, 1, false, "passed 100"},
-		"passed, without an epoch":           {Unexplained, 300, 150, Unknown, false, ""},
-		"running with an epoch that it kept": {Unexplained, 300, 250, 1, true, ""},
-		"reading new records":                {Unexplained, 300, 250, 2, false, ""},
-		"election":                           {UncleanElection, 100, 150, Unknown, true, "beyond-end 100"},
-		"election, below the cut":            {UncleanElection, 100, 100, 1, false, ""},
-		"election, reading new records":      {UncleanElection, 100, 150, 2, true, ""},
+		"at the end":                       {Unexplained, 100, 100, 1, ""},
+		"beyond the end":                   {Unexplained, 100, 150, 1, "100"},
+		"beyond it, without an epoch":      {Unexplained, 100, 150, Unknown, "100 or 40"},
+		"beyond it, with Sarama's epoch 0": {Unexplained, 100, 150, 0, "100 or 40"},
+		"beyond some new records":          {Unexplained, 120, 150, 1, "120 or 100"},
+		"beyond them, without an epoch":    {Unexplained, 120, 150, Unknown, "120 or 40"},
+		"with an epoch of another cluster": {Unexplained, 120, 150, 77, "120 or start"},
+		"passed, without an epoch":         {Unexplained, 300, 150, Unknown, ""},
+		"within, with Sarama's epoch 0":    {Unexplained, 100, 100, 0, ""},
+		"with an epoch that it kept":       {Unexplained, 300, 250, 1, ""},
+		"reading new records":              {Unexplained, 300, 250, 2, ""},
+		"election":                         {UncleanElection, 100, 150, Unknown, "100"},
+		"election, with Sarama's epoch 0":  {UncleanElection, 100, 150, 0, "100"},
+		"election, below the cut":          {UncleanElection, 100, 100, 1, ""},
+		"election, reading new records":    {UncleanElection, 100, 150, 2, ""},
 	} {
 		r := Recovery{
 			Kind: c.kind, Seek: seek,
 			Logs:   []Log{{Partition: clicks, End: c.end, FirstEpoch: 2, EpochEnds: map[int32]int64{0: 40, 1: 100, 2: c.end}}},
-			Groups: []Group{{Name: "g", Running: c.running, Commits: []Commit{{clicks, c.offset, c.epoch}, {Partition{"other", 0}, 999, 0}}}},
+			Groups: []Group{{Name: "g", Commits: []Commit{{clicks, c.offset, c.epoch}, {Partition{"other", 0}, 999, 0}}}},
 		}
-		got := ""
+		var targets []string
 		for _, risk := range r.Risks() {
-			for _, m := range risk.Moves {
-				got += fmt.Sprint(risk.Reason, " ", m.To)
-				if m.Cautious {
-					got += " cautious"
+			for line := range strings.SplitSeq(risk.String(), "\n") {
+				if to, found := strings.CutPrefix(line, "  g --topic clicks:0 --to "); found {
+					targets = append(targets, to)
 				}
 			}
 		}
-		if got != c.want {
+		if got := strings.Join(targets, " or "); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
@@ -77,7 +78,7 @@ func TestPartitionsWithoutOffsets(t *testing.T) {
 	}
 	r.Logs = append(r.Logs, Log{Partition: Partition{"b", 0}, End: 5}, Log{Partition: Partition{"b", 1}, End: Unknown})
 
-	all := []string{"newer --topic a:0,2 --topic b:0 --to 5", "newer --topic a:1 --to 7", "newer --topic b:1 --to end", "partial --topic a:0,2 --to 5"}
+	all := []string{"newer --topic a:0,1,2 --topic b:0,1 --to start", "partial --topic a:0,2 --to start"}
 	for kind, want := range map[Kind][]string{Restore: all, ForcedPromotion: all, Undelete: all, UncleanElection: nil, Unexplained: nil} {
 		r.Kind = kind
 		var got []string
@@ -87,6 +88,11 @@ func TestPartitionsWithoutOffsets(t *testing.T) {
 		if !slices.Equal(got, want) {
 			t.Errorf("kind %d: got %q, want %q", kind, got, want)
 		}
+	}
+
+	r.Kind = Restore
+	if text := r.Risks()[0].String(); !strings.HasSuffix(text, "[a-0=5 a-1=7 a-2=5 b-0=5 b-1=unknown].") {
+		t.Errorf("the ends are not offered: %s", text)
 	}
 }
 
@@ -119,8 +125,9 @@ func TestAdviceHasOnlyWhatApplies(t *testing.T) {
 		"rejoined":           {Recovery{Kind: Undelete, Groups: with(func(g *Group) { g.Rejoined = true })}, []string{`["settled"] were still running`}},
 		"unfenced":           {Recovery{Kind: Undelete, Groups: with(func(g *Group) { g.Unfenced = errors.New("denied") })}, []string{"join again: denied"}},
 		"streams":            {Recovery{Kind: Undelete, Groups: with(func(g *Group) { g.Type = Streams })}, []string{"local state"}},
+		"idle":               {Recovery{Kind: Undelete, Idle: []string{"b", "a\n"}}, []string{`["a\n" "b"] have no members`}},
 		"quorum":             {Recovery{Kind: QuorumRecovery}, []string{"cluster health"}},
-		"no replica left":    {Recovery{Kind: QuorumRecovery, Logs: []Log{{Partition: clicks}}}, []string{"cluster health", "GROUP --topic clicks:0 --to 0"}},
+		"no replica left":    {Recovery{Kind: QuorumRecovery, Logs: []Log{{Partition: clicks}}}, []string{"cluster health", "--topic clicks:0 --to start"}},
 		"disk":               {Recovery{Kind: ReplacedDisk}, []string{"cluster health"}},
 	} {
 		c.Seek = seek

@@ -122,7 +122,7 @@ func TestAdviceNamesAGroupThatLacksAnOffset(t *testing.T) {
 			{Group: "partial", Topic: "orders"}, {Group: "settled", Topic: "orders"}, {Group: "settled", Topic: "orders", Partition: 1},
 		},
 	})
-	if !strings.Contains(advice, "\n  seedlog group seek partial --topic orders:1 --to 9\n") || strings.Contains(advice, "settled") {
+	if !strings.Contains(advice, "\n  seedlog group seek partial --topic orders:1 --to start\n") || strings.Contains(advice, "settled") {
 		t.Errorf("got:\n%s", advice)
 	}
 }

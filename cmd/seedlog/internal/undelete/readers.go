@@ -74,8 +74,8 @@ func completeOffsets(ctx context.Context, admin *kadm.Client, groups []readers.G
 		var offsets kadm.Offsets
 		for _, m := range g.WithoutOffset(empty) {
 			if g.Type != readers.Share {
-				offsets.AddOffset(m.Topic, m.Index, m.To, -1)
-				g.Commits = append(g.Commits, readers.Commit{Partition: m.Partition, Offset: m.To, Epoch: readers.Unknown})
+				offsets.AddOffset(m.Topic, m.Index, m.End, -1)
+				g.Commits = append(g.Commits, readers.Commit{Partition: m.Partition, Offset: m.End, Epoch: readers.Unknown})
 			}
 		}
 		if len(offsets) > 0 {
@@ -143,6 +143,32 @@ func (j *job) findGroups(ctx context.Context, saved []readers.Group) {
 	}
 }
 
+// findIdleGroups follows findGroups, and sets j.idle to the other groups that have neither members nor offsets. The deletion has
+// removed the topics' offsets, and KafkaJS leaves its group while a topic is missing, so this is all that shows of such a consumer.
+func (j *job) findIdleGroups(ctx context.Context) {
+	if len(j.returning()) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, cli.BrokerTimeout)
+	defer cancel()
+	all, err := census.AllGroups(ctx, j.cluster.client)
+	if err != nil { // a group whose offsets could not be read would seem to have none
+		j.unchecked = cmp.Or(j.unchecked, err)
+		return
+	}
+
+	known := map[string]bool{}
+	for _, g := range j.groups {
+		known[g.Name] = true
+	}
+	j.idle = nil
+	for _, g := range all {
+		if !g.Running && len(g.Commits) == 0 && !known[g.Name] {
+			j.idle = append(j.idle, g.Name)
+		}
+	}
+}
+
 // removeStaleMembers removes the members that may have a position in a deleted topic from j.groups, and notes the outcome there.
 func (j *job) removeStaleMembers(ctx context.Context) {
 	topics := j.returning()
@@ -161,7 +187,7 @@ func (j *job) removeStaleMembers(ctx context.Context) {
 
 // readerAdvice says what the topics' readers must do.
 func (j *job) readerAdvice(p *plan) []string {
-	r := readers.Recovery{Kind: readers.Undelete, Planned: j.dryRun, Groups: j.groups, Unchecked: j.unchecked, Seek: census.Seek(j.Args())}
+	r := readers.Recovery{Kind: readers.Undelete, Planned: j.dryRun, Groups: j.groups, Idle: j.idle, Unchecked: j.unchecked, Seek: census.Seek(j.Args())}
 	r.Logs, _ = restorecmd.Readers(p.Report)
 	for i := range r.Logs {
 		l := &r.Logs[i]

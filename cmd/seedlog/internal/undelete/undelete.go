@@ -138,8 +138,9 @@ type job struct {
 	key string
 	// warnings are this run's additions to the report.
 	warnings []string
-	// groups are the topics' readers, from the backup and from the cluster. unchecked says why some may be missing.
+	// groups are the topics' readers, from the backup and from the cluster, and idle may be more. unchecked says why some may be missing.
 	groups    []readers.Group
+	idle      []string
 	unchecked error
 }
 
@@ -186,6 +187,7 @@ func (f *flags) run(ctx context.Context, c *cobra.Command, cl *kgo.Client, wante
 		// The plan of an interrupted run has no offsets, so that every running group would seem to lack them.
 		if _, saved := restorecmd.Readers(p.Report); len(saved) > 0 || p.Report.Groups == 0 {
 			j.findGroups(ctx, saved)
+			j.findIdleGroups(ctx)
 		}
 	} else if err := j.bringBack(ctx, p); errors.Is(err, errIncomplete) {
 		return err
@@ -334,6 +336,7 @@ func (j *job) mirror(ctx context.Context, s spare, p *plan) (err error) {
 	// This comes as late as possible, because a member that joins while a topic is hidden may take minutes to notice it.
 	// After the promotion, a member could already have committed its position.
 	j.findGroups(ctx, s.groups)
+	j.findIdleGroups(ctx)
 	j.removeStaleMembers(ctx)
 
 	req := mirror.Request{Action: mirror.Promote, Topics: j.wanted.names(), CleanupPauseMs: j.pauseMs, MinLeaderEpoch: p.firstEpoch(s.epoch, time.Now())}

@@ -13,8 +13,8 @@ import (
 )
 
 // checkReaders follows writeLogs. It takes each replica of the old cluster for the last one that a group has read, and judges
-// that group as `cluster health` does. The group must be sent back if it would skip the new record, and left alone if the
-// recovered log has all that it has read.
+// that group as `cluster health` does. The group must go back if it would skip the new record, by that advice or by its own
+// check of the leader epoch. It must be left alone if the recovered log has all that it has read.
 func (d *drill) checkReaders() error {
 	return d.do(func(t *task.T, c *conn) error {
 		for _, m := range d.nodes {
@@ -68,6 +68,9 @@ func (d *drill) checkReader(t *task.T, c *conn, l *expectedLog, last logfile.Bat
 		r := readers.Recovery{Logs: []readers.Log{log}, Seek: func(string, ...string) string { return "" }}
 		r.Groups = []readers.Group{{Commits: []readers.Commit{{Partition: log.Partition, Offset: offset, Epoch: epoch}}}}
 		resumes := offset
+		if end, known := log.EpochEnds[epoch]; known && offset <= log.End {
+			resumes = min(offset, end) // health cannot see this group, but a client that tracks epochs finds the truncation (KIP-320)
+		}
 		for _, risk := range r.Risks() {
 			resumes = risk.Moves[0].To
 			d.r.World.Probe("recovery-reader-moved")
