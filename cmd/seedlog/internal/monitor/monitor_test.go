@@ -23,8 +23,8 @@ import (
 	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/node"
 	"seedlog/node/config"
-	"seedlog/node/group"
 	"seedlog/node/event"
+	"seedlog/node/group"
 )
 
 // testNode is a node whose HTTP monitoring endpoint is already serving, at url. The node itself runs only

@@ -152,7 +152,7 @@ func (w *Watcher) packStored(c simstore.Change) {
 		b.restart()
 	}
 
-	const usualExtents = 100_000 // more than a run writes
+	const usualExtents = 100_000         // more than a run writes
 	knob := w.r.World.Sched.Hooks().Knob // nil in a run without faults
 	allowed := b.allowed(knob != nil && knob("backup-extents", 1, usualExtents) < usualExtents)
 	b.uploaded += int64(len(c.New))
