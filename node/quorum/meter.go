@@ -17,6 +17,7 @@ type meter struct {
 	uncommitted   []timedWrite // in the order of their offsets
 	electing      bool
 	electingSince clock.Instant
+	countAt       clock.Instant // when the leader next counts the silent voters
 }
 
 // timedWrite is a write of the leader to its log.
@@ -42,7 +43,7 @@ func (m *meter) observe(core *raft.Core, logEnd int64, now clock.Instant) {
 	} else {
 		m.Vote.Store(int64(core.VotedID()))
 	}
-	m.SilentVoters.Store(int64(core.SilentVoters(now.Add(-voterSilentAfter))))
+	m.countSilentVoters(core, now)
 	m.LogEnd.Store(logEnd)
 	m.HighWatermark.Store(core.HighWatermark())
 
@@ -63,4 +64,20 @@ func (m *meter) observe(core *raft.Core, logEnd int64, now clock.Instant) {
 		m.electing = false
 		m.Election.Observe(now.Sub(m.electingSince))
 	}
+}
+
+// countSilentVoters counts once a second, because the description that it needs lists all observers too.
+func (m *meter) countSilentVoters(core *raft.Core, now clock.Instant) {
+	if core.Role() == raft.Leader && now < m.countAt {
+		return
+	}
+	m.countAt = now.Add(time.Second)
+	q, _ := core.Describe(now) // only the leader lists any voters
+	silent := int64(0)
+	for _, v := range q.Voters {
+		if v.LastFetch == clock.Never || now.Sub(v.LastFetch) > voterSilentAfter {
+			silent++
+		}
+	}
+	m.SilentVoters.Store(silent)
 }

@@ -119,20 +119,6 @@ type Quorum struct {
 	Voters, Observers []ReplicaState
 }
 
-// SilentVoters counts the voters that have not fetched from this leader since the given time. It is 0 on any other node.
-func (c *Core) SilentVoters(since clock.Instant) (n int) {
-	if c.role != Leader {
-		return 0
-	}
-	for _, v := range c.Voters() {
-		r := c.replica(v.Key)
-		if !v.Key.Matches(c.cfg.Self) && (r == nil || r.lastFetch == clock.Never || r.lastFetch < since) {
-			n++
-		}
-	}
-	return n
-}
-
 // Describe returns the state of the quorum; ok is false if this node is not the leader.
 func (c *Core) Describe(now clock.Instant) (q Quorum, ok bool) {
 	if c.role != Leader {

@@ -52,10 +52,12 @@ func (o *groupOrder) sort(list []group.Summary) {
 	defer o.mu.Unlock()
 	ranks := make(map[string]int, len(list))
 	for _, g := range list {
-		if ranks[g.Group] = o.ranks[g.Group]; ranks[g.Group] == 0 {
+		rank, known := o.ranks[g.Group]
+		if !known {
+			rank = o.next
 			o.next++
-			ranks[g.Group] = o.next
 		}
+		ranks[g.Group] = rank
 	}
 	o.ranks = ranks
 	slices.SortStableFunc(list, func(a, b group.Summary) int {
