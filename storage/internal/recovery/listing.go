@@ -51,9 +51,10 @@ func (l Listing) MissingAfter(t *task.T, i int, end int64) (holes []segment.Hole
 }
 
 // RaisedByOne returns a hole if b, a batch of the last segment, begins one offset after the expected one and ends one offset
-// after the committed ones. The verifier allows that, but a start would cut the batch or stay offline.
+// after the committed ones. The verifier allows that, but a start would cut the batch or stay offline. Without salvage, it
+// finds only the batches that keep a log offline, and another replica must have the right one.
 // Call it before MissingAfter, which would take the skipped offset for a sign of compaction.
-func (l Listing) RaisedByOne(t *task.T, b *segment.Batch, expected, highWatermark int64) ([]segment.Hole, error) {
+func (l Listing) RaisedByOne(t *task.T, b *segment.Batch, expected, highWatermark int64, salvage bool) ([]segment.Hole, error) {
 	p := l.gaps.plan
 	if b.Magic != record.MagicV2 || b.IsEmpty() || b.BaseOffset != expected+1 || b.LastOffset() != p.Point || p.Point <= p.Start {
 		return nil, nil
@@ -68,14 +69,15 @@ func (l Listing) RaisedByOne(t *task.T, b *segment.Batch, expected, highWatermar
 	switch {
 	case err != nil && !errors.Is(err, segment.ErrBadBatch):
 		return nil, err
-	case j.Next >= j.End:
+	case p.RaisedByOne(j):
+	case j.Next >= j.End || !salvage:
 		return nil, nil
 	case b.BaseOffset < highWatermark:
 		// A high watermark never divides a batch, so this is damage even if the log may have gaps. The recovery point
 		// would not show that, because it usually lies within the last batch of a running log.
 	case p.Accepts(j):
 		return nil, nil
-	case !p.Traces.Summarized() && !p.Traces.Claimed:
+	default:
 		return nil, fmt.Errorf("the files do not show whether the last batch is damaged or follows a gap that compaction left; "+
 			"copy the folder before you start the node, which may cut that batch: %w", cause)
 	}

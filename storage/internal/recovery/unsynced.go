@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -62,7 +63,7 @@ func (u *unsyncedSegment) check(t *task.T) error {
 		// The CRC covers neither the offset nor the leader epoch. If a raised offset were accepted here, u.End would
 		// leap over the recovery point, and the synced batches after it would be truncated as a torn tail.
 		if err == nil && u.End < u.Point {
-			err = durable.VerifyHeader(t, sc, b)
+			err = cmp.Or(durable.VerifyHeader(t, sc, b), u.checkRaisedByOne(t, sc, b))
 		} else if err == nil {
 			err = u.checkTailHeader(t, sc, b)
 		}
@@ -177,6 +178,19 @@ func (u *unsyncedSegment) checkOrder(t *task.T, sc *segment.Scanner, b *segment.
 		return fmt.Errorf("%w at position %d: offset %d has epoch %d, the one before it %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, b.LeaderEpoch, u.epoch)
 	}
 	return nil
+}
+
+// checkRaisedByOne refuses a batch whose damaged offset the verifier allows. An earlier start may have refused the batch and
+// raised the recovery point to its true end, and this start must not accept it because of that.
+func (u *unsyncedSegment) checkRaisedByOne(t *task.T, sc *segment.Scanner, b *segment.Batch) error {
+	if b.BaseOffset == u.End || b.Magic < record.MagicV2 || b.IsEmpty() {
+		return nil
+	}
+	next, err := u.successor(t, sc, b)
+	if err == nil && u.plan.RaisedByOne(decision.Jump{Expected: u.End, Base: b.BaseOffset, End: b.NextOffset(), Next: next.Start}) {
+		err = fmt.Errorf("%w at position %d: offset %d, expected %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, u.End)
+	}
+	return err
 }
 
 // checkTailHeader checks the offset and the leader epoch of b, which is above the recovery point.

@@ -84,13 +84,13 @@ func (r Repairer) surveyFile(t *task.T, v *logview.Snapshot, list recovery.Listi
 		end = b.NextOffset()
 		previous, last = last, *b
 	})
-	if err == nil && salvage && i+1 == len(list.Segments()) && previous.End() == last.Pos {
+	if err == nil && i+1 == len(list.Segments()) && previous.End() == last.Pos {
 		expected := s.Base
 		if last.Pos > 0 {
 			expected = previous.NextOffset()
 		}
 		var raised []segment.Hole
-		raised, err = list.RaisedByOne(t, &last, expected, v.HighWatermark)
+		raised, err = list.RaisedByOne(t, &last, expected, v.HighWatermark, salvage)
 		holes = append(holes, raised...)
 	}
 	// findHoles stops at the recovery point. If the segment is known to end there too, a start refuses any further bytes.

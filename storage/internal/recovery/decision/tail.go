@@ -35,6 +35,14 @@ func (p *Plan) Accepts(j Jump) bool {
 	return p.Traces.GapMarker || unmarked || lastCommitted
 }
 
+// RaisedByOne reports whether damage has raised the offset of the log's last durable batch by one. Such a batch has the
+// recovery point as its last offset, which is also usual for an intact one. So only the unexplained gap shows the damage,
+// and only if the writer of the log marks its gaps.
+func (p *Plan) RaisedByOne(j Jump) bool {
+	marksGaps := p.Traces.Summarized() || p.Traces.Claimed
+	return j.Base == j.Expected+1 && j.End == p.Point+1 && p.Point > p.Start && marksGaps && !p.Accepts(j)
+}
+
 // CheckpointIsOld reports whether to trust a batch's leader epoch ("found") over the different epoch that the
 // leader epoch checkpoint has for its offset ("listed"). A crash cannot cause the difference, because an epoch
 // is checkpointed before its first batch is written. So either the batch is damaged or the checkpoint is an

@@ -78,6 +78,9 @@ func runRepairs(t *model.T) {
 			d.m.d.RemoveFile(logDir + "/" + checkpoint.RecoveryPointFile)
 			check(d.open().Dir().Close(tk)) // the start infers and stores it
 		}
+		if places == 1 && t.OneIn(3, "an earlier start") { // it may raise the recovery point
+			d.startAndStop()
+		}
 		if t.OneIn(2, "offline repair") {
 			d.salvage()
 		} else {
@@ -155,7 +158,9 @@ func (d *damagedLog) damage(i int, kind string, only bool) {
 	b.mayGo = true
 	switch kind {
 	case "offset":
-		if only {
+		if only && b.NextOffset() == d.end && t.OneIn(3, "lowest bit") { // the recovery point says the least about this one
+			d.m.d.FlipBits(b.file, b.pos+7, 1)
+		} else if only {
 			flip(model.Pick(t, "from", []int{0, 7}), 8)
 		} else {
 			flip(0, 4)
@@ -277,6 +282,16 @@ func (d *damagedLog) endAfterStart(l *storage.Log) int64 {
 	return end
 }
 
+// startAndStop loads the log once, and forgets the batches that the start has cut.
+func (d *damagedLog) startAndStop() {
+	l := d.open()
+	if l.Err() == nil {
+		d.end = d.endAfterStart(l)
+		d.batches = slices.DeleteFunc(d.batches, func(b placedBatch) bool { return b.BaseOffset >= d.end })
+	}
+	check(l.Dir().Close(d.t))
+}
+
 // lost returns the batches that a repaired log lacks. The log must have no others, and no damage.
 func (d *damagedLog) lost(l *storage.Log) (list []placedBatch) {
 	check(l.Err())
@@ -304,12 +319,7 @@ func (d *damagedLog) salvage() {
 	var done []storage.Salvaged
 	for !d.m.try(d.t, "salvage", func() { done = must(storage.Salvage(d.t, d.env, logFolder, false)) }) {
 		if d.m.hasSwapFiles() { // the repair refuses these until the node has started once
-			l := d.open()
-			if l.Err() == nil {
-				d.end = d.endAfterStart(l)
-				d.batches = slices.DeleteFunc(d.batches, func(b placedBatch) bool { return b.BaseOffset >= d.end })
-			}
-			check(l.Dir().Close(d.t))
+			d.startAndStop()
 		}
 	}
 	for _, s := range done {
