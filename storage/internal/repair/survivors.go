@@ -151,18 +151,32 @@ func (s *survivorSearch) offsetAt(t *task.T, pos int64) (int64, bool) {
 // addRun reads consecutive batches from pos for as long as their CRCs are valid, and adds those that are plausible. It
 // returns the position at which it stopped reading.
 func (s *survivorSearch) addRun(t *task.T, pos, end int64) int64 {
-	for pos < end {
-		s.sc.MoveTo(pos)
-		b, whole, _ := s.sc.Next(t)
-		if !whole || b.End() > end || s.sc.Check(t, &b) != nil || s.sc.Widen(t, &b) != nil {
+	for overlap := int64(0); pos < end; {
+		b, ok := s.validAt(t, pos, end)
+		for back := int64(1); !ok && back <= overlap; back++ {
+			b, ok = s.validAt(t, pos-back, end)
+		}
+		if !ok {
 			break
 		}
+		// A batch usually ends with a zero, and an offset begins with several. So a misdirected batch can end within the
+		// offset of the next one, and leave that intact.
+		overlap = 8
 		if s.hasPlausibleOffsets(&b) && s.hasPlausibleEpoch(&b) {
 			s.found = append(s.found, survivorOf(&b, true))
+			overlap = 0 // survivors must not share bytes
 		}
 		pos = b.End()
 	}
 	return pos
+}
+
+// validAt returns the batch at pos, if its CRC is valid and it does not reach beyond end.
+func (s *survivorSearch) validAt(t *task.T, pos, end int64) (segment.Batch, bool) {
+	s.sc.MoveTo(pos)
+	b, whole, _ := s.sc.Next(t)
+	ok := whole && b.End() <= end && s.sc.Check(t, &b) == nil && s.sc.Widen(t, &b) == nil
+	return b, ok
 }
 
 // hasPlausibleOffsets reports whether the segment can have a batch with the offsets of b.
