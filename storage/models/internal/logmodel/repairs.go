@@ -11,6 +11,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"seedlog/clock/task"
 	"seedlog/sim/model"
@@ -69,6 +70,9 @@ func runRepairs(t *model.T) {
 		if last := len(d.batches) - 1; d.batches[last].BaseOffset >= d.point && t.OneIn(2, "header above the recovery point") {
 			first = last
 			kinds = []string{"offset", "epoch"}
+		} else if places == 1 && !d.clean && t.OneIn(2, "last offset") { // no later batch shows that it is wrong
+			first = last
+			kinds = []string{"offset"}
 		}
 		for i, left := first, places; i < len(d.batches) && left > 0; left-- {
 			d.damage(i, model.Pick(t, "kind", kinds), places == 1)
@@ -78,7 +82,7 @@ func runRepairs(t *model.T) {
 			d.m.d.RemoveFile(logDir + "/" + checkpoint.RecoveryPointFile)
 			check(d.open().Dir().Close(tk)) // the start infers and stores it
 		}
-		if places == 1 && t.OneIn(3, "an earlier start") { // it may raise the recovery point
+		if places == 1 && t.OneIn(2, "an earlier start") { // it may raise the recovery point
 			d.startAndStop()
 		}
 		if t.OneIn(2, "offline repair") {
@@ -98,6 +102,12 @@ func (d *damagedLog) open() *storage.Log {
 // fill writes the log, makes it durable and closes it.
 func (d *damagedLog) fill() {
 	r := d.m.t.Rand
+	// A background sync stores a segment recovery point at the end of an idle log, which shows a start that the last batch was durable.
+	idles := !d.clean && d.m.t.OneIn(2, "idle before the crash")
+	if idles {
+		d.m.dirs.SyncBytes = 2000
+		d.m.dirs.SyncMs = 500
+	}
 	dir := d.m.openDir(d.t, d.env, logDir)
 	must(dir.Load(d.t, nil, nil)) // as a node does, although the directory is empty
 	l := must(dir.Create(d.t, "a", checkpoint.UUID{1}, 0, d.cfg))
@@ -131,6 +141,9 @@ func (d *damagedLog) fill() {
 		}
 	}
 	l.SetHighWatermark(d.end)
+	if idles {
+		d.t.Sleep(d.t.Now().Add(10 * time.Second))
+	}
 	if d.clean {
 		check(dir.CloseClean(d.t, 1))
 	} else {
@@ -158,7 +171,7 @@ func (d *damagedLog) damage(i int, kind string, only bool) {
 	b.mayGo = true
 	switch kind {
 	case "offset":
-		if only && b.NextOffset() == d.end && t.OneIn(3, "lowest bit") { // the recovery point says the least about this one
+		if only && b.NextOffset() == d.end && t.OneIn(2, "lowest bit") { // the recovery point says the least about this one
 			d.m.d.FlipBits(b.file, b.pos+7, 1)
 		} else if only {
 			flip(model.Pick(t, "from", []int{0, 7}), 8)
