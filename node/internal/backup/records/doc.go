@@ -69,7 +69,7 @@
 // # Deleted topics
 //
 // The backup gives up a topic only if the metadata records its deletion. The [Forgetter] ends that record once neither the
-// backup nor tiered storage has anything of the topic.
+// catalog nor tiered storage has anything of the topic. The catalog itself remembers which shared packs are still to be freed.
 //
 // docs/decisions/0116-continuous-backup.md has the alternatives and the cost.
 package records

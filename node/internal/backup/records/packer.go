@@ -124,8 +124,7 @@ func (p *packer) progressed() bool { return len(p.sealed) > 0 || (p.throttled &&
 // makeRoom seals the open pack if it is full, and waits for the quota. It returns an error once any upload has failed.
 func (p *packer) makeRoom(t *task.T) error {
 	if len(p.buf) >= p.limit {
-		p.seal()
-		p.open(t)
+		p.endPack(t)
 	}
 	for d := p.meter.delay(t, p.env); d > 0 && t.Sleep(t.Now().Add(d)); d = p.meter.delay(t, p.env) {
 		p.throttled = true
@@ -136,6 +135,14 @@ func (p *packer) makeRoom(t *task.T) error {
 		return errOtherCut
 	}
 	return nil
+}
+
+// endPack uploads the open pack and begins another, unless it is empty.
+func (p *packer) endPack(t *task.T) {
+	if len(p.buf) > 0 {
+		p.seal()
+		p.open(t)
+	}
 }
 
 func (p *packer) seal() {
@@ -165,8 +172,8 @@ func (p *packer) finish(t *task.T) []*upload {
 	return p.sealed
 }
 
-// release returns the buffers for the next packer, after finish has returned. It returns none unless a pack was
-// full, and no more than there were packs, so that only a busy broker holds on to this memory.
+// release returns the buffers for the next packer, after finish has returned. It returns none unless there were
+// several packs, and no more than their number, so that only a busy broker holds on to this memory.
 func (p *packer) release() (buffers [][]byte) {
 	if len(p.sealed) > 1 {
 		for buf, found := p.free.TryPop(); found; buf, found = p.free.TryPop() {

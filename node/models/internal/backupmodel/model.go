@@ -5,6 +5,7 @@
 //     the cluster loses the record.
 //   - A transaction is restored in all its partitions or in none.
 //   - Without faults, the backup reaches a complete cut, and frees all space after the topics are deleted.
+//   - A deleted topic's records also leave the packs that they share with other topics.
 package backupmodel
 
 import (
@@ -19,7 +20,7 @@ import (
 // Model is the model of package plan.
 var Model = model.Model{
 	Name: "backup", Doc: "the backup keeps every record of a cut, and whole transactions (I47, I48)", Run: run, Cases: 20,
-	Probes: []string{"complete cut", "partial cut", "rewritten", "set aside", "pack missing", "pack deleted", "longer retention"},
+	Probes: []string{"complete cut", "partial cut", "rewritten", "set aside", "pack missing", "pack deleted", "longer retention", "erased"},
 }
 
 // graceMs is how long a restore may still read the packs of a replaced catalog.
@@ -61,7 +62,7 @@ func run(t *model.T) {
 		WasteBytes: model.Pick(t, "waste", []int64{1, 1000}), RewriteBytes: model.Pick(t, "rewrite", []int64{1, 1000}),
 	}
 	keepMs := model.Pick(t, "keep", []int64{0, 50, 300})
-	m.planner = plan.New(&catalog.Catalog{Series: 1, KeepMs: keepMs, Metadata: []catalog.Record{{Value: []byte{1}}}}, m.limits)
+	m.planner = plan.New(&catalog.Catalog{Series: 1, KeepMs: keepMs, Metadata: []catalog.Record{{Value: []byte{1}}, {Value: []byte{2}}}}, m.limits)
 	m.createTopic()
 	m.store()
 	t.Repeat(80, map[string]model.Action{
@@ -394,6 +395,43 @@ func (m *machine) checkTransactions(c *catalog.Catalog) {
 	}
 }
 
+// checkErasure waits until the deleted topics must have left the packs. A pack may stay for records that the cluster has lost.
+func (m *machine) checkErasure() {
+	m.limits.Extents = 1000 // the model's copies have small extents, which would be merged without end
+	m.planner = plan.New(m.load(), m.limits)
+	for rounds, quiet := 0, 0; quiet < 4; rounds++ {
+		if rounds == 1000 {
+			m.t.Fatalf("the idle backup keeps copying records")
+		}
+		before := len(m.copies)
+		m.nowMs += 400
+		m.backUp(false)
+		quiet++
+		if len(m.copies) > before {
+			quiet = 0
+		}
+	}
+	c := m.load()
+	mayStay := map[catalog.PackName]bool{}
+	kept := map[meta.UUID]bool{}
+	for t, b := range c.Partitions {
+		kept[t.ID] = true
+		for _, e := range b.Extents {
+			pack := m.copies[e.CRC].pack
+			mayStay[pack] = mayStay[pack] || t.LostMs != 0
+		}
+	}
+	for _, x := range m.copies {
+		if len(x.records) == 0 || kept[x.records[0].log.Topic] || mayStay[x.pack] {
+			continue
+		}
+		if slices.ContainsFunc(m.packs, func(p catalog.Pack) bool { return p.Name == x.pack }) {
+			m.t.Fatalf("the pack %+v still has records of the deleted topic %x", x.pack, x.records[0].log.Topic[0])
+		}
+		m.t.Reach("erased")
+	}
+}
+
 // finish checks progress without faults.
 func (m *machine) finish() {
 	m.t.Logf("no more faults")
@@ -402,6 +440,7 @@ func (m *machine) finish() {
 			m.t.Fatalf("the backup reaches no cut: %+v", m.planner.Catalog.Topics)
 		}
 	}
+	m.checkErasure()
 	m.t.Logf("all topics are deleted")
 	for _, r := range m.records {
 		r.log.damaged = true

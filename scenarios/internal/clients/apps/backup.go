@@ -205,7 +205,13 @@ func (b *BackedUp) OriginalName(restored string) string {
 
 // Write sends some records to the first partition of a topic, and waits for their acknowledgements.
 func (b *BackedUp) Write(t *task.T, env *client.Env, topic *client.Topic) {
+	b.WritePadded(t, env, topic, "")
+}
+
+// WritePadded is like Write, but ends each value with the given text.
+func (b *BackedUp) WritePadded(t *task.T, env *client.Env, topic *client.Topic, padding string) {
 	producer := &libclient.Producer{Client: (&process{Apps: b.Apps, env: *env, library: libclient.Java}).newClient()}
+	producer.Padding = padding
 	producer.Start(t)
 	for range 1 + env.Rand.IntN(12) {
 		producer.Send(t, libclient.Partition{Topic: topic}, t.UnixMilli(), contract.Record{ID: b.name("r")})

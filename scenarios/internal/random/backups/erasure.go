@@ -19,9 +19,12 @@ import (
 	"seedlog/sim/simstore"
 )
 
+// erasedText is in each value of the topic that eraseTopic deletes, and in no other.
+const erasedText = "-erase-me"
+
 // eraseTopic deletes a topic with unlimited retention, and then so many others that its deletion is no longer a recent one.
 // The store may be down meanwhile, and the nodes may be killed or lose their disks. The topic must still leave the
-// bucket, and then the metadata must forget it (invariant I49).
+// bucket, also from the packs that it shares with a topic that stays, and the metadata must forget it (invariant I49).
 func (s *Scenario) eraseTopic(rng *rand.Rand) bool {
 	r := s.r
 	topic := &client.Topic{Name: "erased", Partitions: 1, Replication: 3}
@@ -31,7 +34,15 @@ func (s *Scenario) eraseTopic(rng *rand.Rand) bool {
 	}
 	facts := new(backup.Topic)
 	s.apps.History().Topics[topic.Name] = facts
-	if !r.CreateTopic(topic, configs) || !s.write(topic) || !s.wait(s.interval) || !s.write(topic) || !s.demandBackup() || !s.awaitTrials() {
+	neighbor := &client.Topic{Name: "neighbor", Partitions: 1, Replication: 3}
+	s.apps.History().Topics[neighbor.Name] = new(backup.Topic)
+	if !r.CreateTopic(topic, configs) || !r.CreateTopic(neighbor, configs[:2]) {
+		return false
+	}
+	write := func() bool {
+		return s.write(neighbor) && r.Do("write", time.Minute, func(t *task.T, e *client.Env) { s.apps.WritePadded(t, e, topic, erasedText) })
+	}
+	if !write() || !s.wait(s.interval) || !write() || !s.demandBackup() || !s.awaitTrials() {
 		return false
 	}
 	if !s.wait(s.draw(s.interval, 4*time.Second)) { // for the upload of a segment
@@ -90,7 +101,7 @@ func (s *Scenario) interruptErasure(rng *rand.Rand) bool {
 	return s.settle()
 }
 
-// checkErased waits until a deleted topic has left tiered storage and the metadata, and checks that it has left the backup.
+// checkErased waits until a deleted topic has left tiered storage, the metadata and the packs, and checks that no restore offers it.
 func (s *Scenario) checkErased(topic *client.Topic) bool {
 	r := s.r
 	if !s.await(func() string {
@@ -107,6 +118,11 @@ func (s *Scenario) checkErased(topic *client.Topic) bool {
 		}
 		if slices.ContainsFunc(r.BrokerNodes, remembers) {
 			return "the metadata still has the deletion of the topic " + topic.Name
+		}
+		for _, key := range r.World.Store.Keys(packPrefix) {
+			if object, _ := r.World.Store.Object(key); bytes.Contains(object, []byte(erasedText)) {
+				return key + " still has records of the deleted topic " + topic.Name
+			}
 		}
 		return ""
 	}) || !s.wait(s.keep+3*s.interval) || !s.demandBackup() {

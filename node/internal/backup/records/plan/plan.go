@@ -18,6 +18,7 @@ type Planner struct {
 	Catalog *catalog.Catalog
 	// Excluded is nil if it is not known which transactions the catalog's cut leaves out.
 	Excluded *Excluded
+	erasure  erasure
 	limits   Limits
 
 	// current maps a topic ID to the position of its current entry in Catalog.Topics. Follow rebuilds it.
@@ -33,7 +34,7 @@ type Planner struct {
 // New returns a planner that continues from c.
 func New(c *catalog.Catalog, limits Limits) *Planner {
 	return &Planner{
-		Catalog: c, Excluded: readExcluded(c), limits: limits,
+		Catalog: c, Excluded: readExcluded(c), erasure: readErasure(c), limits: limits,
 		compared: map[Key]int32{}, outdated: map[Key]bool{}, undo: map[Key]catalog.Partition{},
 	}
 }
@@ -56,7 +57,7 @@ func (p *Planner) matches(s *Sample) bool {
 func floor(b *catalog.Partition, s *Sample) int64 { return max(b.Start, b.TieredEnd, s.Start) }
 
 // Jobs returns, by broker ID, the jobs that extend each partition's backup to the cut offset in its sample. If
-// rewrite is set, it adds jobs that replace existing extents.
+// rewrite is set, it adds jobs that replace existing extents. Those come last.
 func (p *Planner) Jobs(samples []Sample, rewrite bool) map[int32][]Job {
 	jobs := map[int32][]Job{}
 	for i := range samples {
@@ -234,8 +235,11 @@ func (p *Planner) Settle(samples []Sample, offsetsTopic meta.UUID, nowMs int64) 
 }
 
 // Finish prepares the catalog for being stored. It drops the records that were deleted at least Catalog.KeepMs
-// ago, and marks the packs that have become unused.
-func (p *Planner) Finish(nowMs int64) { p.expire(nowMs) }
+// ago, and marks the packs that have become unused, and those that must be freed for a deleted topic.
+func (p *Planner) Finish(nowMs int64) {
+	p.expire(nowMs)
+	p.erasure.follow(p.Catalog)
+}
 
 // Storable returns the catalog to store, which shares memory with p.Catalog. Each partition that has rewrites since
 // its last cut is as it was before them, because a restore to that cut may need records that compaction removed
@@ -243,6 +247,7 @@ func (p *Planner) Finish(nowMs int64) { p.expire(nowMs) }
 func (p *Planner) Storable() *catalog.Catalog {
 	c := *p.Catalog
 	writeExcluded(&c, p.Excluded)
+	p.erasure.write(&c)
 	if len(p.undo) == 0 {
 		return &c
 	}

@@ -17,8 +17,8 @@ type Limits struct {
 	// WasteBytes is how much obsolete data is always tolerated. Records are copied again to free space only if
 	// more than this is wasted.
 	WasteBytes int64
-	// RewriteBytes is how much one broker copies for one cut merely to make the backup smaller. The last job may
-	// exceed it.
+	// RewriteBytes is how much one broker copies for one cut to make the backup smaller, or to erase a deleted
+	// topic. The last job may exceed it.
 	RewriteBytes int64
 }
 
@@ -74,7 +74,7 @@ func (p *Planner) addRewrites(jobs map[int32][]Job, samples []Sample) {
 		if p.outdated[s.Key] {
 			spans = []span{{from: min(floor(b, s), s.Cut.Offset), to: s.Cut.Offset}}
 		} else if len(spans) == 0 && optional && spent[s.Leader] < p.limits.RewriteBytes {
-			spans = p.savings(b, s, sparse, extents > p.limits.Extents)
+			spans = p.savings(b, s, sparse, extents > p.limits.Extents, p.limits.RewriteBytes-spent[s.Leader])
 		}
 		for _, x := range spans {
 			jobs[s.Leader] = append(jobs[s.Leader], s.job(x.from, x.to, true))
@@ -83,8 +83,9 @@ func (p *Planner) addRewrites(jobs map[int32][]Job, samples []Sample) {
 	}
 }
 
-// savings returns the offsets of a partition whose rewrite makes the backup or its catalog smaller.
-func (p *Planner) savings(b *catalog.Partition, s *Sample, sparse map[int64]bool, merge bool) (list []span) {
+// savings returns the offsets of a partition whose rewrite makes the backup or its catalog smaller, or frees a
+// pack with bytes of a deleted topic. That can be all of a large log, so it takes only about budget bytes of those.
+func (p *Planner) savings(b *catalog.Partition, s *Sample, sparse map[int64]bool, merge bool, budget int64) (list []span) {
 	from := floor(b, s)
 	extents := b.Extents
 	bytes := int64(0)
@@ -102,7 +103,9 @@ func (p *Planner) savings(b *catalog.Partition, s *Sample, sparse map[int64]bool
 	for i, e := range extents {
 		compacted := shrunk && max(e.Base, from) < s.CleanerOffset
 		merged := first <= i && i < end
-		if compacted || sparse[e.Pack] || merged {
+		erases := p.erasure.packs[e.Pack] && budget > 0
+		if compacted || sparse[e.Pack] || merged || erases {
+			budget -= int64(e.Bytes)
 			list = addSpan(list, span{max(e.Base, from), e.End, int64(e.Bytes)})
 		}
 	}

@@ -110,6 +110,7 @@ func (p *Planner) update(from Topic) {
 		p.current[from.ID] = len(c.Topics)
 		c.Topics = append(c.Topics, catalog.Topic{ID: from.ID, Name: from.Name})
 	}
+	p.erasure.begin(from.ID, c.Sequence)
 	t := &c.Topics[p.current[from.ID]]
 	t.Settings = from.Settings
 	t.Replicas = from.Replicas
