@@ -39,6 +39,34 @@ func TestRetentionBySize(t *testing.T) {
 	})
 }
 
+func TestAnOffsetGapExpiresOnlyWithALaterRecord(t *testing.T) {
+	for _, cfg := range []Config{
+		{Delete: true, RetentionMs: 60_000, RetentionBytes: -1},
+		{Delete: true, RetentionMs: 60_000, RetentionBytes: -1, ExactRetention: true},
+		{Delete: true, RetentionMs: -1, RetentionBytes: 0},
+	} {
+		inLog(t, cfg, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
+			seal := func(b []byte) {
+				record.Stamp(b, l.LogEndOffset(), 0)
+				must(l.AppendFollower(tk, b))
+				check(l.Roll(tk))
+				l.SetHighWatermark(l.LogEndOffset())
+			}
+			seal(logtest.KeyedBatch(tk.UnixMilli(), nil, "a=1"))
+			seal(record.AppendEndTxnBatch(nil, 1<<32+999, 0, record.EndTxnMarker{Type: record.Abort}, record.NoTimestamp))
+			tk.Sleep(tk.Now().Add(time.Hour))
+			expect("while the log is idle", retain(tk, l), int64(1))
+
+			seal(logtest.KeyedBatch(tk.UnixMilli(), nil, "a=2"))
+			if cfg.RetentionMs > 0 {
+				expect("before a new record", retain(tk, l), int64(1))
+			}
+			tk.Sleep(tk.Now().Add(time.Hour))
+			expect("once that has expired", retain(tk, l), int64(3))
+		})
+	}
+}
+
 func TestRetentionWithoutTimestampsUsesTheFileTime(t *testing.T) {
 	for _, exact := range []bool{false, true} {
 		inLog(t, Config{Delete: true, RetentionMs: 60_000, RetentionBytes: -1, ExactRetention: exact}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {

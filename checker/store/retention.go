@@ -66,10 +66,11 @@ func (p *Partition) bytesAbove(offset int64) (most int64) {
 // been fully committed and idle for one retention check interval before nowMs.
 func (p *Partition) CheckRetained(x Policy, nowMs int64) (v checker.Verdict) {
 	p = p.Stored()
-	if !x.Delete || len(p.Segments) == 0 || len(p.Segments[0].Batches) == 0 {
+	first := slices.IndexFunc(p.Segments, func(s Segment) bool { return !isOffsetGap(s) }) // a gap goes with the records after it
+	if !x.Delete || first < 0 || len(p.Segments[first].Batches) == 0 {
 		return v
 	}
-	oldest := p.Segments[0].Batches
+	oldest := p.Segments[first].Batches
 	newest := int64(-1)
 	for _, b := range oldest {
 		newest = max(newest, b.MaxTs)
@@ -79,9 +80,19 @@ func (p *Partition) CheckRetained(x Policy, nowMs int64) (v checker.Verdict) {
 	tooOld := x.RetentionMs >= 0 && nowMs-newest > x.RetentionMs
 	if tooLarge || tooOld {
 		v.Failf(checker.ValidLogStart, p.Name, "segment %d is %d ms old and followed by %d bytes, but retention did not delete it; policy: %+v",
-			p.Segments[0].Base, nowMs-newest, left, x)
+			p.Segments[first].Base, nowMs-newest, left, x)
 	}
 	return v
+}
+
+// isOffsetGap reports whether a segment has only empty batches and markers, all without timestamps.
+func isOffsetGap(s Segment) bool {
+	for _, b := range s.Batches {
+		if b.MaxTs >= 0 || (b.Count > 0 && !b.IsControl()) {
+			return false
+		}
+	}
+	return len(s.Batches) > 0
 }
 
 // CheckRetainedSince is like [Partition.CheckRetained], but takes two copies of a log: `idle` is the log at

@@ -21,3 +21,23 @@ func TestAnOldSegmentIsDueOnlyWithThoseBeforeIt(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOffsetGapIsDueOnlyWithTheRecordsAfterIt(t *testing.T) {
+	gap := Segment{Batches: []logfile.Batch{{Last: 99, MaxTs: -1}}}
+	records := func(ms int64) Segment {
+		return Segment{Base: 100, Batches: []logfile.Batch{{Base: 100, Last: 100, Count: 1, MaxTs: ms}}}
+	}
+	for i, c := range []struct {
+		segments []Segment
+		ok       bool
+	}{
+		{[]Segment{gap}, true},
+		{[]Segment{gap, records(950)}, true},
+		{[]Segment{gap, records(100)}, false},
+		{[]Segment{records(-1)}, false},
+	} {
+		if v := (&Partition{Segments: c.segments}).CheckRetained(Policy{Delete: true, RetentionMs: 100, RetentionBytes: -1}, 1000); v.OK() != c.ok {
+			t.Errorf("case %d: violations %v", i, v.Violations)
+		}
+	}
+}

@@ -60,9 +60,13 @@ func retentionOf(v *logview.Snapshot) policy.Retention {
 }
 
 // retainedFrom is the first offset that retention keeps.
+//
+// An offset gap goes only together with a later record. Many clients commit the offset after their last record, which is at the
+// start of the gap. Without the gap they would be out of range, and by default skip to the end, over records that they have not read.
 func retainedFrom(t *task.T, v *logview.Snapshot, nowMs int64, remember func(logview.OldestRecord)) (int64, error) {
 	limits := retentionOf(v)
-	start := v.LogStart
+	kept := v.LogStart
+	start := v.LogStart // above kept only after an expired gap
 	size := int64(0)
 	if limits.Bytes >= 0 {
 		for _, s := range v.Segments {
@@ -75,22 +79,29 @@ func retainedFrom(t *task.T, v *logview.Snapshot, nowMs int64, remember func(log
 			d.NewestMs = nowMs // treat the unreadable segment as new, so that only retention.bytes can delete it
 		}
 		if d.End <= start || limits.Deletes(d, size, v.HighWatermark, nowMs) {
+			if d.End > start && !read.IsGap(t, s) {
+				kept = d.End
+			}
 			start = max(start, d.End)
 			size -= d.Size
 			continue
 		}
 		if err != nil || !v.Exact() || start == v.HighWatermark {
-			return start, err
+			return kept, err
 		}
 		// Find where the expired records end within s. If that is the end of s, because its unexpired records are all
 		// below the log start, continue with the next segment.
-		start, err = firstUnexpired(t, v, s, start, nowMs, remember)
+		to, err := firstUnexpired(t, v, s, start, nowMs, remember)
+		if to > start {
+			kept = to
+			start = to
+		}
 		if err != nil || start < d.End {
-			return start, err
+			return kept, err
 		}
 		size -= d.Size
 	}
-	return start, nil
+	return kept, nil
 }
 
 // firstUnexpired scans s from the given start offset, and returns the offset at which the expired records end.

@@ -28,6 +28,8 @@ const (
 	// hopBytes is the batch size above which a scan reads only each batch's header, instead of large chunks of the
 	// file.
 	hopBytes = 8 << 10
+	// gapBytesMax is far above the size of a gap's segment, which has only a few batches.
+	gapBytesMax = 1 << 10
 )
 
 // countsAsEmpty reports whether batch b of segment s has nothing for consumers. It checks the CRC, so that a damaged batch is
@@ -49,6 +51,21 @@ func countsAsEmpty(t *task.T, s *segment.Segment, sc *segment.Scanner, b *segmen
 		return slices.ContainsFunc(aborted, func(x index.Txn) bool { return x.LastOffset == offset })
 	}
 	return err == nil && record.IsGapMarker(whole, abortsRecords), err
+}
+
+// IsGap reports whether a segment is like those of a restore's offset gap: it has batches, but neither records nor timestamps.
+// An unreadable segment is no gap.
+func IsGap(t *task.T, s *segment.Segment) bool {
+	if s.Size() > gapBytesMax || s.MaxTimestamp() >= 0 {
+		return false
+	}
+	gap := false
+	err := s.Walk(t, 0, s.Size(), segment.LookupChunk, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
+		empty, err := countsAsEmpty(t, s, sc, b)
+		gap = empty && b.MaxTimestamp == record.NoTimestamp
+		return gap, err
+	})
+	return gap && err == nil
 }
 
 // SkipHidden skips up to about n bytes of hidden batches (empty ones that are withheld from consumers) at the

@@ -47,6 +47,9 @@ func (s *Scenario) checkCleanup(x *trial) {
 			s.r.Failf(checker.RestoreConsistent, expiringPartition, "%s: retention does not resume after %s", x.name, how)
 		}
 	}
+	if s.ok() {
+		s.checkGapOutlastsRetention(x, m)
+	}
 }
 
 // checkChanges reports whether the restore says that it has changed the topic's retention.ms. It may do that only for

@@ -4,6 +4,7 @@ package backups
 // libraries move only past records and markers, so they stay before any offsets without records at the end of a partition.
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,6 +17,7 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/clients/libclient"
 	"seedlog/scenarios/internal/clients/wire"
+	"seedlog/sim"
 )
 
 // The newest versions of Fetch that the libraries have. Neither uses a fetch session.
@@ -109,6 +111,30 @@ func (r *idleReader) outlastRetention(t *task.T, e *client.Env) {
 	if _, code := r.fetch(t, e); code == kerr.OffsetOutOfRange.Code {
 		r.failf("is out of range, although only offsets without records have expired after it")
 	}
+}
+
+// checkGapOutlastsRetention follows the expiry of all restored records in the expiring topic. A group that has read them and has
+// stopped is at the start of the gap. It has missed nothing, so it must be in range when it connects again. The retention of
+// tiered storage does not keep a gap, because a manifest does not say which segments have records.
+func (s *Scenario) checkGapOutlastsRetention(x *trial, m *sim.Machine) {
+	i := slices.IndexFunc(x.report.Gaps, func(gap restore.Lost) bool { return gap.Topic == expiringTopic && gap.Partition == 0 })
+	tiered := slices.ContainsFunc(x.report.Partitions, func(p restore.Partition) bool { return p.Topic == expiringTopic && p.Tiered })
+	if i < 0 || tiered || x.report.Gaps[i].End-x.report.Gaps[i].Start <= markersMax {
+		return
+	}
+	s.r.Do("returning reader", time.Minute, func(t *task.T, e *client.Env) {
+		conn, err := client.Dial(t, e.Net, m.Addr(), e.Name, t.Now().Add(e.RequestTimeout))
+		if err != nil {
+			return
+		}
+		defer conn.Close()
+		r := &idleReader{s: s, conn: conn, version: int16(kafkaGo + e.Rand.IntN(2)), offset: x.report.Gaps[i].Start + markersMax}
+		r.Topic = &client.Topic{Name: expiringTopic}
+		s.r.World.Probe("restore-reader-returns-after-retention")
+		if _, code := r.fetch(t, e); code == kerr.OffsetOutOfRange.Code {
+			r.failf("is out of range on a new connection, although no record after it has expired")
+		}
+	})
 }
 
 func (r *idleReader) failf(format string, args ...any) {
