@@ -61,7 +61,7 @@ A total that begins with >= leaves out partitions, which a warning names.`,
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
 				d, err := DescribeWithLag(ctx, cl, args[0])
 				if err == nil {
-					err = addTimeLag(ctx, &f, d.Partitions)
+					err = addTimeLag(ctx, &f, cl, d.Partitions)
 				}
 				if err != nil {
 					return fmt.Errorf("group %s: %w", cell(args[0]), err)

@@ -19,6 +19,13 @@ import (
 // If the record does not arrive in time, that lag stays unknown.
 const leaderWait = 10 * time.Second
 
+// After probeAfter without a record, the remaining partitions are probed for at most probeWait. That limit keeps a leader that
+// does not answer from delaying the others.
+const (
+	probeAfter = 100 * time.Millisecond
+	probeWait  = time.Second
+)
+
 // Progress is a group's position in one partition. Nil fields are unknown.
 type Progress struct {
 	Topic     string `json:"topic"`
@@ -150,7 +157,7 @@ func listedOffset(offsets kadm.ListedOffsets, topic string, index int32) *int64 
 }
 
 // addTimeLag sets each partition's TimeLagMs, by fetching its first unread record if it has one.
-func addTimeLag(ctx context.Context, f *cli.ClientFlags, partitions []*Progress) error {
+func addTimeLag(ctx context.Context, f *cli.ClientFlags, admin *kgo.Client, partitions []*Progress) error {
 	waiting := map[topicPartition]*Progress{}
 	from := map[string]map[int32]kgo.Offset{}
 	for _, p := range partitions {
@@ -178,15 +185,64 @@ func addTimeLag(ctx context.Context, f *cli.ClientFlags, partitions []*Progress)
 	defer cancel()
 	for len(waiting) > 0 && limited.Err() == nil {
 		done := map[string][]int32{}
-		cl.PollFetches(limited).EachRecord(func(r *kgo.Record) {
+		poll, cancel := context.WithTimeout(limited, probeAfter)
+		fetches := cl.PollFetches(poll)
+		cancel()
+		fetches.EachRecord(func(r *kgo.Record) {
 			if k := (topicPartition{r.Topic, r.Partition}); waiting[k] != nil && waiting[k].setTimeLag(r) {
 				delete(waiting, k)
 				done[r.Topic] = append(done[r.Topic], r.Partition)
 			}
 		})
 		cl.PauseFetchPartitions(done)
+		if fetches.NumRecords() == 0 {
+			probeTimeLags(limited, admin, cl, waiting)
+		}
 	}
 	return ctx.Err()
+}
+
+// probeTimeLags finds the waiting partitions that have no unread record, and removes them. A partition can end in an empty batch,
+// which the consumer does not deliver. It returns early once the consumer has records. After an error, the next call tries again.
+func probeTimeLags(ctx context.Context, admin, consumer *kgo.Client, waiting map[topicPartition]*Progress) {
+	ctx, cancel := context.WithTimeout(ctx, probeWait)
+	defer cancel()
+	var names kadm.TopicsSet
+	for k := range waiting {
+		names.Add(k.topic, k.partition)
+	}
+	topics, err := cli.Topics(ctx, admin, names.Topics()...)
+	if err != nil {
+		return
+	}
+
+	for k, p := range waiting {
+		if ctx.Err() != nil || consumer.BufferedFetchRecords() > 0 {
+			return
+		}
+		p.skipToRecord(ctx, admin, topics[k.topic])
+		if p.unread >= *p.End {
+			p.TimeLagMs = new(int64)
+			delete(waiting, k)
+		}
+	}
+}
+
+// skipToRecord moves p.unread past markers and empty batches, as far as the leader answers.
+func (p *Progress) skipToRecord(ctx context.Context, cl *kgo.Client, topic kadm.TopicDetail) {
+	for p.unread < *p.End {
+		raw, resume, err := cli.Fetch{Topic: topic, Partition: p.Partition, Offset: p.unread, MaxBytes: 16 << 10}.Send(ctx, cl)
+		if err != nil {
+			return
+		}
+		opts := kgo.ProcessFetchPartitionOpts{Topic: p.Topic, Partition: p.Partition, Offset: p.unread}
+		fetched, next := kgo.ProcessFetchPartition(opts, raw, kgo.DefaultDecompressor(), nil)
+		next = max(next, resume)
+		if fetched.Err != nil || len(fetched.Records) > 0 || next <= p.unread {
+			return
+		}
+		p.unread = next
+	}
 }
 
 // setTimeLag sets p.TimeLagMs to the age of the unread record r. It returns false if r is a transaction marker
