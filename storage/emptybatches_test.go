@@ -82,7 +82,7 @@ func TestReadCommittedReachesTheLastStableOffsetThroughEmptyBatches(t *testing.T
 	})
 }
 
-// Seedlog 0.9.0 ended an offset gap with a marker. The markers with which a restore ends real transactions look the same.
+// A restore ends an offset gap with a marker. The markers with which it ends real transactions look the same.
 func TestTheMarkerOfAGapCountsAsAnEmptyBatch(t *testing.T) {
 	const producerID = 1<<32 + 999
 	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {

@@ -68,7 +68,7 @@ type Fetched struct {
 	// Readable is how many bytes the read would have found without a size limit. It is math.MaxInt64 if they go on in a later
 	// segment, and 0 if the read has found nothing. Release keeps it.
 	Readable int64
-	// NoRecords is set if a consumer's read has found only the empty batch that ends at its bound. Release keeps it.
+	// NoRecords is set if a consumer's read has found only the empty batch, or gap's marker, that ends at its bound. Release keeps it.
 	NoRecords bool
 
 	// If the caller sets WholeBatches, a read for a follower cuts no batch short, and sets the next two fields.

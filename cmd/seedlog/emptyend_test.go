@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -14,10 +15,21 @@ import (
 	"seedlog/checker/logfile"
 )
 
-// The newest versions of Fetch that these libraries have. Neither gets past an empty batch, and kafka-go delivers markers.
-const (
-	kafkaGoFetch = 10
-	kafkaJSFetch = 11
+// library has what tells one library's Fetch requests from another's.
+type library struct {
+	version       int16
+	responseBytes int32
+}
+
+// partitionBytes is the usual size limit for a partition.
+const partitionBytes = 1 << 20
+
+// Neither kafka-go nor KafkaJS gets past an empty batch, and kafka-go delivers markers.
+var (
+	likeKafkaGo = library{10, partitionBytes}
+	likeSarama  = library{10, 100 << 20}
+	likeKafkaJS = library{11, 10 << 20}
+	likeJava    = library{12, 50 << 20}
 )
 
 // position is a fetch offset in partition 0 of a topic.
@@ -27,11 +39,12 @@ type position struct {
 }
 
 // fetchAs sends one Fetch without a session. It returns the batches for each position, and the time until the response.
-func (s shell) fetchAs(version int16, wait time.Duration, maxBytes int32, from ...position) (batches [][]logfile.Batch, took time.Duration) {
+func (s shell) fetchAs(lib library, wait time.Duration, maxBytes int32, from ...position) (batches [][]logfile.Batch, took time.Duration) {
 	s.t.Helper()
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis = int32(wait.Milliseconds())
 	req.MinBytes = 1
+	req.MaxBytes = lib.responseBytes
 	for _, at := range from {
 		p := kmsg.NewFetchRequestTopicPartition()
 		p.FetchOffset = at.offset
@@ -40,7 +53,7 @@ func (s shell) fetchAs(version int16, wait time.Duration, maxBytes int32, from .
 	}
 
 	versions := kversion.Stable()
-	versions.SetMaxKeyVersion(int16(kmsg.Fetch), version)
+	versions.SetMaxKeyVersion(int16(kmsg.Fetch), lib.version)
 	broker := s.client(kgo.MaxVersions(versions)).SeedBrokers()[0]
 	began := time.Now()
 	resp, err := req.RequestWith(s.t.Context(), broker)
@@ -50,7 +63,7 @@ func (s shell) fetchAs(version int16, wait time.Duration, maxBytes int32, from .
 	for _, topic := range resp.Topics {
 		p := topic.Partitions[0]
 		if p.ErrorCode != 0 {
-			s.t.Fatalf("Fetch version %d from %s: error code %d", version, topic.Topic, p.ErrorCode)
+			s.t.Fatalf("Fetch version %d from %s: error code %d", lib.version, topic.Topic, p.ErrorCode)
 		}
 		found, _, _ := logfile.Scan(p.RecordBatches)
 		batches = append(batches, found)
@@ -63,7 +76,7 @@ func (s shell) fetchAs(version int16, wait time.Duration, maxBytes int32, from .
 func (s shell) looksOrdinary(topic string, gapStart int64, records int32) {
 	s.t.Helper()
 	const wait = 200 * time.Millisecond
-	batches, took := s.fetchAs(kafkaGoFetch, wait, 1<<20, position{topic, gapStart})
+	batches, took := s.fetchAs(likeKafkaGo, wait, partitionBytes, position{topic, gapStart})
 	got := int32(0)
 	for _, b := range batches[0] {
 		got += b.Count
@@ -76,42 +89,85 @@ func (s shell) looksOrdinary(topic string, gapStart int64, records int32) {
 	}
 }
 
+// beyondTheTest is a wait that is longer than a test may take.
+const beyondTheTest = 5 * time.Minute
+
+// listBatches returns each batch as first-last:records.
+func listBatches(batches [][]logfile.Batch) (text string) {
+	for _, partition := range batches {
+		for _, b := range partition {
+			text += fmt.Sprintf("%d-%d:%d ", b.Base, b.Last, b.Count)
+		}
+	}
+	return text
+}
+
 func TestAnIdleGapHoldsNoClientUp(t *testing.T) {
-	const (
-		gap     = 1000
-		forever = 5 * time.Minute // longer than the test may take
-	)
-	d := startDev(t, 1, "-1s", lastingBackup(t.TempDir())...)
+	d := startDev(t, 1, "-1s", append(lastingBackup(t.TempDir()), "log.retention.check.interval.ms=100", "log.initial.task.delay.ms=0")...)
 	s := d.shell()
-	s.runAll("topic create idle -p 1", "topic create busy -p 1")
+	s.runAll("topic create idle -p 1")
 	s.expect(0, "only\n", "produce idle", "")
-	s.expect(0, strings.Repeat("large", 1000)+"\n", "produce busy -z none", "")
 	s.runAll("cluster backup")
 	d.stop()
 	s.must(os.RemoveAll(d.node(1).Data()))
-	d.restoreWithGap("gapped", gap)
+	d.restoreWithGap("gapped", 1000)
 	d.resume()
 	s = d.shell()
-	s.prints("consume idle -o start -e -f %v,", "only,")
+
+	s.prints("consume idle -g all -o start -e -f %v,", "only,")
+	s.expect(0, "", "group describe all --format json", `"committed": 1001,`)
+	s.prints("consume idle -g stopped -o start -n 1 -f %v,", "only,")
+	s.expect(0, "", "group describe stopped --format json", `"timeLagMs": 0,`)
+
+	s.looksOrdinary("idle", 1, 0)
+	for _, lib := range []library{likeSarama, likeKafkaJS, likeJava} {
+		if got, _ := s.fetchAs(lib, beyondTheTest, partitionBytes, position{"idle", 1}); listBatches(got) != "1000-1000:1 " {
+			t.Errorf("%v must get the marker at once, and gets %q", lib, listBatches(got))
+		}
+	}
+
+	// The record expires, and the gap is as old. The stopped group must still be in range, or it would skip to the end.
+	s.runAll("cluster cleanup resume --all", "topic alter idle -c retention.ms=1")
+	s.await("", "topic describe idle", "Start: 1 ")
+	s.runAll("topic alter idle -c retention.ms=-1")
+	s.expect(0, "new\n", "produce idle", "")
+	s.prints("consume idle -g stopped -o end -e -f %v,", "new,")
+}
+
+func TestAnEmptyEndHoldsNoClientUp(t *testing.T) {
+	d := startDev(t, 1, "-1s")
+	s := d.shell()
+	s.runAll("topic create idle -p 1", "topic create busy -p 1")
+	s.expect(0, "kept\n", "produce idle", "")
+	s.expect(0, "lost\n", "produce idle", "")
+	s.expect(0, strings.Repeat("large", 1000)+"\n", "produce busy -z none", "")
+	d.stop()
+
+	// The repair puts an empty batch in the place of the damaged one.
+	segment := filepath.Join(d.node(1).Data(), "idle-0", "00000000000000000000.log")
+	data, err := os.ReadFile(segment)
+	s.must(err)
+	data[len(data)-1] ^= 1
+	s.must(os.WriteFile(segment, data, 0o644))
+	if _, errs, code := runSeedlog(t, "", "log", "repair", filepath.Dir(segment)); code != 0 {
+		t.Fatal(errs)
+	}
+	d.resume()
+	s = d.shell()
+
+	s.prints("consume idle -g all -o start -e -f %v,", "kept,")
+	s.expect(0, "", "group describe all --format json", `"timeLagMs": 0,`)
 	s.looksOrdinary("idle", 1, 0)
 
-	describe := func(batches [][]logfile.Batch) (text string) {
-		for _, partition := range batches {
-			for _, b := range partition {
-				text += fmt.Sprintf("%d-%d:%d ", b.Base, b.Last, b.Count)
-			}
-		}
-		return text
-	}
-	const end, wait = "1000-1000:0 ", 200 * time.Millisecond
+	const end, wait = "1-1:0 ", 200 * time.Millisecond
 	idle := position{"idle", 1}
-	if got, _ := s.fetchAs(12, forever, 1<<20, idle); describe(got) != end {
-		t.Errorf("a current client must reach the end offset at once, and gets %q", describe(got))
+	if got, _ := s.fetchAs(likeJava, beyondTheTest, partitionBytes, idle); listBatches(got) != end {
+		t.Errorf("a current client must reach the end offset at once, and gets %q", listBatches(got))
 	}
-	if got, took := s.fetchAs(kafkaJSFetch, wait, 1<<20, idle); describe(got) != end || took < wait {
-		t.Errorf("an older client must reach the end offset after its wait, and gets %q after %v", describe(got), took)
+	if got, took := s.fetchAs(likeKafkaJS, wait, partitionBytes, idle); listBatches(got) != end || took < wait {
+		t.Errorf("an older client must reach the end offset after its wait, and gets %q after %v", listBatches(got), took)
 	}
-	if got, _ := s.fetchAs(kafkaJSFetch, forever, 100, idle, position{"busy", 0}); describe(got) != end+"0-0:1 " {
-		t.Errorf("a batch above the size limit must follow the empty one at once, but the client gets %q", describe(got))
+	if got, _ := s.fetchAs(likeKafkaJS, beyondTheTest, 100, idle, position{"busy", 0}); listBatches(got) != end+"0-0:1 " {
+		t.Errorf("a batch above the size limit must follow the empty one at once, but the client gets %q", listBatches(got))
 	}
 }

@@ -51,6 +51,7 @@ type fetchOp struct {
 	client        *redirect.Client
 	deniedReplica bool // the request has a replica id, but its principal lacks CLUSTER_ACTION
 	overQuota     bool // the client is so far over its quota that it gets no records
+	mayBeKafkaGo  bool // see isLikeKafkaGo
 	remote        bool // the last read found records in tiered storage
 	loading       bool // the last read of a partition waits for tiered storage
 	onlyLoading   bool // loading is set, and no other partition had records
@@ -98,6 +99,7 @@ func (s *Service) fetchPartitions(t *task.T, r *conn.Request, reply *conn.Reply)
 	op.caller = callerOf(r)
 	op.client = s.noteUse(r, redirect.Leader)
 	op.authorizeReplica()
+	op.mayBeKafkaGo = isLikeKafkaGo(&op.FetchRequest) // before the quota changes MaxBytes
 	op.limitToQuota(t)
 	op.windowFull = false
 	op.waited = false

@@ -142,7 +142,10 @@ func (w *replicaWriter) localReplicas(dirs []*storage.Dir) (list, empty []localR
 			topic: w.image.Topic(p.Topic), index: p.Partition, tiered: prefixes[name],
 			config: replica.LogConfig(cfg, new(cfg.Topic(overrides))), mirror: mirrors(overrides),
 		}
-		r.gap = rebuild.Gap{End: gaps[name], LeaderEpoch: r.topic.Partitions[r.index].LeaderEpoch}
+		r.gap = rebuild.Gap{
+			End: gaps[name], LeaderEpoch: r.topic.Partitions[r.index].LeaderEpoch,
+			ProducerID: w.image.NextProducerID() - 1, // the last of those that producerIDGap skips
+		}
 
 		if stored := backups[p.Topic]; int(r.index) < len(stored) && stored[r.index].End() > 0 {
 			emptiest := slices.Index(used, slices.Min(used))

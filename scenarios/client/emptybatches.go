@@ -12,7 +12,7 @@ import (
 
 var errEmptyBatch = fmt.Errorf("%w: a consumer was sent an empty batch", ErrProtocol)
 
-// GapProducerID is the producer of the markers that stand for those with which Seedlog 0.9.0 ended an offset gap. No client
+// GapProducerID is the producer of the markers that stand for those with which a restore ends an offset gap. No client
 // gets this ID.
 const GapProducerID = 1<<32 - 1
 

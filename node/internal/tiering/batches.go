@@ -57,8 +57,8 @@ func parseSpan(b []byte) (batchBounds, error) {
 }
 
 // visibleBatches removes, in place, the empty batches that compaction has left in a chunk, because some
-// clients cannot get past them. It keeps the last batch even if that is empty. The marker that ends an offset gap of
-// Seedlog 0.9.0 counts as empty. base is the chunk's first offset, and x is the index of its segment.
+// clients cannot get past them. It keeps the last batch even if that is empty. The marker that ends an offset gap
+// counts as empty. base is the chunk's first offset, and x is the index of its segment.
 func visibleBatches(b []byte, base int64, x *remotelog.Index) (visible []byte, table batchTable, err error) {
 	abortsRecords := func(offset int64) bool {
 		return slices.ContainsFunc(x.Aborted, func(a index.Txn) bool { return a.LastOffset == offset })

@@ -53,7 +53,7 @@ func drawExtremes(r *harness.Run, c *Clients) {
 
 // gappedSegments returns segment contents, keyed by base offset, with the huge offset gaps that years of
 // compaction leave. A segment's offsets can span the full 31-bit range that its index supports. Some gaps end in a
-// marker, like those of a restore by Seedlog 0.9.0.
+// marker, like those of a restore.
 func gappedSegments(r *harness.Run, rng *rand.Rand, partition string) map[int64][]byte {
 	segments := map[int64][]byte{}
 	next := int64(0)

@@ -17,7 +17,7 @@ import (
 // stable offset for read_committed. Kafka keeps that batch too (KAFKA-17076): without it a consumer's position
 // would never reach the end offset.
 //
-// The marker that ends an offset gap of Seedlog 0.9.0 counts as an empty batch; see record.IsGapMarker.
+// The marker that ends the offset gap of a restore counts as an empty batch; see record.IsGapMarker.
 
 const (
 	// EmptyBytesMax is the size of the largest batch that counts as empty: a gap's marker with a delete horizon.

@@ -375,9 +375,15 @@ type Gap struct {
 	// End is the first offset after the gap.
 	End         int64
 	LeaderEpoch int32
+	// ProducerID is that of the gap's marker. No client may have that ID.
+	ProducerID int64
 }
 
 // LeaveGap extends the log to g.End with empty batches. It must follow EndTransactions, if that is called.
+//
+// The last offset gets the marker of an empty transaction, for two reasons. Clients such as librdkafka commit the offset after a
+// marker, but not that after an empty batch. And after a rollback, Seedlog 0.9.0 would send an empty batch at the end of a log to
+// kafka-go, which then repeats the partition without end. Fetch keeps the marker from kafka-go; see record.IsGapMarker.
 func (w *Writer) LeaveGap(t *task.T, g Gap) error {
 	if err := w.pad(t, record.NoLeaderEpoch); err != nil || w.end() >= g.End {
 		return err
@@ -389,13 +395,15 @@ func (w *Writer) LeaveGap(t *task.T, g Gap) error {
 		return err
 	}
 
-	// Consumers get only the last batch. It has a single offset, because older releases of Sarama continue after the
-	// first offset of an empty batch, and would get a longer one again and again.
-	for _, end := range []int64{g.End - 1, g.End} {
-		w.covered = end
-		if err := w.pad(t, g.LeaderEpoch); err != nil {
-			return err
-		}
+	w.covered = g.End - 1
+	if err := w.pad(t, g.LeaderEpoch); err != nil {
+		return err
+	}
+
+	marker := record.AppendEndTxnBatch(nil, g.ProducerID, 0, record.EndTxnMarker{Type: record.Abort}, record.NoTimestamp)
+	record.Stamp(marker, w.end(), g.LeaderEpoch)
+	if err := w.write(t, marker); err != nil {
+		return err
 	}
 	return w.log.Roll(t) // a new record may have an old timestamp too
 }

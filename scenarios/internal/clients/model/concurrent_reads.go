@@ -8,7 +8,6 @@ import (
 
 	"seedlog/checker"
 	"seedlog/checker/logfile"
-	"seedlog/scenarios/client"
 )
 
 // manyWaiters sends long-polling fetches for the log end offset on many connections. The node's own assertions
@@ -75,7 +74,7 @@ func (v *logView) allPartitions() {
 	limit := int(req.MaxBytes)
 	for _, p := range resp.Topics[0].Partitions {
 		batches, _, _ := logfile.Scan(p.RecordBatches)
-		if req.Version < 12 && len(batches) == 1 && client.CountsAsEmpty(&batches[0]) {
+		if req.Version < 12 && len(batches) == 1 && batches[0].Count == 0 {
 			continue // older clients may get this batch with every response, so it does not count as the first
 		}
 		if total == 0 && len(batches) > 0 {

@@ -59,7 +59,8 @@ func (s *Scenario) readIdle(t *task.T, e *client.Env, x *result, p libclient.Par
 		batches, code := r.fetch(t, e)
 		waited := t.Now().Sub(began)
 		for _, b := range batches {
-			if b.Count > 0 && restored.End+markersMax <= b.Base && b.Base < next {
+			skipsMarker := r.version == kafkaJS && b.IsControl() && b.Base == next-1
+			if b.Count > 0 && !skipsMarker && restored.End+markersMax <= b.Base && b.Base < next {
 				r.failf("gets a record or marker at offset %d of a gap, which nobody has written", b.Base)
 			}
 		}
@@ -81,7 +82,10 @@ func (s *Scenario) readIdle(t *task.T, e *client.Env, x *result, p libclient.Par
 
 // fetch sends one request, and moves past the records in the response. Without a response, the error code is NETWORK_EXCEPTION.
 func (r *idleReader) fetch(t *task.T, e *client.Env) (batches []logfile.Batch, code int16) {
-	req, _ := wire.Fetch(r.version, r.Topic.Name, r.Topic.ID, r.Index, r.offset)
+	req, part := wire.Fetch(r.version, r.Topic.Name, r.Topic.ID, r.Index, r.offset)
+	if r.version == kafkaGo {
+		req.MaxBytes = part.PartitionMaxBytes
+	}
 	req.MaxWaitMillis = int32(idleWait.Milliseconds())
 	req.MinBytes = 1
 	resp, err := r.conn.Call(t, req, t.Now().Add(e.RequestTimeout))
