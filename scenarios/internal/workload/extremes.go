@@ -17,7 +17,11 @@ import (
 // longest legal name. If the topic is compacted or tiered, its log may begin with gaps of billions of offsets.
 func drawExtremes(r *harness.Run, c *Clients) {
 	rng := r.Rand("extremes")
-	if !r.Profile.Draws(rng, harness.Extremes, 4) {
+	odds := 4
+	if r.Tiers != nil {
+		odds = 2 // no other workload uploads huge gaps
+	}
+	if !r.Profile.Draws(rng, harness.Extremes, odds) {
 		return
 	}
 	topic := &client.Topic{

@@ -53,6 +53,9 @@ func (c *Client) CheckExtremes(topic *client.Topic, compacted, headerOnly bool) 
 		if len(w.acked) > 0 {
 			w.readBack(pick(c.Rand, w.acked...))
 		}
+		if c.Run.IsTiered(topic.Name) {
+			w.crossGaps() // the first segments may just have left the local log
+		}
 		switch c.Rand.IntN(8) {
 		case 0:
 			w.commitLongest()

@@ -26,7 +26,7 @@ func (s *Scenario) checkCleanup(x *trial) {
 	}
 	m := x.cmd.machine
 	m.Jump(s.draw(time.Second, 30*time.Minute).Milliseconds())
-	m.Boot(spareConfig(m, "log.retention.check.interval.ms", "300", "remote.log.manager.task.interval.ms", "300"))
+	m.Boot(spareConfig(m, "log.retention.check.interval.ms", "300"))
 	defer m.Kill()
 	s.r.World.Probe("restore-endangered-input")
 	if !s.r.World.Run(m.Ready, time.Minute) {

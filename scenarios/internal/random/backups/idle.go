@@ -12,6 +12,7 @@ import (
 
 	"seedlog/checker"
 	"seedlog/checker/logfile"
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/restore"
 	"seedlog/scenarios/client"
@@ -28,6 +29,8 @@ const (
 
 const (
 	idleWait = 100 * time.Millisecond
+	// evictionWait is how long readers stay in a tiered partition, so that its end often leaves the local log meanwhile.
+	evictionWait = 3 * time.Second
 	// markersMax is the most markers with which a restore ends the open transactions of a partition.
 	markersMax = 10
 )
@@ -42,14 +45,15 @@ type idleReader struct {
 	end     int64 // the last high watermark
 }
 
-// readIdle reads the end of a restored partition. It returns the reader if that now waits below the end offset, and otherwise nil.
-func (s *Scenario) readIdle(t *task.T, e *client.Env, x *result, p libclient.Partition, restored restore.Partition) *idleReader {
-	addr, _ := e.Find(t, p.Topic, p.Index)
+// readIdle reads the end of a restored partition. It reports whether the reader now waits below the end offset. In a tiered
+// partition, the reader keeps fetching there until evictedBy.
+func (r *idleReader) readIdle(t *task.T, e *client.Env, x *result, restored restore.Partition, evictedBy clock.Instant) bool {
+	addr, _ := e.Find(t, r.Topic, r.Index)
 	conn, err := client.Dial(t, e.Net, addr, e.Name, t.Now().Add(e.RequestTimeout))
 	if err != nil {
-		return nil
+		return false
 	}
-	r := &idleReader{Partition: p, s: s, conn: conn, version: int16(kafkaGo + e.Rand.IntN(2))}
+	r.conn = conn
 	r.offset = max(restored.Start, restored.End-1-e.Rand.Int64N(20))
 	next := gapEnd(x.report, restored.Topic, restored.Partition)
 
@@ -67,16 +71,27 @@ func (s *Scenario) readIdle(t *task.T, e *client.Env, x *result, p libclient.Par
 		switch {
 		case code != 0, r.offset >= r.end:
 			conn.Close()
-			return nil
+			return false
 		case r.offset > from:
 			continue
 		case waited < idleWait/2: // a broker's clock may run fast
 			r.failf("gets a response without records after %v, and so fetches without a pause", waited)
 		case r.version == kafkaGo && len(batches) > 0:
 			r.failf("gets only an empty batch, after which kafka-go reads again from offset 1")
+		case restored.Tiered && t.Now() < evictedBy:
+			continue
 		}
-		s.r.World.Probe("restore-reader-before-empty-end")
-		return r
+		r.s.r.World.Probe("restore-reader-before-empty-end")
+		return true
+	}
+}
+
+// evictAll lets a spare machine remove all uploaded segments of a topic from its disk. If that fails, the readers only read locally.
+func evictAll(t *task.T, e *client.Env, spare *sim.Machine, topic string) {
+	deadline := t.Now().Add(e.RequestTimeout)
+	if conn, err := client.Dial(t, e.Net, spare.Addr(), e.Name, deadline); err == nil {
+		defer conn.Close()
+		_, _ = conn.Call(t, wire.SetConfigs(1, kmsg.ConfigResourceTypeTopic, topic, [2]string{"local.retention.bytes", "0"}), deadline)
 	}
 }
 

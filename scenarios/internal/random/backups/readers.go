@@ -101,13 +101,20 @@ func (s *Scenario) checkReaders(x *result, spare *sim.Machine) {
 			e.Routes.Bootstrap = []string{spare.Addr()}
 		}
 		var waiting []*idleReader
+		evictedBy := t.Now().Add(evictionWait)
 		for _, at := range x.readers {
 			i := slices.IndexFunc(x.report.Partitions, func(p restore.Partition) bool { return p.Topic == at.Topic.Name && p.Partition == at.Index })
 			if i < 0 {
 				continue
 			}
-			if r := s.readIdle(t, e, x, at.Partition, x.report.Partitions[i]); r != nil {
-				waiting = append(waiting, r)
+			if spare != nil && x.report.Partitions[i].Tiered {
+				evictAll(t, e, spare, at.Topic.Name)
+			}
+			for _, version := range []int16{kafkaGo, kafkaJS} {
+				r := &idleReader{Partition: at.Partition, s: s, version: version}
+				if r.readIdle(t, e, x, x.report.Partitions[i], evictedBy) {
+					waiting = append(waiting, r)
+				}
 			}
 			s.resume(t, e, x, at, x.report.Partitions[i], spare != nil)
 		}

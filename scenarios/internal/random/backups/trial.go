@@ -44,7 +44,7 @@ func spareConfig(m *sim.Machine, more ...string) *config.Config {
 		"node.id": "1", "log.dirs": dataDir, "process.roles": "broker,controller", "controller.listener.names": "CONTROLLER",
 		"listeners": fmt.Sprintf("PLAINTEXT://%s,CONTROLLER://%s:9093", m.Addr(), m.Name), "controller.quorum.voters": "1@" + m.Name + ":9093",
 		"offsets.topic.replication.factor": "1", "offsets.topic.num.partitions": "1", "log.index.size.max.bytes": "1024",
-		"remote.log.storage.system.enable": "true",
+		"remote.log.storage.system.enable": "true", "remote.log.manager.task.interval.ms": "300",
 	}
 	for pair := range slices.Chunk(more, 2) {
 		settings[pair[0]] = pair[1]
