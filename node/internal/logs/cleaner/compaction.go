@@ -62,17 +62,23 @@ func (c *Cleaner) schedule(t *task.T) (b Backlog) {
 	}
 	var queue []job
 	queued := map[Replica]bool{}
+	failing := map[Replica]bool{}
 	now := t.Now()
 	for r := range c.env.Replicas {
-		if !r.Settings().CleanupCompact || t.Stopping() || !c.available(r, now) {
+		if !r.Settings().CleanupCompact || t.Stopping() {
 			continue
 		}
-		need, due := c.check(t, r)
-		b.MaxDirtyPPM = max(b.MaxDirtyPPM, need.DirtyPPM)
-		b.MaxDelayMs = max(b.MaxDelayMs, need.DelayMs)
-		if due {
-			queue = append(queue, job{r, need})
-			queued[r] = true
+		if c.available(r, now) {
+			need, due := c.check(t, r)
+			b.MaxDirtyPPM = max(b.MaxDirtyPPM, need.DirtyPPM)
+			b.MaxDelayMs = max(b.MaxDelayMs, need.DelayMs)
+			if due {
+				queue = append(queue, job{r, need})
+				queued[r] = true
+			}
+		}
+		if c.hasFailed(r) {
+			failing[r] = true
 		}
 	}
 	slices.SortStableFunc(queue, func(x, y job) int {
@@ -80,8 +86,9 @@ func (c *Cleaner) schedule(t *task.T) (b Backlog) {
 	})
 	c.mu.Lock()
 	for r, f := range c.failures { //order: sums, and each is judged by itself
-		if !c.busy[r] && f.retryAt < now && !queued[r] {
-			c.forgetFailure(r) // the log was deleted, or no longer needs compaction
+		gone := !failing[r] // the log was deleted, or is no longer a compacted one
+		if !c.busy[r] && (gone || (f.retryAt < now && !queued[r])) {
+			c.forgetFailure(r)
 			continue
 		}
 		b.Uncleanable++
@@ -102,6 +109,13 @@ func (c *Cleaner) available(r Replica, now clock.Instant) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return !c.busy[r] && c.failures[r].retryAt <= now
+}
+
+func (c *Cleaner) hasFailed(r Replica) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_, failed := c.failures[r]
+	return failed
 }
 
 func (c *Cleaner) check(t *task.T, r Replica) (need storage.CompactionNeed, due bool) {
