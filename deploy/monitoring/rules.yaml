@@ -42,22 +42,37 @@ groups:
           (seedlog_events_total{event=~"log-repaired|remote-log-gap"} and on (job, instance) (time() - process_start_time_seconds < 3600))
           or increase(seedlog_events_total{event=~"log-repaired|remote-log-gap"}[1h])
 
-      # Kubernetes removes the target of a pod that has no address, so SeedlogNodeDown may have nothing to fire for.
+      # During a roll some node is always missing, but each node for only a few minutes. So the alerts about a missing node
+      # begin their wait again whenever a node has started. A node that starts again and again does not count.
+      - record: seedlog:node_just_started
+        expr: |
+          count by (job) (
+            time() - process_start_time_seconds{job=~"seedlog.*"} < 90
+            unless changes(process_start_time_seconds{job=~"seedlog.*"}[15m]) > 2)
+
+      # Kubernetes removes the target of a pod that has no address, so `up` may be absent instead of 0.
       - alert: SeedlogClusterMissing
-        expr: count by (job) (max_over_time(up{job=~"seedlog.*"}[6h])) unless count by (job) (up{job=~"seedlog.*"})
+        expr: count by (job) (max_over_time(up{job=~"seedlog.*"}[6h])) unless count by (job) (up{job=~"seedlog.*"} == 1)
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.job }} has no scrape targets any more."
+          summary: "No node of {{ $labels.job }} answers."
           runbook_url: docs/runbooks.md#seedlogclustermissing
 
       - alert: SeedlogNodeDown
         expr: up{job=~"seedlog.*"} == 0
-        for: 30s
+        for: 5m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} does not answer."
           runbook_url: docs/runbooks.md#seedlognodedown
+
+      - alert: SeedlogNodeRestarting
+        expr: changes(process_start_time_seconds{job=~"seedlog.*"}[15m]) > 2
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has restarted {{ $value }} times in 15 minutes."
+          runbook_url: docs/runbooks.md#seedlognoderestarting
 
       - alert: SeedlogNodeNotReady
         expr: seedlog_ready == 0
@@ -77,7 +92,7 @@ groups:
           runbook_url: docs/runbooks.md#seedlognoactivecontroller
 
       - alert: SeedlogVoterSilent
-        expr: max by (job) (seedlog_quorum_silent_voters) > 0
+        expr: max by (job) (seedlog_quorum_silent_voters) > 0 unless on (job) seedlog:node_just_started
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -85,7 +100,9 @@ groups:
           runbook_url: docs/runbooks.md#seedlogvotersilent
 
       - alert: SeedlogBrokerFenced
-        expr: max by (job) (seedlog_fenced_brokers unless on (job, instance) seedlog_ready + seedlog_active_controller == 0) > 0
+        expr: |
+          max by (job) (seedlog_fenced_brokers unless on (job, instance) seedlog_ready + seedlog_active_controller == 0) > 0
+          unless on (job) seedlog:node_just_started
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -109,20 +126,43 @@ groups:
           runbook_url: docs/runbooks.md#seedlogunderminisr
 
       - alert: SeedlogUnderReplicatedPartitions
-        expr: sum by (job) (seedlog_under_replicated_partitions unless on (job, instance) seedlog_ready == 0) > 0
-        for: 1m
+        expr: |
+          sum by (job) (seedlog_under_replicated_partitions unless on (job, instance) seedlog_ready == 0) > 0
+          unless on (job) seedlog:node_just_started
+        for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} partitions of {{ $labels.job }} have a replica out of sync."
           runbook_url: docs/runbooks.md#seedlogunderreplicatedpartitions
 
       - alert: SeedlogISRFlapping
-        expr: rate(seedlog_isr_shrinks_total[5m]) > 0
+        expr: rate(seedlog_isr_shrinks_total[5m]) > 0 unless on (job) seedlog:node_just_started
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "Followers of {{ $labels.instance }} keep falling behind."
           runbook_url: docs/runbooks.md#seedlogisrflapping
+
+      # A broker that keeps losing its leaderships may be in sync and look healthy. The range bridges its attempts to lead again.
+      - alert: SeedlogLeadershipNotReturning
+        expr: |
+          max by (job) (max_over_time(seedlog_imbalanced_partitions[2m]) unless on (job, instance) seedlog_ready == 0) > 0
+          unless on (job) seedlog_fenced_brokers > 0
+          unless on (job) seedlog:node_just_started
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} are not led by their preferred replica."
+          runbook_url: docs/runbooks.md#seedlogleadershipnotreturning
+
+      # The wait is longer than the range, so one stall during a failover raises nothing. Raise the threshold if bulk loads are usual.
+      - alert: SeedlogSlowWrites
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(seedlog_request_duration_seconds_bucket{api="Produce"}[2m]))) > 2
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "One in a hundred writes to {{ $labels.instance }} takes {{ $value | humanizeDuration }} or longer."
+          runbook_url: docs/runbooks.md#seedlogslowwrites
 
       - alert: SeedlogUncleanElection
         # increase() misses the elections that a process makes before its first scrape.
@@ -210,7 +250,10 @@ groups:
           runbook_url: docs/runbooks.md#seedlogdamagerepaired
 
       - alert: SeedlogSlowSyncs
-        expr: histogram_quantile(0.99, rate(seedlog_sync_duration_seconds_bucket[5m])) > 1
+        # A sync counts only once it has ended. The second form is for syncs of minutes, which leave the short range empty.
+        expr: |
+          histogram_quantile(0.99, rate(seedlog_sync_duration_seconds_bucket[5m])) > 1
+          or histogram_quantile(0.99, rate(seedlog_sync_duration_seconds_bucket[15m])) > 10
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -234,7 +277,7 @@ groups:
           runbook_url: docs/runbooks.md#seedlogobjectstoreunusable
 
       - alert: SeedlogUploadsStuck
-        expr: seedlog_remote_upload_failing_seconds > 300
+        expr: seedlog_remote_upload_failing_seconds > 300 unless on (job, instance) seedlog_ready == 0
         labels: {severity: critical}
         annotations:
           summary: "Uploads of {{ $labels.instance }} have failed for {{ $value | humanizeDuration }}, so its disks fill."
@@ -265,7 +308,7 @@ groups:
           runbook_url: docs/runbooks.md#seedlogbackupfailing
 
       - alert: SeedlogBackupOverdue
-        expr: seedlog_remote_backup_age_seconds > 3 * seedlog_remote_backup_interval_seconds + 10
+        expr: seedlog_remote_backup_age_seconds > 3 * seedlog_remote_backup_interval_seconds + 10 unless on (job, instance) seedlog_ready == 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -294,7 +337,7 @@ groups:
           runbook_url: docs/runbooks.md#seedlogremoteloggap
 
       - alert: SeedlogMirrorFailing
-        expr: sum by (job, source) (seedlog_mirror_failing_partitions) > 0
+        expr: sum by (job, source) (seedlog_mirror_failing_partitions unless on (job, instance) seedlog_ready == 0) > 0
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -303,7 +346,7 @@ groups:
 
       # Set the threshold to the number of records that a failover may lose.
       - alert: SeedlogMirrorLagging
-        expr: sum by (job, source, topic) (seedlog_mirror_lag_offsets) > 100000
+        expr: sum by (job, source, topic) (seedlog_mirror_lag_offsets unless on (job, instance) seedlog_ready == 0) > 100000
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -313,7 +356,7 @@ groups:
       # Set the threshold to the time span of records that a failover may lose. A deleted source topic does not count.
       - alert: SeedlogMirrorStale
         expr: >-
-          max by (job, source, topic) (seedlog_mirror_age_seconds) > 900
+          max by (job, source, topic) (seedlog_mirror_age_seconds unless on (job, instance) seedlog_ready == 0) > 900
           unless on (job, source, topic) seedlog_mirror_partitions{condition="missing"}
         for: 1m
         labels: {severity: warning}
@@ -322,7 +365,7 @@ groups:
           runbook_url: docs/runbooks.md#seedlogmirrorstale
 
       - alert: SeedlogMirrorPaused
-        expr: sum by (job, source) (seedlog_mirror_partitions{state="paused"}) > 0
+        expr: sum by (job, source) (seedlog_mirror_partitions{state="paused"} unless on (job, instance) seedlog_ready == 0) > 0
         for: 1h
         labels: {severity: warning}
         annotations:
@@ -330,7 +373,7 @@ groups:
           runbook_url: docs/runbooks.md#seedlogmirrorpaused
 
       - alert: SeedlogMirrorSyncFailing
-        expr: sum by (job, source) (seedlog_mirror_sync_problems) > 0
+        expr: sum by (job, source) (seedlog_mirror_sync_problems unless on (job, instance) seedlog_ready == 0) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
