@@ -106,7 +106,7 @@ jobs:
       fail-fast: false
       matrix:
         part: [seeds, reach, race, race_tests, flakes, contract, power, interop, differential, kafka_suite, stores, registry, examples, table, console,
-               packaging, packages, spring, wine, arm64, compose, testcontainers, kubernetes, memory, ceilings, soak, aged, degraded, fuzz, last_release]
+               packaging, packages, spring, wine, arm64, compose, testcontainers, kubernetes, memory, ceilings, soak, aged, degraded, alerts, fuzz, last_release]
         include:
           - {part: mutants, shard: 0/4}
           - {part: mutants, shard: 1/4}
@@ -121,6 +121,7 @@ jobs:
         env:
           SEEDLOG_NIGHTLY_PERCENT: ${{ inputs.percent }}
           SEEDLOG_AGED_MAX_PERCENT: "40" # the full size needs 20 GB, and a runner promises 14
+          SEEDLOG_ALERTS_JOBS: "10"
           SEEDLOG_MUTANT_SHARD: ${{ matrix.shard }}
           SEEDLOG_CONTRACT_OUT: ${{ runner.temp }}/contract
           SEEDLOG_KAFKA_SUITE_OUT: ${{ runner.temp }}/kafka-suite
@@ -145,10 +146,10 @@ jobs:
           path: ${{ runner.temp }}/kafka-suite
           overwrite: true
       - uses: actions/upload-artifact@v7
-        if: ${{ failure() && matrix.part == 'degraded' }}
+        if: ${{ failure() && (matrix.part == 'degraded' || matrix.part == 'alerts') }}
         with:
-          name: degraded
-          path: testdata/e2e/interop/.work/degraded
+          name: ${{ matrix.part }}
+          path: testdata/e2e/interop/.work/${{ matrix.part }}
           include-hidden-files: true
           overwrite: true
       - name: Take over the files of the power cuts from root

@@ -52,6 +52,7 @@ class Scene:
     sick: Patient
     clients: Program
     lasting: ExitStack
+    seconds: int = SECONDS
     began: float = field(default_factory=time.time)
 
     def begin(self) -> None:
@@ -123,7 +124,7 @@ def full_disk(s: Scene) -> None:
 
 
 def crash_loop(s: Scene) -> None:
-    for second in range(0, SECONDS - CRASH_INTERVAL // 2, CRASH_INTERVAL):
+    for second in range(0, s.seconds - CRASH_INTERVAL // 2, CRASH_INTERVAL):
         s.wait_until(second)
         s.sick.kill()
         s.sick.spawn()

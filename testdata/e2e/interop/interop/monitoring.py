@@ -24,15 +24,15 @@ def get(url: str) -> str:
 
 
 class Prometheus:
-    """A server on the loopback interface that scrapes the targets every two seconds."""
+    """A server on the loopback interface. By default it scrapes the targets every two seconds, as the job "seedlog"."""
 
-    def __init__(self, directory: Path, targets: list[str], rules: list[Path]) -> None:
+    def __init__(self, directory: Path, targets: list[str], rules: list[Path], interval: str = "2s", jobs: list[dict[str, Any]] | None = None) -> None:
         self.address = f"127.0.0.1:{free_ports(1)}"
         config = directory / "prometheus.yaml"
         config.write_text(json.dumps({
-            "global": {"scrape_interval": "2s", "evaluation_interval": "2s"},
+            "global": {"scrape_interval": interval, "evaluation_interval": interval},
             "rule_files": [str(path) for path in rules],
-            "scrape_configs": [{"job_name": "seedlog", "static_configs": [{"targets": targets}]}],
+            "scrape_configs": jobs or [{"job_name": "seedlog", "static_configs": [{"targets": targets}]}],
         }))
         flags = [f"--config.file={config}", f"--storage.tsdb.path={directory}/tsdb", f"--web.listen-address={self.address}"]
         self.process = subprocess.Popen([BIN / "prometheus", "--log.level=error", *flags])
@@ -54,6 +54,11 @@ class Prometheus:
             return []
         return list(answer["data"]["result"])
 
+    def history(self, query: str, start: float, end: float, step: int) -> list[dict[str, Any]]:
+        """Returns the series of a query, each with its values at the steps from start to end."""
+        answer = json.loads(get(f"http://{self.address}/api/v1/query_range?{urlencode({'query': query, 'start': start, 'end': end, 'step': step})}"))
+        return list(answer["data"]["result"])
+
     def returns_data(self, query: str) -> bool:
         return any(series["value"][1] != "NaN" for series in self.query(query))
 
@@ -65,9 +70,10 @@ class Prometheus:
         eventually(f"{query} returns data", lambda: self.returns_data(query), 90)
 
 
-def dashboard_queries() -> list[str]:
-    panels = json.loads((DEPLOY / "dashboard.json").read_text())["panels"]
-    return [t["expr"].replace("$job", "seedlog").replace("$__rate_interval", "5m") for p in panels for t in p["targets"]]
+def dashboard_queries(job: str = "seedlog", title: str | None = None) -> list[str]:
+    """Returns the queries of one panel, or of all."""
+    panels = [p for p in json.loads((DEPLOY / "dashboard.json").read_text())["panels"] if title in (None, p["title"])]
+    return [t["expr"].replace("$job", job).replace("$__rate_interval", "5m") for p in panels for t in p["targets"]]
 
 
 def observe(r: Run, cluster: Cluster, source: Broker, prometheus: Prometheus) -> None:
@@ -99,15 +105,14 @@ def observe(r: Run, cluster: Cluster, source: Broker, prometheus: Prometheus) ->
     r.check("compaction, retention and scrubbing are counted", lambda: prometheus.wait_for(*work))
     source.kill()
     cluster.kill(NODES)
-    alerts = [f'ALERTS{{alertname="Seedlog{name}",alertstate="firing"}}' for name in ("NodeDown", "UnderReplicatedPartitions")]
-    r.check("a killed node fires alerts", lambda: prometheus.wait_for(*alerts))
+    r.check("a killed node raises an alert", lambda: prometheus.wait_for('ALERTS{alertname="SeedlogNodeDown"}'))
     r.check("a killed source raises an alert", lambda: prometheus.wait_for('ALERTS{alertname="SeedlogMirrorFailing",source="old"}'))
     r.check("its mirror counts as stuck", lambda: prometheus.wait_for('seedlog_stuck_seconds{kind="mirror-failed"} > 0'))
 
 
 def case(r: Run) -> None:
     """Debian's Prometheus scrapes `seedlog dev --nodes 3` with the rules in `deploy/monitoring`. Every query of the dashboard
-    must return data, and killing a node must fire alerts."""
+    must return data, and killing a node must make an alert pending. `./alerts` has longer faults."""
     r.check("promtool accepts the rules", lambda: run([BIN / "promtool", "check", "config", DEPLOY / "prometheus.yaml"]))
     r.check("the rules pass their unit tests", lambda: run([BIN / "promtool", "test", "rules", HERE / "rules-test.yaml"]))
     port = free_ports(NODES)

@@ -5,6 +5,7 @@ has a TUN device as its only link, and one process delays the IP packets between
 module is that process.
 """
 
+import ctypes
 import fcntl
 import os
 import select
@@ -51,6 +52,11 @@ class Site:
         """Returns a command that runs argv in this site. It replaces itself with argv, so the process ID is that of argv."""
         return ["nsenter", f"--net=/proc/{self.pid}/ns/net", *map(str, argv)]
 
+    def enter(self) -> None:
+        """Moves the calling thread into this site, and so all threads and processes that it starts later."""
+        with open(f"/proc/{self.pid}/ns/net") as file:
+            expect(ctypes.CDLL(None).setns(file.fileno(), 0) == 0, f"cannot enter site {self.number}")
+
     @property
     def device(self) -> str:
         return f"site{self.number}"
@@ -86,6 +92,10 @@ class Network:
         self._tell(f"cut={site.number}")
         yield
         self._tell("cut=0")
+
+    def spare(self, site: Site) -> None:
+        """Lets a site reach those that are cut off, as a separate network for monitoring would."""
+        self._tell(f"spare={site.number}")
 
     def _tell(self, setting: str) -> None:
         expect(self.relay.poll() is None, f"the relay exited with {self.relay.returncode}")
@@ -140,12 +150,12 @@ def open_device(number: int) -> int:
 
 
 def relay_packets(count: int) -> None:
-    """Forwards packets until standard input ends. Each line of input is round-trip=MILLISECONDS or cut=SITE, where 0 is no site."""
+    """Forwards packets until standard input ends. Each line of input is round-trip=MILLISECONDS, cut=SITE or spare=SITE, where 0 is no site."""
     devices = {socket.inet_aton(host_of(number)): open_device(number) for number in range(1, count + 1)}
     print("ready", flush=True)
 
     commands = sys.stdin.fileno()
-    one_way, cut = 0.0, b""
+    one_way, cut, spared = 0.0, b"", b""
     travelling: deque[tuple[float, bytes]] = deque()
     while True:
         wait = max(0, travelling[0][0] - time.monotonic()) if travelling else None
@@ -160,8 +170,12 @@ def relay_packets(count: int) -> None:
                     one_way = float(settings["round-trip"]) / 1000 / 2
                 if "cut" in settings:
                     cut = socket.inet_aton(host_of(int(settings["cut"])))
-            elif data[DESTINATION] in devices and cut not in (data[SOURCE], data[DESTINATION]):
-                travelling.append((time.monotonic() + one_way, data))
+                if "spare" in settings:
+                    spared = socket.inet_aton(host_of(int(settings["spare"])))
+            elif data[DESTINATION] in devices:
+                ends = data[SOURCE], data[DESTINATION]
+                if cut not in ends or spared in ends:
+                    travelling.append((time.monotonic() + one_way, data))
 
         while travelling and travelling[0][0] <= time.monotonic():
             _, packet = travelling.popleft()
