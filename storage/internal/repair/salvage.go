@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
@@ -33,7 +34,7 @@ func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dr
 	if err != nil {
 		return nil, err
 	}
-	holes, err := r.damagedParts(t, &x, recoveryPoint)
+	holes, splices, err := r.damagedParts(t, &x, recoveryPoint)
 	if err != nil || len(holes)+len(x.Holes) == 0 {
 		return nil, err
 	}
@@ -47,7 +48,7 @@ func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dr
 	}
 	var patches []*patch
 	for _, h := range holes {
-		restored, err := r.restamp(t, &x, h)
+		restored, err := r.restamp(t, &x, h, splices)
 		if err != nil {
 			return nil, err
 		}
@@ -72,34 +73,37 @@ func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dr
 	return done, err
 }
 
-// damagedParts returns the parts of a surveyed segment that hold none of the log's own batches.
-func (r Repairer) damagedParts(t *task.T, x *segment.Extent, recoveryPoint int64) ([]segment.Hole, error) {
+// damagedParts returns the parts of a surveyed segment that hold none of the log's own batches, and the positions
+// of the spliced batches in them (see findSplices).
+func (r Repairer) damagedParts(t *task.T, x *segment.Extent, recoveryPoint int64) (parts []segment.Hole, splices []int64, err error) {
 	if len(x.Holes) > 0 && x.Holes[0].Missing {
-		return x.Holes, nil
+		return x.Holes, nil, nil
 	}
 	// The survey stops at the recovery point, so it has not read all of the segment that contains that offset.
 	holdsPoint := x.Segment.Base <= x.Point && x.Point < x.End
 	if len(x.Holes) == 0 && !holdsPoint {
-		return nil, nil
+		return nil, nil, nil
 	}
 	if len(x.Holes) > 0 && x.Holes[0].Limit > 0 {
 		x.End = min(x.End, x.Holes[0].Limit)
 	}
-	found, err := findSurvivors(t, x)
+	found, implausible, err := findSurvivors(t, x)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
+	splices = r.findSplices(t, x.Segment, slices.Concat(found, implausible))
+	found = slices.DeleteFunc(found, func(b survivor) bool { return slices.Contains(splices, b.pos) })
 	_, err = r.folder.Disk().Stat(t, path.Join(path.Dir(r.folder.HeldPath()), checkpoint.CleanShutdownFile))
 	if err != nil && !errors.Is(err, disk.ErrNotExist) {
-		return nil, err
+		return nil, nil, err
 	}
-	return lineage{Extent: x, found: found, anchor: recoveryPoint, stoppedCleanly: err == nil}.damagedParts(), nil
+	return lineage{Extent: x, found: found, anchor: recoveryPoint, stoppedCleanly: err == nil}.damagedParts(), splices, nil
 }
 
 // restamp tries to repair h, a damaged part of a segment, by correcting the base offsets and leader epochs of
 // its batches. The CRC does not cover those fields. It returns the corrected batches if their CRCs are right
 // and they fill h's offset range exactly, and otherwise nil.
-func (r Repairer) restamp(t *task.T, x *segment.Extent, h segment.Hole) (batches []byte, err error) {
+func (r Repairer) restamp(t *task.T, x *segment.Extent, h segment.Hole, splices []int64) (batches []byte, err error) {
 	if h.Missing || h.From == h.To {
 		return nil, nil
 	}
@@ -109,7 +113,7 @@ func (r Repairer) restamp(t *task.T, x *segment.Extent, h segment.Hole) (batches
 		next := h.From
 		for pos := h.Pos; pos < h.End; {
 			b, one, err := readUnstamped(t, &sc, pos, h.End)
-			if err != nil {
+			if err != nil || slices.Contains(splices, pos) {
 				batches = nil
 				return nil
 			}
@@ -141,21 +145,12 @@ func (r Repairer) restamp(t *task.T, x *segment.Extent, h segment.Hole) (batches
 // isCopy reports whether the log has the batch b of the segment s a second time, at the offset that b states. A
 // misdirected write has then put b over another batch of the same size, whose offsets it must not get.
 func (r Repairer) isCopy(t *task.T, s *segment.Segment, b *segment.Batch) (found bool) {
-	segs := r.folder.Segments()
-	home := segs[max(segment.Floor(segs, b.BaseOffset), 0)]
-	// Open the file by its name, because Salvage may have replaced it since the survey.
-	f, err := r.folder.Disk().Open(t, layout.SegmentName(r.folder.HeldPath(), home.Base, layout.LogSuffix), disk.Read)
-	if err != nil {
-		return false
-	}
-	defer f.Close(t)
-	size, _ := f.Size(t)
-	sc := segment.NewScanner(f, 0, size, segment.ReplayChunk, nil)
-	for other, ok, _ := sc.Next(t); ok; other, ok, _ = sc.Next(t) {
-		if other.CRC != b.CRC || (home == s && other.Pos == b.Pos) {
+	home := r.homeOf(b.BaseOffset)
+	for _, other := range r.batchesWithCRC(t, home, b.CRC) {
+		if home == s && other.pos == b.Pos {
 			continue
 		}
-		if other.BaseOffset != b.BaseOffset { // the producer repeats its batches, so an equal one proves nothing
+		if other.From != b.BaseOffset { // the producer repeats its batches, so an equal one proves nothing
 			return false
 		}
 		found = true

@@ -23,35 +23,44 @@ type survivor struct {
 	pos, end int64
 	epoch    int32
 	crc      uint32
+	// following is the offset that the bytes after the batch state, or -1 if there are none.
+	following int64
 	// inHole is set if the survey has not accepted the batch.
 	inHole bool
 }
 
-func survivorOf(b *segment.Batch, inHole bool) survivor {
-	return survivor{segment.Range{From: b.BaseOffset, To: b.NextOffset()}, b.Pos, b.End(), b.LeaderEpoch, b.CRC, inHole}
+func survivorOf(t *task.T, sc *segment.Scanner, b *segment.Batch, inHole bool) survivor {
+	following := int64(-1)
+	if head, err := sc.Peek(t, b.End(), 8); err == nil {
+		following = segment.BaseOffsetOf(head)
+	}
+	return survivor{segment.Range{From: b.BaseOffset, To: b.NextOffset()}, b.Pos, b.End(), b.LeaderEpoch, b.CRC, following, inHole}
 }
 
 // durableEnd returns the offset below which a segment's batches must be intact.
 func durableEnd(x *segment.Extent) int64 { return min(x.End, x.Point) }
 
 // findSurvivors returns the survivors of a whole segment in the order of the file. Those outside the holes matter too,
-// because the survey may have accepted a misplaced batch, and then refused the intact ones after it.
-func findSurvivors(t *task.T, x *segment.Extent) (found []survivor, err error) {
+// because the survey may have accepted a misplaced batch, and then refused the intact ones after it. It also returns the
+// batches that have a valid CRC, but are not plausible.
+func findSurvivors(t *task.T, x *segment.Extent) (found, implausible []survivor, err error) {
 	err = x.Segment.WithLog(t, func(f disk.File) error {
 		s := survivorSearch{Extent: x, sc: segment.NewScanner(f, 0, x.Size, segment.ReplayChunk, nil)}
 		err := s.run(t)
 		found = s.found
+		implausible = s.implausible
 		return err
 	})
-	return found, err
+	return found, implausible, err
 }
 
 // survivorSearch searches one segment for survivors.
 type survivorSearch struct {
 	*segment.Extent
-	sc    segment.Scanner
-	hole  segment.Hole // the hole that is being searched
-	found []survivor
+	sc          segment.Scanner
+	hole        segment.Hole // the hole that is being searched
+	found       []survivor
+	implausible []survivor
 }
 
 func (s *survivorSearch) run(t *task.T) error {
@@ -76,7 +85,7 @@ func (s *survivorSearch) run(t *task.T) error {
 			if err != nil {
 				return err
 			}
-			s.found = append(s.found, survivorOf(&b, false))
+			s.found = append(s.found, survivorOf(t, &s.sc, &b, false))
 			pos = b.End()
 			next = b.NextOffset()
 			lastEpoch = max(lastEpoch, b.LeaderEpoch)
@@ -163,8 +172,10 @@ func (s *survivorSearch) addRun(t *task.T, pos, end int64) int64 {
 		// offset of the next one, and leave that intact.
 		overlap = 8
 		if s.hasPlausibleOffsets(&b) && s.hasPlausibleEpoch(&b) {
-			s.found = append(s.found, survivorOf(&b, true))
+			s.found = append(s.found, survivorOf(t, &s.sc, &b, true))
 			overlap = 0 // survivors must not share bytes
+		} else {
+			s.implausible = append(s.implausible, survivorOf(t, &s.sc, &b, true))
 		}
 		pos = b.End()
 	}

@@ -35,6 +35,7 @@ func (d *damagedLog) misplace() {
 	}
 	d.m.d.WriteFile(d.batches[at].file, content)
 	t.Logf("the log has %v; the damage begins in batch %d, and leaves %v", offsetsOf(d.batches), at, headersOf(planted))
+	repeats := d.apparentRepeats()
 
 	done := must(storage.Salvage(d.t, d.env, logFolder, false))
 	for _, s := range done {
@@ -52,7 +53,7 @@ func (d *damagedLog) misplace() {
 			d.checkDisplaced(i, at, flipped, planted, result)
 		}
 	}
-	d.checkOrigins(result, planted, flipped)
+	d.checkOrigins(withoutRepeats(result, repeats), planted, flipped)
 	t.Reach("misplaced batches removed")
 }
 
@@ -127,6 +128,9 @@ func (d *damagedLog) misdirect(i int, content []byte) ([]byte, []logtest.Parsed)
 		}
 	} else {
 		from := model.Range(t, "source", 0, len(d.batches)-1)
+		if t.OneIn(3, "nearby source") { // the write overlaps its originals
+			from = min(max(i+model.Range(t, "distance", -2, 3), 0), len(d.batches)-1)
+		}
 		for _, b := range d.batches[from:min(from+n, len(d.batches))] {
 			run = append(run, b.Parsed)
 		}
@@ -135,14 +139,22 @@ func (d *damagedLog) misdirect(i int, content []byte) ([]byte, []logtest.Parsed)
 	for _, b := range run {
 		data = append(data, b.Bytes...)
 	}
-	if len(run) > 1 && t.OneIn(3, "begins within a batch") {
+	pos := int(d.batches[i].pos)
+	// A write splices two batches if it begins or ends after an offset, and before the bytes that the CRC covers.
+	splices := len(run) > 1 && t.OneIn(3, "splices")
+	if splices && t.OneIn(2, "begins within a header") {
+		skipped := model.Range(t, "skipped", 8, crcStart)
+		data = data[skipped:]
+		pos += skipped
+	} else if !splices && len(run) > 1 && t.OneIn(3, "begins within a batch") {
 		data = data[model.Range(t, "skipped", 1, len(run[0].Bytes)-1):]
 	}
-	if len(run) > 1 && t.OneIn(3, "ends within a batch") {
-		data = data[:len(data)-model.Range(t, "omitted", 1, len(run[len(run)-1].Bytes)-1)]
+	if last := run[len(run)-1].Bytes; splices && t.OneIn(2, "ends within a header") {
+		data = data[:len(data)-len(last)+model.Range(t, "written", 1, crcStart)]
+	} else if len(run) > 1 && t.OneIn(3, "ends within a batch") {
+		data = data[:len(data)-model.Range(t, "omitted", 1, len(last)-1)]
 	}
-	pos := int(d.batches[i].pos)
-	if t.OneIn(2, "lands within a batch") {
+	if !splices && t.OneIn(2, "lands within a batch") {
 		pos += model.Range(t, "position", 1, len(d.batches[i].Bytes))
 	}
 	content = append(content, make([]byte, max(pos+len(data)-len(content), 0))...)
@@ -160,6 +172,58 @@ func (d *damagedLog) misdirect(i int, content []byte) ([]byte, []logtest.Parsed)
 		}
 	}
 	return content, planted
+}
+
+// apparentRepeats returns the batches that the damaged files show as if their producer had sent them twice.
+func (d *damagedLog) apparentRepeats() (list []logtest.Parsed) {
+	var files [][]byte
+	for _, content := range logtest.SegmentBytes(d.m.d, logFolder) {
+		files = append(files, []byte(content))
+	}
+	for _, b := range d.batches {
+		if looksRepeated(files, b.Bytes) {
+			list = append(list, b.Parsed)
+		}
+	}
+	return list
+}
+
+// looksRepeated reports whether the files have the records of a batch at two offsets, and nothing shows that one is a copy.
+// It would show if the same offset followed both.
+func looksRepeated(files [][]byte, batch []byte) bool {
+	var offsets, following [][]byte
+	for _, rest := range files {
+		for {
+			before, after, found := bytes.Cut(rest, batch[record.LogOverhead+4:])
+			if !found {
+				break
+			}
+			if start := len(before) - record.LogOverhead - 4; start >= 0 && bytes.Equal(before[start+8:][:4], batch[8:record.LogOverhead]) {
+				offsets = append(offsets, before[start:][:8])
+				following = append(following, after[:min(len(after), 8)])
+			}
+			rest = after
+		}
+	}
+	if len(offsets) != 2 || bytes.Equal(offsets[0], offsets[1]) {
+		return false
+	}
+	return len(following[0]) < 8 || !bytes.Equal(following[0], following[1])
+}
+
+// withoutRepeats leaves one batch of each repeated pair in the result. It prefers the one at the original offset.
+func withoutRepeats(result, repeats []logtest.Parsed) []logtest.Parsed {
+	for _, b := range repeats {
+		same := func(r logtest.Parsed) bool { return sameRecords(r, b) }
+		moved := slices.IndexFunc(result, func(r logtest.Parsed) bool { return same(r) && r.BaseOffset != b.BaseOffset })
+		if moved < 0 {
+			continue
+		}
+		if rest := slices.Delete(slices.Clone(result), moved, moved+1); slices.ContainsFunc(rest, same) {
+			result = rest
+		}
+	}
+	return result
 }
 
 // checkDisplaced judges an intact batch that the result does not have at its offset. Only an ambiguity excuses that.
