@@ -110,6 +110,10 @@ func (s *survivorSearch) verifies(t *task.T, pos, next int64) bool {
 // leads to a batch with the expected next offset. Otherwise it searches byte by byte.
 func (s *survivorSearch) searchHole(t *task.T) {
 	end := min(s.hole.End, s.Size)
+	// recordsEnd is the end of the last damaged batch whose length is intact. A run that ends before it is record data. The
+	// search cannot skip that batch, because it may be the start of a misdirected one, and intact batches then run to its end
+	// or beyond.
+	recordsEnd := int64(0)
 	for pos, atBatch := s.hole.Pos, true; pos+record.LogOverhead < end; {
 		offset, ok := s.offsetAt(t, pos)
 		if !ok {
@@ -123,12 +127,16 @@ func (s *survivorSearch) searchHole(t *task.T) {
 			before := len(s.found)
 			if after := s.addRun(t, pos, end); after > pos {
 				// A damaged length can lead to a value too. The rest of its record then follows the run.
-				if framed := atBatch && (pos == s.hole.Pos || after == end); !framed && s.isValue(t, pos, after-pos) {
+				framed := atBatch && (pos == s.hole.Pos || after == end)
+				if after < recordsEnd || (!framed && s.isValue(t, pos, after-pos)) {
 					s.found = s.found[:before]
 				}
 				pos = after
 				atBatch = true
 				continue
+			}
+			if b, ok := s.sc.Framed(t, pos); ok && s.hole.From <= b.BaseOffset && b.BaseOffset < s.hole.To {
+				recordsEnd = max(recordsEnd, b.End())
 			}
 		}
 		if atBatch {

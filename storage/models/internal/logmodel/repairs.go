@@ -50,6 +50,8 @@ type placedBatch struct {
 	mayGo bool // the offline repair may give the batch up
 }
 
+func (b placedBatch) hasNested() bool { return b.nests }
+
 func runRepairs(t *model.T) {
 	d := &damagedLog{m: newMachine(t), cfg: storage.Config{SegmentBytes: model.Range[int32](t, "segment.bytes", 500, 3000), IndexIntervalBytes: 200}}
 	defer d.m.s.Close()
@@ -73,6 +75,13 @@ func runRepairs(t *model.T) {
 		} else if places == 1 && !d.clean && t.OneIn(2, "last offset") { // no later batch shows that it is wrong
 			first = last
 			kinds = []string{"offset"}
+		} else if i := slices.IndexFunc(d.batches[:last], placedBatch.hasNested); i >= 0 && places > 1 && t.OneIn(3, "around a value") {
+			// Neither the length before the value nor the neighbors show that the batch in the value is record data.
+			if model.Range(t, "batches before", 0, places-2) > 0 && i > 0 {
+				d.damage(i-1, model.Pick(t, "kind", kinds), false)
+			}
+			d.damage(i, "value length", false)
+			first = i + 1
 		}
 		for i, left := first, places; i < len(d.batches) && left > 0; left-- {
 			d.damage(i, model.Pick(t, "kind", kinds), places == 1)
@@ -191,6 +200,9 @@ func (d *damagedLog) damage(i int, kind string, only bool) {
 		b.mayGo = !only
 	case "contents":
 		flip(16, len(b.Bytes))
+	case "value length": // it follows the key, and has two bytes
+		key := record.HeaderSize + bytes.IndexByte(b.Bytes[record.HeaderSize:], 'k')
+		flip(key+1, key+3)
 	case "zeros":
 		d.m.d.AddFlaw(b.file, b.pos, make([]byte, model.Range(t, "bytes", 12, record.HeaderSize)))
 	case "bad block": // a block is larger than these segments
