@@ -502,14 +502,3 @@ func TestShareGroupReplacesStateThatWasLost(t *testing.T) {
 	}})
 	q.await("new state", hasState)
 }
-
-func TestTheShareStateTopicCannotGrow(t *testing.T) {
-	q := newWorkQueue(t, t.TempDir(), nil)
-	defer q.stop()
-	q.initialize(1, 0)
-	topics := []kmsg.CreatePartitionsRequestTopic{{Topic: "__share_group_state", Count: 2}}
-	resp := q.admin.ask(&kmsg.CreatePartitionsRequest{Version: 3, TimeoutMillis: 60_000, Topics: topics})
-	if code := resp.(*kmsg.CreatePartitionsResponse).Topics[0].ErrorCode; code != kerr.InvalidPartitions.Code {
-		t.Errorf("adding a partition: %v", kerr.ErrorForCode(code))
-	}
-}

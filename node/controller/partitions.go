@@ -11,6 +11,9 @@ import (
 	"seedlog/node/meta"
 )
 
+// stateOwners says whose state each internal topic stores.
+var stateOwners = map[string]string{meta.OffsetsTopic: "groups", "__transaction_state": "transactional IDs", meta.ShareStateTopic: "share groups"}
+
 // createPartitions adds partitions to topics.
 func (s *State) createPartitions(r *kmsg.CreatePartitionsRequest, in Input) Decision {
 	resp := r.ResponseKind().(*kmsg.CreatePartitionsResponse)
@@ -69,8 +72,9 @@ func (s *State) addPartitions(req kmsg.CreatePartitionsRequestTopic, twice bool,
 		return nil, failf(kerr.InvalidPartitions, "Topic already has %d partition(s).", have)
 	case int(req.Count) < have:
 		return nil, failf(kerr.InvalidPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", t.Name, have, req.Count)
-	case t.Name == meta.ShareStateTopic: // Kafka would allow this topic to grow
-		return nil, failf(kerr.InvalidPartitions, "The topic %s cannot grow: share groups find their state by its partition count, and would lose it.", t.Name)
+	case stateOwners[t.Name] != "": // Kafka would allow these topics to grow
+		return nil, failf(kerr.InvalidPartitions, "The topic %s cannot grow: %s find their state by its partition count, and would lose it.",
+			t.Name, stateOwners[t.Name])
 	case int(req.Count)-have > room:
 		return nil, failf(kerr.PolicyViolation, "Unable to perform excessively large batch operation.")
 	case req.Count > meta.MaxPartitions:
@@ -92,7 +96,7 @@ func (s *State) addPartitions(req kmsg.CreatePartitionsRequestTopic, twice bool,
 
 func (s *State) moreAssignments(t *meta.Topic, req kmsg.CreatePartitionsRequestTopic, in Input) ([][]int32, *apiError) {
 	have := len(t.Partitions)
-	factor := len(t.Partitions[0].Replicas)
+	factor := len(target(t.Partitions[0])) // during a reassignment, Replicas has both the old and the new ones
 	additional := int(req.Count) - have
 	if req.Assignment == nil {
 		return s.place(t.Name, t.Partitions, additional, factor, in)

@@ -248,6 +248,19 @@ func TestDeleteTopics(t *testing.T) {
 	}
 }
 
+// The coordinator of an ID follows from the partition count.
+func TestInternalTopicsCannotGrow(t *testing.T) {
+	w := newWorld(t, nil)
+	w.start(1)
+	for _, name := range []string{"__consumer_offsets", "__transaction_state", "__share_group_state"} {
+		w.create(name, 1)
+		req := &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: 2}}}
+		if code := w.do(req).(*kmsg.CreatePartitionsResponse).Topics[0].ErrorCode; code != kerr.InvalidPartitions.Code {
+			t.Errorf("adding a partition to %s: %v", name, kerr.ErrorForCode(code))
+		}
+	}
+}
+
 func TestCreatePartitions(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(2)

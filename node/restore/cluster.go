@@ -137,7 +137,7 @@ func newCluster(stored bucket.Backup) (*cluster, error) {
 			if p != nil {
 				t.partitions[i].replicas = p.Replicas
 				t.partitions[i].epoch = p.LeaderEpoch
-				t.factor = len(p.Replicas)
+				t.factor = len(p.Replicas) - len(p.RemovingReplicas)
 			}
 		}
 	}

@@ -234,11 +234,11 @@ func (m *machine) unregister() {
 	m.nodes[id].lossy = true // the controller has forgotten the broker, so its next start counts as unclean
 }
 
-// createPartitions checks that a topic grows only by new partitions, with as many replicas as its first one has.
+// createPartitions checks that a topic grows only by new partitions, with as many replicas as its first one has after any reassignment.
 func (m *machine) createPartitions() {
 	t, _, _ := m.drawPartition()
 	count := model.Range[int32](m.t, "count", 1, maxPartitions+1)
-	factor := len(t.Partitions[0].Replicas)
+	factor := len(t.Partitions[0].Replicas) - len(t.Partitions[0].RemovingReplicas)
 	req := &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: t.Name, Count: count}}, ValidateOnly: m.t.OneIn(2, "validate")}
 	r := m.ask(req).(*kmsg.CreatePartitionsResponse).Topics[0]
 	want := cmp.Or(refusal(int(count) <= len(t.Partitions), kerr.InvalidPartitions), refusal(count > maxPartitions, kerr.PolicyViolation),

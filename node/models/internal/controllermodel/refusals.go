@@ -143,7 +143,8 @@ func (m *machine) flawedGrowth(t *meta.Topic, _ int32, _ *meta.Partition) {
 	if len(t.Partitions) == maxPartitions {
 		return
 	}
-	replicas := slices.Clone(t.Partitions[0].Replicas)
+	first := t.Partitions[0]
+	replicas := slices.DeleteFunc(slices.Clone(first.Replicas), func(id int32) bool { return slices.Contains(first.RemovingReplicas, id) })
 	req := &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{
 		{Topic: t.Name, Count: int32(len(t.Partitions) + 1), Assignment: []kmsg.CreatePartitionsRequestTopicAssignment{{Replicas: replicas}}},
 	}}

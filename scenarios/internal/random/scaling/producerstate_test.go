@@ -75,8 +75,9 @@ func TestCoordinatorsThatLoadTogetherShareALeadersList(t *testing.T) {
 	const coordinators = 12
 	c := newCluster(t, size{partitions: 1, idleProducers: 1})
 	defer c.world.Close()
+	c.must(&kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: 30_000, TopicNames: []string{coord.TxnTopic}})
+	c.create(coord.TxnTopic, coordinators, "cleanup.policy=compact")
 	c.crowd()
-	c.must(&kmsg.CreatePartitionsRequest{TimeoutMillis: 30_000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: coord.TxnTopic, Count: coordinators}}})
 	c.must(reassign(coord.TxnTopic, coordinators, 1, 2))
 	c.wait(period)
 	c.call(electPreferred(coord.TxnTopic, coordinators))
