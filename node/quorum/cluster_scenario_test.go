@@ -339,6 +339,26 @@ func TestVotersAreAddedAndRemoved(t *testing.T) {
 	c.reached("quorum-voter-added", "quorum-voter-removed", "quorum-removed")
 }
 
+// The leader still has a connection to the node's earlier process.
+func TestARestartedVoterIsAddedAtTheFirstAttempt(t *testing.T) {
+	c := newCluster(t, 7, 3, sched.Calm())
+	c.up(3)
+	c.converge()
+	m := c.members[slices.IndexFunc(c.members, func(m *member) bool { return m != c.leader() })]
+	if code := c.change(func(tk *task.T, h *quorum.Host) int16 { return h.RemoveVoter(tk, removing(m)).ErrorCode }); code != 0 {
+		t.Fatalf("removing: %v", kerr.ErrorForCode(code))
+	}
+	m.kill(false)
+	m.boot()
+	c.moreAcked(10)
+	c.converge()
+	var code int16
+	c.runOn(c.leader(), func(tk *task.T, h *quorum.Host) { code = h.AddVoter(tk, adding(m)).ErrorCode })
+	if code != 0 {
+		t.Errorf("adding: %v", kerr.ErrorForCode(code))
+	}
+}
+
 // The quorum is idle, so no commit follows the snapshot from which the node learns of its removal.
 func TestAVoterThatASnapshotRemovesJoinsAgain(t *testing.T) {
 	c := newCluster(t, 5, 3, sched.Calm())

@@ -58,6 +58,11 @@ func (x *exchanger) roundTrip(t *task.T, c *memberConn, addr string, s *raft.Sen
 		wait += f.MaxWait
 		c.client.AllowSlowTransfers(reportProgress(t, x.inbox, s.Seq, x.fetchLimit.timeout)) // this client sends only fetches
 	}
+	if _, probe := s.Body.(raft.ApiVersions); probe {
+		// The Raft core repeats all other requests. This one fails the addition of a voter, so it must not use a connection
+		// to an earlier process of that node.
+		c.client.Disconnect()
+	}
 	c.client.Expect(s.To.ID)
 	sent := t.Now()
 	resp, err := x.dialer.do(t, c.client, addr, x.filter.sign(t, x.codec.encode(s, x.fetchLimit)), sent.Add(wait))
