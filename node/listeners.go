@@ -135,7 +135,8 @@ func (l *listeners) accept(g *task.Group, kind listenerKind, svc *api.Service, d
 		}
 		cfg := conn.Config{
 			Name: l.env.cfg.Listeners[i].Name, FrameMaxBytes: l.env.cfg.SocketRequestMaxBytes, Buffers: net.Buffers(l.env.cfg.ListenerBuffers()),
-			IdleMaxMs: l.env.cfg.ConnectionsMaxIdleMs, MaxConnections: func() int { return l.limit(i) }, Gauge: &l.gauges[i],
+			IdleMaxMs: l.env.cfg.ConnectionsMaxIdleMs, LoginMaxMs: l.env.cfg.ConnectionsMaxLoginMs,
+			MaxConnections: func() int { return l.limit(i) }, Gauge: &l.gauges[i],
 			Limiter: l.connections, Budget: budget, Events: l.env.audit.WatchLogins(l.env.Events), Security: l.authn.Listener(l.env.cfg.Listeners[i].Name),
 			SpareConnections: l.descriptors.spareConnections(), Disconnect: disconnect, SocketBytes: socketBytes, Errors: &l.env.metrics.Errors,
 		}

@@ -82,6 +82,7 @@ type Config struct {
 	QueuedMaxRequestBytes   int64
 	SocketRequestMaxBytes   int32
 	ConnectionsMaxIdleMs    int64
+	ConnectionsMaxLoginMs   int64
 	MaxConnections          int32
 	MaxConnectionsPerIP     int32
 	FetchMaxBytes           int32
@@ -261,6 +262,7 @@ func (c *Config) resolve() error {
 	c.QueuedMaxRequestBytes = c.numOr("queued.max.request.bytes", unlimitedBytes)
 	c.SocketRequestMaxBytes = int32(c.num("socket.request.max.bytes"))
 	c.ConnectionsMaxIdleMs = c.numOr("connections.max.idle.ms", foreverMs)
+	c.ConnectionsMaxLoginMs = c.num("connections.max.login.ms")
 	c.MaxConnections = int32(c.num("max.connections"))
 	c.MaxConnectionsPerIP = int32(c.num("max.connections.per.ip"))
 	c.FetchMaxBytes = int32(c.num("fetch.max.bytes"))

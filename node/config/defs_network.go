@@ -6,6 +6,8 @@ func networkDefs() []*Def {
 		unset("advertised.listeners", List, "What clients are told to connect to: NAME://host:port,..."),
 		def("connections.max.idle.ms", Long, "600000", "How long a silent connection stays open, in milliseconds; negative is unlimited.").
 			checkedBy(checkNotZero),
+		def("connections.max.login.ms", Int, "30000", "How long a client may take for its TLS handshake and its SASL exchange together, in milliseconds.").
+			atLeast(1),
 		def("delete.records.purgatory.purge.interval.requests", Int, "1", "").noEffect(jvmTuning),
 		unset("early.start.listeners", List, "").noEffect(notImplemented),
 		def("fetch.max.bytes", Int, "57671680", "The largest fetch response, in bytes.").atLeast(1024),

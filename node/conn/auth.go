@@ -18,8 +18,8 @@ const Anonymous = "User:ANONYMOUS"
 // Limits on a client that has not authenticated. Its frames never take from the request memory that all
 // connections share (see Budget), so it cannot make other clients wait.
 const (
-	// authTimeout bounds the TLS handshake and the SASL exchange together.
-	authTimeout = task.Timeout(15 * time.Second)
+	// authTimeout bounds the TLS handshake and the SASL exchange together, unless Config.LoginMaxMs is set. Clients allow as much.
+	authTimeout = task.Timeout(30 * time.Second)
 	// authRequestsMax limits the number of requests up to and including SaslHandshake, and authFrameMax the size
 	// of each.
 	authRequestsMax = 8
@@ -69,13 +69,22 @@ func (c *Conn) UsedToken() bool { return c.session.token }
 // RemoteHost is the client's IP address, without brackets.
 func (c *Conn) RemoteHost() string { return strings.Trim(addrIP(c.nc.RemoteAddr()), "[]") }
 
+// loginDeadline returns when a login that begins now must have ended.
+func (c *Conn) loginDeadline(t *task.T) clock.Instant {
+	limit := authTimeout
+	if ms := c.s.cfg.LoginMaxMs; ms > 0 {
+		limit = task.Timeout(time.Duration(ms) * time.Millisecond)
+	}
+	return t.Now().Add(min(limit.In(t.Runtime()), c.idle))
+}
+
 // authenticate establishes the principal of a new connection.
 func (c *Conn) authenticate(t *task.T) error {
 	if c.s.cfg.Security == nil {
 		return nil
 	}
 	security := c.s.cfg.Security()
-	c.session.deadline = t.Now().Add(min(authTimeout.In(t.Runtime()), c.idle))
+	c.session.deadline = c.loginDeadline(t)
 	defer func() { c.session.deadline = clock.Never }()
 	if security.TLS != nil {
 		if err := c.handshakeTLS(t, security); err != nil {
@@ -150,7 +159,7 @@ func (c *Conn) renewSession(t *task.T, key int16) error {
 		c.s.emit(SessionExpired{Listener: c.Listener(), Remote: c.RemoteAddr(), Principal: c.principal})
 		return errors.New("the SASL session has expired")
 	}
-	c.session.deadline = t.Now().Add(min(authTimeout.In(t.Runtime()), c.idle))
+	c.session.deadline = c.loginDeadline(t)
 	defer func() { c.session.deadline = clock.Never }()
 	return c.exchangeSASL(t)
 }

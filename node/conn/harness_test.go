@@ -95,7 +95,7 @@ func onSim(t *testing.T, seeds uint64, net simnet.Config, set func(e *env), fn f
 func (e *env) begin(set func(e *env), fn func(e *env, t *task.T) error) {
 	e.events = &recorder{}
 	e.svc = &fakeService{}
-	e.cfg = Config{Name: "TEST", IdleMaxMs: 60_000}
+	e.cfg = Config{Name: "TEST", IdleMaxMs: 60_000, LoginMaxMs: 15_000}
 	if set != nil {
 		set(e)
 	}

@@ -11,7 +11,7 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// The turnstile is so slow that the queue outlasts authTimeout. Some clients are silent, and some leave.
+// The turnstile is so slow that the queue outlasts LoginMaxMs. Some clients are silent, and some leave.
 func TestQueuedLoginsCompleteUnlessTheirClientsLeave(t *testing.T) {
 	const each = 10
 	var checked int
@@ -68,4 +68,33 @@ func TestQueuedLoginsCompleteUnlessTheirClientsLeave(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// The Java client and librdkafka allow 30 s for a connection's setup.
+func TestALoginMayTakeAsLongAsClientsAllow(t *testing.T) {
+	for _, c := range []struct {
+		limitMs int64
+		pause   time.Duration
+		served  bool
+	}{{0, 29 * time.Second, true}, {0, 31 * time.Second, false}, {60_000, 59 * time.Second, true}} {
+		configure := func(e *env) {
+			requirePlain(e)
+			e.cfg.IdleMaxMs = 600_000
+			e.cfg.LoginMaxMs = c.limitMs
+		}
+		onSim(t, 1, simnet.Calm(), configure, func(e *env, t *task.T) error {
+			client, err := e.dial(t)
+			if err != nil {
+				return err
+			}
+			t.Sleep(t.Now().Add(c.pause))
+			if err = client.write(t, loginFrames("alice", "secret")); err == nil {
+				_, _, err = client.receive(t)
+			}
+			if (err == nil) != c.served {
+				return fmt.Errorf("%+v: %v", c, err)
+			}
+			return nil
+		})
+	}
 }

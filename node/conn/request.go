@@ -55,6 +55,8 @@ type Config struct {
 	// IdleMaxMs is connections.max.idle.ms (600,000). A connection is closed after this long without a complete
 	// request or a response, unless a reply is pending.
 	IdleMaxMs int64
+	// LoginMaxMs is connections.max.login.ms (30,000), the time for the TLS handshake and the SASL exchange together.
+	LoginMaxMs int64
 	// FrameGraceMs (30,000) sets the deadline for receiving a frame of more than 64 KiB: the frame gets
 	// FrameGraceMs plus one second per 32 KiB. Each MiB of the frame also has its own deadline, computed in the
 	// same way. Without the deadlines, a slow sender could hold on to memory that other connections need.
