@@ -204,6 +204,7 @@ func (b *brokerRole) serve() {
 	d.ShareLag = b.shares.lag
 	d.ShareFetches = b.shares.fetches
 	d.StoreProblem = b.objects.problem
+	d.WorkDir = b.env.WorkDir
 	d.LastLeaderWait = b.lifecycle.lastLeaderWait
 	d.Watchdog = b.impairments.watchdog
 	d.CheckSecurity = b.security.authn.Check

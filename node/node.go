@@ -36,6 +36,8 @@ type Host struct {
 	Events event.Sink
 	// Loggers are the log levels that clients may change. Nil means that there are none.
 	Loggers event.Loggers
+	// WorkDir is the directory against which Disk resolves relative paths. If it is set, clients see absolute log directories.
+	WorkDir string
 	// Format lets the node of a single-node cluster format its log directories if all of them are empty.
 	Format bool
 	// StopsPromptly makes a stopping broker close its ports as soon as its leaderships have moved. Otherwise it keeps

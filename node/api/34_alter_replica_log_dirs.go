@@ -51,7 +51,7 @@ func (s *Service) alterReplicaLogDirs(t *task.T, r *conn.Request, req *kmsg.Alte
 				p.Partition = index
 				p.ErrorCode = denied
 				if denied == 0 {
-					p.ErrorCode = moveCode(s.Replicas.MoveTo(t, topic.Topic, index, d.Dir))
+					p.ErrorCode = moveCode(s.Replicas.MoveTo(t, topic.Topic, index, s.configuredPath(d.Dir)))
 				}
 				out := &resp.Topics[at[topic.Topic]]
 				out.Partitions = append(out.Partitions, p)

@@ -8,6 +8,8 @@ package api
 //	4  size of the file system           5  cordoned directories (KIP-1066)
 
 import (
+	"path"
+
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -45,7 +47,7 @@ func (s *Service) describeLogDirs(t *task.T, r *conn.Request, req *kmsg.Describe
 	requested := requestedLogs(req)
 	for _, d := range s.Replicas.Dirs() {
 		dir := kmsg.NewDescribeLogDirsResponseDir()
-		dir.Dir = d.Dir.Path()
+		dir.Dir = s.absolutePath(d)
 		dir.TotalBytes = -1
 		dir.UsableBytes = -1
 		if d.Dir.Err() != nil {
@@ -67,6 +69,24 @@ func (s *Service) describeLogDirs(t *task.T, r *conn.Request, req *kmsg.Describe
 		resp.Dirs = append(resp.Dirs, dir)
 	}
 	return resp
+}
+
+// absolutePath returns the name of a log directory in the protocol. log.dirs may have a relative one.
+func (s *Service) absolutePath(d replica.Dir) string {
+	if s.WorkDir == "" || path.IsAbs(d.Dir.Path()) {
+		return d.Dir.Path()
+	}
+	return path.Join(s.WorkDir, d.Dir.Path())
+}
+
+// configuredPath is the reverse of absolutePath. It returns any other name unchanged, so a request may also use the relative one.
+func (s *Service) configuredPath(name string) string {
+	for _, d := range s.Replicas.Dirs() {
+		if s.absolutePath(d) == path.Clean(name) {
+			return d.Dir.Path()
+		}
+	}
+	return name
 }
 
 // namedLog identifies a partition by topic name and index.

@@ -88,6 +88,8 @@ type Deps struct {
 	BackupHealth func() (health.Backup, bool)
 	// Watchdog reports whether the broker is isolated or its disk is stalled. It may be nil.
 	Watchdog *watchdog.Watchdog
+	// WorkDir is the directory that relative log directories are in, or "" if that is unknown.
+	WorkDir string
 	// LastLeaderWait returns for how much longer the broker waits for the last leaders of its partitions. It may be nil.
 	LastLeaderWait func() time.Duration
 	// Reports holds the health reports of this node and others, which list work that keeps failing. It may be nil.

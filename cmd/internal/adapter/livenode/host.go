@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"log/slog"
 	mathrand "math/rand/v2"
+	"os"
 
 	"seedlog/clock/live"
 	"seedlog/cmd/internal/adapter/security"
@@ -19,10 +20,12 @@ import (
 // Host returns a node.Host that uses this machine's clock, disk and network, and writes events to log.
 func Host(rt *live.Runtime, log *slog.Logger) node.Host {
 	loggers := loggersOf(log)
+	workDir, _ := os.Getwd() // without it, relative log directories stay relative
 	return node.Host{
-		RT:   rt,
-		Disk: osfs.New(osfs.Options{}),
-		Net:  tcp.New(tcp.Config{}),
+		WorkDir: workDir,
+		RT:      rt,
+		Disk:    osfs.New(osfs.Options{}),
+		Net:     tcp.New(tcp.Config{}),
 		Rand: func(string) *mathrand.Rand {
 			return mathrand.New(mathrand.NewPCG(mathrand.Uint64(), mathrand.Uint64()))
 		},

@@ -2,6 +2,8 @@ package cli
 
 import (
 	"context"
+	"path"
+	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,6 +18,15 @@ type BrokerDirs struct {
 	Broker   int32
 	Response *kmsg.DescribeLogDirsResponse
 	Err      error
+}
+
+// IsDir reports whether a name is that of a described log directory. A broker describes a relative entry of log.dirs by its absolute path.
+func IsDir(described, name string) bool {
+	name = path.Clean(name)
+	if path.IsAbs(name) || !path.IsAbs(described) {
+		return described == name
+	}
+	return strings.HasSuffix(described, path.Join("/", name))
 }
 
 // LogDirs describes the log directories of all given brokers at once. A nil list of topics selects all

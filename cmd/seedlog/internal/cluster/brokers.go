@@ -105,9 +105,9 @@ func listLogDirs(described kadm.DescribedAllLogDirs, setAside []health.SetAsideI
 			rows = append(rows, fmt.Sprintf("%d\t%s\t%s-%d\t%d\t%d\t%s", d.Broker, d.Dir, p.Topic, p.Partition, p.Size, p.OffsetLag, state))
 		}
 		for _, x := range setAside {
-			if x.Node == d.Broker && x.LogDir == d.Dir {
+			if x.Node == d.Broker && cli.IsDir(d.Dir, x.LogDir) {
 				dir.SetAside = append(dir.SetAside, x)
-				relativePath := strings.TrimPrefix(x.Path, d.Dir+"/")
+				relativePath := strings.TrimPrefix(x.Path, x.LogDir+"/")
 				rows = append(rows, fmt.Sprintf("%d\t%s\t%s\t%d\t-\t%s", d.Broker, d.Dir, cli.Cell(relativePath), x.Bytes, cli.Cell(x.Kind)))
 			}
 		}

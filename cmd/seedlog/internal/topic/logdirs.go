@@ -54,6 +54,11 @@ func (r *reassignment) dirMoves(ctx context.Context, a *kadm.Client) ([]dirMove,
 }
 
 func (m *dirMove) locate(dirs kadm.DescribedLogDirs) {
+	// A plan may name a directory as log.dirs does. Of /data/x and /data/sub/x, the shorter one is x.
+	named := slices.DeleteFunc(cli.SortedKeys(dirs), func(name string) bool { return !cli.IsDir(name, m.target) })
+	if len(named) > 0 {
+		m.target = slices.MinFunc(named, func(a, b string) int { return len(a) - len(b) })
+	}
 	for name, dir := range dirs {
 		m.targetOnline = m.targetOnline || (name == m.target && dir.Err == nil)
 		if replica, ok := dir.Topics.Lookup(m.topic, m.partition); ok && replica.IsFuture {
