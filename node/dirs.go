@@ -241,12 +241,16 @@ type observer struct{ sink event.Sink }
 func (o observer) Observe(e storage.Event) {
 	o.sink.Emit(event.Storage{
 		Kind: e.Kind.String(), Dir: e.Dir, Topic: e.Topic, Partition: e.Partition,
-		From: e.From, Offset: e.Offset, Bytes: e.Bytes, Clean: e.Clean, Err: e.Err, Severity: severity(e.Kind),
+		From: e.From, Offset: e.Offset, Bytes: e.Bytes, Clean: e.Clean, Err: e.Err, Severity: severity(e),
 	})
 }
 
-func severity(k storage.Kind) event.Level {
-	switch k {
+func severity(e storage.Event) event.Level {
+	// An empty log loses nothing. The metadata log loses only uncommitted records, as it often does in a cluster's first election.
+	if e.Kind == storage.LogTruncated && (e.From == 0 || e.Topic == quorum.ClusterMetadata) {
+		return event.Info
+	}
+	switch e.Kind {
 	case storage.DirOffline, storage.LogOffline, storage.LogCorrupt, storage.DirFull, storage.LogDamaged:
 		return event.Error
 	case storage.LogCut, storage.IndexRebuilt, storage.BallastReleased, storage.LogTruncated,

@@ -24,12 +24,20 @@ func TLSServer(c net.Conn, cfg *tls.Config) net.TLSConn { return c.(*conn).start
 // yet read or written.
 func TLSClient(c net.Conn, cfg *tls.Config) net.TLSConn { return c.(*conn).startTLS(tls.Client, cfg) }
 
-type tlsConn struct{ *conn }
+// Explained returns c, which must come from TLSServer or TLSClient, with a function that may add the cause to a failure of its handshake.
+func Explained(c net.TLSConn, explain func(error) error) net.TLSConn {
+	return tlsConn{c.(tlsConn).conn, explain}
+}
+
+type tlsConn struct {
+	*conn
+	explain func(error) error // may be nil
+}
 
 func (c *conn) startTLS(side func(stdnet.Conn, *tls.Config) *tls.Conn, cfg *tls.Config) tlsConn {
 	c.records = &recordWriter{Conn: c.stream, raw: c.raw}
 	c.tls = side(c.records, cfg)
-	return tlsConn{c}
+	return tlsConn{conn: c}
 }
 
 // Handshake implements net.TLSConn.
@@ -66,6 +74,9 @@ func (c tlsConn) handshakeError(err error) error {
 	}
 	if _, network := errors.AsType[*stdnet.OpError](err); (network && !isAlert(err)) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return mapErr("handshake", c.remote, err)
+	}
+	if c.explain != nil {
+		err = c.explain(err)
 	}
 	return fmt.Errorf("%w: %w", net.ErrHandshake, err)
 }

@@ -194,6 +194,10 @@ func TestConflictingSettingsGetKafkasMessages(t *testing.T) {
 			"Only one of inter.broker.listener.name and security.inter.broker.protocol should be set.",
 		},
 		{
+			with(combined(), "controller.listener.names", "CONTROLER"),
+			"controller.listener.names has CONTROLER, which is not in listeners. No security protocol defined for listener CONTROLLER",
+		},
+		{
 			with(combined(), "listener.security.protocol.map", "PLAINTEXT:PLAINTEXT"),
 			"No security protocol defined for listener CONTROLLER: add it to listener.security.protocol.map",
 		},

@@ -66,6 +66,11 @@ func (c *Config) resolveProtocols() error {
 	secured := slices.ContainsFunc(names, func(name string) bool { return c.protocols[name] != Plaintext })
 	for _, name := range names {
 		if _, ok := c.protocols[name]; !ok && (mapped || secured || !c.IsControllerListener(name)) {
+			// A misspelled controller.listener.names leaves the real controller listener without its default protocol.
+			if unheard := slices.IndexFunc(c.ControllerListeners, func(n string) bool { return !c.listens(n) }); c.IsController && unheard >= 0 {
+				return rulef("controller.listener.names has %s, which is not in listeners. No security protocol defined for listener %s",
+					c.ControllerListeners[unheard], name)
+			}
 			return rulef("No security protocol defined for listener %s: add it to %s", name, setting)
 		}
 	}

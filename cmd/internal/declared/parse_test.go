@@ -51,6 +51,7 @@ func TestErrorsNameTheirLine(t *testing.T) {
 		"topics:\n\t- name: a":      "f:2: found character",
 		"topics:\n  - name: a\n    partitions: 3\n   replicas: 1\n  - name: b": "f:4: did not find",
 		"topics:\n- name: a\n- *nope\n- name: b":                               "f:3: unknown anchor",
+		"topics:\n- name: a\n  partitions:\u00a03\n":                           "f:3: this line has a non-breaking space",
 		"topics: []\ntopic: []":                                                "f:2: unknown field topic",
 		"topics: []\ntopics: []":                                               "f:2: topics is given twice",
 		"topics:\n  a: {}":                                                     "f:2: expected a list of topics",

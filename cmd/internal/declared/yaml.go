@@ -10,6 +10,7 @@ import (
 	"sort"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -51,6 +52,26 @@ func (w *walker) documents(text []byte) (roots []*yaml.Node, err error) {
 			roots = append(roots, doc.Content[0])
 		}
 	}
+}
+
+// withOddSpace adds the first character that looks like a space but is none to YAML, unless err is nil. Text that is copied from
+// a web page often has one, and the errors that it causes show nothing wrong.
+func (w *walker) withOddSpace(text []byte, err error) error {
+	if err == nil {
+		return nil
+	}
+	number := 0
+	for line := range strings.Lines(string(text)) {
+		number++
+		line, _, _ = strings.Cut(line, "#")
+		for _, c := range line {
+			if c > unicode.MaxASCII && (unicode.Is(unicode.Zs, c) || c == '\u200b') {
+				const hint = "this line has a non-breaking space or a similar character"
+				return fmt.Errorf("%w\n%s:%d: %s (%U): replace it with a plain space", err, w.name, number, hint, c)
+			}
+		}
+	}
+	return err
 }
 
 var errorPrefix = regexp.MustCompile(`^yaml: (line \d+: )?`)

@@ -2,7 +2,13 @@
 // implement the types, and anyschema chooses among them.
 package schema
 
-import "fmt"
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode/utf8"
+)
 
 // Type is the language of a schema, as the registry's API names it.
 type Type string
@@ -90,3 +96,14 @@ func (p Problem) String() string { return fmt.Sprintf("%s: %s", p.Path, p.Reason
 
 // ProblemsMax is the number of problems after which a comparison stops.
 const ProblemsMax = 20
+
+// NotJSON returns the error for a text that the JSON decoder has refused with err. It names the place of a syntax error.
+func NotJSON(text string, err error) error {
+	syntax, ok := errors.AsType[*json.SyntaxError](err)
+	if !ok {
+		return fmt.Errorf("it is not JSON: %w", err)
+	}
+	before := text[:max(min(int(syntax.Offset), len(text))-1, 0)]
+	line := before[strings.LastIndexByte(before, '\n')+1:]
+	return fmt.Errorf("it is not JSON: line %d, column %d: %w", strings.Count(before, "\n")+1, utf8.RuneCountInString(line)+1, err)
+}

@@ -22,7 +22,7 @@ func (s *sourceScanner) scan(text string) (string, error) {
 		return "", err
 	}
 	if !json.Valid(data) {
-		return "", fmt.Errorf("it is not JSON: %w", json.Unmarshal(data, new(struct{})))
+		return "", schema.NotJSON(text, json.Unmarshal(data, new(struct{})))
 	}
 	t := tokens{text}
 	s.count(&t, t.next(), "type")
@@ -87,7 +87,9 @@ func withoutComments(text string) []byte {
 			i++
 		}
 		for ; i < end; i++ {
-			data[i] = ' '
+			if data[i] != '\n' { // errors name lines
+				data[i] = ' '
+			}
 		}
 	}
 	return data

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"seedlog/cmd/internal/schema"
 )
 
 // schemaText returns a schema as Confluent's registry prints it. That registry ignores whatever follows the first value.
@@ -18,7 +20,7 @@ func schemaText(text string) (string, error) {
 	}
 	var first json.RawMessage
 	if err := json.NewDecoder(strings.NewReader(text)).Decode(&first); err != nil {
-		return "", fmt.Errorf("it is not JSON: %w", err)
+		return "", schema.NotJSON(text, err)
 	}
 	if start := nextToken(&text); !strings.HasPrefix(string(first), start) {
 		return "", fmt.Errorf("it is not JSON: it starts with %s", quote(start))

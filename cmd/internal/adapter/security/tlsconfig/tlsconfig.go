@@ -35,6 +35,7 @@ type Config struct {
 	tls         *tls.Config
 
 	certificates []net.Certificate
+	authorities  []*x509.Certificate // those of the trust store
 	warnings     []string
 }
 
@@ -180,6 +181,7 @@ func (c *Config) decodeTrust(l *Loader) error {
 		c.warnf("%s: %v", c.trust.source, why)
 	}
 	c.record(c.trust, certs, true)
+	c.authorities = certs
 	c.tls.ClientCAs = newPool(certs)
 	return err
 }
@@ -206,7 +208,9 @@ func (c *Config) Warnings() []string { return c.warnings }
 func (c *Config) Certificates() []net.Certificate { return c.certificates }
 
 // Server implements net.TLS.
-func (c *Config) Server(conn net.Conn) net.TLSConn { return tcp.TLSServer(conn, c.tls) }
+func (c *Config) Server(conn net.Conn) net.TLSConn {
+	return tcp.Explained(tcp.TLSServer(conn, c.tls), c.explainRefusal)
+}
 
 // Client implements net.TLS.
 func (c *Config) Client(conn net.Conn, addr string) net.TLSConn {
