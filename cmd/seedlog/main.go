@@ -26,6 +26,7 @@ import (
 	"seedlog/cmd/seedlog/internal/mirrors"
 	"seedlog/cmd/seedlog/internal/nodeflags"
 	"seedlog/cmd/seedlog/internal/produce"
+	"seedlog/cmd/seedlog/internal/profile"
 	"seedlog/cmd/seedlog/internal/quota"
 	"seedlog/cmd/seedlog/internal/recovery"
 	"seedlog/cmd/seedlog/internal/registrycmd"
@@ -78,7 +79,8 @@ func rootCommand() *cobra.Command {
 	addGroup(root, "Run a cluster", start.Command(), dev.Command(), ui.Command(), registrycmd.Command())
 	addGroup(root, "Work with topics and records", topics, produce.Command(), consume.Command(), groups.Command(), transaction.Command(), schemacmd.Command())
 	addGroup(root, "Test and measure", devchaos.TestCommand(dev.Command()), verify.Command(), bench.Command())
-	addGroup(root, "Manage settings and access", settings.Command(), user.Command(), acl.Command(), quota.Command(), apply.Command(), apply.ExportCommand())
+	addGroup(root, "Manage settings and access",
+		profile.Command(), settings.Command(), user.Command(), acl.Command(), quota.Command(), apply.Command(), apply.ExportCommand())
 	addGroup(root, "Operate and recover", cluster.Command(), quorum, cluster.FeatureCommand(), mirrors.Command(), storagecmd.Command(), logs.Command())
 
 	const about = "Get help"

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"seedlog/cmd/internal/testsize"
+	"seedlog/cmd/seedlog/internal/cli"
 )
 
 // runAsProgram is the environment variable that makes the test binary run main instead of the tests.
@@ -17,6 +18,10 @@ func TestMain(m *testing.M) {
 		return
 	}
 	os.Setenv(runAsProgram, "1") // child processes inherit the variable, so they run main instead of the tests
+	for _, name := range []string{cli.BrokersVariable, cli.ConfigVariable, cli.RegistryVariable, cli.ProfileVariable} {
+		os.Unsetenv(name)
+	}
+	os.Setenv(cli.ProfileDirVariable, os.DevNull) // the tests must not reach the cluster of the user's current profile
 	// The parallel tests mostly wait for timeouts and other processes, so run eight even on fewer cores.
 	parallel := "8"
 	if testsize.Full() {

@@ -80,6 +80,7 @@ func (f *flags) run(c *cobra.Command) error {
 	warn(c.ErrOrStderr(), file.Warnings)
 
 	o := declared.Options{ResetSecrets: f.resetSecrets}
+	f.registry.UseDefault = len(file.Schemas) > 0
 	if o.Registry, err = f.registry.Client(&f.ClientFlags); err != nil {
 		return err
 	}

@@ -61,7 +61,7 @@ func (f *benchTxnFlags) bench(c *cobra.Command) (err error) {
 	loads := []*txnLoad{{benchTxnFlags: *f}}
 	if len(f.baseline) > 0 {
 		loads = append(loads, &txnLoad{benchTxnFlags: *f})
-		loads[1].Brokers = f.baseline
+		loads[1].SetBrokers(f.baseline)
 	}
 	for _, l := range loads {
 		defer func() { err = errors.Join(err, l.close()) }()

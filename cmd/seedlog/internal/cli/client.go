@@ -30,7 +30,10 @@ type ClientFlags struct {
 
 	command       *cobra.Command
 	brokersFlag   string // the name of the flag that sets Brokers
+	brokersSet    bool   // the environment or a profile has set Brokers
+	profile       profileFlag
 	commandConfig string
+	file          *PropertiesFile        // the commandConfig file, once it has been read
 	configured    []kgo.Opt              // the client options parsed from the commandConfig file, once it has been read
 	properties    map[string]string      // the properties of that file
 	claimed       func(name string) bool // reports whether the command itself uses a property; may be nil
@@ -53,6 +56,7 @@ func (f *ClientFlags) RegisterConnection(c *cobra.Command) {
 	c.Flags().StringVar(&f.commandConfig, "command-config", "", "file with Kafka client properties, for TLS and SASL")
 	f.command = c
 	f.brokersFlag = "bootstrap-server"
+	f.RegisterProfile(c)
 	f.format = "text"
 }
 
@@ -66,7 +70,12 @@ func (f *ClientFlags) RegisterConfig(c *cobra.Command, name, value, usage string
 // working directory.
 func (f *ClientFlags) Args() []string {
 	args := []string{"-b", strings.Join(f.Brokers, ",")}
-	if f.commandConfig != "" {
+	switch {
+	case f.propertiesAreProfile() && slices.Equal(f.Brokers, config.SplitList(f.file.Values[BrokersProperty])):
+		return []string{"--profile", f.profile.name}
+	case f.propertiesAreProfile():
+		return append(args, "--profile", f.profile.name)
+	case f.commandConfig != "":
 		path, _ := filepath.Abs(f.commandConfig) // empty if the working directory is unknown
 		args = append(args, "--command-config", cmp.Or(path, f.commandConfig))
 	}
@@ -137,7 +146,7 @@ func Explain(err error, brokers []string) error {
 	err = nameFailedBrokers(err)
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, tcp.ErrnoReset):
-		return fmt.Errorf("the broker closed the connection; check that -b names no controller listener, and if the listener uses TLS or SASL, set security.protocol with --command-config: %w",
+		return fmt.Errorf("the broker closed the connection; check that -b names no controller listener, and if the listener uses TLS or SASL, set security.protocol with --command-config or --profile: %w",
 			err)
 	case isAny(err, kerr.RequestTimedOut, kerr.NotController, kerr.CoordinatorNotAvailable, kerr.LeaderNotAvailable):
 		return fmt.Errorf("%w (`seedlog cluster health` shows whether a controller or a leader is missing)", err)

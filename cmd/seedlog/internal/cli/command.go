@@ -1,4 +1,4 @@
-// Package cli holds what all subcommands share: connection flags, properties files, the parsing of times, common requests
+// Package cli holds what all subcommands share: connection flags, profiles, properties files, the parsing of times, common requests
 // for topics and offsets, output and exit codes.
 package cli
 
@@ -37,8 +37,11 @@ func Execute(root *cobra.Command) int {
 	began := false // set once the arguments have been validated; any error before that is a usage error
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		err := cmp.Or(c.ValidateRequiredFlags(), c.ValidateFlagGroups(), checkRepeatedFlags(c, os.Args[1:]))
-		began = err == nil
-		return err
+		if err != nil {
+			return err
+		}
+		began = true
+		return applyDefaults(c)
 	}
 	err := root.Execute()
 	if err == nil {

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -96,16 +97,33 @@ func (f *ClientFlags) ClaimProperties(claimed func(name string) bool) (map[strin
 	return f.properties, err
 }
 
+// readCommandConfig reads the file only once, because it may be a pipe.
+func (f *ClientFlags) readCommandConfig() (err error) {
+	if f.file == nil {
+		f.file, err = ReadPropertiesFile(f.commandConfig)
+	}
+	return err
+}
+
+// CheckClientProperties returns the error that a command would give for these properties.
+func CheckClientProperties(values map[string]string) error {
+	props, err := clientProperties(values)
+	if err == nil {
+		_, err = security.ClientOptions(props)
+	}
+	return err
+}
+
 // commandConfigOptions returns the client options from the file that --command-config names. It caches the
 // result.
 func (f *ClientFlags) commandConfigOptions() ([]kgo.Opt, error) {
 	if f.commandConfig == "" || f.configured != nil {
 		return f.configured, nil
 	}
-	file, err := ReadPropertiesFile(f.commandConfig)
-	if err != nil {
+	if err := f.readCommandConfig(); err != nil {
 		return nil, err
 	}
+	file := f.file
 	props, err := clientProperties(file.Values)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", f.commandConfig, err)
@@ -119,11 +137,12 @@ func (f *ClientFlags) commandConfigOptions() ([]kgo.Opt, error) {
 		switch {
 		case name == "client.id":
 			opts = append(opts, kgo.ClientID(strings.TrimSpace(props[name])))
-		case name == "bootstrap.servers":
-			if !f.command.Flags().Changed(f.brokersFlag) {
+		case name == BrokersProperty:
+			if !f.brokersSet && !f.command.Flags().Changed(f.brokersFlag) {
 				f.Brokers = config.SplitList(props[name])
 			}
 		case f.claimed != nil && f.claimed(name):
+		case f.propertiesAreProfile() && slices.Contains([]string{"schema", "basic", "bearer"}, family): // they are for the registry
 		case name != "security.protocol" && family != "ssl" && family != "sasl" && family != "config":
 			f.command.PrintErrf("warning: %s: the property %q is ignored\n", f.commandConfig, file.Printable(name))
 		}

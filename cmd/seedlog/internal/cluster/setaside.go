@@ -39,7 +39,7 @@ func (f *setAsideFlags) scan(c *cobra.Command, fn func(context.Context, []invent
 		if c.Flags().Changed("broker") || c.Flags().Changed("bootstrap-server") {
 			return cli.Usagef("--bootstrap-controller cannot be used with --broker or --bootstrap-server")
 		}
-		f.Brokers = []string{f.controller}
+		f.SetBrokers([]string{f.controller})
 	}
 	return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
 		if f.controller != "" {

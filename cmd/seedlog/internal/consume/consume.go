@@ -65,6 +65,7 @@ at the latest, unless its time is in the future.
 	}
 	f.Register(c)
 	f.registry.Register(c)
+	f.registry.RegisterUse(c)
 	cli.TopicFlag(c, &f.topic)
 	c.Flags().StringVarP(&f.group, "group", "g", "", "read as a member of this group and commit")
 	c.Flags().StringVar(&f.shareGroup, "share-group", "", "read as a member of this share group and accept what is printed")
@@ -155,6 +156,8 @@ func (f *consumeFlags) run(c *cobra.Command, topics []string) error {
 	var decoder *recordDecoder
 	if registry, err := f.registry.Decoder(&f.ClientFlags); err != nil {
 		return err
+	} else if registry == nil && f.registry.UseDefault {
+		return serde.ErrNoRegistry
 	} else if registry != nil {
 		decoder = newRecordDecoder(registry, c.ErrOrStderr())
 		defer decoder.summarize()

@@ -23,7 +23,7 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-const addressVariable, scratchVariable = "SEEDLOG_BOOTSTRAP_SERVERS", "SEEDLOG_SCRATCH"
+const addressVariable, scratchVariable = cli.BrokersVariable, "SEEDLOG_SCRATCH"
 
 // Host makes the cluster of each seed.
 type Host struct {
@@ -138,7 +138,7 @@ func (r *seedRun) prepare(host Host) (site Site, err error) {
 func (r *seedRun) start(args []string, variables ...string) (program.Process, error) {
 	variables = append(variables, addressVariable+"="+strings.Join(r.brokers, ","), fmt.Sprint("SEEDLOG_SEED=", r.seed), scratchVariable+"="+r.scratch)
 	if r.registryURL != "" {
-		variables = append(variables, "SEEDLOG_SCHEMA_REGISTRY_URL="+r.registryURL)
+		variables = append(variables, cli.RegistryVariable+"="+r.registryURL)
 	}
 	return command.Start(args, variables, r.stdout, r.stderr)
 }

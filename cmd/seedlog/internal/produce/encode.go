@@ -22,18 +22,25 @@ type recordEncoder struct {
 func (e *recordEncoder) register(c *cobra.Command) {
 	c.Flags().StringVar(&e.registry.URLs, "schema-registry", "",
 		"URL of a schema registry: each value is JSON, and is encoded with the last schema of TOPIC-value")
+	e.registry.RegisterUse(c)
 	c.Flags().StringVar(&e.valueSubject, "value-subject", "", "`SUBJECT[@VERSION]` for the values, instead of TOPIC-value; empty: do not encode them")
 	c.Flags().StringVar(&e.keySubject, "key-subject", "", "`SUBJECT[@VERSION]` with which to encode the keys too")
 }
 
 // load reads the schemas. Call it before opening a client.
 func (e *recordEncoder) load(ctx context.Context, c *cobra.Command, connection *cli.ClientFlags, topic string) error {
-	if e.registry.URLs == "" && e.keySubject+e.valueSubject != "" {
-		return cli.Usagef("--key-subject and --value-subject need --schema-registry")
-	}
+	hasSubject := e.keySubject+e.valueSubject != ""
+	e.registry.UseDefault = e.registry.UseDefault || hasSubject
 	servers, err := e.registry.Client(connection)
-	if servers == nil {
+	switch {
+	case err != nil:
 		return err
+	case servers == nil && hasSubject:
+		return cli.Usagef("--key-subject and --value-subject need --schema-registry")
+	case servers == nil && e.registry.UseDefault:
+		return serde.ErrNoRegistry
+	case servers == nil:
+		return nil
 	}
 	if !c.Flags().Changed("value-subject") {
 		e.valueSubject = topic + "-value"

@@ -95,7 +95,7 @@ func (f *produceFlags) checkInputFormat(c *cobra.Command) error {
 	if f.key != "" && (f.fromJSON || strings.Contains(verbs, "k")) {
 		c.PrintErrln("Warning: --key replaces any key that the input has.")
 	}
-	for _, name := range []string{"input", "null-marker", "ignore-error", "schema-registry"} {
+	for _, name := range []string{"input", "null-marker", "ignore-error", "schema-registry", "use-schema-registry", "key-subject", "value-subject"} {
 		if f.fromJSON && c.Flags().Changed(name) {
 			return cli.Usagef("--input-format json and --%s exclude each other", name)
 		}

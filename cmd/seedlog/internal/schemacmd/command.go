@@ -67,6 +67,7 @@ func newCommand(run func(context.Context, *invocation, []string) error, addFlags
 	urls := new(serde.Flag)
 	c.Flags().StringVar(&urls.URLs, "schema-registry", "http://127.0.0.1:"+registry.DefaultPort, "URLs of the registry, separated by commas")
 	in.RegisterConfig(c, "command-config", "", "file with the registry's client properties, for TLS and logins")
+	in.RegisterProfile(c)
 	in.RegisterFormat(c)
 	if addFlags != nil {
 		addFlags(in)
@@ -74,6 +75,9 @@ func newCommand(run func(context.Context, *invocation, []string) error, addFlags
 	c.RunE = func(_ *cobra.Command, args []string) (err error) {
 		if _, err := in.JSON(); err != nil {
 			return err
+		}
+		if !c.Flags().Changed("schema-registry") {
+			urls.URLs = cmp.Or(in.DefaultRegistry(), urls.URLs)
 		}
 		if urls.URLs == "" || (len(args) > 0 && args[0] == "") {
 			return cli.Usagef("neither --schema-registry nor the subject may be empty")

@@ -20,11 +20,26 @@ import (
 )
 
 // Flag is --schema-registry.
-type Flag struct{ URLs string }
+type Flag struct {
+	URLs string
+	// UseDefault lets the environment or the profile name the registry, if the flag does not.
+	UseDefault bool
+}
 
 // Register adds the flag to a command.
 func (f *Flag) Register(c *cobra.Command) {
 	c.Flags().StringVar(&f.URLs, "schema-registry", "", "URL of a schema registry, to show Avro, Protobuf and JSON Schema records as JSON")
+}
+
+// RegisterUse adds --use-schema-registry, for a command whose records a registry changes. A profile alone must not do that.
+func (f *Flag) RegisterUse(c *cobra.Command) {
+	c.Flags().BoolVar(&f.UseDefault, "use-schema-registry", false, "like --schema-registry, with the URL from the profile or the environment")
+}
+
+// CheckRegistry returns the error that a command would give for these URLs and client properties.
+func CheckRegistry(urls string, props map[string]string) error {
+	_, err := newClient(urls, props)
+	return err
 }
 
 // The properties of Confluent's clients. Those for authentication may have the prefix too.
@@ -41,9 +56,12 @@ func isRegistryProperty(name string) bool {
 		slices.Contains([]string{userInfoProperty, tokenProperty, basicSource, bearerSource}, strings.TrimPrefix(name, propertyPrefix))
 }
 
-// Client returns nil if the flag is not set. It reads the credentials and TLS settings from the command's
+// Client returns nil if there is no registry. It reads the credentials and TLS settings from the command's
 // --command-config, so call it before opening a client of the cluster. It does not contact the registry.
 func (f *Flag) Client(connection *cli.ClientFlags) (client.Client, error) {
+	if f.URLs == "" && f.UseDefault {
+		f.URLs = connection.DefaultRegistry()
+	}
 	if f.URLs == "" {
 		return nil, nil
 	}
@@ -51,8 +69,14 @@ func (f *Flag) Client(connection *cli.ClientFlags) (client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !connection.HasLoginFor(f.URLs) {
+		props = nil
+	}
 	return newClient(f.URLs, props)
 }
+
+// ErrNoRegistry is for a command that needs a registry and has none.
+var ErrNoRegistry = cli.Usagef("name the registry with --schema-registry, %s or `seedlog profile set`", cli.RegistryVariable)
 
 // Decoder is like Client, and returns a decoder.
 func (f *Flag) Decoder(connection *cli.ClientFlags) (*Decoder, error) {

@@ -26,13 +26,13 @@ const (
 // Command returns `seedlog ui`.
 func Command() *cobra.Command {
 	var f cli.ClientFlags
-	var registry serde.Flag
+	registry := serde.Flag{UseDefault: true}
 	var tokenFile string
 	cfg := Config{Cluster: &f}
 	c := &cobra.Command{
 		Use:   "ui",
 		Short: "Serve a read-only web console",
-		Long: `Serve a read-only web console with the cluster's health, topics, records, groups and transactions.
+		Long: `Serve a read-only web console with the cluster's health, topics, records, groups, transactions, ACLs and settings.
 
 The console is a Kafka client, so every visitor sees what the user of --command-config may see. On an
 address other than loopback it needs --token-file. The browser then asks for the token as a password.`,
