@@ -50,6 +50,8 @@ func TestOutputOnATerminal(t *testing.T) {
 		"consume t -o start -n 1":           `a\x1b[2J` + "\t" + `b\u009bc\x9b` + "\n",
 		"consume t -o 1 -n 1 --format json": `"value":"\u009b"}`,
 		"topic describe t":                  "PARTITION  LEADER  EPOCH  REPLICAS  ISR  START  END\n0          1       0      1         1    0      2\n",
+		"topic describe t --topic t":        "No group that you may describe reads this topic.",
+		"feature describe":                  "25 (4.0-IV3)",
 	} {
 		if got := s.onTerminal(0, "", command); !strings.Contains(got, want) {
 			t.Errorf("%s shows %q, want %q", command, got, want)

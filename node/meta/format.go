@@ -30,6 +30,16 @@ var releases = [...]struct {
 	{"4.4-IV0", 31}, {"4.4-IV1", MetadataVersion44IV1}, {"4.4-IV2", MetadataVersion44IV2},
 }
 
+// ReleaseName returns the name of a metadata.version, such as "4.0-IV3", or "" if the level is unknown.
+func ReleaseName(level int16) string {
+	for _, r := range releases {
+		if r.level == level {
+			return r.name
+		}
+	}
+	return ""
+}
+
 // ReleaseLevel returns the metadata.version of a release. "4.0" means the newest level of 4.0.
 func ReleaseLevel(release string) (int16, error) {
 	level := int16(0)

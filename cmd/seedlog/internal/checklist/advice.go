@@ -11,6 +11,7 @@ import (
 )
 
 func (c *checker) advise() {
+	c.adviseOnStateTopics()
 	c.adviseOnSpareReplicas()
 	c.adviseOnQuorum()
 	c.adviseOnRacks()

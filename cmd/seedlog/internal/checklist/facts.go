@@ -72,7 +72,7 @@ const (
 
 // TopicSettings returns the names of the topic settings that the checklist uses.
 func TopicSettings() []string {
-	return []string{minISR, unclean, config.BackupRecords, retentionMs, retentionBytes, minCompactionLag}
+	return []string{minISR, unclean, config.BackupRecords, cleanupPolicy, retentionMs, retentionBytes, minCompactionLag}
 }
 
 func (s Settings) has(name string) bool {

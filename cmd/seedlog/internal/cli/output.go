@@ -19,6 +19,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/term"
+
+	"seedlog/node/meta"
 )
 
 // Print prints v as JSON if --format is json. Otherwise it prints fmt.Sprintf(sentence, args...).
@@ -113,6 +115,14 @@ func IDList(list []int32) string {
 func IsTerminal(stream any) bool {
 	f, ok := stream.(descriptor)
 	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// FormatLevel formats a feature's level. On a terminal it adds the name of a metadata.version, which the manual uses.
+func FormatLevel(w io.Writer, feature string, level int16) string {
+	if name := meta.ReleaseName(level); name != "" && feature == meta.MetadataVersionFeature && IsTerminal(w) {
+		return fmt.Sprintf("%d (%s)", level, name)
+	}
+	return strconv.Itoa(int(level))
 }
 
 // NewBar returns a progress bar on standard error. The bar prints nothing if quiet is set or standard error is

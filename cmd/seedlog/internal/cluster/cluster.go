@@ -101,7 +101,7 @@ func (s *State) print(w io.Writer) error {
 		return err
 	}
 	for _, name := range cli.SortedKeys(s.Features) {
-		fmt.Fprintf(w, "Feature %s: %d\n", name, s.Features[name])
+		fmt.Fprintf(w, "Feature %s: %s\n", name, cli.FormatLevel(w, name, s.Features[name]))
 	}
 	return nil
 }

@@ -89,16 +89,21 @@ func (r *factReader) addTopics(ctx context.Context, cl *kgo.Client) {
 			}))
 		}
 		if entries, ok := configs[t.Topic]; ok {
-			topic.Settings = checklist.Settings{}
-			for _, e := range entries {
-				topic.Settings[e.Name] = checklist.Setting{Value: cli.Text(e.Value), Own: e.Source == kmsg.ConfigSourceDynamicTopicConfig}
-			}
+			topic.Settings = topicSettings(entries)
 		} else {
 			unknown = append(unknown, t.Topic)
 		}
 		r.facts.Topics = append(r.facts.Topics, topic)
 	}
 	r.addGap(err, "DESCRIBE_CONFIGS on all topics", checklist.Gap{Check: "topic-settings", What: "the settings of some topics", Topics: unknown})
+}
+
+func topicSettings(entries []kmsg.DescribeConfigsResponseResourceConfig) checklist.Settings {
+	settings := checklist.Settings{}
+	for _, e := range entries {
+		settings[e.Name] = checklist.Setting{Value: cli.Text(e.Value), Own: e.Source == kmsg.ConfigSourceDynamicTopicConfig}
+	}
+	return settings
 }
 
 func (r *factReader) addBrokers(ctx context.Context, cl *kgo.Client) {

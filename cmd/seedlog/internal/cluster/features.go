@@ -37,6 +37,8 @@ type feature struct {
 	Min       int16  `json:"supportedMin"`
 	Max       int16  `json:"supportedMax"`
 	Finalized int16  `json:"finalized"`
+	// Release names the finalized metadata.version.
+	Release string `json:"release,omitempty"`
 }
 
 func readFeatures(ctx context.Context, cl *kgo.Client) ([]feature, error) {
@@ -52,7 +54,11 @@ func readFeatures(ctx context.Context, cl *kgo.Client) ([]feature, error) {
 	}
 	out := []feature{}
 	for _, f := range resp.SupportedFeatures {
-		out = append(out, feature{f.Name, f.MinVersion, f.MaxVersion, finalized[f.Name]})
+		row := feature{Name: f.Name, Min: f.MinVersion, Max: f.MaxVersion, Finalized: finalized[f.Name]}
+		if f.Name == meta.MetadataVersionFeature {
+			row.Release = meta.ReleaseName(row.Finalized)
+		}
+		out = append(out, row)
 	}
 	slices.SortFunc(out, func(a, b feature) int { return cmp.Compare(a.Name, b.Name) })
 	return out, kerr.ErrorForCode(resp.ErrorCode)
@@ -73,7 +79,8 @@ func featureDescribe() *cobra.Command {
 				}
 				rows := []string{"FEATURE\tSUPPORTED\tFINALIZED"}
 				for _, x := range features {
-					rows = append(rows, fmt.Sprintf("%s\t%d-%d\t%d", x.Name, x.Min, x.Max, x.Finalized))
+					level := func(n int16) string { return cli.FormatLevel(c.OutOrStdout(), x.Name, n) }
+					rows = append(rows, fmt.Sprintf("%s\t%s-%s\t%s", x.Name, level(x.Min), level(x.Max), level(x.Finalized)))
 				}
 				return f.PrintTable(c, features, rows)
 			})

@@ -165,7 +165,7 @@ func (s *State) checkHealth(ctx context.Context, cl *kgo.Client) (*Health, error
 		h.SilentVoters = append(h.SilentVoters, s.quorum.settled(ctx, cl).silentVoters(voterSilentMaxMs)...)
 		h.reports = s.quorum.reports
 	}
-	h.Warnings = internalTopicWarnings(s.topics, len(s.Brokers))
+	h.Warnings = append(internalTopicWarnings(s.topics, len(s.Brokers)), s.stateTopicWarnings(ctx, cl)...)
 	if warning := checklist.ELRWarning(s.levels, s.connection); warning != "" && s.replicated() {
 		h.Warnings = append(h.Warnings, warning)
 		h.ELRWarning = warning
@@ -280,24 +280,6 @@ func (s *State) readAdding(ctx context.Context, cl *kgo.Client) map[string]map[i
 		}
 	}
 	return adding
-}
-
-// internalTopicWarnings warns of internal topics that have partitions with a single replica. Such topics were
-// typically created when the cluster had only one broker.
-func internalTopicWarnings(topics kadm.TopicDetails, brokers int) []string {
-	warnings := []string{}
-	for _, t := range topics.Sorted() {
-		if !t.IsInternal || brokers < 2 {
-			continue
-		}
-		single := slices.DeleteFunc(t.Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return len(p.Replicas) > 1 })
-		if len(single) > 0 {
-			warning := fmt.Sprintf("%d of %d partitions of the internal topic %s have one replica, and stop with their broker. Run: seedlog topic alter %s --replication-factor %d",
-				len(single), len(t.Partitions), t.Topic, t.Topic, min(brokers, 3))
-			warnings = append(warnings, warning)
-		}
-	}
-	return warnings
 }
 
 // ImpairedBroker is a running broker that reports a problem with its network or disk.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"slices"
 	"text/tabwriter"
 	"time"
@@ -17,7 +16,6 @@ import (
 
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/node/health"
-	"seedlog/node/quorum"
 )
 
 // QuorumCommand returns `seedlog quorum`.
@@ -61,6 +59,11 @@ func quorumDescribe() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error {
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
 				q, err := readQuorum(ctx, cl)
+				if errors.Is(err, errNoLeader) { // a standby controller says the same
+					if leader := cli.ActiveController(ctx, cl); leader != "" && cl.UpdateSeedBrokers(leader) == nil {
+						q, err = readQuorum(ctx, cl)
+					}
+				}
 				if err != nil {
 					return err
 				}
@@ -91,12 +94,7 @@ func quorumError(code int16) error {
 }
 
 func readQuorum(ctx context.Context, cl *kgo.Client) (*quorumState, error) {
-	req := kmsg.NewPtrDescribeQuorumRequest()
-	topic := kmsg.NewDescribeQuorumRequestTopic()
-	topic.Topic = quorum.ClusterMetadata
-	topic.Partitions = append(topic.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
-	req.Topics = append(req.Topics, topic)
-	resp, err := req.RequestWith(ctx, cli.Bootstrap(cl)) // any broker forwards the request to the leader
+	resp, err := cli.DescribeQuorum(ctx, cl)
 	if err != nil {
 		return nil, err
 	}
@@ -114,19 +112,9 @@ func readQuorum(ctx context.Context, cl *kgo.Client) (*quorumState, error) {
 	q.add(p.CurrentVoters, "follower")
 	q.add(p.Observers, "observer")
 	q.measure()
-	q.addresses = voterAddresses(resp.Nodes)
+	q.addresses = cli.VoterAddresses(resp)
 	q.reports, _ = health.AllReports.Get(&resp.UnknownTags, health.ResponseMaxBytes)
 	return q, nil
-}
-
-func voterAddresses(nodes []kmsg.DescribeQuorumResponseNode) map[int32]string {
-	addresses := map[int32]string{}
-	for _, n := range nodes {
-		if len(n.Listeners) > 0 {
-			addresses[n.NodeID] = net.JoinHostPort(n.Listeners[0].Host, fmt.Sprint(n.Listeners[0].Port))
-		}
-	}
-	return addresses
 }
 
 func (q *quorumState) add(states []kmsg.DescribeQuorumResponseTopicPartitionReplicaState, status string) {

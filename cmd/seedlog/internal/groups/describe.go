@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -46,33 +47,65 @@ type member struct {
 
 func describeCommand() *cobra.Command {
 	var f cli.ClientFlags
+	var patterns cli.Patterns
 	c := &cobra.Command{
-		Use:   "describe GROUP",
-		Short: "Show a group's members, offsets and lag",
-		Long: `Show a group's members, offsets and lag.
+		Use:   "describe GROUP...",
+		Short: "Show the members, offsets and lag of groups",
+		Long: `Show the members, offsets and lag of groups. With several names or --regex, the JSON is a list.
 
 LAG counts the offsets that are still to be read. TIME-LAG is the age of the first
 unread record, by its timestamp and this machine's clock. For a share group, START is
 the first offset that is not finished, and LAG leaves out the finished records after it.
 A total that begins with >= leaves out partitions, which a warning names.`,
-		Example: "  seedlog group describe billing",
-		Args:    cobra.ExactArgs(1),
+		Example: "  seedlog group describe billing\n  seedlog group describe --regex 'billing-.*'",
+		Args:    cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
+			if err := patterns.Check(args); err != nil {
+				return err
+			}
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
-				d, err := DescribeWithLag(ctx, cl, args[0])
-				if err == nil {
-					err = addTimeLag(ctx, &f, cl, d.Partitions)
-				}
+				names, err := selectGroups(ctx, cl, patterns, args, c.ErrOrStderr())
 				if err != nil {
-					return fmt.Errorf("group %s: %w", cell(args[0]), err)
+					return err
 				}
-				d.warnOfLeftOut(c.ErrOrStderr())
-				return f.Print(c, d, "%s", d)
+				all, err := describeAll(ctx, &f, cl, names, c.ErrOrStderr())
+				var texts []string
+				for _, d := range all {
+					texts = append(texts, d.String())
+				}
+				switch {
+				case len(all) == 0:
+					return err
+				case len(args) == 1 && !patterns.Enabled:
+					return f.Print(c, all[0], "%s", texts[0])
+				}
+				return errors.Join(f.Print(c, all, "%s", strings.Join(texts, "\n")), err)
 			})
 		},
 	}
 	f.Register(c)
+	patterns.Register(c)
 	return c
+}
+
+// describeAll returns the groups that it could describe, and the errors of the others.
+func describeAll(ctx context.Context, f *cli.ClientFlags, cl *kgo.Client, names []string, warnings io.Writer) (all []*Description, failed error) {
+	for _, name := range names {
+		d, err := DescribeWithLag(ctx, cl, name)
+		if err == nil {
+			err = addTimeLag(ctx, f, cl, d.Partitions)
+		}
+		if err != nil {
+			failed = errors.Join(failed, fmt.Errorf("group %s: %w", cell(name), err))
+		} else {
+			d.warnOfLeftOut(warnings)
+			all = append(all, d)
+		}
+		if ctx.Err() != nil {
+			return all, cmp.Or(failed, ctx.Err())
+		}
+	}
+	return all, failed
 }
 
 // DescribeWithLag returns a group's state, members, offsets and lag, but not its time lag. If only the offsets

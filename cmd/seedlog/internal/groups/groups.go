@@ -53,6 +53,28 @@ func List(ctx context.Context, cl *kgo.Client, types, states []string, warnings 
 	return out, err
 }
 
+// selectGroups returns the arguments, or with --regex the groups that match them.
+func selectGroups(ctx context.Context, cl *kgo.Client, patterns cli.Patterns, args []string, warnings io.Writer) ([]string, error) {
+	if !patterns.Enabled {
+		return args, nil
+	}
+	all, err := List(ctx, cl, nil, nil, warnings)
+	if err != nil {
+		return nil, err
+	}
+	if selected := patterns.Select(namesOf(all), args); len(selected) > 0 {
+		return selected, nil
+	}
+	return nil, cli.NoMatchError{Kind: "group", Args: args}
+}
+
+func namesOf(all []Summary) (names []string) {
+	for _, g := range all {
+		names = append(names, g.Group)
+	}
+	return names
+}
+
 // The names in Kafka's GroupState and GroupType.
 var (
 	groupStates = []string{"Empty", "Stable", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "NotReady", "Dead", "Unknown"}
@@ -79,20 +101,28 @@ func listCommand() *cobra.Command {
 	var f cli.ClientFlags
 	var states, types []string
 	var lag bool
+	var patterns cli.Patterns
 	c := &cobra.Command{
-		Use:     "list",
-		Short:   "List groups",
-		Example: "  seedlog group list --state empty",
-		Args:    cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
+		Use:     "list [GROUP...]",
+		Short:   "List all groups, or the named ones that exist",
+		Example: "  seedlog group list --state empty\n  seedlog group list --lag --regex 'billing-.*'",
+		RunE: func(c *cobra.Command, args []string) error {
 			warnings := c.ErrOrStderr()
-			if err := errors.Join(checkNames(warnings, "state", states, groupStates), checkNames(warnings, "type", types, groupTypes)); err != nil {
+			filterErr := errors.Join(checkNames(warnings, "state", states, groupStates), checkNames(warnings, "type", types, groupTypes))
+			if err := errors.Join(patterns.Check(args), filterErr); err != nil {
 				return err
 			}
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
 				out, err := List(ctx, cl, types, states, c.ErrOrStderr())
 				if err != nil && len(out) == 0 {
 					return err
+				}
+				if len(args) > 0 {
+					selected := patterns.Select(namesOf(out), args)
+					out = slices.DeleteFunc(out, func(g Summary) bool {
+						_, found := slices.BinarySearch(selected, g.Group)
+						return !found
+					})
 				}
 				if lag {
 					listed, t := listLags(ctx, cl, out, c.ErrOrStderr())
@@ -107,6 +137,7 @@ func listCommand() *cobra.Command {
 		},
 	}
 	f.Register(c)
+	patterns.Register(c)
 	c.Flags().BoolVarP(&lag, "lag", "l", false, "also show each group's lag; >= marks one that leaves out partitions")
 	c.Flags().StringSliceVar(&states, "state", nil, "only groups in these states, such as stable or empty")
 	c.Flags().StringSliceVar(&types, "type", nil, "only groups of these types: classic, consumer, share, streams")
@@ -116,18 +147,26 @@ func listCommand() *cobra.Command {
 func deleteCommand() *cobra.Command {
 	var f cli.ClientFlags
 	var topics []string
+	var patterns cli.Patterns
 	c := &cobra.Command{
 		Use:     "delete GROUP...",
 		Short:   "Delete groups without members, or some of their offsets",
-		Example: "  seedlog group delete billing\n  seedlog group delete billing --topic orders:0,1",
+		Example: "  seedlog group delete billing\n  seedlog group delete billing --topic orders:0,1\n  seedlog group delete --regex 'test-.*'",
 		Args:    cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
+			if err := patterns.Check(args); err != nil {
+				return err
+			}
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
+				names, err := selectGroups(ctx, cl, patterns, args, c.ErrOrStderr())
+				if err != nil {
+					return err
+				}
 				selected, err := selectPartitions(ctx, kadm.NewClient(cl), topics)
 				if err != nil {
 					return err
 				}
-				for _, group := range args {
+				for _, group := range names {
 					what, failure := deleteOne(ctx, cl, group, selected)
 					if failure != nil {
 						err = errors.Join(err, fmt.Errorf("group %s: %w", cell(group), failure))
@@ -140,6 +179,7 @@ func deleteCommand() *cobra.Command {
 		},
 	}
 	f.Register(c)
+	patterns.Register(c)
 	c.Flags().StringArrayVar(&topics, "topic", nil, "delete only the offsets of TOPIC or TOPIC:PARTITION,...; may be repeated")
 	return c
 }

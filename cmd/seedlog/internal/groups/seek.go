@@ -18,9 +18,10 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// position is the parsed value of --to. It is a time if the field `at` is set. Otherwise `offset` is an
-// absolute offset or, if `relative` is set, a distance from the committed offset.
+// position is the parsed value of --to or --to-group. It is a time if the field `at` is set, and another group's offsets if
+// `copied` is. Otherwise `offset` is an absolute offset or, if `relative` is set, a distance from the committed offset.
 type position struct {
+	copied   kadm.OffsetResponses
 	at       time.Time
 	offset   int64
 	relative bool
@@ -52,20 +53,26 @@ type move struct {
 
 func seekCommand() *cobra.Command {
 	var f cli.ClientFlags
-	var to string
+	var to, toGroup string
 	var topics []string
 	var dryRun, share bool
 	c := &cobra.Command{
 		Use:     "seek GROUP --to POSITION",
 		Short:   "Set the offsets of a group without members",
-		Example: "  seedlog group seek billing --to start\n  seedlog group seek billing --to 2h --topic orders --dry-run",
+		Example: "  seedlog group seek billing --to start\n  seedlog group seek billing --to 2h --topic orders --dry-run\n  seedlog group seek billing-v2 --to-group billing",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
+			copies := c.Flags().Changed("to-group")
 			pos, err := parsePosition(to, time.Now())
-			if err != nil {
+			if err != nil && !copies {
 				return err
 			}
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
+				if copies {
+					if pos.copied, err = offsetsToCopy(ctx, cl, toGroup); err != nil {
+						return fmt.Errorf("group %s: %w", cell(toGroup), err)
+					}
+				}
 				if !share {
 					// On an error, assume that it is not a share group. If that is wrong, the broker rejects the OffsetCommit.
 					share, _ = isShareGroup(ctx, cl, args[0])
@@ -91,10 +98,26 @@ func seekCommand() *cobra.Command {
 	}
 	f.Register(c)
 	c.Flags().StringVar(&to, "to", "", "start, end, an offset, +N or -N from the committed offset, an age (90m) or a time (2026-01-31T12:00:00Z)")
+	c.Flags().StringVar(&toGroup, "to-group", "", "copy the offsets of this group, instead of --to")
+	c.MarkFlagsMutuallyExclusive("to", "to-group")
 	c.Flags().StringArrayVar(&topics, "topic", nil, "TOPIC or TOPIC:PARTITION,...; may be repeated; the default is every committed partition")
 	c.Flags().BoolVar(&share, "share", false, "create the group as a share group if it does not exist")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "print the new offsets without committing them")
 	return c
+}
+
+// offsetsToCopy returns the offsets that a group has. The group may have members.
+func offsetsToCopy(ctx context.Context, cl *kgo.Client, group string) (kadm.OffsetResponses, error) {
+	share, _ := isShareGroup(ctx, cl, group) // after an error, the request for the offsets fails too or finds none
+	offsets, _, err := groupOffsets(ctx, kadm.NewClient(cl), group, share)
+	if err := cmp.Or(err, offsets.Error()); err != nil {
+		return nil, err
+	}
+	offsets.KeepFunc(func(o kadm.OffsetResponse) bool { return o.At >= 0 })
+	if len(offsets) == 0 {
+		return nil, errors.New("it has no committed offsets to copy")
+	}
+	return offsets, nil
 }
 
 // planSeek works out the new offsets, each within the bounds of its log.
@@ -107,7 +130,9 @@ func planSeek(ctx context.Context, a *kadm.Client, group string, share bool, top
 	if err != nil {
 		return nil, err
 	}
-	if selected == nil {
+	if selected == nil && pos.copied != nil {
+		selected = pos.copied.Partitions()
+	} else if selected == nil {
 		selected = committed.Partitions()
 	}
 	if len(selected) == 0 {
@@ -123,6 +148,11 @@ func planSeek(ctx context.Context, a *kadm.Client, group string, share bool, top
 		for _, index := range t.Partitions {
 			from, to := committedOffset(committed, t.Topic, index), &pos.offset
 			switch {
+			case pos.copied != nil:
+				to = committedOffset(pos.copied, t.Topic, index)
+				if to == nil {
+					return nil, fmt.Errorf("the other group has no offset in %s-%d: leave that partition out of --topic", t.Topic, index)
+				}
 			case !pos.at.IsZero():
 				to = listedOffset(byTime, t.Topic, index)
 			case pos.relative && from == nil:

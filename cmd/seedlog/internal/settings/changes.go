@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/seedlog/internal/checklist"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/node/config"
 )
@@ -82,7 +83,7 @@ func (ch Changes) Apply(ctx context.Context, cl *kgo.Client, r Resource) error {
 		resp, err = req.RequestWith(ctx, cli.Bootstrap(cl)) // any broker accepts this setting on behalf of a broker that is down
 	}
 	if err != nil {
-		return r.explain(err)
+		return r.explain(ctx, cl, err)
 	}
 	for _, result := range resp.Resources {
 		err = errors.Join(err, cli.ResponseError(result.ErrorCode, result.ErrorMessage))
@@ -116,6 +117,19 @@ func (ch Changes) WarnNoEffect(w io.Writer, kind kmsg.ConfigResourceType) {
 		} else if kind == kmsg.ConfigResourceTypeBroker && config.RestrictsTLS(name) {
 			fmt.Fprintf(w, "Warning: if %s now allows more, that takes effect when the broker restarts.\n", name)
 		}
+	}
+}
+
+// WarnOfLostState warns if the new values let a topic lose the state of a coordinator or of the registry.
+func (ch Changes) WarnOfLostState(w io.Writer, topic string, connection checklist.Connection) {
+	values := checklist.Settings{}
+	for name, value := range ch {
+		if value != nil {
+			values[name] = checklist.Setting{Value: *value}
+		}
+	}
+	if problem, command := checklist.StateRisk(topic, values, connection); problem != "" {
+		fmt.Fprintf(w, "Warning: %s. To undo that: %s\n", problem, command)
 	}
 }
 

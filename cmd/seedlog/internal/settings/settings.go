@@ -31,11 +31,15 @@ type Resource struct {
 }
 
 // explain rewords the client's error for a broker that is not in the metadata.
-func (r Resource) explain(err error) error {
-	if err.Error() == "unknown broker" { // compare the text, because the Kafka client library does not export this error
-		return fmt.Errorf("broker %s is fenced or not registered, and only it can answer for its settings", r.Name)
+func (r Resource) explain(ctx context.Context, cl *kgo.Client, err error) error {
+	if err.Error() != "unknown broker" { // compare the text, because the Kafka client library does not export this error
+		return err
 	}
-	return err
+	id, _ := strconv.ParseInt(r.Name, 10, 32)
+	if address := cli.DedicatedController(ctx, cl, int32(id)); address != "" {
+		return fmt.Errorf("node %s is a controller and no broker: reach it with kafka-configs --bootstrap-controller %s", r.Name, address)
+	}
+	return fmt.Errorf("broker %s is fenced or not registered, and only it can answer for its settings", r.Name)
 }
 
 // resourceFlags select a resource, with the flag names of kafka-configs.
@@ -151,7 +155,7 @@ func Describe(ctx context.Context, cl *kgo.Client, r Resource, all bool) ([]Desc
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: r.Type, ResourceName: r.Name}}
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
-		return nil, r.explain(err)
+		return nil, r.explain(ctx, cl, err)
 	}
 	out := []Described{}
 	for _, resource := range resp.Resources {
@@ -190,6 +194,9 @@ func alterCommand() *cobra.Command {
 					return err
 				}
 				changes.WarnNoEffect(c.ErrOrStderr(), r.Type)
+				if r.Type == kmsg.ConfigResourceTypeTopic {
+					changes.WarnOfLostState(c.ErrOrStderr(), r.Name, f.Args())
+				}
 				names := cli.SortedKeys(changes)
 				return f.Print(c, map[string]any{"altered": names}, "Altered %s.\n", strings.Join(names, ", "))
 			})

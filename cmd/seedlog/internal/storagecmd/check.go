@@ -107,7 +107,7 @@ func inspectDirs(t *task.T, d disk.Disk, dirs []string) (*quorum.Inspection, err
 func printInspection(w io.Writer, in *quorum.Inspection, settingsChecked bool) error {
 	fmt.Fprintf(w, "topics: %d\npartitions: %d\n%s: %d\n", in.Image.NumTopics(), in.Image.NumPartitions(), meta.KRaftVersionFeature, in.KRaftVersion)
 	for name, level := range in.Image.Features() {
-		fmt.Fprintf(w, "%s: %d\n", name, level)
+		fmt.Fprintf(w, "%s: %s\n", name, cli.FormatLevel(w, name, level))
 	}
 	if !settingsChecked {
 		fmt.Fprintln(w, "note: the settings and key stores are checked only with --config")

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -23,18 +24,22 @@ func topicAlter() *cobra.Command {
 	var partitions int32
 	var factor int
 	var moves move.Flags
+	var patterns cli.Patterns
 	c := &cobra.Command{
-		Use:     "alter TOPIC",
-		Short:   "Add partitions to a topic, or change its settings or its replication factor",
-		Example: "  seedlog topic alter orders -p 6 -c retention.ms=86400000\n  seedlog topic alter orders --replication-factor 3",
-		Args:    cobra.MaximumNArgs(1),
+		Use:   "alter TOPIC...",
+		Short: "Add partitions to topics, or change their settings or their replication factor",
+		Example: "  seedlog topic alter orders -p 6 -c retention.ms=86400000\n  seedlog topic alter orders --replication-factor 3\n" +
+			"  seedlog topic alter --regex 'logs-.*' -c compression.type=zstd",
 		RunE: func(c *cobra.Command, args []string) error {
-			name, err := cli.TopicArg(args, topic)
-			if err != nil {
+			args, err := cli.TopicArgs(args, topic)
+			if err := cmp.Or(err, patterns.Check(args)); err != nil {
 				return err
 			}
 			if c.Flags().Changed("replication-factor") {
-				return moves.SetReplicationFactor(c, &f, name, factor)
+				if len(args) > 1 || patterns.Enabled {
+					return cli.Usagef("--replication-factor takes one topic, without --regex")
+				}
+				return moves.SetReplicationFactor(c, &f, args[0], factor)
 			}
 			if at := slices.IndexFunc(move.FlagNames(), c.Flags().Changed); at >= 0 {
 				return cli.Usagef("--%s needs --replication-factor", move.FlagNames()[at])
@@ -47,16 +52,25 @@ func topicAlter() *cobra.Command {
 				return cli.Usagef("--partitions must be at least 1")
 			}
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
-				if err := alterTopic(ctx, cl, name, int(partitions), changes); err != nil {
+				names, err := selectForChange(ctx, cl, patterns, args)
+				if err != nil {
 					return err
 				}
-				changes.WarnNoEffect(c.ErrOrStderr(), kmsg.ConfigResourceTypeTopic)
-				return f.Print(c, map[string]any{"topic": name}, "Altered topic %s.\n", name)
+				var warned sync.Once
+				return eachTopic(names, func(name string) error {
+					if err := alterTopic(ctx, cl, name, int(partitions), changes); err != nil {
+						return err
+					}
+					warned.Do(func() { changes.WarnNoEffect(c.ErrOrStderr(), kmsg.ConfigResourceTypeTopic) })
+					changes.WarnOfLostState(c.ErrOrStderr(), name, f.Args())
+					return f.Print(c, map[string]any{"topic": name}, "Altered topic %s.\n", name)
+				})
 			})
 		},
 	}
 	f.Register(c)
 	flags.Register(c)
+	patterns.Register(c)
 	cli.TopicFlag(c, &topic)
 	c.Flags().Int32VarP(&partitions, "partitions", "p", 0, "the new number of partitions; it can only grow")
 	c.Flags().IntVarP(&factor, "replication-factor", "r", 0, "the new number of replicas; waits until they are in sync")

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/groups"
 )
 
 // described is what `topic describe` prints.
@@ -25,6 +26,8 @@ type described struct {
 	Internal   bool              `json:"internal"`
 	Configs    map[string]string `json:"configs"`
 	Partitions []describedPart   `json:"partitions"`
+	// Groups is nil unless the groups were asked for.
+	Groups *[]groups.Reader `json:"groups,omitempty"`
 }
 
 type describedPart struct {
@@ -48,29 +51,45 @@ func (p describedPart) degraded() bool { return p.Leader < 0 || len(p.ISR) < len
 func topicDescribe() *cobra.Command {
 	var f cli.ClientFlags
 	var topic string
+	var patterns cli.Patterns
+	var withGroups bool
 	c := &cobra.Command{
-		Use:   "describe [TOPIC]",
-		Short: "Describe a topic, or all",
-		Long: `Describe a topic, or all.
+		Use:   "describe [TOPIC...]",
+		Short: "Describe topics and the groups that read them",
+		Long: `Describe some topics, or all, and the groups that read them.
 
 A partition that lacks a leader or an in-sync replica also shows its eligible leader replicas (Elr), the
-last known ones, and its offline replicas. Unknown offsets are -1, or a dash on a terminal.`,
-		Example: "  seedlog topic describe orders --format json",
-		Args:    cobra.MaximumNArgs(1),
+last known ones, and its offline replicas. Unknown offsets are -1, or a dash on a terminal.
+
+A group's lag counts only this topic. One that begins with >= leaves out partitions, because the group
+has no offset there or their leader did not respond.`,
+		Example: "  seedlog topic describe orders\n  seedlog topic describe --regex 'orders-.*' --groups --format json",
 		RunE: func(c *cobra.Command, args []string) error {
 			if topic != "" {
 				args = append(args, topic)
 			}
+			if err := patterns.Check(args); err != nil {
+				return err
+			}
+			asJSON, _ := f.JSON() // Connect reports an error
+			forPerson := !asJSON && cli.IsTerminal(c.OutOrStdout())
+			if !c.Flags().Changed("groups") {
+				withGroups = forPerson
+			}
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
-				all, err := describeTopics(ctx, cl, args, c.ErrOrStderr())
+				names, err := patterns.Topics(ctx, cl, args)
+				if err != nil {
+					return err
+				}
+				all, err := describeTopics(ctx, cl, names, withGroups, c.ErrOrStderr())
 				if err != nil {
 					return err
 				}
 				addSizes(ctx, cl, all, c.ErrOrStderr())
-				if asJSON, err := f.JSON(); err != nil || asJSON {
-					return errors.Join(err, cli.PrintJSON(c.OutOrStdout(), all))
-				}
-				if cli.IsTerminal(c.OutOrStdout()) {
+				switch {
+				case asJSON:
+					return cli.PrintJSON(c.OutOrStdout(), all)
+				case forPerson:
 					return printTopicTables(c.OutOrStdout(), all)
 				}
 				return printTopics(c.OutOrStdout(), all)
@@ -79,10 +98,12 @@ last known ones, and its offline replicas. Unknown offsets are -1, or a dash on 
 	}
 	f.Register(c)
 	cli.TopicFlag(c, &topic)
+	patterns.Register(c)
+	c.Flags().BoolVar(&withGroups, "groups", false, "also list the groups that read each topic, with their lag; the default on a terminal")
 	return c
 }
 
-func describeTopics(ctx context.Context, cl *kgo.Client, names []string, warnings io.Writer) (all []described, err error) {
+func describeTopics(ctx context.Context, cl *kgo.Client, names []string, withGroups bool, warnings io.Writer) (all []described, err error) {
 	topics, err := cli.Topics(ctx, cl, names...)
 	if err = errors.Join(err, topics.Error()); err != nil {
 		return nil, err
@@ -115,7 +136,20 @@ func describeTopics(ctx context.Context, cl *kgo.Client, names []string, warning
 	if err := addEligible(ctx, cl, all); err != nil {
 		fmt.Fprintln(warnings, "Warning: the eligible leader replicas are unknown:", err)
 	}
+	if withGroups {
+		addGroups(ctx, cl, topics, all, warnings)
+	}
 	return all, ctx.Err()
+}
+
+func addGroups(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails, all []described, warnings io.Writer) {
+	readers, err := groups.ReadersOf(ctx, cl, topics)
+	if err != nil {
+		fmt.Fprintln(warnings, "Warning: the list of groups may be incomplete:", err)
+	}
+	for i := range all {
+		all[i].Groups = new(append([]groups.Reader{}, readers[all[i].Topic]...))
+	}
 }
 
 // orEmpty returns a non-nil copy of ids, so that an empty list is [] in JSON rather than null.
@@ -170,6 +204,15 @@ func printTopics(w io.Writer, all []described) error {
 				fmt.Fprintf(tw, "\tElr: %v\tLastKnownElr: %v\tOffline: %v", p.ELR, p.LastKnownELR, p.Offline)
 			}
 			fmt.Fprintln(tw)
+		}
+		if d.Groups == nil {
+			continue
+		}
+		if err := tw.Flush(); err != nil { // the groups' names must not widen the partitions' columns
+			return err
+		}
+		for _, g := range *d.Groups {
+			fmt.Fprintf(tw, "\tGroup: %s\tType: %s\tActive: %t\tLag: %s\n", cli.Cell(g.Group), g.Type, g.Active, g.LagText())
 		}
 	}
 	return tw.Flush()

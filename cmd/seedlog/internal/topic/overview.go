@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -25,12 +26,15 @@ type listedTopic struct {
 func topicList() *cobra.Command {
 	var f cli.ClientFlags
 	var internal, long bool
+	var patterns cli.Patterns
 	c := &cobra.Command{
-		Use:     "list",
-		Short:   "List topics",
-		Example: "  seedlog topic list\n  seedlog topic list -l",
-		Args:    cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
+		Use:     "list [TOPIC...]",
+		Short:   "List all topics, or the named ones that exist",
+		Example: "  seedlog topic list\n  seedlog topic list -l --regex 'orders-.*'",
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := patterns.Check(args); err != nil {
+				return err
+			}
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
 				topics, err := kadm.NewClient(cl).ListTopicsWithInternal(ctx)
 				if err != nil {
@@ -38,6 +42,13 @@ func topicList() *cobra.Command {
 				}
 				if !internal {
 					topics.FilterInternal()
+				}
+				if len(args) > 0 {
+					selected := patterns.Select(topics.Names(), args)
+					maps.DeleteFunc(topics, func(name string, _ kadm.TopicDetail) bool {
+						_, found := slices.BinarySearch(selected, name)
+						return !found
+					})
 				}
 				if long {
 					listed := listWithSizes(ctx, cl, topics, c.ErrOrStderr())
@@ -54,6 +65,7 @@ func topicList() *cobra.Command {
 		},
 	}
 	f.Register(c)
+	patterns.Register(c)
 	c.Flags().BoolVarP(&internal, "internal", "i", false, "list internal topics too")
 	c.Flags().BoolVarP(&long, "long", "l", false, "also show partitions, replicas and the size on the leaders' disks")
 	return c

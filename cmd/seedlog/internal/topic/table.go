@@ -8,6 +8,7 @@ import (
 	"text/tabwriter"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/groups"
 )
 
 // printTopicTables is printTopics for a terminal. It prints each topic's settings, and then a table of its partitions.
@@ -24,6 +25,9 @@ func printTopicTables(w io.Writer, all []described) error {
 			label = ""
 		}
 		printPartitionTable(tw, d.Partitions)
+		if d.Groups != nil {
+			printGroupTable(tw, *d.Groups)
+		}
 	}
 	return tw.Flush()
 }
@@ -51,6 +55,31 @@ func printPartitionTable(w io.Writer, partitions []describedPart) {
 		}
 	}
 	fmt.Fprintln(w)
+}
+
+// groupsShown limits the table of groups, which would otherwise push the partitions off the screen.
+const groupsShown = 50
+
+// printGroupTable begins with the groups that have members.
+func printGroupTable(w io.Writer, readers []groups.Reader) {
+	if len(readers) == 0 {
+		fmt.Fprintln(w, "\nNo group that you may describe reads this topic.")
+		return
+	}
+	active := slices.DeleteFunc(slices.Clone(readers), func(r groups.Reader) bool { return !r.Active })
+	readers = append(active, slices.DeleteFunc(slices.Clone(readers), func(r groups.Reader) bool { return r.Active })...)
+
+	fmt.Fprintln(w, "\nGROUP\tTYPE\tMEMBERS\tLAG")
+	for _, r := range readers[:min(len(readers), groupsShown)] {
+		members := "none"
+		if r.Active {
+			members = "active"
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", cli.Cell(r.Group), r.Type, members, r.LagText())
+	}
+	if more := len(readers) - groupsShown; more > 0 {
+		fmt.Fprintf(w, "and %d more, which --groups --format json lists\n", more)
+	}
 }
 
 // ifKnown formats n, or returns a dash if n is negative.
