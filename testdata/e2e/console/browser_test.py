@@ -135,6 +135,7 @@ class ConsoleTest(unittest.TestCase):
         self.browse_topics(cluster)
         self.browse_markup(cluster)
         self.browse_groups(cluster)
+        self.browse_readers()
         self.browse_without_a_broker(cluster)
         self.page.goto(cluster.url + "/topics/missing")
         self.check("error", "does not exist")
@@ -196,6 +197,12 @@ class ConsoleTest(unittest.TestCase):
             self.page.get_by_role("columnheader", name="Client").scroll_into_view_if_needed()
             self.check("consumer-group", "uniform", MARKUP)
 
+    def browse_readers(self) -> None:
+        self.click("Topics", "orders", "Consumer groups")
+        self.check("readers", "billing", "125", "shipping", "workers", MARKUP)
+        self.click("billing")
+        self.check("reader", "billing", "125")
+
     def browse_without_a_broker(self, cluster: Cluster) -> None:
         os.kill(cluster.pid(1), signal.SIGSTOP)
         try:
@@ -208,6 +215,33 @@ class ConsoleTest(unittest.TestCase):
         self.check("dead-overview", "Not healthy", "Offline partitions", "Start these brokers")
         self.click("Topics")
         self.check("dead-topics", "1 offline", "6 not in sync", "unknown")
+
+    def search(self, words: str) -> None:
+        self.page.get_by_label("Search for words").fill(words)
+        self.page.get_by_role("button", name="Search").click()
+        self.page.wait_for_load_state()
+
+    def test_access_and_settings(self) -> None:
+        authorizer = "--set=authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+        cluster = Cluster(self, authorizer, "--set=super.users=User:ANONYMOUS", "--set=delegation.token.secret.key=s3cret")
+        cluster.run("acl add --operation read --allow-principal", f"User:{MARKUP}", *(f"--topic=orders-{n}" for n in range(120)))
+        cluster.run("user set", MARKUP, stdin="s3cret")
+        cluster.run("quota set producer_byte_rate=1048576 --user", MARKUP)
+        cluster.run("config alter --broker 2 -c log.cleaner.threads=3")
+        self.page.goto(cluster.url)
+        self.click("Access", "Next")
+        self.check("acls", MARKUP, "100 of 120")
+        self.search("orders-119 read")
+        expect(self.page.locator("tbody tr")).to_have_count(1)
+        self.click("Users")
+        self.check("users", MARKUP, "SCRAM-SHA-512")
+        self.click("Quotas")
+        self.check("quotas", MARKUP, "1048576")
+        self.click("Broker settings", "Broker 2")
+        self.check("broker-settings", "Set for broker 2", "delegation.token.secret.key", "hidden")
+        self.assertNotIn("s3cret", self.page.content())
+        self.search("cleaner threads")
+        self.check("broker-search", "Set for broker 2", "log.cleaner.threads dynamic")
 
     def test_timeline_on_a_taken_port(self) -> None:
         taken = self.enterContext(socket.create_server(("127.0.0.1", 0))).getsockname()[1]

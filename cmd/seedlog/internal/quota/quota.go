@@ -145,11 +145,26 @@ func (e Entity) String() string {
 	return strings.Join(parts, " ")
 }
 
-// row is one quota of the output.
-type row struct {
+// Row is one quota of the output.
+type Row struct {
 	Entity Entity  `json:"entity"`
 	Quota  string  `json:"quota"`
 	Value  float64 `json:"value"`
+}
+
+// Describe returns the quotas that match a filter, sorted by entity. Without a filter it returns all.
+func Describe(ctx context.Context, a *kadm.Client, filter []kadm.DescribeClientQuotaComponent) ([]Row, error) {
+	described, err := a.DescribeClientQuotas(ctx, false, filter)
+	rows := []Row{}
+	for _, d := range described {
+		for _, v := range d.Values {
+			rows = append(rows, Row{EntityOf(d.Entity), v.Key, v.Value})
+		}
+	}
+	slices.SortFunc(rows, func(a, b Row) int {
+		return cmp.Or(cmp.Compare(a.Entity.String(), b.Entity.String()), cmp.Compare(a.Quota, b.Quota))
+	})
+	return rows, err
 }
 
 func list(in *invocation, _ []string) error {
@@ -162,20 +177,11 @@ func list(in *invocation, _ []string) error {
 		filter = append(filter, match)
 	}
 	return in.Admin(in.c, func(ctx context.Context, a *kadm.Client) error {
-		described, err := a.DescribeClientQuotas(ctx, false, filter)
+		rows, err := Describe(ctx, a, filter)
 		if err != nil {
 			return err
 		}
-		rows := []row{}
 		lines := []string{"ENTITY\tQUOTA\tVALUE"}
-		for _, d := range described {
-			for _, v := range d.Values {
-				rows = append(rows, row{EntityOf(d.Entity), v.Key, v.Value})
-			}
-		}
-		slices.SortFunc(rows, func(a, b row) int {
-			return cmp.Or(cmp.Compare(a.Entity.String(), b.Entity.String()), cmp.Compare(a.Quota, b.Quota))
-		})
 		for _, r := range rows {
 			lines = append(lines, r.Entity.String()+"\t"+r.Quota+"\t"+strconv.FormatFloat(r.Value, 'f', -1, 64))
 		}

@@ -2,6 +2,7 @@ package ui
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"html"
 	"io"
@@ -25,6 +26,7 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/groups"
 	"seedlog/cmd/seedlogtest"
+	"seedlog/node/config"
 )
 
 const markup = `<blink>"x"</blink>`
@@ -118,9 +120,11 @@ func (f *fixture) expect(path string, want int, patterns ...string) {
 func TestBrowsingCreatesNoTopic(t *testing.T) {
 	f := start(t)
 	f.expect("/", 200, "Healthy", "1 of 1", "no backup", "No reassignment", "No topic is mirrored")
-	for _, path := range []string{"/topics", "/groups", "/transactions", "/transactions/partitions"} {
+	for _, path := range []string{"/topics", "/groups", "/transactions", "/transactions/partitions", "/users", "/quotas"} {
 		f.expect(path, 200, "None that")
 	}
+	f.expect("/acls", 200, "no authorizer")
+	f.expect("/topics/a/groups", 404, "does not exist")
 	paths := []string{"/group?id=a", "/topics/a", "/topics/a/records", "/topics/a/settings", "/topics/__consumer_offsets", "/topics/" + url.PathEscape(markup)}
 	for _, path := range paths {
 		f.expect(path, 404, "does not exist")
@@ -128,6 +132,38 @@ func TestBrowsingCreatesNoTopic(t *testing.T) {
 	if topics, err := f.admin.ListTopicsWithInternal(t.Context()); err != nil || len(topics) > 0 {
 		t.Errorf("topics %v, error %v", topics.Names(), err)
 	}
+}
+
+func TestAccessAndSettingsShowWhatTheUserMayDescribe(t *testing.T) {
+	f := start(t, seedlogtest.Setting("authorizer.class.name", config.StandardAuthorizer), seedlogtest.Setting("allow.everyone.if.no.acl.found", "true"),
+		seedlogtest.Setting("delegation.token.secret.key", "s3cret"))
+	f.fill(1, 10)
+	f.commit(markup, 4)
+	f.commit("hidden", 4)
+	user := kadm.UpsertSCRAM{User: markup, Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "s3cret"}
+	_, userErr := f.admin.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{user})
+	_, quotaErr := f.admin.AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
+		Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new(markup)}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1 << 20}},
+	}})
+	_, aclErr := f.admin.CreateACLs(t.Context(), kadm.NewACLs().Allow("User:"+markup).Groups("hidden").Topics("secret").
+		Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral))
+	f.must(errors.Join(userErr, quotaErr, aclErr))
+
+	f.expect("/acls?q=group+BLINK", 200, "Host User:"+markup+` GROUP hidden LITERAL READ ALLOW \*$`)
+	f.expect("/users", 200, markup+" SCRAM-SHA-256 4096")
+	f.expect("/quotas?q=producer", 200, "user="+markup+" producer_byte_rate 1048576")
+	f.expect("/quotas?q=consumer", 200, "None that .* match the filter")
+	f.expect("/settings?q=secret.key", 200, "Set for broker 1 delegation.token.secret.key file hidden")
+	f.expect("/settings?q=s3cret", 200, "Set for broker 1 None")
+	f.expect("/settings?broker=9", 200, "broker 9 is fenced or not registered")
+	f.expect("/topics/orders/groups", 200, "Could not read all groups", "Lag in this topic "+markup+" classic none 6$")
+
+	_, err := f.admin.CreateACLs(t.Context(), kadm.NewACLs().Allow("User:other").Clusters().Operations(kadm.OpAll).ResourcePatternType(kadm.ACLPatternLiteral))
+	f.must(err)
+	for _, path := range []string{"/acls", "/users", "/quotas", "/settings"} {
+		f.expect(path, 403, "not authorized")
+	}
+	f.expect("/topics/orders/groups", 200, "Settings Group Type .* "+markup+" classic none 6$")
 }
 
 func TestChecklistAndHealthShowTheirCommands(t *testing.T) {

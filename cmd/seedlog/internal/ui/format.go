@@ -23,10 +23,16 @@ var formats = template.FuncMap{
 	"reason":  reason,
 	"percent": percent,
 	"tone":    tone,
+	"source":  func(name string) string { return settingSources[name] },
 	"date":    func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05.000") },
 	"clock":   func(t time.Time) string { return t.UTC().Format(time.TimeOnly) },
 	"age":     func(t time.Time) time.Duration { return max(time.Since(t), 0).Round(time.Second) },
 	"millis":  formatMillis,
+}
+
+// settingSources says where a broker has a setting from.
+var settingSources = map[string]string{
+	"STATIC_BROKER_CONFIG": "file", "DYNAMIC_BROKER_CONFIG": "dynamic", "DYNAMIC_DEFAULT_BROKER_CONFIG": "dynamic default",
 }
 
 // someNames returns a function that lists up to `limit` names, and counts the others.

@@ -36,6 +36,17 @@ func (g groupPages) loadList(ctx context.Context, cl *kgo.Client, p *page) (any,
 	return out, nil
 }
 
+// loadReaders lists the groups that read the page's topic.
+func loadReaders(ctx context.Context, cl *kgo.Client, p *page) (any, error) {
+	t, err := readTopic(ctx, cl, p)
+	if err != nil {
+		return nil, err
+	}
+	readers, err := groups.ReadersOf(ctx, cl, kadm.TopicDetails{t.Topic: t})
+	p.unknown("all groups", err)
+	return paginate(p, "page", slices.DeleteFunc(readers[t.Topic], func(r groups.Reader) bool { return !p.matches(r.Group) })), nil
+}
+
 type groupDetail struct {
 	Group      *groups.Description
 	Chart      *chart

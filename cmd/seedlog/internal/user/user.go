@@ -28,8 +28,8 @@ func Command() *cobra.Command {
 	return cli.Family("user", "Set, list and delete SCRAM credentials", setCommand(), listCommand(), deleteCommand())
 }
 
-// credential is one SCRAM credential of a user, as the commands print it.
-type credential struct {
+// Credential is one SCRAM credential of a user, as the commands print it.
+type Credential struct {
 	User       string `json:"user"`
 	Mechanism  string `json:"mechanism"`
 	Iterations int32  `json:"iterations"`
@@ -59,13 +59,13 @@ func setCommand() *cobra.Command {
 				return err
 			}
 			return f.Admin(c, func(ctx context.Context, a *kadm.Client) error {
-				var set []credential
+				var set []Credential
 				for _, m := range mechanisms { // one request per mechanism, because a request may name each user only once
 					upsert := kadm.UpsertSCRAM{User: args[0], Mechanism: m, Iterations: iterations, Password: password}
 					if err := firstError(a.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{upsert})); err != nil {
 						return fmt.Errorf("setting the %s credential: %w", m, err)
 					}
-					set = append(set, credential{args[0], m.String(), iterations})
+					set = append(set, Credential{args[0], m.String(), iterations})
 				}
 				return f.Print(c, set, "Set the password of user %s.\n", args[0])
 			})
@@ -86,7 +86,7 @@ func listCommand() *cobra.Command {
 		Example: "  seedlog user list --command-config admin.properties",
 		RunE: func(c *cobra.Command, args []string) error {
 			return f.Admin(c, func(ctx context.Context, a *kadm.Client) error {
-				rows, err := describe(ctx, a, args...)
+				rows, err := Describe(ctx, a, args...)
 				if err != nil {
 					return err
 				}
@@ -177,22 +177,23 @@ func firstError(results kadm.AlteredUserSCRAMs, err error) error {
 	return err
 }
 
-func describe(ctx context.Context, a *kadm.Client, users ...string) ([]credential, error) {
+// Describe returns the credentials of the named users, or of all, without any secret.
+func Describe(ctx context.Context, a *kadm.Client, users ...string) ([]Credential, error) {
 	slices.Sort(users)
 	described, err := a.DescribeUserSCRAMs(ctx, slices.Compact(users)...)
-	rows := []credential{}
+	rows := []Credential{}
 	for _, u := range described.Sorted() {
 		if u.Err != nil {
 			return nil, cli.Detailed(u.Err, u.ErrMessage)
 		}
 		for _, info := range u.CredInfos {
-			rows = append(rows, credential{u.User, info.Mechanism.String(), info.Iterations})
+			rows = append(rows, Credential{u.User, info.Mechanism.String(), info.Iterations})
 		}
 	}
 	return rows, err
 }
 
-func table(rows []credential) string {
+func table(rows []Credential) string {
 	var text strings.Builder
 	w := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "USER\tMECHANISM\tITERATIONS")
