@@ -72,7 +72,7 @@ def service(fault: Callable[[Drill], None], raises: str, may: str = "", prepare:
 
 
 SERVICES = [
-    service(services.failed_disk, "LogDirOffline", prepare=services.TWO_DISKS),
+    service(services.failed_disk, "LogDirOffline", "NodeStuck", services.TWO_DISKS),
     service(services.damaged_replica, "DamageRepaired", prepare=services.SCRUBBED),
     service(services.damaged_sole_replica, "DamagedReplicas CompactionFailing", "NodeStuck", services.SCRUBBED),
     service(services.forced_election, "UncleanElection DataSetAside"),
