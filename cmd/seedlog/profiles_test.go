@@ -45,6 +45,7 @@ func TestAFlagWinsOverTheEnvironmentAndThatOverAProfile(t *testing.T) {
 	typed(t, 0, "topic list --profile test", "in-open")
 	typed(t, 1, "topic list --profile missing", "the profile missing does not exist")
 	typed(t, 1, "cluster check", " --profile prod")
+	typed(t, 2, "topic list --profile=", "name a profile")
 
 	t.Setenv(cli.ProfileVariable, "test")
 	typed(t, 0, "topic list", "in-open")
@@ -77,6 +78,8 @@ func TestTheRegistryOfAProfileChangesRecordsOnlyOnRequest(t *testing.T) {
 		"bootstrap.servers=", "schema.registry.url=")
 	typed(t, 0, "profile set dev --use -b "+urls[0], "")
 	typed(t, 2, "consume t -e --use-schema-registry", "name the registry")
+	typed(t, 0, "topic create t", "")
+	typed(t, 0, "consume t -g app -e", "Using profile dev")
 	typed(t, 0, "profile set dev --schema-registry "+urls[1], "")
 	typed(t, 0, "schema register t-value "+write(t, filepath.Join(t.TempDir(), "t.avsc"), `"string"`), "Using profile dev: "+urls[1])
 

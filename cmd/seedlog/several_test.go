@@ -74,6 +74,8 @@ func TestSettingsThatLoseStateAreNamed(t *testing.T) {
 		t.Errorf("with the default settings, health says %s", out)
 	}
 	s.expect(1, "", "topic alter __consumer_offsets -p 99", "cannot grow")
+	s.expect(1, "", "topic alter _schemas -p 2", "cannot grow")
+	s.expect(0, "", "topic alter _schemas --delete-config cleanup.policy", "can lose")
 	for topic, setting := range map[string]string{
 		"__consumer_offsets": "cleanup.policy=compact,delete", "__share_group_state": "retention.ms=86400000", "_schemas": "cleanup.policy=delete",
 	} {
@@ -82,4 +84,19 @@ func TestSettingsThatLoseStateAreNamed(t *testing.T) {
 		s.await("", "cluster health", problem)
 		s.expect(1, "", "cluster check", problem)
 	}
+}
+
+func TestAPlanWithADeletedTopicCanStillBeCancelled(t *testing.T) {
+	t.Parallel()
+	s := shell{t, seedlogtest.Start(t).Brokers()[0]}
+	s.runAll("topic create deleted kept -p 1")
+	plan := `{"partitions":[{"topic":"deleted","partition":0,"replicas":[1]},{"topic":"kept","partition":0,"replicas":[1]}]}`
+	const reassign = "topic reassign --reassignment-json-file - "
+	s.expect(0, plan, reassign+"--execute --throttle 10000", "")
+	s.await("", "config describe --broker 1", "throttled.rate")
+	s.runAll("topic delete deleted")
+
+	s.expect(1, plan, reassign+"--verify --preserve-throttles", "kept-0 is where the plan wants it")
+	s.expect(0, plan, reassign+"--cancel", "[deleted-0] of the plan do not exist")
+	eventually(t, "the throttle is removed", func() bool { return !strings.Contains(s.words("config describe --broker 1"), "throttled.rate") })
 }

@@ -62,6 +62,7 @@ func (f *benchTxnFlags) bench(c *cobra.Command) (err error) {
 	if len(f.baseline) > 0 {
 		loads = append(loads, &txnLoad{benchTxnFlags: *f})
 		loads[1].SetBrokers(f.baseline)
+		loads[1].LeaveCurrentProfile()
 	}
 	for _, l := range loads {
 		defer func() { err = errors.Join(err, l.close()) }()

@@ -30,6 +30,8 @@ const (
 	batchMax = 1024
 
 	retryPause = 100 * time.Millisecond
+	// coordinatorWait leaves time to list the groups of the other brokers if one hangs.
+	coordinatorWait = 2 * time.Second
 )
 
 // Seek returns the function for readers.Recovery.Seek. Its commands have the flags of the connection.
@@ -72,6 +74,8 @@ func AllGroups(ctx context.Context, cl *kgo.Client) (groups []readers.Group, err
 // checkCoordinators fails unless a broker leads each partition of the offsets topic, because a list of groups silently omits
 // those of the others. The metadata names a new leader before that broker has taken over, so it asks the leaders too.
 func checkCoordinators(ctx context.Context, cl *kgo.Client) error {
+	ctx, cancel := context.WithTimeout(ctx, coordinatorWait)
+	defer cancel()
 	topics, err := cli.Topics(ctx, cl, meta.OffsetsTopic)
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ package cli
 
 import (
 	"cmp"
+	"errors"
 	"os"
 	"slices"
 	"strings"
@@ -40,6 +41,9 @@ func (p *profileFlag) String() string { return p.name }
 func (p *profileFlag) Type() string   { return "string" }
 
 func (p *profileFlag) Set(name string) error {
+	if name == "" { // as from an unset shell variable
+		return errors.New("name a profile")
+	}
 	p.name = name
 	p.named = true
 	return nil
@@ -78,8 +82,23 @@ func applyDefaults(c *cobra.Command) error {
 	if err != nil || p.name == "" {
 		return err
 	}
-	return f.applyProfile(given)
+	if err := f.applyProfile(given); err != nil {
+		return err
+	}
+	if c.Flags().Changed("profile") {
+		sameCluster = " --profile " + p.name
+	} else if p.file == nil && c.Flags().Changed(f.brokersFlag) {
+		sameCluster = " -b " + Cell(strings.Join(given, ","))
+	}
+	return nil
 }
+
+// sameCluster is set once, before a process runs its command.
+var sameCluster string
+
+// SameCluster returns what a suggested command must end with, so that it does not go to the current profile's cluster instead
+// of this command's. It is usually empty.
+func SameCluster() string { return sameCluster }
 
 // givenBrokers returns the brokers that flags or the environment name, if any.
 func (f *ClientFlags) givenBrokers() ([]string, error) {
@@ -142,9 +161,19 @@ func (f *ClientFlags) SetBrokers(brokers []string) {
 	f.brokersSet = true
 }
 
+// LeaveCurrentProfile is for a second cluster, which must not get the login of a profile that the command has not named.
+func (f *ClientFlags) LeaveCurrentProfile() {
+	if f.propertiesAreProfile() && !f.profile.named {
+		f.commandConfig = ""
+		f.file = nil
+		f.configured = nil
+	}
+}
+
 // announce names the addresses that a command has taken from the profile, unless the command changes nothing.
 func (f *ClientFlags) announce(addresses string) {
-	if !slices.Contains(readOnly, f.command.Name()) {
+	commits := f.command.Name() == "consume" && slices.ContainsFunc([]string{"group", "share-group"}, f.command.Flags().Changed)
+	if commits || !slices.Contains(readOnly, f.command.Name()) {
 		f.command.PrintErrf("Using profile %s: %s\n", f.profile.name, Cell(addresses))
 	}
 }

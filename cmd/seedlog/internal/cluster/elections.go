@@ -109,7 +109,7 @@ func printElections(w io.Writer, elections []PendingElection) {
 	if i := slices.IndexFunc(elections, needsOperator); i >= 0 {
 		fmt.Fprintln(w, "  Start those brokers, or wait if they are starting. Force an election only if they cannot return.")
 		fmt.Fprintf(w, "  To elect the longest available log now, and lose the records that it lacks, run for each partition:\n"+
-			"    seedlog topic elect-leaders %s --partition %d --election-type unclean\n", elections[i].Topic, elections[i].Partition)
+			"    seedlog topic elect-leaders %s --partition %d --election-type unclean%s\n", elections[i].Topic, elections[i].Partition, cli.SameCluster())
 	}
 }
 

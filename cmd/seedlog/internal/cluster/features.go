@@ -37,8 +37,6 @@ type feature struct {
 	Min       int16  `json:"supportedMin"`
 	Max       int16  `json:"supportedMax"`
 	Finalized int16  `json:"finalized"`
-	// Release names the finalized metadata.version.
-	Release string `json:"release,omitempty"`
 }
 
 func readFeatures(ctx context.Context, cl *kgo.Client) ([]feature, error) {
@@ -54,11 +52,7 @@ func readFeatures(ctx context.Context, cl *kgo.Client) ([]feature, error) {
 	}
 	out := []feature{}
 	for _, f := range resp.SupportedFeatures {
-		row := feature{Name: f.Name, Min: f.MinVersion, Max: f.MaxVersion, Finalized: finalized[f.Name]}
-		if f.Name == meta.MetadataVersionFeature {
-			row.Release = meta.ReleaseName(row.Finalized)
-		}
-		out = append(out, row)
+		out = append(out, feature{f.Name, f.MinVersion, f.MaxVersion, finalized[f.Name]})
 	}
 	slices.SortFunc(out, func(a, b feature) int { return cmp.Compare(a.Name, b.Name) })
 	return out, kerr.ErrorForCode(resp.ErrorCode)

@@ -105,7 +105,7 @@ func (h *Health) readSetAside(ctx context.Context, cl *kgo.Client, brokers []int
 func (h *Health) printRestoreLosses(w io.Writer) {
 	for _, x := range h.RestoreLosses {
 		fmt.Fprintf(w, "The restore of broker %d has lost data, which is listed in %s on that node\n", x.Node, cli.Cell(x.Path))
-		fmt.Fprintf(w, "  To accept the loss: seedlog cluster set-aside remove --broker %d --execute %s\n", x.Node, cli.Cell(x.Path))
+		fmt.Fprintf(w, "  To accept the loss: seedlog cluster set-aside remove --broker %d --execute %s%s\n", x.Node, cli.Cell(x.Path), cli.SameCluster())
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"seedlog/cmd/internal/registry/store"
 	"seedlog/cmd/seedlog/internal/checklist"
 	"seedlog/cmd/seedlog/internal/cli"
 )
@@ -24,7 +25,7 @@ func internalTopicWarnings(topics kadm.TopicDetails, brokers int) []string {
 		if len(single) > 0 {
 			warning := fmt.Sprintf("%d of %d partitions of the internal topic %s have one replica, and stop with their broker. Run: seedlog topic alter %s --replication-factor %d",
 				len(single), len(t.Partitions), t.Topic, t.Topic, min(brokers, 3))
-			warnings = append(warnings, warning)
+			warnings = append(warnings, warning+cli.SameCluster())
 		}
 	}
 	return warnings
@@ -41,6 +42,10 @@ func (s *State) stateTopicWarnings(ctx context.Context, cl *kgo.Client) (warning
 		if problem, command := checklist.StateRisk(name, topicSettings(configs[name]), s.connection); problem != "" {
 			warnings = append(warnings, fmt.Sprintf("%s. Run: %s", problem, command))
 		}
+	}
+	if n := len(s.topics[store.DefaultTopic].Partitions); n > 1 {
+		warnings = append(warnings, fmt.Sprintf("%s has %d partitions, so a registry refuses it. "+
+			"Copy its partition 0 to a compacted topic with one partition, and start the registry with --topic.", store.DefaultTopic, n))
 	}
 	return warnings
 }

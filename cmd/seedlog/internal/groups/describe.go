@@ -90,19 +90,20 @@ A total that begins with >= leaves out partitions, which a warning names.`,
 
 // describeAll returns the groups that it could describe, and the errors of the others.
 func describeAll(ctx context.Context, f *cli.ClientFlags, cl *kgo.Client, names []string, warnings io.Writer) (all []*Description, failed error) {
-	for _, name := range names {
-		d, err := DescribeWithLag(ctx, cl, name)
-		if err == nil {
-			err = addTimeLag(ctx, f, cl, d.Partitions)
+	described := make([]*Description, len(names))
+	errs := make([]error, len(names))
+	inParallel(len(names), func(i int) {
+		described[i], errs[i] = DescribeWithLag(ctx, cl, names[i])
+		if errs[i] == nil {
+			errs[i] = addTimeLag(ctx, f, cl, described[i].Partitions)
 		}
-		if err != nil {
-			failed = errors.Join(failed, fmt.Errorf("group %s: %w", cell(name), err))
-		} else {
+	})
+	for i, d := range described {
+		if errs[i] == nil {
 			d.warnOfLeftOut(warnings)
 			all = append(all, d)
-		}
-		if ctx.Err() != nil {
-			return all, cmp.Or(failed, ctx.Err())
+		} else if failed == nil || ctx.Err() == nil { // an interruption fails all the rest
+			failed = errors.Join(failed, fmt.Errorf("group %s: %w", cell(names[i]), errs[i]))
 		}
 	}
 	return all, failed

@@ -17,26 +17,33 @@ type listedLag struct {
 	err     error
 }
 
-// describersMax is how many groups listLags describes at once.
+// describersMax is how many groups are described at once.
 const describersMax = 16
 
-func listLags(ctx context.Context, cl *kgo.Client, all []Summary, warnings io.Writer) ([]listedLag, table) {
-	listed := make([]listedLag, len(all))
+// inParallel calls describe with the indexes below n, and waits for all calls.
+func inParallel(n int, describe func(i int)) {
 	slots := make(chan struct{}, describersMax)
 	var describers sync.WaitGroup
-	for i, g := range all {
+	for i := range n {
 		slots <- struct{}{}
 		describers.Go(func() {
 			defer func() { <-slots }()
-			d, err := DescribeWithLag(ctx, cl, g.Group)
-			listed[i] = (listedLag{Summary: g, err: err})
-			if err == nil {
-				listed[i].Lag = &d.Lag
-				listed[i].Partial = d.LagPartial
-			}
+			describe(i)
 		})
 	}
 	describers.Wait()
+}
+
+func listLags(ctx context.Context, cl *kgo.Client, all []Summary, warnings io.Writer) ([]listedLag, table) {
+	listed := make([]listedLag, len(all))
+	inParallel(len(all), func(i int) {
+		d, err := DescribeWithLag(ctx, cl, all[i].Group)
+		listed[i] = (listedLag{Summary: all[i], err: err})
+		if err == nil {
+			listed[i].Lag = &d.Lag
+			listed[i].Partial = d.LagPartial
+		}
+	})
 	t := table{{"GROUP", "TYPE", "STATE", "COORDINATOR", "LAG"}}
 	for _, g := range listed {
 		if g.err != nil && ctx.Err() == nil {

@@ -113,7 +113,8 @@ func (j *decommission) begin(ctx context.Context, r *runner) error {
 		if err := r.setBrokerConfig(ctx, fmt.Sprint(id), config.CordonedLogDirs, new(config.CordonAll)); err != nil {
 			return fmt.Errorf("cordoning broker %d: %w", id, err)
 		}
-		fmt.Fprintf(r.notes, "Cordoned broker %d. To undo that: seedlog config alter --broker %d --delete-config %s\n", id, id, config.CordonedLogDirs)
+		fmt.Fprintf(r.notes, "Cordoned broker %d. To undo that: seedlog config alter --broker %d --delete-config %s%s\n",
+			id, id, config.CordonedLogDirs, cli.SameCluster())
 	}
 	return nil
 }
@@ -126,7 +127,8 @@ func (j *decommission) end(_ context.Context, _ *runner, v *view) (string, error
 	for _, id := range j.ids {
 		line := fmt.Sprintf("Broker %d has no replicas.", id)
 		if slices.Contains(j.registered, id) {
-			line += fmt.Sprintf(" If it is a voter, remove it from the quorum. Then stop it and run `seedlog cluster unregister --id %d`.", id)
+			line += fmt.Sprintf(" If it is a voter, remove it from the quorum. Then stop it and run `seedlog cluster unregister --id %d%s`.",
+				id, cli.SameCluster())
 		}
 		lines = append(lines, line)
 	}

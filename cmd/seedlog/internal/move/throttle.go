@@ -65,7 +65,7 @@ func ThrottleWarnings(ctx context.Context, cl *kgo.Client) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("--throttle limits all reassignments to %s bytes a second. If its command was interrupted, run it again, or: seedlog config alter --broker-defaults --delete-config %s",
-		*setting.Value, throttleSetting)}
+		*setting.Value, throttleSetting+cli.SameCluster())}
 }
 
 // keepThrottle sets the throttle again if another command has finished and removed it.

@@ -65,8 +65,8 @@ func (r *runner) warnOfPauses(ctx context.Context, plan placement.Plan) error {
 	}
 	if len(paused) > 0 {
 		fmt.Fprintf(r.notes, "Warning: %d partitions of %s have fewer replicas than min.insync.replicas, and refuse acks=all writes while they are copied. "+
-			"To avoid that: seedlog topic alter %s -c min.insync.replicas=%d\n",
-			len(paused), someOf(paused, func(p placement.Partition) string { return p.Topic }), paused[0].Topic, len(paused[0].Replicas))
+			"To avoid that: seedlog topic alter %s -c min.insync.replicas=%d%s\n",
+			len(paused), someOf(paused, func(p placement.Partition) string { return p.Topic }), paused[0].Topic, len(paused[0].Replicas), cli.SameCluster())
 	}
 	return err
 }

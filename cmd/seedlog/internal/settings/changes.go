@@ -126,6 +126,8 @@ func (ch Changes) WarnOfLostState(w io.Writer, topic string, connection checklis
 	for name, value := range ch {
 		if value != nil {
 			values[name] = checklist.Setting{Value: *value}
+		} else if d := config.TopicDef(name); d != nil { // the brokers usually have the same default
+			values[name] = checklist.Setting{Value: d.Default}
 		}
 	}
 	if problem, command := checklist.StateRisk(topic, values, connection); problem != "" {

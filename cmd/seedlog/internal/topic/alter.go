@@ -9,9 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/seedlog/internal/checklist"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/move"
 	"seedlog/cmd/seedlog/internal/settings"
@@ -86,6 +88,10 @@ func topicAlter() *cobra.Command {
 // alterTopic changes a topic's settings and, unless partitions is 0, its partition count. It validates the
 // count first, so that an invalid command changes nothing.
 func alterTopic(ctx context.Context, cl *kgo.Client, name string, partitions int, changes settings.Changes) error {
+	// No broker knows the registry's topic, and those of Seedlog 0.9.0 and Kafka let the internal topics grow.
+	if state := checklist.StateOf(name); state != "" && partitions > 1 {
+		return cli.Detailed(kerr.InvalidPartitions, fmt.Sprintf("The topic %s cannot grow, because that would lose %s.", name, state))
+	}
 	grow := func(update func(context.Context, int, ...string) (kadm.CreatePartitionsResponses, error)) error {
 		if partitions == 0 {
 			return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/seedlog/internal/census"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/groups"
 )
@@ -28,6 +29,8 @@ type described struct {
 	Partitions []describedPart   `json:"partitions"`
 	// Groups is nil unless the groups were asked for.
 	Groups *[]groups.Reader `json:"groups,omitempty"`
+	// GroupsPartial means that some groups could not be read.
+	GroupsPartial bool `json:"groupsPartial,omitempty"`
 }
 
 type describedPart struct {
@@ -88,11 +91,16 @@ has no offset there or their leader did not respond.`,
 				addSizes(ctx, cl, all, c.ErrOrStderr())
 				switch {
 				case asJSON:
-					return cli.PrintJSON(c.OutOrStdout(), all)
+					err = cli.PrintJSON(c.OutOrStdout(), all)
 				case forPerson:
-					return printTopicTables(c.OutOrStdout(), all)
+					err = printTopicTables(c.OutOrStdout(), all)
+				default:
+					err = printTopics(c.OutOrStdout(), all)
 				}
-				return printTopics(c.OutOrStdout(), all)
+				if len(all) > 0 && all[0].GroupsPartial && c.Flags().Changed("groups") {
+					return errors.Join(err, errors.New("some groups could not be read"))
+				}
+				return err
 			})
 		},
 	}
@@ -149,6 +157,7 @@ func addGroups(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails, al
 	}
 	for i := range all {
 		all[i].Groups = new(append([]groups.Reader{}, readers[all[i].Topic]...))
+		all[i].GroupsPartial = err != nil && !census.Denied(err)
 	}
 }
 

@@ -115,7 +115,7 @@ func startDirMoves(ctx context.Context, a *kadm.Client, moves []dirMove, bytesPe
 // between their directories.
 func clearDirThrottle(ctx context.Context, a *kadm.Client, plan *reassignment) error {
 	brokers := map[int32]bool{}
-	for _, p := range plan.Partitions {
+	for _, p := range slices.Concat(plan.Partitions, plan.gone) {
 		for i, dir := range p.LogDirs {
 			if dir != anyDir {
 				brokers[p.Replicas[i]] = true

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -23,6 +24,8 @@ import (
 type reassignment struct {
 	Version    int            `json:"version"`
 	Partitions []reassignPart `json:"partitions"`
+	// gone has the entries that remainingPlan has taken out of Partitions.
+	gone []reassignPart
 }
 
 type reassignPart struct {
@@ -138,6 +141,34 @@ func (f *reassignFlags) plan(stdin io.Reader) (*reassignment, error) {
 	plan, err := parsePlan(text)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", f.file, err)
+	}
+	return plan, nil
+}
+
+// remainingPlan returns the plan without the partitions that do not exist. A topic that was deleted during its move must not
+// keep the others from being cancelled, or the throttles from being removed.
+func (f *reassignFlags) remainingPlan(ctx context.Context, c *cobra.Command) (*reassignment, error) {
+	plan, err := f.plan(c.InOrStdin())
+	if err != nil {
+		return nil, err
+	}
+	topics, err := cli.Topics(ctx, f.client, plan.set().Topics()...)
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	plan.Partitions = slices.DeleteFunc(plan.Partitions, func(p reassignPart) bool {
+		t := topics[p.Topic]
+		_, exists := t.Partitions[p.Partition]
+		gone := !exists && (t.Err == nil || errors.Is(t.Err, kerr.UnknownTopicOrPartition))
+		if gone {
+			plan.gone = append(plan.gone, p)
+			names = append(names, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
+		}
+		return gone
+	})
+	if len(names) > 0 {
+		c.PrintErrf("Warning: the partitions %s of the plan do not exist.\n", cli.SomeNames(names))
 	}
 	return plan, nil
 }
@@ -289,7 +320,7 @@ type verifyResult struct {
 }
 
 func (f *reassignFlags) runVerify(ctx context.Context, c *cobra.Command, a *kadm.Client) error {
-	plan, err := f.plan(c.InOrStdin())
+	plan, err := f.remainingPlan(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -339,6 +370,8 @@ func (f *reassignFlags) runVerify(ctx context.Context, c *cobra.Command, a *kadm
 	}
 	if err == nil && elsewhere > 0 {
 		err = fmt.Errorf("%d partitions are not where the plan wants them", elsewhere)
+	} else if err == nil && len(plan.gone) > 0 {
+		err = fmt.Errorf("%d partitions of the plan do not exist", len(plan.gone))
 	}
 	return err
 }
@@ -367,7 +400,7 @@ func readProgress(ctx context.Context, a *kadm.Client, plan *reassignment) ([]pr
 }
 
 func (f *reassignFlags) runCancel(ctx context.Context, c *cobra.Command, a *kadm.Client) error {
-	plan, err := f.plan(c.InOrStdin())
+	plan, err := f.remainingPlan(ctx, c)
 	if err != nil {
 		return err
 	}

@@ -25,8 +25,15 @@ func printTopicTables(w io.Writer, all []described) error {
 			label = ""
 		}
 		printPartitionTable(tw, d.Partitions)
-		if d.Groups != nil {
+		switch {
+		case d.Groups == nil:
+		case len(*d.Groups) > 0:
 			printGroupTable(tw, *d.Groups)
+		case !d.GroupsPartial:
+			fmt.Fprintln(tw, "\nNo group that you may describe reads this topic.")
+		}
+		if d.GroupsPartial {
+			fmt.Fprintln(tw, "\nSome groups could not be read, and may read this topic.")
 		}
 	}
 	return tw.Flush()
@@ -62,10 +69,6 @@ const groupsShown = 50
 
 // printGroupTable begins with the groups that have members.
 func printGroupTable(w io.Writer, readers []groups.Reader) {
-	if len(readers) == 0 {
-		fmt.Fprintln(w, "\nNo group that you may describe reads this topic.")
-		return
-	}
 	active := slices.DeleteFunc(slices.Clone(readers), func(r groups.Reader) bool { return !r.Active })
 	readers = append(active, slices.DeleteFunc(slices.Clone(readers), func(r groups.Reader) bool { return r.Active })...)
 
