@@ -23,11 +23,18 @@ func (Summarize) isCommand() {}
 type Summary struct {
 	kmsg.ListGroupsResponseGroup
 	Members, Offsets int
+	// LastCommitMs is the Unix time of the newest committed offset, or 0.
+	LastCommitMs int64
 }
 
 func (s *Shard) summaries() (list []Summary) {
 	for _, id := range s.sortedGroups() {
-		list = append(list, s.groups[id].summary())
+		g := s.groups[id]
+		summary := g.summary()
+		for _, o := range g.offsets { //order: a maximum
+			summary.LastCommitMs = max(summary.LastCommitMs, o.CommitTimestampMs)
+		}
+		list = append(list, summary)
 	}
 	return list
 }

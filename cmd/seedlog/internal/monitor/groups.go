@@ -45,8 +45,11 @@ type groupOrder struct {
 	next  int
 }
 
-// sort puts the groups with members first, because consoles and anonymous listeners leave any number of empty ones. Otherwise
-// the older group comes first, so that one whose consumers have died keeps the series that its alert needs.
+// committingFor is how long after its last commit a group counts as in use. Flink commits without members, at each checkpoint.
+const committingFor = 15 * time.Minute
+
+// sort puts the groups with members first, and then those that commit, because consoles and anonymous listeners leave any number
+// of empty ones. Otherwise the older group comes first, so that one whose consumers have died keeps the series that its alert needs.
 func (o *groupOrder) sort(list []group.Summary) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -60,8 +63,10 @@ func (o *groupOrder) sort(list []group.Summary) {
 		ranks[g.Group] = rank
 	}
 	o.ranks = ranks
+	recently := time.Now().Add(-committingFor).UnixMilli()
+	disuse := func(g group.Summary) float64 { return oneIf(g.Members == 0) + oneIf(g.Members == 0 && g.LastCommitMs < recently) }
 	slices.SortStableFunc(list, func(a, b group.Summary) int {
-		return cmp.Or(cmp.Compare(oneIf(a.Members == 0), oneIf(b.Members == 0)), cmp.Compare(ranks[a.Group], ranks[b.Group]))
+		return cmp.Or(cmp.Compare(disuse(a), disuse(b)), cmp.Compare(ranks[a.Group], ranks[b.Group]))
 	})
 }
 

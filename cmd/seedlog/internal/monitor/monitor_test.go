@@ -166,6 +166,9 @@ func TestGroupsWithMembersAndOlderGroupsKeepTheirSeries(t *testing.T) {
 		for _, name := range names {
 			var g group.Summary
 			g.Group, g.Members = name, members[name]
+			if name == "flink" {
+				g.LastCommitMs = time.Now().UnixMilli()
+			}
 			list = append(list, g)
 		}
 		order.sort(list)
@@ -175,8 +178,8 @@ func TestGroupsWithMembersAndOlderGroupsKeepTheirSeries(t *testing.T) {
 		return out
 	}
 	sorted(map[string]int{"dies": 1}, "dies")
-	got := sorted(map[string]int{"live": 1}, "abandoned", "dies", "live")
-	if want := []string{"live", "dies", "abandoned"}; !slices.Equal(got, want) {
+	got := sorted(map[string]int{"live": 1}, "abandoned", "dies", "flink", "live")
+	if want := []string{"live", "flink", "dies", "abandoned"}; !slices.Equal(got, want) {
 		t.Errorf("the order is %v, want %v", got, want)
 	}
 }
