@@ -48,7 +48,7 @@ groups:
         expr: |
           count by (job) (
             time() - process_start_time_seconds{job=~"seedlog.*"} < 90
-            unless changes(process_start_time_seconds{job=~"seedlog.*"}[15m]) > 2)
+            unless changes(process_start_time_seconds{job=~"seedlog.*"}[1h]) > 2)
 
       # Kubernetes removes the target of a pod that has no address, so `up` may be absent instead of 0.
       - alert: SeedlogClusterMissing
@@ -67,11 +67,14 @@ groups:
           summary: "{{ $labels.instance }} does not answer."
           runbook_url: docs/runbooks.md#seedlognodedown
 
+      # The second form is for Kubernetes, which waits up to five minutes between the starts.
       - alert: SeedlogNodeRestarting
-        expr: changes(process_start_time_seconds{job=~"seedlog.*"}[15m]) > 2
+        expr: |
+          changes(process_start_time_seconds{job=~"seedlog.*"}[15m]) > 2
+          or changes(process_start_time_seconds{job=~"seedlog.*"}[1h]) > 3
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has restarted {{ $value }} times in 15 minutes."
+          summary: "{{ $labels.instance }} keeps restarting."
           runbook_url: docs/runbooks.md#seedlognoderestarting
 
       - alert: SeedlogNodeNotReady
@@ -148,6 +151,7 @@ groups:
         expr: |
           max by (job) (max_over_time(seedlog_imbalanced_partitions[2m]) unless on (job, instance) seedlog_ready == 0) > 0
           unless on (job) seedlog_fenced_brokers > 0
+          unless on (job) seedlog_reassigning_partitions > 0
           unless on (job) seedlog:node_just_started
         for: 10m
         labels: {severity: warning}
@@ -253,7 +257,7 @@ groups:
         # A sync counts only once it has ended. The second form is for syncs of minutes, which leave the short range empty.
         expr: |
           histogram_quantile(0.99, rate(seedlog_sync_duration_seconds_bucket[5m])) > 1
-          or histogram_quantile(0.99, rate(seedlog_sync_duration_seconds_bucket[15m])) > 10
+          or histogram_quantile(0.99, rate(seedlog_sync_duration_seconds_bucket[15m])) >= 30
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -406,12 +410,17 @@ groups:
 
       - alert: SeedlogGroupLagging
         # The second form needs no recent writes: the group has not reached the end that the partition had ten minutes ago.
-        # It allows for the transaction markers that can follow the last record that a group has committed.
+        # It allows for the transaction markers that can follow the last record that a group has committed. The third form is
+        # for sparse topics, and allows a group without members only one marker.
         expr: |
           max by (job, group) (seedlog:group_lag_seconds) > 600
           or max by (job, group) (
             seedlog:partition_high_watermark offset 10m
             - on (job, topic, partition) group_right () max by (job, group, topic, partition) (seedlog_group_committed_offset)) > 10
+          or (max by (job, group) (
+            seedlog:partition_high_watermark offset 10m
+            - on (job, topic, partition) group_right () max by (job, group, topic, partition) (seedlog_group_committed_offset)) > 1
+            and on (job, group) seedlog_group_members == 0)
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -99,6 +99,35 @@ tests:
         exp_samples:
           - {labels: '{alertname="SeedlogGroupLagging", group="dead"}', value: 1}
 
+  - name: a dead consumer of a sparse topic lags, but a group with members or with one marker does not
+    interval: 1m
+    input_series:
+      - {series: 'seedlog_partition_high_watermark{topic="t", partition="0"}', values: 10+0x9 12+0x49}
+      - {series: 'seedlog_group_committed_offset{topic="t", partition="0", group="dead"}', values: 10+0x59}
+      - {series: 'seedlog_group_committed_offset{topic="t", partition="0", group="live"}', values: 10+0x59}
+      - {series: 'seedlog_group_committed_offset{topic="t", partition="0", group="assigned"}', values: 11+0x59}
+      - {series: 'seedlog_group_members{group="dead"}', values: 0+0x59}
+      - {series: 'seedlog_group_members{group="live"}', values: 1+0x59}
+      - {series: 'seedlog_group_members{group="assigned"}', values: 0+0x59}
+    promql_expr_test:
+      - expr: count by (alertname, group) (max_over_time(ALERTS{alertstate="firing"}[2h]))
+        eval_time: 59m
+        exp_samples:
+          - {labels: '{alertname="SeedlogGroupLagging", group="dead"}', value: 1}
+
+  - name: a node that crashes every six minutes does not pass for a roll
+    interval: 1m
+    input_series:
+      - series: 'process_start_time_seconds{job="seedlog", instance="a"}'
+        values: 0 0 stale _x3 360 360 stale _x3 720 720 stale _x3 1080 1080 stale _x3 1440 1440 stale _x3
+      - {series: 'seedlog_under_replicated_partitions{job="seedlog", instance="b"}', values: 100+0x29}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 29m
+        exp_samples:
+          - {labels: '{alertname="SeedlogNodeRestarting"}', value: 1}
+          - {labels: '{alertname="SeedlogUnderReplicatedPartitions"}', value: 1}
+
   - name: the coordinator's lag wins, and an earlier release still has one
     interval: 1m
     input_series:

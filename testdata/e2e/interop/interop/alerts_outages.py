@@ -83,10 +83,10 @@ def decommission(s: Drill, broker: Watched, *flags: object) -> None:
 
 
 def replace_broker(s: Drill) -> None:
-    """Moves a follower's replicas slowly to the spare broker, and quickly back. Then removes the spare broker from the cluster."""
-    follower, spare = s.brokers[s.sick.id - 1], s.brokers[-1]
-    decommission(s, follower, "--throttle", MOVE_BYTES_PER_SECOND)
-    s.witness.cli("config", "alter", "--broker", follower.id, "--delete-config", "cordoned.log.dirs")
+    """Moves the leader's replicas slowly to the spare broker, and quickly back. Then removes the spare broker from the cluster."""
+    leader, spare = s.brokers[s.leader.id - 1], s.brokers[-1]
+    decommission(s, leader, "--throttle", MOVE_BYTES_PER_SECOND)
+    s.witness.cli("config", "alter", "--broker", leader.id, "--delete-config", "cordoned.log.dirs")
     decommission(s, spare)
     spare.stop()
     time.sleep(60)

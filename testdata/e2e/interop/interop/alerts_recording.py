@@ -11,6 +11,8 @@ from alerts_scene import SCRAPE_SECONDS
 from monitoring import BIN, DEPLOY
 from world import Failure, run
 
+ANY_ALERT = "*"
+
 
 @dataclass(frozen=True)
 class Firing:
@@ -67,8 +69,9 @@ def promtool_series(series: Series, values: list[float | None]) -> dict[str, str
 
 
 def fires_in_replay(recording: Recording, alert: str, factor: int, second: float) -> bool:
-    """Reports whether the alert is firing at a second of the stretched recording."""
-    query = f'count(ALERTS{{alertname="Seedlog{alert}",alertstate="firing"}}) > bool 0 or vector(0)'
+    """Reports whether the alert is firing at a second of the stretched recording. For ANY_ALERT, reports whether one has fired until then."""
+    firing = 'max_over_time(ALERTS{alertstate="firing"}[1d])' if alert == ANY_ALERT else f'ALERTS{{alertname="Seedlog{alert}",alertstate="firing"}}'
+    query = f"count({firing}) > bool 0 or vector(0)"
     test = {
         "interval": f"{SCRAPE_SECONDS}s",
         "input_series": [promtool_series(s, stretched(s, recording.started, factor)) for s in recording.series],

@@ -99,7 +99,11 @@ SERVICES = [
     service(services.too_many_partitions, "SeriesTruncated", prepare=services.settings("http.metrics.max.series=20"), answers=False),
 ]
 TABLE = {name: of_table(row) for name, row in degraded_rows.ROWS.items()}
-PLANNED = [Row("roll", outages.roll), Row("upgrade", outages.roll, release="all"), Row("replace-broker", outages.replace_broker, spare=True)]
+PLANNED = [
+    Row("roll", outages.roll),
+    Row("upgrade", outages.roll, release="all"),
+    Row("replace-broker", outages.replace_broker, spare=True, quiet_for=3),
+]
 OUTAGES = [
     Row("all-dead", outages.all_dead, "ClusterMissing", "UncleanElection", answers=False),
     Row("majority-dead", outages.majority_dead, "NoActiveController", "NodeStuck", answers=False),

@@ -73,6 +73,7 @@ class Row:
     spare: bool = False  # a further broker has no replicas
     release: Literal["none", "sick", "others", "all"] = "none"  # the nodes that run the last release
     answers: bool = True  # whether the admin API and the series are complete enough for a comparison
+    quiet_for: int = 1  # planned work must raise nothing in a replay that is so many times as long
     # prepare runs before the nodes start. It gets the row's directory and the nodes, to whose own_settings it may add.
     prepare: Callable[[Path, list[Watched]], None] | None = None
 

@@ -39,6 +39,11 @@ class VerdictTest(unittest.TestCase):
         found = problems(ROW, firing("OfflinePartitions", 100, 370) + firing("LogDirFull", 90, 95, (PODS,)) + firing("BrokerFenced", 50, 95, (PODS,)))
         self.assertEqual(found, [f"LogDirFull fired in {PODS}, at 30 s", f"BrokerFenced fired in {PODS}, at -10 s"])
 
+    def test_longer_planned_work_must_be_quiet_too(self) -> None:
+        row = Row("work", healthy, quiet_for=3)
+        self.assertEqual(problems(row, []), [])
+        self.assertEqual(problems(row, [], replayed_until=float("inf")), ["an alert fired in a replay that is 3 times as long"])
+
     def test_an_outage_needs_a_critical_alert(self) -> None:
         row = replace(ROW, raises="BrokerFenced", may="UnderMinISR")
         found = problems(row, firing("BrokerFenced", 100, 370, severity="warning") + firing("UnderMinISR", 100, 370, (FIXED,)), wait=(60, 360))

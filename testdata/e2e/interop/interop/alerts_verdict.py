@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from math import ceil
 
-from alerts_recording import Recording
+from alerts_recording import ANY_ALERT, Recording
 from alerts_rows import MINUTES, fault_seconds
 from alerts_scene import FIXED, PODS, Row
 
@@ -34,9 +34,12 @@ def missing(row: Row, r: Recording, replay: Replay) -> list[str]:
     return problems
 
 
-def false_alerts(row: Row, r: Recording) -> list[str]:
+def false_alerts(row: Row, r: Recording, replay: Replay) -> list[str]:
     allowed = row.raises.split() + row.may.split()
-    return [f"{f.alert} fired in {f.job}, at {f.times[0] - r.began:.0f} s" for f in r.firings if f.alert not in allowed or f.times[0] < r.began]
+    found = [f"{f.alert} fired in {f.job}, at {f.times[0] - r.began:.0f} s" for f in r.firings if f.alert not in allowed or f.times[0] < r.began]
+    if row.quiet_for > 1 and replay(r, ANY_ALERT, row.quiet_for, (r.finished - r.started) * row.quiet_for):
+        found.append(f"an alert fired in a replay that is {row.quiet_for} times as long")
+    return found
 
 
 def unnoticed_outage(r: Recording) -> list[str]:
@@ -58,4 +61,4 @@ def uncleared(row: Row, r: Recording, replay: Replay) -> list[str]:
 
 def judge(row: Row, r: Recording, replay: Replay) -> list[str]:
     """Returns all that is wrong."""
-    return missing(row, r, replay) + false_alerts(row, r) + unnoticed_outage(r) + uncleared(row, r, replay) + r.differences
+    return missing(row, r, replay) + false_alerts(row, r, replay) + unnoticed_outage(r) + uncleared(row, r, replay) + r.differences
