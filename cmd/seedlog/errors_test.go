@@ -255,15 +255,15 @@ func TestAMissingBrokerTopicOrPartitionReportsOneError(t *testing.T) {
 
 func TestMissingAndUnexpectedArgumentsAreNamed(t *testing.T) {
 	for command, want := range map[string]string{
-		"mirror remove-pattern":        "missing PATTERN; usage: seedlog mirror remove-pattern PATTERN",
-		"schema register":              "missing SUBJECT and FILE;",
-		"schema check orders-value":    "missing FILE;",
-		"group seek --to start":        "missing GROUP;",
-		"group delete":                 "missing GROUP;",
-		"topic create orders payments": `unexpected argument "payments"; usage: seedlog topic create TOPIC`,
-		"storage restore shop-1":       `unexpected argument "shop-1"; usage: seedlog storage restore`,
-		"apply topics.yaml":            "put -f before each file",
-		"registry skip":                `unknown command "skip"`,
+		"mirror remove-pattern":     "missing PATTERN; usage: seedlog mirror remove-pattern PATTERN",
+		"schema register":           "missing SUBJECT and FILE;",
+		"schema check orders-value": "missing FILE;",
+		"group seek --to start":     "missing GROUP;",
+		"group delete":              "missing GROUP;",
+		"topic create orders 3":     `unexpected argument "3": for a number of partitions, pass -p`,
+		"storage restore shop-1":    `unexpected argument "shop-1"; usage: seedlog storage restore`,
+		"apply topics.yaml":         "put -f before each file",
+		"registry skip":             `unknown command "skip"`,
 	} {
 		expectError(t, 2, strings.Fields(command), want)
 	}

@@ -64,7 +64,9 @@ func (o *groupOrder) sort(list []group.Summary) {
 	}
 	o.ranks = ranks
 	recently := time.Now().Add(-committingFor).UnixMilli()
-	disuse := func(g group.Summary) float64 { return oneIf(g.Members == 0) + oneIf(g.Members == 0 && g.LastCommitMs < recently) }
+	disuse := func(g group.Summary) float64 {
+		return oneIf(g.Members == 0) + oneIf(g.Members == 0 && g.LastCommitMs < recently)
+	}
 	slices.SortStableFunc(list, func(a, b group.Summary) int {
 		return cmp.Or(cmp.Compare(disuse(a), disuse(b)), cmp.Compare(ranks[a.Group], ranks[b.Group]))
 	})

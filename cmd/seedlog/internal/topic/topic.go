@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -41,6 +42,10 @@ func topicCreate() *cobra.Command {
 			names, err := cli.TopicArgs(args, topic)
 			if err != nil {
 				return err
+			}
+			isNumber := func(name string) bool { return strings.Trim(name, "0123456789") == "" }
+			if i := slices.IndexFunc(names, isNumber); i >= 0 && len(names) > 1 {
+				return cli.Usagef("unexpected argument %q: for a number of partitions, pass -p; create a topic of that name alone", names[i])
 			}
 			overrides, err := settings.ParsePairs(configs)
 			if err != nil {
