@@ -21,7 +21,15 @@ from background import Program, until
 from bench_cluster import start
 from bench_network import SiteCluster
 from degraded_faults import ON_DISK, Patient, healthy
-from degraded_run import FINISH_SECONDS, SETTINGS, active_controller, cast, create_topics, note, turn_to_start
+from degraded_run import (
+    FINISH_SECONDS,
+    SETTINGS,
+    active_controller,
+    cast,
+    create_topics,
+    note,
+    turn_to_start,
+)
 from monitoring import DEPLOY, Prometheus
 from sites import Site, network
 from world import SEEDLOG, Failure, Refused
