@@ -29,7 +29,7 @@ SHORTEST_MINUTES = 2
 MISSING = "VoterSilent BrokerFenced UnderReplicatedPartitions"
 DOWN = f"NodeDown {MISSING}"
 # The alerts that each fault of the table of sick nodes must raise, and those that it may.
-SICK = {
+SICK: dict[faults.Fault, tuple[str, str]] = {
     faults.healthy: ("", ""),
     faults.dead: (DOWN, ""),
     faults.paused: (DOWN, ""),
