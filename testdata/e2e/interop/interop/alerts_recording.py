@@ -69,8 +69,10 @@ def promtool_series(series: Series, values: list[float | None]) -> dict[str, str
 
 
 def fires_in_replay(recording: Recording, alert: str, factor: int, second: float) -> bool:
-    """Reports whether the alert is firing at a second of the stretched recording. For ANY_ALERT, reports whether one has fired until then."""
-    firing = 'max_over_time(ALERTS{alertstate="firing"}[1d])' if alert == ANY_ALERT else f'ALERTS{{alertname="Seedlog{alert}",alertstate="firing"}}'
+    """Reports whether the alert is firing at a second of the stretched recording. For ANY_ALERT, reports whether one has fired since the fault began."""
+    firing = f'ALERTS{{alertname="Seedlog{alert}",alertstate="firing"}}'
+    if alert == ANY_ALERT:  # stretching also prolongs the moment at which Prometheus has scraped only some of the nodes
+        firing = f'max_over_time(ALERTS{{alertstate="firing"}}[{int(second - (recording.began - recording.started) * factor)}s])'
     query = f"count({firing}) > bool 0 or vector(0)"
     test = {
         "interval": f"{SCRAPE_SECONDS}s",
