@@ -2,6 +2,7 @@ package repair
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"seedlog/clock/task"
@@ -53,6 +54,8 @@ type patch struct {
 	// anchor is the recovery point, if damage has kept the log from loading. The patch must not leave an offset
 	// gap across the recovery point, because recovery would take such a gap for damage.
 	anchor int64
+	// maxEpoch limits the leader epoch of the batches that the patch makes up; see epochAfter.
+	maxEpoch int32
 	// adopted is set if the patch also replaces intact batches; see RepairExpired. ownMarkers are the transaction
 	// markers among those batches, in order. The patch keeps these markers, because a producer snapshot may list
 	// their transactions as open, and a replay from that snapshot needs the markers to end them.
@@ -68,7 +71,7 @@ type patch struct {
 }
 
 func newPatch(x *segment.Extent, h segment.Hole, deletedBelow int64, peers []Peer) *patch {
-	return &patch{Hole: h, epochs: x.Epochs, peers: peers, fits: x.Segment.Fits, deletedBelow: deletedBelow, anchor: x.Point}
+	return &patch{Hole: h, epochs: x.Epochs, peers: peers, fits: x.Segment.Fits, deletedBelow: deletedBelow, anchor: x.Point, maxEpoch: math.MaxInt32}
 }
 
 // planPatch tries each peer as the first choice, and returns the patch closest in size to the hole.
@@ -207,7 +210,7 @@ func (p *patch) skipTo(end int64, emit func([]byte) error) error {
 		if i := slices.IndexFunc(p.markers, func(m index.Txn) bool { return m.LastOffset == offset }); i >= 0 {
 			one = record.AppendEndTxnBatch(nil, p.markers[i].ProducerID, 0, record.EndTxnMarker{Type: record.Abort}, 0)
 		}
-		record.Stamp(one, offset, max(p.epochs.EpochFor(offset), p.lastEpoch))
+		record.Stamp(one, offset, max(min(p.epochs.EpochFor(offset), p.maxEpoch), p.lastEpoch))
 		if err := emit(one); err != nil {
 			return err
 		}

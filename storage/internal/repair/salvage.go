@@ -3,6 +3,7 @@ package repair
 import (
 	"errors"
 	"fmt"
+	"math"
 	"path"
 	"slices"
 
@@ -48,12 +49,17 @@ func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dr
 	}
 	var patches []*patch
 	for _, h := range holes {
-		restored, err := r.restamp(t, &x, h, splices)
+		maxEpoch, err := epochAfter(t, &x, h)
+		if err != nil {
+			return nil, err
+		}
+		restored, err := r.restamp(t, &x, h, splices, maxEpoch)
 		if err != nil {
 			return nil, err
 		}
 		p := newPatch(&x, h, h.To, []Peer{func(*task.T, int64) PeerData { return PeerData{Batches: restored} }})
 		p.anchor = recoveryPoint
+		p.maxEpoch = maxEpoch
 		patches = append(patches, p)
 		done = append(done, Salvaged{h.Range, file, backup, h.End - h.Pos, restored != nil, h.Cause, h.Missing && !h.Dense})
 	}
@@ -100,10 +106,29 @@ func (r Repairer) damagedParts(t *task.T, x *segment.Extent, recoveryPoint int64
 	return lineage{Extent: x, found: found, anchor: recoveryPoint, stoppedCleanly: err == nil}.damagedParts(), splices, nil
 }
 
+// epochAfter returns the leader epoch of the batch that follows the damaged part h, or math.MaxInt32 if there is none.
+// It can be lower than the listed one, because consecutive batches that agree overrule the list. What replaces h must not
+// have a higher epoch, because a start refuses epochs that descend.
+func epochAfter(t *task.T, x *segment.Extent, h segment.Hole) (epoch int32, err error) {
+	epoch = math.MaxInt32
+	if h.Missing || h.End >= x.Size {
+		return epoch, nil
+	}
+	err = x.Segment.WithLog(t, func(f disk.File) error {
+		sc := segment.NewScanner(f, h.End, x.Size, segment.LookupChunk, nil)
+		b, ok, err := sc.Next(t)
+		if ok && b.LeaderEpoch != record.NoLeaderEpoch {
+			epoch = b.LeaderEpoch
+		}
+		return err
+	})
+	return epoch, err
+}
+
 // restamp tries to repair h, a damaged part of a segment, by correcting the base offsets and leader epochs of
 // its batches. The CRC does not cover those fields. It returns the corrected batches if their CRCs are right
 // and they fill h's offset range exactly, and otherwise nil.
-func (r Repairer) restamp(t *task.T, x *segment.Extent, h segment.Hole, splices []int64) (batches []byte, err error) {
+func (r Repairer) restamp(t *task.T, x *segment.Extent, h segment.Hole, splices []int64, maxEpoch int32) (batches []byte, err error) {
 	if h.Missing || h.From == h.To {
 		return nil, nil
 	}
@@ -123,7 +148,7 @@ func (r Repairer) restamp(t *task.T, x *segment.Extent, h segment.Hole, splices 
 			last := next + int64(b.LastOffsetDelta)
 			at := len(batches)
 			batches = append(batches, one...)
-			record.Stamp(batches[at:], next, max(x.Epochs.EpochFor(last), h.Epoch))
+			record.Stamp(batches[at:], next, max(min(x.Epochs.EpochFor(last), maxEpoch), h.Epoch))
 			next = last + 1
 			pos = b.End()
 		}

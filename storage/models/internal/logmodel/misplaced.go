@@ -24,6 +24,11 @@ func (d *damagedLog) misplace() {
 	d.cfg.Compact = t.OneIn(2, "compacted")
 	d.fillKeyed()
 	at := model.Range(t, "batch", 0, len(d.batches)-1)
+	if t.OneIn(3, "at the end of an epoch") {
+		for at+1 < len(d.batches) && d.batches[at+1].LeaderEpoch == d.batches[at].LeaderEpoch {
+			at++
+		}
+	}
 	content, _ := d.m.d.ReadFile(d.batches[at].file)
 	content = slices.Clone(content)
 	var planted []logtest.Parsed
@@ -123,7 +128,11 @@ func (d *damagedLog) misdirect(i int, content []byte) ([]byte, []logtest.Parsed)
 	var run []logtest.Parsed
 	n := model.Range(t, "batches", 1, 4)
 	if t.OneIn(3, "another log") {
-		for next := model.Range(t, "offset", 0, d.end+3); len(run) < n; next = run[len(run)-1].NextOffset() {
+		next := model.Range(t, "offset", 0, d.end+3)
+		if t.OneIn(2, "offsets that may fit") {
+			next = d.batches[i].BaseOffset + model.Range[int64](t, "ahead", 0, 3)
+		}
+		for ; len(run) < n; next = run[len(run)-1].NextOffset() {
 			run = append(run, parseAll(d.keyedBatch("far", next, d.batches[i].LeaderEpoch))...)
 		}
 	} else {
