@@ -199,7 +199,9 @@ func (u *unsyncedSegment) checkTailHeader(t *task.T, sc *segment.Scanner, b *seg
 	gap := b.BaseOffset > u.End
 	epochsReliable := !u.epochs.lost && !u.epochs.stale && !u.plan.Snapshotted
 	differs := listed >= 0 && b.LeaderEpoch != listed && b.LeaderEpoch != epoch.None
-	otherEpoch := epochsReliable && differs
+	// Consecutive batches that agree overrule the list, as they do below the recovery point. A repair finds no damage in them.
+	agrees := u.good > 0 && b.LeaderEpoch == u.epoch && u.epoch != u.Epochs.EpochFor(u.End-1)
+	otherEpoch := epochsReliable && differs && !agrees
 	if b.Magic < record.MagicV2 || (!gap && !otherEpoch) {
 		return nil
 	}
