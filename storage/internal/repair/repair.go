@@ -197,11 +197,12 @@ func stillFit(patches []*patch, x *segment.Extent) bool {
 func patched(t *task.T, x *segment.Extent, patches []*patch, aborted []index.Txn, emit func(one []byte) error) error {
 	v := x.Verifier(x.Segment.Base)
 	pos := int64(0)
-	copyTo := func(limit int64) error {
+	// copyTo emits the batches before limit. The verifier may compare them with those before visible.
+	copyTo := func(limit, visible int64) error {
 		if pos >= limit {
 			return nil
 		}
-		err := x.Segment.Walk(t, pos, limit, files.ChunkBytes, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
+		err := x.Segment.Walk(t, pos, visible, files.ChunkBytes, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
 			if err := v.Verify(t, sc, b); err != nil {
 				return false, err
 			}
@@ -209,7 +210,7 @@ func patched(t *task.T, x *segment.Extent, patches []*patch, aborted []index.Txn
 			if err != nil {
 				return false, err
 			}
-			return true, emit(one)
+			return b.End() < limit, emit(one)
 		})
 		if !errors.Is(err, segment.ErrBadBatch) {
 			return err
@@ -221,7 +222,11 @@ func patched(t *task.T, x *segment.Extent, patches []*patch, aborted []index.Txn
 		return fmt.Errorf("%w: more damage was found during the repair: %w", logview.ErrInterrupted, err)
 	}
 	for _, p := range patches {
-		if err := copyTo(p.Pos); err != nil {
+		visible := p.Pos
+		if p.End == p.Pos { // the patch only fills a gap, and the batch after it may confirm the leader epoch of the one before it
+			visible = x.Size
+		}
+		if err := copyTo(p.Pos, visible); err != nil {
 			return err
 		}
 		p.markers = aborted
@@ -231,7 +236,7 @@ func patched(t *task.T, x *segment.Extent, patches []*patch, aborted []index.Txn
 		pos = p.End
 		v.Next = p.To
 	}
-	return copyTo(x.Size)
+	return copyTo(x.Size, x.Size)
 }
 
 // RepairBelow repairs the hole that contains offset, but only the part below offset. It is for a log that

@@ -24,7 +24,9 @@ func (d *damagedLog) misplace() {
 	d.cfg.Compact = t.OneIn(2, "compacted")
 	d.fillKeyed()
 	at := model.Range(t, "batch", 0, len(d.batches)-1)
-	if t.OneIn(3, "at the end of an epoch") {
+	// Batches of another log then get offsets that fit, but for which the log lists a later leader epoch.
+	crossesEpochs := t.OneIn(5, "another log at the end of an epoch")
+	if crossesEpochs {
 		for at+1 < len(d.batches) && d.batches[at+1].LeaderEpoch == d.batches[at].LeaderEpoch {
 			at++
 		}
@@ -32,11 +34,11 @@ func (d *damagedLog) misplace() {
 	content, _ := d.m.d.ReadFile(d.batches[at].file)
 	content = slices.Clone(content)
 	var planted []logtest.Parsed
-	flipped := t.OneIn(2, "flipped offset")
+	flipped := !crossesEpochs && t.OneIn(2, "flipped offset")
 	if flipped {
 		planted = d.flipOffset(at, content)
 	} else {
-		content, planted = d.misdirect(at, content)
+		content, planted = d.misdirect(at, content, crossesEpochs)
 	}
 	d.m.d.WriteFile(d.batches[at].file, content)
 	t.Logf("the log has %v; the damage begins in batch %d, and leaves %v", offsetsOf(d.batches), at, headersOf(planted))
@@ -123,13 +125,14 @@ func (d *damagedLog) flipOffset(i int, content []byte) []logtest.Parsed {
 
 // misdirect writes consecutive batches of this log or of another one over batch i and what follows. The write may begin
 // and end within batches, and may extend the file. It returns the new content, and the whole batches among those written.
-func (d *damagedLog) misdirect(i int, content []byte) ([]byte, []logtest.Parsed) {
+// If fitting is set, the batches are another log's, with offsets near that of batch i.
+func (d *damagedLog) misdirect(i int, content []byte, fitting bool) ([]byte, []logtest.Parsed) {
 	t := d.m.t
 	var run []logtest.Parsed
 	n := model.Range(t, "batches", 1, 4)
-	if t.OneIn(3, "another log") {
+	if fitting || t.OneIn(3, "another log") {
 		next := model.Range(t, "offset", 0, d.end+3)
-		if t.OneIn(2, "offsets that may fit") {
+		if fitting {
 			next = d.batches[i].BaseOffset + model.Range[int64](t, "ahead", 0, 3)
 		}
 		for ; len(run) < n; next = run[len(run)-1].NextOffset() {
