@@ -348,3 +348,22 @@ func TestTheIndexesOfAnEmptySegmentAreNotTrusted(t *testing.T) {
 		})
 	}
 }
+
+func TestARepairEndsAlthoughManyLastBatchesHaveAnUnlistedEpoch(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		l := newReplica(tk, env, 1)
+		base := l.active().Base
+		check(l.Dir().CloseClean(tk, 1))
+		m.editSegment(l.Path(), base, func(data []byte) []byte {
+			for i := 20; i < 30; i++ {
+				b := numberedBatch(i)
+				record.Stamp(b, int64(i), 9)
+				data = append(data, b...)
+			}
+			return data
+		})
+		must(Salvage(tk, env, l.Path(), false))
+		expect("findings of a second repair", len(must(Salvage(tk, env, l.Path(), true))), 0)
+	})
+}

@@ -65,17 +65,24 @@ type survivorSearch struct {
 
 func (s *survivorSearch) run(t *task.T) error {
 	holes := s.Holes
-	next := s.Segment.Base
+	v := s.Verifier(s.Segment.Base)
+	// verifies reports whether an intact batch begins at pos, and may follow the previous one.
+	verifies := func(pos int64) bool {
+		trial := v
+		s.sc.MoveTo(pos)
+		_, err := trial.Step(t, &s.sc)
+		return err == nil
+	}
 	lastEpoch := int32(0)
 	for pos := int64(0); pos < s.Size; {
 		switch {
 		case len(holes) > 0 && holes[0].Pos <= pos:
 			s.hole = holes[0]
 			holes = holes[1:]
-		case next >= s.Point && !s.verifies(t, pos, next):
+		case v.Next >= s.Point && !verifies(pos):
 			// The survey ends at the recovery point. These bytes are usually a torn write, but if a misplaced batch has claimed
 			// that offset, they include durable batches.
-			s.hole = segment.Hole{Range: segment.Range{From: next, To: next}, Pos: pos, End: s.Size, Epoch: lastEpoch}
+			s.hole = segment.Hole{Range: segment.Range{From: v.Next, To: v.Next}, Pos: pos, End: s.Size, Epoch: lastEpoch}
 		default:
 			s.sc.MoveTo(pos)
 			b, _, err := s.sc.Next(t)
@@ -87,23 +94,15 @@ func (s *survivorSearch) run(t *task.T) error {
 			}
 			s.found = append(s.found, survivorOf(t, &s.sc, &b, false))
 			pos = b.End()
-			next = b.NextOffset()
+			v.Accept(&b)
 			lastEpoch = max(lastEpoch, b.LeaderEpoch)
 			continue
 		}
 		s.searchHole(t)
 		pos = s.hole.End
-		next = s.hole.To
+		v = s.Verifier(s.hole.To)
 	}
 	return nil
-}
-
-// verifies reports whether an intact batch begins at pos, with the offset next or a higher one.
-func (s *survivorSearch) verifies(t *task.T, pos, next int64) bool {
-	v := s.Verifier(next)
-	s.sc.MoveTo(pos)
-	_, err := v.Step(t, &s.sc)
-	return err == nil
 }
 
 // searchHole adds the survivors in s.hole. It skips a damaged batch in one step if the batch's length field

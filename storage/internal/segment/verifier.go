@@ -56,6 +56,14 @@ type verifier struct {
 // Verifier returns a verifier for consecutive batches of x. It expects the first batch at the given offset.
 func (x *Extent) Verifier(next int64) verifier { return verifier{x, next, epoch.None} }
 
+// Accept moves past a batch without checking it.
+func (v *verifier) Accept(b *Batch) {
+	v.Next = b.NextOffset()
+	if b.LeaderEpoch != v.Epochs.EpochFor(b.LastOffset()) {
+		v.unlisted = b.LeaderEpoch
+	}
+}
+
 // Verify checks a batch that sc has just found.
 func (v *verifier) Verify(t *task.T, sc *Scanner, b *Batch) error {
 	if err := v.CheckOffsets(b); err != nil { // checked first, because it needs no disk read
@@ -161,10 +169,7 @@ func (x *Extent) Walk(t *task.T, offset int64, buf *[]byte, visit Visitor) error
 				return err
 			}
 			if indexed && b.LastOffset() < offset && b.End() < x.Size {
-				v.Next = b.NextOffset()
-				if b.LeaderEpoch != x.Epochs.EpochFor(b.LastOffset()) {
-					v.unlisted = b.LeaderEpoch
-				}
+				v.Accept(&b)
 				if b.Bytes > ReplayChunk { // the batch is only being skipped, so a large one is not worth reading to verify it
 					continue
 				}

@@ -22,14 +22,16 @@ import (
 func (d *damagedLog) misplace() {
 	t := d.m.t
 	d.cfg.Compact = t.OneIn(2, "compacted")
-	d.fillKeyed()
-	at := model.Range(t, "batch", 0, len(d.batches)-1)
 	// Batches of another log then get offsets that fit, but for which the log lists a later leader epoch.
 	crossesEpochs := t.OneIn(5, "another log at the end of an epoch")
+	lateEpoch := 0
 	if crossesEpochs {
-		for at+1 < len(d.batches) && d.batches[at+1].LeaderEpoch == d.batches[at].LeaderEpoch {
-			at++
-		}
+		lateEpoch = model.Range(t, "batches in a new epoch", 2, 4)
+	}
+	d.fillKeyed(lateEpoch)
+	at := model.Range(t, "batch", 0, len(d.batches)-1)
+	if crossesEpochs {
+		at = max(len(d.batches)-lateEpoch-1, 0)
 	}
 	content, _ := d.m.d.ReadFile(d.batches[at].file)
 	content = slices.Clone(content)
@@ -65,7 +67,8 @@ func (d *damagedLog) misplace() {
 }
 
 // fillKeyed writes a log whose batches differ but often have the same size, compacts it if its settings say so, and closes it.
-func (d *damagedLog) fillKeyed() {
+// The last lateEpoch batches begin a new leader epoch.
+func (d *damagedLog) fillKeyed(lateEpoch int) {
 	r := d.m.t.Rand
 	dir := d.m.openDir(d.t, d.env, logDir)
 	must(dir.Load(d.t, nil, nil))
@@ -73,6 +76,9 @@ func (d *damagedLog) fillKeyed() {
 	epoch := int32(0)
 	for left := 6 + r.IntN(50); left > 0; left-- {
 		epoch += r.Int32N(12) / 11
+		if left == lateEpoch {
+			epoch++
+		}
 		b := d.keyedBatch("own", l.LogEndOffset(), epoch)
 		must(l.AppendFollower(d.t, b))
 	}
@@ -133,7 +139,8 @@ func (d *damagedLog) misdirect(i int, content []byte, fitting bool) ([]byte, []l
 	if fitting || t.OneIn(3, "another log") {
 		next := model.Range(t, "offset", 0, d.end+3)
 		if fitting {
-			next = d.batches[i].BaseOffset + model.Range[int64](t, "ahead", 0, 3)
+			next = d.batches[i].BaseOffset + model.Range[int64](t, "ahead", 0, 2)
+			n = max(n, 3)
 		}
 		for ; len(run) < n; next = run[len(run)-1].NextOffset() {
 			run = append(run, parseAll(d.keyedBatch("far", next, d.batches[i].LeaderEpoch))...)
