@@ -126,3 +126,25 @@ func TestSalvageDoesNotReportAGapAsDamage(t *testing.T) {
 		})
 	}
 }
+
+func TestSalvageRecognizesCopiesBehindOtherDamage(t *testing.T) {
+	m := newMachine(t, 7)
+	m.boot(func(tk *task.T, env Env) {
+		l := must(openDir(tk, env, "/data/1").Create(tk, "a", [16]byte{1}, 0, replicaConfig))
+		for _, offset := range []int64{0, 1, 2, 3, 4, 5, 8, 9} {
+			batch := numberedBatch(int(offset))
+			record.Stamp(batch, offset, 2)
+			must(l.AppendFetched(tk, 2, batch))
+		}
+		check(l.Dir().CloseClean(tk, 1))
+		size := len(numberedBatch(0))
+		m.editSegment(l.Path(), 0, func(b []byte) []byte {
+			clear(b[size : 2*size])
+			copy(b[2*size:], b[4*size:7*size]) // leaves 4, 5, 8, 5, 8 and 9, and the middle two would fill the offsets 6 and 7
+			return b
+		})
+		must(Salvage(tk, env, l.Path(), false))
+		got := storedOffsets(tk, loadReplica(tk, env, 1))
+		ensure(slices.Equal(got, []int64{0, 4, 5, 8, 9}), "offsets %v", got)
+	})
+}

@@ -35,7 +35,7 @@ func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dr
 	if err != nil {
 		return nil, err
 	}
-	holes, splices, err := r.damagedParts(t, &x, recoveryPoint)
+	holes, valid, err := r.damagedParts(t, &x, recoveryPoint)
 	if err != nil || len(holes)+len(x.Holes) == 0 {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dr
 		if err != nil {
 			return nil, err
 		}
-		restored, err := r.restamp(t, &x, h, splices, maxEpoch)
+		restored, err := r.restamp(t, &x, h, valid, maxEpoch)
 		if err != nil {
 			return nil, err
 		}
@@ -79,31 +79,38 @@ func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dr
 	return done, err
 }
 
-// damagedParts returns the parts of a surveyed segment that hold none of the log's own batches, and the positions
-// of the spliced batches in them (see findSplices).
-func (r Repairer) damagedParts(t *task.T, x *segment.Extent, recoveryPoint int64) (parts []segment.Hole, splices []int64, err error) {
+// validBatches holds the batches of a segment that have a valid CRC.
+type validBatches struct {
+	all     []survivor
+	splices []int64 // see findSplices
+}
+
+// damagedParts returns the parts of a surveyed segment that hold none of the log's own batches, and all batches
+// of the segment that have a valid CRC.
+func (r Repairer) damagedParts(t *task.T, x *segment.Extent, recoveryPoint int64) (parts []segment.Hole, valid validBatches, err error) {
 	if len(x.Holes) > 0 && x.Holes[0].Missing {
-		return x.Holes, nil, nil
+		return x.Holes, valid, nil
 	}
 	// The survey stops at the recovery point, so it has not read all of the segment that contains that offset.
 	holdsPoint := x.Segment.Base <= x.Point && x.Point < x.End
 	if len(x.Holes) == 0 && !holdsPoint {
-		return nil, nil, nil
+		return nil, valid, nil
 	}
 	if len(x.Holes) > 0 && x.Holes[0].Limit > 0 {
 		x.End = min(x.End, x.Holes[0].Limit)
 	}
 	found, implausible, err := findSurvivors(t, x)
 	if err != nil {
-		return nil, nil, err
+		return nil, valid, err
 	}
-	splices = r.findSplices(t, x.Segment, slices.Concat(found, implausible))
-	found = slices.DeleteFunc(found, func(b survivor) bool { return slices.Contains(splices, b.pos) })
+	valid.all = slices.Concat(found, implausible)
+	valid.splices = r.findSplices(t, x.Segment, valid.all)
+	found = slices.DeleteFunc(found, func(b survivor) bool { return slices.Contains(valid.splices, b.pos) })
 	_, err = r.folder.Disk().Stat(t, path.Join(path.Dir(r.folder.HeldPath()), checkpoint.CleanShutdownFile))
 	if err != nil && !errors.Is(err, disk.ErrNotExist) {
-		return nil, nil, err
+		return nil, valid, err
 	}
-	return lineage{Extent: x, found: found, anchor: recoveryPoint, stoppedCleanly: err == nil}.damagedParts(), splices, nil
+	return lineage{Extent: x, found: found, anchor: recoveryPoint, stoppedCleanly: err == nil}.damagedParts(), valid, nil
 }
 
 // epochAfter returns the leader epoch of the batch that follows the damaged part h, or math.MaxInt32 if there is none.
@@ -128,7 +135,7 @@ func epochAfter(t *task.T, x *segment.Extent, h segment.Hole) (epoch int32, err 
 // restamp tries to repair h, a damaged part of a segment, by correcting the base offsets and leader epochs of
 // its batches. The CRC does not cover those fields. It returns the corrected batches if their CRCs are right
 // and they fill h's offset range exactly, and otherwise nil.
-func (r Repairer) restamp(t *task.T, x *segment.Extent, h segment.Hole, splices []int64, maxEpoch int32) (batches []byte, err error) {
+func (r Repairer) restamp(t *task.T, x *segment.Extent, h segment.Hole, valid validBatches, maxEpoch int32) (batches []byte, err error) {
 	if h.Missing || h.From == h.To {
 		return nil, nil
 	}
@@ -138,7 +145,7 @@ func (r Repairer) restamp(t *task.T, x *segment.Extent, h segment.Hole, splices 
 		next := h.From
 		for pos := h.Pos; pos < h.End; {
 			b, one, err := readUnstamped(t, &sc, pos, h.End)
-			if err != nil || slices.Contains(splices, pos) {
+			if err != nil || slices.Contains(valid.splices, pos) {
 				batches = nil
 				return nil
 			}
@@ -161,7 +168,7 @@ func (r Repairer) restamp(t *task.T, x *segment.Extent, h segment.Hole, splices 
 		return nil, err
 	}
 	// A write may have overwritten some of its own originals, but not both the first and the last.
-	if n := len(renumbered); n > 0 && (r.isCopy(t, x.Segment, &renumbered[0]) || (n > 1 && r.isCopy(t, x.Segment, &renumbered[n-1]))) {
+	if n := len(renumbered); n > 0 && (r.isCopy(t, x.Segment, valid, &renumbered[0]) || (n > 1 && r.isCopy(t, x.Segment, valid, &renumbered[n-1]))) {
 		return nil, nil
 	}
 	return batches, nil
@@ -169,10 +176,14 @@ func (r Repairer) restamp(t *task.T, x *segment.Extent, h segment.Hole, splices 
 
 // isCopy reports whether the log has the batch b of the segment s a second time, at the offset that b states. A
 // misdirected write has then put b over another batch of the same size, whose offsets it must not get.
-func (r Repairer) isCopy(t *task.T, s *segment.Segment, b *segment.Batch) (found bool) {
+func (r Repairer) isCopy(t *task.T, s *segment.Segment, valid validBatches, b *segment.Batch) (found bool) {
 	home := r.homeOf(b.BaseOffset)
-	for _, other := range r.batchesWithCRC(t, home, b.CRC) {
-		if home == s && other.pos == b.Pos {
+	others := valid.all // a new scan of s would stop at its damage
+	if home != s {
+		others = r.batchesWithCRC(t, home, b.CRC)
+	}
+	for _, other := range others {
+		if other.crc != b.CRC || (home == s && other.pos == b.Pos) {
 			continue
 		}
 		if other.From != b.BaseOffset { // the producer repeats its batches, so an equal one proves nothing
