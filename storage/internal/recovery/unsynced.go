@@ -200,7 +200,8 @@ func (u *unsyncedSegment) checkTailHeader(t *task.T, sc *segment.Scanner, b *seg
 	epochsReliable := !u.epochs.lost && !u.epochs.stale && !u.plan.Snapshotted
 	differs := listed >= 0 && b.LeaderEpoch != listed && b.LeaderEpoch != epoch.None
 	// Consecutive batches that agree overrule the list, as they do below the recovery point. A repair finds no damage in them.
-	agrees := u.good > 0 && b.LeaderEpoch == u.epoch && u.epoch != u.Epochs.EpochFor(u.End-1)
+	listedBefore := u.Epochs.EpochFor(u.End - 1) // none below the log start
+	agrees := u.good > 0 && b.LeaderEpoch == u.epoch && listedBefore >= 0 && u.epoch != listedBefore
 	otherEpoch := epochsReliable && differs && !agrees
 	if b.Magic < record.MagicV2 || (!gap && !otherEpoch) {
 		return nil

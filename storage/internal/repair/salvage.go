@@ -180,7 +180,7 @@ func (r Repairer) isCopy(t *task.T, s *segment.Segment, valid validBatches, b *s
 	home := r.homeOf(b.BaseOffset)
 	others := valid.all // a new scan of s would stop at its damage
 	if home != s {
-		others = r.batchesWithCRC(t, home, b.CRC)
+		others = r.batchesByCRC(t, home, map[uint32][]survivor{b.CRC: nil})[b.CRC]
 	}
 	for _, other := range others {
 		if other.crc != b.CRC || (home == s && other.pos == b.Pos) {

@@ -28,13 +28,17 @@ func (r Repairer) findSplices(t *task.T, s *segment.Segment, valid []survivor) (
 			equals[b.crc] = append(list, b)
 		}
 	}
+	elsewhere := map[*segment.Segment]map[uint32][]survivor{} // one write can misplace thousands of batches of one segment
 	for _, b := range valid {
 		if !mayBeSplice(b) {
 			continue
 		}
 		others := equals[b.crc]
 		if home := r.homeOf(b.following); home.Base != s.Base && home.Fits(b.following) {
-			others = slices.Concat(others, r.batchesWithCRC(t, home, b.crc))
+			if elsewhere[home] == nil {
+				elsewhere[home] = r.batchesByCRC(t, home, equals)
+			}
+			others = slices.Concat(others, elsewhere[home][b.crc])
 		}
 		if isSplice(b, others) {
 			positions = append(positions, b.pos)
@@ -64,20 +68,21 @@ func (r Repairer) homeOf(offset int64) *segment.Segment {
 	return segs[max(segment.Floor(segs, offset), 0)]
 }
 
-// batchesWithCRC returns the batches of s that state the given CRC. It stops at the first header that it cannot read.
-func (r Repairer) batchesWithCRC(t *task.T, s *segment.Segment, crc uint32) (list []survivor) {
+// batchesByCRC returns the batches of s that state one of the CRCs in wanted. It stops at the first header that it cannot read.
+func (r Repairer) batchesByCRC(t *task.T, s *segment.Segment, wanted map[uint32][]survivor) map[uint32][]survivor {
+	found := map[uint32][]survivor{}
 	// Open the file by its name, because Salvage may have replaced it since the survey.
 	f, err := r.folder.Disk().Open(t, layout.SegmentName(r.folder.HeldPath(), s.Base, layout.LogSuffix), disk.Read)
 	if err != nil {
-		return nil
+		return found
 	}
 	defer f.Close(t)
 	size, _ := f.Size(t)
 	sc := segment.NewScanner(f, 0, size, segment.ReplayChunk, nil)
 	for b, ok, _ := sc.Next(t); ok; b, ok, _ = sc.Next(t) {
-		if b.CRC == crc {
-			list = append(list, survivorOf(t, &sc, &b, false))
+		if _, ok := wanted[b.CRC]; ok {
+			found[b.CRC] = append(found[b.CRC], survivorOf(t, &sc, &b, false))
 		}
 	}
-	return list
+	return found
 }

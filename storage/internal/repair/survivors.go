@@ -111,8 +111,8 @@ func (s *survivorSearch) searchHole(t *task.T) {
 	end := min(s.hole.End, s.Size)
 	// recordsEnd is the end of the last damaged batch whose length is intact. A run that ends before it is record data. The
 	// search cannot skip that batch, because it may be the start of a misdirected one, and intact batches then run to its end
-	// or beyond.
-	recordsEnd := int64(0)
+	// or beyond, or have offsets below its own, which is recordsOffset.
+	var recordsEnd, recordsOffset int64
 	for pos, atBatch := s.hole.Pos, true; pos+record.LogOverhead < end; {
 		offset, ok := s.offsetAt(t, pos)
 		if !ok {
@@ -127,7 +127,8 @@ func (s *survivorSearch) searchHole(t *task.T) {
 			if after := s.addRun(t, pos, end); after > pos {
 				// A damaged length can lead to a value too. The rest of its record then follows the run.
 				framed := atBatch && (pos == s.hole.Pos || after == end)
-				if after < recordsEnd || (!framed && s.isValue(t, pos, after-pos)) {
+				enclosed := after < recordsEnd && offset >= recordsOffset
+				if enclosed || (!framed && s.isValue(t, pos, after-pos)) {
 					s.found = s.found[:before]
 				}
 				pos = after
@@ -136,6 +137,7 @@ func (s *survivorSearch) searchHole(t *task.T) {
 			}
 			if b, ok := s.sc.Framed(t, pos); ok && s.hole.From <= b.BaseOffset && b.BaseOffset < s.hole.To {
 				recordsEnd = max(recordsEnd, b.End())
+				recordsOffset = b.BaseOffset
 			}
 		}
 		if atBatch {
