@@ -43,12 +43,14 @@ groups:
           or increase(seedlog_events_total{event=~"log-repaired|remote-log-gap"}[1h])
 
       # During a roll some node is always missing, but each node for only a few minutes. So the alerts about a missing node
-      # begin their wait again whenever a node has started. A node that starts again and again does not count.
+      # begin their wait again whenever a node has started. A node that starts again and again does not count, and
+      # neither does the first start of a cluster.
       - record: seedlog:node_just_started
         expr: |
           count by (job) (
             time() - process_start_time_seconds{job=~"seedlog.*"} < 90
             unless changes(process_start_time_seconds{job=~"seedlog.*"}[1h]) > 2)
+          and on (job) up{job=~"seedlog.*"} offset 2m
 
       # Kubernetes removes the target of a pod that has no address, so `up` may be absent instead of 0.
       - alert: SeedlogClusterMissing

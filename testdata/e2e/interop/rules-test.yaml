@@ -121,6 +121,7 @@ tests:
       - series: 'process_start_time_seconds{job="seedlog", instance="a"}'
         values: 0 0 stale _x3 360 360 stale _x3 720 720 stale _x3 1080 1080 stale _x3 1440 1440 stale _x3
       - {series: 'seedlog_under_replicated_partitions{job="seedlog", instance="b"}', values: 100+0x29}
+      - {series: 'up{job="seedlog", instance="b"}', values: 1+0x29}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 29m
