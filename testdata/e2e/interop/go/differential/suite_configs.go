@@ -16,6 +16,7 @@ var configsAllowed = []allowance{
 	{"*names of a broker", "share.delivery.memory.max.bytes: seedlog=listed kafka=", "Only Seedlog limits the memory of share sessions."},
 	{"*names of a broker", "share.coordinator.memory.max.bytes: seedlog=listed kafka=", "Only Seedlog limits the memory of share state."},
 	{"*names of a broker", "audit.log.enable: seedlog=listed kafka=", "Only Seedlog has an audit trail."},
+	{"*names of a broker", "connections.max.login.ms: seedlog=listed kafka=", "Kafka limits a login only by the time for idle connections."},
 	{"*names of a broker", "topic.policy.*: seedlog=listed kafka=", "Kafka's topic policies are Java plugins."},
 	{"*names of a broker", "http.*: seedlog=listed kafka=", "Only Seedlog serves metrics over HTTP."},
 	{"*names of a broker", "partial.failure.timeout.ms: seedlog=listed kafka=", "Kafka does not detect partial failures."},
