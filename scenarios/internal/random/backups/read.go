@@ -12,6 +12,7 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/backup"
 	"seedlog/checker/contract"
+	"seedlog/checker/remote"
 	"seedlog/clock/task"
 	"seedlog/node/restore"
 	"seedlog/scenarios/client"
@@ -148,7 +149,29 @@ func (x *result) lacksOnlyExpiredTopics(h *backup.History, originalName func(str
 			return false
 		}
 	}
-	return x.Deleted && len(x.report.Lost) > 0 && len(x.report.OtherLosses) == 0
+	return x.Deleted && len(x.report.OtherLosses) == 0 && (len(x.report.Lost) > 0 || x.missesOnlyExpiredSegments(h, originalName))
+}
+
+// missesOnlyExpiredSegments reports whether the sweep of expired topics explains the unreadable objects of a restore
+// that has lost nothing, because the packs still had the records. A key names its topic by an ID that the report
+// lacks, so the keys may belong to as many topics as have expired.
+func (x *result) missesOnlyExpiredSegments(h *backup.History, originalName func(string) string) bool {
+	expired := map[string]bool{}
+	for _, p := range x.report.Partitions {
+		if p.Tiered && h.DeletionExpired(originalName(p.Topic), x.Read.From) {
+			expired[p.Topic] = true
+		}
+	}
+	swept := map[string]bool{}
+	for _, key := range x.report.Unreadable {
+		path, tiered := strings.CutPrefix(key, remote.Root)
+		if !tiered {
+			return false
+		}
+		id, _, _ := strings.Cut(path, "/")
+		swept[id] = true
+	}
+	return len(swept) > 0 && len(swept) <= len(expired)
 }
 
 // lacksOnlyFirstOffsets reports whether a restore from an incomplete cut has lost only offsets below its log starts. They

@@ -11,6 +11,9 @@ import (
 // A tiered topic is deleted after 10 s, and the backup keeps it for 5 s. A restore from 15 s to 60 s lacks its segments.
 func TestARestoreMayLackOnlyATopicWhoseDeletionHasExpired(t *testing.T) {
 	h := &backup.History{Keep: 5 * time.Second, Topics: map[string]*backup.Topic{"deleted": {DeleteCall: 10 * time.Second}, "live": {}}}
+	unreadable := func(keys ...string) func(*result) {
+		return func(x *result) { x.report.Lost, x.report.Unreadable = nil, keys }
+	}
 	for _, c := range []struct {
 		name    string
 		change  func(*result)
@@ -21,6 +24,10 @@ func TestARestoreMayLackOnlyATopicWhoseDeletionHasExpired(t *testing.T) {
 		{"deleted topics were not requested", func(x *result) { x.Deleted = false }, false},
 		{"not tiered", func(x *result) { x.report.Partitions[0].Tiered = false }, false},
 		{"a live topic has a loss too", func(x *result) { x.report.Lost = append(x.report.Lost, restore.Lost{Topic: "live"}) }, false},
+		{"the packs replace the swept segments", unreadable("topics/aa/0/0/0.log", "topics/aa/0/0/8.log"), true},
+		{"segments of a second topic are missing", unreadable("topics/aa/0/0/0.log", "topics/bb/0/0/0.log"), false},
+		{"an object of the backup is missing", unreadable("backup/pack"), false},
+		{"segments are swept too early", func(x *result) { unreadable("topics/aa/0/0/0.log")(x); x.Read.From-- }, false},
 	} {
 		x := &result{Restore: backup.Restore{Deleted: true, Read: backup.Period{From: 15 * time.Second, To: time.Minute}}, report: new(restore.Report)}
 		x.report.Partitions = []restore.Partition{{Topic: "deleted", Tiered: true}, {Topic: "live", Tiered: true}}
