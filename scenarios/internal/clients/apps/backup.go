@@ -30,6 +30,8 @@ type BackedUp struct {
 	roles  []role
 	// owned lists the topics that the applications create themselves.
 	owned []*client.Topic
+	// deleted has the names of the topics whose deletion was requested, by their IDs.
+	deleted map[[16]byte]string
 	// kills has a function for each started application, which cuts the power of its machine.
 	kills []func()
 	// positions has where the last instance of each role "tail" is.
@@ -47,6 +49,7 @@ type role struct {
 // set.
 func NewBackedUp(r *harness.Run, rng *rand.Rand, tiered bool) *BackedUp {
 	b := &BackedUp{Apps: New(r, rng, Spec{}), rng: rng, tiered: tiered, topics: map[string]*backup.Topic{}, inputs: map[string]backup.Input{}}
+	b.deleted = map[[16]byte]string{}
 	events := b.createTopic("events", backup.Topic{})
 	var table []libclient.Partition
 	if rng.IntN(4) > 0 {
@@ -134,7 +137,7 @@ func (b *BackedUp) ownTopic(p *process, t *task.T) {
 	for !p.round(t) && !p.oneIn(20) {
 	}
 	if c, facts := p.newClient(), b.topics[topic.Name]; !p.oneIn(4) {
-		facts.DeleteCall = b.history.Now()
+		b.BeginDeletion(topic)
 		c.DeleteTopic(t, topic)
 		facts.DeleteReturn = b.history.Now()
 		c.Close()
@@ -190,6 +193,15 @@ func (b *BackedUp) addTail(from libclient.Partition) {
 
 // Positions returns where the consumers without a group are now.
 func (b *BackedUp) Positions() []libclient.Cursor { return slices.Clone(b.positions) }
+
+// BeginDeletion records in the history that the deletion of a topic is requested now.
+func (b *BackedUp) BeginDeletion(topic *client.Topic) {
+	b.topics[topic.Name].DeleteCall = b.history.Now()
+	b.deleted[topic.ID] = topic.Name
+}
+
+// Deleted returns the names of the topics that were passed to BeginDeletion, by their IDs.
+func (b *BackedUp) Deleted() map[[16]byte]string { return b.deleted }
 
 // OriginalName returns the name that a restored topic has in the applications' history. The two names differ
 // if the bucket held only the topic's first tiered segment. The restore then cannot know the name, and calls

@@ -137,7 +137,7 @@ func (s *Scenario) undoDeletion() bool {
 	if !s.demandBackup() || !commit("undo-late") || !s.demandBackup() {
 		return false
 	}
-	facts.DeleteCall = s.now()
+	s.apps.BeginDeletion(topic)
 	deleted := do("delete", func(t *task.T, c *libclient.Client) { c.DeleteTopic(t, topic) })
 	facts.DeleteReturn = s.now()
 	if !deleted || !s.wait(s.draw(s.interval/4, 3*s.interval)) {

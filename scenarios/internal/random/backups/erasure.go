@@ -54,7 +54,7 @@ func (s *Scenario) eraseTopic(rng *rand.Rand) bool {
 	if !restores && rng.IntN(2) == 0 {
 		r.World.Store.SetFault(simstore.All, simstore.Outage, 1)
 	}
-	facts.DeleteCall = s.now()
+	s.apps.BeginDeletion(topic)
 	deleted := s.deleteTopic(topic)
 	facts.DeleteReturn = s.now()
 	for i := 0; deleted && i <= recentDeletions; i++ {

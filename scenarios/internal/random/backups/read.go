@@ -142,36 +142,27 @@ func (s *Scenario) byPartition(list []restore.Lost) map[string][]backup.Range {
 // lacksOnlyExpiredTopics reports whether all of a restore's losses are in tiered topics that were deleted longer ago
 // than the backup keeps them. Their segments are swept on time, while the last catalog may still list them.
 // Only a restore of deleted topics needs those segments.
-func (x *result) lacksOnlyExpiredTopics(h *backup.History, originalName func(string) string) bool {
+func (x *result) lacksOnlyExpiredTopics(h *backup.History, originalName func(string) string, deleted map[[16]byte]string) bool {
 	for _, l := range x.report.Lost {
 		tiered := slices.ContainsFunc(x.report.Partitions, func(p restore.Partition) bool { return p.Topic == l.Topic && p.Tiered })
 		if !tiered || !h.DeletionExpired(originalName(l.Topic), x.Read.From) {
 			return false
 		}
 	}
-	return x.Deleted && len(x.report.OtherLosses) == 0 && (len(x.report.Lost) > 0 || x.missesOnlyExpiredSegments(h, originalName))
+	return x.Deleted && len(x.report.OtherLosses) == 0 && (len(x.report.Lost) > 0 || x.missesOnlyExpiredSegments(h, deleted))
 }
 
 // missesOnlyExpiredSegments reports whether the sweep of expired topics explains the unreadable objects of a restore
-// that has lost nothing, because the packs still had the records. A key names its topic by an ID that the report
-// lacks, so the keys may belong to as many topics as have expired.
-func (x *result) missesOnlyExpiredSegments(h *backup.History, originalName func(string) string) bool {
-	expired := map[string]bool{}
-	for _, p := range x.report.Partitions {
-		if p.Tiered && h.DeletionExpired(originalName(p.Topic), x.Read.From) {
-			expired[p.Topic] = true
-		}
-	}
-	swept := map[string]bool{}
+// that has lost nothing, because the packs still had the records.
+func (x *result) missesOnlyExpiredSegments(h *backup.History, deleted map[[16]byte]string) bool {
 	for _, key := range x.report.Unreadable {
-		path, tiered := strings.CutPrefix(key, remote.Root)
-		if !tiered {
+		at, _, tiered := remote.ParseKey(key)
+		name, wasDeleted := deleted[at.Topic]
+		if !tiered || !wasDeleted || !h.DeletionExpired(name, x.Read.From) {
 			return false
 		}
-		id, _, _ := strings.Cut(path, "/")
-		swept[id] = true
 	}
-	return len(swept) > 0 && len(swept) <= len(expired)
+	return len(x.report.Unreadable) > 0
 }
 
 // lacksOnlyFirstOffsets reports whether a restore from an incomplete cut has lost only offsets below its log starts. They
@@ -215,7 +206,7 @@ func (s *Scenario) judge(x *result) {
 	}
 	history := s.history(x.base)
 	v.Merge(backup.Check(history, &x.Restore))
-	x.expiring = x.expiring || x.lacksOnlyExpiredTopics(history, s.apps.OriginalName) || s.lacksOnlyFirstOffsets(x)
+	x.expiring = x.expiring || x.lacksOnlyExpiredTopics(history, s.apps.OriginalName, s.apps.Deleted()) || s.lacksOnlyFirstOffsets(x)
 	if !x.damaged && len(x.report.Unreadable) > 0 && !(x.expiring && v.Excuse(checker.RestoredRecords, checker.ExpiredDeletion)) {
 		v.Failf(checker.BackupComplete, "restore", "cannot read %v, although nobody else has changed the bucket", x.report.Unreadable)
 	}
