@@ -11,12 +11,16 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"seedlog/cmd/internal/backoff"
 )
 
 const (
 	flushSetting = "flush.messages"
 	// alterInterval is the pause after a failed attempt to change the setting, so that not every write waits for one.
 	alterInterval = time.Minute
+	// watchInterval is how often a running store checks the settings of its topic.
+	watchInterval = time.Minute
 )
 
 // unsynced reports whether the topic commits records before they are on disk. It is false for a broker without the setting.
@@ -67,4 +71,22 @@ func (p *partition) syncEveryRecord(ctx context.Context) error {
 		}
 		return err
 	})
+}
+
+// watchSettings warns if the topic gets a setting with which it can lose schemas. The store serves from memory, so
+// such a loss would otherwise show only at the next start.
+func (s *Store) watchSettings(ctx context.Context) {
+	warned := ""
+	for backoff.Sleep(ctx, watchInterval) {
+		if !s.partition.exists() {
+			continue
+		}
+		_, err := s.partition.checkSettings(ctx)
+		if err == nil {
+			warned = ""
+		} else if _, refused := errors.AsType[Refusal](err); refused && err.Error() != warned {
+			warned = err.Error()
+			s.log.Warn("registry-topic-unsafe", "topic", s.partition.topic, "error", err)
+		}
+	}
 }

@@ -86,9 +86,10 @@ func New(client *kgo.Client, topic string, log *slog.Logger) *Store {
 
 // Run follows the topic until ctx ends. It does not poll for a topic that does not exist; each Sync looks for it.
 func (s *Store) Run(ctx context.Context) {
-	var recording sync.WaitGroup
-	defer recording.Wait()
-	recording.Go(func() { s.recordLosses(ctx) })
+	var background sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() { s.recordLosses(ctx) })
+	background.Go(func() { s.watchSettings(ctx) })
 	for {
 		s.roundMu.Lock()
 		r := s.next
