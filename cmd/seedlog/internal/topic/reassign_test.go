@@ -172,3 +172,26 @@ func serve(t *testing.T) string {
 	})
 	return <-ready
 }
+
+// A cancelled reassignment returns to its original replicas (KIP-455). Partition 1 has two replicas and does not move.
+func TestACancellationCanLeaveSeveralReplicationFactors(t *testing.T) {
+	type move = kadm.ListPartitionReassignmentsResponse
+	grows := move{Replicas: []int32{1, 2}, AddingReplicas: []int32{2}}
+	replaces := move{Replicas: []int32{1, 3, 2}, AddingReplicas: []int32{3}, RemovingReplicas: []int32{2}}
+	for name, c := range map[string]struct {
+		move      move
+		cancelled int32
+		want      []int
+	}{
+		"an increase is cancelled":   {grows, 0, []int{1, 2}},
+		"an increase goes on":        {grows, 9, []int{2}},
+		"a replacement is cancelled": {replaces, 0, []int{2}},
+		"a replacement goes on":      {replaces, 9, []int{2}},
+	} {
+		topic := kadm.TopicDetail{Topic: "a", Partitions: kadm.PartitionDetails{0: {Replicas: c.move.Replicas}, 1: {Partition: 1, Replicas: []int32{1, 2}}}}
+		got := factorsAfterCancel(topic, kadm.ListPartitionReassignmentsResponses{"a": {0: c.move}}, kadm.TopicsSet{"a": {c.cancelled: {}}})
+		if !slices.Equal(got, c.want) {
+			t.Errorf("%s: the factors are %v, want %v", name, got, c.want)
+		}
+	}
+}
