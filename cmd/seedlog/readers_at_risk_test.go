@@ -50,7 +50,7 @@ func TestHealthWarnsOfGroupsBeyondTheEnd(t *testing.T) {
 	s.runAll("topic create clicks")
 	s.expect(0, numbers(1, 10), "produce clicks", "")
 	for i := range 30 { // more than the first request names
-		s.commit(fmt.Sprint("settled-", i), "clicks", 10, -1)
+		s.commit(fmt.Sprint("unaffected-", i), "clicks", 10, -1)
 	}
 	s.prints("cluster health", "Healthy\n")
 
@@ -105,7 +105,7 @@ func TestReadersAfterAnUncleanElectionAndANewDisk(t *testing.T) {
 	s.await("", "topic describe clicks", "")
 	s.expect(0, numbered(0, 100), "produce orders", "")
 	s.expect(0, numbered(0, 20), "produce clicks", "")
-	s.commit("settled", "orders", 100, -1)
+	s.commit("unaffected", "orders", 100, -1)
 	s.await("", "group seek workers --share --topic clicks --to 20", "")
 	c.awaitVoters(3)
 
@@ -118,7 +118,7 @@ func TestReadersAfterAnUncleanElectionAndANewDisk(t *testing.T) {
 	c.await("only the partitions of node 2 are offline", func(h cluster.Health) bool { return len(h.Offline) == 2 && c.active(3) && len(h.UnderMinISR) == 0 })
 
 	out, advice, code := runSeedlog(t, "", s.args("topic elect-leaders orders --election-type unclean")...)
-	if code != 0 || out != "Elected a leader for orders-0.\n" || strings.Contains(advice, "settled") {
+	if code != 0 || out != "Elected a leader for orders-0.\n" || strings.Contains(advice, "unaffected") {
 		t.Fatalf("exit code %d: %s%s", code, out, advice)
 	}
 	requireText(t, advice, `Group "billing"`, "orders-0=100")
@@ -181,7 +181,7 @@ func TestUndeleteFindsAGroupThatIsNewerThanTheBackup(t *testing.T) {
 	s := startDev(t, 1, "-1s", append(tieredSettings(t.TempDir()), backupEnabled, "group.initial.rebalance.delay.ms=0")...).shell()
 	s.runAll("topic create orders", "topic create other")
 	s.expect(0, numbers(1, 10), "produce orders", "")
-	s.runAll("group seek settled --topic orders --to 5", "cluster backup")
+	s.runAll("group seek unaffected --topic orders --to 5", "cluster backup")
 	fresh, unrelated := s.joinForGood("fresh", "orders"), s.joinForGood("unrelated", "other")
 	// One group is left without members and offsets, as KafkaJS leaves its own. The other plainly reads something else.
 	s.runAll("group seek idle --topic other --to end", "topic delete other", "topic create third", "group seek elsewhere --topic third --to end")
@@ -191,7 +191,7 @@ func TestUndeleteFindsAGroupThatIsNewerThanTheBackup(t *testing.T) {
 	s.expect(0, "", "topic undelete orders --dry-run --work-dir "+t.TempDir(), named)
 	s.must(fresh())
 	report := s.expect(0, "", "topic undelete orders --work-dir "+t.TempDir(), named)
-	if fresh() == nil || unrelated() != nil || strings.Contains(report, "settled") || strings.Count(report, "Warning:") != 5 {
+	if fresh() == nil || unrelated() != nil || strings.Contains(report, "unaffected") || strings.Count(report, "Warning:") != 5 {
 		t.Errorf("the members get %v and %v, after:\n%s", fresh(), unrelated(), report)
 	}
 	requireText(t, report, `The groups ["idle"] have no members and no offsets.`, "[orders-0=10]")
@@ -208,7 +208,7 @@ func TestAForcedPromotionNamesAGroupThatLacksAnOffset(t *testing.T) {
 	from, to := shell{t, old.Addr}, shell{t, standby.Addr}
 	from.runAll("topic create orders -p 2")
 	from.expect(0, numbers(1, 3), "produce orders -p 1", "")
-	from.runAll("group seek partial --topic orders:0 --to 0", "group seek settled --topic orders --to end")
+	from.runAll("group seek partial --topic orders:0 --to 0", "group seek unaffected --topic orders --to end")
 	to.runAll("mirror create orders --source old")
 	to.await("", "group describe partial", "orders")
 	to.await("", "topic describe orders", "End: 3")

@@ -95,7 +95,7 @@ func TestARelayCarriesBothDirections(t *testing.T) {
 	}
 }
 
-// While one direction is cut, its bytes wait in the relay. The reverse direction and other pairs are
+// While one direction is blocked, its bytes wait in the relay. The reverse direction and other pairs are
 // unaffected.
 func TestARelayCutsOneDirectionOfOnePair(t *testing.T) {
 	ln, rules := listen(t), newRules(2)

@@ -114,7 +114,7 @@ func (r *Relay) serve(dialled net.Conn) {
 	both.Wait()
 }
 
-// awaitOpen waits until a direction is not cut. It returns false if the relay is closed first.
+// awaitOpen waits until a direction is not blocked. It returns false if the relay is closed first.
 func (r *Relay) awaitOpen(from, to int) bool {
 	for {
 		rule, changed := r.rules.Get(from, to)
@@ -134,7 +134,7 @@ type piece struct {
 	due   time.Time
 }
 
-// pump copies one direction of a connection in order, including its EOF. While the direction is cut, it
+// pump copies one direction of a connection in order, including its EOF. While the direction is blocked, it
 // buffers data, and stops reading when the buffer is full.
 func (r *Relay) pump(src, dst net.Conn, from, to int) {
 	pieces := make(chan piece, maxPieces)
@@ -176,7 +176,7 @@ func (r *Relay) pump(src, dst net.Conn, from, to int) {
 			return
 		}
 	}
-	// While this direction is cut, hold back the EOF too, as a broken network would hold back the TCP FIN.
+	// While this direction is blocked, hold back the EOF too, as a broken network would hold back the TCP FIN.
 	if !r.awaitOpen(from, to) {
 		return
 	}

@@ -11,12 +11,12 @@ import (
 	"seedlog/cmd/seedlogtest"
 )
 
-// settle removes from an answer what two registries cannot share: times and the wording of messages.
-func settle(answer any, method string) any {
+// comparablePart removes from an answer what two registries cannot share: times and the wording of messages.
+func comparablePart(answer any, method string) any {
 	switch a := answer.(type) {
 	case []any:
 		for _, element := range a {
-			settle(element, method)
+			comparablePart(element, method)
 		}
 	case map[string]any:
 		delete(a, "message")
@@ -55,7 +55,7 @@ func TestAnswersAreThoseOfConfluent(t *testing.T) {
 		var answer any
 		response, method := r.call(want.Request, string(want.Body)), strings.Fields(want.Request)[0]
 		err := json.Unmarshal(response.Body.Bytes(), &answer)
-		if diff := cmp.Diff(settle(want.Answer, method), settle(answer, method)); diff != "" || response.Code != want.Status {
+		if diff := cmp.Diff(comparablePart(want.Answer, method), comparablePart(answer, method)); diff != "" || response.Code != want.Status {
 			t.Errorf("%s %s: got %d (%v), want %d:\n%s", want.Request, want.Body, response.Code, err, want.Status, diff)
 		}
 	}

@@ -182,7 +182,7 @@ func (h *history) client(r *rand.Rand, until time.Time) {
 	}
 }
 
-// disturb kills instances, often during a write, isolates the leader of the topic, pauses nodes, and cuts the power.
+// disturb kills instances, often during a write, isolates the leader of the topic, pauses nodes, and causes power losses.
 func (h *history) disturb(cluster *seedlogtest.Cluster, r *rand.Rand, until time.Time) {
 	for time.Now().Before(until) {
 		time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(3*time.Second + time.Duration(r.IntN(16))*time.Millisecond)))
@@ -197,13 +197,13 @@ func (h *history) disturb(cluster *seedlogtest.Cluster, r *rand.Rand, until time
 			time.Sleep(time.Duration(r.IntN(15)) * time.Second)
 			frozen.Resume()
 		} else if r.IntN(4) == 0 {
-			h.cutPower(cluster, r.IntN(2) == 0)
+			h.powerOff(cluster, r.IntN(2) == 0)
 		}
 	}
 }
 
-// cutPower takes all that is not synced from all nodes. If the instances lose power too, nothing remembers the IDs but the disks.
-func (h *history) cutPower(cluster *seedlogtest.Cluster, ofInstances bool) {
+// powerOff takes all that is not synced from all nodes. If the instances lose power too, nothing remembers the IDs but the disks.
+func (h *history) powerOff(cluster *seedlogtest.Cluster, ofInstances bool) {
 	for id := 1; id <= 3; id++ {
 		cluster.Node(id).PowerOff()
 	}

@@ -239,8 +239,8 @@ func TestEveryPrefixOfEveryFileIsDumpedWithoutPanic(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for cut := len(whole); cut >= 0; cut-- {
-			if err := os.Truncate(path, int64(cut)); err != nil {
+		for size := len(whole); size >= 0; size-- {
+			if err := os.Truncate(path, int64(size)); err != nil {
 				t.Fatal(err)
 			}
 			for _, dec := range []dump.Decoder{dump.Text, dump.ClusterMetadata, dump.Offsets, dump.TransactionLog} {

@@ -22,7 +22,7 @@ type contractRun struct {
 	client, binary string
 	seed           uint64
 	duration       time.Duration
-	powerCuts      bool
+	powerLosses    bool
 	// dir is a directory created for this run. It holds the history, the logs and the nodes' data.
 	dir string
 }
@@ -35,7 +35,7 @@ func ContractCommand(args []string) (err error) {
 	f.Uint64Var(&c.seed, "seed", 1, "seed of applications and faults")
 	f.DurationVar(&c.duration, "duration", time.Minute, "how long faults go on")
 	f.StringVar(&c.binary, "binary", "", "the broker for java and librdkafka; built if not given")
-	f.BoolVar(&c.powerCuts, "power-cuts", false, "give each node a network namespace and a file system, and cut its power; needs root")
+	f.BoolVar(&c.powerLosses, "power-cuts", false, "give each node a network namespace and a file system, and cut its power; needs root")
 	out := f.String("out", os.TempDir(), "where to create the run's directory, which is kept after a failure")
 	_ = f.Parse(args) // exits on an error
 	switch {
@@ -45,9 +45,9 @@ func ContractCommand(args []string) (err error) {
 		return fmt.Errorf("-client %q: use franz-go, java or librdkafka", c.client)
 	case c.client == "franz-go" && c.binary != "":
 		return errors.New("-binary needs -client java or librdkafka, because franz-go's cluster runs in this process")
-	case c.client == "franz-go" && c.powerCuts:
+	case c.client == "franz-go" && c.powerLosses:
 		return errors.New("-power-cuts needs -client java or librdkafka, because franz-go's cluster runs in this process")
-	case c.powerCuts && os.Geteuid() != 0:
+	case c.powerLosses && os.Geteuid() != 0:
 		return errors.New("-power-cuts needs root, to mount file systems")
 	case c.duration <= 0:
 		return fmt.Errorf("-duration %v: must be positive", c.duration)
@@ -56,7 +56,7 @@ func ContractCommand(args []string) (err error) {
 		if err := c.install(); err != nil {
 			return err
 		}
-		if c.powerCuts {
+		if c.powerLosses {
 			return againInPrivateNamespaces(slices.Concat([]string{"contract"}, args, []string{"-binary", c.binary})...)
 		}
 	}

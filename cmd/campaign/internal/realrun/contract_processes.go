@@ -32,7 +32,7 @@ func (c contractRun) onProcesses(clientLog, faultLog io.Writer) (history []contr
 	r.rules = links.NewRules(3, stream(c.seed, "loss"))
 	var settings []string
 	connect := links.NewRelays
-	if c.powerCuts {
+	if c.powerLosses {
 		if r.power, err = newPowerSupply(c.dir, 3, c.seed%2 == 0); err != nil {
 			return nil, err
 		}

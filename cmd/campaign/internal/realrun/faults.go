@@ -22,7 +22,7 @@ type faultPlan struct {
 	oneAtATime    bool
 	networkFaults int // the number of active network faults
 	healing       bool
-	// clientsReachNodes forbids cutting the links between clients and nodes. When such a cut ends, a node could
+	// clientsReachNodes forbids blocking the links between clients and nodes. When such a fault ends, a node could
 	// receive a request that its client has already given up on.
 	clientsReachNodes bool
 }
@@ -63,15 +63,15 @@ func (p *faultPlan) classes() []fault {
 	}
 	if p.r.rules != nil {
 		all = append(all,
-			fault{"cut-one-way", 2, func() error { return p.cut(false) }},
-			fault{"cut-both-ways", 2, func() error { return p.cut(true) }},
+			fault{"cut-one-way", 2, func() error { return p.disconnect(false) }},
+			fault{"cut-both-ways", 2, func() error { return p.disconnect(true) }},
 			fault{"isolate", 2, func() error { return p.isolate(p.randomNode()) }},
 			fault{"isolate-controller", 2, func() error { return p.isolate(p.leader()) }},
 			fault{"delay", 2, p.slow},
 		)
 	}
 	if p.r.power != nil {
-		all = append(all, fault{"power-cut", 20, func() error { return p.r.power.cut(p) }})
+		all = append(all, fault{"power-cut", 20, func() error { return p.r.power.turnOff(p) }})
 	}
 	return all
 }
@@ -268,8 +268,8 @@ func (p *faultPlan) rollingRestart() error {
 	return nil
 }
 
-// cut cuts the link between two nodes, one way or both.
-func (p *faultPlan) cut(both bool) error {
+// disconnect blocks the link between two nodes, one way or both.
+func (p *faultPlan) disconnect(both bool) error {
 	n := len(p.r.nodes)
 	a := 1 + p.rng.IntN(n)
 	b := 1 + (a+p.rng.IntN(n-1))%n
@@ -281,7 +281,7 @@ func (p *faultPlan) cut(both bool) error {
 	return nil
 }
 
-// isolate cuts a node's outgoing traffic, its incoming traffic, or both. The cut sometimes includes the
+// isolate blocks a node's outgoing traffic, its incoming traffic, or both. The fault sometimes includes the
 // clients.
 func (p *faultPlan) isolate(n *node) error {
 	how := p.rng.IntN(3)

@@ -15,7 +15,7 @@ import (
 
 // This file provides file systems that can lose power. Each lives in an image file on a loop device.
 //
-// A power cut loses the page cache and the open journal transaction. It does not model a drive's volatile cache
+// A power loss discards the page cache and the open journal transaction. It does not model a drive's volatile cache
 // or torn sectors. The caller must be root, and should have a mount namespace of its own, whose end frees the devices.
 
 const (
@@ -53,9 +53,9 @@ func (d *loopDisk) mount() error {
 	return err
 }
 
-// Cut ends all writing to the image. The kernel may have written back any part of the page cache before, so Cut first
+// PowerOff ends all writing to the image. The kernel may have written back any part of the page cache before, so PowerOff first
 // does that for random files. Processes that use the disk should be stopped, or they see I/O errors.
-func (d *loopDisk) Cut(rng *rand.Rand) error {
+func (d *loopDisk) PowerOff(rng *rand.Rand) error {
 	root, err := os.Open(d.path)
 	if err != nil {
 		return err
@@ -111,7 +111,7 @@ func (d *loopDisk) writeBack(rng *rand.Rand) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// Remount recovers the file system after a cut. No process may still use it.
+// Remount recovers the file system after a power loss. No process may still use it.
 func (d *loopDisk) Remount() error {
 	if err := d.Unmount(); err != nil {
 		return err

@@ -16,9 +16,9 @@ const (
 	partialLasts = resumeMax + 2*time.Second
 )
 
-// measurePartial measures how long partitions reject writes when a leader is cut off from all nodes, or from
+// measurePartial measures how long partitions reject writes when a leader is disconnected from all nodes, or from
 // all but the active controller. The cluster has default timeouts. Its traffic passes through TCP relays,
-// which can cut the links.
+// which can block the links.
 func measurePartial(o realFlags) error {
 	o.nodes = max(o.nodes, 3)
 	rules := links.NewRules(o.nodes, stream(o.seed, "loss"))
@@ -45,7 +45,7 @@ func measurePartial(o realFlags) error {
 	} {
 		var all []time.Duration
 		for range o.partial {
-			gap, err := m.cutOff(kind.controller, kind.bridge)
+			gap, err := m.isolateLeader(kind.controller, kind.bridge)
 			if err != nil {
 				return fmt.Errorf("%s: %w", kind.what, err)
 			}
@@ -60,10 +60,10 @@ func measurePartial(o realFlags) error {
 	return errors.Join(failed, m.stopAll())
 }
 
-// cutOff cuts the links between a partition leader and the other nodes for the duration partialLasts. If
-// bridge is set, the link to the active controller stays up. cutOff returns the longest gap in any partition's
+// isolateLeader blocks the links between a partition leader and the other nodes for the duration partialLasts. If
+// bridge is set, the link to the active controller stays up. isolateLeader returns the longest gap in any partition's
 // acknowledgements.
-func (m *failover) cutOff(asController, bridge bool) (gap time.Duration, err error) {
+func (m *failover) isolateLeader(asController, bridge bool) (gap time.Duration, err error) {
 	victim, err := m.chooseVictim(asController)
 	if err != nil {
 		return 0, err

@@ -32,7 +32,7 @@ func againInPrivateNamespaces(args ...string) error {
 	return cmd.Run()
 }
 
-// powerSupply cuts the power of nodes whose data is on loop devices.
+// powerSupply turns off nodes whose data is on loop devices.
 type powerSupply struct {
 	disks []*loopDisk // by node ID - 1
 	// synced means that the nodes sync each record before they acknowledge it, so that all may lose power at once.
@@ -71,9 +71,9 @@ func (s *powerSupply) unmount() (err error) {
 	return err
 }
 
-// cut cuts the power of one node while all replicas are in sync, as the contract allows. With synced records it cuts
-// that of any nodes at any time.
-func (s *powerSupply) cut(p *faultPlan) error {
+// turnOff causes a power loss of one node while all replicas are in sync, as the contract allows. With synced records it turns off
+// any nodes at any time.
+func (s *powerSupply) turnOff(p *faultPlan) error {
 	victims := []*node{[]*node{p.leader(), p.randomNode()}[p.rng.IntN(2)]}
 	if s.synced && p.rng.IntN(2) == 0 {
 		victims = slices.Clone(p.r.nodes)
@@ -91,7 +91,7 @@ func (s *powerSupply) cut(p *faultPlan) error {
 		}
 		p.r.logStep("node %d loses power%s", n.ID, p.role(n))
 		p.counts["nodes-without-power"]++
-		if err := s.disks[n.ID-1].Cut(p.rng); err != nil {
+		if err := s.disks[n.ID-1].PowerOff(p.rng); err != nil {
 			return err
 		}
 		for other := links.Clients; other <= len(p.r.nodes); other++ {

@@ -31,7 +31,7 @@ type realFlags struct {
 }
 
 // Command implements "campaign real". It runs the simulator's workload and checkers against real processes on
-// a real disk, and injects SIGKILL, SIGSTOP and clean restarts. With several nodes it also cuts and delays
+// a real disk, and injects SIGKILL, SIGSTOP and clean restarts. With several nodes it also blocks and delays
 // network links.
 func Command(args []string) error {
 	var o realFlags

@@ -59,14 +59,14 @@ func splitSignature(signature string) (invariant, message string) {
 }
 
 var (
-	// asides matches remarks in parentheses, whose end the signature may have cut off, and all after a semicolon.
+	// asides matches remarks in parentheses, whose end the signature may lack, and all after a semicolon.
 	asides = regexp.MustCompile(` \([^)]*\)?|;.*`)
 	// places matches the clauses at the start of a message that only say where it happened: "_: offset _: ", or
 	// "_ damaged=_: ".
 	places = regexp.MustCompile(`^((\S+ )?_: |[^:]*=[^:]*: )+`)
 )
 
-// gistWords is short enough that a gist ends before the point at which a signature is cut off.
+// gistWords is short enough that a gist ends before the point at which a signature is truncated.
 const gistWords = 12
 
 // gist returns the beginning of a message, without the circumstances that differ from run to run.

@@ -76,19 +76,19 @@ func Minimize(failing Run, try func(scenarios.Replay) (Run, bool), exhausted fun
 	s.removeAll(func(u unit) bool { return u.repeats })
 	for idle := 0; idle < 2 && !exhausted(); {
 		before := s.best.Size()
-		settled := false
-		for i := 0; i < 30 && !settled && !exhausted(); i++ {
-			settled = !s.removeLikely()
+		stalled := false
+		for i := 0; i < 30 && !stalled && !exhausted(); i++ {
+			stalled = !s.removeLikely()
 		}
-		if settled || s.current.Size().Faults < before.Faults {
+		if stalled || s.current.Size().Faults < before.Faults {
 			s.shorten()
 		}
-		if size := s.current.Size(); settled || (size.Faults <= fewFaults && size.Clients <= 4) {
+		if size := s.current.Size(); stalled || (size.Faults <= fewFaults && size.Clients <= 4) {
 			s.reduceWork()
 		}
 		if s.best.Size().Compare(before) < 0 {
 			idle = 0
-		} else if settled {
+		} else if stalled {
 			idle++
 		}
 	}

@@ -92,7 +92,7 @@ func (s *Service) classify(ctx context.Context, key string, err error) error {
 	return httpstore.StatusError(e.Code, detail)
 }
 
-// confirmMissing settles a 404 with a listing, because the API has no code that tells a missing object from a
+// confirmMissing checks a 404 with a listing, because the API has no code that tells a missing object from a
 // missing bucket. If the object exists, it is the first of those that begin with its key.
 func (s *Service) confirmMissing(ctx context.Context, key string) error {
 	switch page, next, err := s.list(ctx, key, "", 1); {

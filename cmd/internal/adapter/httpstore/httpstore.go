@@ -37,7 +37,7 @@ var (
 	ErrBeyondEnd = errors.New("the range is beyond the object's end")
 	// ErrChecksum means that the service rejected an upload for its checksum.
 	ErrChecksum = errors.New("the store rejected the checksum")
-	// ErrRepeat means that a Get or Put had no effect, and that sending it once more should settle it.
+	// ErrRepeat means that a Get or Put had no effect, and that sending it once more should give a definite result.
 	ErrRepeat = errors.New("the store's responses contradict each other")
 	// ErrNotListing means that the response to a List is incomplete, or comes from another kind of server.
 	ErrNotListing = errors.New("the response is not a listing")

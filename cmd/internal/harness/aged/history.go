@@ -62,7 +62,7 @@ func sight(r *kgo.Record) sighting {
 	return s
 }
 
-func (h *history) settle(result outcome, stamps ...stamp) {
+func (h *history) setOutcome(result outcome, stamps ...stamp) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, s := range stamps {

@@ -18,7 +18,7 @@ type outcome int
 const (
 	unknown      outcome = iota // the record may be read or not
 	acknowledged                // if it is in a transaction, that is committed
-	withdrawn                   // the record was rejected, or its transaction aborted
+	failed                      // the record was rejected, or its transaction aborted
 )
 
 // sighting is a record that a reader with read_committed has got.
@@ -28,7 +28,7 @@ type sighting struct {
 }
 
 // checkLedger fails unless a reader has got every acknowledged record at one offset and in its writer's order, and no
-// withdrawn or unsent one. A reader may return to an earlier offset, as a group does after it has lost a commit.
+// failed or unsent one. A reader may return to an earlier offset, as a group does after it has lost a commit.
 func checkLedger(sent map[stamp]outcome, read []sighting) error {
 	type place struct {
 		partition partition
@@ -54,7 +54,7 @@ func checkLedger(sent map[stamp]outcome, read []sighting) error {
 		switch before, follows := last[stream]; {
 		case !wasSent:
 			fault(r.stamp, "at offset %d was never sent", r.offset)
-		case result == withdrawn:
+		case result == failed:
 			fault(r.stamp, "at offset %d was aborted or rejected", r.offset)
 		case repeated:
 			fault(r.stamp, "is at both offsets %d and %d", first, r.offset)

@@ -12,7 +12,7 @@ func TestLedger(t *testing.T) {
 	aborted := stamp{p, "a", 4}
 	doubtful := stamp{p, "a", 5}
 	other := stamp{p, "b", 2}
-	sent := map[stamp]outcome{first: acknowledged, second: acknowledged, other: acknowledged, aborted: withdrawn, doubtful: unknown}
+	sent := map[stamp]outcome{first: acknowledged, second: acknowledged, other: acknowledged, aborted: failed, doubtful: unknown}
 	for name, c := range map[string]struct {
 		read []sighting
 		want string
@@ -43,7 +43,7 @@ func expect(t *testing.T, name string, err error, text string) {
 func TestHistoryChecksEachReader(t *testing.T) {
 	h := newHistory("group")
 	s := h.next("a", partition{"hot", 2})
-	h.settle(acknowledged, s)
+	h.setOutcome(acknowledged, s)
 	read := sight(s.record())
 	expect(t, "unread", h.check([]sighting{read}), "the ledger of group is wrong")
 	h.saw("group", read)

@@ -81,7 +81,7 @@ func (l *load) produce(ctx context.Context, writer string) {
 			cl.Produce(ctx, s.record(), func(_ *kgo.Record, err error) {
 				l.report("the idempotent producer", err)
 				if err == nil {
-					l.history.settle(acknowledged, s)
+					l.history.setOutcome(acknowledged, s)
 					l.history.waited("produce", began)
 				}
 			})
@@ -98,7 +98,7 @@ func (l *load) produceOnce(ctx context.Context, writer string, p partition, afte
 	if afterRejection {
 		large := l.history.next(writer, p).record()
 		large.Value = append(large.Value, make([]byte, recordBytesMax)...)
-		l.history.settle(withdrawn, sight(large).stamp)
+		l.history.setOutcome(failed, sight(large).stamp)
 		if err := loadgen.Produce(ctx, cl, large); !errors.Is(err, kerr.MessageTooLarge) {
 			return fmt.Errorf("a record that is too large got: %v", err)
 		}
@@ -106,7 +106,7 @@ func (l *load) produceOnce(ctx context.Context, writer string, p partition, afte
 	s := l.history.next(writer, p)
 	err := loadgen.Produce(ctx, cl, s.record())
 	if err == nil {
-		l.history.settle(acknowledged, s)
+		l.history.setOutcome(acknowledged, s)
 	}
 	return err
 }
@@ -132,11 +132,11 @@ func (l *load) transaction(ctx context.Context, cl *kgo.Client, id string, commi
 		stamps = append(stamps, s)
 		records = append(records, s.record())
 	}
-	result := withdrawn
+	result := failed
 	err := loadgen.Produce(ctx, cl, records...)
 	if err == nil && commit {
 		if err = cl.EndTransaction(ctx, kgo.TryCommit); err == nil {
-			l.history.settle(acknowledged, stamps...)
+			l.history.setOutcome(acknowledged, stamps...)
 			return nil
 		} else if ofNetwork(err) {
 			result = unknown
@@ -145,7 +145,7 @@ func (l *load) transaction(ctx context.Context, cl *kgo.Client, id string, commi
 	if err != nil && !errors.Is(err, kerr.TransactionAbortable) && !ofNetwork(err) {
 		return err
 	}
-	l.history.settle(result, stamps...)
+	l.history.setOutcome(result, stamps...)
 	for {
 		err = cl.EndTransaction(ctx, kgo.TryAbort)
 		if !ofNetwork(err) || !backoff.Sleep(ctx, retryPause) {

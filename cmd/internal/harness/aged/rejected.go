@@ -52,9 +52,9 @@ func (l *load) produceBehindRejection(ctx context.Context, writer string, p part
 		} else if !errors.Is(got, b.want) {
 			return fmt.Errorf("sequence %d of epoch %d got %v instead of %v", b.sequence, b.epoch, got, b.want)
 		} else if got == nil {
-			l.history.settle(acknowledged, s)
+			l.history.setOutcome(acknowledged, s)
 		} else {
-			l.history.settle(withdrawn, s)
+			l.history.setOutcome(failed, s)
 		}
 	}
 	return nil

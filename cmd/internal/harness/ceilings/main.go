@@ -97,7 +97,7 @@ func (o *options) run(ctx context.Context, l load, table *tabwriter.Writer) (err
 	}
 
 	measured := s.nodes[:2]
-	time.Sleep(settleTime)
+	time.Sleep(warmUpTime)
 	var idle []int64
 	for _, n := range measured {
 		kib, err := child.MemoryKB(n.PID(), "RssAnon") // how much of the executable is resident depends on the page cache
@@ -109,7 +109,7 @@ func (o *options) run(ctx context.Context, l load, table *tabwriter.Writer) (err
 
 	w := startWriters(ctx, s, l)
 	defer func() { err = errors.Join(err, w.stop()) }()
-	time.Sleep(settleTime)
+	time.Sleep(warmUpTime)
 	w.takeLatencies()
 	usages := make([]usage, len(measured))
 	err = loadgen.Parallel(len(measured), func(i int) (err error) {

@@ -20,8 +20,8 @@ import (
 const (
 	topic      = "t"
 	partitions = 96
-	// settleTime lets the nodes connect to each other, or a load become steady.
-	settleTime   = 3 * time.Second
+	// warmUpTime lets the nodes connect to each other, or a load become steady.
+	warmUpTime   = 3 * time.Second
 	startTimeout = time.Minute
 )
 

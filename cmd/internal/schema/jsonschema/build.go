@@ -92,7 +92,7 @@ func buildGraph(sources []schema.Source) (*node, error) {
 	if b.err != nil {
 		return nil, b.err
 	}
-	settle(b.nodes)
+	simplifyAll(b.nodes)
 	return root.node, nil
 }
 

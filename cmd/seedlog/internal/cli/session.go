@@ -84,7 +84,7 @@ func (s *Session) Retry(ctx context.Context, step func() error) error {
 		if first {
 			fmt.Fprintf(s.notes, "Retrying for up to a minute: %v\n", err)
 		}
-		if answered && len(s.live) > 0 { // try the next broker, because this one may be cut off from the controller
+		if answered && len(s.live) > 0 { // try the next broker, because this one may be disconnected from the controller
 			s.live = s.live[1:]
 		}
 	}

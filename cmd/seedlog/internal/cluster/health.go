@@ -162,7 +162,7 @@ func (s *State) checkHealth(ctx context.Context, cl *kgo.Client) (*Health, error
 	if s.noQuorum != nil {
 		h.QuorumError = strings.TrimPrefix(strings.TrimPrefix(s.noQuorum.Error(), errNoLeader.Error()), ": ")
 	} else {
-		h.SilentVoters = append(h.SilentVoters, s.quorum.settled(ctx, cl).silentVoters(voterSilentMaxMs)...)
+		h.SilentVoters = append(h.SilentVoters, s.quorum.afterFirstFetches(ctx, cl).silentVoters(voterSilentMaxMs)...)
 		h.reports = s.quorum.reports
 	}
 	h.Warnings = append(internalTopicWarnings(s.topics, len(s.Brokers)), s.stateTopicWarnings(ctx, cl)...)

@@ -148,9 +148,9 @@ func (q *quorumState) measure() {
 // firstFetchMax is how long a voter may take to find a new leader.
 const firstFetchMax = 2 * time.Second
 
-// settled returns q, or a later state if a voter has not fetched from this leader yet. Just after an election, such
+// afterFirstFetches returns q, or a later state if a voter has not fetched from this leader yet. Just after an election, such
 // a voter looks like one that is down.
-func (q *quorumState) settled(ctx context.Context, cl *kgo.Client) *quorumState {
+func (q *quorumState) afterFirstFetches(ctx context.Context, cl *kgo.Client) *quorumState {
 	unheard := func(r quorumReplica) bool { return r.Status == "follower" && r.LastFetchMs < 0 }
 	for until := time.Now().Add(firstFetchMax); slices.ContainsFunc(q.Replicas, unheard) && time.Now().Before(until) && ctx.Err() == nil; {
 		time.Sleep(firstFetchMax / 10)

@@ -151,7 +151,7 @@ func (r *imageReader) set(name, text string) error {
 	if err != nil {
 		return err
 	}
-	// The images cut a value off at its first line break, so reject multi-line values. PEM text and JAAS configs
+	// The images truncate a value at its first line break, so reject multi-line values. PEM text and JAAS configs
 	// are the exception, and are accepted whole. This cannot change a setup that works with Kafka, because Kafka
 	// fails to start with a truncated PEM text or JAAS config.
 	if multiline && !strings.HasSuffix(name, "sasl.jaas.config") && !strings.Contains(value, "-----BEGIN") {

@@ -119,10 +119,10 @@ func TestAdviceNamesAGroupThatLacksAnOffset(t *testing.T) {
 	advice := new(flags).advice(&restore.Report{
 		Partitions: []restore.Partition{{Topic: "orders", End: 7}, {Topic: "orders", Partition: 1, End: 9}},
 		Positions: []restore.Position{
-			{Group: "partial", Topic: "orders"}, {Group: "settled", Topic: "orders"}, {Group: "settled", Topic: "orders", Partition: 1},
+			{Group: "partial", Topic: "orders"}, {Group: "unaffected", Topic: "orders"}, {Group: "unaffected", Topic: "orders", Partition: 1},
 		},
 	})
-	if !strings.Contains(advice, "\n  seedlog group seek partial --topic orders:1 --to start\n") || strings.Contains(advice, "settled") {
+	if !strings.Contains(advice, "\n  seedlog group seek partial --topic orders:1 --to start\n") || strings.Contains(advice, "unaffected") {
 		t.Errorf("got:\n%s", advice)
 	}
 }

@@ -108,7 +108,7 @@ func spellingKey(t schema.Type, sources []schema.Source) (string, error) {
 func findDuplicates(versions []keyedVersion) (found []duplicate) {
 	originals := map[string]int{}
 	var newest keyedVersion // of the originals
-	settled := 0            // how many of those found come before that one
+	beforeNewest := 0       // how many of those found come before that one
 
 	for _, v := range versions {
 		original, repeats := originals[v.key]
@@ -116,9 +116,9 @@ func findDuplicates(versions []keyedVersion) (found []duplicate) {
 		case !repeats:
 			originals[v.key] = v.Version
 			newest = v
-			settled = len(found)
+			beforeNewest = len(found)
 		case v.key == newest.key:
-			found = found[:settled]
+			found = found[:beforeNewest]
 		default:
 			found = append(found, duplicate{v.summary, original, newest.Version, v.Version == versions[len(versions)-1].Version})
 		}

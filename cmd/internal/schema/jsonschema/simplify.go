@@ -1,7 +1,7 @@
 package jsonschema
 
-// settle simplifies the nodes, and cuts each cycle that never moves on to a part of the value.
-func settle(nodes []*node) {
+// simplifyAll simplifies the nodes, and breaks each cycle that never moves on to a part of the value.
+func simplifyAll(nodes []*node) {
 	const open, done = 1, 2
 	states := make([]uint8, len(nodes))
 	var visit func(n *node)
