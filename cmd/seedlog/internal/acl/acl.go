@@ -174,6 +174,10 @@ func remove(ctx context.Context, cl *kgo.Client, filters []filter) (rows []Row, 
 	for _, r := range resp.Results {
 		err = cmp.Or(err, cli.ResponseError(r.ErrorCode, r.ErrorMessage))
 		for _, a := range r.MatchingACLs {
+			if a.ErrorCode != 0 { // the ACL matches, but was not deleted
+				err = cmp.Or(err, cli.ResponseError(a.ErrorCode, a.ErrorMessage))
+				continue
+			}
 			rows = append(rows, Row{a.ResourceType, a.ResourceName, a.ResourcePatternType, a.Principal, a.Host, a.Operation, a.PermissionType})
 		}
 	}
