@@ -81,10 +81,10 @@ func (s *Store) watchSettings(ctx context.Context) {
 		if !s.partition.exists() {
 			continue
 		}
-		_, err := s.partition.checkSettings(ctx)
+		settings, err := s.partition.checkSettings(ctx)
 		if err == nil {
 			warned = ""
-		} else if _, refused := errors.AsType[Refusal](err); refused && err.Error() != warned {
+		} else if settings != nil && err.Error() != warned {
 			warned = err.Error()
 			s.log.Warn("registry-topic-unsafe", "topic", s.partition.topic, "error", err)
 		}

@@ -84,6 +84,7 @@ const expirationMin = 10 * time.Minute
 type topicSettings map[string]string
 
 // checkSettings refuses a topic that can lose records. It also checks the leader's settings, if the user may read those.
+// The settings are nil only if they could not be read.
 func (p *partition) checkSettings(ctx context.Context) (topicSettings, error) {
 	ofTopic := []string{"cleanup.policy", "unclean.leader.election.enable", "mirror.state", "mirror.failure", flushSetting, "flush.ms"}
 	settings := topicSettings{}
@@ -112,7 +113,8 @@ func (p *partition) checkSettings(ctx context.Context) (topicSettings, error) {
 }
 
 func (p *partition) checkValues(settings topicSettings) error {
-	for name, want := range map[string]string{"cleanup.policy": "compact", "unclean.leader.election.enable": "false"} {
+	for _, pair := range []string{"cleanup.policy=compact", "unclean.leader.election.enable=false"} {
+		name, want, _ := strings.Cut(pair, "=")
 		if value, known := settings[name]; known && value != want {
 			return refusef("the topic %s can lose schemas, because it has %s=%s: set it to %s, but only if the topic holds nothing but schemas",
 				p.topic, name, value, want)
