@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -62,16 +63,14 @@ func (f *reassignFlags) runCancel(ctx context.Context, c *cobra.Command, a *kadm
 // That happens if a plan changes the replication factor, because partitions that have finished or were added meanwhile keep the new one.
 func cancelMoves(ctx context.Context, a *kadm.Client, moves *reassignment, notes io.Writer) error {
 	// The state is read before the change, because a broker's metadata shows a change only some time after it.
-	topics, err := a.ListTopicsWithInternal(ctx, moves.set().Topics()...)
-	if err != nil {
-		return err
-	}
-	inProgress, err := listMoves(ctx, a, topics.TopicsSet())
-	if err != nil {
-		return err
-	}
+	topics, topicsErr := a.ListTopicsWithInternal(ctx, moves.set().Topics()...)
+	inProgress, movesErr := listMoves(ctx, a, topics.TopicsSet())
 	if err := moves.alter(ctx, a, true); err != nil {
 		return err
+	}
+	if err := cmp.Or(topicsErr, movesErr); err != nil {
+		fmt.Fprintf(notes, "Warning: the replication factors were not checked: %v\n", err)
+		return nil
 	}
 	cancelled := moves.set()
 	for _, t := range topics.Sorted() {
