@@ -54,6 +54,9 @@ func (d *damagedLog) misplace() {
 	l := d.open()
 	check(l.Err())
 	ensure(!d.scrub(l), "damage remains at %v", l.Damage())
+	if len(done) == 0 {
+		d.rebuildWrongIndexes(l)
+	}
 	result := parseAll(without(readAll(d.t, l, storage.ToLogEnd), isEmpty))
 	t.Logf("the result has %v", headersOf(result))
 	for i, b := range d.batches {
@@ -64,6 +67,17 @@ func (d *damagedLog) misplace() {
 	}
 	d.checkOrigins(withoutRepeats(result, repeats), planted, flipped)
 	t.Reach("misplaced batches removed")
+}
+
+// rebuildWrongIndexes does what a broker does after a read has failed. If batches of another log fit so well that the repair
+// finds nothing, the offset index still describes the overwritten ones. A read through such an entry fails once, and the
+// survey that follows rebuilds the index.
+func (d *damagedLog) rebuildWrongIndexes(l *storage.Log) {
+	for at := l.LocalStartOffset(); at < l.LogEndOffset(); at++ {
+		if _, err := l.ReadInto(d.t, at, 1, storage.ToLogEnd, true, nil); errors.Is(err, storage.ErrCorrupt) {
+			check(l.Survey(d.t))
+		}
+	}
 }
 
 // fillKeyed writes a log whose batches differ but often have the same size, compacts it if its settings say so, and closes it.
