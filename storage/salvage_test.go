@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"seedlog/clock/task"
@@ -146,5 +147,40 @@ func TestSalvageRecognizesCopiesBehindOtherDamage(t *testing.T) {
 		must(Salvage(tk, env, l.Path(), false))
 		got := storedOffsets(tk, loadReplica(tk, env, 1))
 		ensure(slices.Equal(got, []int64{0, 4, 5, 8, 9}), "offsets %v", got)
+	})
+}
+
+// The batch before the damaged one has lost its header, so the hole includes the offset that the value states.
+func TestSalvageTakesNoPartOfAValueForAnEarlierBatch(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		inner := numberedBatch(99)
+		record.Stamp(inner, 1, 0)
+		outer := logtest.KeyedBatch(1, nil, "k=envelope:"+string(inner)+":end")
+		folder := storeSegments(tk, env, true, [][]byte{numberedBatch(0), numberedBatch(1), outer, numberedBatch(3)})
+		m.editSegment(folder, 0, func(b []byte) []byte {
+			size := len(numberedBatch(0))
+			clear(b[size : size+20])
+			b[2*size+30] ^= 1
+			return b
+		})
+		expectSalvage(tk, env, folder, 2, "[0 3]")
+	})
+}
+
+// The start of batch 6 overwrites batch 1, and the batches 3 and 6 are damaged in place.
+func TestSalvageKeepsTheBatchesAfterDamageBehindAMisdirectedStart(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		long := logtest.KeyedBatch(1, nil, "k="+strings.Repeat("v", 2000))
+		folder := storeSegments(tk, env, true, slices.Concat(threeBatches(), threeBatches(), [][]byte{long, numberedBatch(7)}))
+		m.editSegment(folder, 0, func(b []byte) []byte {
+			size := len(numberedBatch(0))
+			copy(b[size:2*size], b[6*size:])
+			b[3*size+30] ^= 1
+			b[6*size+1000] ^= 1
+			return b
+		})
+		expectSalvage(tk, env, folder, 3, "[0 2 4 5 7]")
 	})
 }

@@ -109,17 +109,14 @@ func (s *survivorSearch) run(t *task.T) error {
 // leads to a batch with the expected next offset. Otherwise it searches byte by byte.
 func (s *survivorSearch) searchHole(t *task.T) {
 	end := min(s.hole.End, s.Size)
-	// recordsEnd is the end of the last damaged batch whose length is intact. A run that ends before it is record data. The
-	// search cannot skip that batch, because it may be the start of a misdirected one, and intact batches then run to its end
-	// or beyond, or have offsets below its own, which is recordsOffset.
-	var recordsEnd, recordsOffset int64
+	var damaged damagedBatches
 	for pos, atBatch := s.hole.Pos, true; pos+record.LogOverhead < end; {
 		offset, ok := s.offsetAt(t, pos)
 		if !ok {
 			pos, atBatch = (pos|(segment.BadBlockBytes-1))+1, false // skips an unreadable block
 			continue
 		}
-		if atBatch || (s.Segment.Base <= offset && offset <= durableEnd(s.Extent)) {
+		if atBatch || s.mayBeginBatch(t, pos, offset) {
 			if s.sc.EndsWithin(t, pos, restOf(s.Extent, &s.hole)) {
 				break
 			}
@@ -127,8 +124,7 @@ func (s *survivorSearch) searchHole(t *task.T) {
 			if after := s.addRun(t, pos, end); after > pos {
 				// A damaged length can lead to a value too. The rest of its record then follows the run.
 				framed := atBatch && (pos == s.hole.Pos || after == end)
-				enclosed := after < recordsEnd && offset >= recordsOffset
-				if enclosed || (!framed && s.isValue(t, pos, after-pos)) {
+				if damaged.enclose(offset, after, s.isFollowed(t, after, offset)) || (!framed && s.isValue(t, pos, after-pos)) {
 					s.found = s.found[:before]
 				}
 				pos = after
@@ -136,8 +132,7 @@ func (s *survivorSearch) searchHole(t *task.T) {
 				continue
 			}
 			if b, ok := s.sc.Framed(t, pos); ok && s.hole.From <= b.BaseOffset && b.BaseOffset < s.hole.To {
-				recordsEnd = max(recordsEnd, b.End())
-				recordsOffset = b.BaseOffset
+				damaged.add(&b, s.isFollowed(t, b.End(), b.BaseOffset))
 			}
 		}
 		if atBatch {
@@ -152,6 +147,52 @@ func (s *survivorSearch) searchHole(t *task.T) {
 		pos++
 		atBatch = false
 	}
+}
+
+// mayBeginBatch reports whether the bytes at pos, which state an offset, are worth parsing as a batch. The length is tested
+// too, because each position in a range of zeros states the offset 0.
+func (s *survivorSearch) mayBeginBatch(t *task.T, pos, offset int64) bool {
+	if offset < s.Segment.Base || offset > durableEnd(s.Extent) {
+		return false
+	}
+	head, err := s.sc.Peek(t, pos, record.LogOverhead)
+	return err == nil && binary.BigEndian.Uint32(head[8:]) != 0
+}
+
+// isFollowed reports whether the bytes at pos state an offset that can follow the given one in the hole.
+func (s *survivorSearch) isFollowed(t *task.T, pos, offset int64) bool {
+	next, ok := s.offsetAt(t, pos)
+	return ok && offset < next && next <= s.hole.To
+}
+
+// damagedBatches remembers how far the damaged batches reach whose length is intact. A record's value may contain batches,
+// and those must not be taken for the log's own.
+//
+// The search cannot simply skip such a batch. It may be only the start of a long batch, which a misdirected write has put
+// over earlier ones. The intact batches behind that start then lie within its stated length.
+type damagedBatches struct {
+	// inPlaceEnd is the end of the batches that a later batch follows directly. They are where they were written.
+	inPlaceEnd int64
+	// otherEnd and otherOffset are the end and the base offset of the other batch that reaches furthest.
+	otherEnd, otherOffset int64
+}
+
+func (d *damagedBatches) add(b *segment.Batch, inPlace bool) {
+	switch {
+	case inPlace:
+		d.inPlaceEnd = max(d.inPlaceEnd, b.End())
+	case b.End() > d.otherEnd:
+		d.otherEnd = b.End()
+		d.otherOffset = b.BaseOffset
+	}
+}
+
+// enclose reports whether a run of valid batches, with the given first offset and end position, is record data.
+// Intact batches behind a misdirected start run to its stated end or beyond. If further damage stops them earlier, they
+// have offsets below that of the start, and a later batch follows them. A value is followed by the rest of its record.
+func (d *damagedBatches) enclose(offset, end int64, followed bool) bool {
+	behindStart := offset < d.otherOffset && followed
+	return end < d.inPlaceEnd || (end < d.otherEnd && !behindStart)
 }
 
 // offsetAt reads the base offset of the batch at pos. At the end of the hole it returns the hole's end offset.

@@ -132,8 +132,8 @@ func (d *damagedLog) fill() {
 		case left == 2 && r.IntN(3) == 0: // a batch that ends with the size of the last one, as if that were a value
 			last = b
 			b = logtest.BatchEndingIn(d.t.UnixMilli(), len(last))
-		case r.IntN(5) == 0: // a value that looks like the next batch
-			record.Stamp(b, d.end+1, epoch)
+		case r.IntN(5) == 0: // a value that looks like the next batch, or like the previous one
+			record.Stamp(b, max(0, d.end+1-2*r.Int64N(2)), epoch)
 			b = logtest.KeyedBatch(d.t.UnixMilli(), nil, "k="+string(b))
 			nests = true
 		}
