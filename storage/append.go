@@ -216,6 +216,8 @@ func (w *writer) appendFetched(t *task.T, leaderEpoch int32, batches []byte) (Ap
 		err = w.admit(t, n, true)
 	}
 	if err == nil {
+		// The gap marker must be durable before a batch follows a gap. After a crash, recovery would otherwise take
+		// that batch's base offset for damaged.
 		err = w.gaps.beforeCopy(t, w, next, batches[:n])
 	}
 	if err != nil {

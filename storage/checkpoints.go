@@ -37,6 +37,9 @@ func (d *Dir) readCheckpoint(t *task.T, file string) (offsets map[string]int64, 
 
 // CheckpointRecoveryPoints writes the recovery points of all logs.
 func (d *Dir) CheckpointRecoveryPoints(t *task.T) error {
+	// List the new logs before the write. A log that is created during the write may get no entry. If it lost its
+	// marker too, recovery would treat it as a log whose recovery point is lost, and could take a torn write for
+	// damage.
 	marked := d.markedLogs()
 	if err := d.writeOffsets(t, checkpoint.RecoveryPointFile, d.points, func(l *Log) int64 { return l.syncer.recoveryPoint() }); err != nil {
 		return err

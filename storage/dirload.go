@@ -116,6 +116,9 @@ func (d *Dir) discover(t *task.T) (found []logFolder, err error) {
 		}
 		if layout.IsRetiredLogDir(in.Name, layout.DeleteDirSuffix) {
 			d.trash.AddFolder(d.path+"/"+in.Name, t.Now())
+
+			// The checkpoints may still list the deleted log. Without this note, a new topic of the same name would
+			// seem to have lost those offsets, and its sole replica would stay offline.
 			d.noteDeleted(in.Name[:strings.LastIndexByte(in.Name, '.')])
 			continue
 		}
@@ -280,6 +283,9 @@ func (l *Log) load(t *task.T, s recovery.Stored, opts recovery.Log) (recovery.Lo
 		},
 	}
 	got, err := recovery.Load(t, log, s, func(got recovery.Loaded) {
+		// A copy of the folder from before a truncation can be as long as the current log, so its end does not show
+		// that records are lost. Its last leader epoch does. If such a replica stayed eligible and led, it would
+		// replace committed records with truncated ones.
 		replaced := s.Listed && l.folder.HasPeers && l.Dir().lastEpochs.contradict(l.Name(), &got)
 		segs := got.Segments
 		last := got.Segments[len(got.Segments)-1]

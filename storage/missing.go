@@ -112,6 +112,9 @@ func (d *Dir) OpenMissing(t *task.T, topic string, id checkpoint.UUID, partition
 	d.starts[name] = m.start
 	d.points[name] = m.end
 	d.mu.Unlock()
+
+	// Store the offsets before the folder exists. After a crash, a folder without those entries would load as a new
+	// log, which would assign the lost offsets again.
 	if err := errors.Join(d.CheckpointLogStarts(t), d.CheckpointRecoveryPoints(t)); err != nil {
 		return nil, err
 	}

@@ -253,6 +253,9 @@ func (s *originalSearch) compare(t *task.T, sc *segment.Scanner, b *segment.Batc
 	}
 	h := s.header
 	s.found = true
+
+	// Equal sequences alone do not make a retry, because some clients reuse a sequence for other records. Acknowledging
+	// such a batch as a duplicate would lose its records, so the bytes must be equal too.
 	sameSequences := b.BaseSequence == h.BaseSequence && b.LastOffsetDelta == h.LastOffsetDelta
 	sameEncoding := b.Codec() == h.Codec() && b.BaseTimestamp == h.BaseTimestamp
 	s.equal = sameSequences && sameEncoding && bytes.Equal(stored[record.HeaderSize:], s.batch[record.HeaderSize:])

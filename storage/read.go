@@ -126,6 +126,9 @@ func (l *Log) ReadInto(t *task.T, offset int64, max int32, bound Bound, minOne b
 		dst = dst[:0]
 		err := f.copyTo(t, &dst)
 		f.Release()
+
+		// A truncation during the copy is no failure, so the read is repeated. A failed sync closes the ranges too, but
+		// also reports ErrIO. That error is final, because the kernel may have dropped the bytes.
 		cut := errors.Is(err, disk.ErrClosed) && !errors.Is(err, disk.ErrIO)
 		emptied := errors.Is(err, io.EOF) && l.overtaken(t, f.generation)
 		if !cut && !emptied {

@@ -199,6 +199,9 @@ func (w *writer) replaceEmpty(t *task.T, base int64) error {
 	w.segs.Store(&list)
 	w.truncations++
 	w.leo = position{max(w.leo.offset, base), base, 0}
+
+	// The new segment is then the only one, and no segment holds the offsets below base. The high watermark rises with
+	// the log start, because it must never lie below it.
 	raisesStart := len(list) == 1 && w.start >= gone.Base
 	if raisesStart {
 		w.start = base

@@ -168,6 +168,8 @@ func (l *Log) skipLostSegments(t *task.T, list []disk.Info, dryRun bool) ([]Salv
 		return done, nil
 	}
 	for _, in := range list {
+		// An operator's own files may be in the folder, so only the log's files go. partition.metadata stays because a
+		// replica without its topic ID remains offline.
 		if !layout.IsLogFile(in) || in.Name == checkpoint.PartitionMetadataFile || in.Name == layout.RemoteLogFile {
 			continue
 		}

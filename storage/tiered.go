@@ -200,6 +200,9 @@ func (l *Log) RestartAfter(t *task.T, p RemotePrefix) error {
 	}
 	state.Expire(t.UnixMilli(), cfg.ProducerExpirationMs)
 	tail := Divergence{Offset: w.agreesUpTo(&epochs, p.End)}
+
+	// Even the records whose leader epochs agree with the remote log may exist only here. Treating the whole log as
+	// given up by an unclean election makes giveUpTail set all of it aside.
 	if p.Incomplete {
 		tail = Divergence{Offset: start, UncleanEpoch: math.MaxInt32}
 	}

@@ -100,6 +100,9 @@ func (w *writer) truncateTo(t *task.T, offset int64) (err error) {
 	}
 
 	segs := *l.segs.Load()
+
+	// The emptied log begins no higher than its old start. Compaction may have removed this replica's records below the
+	// offset, but the leader may still have records there, and they must be fetched.
 	if offset < segs[0].Base {
 		return w.truncateFully(t, min(offset, l.LogStartOffset()))
 	}
@@ -336,6 +339,9 @@ func (w *writer) afterTruncation(t *task.T, end int64) error {
 	before := ProducerHistory{w.Log}.Census()
 	w.mu.Lock()
 	state.OnHighWatermark(w.hw.offset)
+
+	// A producer whose batches were all removed is unknown to the new state, which accepts any first sequence. If this
+	// replica leads again before the producer has read its errors, its next batch would overtake the removed ones.
 	state.NoteTruncated(w.producers)
 	// The old state remembers the removed batches. It would acknowledge their retries although the log no longer has
 	// them.
@@ -594,6 +600,9 @@ func (w *writer) checkBeforeCut(t *task.T, segs []*segment.Segment, offset int64
 	last := segment.Floor(segs, offset)
 	// canUndo also loads the indexes of a sealed segment. Without them, TruncationReadsFrom returns the base offset.
 	undo := w.canUndo(t, segs, offset)
+
+	// If a producer snapshot is lost or damaged, the replay begins in an earlier segment, and would meet damage there
+	// only after the files have changed.
 	if !undo {
 		first = w.folder.ReplayStart(t, segs[:first+1])
 	}

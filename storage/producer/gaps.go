@@ -24,6 +24,8 @@ func (s *State) DeferGap(a *Append, leaderEpoch int32, epochStart int64) bool {
 		}
 	}
 
+	// The missing batch may still follow. After OUT_OF_ORDER_SEQUENCE_NUMBER, librdkafka takes a new epoch and sends
+	// the unacknowledged batches of all its partitions again, so those that are already stored would be stored twice.
 	return s.deferOnce(a, leaderEpoch)
 }
 

@@ -105,6 +105,9 @@ func (x *compaction) run(t *task.T) error {
 
 	from := o.From
 	bytes := b.DirtyBytes
+
+	// The log's folder may be older than the checkpointed cleaner offset, so values below that offset may not be
+	// compacted yet. If their tombstones expired without being applied, the deleted keys would come back.
 	o.AllTombstones = v.Unconfirmed
 	if o.AllTombstones {
 		from = v.Segments[0].Base

@@ -204,6 +204,9 @@ func (f *Folder) loadSnapshot(t *task.T, segs []*segment.Segment, offset int64, 
 // offset and the result.
 func (f *Folder) nextBatchOf(t *task.T, segs []*segment.Segment, id, offset int64) (found *segment.Batch, dense bool, err error) {
 	dense = true
+
+	// Offsets below the first segment were deleted, which is no sign of compaction. If they counted as a gap,
+	// loadSnapshot would drop an open transaction whose first batches are deleted.
 	next := max(offset, segs[0].Base)
 	for _, s := range segs[max(segment.Floor(segs, offset), 0):] {
 		dense = dense && s.Base <= next

@@ -44,6 +44,9 @@ func (r *gapReader) missingAfter(t *task.T, i int, end int64) (bases []int64, de
 	}
 	base := r.segments[i].Base
 	g := decision.Gap{After: i, End: end, Compacted: r.compacted}
+
+	// A segment that has lost its last batches looks like one that compaction has shortened. The cleaner writes new
+	// indexes, however, so an index entry within the gap shows a loss.
 	for _, suffix := range [...]string{layout.OffsetsSuffix, layout.TimesSuffix} {
 		b, err := files.Read(t, r.folder.Disk(), layout.SegmentName(r.folder.HeldPath(), base, suffix))
 		if err != nil && !errors.Is(err, disk.ErrNotExist) {

@@ -72,6 +72,8 @@ func scanHoles(t *task.T, x *segment.Extent, sc *segment.Scanner, note func(b *s
 
 // holeEnd finds the position and the offset of the first intact batch after the bad one.
 func holeEnd(t *task.T, x *segment.Extent, sc *segment.Scanner, h *segment.Hole, bad *segment.Batch) (pos, offset int64) {
+	// If the file ends within the bad batch, all later bytes are its records. A value can hold whole batches, and the
+	// search below would serve those as records of the log.
 	if sc.EndsWithin(t, h.Pos, restOf(x, h)) {
 		return x.Size, x.End
 	}
@@ -138,6 +140,9 @@ func (s *holeSearch) intactFrom(t *task.T, pos, bytes int64) (offset int64, ok b
 		return 0, false
 	}
 	v := s.Verifier(offset)
+
+	// The CRC does not cover the offset. If the hole ended at a batch whose offset is too low, the repair would keep
+	// that batch at the wrong offset, and drop the records that belong there.
 	overlaps := pos >= s.expectedAt && offset < s.expected
 	sc.MoveTo(pos)
 	for n := 0; sc.Position() < s.Size; n++ {

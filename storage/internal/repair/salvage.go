@@ -104,6 +104,9 @@ func (r Repairer) damagedParts(t *task.T, x *segment.Extent, recoveryPoint int64
 		return nil, valid, err
 	}
 	valid.all = slices.Concat(found, implausible)
+
+	// A misdirected write can join the offset of one batch to the records of another, and leave the CRC valid. Keeping
+	// such a batch would store its records twice.
 	valid.splices = r.findSplices(t, x.Segment, valid.all)
 	found = slices.DeleteFunc(found, func(b survivor) bool { return slices.Contains(valid.splices, b.pos) })
 	_, err = r.folder.Disk().Stat(t, path.Join(path.Dir(r.folder.HeldPath()), checkpoint.CleanShutdownFile))

@@ -116,6 +116,9 @@ func (s *Segment) Shadow(t *task.T) *Segment {
 // (see Shadow).
 func (s *Segment) Rebuild(t *task.T, intervalBytes int32) (*Segment, error) {
 	shadow := s.Shadow(t)
+
+	// Verify the batches even if they are cached, because read-ahead also loads damaged bytes. The new indexes would
+	// otherwise hold offsets and timestamps from a damaged header.
 	err := ExtentOf([]*Segment{s}, 0).Replay(t, 0, false, func(_ *Scanner, b *Batch) (bool, error) {
 		shadow.Note(b, intervalBytes)
 		return true, nil

@@ -124,6 +124,9 @@ func (s *Segment) RewriteTxns(t *task.T) error {
 // SyncTxns makes the transaction index durable, if it has or had entries.
 func (s *Segment) SyncTxns(t *task.T) error {
 	s.mu.Lock()
+
+	// An index that a truncation has emptied needs the sync too. A power loss could otherwise bring back its entries,
+	// which would mark later records at the same offsets as aborted.
 	unused := len(s.txns.list) == 0 && !s.txns.truncated
 	s.mu.Unlock()
 	if unused {
