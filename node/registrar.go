@@ -52,6 +52,9 @@ func (r *registrar) run(t *task.T) {
 	if len(r.env.cfg.ControllerListeners) == 0 {
 		return // a single node without a controller listener has no endpoint to register
 	}
+
+	// A copy of a running controller must not register. Each of the two would replace the other's registration again
+	// and again.
 	if !r.quorum.AwaitCloneCheck(t) {
 		return
 	}

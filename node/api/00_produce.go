@@ -272,6 +272,9 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 		return
 	}
 
+	// A batch that directly follows a refused one must not overtake it, or the refused batch could never be stored. The
+	// replica knows of the refusal only in its present leader epoch. So the append is limited to that epoch, and fails
+	// if the replica becomes the leader only during the validation below.
 	onlyIn := anyLeaderEpoch
 	var notLeading error
 	if op.anyRefused.Load() {

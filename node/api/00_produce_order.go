@@ -41,6 +41,8 @@ func (o order) resolved() refused.Partition {
 func (o order) noteRefusal(now clock.Instant, producerExpirationMs int64) {
 	h, err := record.ParseHeader(o.part.Records)
 	if err == nil && kerr.IsRetriable(kerr.ErrorForCode(o.part.Code)) {
+		// Earlier batches may have been refused under the topic's name, while the topic was unknown. Without the move,
+		// the entry under its ID would not cover them, and a new batch could overtake them.
 		o.caller.refused.Move(o.requested(), o.resolved(), &h)
 		o.caller.refused.Add(o.resolved(), &h, now.Add(min(refused.Lifetime, millis(producerExpirationMs))))
 	}

@@ -226,6 +226,9 @@ func (q *offsetQuery) producers(t *task.T, c *caller, sync producersync.Query, r
 	if code == 0 {
 		_, _, err := part.Serves(sync.LeaderEpoch, sync.Offset != producersync.CensusOffset)
 		code = errorCode(err)
+
+		// A leader that has lost its producer state must not pass the loss on while another replica may still bring
+		// that state. Without a log, Respond tells the follower to ask again.
 		deferred := sync.WantsState() && part.AwaitsProducerState(t, q.req.ReplicaID)
 		if code == 0 && *room > 0 && !deferred {
 			log = part.Log()

@@ -97,6 +97,9 @@ func (s *Service) metadata(t *task.T, r *conn.Request, req *kmsg.MetadataRequest
 			if described.ErrorCode == kerr.TopicAuthorizationFailed.Code {
 				s.countDeniedTopic(c, image, &described)
 			}
+
+			// A leader drops a batch while its log does not exist yet, and a producer with acks=0 never learns of that.
+			// Without leaders, the client keeps its records and asks again.
 			if late[k.name] {
 				hideLeaders(described.Partitions)
 			}

@@ -53,6 +53,9 @@ func (s *Service) deleteRecords(t *task.T, r *conn.Request, req *kmsg.DeleteReco
 	image := s.Image()
 	op := &deleteOp{parts: s.checkDeletions(callerOf(r), image, req.Topics)}
 	until := r.Received.Add(millis(min(int64(max(req.TimeoutMillis, 0)), proposeMaxMs)))
+
+	// The controller records the deletions before any log start moves. A leader that has been replaced without knowing
+	// would otherwise delete records that its successor still has, and reset the consumers that read them.
 	op.record(t, s, max(until, t.Now().Add(millis(recordMinMs))))
 	op.moveStarts(t, s)
 	if !op.Ready() {

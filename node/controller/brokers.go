@@ -132,6 +132,9 @@ func (s *State) Expire(now clock.Instant) (records []meta.Record, next clock.Ins
 		}
 		x.shutdownOffset = -1
 		x.troubled = true
+
+		// After a restart of the whole cluster, the broker's followers may be down too. Fencing it first would elect
+		// one of them, which would truncate the last records that the broker has acknowledged with acks=1.
 		records = s.dissolveStaleISRs(b.ID, inISR(b.ID))
 		return append(records, s.after(records).fence(b)...), now // one broker per call, so that the next decision sees these records
 	}
@@ -188,6 +191,9 @@ func (s *State) registerBroker(r *kmsg.BrokerRegistrationRequest, in Input) Deci
 		cleanly := old != nil && old.Epoch == r.PreviousBrokerEpoch && !outdated
 		s.noteStart(r.BrokerID, old != nil && !cleanly, in.Now)
 		records = s.stopped(r, cleanly)
+
+		// An old copy of a disk may lack any number of records, unlike a log after a crash. If the broker were elected
+		// before the other replicas have reported, they would truncate committed records to match it.
 		if outdated {
 			records = append(records, s.after(records).awaitAllReplicas(r.BrokerID, s.image)...)
 		}
@@ -223,6 +229,9 @@ func (s *State) stopped(r *kmsg.BrokerRegistrationRequest, cleanly bool) []meta.
 	if dissolved := s.dissolveStaleISRs(id, mayLeadAgain); len(dissolved) > 0 {
 		return append(dissolved, s.after(dissolved).stopped(r, cleanly)...)
 	}
+
+	// Without the ELR, the last member stays in the ISR even after a crash. Unless it is marked as in doubt, it is
+	// elected again, and the complete replicas truncate whatever it has lost.
 	if !s.elrEnabled() {
 		return append(s.doubtLastMember(id, intact), s.partitionUpdates(brokerEvent{removed: id, added: -1, unclean: -1}, inISR(id))...)
 	}

@@ -51,6 +51,8 @@ func (c *change) awaitsLastLeader(b int32) bool {
 		return c.mayReturn(last)
 	}
 
+	// The last leader has left the ELR, usually because of a crash, but its log may be intact. Electing b before both
+	// have reported their logs would give up the records that only the last leader has.
 	hasReturned := c.acceptable(last) || c.mayReturn(last)
 	continues, known := c.logs.continues(last, b)
 	return hasReturned && !c.sendsNoReports(last) && !c.sendsNoReports(b) && (continues || !known)

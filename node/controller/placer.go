@@ -110,6 +110,9 @@ func (p *placer) chooseFollowers(leader *host, factor int, shared map[pair]int) 
 	replicas := []int32{leader.ID}
 	inRack := make([]int, p.racks)
 	inRack[leader.rack]++
+
+	// The rack counts before the broker's state. Otherwise a partition that is created while a zone is down would get
+	// no replica there, and could go offline when another zone fails.
 	better := func(a, b *host) bool {
 		if order := cmp.Or(inRack[a.rack]-inRack[b.rack], int(a.State)-int(b.State), a.topic.replicas-b.topic.replicas); order != 0 {
 			return order < 0

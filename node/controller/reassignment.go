@@ -59,6 +59,9 @@ func (c *change) mayComplete(stay, isr []int32) bool {
 	shrinks := len(c.removing) > len(c.adding)
 	needed := within(c.removing, slices.Concat(c.partition.ISR, c.partition.ELR, c.isr))
 	enough := len(isr) >= min(c.minISR, len(stay)) || len(needed) == 0
+
+	// A last ISR member that is in doubt may have lost committed records. Completing before its election could delete
+	// the only replica that still has them.
 	led := slices.ContainsFunc(isr, c.acceptable) && !lastMemberInDoubt(c.partition)
 	caughtUp := containsAll(isr, c.adding) && (!shrinks || containsAll(isr, stay))
 	return led && enough && caughtUp

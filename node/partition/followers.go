@@ -171,6 +171,9 @@ func (l *Leader) CanJoin(id int32) bool {
 	if f == nil || l.inMaximalISR(id) {
 		return false
 	}
+
+	// The high watermark alone would admit a follower that lacks acknowledged records. The partition would then look
+	// safe for a planned stop of the leader, and the follower's election would lose those records.
 	return f.known && f.endOffset >= max(l.isrEnd, l.epochStart, l.hold.replicated)
 }
 

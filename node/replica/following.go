@@ -111,6 +111,8 @@ func (p *Partition) applyResponse(t *task.T, epoch int32, asked position, a part
 func (p *Partition) cutDiverged(t *task.T, d partition.Decision) error {
 	divergence := storage.Divergence{Offset: d.Offset, Restart: d.Step == partition.RestartAt}
 	if state := p.env.image.Load().Partition(p.key.Topic, p.key.Partition); state != nil {
+		// A last leader that another replica has replaced may alone have records that it acknowledged with acks=1. They
+		// are above its high watermark, so only the epoch of that takeover makes the log set them aside.
 		divergence.UncleanEpoch = max(state.UncleanEpoch, state.TakeoverEpoch)
 	}
 

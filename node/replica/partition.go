@@ -248,6 +248,9 @@ func (p *Partition) appendAsLeader(
 	if err == nil && allISR {
 		err = p.leader.CheckMinInSync(p.minInSync())
 	}
+
+	// A follower that is behind may now lack acknowledged records. Without this note, a planned leader change would
+	// take that follower for one that loses nothing.
 	if err == nil && !allISR {
 		p.leader.AcknowledgesAlone()
 	}
@@ -270,6 +273,8 @@ func (p *Partition) appendAsLeader(
 
 	info, err := p.appendToLog(t, epoch, batches, origin, check)
 	if errors.Is(err, producer.ErrOutOfOrder) {
+		// The batch may repeat one that only another replica remembers. Refusing it as out of order would fail stored
+		// records, or make the producer send them again in a new epoch.
 		if found, searchErr := p.searchRetried(t, epoch, batches); found {
 			info, err = p.appendToLog(t, epoch, batches, origin, check)
 		} else if searchErr != nil {

@@ -226,6 +226,9 @@ func (r *reconciler) host(t *task.T, image *meta.Image, a assignment) (*Partitio
 		return p, nil
 	}
 	log := r.logs.chooseNewest(t, loaded, a.state())
+
+	// A folder that has lost its topic ID may still hold this partition's only records. If an empty log took its place
+	// before another replica leads, it could be elected and assign the same offsets again.
 	if log != nil && unidentified(log) {
 		if err := r.logs.setAsideUnidentified(t, a, log); err != nil {
 			return nil, err
@@ -246,6 +249,9 @@ func (r *reconciler) host(t *task.T, image *meta.Image, a assignment) (*Partitio
 	p = newPartition(r.env, r.isr, a.key(), log, settings)
 	r.moves.attach(p)
 	r.maintenance.attachTiering(p, r)
+
+	// The log reports tell the controller of this flag. An empty replacement must not be elected while another replica
+	// may have records, because that replica would truncate its log to match.
 	if p.replacesLost(a.state()) {
 		p.replaced.Store(true)
 	}

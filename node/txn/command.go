@@ -195,6 +195,9 @@ func (r Result) Final() bool {
 
 func (c Add) apply(s *Shard, k Ticket) {
 	e := s.ids[c.ID]
+
+	// A partition may still lack the marker of the producer's previous transaction, also one that Kafka has completed
+	// without it. The earlier records would then share the outcome of the new transaction.
 	if e != nil && (e.prepared() || s.takeover.blocks(c)) {
 		s.awaitMarkers(e, k, c)
 		return
@@ -212,6 +215,8 @@ func (c Add) apply(s *Shard, k Ticket) {
 		}
 		s.reply(k, r)
 	case e.state == ongoing && len(missing) == 0:
+		// In version 1, all transactions can have the same producer epoch, so a replaced coordinator may take a later
+		// transaction's request for a retry. Repeated makes it confirm its leadership before it responds.
 		s.reply(k, Result{Repeated: !c.V2})
 	default:
 		m := s.transition(e)

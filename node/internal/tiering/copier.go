@@ -189,6 +189,8 @@ func (p *Partition) lead(t *task.T, v view) (again clock.Instant, err error) {
 		}
 	}
 
+	// This must precede applyRetention, which adopts the manifest's log start. After older disks were put back, that
+	// start would delete the very records that the disks were meant to bring back.
 	if s.LeaderEpoch <= v.LeaderEpoch && p.expiredElsewhere(&s.Manifest) {
 		if x := p.newChange(v, s); p.reclaim(x) {
 			c.pending = x

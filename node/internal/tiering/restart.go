@@ -101,6 +101,9 @@ func (p *Partition) restartFollower(t *task.T, v view, r *restartRequest) error 
 	if err != nil {
 		return err
 	}
+
+	// The restart removes the local log. If the store has lost some of its records, or has others at their offsets,
+	// they must be set aside instead.
 	onlyCopy, err := p.holdsOnlyCopy(t, v, s, e.End)
 	if err != nil {
 		return err

@@ -67,6 +67,9 @@ func (b *Batches) Add(p Partition, h *record.Header, until clock.Instant) {
 	k := key(p, h)
 	next := record.AddSequence(h.LastSequence(), 1)
 	r := refusal{sequence: h.BaseSequence, next: next, furthest: next, until: until}
+
+	// The refused retry of an early batch must not erase the refusals of the batches behind it. The producer's next new
+	// batch follows the last of those, and would overtake them all.
 	if old, ok := b.last[k]; ok && old.reachesBeyond(h) {
 		r.furthest = old.furthest
 	}

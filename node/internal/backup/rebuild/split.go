@@ -46,6 +46,9 @@ func Split(e catalog.Extent, data []byte, previousEpoch int32) (parts []catalog.
 		maxEpoch := min(max(nextEpoch, minEpoch), e.LastEpoch)
 		epochTrusted := damageFound || b.LeaderEpoch == previousEpoch || b.LeaderEpoch == nextEpoch || b.LeaderEpoch == e.LastEpoch
 		previousEpoch = b.LeaderEpoch
+
+		// A batch must adjoin its neighbor in the bytes as well as in the offsets. If a batch between them is lost, a
+		// damaged base offset could seem to fit, and the records would be restored at the lost batch's offsets.
 		adjoinsPrevious := b.pos == pos && b.BaseOffset == next
 		afterGap := b.BaseOffset > next
 		touchesNext := b.pos+b.Size() == nextPos // otherwise a lost batch needs offsets in between

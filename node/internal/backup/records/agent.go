@@ -227,6 +227,8 @@ func (a *Agent) Age() time.Duration {
 	}
 	oldest := now
 	for _, p := range a.led() {
+		// A new leader's high watermark can be below records that its predecessor has acknowledged. By the high
+		// watermark, the age would be 0 although those records have no backup.
 		if stored.lacks(logEnd{p, p.CommittedAtMost()}) {
 			oldest = min(oldest, max(stored.at, stored.ends[plan.Key(p.Key())].at))
 		}

@@ -116,6 +116,8 @@ func (w shareWriter) store(t *task.T, offsets []mirroredCommit) (out storeResult
 			changed = append(changed, o.Topic)
 			copied[keys[i]] = copiedStart{reported: o.Offset, stored: next, coordinatorEpoch: epoch}
 		case next < have:
+			// Remember that the group is ahead by its own progress. Once the source has caught up, the start offset
+			// would otherwise pass for a copy, and a reset in the source would undo that progress.
 			if newCoordinator && !ours && o.Offset < have {
 				copied[keys[i]] = copiedStart{own: true, coordinatorEpoch: epoch}
 			}

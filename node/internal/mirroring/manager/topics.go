@@ -156,6 +156,10 @@ func (f *topicFollower) recordCaughtUp(t *task.T, links []*link.Link, all report
 		old := l.CaughtUp()
 		partitions := all.partitions(l)
 		next := link.CaughtUp{RetentionMs: f.Config().Topic(l.Settings.Map()).DeleteRetentionMs}
+
+		// A value of delete.retention.ms counts only from when it was first seen. If a raised value were paired with an
+		// earlier time, the mirror could copy across tombstones that had expired under the lower one, and keep deleted
+		// keys.
 		current, ok := seen[l.Name]
 		if !ok || current.ms != next.RetentionMs {
 			current = seenRetention{next.RetentionMs, t.UnixMilli()}

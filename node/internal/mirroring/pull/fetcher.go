@@ -361,6 +361,9 @@ func (f *fetcher) checkGap(t *task.T, p *partition, l *link.Link) *plan.Failure 
 		f.retentions[p.topic] = ms
 	}
 	p.freshness.Assume(l.CaughtUp())
+
+	// The time of the creation counts only while the source has the same leaders. Its replicas compact independently,
+	// so the mirror may have copied a value from one whose tombstone another has already removed.
 	if created, leaders := l.Created(); leaders == p.topicLeaders {
 		p.freshness.AssumeEmpty(created)
 	}

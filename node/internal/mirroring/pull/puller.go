@@ -254,6 +254,9 @@ func (u *Puller) followLogStarts(t *task.T) {
 			deletions = append(deletions, &replica.Deletion{Partition: p.local.Partition, LeaderEpoch: p.epoch, LogStart: to})
 		}
 	}
+
+	// The controller records the deletions first, as for DeleteRecords. Otherwise a leader could fail just after a
+	// deletion, and return with a log start above the offsets to which a promotion has raised the groups.
 	replica.ApplyDeletions(t, u.env.Controller, deletions)
 }
 

@@ -162,6 +162,9 @@ func (p *Planner) replace(b *catalog.Partition, j Job, copied []catalog.Extent, 
 			before = append(before, e)
 		case e.Base >= j.To:
 			after = append(after, e)
+
+		// The rewrite has copied only the offsets from the log start on. Even a partly deleted extent must therefore be
+		// kept, or a restore of deleted records would lack its first ones.
 		case e.Base < j.logStart:
 			addDeleted(b, e, nowMs)
 		}
