@@ -71,7 +71,7 @@ func ApplyRecovery(t *task.T, d disk.Disk, n StoppedNode, p *RecoveryPlan, o App
 	if err := cmp.Or(p.checkReplaces(in, image), p.checkKeptLog(id, in.position())); err != nil {
 		return nil, err
 	}
-	result := &Applied{Unplanned: cmp.Or(p.checkCovers(id, in.position()), checkStillLost(o.Listening))}
+	result := &Applied{Unplanned: p.checkPlanned(id, in.position(), o.Listening)}
 	result.Unassigned, err = n.unassigned(t, d, image)
 	if err != nil || o.DryRun {
 		return result, err
@@ -141,6 +141,17 @@ func (p *RecoveryPlan) checkKeptLog(id Identity, at LogPosition) error {
 	return fmt.Errorf(
 		"node %d has lost its metadata log since the export: if the recovered quorum runs, save the node's log directories and replace its disk, or else export and plan again",
 		id.NodeID)
+}
+
+// checkPlanned returns every reason for which the plan needs Force. One flag overrides them all, so an operator who has
+// seen only the first would override the second without knowing of it.
+func (p *RecoveryPlan) checkPlanned(id Identity, at LogPosition, listening []string) error {
+	uncovered := p.checkCovers(id, at)
+	returned := checkStillLost(listening)
+	if uncovered != nil && returned != nil {
+		return fmt.Errorf("%w. Also, %w", uncovered, returned)
+	}
+	return cmp.Or(uncovered, returned)
 }
 
 // checkStillLost takes those of the plan's FormerAddresses that accept connections, and returns ErrUnplanned
