@@ -18,11 +18,11 @@ import (
 type Range struct {
 	Off, Len int64
 
-	file   Pinned
-	pins   *Pins
-	active int // the number of reads in progress, each between a Begin and its End
-	cut    bool
-	freed  bool
+	file    Pinned
+	pins    *Pins
+	active  int // the number of reads in progress, each between a Begin and its End
+	invalid bool
+	freed   bool
 }
 
 // Pinned is the File behind a Range.
@@ -56,7 +56,7 @@ func (r *Range) Slice(off, n int64) *Range {
 	s := &Range{Off: r.Off + off, Len: n, file: r.file, pins: r.pins}
 	r.pins.mu.Lock()
 	defer r.pins.mu.Unlock()
-	s.cut = r.cut || r.freed
+	s.invalid = r.invalid || r.freed
 	s.freed = r.freed
 	if !s.freed {
 		r.pins.ranges = append(r.pins.ranges, s)
@@ -69,7 +69,7 @@ func (r *Range) Slice(off, n int64) *Range {
 func (r *Range) Begin() bool {
 	r.pins.mu.Lock()
 	defer r.pins.mu.Unlock()
-	if r.cut || r.freed {
+	if r.invalid || r.freed {
 		return false
 	}
 	r.active++
@@ -114,7 +114,7 @@ func (r *Range) ReadAt(t *task.T, p []byte, off int64) (int, error) {
 func (r *Range) Cut() bool {
 	r.pins.mu.Lock()
 	defer r.pins.mu.Unlock()
-	return r.cut
+	return r.invalid
 }
 
 // Release unpins the file once the reads in progress have ended. Further calls do nothing.
@@ -154,10 +154,10 @@ func (p *Pins) New(f Pinned, off, n int64) *Range {
 	r := &Range{Off: off, Len: n, file: f, pins: p}
 	p.mu.Lock()
 	if p.closed {
-		r.cut = true
+		r.invalid = true
 		r.freed = true
 	} else {
-		r.cut = p.syncFailed.Load()
+		r.invalid = p.syncFailed.Load()
 		p.ranges = append(p.ranges, r)
 	}
 	p.mu.Unlock()
@@ -204,7 +204,7 @@ func (p *Pins) CutAbove(t *task.T, size int64) {
 		busy := false
 		for _, r := range p.ranges {
 			if r.Off+r.Len > size {
-				r.cut = true
+				r.invalid = true
 				busy = busy || r.active > 0
 			}
 		}
@@ -225,7 +225,7 @@ func (p *Pins) CutAll() {
 	defer p.mu.Unlock()
 	p.syncFailed.Store(true)
 	for _, r := range p.ranges {
-		r.cut = true
+		r.invalid = true
 	}
 }
 

@@ -68,11 +68,11 @@ func TestEveryPrefixAtAControllerIsRefused(t *testing.T) {
 	c, r, listed := startController(t)
 	sent := 0
 	for _, k := range listed {
-		for _, version := range versionsToCut(k[1], k[2]) {
+		for _, version := range versionsToTruncate(k[1], k[2]) {
 			whole := kmsg.NewRequestFormatter(kmsg.FormatterClientID("p")).AppendRequest(nil, filled(k[0], version), 7)
-			for cut := 4; cut < len(whole); cut++ {
-				b := bytes.Clone(whole[:cut])
-				binary.BigEndian.PutUint32(b, uint32(cut-4))
+			for length := 4; length < len(whole); length++ {
+				b := bytes.Clone(whole[:length])
+				binary.BigEndian.PutUint32(b, uint32(length-4))
 				conn := r.abrupt()
 				if _, err := conn.Write(b); err != nil {
 					t.Fatal(err)
@@ -82,9 +82,9 @@ func TestEveryPrefixAtAControllerIsRefused(t *testing.T) {
 				var timeout net.Error
 				switch {
 				case errors.As(err, &timeout) && timeout.Timeout():
-					t.Errorf("%s %d cut to %d of %d: neither answer nor end", kmsg.NameForKey(k[0]), version, cut, len(whole))
+					t.Errorf("%s %d cut to %d of %d: neither answer nor end", kmsg.NameForKey(k[0]), version, length, len(whole))
 				case err == nil:
-					t.Errorf("%s %d cut to %d of %d: answered with %d bytes", kmsg.NameForKey(k[0]), version, cut, len(whole), len(reply))
+					t.Errorf("%s %d cut to %d of %d: answered with %d bytes", kmsg.NameForKey(k[0]), version, length, len(whole), len(reply))
 				}
 				conn.Close()
 			}

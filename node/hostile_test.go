@@ -70,11 +70,11 @@ func TestEveryPrefixOfEveryRequestIsRefused(t *testing.T) {
 	r.createTopic("x", 1, nil)
 	sent, answered := 0, map[string]int{}
 	for _, k := range listed {
-		for _, version := range versionsToCut(k[1], k[2]) {
+		for _, version := range versionsToTruncate(k[1], k[2]) {
 			whole := kmsg.NewRequestFormatter(kmsg.FormatterClientID("p")).AppendRequest(nil, filled(k[0], version), 7)
-			for cut := 4; cut < len(whole); cut++ {
-				b := bytes.Clone(whole[:cut])
-				binary.BigEndian.PutUint32(b, uint32(cut-4))
+			for length := 4; length < len(whole); length++ {
+				b := bytes.Clone(whole[:length])
+				binary.BigEndian.PutUint32(b, uint32(length-4))
 				c := r.abrupt()
 				if _, err := c.Write(b); err != nil {
 					t.Fatal(err)
@@ -84,9 +84,9 @@ func TestEveryPrefixOfEveryRequestIsRefused(t *testing.T) {
 				var timeout net.Error
 				switch {
 				case errors.As(err, &timeout) && timeout.Timeout():
-					t.Errorf("%s %d cut to %d of %d: neither answer nor end", kmsg.NameForKey(k[0]), version, cut, len(whole))
+					t.Errorf("%s %d cut to %d of %d: neither answer nor end", kmsg.NameForKey(k[0]), version, length, len(whole))
 				case err == nil:
-					answered[fmt.Sprintf("%s %d: %d of %d", kmsg.NameForKey(k[0]), version, cut, len(whole))] = len(reply)
+					answered[fmt.Sprintf("%s %d: %d of %d", kmsg.NameForKey(k[0]), version, length, len(whole))] = len(reply)
 				}
 				c.Close()
 			}
@@ -158,8 +158,8 @@ func (r *running) sendAndAwaitClose(b []byte) {
 	c.Close()
 }
 
-// versionsToCut returns the versions of a request whose prefixes are sent: the newest, or all with SEEDLOG_FULL.
-func versionsToCut(oldest, newest int16) (versions []int16) {
+// versionsToTruncate returns the versions of a request whose prefixes are sent: the newest, or all with SEEDLOG_FULL.
+func versionsToTruncate(oldest, newest int16) (versions []int16) {
 	for version := int16(testSize(int(newest), int(oldest))); version <= newest; version++ {
 		versions = append(versions, version)
 	}

@@ -55,7 +55,7 @@ func (m *impairmentMonitor) start(g *task.Group, build heartbeatBuilder) {
 func (m *impairmentMonitor) statusChanged(before, after watchdog.Status) {
 	m.heartbeatNow()
 	m.changed.Raise()
-	if after.Withdrawn && !before.Withdrawn {
+	if after.SelfFenced && !before.SelfFenced {
 		m.disconnect.Raise() // the broker now rejects clients, so disconnect them rather than let their waiting requests time out
 	}
 }

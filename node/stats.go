@@ -34,7 +34,7 @@ func (n *Node) CheckReady() error {
 		}
 		if s := processOf(n).broker.impairments.watchdog.Status(); s.Isolated {
 			return errors.New("isolated")
-		} else if s.Withdrawn {
+		} else if s.SelfFenced {
 			return errors.New("disk stalled")
 		}
 	default:

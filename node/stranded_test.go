@@ -14,12 +14,12 @@ import (
 // relay forwards connections to another address until it is cut. After that they stay open but carry no data,
 // as if the network dropped all packets.
 type relay struct {
-	ln    net.Listener
-	to    string
-	cutAt chan struct{}
-	cut   func()
-	mu    sync.Mutex
-	conns []net.Conn
+	ln           net.Listener
+	to           string
+	disconnected chan struct{}
+	disconnect   func()
+	mu           sync.Mutex
+	conns        []net.Conn
 }
 
 func newRelay(t *testing.T, at, to string) *relay {
@@ -28,8 +28,8 @@ func newRelay(t *testing.T, at, to string) *relay {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &relay{ln: ln, to: to, cutAt: make(chan struct{})}
-	r.cut = sync.OnceFunc(func() { close(r.cutAt) })
+	r := &relay{ln: ln, to: to, disconnected: make(chan struct{})}
+	r.disconnect = sync.OnceFunc(func() { close(r.disconnected) })
 	go func() {
 		for {
 			c, err := ln.Accept()
@@ -45,7 +45,7 @@ func newRelay(t *testing.T, at, to string) *relay {
 		}
 	}()
 	t.Cleanup(func() {
-		r.cut()
+		r.disconnect()
 		ln.Close()
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -68,7 +68,7 @@ func (r *relay) copy(to, from net.Conn) {
 	for {
 		n, err := from.Read(buf)
 		select {
-		case <-r.cutAt:
+		case <-r.disconnected:
 			return
 		default:
 		}
@@ -93,7 +93,7 @@ func TestABrokerStopsWhileTheControllerIsSilent(t *testing.T) {
 	c.start()
 	cl := c.client(kgo.SeedBrokers(b.broker))
 	defer cl.Close()
-	r.cut()
+	r.disconnect()
 	create := kmsg.NewPtrCreateTopicsRequest()
 	create.TimeoutMillis = int32((time.Hour).Milliseconds())
 	x := kmsg.NewCreateTopicsRequestTopic()

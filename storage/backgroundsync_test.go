@@ -148,7 +148,7 @@ func TestRecoveryReadsTheWholeSegmentWithoutTheFilesOfItsPoint(t *testing.T) {
 	}
 }
 
-func TestDamageBelowTheSegmentPointIsNeverCut(t *testing.T) {
+func TestDamageBelowTheSegmentPointIsNeverTruncated(t *testing.T) {
 	for _, indexed := range []bool{true, false} {
 		m := newMachine(t, 1)
 		want, _, size := writeAroundPoint(m)

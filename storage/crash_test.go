@@ -16,11 +16,11 @@ import (
 
 // crashLog records the operations on one log before a crash.
 type crashLog struct {
-	tried []byte  // all bytes passed to Append, in order
-	ends  []int64 // the end offset of each batch passed to Append
-	acked int64   // SyncTo has confirmed that all offsets below this are durable
-	start int64   // the log start offset that DeleteRecords last returned
-	cuts  int32   // number of truncations; each starts a new epoch
+	tried       []byte  // all bytes passed to Append, in order
+	ends        []int64 // the end offset of each batch passed to Append
+	acked       int64   // SyncTo has confirmed that all offsets below this are durable
+	start       int64   // the log start offset that DeleteRecords last returned
+	truncations int32   // number of truncations; each starts a new epoch
 }
 
 // crashRun writes to several logs until a power loss or kill at a random time, and crashes again during
@@ -99,7 +99,7 @@ func crashRun(t *testing.T, seed uint64) (effective bool) {
 // batches and transactions that abort, and also deletes records, syncs and truncates.
 func (c *crashLog) write(t *task.T, l *Log, r *rand.Rand) {
 	for n := 0; ; n++ {
-		id, epoch := int64(1), int32(n/20)+c.cuts
+		id, epoch := int64(1), int32(n/20)+c.truncations
 		if n%5 == 4 {
 			id = 2
 		}
@@ -125,8 +125,8 @@ func (c *crashLog) write(t *task.T, l *Log, r *rand.Rand) {
 		if at := c.ends[r.IntN(len(c.ends))]; r.IntN(15) == 0 && at > c.start {
 			c.acked = min(c.acked, at)
 			check(l.TruncateTo(t, at))
-			c.cut(at)
-			c.cuts++
+			c.truncate(at)
+			c.truncations++
 		}
 	}
 }
@@ -141,8 +141,8 @@ func (c *crashLog) nextSeq(id int64) (next int32) {
 	return next
 }
 
-// cut removes from c the batches that a completed truncation to the given end offset has removed from the log.
-func (c *crashLog) cut(end int64) {
+// truncate removes from c the batches that a completed truncation to the given end offset has removed from the log.
+func (c *crashLog) truncate(end int64) {
 	it := record.NewBatches(c.tried)
 	n, size := 0, 0
 	for it.Next() && it.Header().NextOffset() <= end {

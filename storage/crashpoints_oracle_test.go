@@ -42,8 +42,8 @@ func (p promise) below(end int64) []logtest.Parsed {
 	return slices.DeleteFunc(slices.Clone(p.batches), func(b logtest.Parsed) bool { return b.BaseOffset >= end })
 }
 
-// settle checks a recovered log, which is nil if there is none. It returns the promise that this very log stays.
-func (p promise) settle(t *task.T, l *Log) promise {
+// checkRecovered checks a recovered log, which is nil if there is none. It returns the promise that this very log stays.
+func (p promise) checkRecovered(t *task.T, l *Log) promise {
 	if l == nil {
 		ensure(p.mayBeAbsent, "the log is gone")
 		return promise{promisedOffsets: promisedOffsets{mayBeAbsent: true}}

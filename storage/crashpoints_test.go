@@ -199,7 +199,7 @@ func (e *enumeration) run(t *task.T) {
 		}
 		e.recoverTwice(s)
 		if s.sampled(e.size.powerLosses) {
-			e.cutPower(s, e.recoverTwice)
+			e.losePower(s, e.recoverTwice)
 		}
 	})
 	ensure(e.failedCalls > 0 && e.states > 1, "the steps have changed no file")
@@ -229,7 +229,7 @@ func (e *enumeration) recoverTwice(s crashState) {
 	e.recoveries++
 	e.interrupt(s, "", "start", func(s crashState) {
 		e.verify(s)
-		e.cutPower(s, e.verify)
+		e.losePower(s, e.verify)
 	})
 }
 
@@ -334,7 +334,7 @@ func (e *enumeration) fail(r *scriptRun, steps string, call int, failure callFai
 	return fired
 }
 
-func (e *enumeration) cutPower(s crashState, next func(crashState)) {
+func (e *enumeration) losePower(s crashState, next func(crashState)) {
 	for outcome, d := range s.disk.PowerLosses() {
 		e.after("a power loss in which "+outcome, func() { next(crashState{d, s.withoutUnsynced()}) })
 	}
@@ -347,7 +347,7 @@ func (e *enumeration) recovered(s crashState) *scriptRun {
 
 	r := e.begin(s)
 	check(r.start())
-	r.promise = r.settle(e.t, r.log)
+	r.promise = r.checkRecovered(e.t, r.log)
 	if r.log != nil {
 		checkSealed(r.disk, r.log)
 	}
@@ -370,7 +370,7 @@ func (e *enumeration) verify(s crashState) {
 			e.recovered(s).kill()
 		}
 	}
-	e.after("a recovery", func() { e.cutPower(r.state(), restart) })
+	e.after("a recovery", func() { e.losePower(r.state(), restart) })
 
 	// Appends write some sectors again, and could thereby hide that those were not durable.
 	e.after("a recovery and a clean stop", func() {

@@ -265,10 +265,10 @@ func (l *Log) closeClean(t *task.T) error {
 func (w *writer) untouched() bool {
 	w.mu.Lock()
 	end := w.leo.offset
-	settled := w.truncations == 0 && !w.namesDirty && len(w.sealedDirty) == 0
-	settled = settled && !w.producers.Shrunk() // the old snapshot would bring expired producers back
+	unchanged := w.truncations == 0 && !w.namesDirty && len(w.sealedDirty) == 0
+	unchanged = unchanged && !w.producers.Shrunk() // the old snapshot would bring expired producers back
 	w.mu.Unlock()
-	if !settled || !w.active().Untouched() {
+	if !unchanged || !w.active().Untouched() {
 		return false
 	}
 	return end == 0 || w.folder.HasSnapshot(end)

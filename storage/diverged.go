@@ -38,7 +38,7 @@ func (l *Log) CutDiverged(t *task.T, d Divergence) error {
 	}
 	// Check that the truncation is possible before giveUpTail saves the records. Otherwise each retry of a
 	// rejected truncation would save another copy of them.
-	if err := w.checkBeforeCut(t, *l.segs.Load(), d.Offset); err != nil {
+	if err := w.checkBeforeTruncation(t, *l.segs.Load(), d.Offset); err != nil {
 		return err
 	}
 	return w.giveUpTail(t, d, func() error { return w.truncateTo(t, d.Offset) })
@@ -62,7 +62,7 @@ func (w *writer) giveUpTail(t *task.T, d Divergence, truncate func() error) erro
 
 	segs := *w.segs.Load()
 	first := segs[segment.Floor(segs, from)]
-	at, err := w.cutAt(t, segs, from)
+	at, err := w.endAfterTruncation(t, segs, from)
 	if err != nil {
 		at = position{first.Base, first.Base, 0} // the truncation point cannot be found in the damaged segment, so save the whole segment
 	}

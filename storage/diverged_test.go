@@ -86,7 +86,7 @@ func TestAPowerLossWhileRecordsAreSetAsideLosesNone(t *testing.T) {
 	}
 }
 
-func TestNothingIsCutWhileThereIsNoRoomToSetItAside(t *testing.T) {
+func TestNothingIsTruncatedWhileThereIsNoRoomToSetItAside(t *testing.T) {
 	m := newMachine(t, 1)
 	m.load(writePlain(m, true), func(t *task.T, l *Log) {
 		capacity := m.d.Capacity()

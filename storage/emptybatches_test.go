@@ -139,14 +139,14 @@ func TestEmptyBatchesDoNotShortenARead(t *testing.T) {
 func TestConsumersSeeAnEmptyBatchOnlyAtTheHighWatermark(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		type round struct {
-			Sizes               []int
-			Cut, Lag, From, Max int
-			Restart             bool
+			Sizes                     []int
+			Truncated, Lag, From, Max int
+			Restart                   bool
 		}
 		rounds := rapid.SliceOfN(rapid.Custom(func(rt *rapid.T) round {
 			return round{
-				Sizes: rapid.SliceOfN(rapid.SampledFrom([]int{0, 0, 1, 70, 9000}), 1, 12).Draw(rt, "sizes"),
-				Cut:   rapid.IntRange(0, 5).Draw(rt, "cut"), Lag: rapid.IntRange(0, 2).Draw(rt, "lag"), From: rapid.IntRange(0, 9).Draw(rt, "from"),
+				Sizes:     rapid.SliceOfN(rapid.SampledFrom([]int{0, 0, 1, 70, 9000}), 1, 12).Draw(rt, "sizes"),
+				Truncated: rapid.IntRange(0, 5).Draw(rt, "cut"), Lag: rapid.IntRange(0, 2).Draw(rt, "lag"), From: rapid.IntRange(0, 9).Draw(rt, "from"),
 				Max: rapid.SampledFrom([]int{1, 61, 130, 400, 1 << 20}).Draw(rt, "max"), Restart: rapid.Bool().Draw(rt, "restart"),
 			}
 		}), 1, 4).Draw(rt, "rounds")
@@ -156,7 +156,7 @@ func TestConsumersSeeAnEmptyBatchOnlyAtTheHighWatermark(t *testing.T) {
 			d := openDir(tk, env, "/data/logs")
 			l := must(d.Open(tk, "a", [16]byte{1}, 0, cfg))
 			for _, r := range rounds {
-				sizes = sizes[:max(len(sizes)-r.Cut, 0)]
+				sizes = sizes[:max(len(sizes)-r.Truncated, 0)]
 				check(l.TruncateTo(tk, int64(len(sizes))))
 				for _, size := range r.Sizes {
 					replicateBatch(tk, l, size)

@@ -44,7 +44,7 @@ func copyStep(t *task.T, l, f *Log) (bool, error) {
 	}
 	_, err = f.AppendFollower(t, b)
 	if errors.Is(err, ErrUnexpectedOffset) { // l's start offset lies inside the first batch, so restart the future log at that batch's base offset
-		h := must(cutFirst(b))
+		h := must(firstBaseOffset(b))
 		check(l.RestartCopy(t, f, h, before))
 		if f.LogEndOffset() != h {
 			return false, nil // the log was truncated meanwhile, so the future log was not restarted at h
@@ -54,7 +54,7 @@ func copyStep(t *task.T, l, f *Log) (bool, error) {
 	return false, err
 }
 
-func cutFirst(b []byte) (int64, error) {
+func firstBaseOffset(b []byte) (int64, error) {
 	h, _, err := segment.FirstBatch(b)
 	return h.BaseOffset, err
 }

@@ -198,7 +198,7 @@ func damageBelowTheRecoveryPoint(t *testing.T, at int64, bits byte) {
 }
 
 // Above the recovery point the first bad batch is where the log ends, whatever follows.
-func TestDamageAboveTheRecoveryPointIsCut(t *testing.T) {
+func TestDamageAboveTheRecoveryPointIsTruncated(t *testing.T) {
 	m := newMachine(t, 4)
 	m.boot(func(tk *task.T, env Env) {
 		d := openDir(tk, env, "/data/logs")

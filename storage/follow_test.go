@@ -145,13 +145,13 @@ func TestALostHighWatermarkDoesNotComeBack(t *testing.T) {
 			expect("and not committed", l.HighWatermark() <= 2, true)
 		})
 	}
-	for name, cut := range map[string]func(tk *task.T, l *Log) error{
+	for name, truncate := range map[string]func(tk *task.T, l *Log) error{
 		"by a truncation":         func(tk *task.T, l *Log) error { return l.TruncateTo(tk, 2) },
 		"by a new beginning at 0": func(tk *task.T, l *Log) error { return l.TruncateFullyAt(tk, 0) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t, 1)
-			written(m, func(tk *task.T, l *Log) { check(cut(tk, l)); grow(tk, l) })
+			written(m, func(tk *task.T, l *Log) { check(truncate(tk, l)); grow(tk, l) })
 			uncommitted(m)
 		})
 	}

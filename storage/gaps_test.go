@@ -155,7 +155,7 @@ func (m *machine) keepBatches(base int64, batches ...int) {
 	m.removeSegment(base, layout.OffsetsSuffix, layout.TimesSuffix)
 }
 
-func TestKafkasGapsAreNotCutWithoutTheCleanerOffsets(t *testing.T) {
+func TestKafkasGapsAreNotTruncatedWithoutTheCleanerOffsets(t *testing.T) {
 	for _, point := range []int64{-1, 0, 7, 12, 31} {
 		for _, thinned := range []bool{true, false} {
 			m := newMachine(t, 1)

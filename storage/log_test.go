@@ -168,9 +168,9 @@ func TestReadersAndDisappearingBytes(t *testing.T) {
 			must(l.Append(tk, 0, plainBatch(), Client))
 		}
 		l.SetHighWatermark(30)
-		var deleted, cut, below Fetched
+		var deleted, above, below Fetched
 		check(l.Read(tk, 0, 1<<20, ToLogEnd, true, &deleted))
-		check(l.Read(tk, 25, 1<<20, ToLogEnd, true, &cut))
+		check(l.Read(tk, 25, 1<<20, ToLogEnd, true, &above))
 		check(l.Read(tk, 10, 200, ToLogEnd, true, &below))
 		want := bytes.Clone(must(l.ReadInto(tk, 0, 1<<20, ToLogEnd, true, nil)))
 		expect("log start", must(l.DeleteRecords(tk, 7)), int64(7))
@@ -181,10 +181,10 @@ func TestReadersAndDisappearingBytes(t *testing.T) {
 		if !bytes.Equal(got, want) {
 			panic("a reader of a deleted segment sees other bytes")
 		}
-		expect("the range above the cut ended", cut.Ranges[0].Cut(), true)
+		expect("the range above the cut ended", above.Ranges[0].Cut(), true)
 		expect("the range below it did not", below.Ranges[0].Cut(), false)
 		deleted.Release()
-		cut.Release()
+		above.Release()
 		below.Release()
 	})
 }
@@ -360,7 +360,7 @@ func TestDescriptorsAreBounded(t *testing.T) {
 // A truncation invalidates the file range that an earlier read has returned, even if many other files have
 // passed through the descriptor cache since. Otherwise the response would carry later appends in place of the
 // truncated bytes.
-func TestATruncationCutsRangesDespiteCacheEviction(t *testing.T) {
+func TestATruncationInvalidatesRangesDespiteCacheEviction(t *testing.T) {
 	m := newMachine(t, 12)
 	m.boot(func(tk *task.T, env Env) {
 		d := must(OpenDir(tk, env, "/data/logs", DirConfig{MaxOpenFiles: 4}))

@@ -15,7 +15,7 @@ import (
 	"seedlog/storage/record"
 )
 
-func TestABatchInTheValueAtWhichASegmentIsCutIsNotServed(t *testing.T) {
+func TestABatchInTheValueAtWhichASegmentIsTruncatedIsNotServed(t *testing.T) {
 	for _, pointLost := range []bool{false, true} {
 		m := newMachine(t, 1)
 		m.boot(func(tk *task.T, env Env) {
@@ -179,16 +179,16 @@ func TestBatchesBetweenAMisdirectedStartAndATornEndAreKept(t *testing.T) {
 	})
 }
 
-func TestSeveralBatchesInACutValueAreNotServed(t *testing.T) {
+func TestSeveralBatchesInATruncatedValueAreNotServed(t *testing.T) {
 	inner := threeBatches()
 	for i, b := range inner {
 		record.Stamp(b, int64(1+i), 0)
 	}
-	for _, cut := range []int{1, 10, 1 + len(inner[2])} {
+	for _, missing := range []int{1, 10, 1 + len(inner[2])} {
 		m := newMachine(t, 1)
 		m.boot(func(tk *task.T, env Env) {
 			folder := storeSegments(tk, env, true, [][]byte{numberedBatch(0), logtest.KeyedBatch(1, nil, "k="+string(slices.Concat(inner...)))})
-			m.editSegment(folder, 0, func(b []byte) []byte { return b[:len(b)-cut] })
+			m.editSegment(folder, 0, func(b []byte) []byte { return b[:len(b)-missing] })
 			expectSalvage(tk, env, folder, 1, "[0]")
 		})
 	}
@@ -314,7 +314,7 @@ func TestAWrongOffsetDoesNotTurnKafkasGapsIntoLosses(t *testing.T) {
 	})
 }
 
-func TestALastBatchThatAStartWouldCutIsNoSignOfCompaction(t *testing.T) {
+func TestALastBatchThatAStartWouldTruncateIsNoSignOfCompaction(t *testing.T) {
 	m := newMachine(t, 1)
 	m.boot(func(tk *task.T, env Env) {
 		same := func() [][]byte { return [][]byte{numberedBatch(0), numberedBatch(0)} } // no time index names the second

@@ -96,7 +96,7 @@ func TestARescanReplacesATornTimeIndex(t *testing.T) {
 	}
 }
 
-func TestDamageIsNotCutWithoutARecoveryPoint(t *testing.T) {
+func TestDamageIsNotTruncatedWithoutARecoveryPoint(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newMachine(t, 1)
 		clean := rapid.Bool().Draw(t, "clean")
@@ -146,7 +146,7 @@ func TestSalvageFollowsAStartWithoutARecoveryPoint(t *testing.T) {
 	m.load(cfg, func(t *task.T, l *Log) { expect("records left", countRecords(readAll(t, l, ToLogEnd)), 31) })
 }
 
-func TestOnlyAnUnfinishedWriteIsCutWithoutARecoveryPoint(t *testing.T) {
+func TestOnlyAnUnfinishedWriteIsTruncatedWithoutARecoveryPoint(t *testing.T) {
 	for _, clean := range []bool{false, true} {
 		m := newMachine(t, 1)
 		cfg := writePlain(m, clean)

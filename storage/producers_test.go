@@ -45,7 +45,7 @@ func TestExpiredProducersStayExpiredAfterACleanRestart(t *testing.T) {
 
 // There is a producer snapshot at the end of each segment. A truncation loads the newest snapshot at or below
 // the new log end, and replays the batches after that snapshot.
-func TestACutReloadsTheProducers(t *testing.T) {
+func TestATruncationReloadsTheProducers(t *testing.T) {
 	newMachine(t, 3).boot(func(tk *task.T, env Env) {
 		d := openDir(tk, env, "/data/logs")
 		l := must(d.Create(tk, "a", [16]byte{1}, 0, Config{}))

@@ -112,7 +112,7 @@ func benchTruncation(b *testing.B, batchKB int, replay, whole bool) {
 				check(l.TruncateTo(t, end))
 				add(replay)
 			} else {
-				check(l.enter(t).checkBeforeCut(t, *l.segs.Load(), end))
+				check(l.enter(t).checkBeforeTruncation(t, *l.segs.Load(), end))
 				l.gate.Leave(t)
 			}
 		}

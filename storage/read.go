@@ -61,9 +61,9 @@ func (l *Log) Read(t *task.T, offset int64, max int32, bound Bound, minOne bool,
 // task then holds the Gate, so the caller cannot be waiting for itself.
 func (l *Log) overtaken(t *task.T, generation int64) bool {
 	l.mu.Lock()
-	cutting := l.cutting
+	truncating := l.truncating
 	l.mu.Unlock()
-	if cutting {
+	if truncating {
 		l.gate.Enter(t)
 		l.gate.Leave(t)
 	}
@@ -129,9 +129,9 @@ func (l *Log) ReadInto(t *task.T, offset int64, max int32, bound Bound, minOne b
 
 		// A truncation during the copy is no failure, so the read is repeated. A failed sync closes the ranges too, but
 		// also reports ErrIO. That error is final, because the kernel may have dropped the bytes.
-		cut := errors.Is(err, disk.ErrClosed) && !errors.Is(err, disk.ErrIO)
+		invalidated := errors.Is(err, disk.ErrClosed) && !errors.Is(err, disk.ErrIO)
 		emptied := errors.Is(err, io.EOF) && l.overtaken(t, f.generation)
-		if !cut && !emptied {
+		if !invalidated && !emptied {
 			return dst, err
 		}
 	}

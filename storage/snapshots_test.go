@@ -98,7 +98,7 @@ func TestRecoveryRewritesAndSyncsSnapshots(t *testing.T) {
 
 // A truncation durably removes the producer snapshots above the new log end. If a power loss restored such a
 // snapshot after the log had grown again, recovery would trust its outdated producer state.
-func TestACutLeavesNoSnapshotAbove(t *testing.T) {
+func TestATruncationLeavesNoSnapshotAbove(t *testing.T) {
 	m := newMachine(t, 3)
 	m.boot(func(tk *task.T, env Env) {
 		d := openDir(tk, env, "/data/logs")

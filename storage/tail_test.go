@@ -12,22 +12,22 @@ import (
 	"seedlog/storage/record"
 )
 
-func TestOnlyAnIncompleteLastBatchIsCutWithoutARecoveryPoint(t *testing.T) {
+func TestOnlyAnIncompleteLastBatchIsTruncatedWithoutARecoveryPoint(t *testing.T) {
 	first, last := plainBatch(), plainBatch()
 	record.Stamp(first, 0, 0)
 	record.Stamp(last, 1, 0)
 	for magic, batches := range [][2][]byte{{message(0, 0, 0, "a"), message(0, 1, 0, "")}, {message(1, 0, 1, "a"), message(1, 1, 1, "b")}, {first, last}} {
 		first, last := batches[0], batches[1]
-		try := func(what string, tail []byte, wantCut bool) {
+		try := func(what string, tail []byte, wantTruncated bool) {
 			m, path := newMachine(t, 1), layout.SegmentName(lossFolder, 0, layout.LogSuffix)
 			m.d.MakeDir(lossDir)
 			m.d.MakeDir(lossFolder)
 			m.d.WriteFile(path, slices.Concat(first, tail))
 			m.load(Config{}, func(_ *task.T, l *Log) {
 				stored, _ := m.d.ReadFile(path)
-				cut := l.Err() == nil && bytes.Equal(stored, first)
+				truncated := l.Err() == nil && bytes.Equal(stored, first)
 				kept := (errors.Is(l.Err(), ErrCorrupt) || l.LogEndOffset() >= 2) && len(stored) >= len(first)+len(last)
-				if cut != wantCut || kept == wantCut {
+				if truncated != wantTruncated || kept == wantTruncated {
 					t.Errorf("magic %d, %s: %d bytes of the tail are left, error %v", magic, what, len(stored)-len(first), l.Err())
 				}
 			})

@@ -229,8 +229,8 @@ func (w *writer) restartAt(t *task.T, generation, uploaded int64, epochs epoch.C
 		return err
 	}
 	defer w.liftRecoveryPoint()
-	w.setCutting(true)
-	defer w.setCutting(false)
+	w.setTruncating(true)
+	defer w.setTruncating(false)
 	if err := w.replaceHistory(t, &epochs, state); err != nil {
 		return w.failed(t, err)
 	}

@@ -31,7 +31,7 @@ func (l *Log) lookupTime(t *task.T, search func(segs []*segment.Segment, start i
 		generation := l.truncations
 		start := l.start
 		segs := *l.segs.Load()
-		cutting := l.cutting
+		truncating := l.truncating
 		failure := l.errLocked() // a truncation that has failed since the last round may have left a time index incomplete
 		l.mu.Unlock()
 		if failure != nil {
@@ -40,7 +40,7 @@ func (l *Log) lookupTime(t *task.T, search func(segs []*segment.Segment, start i
 
 		// A truncation changes the generation before it rebuilds the time index of the segment that it shortens. A search
 		// in between would skip that segment.
-		if cutting {
+		if truncating {
 			l.gate.Enter(t)
 			l.gate.Leave(t)
 			continue

@@ -20,7 +20,7 @@ func TestALookupByTimestampIsRightOrFailsAfterAFailedTruncation(t *testing.T) {
 			lookups := tk.Group().Sub("lookups")
 			started := false
 			m.d.OnCall(func(simdisk.Op, string) {
-				if !l.cutting || started {
+				if !l.truncating || started {
 					return
 				}
 				started = true

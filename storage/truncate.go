@@ -24,7 +24,7 @@ func (l *Log) TruncateTo(t *task.T, offset int64) error {
 	if err := l.Err(); err != nil {
 		return err
 	}
-	if err := w.checkBeforeCut(t, *l.segs.Load(), offset); err != nil {
+	if err := w.checkBeforeTruncation(t, *l.segs.Load(), offset); err != nil {
 		return err
 	}
 	return w.truncateTo(t, offset)
@@ -48,9 +48,9 @@ func (l *Log) TruncateTo(t *task.T, offset int64) error {
 //
 // # Steps
 //
-//  1. The caller verifies the batches that the later steps will read (checkBeforeCut). Damage then fails the call while
+//  1. The caller verifies the batches that the later steps will read (checkBeforeTruncation). Damage then fails the call while
 //     the files are unchanged, and does not take the directory offline.
-//  2. cutAt finds the new end, which is a boundary between batches.
+//  2. endAfterTruncation finds the new end, which is a boundary between batches.
 //  3. invalidateCleanup interrupts a running compaction, and lowers the cleaner offset.
 //  4. lowerRecoveryPoint removes the segment point, and checkpoints a recovery point below the new end.
 //  5. hideAbove lowers the log's offsets in memory, so that no new read reaches the bytes that are about to go.
@@ -106,7 +106,7 @@ func (w *writer) truncateTo(t *task.T, offset int64) (err error) {
 	if offset < segs[0].Base {
 		return w.truncateFully(t, min(offset, l.LogStartOffset()))
 	}
-	newEnd, err := w.cutAt(t, segs, offset)
+	newEnd, err := w.endAfterTruncation(t, segs, offset)
 	if err != nil {
 		return l.failed(t, err)
 	}
@@ -127,8 +127,8 @@ func (w *writer) truncateTo(t *task.T, offset int64) (err error) {
 		return err
 	}
 
-	w.setCutting(true)
-	defer w.setCutting(false)
+	w.setTruncating(true)
+	defer w.setTruncating(false)
 
 	// Note the high watermark before hideAbove lowers it.
 	committed := l.HighWatermark()
@@ -168,8 +168,8 @@ func (w *writer) dropEmptyEpochs(t *task.T, end int64) error {
 	return w.storeEpochs(t, next)
 }
 
-// cutAt returns the log end after a truncation to offset. A batch that contains offset is removed whole.
-func (w *writer) cutAt(t *task.T, segs []*segment.Segment, offset int64) (position, error) {
+// endAfterTruncation returns the log end after a truncation to offset. A batch that contains offset is removed whole.
+func (w *writer) endAfterTruncation(t *task.T, segs []*segment.Segment, offset int64) (position, error) {
 	s := segs[segment.Floor(segs, offset)]
 	if offset == s.Base {
 		return position{offset, s.Base, 0}, nil
@@ -331,7 +331,7 @@ func (w *writer) afterTruncation(t *task.T, end int64) error {
 		return nil
 	}
 	segs := *w.segs.Load()
-	state, err := w.folder.LoadProducers(t, folder.Replay{Segments: segs, Verified: len(segs)}, end, hw) // checkBeforeCut has verified them
+	state, err := w.folder.LoadProducers(t, folder.Replay{Segments: segs, Verified: len(segs)}, end, hw) // checkBeforeTruncation has verified them
 	if err != nil {
 		return w.failed(t, err)
 	}
@@ -389,8 +389,8 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	defer w.liftRecoveryPoint()
 
 	// Remove the old segments first, because the new one may have the same name as one of them.
-	w.setCutting(true)
-	defer w.setCutting(false)
+	w.setTruncating(true)
+	defer w.setTruncating(false)
 	if err := w.removeTail(t, *w.segs.Load(), -1); err != nil {
 		return w.failed(t, err)
 	}
@@ -442,9 +442,9 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	return nil
 }
 
-func (w *writer) setCutting(on bool) {
+func (w *writer) setTruncating(on bool) {
 	w.mu.Lock()
-	w.cutting = on
+	w.truncating = on
 	w.mu.Unlock()
 }
 
@@ -588,10 +588,10 @@ func (w *writer) removeFront(t *task.T, segs []*segment.Segment, n int) error {
 	return nil
 }
 
-// checkBeforeCut returns ErrCorrupt if a truncation to the offset would rebuild indexes or producer
+// checkBeforeTruncation returns ErrCorrupt if a truncation to the offset would rebuild indexes or producer
 // state from damaged batches. It verifies cached batches too, because read-ahead caches damaged bytes,
 // and meeting those after the files have changed would fail the directory.
-func (w *writer) checkBeforeCut(t *task.T, segs []*segment.Segment, offset int64) error {
+func (w *writer) checkBeforeTruncation(t *task.T, segs []*segment.Segment, offset int64) error {
 	if w.topic == MetadataTopic || offset < segs[0].Base || offset >= w.LogEndOffset() {
 		return nil
 	}
@@ -626,7 +626,7 @@ func (w *writer) checkBeforeCut(t *task.T, segs []*segment.Segment, offset int64
 
 // canUndo reports whether a truncation to offset needs no replay of the producer state.
 func (w *writer) canUndo(t *task.T, segs []*segment.Segment, offset int64) bool {
-	newEnd, err := w.cutAt(t, segs, offset)
+	newEnd, err := w.endAfterTruncation(t, segs, offset)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return err == nil && w.producers.CanUndo(newEnd.offset)

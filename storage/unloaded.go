@@ -102,10 +102,10 @@ func (l *Log) truncateUnloaded(t *task.T, s *segment.Segment, h segment.Hole) er
 	if err := l.repairable(); err != nil {
 		return err
 	}
-	return w.giveUpTail(t, Divergence{Offset: h.From}, func() error { return w.cutUnloaded(t, s, h) })
+	return w.giveUpTail(t, Divergence{Offset: h.From}, func() error { return w.truncateUnloadedFiles(t, s, h) })
 }
 
-func (w *writer) cutUnloaded(t *task.T, s *segment.Segment, h segment.Hole) error {
+func (w *writer) truncateUnloadedFiles(t *task.T, s *segment.Segment, h segment.Hole) error {
 	l := w.Log
 	d := w.Dir()
 	d.mu.Lock()
@@ -117,7 +117,7 @@ func (w *writer) cutUnloaded(t *task.T, s *segment.Segment, h segment.Hole) erro
 	if err := d.CheckpointRecoveryPoints(t); err != nil {
 		return err
 	}
-	if err := l.repairer().CutUnloaded(t, s, h); err != nil {
+	if err := l.repairer().TruncateUnloaded(t, s, h); err != nil {
 		return l.failed(t, err)
 	}
 	return nil

@@ -45,11 +45,11 @@ func TestALossExcusesOnlyTheTransactionsInItsWindow(t *testing.T) {
 	}
 }
 
-func TestACutCompactedLogExcusesOnlyAMissingOffsetOfItsGroup(t *testing.T) {
+func TestATruncatedCompactedLogExcusesOnlyAMissingOffsetOfItsGroup(t *testing.T) {
 	for _, c := range []struct {
-		cut   string
-		found int64
-		ok    bool
+		truncated string
+		found     int64
+		ok        bool
 	}{{"a", -1, true}, {"b", -1, false}, {"a", 3, false}, {"b", 5, true}} {
 		r := &run{data: Log{Name: "data"}}
 		x := r.Begin("a")
@@ -58,7 +58,7 @@ func TestACutCompactedLogExcusesOnlyAMissingOffsetOfItsGroup(t *testing.T) {
 		x.To = 5
 		r.write(x)
 		r.end(x, 1, Committed)
-		r.Offsets, r.OffsetsCut = map[string]int64{"a": c.found}, func(group string) bool { return group == c.cut }
+		r.Offsets, r.OffsetsCut = map[string]int64{"a": c.found}, func(group string) bool { return group == c.truncated }
 		if v := r.Check([]Log{r.data}, nil); v.OK() != c.ok {
 			t.Errorf("%+v: violations %v", c, v.Violations)
 		}

@@ -68,7 +68,7 @@ var cases = []testCase{
 	{"RangeBindsLate", rangeBindsLate},
 	{"RangeOfAnotherOffset", rangeOffset},
 	{"SliceOutlivesItsRange", sliceOutlivesItsRange},
-	{"TruncateCutsRanges", truncateCuts},
+	{"TruncateCutsRanges", truncateInvalidates},
 	{"TruncateWaitsForPiece", truncateWaits},
 	{"ReleaseDuringPiece", releaseDuringPiece},
 	{"TasksShareAFile", tasksShare},

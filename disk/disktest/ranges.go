@@ -84,7 +84,7 @@ func rangeOffset(c *C) {
 	c.close(f)
 }
 
-func truncateCuts(c *C) {
+func truncateInvalidates(c *C) {
 	f := c.create("f", strings.Repeat("x", 100))
 	below, above := f.Range(0, 50), f.Range(40, 11)
 	c.ok(f.Truncate(c.T, 50))
@@ -116,9 +116,9 @@ func truncateWaits(c *C) {
 		failf("cannot begin")
 	}
 	done := task.NewEvent(c.Runtime(), "disktest")
-	var cutErr error
+	var truncateErr error
 	c.Go("truncate", func(t *task.T) {
-		cutErr = f.Truncate(t, 10)
+		truncateErr = f.Truncate(t, 10)
 		done.Set()
 	})
 	c.until("the range to be cut", r.Cut)
@@ -132,7 +132,7 @@ func truncateWaits(c *C) {
 	c.size(f, 100)
 	r.End()
 	c.until("the truncation", done.IsSet)
-	c.ok(cutErr)
+	c.ok(truncateErr)
 	c.size(f, 10)
 	r.Release()
 	c.close(f)

@@ -174,6 +174,6 @@ func (c *conn) Close() {
 	c.c.Close()
 }
 
-func cutErr(path string, off, left int64) error {
+func shortRangeErr(path string, off, left int64) error {
 	return fmt.Errorf("%s at %d, %d bytes short: %w", path, off, left, net.ErrCut)
 }

@@ -24,7 +24,7 @@ func (c *conn) writeRange(t *task.T, r *disk.Range, more bool) error {
 	var one [1]net.Part
 	if from, ok := r.File().(disk.InMemory); ok {
 		if !r.Begin() {
-			return cutErr(r.File().Path(), r.Off, r.Len)
+			return shortRangeErr(r.File().Path(), r.Off, r.Len)
 		}
 		defer r.End()
 		one[0].Bytes = from.Contents()[r.Off : r.Off+r.Len]
@@ -54,7 +54,7 @@ func (c *conn) readPiece(t *task.T, r *disk.Range, p []byte, off int64) (int, er
 	n, err := r.ReadAt(t, p, off)
 	if n < len(p) {
 		if err == nil || err == io.EOF || r.Cut() {
-			return 0, cutErr(r.File().Path(), r.Off+off, r.Len-off)
+			return 0, shortRangeErr(r.File().Path(), r.Off+off, r.Len-off)
 		}
 		return 0, err
 	}

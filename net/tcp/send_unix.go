@@ -134,7 +134,7 @@ func (s *sender) file(t *task.T, raw syscall.RawConn, r *disk.Range, from disk.D
 func (s *sender) fileStep(fd uintptr) bool {
 	for s.off < s.end {
 		if !s.r.Begin() {
-			s.err = cutErr(s.r.File().Path(), s.off, s.end-s.off)
+			s.err = shortRangeErr(s.r.File().Path(), s.off, s.end-s.off)
 			return true
 		}
 		s.from.Admit(s.t)
@@ -151,7 +151,7 @@ func (s *sender) fileStep(fd uintptr) bool {
 			s.err = err
 			return true
 		case n <= 0:
-			s.err = cutErr(s.r.File().Path(), s.off, s.end-s.off)
+			s.err = shortRangeErr(s.r.File().Path(), s.off, s.end-s.off)
 			return true
 		}
 		s.tally.counters().SendfileCalls.Add(1)

@@ -360,7 +360,7 @@ func (op *produceOp) target(found *meta.Topic, p *producePart) (*replica.Partiti
 		return nil, kerr.InvalidTopicException.Code
 	case len(p.Records) == 0:
 		return nil, kerr.InvalidRecord.Code
-	case op.s.withdrawnFrom(found.Partition(p.Index)):
+	case op.s.selfFencedFor(found.Partition(p.Index)):
 		return nil, kerr.NotLeaderForPartition.Code
 	}
 	return op.s.localReplica(op.image, replica.Key{Topic: found.ID, Partition: p.Index})

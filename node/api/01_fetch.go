@@ -304,7 +304,7 @@ func (op *fetchOp) resolve(target *fetchsession.Target, result *wire.FetchResult
 	if topic.Partition(result.Index) == nil {
 		return kerr.UnknownTopicOrPartition.Code
 	}
-	if !op.fromReplica() && op.s.withdrawnFrom(topic.Partition(result.Index)) {
+	if !op.fromReplica() && op.s.selfFencedFor(topic.Partition(result.Index)) {
 		return kerr.NotLeaderForPartition.Code
 	}
 	part, code := op.s.localReplica(op.image, replica.Key{Topic: topic.ID, Partition: result.Index})

@@ -224,7 +224,7 @@ func (q *offsetQuery) producers(t *task.T, c *caller, sync producersync.Query, r
 	var log *storage.Log
 	part, code := q.s.localReplica(q.image, replica.Key{Topic: sync.TopicID, Partition: sync.Partition})
 	if code == 0 {
-		_, _, err := part.Serves(sync.LeaderEpoch, sync.Offset != producersync.CensusOffset)
+		_, _, err := part.Serves(sync.LeaderEpoch, sync.Offset != producersync.ProducerListOffset)
 		code = errorCode(err)
 
 		// A leader that has lost its producer state must not pass the loss on while another replica may still bring

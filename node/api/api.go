@@ -8,8 +8,8 @@ import (
 	"seedlog/node/conn"
 	"seedlog/node/event"
 	"seedlog/node/internal/limits/quota"
+	"seedlog/node/internal/limits/ratelimit"
 	"seedlog/node/internal/limits/throttle"
-	"seedlog/node/internal/limits/turnstile"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/internal/security/audit"
 	"seedlog/node/metrics"
@@ -34,8 +34,8 @@ type Service struct {
 	produces          task.Shards[freeList[produceOp]]
 	fetches           task.Shards[freeList[fetchOp]]
 	codecs            codecs
-	turnstile         turnstile.Turnstile // paces the CPU-heavy requests of clients
-	nextTooFewBrokers task.Int64          // the earliest clock.Instant at which another TooFewBrokers event may be emitted
+	rateLimiter       ratelimit.Limiter // paces the CPU-heavy requests of clients
+	nextTooFewBrokers task.Int64        // the earliest clock.Instant at which another TooFewBrokers event may be emitted
 
 	streamsFailures creationFailures
 	waitingFetches  []*fetchOp // only if checked is set
@@ -64,7 +64,7 @@ func New(d Deps, role Role) *Service {
 	initFreeLists(&s.produces, d.RT, "api.produces")
 	initFreeLists(&s.fetches, d.RT, "api.fetches")
 	s.codecs.init(d.RT)
-	s.turnstile.Init(d.RT)
+	s.rateLimiter.Init(d.RT)
 	s.fitMemory(d.Config().MemoryLimit())
 	if task.Checked(d.RT) {
 		s.checked = true
@@ -135,15 +135,15 @@ func (s *Service) Serve(t *task.T, r *conn.Request, reply *conn.Reply) {
 	}
 	c := s.identify(r.Conn)
 	r.Caller = c
-	c.work = turnstile.Meter{}
+	c.work = ratelimit.Meter{}
 	if !fromNode(r) {
-		c.work = s.turnstile.Meter(t)
+		c.work = s.rateLimiter.Meter(t)
 	}
 	if !s.prepare(c, e, clientID(r)) && e.access.by != byNobody {
 		reply.Close("the ACLs are not loaded yet, and " + c.Principal + " is not in super.users")
 		return
 	}
-	if s.rejectIfWithdrawn(r, reply) {
+	if s.rejectIfSelfFenced(r, reply) {
 		return
 	}
 	if c.limits[quota.RequestTime].Rate != 0 {

@@ -10,8 +10,8 @@ import (
 	"seedlog/node/api/internal/wire"
 	"seedlog/node/conn"
 	"seedlog/node/internal/limits/quota"
+	"seedlog/node/internal/limits/ratelimit"
 	"seedlog/node/internal/limits/throttle"
-	"seedlog/node/internal/limits/turnstile"
 	"seedlog/node/internal/redirect"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/internal/security/audit"
@@ -39,7 +39,7 @@ type caller struct {
 	emptyEnds emptyEnds
 	refused   refused.Batches
 	producers throttle.ProducerClient
-	work      turnstile.Meter // the CPU cost of the current request
+	work      ratelimit.Meter // the CPU cost of the current request
 
 	forwarded bool // the request came in an Envelope
 	commits   audit.Commits

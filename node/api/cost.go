@@ -3,7 +3,7 @@ package api
 import (
 	"time"
 
-	"seedlog/node/internal/limits/turnstile"
+	"seedlog/node/internal/limits/ratelimit"
 )
 
 // These are rough CPU costs of the work that a client's request can cause (see package turnstile).
@@ -23,6 +23,6 @@ const (
 func (c *caller) spend(n int, each time.Duration) { c.work.Spend(time.Duration(n) * each) }
 
 // inflation counts decompressed bytes. It implements record.Observer.
-type inflation struct{ *turnstile.Meter }
+type inflation struct{ *ratelimit.Meter }
 
 func (x inflation) Decompressed(bytes int) { x.Spend(time.Duration(bytes) * inflateByteCost) }

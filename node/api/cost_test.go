@@ -56,8 +56,8 @@ func TestOnlyHeavyRequestsGiveWay(t *testing.T) {
 			s := new(Service)
 			s.budget.init(rt, 256<<20, -1)
 			s.codecs.init(rt)
-			s.turnstile.Init(rt)
-			x.request(tk, s, &caller{work: s.turnstile.Meter(tk)})
+			s.rateLimiter.Init(rt)
+			x.request(tk, s, &caller{work: s.rateLimiter.Meter(tk)})
 		})
 		<-done
 		if rt.yields < x.least || rt.yields > x.most {

@@ -128,7 +128,7 @@ func (s *Service) localReplicaByName(image *meta.Image, topic string, index int3
 	if t.Partition(index) == nil {
 		return nil, kerr.UnknownTopicOrPartition.Code
 	}
-	if s.withdrawnFrom(t.Partition(index)) {
+	if s.selfFencedFor(t.Partition(index)) {
 		return nil, kerr.NotLeaderForPartition.Code
 	}
 	return s.localReplica(image, replica.Key{Topic: t.ID, Partition: index})

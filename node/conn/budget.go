@@ -272,7 +272,7 @@ func (b *Budget) finish(a *arrival, bytes []byte) buffer {
 	b.arriving = b.arriving[:last]
 	held := a.charge
 	if held.kind != overflowing {
-		held = b.shares.settle(held)
+		held = b.shares.markEarned(held)
 	}
 	a.charge = charge{}
 	b.grantAndUnlock()

@@ -53,9 +53,9 @@ func TestAHeldResponseDoesNotWaitForAnIncompleteRequest(t *testing.T) {
 						return err
 					}
 					defer c.nc.Close()
-					frames, cut := pipelined(keyProduce, sizes[:]...), len(pipelined(keyProduce, sizes[0]))+sent
-					return errors.Join(c.write(t, frames[:cut]), c.expect(t, 1, make([]byte, sizes[0])),
-						c.write(t, frames[cut:]), c.expect(t, 2, bytes.Repeat([]byte{1}, sizes[1])))
+					frames, split := pipelined(keyProduce, sizes[:]...), len(pipelined(keyProduce, sizes[0]))+sent
+					return errors.Join(c.write(t, frames[:split]), c.expect(t, 1, make([]byte, sizes[0])),
+						c.write(t, frames[split:]), c.expect(t, 2, bytes.Repeat([]byte{1}, sizes[1])))
 				})
 			})
 		}
@@ -140,7 +140,7 @@ func TestAHeldResponseIsWrittenWhileALaterRequestStalls(t *testing.T) {
 }
 
 // Kafka reads a frame only after it has written the previous response, so a bad frame cuts off no response.
-func TestABadFrameDoesNotCutOffAResponseThatIsBeingWritten(t *testing.T) {
+func TestABadFrameDoesNotInterruptAResponseThatIsBeingWritten(t *testing.T) {
 	narrow := simnet.Calm()
 	narrow.Window = 1024
 	response := bytes.Repeat([]byte{7}, 16*narrow.Window)

@@ -59,7 +59,7 @@ func TestIdleConnectionIsClosed(t *testing.T) {
 	})
 }
 
-func TestFramesThatTrickleInAreCutOff(t *testing.T) {
+func TestFramesThatTrickleInEndTheConnection(t *testing.T) {
 	for _, size := range []int{500, 1 << 20} {
 		onSim(t, 3, calm, func(e *env) { e.cfg.IdleMaxMs, e.cfg.FrameGraceMs = 60_000, 5_000 }, func(e *env, t *task.T) error {
 			c, err := e.dial(t)

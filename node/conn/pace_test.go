@@ -15,7 +15,7 @@ import (
 func TestQueuedLoginsCompleteUnlessTheirClientsLeave(t *testing.T) {
 	const each = 10
 	var checked int
-	slowTurnstile := func(e *env) {
+	slowLimiter := func(e *env) {
 		requirePlain(e)
 		checked, e.cfg.IdleMaxMs = 0, 600_000
 		plain := &e.cfg.Security().Mechanisms[0]
@@ -33,7 +33,7 @@ func TestQueuedLoginsCompleteUnlessTheirClientsLeave(t *testing.T) {
 			return 0
 		}
 	}
-	onSim(t, 3, simnet.Calm(), slowTurnstile, func(e *env, t *task.T) error {
+	onSim(t, 3, simnet.Calm(), slowLimiter, func(e *env, t *task.T) error {
 		login := append(loginFrames("alice", "secret"), frameOf(3, 0, 3, nil, false, nil)...)
 		var clients []*client
 		for _, input := range [][]byte{login[:len(handshakeFrame(1, sasl.Plain))+6], login, login} {

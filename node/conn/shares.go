@@ -91,8 +91,8 @@ func (s *shares) exchange(old, next charge) bool {
 	return true
 }
 
-// settle changes the kind of c to earned, once its frame is no longer being read, and returns the new charge.
-func (s *shares) settle(c charge) charge {
+// markEarned changes the kind of c to earned, once its frame is no longer being read, and returns the new charge.
+func (s *shares) markEarned(c charge) charge {
 	next := charge{c.owner, earned, c.bytes}
 	s.used = s.used.plus(c, -1).plus(next, 1)
 	s.owners[c.owner] = s.owners[c.owner].plus(c, -1).plus(next, 1)

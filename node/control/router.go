@@ -213,7 +213,7 @@ func (r *Router) attempt(t *task.T, f *forward) (kmsg.Response, error) {
 		return nil, fmt.Errorf("%w: %w", errTryAgain, err)
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrUnsettled, err)
-	case unsettled(resp):
+	case outcomeUnknown(resp):
 		return nil, ErrUnsettled
 	}
 	return resp, nil
@@ -424,9 +424,9 @@ func repeatable(req kmsg.Request) bool {
 	return false
 }
 
-// unsettled reports whether a response leaves it unknown if the change will be committed, because the
+// outcomeUnknown reports whether a response leaves it unknown if the change will be committed, because the
 // controller lost its leadership or timed out.
-func unsettled(resp kmsg.Response) bool {
+func outcomeUnknown(resp kmsg.Response) bool {
 	code, ok := codeOf(resp)
 	return ok && code == kerr.RequestTimedOut.Code
 }

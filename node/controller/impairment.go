@@ -117,7 +117,7 @@ func (s *State) bypassImpaired(now clock.Instant) (records []meta.Record, next c
 			if len(records) >= electionsAtOnce {
 				return records, now
 			}
-			if s.heldUp(p, reporters) && s.reportsSettled(p.ISR, now) {
+			if s.heldUp(p, reporters) && s.reportsStable(p.ISR, now) {
 				records = s.appendBypass(records, s.newChange(t, int32(id)))
 			}
 		}
@@ -132,13 +132,13 @@ func (s *State) heldUp(p *meta.Partition, reporters []int32) bool {
 	})
 }
 
-// reportsSettled reports whether the failure reports of the brokers in members are stable enough to act on.
+// reportsStable reports whether the failure reports of the brokers in members are stable enough to act on.
 // Each member must have sent a heartbeat since the last change of any member's report. That keeps a dead
 // broker from being elected: it sends no heartbeat, so nothing happens until its session expires.
 //
 // Also, a fifth of partial.failure.timeout.ms must have passed since that change, and since a paused member
 // last resumed. That gives the other members time to make or retract their reports.
-func (s *State) reportsSettled(members []int32, now clock.Instant) bool {
+func (s *State) reportsStable(members []int32, now clock.Instant) bool {
 	changed := clock.Instant(0)
 	resumed := clock.Instant(0)
 	heard := clock.Never

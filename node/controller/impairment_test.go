@@ -48,7 +48,7 @@ func impairedWorld(t *testing.T, minISR string, replicas ...int32) *world {
 }
 
 func TestPartialFailuresAreBypassed(t *testing.T) {
-	type cut = map[int32][]int32
+	type links = map[int32][]int32
 	three := []int32{1, 2, 3}
 	for _, c := range []struct {
 		name     string
@@ -59,21 +59,21 @@ func TestPartialFailuresAreBypassed(t *testing.T) {
 		isr    []int32
 		epoch  int32
 	}{
-		{"no follower reaches the leader", "2", three, failures{unreachable: cut{2: {1}, 3: {1}}}, 2, []int32{2, 3}, 1},
-		{"the leader alone would be enough", "1", three, failures{unreachable: cut{2: {1}, 3: {1}}}, 2, []int32{2, 3}, 1},
-		{"the only follower does not reach it", "1", []int32{1, 2}, failures{unreachable: cut{2: {1}}}, 2, []int32{2}, 1},
-		{"one follower does not reach it", "2", three, failures{unreachable: cut{2: {1}}}, 1, []int32{1, 3}, 1},
-		{"only the middle of a bridge keeps all", "3", three, failures{unreachable: cut{2: {1}}}, 3, three, 1},
-		{"two of five are with the leader", "2", []int32{1, 2, 3, 4, 5}, failures{unreachable: cut{3: {1, 2}, 4: {1, 2}, 5: {1, 2}}}, 3, []int32{3, 4, 5}, 1},
-		{"nobody reaches anybody", "2", three, failures{unreachable: cut{1: {2, 3}, 2: {1, 3}, 3: {1, 2}}}, 1, three, 0},
-		{"a broker without a replica does not reach it", "2", three, failures{unreachable: cut{4: {1}}}, 1, three, 0},
+		{"no follower reaches the leader", "2", three, failures{unreachable: links{2: {1}, 3: {1}}}, 2, []int32{2, 3}, 1},
+		{"the leader alone would be enough", "1", three, failures{unreachable: links{2: {1}, 3: {1}}}, 2, []int32{2, 3}, 1},
+		{"the only follower does not reach it", "1", []int32{1, 2}, failures{unreachable: links{2: {1}}}, 2, []int32{2}, 1},
+		{"one follower does not reach it", "2", three, failures{unreachable: links{2: {1}}}, 1, []int32{1, 3}, 1},
+		{"only the middle of a bridge keeps all", "3", three, failures{unreachable: links{2: {1}}}, 3, three, 1},
+		{"two of five are with the leader", "2", []int32{1, 2, 3, 4, 5}, failures{unreachable: links{3: {1, 2}, 4: {1, 2}, 5: {1, 2}}}, 3, []int32{3, 4, 5}, 1},
+		{"nobody reaches anybody", "2", three, failures{unreachable: links{1: {2, 3}, 2: {1, 3}, 3: {1, 2}}}, 1, three, 0},
+		{"a broker without a replica does not reach it", "2", three, failures{unreachable: links{4: {1}}}, 1, three, 0},
 		{"the leader's disk hangs", "2", three, failures{stalled: []int32{1}}, 2, []int32{2, 3}, 1},
 		{"and all replicas are required", "3", three, failures{stalled: []int32{1}}, 2, three, 1},
 		{"a follower's disk hangs", "2", three, failures{stalled: []int32{2}}, 1, []int32{1, 3}, 1},
 		{"both followers' disks hang", "2", three, failures{stalled: []int32{2, 3}}, 1, three, 0},
 		{"all disks hang", "1", three, failures{stalled: three}, 1, three, 0},
 		{"the followers are dead", "1", three, failures{stalled: []int32{1}, dead: []int32{2, 3}}, 1, three, 0},
-		{"the leader is dead", "2", three, failures{unreachable: cut{2: {1}, 3: {1}}, dead: []int32{1}}, 1, three, 0},
+		{"the leader is dead", "2", three, failures{unreachable: links{2: {1}, 3: {1}}, dead: []int32{1}}, 1, three, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := impairedWorld(t, c.minISR, c.replicas...)
@@ -87,16 +87,16 @@ func TestPartialFailuresAreBypassed(t *testing.T) {
 }
 
 func TestAPausedLeaderGetsTimeToBeReachedAgain(t *testing.T) {
-	cut := failures{unreachable: map[int32][]int32{2: {1}, 3: {1}}}
+	partitioned := failures{unreachable: map[int32][]int32{2: {1}, 3: {1}}}
 	for _, c := range []struct {
 		after  failures
 		leader int32
-	}{{failures{}, 1}, {cut, 2}} {
+	}{{failures{}, 1}, {partitioned, 2}} {
 		w := impairedWorld(t, "2", 1, 2, 3)
 		w.now = w.now.Add(time.Millisecond)
 		w.runImpaired(failures{}, 1)
 		w.runImpaired(failures{dead: []int32{1}}, 4)
-		w.runImpaired(failures{dead: []int32{1}, unreachable: cut.unreachable}, 2)
+		w.runImpaired(failures{dead: []int32{1}, unreachable: partitioned.unreachable}, 2)
 		w.heartbeat(1, func(*kmsg.BrokerHeartbeatRequest) {})
 		w.now = w.now.Add(500 * time.Millisecond) // the leader is back, but its followers have had no time to stop reporting it as unreachable
 		records, _ := w.state.Expire(w.now)

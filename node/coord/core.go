@@ -22,22 +22,22 @@ type core[K comparable] interface {
 	// refresh applies the newest settings.
 	refresh()
 
-	loaded(now moment) effects[K]
-	handle(now moment, k ticket, c command) effects[K]
-	expired(now moment, key K) effects[K]
+	loaded(now coreTime) effects[K]
+	handle(now coreTime, k ticket, c command) effects[K]
+	expired(now coreTime, key K) effects[K]
 	// If a call returns effects with records, the host tries to append them. It then calls appended() on success,
 	// or refused() if the log rejected them.
-	appended(now moment, base int64) effects[K]
-	refused(now moment, code int16) effects[K]
+	appended(now coreTime, base int64) effects[K]
+	refused(now coreTime, code int16) effects[K]
 
 	// check returns an error if the core's invariants do not hold. The host calls it only in simulation, first after
 	// loaded(). armed reports whether a timer runs, and unanswered counts the requests that have no reply yet.
 	check(armed func(K) bool, unanswered int) error
 }
 
-// moment is the current time as it is passed to a core. Mono is monotonic time, less the periods in which the
+// coreTime is the current time as it is passed to a core. Mono is monotonic time, less the periods in which the
 // shard's task was stalled, so that a stall does not expire clients' sessions.
-type moment struct {
+type coreTime struct {
 	Mono   clock.Instant
 	UnixMs int64
 }

@@ -33,17 +33,17 @@ func (g *groupCore) refresh() {
 	}
 }
 
-func (g *groupCore) loaded(now moment) groupEffects { return g.convert(g.Loaded(group.Now(now))) }
+func (g *groupCore) loaded(now coreTime) groupEffects { return g.convert(g.Loaded(group.Now(now))) }
 
-func (g *groupCore) handle(now moment, _ ticket, cmd command) groupEffects {
+func (g *groupCore) handle(now coreTime, _ ticket, cmd command) groupEffects {
 	return g.convert(g.Handle(cmd.(group.Command), group.Now(now)))
 }
 
-func (g *groupCore) expired(now moment, key group.TimerKey) groupEffects {
+func (g *groupCore) expired(now coreTime, key group.TimerKey) groupEffects {
 	return g.handle(now, 0, group.Expired{Key: key})
 }
 
-func (g *groupCore) appended(now moment, base int64) groupEffects {
+func (g *groupCore) appended(now coreTime, base int64) groupEffects {
 	fx := g.Appended(base, group.Now(now))
 	g.counters.CommittedOffsets.Add(int64(fx.Counts.CommittedOffsets))
 	g.counters.DeletedOffsets.Add(int64(fx.Counts.DeletedOffsets))
@@ -53,7 +53,7 @@ func (g *groupCore) appended(now moment, base int64) groupEffects {
 	return g.convert(fx)
 }
 
-func (g *groupCore) refused(now moment, code int16) groupEffects {
+func (g *groupCore) refused(now coreTime, code int16) groupEffects {
 	return g.convert(g.Refused(code, group.Now(now)))
 }
 

@@ -36,7 +36,7 @@ func (s *shard[K]) serve(t *task.T) error {
 }
 
 // now returns the time for the core. Its monotonic part leaves out stalls, during which no client could be heard.
-func (s *shard[K]) now(t *task.T) moment { return moment{s.clock.At(t.Now()), t.UnixMilli()} }
+func (s *shard[K]) now(t *task.T) coreTime { return coreTime{s.clock.At(t.Now()), t.UnixMilli()} }
 
 // wakeAt returns when the next timer fires or the oldest deferred reply times out, whichever is earlier.
 func (s *shard[K]) wakeAt(t *task.T) clock.Instant {

@@ -96,25 +96,25 @@ func (c *shareCore) unserved() int64 { return c.shard.Unserved }
 
 func (c *shareCore) refresh() { c.shard.SetConfig(c.config()) }
 
-func (c *shareCore) loaded(now moment) shareEffects {
+func (c *shareCore) loaded(now coreTime) shareEffects {
 	return c.convert(c.shard.Loaded(sharestate.Now(now)))
 }
 
-func (c *shareCore) handle(now moment, k ticket, ops command) shareEffects {
+func (c *shareCore) handle(now coreTime, k ticket, ops command) shareEffects {
 	c.ticket = k
 	c.refresh() // load the newest metadata, because the request may name a topic that was just created
 	return c.convert(c.shard.Handle(ops.([]sharestate.Op), sharestate.Now(now)))
 }
 
-func (c *shareCore) expired(now moment, job sharestate.Job) shareEffects {
+func (c *shareCore) expired(now coreTime, job sharestate.Job) shareEffects {
 	return c.convert(c.shard.Expired(job, sharestate.Now(now)))
 }
 
-func (c *shareCore) appended(now moment, base int64) shareEffects {
+func (c *shareCore) appended(now coreTime, base int64) shareEffects {
 	return c.convert(c.shard.Appended(base, sharestate.Now(now)))
 }
 
-func (c *shareCore) refused(now moment, code int16) shareEffects {
+func (c *shareCore) refused(now coreTime, code int16) shareEffects {
 	return c.convert(c.shard.Refused(code, sharestate.Now(now)))
 }
 

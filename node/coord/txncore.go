@@ -43,26 +43,26 @@ func (c *txnCore) unserved() int64 { return c.shard.Unserved }
 
 func (c *txnCore) refresh() { c.shard.SetConfig(c.env.Config()) }
 
-func (c *txnCore) loaded(now moment) txnEffects {
+func (c *txnCore) loaded(now coreTime) txnEffects {
 	c.setSize(c.shard.Size())
 	return c.convert(c.shard.Loaded(txn.Now(now)))
 }
 
-func (c *txnCore) handle(now moment, k ticket, cmd command) txnEffects {
+func (c *txnCore) handle(now coreTime, k ticket, cmd command) txnEffects {
 	return c.convert(c.shard.Handle(txn.Ticket(k), cmd.(txn.Command), txn.Now(now)))
 }
 
-func (c *txnCore) expired(now moment, id string) txnEffects {
+func (c *txnCore) expired(now coreTime, id string) txnEffects {
 	return c.handle(now, 0, txn.Expired{ID: id})
 }
 
-func (c *txnCore) appended(now moment, _ int64) txnEffects {
+func (c *txnCore) appended(now coreTime, _ int64) txnEffects {
 	fx := c.shard.Appended(txn.Now(now))
 	c.setSize(c.shard.Size())
 	return c.convert(fx)
 }
 
-func (c *txnCore) refused(now moment, code int16) txnEffects {
+func (c *txnCore) refused(now coreTime, code int16) txnEffects {
 	return c.convert(c.shard.Refused(code, txn.Now(now)))
 }
 

@@ -130,9 +130,9 @@ func TestEveryRecordTypeRoundTripsInEveryVersion(t *testing.T) {
 			if again := AppendRecord(nil, back); !bytes.Equal(again, b) {
 				t.Errorf("%s version %d: %x became %x", Name(body), v, b, again)
 			}
-			for cut := range b {
-				if _, err := ParseRecord(b[:cut]); err == nil {
-					t.Errorf("%s version %d cut to %d of %d bytes parses", Name(body), v, cut, len(b))
+			for length := range b {
+				if _, err := ParseRecord(b[:length]); err == nil {
+					t.Errorf("%s version %d cut to %d of %d bytes parses", Name(body), v, length, len(b))
 				}
 			}
 		}

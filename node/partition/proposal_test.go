@@ -161,7 +161,7 @@ func TestVerdictForEachControllerResponse(t *testing.T) {
 
 // The leader learns of an ISR change twice: from the AlterPartition response, and from the metadata. The
 // second notice must not clear a new proposal that was made in between.
-func TestLateMetadataDoesNotSettleANewerProposal(t *testing.T) {
+func TestLateMetadataDoesNotResolveANewerProposal(t *testing.T) {
 	l := behind()
 	p, _ := l.Propose(8, lag, allAlive(), 10, 0)
 	now := three(1, 2, 3)

@@ -50,7 +50,7 @@ func TestTheLeaderIsKilledAndComesBack(t *testing.T) {
 
 // An isolated leader resigns on its own (KAFKA-15489). The records that it appended while isolated are
 // truncated when it follows the next leader.
-func TestAnIsolatedLeaderResignsAndItsTailIsCut(t *testing.T) {
+func TestAnIsolatedLeaderResignsAndItsTailIsTruncated(t *testing.T) {
 	c := newCluster(t, 3, 3, sched.Calm())
 	c.up(3)
 	c.moreAcked(10)

@@ -99,9 +99,9 @@ func TestPartitionsWithoutOffsets(t *testing.T) {
 func TestAdviceHasOnlyWhatApplies(t *testing.T) {
 	plain := []Log{{Partition: clicks, End: 100}}
 	gap := Log{Partition: Partition{"orders", 0}, End: 5, Next: 1005}
-	settled := Group{Name: "settled", Commits: []Commit{{clicks, 100, 0}}}
+	safe := Group{Name: "settled", Commits: []Commit{{clicks, 100, 0}}}
 	with := func(change func(*Group)) []Group {
-		g := settled
+		g := safe
 		change(&g)
 		return []Group{g}
 	}
@@ -111,17 +111,17 @@ func TestAdviceHasOnlyWhatApplies(t *testing.T) {
 		Recovery
 		want []string
 	}{
-		"healthy cluster":    {Recovery{Logs: plain, Groups: []Group{settled}}, nil},
+		"healthy cluster":    {Recovery{Logs: plain, Groups: []Group{safe}}, nil},
 		"unchecked":          {Recovery{Unchecked: errors.New("no coordinator")}, []string{"no coordinator"}},
 		"empty restore":      {Recovery{Kind: Restore}, nil},
 		"planned restore":    {Recovery{Kind: Restore, Planned: true, Logs: plain, Schemas: true}, []string{"add --offset-gap"}},
 		"gap":                {Recovery{Kind: Restore, Planned: true, Logs: []Log{gap}, Transactional: true}, []string{"from NEXT on", "sink uid"}},
 		"gap in some topics": {Recovery{Kind: Restore, Planned: true, Logs: []Log{gap, plain[0]}}, []string{"from NEXT on", "without NEXT"}},
 		"restore":            {Recovery{Kind: Restore, Logs: plain, Schemas: true}, []string{"Restart", "no offsets", "Debezium", "back to END", "registry"}},
-		"extraction":         {Recovery{Kind: Extraction, Logs: plain, Groups: []Group{settled}}, []string{"copy records back", "back to END"}},
+		"extraction":         {Recovery{Kind: Extraction, Logs: plain, Groups: []Group{safe}}, []string{"copy records back", "back to END"}},
 		"promotion":          {Recovery{Kind: ForcedPromotion, Logs: plain}, []string{"Restart", "no offsets", "Streams", "\n  clicks-0=100"}},
-		"undelete":           {Recovery{Kind: Undelete, Logs: plain, Groups: []Group{settled}}, []string{"franz-go"}},
-		"under a new name":   {Recovery{Kind: Undelete, Logs: []Log{{Partition: clicks, End: 100, Renamed: true}}, Groups: []Group{settled}}, nil},
+		"undelete":           {Recovery{Kind: Undelete, Logs: plain, Groups: []Group{safe}}, []string{"franz-go"}},
+		"under a new name":   {Recovery{Kind: Undelete, Logs: []Log{{Partition: clicks, End: 100, Renamed: true}}, Groups: []Group{safe}}, nil},
 		"rejoined":           {Recovery{Kind: Undelete, Groups: with(func(g *Group) { g.Rejoined = true })}, []string{`["settled"] were still running`}},
 		"unfenced":           {Recovery{Kind: Undelete, Groups: with(func(g *Group) { g.Unfenced = errors.New("denied") })}, []string{"join again: denied"}},
 		"streams":            {Recovery{Kind: Undelete, Groups: with(func(g *Group) { g.Type = Streams })}, []string{"local state"}},

@@ -255,7 +255,7 @@ func expect(what string, got, want any) {
 // fakeRemote is a Remote that imitates the Fetch and ListOffsets handlers of node/api.
 type fakeRemote struct{ from *broker }
 
-var errCut = errors.New("no route")
+var errNoRoute = errors.New("no route")
 
 func (w *fakeRemote) Close() {}
 
@@ -264,7 +264,7 @@ func (w *fakeRemote) Do(t *task.T, addr string, req kmsg.Request, until clock.In
 	t.Sleep(t.Now().Add(time.Millisecond))
 	to := c.brokers[int32(addr[len(addr)-1]-'0')]
 	if to == nil || c.isolated[to.id] || c.isolated[w.from.id] {
-		return nil, errCut
+		return nil, errNoRoute
 	}
 	var resp kmsg.Response
 	switch req := req.(type) {
@@ -278,7 +278,7 @@ func (w *fakeRemote) Do(t *task.T, addr string, req kmsg.Request, until clock.In
 		held(t)
 	}
 	if c.isolated[to.id] || c.isolated[w.from.id] {
-		return nil, errCut
+		return nil, errNoRoute
 	}
 	return resp, nil
 }

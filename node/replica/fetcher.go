@@ -96,8 +96,8 @@ type replicaProgress struct {
 
 	// noHistoryAt keeps a futile query for producer state from being repeated. If the leader had no complete
 	// producer state at the queried offset, noHistoryAt is that offset plus 1. It is initially 0.
-	noHistoryAt int64
-	census      censusState
+	noHistoryAt  int64
+	producerList producerListState
 }
 
 // Changed implements Subscriber. It marks the partition as dirty and ends the subscription, which the fetcher
@@ -428,7 +428,7 @@ func (f *fetcher) handlePartition(t *task.T, x *followedPartition, p *kmsg.Fetch
 	old := (a.HighWatermark > x.requested.offset && t.Now() >= x.awaitedUntil) || recovered
 	step, err := x.p.applyResponse(t, x.epoch, x.requested, a, p.RecordBatches)
 	appended := err == nil && step == partition.Append
-	x.census.wanted = appended && (old || x.census.wanted)
+	x.producerList.wanted = appended && (old || x.producerList.wanted)
 	return f.scheduleNext(t, x, step, err, p.ErrorCode)
 }
 

@@ -97,7 +97,7 @@ func (p *Partition) applyResponse(t *task.T, epoch int32, asked position, a part
 		defer p.env.diskCalls.Begin(t).End() // a truncation is not timed, because it may load the whole producer state
 		return p.appendFetched(t, epoch, local, a, batches)
 	case partition.Truncate, partition.RestartAt:
-		if err := p.cutDiverged(t, d); err != nil {
+		if err := p.truncateDiverged(t, d); err != nil {
 			return 0, err
 		}
 		p.env.emit(LogDiverged{Topic: p.topic, Partition: p.key.Partition, LeaderEpoch: epoch,
@@ -107,8 +107,8 @@ func (p *Partition) applyResponse(t *task.T, epoch int32, asked position, a part
 	return d.Step, nil
 }
 
-// cutDiverged carries out a decision to truncate or restart the log.
-func (p *Partition) cutDiverged(t *task.T, d partition.Decision) error {
+// truncateDiverged carries out a decision to truncate or restart the log.
+func (p *Partition) truncateDiverged(t *task.T, d partition.Decision) error {
 	divergence := storage.Divergence{Offset: d.Offset, Restart: d.Step == partition.RestartAt}
 	if state := p.env.image.Load().Partition(p.key.Topic, p.key.Partition); state != nil {
 		// A last leader that another replica has replaced may alone have records that it acknowledged with acks=1. They
@@ -243,7 +243,7 @@ func (p *Partition) applyLeaderOffsets(t *task.T, epoch int32, asked position, l
 		return d.Step, nil
 	}
 
-	if err := p.cutDiverged(t, d); err != nil {
+	if err := p.truncateDiverged(t, d); err != nil {
 		return 0, err
 	}
 	p.env.emit(LogRestarted{Topic: p.topic, Partition: p.key.Partition, From: asked.offset, To: p.log.LogEndOffset(), Step: d.Step})

@@ -38,8 +38,8 @@ type isrKeeper struct {
 	queue []*Partition // has no duplicates; see Partition.isrQueued
 }
 
-// unsettledPause is the delay before a proposal with an unknown outcome is sent again.
-const unsettledPause = 50 * time.Millisecond
+// resendPause is the delay before a proposal with an unknown outcome is sent again.
+const resendPause = 50 * time.Millisecond
 
 func newISRKeeper(env *brokerEnv, partitions func() []*Partition, holds *holdKeeper) *isrKeeper {
 	k := &isrKeeper{env: env, partitions: partitions, holds: holds}
@@ -111,7 +111,7 @@ func (k *isrKeeper) run(t *task.T) {
 
 		again = k.propose(t, batch)
 		if len(again) > 0 {
-			t.Sleep(t.Now().Add(unsettledPause))
+			t.Sleep(t.Now().Add(resendPause))
 		}
 	}
 }
@@ -121,7 +121,7 @@ func (k *isrKeeper) run(t *task.T) {
 func (k *isrKeeper) ledWithISR() (led []*Partition) {
 	for _, p := range k.partitions() {
 		p.mu.Lock()
-		mayPropose := p.reg.Recovering || p.unsettled || p.handingOver != nil
+		mayPropose := p.reg.Recovering || p.resendProposal || p.handingOver != nil
 		if p.leader != nil && (len(p.reg.Replicas) > 1 || mayPropose) {
 			led = append(led, p)
 		}
@@ -197,14 +197,14 @@ func (k *isrKeeper) propose(t *task.T, batch []*Partition) (again []*Partition) 
 	resp, _, err := k.env.controller.Propose(t, k.request(wanted, epoch), until)
 
 	if err != nil {
-		return k.unsettled(t, wanted)
+		return k.noteUnknownOutcome(t, wanted)
 	}
 	r, ok := resp.(*kmsg.AlterPartitionResponse)
 	if !ok || r.ErrorCode != 0 {
-		return k.unsettled(t, wanted)
+		return k.noteUnknownOutcome(t, wanted)
 	}
 	if task.Buggify(k.env.rt, "lost-alter-partition-response") {
-		return k.unsettled(t, wanted)
+		return k.noteUnknownOutcome(t, wanted)
 	}
 
 	results := indexResults(r)
@@ -242,13 +242,13 @@ func (k *isrKeeper) request(wanted []partitionProposal, epoch int64) *kmsg.Alter
 	return req
 }
 
-// codeUnsettled is UNKNOWN_SERVER_ERROR, which stands in for a missing response.
-const codeUnsettled = -1
+// codeNoResponse is UNKNOWN_SERVER_ERROR, which stands in for a missing response.
+const codeNoResponse = -1
 
-// unsettled records that the outcome of the proposals is unknown, and returns the partitions that must retry.
-func (k *isrKeeper) unsettled(t *task.T, wanted []partitionProposal) (again []*Partition) {
+// noteUnknownOutcome records that the outcome of the proposals is unknown, and returns the partitions that must retry.
+func (k *isrKeeper) noteUnknownOutcome(t *task.T, wanted []partitionProposal) (again []*Partition) {
 	for _, x := range wanted {
-		if x.p.applyProposalResult(t, x.proposal, codeUnsettled, partition.Registration{}) {
+		if x.p.applyProposalResult(t, x.proposal, codeNoResponse, partition.Registration{}) {
 			again = append(again, x.p)
 		}
 	}
@@ -267,10 +267,10 @@ func indexResults(r *kmsg.AlterPartitionResponse) map[Key]*kmsg.AlterPartitionRe
 }
 
 // resultOf returns the error code and state from a partition's AlterPartition result x. If the response lacks
-// the partition, x is nil and the code is codeUnsettled.
+// the partition, x is nil and the code is codeNoResponse.
 func resultOf(x *kmsg.AlterPartitionResponseTopicPartition) (int16, partition.Registration) {
 	if x == nil {
-		return codeUnsettled, partition.Registration{}
+		return codeNoResponse, partition.Registration{}
 	}
 	return x.ErrorCode, partition.Registration{
 		Leader: x.LeaderID, LeaderEpoch: x.LeaderEpoch, PartitionEpoch: x.PartitionEpoch,

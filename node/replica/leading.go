@@ -152,9 +152,9 @@ func (p *Partition) proposal(t *task.T, lagMax time.Duration, ownEpoch int64) (p
 
 	// A pending proposal is sent again only if its outcome is unknown. Otherwise it waits for newer metadata.
 	if again, ok := p.leader.Pending(); ok {
-		return again, p.unsettled
+		return again, p.resendProposal
 	}
-	p.unsettled = false
+	p.resendProposal = false
 	if t.Now() < p.proposeAfter {
 		return partition.Proposal{}, false
 	}
@@ -191,7 +191,7 @@ func (p *Partition) applyProposalResult(t *task.T, to partition.Proposal, code i
 
 	// If the request never reached the controller, no metadata will end the proposal. Unless it is sent again, it stays
 	// pending and blocks this leader's other ISR changes.
-	p.unsettled = verdict == partition.Unsettled
+	p.resendProposal = verdict == partition.Unsettled
 	switch verdict {
 	case partition.Accepted:
 		p.reg = after

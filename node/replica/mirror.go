@@ -103,9 +103,9 @@ func (m Mirrored) mayExpire(nowMs int64) bool {
 	return true
 }
 
-// cutLateCopies removes the copied records beyond the end that the mirror's promotion has recorded. Records that
+// truncateLateCopies removes the copied records beyond the end that the mirror's promotion has recorded. Records that
 // may be committed are set aside. The caller holds m.role, and is about to begin m.Epoch as the leader.
-func (m Mirrored) cutLateCopies(t *task.T) error {
+func (m Mirrored) truncateLateCopies(t *task.T) error {
 	state := m.env.image.Load().Partition(m.key.Topic, m.key.Partition)
 	if state == nil || state.Removals.CopyEnd == (meta.CopyEnd{}) {
 		return nil
@@ -119,21 +119,21 @@ func (m Mirrored) cutLateCopies(t *task.T) error {
 	}
 	err := m.log.CutDiverged(t, storage.Divergence{Offset: to, UncleanEpoch: state.UncleanEpoch})
 	if err == nil {
-		m.env.emit(lateCopiesCut{m.topic, m.key.Partition, from, m.log.LogEndOffset()})
+		m.env.emit(lateCopiesTruncated{m.topic, m.key.Partition, from, m.log.LogEndOffset()})
 	}
 	return err
 }
 
-// lateCopiesCut reports that cutLateCopies has moved the log end.
-type lateCopiesCut struct {
+// lateCopiesTruncated reports that truncateLateCopies has moved the log end.
+type lateCopiesTruncated struct {
 	topic     string
 	partition int32
 	from, to  int64
 }
 
-func (lateCopiesCut) Name() string       { return "mirror-tail-truncated" }
-func (lateCopiesCut) Level() event.Level { return event.Info }
-func (e lateCopiesCut) Fields(f *event.Fields) {
+func (lateCopiesTruncated) Name() string       { return "mirror-tail-truncated" }
+func (lateCopiesTruncated) Level() event.Level { return event.Info }
+func (e lateCopiesTruncated) Fields(f *event.Fields) {
 	partitionFields(f, e.topic, e.partition)
 	f.Int("from", e.from)
 	f.Int("to", e.to)

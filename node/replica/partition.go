@@ -89,7 +89,7 @@ type Partition struct {
 	brokers         brokerStates           // the state of the replicas' brokers in the newest metadata
 	closed          bool                   // the replica was removed, or the node is stopping
 	syncing         bool                   // a task is syncing the log
-	unsettled       bool                   // the pending ISR proposal must be sent again
+	resendProposal  bool                   // the pending ISR proposal must be sent again
 	wantSync        int64                  // the offset up to which a sync was requested
 	syncRequests    int                    // calls of syncSoon since the last sync began
 	lastSyncRequest clock.Instant          // when syncSoon was last called

@@ -100,7 +100,7 @@ func (c *cleanupPauses) check(t *task.T) (paused []*storage.Dir) {
 	}
 	for _, dir := range dirs {
 		if shortOfSpace(t, dir) && c.record(t, ends[dir]) == nil {
-			c.env.emit(pauseCutShort{dir.Path(), len(ends[dir])})
+			c.env.emit(pauseEndedEarly{dir.Path(), len(ends[dir])})
 		} else {
 			paused = append(paused, dir)
 		}
@@ -201,15 +201,15 @@ func (e cleanupResumed) Fields(f *event.Fields) {
 	f.Int("partitions", int64(e.partitions))
 }
 
-// pauseCutShort reports that a directory's lack of space has ended the pauses of its partitions.
-type pauseCutShort struct {
+// pauseEndedEarly reports that a directory's lack of space has ended the pauses of its partitions.
+type pauseEndedEarly struct {
 	dir        string
 	partitions int
 }
 
-func (pauseCutShort) Name() string       { return "cleanup-pause-cut-short" }
-func (pauseCutShort) Level() event.Level { return event.Warn }
-func (e pauseCutShort) Fields(f *event.Fields) {
+func (pauseEndedEarly) Name() string       { return "cleanup-pause-cut-short" }
+func (pauseEndedEarly) Level() event.Level { return event.Warn }
+func (e pauseEndedEarly) Fields(f *event.Fields) {
 	f.Str("dir", e.dir)
 	f.Int("partitions", int64(e.partitions))
 }

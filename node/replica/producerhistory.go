@@ -46,8 +46,8 @@ func (x *followedPartition) lacksHistory() bool {
 func (x *followedPartition) nextQuery() (q producersync.Query, due bool) {
 	q, missing := x.p.historyQuery(x.epoch)
 	due = missing && x.noHistoryAt != q.Offset+1
-	if !due && x.needsCensus() {
-		q.Offset = producersync.CensusOffset
+	if !due && x.needsProducerList() {
+		q.Offset = producersync.ProducerListOffset
 		due = true
 	}
 	return q, due
@@ -75,7 +75,7 @@ func (f *fetcher) fetchHistories(t *task.T) {
 			x.failures++
 			x.retryAt = t.Now().Add(f.pause(x.failures))
 			f.env.emit(x.p.refusal(0, err))
-		} else if _, missing := x.p.historyQuery(x.epoch); missing && queries[i].Offset != producersync.CensusOffset {
+		} else if _, missing := x.p.historyQuery(x.epoch); missing && queries[i].Offset != producersync.ProducerListOffset {
 			// The leader has no complete state to give. Asking again for this offset would keep the follower from ever
 			// fetching.
 			x.noHistoryAt = queries[i].Offset + 1
@@ -92,8 +92,8 @@ func (x *followedPartition) applyHistory(t *task.T, q producersync.Query, resp k
 		return nil
 	}
 
-	if q.Offset == producersync.CensusOffset {
-		return x.applyCensus(t, q, resp)
+	if q.Offset == producersync.ProducerListOffset {
+		return x.applyProducerList(t, q, resp)
 	}
 	return x.p.importHistory(t, q, resp)
 }
@@ -390,32 +390,32 @@ func (e producerCheckFailed) Fields(f *event.Fields) {
 
 // The overview of retries is in storage/producer/doc.go.
 
-// censusState decides when a follower asks which producers its leader still has. A follower counts a producer as
+// producerListState decides when a follower asks which producers its leader still has. A follower counts a producer as
 // active when it copies or replays a batch, however old that is. So it asks while it catches up, and before the
 // fetch with which it joins the ISR. A follower that stays in sync never asks.
-type censusState struct {
+type producerListState struct {
 	// wanted is set if the log matches the leader's, and may have revived producers since the last census.
 	wanted   bool
 	schedule producer.CensusSchedule
 }
 
-// needsCensus reports whether the follower must request a census before it fetches.
-func (x *followedPartition) needsCensus() bool {
-	if !x.census.wanted {
+// needsProducerList reports whether the follower must request a census before it fetches.
+func (x *followedPartition) needsProducerList() bool {
+	if !x.producerList.wanted {
 		return false
 	}
 	n := x.p.log.ProducerCount()
-	x.census.wanted = n > 0
-	return n > 0 && (!x.p.behind() || x.census.schedule.Due(n))
+	x.producerList.wanted = n > 0
+	return n > 0 && (!x.p.behind() || x.producerList.schedule.Due(n))
 }
 
-// applyCensus removes the producers that the leader has expired. The caller holds the partition's role gate.
-func (x *followedPartition) applyCensus(t *task.T, q producersync.Query, resp kmsg.Response) error {
-	census, err := q.Census(resp)
+// applyProducerList removes the producers that the leader has expired. The caller holds the partition's role gate.
+func (x *followedPartition) applyProducerList(t *task.T, q producersync.Query, resp kmsg.Response) error {
+	list, err := q.ProducerList(resp)
 	if err != nil {
 		return err
 	}
-	x.census.wanted = false
-	x.census.schedule.Taken(census, storage.ProducerHistory{Log: x.p.log}.Forget(census, t.UnixMilli()))
+	x.producerList.wanted = false
+	x.producerList.schedule.Taken(list, storage.ProducerHistory{Log: x.p.log}.Forget(list, t.UnixMilli()))
 	return nil
 }

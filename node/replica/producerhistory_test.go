@@ -30,7 +30,7 @@ func (r historyRemote) Do(t *task.T, addr string, req kmsg.Request, until clock.
 	topic := req.(*kmsg.ListOffsetsRequest).Topics[0]
 	if r.silent(addr, topic.Topic) {
 		t.Sleep(until)
-		return nil, errCut
+		return nil, errNoRoute
 	}
 	q, _ := producersync.Asked(&topic.Partitions[0])
 	out := kmsg.ListOffsetsResponseTopic{Topic: topic.Topic, Partitions: make([]kmsg.ListOffsetsResponseTopicPartition, 1)}

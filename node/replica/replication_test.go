@@ -29,7 +29,7 @@ func TestFollowersCopyTheirLeader(t *testing.T) {
 }
 
 // A leader dies with 200 unreplicated records. It returns as a follower and truncates them.
-func TestUnreplicatedRecordsAreCutWhenTheirLeaderComesBack(t *testing.T) {
+func TestUnreplicatedRecordsAreTruncatedWhenTheirLeaderComesBack(t *testing.T) {
 	inCluster(t, 2, nil, func(c *cluster) {
 		k := c.create(7, 1, 2)
 		c.publish()
@@ -55,7 +55,7 @@ func TestUnreplicatedRecordsAreCutWhenTheirLeaderComesBack(t *testing.T) {
 
 // After a partition has moved to another fetcher, the old fetcher may still hold a response for the partition.
 // A diverging epoch in that response must not truncate the records that the new fetcher has fetched since.
-func TestALateDivergenceCutsNothingFromALogThatWasFilledAgain(t *testing.T) {
+func TestALateDivergenceTruncatesNothingFromALogThatWasFilledAgain(t *testing.T) {
 	inCluster(t, 2, nil, func(c *cluster) {
 		k := c.create(7, 1, 2)
 		c.publish()
@@ -82,7 +82,7 @@ func TestALateDivergenceCutsNothingFromALogThatWasFilledAgain(t *testing.T) {
 
 // KIP-101, first example: a follower restarts with a high watermark below its log end, and its leader dies
 // before it fetches. No committed record is truncated.
-func TestAFollowersOwnHighWatermarkCutsNothing(t *testing.T) {
+func TestAFollowersOwnHighWatermarkTruncatesNothing(t *testing.T) {
 	inCluster(t, 2, nil, func(c *cluster) {
 		k := c.create(7, 1, 2)
 		c.publish()
@@ -349,7 +349,7 @@ func TestTheISRShrinksAndGrows(t *testing.T) {
 }
 
 // An AlterPartition request is resent unchanged while its outcome is unknown.
-func TestUnsettledProposalsAreRepeated(t *testing.T) {
+func TestProposalsWithAnUnknownOutcomeAreRepeated(t *testing.T) {
 	inCluster(t, 2, nil, func(c *cluster) {
 		k := c.create(7, 1, 2)
 		c.elect(k, 1, 1)

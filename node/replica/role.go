@@ -83,7 +83,7 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 	if err := p.repeatDeletion(t); err != nil {
 		return err
 	}
-	if err := (Mirrored{p, reg.LeaderEpoch}).cutLateCopies(t); err != nil {
+	if err := (Mirrored{p, reg.LeaderEpoch}).truncateLateCopies(t); err != nil {
 		return err
 	}
 

@@ -99,8 +99,8 @@ func (x *takeover) blocks(c Add) bool {
 	return len(decisions) > 0 && !c.VerifyOnly && slices.ContainsFunc(c.Partitions, func(p Partition) bool { return decisions[p] != nil })
 }
 
-// settle records that the partitions need no further marker, and resumes the commands that wait.
-func (x *takeover) settle(s *Shard, id string, partitions []Partition) {
+// resolve records that the partitions need no further marker, and resumes the commands that wait.
+func (x *takeover) resolve(s *Shard, id string, partitions []Partition) {
 	for _, p := range partitions {
 		delete(x.decisions[id], p)
 	}
@@ -129,13 +129,13 @@ func (c Inspected) apply(s *Shard, _ Ticket) {
 	for _, id := range slices.Sorted(maps.Keys(s.takeover.decisions)) {
 		decisions := s.takeover.decisions[id]
 		first := len(missing)
-		var settled []Partition
+		var resolved []Partition
 		for _, p := range slices.SortedFunc(maps.Keys(decisions), comparePartitions) {
 			open, inspected := c.Open[p]
 			switch d := decisions[p]; {
 			case !inspected:
 			case !slices.ContainsFunc(open, func(o Producer) bool { return d.ends(o, s.ids[id], p) }):
-				settled = append(settled, p)
+				resolved = append(resolved, p)
 			default:
 				if last := len(missing) - 1; last < first || !missing[last].decidesAs(d) {
 					missing = append(missing, *d)
@@ -144,7 +144,7 @@ func (c Inspected) apply(s *Shard, _ Ticket) {
 				lacking = append(lacking, p)
 			}
 		}
-		s.takeover.settle(s, id, settled)
+		s.takeover.resolve(s, id, resolved)
 	}
 	if len(missing) == 0 {
 		s.takeover.finish(s)
@@ -173,7 +173,7 @@ func (d *Markers) decidesAs(other *Markers) bool {
 }
 
 func (c MissingWritten) apply(s *Shard, _ Ticket) {
-	s.takeover.settle(s, c.ID, c.Partitions)
+	s.takeover.resolve(s, c.ID, c.Partitions)
 	s.takeover.finish(s)
 }
 

@@ -151,15 +151,15 @@ func (c *Churner) step(t *task.T, conn *Conn) bool {
 	resp, err := conn.Call(t, req, c.deadline(t))
 	for _, op := range ops {
 		op.Return = int64(c.Rec.Stamp())
-		settleTopic(&op, resp)
+		setTopicOutcome(&op, resp)
 		c.Rec.Topic(op)
 	}
 	return err == nil
 }
 
-// settleTopic fills in the outcome of op, if the response shows it.
-func settleTopic(op *linear.TopicOp, resp kmsg.Response) {
-	settle := func(topic *string, code int16, refusals ...int16) bool {
+// setTopicOutcome fills in the outcome of op, if the response shows it.
+func setTopicOutcome(op *linear.TopicOp, resp kmsg.Response) {
+	setOutcome := func(topic *string, code int16, refusals ...int16) bool {
 		known := topic != nil && *topic == op.Topic && (code == 0 || slices.Contains(refusals, code))
 		if known {
 			op.Unknown = false
@@ -170,18 +170,19 @@ func settleTopic(op *linear.TopicOp, resp kmsg.Response) {
 	switch resp := resp.(type) {
 	case *kmsg.CreateTopicsResponse:
 		for _, r := range resp.Topics {
-			if settle(&r.Topic, r.ErrorCode, kerr.TopicAlreadyExists.Code) { // the broker would not return this error if our own request had created the topic
+			// The broker would not return this error if our own request had created the topic.
+			if setOutcome(&r.Topic, r.ErrorCode, kerr.TopicAlreadyExists.Code) {
 				op.Exists = !op.OK
 				op.ID = r.TopicID
 			}
 		}
 	case *kmsg.DeleteTopicsResponse:
 		for _, r := range resp.Topics {
-			settle(r.Topic, r.ErrorCode, kerr.UnknownTopicOrPartition.Code)
+			setOutcome(r.Topic, r.ErrorCode, kerr.UnknownTopicOrPartition.Code)
 		}
 	case *kmsg.CreatePartitionsResponse:
 		for _, r := range resp.Topics {
-			settle(&r.Topic, r.ErrorCode, kerr.InvalidPartitions.Code, kerr.UnknownTopicOrPartition.Code)
+			setOutcome(&r.Topic, r.ErrorCode, kerr.InvalidPartitions.Code, kerr.UnknownTopicOrPartition.Code)
 		}
 	}
 }

@@ -421,7 +421,7 @@ func (c *Consumer) outOfRange(t *task.T, src *source, p *position) error {
 		// The error is excused if a permitted data loss has truncated the log below the fetch offset, or may have
 		// lowered the log start offset since the fetch.
 		now := c.Rec.Stamp()
-		excuses := func(cut history.Cut) bool { return cut.At < now && (cut.Offset < from || cut.At > asked) }
+		excuses := func(loss history.Cut) bool { return loss.At < now && (loss.Offset < from || loss.At > asked) }
 		c.Rec.unlessLost(p.log, excuses, checker.FetchesComplete, "client %d: OFFSET_OUT_OF_RANGE for offset %d, but the log has [%d, %d]",
 			c.ID, p.fetchOffset, start, end)
 	}

@@ -388,9 +388,9 @@ func (p *Producer) outcome(t *task.T, l *brokerConn, o *outgoing, code int16, ba
 	first := o.to.queue[0] == o
 	switch {
 	case code == 0:
-		p.settle(o, history.OK, base, l.addr)
+		p.recordOutcome(o, history.OK, base, l.addr)
 	case !p.Idempotent && definite(code, p.Acks == -1 || o.to.topic.Synced || base >= 0): // a held write has its offset in the error
-		p.settle(o, history.Failed, -1, l.addr)
+		p.recordOutcome(o, history.Failed, -1, l.addr)
 	case !p.Idempotent:
 		o.to.remove(o)
 	case code == kerr.DuplicateSequenceNumber.Code:
@@ -469,7 +469,7 @@ func (p *Producer) renew(t *task.T, l *brokerConn) {
 	}
 }
 
-func (p *Producer) settle(o *outgoing, outcome history.Outcome, base int64, by string) {
+func (p *Producer) recordOutcome(o *outgoing, outcome history.Outcome, base int64, by string) {
 	for i, s := range o.sends {
 		off := int64(-1)
 		if outcome == history.OK && base >= 0 {

@@ -144,12 +144,12 @@ func (r *Recorder) Send(s history.Send) int {
 
 // Settle records the outcome of send i. The argument "by" is the address of the broker that responded.
 func (r *Recorder) Settle(i int, o history.Outcome, offset int64, synced bool, by string) {
-	if s := r.settle(i, o, offset, synced, by); o == history.OK && offset >= 0 && !s.Alone && r.OnTold != nil {
+	if s := r.storeOutcome(i, o, offset, synced, by); o == history.OK && offset >= 0 && !s.Alone && r.OnTold != nil {
 		r.OnTold(Told{Log: s.Partition, Below: offset + 1, Asked: s.Invoke, Epoch: -1, By: by})
 	}
 }
 
-func (r *Recorder) settle(i int, o history.Outcome, offset int64, synced bool, by string) history.Send {
+func (r *Recorder) storeOutcome(i int, o history.Outcome, offset int64, synced bool, by string) history.Send {
 	epoch, reelected := r.ledIn(i, by, offset)
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 // verdict until the end.
 func TestTruncationIsJudgedAtTheEnd(t *testing.T) {
 	for _, c := range []struct {
-		cut     history.Cut
+		loss    history.Cut
 		excused bool
 	}{
 		{history.Cut{Partition: 1, Offset: 0}, false}, // the loss is in another log
@@ -25,9 +25,9 @@ func TestTruncationIsJudgedAtTheEnd(t *testing.T) {
 		if r.Failed() {
 			t.Error("judged before the end")
 		}
-		r.Cut(c.cut)
+		r.Cut(c.loss)
 		if _, _, _, v := r.Take(); v.OK() != c.excused {
-			t.Errorf("%+v: %+v", c.cut, v)
+			t.Errorf("%+v: %+v", c.loss, v)
 		}
 	}
 }

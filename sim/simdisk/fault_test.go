@@ -127,7 +127,7 @@ func TestSyncedSizeFreesTheSectorsOfAForgottenTruncation(t *testing.T) {
 
 // After a failed sync, unsynced data may be gone from the page cache. File ranges that were handed out for
 // sending that data must then become invalid.
-func TestAFailedSyncCutsTheRanges(t *testing.T) {
+func TestAFailedSyncInvalidatesTheRanges(t *testing.T) {
 	for _, fault := range []Fault{SyncError, SyncForgets} {
 		m := newMachine(t, 1, Config{})
 		m.boot(t, func(tk *task.T, d *Mount) {

@@ -84,18 +84,18 @@ func (d *Disk) loseNames() (lost bool) {
 	r := d.lossRng
 	fate := d.power.draw(r)
 	n := len(d.journal)
-	cut := n
+	prefix := n
 	chance := 0
 	switch fate {
 	case FateNone:
-		cut = 0
+		prefix = 0
 	case FatePrefix:
-		cut = r.IntN(n + 1)
+		prefix = r.IntN(n + 1)
 	case FateHoles:
 		chance = 1 + r.IntN(999)
 	}
 	for i := range d.journal {
-		if i < cut && (fate != FateHoles || r.IntN(1000) < chance) {
+		if i < prefix && (fate != FateHoles || r.IntN(1000) < chance) {
 			d.journal[i].persist()
 		} else {
 			lost = true
@@ -106,12 +106,12 @@ func (d *Disk) loseNames() (lost bool) {
 	}
 	d.journal = nil
 	d.note(trace.DiskCrash, 0, uint64(fate), uint64(n))
-	d.settleNames(d.root)
+	d.revertNames(d.root)
 	return lost
 }
 
-// settleNames replaces the current entries of dir and its subdirectories with their durable entries.
-func (d *Disk) settleNames(dir *inode) {
+// revertNames replaces the current entries of dir and its subdirectories with their durable entries.
+func (d *Disk) revertNames(dir *inode) {
 	dir.ents = slices.Clone(dir.dur)
 	for _, e := range dir.ents {
 		e.node.links = 0
@@ -119,7 +119,7 @@ func (d *Disk) settleNames(dir *inode) {
 	for _, e := range dir.ents {
 		e.node.links++
 		if e.node.isDir {
-			d.settleNames(e.node)
+			d.revertNames(e.node)
 		}
 	}
 }
@@ -151,7 +151,7 @@ func (d *Disk) loseBytes(n *inode) (fate Fate, lost bool) {
 		chance := 1 + r.IntN(999)
 		above := int64(noDirty) // dirty sectors that end above this position always revert to their durable content
 		if !ahead {
-			above = n.lowestCut()
+			above = n.lowestTruncation()
 		}
 		lost = n.loseSectors(d, func(s *sector) bool {
 			return (s.no+1)*sectorSize <= above && r.IntN(1000) < chance
@@ -190,9 +190,9 @@ func (n *inode) loseSectors(d *Disk, keep func(*sector) bool) (lost bool) {
 	return lost
 }
 
-// lowestCut returns the smallest size that the file was truncated to since the last Sync. If a power loss
+// lowestTruncation returns the smallest size that the file was truncated to since the last Sync. If a power loss
 // undoes that truncation, the old bytes return and later writes above that size are lost.
-func (n *inode) lowestCut() int64 {
+func (n *inode) lowestTruncation() int64 {
 	low := int64(noDirty)
 	for _, op := range n.ops {
 		if op.kind == sized {
@@ -209,8 +209,8 @@ func (n *inode) keepPrefix(d *Disk, r *rand.Rand, ahead bool) (lost bool) {
 	for _, op := range n.ops {
 		total += op.weight()
 	}
-	cut := r.Int64N(total + 1)
-	kept := cutOps(n.ops, cut)
+	prefix := r.Int64N(total + 1)
+	kept := prefixOfOps(n.ops, prefix)
 	for i := n.find(n.dirtyFrom); i < len(n.sectors); i++ {
 		if s := &n.sectors[i]; s.dirty {
 			s.tear(d, n, kept)
@@ -229,12 +229,12 @@ func (n *inode) keepPrefix(d *Disk, r *rand.Rand, ahead bool) (lost bool) {
 		size = max(size, n.size)
 	}
 	n.size = size
-	return cut < total
+	return prefix < total
 }
 
-// cutOps returns the prefix of ops that has the given total weight (see fileOp.weight). It shortens the last
+// prefixOfOps returns the prefix of ops that has the given total weight (see fileOp.weight). It shortens the last
 // operation if necessary.
-func cutOps(ops []fileOp, left int64) []fileOp {
+func prefixOfOps(ops []fileOp, left int64) []fileOp {
 	for i := range ops {
 		if w := ops[i].weight(); left >= w {
 			left -= w

@@ -231,7 +231,7 @@ func (d *Disk) suffer(o outcome) {
 		}
 	}
 	d.journal = nil
-	d.settleNames(d.root)
+	d.revertNames(d.root)
 
 	if o.oddFile != "" {
 		d.resolve(o.oddFile).suffer(d, o.oddBytes)

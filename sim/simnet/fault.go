@@ -59,7 +59,7 @@ func (n *Net) count(f Fault, effective bool) {
 // Data in flight is lost, and is retransmitted after Heal, as TCP would do.
 func (n *Net) Partition(from, to string) {
 	n.counts[Partition].Fired++
-	n.link(from, to).stop(cut)
+	n.link(from, to).stop(partitioned)
 }
 
 // Clog holds back what is in flight from one machine to another until Heal.

@@ -34,9 +34,9 @@ type link struct {
 type block uint8
 
 const (
-	flowing block = iota
-	clogged       // data is held back, and later arrives in a burst
-	cut           // data is lost, and arrives when the sender retransmits
+	flowing     block = iota
+	clogged           // data is held back, and later arrives in a burst
+	partitioned       // data is lost, and arrives when the sender retransmits
 )
 
 func (n *Net) link(from, to string) *link {
@@ -125,7 +125,7 @@ func (l *link) blocked() bool {
 	if !l.hit {
 		l.hit = true
 		f := Clog
-		if l.block == cut {
+		if l.block == partitioned {
 			f = Partition
 		}
 		l.n.counts[f].Effective++
@@ -149,7 +149,7 @@ func (l *link) unblock() {
 	for _, p := range held {
 		p.waiting = false
 		wait := l.delay()
-		if was == cut {
+		if was == partitioned {
 			wait += int64(l.loss.Uint64() % uint64(backoff))
 		}
 		p.resends = l.n.after(wait)

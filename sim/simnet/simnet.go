@@ -193,7 +193,7 @@ func (n *Net) after(ns int64) clock.Instant { return n.s.Now() + clock.Instant(n
 // delivers data, "clogged" if it holds data back, and "cut" if it drops data.
 func (n *Net) EachLink(fn func(from, to, state string)) {
 	for _, l := range n.linkList {
-		fn(l.from, l.to, [...]string{flowing: "healed", clogged: "clogged", cut: "cut"}[l.block])
+		fn(l.from, l.to, [...]string{flowing: "healed", clogged: "clogged", partitioned: "cut"}[l.block])
 	}
 }
 

@@ -13,7 +13,7 @@ func BenchmarkAMillionProducers(b *testing.B) {
 	for id := range int64(producers) {
 		write(id)
 	}
-	census, encoded := s.Census(), s.Encode(s.End())
+	list, encoded := s.Census(), s.Encode(s.End())
 	for _, c := range []struct {
 		name string
 		run  func() (bytes int)
@@ -21,7 +21,7 @@ func BenchmarkAMillionProducers(b *testing.B) {
 		{"clone", func() int { s.Clone(); return 0 }},
 		{"expiry check", func() int { s.Expire(nowMs, 1); return 0 }},
 		{"census", func() int { return len(s.Census().Encode()) }},
-		{"apply census", func() int { s.Forget(census, nowMs); return 0 }},
+		{"apply census", func() int { s.Forget(list, nowMs); return 0 }},
 		{"encode", func() int { return len(s.Encode(s.End())) }},
 		{"decode", func() int { _, _ = Decode(encoded); return 0 }},
 		{"full snapshot", func() int { return len(s.FullSnapshot()) }},

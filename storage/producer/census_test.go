@@ -9,7 +9,7 @@ func appendOne(s *State, id, timestamp int64, transactional bool) {
 	s.Apply(&Append{ProducerID: id, FirstOffset: s.End(), LastOffset: s.End(), MaxTimestamp: timestamp, Transactional: transactional})
 }
 
-func TestForgetRemovesOnlyWhatTheCensusProvesExpired(t *testing.T) {
+func TestForgetRemovesOnlyWhatTheProducerListProvesExpired(t *testing.T) {
 	s := NewState(0)
 	appendOne(s, 1, 100, false) // listed
 	appendOne(s, 2, 100, false)
@@ -32,11 +32,11 @@ func TestForgetRemovesOnlyWhatTheCensusProvesExpired(t *testing.T) {
 	}
 }
 
-func TestCensusesOfALongCopyAreLinearAndBoundItsState(t *testing.T) {
+func TestProducerListsOfALongCopyAreLinearAndBoundItsState(t *testing.T) {
 	const copied, live = 20_000, 500
-	census := &Census{End: copied}
+	list := &Census{End: copied}
 	for id := range int64(live) {
-		census.IDs = append(census.IDs, id*copied/live)
+		list.IDs = append(list.IDs, id*copied/live)
 	}
 	var schedule CensusSchedule
 	s := NewState(0)
@@ -47,8 +47,8 @@ func TestCensusesOfALongCopyAreLinearAndBoundItsState(t *testing.T) {
 		most = max(most, s.Len())
 		if schedule.Due(s.Len()) {
 			work += s.Len() + live
-			s.Forget(census, 0)
-			schedule.Taken(census, s.Len())
+			s.Forget(list, 0)
+			schedule.Taken(list, s.Len())
 		}
 	}
 	if most > 2*live+1 || work > 3*copied {

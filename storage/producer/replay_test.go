@@ -16,9 +16,9 @@ func TestSnapshotAndReplayIsTheState(t *testing.T) {
 		full, loaded := producer.NewState(0), producer.NewState(0)
 		next := map[int64]int32{}
 		n := rapid.IntRange(1, 40).Draw(t, "n")
-		cut := rapid.IntRange(0, n).Draw(t, "cut")
+		split := rapid.IntRange(0, n).Draw(t, "cut")
 		for i := range n {
-			if i == cut {
+			if i == split {
 				entries, err := producer.DecodeSnapshot(full.Snapshot())
 				if err != nil {
 					t.Fatal(err)
@@ -29,7 +29,7 @@ func TestSnapshotAndReplayIsTheState(t *testing.T) {
 			if rapid.IntRange(0, 4).Draw(t, "kind") == 0 {
 				mk := producer.Marker{ProducerID: pid, Offset: full.End(), Timestamp: int64(i), Origin: producer.Replication}
 				full.ApplyMarker(&mk)
-				if i >= cut {
+				if i >= split {
 					loaded.ApplyMarker(&mk)
 				}
 				continue
@@ -38,11 +38,11 @@ func TestSnapshotAndReplayIsTheState(t *testing.T) {
 				FirstOffset: full.End(), LastOffset: full.End() + 1, MaxTimestamp: int64(i), Transactional: pid != 3}
 			next[pid] += 2
 			full.Apply(&a)
-			if i >= cut {
+			if i >= split {
 				loaded.Apply(&a)
 			}
 		}
-		if cut == n {
+		if split == n {
 			return
 		}
 		if string(full.Snapshot()) != string(loaded.Snapshot()) {

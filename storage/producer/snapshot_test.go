@@ -82,9 +82,9 @@ func TestASnapshotDetectsADuplicateOfItsLastBatch(t *testing.T) {
 
 func TestEveryDamageToASnapshotIsNoticed(t *testing.T) {
 	good := goldenState().Snapshot()
-	for cut := range len(good) {
-		if _, err := producer.DecodeSnapshot(good[:cut]); !errors.Is(err, producer.ErrSnapshot) {
-			t.Errorf("the first %d bytes: %v", cut, err)
+	for length := range len(good) {
+		if _, err := producer.DecodeSnapshot(good[:length]); !errors.Is(err, producer.ErrSnapshot) {
+			t.Errorf("the first %d bytes: %v", length, err)
 		}
 	}
 	for i := range len(good) * 8 {

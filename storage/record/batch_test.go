@@ -372,14 +372,14 @@ func TestBatchesStopsAtAPartialBatch(t *testing.T) {
 	if whole != 5 {
 		t.Fatalf("%d batches of 5", whole)
 	}
-	for cut := range len(log) {
-		it := record.NewBatches(log[:cut])
+	for length := range len(log) {
+		it := record.NewBatches(log[:length])
 		end := 0
 		for it.Next() {
 			end = it.Position() + len(it.Bytes())
 		}
-		if it.Err() != nil || end+len(it.Rest()) != cut {
-			t.Fatalf("cut at %d: ends at %d with %d left, %v", cut, end, len(it.Rest()), it.Err())
+		if it.Err() != nil || end+len(it.Rest()) != length {
+			t.Fatalf("cut at %d: ends at %d with %d left, %v", length, end, len(it.Rest()), it.Err())
 		}
 	}
 }

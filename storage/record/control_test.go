@@ -51,9 +51,9 @@ func TestControlValuesHaveKafkasBytes(t *testing.T) {
 		if d := cmp.Diff(v, back); d != "" {
 			t.Errorf("%v (-want +got):\n%s", v.ControlType(), d)
 		}
-		for cut := range len(b) {
-			if _, err := record.ParseControlValue(v.ControlType(), b[:cut]); !errors.Is(err, record.ErrInvalid) {
-				t.Errorf("%v: the first %d of %d bytes: %v", v.ControlType(), cut, len(b), err)
+		for length := range len(b) {
+			if _, err := record.ParseControlValue(v.ControlType(), b[:length]); !errors.Is(err, record.ErrInvalid) {
+				t.Errorf("%v: the first %d of %d bytes: %v", v.ControlType(), length, len(b), err)
 			}
 		}
 	}

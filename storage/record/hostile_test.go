@@ -21,18 +21,18 @@ func TestEveryTruncationIsAnError(t *testing.T) {
 	dec := new(record.Decompressor)
 	for _, codec := range codecs {
 		batch := golden(t, "batch-"+codec.String())
-		for cut := range len(batch) {
-			if _, err := record.ValidateProduce(batch[:cut], anyLimits(), dec); err == nil {
-				t.Fatalf("%v: the first %d bytes pass", codec, cut)
+		for length := range len(batch) {
+			if _, err := record.ValidateProduce(batch[:length], anyLimits(), dec); err == nil {
+				t.Fatalf("%v: the first %d bytes pass", codec, length)
 			}
 			// Correct the length and the CRC, so that only the records are truncated.
-			if cut < record.HeaderSize {
+			if length < record.HeaderSize {
 				continue
 			}
-			short := bytes.Clone(batch[:cut])
-			put32(8, int32(cut-record.LogOverhead))(short)
+			short := bytes.Clone(batch[:length])
+			put32(8, int32(length-record.LogOverhead))(short)
 			if _, err := record.ValidateProduce(short, anyLimits(), dec); !errors.Is(err, record.ErrInvalid) {
-				t.Fatalf("%v: records cut to %d bytes: %v", codec, cut, err)
+				t.Fatalf("%v: records cut to %d bytes: %v", codec, length, err)
 			}
 		}
 	}

@@ -57,12 +57,12 @@ func TestPlainMessageSetsAreRead(t *testing.T) {
 		if d := diffRecords(legacyRecords(magic), messages(t, set)); d != "" {
 			t.Errorf("magic %d (-want +got):\n%s", magic, d)
 		}
-		for cut := range len(set) {
-			it := record.NewMessages(set[:cut])
+		for length := range len(set) {
+			it := record.NewMessages(set[:length])
 			for it.Next() {
 			}
 			if it.Err() != nil {
-				t.Fatalf("magic %d cut at %d: %v", magic, cut, it.Err())
+				t.Fatalf("magic %d cut at %d: %v", magic, length, it.Err())
 			}
 		}
 	}

@@ -23,7 +23,7 @@ var destructive = words(`
 	folder.Folder.Discard folder.Folder.DiscardDurably storage.writer.removeTail
 	folder.Folder.discardHandle folder.Folder.SwapCleaned folder.Trash.AddFolder folder.Trash.add
 	logview.Log.Replace logview.Log.RaiseStart storage.logView.Replace storage.logView.RaiseStart storage.replacement.retire
-	repair.Repairer.CutUnloaded storage.writer.cutUnloaded
+	repair.Repairer.TruncateUnloaded storage.writer.truncateUnloadedFiles
 	storage.Log.TruncateTo storage.Log.TruncateFullyAt storage.writer.truncateTo storage.writer.truncateFiles storage.writer.truncateFully
 	storage.Log.MoveLogStart storage.Log.PlanLogStart storage.writer.moveStart storage.writer.planStart storage.writer.applyStart storage.writer.removeFront
 	storage.Log.RestartCopy storage.restartTieredCopy storage.writer.restartAt storage.writer.replaceHistory
@@ -40,7 +40,7 @@ var needsNoDecision = map[string][]string{
 	"indexes, producer snapshots and markers": words(`
 		segment.txnFile.reset segment.indexFile.seal segment.indexFile.save
 		segment.indexFile.activate recovery.finisher.removeOrphans folder.Folder.discardFile folder.Folder.writeSnapshotFiles folder.Folder.WithdrawSegmentPoint
-		folder.Folder.SettleClaims storage.takeCleanMarker storage.takeLastEpochs storage.Dir.unmark storage.gapMarker.expire restore.remove
+		folder.Folder.UpdateClaims storage.takeCleanMarker storage.takeLastEpochs storage.Dir.unmark storage.gapMarker.expire restore.remove
 		metadir.EndCatchUp offline.ApplyRecovery offline.StoppedNode.giveUpHistory`),
 	"their own unfinished or empty files": words(`
 		checkpoint.Replace checkpoint.writeTemp files.Put files.PutEmpty files.WriteNew segment.Segment.Activate folder.Folder.BeginSetAside

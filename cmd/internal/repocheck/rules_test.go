@@ -32,7 +32,7 @@ var waiting = []string{
 	"clock/task", "storage", "storage/checkpoint", "node", "node/conn", "node/api",
 	"node/replica", "node/internal/logs/cleaner", "node/quorum", "node/peer", "node/coord", "node/coord/hosted", "node/control",
 	"node/internal/security/authn", "node/internal/security/audit", "node/internal/rpc/envelope",
-	"node/internal/limits/throttle", "node/internal/limits/turnstile",
+	"node/internal/limits/throttle", "node/internal/limits/ratelimit",
 	"node/internal/rpc/txnrpc", "node/internal/rpc/producersync", "node/internal/logs/dirmove", "node/internal/logs/repairer",
 	"node/internal/rpc/peerpool",
 	"node/internal/share/sharerpc", "node/internal/share/sharelag", "node/internal/share/sharefetch", "node/internal/share/deadletter",

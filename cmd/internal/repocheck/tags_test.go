@@ -181,7 +181,7 @@ var releasedTags = map[string]uint32{
 	"Remote": 10001, "StoreProblem": 10001, "KeepShareState": 10001,
 	"Impairment": 10002, "StreamsUsed": 10003, "StoreUsed": 10004, "HandOverReport": 10005, "LogHistories": 10010, "MetadataEnd": 10010,
 	"JustRestarted": 10006, "UnfitReplicas": 10007, "MetLeaders": 10008, "LastLeaderWait": 10009,
-	"MarkerAttempt": 10020, "ProducerState": 10021, "ProducerCensus": 10022, "ProducerExcerpt": 10023, "OpenOnly": 10024,
+	"MarkerAttempt": 10020, "ProducerState": 10021, "ProducerList": 10022, "ProducerExcerpt": 10023, "OpenOnly": 10024,
 	"QuorumProcess": 10030, "CatchingUp": 10031, "Pipelining": 10032,
 	"OwnReport": 10040, "AllReports": 10041, "SetAside": 10042, "CleanupPauses": 10043,
 	"Removals": 10050, "WritableMoves": 10050, "MirrorCommand": 10070, "MirrorChanges": 10071, "MirrorQuery": 10072,

@@ -42,11 +42,11 @@ func isDamage(err error) bool {
 // IsLost reports whether an error of [Settle] means that the object is missing or damaged.
 func IsLost(err error) bool { return isDamage(err) || errors.Is(err, objstore.ErrNotExist) }
 
-// Settle calls read, which reads and checks one object, until the outcome is certain. The error is
+// ReadUntilCertain calls read, which reads and checks one object, until the outcome is certain. The error is
 // objstore.ErrNotExist only if a listing lacks the key too, and a package's ErrDamaged, [ErrNewer] or [ErrUnreadable] only after
 // several reads. No other error says anything about the object. Settle does not repeat a request that has failed;
 // a [Retrier] does.
-func Settle(t *task.T, s objstore.Store, key string, read func() error) error {
+func ReadUntilCertain(t *task.T, s objstore.Store, key string, read func() error) error {
 	var damaged, newer, denied, missed int
 	for {
 		switch err := read(); {
@@ -94,7 +94,7 @@ func isListed(t *task.T, s objstore.Store, key string) (bool, error) {
 // decoding fails. Of an object with more than limit bytes, decode gets only the beginning, and so finds it damaged.
 func ReadWhole(t *task.T, s objstore.Store, key string, limit int64, decode func([]byte) error) (info objstore.Info, err error) {
 	size := int64(64 << 10)
-	err = Settle(t, s, key, func() (err error) {
+	err = ReadUntilCertain(t, s, key, func() (err error) {
 		for {
 			data := make([]byte, size)
 			n := 0

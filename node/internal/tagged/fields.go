@@ -48,8 +48,8 @@ const (
 	MarkerAttempt Bytes = 10020 // WriteTxnMarkers request topic
 	// ProducerState copies producer state between replicas. See package producersync, also for the next two fields.
 	ProducerState Bytes = 10021 // ListOffsets request/response partition
-	// ProducerCensus lists the producers that have not expired.
-	ProducerCensus Bytes = 10022 // ListOffsets request/response partition
+	// ProducerList lists the producers that have not expired.
+	ProducerList Bytes = 10022 // ListOffsets request/response partition
 	// ProducerExcerpt copies the last batches of one producer.
 	ProducerExcerpt Bytes = 10023 // ListOffsets request/response partition
 	// OpenOnly asks for only the producers with an open transaction. Seedlog up to 0.5.0 lists all producers.

@@ -42,7 +42,7 @@ func (p *Partition) confirmSameRecords(t *task.T, v view, s *cachedManifest, off
 		} else if err != nil {
 			return err
 		}
-		remote, err := p.settledChunk(t, v.at, e, offset)
+		remote, err := p.readChunkUntilCertain(t, v.at, e, offset)
 		if bucket.IsLost(err) {
 			if fresh, readErr := p.refresh(t, v); readErr != nil || !slices.Contains(fresh.Entries, e) {
 				return cmp.Or(readErr, storage.ErrInterrupted)
@@ -74,11 +74,11 @@ func (p *Partition) hasLastBatch(t *task.T, at remotelog.Location, e remotelog.E
 	return err == nil && bytes.Equal(header[:n], local[:record.HeaderSize])
 }
 
-// settledChunk downloads the chunk of e that has the offset. Its errors are those of [bucket.Settle].
-func (p *Partition) settledChunk(t *task.T, at remotelog.Location, e remotelog.Entry, offset int64) ([]byte, error) {
+// readChunkUntilCertain downloads the chunk of e that has the offset. Its errors are those of [bucket.Settle].
+func (p *Partition) readChunkUntilCertain(t *task.T, at remotelog.Location, e remotelog.Entry, offset int64) ([]byte, error) {
 	var index remotelog.Index
 	store := p.m.env.Objects
-	err := bucket.Settle(t, store, at.Key(remotelog.IndexObject, e.Base, e.ID), func() (err error) {
+	err := bucket.ReadUntilCertain(t, store, at.Key(remotelog.IndexObject, e.Base, e.ID), func() (err error) {
 		index, err = ReadIndex(t, store, at, e)
 		p.noteDownload(t.Now(), indexKey(at, e), e.Base, e.End, err)
 		return err
@@ -88,5 +88,6 @@ func (p *Partition) settledChunk(t *task.T, at remotelog.Location, e remotelog.E
 	}
 	chunk := index.From(offset)[0]
 	batches := make([]byte, chunk.Bytes)
-	return batches, bucket.Settle(t, store, at.Key(remotelog.SegmentObject, e.Base, e.ID), func() error { return p.download(t, at, e, chunk, batches) })
+	key := at.Key(remotelog.SegmentObject, e.Base, e.ID)
+	return batches, bucket.ReadUntilCertain(t, store, key, func() error { return p.download(t, at, e, chunk, batches) })
 }

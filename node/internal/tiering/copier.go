@@ -123,7 +123,7 @@ func (p *Partition) maintain(t *task.T) clock.Instant {
 	if v != c.view {
 		interval := p.m.keptSweepInterval()
 		*c = copierState{view: v, evictAt: c.evictAt, sweepAt: t.Now().Add(interval - time.Duration(p.m.random()%uint64(interval/2)))}
-		p.forgetUndeleted()
+		p.forgetPendingDeletion()
 	}
 	if !ok || v.Recovers {
 		return clock.Never
@@ -411,7 +411,7 @@ func (p *Partition) commitPending(t *task.T, v view) error {
 	}
 	if err != nil {
 		c.mayHaveGarbage = true
-		p.noteUndeleted(x)
+		p.notePendingDeletion(x)
 	}
 	return err
 }
@@ -487,7 +487,7 @@ func (p *Partition) sweep(t *task.T, v view, s *cachedManifest) error {
 	if err = cmp.Or(err, p.m.delete(t, obsolete)); err != nil {
 		return err
 	}
-	p.forgetUndeleted()
+	p.forgetPendingDeletion()
 	if len(obsolete) > 0 {
 		p.m.env.Emit(Swept{v.at.Prefix(), int64(len(obsolete))})
 	}

@@ -56,19 +56,19 @@ type Partition struct {
 	lostIndexReads  int   // consecutive failed reads of lostIndex
 	restartedIn     int32 // one more than the leader epoch in which the follower last restarted its log
 
-	mu           task.Mutex      // guards what follows
-	stored       *cachedManifest // the newest manifest that was read or written, or nil
-	reload       bool            // a reader needs the manifest to be read again
-	reloadAt     clock.Instant
-	readers      readers
-	gaps         []gap // known offset ranges without records, the most recently noted last
-	restart      *restartRequest
-	wroteIn      int32 // the last leader epoch in which this process began a manifest change, or -1
-	firstSeen    int64 // the sequence number of the first manifest that this process saw, or saw after a rebuild, or 0
-	failure      error // the error of the latest background work, or nil; see finish
-	failingSince clock.Instant
-	suspect      *suspect
-	undeleted    volume // the segments that this leader has dropped from the manifest, and then failed to delete
+	mu              task.Mutex      // guards what follows
+	stored          *cachedManifest // the newest manifest that was read or written, or nil
+	reload          bool            // a reader needs the manifest to be read again
+	reloadAt        clock.Instant
+	readers         readers
+	gaps            []gap // known offset ranges without records, the most recently noted last
+	restart         *restartRequest
+	wroteIn         int32 // the last leader epoch in which this process began a manifest change, or -1
+	firstSeen       int64 // the sequence number of the first manifest that this process saw, or saw after a rebuild, or 0
+	failure         error // the error of the latest background work, or nil; see finish
+	failingSince    clock.Instant
+	suspect         *suspect
+	pendingDeletion volume // the segments that this leader has dropped from the manifest, and then failed to delete
 }
 
 // cachedManifest is a manifest as the store had it. It is never changed.
@@ -266,8 +266,8 @@ func (p *Partition) Stats() Stats {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if v.Leads {
-		out.DeleteLagBytes = expired.bytes + p.undeleted.bytes
-		out.DeleteLagSegments = expired.segments + p.undeleted.segments
+		out.DeleteLagBytes = expired.bytes + p.pendingDeletion.bytes
+		out.DeleteLagSegments = expired.segments + p.pendingDeletion.segments
 	}
 	if p.failure != nil {
 		out.Failing = max(now.Sub(p.failingSince), 1)
@@ -295,17 +295,17 @@ func (v *volume) addBelow(s *cachedManifest, offset int64) {
 	}
 }
 
-// noteUndeleted counts the segments that x has dropped from the manifest, until forgetUndeleted is called.
-func (p *Partition) noteUndeleted(x *change) {
+// notePendingDeletion counts the segments that x has dropped from the manifest, until forgetPendingDeletion is called.
+func (p *Partition) notePendingDeletion(x *change) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.undeleted.addBelow(x.base, x.next.Start)
+	p.pendingDeletion.addBelow(x.base, x.next.Start)
 }
 
-func (p *Partition) forgetUndeleted() {
+func (p *Partition) forgetPendingDeletion() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.undeleted = volume{}
+	p.pendingDeletion = volume{}
 }
 
 // finish notes the outcome of background work, counts the failures in a row, and returns when to try again.

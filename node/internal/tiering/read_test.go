@@ -55,7 +55,7 @@ func (s *slowStore) Get(_ *task.T, _ string, off int64, p []byte, _ clock.Instan
 	return n, objstore.Info{}, err
 }
 
-func TestASlowDownloadContinuesWhereItWasCutOff(t *testing.T) {
+func TestASlowDownloadContinuesWhereItWasInterrupted(t *testing.T) {
 	live.Main(live.New(live.Options{}), func(tk *task.T) {
 		for perRequest, want := range map[int]int{33: 500, 1: 1, 0: 0} {
 			s, b := &slowStore{object: strings.Repeat("0123456789", 100), perRequest: perRequest}, make([]byte, 500)

@@ -100,9 +100,9 @@ func (b *BlackBox) Reset() {
 	*b = BlackBox{r: b.r, Image: meta.Empty(), withoutLog: map[string]bool{}, operations: b.operations}
 }
 
-// Settle heals all faults, and acts as the manual asks of an operator. It then waits until the applications are done and the
+// HealAndAwait heals all faults, and acts as the manual asks of an operator. It then waits until the applications are done and the
 // replicas of all sites are in sync.
-func (b *BlackBox) Settle(done func() bool) bool {
+func (b *BlackBox) HealAndAwait(done func() bool) bool {
 	r := b.r
 	r.World.Phase("liveness")
 	for _, site := range r.sites {

@@ -25,7 +25,7 @@ type openAccount struct {
 	process *sim.Incarnation
 }
 
-func (a openAccount) settled() bool {
+func (a openAccount) closed() bool {
 	held, needed := a.Read()
 	return held == needed || a.process.Machine.Incarnation() != a.process || !a.process.Machine.Up()
 }
@@ -47,7 +47,7 @@ func (r *Run) AwaitReleased() bool {
 		}
 	}
 	released := func() bool {
-		open = slices.DeleteFunc(open, openAccount.settled)
+		open = slices.DeleteFunc(open, openAccount.closed)
 		return len(open) == 0 || r.Aborted()
 	}
 	if !released() && !r.World.Run(released, limit) && !r.Aborted() {

@@ -68,7 +68,7 @@ func TestReplicasAreComparedFromTheirLogStarts(t *testing.T) {
 	}
 }
 
-func TestOnlyAMissingOffsetOfACutGroupIsExcused(t *testing.T) {
+func TestOnlyAMissingOffsetOfATruncatedGroupIsExcused(t *testing.T) {
 	j := &ClusterJudge{Rec: client.NewRecorder()}
 	j.Rec.GroupCut = func(group string) bool { return group == "cut" }
 	j.Rec.GroupLosses = func(string) checker.Losses { return checker.Losses{{At: 10}} }

@@ -64,9 +64,9 @@ func TestAProcessNeverLowersItsHighWatermark(t *testing.T) {
 
 func TestRecordsFetchedInAnEpochAreNotTruncatedInIt(t *testing.T) {
 	for _, c := range []struct {
-		name string
-		cuts []replica.LogDiverged
-		bad  bool
+		name        string
+		truncations []replica.LogDiverged
+		bad         bool
 	}{
 		{"what it had before", []replica.LogDiverged{{LeaderEpoch: 3, From: 10, To: 6}}, false},
 		{"in two steps", []replica.LogDiverged{{LeaderEpoch: 3, From: 10, To: 6}, {LeaderEpoch: 3, From: 6, To: 4}}, false},
@@ -77,7 +77,7 @@ func TestRecordsFetchedInAnEpochAreNotTruncatedInIt(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			g, s := newTestMonitor(t)
 			g.follows(s, replica.FollowerBegan{Topic: "t", LeaderEpoch: 3, Offset: 10})
-			for _, e := range c.cuts {
+			for _, e := range c.truncations {
 				e.Topic = "t"
 				g.diverged(s, e)
 			}

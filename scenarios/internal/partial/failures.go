@@ -28,15 +28,15 @@ func Unreachable(r *harness.Run, victim *harness.Server, _ time.Duration) (heal 
 
 // Bridge cuts the victim off from all nodes but the active controller.
 func Bridge(r *harness.Run, victim *harness.Server, _ time.Duration) (heal func()) {
-	return cutOff(r, victim, r.Cluster.Controller())
+	return disconnect(r, victim, r.Cluster.Controller())
 }
 
 // Isolate cuts the victim off from all nodes. Clients still reach it.
 func Isolate(r *harness.Run, victim *harness.Server, _ time.Duration) (heal func()) {
-	return cutOff(r, victim, nil)
+	return disconnect(r, victim, nil)
 }
 
-func cutOff(r *harness.Run, victim, spared *harness.Server) (heal func()) {
+func disconnect(r *harness.Run, victim, spared *harness.Server) (heal func()) {
 	each := func(apply func(from, to string)) {
 		for _, s := range r.Servers {
 			if s != victim && s != spared {

@@ -77,7 +77,7 @@ func Contract(r *harness.Run) {
 		a.StartWith(r.StartClient)
 	}, func() bool { return r.World.Now() > end })
 	a.Healed()
-	judged := r.BlackBox.Settle(a.Done) && r.Do("final reader", finalReadWithin(r), a.ReadAll)
+	judged := r.BlackBox.HealAndAwait(a.Done) && r.Do("final reader", finalReadWithin(r), a.ReadAll)
 	r.CollectClientFailures()
 	if judged {
 		r.Verdict.Merge(a.Judge())

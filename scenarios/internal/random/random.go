@@ -51,7 +51,7 @@ func explore(r *harness.Run, rng *rand.Rand, boot func() bool) {
 		r.CollectClientFailures()
 		return
 	}
-	r.Settle(clients.Done, func() {
+	r.Conclude(clients.Done, func() {
 		for _, w := range workloads {
 			w.Check(r)
 		}

@@ -25,11 +25,11 @@ func All() []Workload {
 	tiered := &tiers{cleanup: cleanups}
 	moved := new(moves)
 	return []Workload{
-		checkOnly(moved.settle),   // first, because the other checks need all reassignments to have ended
-		damages,                   // early, because its Check waits for repairs, and the other checks need repaired logs
-		cleanups,                  // early, so that the later workloads also use the topic that it creates
-		tiered,                    // early for the same reason
-		setupOnly(drawTimestamps), // for the topics that exist so far
+		checkOnly(moved.finishMoves), // first, because the other checks need all reassignments to have ended
+		damages,                      // early, because its Check waits for repairs, and the other checks need repaired logs
+		cleanups,                     // early, so that the later workloads also use the topic that it creates
+		tiered,                       // early for the same reason
+		setupOnly(drawTimestamps),    // for the topics that exist so far
 		new(replay),
 		new(credentials),
 		setupOnly(drawStandard),
@@ -55,7 +55,7 @@ func All() []Workload {
 		new(longIdle),          // late, because it expires data that the other checks need
 		setupOnly(moved.setup), // last, so that no replica moves while the other workloads prepare their topics
 		recordBackup{},         // after tiered, to override that workload's remote.storage.backup.interval.ms
-		checkOnly(tiered.settle),
+		checkOnly(tiered.checkWhenIdle),
 		checkOnly(removeSetAside),
 		checkOnly(requireNothingStuck),
 	}

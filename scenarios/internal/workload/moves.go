@@ -108,9 +108,9 @@ func (w *moves) addOperator(r *harness.Run, rng *rand.Rand, c *Clients) {
 	c.Add(group, p.Name, func(t *task.T) { (&procedure.Operator{Env: e, Run: r, T: t}).Work(p) })
 }
 
-// settle removes the cordon, waits for automatic rebalancing to finish and then disables it, so that later
+// finishMoves removes the cordon, waits for automatic rebalancing to finish and then disables it, so that later
 // checks find no cordoned broker and no reassignment in progress.
-func (w *moves) settle(r *harness.Run) {
+func (w *moves) finishMoves(r *harness.Run) {
 	if w.operated != nil {
 		alterBroker(r, strconv.Itoa(int(w.operated.ID)), config.CordonedLogDirs, nil)
 	}

@@ -20,9 +20,9 @@ type shareAdmins struct {
 	losses  shareLosses
 }
 
-// settleWithin is how long each step of a share group's final check may take. It allows for the group
+// shareCheckWithin is how long each step of a share group's final check may take. It allows for the group
 // coordinator's longest retry back-off.
-const settleWithin = time.Minute
+const shareCheckWithin = time.Minute
 
 func (w *shareAdmins) setup(r *harness.Run, c *Clients, rng *rand.Rand, topic *client.Topic) {
 	r.AddCheck(w)
@@ -36,10 +36,10 @@ func (w *shareAdmins) setup(r *harness.Run, c *Clients, rng *rand.Rand, topic *c
 	}
 }
 
-func (w *shareAdmins) settle(r *harness.Run) {
+func (w *shareAdmins) checkGroups(r *harness.Run) {
 	for _, a := range w.admins {
-		r.Do("settle share groups", 30*settleWithin, func(t *task.T, e *client.Env) {
-			w.results = append(w.results, a.Settle(t, *e, settleWithin)...)
+		r.Do("settle share groups", 30*shareCheckWithin, func(t *task.T, e *client.Env) {
+			w.results = append(w.results, a.CheckGroups(t, *e, shareCheckWithin)...)
 		})
 	}
 }

@@ -81,7 +81,7 @@ func (w *shareState) Setup(r *harness.Run, c *Clients) {
 	}
 }
 
-func (w *shareState) Check(r *harness.Run) { w.admins.settle(r) }
+func (w *shareState) Check(r *harness.Run) { w.admins.checkGroups(r) }
 
 // burst finds the coordinator of a share-partition and sends it a few requests.
 func (w *shareState) burst(t *task.T, e *client.Env, addr string) {

@@ -39,7 +39,7 @@ func Tiered() []Workload {
 	tiered := &tiers{cleanup: cleanups}
 	return []Workload{
 		cleanups, tiered, setupOnly(drawTimestamps), new(replay), setupOnly(drawStandard), recordBackup{},
-		checkOnly(tiered.settle), checkOnly(requireNothingStuck),
+		checkOnly(tiered.checkWhenIdle), checkOnly(requireNothingStuck),
 	}
 }
 

@@ -25,9 +25,9 @@ import (
 )
 
 const (
-	// tiersSettleWithin is how long the nodes have, once the faults are healed, to upload segments, delete the
+	// tiersIdleWithin is how long the nodes have, once the faults are healed, to upload segments, delete the
 	// local copies, and remove the objects that no manifest lists.
-	tiersSettleWithin = 2 * time.Minute
+	tiersIdleWithin = 2 * time.Minute
 	// promptWithin is how long a request that needs only a few round trips may take, once the faults are healed.
 	promptWithin = 3 * time.Second
 )
@@ -54,14 +54,14 @@ func (w *tiers) checkOnceCompacted() {
 	}
 }
 
-// settle waits until tiering has no work left. It then checks that the objects in w.foreign, which imitate
+// checkWhenIdle waits until tiering has no work left. It then checks that the objects in w.foreign, which imitate
 // other programs' data in the bucket, have not been deleted. It must run after the checks of all workloads,
 // because those checks may produce records and so create more work.
-func (w *tiers) settle(r *harness.Run) {
+func (w *tiers) checkWhenIdle(r *harness.Run) {
 	if r.Tiers == nil {
 		return
 	}
-	if w.awaitSettled() && r.Tiers.Rand.IntN(2) == 0 {
+	if w.awaitIdle() && r.Tiers.Rand.IntN(2) == 0 {
 		w.checkIdle()
 	}
 	for _, key := range w.foreign {
@@ -71,26 +71,26 @@ func (w *tiers) settle(r *harness.Run) {
 	}
 }
 
-// awaitSettled waits until the nodes have no tiering work left (invariant I40). That work consists of
+// awaitIdle waits until the nodes have no tiering work left (invariant I40). That work consists of
 // uploading segments, applying local and total retention, and deleting objects that no manifest lists.
-func (w *tiers) awaitSettled() bool {
+func (w *tiers) awaitIdle() bool {
 	r := w.r
 	pending := ""
-	for until := r.World.Now().Add(tiersSettleWithin); r.World.Now() < until; r.World.Run(r.Aborted, 500*time.Millisecond) {
+	for until := r.World.Now().Add(tiersIdleWithin); r.World.Now() < until; r.World.Run(r.Aborted, 500*time.Millisecond) {
 		if r.Aborted() {
 			return false
 		}
 		if !r.BringUp() {
 			pending = "a node is not ready"
 		} else {
-			pending = w.unsettled()
+			pending = w.workLeft()
 			if pending == "" {
 				r.Count(checker.SettledTiers, 1)
 				return true
 			}
 		}
 	}
-	r.Failf(checker.TieringSettles, "tiering", "%v after healing, %s", tiersSettleWithin, pending)
+	r.Failf(checker.TieringSettles, "tiering", "%v after healing, %s", tiersIdleWithin, pending)
 	return false
 }
 
@@ -116,8 +116,8 @@ func (w *tiers) deletedInTheFuture(at remote.Location, key string, keys []string
 	})
 }
 
-// unsettled describes some work that is left, or returns "".
-func (w *tiers) unsettled() string {
+// workLeft describes some work that is left, or returns "".
+func (w *tiers) workLeft() string {
 	r := w.r
 	keys := r.World.Store.Keys(remote.Root)
 	for _, key := range keys {
@@ -129,7 +129,7 @@ func (w *tiers) unsettled() string {
 	}
 	for _, s := range r.BrokerNodes {
 		for _, folder := range s.Recovery.Dirs() {
-			if why := w.unsettledIn(s, folder); !s.Gone && why != "" {
+			if why := w.workLeftIn(s, folder); !s.Gone && why != "" {
 				return s.Where(folder) + " " + why
 			}
 		}
@@ -137,7 +137,7 @@ func (w *tiers) unsettled() string {
 	return ""
 }
 
-func (w *tiers) unsettledIn(s *harness.Server, folder string) string {
+func (w *tiers) workLeftIn(s *harness.Server, folder string) string {
 	r := w.r
 	name := oracle.TopicOfFolder(folder)
 	image := s.Image()

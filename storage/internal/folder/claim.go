@@ -31,10 +31,10 @@ func (f *Folder) Claim(t *task.T) error {
 	return err
 }
 
-// SettleClaims takes the names of the claims that recovery has found in the folder. It keeps [layout.ClaimFile], and
+// UpdateClaims takes the names of the claims that recovery has found in the folder. It keeps [layout.ClaimFile], and
 // removes those of releases 0.4.0 and 0.5.0. These list segments and leader epochs, and after a rollback they
-// would contradict the log. If compacted is set, SettleClaims also claims the folder.
-func (f *Folder) SettleClaims(t *task.T, found []string, compacted bool) error {
+// would contradict the log. If compacted is set, UpdateClaims also claims the folder.
+func (f *Folder) UpdateClaims(t *task.T, found []string, compacted bool) error {
 	f.claimed = false
 	for _, name := range found {
 		if name == layout.ClaimFile {

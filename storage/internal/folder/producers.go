@@ -99,11 +99,11 @@ func (f *Folder) replayToSnapshot(t *task.T, r Replay, state *producer.State, of
 	} else if err != nil {
 		return err
 	}
-	census := stored.Census()
+	list := stored.Census()
 	if err := r.Apply(t, state, offset); err != nil {
 		return err
 	}
-	state.Forget(census, math.MaxInt64)
+	state.Forget(list, math.MaxInt64)
 	return nil
 }
 

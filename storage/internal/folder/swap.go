@@ -109,17 +109,17 @@ func segmentFiles(infos []disk.Info, from, to int64) (names []string) {
 	return names
 }
 
-// Settle finishes or undoes interrupted deletions and replacements, and lists the log's files. swapped is true
+// FinishInterrupted finishes or undoes interrupted deletions and replacements, and lists the log's files. swapped is true
 // if there was a .swap file.
-func (f *Folder) Settle(t *task.T) (infos []disk.Info, swapped bool, err error) {
+func (f *Folder) FinishInterrupted(t *task.T) (infos []disk.Info, swapped bool, err error) {
 	if infos, err = f.Disk().ReadDir(t, f.path); err != nil {
 		return nil, false, err
 	}
-	return f.SettleListed(t, layout.LogFiles(infos))
+	return f.FinishInterruptedListed(t, layout.LogFiles(infos))
 }
 
-// SettleListed is Settle for a caller that has listed the log's files.
-func (f *Folder) SettleListed(t *task.T, infos []disk.Info) (settled []disk.Info, swapped bool, err error) {
+// FinishInterruptedListed is Settle for a caller that has listed the log's files.
+func (f *Folder) FinishInterruptedListed(t *task.T, infos []disk.Info) (remaining []disk.Info, swapped bool, err error) {
 	swapped = slices.ContainsFunc(infos, func(in disk.Info) bool { return layout.SegmentFileBase(in.Name, layout.SwapSuffix) >= 0 })
 	changed, err := FinishSwaps(t, f.Disk(), f.path, infos)
 	if err != nil || !changed {
@@ -153,6 +153,6 @@ func (f *Folder) SwapCleaned(t *task.T, paths []string) error {
 			return err
 		}
 	}
-	_, _, err = f.Settle(t)
+	_, _, err = f.FinishInterrupted(t)
 	return err
 }

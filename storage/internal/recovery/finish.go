@@ -173,7 +173,7 @@ func (f *finisher) activate(t *task.T) error {
 	if err := s.WriteIndexes(t, true); err != nil {
 		return err
 	}
-	snapshotsChanged, err := settleSnapshots(t, f.log.Folder, &f.Loaded, f.plan)
+	snapshotsChanged, err := checkSnapshots(t, f.log.Folder, &f.Loaded, f.plan)
 	if err != nil {
 		return err
 	}

@@ -104,8 +104,8 @@ func (r *gapReader) showsCompaction(t *task.T, i int) (cleaned bool, err error) 
 		if v.CheckOffsets(b) == nil {
 			// A start cuts an unsynced last batch whose gap it does not accept, so that gap explains no other.
 			unsyncedLast := !sealed && b.End() == s.Size() && v.Next >= r.plan.Point
-			cut := unsyncedLast && !r.plan.Accepts(decision.Jump{Expected: v.Next, Base: b.BaseOffset, End: end, Next: -1})
-			skips = skips || (b.BaseOffset > v.Next && !cut)
+			truncated := unsyncedLast && !r.plan.Accepts(decision.Jump{Expected: v.Next, Base: b.BaseOffset, End: end, Next: -1})
+			skips = skips || (b.BaseOffset > v.Next && !truncated)
 			v.Next = b.NextOffset()
 		} else {
 			// The offset is damaged. It may hide a gap only in a segment that Kafka's cleaner may have written.

@@ -164,7 +164,7 @@ func Load(t *task.T, log Log, s Stored, publish func(Loaded)) (Loaded, error) {
 		err = f.storeSummaries(t)
 	}
 	if err == nil {
-		err = log.Folder.SettleClaims(t, v.found.claims, log.Settings.Compact || s.Cleaned > 0)
+		err = log.Folder.UpdateClaims(t, v.found.claims, log.Settings.Compact || s.Cleaned > 0)
 	}
 
 	if errors.Is(err, segment.ErrBadBatch) && !errors.Is(err, segment.ErrCorrupt) {
@@ -183,9 +183,9 @@ func newScan(t *task.T, log *Log, stored Stored) (v *scan, err error) {
 	infos := log.Files
 	swapped := false
 	if infos == nil {
-		infos, swapped, err = log.Folder.Settle(t)
+		infos, swapped, err = log.Folder.FinishInterrupted(t)
 	} else {
-		infos, swapped, err = log.Folder.SettleListed(t, infos)
+		infos, swapped, err = log.Folder.FinishInterruptedListed(t, infos)
 	}
 	if err != nil {
 		return v, err

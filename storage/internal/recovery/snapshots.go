@@ -13,11 +13,11 @@ import (
 
 // The overview of recovery is in load.go.
 
-// settleSnapshots checks the producer snapshots at or above plan.Vouched. It removes those that are damaged, and those
+// checkSnapshots checks the producer snapshots at or above plan.Vouched. It removes those that are damaged, and those
 // above the log end, which describe lost batches. It rewrites the intact ones above that offset, since an earlier sync
 // may have failed. If it reports a change, the caller must sync the directory, because no later startup checks a snapshot
 // once the recovery point has passed it.
-func settleSnapshots(t *task.T, f *folder.Folder, log *Loaded, plan *decision.Plan) (changed bool, err error) {
+func checkSnapshots(t *task.T, f *folder.Folder, log *Loaded, plan *decision.Plan) (changed bool, err error) {
 	var bad []int64
 	for _, o := range f.ListedSnapshots() {
 		ok := o <= log.End

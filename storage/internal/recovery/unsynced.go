@@ -41,7 +41,7 @@ func (u *unsyncedSegment) check(t *task.T) error {
 	if u.i > 0 && s.Base != u.End {
 		switch u.plan.BoundaryAfter(u.i-1, u.End) {
 		case decision.Torn:
-			return u.cutFrom(t, u.i)
+			return u.removeSegmentsFrom(t, u.i)
 		case decision.Synced:
 			u.StorePoint = true // store the recovery point: the next startup may lack the evidence to accept this gap
 			if err := u.gaps.check(t, u.i-1, u.End); err != nil {
@@ -90,7 +90,7 @@ func (u *unsyncedSegment) check(t *task.T) error {
 	case u.End < u.Point || u.compacted:
 		return &decision.Damage{From: u.sure, Cause: bad}
 	default:
-		if err := u.cutTail(t, bad); err != nil {
+		if err := u.truncateTail(t, bad); err != nil {
 			return err
 		}
 	}
@@ -257,29 +257,29 @@ func (u *unsyncedSegment) accept(b *segment.Batch) {
 	u.epoch = max(u.epoch, b.LeaderEpoch)
 }
 
-// damageIfCut returns the damage for which the log would stay offline if it ended at u.End, or nil. A sole replica can be
+// damageIfTruncated returns the damage for which the log would stay offline if it ended at u.End, or nil. A sole replica can be
 // known to have synced more than its recovery point. A truncation below that would only destroy the bytes from which
 // `seedlog log repair` can restore batches.
-func (u *unsyncedSegment) damageIfCut(cause error) *decision.Damage {
+func (u *unsyncedSegment) damageIfTruncated(cause error) *decision.Damage {
 	if damage := u.plan.CheckEnd(u.End); damage != nil {
 		return &decision.Damage{From: u.End, To: damage.To, Cause: cause}
 	}
 	return nil
 }
 
-// cutTail removes the damaged end of the segment and all later segments.
-func (u *unsyncedSegment) cutTail(t *task.T, why error) error {
+// truncateTail removes the damaged end of the segment and all later segments.
+func (u *unsyncedSegment) truncateTail(t *task.T, why error) error {
 	size := u.s.Size()
 	if err := destroy.Check(u.End, math.MaxInt64, destroy.TornTail{RecoveryPoint: u.Point}); err != nil {
 		return &decision.Damage{From: u.End, Cause: err}
 	}
-	if damage := u.damageIfCut(why); damage != nil {
+	if damage := u.damageIfTruncated(why); damage != nil {
 		return damage
 	}
 
 	// The later segments go first, so that another crash leaves no gap before them.
 	if u.i+1 < len(u.Segments) {
-		if err := u.cutFrom(t, u.i+1); err != nil {
+		if err := u.removeSegmentsFrom(t, u.i+1); err != nil {
 			return err
 		}
 	}
@@ -293,13 +293,13 @@ func (u *unsyncedSegment) cutTail(t *task.T, why error) error {
 	return nil
 }
 
-// cutFrom removes the segments from the i-th on, the last one first.
-func (u *unsyncedSegment) cutFrom(t *task.T, i int) error {
+// removeSegmentsFrom removes the segments from the i-th on, the last one first.
+func (u *unsyncedSegment) removeSegmentsFrom(t *task.T, i int) error {
 	gap := fmt.Errorf("the next segment begins at %d", u.Segments[i].Base)
 	if destroy.Check(u.End, math.MaxInt64, destroy.TornTail{RecoveryPoint: u.Point}) != nil {
 		return &decision.Damage{From: u.End, Cause: gap}
 	}
-	if damage := u.damageIfCut(gap); damage != nil {
+	if damage := u.damageIfTruncated(gap); damage != nil {
 		return damage
 	}
 

@@ -191,7 +191,7 @@ func (l lineage) withoutStrayEpochs(chosen []int) (kept []int) {
 // bytes are only surplus, and no bytes if a misplaced batch has taken its place.
 func (l lineage) damagedParts() (parts []segment.Hole) {
 	chosen := l.withoutStrayEpochs(l.choose())
-	moved := l.settleRivals(chosen)
+	moved := l.orderRivals(chosen)
 	rest := segment.Hole{Range: segment.Range{From: l.Segment.Base}}
 	partUpTo := func(end, to int64) segment.Hole {
 		part := rest
@@ -250,10 +250,10 @@ func (l lineage) causeOf(part segment.Hole) error {
 	return errMisplaced
 }
 
-// settleRivals deals with two neighbors that are out of order, although each would fit without the other. In a compacted
-// log either may be the intact one, so neither may be given up. settleRivals leaves the likelier one in chosen, and returns
+// orderRivals deals with two neighbors that are out of order, although each would fit without the other. In a compacted
+// log either may be the intact one, so neither may be given up. orderRivals leaves the likelier one in chosen, and returns
 // new offsets for the other, by its position in the file.
-func (l lineage) settleRivals(chosen []int) (moved map[int64]segment.Range) {
+func (l lineage) orderRivals(chosen []int) (moved map[int64]segment.Range) {
 	moved = map[int64]segment.Range{}
 	hasGaps := false
 	for k := 1; k < len(chosen); k++ {
@@ -278,11 +278,11 @@ func (l lineage) settleRivals(chosen []int) (moved map[int64]segment.Range) {
 			continue
 		}
 		a, b := l.found[second-1], l.found[second]
-		_, settled := moved[a.pos]
+		_, alreadyMoved := moved[a.pos]
 		fill := a.pos == room.pos && b.end == room.end
 		bothFit := min(a.From, b.From) >= room.From && max(a.To, b.To) <= room.To
 		areCopies := a.From == b.From && a.crc == b.crc
-		if settled || !fill || !bothFit || areCopies {
+		if alreadyMoved || !fill || !bothFit || areCopies {
 			continue
 		}
 		forA, ratingA := renumber(a.Range, segment.Range{From: room.From, To: b.From}, hasGaps)

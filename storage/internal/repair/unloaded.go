@@ -186,10 +186,10 @@ func (r Repairer) writePatched(t *task.T, s *segment.Segment, patches []*patch) 
 	return written, err
 }
 
-// CutUnloaded truncates a log that failed to load at the start of h, a damaged range of segment s. It removes
+// TruncateUnloaded truncates a log that failed to load at the start of h, a damaged range of segment s. It removes
 // the later segments before it truncates s, so that the damage is found again if a crash interrupts it. Call it
 // within Log.Exclusive.
-func (r Repairer) CutUnloaded(t *task.T, s *segment.Segment, h segment.Hole) error {
+func (r Repairer) TruncateUnloaded(t *task.T, s *segment.Segment, h segment.Hole) error {
 	segs := r.folder.Segments()
 	n := slices.Index(segs, s) + 1
 	if n == 0 {

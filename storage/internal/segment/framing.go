@@ -32,7 +32,7 @@ func (s *Scanner) EndsWithin(t *task.T, pos int64, rest Range) bool {
 		f.require((end == b.End()) == (i+1 == b.Count))
 		f.skipRecord(end, i, b.LastOffsetDelta)
 	}
-	return f.cut && (f.pos == s.limit || rest == Range{From: b.BaseOffset, To: b.NextOffset()})
+	return f.fileEnded && (f.pos == s.limit || rest == Range{From: b.BaseOffset, To: b.NextOffset()})
 }
 
 // Framed returns the batch at pos if the file has all of it, and if the lengths of its records add up to its own. Its length
@@ -52,11 +52,11 @@ func (s *Scanner) Framed(t *task.T, pos int64) (Batch, bool) {
 
 // framing follows the lengths within an uncompressed batch. It stops at the first error.
 type framing struct {
-	t   *task.T
-	sc  *Scanner
-	pos int64
-	err error
-	cut bool // the error is that the file has ended
+	t         *task.T
+	sc        *Scanner
+	pos       int64
+	err       error
+	fileEnded bool // the error is that the file has ended
 }
 
 // recordEnd reads the length of a record, and returns where the record ends.
@@ -88,7 +88,7 @@ func (f *framing) skipField(recordEnd int64) {
 		f.pos += max(n, 0)
 	}
 	if f.err == nil && f.pos > f.sc.limit {
-		f.cut = true
+		f.fileEnded = true
 		f.err = io.EOF
 	}
 }
@@ -109,7 +109,7 @@ func (f *framing) varint() (n int64) {
 // ReadByte implements io.ByteReader.
 func (f *framing) ReadByte() (byte, error) {
 	if f.pos == f.sc.limit {
-		f.cut = true
+		f.fileEnded = true
 		return 0, io.EOF
 	}
 	b, err := f.sc.Peek(f.t, f.pos, 1)

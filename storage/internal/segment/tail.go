@@ -26,7 +26,7 @@ func (s *Segment) FindTail(t *task.T) (tail Tail, err error) {
 	tail.Offset = s.Base
 	err = s.files.With(t, &s.log, func(f disk.File) error {
 		sc := Scanner{file: f, limit: s.Size(), chunk: ReplayChunk * 4}
-		cut := false // the file is known to end within the batch at tail.Pos
+		endsWithin := false // the file is known to end within the batch at tail.Pos
 		for pos := int64(0); pos+record.LogOverhead < sc.limit; pos++ {
 			head, err := sc.Peek(t, pos, record.LogOverhead)
 			if err != nil {
@@ -46,7 +46,7 @@ func (s *Segment) FindTail(t *task.T) (tail Tail, err error) {
 				err = sc.Check(t, &b)
 			}
 			switch {
-			case err == nil && follows && cut:
+			case err == nil && follows && endsWithin:
 				// b is record data, so its offsets are not the log's. Still, only a repair may remove it, because that keeps a backup.
 				tail.WholeBatch = true
 			case err == nil && follows:
@@ -60,7 +60,7 @@ func (s *Segment) FindTail(t *task.T) (tail Tail, err error) {
 			case err != nil && !errors.Is(err, ErrBadBatch):
 				return err
 			case pos == tail.Pos:
-				cut = sc.EndsWithin(t, pos, Range{})
+				endsWithin = sc.EndsWithin(t, pos, Range{})
 			}
 		}
 		if !tail.WholeBatch {

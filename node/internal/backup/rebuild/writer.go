@@ -199,7 +199,7 @@ func (w *Writer) Append(t *task.T, e catalog.Extent, data []byte) error {
 		if err := w.begin(t, h.BaseOffset); err != nil {
 			return err
 		}
-		abort := w.settle(&h, batch)
+		abort := w.trackTxn(&h, batch)
 		if abort == nil {
 			n += len(batch)
 			continue
@@ -275,9 +275,9 @@ func (w *Writer) pad(t *task.T, leaderEpoch int32) error {
 	return err
 }
 
-// settle tracks the open transactions. If the batch commits a transaction that the restore does not keep, settle
+// trackTxn tracks the open transactions. If the batch commits a transaction that the restore does not keep, settle
 // returns an abort marker to write in its place.
-func (w *Writer) settle(h *record.Header, batch []byte) (abort []byte) {
+func (w *Writer) trackTxn(h *record.Header, batch []byte) (abort []byte) {
 	if !h.IsTransactional() {
 		return nil
 	}

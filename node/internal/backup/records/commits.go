@@ -36,7 +36,7 @@ func (c *cut) txnSamples() (list []plan.Sample, ends []int64, ok bool) {
 	return list, ends, len(list) == len(topic.Partitions)
 }
 
-// partial describes an incomplete cut for plan.Planner.SettlePart. It reports false unless it knows all
+// partial describes an incomplete cut for plan.Planner.AdoptPartialCut. It reports false unless it knows all
 // transactions that have committed since the given offsets of __transaction_state.
 func (c *cut) partial(t *task.T, from []int64) (out plan.Partial, ok bool) {
 	txns, ends, ok := c.txnSamples()

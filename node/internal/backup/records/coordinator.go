@@ -223,7 +223,7 @@ func (c *Coordinator) backUp(t *task.T, owner catalog.Owner, check bool) error {
 	} else if check {
 		k.stored, announcement.limitMs = digest{}, 1 // the write renews the backup's age, and confirms the prefix's owner
 	}
-	settled := c.settle(t, last)
+	adopted := c.adoptCut(t, last)
 	k.planner.Finish(t.UnixMilli())
 	if err := k.commit(t, c.needsComplete(t, last)); err != nil {
 		return storeError{err}
@@ -231,19 +231,19 @@ func (c *Coordinator) backUp(t *task.T, owner catalog.Owner, check bool) error {
 
 	// Both remaining steps must follow the commit. A stopping broker trusts the announcement, and the previous catalog may
 	// still list the packs that have expired.
-	last.announce(t, announcement, settled)
+	last.announce(t, announcement, adopted)
 	err := k.deleteExpired(t, func() bool { return c.duty.demanded() || c.duty.leaving.Load() })
 	stuck.Set(c.env.Events, cleanupFailed{err}, err != nil)
 	return incomplete
 }
 
-// settle makes the given cut that of the catalog, for all partitions or for as many as possible. It returns
+// adoptCut makes the given cut that of the catalog, for all partitions or for as many as possible. It returns
 // their samples.
-func (c *Coordinator) settle(t *task.T, last *cut) []plan.Sample {
+func (c *Coordinator) adoptCut(t *task.T, last *cut) []plan.Sample {
 	p := c.keeper.planner
 	if last.err == nil {
 		_, ends, _ := last.txnSamples()
-		p.Settle(last.samples, last.offsetsTopic(), last.takenMs)
+		p.AdoptCut(last.samples, last.offsetsTopic(), last.takenMs)
 		p.Excluded = &plan.Excluded{From: ends}
 		c.failedCuts = 0
 		return last.samples
@@ -258,7 +258,7 @@ func (c *Coordinator) settle(t *task.T, last *cut) []plan.Sample {
 	}
 	if p.Excluded != nil && p.Catalog.CutMs != 0 {
 		if part, ok := last.partial(t, p.Excluded.From); ok {
-			return p.SettlePart(part)
+			return p.AdoptPartialCut(part)
 		}
 	}
 	return nil

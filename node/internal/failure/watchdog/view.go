@@ -22,12 +22,12 @@ const (
 // or an unreachable peer.
 type Status struct {
 	partition.Impairment
-	// Withdrawn says that clients should use other brokers, because this one is isolated or its disk hangs.
-	Withdrawn bool
+	// SelfFenced says that clients should use other brokers, because this one is isolated or its disk hangs.
+	SelfFenced bool
 }
 
 func (s Status) equal(o Status) bool {
-	return s.Isolated == o.Isolated && s.DiskStalled == o.DiskStalled && s.Withdrawn == o.Withdrawn && slices.Equal(s.Unreachable, o.Unreachable)
+	return s.Isolated == o.Isolated && s.DiskStalled == o.DiskStalled && s.SelfFenced == o.SelfFenced && slices.Equal(s.Unreachable, o.Unreachable)
 }
 
 // outcome is how a request to another broker ended.
@@ -173,17 +173,17 @@ func (v *view) needsProbe(broker int32) bool {
 }
 
 func (v *view) status() (s Status) {
-	cutOff := false
+	unanswered := false
 	for _, p := range v.peers {
 		if l := v.link(p.ID); l.silent > timeoutTicks || l.trickling > trickleTicks {
 			s.Unreachable = append(s.Unreachable, p)
-			cutOff = cutOff || l.last != refused
+			unanswered = unanswered || l.last != refused
 		}
 	}
-	alone := cutOff && len(s.Unreachable) == len(v.peers)
+	alone := unanswered && len(s.Unreachable) == len(v.peers)
 	s.Isolated = v.controllerSilent > v.sessionTicks && (alone || v.fenced)
 	s.DiskStalled = v.diskHold > 0
-	s.Withdrawn = s.Isolated || (v.diskBusy >= timeoutTicks && len(v.peers) > 0)
+	s.SelfFenced = s.Isolated || (v.diskBusy >= timeoutTicks && len(v.peers) > 0)
 	if v.missesController() { // the list of unreachable peers could reach the controller only after the network heals, when it is stale
 		s.Unreachable = nil
 	}

@@ -47,10 +47,10 @@ func TestIsolation(t *testing.T) {
 		if v.pass(v.sessionTicks, false, c.outcomes...).Isolated {
 			t.Errorf("%s: isolated within the session", c.name)
 		}
-		if s := v.pass(3, false, c.outcomes...); s.Isolated != c.want || s.Withdrawn != c.want {
+		if s := v.pass(3, false, c.outcomes...); s.Isolated != c.want || s.SelfFenced != c.want {
 			t.Errorf("%s: %+v", c.name, s)
 		}
-		if s := v.pass(1, true, answered, answered); s.Any() || s.Withdrawn {
+		if s := v.pass(1, true, answered, answered); s.Any() || s.SelfFenced {
 			t.Errorf("%s: after the outage: %+v", c.name, s)
 		}
 	}
@@ -62,7 +62,7 @@ func TestASlowFetchIsNoBrokenLink(t *testing.T) {
 	if s := v.pass(100, true, answered, answered); s.Any() {
 		t.Errorf("while probes succeed: %+v", s)
 	}
-	if s := v.pass(timeoutTicks+1, true, failed, failed); len(s.Unreachable) != 1 || s.Unreachable[0] != others[0] || s.Withdrawn {
+	if s := v.pass(timeoutTicks+1, true, failed, failed); len(s.Unreachable) != 1 || s.Unreachable[0] != others[0] || s.SelfFenced {
 		t.Errorf("once they fail: %+v", s)
 	}
 	v.ended(2, failed)
@@ -153,11 +153,11 @@ func TestOnlyOneLongCallIsAStall(t *testing.T) {
 		call.End()
 		call = next
 	}
-	if s := pass(timeoutTicks + 1); !s.DiskStalled || !s.Withdrawn {
+	if s := pass(timeoutTicks + 1); !s.DiskStalled || !s.SelfFenced {
 		t.Errorf("a call that hangs: %+v", s)
 	}
 	call.End()
-	if s := pass(1); !s.DiskStalled || s.Withdrawn {
+	if s := pass(1); !s.DiskStalled || s.SelfFenced {
 		t.Errorf("right after it: %+v", s)
 	}
 	if s := pass(timeoutTicks); s.Any() {

@@ -111,9 +111,9 @@ func (x *move) copy(t *task.T, source storage.OffsetSnapshot) error {
 	}
 	x.r.m.env.Copied(int64(len(b)), t.Now())
 	f.SetHighWatermark(source.HighWatermark)
-	if x.census.Due(f.ProducerCount()) { // keep the expired producers out of the copy's memory and snapshots
-		if census := (storage.ProducerHistory{Log: log}).Census(); log.UnchangedSince(source) {
-			x.census.Taken(census, storage.ProducerHistory{Log: f}.Forget(census, t.UnixMilli()))
+	if x.listSchedule.Due(f.ProducerCount()) { // keep the expired producers out of the copy's memory and snapshots
+		if list := (storage.ProducerHistory{Log: log}).Census(); log.UnchangedSince(source) {
+			x.listSchedule.Taken(list, storage.ProducerHistory{Log: f}.Forget(list, t.UnixMilli()))
 		}
 	}
 	return nil

@@ -26,15 +26,15 @@ type move struct {
 	target Dir
 	future *storage.Log
 
-	state       partition.Move
-	ending      bool // the move is cancelled, but its future log is not deleted yet; see move.end
-	exposed     bool // the controller may have assigned the replica to target
-	nextTarget  *Dir // the target of a move to begin after the cancellation, or nil
-	over        bool
-	pausedUntil clock.Instant // the move takes no step before this time
-	resendAt    clock.Instant // when to resend the assignment
-	buf         []byte
-	census      producer.CensusSchedule
+	state        partition.Move
+	ending       bool // the move is cancelled, but its future log is not deleted yet; see move.end
+	exposed      bool // the controller may have assigned the replica to target
+	nextTarget   *Dir // the target of a move to begin after the cancellation, or nil
+	over         bool
+	pausedUntil  clock.Instant // the move takes no step before this time
+	resendAt     clock.Instant // when to resend the assignment
+	buf          []byte
+	listSchedule producer.CensusSchedule
 }
 
 // step takes the move's next step, and returns the time at which another is due.

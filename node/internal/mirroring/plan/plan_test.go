@@ -181,7 +181,7 @@ func TestAFirstCopyCrossesGapsOnlyOnOneReplica(t *testing.T) {
 	}
 }
 
-func TestASurveyExposesALeaderThatIsCutOff(t *testing.T) {
+func TestASurveyExposesAnIsolatedLeader(t *testing.T) {
 	view := func(leader, epoch int32) *View {
 		return NewView(&kmsg.MetadataResponse{
 			Version: 12, Brokers: []kmsg.MetadataResponseBroker{{NodeID: 1, Host: "a"}, {NodeID: 2, Host: "b"}},

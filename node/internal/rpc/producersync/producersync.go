@@ -5,7 +5,7 @@
 // There the field holds the output of [producer.State.Encode], or is empty if the requester should retry.
 // Kafka and earlier releases ignore the field, and the requester then continues without the state.
 //
-// In the same way, a follower asks its leader which producers have not expired; see [CensusOffset]. And a leader asks
+// In the same way, a follower asks its leader which producers have not expired; see [ProducerListOffset]. And a leader asks
 // for the last batches of one producer, with its int64 ID after the offset; see [Query.Excerpt].
 //
 // The overview of retries is in storage/producer/doc.go.
@@ -61,8 +61,8 @@ func (q Query) field() tagged.Bytes {
 	switch {
 	case q.Excerpt:
 		return tagged.ProducerExcerpt
-	case q.Offset == CensusOffset:
-		return tagged.ProducerCensus
+	case q.Offset == ProducerListOffset:
+		return tagged.ProducerList
 	}
 	return tagged.ProducerState
 }
@@ -101,7 +101,7 @@ func Request(self int32, queries ...Query) *kmsg.ListOffsetsRequest {
 func Asked(p *kmsg.ListOffsetsRequestTopicPartition) (q Query, ok bool) {
 	b, ok := tagged.ProducerState.Get(&p.UnknownTags)
 	if !ok {
-		b = tagged.ProducerCensus.Value(&p.UnknownTags)
+		b = tagged.ProducerList.Value(&p.UnknownTags)
 	}
 	if excerpt := tagged.ProducerExcerpt.Value(&p.UnknownTags); len(excerpt) == 32 {
 		b = excerpt[:24]
@@ -132,8 +132,8 @@ func Only(topic *kmsg.ListOffsetsRequestTopic) bool {
 // Respond adds the log's producer state to a response, and returns the size of the encoded state. If log is
 // nil, the response tells the requester to retry.
 func (q Query) Respond(t *task.T, log *storage.Log, out *kmsg.ListOffsetsResponseTopicPartition) int {
-	if q.field() == tagged.ProducerCensus {
-		return respondCensus(log, out)
+	if q.field() == tagged.ProducerList {
+		return respondProducerList(log, out)
 	}
 	var value []byte
 	if log != nil && q.Excerpt {
@@ -190,29 +190,29 @@ func Fenced(resp kmsg.Response) bool {
 	return false
 }
 
-// CensusOffset is the Offset of a [Query] for the leader's [producer.Census] instead of its state. Such a query and
+// ProducerListOffset is the Offset of a [Query] for the leader's [producer.Census] instead of its state. Such a query and
 // its response have their own tag.
-const CensusOffset = -1
+const ProducerListOffset = -1
 
-// respondCensus is Respond for a census.
-func respondCensus(log *storage.Log, out *kmsg.ListOffsetsResponseTopicPartition) int {
+// respondProducerList is Respond for a census.
+func respondProducerList(log *storage.Log, out *kmsg.ListOffsetsResponseTopicPartition) int {
 	var value []byte
 	if log != nil {
-		census := storage.ProducerHistory{Log: log}.Census()
-		if census == nil {
+		list := storage.ProducerHistory{Log: log}.Census()
+		if list == nil {
 			return 0
 		}
-		value = census.Encode()
+		value = list.Encode()
 		if len(value) > stateBytesMax {
 			return 0
 		}
 	}
-	tagged.ProducerCensus.Set(&out.UnknownTags, value)
+	tagged.ProducerList.Set(&out.UnknownTags, value)
 	return len(value)
 }
 
-// Census is like [Query.Result], for a query with CensusOffset.
-func (q Query) Census(resp kmsg.Response) (*producer.Census, error) {
+// ProducerList is like [Query.Result], for a query with ProducerListOffset.
+func (q Query) ProducerList(resp kmsg.Response) (*producer.Census, error) {
 	value, err := q.value(resp)
 	if value == nil {
 		return nil, err

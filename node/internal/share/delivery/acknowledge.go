@@ -102,7 +102,7 @@ func (w *Window) Acknowledge(h Holder, acks []Ack, deadline clock.Instant) (Writ
 			}
 		}
 	}
-	w.settle()
+	w.normalize()
 	if onlyRenewed {
 		return 0, outcome, nil
 	}
@@ -176,7 +176,7 @@ func (w *Window) releaseIf(match func(*span) bool) (released int64) {
 			w.release(s)
 		}
 	}
-	w.settle()
+	w.normalize()
 	return released
 }
 

@@ -85,7 +85,7 @@ func (w *Window) Acquire(r Request, from int64, batches []Batch, out []Range) []
 			w.setWidth(got)
 		}
 	}
-	w.settle()
+	w.normalize()
 	return append(out, a.out...)
 }
 
@@ -103,7 +103,7 @@ func widthOf(r Range) int32 { return int32(min(r.size(), math.MaxInt32)) }
 func (w *Window) SkipDeleted(logStart int64) {
 	if logStart > w.summary.firstAcquirable {
 		w.skip(w.start, logStart-1)
-		w.settle()
+		w.normalize()
 	}
 }
 

@@ -43,7 +43,7 @@ func Load(rules Rules, start int64, ranges []Range) *Window {
 			}
 		}
 	}
-	w.settle()
+	w.normalize()
 	return w
 }
 
@@ -66,7 +66,7 @@ func (w *Window) KeepLocks(old *Window) {
 			}
 		}
 	}
-	w.settle()
+	w.normalize()
 }
 
 // Unwritten reports whether the window has changes that no write to the share coordinator has included yet.
@@ -112,7 +112,7 @@ func (w *Window) EndWrite() {
 	}
 	w.completed = w.begun
 	w.storedStart = w.writingStart
-	w.settle()
+	w.normalize()
 }
 
 // Stored reports whether a write has completed.

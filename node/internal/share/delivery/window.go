@@ -170,9 +170,9 @@ func (w *Window) advance() {
 	w.spans = slices.Delete(w.spans, 0, n)
 }
 
-// settle must be called after every change to w.spans. It advances the start offset, merges adjacent spans
+// normalize must be called after every change to w.spans. It advances the start offset, merges adjacent spans
 // with equal state and recomputes w.summary.
-func (w *Window) settle() {
+func (w *Window) normalize() {
 	w.advance()
 	w.summary = summary{firstAcquirable: w.end, expiry: clock.Never}
 	n := 0
@@ -245,5 +245,5 @@ func (w *Window) Archive(due []DeadLetters, last int64) {
 			}
 		}
 	}
-	w.settle()
+	w.normalize()
 }

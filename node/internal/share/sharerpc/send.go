@@ -77,7 +77,7 @@ func (b *Broker) do(t *task.T, ops []sharestate.Op, until clock.Instant) []share
 			b.env.CreateTopic(t)
 		}
 		b.attempt(t, calls, until)
-		calls = slices.DeleteFunc(calls, b.settled)
+		calls = slices.DeleteFunc(calls, b.isFinal)
 		if next := t.Now().Add(backoff); len(calls) > 0 && (next >= until || !t.Sleep(next)) {
 			failAll(calls, sharestate.Result{Code: coord.CodeNotAvailable})
 			break
@@ -86,8 +86,8 @@ func (b *Broker) do(t *task.T, ops []sharestate.Op, until clock.Instant) []share
 	return results
 }
 
-// settled reports whether c's result is final, so that c is not retried.
-func (b *Broker) settled(c call) bool {
+// isFinal reports whether c's result is final, so that c is not retried.
+func (b *Broker) isFinal(c call) bool {
 	switch c.result.Code {
 	case coord.CodeNotCoordinator, coord.CodeNotAvailable, coord.CodeLoadInProgress, kerr.RequestTimedOut.Code:
 		return false

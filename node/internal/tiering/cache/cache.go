@@ -313,7 +313,7 @@ func (c *Cache[K, V]) runLoader(t *task.T) {
 		x.Load = nil
 		x.done = true
 		x.loadedAt = now
-		c.settle(x)
+		c.replaceReservation(x)
 		if err != nil {
 			x.pinnedUntil = now.Add(pause)
 		} else if x.awaited {

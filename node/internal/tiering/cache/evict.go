@@ -123,8 +123,8 @@ func (c *Cache[K, V]) reserve(x *item[K, V], limit int64, now clock.Instant) (go
 	return gone, fits
 }
 
-// settle replaces the reservation for x's load, which has ended, with the size of the result.
-func (c *Cache[K, V]) settle(x *item[K, V]) {
+// replaceReservation replaces the reservation for x's load, which has ended, with the size of the result.
+func (c *Cache[K, V]) replaceReservation(x *item[K, V]) {
 	c.unlink(x)
 	if x.Size == nil {
 		c.bytes -= x.Bytes

@@ -155,7 +155,7 @@ func (m *machine) backUp(faults bool) bool {
 		m.planner = plan.New(m.load(), m.limits)
 		return false
 	}
-	for _, s := range m.settle(c) {
+	for _, s := range m.adoptCut(c) {
 		for _, r := range m.records {
 			if l := r.log; l.Key == s.Key {
 				l.current = l.epoch == s.LeaderEpoch
@@ -215,13 +215,13 @@ func (m *machine) copyToCut(faults bool) cut {
 	return c
 }
 
-// settle returns the samples that have become cuts.
-func (m *machine) settle(c cut) []plan.Sample {
+// adoptCut returns the samples that have become cuts.
+func (m *machine) adoptCut(c cut) []plan.Sample {
 	p := m.planner
 	ends := []int64{int64(c.txns)}
 	if c.complete {
 		m.t.Reach("complete cut")
-		p.Settle(c.samples, offsetsKey.Topic, m.nowMs)
+		p.AdoptCut(c.samples, offsetsKey.Topic, m.nowMs)
 		p.Excluded = &plan.Excluded{From: ends}
 		m.offsetsCut = c.txns
 		return c.samples
@@ -240,11 +240,11 @@ func (m *machine) settle(c cut) []plan.Sample {
 		}
 		part.Commits = append(part.Commits, keys)
 	}
-	settled := p.SettlePart(part)
-	if len(settled) > 0 {
+	adopted := p.AdoptPartialCut(part)
+	if len(adopted) > 0 {
 		m.t.Reach("partial cut")
 	}
-	return settled
+	return adopted
 }
 
 // store writes the catalog, deletes what has expired, and checks what is left.

@@ -46,7 +46,7 @@ func runLeadership(t *model.T) {
 	m.heal()
 	t.Repeat(8, map[string]model.Action{
 		"stop disk":  {Weight: 1, Do: m.stopDisk},
-		"cut links":  {Weight: 2, Do: m.cutLinks},
+		"cut links":  {Weight: 2, Do: m.disconnectFollowers},
 		"restart":    {Weight: 2, Do: m.restart},
 		"crash loop": {Weight: 1, Do: m.crashLoop},
 		"hand over":  {Weight: 1, Do: m.handOver},
@@ -212,18 +212,18 @@ func (m *leadership) awaitReports() {
 	m.pass(2 * heartbeatInterval)
 }
 
-func (m *leadership) cutLinks() {
+func (m *leadership) disconnectFollowers() {
 	b := model.Pick(m.t, "leader of", m.healthy.Partitions).Leader
 	unreachable := partition.Member{ID: b, BrokerEpoch: m.image.Broker(b).Epoch}
 	stale := m.t.Spoil(6, func() { unreachable.BrokerEpoch-- })
-	cut := model.Subset(m.t, "cut off", 1, brokers-1, without([]int32{1, 2, 3, 4, 5}, b)...)
-	for _, id := range cut {
+	disconnected := model.Subset(m.t, "cut off", 1, brokers-1, without([]int32{1, 2, 3, 4, 5}, b)...)
+	for _, id := range disconnected {
 		m.impaired[id].Unreachable = []partition.Member{unreachable}
 	}
 	m.awaitReports()
 
 	m.expect("a minority that cannot reach its leader leaves the ISR, and otherwise a follower takes over", func(was, now *meta.Partition) bool {
-		rest := without(was.ISR, cut...)
+		rest := without(was.ISR, disconnected...)
 		switch {
 		case stale || was.Leader != b || len(rest) == len(was.ISR):
 			return was == now

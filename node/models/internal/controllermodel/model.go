@@ -494,7 +494,7 @@ func (m *machine) heal() {
 	for t := range m.image.Topics() {
 		for id := range t.Partitions {
 			if model.Range(m.t, "settles", 0, 3) > 0 {
-				m.settlePartition(t, int32(id))
+				m.bringInSync(t, int32(id))
 			}
 		}
 	}
@@ -517,7 +517,7 @@ func (m *machine) finish() {
 		}
 		for t := range m.image.Topics() {
 			for id := range t.Partitions {
-				m.settlePartition(t, int32(id))
+				m.bringInSync(t, int32(id))
 			}
 		}
 	}
@@ -533,8 +533,8 @@ func (m *machine) finish() {
 	m.reload()
 }
 
-// settlePartition assigns directories to a partition's replicas, and has its leader add them all to the ISR.
-func (m *machine) settlePartition(t *meta.Topic, id int32) {
+// bringInSync assigns directories to a partition's replicas, and has its leader add them all to the ISR.
+func (m *machine) bringInSync(t *meta.Topic, id int32) {
 	k := partitionKey{t.ID, id}
 	for _, b := range m.image.Partition(k.topic, id).Replicas {
 		p := m.image.Partition(k.topic, id)

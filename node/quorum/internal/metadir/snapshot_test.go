@@ -70,9 +70,9 @@ func TestDamagedSnapshotsAreRefused(t *testing.T) {
 	if err != nil || len(s.Records) != 600 || s.LastContainedLogTimestamp != 4 || len(s.Voters) != 1 {
 		t.Fatalf("%v", err)
 	}
-	for cut := 0; cut < len(whole); cut += len(whole) / 101 {
-		if _, err := ParseSnapshot(whole[:cut]); !errors.Is(err, ErrSnapshot) {
-			t.Fatalf("cut to %d: %v", cut, err)
+	for length := 0; length < len(whole); length += len(whole) / 101 {
+		if _, err := ParseSnapshot(whole[:length]); !errors.Is(err, ErrSnapshot) {
+			t.Fatalf("cut to %d: %v", length, err)
 		}
 	}
 	for at := 0; at < len(whole); at += len(whole) / 103 {

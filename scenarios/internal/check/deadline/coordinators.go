@@ -292,7 +292,7 @@ func (w *watcher) pollMembers(x *shard, id string, g coordinator.Group) {
 		// Do not require the expiry of a member that the coordinator might not know. That happens if compaction
 		// removed the member's record, and a permitted data loss then removed its tombstone: the coordinator loads
 		// neither, but this check still has the record.
-		if cut := w.r.Rec.GroupCut; !x.removed[m] && !x.answered[m] && w.overdue(d, session) && cut != nil && cut(id) {
+		if truncated := w.r.Rec.GroupCut; !x.removed[m] && !x.answered[m] && w.overdue(d, session) && truncated != nil && truncated(id) {
 			w.r.Verdict.Count(checker.GroupTimes, 1)
 			x.removed[m] = w.r.Excuse(checker.GroupTimes, checker.CutCompactedLog)
 		}

@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	// settleTime is how long a drill waits for earlier disturbances to pass. It exceeds both the scheduler's
+	// quietTime is how long a drill waits for earlier disturbances to pass. It exceeds both the scheduler's
 	// longest delay of a task, and a controller's longest pause between attempts to dial a broker.
-	settleTime = 6 * time.Second
+	quietTime = 6 * time.Second
 	// detectionSlack is added to the time in which a failure must be noticed.
 	detectionSlack = 300 * time.Millisecond
 )
@@ -31,13 +31,13 @@ func Drill(r *harness.Run) {
 	switch {
 	case r.Aborted() || r.Profile == nil || !r.Profile.Draws(d.rng, harness.Drills, 1):
 	case r.Cluster == nil:
-		if d.drawn(1) && d.settle() {
+		if d.drawn(1) && d.awaitQuiet() {
 			d.idleConnection()
 		}
 	case len(r.Servers) < 3:
 	case d.drawn(3):
 		d.failover()
-	case d.drawn(4) && d.settle():
+	case d.drawn(4) && d.awaitQuiet():
 		d.laggingFollower()
 	case d.drawn(4):
 		d.fullDisk()
@@ -57,10 +57,10 @@ func (d drill) drawn(odds int) bool {
 	return d.rng.IntN(odds) == 0 && d.Gate(harness.FaultPart, "drill").Pass()
 }
 
-// settle runs the simulation for settleTime, and reports whether the nodes are then free of faults and all
+// awaitQuiet runs the simulation for quietTime, and reports whether the nodes are then free of faults and all
 // replicas are in sync.
-func (d drill) settle() bool {
-	d.World.Run(d.Aborted, settleTime)
+func (d drill) awaitQuiet() bool {
+	d.World.Run(d.Aborted, quietTime)
 	return !d.Aborted() && quiet(d.Run) && (d.Cluster == nil || len(d.Cluster.UnderReplicated()) == 0)
 }
 
@@ -132,7 +132,7 @@ func (d drill) stop(s *harness.Server) bool {
 	inc := s.Incarnation()
 	s.Stop()
 	stopped := func() bool { ended, _ := inc.Ended(); return ended }
-	return d.within(checker.ClusterTimes, checker.ShutdownMovesLeaders, s.Name+" stops", time.Minute+settleTime, stopped)
+	return d.within(checker.ClusterTimes, checker.ShutdownMovesLeaders, s.Name+" stops", time.Minute+quietTime, stopped)
 }
 
 // drawBrokers returns the IDs of three different brokers.
@@ -149,7 +149,7 @@ func (d drill) failover() {
 	if !quiet(d.Run) || s.Gone {
 		return
 	}
-	if !d.stop(s) || !d.recover() || !d.settle() {
+	if !d.stop(s) || !d.recover() || !d.awaitQuiet() {
 		return
 	}
 	// The controller does not use fast failover for a process that it once wrongly suspected of being dead. So

@@ -21,7 +21,7 @@ const returnTime = 15 * time.Second
 func (d drill) fullDisk() {
 	brokers := d.drawBrokers()
 	victim := d.Servers[brokers[0]-1]
-	if slices.ContainsFunc(d.Servers, func(s *harness.Server) bool { return s.Gone }) || !d.settle() {
+	if slices.ContainsFunc(d.Servers, func(s *harness.Server) bool { return s.Gone }) || !d.awaitQuiet() {
 		return
 	}
 

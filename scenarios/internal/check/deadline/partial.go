@@ -46,8 +46,8 @@ type partialDrill struct {
 	// resumes is the time within which writes must succeed again. It is 0 for a failure in which writes may have
 	// to wait until the leader removes its lagging followers from the ISR.
 	resumes time.Duration
-	// withdraws is set if the broker with the injected failure must report that it is not ready.
-	withdraws bool
+	// selfFences is set if the broker with the injected failure must report that it is not ready.
+	selfFences bool
 }
 
 // partialFailure injects a partial failure into one broker under load. Writes must resume in time, after few
@@ -56,7 +56,7 @@ func (d drill) partialFailure() {
 	brokers := d.drawBrokers()
 	victim := d.Servers[brokers[0]-1]
 	unfit := func(s *harness.Server) bool { return s.Gone || s.Config.PartialFailureTimeoutMs == 0 }
-	if slices.ContainsFunc(d.Servers, unfit) || !d.settle() || !d.hasQuorumWithout(victim) {
+	if slices.ContainsFunc(d.Servers, unfit) || !d.awaitQuiet() || !d.hasQuorumWithout(victim) {
 		return
 	}
 	x := d.drawPartial(victim)
@@ -118,7 +118,7 @@ func (d drill) judgePartial(x partialDrill, victim *harness.Server, o partial.Ou
 	if o.Outage > x.resumes {
 		d.Rec.Failf(checker.WritesResume, subject, "a partition took no writes for %v, and the limit is %v", o.Outage, x.resumes)
 	}
-	if x.withdraws != slices.Contains(o.NotReady, victim.ID) || slices.ContainsFunc(o.NotReady, func(id int32) bool { return id != victim.ID }) {
+	if x.selfFences != slices.Contains(o.NotReady, victim.ID) || slices.ContainsFunc(o.NotReady, func(id int32) bool { return id != victim.ID }) {
 		d.Rec.Failf(checker.WritesResume, subject, "wrong set of nodes that are not ready: %v", o.NotReady)
 	}
 }

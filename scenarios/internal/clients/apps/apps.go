@@ -220,7 +220,7 @@ func (a *Apps) ReadAll(t *task.T, env *client.Env) {
 	}
 	c := p.newClient()
 	fetched := map[string]bool{}
-	c.Settled = true
+	c.FaultsOver = true
 	for _, op := range a.history.Ops() {
 		if op.Kind == contract.Commit && !fetched[op.Group] {
 			fetched[op.Group] = true

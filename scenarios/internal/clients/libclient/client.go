@@ -73,9 +73,9 @@ type Client struct {
 	// Name identifies this client instance. Unlike Env.Name, it differs between the instances that run on one
 	// machine.
 	Name string
-	// Settled is set if the faults are over. The client can then assume that no response comes from a former
+	// FaultsOver is set if the faults are over. The client can then assume that no response comes from a former
 	// leader or coordinator with stale state.
-	Settled bool
+	FaultsOver bool
 	// Sessions makes a consumer use fetch sessions.
 	Sessions bool
 	// FetchWait is fetch.max.wait.ms. Zero selects 200 ms.

@@ -181,7 +181,7 @@ func (c *Client) endCommit(op *contract.Op, ok bool) bool {
 // commits offsets must use one group for all commits and reads, because it remembers the time of its last
 // commit but not the group.
 func (c *Client) Committed(t *task.T, group string, p Partition) (at *Cursor, ok bool) {
-	op := contract.Op{Kind: contract.Committed, Call: c.History.Now(), Group: group, Partition: p.String(), Current: c.Settled}
+	op := contract.Op{Kind: contract.Committed, Call: c.History.Now(), Group: group, Partition: p.String(), Current: c.FaultsOver}
 	resp, r := c.call(t, c.groupCoordinator(group), &kmsg.OffsetFetchRequest{RequireStable: true, Groups: []kmsg.OffsetFetchRequestGroup{{
 		Group: group, MemberEpoch: -1, Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: p.Topic.Name, Partitions: []int32{p.Index}}},
 	}}})

@@ -258,18 +258,18 @@ type Wrong struct {
 	Since     int64
 }
 
-// Settle checks each group after the faults have ended, and returns one result per group. A new member must be
+// CheckGroups checks each group after the faults have ended, and returns one result per group. A new member must be
 // assigned all partitions, the partitions must have the confirmed start offsets, and deleting the group must
 // leave no state.
-func (a *Admin) Settle(t *task.T, e client.Env, within time.Duration) (results []AdminResult) {
+func (a *Admin) CheckGroups(t *task.T, e client.Env, within time.Duration) (results []AdminResult) {
 	a.Env = e
 	for _, g := range a.groups {
-		results = append(results, a.settle(t, g, within))
+		results = append(results, a.checkGroup(t, g, within))
 	}
 	return results
 }
 
-func (a *Admin) settle(t *task.T, g *adminGroup, within time.Duration) AdminResult {
+func (a *Admin) checkGroup(t *task.T, g *adminGroup, within time.Duration) AdminResult {
 	var starts []int64
 	var wrong []Wrong
 	all := func(right func(partition int, start int64) bool) bool {

@@ -98,9 +98,9 @@ func (s *session) takeAcks(now queue.Moment, renewal bool) (all []*sent) {
 	return all
 }
 
-// settle handles the error code that the broker returned for partition p's acknowledgements. If the code is 0,
+// handleAckResult handles the error code that the broker returned for partition p's acknowledgements. If the code is 0,
 // it marks them as confirmed in the history.
-func (s *session) settle(all []*sent, p *Partition, code int16) {
+func (s *session) handleAckResult(all []*sent, p *Partition, code int16) {
 	for _, x := range all {
 		if x.p == p && code == 0 {
 			now := s.Group.Now().Event
@@ -162,7 +162,7 @@ func (s *session) acknowledge(t *task.T, closing bool) {
 	if s.advance(resp.ErrorCode, now) {
 		for _, topic := range resp.Topics {
 			for _, got := range topic.Partitions {
-				s.settle(all, s.Group.Find(topic.TopicID, got.Partition), got.ErrorCode)
+				s.handleAckResult(all, s.Group.Find(topic.TopicID, got.Partition), got.ErrorCode)
 			}
 		}
 	}
@@ -226,7 +226,7 @@ func (s *session) fetch(t *task.T) (delivered bool) {
 		for i := range topic.Partitions {
 			got := &topic.Partitions[i]
 			p := s.Group.Find(topic.TopicID, got.Partition)
-			s.settle(all, p, got.AcknowledgeErrorCode)
+			s.handleAckResult(all, p, got.AcknowledgeErrorCode)
 			s.note(p, got.ErrorCode)
 			s.receive(p, got, now)
 			delivered = delivered || len(got.AcquiredRecords) > 0

@@ -210,7 +210,7 @@ func (l *Ledger) changed(m *sim.Machine, c simdisk.Change) {
 		if c.Kind == simdisk.SyncedDir && oracle.Base(c.Path) == oracle.MetadataDir {
 			l.Metadata.Election(s)
 		}
-		l.settle(s)
+		l.markDurable(s)
 	}
 }
 
@@ -295,8 +295,8 @@ func (l *Ledger) appended(b *Batch) {
 	}
 }
 
-// settle marks the batches that a sync of a file or directory has made durable.
-func (l *Ledger) settle(s *harness.Server) {
+// markDurable marks the batches that a sync of a file or directory has made durable.
+func (l *Ledger) markDurable(s *harness.Server) {
 	waiting := l.syncing[s][:0]
 	for _, seg := range l.syncing[s] {
 		seg.path = seg.file.Path(seg.path)

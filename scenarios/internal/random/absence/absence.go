@@ -66,7 +66,7 @@ func Run(r *harness.Run) {
 		r.Observe(func(n *harness.Server, e event.Event) { watch.HandleEvent(n.Node, e) })
 		w := &walk{Script: s, rng: rng, keys: int(harness.LogUniform[int64](rng, 1, 4)), compacted: rng.IntN(4) > 0}
 		w.createTopic()
-		w.settle()
+		w.awaitInSync()
 
 		for round := 0; round < 3 && !w.Failed; round++ {
 			if rng.IntN(3) == 0 {
@@ -113,8 +113,8 @@ func (w *walk) present() []int32 {
 	return slices.DeleteFunc(slices.Clone(brokers), func(id int32) bool { return id == w.absent })
 }
 
-// settle waits until the running brokers are in sync, and checks their logs.
-func (w *walk) settle() {
+// awaitInSync waits until the running brokers are in sync, and checks their logs.
+func (w *walk) awaitInSync() {
 	w.AwaitLeader(w.topic, w.present()...)
 	w.AwaitISR(w.topic, len(w.present()))
 	for _, id := range w.present() {
@@ -141,13 +141,13 @@ func (w *walk) leave() {
 	w.NoteFault(w.Node(w.absent).Name, "leaves with a log that ends at %d", w.absentEnd)
 	w.Kill(w.absent)
 	w.Reconnect()
-	w.settle()
+	w.awaitInSync()
 }
 
 func (w *walk) comeBack() {
 	w.Start(w.absent)
 	w.absent = 0
-	w.settle()
+	w.awaitInSync()
 }
 
 func (w *walk) commit() { w.committed = append(w.committed, w.produce(-1, 1+w.rng.IntN(20))...) }
@@ -180,7 +180,7 @@ func (w *walk) deleteRecords() {
 	w.ClientAt(w.leader(), "delete records", func(t *task.T, p *client.Plain) {
 		w.ExpectCode(w.DeleteRecords(t, p, w.topic, w.start), nil, "DeleteRecords")
 	})
-	w.settle()
+	w.awaitInSync()
 }
 
 // idle gives the cleaner time to compact the whole log.
@@ -228,7 +228,7 @@ func (w *walk) restart(s *harness.Server, lose func(*harness.Server)) {
 		lose(s)
 	}
 	w.Start(s.ID)
-	w.settle()
+	w.awaitInSync()
 }
 
 // check reads a replica as a consumer. The replica must have only committed records, and all of them from the log start on,

@@ -62,8 +62,8 @@ func (s *Scenario) strike() {
 	s.r.CountFault(s.disaster.name, true)
 }
 
-// settle starts all nodes, and waits until all replicas are in sync.
-func (s *Scenario) settle() bool { return s.r.BlackBox.Settle(func() bool { return true }) }
+// awaitInSync starts all nodes, and waits until all replicas are in sync.
+func (s *Scenario) awaitInSync() bool { return s.r.BlackBox.HealAndAwait(func() bool { return true }) }
 
 // rebase reads the cluster's current contents into s.base. Later checks use these contents in place of the
 // results of all earlier operations, whose records the disaster may have lost.
@@ -126,7 +126,7 @@ func (s *Scenario) restoreCluster(from, to string) bool {
 		setRestoreFaults(server.Store, server.Name, s.rng)
 		s.sometimeWithin(s.draw(10*time.Millisecond, 3*time.Second), func() { s.start(c) })
 	}
-	if slices.ContainsFunc(commands, func(c *command) bool { return !s.finish(c) }) || !s.settle() || !s.rebase() {
+	if slices.ContainsFunc(commands, func(c *command) bool { return !s.finish(c) }) || !s.awaitInSync() || !s.rebase() {
 		return false
 	}
 	// Extend x.Read to the present, because retention has kept deleting records since the restore. Advance
@@ -168,7 +168,7 @@ func (s *Scenario) harmBucket(harm func(*simstore.Store)) bool {
 	} else if s.rng.IntN(2) == 0 && !s.backUpOnDemand() {
 		return false
 	}
-	return s.settle() && s.wait(s.sweep+4*s.interval) && s.awaitBackup()
+	return s.awaitInSync() && s.wait(s.sweep+4*s.interval) && s.awaitBackup()
 }
 
 // revertDisks replaces all disks by older copies, and lets the applications reuse the lost offsets.
@@ -181,7 +181,7 @@ func (s *Scenario) revertDisks() bool {
 		server.Disk.Restore(s.old.disks[i])
 	}
 	// The brokers may refuse a bucket that is newer than their metadata. The run then ends after checkKept.
-	return s.settle() && s.work(s.interval) && s.wait(s.keep%long+4*s.interval) && s.checkKept() &&
+	return s.awaitInSync() && s.work(s.interval) && s.wait(s.keep%long+4*s.interval) && s.checkKept() &&
 		s.usesBucket() && s.rebase() && s.awaitBackup()
 }
 
@@ -212,7 +212,7 @@ func (s *Scenario) electUncleanly() bool {
 	s.strike()
 	leader.Kill()
 	setAside := s.watch("backup-set-aside")
-	if !follower.Start() || !s.write(topic) || !s.settle() || !s.await(s.lagging) || !s.wait(s.keep%long+3*s.interval) {
+	if !follower.Start() || !s.write(topic) || !s.awaitInSync() || !s.await(s.lagging) || !s.wait(s.keep%long+3*s.interval) {
 		return false
 	} else if *setAside == "" {
 		r.Failf(checker.BackupComplete, topic.Name, "has lost records, and no broker has logged backup-set-aside")

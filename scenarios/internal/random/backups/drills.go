@@ -62,7 +62,7 @@ func (s *Scenario) backUpOnDemand() bool {
 
 func (s *Scenario) demandBackup() bool {
 	s.r.World.Probe("backup-on-demand")
-	return s.r.Do("cluster backup", settleWithin, func(t *task.T, e *client.Env) {
+	return s.r.Do("cluster backup", recoverWithin, func(t *task.T, e *client.Env) {
 		p := client.OpenAt(t, e, s.r.BrokerNodes[s.rng.IntN(len(s.r.BrokerNodes))].Addr())
 		defer p.Close()
 		for progress := (health.BackupProgress{}); !progress.Done && t.Sleep(t.Now().Add(time.Millisecond)); {
@@ -185,7 +185,7 @@ func (s *Scenario) stopAll() bool {
 	}
 	s.complete = began
 	s.startTrial()
-	return s.awaitTrials() && s.settle() && s.awaitBackup()
+	return s.awaitTrials() && s.awaitInSync() && s.awaitBackup()
 }
 
 // stopUnderLoad stops nodes cleanly while a producer writes. The stop of a single node must cause no warning.
@@ -231,7 +231,7 @@ func (s *Scenario) stopUnderLoad() bool {
 		s.complete = s.now()
 		s.startTrial()
 	}
-	return s.awaitTrials() && s.settle() && s.awaitBackup()
+	return s.awaitTrials() && s.awaitInSync() && s.awaitBackup()
 }
 
 // watch returns a string that is set when a broker logs the given warning.

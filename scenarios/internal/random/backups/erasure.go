@@ -98,7 +98,7 @@ func (s *Scenario) interruptErasure(rng *rand.Rand) bool {
 		}
 	}
 	s.r.World.Store.CalmDown()
-	return s.settle()
+	return s.awaitInSync()
 }
 
 // checkErased waits until a deleted topic has left tiered storage, the metadata and the packs, and checks that no restore offers it.

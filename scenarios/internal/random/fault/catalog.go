@@ -59,7 +59,7 @@ func catalog() []kind {
 		{name: roundTripName, fault: new(roundTrips), often: true},
 		{name: "absent-leader", fault: when{severalNodes, (*Plan).absentLeader}},
 		{name: "lagging-node", fault: when{severalNodes, (*Plan).lagOne}, often: true},
-		{name: "broker-partition", fault: when{severalNodes, (*Plan).cut}},
+		{name: "broker-partition", fault: when{severalNodes, (*Plan).disconnectPair}},
 		{name: "isolated-broker", fault: when{severalNodes, (*Plan).isolate}},
 		{name: "unreachable-broker", fault: partialFailure(partial.Unreachable)},
 		{name: "bridge", fault: partialFailure(partial.Bridge)},

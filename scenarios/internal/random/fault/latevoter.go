@@ -34,15 +34,15 @@ func (p *Plan) StartWithLateVoter(late *harness.Server, rng *rand.Rand) {
 		if s.Ready() && r.CanLoseData(s) && r.Gate(harness.FaultPart, "late-voter").Pass() {
 			emptyVolume().apply(p, &volume{r: r, s: s, rng: rng})
 			if rng.IntN(4) > 0 {
-				p.cutOff([]*harness.Server{s, late}, harness.LogUniform(rng, 3*time.Second, 10*time.Second))
+				p.isolateSide([]*harness.Server{s, late}, harness.LogUniform(rng, 3*time.Second, 10*time.Second))
 			}
 		}
 		p.BootIn(late, harness.LogUniform(rng, 10*time.Millisecond, time.Second))
 	})
 }
 
-// cutOff blocks the traffic between some nodes and all others. Clients still reach both sides.
-func (p *Plan) cutOff(side []*harness.Server, d time.Duration) {
+// isolateSide blocks the traffic between some nodes and all others. Clients still reach both sides.
+func (p *Plan) isolateSide(side []*harness.Server, d time.Duration) {
 	net := p.Run.World.Net
 	for _, s := range side {
 		for _, o := range p.Run.Servers {

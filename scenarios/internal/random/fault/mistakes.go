@@ -91,14 +91,14 @@ func (m *mistake) applyAfterTruncation(p *Plan, v *volume) {
 	rng := v.rng
 	p.promote(s)
 	p.After(200*time.Millisecond, func() {
-		cutOff := harness.LogUniform(rng, 200*time.Millisecond, time.Second)
+		isolatedFor := harness.LogUniform(rng, 200*time.Millisecond, time.Second)
 		for _, o := range p.Run.Servers {
 			if o != s {
-				p.Run.World.Net.RefuseFor(o.Name, s.Name, cutOff)
+				p.Run.World.Net.RefuseFor(o.Name, s.Name, isolatedFor)
 				p.Run.World.Net.ResetAll(o.Name, s.Name)
 			}
 		}
-		p.After(cutOff-time.Millisecond, func() {
+		p.After(isolatedFor-time.Millisecond, func() {
 			if !s.Ready() || !p.Run.BlackBox.Intact() {
 				return
 			}

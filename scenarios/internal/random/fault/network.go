@@ -16,8 +16,8 @@ func (p *Plan) two(rng *rand.Rand) (a, b *harness.Server) {
 	return victims[i], victims[j]
 }
 
-// cut cuts the link between two brokers, one way or both.
-func (p *Plan) cut(rng *rand.Rand) (fired, effective bool) {
+// disconnectPair cuts the link between two brokers, one way or both.
+func (p *Plan) disconnectPair(rng *rand.Rand) (fired, effective bool) {
 	a, b := p.two(rng)
 	net := p.Run.World.Net
 	net.Partition(a.Name, b.Name)

@@ -150,7 +150,7 @@ func (a *applications) readAll(t *task.T, env *client.Env) {
 
 	c := app.newClient()
 	defer c.Close()
-	c.Settled = true
+	c.FaultsOver = true
 	for _, p := range a.partitions {
 		for _, id := range a.r.Cluster.Partition(p.String()).Replicas {
 			c.ReadAll(t, p, a.r.Servers[id-1].Addr())

@@ -76,7 +76,7 @@ func Run(r *harness.Run) {
 	r.RunSafetyPhase(func() { a.StartWith(r.StartClient) }, work.done)
 
 	a.finish()
-	judged := r.BlackBox.Settle(a.Done) && r.Do("final reader", time.Minute, a.readAll)
+	judged := r.BlackBox.HealAndAwait(a.Done) && r.Do("final reader", time.Minute, a.readAll)
 	r.CollectClientFailures()
 	if judged {
 		r.Verdict.Merge(a.judge())

@@ -120,8 +120,8 @@ func (o *operator) restartCluster() bool {
 			return false
 		}
 		// A stop at the very moment when the quorum forms may count as a crash.
-		quorumSettled := i == 0 || o.Run.Cluster.Controller() != nil
-		if quorumSettled && o.Rand.IntN(3) == 0 && !o.interruptStart(s) {
+		quorumFormed := i == 0 || o.Run.Cluster.Controller() != nil
+		if quorumFormed && o.Rand.IntN(3) == 0 && !o.interruptStart(s) {
 			return false
 		}
 		o.start(s)

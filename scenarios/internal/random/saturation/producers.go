@@ -208,7 +208,7 @@ func (l *load) expose(within time.Duration, matches func(*partition) bool) {
 func (l *load) readAll(t *task.T, env *client.Env) {
 	l.history.Begin(contract.Op{Kind: contract.Healed})
 	c := l.newClient(*env, libclient.Java)
-	c.Settled = true
+	c.FaultsOver = true
 	producer := &libclient.Producer{Client: c}
 	producer.Start(t)
 	for _, f := range l.flows {
@@ -219,7 +219,7 @@ func (l *load) readAll(t *task.T, env *client.Env) {
 
 	env.Routes = &client.Routes{Bootstrap: env.Routes.Bootstrap}
 	c = l.newClient(*env, libclient.Java)
-	c.Settled = true
+	c.FaultsOver = true
 	defer c.Close()
 	for _, f := range l.flows {
 		for _, id := range l.r.Cluster.Partition(f.String()).Replicas {

@@ -113,7 +113,7 @@ func (s *setup) run(rng *rand.Rand) {
 	r.RunSafetyPhase(func() { load.StartWith(r.StartClient) }, func() bool { return operator.finished })
 
 	disks.slow = false
-	judged := r.BlackBox.Settle(load.Done) && r.Do("final reader", time.Minute, load.readAll)
+	judged := r.BlackBox.HealAndAwait(load.Done) && r.Do("final reader", time.Minute, load.readAll)
 	r.CollectClientFailures()
 	if judged {
 		r.Verdict.Merge(load.judge())

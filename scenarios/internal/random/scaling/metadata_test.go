@@ -68,16 +68,16 @@ func removalRows() []row {
 		},
 		{
 			name:    "DeleteAcls of one topic",
-			prepare: func(c *cluster) { c.settle(createACL("small")) },
+			prepare: func(c *cluster) { c.applyEverywhere(createACL("small")) },
 			request: always(&kmsg.DeleteACLsRequest{Version: 3, Filters: []kmsg.DeleteACLsRequestFilter{{
 				ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: new("small"), ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
 				Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
 			}}}),
 		},
-		{name: "removal of a quota", prepare: func(c *cluster) { c.settle(setQuota("user", false)) }, request: always(setQuota("user", true))},
+		{name: "removal of a quota", prepare: func(c *cluster) { c.applyEverywhere(setQuota("user", false)) }, request: always(setQuota("user", true))},
 		{
 			name:    "removal of a SCRAM user",
-			prepare: func(c *cluster) { c.settle(createUser("user")) },
+			prepare: func(c *cluster) { c.applyEverywhere(createUser("user")) },
 			request: always(&kmsg.AlterUserSCRAMCredentialsRequest{Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "user", Mechanism: 1}}}),
 		},
 	}
@@ -93,14 +93,14 @@ func partitionRows() []row {
 			prepare: func(c *cluster) {
 				req := createTopic(c.name("topic"), 1).(*kmsg.CreateTopicsRequest)
 				req.Topics[0].ReplicaAssignment[0].Replicas = []int32{1}
-				c.settle(req)
+				c.applyEverywhere(req)
 			},
 			request: func(c *cluster) kmsg.Request { return reassign(c.name("topic"), 1, 1, 2) },
 		},
 		// A move writes checkpoint files, which have a line for each partition of their directory.
 		{
 			name: "a replica moves to another directory", grows: with(partitions, topics),
-			prepare: func(c *cluster) { c.settle(moveReplicas("small", 1, "/data")) },
+			prepare: func(c *cluster) { c.applyEverywhere(moveReplicas("small", 1, "/data")) },
 			request: always(moveReplicas("small", 1, "/more")),
 		},
 		{name: "DeleteRecords", prepare: func(c *cluster) { c.fill("small", 1, 1) }, request: always(deleteRecords("small", 1))},
@@ -145,7 +145,7 @@ func brokerRows() []row {
 		{
 			name: "UnregisterController",
 			prepare: func(c *cluster) {
-				c.settle(&kmsg.UpdateFeaturesRequest{Version: 1, TimeoutMillis: 30_000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{
+				c.applyEverywhere(&kmsg.UpdateFeaturesRequest{Version: 1, TimeoutMillis: 30_000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{
 					Feature: meta.MetadataVersionFeature, MaxVersionLevel: meta.MetadataVersion44IV2, UpgradeType: 1,
 				}}})
 				c.registerController()
@@ -205,8 +205,8 @@ func (c *cluster) registerController() {
 	c.askController(req)
 }
 
-// settle sends a request, and waits until both brokers have applied it.
-func (c *cluster) settle(req kmsg.Request) {
+// applyEverywhere sends a request, and waits until both brokers have applied it.
+func (c *cluster) applyEverywhere(req kmsg.Request) {
 	c.must(req)
 	c.wait(period)
 }

@@ -17,8 +17,8 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// settleWithin is how long healed clusters have to catch up, or to report why they cannot.
-const settleWithin = 90 * time.Second
+// catchUpWithin is how long healed clusters have to catch up, or to report why they cannot.
+const catchUpWithin = 90 * time.Second
 
 // delayMax is longer than any delay that a fault adds to a client's request.
 const delayMax = 10 * time.Second
@@ -31,7 +31,7 @@ func (s *Scenario) Finish() {
 	if s.Promotes() {
 		home = s.standby
 	}
-	if s.source.BlackBox.Settle(done) && s.do("mirror checks", s.checkMirrors) && s.source.BlackBox.Settle(done) &&
+	if s.source.BlackBox.HealAndAwait(done) && s.do("mirror checks", s.checkMirrors) && s.source.BlackBox.HealAndAwait(done) &&
 		s.do("mirror reader", s.readMirrors) && home.Do("final reader", time.Minute, s.apps.ReadAll) {
 		s.judge()
 		s.checkSlowLinks()
@@ -41,12 +41,12 @@ func (s *Scenario) Finish() {
 }
 
 func (s *Scenario) do(name string, fn func(*session)) bool {
-	return s.standby.Do(name, 4*settleWithin, func(t *task.T, e *client.Env) { fn(&session{t, e, s.standby}) }) && !s.standby.Aborted()
+	return s.standby.Do(name, 4*catchUpWithin, func(t *task.T, e *client.Env) { fn(&session{t, e, s.standby}) }) && !s.standby.Aborted()
 }
 
 // await polls until pending returns "". It reports the last result as a violation if that takes too long.
 func (c *session) await(invariant, where string, pending func() string) {
-	for until := c.t.Now().Add(settleWithin); !c.site.Aborted(); c.sleep(300*time.Millisecond, time.Second) {
+	for until := c.t.Now().Add(catchUpWithin); !c.site.Aborted(); c.sleep(300*time.Millisecond, time.Second) {
 		if why := pending(); why == "" || c.t.Stopping() {
 			return
 		} else if c.t.Now() > until {
@@ -64,7 +64,7 @@ func (s *Scenario) checkMirrors(c *session) {
 		if s.state(name).ReadOnly() && s.lostSource(c, name) {
 			invariant = checker.DivergenceReported
 		}
-		c.await(invariant, name, func() string { return s.unsettled(c, name) })
+		c.await(invariant, name, func() string { return s.whyNotCaughtUp(c, name) })
 	}
 	lost := s.lostSource(c, sideTopic)
 	if c.Rand.IntN(8) == 0 { // a node reports a failure only after many seconds, which is costly to simulate
@@ -75,7 +75,7 @@ func (s *Scenario) checkMirrors(c *session) {
 		c.site.World.Probe("mirror-source-" + string(s.fate))
 		s.operator.force(c, sideTopic)
 	case c.topic(sideTopic) != nil && c.Rand.IntN(8) == 0:
-		s.cutOffSource(c)
+		s.disconnectSource(c)
 	}
 }
 
@@ -114,8 +114,8 @@ func (s *Scenario) stopped(c *session) bool {
 	return s.lostSource(c, sideTopic) && (c.at(s.source).topic(sideTopic) != nil || s.state(sideTopic) == mirror.Failed)
 }
 
-// unsettled returns "" if a mirror is promoted, equals its source, or reports that it has lost its source.
-func (s *Scenario) unsettled(c *session, name string) string {
+// whyNotCaughtUp returns "" if a mirror is promoted, equals its source, or reports that it has lost its source.
+func (s *Scenario) whyNotCaughtUp(c *session, name string) string {
 	original := c.at(s.source).topic(name)
 	if state := s.state(name); state == mirror.Promoted && s.promotion == planned {
 		return s.shareDifference(c, original, true)
@@ -205,9 +205,9 @@ func (s *Scenario) wrongHealth(failing bool) string {
 	return fmt.Sprintf("a mirror is failing: %t, but the nodes report %q", failing, stuck)
 }
 
-// cutOffSource cuts the network links to the source. It checks that the mirrors' status shows the source as
+// disconnectSource cuts the network links to the source. It checks that the mirrors' status shows the source as
 // unreachable, and that writes to an ordinary topic of the standby cluster stay fast.
-func (s *Scenario) cutOffSource(c *session) {
+func (s *Scenario) disconnectSource(c *session) {
 	write := func() string {
 		began := c.t.Now()
 		ok := c.produce(c.topic(localTopic), 0, client.Uncompressed, client.Record{Timestamp: c.t.UnixMilli()})

@@ -183,12 +183,12 @@ func (o *operator) switchOver(c *session) {
 // force promotes mirrors by force. Half of the time, the source is unreachable until the promotion is complete.
 func (o *operator) force(c *session, topics ...string) {
 	net := c.site.World.Net
-	cut := func() {}
+	disconnect := func() {}
 	if c.Rand.IntN(2) == 0 {
-		cut = func() { o.s.eachLink(net.Partition) }
+		disconnect = func() { o.s.eachLink(net.Partition) }
 	}
-	cut()
-	o.promote(c, mirror.Request{Action: mirror.Promote, Topics: topics, Force: true}, cut)
+	disconnect()
+	o.promote(c, mirror.Request{Action: mirror.Promote, Topics: topics, Force: true}, disconnect)
 	o.s.eachLink(net.Heal)
 }
 

@@ -204,7 +204,7 @@ func uncommittedOffset(r *harness.Run) {
 		})
 		s.Reconnect()
 		s.Start(4)
-		s.Until("all records are committed", time.Minute, func() bool { return settledOn(s, offsets) })
+		s.Until("all records are committed", time.Minute, func() bool { return replicasEqual(s, offsets) })
 		s.ClientAt(5, "read", func(t *task.T, p *client.Plain) {
 			got := committedOffset(s, t, p)
 			s.Must(got == 9, checker.GroupStateMatchesLog, "the offset is %d, want the committed offset 9", got)
@@ -289,8 +289,8 @@ func readOffset(s *script.Script, t *task.T, p *client.Plain) (offset int64, cod
 	return -1, kerr.NotCoordinator.Code
 }
 
-// settledOn reports whether all replicas of a topic are in sync and equal.
-func settledOn(s *script.Script, topic *client.Topic) bool {
+// replicasEqual reports whether all replicas of a topic are in sync and equal.
+func replicasEqual(s *script.Script, topic *client.Topic) bool {
 	p := s.Partition(topic)
 	return len(p.ISR) == len(p.Replicas) && s.Monitor.Replicas.Differ(p) == ""
 }

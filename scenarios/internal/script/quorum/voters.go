@@ -68,7 +68,7 @@ func voterChanges(r *harness.Run) {
 				first, second = second, id
 			}
 		}
-		cutOffAtRemoval(s, leader.ID, first, second)
+		disconnectAtRemoval(s, leader.ID, first, second)
 		removeVoter(s, leader, first, 200*time.Millisecond)
 		removeVoter(s, leader, second, 200*time.Millisecond)
 		s.AwaitController(func(c *harness.Server) bool { return c != leader })
@@ -188,7 +188,7 @@ func removesItself(s *script.Script) {
 		return
 	}
 	others := otherServers(s, c)
-	cutOffAtRemoval(s, others[0], c.ID, others[1])
+	disconnectAtRemoval(s, others[0], c.ID, others[1])
 	removeVoter(s, c, c.ID, 300*time.Millisecond)
 	s.Reconnect()
 	s.AwaitController(func(now *harness.Server) bool { return now != c })
@@ -253,10 +253,10 @@ func removeVoter(s *script.Script, leader *harness.Server, id int32, within time
 	s.World.Run(func() bool { return done || s.Aborted() }, 2*within)
 }
 
-// cutOffAtRemoval disconnects node id from the nodes in `from` when a leader next appends the removal of a
+// disconnectAtRemoval disconnects node id from the nodes in `from` when a leader next appends the removal of a
 // voter. It cannot do so earlier, because a leader appends a removal only after a majority of the remaining
 // voters has fetched.
-func cutOffAtRemoval(s *script.Script, id int32, from ...int32) {
+func disconnectAtRemoval(s *script.Script, id int32, from ...int32) {
 	s.On("quorum-voter-removed", func(*harness.Server) {
 		for _, other := range from {
 			s.World.Net.Partition(s.Node(id).Name, s.Node(other).Name)
@@ -308,7 +308,7 @@ func neededByItsRemoval(r *harness.Run) {
 			return
 		}
 		out, stays := otherServers(s, c)[0], otherServers(s, c)[1]
-		cutOffAtRemoval(s, c.ID, stays, 4)
+		disconnectAtRemoval(s, c.ID, stays, 4)
 		removeVoter(s, c, out, 200*time.Millisecond)
 		s.Kill(c.ID)
 		s.AwaitController(func(now *harness.Server) bool { return now != c })

@@ -44,7 +44,7 @@ var Scenarios = []harness.Scenario{
 	},
 	{Name: "isolated-txn-end", Doc: "C5: a coordinator that may have been replaced acknowledges no repeated EndTxn", Run: repeatedEnd.isolatedTxnCoordinator},
 	{Name: "late-marker", Doc: "KAFKA-17754: a late marker of protocol version 1 does not end the next transaction", Run: lateMarker},
-	{Name: "cut-after-failover", Doc: "KIP-101: the old leader truncates 200 unreplicated records", Run: cutAfterFailover},
+	{Name: "cut-after-failover", Doc: "KIP-101: the old leader truncates 200 unreplicated records", Run: truncationAfterFailover},
 	{Name: "unclean-off", Doc: "without unclean elections, a partition waits for the replica that has all records", Run: uncleanOff},
 	{Name: "unclean-on", Doc: "an unclean election loses only the records that it may lose", Run: uncleanOn},
 	{Name: "last-known-leader", Doc: "KIP-966: the last known leader leads again after an unclean restart", Run: lastKnownLeader},
@@ -137,7 +137,7 @@ var Scenarios = []harness.Scenario{
 		Run:  waitingReassignment,
 	},
 	{Name: "demoted-while-writing", Doc: "invariant I1: a demoted leader finishes its appends before it follows the new leader", Run: demotedWhileWriting},
-	{Name: "read-after-a-cut", Doc: "invariant I29: records that replace a truncated tail are read from their own positions", Run: readAfterACut},
+	{Name: "read-after-a-cut", Doc: "invariant I29: records that replace a truncated tail are read from their own positions", Run: readAfterTruncation},
 	{
 		Name: "late-registration",
 		Doc:  "KIP-966: a dead process's late registration does not remove its successor from the eligible leader replicas",
@@ -178,7 +178,7 @@ var Scenarios = []harness.Scenario{
 		Run:  shutdownOfTwoControllers,
 	},
 	{Name: "patient-leader", Doc: "a new leader gives the ISR the full replica.lag.time.max.ms", Run: patientLeader},
-	{Name: "settled-settings", Doc: "KIP-966: a partition change that a setting prevents happens when that setting changes", Run: settledSettings},
+	{Name: "settled-settings", Doc: "KIP-966: a partition change that a setting prevents happens when that setting changes", Run: settingsApplyAtOnce},
 	{Name: "kept-or-not", Doc: "KIP-966, invariant I8: eligible leader replicas are disabled and enabled while all replicas are down", Run: keptOrNot},
 	{Name: "led-reassignment", Doc: "invariant I33: an unclean election does not end a reassignment", Run: ledReassignment},
 	{
@@ -204,25 +204,25 @@ var Scenarios = []harness.Scenario{
 	{
 		Name: "hung-leader",
 		Doc:  "a leader whose disk hangs gives up its leadership and redirects its clients",
-		Run:  partialFailure{failure: partial.HangDisk, nodes: 3, withdraws: true}.run,
+		Run:  partialFailure{failure: partial.HangDisk, nodes: 3, selfFences: true}.run,
 	},
 	{Name: "slow-reads", Doc: "many slow reads for one fetch of a follower do not count as a disk that hangs", Run: slowReads},
 	{
 		Name: "hung-controller",
 		Doc:  "an active controller whose disk hangs gives up its leadership and redirects its clients",
-		Run:  partialFailure{failure: partial.HangDisk, nodes: 3, controller: true, withdraws: true}.run,
+		Run:  partialFailure{failure: partial.HangDisk, nodes: 3, controller: true, selfFences: true}.run,
 	},
 	{
 		Name: "isolated-leader",
 		Doc:  "a leader that only clients can reach redirects them",
-		Run:  partialFailure{failure: partial.Isolate, nodes: 3, withdraws: true}.run,
+		Run:  partialFailure{failure: partial.Isolate, nodes: 3, selfFences: true}.run,
 	},
 	{
 		Name: "isolated-active-controller",
 		Doc:  "an active controller that only clients can reach redirects them",
-		Run:  partialFailure{failure: partial.Isolate, nodes: 3, controller: true, withdraws: true}.run,
+		Run:  partialFailure{failure: partial.Isolate, nodes: 3, controller: true, selfFences: true}.run,
 	},
-	{Name: "cut-from-controllers", Doc: "a leader learns from other brokers that it is fenced", Run: cutFromControllers},
+	{Name: "cut-from-controllers", Doc: "a leader learns from other brokers that it is fenced", Run: isolatedFromControllers},
 	{Name: "serving-without-quorum", Doc: "brokers that reach each other keep serving without a quorum", Run: quorumDown},
 	{
 		Name: "unreported-dir-failure",

@@ -217,9 +217,9 @@ func twiceEligible(r *harness.Run) {
 	})
 }
 
-// settledSettings checks that a changed setting takes effect at once on an otherwise idle partition. Lowering
+// settingsApplyAtOnce checks that a changed setting takes effect at once on an otherwise idle partition. Lowering
 // min.insync.replicas clears the ELR (KIP-966), and allowing unclean elections triggers one.
-func settledSettings(r *harness.Run) {
+func settingsApplyAtOnce(r *harness.Run) {
 	r.Set("unclean.leader.election.interval.ms", "600000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		three := s.ReplicatedTopic("three", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "3"})

@@ -17,9 +17,9 @@ func retryAfterDeletion(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		kept := s.ReplicatedTopic("kept", []int32{4, 5})
-		cut := s.ReplicatedTopic("cut", []int32{4, 5})
+		truncated := s.ReplicatedTopic("cut", []int32{4, 5})
 		lost := s.ReplicatedTopic("lost", []int32{4, 5})
-		topics := []*client.Topic{kept, cut, lost}
+		topics := []*client.Topic{kept, truncated, lost}
 		var batch []byte
 		send := func(topic *client.Topic, acks int16, want int64) {
 			s.ClientAt(4, "produce", func(t *task.T, p *client.Plain) {
@@ -35,9 +35,9 @@ func retryAfterDeletion(r *harness.Run) {
 			})
 		}
 		send(kept, -1, 0)
-		send(cut, -1, 0)
+		send(truncated, -1, 0)
 		s.Disconnect(4, 5)
-		s.Produce(4, cut, 1, 1, nil)
+		s.Produce(4, truncated, 1, 1, nil)
 		send(lost, 1, 0)
 		s.Kill(4)
 		s.Reconnect()
@@ -60,7 +60,7 @@ func retryAfterDeletion(r *harness.Run) {
 			s.AwaitLeader(topic, 4)
 		}
 		send(kept, -1, 0)
-		send(cut, -1, 0)
+		send(truncated, -1, 0)
 		send(lost, -1, 1)
 	})
 }

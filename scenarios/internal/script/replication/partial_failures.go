@@ -44,7 +44,7 @@ type partialFailure struct {
 	controller bool
 	// keepsLead is whether the victim should remain the partition leader. withdraws is whether it should fail its
 	// readiness check.
-	keepsLead, withdraws bool
+	keepsLead, selfFences bool
 }
 
 func (x partialFailure) run(r *harness.Run) {
@@ -66,7 +66,7 @@ func (x partialFailure) run(r *harness.Run) {
 		s.Must(o.Outage <= resumeMax, checker.WritesResume, "a partition took no writes for %v, which exceeds the limit", o.Outage)
 		s.Must(o.Elections == 1, checker.WritesResume, "a partition had %d elections, want 1", o.Elections)
 		s.Must(o.VictimLeads == x.keepsLead, checker.WritesResume, "wrong leader after the failure (node %d leads: %v)", ids[0], o.VictimLeads)
-		expected := (slices.Equal(o.NotReady, ids[:1]) && x.withdraws) || (len(o.NotReady) == 0 && !x.withdraws)
+		expected := (slices.Equal(o.NotReady, ids[:1]) && x.selfFences) || (len(o.NotReady) == 0 && !x.selfFences)
 		s.Must(expected, checker.WritesResume, "wrong set of nodes that are not ready: %v", o.NotReady)
 		s.Until("the preferred replicas lead again", 2*time.Minute, func() bool { return balanced(s) })
 	})
@@ -131,9 +131,9 @@ func quorumDown(r *harness.Run) {
 	})
 }
 
-// cutFromControllers disconnects a partition leader from the controllers, but not from the other brokers. The
+// isolatedFromControllers disconnects a partition leader from the controllers, but not from the other brokers. The
 // leader must learn from those brokers that it has been fenced.
-func cutFromControllers(r *harness.Run) {
+func isolatedFromControllers(r *harness.Run) {
 	withDefaultTimeouts(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("t", []int32{4, 5, 6})
 		node := s.Node(4).Incarnation().Node

@@ -15,9 +15,9 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// cutAfterFailover checks that a returning leader truncates its 200 unreplicated records, at the offset that
+// truncationAfterFailover checks that a returning leader truncates its 200 unreplicated records, at the offset that
 // the leader epochs give (KIP-101).
-func cutAfterFailover(r *harness.Run) {
+func truncationAfterFailover(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "30000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("cut", []int32{4, 5, 6})
@@ -120,8 +120,8 @@ func demotedWhileWriting(r *harness.Run) {
 	})
 }
 
-// readAfterACut checks reads after a truncation, when batches of another size have reused the offsets.
-func readAfterACut(r *harness.Run) {
+// readAfterTruncation checks reads after a truncation, when batches of another size have reused the offsets.
+func readAfterTruncation(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("cut", []int32{4, 5, 6})

@@ -22,7 +22,7 @@ var Scenarios = []harness.Scenario{
 	{Name: "loading-logs", Doc: "a checkpoint that is written during startup keeps the entries of logs that are not loaded yet", Run: loadingLogs},
 	{Name: "first-epoch", Doc: "KAFKA-10432: leader epoch 0 is recovered after an unclean restart, with and without its checkpoint file", Run: firstEpoch},
 	{Name: "follower-log", Doc: "KAFKA-3047: a follower appends no batch twice", Run: followerLog},
-	{Name: "cut-at-the-point", Doc: "invariant I16: a log is truncated at its recovery point, and power fails after the next roll", Run: cutAtThePoint},
+	{Name: "cut-at-the-point", Doc: "invariant I16: a log is truncated at its recovery point, and power fails after the next roll", Run: truncationAtThePoint},
 	{Name: "unfinished-truncation", Doc: "invariant I16: a crash during a full truncation leaves no damage", Run: unfinishedTruncation},
 	{Name: "flush-settings", Doc: "flush.messages, flush.ms and segment.ms keep their guarantees", Run: flushSettings},
 	{Name: "shared-writes", Doc: "batches that share a write complete their delayed requests, and are indexed one by one", Run: sharedWrites},
@@ -38,7 +38,7 @@ var Scenarios = []harness.Scenario{
 	{Name: "lost-directory", Doc: "KIP-858: a broker that has lost a replica's directory stays out of its ISR", Run: lostDirectory},
 	{Name: "synced-tail", Doc: "a leader syncs records that wait for a sync, even without further writes", Run: syncedTail},
 	{Name: "lost-mark", Doc: "invariant I5: a high watermark from before a data loss does not cover records appended since", Run: lostMark},
-	{Name: "cut-mark", Doc: "invariant I5: a high watermark from before a truncation does not cover records appended since", Run: cutMark},
+	{Name: "cut-mark", Doc: "invariant I5: a high watermark from before a truncation does not cover records appended since", Run: truncatedMark},
 	{Name: "recreation", Doc: "invariant I32: topics are created and deleted during restarts, and deleted ones leave nothing behind", Run: recreation},
 	{
 		Name: "unseen-deletion",

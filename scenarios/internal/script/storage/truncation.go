@@ -36,8 +36,8 @@ func lostMark(r *harness.Run) {
 	})
 }
 
-// cutMark is like lostMark, for a replica that loses the records by truncating to the new leader's log.
-func cutMark(r *harness.Run) {
+// truncatedMark is like lostMark, for a replica that loses the records by truncating to the new leader's log.
+func truncatedMark(r *harness.Run) {
 	markedLog(r, func(s *script.Script, topic *client.Topic) (leader, follower int32) {
 		s.Produce(4, topic, -1, 40, nil)
 		s.Wait(25 * time.Second)
@@ -133,9 +133,9 @@ func followerLog(r *harness.Run) {
 	r.Verdict.Merge(v)
 }
 
-// cutAtThePoint truncates a log at its recovery point, rolls a segment there and cuts the power. Everything
+// truncationAtThePoint truncates a log at its recovery point, rolls a segment there and cuts the power. Everything
 // below the recovery point must survive.
-func cutAtThePoint(r *harness.Run) {
+func truncationAtThePoint(r *harness.Run) {
 	r.AddBroker(simdisk.Config{}, sched.ClockParams{}) // the scenario uses only the broker's disk
 	disk := r.Broker.Disk
 	disk.SetPower(simdisk.Power{All: 1, None: 1})

@@ -88,8 +88,8 @@ func (m *machine) readDamaged() {
 		return b[:model.Range(m.t, "bytes", 0, len(b)-1)]
 	}
 	_, snapshotErr := producer.Restore(m.end, damage(m.s.FullSnapshot()), m.now)
-	_, censusErr := producer.DecodeCensus(damage(m.s.Census().Encode()))
-	if snapshotErr == nil || censusErr == nil {
-		m.t.Fatalf("damage is overlooked: %v, %v", snapshotErr, censusErr)
+	_, listErr := producer.DecodeCensus(damage(m.s.Census().Encode()))
+	if snapshotErr == nil || listErr == nil {
+		m.t.Fatalf("damage is overlooked: %v, %v", snapshotErr, listErr)
 	}
 }

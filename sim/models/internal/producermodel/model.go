@@ -277,8 +277,8 @@ func (m *machine) transfer() {
 		m.t.Same("a producer is idle if it would expire", m.s.Idle(e.ProducerID, m.now+1000, 1000), slices.Contains(idle, e.ProducerID))
 	}
 	m.s.Expire(m.now+1000, 1000)
-	census, err := producer.DecodeCensus(m.s.Census().Encode())
-	if got := merged.Forget(census, 1<<40); err != nil || !slices.Equal(got, idle) {
+	list, err := producer.DecodeCensus(m.s.Census().Encode())
+	if got := merged.Forget(list, 1<<40); err != nil || !slices.Equal(got, idle) {
 		m.t.Fatalf("the census expires %v, want %v: %v", got, idle, err)
 	}
 	m.s = s

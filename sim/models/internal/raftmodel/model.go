@@ -317,7 +317,7 @@ func (m *cluster) heal() {
 				m.work(n)
 			}
 		}
-		if i > 200 && m.settled() {
+		if i > 200 && m.converged() {
 			return
 		}
 	}
@@ -329,7 +329,7 @@ func (m *cluster) heal() {
 	m.t.Fatalf("no progress after healing:\n%s", strings.Join(state, "\n"))
 }
 
-func (m *cluster) settled() bool {
+func (m *cluster) converged() bool {
 	var leader *node
 	for _, n := range m.nodes {
 		if n.core.Role() == raft.Leader {

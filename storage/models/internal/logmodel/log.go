@@ -67,7 +67,7 @@ func (m *spec) add(b []byte) {
 	}
 }
 
-func (m *spec) cut(end int64) {
+func (m *spec) dropFrom(end int64) {
 	for n := len(m.batches); n > 0 && m.batches[n-1].NextOffset() > end; n = len(m.batches) {
 		m.batches = m.batches[:n-1]
 	}

@@ -20,8 +20,8 @@ type doubt struct {
 	damaged  bool
 }
 
-// settle ends all doubt, once an operation is complete or the model has adopted its outcome.
-func (m *spec) settle() { m.doubt = doubt{minEnd: m.end, maxStart: m.start} }
+// endDoubt ends all doubt, once an operation is complete or the model has adopted its outcome.
+func (m *spec) endDoubt() { m.doubt = doubt{minEnd: m.end, maxStart: m.start} }
 
 // mayTruncateTo allows a truncation that leaves the log with the given end.
 func (m *spec) mayTruncateTo(end int64) {
@@ -32,7 +32,7 @@ func (m *spec) mayTruncateTo(end int64) {
 // step runs an operation during which a disk call may fail, and checks the outcome. It then reloads the log if a
 // directory is offline, and sometimes after any other error.
 func (p *process) step(name string, operation func()) {
-	p.settle()
+	p.endDoubt()
 	p.mc.events = nil
 	before := *p.spec
 	done := p.mc.try(p.t, name, operation)
@@ -40,7 +40,7 @@ func (p *process) step(name string, operation func()) {
 		p.verifyEvents(&before)
 	}
 	if done {
-		p.settle()
+		p.endDoubt()
 	}
 	switch {
 	case p.offline():
@@ -182,7 +182,7 @@ func (p *process) adopt(loaded bool) {
 		p.checkPaddedAndEmpty()
 		return
 	}
-	p.cut(o.LogEnd)
+	p.dropFrom(o.LogEnd)
 	p.drop(o.LogStart)
 	if loaded {
 		ensure(p.storedHW <= o.HighWatermark && o.HighWatermark <= p.hw, "the log has %+v, and %d was checkpointed; %v", o, p.storedHW, p.spec)
@@ -190,7 +190,7 @@ func (p *process) adopt(loaded bool) {
 	}
 	p.synced = p.end
 	p.forgetIfEmpty()
-	p.settle()
+	p.endDoubt()
 }
 
 // finishEmptying checks that an interrupted emptying has left only consecutive batches of the old log. It then

@@ -40,7 +40,7 @@ func (p *process) truncate() {
 			end = max(end, base)
 		}
 	}
-	p.cut(end)
+	p.dropFrom(end)
 	p.forgetIfEmpty()
 }
 
@@ -134,10 +134,10 @@ func (p *process) empty(at int64) {
 	p.doubt.emptied = true
 	check(p.l.TruncateFullyAt(p.t, at))
 	p.batches = nil
-	p.cut(at)
+	p.dropFrom(at)
 	p.start = at
 	p.hw = at
-	p.settle()
+	p.endDoubt()
 }
 
 func (p *process) deleteRecords() {

@@ -60,8 +60,8 @@ func (p *process) restartAfterExport() {
 	prefix.Incomplete = p.mc.t.OneIn(4, "incomplete")
 	p.doubt.emptied = true
 	check(p.l.RestartAfter(p.t, prefix))
-	p.cut(x.End)
-	p.settle()
+	p.dropFrom(x.End)
+	p.endDoubt()
 	p.doubt.maxStart = x.End
 	p.disableTiering()
 }

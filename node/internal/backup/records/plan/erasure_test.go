@@ -67,7 +67,7 @@ func (b *sharingBroker) backUp() {
 	jobs := p.Jobs(b.samples, true)[0]
 	results, packs := b.copy(jobs, c.Sequence+1)
 	p.Apply(jobs, results, packs, nowMs)
-	p.Settle(b.samples, meta.UUID{}, nowMs)
+	p.AdoptCut(b.samples, meta.UUID{}, nowMs)
 	p.Finish(nowMs)
 	c.Sequence++
 	for _, expired := range ExpiredPacks(c, nowMs-c.KeepMs) {

@@ -57,12 +57,12 @@ type Partial struct {
 	OffsetsTopic meta.UUID
 }
 
-// SettlePart advances the cut of each partition that has its backup up to its sample, unless a transaction that
+// AdoptPartialCut advances the cut of each partition that has its backup up to its sample, unless a transaction that
 // is left out so far ties it to a partition that cannot advance. Every transaction thus stays whole or absent.
 //
 // The group offsets never advance, because a group may have written its output to any partition. The log starts
-// therefore stay too. p.Excluded must not be nil. SettlePart returns the samples that have become cuts.
-func (p *Planner) SettlePart(cut Partial) (settled []Sample) {
+// therefore stay too. p.Excluded must not be nil. AdoptPartialCut returns the samples that have become cuts.
+func (p *Planner) AdoptPartialCut(cut Partial) (adopted []Sample) {
 	ready := map[Key]bool{}
 	for i := range cut.Samples {
 		s := &cut.Samples[i]
@@ -85,12 +85,12 @@ func (p *Planner) SettlePart(cut Partial) (settled []Sample) {
 	for i := range cut.Samples {
 		if s := &cut.Samples[i]; ready[s.Key] {
 			p.partition(s.Key).Cut = s.Cut
-			settled = append(settled, *s)
+			adopted = append(adopted, *s)
 			delete(p.undo, s.Key)
 		}
 	}
 	p.Excluded = next
-	return settled
+	return adopted
 }
 
 // connected merges the lists that share a key. The keys stay in the order of their first appearance.

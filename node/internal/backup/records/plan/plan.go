@@ -205,9 +205,9 @@ func (p *Planner) covers(b *catalog.Partition, s *Sample) bool {
 	return p.matches(s) && !p.outdated[s.Key] && max(b.End(), s.Start) >= s.Cut.Offset && s.Cut.Offset >= b.Cut.Offset && len(repairs(b, s)) == 0
 }
 
-// Settle makes the samples the catalog's cut. They must form a valid cut of all partitions, Uncovered must have
+// AdoptCut makes the samples the catalog's cut. They must form a valid cut of all partitions, Uncovered must have
 // found nothing, and no job of this cut may have ended as Overtaken.
-func (p *Planner) Settle(samples []Sample, offsetsTopic meta.UUID, nowMs int64) {
+func (p *Planner) AdoptCut(samples []Sample, offsetsTopic meta.UUID, nowMs int64) {
 	c := p.Catalog
 	var groups []catalog.GroupOffsets
 	for i := range samples {

@@ -49,7 +49,7 @@ func (c *cluster) backUp(first, second int64) (stored int64) {
 	}
 	c.uploaded += pack.Bytes
 	c.Apply(jobs, results, []catalog.Pack{pack}, c.nowMs)
-	c.Settle(c.samples, [16]byte{}, c.nowMs)
+	c.AdoptCut(c.samples, [16]byte{}, c.nowMs)
 	c.Finish(c.nowMs)
 	expired := ExpiredPacks(c.Catalog, c.nowMs-c.Catalog.KeepMs)
 	c.Catalog.Packs = slices.DeleteFunc(c.Catalog.Packs, func(p catalog.Pack) bool { return slices.Contains(expired, p) })
@@ -199,7 +199,7 @@ func TestATransactionAdvancesInAllItsPartitionsOrInNone(t *testing.T) {
 			}
 		}
 		c.jobs()
-		c.SettlePart(Partial{Samples: c.samples, Commits: step.commits, OffsetsTopic: offsets.Topic})
+		c.AdoptPartialCut(Partial{Samples: c.samples, Commits: step.commits, OffsetsTopic: offsets.Topic})
 		c.Planner = New(c.Storable(), c.limits) // another broker takes over
 		var got []int64
 		for _, p := range c.Catalog.Partitions {

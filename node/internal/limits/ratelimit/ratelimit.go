@@ -1,8 +1,8 @@
-// Package turnstile keeps the CPU-heavy work of clients from delaying the rest of a node.
+// Package ratelimit keeps the CPU-heavy work of clients from delaying the rest of a node.
 //
 // Go shares the CPU equally among runnable tasks. With thousands of TLS handshakes runnable, a heartbeat waits
-// for all of them. A task therefore passes a [Turnstile] before it starts such work. Tasks pass one at a time,
-// and after a few milliseconds' worth of work the turnstile lets all other runnable tasks go first. The backlog
+// for all of them. A task therefore passes a [Limiter] before it starts such work. Tasks pass one at a time,
+// and after a few milliseconds' worth of work the rate limiter lets all other runnable tasks go first. The backlog
 // waits here instead of in Go's run queue, and gets whatever CPU time the others leave.
 //
 //	Admit --> newcomers --+
@@ -11,7 +11,7 @@
 //
 // A task holds nothing while it works, so a slow client or identity provider delays nobody else. Costs are
 // rough estimates of CPU time.
-package turnstile
+package ratelimit
 
 import (
 	"time"
@@ -22,8 +22,8 @@ import (
 // roundPerCore is how much work may start on each core before the other tasks run.
 const roundPerCore = 2 * time.Millisecond
 
-// Turnstile paces the start of CPU-heavy work.
-type Turnstile struct {
+// Limiter paces the start of CPU-heavy work.
+type Limiter struct {
 	round     time.Duration
 	newcomers task.Gate
 	gate      task.Gate
@@ -31,7 +31,7 @@ type Turnstile struct {
 }
 
 // Init prepares s for use.
-func (s *Turnstile) Init(rt task.Runtime) {
+func (s *Limiter) Init(rt task.Runtime) {
 	s.round = task.Knob(rt, "turnstile.round", 1, roundPerCore) * time.Duration(task.Cores(rt))
 	s.newcomers.Init(rt, "turnstile.newcomers")
 	s.gate.Init(rt, "turnstile.gate")
@@ -39,7 +39,7 @@ func (s *Turnstile) Init(rt task.Runtime) {
 
 // Pass waits until t may start work of the given cost, and reports whether it had to queue. At most one caller
 // of Admit is ahead of it.
-func (s *Turnstile) Pass(t *task.T, cost time.Duration) (queued bool) {
+func (s *Limiter) Pass(t *task.T, cost time.Duration) (queued bool) {
 	queued = enter(t, &s.gate)
 	s.started += cost
 	if s.started >= s.round {
@@ -51,7 +51,7 @@ func (s *Turnstile) Pass(t *task.T, cost time.Duration) (queued bool) {
 }
 
 // Admit is Pass for work that may wait behind a backlog, such as the first step of a new client.
-func (s *Turnstile) Admit(t *task.T, cost time.Duration) (queued bool) {
+func (s *Limiter) Admit(t *task.T, cost time.Duration) (queued bool) {
 	queued = enter(t, &s.newcomers)
 	defer s.newcomers.Leave(t)
 	return s.Pass(t, cost) || queued

@@ -1,4 +1,4 @@
-package turnstile
+package ratelimit
 
 import (
 	"time"
@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// free is how much a request may cost without passing the turnstile. Ordinary requests cost less.
+	// free is how much a request may cost without passing the rate limiter. Ordinary requests cost less.
 	free = 128 * time.Microsecond
 	// slice is how much more work each pass allows. Longer work takes turns with that of other clients.
 	slice = 16 * time.Millisecond
@@ -15,16 +15,16 @@ const (
 	passCostMin = time.Millisecond
 )
 
-// Meter adds up the work of one request, which passes a Turnstile if it turns out to be heavy. Only the
+// Meter adds up the work of one request, which passes a Limiter if it turns out to be heavy. Only the
 // request's task may use it. The zero Meter never waits.
 type Meter struct {
-	turnstile *Turnstile
-	t         *task.T
-	left      time.Duration
+	limiter *Limiter
+	t       *task.T
+	left    time.Duration
 }
 
 // Meter returns the Meter for a request that t handles.
-func (s *Turnstile) Meter(t *task.T) Meter {
+func (s *Limiter) Meter(t *task.T) Meter {
 	return Meter{s, t, task.Knob(t.Runtime(), "turnstile.free", 1, free)}
 }
 
@@ -33,18 +33,18 @@ func (m *Meter) For(t *task.T) *Meter {
 	if m.t == t {
 		return m
 	}
-	if m.turnstile == nil {
+	if m.limiter == nil {
 		return new(Meter)
 	}
-	other := m.turnstile.Meter(t)
+	other := m.limiter.Meter(t)
 	return &other
 }
 
 // Spend counts work of the given cost. It may wait, so the caller must hold no lock.
 func (m *Meter) Spend(cost time.Duration) {
 	m.left -= cost
-	if m.left < 0 && m.turnstile != nil {
-		m.turnstile.Pass(m.t, max(cost, passCostMin))
+	if m.left < 0 && m.limiter != nil {
+		m.limiter.Pass(m.t, max(cost, passCostMin))
 		m.left = slice
 	}
 }

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// settleWithin is how long the backup may take to recover from the faults.
-	settleWithin = time.Minute
+	// recoverWithin is how long the backup may take to recover from the faults.
+	recoverWithin = time.Minute
 	// storeTimeout is how long a broker may wait for a request that the store has dropped, or back off after errors.
 	storeTimeout = 11 * time.Second
 	// wasteBytes is the most obsolete data that the backup may keep for a partition regardless of the log's size.
@@ -45,15 +45,15 @@ func scaleDown(r *harness.Run, layered bool) {
 }
 
 // await polls the given function, which describes what is still pending, until it returns "". If that takes
-// longer than settleWithin, the run fails with invariant I49 of docs/internals/invariants.md.
+// longer than recoverWithin, the run fails with invariant I49 of docs/internals/invariants.md.
 func (s *Scenario) await(pending func() string) bool {
-	for until := s.now() + settleWithin; s.ok(); s.wait(100 * time.Millisecond) {
+	for until := s.now() + recoverWithin; s.ok(); s.wait(100 * time.Millisecond) {
 		why := pending()
 		if why == "" {
 			s.r.Count(checker.SettledBackups, 1)
 			return true
 		} else if s.now() > until {
-			s.r.Failf(checker.BackupSettles, "backup", "after %v without faults, %s; stuck: %q", settleWithin, why, s.stuck())
+			s.r.Failf(checker.BackupSettles, "backup", "after %v without faults, %s; stuck: %q", recoverWithin, why, s.stuck())
 		}
 	}
 	return false
@@ -124,7 +124,7 @@ func (s *Scenario) heal() bool {
 	if slices.ContainsFunc(simstore.Faults(), func(f simstore.Fault) bool { return store.Effects(f) > 0 }) {
 		recovered += storeTimeout
 	}
-	return s.r.BlackBox.Settle(s.apps.Done) && s.awaitBackup() && s.awaitTrials() && s.wait(max(recovered-s.now(), 0))
+	return s.r.BlackBox.HealAndAwait(s.apps.Done) && s.awaitBackup() && s.awaitTrials() && s.wait(max(recovered-s.now(), 0))
 }
 
 // checkIdle checks that a cluster without applications stops writing to the store, and that its backup shrinks

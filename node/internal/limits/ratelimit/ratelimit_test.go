@@ -1,4 +1,4 @@
-package turnstile
+package ratelimit
 
 import (
 	"runtime"
@@ -11,11 +11,11 @@ import (
 
 // storm admits 2,000 newcomers on one core, and meanwhile calls step repeatedly in another task. It returns the
 // most newcomers that started during one call.
-func storm(step func(*task.T, *Turnstile)) (most int64) {
+func storm(step func(*task.T, *Limiter)) (most int64) {
 	const newcomers = 2000
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	live.Main(live.New(live.Options{}), func(t *task.T) {
-		var s Turnstile
+		var s Limiter
 		s.Init(t.Runtime())
 		var started atomic.Int64
 		s.newcomers.Enter(t)
@@ -38,13 +38,13 @@ func storm(step func(*task.T, *Turnstile)) (most int64) {
 }
 
 func TestOtherTasksRunDuringAStorm(t *testing.T) {
-	if n := storm(func(t *task.T, _ *Turnstile) { t.Yield() }); n > 20 {
+	if n := storm(func(t *task.T, _ *Limiter) { t.Yield() }); n > 20 {
 		t.Errorf("a runnable task waited for %d newcomers", n)
 	}
 }
 
 func TestPassOvertakesNewcomers(t *testing.T) {
-	if n := storm(func(t *task.T, s *Turnstile) { s.Pass(t, roundPerCore) }); n > 20 {
+	if n := storm(func(t *task.T, s *Limiter) { s.Pass(t, roundPerCore) }); n > 20 {
 		t.Errorf("Pass waited for %d newcomers", n)
 	}
 }

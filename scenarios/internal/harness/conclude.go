@@ -41,10 +41,10 @@ func (r *Run) WatchReady() {
 // Driller is a Check that acts on the nodes after the workloads' checks, while they still serve.
 type Driller interface{ Drill(r *Run) }
 
-// Settle ends a run: it heals all faults, requires progress, stops the nodes and verifies the checks. done()
+// Conclude ends a run: it heals all faults, requires progress, stops the nodes and verifies the checks. done()
 // must report whether the clients have finished. Once they have finished, Settle calls online() while the
 // nodes still serve.
-func (r *Run) Settle(done func() bool, online func()) {
+func (r *Run) Conclude(done func() bool, online func()) {
 	if r.Aborted() {
 		r.CollectClientFailures()
 		return

@@ -19,20 +19,20 @@ import (
 // connections, so that an operator can still ask what is wrong.
 const commandLineClient = "seedlog"
 
-var errWithdrawn = errors.New("this broker is isolated or its disk hangs")
+var errSelfFenced = errors.New("this broker is isolated or its disk hangs")
 
-// withdrawnFrom reports whether this broker has withdrawn and rejects clients' requests for the partition.
-func (s *Service) withdrawnFrom(p *meta.Partition) bool {
+// selfFencedFor reports whether this broker has withdrawn and rejects clients' requests for the partition.
+func (s *Service) selfFencedFor(p *meta.Partition) bool {
 	status := s.Watchdog.Status()
-	if !status.Withdrawn || p == nil {
+	if !status.SelfFenced || p == nil {
 		return false
 	}
 	return len(p.ISR) > 1 || (status.Isolated && len(p.Replicas) > 1)
 }
 
-// rejectIfWithdrawn handles FindCoordinator and requests to a group or transaction coordinator. If this broker
+// rejectIfSelfFenced handles FindCoordinator and requests to a group or transaction coordinator. If this broker
 // has withdrawn, it closes the client's connection without a response and returns true.
-func (s *Service) rejectIfWithdrawn(r *conn.Request, reply *conn.Reply) bool {
+func (s *Service) rejectIfSelfFenced(r *conn.Request, reply *conn.Reply) bool {
 	switch kmsg.Key(r.Key) {
 	case kmsg.FindCoordinator, kmsg.OffsetCommit, kmsg.OffsetFetch, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup,
 		kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat, kmsg.StreamsGroupHeartbeat,
@@ -40,10 +40,10 @@ func (s *Service) rejectIfWithdrawn(r *conn.Request, reply *conn.Reply) bool {
 	default:
 		return false
 	}
-	if !s.Watchdog.Status().Withdrawn || fromNode(r) {
+	if !s.Watchdog.Status().SelfFenced || fromNode(r) {
 		return false
 	}
-	r.Conn.CloseAfterReply(errWithdrawn)
+	r.Conn.CloseAfterReply(errSelfFenced)
 	reply.None()
 	return true
 }
@@ -51,15 +51,15 @@ func (s *Service) rejectIfWithdrawn(r *conn.Request, reply *conn.Reply) bool {
 // hideLeaderships removes a withdrawn broker's leaderships from a Metadata response. It also closes the
 // connection after the response, so that the client turns to another broker.
 func (s *Service) hideLeaderships(r *conn.Request, image *meta.Image, resp *kmsg.MetadataResponse) {
-	if !s.Watchdog.Status().Withdrawn {
+	if !s.Watchdog.Status().SelfFenced {
 		return
 	}
 	if clientID(r) != commandLineClient {
-		r.Conn.CloseAfterReply(errWithdrawn)
+		r.Conn.CloseAfterReply(errSelfFenced)
 	}
 	for _, topic := range resp.Topics {
 		for i := range topic.Partitions {
-			if p := &topic.Partitions[i]; p.Leader == s.NodeID && s.withdrawnFrom(image.Partition(topic.TopicID, p.Partition)) {
+			if p := &topic.Partitions[i]; p.Leader == s.NodeID && s.selfFencedFor(image.Partition(topic.TopicID, p.Partition)) {
 				p.Leader = meta.NoLeader
 				p.ErrorCode = kerr.LeaderNotAvailable.Code
 			}
@@ -70,5 +70,5 @@ func (s *Service) hideLeaderships(r *conn.Request, image *meta.Image, resp *kmsg
 // givesHint reports whether a response with this error code should name the current leader (KIP-951). A
 // withdrawn broker gives no hints, because its metadata may still show it as the leader.
 func (s *Service) givesHint(code int16) bool {
-	return wantsHint(code) && !s.Watchdog.Status().Withdrawn
+	return wantsHint(code) && !s.Watchdog.Status().SelfFenced
 }
