@@ -179,11 +179,11 @@ type File interface {
 	WriteAt(t *task.T, p []byte, off int64) (int, error)
 	// WriteVec writes the buffers one after the other at off, in one system call if it can.
 	WriteVec(t *task.T, bufs [][]byte, off int64) (int64, error)
-	// Truncate sets the size. It first cuts (invalidates) every unreleased [Range] that extends beyond size. Reads
-	// of a cut Range fail, and the connection that is sending it is closed.
+	// Truncate sets the size. It first invalidates every unreleased [Range] that extends beyond size. Reads
+	// of an invalid Range fail, and the connection that is sending it is closed.
 	Truncate(t *task.T, size int64) error
 	// Sync makes contents and size durable. It covers every write that returned before the call. After an error,
-	// unsynced data must not be trusted. Every present and future [Range] of this File is then cut (invalidated),
+	// unsynced data must not be trusted. Every present and future [Range] of this File is then invalidated,
 	// because the kernel may have dropped its data.
 	Sync(t *task.T) error
 	// Size is the current size.

@@ -12,7 +12,7 @@ import (
 // overwriting them changes what is sent. A Range pins its file: the descriptor stays open until the last
 // Release, because a reused descriptor would send another file's bytes.
 //
-// Truncating the file below the end of a Range cuts the Range. The truncation waits for reads in progress, and
+// Truncating the file below the end of a Range invalidates the Range. The truncation waits for reads in progress, and
 // Begin returns false from then on. The sender must then close its connection, because it has already sent the
 // frame's length.
 type Range struct {
@@ -51,7 +51,7 @@ type InMemory interface {
 func (r *Range) File() File { return r.file }
 
 // Slice returns a new Range for the n bytes at offset off within r. It works even if the file has been closed.
-// If r is cut, so is the result. r and the result must each be released.
+// If r is invalid, so is the result. r and the result must each be released.
 func (r *Range) Slice(off, n int64) *Range {
 	s := &Range{Off: r.Off + off, Len: n, file: r.file, pins: r.pins}
 	r.pins.mu.Lock()
@@ -64,7 +64,7 @@ func (r *Range) Slice(off, n int64) *Range {
 	return s
 }
 
-// Begin must be called before each read of a piece of r. If it returns false, a truncation has cut r, and the
+// Begin must be called before each read of a piece of r. If it returns false, a truncation has invalidated r, and the
 // sender must close its connection. Otherwise the sender must call End after the read.
 func (r *Range) Begin() bool {
 	r.pins.mu.Lock()
@@ -95,8 +95,8 @@ func (r *Range) End() {
 }
 
 // ReadAt copies a piece of the range, for senders that cannot use sendfile: TLS and the simulated network. off
-// is relative to the start of the range. The error is ErrClosed if the range is cut, and also ErrIO if a failed sync
-// has cut it.
+// is relative to the start of the range. The error is ErrClosed if the range is invalid, and also ErrIO if a failed sync
+// has invalidated it.
 func (r *Range) ReadAt(t *task.T, p []byte, off int64) (int, error) {
 	n := 0
 	err := ErrClosed
@@ -110,7 +110,7 @@ func (r *Range) ReadAt(t *task.T, p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// Cut reports whether a truncation, or a failed sync, cut the range.
+// Cut reports whether a truncation, or a failed sync, has invalidated the range.
 func (r *Range) Cut() bool {
 	r.pins.mu.Lock()
 	defer r.pins.mu.Unlock()
@@ -149,7 +149,7 @@ type Pins struct {
 	syncFailed atomic.Bool // written under mu
 }
 
-// New pins a range of f. After Close or CutAll, it returns a range that is already cut.
+// New pins a range of f. After Close or CutAll, it returns a range that is already invalid.
 func (p *Pins) New(f Pinned, off, n int64) *Range {
 	r := &Range{Off: off, Len: n, file: f, pins: p}
 	p.mu.Lock()
@@ -196,7 +196,7 @@ func (p *Pins) Closed() bool {
 	return p.closed
 }
 
-// CutAbove cuts every range that extends beyond size, and waits for their reads in progress. The caller must
+// CutAbove invalidates every range that extends beyond size, and waits for their reads in progress. The caller must
 // prevent new ranges beyond size.
 func (p *Pins) CutAbove(t *task.T, size int64) {
 	for {
@@ -218,7 +218,7 @@ func (p *Pins) CutAbove(t *task.T, size int64) {
 	}
 }
 
-// CutAll cuts every range after a failed sync. That includes later ranges, because a reader may pin one before it
+// CutAll invalidates every range after a failed sync. That includes later ranges, because a reader may pin one before it
 // learns of the failure. CutAll does not wait for reads in progress.
 func (p *Pins) CutAll() {
 	p.mu.Lock()

@@ -62,7 +62,7 @@ func (r *running) abrupt() *net.TCPConn {
 	return tc
 }
 
-// The test cuts each supported request short at every possible length, and sends each prefix as a complete
+// The test truncates each supported request to every possible length, and sends each prefix as a complete
 // frame. Each time, the node must close the connection without a response, and emit an event.
 func TestEveryPrefixOfEveryRequestIsRefused(t *testing.T) {
 	sink := newBadClientEvents(t)

@@ -21,7 +21,7 @@ import (
 
 // CheckReady returns nil if the node is serving requests, and otherwise an error with the reason. A broker
 // stays ready while the controllers are down, because its partitions still work. It is not ready if it is
-// isolated, which means cut off from the controller while the rest of the cluster works.
+// isolated, which means disconnected from the controller while the rest of the cluster works.
 func (n *Node) CheckReady() error {
 	switch {
 	case n.env.state.stop.IsSet():

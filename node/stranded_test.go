@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// relay forwards connections to another address until it is cut. After that they stay open but carry no data,
+// relay forwards connections to another address until it is disconnected. After that they stay open but carry no data,
 // as if the network dropped all packets.
 type relay struct {
 	ln           net.Listener
@@ -62,7 +62,7 @@ func (r *relay) keep(c net.Conn) {
 	r.conns = append(r.conns, c)
 }
 
-// copy forwards bytes from one connection to the other. Once r.cut has been called, it stops reading.
+// copy forwards bytes from one connection to the other. Once r.disconnect has been called, it stops reading.
 func (r *relay) copy(to, from net.Conn) {
 	buf := make([]byte, 64<<10)
 	for {

@@ -46,7 +46,7 @@ type ProducersExpired struct {
 	IDs []int64
 }
 
-// ProducersForgotten is reported to the simulator when a log has removed producers because a census lacks them.
+// ProducersForgotten is reported to the simulator when a log has removed producers because a producer list lacks them.
 type ProducersForgotten ProducersExpired
 
 // ProducersDropped is reported to the simulator before a log is emptied to start again at Offset.

@@ -27,8 +27,11 @@
 //	generation      a counter that changes when segments are truncated, removed or replaced; a remote log has its own
 //	segment point   a recovery point inside the active segment
 //	summary         the stored sizes of a durable segment and its indexes
+//	withdraw        to remove a stored summary, segment point or eviction before the files that it describes change
 //	hole, survey    a damaged range of a segment; the scan that finds such ranges
 //	unloaded        a log that is offline because recovery found damage
+//	set aside       to keep records in a -stray folder instead of destroying them
+//	claim           a file that shows that only Seedlog has used a folder, so that recovery can doubt its gaps
 //	ballast         files that hold back disk space for deletions and restarts
 //
 // A log's Gate (a task.Gate, a lock that may be held while waiting) serializes its writers and is held across

@@ -134,7 +134,7 @@ func (h ProducerHistory) Current() *producer.State { return h.Log.cloneProducers
 // Census lists the log's producers. It returns nil if the log may lack unexpired ones.
 func (h ProducerHistory) Census() *producer.Census { return h.Log.cloneProducers().Census() }
 
-// Forget removes the producers that have expired according to the census of a log that continues this one; see
+// Forget removes the producers that have expired according to the producer list of a log that continues this one; see
 // [producer.State.Forget]. It returns how many remain.
 func (h ProducerHistory) Forget(c *producer.Census, nowMs int64) (kept int) {
 	h.Log.mu.Lock()

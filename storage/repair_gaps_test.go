@@ -165,7 +165,7 @@ func TestACompactedSegmentThatLostItsEndIsDamage(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		offsets := rapid.SliceOfNDistinct(rapid.Int64Range(0, 40), 6, 20, rapid.ID).Draw(rt, "offsets")
 		slices.Sort(offsets)
-		// Cut off at least four batches. Every third batch has an index entry, so the index then points beyond the end
+		// Remove at least four batches. Every third batch has an index entry, so the index then points beyond the end
 		// of the file, which reveals the loss.
 		kept, salvage := rapid.IntRange(0, len(offsets)-4).Draw(rt, "kept batches"), rapid.Bool().Draw(rt, "salvage")
 		m := newMachine(rt, 1)

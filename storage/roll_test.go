@@ -12,7 +12,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// A follower copies batches whose offsets do not fit one segment. A power loss may cut the log, but must leave no hole
+// A follower copies batches whose offsets do not fit one segment. A power loss may truncate the log, but must leave no hole
 // and keep what was synced.
 func TestAFollowerCopiesWideOffsetGaps(t *testing.T) {
 	batchAt := func(offset int64) []byte {

@@ -44,7 +44,7 @@ func expectThat(ok bool, l *Log) {
 	}
 }
 
-// interrupt runs the callback on a new tiered log, and cuts the power at a random moment during the call or
+// interrupt runs the callback on a new tiered log, and causes a power loss at a random moment during the call or
 // soon after. It reports whether the callback had returned by then.
 func interrupt(m *machine, seed uint64, change func(t *task.T, l *Log)) (done bool) {
 	m.boot(func(t *task.T, env Env) {

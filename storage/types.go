@@ -57,8 +57,8 @@ type AbortedTxn struct {
 
 // Fetched is the result of one Read. It can be reused: Read resets it, and Release unpins its ranges.
 type Fetched struct {
-	// Ranges are the file ranges that were read. They hold whole batches, except that Read's size limit may cut
-	// the last one short. The first batch contains the requested offset, or is the first after it.
+	// Ranges are the file ranges that were read. They hold whole batches, except that Read's size limit may truncate
+	// the last one. The first batch contains the requested offset, or is the first after it.
 	Ranges []*disk.Range
 	Size   int64 // total bytes in Ranges
 	// FirstBatchIncomplete is set if the first batch exceeds Read's size limit, and the caller did not ask for at
@@ -71,7 +71,7 @@ type Fetched struct {
 	// NoRecords is set if a consumer's read has found only the empty batch, or gap's marker, that ends at its bound. Release keeps it.
 	NoRecords bool
 
-	// If the caller sets WholeBatches, a read for a follower cuts no batch short, and sets the next two fields.
+	// If the caller sets WholeBatches, a read for a follower truncates no batch, and sets the next two fields.
 	WholeBatches bool
 	// End is the offset after the last batch in Ranges, if there is one.
 	End int64

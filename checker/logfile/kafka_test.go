@@ -155,7 +155,7 @@ func TestAFlippedBitEndsTheScanUnlessItIsInTheOffsetOrEpoch(t *testing.T) {
 }
 
 func TestTruncatedRecordsFailInEveryCodec(t *testing.T) {
-	const trailerMax = 8 // the last bytes may be a codec's checksum or end mark; cutting only those loses no records
+	const trailerMax = 8 // the last bytes may be a codec's checksum or end mark; removing only those loses no records
 	for codec, name := range codecs {
 		raw := kafkaBatches(t, codec)[0].Raw
 		for n := recordsAt; n < len(raw)-trailerMax; n++ {

@@ -89,7 +89,7 @@ func (s *Signal) Wait(t *T, seen uint64, until clock.Instant) Reason {
 }
 
 // Sleep is like Wait, for a task that acts whenever the wait ends. An example is the pause between two heartbeats, which
-// a Raise cuts short. The simulator never ends it without a Raise.
+// a Raise ends early. The simulator never ends it without a Raise.
 func (s *Signal) Sleep(t *T, seen uint64, until clock.Instant) Reason {
 	return await(t, &s.mu, &s.waiters, func() bool { return s.gen > seen }, until)
 }

@@ -6,7 +6,7 @@ import (
 	"seedlog/node/internal/limits/ratelimit"
 )
 
-// These are rough CPU costs of the work that a client's request can cause (see package turnstile).
+// These are rough CPU costs of the work that a client's request can cause (see package ratelimit).
 const (
 	decodeByteCost   = 8 * time.Nanosecond
 	inflateByteCost  = 2 * time.Nanosecond

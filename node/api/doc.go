@@ -18,6 +18,9 @@
 // exception is Produce, which parks in the purgatory and responds from another task. As in Kafka, a body that
 // does not decode closes the connection; an event reports it.
 //
+// A broker is self-fenced while it is isolated or its disk hangs. It then rejects clients' requests, so that they turn
+// to other brokers; see selffenced.go.
+//
 // # Files
 //
 //   - Handlers, by API key: [0-9]*.go

@@ -1,7 +1,7 @@
 package api
 
-// A broker withdraws if it is isolated (cut off from the controller while the rest of the cluster works) or if
-// its disk hangs. A withdrawn broker rejects clients' requests, so that the clients turn to other brokers. It
+// A broker is self-fenced if it is isolated (disconnected from the controller while the rest of the cluster works) or
+// if its disk hangs. A self-fenced broker rejects clients' requests, so that the clients turn to other brokers. It
 // cannot tell them the new leaders and coordinators, because its metadata may be out of date. It goes on
 // serving other nodes, administrative requests, and the partitions that no other broker can take over.
 
@@ -15,13 +15,13 @@ import (
 	"seedlog/node/meta"
 )
 
-// commandLineClient is the client ID of the seedlog command. A withdrawn broker does not close this client's
+// commandLineClient is the client ID of the seedlog command. A self-fenced broker does not close this client's
 // connections, so that an operator can still ask what is wrong.
 const commandLineClient = "seedlog"
 
 var errSelfFenced = errors.New("this broker is isolated or its disk hangs")
 
-// selfFencedFor reports whether this broker has withdrawn and rejects clients' requests for the partition.
+// selfFencedFor reports whether this broker is self-fenced and rejects clients' requests for the partition.
 func (s *Service) selfFencedFor(p *meta.Partition) bool {
 	status := s.Watchdog.Status()
 	if !status.SelfFenced || p == nil {
@@ -31,7 +31,7 @@ func (s *Service) selfFencedFor(p *meta.Partition) bool {
 }
 
 // rejectIfSelfFenced handles FindCoordinator and requests to a group or transaction coordinator. If this broker
-// has withdrawn, it closes the client's connection without a response and returns true.
+// is self-fenced, it closes the client's connection without a response and returns true.
 func (s *Service) rejectIfSelfFenced(r *conn.Request, reply *conn.Reply) bool {
 	switch kmsg.Key(r.Key) {
 	case kmsg.FindCoordinator, kmsg.OffsetCommit, kmsg.OffsetFetch, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup,
@@ -48,7 +48,7 @@ func (s *Service) rejectIfSelfFenced(r *conn.Request, reply *conn.Reply) bool {
 	return true
 }
 
-// hideLeaderships removes a withdrawn broker's leaderships from a Metadata response. It also closes the
+// hideLeaderships removes a self-fenced broker's leaderships from a Metadata response. It also closes the
 // connection after the response, so that the client turns to another broker.
 func (s *Service) hideLeaderships(r *conn.Request, image *meta.Image, resp *kmsg.MetadataResponse) {
 	if !s.Watchdog.Status().SelfFenced {
@@ -68,7 +68,7 @@ func (s *Service) hideLeaderships(r *conn.Request, image *meta.Image, resp *kmsg
 }
 
 // givesHint reports whether a response with this error code should name the current leader (KIP-951). A
-// withdrawn broker gives no hints, because its metadata may still show it as the leader.
+// self-fenced broker gives no hints, because its metadata may still show it as the leader.
 func (s *Service) givesHint(code int16) bool {
 	return wantsHint(code) && !s.Watchdog.Status().SelfFenced
 }

@@ -154,7 +154,7 @@ func (c *Conn) serve(t *task.T, size int, key, version int16) error {
 	if err != nil {
 		return err
 	}
-	c.overlaps = false // only now, because run needs it if the frame was cut off
+	c.overlaps = false // only now, because run needs it if the frame was incomplete
 	c.s.svc.Serve(t, &r.req, r)
 	late := c.served(r)
 	if c.overlaps {

@@ -139,7 +139,7 @@ func TestAHeldResponseIsWrittenWhileALaterRequestStalls(t *testing.T) {
 	})
 }
 
-// Kafka reads a frame only after it has written the previous response, so a bad frame cuts off no response.
+// Kafka reads a frame only after it has written the previous response, so a bad frame interrupts no response.
 func TestABadFrameDoesNotInterruptAResponseThatIsBeingWritten(t *testing.T) {
 	narrow := simnet.Calm()
 	narrow.Window = 1024

@@ -11,7 +11,7 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// The turnstile is so slow that the queue outlasts LoginMaxMs. Some clients are silent, and some leave.
+// The rate limiter is so slow that the queue outlasts LoginMaxMs. Some clients are silent, and some leave.
 func TestQueuedLoginsCompleteUnlessTheirClientsLeave(t *testing.T) {
 	const each = 10
 	var checked int

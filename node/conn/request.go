@@ -78,7 +78,7 @@ type Config struct {
 	PipelineBytes int64
 	// Budget limits the memory of frames, and is shared by all listeners. It is required.
 	Budget *Budget
-	// Origin classifies a request other than Produce by its header. It runs in the reading task. clientID is cut
+	// Origin classifies a request other than Produce by its header. It runs in the reading task. clientID is truncated
 	// to 64 bytes and must not be kept. If Origin is nil, all requests are FromClient.
 	Origin func(c *Conn, key, version int16, clientID []byte) Origin
 	// NodeBudget limits the memory of requests from the cluster's own nodes (FromNode). It defaults to Budget.

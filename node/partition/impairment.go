@@ -16,7 +16,7 @@ const ImpairmentTag = 10002
 //
 //	isolated (1) | disk stalled (1) | count (varint) | for each unreachable broker: ID (4), epoch (8)
 type Impairment struct {
-	// Isolated is set if the broker is cut off from the controller while the rest of the cluster works.
+	// Isolated is set if the broker is disconnected from the controller while the rest of the cluster works.
 	Isolated bool
 	// DiskStalled is set if a disk call hangs, or did so recently.
 	DiskStalled bool

@@ -56,7 +56,7 @@ func swarm(t *testing.T, seed uint64) map[string]int {
 		if r.IntN(4) > 0 {
 			return
 		}
-		// Cut the power just after the vote and restart at once, while the election is still running.
+		// Cause a power loss just after the vote and restart at once, while the election is still running.
 		m := c.members[voter-1]
 		c.s.At(c.s.Now().Add(time.Duration(r.IntN(3))*time.Millisecond), func() {
 			if m.inc != nil && !c.calm {

@@ -6,7 +6,7 @@
 //
 // # Invariants
 //
-// The voters must agree on one metadata log, although any of them may crash or be cut off. Two rules ensure that:
+// The voters must agree on one metadata log, although any of them may crash or be isolated. Two rules ensure that:
 //
 //   - An epoch has at most one leader, because a leader needs a majority and a voter votes once in each epoch.
 //   - A leader has every committed record. The majority that elected it overlaps the majority that has the record, and

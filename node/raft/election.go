@@ -174,7 +174,7 @@ func (c *Core) upToDate(m Vote) bool {
 }
 
 // grantsPreVote reports whether this node's role lets it grant a pre-vote. Only the leader and a follower that
-// hears from the leader reject pre-votes. Otherwise a single voter that is cut off from a working leader could depose it.
+// hears from the leader reject pre-votes. Otherwise a single voter that is disconnected from a working leader could depose it.
 func (c *Core) grantsPreVote() bool {
 	return c.role != Leader && (c.role != Follower || !c.fetch.heard)
 }

@@ -24,7 +24,7 @@ func TestResume(t *testing.T) {
 	}
 }
 
-// In each case, epoch 0 has the offsets below 40, and epoch 1 had those below 150. The loss cuts the log at 100, where epoch 2 begins.
+// In each case, epoch 0 has the offsets below 40, and epoch 1 had those below 150. The loss truncates the log at 100, where epoch 2 begins.
 func TestWhereAGroupGoes(t *testing.T) {
 	for name, c := range map[string]struct {
 		kind        Kind

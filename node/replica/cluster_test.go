@@ -37,7 +37,7 @@ type cluster struct {
 	image          *meta.Image
 	deltas         []*meta.Delta
 	brokers        map[int32]*broker
-	isolated       map[int32]bool  // brokers that are cut off from the others
+	isolated       map[int32]bool  // brokers that are disconnected from the others
 	refuse         map[Key]int16   // the error code that leaders return for a partition
 	proposalErrors []func() error  // each runs after one AlterPartition request is applied; a non-nil result replaces the response
 	proposals      []string        // the ISR changes requested through AlterPartition, as text

@@ -422,7 +422,7 @@ func (f *fetcher) handlePartition(t *task.T, x *followedPartition, p *kmsg.Fetch
 	}
 
 	// Old records may revive expired producers. They were committed without this replica, or it has just recovered them.
-	// The first records of a new partition are not old, and a census would interrupt the fetcher's other partitions.
+	// The first records of a new partition are not old, and a producer list would interrupt the fetcher's other partitions.
 	// Neither are the records that were committed since the replica has recently caught up.
 	recovered := x.p.leaderHW.Load() == 0 && !x.answered && x.requested.offset > 0
 	old := (a.HighWatermark > x.requested.offset && t.Now() >= x.awaitedUntil) || recovered

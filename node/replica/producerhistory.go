@@ -37,7 +37,7 @@ func (p *Partition) historyQuery(epoch int32) (q producersync.Query, missing boo
 	return producersync.Query{Topic: p.topic, TopicID: p.key.Topic, Partition: p.key.Partition, LeaderEpoch: epoch, Offset: offset}, missing
 }
 
-// lacksHistory reports whether the follower must request producer state or a census before it fetches.
+// lacksHistory reports whether the follower must request producer state or a producer list before it fetches.
 func (x *followedPartition) lacksHistory() bool {
 	_, due := x.nextQuery()
 	return due
@@ -394,12 +394,12 @@ func (e producerCheckFailed) Fields(f *event.Fields) {
 // active when it copies or replays a batch, however old that is. So it asks while it catches up, and before the
 // fetch with which it joins the ISR. A follower that stays in sync never asks.
 type producerListState struct {
-	// wanted is set if the log matches the leader's, and may have revived producers since the last census.
+	// wanted is set if the log matches the leader's, and may have revived producers since the last producer list.
 	wanted   bool
 	schedule producer.CensusSchedule
 }
 
-// needsProducerList reports whether the follower must request a census before it fetches.
+// needsProducerList reports whether the follower must request a producer list before it fetches.
 func (x *followedPartition) needsProducerList() bool {
 	if !x.producerList.wanted {
 		return false

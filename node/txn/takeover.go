@@ -50,7 +50,7 @@ type MissingWritten struct {
 type takeover struct {
 	decisions map[string]map[Partition]*Markers
 	loaded    bool
-	denied    bool // a partition was settled without an inspection
+	denied    bool // a partition was resolved without an inspection
 }
 
 // replayed notes that the log's next record changes a transactional id from old to m. Either may be nil.
@@ -113,7 +113,7 @@ func (x *takeover) resolve(s *Shard, id string, partitions []Partition) {
 	}
 }
 
-// finish stages the checked record once the last decision is settled. If the log refuses the record, or a leader has
+// finish stages the checked record once the last decision is resolved. If the log refuses the record, or a leader has
 // denied an inspection, the next coordinator inspects again.
 func (x *takeover) finish(s *Shard) {
 	if x.decisions != nil && len(x.decisions) == 0 && !x.denied {

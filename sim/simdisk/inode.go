@@ -220,7 +220,7 @@ func (n *inode) write(d *Disk, p []byte, off int64) int {
 	return int(off - start)
 }
 
-// changed records an unsynced write. Contiguous writes are merged, because a power loss can cut between any
+// changed records an unsynced write. Contiguous writes are merged, because a power loss can fall between any
 // two bytes anyway.
 func (n *inode) changed(off, count int64) {
 	if count == 0 {

@@ -33,7 +33,7 @@ func reachableSectors(d *Disk) (n int64) {
 }
 
 // A power loss keeps the synced start of a file. Across the seeds, the unsynced appends after it must show
-// every outcome: lost, kept, cut short, zeroed or garbled.
+// every outcome: lost, kept, truncated, zeroed or garbled.
 func TestPowerLossOfAnAppendedFile(t *testing.T) {
 	const synced, total = 1700, 9000
 	seen := map[string]int{}

@@ -20,7 +20,7 @@ const (
 	Reset                  // a connection was reset
 	HalfOpen               // one side died and the other was not told
 	Stall                  // one direction of a connection stopped, as if the peer did not read
-	Partition              // a link was cut
+	Partition              // a link was disconnected
 	Clog                   // a link held back all its traffic; see Net.Clog
 	Stale                  // bytes arrived from a side that had closed long ago
 	TailLost               // a machine lost power with bytes in flight
@@ -55,7 +55,7 @@ func (n *Net) count(f Fault, effective bool) {
 	}
 }
 
-// Partition cuts the link from one machine to another. Call it for both directions to get a two-way partition.
+// Partition disconnects the link from one machine to another. Call it for both directions to get a two-way partition.
 // Data in flight is lost, and is retransmitted after Heal, as TCP would do.
 func (n *Net) Partition(from, to string) {
 	n.counts[Partition].Fired++

@@ -17,8 +17,8 @@ type link struct {
 	id       uint64
 	free     clock.Instant // when the link finishes transmitting the data sent so far
 	block    block
-	since    clock.Instant // when the current cut or clog began
-	hit      bool          // the current cut or clog has delayed some traffic
+	since    clock.Instant // when the current partition or clog began
+	hit      bool          // the current partition or clog has delayed some traffic
 	held     []*pipe       // the pipes that wait for the block to end, oldest first
 
 	refusesUntil clock.Instant // new connections are refused until then
@@ -107,7 +107,7 @@ func (l *link) arrival(size int) clock.Instant {
 	return at
 }
 
-// stop clogs or cuts the link, as b says, until unblock is called.
+// stop clogs or partitions the link, as b says, until unblock is called.
 func (l *link) stop(b block) {
 	if l.block == flowing {
 		l.since = l.n.s.Now()
@@ -117,7 +117,7 @@ func (l *link) stop(b block) {
 	l.n.log.Add(trace.NetFault, l.id, uint64(b), 0)
 }
 
-// blocked reports whether the link is cut or clogged. If so, it counts the fault as effective.
+// blocked reports whether the link is partitioned or clogged. If so, it counts the fault as effective.
 func (l *link) blocked() bool {
 	if l.block == flowing {
 		return false
@@ -133,8 +133,8 @@ func (l *link) blocked() bool {
 	return true
 }
 
-// unblock ends a clog or a cut. After a clog, the held data arrives at once. After a cut, each sender
-// retransmits within its back-off, which grows with the length of the cut.
+// unblock ends a clog or a partition. After a clog, the held data arrives at once. After a partition, each sender
+// retransmits within its back-off, which grows with the length of the partition.
 func (l *link) unblock() {
 	if l.block == flowing {
 		return

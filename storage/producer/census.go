@@ -8,10 +8,10 @@ import (
 
 // The overview of retries is in doc.go.
 
-// Census lists the producers that a replica has. A replica that copies old batches cannot tell how long their
-// producers have been idle, so it compares its state with a census of the log that it copies.
+// Census is a producer list: the producers that a replica has. A replica that copies old batches cannot tell how long their
+// producers have been idle, so it compares its state with the producer list of the log that it copies.
 type Census struct {
-	End int64   // the census covers the log below this offset
+	End int64   // the producer list covers the log below this offset
 	IDs []int64 // ascending
 }
 
@@ -34,7 +34,7 @@ func (s *State) Census() *Census {
 // A producer stays if its transaction is open, or if its last timestamp is after idleMs. The other replica may
 // have lost such a producer through damage or a wrong clock.
 func (s *State) Forget(c *Census, idleMs int64) (ids []int64) {
-	// A census that ends earlier lacks the producers that began after its end, although they have not expired.
+	// A producer list that ends earlier lacks the producers that began after its end, although they have not expired.
 	if c == nil || c.End < s.end {
 		return nil
 	}
@@ -71,12 +71,12 @@ func DecodeCensus(b []byte) (*Census, error) {
 	return c, nil
 }
 
-// CensusSchedule spaces the censuses during a copy. A census is due once the copy has gained more producers than
+// CensusSchedule spaces the producer lists during a copy. A producer list is due once the copy has gained more producers than
 // the last one had to examine. So the work is linear in the copied producers, and the copy holds about twice as
 // many as the original at most. The zero value is ready.
 type CensusSchedule struct{ allowed int }
 
-// Due reports whether a copy with this many producers needs a census.
+// Due reports whether a copy with this many producers needs a producer list.
 func (s CensusSchedule) Due(producers int) bool { return producers > s.allowed }
 
 // Taken records that the copy has kept this many producers after a comparison with c, which may be nil.

@@ -52,7 +52,7 @@
 //     retries twice ([State.Incomplete]). Such a follower requests the state from its leader before it fetches, and so
 //     before it joins the ISR. Such a leader requests it from the other ISR members whenever the ISR changes, and at the
 //     latest before it appends a producer's batch. Followers that rebuild their logs wait for that search.
-//   - Copying old batches revives producers that have expired. A follower drops them again by its leader's [Census].
+//   - Copying old batches revives producers that have expired. A follower drops them again by its leader's producer list, a [Census].
 //
 // # Files
 //
@@ -64,7 +64,7 @@
 //	storage/oldretry.go                   the search for the original of an old retry
 //	storage/producerhistory.go            exporting and importing the state
 //	storage/internal/folder/producers.go  loading the state from snapshots and segments
-//	node/replica/producerhistory.go       when a replica asks others for the state, or for a census
+//	node/replica/producerhistory.go       when a replica asks others for the state, or for a producer list
 //	node/replica/historywait.go           how a leader without the state treats its followers
 //	node/replica/refusals.go              which error a gap gets
 //	node/internal/rpc/producersync        the requests between replicas

@@ -328,8 +328,8 @@ func TestReplayReachesTheLeadersState(t *testing.T) {
 	if _, ok, err := replica.Replay(&eh, empty); ok || err != nil {
 		t.Errorf("an emptied control batch: %v %v", ok, err)
 	}
-	// Replay does not check the CRC, so it must notice by parsing that this marker has a corrupt key and is cut
-	// short.
+	// Replay does not check the CRC, so it must notice by parsing that this marker has a corrupt key and is
+	// truncated.
 	marker[len(marker)-8] = 9
 	if _, _, err := replica.Replay(&h, marker[:70]); err == nil {
 		t.Error("a cut control batch passes")

@@ -39,12 +39,12 @@ func isDamage(err error) bool {
 	return errors.Is(err, ErrDamaged) || errors.Is(err, remotelog.ErrDamaged) || errors.Is(err, catalog.ErrDamaged)
 }
 
-// IsLost reports whether an error of [Settle] means that the object is missing or damaged.
+// IsLost reports whether an error of [ReadUntilCertain] means that the object is missing or damaged.
 func IsLost(err error) bool { return isDamage(err) || errors.Is(err, objstore.ErrNotExist) }
 
 // ReadUntilCertain calls read, which reads and checks one object, until the outcome is certain. The error is
 // objstore.ErrNotExist only if a listing lacks the key too, and a package's ErrDamaged, [ErrNewer] or [ErrUnreadable] only after
-// several reads. No other error says anything about the object. Settle does not repeat a request that has failed;
+// several reads. No other error says anything about the object. ReadUntilCertain does not repeat a request that has failed;
 // a [Retrier] does.
 func ReadUntilCertain(t *task.T, s objstore.Store, key string, read func() error) error {
 	var damaged, newer, denied, missed int
@@ -90,7 +90,7 @@ func isListed(t *task.T, s objstore.Store, key string) (bool, error) {
 	return slices.ContainsFunc(all, func(o objstore.Info) bool { return o.Key == key }), err
 }
 
-// ReadWhole passes an object to decode, with the errors of [Settle]. It returns the object's info even if
+// ReadWhole passes an object to decode, with the errors of [ReadUntilCertain]. It returns the object's info even if
 // decoding fails. Of an object with more than limit bytes, decode gets only the beginning, and so finds it damaged.
 func ReadWhole(t *task.T, s objstore.Store, key string, limit int64, decode func([]byte) error) (info objstore.Info, err error) {
 	size := int64(64 << 10)

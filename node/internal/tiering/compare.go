@@ -74,7 +74,7 @@ func (p *Partition) hasLastBatch(t *task.T, at remotelog.Location, e remotelog.E
 	return err == nil && bytes.Equal(header[:n], local[:record.HeaderSize])
 }
 
-// readChunkUntilCertain downloads the chunk of e that has the offset. Its errors are those of [bucket.Settle].
+// readChunkUntilCertain downloads the chunk of e that has the offset. Its errors are those of [bucket.ReadUntilCertain].
 func (p *Partition) readChunkUntilCertain(t *task.T, at remotelog.Location, e remotelog.Entry, offset int64) ([]byte, error) {
 	var index remotelog.Index
 	store := p.m.env.Objects

@@ -210,7 +210,7 @@ func (p *Partition) lead(t *task.T, v view) (again clock.Instant, err error) {
 		return 0, err
 	}
 
-	// A pending change may already be in the store, so it must be settled before another is built on s.
+	// A pending change may already be in the store, so its outcome must be known before another is built on s.
 	again = clock.Never
 	if c.pending == nil {
 		again, err = p.prepare(t, v, s, l)

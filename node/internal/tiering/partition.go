@@ -334,7 +334,7 @@ func (p *Partition) finish(t *task.T, v view, err error, failures *int) (retryAt
 	return now.Add(p.m.backoff(*failures))
 }
 
-// wasInterrupted reports whether background work that ended with err was cut short, which does not count as a failure.
+// wasInterrupted reports whether err means that background work was interrupted, which does not count as a failure.
 func (p *Partition) wasInterrupted(t *task.T, v view, err error) bool {
 	return t.Stopping() || errors.Is(err, storage.ErrInterrupted) || !p.isCurrent(v)
 }

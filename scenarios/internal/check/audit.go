@@ -34,7 +34,7 @@ type auditTrail struct {
 	deleted map[meta.UUID]int64
 }
 
-// auditedNameBytes is the documented length after which an event cuts a name.
+// auditedNameBytes is the documented length after which an event truncates a name.
 const auditedNameBytes = 1024
 
 type auditedChange struct{ operation, resource string }

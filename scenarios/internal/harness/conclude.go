@@ -42,7 +42,7 @@ func (r *Run) WatchReady() {
 type Driller interface{ Drill(r *Run) }
 
 // Conclude ends a run: it heals all faults, requires progress, stops the nodes and verifies the checks. done()
-// must report whether the clients have finished. Once they have finished, Settle calls online() while the
+// must report whether the clients have finished. Once they have finished, Conclude calls online() while the
 // nodes still serve.
 func (r *Run) Conclude(done func() bool, online func()) {
 	if r.Aborted() {
@@ -86,7 +86,7 @@ func (r *Run) Conclude(done func() bool, online func()) {
 	}
 }
 
-// AfterFaults makes Settle call undo once the nodes serve again, before it requires any other progress. It is
+// AfterFaults makes Conclude call undo once the nodes serve again, before it requires any other progress. It is
 // for a setting that prevents such progress.
 func (r *Run) AfterFaults(undo func()) { r.afterFaults = append(r.afterFaults, undo) }
 

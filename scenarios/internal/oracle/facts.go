@@ -142,7 +142,7 @@ func (s *Node) noteExpiry(partition string, logEnd int64, removed []int64) {
 	s.r.expiries[partition] = append(s.r.expiries[partition], expiry{s.ID, logEnd, s.LatestUnixMilli() - s.Config.ProducerIDExpirationMs, removed})
 }
 
-// noteForgetting records that a replica has followed a census. That is lawful only for producers that some replica
+// noteForgetting records that a replica has followed a producer list. That is lawful only for producers that some replica
 // may have expired before, so the time of that expiry counts, and not this node's clock.
 func (s *Node) noteForgetting(partition string, f storage.ProducersForgotten) {
 	e := expiry{s.ID, f.LogEnd, math.MinInt64, f.IDs}

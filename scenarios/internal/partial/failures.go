@@ -26,12 +26,12 @@ func Unreachable(r *harness.Run, victim *harness.Server, _ time.Duration) (heal 
 	}
 }
 
-// Bridge cuts the victim off from all nodes but the active controller.
+// Bridge disconnects the victim from all nodes but the active controller.
 func Bridge(r *harness.Run, victim *harness.Server, _ time.Duration) (heal func()) {
 	return disconnect(r, victim, r.Cluster.Controller())
 }
 
-// Isolate cuts the victim off from all nodes. Clients still reach it.
+// Isolate disconnects the victim from all nodes. Clients still reach it.
 func Isolate(r *harness.Run, victim *harness.Server, _ time.Duration) (heal func()) {
 	return disconnect(r, victim, nil)
 }

@@ -16,7 +16,7 @@ var LoseAll = simdisk.Power{None: 1}
 // Node returns the server with a node id.
 func (s *Script) Node(id int32) *harness.Server { return s.Servers[id-1] }
 
-// Disconnect cuts the network between node id and the other given nodes, in both directions. It then waits
+// Disconnect creates a network partition between node id and the other given nodes, in both directions. It then waits
 // until their pending requests have expired, and resets their connections, so that no request is served later.
 func (s *Script) Disconnect(id int32, from ...int32) {
 	for _, o := range from {
@@ -39,7 +39,7 @@ func (s *Script) Kill(ids ...int32) {
 	}
 }
 
-// PowerOff cuts the power of nodes at one instant. They lose all unsynced data.
+// PowerOff powers off nodes at one instant. They lose all unsynced data.
 func (s *Script) PowerOff(ids ...int32) {
 	for _, id := range ids {
 		s.Node(id).Disk.SetPower(LoseAll)
@@ -107,13 +107,13 @@ func (s *Script) ExitError() error {
 	return nil
 }
 
-// CrashAndRestart kills the first node, or cuts its power if power is set, and starts it again.
+// CrashAndRestart kills the first node, or powers it off if power is set, and starts it again.
 func (s *Script) CrashAndRestart(power bool) bool {
 	s.CrashBroker(power)
 	return s.StartBroker()
 }
 
-// CrashBroker kills the first node or cuts its power.
+// CrashBroker kills the first node or powers it off.
 func (s *Script) CrashBroker(power bool) { s.ServerOn(s.Broker).Crash(power) }
 
 // RestartBroker stops the first node cleanly and starts it again.

@@ -111,7 +111,7 @@ func Cluster(r *harness.Run, sh harness.Shape, fn func(s *Script)) {
 		"broker.heartbeat.interval.ms": "200", "broker.session.timeout.ms": "1500", "controller.quorum.election.timeout.ms": "300",
 		"controller.quorum.fetch.timeout.ms": "1000", "auto.leader.rebalance.enable": "false",
 		"fast.failover.enable":       "false", // scripts need time to act between killing a broker and the expiry of its session
-		"partial.failure.timeout.ms": "0",     // scripts cut links to make followers lag, which must not move leadership
+		"partial.failure.timeout.ms": "0",     // scripts disconnect nodes to make followers lag, which must not move leadership
 	} {
 		if _, ok := r.Settings[name]; !ok {
 			r.Set(name, value)

@@ -118,7 +118,7 @@ func (f *Folder) FinishInterrupted(t *task.T) (infos []disk.Info, swapped bool, 
 	return f.FinishInterruptedListed(t, layout.LogFiles(infos))
 }
 
-// FinishInterruptedListed is Settle for a caller that has listed the log's files.
+// FinishInterruptedListed is FinishInterrupted for a caller that has listed the log's files.
 func (f *Folder) FinishInterruptedListed(t *task.T, infos []disk.Info) (remaining []disk.Info, swapped bool, err error) {
 	swapped = slices.ContainsFunc(infos, func(in disk.Info) bool { return layout.SegmentFileBase(in.Name, layout.SwapSuffix) >= 0 })
 	changed, err := FinishSwaps(t, f.Disk(), f.path, infos)

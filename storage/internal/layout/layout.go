@@ -189,7 +189,7 @@ func cutUniqueSuffix(name, suffix string) (stem string, ok bool) {
 func IsRetiredLogDir(name, suffix string) bool {
 	stem, ok := cutUniqueSuffix(name, suffix)
 	_, _, isLog := ParseLogDir(stem)
-	return ok && (isLog || stem == Trimmed(name)) // Trimmed may have cut the partition number off a long name
+	return ok && (isLog || stem == Trimmed(name)) // Trimmed may have removed the partition number from a long name
 }
 
 // Trimmed shortens name, if necessary, so that it fits in 255 bytes with ".<32 hex digits>" and

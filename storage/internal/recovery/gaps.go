@@ -102,7 +102,7 @@ func (r *gapReader) showsCompaction(t *task.T, i int) (cleaned bool, err error) 
 		counted += offsets
 		end = b.NextOffset()
 		if v.CheckOffsets(b) == nil {
-			// A start cuts an unsynced last batch whose gap it does not accept, so that gap explains no other.
+			// A start truncates an unsynced last batch whose gap it does not accept, so that gap explains no other.
 			unsyncedLast := !sealed && b.End() == s.Size() && v.Next >= r.plan.Point
 			truncated := unsyncedLast && !r.plan.Accepts(decision.Jump{Expected: v.Next, Base: b.BaseOffset, End: end, Next: -1})
 			skips = skips || (b.BaseOffset > v.Next && !truncated)

@@ -51,7 +51,7 @@ func (l Listing) MissingAfter(t *task.T, i int, end int64) (holes []segment.Hole
 }
 
 // RaisedByOne returns a hole if b, a batch of the last segment, begins one offset after the expected one and ends one offset
-// after the committed ones. The verifier allows that, but a start would cut the batch or stay offline. Without salvage, it
+// after the committed ones. The verifier allows that, but a start would truncate the batch or stay offline. Without salvage, it
 // finds only the batches that keep a log offline, and another replica must have the right one.
 // Call it before MissingAfter, which would take the skipped offset for a sign of compaction.
 func (l Listing) RaisedByOne(t *task.T, b *segment.Batch, expected, highWatermark int64, salvage bool) ([]segment.Hole, error) {

@@ -32,11 +32,12 @@
 //
 // # Steps
 //
-//	settle ──► gather ──Evidence──► decision.Decide ──Plan──► scan ──► finisher
+//	finish swaps ──► gather ──Evidence──► decision.Decide ──Plan──► scan ──► finisher
 //
 // In detail:
 //
-//  1. Folder.Settle completes or undoes interrupted swaps and deletions, so that the later steps see one set of segments.
+//  1. Folder.FinishInterrupted completes or undoes interrupted swaps and deletions, so that the later steps see one
+//     set of segments.
 //  2. gather reads the listing and the small files, and changes none of them.
 //  3. decision.Decide chooses the log start and the recovery point, and finds missing first segments. It does no I/O.
 //  4. The scan goes through the segments in order. It trusts those that end at or below the recovery point, and all of

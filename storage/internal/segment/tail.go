@@ -14,7 +14,7 @@ import (
 // Tail describes the data after the last intact batch of a segment.
 type Tail struct {
 	Offset, Pos int64
-	WholeBatch  bool // the tail may hold a complete batch, so it must not be cut as an unfinished write
+	WholeBatch  bool // the tail may hold a complete batch, so it must not be truncated as an unfinished write
 	// GapFrom and GapTo are the offsets that are skipped directly before the last intact batch, or both 0. They are
 	// also 0 if that batch is the placeholder with which a repair ends the offsets that it gives up.
 	GapFrom, GapTo int64

@@ -275,7 +275,7 @@ func (w *Writer) pad(t *task.T, leaderEpoch int32) error {
 	return err
 }
 
-// trackTxn tracks the open transactions. If the batch commits a transaction that the restore does not keep, settle
+// trackTxn tracks the open transactions. If the batch commits a transaction that the restore does not keep, trackTxn
 // returns an abort marker to write in its place.
 func (w *Writer) trackTxn(h *record.Header, batch []byte) (abort []byte) {
 	if !h.IsTransactional() {

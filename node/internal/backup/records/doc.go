@@ -37,7 +37,7 @@
 // A partition that misses a cut, as when it has no leader, keeps its previous one. The new records of the others are
 // still stored. The coordinator then reads from __transaction_state which partitions the commits since then have tied
 // together, and such a set advances only as a whole. Group offsets wait for a complete cut, because no broker knows
-// where a group writes its output. Coordinator.settle makes this choice.
+// where a group writes its output. Coordinator.adoptCut makes this choice.
 //
 // A new leader below min.insync.replicas cannot raise its high watermark, and does not know how much was acknowledged.
 // Its cut is the start of its leader epoch, which includes all of that. It may also include records that were never

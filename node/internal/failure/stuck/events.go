@@ -70,7 +70,7 @@ func codeText(code int16) string {
 	return ""
 }
 
-// clip shortens a long text by cutting out its middle, since the end of an error message has the cause or
+// clip shortens a long text by removing its middle, since the end of an error message has the cause or
 // remedy.
 func clip(s string) string {
 	if len(s) > textMaxBytes {

@@ -31,7 +31,7 @@
 //
 // A gap in the source's log can hide an expired tombstone or transaction marker. [plan.Freshness] decides when a gap is safe
 // to copy. It goes by when the mirror was last caught up or empty, and not by record timestamps, because clients choose those.
-// A mirror counts as caught up only if the source's running replicas confirm their leader, because a leader that is cut off
+// A mirror counts as caught up only if the source's running replicas confirm their leader, because a leader that is isolated
 // serves old offsets without an error.
 //
 // Replicas compact independently, so a first copy must read only one of them. The controller first records the source's

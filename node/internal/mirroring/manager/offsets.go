@@ -195,7 +195,7 @@ func (o *offsetCopier) hold(t *task.T, s *snapshot, links []*link.Link, until cl
 	}
 
 	// The high watermarks are read after the offsets, so they cover the output that preceded each commit. Only those of
-	// confirmed leaders count, because a leader that is cut off would report too little.
+	// confirmed leaders count, because a leader that is isolated would report too little.
 	var routes []plan.Route
 	s.outputs = plan.Outputs{}
 	survey := o.source.Survey(t, s.view, link.Names(links), until)

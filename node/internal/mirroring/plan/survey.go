@@ -43,7 +43,7 @@ func (s Survey) Confirms(v *View, topic string) *Failure {
 	return nil
 }
 
-// ConfirmsLeader returns nil if v has a partition's current leader. A broker that is cut off from its cluster keeps
+// ConfirmsLeader returns nil if v has a partition's current leader. A broker that is disconnected from its cluster keeps
 // acting as a leader, with old offsets and settings. Its successor is another replica, so all replicas that are in sync
 // or running must have responded, and must agree.
 //

@@ -133,7 +133,7 @@ func (r *round) checkBounds(t *task.T) {
 			p.shared.sourceEnd = b.End
 			r.mu.Unlock()
 		}
-		// A former leader that is cut off from its cluster has a short log, so a low bound counts only if it is confirmed.
+		// A former leader that is disconnected from its cluster has a short log, so a low bound counts only if it is confirmed.
 		doubt := survey.ConfirmsLeader(r.view, p.topic, p.key.Partition)
 		switch begins := p.beginsFirstCopy(l, r.beganMs) && (b.HighWatermark > p.end || p.first.proposedMs != 0); {
 		case b.Failure != nil:

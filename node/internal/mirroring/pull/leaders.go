@@ -6,7 +6,7 @@ import (
 )
 
 // WatchLeaders checks the source's leaders until t's group stops. Fetches alone are not enough, because a former leader
-// that is cut off from its cluster reports no error.
+// that is disconnected from its cluster reports no error.
 func (u *Puller) WatchLeaders(t *task.T) {
 	for interval := u.env.Source.MetadataMaxAge; !t.Stopping(); {
 		seen := u.rerouted.Generation()

@@ -260,7 +260,7 @@ func (p *partition) isCurrent(highWatermark int64) bool {
 	return copiedLeadersEpoch || reachedLeadersEnd
 }
 
-// observe records the source's high watermark at a time. The leader may have been cut off since it was last confirmed,
+// observe records the source's high watermark at a time. The leader may have been isolated since it was last confirmed,
 // so no later time counts. The time may be long ago, so a delete.retention.ms that was raised since the last call does
 // not count either.
 func (p *partition) observe(sourceEnd, atMs int64) {

@@ -194,7 +194,7 @@ func Fenced(resp kmsg.Response) bool {
 // its response have their own tag.
 const ProducerListOffset = -1
 
-// respondProducerList is Respond for a census.
+// respondProducerList is Respond for a producer list.
 func respondProducerList(log *storage.Log, out *kmsg.ListOffsetsResponseTopicPartition) int {
 	var value []byte
 	if log != nil {

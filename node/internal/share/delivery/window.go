@@ -111,7 +111,7 @@ type Window struct {
 	begun, completed WriteID
 }
 
-// summary caches totals over a window's spans. Window.settle recomputes it.
+// summary caches totals over a window's spans. Window.normalize recomputes it.
 type summary struct {
 	firstAcquirable int64 // the window's end if no offset is acquirable
 	expiry          clock.Instant

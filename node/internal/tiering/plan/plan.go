@@ -69,9 +69,9 @@ func Covers(l Log, m *remotelog.Manifest) bool {
 	return m.Empty() || (l.LocalStart <= m.Start && Continues(m, l))
 }
 
-// Outdates reports whether the object o proves that a newer manifest than m existed, and o holds undeleted
-// offsets that m lacks. An object's sequence number is one above that of the manifest that its writer had
-// read, so a number above m.ID.Sequence+1 means that the writer had read a successor of m.
+// Outdates reports whether the object o proves that a newer manifest than m existed, and o holds offsets that
+// m lacks and that are not deleted. An object's sequence number is one above that of the manifest that its
+// writer had read, so a number above m.ID.Sequence+1 means that the writer had read a successor of m.
 func Outdates(o remotelog.Object, m *remotelog.Manifest, logStart int64) bool {
 	return o.Kind != remotelog.PageObject && o.ID.Sequence > m.ID.Sequence+1 && o.Base >= max(m.End, logStart)
 }

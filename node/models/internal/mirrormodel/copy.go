@@ -195,7 +195,7 @@ func (c *copier) restart() {
 	*c = copier{T: c.T, source: c.source, nowMs: c.nowMs, createdMs: c.nowMs, restarts: c.restarts + 1}
 }
 
-// checkSurvey cuts the leader off, and lets some brokers answer. They must never confirm it once it is replaced.
+// checkSurvey isolates the leader, and lets some brokers answer. They must never confirm it once it is replaced.
 func (c *copier) checkSurvey() {
 	old := c.view(false)
 	now := c.source

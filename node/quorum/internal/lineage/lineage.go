@@ -14,7 +14,7 @@ import (
 	"slices"
 )
 
-// MaxSpans is the maximum number of spans in a History. A longer history is cut down to its first span and the
+// MaxSpans is the maximum number of spans in a History. A longer history is reduced to its first span and the
 // newest ones.
 const MaxSpans = 1024
 

@@ -243,7 +243,7 @@ func (e secondElection) decided(newest *harness.Server) bool {
 	return e.electedSince || (newest != nil && newest != e.deposed)
 }
 
-// laggingFollower cuts a follower off from its leader, while both still reach the controller. The follower
+// laggingFollower disconnects a follower from its leader, while both still reach the controller. The follower
 // must leave the ISR in time (R3 in docs/internals/invariants.md).
 func (d drill) laggingFollower() {
 	topic := &client.Topic{Name: "lag-drill", Partitions: 3, Replication: 3}

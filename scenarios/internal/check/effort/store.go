@@ -25,7 +25,7 @@ type remoteLog struct {
 
 // put counts a request, and reports whether the partition's requests are still within their bounds. A segment is
 // uploaded once, with one index and one manifest. Retention takes a manifest too. A setback repeats one upload, and
-// may take another manifest to settle it.
+// may take another manifest to decide its outcome.
 func (x *remoteLog) put(key, kind string) bool {
 	switch kind {
 	case remote.SegmentKind:

@@ -32,7 +32,7 @@ type BackedUp struct {
 	owned []*client.Topic
 	// deleted has the names of the topics whose deletion was requested, by their IDs.
 	deleted map[[16]byte]string
-	// kills has a function for each started application, which cuts the power of its machine.
+	// kills has a function for each started application, which powers off its machine.
 	kills []func()
 	// positions has where the last instance of each role "tail" is.
 	positions []libclient.Cursor

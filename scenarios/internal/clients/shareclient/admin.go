@@ -240,7 +240,7 @@ func (g *adminGroup) allows(partition int, start int64) bool {
 	return slices.Contains(possible, start) || (start == 0 && slices.Contains(possible, noState))
 }
 
-// AdminResult is what Settle found out about one group.
+// AdminResult is what CheckGroups found out about one group.
 type AdminResult struct {
 	Group string
 	// Failure is empty if the group passed.

@@ -16,7 +16,7 @@ type Fetched struct {
 	Records []logfile.Record
 	// Last is the last whole batch, or nil. The consumer's position follows it.
 	Last *logfile.Batch
-	// Invalid says what is wrong with the bytes after Last. A batch that the size limit cut off is valid.
+	// Invalid says what is wrong with the bytes after Last. A batch that the size limit has truncated is valid.
 	Invalid string
 	// Err is set if the records of Last cannot be decoded.
 	Err error

@@ -212,7 +212,7 @@ func (w *walk) loseReplica(s *harness.Server) {
 
 func (w *walk) loseFiles(s *harness.Server) { fault.LoseDerivedFiles(w.Run, s, w.rng, true) }
 
-// restart stops a broker or cuts its power, and starts it again.
+// restart stops a broker or powers it off, and starts it again.
 func (w *walk) restart(s *harness.Server, lose func(*harness.Server)) {
 	if w.rng.IntN(3) == 0 {
 		w.PowerOff(s.ID)

@@ -26,8 +26,8 @@ var (
 	errNoSurvivor = errors.New("all survivors have new disks")
 )
 
-// tool runs an offline recovery command on the stopped machine m, and cuts the machine's power as soon as the
-// command returns. If the time limit passes first, tool cuts the power then, and returns errPowerLoss.
+// tool runs an offline recovery command on the stopped machine m, and powers the machine off as soon as the
+// command returns. If the time limit passes first, tool powers it off then, and returns errPowerLoss.
 func (d *drill) tool(m *machine, limit time.Duration, command func(*task.T, disk.Disk, quorum.StoppedNode) error) error {
 	err := errPowerLoss
 	done := false

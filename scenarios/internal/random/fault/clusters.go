@@ -27,7 +27,7 @@ func NewLinkedPlan(r, other *harness.Run, rng *rand.Rand, withMistakes bool) *Pl
 	return p
 }
 
-// clusterLinks cuts, clogs or resets some or all of the links to another cluster.
+// clusterLinks disconnects, clogs or resets some or all of the links to another cluster.
 type clusterLinks struct{ other *harness.Run }
 
 func (clusterLinks) Applies(*harness.Run) bool { return true }

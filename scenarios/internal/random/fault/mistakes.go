@@ -83,7 +83,7 @@ func (m *mistake) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 	return false, false
 }
 
-// applyAfterTruncation makes the node a leader and cuts its followers off, so that it gets unreplicated
+// applyAfterTruncation makes the node a leader and disconnects its followers, so that it gets unreplicated
 // records. It backs up the disk to v.old, kills the node, and applies the mistake after the node has returned
 // and truncated a log.
 func (m *mistake) applyAfterTruncation(p *Plan, v *volume) {

@@ -16,7 +16,7 @@ func (p *Plan) two(rng *rand.Rand) (a, b *harness.Server) {
 	return victims[i], victims[j]
 }
 
-// disconnectPair cuts the link between two brokers, one way or both.
+// disconnectPair breaks the link between two brokers, one way or both.
 func (p *Plan) disconnectPair(rng *rand.Rand) (fired, effective bool) {
 	a, b := p.two(rng)
 	net := p.Run.World.Net

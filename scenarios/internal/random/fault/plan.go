@@ -185,10 +185,10 @@ func (p *Plan) restartIfNeeded(s *harness.Server, rng *rand.Rand) {
 		return
 	}
 	if ended, err := inc.Ended(); ended {
-		// Sometimes cut the power right after a clean shutdown, to test that the shutdown has synced all data.
+		// Sometimes cause a power loss right after a clean shutdown, to test that the shutdown has synced all data.
 		power := err == nil && p.Has("power-loss") && rng.IntN(2) == 0
 		// A node that stops before it has opened its logs leaves them as unsynced as the last crash did, and says so at
-		// its next start. A power cut would then be a failure that the contract has not counted.
+		// its next start. A power loss would then be a failure that the contract has not counted.
 		s.Crash(power && (p.Run.BlackBox == nil || inc.Node.Ready().IsSet()))
 		if err != nil {
 			s.UpgradeIfOutdated(err)

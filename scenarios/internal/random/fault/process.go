@@ -47,7 +47,7 @@ func (p *Plan) killSeveral(rng *rand.Rand) (fired, effective bool) {
 	return n > 1, n > 1
 }
 
-// powerLossOfSeveral cuts the power of several machines at once. In a run that must lose no committed record,
+// powerLossOfSeveral powers off several machines at once. In a run that must lose no committed record,
 // it skips a machine unless all of that machine's partitions have enough intact replicas elsewhere.
 func (p *Plan) powerLossOfSeveral(rng *rand.Rand) (fired, effective bool) {
 	n := 0

@@ -106,7 +106,7 @@ func (x succession) stale() time.Duration {
 }
 
 // unsynced makes the successor lose records that the leader has already uploaded. It delays the successor's
-// syncs, waits for an upload, makes the successor the only ISR member, and cuts its power.
+// syncs, waits for an upload, makes the successor the only ISR member, and powers it off.
 func (x succession) unsynced() time.Duration {
 	m := x.partition
 	s := x.successor

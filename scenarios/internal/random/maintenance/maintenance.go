@@ -2,7 +2,7 @@
 // rolling restarts, elections, reassignments, new topics and partitions, and the removal and addition of nodes.
 //
 // So the checks have no exemptions. No acknowledged record is lost, even with acks=1. Every operation of an application
-// ends within its budget (budget.go). A stopping broker cuts off no active client (redirects.go). Each partition spans
+// ends within its budget (budget.go). A stopping broker disconnects no active client (redirects.go). Each partition spans
 // as many zones as it can (zones.go), and a restarted broker gets its leaderships back (operator.go).
 package maintenance
 

@@ -25,7 +25,7 @@ func (w *world) loseMajority() (survivors, others []*machine) {
 	w.raiseEpoch(n)
 	w.create("orders", survivors...)
 	for _, m := range n {
-		m.Kill() // kill the process instead of cutting the power, which could lose the folder of an empty replica
+		m.Kill() // kill the process instead of causing a power loss, which could lose the folder of an empty replica
 	}
 	if w.rng.IntN(2) == 0 {
 		w.empty(others...)

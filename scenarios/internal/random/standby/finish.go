@@ -205,7 +205,7 @@ func (s *Scenario) wrongHealth(failing bool) string {
 	return fmt.Sprintf("a mirror is failing: %t, but the nodes report %q", failing, stuck)
 }
 
-// disconnectSource cuts the network links to the source. It checks that the mirrors' status shows the source as
+// disconnectSource breaks the network links to the source. It checks that the mirrors' status shows the source as
 // unreachable, and that writes to an ordinary topic of the standby cluster stay fast.
 func (s *Scenario) disconnectSource(c *session) {
 	write := func() string {

@@ -212,7 +212,7 @@ func uncommittedOffset(r *harness.Run) {
 	})
 }
 
-// recreatedOffsets deletes and recreates __consumer_offsets while its leader is cut off from the metadata.
+// recreatedOffsets deletes and recreates __consumer_offsets while its leader is disconnected from the metadata.
 // When the broker learns of both changes at once, it must serve the new, empty topic (I32).
 func recreatedOffsets(r *harness.Run) {
 	r.Set("broker.session.timeout.ms", "60000")

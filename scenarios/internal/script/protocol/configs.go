@@ -20,7 +20,7 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// missedSettings changes settings while a broker is cut off, so that it learns of them only from a metadata
+// missedSettings changes settings while a broker is isolated, so that it learns of them only from a metadata
 // snapshot. Its existing replica must apply the new values.
 func missedSettings(r *harness.Run) {
 	r.Set("metadata.log.max.record.bytes.between.snapshots", "1000")

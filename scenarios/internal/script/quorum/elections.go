@@ -162,7 +162,7 @@ func quorumEpoch(s *script.Script) int32 {
 	return s.Monitor.Quorum.Epoch()
 }
 
-// deafVoter checks pre-votes (KIP-996). A voter that is cut off from the leader asks for pre-votes. The third
+// deafVoter checks pre-votes (KIP-996). A voter that is disconnected from the leader asks for pre-votes. The third
 // voter still reaches the leader and refuses, so the leader does not change.
 func deafVoter(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {

@@ -55,7 +55,7 @@ func voterChanges(r *harness.Run) {
 		s.Start(old.ID)
 		s.CreateAnyTopic("one", "two", "three", "four", "five", "six", "seven", "eight")
 		s.Wait(2 * time.Second)
-		// Request two voter removals. A network cut keeps the first from being committed, so the leader must not start
+		// Request two voter removals. A network partition keeps the first from being committed, so the leader must not start
 		// the second.
 		leader = s.Cluster.Controller()
 		if s.Failed || !s.Must(leader != nil, checker.Liveness, "the quorum has no leader") {

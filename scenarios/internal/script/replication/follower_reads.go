@@ -91,7 +91,7 @@ func fetchInSession(s *script.Script, topic *client.Topic, session, epoch int32)
 	return id, preferred
 }
 
-// uncommittedTail checks that a follower never serves uncommitted records, whether it lags or is cut off
+// uncommittedTail checks that a follower never serves uncommitted records, whether it lags or is disconnected
 // (KAFKA-14704, KIP-392).
 func uncommittedTail(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")

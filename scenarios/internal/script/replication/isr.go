@@ -55,7 +55,7 @@ func oldIncarnation(r *harness.Run) {
 		s.Stop(5)
 		s.AwaitISR(topic, 1)
 		s.Produce(4, topic, -1, 10, nil)
-		// The leader learns that node 5 is back, and is then cut off from the controller.
+		// The leader learns that node 5 is back, and is then disconnected from the controller.
 		s.Disconnect(5, 4)
 		s.Start(5)
 		s.Wait(time.Second)

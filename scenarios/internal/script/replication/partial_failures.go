@@ -42,7 +42,7 @@ type partialFailure struct {
 	nodes   int
 	// controller means that the victim is the active controller.
 	controller bool
-	// keepsLead is whether the victim should remain the partition leader. withdraws is whether it should fail its
+	// keepsLead is whether the victim should remain the partition leader. selfFences is whether it should fail its
 	// readiness check.
 	keepsLead, selfFences bool
 }
@@ -115,7 +115,7 @@ func slowReads(r *harness.Run) {
 	})
 }
 
-// quorumDown cuts the power of all voters. The broker-only nodes can still reach each other, so they must stay
+// quorumDown powers off all voters. The broker-only nodes can still reach each other, so they must stay
 // ready and keep accepting writes.
 func quorumDown(r *harness.Run) {
 	withDefaultTimeouts(r, script.SixNodes(1), func(s *script.Script) {

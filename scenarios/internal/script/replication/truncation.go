@@ -286,7 +286,7 @@ func olderLeader(r *harness.Run) {
 		topic := s.ReplicatedTopic("older", []int32{4, 5, 6})
 		s.Produce(4, topic, -1, 10, nil)
 		s.Wait(time.Second)
-		s.Disconnect(4, 1, 2, 3) // node 4 is cut off from the controllers only, so it still answers fetches from nodes 5 and 6
+		s.Disconnect(4, 1, 2, 3) // node 4 is disconnected from the controllers only, so it still answers fetches from nodes 5 and 6
 		s.AwaitLeader(topic, 5)
 		s.Wait(time.Second)
 		s.Produce(4, topic, 1, 3, nil)

@@ -40,7 +40,7 @@ func durableCheckpoints(r *harness.Run) {
 	})
 }
 
-// sealedSegments cuts the power around segment rolls. Everything below the recovery point must be durable,
+// sealedSegments causes a power loss around segment rolls. Everything below the recovery point must be durable,
 // including the indexes of sealed (no longer active) segments. oracle.Recovery checks this before each start
 // of the broker (I16 in docs/internals/invariants.md).
 func sealedSegments(r *harness.Run) {

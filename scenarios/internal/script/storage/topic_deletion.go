@@ -159,7 +159,7 @@ func (x *recreating) checkLeftovers() {
 	x.Cluster.CheckDirectories(topics)
 }
 
-// isSetAsideTail reports whether a folder has the records that an election has cut from a log. They stay until an operator
+// isSetAsideTail reports whether a folder has the records that an election has truncated from a log. They stay until an operator
 // removes them. Unlike a whole replica that the node has taken for a stray, such a folder has no index.
 func isSetAsideTail(d *simdisk.Disk, path string) bool {
 	isIndex := func(file disk.Info) bool { return strings.HasSuffix(file.Name, ".index") }

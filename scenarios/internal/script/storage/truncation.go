@@ -19,7 +19,7 @@ import (
 	"seedlog/storage/checkpoint"
 )
 
-// lostMark cuts the power of the only in-sync replica, which loses records below its checkpointed high
+// lostMark powers off the only in-sync replica, which loses records below its checkpointed high
 // watermark. A later restart must not apply that high watermark to the uncommitted records that reuse those
 // offsets (invariant I5).
 func lostMark(r *harness.Run) {
@@ -133,7 +133,7 @@ func followerLog(r *harness.Run) {
 	r.Verdict.Merge(v)
 }
 
-// truncationAtThePoint truncates a log at its recovery point, rolls a segment there and cuts the power. Everything
+// truncationAtThePoint truncates a log at its recovery point, rolls a segment there and causes a power loss. Everything
 // below the recovery point must survive.
 func truncationAtThePoint(r *harness.Run) {
 	r.AddBroker(simdisk.Config{}, sched.ClockParams{}) // the scenario uses only the broker's disk

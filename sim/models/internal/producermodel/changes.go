@@ -79,7 +79,7 @@ func crowd(t *model.T) {
 	}
 }
 
-// readDamaged checks that a snapshot or a census is refused if it is cut short, or has a byte too many.
+// readDamaged checks that a snapshot or a producer list is refused if it is truncated, or has a byte too many.
 func (m *machine) readDamaged() {
 	damage := func(b []byte) []byte {
 		if m.t.OneIn(3, "longer") {

@@ -257,7 +257,7 @@ func (m *machine) verify() {
 }
 
 // transfer replaces the state with the one that another replica gets from it. A replica without history must learn
-// the same sequences by merging. A census must make it forget exactly the producers that have expired here.
+// the same sequences by merging. A producer list must make it forget exactly the producers that have expired here.
 func (m *machine) transfer() {
 	s, err := producer.Decode(m.s.Encode(m.end))
 	if err != nil {

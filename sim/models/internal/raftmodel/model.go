@@ -33,7 +33,7 @@ func run(t *model.T) {
 	m.isolateLeader()
 }
 
-// isolateLeader cuts the leader off from the other voters, but not from observers. The leader must then resign
+// isolateLeader disconnects the leader from the other voters, but not from observers. The leader must then resign
 // (KIP-996).
 func (m *cluster) isolateLeader() {
 	leader := m.nodes[m.oracle.leaders[slices.Max(slices.Collect(maps.Keys(m.oracle.leaders)))]-1]
@@ -57,7 +57,7 @@ func (m *cluster) isolateLeader() {
 }
 
 // deliver removes the i-th message from the network and passes it to its recipient. The message is lost if the
-// recipient is down or the link is cut.
+// recipient is down or the link is disconnected.
 func (m *cluster) deliver(i int) {
 	e := m.net[i]
 	m.net = slices.Delete(m.net, i, i+1)

@@ -15,7 +15,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// compress returns the compressed data, and whether consumers can read it. It cuts the data into blocks anywhere, so
+// compress returns the compressed data, and whether consumers can read it. It splits the data into blocks anywhere, so
 // that any field of a record may span two of them.
 func (m *machine) compress(codec record.Codec, plain []byte) (data []byte, readable bool) {
 	var blocks [][]byte

@@ -83,7 +83,7 @@ func (p *Plan) MissingIn(g Gap) (bases []int64, dense bool) {
 }
 
 // doubts reports whether a gap's offsets may have been lost rather than compacted away. Only a comparison with
-// another replica can settle that.
+// another replica can decide that.
 func (p *Plan) doubts(g Gap) bool {
 	s := p.Segments[g.After]
 	next := p.Segments[g.After+1].Base

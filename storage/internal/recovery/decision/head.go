@@ -60,7 +60,7 @@ func (p *Plan) missingHead() []int64 {
 // apart if the stored log start is unknown.
 func (p *Plan) firstCovered(epochsFrom int64) int64 {
 	// A folder that the checkpoints do not list is new, or was copied from another directory. The marker of a new log may have been
-	// copied with it, so it counts only if another replica can settle the doubt.
+	// copied with it, so it counts only if another replica can resolve the doubt.
 	known := p.Listed || (p.Traces.NewLog && p.HasPeers)
 	if epochsFrom == p.Start && !p.StartsLost && known {
 		return epochsFrom

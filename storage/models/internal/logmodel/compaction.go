@@ -328,7 +328,7 @@ func (s *session) compact() {
 	check(s.dir.CheckpointCleanerOffsets(s.t))
 }
 
-// converge checks that repeated compaction leaves only the newest value of each undeleted key, and that a new
+// converge checks that repeated compaction leaves only the newest value of each live key, and that a new
 // follower that copies the compacted log gets the same state.
 func (s *session) converge() {
 	k := s.keyedModel

@@ -307,7 +307,7 @@ func (d *damagedLog) endAfterStart(l *storage.Log) int64 {
 	return end
 }
 
-// startAndStop loads the log once, and forgets the batches that the start has cut.
+// startAndStop loads the log once, and forgets the batches that the start has truncated.
 func (d *damagedLog) startAndStop() {
 	l := d.open()
 	if l.Err() == nil {

@@ -1,7 +1,7 @@
 // Package plan decides what the continuous backup copies, keeps and deletes. It edits a catalog.Catalog in
 // memory, and package records does the I/O.
 //
-// The caller takes a cut (see package catalog), and then calls Follow, Jobs, Apply and, if all went well, Settle.
+// The caller takes a cut (see package catalog), and then calls Follow, Jobs, Apply and, if all went well, AdoptCut.
 // It may repeat these steps with a new cut. It calls Finish, and then stores the result of Storable.
 package plan
 
@@ -27,7 +27,7 @@ type Planner struct {
 	compared map[Key]int32
 	// outdated holds the partitions that must be copied again from their start; see [Outdated].
 	outdated map[Key]bool
-	// undo holds the earlier state of each partition that has had extents replaced since the last Settle.
+	// undo holds the earlier state of each partition that has had extents replaced since the last AdoptCut.
 	undo map[Key]catalog.Partition
 }
 

@@ -60,8 +60,8 @@ func (p *Planner) addRewrites(jobs map[int32][]Job, samples []Sample) {
 	for _, b := range p.Catalog.Partitions {
 		extents += len(b.Extents)
 	}
-	// Optional rewrites only make the backup smaller. They are skipped while earlier rewrites wait for Settle:
-	// rewriting a compacted log usually requires another cut, so if every cut added rewrites, Settle might never
+	// Optional rewrites only make the backup smaller. They are skipped while earlier rewrites wait for AdoptCut:
+	// rewriting a compacted log usually requires another cut, so if every cut added rewrites, AdoptCut might never
 	// run.
 	optional := len(p.undo) == 0
 	for i := range samples {
