@@ -62,6 +62,9 @@ func (d *Dir) remove(t *task.T, l *Log, suffix string) (to string, err error) {
 	d.setLog(l.Name(), nil)
 	d.dropStoredOffsets(l.Name())
 	d.mu.Unlock()
+
+	// A failed sync fails the call even in a directory that is already offline. A power loss could undo the rename, and
+	// bring back a log that was reported as deleted.
 	err = errors.Join(l.closeSegments(t), d.env.Disk.SyncDir(t, d.path))
 	if err != nil {
 		return to, d.fault(t, err)

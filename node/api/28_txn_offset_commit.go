@@ -58,6 +58,8 @@ func (s *Service) resolveTxnOffsets(
 	allDenied := cmp.Or(c.Authorize(acl.Write, acl.TransactionalID(req.TransactionalID)), c.Authorize(acl.Read, acl.Group(req.Group)))
 	image := s.Image()
 	for _, rt := range req.Topics {
+		// A running member may still have its position in the deleted topic. If that were committed to the copy that is
+		// being undeleted, it could lie beyond the restored end, and the group would skip new records.
 		topic := unlessHidden(image, image.Topic(rt.Topic))
 		unknown := kerr.UnknownTopicOrPartition.Code
 		if req.Version >= 6 {

@@ -20,6 +20,9 @@ func beginCatchUp(t *task.T, d disk.Disk, h *history, cfg *raft.Config) (bool, e
 		return marked, err
 	}
 	end, epoch := cfg.Log.End()
+
+	// A log with a later epoch than the election state shows that this state is lost or old. The node may then have
+	// voted already, and a second full vote could elect two leaders in one epoch.
 	lostVotes := end > cfg.Log.Start() && cfg.State.Epoch < epoch
 	blank := end == 0 && cfg.State.Epoch == 0
 	if blank || lostVotes || h.lacking() {

@@ -135,6 +135,9 @@ func (c *Core) commitFetched(s *step) {
 		s.out.HighWatermark = hw
 		c.forgetOldSets()
 	}
+
+	// The node's vote counts fully only once its log has all that was committed, also before it lost records. With a
+	// shorter log, it could help to elect a candidate that lacks committed metadata.
 	if c.fetch.leaderHW > 0 && end >= max(c.fetch.leaderHW, c.cfg.Required.EndOffset) {
 		c.endCatchUp(s)
 	}
@@ -169,6 +172,8 @@ func (c *Core) truncate(diverging EpochEnd, s *step) {
 // install starts to download the leader's snapshot, because the leader's log no longer reaches back to this
 // log's end.
 func (c *Core) install(id SnapshotID, s *step) {
+	// A snapshot replaces the whole log. One that ends below what this node knows to be committed comes from a leader
+	// that has lost metadata, and installing it would lose that metadata here too.
 	if id.EndOffset <= 0 || id.Epoch < 0 || id.EndOffset < max(c.highWatermark, c.cfg.Committed) {
 		c.note(TruncationRefused, c.leaderKey(), id.EndOffset, s)
 		c.fetchFailed(s)

@@ -54,6 +54,9 @@ func (e Expiry) Hold() (release func()) {
 func (p cleanable) RecordExpiry(t *task.T) bool {
 	_, epoch := p.Leader()
 	held := p.expiry.holds.Load() > 0 || cleanupPaused(p.env.image.Load(), p.key)
+
+	// A replica that is out of sync, or is being repaired, may have a value without its tombstone. If the tombstone
+	// expired now, that replica would bring the deleted key back when it leads.
 	if held || !p.FullyReplicated() || p.log.NeedsRepair() || !(Mirrored{p.Partition, epoch}).mayExpire(t.UnixMilli()) {
 		return false
 	}

@@ -132,6 +132,9 @@ func (f *fetcher) fetchable(t *task.T, x *followedPartition, scope requestScope)
 			return at, clock.Never, false
 		}
 		return at, now.Add(f.pause(1)), false
+
+	// The follower gets the leader's producer state before it fetches. It could otherwise join the ISR without the
+	// producers of deleted batches, and as a leader store their retries twice.
 	case x.lacksHistory():
 		f.lacking = append(f.lacking, x)
 		return at, now, false

@@ -38,6 +38,8 @@ func (b *recordBackup) addFormerOffsets(t *task.T, s objstore.Store, c *cluster,
 				existed[x.name] = x
 			}
 		}
+
+		// Running clients remember the deleted topic's leader epochs, and would ignore a leader with a lower one.
 		if len(existed) > 0 {
 			adoptEpochs(earlier, pending)
 		}

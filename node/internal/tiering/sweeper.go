@@ -208,6 +208,9 @@ func (s *sweeper) deleteDead(t *task.T) error {
 	clear(s.queued)
 	s.mu.Unlock()
 	backedUp := len(s.kept) > 0 || s.m.keepMs() > 0
+
+	// The store may still hold a backup although the setting is now off. That backup relies on the tiered objects of
+	// deleted topics, so they must not go at once.
 	if len(dead) > 0 && !backedUp {
 		var err error
 		if backedUp, err = s.m.hasCatalog(t); err != nil {

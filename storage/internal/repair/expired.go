@@ -44,6 +44,9 @@ func (r Repairer) RepairExpired(t *task.T, below int64, peers []Peer) error {
 	if !slices.ContainsFunc(a.damaged, func(s *segment.Segment) bool { return a.mayDiffer(t, s, peers) }) {
 		return nil
 	}
+
+	// Replicas compact independently, so one can have a value whose tombstone another has removed. A mix of their
+	// records could bring a deleted key back, which is why each attempt uses one peer.
 	for _, peer := range slices.Concat(peers, peers) { // try twice, because a read fails while the peer swaps a segment
 		patches, err := a.plan(t, a.despiteLostEpochs(t, peer))
 		if errors.Is(err, ErrNoCopy) {

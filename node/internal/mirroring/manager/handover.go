@@ -50,6 +50,9 @@ func (h handovers) note(id string, offsets []mirroredCommit, r storeResult, dryR
 				skips[o.Topic] = fmt.Sprintf("group %.100q may have skipped offsets %d to %d of partition %d: "+
 					"it is further here than in the source, and is not known to have started from a copied offset", id, next, reached-1, o.Partition)
 			}
+
+		// The group counts as handed over only if its coordinator has really taken the offset. Otherwise a member that
+		// later resets itself to the end would pass for one that has read its way there.
 		case stored && !slices.Contains(behind, o.Topic):
 			h[key] = now
 		}

@@ -163,6 +163,9 @@ func (p *partition) lockRecords(t *task.T, r *reader, f *fetch, pl plan) []deliv
 		return nil
 	}
 	want := delivery.Request{Holder: f.s.holder, Deadline: now.Add(p.configure().lock), MaxRecords: f.MaxRecords, Exact: f.Exact, BatchSize: f.BatchSize}
+
+	// A record's last attempt must be the member's only delivery. Clients merge all responses into one poll, so a
+	// poison record would otherwise make good records fail their last attempts too.
 	want.NoLastAttempt = !f.alone
 	acquired := p.window.Acquire(want, pl.first, r.batches, nil)
 	if task.Checked(p.m.env.RT) {
