@@ -17,12 +17,14 @@ public final class BrokerProperties {
 
   private static final int KAFKA_3_MIN_SEGMENT_BYTES = 14;
   private static final int MIN_SEGMENT_BYTES = 1 << 20;
+  // This class is new in Kafka 3.9. A version number would not do, because vendors give their builds other numbers.
+  private static final boolean BEFORE_KAFKA_3_9 = BrokerProperties.class.getResource("/org/apache/kafka/server/config/AbstractKafkaConfig.class") == null;
 
   private final Map<String, String> settings = new TreeMap<>();
   private final List<String> ports;
   private final List<String> controllerNames;
-  private final List<String> listeners;
   private final String bootstrapName; // the listener whose address Spring gives to clients
+  private List<String> listeners;
 
   BrokerProperties(Map<String, Object> properties) {
     // These are Kafka's defaults. The fixture's own grow with the number of nodes.
@@ -36,6 +38,21 @@ public final class BrokerProperties {
     controllerNames = split(settings.remove("controller.listener.names").toUpperCase(Locale.ROOT));
     listeners = forClients(settings.remove("listeners"));
     settings.computeIfPresent("advertised.listeners", (name, value) -> String.join(",", forClients(value)));
+  }
+
+  /**
+   * Reports whether {@code listeners} has an address that Kafka would not bind. Before Kafka 3.9, the test kit for KRaft replaces that
+   * property. It keeps {@code advertised.listeners}, so a port there must stay this cluster's, or clients would be sent to another one.
+   */
+  boolean kafkaIgnoresListeners() {
+    boolean kraft = ports.isEmpty();
+    boolean advertisesPort = split(settings.get("advertised.listeners")).stream().anyMatch(listener -> !listener.endsWith(":0"));
+    return kraft && BEFORE_KAFKA_3_9 && !listeners.isEmpty() && !advertisesPort;
+  }
+
+  /** Gives each listener a free port on localhost. The names stay, because security settings refer to them. */
+  void useFreePorts() {
+    listeners = listeners.stream().map(listener -> nameOf(listener) + "://localhost:0").toList();
   }
 
   List<String> flags(int nodes) {

@@ -5,14 +5,25 @@ import java.util.Properties;
 import kafka.server.BrokerServer;
 import kafka.server.ControllerServer;
 import seedlog.junit.SeedlogCluster;
+import seedlog.junit.SeedlogException;
 
 /** The methods of Kafka's {@code KafkaClusterTestKit} that Spring calls, on a Seedlog cluster. */
 public class EmbeddedCluster implements AutoCloseable {
-  private final SeedlogCluster cluster = new SeedlogCluster();
+  private final BrokerProperties brokerProperties;
+  private final int brokerCount;
+  private SeedlogCluster cluster;
 
   /** Describes a cluster. {@code nodes} is the {@code TestKitNodes} of any version of Kafka. */
   protected EmbeddedCluster(Object nodes, Map<String, Object> properties) {
-    new BrokerProperties(properties).flags(brokerCount(nodes)).forEach(cluster::withFlag);
+    brokerProperties = new BrokerProperties(properties);
+    brokerCount = brokerCount(nodes);
+    cluster = newCluster();
+  }
+
+  private SeedlogCluster newCluster() {
+    SeedlogCluster stopped = new SeedlogCluster();
+    brokerProperties.flags(brokerCount).forEach(stopped::withFlag);
+    return stopped;
   }
 
   /** Uses reflection, because the method's return type differs between Kafka's versions. */
@@ -34,9 +45,27 @@ public class EmbeddedCluster implements AutoCloseable {
 
   /** Starts the nodes, and says which broker runs. It uses no logger, because tests often turn logging off. */
   public void startup() {
-    cluster.start();
+    startNodes();
     System.setProperty("seedlog.embedded.version", cluster.version());
     System.err.printf("@EmbeddedKafka runs on Seedlog %s at %s%n%s", cluster.version(), bootstrapServers(), cluster.diagnostics());
+  }
+
+  /**
+   * Tries the addresses in {@code listeners} first, even where Kafka ignores them, because a test may connect to them. There, a port that
+   * is taken must not fail the start: Spring caches application contexts, so the broker of an earlier test class often still has it.
+   */
+  private void startNodes() {
+    try {
+      cluster.start();
+    } catch (SeedlogException refused) {
+      if (!brokerProperties.kafkaIgnoresListeners()) {
+        throw refused;
+      }
+      brokerProperties.useFreePorts();
+      cluster = newCluster();
+      cluster.start(); // fails again if the addresses were not the cause
+      System.err.printf("seedlog-spring takes free ports instead of those in listeners, as this version of Kafka does: %s%n", refused.getMessage());
+    }
   }
 
   /** Has nothing to do, because {@link #startup} returns when the nodes serve. */

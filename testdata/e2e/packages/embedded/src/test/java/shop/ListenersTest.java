@@ -11,6 +11,8 @@ import java.util.Map;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.common.Node;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIf;
+import org.springframework.kafka.test.EmbeddedKafkaBroker;
 import org.springframework.kafka.test.EmbeddedKafkaKraftBroker;
 
 /** Creates the broker as a bean's method would. */
@@ -27,12 +29,22 @@ class ListenersTest {
     }
   }
 
-  @Test
-  void anotherListenerHasItsPort() throws Exception {
-    int port = freePort();
-    var broker = new EmbeddedKafkaKraftBroker(1, 1).brokerProperties(Map.of(
+  static EmbeddedKafkaBroker brokerWithInternalPort(int port) {
+    return new EmbeddedKafkaKraftBroker(1, 1).brokerProperties(Map.of(
         "listeners", "INTERNAL://localhost:" + port + ",EXTERNAL://localhost:0,CONTROLLER://localhost:0",
         "listener.security.protocol.map", "INTERNAL:PLAINTEXT,EXTERNAL:PLAINTEXT,CONTROLLER:PLAINTEXT"));
+  }
+
+  /** Seedlog also binds a free port that Kafka ignores. The system property is set by .ci/packages. */
+  static boolean bindsListeners() {
+    return System.getProperty("broker").equals("seedlog") || !TakenPortTest.kafkaIgnoresListeners();
+  }
+
+  @Test
+  @EnabledIf("bindsListeners")
+  void anotherListenerHasItsPort() throws Exception {
+    int port = freePort();
+    var broker = brokerWithInternalPort(port);
     broker.afterPropertiesSet();
     try {
       assertEquals(List.of(port), portsSeenAt(port));

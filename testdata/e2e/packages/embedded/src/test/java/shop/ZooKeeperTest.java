@@ -32,6 +32,14 @@ class ZooKeeperTest {
   }
 
   @Test
+  void theBrokerNeedsThePortOfListeners() throws Exception {
+    try (var taken = TakenPortTest.takePort()) {
+      var clashing = new EmbeddedKafkaZKBroker(1).brokerProperty("listeners", "PLAINTEXT://localhost:" + taken.getLocalPort());
+      TakenPortTest.assertNeedsThePort(clashing, new EmbeddedKafkaZKBroker(1).brokerProperty("listeners", "PLAINTEXT://localhost:0"));
+    }
+  }
+
+  @Test
   void valuesOfKafka3AreAccepted() throws Exception {
     int port = ListenersTest.freePort();
     broker.brokerProperty("log.segment.bytes", 1024);
