@@ -19,6 +19,11 @@ FOOTNOTES = {
     "§": "Kafka waits for `broker.session.timeout.ms` (9 s), and for a controller first for `controller.quorum.fetch.timeout.ms` (2 s).",
     "¶": "Kafka's follower learns the high watermark only after `replica.fetch.wait.max.ms` (500 ms).",
 }
+# The manual lists the rows without a ratio under this header, after the comparison.
+UNCOMPARED_HEADER = (
+    f"These rows have no comparison, because Kafka's JIT compiler still took over {SETTLED_JIT_SHARE:.0%} of its CPU time.\n\n"
+    "| Workload | Measure | Seedlog |\n|---|---|---|\n"
+)
 # A warm-up would not change the workloads whose names begin like this. They keep their ratio, and a footnote gives the reason.
 EXPLAINED = {"Start-up": "‡", "Recovery after kill -9": "‡", "3 nodes, kill -9": "§", "To a consumer of the closest replica": "¶"}
 UNPUBLISHED = {
@@ -120,6 +125,23 @@ def table(lines: list[Line], baseline: str = "Kafka") -> str:
     return "\n".join([*header, *(line.markdown() for line in lines), *("\n" + note for note in footnotes(lines)), ""])
 
 
+def manual_tables(lines: list[Line]) -> str:
+    """Returns the comparison with Kafka, and then a plain table of the rows that have no ratio."""
+    compared = [line for line in lines if line.mark != UNSETTLED]
+    uncompared = [f"| {line.workload} | {line.measure} | {line.seedlog} |\n" for line in lines if line.mark == UNSETTLED]
+    if not uncompared:
+        return table(compared)
+
+    plain = UNCOMPARED_HEADER + "".join(uncompared)
+    return f"{table(compared)}\n{plain}" if compared else plain
+
+
+def parse_rows(rows: str) -> list[Line]:
+    """Reads the rows of both kinds of table that manual_tables writes."""
+    cells = [[cell.strip() for cell in row.split("|")[1:-1]] for row in rows.splitlines()]
+    return [Line(row[0], row[1], row[2], "", UNSETTLED) if len(row) == 3 else Line(*row) for row in cells]
+
+
 def write_json(path: Path, results: dict[str, list[Row]], baseline: str) -> None:
     """Saves the baseline's values under its name, so that those of another Seedlog cannot be read as Kafka's."""
     def saved(row: Row) -> dict[str, object]:
@@ -155,17 +177,19 @@ def merge(published: list[Line], measured: list[Line], add_new: bool) -> list[Li
 
 
 def write_docs(tables: dict[str, list[Line]], docs: Path = DOCS) -> None:
-    """Updates the table under each heading. Only the main table gains rows, because the others show a selection."""
+    """Updates the tables under each heading. Only the main section gains rows, because the others show a selection."""
     page = docs / "performance.md"
     text = page.read_text()
-    table_with_footnotes = re.escape(table([])) + rf"(?P<rows>(\|.*\n)*)(\n[{''.join(FOOTNOTES)}] .*\n)*"
+    comparison = re.escape(table([])) + rf"(?P<compared>(\|.*\n)*)(\n[{''.join(FOOTNOTES)}] .*\n)*"
+    plain = re.escape(UNCOMPARED_HEADER) + r"(?P<uncompared>(\|.*\n)*)"
+    one_or_both = rf"(?={re.escape(table([]))}|{re.escape(UNCOMPARED_HEADER)})({comparison})?(\n?{plain})?"
     merged = {}
     for section, measured in tables.items():
-        found = re.search(rf"^## {section}\n((?!## ).*\n)*?(?P<table>{table_with_footnotes})", text, re.MULTILINE)
+        found = re.search(rf"^## {section}\n((?!## ).*\n)*?(?P<table>{one_or_both})", text, re.MULTILINE)
         if not found:
             raise Failure(f'{page} has no comparison with Kafka under the heading "{section}"')
-        published = [Line(*(cell.strip() for cell in row.split("|")[1:-1])) for row in found["rows"].splitlines()]
+        published = parse_rows((found["compared"] or "") + (found["uncompared"] or ""))
         merged[section] = merge(published, measured, add_new=section == MAIN_SECTION)
-        text = text[:found.start("table")] + table(merged[section]) + text[found.end("table"):]
+        text = text[:found.start("table")] + manual_tables(merged[section]) + text[found.end("table"):]
     (docs / "images" / "kafka.svg").write_text(chart(merged[MAIN_SECTION]))
     page.write_text(text)

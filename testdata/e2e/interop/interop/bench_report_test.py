@@ -4,7 +4,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from bench_report import MAIN_SECTION, Row, read_json, table, write_docs, write_json
+from bench_report import MAIN_SECTION, Row, manual_tables, read_json, table, write_docs, write_json
 from world import Failure
 
 WARM, COLD = [0.02], [0.4]
@@ -15,7 +15,9 @@ def row(workload: str, seedlog: float, jit_shares: list[float]) -> Row:
 
 
 def page(main: list[Row], zones: list[Row]) -> str:
-    return f"## {MAIN_SECTION}\n\nBefore.\n\n{table([r.line() for r in main])}\nAfter.\n\n## Empty\n\n## Zones\n\n{table([r.line() for r in zones])}"
+    main_tables = manual_tables([r.line() for r in main])
+    zone_tables = manual_tables([r.line() for r in zones])
+    return f"## {MAIN_SECTION}\n\nBefore.\n\n{main_tables}\nAfter.\n\n## Empty\n\n## Zones\n\n{zone_tables}"
 
 
 class ReportTest(unittest.TestCase):
@@ -27,6 +29,11 @@ class ReportTest(unittest.TestCase):
     def test_only_a_warm_kafka_is_compared(self) -> None:
         self.assertEqual(row("Produce", 2, WARM).line().markdown(), "| Produce | seconds | 2 | 10 | 0.20 |")
         self.assertEqual(row("Produce", 2, COLD).line().markdown(), "| Produce | seconds | 2 |  | † |")
+
+    def test_the_manual_lists_uncompared_rows_in_a_plain_table(self) -> None:
+        tables = manual_tables([row("Cold", 1, COLD).line(), row("Warm", 2, WARM).line()])
+        self.assertIn("| Warm | seconds | 2 | 10 | 0.20 |\n\nThese rows have no comparison", tables)
+        self.assertTrue(tables.endswith("| Workload | Measure | Seedlog |\n|---|---|---|\n| Cold | seconds | 1 |\n"), tables)
 
     def test_a_timeout_keeps_the_ratio_and_is_named(self) -> None:
         failover = row("3 nodes, kill -9 of a leader", 1, COLD)
