@@ -82,19 +82,16 @@ def last_line(output: str) -> str:
 
 
 class GoBuild:
-    """One way to compile the binary. Go reuses a compiled package only if both -trimpath and cgo are as they were."""
+    """One way to compile the static binary. Go reuses a compiled package only if -trimpath is as it was."""
 
-    def __init__(self, platform: str, *, trim_paths: bool, allow_cgo: bool) -> None:
+    def __init__(self, platform: str, *, trim_paths: bool) -> None:
         system, architecture = platform.split("/")
         self.flags = [f"-trimpath={str(trim_paths).lower()}", "-tags=nocloud"]
-        self.environment = os.environ | {"GOOS": system, "GOARCH": architecture}
-        if not allow_cgo:
-            self.environment["CGO_ENABLED"] = "0"
+        self.environment = os.environ | {"GOOS": system, "GOARCH": architecture, "CGO_ENABLED": "0"}
 
         is_stale = self.list_packages()
         self.packages = len(is_stale)
         self.uncached = sum(is_stale.values())
-        self.uses_cgo = "runtime/cgo" in is_stale
 
     def list_packages(self) -> dict[str, bool]:
         """Downloads the modules, and returns for each package whether Go must compile it."""
@@ -136,17 +133,14 @@ class GoBuild:
 def choose_build(platform: str) -> GoBuild:
     """Returns the build for which Go's cache has the most, such as after a plain `go build` or `go run`.
 
-    A release's settings win a tie. They give a static binary without this machine's paths, so a wheel that is
-    built for a named platform, and may be passed on, always gets them.
+    A release's -trimpath wins a tie. It keeps this machine's paths out of the binary, so a wheel that is built for a
+    named platform always gets it. cgo stays off even if the earlier build had it, because a wheel may be passed on.
+    Go then compiles again only the packages that depend on the network package.
     """
     say("looking in Go's cache, and downloading missing modules")
-    builds = [GoBuild(platform, trim_paths=True, allow_cgo=False)]
+    builds = [GoBuild(platform, trim_paths=True)]
     if not os.environ.get("SEEDLOG_PLATFORM"):
-        builds += [
-            GoBuild(platform, trim_paths=False, allow_cgo=False),
-            GoBuild(platform, trim_paths=True, allow_cgo=True),
-            GoBuild(platform, trim_paths=False, allow_cgo=True),
-        ]
+        builds.append(GoBuild(platform, trim_paths=False))
     return min(builds, key=lambda build: build.uncached)
 
 
@@ -161,7 +155,6 @@ class BinaryHook(BuildHookInterface):  # type: ignore[type-arg]  # the parameter
         platform = os.environ.get("SEEDLOG_PLATFORM") or interpreter_platform()
         if platform not in WHEEL_PLATFORMS:
             fail(f"there is no wheel for {platform}, only for {', '.join(WHEEL_PLATFORMS)}")
-        tag = WHEEL_PLATFORMS[platform]
         self.scratch = tempfile.TemporaryDirectory()
         folder = Path(self.root, "src/seedlog/bin") if version == "editable" else Path(self.scratch.name)
         folder.mkdir(exist_ok=True)
@@ -170,17 +163,14 @@ class BinaryHook(BuildHookInterface):  # type: ignore[type-arg]  # the parameter
             shutil.copyfile(prebuilt, binary)
         else:
             require_go()
-            build = choose_build(platform)
-            build.run(binary)
-            if build.uses_cgo and sys.platform == "linux":
-                tag = f"linux_{os.uname().machine}"  # the binary needs this machine's C library
+            choose_build(platform).run(binary)
         binary.chmod(0o755)
         if version != "editable":
             build_data["force_include"][str(binary)] = f"seedlog/bin/{binary.name}"
             for name in ("LICENSE", "THIRD_PARTY_NOTICES"):
                 build_data["force_include"][str(REPOSITORY / name)] = f"seedlog/{name}"
         build_data["pure_python"] = False
-        build_data["tag"] = f"py3-none-{tag}"
+        build_data["tag"] = f"py3-none-{WHEEL_PLATFORMS[platform]}"
 
     def finalize(self, version: str, build_data: dict[str, Any], artifact_path: str) -> None:
         self.scratch.cleanup()

@@ -98,19 +98,17 @@ def test_pip_reuses_what_go_has_compiled(clone: Clone, trimpath: str, cgo: str) 
     # Go never counts the main package as cached, because it is not installed. So a library must show the reuse.
     # Its random constant makes it new to Go's cache, whatever earlier tests have built.
     (clone.root / "library").mkdir()
-    (clone.root / "library/library.go").write_text(
-        f'package library\n\nimport _ "os/user"\n\nconst Origin = "{uuid.uuid4()}"\n'
-    )
+    (clone.root / "library/library.go").write_text(f'package library\n\nconst Origin = "{uuid.uuid4()}"\n')
     (clone.root / "cmd/seedlog/main.go").write_text(MAIN.replace("os/user", "seedlog/library"))
     setting = [] if cgo == "default" else [f"CGO_ENABLED={cgo}"]
     clone.run(["env", *setting, "go", "build", f"-trimpath={trimpath}", "-o", "seedlog", "./cmd/seedlog"])
 
     assert "compiling 1 of" in clone.run([*WHEEL, "-v"])
 
-    # Only a static binary may claim to run on every Linux.
-    if sys.platform == "linux":
-        is_static = "CGO_ENABLED=0" in clone.run(["go", "version", "-m", "seedlog"])
-        assert ("manylinux" in next(clone.root.glob("libs/*.whl")).name) == is_static
+    # The wheel claims to run on every Linux, which only a static binary does.
+    shutil.unpack_archive(next(clone.root.glob("libs/*.whl")), clone.root / "wheel", "zip")
+    (clone.root / "wheel/seedlog/bin/seedlog").chmod(0o755)
+    assert "CGO_ENABLED=0" in clone.run(["go", "version", "-m", "wheel/seedlog/bin/seedlog"])
 
 
 def test_a_wheel_for_a_named_platform_is_built_as_a_release(clone: Clone) -> None:
