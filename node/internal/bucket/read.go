@@ -5,6 +5,7 @@ package bucket
 import (
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"time"
 
@@ -22,7 +23,7 @@ const (
 	slowBytesPerSecond = 256 << 10
 	// verdicts is how many requests must have a result before it is believed, if a passing fault can cause that result too.
 	verdicts = 4
-	// contradictions is how often a read may miss an object that a listing has.
+	// contradictions is how often a read may miss an object that a listing has, or return other wrong bytes than the last one.
 	contradictions = 8
 )
 
@@ -94,6 +95,8 @@ func isListed(t *task.T, s objstore.Store, key string) (bool, error) {
 // decoding fails. Of an object with more than limit bytes, decode gets only the beginning, and so finds it damaged.
 func ReadWhole(t *task.T, s objstore.Store, key string, limit int64, decode func([]byte) error) (info objstore.Info, err error) {
 	size := int64(64 << 10)
+	var lastSum uint32 // of the last contents that decode has rejected
+	var rejected, changed int
 	err = ReadUntilCertain(t, s, key, func() (err error) {
 		for {
 			data := make([]byte, size)
@@ -101,12 +104,27 @@ func ReadWhole(t *task.T, s objstore.Store, key string, limit int64, decode func
 			if n, info, err = s.Get(t, key, 0, data, Deadline(t, size)); err != nil {
 				info = objstore.Info{}
 				return err
-			} else if info.Size > size && info.Size <= limit {
+			}
+			if info.Size > size && info.Size <= limit {
 				size = info.Size
-			} else if err = decode(data[:n:n]); err != nil {
-				return fmt.Errorf("%s: %w", key, err)
-			} else {
+				continue
+			}
+			if err = decode(data[:n:n]); err == nil {
 				return nil
+			}
+
+			// A damaged object returns the same bytes each time. If they change, they are damaged on their way, and the
+			// read must not count. A coordinator would otherwise replace an intact catalog with an empty one.
+			sum := crc32.ChecksumIEEE(data[:n])
+			stable := rejected == 0 || sum == lastSum
+			lastSum = sum
+			rejected++
+			if stable {
+				return fmt.Errorf("%s: %w", key, err)
+			}
+			changed++
+			if changed == contradictions || !pause(t, changed-1) {
+				return fmt.Errorf("%w: each read of %s returns other bytes", objstore.ErrUnavailable, key)
 			}
 		}
 	})

@@ -66,3 +66,44 @@ func TestAnObjectIsLostOnlyOnEvidence(t *testing.T) {
 		})
 	}
 }
+
+// garbling is a store whose next reads each change another byte.
+type garbling struct {
+	objstore.Store
+	left *int
+}
+
+func (s garbling) Get(t *task.T, key string, offset int64, p []byte, until clock.Instant) (int, objstore.Info, error) {
+	n, info, err := s.Store.Get(t, key, offset, p, until)
+	if *s.left > 0 {
+		*s.left--
+		p[*s.left%n] ^= 1
+	}
+	return n, info, err
+}
+
+func TestAnObjectIsDamagedOnlyIfItsReadsAgree(t *testing.T) {
+	for name, c := range map[string]struct {
+		stored  string
+		garbled int
+		want    error
+	}{
+		"garbled for a while":              {"intact", 6, nil},
+		"always garbled":                   {"intact", 1000, objstore.ErrUnavailable},
+		"damaged":                          {"broken", 0, catalog.ErrDamaged},
+		"damaged, and garbled for a while": {"broken", 3, catalog.ErrDamaged},
+	} {
+		inWorld(t, 1, func(w *world) {
+			w.store.Set("key", []byte(c.stored))
+			_, err := bucket.ReadWhole(w.task, garbling{w.client, &c.garbled}, "key", 100, func(data []byte) error {
+				if string(data) != "intact" {
+					return catalog.ErrDamaged
+				}
+				return nil
+			})
+			if !errors.Is(err, c.want) || bucket.IsLost(err) != (c.want == catalog.ErrDamaged) {
+				t.Errorf("%s: %v", name, err)
+			}
+		})
+	}
+}
