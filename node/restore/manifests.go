@@ -3,6 +3,7 @@ package restore
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
@@ -89,16 +90,24 @@ func (r *remoteLogs) addPages(t *task.T, topics map[meta.UUID]bool) error {
 		if !topics[at.Topic] {
 			continue
 		}
-		if err := m.AddPages(new(remotelog.Manifest), func(key string) (data []byte, err error) {
-			_, err = bucket.ReadWhole(t, r.store, key, remotelog.MaxManifestBytes, func(b []byte) error { data = b; return nil })
-			return data, err
-		}); err == nil {
+		if err := m.AddPages(new(remotelog.Manifest), func(key string) ([]byte, error) { return r.readPage(t, &m, key) }); err == nil {
 			r.manifests[at] = m
 		} else if !bucket.IsLost(err) && !errors.Is(err, bucket.ErrUnreadable) {
 			return err
 		}
 	}
 	return nil
+}
+
+// readPage reads a page of m. It checks the page itself, so that a read that is damaged on its way is repeated.
+func (r *remoteLogs) readPage(t *task.T, m *remotelog.Manifest, key string) (data []byte, err error) {
+	i := slices.IndexFunc(m.Pages, func(p remotelog.Page) bool { return m.Location.Key(remotelog.PageObject, p.Base, p.ID) == key })
+	_, err = bucket.ReadWhole(t, r.store, key, remotelog.MaxManifestBytes, func(b []byte) error {
+		data = b
+		_, err := remotelog.DecodePage(b, m.Pages[i])
+		return err
+	})
+	return data, err
 }
 
 // bytes returns the size of the partitions' objects.
