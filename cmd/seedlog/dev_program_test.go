@@ -77,6 +77,7 @@ func TestDevTestsAService(t *testing.T) {
 		copies  = consume + " | " + produce
 		delays  = consume + " | (read x; read y; echo $y; sleep 13; echo $x; cat) | " + produce
 		updates = consume + ` | (read x; printf "a:0\n$x\n"; cat) | ` + produce
+		audits  = `echo started | "$0" produce audit -q $b; ` + copies
 		loads   = `"$0" consume out -o start -g g $b`
 		// The consumer of the retry topic ends without leaving its group, so the second record stays unread.
 		parks = `echo 1 | "$0" produce retry -q $b; f=$SEEDLOG_SCRATCH/read; "$0" consume retry -o start -g r $b > "$f" &
@@ -117,6 +118,10 @@ until [ -s "$f" ]; do sleep 0.1; done; kill -9 $!; echo 2 | "$0" produce retry -
 		"has repeated keys":     {"--expect-at-least-once in:out", feed + ";" + feed, copies, 0, "4 records share these keys"},
 		"is its own reference":  {"--input-topic in --expect-same out:exactly-once", feedOne, copies, 0, "records of the reference runs exactly once"},
 		"is compared in full":   {"--strict --input-topic in --expect-same out", feedOne, copies, 0, "verified: "},
+		"has a second output":   {"--strict --expect-at-least-once in:out", feed, audits, 1, `not checked: topic "audit"`},
+		"waives an output":      {"--strict --expect-at-least-once in:out --allow-unchecked audit", feed, audits, 0, "not compared (waived)"},
+		"misspells a waiver":    {"--strict --expect-at-least-once in:out --allow-unchecked adit", feed, audits, 1, `"adit" matches no output`},
+		"compares nothing":      {"--strict --allow-unchecked out", feed, consume + " -g g | " + produce, 1, "add --expect-same or --check"},
 		"overwrites results":    {"--input-topic in --expect-same out:last-value", feedOne, updates, 0, "--strict fails such a seed"},
 		"must not hide results": {"--strict --input-topic in --expect-same out:last-value", feedOne, updates, 1, "FAILED: the comparison is incomplete"},
 		"parks a retry":         {"--wait 8s --input-topic in --expect-same out", feedOne, parks, 0, `subscribes to topic "retry"`},
@@ -192,6 +197,22 @@ func TestASavedReferenceReplacesTheRunsUnlessItIsStale(t *testing.T) {
 		recorded := strings.Contains(string(out), "reference run 1:")
 		if dev.ProcessState.ExitCode() != c.code || !strings.Contains(string(out), c.want) || recorded != (i == 0) {
 			t.Fatalf("%+v: %v:\n%s", c, dev.ProcessState, out)
+		}
+	}
+}
+
+func TestASavedReferencePassesStrictAlthoughItsInputVaries(t *testing.T) {
+	testsize.FullOnly(t)
+	t.Parallel()
+	const (
+		input  = `echo a $SEEDLOG_SCRATCH | "$SEEDLOG" produce in -q -b $SEEDLOG_BOOTSTRAP_SERVERS`
+		script = `"$0" consume in -o start $b | while read id place; do echo $id; done | "$0" produce out -q $b`
+	)
+	path := t.TempDir() + "/reference.json"
+	for _, flag := range []string{"--settle 1s --save-reference", "--reference"} {
+		out, err := devService(t, "--strict --input-topic in --expect-same out "+flag+" "+path, input, script).CombinedOutput()
+		if noted := strings.Contains(string(out), "whether the saved reference is stale"); err != nil || noted != (flag == "--reference") {
+			t.Fatalf("%s: %v:\n%s", flag, err, out)
 		}
 	}
 }
@@ -277,6 +298,7 @@ func TestDevRefusesProgramsThatCannotRun(t *testing.T) {
 		"--chaos --junit missing/a.xml -- true":   "--junit: open missing/a.xml",
 		"--chaos --expect-same a:b -- true":       "only output topics",
 		"--chaos --ignore-field key -- true":      "needs --expect-same",
+		"--chaos --allow-unchecked a,b -- true":   "repeat the flag",
 		"--chaos --input-topic a -- true":         "needs --input",
 		"--chaos --expect-exactly-once a":         "IN:OUT",
 		"--chaos --expect-exactly-once a:a":       "two topics",

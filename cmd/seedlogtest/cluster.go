@@ -30,14 +30,15 @@ import (
 
 // Cluster is a set of nodes in this process.
 type Cluster struct {
-	tb       testing.TB
-	bed      *testbed.Bed
-	inner    *testcluster.Cluster
-	nodes    []*Node
-	inMemory bool
-	virtual  bool // set if the cluster was started inside testing/synctest
-	closed   atomic.Bool
-	returned sync.Map // the findings that Report has returned
+	tb          testing.TB
+	bed         *testbed.Bed
+	inner       *testcluster.Cluster
+	nodes       []*Node
+	inMemory    bool
+	virtual     bool // set if the cluster was started inside testing/synctest
+	closed      atomic.Bool
+	returned    sync.Map // the findings that Report has returned
+	printedGaps sync.Map // the lines that RunService has printed as not checked
 }
 
 // Start creates a cluster and returns when every node serves clients.

@@ -79,7 +79,7 @@ func TestAnExpectationMatchesFieldsInSeveralOutputs(t *testing.T) {
 		"no dead-letter topic": func(c client) {
 			c.write(invoices, `x={"order":"1"}`, `x={"order":2.0}`)
 			c.expectNoFindings()
-			c.expectText(c.audit().Evidence(), `all 2 IDs of "orders" are in "invoices" or "letters" (0 records) exactly once, in order by key`)
+			c.expectText(c.coverage().Outputs, `has all 2 IDs of "orders" exactly once, in order by key`)
 		},
 		"dead letters": func(c client) {
 			c.write(invoices, `x={"order":1}`, `x={"order":2}`)
@@ -94,7 +94,7 @@ func TestAnExpectationMatchesFieldsInSeveralOutputs(t *testing.T) {
 		},
 		"the wrong order": func(c client) {
 			c.write(invoices, `x={"order":2}`, `x={"order":1}`)
-			c.expectReport(seedlogtest.ReorderedKeys, `History of "1"`, "a later record's output written, output written", "one worker")
+			c.expectReport(seedlogtest.ReorderedKeys, `earlier record is "1"`, `History of "1"`, "a later record's output written, output written", "one worker")
 		},
 		"no two records to compare": func(c client) {
 			c.createTopic("letters", -1)

@@ -92,6 +92,8 @@ func (c *Cluster) printReport() {
 
 func (c *Cluster) printUnchecked(unchecked []string) {
 	for _, what := range unchecked {
-		fmt.Fprintf(c.tb.Output(), "report: not checked: %s\n", what)
+		if _, printed := c.printedGaps.Load(what); !printed {
+			fmt.Fprintf(c.tb.Output(), "report: not checked: %s\n", what)
+		}
 	}
 }

@@ -56,8 +56,8 @@ func TestOutputsAreComparedWithAReference(t *testing.T) {
 			c.write(invoices, "a=x", "b=x")
 			c.retry("d=x")
 			c.expectUndecided("the expectations allow copies")
-			c.expectText(c.audit().Evidence(), "has all 3 records of the reference runs (repeated: 1)")
-			c.expectText(len(c.audit().Doubts()), "0")
+			c.expectText(c.coverage().Outputs, "has all 3 records of the reference runs (repeated: 1)")
+			c.expectNoGaps()
 		},
 		"a retry under exactly once": func(c client) {
 			c.expectSame(invoices + ":exactly-once")
@@ -229,7 +229,7 @@ func TestATopicThatAConsumerHasMissedIsNamed(t *testing.T) {
 func TestRecordsThatShareAKeyAreMergedOrLost(t *testing.T) {
 	merges := func(c client) {
 		c.expectUndecided("--expect-same invoices:last-value")
-		c.expectText(c.audit().Doubts(), "may merge")
+		c.expectText(c.coverage().Gaps, "may merge")
 		if backlog := c.audit().Backlog(); backlog != (audit.Backlog{}) {
 			c.t.Errorf("the backlog is %#v", backlog)
 		}

@@ -70,7 +70,8 @@ func (in *Instance) Alive() context.Context { return in.call.Alive() }
 // service and then those of the brokers, lets the service catch up, and stops it. The cluster must not have the option [Chaos].
 //
 // The error says that the service has failed, has not caught up or has done nothing. Call [Cluster.Report] afterwards
-// for the findings, including those of the cluster's expectations.
+// for the findings, including those of the cluster's expectations. A topic that the service writes and that no expectation
+// covers is printed as not checked.
 func (c *Cluster) RunService(s Service) error {
 	c.tb.Helper()
 	c.must(c.checkUsable())
@@ -81,11 +82,25 @@ func (c *Cluster) RunService(s Service) error {
 	if errors.Is(result.Failure, program.ErrNeverConnected) {
 		return fmt.Errorf("%w with Instance.Dial", result.Failure)
 	}
-	for _, what := range append(result.Unchecked, result.CrashNotes()...) {
-		fmt.Fprintf(c.tb.Output(), "report: not checked: %s\n", what)
-	}
-	fmt.Fprintf(c.tb.Output(), "service: %v; %s\n", c.inner.Audit().Evidence(), result.Hits)
+	c.printService(result)
 	return result.Failure
+}
+
+// printService prints what the service has done, and what the expectations have not compared.
+func (c *Cluster) printService(result program.Result) {
+	coverage := c.inner.Audit().Coverage(false)
+	for _, gap := range append(result.Gaps, coverage.Gaps...) {
+		c.printUnchecked([]string{gap.Text})
+		c.printedGaps.Store(gap.Text, true)
+	}
+	c.printUnchecked(append(result.Notes, result.CrashNotes()...))
+
+	fmt.Fprintf(c.tb.Output(), "service: %v; %s\n", c.inner.Audit().Evidence(), result.Hits)
+	for _, o := range coverage.Outputs {
+		for _, text := range o.Results {
+			fmt.Fprintf(c.tb.Output(), "service: output %q: %s\n", o.Topic, text)
+		}
+	}
 }
 
 func (c *Cluster) serviceConfig(s Service) program.Config {

@@ -32,18 +32,48 @@ func (a *Audit) Answered(specs []reference.Spec) bool {
 	stampedBefore := func(output reference.Record, fetched time.Time) bool {
 		return !copied[output.Timestamp] && began < output.Timestamp && output.Timestamp < fetched.UnixMilli()
 	}
-	return len(a.unansweredStages(run.Inputs, specs, stampedBefore)) == 0
+	stages := a.traceStages(run.Inputs, reference.TopicsOf(specs), stampedBefore)
+	return !slices.ContainsFunc(stages, func(s stageTrace) bool { return s.unanswered > 0 })
 }
 
 // UnansweredStages describes the records of stages that no output answers. The caller must not pause or kill a node during the call.
-func (a *Audit) UnansweredStages(specs []reference.Spec) (warnings []string) {
+func (a *Audit) UnansweredStages(specs []reference.Spec) (gaps []Gap) {
 	run, _ := a.RecordInputs(reference.Spec{}) // an unreadable input has no records
-	return a.unansweredStages(run.Inputs, specs, func(reference.Record, time.Time) bool { return false })
+	for _, s := range a.traceStages(run.Inputs, reference.TopicsOf(specs), neverPrecedes) {
+		if s.unanswered > 0 {
+			text := fmt.Sprintf("the outputs of %s that the program has passed to itself through topic %q: no later output names them; "+
+				"if the program only needs more time, raise --wait, or --settle if that is set", countRecords(s.unanswered), s.topic)
+			gaps = append(gaps, Gap{Topic: s.topic, Text: text})
+		}
+	}
+	return gaps
 }
 
-// unansweredStages does not count the outputs that have arrived before a fetch, or that mayPrecede it.
-func (a *Audit) unansweredStages(inputs []reference.Record, specs []reference.Spec, mayPrecede func(reference.Record, time.Time) bool) (warnings []string) {
-	topics := reference.TopicsOf(specs)
+// answeredStages returns the stages in which each record names an input record, and has a later answer in the outputs. Such a
+// stage needs no comparison of its own, because a record that is lost there is also missing from the outputs.
+func (a *Audit) answeredStages(outputs []string) (topics []string) {
+	run, _ := a.RecordInputs(reference.Spec{}) // an unreadable input has no records
+	for _, s := range a.traceStages(run.Inputs, outputs, neverPrecedes) {
+		if s.allNamed && s.unanswered == 0 {
+			topics = append(topics, s.topic)
+		}
+	}
+	return topics
+}
+
+// stageTrace says what became of the records of one stage.
+type stageTrace struct {
+	topic string
+	// allNamed is set if the stage has records, and each of them names an input record.
+	allNamed bool
+	// unanswered counts the input records that have passed through the stage, and that no later output names.
+	unanswered int64
+}
+
+func neverPrecedes(reference.Record, time.Time) bool { return false }
+
+// traceStages does not count the outputs that have arrived before a fetch, or that mayPrecede it.
+func (a *Audit) traceStages(inputs []reference.Record, topics []string, mayPrecede func(reference.Record, time.Time) bool) (traces []stageTrace) {
 	stages := slices.DeleteFunc(a.stageTopics(), func(name string) bool { return slices.Contains(topics, name) })
 	if len(stages) == 0 {
 		return nil
@@ -55,22 +85,23 @@ func (a *Audit) unansweredStages(inputs []reference.Record, specs []reference.Sp
 
 	times := a.timeRecords(stages, topics)
 	for _, stage := range stages {
-		var left int64
-		for input, passes := range a.namedBy(inputs, stage) {
+		trace := stageTrace{topic: stage}
+		records, _ := a.recordTopics(reference.Spec{}, []string{stage}) // an unreadable topic names nothing
+		named := 0
+		for input, passes := range reference.BySource(inputs, records) {
+			named += len(passes)
 			fetched := times.fetchToAnswer(passes)
 			answers := func(output reference.Record) bool {
 				return !times.arrivedBefore(output, fetched) && !mayPrecede(output, fetched)
 			}
 			if !slices.ContainsFunc(outputs[input], answers) {
-				left++
+				trace.unanswered++
 			}
 		}
-		if left > 0 {
-			warnings = append(warnings, fmt.Sprintf("the outputs of %s that the program has passed to itself through topic %q: "+
-				"no later output names them; if the program only needs more time, raise --wait, or --settle if that is set", countRecords(left), stage))
-		}
+		trace.allNamed = named > 0 && named == len(records)
+		traces = append(traces, trace)
 	}
-	return warnings
+	return traces
 }
 
 // namedBy groups the records of some topics by the input record that they name. It reads whole records, because an ignored field may hold the name.

@@ -17,9 +17,8 @@ type Evidence struct {
 	// Fetched, Committed and Written count committed records, each once. Committed includes the acknowledgements of
 	// share groups. Written includes the input, unless the seedlog command wrote that.
 	Fetched, Committed, Written int64
-	// Verified says what holds, for each expectation that has matched any record.
-	Verified []string
 
+	matched  bool // an expectation has matched a record
 	topics   []topicEvidence
 	consumes bool
 }
@@ -65,14 +64,11 @@ func (a *Audit) Evidence() (e Evidence) {
 			}
 		}
 		for _, expectation := range r.expectations {
-			if text := r.judge(t, expectation).verified(); text != "" {
-				e.Verified = append(e.Verified, text)
-			}
+			e.matched = e.matched || r.judge(t, expectation).verified() != ""
 		}
 		for _, ref := range r.references {
-			if s, err := r.compare(t, ref); err == nil && s.Holds() {
-				e.Verified = append(e.Verified, s.Verified())
-			}
+			s, err := r.compare(t, ref)
+			e.matched = e.matched || (err == nil && s.Holds())
 		}
 	})
 	return e
@@ -146,7 +142,7 @@ func (e Evidence) String() string {
 			writes = append(writes, fmt.Sprintf("wrote %s to %q", countRecords(t.written), t.name))
 		}
 	}
-	if parts := slices.Concat(e.Verified, reads, writes); len(parts) > 0 {
+	if parts := slices.Concat(reads, writes); len(parts) > 0 {
 		return strings.Join(parts, "; ")
 	}
 	return "no record was fetched or written"
@@ -160,7 +156,7 @@ func (e Evidence) FetchedAll() bool {
 
 // Lack returns an error if nothing shows that a service has worked on its input.
 func (e Evidence) Lack() error {
-	if len(e.Verified) > 0 {
+	if e.matched {
 		return nil
 	}
 	var untouched []string

@@ -50,9 +50,11 @@ func (v *verdict) placeOf(id expect.ID) place {
 // explanation is the diagnosis of a finding, with the record that it shows.
 type explanation struct {
 	diagnose.Diagnosis
-	text    string
-	shown   place
-	example string // names that record
+	text  string
+	id    expect.ID
+	shown place
+	// record names that record and its place. example does too, in the words of a finding.
+	record, example string
 }
 
 // explain examines some of the wrong records, and returns their main cause with one record's history.
@@ -73,9 +75,10 @@ func (v *verdict) explain(t *task.T, w wrongRecords, examine func(diagnose.Histo
 	}
 	d, votes := diagnose.Choose(diagnoses)
 	tr := traces[slices.Index(diagnoses, d)]
-	e := explanation{Diagnosis: d, text: d.Cause, shown: tr.place, example: w.first}
+	e := explanation{Diagnosis: d, text: d.Cause, id: tr.id, shown: tr.place, example: w.first}
+	e.record = fmt.Sprintf("%s, at partition %d, offset %d", tr.text, tr.partition.Partition, tr.offset)
 	if tr != traces[0] {
-		e.example = fmt.Sprintf("such as %s, at partition %d, offset %d", tr.text, tr.partition.Partition, tr.offset)
+		e.example = "such as " + e.record
 	}
 	if votes < len(traces) {
 		e.text += fmt.Sprintf(" (for %d of %d records examined)", votes, len(traces))

@@ -153,17 +153,6 @@ func (r *report) checkOutputs(t *task.T) {
 	}
 }
 
-// Doubts returns those lines of a report's list of what was not checked that limit what the expectations have shown.
-func (a *Audit) Doubts() []string {
-	a.mu.Lock()
-	r := a.newReport()
-	a.mu.Unlock()
-
-	live.Main(live.New(live.Options{}), r.checkOutputs)
-	slices.Sort(r.unchecked)
-	return slices.Compact(r.unchecked)
-}
-
 func cloneSpans[K comparable](m map[K]*spans) map[K]spans {
 	clone := make(map[K]spans, len(m))
 	for key, set := range m {

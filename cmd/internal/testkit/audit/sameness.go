@@ -29,7 +29,7 @@ func (r *report) compare(t *task.T, ref *reference.Reference) (sameness, error) 
 }
 
 // checkReference adds a finding for each way in which the outputs differ from a reference.
-func (r *report) checkReference(t *task.T, ref *reference.Reference) {
+func (r *report) checkReference(t *task.T, ref *reference.Reference) sameness {
 	s, err := r.compare(t, ref)
 	switch {
 	case err != nil:
@@ -47,6 +47,7 @@ func (r *report) checkReference(t *task.T, ref *reference.Reference) {
 	default:
 		s.reportMissing(t)
 	}
+	return s
 }
 
 // reportUntouched warns if the outputs agree, but the compared ones may have met no fault. The journal has the faults of the
@@ -133,14 +134,13 @@ func (s sameness) reportValues() {
 
 // explain finds the cause of wrong outputs in the histories of their sources, or else in the outline of the whole run.
 func (s sameness) explain(t *task.T, wrong []reference.Record, examine func(diagnose.History) diagnose.Diagnosis) explanation {
-	example := fmt.Sprint("such as ", wrong[0].Content)
 	v, sources := s.traceSources(t, wrong)
 	if len(sources.examples) == 0 {
 		d := s.outline().Lost()
 		if s.Repeats() {
 			d = s.outline().Repeated()
 		}
-		return explanation{Diagnosis: d, text: d.Cause, example: example}
+		return explanation{Diagnosis: d, text: d.Cause, example: fmt.Sprint("such as ", wrong[0].Content)}
 	}
 
 	s.traceStages(t, v)
@@ -148,7 +148,13 @@ func (s sameness) explain(t *task.T, wrong []reference.Record, examine func(diag
 		h.HasOutput = true
 		return examine(h)
 	})
-	e.example = example
+
+	// The finding must name the output whose history it shows.
+	shown := slices.IndexFunc(wrong, func(rec reference.Record) bool {
+		source, found := s.reference.Source(rec.Content)
+		return found && v.tally.IDOf(label(source)) == e.id
+	})
+	e.example = fmt.Sprint("such as ", wrong[shown].Content)
 	return e
 }
 

@@ -65,7 +65,7 @@ func isCompacted(image *meta.Image, topic *meta.Topic) bool {
 
 // Unfinished describes the subscribed topics with unread records, and the program's own with uncommitted ones. It adds those
 // that a consumer has missed and never read, apart from the outputs. The caller must not pause or kill a node during the call.
-func (a *Audit) Unfinished(outputs ...string) (warnings []string) {
+func (a *Audit) Unfinished(outputs ...string) (gaps []Gap) {
 	a.mu.Lock()
 	r := a.newReport()
 	uses := a.partitionUses()
@@ -92,14 +92,15 @@ func (a *Audit) Unfinished(outputs ...string) (warnings []string) {
 			unfinishedStage := r.own[topic.ID] && awaited[topic.ID] != nil && e.committed < e.records
 			switch {
 			case subscribed[name] && (e.fetched < e.records || unfinishedStage):
-				warnings = append(warnings, e.describeUnfinished())
+				gaps = append(gaps, Gap{Topic: name, Text: e.describeUnfinished()})
 			case e.records > 0 && e.fetched == 0:
-				warnings = append(warnings, fmt.Sprintf("the outputs of unread records: the program asked for topic %q before it existed, "+
-					"and has fetched none of its %s; create the topic first with --apply", name, countRecords(e.records)))
+				text := fmt.Sprintf("the outputs of unread records: the program asked for topic %q before it existed, "+
+					"and has fetched none of its %s; create the topic first with --apply", name, countRecords(e.records))
+				gaps = append(gaps, Gap{Topic: name, Text: text})
 			}
 		}
 	})
-	return warnings
+	return gaps
 }
 
 func (e topicEvidence) describeUnfinished() string {

@@ -27,7 +27,7 @@ type verdict struct {
 	// unmatched holds, for each topic, the records that lack their ID and match no record by their content.
 	unmatched        []wrongRecords
 	outputRecords    int64
-	matched          []int64 // for each output, the records that belong to an input record
+	foreign          []int64 // for each output, the records with an ID that no input record has
 	nonTransactional bool    // a repeated ID has an output that is not part of a transaction
 }
 
@@ -69,7 +69,7 @@ func (r *report) judge(t *task.T, e Expectation) *verdict {
 	v := &verdict{report: r, comparison: newComparison(e, r.decoder)}
 	v.order = expect.NewOrder(v.tally)
 	v.unmatched = make([]wrongRecords, len(v.topics))
-	v.matched = make([]int64, len(v.topics))
+	v.foreign = make([]int64, len(v.topics))
 	v.err = v.update(t, r)
 	for topic := len(v.topics) - 1; topic >= 0 && v.err == nil; topic-- { // the order of the input is judged last
 		v.rescan(t, topic, func(rec identified) {
@@ -100,10 +100,10 @@ func (v *verdict) rescan(t *task.T, topic int, visit func(identified)) {
 func (v *verdict) sortOutput(topic int, rec identified) {
 	n := v.tally.Count(rec.id)
 	v.outputRecords++
-	if n.Input > 0 {
-		v.matched[topic]++
-	} else if rec.lack != nil {
+	if n.Input == 0 && rec.lack != nil {
 		v.unmatched[topic].add(rec, rec.id)
+	} else if n.Input == 0 {
+		v.foreign[topic]++
 	}
 	v.nonTransactional = v.nonTransactional || (n.Repeated() && !rec.transactional)
 	if v.Ordered && topic == expect.FirstOutput {
@@ -137,13 +137,13 @@ func (v *verdict) sortInput(rec identified) {
 }
 
 // checkExpectation adds a finding if the expectation does not hold, or if there is nothing to compare.
-func (r *report) checkExpectation(t *task.T, e Expectation) {
+func (r *report) checkExpectation(t *task.T, e Expectation) *verdict {
 	v := r.judge(t, e)
 	if v.err != nil {
 		v.unverifiable(fmt.Sprintf("the %s of topic %q cannot be compared with topic %s: %v", v.noun(), e.Input, quoteAll(e.Outputs(), " or "), v.err),
 			fmt.Sprintf("check the topics' names, and that the application writes records with %s to both; clients have written to %.80q",
 				v.noun(), r.audit.writtenTopics()))
-		return
+		return v
 	}
 	if v.missing.count > 0 {
 		v.reportMissing(t)
@@ -172,6 +172,7 @@ func (r *report) checkExpectation(t *task.T, e Expectation) {
 	if v.tally.Missing == 0 && !lost && (len(e.OtherOutputs) > 0 || r.hadPause) {
 		r.complete = append(r.complete, e.Outputs()...)
 	}
+	return v
 }
 
 func (v *verdict) describe(verb string, w wrongRecords) string {
@@ -247,6 +248,7 @@ func (v *verdict) reportOrder(t *task.T) {
 		v.notChecked("%s; %s", describe(v.early, "before"), doubtDeleted)
 	case v.early.count > 0:
 		e := v.explain(t, v.early, diagnose.History.Late)
+		v.early.first = "one such earlier record is " + e.record // the history is that of the record whose output came late
 		v.add(ReorderedKeys, describe(v.early, "before")+": "+e.text, e.Remedy)
 	case v.order.Pairs == 0 && v.missing.count == 0:
 		v.unverifiable(fmt.Sprintf("the order of topic %q cannot be checked: none of its partitions has two records of one key of topic %q", v.Output, v.Input),
@@ -282,6 +284,22 @@ func (v *verdict) unverifiable(problem, remedy string) {
 	v.findings = append(v.findings, Finding{Kind: Unverifiable, Problem: problem, Remedy: remedy})
 }
 
+// noteBlindSpots lists the records whose loss the expectation cannot show, although it holds.
+func (v *verdict) noteBlindSpots() {
+	// If the output has too few records for a shared ID, the report has said so.
+	shared := v.tally.Identified > v.tally.IDs && cmp.Or(v.short.count, v.deduplicated.count) == 0
+	if shared && !v.ExactlyOnce {
+		v.notChecked("a loss among the records of topic %q with equal %s: %s share these %[2]s, so a repeated one can hide a lost one; "+
+			"match by a unique ID, as in IN@json=PATH:OUT, or use seedlog test --expect-same", v.Input, v.noun(), countRecords(v.tally.Identified))
+	}
+	for topic, n := range v.foreign {
+		if n > 0 {
+			v.notChecked("%s of topic %q with %s that topic %q lacks; seedlog test --expect-same compares all records",
+				countRecords(n), v.topics[topic].Name, v.noun(), v.Input)
+		}
+	}
+}
+
 func (v *verdict) add(kind Kind, problem, remedy string) {
 	v.addOfOutputs(v.Outputs(), kind, problem, remedy)
 }
@@ -296,7 +314,7 @@ func (r *report) addOfOutputs(outputs []string, kind Kind, problem, remedy strin
 	r.findings = append(r.findings, f)
 }
 
-// verified says what the comparison has shown to hold. It is empty if no input record has an output.
+// verified says what the outputs are shown to have. It is empty if no input record has an output.
 func (v *verdict) verified() string {
 	found := v.tally.IDs - v.tally.Missing
 	if v.err != nil || found == 0 {
@@ -306,22 +324,12 @@ func (v *verdict) verified() string {
 	if v.tally.Missing > 0 {
 		amount = fmt.Sprint(found, " of the")
 	}
-	text := fmt.Sprintf("%s %d %s of %q are in %q", amount, v.tally.IDs, v.noun(), v.Input, v.Output)
-	for i := expect.FirstOutput + 1; i < len(v.topics); i++ {
-		text += fmt.Sprintf(" or %q (%s)", v.topics[i].Name, countRecords(v.matched[i]))
-	}
+	text := fmt.Sprintf("has %s %d %s of %q", amount, v.tally.IDs, v.noun(), v.Input)
 	if v.ExactlyOnce && cmp.Or(v.repeated.count, v.short.count, v.deduplicated.count) == 0 {
 		text += " exactly once"
 	}
 	if v.order.Pairs > 0 && cmp.Or(v.early.count, v.scattered.count) == 0 {
 		text += ", in order by key"
-	}
-	if n := v.unmatched[expect.Input].count; n > 0 {
-		text += fmt.Sprintf(", but %s could not be matched", countRecords(n))
-	}
-	if v.tally.Identified > v.tally.IDs && (!v.ExactlyOnce || v.short.count+v.deduplicated.count > 0) {
-		text += fmt.Sprintf(", but %s share these %s, so a lost one may not show (match by a unique ID, as in IN@json=PATH:OUT, or use --expect-same)",
-			countRecords(v.tally.Identified), v.noun())
 	}
 	return text
 }

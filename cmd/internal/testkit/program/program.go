@@ -145,10 +145,10 @@ type Result struct {
 	Hits string
 	// Ended is when the program had done its work. A service may begin more until it is stopped.
 	Ended time.Time
-	// Unchecked has lines for the report's list of what was not checked.
-	Unchecked []string
-	// Unfinished has those of the lines which say that the outputs may be incomplete.
-	Unfinished []string
+	// Gaps say why the outputs may be incomplete.
+	Gaps []audit.Gap
+	// Notes name what else the run has not judged, such as a fault that never came.
+	Notes []string
 	// Crashes counts the restarts after the program had failed by itself, as a correct one may after a refused send.
 	Crashes int64
 	// Pause is the longest time for which the program has held a recorded output back.
@@ -159,7 +159,7 @@ type Result struct {
 	EarlyQuiet time.Duration
 }
 
-// CrashNotes returns the line about Crashes for the list of what was not checked, if there were any.
+// CrashNotes returns the line about Crashes for Notes, if there were any.
 func (r Result) CrashNotes() []string {
 	if r.Crashes == 0 {
 		return nil
@@ -200,7 +200,6 @@ func Run(ctx context.Context, cluster *testcluster.Cluster, cfg Config) (result 
 		err = errors.Join(err, fmt.Errorf("the test has no verdict: it aborted the transaction %q of a dead process because that blocked the program, "+
 			"and the program then tried to commit it; raise --wait, or let the program commit before it reads", id))
 	}
-	result.Unchecked = slices.Clone(result.Unfinished)
 	s.complete(&result)
 	return result, err
 }
@@ -210,9 +209,9 @@ func Run(ctx context.Context, cluster *testcluster.Cluster, cfg Config) (result 
 func (s *supervisor) noteUnfinished(r *Result) {
 	defer s.chaos.Suspend()()
 	outputs := slices.Concat(s.planConfig().Outputs, reference.TopicsOf(s.Recorded))
-	r.Unfinished = append(r.Unfinished, s.cluster.Audit().Unfinished(outputs...)...)
+	r.Gaps = append(r.Gaps, s.cluster.Audit().Unfinished(outputs...)...)
 	if len(s.Traced) > 0 {
-		r.Unfinished = append(r.Unfinished, s.cluster.Audit().UnansweredStages(s.Traced)...)
+		r.Gaps = append(r.Gaps, s.cluster.Audit().UnansweredStages(s.Traced)...)
 	}
 }
 
@@ -241,19 +240,19 @@ func (s *supervisor) complete(r *Result) {
 		r.Failure = fmt.Errorf("none of the faults %v has hit the program; give it more records, or choose other faults", s.Faults)
 	}
 	if len(missed) > 0 && r.Failure == nil && !r.CutShort {
-		r.Unchecked = append(r.Unchecked, strings.Join(missed, ", ")+": no such moment came; if the program has that step, give it more input")
+		r.Notes = append(r.Notes, strings.Join(missed, ", ")+": no such moment came; if the program has that step, give it more input")
 	}
 	if s.wrapped.Load() {
-		r.Unchecked = append(r.Unchecked, "the program's exit code at its shutdown: its wrapper ended first; in a script, start the program with exec")
+		r.Notes = append(r.Notes, "the program's exit code at its shutdown: its wrapper ended first; in a script, start the program with exec")
 	}
 	if failure := s.shutdownFailure.Load(); failure != nil {
-		r.Unchecked = append(r.Unchecked, fmt.Sprintf("why the program failed at its shutdown: %v; `seedlog test` fails such a seed", *failure))
+		r.Notes = append(r.Notes, fmt.Sprintf("why the program failed at its shutdown: %v; `seedlog test` fails such a seed", *failure))
 	}
 	if s.woken.Load() {
-		r.Unchecked = append(r.Unchecked, "a long stall of send_offsets_to_transaction (librdkafka#5511): the test closed an idle connection to end it; "+
+		r.Notes = append(r.Notes, "a long stall of send_offsets_to_transaction (librdkafka#5511): the test closed an idle connection to end it; "+
 			"in production it can last for connections.max.idle.ms, and the transaction then times out")
 	}
 	if s.lingered.Load() && !errors.Is(r.Failure, errHung) {
-		r.Unchecked = append(r.Unchecked, "the program's shutdown; it was killed because it did not end after SIGTERM")
+		r.Notes = append(r.Notes, "the program's shutdown; it was killed because it did not end after SIGTERM")
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"seedlog/cmd/internal/backoff"
+	"seedlog/cmd/internal/testkit/audit"
 	"seedlog/cmd/internal/testkit/faultplan"
 )
 
@@ -256,8 +257,7 @@ func (s *service) conclude(o observation) {
 		}
 		s.chaos.Printf("%v, and the program makes no progress; if it only needs more time, set --wait", o.Backlog)
 	case o.Uncommitted == 0 && !o.settled(time.Time{}):
-		s.result.Unfinished = append(s.result.Unfinished, "whether the program has finished: its outputs had not settled when it was stopped; "+
-			"if it only needs more time, raise --wait and --timeout")
+		s.noteMaybeUnfinished("its outputs were not yet quiet when it was stopped; if it only needs more time, raise --wait and --timeout")
 	case o.Uncommitted == 0:
 	case s.Checked && s.cluster.Audit().Evidence().FetchedAll():
 		// A sink may keep its offsets in its database, or write its last batch at its shutdown.
@@ -268,8 +268,12 @@ func (s *service) conclude(o observation) {
 	case o.inputLeft > 0 && len(s.Expectations)+len(s.References)+len(s.Recorded) == 0:
 		s.result.Failure = fmt.Errorf("the program has not caught up: %s", s.describeLag(o))
 	default:
-		s.result.Unfinished = append(s.result.Unfinished, "whether the program has finished: "+s.describeLag(o))
+		s.noteMaybeUnfinished(s.describeLag(o))
 	}
+}
+
+func (s *service) noteMaybeUnfinished(reason string) {
+	s.result.Gaps = append(s.result.Gaps, audit.Gap{Text: "whether the program has finished: " + reason})
 }
 
 // describeLag returns the backlog, and what is wrong with the commits.

@@ -10,6 +10,9 @@ import (
 // sectionAnnotation is the annotation of a flag that has the title of its section.
 const sectionAnnotation = "section"
 
+// FirstSection is the title of the flags that a command's help shows first.
+const FirstSection = "Flags"
+
 // FlagSection is a list of flags that a command's help shows under one title.
 type FlagSection struct {
 	Title string
@@ -32,6 +35,15 @@ func AddFlagSection(c *cobra.Command, title string, register func(*cobra.Command
 		"{{range flagSections .}}\n\n{{.Title}}:\n{{.Flags.FlagUsages | trimTrailingWhitespaces}}{{end}}", 1))
 }
 
+// MoveFlags lists flags under another title, in the help of a command for which AddFlagSection has been called.
+func MoveFlags(c *cobra.Command, title string, names ...string) {
+	for _, name := range names {
+		if err := c.Flags().SetAnnotation(name, sectionAnnotation, []string{title}); err != nil {
+			panic(err)
+		}
+	}
+}
+
 // FlagSections returns the flags of c. The first section has those that AddFlagSection did not add.
 func FlagSections(c *cobra.Command) (sections []FlagSection) {
 	byTitle := map[string]*pflag.FlagSet{}
@@ -43,7 +55,7 @@ func FlagSections(c *cobra.Command) (sections []FlagSection) {
 		return byTitle[title]
 	}
 
-	general := section("Flags")
+	general := section(FirstSection)
 	c.LocalFlags().VisitAll(func(flag *pflag.Flag) {
 		if title, ok := flag.Annotations[sectionAnnotation]; ok {
 			section(title[0]).AddFlag(flag)

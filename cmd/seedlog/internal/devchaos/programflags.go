@@ -32,6 +32,7 @@ type programFlags struct {
 	firstSeed, lastSeed  int
 	same                 referenceFlags
 	verbose, strict      bool
+	waivers              waivers
 }
 
 func (f *programFlags) register(c *cobra.Command) {
@@ -50,8 +51,10 @@ func (f *programFlags) register(c *cobra.Command) {
 	c.Flags().IntVar(&f.parallel, "parallel", 1, "how many seeds run side by side")
 	c.Flags().StringVar(&f.junit, "junit", "", "write the result of each seed to this `file`, as JUnit XML")
 	c.Flags().StringArrayVar(&f.InputTopics, "input-topic", nil, "create this `topic` first, and start the input when COMMAND reads it; may be repeated")
-	c.Flags().BoolVarP(&f.verbose, "verbose", "v", true, "also list what was not checked if it does not concern the expectations")
-	c.Flags().BoolVar(&f.strict, "strict", false, "fail a seed if the report warns that outputs are unfinished or were not compared")
+	c.Flags().BoolVarP(&f.verbose, "verbose", "v", true, "add notes on the faults, and on requests that do not concern the expectations")
+	c.Flags().BoolVar(&f.strict, "strict", false, "fail a seed unless all that COMMAND wrote was compared")
+	c.Flags().StringArrayVar((*[]string)(&f.waivers), "allow-unchecked", nil,
+		"a `topic` that need not be compared under --strict; * stands for any text; may be repeated")
 	f.same.register(c)
 }
 
@@ -72,7 +75,7 @@ func (f *programFlags) check(c *cobra.Command, seed int) error {
 	case len(f.command) == 0:
 		return refuseFlags(c, "needs --chaos and a command after --",
 			"seeds", "kill-program", "timeout", "restart-program", "input", "wait", "junit", "check", "program-faults", "instances", "parallel",
-			"expect-same", "ignore-field", "input-topic", "verbose", "settle", "reference", "save-reference", "strict")
+			"expect-same", "ignore-field", "input-topic", "verbose", "settle", "reference", "save-reference", "strict", "allow-unchecked")
 	case f.Kills < 0:
 		return cli.Usagef("--kill-program must not be negative")
 	case f.Timeout <= 0 || f.Wait <= 0:
@@ -92,6 +95,9 @@ func (f *programFlags) check(c *cobra.Command, seed int) error {
 		if err := expect.CheckName(name); err != nil {
 			return cli.Usagef("--input-topic: %v", err)
 		}
+	}
+	if err := f.waivers.check(); err != nil {
+		return cli.Usagef("--allow-unchecked: %v", err)
 	}
 	if _, err := exec.LookPath(f.command[0]); err != nil {
 		return cli.Usagef("cannot run the program: %v", err)

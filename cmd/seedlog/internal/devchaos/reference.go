@@ -19,6 +19,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"seedlog/cmd/internal/testkit/audit"
 	"seedlog/cmd/internal/testkit/audit/reference"
 	"seedlog/cmd/internal/testkit/program"
 	"seedlog/cmd/internal/testkit/testcluster"
@@ -30,8 +31,11 @@ type referenceFlags struct {
 	texts, ignored   []string
 	specs            []reference.Spec
 	loadFrom, saveTo string
-	// unchecked holds the doubts about the reference, which each seed repeats.
-	unchecked []string
+	// gaps say why the reference may be incomplete. Each seed repeats them.
+	gaps []audit.Gap
+	// inputDoubt says which changes of the input a saved reference cannot notice. That is no gap: the outputs are compared in full,
+	// so a stale reference causes findings.
+	inputDoubt string
 }
 
 func (f *referenceFlags) register(c *cobra.Command) {
@@ -98,7 +102,12 @@ func (r *seedRun) endedTooEarly(full *seedRun) bool {
 
 // agreement returns the reference of two runs. The error says how they differ.
 func (f *programFlags) agreement(first, second *seedRun) (reference.Saved, error) {
-	unchecked := slices.Concat(first.Unfinished, second.Unfinished)
+	var unchecked []string
+	for _, gap := range slices.Concat(first.Gaps, second.Gaps) {
+		if !f.waivers.cover(gap.Topic) {
+			unchecked = append(unchecked, gap.Text)
+		}
+	}
 	slices.Sort(unchecked)
 	saved := reference.Saved{InputCommand: f.input, Pause: max(first.Pause, second.Pause), Unchecked: slices.Compact(unchecked)}
 	for i, spec := range f.same.specs {
@@ -114,9 +123,9 @@ func (f *programFlags) agreement(first, second *seedRun) (reference.Saved, error
 func (f *programFlags) useReference(saved reference.Saved) {
 	f.References = saved.References
 	f.Pause = saved.Pause
-	f.same.unchecked = nil
+	f.same.gaps = nil
 	for _, what := range saved.Unchecked {
-		f.same.unchecked = append(f.same.unchecked, "in the reference runs, "+what)
+		f.same.gaps = append(f.same.gaps, audit.Gap{Text: "in the reference runs, " + what})
 	}
 
 	// A restart can make the program read a topic that it has ignored without faults, so the seeds look for unanswered records too.
@@ -248,8 +257,13 @@ func (r *seedRun) record(cluster *testcluster.Cluster) error {
 		r.recorded = append(r.recorded, run)
 	}
 
-	for _, what := range r.Unchecked {
-		r.c.PrintErrf("reference run %d: not checked: %s\n", r.reference, what)
+	for _, gap := range r.Gaps {
+		if !r.flags.program.waivers.cover(gap.Topic) {
+			r.c.PrintErrf("reference run %d: not checked: %s\n", r.reference, gap)
+		}
+	}
+	for _, note := range r.Notes {
+		r.c.PrintErrf("reference run %d: not judged: %s\n", r.reference, note)
 	}
 	r.c.PrintErrf("reference run %d: %v\n", r.reference, evidence)
 	if r.Quiet > 0 {

@@ -53,7 +53,7 @@ func printFindings(out io.Writer, findings []audit.Finding, unchecked []string) 
 		fmt.Fprintf(out, "report: %v\n", finding)
 	}
 	if len(findings) > 0 {
-		return errors.New("the report has findings")
+		return errFindings
 	}
 	_, err := fmt.Fprintln(out, "report: no findings")
 	return err

@@ -1,6 +1,7 @@
 package devchaos
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -25,30 +26,41 @@ type seedResults struct {
 	replays []string // one for each failed seed
 }
 
-// add returns an error if no further seed can run.
+// add prints the report of a seed. It returns an error if no further seed can run.
 func (r *seedResults) add(run *seedRun) error {
-	c := junit.Case{Name: fmt.Sprint("seed ", run.seed), Duration: run.took, Output: run.faults.String() + run.report.String()}
-	verdict := fmt.Sprintf("passed (faults: %d)", run.Faults)
+	c := junit.Case{Name: fmt.Sprint("seed ", run.seed), Duration: run.took, Output: run.faults.String()}
 	if run.err != nil {
 		c.Error = &junit.Problem{Message: run.err.Error()}
-	} else if run.Failure != nil {
-		reason := strings.ReplaceAll(run.Failure.Error(), "\n", "; ")
+		r.cases = append(r.cases, c)
+		_ = r.save() // the seed's own error matters more
+		if run.err == cli.ErrInterrupted {
+			return run.err
+		}
+		return fmt.Errorf("%s: %w", c.Name, run.err)
+	}
+
+	v := run.verdict
+	if v == nil {
+		v = &verdict{seed: run.seed, programErr: cmp.Or(run.Failure, errNoReport)}
+	}
+	report := v.forPipe()
+	c.Output += report
+	if err := v.failure(); err != nil {
 		replay := "replay: " + replayLine(os.Args, len(r.command), run.seed)
-		verdict = "FAILED: " + reason
 		r.replays = append(r.replays, replay)
-		c.Failure = &junit.Problem{Message: reason, Details: run.report.String() + replay}
+		c.Failure = &junit.Problem{Message: oneLine(err), Details: report + replay}
 	}
 	r.cases = append(r.cases, c)
 	saved := r.save()
-	switch {
-	case run.err == cli.ErrInterrupted:
-		return run.err
-	case run.err != nil:
-		return fmt.Errorf("%s: %w", c.Name, run.err)
+
+	if cli.IsTerminal(r.out) {
+		report = v.forTerminal()
 	}
-	_, err := fmt.Fprintf(r.out, "%s: %s\n", c.Name, verdict)
+	_, err := io.WriteString(r.out, report)
 	return errors.Join(err, saved)
 }
+
+var errNoReport = errors.New("the seed ended before its report")
 
 // failReferences records why no seed can run, and returns that error.
 func (r *seedResults) failReferences(err error, took time.Duration) error {

@@ -50,9 +50,7 @@ func (f *programFlags) loadReference() error {
 		return err
 	}
 	f.useReference(saved)
-	if doubt := saved.References[0].InputDoubt(); doubt != "" {
-		f.same.unchecked = append(f.same.unchecked, "whether the saved reference is stale: "+doubt)
-	}
+	f.same.inputDoubt = saved.References[0].InputDoubt()
 	return nil
 }
 
@@ -84,7 +82,7 @@ func (r *seedRun) checkInput(cluster *testcluster.Cluster, ended bool) error {
 		return fmt.Errorf("--reference %q: %w; save it again with --save-reference", f.same.loadFrom, err)
 	}
 	if err != nil && ended {
-		r.Unchecked = append(r.Unchecked, fmt.Sprint("whether the saved reference is stale: ", err))
+		f.same.inputDoubt = err.Error() // each run has its own copy of the flags
 	}
 	return nil
 }

@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -55,12 +53,14 @@ type seedRun struct {
 	registryURL, scratch string
 
 	program.Result
+	// verdict is nil for a reference run, and for a seed that has not reached its report.
+	verdict *verdict
 	// err is a failure of the cluster, or an interruption.
 	err      error
 	took     time.Duration
 	finished bool
-	// These hold copies of what was printed.
-	faults, report strings.Builder
+	// faults holds a copy of the printed faults.
+	faults strings.Builder
 }
 
 // begin starts the run, unless it has an error already. The channel is closed at its end.
@@ -182,7 +182,7 @@ func (r *seedRun) shared(g *command.Group) string {
 	return shared
 }
 
-// test runs the command, prints the report and runs the check. Findings count as a failure of the program.
+// test runs the command, and leaves the verdict of a seed or the records of a reference run.
 func (r *seedRun) test(ctx context.Context, cluster *testcluster.Cluster) (err error) {
 	cfg := r.config()
 	cfg.CheckInput = func() error { return r.checkInput(cluster, false) }
@@ -206,107 +206,6 @@ func (r *seedRun) test(ctx context.Context, cluster *testcluster.Cluster) (err e
 	if err := r.checkInput(cluster, r.Failure == nil); err != nil {
 		return err
 	}
-
-	r.noteUnchecked()
-	out := io.MultiWriter(&r.report, r.c.OutOrStdout())
-	completed := r.Failure == nil && !r.CutShort
-	r.Failure = errors.Join(r.Failure, r.printReport(out, cluster))
-	// The audit is asked first, because it would take the clients of the check for the program's.
-	evidence := cluster.Audit().Evidence().String()
-	suspicion := cluster.Audit().Suspicion()
-	gaps := len(cluster.Audit().Doubts()) + len(r.Unfinished) + len(r.flags.program.same.unchecked)
-	if completed && r.flags.program.Checked {
-		evidence = "the check passed; " + evidence
-		if err := r.check(ctx); err != nil && ctx.Err() == nil {
-			if !errors.Is(err, errNoVerdict) {
-				fmt.Fprintf(out, "check: %s\n", suspicion)
-			}
-			r.Failure = errors.Join(r.Failure, fmt.Errorf("the check failed: %w", err))
-		}
-	}
-	if r.Failure == nil && ctx.Err() == nil {
-		r.Failure = r.printVerified(out, evidence, gaps > 0)
-	}
+	r.verdict = r.judge(ctx, cluster)
 	return nil
-}
-
-// printVerified concludes a seed without findings. A gap in the comparison fails it only under --strict, because a correct service
-// can leave the same gap: a filter behind a topic of its own looks like a lost retry, and a running total like a lost window.
-func (r *seedRun) printVerified(out io.Writer, evidence string, hasGaps bool) error {
-	if hasGaps && r.flags.program.strict {
-		return errors.New(`the comparison is incomplete, as the lines with "not checked" say (--strict)`)
-	}
-	fmt.Fprintf(out, "verified: %s; %s\n", evidence, r.Hits)
-	if hasGaps {
-		r.c.PrintErrln(`warning: this seed does not rule out a loss in what was "not checked"; --strict fails such a seed`)
-	}
-	return nil
-}
-
-// printReport returns an error if there are findings. Without --verbose, it lists only the doubts about what the user
-// has asked for. If the user has asked for nothing, those are all doubts about this run.
-func (r *seedRun) printReport(out io.Writer, cluster *testcluster.Cluster) error {
-	findings, unchecked := makeReport(cluster, r.flags.expectations, r.Ended)
-	if path := r.flags.program.same.loadFrom; path != "" && len(findings) > 0 {
-		note := fmt.Sprintf("whether the service still gives the outputs of %q without faults; if it has changed, save them again", path)
-		r.Unchecked = append(r.Unchecked, note)
-	}
-	if r.flags.program.verbose {
-		return printFindings(out, findings, slices.Concat(unchecked, []string{unsentRecords}, r.Unchecked, r.CrashNotes()))
-	}
-	if r.judgesResults() {
-		unchecked = cluster.Audit().Doubts()
-	}
-	return printFindings(out, findings, append(unchecked, r.Unchecked...))
-}
-
-// judgesResults reports whether an expectation or a check says what the program must have done.
-func (r *seedRun) judgesResults() bool {
-	return r.flags.program.Checked || len(r.flags.expectations)+len(r.flags.program.References) > 0
-}
-
-func (r *seedRun) noteUnchecked() {
-	f := &r.flags.program
-	r.Unchecked = append(r.Unchecked, f.same.unchecked...)
-	ended := "the program ended"
-	remedy := "let it run longer"
-	if f.input != "" {
-		ended = "the input was processed"
-		remedy = "spread it over a longer time"
-	}
-	if r.Faults == 0 && len(f.Faults) == 0 {
-		r.Unchecked = append(r.Unchecked, fmt.Sprintf("%s before any fault; %s, or lower --chaos-interval", ended, remedy))
-	}
-	if r.Kills < f.Kills {
-		r.Unchecked = append(r.Unchecked, fmt.Sprintf("%s after %d of its %d kills", ended, r.Kills, f.Kills))
-	}
-	if f.input != "" && !r.judgesResults() {
-		r.Unchecked = append(r.Unchecked, "whether the service's results are complete; add --expect-same or --check")
-	}
-	if f.Checked && r.seed > f.firstSeed && !r.usesScratch() {
-		note := "whether the check sees the results of an earlier seed; keep them in $" + scratchVariable + ", or delete them in each seed"
-		r.Unchecked = append(r.Unchecked, note)
-	}
-}
-
-// The shell exits with these codes if it cannot run a command.
-const notExecutableCode, notFoundCode = 126, 127
-
-// errNoVerdict marks a failure of the check that says nothing about the program.
-var errNoVerdict = errors.New("it gave no verdict")
-
-func (r *seedRun) check(ctx context.Context) error {
-	f := &r.flags.program
-	ctx, cancel := context.WithTimeoutCause(ctx, f.Timeout, fmt.Errorf("%w within %v (--timeout)", errNoVerdict, f.Timeout))
-	defer cancel()
-	r.c.PrintErrf("run the check, for at most %v (--timeout)\n", f.Timeout)
-	p, err := r.start([]string{"sh", "-c", f.checkCommand})
-	if err != nil {
-		return err
-	}
-	err = program.Finish(ctx, p)
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok && (exit.ExitCode() == notExecutableCode || exit.ExitCode() == notFoundCode) {
-		return fmt.Errorf("%w, because a command is missing or not executable: %w", errNoVerdict, err)
-	}
-	return err
 }

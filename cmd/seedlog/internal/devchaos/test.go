@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"seedlog/cmd/internal/testkit/program"
+	"seedlog/cmd/seedlog/internal/cli"
 )
 
 // testName is the name of the command that TestCommand returns.
@@ -16,23 +17,15 @@ func TestCommand(c *cobra.Command) *cobra.Command {
 	c.Long = `Test an application against the faults of production.
 
 For each of five seeds, COMMAND runs against a temporary cluster, whose address is in
-$SEEDLOG_BOOTSTRAP_SERVERS. It is killed and restarted, and some of its sends fail. Brokers then
-die, move leadership and lose responses. If COMMAND exits after an error, it is started again.
+$SEEDLOG_BOOTSTRAP_SERVERS. COMMAND is killed and restarted, some of its sends fail, and then the
+brokers fail. Its outputs must be the same as in two runs without faults. The exit code is 1 if a
+seed fails.
 
-A service does not exit, so name a command that writes a few hundred records for it with --input.
-Name its output topic with --expect-same. The service then first runs twice without faults, and
-each seed must give the same outputs. For results outside Kafka, use --check. Keep the service's
-files in $SEEDLOG_SCRATCH, which is a new folder for each run.
-
-To review what the runs without faults wrote, use --save-reference. To skip those runs later,
-give that file to --reference.
-
-The seeds run side by side, unless COMMAND is seen to use a port, a server or a file that they
-would share. Topics have three partitions by default. The exit code is 1 if a seed fails.`
-	c.Example = "  seedlog test --input ./place-orders --expect-same invoices -- python service.py\n" +
-		"  seedlog test --input ./place-orders --expect-same totals:last-value:by=key --ignore-field json=updated_at -- python totals.py\n" +
-		"  seedlog test --input ./place-orders --check 'python count_rows.py' -- python sink.py\n" +
-		"  seedlog test --seed 3 --instances 2 --input ./place-orders --expect-exactly-once orders:invoices -- java -jar billing.jar"
+Keep the files of COMMAND in $SEEDLOG_SCRATCH, which is a new folder for each run.`
+	c.Example = "  seedlog test --strict --input ./place-orders --expect-same invoices -- python service.py\n" +
+		"  seedlog test --strict --input ./place-orders --expect-same totals:last-value:by=key -- python totals.py\n" +
+		"  seedlog test --strict --input ./place-orders --check 'python count_rows.py' -- python sink.py"
+	groupFlags(c)
 	for name, value := range map[string]string{
 		"chaos":           "true",
 		"seeds":           "1-5",
@@ -63,4 +56,14 @@ would share. Topics have three partitions by default. The exit code is 1 if a se
 		flag.DefValue = text.zero
 	}
 	return c
+}
+
+// groupFlags lets the help begin with the flags that most tests need.
+func groupFlags(c *cobra.Command) {
+	cli.MoveFlags(c, cli.FirstSection, "input", "expect-same", "ignore-field", "check", "strict", "seed")
+	cli.MoveFlags(c, "Flags for the comparison and the report",
+		"allow-unchecked", "expect-at-least-once", "expect-exactly-once", "reference", "save-reference", "junit", "verbose")
+	cli.MoveFlags(c, "Flags for the cluster", "apply", "data-dir", "nodes", "port", "registry", "schema-registry", "set", "ui")
+	cli.MoveFlags(c, "Flags for faults and timing", "chaos", "chaos-faults", "chaos-interval", "program-faults", "kill-program",
+		"restart-program", "instances", "input-topic", "seeds", "parallel", "settle", "timeout", "wait")
 }

@@ -142,40 +142,34 @@ func (d Difference) WrongValue() string {
 	return fmt.Sprintf("%v has %.200s instead of %.200s", key, valueIn(d.Unexpected), valueIn(d.Missing))
 }
 
-// Verified says what a run that keeps the guarantee has shown.
+// Verified says what the outputs of a run that keeps the guarantee are shown to have.
 func (d Difference) Verified() string {
 	r := d.reference
-	compared := []string{"keys and values"}
+	text := d.agreement()
 	if id := r.Outputs[0].ID; id != "" {
-		compared[0] = "only " + string(id)
+		text += ", comparing only " + string(id)
 	}
 	if len(r.ignored) > 0 {
-		compared = append(compared, "without "+strings.Join(r.ignoredNames(), " and "))
+		text += ", ignoring " + strings.Join(r.ignoredNames(), " and ")
 	}
-	if r.Guarantee == LastValue {
-		identity := "key"
-		for _, selector := range r.By {
-			identity += " and " + string(selector)
-		}
-		compared = append(compared, fmt.Sprintf("in %d of %d records, the last for each %s", r.Size(), len(d.outputs), identity))
-	}
+	// The reference itself may lack outputs, which no comparison with it can show.
 	if inputs := len(count(r.inputs)); len(r.owed) > 0 && len(r.owed) < inputs {
-		compared = append(compared, fmt.Sprintf("in outputs that name %d of the %d input records", len(r.owed), inputs))
+		text += fmt.Sprintf("; they name %d of the %d input records", len(r.owed), inputs)
 	}
-	return fmt.Sprintf("%s (compared: %s)", d.agreement(), strings.Join(compared, ", "))
+	return text
 }
 
 func (d Difference) agreement() string {
 	r := d.reference
 	if r.Guarantee == LastValue {
-		text := fmt.Sprintf("all %d %s of %s have the last value of the reference runs", r.Size(), r.Results(), r.Name())
+		text := fmt.Sprintf("has the last value of the reference runs for all %d %s", r.Size(), r.Results())
 		if slices.ContainsFunc(r.records, func(rec Record) bool { return rec.Key == null && rec.By == "" }) {
-			text += ", but only the last of the records without a key is compared (give each record a key, or leave out :last-value)"
+			text += " (the records without a key count as one)"
 		}
 		return text
 	}
 
-	text := fmt.Sprintf("%s has all %d records of the reference runs", r.Name(), r.Size())
+	text := fmt.Sprintf("has all %d records of the reference runs", r.Size())
 	if r.Guarantee == ExactlyOnce {
 		text += " exactly once"
 	} else if len(d.Repeated) > 0 {
@@ -184,8 +178,17 @@ func (d Difference) agreement() string {
 	if d.Diverted > 0 {
 		text += fmt.Sprintf(", %d of them as dead letters", d.Diverted)
 	}
-	if distinct := len(r.counts); distinct < r.Size() {
-		text += fmt.Sprintf(", but only %d of them differ, so a repeated one can hide a lost one (give each record an ID)", distinct)
-	}
 	return text
+}
+
+// BlindSpot says which losses no comparison with the reference can show, or returns "".
+func (r *Reference) BlindSpot() string {
+	switch distinct := len(r.counts); {
+	case r.Size() == 0:
+		return fmt.Sprintf("the records of %s: the reference runs leave no value to compare, as when tombstones delete all keys", r.Name())
+	case distinct < r.Size() && r.Guarantee == AtLeastOnce:
+		return fmt.Sprintf("a loss among the equal records of %s: only %d of the %d differ, so a repeated one can hide a lost one; give each record an ID",
+			r.Name(), distinct, r.Size())
+	}
+	return ""
 }

@@ -84,7 +84,7 @@ func (s *story) judge(outputs []Record, passes bool) error {
 	d := r.Compare(outputs)
 	switch {
 	case d.Holds():
-		s.verdict = d.Verified() + "; " + cmp.Or(d.Doubt(func(r Record) bool { return r.Offset < 2 }), "no doubt")
+		s.verdict = d.Verified() + "; " + cmp.Or(r.BlindSpot(), d.Doubt(func(r Record) bool { return r.Offset < 2 }), "no doubt")
 	case r.Guarantee == LastValue:
 		s.verdict = d.WrongValue()
 	default:
