@@ -91,7 +91,7 @@ func TestAStageIsCoveredOnlyIfAComparedOutputFollowsEachRecord(t *testing.T) {
 			c.expectText(c.coverage().Gaps, gap)
 		},
 		"a record names no input": func(c client) {
-			c.feed("z=9")
+			c.write(topic, "z=9")
 			readBack(c)
 			c.write(invoices, "a=x")
 			c.expectText(c.coverage().Gaps, gap)

@@ -136,3 +136,15 @@ func TestASumIsNotTakenForAnID(t *testing.T) {
 		t.Errorf("the copy stems from %v", source)
 	}
 }
+
+func TestAReferenceOfOnlyDeletedKeysComparesNothing(t *testing.T) {
+	var s story
+	for _, line := range []string{"expect out:last-value:by=key", "calm a=1 a="} {
+		if err := s.step(line); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if r, err := s.reference(); err != nil || !strings.Contains(r.BlindSpot(), "no value to compare") {
+		t.Errorf("the reference is %v, and the error %v", r, err)
+	}
+}
