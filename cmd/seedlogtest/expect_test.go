@@ -94,7 +94,8 @@ func TestAnExpectationMatchesFieldsInSeveralOutputs(t *testing.T) {
 		},
 		"the wrong order": func(c client) {
 			c.write(invoices, `x={"order":2}`, `x={"order":1}`)
-			c.expectReport(seedlogtest.ReorderedKeys, `earlier record is "1"`, `History of "1"`, "a later record's output written, output written", "one worker")
+			c.expectReport(seedlogtest.ReorderedKeys, `earlier record is "1"`, `History of "1"`,
+				"a later record's output written, output written", "one worker")
 		},
 		"no two records to compare": func(c client) {
 			c.createTopic("letters", -1)

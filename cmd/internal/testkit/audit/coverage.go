@@ -154,7 +154,7 @@ func (c *coverage) uncompared(o Output) Gap {
 	if !slices.Contains(c.written, o.Topic) {
 		when = " only without faults"
 	} else if len(c.references) > 0 && !writtenWithoutFaults {
-		when = " only under faults"
+		when = fmt.Sprintf(" only under faults (a dead-letter topic follows its output, as in %s,%s)", c.references[0].Outputs[0].Name, o.Topic)
 	}
 	return Gap{Topic: o.Topic, Uncompared: true, Text: fmt.Sprintf("topic %q, which the program writes%s", o.Topic, when)}
 }

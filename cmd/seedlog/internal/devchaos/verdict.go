@@ -137,7 +137,7 @@ func (v *verdict) writeDetails(text *strings.Builder, gapPrefix string) {
 	for _, gap := range v.gaps {
 		remedy := ""
 		if gap.Uncompared {
-			remedy = fmt.Sprintf("; compare it with --expect-same, or waive it with --allow-unchecked %s", gap.Topic)
+			remedy = "; compare it with --expect-same, or waive it with --allow-unchecked"
 		}
 		fmt.Fprintln(text, gapPrefix+gap.Text+remedy)
 	}

@@ -61,7 +61,7 @@ func TestAMisspeltWaiverIsFound(t *testing.T) {
 func TestAPipedReportKeepsTheLinesThatScriptsRead(t *testing.T) {
 	const want = `passed with 1 gap in the comparison; --strict fails such a seed
 report: no findings
-report: not checked: topic "audit"; compare it with --expect-same, or waive it with --allow-unchecked audit
+report: not checked: topic "audit"; compare it with --expect-same, or waive it with --allow-unchecked
   OUTPUT    RECORDS  RESULT
   audit     166      not compared
   invoices  200      has all 200 records
