@@ -17,7 +17,7 @@ func TestApplyAndExport(t *testing.T) {
 	t.Setenv("RENE_PASSWORD", "rené-secret")
 	b, _ := runningBroker(t, withAuthorizer...)
 	s := shell{t, b.Addr}
-	const apply, matches = "apply -f ../internal/declared/testdata/cluster.yaml", "The cluster matches the file.\n"
+	const apply, matches = "apply -f ../internal/admin/declared/testdata/cluster.yaml", "The cluster matches the file.\n"
 	planned := s.expect(3, "", apply+" --dry-run", "+ acl User:*: deny describe-configs on cluster from 10.0.0.1")
 	s.prints("topic list", "")
 	s.prints(apply, planned)

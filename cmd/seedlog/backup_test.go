@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"seedlog/cmd/internal/admin/cluster"
 	"seedlog/cmd/internal/testsize"
-	"seedlog/cmd/seedlog/internal/cluster"
 	"seedlog/node/restore"
 )
 

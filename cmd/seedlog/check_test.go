@@ -11,10 +11,10 @@ import (
 	"strings"
 	"testing"
 
+	"seedlog/cmd/internal/admin/checklist"
+	"seedlog/cmd/internal/admin/cluster"
 	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/internal/testsize"
-	"seedlog/cmd/seedlog/internal/checklist"
-	"seedlog/cmd/seedlog/internal/cluster"
 	"seedlog/node/config"
 )
 

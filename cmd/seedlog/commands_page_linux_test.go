@@ -19,7 +19,7 @@ import (
 	"github.com/yuin/goldmark"
 	"github.com/yuin/goldmark/extension"
 
-	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/internal/cli"
 )
 
 var update = flag.Bool("update", false, "rewrite docs/commands.md")

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"seedlog/cmd/internal/admin/cluster"
 	"seedlog/cmd/internal/testsize"
-	"seedlog/cmd/seedlog/internal/cluster"
 	"seedlog/node/config"
 )
 

@@ -67,17 +67,16 @@ func TestDevRefusesChaosFlagsThatCannotWork(t *testing.T) {
 	}
 }
 
-// Only the packages devchaos and fixture may import the fault injectors, so no setting or environment variable can enable them in
+// Only the test kit may import the fault injectors, so no setting or environment variable can enable them in
 // `seedlog start`.
 func TestFaultsCannotBeInjectedIntoStart(t *testing.T) {
 	expectError(t, 2, []string{"start", "--chaos"}, "unknown flag")
 	injectors := []string{
 		"cmd/internal/testkit/chaos", "cmd/internal/testkit/faulthost", "cmd/internal/testkit/intercept", "cmd/internal/testkit/program",
 		"cmd/internal/testkit/testcluster", "cmd/internal/testkit/moment", "cmd/internal/testkit/testbed",
-		"cmd/campaign/internal/realrun", "cmd/seedlogtest",
+		"cmd/internal/campaign/realrun", "cmd/seedlogtest",
 	}
-	users := append([]string{"cmd/campaign", "cmd/internal/testkit", "cmd/seedlog/internal/fixture"}, injectors...)
-	const devChaos = "cmd/seedlog/internal/devchaos/"
+	users := append([]string{"cmd/internal/campaign", "cmd/internal/testkit"}, injectors...)
 	root := filepath.Join("..", "..")
 	err := fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
@@ -85,9 +84,9 @@ func TestFaultsCannotBeInjectedIntoStart(t *testing.T) {
 			return err
 		case entry.IsDir() && (entry.Name() == "testdata" || entry.Name()[0] == '.' || slices.Contains(users, name)):
 			return fs.SkipDir
-		case path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") || strings.HasPrefix(name, devChaos):
+		case path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go"):
 			return nil
-		case name == "cmd/seedlog/internal/container/testcontainer_settings.go": // the test image has the defaults of package testbed
+		case name == "cmd/internal/deployment/container/testcontainer_settings.go": // the test image has the defaults of package testbed
 			return nil
 		}
 		source, err := os.ReadFile(filepath.Join(root, name))
@@ -100,13 +99,13 @@ func TestFaultsCannotBeInjectedIntoStart(t *testing.T) {
 		}
 		for _, imported := range file.Imports {
 			if slices.Contains(injectors, strings.TrimPrefix(strings.Trim(imported.Path.Value, `"`), "seedlog/")) {
-				t.Errorf("%s imports %s, which only %s*.go may", name, imported.Path.Value, devChaos)
+				t.Errorf("%s imports %s, which only the test kit may", name, imported.Path.Value)
 			}
 		}
-		if strings.Contains(string(source), "chaos.RunCluster") && name != "cmd/seedlog/internal/dev/dev.go" {
+		if strings.Contains(string(source), "chaos.RunCluster") && name != "cmd/internal/dev/dev.go" {
 			t.Errorf("%s calls RunCluster, which only `seedlog dev` may", name)
 		}
-		if strings.Contains(string(source), ".runWithFaults") && name != "cmd/seedlog/internal/container/testcontainer.go" {
+		if strings.Contains(string(source), ".runWithFaults") && name != "cmd/internal/deployment/container/testcontainer.go" {
 			t.Errorf("%s calls runWithFaults, which only `seedlog testcontainer` may", name)
 		}
 		return nil

@@ -14,11 +14,11 @@ import (
 	"testing"
 	"time"
 
+	"seedlog/cmd/internal/admin/cluster"
+	"seedlog/cmd/internal/cli"
 	"seedlog/cmd/internal/harness/child"
 	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/internal/testsize"
-	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/cmd/seedlog/internal/cluster"
 )
 
 // devCluster is `seedlog dev`, run as a child process of the test.

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"seedlog/cmd/internal/cli"
 	"seedlog/cmd/internal/testsize"
-	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlogtest"
 )
 

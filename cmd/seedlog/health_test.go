@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"testing"
 
+	"seedlog/cmd/internal/admin/cluster"
 	"seedlog/cmd/internal/testsize"
-	"seedlog/cmd/seedlog/internal/cluster"
 	"seedlog/node/config"
 )
 

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/admin/cluster"
 	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/internal/testsize"
-	"seedlog/cmd/seedlog/internal/cluster"
 )
 
 // formatExtraBroker writes the settings of an additional broker, and formats its directory with the given cluster ID.

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"seedlog/cmd/internal/adapter/livenode"
-	"seedlog/cmd/seedlog/internal/logs"
-	"seedlog/cmd/seedlog/internal/produce"
+	"seedlog/cmd/internal/admin/produce"
+	"seedlog/cmd/internal/recovery/logs"
 )
 
 func TestLogDumpTakesDirectories(t *testing.T) {

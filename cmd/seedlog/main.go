@@ -1,5 +1,5 @@
-// Command seedlog is the broker and its command line. Each group of subcommands is a package
-// under internal, listed in rootCommand.
+// Command seedlog is the broker and its command line. It only assembles the subcommands, in rootCommand.
+// Their code is in the folders of cmd/internal, one for each product.
 package main
 
 import (
@@ -10,36 +10,36 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"seedlog/cmd/seedlog/internal/acl"
-	"seedlog/cmd/seedlog/internal/apply"
-	"seedlog/cmd/seedlog/internal/bench"
-	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/cmd/seedlog/internal/cluster"
-	"seedlog/cmd/seedlog/internal/consume"
-	"seedlog/cmd/seedlog/internal/container"
-	"seedlog/cmd/seedlog/internal/dev"
-	"seedlog/cmd/seedlog/internal/devchaos"
-	"seedlog/cmd/seedlog/internal/fixture"
-	"seedlog/cmd/seedlog/internal/groups"
-	"seedlog/cmd/seedlog/internal/kubernetes"
-	"seedlog/cmd/seedlog/internal/logs"
-	"seedlog/cmd/seedlog/internal/mirrors"
-	"seedlog/cmd/seedlog/internal/nodeflags"
-	"seedlog/cmd/seedlog/internal/produce"
-	"seedlog/cmd/seedlog/internal/profile"
-	"seedlog/cmd/seedlog/internal/quota"
-	"seedlog/cmd/seedlog/internal/recovery"
-	"seedlog/cmd/seedlog/internal/registrycmd"
-	"seedlog/cmd/seedlog/internal/schemacmd"
-	"seedlog/cmd/seedlog/internal/settings"
-	"seedlog/cmd/seedlog/internal/start"
-	"seedlog/cmd/seedlog/internal/storagecmd"
-	"seedlog/cmd/seedlog/internal/topic"
-	"seedlog/cmd/seedlog/internal/transaction"
-	"seedlog/cmd/seedlog/internal/ui"
-	"seedlog/cmd/seedlog/internal/undelete"
-	"seedlog/cmd/seedlog/internal/user"
-	"seedlog/cmd/seedlog/internal/verify"
+	"seedlog/cmd/internal/admin/acl"
+	"seedlog/cmd/internal/admin/apply"
+	"seedlog/cmd/internal/admin/cluster"
+	"seedlog/cmd/internal/admin/consume"
+	"seedlog/cmd/internal/admin/groups"
+	"seedlog/cmd/internal/admin/mirrors"
+	"seedlog/cmd/internal/admin/produce"
+	"seedlog/cmd/internal/admin/profile"
+	"seedlog/cmd/internal/admin/quota"
+	"seedlog/cmd/internal/admin/settings"
+	"seedlog/cmd/internal/admin/topic"
+	"seedlog/cmd/internal/admin/transaction"
+	"seedlog/cmd/internal/admin/user"
+	"seedlog/cmd/internal/cli"
+	"seedlog/cmd/internal/console"
+	"seedlog/cmd/internal/deployment/container"
+	"seedlog/cmd/internal/deployment/kubernetes"
+	"seedlog/cmd/internal/dev"
+	"seedlog/cmd/internal/load/bench"
+	"seedlog/cmd/internal/load/verify"
+	"seedlog/cmd/internal/recovery/logs"
+	"seedlog/cmd/internal/recovery/quorumcmd"
+	"seedlog/cmd/internal/recovery/storagecmd"
+	"seedlog/cmd/internal/recovery/undelete"
+	"seedlog/cmd/internal/registry/registrycmd"
+	"seedlog/cmd/internal/registry/schemacmd"
+	"seedlog/cmd/internal/server/nodeflags"
+	"seedlog/cmd/internal/server/start"
+	"seedlog/cmd/internal/testkit/devchaos"
+	"seedlog/cmd/internal/testkit/fixture"
 	"seedlog/disk/osfs"
 )
 
@@ -72,11 +72,11 @@ func rootCommand() *cobra.Command {
 	root.SetVersionTemplate("{{.Version}}\n")
 
 	quorum := cluster.QuorumCommand(new(nodeflags.Flags))
-	quorum.AddCommand(recovery.Command())
+	quorum.AddCommand(quorumcmd.Command())
 	topics := topic.Command()
 	topics.AddCommand(undelete.Command())
 
-	addGroup(root, "Run a cluster", start.Command(), dev.Command(), ui.Command(), registrycmd.Command())
+	addGroup(root, "Run a cluster", start.Command(), dev.Command(), console.Command(), registrycmd.Command())
 	addGroup(root, "Work with topics and records", topics, produce.Command(), consume.Command(), groups.Command(), transaction.Command(), schemacmd.Command())
 	addGroup(root, "Test and measure", devchaos.TestCommand(dev.Command()), verify.Command(), bench.Command())
 	addGroup(root, "Manage settings and access",

@@ -5,8 +5,8 @@ import (
 	"os"
 	"testing"
 
+	"seedlog/cmd/internal/cli"
 	"seedlog/cmd/internal/testsize"
-	"seedlog/cmd/seedlog/internal/cli"
 )
 
 // runAsProgram is the environment variable that makes the test binary run main instead of the tests.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"seedlog/cmd/internal/declared"
+	"seedlog/cmd/internal/admin/declared"
 	"seedlog/cmd/internal/testsize"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"seedlog/cmd/internal/admin/cluster"
 	"seedlog/cmd/internal/testsize"
-	"seedlog/cmd/seedlog/internal/cluster"
 )
 
 // awaitLoad waits until the cluster is healthy and the brokers' replica and leader counts match `want`. For

@@ -14,8 +14,8 @@ import (
 
 	"seedlog/cmd/internal/harness/child"
 	"seedlog/cmd/internal/harness/localnode"
+	"seedlog/cmd/internal/load/driver"
 	"seedlog/cmd/port"
-	"seedlog/cmd/seedlog/internal/rig"
 )
 
 // seedlogCommand returns a command that runs the test binary as the seedlog program; see TestMain.
@@ -58,10 +58,10 @@ func runSeedlog(t *testing.T, stdin string, args ...string) (out, errs string, c
 	return o.String(), e.String(), cmd.ProcessState.ExitCode()
 }
 
-// listeningBroker calls rig.StartBrokerUnder, and connects to the broker. It kills the broker at the end of the test.
-func listeningBroker(t *testing.T, wrap []string, dir string, settings ...string) (*rig.Broker, *rig.Conn) {
+// listeningBroker calls driver.StartBrokerUnder, and connects to the broker. It kills the broker at the end of the test.
+func listeningBroker(t *testing.T, wrap []string, dir string, settings ...string) (*driver.Broker, *driver.Conn) {
 	t.Helper()
-	b, err := rig.StartBrokerUnder(wrap, dir, settings...)
+	b, err := driver.StartBrokerUnder(wrap, dir, settings...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/internal/cli"
 	"seedlog/cmd/seedlogtest"
 )
 

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/admin/cluster"
 	"seedlog/cmd/internal/testsize"
-	"seedlog/cmd/seedlog/internal/cluster"
 )
 
 // commit commits an offset in partition 0. Unlike `group seek`, it accepts an offset beyond the end.

@@ -16,10 +16,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"seedlog/cmd/internal/cli"
+	"seedlog/cmd/internal/console"
 	"seedlog/cmd/internal/registry/store"
 	"seedlog/cmd/internal/testsize"
-	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/cmd/seedlog/internal/ui"
 	"seedlog/cmd/seedlogtest"
 )
 
@@ -40,7 +40,7 @@ func (s shell) client(opts ...kgo.Opt) *kgo.Client {
 // consoleShows reloads the records of a topic until the console says that it has read them all. The page must then have n.
 func (s shell) consoleShows(topic string, n int) {
 	s.t.Helper()
-	console, err := ui.Listen(ui.Config{Cluster: &cli.ClientFlags{Brokers: []string{s.addr}}, Address: "127.0.0.1:0"})
+	console, err := console.Listen(console.Config{Cluster: &cli.ClientFlags{Brokers: []string{s.addr}}, Address: "127.0.0.1:0"})
 	s.must(err)
 	done := make(chan error)
 	go func() { done <- console.Serve(s.t.Context()) }()

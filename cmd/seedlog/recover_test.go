@@ -9,9 +9,9 @@ import (
 	"syscall"
 	"testing"
 
+	"seedlog/cmd/internal/admin/cluster"
 	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/internal/testsize"
-	"seedlog/cmd/seedlog/internal/cluster"
 )
 
 const recoveredClusterID = "MkU3OEVBNTcwNTJENDM2Qg"

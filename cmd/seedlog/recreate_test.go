@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"seedlog/cmd/internal/admin/cluster"
 	"seedlog/cmd/internal/testsize"
-	"seedlog/cmd/seedlog/internal/cluster"
 )
 
 // Topics are repeatedly created, written to and deleted while the nodes are killed in turn. Afterwards the

@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/load/driver"
 	"seedlog/cmd/internal/testsize"
-	"seedlog/cmd/seedlog/internal/rig"
 	"seedlog/storage/record"
 )
 
@@ -41,8 +41,8 @@ var refSegments = []struct{ base, log int64 }{
 type reference struct {
 	t   *testing.T
 	dir string
-	b   *rig.Broker
-	c   *rig.Conn
+	b   *driver.Broker
+	c   *driver.Conn
 }
 
 func newReference(t *testing.T) *reference {
@@ -103,7 +103,7 @@ func (r *reference) write() {
 		if err != nil {
 			r.t.Fatal(err)
 		}
-		reply := rig.NewProduceReply(refTopic)
+		reply := driver.NewProduceReply(refTopic)
 		if base, err := reply.Check(answer); err != nil || base != int64(seq) {
 			r.t.Fatalf("batch of sequence %d got offset %d, %v", seq, base, err)
 		}
@@ -114,7 +114,7 @@ func (r *reference) write() {
 func (r *reference) fetch(offset int64, maxBytes int32) []byte {
 	r.t.Helper()
 	req := kmsg.NewPtrFetchRequest()
-	req.Version = rig.FetchVersion
+	req.Version = driver.FetchVersion
 	req.MaxWaitMillis = 500
 	req.MinBytes = 1
 	req.MaxBytes = maxBytes

@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"seedlog/cmd/seedlog/internal/cluster"
+	"seedlog/cmd/internal/admin/cluster"
 )
 
 // lastingSettings keep the archived data from expiring.

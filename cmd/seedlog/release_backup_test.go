@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"seedlog/cmd/seedlog/internal/cluster"
+	"seedlog/cmd/internal/admin/cluster"
 )
 
 // writeDeletedTopic leaves the offsets 0 to 9 of the topic "gone" only in the backup.

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/admin/cluster"
 	"seedlog/cmd/internal/harness/localnode"
-	"seedlog/cmd/seedlog/internal/cluster"
 )
 
 // The nodes of controller-settings.zip. Only the controller is a voter.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"seedlog/cmd/seedlog/internal/cluster"
+	"seedlog/cmd/internal/admin/cluster"
 )
 
 func resumeRestoredNode(t *testing.T, folder string) shell {

@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"seedlog/cmd/seedlog/internal/cluster"
+	"seedlog/cmd/internal/admin/cluster"
 )
 
 // The archive's topic has the offsets 5 to 29, all of them only in the object store, and the record at offset n has

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"seedlog/cmd/seedlog/internal/cluster"
+	"seedlog/cmd/internal/admin/cluster"
 )
 
 const archivedUndelete = "topic undelete orders ledger --work-dir "

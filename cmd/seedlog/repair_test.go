@@ -9,14 +9,14 @@ import (
 	"testing"
 	"time"
 
-	"seedlog/cmd/seedlog/internal/rig"
+	"seedlog/cmd/internal/load/driver"
 )
 
 func TestOnlyCopyIsReportedAndRepairedByHand(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
 	folder := filepath.Join(dir, "orders-0")
-	var b *rig.Broker
+	var b *driver.Broker
 	start := func() { b, _ = listeningBroker(t, nil, dir, "log.scrub.interval.ms=100") }
 	expect := func(want, stdin string, args ...string) {
 		t.Helper()

@@ -15,12 +15,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/internal/harness/child"
+	"seedlog/cmd/internal/load/driver"
 	"seedlog/cmd/internal/testsize"
-	"seedlog/cmd/seedlog/internal/rig"
 )
 
 // resources returns the broker's resident memory in bytes and its number of file descriptors.
-func resources(t *testing.T, b *rig.Broker) (rss int64, descriptors int) {
+func resources(t *testing.T, b *driver.Broker) (rss int64, descriptors int) {
 	t.Helper()
 	kb, err := child.MemoryKB(b.PID(), "VmRSS")
 	if err != nil {
@@ -48,7 +48,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 
 // runningBroker starts a broker and waits for a response. A connection is not enough, because a broker listens
 // before it opens its files.
-func runningBroker(t *testing.T, settings ...string) (*rig.Broker, *rig.Conn) {
+func runningBroker(t *testing.T, settings ...string) (*driver.Broker, *driver.Conn) {
 	t.Helper()
 	b, c := listeningBroker(t, nil, filepath.Join(t.TempDir(), "data"), settings...)
 	mustRequest(t, c, kmsg.NewPtrMetadataRequest())
@@ -170,7 +170,7 @@ func TestDeletedPartitionsLeaveNothing(t *testing.T) {
 	}
 }
 
-func mustRequest(t *testing.T, c *rig.Conn, req kmsg.Request) kmsg.Response {
+func mustRequest(t *testing.T, c *driver.Conn, req kmsg.Request) kmsg.Response {
 	t.Helper()
 	resp, err := c.Request(req)
 	if err != nil {

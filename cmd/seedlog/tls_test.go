@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/internal/harness/testca"
+	"seedlog/cmd/internal/load/driver"
 	"seedlog/cmd/internal/testsize"
-	"seedlog/cmd/seedlog/internal/rig"
 )
 
 // mutualNode is a formatted cluster of one node. Its listeners BROKER, CONTROLLER and CLIENT
@@ -44,7 +44,7 @@ func formatMutual(t *testing.T, settings ...string) *mutualNode {
 func (n *mutualNode) addr(i int) string { return fmt.Sprintf("127.0.0.1:%d", n.port+i) }
 
 func (n *mutualNode) start() *mutualNode {
-	broker, err := rig.RunBroker(n.addr(0), filepath.Join(n.dir, "data"), seedlogCommand(context.Background(), n.t, "start", n.server))
+	broker, err := driver.RunBroker(n.addr(0), filepath.Join(n.dir, "data"), seedlogCommand(context.Background(), n.t, "start", n.server))
 	if err != nil {
 		n.t.Fatal(err)
 	}

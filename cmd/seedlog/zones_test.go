@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"seedlog/cmd/internal/admin/cluster"
 	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/internal/testsize"
-	"seedlog/cmd/seedlog/internal/cluster"
 )
 
 // startVoters starts one voter for each list of settings, with a static quorum.

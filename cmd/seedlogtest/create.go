@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"seedlog/cmd/internal/adapter/stores"
-	"seedlog/cmd/internal/declared"
+	"seedlog/cmd/internal/admin/declared"
 	"seedlog/cmd/internal/testkit/chaos"
 	"seedlog/cmd/internal/testkit/inmemory"
 	"seedlog/cmd/internal/testkit/testbed"

@@ -2,7 +2,7 @@
 # labels that jmx_exporter gives with its usual rules (lower case, PerSec as _total), and those of kafka_exporter.
 #
 # The comment above a rule names its original in Kafka. After a change, regenerate docs/metrics.md:
-#   go test ./cmd/seedlog/internal/monitor -run MetricsPage -update
+#   go test ./cmd/internal/server/monitor -run MetricsPage -update
 groups:
   # As in Kafka, the series without a topic is the broker's total.
   - name: seedlog-kafka-topics

@@ -1,5 +1,5 @@
 // Package metrics holds the counters that the parts of a node update as they work. No decision of the broker depends on
-// them. cmd/seedlog/internal/monitor gives them their names and serves them, and the simulator compares them with the
+// them. cmd/internal/server/monitor gives them their names and serves them, and the simulator compares them with the
 // traffic on its network.
 //
 // The counters are on the data path. A successful request therefore takes no lock and allocates nothing here, and it

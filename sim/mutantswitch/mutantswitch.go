@@ -1,7 +1,7 @@
 // Package mutantswitch selects which mutant is active in a simulator binary that has several compiled in. A
 // mutant is a patch that adds a deliberate bug to the broker, to test that the simulator finds it.
 //
-// No file of the broker imports this package. Package cmd/campaign/internal/mutant adds the calls at build
+// No file of the broker imports this package. Package cmd/internal/campaign/mutant adds the calls at build
 // time.
 package mutantswitch
 

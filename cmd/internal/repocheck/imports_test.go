@@ -15,7 +15,8 @@ var cloudAdapters = words(`seedlog/cmd/internal/adapter/stores seedlog/cmd/inter
 	seedlog/cmd/internal/adapter/azurestore seedlog/cmd/internal/adapter/gcsstore`)
 
 // cloudUsers matches the packages that run a node with the user's settings, which may name such a store.
-var cloudUsers = words(`seedlog/cmd/seedlog/... seedlog/cmd/seedlogtest`)
+var cloudUsers = words(`seedlog/cmd/seedlog seedlog/cmd/seedlogtest seedlog/cmd/internal/server/... seedlog/cmd/internal/recovery/...
+	seedlog/cmd/internal/deployment/... seedlog/cmd/internal/dev seedlog/cmd/internal/testkit/devchaos seedlog/cmd/internal/load/bench`)
 
 var (
 	cloudSDKs = words(`github.com/aws/... github.com/Azure/... google.golang.org/api/...`)

@@ -17,7 +17,7 @@ var invariantNumber = regexp.MustCompile(`^"[CIRS][0-9]{1,2}"$`)
 // Packages below node and storage cannot import checker, so they may use literals that name a known invariant.
 func invariantLiterals(pkg *packages.Package, path string) (out []problem) {
 	broker := in(words("node/... storage/..."), path)
-	if path == "checker" || (!broker && !in(words("checker/... scenarios/... cmd/campaign cmd/internal/..."), path)) {
+	if path == "checker" || (!broker && !in(words("checker/... scenarios/... cmd/internal/..."), path)) {
 		return nil
 	}
 	report := func(lit *ast.BasicLit) {

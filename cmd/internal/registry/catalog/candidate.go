@@ -7,8 +7,8 @@ import (
 	"strings"
 	"sync"
 
-	"seedlog/cmd/internal/schema"
-	"seedlog/cmd/internal/schema/protoschema"
+	"seedlog/cmd/internal/registry/schema"
+	"seedlog/cmd/internal/registry/schema/protoschema"
 )
 
 // candidate is the schema of a request. It is parsed leniently, so that it finds a version that would be refused today.

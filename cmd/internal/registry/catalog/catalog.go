@@ -9,7 +9,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"seedlog/cmd/internal/schema"
+	"seedlog/cmd/internal/registry/schema"
 )
 
 // Reference names a version of another subject, under the name by which a schema's text refers to it.

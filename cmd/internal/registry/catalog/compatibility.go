@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"seedlog/cmd/internal/schema"
+	"seedlog/cmd/internal/registry/schema"
 )
 
 // Level is a compatibility level. BACKWARD lets a new schema read old data, FORWARD lets an old schema read new data,

@@ -3,7 +3,7 @@ package catalog
 import (
 	"crypto/sha256"
 
-	"seedlog/cmd/internal/schema"
+	"seedlog/cmd/internal/registry/schema"
 )
 
 // identity is what matching needs of a parsed version.

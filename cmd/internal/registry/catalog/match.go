@@ -9,7 +9,7 @@ package catalog
 import (
 	"slices"
 
-	"seedlog/cmd/internal/schema"
+	"seedlog/cmd/internal/registry/schema"
 )
 
 // reach says how far a version's text may be from the request's.

@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"seedlog/cmd/internal/schema"
+	"seedlog/cmd/internal/registry/schema"
 	"seedlog/cmd/internal/testsize"
 )
 

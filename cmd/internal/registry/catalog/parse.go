@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"seedlog/cmd/internal/schema"
-	"seedlog/cmd/internal/schema/anyschema"
+	"seedlog/cmd/internal/registry/schema"
+	"seedlog/cmd/internal/registry/schema/anyschema"
 )
 
 // Parse parses a definition with its references, which may be soft-deleted.

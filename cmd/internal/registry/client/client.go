@@ -17,7 +17,7 @@ import (
 	"unicode"
 
 	"seedlog/cmd/internal/registry/catalog"
-	"seedlog/cmd/internal/schema"
+	"seedlog/cmd/internal/registry/schema"
 )
 
 // LoadTimeout limits each request for a schema that records need, because a reader waits for it.

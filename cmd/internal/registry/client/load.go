@@ -9,7 +9,7 @@ import (
 	"net/url"
 
 	"seedlog/cmd/internal/registry/catalog"
-	"seedlog/cmd/internal/schema"
+	"seedlog/cmd/internal/registry/schema"
 )
 
 // load reads a schema that records need. Its error is shown beside each of them, so it is only a summary.

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"seedlog/cmd/internal/registry/catalog"
-	"seedlog/cmd/internal/schema"
+	"seedlog/cmd/internal/registry/schema"
 )
 
 // segment escapes a subject for a path. A server would remove "." and ".." from it.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"seedlog/cmd/internal/registry/catalog"
-	"seedlog/cmd/internal/schema/anyschema"
+	"seedlog/cmd/internal/registry/schema/anyschema"
 )
 
 // OnlyHosts refuses a request unless its Host is an IP address, a name of loopback or one of the given names. That stops DNS rebinding, in which a

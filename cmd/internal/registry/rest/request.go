@@ -13,7 +13,7 @@ import (
 	"unicode/utf8"
 
 	"seedlog/cmd/internal/registry/catalog"
-	"seedlog/cmd/internal/schema"
+	"seedlog/cmd/internal/registry/schema"
 )
 
 // bodyMaxBytes leaves room for the escapes of the largest schema.

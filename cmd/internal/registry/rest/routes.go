@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"seedlog/cmd/internal/registry/catalog"
+	"seedlog/cmd/internal/registry/schema"
 	"seedlog/cmd/internal/registry/store"
-	"seedlog/cmd/internal/schema"
 )
 
 var routes = []route{

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"seedlog/cmd/internal/registry/catalog"
-	"seedlog/cmd/internal/schema"
+	"seedlog/cmd/internal/registry/schema"
 )
 
 // versionBody is a version in a response. Each operation clears the fields that Confluent's registry leaves out of it.

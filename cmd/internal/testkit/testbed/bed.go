@@ -14,7 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"seedlog/cmd/internal/declared"
+	"seedlog/cmd/internal/admin/declared"
 	"seedlog/cmd/internal/registry"
 	"seedlog/cmd/internal/testkit/chaos"
 	"seedlog/cmd/internal/testkit/moment"

@@ -20,7 +20,7 @@ from world import (
     write_properties,
 )
 
-DECLARED = Path(__file__).resolve().parents[4] / "cmd/internal/declared/testdata/cluster.yaml"
+DECLARED = Path(__file__).resolve().parents[4] / "cmd/internal/admin/declared/testdata/cluster.yaml"
 LOGIN = 'org.apache.kafka.common.security.plain.PlainLoginModule required password="pw"'
 SETTINGS = [
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",

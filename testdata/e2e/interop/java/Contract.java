@@ -38,7 +38,7 @@ import org.apache.kafka.common.errors.RetriableException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Serves the calls of cmd/campaign/internal/apps/library.go. An instance is one client. Usage: Contract BROKERS */
+/** Serves the calls of cmd/internal/campaign/apps/library.go. An instance is one client. Usage: Contract BROKERS */
 public final class Contract implements ConsumerRebalanceListener {
     private static final ObjectMapper JSON = new ObjectMapper();
 

@@ -1,4 +1,4 @@
-"""Serves the calls of cmd/campaign/internal/apps/library.go with librdkafka. Usage: contract.py BROKERS"""
+"""Serves the calls of cmd/internal/campaign/apps/library.go with librdkafka. Usage: contract.py BROKERS"""
 
 import json
 import os

@@ -1,0 +1,74 @@
+package consume
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/internal/registry/serde"
+)
+
+// reasonsMax is how many different reasons for raw output the command prints for keys, and again for values.
+const reasonsMax = 20
+
+// recordDecoder decodes records with a schema registry, and warns of those that it cannot decode.
+type recordDecoder struct {
+	decoder  *serde.Decoder
+	warnings io.Writer
+	reasons  map[serde.Part][]string // those that were printed
+	raw      int                     // keys and values that were not decoded
+}
+
+func newRecordDecoder(decoder *serde.Decoder, warnings io.Writer) *recordDecoder {
+	return &recordDecoder{decoder: decoder, warnings: warnings, reasons: map[serde.Part][]string{}}
+}
+
+// decodedPart is a key or a value. Without a schema, its bytes are raw.
+type decodedPart struct {
+	bytes  []byte
+	schema *serde.Schema
+	reason string
+}
+
+// decode is not interrupted by a signal, because the remaining records would then be printed raw and committed.
+func (d *recordDecoder) decode(r *kgo.Record, part serde.Part, data []byte) decodedPart {
+	decoded, err := d.decoder.ForTopic(r.Topic).Decode(context.Background(), part, data, r.Headers...)
+	switch {
+	case err == nil:
+		return decodedPart{bytes: decoded.JSON, schema: &decoded.Schema}
+	case data == nil, part == serde.Key && errors.Is(err, serde.ErrNoSchemaID):
+		return decodedPart{bytes: data}
+	}
+	reason := err.Error()
+	d.raw++
+	if len(d.reasons[part]) < reasonsMax && !slices.Contains(d.reasons[part], reason) {
+		d.reasons[part] = append(d.reasons[part], reason)
+		fmt.Fprintf(d.warnings, "Warning: the %s at offset %d of %s-%d is shown raw: %s\n", part, r.Offset, r.Topic, r.Partition, reason)
+	}
+	return decodedPart{bytes: data, reason: reason}
+}
+
+// withLayout returns a printer that passes decoded keys and values to a layout.
+func (d *recordDecoder) withLayout(layout printer) printer {
+	return func(to []byte, r *kgo.Record) []byte {
+		shown := *r
+		shown.Key = d.decode(r, serde.Key, r.Key).bytes
+		shown.Value = d.decode(r, serde.Value, r.Value).bytes
+		return layout(to, &shown)
+	}
+}
+
+func (d *recordDecoder) appendJSON(to []byte, r *kgo.Record) []byte {
+	return appendParts(to, r, d.decode(r, serde.Key, r.Key), d.decode(r, serde.Value, r.Value))
+}
+
+// summarize counts the raw keys and values, unless each has had its own warning.
+func (d *recordDecoder) summarize() {
+	if d.raw > len(d.reasons[serde.Key])+len(d.reasons[serde.Value]) {
+		fmt.Fprintf(d.warnings, "Warning: %d keys and values were shown raw. --format json has the reason for each.\n", d.raw)
+	}
+}

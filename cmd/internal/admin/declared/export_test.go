@@ -1,0 +1,34 @@
+package declared
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestExportedTextIsReadBack(t *testing.T) {
+	for _, text := range []string{"${X}", "{{ x }}", "%XY%", "!env X", "null", "~", "010", "1.10", "yes", "<<", "a: b", " a\nb ", "*", "2026-01-01"} {
+		s := state{settings: storedSettings{"x": &text}, mechanisms: map[string][]Mechanism{text: nil}}
+		var file strings.Builder
+		if err := s.exported().write(&file); err != nil {
+			t.Fatal(err)
+		}
+		if f := mustParse(t, file.String()); *f.Settings[0].Value != text || f.Users[0].Name != text {
+			t.Errorf("%q is exported as\n%s", text, &file)
+		}
+	}
+}
+
+func TestSettingsThatTheControllerMaintainsAreNotExported(t *testing.T) {
+	page, err := os.ReadFile("../../../../docs/settings.md") // generated from the definitions of the settings
+	rows := regexp.MustCompile("(?m)^\\| `(\\S+)`.*controller maintains it").FindAllSubmatch(page, -1)
+	if len(rows) == 0 {
+		t.Fatalf("the page lists no such settings: %v", err)
+	}
+	for _, row := range rows {
+		if !isMaintained(string(row[1]), "1") {
+			t.Errorf("%s would be exported: add it to isMaintained", row[1])
+		}
+	}
+}

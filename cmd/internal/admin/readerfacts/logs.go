@@ -1,0 +1,164 @@
+package readerfacts
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/internal/cli"
+	"seedlog/node/readers"
+)
+
+// Logs returns the partitions in which the groups have offsets, as an Unexplained recovery needs them. It leaves out partitions
+// without a leader. Call it after Groups: a group that goes on reading would pass an end that was read earlier.
+//
+// The ends come from OffsetForLeaderEpoch. ListOffsets would give the high watermark, which can be below a valid commit on a new
+// leader, and is not served below min.insync.replicas.
+func Logs(ctx context.Context, cl *kgo.Client, groups []readers.Group) ([]readers.Log, error) {
+	epochs := map[readers.Partition]map[int32]bool{}
+	names := map[string]bool{}
+	for _, g := range groups {
+		for _, c := range g.Commits {
+			if epochs[c.Partition] == nil {
+				epochs[c.Partition] = map[int32]bool{}
+			}
+			epochs[c.Partition][c.OldestEpoch()] = true
+			names[c.Topic] = true
+		}
+	}
+	if len(names) == 0 {
+		return nil, nil
+	}
+	topics, err := cli.Topics(ctx, cl, cli.SortedKeys(names)...)
+	if err != nil {
+		return nil, err
+	}
+
+	var queries []*epochQuery
+	topics.EachPartition(func(p kadm.PartitionDetail) {
+		if wanted := epochs[readers.Partition{Topic: p.Topic, Index: p.Partition}]; wanted != nil && p.Leader >= 0 {
+			wanted[p.LeaderEpoch] = true
+			queries = append(queries, &epochQuery{PartitionDetail: p, epochs: slices.Collect(maps.Keys(wanted))})
+		}
+	})
+	err = askLeaders(ctx, cl, queries)
+
+	var logs []readers.Log
+	for _, q := range queries {
+		if end, ok := q.ends[q.LeaderEpoch]; ok {
+			logs = append(logs, readers.Log{Partition: q.partition(), End: end, EpochEnds: q.ends})
+		}
+	}
+	return logs, err
+}
+
+// Elected returns partitions that have just got a leader, each with the end that its log had at the election. before has their
+// metadata from before the election. With an error, some ends are readers.Unknown.
+func Elected(ctx context.Context, cl *kgo.Client, before []kadm.PartitionDetail) (logs []readers.Log, err error) {
+	names := map[string]bool{}
+	for _, p := range before {
+		names[p.Topic] = true
+		logs = append(logs, readers.Log{Partition: readers.Partition{Topic: p.Topic, Index: p.Partition}, End: readers.Unknown, FirstEpoch: p.LeaderEpoch + 1})
+	}
+
+	err = Retry(ctx, func() error {
+		topics, err := cli.Topics(ctx, cl, cli.SortedKeys(names)...)
+		if err != nil {
+			return err
+		}
+		queries := make([]*epochQuery, len(before))
+		for i, p := range before {
+			now, ok := topics[p.Topic].Partitions[p.Partition]
+			if !ok || now.Leader < 0 || now.LeaderEpoch <= p.LeaderEpoch {
+				return fmt.Errorf("%v: %w", logs[i].Partition, cmp.Or[error](topics[p.Topic].Err, kerr.LeaderNotAvailable))
+			}
+			queries[i] = &epochQuery{PartitionDetail: now, epochs: []int32{p.LeaderEpoch}}
+		}
+
+		err = askLeaders(ctx, cl, queries)
+		for i, q := range queries {
+			if end, ok := q.ends[before[i].LeaderEpoch]; ok {
+				logs[i].End = end
+			}
+		}
+		return err
+	})
+	return logs, err
+}
+
+// epochQuery asks a partition's leader where some leader epochs end. ends lacks the epochs that the leader does not know.
+type epochQuery struct {
+	kadm.PartitionDetail
+	epochs []int32
+	ends   map[int32]int64
+}
+
+func (q *epochQuery) partition() readers.Partition {
+	return readers.Partition{Topic: q.Topic, Index: q.Partition}
+}
+
+func askLeaders(ctx context.Context, cl *kgo.Client, queries []*epochQuery) error {
+	byLeader := map[int32][]*epochQuery{}
+	for _, q := range queries {
+		q.ends = map[int32]int64{}
+		byLeader[q.Leader] = append(byLeader[q.Leader], q)
+	}
+
+	failed := make([]error, len(byLeader))
+	var requests sync.WaitGroup
+	for i, leader := range cli.SortedKeys(byLeader) {
+		requests.Go(func() { failed[i] = askLeader(ctx, cl.Broker(int(leader)), byLeader[leader]) })
+	}
+	requests.Wait()
+	return cmp.Or(failed...)
+}
+
+// askLeader asks for one epoch of each partition at a time, because a response does not repeat the epoch that was asked for.
+func askLeader(ctx context.Context, leader *kgo.Broker, queries []*epochQuery) (failure error) {
+	for round := 0; ; round++ {
+		req := kmsg.NewPtrOffsetForLeaderEpochRequest()
+		req.ReplicaID = -1
+		asked := map[readers.Partition]*epochQuery{}
+		for _, q := range queries {
+			if round >= len(q.epochs) {
+				continue
+			}
+			asked[q.partition()] = q
+			if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != q.Topic {
+				req.Topics = append(req.Topics, kmsg.OffsetForLeaderEpochRequestTopic{Topic: q.Topic})
+			}
+			t := &req.Topics[len(req.Topics)-1]
+			t.Partitions = append(t.Partitions,
+				kmsg.OffsetForLeaderEpochRequestTopicPartition{Partition: q.Partition, CurrentLeaderEpoch: q.LeaderEpoch, LeaderEpoch: q.epochs[round]})
+		}
+		if len(asked) == 0 {
+			return failure
+		}
+
+		resp, err := req.RequestWith(ctx, leader)
+		if err != nil {
+			return err
+		}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				at := readers.Partition{Topic: t.Topic, Index: p.Partition}
+				if p.ErrorCode == kerr.FencedLeaderEpoch.Code { // a retry reads the new epoch
+					p.ErrorCode = kerr.NotLeaderForPartition.Code
+				}
+				if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+					failure = cmp.Or(failure, fmt.Errorf("%v: %w", at, err))
+				} else if q := asked[at]; q != nil && p.EndOffset >= 0 {
+					q.ends[q.epochs[round]] = p.EndOffset
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,187 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/internal/backoff"
+	"seedlog/cmd/internal/ci/loadgen"
+)
+
+const (
+	partitions = 3
+	// The settings of the three kinds of topics.
+	expiring  = "retention.ms=120000"
+	compacted = "cleanup.policy=compact"
+	tiered    = "remote.storage.enable=true segment.bytes=1048576 local.retention.ms=20000 retention.ms=120000"
+	// shortLivedTopics is how many topics exist before the oldest is deleted.
+	shortLivedTopics = 10
+)
+
+func (l *load) allWorkloads() []*workload {
+	var sent [partitions]uint64
+	all := []*workload{
+		{name: "steady producer", turn: func(ctx context.Context, _ int) (int, error) { return l.produceEvents(ctx, &sent) }},
+		{name: "replay", pause: 10 * time.Second, turn: l.replayEvents},
+		{name: "compacted producer", turn: l.updateTable},
+		{name: "transactions", turn: l.transform},
+		{name: "topics", pause: 2 * time.Second, turn: l.replaceTopic},
+		{name: "group deletion", pause: 10 * time.Second, turn: l.deleteGroups},
+	}
+	for _, member := range []string{"a", "b"} {
+		all = append(all,
+			&workload{name: "classic member " + member, turn: l.classicMember},
+			&workload{name: "consumer member " + member, turn: l.consumerMember},
+			&workload{name: "share member " + member, turn: l.shareMember},
+			&workload{name: "streams member " + member, turn: l.streamsMember})
+	}
+	return all
+}
+
+func (l *load) createTopics(ctx context.Context) error {
+	return errors.Join(l.create(ctx, "events", tiered), l.create(ctx, "table", compacted), l.create(ctx, "jobs", expiring), l.create(ctx, "results", expiring))
+}
+
+func (l *load) create(ctx context.Context, topic, settings string) error {
+	config := map[string]*string{}
+	for s := range strings.FieldsSeq(settings) {
+		name, value, _ := strings.Cut(s, "=")
+		config[name] = &value
+	}
+	_, err := l.admin.CreateTopic(ctx, partitions, loadgen.ClusterSize, config, topic)
+	return err
+}
+
+// produceEvents sends up to 50 records a second for ten seconds, and measures their latency. Each value begins with
+// the offset that the record must get.
+func (l *load) produceEvents(ctx context.Context, sent *[partitions]uint64) (n int, err error) {
+	cl := l.client(ctx, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
+	defer cl.Close()
+	for end := time.Now().Add(10 * time.Second); time.Now().Before(end); n++ {
+		p := n % partitions
+		value := make([]byte, 6000)
+		began := time.Now()
+		binary.BigEndian.PutUint64(value, sent[p])
+		r := &kgo.Record{Topic: "events", Partition: int32(p), Value: value}
+		if err := loadgen.Produce(ctx, cl, r); err != nil {
+			return n, fmt.Errorf("%w: record %d of partition %d got no offset: %v", errWrong, sent[p], p, err)
+		} else if uint64(r.Offset) != sent[p] {
+			return n, fmt.Errorf("%w: record %d of partition %d got offset %d", errWrong, sent[p], p, r.Offset)
+		}
+		sent[p]++
+		if n >= partitions { // the first record of a partition waits for a connection
+			l.mu.Lock()
+			l.latencies = append(l.latencies, time.Since(began))
+			l.mu.Unlock()
+		}
+		backoff.Sleep(ctx, 20*time.Millisecond)
+	}
+	return n, nil
+}
+
+// replayEvents reads the tiered topic from its start.
+func (l *load) replayEvents(ctx context.Context, _ int) (n int, err error) {
+	cl := l.client(ctx, kgo.ConsumeTopics("events"))
+	defer cl.Close()
+	err = loadgen.ReadToEnd(ctx, l.admin, cl, []string{"events"}, func(r *kgo.Record) error {
+		if got := binary.BigEndian.Uint64(r.Value); got != uint64(r.Offset) {
+			return fmt.Errorf("%w: offset %d of partition %d has record %d", errWrong, r.Offset, r.Partition, got)
+		}
+		n++
+		return nil
+	})
+	return n, err
+}
+
+// updateTable overwrites a fixed set of keys, writes and deletes ever new ones, and gives the groups their jobs.
+func (l *load) updateTable(ctx context.Context, number int) (n int, err error) {
+	cl := l.client(ctx)
+	defer cl.Close()
+	for i := range 20 {
+		temporary := fmt.Append(nil, "temporary-", number, "-", i)
+		value := make([]byte, 500)
+		records := []*kgo.Record{{Topic: "table", Key: temporary, Value: value}, {Topic: "table", Key: temporary}}
+		for range 10 {
+			key := fmt.Append(nil, rand.IntN(1000))
+			records = append(records, &kgo.Record{Topic: "table", Key: key, Value: value}, &kgo.Record{Topic: "jobs", Key: key, Value: value[:50]})
+		}
+		if err := loadgen.Produce(ctx, cl, records...); err != nil {
+			return n, err
+		}
+		n += len(records)
+		backoff.Sleep(ctx, 250*time.Millisecond)
+	}
+	return n, nil
+}
+
+// transform copies jobs to results under a new transactional ID and group. It commits most transactions, aborts
+// some, and sometimes leaves the last one to time out.
+func (l *load) transform(ctx context.Context, number int) (n int, err error) {
+	ctx, kill := context.WithCancel(ctx)
+	defer kill()
+	id := fmt.Sprint("transform-", number)
+	session, err := kgo.NewGroupTransactSession(l.options(ctx, kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Second), kgo.ConsumerGroup(id),
+		kgo.SessionTimeout(10*time.Second), kgo.ConsumeTopics("jobs"),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
+	if err != nil {
+		return 0, err
+	}
+	defer session.Close()
+	const transactions = 12
+	for i := range transactions {
+		fetches := session.PollFetches(ctx)
+		if err := cmp.Or(fetches.Err(), session.Begin()); err != nil {
+			return n, err
+		}
+		var results []*kgo.Record
+		for r := range fetches.RecordsAll() {
+			results = append(results, &kgo.Record{Topic: "results", Key: r.Key, Value: r.Value})
+		}
+		if err := loadgen.Produce(ctx, session.Client(), results...); err != nil {
+			return n, err
+		}
+		if i == transactions-1 && number%4 == 0 {
+			kill()
+			break
+		}
+		if committed, err := session.End(ctx, i%5 != 4); err != nil {
+			return n, err
+		} else if committed {
+			n += len(results)
+		}
+		backoff.Sleep(ctx, 250*time.Millisecond)
+	}
+	return n, nil
+}
+
+// replaceTopic creates a topic, writes to it, commits an offset for it, and deletes an older one.
+func (l *load) replaceTopic(ctx context.Context, number int) (int, error) {
+	if _, err := l.admin.DeleteTopic(ctx, fmt.Sprint("short-", number-shortLivedTopics)); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return 0, err
+	}
+	topic := fmt.Sprint("short-", number)
+	kinds := []string{expiring, compacted, tiered + " segment.ms=3000"}
+	if err := l.create(ctx, topic, kinds[number%len(kinds)]); err != nil {
+		return 0, err
+	}
+	cl := l.client(ctx, kgo.DefaultProduceTopic(topic), kgo.UnknownTopicRetries(-1))
+	defer cl.Close()
+	var records []*kgo.Record
+	for key := range 20 {
+		records = append(records, kgo.KeyStringRecord(fmt.Sprint(key), topic))
+	}
+	if err := loadgen.Produce(ctx, cl, records...); err != nil {
+		return 0, err
+	}
+	return 1, l.admin.CommitAllOffsets(ctx, "short-topics", kadm.Offsets{topic: {0: {Topic: topic, At: 1, LeaderEpoch: -1}}})
+}

@@ -1,0 +1,127 @@
+package logs
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"seedlog/clock/live"
+	"seedlog/clock/task"
+	"seedlog/cmd/internal/cli"
+	"seedlog/disk"
+	"seedlog/disk/osfs"
+	"seedlog/storage"
+	"seedlog/storage/checkpoint"
+)
+
+func logRepairCommand() *cobra.Command {
+	var dryRun bool
+	var topicID string
+	c := &cobra.Command{
+		Use:   "repair PARTITION_DIR",
+		Short: "Remove damaged batches from the only copy of a partition",
+		Long: `Remove damaged batches from the only copy of a partition.
+
+The records in those batches are lost. All others keep their offsets. Each changed segment is first
+copied to a backup beside it. The node must be stopped.
+
+Do not use this while another replica has the records: a running node repairs itself from it.
+
+With --topic-id, the command only writes a missing or damaged partition.metadata.`,
+		Example: "  seedlog log repair --dry-run seedlog-data/orders-0\n  seedlog log repair seedlog-data/orders-0",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			folder, err := filepath.Abs(args[0])
+			if err != nil {
+				return err
+			}
+			var damaged bool
+			rt := live.New(live.Options{})
+			live.Main(rt, func(t *task.T) {
+				if env := (storage.Env{RT: rt, Disk: osfs.New(osfs.Options{})}); c.Flags().Changed("topic-id") {
+					damaged, err = restoreTopicID(t, env, c.OutOrStdout(), folder, topicID, dryRun)
+				} else {
+					damaged, err = salvage(t, env, c, folder, dryRun)
+				}
+			})
+			if errors.Is(err, disk.ErrLocked) {
+				return fmt.Errorf("stop the node first: %w", err)
+			}
+			if err == nil && damaged && !dryRun {
+				cli.AuditOffline(c, "RepairLog", folder)
+			}
+			return err
+		},
+	}
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "report what would be lost and change nothing")
+	c.Flags().StringVar(&topicID, "topic-id", "", "write this topic `ID` to a missing or damaged partition.metadata")
+	return c
+}
+
+const missingSegmentsWarning = `Warning: a mirror or a backup may still have the missing records. If all segments are missing, a repair moves
+the log start past them, and those copies then delete them too. Pause the topic's mirrors and save the
+records before you start the repaired node.`
+
+func salvage(t *task.T, env storage.Env, c *cobra.Command, folder string, dryRun bool) (damaged bool, err error) {
+	found, err := storage.Salvage(t, env, folder, dryRun)
+	if err == nil || len(found) > 0 {
+		printRepair(c.OutOrStdout(), filepath.Base(folder), found, dryRun, err == nil)
+	}
+
+	missing := func(s storage.Salvaged) bool { return !s.Restored && s.Bytes == 0 }
+	if slices.ContainsFunc(found, missing) {
+		c.PrintErrln(missingSegmentsWarning)
+	}
+	return len(found) > 0, err
+}
+
+func restoreTopicID(t *task.T, env storage.Env, w io.Writer, folder, text string, dryRun bool) (lost bool, err error) {
+	id, err := checkpoint.ParseUUID(text)
+	if err != nil || id == (checkpoint.UUID{}) {
+		return false, fmt.Errorf("--topic-id: %q is not a topic ID", text)
+	}
+	lost, err = storage.RestoreTopicID(t, env, folder, id, dryRun)
+	switch {
+	case err != nil:
+	case !lost:
+		fmt.Fprintf(w, "%s already has this topic ID.\n", filepath.Base(folder))
+	case dryRun:
+		fmt.Fprintf(w, "%s has no topic ID. Nothing was changed.\n", filepath.Base(folder))
+	default:
+		fmt.Fprintf(w, "Wrote the topic ID of %s.\n", filepath.Base(folder))
+	}
+	return lost, err
+}
+
+func printRepair(w io.Writer, name string, found []storage.Salvaged, dryRun, complete bool) {
+	lost := int64(0)
+	for i, s := range found {
+		outcome := "restored"
+		if !s.Restored {
+			outcome = "lost"
+			lost += s.To - s.From
+		}
+		what := fmt.Sprintf("offsets %d to %d %s", s.From, s.To-1, outcome)
+		if s.From == s.To {
+			what = fmt.Sprintf("surplus data before offset %d removed", s.To)
+		}
+		fmt.Fprintf(w, "%s: %s (%d bytes): %v\n", filepath.Base(s.Segment), what, s.Bytes, s.Cause)
+		if s.Backup != "" && (i+1 == len(found) || found[i+1].Backup != s.Backup) {
+			fmt.Fprintf(w, "Backup: %s\n", s.Backup)
+		}
+	}
+	switch {
+	case !complete && !dryRun:
+		fmt.Fprintf(w, "The repair of %s is not complete. At most %d records are lost so far.\n", name, lost)
+	case len(found) == 0:
+		fmt.Fprintf(w, "%s has no damage.\n", name)
+	case dryRun:
+		fmt.Fprintf(w, "Repairing %s would lose at most %d records. Nothing was changed.\n", name, lost)
+	default:
+		fmt.Fprintf(w, "Repaired %s. At most %d records are lost.\n", name, lost)
+	}
+}

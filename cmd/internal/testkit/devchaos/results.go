@@ -1,0 +1,118 @@
+package devchaos
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"seedlog/cmd/internal/cli"
+	"seedlog/cmd/internal/junit"
+)
+
+// seedResults prints the result of each seed, and keeps the JUnit file up to date.
+type seedResults struct {
+	out     io.Writer
+	junit   string // the path of the file, or ""
+	command []string
+
+	cases   []junit.Case
+	replays []string // one for each failed seed
+}
+
+// add prints the report of a seed. It returns an error if no further seed can run.
+func (r *seedResults) add(run *seedRun) error {
+	c := junit.Case{Name: fmt.Sprint("seed ", run.seed), Duration: run.took, Output: run.faults.String()}
+	if run.err != nil {
+		c.Error = &junit.Problem{Message: run.err.Error()}
+		r.cases = append(r.cases, c)
+		_ = r.save() // the seed's own error matters more
+		if run.err == cli.ErrInterrupted {
+			return run.err
+		}
+		return fmt.Errorf("%s: %w", c.Name, run.err)
+	}
+
+	v := run.verdict
+	if v == nil {
+		v = &verdict{seed: run.seed, programErr: cmp.Or(run.Failure, errNoReport)}
+	}
+	report := v.forPipe()
+	c.Output += report
+	if err := v.failure(); err != nil {
+		replay := "replay: " + replayLine(os.Args, len(r.command), run.seed)
+		r.replays = append(r.replays, replay)
+		c.Failure = &junit.Problem{Message: oneLine(err), Details: report + replay}
+	}
+	r.cases = append(r.cases, c)
+	saved := r.save()
+
+	if cli.IsTerminal(r.out) {
+		report = v.forTerminal()
+	}
+	_, err := io.WriteString(r.out, report)
+	return errors.Join(err, saved)
+}
+
+var errNoReport = errors.New("the seed ended before its report")
+
+// failReferences records why no seed can run, and returns that error.
+func (r *seedResults) failReferences(err error, took time.Duration) error {
+	r.cases = append(r.cases, junit.Case{Name: "reference runs", Duration: took, Error: &junit.Problem{Message: err.Error()}})
+	saved := r.save()
+	if errors.Is(err, cli.ErrInterrupted) {
+		return cli.ErrInterrupted
+	}
+	return errors.Join(err, saved)
+}
+
+func (r *seedResults) save() error {
+	if r.junit == "" {
+		return nil
+	}
+	return junit.WriteFile(r.junit, strings.Join(r.command, " "), r.cases)
+}
+
+func (r *seedResults) printReplays() {
+	for _, line := range r.replays {
+		fmt.Fprintln(r.out, line)
+	}
+}
+
+func (r *seedResults) verdict() error {
+	if len(r.replays) > 0 {
+		return fmt.Errorf("failed seeds: %d of %d", len(r.replays), len(r.cases))
+	}
+	return nil
+}
+
+// plainWord matches the arguments that a shell takes literally.
+var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
+
+// replayLine returns a shell command that repeats this process's arguments for one seed, on a temporary
+// cluster. The last commandWords arguments are the program's. It leaves out the registry's URL, which may have a password.
+func replayLine(args []string, commandWords, seed int) string {
+	dash := len(args) - commandWords - 1
+	var words []string
+	for i := 0; i < dash; i++ {
+		name, _, hasValue := strings.Cut(args[i], "=")
+		if !slices.Contains([]string{"--seed", "--seeds", "--data-dir", "--junit", "--save-reference", "--schema-registry"}, name) {
+			words = append(words, args[i])
+		} else if !hasValue {
+			i++
+		}
+	}
+	words = slices.Concat(words, []string{"--seed", strconv.Itoa(seed)}, args[dash:])
+	for i, word := range words {
+		if !plainWord.MatchString(word) {
+			words[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+		}
+	}
+	return strings.Join(words, " ")
+}
