@@ -1,5 +1,3 @@
-// Package dev holds the command `seedlog dev`, which runs a cluster on this machine with a console and a schema registry.
-// Each node is a child process that runs `seedlog start`. With --chaos, package devchaos runs the nodes instead.
 package dev
 
 import (

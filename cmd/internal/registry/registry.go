@@ -1,7 +1,3 @@
-// Package registry is the server of a schema registry with Confluent's REST API. It is a client of a cluster, and keeps its
-// state in a topic. It has no flags: its callers, such as the packages registrycmd and testbed, configure and start it.
-//
-//	rest (HTTP, logins) ──> store (reads and writes the topic) ──> catalog (state and decisions) ──> schema (parsers)
 package registry
 
 import (

@@ -1,0 +1,11 @@
+// Package admin has, in its subfolders, the commands for daily work on a running cluster. They are ordinary Kafka
+// clients, which connect through package cli and never open a data directory.
+//
+//   - Records: produce, consume.
+//   - Topics and their readers: topic, move, groups, transaction.
+//   - Settings and access: settings, user, acl, quota, profile, and apply with its file format in declared.
+//   - The whole cluster: cluster, cleanup, mirrors, access.
+//
+// Two packages hold no command. checklist decides the findings of `seedlog cluster check`, and readerfacts finds the
+// groups that a loss of records puts at risk.
+package admin

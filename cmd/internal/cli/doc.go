@@ -1,0 +1,3 @@
+// Package cli holds what all subcommands share: connection flags, profiles, properties files, the parsing of times, common requests
+// for topics and offsets, output and exit codes.
+package cli

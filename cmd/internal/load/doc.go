@@ -1,0 +1,8 @@
+// Package load has, in its subfolders, the shipped commands that put a cluster under load.
+//
+//   - bench is `seedlog bench`, which measures speed.
+//   - verify is `seedlog verify`, which checks the history of its clients.
+//   - driver starts brokers and sends raw requests, for bench and for tests.
+//
+// The loads that only CI runs are in the folder ci.
+package load

@@ -1,0 +1,85 @@
+package repocheck
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// products lists each folder of cmd/internal with the others that it may import. A folder comes after those, so the
+// products have no cycle. Tests may import anything.
+var products = []struct{ folder, imports string }{
+	{"backoff", ""}, {"junit", ""}, {"loggap", ""}, {"testsize", ""}, {"repocheck", ""},
+	{"adapter", "backoff"},
+	{"harness", "adapter"},
+	{"cli", "adapter backoff loggap"},
+	{"server", "adapter cli"},
+	{"registry", "adapter backoff cli loggap"},
+	{"admin", "backoff cli registry"},
+	{"recovery", "adapter admin backoff cli registry server"},
+	{"testkit", "adapter admin backoff cli harness junit registry"},
+	{"console", "admin backoff cli registry testkit"},
+	{"deployment", "adapter admin backoff cli registry server testkit"},
+	{"dev", "admin backoff cli console harness registry server testkit"},
+	{"load", "adapter admin backoff cli dev harness"},
+	{"campaign", "adapter harness junit testkit"},
+	{"ci", "backoff harness"},
+}
+
+// entrances lists the packages of cmd that users run or import, with the folders of cmd/internal that they may import.
+var entrances = map[string]string{
+	"seedlog/cmd/seedlog":        "admin cli console deployment dev load recovery registry server testkit",
+	"seedlog/cmd/seedlogtest":    "adapter admin testkit",
+	"seedlog/cmd/campaign":       "campaign",
+	"seedlog/cmd/campaign/links": "harness",
+}
+
+// productOf returns the folder of cmd/internal that holds a package, or "".
+func productOf(path string) string {
+	below, ok := strings.CutPrefix(path, "seedlog/cmd/internal/")
+	if !ok {
+		return ""
+	}
+	folder, _, _ := strings.Cut(below, "/")
+	return folder
+}
+
+func TestProductsImportOnlyTheListedOnes(t *testing.T) {
+	allowed := map[string]string{}
+	for _, p := range products {
+		for _, imported := range words(p.imports) {
+			if _, earlier := allowed[imported]; !earlier {
+				t.Errorf("%s imports %s, which must be listed before it", p.folder, imported)
+			}
+		}
+		allowed[p.folder] = p.imports
+	}
+
+	for _, pkg := range load(t, "seedlog/cmd/...") {
+		own := productOf(pkg.PkgPath)
+		imports, listed := allowed[own]
+		if own == "" {
+			imports = entrances[pkg.PkgPath]
+		} else if !listed {
+			t.Errorf("%s belongs to no product; instead: move it into one, or add its folder to the list", pkg.PkgPath)
+		}
+		if own == "" && strings.Contains(pkg.PkgPath, "/internal") {
+			t.Errorf("%s is outside cmd/internal; instead: move it to the folder of its product", pkg.PkgPath)
+		}
+		for path := range pkg.Imports {
+			if other := productOf(path); other != "" && other != own && !slices.Contains(words(imports), other) {
+				t.Errorf("%s imports %s; instead: move the shared code to a product that both may import", pkg.PkgPath, path)
+			}
+		}
+	}
+}
+
+func TestEachProductWithSeveralPackagesHasAnOverview(t *testing.T) {
+	for _, pkg := range load(t, "seedlog/cmd/internal/...") {
+		folder := "cmd/internal/" + productOf(pkg.PkgPath)
+		if _, err := os.Stat(folder + "/doc.go"); err != nil && pkg.PkgPath != "seedlog/"+folder {
+			t.Errorf("the product of %s has no overview: %v", pkg.PkgPath, err)
+		}
+	}
+}
