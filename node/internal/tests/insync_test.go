@@ -1,8 +1,9 @@
-package insync
+package tests
 
 import (
 	"testing"
 
+	"seedlog/node/internal/failure/insync"
 	"seedlog/node/internal/metatest"
 	"seedlog/node/meta"
 )
@@ -11,12 +12,12 @@ import (
 type history struct {
 	testing.TB
 	image   *meta.Image
-	tracker *Replicas
+	tracker *insync.Replicas
 }
 
 // restarted returns the history of a broker that is in no ISR of the topic "orders".
 func restarted(t testing.TB, partitions int) *history {
-	h := &history{t, meta.Empty(), NewReplicas(3)}
+	h := &history{t, meta.Empty(), insync.NewReplicas(3)}
 	records := []meta.Body{&meta.RegisterBrokerRecord{BrokerID: 3}, &meta.TopicRecord{Name: "orders", TopicID: meta.UUID{1}}}
 	for i := range int32(partitions) {
 		records = append(records, &meta.PartitionRecord{TopicID: meta.UUID{1}, PartitionID: i, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2}, Leader: 1})
@@ -25,7 +26,7 @@ func restarted(t testing.TB, partitions int) *history {
 	return h
 }
 
-func (h *history) expect(behind int, bodies ...meta.Body) Backlog {
+func (h *history) expect(behind int, bodies ...meta.Body) insync.Backlog {
 	h.Helper()
 	image, delta := metatest.Append(h.image, bodies...)
 	h.image = image
@@ -69,15 +70,15 @@ func TestAddedMovedAndDeletedReplicasDoNotCount(t *testing.T) {
 
 func TestAControllerWaitsForItsLogAndItsVote(t *testing.T) {
 	for _, c := range []struct {
-		Controller
+		insync.Controller
 		ready bool
 	}{
-		{Controller{Registered: true, Voter: true, AutoJoin: true}, true},
-		{Controller{Registered: true}, true},
-		{Controller{Voter: true}, false},
-		{Controller{Registered: true, Voter: true, CatchingUp: true}, false},
-		{Controller{Registered: true, AutoJoin: true}, false},
-		{Controller{Registered: true, Replaced: true}, false},
+		{insync.Controller{Registered: true, Voter: true, AutoJoin: true}, true},
+		{insync.Controller{Registered: true}, true},
+		{insync.Controller{Voter: true}, false},
+		{insync.Controller{Registered: true, Voter: true, CatchingUp: true}, false},
+		{insync.Controller{Registered: true, AutoJoin: true}, false},
+		{insync.Controller{Registered: true, Replaced: true}, false},
 	} {
 		if err := c.Check(); (err == nil) != c.ready {
 			t.Errorf("%+v: got %v", c, err)

@@ -1,4 +1,4 @@
-package reach
+package campaign_test
 
 import (
 	"os"
@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/tools/cover"
 
+	"seedlog/cmd/internal/campaign/reach"
 	"seedlog/cmd/internal/testsize"
 )
 
@@ -78,15 +79,15 @@ Also never called: plain
 Error returns: main.go:4
 `
 	var got strings.Builder
-	if err := WriteBranches(&got, profiles); err != nil || got.String() != want {
+	if err := reach.WriteBranches(&got, profiles); err != nil || got.String() != want {
 		t.Errorf("got %v and\n%s", err, &got)
 	}
 }
 
 func TestInputsThatNeverVaryAreListed(t *testing.T) {
-	all := make(Inputs)
+	all := make(reach.Inputs)
 	for _, n := range []string{"1", "2"} {
-		run := make(Inputs)
+		run := make(reach.Inputs)
 		run.Started(map[string]string{"num.partitions": n, "message.max.bytes": "100"})
 		run.Answered(&kmsg.TxnOffsetCommitRequest{Group: n, Generation: -1}, 0)
 		run.Answered(&kmsg.TxnOffsetCommitRequest{Generation: 7}, 22)

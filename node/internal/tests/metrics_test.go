@@ -1,4 +1,4 @@
-package metrics
+package tests
 
 import (
 	"slices"
@@ -9,15 +9,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/live"
+	"seedlog/node/metrics"
 )
 
 func TestCountsOutliveTheirReplicaAndTopic(t *testing.T) {
-	topics := &New(live.New(live.Options{})).Topics
-	topics.AddReplica("t", 0).Add(BytesIn, 1)
+	topics := &metrics.New(live.New(live.Options{})).Topics
+	topics.AddReplica("t", 0).Add(metrics.BytesIn, 1)
 	last := topics.AddReplica("t", 7)
-	last.Add(BytesIn, 2)
+	last.Add(metrics.BytesIn, 2)
 	topics.RemoveReplica("t")
-	if list, _ := topics.Read(); len(list) != 1 || list[0].Counts[BytesIn] != 3 {
+	if list, _ := topics.Read(); len(list) != 1 || list[0].Counts[metrics.BytesIn] != 3 {
 		t.Errorf("after one replica has left: %+v", list)
 	}
 
@@ -25,19 +26,19 @@ func TestCountsOutliveTheirReplicaAndTopic(t *testing.T) {
 	for range 4 {
 		requests.Go(func() {
 			for range 1000 {
-				last.Add(BytesIn, 1)
+				last.Add(metrics.BytesIn, 1)
 			}
 		})
 	}
 	topics.RemoveReplica("t")
 	requests.Wait()
-	if list, total := topics.Read(); len(list) != 0 || total[BytesIn] != 4003 {
-		t.Errorf("after the topic has left: %d topics and %d bytes, want 0 and 4003", len(list), total[BytesIn])
+	if list, total := topics.Read(); len(list) != 0 || total[metrics.BytesIn] != 4003 {
+		t.Errorf("after the topic has left: %d topics and %d bytes, want 0 and 4003", len(list), total[metrics.BytesIn])
 	}
 }
 
 func TestErrorsAreFoundAtEveryDepth(t *testing.T) {
-	var e Errors
+	var e metrics.Errors
 	for key := range int16(kmsg.MaxKey + 1) {
 		if empty := kmsg.ResponseForKey(key); empty != nil {
 			e.AddResponse(empty)
@@ -48,7 +49,7 @@ func TestErrorsAreFoundAtEveryDepth(t *testing.T) {
 		{ErrorCode: 16},
 		{Topics: []kmsg.OffsetFetchResponseGroupTopic{{Partitions: []kmsg.OffsetFetchResponseGroupTopicPartition{{ErrorCode: 3}, {}, {ErrorCode: 3}}}}},
 	}})
-	want := []ErrorCount{{kmsg.OffsetFetch, -1, 1}, {kmsg.OffsetFetch, 3, 2}, {kmsg.OffsetFetch, 16, 1}}
+	want := []metrics.ErrorCount{{kmsg.OffsetFetch, -1, 1}, {kmsg.OffsetFetch, 3, 2}, {kmsg.OffsetFetch, 16, 1}}
 	if got := e.Read(); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
@@ -57,10 +58,10 @@ func TestErrorsAreFoundAtEveryDepth(t *testing.T) {
 // BenchmarkProduce does the counting for a Produce request that need not wait.
 func BenchmarkProduce(b *testing.B) {
 	rt := live.New(live.Options{})
-	n := New(rt)
+	n := metrics.New(rt)
 	p := n.Topics.AddReplica("t", 0)
 	for b.Loop() {
-		p.Add(Produces, 1)
+		p.Add(metrics.Produces, 1)
 		p.Appended(1, 100)
 		n.Requests.Of(1).Append.Observe(time.Duration(rt.Now()) % time.Microsecond)
 	}

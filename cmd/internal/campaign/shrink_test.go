@@ -1,4 +1,4 @@
-package shrink
+package campaign_test
 
 import (
 	"cmp"
@@ -8,15 +8,16 @@ import (
 	"testing"
 	"time"
 
+	"seedlog/cmd/internal/campaign/shrink"
 	"seedlog/scenarios"
 )
 
 // simulate is a fake simulator. Its run fails only if all of these happen: the fault kill#7, the fault
 // kill#31, a packet loss in time window 77, and a step of client3 at second 63. In the unreduced run, each
 // client takes one step a second up to second 63, and a packet is lost in each of 200 windows.
-func simulate(run scenarios.Replay) (Run, bool) {
+func simulate(run scenarios.Replay) (shrink.Run, bool) {
 	c := run.Reduction
-	r, causes := Run{Length: c.Length, Activity: make(map[string][]int)}, 0
+	r, causes := shrink.Run{Length: c.Length, Activity: make(map[string][]int)}, 0
 	for _, p := range c.Parts {
 		u := scenarios.Usage{Part: p, Count: 1}
 		switch {
@@ -42,7 +43,7 @@ func simulate(run scenarios.Replay) (Run, bool) {
 	return r, causes == 4
 }
 
-func wholeRun() Run {
+func wholeRun() shrink.Run {
 	c := &scenarios.Reduction{Length: time.Minute, Parts: []scenarios.Part{{Kind: scenarios.FaultPart, Name: "net-loss@a>b"}}}
 	for i := range 40 {
 		fault := scenarios.Part{Kind: scenarios.FaultPart, Name: fmt.Sprint("kill#", i)}
@@ -54,19 +55,19 @@ func wholeRun() Run {
 }
 
 func TestMinimizeKeepsOnlyTheCauses(t *testing.T) {
-	best := Minimize(wholeRun(), simulate, func() bool { return false })
-	if _, fails := simulate(best.Replay); !fails || best.Size() != (Size{Faults: 3, Clients: 1, Ops: 1}) {
+	best := shrink.Minimize(wholeRun(), simulate, func() bool { return false })
+	if _, fails := simulate(best.Replay); !fails || best.Size() != (shrink.Size{Faults: 3, Clients: 1, Ops: 1}) {
 		t.Errorf("fails=%v with %+v", fails, best.Parts)
 	}
 }
 
 func TestMinimizeCopesWithCandidatesThatPassByChance(t *testing.T) {
 	runs := 0
-	try := func(c scenarios.Replay) (Run, bool) {
+	try := func(c scenarios.Replay) (shrink.Run, bool) {
 		r, fails := simulate(c)
 		return r, fails && crc32.ChecksumIEEE(fmt.Append(nil, *c.Reduction, c.Schedule))%4 == 0
 	}
-	best := Minimize(wholeRun(), func(c scenarios.Replay) (Run, bool) { runs++; return try(c) }, func() bool { return runs >= 400 })
+	best := shrink.Minimize(wholeRun(), func(c scenarios.Replay) (shrink.Run, bool) { runs++; return try(c) }, func() bool { return runs >= 400 })
 	if _, fails := try(best.Replay); !fails || best.Size().Faults > 10 {
 		t.Errorf("fails=%v with %v after %d runs", fails, best.Size(), runs)
 	}
@@ -74,9 +75,9 @@ func TestMinimizeCopesWithCandidatesThatPassByChance(t *testing.T) {
 
 func TestMinimizeStopsWhenTheBudgetIsSpent(t *testing.T) {
 	runs := 0
-	best := Minimize(wholeRun(), func(scenarios.Replay) (Run, bool) {
+	best := shrink.Minimize(wholeRun(), func(scenarios.Replay) (shrink.Run, bool) {
 		runs++
-		return Run{}, false
+		return shrink.Run{}, false
 	}, func() bool { return runs >= 5 })
 	if runs != 5 || best.Replay.Reduction != nil {
 		t.Errorf("%d runs gave %+v, want 5 runs and the whole seed", runs, best.Replay.Reduction)

@@ -1,4 +1,4 @@
-package quota
+package tests
 
 import (
 	"testing"
@@ -6,6 +6,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/node/config"
+	"seedlog/node/internal/limits/quota"
 	"seedlog/node/internal/metatest"
 	"seedlog/node/meta"
 )
@@ -14,17 +15,17 @@ import (
 // documentation. Each new quota must override the earlier ones.
 func TestTheMostSpecificQuotaApplies(t *testing.T) {
 	u, c := "u", "c"
-	user, anyUser := meta.QuotaEntity{Type: User, Name: &u}, meta.QuotaEntity{Type: User}
-	id, anyID := meta.QuotaEntity{Type: ClientID, Name: &c}, meta.QuotaEntity{Type: ClientID}
+	user, anyUser := meta.QuotaEntity{Type: quota.User, Name: &u}, meta.QuotaEntity{Type: quota.User}
+	id, anyID := meta.QuotaEntity{Type: quota.ClientID, Name: &c}, meta.QuotaEntity{Type: quota.ClientID}
 	image := meta.Empty()
 	for i, entity := range [][]meta.QuotaEntity{{anyID}, {id}, {anyUser}, {anyUser, anyID}, {anyUser, id}, {user}, {user, anyID}, {user, id}} {
 		record := &meta.ClientQuotaRecord{Entity: entity, QuotaName: "consumer_byte_rate", Value: float64(i + 1)}
 		image, _ = metatest.Append(image, record)
-		limits := Resolve(image.Quotas(), "User:u", c)
-		got := limits[Fetch]
-		byUser := entity[0].Type == User
-		byClient := entity[len(entity)-1].Type == ClientID
-		if got.Rate != RateOf(record.Value) || (got.Name != "") != byUser || got.ByClient != byClient || limits[Produce].Rate != 0 {
+		limits := quota.Resolve(image.Quotas(), "User:u", c)
+		got := limits[quota.Fetch]
+		byUser := entity[0].Type == quota.User
+		byClient := entity[len(entity)-1].Type == quota.ClientID
+		if got.Rate != quota.RateOf(record.Value) || (got.Name != "") != byUser || got.ByClient != byClient || limits[quota.Produce].Rate != 0 {
 			t.Errorf("level %d: %+v", i, limits)
 		}
 	}
@@ -34,9 +35,9 @@ func TestTheMostSpecificQuotaApplies(t *testing.T) {
 // which takes 12 seconds to repay at 5 per second.
 func TestABucketSavesUpToItsBurst(t *testing.T) {
 	var start clock.Instant
-	b := NewBucket(Limit{Key{Kind: Mutations}, RateOf(5)}, config.QuotaWindow{Count: 100, Size: time.Second}, start)
+	b := quota.NewBucket(quota.Limit{quota.Key{Kind: quota.Mutations}, quota.RateOf(5)}, config.QuotaWindow{Count: 100, Size: time.Second}, start)
 	for _, now := range []clock.Instant{start, start.Add(time.Hour)} {
-		b.Refill(RateOf(5), now)
+		b.Refill(quota.RateOf(5), now)
 		b.Take(560)
 		if b.Debt() != 12*time.Second {
 			t.Errorf("the debt is %v", b.Debt())
@@ -47,7 +48,7 @@ func TestABucketSavesUpToItsBurst(t *testing.T) {
 // At a quota of 50 percent, 600 ms of work uses up the allowance for 1.2 s. A new bucket holds the allowance
 // for one window of 1 s, so the client is throttled for 200 ms.
 func TestRequestTimeIsAPercentageOfOneThread(t *testing.T) {
-	b := NewBucket(Limit{Key{Kind: RequestTime}, RateOf(50)}, config.QuotaWindow{Count: 11, Size: time.Second}, 0)
+	b := quota.NewBucket(quota.Limit{quota.Key{Kind: quota.RequestTime}, quota.RateOf(50)}, config.QuotaWindow{Count: 11, Size: time.Second}, 0)
 	b.Take(int64(600 * time.Millisecond))
 	if b.Debt() != 200*time.Millisecond {
 		t.Errorf("the debt is %v", b.Debt())

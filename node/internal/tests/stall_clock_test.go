@@ -1,16 +1,17 @@
-package stall
+package tests
 
 import (
 	"testing"
 	"time"
 
 	"seedlog/clock"
+	"seedlog/node/internal/failure/stall"
 )
 
 func at(d time.Duration) clock.Instant { return clock.Instant(d) }
 
 func TestOrdinaryLoadDoesNotSlowTheClock(t *testing.T) {
-	c := NewClock(0, time.Minute)
+	c := stall.NewClock(0, time.Minute)
 	for real := at(0); real < at(time.Minute); real = real.Add(400 * time.Millisecond) {
 		if now := c.Progress(real); now != real {
 			t.Fatalf("at %d the clock shows %d", real, now)
@@ -20,7 +21,7 @@ func TestOrdinaryLoadDoesNotSlowTheClock(t *testing.T) {
 
 func TestAStallCountsUpToTheLimit(t *testing.T) {
 	for timeout, limit := range map[time.Duration]time.Duration{time.Minute: 500 * time.Millisecond, time.Second: 250 * time.Millisecond} {
-		c := NewClock(0, timeout)
+		c := stall.NewClock(0, timeout)
 		if wake := c.Reaches(at(timeout)); wake != clock.Never {
 			t.Errorf("without progress the clock reaches %v at %d", timeout, wake)
 		}
@@ -35,7 +36,7 @@ func TestAStallCountsUpToTheLimit(t *testing.T) {
 }
 
 func TestAnIdleTaskMeetsItsDeadlineDespiteLateWakes(t *testing.T) {
-	c := NewClock(0, time.Minute)
+	c := stall.NewClock(0, time.Minute)
 	real := at(0)
 	wakes := 0
 	for ; c.Progress(real) < at(time.Hour); wakes++ {
@@ -47,7 +48,7 @@ func TestAnIdleTaskMeetsItsDeadlineDespiteLateWakes(t *testing.T) {
 }
 
 func TestAPauseLeavesTimeBeforeTheDeadline(t *testing.T) {
-	c, deadline := NewClock(0, time.Minute), at(6*time.Second)
+	c, deadline := stall.NewClock(0, time.Minute), at(6*time.Second)
 	c.Idle(0, deadline)
 	if left := deadline.Sub(c.Progress(at(time.Hour))); left < 2*time.Second {
 		t.Errorf("%v are left after the pause", left)

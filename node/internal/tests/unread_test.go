@@ -1,10 +1,11 @@
-package unread
+package tests
 
 import (
 	"strings"
 	"testing"
 	"time"
 
+	"seedlog/node/internal/groups/unread"
 	"seedlog/node/meta"
 )
 
@@ -19,17 +20,17 @@ func TestAPauseLastsOneRetentionBetweenAnHourAndADay(t *testing.T) {
 		{3 * day, time.Hour, 3 * day},
 		{-time.Millisecond, day, 0},
 	} {
-		if got := Pause(c.chosen.Milliseconds(), c.retention.Milliseconds()); got != (meta.CleanupPause{LengthMs: c.want.Milliseconds()}) {
+		if got := unread.Pause(c.chosen.Milliseconds(), c.retention.Milliseconds()); got != (meta.CleanupPause{LengthMs: c.want.Milliseconds()}) {
 			t.Errorf("%+v: got %+v", c, got)
 		}
 	}
 }
 
 func TestAGroupIsNamedOnceForEachTopic(t *testing.T) {
-	var g Gone
+	var g unread.Gone
 	for partition := range int32(50) {
-		g.Add("clicks", Position{"billing", partition, 10}, 120)
-		g.Add("clicks", Position{"audit", partition, 0}, 120)
+		g.Add("clicks", unread.Position{"billing", partition, 10}, 120)
+		g.Add("clicks", unread.Position{"audit", partition, 0}, 120)
 	}
 	var texts []string
 	for _, text := range g.Texts() {

@@ -1,13 +1,15 @@
-package retry
+package tests
 
 import (
 	"math"
 	"testing"
 	"time"
+
+	"seedlog/node/internal/retry"
 )
 
 func TestPausesDoubleUpToTheMaximum(t *testing.T) {
-	for b, pauses := range map[Backoff][]time.Duration{
+	for b, pauses := range map[retry.Backoff][]time.Duration{
 		{10, 50}:                 {10, 20, 40, 50, 50},
 		{10, 21}:                 {10, 20, 21},
 		{10, 5}:                  {5, 5},

@@ -1,15 +1,16 @@
-package clientmetrics
+package tests
 
 import (
 	"reflect"
 	"testing"
 
 	"seedlog/node/config"
+	"seedlog/node/internal/clientmetrics"
 )
 
 // The defaults, types and sources are those of Kafka 4.4.
 func TestDescribeIncludesTheDefaults(t *testing.T) {
-	got := Describe(map[string]string{"metrics": "org.apache"})
+	got := clientmetrics.Describe(map[string]string{"metrics": "org.apache"})
 	want := []config.Entry{
 		{Name: "interval.ms", Type: config.Int, Value: "300000", Source: config.SourceDefault},
 		{Name: "match", Type: config.List, Source: config.SourceDefault},

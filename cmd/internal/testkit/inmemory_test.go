@@ -1,4 +1,4 @@
-package inmemory_test
+package testkit_test
 
 import (
 	"errors"

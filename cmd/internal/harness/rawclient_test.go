@@ -1,4 +1,4 @@
-package rawclient
+package harness_test
 
 import (
 	"bytes"
@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/internal/harness/rawclient"
 )
 
 func TestReceiveSkipsEachKindOfHeader(t *testing.T) {
@@ -17,7 +19,7 @@ func TestReceiveSkipsEachKindOfHeader(t *testing.T) {
 	} {
 		receive := func(frame []byte) ([]byte, error) {
 			resp := want.RequestKind().ResponseKind()
-			err := New(bytes.NewBuffer(kbin.AppendBytes(nil, frame)), "test").Receive(resp)
+			err := rawclient.New(bytes.NewBuffer(kbin.AppendBytes(nil, frame)), "test").Receive(resp)
 			return resp.AppendTo(nil), err
 		}
 		frame := want.AppendTo([]byte(header))

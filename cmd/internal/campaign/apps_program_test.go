@@ -1,10 +1,12 @@
-package apps
+package campaign_test
 
 import (
 	"os/exec"
 	"strings"
 	"testing"
 	"time"
+
+	"seedlog/cmd/internal/campaign/apps"
 )
 
 func TestAProgramThatLeavesOutAResultFailsTheRun(t *testing.T) {
@@ -18,11 +20,11 @@ func TestAProgramThatLeavesOutAResultFailsTheRun(t *testing.T) {
 		// Every call succeeds, but no send has a result.
 		`while read -r r; do r=${r#*,}; echo "{${r%%,*}}"; done`: "reported 0 results for",
 	} {
-		p, err := StartProgram(exec.Command("sh", "-c", script))
+		p, err := apps.StartProgram(exec.Command("sh", "-c", script))
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = Run(p, 1, time.Now(), time.Second, func(uint64, time.Duration) error { return nil })
+		_, err = apps.Run(p, 1, time.Now(), time.Second, func(uint64, time.Duration) error { return nil })
 		p.Close()
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", script, err, want)

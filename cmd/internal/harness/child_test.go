@@ -1,4 +1,4 @@
-package child
+package harness_test
 
 import (
 	"os"
@@ -6,12 +6,14 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"seedlog/cmd/internal/harness/child"
 )
 
 func TestARestartedProcessAppendsToItsLog(t *testing.T) {
 	log := filepath.Join(t.TempDir(), "log")
 	for range 2 {
-		p, err := Start(exec.Command("sh", "-c", "echo out; echo err >&2; exit 3"), Options{Log: log})
+		p, err := child.Start(exec.Command("sh", "-c", "echo out; echo err >&2; exit 3"), child.Options{Log: log})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -19,7 +21,7 @@ func TestARestartedProcessAppendsToItsLog(t *testing.T) {
 			t.Errorf("killed: %v, result: %v, want exit code 3", killed, p.Wait())
 		}
 	}
-	if text, err := os.ReadFile(log); LastLines(string(text), 3) != "err\nout\nerr" {
+	if text, err := os.ReadFile(log); child.LastLines(string(text), 3) != "err\nout\nerr" {
 		t.Errorf("the log has %q (%v)", text, err)
 	}
 }
@@ -30,7 +32,7 @@ func TestTerminateKillsAProcessThatIgnoresSIGTERM(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := Start(cmd, Options{})
+	p, err := child.Start(cmd, child.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
