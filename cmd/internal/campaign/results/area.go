@@ -85,9 +85,10 @@ type Occurrences struct {
 // runs, and names only the first runs of each group.
 func (s *Shard) estimateAreas() {
 	if s.Totals.Areas == nil {
+		const noInvariant = ""
 		s.Totals.Areas = make(map[Area]int)
 		for name, total := range s.Totals.Scenarios {
-			s.Totals.Areas[AreaOf("", name, nil)] += total.Runs
+			s.Totals.Areas[AreaOf(noInvariant, name, nil)] += total.Runs
 		}
 	}
 
