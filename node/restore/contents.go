@@ -196,7 +196,7 @@ func readPrefixes(t *task.T, s objstore.Store, c *cluster) ([]tieredPrefix, erro
 		m := &p.manifest
 		index := remotelog.Index{}
 		last := m.Entries[len(m.Entries)-1]
-		err := bucket.ReadUntilCertain(t, s, m.Location.Key(remotelog.IndexObject, last.Base, last.ID), func() (err error) {
+		err := bucket.ReadUntilCertain(t, s, m.Location.Key(remotelog.IndexObject, last.Base, last.ID), func(s objstore.Store) (err error) {
 			index, err = tiering.ReadIndex(t, s, m.Location, last)
 			return err
 		})

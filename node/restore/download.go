@@ -158,8 +158,8 @@ func (d *downloader) fetch(t *task.T, x *rebuild.Download, buf []byte) (parts, d
 	damaged = make([][]byte, len(x.Items))
 	extent := func(i int) *catalog.Extent { return &d.logs[x.Items[i].Log][x.Items[i].Extent] }
 	if key := packKey(d.contents, x.Pack); key != "" && !extent(0).Stale {
-		err = bucket.ReadUntilCertain(t, d.store, key, func() error {
-			n, err := tiering.ReadRange(t, d.store, key, x.Pos, buf)
+		err = bucket.ReadUntilCertain(t, d.store, key, func(s objstore.Store) error {
+			n, err := tiering.ReadRange(t, s, key, x.Pos, buf)
 			if err != nil {
 				return err
 			}

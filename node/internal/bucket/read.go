@@ -43,14 +43,15 @@ func isDamage(err error) bool {
 // IsLost reports whether an error of [ReadUntilCertain] means that the object is missing or damaged.
 func IsLost(err error) bool { return isDamage(err) || errors.Is(err, objstore.ErrNotExist) }
 
-// ReadUntilCertain calls read, which reads and checks one object, until the outcome is certain. The error is
-// objstore.ErrNotExist only if a listing lacks the key too, and a package's ErrDamaged, [ErrNewer] or [ErrUnreadable] only after
-// several reads. No other error says anything about the object. ReadUntilCertain does not repeat a request that has failed;
-// a [Retrier] does.
-func ReadUntilCertain(t *task.T, s objstore.Store, key string, read func() error) error {
+// ReadUntilCertain calls read, which reads and checks one object through the given store, until the outcome is certain.
+// The error is objstore.ErrNotExist only if a listing lacks the key too, and a package's ErrDamaged, [ErrNewer] or
+// [ErrUnreadable] only after several reads. No other error says anything about the object. ReadUntilCertain does not repeat
+// a request that has failed; a [Retrier] does.
+func ReadUntilCertain(t *task.T, s objstore.Store, key string, read func(objstore.Store) error) error {
 	var damaged, newer, denied, missed int
-	for {
-		switch err := read(); {
+	r := repeats{store: s, key: key, read: read}
+	for err := read(s); ; err = r.next(t) {
+		switch {
 		case isDamage(err):
 			damaged++
 			if damaged == verdicts {
@@ -86,6 +87,52 @@ func ReadUntilCertain(t *task.T, s objstore.Store, key string, read func() error
 	}
 }
 
+// repeats reads an object again after a first read has failed. Only these reads pay for a checksum.
+type repeats struct {
+	store objstore.Store
+	key   string
+	read  func(objstore.Store) error
+	// rejected has the checksum of the last bytes that read has rejected, or is nil.
+	rejected *summingStore
+	changes  int
+}
+
+// next returns the result of the next read that counts.
+//
+// A damaged object returns the same bytes each time. If the wrong bytes change, they are damaged on their way, and such a
+// read does not count. A coordinator would otherwise replace an intact catalog with an empty one, and a restore would give
+// up intact records.
+func (r *repeats) next(t *task.T) error {
+	for {
+		s := &summingStore{Store: r.store}
+		err := r.read(s)
+		if !isDamage(err) && !errors.Is(err, ErrNewer) {
+			return err
+		}
+		stable := r.rejected == nil || r.rejected.crc == s.crc
+		r.rejected = s
+		if stable {
+			return err
+		}
+		r.changes++
+		if r.changes == contradictions || !pause(t, r.changes-1) {
+			return fmt.Errorf("%w: each read of %s returns other bytes", objstore.ErrUnavailable, r.key)
+		}
+	}
+}
+
+// summingStore computes the checksum of the bytes that its reads return.
+type summingStore struct {
+	objstore.Store
+	crc uint32
+}
+
+func (s *summingStore) Get(t *task.T, key string, offset int64, p []byte, until clock.Instant) (int, objstore.Info, error) {
+	n, info, err := s.Store.Get(t, key, offset, p, until)
+	s.crc = crc32.Update(s.crc, crc32.IEEETable, p[:n])
+	return n, info, err
+}
+
 func isListed(t *task.T, s objstore.Store, key string) (bool, error) {
 	all, err := objstore.ListAll(t, s, key, RequestTimeout.In(t.Runtime()))
 	return slices.ContainsFunc(all, func(o objstore.Info) bool { return o.Key == key }), err
@@ -95,36 +142,19 @@ func isListed(t *task.T, s objstore.Store, key string) (bool, error) {
 // decoding fails. Of an object with more than limit bytes, decode gets only the beginning, and so finds it damaged.
 func ReadWhole(t *task.T, s objstore.Store, key string, limit int64, decode func([]byte) error) (info objstore.Info, err error) {
 	size := int64(64 << 10)
-	var lastSum uint32 // of the last contents that decode has rejected
-	var rejected, changed int
-	err = ReadUntilCertain(t, s, key, func() (err error) {
+	err = ReadUntilCertain(t, s, key, func(s objstore.Store) (err error) {
 		for {
 			data := make([]byte, size)
 			n := 0
 			if n, info, err = s.Get(t, key, 0, data, Deadline(t, size)); err != nil {
 				info = objstore.Info{}
 				return err
-			}
-			if info.Size > size && info.Size <= limit {
+			} else if info.Size > size && info.Size <= limit {
 				size = info.Size
-				continue
-			}
-			if err = decode(data[:n:n]); err == nil {
-				return nil
-			}
-
-			// A damaged object returns the same bytes each time. If they change, they are damaged on their way, and the
-			// read must not count. A coordinator would otherwise replace an intact catalog with an empty one.
-			sum := crc32.ChecksumIEEE(data[:n])
-			stable := rejected == 0 || sum == lastSum
-			lastSum = sum
-			rejected++
-			if stable {
+			} else if err = decode(data[:n:n]); err != nil {
 				return fmt.Errorf("%s: %w", key, err)
-			}
-			changed++
-			if changed == contradictions || !pause(t, changed-1) {
-				return fmt.Errorf("%w: each read of %s returns other bytes", objstore.ErrUnavailable, key)
+			} else {
+				return nil
 			}
 		}
 	})

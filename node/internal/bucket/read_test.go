@@ -53,7 +53,7 @@ func TestAnObjectIsLostOnlyOnEvidence(t *testing.T) {
 			if c.stored {
 				w.store.Set("key", nil)
 			}
-			err := bucket.ReadUntilCertain(w.task, unlistable{w.client, c.listErr}, "key", func() error {
+			err := bucket.ReadUntilCertain(w.task, unlistable{w.client, c.listErr}, "key", func(objstore.Store) error {
 				c.failures--
 				if c.failures < 0 {
 					return nil

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"seedlog/clock/task"
+	"seedlog/disk/objstore"
 	"seedlog/node/internal/bucket"
 	"seedlog/node/internal/tiering/plan"
 	"seedlog/node/internal/tiering/remotelog"
@@ -78,7 +79,7 @@ func (p *Partition) hasLastBatch(t *task.T, at remotelog.Location, e remotelog.E
 func (p *Partition) readChunkUntilCertain(t *task.T, at remotelog.Location, e remotelog.Entry, offset int64) ([]byte, error) {
 	var index remotelog.Index
 	store := p.m.env.Objects
-	err := bucket.ReadUntilCertain(t, store, at.Key(remotelog.IndexObject, e.Base, e.ID), func() (err error) {
+	err := bucket.ReadUntilCertain(t, store, at.Key(remotelog.IndexObject, e.Base, e.ID), func(store objstore.Store) (err error) {
 		index, err = ReadIndex(t, store, at, e)
 		p.noteDownload(t.Now(), indexKey(at, e), e.Base, e.End, err)
 		return err
@@ -89,5 +90,5 @@ func (p *Partition) readChunkUntilCertain(t *task.T, at remotelog.Location, e re
 	chunk := index.From(offset)[0]
 	batches := make([]byte, chunk.Bytes)
 	key := at.Key(remotelog.SegmentObject, e.Base, e.ID)
-	return batches, bucket.ReadUntilCertain(t, store, key, func() error { return p.download(t, at, e, chunk, batches) })
+	return batches, bucket.ReadUntilCertain(t, store, key, func(objstore.Store) error { return p.download(t, at, e, chunk, batches) })
 }

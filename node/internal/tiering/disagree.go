@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"seedlog/clock/task"
+	"seedlog/disk/objstore"
 	"seedlog/node/internal/bucket"
 	"seedlog/node/internal/tiering/plan"
 	"seedlog/node/internal/tiering/remotelog"
@@ -114,8 +115,8 @@ func (p *Partition) confirmStored(t *task.T, v view, s *cachedManifest, from, to
 
 // confirmObject returns errOnlyLocal if an object is missing or too short.
 func (m *Manager) confirmObject(t *task.T, key string, size int64) error {
-	err := bucket.ReadUntilCertain(t, m.env.Objects, key, func() error {
-		_, info, err := m.env.Objects.Get(t, key, 0, nil, bucket.Deadline(t, 0))
+	err := bucket.ReadUntilCertain(t, m.env.Objects, key, func(s objstore.Store) error {
+		_, info, err := s.Get(t, key, 0, nil, bucket.Deadline(t, 0))
 		if err == nil && info.Size < size {
 			return remotelog.ErrDamaged
 		}

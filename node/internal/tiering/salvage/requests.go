@@ -35,8 +35,8 @@ func ReadManifest(t *task.T, s objstore.Store, at remotelog.Location) (m remotel
 // returns the bytes along with that error.
 func (b *builder) readRange(key string, pos, size int64, check func([]byte) error) (data []byte, err error) {
 	buf := make([]byte, size)
-	err = bucket.ReadUntilCertain(b.t, b.Store, key, func() error {
-		n, _, err := b.Store.Get(b.t, key, pos, buf, bucket.Deadline(b.t, size))
+	err = bucket.ReadUntilCertain(b.t, b.Store, key, func(s objstore.Store) error {
+		n, _, err := s.Get(b.t, key, pos, buf, bucket.Deadline(b.t, size))
 		data = buf[:n]
 		if err != nil {
 			return err
@@ -59,8 +59,8 @@ func (b *builder) stat(key string) (info objstore.Info, err error) {
 	if info, ok := b.listed[key]; ok {
 		return info, nil
 	}
-	err = bucket.ReadUntilCertain(b.t, b.Store, key, func() (err error) {
-		_, info, err = b.Store.Get(b.t, key, 0, nil, bucket.Deadline(b.t, 0))
+	err = bucket.ReadUntilCertain(b.t, b.Store, key, func(s objstore.Store) (err error) {
+		_, info, err = s.Get(b.t, key, 0, nil, bucket.Deadline(b.t, 0))
 		return err
 	})
 	if bucket.IsLost(err) {
