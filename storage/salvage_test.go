@@ -184,3 +184,19 @@ func TestSalvageKeepsTheBatchesAfterDamageBehindAMisdirectedStart(t *testing.T) 
 		expectSalvage(tk, env, folder, 3, "[0 2 4 5 7]")
 	})
 }
+
+// The start of batch 6 overwrites batch 1, and the batches 4 to 6 are zeroed.
+func TestSalvageKeepsTheBatchesBetweenAMisdirectedStartAndZeros(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		long := logtest.KeyedBatch(1, nil, "k="+strings.Repeat("v", 2000))
+		folder := storeSegments(tk, env, true, slices.Concat(threeBatches(), threeBatches(), [][]byte{long, numberedBatch(7)}))
+		m.editSegment(folder, 0, func(b []byte) []byte {
+			size := len(numberedBatch(0))
+			copy(b[size:2*size], b[6*size:])
+			clear(b[4*size : len(b)-size])
+			return b
+		})
+		expectSalvage(tk, env, folder, 4, "[0 2 3 7]")
+	})
+}

@@ -124,7 +124,8 @@ func (s *survivorSearch) searchHole(t *task.T) {
 			if after := s.addRun(t, pos, end); after > pos {
 				// A damaged length can lead to a value too. The rest of its record then follows the run.
 				framed := atBatch && (pos == s.hole.Pos || after == end)
-				if damaged.enclose(offset, after, s.isFollowed(t, after, offset)) || (!framed && s.isValue(t, pos, after-pos)) {
+				followed := s.isFollowed(t, after, offset) || s.isErased(t, after, damaged.otherEnd)
+				if damaged.enclose(offset, after, followed) || (!framed && s.isValue(t, pos, after-pos)) {
 					s.found = s.found[:before]
 				}
 				pos = after
@@ -165,6 +166,12 @@ func (s *survivorSearch) isFollowed(t *task.T, pos, offset int64) bool {
 	return ok && offset < next && next <= s.hole.To
 }
 
+// isErased reports whether an offset at pos, before the position end, is zeroed or unreadable. A batch may have begun there.
+func (s *survivorSearch) isErased(t *task.T, pos, end int64) bool {
+	next, ok := s.offsetAt(t, pos)
+	return pos+8 < end && (!ok || next == 0)
+}
+
 // damagedBatches remembers how far the damaged batches reach whose length is intact. A record's value may contain batches,
 // and those must not be taken for the log's own.
 //
@@ -189,7 +196,8 @@ func (d *damagedBatches) add(b *segment.Batch, inPlace bool) {
 
 // enclose reports whether a run of valid batches, with the given first offset and end position, is record data.
 // Intact batches behind a misdirected start run to its stated end or beyond. If further damage stops them earlier, they
-// have offsets below that of the start, and a later batch follows them. A value is followed by the rest of its record.
+// have offsets below that of the start, and a later batch or an erased one follows them. A value is usually followed
+// by the rest of its record.
 func (d *damagedBatches) enclose(offset, end int64, followed bool) bool {
 	behindStart := offset < d.otherOffset && followed
 	return end < d.inPlaceEnd || (end < d.otherEnd && !behindStart)
