@@ -3,6 +3,7 @@ package quorumcmd
 import (
 	"crypto/rand"
 	"fmt"
+	"io"
 	"net"
 	"slices"
 	"strings"
@@ -41,7 +42,7 @@ The plan holds secrets, such as SCRAM credentials.`,
 			}
 			plan, err := quorum.PlanRecovery(spec)
 			if err == nil {
-				err = checkFormerNodesStopped(plan, spec.Force)
+				err = checkFormerNodesStopped(plan, spec.Force, c.ErrOrStderr())
 			}
 			if err == nil {
 				err = writeJSON(output, plan)
@@ -63,14 +64,23 @@ The plan holds secrets, such as SCRAM credentials.`,
 // checkFormerNodesStopped fails if the former address of a lost or moved node accepts connections. If force is
 // set, it instead removes such addresses from the plan, so that `quorum recover apply` does not check them
 // either.
-func checkFormerNodesStopped(p *quorum.RecoveryPlan, force bool) error {
+func checkFormerNodesStopped(p *quorum.RecoveryPlan, force bool, notes io.Writer) error {
 	found := listening(p.FormerAddresses)
 	if len(found) > 0 && !force {
 		return fmt.Errorf("the former address of a lost or moved node accepts connections (%s): stop that node, and export it if it survives, or pass --force",
 			strings.Join(found, ", "))
 	}
+	warnOfFormerNodes(notes, found)
 	p.FormerAddresses = slices.DeleteFunc(p.FormerAddresses, func(addr string) bool { return slices.Contains(found, addr) })
 	return nil
+}
+
+// warnOfFormerNodes says that --force overrides the check of former addresses. The operator may have passed it for another reason.
+func warnOfFormerNodes(notes io.Writer, found []string) {
+	if len(found) > 0 {
+		fmt.Fprintf(notes, "Warning: --force ignores that the former address of a lost or moved node accepts connections (%s). "+
+			"If that node runs, stop it before you start the recovered nodes.\n", strings.Join(found, ", "))
+	}
 }
 
 // listening returns the addresses that accept connections.

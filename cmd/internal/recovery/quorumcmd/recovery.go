@@ -112,8 +112,10 @@ A lost node that has returned needs --force. Data that only it has is discarded.
 			if err := readJSON(file, &plan); err != nil {
 				return err
 			}
-			if !o.Force {
-				o.Listening = listening(plan.FormerAddresses)
+			if found := listening(plan.FormerAddresses); o.Force {
+				warnOfFormerNodes(c.ErrOrStderr(), found)
+			} else {
+				o.Listening = found
 			}
 			return onNode(c, &f, func(t *task.T, d disk.Disk, n quorum.StoppedNode) error {
 				applied, err := quorum.ApplyRecovery(t, d, n, &plan, o)
