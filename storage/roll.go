@@ -200,8 +200,8 @@ func (w *writer) replaceEmpty(t *task.T, base int64) error {
 	w.truncations++
 	w.leo = position{max(w.leo.offset, base), base, 0}
 
-	// The new segment is then the only one, and no segment holds the offsets below base. The high watermark rises with
-	// the log start, because it must never lie below it.
+	// If the new segment is the only one, no segment holds the offsets below base, so the log start rises to base. The
+	// high watermark rises too, because it must never lie below it.
 	raisesStart := len(list) == 1 && w.start >= gone.Base
 	if raisesStart {
 		w.start = base

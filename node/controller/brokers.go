@@ -134,7 +134,7 @@ func (s *State) Expire(now clock.Instant) (records []meta.Record, next clock.Ins
 		x.troubled = true
 
 		// After a restart of the whole cluster, the broker's followers may be down too. Fencing it first would elect
-		// one of them, which would truncate the last records that the broker has acknowledged with acks=1.
+		// one of them. When the broker returned, it would have to give up the last records that it acknowledged with acks=1.
 		records = s.dissolveStaleISRs(b.ID, inISR(b.ID))
 		return append(records, s.after(records).fence(b)...), now // one broker per call, so that the next decision sees these records
 	}

@@ -90,8 +90,9 @@ func (p *publisher) run(t *task.T) {
 			t.Sleep(t.Now().Add(100 * time.Millisecond))
 		}
 
-		// The history is written before a listener creates a new topic's folders. A start with an older metadata log
-		// could otherwise not tell that the log is outdated, and would set those folders aside as strays.
+		// Wait for the attempt to write the history before a listener creates a new topic's folders. A start with an
+		// older metadata log could otherwise not tell that the log is outdated, and would set those folders aside
+		// as strays.
 		p.historyFiles.awaitTopics(t, d)
 		p.report(t, d, false)
 		for _, l := range p.listeners {

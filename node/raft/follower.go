@@ -136,8 +136,9 @@ func (c *Core) commitFetched(s *step) {
 		c.forgetOldSets()
 	}
 
-	// The node's vote counts fully only once its log has all that was committed, also before it lost records. With a
-	// shorter log, it could help to elect a candidate that lacks committed metadata.
+	// The node's vote counts fully only once its log reaches both the leader's high watermark and what the node knew to
+	// be committed before it lost records. With a shorter log, it could help to elect a candidate that lacks
+	// committed metadata.
 	if c.fetch.leaderHW > 0 && end >= max(c.fetch.leaderHW, c.cfg.Required.EndOffset) {
 		c.endCatchUp(s)
 	}

@@ -196,8 +196,8 @@ func (r Result) Final() bool {
 func (c Add) apply(s *Shard, k Ticket) {
 	e := s.ids[c.ID]
 
-	// A partition may still lack the marker of the producer's previous transaction, also one that Kafka has completed
-	// without it. The earlier records would then share the outcome of the new transaction.
+	// A partition may still lack the marker of the producer's previous transaction, even if Kafka has recorded that
+	// transaction as complete. The earlier records would then share the outcome of the new transaction.
 	if e != nil && (e.prepared() || s.takeover.blocks(c)) {
 		s.awaitMarkers(e, k, c)
 		return

@@ -212,8 +212,8 @@ func (k *keeper) deleteExpired(t *task.T, hurry func() bool) error {
 	sinceMs := t.UnixMilli() - max(c.KeepMs, 2*interval.Milliseconds())
 	var keys []string
 
-	// Only the last catalog before a topic's deletion has its last group offsets. If that catalog expired with the
-	// others, the groups of a recovered topic would get older offsets, and repeat records.
+	// Only the last catalog before a topic's deletion has its last group offsets. Without that catalog, the groups
+	// of a recovered topic would get older offsets or none.
 	needed := plan.LastBeforeDeletions(c, k.copies)
 	for _, name := range plan.ExpiredCopies(k.copies, sinceMs) {
 		if !needed[name.WrittenMs] {
