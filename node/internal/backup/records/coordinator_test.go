@@ -57,3 +57,28 @@ func TestACoordinatorWithNothingToUploadStopsProbingOnceTheStoreAnswers(t *testi
 		}
 	})
 }
+
+func TestAnAppointmentEndsWhenItsBrokerRestarts(t *testing.T) {
+	withWriter(t, func(w *writer) {
+		var image *meta.Image
+		register := func(epoch int64) {
+			var err error
+			image, _, err = meta.Empty().Apply([]meta.Record{
+				{Body: &meta.RegisterBrokerRecord{BrokerID: 0, BrokerEpoch: epoch}}, {Body: &meta.RegisterBrokerRecord{BrokerID: 1}},
+			}, 20, 1)
+			if err != nil {
+				w.Error(err)
+			}
+		}
+		var d duty
+		d.init(&Env{Tasks: w.task.Group(), Self: 1, Image: func() *meta.Image { return image }})
+		d.appointed.Store(&appointment{by: 0, epoch: 5, until: w.task.Deadline(lease)})
+
+		for _, epoch := range []int64{5, 9} {
+			register(epoch)
+			if _, coordinates := d.coordinatesFor(w.task.Now()); coordinates != (epoch == 5) {
+				w.Errorf("with the broker epoch %d, the deputy coordinates: %t", epoch, coordinates)
+			}
+		}
+	})
+}

@@ -46,7 +46,10 @@ type duty struct {
 }
 
 type appointment struct {
-	by    int32
+	by int32
+	// epoch is the broker epoch of that broker. After a restart it knows nothing of its deputy, and coordinates itself.
+	// The two would replace each other's catalogs until the lease ends.
+	epoch int64
 	until clock.Instant
 }
 
@@ -68,7 +71,16 @@ func (d *duty) init(env *Env) {
 func (d *duty) coordinatesFor(now clock.Instant) (writer int32, ok bool) {
 	writer = bucket.Writer(d.env.Image())
 	a := d.appointed.Load()
-	return writer, writer == d.env.Self || (writer == a.by && now < a.until)
+	isDeputy := writer == a.by && now < a.until && a.epoch == d.epochOf(writer)
+	return writer, writer == d.env.Self || isDeputy
+}
+
+// epochOf returns the broker epoch of a broker, or -1 if it is not registered.
+func (d *duty) epochOf(broker int32) int64 {
+	if b := d.env.Image().Broker(broker); b != nil {
+		return b.Epoch
+	}
+	return -1
 }
 
 func (d *duty) demanded() bool { return d.wanted.Load() > d.begun.Load() }
@@ -90,7 +102,7 @@ func (d *duty) accept(t *task.T, req *request) (err error) {
 	case !serving || d.storeFailures.Load() > 0:
 		err = d.probe(t, t.Now().Add(stepTimeout))
 	}
-	a := appointment{by: req.coordinator}
+	a := appointment{by: req.coordinator, epoch: d.epochOf(req.coordinator)}
 	if err == nil && req.limitMs > 0 {
 		a.until = t.Now().Add(millis(req.limitMs))
 	}
