@@ -199,12 +199,15 @@ func (w *Writer) Append(t *task.T, e catalog.Extent, data []byte) error {
 		if err := w.begin(t, h.BaseOffset); err != nil {
 			return err
 		}
-		abort := w.trackTxn(&h, batch)
-		if abort == nil {
+		replacement := w.trackTxn(&h, batch)
+		if replacement == nil {
+			replacement = w.withRaisedEpoch(&h, batch)
+		}
+		if replacement == nil {
 			n += len(batch)
 			continue
 		}
-		if err := w.write(t, slices.Concat(data[:n], abort)); err != nil {
+		if err := w.write(t, slices.Concat(data[:n], replacement)); err != nil {
 			return err
 		}
 		data = data[n+len(batch):]
@@ -221,6 +224,19 @@ func (w *Writer) Append(t *task.T, e catalog.Extent, data []byte) error {
 		w.expiry.Taken(nil, w.expireProducers(t))
 	}
 	return err
+}
+
+// withRaisedEpoch returns a copy of an empty batch with the log's latest leader epoch, if its own is lower, and otherwise nil.
+//
+// An earlier restore may have begun its log with such a batch, in place of lost offsets. That batch has the epoch 0, because
+// no batch came before it. If deleted records are restored too, they come first, and the log would refuse a lower epoch.
+func (w *Writer) withRaisedEpoch(h *record.Header, batch []byte) []byte {
+	if h.Count > 0 || h.LeaderEpoch < 0 || h.LeaderEpoch >= w.latestEpoch() {
+		return nil
+	}
+	raised := slices.Clone(batch)
+	record.Stamp(raised, h.BaseOffset, w.latestEpoch())
+	return raised
 }
 
 func (w *Writer) expireProducers(t *task.T) (kept int) {
