@@ -149,20 +149,21 @@ func (x *result) lacksOnlyExpiredTopics(h *backup.History, originalName func(str
 			return false
 		}
 	}
-	return x.Deleted && len(x.report.OtherLosses) == 0 && (len(x.report.Lost) > 0 || x.missesOnlyExpiredSegments(h, deleted))
+	explained := len(x.report.Lost) > 0 || areExpiredSegments(x.report.Unreadable, h, deleted, x.Read.From)
+	return x.Deleted && len(x.report.OtherLosses) == 0 && explained
 }
 
-// missesOnlyExpiredSegments reports whether the sweep of expired topics explains the unreadable objects of a restore
-// that has lost nothing, because the packs still had the records.
-func (x *result) missesOnlyExpiredSegments(h *backup.History, deleted map[[16]byte]string) bool {
-	for _, key := range x.report.Unreadable {
+// areExpiredSegments reports whether the sweep of the topics that had expired at a given time explains some unreadable objects.
+// A restore then loses nothing if the packs still have the records.
+func areExpiredSegments(keys []string, h *backup.History, deleted map[[16]byte]string, when time.Duration) bool {
+	for _, key := range keys {
 		at, _, tiered := remote.ParseKey(key)
 		name, wasDeleted := deleted[at.Topic]
-		if !tiered || !wasDeleted || !h.DeletionExpired(name, x.Read.From) {
+		if !tiered || !wasDeleted || !h.DeletionExpired(name, when) {
 			return false
 		}
 	}
-	return len(x.report.Unreadable) > 0
+	return len(keys) > 0
 }
 
 // lacksOnlyFirstOffsets reports whether a restore from an incomplete cut has lost only offsets below its log starts. They

@@ -103,6 +103,10 @@ func (s *Scenario) checkDryRun(x *trial, preview *restore.Report) {
 	case x.damaged, overtaken, s.struck && s.disaster.needsSweep:
 		s.r.Count(checker.RestoredRecords, 1)
 		s.r.Excuse(checker.RestoredRecords, checker.DamagedBackup)
+	case areExpiredSegments(preview.Unreadable, s.history(x.base), s.apps.Deleted(), x.Read.From):
+		// No backup has been stored since the topic's deletion, so the catalog still lists it.
+		s.r.Count(checker.RestoredRecords, 1)
+		s.r.Excuse(checker.RestoredRecords, checker.ExpiredDeletion)
 	default:
 		s.r.Failf(checker.BackupComplete, x.name, "a dry run cannot read %v, although nobody else has changed the bucket", preview.Unreadable)
 	}
