@@ -103,6 +103,7 @@ func (g *Monitor) partition(s *Node, name string) {
 		if w == nil || !w.identify(s, path) {
 			continue
 		}
+		w.DeletedBelow = g.Replicas.DeletableBelow(name)
 		f := w.scan(s, path)
 		switch i := slices.IndexFunc(replicas, func(o folder) bool { return o.id == f.id }); {
 		case i < 0:

@@ -19,6 +19,8 @@ type Log struct {
 	Batches  []logfile.Batch
 	// Version is the folder's change counter (simdisk.Disk.Version) at the last complete read, or 0.
 	Version uint64
+	// DeletedBelow is the offset below which the records are deleted. The caller sets it before an update.
+	DeletedBelow int64
 
 	parts []part
 }
@@ -80,7 +82,7 @@ func (l *Log) extend(p *part, at int, s Segment, archive *store.Archive, mayBeTo
 	batches := archive.Restore(next, epoch, s.Batches[s.countBelow(p.end):])
 	p.state = s.state
 	p.end = s.End
-	if k := untorn(l.Entries[at:n], p.Base, batches); mayBeTorn && k < len(batches) {
+	if k := untorn(l.Entries[at:n], p.Base, l.DeletedBelow, batches); mayBeTorn && k < len(batches) {
 		batches, p.end = batches[:k], batches[k].Pos
 	}
 	if p.end < s.state.size {
@@ -106,7 +108,9 @@ func (l *Log) drop(from, to int) {
 // consecutive offsets and no decrease in epoch. start is the segment's base offset. This check is needed
 // because the CRC does not cover a batch's offset and epoch, which a power loss or a failed sync may have
 // torn.
-func untorn(before []cluster.Entry, start int64, batches []logfile.Batch) int {
+//
+// Offsets may be missing below deletedBelow, because a repair gets no deleted records from the other replicas.
+func untorn(before []cluster.Entry, start, deletedBelow int64, batches []logfile.Batch) int {
 	next := int64(-1)
 	epoch := int32(math.MinInt32)
 	if n := len(before); n > 0 {
@@ -116,7 +120,8 @@ func untorn(before []cluster.Entry, start int64, batches []logfile.Batch) int {
 	for i := range batches {
 		b := &batches[i]
 		first := next < 0 && b.Base <= start && b.Last >= start
-		if (!first && b.Base != next) || b.Epoch < epoch {
+		skipsDeleted := max(next, start) < b.Base && b.Base <= deletedBelow
+		if (!first && !skipsDeleted && b.Base != next) || b.Epoch < epoch {
 			return i
 		}
 		next = b.Last + 1

@@ -136,8 +136,18 @@ func TestATornHeaderEndsTheLog(t *testing.T) {
 		{"the first one, in whose midst the log starts", nil, []logfile.Batch{b(3, 6, 0)}, 1},
 		{"the first one with an offset of zero", nil, []logfile.Batch{b(0, 1, 0)}, 0},
 	} {
-		if got := untorn(c.before, 5, c.batches); got != c.want {
+		if got := untorn(c.before, 5, 0, c.batches); got != c.want {
 			t.Errorf("%s: %d batches, expected %d", c.name, got, c.want)
+		}
+	}
+}
+
+// A segment has the offsets 5 and 6, and a repair has appended the offsets 20 and 21.
+func TestOnlyDeletedOffsetsMayBeMissingFromASegment(t *testing.T) {
+	batches, _, _ := logfile.Scan(append(logBytes(5, 2, 0), logBytes(20, 2, 0)...))
+	for deletedBelow, want := range map[int64]int{0: 2, 19: 2, 20: 4} {
+		if got := untorn(nil, 5, deletedBelow, batches); got != want {
+			t.Errorf("with the records below %d deleted, %d batches are read, want %d", deletedBelow, got, want)
 		}
 	}
 }
