@@ -7,7 +7,7 @@ import (
 	"seedlog/cmd/internal/testkit/testbed"
 )
 
-// Isolate cuts a node off from all other nodes until [Cluster.Heal]. Clients still reach it, so a leader goes
+// Isolate disconnects a node from all other nodes until [Cluster.Heal]. Clients still reach it, so a leader goes
 // on accepting records with acks=1 until it notices that it is isolated.
 func (c *Cluster) Isolate(id int) {
 	c.tb.Helper()

@@ -17,7 +17,7 @@ import (
 type ServiceFault string
 
 const (
-	// ServiceKills cut an instance's connections and end its context, at its commits and outputs.
+	// ServiceKills close an instance's connections and end its context, at its commits and outputs.
 	ServiceKills ServiceFault = "kills"
 	// ServiceRestarts end an instance's context while its sends are under way, as SIGTERM does in a deployment.
 	ServiceRestarts ServiceFault = "restarts"

@@ -101,7 +101,7 @@ func (a *Audit) hashes(partition replica.Key, p payload, r *record.Record) (hash
 }
 
 // sending records an attempt to produce one record of b without idempotence. The caller must later report the
-// outcome by calling settle().
+// outcome by calling setOutcome().
 func (a *Audit) sending(node int, b *inFlight, hashes [2]recordHash) {
 	sender := a.clients[b.client]
 	restamped := false
@@ -155,7 +155,7 @@ func (a *Audit) noteResent(h recordHash, s *sentRecord, b *inFlight, restamped, 
 	}
 }
 
-func settle(attempts []*sentRecord, acknowledged bool) {
+func setOutcome(attempts []*sentRecord, acknowledged bool) {
 	for _, s := range attempts {
 		s.inFlight--
 		s.intended = s.intended || (s.acked && acknowledged)

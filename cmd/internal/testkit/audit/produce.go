@@ -131,7 +131,7 @@ func (a *Audit) finishAttempt(b *inFlight, acknowledged bool) {
 	a.journal.addSend(b, acknowledged) // first, while b.at is still the time of the request
 	b.at = time.Now()
 	a.sendsInFlight--
-	settle(b.sent, acknowledged || b.acks == 0)
+	setOutcome(b.sent, acknowledged || b.acks == 0)
 	a.finishCopies(b, acknowledged || b.acks == 0)
 	a.noteOutcome(b, acknowledged)
 	switch {

@@ -67,8 +67,8 @@ func (f Finding) String() string {
 // Grace is how long a running application gets to end its transactions and to retry before a report.
 const Grace = 10 * time.Second
 
-// Settled reports whether the transactions and writes that began no later than begunBy have their outcome.
-func (a *Audit) Settled(begunBy time.Time) bool {
+// Decided reports whether the transactions and writes that began no later than begunBy have their outcome.
+func (a *Audit) Decided(begunBy time.Time) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, at := range a.unconfirmed.latest {

@@ -4,7 +4,7 @@ import (
 	"sync"
 )
 
-// Links knows the nodes' addresses, and which nodes are cut off from the others.
+// Links knows the nodes' addresses, and which nodes are isolated from the others.
 type Links struct {
 	nodeAt map[string]int
 
@@ -59,8 +59,8 @@ func (l *Links) lossesOf(id int) int {
 	return l.losses[id]
 }
 
-// cut returns nil if the two nodes can reach each other. Otherwise it returns a channel that Heal closes.
-func (l *Links) cut(from, to int) <-chan struct{} {
+// blocked returns nil if the two nodes can reach each other. Otherwise it returns a channel that Heal closes.
+func (l *Links) blocked(from, to int) <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if from != to && (l.isolated[from] || l.isolated[to]) {

@@ -64,7 +64,7 @@ func (n *network) Listen(t *task.T, addr string) (net.Listener, error) {
 func (n *network) Dial(t *task.T, addr string, until clock.Instant) (net.Conn, error) {
 	to, isNode := n.links.nodeAt[addr]
 	if !isNode {
-		to = n.id // treat an unknown address like the node itself, which is never cut off
+		to = n.id // treat an unknown address like the node itself, which is never isolated
 	}
 	c := &dialled{n: n, to: to, mark: isNode, closed: make(chan struct{})}
 	if !n.p.proceed() {
@@ -174,7 +174,7 @@ func (c *guardedConn) Close() {
 	c.Conn.Close()
 }
 
-// dialled is an outgoing connection to another node. While the link between the two nodes is cut, this end
+// dialled is an outgoing connection to another node. While the link between the two nodes is blocked, this end
 // holds back the traffic in both directions.
 type dialled struct {
 	*guardedConn
@@ -185,16 +185,16 @@ type dialled struct {
 	closed  chan struct{}
 	closing sync.Once
 
-	// The data and the error that arrived while the link was cut.
+	// The data and the error that arrived while the link was blocked.
 	held    []byte
 	heldErr error
 }
 
-// awaitLink waits while the link is cut.
+// awaitLink waits while the link is blocked.
 func (c *dialled) awaitLink(t *task.T, until clock.Instant) error {
 	var expired <-chan time.Time
 	for {
-		healed := c.n.links.cut(c.n.id, c.to)
+		healed := c.n.links.blocked(c.n.id, c.to)
 		if healed == nil {
 			return nil
 		}
@@ -224,7 +224,7 @@ func (c *dialled) Read(t *task.T, b []byte, until clock.Instant) (int, error) {
 func (c *dialled) readOverLink(t *task.T, b []byte, until clock.Instant) (int, error) {
 	if len(c.held) == 0 && c.heldErr == nil {
 		n, err := c.guardedConn.Read(t, b, until)
-		if errors.Is(err, net.ErrTimeout) || c.n.links.cut(c.n.id, c.to) == nil {
+		if errors.Is(err, net.ErrTimeout) || c.n.links.blocked(c.n.id, c.to) == nil {
 			return n, err
 		}
 		c.held = append(c.held, b[:n]...)

@@ -1,5 +1,5 @@
 // Package faulthost wraps the runtime, disk and network of a node that runs in this process, so that the node
-// can be paused, killed and cut off from other nodes. The node's own code is unaware of the wrappers.
+// can be paused, killed and isolated from other nodes. The node's own code is unaware of the wrappers.
 //
 // A goroutine cannot be killed. Instead, a killed node's disk writes and network calls fail, and the node then
 // shuts down.

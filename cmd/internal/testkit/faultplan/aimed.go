@@ -3,7 +3,7 @@ package faultplan
 // The input of a service is held back, and handed out a few records at a time. Each fault then has records to hit,
 // however fast the input is written and however slowly the service starts, and a replay hits the same ones.
 //
-//	choose a target ──> inject ──> settle ──┬──> spread the rest over a round of the brokers' faults
+//	choose a target ──> inject ──> recover ─┬──> spread the rest over a round of the brokers' faults
 //	  ^─────────────────────────────────────┘
 //
 // Other applications cannot be paced: jobs, producers and share groups. They are hit after a number of records.
@@ -40,7 +40,7 @@ type phase int
 const (
 	choosing phase = iota
 	injecting
-	settling
+	recovering
 	spreading
 	finished
 )
@@ -116,7 +116,7 @@ func (a *Aimed) Exited(owner moment.Owner, now time.Time) {
 		}
 	}
 	if a.phase == injecting && a.current.victim == owner {
-		a.settle(now)
+		a.beginRecovery(now)
 	}
 }
 
@@ -193,7 +193,7 @@ func (a *Aimed) Tick(f Facts, now time.Time) Order {
 	case a.phase == injecting: // the application has moved past the target without getting a record, as over a transaction's marker
 		a.todo = slices.Insert(a.todo, 0, a.current)
 		a.enter(choosing, now)
-	case now.Sub(a.since) > stepTimeout, a.settled(now):
+	case now.Sub(a.since) > stepTimeout, a.recovered(now):
 		a.enter(choosing, now)
 	}
 	return Order{}
@@ -201,7 +201,7 @@ func (a *Aimed) Tick(f Facts, now time.Time) Order {
 
 // awaitsFetch reports whether the application has yet to fetch what it was given, as while it joins its group again.
 func (a *Aimed) awaitsFetch() bool {
-	underWay := a.phase == injecting || a.phase == settling
+	underWay := a.phase == injecting || a.phase == recovering
 	return underWay && a.current.lane != nil && a.current.lane.fetched < a.current.lane.limit
 }
 
@@ -300,23 +300,23 @@ func (a *Aimed) inject(c trigger) Order {
 	}
 	if a.current.over {
 		a.retryLastSend(a.current)
-		a.settle(c.now)
+		a.beginRecovery(c.now)
 	}
 	return order
 }
 
-func (a *Aimed) settle(now time.Time) {
+func (a *Aimed) beginRecovery(now time.Time) {
 	if s := a.current; s.lane != nil {
 		s.lane.limit = max(s.lane.limit, min(s.to+1, s.lane.planned))
-		a.enter(settling, now)
+		a.enter(recovering, now)
 	} else {
 		a.enter(choosing, now)
 	}
 }
 
-// settled reports whether the application has got past the last target. After a refusal it must also have committed,
+// recovered reports whether the application has got past the last target. After a refusal it must also have committed,
 // because a kill would otherwise give it the lost records again.
-func (a *Aimed) settled(now time.Time) bool {
+func (a *Aimed) recovered(now time.Time) bool {
 	s := a.current
 	l := a.current.lane
 	quiet := a.quiet(now)

@@ -223,7 +223,7 @@ func (c *Cluster) Stop() error {
 	return errors.Join(failures...)
 }
 
-// Isolate cuts a node off from the other nodes. Clients still reach it.
+// Isolate disconnects a node from the other nodes. Clients still reach it.
 func (c *Cluster) Isolate(id int) error {
 	_, err := c.Node(id)
 	switch {
@@ -240,7 +240,7 @@ func (c *Cluster) Isolate(id int) error {
 	return nil
 }
 
-// Heal reconnects all nodes that Isolate has cut off.
+// Heal reconnects all nodes that Isolate has disconnected.
 func (c *Cluster) Heal() { c.links.Heal() }
 
 // Report compares the responses that clients received with the leaders' logs. It first waits until failovers
@@ -260,7 +260,7 @@ func (c *Cluster) Audit() *audit.Audit { return c.audit }
 func (c *Cluster) AwaitClients(begunBy time.Time) {
 	ctx, cancel := context.WithTimeout(context.Background(), audit.Grace)
 	defer cancel()
-	_ = poll(ctx, func() (bool, error) { return c.audit.Settled(begunBy), nil })
+	_ = poll(ctx, func() (bool, error) { return c.audit.Decided(begunBy), nil })
 }
 
 // poll calls done() repeatedly until it returns true or an error, or until ctx ends.

@@ -116,7 +116,7 @@ func checkTopics(topics []Topic) error {
 	return nil
 }
 
-// Split cuts text at each separator that no backslash escapes. The parts keep their backslashes.
+// Split divides text at each separator that no backslash escapes. The parts keep their backslashes.
 func Split(text string, separator byte) (parts []string) {
 	start := 0
 	for i := 0; i < len(text); i++ {
