@@ -28,6 +28,8 @@ func (s *Service) classify(err error) error {
 	var kind error
 	detail := fmt.Sprintf("HTTP %d %.100s: %.500q", status, code, message)
 	switch {
+	// The status alone proves nothing, because a missing bucket and a proxy also give 404. Callers give up the records
+	// of an object that does not exist.
 	case status == http.StatusNotFound && code == "NoSuchKey":
 		return objstore.ErrNotExist
 	case code == "NoSuchBucket", code == "InvalidBucketName":

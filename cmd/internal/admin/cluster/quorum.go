@@ -165,6 +165,8 @@ func (q *quorumState) afterFirstFetches(ctx context.Context, cl *kgo.Client) *qu
 // another directory, as after the loss of its disk.
 func (q *quorumState) silentVoters(maxMs int64) (out []int32) {
 	for _, r := range q.Replicas {
+		// A voter that has just lost its disk still has a recent fetch. If it counted as alive, health would pass, and an
+		// operator who then replaces the next disk could lose the quorum.
 		replaced := slices.ContainsFunc(q.Replicas, func(o quorumReplica) bool { return o.ID == r.ID && o.LastFetchMs > r.LastFetchMs })
 		if r.Status == "follower" && (replaced || q.at-r.LastFetchMs > maxMs) {
 			out = append(out, r.ID)

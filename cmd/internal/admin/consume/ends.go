@@ -145,6 +145,8 @@ func (m *remaining) admit(r *kgo.Record, logStart int64) bool {
 	if s == nil {
 		return false
 	}
+	// If records are deleted during the read, the client continues at the log start without an error. Only the gap
+	// below that start shows the loss. A gap above it is normal, as after compaction.
 	m.skipDeleted(p, s, min(logStart, r.Offset))
 	if !m.until.IsZero() && !r.Attrs.IsControl() && r.Timestamp.UnixMilli() >= m.until.UnixMilli() {
 		s.end = min(s.end, r.Offset)

@@ -73,6 +73,8 @@ func (r *reader) read(ctx context.Context) error {
 			}
 			continue
 		}
+		// A slow object store or a quota is as silent as the end of the log. Without a look at the offsets, the command
+		// would succeed with records left out.
 		unread := r.checkAllRead(ctx)
 		if unread == nil {
 			break
@@ -105,6 +107,8 @@ func (r *reader) printSome(ctx context.Context) (arrived bool, err error) {
 			}
 		}
 	})
+	// The client may commit or acknowledge a record as soon as it is marked. The flush comes first, because the group
+	// would otherwise skip records that a full disk or a closed pipe has refused.
 	if err := r.out.Flush(); err != nil {
 		return false, err
 	}

@@ -107,6 +107,8 @@ func (r *reader) checkShareLag(ctx context.Context) error {
 	}
 	left := r.newRemaining(r.admin, r.topics, io.Discard)
 	left.committedOnly = true // the group receives at least these records, whatever its share.isolation.level
+	// A new share group has neither an assignment nor a lag at first. If it starts at the earliest offset, the whole log
+	// counts as unread. The command would otherwise succeed before it has received anything.
 	fromStart := r.shareGroupStartsAtEarliest(ctx)
 	for _, topic := range r.topics {
 		switch assigned := slices.ContainsFunc(d.Partitions, func(p *groups.Progress) bool { return p.Topic == topic }); {

@@ -31,6 +31,7 @@ func isMaintained(name, value string) bool {
 //
 // With eligible leader replicas (KIP-966), the controller copies its static value into the dynamic defaults. Kafka's API
 // does not tell who has stored a value, so one that equals the static value counts as that copy.
+// In an export, the copy would lower the default of another cluster whose own static value is higher.
 func (s *state) readChosenSettings(ctx context.Context, broker kmsg.Requestor) error {
 	if err := s.readSettings(ctx, broker); err != nil || s.settings[minISR] == nil {
 		return err

@@ -228,6 +228,8 @@ func topicNotes(t mirror.Topic) (lines []string) {
 	}
 	groups := byCondition(t)
 	for _, condition := range cli.SortedKeys(groups) {
+		// The source of an undelete is only a temporary node, which the next run starts again. A forced promotion
+		// would show clients a part of the topic, so an undelete must not get this advice.
 		if p := groups[condition][0]; condition == mirror.Missing && t.Source != config.BackupSource {
 			lines = append(lines, fmt.Sprintf("Notice: the source no longer has %s. Delete the mirror, or keep its records with promote --force.", t.Name))
 		} else if condition.Failing() && p.Detail != "" && p.Detail != t.Failure {

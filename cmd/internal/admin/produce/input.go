@@ -83,6 +83,8 @@ func newInput(r io.Reader, f inputFlags, warnings io.Writer) (*input, error) {
 	in := &input{inputFlags: f, verbs: verbs, terminator: []byte(terminator), maxLineBytes: requestMaxBytes}
 	in.valueOnly = verbs == "v" && text == terminator && !strings.Contains(f.layout, "{")
 	in.keyOnOneLine = terminator == "\n" && !strings.Contains(verbs, "K") && !strings.Contains(f.layout, "%k{")
+	// The conversion comes before any search for the terminator. In UTF-16, a newline has two bytes, and either can also
+	// be half of another character, so the input would be split in the wrong places.
 	if !f.keepBOM {
 		isText := strings.HasSuffix(terminator, "\n") && !strings.ContainsAny(verbs, "TKVH")
 		r = &markedInput{raw: bufio.NewReader(r), isText: isText, warnings: warnings}

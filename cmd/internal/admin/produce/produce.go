@@ -259,6 +259,8 @@ func (p *producer) wait(ctx context.Context, read <-chan error) (err error) {
 	interrupted := ctx.Done()
 	seen := int64(0)
 	progressAt := time.Now()
+	// A failed record is no longer pending, but its error may still be in p.failed. If that record is the last one, the
+	// command could succeed without the third condition.
 	for read != nil || p.pending.Load() > 0 || len(p.failed) > 0 {
 		select {
 		case err = <-read:

@@ -56,6 +56,8 @@ func parsePlan(text []byte) (*reassignment, error) {
 	return plan, nil
 }
 
+// parsePlanEntry is stricter than json.Unmarshal, which reads a missing or misspelt "partition" as 0. Such a plan
+// would move the wrong partition.
 func parsePlanEntry(raw json.RawMessage) (p reassignPart, err error) {
 	err = decodeObject(raw,
 		field{name: "topic", want: "a string", into: &p.Topic},

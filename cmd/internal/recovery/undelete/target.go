@@ -190,6 +190,7 @@ func ownSettings(topic restore.Selected) map[string]string {
 // create creates the mirror, and returns its ID. The controller refuses that if the name is taken, so no topic is ever replaced.
 func (t *target) create(ctx context.Context, topic restore.Selected, replicas int16) (id string, err error) {
 	// The mirror takes these settings from the spare node, where they keep every record.
+	// With the topic's own values, retention and compaction could remove restored records before the copy is verified.
 	settings := ownSettings(topic)
 	maps.DeleteFunc(settings, func(name, _ string) bool {
 		return name == "retention.ms" || name == "retention.bytes" || strings.HasSuffix(name, ".compaction.lag.ms") || name == "remote.log.copy.disable"

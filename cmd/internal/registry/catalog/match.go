@@ -97,6 +97,8 @@ func (s search) amongTwins(versions []*stored) *stored {
 // in searches the versions of a subject as far as its config allows.
 func (s search) in(subject string, versions []*stored) *stored {
 	found := s.among(versions)
+	// A producer writes the message indexes of its own text. In a twin, those of a nested message can name another
+	// message, and consumers would read the wrong type. Only the config can say that no record has a nested type.
 	if found == nil && s.catalog.EffectiveConfig(subject).ignoresNestedIndexes() {
 		found = s.amongTwins(versions)
 	}

@@ -22,6 +22,8 @@ type versionBody struct {
 	Aliases     []string `json:"aliases,omitempty"`
 }
 
+// bodyOf returns the response for a version. The response to a registration needs the GUID too: without it, Java's
+// HeaderSchemaIdSerializer writes the same GUID into the records of every schema.
 func bodyOf(r *request, c *catalog.Catalog, v catalog.Version) (body versionBody, err error) {
 	body = versionBody{
 		Subject: v.Subject, Number: v.Number, ID: &v.ID, GUID: v.GUID().String(), Definition: v.Definition, TimestampMs: v.TimestampMs, Deleted: &v.Deleted,

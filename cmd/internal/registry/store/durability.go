@@ -65,6 +65,7 @@ func (p *partition) syncEveryRecord(ctx context.Context) error {
 			return err
 		}
 
+		// Until the leader has applied the setting, it commits a schema without a sync, and a power loss can take it.
 		settings, err := p.checkSettings(ctx)
 		if err == nil && settings.unsynced() {
 			return errors.New("the partition's leader has not applied the setting")

@@ -72,6 +72,7 @@ func (s *Store) adopt(next *Store) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.partition.moveTo(at)
+	// Clients and records still have the IDs that only the old catalog knows, so the next skip must pass them too.
 	s.highestSeen = max(s.highestSeen, s.catalog.HighestID())
 	s.catalog = next.catalog
 	s.last = next.last

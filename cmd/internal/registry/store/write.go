@@ -47,6 +47,8 @@ func (s *Store) Write(ctx context.Context, decide Decision) error {
 			}
 			checkedAt = w.reloads
 		}
+		// The decision may have taken the ID of a lost schema, whose records would then decode wrongly. So the skip is
+		// committed first, and the decision is made again with the IDs after it.
 		if skipped, err := s.skipLostIDs(ctx, from, ""); skipped || err == errOvertaken {
 			continue
 		} else if err != nil {
