@@ -200,3 +200,22 @@ func TestSalvageKeepsTheBatchesBetweenAMisdirectedStartAndZeros(t *testing.T) {
 		expectSalvage(tk, env, folder, 4, "[0 2 3 7]")
 	})
 }
+
+// The value of batch 2 holds a batch with the offset 1, and then zeros. The headers of the batches 1 and 3 are zeroed.
+func TestSalvageTakesNoPaddedValueForAnEarlierBatch(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		inner := numberedBatch(99)
+		record.Stamp(inner, 1, 0)
+		outer := logtest.KeyedBatch(1, nil, "k="+string(inner)+string(make([]byte, 32)))
+		folder := storeSegments(tk, env, true, [][]byte{numberedBatch(0), numberedBatch(1), outer, numberedBatch(3), numberedBatch(4)})
+		m.editSegment(folder, 0, func(b []byte) []byte {
+			size := len(numberedBatch(0))
+			clear(b[size:][:20])
+			b[2*size+30] ^= 1
+			clear(b[2*size+len(outer):][:20])
+			return b
+		})
+		expectSalvage(tk, env, folder, 3, "[0 4]")
+	})
+}

@@ -124,8 +124,7 @@ func (s *survivorSearch) searchHole(t *task.T) {
 			if after := s.addRun(t, pos, end); after > pos {
 				// A damaged length can lead to a value too. The rest of its record then follows the run.
 				framed := atBatch && (pos == s.hole.Pos || after == end)
-				followed := s.isFollowed(t, after, offset) || s.isErased(t, after, damaged.otherEnd)
-				if damaged.enclose(offset, after, followed) || (!framed && s.isValue(t, pos, after-pos)) {
+				if damaged.enclose(offset, after, s.isFollowed(t, after, offset)) || (!framed && s.isValue(t, pos, after-pos)) {
 					s.found = s.found[:before]
 				}
 				pos = after
@@ -133,7 +132,9 @@ func (s *survivorSearch) searchHole(t *task.T) {
 				continue
 			}
 			if b, ok := s.sc.Framed(t, pos); ok && s.hole.From <= b.BaseOffset && b.BaseOffset < s.hole.To {
-				damaged.add(&b, s.isFollowed(t, b.End(), b.BaseOffset))
+				// The batch that belongs at the hole's start has the hole's first offset, unless compaction has left a gap there.
+				misdirected := pos == s.hole.Pos && b.BaseOffset > s.hole.From
+				damaged.add(&b, s.isFollowed(t, b.End(), b.BaseOffset), misdirected)
 			}
 		}
 		if atBatch {
@@ -166,12 +167,6 @@ func (s *survivorSearch) isFollowed(t *task.T, pos, offset int64) bool {
 	return ok && offset < next && next <= s.hole.To
 }
 
-// isErased reports whether an offset at pos, before the position end, is zeroed or unreadable. A batch may have begun there.
-func (s *survivorSearch) isErased(t *task.T, pos, end int64) bool {
-	next, ok := s.offsetAt(t, pos)
-	return pos+8 < end && (!ok || next == 0)
-}
-
 // damagedBatches remembers how far the damaged batches reach whose length is intact. A record's value may contain batches,
 // and those must not be taken for the log's own.
 //
@@ -182,24 +177,28 @@ type damagedBatches struct {
 	inPlaceEnd int64
 	// otherEnd and otherOffset are the end and the base offset of the other batch that reaches furthest.
 	otherEnd, otherOffset int64
+	// otherMisdirected is set if that batch seems to be in the wrong place.
+	otherMisdirected bool
 }
 
-func (d *damagedBatches) add(b *segment.Batch, inPlace bool) {
+func (d *damagedBatches) add(b *segment.Batch, inPlace, misdirected bool) {
 	switch {
 	case inPlace:
 		d.inPlaceEnd = max(d.inPlaceEnd, b.End())
 	case b.End() > d.otherEnd:
 		d.otherEnd = b.End()
 		d.otherOffset = b.BaseOffset
+		d.otherMisdirected = misdirected
 	}
 }
 
 // enclose reports whether a run of valid batches, with the given first offset and end position, is record data.
-// Intact batches behind a misdirected start run to its stated end or beyond. If further damage stops them earlier, they
-// have offsets below that of the start, and a later batch or an erased one follows them. A value is usually followed
-// by the rest of its record.
+//
+// Intact batches behind a misdirected start usually run to its stated end or beyond. If further damage stops them earlier,
+// they have offsets below that of the start. But so may the batches in a value, and it is worse to invent a record than to
+// report one as lost. Such a run is therefore kept only if the start seems misdirected, or a later batch follows the run.
 func (d *damagedBatches) enclose(offset, end int64, followed bool) bool {
-	behindStart := offset < d.otherOffset && followed
+	behindStart := offset < d.otherOffset && (d.otherMisdirected || followed)
 	return end < d.inPlaceEnd || (end < d.otherEnd && !behindStart)
 }
 
