@@ -27,7 +27,7 @@ var (
 )
 
 // duty is the state that a broker's coordinator shares with its agent. The [bucket.Writer] coordinates, unless it
-// cannot use the store and has appointed a deputy. Two coordinators at once do no harm: an agent takes part in one
+// cannot use the store and has appointed a deputy. Two coordinators at once only waste work: an agent takes part in one
 // cut at a time, and the catalog is replaced by a conditional write.
 type duty struct {
 	env     *Env
@@ -94,6 +94,8 @@ func (d *duty) probe(t *task.T, until clock.Instant) error {
 
 // accept carries out stepAppoint.
 func (d *duty) accept(t *task.T, req *request) (err error) {
+	// The epoch is read before the probe, during which the appointing broker may restart.
+	a := appointment{by: req.coordinator, epoch: d.epochOf(req.coordinator)}
 	_, serving := d.coordinatesFor(t.Now())
 	switch {
 	case req.limitMs == 0:
@@ -102,7 +104,6 @@ func (d *duty) accept(t *task.T, req *request) (err error) {
 	case !serving || d.storeFailures.Load() > 0:
 		err = d.probe(t, t.Now().Add(stepTimeout))
 	}
-	a := appointment{by: req.coordinator, epoch: d.epochOf(req.coordinator)}
 	if err == nil && req.limitMs > 0 {
 		a.until = t.Now().Add(millis(req.limitMs))
 	}
