@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"maps"
+	"math"
 	"slices"
 
 	"seedlog/checker/cluster"
@@ -103,7 +104,10 @@ func (g *Monitor) partition(s *Node, name string) {
 		if w == nil || !w.identify(s, path) {
 			continue
 		}
-		w.DeletedBelow = g.Replicas.DeletableBelow(name)
+		w.DeletableBelow = 0
+		if id, _ := g.Replicas.ID(name); id == w.id && g.Replicas.DeletableBelow(name) < math.MaxInt64 { // the topic is not deleted
+			w.DeletableBelow = g.Replicas.DeletableBelow(name)
+		}
 		f := w.scan(s, path)
 		switch i := slices.IndexFunc(replicas, func(o folder) bool { return o.id == f.id }); {
 		case i < 0:

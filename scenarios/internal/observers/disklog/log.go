@@ -19,8 +19,8 @@ type Log struct {
 	Batches  []logfile.Batch
 	// Version is the folder's change counter (simdisk.Disk.Version) at the last complete read, or 0.
 	Version uint64
-	// DeletedBelow is the offset below which the records are deleted. The caller sets it before an update.
-	DeletedBelow int64
+	// DeletableBelow is the offset below which a replica may drop records. The caller sets it before an update.
+	DeletableBelow int64
 
 	parts []part
 }
@@ -82,7 +82,7 @@ func (l *Log) extend(p *part, at int, s Segment, archive *store.Archive, mayBeTo
 	batches := archive.Restore(next, epoch, s.Batches[s.countBelow(p.end):])
 	p.state = s.state
 	p.end = s.End
-	if k := untorn(l.Entries[at:n], p.Base, l.DeletedBelow, batches); mayBeTorn && k < len(batches) {
+	if k := untorn(l.Entries[at:n], p.Base, l.DeletableBelow, batches); mayBeTorn && k < len(batches) {
 		batches, p.end = batches[:k], batches[k].Pos
 	}
 	if p.end < s.state.size {
@@ -109,8 +109,8 @@ func (l *Log) drop(from, to int) {
 // because the CRC does not cover a batch's offset and epoch, which a power loss or a failed sync may have
 // torn.
 //
-// Offsets may be missing below deletedBelow, because a repair gets no deleted records from the other replicas.
-func untorn(before []cluster.Entry, start, deletedBelow int64, batches []logfile.Batch) int {
+// Offsets may be missing below deletableBelow, because a repair gets no deleted records from the other replicas.
+func untorn(before []cluster.Entry, start, deletableBelow int64, batches []logfile.Batch) int {
 	next := int64(-1)
 	epoch := int32(math.MinInt32)
 	if n := len(before); n > 0 {
@@ -120,7 +120,7 @@ func untorn(before []cluster.Entry, start, deletedBelow int64, batches []logfile
 	for i := range batches {
 		b := &batches[i]
 		first := next < 0 && b.Base <= start && b.Last >= start
-		skipsDeleted := max(next, start) < b.Base && b.Base <= deletedBelow
+		skipsDeleted := max(next, start) < b.Base && b.Base <= deletableBelow
 		if (!first && !skipsDeleted && b.Base != next) || b.Epoch < epoch {
 			return i
 		}

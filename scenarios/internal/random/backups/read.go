@@ -12,7 +12,6 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/backup"
 	"seedlog/checker/contract"
-	"seedlog/checker/remote"
 	"seedlog/clock/task"
 	"seedlog/node/restore"
 	"seedlog/scenarios/client"
@@ -139,33 +138,6 @@ func (s *Scenario) byPartition(list []restore.Lost) map[string][]backup.Range {
 	return ranges
 }
 
-// lacksOnlyExpiredTopics reports whether all of a restore's losses are in tiered topics that were deleted longer ago
-// than the backup keeps them. Their segments are swept on time, while the last catalog may still list them.
-// Only a restore of deleted topics needs those segments.
-func (x *result) lacksOnlyExpiredTopics(h *backup.History, originalName func(string) string, deleted map[[16]byte]string) bool {
-	for _, l := range x.report.Lost {
-		tiered := slices.ContainsFunc(x.report.Partitions, func(p restore.Partition) bool { return p.Topic == l.Topic && p.Tiered })
-		if !tiered || !h.DeletionExpired(originalName(l.Topic), x.Read.From) {
-			return false
-		}
-	}
-	explained := len(x.report.Lost) > 0 || areExpiredSegments(x.report.Unreadable, h, deleted, x.Read.From)
-	return x.Deleted && len(x.report.OtherLosses) == 0 && explained
-}
-
-// areExpiredSegments reports whether the sweep of the topics that had expired at a given time explains some unreadable objects.
-// A restore then loses nothing if the packs still have the records.
-func areExpiredSegments(keys []string, h *backup.History, deleted map[[16]byte]string, when time.Duration) bool {
-	for _, key := range keys {
-		at, _, tiered := remote.ParseKey(key)
-		name, wasDeleted := deleted[at.Topic]
-		if !tiered || !wasDeleted || !h.DeletionExpired(name, when) {
-			return false
-		}
-	}
-	return len(keys) > 0
-}
-
 // lacksOnlyFirstOffsets reports whether a restore from an incomplete cut has lost only offsets below its log starts. They
 // may have been deleted before any upload, which it cannot tell from vanished ones. The checker still misses each that was due.
 func (s *Scenario) lacksOnlyFirstOffsets(x *result) bool {
@@ -207,7 +179,7 @@ func (s *Scenario) judge(x *result) {
 	}
 	history := s.history(x.base)
 	v.Merge(backup.Check(history, &x.Restore))
-	x.expiring = x.expiring || x.lacksOnlyExpiredTopics(history, s.apps.OriginalName, s.apps.Deleted()) || s.lacksOnlyFirstOffsets(x)
+	x.expiring = x.expiring || s.expiryFor(x, x.report).explains(x.report) || s.lacksOnlyFirstOffsets(x)
 	if !x.damaged && len(x.report.Unreadable) > 0 && !(x.expiring && v.Excuse(checker.RestoredRecords, checker.ExpiredDeletion)) {
 		v.Failf(checker.BackupComplete, "restore", "cannot read %v, although nobody else has changed the bucket", x.report.Unreadable)
 	}

@@ -103,8 +103,7 @@ func (s *Scenario) checkDryRun(x *trial, preview *restore.Report) {
 	case x.damaged, overtaken, s.struck && s.disaster.needsSweep:
 		s.r.Count(checker.RestoredRecords, 1)
 		s.r.Excuse(checker.RestoredRecords, checker.DamagedBackup)
-	case areExpiredSegments(preview.Unreadable, s.history(x.base), s.apps.Deleted(), x.Read.From):
-		// No backup has been stored since the topic's deletion, so the catalog still lists it.
+	case s.expiryFor(&x.result, preview).explainsObjects(preview.Unreadable):
 		s.r.Count(checker.RestoredRecords, 1)
 		s.r.Excuse(checker.RestoredRecords, checker.ExpiredDeletion)
 	default:
