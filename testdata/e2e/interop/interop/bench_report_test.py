@@ -4,7 +4,15 @@ import tempfile
 import unittest
 from pathlib import Path
 
-from bench_report import MAIN_SECTION, Row, manual_tables, read_json, table, write_docs, write_json
+from bench_report import (
+    MAIN_SECTION,
+    Row,
+    manual_tables,
+    read_json,
+    table,
+    write_docs,
+    write_json,
+)
 from world import Failure
 
 WARM, COLD = [0.02], [0.4]
