@@ -48,14 +48,12 @@ func (w *Watcher) rolled(s *harness.Server, e event.Storage) {
 	if x.jumpedMs != s.JumpedMs() {
 		x.rolls = rolls{jumpedMs: s.JumpedMs()}
 	}
-	if w.r.Tiers != nil {
-		sealed, _ := s.Segments.Segment(segmentBelow(s, folder, e.Offset).Path)
-		x.oldestMs = min(x.oldestMs, x.rolledMs)
-		for i := range sealed.Batches {
-			x.oldestMs = min(x.oldestMs, max(sealed.Batches[i].MaxTs, 0))
-		}
-		x.rolledMs = nowMs
+	sealed, _ := s.Segments.Segment(segmentBelow(s, folder, e.Offset).Path)
+	x.oldestMs = min(x.oldestMs, x.rolledMs)
+	for i := range sealed.Batches {
+		x.oldestMs = min(x.oldestMs, max(sealed.Batches[i].MaxTs, 0))
 	}
+	x.rolledMs = nowMs
 
 	switch {
 	case w.runs(compactionTasks):
