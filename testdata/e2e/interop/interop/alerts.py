@@ -19,7 +19,7 @@ from functools import partial
 from pathlib import Path
 
 from alerts_recording import Recording, fires_in_replay
-from alerts_rows import MINUTES, REAL_MINUTES, ROWS
+from alerts_rows import MINUTES, ROWS
 from alerts_scene import FIXED, Row
 from alerts_verdict import judge
 from degraded import ISOLATED, last_release, release_binary
@@ -51,11 +51,9 @@ def shipped_alerts() -> dict[str, str]:
 
 
 def manual_table() -> str:
-    lines = ["| Alert | Severity | Fires within | Shown by the fault |", "|---|---|---|---|"]
+    lines = ["| Alert | Severity | Fires within |", "|---|---|---|"]
     for alert, severity in shipped_alerts().items():
-        row = next(name for name, row in ROWS.items() if alert in row.raises.split())
-        replayed = ", replayed" if MINUTES[alert] > REAL_MINUTES else ""
-        lines.append(f"| [Seedlog{alert}](#seedlog{alert.lower()}) | {severity} | {MINUTES[alert]} min | `{row}`{replayed} |")
+        lines.append(f"| [Seedlog{alert}](#seedlog{alert.lower()}) | {severity} | {MINUTES[alert]} min |")
     return "\n".join(lines)
 
 
