@@ -25,7 +25,8 @@ func FuzzOpen(f *testing.F) {
 		if code != 0 {
 			return
 		}
-		if again, code := envelope.Open(envelope.Wrap(req, first.From)); code != 0 || again.From != first.From || string(again.Body) != string(req.AppendTo(nil)) {
+		again, code := envelope.Open(envelope.Wrap(req, first.From))
+		if code != 0 || again.From != first.From || string(again.Body) != string(req.AppendTo(nil)) {
 			t.Errorf("%+v became %+v with code %d", first.From, again, code)
 		}
 	})

@@ -84,7 +84,7 @@ func (c *stateCollector) collect(s scrape, t table) {
 	}
 	s.single("purgatory_requests", "Requests that wait for data or replication.", float64(stats.Purgatory))
 	s.single("request_memory_bytes", "Memory held by request frames.", float64(c.node.FrameBytes()))
-	s.single("isolated", "1 if the broker is cut off from the cluster.", oneIf(stats.Impairment.Isolated))
+	s.single("isolated", "1 if the broker is disconnected from the cluster.", oneIf(stats.Impairment.Isolated))
 	s.single("disk_stalled", "1 if a disk call of the broker hangs.", oneIf(stats.Impairment.DiskStalled))
 	s.single("unreachable_brokers", "Unfenced brokers that this broker cannot fetch from.", float64(len(stats.Impairment.Unreachable)))
 	replicas := c.node.Replicas()
