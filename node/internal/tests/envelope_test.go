@@ -18,7 +18,7 @@ func TestThePrincipalHasKafkasEncoding(t *testing.T) {
 
 func FuzzOpen(f *testing.F) {
 	req := &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{"t"}}
-	e := envelope.Wrap(req, envelope.Client{"User:a", "::1", "app", false})
+	e := envelope.Wrap(req, envelope.Client{Principal: "User:a", Host: "::1", ID: "app", Token: false})
 	f.Add(e.RequestData, e.RequestPrincipal, e.ClientHostAddress)
 	f.Fuzz(func(t *testing.T, data, principal, host []byte) {
 		first, code := envelope.Open(&kmsg.EnvelopeRequest{RequestData: data, RequestPrincipal: principal, ClientHostAddress: host})

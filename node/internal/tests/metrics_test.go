@@ -49,7 +49,11 @@ func TestErrorsAreFoundAtEveryDepth(t *testing.T) {
 		{ErrorCode: 16},
 		{Topics: []kmsg.OffsetFetchResponseGroupTopic{{Partitions: []kmsg.OffsetFetchResponseGroupTopicPartition{{ErrorCode: 3}, {}, {ErrorCode: 3}}}}},
 	}})
-	want := []metrics.ErrorCount{{kmsg.OffsetFetch, -1, 1}, {kmsg.OffsetFetch, 3, 2}, {kmsg.OffsetFetch, 16, 1}}
+	want := []metrics.ErrorCount{
+		{API: kmsg.OffsetFetch, Code: -1, Count: 1},
+		{API: kmsg.OffsetFetch, Code: 3, Count: 2},
+		{API: kmsg.OffsetFetch, Code: 16, Count: 1},
+	}
 	if got := e.Read(); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

@@ -35,7 +35,7 @@ func TestTheMostSpecificQuotaApplies(t *testing.T) {
 // which takes 12 seconds to repay at 5 per second.
 func TestABucketSavesUpToItsBurst(t *testing.T) {
 	var start clock.Instant
-	b := quota.NewBucket(quota.Limit{quota.Key{Kind: quota.Mutations}, quota.RateOf(5)}, config.QuotaWindow{Count: 100, Size: time.Second}, start)
+	b := quota.NewBucket(quota.Limit{Key: quota.Key{Kind: quota.Mutations}, Rate: quota.RateOf(5)}, config.QuotaWindow{Count: 100, Size: time.Second}, start)
 	for _, now := range []clock.Instant{start, start.Add(time.Hour)} {
 		b.Refill(quota.RateOf(5), now)
 		b.Take(560)
@@ -48,7 +48,7 @@ func TestABucketSavesUpToItsBurst(t *testing.T) {
 // At a quota of 50 percent, 600 ms of work uses up the allowance for 1.2 s. A new bucket holds the allowance
 // for one window of 1 s, so the client is throttled for 200 ms.
 func TestRequestTimeIsAPercentageOfOneThread(t *testing.T) {
-	b := quota.NewBucket(quota.Limit{quota.Key{Kind: quota.RequestTime}, quota.RateOf(50)}, config.QuotaWindow{Count: 11, Size: time.Second}, 0)
+	b := quota.NewBucket(quota.Limit{Key: quota.Key{Kind: quota.RequestTime}, Rate: quota.RateOf(50)}, config.QuotaWindow{Count: 11, Size: time.Second}, 0)
 	b.Take(int64(600 * time.Millisecond))
 	if b.Debt() != 200*time.Millisecond {
 		t.Errorf("the debt is %v", b.Debt())

@@ -10,10 +10,10 @@ import (
 
 func TestPausesDoubleUpToTheMaximum(t *testing.T) {
 	for b, pauses := range map[retry.Backoff][]time.Duration{
-		{10, 50}:                 {10, 20, 40, 50, 50},
-		{10, 21}:                 {10, 20, 21},
-		{10, 5}:                  {5, 5},
-		{1 << 62, math.MaxInt64}: {1 << 62, math.MaxInt64, math.MaxInt64},
+		{Min: 10, Max: 50}:                 {10, 20, 40, 50, 50},
+		{Min: 10, Max: 21}:                 {10, 20, 21},
+		{Min: 10, Max: 5}:                  {5, 5},
+		{Min: 1 << 62, Max: math.MaxInt64}: {1 << 62, math.MaxInt64, math.MaxInt64},
 	} {
 		var pause time.Duration
 		for n, want := range pauses {

@@ -29,8 +29,8 @@ func TestAPauseLastsOneRetentionBetweenAnHourAndADay(t *testing.T) {
 func TestAGroupIsNamedOnceForEachTopic(t *testing.T) {
 	var g unread.Gone
 	for partition := range int32(50) {
-		g.Add("clicks", unread.Position{"billing", partition, 10}, 120)
-		g.Add("clicks", unread.Position{"audit", partition, 0}, 120)
+		g.Add("clicks", unread.Position{Group: "billing", Partition: partition, Offset: 10}, 120)
+		g.Add("clicks", unread.Position{Group: "audit", Partition: partition, Offset: 0}, 120)
 	}
 	var texts []string
 	for _, text := range g.Texts() {
