@@ -62,6 +62,8 @@ type judge struct {
 	// beforeBase holds the sends from before History.Base.Since, by record ID. The checks expect the contents of
 	// History.Base in their place.
 	beforeBase map[string]*write
+	// deletedBeforeBase has the highest offset below which a deletion was requested before then, by partition.
+	deletedBeforeBase map[string]int64
 }
 
 // key is a record key in one partition.
@@ -106,7 +108,7 @@ func (w *write) matches(r contract.Record) bool {
 func newJudge(h *History, r *Restore) *judge {
 	j := &judge{
 		h: h, r: r, byID: map[string]*write{}, byKey: map[key][]*write{}, commits: map[Position][]*write{},
-		topics: map[string]*lifetime.Topic{}, beforeBase: map[string]*write{},
+		topics: map[string]*lifetime.Topic{}, beforeBase: map[string]*write{}, deletedBeforeBase: map[string]int64{},
 	}
 	txns := map[string]*transaction{}
 	for _, op := range h.Ops {
@@ -114,6 +116,8 @@ func newJudge(h *History, r *Restore) *judge {
 			txns[op.Txn] = new(transaction)
 		}
 		switch w := (&write{Op: op, txn: txns[op.Txn]}); {
+		case op.Call < h.Base.Since && op.Kind == contract.Delete:
+			j.deletedBeforeBase[op.Partition] = max(j.deletedBeforeBase[op.Partition], op.Offset)
 		case op.Call < h.Base.Since:
 			j.beforeBase[op.Record.ID] = w
 		case op.Call > r.Read.To:

@@ -170,3 +170,20 @@ func TestARestoreMayHaveWhatRetentionHadRemovedFromTheReplicaOfTheBase(t *testin
 		}
 	}
 }
+
+// The record "a" was deleted before the base was restored, and the base has an unused offset in its place.
+func TestOnlyARestoreOfDeletedRecordsMayFillAnUnusedOffsetOfTheBase(t *testing.T) {
+	for _, c := range []struct{ deleted, requested, ok bool }{{true, true, true}, {true, false, false}, {false, true, false}} {
+		h, r := example()
+		h.Ops = h.Ops[:1]
+		if c.deleted {
+			h.Ops = append(h.Ops, contract.Op{Kind: contract.Delete, Partition: "in-0", Offset: 1, Call: 2 * time.Second, Return: 3 * time.Second, OK: true})
+		}
+		h.Base = Base{Contents: Contents{Logs: map[string]Log{"in-0": {Range: Range{0, 1}}}}, Since: 10 * time.Second}
+		r.Contents = Contents{Logs: map[string]Log{"in-0": r.Logs["in-0"]}}
+		r.Deleted = c.requested
+		if v := Check(h, r); v.OK() != c.ok {
+			t.Errorf("%+v: %v", c, v.Violations)
+		}
+	}
+}

@@ -37,6 +37,14 @@ func (j *judge) removedFromBase(name string, r contract.Record) bool {
 		return false
 	}
 	base, exists := j.h.Base.Logs[name]
+
+	// A record that was deleted before its backup leaves an unused offset in the base. If the rest of its batch was backed
+	// up, the pack has it too, and a restore of deleted records may return it.
+	unused := r.Offset < base.End && !slices.ContainsFunc(base.Records, func(o contract.Record) bool { return o.Offset == r.Offset })
+	if j.r.Deleted && unused && r.Offset < j.deletedBeforeBase[name] && j.beforeBase[r.ID].matches(r) {
+		return true
+	}
+
 	// The base is read from any replica, but its start from the leader. A follower applies retention by itself, and can be ahead.
 	first := base.End
 	if len(base.Records) > 0 {
