@@ -72,6 +72,7 @@ type Aimed struct {
 	// killed is the victim of the last late kill. Its requests may still arrive.
 	killed     moment.Owner
 	riskyKills int
+	loops      loops
 }
 
 // NewAimed plans the faults of a seed. Where a fault has variants, consecutive seeds take them in turn.
@@ -143,7 +144,10 @@ func (a *Aimed) Step(e moment.Event, now time.Time) Order {
 		return a.inject(c)
 	}
 	if a.phase >= spreading {
-		return a.late(c)
+		if order := a.late(c); order.Action != Nothing {
+			return order
+		}
+		return a.hitLoop(c)
 	}
 	return Order{}
 }
@@ -157,6 +161,9 @@ func (a *Aimed) count(c trigger) bool {
 		a.committedAt = c.now
 		if c.Owner == a.refusedOwner {
 			a.refusedOwner = moment.Outsider
+		}
+		if c.Owner == a.loops.refusedOwner && !a.isLoop(c.Topic) {
+			a.loops.refusedOwner = moment.Outsider
 		}
 		return false
 	case c.Step == moment.Fetched:

@@ -154,3 +154,41 @@ func TestTheFirstTargetWaitsForAllPartitions(t *testing.T) {
 		t.Error("seed 1 does not begin with partition 1")
 	}
 }
+
+// playSteps returns the faults that steps get after the last injection. The application reads "in" and "retry".
+func playSteps(kinds []Kind, steps ...string) (faults []string) {
+	plan := NewAimed(pipeline(1), kinds)
+	plan.phase = spreading
+	plan.due = nil
+	owner := moment.Owner(1)
+	for _, text := range append([]string{"positioned in", "positioned retry"}, steps...) {
+		step, topic, _ := strings.Cut(text, " ")
+		order := plan.Step(moment.Event{Step: moment.Step(step), Owner: owner, Topic: topic}, time.Time{})
+		if order.Fault != "" {
+			faults = append(faults, text)
+		}
+		if order.Action == SendKill {
+			owner++
+		}
+	}
+	return faults
+}
+
+func TestATopicThatTheApplicationReadsBackGetsEachFaultOnce(t *testing.T) {
+	round := []string{"sending retry", "sending audit", "committing in", "committed in", "committing retry", "committed retry"}
+	for name, c := range map[string]struct {
+		kinds       []Kind
+		steps, want []string
+	}{
+		"all kinds":         {Kinds(), slices.Repeat(round, 3), []string{"sending retry", "committed retry", "committing retry"}},
+		"only kills":        {[]Kind{Kill}, slices.Repeat(round, 3), []string{"committed retry", "committing retry"}},
+		"only failed sends": {[]Kind{FailedSend}, slices.Repeat(round, 3), []string{"sending retry"}},
+		"it only reads":     {Kinds(), []string{"committing retry", "committed retry"}, nil},
+		// A kill would give the application the record again that it has lost by ignoring the error.
+		"no commit of the input": {Kinds(), []string{"sending retry", "committed retry", "committed retry"}, []string{"sending retry"}},
+	} {
+		if got := playSteps(c.kinds, c.steps...); !slices.Equal(got, c.want) {
+			t.Errorf("%s: the faults hit %q, want %q", name, got, c.want)
+		}
+	}
+}

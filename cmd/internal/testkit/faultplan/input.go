@@ -21,8 +21,9 @@ type lane struct {
 // input knows which topics the application reads, and how far.
 type input struct {
 	Config
-	lanes []*lane  // sorted
-	fed   []string // the topics that outsiders write, in the order of their first records
+	lanes   []*lane  // sorted
+	written []string // the topics that the application writes
+	fed     []string // the topics that outsiders write, in the order of their first records
 }
 
 // lane returns nil for a partition that the application has not asked for. The index is where it belongs.
@@ -42,6 +43,9 @@ func (in *input) note(e moment.Event) {
 			in.fed = append(in.fed, e.Topic)
 		}
 		return
+	}
+	if e.Step == moment.Sending && !slices.Contains(in.written, e.Topic) {
+		in.written = append(in.written, e.Topic)
 	}
 	l, i := in.lane(e.Where())
 	if l == nil && e.Step == moment.Positioned {
@@ -88,4 +92,9 @@ func (in *input) isOutput(topic string) bool {
 		return slices.Contains(in.Outputs, topic)
 	}
 	return !in.reads(topic)
+}
+
+// readsBack reports whether the application passes records to itself through a topic, as through a retry topic.
+func (in *input) readsBack(topic string) bool {
+	return slices.Contains(in.written, topic) && in.reads(topic)
 }
