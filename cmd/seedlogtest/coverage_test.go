@@ -1,7 +1,6 @@
 package seedlogtest_test
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -37,12 +36,17 @@ func TestEachTopicThatTheProgramWritesIsComparedOrAGap(t *testing.T) {
 			c.expectSame(invoices)
 			c.writeAsProgram("audit", "a=1")
 			c.expectText(c.coverage().Gaps, `topic "audit", which the program writes only under faults`)
-			c.expectText(c.coverage().Outputs, "{audit 1 []}")
+			c.expectText(c.coverage().Outputs, "{audit 1 [] false}")
 		},
-		"a dead-letter topic that the expectation names": func(c client) {
-			c.expectSame(invoices + ",letters")
-			c.writeAsProgram("letters", "c=3")
-			c.expectNoGaps()
+		"one of an unknown process": func(c client) {
+			c.expectSame(invoices)
+			c.audit().NoteUnknownWriter("audit")
+			c.expectText(c.coverage().Gaps, `topic "audit", which an unknown process writes`)
+		},
+		"its own input": func(c client) {
+			c.expectSame(invoices)
+			c.audit().NoteWriter(topic, true)
+			c.expectText(c.coverage().Gaps, `topic "orders", which both the input and the program write`)
 		},
 		"one whose sends have all failed": func(c client) {
 			c.expectSame(invoices)
@@ -64,44 +68,64 @@ func TestEachTopicThatTheProgramWritesIsComparedOrAGap(t *testing.T) {
 	}, func(c client) {
 		feedFour(c)
 		c.fetchAll()
+		c.audit().NoteWriter(topic, false)
 		c.audit().NoteWriter(invoices, true)
 		c.write(invoices, "a=x", "b=x", "d=x")
 	})
 }
 
-// The topic in which the client commits serves as a retry topic between "requests" and the invoices.
-func TestAStageIsCoveredOnlyIfAComparedOutputFollowsEachRecord(t *testing.T) {
-	readBack := func(c client) {
-		time.Sleep(time.Second)
-		c.askForOffset()
-		c.fetchOne(0)
-		c.commit(1)
-		time.Sleep(time.Second)
-	}
-	gap := fmt.Sprintf("topic %q, which the program writes", topic)
+// The reference keeps the records of an unknown process as inputs.
+func TestATopicThatAnUnknownProcessWritesOnlyWithoutFaultsIsAGap(t *testing.T) {
+	virtual(t, func(t *testing.T, c client) {
+		c.expectSame(invoices)
+		c.expectText(c.coverage().Gaps, `topic "orders", which the program writes only without faults`)
+	})
+}
+
+func TestADeadLetterIsComparedOrAGap(t *testing.T) {
 	inEachCase(t, map[string]func(client){
-		"the output follows": func(c client) {
-			readBack(c)
-			c.write(invoices, "a=x")
+		"a copy of its input": func(c client) {
+			c.writeAsProgram("letters", "b=2")
 			c.expectNoGaps()
+			c.expectText(c.coverage().Outputs, "intact dead letters: 1")
 		},
-		"the output came first": func(c client) {
-			c.write(invoices, "a=x")
-			readBack(c)
-			c.expectText(c.coverage().Gaps, gap)
+		"one without the payload": func(c client) {
+			c.writeAsProgram("letters", "b=null")
+			c.expectText(c.coverage().Gaps, `the contents of 1 record of topic "letters"`)
+			c.expectText(c.coverage().Outputs, "whose contents were not compared: 1")
 		},
-		"a record names no input": func(c client) {
-			c.write(topic, "z=9")
-			readBack(c)
-			c.write(invoices, "a=x")
-			c.expectText(c.coverage().Gaps, gap)
+		"one that replaces no output": func(c client) {
+			c.writeAsProgram("letters", "b=2", "c=3")
+			c.expectText(c.coverage().Gaps, `1 record of topic "letters" beyond those of the reference runs`)
+			c.expectNoFindings()
 		},
 	}, func(c client) {
+		feedFour(c)
+		c.fetchAll()
+		c.expectSame(invoices + ",letters")
+		c.audit().NoteWriter(topic, false)
+		c.write(invoices, "a=x", "d=x")
+	})
+}
+
+// The topic in which the client commits serves as a retry topic between "requests" and the invoices.
+func TestATopicThatIsReadBackIsAGapAlthoughAComparedOutputFollows(t *testing.T) {
+	virtual(t, func(t *testing.T, c client) {
 		c.createTopic("requests", -1)
 		c.audit().NoteWriter("requests", false)
 		c.write("requests", "a=1")
 		c.audit().NoteWriter(topic, true)
 		c.feed("a=1")
+		c.askForOffset()
+		c.fetchOne(0)
+		c.commit(1)
+		time.Sleep(time.Second)
+		c.write(invoices, "a=x")
+
+		coverage := c.coverage()
+		c.expectText(coverage.Gaps, `topic "orders", which the program writes and reads back`)
+		c.expectText(coverage.Gaps[0].Remedy, "as a retry topic is, waive it with --allow-unchecked orders")
+		c.expectText(coverage.Outputs[0].OnlyIDs, "true")
 	}, seedlogtest.ExpectAtLeastOnce("requests", invoices))
 }
 

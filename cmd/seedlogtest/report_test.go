@@ -148,7 +148,9 @@ func TestEqualRecordsThatAreIntendedAreNotReported(t *testing.T) {
 	}, three)
 }
 
-func (c client) commit(offset int64) {
+func (c client) commit(offset int64) { c.commitIn(topic, offset) }
+
+func (c client) commitIn(topic string, offset int64) {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group = "shipping"
 	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}}}

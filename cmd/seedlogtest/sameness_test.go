@@ -15,7 +15,7 @@ import (
 )
 
 // expectSame gives the audit the reference of a filter, which turns the input a=1, b=2, c=3, d=4 into the outputs a=x, b=x, d=x.
-func (c client) expectSame(text string) {
+func (c client) expectSame(text string) *reference.Reference {
 	spec, err := reference.Parse(text, nil)
 	c.must(err)
 	var run reference.Run
@@ -29,6 +29,7 @@ func (c client) expectSame(text string) {
 	c.must(err)
 	c.audit().ExpectSame([]*reference.Reference{ref})
 	c.t.Cleanup(func() { c.audit().ExpectSame(nil) }) // the cluster's last report would fail the test
+	return ref
 }
 
 func (c client) fetchAll() {
@@ -53,6 +54,7 @@ func TestOutputsAreComparedWithAReference(t *testing.T) {
 	inEachCase(t, map[string]func(client){
 		"a retry under at least once": func(c client) {
 			c.expectSame(invoices)
+			c.audit().NoteWriter(topic, false)
 			c.write(invoices, "a=x", "b=x")
 			c.retry("d=x")
 			c.expectUndecided("the expectations allow copies")
@@ -73,6 +75,17 @@ func TestOutputsAreComparedWithAReference(t *testing.T) {
 			c.NoteCrash()
 			c.expectReport(seedlogtest.FindingKind(audit.MissingRecords), "lacks 1 of the 3", `History of "b 2"`, "oldest unfinished record")
 		},
+		"an ignored error of a send to a retry topic": func(c client) {
+			c.expectSame(invoices)
+			c.writeAsProgram("retry", "d=4")
+			c.commitIn("retry", 1)
+			c.RefuseSends(seedlogtest.Requests{Topic: "retry"}, "TOPIC_AUTHORIZATION_FAILED")
+			_, _ = send[kmsg.Response](c, 1, 12, c.produceRequest("retry", record.NewOptions(0), "b=2"))
+			c.write(invoices, "a=x", "d=x")
+			c.commit(4)
+			c.NoteCrash()
+			c.expectReport(seedlogtest.FindingKind(audit.MissingRecords), `send to "retry" failed`, "check the result of every send")
+		},
 		"an unnamed dead-letter topic": func(c client) {
 			c.expectSame(invoices)
 			c.write(invoices, "a=x", "d=x")
@@ -92,6 +105,19 @@ func TestOutputsAreComparedWithAReference(t *testing.T) {
 			c.write(invoices, "a=x", "b=x", "d=x", "d=late")
 			c.expectReport(seedlogtest.FindingKind(audit.DifferentRecords), "lacks 0 of their 3", "--settle")
 			c.expectText(strings.Contains(fmt.Sprint(c.Report()), "leave it out"), "false")
+		},
+		"an output that a saved reference lacks": func(c client) {
+			c.expectSame(invoices).Loaded = true
+			c.write(invoices, "a=x", "b=x", "c=x", "d=x")
+			c.expectReport(seedlogtest.FindingKind(audit.DifferentRecords), "the saved reference is stale", "--save-reference")
+			c.expectText(strings.Contains(fmt.Sprint(c.Report()), "--settle"), "false")
+		},
+		"a corrupt value": func(c client) {
+			c.expectSame(invoices)
+			c.write(invoices, "a=x", "b=garbage", "d=x")
+			c.expectReport(seedlogtest.FindingKind(audit.DifferentRecords),
+				`(such as key "b", value "garbage", where the reference has key "b", value "x")`, `History of "b 2"`, "output written")
+			c.expectText(strings.Contains(fmt.Sprint(c.Report()), "--ignore-field"), "false")
 		},
 		"a value that is counted twice": func(c client) {
 			c.expectSame(invoices + ":last-value")

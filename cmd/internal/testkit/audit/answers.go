@@ -49,23 +49,9 @@ func (a *Audit) UnansweredStages(specs []reference.Spec) (gaps []Gap) {
 	return gaps
 }
 
-// answeredStages returns the stages in which each record names an input record, and has a later answer in the outputs. Such a
-// stage needs no comparison of its own, because a record that is lost there is also missing from the outputs.
-func (a *Audit) answeredStages(outputs []string) (topics []string) {
-	run, _ := a.RecordInputs(reference.Spec{}) // an unreadable input has no records
-	for _, s := range a.traceStages(run.Inputs, outputs, neverPrecedes) {
-		if s.allNamed && s.unanswered == 0 {
-			topics = append(topics, s.topic)
-		}
-	}
-	return topics
-}
-
 // stageTrace says what became of the records of one stage.
 type stageTrace struct {
 	topic string
-	// allNamed is set if the stage has records, and each of them names an input record.
-	allNamed bool
 	// unanswered counts the input records that have passed through the stage, and that no later output names.
 	unanswered int64
 }
@@ -87,9 +73,7 @@ func (a *Audit) traceStages(inputs []reference.Record, topics []string, mayPrece
 	for _, stage := range stages {
 		trace := stageTrace{topic: stage}
 		records, _ := a.recordTopics(reference.Spec{}, []string{stage}) // an unreadable topic names nothing
-		named := 0
 		for input, passes := range reference.BySource(inputs, records) {
-			named += len(passes)
 			fetched := times.fetchToAnswer(passes)
 			answers := func(output reference.Record) bool {
 				return !times.arrivedBefore(output, fetched) && !mayPrecede(output, fetched)
@@ -98,7 +82,6 @@ func (a *Audit) traceStages(inputs []reference.Record, topics []string, mayPrece
 				trace.unanswered++
 			}
 		}
-		trace.allNamed = named > 0 && named == len(records)
 		traces = append(traces, trace)
 	}
 	return traces

@@ -64,6 +64,9 @@ func (v *verdict) explain(t *task.T, w wrongRecords, examine func(diagnose.Histo
 		id := w.examples[i*len(w.examples)/len(traces)]
 		traces[i] = &trace{place: v.placeOf(id), id: id, sends: map[*journalEntry]bool{},
 			written: offsetSets{}, uncommitted: offsetSets{}, overtook: offsetSets{}, abortedInput: offsetSets{}}
+		for _, send := range v.failedForwards[id] {
+			traces[i].sends[send] = true
+		}
 	}
 	for topic := range v.topics {
 		v.traceLog(t, topic, traces)

@@ -13,7 +13,11 @@ import (
 )
 
 // writers says who has sent records to a topic.
-type writers struct{ program, outsider bool }
+type writers struct {
+	program, outsider bool
+	// unknown is set if an outsider is not known to be the input.
+	unknown bool
+}
 
 // NoteWriter records that the program under test, or another client such as its input, sends records to a topic.
 func (a *Audit) NoteWriter(topic string, isProgram bool) {
@@ -22,6 +26,16 @@ func (a *Audit) NoteWriter(topic string, isProgram bool) {
 	if w := entry(a, a.writers, topic, len(topic)); w != nil {
 		w.program = w.program || isProgram
 		w.outsider = w.outsider || !isProgram
+	}
+}
+
+// NoteUnknownWriter records that a client sends records to a topic, and may belong to either the program or its input.
+func (a *Audit) NoteUnknownWriter(topic string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if w := entry(a, a.writers, topic, len(topic)); w != nil {
+		w.outsider = true
+		w.unknown = true
 	}
 }
 

@@ -3,6 +3,7 @@ package audit
 // This file words the findings for outputs that differ from their reference. Package reference decides whether they do.
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -43,7 +44,7 @@ func (r *report) checkReference(t *task.T, ref *reference.Reference) sameness {
 	case s.Repeats():
 		s.reportRepeated(t) // the runner has stopped the program early, so missing records prove nothing
 	case len(s.Unexpected) > 0:
-		s.reportUnexpected()
+		s.reportUnexpected(t)
 	default:
 		s.reportMissing(t)
 	}
@@ -108,22 +109,34 @@ func (s sameness) reportRepeated(t *task.T) {
 		s.reference.Name(), countRecords(int64(len(s.Repeated))), e.example, e.text), e.Remedy)
 }
 
-func (s sameness) reportUnexpected() {
-	problem := fmt.Sprintf("topic %q has %s that the reference runs lack (such as %v), and lacks %d of their %d",
-		s.Unexpected[0].Topic, countRecords(int64(len(s.Unexpected))), s.Unexpected[0].Content, len(s.Missing), s.reference.Size())
-	d := s.outline().Changed()
+// SaveAgain is the remedy of a finding that a stale reference can explain.
+const SaveAgain = "if the service or its input has changed, save the reference again with --save-reference"
 
-	if change := s.Change(); len(change.Fields) > 0 {
-		problem += fmt.Sprintf("; the reference differs %v", change)
-		// If no record is missing, the field may be all that tells a late output from an earlier one.
-		if len(s.Missing) > 0 && s.reference.SameSource(change.Before, change.After) {
-			d.Cause += "; if the field depends on the time or on the attempt, leave it out with " + change.Flags()
-		}
-	}
-	if len(s.Missing) == 0 {
+func (s sameness) reportUnexpected(t *task.T) {
+	d := s.outline().Changed()
+	if len(s.Missing) == 0 && s.reference.Loaded {
+		d = diagnose.Diagnosis{Cause: "either the saved reference is stale, or a fault has caused these records", Remedy: SaveAgain}
+	} else if len(s.Missing) == 0 {
 		d.Cause += `; if the reference runs were stopped before their last output, set --settle, unless a "not checked" line has other advice`
 	}
-	s.add(DifferentRecords, problem+": "+d.Cause, d.Remedy)
+
+	e := explanation{text: d.Cause}
+	shown := s.Unexpected[0]
+	if v, sources := s.traceSources(t, s.Unexpected); len(sources.examples) > 0 {
+		e = v.explain(t, sources, func(h diagnose.History) diagnose.Diagnosis { return h.Illustrate(d) })
+		shown = s.outputOf(v, e.id, s.Unexpected)
+	}
+
+	// If no record is missing, a field may be all that tells a late output from an earlier one, so it must not be ignored.
+	example := fmt.Sprint("such as ", shown.Content)
+	if change := s.ChangeOf(shown); len(change.Fields) > 0 {
+		example += fmt.Sprint(", where the reference has ", change.Before)
+		if len(s.Missing) > 0 && s.reference.SameSource(change.Before, change.After) && change.KeepsValue() {
+			d.Remedy = cmp.Or(d.Remedy, "if the field depends on the time or on the attempt, leave it out with "+change.Flags())
+		}
+	}
+	s.add(DifferentRecords, fmt.Sprintf("topic %q has %s that the reference runs lack, and lacks %d of their %d (%s): %s",
+		shown.Topic, countRecords(int64(len(s.Unexpected))), len(s.Missing), s.reference.Size(), example, e.text), d.Remedy)
 }
 
 func (s sameness) reportValues() {
@@ -149,13 +162,16 @@ func (s sameness) explain(t *task.T, wrong []reference.Record, examine func(diag
 		return examine(h)
 	})
 
-	// The finding must name the output whose history it shows.
-	shown := slices.IndexFunc(wrong, func(rec reference.Record) bool {
-		source, found := s.reference.Source(rec.Content)
-		return found && v.tally.IDOf(label(source)) == e.id
-	})
-	e.example = fmt.Sprint("such as ", wrong[shown].Content)
+	e.example = fmt.Sprint("such as ", s.outputOf(v, e.id, wrong).Content)
 	return e
+}
+
+// outputOf returns the wrong output of the source with an ID. A finding must name the output whose history it shows.
+func (s sameness) outputOf(v *verdict, id expect.ID, wrong []reference.Record) reference.Record {
+	return wrong[slices.IndexFunc(wrong, func(rec reference.Record) bool {
+		source, found := s.reference.Source(rec.Content)
+		return found && v.tally.IDOf(label(source)) == id
+	})]
 }
 
 // traceSources returns the IDs of the input records from which wrong outputs stem, and a verdict that knows them. In that
@@ -213,6 +229,28 @@ func (s sameness) traceStages(t *task.T, v *verdict) {
 		if source, found := s.reference.Source(rec.Content); found {
 			v.forwarded[v.tally.IDOf(label(source))] = rec.Topic
 		}
+	}
+	s.traceFailedForwards(v, stages.topics)
+}
+
+// traceFailedForwards finds the input records whose send to a stage has failed. Without that send, the history of such a record
+// would blame its commit.
+func (s sameness) traceFailedForwards(v *verdict, stages []string) {
+	v.failedForwards = map[expect.ID][]*journalEntry{}
+	for _, e := range s.journal.entries {
+		topic := s.image.TopicByID(e.partition.Topic)
+		if e.batch == nil || e.Failure == "" || topic == nil || !slices.Contains(stages, topic.Name) {
+			continue
+		}
+		records := record.NewRecords(e.batch, &s.decompressor, inflatedMaxBytes)
+		for records.Next() {
+			sent := s.reference.Read(topic.Name, 0, s.decoder.Apply(topic.Name, records.Record()))
+			if source, found := s.reference.Source(sent.Content); found {
+				id := v.tally.IDOf(label(source))
+				v.failedForwards[id] = append(v.failedForwards[id], e)
+			}
+		}
+		records.Close()
 	}
 }
 

@@ -22,6 +22,8 @@ type verdict struct {
 	err   error // why the topics cannot be compared
 	// forwarded holds History.Forwarded for each input record, if a reference shows it.
 	forwarded map[expect.ID]string
+	// failedForwards holds the failed sends with which the program has tried to pass each input record to itself.
+	failedForwards map[expect.ID][]*journalEntry
 
 	missing, short, deduplicated, repeated, early, scattered wrongRecords
 	// unmatched holds, for each topic, the records that lack their ID and match no record by their content.

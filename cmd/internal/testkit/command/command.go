@@ -17,6 +17,10 @@ const terminatedCode = 128 + int(syscall.SIGTERM)
 // Group is a command with the processes that it starts.
 type Group struct{ leader *child.Process }
 
+// Family is a Group that also owns the connections of its descendants in other process groups, such as a child of timeout(1).
+// Signals still reach only the group.
+type Family struct{ *Group }
+
 // Start starts a command with more environment variables. On Linux, the command dies with this process.
 func Start(args, variables []string, stdout, stderr *os.File) (*Group, error) {
 	if errUnsupported != nil {

@@ -12,13 +12,20 @@ import (
 )
 
 // Owns reports whether the group is known to have the TCP connection between two addresses.
-func (g *Group) Owns(local, remote string) bool {
+func (g *Group) Owns(local, remote string) bool { return owns(g.members, local, remote) }
+
+// Owns reports whether the group or a descendant is known to have the TCP connection between two addresses.
+func (f Family) Owns(local, remote string) bool {
+	return owns(func() []int { return withDescendants(f.members()) }, local, remote)
+}
+
+func owns(processes func() []int, local, remote string) bool {
 	inode, ok := inodeOf(local, remote)
 	if !ok {
-		return g.resources().has(local, remote)
+		return resourcesOf(processes()...).has(local, remote)
 	}
 	name := fmt.Sprintf("socket:[%d]", inode)
-	return inode != 0 && slices.ContainsFunc(descriptors(g.members()), func(link string) bool {
+	return inode != 0 && slices.ContainsFunc(descriptors(processes()), func(link string) bool {
 		target, _ := os.Readlink(link)
 		return target == name
 	})

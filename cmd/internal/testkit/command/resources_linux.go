@@ -31,6 +31,36 @@ func (g *Group) members() (pids []int) {
 	return pids
 }
 
+// withDescendants adds the children of processes, their children, and so on.
+func withDescendants(pids []int) []int {
+	children := map[int][]int{}
+	entries, _ := os.ReadDir("/proc")
+	for _, entry := range entries {
+		if pid, err := strconv.Atoi(entry.Name()); err == nil {
+			parent := parentOf(pid)
+			children[parent] = append(children[parent], pid)
+		}
+	}
+
+	for i := 0; i < len(pids); i++ {
+		for _, child := range children[pids[i]] {
+			if !slices.Contains(pids, child) {
+				pids = append(pids, child)
+			}
+		}
+	}
+	return pids
+}
+
+// parentOf returns zero if the process has ended.
+func parentOf(pid int) int {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	_, rest, _ := strings.Cut(string(status), "\nPPid:\t")
+	number, _, _ := strings.Cut(rest, "\n")
+	parent, _ := strconv.Atoi(number)
+	return parent
+}
+
 func (g *Group) resources() resources { return resourcesOf(g.members()...) }
 
 func ownResources() resources { return resourcesOf(os.Getpid()) }

@@ -37,6 +37,7 @@ func (r *seedRun) judge(ctx context.Context, cluster *testcluster.Cluster) *verd
 		undecided = nil
 	}
 
+	v.notes = coverage.Notes
 	r.addNotes(v)
 	noteUnusedWaivers(v, gaps)
 	if f.verbose {
@@ -76,9 +77,11 @@ func addUnjudgedResults(v *verdict, undecided []string) {
 func (r *seedRun) addNotes(v *verdict) {
 	f := &r.flags.program
 	v.addUnjudged(r.Notes...)
-	if f.same.loadFrom != "" && len(v.findings) > 0 {
+	switch {
+	case slices.ContainsFunc(v.findings, func(f audit.Finding) bool { return f.Remedy == audit.SaveAgain }): // the finding says it
+	case f.same.loadFrom != "" && len(v.findings) > 0:
 		v.addUnjudged(fmt.Sprintf("whether %q is stale; if the service or its input has changed, save it again", f.same.loadFrom))
-	} else if f.same.inputDoubt != "" {
+	case f.same.inputDoubt != "":
 		v.addUnjudged("whether the saved reference is stale: " + f.same.inputDoubt)
 	}
 

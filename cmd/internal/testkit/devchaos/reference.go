@@ -125,7 +125,7 @@ func (f *programFlags) useReference(saved reference.Saved) {
 	f.Pause = saved.Pause
 	f.same.gaps = nil
 	for _, what := range saved.Unchecked {
-		f.same.gaps = append(f.same.gaps, audit.Gap{Text: "in the reference runs, " + what})
+		f.same.gaps = append(f.same.gaps, audit.SavedGap(what))
 	}
 
 	// A restart can make the program read a topic that it has ignored without faults, so the seeds look for unanswered records too.

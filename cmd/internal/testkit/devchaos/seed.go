@@ -135,7 +135,7 @@ func (r *seedRun) prepare(host Host) (site Site, err error) {
 }
 
 // start starts one of the user's commands.
-func (r *seedRun) start(args []string, variables ...string) (program.Process, error) {
+func (r *seedRun) start(args []string, variables ...string) (*command.Group, error) {
 	variables = append(variables, addressVariable+"="+strings.Join(r.brokers, ","), fmt.Sprint("SEEDLOG_SEED=", r.seed), scratchVariable+"="+r.scratch)
 	if r.registryURL != "" {
 		variables = append(variables, cli.RegistryVariable+"="+r.registryURL)
@@ -154,7 +154,10 @@ func (r *seedRun) config() program.Config {
 		return r.start(f.command, fmt.Sprint("SEEDLOG_INSTANCE=", instance), fmt.Sprint("SEEDLOG_RESTARTS=", restarts))
 	}
 	if f.input != "" {
-		cfg.Input = func() (program.Process, error) { return r.start([]string{"sh", "-c", f.input}) }
+		cfg.Input = func() (program.Process, error) {
+			g, err := r.start([]string{"sh", "-c", f.input})
+			return command.Family{Group: g}, err
+		}
 	}
 	if r.inspected != nil {
 		cfg.Inspect = func(p program.Process) { r.inspected <- r.shared(p.(*command.Group)) }

@@ -61,6 +61,7 @@ func onResponse[R kmsg.Response](x *exchange, fn func(R)) {
 func (x *exchange) emit(step Step, e Event) {
 	e.Step = step
 	e.Owner = x.conn.owner
+	e.UnknownOwner = x.conn.unknownOwner
 	e.ClientID = x.client
 	x.traps = slices.DeleteFunc(x.traps, func(t *Trap) bool { return t.spring(x, e) })
 	if x.hooks == nil {

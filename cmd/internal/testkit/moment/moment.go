@@ -51,6 +51,9 @@ type Owner int
 // Outsider owns the connections that do not belong to the application under test.
 const Outsider Owner = 0
 
+// Unknown is the answer of [Hooks] for a connection whose process was not found. Its events are an Outsider's, with UnknownOwner set.
+const Unknown Owner = -1
+
 // Event is a step in one partition.
 type Event struct {
 	Step      Step
@@ -65,6 +68,8 @@ type Event struct {
 	Transactional, NoAcks bool
 	// Records counts the records of Sending.
 	Records int64
+	// UnknownOwner is set if the Outsider may be a part of the application, such as a child in another process group.
+	UnknownOwner bool
 }
 
 // Where returns the event's partition.
@@ -115,6 +120,7 @@ type Watcher struct {
 type connection struct {
 	id             uint64
 	owner          Owner
+	unknownOwner   bool
 	client         string
 	socket         intercept.Socket
 	used           time.Time // of the last request
@@ -165,6 +171,10 @@ func (w *Watcher) connectionOf(r *intercept.Request) (c *connection, closed func
 	c = &connection{id: r.Conn, client: r.ClientID, socket: r.Socket, positions: map[testcluster.Partition]int64{}}
 	if w.hooks != nil {
 		c.owner = w.hooks.Owner(r) // without the lock, because it may ask the operating system
+	}
+	if c.owner == Unknown {
+		c.owner = Outsider
+		c.unknownOwner = true
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -176,6 +176,9 @@ func (f *fleet) Owner(r *intercept.Request) moment.Owner {
 	if hidden && alone && (r.ClientID != toolClientID || f.input == nil) {
 		l = f.launches[0]
 	}
+	if l == nil && !known && f.MayHide {
+		return moment.Unknown
+	}
 	if l == nil {
 		return moment.Outsider
 	}
@@ -221,7 +224,9 @@ func (f *fleet) React(e moment.Event) (r moment.Reaction) {
 	if l != nil {
 		f.note(l, e)
 	}
-	if e.Step == moment.Sending {
+	if e.Step == moment.Sending && e.UnknownOwner {
+		f.audit.NoteUnknownWriter(e.Topic)
+	} else if e.Step == moment.Sending {
 		f.audit.NoteWriter(e.Topic, e.Owner != moment.Outsider)
 	}
 

@@ -38,6 +38,9 @@ func (h History) unknown(until int, reason string) Diagnosis {
 	return h.conclude(until, Unknown+": "+reason, "")
 }
 
+// Illustrate adds the record's history to a diagnosis of the whole run.
+func (h History) Illustrate(d Diagnosis) Diagnosis { return h.conclude(none, d.Cause, d.Remedy) }
+
 // Missing explains why no output has the record.
 func (h History) Missing() Diagnosis {
 	fetch := h.last(Fetched)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"seedlog/cmd/internal/testkit/audit/expect"
 )
 
 // Difference is how the outputs of a run with faults differ from the Reference. For LastValue, a key with another last
@@ -20,7 +22,19 @@ type Difference struct {
 
 	reference *Reference
 	outputs   []Record
+	letters   map[string]Letters // by topic
 }
+
+// Letters sorts the records of a later output that the reference lacks, each once.
+type Letters struct {
+	// Intact and Altered stand for missing records. An intact letter has the value of its input record or of such a record.
+	Intact, Altered []Record
+	// Spare ones stand for none.
+	Spare []Record
+}
+
+// Letters returns the additional records of one of the later outputs.
+func (d Difference) Letters(topic string) Letters { return d.letters[topic] }
 
 // Compare compares the committed records of the outputs, which may come in any order.
 func (r *Reference) Compare(outputs []Record) Difference {
@@ -68,6 +82,8 @@ func (d *Difference) divert(letters []Record) {
 		}
 	}
 
+	all := slices.Clone(letters)
+	replaced := map[Content][]Record{} // by the letter, or by the source that it names
 	lacking := len(d.Missing)
 	d.Missing = slices.DeleteFunc(d.Missing, func(rec Record) bool {
 		if rec.Topic != r.Outputs[0].Name {
@@ -75,6 +91,7 @@ func (d *Difference) divert(letters []Record) {
 		}
 		source, hasSource := r.Source(rec.Content)
 		if hasSource && excused[source] {
+			replaced[source] = append(replaced[source], rec)
 			return true
 		}
 
@@ -87,11 +104,46 @@ func (d *Difference) divert(letters []Record) {
 			return !ofAnother
 		})
 		if i >= 0 {
+			replaced[letters[i].Content] = append(replaced[letters[i].Content], rec)
 			letters = slices.Delete(letters, i, i+1)
 		}
 		return i >= 0
 	})
 	d.Diverted = lacking - len(d.Missing)
+	d.sortLetters(all, replaced)
+}
+
+func (d *Difference) sortLetters(letters []Record, replaced map[Content][]Record) {
+	r := d.reference
+	d.letters = map[string]Letters{}
+	seen := map[Content]bool{}
+	for _, letter := range letters {
+		if seen[letter.Content] {
+			continue
+		}
+		seen[letter.Content] = true
+
+		source, hasSource := r.Source(letter.Content)
+		outputs := slices.Concat(replaced[letter.Content], replaced[source])
+		copiesInput := hasSource && letter.Value == source.Value
+		copiesOutput := slices.ContainsFunc(outputs, func(rec Record) bool { return rec.Value == letter.Value })
+
+		sorted := d.letters[letter.Topic]
+		switch {
+		case len(outputs) == 0:
+			sorted.Spare = append(sorted.Spare, letter)
+		case copiesInput || copiesOutput || r.idOf(letter.Topic) != "": // with an ID, the user has asked to compare nothing else
+			sorted.Intact = append(sorted.Intact, letter)
+		default:
+			sorted.Altered = append(sorted.Altered, letter)
+		}
+		d.letters[letter.Topic] = sorted
+	}
+}
+
+// idOf returns the ID by which an output is compared, or "" if it is compared in full.
+func (s Spec) idOf(topic string) expect.Selector {
+	return s.Outputs[slices.Index(s.Topics(), topic)].ID
 }
 
 // Repeats reports whether the run repeats a record against the guarantee. No later output repairs that.
@@ -119,13 +171,9 @@ func (d Difference) WrongKeys() int {
 	return len(keys)
 }
 
-// Change says how the unexpected records differ from the missing ones, or else from the reference's.
-func (d Difference) Change() Change {
-	expected := d.Missing
-	if len(expected) == 0 {
-		expected = d.reference.records
-	}
-	c := changeBetween(d.Unexpected, expected)
+// ChangeOf says how an unexpected record differs from the reference's record that it resembles most, preferably a missing one.
+func (d Difference) ChangeOf(unexpected Record) Change {
+	c := changeBetween([]Record{unexpected}, slices.Concat(d.Missing, d.reference.records))
 	c.Before, c.After = c.After, c.Before
 	return c
 }
@@ -142,24 +190,20 @@ func (d Difference) WrongValue() string {
 	return fmt.Sprintf("%v has %.200s instead of %.200s", key, valueIn(d.Unexpected), valueIn(d.Missing))
 }
 
-// Verified says what the outputs of a run that keeps the guarantee are shown to have.
-func (d Difference) Verified() string {
+// Verified says what one output of a run that keeps the guarantee is shown to have.
+func (d Difference) Verified(topic string) string {
 	r := d.reference
-	text := d.agreement()
-	if id := r.Outputs[0].ID; id != "" {
+	text := d.agreement(topic)
+	if id := r.idOf(topic); id != "" {
 		text += ", comparing only " + string(id)
 	}
 	if len(r.ignored) > 0 {
 		text += ", ignoring " + strings.Join(r.ignoredNames(), " and ")
 	}
-	// The reference itself may lack outputs, which no comparison with it can show.
-	if inputs := len(count(r.inputs)); len(r.owed) > 0 && len(r.owed) < inputs {
-		text += fmt.Sprintf("; they name %d of the %d input records", len(r.owed), inputs)
-	}
 	return text
 }
 
-func (d Difference) agreement() string {
+func (d Difference) agreement(topic string) string {
 	r := d.reference
 	if r.Guarantee == LastValue {
 		text := fmt.Sprintf("has the last value of the reference runs for all %d %s", r.Size(), r.Results())
@@ -169,16 +213,35 @@ func (d Difference) agreement() string {
 		return text
 	}
 
-	text := fmt.Sprintf("has all %d records of the reference runs", r.Size())
-	if r.Guarantee == ExactlyOnce {
+	text := fmt.Sprintf("has all %d records of the reference runs", countIn(r.records, topic))
+	if countIn(r.records, topic) == 0 {
+		text = "has no record in the reference runs"
+	} else if r.Guarantee == ExactlyOnce {
 		text += " exactly once"
-	} else if len(d.Repeated) > 0 {
-		text += fmt.Sprintf(" (repeated: %d)", len(d.Repeated))
+	} else if repeated := countIn(d.Repeated, topic); repeated > 0 {
+		text += fmt.Sprintf(" (repeated: %d)", repeated)
 	}
-	if d.Diverted > 0 {
+	if d.Diverted > 0 && topic == r.Outputs[0].Name {
 		text += fmt.Sprintf(", %d of them as dead letters", d.Diverted)
 	}
+
+	letters := d.letters[topic]
+	if len(letters.Intact) > 0 {
+		text += fmt.Sprintf("; intact dead letters: %d", len(letters.Intact))
+	}
+	if n := len(letters.Altered) + len(letters.Spare); n > 0 {
+		text += fmt.Sprintf("; other records, whose contents were not compared: %d", n)
+	}
 	return text
+}
+
+func countIn(records []Record, topic string) (n int) {
+	for _, rec := range records {
+		if rec.Topic == topic {
+			n++
+		}
+	}
+	return n
 }
 
 // BlindSpot says which losses no comparison with the reference can show, or returns "".

@@ -33,6 +33,16 @@ func (c Change) Flags() string {
 	return strings.Join(flags, " ")
 }
 
+// KeepsValue reports whether a part of the example's value would still be compared without the fields.
+func (c Change) KeepsValue() bool {
+	for name := range c.Before.fields() {
+		if !strings.HasPrefix(name, "key") && !slices.Contains(c.Fields, name) {
+			return true
+		}
+	}
+	return false
+}
+
 func isSpecialInShell(r rune) bool {
 	return !strings.ContainsRune("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-=.", r)
 }

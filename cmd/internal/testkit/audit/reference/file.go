@@ -117,6 +117,7 @@ func Load(data []byte, specs []Spec, inputCommand string) (s Saved, err error) {
 			return s, fmt.Errorf("the outputs of %q: %w", spec, err)
 		}
 		r.inputVaries = f.InputVaries
+		r.Loaded = true
 		s.References = append(s.References, r)
 	}
 

@@ -23,6 +23,8 @@ type Reference struct {
 	sources
 	// Written names all topics to which the service writes without faults.
 	Written []string
+	// Loaded is set if the reference comes from a file, and so may be older than the service.
+	Loaded bool
 
 	// records has each required record as often as it is required. For LastValue, those are the last of each result.
 	records []Record
@@ -146,3 +148,30 @@ func (r *Reference) Size() int { return len(r.records) }
 
 // Owed returns the outputs that are known to stem from an input record.
 func (r *Reference) Owed(input Content) []Content { return r.owed[input] }
+
+// InputTopics returns the sorted topics of the input records.
+func (r *Reference) InputTopics() []string {
+	topics := map[string]bool{}
+	for _, input := range r.inputs {
+		topics[input.Topic] = true
+	}
+	return slices.Sorted(maps.Keys(topics))
+}
+
+// NamedInputs counts the input records that an output of any reference names, and all that an output could name. No output can
+// name a record without a unique field, such as one that the service has put back into its input.
+func NamedInputs(references []*Reference) (named, inputs int) {
+	if len(references) == 0 {
+		return 0, 0
+	}
+	for _, input := range references[0].inputs {
+		if _, unique := references[0].Source(input.Content); !unique {
+			continue
+		}
+		inputs++
+		if slices.ContainsFunc(references, func(r *Reference) bool { return len(r.owed[input.Content]) > 0 }) {
+			named++
+		}
+	}
+	return named, inputs
+}

@@ -84,11 +84,21 @@ func (s *story) judge(outputs []Record, passes bool) error {
 	d := r.Compare(outputs)
 	switch {
 	case d.Holds():
-		s.verdict = d.Verified() + "; " + cmp.Or(r.BlindSpot(), d.Doubt(func(r Record) bool { return r.Offset < 2 }), "no doubt")
+		s.verdict = d.Verified("out") + "; " + cmp.Or(r.BlindSpot(), d.Doubt(func(r Record) bool { return r.Offset < 2 }), "no doubt")
+		for _, name := range r.Topics()[1:] {
+			s.verdict += fmt.Sprintf("; %s %s; %+v", name, d.Verified(name), d.Letters(name))
+		}
+		named, inputs := NamedInputs([]*Reference{r})
+		s.verdict += fmt.Sprintf("; names %d of %d inputs", named, inputs)
 	case r.Guarantee == LastValue:
 		s.verdict = d.WrongValue()
 	default:
-		s.verdict = fmt.Sprintf("missing %v, repeated %v, unexpected %v, %s", d.Missing, d.Repeated, d.Unexpected, d.Change().Flags())
+		s.verdict = fmt.Sprintf("missing %v, repeated %v, unexpected %v", d.Missing, d.Repeated, d.Unexpected)
+		for _, rec := range d.Unexpected {
+			if change := d.ChangeOf(rec); change.KeepsValue() {
+				s.verdict += ", " + change.Flags()
+			}
+		}
 	}
 	if d.Holds() != passes || (passes && d.Backlog() > 0) {
 		return fmt.Errorf("the verdict is %s, with a backlog of %d", s.verdict, d.Backlog())
