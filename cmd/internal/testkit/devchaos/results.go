@@ -23,7 +23,8 @@ type seedResults struct {
 	command []string
 
 	cases   []junit.Case
-	replays []string // one for each failed seed
+	summary summary
+	replay  string // the line for the first failed seed
 }
 
 // add prints the report of a seed. It returns an error if no further seed can run.
@@ -45,10 +46,11 @@ func (r *seedResults) add(run *seedRun) error {
 	}
 	report := v.forPipe()
 	c.Output += report
-	if err := v.failure(); err != nil {
+	r.summary.add(v)
+	if v.failure() != nil {
 		replay := "replay: " + replayLine(os.Args, len(r.command), run.seed)
-		r.replays = append(r.replays, replay)
-		c.Failure = &junit.Problem{Message: oneLine(err), Details: report + replay}
+		r.replay = cmp.Or(r.replay, replay)
+		c.Failure = &junit.Problem{Message: v.forJUnit(), Details: report + replay}
 	}
 	r.cases = append(r.cases, c)
 	saved := r.save()
@@ -79,15 +81,24 @@ func (r *seedResults) save() error {
 	return junit.WriteFile(r.junit, strings.Join(r.command, " "), r.cases)
 }
 
-func (r *seedResults) printReplays() {
-	for _, line := range r.replays {
-		fmt.Fprintln(r.out, line)
+// printFailures ends the output with what has failed, and how to replay it.
+func (r *seedResults) printFailures() {
+	if r.replay == "" {
+		return
 	}
+	if len(r.cases) > 1 {
+		fmt.Fprint(r.out, r.summary.failures())
+	}
+	fmt.Fprintln(r.out, r.replay)
 }
 
-func (r *seedResults) verdict() error {
-	if len(r.replays) > 0 {
-		return fmt.Errorf("failed seeds: %d of %d", len(r.replays), len(r.cases))
+// conclude is called when all seeds have run. It returns an error if one has failed.
+func (r *seedResults) conclude() error {
+	if r.summary.failed > 0 {
+		return fmt.Errorf("failed seeds: %d of %d", r.summary.failed, len(r.cases))
+	}
+	if len(r.cases) > 1 {
+		fmt.Fprintln(r.out, r.summary.success())
 	}
 	return nil
 }

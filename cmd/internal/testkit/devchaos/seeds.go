@@ -16,7 +16,7 @@ import (
 	"seedlog/cmd/internal/testkit/audit/reference"
 )
 
-// RunProgram tests the command on each seed, and then prints how to replay the seeds that failed.
+// RunProgram tests the command on each seed, and then prints a summary.
 func (f *Flags) RunProgram(c *cobra.Command, host Host) error {
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores the signal
@@ -29,7 +29,7 @@ func (f *Flags) RunProgram(c *cobra.Command, host Host) error {
 	if err := results.save(); err != nil {
 		return cli.Usagef("--junit: %v", err)
 	}
-	defer results.printReplays()
+	defer results.printFailures()
 	s := &scheduler{flags: f, c: c, host: host, width: f.program.parallel, ended: make(chan *seedRun), inspected: make(chan string, 1)}
 	defer s.discardSeeds()
 	if s.width > 1 && !c.Flags().Changed("parallel") && f.program.lastSeed > f.program.firstSeed {
@@ -45,7 +45,7 @@ func (f *Flags) RunProgram(c *cobra.Command, host Host) error {
 	if err := s.run(ctx, results); err != nil {
 		return err
 	}
-	return results.verdict()
+	return results.conclude()
 }
 
 // scheduler runs seeds side by side, and prints them in order. A seed that starts when all earlier ones are printed

@@ -13,7 +13,9 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 
@@ -89,7 +91,11 @@ func (v *verdict) headline() string {
 	case len(v.gaps) > 0:
 		return "passed with " + gaps + "; --strict fails such a seed"
 	}
+	return v.verified()
+}
 
+// verified says what a seed without findings and gaps has shown.
+func (v *verdict) verified() string {
 	var shown []string
 	if v.checkPassed {
 		shown = append(shown, "the check passed")
@@ -99,34 +105,111 @@ func (v *verdict) headline() string {
 	} else if len(v.outputs) > 0 {
 		shown = append(shown, "every output was compared")
 	}
-	return "verified: " + strings.Join(shown, ", and ")
+	text := "verified: " + strings.Join(shown, ", and ")
+
+	var partial []string
+	for _, o := range v.outputs {
+		if o.OnlyIDs {
+			partial = append(partial, strconv.Quote(o.Topic))
+		}
+	}
+	if len(partial) > 0 {
+		text += ", but only the keys or IDs of " + strings.Join(partial, ", ")
+	}
+	return text
 }
 
-// forTerminal returns the report for a person. It has the history and the remedy of a finding on lines of their own.
+// reason is one cause of a seed's failure.
+type reason struct {
+	// brief fits on a line, and details has the lines that explain it.
+	brief   string
+	details []string
+	remedy  string
+}
+
+// reasons lists all that has failed the seed.
+func (v *verdict) reasons() (reasons []reason) {
+	for _, err := range []error{v.programErr, v.checkErr} {
+		if err != nil {
+			reasons = append(reasons, reason{brief: oneLine(err)})
+		}
+	}
+	for _, finding := range v.findings {
+		lines := findingLines(finding)
+		reasons = append(reasons, reason{lines[0], lines[1:], finding.Remedy})
+	}
+	if errors.Is(v.failure(), errIncomplete) {
+		for _, gap := range v.gaps {
+			reasons = append(reasons, reason{brief: "not checked: " + gapLine(gap)})
+		}
+	}
+	return reasons
+}
+
+// briefEnd matches the end of a finding's first statement, which an example or the cause follows.
+var briefEnd = regexp.MustCompile(` \((such as|first|one such|key|partition) |[:;] |\. Fix: `)
+
+// findingLines splits a finding into what is wrong, an example, the cause, the history and the remedy, as far as it has them.
+func findingLines(f audit.Finding) []string {
+	kind, text, _ := strings.Cut(f.String(), ": ")
+	end := briefEnd.FindStringIndex(text)
+	if end == nil {
+		return []string{f.String()}
+	}
+	brief, rest := text[:end[0]], strings.TrimLeft(text[end[0]:], ".:; ")
+
+	if strings.HasPrefix(rest, "(") {
+		rest = strings.Replace(rest, "): ", ")\n", 1)
+	}
+	rest = strings.NewReplacer(". History of ", ".\nHistory of ", ". Fix: ", ".\nFix: ").Replace(rest)
+	return append([]string{kind + ": " + brief}, strings.Split(rest, "\n")...)
+}
+
+func gapLine(gap audit.Gap) string {
+	if gap.Remedy == "" {
+		return gap.Text
+	}
+	return gap.Text + "; " + gap.Remedy
+}
+
+// forTerminal returns the report for a person. It begins with the verdict, and has each part of a finding on a line of its own.
 func (v *verdict) forTerminal() string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "\nseed %d %s\n", v.seed, v.headline())
-	breaks := strings.NewReplacer(". History of ", ".\n  History of ", ". Fix: ", ".\n  Fix: ")
 	for _, finding := range v.findings {
-		fmt.Fprintln(&text, breaks.Replace(finding.String()))
+		fmt.Fprintln(&text, strings.Join(findingLines(finding), "\n  "))
 	}
 	v.writeDetails(&text, "not checked: ")
 	return text.String() + "\n"
 }
 
 // forPipe returns the report that scripts may read. They rely on a finding having one line, on the prefix "report:", and on
-// the seed's output ending with the line "seed N:".
+// the seed's output ending with the line "seed N:". That line is the verdict, so there is no headline.
 func (v *verdict) forPipe() string {
 	var text strings.Builder
-	fmt.Fprintln(&text, v.headline())
 	_ = printFindings(&text, v.findings, nil) // the verdict knows that findings are a failure
 	v.writeDetails(&text, "report: not checked: ")
 	if err := v.failure(); err != nil {
 		fmt.Fprintf(&text, "seed %d: FAILED: %s\n", v.seed, oneLine(err))
-	} else {
-		fmt.Fprintf(&text, "seed %d: passed (faults: %d)\n", v.seed, v.faults)
+		return text.String()
 	}
+
+	if len(v.gaps) > 0 {
+		fmt.Fprintln(&text, "note: the comparison is incomplete; --strict fails such a seed")
+	} else {
+		fmt.Fprintln(&text, v.verified())
+	}
+	fmt.Fprintf(&text, "seed %d: passed (faults: %d)\n", v.seed, v.faults)
 	return text.String()
+}
+
+// forJUnit returns the message of a failed seed, which is all that many CI systems show.
+func (v *verdict) forJUnit() string {
+	var briefs []string
+	for _, r := range v.reasons() {
+		briefs = append(briefs, r.brief)
+	}
+	return strings.Join(briefs, "; ")
 }
 
 // writeDetails writes all that follows the findings.
@@ -135,11 +218,7 @@ func (v *verdict) writeDetails(text *strings.Builder, gapPrefix string) {
 		fmt.Fprintf(text, "check: %s\n", v.suspicion)
 	}
 	for _, gap := range v.gaps {
-		remedy := ""
-		if gap.Uncompared {
-			remedy = "; compare it with --expect-same, or waive it with --allow-unchecked"
-		}
-		fmt.Fprintln(text, gapPrefix+gap.Text+remedy)
+		fmt.Fprintln(text, gapPrefix+gapLine(gap))
 	}
 	v.writeOutputs(text)
 	for _, note := range v.notes {
