@@ -102,9 +102,7 @@ func Start(c *testcluster.Cluster, cfg Config, out io.Writer) *Runner {
 	go func() {
 		defer close(r.done)
 		defer removeTap()
-		for cfg.When != nil && !cfg.When() && backoff.Sleep(ctx, beginPoll) {
-		}
-		r.err = r.run(ctx, newPlan(cfg, kinds))
+		r.err = r.run(ctx, newPlan(cfg, kinds), cfg.When)
 		cancel()
 		watchers.Wait()
 		for _, rule := range r.drops {
@@ -136,7 +134,13 @@ func (r *Runner) Suspend() (resume func()) {
 	return func() { <-r.turn }
 }
 
-func (r *Runner) run(ctx context.Context, p *plan) error {
+func (r *Runner) run(ctx context.Context, p *plan, when func() bool) error {
+	awaitTurn := func() {
+		for when != nil && !when() && backoff.Sleep(ctx, beginPoll) {
+		}
+	}
+
+	awaitTurn()
 	if err := r.killWeakLeader(ctx); err != nil {
 		return err
 	}
@@ -145,6 +149,7 @@ func (r *Runner) run(ctx context.Context, p *plan) error {
 		if !backoff.Sleep(ctx, s.pause) {
 			return nil
 		}
+		awaitTurn()
 		resume := r.awaitHealthy(ctx)
 		if resume == nil {
 			return nil

@@ -42,7 +42,7 @@ type Config struct {
 	Interval time.Duration
 	// Timeline receives the faults, leader changes and findings. It may be nil.
 	Timeline *timeline.Timeline
-	// When holds the first fault back until it returns true. It may be nil.
+	// When holds each fault back until it returns true. It may be nil.
 	When func() bool
 	// AimAtWeakAcks begins with the kill of a leader to which a producer has sent records without acks=all.
 	AimAtWeakAcks bool

@@ -53,9 +53,9 @@ type Aimed struct {
 	current *injection
 	phase   phase
 	// since is the start of the phase, or the last time at which an instance was not ready.
-	since   time.Time
-	readyAt time.Time
-	stage   Stage
+	since             time.Time
+	readyAt, tickedAt time.Time
+	stage             Stage
 
 	// These are the times of the application's last steps.
 	fetchedAt, storedAt, committedAt time.Time
@@ -111,6 +111,8 @@ func (a *Aimed) Limit(p testcluster.Partition) int64 {
 
 // Exited implements Plan.
 func (a *Aimed) Exited(owner moment.Owner, now time.Time) {
+	a.loops.exited = owner
+	a.loops.exitedAt = now
 	for _, l := range a.lanes {
 		if l.reader == owner {
 			l.fetched = 0
@@ -179,6 +181,9 @@ func (a *Aimed) count(c trigger) bool {
 
 // Tick implements Plan.
 func (a *Aimed) Tick(f Facts, now time.Time) Order {
+	sinceTick := now.Sub(a.tickedAt)
+	a.tickedAt = now
+
 	ready := f.Ready && !a.awaitsFetch()
 	if ready || a.readyAt.IsZero() {
 		a.readyAt = now
@@ -186,6 +191,9 @@ func (a *Aimed) Tick(f Facts, now time.Time) Order {
 	switch {
 	case a.phase == finished:
 		a.stage = Done
+	case a.phase == spreading && a.loopRestarts(now):
+		a.stage = Undisturbed
+		a.since = a.since.Add(sinceTick) // so that the rest of the input still meets a whole round of faults
 	case a.phase == spreading:
 		a.spread(f, now)
 	case a.phase == injecting && a.current.victim != moment.Outsider:

@@ -192,3 +192,36 @@ func TestATopicThatTheApplicationReadsBackGetsEachFaultOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestTheFaultsOfTheBrokersWaitWhileAnApplicationWithARetryTopicRestarts(t *testing.T) {
+	plan, now := NewAimed(pipeline(1), nil), time.Unix(1, 0)
+	facts := Facts{true, true, func(testcluster.Partition) int64 { return 100 }, func(string) int { return 1 }}
+	expectAfter := func(d time.Duration, want Stage) {
+		t.Helper()
+		now = now.Add(d)
+		plan.Tick(facts, now)
+		if plan.Stage() != want {
+			t.Errorf("the stage is %v, want %v", plan.Stage(), want)
+		}
+	}
+	fetch := func(owner moment.Owner, topic string) {
+		plan.Step(moment.Event{Step: moment.Positioned, Owner: owner, Topic: topic}, now)
+	}
+	fetch(1, "in")
+	fetch(1, "retry")
+	plan.Step(moment.Event{Step: moment.Sending, Owner: 1, Topic: "retry"}, now)
+	plan.enter(spreading, now)
+	expectAfter(0, Running)
+
+	plan.Exited(1, now)
+	fetch(2, "in")
+	expectAfter(9*time.Second, Undisturbed)
+	fetch(2, "retry")
+	expectAfter(0, Running)
+	if limit := plan.Limit(testcluster.Partition{Topic: "in"}); limit != 0 {
+		t.Errorf("the wait has used up %d records", limit)
+	}
+
+	plan.Exited(2, now)
+	expectAfter(stepTimeout, Running)
+}

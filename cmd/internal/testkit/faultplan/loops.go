@@ -7,6 +7,7 @@ package faultplan
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"seedlog/cmd/internal/testkit/moment"
 )
@@ -19,6 +20,9 @@ type loops struct {
 	refused, killedAfterCommit, killedBeforeCommit []string
 	// refusedOwner has not committed its input since a send was refused. A kill would give it the lost records again.
 	refusedOwner moment.Owner
+	// exited is the last process that has ended, at exitedAt.
+	exited   moment.Owner
+	exitedAt time.Time
 }
 
 // isLoop reports whether the application reads a topic back, and that topic is not its paced input.
@@ -57,4 +61,13 @@ func (a *Aimed) hitLoop(c trigger) Order {
 	order.Victim = c.Owner
 	a.killed = c.Owner
 	return order
+}
+
+// loopRestarts reports whether an application with such a topic has yet to fetch again what its last process has read. The
+// faults of the brokers wait for that, because these applications restart often, and librdkafka never fetches a partition if
+// its coordinator moves between the assignment and the request for the offsets.
+func (a *Aimed) loopRestarts(now time.Time) bool {
+	hasLoop := slices.ContainsFunc(a.written, a.isLoop)
+	unread := slices.ContainsFunc(a.lanes, func(l *lane) bool { return l.reader == a.loops.exited })
+	return hasLoop && unread && now.Sub(a.loops.exitedAt) < stepTimeout
 }
