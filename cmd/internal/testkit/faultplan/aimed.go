@@ -164,8 +164,8 @@ func (a *Aimed) count(c trigger) bool {
 		if c.Owner == a.refusedOwner {
 			a.refusedOwner = moment.Outsider
 		}
-		if c.Owner == a.loops.refusedOwner && !a.isLoop(c.Topic) {
-			a.loops.refusedOwner = moment.Outsider
+		if !a.isLoop(c.Topic) {
+			a.loops.committer = c.Owner
 		}
 		return false
 	case c.Step == moment.Fetched:

@@ -184,8 +184,9 @@ func TestATopicThatTheApplicationReadsBackGetsEachFaultOnce(t *testing.T) {
 		"only kills":        {[]Kind{Kill}, slices.Repeat(round, 3), []string{"committed retry", "committing retry"}},
 		"only failed sends": {[]Kind{FailedSend}, slices.Repeat(round, 3), []string{"sending retry"}},
 		"it only reads":     {Kinds(), []string{"committing retry", "committed retry"}, nil},
-		// A kill would give the application the record again that it has lost by ignoring the error.
-		"no commit of the input": {Kinds(), []string{"sending retry", "committed retry", "committed retry"}, []string{"sending retry"}},
+		// A kill would give the application the records again that it has lost.
+		"no commit since its start": {[]Kind{Kill}, []string{"sending retry", "committed retry"}, nil},
+		"no commit of the input":    {Kinds(), []string{"sending retry", "committed retry", "committed retry"}, []string{"sending retry"}},
 	} {
 		if got := playSteps(c.kinds, c.steps...); !slices.Equal(got, c.want) {
 			t.Errorf("%s: the faults hit %q, want %q", name, got, c.want)

@@ -42,7 +42,7 @@ func (a *Aimed) noteHit(t tactic) {
 func (a *Aimed) noteRefusal(c trigger) {
 	a.refused = append(a.refused, c.Topic)
 	a.refusedOwner = c.Owner
-	a.loops.refusedOwner = c.Owner
+	a.loops.committer = moment.Outsider
 	a.noteHit(refuse)
 }
 

@@ -18,8 +18,9 @@ const loopTopicsMax = 4
 // loops holds the topics that have had each of the faults.
 type loops struct {
 	refused, killedAfterCommit, killedBeforeCommit []string
-	// refusedOwner has not committed its input since a send was refused. A kill would give it the lost records again.
-	refusedOwner moment.Owner
+	// committer has committed its input since its start, and since the last refused send. Any other process would get the lost
+	// records again from its input after a kill.
+	committer moment.Owner
 	// exited is the last process that has ended, at exitedAt.
 	exited   moment.Owner
 	exitedAt time.Time
@@ -39,14 +40,14 @@ func (a *Aimed) hitLoop(c trigger) Order {
 	refusable := c.Step == moment.Sending && !c.output && !c.NoAcks && slices.Contains(a.kinds, refusalOf(c.Event))
 	if refusable && lacks(a.loops.refused) {
 		a.loops.refused = append(a.loops.refused, c.Topic)
-		a.loops.refusedOwner = c.Owner
+		a.loops.committer = moment.Outsider
 		a.refusedOwner = c.Owner
 		return refusal(c.Event)
 	}
 
 	var order Order
 	switch {
-	case !slices.Contains(a.kinds, Kill) || !a.isLoop(c.Topic) || c.Owner == a.loops.refusedOwner:
+	case !slices.Contains(a.kinds, Kill) || !a.isLoop(c.Topic) || c.Owner != a.loops.committer:
 		return Order{}
 	case c.Step == moment.Committed && lacks(a.loops.killedAfterCommit):
 		a.loops.killedAfterCommit = append(a.loops.killedAfterCommit, c.Topic)
