@@ -85,7 +85,7 @@ func setAsideList() *cobra.Command {
 		Short: "List the data that nodes keep only for an operator",
 		Long: `List the data that nodes keep only for an operator. The kinds are:
 
-  stray          a former replica, or records that an election cut from a log
+  stray          a former replica, or records that an election truncated from a log
   damaged        a segment as it was before "seedlog log repair"
   quorum-backup  the metadata log as it was before a recovery of the quorum
   restore-losses a text file that lists what "seedlog storage restore" could not return
