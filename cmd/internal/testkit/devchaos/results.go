@@ -24,7 +24,7 @@ type seedResults struct {
 
 	cases   []junit.Case
 	summary summary
-	replay  string // the line for the first failed seed
+	replays []string // one for each failed seed
 }
 
 // add prints the report of a seed. It returns an error if no further seed can run.
@@ -49,7 +49,7 @@ func (r *seedResults) add(run *seedRun) error {
 	r.summary.add(v)
 	if v.failure() != nil {
 		replay := "replay: " + replayLine(os.Args, len(r.command), run.seed)
-		r.replay = cmp.Or(r.replay, replay)
+		r.replays = append(r.replays, replay)
 		c.Failure = &junit.Problem{Message: v.forJUnit(), Details: report + replay}
 	}
 	r.cases = append(r.cases, c)
@@ -83,13 +83,19 @@ func (r *seedResults) save() error {
 
 // printFailures ends the output with what has failed, and how to replay it.
 func (r *seedResults) printFailures() {
-	if r.replay == "" {
+	if len(r.replays) == 0 {
 		return
 	}
 	if len(r.cases) > 1 {
 		fmt.Fprint(r.out, r.summary.failures())
 	}
-	fmt.Fprintln(r.out, r.replay)
+
+	// The lines differ only in their seeds, which the summary names. But a script may collect one for each failed seed.
+	replays := r.replays
+	if cli.IsTerminal(r.out) {
+		replays = replays[:1]
+	}
+	fmt.Fprintln(r.out, strings.Join(replays, "\n"))
 }
 
 // conclude is called when all seeds have run. It returns an error if one has failed.

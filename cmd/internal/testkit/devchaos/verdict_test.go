@@ -154,7 +154,7 @@ func endOf(t *testing.T, verdicts ...*verdict) (string, error) {
 	return out.String(), err
 }
 
-func TestSeveralSeedsEndWithEachDistinctFailureAndOneReplay(t *testing.T) {
+func TestSeveralSeedsEndWithEachDistinctFailureAndTheirReplays(t *testing.T) {
 	crashed := &verdict{seed: 5, programErr: errors.New("the program failed")}
 	end, err := endOf(t, &verdict{seed: 1}, lostKeys(2, 7, "commit last"), lostKeys(3, 9, "flush"), lostKeys(4, 12, "commit last"), crashed)
 	const want = `summary of seeds 2, 4, as in seed 2:
@@ -169,7 +169,7 @@ summary of seed 5:
   the program failed
 `
 	summary, replay, _ := strings.Cut(end, "replay: ")
-	if summary != want || strings.Count(replay, "\n") != 1 || !strings.Contains(replay, "--seed 2 ") || fmt.Sprint(err) != "failed seeds: 4 of 5" {
+	if summary != want || strings.Count(replay, "\n") != 4 || !strings.Contains(replay, "--seed 2 ") || fmt.Sprint(err) != "failed seeds: 4 of 5" {
 		t.Errorf("%v after:\n%s", err, end)
 	}
 
