@@ -191,6 +191,9 @@ func TestRecoverWithADamagedLogAndAnOutdatedPlan(t *testing.T) {
 	c.start(3)
 	c.await("the lost nodes have a quorum", func(cluster.Health) bool { return c.active(2) && c.active(3) })
 	expectError(t, 1, c.apply(1), "accept connections at")
+	if _, warning, _ := runSeedlog(t, "", c.apply(1, "--force", "--dry-run")...); !strings.Contains(warning, "--force ignores") {
+		t.Errorf("--force does not say what it overrides: %s", warning)
+	}
 
 	if err := os.RemoveAll(filepath.Join(c.node(1).Data(), "__cluster_metadata-0")); err != nil {
 		t.Fatal(err)

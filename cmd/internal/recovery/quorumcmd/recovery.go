@@ -112,15 +112,17 @@ A lost node that has returned needs --force. Data that only it has is discarded.
 			if err := readJSON(file, &plan); err != nil {
 				return err
 			}
-			if found := listening(plan.FormerAddresses); o.Force {
-				warnOfFormerNodes(c.ErrOrStderr(), found)
-			} else {
+			found := listening(plan.FormerAddresses)
+			if !o.Force {
 				o.Listening = found
 			}
 			return onNode(c, &f, func(t *task.T, d disk.Disk, n quorum.StoppedNode) error {
 				applied, err := quorum.ApplyRecovery(t, d, n, &plan, o)
 				if err != nil {
 					return err
+				}
+				if o.Force {
+					warnOfFormerNodes(c.ErrOrStderr(), found)
 				}
 				if !o.DryRun {
 					cli.AuditOffline(c, "RecoverQuorum", n.LogDirs...)
