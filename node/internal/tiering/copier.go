@@ -324,11 +324,19 @@ func (p *Partition) sharesEpoch(v view, s *cachedManifest) bool {
 	return !s.Empty() && s.LeaderEpoch == v.LeaderEpoch && p.wroteIn != v.LeaderEpoch
 }
 
+// noteWrite records that this process changes the manifest in the leader epoch of v.
+//
+// A slow pass of an earlier epoch may get here after the recovery of a later one has written the manifest. If it lowered
+// the epoch, the leader would take its own manifest for that of another process, and stop uploading.
+func (p *Partition) noteWrite(v view) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.wroteIn = max(p.wroteIn, v.LeaderEpoch)
+}
+
 // newChange starts an attempt to replace the manifest s with its successor.
 func (p *Partition) newChange(v view, s *cachedManifest) *change {
-	p.mu.Lock()
-	p.wroteIn = v.LeaderEpoch
-	p.mu.Unlock()
+	p.noteWrite(v)
 	x := &change{base: s, next: s.Manifest}
 	x.next.ID = remotelog.ID{
 		Sequence: s.ID.Sequence + 1, MetadataOffset: p.m.env.Image().Offset, Cluster: remotelog.ClusterTag(p.m.env.ClusterID), Attempt: p.m.random(),

@@ -63,7 +63,7 @@ type Partition struct {
 	readers         readers
 	gaps            []gap // known offset ranges without records, the most recently noted last
 	restart         *restartRequest
-	wroteIn         int32 // the last leader epoch in which this process began a manifest change, or -1
+	wroteIn         int32 // the highest leader epoch in which this process began a manifest change, or -1
 	firstSeen       int64 // the sequence number of the first manifest that this process saw, or saw after a rebuild, or 0
 	failure         error // the error of the latest background work, or nil; see finish
 	failingSince    clock.Instant
