@@ -219,3 +219,21 @@ func TestSalvageTakesNoPaddedValueForAnEarlierBatch(t *testing.T) {
 		expectSalvage(tk, env, folder, 3, "[0 4]")
 	})
 }
+
+// The start of batch 6, whose value holds a batch with the offset 2, overwrites the batches 1 to 3. Batch 6 itself is zeroed.
+func TestSalvageTakesNoValueInAMisdirectedStartForABatch(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		inner := numberedBatch(99)
+		record.Stamp(inner, 2, 0)
+		long := logtest.KeyedBatch(1, nil, "k=envelope:"+string(inner)+strings.Repeat("v", 2000))
+		folder := storeSegments(tk, env, true, slices.Concat(threeBatches(), threeBatches(), [][]byte{long, numberedBatch(7)}))
+		m.editSegment(folder, 0, func(b []byte) []byte {
+			size := len(numberedBatch(0))
+			copy(b[size:4*size], b[6*size:])
+			clear(b[6*size : len(b)-size])
+			return b
+		})
+		expectSalvage(tk, env, folder, 4, "[0 4 5 7]")
+	})
+}

@@ -124,7 +124,8 @@ func (s *survivorSearch) searchHole(t *task.T) {
 			if after := s.addRun(t, pos, end); after > pos {
 				// A damaged length can lead to a value too. The rest of its record then follows the run.
 				framed := atBatch && (pos == s.hole.Pos || after == end)
-				if damaged.enclose(offset, after, s.isFollowed(t, after, offset)) || (!framed && s.isValue(t, pos, after-pos)) {
+				followed := s.isFollowed(t, after, offset) || (damaged.otherMisdirected && s.isErased(t, after, damaged.otherEnd))
+				if damaged.enclose(offset, after, followed) || (!framed && s.isValue(t, pos, after-pos)) {
 					s.found = s.found[:before]
 				}
 				pos = after
@@ -167,6 +168,12 @@ func (s *survivorSearch) isFollowed(t *task.T, pos, offset int64) bool {
 	return ok && offset < next && next <= s.hole.To
 }
 
+// isErased reports whether an offset at pos, before the position end, is zeroed or unreadable. A batch may have begun there.
+func (s *survivorSearch) isErased(t *task.T, pos, end int64) bool {
+	next, ok := s.offsetAt(t, pos)
+	return pos+8 < end && (!ok || next == 0)
+}
+
 // damagedBatches remembers how far the damaged batches reach whose length is intact. A record's value may contain batches,
 // and those must not be taken for the log's own.
 //
@@ -196,9 +203,10 @@ func (d *damagedBatches) add(b *segment.Batch, inPlace, misdirected bool) {
 //
 // Intact batches behind a misdirected start usually run to its stated end or beyond. If further damage stops them earlier,
 // they have offsets below that of the start. But so may the batches in a value, and it is worse to invent a record than to
-// report one as lost. Such a run is therefore kept only if the start seems misdirected, or a later batch follows the run.
+// report one as lost. Such a run is therefore kept only if a later batch follows it. Zeros count as that batch only
+// if the start seems misdirected, because a value may be padded with them.
 func (d *damagedBatches) enclose(offset, end int64, followed bool) bool {
-	behindStart := offset < d.otherOffset && (d.otherMisdirected || followed)
+	behindStart := offset < d.otherOffset && followed
 	return end < d.inPlaceEnd || (end < d.otherEnd && !behindStart)
 }
 
