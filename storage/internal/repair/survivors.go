@@ -203,8 +203,8 @@ func (d *damagedBatches) add(b *segment.Batch, inPlace, misdirected bool) {
 //
 // Intact batches behind a misdirected start usually run to its stated end or beyond. If further damage stops them earlier,
 // they have offsets below that of the start. But so may the batches in a value, and it is worse to invent a record than to
-// report one as lost. Such a run is therefore kept only if a later batch follows it. Zeros count as that batch only
-// if the start seems misdirected, because a value may be padded with them.
+// report one as lost. Such a run is therefore kept only if followed is set, because the next bytes state a later
+// offset. The caller also counts zeros or unreadable bytes, but only if the start seems misdirected, since a value may be padded.
 func (d *damagedBatches) enclose(offset, end int64, followed bool) bool {
 	behindStart := offset < d.otherOffset && followed
 	return end < d.inPlaceEnd || (end < d.otherEnd && !behindStart)
