@@ -1,6 +1,7 @@
 package salvage
 
 import (
+	"bytes"
 	"slices"
 
 	"seedlog/node/internal/bucket"
@@ -73,9 +74,17 @@ func (b *builder) reindex(e remotelog.Entry, limit int64) (piece, error) {
 // scan visits the batches of a segment object until one is damaged, or visit returns false.
 func (b *builder) scan(key string, size int64, visit func(batch) bool) error {
 	for pos, window := int64(0), int64(remotelog.ChunkBytes); pos < size; {
-		// Only damage in the window's first batch counts. A later damaged batch becomes the first of the next window.
 		var first int
+		var previous []byte
 		data, err := b.readRange(key, pos, min(window, size-pos), func(data []byte) (err error) {
+			// A batch's CRC covers neither its base offset nor its leader epoch, so two reads must agree. One read that is
+			// garbled there would end the segment early, or give the new index a checksum that the object does not have.
+			if previous == nil || !bytes.Equal(data, previous) {
+				previous = append([]byte{}, data...)
+				return remotelog.ErrDamaged
+			}
+
+			// Only damage in the window's first batch counts. A later damaged batch becomes the first of the next window.
 			_, first, _, err = record.Peek(data)
 			if err != nil || int64(first) > size-pos {
 				return remotelog.ErrDamaged

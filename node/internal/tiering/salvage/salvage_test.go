@@ -26,6 +26,9 @@ import (
 // records of transactions that abort and commit, and the capital letters are their markers.
 const script = "ppac" + "acpp" + "pACp" + "acpp" + "acpp"
 
+// batchBytes is the size of a batch with a record.
+const batchBytes = 68
+
 var at = remotelog.Location{Topic: [16]byte{1}}
 
 func epochAt(offset int64) int32 { return int32(offset / 7) }
@@ -176,7 +179,6 @@ func (l *remoteLog) rebuild(spec salvage.Spec) string {
 }
 
 func TestEverythingReadableIsListed(t *testing.T) {
-	const batchBytes = 68
 	remove := func(keys ...string) func(*remoteLog) {
 		return func(l *remoteLog) {
 			for _, key := range keys {
@@ -504,5 +506,35 @@ func TestAnUnreachableObjectChangesNoOutcome(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// garbling is a store that flips a bit in the first read of one object.
+type garbling struct {
+	objstore.Store
+	key  string
+	pos  int
+	done bool
+}
+
+func (s *garbling) Get(t *task.T, key string, off int64, p []byte, until clock.Instant) (int, objstore.Info, error) {
+	n, info, err := s.Store.Get(t, key, off, p, until)
+	if key == s.key && s.pos < n && !s.done {
+		p[s.pos] ^= 0x10
+		s.done = true
+	}
+	return n, info, err
+}
+
+func TestOneGarbledReadOfASegmentWithoutAnIndexLosesNothing(t *testing.T) {
+	for pos := range 4 * batchBytes {
+		withLog(t, func(l *remoteLog) {
+			l.Remove(indexKey(0))
+			store := &garbling{Store: l.client, key: segmentKey(0), pos: pos}
+			l.client = store
+			if got := l.rebuild(salvage.Spec{}); got != script || !store.done {
+				t.Errorf("byte %d: got %s, want %s; garbled: %v", pos, got, script, store.done)
+			}
+		})
 	}
 }
