@@ -464,10 +464,19 @@ func (l *Log) DeleteRecords(t *task.T, before int64) (int64, error) {
 // log start. The change is durable on return, because the leader will report to its client that all replicas
 // have deleted the records.
 func (l *Log) MoveLogStart(t *task.T, to int64) error {
+	return l.MoveLogStartIf(t, to, func() bool { return true })
+}
+
+// MoveLogStartIf is [Log.MoveLogStart] for a caller whose decision may be outdated by the time of the move. It calls
+// allowed while nothing else can change the log, and returns ErrInterrupted if the result is false. allowed must not wait.
+func (l *Log) MoveLogStartIf(t *task.T, to int64, allowed func() bool) error {
 	w := l.enter(t)
 	defer l.gate.Leave(t)
 	if err := l.Err(); err != nil {
 		return err
+	}
+	if !allowed() {
+		return ErrInterrupted
 	}
 	l.mu.Lock()
 	to = min(to, l.leo.offset)

@@ -268,7 +268,7 @@ func (p *Partition) applyRetention(t *task.T, v view, s *cachedManifest) (plan.L
 
 	// The log itself must store the new start. If only the manifest followed it, the log would go on offering offsets
 	// whose objects are deleted.
-	if err := p.expire(t, l, recorded, start); err != nil {
+	if err := p.expire(t, v, l, recorded, start); err != nil {
 		return l, err
 	}
 	return p.describe(t), nil
@@ -296,12 +296,12 @@ func (p *Partition) expireWithoutManifest(t *task.T, v view) error {
 	if start == l.Start || !p.isCurrent(v) || !p.replica.MayExpire(t, start) {
 		return nil
 	}
-	return p.expire(t, l, l.Start, start)
+	return p.expire(t, v, l, l.Start, start)
 }
 
 // expire raises the log start offset from l.Start to start. The offsets [l.Start, recorded) were already
 // deleted by an earlier decision, so expire checks only that retention may delete [recorded, start).
-func (p *Partition) expire(t *task.T, l plan.Log, recorded, start int64) error {
+func (p *Partition) expire(t *task.T, v view, l plan.Log, recorded, start int64) error {
 	why := destroy.Retention{Deletes: p.replica.Settings().CleanupDelete, Committed: l.HighWatermark}
 	if err := destroy.Check(recorded, start, why); err != nil {
 		return err
@@ -309,7 +309,10 @@ func (p *Partition) expire(t *task.T, l plan.Log, recorded, start int64) error {
 	if rt := t.Runtime(); task.Checked(rt) {
 		task.Report(rt, storage.RetentionDecided{Path: p.replica.Log().Name(), Offset: start})
 	}
-	if err := p.replica.Log().MoveLogStart(t, start); err != nil {
+
+	// The replica may have become a follower since the decision. After an unclean election it then has other records
+	// below start, which have not expired.
+	if err := p.replica.Log().MoveLogStartIf(t, start, func() bool { return p.isCurrent(v) }); err != nil {
 		return err
 	}
 	p.Loaded() // reads and look-ups may be waiting for the new start; see adoptStart
