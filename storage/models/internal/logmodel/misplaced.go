@@ -60,10 +60,17 @@ func (d *damagedLog) misplace() {
 	result := parseAll(without(readAll(d.t, l, storage.ToLogEnd), isEmpty))
 	t.Logf("the result has %v", headersOf(result))
 	for i, b := range d.batches {
-		intact := b.file != d.batches[at].file || bytes.HasPrefix(content[b.pos:], b.Bytes)
-		if intact && !slices.ContainsFunc(result, func(r logtest.Parsed) bool { return bytes.Equal(r.Bytes, b.Bytes) }) {
-			d.checkDisplaced(i, at, flipped, planted, result)
+		inDamagedFile := b.file == d.batches[at].file
+		intact := !inDamagedFile || bytes.HasPrefix(content[b.pos:], b.Bytes)
+		if !intact || slices.ContainsFunc(result, func(r logtest.Parsed) bool { return bytes.Equal(r.Bytes, b.Bytes) }) {
+			continue
 		}
+		reports := func(s storage.Salvaged) bool { return !s.Restored && s.From <= b.BaseOffset && b.NextOffset() <= s.To }
+		if inDamagedFile && looksLikeRecordData(content, b, d.endOfSegment(at)) && slices.ContainsFunc(done, reports) {
+			t.Reach("a misdirected header fits")
+			continue
+		}
+		d.checkDisplaced(i, at, flipped, planted, result)
 	}
 	d.checkOrigins(withoutRepeats(result, repeats), planted, flipped)
 	t.Reach("misplaced batches removed")
@@ -257,6 +264,26 @@ func withoutRepeats(result, repeats []logtest.Parsed) []logtest.Parsed {
 		}
 	}
 	return result
+}
+
+// looksLikeRecordData reports whether the intact batch b lies within another batch that seems to be in its right place. A
+// misdirected header seems so if its offsets include those of b, and if its length leads exactly to the next offset or to the end
+// of the segment. The same bytes can be a damaged batch of this log that has b in a record, so a repair must not keep b.
+func looksLikeRecordData(content []byte, b placedBatch, segmentEnd int64) bool {
+	for pos := range int(b.pos) {
+		h, err := record.ParseHeader(content[pos:])
+		end := pos + h.Size()
+		if err != nil || end < int(b.pos)+len(b.Bytes) || end > len(content) || b.BaseOffset < h.BaseOffset || b.NextOffset() > h.NextOffset() {
+			continue
+		}
+		if next, err := record.ParseHeader(content[end:]); err == nil && next.BaseOffset == h.NextOffset() {
+			return true
+		}
+		if end == len(content) && h.NextOffset() == segmentEnd {
+			return true
+		}
+	}
+	return false
 }
 
 // checkDisplaced judges an intact batch that the result does not have at its offset. Only an ambiguity excuses that.
