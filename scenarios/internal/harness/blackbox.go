@@ -129,6 +129,9 @@ func (b *BlackBox) handleEvent(s *Server, e event.Event) {
 
 	switch e := e.(type) {
 	case quorum.Noted:
+		if e.Note.Kind == raft.BecameLeader {
+			b.noteLeader(s)
+		}
 		if e.Note.Kind == raft.BecameLeader && e.Note.Epoch > b.controllerEpoch {
 			b.controller = s
 			b.controllerEpoch = e.Note.Epoch

@@ -21,6 +21,8 @@ type emptyVoters struct {
 	strangers []*Server
 	// informed has the strangers that have published one of the cluster's topics.
 	informed map[*Server]bool
+	// led has the strangers that have become the leader of a quorum.
+	led []*Server
 	// diverged is set once a node has reported that there are two quorums.
 	diverged bool
 }
@@ -39,9 +41,21 @@ func (b *BlackBox) EditFiles(s *Server, edit func()) {
 	}
 }
 
-// OfSecondQuorum reports whether the node at addr can answer a client only from other metadata than the cluster's.
-func (b *BlackBox) OfSecondQuorum(addr string) bool {
-	return slices.ContainsFunc(b.strangers, func(s *Server) bool { return !s.ControllerOnly && s.Addr() == addr && !b.informed[s] })
+// OfSecondQuorum reports whether a response of the node at addr may come from other metadata than the cluster's. That is so
+// if the node has only such metadata. For a request that brokers forward to the controller, it is also so while another quorum
+// has a leader, because a broker learns of the divergence only from that leader's first response to a Fetch.
+func (v *emptyVoters) OfSecondQuorum(addr string, forwarded bool) bool {
+	return slices.ContainsFunc(v.strangers, func(s *Server) bool {
+		answers := (forwarded && slices.Contains(v.led, s)) || (!s.ControllerOnly && s.Addr() == addr)
+		return answers && !v.informed[s]
+	})
+}
+
+// noteLeader records that the node s has become the leader of a quorum.
+func (v *emptyVoters) noteLeader(s *Server) {
+	if slices.Contains(v.strangers, s) {
+		v.led = append(v.led, s)
+	}
 }
 
 // hasFetched reports whether the files of a metadata folder show a log that ends above offset 0.
@@ -109,6 +123,7 @@ func (b *BlackBox) emptyStrangers() bool {
 	}
 	b.controller, b.controllerEpoch = nil, 0
 	b.diverged = false
+	b.led = nil
 	clear(b.informed)
 	for _, s := range b.strangers {
 		s.Disk.Wipe()

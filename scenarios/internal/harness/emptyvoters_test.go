@@ -17,3 +17,23 @@ func TestAVoterThatHasOnlyVotedCountsAsEmpty(t *testing.T) {
 		}
 	}
 }
+
+func TestAForwardedRequestIsInDoubtOnlyWhileAStrangerLeadsWithoutTheMetadata(t *testing.T) {
+	stranger := &Server{}
+	stranger.ControllerOnly = true
+	v := emptyVoters{strangers: []*Server{stranger}, informed: map[*Server]bool{}}
+	v.noteLeader(&Server{})
+	if v.OfSecondQuorum("b2:9092", true) {
+		t.Error("a response is discarded although no stranger has led")
+	}
+
+	v.noteLeader(stranger)
+	if !v.OfSecondQuorum("b2:9092", true) || v.OfSecondQuorum("b2:9092", false) {
+		t.Error("while a stranger leads, exactly the forwarded requests must be in doubt")
+	}
+
+	v.informed[stranger] = true
+	if v.OfSecondQuorum("b2:9092", true) {
+		t.Error("a response is discarded although the stranger has the cluster's metadata")
+	}
+}

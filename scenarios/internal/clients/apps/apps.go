@@ -77,7 +77,9 @@ type Spec struct {
 func New(r *harness.Run, rng *rand.Rand, spec Spec) *Apps {
 	a := &Apps{r: r, spec: spec, retention: 7 * 24 * time.Hour}
 	a.history = libclient.History{Now: func() time.Duration { return time.Duration(r.World.Now()) }, OnReturn: a.note}
-	a.history.Discarded = func(addr string) bool { return r.BlackBox != nil && r.BlackBox.OfSecondQuorum(addr) }
+	a.history.Discarded = func(addr string, forwarded bool) bool {
+		return r.BlackBox != nil && r.BlackBox.OfSecondQuorum(addr, forwarded)
+	}
 	a.history.MayHaveForgotten = func(sent time.Duration) bool {
 		return a.r.BlackBox != nil && sent < time.Duration(a.r.BlackBox.ForgottenBefore)
 	}

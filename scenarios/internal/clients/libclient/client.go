@@ -37,8 +37,9 @@ type History struct {
 	// Compacted, if set, reports whether compaction has removed a record of a batch, and the broker at addr has no
 	// complete copy of that batch.
 	Compacted func(addr string, id BatchID) bool
-	// Discarded, if set, reports whether the broker at addr belongs to a second quorum, whose state an operator will discard.
-	Discarded func(addr string) bool
+	// Discarded, if set, reports whether a response of the broker at addr may come from a second quorum, whose state an
+	// operator will discard. forwarded is true if the broker passes the request on to the controller.
+	Discarded func(addr string, forwarded bool) bool
 	ops       []*contract.Op
 }
 
@@ -200,7 +201,8 @@ func (c *Client) try(t *task.T, to destination, req kmsg.Request) (kmsg.Response
 	if c.closed || t.Stopping() {
 		return nil, fatal
 	}
-	if resp != nil && c.History != nil && c.History.Discarded != nil && c.History.Discarded(addr) {
+	_, forwarded := req.(kmsg.AdminRequest)
+	if resp != nil && c.History != nil && c.History.Discarded != nil && c.History.Discarded(addr, forwarded) {
 		c.Env.Rec.Excuse(checker.Contract, checker.SecondQuorum)
 		resp = nil
 	}
