@@ -12,7 +12,7 @@ import (
 
 // Copy is the history of a mirror's partition, before and after its promotion.
 type Copy struct {
-	// LeaderEpoch is the partition's last leader epoch in which it was copying. The caller keeps it up to date.
+	// LeaderEpoch is the partition's last leader epoch in which it was copying. [Copy.Mirroring] keeps it up to date.
 	LeaderEpoch int32
 
 	verdict *checker.Verdict

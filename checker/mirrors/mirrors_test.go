@@ -150,7 +150,8 @@ func TestCopiedOffsetsAreChecked(t *testing.T) {
 	afterElection := func(offset int64, epoch int32) func(fixture) {
 		return func(f fixture) {
 			f.promoting, f.promoted = 5, 6
-			f.LeaderEpoch = 4
+			f.Mirroring(4)
+			f.Mirroring(2) // a node that lags
 			e := sourceEntries[1]
 			e.producer += 100
 			f.Commit(e.at(1, 3))

@@ -6,6 +6,10 @@ import (
 	"seedlog/checker"
 )
 
+// Mirroring records a leader epoch that the partition has in the state "mirroring". The calls may come in any order, because a
+// node that catches up applies older metadata than the others.
+func (c *Copy) Mirroring(epoch int32) { c.LeaderEpoch = max(c.LeaderEpoch, epoch) }
+
 // Promoting records a leader epoch that the partition has in the state "promoting".
 func (c *Copy) Promoting(epoch int32) { c.promoting = min(c.promoting, epoch) }
 

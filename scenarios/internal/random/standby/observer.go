@@ -155,7 +155,7 @@ func (o *observer) noteState(topic *meta.Topic, image *meta.Image) {
 	for i, p := range topic.Partitions {
 		switch state {
 		case mirror.Mirroring:
-			o.checker.Copy(topic.Name, topic.ID, int32(i)).LeaderEpoch = p.LeaderEpoch // the checker also notes when the partition appears
+			o.checker.Copy(topic.Name, topic.ID, int32(i)).Mirroring(p.LeaderEpoch) // the checker also notes when the partition appears
 		case mirror.Promoting:
 			o.checker.Copy(topic.Name, topic.ID, int32(i)).Promoting(p.LeaderEpoch)
 		case mirror.Promoted:
