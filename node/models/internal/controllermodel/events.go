@@ -153,10 +153,14 @@ func (r *reported) electionKind(old, now *meta.Partition) string {
 	inELR := slices.Contains(old.ELR, now.Leader)
 	continuesELR := len(old.ELR) > 0 && old.LastLeader() == now.Leader && now.LeaderRecoveryState == 0
 	recovered := old.LeaderRecoveryState == 0
+
+	// Without ELR, a lost directory is judged when its broker registers. Replicas that are added to the leaderless partition
+	// afterwards can copy nothing, so the member still counts as the only replica.
+	replicated := len(origin(old)) > 1 || (r.elrEnabled() && len(old.Replicas) > 1)
 	switch {
 	case inSync && doubted(old):
 		return "last-known"
-	case (inSync || inELR) && recovered && len(old.Replicas) > 1 && !r.dirOnline(old, now.Leader):
+	case (inSync || inELR) && recovered && replicated && !r.dirOnline(old, now.Leader):
 		return "unclean"
 	case inSync && now.Leader == now.Replicas[0] && slices.Contains(now.ISR, old.Leader):
 		return "preferred"
