@@ -1,10 +1,14 @@
 package repocheck
 
 import (
+	"go/parser"
+	"go/token"
 	"os"
 	"slices"
 	"strings"
 	"testing"
+
+	"golang.org/x/tools/go/packages"
 )
 
 // products lists each folder of cmd/internal with the others that it may import. A folder comes after those, so the
@@ -27,22 +31,50 @@ var products = []struct{ folder, imports string }{
 	{"ci", "backoff harness"},
 }
 
-// entrances lists the packages of cmd that users run or import, with the folders of cmd/internal that they may import.
+// entrances lists the packages of cmd that users run or import, with the products that they may import. No product may
+// import an entrance.
 var entrances = map[string]string{
-	"seedlog/cmd/seedlog":        "admin cli console deployment dev load recovery registry server testkit",
-	"seedlog/cmd/seedlogtest":    "adapter admin testkit",
-	"seedlog/cmd/campaign":       "campaign",
-	"seedlog/cmd/campaign/links": "harness",
+	"seedlog/cmd/seedlog":     "admin cli console deployment dev load recovery registry server testkit",
+	"seedlog/cmd/seedlogtest": "adapter admin testkit",
+	"seedlog/cmd/campaign":    "campaign",
 }
 
-// productOf returns the folder of cmd/internal that holds a package, or "".
+// released lists the packages that stay outside cmd/internal because their import paths are released, with their products.
+var released = map[string]string{
+	"seedlog/cmd/port":           "harness",
+	"seedlog/cmd/seedlog/dump":   "recovery",
+	"seedlog/cmd/seedlog/limits": "load",
+	"seedlog/cmd/campaign/links": "campaign",
+}
+
+// productOf returns the product that a package belongs to, or "".
 func productOf(path string) string {
 	below, ok := strings.CutPrefix(path, "seedlog/cmd/internal/")
 	if !ok {
-		return ""
+		return released[path]
 	}
 	folder, _, _ := strings.Cut(below, "/")
 	return folder
+}
+
+// importsWithinCmd returns the packages of cmd that a package imports on any platform.
+func importsWithinCmd(t *testing.T, pkg *packages.Package) (paths []string) {
+	for _, name := range slices.Concat(pkg.GoFiles, pkg.IgnoredFiles) {
+		if !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ImportsOnly)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, spec := range file.Imports {
+			if path := strings.Trim(spec.Path.Value, `"`); strings.HasPrefix(path, "seedlog/cmd/") {
+				paths = append(paths, path)
+			}
+		}
+	}
+	slices.Sort(paths)
+	return slices.Compact(paths)
 }
 
 func TestProductsImportOnlyTheListedOnes(t *testing.T) {
@@ -60,15 +92,13 @@ func TestProductsImportOnlyTheListedOnes(t *testing.T) {
 		own := productOf(pkg.PkgPath)
 		imports, listed := allowed[own]
 		if own == "" {
-			imports = entrances[pkg.PkgPath]
-		} else if !listed {
-			t.Errorf("%s belongs to no product; instead: move it into one, or add its folder to the list", pkg.PkgPath)
+			imports, listed = entrances[pkg.PkgPath]
 		}
-		if own == "" && strings.Contains(pkg.PkgPath, "/internal") {
-			t.Errorf("%s is outside cmd/internal; instead: move it to the folder of its product", pkg.PkgPath)
+		if !listed {
+			t.Errorf("%s belongs to no product; instead: move it to the folder of one in cmd/internal, or add its folder to the list", pkg.PkgPath)
 		}
-		for path := range pkg.Imports {
-			if other := productOf(path); other != "" && other != own && !slices.Contains(words(imports), other) {
+		for _, path := range importsWithinCmd(t, pkg) {
+			if other := productOf(path); other == "" || (other != own && !slices.Contains(words(imports), other)) {
 				t.Errorf("%s imports %s; instead: move the shared code to a product that both may import", pkg.PkgPath, path)
 			}
 		}
