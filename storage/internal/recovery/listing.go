@@ -79,7 +79,7 @@ func (l Listing) RaisedByOne(t *task.T, b *segment.Batch, expected, highWatermar
 		return nil, nil
 	default:
 		return nil, fmt.Errorf("the files do not show whether the last batch is damaged or follows a gap that compaction left; "+
-			"copy the folder before you start the node, which may cut that batch: %w", cause)
+			"copy the folder before you start the node, which may truncate the log at that batch: %w", cause)
 	}
 	l.gaps.raised = true
 	return []segment.Hole{{Range: segment.Range{From: expected, To: p.Point}, Pos: b.Pos, End: b.End(), Epoch: b.LeaderEpoch, Cause: cause}}, nil

@@ -257,7 +257,7 @@ func (v *scan) corrupt(d *decision.Damage) error {
 	v.Point = max(v.Point, d.To)
 	why := d.Cause
 	if v.plan.Inferred {
-		why = fmt.Errorf("%w (the log has no recovery point, so nothing is cut)", why)
+		why = fmt.Errorf("%w (the log has no recovery point, so nothing is truncated)", why)
 	}
 	if v.plan.Sole.Is {
 		why = fmt.Errorf("%w; stop the node, and put the files back or give the offsets up with: seedlog log repair %s", why, v.log.Folder.HeldPath())

@@ -162,7 +162,7 @@ func (u *Puller) Describe(topic meta.UUID, out *mirror.Partition, now clock.Inst
 		}
 	case s.doubted(u.env.RT, now):
 		out.Condition = mirror.Stalled
-		out.Detail = "the source's leader may be cut off from its cluster: " + s.doubt.Detail
+		out.Detail = "the source's leader may be isolated from its cluster: " + s.doubt.Detail
 	case s.copying:
 		out.Condition = mirror.Copying
 	default:
