@@ -11,6 +11,7 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/history"
 	"seedlog/checker/logfile"
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/scenarios/internal/clients/wire"
 )
@@ -65,9 +66,12 @@ type outgoing struct {
 	n        int32
 	sends    []int
 	inFlight bool
-	loads    int // the count of broker boots and log reloads (Recorder.Loads) when the batch was first sent
-	last     int // the same count when the batch was last sent
-	nth      int // the batch's position among this producer's batches for the partition
+	loads    int           // the count of broker boots and log reloads (Recorder.Loads) when the batch was first sent
+	last     int           // the same count when the batch was last sent
+	nth      int           // the batch's position among this producer's batches for the partition
+	sentAt   clock.Instant // when the batch was last sent
+	// overtakenAfter is the time from sending this batch until the first acknowledgement of a later one, or 0.
+	overtakenAfter time.Duration
 }
 
 // Run sends new batches until p.Budget reaches 0 or the fault phase ends. It then waits for the outcomes of
@@ -325,6 +329,7 @@ func (p *Producer) send(t *task.T, l *brokerConn, request []*outgoing) error {
 		o.inFlight = true
 		o.to.lane = l
 		o.last = p.Rec.Loads()
+		o.sentAt = t.Now()
 		wire.AddProduce(req, o.to.topic.Name, o.to.topic.ID, o.to.index, o.bytes)
 	}
 	err := l.conn.Send(t, req, p.deadline(t))
@@ -388,6 +393,7 @@ func (p *Producer) outcome(t *task.T, l *brokerConn, o *outgoing, code int16, ba
 	first := o.to.queue[0] == o
 	switch {
 	case code == 0:
+		o.to.noteOvertaken(o, t.Now())
 		p.recordOutcome(o, history.OK, base, l.addr)
 	case !p.Idempotent && definite(code, p.Acks == -1 || o.to.topic.Synced || base >= 0): // a held write has its offset in the error
 		p.recordOutcome(o, history.Failed, -1, l.addr)
@@ -426,8 +432,24 @@ func (p *Producer) outcome(t *task.T, l *brokerConn, o *outgoing, code int16, ba
 	}
 }
 
+// noteOvertaken records that the batch "later" is acknowledged before the batches that precede it in the queue.
+func (to *target) noteOvertaken(later *outgoing, now clock.Instant) {
+	for _, o := range to.queue[:slices.Index(to.queue, later)] {
+		if o.overtakenAfter == 0 {
+			o.overtakenAfter = now.Sub(o.sentAt)
+		}
+	}
+}
+
 // recordOutOfOrder records that a broker rejected a batch as out of order, and whether its log has the batch.
 func (p *Producer) recordOutOfOrder(o *outgoing, by string) {
+	// Another leader may have stored this batch, and the producer may have expired since. So the broker had to accept the
+	// later batch with any sequence, whether or not it has ever expired a producer itself.
+	if o.overtakenAfter > 0 && p.Rec.MayExpireIn != nil && p.Rec.MayExpireIn(o.overtakenAfter) {
+		p.Rec.Excuse(checker.Rejections, checker.ExpiredProducer)
+		return
+	}
+
 	held := history.Unseen
 	if !p.Rec.started(by, o.last) && !p.Rec.Loaded(o.to.log, by, o.last) { // the broker has neither restarted nor truncated since the request
 		held = p.Rec.held(o.sends[0], by)

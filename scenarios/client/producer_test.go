@@ -2,8 +2,10 @@ package client
 
 import (
 	"testing"
+	"time"
 
 	"seedlog/checker/history"
+	"seedlog/clock"
 )
 
 // After an out-of-order error, the simulated producer looks for the batch in the broker's log, unless the
@@ -85,5 +87,24 @@ func TestUnwatchedStartsCountAsReloads(t *testing.T) {
 	r.Boot("b1")
 	if !r.Loaded(log, "b2", since) {
 		t.Error("a broker was started, and another one has loaded nothing")
+	}
+}
+
+// Kafka accepts any sequence from a producer that it does not know, because that producer may have expired.
+func TestABatchMayBeOvertakenOnlyOnceItsProducerCanHaveExpired(t *testing.T) {
+	for pause, violates := range map[time.Duration]bool{999 * time.Millisecond: true, time.Second: false} { //order: each by itself
+		r := NewRecorder()
+		r.MayExpireIn = func(idle time.Duration) bool { return idle >= time.Second }
+		to := &target{log: r.Log("t", [16]byte{1}, 0)}
+		first := &outgoing{to: to, sends: []int{r.Send(history.Send{Partition: to.log, Digest: 7, Invoke: 1})}}
+		second := &outgoing{to: to}
+		to.queue = []*outgoing{first, second}
+
+		to.noteOvertaken(second, clock.Instant(0).Add(pause))
+		to.noteOvertaken(second, clock.Instant(0).Add(time.Hour)) // only the first acknowledgement counts
+		(&Producer{Env: Env{Rec: r}}).recordOutOfOrder(first, "b1")
+		if h, _, _, _ := r.Take(); h.Sends[0].Disowned != violates {
+			t.Errorf("after %v, the rejection is judged: %t, want %t", pause, h.Sends[0].Disowned, violates)
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"seedlog/checker"
 	"seedlog/checker/history"
@@ -44,6 +45,8 @@ type Recorder struct {
 	// OffsetsSynced means that committed offsets and generations are acknowledged only once they are synced
 	// (log.flush.interval.messages=1), so they must survive a power loss. Set it before the run.
 	OffsetsSynced bool
+	// MayExpireIn, if set, reports whether a producer may expire if it is idle for the given time.
+	MayExpireIn func(idle time.Duration) bool
 	// Coordinates, if set, reports whether the committed metadata makes the broker at addr a group's coordinator.
 	Coordinates func(group, addr string) bool
 	// ReplacedAt, if set, returns when another broker succeeded the one at addr as a group's coordinator. It returns 0

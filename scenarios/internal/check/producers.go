@@ -2,6 +2,7 @@ package check
 
 import (
 	"fmt"
+	"time"
 
 	"seedlog/checker"
 	"seedlog/scenarios/internal/harness"
@@ -20,6 +21,7 @@ func (forgottenProducers) Start(r *harness.Run) {
 			}
 		}
 	})
+	r.Rec.MayExpireIn = func(idle time.Duration) bool { return idle.Milliseconds() >= r.Config.ProducerIDExpirationMs }
 	h, _, _, _ := r.Rec.Take()
 	h.Expired = func(log int, first, second int64) bool {
 		return r.ExpiredBetween(r.Rec.Name(log), first, second)
