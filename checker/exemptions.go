@@ -198,7 +198,7 @@ var exemptions = [numExemptions]struct {
 	LostShareState: {"lost-share-state", TimeWindow, ShareDeliveries, "share-failed-write-confirms",
 		"A permitted loss took a write of this share-partition's log, or of its group's, from the time in which the request needed it."},
 	CompactedProducer: {"compacted-producer", OneKey, Sequences, "producers-not-replayed",
-		"A permitted loss took this producer's newer batches, after compaction had removed the last one that it left."},
+		"A permitted loss took this producer's newer batches, after compaction had removed the last one that it left. If its timestamps can expire, any later removed record counts too."},
 	ForcedElection: {"forced-election", OneKey, Leaderships, "replaced-disk-elected",
 		"An operator asked for an unclean election of this partition. As in Kafka, it takes a replica with a new disk if no other is active."},
 	RetainedLocalSegment: {"retained-local-segment", OneRange, SettledTiers, "remote-retention-ignores-size",

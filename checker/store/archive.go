@@ -59,6 +59,19 @@ func (a *Archive) Misplace(b *logfile.Batch, base int64) {
 // Removed reports whether compaction removed the record at an offset from any replica.
 func (a *Archive) Removed(offset int64) bool { return a != nil && a.removed[offset] }
 
+// removedAny reports whether compaction removed a record in [from, to) from any replica.
+func (a *Archive) removedAny(from, to int64) bool {
+	if a == nil {
+		return false
+	}
+	for offset, removed := range a.removed { //order: any match will do
+		if removed && from <= offset && offset < to {
+			return true
+		}
+	}
+	return false
+}
+
 // RemovedWithin reports whether compaction has removed all records in [from, to), and has also progressed
 // beyond that range on some replica.
 func (a *Archive) RemovedWithin(from, to int64) bool {

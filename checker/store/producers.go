@@ -74,7 +74,11 @@ func parseSnapshot(offset int64, b []byte) (Snapshot, error) {
 func (p *Partition) forgot(v *checker.Verdict, o *Options, last, b *logfile.Batch, lastMs int64) bool {
 	between := func(off int64) bool { return last.Base < off && off <= b.Base }
 	emptied := slices.ContainsFunc(o.Forgot, between)
-	compacted := slices.ContainsFunc(o.Lost, between) && p.archive.mayLack(last)
+
+	// A replica that replays a compacted log cannot know whether the removed offsets had batches of the producer. If the
+	// producer's timestamps have expired, it accepts any sequence, as Kafka does for such a producer in any log.
+	skipped := o.ProducersExpire && p.archive.removedAny(last.Last+1, b.Base)
+	compacted := slices.ContainsFunc(o.Lost, between) && (p.archive.mayLack(last) || skipped)
 	return (emptied && v.Excuse(checker.Sequences, checker.LostRecords)) ||
 		(compacted && v.Excuse(checker.Sequences, checker.CompactedProducer)) ||
 		(o.expired(lastMs, last.Last, b.Base) && v.Excuse(checker.Sequences, checker.ExpiredProducer))

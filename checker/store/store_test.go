@@ -182,6 +182,29 @@ func TestALossExcusesOnlyAProducerWhoseBatchWasCompacted(t *testing.T) {
 	}
 }
 
+func TestALossExcusesAProducerWithExpiredTimestampsAfterCompactedOffsets(t *testing.T) {
+	for name, c := range map[string]struct {
+		removed int64
+		options Options
+		ok      bool
+	}{
+		"all three":              {5, Options{Lost: []int64{7}, ProducersExpire: true}, true},
+		"no loss":                {5, Options{ProducersExpire: true}, false},
+		"timestamps stay recent": {5, Options{Lost: []int64{7}}, false},
+		"only an older record":   {4, Options{Lost: []int64{7}, ProducersExpire: true}, false},
+	} {
+		p, _ := Parse("t-0", []File{{logName(0, "log"), join(batch(0, 5, 0, 7, 0), batch(5, 2, 0, -1, -1), batch(7, 1, 3, 7, 32))}})
+		p.archive = NewArchive()
+		p.archive.removed[c.removed] = true
+		c.options.Expired = func(int64, int64, int64) bool { return false }
+		var v checker.Verdict
+		p.checkSequences(&v, c.options)
+		if v.OK() != c.ok {
+			t.Errorf("%s: %v", name, v.Violations)
+		}
+	}
+}
+
 // If a log directory fails during recovery, some of its logs are left unrecovered. Only in that case must the
 // checker accept a log that is unchanged, here one whose last batch still has a torn base offset.
 func TestALogThatWasNotRecoveredIsAsItWasFound(t *testing.T) {

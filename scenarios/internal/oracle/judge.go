@@ -173,6 +173,13 @@ func (j *Judge) Verdict() checker.Verdict {
 	for i, p := range h.Partitions {
 		dead[client.PartitionName(p)] = j.Dead[i]
 	}
+	lost := make(map[string][]int64)
+	for _, c := range h.Cuts {
+		if !j.Dead[c.Partition] {
+			name := client.PartitionName(h.Partitions[c.Partition])
+			lost[name] = append(lost[name], c.Offset)
+		}
+	}
 	parsed := make(map[string]*store.Partition)
 	starts := make(map[string]int64)
 	for _, dir := range j.LogDirs {
@@ -187,7 +194,7 @@ func (j *Judge) Verdict() checker.Verdict {
 		v.Merge(pv)
 		v.Merge(p.Check(store.Options{
 			IndexIntervalBytes: j.Interval[topicOf(p.Name)], SegmentBytes: j.Segment[topicOf(p.Name)],
-			LogStartOffset: starts[p.Name], Closed: true, ProducersExpire: j.ProducersExpire,
+			LogStartOffset: starts[p.Name], Closed: true, ProducersExpire: j.ProducersExpire, Lost: lost[p.Name],
 			Expired: j.expiredIn(p.Name), Forgotten: j.forgottenIn(p.Name), Repaired: j.repaired[p.Name],
 		}))
 	}
