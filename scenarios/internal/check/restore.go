@@ -20,6 +20,7 @@ import (
 	"seedlog/node/peer"
 	"seedlog/node/quorum"
 	"seedlog/node/restore"
+	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/clients/wire"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/sim"
@@ -238,7 +239,7 @@ func (x *restoredNode) read(t *task.T, log *remote.Log) error {
 	var fetched []logfile.Batch
 	for _, segment := range log.Listed() {
 		for _, want := range segment.Batches {
-			if want.Last < log.Start || want.Count == 0 {
+			if !mustServe(&want, log.Start) {
 				continue
 			}
 			for len(fetched) > 0 && fetched[0].Last < want.Base {
@@ -258,6 +259,11 @@ func (x *restoredNode) read(t *task.T, log *remote.Log) error {
 		}
 	}
 	return nil
+}
+
+// mustServe reports whether a consumer must get a stored batch. A broker may skip an empty batch and the marker of an offset gap.
+func mustServe(b *logfile.Batch, logStart int64) bool {
+	return b.Last >= logStart && !client.CountsAsEmpty(b)
 }
 
 // fetch returns the batches at offset in log's partition on the restored node. It repeats the Fetch request

@@ -5,6 +5,7 @@ import (
 
 	"seedlog/checker/logfile"
 	"seedlog/checker/remote"
+	"seedlog/scenarios/client"
 	"seedlog/sim"
 	"seedlog/sim/sched"
 	"seedlog/sim/simnet"
@@ -37,6 +38,15 @@ func TestOnlyAStoppedBackupReturnsDeletedRecords(t *testing.T) {
 		err := checkOtherStart(w.Store, log, c.start, c.backupOff, func() ([]logfile.Batch, error) { return []logfile.Batch{first}, nil })
 		if (err == nil) != c.ok {
 			t.Errorf("%s: got the error %v", c.name, err)
+		}
+	}
+}
+
+func TestARestoredNodeMustServeEveryMarkerButThatOfAGap(t *testing.T) {
+	for producer, want := range map[int64]bool{7: true, client.GapProducerID: false} { //order: each by itself
+		marker := logfile.Batch{Base: 5, Last: 5, Count: 1, ProducerID: producer}
+		if got := mustServe(&marker, 0); got != want {
+			t.Errorf("the marker of producer %d: got %t, want %t", producer, got, want)
 		}
 	}
 }

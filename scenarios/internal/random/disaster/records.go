@@ -156,7 +156,7 @@ func (d *drill) read(t *task.T, c *conn, l *expectedLog) error {
 		})
 	}
 	for _, want := range l.batches {
-		if want.Last < l.start || want.Count == 0 {
+		if want.Last < l.start || client.CountsAsEmpty(&want) {
 			continue
 		}
 		d.r.Count(checker.QuorumRecoveries, 1)

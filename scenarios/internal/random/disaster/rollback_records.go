@@ -45,7 +45,7 @@ func committedLogs(state *Check) (logs []*expectedLog) {
 			}
 			slices.SortStableFunc(l.batches, func(a, b logfile.Batch) int { return cmp.Compare(a.Base, b.Base) })
 			l.batches = slices.CompactFunc(l.batches, func(a, b logfile.Batch) bool { return a.Base == b.Base })
-			l.batches = slices.DeleteFunc(l.batches, func(b logfile.Batch) bool { return b.Last < l.start || b.Count == 0 })
+			l.batches = slices.DeleteFunc(l.batches, func(b logfile.Batch) bool { return b.Last < l.start || client.CountsAsEmpty(&b) })
 			logs = append(logs, l)
 		}
 	}
