@@ -13,9 +13,9 @@ import (
 // A response to a machine that has lost its power stays queued until TCP gives up, which takes the simulated network up to 150 s.
 const releaseWithin = 3 * time.Minute
 
-// longestCompaction returns how long the cleaner's throttle can make the node's compactions take, during which they keep their
+// LongestCompaction returns how long the cleaner's throttle can make the node's compactions take, during which they keep their
 // files open. A compaction reads a log twice and writes it once.
-func (s *Server) longestCompaction() time.Duration {
+func (s *Server) LongestCompaction() time.Duration {
 	return time.Duration(3*s.Disk.Used()/s.Config.CleanerBytesPerSecond) * time.Second
 }
 
@@ -40,7 +40,7 @@ func (r *Run) AwaitReleased() bool {
 	limit := releaseWithin
 	for _, s := range r.allServers {
 		if s.Ready() {
-			limit = max(limit, releaseWithin+s.longestCompaction())
+			limit = max(limit, releaseWithin+s.LongestCompaction())
 			for _, a := range s.Incarnation().Accounts() {
 				open = append(open, openAccount{a, s.Incarnation()})
 			}

@@ -25,18 +25,31 @@ func requireNothingStuck(r *harness.Run) {
 	if r.Aborted() {
 		return
 	}
-	r.RequireNonePending("no node is stuck", harness.InSyncWithin, func() []string {
-		pending := []string{}
-		for _, s := range r.Servers {
-			if !s.Up() {
-				continue
-			}
-			for _, c := range s.Incarnation().Node.Stuck() {
+
+	// A failed compaction is reported until its retry succeeds, and that retry waits for the throttled compactions of other logs.
+	var throttled time.Duration
+	for _, s := range r.Servers {
+		throttled = max(throttled, s.LongestCompaction())
+	}
+	if r.RequireNonePending("no node is stuck", harness.InSyncWithin, func() []string { return stuckConditions(r, "compaction-failed") }) {
+		r.RequireNonePending("no node is stuck", harness.InSyncWithin+throttled, func() []string { return stuckConditions(r, "") })
+	}
+}
+
+// stuckConditions describes what the running nodes are stuck on, apart from the conditions of one kind.
+func stuckConditions(r *harness.Run, exceptKind string) []string {
+	pending := []string{}
+	for _, s := range r.Servers {
+		if !s.Up() {
+			continue
+		}
+		for _, c := range s.Incarnation().Node.Stuck() {
+			if c.Kind != exceptKind {
 				pending = append(pending, fmt.Sprintf("%s: %s %s for %d ms: %s", s.Name, c.Kind, c.Subject, c.DurationMs, c.Cause))
 			}
 		}
-		return pending
-	})
+	}
+	return pending
 }
 
 // removeSetAside asks each broker, in half of the runs, to delete its set-aside files: those that it moved out
