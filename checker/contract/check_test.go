@@ -273,3 +273,17 @@ func TestEverythingResumes(t *testing.T) {
 		"idle transactional ID": func(s *script) { s.after("healed", initOther("idle")) },
 	}, checker.EverythingResumes)
 }
+
+func TestOnlyATransactionThatAbortsAfterAFailedSendMayRepeatAnOffset(t *testing.T) {
+	// The transaction's first record for x is stored and read, and its second is acknowledged at the same offset.
+	repeats := func(first string, failed bool) func(*script) {
+		return func(s *script) {
+			s.op(first).OK = !failed
+			stored := s.op(first).Record
+			s.after(first, Op{Kind: Poll, OK: true, Partition: "x", From: stored.Offset, To: stored.Offset + 1, Records: s.records(first)})
+			s.after(first, Op{Kind: Send, OK: true, Client: "processor", Partition: "x", Txn: s.op(first).Txn, Record: Record{ID: "next", Offset: stored.Offset}})
+		}
+	}
+	expect(t, changes{"aborted after a failure": repeats("x2", true)})
+	expect(t, changes{"no failure": repeats("x2", false), "committed": repeats("x4", true)}, checker.ReadOnceInOrder)
+}

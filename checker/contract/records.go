@@ -30,6 +30,7 @@ type log struct {
 // newLog builds the log of a partition from its ops, and checks that no record has more than one offset.
 func (j *judge) newLog(name string, ops []*Op) *log {
 	l := &log{judge: j, name: name, byID: map[string]*Op{}, byKey: map[string][]*Op{}, at: map[int64]*Op{}, offsetOf: map[*Op]int64{}}
+	sendFailed := map[string]bool{} // by transaction
 	for _, op := range ops {
 		switch r := op.Record; op.Kind {
 		case Send:
@@ -38,7 +39,12 @@ func (j *judge) newLog(name string, ops []*Op) *log {
 			if r.Key != "" {
 				l.byKey[r.Key] = append(l.byKey[r.Key], op)
 			}
-			if op.OK && r.Offset >= 0 {
+
+			// After a send has failed, a Java producer gives its sequences to the transaction's later batches. If the failed batch
+			// is stored, the broker takes the next one for its retry, as Kafka does. Such a transaction can only abort.
+			sendFailed[op.Txn] = sendFailed[op.Txn] || !op.OK
+			mayReuseSequence := sendFailed[op.Txn] && !j.mayCommit(op)
+			if op.OK && r.Offset >= 0 && !mayReuseSequence {
 				l.place(op, r.Offset)
 			}
 		case Poll, FinalRead:
