@@ -181,6 +181,18 @@ func (l *Log) NoteRefused(leaderEpoch int32, batch []byte) {
 	l.producers.NoteRefused(&a, leaderEpoch)
 }
 
+// CheckSuccessor checks a batch that directly follows a refused one; see [producer.State.CheckSuccessor].
+func (l *Log) CheckSuccessor(leaderEpoch int32, batch []byte, deferGaps bool) error {
+	h, err := record.ParseHeader(batch)
+	if err != nil {
+		return err
+	}
+	a := producer.FromHeader(&h, producer.None, producer.Client)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.producers.CheckSuccessor(&a, leaderEpoch, deferGaps)
+}
+
 // DeferGap takes a batch whose append has failed with producer.ErrOutOfOrder. It reports whether the leader
 // should answer with a retriable error instead of OUT_OF_ORDER_SEQUENCE_NUMBER; see [producer.State.DeferGap].
 func (l *Log) DeferGap(leaderEpoch int32, epochStart int64, batch []byte) bool {

@@ -20,7 +20,6 @@ package api
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -36,7 +35,6 @@ import (
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 	"seedlog/node/metrics"
-	"seedlog/node/partition"
 	"seedlog/node/replica"
 	"seedlog/storage"
 	"seedlog/storage/record"
@@ -272,15 +270,12 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 		return
 	}
 
-	// A batch that directly follows a refused one must not overtake it, or the refused batch could never be stored. The
-	// replica knows of the refusal only in its present leader epoch. So the append is limited to that epoch, and fails
-	// if the replica becomes the leader only during the validation below.
-	onlyIn := anyLeaderEpoch
-	var notLeading error
+	// A batch that directly follows a refused one must not overtake it, or the refused batch could never be stored.
+	followsRefusal := false
 	if op.anyRefused.Load() {
 		now := t.Now()
 		op.mu.Lock()
-		onlyIn, notLeading = order{c, topic, found, p}.keep(now, part)
+		followsRefusal = order{c, topic, found, p}.keep(now, part)
 		op.mu.Unlock()
 	}
 	if op.producers.refused {
@@ -324,16 +319,15 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 		}
 		return
 	}
-	if notLeading != nil {
-		p.Fail(errorCode(notLeading), notLeading.Error())
-		op.hint(found, p)
-		return
+	if followsRefusal {
+		if err := part.CheckSuccessor(batch); err != nil {
+			p.Fail(errorCode(err), err.Error())
+			op.hint(found, p)
+			return
+		}
 	}
 
-	done, epoch, err := part.AppendIn(t, onlyIn, batch, storage.Client, op.Acks == acksAll)
-	if errors.Is(err, partition.ErrFencedLeaderEpoch) { // producers send no leader epoch, and do not expect this error
-		err = fmt.Errorf("%s: %w in epoch %d", part, replica.ErrNotLeader, onlyIn)
-	}
+	done, epoch, err := part.Append(t, batch, storage.Client, op.Acks == acksAll)
 	if err != nil {
 		p.Fail(errorCode(err), err.Error())
 		op.hint(found, p)

@@ -48,29 +48,23 @@ func (o order) noteRefusal(now clock.Instant, producerExpirationMs int64) {
 	}
 }
 
-// anyLeaderEpoch lets a replica append in whichever epoch it leads.
-const anyLeaderEpoch int32 = -1
-
-// keep tells the replica if the batch directly follows a refused one. The replica remembers that only for its current
-// leader epoch, so keep returns the epoch in which the batch may be appended, or an error if the replica does not
-// lead. Enlisting has already chosen the epoch of a transactional batch.
-func (o order) keep(now clock.Instant, to *replica.Partition) (leaderEpoch int32, err error) {
+// keep reports whether the batch directly follows a refused one, and tells the replica of that refusal.
+func (o order) keep(now clock.Instant, to *replica.Partition) (followsRefusal bool) {
 	if !o.caller.refused.Holds() {
-		return anyLeaderEpoch, nil
+		return false
 	}
 	h, err := record.ParseHeader(o.part.Records)
 	if err != nil {
-		return anyLeaderEpoch, nil
+		return false
 	}
 	sequence, ok := o.caller.refused.Before(o.resolved(), &h, now)
 	if !ok {
 		sequence, ok = o.caller.refused.Before(o.requested(), &h, now)
 	}
 	if !ok {
-		return anyLeaderEpoch, nil
+		return false
 	}
 	h.BaseSequence = sequence
-	leaderEpoch, err = to.LeaderEpoch(anyLeaderEpoch) // before the note, so that a change in between fails the append
 	to.NoteRefused(record.AppendEmptyBatch(nil, h))
-	return leaderEpoch, err
+	return true
 }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 
 	"seedlog/clock/task"
@@ -15,6 +16,22 @@ import (
 func (p *Partition) NoteRefused(batch []byte) {
 	_, epoch := p.Leader()
 	p.log.NoteRefused(epoch, batch)
+}
+
+// CheckSuccessor checks a batch that directly follows a refused one on its connection. It returns producer.ErrUnconfirmed
+// if the batch would overtake that one.
+//
+// The append cannot decide that from [Partition.NoteRefused] alone. The leader epoch may change after the note. The same
+// batch may also arrive on two connections at once, and the second copy would pass for a retry that gives the refused batch up.
+func (p *Partition) CheckSuccessor(batch []byte) error {
+	p.mu.Lock()
+	epoch, err := p.leaderEpoch(-1)
+	replicated := err == nil && len(p.leader.Registration().Replicas) > 1
+	p.mu.Unlock()
+	if err != nil {
+		return cmp.Or(p.log.Err(), err)
+	}
+	return p.log.CheckSuccessor(epoch, batch, replicated)
 }
 
 // deferGap chooses the error for a batch that the log rejected with the given out-of-order sequence error. If

@@ -57,7 +57,7 @@
 // # Files
 //
 //	state.go, entry.go                    the check of sequences, and applying batches
-//	first.go, gaps.go                     unknown producers; gaps that may still close
+//	first.go, gaps.go                     unknown producers; gaps that may still close; batches behind a refused one
 //	history.go, census.go, undo.go        merging another replica's state; expiry; truncation
 //	snapshot.go, extension.go             the files that docs/formats/producer-snapshot.md describes
 //	storage/producers.go                  the log's calls of this package

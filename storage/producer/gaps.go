@@ -1,5 +1,10 @@
 package producer
 
+import (
+	"errors"
+	"fmt"
+)
+
 // This file decides when a sequence gap gets a retriable error. The overview of retries is in doc.go.
 
 // gaps holds the lowest and the most recent base sequence that were rejected for a gap. It is reset when the
@@ -27,6 +32,23 @@ func (s *State) DeferGap(a *Append, leaderEpoch int32, epochStart int64) bool {
 	// The missing batch may still follow. After OUT_OF_ORDER_SEQUENCE_NUMBER, librdkafka takes a new epoch and sends
 	// the unacknowledged batches of all its partitions again, so those that are already stored would be stored twice.
 	return s.deferOnce(a, leaderEpoch)
+}
+
+// CheckSuccessor checks a batch whose predecessor was just refused on the same connection. It returns ErrUnconfirmed
+// if the producer is unknown. If deferGaps is set, it also does so for a batch that leaves a gap.
+//
+// Unlike CheckFirst and DeferGap, it never takes the batch for a retry: the client sent it before it knew of the refusal.
+func (s *State) CheckSuccessor(a *Append, leaderEpoch int32, deferGaps bool) error {
+	_, known := s.Entry(a.ProducerID)
+	_, _, err := s.Check(a)
+	overtakes := !known && a.FirstSeq > 0
+	leavesGap := errors.Is(err, ErrOutOfOrder) && !s.Reuses(a)
+	if !overtakes && !(deferGaps && leavesGap) {
+		return nil
+	}
+
+	s.deferOnce(a, leaderEpoch) // if the client now sends this batch alone, it has given the refused one up
+	return fmt.Errorf("%w: producer %d: sequence %d follows a refused batch; retry the oldest batch", ErrUnconfirmed, a.ProducerID, a.FirstSeq)
 }
 
 // Reuses reports whether a batch begins at a sequence that its producer has already stored.

@@ -117,6 +117,25 @@ func TestUnknownProducerIsRefusedOnlyBehindARefusedBatch(t *testing.T) {
 	}
 }
 
+// A client has sent the sequences 40 and 41 on two connections, and both copies of 40 were refused.
+func TestASuccessorOnASecondConnectionIsNoRetry(t *testing.T) {
+	for name, s := range map[string]*State{"unknown producer": NewState(0), "gap": wrote(NewState(0), 7, 0, 40)} { //order: each by itself
+		s.NoteRefused(single(7, 40), 0)
+		s.NoteRefused(single(7, 40), 0)
+		for connection := range 2 {
+			if err := s.CheckSuccessor(single(7, 41), 0, true); !errors.Is(err, ErrUnconfirmed) {
+				t.Errorf("%s, connection %d: %v, want %v", name, connection, err, ErrUnconfirmed)
+			}
+		}
+		if s.DeferGap(single(7, 41), 0, 0) {
+			t.Errorf("%s: the client has given sequence 40 up, and 41 is deferred again", name)
+		}
+		if err := wrote(s, 7, 40, 41).CheckSuccessor(single(7, 41), 0, true); err != nil {
+			t.Errorf("%s: the successor is refused although its predecessor is stored: %v", name, err)
+		}
+	}
+}
+
 // A batch behind one whose verification failed must get a retriable error, because librdkafka would abort its
 // transaction after OUT_OF_ORDER_SEQUENCE_NUMBER.
 func TestTransactionalBatchBehindARefusedOneIsRetried(t *testing.T) {
