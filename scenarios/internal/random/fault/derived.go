@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"seedlog/checker/store"
+	"seedlog/disk"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
 )
 
 // lostDerivedFiles stops a node, cleanly or not, and removes or truncates some of its indexes, snapshots and
 // checkpoints. It spares the files with state that the node cannot rebuild from its record batches:
-//   - a log start offset that is inside a segment or belongs to a tiered log
+//   - a log start offset that is inside a segment or belongs to a tiered log, or that alone shows that a segment was deleted
 //   - the producer state of deleted segments
 //   - the leader epochs of segments that were evicted to the object store
 //   - the recovery point of a log that may be torn
@@ -127,6 +128,7 @@ func (x *fileLoss) inDirectory(dir string) {
 		}
 		startsAtSegments = startsAtSegments && starts[in.Name] <= log.Segments[0].Base && (starts[in.Name] == 0 || !x.tiered(oracle.TopicOfFolder(path)))
 		x.inFolder(path, log, starts[in.Name])
+		startsAtSegments = startsAtSegments && !looksRemovedByHand(x.s.Disk.List(path), log.Segments[0].Base)
 	}
 	if whole && x.remove(dir+"/recovery-point-offset-checkpoint") {
 		g.LostCleanMarker()
@@ -195,6 +197,14 @@ func (x *fileLoss) inFolder(path string, log *store.Partition, start int64) {
 		}
 	}
 	x.s.Recovery.LostDerivedFiles(path, unindexed)
+}
+
+// looksRemovedByHand reports whether a folder has an index below its first segment, and no leader epochs that show where the log
+// starts. A power loss can bring back the index of a deleted segment. Only the checkpoint of log starts then tells that from a loss.
+func looksRemovedByHand(files []disk.Info, firstBase int64) bool {
+	orphan := func(f disk.Info) bool { return strings.HasSuffix(f.Name, "index") && f.Name < fmt.Sprintf("%020d.", firstBase) }
+	epochs := func(f disk.Info) bool { return f.Name == "leader-epoch-checkpoint" }
+	return slices.ContainsFunc(files, orphan) && !slices.ContainsFunc(files, epochs)
 }
 
 // isLastTrace reports whether only the named index would show that another fault has removed the log's first segment.
