@@ -197,12 +197,13 @@ func (s *State) elrEnds() []meta.Record {
 // partitionInRecovery returns a partition whose last known leader is available, and whose election waits for
 // log reports (see recovery.go). The ELR feature must not be disabled at such a time, because that clears the
 // last known ELR. The election uses that list to keep a diverged replica from winning merely because its log
-// has a later leader epoch.
+// has a later leader epoch. If a member of the ELR runs, disabling the feature would elect it before the logs are
+// compared, and give up the records that only the last leader has.
 func (s *State) partitionInRecovery() (topic string, index int, found bool) {
 	for t := range s.image.Topics() {
 		for i, p := range t.Partitions {
-			onlyLastKnown := len(p.ISR)+len(p.ELR) == 0 && len(p.LastKnownELR) > 0
-			if onlyLastKnown && s.active(p.LastKnownELR[0]) && s.dirOnline(p, p.LastKnownELR[0]) {
+			mayElect := len(p.ELR) == 0 || slices.ContainsFunc(p.ELR, func(b int32) bool { return s.active(b) && s.dirOnline(p, b) })
+			if len(p.ISR) == 0 && mayElect && len(p.LastKnownELR) > 0 && s.active(p.LastKnownELR[0]) && s.dirOnline(p, p.LastKnownELR[0]) {
 				return t.Name, i, true
 			}
 		}

@@ -57,12 +57,14 @@ func within(list, others []int32) []int32   { return without(list, without(list,
 func containsAll(list, others []int32) bool { return len(without(others, list...)) == 0 }
 
 // awaitsLogReports reports whether the controller is postponing an election until the replicas have described
-// their logs in broker heartbeats. The controller does so for a leaderless partition whose ISR and ELR are
-// empty, and whose last known leader is available.
+// their logs in broker heartbeats. The controller does so for a leaderless partition whose ISR is empty and
+// whose last known leader is available, unless the partition has an ELR of which no member is available.
 func (v view) awaitsLogReports() bool {
 	for t := range v.image.Topics() {
 		for _, p := range t.Partitions {
-			if last := p.LastKnownELR; p.Leader < 0 && len(p.ISR)+len(p.ELR) == 0 && len(last) > 0 && v.active(last[0]) && v.dirOnline(p, last[0]) {
+			available := func(b int32) bool { return v.active(b) && v.dirOnline(p, b) }
+			awaitsMember := len(p.ELR) > 0 && !slices.ContainsFunc(p.ELR, available)
+			if last := p.LastKnownELR; p.Leader < 0 && len(p.ISR) == 0 && !awaitsMember && len(last) > 0 && available(last[0]) {
 				return true
 			}
 		}
