@@ -11,7 +11,8 @@ import (
 )
 
 // gapMarker keeps the file layout.GapMarker in a log's folder while there may be an offset gap above the
-// recovery point. Such gaps arise only when batches are fetched from a compacted log. Without the file,
+// recovery point. Such gaps arise when batches are fetched from a compacted log, and when a truncation lowers the
+// recovery point. Without the file,
 // recovery takes a gap before the last batch to mean that the batch's base offset is damaged. The log's Gate
 // guards a gapMarker.
 type gapMarker struct {
@@ -35,7 +36,43 @@ func (g *gapMarker) beforeCopy(t *task.T, w *writer, next int64, batches []byte)
 	if !gap {
 		return nil
 	}
-	g.below = max(g.below, next)
+	return g.create(t, w, next)
+}
+
+// beforeTruncation creates the marker if the batch that a truncation leaves last follows a gap. The recovery point then falls
+// back into that batch, whose marker may have expired. Recovery would take a gap of one offset for a damaged base offset.
+func (g *gapMarker) beforeTruncation(t *task.T, w *writer, s *segment.Segment, newEnd position) error {
+	if newEnd.pos == 0 {
+		return nil
+	}
+	gap, err := followsGap(t, s, newEnd.offset-1)
+	if err != nil {
+		return w.failed(t, err)
+	}
+	if !gap {
+		return nil
+	}
+	return g.create(t, w, newEnd.offset)
+}
+
+// followsGap reports whether offsets are missing before the batch of s that ends at the offset "last".
+func followsGap(t *task.T, s *segment.Segment, last int64) (gap bool, err error) {
+	pos, err := s.Floor(t, last-1, new([]byte)) // the position of an earlier batch, or of the segment's first
+	if err != nil {
+		return false, err
+	}
+	next := s.Base
+	err = s.Walk(t, pos, s.Size(), segment.LookupChunk, func(_ *segment.Scanner, b *segment.Batch) (bool, error) {
+		gap = b.BaseOffset > next
+		next = b.NextOffset()
+		return next <= last, nil
+	})
+	return gap, err
+}
+
+// create creates the marker for gaps below the given offset.
+func (g *gapMarker) create(t *task.T, w *writer, below int64) error {
+	g.below = max(g.below, below)
 	if g.present {
 		return nil
 	}

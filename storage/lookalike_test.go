@@ -281,29 +281,40 @@ func TestARepairKeepsAGapOfOneOffsetBeforeTheLastBatch(t *testing.T) {
 	}
 }
 
-// A follower of a compacted topic copies [0], [2, 3] and three more batches, and stores its recovery point, which ends the gap's marker.
-// It then truncates at offset 4, and crashes.
+// A follower copies [0], [2, 3] and three more batches, and stores its recovery point, which ends the gap's marker. It then
+// truncates at offset 4, and crashes. The topic need not be compacted any more.
 func TestATruncationBackToAGapOfOneOffsetIsNoDamage(t *testing.T) {
-	m := newMachine(t, 1)
-	m.boot(func(tk *task.T, env Env) {
-		cfg := replicaConfig
-		cfg.Compact = true
-		d := openDir(tk, env, "/data/1")
-		l := must(d.Create(tk, "a", [16]byte{1}, 0, cfg))
-		for _, b := range []struct{ offset, records int }{{0, 1}, {2, 2}, {4, 1}, {5, 1}, {6, 1}} {
-			batch := logtest.Batch(b.records, 1, 1, nil)
-			record.Stamp(batch, int64(b.offset), 0)
-			must(l.AppendFollower(tk, batch))
-			check(errors.Join(l.Flush(tk), d.CheckpointRecoveryPoints(tk)))
-		}
-		_, marked := m.d.ReadFile(l.Path() + "/" + layout.GapMarker)
-		ensure(!marked, "the gap still has its marker")
-		check(errors.Join(l.TruncateTo(tk, 4), d.Close(tk)))
+	for _, c := range []struct {
+		indexIntervalBytes int32
+		highWatermark      int64
+		rolls              bool
+	}{{4096, 0, false}, {4096, 2, false}, {1, 0, false}, {4096, 0, true}} {
+		m := newMachine(t, 1)
+		m.boot(func(tk *task.T, env Env) {
+			cfg := replicaConfig
+			cfg.IndexIntervalBytes = c.indexIntervalBytes
+			d := openDir(tk, env, "/data/1")
+			l := must(d.Create(tk, "a", [16]byte{1}, 0, cfg))
+			for _, b := range []struct{ offset, records int }{{0, 1}, {2, 2}, {4, 1}, {5, 1}, {6, 1}} {
+				if b.offset == 4 && c.rolls {
+					check(l.Roll(tk))
+				}
+				batch := logtest.Batch(b.records, 1, 1, nil)
+				record.Stamp(batch, int64(b.offset), 0)
+				must(l.AppendFollower(tk, batch))
+				check(errors.Join(l.Flush(tk), d.CheckpointRecoveryPoints(tk)))
+			}
+			marked := func() bool { _, exists := m.d.ReadFile(l.Path() + "/" + layout.GapMarker); return exists }
+			check(l.TruncateTo(tk, 6))
+			ensure(!marked(), "%+v: a truncation that leaves no gap last has created a marker", c)
 
-		l = must(openDir(tk, env, "/data/1").Load(tk, func(string, [16]byte) Config { return cfg }, nil))[0]
-		check(l.Err())
-		ensure(l.LogEndOffset() == 4, "the log ends at %d, want 4", l.LogEndOffset())
-	})
+			l.SetHighWatermark(c.highWatermark)
+			check(errors.Join(d.CheckpointHighWatermarks(tk), l.TruncateTo(tk, 4), d.Close(tk)))
+			l = must(openDir(tk, env, "/data/1").Load(tk, func(string, [16]byte) Config { return cfg }, nil))[0]
+			check(l.Err())
+			ensure(l.LogEndOffset() == 4, "%+v: the log ends at %d, want 4", c, l.LogEndOffset())
+		})
+	}
 }
 
 func TestARepairDoesNotReportKafkasGapAfterTheSegmentThatItRewrites(t *testing.T) {

@@ -123,6 +123,9 @@ func (w *writer) truncateTo(t *task.T, offset int64) (err error) {
 	if err := w.invalidateCleanup(t, newEnd.base); err != nil {
 		return err
 	}
+	if err := w.gaps.beforeTruncation(t, w, segs[segment.Floor(segs, offset)], newEnd); err != nil {
+		return err
+	}
 	if err := w.lowerRecoveryPoint(t, newEnd.offset, newEnd.offset-1); err != nil {
 		return err
 	}

@@ -32,11 +32,7 @@ func (p *Plan) Accepts(j Jump) bool {
 	anotherGap := j.Again && !oneBitApart(j.Base, j.Expected)
 	unmarked := (otherWriter && compacted) || anotherGap
 	lastCommitted := j.Next <= j.Expected && j.End <= p.HighWatermark
-
-	// The marker is removed once the recovery point has passed the gap. A truncation can then make the batch after the gap the
-	// last durable one again. Such a batch is in doubt only if the high watermark lies within its offsets or within the gap.
-	lastAgain := compacted && j.End == p.Point+1 && p.HighWatermark <= j.Expected
-	return p.Traces.GapMarker || unmarked || lastCommitted || lastAgain
+	return p.Traces.GapMarker || unmarked || lastCommitted
 }
 
 // RaisedByOne reports whether damage has raised the offset of the log's last durable batch by one. Such a batch has the
