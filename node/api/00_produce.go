@@ -304,7 +304,7 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 
 	refusedByCoordinator := p.State.txn != nil && p.State.txn.Code != 0 // as in Kafka, this comes before an error in the records
 	if refusedByCoordinator || (err == nil && info.Header.IsTransactional()) {
-		op.appendTxn(t, p, batch)
+		op.appendTxn(t, p, batch, followsRefusal)
 		op.hint(found, p)
 		return
 	}

@@ -72,8 +72,8 @@ func (op *produceOp) lookup(topic *wire.ProduceTopic) *meta.Topic {
 	return op.image.Topic(unsafeText(topic.RawName))
 }
 
-// appendTxn appends a valid transactional batch.
-func (op *produceOp) appendTxn(t *task.T, p *producePart, batch []byte) {
+// appendTxn appends a valid transactional batch. followsRefusal is set if its predecessor was just refused.
+func (op *produceOp) appendTxn(t *task.T, p *producePart, batch []byte, followsRefusal bool) {
 	switch w := p.State.txn; {
 	case w == nil:
 		p.Fail(kerr.TransactionalIDAuthorizationFailed.Code, "a transactional batch needs a transactional id")
@@ -86,6 +86,14 @@ func (op *produceOp) appendTxn(t *task.T, p *producePart, batch []byte) {
 	case w.Code != 0:
 		p.Fail(w.Code, "")
 	default:
+		// Under protocol 2, no batch can overtake the first, because that must have the sequence 0.
+		if followsRefusal && !w.Check.V2 {
+			if err := w.Partition.CheckSuccessor(batch); err != nil {
+				p.Fail(errorCode(err), err.Error())
+				return
+			}
+		}
+
 		done, err := w.Partition.AppendTxn(t, w.LeaderEpoch, batch, storage.Client, op.Acks == acksAll, w.Check)
 		if err != nil {
 			p.Fail(errorCode(err), err.Error())

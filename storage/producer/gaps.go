@@ -35,14 +35,14 @@ func (s *State) DeferGap(a *Append, leaderEpoch int32, epochStart int64) bool {
 }
 
 // CheckSuccessor checks a batch whose predecessor was just refused on the same connection. It returns ErrUnconfirmed
-// if the producer is unknown. If deferGaps is set, it also does so for a batch that leaves a gap.
+// if the producer is unknown. If deferGaps is set, it also does so for a batch that leaves a gap, unless that batch is transactional.
 //
 // Unlike CheckFirst and DeferGap, it never takes the batch for a retry: the client sent it before it knew of the refusal.
 func (s *State) CheckSuccessor(a *Append, leaderEpoch int32, deferGaps bool) error {
 	_, known := s.Entry(a.ProducerID)
 	_, _, err := s.Check(a)
 	overtakes := !known && a.FirstSeq > 0
-	leavesGap := errors.Is(err, ErrOutOfOrder) && !s.Reuses(a)
+	leavesGap := errors.Is(err, ErrOutOfOrder) && !s.Reuses(a) && !a.Transactional
 	if !overtakes && !(deferGaps && leavesGap) {
 		return nil
 	}
