@@ -1,9 +1,12 @@
 package salvage
 
 import (
-	"bytes"
+	"errors"
+	"fmt"
+	"hash/crc32"
 	"slices"
 
+	"seedlog/disk/objstore"
 	"seedlog/node/internal/bucket"
 	"seedlog/node/internal/tiering/remotelog"
 	"seedlog/storage/index"
@@ -74,28 +77,7 @@ func (b *builder) reindex(e remotelog.Entry, limit int64) (piece, error) {
 // scan visits the batches of a segment object until one is damaged, or visit returns false.
 func (b *builder) scan(key string, size int64, visit func(batch) bool) error {
 	for pos, window := int64(0), int64(remotelog.ChunkBytes); pos < size; {
-		var first int
-		var previous []byte
-		data, err := b.readRange(key, pos, min(window, size-pos), func(data []byte) (err error) {
-			// A batch's CRC covers neither its base offset nor its leader epoch, so two reads must agree. One read that is
-			// garbled there would end the segment early, or give the new index a checksum that the object does not have.
-			if previous == nil || !bytes.Equal(data, previous) {
-				previous = append([]byte{}, data...)
-				return remotelog.ErrDamaged
-			}
-
-			// Only damage in the window's first batch counts. A later damaged batch becomes the first of the next window.
-			_, first, _, err = record.Peek(data)
-			if err != nil || int64(first) > size-pos {
-				return remotelog.ErrDamaged
-			}
-			for x := range batches(data[:min(first, len(data))]) {
-				if !x.intact {
-					return remotelog.ErrDamaged
-				}
-			}
-			return nil
-		})
+		data, first, err := b.readWindow(key, pos, min(window, size-pos), size-pos)
 		if bucket.IsLost(err) {
 			b.bad = append(b.bad, key)
 			b.notef("%s has no index, and is damaged from byte %d on.", key, pos)
@@ -115,6 +97,43 @@ func (b *builder) scan(key string, size int64, visit func(batch) bool) error {
 		}
 	}
 	return nil
+}
+
+// confirmations is how many reads of the same bytes may all differ.
+const confirmations = 8
+
+// readWindow reads a part of a segment object that begins with a batch, and returns the size of that batch. The object has
+// "rest" bytes from pos on. Only damage in the first batch counts. A later damaged batch becomes the first of the next window.
+//
+// A batch's CRC covers neither its base offset nor its leader epoch, so two reads must agree. One read that is garbled
+// there would end the segment early, or give the new index a checksum that the object does not have.
+func (b *builder) readWindow(key string, pos, size, rest int64) (data []byte, first int, err error) {
+	check := func(data []byte) (err error) {
+		_, first, _, err = record.Peek(data)
+		if err != nil || int64(first) > rest {
+			return remotelog.ErrDamaged
+		}
+		for x := range batches(data[:min(first, len(data))]) {
+			if !x.intact {
+				return remotelog.ErrDamaged
+			}
+		}
+		return nil
+	}
+
+	var earlier []uint32
+	for range confirmations {
+		data, err = b.readRange(key, pos, size, check)
+		if errors.Is(err, remotelog.ErrDamaged) && len(earlier) > 0 {
+			break // an earlier read has shown that the stored batch is intact
+		}
+		sum := crc32.ChecksumIEEE(data)
+		if err != nil || slices.Contains(earlier, sum) {
+			return data, first, err
+		}
+		earlier = append(earlier, sum)
+	}
+	return nil, 0, fmt.Errorf("%w: each read of %s returns other bytes", objstore.ErrUnavailable, key)
 }
 
 // neighbour returns the segment index of b.pieces[i] if that piece begins or ends at the given offset. It

@@ -509,32 +509,39 @@ func TestAnUnreachableObjectChangesNoOutcome(t *testing.T) {
 	}
 }
 
-// garbling is a store that flips a bit in the first read of one object.
+// garbling is a store that flips a bit in the reads of one object for which pattern has an "x".
 type garbling struct {
 	objstore.Store
-	key  string
-	pos  int
-	done bool
+	key     string
+	pos     int
+	pattern string
 }
 
 func (s *garbling) Get(t *task.T, key string, off int64, p []byte, until clock.Instant) (int, objstore.Info, error) {
 	n, info, err := s.Store.Get(t, key, off, p, until)
-	if key == s.key && s.pos < n && !s.done {
-		p[s.pos] ^= 0x10
-		s.done = true
+	if key == s.key && s.pos < n && s.pattern != "" {
+		if s.pattern[0] == 'x' {
+			p[s.pos] ^= 0x10
+		}
+		s.pattern = s.pattern[1:]
 	}
 	return n, info, err
 }
 
-func TestOneGarbledReadOfASegmentWithoutAnIndexLosesNothing(t *testing.T) {
-	for pos := range 4 * batchBytes {
+func TestAGarbledReadOfASegmentWithoutAnIndexLosesNothing(t *testing.T) {
+	rebuild := func(pos int, pattern string) {
 		withLog(t, func(l *remoteLog) {
 			l.Remove(indexKey(0))
-			store := &garbling{Store: l.client, key: segmentKey(0), pos: pos}
+			store := &garbling{Store: l.client, key: segmentKey(0), pos: pos, pattern: pattern}
 			l.client = store
-			if got := l.rebuild(salvage.Spec{}); got != script || !store.done {
-				t.Errorf("byte %d: got %s, want %s; garbled: %v", pos, got, script, store.done)
+			if got := l.rebuild(salvage.Spec{}); got != script || store.pattern != "" {
+				t.Errorf("byte %d in the reads %q: got %s, want %s; reads left: %q", pos, pattern, got, script, store.pattern)
 			}
 		})
 	}
+	for pos := range 4 * batchBytes {
+		rebuild(pos, "x")
+		rebuild(pos, ".x")
+	}
+	rebuild(batchBytes-2, ".xxx") // the CRC covers this byte
 }
