@@ -155,8 +155,9 @@ func (r *reported) electionKind(old, now *meta.Partition) string {
 	recovered := old.LeaderRecoveryState == 0
 
 	// Without ELR, a lost directory is judged when its broker registers. Replicas that are added to the leaderless partition
-	// afterwards can copy nothing, so the member still counts as the only replica.
-	replicated := len(origin(old)) > 1 || (r.elrEnabled() && len(old.Replicas) > 1)
+	// afterwards can copy nothing, so the member still counts as the only replica when it reports its new directory.
+	_, reportsDir := r.request.(*kmsg.AssignReplicasToDirsRequest)
+	replicated := len(old.Replicas) > 1 && (len(origin(old)) > 1 || r.elrEnabled() || !reportsDir)
 	switch {
 	case inSync && doubted(old):
 		return "last-known"

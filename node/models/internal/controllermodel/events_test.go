@@ -3,6 +3,8 @@ package controllermodel
 import (
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"seedlog/node/meta"
 )
 
@@ -12,7 +14,7 @@ func TestAMemberThatLostItsDirectoryIsUncleanOnlyIfAnotherReplicaCanHaveRecords(
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := reported{world: &world{view: view{image: image}}}
+	r := reported{world: &world{view: view{image: image}, request: &kmsg.AssignReplicasToDirsRequest{}}}
 	for want, adding := range map[string][]int32{"online": {5}, "unclean": nil} { //order: each by itself
 		old := meta.Partition{
 			Leader: -1, Replicas: []int32{5, 1}, AddingReplicas: adding, ISR: []int32{1}, Directories: []meta.UUID{meta.DirUnassigned, meta.DirLost},
