@@ -3,6 +3,7 @@ package controller
 import (
 	"slices"
 
+	"seedlog/clock"
 	"seedlog/node/meta"
 )
 
@@ -45,6 +46,8 @@ type change struct {
 	// leader by comparing those reports.
 	logs           *recovery
 	sendsNoReports func(broker int32) bool
+	// collectReports returns the current reports even if logs is nil, for a choice among the members of the ELR.
+	collectReports func(c *change, now clock.Instant) *recovery
 	// givesUp is set if an unclean election abandons records that other replicas may hold.
 	givesUp bool
 	// newEpoch forces a new leader epoch even if the leader does not change.
@@ -71,6 +74,7 @@ func (s *State) newChange(t *meta.Topic, id int32) *change {
 		mayReturn:        func(b int32) bool { return s.mayHaveStoppedCleanly(b) && s.dirOnline(p, b) },
 		defaultDir:       s.defaultDir,
 		sendsNoReports:   s.sendsNoReports,
+		collectReports:   s.recoveryOf,
 		uncleanlyStopped: -1, replacedBroker: -1, movedBroker: -1, election: electOnline,
 		isr: p.ISR, targetELR: p.ELR, replicas: p.Replicas, adding: p.AddingReplicas, removing: p.RemovingReplicas,
 		recovery: p.LeaderRecoveryState,

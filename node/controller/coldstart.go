@@ -67,6 +67,19 @@ func (c *change) continuesELR(b int32) bool {
 	})
 }
 
+// longestMember returns the available member of the ELR whose reported log continues that of the chosen member, or else the
+// chosen one. The members may have stopped at different times, and the shorter log lacks records with acks=1. The longer one
+// need not have ended its own wait for the last leader, because the partition's wait ends with the first.
+func (c *change) longestMember(chosen int32) int32 {
+	logs := c.collectReports(c, 0)
+	for _, b := range c.targetELR {
+		if continues, _ := logs.continues(b, chosen); continues && c.acceptable(b) {
+			chosen = b
+		}
+	}
+	return chosen
+}
+
 // continues reports whether one broker's log has all records of another's, and more. known is false until both have
 // reported. r may be nil.
 func (r *recovery) continues(broker, other int32) (continues, known bool) {

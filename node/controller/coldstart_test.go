@@ -160,3 +160,21 @@ func TestALastLeaderThatHasCrashedIsJudgedByItsLog(t *testing.T) {
 		}
 	}
 }
+
+func TestTheLongestEligibleLogReplacesTheLastLeader(t *testing.T) {
+	for _, longer := range []int32{1, 3} {
+		for _, endsWait := range []int32{1, 3} {
+			w := stoppedWorld(t, minISR("3"), 3)
+			end := map[int32]int64{1: 100, 3: 100}
+			end[longer] = 120
+			for _, id := range []int32{1, 3} {
+				w.register(id, 2, w.state.image.Broker(id).Epoch, "")
+				w.heartbeat(id, w.reportsLog(end[id], true))
+			}
+			w.wantLeader(-1)
+
+			w.heartbeat(endsWait, w.reportsLog(end[endsWait], false))
+			w.wantLeader(longer)
+		}
+	}
+}
