@@ -60,6 +60,8 @@ type position struct {
 	// epoch is the leader epoch sent in the request. lastEpoch is that of the last batch read, or -1. checked is
 	// the epoch in which the position was last validated (KIP-320).
 	epoch, lastEpoch, checked int32
+	// servedIn is the newest epoch in which the broker that served the last batch had led, if the Fetch had no leader epoch.
+	servedIn int32
 	// ledIn is the epoch in which the client believes that the source broker leads, or noEpoch. In any other epoch
 	// that broker responds as a follower, and may lag.
 	ledIn int32
@@ -363,8 +365,9 @@ func (c *Consumer) handlePartition(t *task.T, src *source, p *position, r *kmsg.
 	if c.Version < 5 {
 		start = -1
 	}
+	returned := c.Rec.Stamp()
 	c.Rec.Poll(history.Poll{
-		Client: c.ID, Partition: p.log, Invoke: c.invoked, Return: c.Rec.Stamp(), From: p.fetchOffset, HighWatermark: r.HighWatermark,
+		Client: c.ID, Partition: p.log, Invoke: c.invoked, Return: returned, From: p.fetchOffset, HighWatermark: r.HighWatermark,
 		LogStart: start, Records: seen, Next: next, Seek: p.seek, Synced: p.topic.Synced,
 		LeaderEpoch: c.epochOf(p), Follower: p.ledIn != p.epoch, Node: src.addr,
 	})
@@ -372,6 +375,9 @@ func (c *Consumer) handlePartition(t *task.T, src *source, p *position, r *kmsg.
 	if next > p.fetchOffset {
 		p.next = next
 		p.lastEpoch = epoch
+		if c.epochOf(p) < 0 && c.Rec.LedIn != nil {
+			p.servedIn = c.Rec.LedIn(p.log, src.addr, returned)
+		}
 		c.Rec.countRemoteRead(where, src.addr, p.fetchOffset)
 	}
 	if next > p.fetchOffset && p.next > r.HighWatermark && r.HighWatermark >= 0 {

@@ -35,3 +35,15 @@ func TestAnOldLeaderRespondsAsAFollowerInTheNextEpoch(t *testing.T) {
 		t.Errorf("the leader of epoch 5 is asked: %+v", p)
 	}
 }
+
+func TestAReplacedLeaderCannotContradictWhatItsSuccessorHasServed(t *testing.T) {
+	for epoch, truncates := range map[int32]bool{12: false, 13: true} { //order: each by itself
+		r := NewRecorder()
+		c := &Consumer{Env: Env{Rec: r}}
+		p := &position{log: r.Log("t", [16]byte{1}, 0), next: 12, servedIn: 13}
+		c.applyEpochEnd(p, epoch, 0, 9)
+		if _, _, _, v := r.Take(); v.OK() == truncates || (p.next == 9) != truncates {
+			t.Errorf("the leader of epoch %d: position %d, violations %v", epoch, p.next, v.Violations)
+		}
+	}
+}

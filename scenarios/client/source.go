@@ -172,17 +172,27 @@ func (c *Consumer) validate(t *task.T, src *source, p *position) error {
 	if r == nil {
 		return err
 	}
-	switch a := r[0]; {
-	case a.ErrorCode == kerr.FencedLeaderEpoch.Code, a.ErrorCode == kerr.NotLeaderForPartition.Code, a.ErrorCode == kerr.UnknownLeaderEpoch.Code:
+	c.applyEpochEnd(p, epoch, r[0].ErrorCode, r[0].EndOffset)
+	return nil
+}
+
+// applyEpochEnd handles what the leader of the given epoch has answered to validate.
+func (c *Consumer) applyEpochEnd(p *position, epoch int32, code int16, end int64) {
+	diverges := end >= 0 && end < p.next
+	switch {
+	case code == kerr.FencedLeaderEpoch.Code, code == kerr.NotLeaderForPartition.Code, code == kerr.UnknownLeaderEpoch.Code:
 		c.Outdated()
-	case a.ErrorCode != 0:
-	case a.EndOffset >= 0 && a.EndOffset < p.next:
-		c.truncated(p, a.EndOffset)
+	case code != 0:
+	// A Fetch without a leader epoch can be served by a later leader than the client knows of. The replaced leader may lack
+	// those records, and its answer shows no truncation.
+	case diverges && epoch < p.servedIn:
+		c.Outdated()
+	case diverges:
+		c.truncated(p, end)
 		p.checked = epoch
 	default:
 		p.checked = epoch
 	}
-	return nil
 }
 
 // truncated rewinds p to the given offset, at which the leader's log diverges. If the consumer had read past
