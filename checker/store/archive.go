@@ -56,6 +56,11 @@ func (a *Archive) Misplace(b *logfile.Batch, base int64) {
 	a.misplaced = append(a.misplaced, id)
 }
 
+// Misplaced reports whether b is a copy whose base offset a fault has changed.
+func (a *Archive) Misplaced(b logfile.Batch) bool {
+	return a != nil && len(a.misplaced) > 0 && slices.Contains(a.misplaced, idOf(&b))
+}
+
 // Removed reports whether compaction removed the record at an offset from any replica.
 func (a *Archive) Removed(offset int64) bool { return a != nil && a.removed[offset] }
 
@@ -226,7 +231,7 @@ func (a *Archive) Restore(next int64, epoch int32, batches []logfile.Batch) []lo
 // offset, gap prefers the one from that epoch: compaction never drops an epoch's first batch, so no new epoch
 // should begin inside the gap.
 func (a *Archive) gap(from int64, epoch int32, b *logfile.Batch) (out []logfile.Batch) {
-	if len(a.misplaced) > 0 && slices.Contains(a.misplaced, idOf(b)) {
+	if a.Misplaced(*b) {
 		return nil
 	}
 	if from == 0 {

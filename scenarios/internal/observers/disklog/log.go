@@ -82,7 +82,11 @@ func (l *Log) extend(p *part, at int, s Segment, archive *store.Archive, mayBeTo
 	batches := archive.Restore(next, epoch, s.Batches[s.countBelow(p.end):])
 	p.state = s.state
 	p.end = s.End
-	if k := untorn(l.Entries[at:n], p.Base, l.DeletableBelow, batches); mayBeTorn && k < len(batches) {
+	k := untorn(l.Entries[at:n], p.Base, l.DeletableBelow, batches)
+	if i := slices.IndexFunc(batches[:k], archive.Misplaced); i >= 0 { // its new offset may skip only deleted records
+		k = i
+	}
+	if mayBeTorn && k < len(batches) {
 		batches, p.end = batches[:k], batches[k].Pos
 	}
 	if p.end < s.state.size {

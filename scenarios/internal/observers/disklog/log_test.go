@@ -9,6 +9,7 @@ import (
 
 	"seedlog/checker/cluster"
 	"seedlog/checker/logfile"
+	"seedlog/checker/store"
 	"seedlog/scenarios/client"
 	"seedlog/sim"
 	"seedlog/sim/sched"
@@ -149,5 +150,19 @@ func TestOnlyDeletedOffsetsMayBeMissingFromASegment(t *testing.T) {
 		if got := untorn(nil, 5, deletedBelow, batches); got != want {
 			t.Errorf("with the records below %d deleted, %d batches are read, want %d", deletedBelow, got, want)
 		}
+	}
+}
+
+// A segment has the offsets 5 and 6, and a fault has raised the offset 7 to that of the last deletion.
+func TestAMisplacedBatchDoesNotPassForOneAfterDeletedOffsets(t *testing.T) {
+	r := newReader(t)
+	r.disk.WriteFile(segmentPath(5), append(logBytes(5, 2, 0), logBytes(15, 1, 0)...))
+	raised, _, _ := logfile.Scan(logBytes(15, 1, 0))
+	archive := store.NewArchive()
+	archive.Misplace(&raised[0], 15)
+
+	l := &Log{DeletableBelow: 15}
+	if l.Update(r, watchedDir, archive, true); l.End() != 7 {
+		t.Errorf("the log is read up to offset %d, want 7", l.End())
 	}
 }
