@@ -14,6 +14,7 @@ import (
 	"seedlog/checker/coordinator"
 	"seedlog/node/coord"
 	"seedlog/node/group"
+	nodequorum "seedlog/node/quorum"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/observers/ledger"
 	"seedlog/scenarios/internal/observers/wiretap"
@@ -30,13 +31,25 @@ type groupState struct {
 	// unserved holds the trace event at which a broker last answered a member's Heartbeat without consulting the
 	// group's state, as it does while the coordinator is loading.
 	unserved map[memberKey]uint64
+	// applied holds, for each node, the trace events at which it has finished applying a change of the metadata.
+	applied map[int32][]uint64
+}
+
+// toldBefore reports whether a node's coordinators had learned of a replica's role change before the given trace event. A
+// node changes the replica first, and a stalled disk can then hold up the rest of that change of the metadata.
+func (g *groupState) toldBefore(node int32, changed role, event uint64) bool {
+	i, _ := slices.BinarySearch(g.applied[node], changed.since)
+	return i < len(g.applied[node]) && g.applied[node][i] < event
 }
 
 type memberKey struct{ group, member string }
 
 func (w *watcher) watchGroups(tap *wiretap.Tap) {
-	w.groups = groupState{recorded: map[memberKey]uint64{}, deleting: map[offsetKey]int{}, unserved: map[memberKey]uint64{}}
+	w.groups = groupState{recorded: map[memberKey]uint64{}, deleting: map[offsetKey]int{}, unserved: map[memberKey]uint64{}, applied: map[int32][]uint64{}}
 	w.r.OnFact(func(s *harness.Server, fact any) {
+		if p, ok := fact.(nodequorum.Publishing); ok && p.Done {
+			w.groups.applied[s.ID] = append(w.groups.applied[s.ID], w.r.World.Trace.Count())
+		}
 		if a, ok := fact.(coord.Answered); ok && a.Reply == nil {
 			if c, ok := a.Command.(group.Heartbeat); ok {
 				w.groups.unserved[memberKey{strings.Clone(c.Req.Group), strings.Clone(c.Req.MemberID)}] = w.r.World.Trace.Count()
@@ -146,7 +159,7 @@ func heartbeatAccepted(m *message, req *kmsg.HeartbeatRequest, resp *kmsg.Heartb
 	// Find out from the metadata whether the sender was elected leader, because a replica that waits for a repair
 	// does not report its role. A leader epoch that has ended counts too, since the sender may not know that yet.
 	elected := log != nil && slices.ContainsFunc(log.Terms, func(t ledger.Term) bool { return t.Leader == m.sender.ID && t.LeaderEpoch >= role.epoch })
-	if (elected || role.leads || role.since >= m.Asked) && m.groups.unserved[memberKey{req.Group, req.MemberID}] >= m.Asked {
+	if (elected || role.leads || !m.groups.toldBefore(m.sender.ID, role, m.Asked)) && m.groups.unserved[memberKey{req.Group, req.MemberID}] >= m.Asked {
 		m.r.Verdict.Count(checker.GroupResponses, 1)
 		m.r.Verdict.Excuse(checker.GroupResponses, checker.LoadingCoordinator)
 		return
