@@ -202,7 +202,9 @@ func (x *fileLoss) inFolder(path string, log *store.Partition, start int64) {
 // looksRemovedByHand reports whether a folder has an index below its first segment, and no leader epochs that show where the log
 // starts. A power loss can bring back the index of a deleted segment. Only the checkpoint of log starts then tells that from a loss.
 func looksRemovedByHand(files []disk.Info, firstBase int64) bool {
-	orphan := func(f disk.Info) bool { return strings.HasSuffix(f.Name, "index") && f.Name < fmt.Sprintf("%020d.", firstBase) }
+	orphan := func(f disk.Info) bool {
+		return strings.HasSuffix(f.Name, "index") && f.Name < fmt.Sprintf("%020d.", firstBase)
+	}
 	epochs := func(f disk.Info) bool { return f.Name == "leader-epoch-checkpoint" }
 	return slices.ContainsFunc(files, orphan) && !slices.ContainsFunc(files, epochs)
 }
