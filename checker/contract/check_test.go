@@ -281,7 +281,8 @@ func TestOnlyATransactionThatAbortsAfterAFailedSendMayRepeatAnOffset(t *testing.
 			s.op(first).OK = !failed
 			stored := s.op(first).Record
 			s.after(first, Op{Kind: Poll, OK: true, Partition: "x", From: stored.Offset, To: stored.Offset + 1, Records: s.records(first)})
-			s.after(first, Op{Kind: Send, OK: true, Client: "processor", Partition: "x", Txn: s.op(first).Txn, Record: Record{ID: "next", Offset: stored.Offset}})
+			next := Record{ID: "next", Offset: stored.Offset}
+			s.after(first, Op{Kind: Send, OK: true, Client: "processor", Partition: "x", Txn: s.op(first).Txn, Record: next})
 		}
 	}
 	expect(t, changes{"aborted after a failure": repeats("x2", true)})

@@ -162,7 +162,8 @@ func TestAMisplacedBatchDoesNotPassForOneAfterDeletedOffsets(t *testing.T) {
 	archive.Misplace(&raised[0], 15)
 
 	l := &Log{DeletableBelow: 15}
-	if l.Update(r, watchedDir, archive, true); l.End() != 7 {
+	l.Update(r, watchedDir, archive, true)
+	if l.End() != 7 {
 		t.Errorf("the log is read up to offset %d, want 7", l.End())
 	}
 }

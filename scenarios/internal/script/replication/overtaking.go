@@ -57,7 +57,7 @@ func produceAcrossElection(s *script.Script, topic string, elect func()) {
 		send(0, kerr.NotLeaderForPartition, "the first batch")
 		stallAt(s, time.Second, "api.produceOp", "storage.Log")
 		sent := t.Now()
-		send(1, kerr.NotLeaderForPartition, "the second batch")
+		send(1, kerr.NotEnoughReplicas, "the second batch") // the node leads by now, but the batch would overtake the first
 		delayed = t.Now() >= sent.Add(time.Second)
 		t.Sleep(t.Now().Add(time.Second))
 		send(0, nil, "the first retry")

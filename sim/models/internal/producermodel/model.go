@@ -44,6 +44,7 @@ func run(t *model.T) {
 		"transfer":       {Weight: 1, Do: m.transfer},
 		"old retry":      {Weight: 1, Do: m.retryAfterKafkaSnapshot},
 		"gap":            {Weight: 1, Do: m.checkGap},
+		"successor":      {Weight: 1, Do: m.checkSuccessor},
 		"verify":         {Weight: 3, Do: m.verify},
 		"restart":        {Weight: 1, Do: m.restart},
 		"copy":           {Weight: 1, Do: m.copyAfterGap},
@@ -321,6 +322,46 @@ func (m *machine) checkExcerpt(retry *producer.Append) {
 	_, isDup, _ := excerpt.Check(retry)
 	if excerpt.Len() != 1 || isDup != (remembered && original.LastOffset < below) {
 		m.t.Fatalf("the excerpt below %d has %+v, and takes %+v for a duplicate: %t", below, excerpt.Entries(), retry, isDup)
+	}
+}
+
+// checkSuccessor sends copies of a batch on several connections, each behind a refused copy of its predecessor. No copy may
+// pass unless the predecessor is stored. A known producer's gap gets the usual error if gaps are not deferred.
+func (m *machine) checkSuccessor() {
+	id := model.Pick(m.t, "pid", pids)
+	epoch, batches := m.epoch(id)
+	s, err := producer.Decode(m.s.Encode(m.end))
+	if err != nil {
+		m.t.Fatalf("%v", err)
+	}
+	_, known := s.Entry(id)
+	if known && len(batches) == 0 {
+		return
+	}
+
+	refused := producer.Append{ProducerID: id, Epoch: max(epoch, 0), Origin: producer.Client}
+	stored := known && m.t.OneIn(2, "predecessor is stored")
+	if known {
+		refused = *batches[len(batches)-1]
+	}
+	if known && !stored {
+		refused.FirstSeq = addSequence(refused.LastSeq, 1)
+		refused.LastSeq = refused.FirstSeq
+	}
+	a := refused
+	a.FirstSeq = addSequence(refused.LastSeq, 1)
+	a.LastSeq = a.FirstSeq
+
+	deferGaps := m.t.OneIn(2, "defer gaps")
+	want := !known || (!stored && deferGaps && !a.Transactional)
+	connections := model.Range(m.t, "connections", 1, 3)
+	for range connections {
+		s.NoteRefused(&refused, 1)
+	}
+	for i := range connections {
+		if err := s.CheckSuccessor(&a, 1, deferGaps); errors.Is(err, producer.ErrUnconfirmed) != want {
+			m.t.Fatalf("copy %d of %+v gets %v; a refusal is expected: %t", i, a, err, want)
+		}
 	}
 }
 
