@@ -62,7 +62,7 @@ func (d *drain) review(now clock.Instant) drainState {
 		successors := p.successors()
 		safe := slices.ContainsFunc(successors, usable)
 		if safe && slices.ContainsFunc(successors, avoided) {
-			p.skipFollowers(losing)
+			p.skipFollowers(losing, now)
 		}
 		if safe || !slices.ContainsFunc(successors, loses) {
 			continue

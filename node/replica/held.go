@@ -83,9 +83,30 @@ func (p *Partition) successors() []partition.Successor {
 // skipLaggards stops holding writes for the followers that have not caught up.
 func (p *Partition) skipLaggards() { p.loosenHold(func() { p.leader.SkipLaggards() }) }
 
-// skipFollowers stops holding writes for the given followers, if there is another successor.
-func (p *Partition) skipFollowers(ids []int32) {
-	p.loosenHold(func() { p.leader.SkipFollowers(ids, p.brokerStates()) })
+// skipFollowers stops holding writes for the given followers, if there is another successor. The elections of a stop pass
+// those followers over, but an announced election may still choose them.
+func (p *Partition) skipFollowers(ids []int32, now clock.Instant) {
+	p.loosenHold(func() { p.leader.SkipFollowers(p.announced.passedOver(ids, now), p.brokerStates()) })
+}
+
+// announcement is an election that the controller has announced with a notice.
+type announcement struct {
+	until  clock.Instant // when the election can no longer happen
+	behind []int32       // the followers that the answer to the notice has named
+}
+
+// passedOver returns those of the given followers that the announced election does not take for up to date.
+func (a announcement) passedOver(ids []int32, now clock.Instant) []int32 {
+	if now >= a.until {
+		return ids
+	}
+	return slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return !slices.Contains(a.behind, id) })
+}
+
+func (p *Partition) setAnnounced(a announcement) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.announced = a
 }
 
 func (p *Partition) loosenHold(change func()) {

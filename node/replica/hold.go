@@ -42,6 +42,7 @@ type holdKeeper struct {
 type heldPartitions struct {
 	partitions []*Partition
 	until      clock.Instant // when to stop waiting for their followers
+	end        clock.Instant // when the holds end
 	notice     int64         // the ID of the controller's notice, or 0 if the leaders complete reassignments
 }
 
@@ -72,9 +73,12 @@ func (k *holdKeeper) metadataChanged(t *task.T, d *meta.Delta) {
 
 // begin begins the holds, and queues the wait for the followers.
 func (k *holdKeeper) begin(t *task.T, held heldPartitions) {
-	end := t.Deadline(holdMax)
+	held.end = t.Deadline(holdMax)
 	for _, p := range held.partitions {
-		p.beginHold(end)
+		if held.notice != 0 {
+			p.setAnnounced(announcement{until: held.end})
+		}
+		p.beginHold(held.end)
 	}
 	held.until = t.Deadline(catchUpMax)
 
@@ -123,6 +127,9 @@ func (k *holdKeeper) finish(t *task.T, held heldPartitions) {
 		return
 	}
 
+	for _, p := range held.partitions {
+		p.setAnnounced(announcement{until: held.end, behind: losing})
+	}
 	k.mu.Lock()
 	k.report = handover.Report{Notice: held.notice, Behind: losing}
 	k.mu.Unlock()

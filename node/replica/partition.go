@@ -101,6 +101,7 @@ type Partition struct {
 
 	heldUntil task.Int64 // the end of the last hold, as a clock.Instant; see HeldUntil
 	holdSpent bool       // the leader change for which the hold began has happened
+	announced announcement
 
 	handingOver   *partition.Leader // set to p.leader when this broker wants to hand its leadership to another replica
 	handOverAfter clock.Instant
