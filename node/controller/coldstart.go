@@ -67,11 +67,14 @@ func (c *change) continuesELR(b int32) bool {
 	})
 }
 
-// longestMember returns the available member of the ELR whose reported log continues that of the chosen member, or else the
+// longestMember returns the available member of the ELR whose reported log continues that of the chosen broker, or else the
 // chosen one. The members may have stopped at different times, and the shorter log lacks records with acks=1. The longer one
 // need not have ended its own wait for the last leader, because the partition's wait ends with the first.
 func (c *change) longestMember(chosen int32) int32 {
 	logs := c.collectReports(c, 0)
+	for i := range logs.reported {
+		logs.reported[i].LogStart = 0 // a member has stopped cleanly, so an earlier start shows no lost deletion
+	}
 	for _, b := range c.targetELR {
 		if continues, _ := logs.continues(b, chosen); continues && c.acceptable(b) {
 			chosen = b

@@ -178,3 +178,17 @@ func TestTheLongestEligibleLogReplacesTheLastLeader(t *testing.T) {
 		}
 	}
 }
+
+func TestACrashedLastLeaderDoesNotReplaceALongerEligibleLog(t *testing.T) {
+	w := stoppedWorld(t, minISR("3"), 3)
+	w.state.sessions[2].noReports = false // stoppedWorld's heartbeats are like Kafka's
+	for id, end := range []int64{1: 100, 3: 120} {
+		if end > 0 {
+			w.register(int32(id), 2, w.state.image.Broker(int32(id)).Epoch, "")
+			w.heartbeat(int32(id), w.reportsLog(end, true))
+		}
+	}
+	w.register(2, 2, -1, "")
+	w.heartbeat(2, w.reportsLog(110, false))
+	w.wantLeader(3)
+}
