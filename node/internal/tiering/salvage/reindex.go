@@ -1,9 +1,9 @@
 package salvage
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"slices"
 
 	"seedlog/disk/objstore"
@@ -99,13 +99,13 @@ func (b *builder) scan(key string, size int64, visit func(batch) bool) error {
 	return nil
 }
 
-// confirmations is how many reads of the same bytes may all differ.
+// confirmations is how many reads of the same bytes may each differ from the one before.
 const confirmations = 8
 
 // readWindow reads a part of a segment object that begins with a batch, and returns the size of that batch. The object has
 // "rest" bytes from pos on. Only damage in the first batch counts. A later damaged batch becomes the first of the next window.
 //
-// A batch's CRC covers neither its base offset nor its leader epoch, so two reads must agree. One read that is garbled
+// A batch's CRC covers neither its base offset nor its leader epoch, so two consecutive reads must agree. One read that is garbled
 // there would end the segment early, or give the new index a checksum that the object does not have.
 func (b *builder) readWindow(key string, pos, size, rest int64) (data []byte, first int, err error) {
 	check := func(data []byte) (err error) {
@@ -121,17 +121,16 @@ func (b *builder) readWindow(key string, pos, size, rest int64) (data []byte, fi
 		return nil
 	}
 
-	var earlier []uint32
+	var previous []byte
 	for range confirmations {
 		data, err = b.readRange(key, pos, size, check)
-		if errors.Is(err, remotelog.ErrDamaged) && len(earlier) > 0 {
+		if errors.Is(err, remotelog.ErrDamaged) && previous != nil {
 			break // an earlier read has shown that the stored batch is intact
 		}
-		sum := crc32.ChecksumIEEE(data)
-		if err != nil || slices.Contains(earlier, sum) {
+		if err != nil || bytes.Equal(data, previous) {
 			return data, first, err
 		}
-		earlier = append(earlier, sum)
+		previous = data
 	}
 	return nil, 0, fmt.Errorf("%w: each read of %s returns other bytes", objstore.ErrUnavailable, key)
 }

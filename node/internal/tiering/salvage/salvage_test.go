@@ -542,6 +542,7 @@ func TestAGarbledReadOfASegmentWithoutAnIndexLosesNothing(t *testing.T) {
 	for pos := range 4 * batchBytes {
 		rebuild(pos, "x")
 		rebuild(pos, ".x")
+		rebuild(pos, "x.x")
 	}
 	rebuild(batchBytes-2, ".xxx") // the CRC covers this byte
 }
