@@ -89,7 +89,7 @@ func (p *Partition) skipFollowers(ids []int32, now clock.Instant) {
 	p.loosenHold(func() { p.leader.SkipFollowers(p.announced.passedOver(ids, now), p.brokerStates()) })
 }
 
-// announcement is an election that the controller has announced with a notice.
+// announcement is an election that the controller has announced with a notice, or that ends a reassignment.
 type announcement struct {
 	until  clock.Instant // when the election can no longer happen
 	behind []int32       // the followers that the answer to the notice has named

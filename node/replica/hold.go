@@ -75,9 +75,7 @@ func (k *holdKeeper) metadataChanged(t *task.T, d *meta.Delta) {
 func (k *holdKeeper) begin(t *task.T, held heldPartitions) {
 	held.end = t.Deadline(holdMax)
 	for _, p := range held.partitions {
-		if held.notice != 0 {
-			p.setAnnounced(announcement{until: held.end})
-		}
+		p.setAnnounced(announcement{until: held.end})
 		p.beginHold(held.end)
 	}
 	held.until = t.Deadline(catchUpMax)
