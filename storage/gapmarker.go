@@ -12,9 +12,8 @@ import (
 
 // gapMarker keeps the file layout.GapMarker in a log's folder while there may be an offset gap above the
 // recovery point. Such gaps arise when batches are fetched from a compacted log, and when a truncation lowers the
-// recovery point. Without the file,
-// recovery takes a gap before the last batch to mean that the batch's base offset is damaged. The log's Gate
-// guards a gapMarker.
+// recovery point. Without the file, recovery takes a gap before the last batch to mean that the batch's base offset is
+// damaged. The log's Gate guards a gapMarker.
 type gapMarker struct {
 	present bool
 	below   int64 // all gaps are below this offset

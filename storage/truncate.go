@@ -52,7 +52,8 @@ func (l *Log) TruncateTo(t *task.T, offset int64) error {
 //     the files are unchanged, and does not take the directory offline.
 //  2. endAfterTruncation finds the new end, which is a boundary between batches.
 //  3. invalidateCleanup interrupts a running compaction, and lowers the cleaner offset.
-//  4. lowerRecoveryPoint removes the segment point, and checkpoints a recovery point below the new end.
+//  4. lowerRecoveryPoint removes the segment point, and checkpoints a recovery point below the new end. If the last
+//     remaining batch follows an offset gap, the gapMarker is created first.
 //  5. hideAbove lowers the log's offsets in memory, so that no new read reaches the bytes that are about to go.
 //  6. truncateFiles removes the later segments, newest first, and the later producer snapshots. It syncs the folder, and
 //     then shortens the segment that holds the new end. That segment is synced next.

@@ -107,10 +107,8 @@ func (l *Log) truncateUnloaded(t *task.T, s *segment.Segment, h segment.Hole) er
 
 func (w *writer) truncateUnloadedFiles(t *task.T, s *segment.Segment, h segment.Hole) error {
 	// The batch before the damage may follow a gap; see gapMarker.beforeTruncation. The indexes are not loaded to find it.
-	if w.Config().Compact {
-		if err := w.gaps.create(t, w, h.From); err != nil {
-			return err
-		}
+	if err := w.gaps.create(t, w, h.From); err != nil {
+		return err
 	}
 
 	l := w.Log
