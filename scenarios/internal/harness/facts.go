@@ -32,6 +32,7 @@ type SegmentPlaced struct{ Path string }
 // before the run.
 func (s *Server) PlaceSegment(path string, content []byte) {
 	s.Disk.WriteFile(path, content)
+	s.NotePlacedSegment(path, content)
 	if report := s.r.World.Sched.Hooks().Report; report != nil {
 		report(s.Name, SegmentPlaced{path})
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"seedlog/checker"
+	"seedlog/checker/logfile"
 	"seedlog/checker/store"
 	"seedlog/node/coord"
 	"seedlog/node/quorum"
@@ -108,6 +109,14 @@ func (s *Node) noteProducerWrite(partition string, offset int64) {
 	}
 	if list := c.reached[partition]; len(list) == 0 || list[len(list)-1].offset < offset {
 		c.reached[partition] = append(list, reachedOffset{offset, now})
+	}
+}
+
+// NotePlacedSegment records that the run has put a segment on the node's disk. Its producers are idle from now on, and not
+// from when another replica first copies their batches.
+func (s *Node) NotePlacedSegment(path string, content []byte) {
+	if batches, _, _ := logfile.Scan(content); len(batches) > 0 {
+		s.noteProducerWrite(Base(Parent(path)), batches[len(batches)-1].Last)
 	}
 }
 
