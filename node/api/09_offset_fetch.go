@@ -119,6 +119,14 @@ func (s *Service) fetchGroup(t *task.T, c *caller, rg *kmsg.OffsetFetchRequestGr
 	if cmd.MemberID == nil && cmd.MemberEpoch >= 0 {
 		cmd.MemberID = ptr("") // a request with a member epoch but no member ID must fail validation, and "" matches no member
 	}
+	if version >= offsetFetchByID {
+		cmd.TopicID = func(name string) (id meta.UUID) { // from the image with which withIDs labels the offsets
+			if topic := image.Topic(name); topic != nil {
+				id = topic.ID
+			}
+			return id
+		}
+	}
 	msg, code := s.Groups.Do(t, rg.Group, func(k group.Ticket) group.Command {
 		cmd.Ticket = k
 		return cmd

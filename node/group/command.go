@@ -110,6 +110,9 @@ type Fetch struct {
 	Group         string
 	Topics        []kmsg.OffsetFetchRequestGroupTopic
 	RequireStable bool
+	// TopicID, if set, returns the current ID of a topic. A reply for all topics then omits the offsets of earlier topics
+	// of that name, which remain until their tombstones have been written.
+	TopicID func(name string) meta.UUID
 	// If MemberID is not nil, a consumer group (KIP-848) validates it and MemberEpoch.
 	MemberID    *string
 	MemberEpoch int32

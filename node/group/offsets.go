@@ -192,7 +192,7 @@ func (s *Shard) fetch(c Fetch) {
 	}
 	topics := c.Topics
 	if topics == nil && g != nil {
-		topics = g.offsetTopics()
+		topics = g.offsetTopics(c.TopicID)
 	}
 	for _, t := range topics {
 		rt := kmsg.NewOffsetFetchResponseGroupTopic()
@@ -205,10 +205,13 @@ func (s *Shard) fetch(c Fetch) {
 	s.reply(c.Ticket, FetchReply{r})
 }
 
-// offsetTopics returns the sorted topics and partitions for which the group has offsets.
-func (g *group) offsetTopics() []kmsg.OffsetFetchRequestGroupTopic {
+// offsetTopics returns the sorted topics and partitions for which the group has offsets. topicID is as in [Fetch].
+func (g *group) offsetTopics(topicID func(string) meta.UUID) []kmsg.OffsetFetchRequestGroupTopic {
 	var ts []kmsg.OffsetFetchRequestGroupTopic
 	for _, tp := range g.sortedOffsets() {
+		if topicID != nil && !g.offsets[tp].belongsTo(topicID(tp.topic)) {
+			continue
+		}
 		if n := len(ts); n == 0 || ts[n-1].Topic != tp.topic {
 			t := kmsg.NewOffsetFetchRequestGroupTopic()
 			t.Topic = tp.topic

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/group"
+	"seedlog/node/meta"
 )
 
 // An offset committed with one topic id is not returned for another. The ids can differ when a topic is
@@ -33,6 +34,12 @@ func TestOffsetsOfAnotherTopicIDAreNotReturned(t *testing.T) {
 		h.Do(group.Fetch{Ticket: h.Ticket("fetch"), Group: "g", Topics: []kmsg.OffsetFetchRequestGroupTopic{rt}})
 		if got != c.want {
 			t.Errorf("committed by %x, asked for by %x: %d, want %d", c.committed[:1], c.requested[:1], got, c.want)
+		}
+
+		h.OnReply = func(_ group.Ticket, msg any) { got = int64(len(msg.(group.FetchReply).Group.Topics)) }
+		h.Do(group.Fetch{Ticket: h.Ticket("fetch all"), Group: "g", TopicID: func(string) meta.UUID { return c.requested }})
+		if listed := got == 1; listed != (c.want >= 0) {
+			t.Errorf("committed by %x, and the topic is now %x: all offsets are of %d topics", c.committed[:1], c.requested[:1], got)
 		}
 	}
 }
