@@ -144,9 +144,10 @@ func (p *Partition) mayEndReassignment() bool {
 	return slices.ContainsFunc(state.Replicas, joins) && !slices.ContainsFunc(state.AddingReplicas, copying)
 }
 
-// holdLasts reports whether a hold leaves enough time for a decision of the controller. The caller holds mu.
+// holdLasts reports whether a hold leaves enough time for a decision of the controller. The hold of a stop does not count,
+// because it skips followers that the end of a reassignment may elect. The caller holds mu.
 func (p *Partition) holdLasts(now clock.Instant) bool {
-	return p.leader.Holds() && p.HeldUntil().Sub(now) > holdMax.In(p.env.rt)/2
+	return p.leader.Holds() && p.announced.until.Sub(now) > holdMax.In(p.env.rt)/2
 }
 
 // needsHold reports whether a hold must begin before the next ISR change.

@@ -2,10 +2,13 @@ package replica
 
 import (
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
 	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/meta"
 )
 
 // A stop would skip the followers 2 and 3, but the answer to a notice has named only 3.
@@ -15,5 +18,44 @@ func TestAStopSkipsNoFollowerThatAnAnnouncedElectionMayChoose(t *testing.T) {
 		if diff := cmp.Diff(want, a.passedOver([]int32{2, 3}, now)); diff != "" {
 			t.Errorf("at %d: %s", now, diff)
 		}
+	}
+}
+
+// The partition moves from the brokers 1, 2 and 3 to 2, 3 and 4, so its end elects broker 2, which is behind.
+func TestAReassignmentDoesNotEndDuringAStopWhileAFollowerLacksRecords(t *testing.T) {
+	for _, beforeTheStop := range []bool{false, true} { // when broker 4 catches up
+		inCluster(t, 4, nil, func(c *cluster) {
+			moved := c.create(7, 1, 2, 3)
+			other := c.create(8, 1, 2) // keeps the stop waiting for broker 2
+			c.publish()
+			c.produce(1, moved, 5)
+			c.caughtUp(moved, 1, 2, 3)
+			c.isolated[2], c.isolated[4] = true, !beforeTheStop
+			c.produce(1, moved, 1)
+			c.produce(1, other, 1)
+
+			change := meta.NewPartitionChange(moved.Topic, 0)
+			change.Replicas, change.AddingReplicas, change.RemovingReplicas = []int32{2, 3, 4, 1}, []int32{4}, []int32{1}
+			c.commit(change)
+			c.publish()
+			if beforeTheStop {
+				c.until("the hold", func() bool { return c.part(1, moved).HeldUntil() != 0 })
+			}
+			g := task.NewGroup(c.tk.Runtime(), "stop")
+			defer g.Wait(c.tk)
+			defer g.Stop()
+			g.Go("stop", func(tk *task.T) { c.brokers[1].m.PrepareStop(tk) })
+			c.sleep(3 * time.Second)
+			c.produce(1, moved, 10)
+			c.sleep(time.Second)
+
+			c.isolated[4] = false
+			c.sleep(15 * time.Second)
+			if len(c.proposals) > 0 || c.eventCount("followers-behind") > 0 {
+				t.Errorf("with broker 2 behind, the leader has proposed %v, and warned %d times", c.proposals, c.eventCount("followers-behind"))
+			}
+			c.isolated[2] = false
+			c.until("the last ISR", func() bool { return len(c.proposals) > 0 })
+		})
 	}
 }
