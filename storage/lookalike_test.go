@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"seedlog/clock/task"
+	"seedlog/sim/simdisk"
 	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/logtest"
@@ -315,6 +316,38 @@ func TestATruncationBackToAGapOfOneOffsetIsNoDamage(t *testing.T) {
 			ensure(l.LogEndOffset() == 4, "%+v: the log ends at %d, want 4", c, l.LogEndOffset())
 		})
 	}
+}
+
+// A crash can come at any disk call, and the marker would make the next start accept the raised offset.
+func TestNoGapIsMarkedWhileABatchWithARaisedOffsetRemains(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		d := openDir(tk, env, "/data/1")
+		l := must(d.Create(tk, "a", [16]byte{1}, 0, replicaConfig))
+		var intactBytes int64
+		for i := range int64(3) {
+			batch := logtest.Batch(3, 1, 1, nil)
+			record.Stamp(batch, 3*i, 0)
+			must(l.AppendFollower(tk, batch))
+			intactBytes = i * int64(len(batch))
+		}
+		check(errors.Join(l.Flush(tk), d.CheckpointRecoveryPoints(tk), d.Close(tk)))
+		file := layout.SegmentName(l.Path(), 0, layout.LogSuffix)
+		m.d.FlipBits(file, intactBytes+7, 64)
+
+		d = openDir(tk, env, "/data/1")
+		d.SetCatalog(allReplicated{})
+		l = must(d.Load(tk, func(string, [16]byte) Config { return replicaConfig }, nil))[0]
+		check(l.surveyUnloaded(tk))
+		marked := func() bool { _, exists := m.d.ReadFile(l.Path() + "/" + layout.GapMarker); return exists }
+		tooEarly := false
+		m.d.OnCall(func(simdisk.Op, string) {
+			size, _ := m.d.Size(file)
+			tooEarly = tooEarly || (marked() && size > intactBytes)
+		})
+		check(l.DropDamaged(tk, l.Damage()[0].To-1))
+		ensure(!tooEarly && marked(), "marked too early: %v; marked in the end: %v", tooEarly, marked())
+	})
 }
 
 func TestARepairDoesNotReportKafkasGapAfterTheSegmentThatItRewrites(t *testing.T) {

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"slices"
 
 	"seedlog/clock/task"
 	"seedlog/storage/internal/recovery"
@@ -106,11 +107,6 @@ func (l *Log) truncateUnloaded(t *task.T, s *segment.Segment, h segment.Hole) er
 }
 
 func (w *writer) truncateUnloadedFiles(t *task.T, s *segment.Segment, h segment.Hole) error {
-	// The batch before the damage may follow a gap; see gapMarker.beforeTruncation. The indexes are not loaded to find it.
-	if err := w.gaps.create(t, w, h.From); err != nil {
-		return err
-	}
-
 	l := w.Log
 	d := w.Dir()
 	d.mu.Lock()
@@ -125,5 +121,11 @@ func (w *writer) truncateUnloadedFiles(t *task.T, s *segment.Segment, h segment.
 	if err := l.repairer().TruncateUnloaded(t, s, h); err != nil {
 		return l.failed(t, err)
 	}
-	return nil
+	if !slices.Contains(*l.segs.Load(), s) {
+		return nil // surveyFiles has run again, so nothing was truncated
+	}
+
+	// The new last batch may follow a gap; see gapMarker.beforeTruncation. The indexes are not loaded to find out. The marker
+	// comes last, because after a crash it would make a damaged offset that is still in the file pass for a gap.
+	return w.gaps.create(t, w, h.From)
 }
