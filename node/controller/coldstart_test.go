@@ -192,3 +192,17 @@ func TestACrashedLastLeaderDoesNotReplaceALongerEligibleLog(t *testing.T) {
 	w.heartbeat(2, w.reportsLog(110, false))
 	w.wantLeader(3)
 }
+
+// The longer log has only the uncommitted records of an earlier leader.
+func TestALastLeaderThatStoppedCleanlyLeadsBesideALongerLog(t *testing.T) {
+	w := stoppedWorld(t, minISR("2"), 3)
+	w.register(3, 2, w.state.image.Broker(3).Epoch, "")
+	w.heartbeat(3, w.reportsLog(120, true))
+	w.register(2, 2, w.state.image.Broker(2).Epoch, "")
+	w.heartbeat(2, func(r *kmsg.BrokerHeartbeatRequest) {
+		w.reportsLog(100, true)(r)
+		r.WantFence = true
+	})
+	w.heartbeat(2, w.reportsLog(100, true))
+	w.wantLeader(2)
+}

@@ -105,7 +105,8 @@ func (c *change) elect() (leader int32) {
 			c.movedBroker = leader
 		}
 	case leader >= 0 && len(c.isr) == 0: // the leader was elected from the ELR, or has all that a member has
-		if c.election != electPreferred {
+		intactLastLeader := leader == c.partition.LastLeader() && slices.Contains(c.targetELR, leader)
+		if c.election != electPreferred && !intactLastLeader {
 			leader = c.longestMember(leader)
 		}
 
