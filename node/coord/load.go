@@ -28,6 +28,12 @@ func (s *shard[K]) load(t *task.T) error {
 		}
 	}
 
+	// A load can wait long for a repair. If a tombstone or a marker expired meanwhile, the load would keep the value that it has
+	// read already, or the open transaction.
+	if log, ok := s.log.(interface{ HoldExpiry() (release func()) }); ok {
+		defer log.HoldExpiry()()
+	}
+
 	// The load must reach the log end, and not just the high watermark. The previous leader may have acknowledged the
 	// records above the high watermark, and this leader will commit them in any case.
 	start, end := s.log.Bounds()

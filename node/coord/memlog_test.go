@@ -23,6 +23,7 @@ type memLog struct {
 	readsBlocked   bool // while true, Read blocks
 	appendsBlocked bool // while true, Append blocks
 	gone           bool
+	expiryHolds    task.Int64
 	next           error // the error of the next append
 	wakes          []func()
 }
@@ -48,6 +49,11 @@ func (l *memLog) Append(t *task.T, batch []byte) (int64, error) {
 		return 0, err
 	}
 	return l.add(append([]byte(nil), batch...)), nil
+}
+
+func (l *memLog) HoldExpiry() (release func()) {
+	l.expiryHolds.Add(1)
+	return func() { l.expiryHolds.Add(-1) }
 }
 
 // waitWhile waits until *blocked is false or the task stops.

@@ -21,7 +21,7 @@ import (
 // recordExpiryMax bounds how long a compaction waits for the controller.
 const recordExpiryMax = task.Timeout(5 * time.Second)
 
-// expiryState coordinates the expiry of tombstones and transaction markers with backups that are copying the
+// expiryState coordinates the expiry of tombstones and transaction markers with the readers of the whole
 // local log; see [Expiry].
 type expiryState struct {
 	holds task.Int64
@@ -32,8 +32,8 @@ type expiryState struct {
 	dueMs task.Int64
 }
 
-// Expiry is for backups, which must not miss tombstones and transaction markers while they copy a compacted
-// log. It tells how far compaction may have removed such records, and can suspend their removal.
+// Expiry is for backups and loading coordinators, which must not miss tombstones and transaction markers while they read a
+// compacted log. It tells how far compaction may have removed such records, and can suspend their removal.
 type Expiry struct{ p *Partition }
 
 // ExpiryOf returns the Expiry of a partition.

@@ -262,3 +262,6 @@ func (w *watcher) Complete(bool) { w.wake() }
 func (l *partitionLog) AwaitsRepair(readErr error) bool {
 	return l.p.Repairing() || errors.Is(readErr, storage.ErrCorrupt)
 }
+
+// HoldExpiry keeps compaction from removing tombstones and transaction markers, until the returned function is called.
+func (l *partitionLog) HoldExpiry() (release func()) { return replica.ExpiryOf(l.p).Hold() }
