@@ -54,8 +54,10 @@ func TestAReassignmentDoesNotEndDuringAStopWhileAFollowerLacksRecords(t *testing
 			if len(c.proposals) > 0 || c.eventCount("followers-behind") > 0 {
 				t.Errorf("with broker 2 behind, the leader has proposed %v, and warned %d times", c.proposals, c.eventCount("followers-behind"))
 			}
-			c.isolated[2] = false
-			c.until("the last ISR", func() bool { return len(c.proposals) > 0 })
+			c.until("the removal of broker 2", func() bool { return len(c.proposals) > 0 })
+			if c.proposals[0] != "1 wants [1 3]" {
+				t.Errorf("the leader has proposed %v, want the ISR without the brokers 2 and 4", c.proposals)
+			}
 		})
 	}
 }
