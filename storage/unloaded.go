@@ -126,6 +126,7 @@ func (w *writer) truncateUnloadedFiles(t *task.T, s *segment.Segment, h segment.
 	}
 
 	// The new last batch may follow a gap; see gapMarker.beforeTruncation. The indexes are not loaded to find out. The marker
-	// comes last, because after a crash it would make a damaged offset that is still in the file pass for a gap.
+	// comes last, because after a crash it would make a damaged offset that is still in the file pass for a gap. A crash just
+	// before it is the lesser harm: the next start then reports the last batch as damaged, and repairs or sets it aside.
 	return w.gaps.create(t, w, h.From)
 }

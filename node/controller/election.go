@@ -52,7 +52,8 @@ const (
 //     in the assignment. Unfit replicas come after the others, and those in change.behind come last.
 //  2. If the ISR is empty, a member of the ELR. It becomes the only member of the ISR. The last leader comes first, and
 //     after a restart the others wait for it for a limited time. After a crash, it still comes first if its log
-//     continues that of a member; see coldstart.go. A member with a longer reported log comes before either.
+//     continues that of a member; see coldstart.go. Unless the last leader is itself a member, a member with a longer
+//     reported log comes first.
 //  3. The replica whose log has the latest leader epoch, and then the highest end; see [change.longest]. This is
 //     unclean recovery: the winner may lack committed records, so it becomes the only member of the ISR, and the
 //     partition is marked as recovering (KIP-704).
