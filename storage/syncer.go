@@ -240,6 +240,12 @@ func (s *syncer) forgetWaiter(t *task.T) {
 // syncOnce syncs everything that is not yet durable. The caller has set s.syncing.
 func (s *syncer) syncOnce(t *task.T) error {
 	s.mu.Lock()
+	if s.state.pointMax != noPointMax {
+		// A truncation has begun since the caller's check, and is counted in truncations already. A sync would take the files
+		// that it removes for lost, and fail the directory.
+		s.mu.Unlock()
+		return nil
+	}
 	from := s.state.synced
 	to := s.offsets.leo.offset
 	generation := s.offsets.truncations
