@@ -2,6 +2,7 @@ package partition
 
 import (
 	"slices"
+	"time"
 
 	"seedlog/clock"
 )
@@ -90,6 +91,22 @@ func (l *Leader) Released(end int64) bool { return !l.hold.active || end <= l.ho
 
 // HoldReady reports whether the followers have every record that was acknowledged before the hold.
 func (l *Leader) HoldReady() bool { return l.Released(l.hold.mark) }
+
+// NextISRReady is like HoldReady, but considers only the members of the ISR that Propose would return for the same arguments.
+// The end of a reassignment elects one of those, so it need not wait for a follower that leaves with the same change.
+func (l *Leader) NextISRReady(leaderEnd int64, lagMax time.Duration, brokers Brokers, now clock.Instant) bool {
+	if l.HoldReady() {
+		return true
+	}
+	for i := range l.followers {
+		f := &l.followers[i]
+		stays := l.inISR(f.id) && !l.outOfSync(f, leaderEnd, lagMax, now)
+		if (stays || l.Joins(f.id, brokers)) && l.heldEnd(f) < l.hold.mark {
+			return false
+		}
+	}
+	return true
+}
 
 // SkipLaggards makes the hold ready without the followers that are still behind, so that they no longer delay writes.
 // It returns those of them that are in the maximal ISR. The caller must then call AdvanceHold.

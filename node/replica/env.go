@@ -75,6 +75,3 @@ func (e *brokerEnv) reportDir(k Key) {
 		e.assignDirectory(k)
 	}
 }
-
-// stopping reports whether the broker has begun the holds of its stop.
-func (e *brokerEnv) stopping() bool { return e.heldUntil.Load() != 0 }

@@ -144,7 +144,8 @@ func (p *Partition) mayEndReassignment() bool {
 	return slices.ContainsFunc(state.Replicas, joins) && !slices.ContainsFunc(state.AddingReplicas, copying)
 }
 
-// holdLasts reports whether a hold leaves enough time for a decision of the controller. The caller holds mu.
+// holdLasts reports whether a hold leaves enough time for a decision of the controller. The hold of a stop does not count,
+// because it skips followers that the end of a reassignment may elect. The caller holds mu.
 func (p *Partition) holdLasts(now clock.Instant) bool {
 	return p.leader.Holds() && p.announced.until.Sub(now) > holdMax.In(p.env.rt)/2
 }
@@ -153,5 +154,5 @@ func (p *Partition) holdLasts(now clock.Instant) bool {
 func (p *Partition) needsHold(now clock.Instant) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.leader != nil && !p.env.stopping() && p.mayEndReassignment() && !p.holdLasts(now)
+	return p.leader != nil && p.mayEndReassignment() && !p.holdLasts(now)
 }

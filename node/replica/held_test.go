@@ -54,10 +54,39 @@ func TestAReassignmentDoesNotEndDuringAStopWhileAFollowerLacksRecords(t *testing
 			if len(c.proposals) > 0 || c.eventCount("followers-behind") > 0 {
 				t.Errorf("with broker 2 behind, the leader has proposed %v, and warned %d times", c.proposals, c.eventCount("followers-behind"))
 			}
-			c.until("the removal of broker 2", func() bool { return len(c.proposals) > 0 })
-			if c.proposals[0] != "1 wants [1 3]" {
-				t.Errorf("the leader has proposed %v, want the ISR without the brokers 2 and 4", c.proposals)
+			c.sleep(20 * time.Second) // replica.lag.time.max.ms is 30 s
+			if diff := cmp.Diff([]string{"1 wants [1 3 4]"}, c.proposals); diff != "" {
+				t.Errorf("the proposals after broker 2 has lagged for too long: %s", diff)
 			}
 		})
 	}
+}
+
+// If broker 2 only left the ISR, it would be the one member of the ELR, and the stop would elect it without the last records.
+func TestAStoppingLeaderReplacesItsOnlyFollowerWithTheNewReplica(t *testing.T) {
+	inCluster(t, 4, map[string]string{"min.insync.replicas": "2"}, func(c *cluster) {
+		moved := c.create(7, 1, 2)
+		c.publish()
+		c.produce(1, moved, 5)
+		c.caughtUp(moved, 1, 2)
+		c.isolated[2], c.isolated[4] = true, true
+		c.part(1, moved).leader.AcknowledgesAlone()
+		c.produce(1, moved, 10)
+
+		change := meta.NewPartitionChange(moved.Topic, 0)
+		change.Replicas, change.AddingReplicas, change.RemovingReplicas = []int32{2, 4, 1}, []int32{4}, []int32{1}
+		c.commit(change)
+		c.publish()
+		g := task.NewGroup(c.tk.Runtime(), "stop")
+		defer g.Wait(c.tk)
+		defer g.Stop()
+		g.Go("stop", func(tk *task.T) { c.brokers[1].m.PrepareStop(tk) })
+		c.sleep(3 * time.Second)
+
+		c.isolated[4] = false
+		c.sleep(35 * time.Second) // replica.lag.time.max.ms is 30 s
+		if diff := cmp.Diff([]string{"1 wants [1 4]"}, c.proposals); diff != "" {
+			t.Errorf("the proposals: %s", diff)
+		}
+	})
 }

@@ -109,14 +109,14 @@ func (k *holdKeeper) finish(t *task.T, held heldPartitions) {
 	}
 
 	// A stop may be waiting for the same followers, which could never catch up if the writes were released.
-	stopping := k.env.stopping()
+	stopping := k.env.heldUntil.Load() != 0
 	if !stopping {
 		skipLaggards(held.partitions, held.notice == 0)
 	}
 
 	// Look after skipLaggards, so that the result covers every follower for which writes no longer wait.
 	losing, _, late := laggards(held.partitions)
-	if late > 0 && (!stopping || held.notice != 0) { // a stopping leader ends no reassignment
+	if late > 0 && (!stopping || held.notice != 0) { // during a stop, a reassignment keeps waiting for them
 		k.env.emit(followersBehind{partitions: late, brokers: losing})
 	}
 	if held.notice == 0 {

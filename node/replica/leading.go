@@ -158,19 +158,11 @@ func (p *Partition) proposal(t *task.T, lagMax time.Duration, ownEpoch int64) (p
 	if t.Now() < p.proposeAfter {
 		return partition.Proposal{}, false
 	}
-
-	candidates := p.brokerStates()
-	switch {
-	case !p.mayEndReassignment():
-	case p.env.stopping():
-		// The end of the reassignment could elect a follower that the stop's hold has skipped. So add nobody, and leave that
-		// change to the next leader. Lagging followers must still be removed, or writes would wait for them.
-		candidates = &brokerStates{}
-	case !p.holdLasts(now) || !p.leader.HoldReady():
+	if p.mayEndReassignment() && !(p.holdLasts(now) && p.leader.NextISRReady(end, lagMax, p.brokerStates(), now)) {
 		return partition.Proposal{}, false // isrKeeper.holdLeavers begins the hold, and the partition is queued again when that is ready
 	}
 
-	what, ok := p.leader.Propose(end, lagMax, candidates, ownEpoch, now)
+	what, ok := p.leader.Propose(end, lagMax, p.brokerStates(), ownEpoch, now)
 	if !ok && p.handingOver == p.leader {
 		p.handingOver = nil
 		return p.leader.ProposeHandOver(ownEpoch)
