@@ -265,6 +265,38 @@ func TestARequestWaitsForAShortLoad(t *testing.T) {
 	})
 }
 
+// repairedLog has damage after its first record. The repair takes a copy from which compaction has removed all records.
+type repairedLog struct {
+	*memLog
+	repaired bool
+}
+
+func (l *repairedLog) AwaitsRepair(readErr error) bool { return readErr != nil }
+
+func (l *repairedLog) Read(t *task.T, offset int64, max int32) ([]byte, error) {
+	switch {
+	case l.repaired:
+		return nil, nil
+	case offset > 0:
+		l.repaired = true
+		return nil, errors.New("damaged")
+	}
+	return l.memLog.Read(t, offset, max)
+}
+
+func TestALoadKeepsNothingFromBeforeARepair(t *testing.T) {
+	inBoth(t, func(w *world) {
+		w.lead(1)
+		w.want("commit", w.commit(1), int16(0))
+		w.want("the record that stands for its tombstone", w.commit(2), int16(0))
+		w.boot()
+		w.c.Lead(0, 2, &repairedLog{memLog: w.log})
+		w.until("it serves", func() bool { return w.c.Loaded(0) })
+		w.want("fetch", w.fetch(), int64(-1))
+		w.close()
+	})
+}
+
 func TestALongLoadIsAnError(t *testing.T) {
 	inBoth(t, func(w *world) {
 		w.lead(1)

@@ -18,6 +18,10 @@ const (
 	loadBackoffMax = task.Timeout(10 * time.Second)
 )
 
+// errRepairedDuringLoad ends a load that must begin again. The repair has copied another replica's records, which may lack an
+// expired tombstone or marker for a record that the load has replayed.
+var errRepairedDuringLoad = errors.New("the log was repaired during the load")
+
 // load rebuilds the coordinator's state for one partition (a shard) by replaying the log up to its end offset.
 // Replies then wait until the high watermark reaches that offset. A record that does not decode is reported
 // and skipped, so that it does not make the whole partition unavailable. See doc.go for the overview.
@@ -28,8 +32,8 @@ func (s *shard[K]) load(t *task.T) error {
 		}
 	}
 
-	// A load can wait long for a repair. If a tombstone or a marker expired meanwhile, the load would keep the value that it has
-	// read already, or the open transaction.
+	// A load can take long on a slow or failing disk. If a tombstone or a marker expired meanwhile, the load would keep the value
+	// that it has read already, or the open transaction.
 	if log, ok := s.log.(interface{ HoldExpiry() (release func()) }); ok {
 		defer log.HoldExpiry()()
 	}
@@ -48,9 +52,12 @@ func (s *shard[K]) load(t *task.T) error {
 		if s.ending(t) {
 			return nil
 		}
-		b, err := s.read(t, next)
+		b, repaired, err := s.read(t, next)
 		if err != nil {
 			return fmt.Errorf("loading at offset %d: %w", next, err)
+		}
+		if repaired && next > start {
+			return errRepairedDuringLoad
 		}
 		after, err := l.replay(b, next, end)
 		if err != nil {
@@ -84,20 +91,21 @@ func (s *shard[K]) awaitRepair(t *task.T, err error) bool {
 
 // read reads from the log, and retries errors while this broker leads the partition. Giving up would leave the
 // partition without a coordinator: a read error does not take the log offline, so this broker stays the
-// leader.
-func (s *shard[K]) read(t *task.T, offset int64) ([]byte, error) {
+// leader. repaired is set if the read has waited for a repair.
+func (s *shard[K]) read(t *task.T, offset int64) (b []byte, repaired bool, err error) {
 	backoff := retry.Backoff{Min: loadBackoffMin, Max: loadBackoffMax.In(t.Runtime())}
 	for pause := backoff.Next(0); ; pause = backoff.Next(pause) {
 		start, _ := s.log.Bounds()
 		b, err := s.log.Read(t, max(offset, start), task.Knob[int32](t.Runtime(), "coordinator-load-bytes", 64, loadBytes))
 		if err == nil {
-			return b, nil
+			return b, repaired, nil
 		}
 
 		if _, lost := s.log.Committed(offset); lost != nil || s.ending(t) {
-			return nil, err
+			return nil, repaired, err
 		}
 		if s.awaitRepair(t, err) {
+			repaired = true
 			continue
 		}
 

@@ -96,6 +96,11 @@ func (s *shard[K]) run(t *task.T, newCore func(name string, epoch int32) core[K]
 
 	// A load that was stopped leaves a core with only the older records, which must not act on them.
 	err := s.load(t)
+	for errors.Is(err, errRepairedDuringLoad) {
+		s.core.unloaded()
+		s.core = newCore(s.name, s.epoch)
+		err = s.load(t)
+	}
 	if err == nil && !s.ending(t) {
 		err = s.serve(t)
 	}

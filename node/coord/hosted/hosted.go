@@ -257,6 +257,12 @@ func (w *watcher) Ready() bool {
 // Complete implements replica.Operation.
 func (w *watcher) Complete(bool) { w.wake() }
 
+// Package coord looks these methods up at run time, because they are not part of coord.Log.
+var _ interface {
+	AwaitsRepair(readErr error) bool
+	HoldExpiry() (release func())
+} = (*partitionLog)(nil)
+
 // AwaitsRepair reports whether the shard should wait for this replica to be repaired and then retry loading.
 // readErr is the error of the shard's last read, or nil.
 func (l *partitionLog) AwaitsRepair(readErr error) bool {
