@@ -114,6 +114,13 @@ func (s *leaderStalls) recent(now clock.Instant, lagMax time.Duration) (stalls [
 // excuseStalls keeps this broker's stalls from counting as lag of the partition's followers.
 func (p *Partition) excuseStalls(now clock.Instant, lagMax time.Duration) {
 	stalls := p.isr.stalls.recent(now, lagMax)
+
+	// Records are also read while a response is sent, where a hung disk looks like a slow follower. So go by the other disk
+	// calls. If the followers left the ISR, nobody could take over from this broker.
+	if since, hangs := p.env.watchdog.DiskHangsSince(); hangs && now.Sub(since) >= stallMin(lagMax) {
+		stalls = append(stalls, leaderStall{follower: allFollowers, from: since, to: now})
+	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.leader == nil {

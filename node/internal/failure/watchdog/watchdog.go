@@ -17,6 +17,7 @@ import (
 	"slices"
 	"time"
 
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/net"
 	"seedlog/node/event"
@@ -49,6 +50,8 @@ type Watchdog struct {
 	env    Env
 	tick   time.Duration
 	status task.Published[Status]
+	// hangsSince is the clock.Instant of the first tick that found a running disk call overdue, or 0.
+	hangsSince task.Int64
 
 	mu      task.Mutex
 	view    view
@@ -80,6 +83,16 @@ func (w *Watchdog) Status() Status {
 		return Status{}
 	}
 	return *w.status.Load()
+}
+
+// DiskHangsSince returns a time since which a disk call has been running, if it has outlasted a tick. That is long before
+// the Status calls the disk stalled.
+func (w *Watchdog) DiskHangsSince() (since clock.Instant, hangs bool) {
+	if w == nil {
+		return 0, false
+	}
+	since = clock.Instant(w.hangsSince.Load())
+	return since, since != 0
 }
 
 // RequestBegan notes a request to another broker. RequestEnded must follow.
@@ -144,6 +157,12 @@ func (w *Watchdog) Run(t *task.T) {
 	for t.Sleep(t.Now().Add(w.tick)) {
 		peers := w.peers()
 		diskProgress := w.env.DiskCalls.advance()
+		if diskProgress {
+			w.hangsSince.Store(0)
+		} else if w.hangsSince.Load() == 0 {
+			w.hangsSince.Store(int64(t.Now()))
+		}
+
 		w.mu.Lock()
 		w.view.tick(peers, diskProgress)
 		status := w.view.status()
