@@ -149,6 +149,8 @@ type Successor struct {
 	Behind bool
 	// Loses is set if those may include acknowledged records. Producers with acks=all would only send theirs again.
 	Loses bool
+	// InISR is set if the controller has accepted the follower into the ISR. It may be unable to elect any other.
+	InISR bool
 }
 
 // Successors returns the followers that could be elected, or nil without a hold.
@@ -165,7 +167,8 @@ func (l *Leader) Successors(brokers Brokers) (list []Successor) {
 		// This leader does not know how the records of earlier epochs were acknowledged.
 		end := l.heldEnd(f)
 		behind := end < max(l.hold.mark, l.hold.replicated)
-		list = append(list, Successor{ID: f.id, End: end, Behind: behind, Loses: behind && (l.acksAlone || end < l.epochStart)})
+		loses := behind && (l.acksAlone || end < l.epochStart)
+		list = append(list, Successor{ID: f.id, End: end, Behind: behind, Loses: loses, InISR: l.inISR(f.id)})
 	}
 	return list
 }

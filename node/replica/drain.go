@@ -57,7 +57,8 @@ func (d *drain) review(now clock.Instant) drainState {
 
 	// The heartbeat has one list for all partitions, so a successor must not be losing in any of them.
 	avoided := func(s partition.Successor) bool { return slices.Contains(losing, s.ID) }
-	usable := func(s partition.Successor) bool { return !s.Loses && !avoided(s) }
+	// A follower that is only about to join does not count: the controller would still elect a member that lacks records.
+	usable := func(s partition.Successor) bool { return s.InISR && !s.Loses && !avoided(s) }
 	for _, p := range partitions {
 		successors := p.successors()
 		safe := slices.ContainsFunc(successors, usable)

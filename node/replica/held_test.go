@@ -90,3 +90,39 @@ func TestAStoppingLeaderReplacesItsOnlyFollowerWithTheNewReplica(t *testing.T) {
 		}
 	})
 }
+
+// Below min.insync.replicas, the hold covers broker 4 as a possible member of the ELR. But the controller would elect broker 2.
+func TestAStopWaitsUntilItsSuccessorIsInTheISR(t *testing.T) {
+	inCluster(t, 4, map[string]string{"min.insync.replicas": "3"}, func(c *cluster) {
+		moved := c.create(7, 1, 2, 3)
+		c.isolated[3], c.isolated[4] = true, true
+		c.publish()
+		c.elect(moved, 1, 1, 2)
+		c.publish()
+		c.produce(1, moved, 5)
+		c.sleep(time.Second)
+		c.isolated[2] = true
+		c.part(1, moved).leader.AcknowledgesAlone()
+		c.produce(1, moved, 10)
+
+		change := meta.NewPartitionChange(moved.Topic, 0)
+		change.Replicas, change.AddingReplicas, change.RemovingReplicas = []int32{2, 3, 4, 1}, []int32{4}, []int32{1}
+		c.commit(change)
+		c.publish()
+		g := task.NewGroup(c.tk.Runtime(), "stop")
+		defer g.Wait(c.tk)
+		defer g.Stop()
+		var isr []int32
+		g.Go("stop", func(tk *task.T) {
+			c.brokers[1].m.PrepareStop(tk)
+			isr = c.image.Partition(moved.Topic, 0).ISR
+		})
+		c.sleep(3 * time.Second)
+
+		c.isolated[4] = false
+		c.until("the stop goes on", func() bool { return isr != nil })
+		if diff := cmp.Diff([]int32{1, 4}, isr); diff != "" {
+			t.Errorf("the ISR when the stop goes on: %s", diff)
+		}
+	})
+}
