@@ -47,7 +47,8 @@ func (b *BlackBox) EditFiles(s *Server, edit func()) {
 func (v *emptyVoters) OfSecondQuorum(addr string, forwarded bool) bool {
 	return slices.ContainsFunc(v.strangers, func(s *Server) bool {
 		answers := (forwarded && slices.Contains(v.led, s)) || (!s.ControllerOnly && s.Addr() == addr)
-		return answers && !v.informed[s]
+		// A stranger can have the cluster's topics and still belong to another quorum, which only the report shows.
+		return answers && (!v.informed[s] || v.diverged)
 	})
 }
 

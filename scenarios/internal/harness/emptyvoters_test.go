@@ -36,4 +36,9 @@ func TestAForwardedRequestIsInDoubtOnlyWhileAStrangerLeadsWithoutTheMetadata(t *
 	if v.OfSecondQuorum("b2:9092", true) {
 		t.Error("a response is discarded although the stranger has the cluster's metadata")
 	}
+
+	v.diverged = true
+	if !v.OfSecondQuorum("b2:9092", true) {
+		t.Error("a stranger's response counts although the nodes have reported two quorums")
+	}
 }
