@@ -100,6 +100,7 @@ func (p *process) disableTiering() {
 		skipsRecords := local > p.doubt.maxStart && len(p.bytesFrom(p.doubt.maxStart, local)) > 0
 		ensure(!skipsRecords, "the local log starts at %d, and only the records below %d are remote", local, p.doubt.maxStart)
 		p.drop(local)
+		p.doubt.maxStart = max(p.doubt.maxStart, local)
 	}
 	p.cfg.Tiered = false
 	p.cfg.TierGeneration++
