@@ -283,6 +283,22 @@ func TestAShareFetchWithoutMinimumBytesWaitsOnlyForTheShareState(t *testing.T) {
 	}
 }
 
+// Kafka delivers a released record at once, so the wait for the last attempt must not end the fetch.
+func TestAShareFetchWithoutMinimumBytesGetsALastAttempt(t *testing.T) {
+	q := newWorkQueue(t, t.TempDir(), map[string]string{"group.share.delivery.count.limit": "2"})
+	defer q.stop()
+	q.initialize(1, 0)
+	q.write(1)
+	a := q.worker("a")
+	a.expect("0-0:1")
+	a.acknowledge(0, 0, kgo.AckRelease)
+	req := a.request(stepTimeout / 2)
+	req.MinBytes = 0
+	if got := acquired(a.fetch(req)); got != "0-0:2" {
+		t.Errorf("acquired %q, want the second delivery", got)
+	}
+}
+
 func TestADeadLetterIsKeptUntilItsTopicTakesIt(t *testing.T) {
 	dir := t.TempDir()
 	q := newWorkQueue(t, dir, nil)

@@ -48,7 +48,7 @@ type fetch struct {
 
 // Fetch acquires records from the session's partitions. If none are available, it waits for records until
 // limits.Deadline. As in Kafka, a session without partitions does not wait, and a fetch without MinBytes waits only for the
-// share coordinator.
+// share coordinator. It also waits if a last attempt keeps it from available records, because Kafka would deliver those.
 func (op *Operation) Fetch(t *task.T, limits Limits) {
 	if op.closing || limits.MaxRecords <= 0 || len(op.s.entries) == len(op.s.forgotten) {
 		return
@@ -66,7 +66,7 @@ func (op *Operation) Fetch(t *task.T, limits Limits) {
 		}
 		endOffers(offers)
 		offers = nil
-		if f.acquired || f.failed || f.final || (f.MinBytes <= 0 && !f.loading) {
+		if f.acquired || f.failed || f.final || (f.MinBytes <= 0 && !f.loading && f.deferred == 0) {
 			break
 		}
 		if task.Checked(op.s.m.env.RT) {

@@ -16,7 +16,7 @@ func (f *fetch) assertWait() {
 	switch {
 	case !slices.ContainsFunc(slices.Collect(maps.Values(f.s.entries)), wanted): //order: any match will do
 		task.Violated(f.s.m.env.RT, "late", "a ShareFetch of member %s waits, although its session has no partitions", f.s.key.ID)
-	case f.MinBytes <= 0 && !f.loading:
+	case f.MinBytes <= 0 && !f.loading && f.deferred == 0:
 		task.Violated(f.s.m.env.RT, "late", "a ShareFetch of member %s waits for %d bytes", f.s.key.ID, f.MinBytes)
 	}
 }
