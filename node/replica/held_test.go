@@ -35,7 +35,9 @@ func TestAReassignmentDoesNotEndDuringAStopWhileAFollowerLacksRecords(t *testing
 			c.produce(1, other, 1)
 
 			change := meta.NewPartitionChange(moved.Topic, 0)
-			change.Replicas, change.AddingReplicas, change.RemovingReplicas = []int32{2, 3, 4, 1}, []int32{4}, []int32{1}
+			change.Replicas = []int32{2, 3, 4, 1}
+			change.AddingReplicas = []int32{4}
+			change.RemovingReplicas = []int32{1}
 			c.commit(change)
 			c.publish()
 			if beforeTheStop {
@@ -74,7 +76,9 @@ func TestAStoppingLeaderReplacesItsOnlyFollowerWithTheNewReplica(t *testing.T) {
 		c.produce(1, moved, 10)
 
 		change := meta.NewPartitionChange(moved.Topic, 0)
-		change.Replicas, change.AddingReplicas, change.RemovingReplicas = []int32{2, 4, 1}, []int32{4}, []int32{1}
+		change.Replicas = []int32{2, 4, 1}
+		change.AddingReplicas = []int32{4}
+		change.RemovingReplicas = []int32{1}
 		c.commit(change)
 		c.publish()
 		g := task.NewGroup(c.tk.Runtime(), "stop")
@@ -106,7 +110,9 @@ func TestAStopWaitsUntilItsSuccessorIsInTheISR(t *testing.T) {
 		c.produce(1, moved, 10)
 
 		change := meta.NewPartitionChange(moved.Topic, 0)
-		change.Replicas, change.AddingReplicas, change.RemovingReplicas = []int32{2, 3, 4, 1}, []int32{4}, []int32{1}
+		change.Replicas = []int32{2, 3, 4, 1}
+		change.AddingReplicas = []int32{4}
+		change.RemovingReplicas = []int32{1}
 		c.commit(change)
 		c.publish()
 		g := task.NewGroup(c.tk.Runtime(), "stop")

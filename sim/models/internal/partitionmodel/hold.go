@@ -74,6 +74,16 @@ func (l *leader) skipFollower(skipped int32) {
 	l.m.expect("the records that the other successors have are released", l.released(), want)
 }
 
+// checkNextISR checks that a reassignment may end with the given ISR once its members have the records from before the hold.
+func (l *leader) checkNextISR(isr []int32) {
+	if !l.hold.active || l.pending != nil {
+		return
+	}
+	lacks := func(id int32) bool { return id != l.n.id && l.heldEnd(id) < l.hold.mark }
+	want := l.released() >= l.hold.mark || !slices.ContainsFunc(isr, lacks)
+	l.m.expect("the next ISR is ready", l.core.NextISRReady(l.n.end(), lagMax, l.m, l.m.now), want)
+}
+
 func (l *leader) heldEnd(id int32) int64 {
 	if l.followers[id].offset < 0 {
 		return l.hold.start

@@ -293,6 +293,7 @@ func (l *leader) propose() bool {
 		barred := !l.eligible(id) || l.keptOut(id)
 		return barred || l.followers[id].offset < max(l.shared, l.epochStart, l.released()) || l.followers[id].logStart < l.logStart
 	})
+	l.checkNextISR(want)
 	want = l.withoutRefused(want)
 	p, ok := l.core.Propose(l.n.end(), lagMax, m, m.brokers[l.n.id].Epoch, m.now)
 	m.expect("an ISR is proposed", ok, l.pending == nil && !slices.Equal(want, l.reg.ISR))
