@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
@@ -70,47 +71,58 @@ func long(t *testing.T) {
 }
 
 // Each array of each request is filled with as many elements as fit in a frame. The request and its response
-// must stay within the memory budget of all requests.
+// must stay within the memory budget of all requests. The limit of a frame differs by API, and a refused request says
+// nothing about the cost of an accepted one, so the test halves the size until the node answers.
 func TestWideRequestsStayWithinTheBudget(t *testing.T) {
 	long(t)
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
 	r.createTopic("x", 1, nil)
 	for _, k := range listed {
-		size := 2<<20 - 4096
+		largest := 2<<20 - 4096
 		switch k[0] {
 		case 0, 1:
 			continue // Produce and Fetch have hand-written decoders, which account for their memory
-		case 12, 16, 18, 22, 48, 55, 57, 60, 64, 74, 80, 81:
-			size = 60 << 10
 		case 32:
-			size = 250 << 10
+			largest = 250 << 10
 		}
 		for _, version := range []int16{k[1], k[2]} {
 			for _, filled := range []bool{false, true} {
-				for _, req := range apitest.Wide(k[0], version, size, filled) {
-					r.wide(req)
+				for size := largest; !r.answersWide(apitest.Wide(k[0], version, size, filled)); size /= 2 {
+					if size < 32<<10 {
+						t.Errorf("%s %d: no answer to a request of %d bytes", kmsg.NameForKey(k[0]), version, size)
+						break
+					}
 				}
 			}
 		}
 	}
 }
 
-func (r *running) wide(req kmsg.Request) {
-	w := r.raw()
-	b := w.frame(req)
-	var reply []byte
-	var err error
-	began := time.Now()
-	grew := peak(func() {
-		w.send(b)
-		reply, err = w.receive()
-	})
-	what := fmt.Sprintf("%s %d: %d bytes, answer %d (%v), %d MB in %v",
-		kmsg.NameForKey(req.Key()), req.GetVersion(), len(b), len(reply), err, grew>>20, time.Since(began))
-	if grew > 300<<20 { // the memory budget of 256 MiB, plus room for the frame, its response and uncollected garbage
-		r.t.Error(what)
-	} else {
-		r.t.Log(what)
+// answersWide checks the memory that each request takes, and reports whether the node answered all of them.
+func (r *running) answersWide(reqs []kmsg.Request) bool {
+	all := true
+	for _, req := range reqs {
+		w := r.raw()
+		b := w.frame(req)
+		var reply []byte
+		var err error
+		began := time.Now()
+		grew := peak(func() {
+			// The write fails if the node closes the connection as soon as it has read the frame's size.
+			if _, err = w.c.Write(b); err == nil {
+				reply, err = w.receive()
+			}
+		})
+		what := fmt.Sprintf("%s %d: %d bytes, answer %d (%v), %d MB in %v",
+			kmsg.NameForKey(req.Key()), req.GetVersion(), len(b), len(reply), err, grew>>20, time.Since(began))
+		tooMuch := grew > 300<<20 // the memory budget of 256 MiB, plus room for the frame, its response and uncollected garbage
+		if tooMuch || errors.Is(err, os.ErrDeadlineExceeded) {
+			r.t.Error("too much memory or time: " + what)
+		} else {
+			r.t.Log(what)
+		}
+		all = all && err == nil
 	}
+	return all
 }
