@@ -111,7 +111,7 @@ func TestEveryCrashPoint(t *testing.T) {
 			defer s.Close()
 
 			e := &enumeration{crashCase: c, size: size, seen: map[visit]bool{}}
-			g := task.NewGroup(s.NewRuntime("broker", sched.ClockParams{}), "main")
+			g := task.NewGroup(withoutAccounts{s.NewRuntime("broker", sched.ClockParams{})}, "main")
 			g.Go("main", e.run)
 			s.Run(func() bool { return g.Len() == 0 }, clock.Never)
 			if f := s.Failure(); f != nil {
@@ -121,6 +121,14 @@ func TestEveryCrashPoint(t *testing.T) {
 		})
 	}
 }
+
+// withoutAccounts is a runtime that ignores [task.Account]. An enumeration opens millions of directories on one runtime,
+// and the account of each would keep that directory and its disk in memory.
+type withoutAccounts struct{ *sched.Runtime }
+
+func (rt withoutAccounts) Policy() task.Policy { return rt }
+
+func (withoutAccounts) Account(string, func() (held, needed int64)) {}
 
 // crashSample says that one in so many cases is tried. 0 means none.
 type crashSample struct {
