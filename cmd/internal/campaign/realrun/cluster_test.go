@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -42,6 +43,25 @@ func TestTheControllerIsThatOfTheNewestEpoch(t *testing.T) {
 	}
 	if got := controller(nodes[3:]); got != nil {
 		t.Errorf("nobody wrote anything down, and the controller is %+v", got)
+	}
+}
+
+func TestOnlyAProcessThatHasNotRunMayDieOfSIGTERM(t *testing.T) {
+	const earlier = "a line of the previous process\n"
+	for _, c := range []struct {
+		script, logged string
+		accepted       bool
+	}{
+		{script: "kill -TERM $$", accepted: true},
+		{script: "kill -TERM $$", logged: "serving\n"},
+		{script: "kill -KILL $$"},
+		{script: "exit 1"},
+	} {
+		n := &node{Node: &localnode.Node{ID: 1, Dir: t.TempDir()}, state: nodeStopping, logBefore: len(earlier)}
+		write(t, n.Log(), []byte(earlier+c.logged))
+		if err := n.recordExit(exec.Command("sh", "-c", c.script).Run()); (err == nil) != c.accepted {
+			t.Errorf("%+v: %v", c, err)
+		}
 	}
 }
 

@@ -2,6 +2,7 @@ package realrun
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -38,6 +39,8 @@ type node struct {
 	state  nodeState
 	paused bool
 	begun  time.Time
+	// logBefore is the length of the node's log before the current process started.
+	logBefore int
 }
 
 // nodeExit reports the exit of a node's process.
@@ -65,6 +68,7 @@ func (r *clusterRun) format(binary, root string, network links.Network, count in
 
 // start starts the process. Its exit is reported on n.exits.
 func (n *node) start() error {
+	n.logBefore = len(readText(n.Log()))
 	p, err := child.Start(n.Command(n.binary, "start", "--config"), child.Options{
 		Log:   n.Log(),
 		Start: func(cmd *exec.Cmd) error { return n.net.Start(n.ID, cmd) },
@@ -115,10 +119,21 @@ func (n *node) recordExit(err error) error {
 	switch {
 	case was == nodeUp:
 		return fmt.Errorf("node %d exited unexpectedly: %v\n%s", n.ID, err, n.logTail())
-	case was == nodeStopping && err != nil:
+	case was == nodeStopping && err != nil && !n.terminatedBeforeItRan(err):
 		return fmt.Errorf("node %d was asked to stop and ended with: %v\n%s", n.ID, err, n.logTail())
 	}
 	return nil
+}
+
+// terminatedBeforeItRan reports whether SIGTERM ended the process before it had logged anything. No program can handle a
+// signal in its first moments, and a broker has not opened its log directories by then.
+func (n *node) terminatedBeforeItRan(err error) bool {
+	var exit *exec.ExitError
+	if !errors.As(err, &exit) {
+		return false
+	}
+	status, _ := exit.Sys().(syscall.WaitStatus)
+	return status.Signal() == syscall.SIGTERM && len(readText(n.Log())) == n.logBefore
 }
 
 // logTail returns an excerpt of a race report or panic in the node's log, or else the log's last lines.
