@@ -21,6 +21,16 @@ func TestAStopSkipsNoFollowerThatAnAnnouncedElectionMayChoose(t *testing.T) {
 	}
 }
 
+// moveFromBroker1To4 begins a reassignment of the topic's partition 0. The replicas include both brokers.
+func (c *cluster) moveFromBroker1To4(topic meta.UUID, replicas ...int32) {
+	change := meta.NewPartitionChange(topic, 0)
+	change.Replicas = replicas
+	change.AddingReplicas = []int32{4}
+	change.RemovingReplicas = []int32{1}
+	c.commit(change)
+	c.publish()
+}
+
 // The partition moves from the brokers 1, 2 and 3 to 2, 3 and 4, so its end elects broker 2, which is behind.
 func TestAReassignmentDoesNotEndDuringAStopWhileAFollowerLacksRecords(t *testing.T) {
 	for _, beforeTheStop := range []bool{false, true} { // when broker 4 catches up
@@ -34,12 +44,7 @@ func TestAReassignmentDoesNotEndDuringAStopWhileAFollowerLacksRecords(t *testing
 			c.produce(1, moved, 1)
 			c.produce(1, other, 1)
 
-			change := meta.NewPartitionChange(moved.Topic, 0)
-			change.Replicas = []int32{2, 3, 4, 1}
-			change.AddingReplicas = []int32{4}
-			change.RemovingReplicas = []int32{1}
-			c.commit(change)
-			c.publish()
+			c.moveFromBroker1To4(moved.Topic, 2, 3, 4, 1)
 			if beforeTheStop {
 				c.until("the hold", func() bool { return c.part(1, moved).HeldUntil() != 0 })
 			}
@@ -75,12 +80,7 @@ func TestAStoppingLeaderReplacesItsOnlyFollowerWithTheNewReplica(t *testing.T) {
 		c.part(1, moved).leader.AcknowledgesAlone()
 		c.produce(1, moved, 10)
 
-		change := meta.NewPartitionChange(moved.Topic, 0)
-		change.Replicas = []int32{2, 4, 1}
-		change.AddingReplicas = []int32{4}
-		change.RemovingReplicas = []int32{1}
-		c.commit(change)
-		c.publish()
+		c.moveFromBroker1To4(moved.Topic, 2, 4, 1)
 		g := task.NewGroup(c.tk.Runtime(), "stop")
 		defer g.Wait(c.tk)
 		defer g.Stop()
@@ -109,12 +109,7 @@ func TestAStopWaitsUntilItsSuccessorIsInTheISR(t *testing.T) {
 		c.part(1, moved).leader.AcknowledgesAlone()
 		c.produce(1, moved, 10)
 
-		change := meta.NewPartitionChange(moved.Topic, 0)
-		change.Replicas = []int32{2, 3, 4, 1}
-		change.AddingReplicas = []int32{4}
-		change.RemovingReplicas = []int32{1}
-		c.commit(change)
-		c.publish()
+		c.moveFromBroker1To4(moved.Topic, 2, 3, 4, 1)
 		g := task.NewGroup(c.tk.Runtime(), "stop")
 		defer g.Wait(c.tk)
 		defer g.Stop()

@@ -57,7 +57,7 @@ func TestOnlyAProcessThatHasNotRunMayDieOfSIGTERM(t *testing.T) {
 		{script: "kill -KILL $$"},
 		{script: "exit 1"},
 	} {
-		n := &node{Node: &localnode.Node{ID: 1, Dir: t.TempDir()}, state: nodeStopping, logBefore: len(earlier)}
+		n := &node{Node: &localnode.Node{ID: 1, Dir: t.TempDir()}, state: nodeStopping, logBefore: int64(len(earlier))}
 		write(t, n.Log(), []byte(earlier+c.logged))
 		if err := n.recordExit(exec.Command("sh", "-c", c.script).Run()); (err == nil) != c.accepted {
 			t.Errorf("%+v: %v", c, err)

@@ -39,8 +39,8 @@ type node struct {
 	state  nodeState
 	paused bool
 	begun  time.Time
-	// logBefore is the length of the node's log before the current process started.
-	logBefore int
+	// logBefore is the size of the node's log before the current process started.
+	logBefore int64
 }
 
 // nodeExit reports the exit of a node's process.
@@ -68,7 +68,7 @@ func (r *clusterRun) format(binary, root string, network links.Network, count in
 
 // start starts the process. Its exit is reported on n.exits.
 func (n *node) start() error {
-	n.logBefore = len(readText(n.Log()))
+	n.logBefore = n.logSize()
 	p, err := child.Start(n.Command(n.binary, "start", "--config"), child.Options{
 		Log:   n.Log(),
 		Start: func(cmd *exec.Cmd) error { return n.net.Start(n.ID, cmd) },
@@ -133,7 +133,16 @@ func (n *node) terminatedBeforeItRan(err error) bool {
 		return false
 	}
 	status, _ := exit.Sys().(syscall.WaitStatus)
-	return status.Signal() == syscall.SIGTERM && len(readText(n.Log())) == n.logBefore
+	return status.Signal() == syscall.SIGTERM && n.logSize() == n.logBefore
+}
+
+// logSize returns the size of the node's log, which is 0 before the first start.
+func (n *node) logSize() int64 {
+	info, err := os.Stat(n.Log())
+	if err != nil {
+		return 0
+	}
+	return info.Size()
 }
 
 // logTail returns an excerpt of a race report or panic in the node's log, or else the log's last lines.
