@@ -327,8 +327,11 @@ func (s *shard[K]) watch() {
 	})
 }
 
-// end fails all outstanding requests with NOT_COORDINATOR and reports the end of the shard.
+// end reports the end of the shard, and fails all outstanding requests with NOT_COORDINATOR.
 func (s *shard[K]) end(err error) {
+	// The event comes first, so that the log has the reason for each refusal by the time that a client gets it.
+	s.c.report(ShardEnded{Partition: s.partition, Epoch: s.epoch, Err: err})
+
 	// The phase changes in the same critical section that empties the mailbox, so no request can be queued afterwards.
 	s.mu.Lock()
 	s.phase = phaseEnded
@@ -354,6 +357,4 @@ func (s *shard[K]) end(err error) {
 	for _, o := range left {
 		s.complete(o, nil, CodeNotCoordinator)
 	}
-
-	s.c.report(ShardEnded{Partition: s.partition, Epoch: s.epoch, Err: err})
 }
