@@ -19,7 +19,16 @@ var codes = []struct {
 	is   error
 	code int16
 }{
-	{storage.ErrCorrupt, kerr.KafkaStorageError.Code}, // must come first, because it may wrap an error of package record, which has another code
+	// These come first, because the error of a controller that has failed wraps that of its storage.
+	{control.ErrDenied, kerr.ClusterAuthorizationFailed.Code},
+	{control.ErrUnsupported, kerr.UnsupportedVersion.Code},
+	{control.ErrEnvelope, kerr.UnknownServerError.Code},
+	{control.ErrNotController, kerr.NotController.Code},
+	{control.ErrTimeout, kerr.RequestTimedOut.Code},
+	{control.ErrUnsettled, kerr.RequestTimedOut.Code},
+	{control.ErrStopping, kerr.NotController.Code},
+
+	{storage.ErrCorrupt, kerr.KafkaStorageError.Code}, // must precede the next ones, because it may wrap an error of package record, which has another code
 
 	{record.ErrTooLarge, kerr.MessageTooLarge.Code},
 	{record.ErrCodec, kerr.UnsupportedCompressionType.Code},
@@ -52,14 +61,6 @@ var codes = []struct {
 	{storage.ErrEpoch, kerr.NotLeaderForPartition.Code},
 	{storage.ErrClosed, kerr.NotLeaderForPartition.Code},
 	{storage.ErrOffline, kerr.KafkaStorageError.Code},
-
-	{control.ErrDenied, kerr.ClusterAuthorizationFailed.Code},
-	{control.ErrUnsupported, kerr.UnsupportedVersion.Code},
-	{control.ErrEnvelope, kerr.UnknownServerError.Code},
-	{control.ErrNotController, kerr.NotController.Code},
-	{control.ErrTimeout, kerr.RequestTimedOut.Code},
-	{control.ErrUnsettled, kerr.RequestTimedOut.Code},
-	{control.ErrStopping, kerr.NotController.Code},
 	{errStopping, kerr.NotLeaderForPartition.Code},
 }
 

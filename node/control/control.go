@@ -149,11 +149,10 @@ func (h *Host) ProposeIn(t *task.T, epoch int32, req kmsg.Request, until clock.I
 	switch {
 	case errors.Is(err, quorum.ErrNotLeader):
 		return nil, -1, ErrUnsettled
-	case errors.Is(err, quorum.ErrStopping):
-		return nil, -1, errStopped
-	}
-	if err != nil {
-		return nil, -1, translate(err)
+	case errors.Is(err, quorum.ErrTimeout):
+		return nil, -1, ErrTimeout
+	case err != nil:
+		return nil, -1, fmt.Errorf("%w: %w", ErrUnsettled, translate(err))
 	}
 	if _, forClient := req.(*ClientRequest); !forClient { // a client's result is logged by the node that responds to it
 		h.Audit.Finish(c.call)
@@ -164,6 +163,7 @@ func (h *Host) ProposeIn(t *task.T, epoch int32, req kmsg.Request, until clock.I
 // errStopped means that the node is stopping after it accepted a command, which may still be committed.
 var errStopped = fmt.Errorf("%w: %w", ErrUnsettled, ErrStopping)
 
+// translate returns the error of a command that the quorum has not taken, because of err.
 func translate(err error) error {
 	switch {
 	case errors.Is(err, quorum.ErrNotLeader):
@@ -173,7 +173,8 @@ func translate(err error) error {
 	case errors.Is(err, quorum.ErrStopping):
 		return ErrStopping
 	}
-	return err
+	// Any other error ends the node. A client must then ask the next controller, and not give up because of this one's disk.
+	return fmt.Errorf("%w: %w", ErrStopping, err)
 }
 
 // anyTerm, when passed as an epoch, matches whichever epoch this node currently leads in.
@@ -214,12 +215,9 @@ func (h *Host) push(t *task.T, c *command, epoch int32, until clock.Instant) err
 // quorum fails.
 func (h *Host) Run(t *task.T) error {
 	err := h.serve(t)
+	closed := translate(err)
 	if errors.Is(err, quorum.ErrStopping) {
 		err = nil
-	}
-	closed := err
-	if closed == nil {
-		closed = ErrStopping
 	}
 	h.mu.Lock()
 	h.closed = closed

@@ -413,11 +413,11 @@ func TestAFailedMetadataDirectoryEndsTheQuorum(t *testing.T) {
 	m.boot(func(t *task.T, n *node) {
 		n.register(t)
 		m.disk.SetReadOnly(true)
-		if _, _, err := n.create(t, "t"); err == nil {
-			m.tb.Error("acknowledged what cannot be written")
+		if _, _, err := n.create(t, "t"); !errors.Is(err, control.ErrUnsettled) {
+			m.tb.Errorf("a change that cannot be written ends with %v, want an unknown outcome", err)
 		}
-		if _, _, err := n.create(t, "u"); err == nil {
-			m.tb.Error("a second try is acknowledged")
+		if _, _, err := n.create(t, "u"); !errors.Is(err, control.ErrStopping) && !errors.Is(err, control.ErrNotController) {
+			m.tb.Errorf("a second try ends with %v, want an error that sends the client to another controller", err)
 		}
 		t.Sleep(t.Now().Add(time.Second))
 		if n.runErr == nil {
