@@ -144,6 +144,13 @@ const (
 	// Recoveries that lose records.
 	NewOffsets
 
+	// What responses say besides their acknowledgements.
+	Refusals
+	Answers
+
+	// What a power loss would leave.
+	PowerLosses
+
 	numChecks
 )
 
@@ -286,6 +293,11 @@ var checks = [numChecks]struct {
 
 	AuditedChanges: {"audited-changes", AllRuns, "administrative changes"},
 	TopicPolicies:  {"topic-policies", ProfileRuns, "metadata batches under a topic policy"},
+
+	Refusals: {"refusals", AllRuns, "error codes"},
+	Answers:  {"answers", AllRuns, "roles, lists and lookups in responses"},
+
+	PowerLosses: {"power-losses", AllRuns, "logs after an imagined power loss"},
 
 	Contract: {"contract", ContractRuns, "operations of applications"},
 }

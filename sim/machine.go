@@ -68,8 +68,8 @@ func (w *World) AddMachine(name string, dc simdisk.Config, cp sched.ClockParams)
 	}
 	m.Disk = simdisk.New(dc)
 	m.Disk.Watch(func(c simdisk.Change) {
-		if w.onDisk != nil {
-			w.onDisk(m, c)
+		for _, fn := range w.onDisk {
+			fn(m, c)
 		}
 	})
 	w.machines = append(w.machines, m)
@@ -292,13 +292,9 @@ func (m *Machine) LatestUnixMilli() int64 { return max(m.peakMs, m.UnixMilli()) 
 // JumpedMs returns the sum of the absolute sizes of all wall clock jumps.
 func (m *Machine) JumpedMs() int64 { return m.jumped }
 
-// Audit runs the node's registered assertions that hold only while the node is idle. It does nothing unless
+// Audit runs the node's registered assertions that hold only while the node is idle. It does nothing and returns false unless
 // the node is serving and idle.
-func (m *Machine) Audit() {
-	if m.auditable() {
-		m.inc.rt.AuditIfIdle()
-	}
-}
+func (m *Machine) Audit() (idle bool) { return m.auditable() && m.inc.rt.AuditIfIdle() }
 
 // Nudge checks that no task of an idle node sleeps on work; see [sched.Runtime.NudgeIfIdle]. Call it from a callback.
 func (m *Machine) Nudge() (tasks int, err error) {

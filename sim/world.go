@@ -25,7 +25,7 @@ type World struct {
 	clients  int
 	probes   map[string]int64
 	onEvent  []func(m *Machine, e event.Event)
-	onDisk   func(m *Machine, c simdisk.Change)
+	onDisk   []func(m *Machine, c simdisk.Change)
 	onStep   func()
 	fields   event.Fields
 }
@@ -76,8 +76,8 @@ func (w *World) Probes() map[string]int64 { return w.probes }
 // OnEvent calls fn for every event of every node, as it happens.
 func (w *World) OnEvent(fn func(m *Machine, e event.Event)) { w.onEvent = append(w.onEvent, fn) }
 
-// OnDiskChange calls fn for every write, sync and rename on every machine, as it takes effect.
-func (w *World) OnDiskChange(fn func(m *Machine, c simdisk.Change)) { w.onDisk = fn }
+// OnDiskChange calls fn for every write, sync, truncation, rename and removal on every machine, as it takes effect.
+func (w *World) OnDiskChange(fn func(m *Machine, c simdisk.Change)) { w.onDisk = append(w.onDisk, fn) }
 
 // OnStep makes Run call fn between the scheduler's steps, outside any task.
 func (w *World) OnStep(fn func()) { w.onStep = fn }

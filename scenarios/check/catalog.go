@@ -20,6 +20,7 @@ func All() []harness.Check {
 		new(counters),
 		new(groupSessions),
 		new(promises),
+		new(powerLosses),
 		restores{}, // this check and those after it come last, because they run only if all others have passed
 		new(disaster.Check),
 		new(disaster.Rollback),

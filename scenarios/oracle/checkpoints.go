@@ -30,18 +30,27 @@ func (g *Recovery) checkCrashState() {
 	}
 	g.CheckHighWatermarks()
 	for _, path := range g.Dirs() {
-		g.checkIntact(path+"/leader-epoch-checkpoint", validEpochs)
-		g.checkIntact(path+"/partition.metadata", func(b string) bool { return strings.HasPrefix(b, "version: 0\ntopic_id: ") })
-		if !g.s.Intact(checker.DurableFiles, path) {
-			continue
-		}
-		p := g.ParseSealed(path)
-		point := g.ReadCheckpoint(Parent(path) + "/recovery-point-offset-checkpoint")[Base(path)]
-		start := g.ReadCheckpoint(Parent(path) + "/log-start-offset-checkpoint")[Base(path)]
-		g.r.Verdict.Merge(p.CheckSealed(point, store.Options{
-			IndexIntervalBytes: g.Interval[topicOf(Base(path))], LogStartOffset: start, Unindexed: g.rebuilding[path], Repaired: g.repaired[Base(path)],
-		}))
+		g.checkFolderCrashState(path)
 	}
+}
+
+// checkFolderCrashState is checkCrashState for one partition. It returns the expected result of the log's recovery, which is empty
+// if a fault has spoiled the folder.
+func (g *Recovery) checkFolderCrashState(path string) store.Recovered {
+	g.checkIntact(path+"/leader-epoch-checkpoint", validEpochs)
+	g.checkIntact(path+"/partition.metadata", func(b string) bool { return strings.HasPrefix(b, "version: 0\ntopic_id: ") })
+	if !g.s.Intact(checker.DurableFiles, path) {
+		return store.Recovered{}
+	}
+
+	p := g.ParseSealed(path)
+	point := g.ReadCheckpoint(Parent(path) + "/recovery-point-offset-checkpoint")[Base(path)]
+	start := g.ReadCheckpoint(Parent(path) + "/log-start-offset-checkpoint")[Base(path)]
+	g.r.Verdict.Merge(p.CheckSealed(point, store.Options{
+		IndexIntervalBytes: g.Interval[topicOf(Base(path))], LogStartOffset: start, Unindexed: g.rebuilding[path], Repaired: g.repaired[Base(path)],
+	}))
+	_, clean := g.Files.ReadFile(Parent(path) + "/.kafka_cleanshutdown")
+	return p.Recover(point, start, clean)
 }
 
 // CheckHighWatermarks checks that each replica's checkpointed high watermark is within its log (I14). It skips

@@ -74,13 +74,14 @@ func (rt *Runtime) Audit(check func()) { rt.audits = append(rt.audits, check) }
 
 // AuditIfIdle runs the checks registered with Audit, if every task of the process is parked. The caller must
 // ensure that no task is waiting for the disk, because such a task is parked in the middle of its work.
-func (rt *Runtime) AuditIfIdle() {
+func (rt *Runtime) AuditIfIdle() (idle bool) {
 	if !rt.idle() {
-		return
+		return false
 	}
 	for _, check := range rt.audits {
 		check()
 	}
+	return true
 }
 
 // Account is a resource that a process must give back; see task.Account.

@@ -229,6 +229,7 @@ func (f *file) Truncate(t *task.T, size int64) error {
 		f.m.d.note(trace.DiskTruncate, f.n.id, uint64(size), 0)
 		f.n.mtime = f.m.rt.UnixMilli()
 		f.n.truncate(f.m.d, size)
+		f.m.d.changed(Change{Kind: Truncated, File: File{f.m.d, f.n}, Path: f.path})
 	}
 	return f.finish(t, c, "truncate", err)
 }

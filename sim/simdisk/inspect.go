@@ -32,12 +32,16 @@ func (d *Disk) ReadDurable(name string) ([]byte, bool) {
 	if n.isDir {
 		return nil, false
 	}
+	return n.durableBytes(), true
+}
+
+func (n *inode) durableBytes() []byte {
 	return n.bytes(n.durSize, func(s *sector) *block {
 		if s.dirty || s.lost {
 			return s.old
 		}
 		return s.cur
-	}), true
+	})
 }
 
 func (n *inode) bytes(size int64, pick func(*sector) *block) []byte {

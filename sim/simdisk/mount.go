@@ -360,6 +360,7 @@ func (m *Mount) Remove(t *task.T, path string) error {
 		}
 		m.d.unlink(dir, name, n)
 		m.d.noteName(trace.DiskRemove, n.id, path)
+		m.d.changed(Change{Kind: Removed, Path: path})
 		return nil
 	})
 }

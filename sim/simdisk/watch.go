@@ -9,15 +9,17 @@ const (
 	Synced
 	SyncedDir
 	Renamed
+	Removed
+	Truncated
 )
 
 // Change describes the effect of a disk call. The function registered with [Disk.Watch] receives it before the
 // call returns.
 type Change struct {
 	Kind ChangeKind
-	// File is the file that was written or synced.
+	// File is the file that was written, synced or truncated.
 	File File
-	// Path is the name that File was opened with. For SyncedDir it is the directory, and for Renamed the new name.
+	// Path is the name that File was opened with. For SyncedDir it is the directory, for Renamed the new name, and for Removed the old one.
 	Path string
 	// From and To bound the bytes that were written.
 	From, To int64

@@ -202,7 +202,7 @@ func (l *Ledger) changed(m *sim.Machine, c simdisk.Change) {
 		for _, fn := range l.onRename {
 			fn(s, c.Path)
 		}
-	default:
+	case c.Kind == simdisk.Synced, c.Kind == simdisk.SyncedDir:
 		if seg := l.files[c.File]; seg != nil && seg.flushed < len(seg.batches) {
 			seg.flushed = len(seg.batches)
 			l.syncing[s] = append(l.syncing[s], seg)
