@@ -129,6 +129,7 @@ const (
 	ReadyOnlyInSync       = "ready-before-in-sync"
 	CleanStop             = "clean-stop"
 	KafkaErrorCodes       = "codes"
+	AnswersComplete       = "wrong-answer"
 	StaleRequestsFenced   = "fencing"
 	OfflineRepairSafe     = "offline-repair"
 	TimelyExpiry          = "expiry"

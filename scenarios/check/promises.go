@@ -1,6 +1,7 @@
 package check
 
 import (
+	"seedlog/scenarios/check/answers"
 	"seedlog/scenarios/check/deadline"
 	"seedlog/scenarios/check/effort"
 	"seedlog/scenarios/check/promise"
@@ -8,15 +9,17 @@ import (
 	"seedlog/scenarios/observers/ledger"
 )
 
-// promises runs the checks of three packages. Package promise verifies acknowledgements and state transitions as
-// they happen. Package deadline verifies documented time bounds, and package effort the bounds of background work.
+// promises runs the checks of four packages. Package promise verifies acknowledgements and state transitions as
+// they happen, and package answers the errors, lists and lookups.
+// Package deadline verifies documented time bounds, and package effort the bounds of background work.
 // The checks of the audit trail and of topic policies start here too, because they need the same ledger.
 type promises struct{ effort *effort.Watcher }
 
 func (p *promises) Start(r *harness.Run) {
 	l := ledger.New(r)
 	tap := r.Wire()
-	promise.Watch(r, l, tap)
+	wasCut := promise.Watch(r, l, tap)
+	answers.Watch(r, l, tap, wasCut)
 	deadline.Watch(r, l, tap)
 	p.effort = effort.Watch(r, l)
 	watchAudit(r, l, tap)

@@ -30,10 +30,13 @@ func (s *Server) exitHasCause(err error) bool {
 	if err == nil {
 		return s.StopAsked()
 	}
-	return s.failedDiskCalls() > s.failedAtStart ||
+	return s.DiskHasFailed() ||
 		(s.r.BlackBox != nil && s.r.BlackBox.damaged == s) ||
 		(s.r.Cluster != nil && s.r.Cluster.Mixed && (errors.Is(err, quorum.ErrUnsupported) || errors.Is(err, kerr.UnsupportedVersion)))
 }
+
+// DiskHasFailed reports whether a fault has failed a disk call since the server's process started.
+func (s *Server) DiskHasFailed() bool { return s.failedDiskCalls() > s.failedAtStart }
 
 // failedDiskCalls counts the calls that faults have failed on the server's disk.
 func (s *Server) failedDiskCalls() (n int64) {

@@ -35,6 +35,7 @@ func All() []Workload {
 		logins,
 		setupOnly(drawStandard),
 		setupOnly(drawEagerProducers),
+		setupOnly(drawAskers),
 		setupOnly(drawOperators),
 		setupOnly(drawReplicaTrimmer),
 		setupOnly(drawModels),

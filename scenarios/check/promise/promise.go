@@ -32,8 +32,9 @@ type watcher struct {
 	truncations map[*ledger.Log][]truncation
 }
 
-// Watch starts this package's checks. It must be called before the run creates its nodes.
-func Watch(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap) {
+// Watch starts this package's checks. It must be called before the run creates its nodes. The function that it returns
+// reports whether a group or transactional id has lost both its old and its new records in a coordinator's log.
+func Watch(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap) (wasCut func(log *ledger.Log, id string) bool) {
 	w := &watcher{r: r, l: l, snapshots: map[*harness.Server]int64{}}
 	w.watchAnomalies()
 	w.watchReplicas()
@@ -65,6 +66,7 @@ func Watch(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap) {
 			}
 		}
 	})
+	return w.wasTruncated
 }
 
 func (w *watcher) watchAnomalies() {

@@ -1,0 +1,142 @@
+package answers
+
+import (
+	"os"
+	"regexp"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/client/wire"
+	"seedlog/scenarios/harness"
+	"seedlog/scenarios/observers/ledger"
+	"seedlog/scenarios/observers/wiretap"
+	"seedlog/scenarios/script"
+)
+
+// The page of APIs is generated from the node's table, and a test of package api keeps it current.
+func TestEveryServedAPIHasARule(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/apis.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	served := regexp.MustCompile(`(?m)^\| (\d+) \|`).FindAllSubmatch(page, -1)
+	for _, row := range served {
+		key, _ := strconv.Atoi(string(row[1]))
+		if a := apis[kmsg.Key(key)]; a == nil || len(a.refusals) == 0 {
+			t.Errorf("%s has no row with its errors in table.go", kmsg.Key(key).Name())
+		}
+	}
+	if len(served) != len(apis) {
+		t.Errorf("the node serves %d APIs, and table.go has %d", len(served), len(apis))
+	}
+}
+
+// forgery is a response that a test puts in a broker's mouth.
+type forgery struct {
+	name     string
+	from     int32
+	request  kmsg.Request
+	response kmsg.Response
+	want     string // the violated invariant, or ""
+}
+
+func listed(topic string, code int16, offset int64) kmsg.Response {
+	result := kmsg.ListOffsetsResponseTopicPartition{ErrorCode: code, Offset: offset, Timestamp: -1}
+	return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsResponseTopicPartition{result}}}}
+}
+
+func epochEnd(end int64) kmsg.Response {
+	results := []kmsg.OffsetForLeaderEpochResponseTopicPartition{{EndOffset: end}}
+	return &kmsg.OffsetForLeaderEpochResponse{Topics: []kmsg.OffsetForLeaderEpochResponseTopic{{Topic: "orders", Partitions: results}}}
+}
+
+// Node 1 leads the topic "orders", which has ten committed records, and node 2 follows it. Most forgeries come in pairs, which differ
+// only in the fact that makes the response right.
+func TestAnAnswerMustFitWhatTheBrokerHad(t *testing.T) {
+	latest := wire.ListOffsets(7, "orders", 0, timeLatest)
+	byTime := wire.ListOffsets(7, "orders", 0, 0)
+	inEpoch := func(epoch int32) kmsg.Request {
+		req := wire.ListOffsets(7, "orders", 0, timeLatest)
+		req.Topics[0].Partitions[0].CurrentLeaderEpoch = epoch
+		return req
+	}
+	const wrongCode, wrongAnswer = checker.KafkaErrorCodes, checker.AnswersComplete
+
+	judgeForgeries(t, []forgery{
+		{"the leader has the latest offset", 1, latest, listed("orders", 0, 10), ""},
+		{"a follower has it", 2, latest, listed("orders", 0, 10), wrongAnswer},
+		{"the leader has an older one", 1, latest, listed("orders", 0, 9), wrongAnswer},
+		{"the partition has no result", 1, latest, &kmsg.ListOffsetsResponse{}, wrongAnswer},
+
+		{"a follower does not lead", 2, latest, listed("orders", kerr.NotLeaderForPartition.Code, -1), ""},
+		{"the leader does not lead", 1, latest, listed("orders", kerr.NotLeaderForPartition.Code, -1), wrongCode},
+		{"a missing topic is unknown", 3, wire.ListOffsets(7, "none", 0, timeLatest), listed("none", kerr.UnknownTopicOrPartition.Code, -1), ""},
+		{"another broker's topic is unknown", 3, latest, listed("orders", kerr.UnknownTopicOrPartition.Code, -1), wrongCode},
+		{"a later epoch is unknown", 1, inEpoch(1), listed("orders", kerr.UnknownLeaderEpoch.Code, -1), ""},
+		{"the current epoch is fenced", 1, inEpoch(0), listed("orders", kerr.FencedLeaderEpoch.Code, -1), wrongCode},
+		{"a later epoch is served", 1, inEpoch(1), listed("orders", 0, 10), wrongAnswer},
+		{"a healthy disk fails", 1, latest, listed("orders", kerr.KafkaStorageError.Code, -1), wrongCode},
+		{"an error of another API", 2, latest, listed("orders", kerr.NotCoordinator.Code, -1), wrongCode},
+
+		{"a lookup finds the first record", 1, byTime, listed("orders", 0, 0), ""},
+		{"a lookup finds nothing", 1, byTime, listed("orders", 0, -1), wrongAnswer},
+		{"the epoch ends at the log end", 1, wire.EpochEnds(4, "orders", 0, -1, 0), epochEnd(10), ""},
+		{"the epoch has no end", 1, wire.EpochEnds(4, "orders", 0, -1, 0), epochEnd(-1), wrongAnswer},
+		{"there are no topics", 3, wire.Metadata(12), &kmsg.MetadataResponse{}, wrongAnswer},
+	})
+}
+
+// No broker has a shard, because __transaction_state does not exist.
+func TestOnlyACoordinatorMaySayThatItLacksSomething(t *testing.T) {
+	request := &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"payments"}}
+	refused := func(err *kerr.Error) kmsg.Response {
+		states := []kmsg.DescribeTransactionsResponseTransactionState{{TransactionalID: "payments", ErrorCode: err.Code}}
+		return &kmsg.DescribeTransactionsResponse{TransactionStates: states}
+	}
+	judgeForgeries(t, []forgery{
+		{"another broker coordinates", 1, request, refused(kerr.NotCoordinator), ""},
+		{"the id is not found", 1, request, refused(kerr.TransactionalIDNotFound), checker.KafkaErrorCodes},
+	})
+}
+
+func judgeForgeries(t *testing.T, forgeries []forgery) {
+	judged := 0
+	res := harness.Execute(harness.Scenario{Name: "forgeries", Run: func(r *harness.Run) {
+		w := newWatcher(r, ledger.New(r), func(*ledger.Log, string) bool { return false })
+		r.Wire().OnResponse(func(x *wiretap.Exchange) {
+			if v := w.judge(r.ServerNamed(x.Server), x); v != nil {
+				t.Errorf("a real response: %v", v)
+			}
+		})
+
+		script.Cluster(r, harness.Shape{Nodes: 3, Voters: 3}, func(s *script.Script) {
+			topic := s.ReplicatedTopic("orders", []int32{1, 2})
+			s.Produce(1, topic, -1, 10, nil)
+			s.AwaitHighWatermark(1, topic, 10)
+			s.Do("wait", time.Minute, func(t *task.T, _ *client.Env) { t.Sleep(t.Now().Add(time.Second)) })
+
+			for _, f := range forgeries {
+				x := &wiretap.Exchange{Request: f.request, Response: f.response, Asked: r.World.Trace.Count()}
+				got := ""
+				v := w.judge(s.Node(f.from), x)
+				if v != nil {
+					got = v.Invariant
+				}
+				judged++
+				if got != f.want {
+					t.Errorf("%s: the violation is %v, want %q", f.name, v, f.want)
+				}
+			}
+		})
+	}}, harness.Options{Seed: 1}, false)
+	if !res.OK() || judged != len(forgeries) {
+		t.Fatalf("%d responses were judged: %v", judged, res.Verdict)
+	}
+}
