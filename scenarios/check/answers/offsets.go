@@ -181,7 +181,7 @@ func (r *result) checkEpochEnd(log *ledger.Log, t *term, epoch int32, end int64)
 		return unless(end >= least, "the current epoch %d ends at %d, but the log had reached %d", epoch, end, least)
 	case end < 0:
 		return fmt.Errorf("the leader of epoch %d has no end for the epoch %d", t.epoch, epoch)
-	case end > max(t.start, startOf(log)):
+	case end > max(t.start, startOf(log, t)):
 		return fmt.Errorf("the epoch %d ends at %d, but the current one began at %d", epoch, end, t.start)
 	case r.everCompacted(log):
 		return nil // a replica that copied a compacted log begins each epoch at the first batch that it got

@@ -187,13 +187,13 @@ func outOfRange(r *result) bool {
 	if t == nil || asked == nil {
 		return true
 	}
-	return asked.FetchOffset < startOf(log) || asked.FetchOffset > t.committed.before(r.Asked) || asked.LastFetchedEpoch > t.epoch
+	return asked.FetchOffset < startOf(log, t) || asked.FetchOffset > t.committed.before(r.Asked) || asked.LastFetchedEpoch > t.epoch
 }
 
-// startOf returns the highest log start offset of any replica. An aged log has begun above 0.
-func startOf(log *ledger.Log) int64 {
+// startOf returns the highest log start offset of any replica, during a term. An aged log has begun above 0.
+func startOf(log *ledger.Log, t *term) int64 {
 	if len(log.Batches) == 0 {
-		return log.Start
+		return max(log.Start, t.start)
 	}
 	return max(log.Start, log.Batches[0].Base)
 }

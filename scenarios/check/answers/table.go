@@ -188,11 +188,11 @@ var shareAPIs = map[kmsg.Key]*api{
 	kmsg.AlterShareGroupOffsets:    {role: ofPartitions(groups.coordinates), refusals: ofShareOffsets},
 	kmsg.DeleteShareGroupOffsets:   {refusals: ofShareOffsets},
 
-	kmsg.InitializeShareGroupState:  {role: shares.coordinates, answersAll: true, refusals: ofShareWrites},
-	kmsg.ReadShareGroupState:        {role: shares.coordinates, answersAll: true, refusals: ofShareWrites},
-	kmsg.WriteShareGroupState:       {role: shares.coordinates, answersAll: true, refusals: ofShareWrites},
-	kmsg.DeleteShareGroupState:      {role: shares.coordinates, answersAll: true, refusals: ofShareWrites},
-	kmsg.ReadShareGroupStateSummary: {role: shares.coordinates, answersAll: true, refusals: ofShareState},
+	kmsg.InitializeShareGroupState:  {role: shares.coordinates, refusals: ofShareWrites},
+	kmsg.ReadShareGroupState:        {role: shares.coordinates, refusals: ofShareWrites},
+	kmsg.WriteShareGroupState:       {role: shares.coordinates, refusals: ofShareWrites},
+	kmsg.DeleteShareGroupState:      {role: shares.coordinates, refusals: ofShareWrites},
+	kmsg.ReadShareGroupStateSummary: {role: shares.coordinates, refusals: ofShareState},
 }
 
 // ofCluster are the errors of a request about the whole cluster.
@@ -237,7 +237,8 @@ var ofTokens = join(ofController, denied(kerr.DelegationTokenAuthorizationFailed
 	inMemory(kerr.DelegationTokenAuthDisabled, kerr.DelegationTokenRequestNotAllowed, kerr.DelegationTokenNotFound,
 		kerr.DelegationTokenOwnerMismatch, kerr.DelegationTokenExpired))
 
-var ofSettings = join(ofTopicChanges, denied(kerr.GroupAuthorizationFailed), defective(kerr.InvalidConfig, kerr.InvalidTopicException))
+var ofSettings = join(ofTopicChanges, denied(kerr.GroupAuthorizationFailed), defective(kerr.InvalidConfig, kerr.InvalidTopicException),
+	inMemory(kerr.BrokerIDNotRegistered))
 
 var ofVoterChanges = join(ofController, defective(kerr.InconsistentClusterID), inMemory(kerr.NotLeaderForPartition, kerr.DuplicateVoter, kerr.VoterNotFound))
 
