@@ -104,13 +104,19 @@ func (r *restartedReplica) upload(segments string) {
 			index.AddBatch(b, m.End+int64(i)+1, 1, remotelog.ChunkBytes)
 			batches = append(batches, b...)
 		}
-		m.ID.Sequence++
-		e, indexObject := index.Finish(m.ID, m.End, m.End+int64(len(word)), 0)
-		r.store.Set(m.Location.Key(remotelog.SegmentObject, e.Base, e.ID), batches)
-		r.store.Set(m.Location.Key(remotelog.IndexObject, e.Base, e.ID), indexObject)
-		m.Append(e, []epoch.Entry{{}})
+		r.storeSegment(&index, batches, m.End+int64(len(word)))
 	}
 	r.store.Set(m.Location.ManifestKey(), m.Encode())
+}
+
+// storeSegment stores the objects of the next remote segment, and adds it to r.manifest.
+func (r *restartedReplica) storeSegment(index *remotelog.Index, batches []byte, end int64) {
+	m := &r.manifest
+	m.ID.Sequence++
+	e, indexObject := index.Finish(m.ID, m.End, end, 0)
+	r.store.Set(m.Location.Key(remotelog.SegmentObject, e.Base, e.ID), batches)
+	r.store.Set(m.Location.Key(remotelog.IndexObject, e.Base, e.ID), indexObject)
+	m.Append(e, []epoch.Entry{{}})
 }
 
 // damage overwrites an object of the last remote segment with zeros.
