@@ -154,7 +154,12 @@ func (s *Scenario) checkReport(c *command) {
 	compare("lost offsets", want.Lost, got.Lost)
 	compare("undecided transactions", want.Undecided, got.Undecided)
 	compare("skipped offsets", want.Skipped, got.Skipped)
-	compare("gaps", want.Gaps, got.Gaps)
+	compare("number of gaps", len(want.Gaps), len(got.Gaps))
+	for i := range min(len(want.Gaps), len(got.Gaps)) {
+		if !gapAsPreviewed(got.Gaps[i], want.Gaps[i]) {
+			compare("gap", want.Gaps[i], got.Gaps[i])
+		}
+	}
 	compare("rewound offsets", want.Rewound, got.Rewound)
 	compare("recoverable records", want.Recoverable, got.Recoverable)
 	compare("number of groups", want.Groups, got.Groups)
@@ -169,6 +174,13 @@ func (c *command) restoredAsPreviewed(got, want restore.Partition) bool {
 		want.Bytes = got.Bytes
 		want.NewestMs = min(want.NewestMs, got.NewestMs)
 	}
+	return got == want
+}
+
+// gapAsPreviewed compares a partition's gap with that in the dry run. The estimate grows with the time since the last backup, so the
+// manual says that the restore's gap may end later.
+func gapAsPreviewed(got, want restore.Lost) bool {
+	want.End = max(want.End, got.End)
 	return got == want
 }
 

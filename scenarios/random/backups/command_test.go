@@ -7,6 +7,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/node/backup/restore"
 	"seedlog/scenarios/harness"
 	"seedlog/sim/sched"
 	"seedlog/sim/simstore"
@@ -38,5 +39,23 @@ func TestARestoreMustEndOnceItsStoreWorks(t *testing.T) {
 				t.Errorf("%s: finish returns %t with the verdict %v, want %t", c.name, got, r.Verdict, c.ends)
 			}
 		}}, harness.Options{Seed: 1}, false)
+	}
+}
+
+func TestOnlyTheEndOfAGapMayRiseAfterADryRun(t *testing.T) {
+	previewed := restore.Lost{Topic: "table", Start: 216, End: 135_256}
+	for _, c := range []struct {
+		name       string
+		start, end int64
+		passes     bool
+	}{
+		{"the same gap", 216, 135_256, true},
+		{"a later end", 216, 140_000, true},
+		{"an earlier end", 216, 135_255, false},
+		{"another start", 217, 140_000, false},
+	} {
+		if got := gapAsPreviewed(restore.Lost{Topic: "table", Start: c.start, End: c.end}, previewed); got != c.passes {
+			t.Errorf("%s: got %t, want %t", c.name, got, c.passes)
+		}
 	}
 }
