@@ -280,7 +280,7 @@ func (l *Log) load(t *task.T, s recovery.Stored, opts recovery.Log) (recovery.Lo
 		l.marked = got.Marked
 		l.shortening.noted = got.Shortened
 		l.shortening.content = shortened
-		l.shortening.givenBack.Store(false)
+		l.shortening.mustGiveBack.Store(got.Shortened)
 		l.tier.evicted = got.Eviction
 		l.hw = unresolved(-1)
 		l.setHW(max(s.HighWatermark, got.Committed, segs[0].Base))

@@ -57,8 +57,8 @@ func (w *writer) fillGap(t *task.T, leaderEpoch int32, to int64, cfg *Config) er
 // Shortening is the note with which an offline repair asks for a gap after a log that has lost its last records. The note is
 // the file layout.ShortenedFile, which holds the three numbers of a [Shortened] in decimal.
 type Shortening struct {
-	log       *Log
-	givenBack task.Bool
+	log          *Log
+	mustGiveBack task.Bool
 
 	// The log's mutex guards these.
 	noted   bool // the file exists
@@ -142,13 +142,16 @@ func (s *Shortening) Rewind(t *task.T, remoteEnd int64) error {
 //
 // Once it has succeeded, it does nothing until the log is loaded again, so that it does not undo the follower's fetches.
 func (s *Shortening) GiveBack(t *task.T) error {
-	if !s.Noted() || s.givenBack.Load() {
+	if !s.MustGiveBack() {
 		return nil
 	}
 	err := s.truncateLost(t)
-	s.givenBack.Store(err == nil)
+	s.mustGiveBack.Store(err != nil)
 	return err
 }
+
+// MustGiveBack reports whether the note exists, and GiveBack has not succeeded since the log was loaded. It needs no I/O.
+func (s *Shortening) MustGiveBack() bool { return s.mustGiveBack.Load() }
 
 func (s *Shortening) truncateLost(t *task.T) error {
 	if s.Emptied() {
@@ -226,6 +229,7 @@ func (s *Shortening) Forget(t *task.T) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	s.noted = false
+	s.mustGiveBack.Store(false)
 	s.content = Shortened{}
 	return nil
 }

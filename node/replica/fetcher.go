@@ -426,6 +426,12 @@ func (f *fetcher) pause(failures int) time.Duration {
 	return clock.Backoff{Min: most / 16, Max: most}.After(failures - 1)
 }
 
+// backOff counts a failure of the partition, and postpones its next fetch.
+func (x *followedPartition) backOff(now clock.Instant) {
+	x.failures++
+	x.retryAt = now.Add(x.f.pause(x.failures))
+}
+
 // handlePartition applies one partition's part of a Fetch response.
 func (f *fetcher) handlePartition(t *task.T, x *followedPartition, p *kmsg.FetchResponseTopicPartition) partition.Step {
 	a := partition.Answer{Code: p.ErrorCode, HighWatermark: p.HighWatermark, LogStart: p.LogStartOffset, ChecksStart: checksStart(p)}
@@ -469,8 +475,7 @@ func (f *fetcher) scheduleNext(t *task.T, x *followedPartition, step partition.S
 	case step == partition.AwaitMetadata:
 		f.abandon(x, x.p.follower.refusal(code, nil))
 	case step == partition.RetryLater:
-		x.failures++
-		x.retryAt = t.Now().Add(f.pause(x.failures))
+		x.backOff(t.Now())
 	case step == partition.Append:
 		if x.failures > 0 {
 			stuck.Resolve(f.env.events, x.p.follower.refusal(0, nil))

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -129,7 +130,16 @@ func (f *fetcher) fetchable(t *task.T, x *followedPartition, scope requestScope)
 		f.pool.takeOver(x)
 	}
 	x.subscription.Subscribe(&x.p.Appended, x)
-	at, err := x.p.follower.position(t, x.epoch)
+	err := x.p.follower.giveBack(t, x.epoch)
+	if err == nil {
+		at, err = x.p.follower.position(t, x.epoch)
+	} else if !errors.Is(err, errStaleFetch) && x.p.log.Err() == nil {
+		// The log is still online, so no reload would end an abandonment. The read may succeed later, or after a repair.
+		x.backOff(t.Now())
+		f.env.emit(x.p.follower.refusal(0, err))
+		return at, x.retryAt, false
+	}
+
 	switch {
 	case err != nil:
 		f.giveUp(x, err)

@@ -81,6 +81,23 @@ func (f *follower) position(t *task.T, epoch int32) (position, error) {
 	return position{offset: o.LogEnd, lastEpoch: o.LatestEpoch, logStart: o.LogStart}, nil
 }
 
+// giveBack removes the empty batches with which an offline repair has ended the log, so that the follower fetches those offsets
+// again. The fetcher must not send a position before it has succeeded, because a log that ends where the leader's does joins the ISR
+// at once.
+func (f *follower) giveBack(t *task.T, epoch int32) error {
+	if !f.log.Shortening().MustGiveBack() {
+		return nil
+	}
+
+	// Partition.follow holds the role gate until the last append of an earlier leadership has ended.
+	f.core.role.Enter(t)
+	defer f.core.role.Leave(t)
+	if !f.core.follows(epoch) {
+		return errStaleFetch
+	}
+	return f.log.Shortening().GiveBack(t)
+}
+
 // mustSync reports whether position would have to sync the log.
 func (f *follower) mustSync() bool {
 	return f.core.syncsEveryAppend() && f.log.SyncedEnd() < f.log.LogEndOffset()
@@ -280,6 +297,12 @@ func (f *follower) applyLeaderOffsets(t *task.T, epoch int32, asked position, le
 // behind reports whether the log ends below the leader's last known high watermark.
 func (f *follower) behind() bool { return f.log.LogEndOffset() < f.leaderHW.Load() }
 
+// mayServe reports whether consumers may read from the follower. They must neither get deleted records, nor skip offsets that an
+// offline repair has given up here, and that another replica may still have.
+func (f *follower) mayServe() bool {
+	return !f.missesDeletion() && !f.log.Shortening().MustGiveBack()
+}
+
 // missesDeletion reports whether a follower still holds records that DeleteRecords removed, and has not
 // fetched since the broker started.
 func (f *follower) missesDeletion() bool {
@@ -302,7 +325,7 @@ func (p *Partition) Serves(currentEpoch int32, anyReplica bool) (epoch int32, le
 	// They would see an old high watermark, or reset their offsets after OFFSET_OUT_OF_RANGE.
 	notElected := p.reg.LeaderEpoch >= 0 && p.reg.Leader != p.env.self
 	follows := p.leader == nil && !p.closed && notElected
-	if follows && anyReplica && !p.follower.missesDeletion() {
+	if follows && anyReplica && p.follower.mayServe() {
 		if err := partition.CheckEpoch(currentEpoch, p.reg.LeaderEpoch); err != nil {
 			return -1, false, fmt.Errorf("%s: %w", p, err)
 		}

@@ -139,16 +139,6 @@ func (p *Partition) follow(t *task.T, reg partition.Registration) {
 	p.role.Enter(t)
 	defer p.role.Leave(t)
 
-	// This comes before the first fetch, because a log that ends where the leader's does joins the ISR at once.
-	if reg.Leader >= 0 && p.log.Shortening().Noted() {
-		p.mu.Lock()
-		current := !p.closed && reg.LeaderEpoch >= p.reg.LeaderEpoch
-		p.mu.Unlock()
-		if current {
-			_ = p.log.Shortening().GiveBack(t) // after damage, the log is repaired and loaded again, and comes here once more
-		}
-	}
-
 	p.mu.Lock()
 	if p.closed || reg.LeaderEpoch < p.reg.LeaderEpoch {
 		p.mu.Unlock()
