@@ -449,3 +449,89 @@ func TestALostSnapshotIsNotRebuiltFromCachedDamage(t *testing.T) {
 		expectErr("the state after the damaged batch", err, segment.ErrBadBatch)
 	})
 }
+
+// Records above the recovery point may have been acknowledged. A repair must keep them, whichever of its reads fails once.
+func TestARepairLosesNoRecordToATransientReadError(t *testing.T) {
+	t.Run("damaged records", func(t *testing.T) { repairWithEachReadFailing(t, 70) })
+	t.Run("damaged length", func(t *testing.T) { repairWithEachReadFailing(t, 10) })
+}
+
+// repairWithEachReadFailing damages the given byte of the last batch below the recovery point.
+func repairWithEachReadFailing(t *testing.T, at int) {
+	// The empty batch before the damaged one makes the repair replace the segment, instead of overwriting the damaged bytes.
+	empty := record.AppendEmptyBatch(nil, record.Header{
+		BaseOffset: 20, LeaderEpoch: 3, MaxTimestamp: record.NoTimestamp,
+		ProducerID: record.NoProducerID, ProducerEpoch: record.NoProducerEpoch, BaseSequence: record.NoSequence,
+	})
+
+	// The damaged batch ends about 30 bytes before the survey's first read does, so the next header needs a read of its own.
+	valueBytes := segment.ReplayChunk - 20*len(numberedBatch(0)) - len(empty) - record.HeaderSize - 45
+
+	for n, failed := 0, true; failed; n++ {
+		m := newMachine(t, 1)
+		m.boot(func(tk *task.T, env Env) {
+			l, good := newReplica(tk, env, 1), newReplica(tk, env, 2)
+			for _, replica := range []*Log{l, good} {
+				must(replica.AppendFollower(tk, empty))
+				must(replica.Append(tk, 3, logtest.Batch(1, valueBytes, 1, nil), Client))
+				must(replica.Append(tk, 3, numberedBatch(22), Client))
+				check(replica.Syncer().Flush(tk))
+				check(replica.Dir().Checkpoints().WriteRecoveryPoints(tk)) // a running log stores its last offset, 22
+			}
+			want := storedOffsets(tk, good)
+			m.rot(l, 20, len(empty)+at, 1)
+			check(l.Dir().Close(tk))
+
+			left, flaky := -1, env
+			flaky.Disk = flakyDisk{env.Disk, &left}
+			l = loadReplica(tk, flaky, 1)
+			ensure(l.Integrity().Unloaded(), "the start has not found the damage")
+			left = n
+			for range 2 { // the first attempt may fail
+				if l.Integrity().Survey(tk) == nil {
+					_ = l.Integrity().Repair(tk, peersOf(good), 0)
+				}
+			}
+			failed = left < 0
+			ensure(failed || n > 0, "no read failed")
+
+			_ = l.Dir().Close(tk) // the error may have taken the directory offline
+			got := storedOffsets(tk, loadReplica(tk, env, 1))
+			ensure(slices.Equal(got, want), "after read %d failed: offsets %v", n, got)
+		})
+	}
+}
+
+// A misdirected write has left a batch with another leader epoch, and the start of a second one. If the start took the second for a
+// torn write, and the first for proof that the stored epochs are outdated, it would serve another log's records.
+func TestAPartOfABatchConfirmsNoLeaderEpoch(t *testing.T) {
+	for name, appended := range map[string]int{"below the recovery point": 1, "above the recovery point": 3} {
+		t.Run(name, func(t *testing.T) {
+			m := newMachine(t, 1)
+			m.boot(func(tk *task.T, env Env) {
+				l, good := newReplica(tk, env, 1), newReplica(tk, env, 2)
+				for _, replica := range []*Log{l, good} {
+					for i := range appended {
+						must(replica.Append(tk, 3, numberedBatch(20+i), Client))
+					}
+					check(replica.Syncer().Flush(tk))
+				}
+				check(l.Dir().Close(tk))
+
+				at := l.LogEndOffset() - 2
+				size := len(numberedBatch(0))
+				foreign := slices.Concat(numberedBatch(998), numberedBatch(999))
+				record.Stamp(foreign, at, 7)
+				record.Stamp(foreign[size:], at+1, 7)
+				m.d.AddFlaw(layout.SegmentName(l.Path(), 0, layout.LogSuffix), at*int64(size), foreign[:size+30])
+
+				l = loadReplica(tk, env, 1)
+				ensure(l.Integrity().Unloaded(), "the start has accepted the batch at %d", at)
+				check(l.Integrity().Survey(tk))
+				check(l.Integrity().Repair(tk, peersOf(good), 0))
+				check(l.Integrity().Reload(tk))
+				ensure(l.LogEndOffset() > at && bytes.HasPrefix(readAll(tk, good, ToLogEnd), readAll(tk, l, ToLogEnd)), "the replicas differ")
+			})
+		})
+	}
+}

@@ -221,6 +221,16 @@ func (u *unsyncedSegment) checkTailHeader(t *task.T, sc *segment.Scanner, b *seg
 	}
 	u.jumped = u.jumped || gap
 
+	// As below the recovery point, only an intact batch confirms an epoch that the list does not have.
+	if otherEpoch && next.Epoch == b.LeaderEpoch {
+		confirmed, err := sc.IntactAt(t, b.End())
+		if err != nil {
+			return err
+		}
+		if !confirmed {
+			next.Epoch = epoch.None
+		}
+	}
 	if otherEpoch && !decision.CheckpointIsOld(listed, b.LeaderEpoch, next.Epoch) {
 		// A wrong epoch means damage, not a write torn by a crash.
 		why := fmt.Errorf("%w at position %d: offset %d has leader epoch %d, expected %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, b.LeaderEpoch, listed)

@@ -105,10 +105,11 @@ func (c *comparison) run(t *task.T) error {
 			more = err == nil && c.compare(t, b, own)
 			return more, err
 		})
-		if segment.IsDamage(err) && c.reached >= c.Point {
-			break // a torn write
+		// Only bytes that were read can show a torn write. After a read error, the rest of the file may hold acknowledged records.
+		if errors.Is(err, segment.ErrBadBatch) && c.reached >= c.Point {
+			break
 		}
-		if segment.IsDamage(err) {
+		if segment.IsDamage(err) && c.reached < c.Point {
 			c.Segment.Damage.Suspect(c.reached) // so that the next survey adds the new hole
 			return fmt.Errorf("%w: more damage was found during the repair: %w", logview.ErrInterrupted, err)
 		}

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -27,11 +28,27 @@ func holesRemain(t *task.T, x *segment.Extent) bool {
 func findHoles(t *task.T, x segment.Extent, note func(b *segment.Batch)) (holes []segment.Hole, err error) {
 	x.Holes = nil
 	err = x.Segment.WithLog(t, func(f disk.File) error {
-		sc := segment.NewScanner(f, 0, x.Size, segment.ReplayChunk, nil)
+		sc := segment.NewScanner(retryingFile{f}, 0, x.Size, segment.ReplayChunk, nil)
 		holes, err = scanHoles(t, &x, &sc, note)
 		return err
 	})
 	return holes, err
+}
+
+// surveyReads is how often a survey tries a read before it takes the bytes for damaged.
+const surveyReads = 3
+
+// retryingFile repeats the reads that fail with disk.ErrIO. A transient error would otherwise begin a hole, or hide the end of one.
+// A hole without an end covers the records above the recovery point too, and its repair drops them.
+type retryingFile struct{ disk.File }
+
+func (f retryingFile) ReadAt(t *task.T, p []byte, off int64) (n int, err error) {
+	for range surveyReads {
+		if n, err = f.File.ReadAt(t, p, off); !errors.Is(err, disk.ErrIO) {
+			break
+		}
+	}
+	return n, err
 }
 
 func scanHoles(t *task.T, x *segment.Extent, sc *segment.Scanner, note func(b *segment.Batch)) (holes []segment.Hole, err error) {

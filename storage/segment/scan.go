@@ -153,6 +153,20 @@ func (s *Scanner) Check(t *task.T, b *Batch) error {
 	return nil
 }
 
+// IntactAt reports whether a whole batch with a valid CRC begins at pos. It keeps the scanner's position. Any error comes from the disk.
+func (s *Scanner) IntactAt(t *task.T, pos int64) (bool, error) {
+	defer s.MoveTo(s.pos)
+	s.MoveTo(pos)
+	b, ok, err := s.Next(t)
+	if ok {
+		err = s.Check(t, &b)
+	}
+	if errors.Is(err, ErrBadBatch) {
+		return false, nil
+	}
+	return ok && err == nil, err
+}
+
 // Bytes reads all of b. The slice is valid until the next call.
 func (s *Scanner) Bytes(t *task.T, b *Batch) ([]byte, error) { return s.Peek(t, b.Pos, int(b.Bytes)) }
 

@@ -47,7 +47,7 @@ func IsDamage(err error) bool {
 type verifier struct {
 	*Extent
 	Next int64 // the offset after the previous batch
-	// unlisted is a leader epoch that consecutive batches carry although the epoch cache gives them a different
+	// unlisted is a leader epoch that consecutive intact batches carry although the epoch cache gives them a different
 	// epoch. Damage is unlikely to change two batches alike, so the cache is then assumed to be wrong. The value
 	// is -1 if there is no such epoch.
 	unlisted int32
@@ -120,8 +120,15 @@ func (v *verifier) VerifyHeader(t *task.T, sc *Scanner, b *Batch) error {
 			return fmt.Errorf("%w at position %d: offset %d is followed by %d", ErrBadBatch, b.Pos, b.LastOffset(), offset)
 		}
 		if otherEpoch && e == b.LeaderEpoch && e != v.Epochs.EpochFor(offset) {
-			v.unlisted = e
-			otherEpoch = false
+			// A misdirected write that ends within a batch leaves such a header too, so only an intact batch confirms the epoch.
+			confirmed, err := sc.IntactAt(t, b.End())
+			if err != nil {
+				return err
+			}
+			if confirmed {
+				v.unlisted = e
+				otherEpoch = false
+			}
 		}
 	}
 	if otherEpoch {
@@ -203,17 +210,11 @@ func (x Extent) Replay(t *task.T, pos int64, verified bool, visit Visitor) error
 	})
 }
 
-// Step reads and verifies the next batch. It makes up to three attempts if reading fails with disk.ErrIO.
-func (v *verifier) Step(t *task.T, sc *Scanner) (b Batch, err error) {
-	pos := sc.pos
-	for range 3 {
-		sc.pos = pos
-		if b, _, err = sc.Next(t); err == nil {
-			err = v.Verify(t, sc, &b)
-		}
-		if !errors.Is(err, disk.ErrIO) {
-			break
-		}
+// Step reads and verifies the next batch.
+func (v *verifier) Step(t *task.T, sc *Scanner) (Batch, error) {
+	b, _, err := sc.Next(t)
+	if err == nil {
+		err = v.Verify(t, sc, &b)
 	}
 	return b, err
 }
