@@ -83,10 +83,10 @@ func (p *process) survey() {
 	}
 	check(p.l.Integrity().Survey(p.t))
 	// Bytes that stay unreadable count as damage, and damage above the recovery point as a torn write. The replica
-	// fetches those records from its leader again.
+	// fetches those records from its leader again. One or two read errors must lose nothing.
 	point := p.l.SyncedEnd()
 	reachesPoint := slices.ContainsFunc(p.l.Integrity().Damage(), func(d storage.Damage) bool { return d.To == point })
-	if p.mc.faultFired && p.l.Integrity().Unloaded() && reachesPoint {
+	if p.mc.failures > 2 && p.l.Integrity().Unloaded() && reachesPoint {
 		p.doubt.minEnd = min(p.doubt.minEnd, point)
 	}
 }

@@ -59,6 +59,7 @@ type faults struct {
 	length     int
 	calls      int
 	faultFired bool // a call has failed
+	failures   int  // how many calls have failed
 	repeats    int  // how many more calls fail in the same way
 
 	// mayLoseUnsynced is set by a power loss or a sync that drops its data. The model clears it after the next load.
@@ -100,6 +101,7 @@ func (m *machine) fails(c simdisk.Call) bool {
 		m.kinds = []simdisk.Fault{c.Fault}
 		m.repeats = [...]int{0, 0, 1, 3}[m.t.Rand.IntN(4)]
 	}
+	m.failures++
 	m.mayLoseUnsynced = m.mayLoseUnsynced || c.Fault == simdisk.SyncForgets
 	m.t.Logf("  %v on %s in %s", c.Fault, c.Path, c.Site)
 	return true
@@ -109,6 +111,7 @@ func (m *machine) fails(c simdisk.Call) bool {
 // reports whether the operation ran to its end, which it must do unless a call has failed.
 func (m *machine) try(t *task.T, name string, operation func()) (done bool) {
 	m.faultFired = false
+	m.failures = 0
 	if !m.failing {
 		operation()
 		return true

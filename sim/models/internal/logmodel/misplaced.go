@@ -260,11 +260,7 @@ func (d *damagedLog) fillKeyed(lateEpoch int) {
 			pos += int64(len(b.Bytes))
 		}
 	}
-	if d.clean {
-		check(dir.CloseClean(d.t, 1))
-	} else {
-		check(errors.Join(l.Syncer().Flush(d.t), dir.Checkpoints().WriteRecoveryPoints(d.t), dir.Checkpoints().WriteHighWatermarks(d.t), dir.Close(d.t)))
-	}
+	d.close(l)
 }
 
 // keyedBatch returns a batch with a unique value. About half of the keys are the same, so that compaction leaves gaps.

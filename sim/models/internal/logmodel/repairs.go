@@ -59,6 +59,10 @@ func runRepairs(t *model.T) {
 		d.t = tk
 		d.env = env
 		d.clean = t.OneIn(2, "clean stop")
+		if t.OneIn(32, "outdated leader epochs") { // rarely, because that log is large
+			d.salvageWithOutdatedEpochs()
+			return
+		}
 		if t.OneIn(2, "misplaced batches") {
 			d.misplace()
 			return
@@ -137,14 +141,7 @@ func (d *damagedLog) fill() {
 			b = logtest.KeyedBatch(d.t.UnixMilli(), nil, "k="+string(b))
 			nests = true
 		}
-		record.Stamp(b, d.end, epoch)
-		must(l.AppendFollower(d.t, b))
-		s := l.Segments()[l.NumSegments()-1]
-		d.batches = append(d.batches, placedBatch{
-			Parsed: logtest.Parsed{Header: must(record.ParseHeader(b)), Bytes: b},
-			file:   layout.SegmentName(logFolder, s.BaseOffset, layout.LogSuffix), pos: s.Size - int64(len(b)), nests: nests,
-		})
-		d.end = l.LogEndOffset()
+		d.append(l, b, epoch, nests)
 		if d.end == 1 && r.IntN(2) == 0 { // as in a quiet topic
 			check(l.Roll(d.t))
 		}
@@ -153,6 +150,24 @@ func (d *damagedLog) fill() {
 	if idles {
 		d.t.Sleep(d.t.Now().Add(10 * time.Second))
 	}
+	d.close(l)
+}
+
+// append writes a batch at the end of the log, and notes its place.
+func (d *damagedLog) append(l *storage.Log, b []byte, epoch int32, nests bool) {
+	record.Stamp(b, d.end, epoch)
+	must(l.AppendFollower(d.t, b))
+	s := l.Segments()[l.NumSegments()-1]
+	d.batches = append(d.batches, placedBatch{
+		Parsed: logtest.Parsed{Header: must(record.ParseHeader(b)), Bytes: b},
+		file:   layout.SegmentName(logFolder, s.BaseOffset, layout.LogSuffix), pos: s.Size - int64(len(b)), nests: nests,
+	})
+	d.end = l.LogEndOffset()
+}
+
+// close makes the log durable, and closes it with a clean stop or as a crash would.
+func (d *damagedLog) close(l *storage.Log) {
+	dir := l.Dir()
 	if d.clean {
 		check(dir.CloseClean(d.t, 1))
 	} else {
