@@ -59,7 +59,10 @@ func Run(r *harness.Run) {
 
 	steps := []func(){w.crash, w.replaceAllDisks, w.repair, w.repair}
 	if len(w.brokers) > 1 {
-		steps = []func(){w.crash, w.replaceOneDisk, w.replaceAllDisks, w.electStale, w.electStale, w.replaceInSyncDisks, w.repair, w.repairBesideIntactCopies}
+		steps = []func(){
+			w.crash, w.replaceOneDisk, w.replaceAllDisks, w.electStale, w.electStale, w.replaceInSyncDisks,
+			w.repair, w.repairAfterQuickFailures, w.repairBesideIntactCopies,
+		}
 	}
 	w.write()
 	for range 2 + w.rng.IntN(4) {

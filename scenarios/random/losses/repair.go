@@ -25,8 +25,24 @@ const (
 )
 
 // repair damages the only replica that is in sync near its end, and repairs it offline. The others are stale, or get empty disks.
-func (w *walk) repair() {
-	s := w.stopLastCopy()
+func (w *walk) repair() { w.repairLastCopy(w.stopLastCopy()) }
+
+// repairAfterQuickFailures ends the last replica just after the others have stopped. Its checkpoints are then often older than their
+// logs, so the repair leaves it shorter than a stale replica, which wins the election.
+func (w *walk) repairAfterQuickFailures() {
+	last, others := w.pickOne()
+	w.writeAhead()
+	for _, id := range others {
+		w.Failed = w.Failed || !w.Stop(id)
+	}
+	w.awaitISR(last)
+	w.writeAhead()
+	w.end(last)
+	w.repairLastCopy(w.Node(last))
+}
+
+// repairLastCopy damages and repairs the log of s, and then starts all brokers.
+func (w *walk) repairLastCopy(s *harness.Server) {
 	batches := durableBatches(s)
 	if w.Failed || len(batches) == 0 {
 		return
@@ -61,9 +77,8 @@ func (w *walk) repair() {
 // repairBesideIntactCopies repairs a replica that has lost its last batches or segments, although the others have them. That must
 // lose nothing, even if the replica leads afterwards.
 func (w *walk) repairBesideIntactCopies() {
-	some, others := w.split()
-	s := w.Node(some[0])
-	others = append(others, some[1:]...)
+	id, others := w.pickOne()
+	s := w.Node(id)
 	w.Failed = w.Failed || !w.Stop(s.ID)
 	w.awaitISR(others...)
 	batches := durableBatches(s)
@@ -94,10 +109,15 @@ func (w *walk) repairBesideIntactCopies() {
 	w.asOperator("poll", func(t *task.T, e *client.Env) { w.check.PollAll(t, reuse.Through(t, e, w.topic, 0)) })
 }
 
+// pickOne returns a random broker, and the others.
+func (w *walk) pickOne() (id int32, others []int32) {
+	id = w.brokers[w.rng.IntN(len(w.brokers))]
+	return id, slices.DeleteFunc(slices.Clone(w.brokers), func(b int32) bool { return b == id })
+}
+
 // stopLastCopy leaves one broker in sync, and then ends it with a clean stop or a crash.
 func (w *walk) stopLastCopy() *harness.Server {
-	id := w.brokers[w.rng.IntN(len(w.brokers))]
-	others := slices.DeleteFunc(slices.Clone(w.brokers), func(b int32) bool { return b == id })
+	id, others := w.pickOne()
 	w.end(others...)
 	w.awaitISR(id)
 	if w.rng.IntN(2) == 0 {
