@@ -13,6 +13,7 @@ import (
 	"seedlog/storage/files"
 	"seedlog/storage/layout"
 	"seedlog/storage/record"
+	"seedlog/storage/segment"
 )
 
 // gapBatchOffsets is the most offsets that one empty batch of a gap covers. Relative offsets have 31 bits, so the first new
@@ -158,23 +159,12 @@ func (s *Shortening) truncateLost(t *task.T) error {
 		return s.Rewind(t, -1)
 	}
 
-	// The repair has put empty batches in the place of the lost ones. Only such batches are removed, whatever the note says.
+	// The repair has left a few empty batches among the lost offsets. Only such batches are removed, whatever the note says.
 	l := s.log
 	end := l.LogEndOffset()
-	cut := end
-	for cut > l.LocalStartOffset() {
-		data, err := l.ReadInto(t, cut-1, 1, ToLogEnd, true, nil)
-		if err != nil {
-			return err
-		}
-		h, err := record.ParseHeader(data)
-		if err != nil || h.Count > 0 || h.BaseOffset >= cut {
-			break
-		}
-		cut = h.BaseOffset
-	}
-	if cut == end {
-		return nil
+	cut, err := l.endOfRecords(t)
+	if err != nil || cut == end {
+		return err
 	}
 
 	// The old end is stored first. If this replica leads before it has caught up, its gap must begin above all that readers have seen.
@@ -188,6 +178,40 @@ func (s *Shortening) truncateLost(t *task.T) error {
 		return err
 	}
 	return l.TruncateTo(t, cut)
+}
+
+// endOfRecords returns the offset after the last local batch that has records, or else the local start. A log cannot be read
+// backwards across offsets that no batch covers, so this is a binary search.
+func (l *Log) endOfRecords(t *task.T) (int64, error) {
+	low, high := l.LocalStartOffset(), l.LogEndOffset()
+	for low < high {
+		middle := low + (high-low)/2
+		h, err := l.firstWithRecords(t, middle)
+		switch {
+		case err != nil:
+			return 0, err
+		case h.Count > 0:
+			low = h.NextOffset()
+		default:
+			high = middle
+		}
+	}
+	return low, nil
+}
+
+// firstWithRecords returns the header of the first batch that has records and reaches the offset. It is zero if there is none.
+func (l *Log) firstWithRecords(t *task.T, offset int64) (record.Header, error) {
+	for {
+		data, err := l.ReadInto(t, offset, 1, ToLogEnd, true, nil)
+		if err != nil || len(data) == 0 {
+			return record.Header{}, err
+		}
+		b, err := segment.ParseBatch(data)
+		if err != nil || b.Count > 0 {
+			return b.Header, err
+		}
+		offset = b.NextOffset()
+	}
 }
 
 // replace changes the note durably. A failure takes the log offline.

@@ -254,5 +254,9 @@ func TestSalvageKeepsTheEndOfALogThatHasLostTheSegmentsAfterAWideGap(t *testing.
 		ensure(len(found) == 1 && found[0].To == floor+1, "found %+v", found)
 		l = loadReplica(tk, env, 1)
 		ensure(l.Err() == nil && l.LogEndOffset() == floor+1 && l.Shortening().Noted(), "the log ends at %d: %v", l.LogEndOffset(), l.Err())
+
+		// A follower must fetch from its last record on, and not only from the segment with the repair's empty batch.
+		check(l.Shortening().GiveBack(tk))
+		expect("the end of a follower", l.LogEndOffset(), int64(20))
 	})
 }
