@@ -27,6 +27,7 @@ type restartedReplica struct {
 	task     *task.T
 	store    *simstore.Store
 	manifest remotelog.Manifest
+	env      storage.Env
 	log      *storage.Log
 	topic    config.Topic
 	leads    bool
@@ -50,10 +51,8 @@ func withReplica(t *testing.T, local, remote string, test func(r *restartedRepli
 		r.topic = cfg.Topic(map[string]string{"remote.storage.enable": "true", "retention.ms": "-1", "local.retention.bytes": "0"})
 		mount := simdisk.New(simdisk.Config{Rand: rt.Scheduler().Stream, ID: 1}).Mount(rt)
 		r.check(mount.MkdirAll(tk, "/data"))
-		dir, err := storage.OpenDir(tk, storage.Env{RT: rt, Disk: mount, Rand: rt.Rand("dir")}, "/data", storage.DirConfig{})
-		r.check(err)
-		r.log, err = dir.Open(tk, "orders", meta.UUID{1}, 0, storage.Config{Tiered: true})
-		r.check(err)
+		r.env = storage.Env{RT: rt, Disk: mount, Rand: rt.Rand("dir")}
+		r.open()
 		r.manifest.Location.Topic = r.log.TopicID()
 		r.write(local)
 		r.upload(remote)
@@ -62,11 +61,18 @@ func withReplica(t *testing.T, local, remote string, test func(r *restartedRepli
 			Config: func() *config.Config { return cfg }, Emit: func(event.Event) {},
 		}).NewPartition(r)
 		test(r)
-		r.check(dir.Close(tk))
+		r.check(r.log.Dir().Close(tk))
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+func (r *restartedReplica) open() {
+	dir, err := storage.OpenDir(r.task, r.env, "/data", storage.DirConfig{})
+	r.check(err)
+	r.log, err = dir.Open(r.task, "orders", meta.UUID{1}, 0, storage.Config{Tiered: true})
+	r.check(err)
 }
 
 func (r *restartedReplica) check(err error) {

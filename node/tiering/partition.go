@@ -134,7 +134,8 @@ func (p *Partition) refresh(t *task.T, v view) (*cachedManifest, error) {
 	// The log is consulted before the request. An eviction during the request may rely on a newer manifest, and would
 	// make the one that is read here look as if it had lost offsets.
 	log := p.replica.Log()
-	expected := log.Tier().HasEvicted() && log.LogStartOffset() < log.LocalStartOffset()
+	lacksStart := log.LogStartOffset() < log.LocalStartOffset() && !log.Shortening().Emptied() // lost segments prove no upload
+	expected := log.Tier().HasEvicted() && lacksStart
 	evicted := log.Tier().EvictedBelow()
 	s := cachedManifest{readInEpoch: v.LeaderEpoch, readAtLocalStart: log.LocalStartOffset()}
 	var err error
