@@ -44,7 +44,8 @@ type retryingFile struct{ disk.File }
 
 func (f retryingFile) ReadAt(t *task.T, p []byte, off int64) (n int, err error) {
 	for range surveyReads {
-		if n, err = f.File.ReadAt(t, p, off); !errors.Is(err, disk.ErrIO) {
+		n, err = f.File.ReadAt(t, p, off)
+		if !errors.Is(err, disk.ErrIO) {
 			break
 		}
 	}
