@@ -46,8 +46,9 @@ type application struct {
 	pause time.Duration
 }
 
-func newApplications(d *day, rng *rand.Rand) *applications {
-	a := &applications{stopwatch: newStopwatch(d), sentAt: map[string]time.Duration{}}
+func newApplications(w *stopwatch, rng *rand.Rand) *applications {
+	d := w.day
+	a := &applications{stopwatch: w, sentAt: map[string]time.Duration{}}
 	redirects := &redirects{stopwatch: a.stopwatch, servedAt: map[use]time.Duration{}}
 	a.history = libclient.History{Now: d.now, OnOutcome: redirects.note, OnReturn: func(op *contract.Op) {
 		d.r.NoteOperation(func() timeline.Entry {
@@ -178,6 +179,7 @@ func (a *application) newProducer(t *task.T, transactionalID string) *libclient.
 // rounds calls work after each pause, until it has been called once after the operator's work. The first round is not
 // timed, because the client then connects and looks everything up.
 func (a *application) rounds(t *task.T, op operation, work func()) {
+	a.changes.await(a.env.Name)
 	for round, last := 0, false; !last && sleep(t, a.env.Rand, a.pause/16, a.pause); round++ {
 		last = a.env.Enough()
 		for last && !a.r.Stopping && sleep(t, a.env.Rand, quietPause/2, quietPause) { // a reduced run ends a client early
@@ -239,6 +241,7 @@ func (a *application) consume(t *task.T, from libclient.Partition) {
 		op = followerDelivery
 	}
 
+	a.changes.await(a.env.Name)
 	for !a.env.Enough() && c.Alive() && !t.Stopping() {
 		for _, r := range c.Receive(t, at) {
 			if sent, timed := a.sentAt[r.ID]; timed {

@@ -7,6 +7,7 @@ import (
 	"seedlog/node/event"
 	"seedlog/node/quorum"
 	"seedlog/scenarios/harness"
+	"seedlog/scenarios/observers/ledger"
 )
 
 // budget is how long an operation may take.
@@ -53,26 +54,26 @@ var (
 // looks up the successor and connects to it. The followers do the same, and any of them may be too early once or twice.
 var move = budget{roundTrips: 20, diskCalls: 20, pauses: 750 * time.Millisecond}
 
-// unnoticed is how long after a change a quiet application may first run into it.
-const unnoticed = quietPause + 2*time.Second
-
 // stopwatch checks operations against their budgets.
 type stopwatch struct {
 	*day
-	// changedAt is when a node last began to stop, or applied a change of the metadata.
-	changedAt time.Duration
+	changes changeWindow
+	holds   holdWindows
 }
 
+// newStopwatch must be called before the run creates its nodes.
 func newStopwatch(d *day) *stopwatch {
 	w := &stopwatch{day: d}
-	d.r.OnFact(func(_ *harness.Server, fact any) {
-		if _, ok := fact.(quorum.Publishing); ok {
-			w.changedAt = w.now()
+	ledger.New(d.r).OnMetadata(func(v *ledger.Version) { w.holds.committed(v.Delta) })
+	d.r.OnFact(func(s *harness.Server, fact any) {
+		if f, ok := fact.(quorum.Publishing); ok {
+			w.changes.open(w.now())
+			w.holds.published(s.ID, f.Image.Offset, w.now())
 		}
 	})
 	d.r.Observe(func(_ *harness.Server, e event.Event) {
 		if state, ok := e.(event.NodeState); ok && state.Stage == "stopping" {
-			w.changedAt = w.now()
+			w.changes.open(w.now())
 		}
 	})
 	return w
@@ -83,13 +84,17 @@ func (d *day) now() time.Duration { return time.Duration(d.r.World.Now()) }
 // check fails the run if an operation that began at the given time and ends now has exceeded its budget.
 func (w *stopwatch) check(client string, op operation, began time.Duration) {
 	allowed := op.budget
+	if op == leaderWrite && w.holds.mayHold(began) {
+		allowed = write.budget
+	}
 	when := "in a steady cluster"
-	if began < w.changedAt+unnoticed || w.detours {
+	if !w.changes.closedBefore(began) || w.detours {
 		allowed = allowed.plus(move).plus(budget{pauses: w.load})
 		when = "during planned work"
 	} else {
 		w.r.World.Probe("steady-operation")
 	}
+	w.changes.finished(client, began, w.now())
 
 	if !w.pipelined {
 		allowed.roundTrips += allowed.replications

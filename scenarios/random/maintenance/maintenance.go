@@ -2,7 +2,7 @@
 // rolling restarts, elections, reassignments, new topics and partitions, and the removal and addition of nodes.
 //
 // So the checks have no exemptions. No acknowledged record is lost, even with acks=1. Every operation of an application
-// ends within its budget (budget.go). A stopping broker disconnects no active client (redirects.go). Each partition spans
+// ends within its budget (budget.go, windows.go). A stopping broker disconnects no active client (redirects.go). Each partition spans
 // as many zones as it can (zones.go), and a restarted broker gets its leaderships back (operator.go).
 package maintenance
 
@@ -57,13 +57,14 @@ func Run(r *harness.Run) {
 	}
 	d.configure(rng)
 	r.UseBlackBox()
+	stopwatch := newStopwatch(d)
 	if !r.StartCluster(shape) {
 		return
 	}
 	r.JudgeExits()
 	watchZones(r)
 
-	a := newApplications(d, rng)
+	a := newApplications(stopwatch, rng)
 	r.Description = fmt.Sprintf("round-trip=%v disk-call=%v stretched=%v busy=%v pipelined=%v detours=%v load=%v zones=%v; %s; %v; %s",
 		d.roundTrip, d.diskCall, d.stretched, d.busy, d.pipelined, d.detours, d.load, shape.Zones, r.Cluster.Text, r.TopicText, &a.Clients)
 	if !r.Verdict.OK() || !r.BlackBox.AwaitSteady() {

@@ -41,7 +41,7 @@ func addOperators(a *applications, rng *rand.Rand) *work {
 	steps := 2 + rng.IntN(3)
 	a.add(rng, "operator", func(t *task.T, app *application) {
 		o := newOperator(t, app)
-		for ; steps > 0 && sleep(t, o.Rand, 200*time.Millisecond, 2*unnoticed) && !o.Enough(); steps-- {
+		for ; steps > 0 && sleep(t, o.Rand, 200*time.Millisecond, 4*quietPause) && !o.Enough(); steps-- {
 			o.take(o.drawStep())
 		}
 		w.finished = true

@@ -52,7 +52,7 @@ func (c *redirects) note(client, addr string, key kmsg.Key, answered bool, code 
 	case code == kerr.CoordinatorLoadInProgress.Code && key != kmsg.TxnOffsetCommit:
 		// TxnOffsetCommit also gets this error in place of the transaction coordinator's NOT_COORDINATOR.
 		c.r.Rec.Failf(checker.ClientsRedirected, client, "%s is refused by %s during a short load", key.Name(), addr)
-	case code == kerr.ConcurrentTransactions.Code && c.now() > c.changedAt+unnoticed:
+	case code == kerr.ConcurrentTransactions.Code && c.changes.closedBefore(c.now()):
 		c.r.Rec.Failf(checker.BudgetsKept, client, "%s is refused by %s in a steady cluster, while the last transaction completes", key.Name(), addr)
 	case code == 0:
 		c.servedAt[u] = c.now()

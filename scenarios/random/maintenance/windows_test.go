@@ -1,0 +1,43 @@
+package maintenance
+
+import (
+	"testing"
+	"time"
+
+	"seedlog/node/meta"
+)
+
+func TestAChangeIsOverOnlyWhenEveryApplicationHasWorkedSince(t *testing.T) {
+	const changedAt = 10 * time.Second
+	for quietBegan, want := range map[time.Duration]bool{changedAt + time.Millisecond: true, changedAt - time.Millisecond: false} {
+		var c changeWindow
+		c.await("busy")
+		c.await("quiet")
+		c.open(changedAt)
+		c.finished("busy", 11*time.Second, 12*time.Second)
+		c.finished("quiet", quietBegan, 13*time.Second)
+
+		if got := c.closedBefore(time.Minute); got != want {
+			t.Errorf("the quiet application began at %v: closed=%t, want %t", quietBegan, got, want)
+		}
+		if c.closedBefore(12 * time.Second) {
+			t.Error("an operation that began within the window counts as steady")
+		}
+	}
+}
+
+// Broker 3 reads a notice at 31 s, and the controller stops before the election.
+func TestAHoldWithoutAnElectionLastsTenSeconds(t *testing.T) {
+	h := holdWindows{{HandOverNotice: meta.HandOverNotice{Leader: 3}, offset: 75}}
+	h.published(2, 75, 30*time.Second)
+	h.published(3, 74, 30*time.Second)
+	if h.mayHold(30 * time.Second) {
+		t.Error("a write may be held before the leader has read the notice")
+	}
+
+	h.published(3, 75, 31*time.Second)
+	h.published(3, 76, 35*time.Second)
+	if !h.mayHold(38*time.Second) || h.mayHold(42*time.Second) {
+		t.Error("the hold does not end between 38 s and 42 s")
+	}
+}
