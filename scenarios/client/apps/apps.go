@@ -225,6 +225,8 @@ func (a *Apps) ReadAll(t *task.T, env *client.Env) {
 			}
 			c := p.newClient()
 			c.Name = "reader-of-" + a.r.Servers[id-1].Name
+			// A reassignment that an operator has given up may take effect this late.
+			c.Reassigned = func() bool { return !slices.Contains(a.r.Cluster.Partition(part.String()).Replicas, id) }
 			c.ReadAll(t, part, a.r.Servers[id-1].Addr())
 			c.Close()
 		}

@@ -71,6 +71,8 @@ type Client struct {
 	Env     client.Env
 	Library *Library
 	History *History
+	// Reassigned, if set, reports whether the replica that ReadAll reads has left the partition. The leader then supplies the rest.
+	Reassigned func() bool
 	// Name identifies this client instance. Unlike Env.Name, it differs between the instances that run on one
 	// machine.
 	Name string

@@ -136,6 +136,9 @@ func (c *Client) ReadAll(t *task.T, p Partition, replica string) []contract.Reco
 	end := &Cursor{Partition: p}
 	c.Seek(t, end, Latest)
 	for at.Offset < end.Offset && c.Alive() && !t.Stopping() {
+		if c.Reassigned != nil && c.Reassigned() {
+			replica = ""
+		}
 		records, r := c.fetch(t, at, replica)
 		op.Records = append(op.Records, records...)
 		if r != reset {
