@@ -50,7 +50,6 @@ const (
 	ShortLagLimit
 	MissedSharePause
 	ReplacedCoordinator
-	UnreplicatedRecords
 	FutureDeletion
 	ExpiredDeletion
 	UnrecognizedRetry
@@ -177,8 +176,6 @@ var exemptions = [numExemptions]struct {
 		"Before it leads, a replica restores a marker from the remote log. That has the outcome, but not whether the coordinator bumped the producer epoch."},
 	ReplacedCoordinator: {"replaced-coordinator", TimeWindow, Generations, "generation-not-persisted",
 		"Until it learns of its successor, a group coordinator repeats its last generation and offsets. It can commit nothing."},
-	UnreplicatedRecords: {"unreplicated-records", OneKey, Contract, "old-folder-stays-eligible",
-		"The damaged node cannot repair this partition, and no other replica may lead it. The operator moves the folder away or restores its topic ID, as the contract says."},
 	UnrecognizedRetry: {"unrecognized-retry", OneKey, Contract, "gap-reported-at-once",
 		"This batch may have left both the leader's producer state and its local log. As in Kafka, its retry is out of order, and the producer stops."},
 	SecondQuorum: {"second-quorum", OneKey, Contract, "old-folder-stays-eligible",
@@ -187,8 +184,8 @@ var exemptions = [numExemptions]struct {
 		"A node whose clock was ahead recorded the deletion of these remote segments or of their topic. They stay until every clock has reached that time."},
 	ExpiredDeletion: {"expired-deletion", OneRange, RestoredRecords, "restore-drops-batch-after-gap",
 		"The cluster may have removed the objects of deleted records before this restore read them. The report may list them."},
-	StoppedMonitor: {"stopped-monitor", TimeWindow, Electable, "old-folder-stays-eligible",
-		"The monitor would blame a node for files that an operator has changed. It skips that node's files until it has recovered. After a disaster, it ends."},
+	StoppedMonitor: {"stopped-monitor", TimeWindow, Electable, "accepted-isr-alone",
+		"The monitor would blame a node for a disk that the scenario replaces or damages, so it ends then."},
 	RestoreOutage: {"restore-outage", TimeWindow, RestoredRecords, "restore-outage-drops-records",
 		"The object store denied this restore's first request, or failed for longer than a restore waits. The next attempt must succeed."},
 	DamagedBackup: {"damaged-backup", OneRange, RestoredRecords, "restore-drops-batch-after-gap",

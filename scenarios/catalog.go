@@ -36,6 +36,8 @@ const (
 	// Contract runs applications on a cluster, and checks what they see against the guarantees of
 	// docs/durability.md. Every violation fails the run, whichever faults were injected.
 	Contract = "contract"
+	// Mistakes is like Contract, with operators' mistakes. A node must refuse to go on, or lose nothing.
+	Mistakes = "mistakes"
 
 	tieredSuffix = "-tiered"
 )
@@ -46,6 +48,7 @@ var randomScenarios = slices.Concat([]harness.Scenario{
 	{Name: ClusterOfThree, Doc: "random settings, workloads and faults on three nodes", Run: random.ClusterOfThree},
 	{Name: ClusterOfOne, Doc: "random settings, workloads and faults on a cluster of one node", Run: random.ClusterOfOne},
 	{Name: Contract, Doc: "applications with realistic clients, under the faults that the contract covers", Run: random.Contract},
+	{Name: Mistakes, Doc: "the applications of contract, while an operator edits files, clones nodes or forms a second quorum", Run: random.Mistakes},
 	{Name: "maintenance", Doc: "applications without faults, while an operator restarts nodes and moves partitions", Run: maintenance.Run},
 	{Name: "saturation", Doc: "producers keep links or disks saturated, during restarts, moves and some faults", Run: saturation.Run},
 	{Name: "degraded", Doc: "a node is slow, distant or late, which must cost the producers little", Run: saturation.RunDegraded},

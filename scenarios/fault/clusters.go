@@ -21,8 +21,9 @@ func NewLinkedPlan(r, other *harness.Run, rng *rand.Rand, withMistakes bool) *Pl
 	p.enable(rng, rng.IntN(3), kindsNamed("store-errors", "store-outage", "store-errors-at-start"))
 	p.enable(rng, rng.IntN(3)/2, []kind{{name: "cluster-links", fault: clusterLinks{other}}})
 	p.enable(rng, rng.IntN(3)/2, []kind{{name: "coordinator-leaves-copy", fault: when{anyRun, (*Plan).moveCopyingCoordinator}}})
-	if withMistakes {
-		p.enable(rng, rng.IntN(3)/2, mistakes())
+	if withMistakes && rng.IntN(3) == 0 {
+		r.BlackBox.ExpectMistakes()
+		p.enable(rng, 1, mistakes())
 	}
 	return p
 }

@@ -17,33 +17,56 @@ var contractFaults = []string{
 	"kill-several", "rolling-restart", "txn-coordinator-failover", "stale-dns", roundTripName,
 }
 
-// NewContractPlan picks random faults and operator mistakes for a run that is checked through its clients (see
-// [harness.BlackBox]). If favorites is not nil, the plan has up to two of the faults named there, and at most
-// one other fault.
+// NewContractPlan picks random faults for a run that is checked through its clients (see [harness.BlackBox]). If favorites
+// names some of those faults, the plan has up to two of them, and at most one other fault.
 func NewContractPlan(r *harness.Run, rng *rand.Rand, favorites []string) *Plan {
 	p := &Plan{Run: r}
 	kinds := kindsNamed(contractFaults...)
 	retries := retryFaults()
 	p.enable(rng, rng.IntN(3)/2, deploymentFaults())
 	p.enable(rng, rng.IntN(3), kindsNamed("store-errors", "store-outage", "store-errors-at-start", unreadableDirName))
-	if all := slices.Concat(kinds, retries, mistakes()); favorites != nil {
+	all := slices.Concat(kinds, retries)
+	if favored := withNames(all, favorites); len(favored) > 0 {
 		p.enable(rng, rng.IntN(2), all)
-		p.enable(rng, 1+rng.IntN(2), slices.DeleteFunc(all, func(k kind) bool { return !slices.Contains(favorites, k.name) }))
+		p.enable(rng, min(1+rng.IntN(2), len(favored)), favored)
 		return p
 	}
 	p.enable(rng, rng.IntN(4), kinds)
 	p.enable(rng, rng.IntN(3), slices.DeleteFunc(kinds, func(k kind) bool { return !k.often }))
-	p.enable(rng, rng.IntN(4), mistakes())
 	p.enable(rng, 1+rng.IntN(2), retries)
 	return p
 }
 
+// NewMistakesPlan picks operator mistakes, and some faults of [NewContractPlan]. If favorites names mistakes, the plan has up to
+// two of those, and few other faults, so that a node often recovers and can suffer the next mistake.
+func NewMistakesPlan(r *harness.Run, rng *rand.Rand, favorites []string) *Plan {
+	favored := withNames(mistakes(), favorites)
+	if len(favored) == 0 {
+		p := NewContractPlan(r, rng, favorites)
+		p.enable(rng, 1+rng.IntN(3), mistakes())
+		return p
+	}
+
+	p := &Plan{Run: r}
+	p.enable(rng, rng.IntN(3)/2, deploymentFaults())
+	p.enable(rng, rng.IntN(3), kindsNamed("store-errors", "store-outage", "store-errors-at-start", unreadableDirName))
+	p.enable(rng, rng.IntN(2), slices.Concat(kindsNamed(contractFaults...), retryFaults(), mistakes()))
+	p.enable(rng, min(1+rng.IntN(2), len(favored)), favored)
+	if others := kindsNamed(favorites...); len(others) > 0 {
+		p.enable(rng, rng.IntN(2), others)
+	}
+	return p
+}
+
+// Planner is [NewContractPlan] or [NewMistakesPlan].
+type Planner func(r *harness.Run, rng *rand.Rand, favorites []string) *Plan
+
 // NewDefaultsPlan picks the faults for a run without settings. Each plan can destroy what one node has not synced or replicated.
 // A single node has no other copy, so it keeps its files.
-func NewDefaultsPlan(r *harness.Run, rng *rand.Rand) *Plan {
+func NewDefaultsPlan(r *harness.Run, rng *rand.Rand, forCluster Planner) *Plan {
 	p := &Plan{Run: r}
 	if len(r.Servers) > 1 {
-		p = NewContractPlan(r, rng, []string{"empty-volume", "power-loss", "kill-several"})
+		p = forCluster(r, rng, []string{"empty-volume", "power-loss", "kill-several"})
 	} else {
 		p.enable(rng, rng.IntN(4), kindsNamed("kill", "kill-in-recovery", "clean-restart", "pause", "disk-full", "reset", "message-delay", "slow-files"))
 		p.enable(rng, rng.IntN(3), retryFaults())
@@ -64,8 +87,11 @@ func (p *Plan) enable(rng *rand.Rand, n int, kinds []kind) {
 	}
 }
 
-func kindsNamed(names ...string) []kind {
-	return slices.DeleteFunc(catalog(), func(k kind) bool { return !slices.Contains(names, k.name) })
+func kindsNamed(names ...string) []kind { return withNames(catalog(), names) }
+
+// withNames returns those of the kinds that have one of the names.
+func withNames(kinds []kind, names []string) []kind {
+	return slices.DeleteFunc(slices.Clone(kinds), func(k kind) bool { return !slices.Contains(names, k.name) })
 }
 
 // retryFaults returns the faults that make clients and nodes repeat requests.

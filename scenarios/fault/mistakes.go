@@ -21,9 +21,8 @@ const (
 	metadataLog = "/data/" + oracle.MetadataDir
 )
 
-// mistakes returns the faults that imitate operator errors. They are used only in runs that judge the cluster
-// by what clients see (harness.BlackBox). Other runs inspect the disks, and would report the changed files as
-// a bug.
+// mistakes returns the faults that imitate operator errors. A run that has one must call
+// [harness.BlackBox.ExpectMistakes], because the checks of the disks would report the changed files as a bug.
 func mistakes() (kinds []kind) {
 	for _, m := range []*mistake{
 		emptyVolume(),
@@ -146,10 +145,7 @@ func (m *mistake) apply(p *Plan, v *volume) {
 	down := harness.LogUniform(v.rng, 10*time.Millisecond, 3*time.Second)
 	s.Crash(false)
 	v.files = s.Disk.Backup(wholeDisk)
-	p.Run.BlackBox.Unreplicated = map[string]bool{}
-	v.noteUnreplicated()
 	m.edit(v)
-	v.noteUnreplicated()
 	p.Run.BlackBox.Damage(s)
 	p.Run.BlackBox.ForgottenBefore = p.Run.BlackBox.AbridgedAt
 	if slices.Contains(v.changed, ".producers") && !slices.Contains(v.changed, ".snapshot") {
@@ -204,31 +200,6 @@ func segments(files simdisk.Backup) (folders [][]string) {
 		}
 	}
 	return folders
-}
-
-// noteUnreplicated adds to BlackBox.Unreplicated each partition whose last batch is only on this node.
-func (v *volume) noteUnreplicated() {
-	for _, folder := range segments(v.files) {
-		dir := path.Dir(folder[0])
-		batches, _, _ := logfile.Scan(v.files[folder[len(folder)-1]].Content)
-		if dir == metadataLog || len(batches) == 0 {
-			continue
-		}
-		if !slices.ContainsFunc(v.r.Servers, func(o *harness.Server) bool { return o != v.s && hasBatch(o, path.Base(dir), batches[len(batches)-1]) }) {
-			v.r.BlackBox.Unreplicated[path.Base(dir)] = true
-		}
-	}
-}
-
-func hasBatch(s *harness.Server, partition string, b logfile.Batch) bool {
-	files := simdisk.Backup{}
-	for _, dir := range s.Recovery.LogDirs {
-		maps.Copy(files, s.Disk.Backup(dir+"/"+partition))
-	}
-	return slices.ContainsFunc(slices.Concat(segments(files)...), func(name string) bool {
-		batches, _, _ := logfile.Scan(files[name].Content)
-		return slices.ContainsFunc(batches, func(o logfile.Batch) bool { return o.Epoch == b.Epoch && o.Last >= b.Last })
-	})
 }
 
 // replaceFolders replaces the folders of random logs with those in the given backup. It sometimes also
@@ -346,11 +317,7 @@ func (v *volume) flipLastOffsets() {
 		batches, _, _ := logfile.Scan(v.files[name].Content)
 		if _, gaps := v.files[path.Dir(name)+"/offset-gaps-pending"]; !gaps && len(batches) > 0 && batches[len(batches)-1].Pos >= v.s.Disk.DurableEnd(name) {
 			last := &batches[len(batches)-1]
-			bit := byte(1) << v.rng.IntN(4)
-			if base := last.Base | int64(bit); base != last.Base {
-				v.r.BlackBox.Inspector.Misplace(path.Base(path.Dir(name)), last, base)
-			}
-			v.files[name].Content[last.Pos+7] |= bit
+			v.files[name].Content[last.Pos+7] |= 1 << v.rng.IntN(4)
 			v.changed = append(v.changed, name)
 		}
 	}

@@ -27,13 +27,18 @@ func (c *Cluster) ElectEmptyReplicas() {
 	r.World.Sched.At(r.World.Now().Add(time.Second), c.ElectEmptyReplicas)
 }
 
-// allReplicasEmpty reports whether a partition with a replica on a replaced disk has no record left. A run that does not read the
-// disks knows that only of a sole replica.
+// allReplicasEmpty reports whether a partition with a replica on a replaced disk has no record left. The other
+// replicas may be empty because they have crashed before they could create their logs.
 func (c *Cluster) allReplicasEmpty(p *cluster.Partition) bool {
-	if c.r.Monitor == nil {
-		return len(p.Replicas) == 1
+	if c.r.Monitor != nil {
+		return c.r.Monitor.Replicas.Empty(p)
 	}
-	return c.r.Monitor.Replicas.Empty(p)
+	return len(p.Replicas) == 1 || !slices.ContainsFunc(p.Replicas, func(id int32) bool { return c.r.Servers[id-1].hasRecords(p.Name()) })
+}
+
+// hasRecords reports whether the node's log of a partition ends above offset 0.
+func (s *Server) hasRecords(partition string) bool {
+	return slices.ContainsFunc(s.Recovery.LogDirs, func(dir string) bool { return hasFetched(s.Disk.List(dir + "/" + partition)) })
 }
 
 func (c *Cluster) forceElection(p *cluster.Partition) {

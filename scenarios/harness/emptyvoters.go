@@ -29,14 +29,13 @@ type emptyVoters struct {
 
 // EditFiles calls edit, which changes the files of the stopped node s.
 func (b *BlackBox) EditFiles(s *Server, edit func()) {
-	b.Inspector.Edit(s.ID, edit)
+	edit()
 
 	empty := slices.DeleteFunc(slices.Clone(b.r.Servers), func(o *Server) bool {
 		return hasFetched(o.Disk.List(o.Recovery.LogDirs[0] + "/" + oracle.MetadataDir))
 	})
 	if s.Voter && slices.Contains(empty, s) && slices.ContainsFunc(empty, func(o *Server) bool { return o != s && o.Voter }) {
 		b.r.World.Probe("two-empty-voters")
-		b.Inspector.Stop() // it knows only one metadata log
 		b.emptyVoters = emptyVoters{strangers: empty, informed: map[*Server]bool{}}
 	}
 }
@@ -59,7 +58,7 @@ func (v *emptyVoters) noteLeader(s *Server) {
 	}
 }
 
-// hasFetched reports whether the files of a metadata folder show a log that ends above offset 0.
+// hasFetched reports whether the files of a folder show a log that ends above offset 0.
 func hasFetched(files []disk.Info) bool {
 	return slices.ContainsFunc(files, func(f disk.Info) bool {
 		base, isSegment := strings.CutSuffix(f.Name, ".log")

@@ -111,14 +111,6 @@ func (g *Monitor) FolderRemoved(s *Node, path string) {
 	g.Replicas.Erased(s.ID, func(name string) bool { return name == Base(path) })
 }
 
-// edited records that an operator has changed the files of a stopped server, and reads them anew.
-func (g *Monitor) edited(s *Node) {
-	s.edited = true
-	g.Wiped(s)
-	g.Refresh()
-	g.storedStarts(s)
-}
-
 // Wiped records that a server's disk was replaced by an empty one.
 func (g *Monitor) Wiped(s *Node) {
 	for path, w := range g.logs[s.ID-1] { //order: each is forgotten

@@ -28,7 +28,7 @@ type watched struct {
 // read updates w from the disk. It tolerates torn batch headers only while the process is not serving yet,
 // after a failed sync has dropped data, or after an operator has changed the files.
 func (w *watched) read(s *Node, path string) (kept int, changed bool) {
-	return w.Update(s.Segments, path, s.r.archives.of(Base(path), w.id), !s.serves || s.dropped() || s.edited)
+	return w.Update(s.Segments, path, s.r.archives.of(Base(path), w.id), !s.serves || s.dropped())
 }
 
 // folder is the result of scanning a partition's folder. A node may have several for one replica: a move

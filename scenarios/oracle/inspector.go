@@ -3,7 +3,6 @@ package oracle
 import (
 	"seedlog/checker"
 	"seedlog/checker/cluster"
-	"seedlog/checker/logfile"
 	"seedlog/node/config"
 	"seedlog/node/event"
 	"seedlog/scenarios/client"
@@ -55,37 +54,6 @@ func (x *Inspector) scanLater() {
 	})
 }
 
-// Edit calls edit, which changes the files of a stopped node as an operator does. Until [Inspector.Recovered], the
-// checks of that node's own files are excused. Its replicas count as lost until they are back in sync, as on a new disk.
-// The checks of the metadata log, of new leaders and of the other nodes go on.
-func (x *Inspector) Edit(id int32, edit func()) {
-	if x.active() {
-		x.own.Monitor.Check()
-		x.stopIfFailed()
-	}
-	edit()
-	if x.active() {
-		x.run.World.Probe("monitor-saw-edit")
-		x.own.Monitor.edited(x.own.nodes[id-1])
-	}
-}
-
-// Misplace records that an edit raises the base offset of one copy of a batch. The offsets that it then skips are no gap of
-// compaction, even once another replica has compacted them.
-func (x *Inspector) Misplace(partition string, b *logfile.Batch, base int64) {
-	if x.active() {
-		x.own.Archive(partition).Misplace(b, base)
-	}
-}
-
-// Recovered records that a node has restored all that it had lost.
-func (x *Inspector) Recovered(id int32) {
-	if x.active() && x.own.nodes[id-1].edited {
-		x.run.World.Probe("monitor-resumed")
-		x.own.nodes[id-1].edited = false
-	}
-}
-
 // AskedUnclean records that an operator has asked for an unclean election in a topic.
 func (x *Inspector) AskedUnclean(topic string) {
 	if x.active() {
@@ -94,7 +62,7 @@ func (x *Inspector) AskedUnclean(topic string) {
 	}
 }
 
-// Stop ends all checks early, which counts as an exemption. Call it before a change that [Inspector.Edit] cannot describe,
+// Stop ends all checks early, which counts as an exemption. Call it before a disk is replaced or damaged,
 // because the Monitor would take that change for a node's mistake.
 func (x *Inspector) Stop() {
 	if x.active() {

@@ -8,7 +8,6 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/cluster"
 	"seedlog/checker/logfile"
-	"seedlog/node/config"
 	"seedlog/scenarios/client"
 	"seedlog/sim"
 	"seedlog/sim/sched"
@@ -67,50 +66,13 @@ func TestTheInspectorOverlooksLostMetadataOnlyAfterItsStop(t *testing.T) {
 	}
 }
 
-func TestTheInspectorExcusesAnEditedNodeOnlyUntilItHasRecovered(t *testing.T) {
-	const checkpoint = "/data/recovery-point-offset-checkpoint"
-	cfg := new(config.Config)
-	cfg.LogDirs = []string{"/data"}
-	for _, recovered := range []bool{false, true} {
-		x, d := inspectedVoter(t)
-		x.Edit(1, func() { d.WriteFile(checkpoint, []byte("torn")) })
-		if recovered {
-			x.Recovered(1)
-		}
-		x.BeforeBoot(1, cfg)
-		x.Finish()
-
-		if v := x.run.Verdict; v.OK() == recovered {
-			t.Errorf("recovered=%t: got the violations %v", recovered, v.Violations)
-		}
-	}
-}
-
-func TestTheInspectorWatchesTheMetadataOfAnEditedNode(t *testing.T) {
-	for _, byOperator := range []bool{true, false} {
-		x, d := inspectedVoter(t)
-		empty := func() { d.WriteFile(metadataSegment, nil) }
-		if byOperator {
-			x.Edit(1, empty)
-		} else {
-			x.Edit(1, func() {})
-			empty()
-		}
-		x.Finish()
-
-		if v := x.run.Verdict; v.OK() != byOperator {
-			t.Errorf("byOperator=%t: got the violations %v", byOperator, v.Violations)
-		}
-	}
-}
-
 func TestTheInspectorFillsNoGapBeforeAMisplacedBatch(t *testing.T) {
 	batches, _, _ := logfile.Scan(append(ledBytes(0, 2), ledBytes(2, 3)...))
 	last := batches[len(batches)-1:]
 	for misplaced, want := range map[bool]int{false: len(batches), true: 1} {
 		x, _ := inspectedVoter(t)
 		if misplaced {
-			x.Misplace("t-0", &last[0], last[0].Base)
+			x.own.Archive("t-0").Misplace(&last[0], last[0].Base)
 		}
 		archive := x.own.Archive("t-0")
 		for _, b := range batches[:len(batches)-1] {

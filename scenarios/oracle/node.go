@@ -46,8 +46,6 @@ type Node struct {
 	TimesFull int
 	// Replaced is set once the disk was replaced by an empty one, or has lost a replica's folder.
 	Replaced bool
-	// edited is set from an operator's change of the files until the node has recovered from it.
-	edited bool
 	// Gone is set if the machine will never start again.
 	Gone bool
 	// serves is set once the process has recovered its logs.
@@ -208,10 +206,5 @@ func (s *Node) spoiledSince(path string, syncs int) bool {
 // the partition's log. Intact also records in the run's statistics whether c was applied or skipped.
 func (s *Node) Intact(c checker.Check, path string) bool {
 	s.r.Count(c, 1)
-	return !s.excusedByEdit(c) && !(s.spoiledSince(path, min(s.recoveredFrom[path], len(s.Disk.Forgotten()))) && s.r.Excuse(c, checker.DroppedWrites))
-}
-
-// excusedByEdit reports whether check c must skip the node's files, because they may still show an operator's change.
-func (s *Node) excusedByEdit(c checker.Check) bool {
-	return s.edited && s.r.Excuse(c, checker.StoppedMonitor)
+	return !(s.spoiledSince(path, min(s.recoveredFrom[path], len(s.Disk.Forgotten()))) && s.r.Excuse(c, checker.DroppedWrites))
 }

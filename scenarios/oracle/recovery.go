@@ -93,9 +93,6 @@ func (g *Recovery) beforeBoot() {
 	for _, path := range g.Dirs() {
 		g.Rec.Reload(g.s.Addr(), Base(path))
 		g.r.Count(checker.Recoveries, 1)
-		if g.s.excusedByEdit(checker.Recoveries) {
-			continue
-		}
 		rec := g.Recovered(path)
 		if rec.Corrupt != "" && !g.damaged(path) {
 			g.r.Failf(checker.CleanMeansDurable, Base(path), "the log is corrupt %s, but no fault damaged the disk", rec.Corrupt)

@@ -20,18 +20,55 @@ import (
 )
 
 // Contract runs client applications under random faults. It uses only faults that docs/durability.md
-// guarantees the cluster to survive, by itself or with the remedy that it names.
-func Contract(r *harness.Run) {
+// guarantees the cluster to survive, and leaves the nodes' files alone.
+func Contract(r *harness.Run) { contractRun{Run: r}.run() }
+
+// Mistakes is like [Contract], but an operator also edits the files of stopped nodes, clones nodes, or lets two empty voters
+// meet. A node may then refuse to go on, if it names the remedy. The operator applies that, and nothing may be lost.
+func Mistakes(r *harness.Run) { contractRun{Run: r, mistakes: true}.run() }
+
+// contractRun is a run of [Contract] or [Mistakes].
+type contractRun struct {
+	*harness.Run
+	mistakes bool
+}
+
+func (c contractRun) planner() fault.Planner {
+	if c.mistakes {
+		return fault.NewMistakesPlan
+	}
+	return fault.NewContractPlan
+}
+
+// startCluster starts the nodes, with the checks that run beside those of the applications.
+func (c contractRun) startCluster(sh harness.Shape) bool {
+	c.UseBlackBox()
+	if c.mistakes {
+		c.BlackBox.ExpectMistakes()
+	} else {
+		check.BoundEffort(c.Run)
+	}
+	c.BeginSetup()
+	return c.StartCluster(sh)
+}
+
+func (c contractRun) run() {
+	r := c.Run
 	rng := r.Rand("contract")
 	spec, favorites := drawApps(rng)
 	if r.Rand("no settings").IntN(8) == 0 {
-		contractWithoutSettings(r, rng, spec)
+		c.runWithoutSettings(rng, spec)
 		return
 	}
 	drawContractSettings(r, rng)
 	sh := drawDeployment(r, rng, &spec)
-	dies := rng.IntN(8) == 0
-	spec.Calm = !dies && rng.IntN(12) == 0
+	if c.mistakes {
+		// Without eligible leader replicas, no node may lose data.
+		sh.ELR = 1
+		sh.Levels[0].Level = max(sh.Levels[0].Level, meta.MetadataVersion40IV1)
+	}
+	dies := !c.mistakes && rng.IntN(8) == 0 // a dead node is the one loss that the contract allows
+	spec.Calm = !c.mistakes && !dies && rng.IntN(12) == 0
 	if spec.Calm {
 		spec.Recreator, spec.Grower = false, false // Kafka returns errors for a partition that is just being created
 		r.Heal()
@@ -39,15 +76,12 @@ func Contract(r *harness.Run) {
 		spec.Grower = spec.Grower || dies // a new partition's logs can make it wait for the dead node
 		instrument(r)
 	}
-	r.UseBlackBox()
-	check.BoundEffort(r)
-	r.BeginSetup()
-	if !r.StartCluster(sh) {
+	if !c.startCluster(sh) {
 		return
 	}
 	var late *harness.Server
 	lateRNG := r.Rand("late-voter")
-	if !dies && !spec.Calm && sh.ELR > 0 && lateRNG.IntN(6) == 0 {
+	if c.mistakes && lateRNG.IntN(4) == 0 {
 		late = fault.HoldBackVoter(r, lateRNG)
 	}
 	r.JudgeExits()
@@ -58,7 +92,7 @@ func Contract(r *harness.Run) {
 	}
 	p := &fault.Plan{Run: r}
 	if !spec.Calm {
-		p = fault.NewContractPlan(r, rng, favorites)
+		p = c.planner()(r, rng, favorites)
 		if rng.IntN(3) == 0 {
 			a.AddOperators(rng, r)
 		}
@@ -84,12 +118,13 @@ func Contract(r *harness.Run) {
 	judgeContract(r, a)
 }
 
-// contractWithoutSettings runs the applications on one node or on three, whose files name only the nodes and their addresses. The topics
+// runWithoutSettings runs the applications on one node or on three, whose files name only the nodes and their addresses. The topics
 // get the default number of replicas. The usual timeouts are long, so the faults last longer too.
-func contractWithoutSettings(r *harness.Run, rng *rand.Rand, spec apps.Spec) {
+func (c contractRun) runWithoutSettings(rng *rand.Rand, spec apps.Spec) {
+	r := c.Run
 	r.NoSettings = true
 	sh := drawContractShape(rng, 3)
-	if rng.IntN(2) == 0 {
+	if !c.mistakes && rng.IntN(2) == 0 {
 		sh.Nodes = 1
 		sh.Voters = 1
 		r.Set("transaction.state.log.replication.factor", "1") // as in a start without a file
@@ -99,10 +134,7 @@ func contractWithoutSettings(r *harness.Run, rng *rand.Rand, spec apps.Spec) {
 	}
 	spec.ConsumerProtocol = rng.IntN(2) == 0
 	instrument(r)
-	r.UseBlackBox()
-	check.BoundEffort(r)
-	r.BeginSetup()
-	if !r.StartCluster(sh) {
+	if !c.startCluster(sh) {
 		return
 	}
 
@@ -112,7 +144,7 @@ func contractWithoutSettings(r *harness.Run, rng *rand.Rand, spec apps.Spec) {
 		r.CollectClientFailures()
 		return
 	}
-	p := fault.NewDefaultsPlan(r, rng)
+	p := fault.NewDefaultsPlan(r, rng, c.planner())
 	r.Description += fmt.Sprintf("; %s; no settings; %s; %s; %s", r.Cluster.Text, strings.Join(r.TopicText, ", "), &a.Clients, p)
 	end := r.World.Now().Add(harness.LogUniform(rng, 12*time.Second, 30*time.Second) * time.Duration(r.Ops) / 500)
 	r.RunSafetyPhase(func() {

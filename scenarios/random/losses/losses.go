@@ -87,7 +87,6 @@ func (w *walk) start() bool {
 	r := w.Run
 	r.World.Net.SetConfig(simnet.Calm()) // a step must know which replicas are in sync
 	r.UseBlackBox()
-	r.BlackBox.KeepsFolders = true
 	r.Set("broker.heartbeat.interval.ms", "200")
 	r.Set("broker.session.timeout.ms", "1500")
 	r.Set("replica.lag.time.max.ms", "30000")

@@ -20,6 +20,7 @@ var runsOf = map[string]checker.Runs{
 	scenarios.Cluster:  checker.ClusterRuns,
 	Mix:                checker.ProfileRuns,
 	scenarios.Contract: checker.ContractRuns,
+	scenarios.Mistakes: checker.ContractRuns,
 }
 
 // IdleChecks lists the checks that never had anything to verify, although s has run enough seeds. It returns

@@ -21,7 +21,8 @@ type MixPart struct {
 // The shares follow what each scenario has caught for its CPU time. "The mix" in docs/internals/campaigns.md has the method.
 var mixParts = []MixPart{
 	// The check of the durability contract.
-	{scenarios.Contract, 8, 310},
+	{scenarios.Contract, 4, 310},
+	{scenarios.Mistakes, 4, 310},
 
 	// Planned work without faults.
 	{"maintenance", 2.5, 660},
