@@ -60,7 +60,6 @@ const (
 	StandbyGroupAhead
 	RestartDuringCordon
 	DowngradedCordon
-	UnseenResponse
 	ExpiredTransactionalID
 	EmptiedLog
 	MissedTombstone
@@ -198,8 +197,6 @@ var exemptions = [numExemptions]struct {
 		"The broker has restarted since this replica was requested. Its other directories may have been offline then, or an operator may have moved the folder."},
 	DowngradedCordon: {"downgraded-cordon", OneKey, MetadataCommits, "B26-snapshot-lacks-registrations",
 		"After an unsafe downgrade of metadata.version, a snapshot may lack the cordoned directories. The rest of the snapshot is compared."},
-	UnseenResponse: {"unseen-response", OneKey, Counters, "refused-writes-not-counted",
-		"A node may have counted this error in a response that the simulator has not seen. Its count may be higher than the simulator's, but not lower."},
 	ExpiredTransactionalID: {"expired-transactional-id", OneKey, TxnStates, "repeated-commit-ignores-the-outcome",
 		"This idle ID may have expired after DescribeTransactions returned it. Its state and a tombstone must be in the log, unless that is compacted."},
 	EmptiedLog: {"emptied-log", OneRange, Electable, "accepted-isr-alone",

@@ -12,20 +12,16 @@ func (s *State) Unclean(topic string) bool {
 	return v == "true" || (!ok && s.DefaultUnclean) || slices.Contains(s.AskedUnclean, topic)
 }
 
-// checkElection checks I3: a new leader comes from the ISR or the ELR. There are two exceptions:
-//   - All ISR and ELR members have just returned from a crash or lost their directory.
-//   - The topic allows unclean elections, and no ISR or ELR member can lead.
-//
-// A leader elected under an exception must be marked as recovering (KIP-704).
+// noteElection records whether a new leader comes from outside the ISR and the ELR. [Replicas.Losses] then decides by the
+// logs whether that has cost records, and whether the topic or the faults permit the loss.
 //
 // The last leader may also return from a crash and lead in place of an ELR member. That election is a clean one, so
 // [Replicas.Losses] requires its log to be as complete as theirs.
-func (s *State) checkElection(was, p *Partition, at int64) {
+func (s *State) noteElection(was, p *Partition) {
 	if reassignmentEnded(was, p) && sameSet(p.Replicas, target(was)) {
 		return // the leader may be new to the ISR: the record that completes a reassignment can both add and elect it
 	}
-	doubted := was.doubted()
-	if p.Leader < 0 || (was.Member(p.Leader) && !doubted && !(p.recovering && s.dirLost(was, p.Leader))) {
+	if p.Leader < 0 || (was.Member(p.Leader) && !was.doubted() && !(p.recovering && s.dirLost(was, p.Leader))) {
 		return
 	}
 	ledLast := len(was.ISR) == 0 && slices.Index(was.known, p.Leader) == 0
@@ -35,22 +31,7 @@ func (s *State) checkElection(was, p *Partition, at int64) {
 		return
 	}
 	p.outsiderEpoch = p.LeaderEpoch
-	if !p.recovering {
-		s.v.Failf(checker.ElectionsPermitted, p.Name(),
-			"broker %d, from outside the ISR %v and the ELR %v, is elected in epoch %d without the recovering state (metadata offset %d)",
-			p.Leader, was.ISR, was.ELR, p.LeaderEpoch, at)
-	}
 	p.outsiderSpans = append(p.outsiderSpans, epochSpan{p.LeaderEpoch - 1, p.LeaderEpoch})
-	incomplete := func(id int32) bool { return doubted || slices.Contains(s.registered, id) || s.dirLost(was, id) }
-	left := slices.DeleteFunc(slices.Concat(was.ISR, was.ELR), incomplete)
-	switch alive := s.mayLead(p, left); {
-	case s.Unclean(p.Topic) && len(alive) > 0:
-		s.uncleanElections = append(s.uncleanElections, uncleanElection{p, p.Leader, p.LeaderEpoch, alive, at})
-	case len(left) > 0 && !s.Unclean(p.Topic):
-		s.v.Failf(checker.ElectableReplicasComplete, p.Name(),
-			"broker %d is elected in epoch %d from outside the ISR %v and the ELR %v, but unclean elections are disabled (metadata offset %d)",
-			p.Leader, p.LeaderEpoch, was.ISR, was.ELR, at)
-	}
 }
 
 // doubted reports whether p's last ISR member may have lost records, and so is not eligible. Without ELR, that
@@ -64,37 +45,6 @@ func (p *Partition) doubted() bool {
 func (s *State) dirLost(p *Partition, id int32) bool {
 	b := s.Broker(id)
 	return b != nil && len(p.Replicas) > 1 && p.lost(b)
-}
-
-// uncleanElection is an unclean election, with the ISR and ELR members that could have led instead.
-type uncleanElection struct {
-	p             *Partition
-	leader, epoch int32
-	alive         []int32
-	at            int64
-}
-
-// mayLead returns those of the given brokers that can lead p: they are unfenced, are not shutting down, and
-// have the replica's directory. They must also still be replicas of p, since cancelling a reassignment removes
-// the replicas that the reassignment added.
-func (s *State) mayLead(p *Partition, brokers []int32) []int32 {
-	return slices.DeleteFunc(slices.Clone(brokers), func(id int32) bool {
-		b := s.Broker(id)
-		return !slices.Contains(p.Replicas, id) || b == nil || b.Fenced || b.Shutting || p.lost(b)
-	})
-}
-
-// checkUncleanElections checks, for each unclean election in the current metadata batch, that no ISR or ELR
-// member could have become the leader instead (invariant I3). It runs at the end of the batch, because the
-// record that fences a broker follows the elections that the fencing causes.
-func (s *State) checkUncleanElections() {
-	for _, e := range s.uncleanElections {
-		if alive := s.mayLead(e.p, e.alive); len(alive) > 0 {
-			s.v.Failf(checker.ElectableReplicasComplete, e.p.Name(),
-				"broker %d is elected uncleanly in epoch %d, but the ISR or ELR members %v could lead (metadata offset %d)",
-				e.leader, e.epoch, alive, e.at)
-		}
-	}
 }
 
 // checkReassignment checks the completion of a reassignment (invariant I33). The added replicas must be in the

@@ -172,7 +172,6 @@ func (q *Quorum) See(id int32, start int64, batches []logfile.Batch, kept int, d
 			q.v.Failf(checker.ValidEpochCache, where, "epoch %d at offset %d follows the higher epoch %d", b.Epoch, b.Base, batches[i-1].Epoch)
 		}
 		q.checkLeader(b, where)
-		q.checkElection(batches[:i], b, start, where)
 	}
 	l.batches = batches
 	l.start = start

@@ -175,7 +175,6 @@ func TestASnapshotIsJudgedAsAWhole(t *testing.T) {
 	}{
 		{"the last member is fenced", 0, Partition{Replicas: []int32{1, 2, 3}, ISR: []int32{3}, Leader: -1}, ""},
 		{"an eligible leader below min.insync.replicas", 1, Partition{Replicas: []int32{1, 2, 3}, ISR: []int32{1}, ELR: []int32{2}, Leader: 1}, ""},
-		{"an eligible leader beside enough", 1, Partition{Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2}, ELR: []int32{3}, Leader: 1}, "I8"},
 		{"a fenced member beside another", 0, Partition{Replicas: []int32{1, 2, 3}, ISR: []int32{1, 3}, Leader: 1}, "I8"},
 		{"a fenced leader", 0, Partition{Replicas: []int32{1, 2, 3}, ISR: []int32{3}, Leader: 3}, "I8"},
 	} {

@@ -44,21 +44,12 @@ type Partition struct {
 	// outsiderSpans lists all epochs whose leader came from outside the ISR and ELR, and those whose elections the
 	// checker missed by loading a snapshot.
 	outsiderSpans []epochSpan
-	// wasISR and wasEligible are the ISR and the other electable replicas as they were before the batch of
-	// metadata records that is being applied (the current batch).
-	wasISR, wasEligible []int32
+	// wasISR is the ISR before the batch of metadata records that is being applied (the current batch).
+	wasISR []int32
 	// recovering is set from an unclean election until the leader reports that it has recovered.
 	recovering bool
-	// wasELR is the ELR before the current batch.
-	wasELR []int32
-	// wasDoubted is the result of doubted before the current batch.
-	wasDoubted bool
-	// replaced lists the ELR members whose lost directory the current batch replaces with a new one.
-	replaced []int32
-	// wasEpoch is the leader epoch before the current batch.
-	wasEpoch int32
-	known    []int32 // the last known ELR
-	dirs     []ID    // the log directory ID of each replica; empty if the metadata has none
+	known      []int32 // the last known ELR
+	dirs       []ID    // the log directory ID of each replica; empty if the metadata has none
 	// leaders maps each leader epoch to its leader.
 	leaders map[int32]int32
 	touched bool
@@ -128,13 +119,10 @@ type State struct {
 	registered  []int32        // the brokers that registered in the current batch
 	restarted   []int32        // the brokers in `registered` whose incarnation ID has changed
 	finalized   []featureLevel // the feature levels that the current batch has changed
-	elrEnds     bool           // the current batch disables the ELR feature
 	loading     bool           // a snapshot is loading, and counts as one batch
 	snapshotEnd int64          // the end offset of the last loaded snapshot
 	// beforeSnapshot holds the partitions as they were before the snapshot that is loading.
 	beforeSnapshot map[partKey]*Partition
-	// uncleanElections lists the current batch's unclean elections that bypassed a live ISR or ELR member.
-	uncleanElections []uncleanElection
 }
 
 // NewState returns the state before the first record.
@@ -269,9 +257,7 @@ func (s *State) apply(values [][]byte, at int64) {
 		s.touched = s.touched[:0]
 		s.fenced = false
 		s.registered = s.registered[:0]
-		s.elrEnds = false
 		s.finalized = s.finalized[:0]
-		s.uncleanElections = s.uncleanElections[:0]
 		s.restarted = s.restarted[:0]
 	}
 	records := make([]any, len(values))
@@ -304,7 +290,6 @@ func (s *State) judge(at int64) {
 	if s.fenced {
 		s.checkFenced(at)
 	}
-	s.checkUncleanElections()
 	if len(s.restarted) > 0 && !s.loading {
 		s.checkReturned(at)
 	}
@@ -369,7 +354,6 @@ func (s *State) record(rec any, at int64) {
 		before := s.ELR()
 		s.features[r.name] = r.level
 		s.finalized = append(s.finalized, r)
-		s.elrEnds = s.elrEnds || (before && !s.ELR())
 		if !before && s.ELR() {
 			s.enableELR()
 		}
@@ -409,14 +393,6 @@ func (s *State) touch(p *Partition) {
 	if !p.touched {
 		p.touched = true
 		p.wasISR = slices.Clone(p.ISR)
-		p.wasEpoch = p.LeaderEpoch
-		p.wasDoubted = p.doubted()
-		p.wasELR = slices.Clone(p.ELR)
-		p.replaced = nil
-		p.wasEligible = p.wasELR
-		if len(p.ELR) == 0 {
-			p.wasEligible = slices.Clone(p.known)
-		}
 		s.touched = append(s.touched, p)
 	}
 }
@@ -495,11 +471,6 @@ func (s *State) change(r partitionChange, at int64) {
 	set(&p.Removing, r.removing)
 	if r.dirs != nil {
 		p.dirs = r.dirs
-		for _, id := range was.ELR {
-			if s.dirLost(&was, id) && !p.lost(s.Broker(id)) {
-				p.replaced = append(p.replaced, id)
-			}
-		}
 	}
 	if r.recovering >= 0 {
 		p.recovering = r.recovering == 1
@@ -507,7 +478,7 @@ func (s *State) change(r partitionChange, at int64) {
 	if r.leader != -2 {
 		p.Leader = r.leader
 		p.LeaderEpoch++
-		s.checkElection(&was, p, at)
+		s.noteElection(&was, p)
 	}
 	p.Epoch++
 	p.noteElectable()

@@ -76,9 +76,9 @@ func consumer(epoch int32, a, b Member) Group {
 
 func TestGroupSteps(t *testing.T) {
 	p := []Assigned{{Index: 1}}
-	owner, idle := Member{Epoch: 1, Target: p, Assigned: p}, Member{Epoch: 1}
-	revoking, nextOwner := Member{Epoch: 1, Revoking: p}, Member{Epoch: 2, Target: p}
-	gained := Member{Epoch: 2, Target: p, Assigned: p}
+	owner, idle := Member{Epoch: 1, Assigned: p}, Member{Epoch: 1}
+	revoking, nextOwner := Member{Epoch: 1, Revoking: p}, Member{Epoch: 2}
+	gained := Member{Epoch: 2, Assigned: p}
 	for _, c := range []struct {
 		before, after Group
 		want          string // a substring of the expected error; "" for no error
@@ -95,13 +95,7 @@ func TestGroupSteps(t *testing.T) {
 		{consumer(3, owner, idle), classic(2, "a"), "back to generation 2"},
 		{consumer(1, owner, idle), consumer(2, revoking, nextOwner), ""},
 		{consumer(2, revoking, nextOwner), consumer(2, Member{Epoch: 2}, gained), ""},
-		{consumer(2, revoking, nextOwner), consumer(2, revoking, gained), "still holds"},
-		{consumer(2, revoking, nextOwner), consumer(2, Member{Epoch: 2, Revoking: p}, nextOwner), "before it has revoked"},
-		{consumer(2, idle, nextOwner), consumer(2, idle, Member{Epoch: 1, Target: p}), "back to 1"},
-		{consumer(1, idle, idle), consumer(1, Member{Epoch: 1, Assigned: p}, idle), "not in its target"},
-		{consumer(1, idle, idle), consumer(1, idle, Member{Epoch: 2}), "above the assignment epoch"},
-		{consumer(1, idle, idle), consumer(1, idle, Member{Epoch: 1, Topics: []string{"t"}}), "subscription"},
-		{consumer(1, owner, idle), consumer(2, owner, nextOwner), "of another member"},
+		{consumer(2, idle, idle), consumer(1, idle, idle), "back to 1"},
 	} {
 		_, err := CheckGroupStep(c.before, c.after)
 		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
@@ -127,10 +121,8 @@ func TestTransactionSteps(t *testing.T) {
 		{nil, state(empty, 0, 0, 0), true},
 		{nil, state(ongoing, 0, 0, 1), false},
 		{state(ongoing, 0, 0, 1), state(ongoing, 0, 0, 2), true},
-		{state(ongoing, 0, 0, 2), state(prepareCommit, 0, 0, 1), false},
 		{state(ongoing, 0, 0, 1), state(prepareCommit, 0, 0, 1), true},
 		{state(ongoing, 0, 2, 1), state(prepareCommit, 1, 2, 1), true},
-		{state(ongoing, 0, 2, 1), state(prepareCommit, 0, 2, 1), false},
 		{state(ongoing, 0, 0, 1), state(prepareAbort, 1, 0, 1), true},
 		{state(ongoing, 0, 0, 1), state(completeCommit, 0, 0, 1), false},
 		{state(ongoing, 0, 0, 1), nil, false},

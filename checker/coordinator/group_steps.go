@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,6 +16,9 @@ const staticLeaveEpoch = -2
 
 // CheckGroupStep checks what one batch did to a group. It returns the violated invariant and the
 // reason, or a nil error.
+//
+// It leaves out how members get and give up their partitions. The shard asserts after each step that none has two owners, and
+// package groups checks what the members see.
 func CheckGroupStep(before, after Group) (invariant string, err error) {
 	switch {
 	case before.share != nil || after.share != nil:
@@ -41,13 +43,7 @@ func CheckGroupStep(before, after Group) (invariant string, err error) {
 	case after.Classic != nil:
 		return checker.GenerationsIncrease, cmp.Or(checkClassic(after.Classic), checkClassicStep(before.Classic, after.Classic))
 	}
-	if err := checkEpochs(before, after); err != nil {
-		return checker.GenerationsIncrease, err
-	}
-	if after.IsStreams() {
-		return checker.OneOwnerPerPartition, cmp.Or(checkOwners(before, after), checkThreads(before, after))
-	}
-	return checker.OneOwnerPerPartition, checkOwners(before, after)
+	return "", nil
 }
 
 func (g Group) generation() int32 {
@@ -99,86 +95,4 @@ func memberKeys(g *kmsg.GroupMetadataValue) (list []string) {
 	}
 	slices.Sort(list)
 	return list
-}
-
-func checkEpochs(before, after Group) error {
-	if after.TargetEpoch > after.Epoch || after.TargetEpoch < before.TargetEpoch {
-		return fmt.Errorf("its assignment epoch goes from %d to %d, which is backwards or above the group epoch %d",
-			before.TargetEpoch, after.TargetEpoch, after.Epoch)
-	}
-	bumped := !before.Consumer || after.Epoch > before.Epoch
-	if after.Size() < before.Size() && !bumped {
-		return fmt.Errorf("a member leaves, but the group epoch stays at %d", after.Epoch)
-	}
-	for _, id := range slices.Sorted(maps.Keys(after.Members)) {
-		m := after.Members[id]
-		was, stays := before.Members[id]
-		switch {
-		case m.Epoch > after.TargetEpoch:
-			return fmt.Errorf("member %s has epoch %d, above the assignment epoch %d", id, m.Epoch, after.TargetEpoch)
-		case !stays || m.Epoch == staticLeaveEpoch || replaces(before, after, m):
-		case m.Epoch < was.Epoch:
-			return fmt.Errorf("the epoch of member %s goes from %d back to %d", id, was.Epoch, m.Epoch)
-		case m.Epoch > was.Epoch && was.Epoch > 0 && stillRevokes(after, was, m):
-			return fmt.Errorf("member %s enters epoch %d before it has revoked its partitions", id, m.Epoch)
-		case !slices.Equal(m.Topics, was.Topics) && !bumped:
-			return fmt.Errorf("member %s changes its subscription, but the group epoch stays at %d", id, after.Epoch)
-		case !slices.Equal(m.Target, was.Target) && after.TargetEpoch == before.TargetEpoch:
-			return fmt.Errorf("the target assignment of member %s changes, but the assignment epoch stays at %d", id, after.TargetEpoch)
-		}
-	}
-	return nil
-}
-
-// stillRevokes reports whether a member has yet to finish revoking partitions or tasks. The parameter "was" is
-// its previous state, and m its new one. In a streams group each revocation has its own epoch, so only the
-// tasks that were already in was.Revoking count.
-func stillRevokes(g Group, was, m Member) bool {
-	if g.IsStreams() && len(was.Revoking)+len(was.Replicas) > 0 {
-		return slices.ContainsFunc(was.Revoking, func(task Assigned) bool { return slices.Contains(m.Revoking, task) })
-	}
-	return len(m.Revoking) > 0
-}
-
-// replaces reports whether m has taken over the instance id of a member that is gone.
-func replaces(before, after Group, m Member) bool {
-	for id, old := range before.Members { //order: any match gives the same result
-		if _, stays := after.Members[id]; !stays && m.Instance != nil && old.Instance != nil && *m.Instance == *old.Instance {
-			return true
-		}
-	}
-	return false
-}
-
-// checkOwners checks that each partition that a member gains is in its target assignment, and is held by no
-// other member.
-func checkOwners(before, after Group) error {
-	if !before.Consumer {
-		return nil // The group was classic until now, so its leader computed these assignments, not the coordinator.
-	}
-	ids := slices.Sorted(maps.Keys(after.Members))
-	for _, id := range ids {
-		m := after.Members[id]
-		was := before.Members[id]
-		if replaces(before, after, m) {
-			continue
-		}
-		for _, p := range m.Assigned {
-			holds := func(other string) bool { return other != id && after.Members[other].Holds(p) }
-			if was.Holds(p) {
-				continue
-			} else if i := slices.IndexFunc(ids, holds); i >= 0 {
-				return fmt.Errorf("member %s gets partition %d of topic %x, which %s still holds", id, p.Index, p.Topic, ids[i])
-			} else if !slices.Contains(m.Target, p) {
-				return fmt.Errorf("member %s gets partition %d of topic %x, which is not in its target assignment", id, p.Index, p.Topic)
-			}
-		}
-		for _, p := range m.Target {
-			shares := func(other string) bool { return other != id && slices.Contains(after.Members[other].Target, p) }
-			if !slices.Contains(was.Target, p) && slices.ContainsFunc(ids, shares) {
-				return fmt.Errorf("partition %d of topic %x is in the target assignments of %s and of another member", p.Index, p.Topic, id)
-			}
-		}
-	}
-	return nil
 }

@@ -53,9 +53,8 @@ type Member struct {
 	Topics               []string
 	RebalanceTimeoutMs   int32
 	Epoch, PreviousEpoch int32
-	// Target is the member's target assignment, Assigned is its current one, and Revoking holds the partitions
-	// that it has yet to give up. Each list is sorted.
-	Target, Assigned, Revoking []Assigned
+	// Assigned is the member's current assignment, and Revoking holds the partitions that it has yet to give up. Each list is sorted.
+	Assigned, Revoking []Assigned
 	Thread
 }
 
@@ -260,7 +259,7 @@ func (g *Group) applyMember(kind int16, id string, value []byte) error {
 		r.CompactNullableString() // skip the subscription's regular expression
 		m.RebalanceTimeoutMs = r.Int32()
 	case targetRecord:
-		m.Target = readAssigned(r)
+		_ = readAssigned(r)
 	case currentRecord:
 		m.Epoch = r.Int32()
 		m.PreviousEpoch = r.Int32()

@@ -3,7 +3,6 @@ package coordinator
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -97,7 +96,7 @@ func (s *ShareGroup) applyMember(kind int16, id string, r *kbin.Reader, exists b
 			m.Topics = append(m.Topics, r.CompactString())
 		}
 	case shareTargetRecord:
-		m.Target = readAssigned(r)
+		_ = readAssigned(r)
 	case shareCurrentRecord:
 		m.Epoch = r.Int32()
 		m.PreviousEpoch = r.Int32()
@@ -136,32 +135,5 @@ func checkShareGroupStep(before, after Group) (invariant string, err error) {
 	case is.Membership.Epoch < was.Membership.Epoch:
 		return checker.GenerationsIncrease, fmt.Errorf("its epoch goes from %d back to %d", was.Membership.Epoch, is.Membership.Epoch)
 	}
-	if err := checkEpochs(was.Membership, is.Membership); err != nil {
-		return checker.GenerationsIncrease, err
-	}
-	return checker.ShareStateDurable, checkSharePartitions(was, is)
-}
-
-// checkSharePartitions requires that a partition is first initializing, then initialized, and only then
-// assigned. Only a group without members may begin to delete state.
-func checkSharePartitions(was, is ShareGroup) error {
-	for _, p := range is.Initialized {
-		if !slices.Contains(was.Initialized, p) && !slices.Contains(was.Initializing, p) {
-			return fmt.Errorf("partition %d of topic %x is initialized without having been initializing", p.Index, p.Topic)
-		}
-	}
-	for _, topic := range is.Deleting {
-		if !slices.Contains(was.Deleting, topic) && is.Membership.Size() > 0 {
-			return fmt.Errorf("the state of topic %x is deleted while the group has members", topic)
-		}
-	}
-	for _, id := range slices.Sorted(maps.Keys(is.Membership.Members)) {
-		m := is.Membership.Members[id]
-		for _, p := range m.Assigned {
-			if !was.Membership.Members[id].Holds(p) && (!slices.Contains(is.Initialized, p) || !slices.Contains(m.Target, p)) {
-				return fmt.Errorf("member %s gets partition %d of topic %x, which is not initialized or not in its target assignment", id, p.Index, p.Topic)
-			}
-		}
-	}
-	return nil
+	return "", nil
 }

@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -29,10 +28,6 @@ type Share struct {
 	// SnapshotOffset is the log offset from which a replay rebuilds this state. It is -1 if no ShareSnapshot has
 	// been written.
 	SnapshotOffset int64
-	// Advanced is set if a leader has certainly changed the state since it was initialized.
-	Advanced bool
-	// Stamp is the metadata offset and the sequence number of the last initialization, or zero.
-	Stamp [2]int64
 }
 
 // ShareRange is a range of offsets with the same delivery state and count. Kafka calls it a state batch.
@@ -98,7 +93,8 @@ func (s Shares) Apply(b *logfile.Batch) (next Shares, touched []string, err erro
 			delete(next, key)
 			continue
 		case kind == 0:
-			next[key] = next[key].afterSnapshot(readShare(&v, true), r.Offset)
+			next[key] = readShare(&v, true)
+			next[key].SnapshotOffset = r.Offset
 		default:
 			next[key] = next[key].afterUpdate(readShare(&v, false))
 		}
@@ -108,8 +104,6 @@ func (s Shares) Apply(b *logfile.Batch) (next Shares, touched []string, err erro
 	}
 	return next, touched, nil
 }
-
-const stampTag = 10001
 
 func readShare(v *kbin.Reader, snapshot bool) *Share {
 	s := &Share{Completed: -1, SnapshotOffset: -1}
@@ -129,17 +123,9 @@ func readShare(v *kbin.Reader, snapshot bool) *Share {
 		tag := v.Uvarint()
 		if field := (kbin.Reader{Src: v.Span(int(v.Uvarint()))}); tag == 0 {
 			s.Completed = field.Int32()
-		} else if tag == stampTag {
-			s.Stamp = [2]int64{field.Int64(), field.Int64()}
 		}
 	}
 	return s
-}
-
-func (s *Share) afterSnapshot(next *Share, offset int64) *Share {
-	next.SnapshotOffset = offset
-	next.Advanced = len(next.Ranges) > 0 || (!s.resetBy(next) && s.Advanced)
-	return next
 }
 
 func (s *Share) afterUpdate(u *Share) *Share {
@@ -148,44 +134,9 @@ func (s *Share) afterUpdate(u *Share) *Share {
 	}
 	u.StateEpoch = s.StateEpoch
 	u.SnapshotOffset = s.SnapshotOffset
-	u.Stamp = s.Stamp
 	if u.StartOffset == -1 {
 		u.StartOffset = s.StartOffset
 	}
-	u.Advanced = s.Advanced || len(u.Ranges) > 0 || u.StartOffset != s.StartOffset
 	u.Ranges = slices.DeleteFunc(slices.Concat(s.Ranges, u.Ranges), func(r ShareRange) bool { return r.Last < u.StartOffset })
 	return u
-}
-
-// resetBy reports whether the step from s to next can be a valid initialization of the share-partition. An
-// initialization writes a new ShareSnapshot without ranges. It must not undo a leader's progress within a
-// state epoch. So if s.Advanced is set, next must have a higher state epoch or start offset.
-func (s *Share) resetBy(next *Share) bool {
-	if s == nil {
-		return true
-	}
-	return next.SnapshotOffset != s.SnapshotOffset && len(next.Ranges) == 0 &&
-		(next.StateEpoch > s.StateEpoch || !s.Advanced || next.StartOffset > s.StartOffset)
-}
-
-// CheckShareStep checks the change that one record made to a share-partition (I43). A nil argument means that
-// the share-partition has no stored state.
-func CheckShareStep(before, after *Share) error {
-	var err error
-	switch {
-	case after == nil:
-	case after.SnapshotOffset < 0:
-		err = errors.New("a ShareUpdate has no ShareSnapshot before it")
-	case before == nil:
-	case after.LeaderEpoch < before.LeaderEpoch || after.StateEpoch < before.StateEpoch:
-		err = errors.New("an epoch decreases")
-	case after.Stamp[0] == before.Stamp[0] && after.Stamp[1] < before.Stamp[1]: // Stamp[0], the metadata offset, may decrease after data loss
-		err = fmt.Errorf("the stamp %v replaces %v", after.Stamp, before.Stamp)
-	case !before.resetBy(after) && !after.Covers(before):
-		err = errors.New("the start offset, a delivery state or a delivery count decreases")
-	}
-	if err != nil {
-		return fmt.Errorf("it goes from %v to %v: %w", before, after, err)
-	}
-	return nil
 }

@@ -2,8 +2,6 @@ package coordinator
 
 import (
 	"crypto/sha256"
-	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -23,7 +21,6 @@ const (
 // Thread is the state that is specific to a member of a streams group. Active tasks are in the lists of
 // [Member].
 type Thread struct {
-	Process string
 	// Replicas lists the member's standby and warm-up tasks, including those that it is giving up.
 	Replicas []Assigned
 	// Since holds the member epoch in which the member received each active task.
@@ -57,10 +54,8 @@ func (g *Group) applyStreamsMember(kind int16, id string, value []byte) error {
 		_ = r.CompactString()         // client ID
 		_ = r.CompactString()         // host
 		m.RebalanceTimeoutMs = r.Int32()
-		_ = r.Int32()
-		m.Process = r.CompactString()
 	case streamsTargetRecord:
-		m.Target = readTasks(r)
+		_ = readTasks(r)
 	case streamsCurrentRecord:
 		m.readCurrentTasks(r)
 	}
@@ -152,40 +147,4 @@ func readInternalTopics(r *kbin.Reader) (names []string) {
 		kmsg.SkipTags(r)
 	}
 	return names
-}
-
-// checkThreads checks a change to a streams group, whose members are threads. A member must not gain a task
-// that another member of the same process holds. A member that releases an active task must get a new member
-// epoch, or it could still commit offsets for that task.
-func checkThreads(before, after Group) error {
-	ids := slices.Sorted(maps.Keys(after.Members))
-	for _, id := range ids {
-		m := after.Members[id]
-		was := before.Members[id]
-		if replaces(before, after, m) {
-			continue
-		}
-		for _, task := range slices.Concat(m.Assigned, m.Replicas) {
-			sibling := func(other string) bool {
-				x := after.Members[other]
-				return other != id && x.Process == m.Process && x.hasInAnyRole(task)
-			}
-			if i := slices.IndexFunc(ids, sibling); i >= 0 && !was.hasInAnyRole(task) {
-				return fmt.Errorf("member %s gets task %d of subtopology %x, which member %s of the same process still holds",
-					id, task.Index, task.Topic, ids[i])
-			}
-			if slices.Contains(m.Assigned, task) && slices.Contains(m.Replicas, task) {
-				return fmt.Errorf("member %s has task %d of subtopology %x in two roles", id, task.Index, task.Topic)
-			}
-		}
-		freed := func(task Assigned) bool { return !m.Holds(task) }
-		if m.Epoch == was.Epoch && slices.ContainsFunc(slices.Concat(was.Assigned, was.Revoking), freed) {
-			return fmt.Errorf("member %s releases an active task, but stays in epoch %d", id, m.Epoch)
-		}
-	}
-	return nil
-}
-
-func (m Member) hasInAnyRole(task Assigned) bool {
-	return m.Holds(task) || slices.Contains(m.Replicas, task)
 }

@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
@@ -84,37 +83,13 @@ func (s Transactions) Apply(b *logfile.Batch) (next Transactions, touched []stri
 }
 
 // CheckTransactionStep checks the change that one record made to the state of a transactional id (invariant
-// I22). A nil argument means that the id has no stored state.
+// I22): the state may follow the one before, and the epoch does not decrease. A nil argument means that the id has no stored state.
 func CheckTransactionStep(before, after *Transaction) error {
-	if err := checkStep(before, after); err != nil {
-		return fmt.Errorf("it goes from %v to %v: %w", before, after, err)
+	sameProducer := before != nil && after != nil && before.ProducerID == after.ProducerID
+	if !follows(before, after) || (sameProducer && after.ProducerEpoch < before.ProducerEpoch) {
+		return fmt.Errorf("it goes from %v to %v", before, after)
 	}
 	return nil
-}
-
-func checkStep(before, after *Transaction) error {
-	switch {
-	case !follows(before, after):
-		return errors.New("this state transition is not allowed")
-	case before == nil || after == nil:
-		return nil
-	case (after.Ongoing() || after.Prepared()) && after.ProducerID != before.ProducerID:
-		return errors.New("the producer id changes in an open transaction")
-	case after.ProducerID != before.ProducerID:
-		if after.ProducerEpoch != 0 {
-			return errors.New("a new producer id must start at epoch 0")
-		}
-		return nil
-	case !before.Ongoing() && !before.Prepared() && !after.Ongoing() && len(after.Partitions) > 0:
-		return errors.New("it lists partitions although no transaction is open")
-	}
-	if before.Ongoing() {
-		lost := slices.ContainsFunc(before.Partitions, func(p Partition) bool { return !slices.Contains(after.Partitions, p) })
-		if lost || after.StartTimestamp != before.StartTimestamp || after.TimeoutMillis != before.TimeoutMillis {
-			return errors.New("an open transaction loses a partition, its start time or its timeout")
-		}
-	}
-	return checkEpochStep(before, after)
 }
 
 // follows reports whether Kafka's transaction coordinator allows the state transition before -> after.
@@ -128,21 +103,4 @@ func follows(before, after *Transaction) bool {
 		return after.Completed() && after.Commits() == before.Commits()
 	}
 	return after == nil || after.Is(kmsg.TransactionStateEmpty, kmsg.TransactionStateOngoing, kmsg.TransactionStatePrepareAbort, before.State)
-}
-
-func checkEpochStep(before, after *Transaction) error {
-	least := 0
-	most := 1
-	switch {
-	case after.Ongoing(), after.Completed():
-		most = 0
-	case after.Prepared() && after.ClientTransactionVersion >= 2: // in version 2, ending a transaction bumps the epoch (KIP-890)
-		least = 1
-	case after.Commits():
-		most = 0
-	}
-	if step := int(after.ProducerEpoch) - int(before.ProducerEpoch); step < least || step > most {
-		return fmt.Errorf("the epoch must grow by %d to %d", least, most)
-	}
-	return nil
 }

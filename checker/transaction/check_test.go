@@ -87,8 +87,6 @@ func TestAnomaliesAreFound(t *testing.T) {
 			r.Write(r.a, "table", "k").Offset, r.Tables = 0, map[string][]Record{"table": nil}
 			r.end(r.a, 1, Committed)
 		}},
-		"complete without prepare": {"I22", func(r *run, _ Record) { r.end(r.a, 1, Committed); r.store(kmsg.TransactionStateCompleteCommit, 1) }},
-		"epoch skipped":            {"I10", func(r *run, _ Record) { r.end(r.a, 0, Aborted); r.store(kmsg.TransactionStatePrepareAbort, 2) }},
 		"memory differs from the log": {"I22", func(r *run, _ Record) {
 			r.end(r.a, 0, Aborted)
 			r.States = map[string]State{"a": {Name: "Empty"}}

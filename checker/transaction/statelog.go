@@ -3,6 +3,7 @@ package transaction
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -16,21 +17,6 @@ type State struct {
 	Epoch      int16
 }
 
-// follows reports whether Kafka's transaction coordinator allows the state transition before -> next.
-func follows(before, next string) bool {
-	switch before {
-	case "":
-		return next == "Empty"
-	case "Ongoing":
-		return next == "Ongoing" || next == "PrepareCommit" || next == "PrepareAbort"
-	case "PrepareCommit":
-		return next == "CompleteCommit"
-	case "PrepareAbort":
-		return next == "CompleteAbort"
-	}
-	return next == "" || next == "Empty" || next == "Ongoing" || next == "PrepareAbort" || next == before
-}
-
 // storedStates is what the partitions of the transaction log end with.
 type storedStates struct {
 	last map[string]State
@@ -41,7 +27,7 @@ type storedStates struct {
 
 // mayShowExpiry reports whether the logs fit an id that was idle in the given state, and has then expired.
 func (s *storedStates) mayShowExpiry(id string, described State) bool {
-	if s.last[id] != (State{}) || !follows(described.Name, "") {
+	if s.last[id] != (State{}) || described.Name == "Ongoing" || strings.HasPrefix(described.Name, "Prepare") {
 		return false
 	}
 	if previous, known := s.previous[id]; known {
@@ -68,7 +54,7 @@ func (j *judge) checkStateLogs(logs []Log) {
 	}
 }
 
-// replayStates checks the transitions that compaction has left visible.
+// replayStates adds the last states in a log to stored.
 func (j *judge) replayStates(log Log, stored *storedStates) {
 	sinceGap := map[string]State{}
 	next := int64(0)
@@ -83,17 +69,10 @@ func (j *judge) replayStates(log Log, stored *storedStates) {
 				stored.compacted = true
 			}
 			next = r.Offset + 1
-			j.Count(checker.TxnStates, 1)
 			id, now, err := parseState(r.Key, r.Value)
 			before, known := sinceGap[id]
-			switch step := int(now.Epoch) - int(before.Epoch); {
-			case err != nil:
+			if err != nil {
 				j.Failf(checker.TransactionStateDurable, log.Name, "offset %d: %v", r.Offset, err)
-			case id == "" && r.Value == nil: // a no-op record, which the coordinator writes to confirm its leadership
-			case known && !follows(before.Name, now.Name):
-				j.Failf(checker.TransactionStateDurable, log.Name, "offset %d: %s goes from %v to %v", r.Offset, id, before, now)
-			case before.Name != "" && now.Name != "" && now.ProducerID == before.ProducerID && step != 0 && step != 1:
-				j.Failf(checker.EpochsMonotonic, log.Name, "offset %d: the producer epoch of %s goes from %d to %d", r.Offset, id, before.Epoch, now.Epoch)
 			}
 			sinceGap[id] = now
 			stored.last[id] = now

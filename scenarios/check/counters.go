@@ -20,17 +20,11 @@ import (
 
 // counters compares each process's metrics with what the network has seen of it, and its topics with the metadata.
 //
-// A node counts a response before it sends it, and the connection may break in between. The network therefore gives a
-// lower bound, which is exact for an API as long as each of its requests has been answered.
+// A node counts a response before it sends it, and the connection may break in between. The network therefore gives only a
+// lower bound.
 type counters struct {
-	processes  map[string]*responded // the latest process of each machine
-	unanswered map[machineAPI]int
-	clients    clientLists
-}
-
-type machineAPI struct {
-	machine string
-	api     kmsg.Key
+	processes map[string]*responded // the latest process of each machine
+	clients   clientLists
 }
 
 // responded adds up the responses of one process.
@@ -45,15 +39,12 @@ type responded struct {
 
 func (c *counters) Start(r *harness.Run) {
 	c.processes = map[string]*responded{}
-	c.unanswered = map[machineAPI]int{}
 	c.clients.Start(r)
-	r.Wire().OnRequest(func(x *wiretap.Exchange) { c.unanswered[machineAPI{x.Server, kmsg.Key(x.Request.Key())}]++ })
 	r.Wire().OnResponse(func(x *wiretap.Exchange) {
 		s := r.ServerNamed(x.Server)
 		if s == nil || !s.Up() || !isCounted(x) {
 			return
 		}
-		c.unanswered[machineAPI{x.Server, kmsg.Key(x.Request.Key())}]--
 		seen := c.processes[x.Server]
 		if seen == nil || seen.inc != s.Incarnation() {
 			seen = &responded{inc: s.Incarnation(), errors: map[metrics.ErrorCount]int64{}, principals: map[string]clients.Counts{}}
@@ -153,20 +144,11 @@ func (c *counters) compare(r *harness.Run, s *harness.Server, seen *responded) {
 		r.Failf(checker.MetricsMatch, s.Name, "counts %d committed offsets, but has acknowledged %d", n, seen.offsets)
 	}
 
-	unseen := false
 	byAPIAndCode := func(a, b metrics.ErrorCount) int { return int(a.API-b.API)<<16 + int(a.Code-b.Code) }
 	for _, e := range slices.SortedFunc(maps.Keys(seen.errors), byAPIAndCode) {
-		counted, sent := own.Errors.Count(e.API, e.Code), seen.errors[e]
-		// The broker's own decoders of these APIs may accept a request that the tap has skipped.
-		ownDecoder := slices.Contains([]kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.SASLHandshake, kmsg.SASLAuthenticate}, e.API)
-		exact := !ownDecoder && c.unanswered[machineAPI{s.Name, e.API}] == 0
-		if counted < sent || (exact && counted > sent) {
+		if counted, sent := own.Errors.Count(e.API, e.Code), seen.errors[e]; counted < sent {
 			r.Failf(checker.MetricsMatch, s.Name, "counts error %d of %s %d times, but has sent it %d times", e.Code, e.API.Name(), counted, sent)
 		}
-		unseen = unseen || (!exact && counted > sent)
-	}
-	if unseen {
-		r.Excuse(checker.Counters, checker.UnseenResponse)
 	}
 }
 

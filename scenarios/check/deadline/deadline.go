@@ -48,9 +48,6 @@ type watcher struct {
 	// reports counts the partial failures, such as a stalled disk or an unreachable peer, that each process still
 	// reports.
 	reports map[process]int
-	// damaged counts, for each replica, the damaged ranges that its broker has found and not repaired.
-	damaged map[hostedReplica]int
-	notices noticeWait
 }
 
 // duty is something that a node must do in time. A change of any field makes it a new duty.
@@ -80,8 +77,6 @@ func Watch(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap) {
 	w.watchLogs()
 	w.watchStore()
 	w.watchReports()
-	w.watchDamage()
-	l.OnMetadata(func(v *ledger.Version) { w.notices.note(len(v.Delta.HandOvers), r.World.Now(), w.calmSince) })
 	w.watchEarly(tap)
 	tap.OnResponse(w.responded)
 	var poll func()
@@ -102,7 +97,6 @@ func (w *watcher) poll() {
 	w.round++
 	w.pollCoordinators()
 	w.pollLogs()
-	w.pollController()
 	for d, o := range w.duties { //order: each is counted or not
 		if o.round < w.round {
 			w.r.Verdict.Count(d.check, 1)

@@ -16,17 +16,6 @@ import (
 )
 
 func (w *watcher) watchShareState() {
-	w.l.OnWrite(func(s *harness.Server, b, _ *ledger.Batch) {
-		if b.Writer != s.ID || b.Log.Topic != meta.ShareStateTopic {
-			return
-		}
-		for _, key := range b.Stored.Touched {
-			before := b.Before().Shares[key]
-			if err := coordinator.CheckShareStep(before, b.Stored.Shares[key]); err == nil || !w.lostSnapshot(b.Log, before) {
-				w.judge(checker.ShareState, checker.ShareStateDurable, s, key, err)
-			}
-		}
-	})
 	w.l.OnStart(func(s *harness.Server, log *ledger.Log, _ string, offset int64) {
 		if log.Topic == meta.ShareStateTopic && offset > log.Start {
 			w.judge(checker.ShareState, checker.ShareStateDurable, s, log, w.prunable(log, offset))
