@@ -26,7 +26,7 @@ func TestExcusedOperationsAreNotJudged(t *testing.T) {
 	part.Count(Sends, 3)
 	part.Excuse(Sends, ExpiredProducer)
 	part.Count(Swaps, 1)
-	part.Excuse(Swaps, EmptiedByRepair)
+	part.Excuse(Swaps, RepairedGap)
 	run.Merge(part)
 	var sum Counts
 	sum.Add(run.Counts())

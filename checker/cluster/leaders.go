@@ -160,7 +160,7 @@ func (r *Replicas) checkStart(p *replicated, m *Partition, b leaderStart) (loss 
 	case unclean:
 		r.v.Excuse(checker.Leaderships, checker.UncleanElection)
 	case permitted:
-		r.v.Excuse(checker.Leaderships, checker.TooManyCrashes)
+		r.v.Excuse(checker.Leaderships, checker.CrashedReplica)
 	default:
 		r.v.Failf(checker.AckedRecordsStay, p.name,
 			"node %d becomes the leader of epoch %d at offset %d, below the offset %d that clients saw as committed (min.insync.replicas %d, at most %d in the ISR and ELR, crashed: %s)",
@@ -212,10 +212,10 @@ func (r *Replicas) checkReplaced(p *replicated, m *Partition, b leaderStart, unc
 	for _, id := range m.Replicas {
 		l := p.log(id)
 		if id != b.node && len(l.entries) > 0 && l.entries[0].Base < min(p.log(b.node).misses, p.reported, p.matchingEnd(id)) {
-			if unclean && p.log(b.node).unnoticed && r.v.Excuse(checker.Leaderships, checker.LostFolder) {
+			if unclean && p.log(b.node).unnoticed && r.v.Excuse(checker.Leaderships, checker.UncleanElection) {
 				return
 			}
-			if p.forced > 0 && r.v.Excuse(checker.Leaderships, checker.ForcedElection) {
+			if p.forced > 0 && r.v.Excuse(checker.Leaderships, checker.UncleanElection) {
 				p.forced--
 				return
 			}

@@ -378,7 +378,7 @@ func (p *replicated) checkReplica(v *checker.Verdict, node int32, invariant stri
 		return
 	}
 	if l.end() < p.reported {
-		v.Excuse(checker.Electable, checker.EmptiedLog)
+		v.Excuse(checker.Electable, checker.DeletedRecords)
 	}
 	for i := position(l.entries, max(l.checked, l.floor)); i < len(l.entries); i++ {
 		e := l.entries[i]

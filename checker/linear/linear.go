@@ -167,7 +167,7 @@ func CheckOffsets(ops []OffsetOp) checker.Verdict {
 		if o.excused || o.fallback != nil {
 			v.Excuse(checker.OffsetOrder, checker.LossWindow)
 		} else if o.ReplacedAt != 0 {
-			v.Excuse(checker.OffsetOrder, checker.ReplacedCoordinator)
+			v.Excuse(checker.OffsetOrder, checker.ReplacedLeader)
 		}
 	}
 	return v

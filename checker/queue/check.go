@@ -73,7 +73,7 @@ func (j *judge) checkLocks(g *Grant, earlier []*Grant) {
 			if (!twice && !beyond) || !j.holds(e, offset, g) {
 				continue
 			}
-			if j.mayHaveLostLocks(e, g) && j.Excuse(checker.ShareLocks, checker.LostShareState) {
+			if j.mayHaveLostLocks(e, g) && j.Excuse(checker.ShareLocks, checker.LossWindow) {
 				return
 			}
 			j.Failf(checker.OneHolderPerRecord, j.Name, "%s acquires offsets %d to %d while %s holds offset %d; the limit is %d locks",
@@ -101,9 +101,9 @@ func (j *judge) checkReturns(g *Grant, deposed bool) {
 		case !undone || a.Confirmed == 0 || a.Confirmed > g.Event || a.Offset < g.First || a.Offset > g.Last:
 			continue
 		case deposed:
-			j.Excuse(checker.ShareDeliveries, checker.DeposedShareLeader)
+			j.Excuse(checker.ShareDeliveries, checker.ReplacedLeader)
 		case j.mayHaveLost(a, g):
-			j.Excuse(checker.ShareDeliveries, checker.LostShareState)
+			j.Excuse(checker.ShareDeliveries, checker.LossWindow)
 		default:
 			j.Failf(checker.ShareAcksHold, j.Name, "%s acquires offset %d with count %d, after %s's acknowledgement of type %d for count %d was confirmed",
 				g.Member, a.Offset, g.Count, a.Member, a.Kind, a.Count)

@@ -31,7 +31,7 @@ func (j *judge) checkAlone(g *Grant, all []*judge) {
 			case (!last && e.Count != j.DeliveryLimit) || e.Member != g.Member || e.Event >= g.Event || !other.stillHeld(e, g):
 				continue
 			case other.mayHaveLostLocks(e, g):
-				j.Excuse(checker.ShareLocks, checker.LostShareState)
+				j.Excuse(checker.ShareLocks, checker.LossWindow)
 			case e.Broker != g.Broker && j.missedPause(e, g):
 				j.Excuse(checker.ShareLocks, checker.MissedSharePause)
 			default:

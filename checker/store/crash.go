@@ -30,7 +30,7 @@ func (p *Partition) CheckSealed(recoveryPoint int64, o Options) checker.Verdict 
 	}
 	v.Add(&found.Tally)
 	if unindexed {
-		v.Excuse(checker.DurableFiles, checker.MissingIndexes)
+		v.Excuse(checker.DurableFiles, checker.ChangedFiles)
 	}
 	for _, x := range found.Violations {
 		v.Failf(checker.RecoveryKeepsPrefix, x.Where, "a crash damaged data below the recovery point %d: %s", recoveryPoint, x.Text)

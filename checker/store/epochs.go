@@ -50,7 +50,7 @@ func (p *Partition) CheckEpochEnds(told []EpochEnd, logStart int64) checker.Verd
 			}
 		})
 		if excused {
-			v.Excuse(checker.EpochEnds, checker.CompactedEpochStart)
+			v.Excuse(checker.EpochEnds, checker.CompactedBatch)
 		}
 	}
 	return v

@@ -14,7 +14,7 @@ func TestOnlyTheSegmentThatLostItsIndexIsExcused(t *testing.T) {
 	p, _ := Parse("t-0", append(files[:1], files[2:]...))
 	for segment, ok := range map[int64]bool{0: true, 5: false} {
 		v := p.CheckSealed(5, Options{Unindexed: []int64{segment}})
-		if used := v.Counts().Exemptions["missing-indexes"]; v.OK() != ok || (used == 1) != ok {
+		if used := v.Counts().Exemptions["changed-files"]; v.OK() != ok || (used == 1) != ok {
 			t.Errorf("segment %d lost its index: %d excused, violations %v", segment, used, v.Violations)
 		}
 	}

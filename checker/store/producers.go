@@ -80,7 +80,7 @@ func (p *Partition) forgot(v *checker.Verdict, o *Options, last, b *logfile.Batc
 	skipped := o.ProducersExpire && p.archive.removedAny(last.Last+1, b.Base)
 	compacted := slices.ContainsFunc(o.Lost, between) && (p.archive.mayLack(last) || skipped)
 	return (emptied && v.Excuse(checker.Sequences, checker.LostRecords)) ||
-		(compacted && v.Excuse(checker.Sequences, checker.CompactedProducer)) ||
+		(compacted && v.Excuse(checker.Sequences, checker.CutCompactedLog)) ||
 		(o.expired(lastMs, last.Last, b.Base) && v.Excuse(checker.Sequences, checker.ExpiredProducer))
 }
 

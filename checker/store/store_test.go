@@ -327,7 +327,7 @@ func TestAnUnknownEpochMayEndAtTheFirstBatchThatCompactionKept(t *testing.T) {
 			p.archive.add(&p.Segments[0].Batches[0], nil)
 		}
 		v := p.CheckEpochEnds([]EpochEnd{c.told}, 2)
-		if excused := v.Counts().Exemptions["compacted-epoch-start"] == 1; v.OK() != c.ok || excused != c.ok {
+		if excused := v.Counts().Exemptions["compacted-batch"] == 1; v.OK() != c.ok || excused != c.ok {
 			t.Errorf("%+v, dropped %v: excused %v, %v", c.told, c.dropped, excused, v.Violations)
 		}
 	}

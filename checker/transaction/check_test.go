@@ -132,7 +132,7 @@ func TestOnlyAnExpiryExcusesAMissingState(t *testing.T) {
 		r.IDsStay = c.idsStay
 
 		v := r.Check(nil, []Log{r.state})
-		if excused := v.Counts().Exemptions["expired-transactional-id"] == 1; v.OK() != c.ok || excused != c.ok {
+		if excused := v.Counts().Exemptions["compacted-batch"] == 1; v.OK() != c.ok || excused != (c.ok && c.compactedBelow > 0) {
 			t.Errorf("%s: excused %v, %v", c.name, excused, v.Violations)
 		}
 	}

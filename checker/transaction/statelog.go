@@ -25,15 +25,10 @@ type storedStates struct {
 	compacted bool
 }
 
-// mayShowExpiry reports whether the logs fit an id that was idle in the given state, and has then expired.
-func (s *storedStates) mayShowExpiry(id string, described State) bool {
-	if s.last[id] != (State{}) || described.Name == "Ongoing" || strings.HasPrefix(described.Name, "Prepare") {
-		return false
-	}
-	if previous, known := s.previous[id]; known {
-		return previous == described
-	}
-	return s.compacted
+// isGone reports whether the logs end without an id that was described as idle. Such an id may have expired since.
+func (s *storedStates) isGone(id string, described State) bool {
+	open := described.Name == "Ongoing" || strings.HasPrefix(described.Name, "Prepare")
+	return !open && s.last[id] == State{}
 }
 
 func (j *judge) checkStateLogs(logs []Log) {
@@ -44,10 +39,14 @@ func (j *judge) checkStateLogs(logs []Log) {
 
 	j.Count(checker.TxnStates, len(j.States))
 	for _, id := range slices.Sorted(maps.Keys(j.States)) {
-		switch described := j.States[id]; {
+		described := j.States[id]
+		previous, known := stored.previous[id]
+		expired := !j.IDsStay && stored.isGone(id, described)
+		switch {
 		case described == stored.last[id]:
-		case !j.IDsStay && stored.mayShowExpiry(id, described):
-			j.Excuse(checker.TxnStates, checker.ExpiredTransactionalID)
+		case expired && known && previous == described: // the log ends with that state and its tombstone
+		case expired && !known && stored.compacted:
+			j.Excuse(checker.TxnStates, checker.CompactedBatch)
 		default:
 			j.Failf(checker.TransactionStateDurable, id, "DescribeTransactions returned %v, but the transaction log ends with %v", described, stored.last[id])
 		}

@@ -42,7 +42,7 @@ func (truncatedRecords) Start(r *harness.Run) {
 				return
 			}
 			if s.Disk.HadFlaws("/") || s.DiskLostData() {
-				r.Excuse(checker.Truncations, checker.DroppedWrites)
+				r.Excuse(checker.Truncations, checker.ChangedFiles)
 			} else {
 				r.Failf(checker.AckedRecordsStay, s.Where(name), "the log was truncated to %d, and no -stray folder has the committed offset %d", e.To, end-1)
 			}

@@ -307,7 +307,7 @@ func (c *Consumer) checkEmptyResponse(p *position) {
 	const format = "client %d fetched from offset %d, below the high watermark %d, but the response has no records"
 	past := c.Rec.CompactedPast
 	inGap := past != nil && past(c.Rec.Name(p.log), p.fetchOffset, p.sessionHigh)
-	if inGap && c.Rec.Excuse(checker.Polls, checker.WatermarkInGap) {
+	if inGap && c.Rec.Excuse(checker.Polls, checker.NewLeaderLag) {
 		return
 	}
 	if c.Routes != nil {

@@ -158,7 +158,7 @@ func (m *Member) join(t *task.T) ([]kmsg.JoinGroupResponseMember, error) {
 	m.generation = r.Generation
 	m.Rec.Count(checker.Generations, 1)
 	if m.generation < m.highest.generation &&
-		(m.Rec.coordinates(m.Group, m.conn.addr) || !m.Rec.Excuse(checker.Generations, checker.ReplacedCoordinator)) {
+		(m.Rec.coordinates(m.Group, m.conn.addr) || !m.Rec.Excuse(checker.Generations, checker.ReplacedLeader)) {
 		m.Rec.unlessGroupLost(m.Group, m.highest.asked, checker.GenerationsIncrease, "member %s joined generation %d after generation %d",
 			m.Name, m.generation, m.highest.generation)
 	}

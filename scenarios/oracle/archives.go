@@ -65,7 +65,7 @@ func (r *Oracle) openArchive(name string, id cluster.ID) *store.Archive {
 	x := r.archives.find(name, id)
 	if x == nil {
 		x = &topicArchive{Archive: store.NewArchive()}
-		x.OnEmptied = func() { r.Excuse(checker.Swaps, checker.EmptiedByRepair) }
+		x.OnEmptied = func() { r.Excuse(checker.Swaps, checker.RepairedGap) }
 		r.archives[name] = append(r.archives[name], x)
 	}
 	x.id = cmp.Or(x.id, id)

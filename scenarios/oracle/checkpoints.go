@@ -136,7 +136,7 @@ func (g *Recovery) checkCorrupt(e event.Storage) {
 	if g.s.Disk.HadFlaws(path) {
 		delete(g.expected, path) // injected disk damage explains the report; expect no normal recovery
 		g.r.Count(checker.Recoveries, 1)
-		g.r.Excuse(checker.Recoveries, checker.DroppedWrites)
+		g.r.Excuse(checker.Recoveries, checker.ChangedFiles)
 		return
 	}
 	if g.expected[path].Corrupt == "" && g.s.Intact(checker.Recoveries, path) {

@@ -147,7 +147,7 @@ func (s *Node) policies(topic string, images []*meta.Image) (list []store.Policy
 // dropped its writes. It also records in the run's statistics whether c was applied or skipped.
 func intact(s *Node, c checker.Check, dir string) bool {
 	s.r.Count(c, 1)
-	return !((s.Recovery.damaged(dir) || s.Recovery.forgot(dir)) && s.r.Excuse(c, checker.DroppedWrites))
+	return !((s.Recovery.damaged(dir) || s.Recovery.forgot(dir)) && s.r.Excuse(c, checker.ChangedFiles))
 }
 
 func (c *Cleanup) swapped(s *Node, path string) {

@@ -109,7 +109,7 @@ func TestAReplicaMayEmptyItsLogOnlyIfAllRecordsAreDeleted(t *testing.T) {
 			s.HandleFact(storage.ProducersDropped{Path: watchedDir, Offset: c.restartAt})
 		}
 		s.Disk.RemoveFile(segmentPath(0))
-		s.expect(t, c.name, c.excused, checker.EmptiedLog, checker.ElectableReplicasComplete)
+		s.expect(t, c.name, c.excused, checker.DeletedRecords, checker.ElectableReplicasComplete)
 	}
 }
 

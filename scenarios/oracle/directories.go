@@ -38,7 +38,7 @@ func (g *Recovery) CheckDirectories(c Catalog) {
 // EmptyFolder reports whether the folder at path has no files. If so, it records in the run's statistics that
 // the directory check skipped the folder.
 func (g *Recovery) EmptyFolder(path string) bool {
-	return len(g.Files.List(path)) == 0 && g.r.Excuse(checker.Directories, checker.EmptyFolder)
+	return len(g.Files.List(path)) == 0 && g.r.Excuse(checker.Directories, checker.UncreatedLog)
 }
 
 // TopicID reads the id in a directory's partition.metadata.

@@ -68,7 +68,7 @@ func (x *Inspector) Stop() {
 	if x.active() {
 		x.run.World.Probe("monitor-stopped-early")
 		x.run.Count(checker.Electable, 1)
-		x.run.Excuse(checker.Electable, checker.StoppedMonitor)
+		x.run.Excuse(checker.Electable, checker.ChangedFiles)
 		x.Finish()
 	}
 }

@@ -206,5 +206,5 @@ func (s *Node) spoiledSince(path string, syncs int) bool {
 // the partition's log. Intact also records in the run's statistics whether c was applied or skipped.
 func (s *Node) Intact(c checker.Check, path string) bool {
 	s.r.Count(c, 1)
-	return !(s.spoiledSince(path, min(s.recoveredFrom[path], len(s.Disk.Forgotten()))) && s.r.Excuse(c, checker.DroppedWrites))
+	return !(s.spoiledSince(path, min(s.recoveredFrom[path], len(s.Disk.Forgotten()))) && s.r.Excuse(c, checker.ChangedFiles))
 }

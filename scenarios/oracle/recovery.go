@@ -140,7 +140,7 @@ func (g *Recovery) forgot(path string) bool {
 func (g *Recovery) afterLoad(dir string) {
 	for _, path := range g.Dirs() {
 		rec, ok := g.expected[path]
-		if !ok || Parent(path) != dir || (g.forgot(path) && g.r.Excuse(checker.Recoveries, checker.DroppedWrites)) {
+		if !ok || Parent(path) != dir || (g.forgot(path) && g.r.Excuse(checker.Recoveries, checker.ChangedFiles)) {
 			continue
 		}
 		after := g.ParseLogs(path)
@@ -167,7 +167,7 @@ func (g *Recovery) AfterBoot() {
 	g.checkAfterRecovery()
 	g.checkLeaderEpochs()
 	for _, path := range g.Dirs() {
-		if rec, ok := g.expected[path]; ok && !(g.forgot(path) && g.r.Excuse(checker.Recoveries, checker.DroppedWrites)) {
+		if rec, ok := g.expected[path]; ok && !(g.forgot(path) && g.r.Excuse(checker.Recoveries, checker.ChangedFiles)) {
 			g.r.Verdict.Merge(rec.CheckRecovered(g.ParseLogs(path), g.s.Offline))
 		}
 	}

@@ -37,7 +37,7 @@ func (g *Monitor) checkSynced(name string, below int64) {
 		s := g.r.nodes[node-1]
 		return durableBelow(s, name, below) ||
 			((s.Offline || s.Gone) && g.r.Excuse(checker.SyncedReplicas, checker.OfflineReplica)) ||
-			(s.Spoiled("/"+name) && g.r.Excuse(checker.SyncedReplicas, checker.DroppedWrites))
+			(s.Spoiled("/"+name) && g.r.Excuse(checker.SyncedReplicas, checker.ChangedFiles))
 	})
 }
 

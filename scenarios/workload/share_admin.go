@@ -56,7 +56,7 @@ func (w *shareAdmins) Verify(r *harness.Run) {
 		case len(result.Wrong) == 0:
 			r.Failf(checker.Liveness, result.Group, "%s", result.Failure)
 		case w.explainedByLoss(r, result):
-			r.Excuse(checker.ShareState, checker.LostShareState)
+			r.Excuse(checker.ShareState, checker.LossWindow)
 		default:
 			r.Failf(checker.ShareStateDurable, result.Group, "%s", result.Failure)
 		}

@@ -31,7 +31,7 @@ func (w *shares) Verify(r *harness.Run) {
 		switch {
 		case p.StateLosses.Overlap(w.drainedFrom, math.MaxInt64):
 			// The group may stall: a leader may notice lost share state only when a new session makes it reread the state.
-			r.Excuse(checker.ShareRecords, checker.LostShareState)
+			r.Excuse(checker.ShareRecords, checker.LossWindow)
 		default:
 			r.Failf(checker.Liveness, p.Name, "the share group does not finish: %s", p.Pending)
 		}

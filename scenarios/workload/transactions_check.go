@@ -101,7 +101,7 @@ func (w *transactions) hangs(r *harness.Run, p txnclient.Partition, offset int64
 func (w *transactions) Verify(r *harness.Run) {
 	for _, c := range w.blocked {
 		r.Count(c, 1)
-		r.Excuse(c, checker.HangingTransaction)
+		r.Excuse(c, checker.LossWindow)
 	}
 	r.World.Probe("txn-history-checked")
 	if w.stuck {

@@ -58,7 +58,7 @@ func (m *message) requireChange(check checker.Check, subject any, shows func(*le
 // It is for requests that succeed without writing a record if nothing has to change.
 func (m *message) requireState(check checker.Check, subject any, shows func(*ledger.Version) bool) {
 	var err error
-	if !slices.ContainsFunc(m.l.Metadata.Since(m.Asked), shows) && !(m.deposed(shows) && m.r.Verdict.Excuse(check, checker.DeposedController)) {
+	if !slices.ContainsFunc(m.l.Metadata.Since(m.Asked), shows) && !(m.deposed(shows) && m.r.Verdict.Excuse(check, checker.ReplacedLeader)) {
 		err = errNotCommitted
 	}
 	m.require(check, checker.MetadataMatchesLog, subject, err)

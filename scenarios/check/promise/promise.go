@@ -100,7 +100,7 @@ func (w *watcher) judge(check checker.Check, invariant string, s *harness.Server
 // always passes, because replicas need not copy records that are already deleted.
 func (w *watcher) committed(check checker.Check, b *ledger.Batch) error {
 	err := b.Committed()
-	if err != nil && b.Last < b.Log.Start && w.r.Verdict.Excuse(check, checker.DeletedBeforeCopied) {
+	if err != nil && b.Last < b.Log.Start && w.r.Verdict.Excuse(check, checker.DeletedRecords) {
 		return nil
 	}
 	return err

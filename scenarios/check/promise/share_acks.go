@@ -85,7 +85,7 @@ func (m *message) requireFinished(group string, p ackedPartition, acks []ackBatc
 		}
 		lost = lost || slices.ContainsFunc(losses, func(l checker.Loss) bool { return l.Offset <= b.Last && (l.Epoch == 0 || b.Epoch < l.Epoch) })
 	}
-	if err != nil && lost && m.r.Excuse(checker.ShareDeliveries, checker.LostShareState) {
+	if err != nil && lost && m.r.Excuse(checker.ShareDeliveries, checker.LossWindow) {
 		err = nil
 	}
 	m.require(checker.ShareDeliveries, checker.ShareAcksHold, key, err)

@@ -43,7 +43,7 @@ func (w *watcher) prunable(log *ledger.Log, offset int64) error {
 // snapshot was committed when the log start advanced, so a permitted data loss must have removed the newer one
 // since.
 func (w *watcher) lostSnapshot(log *ledger.Log, s *coordinator.Share) bool {
-	return s != nil && s.SnapshotOffset < log.Start && w.r.Verdict.Excuse(checker.ShareState, checker.PrunedSnapshot)
+	return s != nil && s.SnapshotOffset < log.Start && w.r.Verdict.Excuse(checker.ShareState, checker.CutCompactedLog)
 }
 
 // requireShare uses requireStored to check that the stored state of the share-partition with the given key

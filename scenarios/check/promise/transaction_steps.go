@@ -130,16 +130,13 @@ func (w *watcher) completed(s *harness.Server, b *ledger.Batch, id string, t *co
 	}
 	for _, p := range t.Partitions {
 		err := w.marked(writeKey{t.ProducerID, t.ProducerEpoch, p}, t.Commits(), prepare.Event)
-		// A marker may be missing after a permitted data loss in __transaction_state. If the coordinator lost the
-		// record of the producer's newest epoch, it sends the marker with too low an epoch, and the partition rejects
-		// it. The same happens if an operator has written a marker with an epoch that the coordinator has not reached.
+		// The partition refuses the marker if it has a higher epoch of the producer. An operator's marker may have brought that
+		// epoch in, and has then ended the transaction. Or a permitted loss in __transaction_state has taken the coordinator's record.
 		newest := w.transactions.newest[writeKey{producer: t.ProducerID, Partition: p}]
-		fence := writeKey{t.ProducerID, newest, p}
-		forced := w.transactions.forced[decision{fence, true}] || w.transactions.forced[decision{fence, false}]
 		switch {
 		case err == nil:
-		case newest == t.ProducerEpoch && len(w.r.TxnLosses(id)) > 0 && w.r.Excuse(checker.Markers, checker.LostRecords),
-			newest > t.ProducerEpoch && (forced || len(w.r.TxnLosses(id)) > 0) && w.r.Excuse(checker.Markers, checker.FencedMarker),
+		case newest > t.ProducerEpoch && w.transactions.endedByOperator(writeKey{t.ProducerID, newest, p}),
+			newest >= t.ProducerEpoch && len(w.r.TxnLosses(id)) > 0 && w.r.Excuse(checker.Markers, checker.LossWindow),
 			w.everDeleted(p.Topic) && w.r.Excuse(checker.Markers, checker.DeletedTopic):
 			err = nil
 		default:
@@ -147,6 +144,11 @@ func (w *watcher) completed(s *harness.Server, b *ledger.Batch, id string, t *co
 		}
 		w.judge(checker.Markers, checker.MarkersMatchDecision, s, id, err)
 	}
+}
+
+// endedByOperator reports whether the partition has appended a marker that an operator has sent for the producer's epoch.
+func (t *transactionState) endedByOperator(key writeKey) bool {
+	return slices.ContainsFunc([]decision{{key, true}, {key, false}}, func(d decision) bool { return t.forced[d] && len(t.markers[d]) > 0 })
 }
 
 // producerWrote checks that a transactional batch or marker, which a leader has just appended, agrees with the

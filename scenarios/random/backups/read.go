@@ -179,10 +179,10 @@ func (s *Scenario) judge(x *result) {
 	history := s.history(x.base)
 	v.Merge(backup.Check(history, &x.Restore))
 	x.expiring = x.expiring || s.expiryFor(x, x.report).explains(x.report) || s.lacksOnlyFirstOffsets(x)
-	if !x.damaged && len(x.report.Unreadable) > 0 && !(x.expiring && v.Excuse(checker.RestoredRecords, checker.ExpiredDeletion)) {
+	if !x.damaged && len(x.report.Unreadable) > 0 && !(x.expiring && v.Excuse(checker.RestoredRecords, checker.DamagedBackup)) {
 		v.Failf(checker.BackupComplete, "restore", "cannot read %v, although nobody else has changed the bucket", x.report.Unreadable)
 	}
-	if !x.damaged && len(x.report.Losses()) > 0 && !(x.expiring && v.Excuse(checker.RestoredRecords, checker.ExpiredDeletion)) {
+	if !x.damaged && len(x.report.Losses()) > 0 && !(x.expiring && v.Excuse(checker.RestoredRecords, checker.DamagedBackup)) {
 		v.Failf(checker.BackupComplete, "restore", "reports the losses %q, although nobody else has changed the bucket", x.report.Losses())
 	}
 	if !v.OK() {

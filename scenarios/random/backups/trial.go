@@ -106,7 +106,7 @@ func (s *Scenario) checkDryRun(x *trial, preview *restore.Report) {
 		s.r.Excuse(checker.RestoredRecords, checker.DamagedBackup)
 	case s.expiryFor(&x.result, preview).explainsObjects(preview.Unreadable):
 		s.r.Count(checker.RestoredRecords, 1)
-		s.r.Excuse(checker.RestoredRecords, checker.ExpiredDeletion)
+		s.r.Excuse(checker.RestoredRecords, checker.DamagedBackup)
 	default:
 		s.r.Failf(checker.BackupComplete, x.name, "a dry run cannot read %v, although nobody else has changed the bucket", preview.Unreadable)
 	}
