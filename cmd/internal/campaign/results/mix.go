@@ -21,30 +21,30 @@ type MixPart struct {
 // The shares follow what each scenario has caught for its CPU time. "The mix" in docs/internals/campaigns.md has the method.
 var mixParts = []MixPart{
 	// The check of the durability contract.
-	{scenarios.Contract, 4, 310},
-	{scenarios.Mistakes, 4, 310},
+	{scenarios.Contract, 6, 310},
+	{scenarios.Mistakes, 5, 310},
 
 	// Planned work without faults.
 	{"maintenance", 2.5, 660},
 
 	// Sustained load.
-	{"saturation", 2.5, 340},
-	{"degraded", 1.5, 340},
+	{"saturation", 4, 340},
+	{"degraded", 2.5, 340},
 
 	// Replicas that return to a log that has changed much.
 	{"absence", 0.7, 300},
 
 	// Forced elections, replaced disks and offline repairs, under readers that keep their offsets.
-	{"losses", 1, 150},
+	{"losses", 1.5, 150},
 
 	// Throttled and interrupted copies of replicas.
 	{"copies", 0.8, 150},
 
 	// The middle tier, in which a script changes leaders and ISRs in bursts.
 	{"churn-replication", 6, 600},
-	{"churn-transactions", 1.5, 500},
-	{"churn-groups", 1.5, 600},
-	{"churn-shares", 1, 600},
+	{"churn-transactions", 2, 500},
+	{"churn-groups", 2, 600},
+	{"churn-shares", 1.5, 600},
 	{"churn-tiering", 1.5, 600},
 	{"churn-backup", 3, 800},
 	{"churn-mirror", 2.5, 1000},
@@ -71,7 +71,7 @@ var mixParts = []MixPart{
 	{"model-mirror", 0.2, 12},
 	{"model-rates", 0.1, 11},
 	{"model-producer-state", 0.6, 13},
-	{"model-log", 3.2, 29},
+	{"model-log", 4.8, 29},
 	{"model-compaction", 1, 26},
 	{"model-cleanup-policy", 0.1, 5},
 	{"model-lost-files", 1.5, 21},
@@ -81,35 +81,35 @@ var mixParts = []MixPart{
 	{"model-checkpoints", 0.1, 7},
 
 	// Scenarios that each concentrate on one subsystem.
-	{"dense-log", 1.5, 98},
-	{"dense-disks", 2, 160},
-	{"dense-cleanup", 1.3, 290},
-	{"dense-requests", 1.5, 140},
-	{"dense-admin", 1.2, 270},
-	{"dense-policies", 0.3, 270},
-	{"dense-transactions", 1.5, 310},
-	{"dense-classic-groups", 1.5, 240},
-	{"dense-groups", 1.5, 280},
-	{"dense-shares", 0.8, 270},
-	{"dense-replication", 3.5, 460},
-	{"dense-repairs", 1.4, 530},
-	{"dense-elections", 2, 430},
-	{"dense-quorum", 4, 440},
-	{"dense-moves", 1.8, 430},
-	{"dense-tiering", 1.2, 280},
+	{"dense-log", 1, 98},
+	{"dense-disks", 1.4, 160},
+	{"dense-cleanup", 0.8, 290},
+	{"dense-requests", 0.9, 140},
+	{"dense-admin", 0.8, 270},
+	{"dense-policies", 0.2, 270},
+	{"dense-transactions", 0.8, 310},
+	{"dense-classic-groups", 0.8, 240},
+	{"dense-groups", 0.8, 280},
+	{"dense-shares", 0.5, 270},
+	{"dense-replication", 1.8, 460},
+	{"dense-repairs", 0.8, 530},
+	{"dense-elections", 1.2, 430},
+	{"dense-quorum", 2.2, 440},
+	{"dense-moves", 1, 430},
+	{"dense-tiering", 0.7, 280},
 
 	// Failures and procedures that need a cluster without other faults, or a second cluster.
 	{"drills", 1.5, 300},
 	{"restores", 0.7, 300},
-	{"backup", 5, 990},
+	{"backup", 7.5, 990},
 	{"mirror", 3, 970},
 	{"rollbacks", 0.7, 540},
 	{"quorum-recoveries", 1.1, 670},
 	{"mishaps", 1, 140},
 
 	// Scenarios that combine many features.
-	{scenarios.Cluster, 4.5, 1400},
-	{scenarios.Swarm, 2.5, 380},
+	{scenarios.Cluster, 3.5, 1400},
+	{scenarios.Swarm, 2, 380},
 }
 
 // ExpandMix returns all parts of the mix if name is [Mix], and otherwise one part that gives the named scenario
