@@ -10,8 +10,8 @@ import (
 )
 
 // promises runs the checks of four packages. Package promise verifies acknowledgements and state transitions as
-// they happen, and package answers the errors, lists and lookups.
-// Package deadline verifies documented time bounds, and package effort the bounds of background work.
+// they happen, and package answers the errors, lists and lookups. Package deadline verifies documented time bounds,
+// and package effort the bounds of background work.
 // The checks of the audit trail and of topic policies start here too, because they need the same ledger.
 type promises struct{ effort *effort.Watcher }
 

@@ -9,12 +9,14 @@ import (
 
 	"seedlog/checker"
 	"seedlog/node/meta"
-	"seedlog/scenarios/check"
+	"seedlog/scenarios/check/answers"
+	"seedlog/scenarios/check/effort"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/apps"
 	"seedlog/scenarios/client/libclient"
 	"seedlog/scenarios/fault"
 	"seedlog/scenarios/harness"
+	"seedlog/scenarios/observers/ledger"
 	"seedlog/scenarios/workload"
 	"seedlog/sim/sched"
 )
@@ -46,7 +48,9 @@ func (c contractRun) startCluster(sh harness.Shape) bool {
 	if c.mistakes {
 		c.BlackBox.ExpectMistakes()
 	} else {
-		check.BoundEffort(c.Run)
+		l := ledger.New(c.Run)
+		effort.Watch(c.Run, l)
+		answers.WatchWithoutLosses(c.Run, l)
 	}
 	c.BeginSetup()
 	return c.StartCluster(sh)

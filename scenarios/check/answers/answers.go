@@ -57,6 +57,11 @@ func Watch(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap, wasCut func(log *
 	})
 }
 
+// WatchWithoutLosses is like Watch, for a run that may lose no committed record.
+func WatchWithoutLosses(r *harness.Run, l *ledger.Ledger) { Watch(r, l, r.Wire(), neverCut) }
+
+func neverCut(*ledger.Log, string) bool { return false }
+
 func newWatcher(r *harness.Run, l *ledger.Ledger, wasCut func(log *ledger.Log, id string) bool) *watcher {
 	return &watcher{r: r, l: l, processes: watchProcesses(r, l), wasCut: wasCut, placed: map[string]bool{}}
 }

@@ -109,7 +109,7 @@ func TestOnlyACoordinatorMaySayThatItLacksSomething(t *testing.T) {
 func judgeForgeries(t *testing.T, forgeries []forgery) {
 	judged := 0
 	res := harness.Execute(harness.Scenario{Name: "forgeries", Run: func(r *harness.Run) {
-		w := newWatcher(r, ledger.New(r), func(*ledger.Log, string) bool { return false })
+		w := newWatcher(r, ledger.New(r), neverCut)
 		r.Wire().OnResponse(func(x *wiretap.Exchange) {
 			if v := w.judge(r.ServerNamed(x.Server), x); v != nil {
 				t.Errorf("a real response: %v", v)

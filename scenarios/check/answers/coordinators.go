@@ -78,7 +78,7 @@ func mayFailToCommit(r *result, t *term) bool {
 // groupCoordinatorRefuses holds for a marker in __consumer_offsets if the group coordinator, which writes it, could not serve.
 func groupCoordinatorRefuses(r *result) bool {
 	t := r.steadyShard(r.log())
-	return r.Topic == coord.Topic && (mayLoad(r, t) || mayFailToCommit(r, t))
+	return r.Topic == coord.Topic && (mayLoad(r, t) || mayFailToCommit(r, t) || tooFewInSync(r))
 }
 
 // anyShard returns a cause for a request to all shards of the node. It holds if c does for one of them.

@@ -62,9 +62,9 @@ type stopwatch struct {
 }
 
 // newStopwatch must be called before the run creates its nodes.
-func newStopwatch(d *day) *stopwatch {
+func newStopwatch(d *day, l *ledger.Ledger) *stopwatch {
 	w := &stopwatch{day: d}
-	ledger.New(d.r).OnMetadata(func(v *ledger.Version) { w.holds.committed(v.Delta) })
+	l.OnMetadata(func(v *ledger.Version) { w.holds.committed(v.Delta) })
 	d.r.OnFact(func(s *harness.Server, fact any) {
 		if f, ok := fact.(quorum.Publishing); ok {
 			w.changes.open(w.now())

@@ -14,7 +14,9 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/config"
+	"seedlog/scenarios/check/answers"
 	"seedlog/scenarios/harness"
+	"seedlog/scenarios/observers/ledger"
 	"seedlog/sim/simdisk"
 	"seedlog/sim/simnet"
 )
@@ -57,7 +59,9 @@ func Run(r *harness.Run) {
 	}
 	d.configure(rng)
 	r.UseBlackBox()
-	stopwatch := newStopwatch(d)
+	l := ledger.New(r)
+	answers.WatchWithoutLosses(r, l)
+	stopwatch := newStopwatch(d, l)
 	if !r.StartCluster(shape) {
 		return
 	}

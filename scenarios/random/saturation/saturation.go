@@ -21,7 +21,9 @@ import (
 	"strconv"
 	"time"
 
+	"seedlog/scenarios/check/answers"
 	"seedlog/scenarios/harness"
+	"seedlog/scenarios/observers/ledger"
 	"seedlog/sim/simdisk"
 	"seedlog/sim/simnet"
 )
@@ -97,6 +99,7 @@ func (s *setup) run(rng *rand.Rand) {
 		shape.Nodes += shape.Controllers
 	}
 	r.UseBlackBox()
+	answers.WatchWithoutLosses(r, ledger.New(r))
 	if !r.StartCluster(shape) || !r.Require("every node is ready", time.Minute, r.BringUp) {
 		return
 	}
