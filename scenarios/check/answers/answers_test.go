@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
+	"seedlog/checker/coordinator"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/wire"
@@ -104,6 +105,17 @@ func TestOnlyACoordinatorMaySayThatItLacksSomething(t *testing.T) {
 		{"another broker coordinates", 1, request, refused(kerr.NotCoordinator), ""},
 		{"the id is not found", 1, request, refused(kerr.TransactionalIDNotFound), checker.KafkaErrorCodes},
 	})
+}
+
+// Kafka looks a static member up by its instance ID, so it does not know a member that names another one.
+func TestAStoredMemberIsUnknownOnlyUnderAnotherInstanceID(t *testing.T) {
+	stored := coordinator.Group{Consumer: true, Members: map[string]coordinator.Member{"m": {Instance: new("own")}}}
+	for instance, want := range map[string]bool{"own": false, "other": true} {
+		request := &kmsg.ConsumerGroupHeartbeatRequest{MemberID: "m", InstanceID: &instance}
+		if got := lacksMember(&result{answer: &answer{Exchange: &wiretap.Exchange{Request: request}}}, stored); got != want {
+			t.Errorf("with the instance ID %q, the member is unknown: %t, want %t", instance, got, want)
+		}
+	}
 }
 
 func judgeForgeries(t *testing.T, forgeries []forgery) {

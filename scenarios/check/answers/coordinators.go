@@ -200,29 +200,37 @@ var mayHaveMembers = groupEver(func(_ *result, g coordinator.Group) bool {
 	return !g.Consumer || g.Size() > 0
 })
 
-// memberOf returns the member ID and the generation or member epoch of a request.
-func memberOf(r *result) (member string, generation int32) {
+// member is what a request says about the member of a group that sends it.
+type member struct {
+	id       string
+	instance *string
+	// generation is the generation of a classic group, or the member epoch.
+	generation int32
+}
+
+func memberOf(r *result) member {
 	switch req := r.Request.(type) {
 	case *kmsg.HeartbeatRequest:
-		return req.MemberID, req.Generation
+		return member{req.MemberID, req.InstanceID, req.Generation}
 	case *kmsg.SyncGroupRequest:
-		return req.MemberID, req.Generation
+		return member{req.MemberID, req.InstanceID, req.Generation}
 	case *kmsg.OffsetCommitRequest:
-		return req.MemberID, req.Generation
+		return member{req.MemberID, req.InstanceID, req.Generation}
 	case *kmsg.TxnOffsetCommitRequest:
-		return req.MemberID, req.Generation
+		return member{req.MemberID, req.InstanceID, req.Generation}
 	case *kmsg.ConsumerGroupHeartbeatRequest:
-		return req.MemberID, req.MemberEpoch
+		return member{req.MemberID, req.InstanceID, req.MemberEpoch}
 	case *kmsg.StreamsGroupHeartbeatRequest:
-		return req.MemberID, req.MemberEpoch
+		return member{req.MemberID, req.InstanceID, req.MemberEpoch}
 	case *kmsg.ShareGroupHeartbeatRequest:
-		return req.MemberID, req.MemberEpoch
+		return member{req.MemberID, nil, req.MemberEpoch}
 	case *kmsg.OffsetFetchRequest:
-		if i := slices.IndexFunc(req.Groups, func(g kmsg.OffsetFetchRequestGroup) bool { return g.Group == r.Group }); i >= 0 && req.Groups[i].MemberID != nil {
-			return *req.Groups[i].MemberID, req.Groups[i].MemberEpoch
+		i := slices.IndexFunc(req.Groups, func(g kmsg.OffsetFetchRequestGroup) bool { return g.Group == r.Group })
+		if i >= 0 && req.Groups[i].MemberID != nil {
+			return member{*req.Groups[i].MemberID, nil, req.Groups[i].MemberEpoch}
 		}
 	}
-	return "", -1
+	return member{generation: -1}
 }
 
 // membership returns the members of the group that the request's API concerns.
@@ -233,18 +241,22 @@ func membership(r *result, g coordinator.Group) coordinator.Group {
 	return g
 }
 
-// unknownMember holds unless the member was stored. A classic group removes a member at once, and stores that only with its next generation.
-var unknownMember = groupEver(func(r *result, g coordinator.Group) bool {
-	member, _ := memberOf(r)
-	_, stored := membership(r, g).Members[member]
-	return !stored
-})
+// unknownMember holds unless the member was stored, with the request's instance ID. It always holds in a classic group, which
+// removes a member at once and stores that only with its next generation.
+var unknownMember = groupEver(lacksMember)
+
+func lacksMember(r *result, g coordinator.Group) bool {
+	asked := memberOf(r)
+	stored, ok := membership(r, g).Members[asked.id]
+	otherInstance := asked.instance != nil && (stored.Instance == nil || *stored.Instance != *asked.instance)
+	return !ok || otherInstance
+}
 
 // otherGeneration holds unless the member was stored with the request's generation or member epoch.
 var otherGeneration = groupEver(func(r *result, g coordinator.Group) bool {
-	member, asked := memberOf(r)
-	stored, isMember := membership(r, g).Generation(member)
-	return !isMember || stored != asked
+	asked := memberOf(r)
+	stored, isMember := membership(r, g).Generation(asked.id)
+	return !isMember || stored != asked.generation
 })
 
 // offsetPending holds if a transaction had an offset for the partition that was not yet committed or aborted.
