@@ -63,19 +63,11 @@ func create(t *task.T, e *Env, conn *Conn, topic *Topic, configs [][2]string) (d
 }
 
 func createRequest(e *Env, topic *Topic, configs [][2]string) *kmsg.CreateTopicsRequest {
-	req := wire.CreateTopic(int16(2+e.Rand.IntN(6)), e.RequestTimeout, topic.Name, topic.Partitions, cmp.Or(topic.Replication, 1))
-	rt := &req.Topics[0]
+	version := int16(2 + e.Rand.IntN(6))
 	if topic.Assignment != nil {
-		rt.NumPartitions = -1
-		rt.ReplicationFactor = -1
-		for i, replicas := range topic.Assignment {
-			rt.ReplicaAssignment = append(rt.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: replicas})
-		}
+		return wire.CreateAssigned(version, e.RequestTimeout, topic.Name, topic.Assignment, configs...)
 	}
-	for _, kv := range configs {
-		rt.Configs = append(rt.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: kv[0], Value: &kv[1]})
-	}
-	return req
+	return wire.CreateTopic(version, e.RequestTimeout, topic.Name, topic.Partitions, cmp.Or(topic.Replication, 1), configs...)
 }
 
 // describe returns a topic's id and partition count.

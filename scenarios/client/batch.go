@@ -64,6 +64,9 @@ type BatchSpec struct {
 	Attributes    int16 // attribute bits other than the codec
 }
 
+// NoProducer is the BatchSpec of a producer without idempotence.
+var NoProducer = BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}
+
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Encode builds one batch of magic 2.

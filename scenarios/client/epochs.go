@@ -3,7 +3,6 @@ package client
 import (
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
@@ -12,16 +11,6 @@ import (
 	"seedlog/clock/task"
 	"seedlog/scenarios/client/wire"
 )
-
-// EpochEnd sends OffsetForLeaderEpoch for one epoch of a partition. It returns the leader epoch, end offset
-// and error code of the response.
-func EpochEnd(t *task.T, e *Env, conn *Conn, topic *Topic, index, epoch int32) (answered int32, end int64, code int16, err error) {
-	r, err := epochEnds(t, e, conn, topic, index, -1, epoch)
-	if err != nil || len(r) != 1 {
-		return -1, -1, kerr.UnknownServerError.Code, err
-	}
-	return r[0].LeaderEpoch, r[0].EndOffset, r[0].ErrorCode, nil
-}
 
 func epochEnds(t *task.T, e *Env, conn *Conn, topic *Topic, index, current int32, epochs ...int32) ([]kmsg.OffsetForLeaderEpochResponseTopicPartition, error) {
 	resp, err := conn.Call(t, wire.EpochEnds(int16(2+e.Rand.IntN(3)), topic.Name, index, current, epochs...), e.deadline(t))

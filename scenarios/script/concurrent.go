@@ -35,66 +35,48 @@ func (s *Script) Concurrently(name string) *ConcurrentClients {
 }
 
 // Spawn starts a client that calls fn n times. Each call must return within promptLimit.
-func (c *ConcurrentClients) Spawn(what string, n int, fn func(t *task.T, p *client.Plain, i int) error) {
-	c.left++
-	e, group := c.Env(ResponseDeadline)
+func (s *ConcurrentClients) Spawn(what string, n int, fn func(c *Client, i int)) {
+	s.left++
+	e, group := s.Env(ResponseDeadline)
 	group.Go(what, func(t *task.T) {
-		p := client.Open(t, &e)
-		for i := range n {
-			began := t.Now()
-			err := fn(t, p, i)
-			took := t.Now().Sub(began)
-			if c.Failed {
-				break
+		s.serve(t, client.Open(t, &e), func(c *Client) {
+			c.prompt = true
+			for i := range n {
+				began := t.Now()
+				fn(c, i)
+				took := t.Now().Sub(began)
+				s.Must(took < promptLimit, checker.TimelyResponses, "%s %d took %v (its timeout is %v), although no fault delays it",
+					what, i, took, ResponseDeadline)
 			}
-			prompt := c.Must(took < promptLimit, checker.TimelyResponses, "%s %d took %v (its timeout is %v), although no fault delays it",
-				what, i, took, ResponseDeadline)
-			if !prompt || !c.NoError(err, what) {
-				break
-			}
-		}
-		p.Close()
-		c.left--
+		})
+		s.left--
 	})
 }
 
 // Join waits until all clients have finished.
-func (c *ConcurrentClients) Join() {
-	c.World.Run(func() bool { return c.left == 0 }, time.Minute)
-	c.Must(c.left == 0, checker.TimelyResponses, "%d clients are still waiting for a response", c.left)
+func (s *ConcurrentClients) Join() {
+	s.World.Run(func() bool { return s.left == 0 }, time.Minute)
+	s.Must(s.left == 0, checker.TimelyResponses, "%d clients are still waiting for a response", s.left)
 }
 
 // FetchTogether checks that one append wakes many waiting fetches. It appends only once, so that no later
 // append can hide a missed wake-up.
-func (c *ConcurrentClients) FetchTogether(topic *client.Topic, end int64) {
+func (s *ConcurrentClients) FetchTogether(topic *client.Topic, end int64) {
 	for range 60 {
-		c.Spawn("wait", 1, func(t *task.T, p *client.Plain, _ int) error {
-			_, err := p.Await(t, topic, 0, end, ResponseDeadline)
-			return err
-		})
+		s.Spawn("wait", 1, func(c *Client, _ int) { c.Await(topic, 0, end, ResponseDeadline) })
 	}
-	c.Script.Wait(500 * time.Millisecond)
-	c.Spawn("produce for the waiting fetches", 1, func(t *task.T, p *client.Plain, _ int) error {
-		_, err := p.Produce(t, topic, 0, 9, -1, Batch(t.UnixMilli(), NoProducer, 1, 50, 0))
-		return err
-	})
-	c.Join()
+	s.Wait(500 * time.Millisecond)
+	s.Spawn("produce for the waiting fetches", 1, func(c *Client, _ int) { c.Produce(topic, 0, -1, c.Batch(1, 50, 0)) })
+	s.Join()
 }
 
 // FetchWhileDeleted deletes a topic while fetches wait at its end offset, and checks that they return
 // promptly.
-func (c *ConcurrentClients) FetchWhileDeleted(topic *client.Topic, end int64) {
+func (s *ConcurrentClients) FetchWhileDeleted(topic *client.Topic, end int64) {
 	for range 3 {
-		c.Spawn("fetch from a topic that is being deleted", 1, func(t *task.T, p *client.Plain, _ int) error {
-			_, err := p.Await(t, topic, 0, end, ResponseDeadline)
-			return err
-		})
+		s.Spawn("fetch from a topic that is being deleted", 1, func(c *Client, _ int) { c.Await(topic, 0, end, ResponseDeadline) })
 	}
-	c.Script.Wait(500 * time.Millisecond)
-	c.Spawn("delete", 1, func(t *task.T, p *client.Plain, _ int) error {
-		code, err := p.Delete(t, topic.Name)
-		c.ExpectCode(code, nil, "delete")
-		return err
-	})
-	c.Join()
+	s.Wait(500 * time.Millisecond)
+	s.Spawn("delete", 1, func(c *Client, _ int) { c.Delete(topic.Name) })
+	s.Join()
 }

@@ -12,42 +12,39 @@ import (
 	"seedlog/scenarios/harness"
 )
 
-// CallController runs fn, which can call ask(req) to send requests to the active controller's listener. If a
-// request gets no response, the script fails and the call returns nil.
-func (s *Script) CallController(what string, fn func(ask func(kmsg.Request) kmsg.Response)) {
-	c := s.Cluster.Controller()
-	if s.Failed || !s.Must(c != nil, checker.StepsSucceed, "there is no active controller") {
-		return
-	}
-	ok := s.Do(what, time.Minute, func(t *task.T, e *client.Env) {
-		conn := client.OpenAt(t, e, c.Name+":9093")
-		defer conn.Close()
-		fn(func(req kmsg.Request) kmsg.Response {
-			resp, err := conn.Call(t, req)
-			if !s.NoError(err, what) {
-				return nil
-			}
-			return resp
-		})
+// ActiveController returns the active controller, which must exist.
+func (s *Script) ActiveController() *harness.Server {
+	active := s.Cluster.Controller()
+	s.Must(active != nil, checker.StepsSucceed, "there is no active controller")
+	return active
+}
+
+// CallController runs fn as a client of the active controller's listener.
+func (s *Script) CallController(what string, fn func(*Client)) {
+	addr := s.ActiveController().Name + ":9093"
+	s.Do(what, time.Minute, func(t *task.T, e *client.Env) { s.serve(t, client.OpenAt(t, e, addr), fn) })
+}
+
+// OtherVoters returns the ids 1 to 3, which are the usual voters, except that of the given server.
+func OtherVoters(but *harness.Server) []int32 {
+	return slices.DeleteFunc([]int32{1, 2, 3}, func(id int32) bool { return id == but.ID })
+}
+
+// AwaitOtherController waits up to limit until another node than old is the active controller.
+func (s *Script) AwaitOtherController(old *harness.Server, limit time.Duration) {
+	s.Until("another node leads the quorum", limit, func() bool {
+		active := s.Cluster.Controller()
+		return active != nil && active != old
 	})
-	s.Failed = s.Failed || !ok
 }
 
 // MoveController isolates the active controller (the first argument) until another voter leads, and then
 // reconnects it. The second argument is the desired winner, or nil. MoveController cannot enforce that choice;
 // if another server wins, it waits a second before it returns.
 func (s *Script) MoveController(from, to *harness.Server) {
-	others := slices.DeleteFunc([]int32{1, 2, 3}, func(id int32) bool { return id == from.ID })
-	net := s.World.Net
-	for _, id := range others {
-		net.Partition(from.Name, s.Node(id).Name)
-		net.Partition(s.Node(id).Name, from.Name)
-	}
-	s.Until("another controller", 30*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c != from })
-	for _, id := range others {
-		net.Heal(from.Name, s.Node(id).Name)
-		net.Heal(s.Node(id).Name, from.Name)
-	}
+	s.Cut(from.ID, OtherVoters(from)...)
+	s.AwaitOtherController(from, 30*time.Second)
+	s.Mend(from.ID, OtherVoters(from)...)
 	if to == nil || s.Cluster.Controller() != to {
 		s.Wait(time.Second)
 	}
@@ -63,12 +60,7 @@ func (s *Script) ProposeISR(topic *client.Topic, isr []int32, epochs []int64) (c
 func (s *Script) ProposeAlteredISR(
 	topic *client.Topic, isr []int32, epochs []int64, alter func(*kmsg.AlterPartitionRequest, *kmsg.AlterPartitionRequestTopicPartition),
 ) (code int16) {
-	c := s.Cluster.Controller()
 	p := s.Partition(topic)
-	if c == nil || p == nil || s.Failed {
-		s.Must(s.Failed, checker.StepsSucceed, "there is no active controller, or the partition does not exist")
-		return 0
-	}
 	req := &kmsg.AlterPartitionRequest{Version: 3, BrokerID: p.Leader, BrokerEpoch: s.Monitor.Quorum.State.Broker(p.Leader).Epoch}
 	part := kmsg.AlterPartitionRequestTopicPartition{LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.Epoch}
 	for i, id := range isr {
@@ -78,20 +70,7 @@ func (s *Script) ProposeAlteredISR(
 		alter(req, &part)
 	}
 	req.Topics = []kmsg.AlterPartitionRequestTopic{{TopicID: topic.ID, Partitions: []kmsg.AlterPartitionRequestTopicPartition{part}}}
-	ok := s.Do("propose", time.Minute, func(t *task.T, e *client.Env) {
-		conn := client.OpenAt(t, e, c.Name+":9093")
-		defer conn.Close()
-		resp, err := conn.Call(t, req)
-		if !s.NoError(err, "propose") {
-			return
-		}
-		r := resp.(*kmsg.AlterPartitionResponse)
-		code = r.ErrorCode
-		if code == 0 && len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1 {
-			code = r.Topics[0].Partitions[0].ErrorCode
-		}
-	})
-	s.Failed = s.Failed || !ok
+	s.CallController("propose", func(c *Client) { code = c.Code(req) })
 	return code
 }
 
@@ -106,6 +85,11 @@ func (s *Script) BrokerEpochs(ids ...int32) (out []int64) {
 		out = append(out, epoch)
 	}
 	return out
+}
+
+// AwaitAnyController waits for an active controller, and returns it.
+func (s *Script) AwaitAnyController() *harness.Server {
+	return s.AwaitController(func(*harness.Server) bool { return true })
 }
 
 // AwaitController waits for an active controller that satisfies the condition, and returns it.

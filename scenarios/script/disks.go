@@ -33,8 +33,9 @@ func LocateReplica(s *harness.Server, name string) (dir string, copied bool, log
 	return dir, copied, logs
 }
 
-// CheckLogs runs the checks of package checker/store on the stopped broker's disk.
-func (s *Script) CheckLogs() {
+// StopAndCheckLogs stops the broker, and runs the checks of package checker/store on its disk.
+func (s *Script) StopAndCheckLogs() {
+	s.StopBroker()
 	s.Verdict.Merge(s.Recovery.Verdict())
 }
 

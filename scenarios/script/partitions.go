@@ -1,6 +1,8 @@
 package script
 
 import (
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -8,15 +10,13 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/cluster"
 	"seedlog/checker/history"
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 )
 
 // ReplicatedTopic creates a topic with one partition that has the given replicas. It waits until the first
 // replica leads and all replicas are in the ISR.
 func (s *Script) ReplicatedTopic(name string, replicas []int32, configs ...[2]string) *client.Topic {
-	topic := &client.Topic{Name: name, Partitions: 1, Replication: int16(len(replicas)), Assignment: [][]int32{replicas}}
-	s.Failed = s.Failed || !s.CreateTopic(topic, configs)
+	topic := s.Create(&client.Topic{Name: name, Partitions: 1, Replication: int16(len(replicas)), Assignment: [][]int32{replicas}}, configs...)
 	s.Until(name+" is led by its first replica", 20*time.Second, func() bool {
 		p := s.Partition(topic)
 		return p != nil && p.Leader == replicas[0] && len(p.ISR) == len(replicas) && len(s.LogEnds(topic)) == len(replicas)
@@ -37,63 +37,63 @@ func (s *Script) LogEnds(topic *client.Topic) map[int32]int64 {
 }
 
 // AwaitEqualLogs waits until all replicas of partition 0 have the same batches and the given log end offset.
-func (s *Script) AwaitEqualLogs(topic *client.Topic, end int64) bool {
-	ok := s.Until(topic.Name+" has the same records on all replicas", 30*time.Second, func() bool {
+func (s *Script) AwaitEqualLogs(topic *client.Topic, end int64) {
+	equal := s.Within(30*time.Second, func() bool {
 		p := s.Partition(topic)
 		if p == nil || s.Monitor.Replicas.Differ(p) != "" || len(p.ISR) != len(p.Replicas) {
 			return false
 		}
 		return s.LogEnds(topic)[p.Replicas[0]] == end
 	})
-	if p := s.Partition(topic); !ok && p != nil {
-		s.Failf(checker.Liveness, topic.Name, "want end offset %d on all replicas; end offsets %v; ISR %v, ELR %v, leader %d in epoch %d",
-			end, s.LogEnds(topic), p.ISR, p.ELR, p.Leader, p.LeaderEpoch)
-	}
-	return ok
+	s.Must(equal, checker.Liveness, "%s: want equal replicas that end at %d, but they end at %v in %+v", topic.Name, end, s.LogEnds(topic), s.Partition(topic))
+}
+
+// AwaitLogEnd waits until a node's replica of partition 0 has the given log end offset.
+func (s *Script) AwaitLogEnd(id int32, topic *client.Topic, end int64) {
+	s.Until(fmt.Sprintf("node %d replicates %d records", id, end), 10*time.Second, func() bool { return s.LogEnds(topic)[id] == end })
 }
 
 // AwaitLeader waits until one of the given nodes leads the topic's partition 0.
-func (s *Script) AwaitLeader(topic *client.Topic, by ...int32) bool {
-	return s.Until(topic.Name+" has the expected leader", 30*time.Second, func() bool {
+func (s *Script) AwaitLeader(topic *client.Topic, by ...int32) {
+	s.Until(topic.Name+" has the expected leader", 30*time.Second, func() bool { return slices.Contains(by, s.Partition(topic).Leader) })
+}
+
+// AwaitNoLeader waits until the topic's partition 0 has no leader.
+func (s *Script) AwaitNoLeader(topic *client.Topic) {
+	s.Until(topic.Name+" has no leader", 20*time.Second, func() bool { return s.Partition(topic).Leader == -1 })
+}
+
+// AwaitReplicas waits until no reassignment of partition 0 is in progress, and it has the given replicas.
+func (s *Script) AwaitReplicas(topic *client.Topic, limit time.Duration, replicas ...int32) {
+	s.Until(fmt.Sprint(topic.Name, " has the replicas ", replicas), limit, func() bool {
 		p := s.Partition(topic)
-		for _, id := range by {
-			if p.Leader == id {
-				return true
-			}
-		}
-		return false
+		return len(p.Adding)+len(p.Removing) == 0 && slices.Equal(p.Replicas, replicas)
 	})
 }
 
 // AwaitISR waits until the ISR has n members.
-func (s *Script) AwaitISR(topic *client.Topic, n int) bool {
-	ok := s.Until(topic.Name+" has the expected ISR size", 40*time.Second, func() bool { return len(s.Partition(topic).ISR) == n })
-	if p := s.Partition(topic); !ok && p != nil {
-		s.Failf(checker.Liveness, topic.Name, "want an ISR of %d; ISR %v, ELR %v, leader %d in epoch %d", n, p.ISR, p.ELR, p.Leader, p.LeaderEpoch)
-	}
+func (s *Script) AwaitISR(topic *client.Topic, n int) {
+	reached := s.Within(40*time.Second, func() bool { return len(s.Partition(topic).ISR) == n })
+	s.Must(reached, checker.Liveness, "%s: want an ISR of %d in %+v", topic.Name, n, s.Partition(topic))
 	s.Wait(200 * time.Millisecond) // let the leader learn of the change
-	return ok
 }
 
 // Produce sends n single-record batches for partition 0 to node id. The last argument is the error that each
 // must get, or nil for success.
-func (s *Script) Produce(id int32, topic *client.Topic, acks int16, n int, want *kerr.Error) bool {
-	return s.ClientAt(id, "produce", func(t *task.T, p *client.Plain) {
-		p.Within = 10 * time.Second
+func (s *Script) Produce(id int32, topic *client.Topic, acks int16, n int, want *kerr.Error) {
+	s.ClientAt(id, "produce", func(c *Client) {
+		c.ProduceTimeout = 10 * time.Second
 		for i := range n {
 			s.Rec.Note(0, "%s: record %d of %d with acks=%d", topic.Name, i, n, acks)
 			var a client.Produced
-			var err error
-			RetryWhileStale(t, func() int16 {
-				a, err = p.Produce(t, topic, 0, 9, acks, Batch(t.UnixMilli(), NoProducer, 1, 20, i))
+			c.RetryWhileStale(func() int16 {
+				a = c.Produce(topic, 0, acks, c.Batch(1, 20, i))
 				return a.Code
 			})
-			if err == nil && a.Code == 0 && acks == -1 && s.Monitor != nil {
+			if a.Code == 0 && acks == -1 && s.Monitor != nil {
 				s.Monitor.Acknowledged(topic.Name+"-0", a.Base+1)
 			}
-			if !s.NoError(err, "produce") || !s.ExpectCode(a.Code, want, "produce") {
-				return
-			}
+			s.ExpectCode(a.Code, want, "produce")
 		}
 	})
 }
@@ -101,49 +101,36 @@ func (s *Script) Produce(id int32, topic *client.Topic, acks int16, n int, want 
 // HighWatermark fetches from a node at an offset. It returns the high watermark and the number of records
 // read.
 func (s *Script) HighWatermark(id int32, topic *client.Topic, from int64) (hw int64, records int) {
-	s.ClientAt(id, "fetch", func(t *task.T, p *client.Plain) {
-		var got client.Fetched
-		var err error
+	s.ClientAt(id, "fetch", func(c *Client) {
+		var got Fetched
 		var asked history.Stamp
-		RetryWhileStale(t, func() int16 {
+		c.RetryWhileStale(func() int16 {
 			asked = s.Rec.Stamp()
-			got, err = p.Fetch(t, topic, 0, 11, from, -1)
-			return got.Code
+			got = c.Fetch(topic, from)
+			return got.ErrorCode
 		})
-		if s.NoError(err, "fetch") && s.ExpectCode(got.Code, nil, "fetch") {
-			s.Node(id).ReportedHighWatermark(topic, got.HighWatermark, asked)
-			hw = got.HighWatermark
-			for _, b := range got.Batches {
-				records += int(b.Count)
-			}
+		s.ExpectCode(got.ErrorCode, nil, "fetch")
+		s.Node(id).ReportedHighWatermark(topic, got.HighWatermark, asked)
+		hw = got.HighWatermark
+		for _, b := range got.Batches {
+			records += int(b.Count)
 		}
 	})
 	return hw, records
 }
 
-// AwaitHighWatermark waits until a node reports the wanted high watermark.
-func (s *Script) AwaitHighWatermark(id int32, topic *client.Topic, want int64) bool {
-	hw := int64(-1)
-	for range 60 {
-		hw, _ = s.HighWatermark(id, topic, 0)
-		if hw == want || s.Failed {
-			break
-		}
-		s.Wait(500 * time.Millisecond)
-	}
-	return s.Must(hw == want, checker.FetchCarriesOffsets, "the high watermark of %s is %d, want %d", topic.Name, hw, want)
+// FetchAt fetches partition 0 from a node once. The result may be an error code.
+func (s *Script) FetchAt(id int32, topic *client.Topic, from int64) (got Fetched) {
+	s.ClientAt(id, "fetch", func(c *Client) { got = c.Fetch(topic, from) })
+	return got
 }
 
-// RetryWhileStale calls ask() again, for up to ten seconds, while the error code that it returns shows that
-// the broker's metadata is stale.
-func RetryWhileStale(t *task.T, ask func() int16) {
-	for until := t.Now().Add(10 * time.Second); ; {
-		switch kerr.ErrorForCode(ask()) {
-		case kerr.UnknownTopicOrPartition, kerr.NotLeaderForPartition:
-			if t.Now() < until && t.Sleep(t.Now().Add(50*time.Millisecond)) {
-				continue
-			}
-		}
-		return
-	}
+// AwaitHighWatermark waits until a node reports the wanted high watermark.
+func (s *Script) AwaitHighWatermark(id int32, topic *client.Topic, want int64) {
+	var hw int64
+	reached := s.Retry(60, 500*time.Millisecond, func() bool {
+		hw, _ = s.HighWatermark(id, topic, 0)
+		return hw == want
+	})
+	s.Must(reached, checker.FetchCarriesOffsets, "the high watermark of %s is %d, want %d", topic.Name, hw, want)
 }

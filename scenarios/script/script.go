@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/checker"
-	"seedlog/checker/history"
 	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/scenarios/client"
@@ -16,12 +15,40 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// Script drives a scripted scenario on one node or many. The first failed expectation ends it.
+// Script drives a scripted scenario on one node or many.
 // Methods that take no node id act on the first node. Those that read the committed metadata
 // (Partition, LogEnds, AwaitLeader, AwaitISR and the like) need a cluster.
 type Script struct {
 	*harness.Run
+	// Failed is set by the first violation. The next step then ends the script.
 	Failed bool
+}
+
+// ending is the panic that ends a script, or one of its clients, after a violation.
+type ending struct{}
+
+// Recover must be deferred by the function that runs a script, and by each task that calls [Script.Must].
+// [Single], [Cluster] and the script's own clients do that.
+func (s *Script) Recover() {
+	switch r := recover().(type) {
+	case nil:
+	case ending:
+	default:
+		panic(r)
+	}
+}
+
+// need ends the script if it has failed, or if a step of the harness has. The harness has then reported the violation.
+func (s *Script) need(succeeded bool) {
+	s.Failed = s.Failed || !succeeded
+	if s.Failed {
+		panic(ending{})
+	}
+}
+
+func (s *Script) run(steps func()) {
+	defer s.Recover()
+	steps()
 }
 
 // Single starts one broker in a simulation without random faults, and runs fn. The clients' recorded
@@ -29,60 +56,67 @@ type Script struct {
 func Single(r *harness.Run, fn func(s *Script)) {
 	s := &Script{Run: r}
 	r.AddBroker(simdisk.Config{}, sched.ClockParams{})
-	if s.StartBroker() {
+	s.run(func() {
+		s.StartBroker()
 		fn(s)
-	}
+	})
 	if s.Failed || r.Aborted() {
 		r.CollectClientFailures()
 	}
 }
 
-// Must fails the script with a violation unless ok is true.
-func (s *Script) Must(ok bool, invariant, format string, args ...any) bool {
+// Must ends the script with a violation unless ok is true.
+func (s *Script) Must(ok bool, invariant, format string, args ...any) {
+	s.Check(ok, invariant, format, args...)
+	s.need(true)
+}
+
+// Check is like Must, but lets the script run until its next step. An observer of events needs that, because it runs in
+// a node's task.
+func (s *Script) Check(ok bool, invariant, format string, args ...any) {
 	if !ok && !s.Failed {
 		s.Failed = true
 		s.Failf(invariant, s.Options.Scenario, format, args...)
 	}
-	return ok
 }
 
 // NoError ends the script on an error.
-func (s *Script) NoError(err error, what string) bool {
-	return s.Must(err == nil, checker.StepsSucceed, "%s: %v", what, err)
+func (s *Script) NoError(err error, what string) {
+	s.Must(err == nil, checker.StepsSucceed, "%s: %v", what, err)
 }
 
-// ExpectCode fails the script unless got == want.Code. A nil error stands for code 0.
-func (s *Script) ExpectCode(got int16, want *kerr.Error, what string) bool {
+// ExpectCode ends the script unless got == want.Code. A nil error stands for code 0.
+func (s *Script) ExpectCode(got int16, want *kerr.Error, what string) {
 	code := int16(0)
 	if want != nil {
 		code = want.Code
 	}
-	return s.Must(got == code, checker.KafkaErrorCodes, "%s: got %s, want %s", what, client.CodeName(got), client.CodeName(code))
+	s.Must(got == code, checker.KafkaErrorCodes, "%s: got %s, want %s", what, client.CodeName(got), client.CodeName(code))
 }
 
-// Client runs fn as a client's task with one connection.
-func (s *Script) Client(what string, fn func(t *task.T, p *client.Plain)) bool {
-	if s.Failed {
-		return false
-	}
-	ok := s.Do(what, time.Minute, func(t *task.T, e *client.Env) {
-		p := client.Open(t, e)
-		defer p.Close()
-		fn(t, p)
-	})
-	s.Failed = s.Failed || !ok
-	return !s.Failed
+// Do runs fn as a client's task, which must return within limit.
+func (s *Script) Do(what string, limit time.Duration, fn func(t *task.T, e *client.Env)) {
+	s.need(true)
+	s.need(s.Run.Do(what, limit, func(t *task.T, e *client.Env) { s.run(func() { fn(t, e) }) }))
 }
 
-// Topic creates a topic.
+// Topic creates a topic with one replica.
 func (s *Script) Topic(name string, partitions int32, configs ...[2]string) *client.Topic {
-	topic := &client.Topic{Name: name, Partitions: partitions}
-	s.Failed = s.Failed || !s.CreateTopic(topic, configs)
+	return s.Create(&client.Topic{Name: name, Partitions: partitions}, configs...)
+}
+
+// Create creates a topic, and returns it with its ID.
+func (s *Script) Create(topic *client.Topic, configs ...[2]string) *client.Topic {
+	s.need(true)
+	s.need(s.CreateTopic(topic, configs))
 	return topic
 }
 
 // Wait lets simulated time pass.
-func (s *Script) Wait(d time.Duration) { s.World.Run(nil, d) }
+func (s *Script) Wait(d time.Duration) {
+	s.World.Run(nil, d)
+	s.need(true)
+}
 
 // Batch encodes n records, each with a value of size bytes and the given timestamp. The value of record i
 // starts with the number first+i.
@@ -94,14 +128,6 @@ func Batch(now int64, spec client.BatchSpec, n, size int, first int) []byte {
 		records[i] = client.Record{Timestamp: now, Value: v}
 	}
 	return client.Encode(spec, records)
-}
-
-// NoProducer is the BatchSpec of a non-idempotent producer.
-var NoProducer = client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}
-
-// HistoryPartition returns the key of a partition in the recorded client operations (package history).
-func (s *Script) HistoryPartition(topic *client.Topic, index int32) history.Partition {
-	return history.Partition{Topic: topic.Name, ID: topic.ID, Index: index}
 }
 
 // Cluster starts the cluster that sh describes in a simulation without random faults, and runs fn. Package
@@ -122,9 +148,10 @@ func Cluster(r *harness.Run, sh harness.Shape, fn func(s *Script)) {
 	if !r.StartCluster(sh) {
 		return
 	}
-	if s.Until("every node is ready", harness.ReadyWithin, func() bool { return allReady(r) }) {
+	s.run(func() {
+		s.Until("every node is ready", harness.ReadyWithin, func() bool { return allReady(r) })
 		fn(s)
-	}
+	})
 	if s.Failed || r.Aborted() {
 		s.Failf(checker.StepsSucceed, "last", "%s", r.Rec.Notes()[0])
 		if r.World.Failure() == nil {
@@ -148,12 +175,14 @@ func allReady(r *harness.Run) bool {
 // the level of eligible.leader.replicas.version.
 func SixNodes(elr int16) harness.Shape { return harness.Shape{Nodes: 6, Voters: 3, ELR: elr, Racks: 6} }
 
-// Until runs the simulation until cond returns true, and fails the script if that takes longer than
-// limit.
-func (s *Script) Until(what string, limit time.Duration, cond func() bool) bool {
-	if s.Failed {
-		return false
-	}
+// Until runs the simulation until cond returns true, and ends the script if that takes longer than limit.
+func (s *Script) Until(what string, limit time.Duration, cond func() bool) {
+	s.Must(s.Within(limit, cond), checker.Liveness, "%s: not within %v", what, limit)
+}
+
+// Within runs the simulation until cond returns true, and reports whether it did so within limit.
+func (s *Script) Within(limit time.Duration, cond func() bool) bool {
+	s.need(true)
 	next := s.World.Now()
 	ok := s.World.Run(func() bool {
 		if s.Aborted() {
@@ -165,22 +194,18 @@ func (s *Script) Until(what string, limit time.Duration, cond func() bool) bool 
 		next = s.World.Now().Add(20 * time.Millisecond)
 		return cond()
 	}, limit)
-	return s.Must(ok && !s.Aborted(), checker.Liveness, "%s: not within %v", what, limit)
+	return ok && !s.Aborted()
 }
 
-// ClientAt runs fn as a client's task with one connection to a node.
-func (s *Script) ClientAt(id int32, what string, fn func(t *task.T, p *client.Plain)) bool {
-	if s.Failed {
-		return false
+// Retry calls step up to the given number of times, with a pause after each failure. It reports whether step succeeded.
+func (s *Script) Retry(times int, pause time.Duration, step func() bool) bool {
+	for range times {
+		if step() {
+			return true
+		}
+		s.Wait(pause)
 	}
-	ok := s.Do(what, 2*time.Minute, func(t *task.T, e *client.Env) {
-		e.RequestTimeout = 20 * time.Second
-		p := client.OpenAt(t, e, s.Node(id).Addr())
-		defer p.Close()
-		fn(t, p)
-	})
-	s.Failed = s.Failed || !ok
-	return !s.Failed
+	return false
 }
 
 // On replaces s.OnEvent with a hook that calls fn for each node event with the given name.

@@ -25,10 +25,10 @@ func served(t *testing.T) map[kmsg.Key]bool {
 				s.Do(addr, time.Minute, func(t *task.T, e *client.Env) {
 					conn := client.OpenAt(t, e, addr)
 					defer conn.Close()
-					if resp, err := conn.Call(t, &kmsg.ApiVersionsRequest{}); s.NoError(err, "ApiVersions") {
-						for _, k := range resp.(*kmsg.ApiVersionsResponse).ApiKeys {
-							keys[kmsg.Key(k.ApiKey)] = true
-						}
+					resp, err := conn.Call(t, &kmsg.ApiVersionsRequest{})
+					s.NoError(err, "ApiVersions")
+					for _, k := range resp.(*kmsg.ApiVersionsResponse).ApiKeys {
+						keys[kmsg.Key(k.ApiKey)] = true
 					}
 				})
 			}

@@ -3,12 +3,21 @@
 package wire
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
+
+// Request is a request whose response has the type R. A function that takes one can return an R, so that its callers
+// need no type assertion.
+type Request[R kmsg.Response] interface {
+	kmsg.Request
+	RequestWith(context.Context, kmsg.Requestor) (R, error)
+}
 
 // Entry returns the first element of *list that matches. If there is none, it appends fresh.
 func Entry[T any](list *[]T, fresh T, matches func(T) bool) *T {
@@ -39,6 +48,11 @@ func Coordinator(resp kmsg.Response) string {
 		return ""
 	}
 	return fmt.Sprintf("%s:%d", r.Host, r.Port)
+}
+
+// NeedsOtherCoordinator reports whether an error code says that the coordinator is elsewhere, or not ready yet.
+func NeedsOtherCoordinator(code int16) bool {
+	return code == kerr.NotCoordinator.Code || code == kerr.CoordinatorNotAvailable.Code || code == kerr.CoordinatorLoadInProgress.Code
 }
 
 // Metadata describes the given topics, or all if there are none. It creates none from version 4.
@@ -100,10 +114,33 @@ func DeleteRecords(version int16, timeout time.Duration, topic string, index int
 }
 
 // CreateTopic creates one topic.
-func CreateTopic(version int16, timeout time.Duration, topic string, partitions int32, replication int16) *kmsg.CreateTopicsRequest {
-	return &kmsg.CreateTopicsRequest{Version: version, TimeoutMillis: ms(timeout), Topics: []kmsg.CreateTopicsRequestTopic{{
-		Topic: topic, NumPartitions: partitions, ReplicationFactor: replication,
-	}}}
+func CreateTopic(version int16, timeout time.Duration, topic string, partitions int32, replication int16, configs ...[2]string) *kmsg.CreateTopicsRequest {
+	rt := kmsg.CreateTopicsRequestTopic{Topic: topic, NumPartitions: partitions, ReplicationFactor: replication}
+	for _, kv := range configs {
+		rt.Configs = append(rt.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: kv[0], Value: &kv[1]})
+	}
+	return &kmsg.CreateTopicsRequest{Version: version, TimeoutMillis: ms(timeout), Topics: []kmsg.CreateTopicsRequestTopic{rt}}
+}
+
+// CreateAssigned creates one topic, with the given replicas for each partition.
+func CreateAssigned(version int16, timeout time.Duration, topic string, assignment [][]int32, configs ...[2]string) *kmsg.CreateTopicsRequest {
+	req := CreateTopic(version, timeout, topic, -1, -1, configs...)
+	rt := &req.Topics[0]
+	for i, replicas := range assignment {
+		rt.ReplicaAssignment = append(rt.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: replicas})
+	}
+	return req
+}
+
+// DeleteTopic deletes a topic by its name.
+func DeleteTopic(version int16, timeout time.Duration, topic string) *kmsg.DeleteTopicsRequest {
+	topics := []kmsg.DeleteTopicsRequestTopic{{Topic: &topic}}
+	return &kmsg.DeleteTopicsRequest{Version: version, TimeoutMillis: ms(timeout), TopicNames: []string{topic}, Topics: topics}
+}
+
+// DeleteTopicByID deletes a topic by its ID.
+func DeleteTopicByID(timeout time.Duration, id [16]byte) *kmsg.DeleteTopicsRequest {
+	return &kmsg.DeleteTopicsRequest{Version: 6, TimeoutMillis: ms(timeout), Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: id}}}
 }
 
 // CreatePartitions raises a topic's number of partitions to count.
@@ -144,6 +181,12 @@ func SetConfigs(version int16, kind kmsg.ConfigResourceType, name string, settin
 	return &kmsg.IncrementalAlterConfigsRequest{Version: version, Resources: []kmsg.IncrementalAlterConfigsRequestResource{res}}
 }
 
+// DescribeTopicConfigs describes the named settings of a topic, or all if there are no names.
+func DescribeTopicConfigs(version int16, topic string, names ...string) *kmsg.DescribeConfigsRequest {
+	resources := []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: names}}
+	return &kmsg.DescribeConfigsRequest{Version: version, Resources: resources}
+}
+
 // UpdateFeature sets a feature's level. kind is the upgrade type.
 func UpdateFeature(version int16, timeout time.Duration, feature string, level int16, kind int8) *kmsg.UpdateFeaturesRequest {
 	return &kmsg.UpdateFeaturesRequest{Version: version, TimeoutMillis: ms(timeout), FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{
@@ -172,6 +215,11 @@ func Join(version int16, group, member string, session, rebalance time.Duration,
 		Version: version, Group: group, MemberID: member, SessionTimeoutMillis: ms(session), RebalanceTimeoutMillis: ms(rebalance),
 		ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: protocol, Metadata: metadata}},
 	}
+}
+
+// Sync is a SyncGroup without assignments.
+func Sync(version int16, group, member string, generation int32) *kmsg.SyncGroupRequest {
+	return &kmsg.SyncGroupRequest{Version: version, Group: group, MemberID: member, Generation: generation}
 }
 
 // Commit commits one offset for partitions of a topic, without a member ID.

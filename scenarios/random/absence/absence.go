@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/fault"
@@ -68,12 +67,12 @@ func Run(r *harness.Run) {
 		w.createTopic()
 		w.awaitInSync()
 
-		for round := 0; round < 3 && !w.Failed; round++ {
+		for round := 0; round < 3; round++ {
 			if rng.IntN(3) == 0 {
 				w.changeLog()
 			}
 			w.leave()
-			for more := true; more && !w.Failed; more = rng.IntN(3) == 0 {
+			for more := true; more; more = rng.IntN(3) == 0 {
 				w.changeLog()
 				w.restartSome()
 			}
@@ -101,7 +100,7 @@ func (w *walk) changeLog() {
 	}
 	steps := []func(){w.commit, w.deleteRecords, w.idle}
 	for _, i := range w.rng.Perm(len(steps)) {
-		if !w.Failed && w.rng.IntN(4) > 0 {
+		if w.rng.IntN(4) > 0 {
 			steps[i]()
 		}
 	}
@@ -129,9 +128,6 @@ func (w *walk) leave() {
 	if w.rng.IntN(3) == 0 {
 		w.absent = brokers[w.rng.IntN(len(brokers))]
 	}
-	if w.Failed {
-		return
-	}
 
 	w.absentEnd = int64(len(w.committed))
 	if w.absent == w.leader() {
@@ -154,15 +150,12 @@ func (w *walk) commit() { w.committed = append(w.committed, w.produce(-1, 1+w.rn
 
 // produce writes one batch for each of n records.
 func (w *walk) produce(acks int16, n int) (written []entry) {
-	w.ClientAt(w.leader(), "produce", func(t *task.T, p *client.Plain) {
+	w.ClientAt(w.leader(), "produce", func(c *script.Client) {
 		for range n {
 			w.written++
 			e := entry{fmt.Sprint("k", w.rng.IntN(w.keys)), fmt.Sprint(w.written)}
-			batch := client.Encode(script.NoProducer, []client.Record{{Timestamp: t.UnixMilli(), Key: []byte(e.key), Value: []byte(e.value)}})
-			answer, err := p.Produce(t, w.topic, 0, 9, acks, batch)
-			if !w.NoError(err, "produce") || !w.ExpectCode(answer.Code, nil, "produce") {
-				return
-			}
+			batch := client.Encode(client.NoProducer, []client.Record{{Timestamp: c.T.UnixMilli(), Key: []byte(e.key), Value: []byte(e.value)}})
+			c.Write(w.topic, 0, acks, batch)
 			written = append(written, e)
 		}
 	})
@@ -177,9 +170,7 @@ func (w *walk) deleteRecords() {
 		offset = w.absentEnd + 1 - w.rng.Int64N(5)
 	}
 	w.start = min(max(offset, w.start), end)
-	w.ClientAt(w.leader(), "delete records", func(t *task.T, p *client.Plain) {
-		w.ExpectCode(w.DeleteRecords(t, p, w.topic, w.start), nil, "DeleteRecords")
-	})
+	w.DeleteRecordsAt(w.leader(), w.topic, w.start)
 	w.awaitInSync()
 }
 
@@ -196,7 +187,7 @@ func (w *walk) restartSome() {
 			continue
 		}
 		for _, b := range w.rng.Perm(len(present)) {
-			if !w.Failed && w.rng.IntN(8) > 0 {
+			if w.rng.IntN(8) > 0 {
 				w.restart(w.Node(present[b]), losses[i])
 			}
 		}
@@ -219,9 +210,6 @@ func (w *walk) restart(s *harness.Server, lose func(*harness.Server)) {
 		w.AwaitISR(w.topic, len(w.present())-1)
 	} else {
 		w.Stop(s.ID)
-	}
-	if w.Failed {
-		return
 	}
 
 	if w.rng.IntN(8) > 0 {
@@ -261,14 +249,14 @@ func (w *walk) checkSummaries(s *harness.Server) {
 
 func (w *walk) read(id int32) map[int64]entry {
 	found := map[int64]entry{}
-	w.ClientAt(id, "fetch", func(t *task.T, p *client.Plain) {
+	w.ClientAt(id, "fetch", func(c *script.Client) {
 		// A follower serves a record only once it has learned the high watermark.
-		until := t.Now().Add(5 * time.Second)
-		for next := w.start; next < int64(len(w.committed)) && !w.Failed; {
-			f, err := p.Fetch(t, w.topic, 0, 11, next, -1)
+		until := c.T.Now().Add(5 * time.Second)
+		for next := w.start; next < int64(len(w.committed)); {
+			f := c.Fetch(w.topic, next)
 			if len(f.Batches) == 0 {
-				w.Must(err == nil && t.Now() < until, checker.StepsSucceed, "node %d has no batch at %d: %s (%v)", id, next, client.CodeName(f.Code), err)
-				t.Sleep(t.Now().Add(100 * time.Millisecond))
+				w.Must(c.T.Now() < until, checker.StepsSucceed, "node %d has no batch at %d: %s", id, next, client.CodeName(f.ErrorCode))
+				c.Sleep(100 * time.Millisecond)
 			}
 			for _, b := range f.Batches {
 				if records, _ := b.Records(); len(records) > 0 {

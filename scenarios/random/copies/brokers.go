@@ -83,9 +83,6 @@ func (x *round) reassign(name string) {
 		x.Start(follower)
 	}
 	x.Wait(ample)
-	if x.Failed {
-		return
-	}
 
 	for _, id := range x.brokers[1 : 2+len(added)] {
 		limited := (id != follower || absent) && q.limits(leader, id, id != follower)
@@ -147,7 +144,7 @@ func (x *round) checkTraffic(id int32, added bool, batches int64) {
 // has had no reason to hold back writes with acks=1.
 func (x *round) checkLeader() {
 	p := x.Partition(x.topic)
-	if x.Failed || p.Leader != x.brokers[0] {
+	if p.Leader != x.brokers[0] {
 		return
 	}
 	own := x.replicaOn(p.Leader)

@@ -13,7 +13,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/script"
@@ -54,7 +53,7 @@ func Run(r *harness.Run) {
 	}
 
 	script.Cluster(r, harness.Shape{Nodes: 5, Voters: 1, Controllers: 1, ELR: 1}, func(s *script.Script) {
-		for i := 0; i < 3 && !s.Failed; i++ {
+		for i := 0; i < 3; i++ {
 			x := &round{Script: s, rng: rng}
 			for _, b := range rng.Perm(4) {
 				x.brokers = append(x.brokers, int32(b+1))
@@ -68,16 +67,15 @@ func pick[V any](rng *rand.Rand, from ...V) V { return from[rng.IntN(len(from))]
 
 // write commits n batches. That also shows that no throttle applies to the replicas in the ISR.
 func (x *round) write(n int) {
-	if x.AwaitLeader(x.topic, x.brokers...) {
-		x.Produce(x.Partition(x.topic).Leader, x.topic, -1, n, nil)
-		x.end += int64(n)
-	}
+	x.AwaitLeader(x.topic, x.brokers...)
+	x.Produce(x.Partition(x.topic).Leader, x.topic, -1, n, nil)
+	x.end += int64(n)
 }
 
 // set changes a setting of one broker.
 func (x *round) set(id int32, name, value string) {
 	x.NoteFault(x.Node(id).Name, "%s=%s", name, value)
-	x.ClientAt(id, "alter", func(t *task.T, p *client.Plain) {
-		x.AlterConfigsOn(t, p, kmsg.ConfigResourceTypeBroker, fmt.Sprint(id), [2]string{name, value})
+	x.ClientAt(id, "alter", func(c *script.Client) {
+		c.Alter(kmsg.ConfigResourceTypeBroker, fmt.Sprint(id), [2]string{name, value})
 	})
 }

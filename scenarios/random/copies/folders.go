@@ -7,10 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/script"
@@ -39,7 +37,7 @@ func (x *round) moveFolder(name string) {
 	m.check()
 
 	m.redirect()
-	for i := x.rng.IntN(5); i > 0 && !x.Failed; i-- {
+	for i := x.rng.IntN(5); i > 0; i-- {
 		pick(x.rng, m.redirect, m.restart, m.restartWithoutDir, m.dropSource, m.overtake, func() { m.request("/missing", kerr.LogDirNotFound) })()
 		x.write(x.rng.IntN(3))
 		m.check()
@@ -57,10 +55,8 @@ func (x *round) moveFolder(name string) {
 
 func (m *move) request(dir string, want *kerr.Error) {
 	m.NoteFault(m.Node(m.broker).Name, "is asked to move %s to %s", m.name, dir)
-	m.ClientAt(m.broker, "move", func(t *task.T, p *client.Plain) {
-		if resp, err := p.Call(t, wire.MoveReplica(2, m.name, 0, dir)); m.NoError(err, "AlterReplicaLogDirs") {
-			m.ExpectCode(resp.(*kmsg.AlterReplicaLogDirsResponse).Topics[0].Partitions[0].ErrorCode, want, "AlterReplicaLogDirs")
-		}
+	m.ClientAt(m.broker, "move", func(c *script.Client) {
+		c.Expect(wire.MoveReplica(2, m.name, 0, dir), want, "AlterReplicaLogDirs")
 	})
 }
 
@@ -74,9 +70,6 @@ func (m *move) redirect() {
 
 // whileDown stops or kills the broker, calls fn, and starts the broker again.
 func (m *move) whileDown(fn func()) {
-	if m.Failed {
-		return
-	}
 	if m.rng.IntN(2) == 0 {
 		m.Stop(m.broker)
 	} else {
@@ -130,9 +123,7 @@ func (m *move) dropSource() {
 func (m *move) overtake() {
 	start := m.end
 	m.write(backlog)
-	m.ClientAt(m.Partition(m.topic).Leader, "delete records", func(t *task.T, p *client.Plain) {
-		m.ExpectCode(m.DeleteRecords(t, p, m.topic, start), nil, "DeleteRecords")
-	})
+	m.DeleteRecordsAt(m.Partition(m.topic).Leader, m.topic, start)
 }
 
 func (m *move) deleteTopic() {
@@ -165,7 +156,7 @@ func (m *move) check() {
 func (m *move) checkPlacement() {
 	n := len(script.ThreeDirs)
 	topic := &client.Topic{Name: m.name + "-spread", Partitions: int32(n), Replication: 1, Assignment: slices.Repeat([][]int32{{m.broker}}, n)}
-	m.Failed = m.Failed || !m.CreateTopic(topic, nil)
+	m.Create(topic)
 	dirs := make([]string, n)
 	m.Until("the new replicas have folders", ample, func() bool {
 		for i := range dirs {

@@ -52,6 +52,8 @@ type application struct {
 func Run(r *harness.Run) {
 	r.DrawCores()
 	w := &walk{Script: &script.Script{Run: r}, rng: r.Rand("losses")}
+	defer r.CollectClientFailures()
+	defer w.Recover()
 	w.brokers = []int32{1, 2, 3}[:1+w.rng.IntN(3)]
 	if !w.start() {
 		return
@@ -80,7 +82,6 @@ func Run(r *harness.Run) {
 	}
 	w.write()
 	w.checkCoordinatorTopic()
-	r.CollectClientFailures()
 }
 
 func (w *walk) start() bool {
@@ -170,7 +171,7 @@ func (w *walk) pause() (resume func()) {
 // asOperator runs a client while the application pauses.
 func (w *walk) asOperator(what string, fn func(t *task.T, e *client.Env)) {
 	defer w.pause()()
-	w.Failed = w.Failed || !w.Do(what, 5*time.Minute, fn)
+	w.Do(what, 5*time.Minute, fn)
 }
 
 // write lets the application write some records, which all readers must then get.

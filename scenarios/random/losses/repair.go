@@ -79,7 +79,7 @@ func (w *walk) repairLastCopy(s *harness.Server) {
 func (w *walk) repairBesideIntactCopies() {
 	id, others := w.pickOne()
 	s := w.Node(id)
-	w.Failed = w.Failed || !w.Stop(s.ID)
+	w.Stop(s.ID)
 	w.awaitISR(others...)
 	batches := durableBatches(s)
 	if w.Failed || len(batches) == 0 {
@@ -139,7 +139,7 @@ func (w *walk) startAndStop(s *harness.Server) {
 	w.boot(s.ID)
 	w.awaitReady(s.ID)
 	w.Wait(harness.LogUniform(w.rng, time.Millisecond, time.Second))
-	w.Failed = w.Failed || !w.Stop(s.ID)
+	w.Stop(s.ID)
 }
 
 // storedBatch is a batch, and the path of its segment.

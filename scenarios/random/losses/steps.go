@@ -74,7 +74,7 @@ func (w *walk) replaceOneDisk() {
 
 func (w *walk) setMinISR(value string) {
 	req := wire.SetConfigs(1, kmsg.ConfigResourceTypeTopic, topicName, [2]string{"min.insync.replicas", value})
-	w.Failed = w.Failed || !w.Do("alter", time.Minute, func(t *task.T, e *client.Env) {
+	w.Do("alter", time.Minute, func(t *task.T, e *client.Env) {
 		for now := ""; now != value && t.Sleep(t.Now().Add(100*time.Millisecond)); {
 			w.send(t, e, req)
 			now, _ = w.BlackBox.Image.Config(meta.TopicResource, topicName).Get("min.insync.replicas")
@@ -146,7 +146,7 @@ func (w *walk) elect(size int64) {
 		p := w.partition(topic)
 		return p.Leader < 0 || !w.Node(p.Leader).Up()
 	}
-	w.Failed = w.Failed || !w.Do("unclean election", time.Minute, func(t *task.T, e *client.Env) {
+	w.Do("unclean election", time.Minute, func(t *task.T, e *client.Env) {
 		for _, topic := range []string{meta.OffsetsTopic, topicName} {
 			req := wire.Elect(2, time.Second, 1, topic, 0)
 			if size != reuse.Estimated || e.Rand.IntN(2) == 0 { // Kafka's tool sends no such field

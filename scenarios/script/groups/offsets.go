@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
@@ -28,39 +27,24 @@ func deletedWhileLoading(r *harness.Run) {
 	r.Set("offsets.topic.num.partitions", "1")
 	script.Single(r, func(s *script.Script) {
 		s.Topic("t", 1)
-		s.Client("commit", func(t *task.T, p *client.Plain) {
-			if s.FindCoordinator(t, p) {
-				s.ExpectCode(s.CommitOffset(t, p, "", -1, 5), nil, "commit")
-			}
+		s.Client("commit", func(c *script.Client) {
+			c.FindCoordinator()
+			s.ExpectCode(c.CommitOffset("", -1, 5), nil, "commit")
 		})
-		if s.Failed || !s.StopBroker() {
-			return
-		}
+		s.StopBroker()
 		s.Broker.Disk.HoldFor(simdisk.OpRead, 5*time.Second, isOffsetsSegment)
-		if !s.StartBroker() {
-			return
-		}
-		s.Client("delete", func(t *task.T, p *client.Plain) {
-			code, err := p.Delete(t, "t")
-			if !s.NoError(err, "delete") || !s.ExpectCode(code, nil, "delete") {
-				return
-			}
-			t.Sleep(t.Now().Add(100 * time.Millisecond))
-			resp, err := p.Call(t, offsetFetch())
-			if s.NoError(err, "OffsetFetch") {
-				got := resp.(*kmsg.OffsetFetchResponse).ErrorCode
-				s.ExpectCode(got, kerr.CoordinatorLoadInProgress, "OffsetFetch during the load")
-			}
-			resp, err = p.Call(t, &kmsg.SyncGroupRequest{Version: 2, Group: "g", MemberID: "member", Generation: 1})
-			if s.NoError(err, "SyncGroup") {
-				s.ExpectCode(resp.(*kmsg.SyncGroupResponse).ErrorCode, kerr.NotCoordinator, "SyncGroup during the load")
-			}
+		s.StartBroker()
+		s.Client("delete", func(c *script.Client) {
+			c.Delete("t")
+			c.Sleep(100 * time.Millisecond)
+			s.ExpectCode(c.Call(offsetFetch()).ErrorCode, kerr.CoordinatorLoadInProgress, "OffsetFetch during the load")
+			c.Expect(wire.Sync(2, "g", "member", 1), kerr.NotCoordinator, "SyncGroup during the load")
 		})
 		s.Broker.Disk.HoldFor(simdisk.OpRead, 0, nil)
 		s.Topic("t", 1)
 		s.Wait(10 * time.Second)
-		s.Client("read", func(t *task.T, p *client.Plain) {
-			got, code := readOffset(s, t, p)
+		s.Client("read", func(c *script.Client) {
+			got, code := readOffset(c)
 			s.Must(code == 0 && got == -1, checker.OffsetsLinearizable,
 				"the offset is %d (%s) in a new topic of the same name, want -1", got, client.CodeName(code))
 		})
@@ -75,44 +59,30 @@ func lateTombstone(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		offsets := s.ReplicatedTopic(oracle.OffsetsTopic, []int32{4, 5}, [2]string{"min.insync.replicas", "2"})
 		old := s.ReplicatedTopic("t", []int32{1})
-		s.ClientAt(4, "commit", func(t *task.T, p *client.Plain) {
-			if !s.FindCoordinator(t, p) {
-				return
-			}
+		s.ClientAt(4, "commit", func(c *script.Client) {
+			c.FindCoordinator()
 			req := wire.Commit(10, "g", "", 5, 0)
 			req.Topics[0].TopicID = old.ID
-			code := func(r kmsg.Response) int16 { return r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode }
-			if resp := s.CallCoordinator(t, p, req); resp != nil {
-				s.ExpectCode(code(resp), nil, "commit")
-			}
+			s.ExpectCode(c.CallCoordinator(req).Topics[0].Partitions[0].ErrorCode, nil, "commit")
 		})
 		s.Kill(5)
 		s.AwaitISR(offsets, 1)
-		s.ClientAt(1, "delete", func(t *task.T, p *client.Plain) {
-			code, err := p.Delete(t, "t")
-			if s.NoError(err, "delete") {
-				s.ExpectCode(code, nil, "delete")
-			}
-		})
+		s.DeleteTopic(1, "t")
 		again := s.ReplicatedTopic("t", []int32{1})
-		s.ClientAt(4, "read by name", func(t *task.T, p *client.Plain) {
-			got, code := readOffset(s, t, p)
+		s.ClientAt(4, "read by name", func(c *script.Client) {
+			got, code := readOffset(c)
 			s.Must(code == 0 && got == 5, checker.StepsSucceed,
 				"the offset is %d (%s), want 5: its tombstone should not be written yet", got, client.CodeName(code))
 		})
-		s.ClientAt(4, "read by id", func(t *task.T, p *client.Plain) {
-			resp, err := p.Call(t, &kmsg.OffsetFetchRequest{Version: 10, Groups: []kmsg.OffsetFetchRequestGroup{{
+		s.ClientAt(4, "read by id", func(c *script.Client) {
+			resp := c.Call(&kmsg.OffsetFetchRequest{Version: 10, Groups: []kmsg.OffsetFetchRequestGroup{{
 				Group: "g", MemberEpoch: -1, Topics: []kmsg.OffsetFetchRequestGroupTopic{{TopicID: again.ID, Partitions: []int32{0}}},
 			}}})
-			if !s.NoError(err, "OffsetFetch") {
-				return
-			}
-			got := resp.(*kmsg.OffsetFetchResponse).Groups[0]
-			if s.ExpectCode(got.ErrorCode, nil, "OffsetFetch") {
-				o := got.Topics[0].Partitions[0]
-				s.Must(o.ErrorCode == 0 && o.Offset == -1, checker.OffsetsLinearizable,
-					"the offset is %d (%s) in a new topic of the same name, want -1", o.Offset, client.CodeName(o.ErrorCode))
-			}
+			got := resp.Groups[0]
+			s.ExpectCode(got.ErrorCode, nil, "OffsetFetch")
+			o := got.Topics[0].Partitions[0]
+			s.Must(o.ErrorCode == 0 && o.Offset == -1, checker.OffsetsLinearizable,
+				"the offset is %d (%s) in a new topic of the same name, want -1", o.Offset, client.CodeName(o.ErrorCode))
 		})
 		s.Start(5)
 		s.AwaitISR(offsets, 2)
@@ -128,43 +98,32 @@ func offsetsRetention(r *harness.Run) {
 		s.Topic("t", 1)
 		var member string
 		var generation int32
-		s.Client("commit", func(t *task.T, p *client.Plain) {
-			ok := false
-			if s.FindCoordinator(t, p) {
-				member, generation, ok = joinGroup(s, t, p, "", 30*time.Second)
-				if ok {
-					s.ExpectCode(s.CommitOffset(t, p, member, generation, 5), nil, "commit")
-				}
-			}
+		s.Client("commit", func(c *script.Client) {
+
+			c.FindCoordinator()
+			member, generation = joinGroup(c, "", 30*time.Second)
+			s.ExpectCode(c.CommitOffset(member, generation, 5), nil, "commit")
 		})
 		for range 6 {
 			s.Wait(15 * time.Second)
-			s.Client("live", func(t *task.T, p *client.Plain) {
-				s.ExpectCode(sendHeartbeat(s, t, p, member, nil, generation), nil, "heartbeat")
+			s.Client("live", func(c *script.Client) {
+				s.ExpectCode(sendHeartbeat(c, member, nil, generation), nil, "heartbeat")
 			})
 		}
-		stored := func(want int64, when string) {
-			s.Client("look", func(t *task.T, p *client.Plain) {
-				got := committedOffset(s, t, p)
-				s.Must(got == want, checker.OffsetsLinearizable, "the offset is %d, want %d, %s", got, want, when)
-			})
-		}
-		stored(5, "90 s after the commit, in a group with a member and a retention of one minute")
-		s.Client("leave", func(t *task.T, p *client.Plain) { leaveGroup(s, t, p, member) })
+
+		expectOffset(s, 5, "90 s after the commit, in a group with a member and a retention of one minute")
+		s.Client("leave", func(c *script.Client) { leaveGroup(c, member) })
 		s.Wait(30 * time.Second)
-		stored(5, "30 s after the group's last member left, with a retention of one minute")
+		expectOffset(s, 5, "30 s after the group's last member left, with a retention of one minute")
 		s.Wait(40 * time.Second)
-		stored(-1, "70 s after the group's last member left, with a retention of one minute")
-		s.Client("commit without a member id, and delete the topic", func(t *task.T, p *client.Plain) {
-			s.ExpectCode(s.CommitOffset(t, p, "", -1, 8), nil, "commit without a member id")
-			code, err := p.Delete(t, "t")
-			if s.NoError(err, "delete") {
-				s.ExpectCode(code, nil, "delete")
-			}
+		expectOffset(s, -1, "70 s after the group's last member left, with a retention of one minute")
+		s.Client("commit without a member id, and delete the topic", func(c *script.Client) {
+			s.ExpectCode(c.CommitOffset("", -1, 8), nil, "commit without a member id")
+			c.Delete("t")
 		})
 		s.Topic("t", 1)
 		s.Wait(5 * time.Second)
-		stored(-1, "in a new topic of the same name")
+		expectOffset(s, -1, "in a new topic of the same name")
 	})
 }
 
@@ -177,13 +136,12 @@ func uncommittedOffset(r *harness.Run) {
 		offsets := s.ReplicatedTopic(oracle.OffsetsTopic, []int32{4, 5, 6})
 		s.ReplicatedTopic("t", []int32{1})
 		commit := func(offset int64) (code int16) {
-			s.ClientAt(4, "commit", func(t *task.T, p *client.Plain) {
-				if s.FindCoordinator(t, p) {
-					script.RetryWhileStale(t, func() int16 {
-						code = s.CommitOffset(t, p, "", -1, offset)
-						return code
-					})
-				}
+			s.ClientAt(4, "commit", func(c *script.Client) {
+				c.FindCoordinator()
+				c.RetryWhileStale(func() int16 {
+					code = c.CommitOffset("", -1, offset)
+					return code
+				})
 			})
 			return code
 		}
@@ -196,8 +154,8 @@ func uncommittedOffset(r *harness.Run) {
 			"the log end offsets are %v, want only node 5 above the committed offset %d", s.LogEnds(offsets), had)
 		s.Kill(4)
 		s.AwaitLeader(offsets, 5)
-		s.ClientAt(5, "read", func(t *task.T, p *client.Plain) {
-			got, code := readOffset(s, t, p)
+		s.ClientAt(5, "read", func(c *script.Client) {
+			got, code := readOffset(c)
 			ends := s.LogEnds(offsets)
 			s.Must(code != 0 || got == 5, checker.GroupStateMatchesLog,
 				"OffsetFetch returns the uncommitted offset %d (%s); the log end offsets are %v", got, client.CodeName(code), ends)
@@ -205,8 +163,8 @@ func uncommittedOffset(r *harness.Run) {
 		s.Reconnect()
 		s.Start(4)
 		s.Until("all records are committed", time.Minute, func() bool { return replicasEqual(s, offsets) })
-		s.ClientAt(5, "read", func(t *task.T, p *client.Plain) {
-			got := committedOffset(s, t, p)
+		s.ClientAt(5, "read", func(c *script.Client) {
+			got := committedOffset(c)
 			s.Must(got == 9, checker.GroupStateMatchesLog, "the offset is %d, want the committed offset 9", got)
 		})
 	})
@@ -221,47 +179,45 @@ func recreatedOffsets(r *harness.Run) {
 		offsets := s.ReplicatedTopic(oracle.OffsetsTopic, []int32{4, 5})
 		s.ReplicatedTopic("t", []int32{1})
 		commit := func(offset int64) {
-			s.ClientAt(4, "commit", func(t *task.T, p *client.Plain) {
-				if s.FindCoordinator(t, p) {
-					code := int16(0)
-					for range 100 {
-						code = s.CommitOffset(t, p, "", -1, offset)
-						// Retry after these two errors, which mean that the broker's metadata still lags.
-						if code != kerr.NotCoordinator.Code && code != kerr.UnknownTopicOrPartition.Code {
-							break
-						}
-						t.Sleep(t.Now().Add(100 * time.Millisecond))
-					}
-					s.ExpectCode(code, nil, "commit")
-				}
+			s.ClientAt(4, "commit", func(c *script.Client) {
+				c.FindCoordinator()
+				code := int16(0)
+				c.Retry(100, 100*time.Millisecond, func() bool {
+					code = c.CommitOffset("", -1, offset)
+					// Retry after these two errors, which mean that the broker's metadata still lags.
+					return code != kerr.NotCoordinator.Code && code != kerr.UnknownTopicOrPartition.Code
+				})
+				s.ExpectCode(code, nil, "commit")
 			})
 		}
 		commit(5)
 		s.Disconnect(4, 1, 2, 3)
-		s.ClientAt(5, "delete", func(t *task.T, p *client.Plain) {
-			code, err := p.Delete(t, oracle.OffsetsTopic)
-			if s.NoError(err, "delete") {
-				s.ExpectCode(code, nil, "delete")
-			}
-		})
-		again := &client.Topic{Name: oracle.OffsetsTopic, Partitions: 1, Replication: 2, Assignment: offsets.Assignment}
-		s.Failed = s.Failed || !s.CreateTopic(again, nil)
+		s.DeleteTopic(5, oracle.OffsetsTopic)
+		again := s.Create(&client.Topic{Name: oracle.OffsetsTopic, Partitions: 1, Replication: 2, Assignment: offsets.Assignment})
 		s.Reconnect()
 		s.AwaitISR(again, 2)
-		s.ClientAt(4, "read", func(t *task.T, p *client.Plain) {
-			got, code := readOffset(s, t, p)
-			for i := 0; i < 100 && got != -1 && !s.Failed; i++ { // retry, because the broker serves the old offset until its metadata has caught up
-				t.Sleep(t.Now().Add(100 * time.Millisecond))
-				got, code = readOffset(s, t, p)
+		s.ClientAt(4, "read", func(c *script.Client) {
+			got, code := readOffset(c)
+			for i := 0; i < 100 && got != -1; i++ { // retry, because the broker serves the old offset until its metadata has caught up
+				c.Sleep(100 * time.Millisecond)
+				got, code = readOffset(c)
 			}
 			s.Must(code == 0, checker.Liveness, "the group has no coordinator after __consumer_offsets was created again: %s", client.CodeName(code))
 			s.Must(got == -1, checker.FilesMatchTopicID, "the offset is %d after __consumer_offsets was created again, want -1", got)
 		})
 		commit(9)
-		s.ClientAt(4, "read", func(t *task.T, p *client.Plain) {
-			got := committedOffset(s, t, p)
+		s.ClientAt(4, "read", func(c *script.Client) {
+			got := committedOffset(c)
 			s.Must(got == 9, checker.OffsetsLinearizable, "the offset is %d, want the committed offset 9", got)
 		})
+	})
+}
+
+// expectOffset checks the committed offset on the first node.
+func expectOffset(s *script.Script, want int64, when string) {
+	s.Client("look", func(c *script.Client) {
+		got := committedOffset(c)
+		s.Must(got == want, checker.OffsetsLinearizable, "the offset is %d, want %d, %s", got, want, when)
 	})
 }
 
@@ -270,18 +226,14 @@ func offsetFetch() *kmsg.OffsetFetchRequest { return wire.OffsetFetch(5, "g", "t
 
 // readOffset returns the committed offset and error code from a coordinator. It retries while the coordinator
 // is loading.
-func readOffset(s *script.Script, t *task.T, p *client.Plain) (offset int64, code int16) {
+func readOffset(c *script.Client) (offset int64, code int16) {
 	for range 100 {
-		resp, err := p.Call(t, offsetFetch())
-		if !s.NoError(err, "OffsetFetch") {
-			return -1, -1
-		}
-		r := resp.(*kmsg.OffsetFetchResponse)
+		r := c.Call(offsetFetch())
 		switch kerr.ErrorForCode(r.ErrorCode) {
 		case nil:
 			return r.Topics[0].Partitions[0].Offset, r.Topics[0].Partitions[0].ErrorCode
 		case kerr.CoordinatorLoadInProgress, kerr.NotCoordinator:
-			t.Sleep(t.Now().Add(100 * time.Millisecond))
+			c.Sleep(100 * time.Millisecond)
 		default:
 			return -1, r.ErrorCode
 		}
@@ -301,30 +253,20 @@ func committedAnew(r *harness.Run) {
 	r.Set("offsets.retention.check.interval.ms", "20000")
 	script.Single(r, func(s *script.Script) {
 		s.Topic("t", 1)
-		s.Client("commit, and delete the topic", func(t *task.T, p *client.Plain) {
-			if !s.FindCoordinator(t, p) {
-				return
-			}
-			s.ExpectCode(s.CommitOffset(t, p, "", -1, 5), nil, "commit")
-			code, err := p.Delete(t, "t")
-			if s.NoError(err, "delete") {
-				s.ExpectCode(code, nil, "delete")
-			}
+		s.Client("commit, and delete the topic", func(c *script.Client) {
+			c.FindCoordinator()
+			s.ExpectCode(c.CommitOffset("", -1, 5), nil, "commit")
+			c.Delete("t")
 		})
 		s.Topic("t", 1)
 		s.Wait(2 * time.Second)
-		stored := func(want int64, when string) {
-			s.Client("look", func(t *task.T, p *client.Plain) {
-				got := committedOffset(s, t, p)
-				s.Must(got == want, checker.OffsetsLinearizable, "the offset is %d, want %d, %s", got, want, when)
-			})
-		}
-		stored(-1, "in a new topic of the same name")
-		s.Client("commit anew", func(t *task.T, p *client.Plain) {
-			s.ExpectCode(s.CommitOffset(t, p, "", -1, 7), nil, "commit anew")
+
+		expectOffset(s, -1, "in a new topic of the same name")
+		s.Client("commit anew", func(c *script.Client) {
+			s.ExpectCode(c.CommitOffset("", -1, 7), nil, "commit anew")
 		})
-		stored(7, "after a commit for the new topic")
+		expectOffset(s, 7, "after a commit for the new topic")
 		s.Wait(45 * time.Second)
-		stored(7, "after two more checks for offsets of deleted topics")
+		expectOffset(s, 7, "after two more checks for offsets of deleted topics")
 	})
 }

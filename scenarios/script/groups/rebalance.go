@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
@@ -22,22 +21,15 @@ func rejoiningLeader(r *harness.Run) {
 	r.Set("group.initial.rebalance.delay.ms", "0")
 	script.Single(r, func(s *script.Script) {
 		s.Topic("t", 1)
-		s.Client("join, and join again", func(t *task.T, p *client.Plain) {
-			if !s.FindCoordinator(t, p) {
-				return
-			}
-			id, generation, ok := joinGroup(s, t, p, "", 10*time.Second)
+		s.Client("join, and join again", func(c *script.Client) {
+			c.FindCoordinator()
+			id, generation := joinGroup(c, "", 10*time.Second)
 			for range 3 {
 				before := generation
-				if ok {
-					_, generation, ok = joinGroup(s, t, p, id, 10*time.Second)
-				}
-				if !ok ||
-					!s.Must(generation > before, checker.GenerationsIncrease, "the leader rejoins, but generation %d is not above %d", generation, before) {
-					return
-				}
+				_, generation = joinGroup(c, id, 10*time.Second)
+				s.Must(generation > before, checker.GenerationsIncrease, "the leader rejoins, but generation %d is not above %d", generation, before)
 			}
-			s.ExpectCode(s.CommitOffset(t, p, id, generation, 5), nil, "commit")
+			s.ExpectCode(c.CommitOffset(id, generation, 5), nil, "commit")
 		})
 	})
 }
@@ -49,67 +41,46 @@ func refusedGeneration(r *harness.Run) {
 	r.Set("group.initial.rebalance.delay.ms", "0")
 	script.Single(r, func(s *script.Script) {
 		s.Topic("t", 1)
-		s.Client("join with oversized metadata", func(t *task.T, p *client.Plain) {
-			if !s.FindCoordinator(t, p) {
-				return
-			}
-			id, generation, ok := joinGroup(s, t, p, "", 2*time.Second)
-			if !ok {
-				return
-			}
+		s.Client("join with oversized metadata", func(c *script.Client) {
+			c.FindCoordinator()
+			id, generation := joinGroup(c, "", 2*time.Second)
 			code := int16(0)
 			answered := false
-			t.Go("another member", func(t *task.T) {
-				q := client.Open(t, p.Env)
-				defer q.Close()
+			c.Go("another member", func(c *script.Client) {
 				req := joinRequest(2*time.Second, 2*time.Second)
-				req.Version = 3
 				req.Protocols[0].Metadata = bytes.Repeat([]byte("much"), 1<<19)
-				if resp, err := q.Call(t, req); s.NoError(err, "join") {
-					code = resp.(*kmsg.JoinGroupResponse).ErrorCode
-					answered = true
-				}
+				code = c.Code(req)
+				answered = true
 			})
-			if !awaitRebalance(s, t, p, id, generation, "a member that joins") {
-				return
+			awaitRebalance(c, id, generation, "a member that joins")
+			for i := 0; i < 40 && !answered; i++ { // the first member heartbeats, but does not rejoin
+				c.Sleep(100 * time.Millisecond)
+				sendHeartbeat(c, id, nil, generation)
 			}
-			for i := 0; i < 40 && !answered && !s.Failed; i++ { // the first member heartbeats, but does not rejoin
-				t.Sleep(t.Now().Add(100 * time.Millisecond))
-				sendHeartbeat(s, t, p, id, nil, generation)
-			}
-			if s.Must(answered, checker.Liveness, "a JoinGroup gets no response in 4 s, with a rebalance timeout of 2 s") &&
-				s.ExpectCode(code, kerr.UnknownServerError, "a member that is too large for the log") {
-				s.ExpectCode(sendHeartbeat(s, t, p, id, nil, generation), nil, "heartbeat in the unchanged group")
-				s.ExpectCode(s.CommitOffset(t, p, id, generation, 5), nil, "commit")
-			}
-			id, generation, ok = joinGroup(s, t, p, id, 2*time.Second)
-			if ok {
-				s.ExpectCode(s.CommitOffset(t, p, id, generation, 6), nil, "commit in the next generation")
-			}
+			s.Must(answered, checker.Liveness, "a JoinGroup gets no response in 4 s, with a rebalance timeout of 2 s")
+			s.ExpectCode(code, kerr.UnknownServerError, "a member that is too large for the log")
+			s.ExpectCode(sendHeartbeat(c, id, nil, generation), nil, "heartbeat in the unchanged group")
+			s.ExpectCode(c.CommitOffset(id, generation, 5), nil, "commit")
+			id, generation = joinGroup(c, id, 2*time.Second)
+			s.ExpectCode(c.CommitOffset(id, generation, 6), nil, "commit in the next generation")
 		})
 	})
 }
 
-func leaveGroup(s *script.Script, t *task.T, p *client.Plain, member string) {
-	resp, err := p.Call(t, &kmsg.LeaveGroupRequest{Version: 1, Group: "g", MemberID: member})
-	if s.NoError(err, "leave") {
-		s.ExpectCode(resp.(*kmsg.LeaveGroupResponse).ErrorCode, nil, "leave")
-	}
+func leaveGroup(c *script.Client, member string) {
+	c.Succeed(&kmsg.LeaveGroupRequest{Version: 1, Group: "g", MemberID: member})
 }
 
 // awaitRebalance sends heartbeats until one returns REBALANCE_IN_PROGRESS.
-func awaitRebalance(s *script.Script, t *task.T, p *client.Plain, member string, generation int32, why string) bool {
-	for range 15 {
-		code := sendHeartbeat(s, t, p, member, nil, generation)
-		if code == kerr.RebalanceInProgress.Code {
-			return true
+func awaitRebalance(c *script.Client, member string, generation int32, why string) {
+	began := c.Retry(15, 100*time.Millisecond, func() bool {
+		code := sendHeartbeat(c, member, nil, generation)
+		if code != kerr.RebalanceInProgress.Code {
+			c.ExpectCode(code, nil, "heartbeat before "+why)
 		}
-		if !s.ExpectCode(code, nil, "heartbeat before "+why) {
-			return false
-		}
-		t.Sleep(t.Now().Add(100 * time.Millisecond))
-	}
-	return s.Must(false, checker.Liveness, "%s starts no rebalance that the other member learns of", why)
+		return code != 0
+	})
+	c.Must(began, checker.Liveness, "%s starts no rebalance that the other member learns of", why)
 }
 
 // rebalances checks that joining and leaving each start a rebalance. A member that heartbeats but does not
@@ -119,69 +90,48 @@ func rebalances(r *harness.Run) {
 	r.Set("group.initial.rebalance.delay.ms", "0")
 	script.Single(r, func(s *script.Script) {
 		s.Topic("t", 1)
-		s.Client("join, then let another member join and leave", func(t *task.T, p *client.Plain) {
-			if !s.FindCoordinator(t, p) {
-				return
-			}
+		s.Client("join, then let another member join and leave", func(c *script.Client) {
+			c.FindCoordinator()
 			const session = 2 * time.Second
-			first, generation, ok := joinGroup(s, t, p, "", session)
-			if !ok {
-				return
-			}
+			first, generation := joinGroup(c, "", session)
 			var other string
 			var otherGeneration int32
-			var joined bool
-			t.Go("another member", func(t *task.T) {
-				q := client.Open(t, p.Env)
-				defer q.Close()
-				other, otherGeneration, joined = joinGroup(s, t, q, "", session)
+
+			c.Go("another member", func(c *script.Client) {
+				other, otherGeneration = joinGroup(c, "", session)
 			})
-			if !awaitRebalance(s, t, p, first, generation, "a member that joins") {
-				return
-			}
-			s.ExpectCode(s.CommitOffset(t, p, first, generation, 5), nil, "commit before the member joins again")
+			awaitRebalance(c, first, generation, "a member that joins")
+			s.ExpectCode(c.CommitOffset(first, generation, 5), nil, "commit before the member joins again")
 			// The first member heartbeats, but does not rejoin.
-			for i := 0; i < 40 && !joined && !s.Failed; i++ {
-				t.Sleep(t.Now().Add(100 * time.Millisecond))
-				sendHeartbeat(s, t, p, first, nil, generation)
+			for i := 0; i < 40 && other == ""; i++ {
+				c.Sleep(100 * time.Millisecond)
+				sendHeartbeat(c, first, nil, generation)
 			}
-			if !s.Must(joined, checker.Liveness, "a rebalance with a timeout of %v has not ended after 4 s", session) {
-				return
-			}
+			s.Must(other != "", checker.Liveness, "a rebalance with a timeout of %v has not ended after 4 s", session)
 			s.Must(otherGeneration > generation, checker.GenerationsIncrease, "generation %d is not above the previous generation %d",
 				otherGeneration, generation)
 			var back string
-			var again bool
-			t.Go("the first member", func(t *task.T) {
-				q := client.Open(t, p.Env)
-				defer q.Close()
-				back, _, again = joinGroup(s, t, q, "", session)
+
+			c.Go("the first member", func(c *script.Client) {
+				back, _ = joinGroup(c, "", session)
 			})
-			if !awaitRebalance(s, t, p, other, otherGeneration, "the member that comes back") {
-				return
+			awaitRebalance(c, other, otherGeneration, "the member that comes back")
+			other, otherGeneration = joinGroup(c, other, session)
+			for i := 0; i < 10 && back == ""; i++ {
+				c.Sleep(100 * time.Millisecond)
 			}
-			other, otherGeneration, ok = joinGroup(s, t, p, other, session)
-			if !ok {
-				return
-			}
-			for i := 0; i < 10 && !again && !s.Failed; i++ {
-				t.Sleep(t.Now().Add(100 * time.Millisecond))
-			}
-			if s.Must(again, checker.Liveness, "the second member did not join the new generation") {
-				leaveGroup(s, t, p, back)
-				awaitRebalance(s, t, p, other, otherGeneration, "the member that leaves")
-			}
+			s.Must(back != "", checker.Liveness, "the second member did not join the new generation")
+			leaveGroup(c, back)
+			awaitRebalance(c, other, otherGeneration, "the member that leaves")
 		})
 	})
 }
 
 // joinAlone joins as the group's only member, without sending SyncGroup.
-func joinAlone(s *script.Script, t *task.T, p *client.Plain, session, rebalance time.Duration) *kmsg.JoinGroupResponse {
-	resp := s.CallCoordinator(t, p, joinRequest(session, rebalance))
-	if resp == nil || !s.ExpectCode(resp.(*kmsg.JoinGroupResponse).ErrorCode, nil, "join") {
-		return nil
-	}
-	return resp.(*kmsg.JoinGroupResponse)
+func joinAlone(c *script.Client, session, rebalance time.Duration) *kmsg.JoinGroupResponse {
+	resp := c.CallCoordinator(joinRequest(session, rebalance))
+	c.ExpectCode(resp.ErrorCode, nil, "join")
+	return resp
 }
 
 // joinRequest returns a JoinGroup request without a member id.
@@ -198,35 +148,27 @@ func unassignedMember(r *harness.Run) {
 		s.Topic("t", 1)
 		const session, rebalance = 30 * time.Second, 6 * time.Second
 		var j *kmsg.JoinGroupResponse
-		s.Client("join", func(t *task.T, p *client.Plain) {
-			if !s.FindCoordinator(t, p) {
-				return
-			}
-			j = joinAlone(s, t, p, session, rebalance)
-			if j != nil {
-				s.ExpectCode(s.CommitOffset(t, p, j.MemberID, j.Generation, 5), kerr.RebalanceInProgress, "commit before there is an assignment")
-				groupState(s, t, p, "CompletingRebalance", "before there is an assignment")
-			}
+		s.Client("join", func(c *script.Client) {
+			c.FindCoordinator()
+			j = joinAlone(c, session, rebalance)
+			s.ExpectCode(c.CommitOffset(j.MemberID, j.Generation, 5), kerr.RebalanceInProgress, "commit before there is an assignment")
+			groupState(c, "CompletingRebalance", "before there is an assignment")
 		})
-		if s.Failed || j == nil || (s.Rand("restart").IntN(2) == 0 && !s.CrashAndRestart(false)) {
-			return
+		if s.Rand("restart").IntN(2) == 0 {
+			s.CrashAndRestart(false)
 		}
-		s.Client("live on", func(t *task.T, p *client.Plain) {
-			if !s.FindCoordinator(t, p) || committedOffset(s, t, p) != -1 {
-				return
-			}
-			groupState(s, t, p, "CompletingRebalance", "still before there is an assignment")
+		s.Client("live on", func(c *script.Client) {
+			c.FindCoordinator()
+			s.Must(committedOffset(c) == -1, checker.OffsetsLinearizable, "the refused commit is stored")
+			groupState(c, "CompletingRebalance", "still before there is an assignment")
 			code := int16(0)
-			for range 8 {
-				code = sendHeartbeat(s, t, p, j.MemberID, nil, j.Generation)
-				if code != 0 || s.Failed {
-					break
-				}
-				t.Sleep(t.Now().Add(time.Second))
-			}
+			c.Retry(8, time.Second, func() bool {
+				code = sendHeartbeat(c, j.MemberID, nil, j.Generation)
+				return code != 0
+			})
 			s.Must(code == kerr.UnknownMemberID.Code, checker.Liveness,
 				"a member that sends no SyncGroup is not removed 8 s after a rebalance with a timeout of %v: %s", rebalance, client.CodeName(code))
-			groupState(s, t, p, "Empty", "without its only member")
+			groupState(c, "Empty", "without its only member")
 		})
 	})
 }
@@ -236,33 +178,26 @@ func abandonedSync(r *harness.Run) {
 	r.Set("group.initial.rebalance.delay.ms", "500")
 	script.Single(r, func(s *script.Script) {
 		s.Topic("t", 1)
-		s.Client("create the coordinator", func(t *task.T, p *client.Plain) { s.FindCoordinator(t, p) })
+		s.Client("create the coordinator", func(c *script.Client) { c.FindCoordinator() })
 		const timeout = 30 * time.Second
 		members := 0
 		answered := false
-		s.Client("join with two members", func(t *task.T, p *client.Plain) {
+		s.Client("join with two members", func(c *script.Client) {
 			for range 2 {
-				t.Go("member", func(t *task.T) {
-					q := client.Open(t, p.Env)
-					defer q.Close()
-					j := joinAlone(s, t, q, timeout, timeout)
+				c.Go("member", func(c *script.Client) {
+					j := joinAlone(c, timeout, timeout)
 					members++
-					if j == nil {
-						return
-					}
+
 					if j.LeaderID == j.MemberID {
-						t.Sleep(t.Now().Add(time.Second))
-						leaveGroup(s, t, q, j.MemberID)
+						c.Sleep(time.Second)
+						leaveGroup(c, j.MemberID)
 						return
 					}
-					resp, err := q.Call(t, &kmsg.SyncGroupRequest{Version: 2, Group: "g", MemberID: j.MemberID, Generation: j.Generation})
-					if s.NoError(err, "sync") {
-						s.ExpectCode(resp.(*kmsg.SyncGroupResponse).ErrorCode, kerr.RebalanceInProgress, "sync without a leader")
-						answered = true
-					}
+					c.Expect(wire.Sync(2, "g", j.MemberID, j.Generation), kerr.RebalanceInProgress, "sync without a leader")
+					answered = true
 				})
 			}
-			t.Sleep(t.Now().Add(3 * time.Second))
+			c.Sleep(3 * time.Second)
 			s.Must(members == 2, checker.StepsSucceed, "%d members have joined, want 2", members)
 			s.Must(answered, checker.TimelyResponses, "a SyncGroup is still pending 1.5 s after the group leader left")
 		})
@@ -282,7 +217,7 @@ func (m *subscriber) metadata(protocol string) string { return protocol + ": " +
 
 // subscribe sends m's JoinGroup request from a new task, and returns at once. The response appears in
 // m.response.
-func subscribe(s *script.Script, t *task.T, p *client.Plain, m *subscriber) {
+func subscribe(c *script.Client, m *subscriber) {
 	m.response = nil
 	req := joinRequest(time.Second, 5*time.Second)
 	req.MemberID = m.id
@@ -293,31 +228,19 @@ func subscribe(s *script.Script, t *task.T, p *client.Plain, m *subscriber) {
 	for _, name := range m.offers {
 		req.Protocols = append(req.Protocols, kmsg.JoinGroupRequestProtocol{Name: name, Metadata: []byte(m.metadata(name))})
 	}
-	t.Go("the member that reads "+m.reads, func(t *task.T) {
-		q := client.Open(t, p.Env)
-		defer q.Close()
-		if resp, err := q.Call(t, req); s.NoError(err, "join") {
-			m.response = resp.(*kmsg.JoinGroupResponse)
-		}
-	})
-	t.Sleep(t.Now().Add(100 * time.Millisecond))
+	c.Go("the member that reads "+m.reads, func(c *script.Client) { m.response = c.Call(req) })
+	c.Sleep(100 * time.Millisecond)
 }
 
 // completeRebalance waits until all members are in one generation, and then sends their SyncGroup requests.
 // members[0] must be the leader, and must receive each member's metadata for the chosen protocol.
-func completeRebalance(s *script.Script, t *task.T, p *client.Plain, protocol string, members ...*subscriber) bool {
+func completeRebalance(c *script.Client, protocol string, members ...*subscriber) {
 	says := map[string]string{}
 	for _, m := range members {
-		for i := 0; i < 50 && m.response == nil && !s.Failed; i++ {
-			t.Sleep(t.Now().Add(100 * time.Millisecond))
-		}
-		if !s.Must(m.response != nil, checker.Liveness, "the member that subscribes to %s has not joined a generation", m.reads) {
-			return false
-		}
-		if !s.ExpectCode(m.response.ErrorCode, nil, "JoinGroup of the member that subscribes to "+m.reads) {
-			return false
-		}
-		s.Must(m.id == "" || m.id == m.response.MemberID, checker.OneOwnerPerPartition, "member %s rejoins, and gets the different member id %s",
+		c.Retry(50, 100*time.Millisecond, func() bool { return m.response != nil })
+		c.Must(m.response != nil, checker.Liveness, "the member that subscribes to %s has not joined a generation", m.reads)
+		c.ExpectCode(m.response.ErrorCode, nil, "JoinGroup of the member that subscribes to "+m.reads)
+		c.Must(m.id == "" || m.id == m.response.MemberID, checker.OneOwnerPerPartition, "member %s rejoins, and gets the different member id %s",
 			m.id, m.response.MemberID)
 		m.id = m.response.MemberID
 		says[m.id] = m.metadata(protocol)
@@ -327,18 +250,15 @@ func completeRebalance(s *script.Script, t *task.T, p *client.Plain, protocol st
 	for _, m := range lead.Members {
 		heard[m.MemberID] = string(m.ProtocolMetadata)
 	}
-	s.Must(lead.LeaderID == lead.MemberID, checker.StepsSucceed, "the first member is not the group leader")
-	if chosen := lead.Protocol; s.Must(chosen != nil, checker.OneOwnerPerPartition, "no protocol is chosen") {
-		s.Must(*chosen == protocol, checker.OneOwnerPerPartition, "the chosen protocol is %q, but most members prefer %q", *chosen, protocol)
-	}
-	s.Must(maps.Equal(heard, says), checker.OneOwnerPerPartition, "the group leader gets the subscriptions %q, but the members sent %q", heard, says)
+	c.Must(lead.LeaderID == lead.MemberID, checker.StepsSucceed, "the first member is not the group leader")
+	chosen := lead.Protocol
+	c.Must(chosen != nil, checker.OneOwnerPerPartition, "no protocol is chosen")
+	c.Must(*chosen == protocol, checker.OneOwnerPerPartition, "the chosen protocol is %q, but most members prefer %q", *chosen, protocol)
+	c.Must(maps.Equal(heard, says), checker.OneOwnerPerPartition, "the group leader gets the subscriptions %q, but the members sent %q", heard, says)
 	for _, m := range members {
-		sync := &kmsg.SyncGroupRequest{Version: 2, Group: "g", MemberID: m.id, Generation: lead.Generation}
-		if resp, err := p.Call(t, sync); s.NoError(err, "sync") {
-			s.ExpectCode(resp.(*kmsg.SyncGroupResponse).ErrorCode, nil, "sync")
-		}
+		c.Succeed(wire.Sync(2, "g", m.id, lead.Generation))
 	}
-	return !s.Failed
+
 }
 
 // changedSubscription checks that the leader receives the new subscription of a member that rejoins a stable
@@ -347,34 +267,29 @@ func changedSubscription(r *harness.Run) {
 	r.Set("group.min.session.timeout.ms", "100")
 	r.Set("group.initial.rebalance.delay.ms", "500")
 	script.Single(r, func(s *script.Script) {
-		s.Client("subscribe, then change the subscription", func(t *task.T, p *client.Plain) {
-			p.RequestTimeout = 20 * time.Second
-			if !s.FindCoordinator(t, p) || committedOffset(s, t, p) != -1 { // committedOffset is called to wait until the coordinator has loaded its state
-				return
-			}
+		s.Client("subscribe, then change the subscription", func(c *script.Client) {
+			c.Plain.RequestTimeout = 20 * time.Second
+			c.FindCoordinator()
+			committedOffset(c) // waits until the coordinator has loaded its state
 			first := &subscriber{reads: "a", offers: []string{"range", "sticky"}}
 			second := &subscriber{reads: "b", offers: []string{"sticky", "range"}}
 			third := &subscriber{reads: "c", offers: []string{"sticky", "range"}}
 			for _, m := range []*subscriber{first, second, third} {
-				subscribe(s, t, p, m)
+				subscribe(c, m)
 			}
-			if !completeRebalance(s, t, p, "sticky", first, second, third) {
-				return
-			}
+			completeRebalance(c, "sticky", first, second, third)
 			generation := first.response.Generation
 			second.reads = "b and d"
 			second.offers = []string{"range", "sticky"}
-			subscribe(s, t, p, second)
-			subscribe(s, t, p, third)
+			subscribe(c, second)
+			subscribe(c, third)
 			for range 6 { // the first member is slow to rejoin
-				code := sendHeartbeat(s, t, p, first.id, nil, generation)
-				if !s.ExpectCode(code, kerr.RebalanceInProgress, "heartbeat after another member changed its subscription") {
-					return
-				}
-				t.Sleep(t.Now().Add(500 * time.Millisecond))
+				code := sendHeartbeat(c, first.id, nil, generation)
+				s.ExpectCode(code, kerr.RebalanceInProgress, "heartbeat after another member changed its subscription")
+				c.Sleep(500 * time.Millisecond)
 			}
-			subscribe(s, t, p, first)
-			completeRebalance(s, t, p, "range", first, second, third)
+			subscribe(c, first)
+			completeRebalance(c, "range", first, second, third)
 		})
 	})
 }

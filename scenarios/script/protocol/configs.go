@@ -10,14 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/oracle"
 	"seedlog/scenarios/script"
-	"seedlog/sim/simdisk"
 )
 
 // missedSettings changes settings while a broker is isolated, so that it learns of them only from a metadata
@@ -36,9 +34,9 @@ func missedSettings(r *harness.Run) {
 		s.Produce(6, set, -1, 1, nil)
 		s.Produce(6, removed, -1, 1, kerr.MessageTooLarge)
 		s.Disconnect(6, 1, 2, 3)
-		s.ClientAt(4, "alter", func(t *task.T, p *client.Plain) {
-			s.AlterConfigsOn(t, p, kmsg.ConfigResourceTypeTopic, set.Name, [2]string{"max.message.bytes", "60"})
-			s.AlterConfigsOn(t, p, kmsg.ConfigResourceTypeTopic, removed.Name, [2]string{"max.message.bytes", "1000"})
+		s.ClientAt(4, "alter", func(c *script.Client) {
+			c.Alter(kmsg.ConfigResourceTypeTopic, set.Name, [2]string{"max.message.bytes", "60"})
+			c.Alter(kmsg.ConfigResourceTypeTopic, removed.Name, [2]string{"max.message.bytes", "1000"})
 		})
 		for i := range 20 {
 			s.CreateAnyTopic(fmt.Sprint("more-", i))
@@ -61,62 +59,49 @@ func manySettings(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		s.Topic("t", 1)
 		long := strings.Repeat("1:1,", 5000) + "1:1"
-		s.Client("append to a long list", func(t *task.T, p *client.Plain) {
-			s.ExpectCode(changeConfigs(s, t, p, topic, "t", kmsg.IncrementalAlterConfigOpSet, long, name), nil, "set")
+		s.Client("append to a long list", func(c *script.Client) {
+			s.ExpectCode(changeConfigs(c, topic, "t", kmsg.IncrementalAlterConfigOpSet, long, name), nil, "set")
 			more := "2:" + strings.Repeat("2", 20000)
-			s.ExpectCode(changeConfigs(s, t, p, topic, "t", kmsg.IncrementalAlterConfigOpAppend, more, name), kerr.InvalidConfig, "append")
+			s.ExpectCode(changeConfigs(c, topic, "t", kmsg.IncrementalAlterConfigOpAppend, more, name), kerr.InvalidConfig, "append")
 			// Version 3 is the last with 16-bit string lengths.
-			resources := []kmsg.DescribeConfigsRequestResource{{ResourceType: topic, ResourceName: "t", ConfigNames: []string{name}}}
-			resp, err := p.Call(t, &kmsg.DescribeConfigsRequest{Version: 3, Resources: resources})
-			if s.NoError(err, "describe") {
-				got := resp.(*kmsg.DescribeConfigsResponse).Resources[0].Configs
-				unchanged := len(got) == 1 && got[0].Value != nil && *got[0].Value == long
-				s.Must(unchanged, checker.KafkaErrorCodes, "DescribeConfigs does not return the list that was set")
-			}
+			got := c.Call(wire.DescribeTopicConfigs(3, "t", name)).Resources[0].Configs
+			unchanged := len(got) == 1 && got[0].Value != nil && *got[0].Value == long
+			s.Must(unchanged, checker.KafkaErrorCodes, "DescribeConfigs does not return the list that was set")
 		})
-		s.Client("delete settings that do not exist", func(t *task.T, p *client.Plain) {
+		s.Client("delete settings that do not exist", func(c *script.Client) {
 			var names []string
 			for i := range 9000 {
 				names = append(names, strconv.Itoa(i))
 			}
 			id := strings.Repeat("0", 20000) + "1"
-			s.ExpectCode(changeConfigs(s, t, p, broker, id, kmsg.IncrementalAlterConfigOpDelete, "", names...), kerr.PolicyViolation, "delete")
+			s.ExpectCode(changeConfigs(c, broker, id, kmsg.IncrementalAlterConfigOpDelete, "", names...), kerr.PolicyViolation, "delete")
 		})
 	})
 }
 
 // changeConfigs applies one operation to each of the named settings of a resource.
-func changeConfigs(
-	s *script.Script, t *task.T, p *client.Plain,
-	kind kmsg.ConfigResourceType, resource string, op kmsg.IncrementalAlterConfigOp, value string, names ...string,
-) int16 {
+func changeConfigs(c *script.Client, kind kmsg.ConfigResourceType, resource string, op kmsg.IncrementalAlterConfigOp, value string, names ...string) int16 {
 	req := wire.SetConfigs(1, kind, resource)
 	for _, name := range names {
-		c := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: op}
+		change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: op}
 		if op != kmsg.IncrementalAlterConfigOpDelete {
-			c.Value = &value
+			change.Value = &value
 		}
-		req.Resources[0].Configs = append(req.Resources[0].Configs, c)
+		req.Resources[0].Configs = append(req.Resources[0].Configs, change)
 	}
-	resp, err := p.Call(t, req)
-	if !s.NoError(err, "alter") {
-		return -1
-	}
-	return resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode
+	return c.Code(req)
 }
 
 // changedSettings checks that an open log applies altered settings.
 func changedSettings(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		limited := s.Topic("limited", 1)
-		s.Client("set a limit and delete it", func(t *task.T, p *client.Plain) {
+		s.Client("set a limit and delete it", func(c *script.Client) {
 			limit := func(kind kmsg.ConfigResourceType, resource, name string, op kmsg.IncrementalAlterConfigOp, want int16) {
-				s.ExpectCode(changeConfigs(s, t, p, kind, resource, op, "60", name), nil, "alter")
-				a, err := p.Produce(t, limited, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 100, 0))
-				if s.NoError(err, "produce") {
-					s.Must(a.Code == want, checker.MetadataMatchesLog, "after %v of %s=60 for %q a larger batch got %s",
-						op, name, resource, client.CodeName(a.Code))
-				}
+				s.ExpectCode(changeConfigs(c, kind, resource, op, "60", name), nil, "alter")
+				a := c.Produce(limited, 0, -1, c.Batch(1, 100, 0))
+				s.Must(a.Code == want, checker.MetadataMatchesLog, "after %v of %s=60 for %q a larger batch got %s",
+					op, name, resource, client.CodeName(a.Code))
 			}
 			tooLarge := kerr.MessageTooLarge.Code
 			set := kmsg.IncrementalAlterConfigOpSet
@@ -135,26 +120,20 @@ func changedSettings(r *harness.Run) {
 		s.Fill(plain, 1)
 		rolled := s.SegmentCount("/data/t-0")
 		s.Must(rolled > 2, checker.MetadataMatchesLog, "the log has %d segments after segment.bytes became 2000, want more than 2", rolled)
-		s.Broker.Disk.SetPower(simdisk.Power{None: 1})
-		if s.CrashAndRestart(true) {
-			s.Must(s.EndOffset(topic) == 46, checker.AckedRecordsStay, "46 records were acknowledged, the last 40 under flush.messages=1; the log ends at %d",
-				s.EndOffset(topic))
-			s.Must(s.EndOffset(plain) == 8, checker.MetadataMatchesLog,
-				"8 records were acknowledged, the last 2 under the broker's log.flush.interval.messages=1; the log ends at %d", s.EndOffset(plain))
-		}
+		s.Broker.Disk.SetPower(script.LoseAll)
+		s.CrashAndRestart(true)
+		s.Must(s.EndOffset(topic) == 46, checker.AckedRecordsStay, "46 records were acknowledged, the last 40 under flush.messages=1; the log ends at %d",
+			s.EndOffset(topic))
+		s.Must(s.EndOffset(plain) == 8, checker.MetadataMatchesLog,
+			"8 records were acknowledged, the last 2 under the broker's log.flush.interval.messages=1; the log ends at %d", s.EndOffset(plain))
 	})
 }
 
 // setting returns a topic's override of a setting, or "".
 func setting(s *script.Script, topic, name string) (value string) {
-	s.Client("settings of "+topic, func(t *task.T, p *client.Plain) {
-		resources := []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{name}}}
-		resp, err := p.Call(t, &kmsg.DescribeConfigsRequest{Version: 1, Resources: resources})
-		if !s.NoError(err, "describe") {
-			return
-		}
-		got := resp.(*kmsg.DescribeConfigsResponse).Resources[0]
-		if s.ExpectCode(got.ErrorCode, nil, "describe") && len(got.Configs) == 1 && got.Configs[0].Source == kmsg.ConfigSourceDynamicTopicConfig {
+	s.Client("settings of "+topic, func(c *script.Client) {
+		got := c.Succeed(wire.DescribeTopicConfigs(1, topic, name)).Resources[0]
+		if len(got.Configs) == 1 && got.Configs[0].Source == kmsg.ConfigSourceDynamicTopicConfig {
 			value = *got.Configs[0].Value
 		}
 	})
@@ -172,17 +151,10 @@ func topicSettings(r *harness.Run) {
 		}
 		for i := range 2 {
 			got := setting(s, "t", "retention.ms")
-			kept := s.Must(got == "1234567", checker.MetadataMatchesLog, "retention.ms is %q after %d restarts, want 1234567", got, i)
-			if !kept || !s.CrashAndRestart(false) {
-				return
-			}
+			s.Must(got == "1234567", checker.MetadataMatchesLog, "retention.ms is %q after %d restarts, want 1234567", got, i)
+			s.CrashAndRestart(false)
 		}
-		s.Client("delete", func(t *task.T, p *client.Plain) {
-			code, err := p.Delete(t, "t")
-			if s.NoError(err, "delete") {
-				s.ExpectCode(code, nil, "delete")
-			}
-		})
+		s.Client("delete", func(c *script.Client) { c.Delete("t") })
 		s.Topic("t", 1)
 		got := setting(s, "t", "retention.ms")
 		s.Must(got == "", checker.FilesMatchTopicID, "a new topic has its predecessor's retention.ms=%s", got)

@@ -18,32 +18,29 @@ func idleConnection(r *harness.Run) {
 	r.Set("connections.max.idle.ms", "1000")
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1)
-		s.Client("produce with acks=0", func(t *task.T, p *client.Plain) {
+		s.Client("produce with acks=0", func(c *script.Client) {
 			for range 8 {
-				batch := script.Batch(t.UnixMilli(), script.NoProducer, 1, 50, 0)
-				if err := p.Conn.Send(t, client.ProduceRequest(topic, 0, 9, 0, batch), t.Now().Add(time.Second)); err != nil {
+				batch := c.Batch(1, 50, 0)
+				if err := c.Plain.Conn.Send(c.T, client.ProduceRequest(topic, 0, 9, 0, batch), c.T.Now().Add(time.Second)); err != nil {
 					break // the request below reports the failure
 				}
-				t.Sleep(t.Now().Add(600 * time.Millisecond))
+				c.Sleep(600 * time.Millisecond)
 			}
-			_, err := p.Call(t, kmsg.NewPtrApiVersionsRequest())
+			_, err := c.Try(kmsg.NewPtrApiVersionsRequest())
 			s.Must(err == nil, checker.Liveness, "a connection that sends a request without a response every 600 ms is closed, with an idle timeout of 1 s: %v",
 				err)
 		})
-		s.Client("send requests, then stay idle", func(t *task.T, p *client.Plain) {
+		s.Client("send requests, then stay idle", func(c *script.Client) {
 			ask := func() error {
-				req := kmsg.NewPtrApiVersionsRequest()
-				_, err := p.Call(t, req)
+				_, err := c.Try(kmsg.NewPtrApiVersionsRequest())
 				return err
 			}
 			for i := range 8 {
 				err := ask()
-				if !s.Must(err == nil, checker.Liveness, "request %d fails 600 ms after the last, with an idle timeout of 1 s: %v", i, err) {
-					return
-				}
-				t.Sleep(t.Now().Add(600 * time.Millisecond))
+				s.Must(err == nil, checker.Liveness, "request %d fails 600 ms after the last, with an idle timeout of 1 s: %v", i, err)
+				c.Sleep(600 * time.Millisecond)
 			}
-			t.Sleep(t.Now().Add(2 * time.Second))
+			c.Sleep(2 * time.Second)
 			s.Must(ask() != nil, checker.Liveness, "a connection that was idle for 2.6 s is still open, with an idle timeout of 1 s")
 		})
 	})
@@ -57,68 +54,53 @@ func sharedMemory(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"})
 		quiet := s.Topic("quiet", 1)
-		produce := func(t *task.T, p *client.Plain, i int) bool {
-			a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 4, 10_000, 4*i))
-			served := s.Must(err == nil, checker.Liveness, "a request still waits for memory that other requests have released: %v", err)
-			return served && s.ExpectCode(a.Code, nil, "produce")
+		produce := func(c *script.Client, i int) {
+			a, err := c.Plain.Produce(c.T, topic, 0, 9, -1, c.Batch(4, 10_000, 4*i))
+			s.Must(err == nil, checker.Liveness, "a request still waits for memory that other requests have released: %v", err)
+			s.ExpectCode(a.Code, nil, "produce")
 		}
-		s.Client("produce concurrently", func(t *task.T, p *client.Plain) {
+		s.Client("produce concurrently", func(c *script.Client) {
 			left := 4
 			for range left {
-				t.Go("a producer", func(t *task.T) {
-					q := client.Open(t, p.Env)
-					defer q.Close()
+				c.Go("a producer", func(c *script.Client) {
 					for i := range 8 {
-						if !produce(t, q, i) {
-							break
-						}
+						produce(c, i)
 					}
 					left--
 				})
 			}
 			for left > 0 {
-				t.Sleep(t.Now().Add(10 * time.Millisecond))
+				c.Sleep(10 * time.Millisecond)
 			}
 		})
-		s.Client("produce during a delayed fetch", func(t *task.T, p *client.Plain) {
+		s.Client("produce during a delayed fetch", func(c *script.Client) {
 			answered := false
 			for range 5 { // these five Fetch requests together exceed queued.max.request.bytes
-				t.Go("a consumer", func(t *task.T) {
-					q := client.Open(t, p.Env)
-					defer q.Close()
-					q.RequestTimeout = 20 * time.Second
+				c.Go("a consumer", func(c *script.Client) {
+					c.Plain.RequestTimeout = 20 * time.Second
 					// Only requests above 8 KiB count against queued.max.request.bytes. This Fetch is above that size, but small
 					// enough for the broker to let it long-poll.
-					_, err := q.Call(t, q.Wide(quiet, 450, 9*time.Second))
-					s.NoError(err, "fetch")
+					c.Call(c.WideFetch(quiet, 450, 9*time.Second))
 					answered = true
 				})
 			}
 			for i := 0; !answered; i++ {
-				began := t.Now()
-				if !produce(t, p, i) {
-					return
-				}
-				if !s.Must(t.Now().Sub(began) < 5*time.Second, checker.Liveness, "a delayed fetch blocks a producer for %v", t.Now().Sub(began)) {
-					return
-				}
-				t.Sleep(t.Now().Add(200 * time.Millisecond))
+				began := c.T.Now()
+				produce(c, i)
+				s.Must(c.T.Now().Sub(began) < 5*time.Second, checker.Liveness, "a delayed fetch blocks a producer for %v", c.T.Now().Sub(began))
+				c.Sleep(200 * time.Millisecond)
 			}
 		})
-		s.Client("produce while another client does not read its response", func(t *task.T, deaf *client.Plain) {
-			all := deaf.Wide(topic, 2500, 0)
+		s.Client("produce while another client does not read its response", func(deaf *script.Client) {
+			all := deaf.WideFetch(topic, 2500, 0)
 			all.MaxBytes = 4 << 20 // the response exceeds the connection's buffers, so the broker's write blocks
-			if !s.NoError(deaf.Conn.Send(t, all, t.Now().Add(deaf.RequestTimeout)), "fetch") {
-				return
-			}
-			p := client.Open(t, deaf.Env)
-			defer p.Close()
-			for i := range 3 { // Produce several times, because the first request may arrive before the Fetch.
-				if !produce(t, p, i) {
-					return
+			deaf.Post(all)
+			deaf.Another(deaf.Plain.Name, func(c *script.Client) {
+				for i := range 3 { // Produce several times, because the first request may arrive before the Fetch.
+					produce(c, i)
+					c.Sleep(200 * time.Millisecond)
 				}
-				t.Sleep(t.Now().Add(200 * time.Millisecond))
-			}
+			})
 		})
 	})
 }
@@ -131,21 +113,20 @@ func brokenFrames(r *harness.Run) {
 	rng := r.Rand("frames")
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1)
-		s.Client("abandon large requests, then send a complete one", func(t *task.T, p *client.Plain) {
+		s.Client("abandon large requests, then send a complete one", func(c *script.Client) {
 			for range 30 {
-				q := client.Open(t, p.Env)
+				q := client.Open(c.T, c.Plain.Env)
 				// Ignore the error: the broker may close the connection during this write.
-				_ = q.Conn.Raw(t, client.HalfFrame(rng, 200<<10), t.Now().Add(time.Second))
-				t.Sleep(t.Now().Add(time.Duration(rng.IntN(20)) * time.Millisecond))
+				_ = q.Conn.Raw(c.T, client.HalfFrame(rng, 200<<10), c.T.Now().Add(time.Second))
+				c.Sleep(time.Duration(rng.IntN(20)) * time.Millisecond)
 				q.Close()
 			}
-			a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 4, 30_000, 0))
-			if s.Must(err == nil, checker.TimelyResponses, "a request gets no memory, because incomplete requests still hold it: %v", err) {
-				s.ExpectCode(a.Code, nil, "produce")
-			}
-			t.Sleep(t.Now().Add(time.Second))
-			q := client.Open(t, p.Env)
-			_, err = q.Call(t, kmsg.NewPtrApiVersionsRequest())
+			a, err := c.Plain.Produce(c.T, topic, 0, 9, -1, c.Batch(4, 30_000, 0))
+			s.Must(err == nil, checker.TimelyResponses, "a request gets no memory, because incomplete requests still hold it: %v", err)
+			s.ExpectCode(a.Code, nil, "produce")
+			c.Sleep(time.Second)
+			q := client.Open(c.T, c.Plain.Env)
+			_, err = q.Call(c.T, kmsg.NewPtrApiVersionsRequest())
 			s.Must(err == nil, checker.TimelyResponses, "a new connection is not served after 30 others have closed: %v", err)
 			q.Close()
 		})

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/net"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/wire"
@@ -23,46 +22,36 @@ func errorCodes(r *harness.Run) {
 		topic := s.Topic("t", 1, [2]string{"max.message.bytes", "1000"})
 		s.Fill(topic, 3)
 		compacted := s.Topic("compacted", 1, [2]string{"cleanup.policy", "compact"})
-		s.Client("each code", func(t *task.T, p *client.Plain) {
-			produceCodes(s, t, p, topic, compacted)
-			fetchCodes(s, t, p, topic)
-			s.ExpectCode(s.DeleteRecords(t, p, topic, 9), kerr.OffsetOutOfRange, "delete records above the high watermark 8")
-			s.ExpectCode(s.DeleteRecords(t, p, topic, -2), kerr.OffsetOutOfRange, "delete records below -2")
-			s.ExpectCode(s.DeleteRecords(t, p, compacted, -1), kerr.PolicyViolation, "delete records of a compacted topic")
-			groupCodes(s, t, p)
+		s.Client("each code", func(c *script.Client) {
+			produceCodes(c, topic, compacted)
+			fetchCodes(c, topic)
+			c.Expect(wire.DeleteRecords(2, 5*time.Second, topic.Name, 0, 9), kerr.OffsetOutOfRange, "delete records above the high watermark 8")
+			c.Expect(wire.DeleteRecords(2, 5*time.Second, topic.Name, 0, -2), kerr.OffsetOutOfRange, "delete records below -2")
+			c.Expect(wire.DeleteRecords(2, 5*time.Second, compacted.Name, 0, -1), kerr.PolicyViolation, "delete records of a compacted topic")
+			groupCodes(c)
 			m := wire.Metadata(12, "typo")
 			m.AllowAutoTopicCreation = true
-			if resp, err := p.Call(t, m); s.NoError(err, "Metadata") {
-				code := resp.(*kmsg.MetadataResponse).Topics[0].ErrorCode
-				s.ExpectCode(code, kerr.UnknownTopicOrPartition, "Metadata for a topic that may not be created automatically")
-			}
+			c.Expect(m, kerr.UnknownTopicOrPartition, "Metadata for a topic that may not be created automatically")
 		})
-		s.Client("a wrong CRC under acks=0", func(t *task.T, p *client.Plain) {
-			b := script.Batch(t.UnixMilli(), script.NoProducer, 2, 50, 0)
+		s.Client("a wrong CRC under acks=0", func(c *script.Client) {
+			b := c.Batch(2, 50, 0)
 			b[70] ^= 0xff
-			if !s.NoError(p.Conn.Send(t, client.ProduceRequest(topic, 0, 9, 0, b), t.Now().Add(time.Second)), "produce") {
-				return
-			}
-			_, err := p.Call(t, kmsg.NewPtrApiVersionsRequest())
+			c.Post(client.ProduceRequest(topic, 0, 9, 0, b))
+			_, err := c.Try(kmsg.NewPtrApiVersionsRequest())
 			s.Must(err != nil && !errors.Is(err, net.ErrTimeout), checker.KafkaErrorCodes, "the connection stays open after an error under acks=0: %v", err)
 		})
 	})
 }
 
-func produceCodes(s *script.Script, t *task.T, p *client.Plain, topic, compacted *client.Topic) {
+func produceCodes(c *script.Client, topic, compacted *client.Topic) {
 	send := func(topic *client.Topic, version, acks int16, b []byte, want *kerr.Error, what string) {
-		a, err := p.Produce(t, topic, 0, version, acks, b)
-		if s.NoError(err, what) {
-			s.ExpectCode(a.Code, want, what)
-		}
+		c.Expect(c.ProduceRequest(topic, 0, version, acks, b), want, what)
 	}
-	now := t.UnixMilli()
-	fine := func() []byte { return script.Batch(now, script.NoProducer, 2, 50, 0) }
+	now := c.T.UnixMilli()
+	fine := func() []byte { return script.Batch(now, client.NoProducer, 2, 50, 0) }
 	// The limit is 1000 bytes. A batch has a 61-byte header, and a record below 8 KiB has 9 bytes of overhead.
-	over := script.Batch(now, script.NoProducer, 1, 1001-61-9, 0)
-	if !s.Must(len(over) == 1001, checker.StepsSucceed, "a batch has %d bytes, not 1001", len(over)) {
-		return
-	}
+	over := script.Batch(now, client.NoProducer, 1, 1001-61-9, 0)
+	c.Must(len(over) == 1001, checker.StepsSucceed, "a batch has %d bytes, not 1001", len(over))
 	send(topic, 9, -1, over, kerr.MessageTooLarge, "a batch one byte above max.message.bytes")
 	b := fine()
 	b[70] ^= 0xff
@@ -74,20 +63,16 @@ func produceCodes(s *script.Script, t *task.T, p *client.Plain, topic, compacted
 	send(topic, 9, -1, append(fine(), fine()...), kerr.InvalidRecord, "two batches")
 	control := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1, Attributes: 0x20}, []client.Record{{Timestamp: now}})
 	send(topic, 9, -1, control, kerr.InvalidRecord, "a control batch")
-	spec := script.NoProducer
+	spec := client.NoProducer
 	spec.Codec = client.Zstd
 	send(topic, 6, -1, script.Batch(now, spec, 2, 50, 0), kerr.UnsupportedCompressionType, "zstd below version 7")
 	for range 30 { // each batch reserves 10 MiB of the broker's 256 MiB of decompression memory, so 30 batches reveal a leak
 		b = script.Batch(now, spec, 2, 50, 0)
 		b[60]++
 		client.Seal(b)
-		a, err := p.Produce(t, topic, 0, 9, -1, b)
-		if !s.Must(err == nil, checker.TimelyResponses, "a compressed batch gets no memory, because refused batches still hold it: %v", err) {
-			return
-		}
-		if !s.ExpectCode(a.Code, kerr.InvalidRecord, "a wrong record count in a compressed batch") {
-			return
-		}
+		a, err := c.Plain.Produce(c.T, topic, 0, 9, -1, b)
+		c.Must(err == nil, checker.TimelyResponses, "a compressed batch gets no memory, because refused batches still hold it: %v", err)
+		c.ExpectCode(a.Code, kerr.InvalidRecord, "a wrong record count in a compressed batch")
 	}
 	send(topic, 7, -1, script.Batch(now, spec, 2, 50, 0), nil, "zstd in version 7")
 	send(topic, 9, 2, fine(), kerr.InvalidRequiredAcks, "acks=2")
@@ -96,12 +81,12 @@ func produceCodes(s *script.Script, t *task.T, p *client.Plain, topic, compacted
 	send(&client.Topic{ID: [16]byte{9}}, 13, -1, fine(), kerr.UnknownTopicID, "an unknown topic id")
 }
 
-func fetchCodes(s *script.Script, t *task.T, p *client.Plain, topic *client.Topic) {
+func fetchCodes(c *script.Client, topic *client.Topic) {
 	get := func(topic *client.Topic, version int16, offset int64, epoch int32, want *kerr.Error, what string) {
-		got, err := p.Fetch(t, topic, 0, version, offset, epoch)
-		if s.NoError(err, what) {
-			s.ExpectCode(got.Code, want, what)
-		}
+		req, part := c.FetchRequest(topic, 0, offset, 0)
+		req.Version = version
+		part.CurrentLeaderEpoch = epoch
+		c.ExpectCode(c.FetchWith(req).ErrorCode, want, what)
 	}
 	end := int64(8) // six records from Fill, and two from the zstd batch
 	get(topic, 11, end, -1, nil, "fetch at the end")
@@ -113,24 +98,18 @@ func fetchCodes(s *script.Script, t *task.T, p *client.Plain, topic *client.Topi
 	get(&client.Topic{Name: "nosuch"}, 11, 0, -1, kerr.UnknownTopicOrPartition, "fetch of an unknown topic")
 }
 
-func groupCodes(s *script.Script, t *task.T, p *client.Plain) {
+func groupCodes(c *script.Client) {
 	find := wire.FindCoordinator(3, 0, "g")
 	for range 50 {
-		resp, err := p.Call(t, find)
-		if !s.NoError(err, "FindCoordinator") {
-			return
-		}
-		code := resp.(*kmsg.FindCoordinatorResponse).ErrorCode
+		code := c.Code(find)
 		if code == 0 {
 			break
 		}
-		if !s.ExpectCode(code, kerr.CoordinatorNotAvailable, "a coordinator whose topic is being created") {
-			return
-		}
-		t.Sleep(t.Now().Add(100 * time.Millisecond))
+		c.ExpectCode(code, kerr.CoordinatorNotAvailable, "a coordinator whose topic is being created")
+		c.Sleep(100 * time.Millisecond)
 	}
 	join := wire.Join(5, "g", "", 0, 10*time.Millisecond, "range", nil)
-	for _, c := range []struct {
+	for _, bad := range []struct {
 		session int32
 		member  string
 		want    *kerr.Error
@@ -140,27 +119,11 @@ func groupCodes(s *script.Script, t *task.T, p *client.Plain) {
 		{10_000, "nobody", kerr.UnknownMemberID, "an unknown member"},
 		{10_000, "", kerr.MemberIDRequired, "a member without an id"},
 	} {
-		join.SessionTimeoutMillis = c.session
-		join.MemberID = c.member
-		for range 50 {
-			resp, err := p.Call(t, join)
-			if !s.NoError(err, c.what) {
-				return
-			}
-			code := resp.(*kmsg.JoinGroupResponse).ErrorCode
-			if code == kerr.CoordinatorLoadInProgress.Code || code == kerr.NotCoordinator.Code {
-				t.Sleep(t.Now().Add(50 * time.Millisecond))
-				continue
-			}
-			s.ExpectCode(code, c.want, c.what)
-			break
-		}
+		join.SessionTimeoutMillis = bad.session
+		join.MemberID = bad.member
+		c.ExpectCode(c.CallCoordinator(join).ErrorCode, bad.want, bad.what)
 	}
 	find.CoordinatorKey = "tx"
 	find.CoordinatorType = 1
-	resp, err := p.Call(t, find)
-	if s.NoError(err, "FindCoordinator") {
-		refused := resp.(*kmsg.FindCoordinatorResponse).ErrorCode != 0
-		s.Must(refused, checker.KafkaErrorCodes, "a transaction coordinator is found, though one broker cannot hold three replicas of its log")
-	}
+	c.Must(c.Code(find) != 0, checker.KafkaErrorCodes, "a transaction coordinator is found, though one broker cannot hold three replicas of its log")
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/script"
@@ -19,52 +18,45 @@ func sequences(r *harness.Run) {
 		topic := s.Topic("t", 1, [2]string{"message.timestamp.type", "LogAppendTime"})
 		var id int64
 		at := int64(0)
-		send := func(t *task.T, p *client.Plain, epoch int16, seq int32) client.Produced {
-			batch := script.Batch(t.UnixMilli(), client.BatchSpec{ProducerID: id, ProducerEpoch: epoch, BaseSequence: seq}, 2, 100, int(at))
-			a, err := p.Produce(t, topic, 0, 9, -1, batch)
-			s.NoError(err, "produce")
-			return a
+		send := func(c *script.Client, epoch int16, seq int32) client.Produced {
+			batch := script.Batch(c.T.UnixMilli(), client.BatchSpec{ProducerID: id, ProducerEpoch: epoch, BaseSequence: seq}, 2, 100, int(at))
+			return c.Produce(topic, 0, -1, batch)
 		}
-		next := func(t *task.T, p *client.Plain, epoch int16, seq int32, what string) int64 {
-			a := send(t, p, epoch, seq)
+		next := func(c *script.Client, epoch int16, seq int32, what string) int64 {
+			a := send(c, epoch, seq)
 			s.Must(a.Code == 0 && a.Base == at, checker.SequencesContiguous, "%s got %s at %d, expected offset %d", what, client.CodeName(a.Code), a.Base, at)
 			at += 2
 			return a.LogAppendTime
 		}
-		s.Client("produce past the largest sequence", func(t *task.T, p *client.Plain) {
-			var err error
-			id, _, err = p.ProducerID(t)
-			if !s.NoError(err, "producer id") {
-				return
-			}
-			next(t, p, 0, math.MaxInt32-3, "a first sequence that is not 0")
-			stamp := next(t, p, 0, math.MaxInt32-1, "the largest sequence")
-			next(t, p, 0, 0, "the sequence after the largest")
-			next(t, p, 0, 2, "the one after it")
-			t.Sleep(t.Now().Add(50 * time.Millisecond))
-			a := send(t, p, 0, math.MaxInt32-1)
+		s.Client("produce past the largest sequence", func(c *script.Client) {
+
+			id = c.ProducerID()
+			next(c, 0, math.MaxInt32-3, "a first sequence that is not 0")
+			stamp := next(c, 0, math.MaxInt32-1, "the largest sequence")
+			next(c, 0, 0, "the sequence after the largest")
+			next(c, 0, 2, "the one after it")
+			c.Sleep(50 * time.Millisecond)
+			a := send(c, 0, math.MaxInt32-1)
 			s.Must(a.Code == 0 && a.Base == 2, checker.ProducerStateMatchesLog, "the retry of the largest sequence got %s at offset %d, want offset 2",
 				client.CodeName(a.Code), a.Base)
 			s.Must(a.LogAppendTime == stamp, checker.ProducerStateMatchesLog, "a retry gets the log append time %d, but the original got %d",
 				a.LogAppendTime, stamp)
 		})
-		s.Client("the next epoch", func(t *task.T, p *client.Plain) {
-			s.ExpectCode(send(t, p, 1, 4).Code, kerr.OutOfOrderSequenceNumber, "a new epoch that continues the old epoch's sequence")
-			next(t, p, 1, 0, "a new epoch")
-			next(t, p, 1, 2, "its second batch")
-			next(t, p, 1, 4, "its third batch, with sequences that the old epoch did not use")
-			s.ExpectCode(send(t, p, 0, 4).Code, kerr.InvalidProducerEpoch, "the old epoch")
+		s.Client("the next epoch", func(c *script.Client) {
+			s.ExpectCode(send(c, 1, 4).Code, kerr.OutOfOrderSequenceNumber, "a new epoch that continues the old epoch's sequence")
+			next(c, 1, 0, "a new epoch")
+			next(c, 1, 2, "its second batch")
+			next(c, 1, 4, "its third batch, with sequences that the old epoch did not use")
+			s.ExpectCode(send(c, 0, 4).Code, kerr.InvalidProducerEpoch, "the old epoch")
 		})
 		s.RestartBroker()
-		s.Client("after a restart", func(t *task.T, p *client.Plain) {
-			a := send(t, p, 1, 4)
+		s.Client("after a restart", func(c *script.Client) {
+			a := send(c, 1, 4)
 			s.Must(a.Code == 0 && a.Base == 12, checker.ProducerStateMatchesLog,
 				"after a restart, the retry of the last sequence got %s at offset %d, want offset 12", client.CodeName(a.Code), a.Base)
-			next(t, p, 1, 6, "the next batch")
+			next(c, 1, 6, "the next batch")
 		})
-		if s.StopBroker() {
-			s.CheckLogs()
-		}
+		s.StopAndCheckLogs()
 	})
 }
 
@@ -76,50 +68,40 @@ func idleProducers(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1)
 		n := 0
-		s.Client("producers", func(t *task.T, p *client.Plain) {
-			idle, _, err := p.ProducerID(t)
-			busy, _, err2 := p.ProducerID(t)
-			if !s.NoError(err, "producer id") || !s.NoError(err2, "producer id") {
-				return
-			}
+		s.Client("producers", func(c *script.Client) {
+			idle := c.ProducerID()
+			busy := c.ProducerID()
 			send := func(id int64, seq int32, want *kerr.Error, what string) {
 				n++
 				// Give the idle producer future timestamps and the busy one old ones, which must not affect expiry.
 				shiftMs := map[int64]int64{idle: 600_000, busy: -600_000}[id]
-				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli()+shiftMs, client.BatchSpec{ProducerID: id, BaseSequence: seq}, 1, 100, n))
-				_ = s.NoError(err, "produce") && s.ExpectCode(a.Code, want, what)
+				a := c.Produce(topic, 0, -1, script.Batch(c.T.UnixMilli()+shiftMs, client.BatchSpec{ProducerID: id, BaseSequence: seq}, 1, 100, n))
+				s.ExpectCode(a.Code, want, what)
 			}
 			send(idle, 0, nil, "a first batch")
 			send(idle, 7, kerr.OutOfOrderSequenceNumber, "a sequence gap of a recently active producer")
 			for seq := range int32(10) {
 				send(busy, seq, nil, "one of many batches")
-				t.Sleep(t.Now().Add(500 * time.Millisecond))
+				c.Sleep(500 * time.Millisecond)
 			}
 			send(busy, 17, kerr.OutOfOrderSequenceNumber, "a sequence gap of a continuously active producer")
 			send(idle, 7, nil, "the first batch of an expired producer")
 			send(idle, 9, kerr.OutOfOrderSequenceNumber, "a sequence gap of the expired producer after it wrote again")
 		})
 		s.Recovery.ProducersExpire = true
-		if s.StopBroker() {
-			s.CheckLogs()
-		}
+		s.StopAndCheckLogs()
 	})
 }
 
 // producerIDs checks that producer ids are unique across several blocks.
 func producerIDs(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
-		s.Client("request more than two blocks of producer ids", func(t *task.T, p *client.Plain) {
+		s.Client("request more than two blocks of producer ids", func(c *script.Client) {
 			given := make(map[int64]int)
 			for i := range 2100 {
-				id, _, err := p.ProducerID(t)
-				if !s.NoError(err, "producer id") {
-					return
-				}
+				id := c.ProducerID()
 				before, again := given[id]
-				if !s.Must(!again, checker.MetadataMatchesLog, "producer %d gets the id %d, which producer %d already has", i, id, before) {
-					return
-				}
+				s.Must(!again, checker.MetadataMatchesLog, "producer %d gets the id %d, which producer %d already has", i, id, before)
 				given[id] = i
 			}
 		})
@@ -130,30 +112,25 @@ func producerIDs(r *harness.Run) {
 func producerOutlivesData(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1, [2]string{"internal.segment.bytes", "1200"})
-		s.Client("produce, delete all records, and produce again", func(t *task.T, p *client.Plain) {
-			id, epoch, err := p.ProducerID(t)
-			if !s.NoError(err, "producer id") {
-				return
-			}
+		s.Client("produce, delete all records, and produce again", func(c *script.Client) {
+			id := c.ProducerID()
 			send := func(epoch int16, seq int32) client.Produced {
-				batch := script.Batch(t.UnixMilli(), client.BatchSpec{ProducerID: id, ProducerEpoch: epoch, BaseSequence: seq}, 2, 100, int(seq))
-				a, err := p.Produce(t, topic, 0, 9, -1, batch)
-				s.NoError(err, "produce")
-				return a
+				batch := script.Batch(c.T.UnixMilli(), client.BatchSpec{ProducerID: id, ProducerEpoch: epoch, BaseSequence: seq}, 2, 100, int(seq))
+				return c.Produce(topic, 0, -1, batch)
 			}
 			for seq := int32(0); seq < 16; seq += 2 {
-				s.ExpectCode(send(epoch, seq).Code, nil, "produce")
+				s.ExpectCode(send(0, seq).Code, nil, "produce")
 			}
-			s.ExpectCode(s.DeleteRecords(t, p, topic, -1), nil, "delete records")
-			a := send(epoch, 14)
+			c.DeleteRecords(topic, -1)
+			a := send(0, 14)
 			s.Must(a.Code == 0 && a.Base == 14, checker.ProducerStateMatchesLog, "the retry of a deleted batch got %s at offset %d, want offset 14",
 				client.CodeName(a.Code), a.Base)
-			gap := send(epoch, 18)
+			gap := send(0, 18)
 			s.Must(gap.Code == kerr.OutOfOrderSequenceNumber.Code, checker.ProducerStateMatchesLog,
 				"a sequence gap does not get OUT_OF_ORDER_SEQUENCE_NUMBER after the previous batch was deleted")
-			s.Must(send(epoch+1, 0).Code == 0, checker.EpochsMonotonic, "the first batch of a new producer epoch is refused")
-			s.ExpectCode(s.DeleteRecords(t, p, topic, -1), nil, "delete records")
-			oldEpoch := send(epoch, 16)
+			s.Must(send(1, 0).Code == 0, checker.EpochsMonotonic, "the first batch of a new producer epoch is refused")
+			c.DeleteRecords(topic, -1)
+			oldEpoch := send(0, 16)
 			s.Must(oldEpoch.Code == kerr.InvalidProducerEpoch.Code, checker.EpochsMonotonic,
 				"an old epoch does not get INVALID_PRODUCER_EPOCH after the new epoch's batch was deleted")
 		})
@@ -165,13 +142,11 @@ func timestamps(r *harness.Run) {
 		topic := s.Topic("t", 1)
 		stamped := s.Topic("stamped", 1, [2]string{"message.timestamp.type", "LogAppendTime"})
 		bounded := s.Topic("bounded", 1, [2]string{"message.timestamp.before.max.ms", "60000"})
-		s.Client("produce", func(t *task.T, p *client.Plain) {
+		s.Client("produce", func(c *script.Client) {
 			const hour = int64(time.Hour / time.Millisecond)
 			send := func(topic *client.Topic, shift int64, want *kerr.Error) client.Produced {
-				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli()+shift, script.NoProducer, 2, 10, 0))
-				if s.NoError(err, "produce") {
-					s.ExpectCode(a.Code, want, "produce")
-				}
+				a := c.Produce(topic, 0, -1, script.Batch(c.T.UnixMilli()+shift, client.NoProducer, 2, 10, 0))
+				s.ExpectCode(a.Code, want, "produce")
 				return a
 			}
 			send(topic, -8*24*hour, nil)
@@ -180,17 +155,16 @@ func timestamps(r *harness.Run) {
 			s.Must(listed, checker.KafkaErrorCodes, "INVALID_TIMESTAMP lists the records %v, want both records of the batch", a.Records)
 			send(topic, hour/2, nil)
 			send(bounded, -2*60_000, kerr.InvalidTimestamp)
-			before := t.UnixMilli()
+			before := c.T.UnixMilli()
 			a = send(stamped, -8*24*hour, nil)
-			duringRequest := a.LogAppendTime >= before && a.LogAppendTime <= t.UnixMilli()
+			duringRequest := a.LogAppendTime >= before && a.LogAppendTime <= c.T.UnixMilli()
 			s.Must(duringRequest, checker.AppendTimeStamped, "LogAppendTime is %d, want a time during the request, which ended at %d",
-				a.LogAppendTime, t.UnixMilli())
-			got, err := p.Fetch(t, stamped, 0, 11, 0, -1)
-			if s.NoError(err, "fetch") && s.Must(len(got.Batches) == 1, checker.AppendTimeStamped, "%d batches", len(got.Batches)) {
-				hasAppendTime := got.Batches[0].LogAppendTime() && got.Batches[0].MaxTs == a.LogAppendTime
-				s.Must(hasAppendTime, checker.AppendTimeStamped, "the stored batch lacks the response's LogAppendTime; its timestamp is %d",
-					got.Batches[0].MaxTs)
-			}
+				a.LogAppendTime, c.T.UnixMilli())
+			got := c.Fetch(stamped, 0)
+			s.Must(len(got.Batches) == 1, checker.AppendTimeStamped, "%d batches", len(got.Batches))
+			hasAppendTime := got.Batches[0].LogAppendTime() && got.Batches[0].MaxTs == a.LogAppendTime
+			s.Must(hasAppendTime, checker.AppendTimeStamped, "the stored batch lacks the response's LogAppendTime; its timestamp is %d",
+				got.Batches[0].MaxTs)
 			send(stamped, 2*hour, nil) // LogAppendTime replaces the timestamp without validating it
 		})
 	})
@@ -201,55 +175,48 @@ func idempotence(r *harness.Run) {
 		topic := s.Topic("t", 1, [2]string{"internal.segment.bytes", "1200"})
 		var id int64
 		var epoch int16
-		send := func(t *task.T, p *client.Plain, seq int32) client.Produced {
+		send := func(c *script.Client, seq int32) client.Produced {
 			spec := client.BatchSpec{ProducerID: id, ProducerEpoch: epoch, BaseSequence: seq}
-			a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(1_700_000_000_000, spec, 2, 100, int(seq)))
-			s.NoError(err, "produce")
-			return a
+			return c.Produce(topic, 0, -1, script.Batch(1_700_000_000_000, spec, 2, 100, int(seq)))
 		}
-		s.Client("eight batches, then the last five again", func(t *task.T, p *client.Plain) {
-			var err error
-			id, epoch, err = p.ProducerID(t)
-			s.NoError(err, "producer id")
+		s.Client("eight batches, then the last five again", func(c *script.Client) {
+
+			id = c.ProducerID()
 			for seq := int32(0); seq < 16; seq += 2 {
-				s.Must(send(t, p, seq).Base == int64(seq), checker.ProducerStateMatchesLog, "sequence %d did not get the offset of the same number", seq)
+				s.Must(send(c, seq).Base == int64(seq), checker.ProducerStateMatchesLog, "sequence %d did not get the offset of the same number", seq)
 			}
 			for seq := int32(6); seq < 16; seq += 2 {
-				a := send(t, p, seq)
+				a := send(c, seq)
 				s.Must(a.Code == 0 && a.Base == int64(seq), checker.ProducerStateMatchesLog,
 					"the retry of sequence %d got %s at offset %d, want its original offset", seq, client.CodeName(a.Code), a.Base)
 			}
-			s.ExpectCode(send(t, p, 18).Code, kerr.OutOfOrderSequenceNumber, "a gap")
+			s.ExpectCode(send(c, 18).Code, kerr.OutOfOrderSequenceNumber, "a gap")
 		})
 		for _, power := range []bool{false, true} {
 			if power {
 				s.RestartBroker() // a clean shutdown syncs everything, so the power loss below loses no records
 			}
-			if !s.CrashAndRestart(power) {
-				return
-			}
-			s.Client("the last batch again, then a gap, then the next", func(t *task.T, p *client.Plain) {
+			s.CrashAndRestart(power)
+			s.Client("the last batch again, then a gap, then the next", func(c *script.Client) {
 				next := int32(16)
 				if power {
 					next = 18
 				}
-				a := send(t, p, next-2)
+				a := send(c, next-2)
 				s.Must(a.Code == 0 && a.Base == int64(next-2), checker.ProducerStateMatchesLog,
 					"after a crash, the retry of sequence %d got %s at offset %d, want its original offset", next-2, client.CodeName(a.Code), a.Base)
-				s.ExpectCode(send(t, p, next+2).Code, kerr.OutOfOrderSequenceNumber, "a gap after a crash")
-				a = send(t, p, next)
+				s.ExpectCode(send(c, next+2).Code, kerr.OutOfOrderSequenceNumber, "a gap after a crash")
+				a = send(c, next)
 				s.Must(a.Code == 0 && a.Base == int64(next), checker.ProducerStateMatchesLog, "after a crash, the next sequence %d got %s at offset %d",
 					next, client.CodeName(a.Code), a.Base)
 			})
 		}
-		s.Client("old epochs", func(t *task.T, p *client.Plain) {
+		s.Client("old epochs", func(c *script.Client) {
 			epoch++
-			s.Must(send(t, p, 0).Code == 0, checker.EpochsMonotonic, "a new producer epoch is refused at sequence 0")
+			s.Must(send(c, 0).Code == 0, checker.EpochsMonotonic, "a new producer epoch is refused at sequence 0")
 			epoch--
-			s.ExpectCode(send(t, p, 20).Code, kerr.InvalidProducerEpoch, "an old epoch")
+			s.ExpectCode(send(c, 20).Code, kerr.InvalidProducerEpoch, "an old epoch")
 		})
-		if s.StopBroker() {
-			s.CheckLogs()
-		}
+		s.StopAndCheckLogs()
 	})
 }

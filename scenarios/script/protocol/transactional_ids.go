@@ -8,8 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
-	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/script"
@@ -24,12 +22,12 @@ func manyTransactionalIDs(r *harness.Run) {
 	r.Set("transaction.state.log.num.partitions", "3")
 	script.Single(r, func(s *script.Script) {
 		create := func(prefix string, n int) {
-			s.Client("create transactional IDs", func(t *task.T, p *client.Plain) {
+			s.Client("create transactional IDs", func(c *script.Client) {
 				for i := range n {
 					id := fmt.Sprint(prefix, i)
-					s.CallCoordinator(t, p, wire.FindCoordinator(3, 1, id))
+					c.CallCoordinator(wire.FindCoordinator(3, 1, id))
 					req := &kmsg.InitProducerIDRequest{Version: 4, TransactionalID: &id, TransactionTimeoutMillis: 1000, ProducerID: -1, ProducerEpoch: -1}
-					s.CallCoordinator(t, p, req)
+					c.CallCoordinator(req)
 				}
 			})
 		}
@@ -47,9 +45,7 @@ func manyTransactionalIDs(r *harness.Run) {
 		expect("with few IDs", 10, false)
 		create(strings.Repeat("long", 1000), 3)
 		expect("with long IDs", 13, true)
-		if !s.RestartBroker() {
-			return
-		}
+		s.RestartBroker()
 		expect("after a restart", 13, true)
 		s.Wait(3 * time.Minute)
 		expect("after the expiry", 0, false)

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
@@ -24,38 +23,27 @@ import (
 // reach it find the new leader (KAFKA-15489).
 func isolatedController(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		old := s.Cluster.Controller()
-		if !s.Must(old != nil, checker.Liveness, "the quorum has no leader") {
-			return
-		}
+		old := s.ActiveController()
 		s.CreateAnyTopic("earlier")
-		for id := int32(1); id <= 3; id++ {
-			if id != old.ID {
-				s.World.Net.Partition(old.Name, s.Node(id).Name)
-				s.World.Net.Partition(s.Node(id).Name, old.Name)
-			}
-		}
+		s.Cut(old.ID, script.OtherVoters(old)...)
 		// The isolated leader cannot know whether a successor has deleted a topic.
-		code := s.TryCreateTopic(4, "earlier", 100)
+		code := s.TryCreateTopic(4, "earlier", 100*time.Millisecond)
 		s.Must(code != kerr.TopicAlreadyExists.Code || s.Cluster.Controller() != old, checker.MetadataMatchesLog,
 			"an isolated controller says that a topic exists")
 		// It cannot commit anything.
-		code = s.TryCreateTopic(4, "alone", 1000)
+		code = s.TryCreateTopic(4, "alone", time.Second)
 		known := func(name string) bool {
 			s.Monitor.Refresh()
 			return s.Monitor.Quorum.State.Named(name+"-0") != nil
 		}
 		s.Must(code != 0 || known("alone"), checker.MetadataMatchesLog, "a topic's creation was acknowledged, but is not committed")
 		// An error response must not reveal the uncommitted topic either.
-		code = s.TryCreateTopic(4, "alone", 300)
+		code = s.TryCreateTopic(4, "alone", 300*time.Millisecond)
 		s.Must(code != kerr.TopicAlreadyExists.Code || known("alone"), checker.MetadataMatchesLog,
 			"CreateTopics returns TOPIC_ALREADY_EXISTS for a topic that is not committed")
 		s.Wait(5 * time.Second)
-		for until := s.World.Now().Add(20 * time.Second); code != 0 && s.World.Now() < until && !s.Failed; {
-			code = s.TryCreateTopic(4, "new", 2000)
-			if code == kerr.TopicAlreadyExists.Code {
-				code = 0 // an earlier attempt succeeded, but its response was lost
-			}
+		if code != 0 {
+			code = keepCreating(s, 4, "new")
 		}
 		s.Must(code == 0, checker.Liveness, "CreateTopics fails 25 seconds after the quorum leader was isolated: %s", client.CodeName(code))
 		s.Must(code != 0 || known("new") || known("alone"), checker.MetadataMatchesLog, "a topic's creation was acknowledged, but is not committed")
@@ -63,27 +51,29 @@ func isolatedController(r *harness.Run) {
 	})
 }
 
+// keepCreating asks a node for a topic for up to 20 seconds, and returns the last error code.
+func keepCreating(s *script.Script, id int32, name string) (code int16) {
+	for until := s.World.Now().Add(20 * time.Second); s.World.Now() < until; {
+		code = s.TryCreateTopic(id, name, 2*time.Second)
+		if code == 0 || code == kerr.TopicAlreadyExists.Code { // an earlier attempt may have succeeded, but lost its response
+			return 0
+		}
+	}
+	return code
+}
+
 // minorityController is like isolatedController, but the leader still reaches one of the other four voters.
 func minorityController(r *harness.Run) {
 	script.Cluster(r, harness.Shape{Nodes: 6, Voters: 5, ELR: 1}, func(s *script.Script) {
-		old := s.Cluster.Controller()
-		if !s.Must(old != nil, checker.Liveness, "the quorum has no leader") {
-			return
-		}
+		old := s.ActiveController()
 		reachable := old.ID%5 + 1
 		for id := int32(1); id <= 5; id++ {
 			if id != old.ID && id != reachable {
 				s.Disconnect(id, old.ID, reachable)
 			}
 		}
-		s.Until("another node leads the quorum", 20*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c != old })
-		code := int16(-1)
-		for until := s.World.Now().Add(20 * time.Second); code != 0 && s.World.Now() < until && !s.Failed; {
-			code = s.TryCreateTopic(6, "new", 2000)
-			if code == kerr.TopicAlreadyExists.Code {
-				code = 0 // an earlier attempt succeeded, but its response was lost
-			}
-		}
+		s.AwaitOtherController(old, 20*time.Second)
+		code := keepCreating(s, 6, "new")
 		s.Must(code == 0, checker.Liveness,
 			"CreateTopics fails on a connected broker 20 seconds after the quorum leader lost all but one of its four followers: %s", client.CodeName(code))
 		s.Reconnect()
@@ -94,11 +84,8 @@ func minorityController(r *harness.Run) {
 // its last fetch time.
 func slowVoter(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		c := s.AwaitController(func(c *harness.Server) bool { return true })
-		if s.Failed {
-			return
-		}
-		slow := s.Node(otherServers(s, c)[0])
+		c := s.AwaitAnyController()
+		slow := s.Node(script.OtherVoters(c)[0])
 		slow.Disk.HoldFor(simdisk.OpSync, 3*time.Second, isMetadataSegment)
 		behind := func(at kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool {
 			return at.LastFetchTimestamp-at.LastCaughtUpTimestamp > 2000
@@ -107,7 +94,7 @@ func slowVoter(r *harness.Run) {
 		for i := range 20 {
 			s.CreateAnyTopicAt(4, fmt.Sprintf("t%d", i))
 			s.Wait(300 * time.Millisecond)
-			for _, at := range describeVoters(s, c) {
+			for _, at := range describeVoters(s) {
 				told = told || (at.ReplicaID == slow.ID && behind(at))
 				s.Must(at.ReplicaID == slow.ID || !behind(at), checker.QuorumAvailable, "DescribeQuorum reports lag for voter %d, which is caught up: %+v",
 					at.ReplicaID, at)
@@ -119,14 +106,9 @@ func slowVoter(r *harness.Run) {
 }
 
 // describeVoters returns the voters from a DescribeQuorum response.
-func describeVoters(s *script.Script, c *harness.Server) (voters []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
-	s.CallController("describe", func(ask func(kmsg.Request) kmsg.Response) {
-		if resp, ok := ask(wire.DescribeQuorum(1)).(*kmsg.DescribeQuorumResponse); ok && s.ExpectCode(resp.ErrorCode, nil, "describe") {
-			p := resp.Topics[0].Partitions[0]
-			if s.ExpectCode(p.ErrorCode, nil, "describe") {
-				voters = p.CurrentVoters
-			}
-		}
+func describeVoters(s *script.Script) (voters []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
+	s.CallController("describe", func(c *script.Client) {
+		voters = c.Succeed(wire.DescribeQuorum(1)).Topics[0].Partitions[0].CurrentVoters
 	})
 	return voters
 }
@@ -136,10 +118,7 @@ func describeVoters(s *script.Script, c *harness.Server) (voters []kmsg.Describe
 func restartedController(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		for range 3 {
-			c := s.AwaitController(func(c *harness.Server) bool { return true })
-			if s.Failed {
-				return
-			}
+			c := s.AwaitAnyController()
 			s.PowerOff(c.ID)
 			s.Start(c.ID)
 		}
@@ -150,7 +129,7 @@ func restartedController(r *harness.Run) {
 // expectNoElection waits for d, during which the quorum's epoch must not change.
 func expectNoElection(s *script.Script, d time.Duration, why string) {
 	epoch := quorumEpoch(s)
-	for until := s.World.Now().Add(d); s.World.Now() < until && !s.Failed; {
+	for until := s.World.Now().Add(d); s.World.Now() < until; {
 		s.Wait(20 * time.Millisecond)
 		now := quorumEpoch(s)
 		s.Must(now == epoch, checker.QuorumAvailable, "the quorum went from epoch %d to %d: %s", epoch, now, why)
@@ -166,12 +145,9 @@ func quorumEpoch(s *script.Script) int32 {
 // voter still reaches the leader and refuses, so the leader does not change.
 func deafVoter(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		c := s.AwaitController(func(c *harness.Server) bool { return true })
-		if s.Failed {
-			return
-		}
+		c := s.AwaitAnyController()
 		s.CreateAnyTopic("one")
-		s.Disconnect(otherServers(s, c)[0], c.ID)
+		s.Disconnect(script.OtherVoters(c)[0], c.ID)
 		expectNoElection(s, 8*time.Second, "a voter that hears from the leader supported another candidate")
 		s.CreateAnyTopic("two")
 		s.Reconnect()
@@ -185,26 +161,20 @@ func deafVoter(r *harness.Run) {
 func installingVoter(r *harness.Run) {
 	r.Set("metadata.log.max.record.bytes.between.snapshots", "4000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		c := s.AwaitController(func(c *harness.Server) bool { return true })
-		if s.Failed {
-			return
-		}
-		for i := 0; i < 200 && newestSnapshot(c) == "" && !s.Failed; i++ {
+		c := s.AwaitAnyController()
+		for i := 0; i < 200 && newestSnapshot(c) == ""; i++ {
 			s.CreateAnyTopic(fmt.Sprintf("t%d", i))
 		}
-		if s.Failed {
-			return
-		}
-		away, installs := otherServers(s, c)[0], otherServers(s, c)[1]
+		away, installs := script.OtherVoters(c)[0], script.OtherVoters(c)[1]
 		s.Kill(away)
 		done := false
-		group := awaitSnapshotInstall(s, c, installs, &done)
+		fetches := awaitSnapshotInstall(s, c, installs, &done)
 		s.Disconnect(installs, c.ID)
 		expectNoElection(s, 6*time.Second, "the leader resigned, although a majority still reaches it")
 		s.Reconnect()
 		expectNoElection(s, 2*time.Second, "the voter that installed a snapshot caused an election on its return")
 		done = true
-		s.Until("the snapshot fetches end", 5*time.Second, func() bool { return group() == 0 })
+		s.Until("the snapshot fetches end", 5*time.Second, fetches.Finished)
 		s.Start(away)
 		s.CreateAnyTopic("last")
 	})
@@ -212,11 +182,8 @@ func installingVoter(r *harness.Run) {
 
 // awaitSnapshotInstall starts a client that impersonates the given voter, and returns without waiting for it.
 // The client repeatedly downloads the leader's newest snapshot in small pieces, until *done is set.
-func awaitSnapshotInstall(s *script.Script, leader *harness.Server, voter int32, done *bool) (left func() int) {
-	e, group := s.Env(time.Second)
-	group.Go("install", func(t *task.T) {
-		p := client.OpenAt(t, &e, leader.Name+":9093")
-		defer p.Close()
+func awaitSnapshotInstall(s *script.Script, leader *harness.Server, voter int32, done *bool) *script.Pending {
+	return s.Background(leader.Name+":9093", "install", time.Second, func(c *script.Client) {
 		wholes := 0
 		for !*done && !s.Aborted() {
 			path := newestSnapshot(leader)
@@ -224,26 +191,20 @@ func awaitSnapshotInstall(s *script.Script, leader *harness.Server, voter int32,
 			for at := 0; at < len(file) && !*done && !s.Aborted(); {
 				req := snapshotRequest(s, path, at)
 				req.ReplicaID = voter
-				resp, err := p.Call(t, req)
-				if !s.NoError(err, "fetch a snapshot") {
-					return
-				}
-				got := resp.(*kmsg.FetchSnapshotResponse).Topics[0].Partitions[0]
-				if !s.Must(got.ErrorCode == 0, checker.QuorumAvailable, "a voter that keeps fetching a snapshot gets %s", client.CodeName(got.ErrorCode)) ||
-					!s.Must(len(got.Bytes) > 0 && bytes.HasPrefix(file[at:], got.Bytes), checker.MetadataMatchesLog,
-						"%d bytes at position %d of a snapshot differ from the leader's file", len(got.Bytes), at) {
-					return
-				}
+				got := c.Call(req).Topics[0].Partitions[0]
+				s.Must(got.ErrorCode == 0, checker.QuorumAvailable, "a voter that keeps fetching a snapshot gets %s", client.CodeName(got.ErrorCode))
+				s.Must(len(got.Bytes) > 0 && bytes.HasPrefix(file[at:], got.Bytes), checker.MetadataMatchesLog,
+					"%d bytes at position %d of a snapshot differ from the leader's file", len(got.Bytes), at)
 				at += len(got.Bytes)
 				if at == len(file) && at > len(got.Bytes) {
 					wholes++
 				}
-				t.Sleep(t.Now().Add(200 * time.Millisecond))
+				c.Sleep(200 * time.Millisecond)
 			}
 		}
 		s.Must(wholes > 0, checker.StepsSucceed, "no snapshot of several chunks was fetched completely")
 	})
-	return group.Len
+
 }
 
 // newestSnapshot returns the path of a server's newest metadata snapshot, or "" if it has none.

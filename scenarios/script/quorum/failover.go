@@ -19,9 +19,8 @@ func withDefaultTimeouts(r *harness.Run, fn func(s *script.Script, active *harne
 	r.Set("controller.quorum.election.timeout.ms", "1000")
 	r.Set("controller.quorum.fetch.timeout.ms", "2000")
 	script.Cluster(r, harness.Shape{Nodes: 3, Voters: 3, ELR: 1}, func(s *script.Script) {
-		if active := s.AwaitController(func(*harness.Server) bool { return true }); !s.Failed {
-			fn(s, active)
-		}
+		active := s.AwaitAnyController()
+		fn(s, active)
 	})
 }
 
@@ -31,17 +30,15 @@ func withDefaultTimeouts(r *harness.Run, fn func(s *script.Script, active *harne
 // to time out.
 func fastFailover(r *harness.Run) {
 	withDefaultTimeouts(r, func(s *script.Script, active *harness.Server) {
-		others := otherServers(s, active)
+		others := script.OtherVoters(active)
 		topic := s.ReplicatedTopic("t", []int32{others[0], active.ID, others[1]})
 		failOver := func(fail func(...int32), least, most time.Duration) {
-			if !s.AwaitISR(topic, 3) {
-				return
-			}
+			s.AwaitISR(topic, 3)
 			s.Wait(time.Second)
 			victim := s.Partition(topic).Leader
 			began := s.World.Now()
 			fail(victim)
-			s.AwaitLeader(topic, otherServers(s, s.Node(victim))...)
+			s.AwaitLeader(topic, script.OtherVoters(s.Node(victim))...)
 			s.Produce(s.Partition(topic).Leader, topic, -1, 1, nil)
 			took := s.World.Now().Sub(began)
 			s.Must(least <= took && took <= most, checker.Liveness, "failover from node %d took %v, want %v to %v", victim, took, least, most)
@@ -65,9 +62,9 @@ func flakyLink(r *harness.Run) {
 				fenced++
 			}
 		})
-		other := s.Node(otherServers(s, active)[0])
+		other := s.Node(script.OtherVoters(active)[0])
 		net := s.World.Net
-		for i := 0; i < 60 && !s.Failed; i++ {
+		for i := 0; i < 60; i++ {
 			net.RefuseFor(active.Name, other.Name, 400*time.Millisecond)
 			net.RefuseFor(other.Name, active.Name, 400*time.Millisecond)
 			net.ResetAll(active.Name, other.Name)

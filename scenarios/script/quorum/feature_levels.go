@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -21,25 +22,25 @@ import (
 
 // finalize asks node 1 to set metadata.version to `level`, as a downgrade if the current level is higher. The
 // response's error must equal `want`, and its message must contain `words`.
-func finalize(s *script.Script, level int16, want *kerr.Error, words string) bool {
-	return s.ClientAt(1, "finalize", func(t *task.T, p *client.Plain) {
+func finalize(s *script.Script, level int16, want *kerr.Error, words string) {
+	s.ClientAt(1, "finalize", func(c *script.Client) {
 		kind := int8(1)
 		s.Monitor.Refresh()
 		if level < s.Monitor.Quorum.State.Level(meta.MetadataVersionFeature) {
 			kind = 2
 		}
-		resp, err := p.Call(t, wire.UpdateFeature(1, 10*time.Second, meta.MetadataVersionFeature, level, kind))
-		if !s.NoError(err, "finalize") {
-			return
-		}
-		r := resp.(*kmsg.UpdateFeaturesResponse)
-		text := ""
-		if r.ErrorMessage != nil {
-			text = *r.ErrorMessage
-		}
-		s.ExpectCode(r.ErrorCode, want, "finalize")
-		s.Must(strings.Contains(text, words), checker.KafkaErrorCodes, "level %d: the error message is %q, want it to contain %q", level, text, words)
+		expectUpdate(c, wire.UpdateFeature(1, 10*time.Second, meta.MetadataVersionFeature, level, kind), want, words)
 	})
+}
+
+// expectUpdate sends a request. The response's error must equal `want`, and its message must contain `words`.
+func expectUpdate(c *script.Client, req *kmsg.UpdateFeaturesRequest, want *kerr.Error, words string) {
+	what := fmt.Sprintf("setting %s to %d", req.FeatureUpdates[0].Feature, req.FeatureUpdates[0].MaxVersionLevel)
+	text := ""
+	if message := c.Expect(req, want, what).ErrorMessage; message != nil {
+		text = *message
+	}
+	c.Must(strings.Contains(text, words), checker.KafkaErrorCodes, "%s: the error message is %q, want it to contain %q", what, text, words)
 }
 
 // mixedLevels checks a cluster whose nodes run different builds. The controller may finalize only feature
@@ -50,47 +51,42 @@ func mixedLevels(r *harness.Run) {
 	sh := harness.Shape{Nodes: 4, Voters: 3, Builds: []harness.Build{harness.NewestBuild, harness.NewestBuild, older, older}}
 	script.Cluster(r, sh, func(s *script.Script) {
 		topic := s.ReplicatedTopic("t", []int32{4, 1, 2}, [2]string{"min.insync.replicas", "2"})
-		if !s.Produce(4, topic, -1, 3, nil) || !s.Stop(3) {
-			return
-		}
+		s.Produce(4, topic, -1, 3, nil)
+		s.Stop(3)
 		s.Node(3).Install(harness.NewestBuild) // node 3 is a voter, so its controller also registers again
-		if !s.Start(3) || !finalize(s, 27, kerr.InvalidUpdateVersion, "Broker 4 only supports versions 21-22") {
-			return
-		}
+		s.Start(3)
+		finalize(s, 27, kerr.InvalidUpdateVersion, "Broker 4 only supports versions 21-22")
 		// The older build must be able to read everything that the controller writes now.
 		s.Kill(4)
-		if !s.AwaitISR(topic, 2) || !s.Start(4) || !s.AwaitISR(topic, 3) || !finalize(s, 21, nil, "") || !s.Stop(4) {
-			return
-		}
+		s.AwaitISR(topic, 2)
+		s.Start(4)
+		s.AwaitISR(topic, 3)
+		finalize(s, 21, nil, "")
+		s.Stop(4)
 		s.Node(4).Install(harness.NewestBuild)
-		if !s.Start(4) || !s.AwaitISR(topic, 3) || !finalize(s, 27, nil, "") || !s.Stop(4) {
-			return
-		}
+		s.Start(4)
+		s.AwaitISR(topic, 3)
+		finalize(s, 27, nil, "")
+		s.Stop(4)
 		s.Node(4).Install(harness.Build{MetadataVersion: meta.MetadataVersion41IV1 - 1, ELR: 1})
-		if !expectRefused(s, 4, "feature metadata.version is finalized at level 27; this node serves 21 to 26") {
-			return
-		}
+		expectRefused(s, 4, "feature metadata.version is finalized at level 27; this node serves 21 to 26")
 		s.Node(4).Install(harness.NewestBuild)
-		if s.Start(4) && s.AwaitISR(topic, 3) {
-			s.AwaitEqualLogs(topic, 3)
-		}
+		s.Start(4)
+		s.AwaitISR(topic, 3)
+		s.AwaitEqualLogs(topic, 3)
 	})
 }
 
 // expectRefused starts a node, and checks that it exits with an error whose text contains the last argument.
-func expectRefused(s *script.Script, id int32, line string) bool {
+func expectRefused(s *script.Script, id int32, line string) {
+	s.Launch(id)
 	n := s.Node(id)
-	if s.Failed || !n.Start() {
-		return false
-	}
 	inc := n.Incarnation()
-	if !s.Until("the node exits", 30*time.Second, func() bool { ended, _ := inc.Ended(); return ended }) {
-		return false
-	}
+	s.Until("the node exits", 30*time.Second, func() bool { ended, _ := inc.Ended(); return ended })
 	_, err := inc.Ended()
 	n.Reap()
 	expected := err != nil && strings.Contains(err.Error(), line) && !strings.Contains(err.Error(), "\n")
-	return s.Must(expected, checker.KafkaErrorCodes, "the node exits with the wrong error: %v", err)
+	s.Must(expected, checker.KafkaErrorCodes, "the node exits with the wrong error: %v", err)
 }
 
 // raisedVersion converts a static quorum to a dynamic one under load, by raising kraft.version (KIP-853). The
@@ -137,7 +133,7 @@ func traffic(s *script.Script, topic *client.Topic, ids ...int32) (end func() in
 		for at := 0; !over && !s.Aborted(); at++ {
 			p := client.OpenAt(t, &e, s.Node(ids[at%len(ids)]).Addr())
 			for !over && !s.Aborted() {
-				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 20, 0))
+				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), client.NoProducer, 1, 20, 0))
 				if err != nil || a.Code != 0 {
 					break
 				}
@@ -160,64 +156,37 @@ func traffic(s *script.Script, topic *client.Topic, ids ...int32) (end func() in
 
 // raise asks node 4 to raise kraft.version to 1, or only to validate that request if dry is true. The
 // response's error must equal `want`, and its message must contain `words`.
-func raise(s *script.Script, dry bool, want *kerr.Error, words string) bool {
-	return s.ClientAt(4, "raise", func(t *task.T, p *client.Plain) {
-		code, text, err := raiseOne(t, p, 1, 1, dry)
-		if s.NoError(err, "raise") && s.ExpectCode(code, want, "raise") {
-			s.Must(strings.Contains(text, words), checker.KafkaErrorCodes, "raising kraft.version: the error message is %q, want it to contain %q", text, words)
-		}
-	})
+func raise(s *script.Script, dry bool, want *kerr.Error, words string) {
+	req := setKRaftVersion(1, 1)
+	req.ValidateOnly = dry
+	s.ClientAt(4, "raise", func(c *script.Client) { expectUpdate(c, req, want, words) })
 }
 
-func raiseOne(t *task.T, p *client.Plain, level int16, kind int8, dry bool) (code int16, text string, err error) {
-	req := wire.UpdateFeature(1, 10*time.Second, meta.KRaftVersionFeature, level, kind)
-	req.ValidateOnly = dry
-	resp, err := p.Call(t, req)
-	if err != nil {
-		return 0, "", err
-	}
-	r := resp.(*kmsg.UpdateFeaturesResponse)
-	if r.ErrorMessage != nil {
-		text = *r.ErrorMessage
-	}
-	return r.ErrorCode, text, nil
+func setKRaftVersion(level int16, kind int8) *kmsg.UpdateFeaturesRequest {
+	return wire.UpdateFeature(1, 10*time.Second, meta.KRaftVersionFeature, level, kind)
 }
 
 // startRaise requests kraft.version 1 in the background, from a node that may crash before it responds.
-func startRaise(s *script.Script, id int32) *script.PendingProduce {
-	e, group := s.Env(20 * time.Second)
-	a := &script.PendingProduce{}
-	group.Go("raise", func(t *task.T) {
-		p := client.OpenAt(t, &e, s.Node(id).Addr())
-		a.Code, _, a.Err = raiseOne(t, p, 1, 1, false)
-		p.Close()
-		a.Done = true
-	})
-	return a
+func startRaise(s *script.Script, id int32) *script.Pending {
+	return s.StartRequest(id, "raise", 20*time.Second, func(*script.Client) kmsg.Request { return setKRaftVersion(1, 1) })
 }
 
 // awaitKRaftVersion waits until each node in ids reports the wanted level of kraft.version in ApiVersions.
 func awaitKRaftVersion(s *script.Script, want int16, ids ...int32) {
 	for _, id := range ids {
 		level := int16(-1)
-		for range 40 {
-			s.ClientAt(id, "show", func(t *task.T, p *client.Plain) {
-				resp, err := p.Call(t, &kmsg.ApiVersionsRequest{Version: 4, ClientSoftwareName: "sim", ClientSoftwareVersion: "1"})
-				if !s.NoError(err, "show") {
-					return
-				}
+		s.Retry(40, 500*time.Millisecond, func() bool {
+			s.ClientAt(id, "show", func(c *script.Client) {
+				resp := c.Call(&kmsg.ApiVersionsRequest{Version: 4, ClientSoftwareName: "sim", ClientSoftwareVersion: "1"})
 				level = 0
-				for _, f := range resp.(*kmsg.ApiVersionsResponse).FinalizedFeatures {
+				for _, f := range resp.FinalizedFeatures {
 					if f.Name == meta.KRaftVersionFeature {
 						level = f.MaxVersionLevel
 					}
 				}
 			})
-			if level == want || s.Failed {
-				break
-			}
-			s.Wait(500 * time.Millisecond)
-		}
+			return level == want
+		})
 		s.Must(level == want, checker.MetadataMatchesLog, "node %d reports kraft.version %d, want %d", id, level, want)
 	}
 }
@@ -246,17 +215,11 @@ func refusedLevel(r *harness.Run) {
 		s.Start(1, 2)
 		s.AwaitController(func(c *harness.Server) bool { return c.ID != 3 })
 		s.Wait(5 * time.Second)
-		s.ClientAt(4, "raise", func(t *task.T, p *client.Plain) {
-			req := wire.UpdateFeature(1, 10*time.Second, meta.KRaftVersionFeature, 1, 1)
+		s.ClientAt(4, "raise", func(c *script.Client) {
+			req := setKRaftVersion(1, 1)
 			downgrade := kmsg.UpdateFeaturesRequestFeatureUpdate{Feature: meta.MetadataVersionFeature, MaxVersionLevel: 24, UpgradeType: 2}
 			req.FeatureUpdates = append(req.FeatureUpdates, downgrade)
-			resp, err := p.Call(t, req)
-			if !s.NoError(err, "raise") {
-				return
-			}
-			r := resp.(*kmsg.UpdateFeaturesResponse)
-			explained := r.ErrorMessage != nil && strings.Contains(*r.ErrorMessage, "the directory id of voter 3 is not known")
-			s.Must(explained, checker.KafkaErrorCodes, "raised: %+v", r)
+			expectUpdate(c, req, kerr.InvalidUpdateVersion, "the directory id of voter 3 is not known")
 		})
 		s.Wait(5 * time.Second)
 		code := s.ProposeISR(topic, []int32{4, 5}, s.BrokerEpochs(4, 5))
@@ -270,18 +233,10 @@ func refusedLevel(r *harness.Run) {
 // raisedAlone makes an isolated quorum leader append the kraft.version upgrade and then lose power. The
 // upgrade must not be acknowledged or take effect.
 func raisedAlone(s *script.Script) {
-	c := s.AwaitController(func(c *harness.Server) bool { return true })
-	if s.Failed {
-		return
-	}
+	c := s.AwaitAnyController()
 	var raised *harness.Server
 	s.On("quorum-version-raised", func(by *harness.Server) { raised = by })
-	for id := int32(1); id <= 3; id++ {
-		if o := s.Node(id); o != c {
-			s.World.Net.Partition(c.Name, o.Name)
-			s.World.Net.Partition(o.Name, c.Name)
-		}
-	}
+	s.Cut(c.ID, script.OtherVoters(c)...)
 	a := startRaise(s, 4)
 	s.Until("the quorum leader appends the new kraft.version", 10*time.Second, func() bool { return raised == c })
 	awaitKRaftVersion(s, 0, c.ID) // the isolated leader must still report level 0, because it cannot commit the upgrade
@@ -290,7 +245,7 @@ func raisedAlone(s *script.Script) {
 	s.PowerOff(c.ID)
 	s.Reconnect()
 	s.Start(c.ID)
-	s.Until("the client gets a response", 60*time.Second, func() bool { return a.Done })
+	s.Until("the client gets a response", 60*time.Second, a.Finished)
 	s.Must(a.Err != nil || a.Code != 0, checker.MetadataMatchesLog, "the kraft.version upgrade is acknowledged, but was not committed")
 	s.Wait(2 * time.Second)
 	awaitKRaftVersion(s, 0, 1, 2, 3, 4, 5)
@@ -311,38 +266,21 @@ func raisedAndKilled(s *script.Script) {
 	a := startRaise(s, 4)
 	s.Until("the quorum leader appends the new kraft.version and is killed", 20*time.Second, func() bool { return raised != nil && !raised.Up() })
 	s.OnEvent = nil
-	if s.Failed {
-		return
-	}
 	s.AwaitController(func(now *harness.Server) bool { return now != raised })
-	s.Until("the client gets a response", 60*time.Second, func() bool { return a.Done })
+	s.Until("the client gets a response", 60*time.Second, a.Finished)
 	if a.Err == nil && a.Code == 0 {
-		awaitKRaftVersion(s, 1, otherServers(s, raised)...)
+		awaitKRaftVersion(s, 1, script.OtherVoters(raised)...)
 	}
 	s.Start(raised.ID)
 	s.Wait(3 * time.Second)
 	raise(s, false, nil, "")
 }
 
-// otherServers returns the voter ids 1 to 3, except the id of the given server.
-func otherServers(s *script.Script, but *harness.Server) (ids []int32) {
-	for id := int32(1); id <= 3; id++ {
-		if id != but.ID {
-			ids = append(ids, id)
-		}
-	}
-	return ids
-}
-
 // expectNoDowngrade checks that kraft.version cannot be lowered.
 func expectNoDowngrade(s *script.Script) {
-	s.ClientAt(5, "lower", func(t *task.T, p *client.Plain) {
+	s.ClientAt(5, "lower", func(c *script.Client) {
 		for kind := int8(1); kind <= 3; kind++ {
-			code, text, err := raiseOne(t, p, 0, kind, false)
-			if s.NoError(err, "lower") && s.ExpectCode(code, kerr.InvalidUpdateVersion, "lower") {
-				explained := strings.Contains(text, "Can't downgrade the version of this feature")
-				s.Must(explained, checker.KafkaErrorCodes, "lowering kraft.version returns the wrong message %q", text)
-			}
+			expectUpdate(c, setKRaftVersion(0, kind), kerr.InvalidUpdateVersion, "Can't downgrade the version of this feature")
 		}
 	})
 }
@@ -351,24 +289,17 @@ func expectNoDowngrade(s *script.Script) {
 func changeVoters(s *script.Script) {
 	voters := namedVoters(s, 1, 2, 3)
 	awaitVoters(s, voters...)
-	c := s.AwaitController(func(c *harness.Server) bool { return true })
-	if s.Failed {
-		return
-	}
-	out := voters[otherServers(s, c)[0]-1]
+	c := s.AwaitAnyController()
+	out := voters[script.OtherVoters(c)[0]-1]
 	removeVoters(s, out)
 	s.Until("the removed node is no longer a voter", 10*time.Second, func() bool { s.Monitor.Refresh(); return !s.Monitor.Quorum.Votes(out.ID) })
 	n := s.Node(6)
-	if !s.Stop(n.ID) {
-		return
-	}
+	s.Stop(n.ID)
 	delete(n.Settings, "controller.quorum.voters")
 	n.Settings["controller.quorum.bootstrap.servers"] = c.Name + ":9093"
 	n.Settings["process.roles"] = "broker,controller"
 	n.Settings["listeners"] += ",CONTROLLER://" + n.Name + ":9093"
-	if !s.Start(n.ID) {
-		return
-	}
+	s.Start(n.ID)
 	s.Wait(3 * time.Second)
 	addVoters(s, append(namedVoters(s, n.ID), out)...)
 	awaitVoters(s, namedVoters(s, 1, 2, 3, n.ID)...)
@@ -377,16 +308,14 @@ func changeVoters(s *script.Script) {
 // removeVoters removes voters one at a time.
 func removeVoters(s *script.Script, voters ...cluster.Voter) {
 	for _, v := range voters {
-		retryVoterChange(s, "remove", func() kmsg.Request {
-			return &kmsg.RemoveRaftVoterRequest{VoterID: v.ID, VoterDirectoryID: v.Directory}
-		})
+		retryVoterChange(s, "remove", &kmsg.RemoveRaftVoterRequest{VoterID: v.ID, VoterDirectoryID: v.Directory})
 	}
 }
 
 // addVoters adds voters one at a time.
 func addVoters(s *script.Script, voters ...cluster.Voter) {
 	for _, v := range voters {
-		retryVoterChange(s, "add", func() kmsg.Request { return addVoterRequest(s, v) })
+		retryVoterChange(s, "add", addVoterRequest(s, v))
 	}
 }
 
@@ -396,27 +325,13 @@ func addVoterRequest(s *script.Script, v cluster.Voter) *kmsg.AddRaftVoterReques
 }
 
 // retryVoterChange repeats a voter change until it succeeds.
-func retryVoterChange(s *script.Script, what string, req func() kmsg.Request) {
-	code := int16(-1)
-	for range 10 {
-		s.ClientAt(4, what, func(t *task.T, p *client.Plain) {
-			resp, err := p.Call(t, req())
-			if !s.NoError(err, what) {
-				return
-			}
-			switch r := resp.(type) {
-			case *kmsg.AddRaftVoterResponse:
-				code = r.ErrorCode
-			case *kmsg.RemoveRaftVoterResponse:
-				code = r.ErrorCode
-			}
-		})
-		if code == 0 || s.Failed {
-			return
-		}
-		s.Wait(time.Second)
-	}
-	s.Must(false, checker.Liveness, "%s a voter: %s", what, client.CodeName(code))
+func retryVoterChange(s *script.Script, what string, req kmsg.Request) {
+	var code int16
+	changed := s.Retry(10, time.Second, func() bool {
+		s.ClientAt(4, what, func(c *script.Client) { code = c.Code(req) })
+		return code == 0
+	})
+	s.Must(changed, checker.Liveness, "%s a voter: %s", what, client.CodeName(code))
 }
 
 // namedVoters returns the nodes as voters, with their current directory ids.
@@ -432,10 +347,10 @@ func namedVoters(s *script.Script, ids ...int32) (voters []cluster.Voter) {
 // awaitVoters waits until the committed voter set equals want.
 func awaitVoters(s *script.Script, want ...cluster.Voter) {
 	var got []cluster.Voter
-	ok := s.Until("the voters", 10*time.Second, func() bool {
+	ok := s.Within(10*time.Second, func() bool {
 		s.Monitor.Refresh()
 		got = s.Monitor.Quorum.Voters()
 		return slices.Equal(got, want)
 	})
-	s.Must(ok || s.Failed, checker.MetadataOnMajority, "the voters are %v, want %v", got, want)
+	s.Must(ok, checker.MetadataOnMajority, "the voters are %v, want %v", got, want)
 }

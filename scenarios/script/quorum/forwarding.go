@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
@@ -35,19 +34,16 @@ func forwardedOnce(r *harness.Run) {
 
 // lateCreation delivers a CreateTopics request long after the broker abandoned its connection.
 func lateCreation(s *script.Script, name string) {
-	s.TryCreateTopic(4, "warm", 20_000) // makes node 4 open its forwarding connection to the controller, which is stalled below
-	first := s.Cluster.Controller()
-	if !s.Must(first != nil, checker.StepsSucceed, "there is no active controller") {
-		return
-	}
+	s.TryCreateTopic(4, "warm", 20*time.Second) // makes node 4 open its forwarding connection to the controller, which is stalled below
+	first := s.ActiveController()
 	s.World.Net.StallAll(s.Node(4).Name, first.Name)
 	a := startCreate(s, 4, name)
 	s.Wait(200 * time.Millisecond)
 	s.MoveController(first, nil)
-	s.Until("the client gets a response", 30*time.Second, func() bool { return a.Done })
+	s.Until("the client gets a response", 30*time.Second, a.Finished)
 	s.NoError(a.Err, "create")
 	s.Must(a.Code == 0 || a.Code == kerr.RequestTimedOut.Code, checker.KafkaErrorCodes, "the client gets the unexpected error %s", client.CodeName(a.Code))
-	code := s.TryCreateTopic(5, name, 20_000)
+	code := s.TryCreateTopic(5, name, 20*time.Second)
 	s.Must(code == 0 || code == kerr.TopicAlreadyExists.Code, checker.KafkaErrorCodes, "another client gets the unexpected error %s", client.CodeName(code))
 	s.DeleteTopic(5, name)
 	for range 20 {
@@ -56,7 +52,7 @@ func lateCreation(s *script.Script, name string) {
 		}
 	}
 	s.Must(s.Cluster.Controller() == first, checker.StepsSucceed, "node %d did not become the controller again", first.ID)
-	s.TryCreateTopic(5, "again", 20_000) // waits until the re-elected controller serves requests
+	s.TryCreateTopic(5, "again", 20*time.Second) // waits until the re-elected controller serves requests
 	s.Reconnect()
 	s.Wait(5 * time.Second)
 	awaitDeleted(s, 5, name)
@@ -66,11 +62,8 @@ func lateCreation(s *script.Script, name string) {
 // topic. If the controller stays, it must answer the broker's retry with the original success. If moves is
 // set, the controller changes first, and the client must get REQUEST_TIMED_OUT because the outcome is unknown.
 func lostResponse(s *script.Script, name string, moves bool) {
-	c := s.Cluster.Controller()
-	if !s.Must(c != nil, checker.StepsSucceed, "there is no active controller") {
-		return
-	}
-	s.TryCreateTopic(4, "warm-"+name, 20_000)
+	c := s.ActiveController()
+	s.TryCreateTopic(4, "warm-"+name, 20*time.Second)
 	s.World.Net.Clog(c.Name, s.Node(4).Name)
 	a := startCreate(s, 4, name)
 	s.Wait(500 * time.Millisecond)
@@ -80,13 +73,14 @@ func lostResponse(s *script.Script, name string, moves bool) {
 	if moves {
 		want = kerr.RequestTimedOut
 		s.MoveController(c, nil)
-		s.Until("the broker learns of the new controller", 30*time.Second, func() bool { return a.Done })
+		s.Until("the broker learns of the new controller", 30*time.Second, a.Finished)
 	} else {
 		s.World.Net.ResetAll(s.Node(4).Name, c.Name)
 	}
 	s.World.Net.Heal(c.Name, s.Node(4).Name)
-	s.Until("the client gets a response", 30*time.Second, func() bool { return a.Done })
-	_ = s.NoError(a.Err, "create") && s.ExpectCode(a.Code, want, "a CreateTopics whose response was lost")
+	s.Until("the client gets a response", 30*time.Second, a.Finished)
+	s.NoError(a.Err, "create")
+	s.ExpectCode(a.Code, want, "a CreateTopics whose response was lost")
 	s.Must((s.Cluster.Controller() != c) == moves, checker.StepsSucceed, "the controller did not move or stay as the scenario requires")
 	s.Wait(2 * time.Second)
 	awaitDeleted(s, 5, name)
@@ -96,11 +90,8 @@ func lostResponse(s *script.Script, name string, moves bool) {
 // restarted node rejects the broker's retry. That does not show whether the first attempt was applied, so the
 // client must get an error that leaves the outcome open.
 func restartBeforeResponse(s *script.Script, name string) {
-	c := s.Cluster.Controller()
-	if !s.Must(c != nil, checker.StepsSucceed, "there is no active controller") {
-		return
-	}
-	s.TryCreateTopic(4, "warm-"+name, 20_000)
+	c := s.ActiveController()
+	s.TryCreateTopic(4, "warm-"+name, 20*time.Second)
 	s.World.Net.Clog(c.Name, s.Node(4).Name)
 	a := startCreate(s, 4, name)
 	s.Wait(500 * time.Millisecond)
@@ -109,8 +100,9 @@ func restartBeforeResponse(s *script.Script, name string) {
 	s.Kill(c.ID)
 	s.World.Net.Heal(c.Name, s.Node(4).Name)
 	s.Start(c.ID)
-	s.Until("the client gets a response", 30*time.Second, func() bool { return a.Done })
-	_ = s.NoError(a.Err, "create") && s.ExpectCode(a.Code, kerr.RequestTimedOut, "a CreateTopics whose controller was restarted")
+	s.Until("the client gets a response", 30*time.Second, a.Finished)
+	s.NoError(a.Err, "create")
+	s.ExpectCode(a.Code, kerr.RequestTimedOut, "a CreateTopics whose controller was restarted")
 }
 
 // waitingForward forwards more requests than the broker has connections, while the controller is paused. The
@@ -118,22 +110,20 @@ func restartBeforeResponse(s *script.Script, name string) {
 // block all later requests.
 func waitingForward(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		s.TryCreateTopic(4, "warm", 20_000)
-		old := s.Cluster.Controller()
-		if !s.Must(old != nil, checker.StepsSucceed, "there is no active controller") {
-			return
-		}
+		s.TryCreateTopic(4, "warm", 20*time.Second)
+		old := s.ActiveController()
 		old.Pause()
-		var clients []*script.PendingProduce
+		var clients []*script.Pending
 		for i := range 12 {
 			clients = append(clients, startCreate(s, 4, fmt.Sprint("waiting-", i)))
 		}
-		s.Until("another controller", 30*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c != old })
-		waits := func(a *script.PendingProduce) bool { return !a.Done }
+		s.AwaitOtherController(old, 30*time.Second)
+		waits := func(a *script.Pending) bool { return !a.Done }
 		s.Until("all clients get a response", 10*time.Second, func() bool { return !slices.ContainsFunc(clients, waits) })
 		made := 0
 		for _, a := range clients {
-			if s.NoError(a.Err, "create") && a.Code == 0 {
+			s.NoError(a.Err, "create")
+			if a.Code == 0 {
 				made++
 			}
 		}
@@ -143,27 +133,14 @@ func waitingForward(r *harness.Run) {
 }
 
 // startCreate sends CreateTopics to a node in the background.
-func startCreate(s *script.Script, id int32, name string) *script.PendingProduce {
-	a := &script.PendingProduce{}
-	e, group := s.Env(2 * time.Minute)
-	group.Go("creates", func(t *task.T) {
-		p := client.OpenAt(t, &e, s.Node(id).Addr())
-		p.Within = time.Minute
-		a.Code, a.Err = script.CreateOne(t, p, name, 40_000)
-		a.Done = true
-		p.Close()
-	})
-	return a
+func startCreate(s *script.Script, id int32, name string) *script.Pending {
+	return s.StartRequest(id, "creates", 2*time.Minute, func(*script.Client) kmsg.Request { return wire.CreateTopic(7, 40*time.Second, name, 1, 1) })
 }
 
 // awaitDeleted checks, with a Metadata request, that node id does not know the named topic.
 func awaitDeleted(s *script.Script, id int32, name string) {
-	s.ClientAt(id, "metadata", func(t *task.T, p *client.Plain) {
-		resp, err := p.Call(t, wire.Metadata(12, name))
-		if !s.NoError(err, "metadata") {
-			return
-		}
-		code := resp.(*kmsg.MetadataResponse).Topics[0].ErrorCode
+	s.ClientAt(id, "metadata", func(c *script.Client) {
+		code := c.Call(wire.Metadata(12, name)).Topics[0].ErrorCode
 		s.Must(code == kerr.UnknownTopicOrPartition.Code, checker.Linearizable, "%s was deleted and not created again, but Metadata returns %s",
 			name, client.CodeName(code))
 	})

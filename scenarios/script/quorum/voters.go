@@ -11,43 +11,35 @@ import (
 
 	"seedlog/checker"
 	"seedlog/checker/cluster"
-	"seedlog/clock/task"
-	"seedlog/scenarios/client"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/oracle"
 	"seedlog/scenarios/script"
 	"seedlog/sim/simdisk"
 )
 
+// dynamicQuorum is the usual cluster, with voters that can change.
+func dynamicQuorum() harness.Shape {
+	sh := script.SixNodes(1)
+	sh.Dynamic = true
+	return sh
+}
+
 // voterChanges checks that a leader changes voters one at a time, and only after it has committed a record of
 // its own epoch (I35).
 func voterChanges(r *harness.Run) {
-	sh := script.SixNodes(1)
-	sh.Dynamic = true
-	script.Cluster(r, sh, func(s *script.Script) {
-		old := s.Cluster.Controller()
-		if !s.Must(old != nil, checker.Liveness, "the quorum has no leader") {
-			return
-		}
+	script.Cluster(r, dynamicQuorum(), func(s *script.Script) {
+		old := s.ActiveController()
 		s.Wait(time.Second)
 		// Isolate the next leader from the other voters as soon as it is elected.
 		var leader *harness.Server
 		s.On("quorum-leader", func(l *harness.Server) {
 			if leader == nil && l != old {
 				leader = l
-				for id := int32(1); id <= 3; id++ {
-					if o := s.Node(id); o != l {
-						s.World.Net.Partition(l.Name, o.Name)
-						s.World.Net.Partition(o.Name, l.Name)
-					}
-				}
+				s.Cut(l.ID, script.OtherVoters(l)...)
 			}
 		})
 		s.Kill(old.ID)
 		s.Until("another leads", 20*time.Second, func() bool { return leader != nil })
-		if s.Failed {
-			return
-		}
 		removeVoter(s, leader, old.ID, 100*time.Millisecond)
 		s.Reconnect()
 		s.Until("the quorum has a running leader", 30*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c.Up() })
@@ -58,16 +50,8 @@ func voterChanges(r *harness.Run) {
 		// Request two voter removals. A network partition keeps the first from being committed, so the leader must not start
 		// the second.
 		leader = s.Cluster.Controller()
-		if s.Failed || !s.Must(leader != nil, checker.Liveness, "the quorum has no leader") {
-			return
-		}
-		first := int32(0)
-		second := int32(0)
-		for id := int32(1); id <= 3; id++ {
-			if s.Node(id) != leader {
-				first, second = second, id
-			}
-		}
+		s.Must(leader != nil, checker.Liveness, "the quorum has no leader")
+		first, second := script.OtherVoters(leader)[0], script.OtherVoters(leader)[1]
 		disconnectAtRemoval(s, leader.ID, first, second)
 		removeVoter(s, leader, first, 200*time.Millisecond)
 		removeVoter(s, leader, second, 200*time.Millisecond)
@@ -83,15 +67,10 @@ func voterChanges(r *harness.Run) {
 // from a metadata snapshot. When it is the only electable node, it must request votes from that new set.
 func snapshotVoters(r *harness.Run) {
 	r.Set("metadata.log.max.record.bytes.between.snapshots", "4000")
-	sh := script.SixNodes(1)
-	sh.Dynamic = true
-	script.Cluster(r, sh, func(s *script.Script) {
-		c := s.AwaitController(func(c *harness.Server) bool { return true })
-		if s.Failed {
-			return
-		}
-		away := s.Node(otherServers(s, c)[0])
-		first := otherServers(s, c)[1]
+	script.Cluster(r, dynamicQuorum(), func(s *script.Script) {
+		c := s.AwaitAnyController()
+		away := s.Node(script.OtherVoters(c)[0])
+		first := script.OtherVoters(c)[1]
 		s.Kill(away.ID)
 		had := s.Monitor.Quorum.Committed()
 		addVoters(s, namedVoters(s, 4, 5)...)
@@ -101,7 +80,7 @@ func snapshotVoters(r *harness.Run) {
 		start := func(id int32) int64 {
 			return s.Node(id).Recovery.ReadCheckpoint("/data/log-start-offset-checkpoint")[oracle.MetadataDir]
 		}
-		for i := 0; i < 200 && min(start(4), start(5)) <= had && !s.Failed; i++ {
+		for i := 0; i < 200 && min(start(4), start(5)) <= had; i++ {
 			s.CreateAnyTopicAt(6, fmt.Sprintf("a%d", i), fmt.Sprintf("b%d", i), fmt.Sprintf("c%d", i))
 		}
 		installed := s.World.Probes()["snapshot-installed-on-voter"]
@@ -109,9 +88,6 @@ func snapshotVoters(r *harness.Run) {
 		s.Until("the node installs a snapshot", harness.ReadyWithin, func() bool { return s.World.Probes()["snapshot-installed-on-voter"] > installed })
 		s.Kill(first, c.ID)
 		leader := s.AwaitController(func(now *harness.Server) bool { return now.ID == 4 || now.ID == 5 })
-		if s.Failed {
-			return
-		}
 		behind := int32(4 + 5 - leader.ID)
 		s.Kill(behind)
 		s.CreateAnyTopicAt(6, "five", "six")
@@ -126,19 +102,15 @@ func snapshotVoters(r *harness.Run) {
 // anotherDirectory replaces a voter's disk (KIP-853). The node then has a new directory id, and must not count
 // toward elections or commits until the voter set lists that id in place of the old one.
 func anotherDirectory(r *harness.Run) {
-	sh := script.SixNodes(1)
-	sh.Dynamic = true
-	script.Cluster(r, sh, func(s *script.Script) {
-		c := s.AwaitController(func(c *harness.Server) bool { return true })
-		if s.Failed {
-			return
-		}
-		away, wiped := otherServers(s, c)[0], otherServers(s, c)[1]
+	script.Cluster(r, dynamicQuorum(), func(s *script.Script) {
+		c := s.AwaitAnyController()
+		away, wiped := script.OtherVoters(c)[0], script.OtherVoters(c)[1]
 		old := namedVoters(s, wiped)
 		s.Kill(away)
-		replaceDisk(s, wiped)
+		s.ReplaceDisk(wiped)
+		s.Launch(wiped)
 		for i := range 3 {
-			code := s.TryCreateTopic(4, fmt.Sprintf("t%d", i), 2000)
+			code := s.TryCreateTopic(4, fmt.Sprintf("t%d", i), 2*time.Second)
 			s.Must(code != 0, checker.MetadataOnMajority, "a topic is created with only voter %d of three: voter %d is down, and voter %d has a new disk",
 				c.ID, away, wiped)
 		}
@@ -152,30 +124,17 @@ func anotherDirectory(r *harness.Run) {
 	})
 }
 
-// replaceDisk crashes a node and restarts it with an empty disk.
-func replaceDisk(s *script.Script, id int32) {
-	n := s.Node(id)
-	n.Crash(false)
-	n.Disk.Wipe()
-	n.Disk.SetCapacity(harness.DiskBytes)
-	s.Monitor.Wiped(n.Node)
-	s.Failed = s.Failed || !s.Cluster.Format(n) || !n.Start()
-}
-
 // reelect kills and restarts the quorum leader up to six times, until the former leader `old` is elected
 // again. That node once appended a voter change that was later truncated, and must not act on that change now.
 func reelect(s *script.Script, old *harness.Server) {
 	for range 6 {
-		c := s.AwaitController(func(c *harness.Server) bool { return true })
-		if s.Failed || c == old {
+		c := s.AwaitAnyController()
+		if c == old {
 			return
 		}
 		s.Kill(c.ID)
 		s.AwaitController(func(now *harness.Server) bool { return now != c })
 		s.Start(c.ID)
-		if s.Failed {
-			return
-		}
 		s.Wait(2 * time.Second)
 	}
 }
@@ -183,11 +142,8 @@ func reelect(s *script.Script, old *harness.Server) {
 // removesItself makes the quorum's leader remove itself from the voters. The leader resigns once the removal
 // is committed. Its own log does not count toward that commit, so both other voters need the record.
 func removesItself(s *script.Script) {
-	c := s.AwaitController(func(c *harness.Server) bool { return true })
-	if s.Failed {
-		return
-	}
-	others := otherServers(s, c)
+	c := s.AwaitAnyController()
+	others := script.OtherVoters(c)
 	disconnectAtRemoval(s, others[0], c.ID, others[1])
 	removeVoter(s, c, c.ID, 300*time.Millisecond)
 	s.Reconnect()
@@ -202,20 +158,13 @@ func removesItself(s *script.Script) {
 // joiningVoter checks that a node with a slow disk cannot become a voter until it has caught up. If it joined
 // earlier, commits would stall whenever it was needed for a majority.
 func joiningVoter(r *harness.Run) {
-	sh := script.SixNodes(1)
-	sh.Dynamic = true
-	script.Cluster(r, sh, func(s *script.Script) {
+	script.Cluster(r, dynamicQuorum(), func(s *script.Script) {
 		joiner := namedVoters(s, 4)[0]
 		s.Node(4).Disk.HoldFor(simdisk.OpWrite, 10*time.Second, isMetadataSegment)
 		s.CreateAnyTopicAt(6, "one")
 		s.Wait(3 * time.Second)
 		code := int16(0)
-		s.ClientAt(6, "add", func(t *task.T, p *client.Plain) {
-			resp, err := p.Call(t, addVoterRequest(s, joiner))
-			if s.NoError(err, "add") {
-				code = resp.(*kmsg.AddRaftVoterResponse).ErrorCode
-			}
-		})
+		s.ClientAt(6, "add", func(c *script.Client) { code = c.Code(addVoterRequest(s, joiner)) })
 		s.Monitor.Refresh()
 		s.Must(!s.Monitor.Quorum.Votes(4), checker.MetadataOnMajority, "node 4 became a voter, although it was seconds behind")
 		s.ExpectCode(code, kerr.RequestTimedOut, "adding a voter that is seconds behind")
@@ -235,22 +184,14 @@ func isMetadataSegment(path string) bool {
 // request can fail if leadership changes. A success is reported to s.Monitor, because the removal must then be
 // durable.
 func removeVoter(s *script.Script, leader *harness.Server, id int32, within time.Duration) {
-	e, group := s.Env(within)
-	done := false
-	group.Go("remove a voter", func(t *task.T) {
-		req := kmsg.NewPtrRemoveRaftVoterRequest()
-		req.VoterID = id
-		req.VoterDirectoryID = harness.DirectoryID(id)
-		p := client.OpenAt(t, &e, leader.Name+":9093")
-		resp, err := p.Call(t, req)
+	removal := s.Background(leader.Name+":9093", "remove a voter", within, func(c *script.Client) {
+		resp, err := c.Try(&kmsg.RemoveRaftVoterRequest{VoterID: id, VoterDirectoryID: harness.DirectoryID(id)})
 		s.Rec.Note(0, "node %d asked to remove voter %d: %v", leader.ID, id, err)
 		if err == nil && resp.(*kmsg.RemoveRaftVoterResponse).ErrorCode == 0 {
 			s.Monitor.VoterChanged(id, harness.DirectoryID(id), false)
 		}
-		p.Close()
-		done = true
 	})
-	s.World.Run(func() bool { return done || s.Aborted() }, 2*within)
+	s.World.Run(func() bool { return removal.Done || s.Aborted() }, 2*within)
 }
 
 // disconnectAtRemoval disconnects node id from the nodes in `from` when a leader next appends the removal of a
@@ -258,10 +199,7 @@ func removeVoter(s *script.Script, leader *harness.Server, id int32, within time
 // voters has fetched.
 func disconnectAtRemoval(s *script.Script, id int32, from ...int32) {
 	s.On("quorum-voter-removed", func(*harness.Server) {
-		for _, other := range from {
-			s.World.Net.Partition(s.Node(id).Name, s.Node(other).Name)
-			s.World.Net.Partition(s.Node(other).Name, s.Node(id).Name)
-		}
+		s.Cut(id, from...)
 		from = nil
 	})
 }
@@ -269,19 +207,12 @@ func disconnectAtRemoval(s *script.Script, id int32, from ...int32) {
 // movedVoters restarts the voters at new addresses, one at a time (KIP-853). The voter set must get these
 // addresses, so that the others find each other when the leader fails.
 func movedVoters(r *harness.Run) {
-	sh := script.SixNodes(1)
-	sh.Dynamic = true
-	script.Cluster(r, sh, func(s *script.Script) {
-		c := s.AwaitController(func(c *harness.Server) bool { return true })
-		if s.Failed {
-			return
-		}
-		moved := otherServers(s, c)
+	script.Cluster(r, dynamicQuorum(), func(s *script.Script) {
+		c := s.AwaitAnyController()
+		moved := script.OtherVoters(c)
 		for _, id := range moved {
 			n := s.Node(id)
-			if !s.Stop(id) {
-				return
-			}
+			s.Stop(id)
 			n.Settings["listeners"] = strings.Replace(n.Settings["listeners"], ":9093", ":9094", 1)
 			s.Start(id)
 			s.Wait(5 * time.Second)
@@ -299,15 +230,10 @@ func movedVoters(r *harness.Run) {
 // (KIP-853). The removed voter then has the longest log, so no other node can win an election. It must
 // therefore lead until its own removal is committed.
 func neededByItsRemoval(r *harness.Run) {
-	sh := script.SixNodes(1)
-	sh.Dynamic = true
-	script.Cluster(r, sh, func(s *script.Script) {
+	script.Cluster(r, dynamicQuorum(), func(s *script.Script) {
 		addVoters(s, namedVoters(s, 4)...)
 		c := s.AwaitController(func(c *harness.Server) bool { return c.ID != 4 })
-		if s.Failed {
-			return
-		}
-		out, stays := otherServers(s, c)[0], otherServers(s, c)[1]
+		out, stays := script.OtherVoters(c)[0], script.OtherVoters(c)[1]
 		disconnectAtRemoval(s, c.ID, stays, 4)
 		removeVoter(s, c, out, 200*time.Millisecond)
 		s.Kill(c.ID)

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/script"
@@ -24,7 +23,7 @@ func fencedReplica(r *harness.Run) {
 		s.Disconnect(6, 1, 2, 3) // node 6 keeps fetching from the leader, but its heartbeats no longer reach the controllers
 		s.AwaitISR(topic, 2)
 		s.Produce(4, topic, -1, 10, nil)
-		s.Until("the fenced broker catches up", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 20 })
+		s.AwaitLogEnd(6, topic, 20)
 		s.Wait(10 * time.Second)
 		p := s.Partition(topic)
 		s.Must(len(p.ISR) == 2 && !slices.Contains(p.ISR, 6), checker.ValidISR, "node 6 is fenced, but the ISR is %v", p.ISR)
@@ -71,11 +70,12 @@ func staleReplica(r *harness.Run) {
 		s.ExpectCode(s.ProposeISR(topic, ids, old), kerr.IneligibleReplica, "an ISR with the epoch of an earlier incarnation")
 		s.Must(len(s.Partition(topic).ISR) == 2, checker.ValidISR, "the ISR is %v, want 2 members", s.Partition(topic).ISR)
 		// The leader must refuse a delayed fetch that carries node 6's broker epoch from before the restart.
-		s.ClientAt(4, "fetch", func(t *task.T, p *client.Plain) {
-			got, err := p.FetchAs(t, topic, 0, 10, s.Partition(topic).LeaderEpoch, 6, old[2])
-			if s.NoError(err, "fetch") {
-				s.Must(got.Code != 0, checker.ElectableReplicasComplete, "the leader accepts a fetch with a stale broker epoch")
-			}
+		s.ClientAt(4, "fetch", func(c *script.Client) {
+			req, part := c.FetchRequest(topic, 0, 10, 0)
+			req.Version = 15
+			req.ReplicaState.ID, req.ReplicaState.Epoch = 6, old[2]
+			part.CurrentLeaderEpoch = s.Partition(topic).LeaderEpoch
+			s.Must(c.FetchWith(req).ErrorCode != 0, checker.ElectableReplicasComplete, "the leader accepts a fetch with a stale broker epoch")
 		})
 		s.Wait(3 * time.Second)
 		s.Must(len(s.Partition(topic).ISR) == 2, checker.ElectableReplicasComplete, "a fetch with a stale broker epoch changed the ISR to %v",
@@ -138,16 +138,14 @@ func unknownDirectory(r *harness.Run) {
 		topic := s.ReplicatedTopic("assigned", []int32{4, 5, 6})
 		s.Produce(4, topic, -1, 10, nil)
 		before := s.Partition(topic).Epoch
-		s.CallController("assign", func(ask func(kmsg.Request) kmsg.Response) {
+		s.CallController("assign", func(c *script.Client) {
 			req := &kmsg.AssignReplicasToDirsRequest{BrokerID: 6, BrokerEpoch: s.BrokerEpochs(6)[0], Directories: []kmsg.AssignReplicasToDirsRequestDirectory{{
 				ID: [16]byte{0: 0x77, 6: 0x40, 8: 0x80, 15: 0x77},
 				Topics: []kmsg.AssignReplicasToDirsRequestDirectoryTopic{{
 					TopicID: topic.ID, Partitions: []kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{{}},
 				}},
 			}}}
-			if resp, ok := ask(req).(*kmsg.AssignReplicasToDirsResponse); ok {
-				s.ExpectCode(resp.ErrorCode, nil, "assign")
-			}
+			c.Succeed(req)
 		})
 		s.Must(s.Partition(topic).Epoch > before, checker.StepsSucceed, "the partition did not change")
 		s.AwaitEqualLogs(topic, 10)
@@ -170,14 +168,14 @@ func lateProposal(r *harness.Run) {
 		s.Produce(4, topic, 1, 1, nil)
 		s.AwaitISR(topic, 2)
 		s.World.Net.StallAll(s.Node(4).Name, s.Cluster.Controller().Name)
-		reconnect(s, 6, 4)
-		s.Until("node 6 replicates the record", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 11 })
+		s.Mend(6, 4)
+		s.AwaitLogEnd(6, topic, 11)
 		s.Wait(500 * time.Millisecond)
 		s.Disconnect(6, 1, 2, 3, 4) // without heartbeats, node 6 will stay fenced after the next line fences it
 		wantsFence(s, 6)
 		s.Wait(15 * time.Second) // wait for the leader to retry the proposal
 		s.Produce(4, topic, -1, 5, nil)
-		reconnect(s, 6, 1, 2, 3)
+		s.Mend(6, 1, 2, 3)
 		s.Wait(10 * time.Second) // wait for node 6's heartbeats to unfence it
 		s.Reconnect()            // ends the stall, so the original proposal now reaches the controller
 		s.Disconnect(6, 4)

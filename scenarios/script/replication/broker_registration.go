@@ -21,12 +21,8 @@ type fakeBroker struct {
 
 // register registers a fake broker, which starts fenced.
 func register(s *script.Script, id int32) *fakeBroker {
-	b := &fakeBroker{s: s, id: id, epoch: -1}
-	s.CallController("register", func(ask func(kmsg.Request) kmsg.Response) {
-		if resp, ok := ask(registration(id)).(*kmsg.BrokerRegistrationResponse); ok && s.ExpectCode(resp.ErrorCode, nil, "register") {
-			b.epoch = resp.BrokerEpoch
-		}
-	})
+	b := &fakeBroker{s: s, id: id}
+	s.CallController("register", func(c *script.Client) { b.epoch = c.Succeed(registration(id)).BrokerEpoch })
 	return b
 }
 
@@ -48,17 +44,12 @@ func registration(id int32) *kmsg.BrokerRegistrationRequest {
 
 // heartbeat reports that the broker has read the metadata up to an offset, and returns whether it is fenced.
 func (b *fakeBroker) heartbeat(offset int64) (fenced bool) {
-	req := kmsg.NewPtrBrokerHeartbeatRequest()
-	req.Version = 1
-	req.BrokerID = b.id
-	req.BrokerEpoch = b.epoch
-	req.CurrentMetadataOffset = offset
-	b.s.CallController("heartbeat", func(ask func(kmsg.Request) kmsg.Response) {
-		if resp, ok := ask(req).(*kmsg.BrokerHeartbeatResponse); ok && b.s.ExpectCode(resp.ErrorCode, nil, "heartbeat") {
-			fenced = resp.IsFenced
-		}
-	})
+	b.s.CallController("heartbeat", func(c *script.Client) { fenced = c.Succeed(heartbeatRequest(b.id, b.epoch, offset)).IsFenced })
 	return fenced
+}
+
+func heartbeatRequest(id int32, epoch, offset int64) *kmsg.BrokerHeartbeatRequest {
+	return &kmsg.BrokerHeartbeatRequest{Version: 1, BrokerID: id, BrokerEpoch: epoch, CurrentMetadataOffset: offset}
 }
 
 // laggingBrokers checks that the controller waits for brokers with stale metadata. A broker is unfenced only
@@ -119,38 +110,25 @@ func registrations(r *harness.Run) {
 		topic := s.ReplicatedTopic("registered", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "2"})
 		s.Produce(4, topic, -1, 10, nil)
 		b := s.Monitor.Quorum.State.Broker(4)
-		s.CallController("register", func(ask func(kmsg.Request) kmsg.Response) {
+		s.CallController("register", func(c *script.Client) {
 			registers := func(id int32, cluster string, want *kerr.Error, what string) {
 				req := registration(id)
 				req.ClusterID = cluster
-				if resp, ok := ask(req).(*kmsg.BrokerRegistrationResponse); ok {
-					s.ExpectCode(resp.ErrorCode, want, what)
-				}
+				c.Expect(req, want, what)
 			}
 			registers(4, harness.ClusterID, kerr.DuplicateBrokerRegistration, "a duplicate registration of broker 4")
 			registers(77, "another", kerr.InconsistentClusterID, "a broker of another cluster")
 			beats := func(id int32, epoch int64, want *kerr.Error, what string) {
-				req := kmsg.NewPtrBrokerHeartbeatRequest()
-				req.Version = 1
-				req.BrokerID = id
-				req.BrokerEpoch = epoch
-				req.CurrentMetadataOffset = 1 << 40
+				req := heartbeatRequest(id, epoch, 1<<40)
 				req.WantFence = true
-				if resp, ok := ask(req).(*kmsg.BrokerHeartbeatResponse); ok {
-					s.ExpectCode(resp.ErrorCode, want, what)
-				}
+				c.Expect(req, want, what)
 			}
 			beats(4, b.Epoch-1, kerr.StaleBrokerEpoch, "a heartbeat of broker 4 with a stale broker epoch")
 			beats(77, 0, kerr.BrokerIDNotRegistered, "a heartbeat of an unregistered broker")
 			ids := kmsg.NewPtrAllocateProducerIDsRequest()
 			ids.BrokerID, ids.BrokerEpoch = 4, b.Epoch-1
-			if resp, ok := ask(ids).(*kmsg.AllocateProducerIDsResponse); ok {
-				s.ExpectCode(resp.ErrorCode, kerr.StaleBrokerEpoch, "AllocateProducerIds for broker 4 with a stale broker epoch")
-			}
+			c.Expect(ids, kerr.StaleBrokerEpoch, "AllocateProducerIds for broker 4 with a stale broker epoch")
 		})
-		if s.Failed {
-			return
-		}
 		p := s.Partition(topic)
 		s.Must(p.Leader == 4 && p.LeaderEpoch == 0 && len(p.ISR) == 3, checker.ValidISR, "a refused request changed the partition: %+v", p)
 		expectSessionExpiry(s, register(s, 78))
@@ -173,10 +151,8 @@ func lateRegistration(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("late", []int32{5, 6, 4}, [2]string{"min.insync.replicas", "3"})
 		s.Kill(4)
-		active := s.Cluster.Controller()
-		if !s.Must(active != nil, checker.StepsSucceed, "there is no active controller") || !s.Node(4).Start() {
-			return
-		}
+		active := s.ActiveController()
+		s.Launch(4)
 		s.Wait(500 * time.Millisecond) // node 4 retries its registration, because its previous process still has a session
 		s.World.Net.StallAll(s.Node(4).Name, active.Name)
 		s.Wait(1500 * time.Millisecond) // node 4 abandons the stalled connection
@@ -197,13 +173,7 @@ func lateRegistration(r *harness.Run) {
 
 // unregister has the controller forget a broker.
 func unregister(s *script.Script, id int32) {
-	s.CallController("unregister", func(ask func(kmsg.Request) kmsg.Response) {
-		req := kmsg.NewPtrUnregisterBrokerRequest()
-		req.BrokerID = id
-		if resp, ok := ask(req).(*kmsg.UnregisterBrokerResponse); ok {
-			s.ExpectCode(resp.ErrorCode, nil, "unregister")
-		}
-	})
+	s.CallController("unregister", func(c *script.Client) { c.Succeed(&kmsg.UnregisterBrokerRequest{BrokerID: id}) })
 }
 
 // killedStopping checks that a broker killed during controlled shutdown can register again before its old
@@ -213,25 +183,14 @@ func killedStopping(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("stopping", []int32{5, 4, 6})
 		s.Produce(5, topic, -1, 10, nil)
-		req := kmsg.NewPtrBrokerHeartbeatRequest()
-		req.Version = 1
-		req.BrokerID = 5
-		req.BrokerEpoch = s.BrokerEpochs(5)[0]
-		req.CurrentMetadataOffset = -1
+		req := heartbeatRequest(5, s.BrokerEpochs(5)[0], -1)
 		req.WantShutdown = true
-		s.CallController("heartbeat", func(ask func(kmsg.Request) kmsg.Response) {
-			if resp, ok := ask(req).(*kmsg.BrokerHeartbeatResponse); ok {
-				s.ExpectCode(resp.ErrorCode, nil, "heartbeat")
-			}
-		})
+		s.CallController("heartbeat", func(c *script.Client) { c.Succeed(req) })
 		s.Kill(5)
 		s.Until("another leads", 10*time.Second, func() bool { return s.Partition(topic).Leader == 4 })
-		if s.Failed || !s.Node(5).Start() {
-			return
-		}
-		if !s.Until("node 5 is ready again", 15*time.Second, s.Node(5).Ready) {
-			s.Failf(checker.Liveness, "broker 5", "was killed during its controlled shutdown, and cannot register until its old session expires")
-		}
+		s.Launch(5)
+		s.Must(s.Within(15*time.Second, s.Node(5).Ready), checker.Liveness,
+			"broker 5 was killed during its controlled shutdown, and cannot register until its old session expires")
 		s.AwaitISR(topic, 3)
 		s.AwaitEqualLogs(topic, 10)
 	})
@@ -257,12 +216,9 @@ func nextController(r *harness.Run) {
 		topic := s.ReplicatedTopic("steady", []int32{4, 5, 6})
 		epoch := s.Partition(topic).LeaderEpoch
 		for range 3 {
-			old := s.Cluster.Controller()
-			if !s.Must(old != nil, checker.Liveness, "the quorum has no leader") {
-				return
-			}
+			old := s.ActiveController()
 			s.Kill(old.ID)
-			s.Until("another node leads the quorum", 20*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c != old })
+			s.AwaitOtherController(old, 20*time.Second)
 			for range 150 {
 				s.Wait(20 * time.Millisecond)
 				p := s.Partition(topic)

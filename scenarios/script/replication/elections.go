@@ -5,10 +5,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/node/offsetgap"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/wire"
@@ -100,10 +98,7 @@ func controlledShutdown(r *harness.Run) {
 		s.Produce(p.Leader, topic, -1, 10, nil)
 		s.Start(4)
 		s.AwaitEqualLogs(topic, 20)
-		c := s.AwaitController(func(*harness.Server) bool { return true })
-		if s.Failed {
-			return
-		}
+		c := s.AwaitAnyController()
 		inc = c.Incarnation()
 		c.Stop()
 		s.Until("another controller leads", 5*time.Second, func() bool {
@@ -140,7 +135,7 @@ func electedByHand(r *harness.Run) {
 		s.Stop(5)
 		s.AwaitISR(topic, 1)
 		s.Kill(4)
-		s.Until("nobody leads", 20*time.Second, func() bool { return s.Partition(topic).Leader == -1 })
+		s.AwaitNoLeader(topic)
 		unregister(s, 4) // otherwise invariant I3 (electable replicas have all committed records) requires waiting for node 4
 		s.Start(5)
 		s.Wait(time.Second)
@@ -161,14 +156,10 @@ func elect(s *script.Script, topic *client.Topic, kind int8, want *kerr.Error) {
 	if kind == 1 {
 		s.Monitor.Replicas.Forced(topic.Name + "-0")
 	}
-	s.ClientAt(1, "elect", func(t *task.T, p *client.Plain) {
-		resp, err := p.Call(t, wire.Elect(2, 10*time.Second, kind, topic.Name, 0))
-		if !s.NoError(err, "elect") {
-			return
-		}
-		r := resp.(*kmsg.ElectLeadersResponse)
-		if s.ExpectCode(r.ErrorCode, nil, "elect") {
-			s.ExpectCode(r.Topics[0].Partitions[0].ErrorCode, want, "elect")
-		}
+	s.ClientAt(1, "elect", func(c *script.Client) {
+		resp := c.Call(wire.Elect(2, 10*time.Second, kind, topic.Name, 0))
+		r := resp
+		s.ExpectCode(r.ErrorCode, nil, "elect")
+		s.ExpectCode(r.Topics[0].Partitions[0].ErrorCode, want, "elect")
 	})
 }

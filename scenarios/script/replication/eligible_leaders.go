@@ -8,9 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/node/meta"
-	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/script"
@@ -68,7 +66,7 @@ func lastKnownLeader(r *harness.Run) {
 		topic := s.ReplicatedTopic("last", []int32{4})
 		s.Produce(4, topic, -1, 10, nil)
 		s.Kill(4)
-		s.Until("nobody leads", 20*time.Second, func() bool { return s.Partition(topic).Leader == -1 })
+		s.AwaitNoLeader(topic)
 		s.Start(4)
 		s.AwaitLeader(topic, 4)
 		hw, n := s.HighWatermark(4, topic, 0)
@@ -92,7 +90,7 @@ func eligibleLeaders(r *harness.Run) {
 		p := s.Partition(topic)
 		s.Must(len(p.ELR) == 1 && p.ELR[0] == 5, checker.ValidISR, "the ELR is %v and the ISR %v, want the ELR [5]", p.ELR, p.ISR)
 		s.PowerOff(4) // node 4 may lose all 20 records, since none was synced
-		s.Until("nobody leads", 20*time.Second, func() bool { return s.Partition(topic).Leader == -1 })
+		s.AwaitNoLeader(topic)
 		s.Start(4)
 		s.Wait(3 * time.Second)
 		p = s.Partition(topic)
@@ -135,7 +133,7 @@ func unreadSetting(r *harness.Run) {
 		s.Disconnect(4, 1, 2, 3) // the next controller gets no heartbeat from node 4
 		old := s.Cluster.Controller()
 		s.Kill(old.ID)
-		s.Until("another controller", 30*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c != old })
+		s.AwaitOtherController(old, 30*time.Second)
 		code := two()
 		for i := 0; i < 100 && code == kerr.NotController.Code; i++ { // the new controller is elected but not active yet
 			s.Wait(10 * time.Millisecond)
@@ -161,20 +159,20 @@ func settingWithISR(r *harness.Run) {
 		s.Disconnect(6, 1, 2, 3) // so that no heartbeat of node 6 can undo the fencing below
 		a := startProduce(s, 4, topic)
 		s.Wait(time.Second)
-		s.ClientAt(5, "alter", func(t *task.T, p *client.Plain) {
-			s.AlterConfigsOn(t, p, kmsg.ConfigResourceTypeTopic, topic.Name, [2]string{"min.insync.replicas", "3"})
+		s.ClientAt(5, "alter", func(c *script.Client) {
+			c.Alter(kmsg.ConfigResourceTypeTopic, topic.Name, [2]string{"min.insync.replicas", "3"})
 		})
 		wantsFence(s, 6)
 		p := s.Partition(topic)
 		s.Must(slices.Equal(p.ISR, []int32{4, 5}) && slices.Equal(p.ELR, []int32{6}), checker.StepsSucceed, "unexpected ISR %v or ELR %v", p.ISR, p.ELR)
-		reconnect(s, 4, 1, 2, 3)
+		s.Mend(4, 1, 2, 3)
 		s.Wait(5 * time.Second)
 		hw, _ := s.HighWatermark(4, topic, 0)
 		s.Must(hw == 10 && !a.Done, checker.ElectableReplicasComplete,
 			"the high watermark is %d, or the write was acknowledged, but the eligible leader 6 has only 10 records", hw)
 		s.Reconnect()
 		s.AwaitISR(topic, 3)
-		awaitProduce(s, a, nil, "all replicas were in sync")
+		s.AwaitResponse(a, time.Second, nil, "Produce after all replicas were in sync")
 		s.AwaitEqualLogs(topic, 11)
 	})
 }
@@ -188,11 +186,7 @@ func wantsFence(s *script.Script, id int32) {
 	req.BrokerEpoch = s.BrokerEpochs(id)[0]
 	req.CurrentMetadataOffset = -1
 	req.WantFence = true
-	s.CallController("heartbeat", func(ask func(kmsg.Request) kmsg.Response) {
-		if resp, ok := ask(req).(*kmsg.BrokerHeartbeatResponse); ok {
-			s.ExpectCode(resp.ErrorCode, nil, "heartbeat")
-		}
-	})
+	s.CallController("heartbeat", func(c *script.Client) { c.Succeed(req) })
 }
 
 // twiceEligible shrinks an ISR twice below min.insync.replicas. The replica that left first also has all
@@ -207,7 +201,7 @@ func twiceEligible(r *harness.Run) {
 		s.Stop(5)
 		s.AwaitISR(topic, 1)
 		s.Kill(4)
-		s.Until("nobody leads", 20*time.Second, func() bool { return s.Partition(topic).Leader == -1 })
+		s.AwaitNoLeader(topic)
 		p := s.Partition(topic)
 		s.Must(len(p.ELR) == 3, checker.ValidISR, "the ELR is %v and the ISR %v, want 3 ELR members", p.ELR, p.ISR)
 		s.Start(6)
@@ -230,7 +224,7 @@ func settingsApplyAtOnce(r *harness.Run) {
 		s.AwaitISR(three, 2)
 		s.AwaitISR(two, 1)
 		s.Kill(5)
-		s.Until("nobody leads", 20*time.Second, func() bool { return s.Partition(two).Leader == -1 })
+		s.AwaitNoLeader(two)
 		s.Start(6)
 		s.Until("node 6 is back", 20*time.Second, func() bool { return len(s.Partition(three).ISR) == 2 })
 		p := s.Partition(three)
@@ -259,7 +253,7 @@ func keptOrNot(r *harness.Run) {
 		s.Kill(5)
 		s.AwaitISR(topic, 1)
 		s.Kill(4)
-		s.Until("nobody leads", 20*time.Second, func() bool { return s.Partition(topic).Leader == -1 })
+		s.AwaitNoLeader(topic)
 		p := s.Partition(topic)
 		s.Must(len(p.ISR) == 0 && len(p.ELR) == 2, checker.StepsSucceed, "unexpected ISR %v or ELR %v", p.ISR, p.ELR)
 		levelOfELR(s, 0)
@@ -278,11 +272,8 @@ func keptOrNot(r *harness.Run) {
 
 // levelOfELR sets the feature eligible.leader.replicas.version to the given level, 0 or 1.
 func levelOfELR(s *script.Script, level int16) {
-	s.ClientAt(1, "finalize", func(t *task.T, p *client.Plain) {
-		resp, err := p.Call(t, wire.UpdateFeature(1, 10*time.Second, meta.ELRVersionFeature, level, 2-int8(level)))
-		if s.NoError(err, "finalize") {
-			s.ExpectCode(resp.(*kmsg.UpdateFeaturesResponse).ErrorCode, nil, "finalize")
-		}
+	s.ClientAt(1, "finalize", func(c *script.Client) {
+		c.Succeed(wire.UpdateFeature(1, 10*time.Second, meta.ELRVersionFeature, level, 2-int8(level)))
 	})
 }
 
@@ -300,7 +291,7 @@ func failoverDuringFirstFetch(r *harness.Run) {
 		s.Start(5)
 		s.Wait(10 * time.Second)
 		s.Must(s.LogEnds(topic)[5] == 2, checker.StepsSucceed, "the first response has arrived already")
-		if controller := s.AwaitController(func(*harness.Server) bool { return true }); controller != nil {
+		if controller := s.AwaitAnyController(); controller != nil {
 			s.PowerOff(4, controller.ID)
 		}
 		s.AwaitLeader(topic, 5)

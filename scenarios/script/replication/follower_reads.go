@@ -3,10 +3,7 @@ package replication
 import (
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/script"
@@ -21,19 +18,18 @@ func closestReplica(r *harness.Run) {
 		topic := s.ReplicatedTopic("close", []int32{4, 5, 6})
 		s.Produce(4, topic, -1, 10, nil)
 		s.Wait(2 * time.Second)
-		ask := func(id int32, offset int64) (got client.Fetched) {
-			s.ClientAt(id, "fetch", func(t *task.T, p *client.Plain) {
-				p.Routes.Rack = s.Node(5).Rack
-				var err error
-				got, err = p.Fetch(t, topic, 0, 11, offset, -1)
-				_ = s.NoError(err, "fetch") && s.ExpectCode(got.Code, nil, "fetch")
+		ask := func(id int32, offset int64) (got script.Fetched) {
+			s.ClientAt(id, "fetch", func(c *script.Client) {
+				c.Plain.Routes.Rack = s.Node(5).Rack
+
+				got = c.Read(topic, offset)
 			})
 			return got
 		}
 		got := ask(4, 0)
-		redirected := got.Preferred == 5 && len(got.Batches) == 0
+		redirected := got.PreferredReadReplica == 5 && len(got.Batches) == 0
 		s.Must(redirected, checker.FollowersServeReads, "the leader returns the preferred read replica %d and %d batches, want replica 5 and none",
-			got.Preferred, len(got.Batches))
+			got.PreferredReadReplica, len(got.Batches))
 		got = ask(5, 0)
 		served := got.HighWatermark == 10 && len(got.Batches) == 10
 		s.Must(served, checker.FollowersServeReads, "the follower returns the high watermark %d and %d batches, want 10 and 10",
@@ -42,26 +38,23 @@ func closestReplica(r *harness.Run) {
 		s.Disconnect(5, 4)
 		s.Produce(4, topic, 1, 5, nil)
 		got = ask(4, 12)
-		s.Must(got.Preferred < 0, checker.FollowersServeReads,
-			"a fetch from offset 12 is redirected to replica %d, which ends at %d", got.Preferred, s.LogEnds(topic)[5])
+		s.Must(got.PreferredReadReplica < 0, checker.FollowersServeReads,
+			"a fetch from offset 12 is redirected to replica %d, which ends at %d", got.PreferredReadReplica, s.LogEnds(topic)[5])
 		s.AwaitISR(topic, 2)
 		got = ask(4, 0)
-		s.Must(got.Preferred < 0 && len(got.Batches) == 15, checker.FollowersServeReads,
+		s.Must(got.PreferredReadReplica < 0 && len(got.Batches) == 15, checker.FollowersServeReads,
 			"the leader returns the preferred read replica %d with the ISR %v and %d batches, want no redirect and 15 batches",
-			got.Preferred, s.Partition(topic).ISR, len(got.Batches))
+			got.PreferredReadReplica, s.Partition(topic).ISR, len(got.Batches))
 		session, preferred := fetchInSession(s, topic, 0, 0)
 		s.Must(session != 0 && preferred < 0, checker.FollowersServeReads,
 			"the fetch returns session %d and the preferred read replica %d, want a session and no redirect", session, preferred)
 		s.Reconnect()
 		s.AwaitEqualLogs(topic, 15)
-		for range 20 {
+		s.Retry(20, 500*time.Millisecond, func() bool {
 			got = ask(4, 0)
-			if got.Preferred == 5 || s.Failed {
-				break
-			}
-			s.Wait(500 * time.Millisecond)
-		}
-		s.Must(got.Preferred == 5, checker.FollowersServeReads, "replica 5 is in sync again, but the preferred read replica is %d", got.Preferred)
+			return got.PreferredReadReplica == 5
+		})
+		s.Must(got.PreferredReadReplica == 5, checker.FollowersServeReads, "replica 5 is in sync again, but the preferred read replica is %d", got.PreferredReadReplica)
 		_, preferred = fetchInSession(s, topic, session, 1)
 		s.Must(preferred == 5, checker.FollowersServeReads, "replica 5 is in sync again, but the session's preferred read replica is %d", preferred)
 	})
@@ -71,18 +64,14 @@ func closestReplica(r *harness.Run) {
 // the session id and the preferred read replica, or -1 for none.
 func fetchInSession(s *script.Script, topic *client.Topic, session, epoch int32) (id, preferred int32) {
 	preferred = -1
-	s.ClientAt(4, "fetch in a session", func(t *task.T, p *client.Plain) {
-		p.Routes.Rack = s.Node(5).Rack
-		req := p.Wide(topic, 1, 0)
+	s.ClientAt(4, "fetch in a session", func(c *script.Client) {
+		c.Plain.Routes.Rack = s.Node(5).Rack
+		req := c.WideFetch(topic, 1, 0)
 		req.SessionID, req.SessionEpoch = session, epoch
 		if epoch > 0 {
 			req.Topics = nil
 		}
-		resp, err := p.Call(t, req)
-		if !s.NoError(err, "fetch") || !s.ExpectCode(resp.(*kmsg.FetchResponse).ErrorCode, nil, "fetch") {
-			return
-		}
-		r := resp.(*kmsg.FetchResponse)
+		r := c.Succeed(req)
 		id = r.SessionID
 		if len(r.Topics) > 0 {
 			preferred = r.Topics[0].Partitions[0].PreferredReadReplica
@@ -101,7 +90,7 @@ func uncommittedTail(r *harness.Run) {
 		s.Produce(4, topic, -1, 10, nil)
 		s.Disconnect(6, 4)
 		s.Produce(4, topic, 1, 5, nil)
-		s.Until("node 5 replicates the records", 10*time.Second, func() bool { return s.LogEnds(topic)[5] == 15 })
+		s.AwaitLogEnd(5, topic, 15)
 		s.Wait(time.Second)
 		for _, id := range []int32{4, 5} {
 			hw, n := s.HighWatermark(id, topic, 0)
@@ -116,13 +105,11 @@ func uncommittedTail(r *harness.Run) {
 		s.Produce(6, topic, -1, 8, nil)
 		over := false
 		epoch := s.Partition(topic).LeaderEpoch
-		e, group := s.Env(time.Minute)
-		group.Go("wait", func(t *task.T) {
-			p := client.OpenAt(t, &e, s.Node(4).Addr())
-			for !over && !s.Failed {
-				got, err := p.Await(t, topic, 0, 10, 2*time.Second)
-				if err != nil || got.Code != 0 {
-					t.Sleep(t.Now().Add(5 * time.Millisecond))
+		s.Background(s.Node(4).Addr(), "wait", time.Minute, func(c *script.Client) {
+			for !over {
+				got := c.Await(topic, 0, 10, 2*time.Second)
+				if got.ErrorCode != 0 {
+					c.Sleep(5 * time.Millisecond)
 					continue
 				}
 				for _, b := range got.Batches {
@@ -130,7 +117,6 @@ func uncommittedTail(r *harness.Run) {
 						"a consumer of node 4 read offset %d of epoch %d, which was never committed", b.Base, b.Epoch)
 				}
 			}
-			p.Close()
 		})
 		s.Reconnect()
 		s.Start(5)
@@ -157,7 +143,7 @@ func laggingLeader(r *harness.Run) {
 		s.Until("nodes 5 and 6 replicate the record", 10*time.Second, func() bool { e := s.LogEnds(topic); return e[5] == 11 && e[6] == 11 })
 		s.Wait(time.Second)
 		s.Disconnect(5, 4, 7)
-		reconnect(s, 4, 7)
+		s.Mend(4, 7)
 		s.World.Run(func() bool { return a.Done || s.Aborted() }, 10*time.Second)
 		s.Must(a.Done && a.Code == 0, checker.Liveness, "the record is not committed")
 		s.AwaitHighWatermark(6, topic, 11)

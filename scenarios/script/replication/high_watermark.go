@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/script"
@@ -24,14 +24,11 @@ func cleanlyBehind(r *harness.Run) {
 		s.Produce(4, topic, 1, 1, nil) // make node 6 lag, because a caught-up follower stays in the ISR even without fetching
 		s.AwaitISR(topic, 2)
 		s.Produce(4, topic, -1, 39, nil)
-		reconnect(s, 6, 4, 5)
+		s.Mend(6, 4, 5)
 		// With replica.fetch.max.bytes=1, node 6 fetches one batch at a time. The first response already carries the
 		// leader's high watermark of 50, far above node 6's log end.
 		s.World.Run(func() bool { return s.Aborted() || s.LogEnds(topic)[6] > 10 }, 20*time.Second)
-		for _, id := range []int32{4, 5} {
-			s.World.Net.Partition(s.Node(id).Name, s.Node(6).Name)
-			s.World.Net.Partition(s.Node(6).Name, s.Node(id).Name)
-		}
+		s.Cut(6, 4, 5)
 		s.Stop(6)
 		end := s.LogEnds(topic)[6]
 		s.Must(end > 10 && end < 50, checker.StepsSucceed, "node 6 ends at %d, but should have been stopped while it was catching up", end)
@@ -50,7 +47,7 @@ func silentFollower(r *harness.Run) {
 		s.Produce(4, topic, -1, 10, nil)
 		s.Disconnect(6, 4, 5)
 		s.Produce(4, topic, 1, 5, nil)
-		s.Until("node 5 replicates the records", 10*time.Second, func() bool { return s.LogEnds(topic)[5] == 15 })
+		s.AwaitLogEnd(5, topic, 15)
 		s.Kill(4)
 		s.AwaitLeader(topic, 5)
 		s.Produce(5, topic, -1, 1, kerr.RequestTimedOut)
@@ -78,10 +75,10 @@ func inheritedBackupAge(r *harness.Run) {
 		s.AwaitHighWatermark(4, topic, 0)
 		s.Disconnect(6, 4, 5)
 		pending := startProduce(s, 4, topic)
-		s.Until("node 5 replicates the record", 10*time.Second, func() bool { return s.LogEnds(topic)[5] == 1 })
+		s.AwaitLogEnd(5, topic, 1)
 		s.Wait(time.Second) // for its next fetch
 		s.Disconnect(5, 4)
-		reconnect(s, 6, 4)
+		s.Mend(6, 4)
 		s.Until("the record is acknowledged", 40*time.Second, func() bool { return pending.Done && pending.Err == nil && pending.Code == 0 })
 		s.Kill(4)
 		s.Until("node 5 leads", 30*time.Second, func() bool { return s.Node(5).Incarnation().Node.Replicas()[0].Leads(1) })
@@ -95,28 +92,11 @@ func inheritedBackupAge(r *harness.Run) {
 }
 
 // startProduce produces one record in the background, with acks=all and a timeout of one minute.
-func startProduce(s *script.Script, id int32, topic *client.Topic) *script.PendingProduce {
-	a := &script.PendingProduce{}
-	e, group := s.Env(2 * time.Minute)
-	group.Go("ask", func(t *task.T) {
-		p := client.OpenAt(t, &e, s.Node(id).Addr())
-		p.Within = time.Minute
-		var got client.Produced
-		got, a.Err = p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 20, 0))
-		a.Done = true
-		a.Code = got.Code
-		p.Close()
+func startProduce(s *script.Script, id int32, topic *client.Topic) *script.Pending {
+	return s.StartRequest(id, "ask", 2*time.Minute, func(c *script.Client) kmsg.Request {
+		c.ProduceTimeout = time.Minute
+		return c.ProduceRequest(topic, 0, 9, -1, c.Batch(1, 20, 0))
 	})
-	return a
-}
-
-// awaitProduce checks that the pending request gets a response with the wanted error within a second. The last
-// argument names the event that should trigger the response, for the failure message.
-func awaitProduce(s *script.Script, a *script.PendingProduce, want *kerr.Error, after string) {
-	s.World.Run(func() bool { return a.Done || s.Aborted() }, time.Second)
-	_ = s.Must(a.Done, checker.TimelyResponses, "no Produce response a second after %s", after) &&
-		s.NoError(a.Err, "produce") &&
-		s.ExpectCode(a.Code, want, "produce")
 }
 
 // shrunkISR checks that removing a silent follower from the ISR commits pending records at once, without
@@ -129,7 +109,7 @@ func shrunkISR(r *harness.Run) {
 		s.Disconnect(4, 5)
 		a := startProduce(s, 4, topic)
 		s.AwaitISR(topic, 1)
-		awaitProduce(s, a, nil, "the ISR shrank")
+		s.AwaitResponse(a, time.Second, nil, "Produce after the ISR shrank")
 	})
 }
 
@@ -143,7 +123,7 @@ func killedFollower(r *harness.Run) {
 		s.Kill(5)
 		a := startProduce(s, 4, topic)
 		s.AwaitISR(topic, 2)
-		awaitProduce(s, a, nil, "the follower left the ISR")
+		s.AwaitResponse(a, time.Second, nil, "Produce after the follower left the ISR")
 	})
 }
 
@@ -157,24 +137,17 @@ func hiddenRecords(r *harness.Run) {
 		s.Disconnect(6, 4, 5)
 		s.Produce(4, topic, 1, 3, nil)
 		const maxWait = time.Minute
-		e, group := s.Env(2 * time.Minute)
-		e.RequestTimeout = 2 * maxWait
-		done := false
-		group.Go("wait", func(t *task.T) {
-			p := client.OpenAt(t, &e, s.Node(4).Addr())
-			got, err := p.Await(t, topic, 0, 10, maxWait)
-			if s.NoError(err, "fetch") && s.ExpectCode(got.Code, nil, "fetch") {
-				s.Must(len(got.Batches) > 0, checker.TimelyResponses, "a delayed fetch returns no records, although some were committed while it waited")
-			}
-			done = true
-			p.Close()
+		fetch := s.Background(s.Node(4).Addr(), "wait", 2*maxWait, func(c *script.Client) {
+			got := c.Await(topic, 0, 10, maxWait)
+			s.ExpectCode(got.ErrorCode, nil, "fetch")
+			s.Must(len(got.Batches) > 0, checker.TimelyResponses, "a delayed fetch returns no records, although some were committed while it waited")
+
 		})
 		s.Wait(3 * time.Second)
-		s.Must(!done, checker.ReadRecordsStay, "a delayed fetch completes before its records are committed")
+		s.Must(!fetch.Done, checker.ReadRecordsStay, "a delayed fetch completes before its records are committed")
 		s.Reconnect()
 		s.AwaitHighWatermark(4, topic, 13)
-		s.World.Run(func() bool { return done || s.Aborted() }, time.Second)
-		s.Must(done, checker.TimelyResponses, "no Fetch response a second after the records were committed")
+		s.AwaitResponse(fetch, time.Second, nil, "Fetch after the records were committed")
 	})
 }
 
@@ -192,7 +165,7 @@ func demotedLeader(r *harness.Run) {
 		s.Must(!a.Done, checker.AcksObeyed, "a Produce with acks=all returned code %d before any follower had the record", a.Code)
 		electPreferred(s)
 		s.AwaitLeader(topic, 4)
-		awaitProduce(s, a, kerr.NotLeaderForPartition, "another leads")
+		s.AwaitResponse(a, time.Second, kerr.NotLeaderForPartition, "Produce after another leads")
 		s.Reconnect()
 		s.AwaitEqualLogs(topic, 0)
 	})
@@ -207,20 +180,18 @@ func highWatermarkExample(r *harness.Run) {
 		s.Produce(4, topic, -1, 4, nil)
 		s.Disconnect(6, 4)
 		began := int64(0)
-		s.ClientAt(4, "read the clock", func(t *task.T, p *client.Plain) { began = t.UnixMilli() })
+		s.ClientAt(4, "read the clock", func(c *script.Client) { began = c.T.UnixMilli() })
 		s.Produce(4, topic, 1, 1, nil)
-		s.Until("one follower replicates the record", 10*time.Second, func() bool { return s.LogEnds(topic)[5] == 5 })
+		s.AwaitLogEnd(5, topic, 5)
 		s.Wait(time.Second)
 		ends := s.LogEnds(topic)
 		s.Must(ends[4] == 5 && ends[5] == 5 && ends[6] == 4, checker.HighWatermarkIsMinimum, "the log end offsets are %v, want 5, 5 and 4", ends)
 		hw, n := s.HighWatermark(4, topic, 0)
 		s.Must(hw == 4 && n == 4, checker.HighWatermarkIsMinimum, "the high watermark is %d and %d records are readable, want 4 and 4", hw, n)
-		s.ClientAt(4, "look up", func(t *task.T, p *client.Plain) {
+		s.ClientAt(4, "look up", func(c *script.Client) {
 			for _, when := range []int64{began, -3} { // look up by timestamp and by MAX_TIMESTAMP (-3); neither may reveal the uncommitted record
-				got, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, when)
-				if s.NoError(err, "ListOffsets") {
-					s.Must(got == -1, checker.ReadRecordsStay, "ListOffsets for time %d returns offset %d, which is not committed", when, got)
-				}
+				got := c.ListOffset(topic, when)
+				s.Must(got == -1, checker.ReadRecordsStay, "ListOffsets for time %d returns offset %d, which is not committed", when, got)
 			}
 		})
 		s.Reconnect()
@@ -273,14 +244,6 @@ func acksTable(r *harness.Run) {
 	})
 }
 
-// reconnect heals the links between a node and others.
-func reconnect(s *script.Script, id int32, to ...int32) {
-	for _, o := range to {
-		s.World.Net.Heal(s.Node(id).Name, s.Node(o).Name)
-		s.World.Net.Heal(s.Node(o).Name, s.Node(id).Name)
-	}
-}
-
 // ledBefore checks that a re-elected leader ignores follower positions from its earlier epoch, because the
 // follower may have truncated since. KIP-320's first attempt had this bug.
 func ledBefore(r *harness.Run) {
@@ -290,11 +253,11 @@ func ledBefore(r *harness.Run) {
 		s.Produce(4, topic, -1, 10, nil)
 		s.Disconnect(5, 4)
 		s.Produce(4, topic, 1, 5, nil)
-		s.Until("node 6 replicates the records", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 15 })
+		s.AwaitLogEnd(6, topic, 15)
 		s.Disconnect(4, 1, 2, 3, 6)
 		s.AwaitLeader(topic, 5)
 		equalOn(s, topic, 10, 5, 6)
-		reconnect(s, 4, 1, 2, 3, 5, 6)
+		s.Mend(4, 1, 2, 3, 5, 6)
 		s.AwaitISR(topic, 3)
 		s.AwaitEqualLogs(topic, 10)
 		s.Disconnect(6, 4)

@@ -6,10 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
@@ -26,20 +24,15 @@ func steadyStream(r *harness.Run) {
 		over := false
 		rng := s.Rand("stream")
 		for range 48 {
-			e, group := s.Env(time.Minute)
-			group.Go("stream", func(t *task.T) {
-				p := client.OpenAt(t, &e, s.Node(4).Addr())
+			s.Background(s.Node(4).Addr(), "stream", time.Minute, func(c *script.Client) {
 				for !over {
-					if _, err := p.Produce(t, topic, 0, 9, 1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 20, 0)); err != nil {
-						break
-					}
-					t.Sleep(t.Now().Add(time.Duration(rng.Int64N(int64(300 * time.Microsecond)))))
+					c.Produce(topic, 0, 1, c.Batch(1, 20, 0))
+					c.Sleep(time.Duration(rng.Int64N(int64(300 * time.Microsecond))))
 				}
-				p.Close()
 			})
 		}
 		s.Start(5)
-		ok := s.Until("the follower joins the ISR during continuous writes", time.Second, func() bool { return len(s.Partition(topic).ISR) == 2 })
+		ok := s.Within(time.Second, func() bool { return len(s.Partition(topic).ISR) == 2 })
 		over = true
 		s.Must(ok, checker.Liveness, "the follower has not joined the ISR %v; the log end offsets are %v", s.Partition(topic).ISR, s.LogEnds(topic))
 	})
@@ -60,14 +53,14 @@ func oldIncarnation(r *harness.Run) {
 		s.Start(5)
 		s.Wait(time.Second)
 		s.Disconnect(4, 1, 2, 3)
-		reconnect(s, 4, 5)
+		s.Mend(4, 5)
 		s.Until("node 5 has caught up", 20*time.Second, func() bool { return s.LogEnds(topic)[5] == 20 })
 		s.Wait(time.Second)
 		s.Disconnect(5, 4)
 		s.Stop(5)
 		s.Start(5)
 		s.Wait(time.Second)
-		reconnect(s, 4, 1, 2, 3)
+		s.Mend(4, 1, 2, 3)
 		s.Wait(5 * time.Second)
 		p := s.Partition(topic)
 		s.Must(!slices.Contains(p.ISR, 5), checker.ValidISR, "node 5 is in the ISR %v, but has not fetched since it registered", p.ISR)
@@ -88,7 +81,7 @@ func unheardController(r *harness.Run) {
 		s.Produce(4, topic, 1, 1, nil)
 		s.AwaitISR(topic, 1) // shrinking the ISR opens the leader's connection to the controller, which the next proposal reuses
 		s.Produce(4, topic, -1, 9, nil)
-		reconnect(s, 5, 4)
+		s.Mend(5, 4)
 		// Run until node 5 has caught up, which is just before the leader proposes to add it to the ISR.
 		s.World.Run(func() bool { return s.Aborted() || s.LogEnds(topic)[5] == 20 }, 20*time.Second)
 		for id := int32(1); id <= 3; id++ {
@@ -114,7 +107,7 @@ func deafController(r *harness.Run) {
 		s.AwaitISR(topic, 2)
 		s.Disconnect(4, 1, 2, 3, 5)
 		s.Produce(4, topic, -1, 1, kerr.RequestTimedOut)
-		reconnect(s, 4, 1, 2, 3)
+		s.Mend(4, 1, 2, 3)
 		s.AwaitISR(topic, 1)
 		s.AwaitHighWatermark(4, topic, 11)
 		s.Reconnect()
@@ -131,23 +124,16 @@ func zombieController(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("zombie", []int32{4, 5})
 		s.Produce(4, topic, -1, 10, nil)
-		old := s.Cluster.Controller()
-		if !s.Must(old != nil, checker.Liveness, "the quorum has no leader") {
-			return
-		}
-		for id := int32(1); id <= 3; id++ {
-			if id != old.ID {
-				s.World.Net.Partition(old.Name, s.Node(id).Name)
-				s.World.Net.Partition(s.Node(id).Name, old.Name)
-			}
-		}
-		s.World.Net.Partition(s.Node(4).Name, s.Node(5).Name)
-		s.World.Net.Partition(s.Node(5).Name, s.Node(4).Name)
+		old := s.ActiveController()
+		s.Cut(old.ID, script.OtherVoters(old)...)
+		s.Cut(4, 5)
 		a := startProduce(s, 4, topic)
-		s.Until("the Produce request completes", 30*time.Second, func() bool { return a.Done })
+		s.Until("the Produce request completes", 30*time.Second, a.Finished)
 		// The new controller either removes node 5 from the ISR or elects it leader. Node 5 lacks the record, so the
 		// Produce request may succeed only in the first case.
-		if p := s.Partition(topic); s.NoError(a.Err, "produce") && a.Code == 0 {
+		p := s.Partition(topic)
+		s.NoError(a.Err, "produce")
+		if a.Code == 0 {
 			s.Must(len(p.ISR) == 1, checker.ElectableReplicasComplete,
 				"the record was acknowledged while node 5 is in the ISR %v; the log end offsets are %v", p.ISR, s.LogEnds(topic))
 		}
@@ -171,8 +157,7 @@ func behindTheEpoch(r *harness.Run) {
 		s.AwaitISR(topic, 3)
 		s.Produce(5, other, -1, 10, nil) // node 5 thereby exceeds its replication throttle, so as leader it will send node 1 no records
 		s.Produce(4, topic, -1, 1, nil)
-		s.World.Net.Partition(s.Node(5).Name, s.Node(6).Name)
-		s.World.Net.Partition(s.Node(6).Name, s.Node(5).Name)
+		s.Cut(5, 6)
 		s.Kill(4)
 		s.AwaitLeader(topic, 5)
 		expectLatestOffset(s, topic)
@@ -190,15 +175,8 @@ func behindTheEpoch(r *harness.Run) {
 // expectLatestOffset checks that ListOffsets at the new leader, node 5, never returns less than 20, which was
 // the previous leader's high watermark (KIP-207).
 func expectLatestOffset(s *script.Script, topic *client.Topic) {
-	s.ClientAt(5, "ListOffsets", func(t *task.T, p *client.Plain) {
-		var got kmsg.ListOffsetsResponseTopicPartition
-		script.RetryWhileStale(t, func() int16 {
-			resp, err := p.Call(t, wire.ListOffsets(7, topic.Name, 0, -1))
-			if s.NoError(err, "ListOffsets") {
-				got = resp.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
-			}
-			return got.ErrorCode
-		})
+	s.ClientAt(5, "ListOffsets", func(c *script.Client) {
+		got := c.CallFresh(wire.ListOffsets(7, topic.Name, 0, -1)).Topics[0].Partitions[0]
 		valid := got.ErrorCode == kerr.OffsetNotAvailable.Code || got.Offset == 20
 		s.Must(valid, checker.HighWatermarkMonotonic, "ListOffsets returns the latest offset %d (code %d), but 20 records are committed",
 			got.Offset, got.ErrorCode)
@@ -216,7 +194,7 @@ func patientLeader(r *harness.Run) {
 		s.Disconnect(6, 5)
 		s.Kill(4)
 		s.AwaitLeader(topic, 5)
-		for until := s.World.Now().Add(lag - time.Second); s.World.Now() < until && !s.Failed; {
+		for until := s.World.Now().Add(lag - time.Second); s.World.Now() < until; {
 			s.Wait(20 * time.Millisecond)
 			p := s.Partition(topic)
 			s.Must(len(p.ISR) == 2, checker.ISRFollowsLag, "node 5 has led for less than %v, but the ISR is already %v", lag, p.ISR)
@@ -267,17 +245,11 @@ type writers struct {
 func startWriters(s *script.Script, topic *client.Topic, n int) *writers {
 	w := &writers{writing: n}
 	for range n {
-		e, group := s.Env(20 * time.Second)
-		group.Go("write", func(t *task.T) {
-			p := client.OpenAt(t, &e, s.Node(4).Addr())
-			for !w.enough && !s.Failed {
-				a, err := p.Produce(t, topic, 0, 9, 1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 20, 0))
-				if !s.NoError(err, "produce") || !s.ExpectCode(a.Code, nil, "produce") {
-					break
-				}
+		s.Background(s.Node(4).Addr(), "write", 20*time.Second, func(c *script.Client) {
+			for !w.enough {
+				c.Write(topic, 0, 1, c.Batch(1, 20, 0))
 				w.written++
 			}
-			p.Close()
 			w.writing--
 		})
 	}

@@ -2,7 +2,6 @@ package replication
 
 import (
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/script"
@@ -22,16 +21,15 @@ func retryAfterDeletion(r *harness.Run) {
 		topics := []*client.Topic{kept, truncated, lost}
 		var batch []byte
 		send := func(topic *client.Topic, acks int16, want int64) {
-			s.ClientAt(4, "produce", func(t *task.T, p *client.Plain) {
+			s.ClientAt(4, "produce", func(c *script.Client) {
 				if batch == nil {
-					id, _, err := p.ProducerID(t)
-					s.NoError(err, "producer id")
-					batch = script.Batch(t.UnixMilli(), client.BatchSpec{ProducerID: id}, 1, 100, 0)
+					id := c.ProducerID()
+					batch = script.Batch(c.T.UnixMilli(), client.BatchSpec{ProducerID: id}, 1, 100, 0)
 				}
-				a, err := p.Produce(t, topic, 0, 9, acks, batch)
-				accepted := err == nil && a.Code == 0 && a.Base == want
-				s.Must(accepted, checker.ProducerStateMatchesLog, "the batch for %s got %s at offset %d, expected %d (%v)",
-					topic.Name, client.CodeName(a.Code), a.Base, want, err)
+				a := c.Produce(topic, 0, acks, batch)
+				accepted := a.Code == 0 && a.Base == want
+				s.Must(accepted, checker.ProducerStateMatchesLog, "the batch for %s got %s at offset %d, expected %d",
+					topic.Name, client.CodeName(a.Code), a.Base, want)
 			})
 		}
 		send(kept, -1, 0)
@@ -47,9 +45,7 @@ func retryAfterDeletion(r *harness.Run) {
 		s.Produce(5, lost, -1, 1, nil)
 		for _, topic := range topics {
 			s.AwaitHighWatermark(5, topic, 1)
-			s.ClientAt(5, "delete records", func(t *task.T, p *client.Plain) {
-				s.ExpectCode(s.DeleteRecords(t, p, topic, 1), nil, "delete records")
-			})
+			s.DeleteRecordsAt(5, topic, 1)
 		}
 		s.Start(4)
 		for _, topic := range topics {

@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/observers/wiretap"
 	"seedlog/scenarios/script"
@@ -26,47 +26,25 @@ func lateMarker(r *harness.Run) {
 	})
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		id := "payments"
-		coordinator := int32(4)
+
 		spec := client.BatchSpec{Attributes: 1 << 4}
-		// call repeats a request until it succeeds.
-		call := func(node int32, req kmsg.Request, code func(kmsg.Response) int16) {
-			s.ClientAt(node, kmsg.NameForKey(req.Key()), func(t *task.T, p *client.Plain) {
-				for range 100 {
-					if resp, err := p.Call(t, req); err == nil && code(resp) == 0 {
-						return
-					}
-					t.Sleep(t.Now().Add(100 * time.Millisecond))
-				}
-				s.Must(false, checker.Liveness, "%s keeps failing", kmsg.NameForKey(req.Key()))
-			})
-		}
-		call(4, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: id, CoordinatorType: 1}, func(resp kmsg.Response) int16 {
-			found := resp.(*kmsg.FindCoordinatorResponse)
-			coordinator = max(found.NodeID, 1)
-			return found.ErrorCode
-		})
-		call(coordinator, &kmsg.InitProducerIDRequest{Version: 2, TransactionalID: &id, TransactionTimeoutMillis: 600_000}, func(resp kmsg.Response) int16 {
-			granted := resp.(*kmsg.InitProducerIDResponse)
-			spec.ProducerID, spec.ProducerEpoch = granted.ProducerID, granted.ProducerEpoch
-			return granted.ErrorCode
-		})
+		coordinator := max(insist(s, 4, wire.FindCoordinator(3, 1, id)).NodeID, 1)
+		granted := insist(s, coordinator, &kmsg.InitProducerIDRequest{Version: 2, TransactionalID: &id, TransactionTimeoutMillis: 600_000})
+		spec.ProducerID, spec.ProducerEpoch = granted.ProducerID, granted.ProducerEpoch
 		leader := 4 + coordinator%3 // a broker other than the coordinator, so that the marker crosses the network
 		topic := s.ReplicatedTopic("t", []int32{leader})
 		write := func() {
-			call(coordinator, &kmsg.AddPartitionsToTxnRequest{
+			insist(s, coordinator, &kmsg.AddPartitionsToTxnRequest{
 				Version: 3, TransactionalID: id, ProducerID: spec.ProducerID, ProducerEpoch: spec.ProducerEpoch,
 				Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "t", Partitions: []int32{0}}},
-			}, func(resp kmsg.Response) int16 {
-				return resp.(*kmsg.AddPartitionsToTxnResponse).Topics[0].Partitions[0].ErrorCode
 			})
 			req := client.ProduceRequest(topic, 0, 9, -1, script.Batch(s.Node(leader).UnixMilli(), spec, 1, 100, int(spec.BaseSequence)))
 			req.TransactionID = &id
 			spec.BaseSequence++
-			call(leader, req, func(resp kmsg.Response) int16 { return resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode })
+			insist(s, leader, req)
 		}
 		write()
-		call(coordinator, &kmsg.EndTxnRequest{Version: 3, TransactionalID: id, ProducerID: spec.ProducerID, ProducerEpoch: spec.ProducerEpoch, Commit: true},
-			func(resp kmsg.Response) int16 { return resp.(*kmsg.EndTxnResponse).ErrorCode })
+		insist(s, coordinator, &kmsg.EndTxnRequest{Version: 3, TransactionalID: id, ProducerID: spec.ProducerID, ProducerEpoch: spec.ProducerEpoch, Commit: true})
 		write()
 		expectRefusedMarker(s, leader, topic, marker)
 		s.Stop(leader)
@@ -76,14 +54,23 @@ func lateMarker(r *harness.Run) {
 	})
 }
 
+// insist repeats a request until it succeeds.
+func insist[R kmsg.Response](s *script.Script, node int32, req wire.Request[R]) (resp R) {
+	s.ClientAt(node, kmsg.NameForKey(req.Key()), func(c *script.Client) {
+		succeeded := c.Retry(100, 100*time.Millisecond, func() bool {
+			resp = c.Call(req)
+			return wiretap.FirstError(resp) == 0
+		})
+		s.Must(succeeded, checker.Liveness, "%s keeps failing", kmsg.NameForKey(req.Key()))
+	})
+	return resp
+}
+
 func expectRefusedMarker(s *script.Script, leader int32, topic *client.Topic, marker []byte) {
 	s.AwaitHighWatermark(leader, topic, 3)
-	s.ClientAt(leader, "late marker", func(t *task.T, p *client.Plain) {
+	s.ClientAt(leader, "late marker", func(c *script.Client) {
 		req := &kmsg.WriteTxnMarkersRequest{Version: 2}
 		s.NoError(req.ReadFrom(marker), "the captured marker")
-		if resp, err := p.Call(t, req); s.NoError(err, "WriteTxnMarkers") {
-			code := resp.(*kmsg.WriteTxnMarkersResponse).Markers[0].Topics[0].Partitions[0].ErrorCode
-			s.Must(code != 0, checker.MarkersMatchDecision, "a late marker has committed the producer's next transaction")
-		}
+		s.Must(c.Code(req) != 0, checker.MarkersMatchDecision, "a late marker has committed the producer's next transaction")
 	})
 }

@@ -4,10 +4,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/script"
 )
@@ -24,12 +23,8 @@ func electedDuringProduce(r *harness.Run) {
 		produceAcrossElection(s, "followed", func() { s.Kill(5) })
 		s.Start(5)
 		produceAcrossElection(s, "new", func() { // a new replica has no leader epoch yet
-			s.ClientAt(6, "create the topic", func(t *task.T, p *client.Plain) {
-				_, err := p.Call(t, &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 100, Topics: []kmsg.CreateTopicsRequestTopic{{
-					Topic: "new", NumPartitions: -1, ReplicationFactor: -1,
-					ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{4, 6}}, {Partition: 1, Replicas: []int32{6, 4}}},
-				}}})
-				s.NoError(err, "create the topic")
+			s.ClientAt(6, "create the topic", func(c *script.Client) {
+				c.Call(wire.CreateAssigned(7, 100*time.Millisecond, "new", [][]int32{{4, 6}, {6, 4}}))
 			})
 		})
 	})
@@ -48,18 +43,17 @@ func produceAcrossElection(s *script.Script, topic string, elect func()) {
 	})
 	elect()
 	s.Until("node 4 is elected", time.Minute, func() bool { return elected })
-	s.ClientAt(4, "produce during the election", func(t *task.T, p *client.Plain) {
+	s.ClientAt(4, "produce during the election", func(c *script.Client) {
 		send := func(sequence int32, want *kerr.Error, what string) {
-			batch := script.Batch(t.UnixMilli(), client.BatchSpec{ProducerID: 8, BaseSequence: sequence}, 1, 10, 0)
-			resp, err := p.Call(t, client.ProduceRequest(&client.Topic{Name: topic}, 0, 9, -1, batch))
-			_ = s.NoError(err, what) && s.ExpectCode(resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode, want, topic+": "+what)
+			batch := script.Batch(c.T.UnixMilli(), client.BatchSpec{ProducerID: 8, BaseSequence: sequence}, 1, 10, 0)
+			c.Expect(client.ProduceRequest(&client.Topic{Name: topic}, 0, 9, -1, batch), want, topic+": "+what)
 		}
 		send(0, kerr.NotLeaderForPartition, "the first batch")
 		stallAt(s, time.Second, "api.produceOp", "storage.Log")
-		sent := t.Now()
+		sent := c.T.Now()
 		send(1, kerr.NotEnoughReplicas, "the second batch") // the node leads by now, but the batch would overtake the first
-		delayed = t.Now() >= sent.Add(time.Second)
-		t.Sleep(t.Now().Add(time.Second))
+		delayed = c.T.Now() >= sent.Add(time.Second)
+		c.Sleep(time.Second)
 		send(0, nil, "the first retry")
 		send(1, nil, "the second retry")
 	})

@@ -49,19 +49,14 @@ type partialFailure struct {
 
 func (x partialFailure) run(r *harness.Run) {
 	withDefaultTimeouts(r, harness.Shape{Nodes: x.nodes, Voters: 3, ELR: 1}, func(s *script.Script) {
-		active := s.AwaitController(func(*harness.Server) bool { return true })
-		if s.Failed {
-			return
-		}
+		active := s.AwaitAnyController()
 		ids := append(slices.DeleteFunc([]int32{1, 2, 3, 4, 5}[:x.nodes], func(id int32) bool { return id == active.ID }), active.ID)
 		if x.controller {
 			slices.Reverse(ids)
 		}
 		s.Wait(time.Duration(r.Rand("phase").Int64N(int64(2 * time.Second))))
 		o, ok := partial.Trial{Failure: x.failure, Brokers: [3]int32(ids), Lasts: time.Minute}.Run(r)
-		if !s.Must(ok, checker.StepsSucceed, "the partial failure could not be set up") {
-			return
-		}
+		s.Must(ok, checker.StepsSucceed, "the partial failure could not be set up")
 		s.NoteFault("", "writes resumed after %v", o.Outage)
 		s.Must(o.Outage <= resumeMax, checker.WritesResume, "a partition took no writes for %v, which exceeds the limit", o.Outage)
 		s.Must(o.Elections == 1, checker.WritesResume, "a partition had %d elections, want 1", o.Elections)
@@ -92,7 +87,7 @@ func slowReads(r *harness.Run) {
 		s.Do("create", time.Minute, func(t *task.T, e *client.Env) { s.NoError(client.Create(t, e, topic, nil), "create") })
 		s.Wait(5 * time.Second)
 		r.Observe(func(_ *harness.Server, e event.Event) {
-			s.Must(e.Name() != "disk-stalled", checker.NotEarly, "a slow disk counts as stalled")
+			s.Check(e.Name() != "disk-stalled", checker.NotEarly, "a slow disk counts as stalled")
 		})
 		reads := 0
 		r.Prompt = false
@@ -103,10 +98,9 @@ func slowReads(r *harness.Run) {
 			}
 			return slow
 		})
-		s.ClientAt(4, "produce", func(t *task.T, p *client.Plain) {
+		s.ClientAt(4, "produce", func(c *script.Client) {
 			for index := range int32(partitions) {
-				got, err := p.Produce(t, topic, index, 9, 1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 2000, 0))
-				_ = s.NoError(err, "produce") && s.ExpectCode(got.Code, nil, "produce")
+				c.Write(topic, index, 1, c.Batch(1, 2000, 0))
 			}
 		})
 		s.Wait(time.Minute)
@@ -124,7 +118,7 @@ func slowSoleSync(r *harness.Run) {
 		sole := s.ReplicatedTopic("sole", []int32{4})
 		replicated := s.ReplicatedTopic("replicated", []int32{4, 5, 6})
 		r.Observe(func(_ *harness.Server, e event.Event) {
-			s.Must(e.Name() != "disk-stalled", checker.NotEarly, "the slow sync of a sole replica counts as a stalled disk")
+			s.Check(e.Name() != "disk-stalled", checker.NotEarly, "the slow sync of a sole replica counts as a stalled disk")
 		})
 		r.Prompt = false
 		syncs := 0
@@ -135,11 +129,9 @@ func slowSoleSync(r *harness.Run) {
 			}
 			return slow
 		})
-		s.ClientAt(4, "produce", func(t *task.T, p *client.Plain) {
-			p.Within = 2 * syncTakes
-			p.RequestTimeout = p.Within
-			_, err := p.Produce(t, sole, 0, 9, 1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 20, 0))
-			s.NoError(err, "produce")
+		s.ClientAt(4, "produce", func(c *script.Client) {
+			c.Plain.RequestTimeout = 2 * syncTakes
+			c.Produce(sole, 0, 1, c.Batch(1, 20, 0))
 		})
 		s.Wait(2 * syncTakes)
 		s.Must(syncs > 0, checker.StepsSucceed, "the sole replica was not synced")
@@ -173,10 +165,7 @@ func isolatedFromControllers(r *harness.Run) {
 		s.Produce(4, topic, -1, 1, nil)
 		s.Disconnect(4, 1, 2, 3)
 		s.Until("node 4 reports that it is not ready", resumeMax-time.Second, func() bool { return node.CheckReady() != nil })
-		s.ClientAt(4, "fetch", func(t *task.T, p *client.Plain) {
-			got, err := p.Fetch(t, topic, 0, 11, 0, -1)
-			_ = s.NoError(err, "fetch") && s.ExpectCode(got.Code, kerr.NotLeaderForPartition, "a fetch from the old leader")
-		})
+		s.ExpectCode(s.FetchAt(4, topic, 0).ErrorCode, kerr.NotLeaderForPartition, "a fetch from the old leader")
 		s.Must(asksTwice(s, 4, "seedlog") && !asksTwice(s, 4, "producer"), checker.WritesResume,
 			"after Metadata, the broker must keep the connection of the seedlog command and close that of a producer")
 		s.Reconnect()
@@ -190,15 +179,12 @@ func asksTwice(s *script.Script, id int32, clientID string) (answered bool) {
 	s.Do("metadata", time.Minute, func(t *task.T, e *client.Env) {
 		until := t.Now().Add(10 * time.Second)
 		conn, err := client.Dial(t, e.Net, s.Node(id).Addr(), clientID, until)
-		if !s.NoError(err, "dial") {
-			return
-		}
+		s.NoError(err, "dial")
 		defer conn.Close()
 		_, err = conn.Call(t, kmsg.NewPtrMetadataRequest(), until)
-		if s.NoError(err, "metadata") {
-			_, err = conn.Call(t, kmsg.NewPtrMetadataRequest(), until)
-			answered = err == nil
-		}
+		s.NoError(err, "metadata")
+		_, err = conn.Call(t, kmsg.NewPtrMetadataRequest(), until)
+		answered = err == nil
 	})
 	return answered
 }
@@ -211,9 +197,6 @@ func unreportedDirFailure(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		for _, id := range []int32{4, 5} {
 			topic := topicInSecondDir(s, id)
-			if s.Failed {
-				return
-			}
 			if id == 5 {
 				s.Disconnect(5, 1, 2, 3)
 			}

@@ -5,10 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
@@ -19,12 +16,7 @@ import (
 func grownTopic(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("grown", []int32{4, 5, 6})
-		s.ClientAt(4, "grow", func(t *task.T, p *client.Plain) {
-			resp, err := p.Call(t, wire.CreatePartitions(3, 10*time.Second, topic.Name, 6))
-			if s.NoError(err, "grow") {
-				s.ExpectCode(resp.(*kmsg.CreatePartitionsResponse).Topics[0].ErrorCode, nil, "grow")
-			}
-		})
+		s.ClientAt(4, "grow", func(c *script.Client) { c.Succeed(wire.CreatePartitions(3, 10*time.Second, topic.Name, 6)) })
 		s.Monitor.Refresh()
 		for i := range int32(6) {
 			p := s.Monitor.Quorum.State.Find(topic.ID, i)
@@ -36,12 +28,10 @@ func grownTopic(r *harness.Run) {
 
 // moveBoth reassigns the first two partitions of topic to the replicas in target, with a single request.
 func moveBoth(s *script.Script, topic *client.Topic, target []int32) {
-	s.ClientAt(4, "move two", func(t *task.T, p *client.Plain) {
-		resp, err := p.Call(t, wire.Reassign(10*time.Second, topic.Name, target, 0, 1))
-		if s.NoError(err, "move two") {
-			for _, part := range resp.(*kmsg.AlterPartitionAssignmentsResponse).Topics[0].Partitions {
-				s.ExpectCode(part.ErrorCode, nil, "move two")
-			}
+	s.ClientAt(4, "move two", func(c *script.Client) {
+		resp := c.Call(wire.Reassign(10*time.Second, topic.Name, target, 0, 1))
+		for _, part := range resp.Topics[0].Partitions {
+			s.ExpectCode(part.ErrorCode, nil, "move two")
 		}
 	})
 	s.Until("both reassignments complete", time.Minute, func() bool {
@@ -62,17 +52,12 @@ func spreadReplicas(r *harness.Run) {
 	sh.Racks = 3
 	script.Cluster(r, sh, func(s *script.Script) {
 		topic := &client.Topic{Name: "spread", Partitions: 12, Replication: 3}
-		s.Failed = !s.CreateTopic(topic, nil)
-		if s.Failed {
-			return
-		}
+		s.Create(topic)
 		s.Monitor.Refresh()
 		leads := make(map[int32]int)
 		for i := range topic.Partitions {
 			p := s.Monitor.Quorum.State.Find(topic.ID, i)
-			if !s.Must(p != nil && len(p.Replicas) == 3, checker.ReplicasSpread, "partition %d is %+v, want three replicas", i, p) {
-				return
-			}
+			s.Must(p != nil && len(p.Replicas) == 3, checker.ReplicasSpread, "partition %d is %+v, want three replicas", i, p)
 			var racks []string
 			for _, id := range p.Replicas {
 				racks = append(racks, s.Node(id).Rack)
@@ -87,10 +72,7 @@ func spreadReplicas(r *harness.Run) {
 		first := make(map[int32]bool)
 		for i := range 12 {
 			lone := &client.Topic{Name: fmt.Sprint("lone-", i), Partitions: 1, Replication: 3}
-			s.Failed = s.Failed || !s.CreateTopic(lone, nil)
-			if s.Failed {
-				return
-			}
+			s.Create(lone)
 			s.Monitor.Refresh()
 			if p := s.Monitor.Quorum.State.Find(lone.ID, 0); p != nil {
 				first[p.Replicas[0]] = true
@@ -110,10 +92,7 @@ func skipsFenced(s *script.Script, id int32) {
 		return b != nil && b.Fenced
 	})
 	topic := &client.Topic{Name: "unfenced", Partitions: 12, Replication: 3}
-	s.Failed = s.Failed || !s.CreateTopic(topic, nil)
-	if s.Failed {
-		return
-	}
+	s.Create(topic)
 	s.Monitor.Refresh()
 	for i := range topic.Partitions {
 		p := s.Monitor.Quorum.State.Find(topic.ID, i)

@@ -7,11 +7,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/script"
 )
@@ -29,24 +28,17 @@ func newSequencer(s *script.Script, replicas ...int32) sequencer {
 // send produces the batch with the given sequence number to node. The response's error must equal want. If
 // want is nil, the batch's offset must equal its sequence number.
 func (s sequencer) send(node int32, acks int16, sequence int32, want *kerr.Error) {
-	s.ClientAt(node, "produce", func(t *task.T, p *client.Plain) {
+	s.ClientAt(node, "produce", func(c *script.Client) {
 		record := client.Record{Timestamp: 1000, Key: []byte{byte(sequence)}, Value: bytes.Repeat([]byte{byte(sequence)}, 299)}
 		batch := client.Encode(client.BatchSpec{ProducerID: 7, BaseSequence: sequence}, []client.Record{record})
-		req := client.ProduceRequest(s.topic, 0, 9, acks, batch)
-		req.TimeoutMillis = 3000
+		c.ProduceTimeout = 3 * time.Second
 		var a client.Produced
-		var err error
-		script.RetryWhileStale(t, func() int16 {
-			var resp kmsg.Response
-			if resp, err = p.Call(t, req); err == nil {
-				got := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
-				a.Code = got.ErrorCode
-				a.Base = got.BaseOffset
-			}
+		c.RetryWhileStale(func() int16 {
+			a = c.Produce(s.topic, 0, acks, batch)
 			return a.Code
 		})
-		s.Must(err == nil && kerr.TypedErrorForCode(a.Code) == want && (want != nil || a.Base == int64(sequence)), checker.ProducerStateMatchesLog,
-			"node %d: sequence %d got %s at offset %d, want %v (%v)", node, sequence, client.CodeName(a.Code), a.Base, want, err)
+		s.Must(kerr.TypedErrorForCode(a.Code) == want && (want != nil || a.Base == int64(sequence)), checker.ProducerStateMatchesLog,
+			"node %d: sequence %d got %s at offset %d, want %v", node, sequence, client.CodeName(a.Code), a.Base, want)
 	})
 }
 
@@ -69,12 +61,6 @@ func (s sequencer) retryEight(node int32) {
 			s.send(node, -1, sequence, nil)
 		}
 	}
-}
-
-func (s sequencer) deleteEight(node int32) {
-	s.ClientAt(node, "delete records", func(t *task.T, p *client.Plain) {
-		s.ExpectCode(s.DeleteRecords(t, p, s.topic, 8), nil, "delete records")
-	})
 }
 
 // restartWithout stops node, removes the partition's files whose names end in one of the suffixes, and starts
@@ -109,19 +95,14 @@ func uncommittedDuplicate(r *harness.Run) {
 
 func overtakenFirstBatch(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(sc *script.Script) {
-		sc.ClientAt(4, "produce while the topic is created", func(t *task.T, p *client.Plain) {
+		sc.ClientAt(4, "produce while the topic is created", func(c *script.Client) {
 			send := func(id int64, sequence int32, want *kerr.Error, what string) {
-				batch := script.Batch(t.UnixMilli(), client.BatchSpec{ProducerID: id, BaseSequence: sequence}, 1, 10, 0)
-				resp, err := p.Call(t, client.ProduceRequest(&client.Topic{Name: "new"}, 0, 9, -1, batch))
-				_ = sc.NoError(err, what) && sc.ExpectCode(resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode, want, what)
+				batch := script.Batch(c.T.UnixMilli(), client.BatchSpec{ProducerID: id, BaseSequence: sequence}, 1, 10, 0)
+				c.Expect(client.ProduceRequest(&client.Topic{Name: "new"}, 0, 9, -1, batch), want, what)
 			}
 			send(8, 0, kerr.UnknownTopicOrPartition, "the first batch")
-			_, err := p.Call(t, &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 5000, Topics: []kmsg.CreateTopicsRequestTopic{{
-				Topic: "new", NumPartitions: -1, ReplicationFactor: -1,
-				ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{4, 5}}},
-			}}})
-			sc.NoError(err, "create the topic")
-			t.Sleep(t.Now().Add(5 * time.Second))
+			c.Call(wire.CreateAssigned(7, 5*time.Second, "new", [][]int32{{4, 5}}))
+			c.Sleep(5 * time.Second)
 			send(8, 1, kerr.NotEnoughReplicas, "the second batch")
 			send(8, 2, kerr.NotEnoughReplicas, "the third batch")
 			for sequence := range int32(3) {
@@ -198,7 +179,7 @@ func retriesAtRebuiltReplica(r *harness.Run) {
 		s := newSequencer(sc, 4, 5)
 		s.Stop(5)
 		s.sendEight(4, -1)
-		s.deleteEight(4)
+		s.DeleteRecordsAt(4, s.topic, 8)
 		s.PowerOff(4)
 		s.Start(4, 5)
 		s.AwaitISR(s.topic, 2)
@@ -214,7 +195,7 @@ func retriesAfterLostSnapshots(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(sc *script.Script) {
 		s := newSequencer(sc, 4, 5)
 		s.sendEight(4, -1)
-		s.deleteEight(4)
+		s.DeleteRecordsAt(4, s.topic, 8)
 		s.restartWithout(5, ".snapshot") // node 5 is a follower
 		s.AwaitISR(s.topic, 2)
 		s.Stop(4)
@@ -266,7 +247,7 @@ func rebuiltReplicaAwaitsProducers(r *harness.Run) {
 
 		// A reassignment replaces node 5, which alone has the producers. The leader cannot confirm its last epoch either.
 		s.Stop(5)
-		s.deleteEight(4)
+		s.DeleteRecordsAt(4, s.topic, 8)
 		s.Until("the last segment is deleted", 20*time.Second, func() bool {
 			return s.Node(4).Incarnation().Node.Replicas()[0].Log().Segments()[0].BaseOffset == 8
 		})
@@ -304,17 +285,16 @@ func expiredProducersStayExpired(r *harness.Run) {
 		}
 		s.Stop(5)
 		for id := range int64(100) {
-			s.ClientAt(4, "a short-lived producer", func(t *task.T, p *client.Plain) {
-				a, err := p.Produce(t, s.topic, 0, 9, 1, script.Batch(t.UnixMilli(), client.BatchSpec{ProducerID: 100 + id}, 1, 10, 0))
-				_ = s.NoError(err, "produce") && s.ExpectCode(a.Code, nil, "produce")
+			s.ClientAt(4, "a short-lived producer", func(c *script.Client) {
+				c.Write(s.topic, 0, 1, script.Batch(c.T.UnixMilli(), client.BatchSpec{ProducerID: 100 + id}, 1, 10, 0))
 			})
 		}
 		s.Wait(62 * time.Second)
 		live := script.Batch(1000, client.BatchSpec{ProducerID: 7}, 1, 10, 0)
 		sendLive := func(node int32) {
-			s.ClientAt(node, "an active producer with old timestamps", func(t *task.T, p *client.Plain) {
-				a, err := p.Produce(t, s.topic, 0, 9, 1, live)
-				s.Must(err == nil && a.Code == 0 && a.Base == 100, checker.ProducerStateMatchesLog, "got %+v, %v, want offset 100", a, err)
+			s.ClientAt(node, "an active producer with old timestamps", func(c *script.Client) {
+				a := c.Produce(s.topic, 0, 1, live)
+				s.Must(a.Code == 0 && a.Base == 100, checker.ProducerStateMatchesLog, "got %+v, want offset 100", a)
 			})
 		}
 		sendLive(4)

@@ -9,8 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
-	"seedlog/scenarios/client"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/script"
 )
@@ -96,10 +94,7 @@ func keptReassignment(r *harness.Run) {
 		s.Produce(5, topic, -1, 5, nil)
 		s.Reconnect()
 		s.Start(4)
-		s.Until("it ends", time.Minute, func() bool {
-			p := s.Partition(topic)
-			return len(p.Adding)+len(p.Removing) == 0 && slices.Equal(p.Replicas, []int32{5, 6})
-		})
+		s.AwaitReplicas(topic, time.Minute, 5, 6)
 		s.AwaitEqualLogs(topic, 30)
 	})
 }
@@ -138,17 +133,14 @@ func failedOverReassignment(r *harness.Run) {
 		s.Until("the new replica has its directory", 20*time.Second, func() bool { return len(s.LogEnds(topic)) == 3 })
 		first := s.Cluster.Controller()
 		s.Kill(first.ID)
-		s.Until("another controller", 30*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c != first })
+		s.AwaitOtherController(first, 30*time.Second)
 		p := s.Partition(topic)
 		s.Must(slices.Equal(p.Adding, []int32{6}) && slices.Equal(p.Removing, []int32{5}) && p.Leader == 4, checker.ReassignmentsWork,
 			"the controller failover changed the reassignment: adding %v, removing %v, leader %d", p.Adding, p.Removing, p.Leader)
 		s.Produce(4, topic, -1, 5, nil)
 		s.Wait(2 * time.Second) // Let node 4 learn of the new controller. A request forwarded to the killed one would have an unknown outcome.
 		s.Reassign(topic, nil)
-		s.Until("the reassignment is cancelled", 20*time.Second, func() bool {
-			p := s.Partition(topic)
-			return len(p.Adding)+len(p.Removing) == 0 && slices.Equal(p.Replicas, []int32{4, 5})
-		})
+		s.AwaitReplicas(topic, 20*time.Second, 4, 5)
 		s.Reconnect()
 		s.Until("the new replica's directory is deleted", 2*time.Minute, func() bool { return len(s.LogEnds(topic)) == 2 })
 		s.Must(s.World.Probes()["reassignment-cancelled-after-failover"] == 1, checker.ReassignmentsWork, "the next controller did not cancel the reassignment")
@@ -202,8 +194,8 @@ func throttledReplicas(r *harness.Run) {
 
 // setRate sets a throttle rate on one broker, as kafka-reassign-partitions --throttle does.
 func setRate(s *script.Script, id int32, rate string) {
-	s.ClientAt(id, "limit", func(t *task.T, p *client.Plain) {
-		s.AlterConfigsOn(t, p, kmsg.ConfigResourceTypeBroker, fmt.Sprint(id), [2]string{rate, fmt.Sprint(throttledRate)})
+	s.ClientAt(id, "limit", func(c *script.Client) {
+		c.Alter(kmsg.ConfigResourceTypeBroker, fmt.Sprint(id), [2]string{rate, fmt.Sprint(throttledRate)})
 	})
 }
 
@@ -212,19 +204,16 @@ func setRate(s *script.Script, id int32, rate string) {
 func checkThrottle(s *script.Script, name string, setting [2]string) {
 	topic := s.ReplicatedTopic(name, []int32{4, 5}, setting)
 	s.Produce(4, topic, -1, 1, nil)
-	s.ClientAt(4, "produce", func(t *task.T, p *client.Plain) {
+	s.ClientAt(4, "produce", func(c *script.Client) {
 		for i := range throttledRecords {
-			a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, throttledBytes, i))
-			if !s.NoError(err, "produce") || !s.ExpectCode(a.Code, nil, "produce") {
-				return
-			}
+			c.Write(topic, 0, -1, c.Batch(1, throttledBytes, i))
 		}
 	})
 	s.Reassign(topic, []int32{4, 5, 6})
 	began := s.World.Now()
 	for range 10 {
 		s.Wait(2 * time.Second)
-		awaitProduce(s, startProduce(s, 4, topic), nil, "a Produce request that waits only for ISR members")
+		s.AwaitResponse(startProduce(s, 4, topic), time.Second, nil, "a Produce request that waits only for ISR members")
 	}
 	s.Until(name+" has its third replica", 2*time.Minute, func() bool { return len(s.Partition(topic).ISR) == 3 })
 	took := s.World.Now().Sub(began)
@@ -252,7 +241,7 @@ func ledReassignment(r *harness.Run) {
 		s.Kill(5)
 		s.AwaitISR(topic, 1)
 		s.Kill(6)
-		s.Until("nobody leads", 20*time.Second, func() bool { return s.Partition(topic).Leader == -1 })
+		s.AwaitNoLeader(topic)
 		p := s.Partition(topic)
 		s.Must(slices.Equal(p.ISR, []int32{6}) && slices.Equal(p.Removing, []int32{5}), checker.StepsSucceed,
 			"the ISR is %v and %v is being removed, want [6] and [5]", p.ISR, p.Removing)

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/harness"
@@ -27,8 +26,8 @@ func missedDeletion(r *harness.Run) {
 		s.Produce(4, unclean, -1, 3, nil)
 		s.Stop(5)
 		s.Produce(4, unclean, -1, 7, nil)
-		deleteBelow(s, 4, eligible, 7)
-		deleteBelow(s, 4, unclean, 7)
+		s.DeleteRecordsAt(4, eligible, 7)
+		s.DeleteRecordsAt(4, unclean, 7)
 		s.Stop(4)
 		s.Start(5)
 		for _, topic := range []*client.Topic{eligible, unclean} {
@@ -52,16 +51,14 @@ func forgottenDeletion(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("orders", []int32{4, 5})
 		s.Produce(4, topic, -1, 10, nil)
-		deleteBelow(s, 4, topic, 7)
+		s.DeleteRecordsAt(4, topic, 7)
 		for _, id := range []int32{5, 4} {
 			s.Stop(id)
 			s.Node(id).Disk.RemoveFile("/data/log-start-offset-checkpoint")
 		}
 		s.Start(5)
-		s.ClientAt(5, "fetch", func(t *task.T, p *client.Plain) {
-			f, err := p.Fetch(t, topic, 0, 11, 0, -1)
-			s.Must(err == nil && len(f.Batches) == 0, checker.ValidLogStart, "the follower serves %d deleted batches (%v)", len(f.Batches), err)
-		})
+		served := s.FetchAt(5, topic, 0).Batches
+		s.Must(len(served) == 0, checker.ValidLogStart, "the follower serves %d deleted batches", len(served))
 		s.Start(4)
 		s.AwaitISR(topic, 2)
 		expectStart(s, 4, topic, 7)
@@ -69,20 +66,14 @@ func forgottenDeletion(r *harness.Run) {
 	})
 }
 
-func deleteBelow(s *script.Script, id int32, topic *client.Topic, offset int64) {
-	s.ClientAt(id, "delete records", func(t *task.T, p *client.Plain) {
-		s.ExpectCode(s.DeleteRecords(t, p, topic, offset), nil, "delete records")
-	})
-}
-
 func expectStart(s *script.Script, id int32, topic *client.Topic, start int64) {
 	s.Wait(time.Second)
-	s.ClientAt(id, "fetch", func(t *task.T, p *client.Plain) {
-		f, err := p.Fetch(t, topic, 0, 11, 0, -1)
-		deleted := err == nil && f.Code == kerr.OffsetOutOfRange.Code
-		s.Must(deleted, checker.ValidLogStart, "node %d answers %s for a deleted offset of %s (%v)", id, client.CodeName(f.Code), topic.Name, err)
-		f, err = p.Fetch(t, topic, 0, 11, start, -1)
-		s.Must(err == nil && f.LogStart == start, checker.ValidLogStart, "%s starts at %d on node %d, want %d (%v)", topic.Name, f.LogStart, id, start, err)
+	s.ClientAt(id, "fetch", func(c *script.Client) {
+		f := c.Fetch(topic, 0)
+		deleted := f.ErrorCode == kerr.OffsetOutOfRange.Code
+		s.Must(deleted, checker.ValidLogStart, "node %d answers %s for a deleted offset of %s", id, client.CodeName(f.ErrorCode), topic.Name)
+		f = c.Fetch(topic, start)
+		s.Must(f.LogStartOffset == start, checker.ValidLogStart, "%s starts at %d on node %d, want %d", topic.Name, f.LogStartOffset, id, start)
 	})
 }
 
@@ -106,8 +97,8 @@ func missedTombstone(r *harness.Run) {
 func damagedTombstone(r *harness.Run) {
 	r.Set("log.scrub.interval.ms", "1000")
 	withDeletedKey(r, func(s *script.Script, _ *client.Topic, deleteKey func()) {
-		s.ClientAt(5, "pause compaction", func(t *task.T, p *client.Plain) {
-			s.AlterConfigsOn(t, p, kmsg.ConfigResourceTypeBroker, "5", [2]string{"log.cleaner.threads", "0"})
+		s.ClientAt(5, "pause compaction", func(c *script.Client) {
+			c.Alter(kmsg.ConfigResourceTypeBroker, "5", [2]string{"log.cleaner.threads", "0"})
 		})
 		deleteKey()
 		const path = "/data/users-0/00000000000000000000.log"
@@ -179,9 +170,7 @@ func divergedInCompactedStart(r *harness.Run) {
 		awaitLeader(5)
 		write(5, -1, "kept", 10)
 		s.Wait(10 * time.Second)
-		s.ClientAt(5, "delete", func(t *task.T, p *client.Plain) {
-			s.ExpectCode(s.DeleteRecords(t, p, topic, start), nil, "DeleteRecords")
-		})
+		s.DeleteRecordsAt(5, topic, start)
 		s.Start(6)
 		s.AwaitISR(topic, 2)
 
@@ -208,29 +197,26 @@ func divergedInCompactedStart(r *harness.Run) {
 func copyDisk(s *script.Script, n *harness.Server) (restore func()) {
 	backup := n.Disk.Backup("")
 	return func() {
-		n.Disk.Wipe()
-		n.Disk.SetCapacity(harness.DiskBytes)
-		s.Monitor.Wiped(n.Node)
+		s.WipeDisk(n.ID)
 		n.Disk.Restore(backup)
 	}
 }
 
 // writeKey writes one record to partition 0 of the topic on node id.
 func writeKey(s *script.Script, id int32, topic *client.Topic, acks int16, key string, value []byte) {
-	s.ClientAt(id, "produce", func(t *task.T, p *client.Plain) {
-		batch := client.Encode(script.NoProducer, []client.Record{{Timestamp: t.UnixMilli(), Key: []byte(key), Value: value}})
-		a, err := p.Produce(t, topic, 0, 9, acks, batch)
-		_ = s.NoError(err, "produce") && s.ExpectCode(a.Code, nil, "produce")
+	s.ClientAt(id, "produce", func(c *script.Client) {
+		batch := client.Encode(client.NoProducer, []client.Record{{Timestamp: c.T.UnixMilli(), Key: []byte(key), Value: value}})
+		c.Write(topic, 0, acks, batch)
 	})
 }
 
 // readKeys fetches the offsets [start, end) of the topic's partition 0 from node id, and returns the keys of the
 // records.
 func readKeys(s *script.Script, id int32, topic *client.Topic, start, end int64) (keys []string) {
-	s.ClientAt(id, "fetch", func(t *task.T, p *client.Plain) {
-		for next := start; next < end && !s.Failed; {
-			f, err := p.Fetch(t, topic, 0, 11, next, -1)
-			s.Must(err == nil && len(f.Batches) > 0, checker.StepsSucceed, "no batch at offset %d: %s (%v)", next, client.CodeName(f.Code), err)
+	s.ClientAt(id, "fetch", func(c *script.Client) {
+		for next := start; next < end; {
+			f := c.Fetch(topic, next)
+			s.Must(len(f.Batches) > 0, checker.StepsSucceed, "no batch at offset %d: %s", next, client.CodeName(f.ErrorCode))
 			for _, b := range f.Batches {
 				records, _ := b.Records()
 				for _, x := range records {

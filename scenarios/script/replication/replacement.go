@@ -13,14 +13,7 @@ import (
 
 // In replacedLastReplica, all replicas crash, and the last one in sync returns first, with a new disk.
 func replacedLastReplica(r *harness.Run) {
-	loseLastReplica(r, func(s *script.Script) {
-		n := s.Node(4)
-		s.Kill(4)
-		n.Disk.Wipe()
-		n.Disk.SetCapacity(harness.DiskBytes)
-		s.Monitor.Wiped(n.Node)
-		s.Failed = s.Failed || !s.Cluster.Format(n)
-	})
+	loseLastReplica(r, func(s *script.Script) { s.ReplaceDisk(4) })
 }
 
 // In deletedLastReplica, the last replica in sync stops cleanly, and returns without its folder.
@@ -58,9 +51,8 @@ func replacedMetadataDisk(r *harness.Run) {
 		s.Monitor.Quorum.Forget(4)
 		spec, err := s.Cluster.FormatSpec(n)
 		spec.IgnoreFormatted = true
-		if !s.NoError(err, "format") || !s.NoError(n.Format(spec), "format") {
-			return
-		}
+		s.NoError(err, "format")
+		s.NoError(n.Format(spec), "format")
 		s.Start(4)
 		for _, topic := range topics {
 			s.AwaitISR(topic, 2)

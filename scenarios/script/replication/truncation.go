@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
@@ -49,7 +48,7 @@ func shortenedReplica(r *harness.Run) {
 		s.Produce(4, topic, -1, 10, nil)
 		s.Disconnect(5, 4, 6)
 		s.Produce(4, topic, 1, 2, nil)
-		s.Until("node 6 replicates records that node 5 lacks", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 12 })
+		s.AwaitLogEnd(6, topic, 12)
 		s.Kill(4, 6)
 		s.Reconnect()
 		s.AwaitLeader(topic, 5)
@@ -63,13 +62,7 @@ func shortenedReplica(r *harness.Run) {
 
 // electPreferred requests a preferred leader election for all partitions.
 func electPreferred(s *script.Script) {
-	s.ClientAt(1, "elect", func(t *task.T, p *client.Plain) {
-		req := kmsg.NewPtrElectLeadersRequest()
-		req.Version = 2
-		req.TimeoutMillis = 10_000
-		_, err := p.Call(t, req)
-		s.NoError(err, "elect")
-	})
+	s.ClientAt(1, "elect", func(c *script.Client) { c.Call(&kmsg.ElectLeadersRequest{Version: 2, TimeoutMillis: 10_000}) })
 }
 
 // twoFailovers checks KIP-279 (KAFKA-6361). Replica A has more records of the first epoch than replica B. B is
@@ -82,7 +75,7 @@ func twoFailovers(r *harness.Run) {
 		s.Produce(4, topic, -1, 10, nil)
 		s.Disconnect(5, 4, 6)
 		s.Produce(4, topic, 1, 5, nil)
-		s.Until("node 6 replicates the records", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 15 })
+		s.AwaitLogEnd(6, topic, 15)
 		s.Kill(4)
 		s.AwaitLeader(topic, 5)
 		expectEpochStart(s, 5, topic, 10)
@@ -131,20 +124,14 @@ func readAfterTruncation(r *harness.Run) {
 		s.Disconnect(4, 1, 2, 3)
 		s.AwaitLeader(topic, 5)
 		s.Produce(5, topic, -1, 1, nil)
-		s.ClientAt(5, "produce", func(t *task.T, p *client.Plain) {
-			_, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 3, 200, 0))
-			s.NoError(err, "produce")
-		})
+		s.ClientAt(5, "produce", func(c *script.Client) { c.Produce(topic, 0, -1, c.Batch(3, 200, 0)) })
 		s.Reconnect()
 		s.AwaitEqualLogs(topic, 6)
 		electPreferred(s)
 		s.AwaitLeader(topic, 4)
 		s.Wait(2 * time.Second)
-		s.ClientAt(4, "fetch", func(t *task.T, p *client.Plain) {
-			got, err := p.Fetch(t, topic, 0, 11, 4, -1)
-			aligned := err == nil && len(got.Batches) > 0 && got.Batches[0].Base == 3
-			s.Must(aligned, checker.FetchesComplete, "a fetch at offset 4 does not begin with the batch at offset 3: %v", err)
-		})
+		got := s.FetchAt(4, topic, 4).Batches
+		s.Must(len(got) > 0 && got[0].Base == 3, checker.FetchesComplete, "a fetch at offset 4 does not begin with the batch at offset 3")
 	})
 }
 
@@ -160,7 +147,7 @@ func unknownEpoch(r *harness.Run) {
 		s.Stop(4)
 		s.AwaitLeader(topic, 5)
 		s.Produce(5, topic, 1, 10, nil)
-		s.Until("node 6 replicates the records", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 20 })
+		s.AwaitLogEnd(6, topic, 20)
 		s.Disconnect(4, 5, 6)
 		s.Start(4)
 		s.Stop(6)
@@ -181,18 +168,11 @@ func unknownEpoch(r *harness.Run) {
 // its first append (KAFKA-7415).
 func expectEpochStart(s *script.Script, id int32, topic *client.Topic, at int64) {
 	epoch := s.Partition(topic).LeaderEpoch
-	s.ClientAt(id, "OffsetForLeaderEpoch", func(t *task.T, p *client.Plain) {
-		var got kmsg.OffsetForLeaderEpochResponseTopicPartition
-		script.RetryWhileStale(t, func() int16 {
-			resp, err := p.Call(t, wire.EpochEnds(4, topic.Name, 0, -1, epoch))
-			if s.NoError(err, "OffsetForLeaderEpoch") {
-				got = resp.(*kmsg.OffsetForLeaderEpochResponse).Topics[0].Partitions[0]
-			}
-			return got.ErrorCode
-		})
-		_ = s.ExpectCode(got.ErrorCode, nil, "OffsetForLeaderEpoch") &&
-			s.Must(got.LeaderEpoch == epoch && got.EndOffset == at, checker.ValidEpochCache,
-				"OffsetForLeaderEpoch for epoch %d returns epoch %d with end offset %d, want end offset %d", epoch, got.LeaderEpoch, got.EndOffset, at)
+	s.ClientAt(id, "OffsetForLeaderEpoch", func(c *script.Client) {
+		got := c.CallFresh(wire.EpochEnds(4, topic.Name, 0, -1, epoch)).Topics[0].Partitions[0]
+		s.ExpectCode(got.ErrorCode, nil, "OffsetForLeaderEpoch")
+		s.Must(got.LeaderEpoch == epoch && got.EndOffset == at, checker.ValidEpochCache,
+			"OffsetForLeaderEpoch for epoch %d returns epoch %d with end offset %d, want end offset %d", epoch, got.LeaderEpoch, got.EndOffset, at)
 	})
 }
 
@@ -246,11 +226,13 @@ func fencedReaders(r *harness.Run) {
 		leader := p.Leader
 		now := p.LeaderEpoch
 		s.Produce(leader, topic, -1, 3, nil)
-		ask := func(id int32, offset int64, current, last int32, want *kerr.Error) (got client.Fetched) {
-			s.ClientAt(id, "fetch", func(t *task.T, p *client.Plain) {
-				var err error
-				got, err = p.FetchAfter(t, topic, 0, offset, current, last)
-				_ = s.NoError(err, "fetch") && s.ExpectCode(got.Code, want, "fetch")
+		ask := func(id int32, offset int64, current, last int32, want *kerr.Error) (got script.Fetched) {
+			s.ClientAt(id, "fetch", func(c *script.Client) {
+				req, part := c.FetchRequest(topic, 0, offset, 0)
+				req.Version = 12
+				part.CurrentLeaderEpoch, part.LastFetchedEpoch = current, last
+				got = c.FetchWith(req)
+				s.ExpectCode(got.ErrorCode, want, "fetch")
 			})
 			return got
 		}
@@ -259,17 +241,16 @@ func fencedReaders(r *harness.Run) {
 		ask(4, 10, now, before, kerr.UnknownLeaderEpoch)
 		ask(11-leader, 10, before, before, kerr.FencedLeaderEpoch) // 11-leader is the follower, node 5 or 6; followers also fence old epochs (KIP-392)
 		got := ask(leader, 10, now, before, nil)
-		continues := got.DivergingEpoch < 0 && len(got.Batches) == 3
+		continues := got.DivergingEpoch.Epoch < 0 && len(got.Batches) == 3
 		s.Must(continues, checker.ReadRecordsStay,
 			"a fetch at the divergence point gets %d batches and the diverging epoch %d, want 3 batches and no divergence",
-			len(got.Batches), got.DivergingEpoch)
+			len(got.Batches), got.DivergingEpoch.Epoch)
 		got = ask(leader, 12, now, before, nil)
-		s.Must(got.DivergingEpoch == before && got.DivergingEnd == 10 && len(got.Batches) == 0, checker.ReadRecordsStay,
+		s.Must(got.DivergingEpoch.Epoch == before && got.DivergingEpoch.EndOffset == 10 && len(got.Batches) == 0, checker.ReadRecordsStay,
 			"a fetch beyond the divergence point gets the diverging epoch %d with end offset %d and %d batches, want the old epoch, 10 and none",
-			got.DivergingEpoch, got.DivergingEnd, len(got.Batches))
-		s.ClientAt(leader, "epochs", func(t *task.T, p *client.Plain) {
-			epoch, end, code, err := client.EpochEnd(t, p.Env, p.Conn, topic, 0, before)
-			_ = s.NoError(err, "epochs") && s.ExpectCode(code, nil, "epochs")
+			got.DivergingEpoch.Epoch, got.DivergingEpoch.EndOffset, len(got.Batches))
+		s.ClientAt(leader, "epochs", func(c *script.Client) {
+			epoch, end := c.EpochEnd(topic, before)
 			s.Must(epoch == before && end == 10, checker.ValidEpochCache,
 				"OffsetForLeaderEpoch returns epoch %d with end offset %d, want the old epoch and 10", epoch, end)
 		})

@@ -7,11 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/node/coord"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/harness"
-	"seedlog/scenarios/observers/wiretap"
 	"seedlog/scenarios/script"
 )
 
@@ -31,27 +29,18 @@ func (request unwritten) isolatedTxnCoordinator(r *harness.Run) {
 		s.ReplicatedTopic(coord.TxnTopic, []int32{4, 5, 6})
 		s.ReplicatedTopic("orders", []int32{4, 5, 6})
 		s.Wait(time.Second) // give the coordinator time to load its partition
-		call := func(req kmsg.Request) (resp kmsg.Response, code int16) {
-			s.ClientAt(4, "producer", func(t *task.T, p *client.Plain) {
-				var err error
-				resp, err = p.Conn.Call(t, req, t.Now().Add(time.Minute))
-				if s.NoError(err, kmsg.NameForKey(req.Key())) {
-					code = wiretap.FirstError(resp)
-				}
+		call := func(req kmsg.Request) (code int16) {
+			s.ClientAt(4, "producer", func(c *script.Client) {
+				c.Plain.RequestTimeout = time.Minute
+				code = c.Code(req)
 			})
-			return resp, code
+			return code
 		}
-		expect := func(req kmsg.Request, want *kerr.Error) (kmsg.Response, bool) {
-			resp, code := call(req)
-			return resp, resp != nil && s.ExpectCode(code, want, kmsg.NameForKey(req.Key()))
-		}
+		expect := func(req kmsg.Request, want *kerr.Error) { s.ExpectCode(call(req), want, kmsg.NameForKey(req.Key())) }
 		id := "payments"
 		initID := &kmsg.InitProducerIDRequest{Version: 4, TransactionalID: &id, TransactionTimeoutMillis: 600_000, ProducerID: -1, ProducerEpoch: -1}
-		resp, ok := expect(initID, nil)
-		if !ok {
-			return
-		}
-		p := resp.(*kmsg.InitProducerIDResponse)
+		var p *kmsg.InitProducerIDResponse
+		s.ClientAt(4, "producer", func(c *script.Client) { p = c.Succeed(initID) })
 		add := &kmsg.AddPartitionsToTxnRequest{
 			Version: 3, TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
 			Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "orders", Partitions: []int32{0}}},
@@ -70,7 +59,7 @@ func (request unwritten) isolatedTxnCoordinator(r *harness.Run) {
 		}
 		expect(req, want)
 		s.Disconnect(4, 1, 2, 3, 5, 6)
-		_, code := call(req)
+		code := call(req)
 		s.Must(kerr.IsRetriable(kerr.ErrorForCode(code)), checker.ClientsSurvive,
 			"an isolated coordinator answers %s with %s", kmsg.NameForKey(req.Key()), client.CodeName(code))
 		s.Reconnect()

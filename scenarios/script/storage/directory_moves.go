@@ -6,10 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
@@ -25,15 +23,9 @@ func otherDir(dir string) string {
 }
 
 // moveReplica asks a broker to move its replica of partition 0 to the given log directory.
-func moveReplica(s *script.Script, t *task.T, p *client.Plain, topic *client.Topic, to string) {
-	resp, err := p.Call(t, wire.MoveReplica(2, topic.Name, 0, to))
-	if !s.NoError(err, "AlterReplicaLogDirs") {
-		return
-	}
-	r := resp.(*kmsg.AlterReplicaLogDirsResponse)
-	if s.Must(len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1, checker.KafkaErrorCodes, "AlterReplicaLogDirs for one partition returns %+v", r) {
-		s.ExpectCode(r.Topics[0].Partitions[0].ErrorCode, nil, "AlterReplicaLogDirs")
-	}
+func moveReplica(c *script.Client, topic *client.Topic, to string) {
+	r := c.Succeed(wire.MoveReplica(2, topic.Name, 0, to))
+	c.Must(len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1, checker.KafkaErrorCodes, "AlterReplicaLogDirs for one partition returns %+v", r)
 }
 
 // movedReplica moves a sole replica between directories under load, with a kill or power loss at a random
@@ -53,35 +45,28 @@ func movedReplica(r *harness.Run) {
 		fill(10)
 		for range 12 {
 			dir, _, _ := script.LocateReplica(b, "t-0")
-			s.Client("move", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, otherDir(dir)) })
+			s.Client("move", func(c *script.Client) { moveReplica(c, topic, otherDir(dir)) })
 			if rng.IntN(2) == 0 {
 				fill(1 + rng.IntN(5))
 			}
 			s.Wait(harness.LogUniform(rng, 100*time.Microsecond, 100*time.Millisecond))
 			s.Broker.Disk.SetPower(simdisk.Power{None: 1, Prefix: 1, Holes: 1, SizeAhead: 300, Garbage: 300})
-			if s.Failed || !s.CrashAndRestart(rng.IntN(3) > 0) {
-				return
-			}
+			s.CrashAndRestart(rng.IntN(3) > 0)
 			s.Must(s.EndOffset(topic) == written, checker.RecoveryKeepsPrefix,
 				"a synced log of %d records ends at %d after a crash during its move", written, s.EndOffset(topic))
-			if _, _, logs := script.LocateReplica(b, "t-0"); !s.Must(logs == 1, checker.FilesMatchTopicID, "the replica is in %d directories, want 1", logs) {
-				return
-			}
+			_, _, logs := script.LocateReplica(b, "t-0")
+			s.Must(logs == 1, checker.FilesMatchTopicID, "the replica is in %d directories, want 1", logs)
 			fill(1 + rng.IntN(5))
 		}
 		awaitMove(s, b, topic, func() bool { _, copied, _ := script.LocateReplica(b, "t-0"); return !copied })
 		dir, _, _ := script.LocateReplica(b, "t-0")
-		s.Client("move", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, otherDir(dir)) })
+		s.Client("move", func(c *script.Client) { moveReplica(c, topic, otherDir(dir)) })
 		awaitMove(s, b, topic, func() bool { now, copied, _ := script.LocateReplica(b, "t-0"); return now == otherDir(dir) && !copied })
 		fill(3)
-		if s.Failed || !s.RestartBroker() {
-			return
-		}
+		s.RestartBroker()
 		s.Must(s.EndOffset(topic) == written, checker.RecoveryKeepsPrefix, "a log of %d records ends at %d after a clean shutdown", written, s.EndOffset(topic))
 		s.Must(s.World.Probes()["move-done"] > 0, checker.StepsSucceed, "nothing moved")
-		if !s.Failed && s.StopBroker() {
-			s.CheckLogs()
-		}
+		s.StopAndCheckLogs()
 	})
 }
 
@@ -95,7 +80,7 @@ func leftoverFolder(r *harness.Run) {
 		b := s.ServerOn(s.Broker)
 		from, to := script.ThreeDirs[1], script.ThreeDirs[2]
 		move := func(dir string) {
-			s.Client("move", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, dir) })
+			s.Client("move", func(c *script.Client) { moveReplica(c, topic, dir) })
 			s.Wait(5 * time.Second)
 		}
 		failOnce := func(prefix string) {
@@ -108,29 +93,24 @@ func leftoverFolder(r *harness.Run) {
 		s.Fill(topic, 5)
 		_, _, logs := script.LocateReplica(b, "t-0")
 		failOnce(to + "/meta.properties")
-		if !s.Must(logs == 2, checker.StepsSucceed, "the replica has %d folders, want 2", logs) || !s.CrashAndRestart(false) {
-			return
-		}
+		s.Must(logs == 2, checker.StepsSucceed, "the replica has %d folders, want 2", logs)
+		s.CrashAndRestart(false)
 		s.Wait(5 * time.Second)
-		s.Client("read", func(t *task.T, p *client.Plain) {
-			if got, err := p.Fetch(t, topic, 0, 11, 0, -1); s.NoError(err, "fetch") {
-				s.Must(got.Code != 0, checker.AckedRecordsStay, "a log of 20 acknowledged records is served up to offset %d", got.HighWatermark)
-			}
+		s.Client("read", func(c *script.Client) {
+			got := c.Fetch(topic, 0)
+			s.Must(got.ErrorCode != 0, checker.AckedRecordsStay, "a log of 20 acknowledged records is served up to offset %d", got.HighWatermark)
 		})
-		if !s.Failed && s.CrashAndRestart(false) {
-			s.Must(s.EndOffset(topic) == 20, checker.AckedRecordsStay, "a log of 20 acknowledged records ends at %d", s.EndOffset(topic))
-		}
+		s.CrashAndRestart(false)
+		s.Must(s.EndOffset(topic) == 20, checker.AckedRecordsStay, "a log of 20 acknowledged records ends at %d", s.EndOffset(topic))
 	})
 }
 
 // awaitMove runs the simulation until over() reports that the move of the topic's partition 0 on broker b has
 // ended. It fails the scenario if that takes more than 30 seconds.
 func awaitMove(s *script.Script, b *harness.Server, topic *client.Topic, over func() bool) {
-	if !s.Failed {
-		dir, copied, logs := script.LocateReplica(b, topic.Name+"-0")
-		s.Must(s.World.Run(func() bool { return s.Aborted() || over() }, 30*time.Second) && !s.Aborted(), checker.Liveness,
-			"the move of %s-0 does not complete: directory %s, future replica: %v, %d logs", topic.Name, dir, copied, logs)
-	}
+	dir, copied, logs := script.LocateReplica(b, topic.Name+"-0")
+	s.Must(s.World.Run(func() bool { return s.Aborted() || over() }, 30*time.Second) && !s.Aborted(), checker.Liveness,
+		"the move of %s-0 does not complete: directory %s, future replica: %v, %d logs", topic.Name, dir, copied, logs)
 }
 
 // movedFollower checks truncation of a future replica (KIP-101). An isolated leader copies its unreplicated
@@ -150,7 +130,7 @@ func movedFollower(r *harness.Run) {
 		s.Disconnect(4, 1, 2, 3, 5, 6)
 		s.Produce(4, topic, 1, 8, nil)
 		dir, _, _ := script.LocateReplica(s.Node(4), "cut-0")
-		s.ClientAt(4, "move", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, otherDir(dir)) })
+		s.ClientAt(4, "move", func(c *script.Client) { moveReplica(c, topic, otherDir(dir)) })
 		s.Wait(2 * time.Second)
 		_, copied, _ := script.LocateReplica(s.Node(4), "cut-0")
 		s.Must(copied, checker.StepsSucceed, "no future replica is created")
@@ -180,7 +160,7 @@ func unfinishedMove(r *harness.Run) {
 		// The broker will restart without the replica's directory, but it cannot start without TwoDirs[0], which holds
 		// the metadata log. So first move the replica out of TwoDirs[0].
 		if dir, _, _ := script.LocateReplica(b, "t-0"); dir == script.TwoDirs[0] {
-			s.Client("move away", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, script.TwoDirs[1]) })
+			s.Client("move away", func(c *script.Client) { moveReplica(c, topic, script.TwoDirs[1]) })
 			awaitMove(s, b, topic, func() bool {
 				now, copied, _ := script.LocateReplica(b, "t-0")
 				return now == script.TwoDirs[1] && !copied
@@ -188,33 +168,29 @@ func unfinishedMove(r *harness.Run) {
 		}
 		isFutureSegment := func(path string) bool { return strings.Contains(path, "-future/") && strings.HasSuffix(path, ".log") }
 		s.Broker.Disk.HoldFor(simdisk.OpSync, time.Minute, isFutureSegment)
-		s.Client("move", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, script.TwoDirs[0]) })
+		s.Client("move", func(c *script.Client) { moveReplica(c, topic, script.TwoDirs[0]) })
 		s.Wait(5 * time.Second)
 		dir, copied, logs := script.LocateReplica(b, "t-0")
 		moving := dir == script.TwoDirs[1] && copied && logs == 1
-		if !s.Must(moving, checker.StepsSucceed, "unexpected state of the move: the log is in %s, future replica: %v", dir, copied) {
-			return
-		}
+		s.Must(moving, checker.StepsSucceed, "unexpected state of the move: the log is in %s, future replica: %v", dir, copied)
 		s.CrashBroker(false)
 		s.Broker.Disk.HoldFor(simdisk.OpSync, 0, nil)
 		produce := func(what string, want *kerr.Error) {
-			s.Client(what, func(t *task.T, p *client.Plain) {
-				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 100, 0))
+			s.Client(what, func(c *script.Client) {
+				a := c.Produce(topic, 0, -1, c.Batch(1, 100, 0))
 				// Retry, because the broker has just restarted and may not lead the partition yet.
-				for i := 0; err == nil && a.Code == kerr.NotLeaderForPartition.Code && i < 100; i++ {
-					t.Sleep(t.Now().Add(50 * time.Millisecond))
-					a, err = p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 100, 0))
+				for i := 0; a.Code == kerr.NotLeaderForPartition.Code && i < 100; i++ {
+					c.Sleep(50 * time.Millisecond)
+					a = c.Produce(topic, 0, -1, c.Batch(1, 100, 0))
 				}
-				if s.NoError(err, what) && s.ExpectCode(a.Code, want, what) {
-					s.Must(a.Code != 0 || a.Base == 10, checker.AckedRecordsStay, "the next record gets offset %d, but 10 records were acknowledged", a.Base)
-				}
+
+				s.ExpectCode(a.Code, want, what)
+				s.Must(a.Code != 0 || a.Base == 10, checker.AckedRecordsStay, "the next record gets offset %d, but 10 records were acknowledged", a.Base)
 			})
 		}
 		b.Settings["log.dirs"] = script.TwoDirs[0]
 		for range 2 { // by the second start, the controller has recorded the replica as lost
-			if s.Failed || !s.StartBroker() {
-				return
-			}
+			s.StartBroker()
 			produce("without the directory", kerr.KafkaStorageError)
 			s.Wait(time.Second)
 			s.CrashBroker(false)
@@ -223,19 +199,16 @@ func unfinishedMove(r *harness.Run) {
 		in := s.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.ReadError, Match: func(path string) bool {
 			return path == script.TwoDirs[1]+"/meta.properties"
 		}})
-		if s.Failed || !s.StartBroker() {
-			return
-		}
+		s.StartBroker()
 		produce("with the directory offline", kerr.KafkaStorageError)
 		s.Must(in.Fired, checker.StepsSucceed, "the read fault in %s did not fire", script.TwoDirs[1])
-		if !s.Failed && s.CrashAndRestart(false) {
-			produce("with the directory", nil)
-			awaitMove(s, b, topic, func() bool {
-				now, copied, _ := script.LocateReplica(b, "t-0")
-				return now == script.TwoDirs[0] && !copied
-			})
-			s.Must(s.EndOffset(topic) == 11, checker.AckedRecordsStay, "a log of 11 records ends at %d after its move", s.EndOffset(topic))
-		}
+		s.CrashAndRestart(false)
+		produce("with the directory", nil)
+		awaitMove(s, b, topic, func() bool {
+			now, copied, _ := script.LocateReplica(b, "t-0")
+			return now == script.TwoDirs[0] && !copied
+		})
+		s.Must(s.EndOffset(topic) == 11, checker.AckedRecordsStay, "a log of 11 records ends at %d after its move", s.EndOffset(topic))
 	})
 }
 
@@ -250,11 +223,11 @@ func sentOn(r *harness.Run) {
 		s.Fill(topic, 12)
 		from, _, _ := script.LocateReplica(b, "t-0")
 		to := slices.DeleteFunc(slices.Clone(script.ThreeDirs), func(d string) bool { return d == from })
-		s.Client("move", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, to[0]) })
+		s.Client("move", func(c *script.Client) { moveReplica(c, topic, to[0]) })
 		s.Wait(time.Second)
 		dir, copied, _ := script.LocateReplica(b, "t-0")
 		s.Must(dir == from && copied, checker.StepsSucceed, "unexpected state of the move: the log is in %s, future replica: %v", dir, copied)
-		s.Client("move elsewhere", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, to[1]) })
+		s.Client("move elsewhere", func(c *script.Client) { moveReplica(c, topic, to[1]) })
 		awaitMove(s, b, topic, func() bool {
 			now, copied, logs := script.LocateReplica(b, "t-0")
 			return now == to[1] && !copied && logs == 1

@@ -31,15 +31,12 @@ func unreadableDirectory(r *harness.Run) {
 			s.Produce(6, topic, -1, 3, nil)
 		}
 		here, away := in[script.TwoDirs[0]], in[script.TwoDirs[1]]
-		if !s.Must(here != nil && away != nil, checker.StepsSucceed, "all logs are in one directory") || !s.Stop(6) {
-			return
-		}
+		s.Must(here != nil && away != nil, checker.StepsSucceed, "all logs are in one directory")
+		s.Stop(6)
 		fault := b.Disk.Arm(&simdisk.Injection{Fault: simdisk.ReadError, Match: func(path string) bool {
 			return path == script.TwoDirs[1]+"/meta.properties"
 		}})
-		if !s.Must(s.Start(6), checker.DiskFailureSurvived, "node 6 does not start with an unreadable log directory: %v", s.ExitError()) {
-			return
-		}
+		s.Start(6)
 		s.Must(fault.Fired, checker.StepsSucceed, "the read fault in %s did not fire", script.TwoDirs[1])
 		s.AwaitISR(here, 3)
 		s.AwaitLeader(away, 4, 5)
@@ -84,12 +81,10 @@ func failedFsync(r *harness.Run) {
 		s.Fill(topic, 5)
 		isLog := func(path string) bool { return strings.HasSuffix(path, "/t-0/00000000000000000000.log") }
 		in := s.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.SyncForgets, Match: isLog})
-		s.Client("produce while an fsync fails", func(t *task.T, p *client.Plain) {
+		s.Client("produce while an fsync fails", func(c *script.Client) {
 			for i := range 4 {
-				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 2, 100, i))
-				if s.NoError(err, "produce") {
-					s.Must(a.Code != 0, checker.NoAckAfterDiskFailure, "batch %d was acknowledged after the fsync failed", i)
-				}
+				a := c.Produce(topic, 0, -1, c.Batch(2, 100, i))
+				s.Must(a.Code != 0, checker.NoAckAfterDiskFailure, "batch %d was acknowledged after the fsync failed", i)
 			}
 		})
 		s.Must(in.Fired, checker.StepsSucceed, "no fsync failed")
@@ -98,17 +93,14 @@ func failedFsync(r *harness.Run) {
 		// too.
 		end := int64(10)
 		if s.Rand("how").IntN(2) == 0 {
-			if !s.CrashAndRestart(false) {
-				return
-			}
+			s.CrashAndRestart(false)
 			end = s.EndOffset(topic)
-			s.Broker.Disk.SetPower(simdisk.Power{None: 1})
+			s.Broker.Disk.SetPower(script.LoseAll)
 		}
-		if s.CrashAndRestart(true) {
-			s.Must(s.EndOffset(topic) >= end, checker.NoAckAfterDiskFailure,
-				"%d records were acknowledged as synced, or served after a recovery; the log ends at %d", end, s.EndOffset(topic))
-			s.Fill(topic, 1)
-		}
+		s.CrashAndRestart(true)
+		s.Must(s.EndOffset(topic) >= end, checker.NoAckAfterDiskFailure,
+			"%d records were acknowledged as synced, or served after a recovery; the log ends at %d", end, s.EndOffset(topic))
+		s.Fill(topic, 1)
 	})
 }
 
@@ -123,28 +115,23 @@ func writeError(r *harness.Run) {
 		in := s.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: func(path string) bool {
 			return strings.HasPrefix(path, victim+"/t-") && strings.HasSuffix(path, ".log")
 		}})
-		c := &script.ConcurrentClients{Script: s}
+		clients := &script.ConcurrentClients{Script: s}
 		for i := range topic.Partitions {
-			c.Spawn("wait", 1, func(t *task.T, p *client.Plain, _ int) error {
-				_, err := p.Await(t, topic, i, 2, script.ResponseDeadline)
-				return err
-			})
+			clients.Spawn("wait", 1, func(c *script.Client, _ int) { c.Await(topic, i, 2, script.ResponseDeadline) })
 		}
 		s.Wait(100 * time.Millisecond)
-		s.Client("produce while a write fails", func(t *task.T, p *client.Plain) {
+		s.Client("produce while a write fails", func(c *script.Client) {
 			bad := 0
 			good := 0
 			for round := range 2 {
 				bad = 0
 				good = 0
 				for i := range topic.Partitions {
-					a, err := p.Produce(t, topic, i, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 2, 100, round))
-					if !s.NoError(err, "produce") {
-						return
-					}
+					a := c.Produce(topic, i, -1, c.Batch(2, 100, round))
 					if a.Code == 0 {
 						good++
-					} else if s.ExpectCode(a.Code, kerr.KafkaStorageError, "produce to the failed directory") {
+					} else {
+						s.ExpectCode(a.Code, kerr.KafkaStorageError, "produce to the failed directory")
 						bad++
 					}
 				}
@@ -152,11 +139,10 @@ func writeError(r *harness.Run) {
 			s.Must(in.Fired && bad > 0 && good > 0, checker.NoAckAfterDiskFailure,
 				"after a failed write, %d partitions refuse records and %d accept them, want some of each", bad, good)
 		})
-		c.Join()
+		clients.Join()
 		s.Must(s.Broker.Up(), checker.NoAckAfterDiskFailure, "the process exited: %v", s.ExitError())
-		if s.CrashAndRestart(false) {
-			s.FillAll(topic)
-		}
+		s.CrashAndRestart(false)
+		s.FillAll(topic)
 	})
 }
 
@@ -172,17 +158,13 @@ func failedCreation(r *harness.Run) {
 		topic := s.Topic("t", 2) // one for each directory, because a log that is complete would fail with its directory
 		s.Must(in.Fired, checker.StepsSucceed, "the fault in %s did not fire", script.TwoDirs[1])
 		s.FillAll(topic)
-		if s.CrashAndRestart(false) {
-			s.Client("produce with the directory back", func(t *task.T, p *client.Plain) {
-				for i := range topic.Partitions {
-					a, err := p.Produce(t, topic, i, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 100, 0))
-					if s.NoError(err, "produce") && s.ExpectCode(a.Code, nil, "produce") {
-						s.Must(a.Base == 2, checker.AckedRecordsStay,
-							"the next record of partition %d gets offset %d, but two records were acknowledged", i, a.Base)
-					}
-				}
-			})
-		}
+		s.CrashAndRestart(false)
+		s.Client("produce with the directory back", func(c *script.Client) {
+			for i := range topic.Partitions {
+				offset := c.Write(topic, i, -1, c.Batch(1, 100, 0))
+				s.Must(offset == 2, checker.AckedRecordsStay, "the next record of partition %d gets offset %d, but two records were acknowledged", i, offset)
+			}
+		})
 	})
 }
 
@@ -202,16 +184,12 @@ func absentDirectory(r *harness.Run) {
 		in := s.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.ReadError, Match: func(path string) bool {
 			return strings.HasPrefix(path, "/more/") && strings.HasSuffix(path, "-checkpoint")
 		}})
-		if !s.StartBroker() {
-			return
-		}
+		s.StartBroker()
 		produce := func(what string, want func(i int32) *kerr.Error) {
-			s.Client(what, func(t *task.T, p *client.Plain) {
+			s.Client(what, func(c *script.Client) {
 				for i := range topic.Partitions {
-					a, err := p.Produce(t, topic, i, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 100, 0))
-					if !s.NoError(err, what) || !s.ExpectCode(a.Code, want(i), fmt.Sprintf("%s, partition %d", what, i)) {
-						return
-					}
+					a := c.Produce(topic, i, -1, c.Batch(1, 100, 0))
+					s.ExpectCode(a.Code, want(i), fmt.Sprintf("%s, partition %d", what, i))
 					s.Must(a.Code != 0 || a.Base >= 2, checker.AckedRecordsStay,
 						"the next record of partition %d gets offset %d, but two records were acknowledged", i, a.Base)
 				}
@@ -224,9 +202,8 @@ func absentDirectory(r *harness.Run) {
 			return nil
 		})
 		s.Must(in.Fired, checker.StepsSucceed, "the read fault in /more did not fire")
-		if !s.Failed && s.CrashAndRestart(false) {
-			produce("with the directory", func(int32) *kerr.Error { return nil })
-		}
+		s.CrashAndRestart(false)
+		produce("with the directory", func(int32) *kerr.Error { return nil })
 	})
 }
 
@@ -237,51 +214,37 @@ func diskFull(r *harness.Run) {
 		d := s.Broker.Disk
 		short := s.Topic("short", 1, [2]string{"internal.segment.bytes", "100000"})
 		var used int64
-		s.Client("delete records", func(t *task.T, p *client.Plain) {
+		s.Client("delete records", func(c *script.Client) {
 			for i := range 10 {
-				a, err := p.Produce(t, short, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 50_000, i))
-				if !s.NoError(err, "produce") || !s.ExpectCode(a.Code, nil, "produce") {
-					return
-				}
+				c.Write(short, 0, -1, c.Batch(1, 50_000, i))
 			}
 			used = d.Used()
-			s.ExpectCode(s.DeleteRecords(t, p, short, -1), nil, "delete records")
+			c.DeleteRecords(short, -1)
 		})
 		s.Wait(5 * time.Second)
 		s.Must(d.Used() < used-400_000, checker.DiskFailureSurvived,
 			"deleting half a megabyte of records freed too little: disk use went from %d to %d bytes", used, d.Used())
 		big := s.Topic("big", 1)
-		s.Client("fill", func(t *task.T, p *client.Plain) {
+		s.Client("fill", func(c *script.Client) {
 			for i := range 20 {
-				a, err := p.Produce(t, big, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 50_000, i))
-				if !s.NoError(err, "produce") || !s.ExpectCode(a.Code, nil, "produce") {
-					return
-				}
+				c.Write(big, 0, -1, c.Batch(1, 50_000, i))
 			}
 		})
 		d.SetCapacity(d.Used() + 20_000)
-		s.Client("produce to a full disk", func(t *task.T, p *client.Plain) {
-			a, err := p.Produce(t, big, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 60_000, 0))
-			if s.NoError(err, "produce") {
-				s.ExpectCode(a.Code, kerr.KafkaStorageError, "produce to a full disk")
-			}
+		s.Client("produce to a full disk", func(c *script.Client) {
+			a := c.Produce(big, 0, -1, c.Batch(1, 60_000, 0))
+			s.ExpectCode(a.Code, kerr.KafkaStorageError, "produce to a full disk")
 		})
 		s.Must(s.Broker.Up(), checker.DiskFailureSurvived, "a full disk ended the process: %v", s.ExitError())
 		used = d.Used()
-		s.Client("delete", func(t *task.T, p *client.Plain) {
-			code, err := p.Delete(t, "big")
-			if s.NoError(err, "delete") {
-				s.ExpectCode(code, nil, "delete on a full disk")
-			}
-		})
+		s.Client("delete", func(c *script.Client) { c.Delete("big") })
 		s.Wait(5 * time.Second)
 		s.Must(d.Used() < used-900_000, checker.DiskFailureSurvived,
 			"deleting a topic of a megabyte freed too little: disk use went from %d to %d bytes", used, d.Used())
 		// Once the disk has free space again, the broker must restart and accept writes.
 		d.SetCapacity(harness.DiskBytes)
-		if s.CrashAndRestart(false) {
-			s.Fill(s.Topic("small", 1), 2)
-		}
+		s.CrashAndRestart(false)
+		s.Fill(s.Topic("small", 1), 2)
 	})
 }
 
@@ -302,8 +265,7 @@ func metadataLost(r *harness.Run) {
 			"the process should exit with an error when the metadata log fails (exited: %v, error: %v)", ended, err)
 		group.Stop()
 		s.Broker.Reap()
-		if s.StartBroker() {
-			s.Fill(s.Topics[0], 1)
-		}
+		s.StartBroker()
+		s.Fill(s.Topics[0], 1)
 	})
 }

@@ -44,40 +44,29 @@ func sharedWrites(r *harness.Run) {
 	rng := r.Rand("bursts")
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"}, [2]string{"segment.index.bytes", "256"}, [2]string{"index.interval.bytes", "100"})
-		if s.Failed {
-			return
-		}
-		c := s.Concurrently("jostle")
+		clients := s.Concurrently("jostle")
 		end := int64(0)
-		c.Spawn("burst", 40, func(t *task.T, p *client.Plain, _ int) error {
+		clients.Spawn("burst", 40, func(c *script.Client, _ int) {
 			n := 1 + rng.IntN(2)*rng.IntN(20)
 			end += int64(n)
-			return burst(t, p, topic, n, end)
+			burst(c, topic, n, end)
 		})
-		c.Join()
-		if !s.Failed && s.StopBroker() {
-			s.CheckLogs()
-		}
+		clients.Join()
+		s.StopAndCheckLogs()
 	})
 }
 
 // burst produces n records and then fetches them, at the offsets [end-n, end). It uses acks=0, so that the
 // broker handles the Fetch without waiting for the writes.
-func burst(t *task.T, p *client.Plain, topic *client.Topic, n int, end int64) error {
+func burst(c *script.Client, topic *client.Topic, n int, end int64) {
 	for range n {
-		req := client.ProduceRequest(topic, 0, 9, 0, script.Batch(t.UnixMilli(), script.NoProducer, 1, 50, 0))
-		if err := p.Conn.Send(t, req, t.Now().Add(script.ResponseDeadline)); err != nil {
-			return err
-		}
+		c.Post(client.ProduceRequest(topic, 0, 9, 0, c.Batch(1, 50, 0)))
 	}
 	for next := end - int64(n); next < end; {
-		got, err := p.Await(t, topic, 0, next, script.ResponseDeadline)
-		if err != nil || len(got.Batches) == 0 {
-			return errors.Join(err, fmt.Errorf("a fetch at offset %d of %d returns no records: %s", next, end, client.CodeName(got.Code)))
-		}
+		got := c.Await(topic, 0, next, script.ResponseDeadline)
+		c.Must(len(got.Batches) > 0, checker.TimelyResponses, "a fetch at offset %d of %d returns no records: %s", next, end, client.CodeName(got.ErrorCode))
 		next = got.Batches[len(got.Batches)-1].Last + 1
 	}
-	return nil
 }
 
 // duringASync appends a batch while a sync is running, so that the sync does not cover the batch. The batch is
@@ -87,23 +76,20 @@ func duringASync(r *harness.Run) {
 	rng := r.Rand("during")
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"})
-		for round := int64(1); round <= 12 && !s.Failed; round++ {
+		for round := int64(1); round <= 12; round++ {
 			size := []int{50, 40_000, 40_000}[rng.IntN(3)]
 			acks := []int16{-1, -1, 1}[rng.IntN(3)]
 			s.Broker.Disk.HoldFor(simdisk.OpSync, 400*time.Millisecond, script.IsSegmentOf(topic))
-			s.Client("produce during a sync", func(t *task.T, p *client.Plain) {
-				first := client.ProduceRequest(topic, 0, 9, 0, script.Batch(t.UnixMilli(), script.NoProducer, 1, 50, 0))
-				s.NoError(p.Conn.Send(t, first, t.Now().Add(time.Second)), "produce")
-				t.Sleep(t.Now().Add(100 * time.Millisecond))
-				a, err := p.Produce(t, topic, 0, 9, acks, script.Batch(t.UnixMilli(), script.NoProducer, 1, size, 1))
-				_ = s.NoError(err, "produce") && s.ExpectCode(a.Code, nil, "produce")
+			s.Client("produce during a sync", func(c *script.Client) {
+				c.Post(client.ProduceRequest(topic, 0, 9, 0, c.Batch(1, 50, 0)))
+				c.Sleep(100 * time.Millisecond)
+				c.Write(topic, 0, acks, c.Batch(1, size, 1))
 			})
 			s.Broker.Disk.CalmDown()
 			s.Broker.Disk.SetPower(script.LoseAll)
-			if !s.Failed && s.CrashAndRestart(true) {
-				end := s.EndOffset(topic)
-				s.Must(end == 2*round, checker.AckedRecordsStay, "offset %d was acknowledged as synced, but the log ends at %d", 2*round-1, end)
-			}
+			s.CrashAndRestart(true)
+			end := s.EndOffset(topic)
+			s.Must(end == 2*round, checker.AckedRecordsStay, "offset %d was acknowledged as synced, but the log ends at %d", 2*round-1, end)
 		}
 	})
 }
@@ -187,24 +173,23 @@ func flushSettings(r *harness.Run) {
 		s.Fill(rolling, 1)
 		s.Fill(counted, 4)
 		rolled := s.SegmentCount("/data/rolling-0")
-		s.Must(s.Failed || rolled == 2, checker.SegmentsRoll, "two batches three seconds apart under segment.ms=1000 are in %d segments, want 2", rolled)
+		s.Must(rolled == 2, checker.SegmentsRoll, "two batches three seconds apart under segment.ms=1000 are in %d segments, want 2", rolled)
 		steady := s.Topic("steady", 1, [2]string{"segment.ms", "1000"})
 		for range 6 {
 			s.Fill(steady, 1)
 			s.Wait(400 * time.Millisecond)
 		}
 		rolled = s.SegmentCount("/data/steady-0")
-		s.Must(s.Failed || rolled > 1, checker.SegmentsRoll, "six batches 400 ms apart under segment.ms=1000 are in %d segment, want several", rolled)
+		s.Must(rolled > 1, checker.SegmentsRoll, "six batches 400 ms apart under segment.ms=1000 are in %d segment, want several", rolled)
 		immediate := s.Topic("immediate", 1, [2]string{"flush.ms", "0"})
 		s.Fill(immediate, 1)
-		s.Broker.Disk.SetPower(simdisk.Power{None: 1})
-		if !s.Failed && s.CrashAndRestart(true) {
-			s.Must(s.EndOffset(immediate) == 2, checker.FlushSettingsObeyed,
-				"2 records were written under flush.ms=0, but after a power loss the log ends at %d", s.EndOffset(immediate))
-			s.Must(s.EndOffset(counted) == 8, checker.FlushSettingsObeyed,
-				"8 records were written under flush.messages=4, but after a power loss the log ends at %d", s.EndOffset(counted))
-			s.Must(s.EndOffset(timed) == 8, checker.FlushSettingsObeyed,
-				"8 records were written under flush.ms=500 long before a power loss, but the log ends at %d", s.EndOffset(timed))
-		}
+		s.Broker.Disk.SetPower(script.LoseAll)
+		s.CrashAndRestart(true)
+		s.Must(s.EndOffset(immediate) == 2, checker.FlushSettingsObeyed,
+			"2 records were written under flush.ms=0, but after a power loss the log ends at %d", s.EndOffset(immediate))
+		s.Must(s.EndOffset(counted) == 8, checker.FlushSettingsObeyed,
+			"8 records were written under flush.messages=4, but after a power loss the log ends at %d", s.EndOffset(counted))
+		s.Must(s.EndOffset(timed) == 8, checker.FlushSettingsObeyed,
+			"8 records were written under flush.ms=500 long before a power loss, but the log ends at %d", s.EndOffset(timed))
 	})
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/script"
@@ -27,44 +26,32 @@ func leaderEpochs(r *harness.Run) {
 		for range 6 {
 			s.Fill(topic, 1+rng.IntN(3))
 			checkEpochLookups(s, topic)
-			if s.Failed || !s.CrashAndRestart(rng.IntN(2) == 0) {
-				return
-			}
+			s.CrashAndRestart(rng.IntN(2) == 0)
 		}
 		s.Fill(topic, 1)
 		for range 3 {
 			lines, _, _ := epochStarts(s, topic)
-			if s.Failed || len(lines) < 2 {
+			if len(lines) < 2 {
 				break
 			}
 			to := lines[1].start + int64(rng.IntN(2)) // the start of the next epoch, or one above
-			s.Client("move the log start", func(t *task.T, p *client.Plain) {
-				s.ExpectCode(s.DeleteRecords(t, p, topic, to), nil, "delete records")
-			})
+			s.Client("move the log start", func(c *script.Client) { c.DeleteRecords(topic, to) })
 			checkEpochLookups(s, topic)
-			if s.Failed || (rng.IntN(2) == 0 && !s.CrashAndRestart(rng.IntN(2) == 0)) {
-				return
+			if rng.IntN(2) == 0 {
+				s.CrashAndRestart(rng.IntN(2) == 0)
 			}
 			s.Fill(topic, 1) // give the current leader epoch a batch, because epochStarts finds epochs by reading batches
 		}
-		if s.StopBroker() {
-			s.CheckLogs()
-		}
+		s.StopAndCheckLogs()
 	})
 }
 
 // epochStarts reads the leader epochs of the batches from the log start on.
 func epochStarts(s *script.Script, topic *client.Topic) (lines []epochStart, start, end int64) {
-	s.Client("epochs of "+topic.Name, func(t *task.T, p *client.Plain) {
-		var err error
-		start, end, err = client.Bounds(t, p.Env, p.Conn, topic, 0)
-		if !s.NoError(err, "bounds") {
-			return
-		}
-		got, err := p.Fetch(t, topic, 0, 11, start, -1)
-		if !s.NoError(err, "fetch") || !s.ExpectCode(got.Code, nil, "fetch") {
-			return
-		}
+	s.Client("epochs of "+topic.Name, func(c *script.Client) {
+
+		start, end = c.Bounds(topic)
+		got := c.Read(topic, start)
 		for _, b := range got.Batches {
 			if n := len(lines); n == 0 || lines[n-1].epoch != b.Epoch {
 				lines = append(lines, epochStart{b.Epoch, max(b.Base, start)})
@@ -79,23 +66,17 @@ func epochStarts(s *script.Script, topic *client.Topic) (lines []epochStart, sta
 // (KIP-101). The function also checks the ListOffsets response for the first record.
 func checkEpochLookups(s *script.Script, topic *client.Topic) {
 	lines, _, end := epochStarts(s, topic)
-	if s.Failed || !s.Must(len(lines) > 0, checker.StepsSucceed, "no epochs") {
-		return
-	}
+	s.Must(len(lines) > 0, checker.StepsSucceed, "no epochs")
 	latest := lines[len(lines)-1].epoch
-	s.Client("look up the end offsets of epochs", func(t *task.T, p *client.Plain) {
+	s.Client("look up the end offsets of epochs", func(c *script.Client) {
 		for _, when := range []int64{-2, 0} {
-			first, epoch, err := client.OffsetAndEpoch(t, p.Env, p.Conn, topic, 0, when)
-			if !s.NoError(err, "ListOffsets") || !s.Must(first == lines[0].start && epoch == lines[0].epoch, checker.ValidEpochCache,
-				"ListOffsets for time %d returns offset %d in epoch %d, but the batches have the epochs %v", when, first, epoch, lines) {
-				return
-			}
+			first, epoch, err := client.OffsetAndEpoch(c.T, c.Plain.Env, c.Plain.Conn, topic, 0, when)
+			s.NoError(err, "ListOffsets")
+			s.Must(first == lines[0].start && epoch == lines[0].epoch, checker.ValidEpochCache,
+				"ListOffsets for time %d returns offset %d in epoch %d, but the batches have the epochs %v", when, first, epoch, lines)
 		}
 		for e := int32(0); e <= latest+1; e++ {
-			epoch, offset, code, err := client.EpochEnd(t, p.Env, p.Conn, topic, 0, e)
-			if !s.NoError(err, "OffsetForLeaderEpoch") || !s.ExpectCode(code, nil, "OffsetForLeaderEpoch") {
-				return
-			}
+			epoch, offset := c.EpochEnd(topic, e)
 			i := slices.IndexFunc(lines, func(l epochStart) bool { return l.epoch > e })
 			want := epochStart{e, end}
 			switch {
@@ -107,11 +88,9 @@ func checkEpochLookups(s *script.Script, topic *client.Topic) {
 				want = epochStart{e, lines[0].start}
 			}
 			matches := epoch == want.epoch && offset == want.start
-			if !s.Must(matches, checker.ValidEpochCache,
+			s.Must(matches, checker.ValidEpochCache,
 				"OffsetForLeaderEpoch for epoch %d returns epoch %d with end offset %d, want epoch %d with end offset %d (%v)",
-				e, epoch, offset, want.epoch, want.start, lines) {
-				return
-			}
+				e, epoch, offset, want.epoch, want.start, lines)
 		}
 	})
 }
@@ -122,10 +101,8 @@ func smallIndex(r *harness.Run) {
 		topic := s.Topic("t", 1, [2]string{"segment.index.bytes", "256"}, [2]string{"index.interval.bytes", "100"})
 		s.Fill(topic, 120) // each batch but a segment's first gets an index entry
 		n := s.SegmentCount("/data/t-0")
-		s.Must(s.Failed || n > 2, checker.SegmentsRoll, "120 batches with an index of 32 entries are in %d segments, want more than 2", n)
-		if s.StopBroker() {
-			s.CheckLogs()
-		}
+		s.Must(n > 2, checker.SegmentsRoll, "120 batches with an index of 32 entries are in %d segments, want more than 2", n)
+		s.StopAndCheckLogs()
 	})
 }
 
@@ -135,37 +112,22 @@ func longIndex(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1, [2]string{"index.interval.bytes", "64"})
 		const records = 1200 // each record gets its own batch and index entry, so the index spans several pages of 512 entries
-		s.Client("fetch from many offsets", func(t *task.T, p *client.Plain) {
-			began := t.UnixMilli() - records
+		s.Client("fetch from many offsets", func(c *script.Client) {
+			began := c.T.UnixMilli() - records
 			for i := range records {
-				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(began+int64(i), script.NoProducer, 1, 8, i))
-				if !s.NoError(err, "produce") || !s.ExpectCode(a.Code, nil, "produce") {
-					return
-				}
+				c.Write(topic, 0, -1, script.Batch(began+int64(i), client.NoProducer, 1, 8, i))
 			}
 			for offset := int64(0); offset < records; offset += 7 {
-				got, err := p.Fetch(t, topic, 0, 11, offset, -1)
-				if !s.NoError(err, "fetch") {
-					return
-				}
-				if !s.Must(len(got.Batches) > 0, checker.FetchesComplete, "a fetch at offset %d of %d returns no records", offset, records) {
-					return
-				}
+				got := c.Fetch(topic, offset)
+				s.Must(len(got.Batches) > 0, checker.FetchesComplete, "a fetch at offset %d of %d returns no records", offset, records)
 				first := got.Batches[0].Base
-				if !s.Must(first == offset, checker.FetchesComplete, "a fetch at offset %d begins with offset %d", offset, first) {
-					return
-				}
-				at, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, began+offset)
-				if !s.NoError(err, "ListOffsets") {
-					return
-				}
-				if !s.Must(at == offset, checker.TimeLookupExact, "ListOffsets for the timestamp of offset %d returns offset %d", offset, at) {
-					return
-				}
+				s.Must(first == offset, checker.FetchesComplete, "a fetch at offset %d begins with offset %d", offset, first)
+				at := c.ListOffset(topic, began+offset)
+				s.Must(at == offset, checker.TimeLookupExact, "ListOffsets for the timestamp of offset %d returns offset %d", offset, at)
 			}
 		})
 		n := s.SegmentCount("/data/t-0")
-		s.Must(s.Failed || n == 1, checker.StepsSucceed, "the log has %d segments, want one with a long index", n)
+		s.Must(n == 1, checker.StepsSucceed, "the log has %d segments, want one with a long index", n)
 	})
 }
 
@@ -177,76 +139,60 @@ func lookUpByTime(r *harness.Run) {
 		interval := []string{"300", "4096"}[rng.IntN(2)] // several index entries per segment, or only the final one
 		topic := s.Topic("t", 1, [2]string{"internal.segment.bytes", "3000"}, [2]string{"index.interval.bytes", interval})
 		var stamps []int64
-		s.Client("produce", func(t *task.T, p *client.Plain) {
-			began := t.UnixMilli()
+		s.Client("produce", func(c *script.Client) {
+			began := c.T.UnixMilli()
 			for range 60 {
 				records := make([]client.Record, 1+rng.IntN(3))
 				for i := range records {
 					records[i] = client.Record{Timestamp: began - 1000 + rng.Int64N(500) + int64(len(stamps)), Value: make([]byte, 50)}
 					stamps = append(stamps, records[i].Timestamp)
 				}
-				b := client.Encode(script.NoProducer, records)
+				b := client.Encode(client.NoProducer, records)
 				if rng.IntN(4) == 0 { // falsify the max timestamp in the batch header, which the broker must not trust
 					binary.BigEndian.PutUint64(b[35:], uint64(began-2000+rng.Int64N(4000)))
 					client.Seal(b)
 				}
-				a, err := p.Produce(t, topic, 0, 9, -1, b)
-				if !s.NoError(err, "produce") || !s.ExpectCode(a.Code, nil, "produce") {
-					return
-				}
+				c.Write(topic, 0, -1, b)
 			}
 			// Repeat the largest timestamp, also in later segments. ListOffsets must return its first occurrence.
 			for range 30 {
 				stamps = append(stamps, slices.Max(stamps))
-				batch := client.Encode(script.NoProducer, []client.Record{{Timestamp: stamps[len(stamps)-1], Value: make([]byte, 50)}})
-				a, err := p.Produce(t, topic, 0, 9, -1, batch)
-				if !s.NoError(err, "produce") || !s.ExpectCode(a.Code, nil, "produce") {
-					return
-				}
+				batch := client.Encode(client.NoProducer, []client.Record{{Timestamp: stamps[len(stamps)-1], Value: make([]byte, 50)}})
+				c.Write(topic, 0, -1, batch)
 			}
 		})
-		s.Client("look up", func(t *task.T, p *client.Plain) { lookUp(s, t, p, topic, stamps, rng) })
-		if s.Failed || !s.CrashAndRestart(false) || !s.RestartBroker() {
-			return
-		}
-		s.Client("look up after a restart", func(t *task.T, p *client.Plain) {
-			lookUp(s, t, p, topic, stamps, rng)
-			lookUpBehindStart(s, t, p, topic, stamps)
+		s.Client("look up", func(c *script.Client) { lookUp(c, topic, stamps, rng) })
+		s.CrashAndRestart(false)
+		s.RestartBroker()
+		s.Client("look up after a restart", func(c *script.Client) {
+			lookUp(c, topic, stamps, rng)
+			lookUpBehindStart(c, topic, stamps)
 		})
 	})
 }
 
 // lookUp checks ListOffsets for timestamps near those of the records, and for the largest timestamp.
-func lookUp(s *script.Script, t *task.T, p *client.Plain, topic *client.Topic, stamps []int64, rng *rand.Rand) {
+func lookUp(c *script.Client, topic *client.Topic, stamps []int64, rng *rand.Rand) {
 	for range 80 {
 		ts := stamps[rng.IntN(len(stamps))] + rng.Int64N(3) - 1
 		want := int64(slices.IndexFunc(stamps, func(x int64) bool { return x >= ts }))
-		got, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, ts)
-		if !s.NoError(err, "ListOffsets") {
-			return
-		}
-		if !s.Must(got == want, checker.TimeLookupExact, "the first record at or after time %d is at offset %d, but ListOffsets returns %d", ts, want, got) {
-			return
-		}
+		got := c.ListOffset(topic, ts)
+		c.Must(got == want, checker.TimeLookupExact, "the first record at or after time %d is at offset %d, but ListOffsets returns %d", ts, want, got)
 	}
 	newest := int64(slices.Index(stamps, slices.Max(stamps)))
-	got, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, -3)
-	if s.NoError(err, "ListOffsets") {
-		s.Must(got == newest, checker.TimeLookupExact, "the largest timestamp is at offset %d, but ListOffsets returns %d", newest, got)
-	}
+	got := c.ListOffset(topic, -3)
+	c.Must(got == newest, checker.TimeLookupExact, "the largest timestamp is at offset %d, but ListOffsets returns %d", newest, got)
 }
 
 // lookUpBehindStart checks lookups by timestamp after each of several DeleteRecords requests. The last request
 // moves the log start offset past the first record with the largest timestamp.
-func lookUpBehindStart(s *script.Script, t *task.T, p *client.Plain, topic *client.Topic, stamps []int64) {
+func lookUpBehindStart(c *script.Client, topic *client.Topic, stamps []int64) {
 	newest := int64(slices.Index(stamps, slices.Max(stamps)))
 	for _, start := range []int64{int64(len(stamps) / 3), newest, newest + 1} {
 		if start < 1 || start >= int64(len(stamps)) {
 			continue
 		}
-		if !s.ExpectCode(s.DeleteRecords(t, p, topic, start), nil, "delete records") {
-			return
-		}
+		c.DeleteRecords(topic, start)
 		left := stamps[start:]
 		first := func(which func(x int64) bool) int64 {
 			if i := slices.IndexFunc(left, which); i >= 0 {
@@ -260,13 +206,8 @@ func lookUpBehindStart(s *script.Script, t *task.T, p *client.Plain, topic *clie
 			if ts == -3 {
 				want = first(func(x int64) bool { return x == top })
 			}
-			got, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, ts)
-			if !s.NoError(err, "ListOffsets") {
-				return
-			}
-			if !s.Must(got == want, checker.TimeLookupExact, "with log start offset %d, ListOffsets for time %d returns %d, want %d", start, ts, got, want) {
-				return
-			}
+			got := c.ListOffset(topic, ts)
+			c.Must(got == want, checker.TimeLookupExact, "with log start offset %d, ListOffsets for time %d returns %d, want %d", start, ts, got, want)
 		}
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/script"
@@ -17,34 +16,24 @@ func referenceExperiment(r *harness.Run) {
 	r.Set("node.id", "1")
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("order-demo", 1, [2]string{"segment.bytes", "1048576"})
-		s.Client("20,000 records", func(t *task.T, p *client.Plain) {
-			id, epoch, err := p.ProducerID(t)
-			if !s.NoError(err, "producer id") {
-				return
-			}
+		s.Client("20,000 records", func(c *script.Client) {
+			id := c.ProducerID()
 			for i := range 5000 {
-				spec := client.BatchSpec{ProducerID: id, ProducerEpoch: epoch, BaseSequence: int32(4 * i)}
-				b := script.Batch(t.UnixMilli(), spec, 4, 200, 4*i)
-				if !s.Must(len(b) == 897, checker.FilesMatchKafka, "a batch has %d bytes, not 897", len(b)) {
-					return
-				}
-				a, err := p.Produce(t, topic, 0, 9, -1, b)
-				produced := s.NoError(err, "produce") && s.ExpectCode(a.Code, nil, "produce")
-				if !produced || !s.Must(a.Base == int64(4*i), checker.FilesMatchKafka, "batch %d got offset %d", i, a.Base) {
-					return
-				}
+				spec := client.BatchSpec{ProducerID: id, BaseSequence: int32(4 * i)}
+				b := script.Batch(c.T.UnixMilli(), spec, 4, 200, 4*i)
+				s.Must(len(b) == 897, checker.FilesMatchKafka, "a batch has %d bytes, not 897", len(b))
+				offset := c.Write(topic, 0, -1, b)
+				s.Must(offset == int64(4*i), checker.FilesMatchKafka, "batch %d got offset %d", i, offset)
 			}
-			got, err := p.Fetch(t, topic, 0, 11, 4730, -1)
-			if s.NoError(err, "fetch") && s.Must(len(got.Batches) > 0, checker.FilesMatchKafka, "a fetch at offset 4730 returns no records") {
-				first := got.Batches[0]
-				s.Must(first.Base == 4728 && first.Last == 4731, checker.FilesMatchKafka,
-					"a fetch at offset 4730 returns batch %d-%d, want 4728-4731", first.Base, first.Last)
-			}
+			got := c.Fetch(topic, 4730)
+			s.Must(len(got.Batches) > 0, checker.FilesMatchKafka, "a fetch at offset 4730 returns no records")
+			first := got.Batches[0]
+			s.Must(first.Base == 4728 && first.Last == 4731, checker.FilesMatchKafka,
+				"a fetch at offset 4730 returns batch %d-%d, want 4728-4731", first.Base, first.Last)
 		})
 		referenceFiles(s, false)
-		if s.StopBroker() {
-			referenceFiles(s, true)
-		}
+		s.StopBroker()
+		referenceFiles(s, true)
 	})
 }
 
@@ -87,9 +76,7 @@ func referenceFiles(s *script.Script, stopped bool) {
 	size("partition.metadata", 43)
 	index, _ := s.Broker.Disk.ReadFile(dir + "00000000000000004672.index")
 	for i, want := range [][2]uint32{{23, 4485}, {43, 8970}, {63, 13455}} {
-		if !s.Must(len(index) >= 8*(i+1), checker.FilesMatchKafka, "the index has only %d bytes", len(index)) {
-			return
-		}
+		s.Must(len(index) >= 8*(i+1), checker.FilesMatchKafka, "the index has only %d bytes", len(index))
 		rel := binary.BigEndian.Uint32(index[8*i:])
 		pos := binary.BigEndian.Uint32(index[8*i+4:])
 		s.Must(rel == want[0] && pos == want[1], checker.FilesMatchKafka, "index entry %d is %d→%d, Kafka's %d→%d", i, rel, pos, want[0], want[1])

@@ -32,9 +32,7 @@ func lostDirectory(r *harness.Run) {
 				busy = topic
 			}
 		}
-		if !s.Must(idle != nil && busy != nil, checker.StepsSucceed, "no directory holds two logs") {
-			return
-		}
+		s.Must(idle != nil && busy != nil, checker.StepsSucceed, "no directory holds two logs")
 		s.Produce(4, idle, -1, 3, nil)
 		s.Produce(5, busy, -1, 3, nil)
 		in := b.Disk.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: func(path string) bool {
@@ -71,9 +69,7 @@ func addedBesideLost(r *harness.Run) {
 				lost = topic
 			}
 		}
-		if !s.Must(lost != nil, checker.StepsSucceed, "no log is in %s", script.TwoDirs[1]) {
-			return
-		}
+		s.Must(lost != nil, checker.StepsSucceed, "no log is in %s", script.TwoDirs[1])
 		in := b.Disk.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: func(path string) bool {
 			return strings.HasPrefix(path, script.TwoDirs[1]+"/"+lost.Name+"-0/") && strings.HasSuffix(path, ".log")
 		}})
@@ -81,10 +77,7 @@ func addedBesideLost(r *harness.Run) {
 		s.Until("the directory fails", 10*time.Second, func() bool { return in.Fired })
 		s.AwaitISR(lost, 1)
 		s.Reassign(added, []int32{4, 6})
-		s.Until("it ends", time.Minute, func() bool {
-			p := s.Partition(added)
-			return len(p.Adding)+len(p.Removing) == 0 && slices.Equal(p.Replicas, []int32{4, 6})
-		})
+		s.AwaitReplicas(added, time.Minute, 4, 6)
 		s.Kill(6)
 		s.Start(6)
 		s.Produce(4, added, -1, 3, nil)
@@ -104,9 +97,6 @@ func withoutDirectory(r *harness.Run) {
 		dir := script.TwoDirs[0] // this directory holds the metadata log, so create topics until one lands in the other
 		for _, name := range []string{"a", "b", "c"} {
 			topic = s.ReplicatedTopic(name, []int32{4, 6}, [2]string{"min.insync.replicas", "2"})
-			if s.Failed {
-				return
-			}
 			dir, _, _ = script.LocateReplica(b, name+"-0")
 			if dir == script.TwoDirs[1] {
 				break
@@ -116,9 +106,6 @@ func withoutDirectory(r *harness.Run) {
 		s.Produce(4, topic, -1, 10, nil)
 		s.Stop(6)
 		s.AwaitISR(topic, 1)
-		if s.Failed {
-			return
-		}
 		p := s.Partition(topic)
 		s.Must(slices.Equal(p.ELR, []int32{6}), checker.ValidISR, "the ELR is %v and the ISR %v, want the ELR [6]", p.ELR, p.ISR)
 		s.Disconnect(6, 4)

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/oracle"
@@ -22,19 +21,13 @@ func durableCheckpoints(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"})
 		s.Fill(topic, 8)
-		s.Broker.Disk.SetPower(simdisk.Power{None: 1})
+		s.Broker.Disk.SetPower(script.LoseAll)
 		for start := int64(1); start <= 10; start += 3 {
-			s.Client("delete records", func(t *task.T, p *client.Plain) {
-				s.ExpectCode(s.DeleteRecords(t, p, topic, start), nil, "delete records")
-			})
-			if s.Failed || !s.CrashAndRestart(true) {
-				return
-			}
-			s.Client("log start", func(t *task.T, p *client.Plain) {
-				got, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, -2)
-				if s.NoError(err, "ListOffsets") {
-					s.Must(got == start, checker.ValidLogStart, "the records below %d were deleted, but after a power loss the log starts at %d", start, got)
-				}
+			s.Client("delete records", func(c *script.Client) { c.DeleteRecords(topic, start) })
+			s.CrashAndRestart(true)
+			s.Client("log start", func(c *script.Client) {
+				got := c.ListOffset(topic, -2)
+				s.Must(got == start, checker.ValidLogStart, "the records below %d were deleted, but after a power loss the log starts at %d", start, got)
 			})
 		}
 	})
@@ -58,9 +51,7 @@ func sealedSegments(r *harness.Run) {
 					s.Wait(100 * time.Millisecond)
 				}
 			}
-			if s.Failed || !s.CrashAndRestart(true) {
-				return
-			}
+			s.CrashAndRestart(true)
 		}
 	})
 }
@@ -84,32 +75,22 @@ func corruption(r *harness.Run) {
 			at = size/20*(10+rng.Int64N(5)) + rng.Int64N(16) // damage a batch's offset, length or epoch instead, which the CRC does not cover
 		}
 		s.Must(s.Broker.Disk.FlipBits(log, at, 0x10), checker.StepsSucceed, "the segment of %d bytes is too short to damage", size)
-		if !s.StartBroker() {
-			return
-		}
-		s.Client("read the damaged log", func(t *task.T, p *client.Plain) {
-			got, err := p.Fetch(t, topic, 0, 11, 0, -1)
-			if s.NoError(err, "fetch") {
-				s.ExpectCode(got.Code, kerr.KafkaStorageError, "fetch from the damaged log")
-			}
-			a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 10, 0))
-			if s.NoError(err, "produce") {
-				s.ExpectCode(a.Code, kerr.KafkaStorageError, "produce to the damaged log")
-			}
+		s.StartBroker()
+		s.Client("read the damaged log", func(c *script.Client) {
+			s.ExpectCode(c.Fetch(topic, 0).ErrorCode, kerr.KafkaStorageError, "fetch from the damaged log")
+			a := c.Produce(topic, 0, -1, c.Batch(1, 10, 0))
+			s.ExpectCode(a.Code, kerr.KafkaStorageError, "produce to the damaged log")
 		})
 		after, _ := s.Broker.Disk.Size(log)
 		s.Must(after == size, checker.RecoveryKeepsPrefix, "the damaged log of %d bytes was truncated to %d", size, after)
 		s.Must(s.EndOffset(other) == 6, checker.RecoveryKeepsPrefix, "the undamaged log ends at %d, want 6", s.EndOffset(other))
 		// A clean shutdown must not hide the damage.
-		if !s.StopBroker() {
-			return
-		}
+		s.StopBroker()
 		_, marked := s.Broker.Disk.Size("/data/.kafka_cleanshutdown")
 		s.Must(!marked, checker.CleanMeansDurable, "the directory of a damaged log was marked as cleanly stopped")
-		if s.StartBroker() {
-			after, _ = s.Broker.Disk.Size(log)
-			s.Must(after == size, checker.RecoveryKeepsPrefix, "the damaged log of %d bytes was truncated to %d by the second start", size, after)
-		}
+		s.StartBroker()
+		after, _ = s.Broker.Disk.Size(log)
+		s.Must(after == size, checker.RecoveryKeepsPrefix, "the damaged log of %d bytes was truncated to %d by the second start", size, after)
 	})
 }
 
@@ -123,8 +104,8 @@ func crashWhileRecovering(r *harness.Run) {
 			clean := rng.IntN(2) == 0
 			if !clean {
 				s.CrashBroker(rng.IntN(2) == 0)
-			} else if !s.StopBroker() {
-				return
+			} else {
+				s.StopBroker()
 			}
 			for range 3 {
 				if !s.Boot() {
@@ -136,9 +117,7 @@ func crashWhileRecovering(r *harness.Run) {
 				_, marker := s.Broker.Disk.ReadFile("/data/.kafka_cleanshutdown")
 				s.Must(clean || !marker, checker.CleanMeansDurable, "a node that crashed during recovery left a clean-shutdown marker")
 			}
-			if !s.StartBroker() {
-				return
-			}
+			s.StartBroker()
 		}
 	})
 }
@@ -156,17 +135,13 @@ func firstEpoch(r *harness.Run) {
 				damaged := s.Broker.Disk.FlipBits("/data/t-0/leader-epoch-checkpoint", 0, 0x40)
 				s.Must(damaged, checker.StepsSucceed, "there is no leader-epoch-checkpoint to damage")
 			}
-			if !s.StartBroker() {
-				return
-			}
+			s.StartBroker()
 			s.Fill(topic, 2)
 			next := lastEpoch(s, topic)
 			s.Must(next > epoch, checker.EpochsMonotonic, "a restarted broker leads in epoch %d, want one above %d", next, epoch)
 			epoch = next
 		}
-		if s.StopBroker() {
-			s.CheckLogs()
-		}
+		s.StopAndCheckLogs()
 	})
 }
 
@@ -182,12 +157,9 @@ func loadingLogs(r *harness.Run) {
 		}
 		topic := s.ReplicatedTopic("t", []int32{6, 5}, [2]string{"internal.segment.bytes", "200"})
 		s.Produce(6, topic, -1, 40, nil)
-		s.ClientAt(6, "delete records", func(t *task.T, p *client.Plain) { s.ExpectCode(s.DeleteRecords(t, p, topic, 7), nil, "delete records") })
+		s.DeleteRecordsAt(6, topic, 7)
 		s.Kill(6)
-		if s.Failed ||
-			!s.Must(starts(b)["t-0"] == 7, checker.CleanMeansDurable, "the log start offset is %d, but the records below 7 were deleted", starts(b)["t-0"]) {
-			return
-		}
+		s.Must(starts(b)["t-0"] == 7, checker.CleanMeansDurable, "the log start offset is %d, but the records below 7 were deleted", starts(b)["t-0"])
 		b.Disk.SetRate(simdisk.Slow, 1, func(path string) bool { return strings.HasPrefix(path, "/data/t-0/") })
 		loads := s.World.Probes()["loading"]
 		b.Start()
@@ -211,11 +183,10 @@ func loadingLogs(r *harness.Run) {
 
 // lastEpoch is the leader epoch of the last batch that can be read.
 func lastEpoch(s *script.Script, topic *client.Topic) (epoch int32) {
-	s.Client("epoch of "+topic.Name, func(t *task.T, p *client.Plain) {
-		got, err := p.Fetch(t, topic, 0, 11, 0, -1)
-		if s.NoError(err, "fetch") && s.Must(len(got.Batches) > 0, checker.StepsSucceed, "the fetch returns no records") {
-			epoch = got.Batches[len(got.Batches)-1].Epoch
-		}
+	s.Client("epoch of "+topic.Name, func(c *script.Client) {
+		got := c.Fetch(topic, 0)
+		s.Must(len(got.Batches) > 0, checker.StepsSucceed, "the fetch returns no records")
+		epoch = got.Batches[len(got.Batches)-1].Epoch
 	})
 	return epoch
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/script"
@@ -17,19 +16,17 @@ import (
 // produceAged produces one record with the key "k" and the timestamp (now - age). The last argument is the
 // expected error, or nil for success.
 func produceAged(s *script.Script, topic *client.Topic, age time.Duration, want *kerr.Error) {
-	s.Client("produce", func(t *task.T, p *client.Plain) {
-		r := client.Record{Timestamp: t.UnixMilli() - age.Milliseconds(), Key: []byte("k"), Value: make([]byte, 600)}
-		if a, err := p.Produce(t, topic, 0, 9, -1, client.Encode(script.NoProducer, []client.Record{r})); s.NoError(err, "produce") {
-			s.ExpectCode(a.Code, want, "produce")
-		}
+	s.Client("produce", func(c *script.Client) {
+		r := client.Record{Timestamp: c.T.UnixMilli() - age.Milliseconds(), Key: []byte("k"), Value: make([]byte, 600)}
+		a := c.Produce(topic, 0, -1, client.Encode(client.NoProducer, []client.Record{r}))
+		s.ExpectCode(a.Code, want, "produce")
 	})
 }
 
 // expectRetained checks that the log end offset minus the log start offset is in the range [least, most].
 func expectRetained(s *script.Script, when string, topic *client.Topic, least, most int64) {
-	s.Client("bounds", func(t *task.T, p *client.Plain) {
-		start, end, err := client.Bounds(t, p.Env, p.Conn, topic, 0)
-		s.NoError(err, when)
+	s.Client("bounds", func(c *script.Client) {
+		start, end := c.Bounds(topic)
 		retained := start >= 0 && end-start >= least && end-start <= most
 		s.Must(retained, checker.ValidLogStart, "%s: %s is [%d, %d), want %d to %d records", when, topic.Name, start, end, least, most)
 	})

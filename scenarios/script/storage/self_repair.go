@@ -19,9 +19,8 @@ func selfRepair(r *harness.Run) {
 		const segment, records = "/data/t-0/00000000000000000000.log", 20
 		replicas := []int32{4, 5, 6}
 		topic := s.ReplicatedTopic("t", replicas)
-		if !s.Produce(4, topic, -1, records, nil) || !s.AwaitEqualLogs(topic, records) {
-			return
-		}
+		s.Produce(4, topic, -1, records, nil)
+		s.AwaitEqualLogs(topic, records)
 		want, _ := s.Node(4).Disk.ReadFile(segment)
 		var flaws []*simdisk.Flaw
 		for i, id := range replicas {
@@ -48,29 +47,26 @@ func divergedDamage(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		const segment, committed = "/data/t-0/00000000000000000000.log", 10
 		topic := s.ReplicatedTopic("t", []int32{4, 5, 6})
-		if !s.Produce(4, topic, -1, committed, nil) || !s.AwaitEqualLogs(topic, committed) {
-			return
-		}
+		s.Produce(4, topic, -1, committed, nil)
+		s.AwaitEqualLogs(topic, committed)
 		s.Disconnect(4, 5, 6)
 		s.Produce(4, topic, 1, committed, nil)
 		data, _ := s.Node(4).Disk.ReadFile(segment)
 		flaw := s.Node(4).Disk.AddFlaw(segment, int64(len(data)/4), make([]byte, len(data)/2))
-		if !s.AwaitLeader(topic, 5, 6) {
-			return
-		}
+		s.AwaitLeader(topic, 5, 6)
 		if restart {
 			s.Kill(4)
 			s.Start(4)
 		}
 		r.Observe(func(_ *harness.Server, e event.Event) {
 			if e, _ := e.(event.Storage); e.Topic == topic.Name && (e.Kind == "log-truncated" || e.Kind == "log-recovered") {
-				s.Must(e.Offset >= committed, checker.ElectableReplicasComplete,
+				s.Check(e.Offset >= committed, checker.ElectableReplicasComplete,
 					"the log was truncated to %d, but %d records are committed", e.Offset, committed)
 			}
 		})
 		s.Reconnect()
-		if s.Until("the damage is repaired", time.Minute, func() bool { return flaw.Path() == "" }) && s.AwaitEqualLogs(topic, committed) {
-			s.AwaitISR(topic, 3)
-		}
+		s.Until("the damage is repaired", time.Minute, func() bool { return flaw.Path() == "" })
+		s.AwaitEqualLogs(topic, committed)
+		s.AwaitISR(topic, 3)
 	})
 }

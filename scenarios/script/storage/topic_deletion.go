@@ -19,6 +19,7 @@ import (
 	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/fault"
 	"seedlog/scenarios/harness"
+	"seedlog/scenarios/observers/wiretap"
 	"seedlog/scenarios/oracle"
 	"seedlog/scenarios/script"
 	"seedlog/sim/simdisk"
@@ -38,10 +39,10 @@ func recreation(r *harness.Run) {
 		x.strike()
 		// A snapshot can overtake a deletion only if the broker is slower in its log directory than in its metadata folder.
 		s.Node(1+rng.Int32N(3)).Disk.SetRate(simdisk.Slow, harness.LogUniform[int64](rng, 1, 16), func(path string) bool { return path == "/data" })
-		s.Failed = !s.Do("create and delete topics", 30*time.Minute, x.cycles)
+		s.Do("create and delete topics", 30*time.Minute, x.cycles)
 		r.Stopping = true
 		r.Heal()
-		ready := !s.Failed && r.Require("every node is ready", harness.ReadyWithin, r.BringUp)
+		ready := r.Require("every node is ready", harness.ReadyWithin, r.BringUp)
 		if !ready || !r.RequireNonePending("every partition has a full ISR", harness.InSyncWithin, r.Cluster.UnderReplicated) {
 			s.Failed = true
 			return
@@ -123,10 +124,11 @@ func (x *recreating) write(t *task.T, e *client.Env, topic *client.Topic, index 
 		if err != nil {
 			continue
 		}
-		p := &client.Plain{Env: e, Conn: conn, Within: time.Second}
-		a, err := p.Produce(t, topic, index, 9, 1, script.Batch(t.UnixMilli(), script.NoProducer, 2, 100, 0))
-		p.Close()
-		if err == nil && a.Code == 0 {
+		req := client.ProduceRequest(topic, index, 9, 1, script.Batch(t.UnixMilli(), client.NoProducer, 2, 100, 0))
+		req.TimeoutMillis = 1000
+		resp, err := conn.Call(t, req, t.Now().Add(e.RequestTimeout))
+		conn.Close()
+		if err == nil && wiretap.FirstError(resp) == 0 {
 			x.World.Probe("recreated-topic-written")
 			return
 		}
@@ -141,20 +143,13 @@ func (x *recreating) remove(t *task.T, p *client.Plain, topic *client.Topic) boo
 // checkLeftovers waits for deletions to finish, and reports any leftover files.
 func (x *recreating) checkLeftovers() {
 	var leftovers []string
-	for range 18 {
+	x.Retry(18, 10*time.Second, func() bool {
 		leftovers = x.leftovers()
-		if len(leftovers) == 0 {
-			break
-		}
-		x.Wait(10 * time.Second)
-	}
-	if !x.Must(len(leftovers) == 0, checker.FilesMatchTopicID, "deleted topics left %d files or directories behind: %q", len(leftovers), leftovers) {
-		return
-	}
+		return len(leftovers) == 0
+	})
+	x.Must(len(leftovers) == 0, checker.FilesMatchTopicID, "deleted topics left %d files or directories behind: %q", len(leftovers), leftovers)
 	topics, ok := x.ReadCatalog()
-	if !x.Must(ok && x.StopCleanly(), checker.StepsSucceed, "the end") {
-		return
-	}
+	x.Must(ok && x.StopCleanly(), checker.StepsSucceed, "the end")
 	x.Monitor.Check()
 	x.Cluster.CheckDirectories(topics)
 }
@@ -221,7 +216,7 @@ func unseenDeletion(r *harness.Run) {
 			}
 			return n
 		}
-		s.Failed = s.Failed || !s.CreateTopic(many, nil)
+		s.Create(many)
 		s.Until("all replicas are created", time.Minute, func() bool { return left() == count })
 		disk.SetRate(simdisk.Slow, 1, func(path string) bool { return path == "/data" })
 		s.DeleteTopic(4, "many")
@@ -233,9 +228,7 @@ func unseenDeletion(r *harness.Run) {
 		installed = false
 		s.Reconnect()
 		s.Until("the leader's snapshot is installed", time.Minute, func() bool { return installed })
-		if !s.Must(left() > 0, checker.StepsSucceed, "the replicas were deleted earlier than the scenario needs") {
-			return
-		}
+		s.Must(left() > 0, checker.StepsSucceed, "the replicas were deleted earlier than the scenario needs")
 		s.Kill(6)
 		disk.SetRate(simdisk.Slow, 0, nil)
 		s.Start(6)
@@ -251,9 +244,7 @@ func returningDirectory(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		old := s.Topic("t", 1)
 		s.Fill(old, 5)
-		if !s.StopBroker() {
-			return
-		}
+		s.StopBroker()
 		kept := make(map[string][]byte)
 		var names []string
 		for _, dir := range s.Recovery.LogDirs {
@@ -262,20 +253,11 @@ func returningDirectory(r *harness.Run) {
 				names = append(names, info.Name)
 			}
 		}
-		if !s.StartBroker() {
-			return
-		}
-		s.Client("delete", func(t *task.T, p *client.Plain) {
-			code, err := p.Delete(t, "t")
-			if s.NoError(err, "delete") {
-				s.ExpectCode(code, nil, "delete")
-			}
-		})
+		s.StartBroker()
+		s.Client("delete", func(c *script.Client) { c.Delete("t") })
 		topic := s.Topic("t", 1)
 		s.Fill(topic, 1)
-		if s.Failed || !s.StopBroker() {
-			return
-		}
+		s.StopBroker()
 		away := s.Recovery.LogDirs[0]
 		if _, there := s.Broker.Disk.Size(away + "/t-0/partition.metadata"); there {
 			away = s.Recovery.LogDirs[1]
@@ -284,16 +266,12 @@ func returningDirectory(r *harness.Run) {
 			s.Broker.Disk.WriteFile(away+"/t-0/"+name, kept[name])
 		}
 		for range 2 {
-			if !s.StartBroker() {
-				return
-			}
+			s.StartBroker()
 			s.Must(s.EndOffset(topic) == 2, checker.FilesMatchTopicID,
 				"the new topic has %d records after the old one's directory returned, want 2", s.EndOffset(topic))
 			_, ghost := s.Broker.Disk.Size(away + "/t-0/partition.metadata")
 			s.Must(!ghost, checker.FilesMatchTopicID, "the old topic's directory still exists")
-			if s.Failed || !s.StopBroker() {
-				return
-			}
+			s.StopBroker()
 		}
 	})
 }
@@ -302,33 +280,20 @@ func recreatedTopic(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		old := s.Topic("t", 2)
 		s.FillAll(old)
-		s.Client("delete", func(t *task.T, p *client.Plain) {
-			code, err := p.Delete(t, "t")
-			if s.NoError(err, "delete") {
-				s.ExpectCode(code, nil, "delete")
-			}
-		})
+		s.Client("delete", func(c *script.Client) { c.Delete("t") })
 		s.CrashBroker(r.Rand("crash").IntN(2) == 0)
-		if !s.StartBroker() {
-			return
-		}
+		s.StartBroker()
 		again := s.Topic("t", 2)
 		s.Must(again.ID != old.ID, checker.FilesMatchTopicID, "the new topic has the old one's id")
 		s.Must(s.EndOffset(again) == 0, checker.FilesMatchTopicID, "a new topic begins with %d records, want 0", s.EndOffset(again))
-		s.Client("use the old topic id", func(t *task.T, p *client.Plain) {
-			got, err := p.Fetch(t, old, 0, 13, 0, -1)
-			if s.NoError(err, "fetch") {
-				s.ExpectCode(got.Code, kerr.UnknownTopicID, "fetch by the old topic id")
-			}
-			a, err := p.Produce(t, old, 0, 13, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 10, 0))
-			if s.NoError(err, "produce") {
-				s.ExpectCode(a.Code, kerr.UnknownTopicID, "produce by the old topic id")
-			}
+		s.Client("use the old topic id", func(c *script.Client) {
+			fetch, _ := wire.Fetch(13, old.Name, old.ID, 0, 0)
+			c.Expect(fetch, kerr.UnknownTopicID, "fetch by the old topic id")
+			c.Expect(c.ProduceRequest(old, 0, 13, -1, c.Batch(1, 10, 0)), kerr.UnknownTopicID, "produce by the old topic id")
 		})
 		s.FillAll(again)
-		if s.RestartBroker() {
-			s.Must(s.EndOffset(again) == 2, checker.FilesMatchTopicID, "after a restart, the new topic has %d records, want 2", s.EndOffset(again))
-		}
+		s.RestartBroker()
+		s.Must(s.EndOffset(again) == 2, checker.FilesMatchTopicID, "after a restart, the new topic has %d records, want 2", s.EndOffset(again))
 	})
 }
 
@@ -340,11 +305,9 @@ func strays(r *harness.Run) {
 		s.Broker.Disk.WriteFile("/data/ghost-0/partition.metadata", []byte("version: 0\ntopic_id: AAAAAAAAAAAAAAAAAAAAQQ"))
 		s.Broker.Disk.WriteFile("/data/ghost-0/00000000000000000000.log", nil)
 		for range 2 {
-			if !s.RestartBroker() {
-				return
-			}
+			s.RestartBroker()
 			for i := range topic.Partitions {
-				_, ok := s.Broker.Disk.Size("/data/" + client.PartitionName(s.HistoryPartition(topic, i)) + "/00000000000000000000.log")
+				_, ok := s.Broker.Disk.Size(fmt.Sprintf("/data/t-%d/00000000000000000000.log", i))
 				s.Must(ok, checker.FilesMatchTopicID, "the directory of a live replica is gone")
 			}
 			_, ghost := s.Broker.Disk.Size("/data/ghost-0/00000000000000000000.log")

@@ -104,7 +104,7 @@ func followerLog(r *harness.Run) {
 		var sent [][]byte
 		next := int64(0)
 		for range 40 {
-			b := script.Batch(1_700_000_000_000+next, script.NoProducer, 1+rng.IntN(3), 60, int(next))
+			b := script.Batch(1_700_000_000_000+next, client.NoProducer, 1+rng.IntN(3), 60, int(next))
 			binary.BigEndian.PutUint64(b, uint64(next))
 			binary.BigEndian.PutUint32(b[12:], 0)
 			if _, err := log.AppendFollower(t, b); err != nil {
@@ -187,7 +187,7 @@ func rollAtThePoint(t *task.T, env storage.Env, root string) error {
 func feed(log *storage.Log, t *task.T, n int) (err error) {
 	for i := 0; i < n && err == nil; i++ {
 		next := log.LogEndOffset()
-		b := script.Batch(1_700_000_000_000+next, script.NoProducer, 2, 60, int(next))
+		b := script.Batch(1_700_000_000_000+next, client.NoProducer, 2, 60, int(next))
 		binary.BigEndian.PutUint64(b, uint64(next))
 		binary.BigEndian.PutUint32(b[12:], 0)
 		_, err = log.AppendFollower(t, b)
