@@ -92,7 +92,7 @@ func (c *Conn) Receive(t *task.T, until clock.Instant) (kmsg.Request, kmsg.Respo
 	}
 	frame, err := c.Frame(t, until)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, c.judge(err)
 	}
 	next := c.sent[0]
 	c.sent = c.sent[1:]
@@ -102,10 +102,15 @@ func (c *Conn) Receive(t *task.T, until clock.Instant) (kmsg.Request, kmsg.Respo
 	} else if resp, err = Decode(next.req, frame[4:]); err == nil {
 		err = checkEmptyBatches(next.req, resp)
 	}
+	return next.req, resp, c.judge(err)
+}
+
+// judge reports err if it is a violation of the protocol, and returns it.
+func (c *Conn) judge(err error) error {
 	if errors.Is(err, ErrProtocol) && c.onViolation != nil {
 		c.onViolation(err)
 	}
-	return next.req, resp, err
+	return err
 }
 
 // Decode parses the response to req. body starts after the correlation ID, so it includes the header's tagged

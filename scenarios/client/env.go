@@ -176,3 +176,14 @@ func (e *Env) Operation(names ...string) string {
 func (e *Env) Sometimes(operation string, n int) bool {
 	return e.Repertoire.Has(operation) && e.Rand.IntN(n) == 0
 }
+
+// OneIn returns true with probability 1/n, and never if n is 0.
+func (e *Env) OneIn(n int) bool { return n > 0 && e.Rand.IntN(n) == 0 }
+
+// Version returns a random request version in the range [oldest, newest].
+func (e *Env) Version(oldest, newest int16) int16 {
+	return oldest + int16(e.Rand.IntN(int(newest-oldest)+1))
+}
+
+// Pick returns one of the values at random.
+func (e *Env) Pick[V any](from ...V) V { return from[e.Rand.IntN(len(from))] }

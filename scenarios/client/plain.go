@@ -89,14 +89,5 @@ func (p *Plain) Delete(t *task.T, topic string) (int16, error) {
 	return resp.(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode, nil
 }
 
-// AlterConfigs sets settings of a resource and returns the error code.
-func (p *Plain) AlterConfigs(t *task.T, kind kmsg.ConfigResourceType, name string, settings [][2]string) (int16, error) {
-	resp, err := p.Call(t, wire.SetConfigs(1, kind, name, settings...))
-	if err != nil {
-		return 0, err
-	}
-	return resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode, nil
-}
-
 // CodeName is the name of an error code.
 func CodeName(code int16) string { return name(code) }

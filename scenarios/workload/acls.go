@@ -15,7 +15,6 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/client/dial"
 	"seedlog/scenarios/harness"
 )
 
@@ -97,10 +96,10 @@ func (w *acls) drawACL(rng *rand.Rand) kmsg.CreateACLsRequestCreation {
 func (w *acls) change(t *task.T, e *client.Env, addr string) {
 	a := w.drawACL(e.Rand)
 	if e.Rand.IntN(3) == 0 {
-		resp, ok := dial.Once(t, e, addr, &kmsg.DeleteACLsRequest{Version: 3, Filters: []kmsg.DeleteACLsRequestFilter{{
+		resp, ok := e.Ask(t, addr, &kmsg.DeleteACLsRequest{Version: 3, Filters: []kmsg.DeleteACLsRequestFilter{{
 			ResourceType: a.ResourceType, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
 			Operation: a.Operation, PermissionType: kmsg.ACLPermissionTypeAny,
-		}}}).(*kmsg.DeleteACLsResponse)
+		}}})
 		w.r.CountFault("acl-change", ok && len(resp.Results[0].MatchingACLs) > 0)
 		return
 	}
@@ -109,7 +108,7 @@ func (w *acls) change(t *task.T, e *client.Env, addr string) {
 	marker.ResourceType = kmsg.ACLResourceTypeUser
 	marker.ResourceName = fmt.Sprint("marker-", w.markers)
 	req := &kmsg.CreateACLsRequest{Version: oneOf[int16](e.Rand, 1, 3), Creations: []kmsg.CreateACLsRequestCreation{a, marker}}
-	resp, ok := dial.Once(t, e, addr, req).(*kmsg.CreateACLsResponse)
+	resp, ok := e.Ask(t, addr, req)
 	ok = ok && resp.Results[1].ErrorCode == 0
 	if ok {
 		w.acknowledged = append(w.acknowledged, marker.ResourceName)
@@ -118,10 +117,10 @@ func (w *acls) change(t *task.T, e *client.Env, addr string) {
 }
 
 func describeACLs(t *task.T, e *client.Env, addr string) (aclList, bool) {
-	resp, ok := dial.Once(t, e, addr, &kmsg.DescribeACLsRequest{
+	resp, ok := e.Ask(t, addr, &kmsg.DescribeACLsRequest{
 		Version: 3, ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
 		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
-	}).(*kmsg.DescribeACLsResponse)
+	})
 	if !ok || resp.ErrorCode != 0 {
 		return nil, false
 	}
@@ -131,9 +130,8 @@ func describeACLs(t *task.T, e *client.Env, addr string) (aclList, bool) {
 // read polls a fetch session at addr as the tenant, and calls DescribeAcls there before and after each poll.
 // If both calls return the same ACLs, the poll must have been authorized according to them.
 func (w *acls) read(t *task.T, e *client.Env, addr string) {
-	i := slices.IndexFunc(w.r.BrokerNodes, func(s *harness.Server) bool { return s.Addr() == addr })
-	s := &watchedSession{server: w.r.BrokerNodes[i], version: oneOf[int16](e.Rand, 11, 12, 16)}
-	defer s.disconnect()
+	s := &watchedSession{link: client.Link{Addr: addr}, version: oneOf[int16](e.Rand, 11, 12, 16)}
+	defer s.link.Close()
 	for _, topic := range w.r.Topics {
 		s.parts = append(s.parts, watchedPartition{topic: topic})
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,7 +14,8 @@ import (
 	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/client/dial"
+	"seedlog/scenarios/client/wire"
+	"seedlog/scenarios/observers/wiretap"
 )
 
 // forbiddenName is the name of the resources that the tenant, a user with restricted ACLs, tries to create. No
@@ -24,31 +26,22 @@ const forbiddenName = "0-forbidden"
 // or deletes records, the checks of the clients' history report that. checkNoEffect looks for the other
 // effects.
 func forbiddenRequests(topic *client.Topic, nowMs int64) []kmsg.Request {
-	const timeoutMs = 3000
+	const timeout = 3 * time.Second
 	name := forbiddenName
-	batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, []client.Record{{Timestamp: nowMs, Key: []byte(name)}})
+	batch := client.Encode(client.NoProducer, []client.Record{{Timestamp: nowMs, Key: []byte(name)}})
 	return []kmsg.Request{
 		client.ProduceRequest(topic, 0, 9, 1, batch),
 		client.ProduceRequest(topic, 0, 13, -1, batch),
 		&kmsg.FetchRequest{Version: 4, ReplicaID: 1, Topics: []kmsg.FetchRequestTopic{{
 			Topic: topic.Name, Partitions: make([]kmsg.FetchRequestTopicPartition, 1),
 		}}},
-		&kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{{
-			Topic: topic.Name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}},
-		}}},
-		&kmsg.OffsetCommitRequest{Version: 8, Group: name, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
-			Topic: topic.Name, Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1),
-		}}},
+		wire.DeleteRecords(0, 0, topic.Name, 0, -1),
+		wire.Commit(8, name, topic.Name, 0, 0),
 		&kmsg.MetadataRequest{Version: 9, AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}},
-		&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: timeoutMs, Topics: []kmsg.CreateTopicsRequestTopic{{
-			Topic: name, NumPartitions: 1, ReplicationFactor: 1,
-		}}},
-		&kmsg.DeleteTopicsRequest{Version: 3, TimeoutMillis: timeoutMs, TopicNames: []string{topic.Name}},
-		&kmsg.DeleteTopicsRequest{Version: 6, TimeoutMillis: timeoutMs, Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: topic.ID}}},
-		&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: name,
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "consumer.session.timeout.ms", Value: kmsg.StringPtr("50000")}},
-		}}},
+		wire.CreateTopic(7, timeout, name, 1, 1),
+		wire.DeleteTopic(3, timeout, topic.Name),
+		wire.DeleteTopicByID(timeout, topic.ID),
+		wire.SetConfigs(0, kmsg.ConfigResourceTypeGroupConfig, name, [2]string{"consumer.session.timeout.ms", "50000"}),
 		&kmsg.CreateACLsRequest{Version: 2, Creations: []kmsg.CreateACLsRequestCreation{{
 			ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: name, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
 			Principal: tenant, Host: "*", Operation: kmsg.ACLOperationAll, PermissionType: kmsg.ACLPermissionTypeAllow,
@@ -84,7 +77,7 @@ var deniedAPIs = []struct {
 func drawDenied(t *task.T, e *client.Env, addr string) (kmsg.Request, error) {
 	apis := oneOf(e.Rand, deniedAPIs[0], deniedAPIs[0], deniedAPIs[1], deniedAPIs[2], deniedAPIs[2])
 	key := oneOf(e.Rand, apis.keys...)
-	offered, _ := dial.Once(t, e, addr, &kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse)
+	offered, _ := e.Ask(t, addr, &kmsg.ApiVersionsRequest{})
 	for _, k := range cmp.Or(offered, &kmsg.ApiVersionsResponse{}).ApiKeys {
 		if req := key.Request(); k.ApiKey == req.Key() {
 			fill(reflect.ValueOf(req).Elem())
@@ -131,7 +124,7 @@ func (w *acls) sendForbidden(t *task.T, e *client.Env, addr string) {
 	if key := kmsg.Key(req.Key()); (key == kmsg.ConsumerGroupHeartbeat || key == kmsg.ConsumerGroupDescribe) && !hasConsumerProtocol(t, e, addr) {
 		expected = append(expected, kerr.UnsupportedVersion) // Kafka checks group.version before the ACLs
 	}
-	resp := dial.Once(t, w.asTenant(e), addr, req)
+	resp := w.asTenant(e).Once(t, addr, req)
 	if resp == nil {
 		return
 	}
@@ -144,40 +137,26 @@ func (w *acls) sendForbidden(t *task.T, e *client.Env, addr string) {
 		expected = append(expected, kerr.RequestTimedOut, kerr.NotController, kerr.KafkaStorageError)
 	}
 	w.r.Count(checker.Authorization, 1)
-	if err := kerr.ErrorForCode(firstErrorCode(reflect.ValueOf(resp).Elem())); !slices.Contains(expected, err) {
+	if err := kerr.ErrorForCode(wiretap.FirstError(resp)); !slices.Contains(expected, err) {
 		w.r.Failf(checker.ACLsEnforced, addr, "the tenant's %s v%d returned the error %v", kmsg.NameForKey(req.Key()), req.GetVersion(), err)
 	}
 }
 
 // hasConsumerProtocol reports whether a broker says that group.version is at least 1.
 func hasConsumerProtocol(t *task.T, e *client.Env, addr string) bool {
-	resp, _ := dial.Once(t, e, addr, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "sim", ClientSoftwareVersion: "1"}).(*kmsg.ApiVersionsResponse)
+	resp, _ := e.Ask(t, addr, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "sim", ClientSoftwareVersion: "1"})
 	return resp != nil && slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
 		return f.Name == "group.version" && f.MaxVersionLevel >= 1
 	})
 }
 
-// firstErrorCode returns the first non-zero ErrorCode in a response, or 0. It searches the top level and,
-// recursively, the first element of each list.
-func firstErrorCode(v reflect.Value) (code int16) {
-	if f := v.FieldByName("ErrorCode"); f.IsValid() {
-		code = int16(f.Int())
-	}
-	for i := 0; code == 0 && i < v.NumField(); i++ {
-		if f := v.Field(i); f.Kind() == reflect.Slice && f.Len() > 0 && f.Index(0).Kind() == reflect.Struct {
-			code = firstErrorCode(f.Index(0))
-		}
-	}
-	return code
-}
-
 // checkNoEffect checks that the broker at addr has no topic, configuration, group or quota that the tenant
 // created.
 func (w *acls) checkNoEffect(t *task.T, e *client.Env, addr string) error {
-	resources, _ := dial.Once(t, e, addr, &kmsg.ListConfigResourcesRequest{Version: 1}).(*kmsg.ListConfigResourcesResponse)
-	groups, _ := dial.Once(t, e, addr, &kmsg.ListGroupsRequest{}).(*kmsg.ListGroupsResponse)
+	resources, _ := e.Ask(t, addr, &kmsg.ListConfigResourcesRequest{Version: 1})
+	groups, _ := e.Ask(t, addr, &kmsg.ListGroupsRequest{})
 	filter := []kmsg.DescribeClientQuotasRequestComponent{{EntityType: "client-id", Match: kmsg.StringPtr(forbiddenName)}}
-	limits, _ := dial.Once(t, e, addr, &kmsg.DescribeClientQuotasRequest{Components: filter}).(*kmsg.DescribeClientQuotasResponse)
+	limits, _ := e.Ask(t, addr, &kmsg.DescribeClientQuotasRequest{Components: filter})
 	switch {
 	case resources == nil, groups == nil, limits == nil:
 		return errors.New("no response")

@@ -9,7 +9,6 @@ import (
 	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/node/config"
-	"seedlog/scenarios/client"
 	"seedlog/scenarios/harness"
 )
 
@@ -42,10 +41,7 @@ func (recordBackup) Setup(r *harness.Run, c *Clients) {
 				kind = kmsg.ConfigResourceTypeTopic
 				name = r.Topics[0].Name
 			}
-			p := client.Open(t, &e)
-			code, err := p.AlterConfigs(t, kind, name, [][2]string{{config.BackupRecords, fmt.Sprint(e.Rand.IntN(3) > 0)}})
-			r.CountFault("backup-switched", err == nil && code == 0)
-			p.Close()
+			r.CountFault("backup-switched", e.Configure(t, kind, name, [2]string{config.BackupRecords, fmt.Sprint(!e.OneIn(3))}) == nil)
 		}
 	})
 }

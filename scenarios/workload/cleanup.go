@@ -196,12 +196,11 @@ func (w *cleanup) nextPolicy(topic *client.Topic, x store.Policy) [][2]string {
 
 func (w *cleanup) changePolicies(t *task.T, r *harness.Run, e *client.Env, topic *client.Topic) {
 	for t.Sleep(t.Now().Add(time.Duration(w.draw(500, 8_000))*time.Millisecond)) && !e.Enough() {
-		p := client.Open(t, e)
 		policy := w.nextPolicy(topic, w.watch.Policies[topic.Name][0])
-		if code, err := p.AlterConfigs(t, kmsg.ConfigResourceTypeTopic, topic.Name, policy); err == nil && code == 0 {
+		if e.Configure(t, kmsg.ConfigResourceTypeTopic, topic.Name, policy...) == nil {
 			r.World.Probe("cleanup-policy-changed")
 		}
-		p.Close()
+
 	}
 }
 

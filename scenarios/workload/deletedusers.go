@@ -15,7 +15,6 @@ import (
 	"seedlog/node/quorum"
 	"seedlog/node/security/sasl"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/client/dial"
 	"seedlog/scenarios/harness"
 )
 
@@ -194,6 +193,6 @@ func (w *deletedUsers) remove(t *task.T, e *client.Env, addr, user string, scram
 
 // alterCredential sends a request with one change, and reports whether it succeeded.
 func alterCredential(t *task.T, e *client.Env, addr string, req *kmsg.AlterUserSCRAMCredentialsRequest) bool {
-	resp, ok := dial.Once(t, e, addr, req).(*kmsg.AlterUserSCRAMCredentialsResponse)
+	resp, ok := e.Ask(t, addr, req)
 	return ok && resp.Results[0].ErrorCode == 0
 }

@@ -68,7 +68,7 @@ func gappedSegments(r *harness.Run, rng *rand.Rand, partition string) map[int64]
 			if offset > next {
 				r.Archive(partition).AddGap(next, offset, 0)
 			}
-			batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1},
+			batch := client.Encode(client.NoProducer,
 				[]client.Record{{Timestamp: r.BrokerNodes[0].LatestUnixMilli(), Key: []byte{byte(rng.IntN(8))}, Value: []byte("old")}})
 			if offset > next && rng.IntN(4) == 0 {
 				batch = record.AppendEndTxnBatch(nil, client.GapProducerID, 0, record.EndTxnMarker{Type: record.Abort}, record.NoTimestamp)

@@ -10,6 +10,7 @@ import (
 	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 )
 
@@ -33,7 +34,7 @@ func (w *fetchSessions) Setup(r *harness.Run, c *Clients) {
 		return
 	}
 	for _, server := range r.BrokerNodes {
-		s := &watchedSession{server: server, version: int16(7 + rng.IntN(12)), isolation: int8(rng.IntN(2))}
+		s := &watchedSession{link: client.Link{Addr: server.Addr()}, version: int16(7 + rng.IntN(12)), isolation: int8(rng.IntN(2))}
 		for _, topic := range r.Topics {
 			for index := range topic.Partitions {
 				s.parts = append(s.parts, watchedPartition{topic: topic, index: index})
@@ -43,7 +44,7 @@ func (w *fetchSessions) Setup(r *harness.Run, c *Clients) {
 		pace := harness.LogUniform(rng, 100*time.Millisecond, 2*time.Second)
 		e, group := r.Env(5 * time.Second)
 		c.Add(group, fmt.Sprintf("session-watcher v%d", s.version), func(t *task.T) {
-			defer s.disconnect()
+			defer s.link.Close()
 			for polls := 0; polls < 100 && !e.Enough() && t.Sleep(t.Now().Add(pace)); polls++ {
 				s.poll(t, &e)
 			}
@@ -54,7 +55,7 @@ func (w *fetchSessions) Setup(r *harness.Run, c *Clients) {
 func (w *fetchSessions) Check(r *harness.Run) {
 	for _, s := range w.sessions {
 		r.Do("session-check", 2*sessionAgreesWithin, func(t *task.T, e *client.Env) {
-			defer s.disconnect()
+			defer s.link.Close()
 			for until := t.Now().Add(sessionAgreesWithin); s.poll(t, e); t.Sleep(t.Now().Add(time.Second)) {
 				difference := s.compare(t, e)
 				if difference == "" {
@@ -62,7 +63,7 @@ func (w *fetchSessions) Check(r *harness.Run) {
 					return
 				}
 				if t.Now() >= until {
-					e.Rec.Failf(checker.FetchesComplete, s.server.Name, "%s", difference)
+					e.Rec.Failf(checker.FetchesComplete, s.link.Addr, "%s", difference)
 					return
 				}
 			}
@@ -72,10 +73,9 @@ func (w *fetchSessions) Check(r *harness.Run) {
 
 // watchedSession is a client's copy of a fetch session.
 type watchedSession struct {
-	server    *harness.Server
 	version   int16
 	isolation int8
-	conn      *client.Conn
+	link      client.Link
 	id, epoch int32
 	parts     []watchedPartition
 }
@@ -130,13 +130,7 @@ func (s *watchedSession) poll(t *task.T, e *client.Env) bool {
 // latest returns the partition's latest offset from ListOffsets, or 0 if the session's broker is not its
 // leader.
 func (s *watchedSession) latest(t *task.T, e *client.Env, p *watchedPartition) int64 {
-	part := kmsg.NewListOffsetsRequestTopicPartition()
-	part.Partition = p.index
-	part.Timestamp = -1
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version = 1
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.topic.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{part}}}
-	if resp, ok := s.send(t, e, req).(*kmsg.ListOffsetsResponse); ok {
+	if resp, ok := s.link.Ask(t, e, wire.ListOffsets(1, p.topic.Name, p.index, -1)); ok {
 		return max(resp.Topics[0].Partitions[0].Offset, 0)
 	}
 	return 0
@@ -179,7 +173,7 @@ func (p *watchedPartition) addTo(req *kmsg.FetchRequest) {
 func (s *watchedSession) call(
 	t *task.T, e *client.Env, req *kmsg.FetchRequest, visit func(*watchedPartition, *kmsg.FetchResponseTopicPartition),
 ) (id int32, ok bool) {
-	resp, ok := s.send(t, e, req).(*kmsg.FetchResponse)
+	resp, ok := s.link.Ask(t, e, req)
 	if !ok || resp.ErrorCode != 0 {
 		return 0, false
 	}
@@ -193,30 +187,4 @@ func (s *watchedSession) call(
 		}
 	}
 	return resp.SessionID, true
-}
-
-// send sends req to the session's broker, connecting first if necessary. It returns the response, or nil if
-// the connection fails.
-func (s *watchedSession) send(t *task.T, e *client.Env, req kmsg.Request) kmsg.Response {
-	until := t.Now().Add(e.RequestTimeout)
-	if s.conn == nil {
-		conn, err := client.Dial(t, e.Net, s.server.Addr(), e.Name, until)
-		if err != nil {
-			return nil
-		}
-		s.conn = conn
-	}
-	resp, err := s.conn.Call(t, req, until)
-	if err != nil {
-		s.disconnect()
-		return nil
-	}
-	return resp
-}
-
-func (s *watchedSession) disconnect() {
-	if s.conn != nil {
-		s.conn.Close()
-		s.conn = nil
-	}
 }

@@ -6,14 +6,11 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/node/controller/placement"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/client/dial"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/random/procedure"
 )
@@ -79,7 +76,7 @@ func setAutoRebalance(r *harness.Run, settings [][2]string) {
 func alterBroker(r *harness.Run, broker, name string, value *string) {
 	eventually(r, checker.MetadataMatchesLog, func(t *task.T, e *client.Env) error {
 		req := procedure.BrokerConfigRequest(broker, name, value)
-		resp, ok := dial.Once(t, e, oneOf(e.Rand, r.BrokerNodes...).Addr(), req).(*kmsg.IncrementalAlterConfigsResponse)
+		resp, ok := e.Ask(t, oneOf(e.Rand, r.BrokerNodes...).Addr(), req)
 		if !ok || resp.Resources[0].ErrorCode != 0 {
 			return fmt.Errorf("%s cannot be changed: %+v", name, resp)
 		}

@@ -3,13 +3,14 @@ package workload
 import (
 	"fmt"
 	"math/rand/v2"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/client/dial"
+	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 )
 
@@ -43,14 +44,7 @@ func (*policies) Check(*harness.Run) {}
 
 // setOrDelete returns a request that usually sets a setting, and sometimes deletes it.
 func setOrDelete(rng *rand.Rand, kind kmsg.ConfigResourceType, resource, name, value string) kmsg.Request {
-	change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value}
-	if rng.IntN(3) == 0 {
-		change.Op = kmsg.IncrementalAlterConfigOpDelete
-		change.Value = nil
-	}
-	return &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{
-		{ResourceType: kind, ResourceName: resource, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{change}},
-	}}
+	return wire.ChangeConfig(0, kind, resource, name, oneOf(rng, nil, &value, &value))
 }
 
 func (w *policies) changePolicy(t *task.T, e *client.Env, addr string) {
@@ -60,12 +54,12 @@ func (w *policies) changePolicy(t *task.T, e *client.Env, addr string) {
 		name = oneOf(e.Rand, config.PolicyNamePattern, config.PolicyProtectedPattern)
 		value = oneOf(e.Rand, "ruled-1", "ruled-1|ruled-12", "ruled-.")
 	}
-	dial.Once(t, e, addr, setOrDelete(e.Rand, kmsg.ConfigResourceTypeBroker, "", name, value))
+	e.Once(t, addr, setOrDelete(e.Rand, kmsg.ConfigResourceTypeBroker, "", name, value))
 }
 
 func (w *policies) changeTopic(t *task.T, e *client.Env, addr string) {
 	name := oneOf(e.Rand, "ruled-1", "ruled-2", "ruled-12")
-	if resp, ok := dial.Once(t, e, addr, w.drawRequest(e, name)).(*kmsg.CreateTopicsResponse); ok && resp.Topics[0].ErrorCode == 0 {
+	if resp, ok := e.Once(t, addr, w.drawRequest(e, name)).(*kmsg.CreateTopicsResponse); ok && resp.Topics[0].ErrorCode == 0 {
 		w.ids[name] = resp.Topics[0].TopicID
 	}
 }
@@ -77,34 +71,28 @@ func (w *policies) drawRequest(e *client.Env, name string) kmsg.Request {
 		replicas = append(replicas, w.r.BrokerNodes[i].ID)
 	}
 	// With the shortest timeout, a change is often committed after its request has timed out.
-	timeoutMs := oneOf[int32](rng, 1, 1000, 1000)
+	timeout := oneOf(rng, time.Millisecond, time.Second, time.Second)
 	minISR := fmt.Sprint(1 + rng.IntN(3))
 	switch e.Operation("auto-create", "delete-topic", "add-partitions", "reassign", "reset-topic", "alter-topic", "alter-topic", "create", "create") {
 	case "auto-create":
 		return &kmsg.MetadataRequest{Version: 12, AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}
 	case "delete-topic":
-		topic := oneOf(rng, kmsg.DeleteTopicsRequestTopic{Topic: &name}, kmsg.DeleteTopicsRequestTopic{TopicID: w.ids[name]})
-		return &kmsg.DeleteTopicsRequest{Version: 6, TimeoutMillis: timeoutMs, Topics: []kmsg.DeleteTopicsRequestTopic{topic}}
+		return oneOf(rng, wire.DeleteTopic(6, timeout, name), wire.DeleteTopicByID(timeout, w.ids[name]))
 	case "add-partitions":
-		return &kmsg.CreatePartitionsRequest{TimeoutMillis: timeoutMs, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: 2 + rng.Int32N(3)}}}
+		return wire.CreatePartitions(0, timeout, name, 2+rng.Int32N(3))
 	case "reassign":
-		return &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: timeoutMs, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
-			{Topic: name, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: oneOf(rng, replicas, replicas, nil)}}},
-		}}
+		return wire.Reassign(timeout, name, oneOf(rng, replicas, replicas, nil), 0)
 	case "reset-topic":
 		return &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name}}}
 	case "alter-topic":
 		return setOrDelete(rng, kmsg.ConfigResourceTypeTopic, name, "min.insync.replicas", minISR)
 	}
-	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
-	if rng.IntN(3) == 0 {
-		topic.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}}
-	} else {
-		topic.NumPartitions = oneOf[int32](rng, -1, 1, 3)
-		topic.ReplicationFactor = oneOf(rng, -1, int16(len(replicas)))
+	req := wire.CreateAssigned(7, timeout, name, [][]int32{replicas})
+	if rng.IntN(3) > 0 {
+		req = wire.CreateTopic(7, timeout, name, oneOf[int32](rng, -1, 1, 3), oneOf(rng, -1, int16(len(replicas))))
 	}
 	if rng.IntN(2) == 0 {
-		topic.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: &minISR}}
+		req.Topics[0].Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: &minISR}}
 	}
-	return &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: timeoutMs, Topics: []kmsg.CreateTopicsRequestTopic{topic}}
+	return req
 }

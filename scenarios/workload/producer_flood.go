@@ -11,7 +11,7 @@ import (
 	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/client/dial"
+	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 )
 
@@ -72,7 +72,7 @@ func (w *producerFlood) request(t *task.T) *kmsg.ProduceRequest {
 	batch := client.Encode(client.BatchSpec{ProducerID: w.nextID}, []client.Record{{Timestamp: t.UnixMilli(), Key: []byte("k")}})
 	req := client.ProduceRequest(w.topic, 0, 9, 1, batch)
 	for i := range int32(floodPartitions - 1) {
-		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.ProduceRequestTopicPartition{Partition: i + 1, Records: batch})
+		wire.AddProduce(req, w.topic.Name, w.topic.ID, i+1, batch)
 	}
 	return req
 }
@@ -124,7 +124,7 @@ func (w *producerFlood) Check(r *harness.Run) {
 			r.Failf(checker.Liveness, s.Name, "one client has added %d entries of producer state, with a limit of %d", added, floodLimit)
 		}
 		r.Do("beside a flood", time.Minute, func(t *task.T, e *client.Env) {
-			resp, ok := dial.Once(t, e, s.Addr(), w.request(t)).(*kmsg.ProduceResponse)
+			resp, ok := e.Ask(t, s.Addr(), w.request(t))
 			throttled := ok && resp.ThrottleMillis >= 1000 && resp.Topics[0].Partitions[0].ErrorCode != 0
 			if throttled {
 				r.Failf(checker.Liveness, s.Name, "another client's producer is throttled beside a flood: %+v", resp)
@@ -132,8 +132,7 @@ func (w *producerFlood) Check(r *harness.Run) {
 		})
 	}
 	eventually(r, checker.StepsSucceed, func(t *task.T, e *client.Env) error { // free the state, so that no node stays stuck
-		req := &kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: 3000, TopicNames: []string{w.topic.Name}}
-		resp, _ := dial.Once(t, e, r.BrokerNodes[e.Rand.IntN(len(r.BrokerNodes))].Addr(), req).(*kmsg.DeleteTopicsResponse)
+		resp, _ := e.Ask(t, e.Pick(r.BrokerNodes...).Addr(), wire.DeleteTopic(5, 3*time.Second, w.topic.Name))
 		if resp == nil || (resp.Topics[0].ErrorCode != 0 && resp.Topics[0].ErrorCode != kerr.UnknownTopicOrPartition.Code) {
 			return fmt.Errorf("deleting %s: %+v", w.topic.Name, resp)
 		}

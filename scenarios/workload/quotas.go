@@ -9,7 +9,6 @@ import (
 	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/client/dial"
 	"seedlog/scenarios/harness"
 )
 
@@ -49,7 +48,7 @@ func (w *quotas) Setup(r *harness.Run, c *Clients) {
 
 	if rng.IntN(2) == 0 {
 		repeat(r, c, "default-quota-changer", 3, func(t *task.T, e *client.Env, addr string) {
-			dial.Once(t, e, addr, defaultQuotaChange(oneOf[float64](e.Rand, 0, 2<<20, 64<<20)))
+			e.Once(t, addr, defaultQuotaChange(oneOf[float64](e.Rand, 0, 2<<20, 64<<20)))
 		})
 	}
 }
@@ -71,13 +70,13 @@ func quotaChange(clientID string, rate float64) *kmsg.AlterClientQuotasRequest {
 }
 
 func setQuota(t *task.T, e *client.Env, addr, clientID string, rate float64) bool {
-	resp, ok := dial.Once(t, e, addr, quotaChange(clientID, rate)).(*kmsg.AlterClientQuotasResponse)
+	resp, ok := e.Ask(t, addr, quotaChange(clientID, rate))
 	return ok && resp.Entries[0].ErrorCode == 0
 }
 
 // filler returns a Produce request with the given number of bytes. It counts against the quota, but stores
 // nothing because its topic does not exist.
-func filler(bytes int) kmsg.Request {
+func filler(bytes int) *kmsg.ProduceRequest {
 	return client.ProduceRequest(&client.Topic{Name: "no-such-topic"}, 0, 9, 1, make([]byte, bytes))
 }
 
@@ -130,7 +129,7 @@ func (w *quotas) exceed(t *task.T, e *client.Env, addr string) {
 	}
 	defer conn.Close()
 
-	req := filler(meteredRate * oneOf(e.Rand, 1, 1, 4, 20))
+	var req kmsg.Request = filler(meteredRate * oneOf(e.Rand, 1, 1, 4, 20))
 	if e.Rand.IntN(3) == 0 {
 		fetch := (&watchedSession{version: 12}).request(0, -1)
 		(&watchedPartition{topic: oneOf(e.Rand, w.r.Topics...)}).addTo(fetch)
@@ -217,9 +216,9 @@ func (w *quotas) enforced(t *task.T, e client.Env, rate float64) error {
 		if s.Gone {
 			continue
 		}
-		dial.Once(t, &e, s.Addr(), defaultQuotaChange(0))
+		e.Once(t, s.Addr(), defaultQuotaChange(0))
 		setQuota(t, &e, s.Addr(), e.Name, rate)
-		if resp, ok := dial.Once(t, &e, s.Addr(), filler(12*meteredRate)).(*kmsg.ProduceResponse); !ok || (resp.ThrottleMillis > 0) != (rate > 0) {
+		if resp, ok := e.Ask(t, s.Addr(), filler(12*meteredRate)); !ok || (resp.ThrottleMillis > 0) != (rate > 0) {
 			return fmt.Errorf("%s returned %+v under a quota of %v", s.Name, resp, rate)
 		}
 	}

@@ -5,17 +5,15 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strconv"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"seedlog/checker"
 	"seedlog/checker/coordinator"
 	"seedlog/clock/task"
 	"seedlog/node/meta"
 	"seedlog/node/tagged"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/client/dial"
+	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 )
 
@@ -52,22 +50,11 @@ func createShareStateTopic(r *harness.Run, rng *rand.Rand) (ok bool) {
 	if repeats(r) {
 		segmentBytes = max(segmentBytes, longestGroupBytes)
 	}
-	return createShareTopic(r, topic, [][2]string{
+	return createPrivate(r, topic, [][2]string{
 		{"cleanup.policy", "delete"}, {"retention.ms", "-1"}, {"retention.bytes", "-1"},
 		{"min.insync.replicas", strconv.Itoa(min(int(topic.Replication), 2))},
 		{"internal.segment.bytes", fmt.Sprint(segmentBytes)},
 	})
-}
-
-func createShareTopic(r *harness.Run, topic *client.Topic, configs [][2]string) (ok bool) {
-	r.Do("create "+topic.Name, 5*time.Minute, func(t *task.T, e *client.Env) {
-		err := client.Create(t, e, topic, configs)
-		ok = err == nil
-		if !ok {
-			r.Failf(checker.StepsSucceed, topic.Name, "%v", err)
-		}
-	})
-	return ok
 }
 
 func (w *shareState) Setup(r *harness.Run, c *Clients) {
@@ -75,7 +62,7 @@ func (w *shareState) Setup(r *harness.Run, c *Clients) {
 		return
 	}
 	w.topic = &client.Topic{Name: "share-state-keys", Partitions: 2, Replication: 1}
-	if createShareStateTopic(r, w.rng) && createShareTopic(r, w.topic, nil) {
+	if createShareStateTopic(r, w.rng) && createPrivate(r, w.topic, nil) {
 		repeat(r, c, "share-state", 16, w.burst)
 		repeat(r, c, "share-state", 8, w.burst)
 		w.admins.setup(r, c, w.rng, w.topic)
@@ -89,18 +76,13 @@ func (w *shareState) burst(t *task.T, e *client.Env, addr string) {
 	group := e.Rand.IntN(len(w.progress))
 	partition := e.Rand.Int32N(w.topic.Partitions)
 	key := coordinator.ShareKey(stateGroup(group), w.topic.ID, partition)
-	find := &kmsg.FindCoordinatorRequest{Version: 6, CoordinatorType: 2, CoordinatorKeys: []string{key}}
-	found, _ := dial.Once(t, e, addr, find).(*kmsg.FindCoordinatorResponse)
-	if found == nil || found.Coordinators[0].ErrorCode != 0 {
+	link := client.Link{Addr: wire.Coordinator(e.Once(t, addr, wire.FindCoordinator(6, 2, key)))}
+	if !link.Open(t, e) {
 		return
 	}
-	conn, err := client.Dial(t, e.Net, fmt.Sprintf("%s:%d", found.Coordinators[0].Host, found.Coordinators[0].Port), e.Name, t.Now().Add(e.RequestTimeout))
-	if err != nil {
-		return
-	}
-	defer conn.Close()
-	for n := 1 + e.Rand.IntN(12); n > 0 && err == nil; n-- {
-		_, err = conn.Call(t, w.request(e, group, partition), t.Now().Add(e.RequestTimeout))
+	defer link.Close()
+	for n := 1 + e.Rand.IntN(12); n > 0 && link.Connected(); n-- {
+		link.Call(t, e, w.request(e, group, partition))
 	}
 }
 

@@ -165,7 +165,7 @@ func (w *shares) configureGroup(r *harness.Run) bool {
 		settings = append(settings, [2]string{"share.isolation.level", "read_committed"})
 	}
 	eventually(r, checker.StepsSucceed, func(t *task.T, e *client.Env) error {
-		return configure(t, e, kmsg.ConfigResourceTypeGroupConfig, w.group.ID, settings)
+		return e.Configure(t, kmsg.ConfigResourceTypeGroupConfig, w.group.ID, settings...)
 	})
 	return r.Require("every node knows the share group's settings", time.Minute, func() bool {
 		return !slices.ContainsFunc(r.BrokerNodes, func(s *harness.Server) bool {
@@ -174,17 +174,8 @@ func (w *shares) configureGroup(r *harness.Run) bool {
 	})
 }
 
-func configure(t *task.T, e *client.Env, kind kmsg.ConfigResourceType, name string, settings [][2]string) error {
-	p := client.Open(t, e)
-	defer p.Close()
-	if code, err := p.AlterConfigs(t, kind, name, settings); err != nil || code != 0 {
-		return fmt.Errorf("configuring %s: %s, %v", name, client.CodeName(code), err)
-	}
-	return nil
-}
-
 func enableDeadLetters(t *task.T, e *client.Env) error {
-	return configure(t, e, kmsg.ConfigResourceTypeTopic, deadLetterTopic, [][2]string{{deadLetterSetting, "true"}})
+	return e.Configure(t, kmsg.ConfigResourceTypeTopic, deadLetterTopic, [2]string{deadLetterSetting, "true"})
 }
 
 // Start implements harness.Check.

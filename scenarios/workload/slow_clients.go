@@ -11,7 +11,6 @@ import (
 	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/client/dial"
 	"seedlog/scenarios/harness"
 )
 
@@ -177,11 +176,11 @@ func (w *slowClients) Check(r *harness.Run) {
 // large for a connection's own buffer, so it needs the broker's shared request memory.
 func writeBeside(t *task.T, e *client.Env, topic *client.Topic) error {
 	record := client.Record{Timestamp: t.UnixMilli(), Value: make([]byte, harness.LogUniform[int64](e.Rand, 9<<10, 60<<10))}
-	batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, []client.Record{record})
+	batch := client.Encode(client.NoProducer, []client.Record{record})
 	var resp kmsg.Response
 	for until := t.Now().Add(progressWithin); t.Now() < until; t.Sleep(t.Now().Add(200 * time.Millisecond)) {
 		if addr, _ := e.Find(t, topic, 0); addr != "" {
-			resp = dial.Once(t, e, addr, client.ProduceRequest(topic, 0, 9, -1, batch))
+			resp = e.Once(t, addr, client.ProduceRequest(topic, 0, 9, -1, batch))
 		}
 		if produced, ok := resp.(*kmsg.ProduceResponse); ok && produced.Topics[0].Partitions[0].ErrorCode == 0 {
 			return nil
@@ -196,7 +195,7 @@ func writeBeside(t *task.T, e *client.Env, topic *client.Topic) error {
 func followBeside(t *task.T, e client.Env, addr string) error {
 	e.Name = "node-99"
 	for until := t.Now().Add(progressWithin); t.Now() < until; t.Sleep(t.Now().Add(200 * time.Millisecond)) {
-		if dial.Once(t, &e, addr, wideFetch(700, 0)) != nil {
+		if e.Once(t, addr, wideFetch(700, 0)) != nil {
 			return nil
 		}
 	}

@@ -180,9 +180,7 @@ func (w *tiers) addExpiring(c *Clients) {
 func switchTiering(t *task.T, r *harness.Run, e *client.Env, enable [][2]string) {
 	keepLocal := [][2]string{{"local.retention.ms", "-2"}, {"local.retention.bytes", "-2"}}
 	alter := func(probe string, settings [][2]string) {
-		p := client.Open(t, e)
-		defer p.Close()
-		if code, err := p.AlterConfigs(t, kmsg.ConfigResourceTypeTopic, expiringTopic, settings); err == nil && code == 0 {
+		if e.Configure(t, kmsg.ConfigResourceTypeTopic, expiringTopic, settings...) == nil {
 			r.World.Probe(probe)
 		}
 	}

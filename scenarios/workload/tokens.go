@@ -13,7 +13,6 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/security/sasl"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/client/dial"
 	"seedlog/scenarios/harness"
 )
 
@@ -47,16 +46,16 @@ func (w *tokens) manage(t *task.T, e *client.Env, addr string) {
 	n := e.Rand.IntN(4)
 	if n == 0 || len(w.issued) == 0 {
 		req := &kmsg.CreateDelegationTokenRequest{Version: 1 + int16(e.Rand.IntN(3)), MaxLifetimeMillis: -1}
-		if resp, ok := dial.Once(t, e, addr, req).(*kmsg.CreateDelegationTokenResponse); ok && resp.ErrorCode == 0 {
+		if resp, ok := e.Ask(t, addr, req); ok && resp.ErrorCode == 0 {
 			w.issued = append(w.issued, resp)
 		}
 		return
 	}
 	hmac := w.issued[e.Rand.IntN(len(w.issued))].HMAC
 	if n == 1 {
-		dial.Once(t, e, addr, &kmsg.RenewDelegationTokenRequest{Version: 2, HMAC: hmac, RenewTimeMillis: e.Rand.Int64N(60_000)})
+		e.Once(t, addr, &kmsg.RenewDelegationTokenRequest{Version: 2, HMAC: hmac, RenewTimeMillis: e.Rand.Int64N(60_000)})
 	} else {
-		dial.Once(t, e, addr, &kmsg.ExpireDelegationTokenRequest{Version: 2, HMAC: hmac, ExpiryPeriodMillis: e.Rand.Int64N(10_000) - 5000})
+		e.Once(t, addr, &kmsg.ExpireDelegationTokenRequest{Version: 2, HMAC: hmac, ExpiryPeriodMillis: e.Rand.Int64N(10_000) - 5000})
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 
 // runClassic runs one member with the classic protocol, eager or cooperative.
 func (m *member) runClassic(t *task.T) {
-	cooperative := m.oneIn(2)
+	cooperative := m.OneIn(2)
 	rejoin := true
 	partitions := 0
 	// Every member offers each protocol that the group can choose. As in Kafka, a coordinator loads only the chosen one.
@@ -42,7 +42,7 @@ func (m *member) runClassic(t *task.T) {
 			return
 		}
 	}
-	if !m.oneIn(3) {
+	if !m.OneIn(3) {
 		m.send(t, &kmsg.LeaveGroupRequest{Version: 5, Group: m.key, Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id, InstanceID: m.instance}}})
 	}
 }
@@ -76,7 +76,7 @@ func (m *member) rebalance(t *task.T) (again bool, code int16) {
 	}
 	m.id, m.epoch = joined.MemberID, joined.Generation
 	sync := &kmsg.SyncGroupRequest{
-		Version: m.version(3, 5), Group: m.key, MemberID: m.id, InstanceID: m.instance, Generation: m.epoch,
+		Version: m.Version(3, 5), Group: m.key, MemberID: m.id, InstanceID: m.instance, Generation: m.epoch,
 		ProtocolType: joined.ProtocolType, Protocol: joined.Protocol,
 	}
 	sync.GroupAssignment, again = m.assign(joined.Members)

@@ -14,16 +14,16 @@ import (
 // runConsumer runs one member with the KIP-848 protocol.
 func (m *member) runConsumer(t *task.T) {
 	var assigned []partition
-	byRegex := m.oneIn(3)
+	byRegex := m.OneIn(3)
 	slowness := 1 << m.Rand.IntN(5)
 	full := true
 	resubscribeOdds := 2 << m.Rand.IntN(6)
 	assignor := []*string{nil, new("uniform"), new("range")}[m.Rand.IntN(3)]
 	for alive := true; alive; alive = m.step(t) {
-		if revoking := len(m.owned) > len(assigned); m.commit(t) == unknown || (revoking && m.oneIn(2)) {
+		if revoking := len(m.owned) > len(assigned); m.commit(t) == unknown || (revoking && m.OneIn(2)) {
 			m.audit(t)
 		}
-		if m.Enough() || m.oneIn(slowness) {
+		if m.Enough() || m.OneIn(slowness) {
 			m.keepOnly(assigned)
 		}
 		if m.instance == nil && m.rarely("resubscribe", resubscribeOdds) {
@@ -57,12 +57,12 @@ func (m *member) runConsumer(t *task.T) {
 			m.fetchOffsets(t)
 		}
 	}
-	if m.oneIn(5) {
+	if m.OneIn(5) {
 		return // exit without leaving the group
 	}
 	req := m.heartbeat(false, false)
 	req.MemberEpoch = -1
-	if m.instance != nil && m.oneIn(2) {
+	if m.instance != nil && m.OneIn(2) {
 		req.MemberEpoch = -2
 	}
 	m.send(t, req)
@@ -71,14 +71,14 @@ func (m *member) runConsumer(t *task.T) {
 // fetchOffsets reads the group's offsets as a member, sometimes with an earlier epoch. Package promise checks the response.
 func (m *member) fetchOffsets(t *task.T) {
 	m.call(t, &kmsg.OffsetFetchRequest{
-		Version: m.version(9, 10),
+		Version: m.Version(9, 10),
 		Groups:  []kmsg.OffsetFetchRequestGroup{{Group: m.key, MemberID: &m.id, MemberEpoch: m.epoch - m.Rand.Int32N(4)/3}},
 	})
 }
 
 func (m *member) heartbeat(full, byRegex bool) *kmsg.ConsumerGroupHeartbeatRequest {
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	req.Version = m.version(0, 1)
+	req.Version = m.Version(0, 1)
 	req.Group = m.key
 	req.MemberID = m.id
 	req.MemberEpoch = m.epoch
@@ -92,7 +92,7 @@ func (m *member) heartbeat(full, byRegex bool) *kmsg.ConsumerGroupHeartbeatReque
 			req.SubscribedTopicNames = []string{}
 			req.SubscribedTopicRegex = new(strings.Join(m.topics, "|"))
 		}
-	} else if m.oneIn(3) {
+	} else if m.OneIn(3) {
 		return req
 	}
 	req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
@@ -108,7 +108,7 @@ func (m *member) heartbeat(full, byRegex bool) *kmsg.ConsumerGroupHeartbeatReque
 // latest epoch and the partitions that the member still owns.
 func (m *member) audit(t *task.T) {
 	for m.epoch > 0 && m.running(t) {
-		resp, code := m.read(t, m.g.Topics[0], &kmsg.ConsumerGroupDescribeRequest{Version: m.version(0, 1), Groups: []string{m.key}})
+		resp, code := m.read(t, m.g.Topics[0], &kmsg.ConsumerGroupDescribeRequest{Version: m.Version(0, 1), Groups: []string{m.key}})
 		if code == unknown {
 			m.inDoubt = true
 			m.sleep(t, m.g.Session/10)

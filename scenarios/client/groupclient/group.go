@@ -93,7 +93,7 @@ func (g *Group) Supervise(t *task.T, e *client.Env) {
 	l := link{Env: e, key: g.History.Group}
 	defer l.close()
 	for additions := l.Rand.IntN(3); !e.Enough() && !t.Stopping(); l.sleep(t, 2*time.Second) {
-		if additions > 0 && l.oneIn(5) {
+		if additions > 0 && l.OneIn(5) {
 			additions--
 			g.addPartition(t, &l)
 		}

@@ -6,12 +6,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/client/dial"
+	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/observers/wiretap"
 )
 
@@ -27,7 +26,7 @@ type link struct {
 	*client.Env
 	kind int8
 	key  string
-	conn dial.Link
+	conn client.Link
 }
 
 func (l *link) close() { l.conn.Close() }
@@ -50,7 +49,7 @@ func (l *link) call(t *task.T, req kmsg.Request) (kmsg.Response, int16) {
 	if resp := l.conn.Call(t, l.Env, req); resp != nil {
 		code := wiretap.FirstError(resp)
 		l.Rec.Note(l.ID, "%s: %s", kmsg.NameForKey(req.Key()), client.CodeName(code))
-		if code != kerr.NotCoordinator.Code && code != kerr.CoordinatorNotAvailable.Code && code != kerr.CoordinatorLoadInProgress.Code {
+		if !wire.NeedsOtherCoordinator(code) {
 			return resp, code
 		}
 	}
@@ -78,11 +77,7 @@ func (l *link) sleep(t *task.T, atMost time.Duration) {
 	t.Sleep(t.Now().Add(time.Duration(1 + l.Rand.Int64N(int64(atMost)))))
 }
 
-func (l *link) oneIn(n int) bool { return l.Rand.IntN(n) == 0 }
-
-func (l *link) version(lo, hi int) int16 { return int16(lo + l.Rand.IntN(hi-lo+1)) }
-
-type partition = dial.Partition
+type partition = client.Partition
 
 // commitRequest returns a request that commits one offset to the partitions, without a member id.
 func commitRequest(group string, offset int64, partitions ...partition) *kmsg.OffsetCommitRequest {

@@ -40,7 +40,7 @@ func (g *Group) RunMember(t *task.T, e *client.Env) {
 	m := &member{link: l, g: g}
 	g.members = append(g.members, m)
 	m.resubscribe()
-	if m.oneIn(3) {
+	if m.OneIn(3) {
 		m.instance = &e.Name
 	}
 	maxSteps := 4 << m.Rand.IntN(5)
@@ -91,7 +91,7 @@ func (m *member) rarely(operation string, n int) bool {
 func (m *member) resubscribe() {
 	m.topics = nil
 	for _, topic := range m.g.Topics {
-		if m.g.streams || !m.oneIn(5) {
+		if m.g.streams || !m.OneIn(5) {
 			m.topics = append(m.topics, topic.Name)
 		}
 	}
@@ -134,7 +134,7 @@ func (m *member) commit(t *task.T) int16 {
 	}
 	sent := int64(m.Rec.Stamp())
 	req := commitRequest(m.key, sent, m.owned...)
-	req.Version = m.version(9, 10)
+	req.Version = m.Version(9, 10)
 	req.MemberID = m.id
 	req.InstanceID = m.instance
 	req.Generation = m.epoch

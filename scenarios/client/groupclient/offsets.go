@@ -115,7 +115,7 @@ func (s *session) run(t *task.T) bool {
 	// Each group uses only a subset of the operations, so that particular sequences of them occur often.
 	ops := []func(*task.T) bool{s.commit, s.commit}
 	for _, family := range [][]func(*task.T) bool{{s.stage, s.endTxn}, {s.join, s.join}, {s.leave, s.delete}} {
-		if s.oneIn(2) {
+		if s.OneIn(2) {
 			ops = append(ops, family...)
 		}
 	}
@@ -127,7 +127,7 @@ func (s *session) run(t *task.T) bool {
 		if !ops[s.Rand.IntN(len(ops))](t) {
 			return false
 		}
-		if s.oneIn(3) {
+		if s.OneIn(3) {
 			s.sleep(t, 3*s.c.Pause)
 		}
 		s.observe(t)
@@ -179,8 +179,8 @@ func (s *session) commit(t *task.T) bool {
 		req.MemberID = s.member
 		req.Generation = s.epoch
 	}
-	if (s.member == "" || s.classic) && !s.oneIn(3) {
-		req.Version = s.version(2, 4)
+	if (s.member == "" || s.classic) && !s.OneIn(3) {
+		req.Version = s.Version(2, 4)
 		req.RetentionTimeMillis = s.Rand.Int64N(s.c.Pause.Milliseconds())
 		kind = groups.CommitExpiring
 	}
@@ -193,8 +193,8 @@ func (s *session) delete(t *task.T) bool {
 		asked = append(asked, kmsg.OffsetDeleteRequestTopicPartition{Partition: 1})
 	}
 	var req kmsg.Request = &kmsg.OffsetDeleteRequest{Group: s.key, Topics: []kmsg.OffsetDeleteRequestTopic{{Topic: s.c.Topic.Name, Partitions: asked}}}
-	if s.producer == nil && s.oneIn(2) { // the second group has the same coordinator, and does not exist
-		req = &kmsg.DeleteGroupsRequest{Version: s.version(0, 3), Groups: []string{s.key, strings.TrimSuffix(s.key, idSuffix) + "-C#"}}
+	if s.producer == nil && s.OneIn(2) { // the second group has the same coordinator, and does not exist
+		req = &kmsg.DeleteGroupsRequest{Version: s.Version(0, 3), Groups: []string{s.key, strings.TrimSuffix(s.key, idSuffix) + "-C#"}}
 	}
 	resp, code := s.read(t, s.c.Topic, req) // s.read first proves the coordinator current; a deposed one could reject the deletion from stale state
 	if r, ok := resp.(*kmsg.DeleteGroupsResponse); ok {
@@ -224,7 +224,7 @@ func (s *session) sync() *kmsg.SyncGroupRequest {
 // member rejoins, and the next call of observe completes the rebalance.
 func (s *session) join(t *task.T) bool {
 	if s.member == "" {
-		s.classic = s.oneIn(2)
+		s.classic = s.OneIn(2)
 		s.protocolType = []string{"consumer", "consumer", "connect"}[s.Rand.IntN(3)]
 	} else if !s.classic {
 		return true
@@ -232,7 +232,7 @@ func (s *session) join(t *task.T) bool {
 	var req kmsg.Request
 	if s.classic {
 		subscription := kmsg.ConsumerMemberMetadata{Topics: []string{s.c.Topic.Name}}
-		join := wire.Join(s.version(0, 3), s.key, s.member, 10*time.Second, 10*time.Second, "roundrobin", subscription.AppendTo(nil))
+		join := wire.Join(s.Version(0, 3), s.key, s.member, 10*time.Second, 10*time.Second, "roundrobin", subscription.AppendTo(nil))
 		req = join
 		join.ProtocolType = s.protocolType
 	} else {
@@ -276,7 +276,7 @@ func (s *session) stage(t *task.T) bool {
 	s.next++
 	s.witness = s.next
 	return s.succeeds(t, &kmsg.TxnOffsetCommitRequest{
-		Version: s.version(0, 4), TransactionalID: s.key, Group: s.key,
+		Version: s.Version(0, 4), TransactionalID: s.key, Group: s.key,
 		ProducerID: s.producer.ProducerID, ProducerEpoch: s.producer.ProducerEpoch, Generation: -1,
 		Topics: []kmsg.TxnOffsetCommitRequestTopic{{
 			Topic: s.c.Topic.Name, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: s.next}, {Partition: 1, Offset: s.witness}},
@@ -292,7 +292,7 @@ func (s *session) endTxn(t *task.T) bool {
 		return true
 	}
 	s.producer = nil
-	s.txn.call(t, &kmsg.EndTxnRequest{TransactionalID: s.key, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Commit: !s.oneIn(4)})
+	s.txn.call(t, &kmsg.EndTxnRequest{TransactionalID: s.key, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Commit: !s.OneIn(4)})
 	for range 10 {
 		s.sleep(t, s.c.Pause)
 		if offset, ok := s.fetch(t, 1, true); ok && offset == s.witness {

@@ -59,14 +59,14 @@ func (m *member) runThread(t *task.T) {
 	slowness := 1 << m.Rand.IntN(4)
 	for alive := true; alive; alive = m.step(t) {
 		th.commitLate(t)
-		if m.oneIn(2) && m.commit(t) == unknown {
+		if m.OneIn(2) && m.commit(t) == unknown {
 			th.audit(t)
 		}
-		if m.Enough() || m.oneIn(slowness) {
+		if m.Enough() || m.OneIn(slowness) {
 			m.keepOnly(th.assigned)
 			th.standbys = th.assignedStandbys
 		}
-		switch resp, code := m.send(t, th.heartbeat(m.epoch == 0 || m.inDoubt || !m.oneIn(3))); {
+		switch resp, code := m.send(t, th.heartbeat(m.epoch == 0 || m.inDoubt || !m.OneIn(3))); {
 		case code == 0:
 			th.receive(resp.(*kmsg.StreamsGroupHeartbeatResponse))
 		case code == unknown:
@@ -81,10 +81,10 @@ func (m *member) runThread(t *task.T) {
 		}
 	}
 	m.epoch = -1
-	if m.instance != nil && m.oneIn(2) {
+	if m.instance != nil && m.OneIn(2) {
 		m.epoch = -2
 	}
-	if !m.oneIn(5) {
+	if !m.OneIn(5) {
 		m.send(t, th.heartbeat(false))
 	}
 }
@@ -117,7 +117,7 @@ func (th *thread) commitLate(t *task.T) {
 
 func (th *thread) heartbeat(withTasks bool) *kmsg.StreamsGroupHeartbeatRequest {
 	req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
-	req.Version = th.version(0, 1)
+	req.Version = th.Version(0, 1)
 	req.Group = th.key
 	req.MemberID = th.id
 	req.MemberEpoch = th.epoch
@@ -176,7 +176,7 @@ func (th *thread) audit(t *task.T) {
 	if th.epoch <= 0 {
 		return
 	}
-	resp, code := th.read(t, th.g.Topics[0], &kmsg.StreamsGroupDescribeRequest{Version: th.version(0, 1), Groups: []string{th.key}})
+	resp, code := th.read(t, th.g.Topics[0], &kmsg.StreamsGroupDescribeRequest{Version: th.Version(0, 1), Groups: []string{th.key}})
 	if code != 0 {
 		return
 	}

@@ -1,8 +1,6 @@
 package libclient
 
 import (
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"seedlog/checker/contract"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
@@ -47,9 +45,7 @@ func (d *Deleter) ReadFirst(t *task.T) {
 
 // DeleteTopic deletes a topic by its ID.
 func (c *Client) DeleteTopic(t *task.T, topic *client.Topic) {
-	c.call(t, c.anyBroker, &kmsg.DeleteTopicsRequest{
-		TimeoutMillis: int32(c.Env.RequestTimeout.Milliseconds()), Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: topic.ID}},
-	})
+	c.call(t, c.anyBroker, wire.DeleteTopicByID(c.Env.RequestTimeout, topic.ID))
 }
 
 // AddPartition adds a partition to a topic, and returns it.

@@ -13,7 +13,6 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/client/dial"
 	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/observers/wiretap"
 )
@@ -295,4 +294,4 @@ func (c *Client) abandon(conn *client.Conn, key kmsg.Key) {
 }
 
 // Partition is a partition of a topic.
-type Partition = dial.Partition
+type Partition = client.Partition

@@ -249,7 +249,7 @@ func (p *Producer) purge() {
 func (c *Client) WriteToLeader(t *task.T, to Partition, r contract.Record) bool {
 	r.Offset = -1
 	op := c.begin(contract.Op{Kind: contract.Send, Partition: to.String(), Record: r})
-	spec := client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}
+	spec := client.NoProducer
 	req := &kmsg.ProduceRequest{Acks: 1, TimeoutMillis: int32(c.Env.RequestTimeout.Milliseconds())}
 	out := client.Record{Timestamp: t.UnixMilli(), Headers: []logfile.Header{{Key: r.ID}}, Value: []byte(r.ID + c.Padding)}
 	wire.AddProduce(req, to.Topic.Name, to.Topic.ID, to.Index, client.Encode(spec, []client.Record{out}))

@@ -11,6 +11,7 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/logfile"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/client/wire"
 )
 
 // setting is a configuration key, with values that can be set without affecting any other check.
@@ -41,21 +42,18 @@ var (
 func (c *Client) Administer(topics []*client.Topic) {
 	for c.pause(time.Second) {
 		conn := c.dialAny()
-		topic := pick(c.Rand, topics...)
+		topic := c.Pick(topics...)
 		switch c.Operation("alter-topic", "alter-topic", "alter-broker", "add-partitions", "describe", "describe") {
 		case "alter-topic":
 			// Do not change flush.ms=0: the checks may rely on it to expect that acknowledged records survive a power
 			// loss.
-			if s := pick(c.Rand, topicSettings...); s.name != "flush.ms" || c.Rec.TopicConfigs(topic.Name)[s.name] != "0" {
+			if s := c.Pick(topicSettings...); s.name != "flush.ms" || c.Rec.TopicConfigs(topic.Name)[s.name] != "0" {
 				conn.alter(kmsg.ConfigResourceTypeTopic, topic.Name, s)
 			}
 		case "alter-broker":
-			conn.alter(kmsg.ConfigResourceTypeBroker, pick(c.Rand, "", strconv.Itoa(1+c.Rand.IntN(len(c.Run.BrokerNodes)))), pick(c.Rand, brokerSettings...))
+			conn.alter(kmsg.ConfigResourceTypeBroker, c.Pick("", strconv.Itoa(1+c.Rand.IntN(len(c.Run.BrokerNodes)))), c.Pick(brokerSettings...))
 		case "add-partitions":
-			conn.call(&kmsg.CreatePartitionsRequest{
-				Version: c.version(0, 3), TimeoutMillis: 1000,
-				Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic.Name, Count: topic.Partitions + 1}},
-			})
+			conn.call(wire.CreatePartitions(c.Version(0, 3), time.Second, topic.Name, topic.Partitions+1))
 		default:
 			conn.describe(topic.Name)
 		}
@@ -66,20 +64,17 @@ func (c *Client) Administer(topics []*client.Topic) {
 // alter changes setting s of the named topic or broker to a random one of its values. One time in three, it
 // deletes the setting instead.
 func (c *conn) alter(kind kmsg.ConfigResourceType, name string, s setting) {
-	change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: s.name, Value: kmsg.StringPtr(pick(c.Rand, s.values...))}
-	if c.Rand.IntN(3) == 0 {
-		change.Op = kmsg.IncrementalAlterConfigOpDelete
-		change.Value = nil
+	value := new(c.Pick(s.values...))
+	if c.OneIn(3) {
+		value = nil
 	}
-	c.call(&kmsg.IncrementalAlterConfigsRequest{Version: c.version(0, 1), Resources: []kmsg.IncrementalAlterConfigsRequestResource{
-		{ResourceType: kind, ResourceName: name, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{change}},
-	}})
+	c.call(wire.ChangeConfig(c.Version(0, 1), kind, name, s.name, value))
 }
 
 // describe sends read-only requests in any version that the broker offers. Each response must decode.
 func (c *conn) describe(topic string) {
-	versions := &kmsg.ApiVersionsRequest{Version: c.version(0, 5), NodeID: -1, ClientSoftwareName: "model", ClientSoftwareVersion: "1"}
-	offered, ok := c.call(versions).(*kmsg.ApiVersionsResponse)
+	versions := &kmsg.ApiVersionsRequest{Version: c.Version(0, 5), NodeID: -1, ClientSoftwareName: "model", ClientSoftwareVersion: "1"}
+	offered, ok := c.ask(versions)
 	if !ok {
 		return
 	}
@@ -88,20 +83,15 @@ func (c *conn) describe(topic string) {
 		kmsg.NewPtrDescribeTopicPartitionsRequest(), kmsg.NewPtrListTransactionsRequest(), kmsg.NewPtrListConfigResourcesRequest(),
 		&kmsg.ListPartitionReassignmentsRequest{TimeoutMillis: 1000},
 		&kmsg.DescribeGroupsRequest{Groups: []string{"g"}},
-		&kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: topic, Partitions: []int32{0}}}},
-		describeConfigs(topic),
+		wire.DescribeProducers(topic, 0),
+		wire.DescribeTopicConfigs(4, topic),
 	} {
 		i := slices.IndexFunc(offered.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == req.Key() })
 		if i >= 0 && c.Rand.IntN(3) == 0 {
-			req.SetVersion(c.version(offered.ApiKeys[i].MinVersion, min(offered.ApiKeys[i].MaxVersion, req.MaxVersion())))
+			req.SetVersion(c.Version(offered.ApiKeys[i].MinVersion, min(offered.ApiKeys[i].MaxVersion, req.MaxVersion())))
 			c.call(req)
 		}
 	}
-}
-
-func describeConfigs(topic string) *kmsg.DescribeConfigsRequest {
-	resources := []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}}
-	return &kmsg.DescribeConfigsRequest{Version: 4, Resources: resources}
 }
 
 // CheckRecreation creates a topic, uses it and deletes it while it is in use, again and again. Each
@@ -110,14 +100,9 @@ func describeConfigs(topic string) *kmsg.DescribeConfigsRequest {
 func (c *Client) CheckRecreation(name string, settings ...[2]string) {
 	for c.rest(500 * time.Millisecond) {
 		conn := c.dialAny()
-		s := pick(c.Rand, topicSettings...)
-		configs := []kmsg.CreateTopicsRequestTopicConfig{{Name: s.name, Value: &s.values[0]}}
-		for _, kv := range settings {
-			configs = append(configs, kmsg.CreateTopicsRequestTopicConfig{Name: kv[0], Value: &kv[1]})
-		}
-		resp, ok := conn.call(&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 1000, Topics: []kmsg.CreateTopicsRequestTopic{{
-			Topic: name, NumPartitions: 1, ReplicationFactor: int16(min(3, len(c.Run.BrokerNodes))), Configs: configs,
-		}}}).(*kmsg.CreateTopicsResponse)
+		s := c.Pick(topicSettings...)
+		configs := append([][2]string{{s.name, s.values[0]}}, settings...)
+		resp, ok := conn.ask(wire.CreateTopic(7, time.Second, name, 1, int16(min(3, len(c.Run.BrokerNodes))), configs...))
 		if ok && resp.Topics[0].ErrorCode == 0 {
 			topic := &client.Topic{Name: name, ID: resp.Topics[0].TopicID}
 			conn.checkOverrides(topic, len(configs))
@@ -130,16 +115,11 @@ func (c *Client) CheckRecreation(name string, settings ...[2]string) {
 	}
 }
 
-func (c *conn) deleteTopic(name string) {
-	c.call(&kmsg.DeleteTopicsRequest{
-		Version: c.version(1, 6), TimeoutMillis: 1000,
-		TopicNames: []string{name}, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &name}},
-	})
-}
+func (c *conn) deleteTopic(name string) { c.call(wire.DeleteTopic(c.Version(1, 6), time.Second, name)) }
 
 // checkOverrides checks that a recreated topic has only the given number of settings, and has inherited none.
 func (c *conn) checkOverrides(topic *client.Topic, settings int) {
-	resp, ok := c.call(describeConfigs(topic.Name)).(*kmsg.DescribeConfigsResponse)
+	resp, ok := c.ask(wire.DescribeTopicConfigs(4, topic.Name))
 	if !ok || resp.Resources[0].ErrorCode != 0 {
 		return
 	}
@@ -160,10 +140,10 @@ func (c *Client) use(topic *client.Topic, admin *conn) {
 	for left := c.Rand.IntN(6); left >= 0 && c.rest(500*time.Millisecond); left-- {
 		v := &logView{conn: c.dialLeader(topic, 0), topic: topic, epoch: -1}
 		records := []client.Record{{Timestamp: c.T.UnixMilli(), Value: topic.ID[:]}}
-		batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, records)
+		batch := client.Encode(client.NoProducer, records)
 		v.call(client.ProduceRequest(topic, 0, 13, 1, batch))
 		req := v.fetchRequest(0)
-		req.Version = c.version(13, 18)
+		req.Version = c.Version(13, 18)
 		batches, _, _ := logfile.Scan(v.fetch(req).RecordBatches)
 		for _, b := range batches {
 			if !bytes.Contains(b.Raw, topic.ID[:]) {

@@ -17,12 +17,12 @@ import (
 // Those must know the topic, because a producer with acks=0 would lose its records otherwise.
 func (c *Client) CheckAutoCreation(prefix string) {
 	for n := 0; c.rest(2 * time.Second); n++ {
-		broker := pick(c.Rand, c.Run.BrokerNodes...)
+		broker := c.Pick(c.Run.BrokerNodes...)
 		conn := c.dial(broker.Addr())
 		name := fmt.Sprint(prefix, n)
-		req := &kmsg.MetadataRequest{Version: c.version(7, 13), AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}
+		req := &kmsg.MetadataRequest{Version: c.Version(7, 13), AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}
 		epoch := c.quorumEpoch()
-		if resp, ok := conn.call(req).(*kmsg.MetadataResponse); ok {
+		if resp, ok := conn.ask(req); ok {
 			c.checkDefaults(broker, c.controllersSince(epoch), name, resp.Topics[0].Partitions)
 			for _, p := range resp.Topics[0].Partitions {
 				if p.Leader > 0 && p.LeaderEpoch == 0 { // after an election, any partition's new leader may lag
@@ -74,9 +74,8 @@ func (c *Client) checkDefaults(broker *harness.Server, controllers []*harness.Se
 func (c *Client) writeFirstRecord(topic string, index, leader int32) {
 	conn := c.dial(c.Run.BrokerNodes[leader-1].Addr())
 	defer conn.close()
-	batch := client.Encode(anonymous, []client.Record{{Timestamp: c.T.UnixMilli()}})
-	resp, ok := conn.call(client.ProduceRequest(&client.Topic{Name: topic}, index, 9, 1, batch)).(*kmsg.ProduceResponse)
-	if ok && is(resp.Topics[0].Partitions[0].ErrorCode, kerr.UnknownTopicOrPartition) {
+	batch := client.Encode(client.NoProducer, []client.Record{{Timestamp: c.T.UnixMilli()}})
+	if is(conn.code(client.ProduceRequest(&client.Topic{Name: topic}, index, 9, 1, batch)), kerr.UnknownTopicOrPartition) {
 		c.Rec.Failf(checker.KafkaErrorCodes, topic, "the request that created the topic names broker %d as a leader, which does not know the topic", leader)
 	}
 }

@@ -18,8 +18,8 @@ func (v *logView) manyWaiters() {
 	req.MaxWaitMillis = 1000
 	waiters := make([]*conn, 2+v.Rand.IntN(24))
 	for i := range waiters {
-		waiters[i] = v.dial(v.addr)
-		if waiters[i].c == nil {
+		waiters[i] = v.dial(v.link.Addr)
+		if !waiters[i].link.Connected() {
 			break
 		}
 	}
@@ -38,7 +38,7 @@ func (v *logView) manyWaiters() {
 func (v *logView) pipelined() {
 	wanted := make([]logfile.Batch, 2+v.Rand.IntN(4))
 	for i := range wanted {
-		wanted[i] = pick(v.Rand, v.batches...)
+		wanted[i] = v.Pick(v.batches...)
 		v.send(v.fetchRequest(wanted[i].Last))
 	}
 	var wrong []int64
@@ -66,7 +66,7 @@ func (v *logView) allPartitions() {
 			req.Topics[0].Partitions = append(req.Topics[0].Partitions, p)
 		}
 	}
-	resp, ok := v.call(req).(*kmsg.FetchResponse)
+	resp, ok := v.ask(req)
 	if !ok || resp.ErrorCode != 0 {
 		return
 	}

@@ -5,9 +5,7 @@
 package model
 
 import (
-	"errors"
 	"math"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"time"
@@ -17,7 +15,9 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
+	"seedlog/scenarios/observers/wiretap"
 )
 
 // Client holds the fields and helper methods that all of this package's clients have in common.
@@ -32,16 +32,16 @@ type Client struct {
 // conn is a connection to one process. After the first error every call fails.
 type conn struct {
 	*Client
-	addr string
-	c    *client.Conn
+	link client.Link
 }
 
 func (c *Client) dial(addr string) *conn {
-	k, _ := client.Dial(c.T, c.Net, addr, c.Name, c.T.Now().Add(c.RequestTimeout))
-	return &conn{c, addr, k}
+	k := &conn{c, client.Link{Addr: addr}}
+	k.link.Open(c.T, &c.Env)
+	return k
 }
 
-func (c *Client) dialAny() *conn { return c.dial(pick(c.Rand, c.Run.BrokerNodes...).Addr()) }
+func (c *Client) dialAny() *conn { return c.dial(c.Pick(c.Run.BrokerNodes...).Addr()) }
 
 // dialLeader connects to the broker that leads the partition according to the committed metadata. If no leader
 // is known, it connects to any broker.
@@ -54,34 +54,21 @@ func (c *Client) dialLeader(topic *client.Topic, index int32) *conn {
 	return c.dialAny()
 }
 
+// findCoordinator returns the address of a group's coordinator, or "".
+func (c *conn) findCoordinator(group string) string {
+	return wire.Coordinator(c.call(wire.FindCoordinator(c.Version(0, 3), 0, group)))
+}
+
 func (c *conn) close() {
-	if c != nil && c.c != nil {
-		c.c.Close()
-		c.c = nil
+	if c != nil {
+		c.link.Close()
 	}
 }
 
-func (c *conn) send(req kmsg.Request) {
-	if c.c != nil && c.c.Send(c.T, req, c.T.Now().Add(c.RequestTimeout)) != nil {
-		c.close()
-	}
-}
+func (c *conn) send(req kmsg.Request) { c.link.Send(c.T, &c.Env, req) }
 
 // receive returns the next response, or nil if the connection has failed or the request times out.
-func (c *conn) receive() kmsg.Response {
-	if c.c == nil {
-		return nil
-	}
-	_, resp, err := c.c.Receive(c.T, c.T.Now().Add(c.RequestTimeout))
-	if errors.Is(err, client.ErrProtocol) {
-		c.Rec.Failf(client.InvariantOf(err), c.Name, "%v", err)
-	}
-	if err != nil {
-		c.close()
-		return nil
-	}
-	return resp
-}
+func (c *conn) receive() kmsg.Response { return c.link.Receive(c.T, &c.Env) }
 
 // call sends req and returns its response, or nil if none arrives.
 func (c *conn) call(req kmsg.Request) kmsg.Response {
@@ -89,13 +76,22 @@ func (c *conn) call(req kmsg.Request) kmsg.Response {
 	return c.receive()
 }
 
+// ask is like call, with a response of the request's own type.
+func (c *conn) ask[R kmsg.Response](req wire.Request[R]) (resp R, ok bool) {
+	resp, ok = c.call(req).(R)
+	return resp, ok
+}
+
+// code is like call, but returns the response's first error code, or noResponse.
+func (c *conn) code(req kmsg.Request) int16 {
+	if resp := c.call(req); resp != nil {
+		return wiretap.FirstError(resp)
+	}
+	return noResponse
+}
+
 // noResponse stands for the error code of a response that did not arrive.
 const noResponse int16 = math.MinInt16
-
-// version returns a random request version in the range [oldest, newest].
-func (c *Client) version(oldest, newest int16) int16 {
-	return oldest + int16(c.Rand.IntN(int(newest-oldest)+1))
-}
 
 // pause sleeps for a random time of up to d, or up to d/4 in a run that concentrates on one subsystem
 // (harness.Profile). It reports whether the client should go on.
@@ -130,8 +126,6 @@ func (c *Client) step(kind string, operations ...func()) {
 		c.rest(time.Second)
 	}
 }
-
-func pick[T any](rng *rand.Rand, from ...T) T { return from[rng.IntN(len(from))] }
 
 // The function "is" reports whether code matches one of errs.
 func is(code int16, errs ...*kerr.Error) bool {

@@ -17,8 +17,6 @@ import (
 	"seedlog/scenarios/harness"
 )
 
-var anonymous = client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}
-
 // extremeWriter writes valid batches with extreme sizes, record counts and timestamps. It uses partition 0 of
 // a topic that is dedicated to this check.
 type extremeWriter struct {
@@ -51,7 +49,7 @@ func (c *Client) CheckExtremes(topic *client.Topic, compacted, headerOnly bool) 
 			w.write()
 		}
 		if len(w.acked) > 0 {
-			w.readBack(pick(c.Rand, w.acked...))
+			w.readBack(c.Pick(w.acked...))
 		}
 		if c.Run.IsTiered(topic.Name) {
 			w.crossGaps() // the first segments may just have left the local log
@@ -80,7 +78,7 @@ func (w *extremeWriter) crossGaps() {
 	next := int64(0)
 	for range batchesMax {
 		req := v.fetchRequest(next)
-		req.Topics[0].Partitions[0].PartitionMaxBytes = pick[int32](w.Rand, 1, 1000)
+		req.Topics[0].Partitions[0].PartitionMaxBytes = w.Pick[int32](1, 1000)
 		batches, _, _ := logfile.Scan(v.fetch(req).RecordBatches)
 		if len(batches) == 0 {
 			return
@@ -96,12 +94,12 @@ func (w *extremeWriter) size(most int) int {
 // content returns, at random, nil, an empty slice, or a slice of random length. The argument is the maximum
 // length.
 func (w *extremeWriter) content(most int) []byte {
-	return pick(w.Rand, nil, []byte{}, bytes.Repeat([]byte{byte(w.Rand.Uint32())}, w.size(most)))
+	return w.Pick(nil, []byte{}, bytes.Repeat([]byte{byte(w.Rand.Uint32())}, w.size(most)))
 }
 
 func (w *extremeWriter) timestamp() int64 {
 	now := w.T.UnixMilli()
-	return pick(w.Rand, -1, 0, 1, math.MaxInt32, 1<<32, now, now, now+1<<35, 1<<62, math.MaxInt64)
+	return w.Pick(-1, 0, 1, math.MaxInt32, 1<<32, now, now, now+1<<35, 1<<62, math.MaxInt64)
 }
 
 func (w *extremeWriter) records() []client.Record {
@@ -116,7 +114,7 @@ func (w *extremeWriter) records() []client.Record {
 	case 2:
 		r.Value = w.content(room / 2)
 	case 3:
-		r.Headers = slices.Repeat([]logfile.Header{{Key: pick(w.Rand, "", "h"), Value: w.content(2)}}, w.size(min(room/10, 2000)))
+		r.Headers = slices.Repeat([]logfile.Header{{Key: w.Pick("", "h"), Value: w.content(2)}}, w.size(min(room/10, 2000)))
 	}
 	if w.compacted && r.Key == nil {
 		r.Key = []byte{}
@@ -132,14 +130,14 @@ func (w *extremeWriter) records() []client.Record {
 func (w *extremeWriter) largest() []client.Record {
 	records := []client.Record{{Timestamp: w.timestamp(), Key: []byte("largest"), Value: make([]byte, w.topic.MaxBatchBytes)}}
 	for excess := 1; excess > 0; {
-		excess = len(client.Encode(anonymous, records)) - w.topic.MaxBatchBytes
+		excess = len(client.Encode(client.NoProducer, records)) - w.topic.MaxBatchBytes
 		records[0].Value = records[0].Value[max(excess, 0):]
 	}
 	return records
 }
 
 func (w *extremeWriter) write() {
-	spec := anonymous
+	spec := client.NoProducer
 	records := w.records()
 	spec.Codec = client.Codec(w.Rand.IntN(5))
 	if w.Rand.IntN(8) == 0 {
@@ -152,11 +150,11 @@ func (w *extremeWriter) write() {
 	if w.Rand.IntN(4) == 0 {
 		unsetMaxTimestamp(batch)
 	}
-	w.budget -= len(client.Encode(anonymous, records))
-	req := client.ProduceRequest(w.topic, 0, w.version(7, 13), -1, batch)
+	w.budget -= len(client.Encode(client.NoProducer, records))
+	req := client.ProduceRequest(w.topic, 0, w.Version(7, 13), -1, batch)
 	req.TimeoutMillis = 2000
 	sentAt := w.now()
-	resp, ok := leader.call(req).(*kmsg.ProduceResponse)
+	resp, ok := leader.ask(req)
 	if !ok {
 		return
 	}
@@ -174,7 +172,7 @@ func (w *extremeWriter) readBack(sent extremeBatch) {
 	v := &logView{conn: w.dialLeader(w.topic, 0), topic: w.topic, epoch: -1}
 	defer v.close()
 	req := v.fetchRequest(sent.offset + w.Rand.Int64N(int64(len(sent.records))))
-	req.Topics[0].Partitions[0].PartitionMaxBytes = pick[int32](w.Rand, 0, 1, 1000)
+	req.Topics[0].Partitions[0].PartitionMaxBytes = w.Pick[int32](0, 1, 1000)
 	got := v.fetch(req)
 	batches, _, _ := logfile.Scan(got.RecordBatches)
 	unread := got.ErrorCode != 0 || got.HighWatermark <= sent.offset // the batch may not be readable yet, because a new leader's high watermark can lag
@@ -209,11 +207,11 @@ func (w *extremeWriter) readBack(sent extremeBatch) {
 // broker must refuse metadata that is one byte longer.
 func (w *extremeWriter) commitLongest() {
 	const metadataMax = 4096 // offset.metadata.max.bytes
-	group := strings.Repeat("e", pick(w.Rand, 1, 255, 256, 1000))
+	group := strings.Repeat("e", w.Pick(1, 255, 256, 1000))
 	conn := w.dialCoordinator(group)
 	defer conn.close()
 	sent := kmsg.OffsetCommitRequestTopicPartition{
-		Offset: pick[int64](w.Rand, 0, 1<<32, math.MaxInt64), LeaderEpoch: -1, Metadata: new(strings.Repeat("m", pick(w.Rand, 0, metadataMax, metadataMax+1))),
+		Offset: w.Pick[int64](0, 1<<32, math.MaxInt64), LeaderEpoch: -1, Metadata: new(strings.Repeat("m", w.Pick(0, metadataMax, metadataMax+1))),
 	}
 	code := conn.commit(group, w.topic, sent)
 	if (code == 0 && len(*sent.Metadata) > metadataMax) || (is(code, kerr.OffsetMetadataTooLarge) && len(*sent.Metadata) <= metadataMax) {

@@ -143,15 +143,15 @@ func (g *group) idle() {
 			g.renew(m, byCommit)
 		}
 	}
-	m := pick(g.Rand, g.members...)
+	m := g.Pick(g.members...)
 	g.expect(g.retried(m, g.syncAgain, g.generation), nil, "a repeated SyncGroup")
 }
 
 // stale checks that the coordinator rejects a request with the previous generation, and one from an unknown
 // member.
 func (g *group) stale() {
-	m := pick(g.Rand, g.members...)
-	request := pick(g.Rand, g.refusedHeartbeat, g.commit, g.syncAgain)
+	m := g.Pick(g.members...)
+	request := g.Pick(g.refusedHeartbeat, g.commit, g.syncAgain)
 	g.expect(g.retried(m, request, g.generation-1), kerr.IllegalGeneration, "a request of the previous generation")
 	g.expect(request(&member{conn: m.conn, id: "unknown"}, g.generation), kerr.UnknownMemberID, "a request of an unknown member")
 }
@@ -215,7 +215,7 @@ func (g *group) fallSilent() {
 // rejoin triggers a rebalance with a JoinGroup from a random member. Only the leader can trigger one with an
 // unchanged JoinGroup, so any other member first changes its subscription.
 func (g *group) rejoin() {
-	m := pick(g.Rand, g.members...)
+	m := g.Pick(g.members...)
 	g.loads = g.coordinatorLoads()
 	if m.id != g.leader {
 		m.subscription = g.newSubscription()
@@ -227,7 +227,7 @@ func (g *group) rejoin() {
 // restartStatic imitates the restart of a static member by joining again without a member ID. The member must
 // keep its assignment, and no rebalance may start (KIP-345).
 func (g *group) restartStatic() {
-	m := pick(g.Rand, g.members...)
+	m := g.Pick(g.members...)
 	if m.instance == nil {
 		return
 	}
@@ -242,7 +242,7 @@ func (g *group) restartStatic() {
 	g.expect(resp.ErrorCode, nil, "the JoinGroup of a restarted static member")
 	g.must(resp.Generation == g.generation, checker.GenerationsIncrease, "a restarted static member joins another generation, %d", resp.Generation)
 	g.expect(g.syncAgain(m, g.generation), nil, "the SyncGroup of a restarted static member")
-	g.expect(pick(g.Rand, g.refusedHeartbeat, g.commit)(&old, g.generation), kerr.FencedInstanceID, "a request of a replaced static member")
+	g.expect(g.Pick(g.refusedHeartbeat, g.commit)(&old, g.generation), kerr.FencedInstanceID, "a request of a replaced static member")
 }
 
 // rebalance takes the group to its next generation. The argument "joining" is a member that has already sent

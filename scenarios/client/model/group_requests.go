@@ -2,7 +2,6 @@ package model
 
 import (
 	"bytes"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -11,14 +10,8 @@ import (
 
 func (g *group) findCoordinator() bool {
 	conn := g.dialAny()
-	req := kmsg.NewPtrFindCoordinatorRequest()
 	defer conn.close()
-	req.Version = g.version(0, 3)
-	req.CoordinatorKey = g.name
-	resp, ok := conn.call(req).(*kmsg.FindCoordinatorResponse)
-	if ok && resp.ErrorCode == 0 {
-		g.coordinator = fmt.Sprintf("%s:%d", resp.Host, resp.Port)
-	}
+	g.coordinator = conn.findCoordinator(g.name)
 	return g.coordinator != ""
 }
 
@@ -28,7 +21,7 @@ func (m *member) versionFor(oldest, static, newest int16) int16 {
 	if m.instance != nil {
 		oldest = static
 	}
-	return m.version(oldest, newest)
+	return m.Version(oldest, newest)
 }
 
 func (g *group) joinRequest(m *member) *kmsg.JoinGroupRequest {
@@ -77,14 +70,14 @@ func (g *group) syncAgain(m *member, generation int32) int16 {
 
 func (g *group) heartbeat(m *member, generation int32) int16 {
 	req := &kmsg.HeartbeatRequest{Version: m.versionFor(0, 3, 4), Group: g.name, Generation: generation, MemberID: m.id, InstanceID: m.instance}
-	if resp, ok := m.call(req).(*kmsg.HeartbeatResponse); ok {
+	if resp, ok := m.ask(req); ok {
 		return resp.ErrorCode
 	}
 	return noResponse
 }
 
 func (g *group) describe(m *member) kmsg.DescribeGroupsResponseGroup {
-	if resp, ok := m.call(&kmsg.DescribeGroupsRequest{Version: g.version(0, 5), Groups: []string{g.name}}).(*kmsg.DescribeGroupsResponse); ok {
+	if resp, ok := m.ask(&kmsg.DescribeGroupsRequest{Version: g.Version(0, 5), Groups: []string{g.name}}); ok {
 		return resp.Groups[0]
 	}
 	return kmsg.DescribeGroupsResponseGroup{ErrorCode: noResponse}
@@ -95,7 +88,7 @@ func (g *group) leaveGroup(m *member) int16 {
 		Version: m.versionFor(0, 3, 5), Group: g.name, MemberID: m.id,
 		Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id, InstanceID: m.instance}},
 	}
-	if resp, ok := m.call(req).(*kmsg.LeaveGroupResponse); ok {
+	if resp, ok := m.ask(req); ok {
 		return resp.ErrorCode
 	}
 	return noResponse
@@ -110,7 +103,7 @@ func (g *group) commit(m *member, generation int32) int16 {
 	req.MemberID = m.id
 	req.InstanceID = m.instance
 	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: g.topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}}}
-	resp, ok := m.call(req).(*kmsg.OffsetCommitResponse)
+	resp, ok := m.ask(req)
 	if !ok {
 		return noResponse
 	}
@@ -125,13 +118,13 @@ func (g *group) commit(m *member, generation int32) int16 {
 // coordinator accepted.
 func (g *group) fetchOffset() {
 	req := &kmsg.OffsetFetchRequest{
-		Version: g.version(1, 9), Group: g.name, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: g.topic, Partitions: []int32{0}}},
+		Version: g.Version(1, 9), Group: g.name, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: g.topic, Partitions: []int32{0}}},
 		Groups: []kmsg.OffsetFetchRequestGroup{{
 			Group: g.name, MemberEpoch: -1,
 			Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: g.topic, Partitions: []int32{0}}},
 		}},
 	}
-	resp, ok := g.members[0].call(req).(*kmsg.OffsetFetchResponse)
+	resp, ok := g.members[0].ask(req)
 	code := noResponse
 	offset := int64(0)
 	switch {

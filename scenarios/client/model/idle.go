@@ -1,7 +1,6 @@
 package model
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -9,29 +8,27 @@ import (
 
 	"seedlog/checker"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/client/wire"
 )
 
 // dialCoordinator connects to the coordinator of a group. If FindCoordinator fails, it returns a connection to
 // an arbitrary broker instead.
 func (c *Client) dialCoordinator(group string) *conn {
 	first := c.dialAny()
-	resp, ok := first.call(&kmsg.FindCoordinatorRequest{Version: c.version(0, 3), CoordinatorKey: group}).(*kmsg.FindCoordinatorResponse)
-	if !ok || resp.ErrorCode != 0 {
+	addr := first.findCoordinator(group)
+	if addr == "" {
 		return first
 	}
 	first.close()
-	return c.dial(fmt.Sprintf("%s:%d", resp.Host, resp.Port))
+	return c.dial(addr)
 }
 
 // commit commits an offset for partition 0, without a member id.
 func (c *conn) commit(group string, topic *client.Topic, p kmsg.OffsetCommitRequestTopicPartition) int16 {
-	resp, ok := c.call(&kmsg.OffsetCommitRequest{Version: c.version(5, 10), Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
+	return c.code(&kmsg.OffsetCommitRequest{Version: c.Version(5, 10), Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
 		{Topic: topic.Name, TopicID: topic.ID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}},
-	}}).(*kmsg.OffsetCommitResponse)
-	if !ok {
-		return noResponse
-	}
-	return resp.Topics[0].Partitions[0].ErrorCode
+	}})
+
 }
 
 // Remains reports which effects of LeaveRemains still exist: the record, its producer's state and the
@@ -44,15 +41,15 @@ type Remains struct{ Record, Producer, Offset bool }
 func (c *Client) LeaveRemains(topic *client.Topic) bool {
 	leader := c.dialLeader(topic, 0)
 	defer leader.close()
-	id, ok := leader.call(&kmsg.InitProducerIDRequest{}).(*kmsg.InitProducerIDResponse)
+	id, ok := leader.ask(&kmsg.InitProducerIDRequest{})
 	if !ok || id.ErrorCode != 0 {
 		return false
 	}
 	batch := client.Encode(client.BatchSpec{ProducerID: id.ProducerID}, []client.Record{{Timestamp: c.T.UnixMilli()}})
-	resp, ok := leader.call(client.ProduceRequest(topic, 0, 9, -1, batch)).(*kmsg.ProduceResponse)
+	code := leader.code(client.ProduceRequest(topic, 0, 9, -1, batch))
 	coordinator := c.dialCoordinator(topic.Name)
 	defer coordinator.close()
-	return ok && resp.Topics[0].Partitions[0].ErrorCode == 0 && coordinator.commit(topic.Name, topic, kmsg.OffsetCommitRequestTopicPartition{Offset: 1}) == 0
+	return code == 0 && coordinator.commit(topic.Name, topic, kmsg.OffsetCommitRequestTopicPartition{Offset: 1}) == 0
 }
 
 // FindRemains looks up what LeaveRemains wrote. ok is false if a request failed.
@@ -62,9 +59,8 @@ func (c *Client) FindRemains(topic *client.Topic) (r Remains, ok bool) {
 	coordinator := c.dialCoordinator(topic.Name)
 	defer coordinator.close()
 	start, end := v.listOffset(-2, -1), v.listOffset(-1, -1)
-	describe := &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: topic.Name, Partitions: []int32{0}}}}
-	producers, _ := v.call(describe).(*kmsg.DescribeProducersResponse)
-	offsets, _ := coordinator.call(&kmsg.OffsetFetchRequest{Version: c.version(2, 7), Group: topic.Name}).(*kmsg.OffsetFetchResponse)
+	producers, _ := v.ask(wire.DescribeProducers(topic.Name, 0))
+	offsets, _ := coordinator.ask(&kmsg.OffsetFetchRequest{Version: c.Version(2, 7), Group: topic.Name})
 	if start.ErrorCode != 0 || end.ErrorCode != 0 || producers == nil || offsets == nil ||
 		producers.Topics[0].Partitions[0].ErrorCode != 0 || (offsets.ErrorCode != 0 && !is(offsets.ErrorCode, kerr.GroupIDNotFound)) {
 		return r, false

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
 	"seedlog/checker/logfile"
@@ -18,19 +17,19 @@ import (
 // writeMangled sends a batch with a valid CRC and damaged records. The broker may accept the batch only if a
 // consumer can still decode it.
 func (w *extremeWriter) writeMangled() {
-	spec := anonymous
+	spec := client.NoProducer
 	spec.Codec = client.Codec(w.Rand.IntN(5))
 	r := client.Record{Timestamp: w.T.UnixMilli(), Key: []byte("k"), Value: w.content(40), Headers: []logfile.Header{{Key: "h", Value: w.content(2)}}}
 	records := slices.Repeat([]client.Record{r}, 1+w.Rand.IntN(3))
 	batch := client.EncodeDamaged(spec, records, w.Rand.IntN(3) == 0, w.mangle)
 	if w.headerOnly && !w.compacted && spec.Codec != client.Uncompressed {
 		// Damage the header too, since the broker may otherwise accept the batch without reading its records.
-		pick(w.Rand, unsetMaxTimestamp, claimMillions, breakCRC)(batch)
+		w.Pick(unsetMaxTimestamp, claimMillions, breakCRC)(batch)
 	}
 	leader := w.dialLeader(w.topic, 0)
 	defer leader.close()
-	req := client.ProduceRequest(w.topic, 0, w.version(7, 13), 1, batch)
-	resp, ok := leader.call(req).(*kmsg.ProduceResponse)
+	req := client.ProduceRequest(w.topic, 0, w.Version(7, 13), 1, batch)
+	resp, ok := leader.ask(req)
 	if !ok {
 		return
 	}
@@ -73,7 +72,7 @@ func (w *extremeWriter) mangle(b []byte) []byte {
 	case 2:
 		return slices.Insert(b, at, bytes.Repeat([]byte{0xff}, w.size(11))...)
 	case 3:
-		b[at] = pick[byte](w.Rand, 0, 1, 2, 3, 0x7f, 0x80, 0xff)
+		b[at] = w.Pick[byte](0, 1, 2, 3, 0x7f, 0x80, 0xff)
 	default:
 		b[at] ^= 1 << w.Rand.IntN(8)
 	}

@@ -13,6 +13,7 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/logfile"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 )
 
@@ -31,7 +32,7 @@ type logView struct {
 // CheckReads reads random partitions and compares lookups by time, epoch and offset with what it read.
 func (c *Client) CheckReads(topics []*client.Topic) {
 	for c.pause(500 * time.Millisecond) {
-		topic := pick(c.Rand, topics...)
+		topic := c.Pick(topics...)
 		c.checkPartition(topic, c.Rand.Int32N(topic.Partitions))
 	}
 }
@@ -46,7 +47,7 @@ func (c *Client) checkPartition(topic *client.Topic, index int32) *logView {
 	for range 10 {
 		c.step("read", v.byTime, v.byTime, v.afterAllTimes, v.largestTime, v.epochEnd, v.byOffset, v.divergence, v.fencing, v.longPoll)
 	}
-	pick(c.Rand, v.manyWaiters, v.pipelined, v.allPartitions)()
+	c.Pick(v.manyWaiters, v.pipelined, v.allPartitions)()
 	c.Run.World.Probe("model-reads")
 	return v
 }
@@ -60,7 +61,7 @@ func (v *logView) servesLostRecords(offset int64, got []logfile.Batch) bool {
 		return false
 	}
 	leader := v.Run.Monitor.Replicas.Leader(v.name())
-	return leader > 0 && v.Run.BrokerNodes[leader-1].Addr() != v.addr
+	return leader > 0 && v.Run.BrokerNodes[leader-1].Addr() != v.link.Addr
 }
 
 func (v *logView) read() bool {
@@ -119,63 +120,51 @@ func (v *logView) name() string { return fmt.Sprintf("%s-%d", v.topic.Name, v.in
 // changed.
 func (v *logView) failf(invariant, format string, args ...any) {
 	if now := v.listOffset(-2, v.epoch); now.ErrorCode == 0 && now.Offset == v.start {
-		v.Rec.Failf(invariant, v.name(), "%s (%s leads in epoch %d, log start %d)", fmt.Sprintf(format, args...), v.addr, v.epoch, v.start)
+		v.Rec.Failf(invariant, v.name(), "%s (%s leads in epoch %d, log start %d)", fmt.Sprintf(format, args...), v.link.Addr, v.epoch, v.start)
 	}
 }
 
 func (v *logView) listOffset(timestamp int64, epoch int32) kmsg.ListOffsetsResponseTopicPartition {
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version = v.version(4, 10)
+	req := wire.ListOffsets(v.Version(4, 10), v.topic.Name, v.index, timestamp)
+	req.Topics[0].Partitions[0].CurrentLeaderEpoch = epoch
 	switch timestamp {
 	case -3:
-		req.Version = v.version(7, 10)
+		req.Version = v.Version(7, 10)
 	case earliestLocal, latestTiered:
-		req.Version = v.version(9, 11)
+		req.Version = v.Version(9, 11)
 	case earliestPending:
 		req.Version = 11
 	}
-	partitions := []kmsg.ListOffsetsRequestTopicPartition{{Partition: v.index, CurrentLeaderEpoch: epoch, Timestamp: timestamp}}
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: v.topic.Name, Partitions: partitions}}
-	if resp, ok := v.call(req).(*kmsg.ListOffsetsResponse); ok {
+
+	if resp, ok := v.ask(req); ok {
 		return resp.Topics[0].Partitions[0]
 	}
 	return kmsg.ListOffsetsResponseTopicPartition{ErrorCode: noResponse}
 }
 
 func (v *logView) fetchRequest(offset int64) *kmsg.FetchRequest {
-	req := kmsg.NewPtrFetchRequest()
-	p := kmsg.NewFetchRequestTopicPartition()
-	req.Version = v.version(10, 18)
-	req.SessionEpoch = -1
-	p.Partition = v.index
-	p.FetchOffset = offset
+	req, p := wire.Fetch(v.Version(10, 18), v.topic.Name, v.topic.ID, v.index, offset)
 	p.CurrentLeaderEpoch = v.epoch
 	p.PartitionMaxBytes = 32 << 10
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: v.topic.Name, TopicID: v.topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	return req
 }
 
 func (c *conn) fetch(req *kmsg.FetchRequest) kmsg.FetchResponseTopicPartition {
-	if resp, ok := c.call(req).(*kmsg.FetchResponse); ok && resp.ErrorCode == 0 {
+	if resp, ok := c.ask(req); ok && resp.ErrorCode == 0 {
 		return resp.Topics[0].Partitions[0]
 	}
 	return kmsg.FetchResponseTopicPartition{ErrorCode: noResponse}
 }
 
 func (v *logView) offsetForEpoch(epoch, current int32) kmsg.OffsetForLeaderEpochResponseTopicPartition {
-	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
-	req.Version = v.version(2, 4)
-	req.ReplicaID = -1
-	partitions := []kmsg.OffsetForLeaderEpochRequestTopicPartition{{Partition: v.index, CurrentLeaderEpoch: current, LeaderEpoch: epoch}}
-	req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: v.topic.Name, Partitions: partitions}}
-	if resp, ok := v.call(req).(*kmsg.OffsetForLeaderEpochResponse); ok {
+	if resp, ok := v.ask(wire.EpochEnds(v.Version(2, 4), v.topic.Name, v.index, current, epoch)); ok {
 		return resp.Topics[0].Partitions[0]
 	}
 	return kmsg.OffsetForLeaderEpochResponseTopicPartition{ErrorCode: noResponse}
 }
 
 func (v *logView) byTime() {
-	at := pick(v.Rand, v.records...).Timestamp - v.Rand.Int64N(2)
+	at := v.Pick(v.records...).Timestamp - v.Rand.Int64N(2)
 	if at < 0 {
 		return // ListOffsets treats negative timestamps as special values
 	}
@@ -244,7 +233,7 @@ func (v *logView) divergence() {
 	if epoch != last.Epoch {
 		req = v.fetchRequest(end)
 	}
-	req.Version = v.version(12, 18)
+	req.Version = v.Version(12, 18)
 	req.Topics[0].Partitions[0].LastFetchedEpoch = epoch
 	if got := v.fetch(req); got.ErrorCode == 0 && (got.DivergingEpoch.EndOffset != end || got.DivergingEpoch.Epoch != last.Epoch) {
 		v.failf(checker.ValidEpochCache, "a fetch with last fetched epoch %d returns the diverging epoch %+v, want epoch %d with end offset %d",
@@ -253,11 +242,11 @@ func (v *logView) divergence() {
 }
 
 func (v *logView) byOffset() {
-	want := pick(v.Rand, v.batches...)
+	want := v.Pick(v.batches...)
 	limit := int32(harness.LogUniform[int64](v.Rand, 1, 8<<10))
 	offset := max(v.start, want.Base+v.Rand.Int64N(want.Last-want.Base+1))
 	req := v.fetchRequest(offset)
-	*pick(v.Rand, &req.MaxBytes, &req.Topics[0].Partitions[0].PartitionMaxBytes) = limit
+	*v.Pick(&req.MaxBytes, &req.Topics[0].Partitions[0].PartitionMaxBytes) = limit
 	switch got := v.fetch(req); {
 	case got.ErrorCode != 0 && !is(got.ErrorCode, kerr.OffsetOutOfRange), v.downloading(offset, &got):
 	case !bytes.HasPrefix(got.RecordBatches, want.Raw):
@@ -270,7 +259,7 @@ func (v *logView) byOffset() {
 // fencing checks that requests with a past or future leader epoch are rejected (KIP-320).
 func (v *logView) fencing() {
 	const far = 10_000
-	wrong := pick(v.Rand, v.epoch-1, v.epoch+far)
+	wrong := v.Pick(v.epoch-1, v.epoch+far)
 	other := v.conn
 	if wrong < 0 {
 		return

@@ -23,11 +23,11 @@ const (
 // downloading reports whether a Fetch response may lack records because the broker must first download them
 // from the object store.
 func (v *logView) downloading(offset int64, got *kmsg.FetchResponseTopicPartition) bool {
-	return got.ErrorCode == 0 && len(got.RecordBatches) == 0 && v.Rec.ExcuseDownload(v.name(), v.addr, offset)
+	return got.ErrorCode == 0 && len(got.RecordBatches) == 0 && v.Rec.ExcuseDownload(v.name(), v.link.Addr, offset)
 }
 
 func (v *logView) server() *harness.Server {
-	return v.Run.BrokerNodes[slices.IndexFunc(v.Run.BrokerNodes, func(s *harness.Server) bool { return s.Addr() == v.addr })]
+	return v.Run.BrokerNodes[slices.IndexFunc(v.Run.BrokerNodes, func(s *harness.Server) bool { return s.Addr() == v.link.Addr })]
 }
 
 // tierBorders asks ListOffsets for earliestLocal, latestTiered and earliestPending (KIP-1005, KIP-1023). It
@@ -77,11 +77,11 @@ func (v *logView) tierBorders() {
 // and the remote log ends.
 func (c *Client) CheckTiers(topics []*client.Topic) {
 	for c.pause(200 * time.Millisecond) {
-		topic := pick(c.Rand, topics...)
+		topic := c.Pick(topics...)
 		index := c.Rand.Int32N(topic.Partitions)
 		v := &logView{conn: c.dialLeader(topic, index), topic: topic, index: index, epoch: -1}
 		for i, ok := 0, v.read(); ok && i < 4; i++ {
-			pick(c.Rand, v.tierBorders, v.tierBorders, v.byTime, v.largestTime, v.byOffset, v.epochEnd, v.allPartitions)()
+			c.Pick(v.tierBorders, v.tierBorders, v.byTime, v.largestTime, v.byOffset, v.epochEnd, v.allPartitions)()
 		}
 		v.close()
 	}
@@ -91,7 +91,7 @@ func (c *Client) CheckTiers(topics []*client.Topic) {
 func (c *Client) AppendOld(topic *client.Topic, age time.Duration) {
 	leader := c.dialLeader(topic, 0)
 	defer leader.close()
-	batch := client.Encode(anonymous, []client.Record{{Timestamp: c.T.UnixMilli() - age.Milliseconds()}})
+	batch := client.Encode(client.NoProducer, []client.Record{{Timestamp: c.T.UnixMilli() - age.Milliseconds()}})
 	leader.call(client.ProduceRequest(topic, 0, 9, -1, batch))
 }
 
@@ -102,10 +102,10 @@ func (c *Client) AppendAndRead(topic *client.Topic) (took time.Duration, code in
 	v := &logView{conn: c.dialLeader(topic, 0), topic: topic, epoch: -1}
 	defer v.close()
 	records := []client.Record{{Timestamp: c.T.UnixMilli(), Value: make([]byte, 400)}}
-	batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, records)
+	batch := client.Encode(client.NoProducer, records)
 	start := v.listOffset(-2, -1)
 	began := c.T.Now()
-	resp, answered := v.call(client.ProduceRequest(topic, 0, 9, -1, batch)).(*kmsg.ProduceResponse)
+	resp, answered := v.ask(client.ProduceRequest(topic, 0, 9, -1, batch))
 	if start.ErrorCode != 0 || (answered && resp.Topics[0].Partitions[0].ErrorCode != 0) {
 		return 0, 0, false
 	}

@@ -32,11 +32,8 @@ func (c *Client) CheckOnceCompacted(topic *client.Topic) {
 		return len(batches) > 0 && (batches[0].Base > 0 || batches[0].Count == 0)
 	}
 	tiered := func() bool {
-		admin := client.Open(c.T, &c.Env)
-		defer admin.Close()
-		code, err := admin.AlterConfigs(c.T, kmsg.ConfigResourceTypeTopic, topic.Name,
-			[][2]string{{"cleanup.policy", "delete"}, {"remote.storage.enable", "true"}, {"local.retention.bytes", "0"}})
-		return err == nil && code == 0
+		settings := [][2]string{{"cleanup.policy", "delete"}, {"remote.storage.enable", "true"}, {"local.retention.bytes", "0"}}
+		return c.Configure(c.T, kmsg.ConfigResourceTypeTopic, topic.Name, settings...) == nil
 	}
 	last := latest[len(latest)-1]
 	if !retry(compacted) || !retry(tiered) || !retry(func() bool { return v.listOffset(earliestLocal, -1).Offset > last }) {
@@ -77,10 +74,10 @@ func (c *Client) writeKeys(topic *client.Topic) (latest []int64) {
 	for i := range 10 + c.Rand.IntN(30) {
 		key := byte(0)
 		if i > 1 {
-			key = pick(c.Rand, 0, 1, 2, byte(i))
+			key = c.Pick(0, 1, 2, byte(i))
 		}
-		batch := client.Encode(anonymous, []client.Record{{Timestamp: c.T.UnixMilli(), Key: []byte{key}, Value: make([]byte, 100+c.Rand.IntN(300))}})
-		resp, ok := leader.call(client.ProduceRequest(topic, 0, 9, -1, batch)).(*kmsg.ProduceResponse)
+		batch := client.Encode(client.NoProducer, []client.Record{{Timestamp: c.T.UnixMilli(), Key: []byte{key}, Value: make([]byte, 100+c.Rand.IntN(300))}})
+		resp, ok := leader.ask(client.ProduceRequest(topic, 0, 9, -1, batch))
 		if !ok || resp.Topics[0].Partitions[0].ErrorCode != 0 {
 			return nil
 		}

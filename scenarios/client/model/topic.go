@@ -13,6 +13,7 @@ import (
 	"seedlog/checker"
 	"seedlog/node/controller"
 	"seedlog/node/event"
+	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 )
 
@@ -41,14 +42,12 @@ func (c *Client) CheckTopicChanges(name string) {
 		m.reassigned = m.reassigned || move.Topic == name
 	})
 	// Use only two settings, so that deletions often leave the topic without any override.
-	settings := []setting{pick(c.Rand, topicSettings[:4]...), pick(c.Rand, topicSettings[:4]...)}
+	settings := []setting{c.Pick(topicSettings[:4]...), c.Pick(topicSettings[:4]...)}
 	for created := false; c.rest(500 * time.Millisecond); m.close() {
 		m.conn = c.dialAny()
 		if !created {
-			resp, ok := m.call(&kmsg.CreateTopicsRequest{Version: c.version(2, 7), TimeoutMillis: 1000, Topics: []kmsg.CreateTopicsRequestTopic{
-				{Topic: name, NumPartitions: 1, ReplicationFactor: int16(m.replicas)},
-			}}).(*kmsg.CreateTopicsResponse)
-			created = ok && (resp.Topics[0].ErrorCode == 0 || is(resp.Topics[0].ErrorCode, kerr.TopicAlreadyExists))
+			code := m.code(wire.CreateTopic(c.Version(2, 7), time.Second, name, 1, int16(m.replicas)))
+			created = code == 0 || is(code, kerr.TopicAlreadyExists)
 			continue
 		}
 		switch {
@@ -57,7 +56,7 @@ func (c *Client) CheckTopicChanges(name string) {
 		case c.Sometimes("append-to-setting", 16):
 			m.appendToList()
 		default:
-			m.change(pick(c.Rand, settings...))
+			m.change(c.Pick(settings...))
 		}
 		m.checkPartitions()
 		m.checkSettings()
@@ -65,8 +64,8 @@ func (c *Client) CheckTopicChanges(name string) {
 }
 
 func (m *topicModel) grow() {
-	req := &kmsg.CreatePartitionsRequest{Version: m.version(0, 3), TimeoutMillis: 1000, ValidateOnly: m.partitions >= 3 || m.Rand.IntN(3) == 0}
-	req.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: m.name, Count: m.partitions + 1}}
+	req := wire.CreatePartitions(m.Version(0, 3), time.Second, m.name, m.partitions+1)
+	req.ValidateOnly = m.partitions >= 3 || m.OneIn(3)
 	if !req.ValidateOnly {
 		m.partitions++
 	}
@@ -74,15 +73,16 @@ func (m *topicModel) grow() {
 }
 
 func (m *topicModel) change(s setting) {
-	config := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: s.name, Value: kmsg.StringPtr(pick(m.Rand, s.values...))}
-	validateOnly := m.Rand.IntN(4) == 0
-	if m.Rand.IntN(2) == 0 {
-		config.Op = kmsg.IncrementalAlterConfigOpDelete
-		config.Value = nil
+	value := new(m.Pick(s.values...))
+	validateOnly := m.OneIn(4)
+	if m.OneIn(2) {
+		value = nil
 	} else if !validateOnly {
-		m.values[s.name] = append(m.values[s.name], *config.Value)
+		m.values[s.name] = append(m.values[s.name], *value)
 	}
-	m.alterTopic(config, validateOnly)
+	req := wire.ChangeConfig(m.Version(0, 1), kmsg.ConfigResourceTypeTopic, m.name, s.name, value)
+	req.ValidateOnly = validateOnly
+	m.call(req)
 }
 
 // appendToList appends entries to listSetting, so many that after a few calls its value would exceed the
@@ -93,18 +93,13 @@ func (m *topicModel) appendToList() {
 		entries[i] = "1000000:" + strconv.Itoa(1_000_000+m.listed+i)
 	}
 	m.listed += len(entries)
-	value := kmsg.StringPtr(strings.Join(entries, ","))
-	m.alterTopic(kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: listSetting, Op: kmsg.IncrementalAlterConfigOpAppend, Value: value}, false)
-}
-
-func (m *topicModel) alterTopic(config kmsg.IncrementalAlterConfigsRequestResourceConfig, validateOnly bool) {
-	m.call(&kmsg.IncrementalAlterConfigsRequest{Version: m.version(0, 1), ValidateOnly: validateOnly, Resources: []kmsg.IncrementalAlterConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: m.name, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{config}},
-	}})
+	req := wire.SetConfigs(m.Version(0, 1), kmsg.ConfigResourceTypeTopic, m.name, [2]string{listSetting, strings.Join(entries, ",")})
+	req.Resources[0].Configs[0].Op = kmsg.IncrementalAlterConfigOpAppend
+	m.call(req)
 }
 
 func (m *topicModel) checkPartitions() {
-	resp, ok := m.call(&kmsg.MetadataRequest{Version: m.version(4, 12), Topics: []kmsg.MetadataRequestTopic{{Topic: &m.name}}}).(*kmsg.MetadataResponse)
+	resp, ok := m.ask(wire.Metadata(m.Version(4, 12), m.name))
 	if !ok {
 		return
 	}
@@ -120,9 +115,7 @@ func (m *topicModel) checkPartitions() {
 }
 
 func (m *topicModel) checkSettings() {
-	req := describeConfigs(m.name)
-	req.Version = m.version(1, 4)
-	resp, ok := m.call(req).(*kmsg.DescribeConfigsResponse)
+	resp, ok := m.ask(wire.DescribeTopicConfigs(m.Version(1, 4), m.name))
 	if !ok {
 		return
 	}

@@ -66,13 +66,13 @@ func (w *writer) begin() {
 	conn := w.dialAny()
 	req := kmsg.NewPtrInitProducerIDRequest()
 	defer conn.close()
-	req.Version = w.version(0, 5)
+	req.Version = w.Version(0, 5)
 	w.began = w.now()
 	w.acked = nil
-	if resp, ok := conn.call(req).(*kmsg.InitProducerIDResponse); ok && resp.ErrorCode == 0 {
+	if resp, ok := conn.ask(req); ok && resp.ErrorCode == 0 {
 		w.spec = client.BatchSpec{
 			ProducerID:    resp.ProducerID,
-			ProducerEpoch: pick[int16](w.Rand, 0, math.MaxInt16-3),
+			ProducerEpoch: w.Pick[int16](0, math.MaxInt16-3),
 			BaseSequence:  math.MaxInt32 - w.Rand.Int32N(8),
 		}
 		w.next()
@@ -103,12 +103,12 @@ func (w *writer) batch(spec client.BatchSpec, n int32) []byte {
 	for i := range records {
 		records[i] = client.Record{Timestamp: w.T.UnixMilli() - w.Rand.Int64N(timestampSpreadMs), Value: make([]byte, w.Rand.IntN(100))}
 	}
-	spec.Codec = pick(w.Rand, client.Uncompressed, client.Snappy)
+	spec.Codec = w.Pick(client.Uncompressed, client.Snappy)
 	return client.Encode(spec, records)
 }
 
 func (w *writer) connect() *conn {
-	if w.leader == nil || w.leader.c == nil {
+	if w.leader == nil || !w.leader.link.Connected() {
 		w.leader = w.dialLeader(w.topic, 0)
 	}
 	return w.leader
@@ -117,9 +117,9 @@ func (w *writer) connect() *conn {
 // produce sends a batch until the leader accepts or rejects it, or the run ends.
 func (w *writer) produce(batch []byte) (code int16, offset int64) {
 	for {
-		req := client.ProduceRequest(w.topic, 0, w.version(3, 13), -1, batch)
+		req := client.ProduceRequest(w.topic, 0, w.Version(3, 13), -1, batch)
 		req.TimeoutMillis = 1000
-		if resp, ok := w.connect().call(req).(*kmsg.ProduceResponse); ok {
+		if resp, ok := w.connect().ask(req); ok {
 			if p := resp.Topics[0].Partitions[0]; !kerr.IsRetriable(kerr.ErrorForCode(p.ErrorCode)) || is(p.ErrorCode, kerr.CorruptMessage) {
 				w.Rec.Count(checker.ModelWrites, 1)
 				return p.ErrorCode, p.BaseOffset
@@ -139,7 +139,7 @@ func (w *writer) produce(batch []byte) (code int16, offset int64) {
 // knowsProducer reports whether the connected broker is the one that acknowledged the producer's last batch.
 // Any other broker may be a former leader that lacks that batch.
 func (w *writer) knowsProducer() bool {
-	return len(w.acked) > 0 && w.acked[len(w.acked)-1].by.addr == w.leader.addr
+	return len(w.acked) > 0 && w.acked[len(w.acked)-1].by.link.Addr == w.leader.link.Addr
 }
 
 func (w *writer) next() {
@@ -171,7 +171,7 @@ func (w *writer) retry() { w.resend(w.Rand.IntN(min(8, len(w.acked)))) }
 // hangs. The sequences then do not tell the broker where the original is.
 func (w *writer) overtake() {
 	for range 1 + w.Rand.IntN(3) {
-		w.produce(w.batch(anonymous, 1+w.Rand.Int32N(3)))
+		w.produce(w.batch(client.NoProducer, 1+w.Rand.Int32N(3)))
 	}
 	for i := 0; i < 5 && len(w.acked) > 0; i++ {
 		w.next()
@@ -235,8 +235,8 @@ func (w *writer) nextEpoch() {
 }
 
 func (w *writer) invalid() {
-	batch := w.batch(anonymous, 2)
-	flaw := pick(w.Rand, "checksum", "record count", "last offset", "size", "timestamp", "codec",
+	batch := w.batch(client.NoProducer, 2)
+	flaw := w.Pick("checksum", "record count", "last offset", "size", "timestamp", "codec",
 		"attribute", "base offset", "sequence", "second batch")
 	switch flaw {
 	case "checksum":
@@ -249,11 +249,11 @@ func (w *writer) invalid() {
 		client.Seal(batch)
 	case "codec":
 		const gzip, lz4, zstd = 1, 3, 4
-		batch[22] = pick[byte](w.Rand, gzip, lz4, zstd)
+		batch[22] = w.Pick[byte](gzip, lz4, zstd)
 		client.Seal(batch)
 	case "attribute":
 		const unknownCodec, transactional, control = 0x07, 0x10, 0x20
-		batch[22] |= pick[byte](w.Rand, unknownCodec, transactional, control)
+		batch[22] |= w.Pick[byte](unknownCodec, transactional, control)
 		client.Seal(batch)
 	case "base offset":
 		batch[7]++
@@ -263,9 +263,9 @@ func (w *writer) invalid() {
 		batch = slices.Repeat(batch, 2)
 	case "size":
 		const overhead = 70 // the bytes that a batch adds to a single value of 64 to 8,000 bytes
-		batch = client.Encode(anonymous, []client.Record{{Timestamp: w.T.UnixMilli(), Value: make([]byte, w.topic.MaxBatchBytes+1-overhead)}})
+		batch = client.Encode(client.NoProducer, []client.Record{{Timestamp: w.T.UnixMilli(), Value: make([]byte, w.topic.MaxBatchBytes+1-overhead)}})
 	case "timestamp":
-		batch = client.Encode(anonymous, []client.Record{{Timestamp: w.T.UnixMilli() + 2*TimestampAfterMaxMs}})
+		batch = client.Encode(client.NoProducer, []client.Record{{Timestamp: w.T.UnixMilli() + 2*TimestampAfterMaxMs}})
 	}
 	if code, offset := w.produce(batch); code == 0 {
 		w.Rec.Failf(checker.KafkaErrorCodes, w.topic.Name+"-0", "a batch with an invalid %s is accepted at offset %d", flaw, offset)
@@ -280,7 +280,7 @@ const TimestampAfterMaxMs = 1 << 36
 // Replicas must keep the producer's state even if all its records are deleted (KIP-360).
 func (w *writer) deleteRecords() {
 	const toHighWatermark, beyond = -1, 1 << 62
-	offset := pick(w.Rand, beyond, pick(w.Rand, w.acked...).offset)
+	offset := w.Pick(beyond, w.Pick(w.acked...).offset)
 	if w.Rand.IntN(3) == 0 {
 		offset = toHighWatermark
 	}
@@ -290,10 +290,10 @@ func (w *writer) deleteRecords() {
 		w.deletedBelow = max(w.deletedBelow, offset)
 	}
 	req := kmsg.NewPtrDeleteRecordsRequest()
-	req.Version = w.version(0, 2)
+	req.Version = w.Version(0, 2)
 	req.TimeoutMillis = 1000
 	req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: w.topic.Name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}}}}
-	if resp, ok := w.connect().call(req).(*kmsg.DeleteRecordsResponse); ok {
+	if resp, ok := w.connect().ask(req); ok {
 		if p := resp.Topics[0].Partitions[0]; p.ErrorCode == 0 && (offset == beyond || p.LowWatermark < offset) {
 			w.failf(checker.ValidLogStart, "DeleteRecords below %d succeeds with the low watermark %d", offset, p.LowWatermark)
 		}

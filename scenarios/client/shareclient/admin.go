@@ -10,7 +10,6 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/client/dial"
 	"seedlog/scenarios/observers/wiretap"
 )
 
@@ -33,7 +32,7 @@ type adminGroup struct {
 	id  string
 	env *client.Env
 	// coordinator has no address if it must be looked up.
-	coordinator dial.Link
+	coordinator client.Link
 	epochs      [3]int32
 	// starts has the last confirmed start offset of each partition, or noState.
 	starts []int64

@@ -11,7 +11,6 @@ import (
 	"seedlog/checker/queue"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/client/dial"
 	"seedlog/scenarios/client/wire"
 )
 
@@ -156,7 +155,7 @@ func (m *Member) listOffset(t *task.T, p *Partition, timestamp int64) int64 {
 	}
 	for range 10 {
 		addr, _ := m.Find(t, p.Topic, p.Index)
-		if resp, ok := dial.Once(t, &m.Env, addr, req).(*kmsg.ListOffsetsResponse); ok && resp.Topics[0].Partitions[0].ErrorCode == 0 {
+		if resp, ok := m.Ask(t, addr, req); ok && resp.Topics[0].Partitions[0].ErrorCode == 0 {
 			return resp.Topics[0].Partitions[0].Offset
 		}
 		m.Outdated()

@@ -8,7 +8,6 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/client/dial"
 	"seedlog/scenarios/client/wire"
 )
 
@@ -33,7 +32,7 @@ type Member struct {
 	// Think is the longest pause between two rounds. In a round, the member sends one request to each leader.
 	Think time.Duration
 
-	coordinator dial.Link
+	coordinator client.Link
 	epoch       int32
 	heartbeatAt clock.Instant
 	sessions    []*session
@@ -117,7 +116,7 @@ func (m *Member) reactToPoison() {
 }
 
 func (m *Member) sessionAt(addr string) *session {
-	return *wire.Entry(&m.sessions, &session{Member: m, link: dial.Link{Addr: addr}}, func(s *session) bool { return s.link.Addr == addr })
+	return *wire.Entry(&m.sessions, &session{Member: m, link: client.Link{Addr: addr}}, func(s *session) bool { return s.link.Addr == addr })
 }
 
 // decide chooses how to acknowledge the record h. ok is false if the record is not to be acknowledged

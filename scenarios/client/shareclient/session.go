@@ -13,14 +13,13 @@ import (
 	"seedlog/checker/queue"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/client/dial"
 	"seedlog/scenarios/client/wire"
 )
 
 // session is a member's share session with one broker.
 type session struct {
 	*Member
-	link               dial.Link
+	link               client.Link
 	id                 int // the session's number in the history
 	epoch              int32
 	wanted, partitions []*Partition // wanted is what the next request should fetch; partitions is what the broker's session has

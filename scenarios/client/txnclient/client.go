@@ -13,7 +13,6 @@ import (
 	"seedlog/checker/transaction"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/client/dial"
 	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/observers/wiretap"
@@ -30,7 +29,7 @@ type Client struct {
 	// a real client does after a disconnect. The broker that it asks may name a replaced one.
 	RediscoverOdds int
 
-	conns        map[string]*dial.Link
+	conns        map[string]*client.Link
 	coordinators map[coordinator]string
 	lastAddr     string // the address that the last request went to
 	// unanswered is set when a request got no response, and so may still reach the broker later.
@@ -39,7 +38,7 @@ type Client struct {
 
 // New returns a client without connections.
 func New(e client.Env, h *transaction.History) *Client {
-	return &Client{Env: e, History: h, conns: map[string]*dial.Link{}, coordinators: map[coordinator]string{}}
+	return &Client{Env: e, History: h, conns: map[string]*client.Link{}, coordinators: map[coordinator]string{}}
 }
 
 // Close closes the connections.
@@ -51,7 +50,7 @@ func (c *Client) Close() {
 }
 
 // Partition is a partition of a topic.
-type Partition = dial.Partition
+type Partition = client.Partition
 
 // destination says where a request goes: to a Partition's leader, to a coordinator, or to a broker.
 type destination any
@@ -63,7 +62,7 @@ func (c *Client) anyBroker() broker {
 	if c.Routes == nil {
 		return broker(c.Addr)
 	}
-	return broker(pick(c, c.Routes.Bootstrap))
+	return broker(c.Pick(c.Routes.Bootstrap...))
 }
 
 type coordinator struct {
@@ -81,8 +80,8 @@ func (c *Client) find(t *task.T, to destination) string {
 		addr, _ := c.Find(t, to.Topic, to.Index)
 		return addr
 	case coordinator:
-		if c.coordinators[to] == "" || c.oneIn(c.RediscoverOdds) {
-			resp, _ := c.once(t, c.anyBroker(), wire.FindCoordinator(c.between(1, 3), to.kind, to.key))
+		if c.coordinators[to] == "" || c.OneIn(c.RediscoverOdds) {
+			resp, _ := c.once(t, c.anyBroker(), wire.FindCoordinator(c.Version(1, 3), to.kind, to.key))
 			c.coordinators[to] = wire.Coordinator(resp)
 		}
 		return c.coordinators[to]
@@ -98,7 +97,7 @@ func (c *Client) once(t *task.T, to destination, req kmsg.Request) (kmsg.Respons
 	}
 	c.lastAddr = addr
 	if c.conns[addr] == nil {
-		c.conns[addr] = &dial.Link{Addr: addr}
+		c.conns[addr] = &client.Link{Addr: addr}
 	}
 	if !c.conns[addr].Open(t, &c.Env) {
 		return nil, kerr.NetworkException.Code
@@ -144,13 +143,6 @@ func (c *Client) report(to destination, req kmsg.Request, code int16) {
 func (c *Client) sleep(t *task.T, lo, hi time.Duration) {
 	t.Sleep(t.Now().Add(harness.LogUniform(c.Rand, lo, hi)))
 }
-
-func (c *Client) between(lo, hi int16) int16 { return lo + int16(c.Rand.IntN(int(hi-lo+1))) }
-
-// oneIn returns true with probability 1/n, and never if n is 0.
-func (c *Client) oneIn(n int) bool { return n > 0 && c.Rand.IntN(n) == 0 }
-
-func pick[V any](c *Client, from []V) V { return from[c.Rand.IntN(len(from))] }
 
 // AbortHanging aborts the open transaction that starts at the given offset of p, as an operator does with
 // kafka-transactions.sh. It reports whether the leader acknowledged the abort.

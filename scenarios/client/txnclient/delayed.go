@@ -6,7 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
-	"seedlog/scenarios/client/dial"
 )
 
 // sendLate sends a request after a delay, on a separate connection. To the broker, the request looks like an
@@ -18,7 +17,7 @@ func (p *Producer) sendLate(addr string, req kmsg.Request, within time.Duration)
 	p.unanswered = true
 	p.delayed.Go("delayed request", func(t *task.T) {
 		p.sleep(t, within/256, within)
-		if dial.Once(t, &p.Env, addr, req) != nil {
+		if p.Once(t, addr, req) != nil {
 			p.Probe("txn-late-request")
 		}
 	})

@@ -95,7 +95,7 @@ func (p *Producer) init(t *task.T) bool {
 	p.unanswered = false
 	p.repeats.provable = nil
 	resp, code := p.call(t, txnCoordinator(p.TxnID), &kmsg.InitProducerIDRequest{
-		Version: p.between(0, 5), TransactionalID: &p.TxnID, TransactionTimeoutMillis: int32(p.Timeout.Milliseconds()),
+		Version: p.Version(0, 5), TransactionalID: &p.TxnID, TransactionTimeoutMillis: int32(p.Timeout.Milliseconds()),
 		ProducerID: p.id, ProducerEpoch: p.epoch,
 	})
 	if !p.succeeded(code) {
@@ -125,19 +125,19 @@ func (p *Producer) succeeded(code int16) bool {
 func (p *Producer) transact(t *task.T) bool {
 	refusal := p.repeatCommit(t)
 	x := p.begin()
-	first := pick(p.Client, p.Logs)
+	first := p.Pick(p.Logs...)
 	ok := p.write(t, x, first)
 	if ok {
 		p.repeats.opened(x, refusal)
 	}
 	for steps := p.Rand.IntN(4); ok && steps > 0; steps-- {
-		if p.oneIn(p.StallOdds) {
+		if p.OneIn(p.StallOdds) {
 			p.sleep(t, p.Timeout/2, 2*p.Timeout)
 		}
-		if !x.Consumes && p.oneIn(2) {
+		if !x.Consumes && p.OneIn(2) {
 			ok = p.consume(t, x)
 		} else {
-			ok = p.write(t, x, pick(p.Client, pick(p.Client, [][]Partition{p.Logs, p.Tables})))
+			ok = p.write(t, x, p.Pick(p.Pick(p.Logs, p.Tables)...))
 		}
 	}
 	p.repeatCommit(t) // now the coordinator's state is that of a later transaction
@@ -157,7 +157,7 @@ func (p *Producer) transact(t *task.T) bool {
 // delivers a duplicate of the request later.
 func (p *Producer) send(t *task.T, to destination, req kmsg.Request) (kmsg.Response, bool) {
 	resp, code := p.call(t, to, req)
-	if p.oneIn(p.DuplicateOdds) {
+	if p.OneIn(p.DuplicateOdds) {
 		p.sendLate(p.lastAddr, req, 8*p.Pace)
 	}
 	return resp, p.succeeded(code)
@@ -177,9 +177,9 @@ func (p *Producer) enlist(t *task.T, req kmsg.Request) bool {
 // newest] for version 2, and from [oldest, firstV2) for version 1.
 func (p *Producer) version(oldest, firstV2, newest int16) int16 {
 	if p.V2 {
-		return p.between(firstV2, newest)
+		return p.Version(firstV2, newest)
 	}
-	return p.between(oldest, firstV2-1)
+	return p.Version(oldest, firstV2-1)
 }
 
 func (p *Producer) write(t *task.T, x *transaction.Txn, to Partition) bool {
@@ -188,7 +188,7 @@ func (p *Producer) write(t *task.T, x *transaction.Txn, to Partition) bool {
 		indexes = append(indexes, to.Index-1)
 	}
 	if !p.enlist(t, &kmsg.AddPartitionsToTxnRequest{
-		Version: p.between(0, 3), TransactionalID: p.TxnID, ProducerID: p.id, ProducerEpoch: p.epoch,
+		Version: p.Version(0, 3), TransactionalID: p.TxnID, ProducerID: p.id, ProducerEpoch: p.epoch,
 		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: to.Topic.Name, Partitions: indexes}},
 	}) {
 		return false
@@ -204,7 +204,7 @@ func (p *Producer) write(t *task.T, x *transaction.Txn, to Partition) bool {
 	req := client.ProduceRequest(to.Topic, to.Index, p.version(3, 12, 13), -1, batch)
 	req.TransactionID = &p.TxnID
 	req.TimeoutMillis = int32(p.RequestTimeout.Milliseconds())
-	if p.oneIn(p.CancelOdds) {
+	if p.OneIn(p.CancelOdds) {
 		p.abandon(t, p.find(t, to), req)
 		return false
 	}
@@ -231,7 +231,7 @@ func (p *Producer) consume(t *task.T, x *transaction.Txn) bool {
 	x.From = from
 	x.To = poll.Next
 	x.Reads = poll.Records
-	add := &kmsg.AddOffsetsToTxnRequest{Version: p.between(0, 4), TransactionalID: p.TxnID, ProducerID: p.id, ProducerEpoch: p.epoch, Group: p.TxnID}
+	add := &kmsg.AddOffsetsToTxnRequest{Version: p.Version(0, 4), TransactionalID: p.TxnID, ProducerID: p.id, ProducerEpoch: p.epoch, Group: p.TxnID}
 	if !p.enlist(t, add) {
 		return false
 	}
@@ -267,7 +267,7 @@ func (p *Producer) end(t *task.T, x *transaction.Txn, commit bool, partition Par
 	r := resp.(*kmsg.EndTxnResponse)
 	if r.ProducerID != p.id {
 		p.Probe("txn-epoch-exhausted")
-	} else if p.oneIn(p.DuplicateOdds) {
+	} else if p.OneIn(p.DuplicateOdds) {
 		p.duplicateMarker(t, partition, r.ProducerEpoch, commit)
 	}
 	if r.ProducerID != p.id || r.ProducerEpoch != p.epoch {
@@ -303,10 +303,10 @@ func (p *Producer) plant(t *task.T, stateTopic *client.Topic) {
 	}
 	key := kmsg.TxnMetadataKey{TransactionalID: p.TxnID}
 	value := kmsg.TxnMetadataValue{
-		ProducerID: resp.(*kmsg.InitProducerIDResponse).ProducerID, ProducerEpoch: math.MaxInt16 - p.between(1, 5),
+		ProducerID: resp.(*kmsg.InitProducerIDResponse).ProducerID, ProducerEpoch: math.MaxInt16 - 1 - int16(p.Rand.IntN(5)),
 		TimeoutMillis: 1, StartTimestamp: -1, LastUpdateTimestamp: t.UnixMilli(),
 	}
-	batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1},
+	batch := client.Encode(client.NoProducer,
 		[]client.Record{{Timestamp: t.UnixMilli(), Key: key.AppendTo(nil), Value: value.AppendTo(nil)}})
 	to := Partition{Topic: stateTopic, Index: coord.Partition(p.TxnID, stateTopic.Partitions)}
 	// Send only once, because a retry could overwrite the coordinator's later records.

@@ -18,8 +18,8 @@ func (c *Client) Consume(t *task.T, partitions []Partition) {
 	defer c.Close()
 	positions := map[Partition]int64{}
 	for !c.Enough() {
-		p := pick(c, partitions)
-		if c.oneIn(8) {
+		p := c.Pick(partitions...)
+		if c.OneIn(8) {
 			positions[p] = c.Rand.Int64N(positions[p] + 1)
 		}
 		poll, _ := c.Poll(t, p, positions[p], c.RequestTimeout/2)
@@ -31,7 +31,7 @@ func (c *Client) Consume(t *task.T, partitions []Partition) {
 // Poll fetches with read_committed, sometimes from a follower.
 func (c *Client) Poll(t *task.T, p Partition, from int64, wait time.Duration) (poll transaction.Poll, ok bool) {
 	maxBytes := int32(harness.LogUniform[int64](c.Rand, 100, 1<<16))
-	req, part := wire.Fetch(c.between(4, 18), p.Topic.Name, p.Topic.ID, p.Index, from)
+	req, part := wire.Fetch(c.Version(4, 18), p.Topic.Name, p.Topic.ID, p.Index, from)
 	req.IsolationLevel = 1
 	req.MinBytes = 1
 	req.MaxWaitMillis = int32(wait.Milliseconds())
@@ -39,7 +39,7 @@ func (c *Client) Poll(t *task.T, p Partition, from int64, wait time.Duration) (p
 	poll = transaction.Poll{Log: p.String(), From: from, Next: from, Invoke: c.History.Now()}
 	var resp kmsg.Response
 	code := kerr.NetworkException.Code
-	if c.oneIn(4) {
+	if c.OneIn(4) {
 		resp, code = c.once(t, c.anyBroker(), req)
 	}
 	if code != 0 {

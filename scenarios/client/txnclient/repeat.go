@@ -46,16 +46,16 @@ func (r *repeats) opened(x *transaction.Txn, refusal *Refusal) {
 // repeatCommit sometimes commits a recent transaction in version 1. It returns nil unless the coordinator has refused
 // p.repeats.provable.
 func (p *Producer) repeatCommit(t *task.T) *Refusal {
-	if !p.V2 || len(p.repeats.recent) == 0 || !p.oneIn(p.RepeatOdds) {
+	if !p.V2 || len(p.repeats.recent) == 0 || !p.OneIn(p.RepeatOdds) {
 		return nil
 	}
-	x := pick(p.Client, p.repeats.recent)
+	x := p.Pick(p.repeats.recent...)
 	if x.ProducerID == p.id && x.Epoch >= p.epoch {
 		return nil // the request could commit a transaction that is still being written
 	}
 
 	_, code := p.call(t, txnCoordinator(p.TxnID), &kmsg.EndTxnRequest{
-		Version: p.between(0, 4), TransactionalID: p.TxnID, ProducerID: x.ProducerID, ProducerEpoch: x.Epoch, Commit: true,
+		Version: p.Version(0, 4), TransactionalID: p.TxnID, ProducerID: x.ProducerID, ProducerEpoch: x.Epoch, Commit: true,
 	})
 	switch kerr.ErrorForCode(code) {
 	case nil:

@@ -151,12 +151,18 @@ func CreatePartitions(version int16, timeout time.Duration, topic string, count 
 
 // Reassign moves partitions to the target replicas, or cancels their moves if target is nil.
 func Reassign(timeout time.Duration, topic string, target []int32, indexes ...int32) *kmsg.AlterPartitionAssignmentsRequest {
-	rt := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: topic}
+	req := &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: ms(timeout), AllowReplicationFactorChange: true}
 	for _, index := range indexes {
-		rt.Partitions = append(rt.Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: index, Replicas: target})
+		AddReassignment(req, topic, index, target)
 	}
-	topics := []kmsg.AlterPartitionAssignmentsRequestTopic{rt}
-	return &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: ms(timeout), AllowReplicationFactorChange: true, Topics: topics}
+	return req
+}
+
+// AddReassignment adds a partition's target replicas to an AlterPartitionReassignments.
+func AddReassignment(req *kmsg.AlterPartitionAssignmentsRequest, topic string, index int32, target []int32) {
+	sameTopic := func(t kmsg.AlterPartitionAssignmentsRequestTopic) bool { return t.Topic == topic }
+	rt := Entry(&req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: topic}, sameTopic)
+	rt.Partitions = append(rt.Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: index, Replicas: target})
 }
 
 // Elect asks for a preferred (kind 0) or unclean (kind 1) election.
@@ -179,6 +185,31 @@ func SetConfigs(version int16, kind kmsg.ConfigResourceType, name string, settin
 		res.Configs = append(res.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: kv[0], Value: &kv[1]})
 	}
 	return &kmsg.IncrementalAlterConfigsRequest{Version: version, Resources: []kmsg.IncrementalAlterConfigsRequestResource{res}}
+}
+
+// ChangeConfig sets one setting of a resource, or removes it if value is nil.
+func ChangeConfig(version int16, kind kmsg.ConfigResourceType, resource, name string, value *string) *kmsg.IncrementalAlterConfigsRequest {
+	req := &kmsg.IncrementalAlterConfigsRequest{Version: version}
+	AddConfigChange(req, kind, resource, name, value)
+	return req
+}
+
+// AddConfigChange is like ChangeConfig, but adds the change to a request.
+func AddConfigChange(req *kmsg.IncrementalAlterConfigsRequest, kind kmsg.ConfigResourceType, resource, name string, value *string) {
+	change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: value}
+	if value == nil {
+		change.Op = kmsg.IncrementalAlterConfigOpDelete
+	}
+	same := func(r kmsg.IncrementalAlterConfigsRequestResource) bool {
+		return r.ResourceType == kind && r.ResourceName == resource
+	}
+	res := Entry(&req.Resources, kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: resource}, same)
+	res.Configs = append(res.Configs, change)
+}
+
+// DescribeProducers describes the producers of one partition.
+func DescribeProducers(topic string, index int32) *kmsg.DescribeProducersRequest {
+	return &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: topic, Partitions: []int32{index}}}}
 }
 
 // DescribeTopicConfigs describes the named settings of a topic, or all if there are no names.

@@ -70,7 +70,7 @@ func (d *rollbackDrill) loseSoleFiles(state *Check) {
 func (d *rollbackDrill) requireNoReuse() error {
 	d.world.Run(nil, 5*time.Second)
 	return d.do(func(t *task.T, c *conn) error {
-		batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, []client.Record{{Timestamp: t.UnixMilli()}})
+		batch := client.Encode(client.NoProducer, []client.Record{{Timestamp: t.UnixMilli()}})
 		for _, l := range d.partitions {
 			if offset, err := c.produce(t, d.nodes[0].Addr(), l.topic.Name, l.index, batch); err == nil && offset < d.usedOffsets[l] {
 				return fmt.Errorf("%s: offset %d is assigned again", l.name(), offset)

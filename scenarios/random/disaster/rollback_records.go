@@ -152,7 +152,7 @@ func (d *rollbackDrill) writeSome() error {
 					break
 				}
 				addr := d.nodes[p.Leader-1].Addr()
-				batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, records)
+				batch := client.Encode(client.NoProducer, records)
 				offset, err := c.produce(t, addr, image.TopicByID(l.topic.ID).Name, l.index, batch)
 				if err != nil {
 					break

@@ -13,7 +13,6 @@ import (
 	"seedlog/checker/cluster"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/client/dial"
 	"seedlog/scenarios/harness"
 	"seedlog/sim"
 )
@@ -68,7 +67,7 @@ func (o *Operator) anyServer() *harness.Server {
 
 // callAt sends req to s on a new connection, and returns the response, or nil after an error.
 func (o *Operator) callAt(s *harness.Server, req kmsg.Request) kmsg.Response {
-	return dial.Once(o.T, &o.Env, s.Addr(), req)
+	return o.Once(o.T, s.Addr(), req)
 }
 
 func (o *Operator) call(req kmsg.Request) kmsg.Response { return o.callAt(o.anyServer(), req) }

@@ -26,7 +26,7 @@ func RepairOffline(topic *client.Topic) Procedure {
 	return Procedure{Name: "offline-repair", Follow: func(o *Operator) bool {
 		s := o.leader(topic)
 		for range 6 {
-			batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1},
+			batch := client.Encode(client.NoProducer,
 				slices.Repeat([]client.Record{{Timestamp: o.T.UnixMilli(), Value: make([]byte, o.Rand.IntN(150))}}, 1+o.Rand.IntN(3)))
 			if _, ok := o.callAt(s, client.ProduceRequest(topic, 0, 9, 1, batch)).(*kmsg.ProduceResponse); !ok {
 				return false

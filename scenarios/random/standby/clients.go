@@ -12,6 +12,7 @@ import (
 	"seedlog/node/mirror"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/libclient"
+	"seedlog/scenarios/client/wire"
 )
 
 // readerGroup has members in both clusters.
@@ -21,19 +22,17 @@ const readerGroup = "readers"
 func (s *Scenario) changeSource(c *session) {
 	for c.sleep(300*time.Millisecond, 2*time.Second) && !c.Enough() {
 		side := c.topic(sideTopic)
-		topic := c.topic(pick(c.Rand, s.operator.mirrored...))
+		topic := c.topic(c.Pick(s.operator.mirrored...))
 		switch step := c.Operation("add-partitions", "alter-retention", "alter-topic", "delete-topic", "crash", "crash"); {
 		case side == nil:
 			s.createSideTopic(c)
 		case step == "add-partitions" && len(topic.Partitions) < 3:
-			c.call(c.anyServer(), &kmsg.CreatePartitionsRequest{
-				TimeoutMillis: 1000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic.Name, Count: int32(len(topic.Partitions) + 1)}},
-			})
+			c.call(c.anyServer(), wire.CreatePartitions(0, time.Second, topic.Name, int32(len(topic.Partitions)+1)))
 		case step == "alter-retention":
 			c.set(kmsg.ConfigResourceTypeTopic, topic.Name, "delete.retention.ms", draw(c.Rand, 200, 20_000))
 		case step == "alter-topic":
-			c.set(kmsg.ConfigResourceTypeTopic, sideTopic, "message.timestamp.type", pick(c.Rand, "CreateTime", "LogAppendTime"))
-			c.set(kmsg.ConfigResourceTypeTopic, topic.Name, "index.interval.bytes", pick(c.Rand, "100", "200", ""))
+			c.set(kmsg.ConfigResourceTypeTopic, sideTopic, "message.timestamp.type", c.Pick("CreateTime", "LogAppendTime"))
+			c.set(kmsg.ConfigResourceTypeTopic, topic.Name, "index.interval.bytes", c.Pick("100", "200", ""))
 		case step == "delete-topic" && s.fate == recreated:
 			c.site.NoteFault("", "the source deletes the topic %s", sideTopic)
 			c.deleteTopic(side)
@@ -75,7 +74,7 @@ func (s *Scenario) writeSideTopic(c *session) {
 // writeMirrors is a producer that was pointed at the standby cluster too early.
 func (s *Scenario) writeMirrors(c *session) {
 	for c.sleep(20*time.Millisecond, 500*time.Millisecond) && !c.Enough() && s.movedAt == 0 {
-		topic, id := c.topic(pick(c.Rand, s.topics...)), fmt.Sprint("stray", len(s.strayWrites))
+		topic, id := c.topic(c.Pick(s.topics...)), fmt.Sprint("stray", len(s.strayWrites))
 		if topic == nil {
 			continue
 		}
@@ -93,7 +92,7 @@ func (s *Scenario) writeMirrors(c *session) {
 // read repeatedly runs a member of readerGroup for a few seconds. The pauses let the group become empty.
 func (s *Scenario) read(c *session) {
 	for c.sleep(200*time.Millisecond, 4*time.Second) && !c.Enough() && (c.site == s.standby || !s.leaving) {
-		topic := c.topic(pick(c.Rand, s.topics...))
+		topic := c.topic(c.Pick(s.topics...))
 		if topic == nil {
 			continue
 		}

@@ -77,7 +77,7 @@ func (o *operator) run(c *session) {
 // interfere sometimes pauses or throttles the mirrors, or removes a pattern. The method maintain later resumes
 // the mirrors and restores the pattern.
 func (o *operator) interfere(c *session) {
-	switch name := pick(c.Rand, o.mirrored...); c.Operation("pause", "pause", "throttle", "remove-pattern", "resume", "check", "rest", "rest", "rest", "rest") {
+	switch name := c.Pick(o.mirrored...); c.Operation("pause", "pause", "throttle", "remove-pattern", "resume", "check", "rest", "rest", "rest", "rest") {
 	case "pause":
 		c.manage(c.anyServer(), mirror.Request{Action: mirror.Pause, Topics: []string{name}})
 		c.sleep(20*time.Millisecond, 3*time.Second)

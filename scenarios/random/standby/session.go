@@ -16,6 +16,7 @@ import (
 	"seedlog/node/mirror"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/libclient"
+	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/observers/wiretap"
 	"seedlog/sim/timeline"
@@ -42,7 +43,7 @@ func setting(image *meta.Image, topic, name string) string {
 	return value
 }
 
-func (c *session) anyServer() *harness.Server { return pick(c.Rand, c.site.BrokerNodes...) }
+func (c *session) anyServer() *harness.Server { return c.Pick(c.site.BrokerNodes...) }
 
 // leader returns a partition's leader, or any server if the partition has no leader.
 func (c *session) leader(topic *meta.Topic, partition int32) *harness.Server {
@@ -54,17 +55,7 @@ func (c *session) leader(topic *meta.Topic, partition int32) *harness.Server {
 
 // call returns the response to a request, or nil if there is none.
 func (c *session) call(to *harness.Server, req kmsg.Request) kmsg.Response {
-	until := c.t.Now().Add(c.RequestTimeout)
-	conn, err := client.Dial(c.t, c.Net, to.Addr(), c.Name, until)
-	if err != nil {
-		return nil
-	}
-	defer conn.Close()
-	resp, err := conn.Call(c.t, req, until)
-	if err != nil {
-		return nil
-	}
-	return resp
+	return c.Once(c.t, to.Addr(), req)
 }
 
 func succeeded(resp kmsg.Response) bool { return resp != nil && wiretap.FirstError(resp) == 0 }
@@ -94,19 +85,17 @@ func describe(req mirror.Request, resp mirror.Response, err error) string {
 
 // set changes a setting. An empty value removes it.
 func (c *session) set(kind kmsg.ConfigResourceType, resource, name, value string) {
-	change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value}
+	given := &value
 	if value == "" {
-		change.Op = kmsg.IncrementalAlterConfigOpDelete
+		given = nil
 	}
-	c.call(c.anyServer(), &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kind, ResourceName: resource, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{change},
-	}}})
+	c.call(c.anyServer(), wire.ChangeConfig(0, kind, resource, name, given))
 }
 
 // deleteTopic retries until the topic is gone, so that no delayed request can delete the topic later.
 func (c *session) deleteTopic(topic *meta.Topic) {
 	for c.site.BlackBox.Image.TopicByID(topic.ID) != nil && c.sleep(20*time.Millisecond, 200*time.Millisecond) {
-		c.call(c.anyServer(), &kmsg.DeleteTopicsRequest{Version: 6, TimeoutMillis: 1000, Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: topic.ID}}})
+		c.call(c.anyServer(), wire.DeleteTopicByID(time.Second, topic.ID))
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 
 	"seedlog/checker"
 	"seedlog/node/meta"
-	"seedlog/scenarios/observers/wiretap"
+	"seedlog/scenarios/client/wire"
 )
 
 // shareGroup is a share group of the source.
@@ -52,11 +52,8 @@ func (moves shareMoves) explainSkip(topic, text string) bool {
 
 // coordinate sends a request to the share group's coordinator, and returns nil unless it succeeds.
 func (c *session) coordinate(req kmsg.Request) kmsg.Response {
-	found, ok := c.call(c.anyServer(), &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: shareGroup}).(*kmsg.FindCoordinatorResponse)
-	if !ok || found.ErrorCode != 0 {
-		return nil
-	}
-	if resp := c.call(c.site.Servers[found.NodeID-1], req); resp != nil && wiretap.FirstError(resp) == 0 {
+	addr := wire.Coordinator(c.call(c.anyServer(), wire.FindCoordinator(3, 0, shareGroup)))
+	if resp := c.Once(c.t, addr, req); succeeded(resp) {
 		return resp
 	}
 	return nil
@@ -65,7 +62,7 @@ func (c *session) coordinate(req kmsg.Request) kmsg.Response {
 // moveShareGroup moves the share group's start offsets in both directions, until the source's clients must stop.
 func (s *Scenario) moveShareGroup(c *session) {
 	for c.sleep(200*time.Millisecond, 2*time.Second) && !c.Enough() && !s.leaving {
-		topic := c.topic(pick(c.Rand, s.topics...))
+		topic := c.topic(c.Pick(s.topics...))
 		if start, end := c.bounds(topic, 0); 0 <= start && start <= end && !s.leaving {
 			before := s.shareInDoubt
 			s.shareInDoubt = true

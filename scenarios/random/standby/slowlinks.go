@@ -12,6 +12,7 @@ import (
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 )
 
@@ -96,7 +97,7 @@ func (l *slowLinks) repairBatch(c *session) {
 	if topic == nil {
 		return
 	}
-	server := c.site.Servers[pick(c.Rand, topic.Partition(0).ISR...)-1]
+	server := c.site.Servers[c.Pick(topic.Partition(0).ISR...)-1]
 	path, intact := firstBulkSegment(server)
 	if len(intact) == 0 {
 		return // the replica has left the ISR, which the published metadata does not show yet
@@ -137,10 +138,7 @@ func (l *slowLinks) fetchMetadata(c *session) {
 		replicas = append(replicas, fmt.Sprint("0:", id))
 	}
 	value := strings.Join(replicas, ",")
-	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: localTopic,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: leaders, Value: &value}, {Name: followers, Value: &value}},
-	}}}
+	req := wire.SetConfigs(0, kmsg.ConfigResourceTypeTopic, localTopic, [2]string{leaders, value}, [2]string{followers, value})
 
 	lagging := c.anyServer()
 	for _, other := range c.site.Servers {

@@ -13,6 +13,7 @@ import (
 	"seedlog/scenarios/check/reuse"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/libclient"
+	"seedlog/scenarios/client/wire"
 )
 
 // survivors are the readers that remember a lost source or a deleted topic. Each must get every record that is written
@@ -59,9 +60,7 @@ func readAhead(c, old *session, undeletes bool) *survivors {
 
 // commit offers the position to every broker, of which one is the group's coordinator.
 func (s *survivors) commit(c *session) {
-	req := &kmsg.OffsetCommitRequest{Version: 8, Group: clicksGroup, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
-		Topic: clicksTopic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: s.running.Offset, LeaderEpoch: -1}},
-	}}}
+	req := wire.Commit(8, clicksGroup, clicksTopic, s.running.Offset, 0)
 	for _, server := range c.site.BrokerNodes {
 		if resp := c.call(server, req); resp == nil {
 			s.commitInDoubt = true
