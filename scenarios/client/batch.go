@@ -13,6 +13,7 @@ import (
 	"github.com/pierrec/lz4/v4"
 
 	"seedlog/checker/logfile"
+	"seedlog/scenarios/client/wire"
 )
 
 // Codec is a record batch's compression.
@@ -180,4 +181,14 @@ func must(_ int, err error) {
 	if err != nil {
 		panic(err) // writes to memory cannot fail
 	}
+}
+
+// SpecOf returns the header of a producer's batch that begins with the given sequence number.
+func SpecOf(p wire.Producer, sequence int32) BatchSpec {
+	const transactional = 0x10
+	spec := BatchSpec{ProducerID: p.ID, ProducerEpoch: p.Epoch, BaseSequence: sequence}
+	if p.TxnID != "" {
+		spec.Attributes = transactional
+	}
+	return spec
 }

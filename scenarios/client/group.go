@@ -28,13 +28,12 @@ type Member struct {
 	Commits        int // the number of commits left
 	LeaveOdds      int // after each commit, with probability 1/LeaveOdds, the member leaves or lets its session expire
 
-	conn       *Conn
-	memberID   string
-	generation int32
-	highest    joined // the highest generation seen
-	moved      bool   // the connected broker is not the coordinator any more, so the member must look it up again
-	era        era    // the era in which the member sent its JoinGroup; generation numbers are unique only within an era
-	owned      []owned
+	conn    *Conn
+	self    wire.Member
+	highest joined // the highest generation seen
+	moved   bool   // the connected broker is not the coordinator any more, so the member must look it up again
+	era     era    // the era in which the member sent its JoinGroup; generation numbers are unique only within an era
+	owned   []owned
 }
 
 // joined is the generation in a JoinGroup response, with the event number of the request.
@@ -51,6 +50,10 @@ type owned struct {
 
 // Run acts as a member of the group until m.Commits reaches 0, the fault phase ends, or the task stops.
 func (m *Member) Run(t *task.T) {
+	m.self.Group = m.Group
+	if m.InstanceID != "" {
+		m.self.Instance = &m.InstanceID
+	}
 	for !t.Stopping() && m.Commits > 0 && !m.Enough() {
 		if m.conn == nil {
 			m.conn = m.coordinator(t)
@@ -89,19 +92,11 @@ func (m *Member) coordinator(t *task.T) *Conn {
 	return nil
 }
 
-// instance returns the member's group.instance.id, or nil.
-func (m *Member) instance() *string {
-	if m.InstanceID == "" {
-		return nil
-	}
-	return &m.InstanceID
-}
-
 // runGeneration joins the group and works until the member must rejoin. After an error the connection is
 // unusable.
 func (m *Member) runGeneration(t *task.T) error {
 	members, err := m.join(t)
-	if err != nil || m.generation < 0 {
+	if err != nil || m.self.Generation < 0 {
 		return err
 	}
 	if ok, err := m.sync(t, members); err != nil || !ok {
@@ -129,15 +124,15 @@ func (m *Member) runGeneration(t *task.T) error {
 }
 
 func (m *Member) join(t *task.T) ([]kmsg.JoinGroupResponseMember, error) {
-	m.generation = -1
-	if m.memberID == "" {
+	m.self.Generation = -1
+	if m.self.ID == "" {
 		m.highest = joined{} // an empty group may have been removed, which resets its generation
 	}
-	req := wire.Join(int16(5+m.Rand.IntN(5)), m.Group, m.memberID, m.SessionTimeout, 0, "turns", []byte(m.Name))
+	req := m.self.Join(m.Version(5, 9), m.SessionTimeout, 0, []byte(m.Name), "turns")
 	// Sometimes choose a rebalance timeout below the session timeout. A rebalance can then complete while a silent
 	// static member is still in the group but has not rejoined.
 	req.RebalanceTimeoutMillis = req.SessionTimeoutMillis/2 + m.Rand.Int32N(3*req.SessionTimeoutMillis/2)
-	req.InstanceID = m.instance()
+
 	m.era = m.Rec.currentEra(m.Group)
 	asked := m.Rec.Now()
 	resp, err := m.conn.Call(t, req, t.Now().Add(4*m.SessionTimeout+m.RequestTimeout))
@@ -148,21 +143,21 @@ func (m *Member) join(t *task.T) ([]kmsg.JoinGroupResponseMember, error) {
 	switch r.ErrorCode {
 	case 0:
 	case kerr.MemberIDRequired.Code:
-		m.memberID = r.MemberID
+		m.self.ID = r.MemberID
 		return nil, nil
 	default:
 		m.handleError(t, r.ErrorCode)
 		return nil, nil
 	}
-	m.memberID = r.MemberID
-	m.generation = r.Generation
+	m.self.ID = r.MemberID
+	m.self.Generation = r.Generation
 	m.Rec.Count(checker.Generations, 1)
-	if m.generation < m.highest.generation &&
+	if m.self.Generation < m.highest.generation &&
 		(m.Rec.coordinates(m.Group, m.conn.addr) || !m.Rec.Excuse(checker.Generations, checker.ReplacedLeader)) {
 		m.Rec.unlessGroupLost(m.Group, m.highest.asked, checker.GenerationsIncrease, "member %s joined generation %d after generation %d",
-			m.Name, m.generation, m.highest.generation)
+			m.Name, m.self.Generation, m.highest.generation)
 	}
-	m.highest = joined{m.generation, asked}
+	m.highest = joined{m.self.Generation, asked}
 	m.Rec.generation(m.Group, m.highest)
 	if r.LeaderID == r.MemberID {
 		return r.Members, nil
@@ -174,7 +169,7 @@ func (m *Member) join(t *task.T) ([]kmsg.JoinGroupResponseMember, error) {
 func (m *Member) handleError(t *task.T, code int16) {
 	switch kerr.ErrorForCode(code) {
 	case kerr.UnknownMemberID, kerr.FencedInstanceID:
-		m.memberID = ""
+		m.self.ID = ""
 	case kerr.IllegalGeneration, kerr.RebalanceInProgress:
 	case kerr.NotCoordinator, kerr.CoordinatorNotAvailable:
 		m.moved = m.Routes != nil
@@ -186,10 +181,7 @@ func (m *Member) handleError(t *task.T, code int16) {
 
 // sync sends SyncGroup and stores the member's assignment. The leader includes the assignments of all members.
 func (m *Member) sync(t *task.T, members []kmsg.JoinGroupResponseMember) (bool, error) {
-	req := &kmsg.SyncGroupRequest{
-		Version: int16(3 + m.Rand.IntN(3)), Group: m.Group, MemberID: m.memberID, InstanceID: m.instance(), Generation: m.generation,
-		ProtocolType: new("consumer"), Protocol: new("turns"),
-	}
+	req := m.self.Sync(m.Version(3, 5), "turns")
 	shares := make([][]byte, len(members))
 	n := 0
 	for ti, topic := range m.Topics {
@@ -202,7 +194,7 @@ func (m *Member) sync(t *task.T, members []kmsg.JoinGroupResponseMember) (bool, 
 	}
 	for i, o := range members {
 		m.Rec.recordAssignment(m, o.MemberID, shares[i])
-		req.GroupAssignment = append(req.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: o.MemberID, MemberAssignment: shares[i]})
+		wire.AddAssignment(req, o.MemberID, shares[i])
 	}
 	resp, err := m.conn.Call(t, req, t.Now().Add(4*m.SessionTimeout+m.RequestTimeout))
 	if err != nil {
@@ -221,7 +213,7 @@ func (m *Member) sync(t *task.T, members []kmsg.JoinGroupResponseMember) (bool, 
 		v := binary.BigEndian.Uint64(b)
 		if v>>32 >= uint64(len(m.Topics)) {
 			m.Rec.Failf(checker.OneOwnerPerPartition, m.Group, "member %s got the assignment %x in generation %d, which no group leader makes",
-				m.Name, b, m.generation)
+				m.Name, b, m.self.Generation)
 			return false, nil
 		}
 		o := owned{topic: m.Topics[v>>32], index: int32(uint32(v))}
@@ -255,7 +247,7 @@ func (r *Recorder) currentEra(group string) era {
 // generationKey returns a map key for name within m's generation. ok is false if a new era has begun since m
 // sent its JoinGroup, so that the generation is ambiguous.
 func (r *Recorder) generationKey(m *Member, name string) (key string, ok bool) {
-	return fmt.Sprintf("%v/%s/%d/%s", m.era, m.Group, m.generation, name), m.era == era{r.powerLosses, r.emptied[m.Group]}
+	return fmt.Sprintf("%v/%s/%d/%s", m.era, m.Group, m.self.Generation, name), m.era == era{r.powerLosses, r.emptied[m.Group]}
 }
 
 // recordAssignment records the assignment that the group's leader m gives to a member.
@@ -275,7 +267,7 @@ func (r *Recorder) recordAssignment(m *Member, memberID string, share []byte) {
 func (r *Recorder) checkAssignment(m *Member, share []byte) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	key, ok := r.generationKey(m, m.memberID)
+	key, ok := r.generationKey(m, m.self.ID)
 	r.tally.Count(checker.Generations, 1)
 	if !ok {
 		r.tally.Excuse(checker.Generations, checker.RestartedGroup)
@@ -285,7 +277,7 @@ func (r *Recorder) checkAssignment(m *Member, share []byte) bool {
 		return true
 	}
 	r.verdict.Failf(checker.OneOwnerPerPartition, m.Group, "the group leader assigned member %s %x in generation %d, but it received %x",
-		m.Name, want, m.generation, share)
+		m.Name, want, m.self.Generation, share)
 	return false
 }
 
@@ -303,7 +295,7 @@ func (r *Recorder) checkOwner(m *Member, o owned) {
 	// A restarted static member keeps its assignment under a new member id, so compare client names.
 	if other, ok := r.owners[key]; ok && other != m.Name {
 		r.verdict.Failf(checker.OneOwnerPerPartition, m.Group, "%s-%d is owned by %s and by %s in generation %d",
-			o.topic.Name, o.index, other, m.Name, m.generation)
+			o.topic.Name, o.index, other, m.Name, m.self.Generation)
 	}
 	r.owners[key] = m.Name
 }
@@ -371,8 +363,7 @@ func (m *Member) load(t *task.T) (bool, error) {
 }
 
 func (m *Member) heartbeat(t *task.T) (bool, error) {
-	req := &kmsg.HeartbeatRequest{Version: int16(3 + m.Rand.IntN(2)), Group: m.Group, MemberID: m.memberID, InstanceID: m.instance(), Generation: m.generation}
-	resp, err := m.conn.Call(t, req, m.deadline(t))
+	resp, err := m.conn.Call(t, m.self.Heartbeat(m.Version(3, 4)), m.deadline(t))
 	if err != nil {
 		return false, err
 	}
@@ -394,10 +385,7 @@ func (m *Member) commit(t *task.T) (bool, error) {
 		moving = m.owned[i : i+1]
 	}
 	newest := m.Rec.newestGeneration(m.Group)
-	req := &kmsg.OffsetCommitRequest{
-		Version: int16(7 + m.Rand.IntN(3)),
-		Group:   m.Group, MemberID: m.memberID, InstanceID: m.instance(), Generation: m.generation,
-	}
+	req := m.self.NewCommit(m.Version(7, 9))
 	invoke := int64(m.Rec.Stamp())
 	ops := make([]linear.OffsetOp, len(moving))
 	for i := range moving {
@@ -429,10 +417,10 @@ func (m *Member) commit(t *task.T) (bool, error) {
 		return false, nil
 	}
 	m.Rec.Count(checker.Generations, 1)
-	if newest.generation > m.generation {
+	if newest.generation > m.self.Generation {
 		m.Rec.unlessGroupLost(m.Group, newest.asked, checker.OffsetsLinearizable,
 			"an offset commit of member %s in generation %d was accepted after generation %d had begun",
-			m.Name, m.generation, newest.generation)
+			m.Name, m.self.Generation, newest.generation)
 	}
 	return true, nil
 }
@@ -465,8 +453,7 @@ func (m *Member) leave(t *task.T) error {
 		t.Sleep(t.Now().Add(m.SessionTimeout + m.SessionTimeout/2))
 		return nil
 	}
-	req := &kmsg.LeaveGroupRequest{Version: 3, Group: m.Group, Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.memberID, InstanceID: m.instance()}}}
-	_, err := m.conn.Call(t, req, m.deadline(t))
-	m.memberID = ""
+	_, err := m.conn.Call(t, m.self.Leave(3), m.deadline(t))
+	m.self.ID = ""
 	return err
 }

@@ -128,7 +128,7 @@ func (p *Producer) connect(t *task.T, l *brokerConn) bool {
 }
 
 func (p *Producer) initProducer(t *task.T, l *brokerConn) bool {
-	req := &kmsg.InitProducerIDRequest{Version: int16(p.Rand.IntN(6)), ProducerID: -1, ProducerEpoch: -1}
+	req := wire.NewProducer("").Init(p.Env.Version(0, 5), 0)
 	for _, to := range p.targets {
 		to.losses = p.Rec.Losses(to.log)
 	}

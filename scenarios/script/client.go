@@ -192,10 +192,7 @@ func (c *Client) FindCoordinator() { c.CallCoordinator(wire.FindCoordinator(3, 0
 // CommitOffset commits an offset for partition 0 of topic "t" as the given member of group "g", and returns
 // the error code.
 func (c *Client) CommitOffset(member string, generation int32, offset int64) int16 {
-	req := wire.Commit(7, "g", "t", offset, 0)
-	req.MemberID = member
-	req.Generation = generation
-	return c.Code(req)
+	return c.Code(wire.Member{Group: "g", ID: member, Generation: generation}.Commit(7, "t", offset, 0))
 }
 
 // Delete deletes an existing topic.

@@ -43,7 +43,7 @@ func (c *Client) Write(topic *client.Topic, index int32, acks int16, batch []byt
 
 // ProducerID asks for a new producer ID.
 func (c *Client) ProducerID() int64 {
-	return c.Succeed(&kmsg.InitProducerIDRequest{Version: 4, ProducerID: -1, ProducerEpoch: -1}).ProducerID
+	return c.Succeed(wire.NewProducer("").Init(4, 0)).ProducerID
 }
 
 // Fetched is the response for one fetched partition.

@@ -28,7 +28,7 @@ func (m *member) runClassic(t *task.T) {
 			partitions = n
 			rejoin, code = m.rebalance(t)
 		} else {
-			_, code = m.send(t, &kmsg.HeartbeatRequest{Version: 4, Group: m.key, MemberID: m.id, InstanceID: m.instance, Generation: m.epoch})
+			_, code = m.send(t, m.self().Heartbeat(4))
 		}
 		switch code {
 		case 0, unknown:
@@ -43,7 +43,7 @@ func (m *member) runClassic(t *task.T) {
 		}
 	}
 	if !m.OneIn(3) {
-		m.send(t, &kmsg.LeaveGroupRequest{Version: 5, Group: m.key, Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id, InstanceID: m.instance}}})
+		m.send(t, m.self().Leave(5))
 	}
 }
 
@@ -54,12 +54,7 @@ func (m *member) rebalance(t *task.T) (again bool, code int16) {
 	for _, p := range m.owned {
 		sub.OwnedPartitions = append(sub.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition{Topic: p.Topic.Name, Partitions: []int32{p.Index}})
 	}
-	join := wire.Join(9, m.key, m.id, m.g.Session, m.g.Session, m.protocols[0], sub.AppendTo(nil))
-	join.InstanceID = m.instance
-	for _, name := range m.protocols[1:] {
-		join.Protocols = append(join.Protocols, kmsg.JoinGroupRequestProtocol{Name: name, Metadata: join.Protocols[0].Metadata})
-	}
-	resp, code := m.send(t, join)
+	resp, code := m.send(t, m.self().Join(9, m.g.Session, m.g.Session, sub.AppendTo(nil), m.protocols...))
 	joined, _ := resp.(*kmsg.JoinGroupResponse)
 	if code == kerr.MemberIDRequired.Code {
 		m.id = joined.MemberID
@@ -75,11 +70,8 @@ func (m *member) rebalance(t *task.T) (again bool, code int16) {
 		m.sawEpoch(joined.Generation)
 	}
 	m.id, m.epoch = joined.MemberID, joined.Generation
-	sync := &kmsg.SyncGroupRequest{
-		Version: m.Version(3, 5), Group: m.key, MemberID: m.id, InstanceID: m.instance, Generation: m.epoch,
-		ProtocolType: joined.ProtocolType, Protocol: joined.Protocol,
-	}
-	sync.GroupAssignment, again = m.assign(joined.Members)
+	sync := m.self().Sync(m.Version(3, 5), *joined.Protocol)
+	again = m.assign(sync, joined.Members)
 	if m.rarely("slow-member", 5) {
 		m.sleep(t, m.g.Session/2)
 	}
@@ -106,7 +98,7 @@ func (m *member) decode(into interface{ ReadFrom([]byte) error }, b []byte) {
 }
 
 // assign is the leader's round-robin assignor. It withholds partitions that another member still owns.
-func (m *member) assign(members []kmsg.JoinGroupResponseMember) (out []kmsg.SyncGroupRequestGroupAssignment, withheld bool) {
+func (m *member) assign(sync *kmsg.SyncGroupRequest, members []kmsg.JoinGroupResponseMember) (withheld bool) {
 	subscribers := map[string][]int{}
 	owners := map[partition]int{}
 	for i, other := range members {
@@ -135,7 +127,7 @@ func (m *member) assign(members []kmsg.JoinGroupResponseMember) (out []kmsg.Sync
 		shares[to].Topics = append(shares[to].Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: p.Topic.Name, Partitions: []int32{p.Index}})
 	}
 	for i, other := range members {
-		out = append(out, kmsg.SyncGroupRequestGroupAssignment{MemberID: other.MemberID, MemberAssignment: shares[i].AppendTo(nil)})
+		wire.AddAssignment(sync, other.MemberID, shares[i].AppendTo(nil))
 	}
-	return out, withheld
+	return withheld
 }

@@ -52,7 +52,7 @@ func (g *Group) Create(t *task.T, e *client.Env) {
 	l := link{Env: e, key: g.History.Group}
 	defer l.close()
 	upgrade := wire.UpdateFeature(0, 5*time.Second, "group.version", 1, 0)
-	for _, req := range []kmsg.Request{upgrade, commitRequest(l.key, 0, partition{Topic: g.Topics[0]})} {
+	for _, req := range []kmsg.Request{upgrade, commitRequest(wire.Outsider(l.key), 9, 0, partition{Topic: g.Topics[0]})} {
 		for !t.Stopping() && !l.succeeds(t, req) {
 			l.sleep(t, time.Second)
 		}

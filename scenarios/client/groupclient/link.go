@@ -67,7 +67,8 @@ func (l *link) succeeds(t *task.T, req kmsg.Request) bool {
 // prove that the coordinator is current, read first commits an offset to another group with the same
 // coordinator (see twinSuffix).
 func (l *link) read(t *task.T, topic *client.Topic, req kmsg.Request) (kmsg.Response, int16) {
-	if !l.succeeds(t, commitRequest(strings.TrimSuffix(l.key, idSuffix)+twinSuffix, 0, partition{Topic: topic})) {
+	twin := wire.Outsider(strings.TrimSuffix(l.key, idSuffix) + twinSuffix)
+	if !l.succeeds(t, commitRequest(twin, 9, 0, partition{Topic: topic})) {
 		return nil, unknown
 	}
 	return l.call(t, req)
@@ -79,9 +80,9 @@ func (l *link) sleep(t *task.T, atMost time.Duration) {
 
 type partition = client.Partition
 
-// commitRequest returns a request that commits one offset to the partitions, without a member id.
-func commitRequest(group string, offset int64, partitions ...partition) *kmsg.OffsetCommitRequest {
-	req := &kmsg.OffsetCommitRequest{Version: 9, Group: group, Generation: -1}
+// commitRequest returns a request that commits one offset to the partitions. It lists a topic again for each of them.
+func commitRequest(m wire.Member, version int16, offset int64, partitions ...partition) *kmsg.OffsetCommitRequest {
+	req := m.NewCommit(version)
 	for _, p := range partitions {
 		req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{
 			Topic: p.Topic.Name, TopicID: p.Topic.ID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: p.Index, Offset: offset}},

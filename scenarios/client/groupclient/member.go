@@ -9,6 +9,7 @@ import (
 	"seedlog/checker/groups"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/client/wire"
 )
 
 // member is one instance of a consumer, from its first join until it leaves, dies or is fenced.
@@ -67,6 +68,10 @@ func (g *Group) RunMember(t *task.T, e *client.Env) {
 		m.owned = nil
 		m.sleep(t, 4*g.Interval)
 	}
+}
+
+func (m *member) self() wire.Member {
+	return wire.Member{Group: m.key, ID: m.id, Instance: m.instance, Generation: m.epoch}
 }
 
 func (m *member) running(t *task.T) bool { return !m.g.finished && !t.Stopping() }
@@ -133,12 +138,7 @@ func (m *member) commit(t *task.T) int16 {
 		return 0
 	}
 	sent := int64(m.Rec.Stamp())
-	req := commitRequest(m.key, sent, m.owned...)
-	req.Version = m.Version(9, 10)
-	req.MemberID = m.id
-	req.InstanceID = m.instance
-	req.Generation = m.epoch
-	_, code := m.send(t, req)
+	_, code := m.send(t, commitRequest(m.self(), m.Version(9, 10), sent, m.owned...))
 	for _, p := range m.owned {
 		if lease := m.leases[p]; lease != nil && code == 0 {
 			m.observe(false, func() { lease.Until = sent })

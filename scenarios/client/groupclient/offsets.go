@@ -74,8 +74,8 @@ type session struct {
 	protocolType string
 
 	txn      link
-	producer *kmsg.InitProducerIDResponse // nil outside a transaction
-	witness  int64                        // the offset that the open transaction has sent for partition 1 (see endTxn)
+	producer *wire.Producer // nil outside a transaction
+	witness  int64          // the offset that the open transaction has sent for partition 1 (see endTxn)
 }
 
 // Run tests one new group after another, up to 30, until the fault phase ends.
@@ -163,7 +163,7 @@ func (s *session) observe(t *task.T) {
 	}
 	var probe kmsg.Request = s.heartbeat(s.epoch)
 	if s.classic { // use SyncGroup because, unlike Heartbeat, it fails while a coordinator loads
-		probe = s.sync()
+		probe = s.self().Sync(0, "")
 	}
 	if s.member != "" && !s.succeeds(t, probe) {
 		s.record(groups.Unsubscribe, 0)
@@ -173,12 +173,8 @@ func (s *session) observe(t *task.T) {
 
 func (s *session) commit(t *task.T) bool {
 	s.next++
-	req := commitRequest(s.key, s.next, partition{Topic: s.c.Topic})
+	req := commitRequest(s.self(), 9, s.next, partition{Topic: s.c.Topic})
 	kind := groups.Commit
-	if s.member != "" {
-		req.MemberID = s.member
-		req.Generation = s.epoch
-	}
 	if (s.member == "" || s.classic) && !s.OneIn(3) {
 		req.Version = s.Version(2, 4)
 		req.RetentionTimeMillis = s.Rand.Int64N(s.c.Pause.Milliseconds())
@@ -216,8 +212,11 @@ func (s *session) heartbeat(epoch int32) *kmsg.ConsumerGroupHeartbeatRequest {
 	}
 }
 
-func (s *session) sync() *kmsg.SyncGroupRequest {
-	return &kmsg.SyncGroupRequest{Group: s.key, MemberID: s.member, Generation: s.epoch}
+func (s *session) self() wire.Member {
+	if s.member == "" {
+		return wire.Outsider(s.key)
+	}
+	return wire.Member{Group: s.key, ID: s.member, Generation: s.epoch}
 }
 
 // join adds a member with either protocol if the group has none. If the group has a classic member, that
@@ -232,7 +231,7 @@ func (s *session) join(t *task.T) bool {
 	var req kmsg.Request
 	if s.classic {
 		subscription := kmsg.ConsumerMemberMetadata{Topics: []string{s.c.Topic.Name}}
-		join := wire.Join(s.Version(0, 3), s.key, s.member, 10*time.Second, 10*time.Second, "roundrobin", subscription.AppendTo(nil))
+		join := s.self().Join(s.Version(0, 3), 10*time.Second, 10*time.Second, subscription.AppendTo(nil), "roundrobin")
 		req = join
 		join.ProtocolType = s.protocolType
 	} else {
@@ -254,7 +253,7 @@ func (s *session) leave(t *task.T) bool {
 	if s.member == "" {
 		return true
 	}
-	req := &kmsg.LeaveGroupRequest{Group: s.key, MemberID: s.member}
+	req := s.self().Leave(0)
 	s.member = ""
 	return s.record(groups.Unsubscribe, 0) && s.succeeds(t, req)
 }
@@ -262,26 +261,18 @@ func (s *session) leave(t *task.T) bool {
 // stage commits an offset in the open transaction, or in a new one.
 func (s *session) stage(t *task.T) bool {
 	if s.producer == nil {
-		resp, code := s.txn.call(t, &kmsg.InitProducerIDRequest{Version: 2, TransactionalID: &s.key, TransactionTimeoutMillis: 10_000})
-		p, _ := resp.(*kmsg.InitProducerIDResponse)
-		if code != 0 {
+		p := wire.NewProducer(s.key)
+		resp, code := s.txn.call(t, p.Init(2, 10*time.Second))
+		p.Adopt(resp)
+		if code != 0 || !s.txn.succeeds(t, p.AddOffsets(0, s.key)) {
 			return true // the outcome is known, because nothing has been sent to the group yet
 		}
-		add := &kmsg.AddOffsetsToTxnRequest{TransactionalID: s.key, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Group: s.key}
-		if !s.txn.succeeds(t, add) {
-			return true // as above
-		}
-		s.producer = p
+		s.producer = &p
 	}
 	s.next++
 	s.witness = s.next
-	return s.succeeds(t, &kmsg.TxnOffsetCommitRequest{
-		Version: s.Version(0, 4), TransactionalID: s.key, Group: s.key,
-		ProducerID: s.producer.ProducerID, ProducerEpoch: s.producer.ProducerEpoch, Generation: -1,
-		Topics: []kmsg.TxnOffsetCommitRequestTopic{{
-			Topic: s.c.Topic.Name, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: s.next}, {Partition: 1, Offset: s.witness}},
-		}},
-	}) && s.record(groups.Stage, s.next)
+	req := s.producer.Commit(s.Version(0, 4), wire.Outsider(s.key), s.c.Topic.Name, s.c.Topic.ID, s.next, 0, 1)
+	return s.succeeds(t, req) && s.record(groups.Stage, s.next)
 }
 
 // endTxn ends the open transaction. Only transactions commit offsets for partition 1, so that partition's
@@ -292,7 +283,7 @@ func (s *session) endTxn(t *task.T) bool {
 		return true
 	}
 	s.producer = nil
-	s.txn.call(t, &kmsg.EndTxnRequest{TransactionalID: s.key, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Commit: !s.OneIn(4)})
+	s.txn.call(t, p.End(0, !s.OneIn(4)))
 	for range 10 {
 		s.sleep(t, s.c.Pause)
 		if offset, ok := s.fetch(t, 1, true); ok && offset == s.witness {

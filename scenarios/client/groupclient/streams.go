@@ -11,6 +11,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/client/wire"
 )
 
 // CreateStreams creates g as a streams group. It returns false if the cluster does not support streams groups.
@@ -22,7 +23,7 @@ func (g *Group) CreateStreams(t *task.T, e *client.Env) bool {
 	g.History.Group = "streams" + idSuffix
 	m := &thread{member: &member{link: &link{Env: e, key: g.History.Group}, g: g, id: "first"}}
 	defer m.close()
-	for !t.Stopping() && !m.succeeds(t, commitRequest(m.key, 0, partition{Topic: g.Topics[0]})) {
+	for !t.Stopping() && !m.succeeds(t, commitRequest(wire.Outsider(m.key), 9, 0, partition{Topic: g.Topics[0]})) {
 		m.sleep(t, time.Second)
 	}
 	g.created = int64(e.Rec.Stamp())
@@ -106,9 +107,7 @@ func (th *thread) receive(r *kmsg.StreamsGroupHeartbeatResponse) {
 func (th *thread) commitLate(t *task.T) {
 	switch {
 	case th.delayed == nil && len(th.owned) > 0:
-		th.delayed = commitRequest(th.key, 0, th.owned[th.Rand.IntN(len(th.owned))])
-		th.delayed.MemberID = th.id
-		th.delayed.Generation = th.epoch
+		th.delayed = commitRequest(wire.Member{Group: th.key, ID: th.id, Generation: th.epoch}, 9, 0, th.Pick(th.owned...))
 	case th.delayed != nil && th.delayed.Generation != th.epoch:
 		th.call(t, th.delayed)
 		th.delayed = nil

@@ -81,10 +81,11 @@ func (l *link) request(batches []*batch) *kmsg.ProduceRequest {
 		q := b.queue
 		q.take(b, p.Library, p.identity)
 		b.sentTo = l.addr
-		spec := client.BatchSpec{ProducerID: q.id, ProducerEpoch: q.epoch, BaseSequence: b.sequence, Codec: p.Codec}
+		spec := client.SpecOf(q.identity, b.sequence)
+		spec.Codec = p.Codec
 		if p.TransactionalID != "" {
 			req.TransactionID = &p.TransactionalID
-			spec.Attributes = 0x10
+
 		}
 		wire.AddProduce(req, q.Topic.Name, q.Topic.ID, q.Index, client.Encode(spec, b.records))
 	}

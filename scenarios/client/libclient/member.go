@@ -32,6 +32,10 @@ type Member struct {
 	known bool
 }
 
+func (m *Member) self() wire.Member {
+	return wire.Member{Group: m.Group, ID: m.id, Generation: m.generation}
+}
+
 func (m *Member) topics() (names []string) {
 	for _, p := range m.Partitions {
 		if p.Index == 0 {
@@ -65,7 +69,7 @@ func (m *Member) Join(t *task.T) (assigned []Partition, ok bool) {
 
 func (m *Member) joinClassic(t *task.T) bool {
 	subscription := kmsg.ConsumerMemberMetadata{Topics: m.topics()}
-	resp, r := m.send(t, wire.Join(0, m.Group, m.id, m.Session, m.Session, "roundrobin", subscription.AppendTo(nil)))
+	resp, r := m.send(t, m.self().Join(0, m.Session, m.Session, subscription.AppendTo(nil), "roundrobin"))
 	joined, _ := resp.(*kmsg.JoinGroupResponse)
 	if r == rejoin && m.code == kerr.MemberIDRequired.Code {
 		m.id = joined.MemberID
@@ -75,7 +79,7 @@ func (m *Member) joinClassic(t *task.T) bool {
 	}
 	m.id = joined.MemberID
 	m.generation = joined.Generation
-	sync := &kmsg.SyncGroupRequest{Group: m.Group, MemberID: m.id, Generation: m.generation, ProtocolType: joined.ProtocolType, Protocol: joined.Protocol}
+	sync := m.self().Sync(0, *joined.Protocol)
 	for i, member := range joined.Members {
 		var share kmsg.ConsumerMemberAssignment
 		for k := i; k < len(m.Partitions); k += len(joined.Members) {
@@ -84,8 +88,7 @@ func (m *Member) joinClassic(t *task.T) bool {
 			topic := wire.Entry(&share.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: p.Topic.Name}, sameTopic)
 			topic.Partitions = append(topic.Partitions, p.Index)
 		}
-		assignment := kmsg.SyncGroupRequestGroupAssignment{MemberID: member.MemberID, MemberAssignment: share.AppendTo(nil)}
-		sync.GroupAssignment = append(sync.GroupAssignment, assignment)
+		wire.AddAssignment(sync, member.MemberID, share.AppendTo(nil))
 	}
 	resp, r = m.send(t, sync)
 	if r != succeed {
@@ -113,7 +116,7 @@ func (m *Member) send(t *task.T, req kmsg.Request) (kmsg.Response, reaction) {
 // Heartbeat sends a heartbeat, and returns false if the member must call Join again or has failed.
 func (m *Member) Heartbeat(t *task.T) bool {
 	if !m.ConsumerProtocol {
-		_, r := m.send(t, &kmsg.HeartbeatRequest{Group: m.Group, MemberID: m.id, Generation: m.generation})
+		_, r := m.send(t, m.self().Heartbeat(0))
 		return r != rejoin && r != fatal
 	}
 	m.id = m.Name
@@ -155,12 +158,9 @@ func (m *Member) Resume(t *task.T, p Partition) (at *Cursor, ok bool) {
 // Commit commits the cursor's offset for the member's group, and reports whether the commit succeeded.
 func (m *Member) Commit(t *task.T, at *Cursor) bool {
 	op := m.begin(contract.Op{Kind: contract.Commit, Group: m.Group, Partition: at.String(), Offset: at.Offset, Generation: max(0, m.generation)})
-	_, r := m.call(t, m.groupCoordinator(m.Group), &kmsg.OffsetCommitRequest{
-		Group: m.Group, MemberID: m.id, Generation: m.generation,
-		Topics: []kmsg.OffsetCommitRequestTopic{{
-			Topic: at.Topic.Name, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: at.Index, Offset: at.Offset, LeaderEpoch: at.epoch}},
-		}},
-	})
+	req := m.self().Commit(0, at.Topic.Name, at.Offset, at.Index)
+	req.Topics[0].Partitions[0].LeaderEpoch = at.epoch
+	_, r := m.call(t, m.groupCoordinator(m.Group), req)
 	return m.endCommit(op, r == succeed)
 }
 
@@ -182,9 +182,7 @@ func (c *Client) endCommit(op *contract.Op, ok bool) bool {
 // commit but not the group.
 func (c *Client) Committed(t *task.T, group string, p Partition) (at *Cursor, ok bool) {
 	op := contract.Op{Kind: contract.Committed, Call: c.History.Now(), Group: group, Partition: p.String(), Current: c.FaultsOver}
-	resp, r := c.call(t, c.groupCoordinator(group), &kmsg.OffsetFetchRequest{RequireStable: true, Groups: []kmsg.OffsetFetchRequestGroup{{
-		Group: group, MemberEpoch: -1, Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: p.Topic.Name, Partitions: []int32{p.Index}}},
-	}}})
+	resp, r := c.call(t, c.groupCoordinator(group), wire.OffsetFetch(0, group, p.Topic.Name, p.Index, true))
 	if r != succeed {
 		return nil, false
 	}

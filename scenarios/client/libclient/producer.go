@@ -29,10 +29,10 @@ type Producer struct {
 	// AbandonedByName is set once the producer has given up on a request that names its topics by name alone.
 	AbandonedByName bool
 
-	identity
-	queues []*queue
-	links  map[string]*link
-	txn    transaction
+	identity wire.Producer
+	queues   []*queue
+	links    map[string]*link
+	txn      transaction
 	// bumping is set while the producer waits to take a new epoch.
 	bumping bool
 	// finished is raised when a batch leaves its queue.
@@ -41,7 +41,7 @@ type Producer struct {
 
 // Start obtains a producer ID. It reports whether that succeeded, so that the producer can be used.
 func (p *Producer) Start(t *task.T) bool {
-	p.identity = identity{-1, -1}
+	p.identity = wire.NewProducer(p.TransactionalID)
 	p.links = map[string]*link{}
 	p.finished = task.NewSignal(t.Runtime(), "producer")
 	t.Go("metadata", p.refresh)
@@ -57,16 +57,14 @@ func (p *Producer) Start(t *task.T) bool {
 func (p *Producer) Close() { p.closed = true }
 
 func (p *Producer) init(t *task.T) bool {
-	req := &kmsg.InitProducerIDRequest{ProducerID: p.id, ProducerEpoch: p.epoch, TransactionTimeoutMillis: int32(p.TxnTimeout.Milliseconds())}
 	to := p.anyBroker
 	if p.TransactionalID != "" {
-		req.TransactionalID = &p.TransactionalID
+
 		to = p.txnCoordinator()
 	}
-	resp, r := p.call(t, to, req)
+	resp, r := p.call(t, to, p.identity.Init(0, p.TxnTimeout))
 	if r == succeed {
-		given := resp.(*kmsg.InitProducerIDResponse)
-		p.identity = identity{given.ProducerID, given.ProducerEpoch}
+		p.identity.Adopt(resp)
 		p.bumping = false
 	}
 	return r == succeed
@@ -173,7 +171,7 @@ func (p *Producer) complete(b *batch, code int16, offset int64, now clock.Instan
 	case p.Library.drains:
 		p.bumping = true
 	default:
-		p.epoch++
+		p.identity.Epoch++
 		q.restart(p.identity)
 	}
 }
@@ -192,7 +190,7 @@ func (p *Producer) mayBeForgotten(b *batch) bool {
 // Most records of a compacted topic soon have a successor, so compaction counts only if it has really changed the batch.
 func (p *Producer) mayHaveLeftLocalLog(b *batch) bool {
 	h := p.History
-	id := BatchID{b.sends[0].Partition, b.queue.id, b.queue.epoch, b.sequence}
+	id := BatchID{b.sends[0].Partition, b.queue.identity.ID, b.queue.identity.Epoch, b.sequence}
 	for i, send := range b.sends {
 		deleted, compacted := contract.MayBeRemoved(h.Ops(), send, h.Now())
 		if (deleted && i == 0) || (compacted && h.Compacted != nil && h.Compacted(b.sentTo, id)) {
@@ -215,7 +213,7 @@ func (p *Producer) finish(b *batch, ok bool, offset int64) {
 // dispatch starts a sender for each broker that has a batch ready.
 func (p *Producer) dispatch(t *task.T) {
 	if p.bumping && p.TransactionalID == "" && !slices.ContainsFunc(p.queues, func(q *queue) bool { return q.inFlight() > 0 }) {
-		p.epoch++
+		p.identity.Epoch++
 		p.bumping = false
 	}
 	if p.txn.failed {

@@ -36,7 +36,7 @@ func TestReactionsToTheResponseForOneOfTwoBatches(t *testing.T) {
 			q.take(q.ready(c.library, p.identity, 0), c.library, p.identity) // the second batch is sent without waiting for the first batch's response
 		}
 		p.complete(q.batches[c.batch], c.err.Code, -1, 0)
-		if got := fmt.Sprintf("alive=%t left=%d epoch=%d bumping=%t", p.Alive(), len(q.batches), p.epoch, p.bumping); got != c.want {
+		if got := fmt.Sprintf("alive=%t left=%d epoch=%d bumping=%t", p.Alive(), len(q.batches), p.identity.Epoch, p.bumping); got != c.want {
 			t.Errorf("%s, %s for batch %d: %s, want %s", c.library.Name, c.err.Message, c.batch, got, c.want)
 		}
 	}

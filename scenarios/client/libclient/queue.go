@@ -6,16 +6,11 @@ import (
 	"seedlog/checker/contract"
 	"seedlog/clock"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/client/wire"
 )
 
 // inFlightMax is max.in.flight.requests.per.connection.
 const inFlightMax = 5
-
-// identity is a producer ID with its epoch.
-type identity struct {
-	id    int64
-	epoch int16
-}
 
 // batch is a record batch that is not yet acknowledged.
 type batch struct {
@@ -40,7 +35,7 @@ type queue struct {
 	Partition
 	batches []*batch
 	// identity is the producer ID and epoch under which the batches got their sequence numbers.
-	identity
+	identity wire.Producer
 	// next is the sequence number for the next new batch. acknowledged is the sequence number just after the last
 	// acknowledged batch.
 	next, acknowledged int32
@@ -61,7 +56,7 @@ func (q *queue) inFlight() (n int) {
 }
 
 // ready returns the batch that a producer may send now, or nil.
-func (q *queue) ready(l *Library, current identity, now clock.Instant) *batch {
+func (q *queue) ready(l *Library, current wire.Producer, now clock.Instant) *batch {
 	i := slices.IndexFunc(q.batches, func(b *batch) bool { return !b.inFlight })
 	if i < 0 || q.batches[i].retryAt > now {
 		return nil
@@ -87,7 +82,7 @@ func (q *queue) awaitsOtherBroker(l *Library, addr string) bool {
 }
 
 // take assigns a sequence number to a ready batch, if it needs one, and marks it as in flight.
-func (q *queue) take(b *batch, l *Library, current identity) {
+func (q *queue) take(b *batch, l *Library, current wire.Producer) {
 	if q.identity != current && (l.drains || b.sequence < 0) {
 		q.restart(current)
 	}
@@ -105,7 +100,7 @@ func (q *queue) take(b *batch, l *Library, current identity) {
 
 // restart switches the queue to the given producer ID and epoch, and gives the batches that were already sent
 // new sequence numbers, starting from 0.
-func (q *queue) restart(current identity) {
+func (q *queue) restart(current wire.Producer) {
 	q.identity = current
 	q.acknowledged = 0
 	q.renumber(q.batches, 0)

@@ -59,10 +59,7 @@ func (p *Producer) addPartition(t *task.T, to Partition) bool {
 		return !p.txn.failed
 	}
 	p.txn.added = append(p.txn.added, to)
-	return p.extend(t, p.txnCoordinator(), &kmsg.AddPartitionsToTxnRequest{
-		TransactionalID: p.TransactionalID, ProducerID: p.id, ProducerEpoch: p.epoch,
-		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: to.Topic.Name, Partitions: []int32{to.Index}}},
-	})
+	return p.extend(t, p.txnCoordinator(), p.identity.AddPartitions(0, to.Topic.Name, to.Index))
 }
 
 // SendOffset adds the offset of a consumer that assigns its partitions itself. See SendMemberOffset.
@@ -76,15 +73,9 @@ func (p *Producer) SendMemberOffset(t *task.T, m *Member, of Partition, offset i
 	group := m.Group
 	op := p.begin(contract.Op{Kind: contract.Commit, Group: group, Partition: of.String(), Offset: offset, Txn: p.txn.name, Generation: max(0, m.generation)})
 	if p.Library.protocol1 {
-		add := &kmsg.AddOffsetsToTxnRequest{TransactionalID: p.TransactionalID, ProducerID: p.id, ProducerEpoch: p.epoch, Group: group}
-		p.extend(t, p.txnCoordinator(), add)
+		p.extend(t, p.txnCoordinator(), p.identity.AddOffsets(0, group))
 	}
-	return p.endCommit(op, p.extend(t, p.groupCoordinator(group), &kmsg.TxnOffsetCommitRequest{
-		TransactionalID: p.TransactionalID, ProducerID: p.id, ProducerEpoch: p.epoch, Group: group, Generation: m.generation, MemberID: m.id,
-		Topics: []kmsg.TxnOffsetCommitRequestTopic{{
-			Topic: of.Topic.Name, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: of.Index, Offset: offset, LeaderEpoch: -1}},
-		}},
-	}))
+	return p.endCommit(op, p.extend(t, p.groupCoordinator(group), p.identity.Commit(0, m.self(), of.Topic.Name, [16]byte{}, offset, of.Index)))
 }
 
 // Commit flushes and commits the transaction. If that fails, the application must call Abort.
@@ -113,11 +104,10 @@ func (p *Producer) endTxn(t *task.T, commit bool) bool {
 	if !p.txn.started {
 		return p.Alive()
 	}
-	resp, r := p.call(t, p.txnCoordinator(), &kmsg.EndTxnRequest{TransactionalID: p.TransactionalID, ProducerID: p.id, ProducerEpoch: p.epoch, Commit: commit})
+	resp, r := p.call(t, p.txnCoordinator(), p.identity.End(0, commit))
 	p.note(r)
 	if r == succeed && !p.Library.protocol1 {
-		next := resp.(*kmsg.EndTxnResponse)
-		p.identity = identity{next.ProducerID, next.ProducerEpoch}
+		p.identity.Adopt(resp)
 	}
 	return r == succeed
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
+	"seedlog/scenarios/client/wire"
 )
 
 func (g *group) findCoordinator() bool {
@@ -24,13 +25,13 @@ func (m *member) versionFor(oldest, static, newest int16) int16 {
 	return m.Version(oldest, newest)
 }
 
+// as returns a member's place in the group, with the generation that it claims.
+func (g *group) as(m *member, generation int32) wire.Member {
+	return wire.Member{Group: g.name, ID: m.id, Instance: m.instance, Generation: generation}
+}
+
 func (g *group) joinRequest(m *member) *kmsg.JoinGroupRequest {
-	session := int32(g.session.Milliseconds())
-	return &kmsg.JoinGroupRequest{
-		Version: m.versionFor(0, 5, 9), Group: g.name, MemberID: m.id, InstanceID: m.instance,
-		SessionTimeoutMillis: session, RebalanceTimeoutMillis: 2 * session,
-		ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: m.subscription}},
-	}
+	return g.as(m, -1).Join(m.versionFor(0, 5, 9), g.session, 2*g.session, m.subscription, "range")
 }
 
 func (m *member) joined() *kmsg.JoinGroupResponse {
@@ -41,13 +42,10 @@ func (m *member) joined() *kmsg.JoinGroupResponse {
 }
 
 func (g *group) syncRequest(m *member, generation int32) *kmsg.SyncGroupRequest {
-	req := &kmsg.SyncGroupRequest{
-		Version: m.versionFor(0, 3, 5), Group: g.name, Generation: generation, MemberID: m.id, InstanceID: m.instance,
-		ProtocolType: kmsg.StringPtr("consumer"), Protocol: kmsg.StringPtr("range"),
-	}
+	req := g.as(m, generation).Sync(m.versionFor(0, 3, 5), "range")
 	if m.id == g.leader {
 		for _, o := range g.members {
-			req.GroupAssignment = append(req.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: o.id, MemberAssignment: o.assignment})
+			wire.AddAssignment(req, o.id, o.assignment)
 		}
 	}
 	return req
@@ -69,11 +67,7 @@ func (g *group) syncAgain(m *member, generation int32) int16 {
 }
 
 func (g *group) heartbeat(m *member, generation int32) int16 {
-	req := &kmsg.HeartbeatRequest{Version: m.versionFor(0, 3, 4), Group: g.name, Generation: generation, MemberID: m.id, InstanceID: m.instance}
-	if resp, ok := m.ask(req); ok {
-		return resp.ErrorCode
-	}
-	return noResponse
+	return m.code(g.as(m, generation).Heartbeat(m.versionFor(0, 3, 4)))
 }
 
 func (g *group) describe(m *member) kmsg.DescribeGroupsResponseGroup {
@@ -84,30 +78,15 @@ func (g *group) describe(m *member) kmsg.DescribeGroupsResponseGroup {
 }
 
 func (g *group) leaveGroup(m *member) int16 {
-	req := &kmsg.LeaveGroupRequest{
-		Version: m.versionFor(0, 3, 5), Group: g.name, MemberID: m.id,
-		Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id, InstanceID: m.instance}},
-	}
-	if resp, ok := m.ask(req); ok {
+	if resp, ok := m.ask(g.as(m, -1).Leave(m.versionFor(0, 3, 5))); ok {
 		return resp.ErrorCode
 	}
 	return noResponse
 }
 
 func (g *group) commit(m *member, generation int32) int16 {
-	req := kmsg.NewPtrOffsetCommitRequest()
 	offset := g.Rand.Int64()
-	req.Version = m.versionFor(2, 7, 9)
-	req.Group = g.name
-	req.Generation = generation
-	req.MemberID = m.id
-	req.InstanceID = m.instance
-	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: g.topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}}}
-	resp, ok := m.ask(req)
-	if !ok {
-		return noResponse
-	}
-	code := resp.Topics[0].Partitions[0].ErrorCode
+	code := m.code(g.as(m, generation).Commit(m.versionFor(2, 7, 9), g.topic, offset, 0))
 	if code == 0 {
 		g.offset = offset
 	}
@@ -117,13 +96,7 @@ func (g *group) commit(m *member, generation int32) int16 {
 // fetchOffset checks that OffsetFetch on a live group returns the offset of the last commit that the
 // coordinator accepted.
 func (g *group) fetchOffset() {
-	req := &kmsg.OffsetFetchRequest{
-		Version: g.Version(1, 9), Group: g.name, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: g.topic, Partitions: []int32{0}}},
-		Groups: []kmsg.OffsetFetchRequestGroup{{
-			Group: g.name, MemberEpoch: -1,
-			Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: g.topic, Partitions: []int32{0}}},
-		}},
-	}
+	req := wire.OffsetFetch(g.Version(1, 9), g.name, g.topic, 0, false)
 	resp, ok := g.members[0].ask(req)
 	code := noResponse
 	offset := int64(0)

@@ -14,6 +14,7 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/logfile"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/client/wire"
 )
 
 // writer is an idempotent producer on partition 0 of a topic that nobody else writes to.
@@ -64,12 +65,10 @@ func (c *Client) CheckWrites(topic *client.Topic) {
 
 func (w *writer) begin() {
 	conn := w.dialAny()
-	req := kmsg.NewPtrInitProducerIDRequest()
 	defer conn.close()
-	req.Version = w.Version(0, 5)
 	w.began = w.now()
 	w.acked = nil
-	if resp, ok := conn.ask(req); ok && resp.ErrorCode == 0 {
+	if resp, ok := conn.ask(wire.NewProducer("").Init(w.Version(0, 5), 0)); ok && resp.ErrorCode == 0 {
 		w.spec = client.BatchSpec{
 			ProducerID:    resp.ProducerID,
 			ProducerEpoch: w.Pick[int16](0, math.MaxInt16-3),

@@ -147,17 +147,13 @@ func (c *Client) sleep(t *task.T, lo, hi time.Duration) {
 // AbortHanging aborts the open transaction that starts at the given offset of p, as an operator does with
 // kafka-transactions.sh. It reports whether the leader acknowledged the abort.
 func (c *Client) AbortHanging(t *task.T, p Partition, offset int64) bool {
-	indexes := []int32{p.Index}
-	resp, code := c.call(t, p, &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: p.Topic.Name, Partitions: indexes}}})
+	resp, code := c.call(t, p, wire.DescribeProducers(p.Topic.Name, p.Index))
 	if code != 0 {
 		return false
 	}
 	for _, x := range resp.(*kmsg.DescribeProducersResponse).Topics[0].Partitions[0].ActiveProducers {
 		if x.CurrentTxnStartOffset == offset {
-			_, code := c.call(t, p, &kmsg.WriteTxnMarkersRequest{Version: 1, Markers: []kmsg.WriteTxnMarkersRequestMarker{{
-				ProducerID: x.ProducerID, ProducerEpoch: int16(x.ProducerEpoch), CoordinatorEpoch: max(x.CoordinatorEpoch, 0),
-				Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: p.Topic.Name, Partitions: indexes}},
-			}}})
+			_, code := c.call(t, p, wire.AbortHanging(x, p.Topic.Name, p.Index))
 			return code == 0
 		}
 	}

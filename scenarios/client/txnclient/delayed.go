@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/scenarios/client/wire"
 )
 
 // sendLate sends a request after a delay, on a separate connection. To the broker, the request looks like an
@@ -33,17 +34,16 @@ func (p *Producer) abandon(t *task.T, addr string, req kmsg.Request) {
 
 // duplicateMarker delivers the marker of a decided transaction once more, as happens when a
 // coordinator retries.
-func (p *Producer) duplicateMarker(t *task.T, to Partition, epoch int16, commit bool) {
-	indexes := []int32{to.Index}
-	resp, code := p.once(t, to, &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: to.Topic.Name, Partitions: indexes}}})
+func (p *Producer) duplicateMarker(t *task.T, to Partition, commit bool) {
+	resp, code := p.once(t, to, wire.DescribeProducers(to.Topic.Name, to.Index))
 	if code != 0 {
 		return
 	}
 	for _, known := range resp.(*kmsg.DescribeProducersResponse).Topics[0].Partitions[0].ActiveProducers {
-		if known.ProducerID == p.id {
+		if known.ProducerID == p.self.ID {
 			p.sendLate(p.lastAddr, &kmsg.WriteTxnMarkersRequest{Version: 2, Markers: []kmsg.WriteTxnMarkersRequestMarker{{
-				ProducerID: p.id, ProducerEpoch: epoch, Committed: commit, CoordinatorEpoch: known.CoordinatorEpoch, TransactionVersion: 2,
-				Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: to.Topic.Name, Partitions: indexes}},
+				ProducerID: p.self.ID, ProducerEpoch: p.self.Epoch, Committed: commit, CoordinatorEpoch: known.CoordinatorEpoch, TransactionVersion: 2,
+				Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: to.Topic.Name, Partitions: []int32{to.Index}}},
 			}}}, 8*p.Pace)
 		}
 	}

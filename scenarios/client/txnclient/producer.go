@@ -13,6 +13,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/coord"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/client/wire"
 )
 
 // Keys is the number of keys that transactions write.
@@ -41,8 +42,7 @@ type Producer struct {
 	// Probe counts a named situation, so that tests can check that runs reach it.
 	Probe func(name string)
 
-	id        int64
-	epoch     int16
+	self      wire.Producer
 	sequences map[Partition]int32
 	delayed   *task.Group
 	retry     func() // if not nil, resends a Produce request whose response the producer stopped waiting for
@@ -54,7 +54,7 @@ func (p *Producer) Run(t *task.T) {
 	p.delayed = task.NewGroup(t.Runtime(), "delayed requests")
 	defer p.delayed.Wait(t)
 	defer p.Close()
-	p.id, p.epoch = -1, -1
+	p.self = wire.NewProducer(p.TxnID)
 	for ready := false; p.Txns > 0 && !p.Enough(); p.Txns-- {
 		ready = (ready || p.init(t)) && p.transact(t) && (p.V2 || !p.unanswered)
 		p.sleep(t, p.Pace/16, p.Pace)
@@ -69,7 +69,7 @@ func (p *Producer) CommitOne(t *task.T, c *Client) bool {
 	p.DuplicateOdds = 0
 	p.CancelOdds = 0
 	for range 5 {
-		p.id, p.epoch = -1, -1
+		p.self = wire.NewProducer(p.TxnID)
 		if !p.init(t) {
 			continue
 		}
@@ -83,8 +83,8 @@ func (p *Producer) CommitOne(t *task.T, c *Client) bool {
 func (p *Producer) begin() *transaction.Txn {
 	x := p.History.Begin(p.TxnID)
 	x.Producer = p.Name
-	x.ProducerID = p.id
-	x.Epoch = p.epoch
+	x.ProducerID = p.self.ID
+	x.Epoch = p.self.Epoch
 	p.repeats.provable = nil
 	return x
 }
@@ -94,18 +94,13 @@ func (p *Producer) begin() *transaction.Txn {
 func (p *Producer) init(t *task.T) bool {
 	p.unanswered = false
 	p.repeats.provable = nil
-	resp, code := p.call(t, txnCoordinator(p.TxnID), &kmsg.InitProducerIDRequest{
-		Version: p.Version(0, 5), TransactionalID: &p.TxnID, TransactionTimeoutMillis: int32(p.Timeout.Milliseconds()),
-		ProducerID: p.id, ProducerEpoch: p.epoch,
-	})
+	resp, code := p.call(t, txnCoordinator(p.TxnID), p.self.Init(p.Version(0, 5), p.Timeout))
 	if !p.succeeded(code) {
-		p.id, p.epoch = -1, -1
+		p.self = wire.NewProducer(p.TxnID)
 		p.sleep(t, 10*time.Millisecond, 2*time.Second)
 		return false
 	}
-	r := resp.(*kmsg.InitProducerIDResponse)
-	p.id = r.ProducerID
-	p.epoch = r.ProducerEpoch
+	p.self.Adopt(resp)
 	p.sequences = map[Partition]int32{}
 	return true
 }
@@ -187,10 +182,7 @@ func (p *Producer) write(t *task.T, x *transaction.Txn, to Partition) bool {
 	if !p.V2 && to.Index > 0 && p.Sometimes("add-unused-partition", 4) { // a partition that is added gets a marker, even without records
 		indexes = append(indexes, to.Index-1)
 	}
-	if !p.enlist(t, &kmsg.AddPartitionsToTxnRequest{
-		Version: p.Version(0, 3), TransactionalID: p.TxnID, ProducerID: p.id, ProducerEpoch: p.epoch,
-		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: to.Topic.Name, Partitions: indexes}},
-	}) {
+	if !p.enlist(t, p.self.AddPartitions(p.Version(0, 3), to.Topic.Name, indexes...)) {
 		return false
 	}
 	records := make([]client.Record, 1+p.Rand.IntN(3))
@@ -199,8 +191,7 @@ func (p *Producer) write(t *task.T, x *transaction.Txn, to Partition) bool {
 		w := p.History.Write(x, to.String(), strconv.Itoa(p.Rand.IntN(Keys)))
 		records[i] = client.Record{Timestamp: t.UnixMilli(), Key: []byte(w.Key), Value: []byte(w.Value)}
 	}
-	const transactional = 0x10
-	batch := client.Encode(client.BatchSpec{ProducerID: p.id, ProducerEpoch: p.epoch, BaseSequence: p.sequences[to], Attributes: transactional}, records)
+	batch := client.Encode(client.SpecOf(p.self, p.sequences[to]), records)
 	req := client.ProduceRequest(to.Topic, to.Index, p.version(3, 12, 13), -1, batch)
 	req.TransactionID = &p.TxnID
 	req.TimeoutMillis = int32(p.RequestTimeout.Milliseconds())
@@ -231,17 +222,11 @@ func (p *Producer) consume(t *task.T, x *transaction.Txn) bool {
 	x.From = from
 	x.To = poll.Next
 	x.Reads = poll.Records
-	add := &kmsg.AddOffsetsToTxnRequest{Version: p.Version(0, 4), TransactionalID: p.TxnID, ProducerID: p.id, ProducerEpoch: p.epoch, Group: p.TxnID}
-	if !p.enlist(t, add) {
+	if !p.enlist(t, p.self.AddOffsets(p.Version(0, 4), p.TxnID)) {
 		return false
 	}
-	_, ok = p.send(t, groupCoordinator(p.TxnID), &kmsg.TxnOffsetCommitRequest{
-		Version: p.version(0, 5, 6), TransactionalID: p.TxnID, Group: p.TxnID, ProducerID: p.id, ProducerEpoch: p.epoch, Generation: -1,
-		Topics: []kmsg.TxnOffsetCommitRequestTopic{{
-			Topic: p.Input.Topic.Name, TopicID: p.Input.Topic.ID,
-			Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: p.Input.Index, Offset: x.To, LeaderEpoch: -1}},
-		}},
-	})
+	commit := p.self.Commit(p.version(0, 5, 6), wire.Outsider(p.TxnID), p.Input.Topic.Name, p.Input.Topic.ID, x.To, p.Input.Index)
+	_, ok = p.send(t, groupCoordinator(p.TxnID), commit)
 	return ok
 }
 
@@ -251,9 +236,7 @@ func (p *Producer) end(t *task.T, x *transaction.Txn, commit bool, partition Par
 	if commit {
 		x.Outcome = transaction.InDoubt
 	}
-	resp, ok := p.send(t, txnCoordinator(p.TxnID), &kmsg.EndTxnRequest{
-		Version: p.version(0, 5, 5), TransactionalID: p.TxnID, ProducerID: p.id, ProducerEpoch: p.epoch, Commit: commit,
-	})
+	resp, ok := p.send(t, txnCoordinator(p.TxnID), p.self.End(p.version(0, 5, 5), commit))
 	if ok && commit {
 		x.Outcome = transaction.Committed
 		p.Probe("txn-committed")
@@ -264,14 +247,14 @@ func (p *Producer) end(t *task.T, x *transaction.Txn, commit bool, partition Par
 	if commit {
 		p.repeats.provable = x
 	}
-	r := resp.(*kmsg.EndTxnResponse)
-	if r.ProducerID != p.id {
+	before := p.self
+	p.self.Adopt(resp)
+	if p.self.ID != before.ID {
 		p.Probe("txn-epoch-exhausted")
 	} else if p.OneIn(p.DuplicateOdds) {
-		p.duplicateMarker(t, partition, r.ProducerEpoch, commit)
+		p.duplicateMarker(t, partition, commit)
 	}
-	if r.ProducerID != p.id || r.ProducerEpoch != p.epoch {
-		p.id, p.epoch = r.ProducerID, r.ProducerEpoch
+	if p.self != before {
 		clear(p.sequences)
 	}
 	return true

@@ -4,11 +4,11 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
 	"seedlog/checker/transaction"
 	"seedlog/clock/task"
+	"seedlog/scenarios/client/wire"
 )
 
 // A Flink job that starts from a checkpoint commits the checkpoint's transactions in version 1 of the protocol, without
@@ -50,13 +50,12 @@ func (p *Producer) repeatCommit(t *task.T) *Refusal {
 		return nil
 	}
 	x := p.Pick(p.repeats.recent...)
-	if x.ProducerID == p.id && x.Epoch >= p.epoch {
+	if x.ProducerID == p.self.ID && x.Epoch >= p.self.Epoch {
 		return nil // the request could commit a transaction that is still being written
 	}
 
-	_, code := p.call(t, txnCoordinator(p.TxnID), &kmsg.EndTxnRequest{
-		Version: p.Version(0, 4), TransactionalID: p.TxnID, ProducerID: x.ProducerID, ProducerEpoch: x.Epoch, Commit: true,
-	})
+	then := wire.Producer{TxnID: p.TxnID, ID: x.ProducerID, Epoch: x.Epoch}
+	_, code := p.call(t, txnCoordinator(p.TxnID), then.End(p.Version(0, 4), true))
 	switch kerr.ErrorForCode(code) {
 	case nil:
 		p.Probe("txn-commit-repeated")

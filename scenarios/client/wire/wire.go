@@ -239,37 +239,3 @@ func AddVoter(timeout time.Duration, id int32, directory [16]byte, host string, 
 		Listeners: []kmsg.AddRaftVoterRequestListener{{Name: "CONTROLLER", Host: host, Port: port}},
 	}
 }
-
-// Join is a consumer's JoinGroup with one protocol.
-func Join(version int16, group, member string, session, rebalance time.Duration, protocol string, metadata []byte) *kmsg.JoinGroupRequest {
-	return &kmsg.JoinGroupRequest{
-		Version: version, Group: group, MemberID: member, SessionTimeoutMillis: ms(session), RebalanceTimeoutMillis: ms(rebalance),
-		ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: protocol, Metadata: metadata}},
-	}
-}
-
-// Sync is a SyncGroup without assignments.
-func Sync(version int16, group, member string, generation int32) *kmsg.SyncGroupRequest {
-	return &kmsg.SyncGroupRequest{Version: version, Group: group, MemberID: member, Generation: generation}
-}
-
-// Commit commits one offset for partitions of a topic, without a member ID.
-func Commit(version int16, group, topic string, offset int64, indexes ...int32) *kmsg.OffsetCommitRequest {
-	req := &kmsg.OffsetCommitRequest{Version: version, Group: group, Generation: -1, RetentionTimeMillis: -1}
-	for _, index := range indexes {
-		AddCommit(req, topic, index, offset)
-	}
-	return req
-}
-
-// AddCommit adds a partition's offset to an OffsetCommit.
-func AddCommit(req *kmsg.OffsetCommitRequest, topic string, index int32, offset int64) {
-	rt := Entry(&req.Topics, kmsg.OffsetCommitRequestTopic{Topic: topic}, func(t kmsg.OffsetCommitRequestTopic) bool { return t.Topic == topic })
-	rt.Partitions = append(rt.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: index, Offset: offset, Timestamp: -1, LeaderEpoch: -1})
-}
-
-// OffsetFetch reads one committed offset, in a version up to 7.
-func OffsetFetch(version int16, group, topic string, index int32, stable bool) *kmsg.OffsetFetchRequest {
-	topics := []kmsg.OffsetFetchRequestTopic{{Topic: topic, Partitions: []int32{index}}}
-	return &kmsg.OffsetFetchRequest{Version: version, Group: group, RequireStable: stable, Topics: topics}
-}

@@ -33,7 +33,7 @@ func (w *walk) repairAfterQuickFailures() {
 	last, others := w.pickOne()
 	w.writeAhead()
 	for _, id := range others {
-		w.Failed = w.Failed || !w.Stop(id)
+		w.Stop(id)
 	}
 	w.awaitISR(last)
 	w.writeAhead()

@@ -2,6 +2,7 @@ package procedure
 
 import (
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -9,6 +10,7 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/logfile"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/client/wire"
 )
 
 // AbortOngoing follows the section "When consumers are stuck" of transactions.md, to abort a transaction that
@@ -33,10 +35,8 @@ func (o *Operator) abortOngoing() bool {
 	if !ok || described.TransactionStates[0].State != "Ongoing" {
 		return false
 	}
-	resp, ok := o.callAt(s, &kmsg.InitProducerIDRequest{
-		Version: 4, TransactionalID: &txn.TransactionalID, TransactionTimeoutMillis: described.TransactionStates[0].TimeoutMillis,
-		ProducerID: -1, ProducerEpoch: -1,
-	}).(*kmsg.InitProducerIDResponse)
+	timeout := time.Duration(described.TransactionStates[0].TimeoutMillis) * time.Millisecond
+	resp, ok := o.callAt(s, wire.NewProducer(txn.TransactionalID).Init(4, timeout)).(*kmsg.InitProducerIDResponse)
 	return ok && (resp.ErrorCode == 0 || resp.ErrorCode == kerr.ConcurrentTransactions.Code)
 }
 
@@ -58,44 +58,37 @@ func AbortHanging(topic *client.Topic) Procedure {
 }
 
 func (o *Operator) hang(topic *client.Topic) {
-	const transactional = 0x10
+
 	id, ok := o.call(&kmsg.InitProducerIDRequest{}).(*kmsg.InitProducerIDResponse)
 	if !ok || id.ErrorCode != 0 {
 		return
 	}
 	records := []client.Record{{Timestamp: o.T.UnixMilli(), Value: make([]byte, 200)}}
-	batch := client.Encode(client.BatchSpec{ProducerID: id.ProducerID, Attributes: transactional}, records)
+	batch := client.Encode(client.SpecOf(wire.Producer{TxnID: "hanging", ID: id.ProducerID}, 0), records)
 	req := client.ProduceRequest(topic, 0, int16(3+o.Rand.IntN(9)), -1, batch)
 	req.TransactionID = new("hanging")
 	req.TimeoutMillis = 1000
 	o.callAt(o.leader(topic), req)
 }
 
-type producerState = kmsg.DescribeProducersResponseTopicPartitionActiveProducer
-
-func (o *Operator) openTransactions(topic *client.Topic) []producerState {
-	resp, ok := o.callAt(o.leader(topic), &kmsg.DescribeProducersRequest{
-		Topics: []kmsg.DescribeProducersRequestTopic{{Topic: topic.Name, Partitions: []int32{0}}},
-	}).(*kmsg.DescribeProducersResponse)
+func (o *Operator) openTransactions(topic *client.Topic) []wire.ActiveProducer {
+	resp, ok := o.callAt(o.leader(topic), wire.DescribeProducers(topic.Name, 0)).(*kmsg.DescribeProducersResponse)
 	if !ok {
 		return nil
 	}
-	return slices.DeleteFunc(resp.Topics[0].Partitions[0].ActiveProducers, func(p producerState) bool { return p.CurrentTxnStartOffset < 0 })
+	return slices.DeleteFunc(resp.Topics[0].Partitions[0].ActiveProducers, func(p wire.ActiveProducer) bool { return p.CurrentTxnStartOffset < 0 })
 }
 
-func (o *Operator) abortHanging(topic *client.Topic, p producerState) bool {
+func (o *Operator) abortHanging(topic *client.Topic, p wire.ActiveProducer) bool {
 	s := o.leader(topic)
 	sentAt := o.Run.World.Trace.Count()
-	resp, ok := o.callAt(s, &kmsg.WriteTxnMarkersRequest{Version: 1, Markers: []kmsg.WriteTxnMarkersRequestMarker{{
-		ProducerID: p.ProducerID, ProducerEpoch: int16(p.ProducerEpoch), CoordinatorEpoch: max(p.CoordinatorEpoch, 0),
-		Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: topic.Name, Partitions: []int32{0}}},
-	}}}).(*kmsg.WriteTxnMarkersResponse)
+	resp, ok := o.callAt(s, wire.AbortHanging(p, topic.Name, 0)).(*kmsg.WriteTxnMarkersResponse)
 	if !ok || resp.Markers[0].Topics[0].Partitions[0].ErrorCode != 0 {
 		return false
 	}
 	boots := s.Boots
 	led := o.leader(topic) == s
-	open := slices.ContainsFunc(o.openTransactions(topic), func(x producerState) bool { return x.ProducerID == p.ProducerID })
+	open := slices.ContainsFunc(o.openTransactions(topic), func(x wire.ActiveProducer) bool { return x.ProducerID == p.ProducerID })
 	o.Run.Count(checker.HangingTransactions, 1)
 	switch {
 	case !open:
@@ -112,12 +105,8 @@ func (o *Operator) abortHanging(topic *client.Topic, p producerState) bool {
 // checkNothingCommitted fetches partition 0 with read_committed, and checks that the response lists every data
 // batch as part of an aborted transaction.
 func (o *Operator) checkNothingCommitted(topic *client.Topic) {
-	req := kmsg.NewPtrFetchRequest()
-	part := kmsg.NewFetchRequestTopicPartition()
-	req.Version = int16(4 + o.Rand.IntN(7))
+	req, _ := wire.Fetch(o.Version(4, 10), topic.Name, topic.ID, 0, 0)
 	req.IsolationLevel = 1
-	part.PartitionMaxBytes = 1 << 20
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic.Name, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
 	resp, ok := o.callAt(o.leader(topic), req).(*kmsg.FetchResponse)
 	if !ok || resp.ErrorCode != 0 {
 		return

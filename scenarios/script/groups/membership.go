@@ -16,12 +16,17 @@ import (
 // joinGroup joins and syncs as the group's only member.
 func joinGroup(c *script.Client, member string, session time.Duration) (id string, generation int32) {
 	reads := kmsg.ConsumerMemberMetadata{Topics: []string{"t"}}
-	joined := c.CallCoordinator(wire.Join(3, "g", member, session, session, "all", reads.AppendTo(nil)))
+	joined := c.CallCoordinator(as(member, -1).Join(3, session, session, reads.AppendTo(nil), "all"))
 	c.ExpectCode(joined.ErrorCode, nil, "join")
-	sync := wire.Sync(2, "g", joined.MemberID, joined.Generation)
-	sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: joined.MemberID, MemberAssignment: []byte("everything")}}
+	sync := as(joined.MemberID, joined.Generation).Sync(2, "all")
+	wire.AddAssignment(sync, joined.MemberID, []byte("everything"))
 	c.ExpectCode(c.CallCoordinator(sync).ErrorCode, nil, "sync")
 	return joined.MemberID, joined.Generation
+}
+
+// as returns a dynamic member of group "g".
+func as(id string, generation int32) wire.Member {
+	return wire.Member{Group: "g", ID: id, Generation: generation}
 }
 
 func committedOffset(c *script.Client) int64 {
@@ -67,7 +72,7 @@ func staleMember(r *harness.Run) {
 			s.Must(unknownCode == kerr.UnknownMemberID.Code, checker.OffsetsLinearizable, "a commit of an unknown member did not get UNKNOWN_MEMBER_ID")
 			s.Must(c.CommitOffset("", -1, 8) != 0, checker.OffsetsLinearizable, "a group with members accepted a commit without a member id")
 			s.ExpectCode(sendHeartbeat(c, member, nil, first), kerr.IllegalGeneration, "heartbeat of an older generation")
-			c.Expect(wire.Sync(2, "g", member, first), kerr.IllegalGeneration, "sync of an older generation")
+			c.Expect(as(member, first).Sync(2, "all"), kerr.IllegalGeneration, "sync of an older generation")
 			s.Must(committedOffset(c) == 5, checker.OffsetsLinearizable, "refused commits changed the offset to %d", committedOffset(c))
 			leaveGroup(c, member)
 			_, next := joinGroup(c, "", 10*time.Second)
@@ -77,7 +82,7 @@ func staleMember(r *harness.Run) {
 }
 
 func sendHeartbeat(c *script.Client, member string, instance *string, generation int32) int16 {
-	return c.Code(&kmsg.HeartbeatRequest{Version: 3, Group: "g", MemberID: member, InstanceID: instance, Generation: generation})
+	return c.Code(wire.Member{Group: "g", ID: member, Instance: instance, Generation: generation}.Heartbeat(3))
 }
 
 // livingMember checks that either heartbeats or commits keep a member in its group. After a broker restart the
@@ -114,13 +119,13 @@ func livingMember(r *harness.Run) {
 
 // joinStatic joins as a static member, and returns its assignment.
 func joinStatic(c *script.Client, instance string) (id string, generation int32, share string) {
-	req := wire.Join(5, "g", "", 30*time.Second, 5*time.Second, "all", nil)
-	req.InstanceID = &instance
-	j := c.CallCoordinator(req)
+	m := wire.Member{Group: "g", Instance: &instance}
+	j := c.CallCoordinator(m.Join(5, 30*time.Second, 5*time.Second, nil, "all"))
 	c.ExpectCode(j.ErrorCode, nil, "join of a static member")
-	sync := &kmsg.SyncGroupRequest{Version: 3, Group: "g", MemberID: j.MemberID, InstanceID: &instance, Generation: j.Generation}
+	m.ID, m.Generation = j.MemberID, j.Generation
+	sync := m.Sync(3, "all")
 	if j.LeaderID == j.MemberID {
-		sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: j.MemberID, MemberAssignment: []byte("everything")}}
+		wire.AddAssignment(sync, j.MemberID, []byte("everything"))
 	}
 	got := c.CallCoordinator(sync)
 	c.ExpectCode(got.ErrorCode, nil, "sync of a static member")

@@ -38,7 +38,7 @@ func deletedWhileLoading(r *harness.Run) {
 			c.Delete("t")
 			c.Sleep(100 * time.Millisecond)
 			s.ExpectCode(c.Call(offsetFetch()).ErrorCode, kerr.CoordinatorLoadInProgress, "OffsetFetch during the load")
-			c.Expect(wire.Sync(2, "g", "member", 1), kerr.NotCoordinator, "SyncGroup during the load")
+			c.Expect(as("member", 1).Sync(2, "all"), kerr.NotCoordinator, "SyncGroup during the load")
 		})
 		s.Broker.Disk.HoldFor(simdisk.OpRead, 0, nil)
 		s.Topic("t", 1)

@@ -10,7 +10,6 @@ import (
 
 	"seedlog/checker"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/script"
 )
@@ -68,7 +67,7 @@ func refusedGeneration(r *harness.Run) {
 }
 
 func leaveGroup(c *script.Client, member string) {
-	c.Succeed(&kmsg.LeaveGroupRequest{Version: 1, Group: "g", MemberID: member})
+	c.Succeed(as(member, -1).Leave(1))
 }
 
 // awaitRebalance sends heartbeats until one returns REBALANCE_IN_PROGRESS.
@@ -136,7 +135,7 @@ func joinAlone(c *script.Client, session, rebalance time.Duration) *kmsg.JoinGro
 
 // joinRequest returns a JoinGroup request without a member id.
 func joinRequest(session, rebalance time.Duration) *kmsg.JoinGroupRequest {
-	return wire.Join(3, "g", "", session, rebalance, "all", nil)
+	return as("", -1).Join(3, session, rebalance, nil, "all")
 }
 
 // unassignedMember checks a generation whose leader never sends SyncGroup. Commits must be rejected, and the
@@ -193,7 +192,7 @@ func abandonedSync(r *harness.Run) {
 						leaveGroup(c, j.MemberID)
 						return
 					}
-					c.Expect(wire.Sync(2, "g", j.MemberID, j.Generation), kerr.RebalanceInProgress, "sync without a leader")
+					c.Expect(as(j.MemberID, j.Generation).Sync(2, "all"), kerr.RebalanceInProgress, "sync without a leader")
 					answered = true
 				})
 			}
@@ -256,7 +255,7 @@ func completeRebalance(c *script.Client, protocol string, members ...*subscriber
 	c.Must(*chosen == protocol, checker.OneOwnerPerPartition, "the chosen protocol is %q, but most members prefer %q", *chosen, protocol)
 	c.Must(maps.Equal(heard, says), checker.OneOwnerPerPartition, "the group leader gets the subscriptions %q, but the members sent %q", heard, says)
 	for _, m := range members {
-		c.Succeed(wire.Sync(2, "g", m.id, lead.Generation))
+		c.Succeed(as(m.id, lead.Generation).Sync(2, "all"))
 	}
 
 }

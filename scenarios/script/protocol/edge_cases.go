@@ -157,13 +157,14 @@ func produceEdgeCases(r *harness.Run) {
 			txn := "txn"
 			c.FindCoordinator()
 			c.CallCoordinator(wire.FindCoordinator(3, 1, txn))
-			start := &kmsg.InitProducerIDRequest{Version: 4, TransactionalID: &txn, TransactionTimeoutMillis: 60_000, ProducerID: -1, ProducerEpoch: -1}
-			owner := c.CallCoordinator(start)
-			c.ExpectCode(owner.ErrorCode, nil, "InitProducerId")
-			valid := client.BatchSpec{ProducerID: owner.ProducerID, ProducerEpoch: owner.ProducerEpoch, Attributes: 0x10}
+			owner := wire.NewProducer(txn)
+			granted := c.CallCoordinator(owner.Init(4, time.Minute))
+			c.ExpectCode(granted.ErrorCode, nil, "InitProducerId")
+			owner.Adopt(granted)
+			valid := client.SpecOf(owner, 0)
 			refusedTransactions(c, topic, txn, valid)
 			expectCodes(c, "a valid batch", edgeProduce(c, topic, 12, &txn, valid), nil)
-			c.Call(&kmsg.EndTxnRequest{Version: 5, TransactionalID: txn, ProducerID: owner.ProducerID, ProducerEpoch: owner.ProducerEpoch})
+			c.Call(owner.End(5, false))
 			got := c.Await(topic, 0, 1, 10*time.Second)
 			c.Must(len(got.Batches) == 1 && got.Batches[0].LogAppendTime(), checker.AppendTimeStamped, "the marker lacks the topic's timestamp type")
 		})
@@ -191,8 +192,7 @@ func refusedTransactions(c *script.Client, topic *client.Topic, txn string, vali
 	tooOld.Acks = 2
 	expectCodes(c, "zstd in version 6 and acks=2", tooOld, kerr.UnsupportedCompressionType)
 
-	commit := &kmsg.TxnOffsetCommitRequest{Version: 5, TransactionalID: txn, Group: "g", ProducerID: valid.ProducerID, ProducerEpoch: -1, Generation: -1,
-		Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: topic.Name, Partitions: make([]kmsg.TxnOffsetCommitRequestTopicPartition, 1)}}}
+	commit := wire.Producer{TxnID: txn, ID: valid.ProducerID, Epoch: -1}.Commit(5, wire.Outsider("g"), topic.Name, topic.ID, 0, 0)
 	c.CallCoordinator(&kmsg.OffsetFetchRequest{Version: 7, Group: "g"})
 	expectCodes(c, "offsets in epoch -1", commit, kerr.InvalidProducerEpoch)
 }

@@ -108,7 +108,7 @@ func groupCodes(c *script.Client) {
 		c.ExpectCode(code, kerr.CoordinatorNotAvailable, "a coordinator whose topic is being created")
 		c.Sleep(100 * time.Millisecond)
 	}
-	join := wire.Join(5, "g", "", 0, 10*time.Millisecond, "range", nil)
+	join := wire.Member{Group: "g"}.Join(5, 0, 10*time.Millisecond, nil, "range")
 	for _, bad := range []struct {
 		session int32
 		member  string

@@ -90,11 +90,13 @@ func promptGroups(r *harness.Run) {
 
 // joinAndLeave joins a group as its only member, and leaves it.
 func joinAndLeave(c *script.Client, group string) {
-	j := c.Call(wire.Join(3, group, "", 30*time.Second, 30*time.Second, "all", nil))
-	sync := wire.Sync(2, group, j.MemberID, j.Generation)
-	sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: j.MemberID, MemberAssignment: []byte("everything")}}
+	m := wire.Member{Group: group}
+	j := c.Call(m.Join(3, 30*time.Second, 30*time.Second, nil, "all"))
+	m.ID, m.Generation = j.MemberID, j.Generation
+	sync := m.Sync(2, "all")
+	wire.AddAssignment(sync, m.ID, []byte("everything"))
 	c.Succeed(sync)
-	c.Call(&kmsg.LeaveGroupRequest{Version: 1, Group: group, MemberID: j.MemberID})
+	c.Call(m.Leave(1))
 }
 
 // promptControl checks that a metadata change is acknowledged as soon as it is committed, and is visible right

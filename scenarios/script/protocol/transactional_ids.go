@@ -5,8 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"seedlog/checker"
 	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
@@ -26,8 +24,7 @@ func manyTransactionalIDs(r *harness.Run) {
 				for i := range n {
 					id := fmt.Sprint(prefix, i)
 					c.CallCoordinator(wire.FindCoordinator(3, 1, id))
-					req := &kmsg.InitProducerIDRequest{Version: 4, TransactionalID: &id, TransactionTimeoutMillis: 1000, ProducerID: -1, ProducerEpoch: -1}
-					c.CallCoordinator(req)
+					c.CallCoordinator(wire.NewProducer(id).Init(4, time.Second))
 				}
 			})
 		}

@@ -25,27 +25,20 @@ func lateMarker(r *harness.Run) {
 		}
 	})
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		id := "payments"
-
-		spec := client.BatchSpec{Attributes: 1 << 4}
-		coordinator := max(insist(s, 4, wire.FindCoordinator(3, 1, id)).NodeID, 1)
-		granted := insist(s, coordinator, &kmsg.InitProducerIDRequest{Version: 2, TransactionalID: &id, TransactionTimeoutMillis: 600_000})
-		spec.ProducerID, spec.ProducerEpoch = granted.ProducerID, granted.ProducerEpoch
+		p := wire.NewProducer("payments")
+		coordinator := max(insist(s, 4, wire.FindCoordinator(3, 1, p.TxnID)).NodeID, 1)
+		p.Adopt(insist(s, coordinator, p.Init(2, 10*time.Minute)))
 		leader := 4 + coordinator%3 // a broker other than the coordinator, so that the marker crosses the network
 		topic := s.ReplicatedTopic("t", []int32{leader})
-		write := func() {
-			insist(s, coordinator, &kmsg.AddPartitionsToTxnRequest{
-				Version: 3, TransactionalID: id, ProducerID: spec.ProducerID, ProducerEpoch: spec.ProducerEpoch,
-				Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "t", Partitions: []int32{0}}},
-			})
-			req := client.ProduceRequest(topic, 0, 9, -1, script.Batch(s.Node(leader).UnixMilli(), spec, 1, 100, int(spec.BaseSequence)))
-			req.TransactionID = &id
-			spec.BaseSequence++
+		write := func(sequence int32) {
+			insist(s, coordinator, p.AddPartitions(3, "t", 0))
+			req := client.ProduceRequest(topic, 0, 9, -1, script.Batch(s.Node(leader).UnixMilli(), client.SpecOf(p, sequence), 1, 100, int(sequence)))
+			req.TransactionID = &p.TxnID
 			insist(s, leader, req)
 		}
-		write()
-		insist(s, coordinator, &kmsg.EndTxnRequest{Version: 3, TransactionalID: id, ProducerID: spec.ProducerID, ProducerEpoch: spec.ProducerEpoch, Commit: true})
-		write()
+		write(0)
+		insist(s, coordinator, p.End(3, true))
+		write(1)
 		expectRefusedMarker(s, leader, topic, marker)
 		s.Stop(leader)
 		s.Start(leader)

@@ -9,6 +9,7 @@ import (
 	"seedlog/checker"
 	"seedlog/node/coord"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/script"
 )
@@ -37,23 +38,18 @@ func (request unwritten) isolatedTxnCoordinator(r *harness.Run) {
 			return code
 		}
 		expect := func(req kmsg.Request, want *kerr.Error) { s.ExpectCode(call(req), want, kmsg.NameForKey(req.Key())) }
-		id := "payments"
-		initID := &kmsg.InitProducerIDRequest{Version: 4, TransactionalID: &id, TransactionTimeoutMillis: 600_000, ProducerID: -1, ProducerEpoch: -1}
-		var p *kmsg.InitProducerIDResponse
-		s.ClientAt(4, "producer", func(c *script.Client) { p = c.Succeed(initID) })
-		add := &kmsg.AddPartitionsToTxnRequest{
-			Version: 3, TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
-			Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "orders", Partitions: []int32{0}}},
-		}
+		p := wire.NewProducer("payments")
+		s.ClientAt(4, "producer", func(c *script.Client) { p.Adopt(c.Succeed(p.Init(4, 10*time.Minute))) })
+		add := p.AddPartitions(3, "orders", 0)
 		expect(add, nil)
 		var req kmsg.Request = add
 		var want *kerr.Error
 		switch request {
 		case unknownProducer:
-			req = &kmsg.EndTxnRequest{Version: 5, TransactionalID: "unknown", ProducerID: 7, Commit: true}
+			req = wire.Producer{TxnID: "unknown", ID: 7}.End(5, true)
 			want = kerr.InvalidProducerIDMapping
 		case repeatedEnd:
-			req = &kmsg.EndTxnRequest{Version: 3, TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Commit: true}
+			req = p.End(3, true)
 			expect(req, nil)
 			s.Wait(time.Second) // for the markers
 		}
