@@ -49,6 +49,12 @@ func (t *Topic) maxPadding(n int) int {
 	return max(0, (t.MaxBatchBytes-200)*2/3/n-60)
 }
 
+// Feature is a feature that an operator may set to any level in [Min, Max].
+type Feature struct {
+	Name     string
+	Min, Max int16
+}
+
 // Env holds the network, recorder and settings of one client.
 type Env struct {
 	Net  net.Network

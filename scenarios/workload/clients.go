@@ -7,6 +7,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/harness"
 )
 
 // Clients is the set of client tasks of a run.
@@ -15,8 +16,8 @@ type Clients struct {
 	names   []string
 	starts  []func()
 	running atomic.Int64
-	// cordoned is the address of the broker that an operator may cordon, or "".
-	cordoned string
+	// cordoned is the broker that an operator may cordon, or nil.
+	cordoned *harness.Server
 }
 
 // Surroundings returns the environment and the task group for a new client.

@@ -6,13 +6,16 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/node/controller/placement"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
-	"seedlog/scenarios/random/procedure"
+	"seedlog/scenarios/operator"
 )
 
 // moves runs reassignment plans in a third of the cluster runs. The plans are started by the controller's
@@ -62,7 +65,7 @@ func (w *moves) enable(r *harness.Run, rng *rand.Rand) {
 		{"dead.broker.timeout.ms", fmt.Sprint(harness.LogUniform[int64](rng, 10, 5000))},
 		{"max.moves", fmt.Sprint(harness.LogUniform[int64](rng, 1, 8))},
 		{"imbalance.percentage", strconv.Itoa(percentage)},
-		{"exclude.topics", procedure.UnmovedTopic},
+		{"exclude.topics", operator.UnmovedTopic},
 		{"enable", "true"},
 	})
 }
@@ -75,7 +78,7 @@ func setAutoRebalance(r *harness.Run, settings [][2]string) {
 
 func alterBroker(r *harness.Run, broker, name string, value *string) {
 	eventually(r, checker.MetadataMatchesLog, func(t *task.T, e *client.Env) error {
-		req := procedure.BrokerConfigRequest(broker, name, value)
+		req := wire.ChangeConfig(1, kmsg.ConfigResourceTypeBroker, broker, name, value)
 		resp, ok := e.Ask(t, oneOf(e.Rand, r.BrokerNodes...).Addr(), req)
 		if !ok || resp.Resources[0].ErrorCode != 0 {
 			return fmt.Errorf("%s cannot be changed: %+v", name, resp)
@@ -86,23 +89,22 @@ func alterBroker(r *harness.Run, broker, name string, value *string) {
 
 func (w *moves) addOperator(r *harness.Run, rng *rand.Rand, c *Clients) {
 	s := oneOf(rng, r.BrokerNodes...)
-	possible := []procedure.Procedure{procedure.Rebalance(), procedure.Resize()}
+	possible := []operator.Procedure{operator.Rebalance(), operator.Resize()}
 	cordoning := len(possible) // procedures at this index or later cordon the broker s or one of its log directories
 	if len(r.BrokerNodes) > 3 {
-		possible = append(possible, procedure.Decommission(s), procedure.Decommission(s))
+		possible = append(possible, operator.Decommission(s), operator.Decommission(s))
 	}
 	if dirs := s.Recovery.LogDirs; len(dirs) > 1 {
-		possible = append(possible, procedure.CordonDirectory(s, dirs[0]), procedure.CordonDirectory(s, dirs[1]))
+		possible = append(possible, operator.CordonDirectory(s, dirs[0]), operator.CordonDirectory(s, dirs[1]))
 	}
 	at := rng.IntN(len(possible))
 	p := possible[at]
 	if at >= cordoning {
 		w.operated = s
-		c.cordoned = s.Addr()
+		c.cordoned = s
 	}
 	r.EnableFault(p.Name)
-	e, group := r.Env(3 * time.Second)
-	c.Add(group, p.Name, func(t *task.T) { (&procedure.Operator{Env: e, Run: r, T: t}).Work(p) })
+	c.addOperator(r, p.Name, 3*time.Second, func(o *operator.Operator) { o.Work(p) })
 }
 
 // finishMoves removes the cordon, waits for automatic rebalancing to finish and then disables it, so that later
@@ -124,9 +126,9 @@ func (w *moves) finishMoves(r *harness.Run) {
 
 // unfilledBrokers lists the brokers that would gain replicas if the cluster were rebalanced now.
 func unfilledBrokers(r *harness.Run) []string {
-	brokers, partitions := procedure.PlacementOf(r)
+	brokers, partitions := operator.PlacementOf(r)
 	for i, p := range partitions {
-		partitions[i].Fixed = p.Topic == procedure.UnmovedTopic
+		partitions[i].Fixed = p.Topic == operator.UnmovedTopic
 	}
 	gain := map[int32]int{}
 	pending := []string{}

@@ -4,9 +4,11 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"seedlog/clock/task"
 	"seedlog/node/meta"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/harness"
+	"seedlog/scenarios/operator"
 )
 
 func drawOperators(r *harness.Run, c *Clients) {
@@ -31,23 +33,21 @@ func (w *Clients) AddOperators(rng *rand.Rand, r *harness.Run) {
 // drawOperator adds, in most runs, a client that elects leaders, reassigns partitions and changes voters.
 func drawOperator(rng *rand.Rand, r *harness.Run, w *Clients) {
 	if rng.IntN(3) > 0 || r.Profile != nil || r.Cluster.Voting != harness.FixedVoters {
-		e, group := r.Env(5 * time.Second)
-		o := &client.Operator{Env: e, Topics: r.Topics, Ops: 5 + rng.IntN(30), Pace: r.Pace(rng, 100*time.Millisecond, 4*time.Second)}
-		for _, s := range r.Servers {
-			if !s.ControllerOnly {
-				o.Brokers = append(o.Brokers, s.ID)
-			}
-			if r.Cluster.Dynamic && r.Cluster.Voting != harness.FixedVoters && (s.Voter || r.Cluster.Voting == harness.ChangingVoters) {
-				directory := func() ([16]byte, bool) { return s.DirectoryID(s.Recovery.LogDirs[0]) }
-				o.Voters = append(o.Voters, client.Candidate{ID: s.ID, Host: s.Name, Port: 9093, Directory: directory})
-			}
-		}
-		o.Shrink = r.Cluster.Voting == harness.ChangingVoters
-		o.Features = r.Cluster.Features
-		o.Did = r.CountFault
-		o.Voted = r.Monitor.VoterChanged
-		w.Add(group, "operator", o.Run)
+		topics := r.Topics
+		times, pace := 5+rng.IntN(30), r.Pace(rng, 100*time.Millisecond, 4*time.Second)
+		w.addOperator(r, "operator", 5*time.Second, func(o *operator.Operator) { o.Meddle(topics, times, pace) })
 	}
+}
+
+// addOperator adds a client with the given request timeout that acts as an operator.
+func (w *Clients) addOperator(r *harness.Run, text string, timeout time.Duration, work func(*operator.Operator)) {
+	e, group := r.Env(timeout)
+	w.Add(group, text, func(t *task.T) { work(&operator.Operator{Env: e, Run: r, T: t}) })
+}
+
+// addFeatureChanger adds an operator who only changes feature levels.
+func (w *Clients) addFeatureChanger(r *harness.Run, text string, times int, pace time.Duration, features ...client.Feature) {
+	w.addOperator(r, text, 5*time.Second, func(o *operator.Operator) { o.ChangeFeatures(times, pace, features...) })
 }
 
 // drawRaise may add a client that raises kraft.version to 1. It does so in half of the runs that have a static
@@ -57,10 +57,8 @@ func drawRaise(r *harness.Run, w *Clients) {
 	if r.Cluster.Dynamic || r.Cluster.Voting == harness.ReplacedVoters || r.BlackBox != nil || rng.IntN(2) == 0 {
 		return
 	}
-	e, group := r.Env(5 * time.Second)
-	o := &client.Operator{Env: e, Features: []client.Feature{{Name: meta.KRaftVersionFeature, Min: 1, Max: 1}}, FeaturesOnly: true,
-		Ops: 1 + rng.IntN(8), Pace: r.Pace(rng, 200*time.Millisecond, 10*time.Second), Did: r.CountFault}
-	w.Add(group, "raiser", o.Run)
+	raised := client.Feature{Name: meta.KRaftVersionFeature, Min: 1, Max: 1}
+	w.addFeatureChanger(r, "raiser", 1+rng.IntN(8), r.Pace(rng, 200*time.Millisecond, 10*time.Second), raised)
 }
 
 // drawUpgrader adds a client that raises and lowers feature levels, if the cluster has mixed builds.
@@ -69,12 +67,7 @@ func drawUpgrader(r *harness.Run, w *Clients) {
 		return
 	}
 	rng := r.Rand("upgrader's work")
-	e, group := r.Env(5 * time.Second)
-	o := &client.Operator{
-		Env: e, Features: r.Cluster.Features, FeaturesOnly: true,
-		Ops: 5 + rng.IntN(20), Pace: r.Pace(rng, 200*time.Millisecond, 3*time.Second), Did: r.CountFault,
-	}
-	w.Add(group, "upgrader", o.Run)
+	w.addFeatureChanger(r, "upgrader", 5+rng.IntN(20), r.Pace(rng, 200*time.Millisecond, 3*time.Second), r.Cluster.Features...)
 }
 
 // drawDirMoves may add a client that moves replicas between log directories, if the brokers have several.
@@ -87,14 +80,8 @@ func drawDirMoves(r *harness.Run, w *Clients) {
 	if len(dirs) > 2 && r.Focus == "" && rng.IntN(2) == 0 {
 		r.Focus = "unreadable-dir"
 	}
-	e, group := r.Env(5 * time.Second)
-	m := &client.DirMover{
-		Env: e, Topics: r.Topics, Dirs: dirs,
-		Ops: 10 + rng.IntN(60), Pace: r.Pace(rng, 50*time.Millisecond, 2*time.Second), Did: r.CountFault,
-	}
-	for _, s := range r.BrokerNodes {
-		m.Brokers = append(m.Brokers, s.Addr())
-	}
-	m.Cordoned = func(addr string) bool { return addr == w.cordoned }
-	w.Add(group, "directory-mover", m.Run)
+	topics := r.Topics
+	times, pace := 10+rng.IntN(60), r.Pace(rng, 50*time.Millisecond, 2*time.Second)
+	cordoned := func(s *harness.Server) bool { return s == w.cordoned }
+	w.addOperator(r, "directory-mover", 5*time.Second, func(o *operator.Operator) { o.MoveBetweenDirs(topics, times, pace, cordoned) })
 }

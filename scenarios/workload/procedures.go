@@ -5,10 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/harness"
-	"seedlog/scenarios/random/procedure"
+	"seedlog/scenarios/operator"
 )
 
 // procedures adds, in half of the runs, a client that acts as an operator and follows a procedure from
@@ -42,16 +41,16 @@ func (w *procedures) Setup(r *harness.Run, c *Clients) {
 		return
 	}
 	own := &client.Topic{Name: "operated", Partitions: 1, Replication: 1}
-	repair := procedure.RepairOffline(own)
-	possible := slices.DeleteFunc(procedure.All(), func(p procedure.Procedure) bool { return !p.Applies(r) })
+	repair := operator.RepairOffline(own)
+	possible := slices.DeleteFunc(operator.All(), func(p operator.Procedure) bool { return !p.Applies(r) })
 	if w.transactions.rng != nil {
-		possible = append(possible, procedure.AbortOngoing())
+		possible = append(possible, operator.AbortOngoing())
 	}
 	if w.damage.rng == nil {
 		possible = append(possible, repair)
 	}
 	if w.hanging {
-		possible = []procedure.Procedure{procedure.AbortHanging(own)}
+		possible = []operator.Procedure{operator.AbortHanging(own)}
 		own.Replication = int16(min(3, len(r.BrokerNodes)))
 	}
 	if len(possible) == 0 {
@@ -63,8 +62,7 @@ func (w *procedures) Setup(r *harness.Run, c *Clients) {
 		return
 	}
 	r.EnableFault(p.Name)
-	e, group := r.Env(3 * time.Second)
-	c.Add(group, p.Name, func(t *task.T) { (&procedure.Operator{Env: e, Run: r, T: t}).Work(p) })
+	c.addOperator(r, p.Name, 3*time.Second, func(o *operator.Operator) { o.Work(p) })
 }
 
 func (*procedures) Check(*harness.Run) {}

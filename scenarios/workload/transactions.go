@@ -103,10 +103,7 @@ func (w *transactions) Setup(r *harness.Run, c *Clients) {
 		c.Add(group, "committed-reader", func(t *task.T) { consumer.Consume(t, partitions) })
 	}
 	if r.Cluster != nil && w.rng.IntN(3) == 0 {
-		e, group := r.Env(5 * time.Second)
-		o := &client.Operator{Env: e, Features: []client.Feature{{Name: meta.TransactionVersionFeature, Max: 2}}, FeaturesOnly: true,
-			Ops: 1 + w.rng.IntN(8), Pace: time.Second, Did: r.CountFault}
-		c.Add(group, "transaction-version", o.Run)
+		c.addFeatureChanger(r, "transaction-version", 1+w.rng.IntN(8), time.Second, client.Feature{Name: meta.TransactionVersionFeature, Max: 2})
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/libclient"
 	"seedlog/scenarios/harness"
-	"seedlog/scenarios/random/procedure"
+	common "seedlog/scenarios/operator"
 )
 
 // returnWithin is how soon a broker that is back in sync must lead its partitions again.
@@ -25,7 +25,7 @@ func (w *work) done() bool { return w.finished }
 
 // operator does planned work, and checks that each step has its effect.
 type operator struct {
-	*procedure.Operator
+	*common.Operator
 	app *application
 }
 
@@ -42,7 +42,8 @@ func addOperators(a *applications, rng *rand.Rand) *work {
 	a.add(rng, "operator", func(t *task.T, app *application) {
 		o := newOperator(t, app)
 		for ; steps > 0 && sleep(t, o.Rand, 200*time.Millisecond, 4*quietPause) && !o.Enough(); steps-- {
-			o.take(o.drawStep())
+			s := o.drawStep()
+			o.Take(s.name, func() bool { return s.do(o) })
 		}
 		w.finished = true
 	})
@@ -59,7 +60,7 @@ func addOperators(a *applications, rng *rand.Rand) *work {
 
 func newOperator(t *task.T, app *application) *operator {
 	app.library = libclient.Java
-	return &operator{&procedure.Operator{Env: app.env, Run: app.r, T: t}, app}
+	return &operator{&common.Operator{Env: app.env, Run: app.r, T: t}, app}
 }
 
 func (o *operator) drawStep() step {
@@ -76,16 +77,6 @@ func (o *operator) drawStep() step {
 	return steps[o.Rand.IntN(len(steps))]
 }
 
-func (o *operator) take(s step) {
-	o.Run.NoteFault("", "planned work: %s", s.name)
-	switch {
-	case s.do(o) && o.AwaitHealth():
-		o.Run.CountFault(s.name, true)
-	case !o.Enough():
-		o.Rec.Failf(checker.StepsSucceed, o.Name, "cannot complete the step %s", s.name)
-	}
-}
-
 // roll restarts up to three nodes, one after the other.
 func (o *operator) roll() bool {
 	order := o.Rand.Perm(len(o.Run.Servers))[:1+o.Rand.IntN(3)]
@@ -99,7 +90,7 @@ func (o *operator) roll() bool {
 
 // restartZone restarts all brokers of a zone together, if the cluster can spare them. Otherwise it restarts one.
 func (o *operator) restartZone() bool {
-	first := o.anyBroker()
+	first := o.AnyBroker()
 	zone := slices.DeleteFunc(slices.Clone(o.Run.BrokerNodes), func(s *harness.Server) bool { return s.Rack != first.Rack })
 	inZone := func(id int32) bool { return o.Run.Servers[id-1].Rack == first.Rack }
 	twice := func(p *cluster.Partition) bool {
@@ -139,10 +130,6 @@ func (o *operator) awaitLeaderships(s *harness.Server) bool {
 		}
 	}
 	return false
-}
-
-func (o *operator) anyBroker() *harness.Server {
-	return o.Run.BrokerNodes[o.Rand.IntN(len(o.Run.BrokerNodes))]
 }
 
 // anyPartition returns a random partition, usually one that the applications keep writing to.
@@ -188,7 +175,7 @@ func (o *operator) dropLeader() bool {
 
 // renewBroker removes a broker from the cluster, and adds it again.
 func (o *operator) renewBroker() bool {
-	return o.RenewBroker(o.anyBroker(), o.grow) && o.AwaitHealth() && o.rebalance()
+	return o.RenewBroker(o.AnyBroker(), o.grow) && o.AwaitHealth() && o.rebalance()
 }
 
 // renewController removes a voter from the quorum, and adds it again.

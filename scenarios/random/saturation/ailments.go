@@ -56,7 +56,7 @@ func (o *operator) ail() bool {
 	case slowFollower: // truth.checkSlow judges this
 		return o.perhapsOneDown(victim, func() bool {
 			o.slowDown(victim)
-			return o.pause(3*o.load.lagMax, 4*o.load.lagMax)
+			return o.Pause(3*o.load.lagMax, 4*o.load.lagMax)
 		})
 	case overloadedFollower:
 		return o.overload(victim)
@@ -79,17 +79,17 @@ func (o *operator) perhapsOneDown(victim *harness.Server, step func() bool) bool
 		return step()
 	}
 
-	others := slices.DeleteFunc(o.shuffled(o.Run.BrokerNodes), func(s *harness.Server) bool { return s == victim })
+	others := slices.DeleteFunc(o.Shuffled(o.Run.BrokerNodes), func(s *harness.Server) bool { return s == victim })
 	return o.Restart(others[:1], func() bool {
 		defer o.heal(victim) // the restart ends only when the cluster is healthy
-		return o.pause(hearsay, hearsay) && step()
+		return o.Pause(hearsay, hearsay) && step()
 	})
 }
 
 // sampleFor calls judge at each sample, until the time is over or judge returns false.
 func (o *operator) sampleFor(d time.Duration, judge func() bool) bool {
 	for end := o.load.now() + d; o.load.now() < end; {
-		if !judge() || !o.pause(sampleInterval, sampleInterval) {
+		if !judge() || !o.Pause(sampleInterval, sampleInterval) {
 			return false
 		}
 	}
@@ -114,7 +114,7 @@ func (o *operator) heal(victim *harness.Server) {
 	})
 
 	// What a link has accepted still arrives at the old rate.
-	for o.load.trickling && !net.Quiet(sampleInterval) && o.pause(sampleInterval, sampleInterval) {
+	for o.load.trickling && !net.Quiet(sampleInterval) && o.Pause(sampleInterval, sampleInterval) {
 	}
 	o.load.trickling = false
 }
@@ -129,7 +129,7 @@ func (o *operator) slowDown(victim *harness.Server) {
 // follower may stop. The quiet partitions need the victim now, however slow it is.
 func (o *operator) overload(victim *harness.Server) bool {
 	o.slowDown(victim)
-	if !o.pause(4*o.load.lagMax, 5*o.load.lagMax) {
+	if !o.Pause(4*o.load.lagMax, 5*o.load.lagMax) {
 		return false
 	}
 	if o.Rand.IntN(2) == 0 {
@@ -141,7 +141,7 @@ func (o *operator) overload(victim *harness.Server) bool {
 		// A follower that has been out of sync needs the leader's list of producers before it joins. That query, the end of
 		// the pipeline and the next fetch each wait in the link's queue, like the records before them.
 		wait := 4*o.load.responseTime() + reaction
-		if !o.pause(wait, wait) {
+		if !o.Pause(wait, wait) {
 			return false
 		}
 		for _, f := range o.load.flows {
@@ -172,11 +172,11 @@ func (o *operator) moveAway(victim *harness.Server) bool {
 // one may be the other's only good successor.
 func (o *operator) stopBeside(victim *harness.Server) bool {
 	o.slowDown(victim)
-	if !o.pause(2*time.Second, 4*time.Second) {
+	if !o.Pause(2*time.Second, 4*time.Second) {
 		return false
 	}
 
-	others := slices.DeleteFunc(o.shuffled(o.Run.BrokerNodes), func(s *harness.Server) bool { return s == victim })
+	others := slices.DeleteFunc(o.Shuffled(o.Run.BrokerNodes), func(s *harness.Server) bool { return s == victim })
 	stopped := others[:1+o.Rand.IntN(2)]
 	var spared []*flow // the flows whose partitions can do without the victim
 	for _, f := range o.load.flows {
@@ -201,15 +201,15 @@ func (o *operator) stopBeside(victim *harness.Server) bool {
 // startLate stops the cluster, with the victim last. The victim is then either killed and starts with the others, or it
 // stops cleanly and starts only when the others have given up waiting for it.
 func (o *operator) startLate(victim *harness.Server) bool {
-	others := slices.DeleteFunc(o.shuffled(o.Run.Servers), func(s *harness.Server) bool { return s == victim })
+	others := slices.DeleteFunc(o.Shuffled(o.Run.Servers), func(s *harness.Server) bool { return s == victim })
 	for _, s := range others {
 		o.stop(s)
 	}
 	if o.Rand.IntN(2) == 0 {
 		o.Run.NoteFault(victim.Name, "is killed")
 		o.soon(func() { victim.Crash(false) })
-		for _, s := range o.shuffled(o.Run.Servers) {
-			if !o.pause(10*time.Millisecond, o.load.leaderWait/20) {
+		for _, s := range o.Shuffled(o.Run.Servers) {
+			if !o.Pause(10*time.Millisecond, o.load.leaderWait/20) {
 				return false
 			}
 			o.start(s)
@@ -228,7 +228,7 @@ func (o *operator) startLate(victim *harness.Server) bool {
 	}
 
 	limit := max(o.load.leaderWait, sessionTimeout) + 2*reaction
-	if !o.pause(limit, limit) {
+	if !o.Pause(limit, limit) {
 		return false
 	}
 	for _, p := range o.Run.Cluster.Partitions() {

@@ -73,7 +73,7 @@ func (o *operator) saturate(leader *harness.Server) bool {
 	o.eachPeer(leader, func(peer string) { o.Run.World.Net.Limit(leader.Name, peer, bytesPerSecond/2) })
 
 	// The first large responses share their connection. A quiet replica that piles up behind them may pass for bulk for 10 s.
-	if !o.pause(o.load.lagMax, o.load.lagMax) {
+	if !o.Pause(o.load.lagMax, o.load.lagMax) {
 		return false
 	}
 	return o.sampleFor(o.load.lagMax, func() bool {

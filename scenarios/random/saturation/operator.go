@@ -5,17 +5,16 @@ import (
 	"slices"
 	"time"
 
-	"seedlog/checker"
 	"seedlog/checker/cluster"
 	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/scenarios/harness"
-	"seedlog/scenarios/random/procedure"
+	common "seedlog/scenarios/operator"
 )
 
 // operator takes a few random steps, each after the load has built up its backlogs.
 type operator struct {
-	procedure.Operator
+	common.Operator
 	load *load
 	// insists is set during an election or a reassignment, which goes ahead even if the successor is behind.
 	insists  bool
@@ -32,7 +31,7 @@ type step struct {
 
 func addOperator(l *load, rng *rand.Rand) *operator {
 	env, group := l.r.Env(requestTimeout)
-	o := &operator{Operator: procedure.Operator{Env: env, Run: l.r, StepTimeout: 2 * time.Minute}, load: l}
+	o := &operator{Operator: common.Operator{Env: env, Run: l.r, StepTimeout: 2 * time.Minute}, load: l}
 	l.r.Observe(func(s *harness.Server, e event.Event) {
 		if o.insists && e.Name() == "followers-behind" {
 			l.expose(5*time.Second, func(p *partition) bool { return p.Leader == s.ID })
@@ -49,17 +48,14 @@ func addOperator(l *load, rng *rand.Rand) *operator {
 	}
 	l.Add(group, "operator", func(t *task.T) {
 		o.T = t
-		o.pause(warmUp/6, warmUp)
-		for ; steps > 0 && o.pause(time.Second, l.lagMax); steps-- {
-			o.take(o.drawStep())
+		o.Pause(warmUp/6, warmUp)
+		for ; steps > 0 && o.Pause(time.Second, l.lagMax); steps-- {
+			s := o.drawStep()
+			o.Take(s.name, func() bool { return o.AwaitHealth() && s.do() })
 		}
 		o.finished = true
 	})
 	return o
-}
-
-func (o *operator) pause(least, most time.Duration) bool {
-	return o.T.Sleep(o.T.Now().Add(harness.LogUniform(o.Rand, least, most))) && !o.Enough()
 }
 
 func (o *operator) drawStep() step {
@@ -73,26 +69,10 @@ func (o *operator) drawStep() step {
 	return steps[o.Rand.IntN(len(steps))]
 }
 
-func (o *operator) take(s step) {
-	o.Run.NoteFault("", "next step: %s", s.name)
-	switch {
-	case o.AwaitHealth() && s.do() && o.AwaitHealth():
-		o.Run.CountFault(s.name, true)
-	case !o.Enough():
-		o.Rec.Failf(checker.StepsSucceed, o.Name, "cannot complete the step %s: %v", s.name, o.Run.Cluster.UnderReplicated())
-	}
-}
-
-func (o *operator) shuffled(servers []*harness.Server) []*harness.Server {
-	servers = slices.Clone(servers)
-	o.Rand.Shuffle(len(servers), func(i, j int) { servers[i], servers[j] = servers[j], servers[i] })
-	return servers
-}
-
 // roll restarts two brokers. As in the manual, the second stops as soon as the cluster is healthy again.
 func (o *operator) roll() bool {
-	for _, s := range o.shuffled(o.Run.BrokerNodes)[:2] {
-		down := func() bool { return o.pause(time.Second, 2*o.load.lagMax) }
+	for _, s := range o.Shuffled(o.Run.BrokerNodes)[:2] {
+		down := func() bool { return o.Pause(time.Second, 2*o.load.lagMax) }
 		if !o.Restart([]*harness.Server{s}, down) || !o.AwaitHealth() {
 			return false
 		}
@@ -103,20 +83,19 @@ func (o *operator) roll() bool {
 // restartCluster stops all nodes, together or one after the other, and starts them in another order.
 func (o *operator) restartCluster() bool {
 	together := o.Rand.IntN(3) == 0
-	for _, s := range o.shuffled(o.Run.Servers) {
+	for _, s := range o.Shuffled(o.Run.Servers) {
 		if together {
-			o.Run.NoteFault(s.Name, "an operator stops the node")
-			s.Stop()
+			o.BeginStop(s)
 		} else {
 			o.stop(s)
 		}
 	}
-	for slices.ContainsFunc(o.Run.Servers, (*harness.Server).Up) && o.pause(100*time.Millisecond, 500*time.Millisecond) {
+	for slices.ContainsFunc(o.Run.Servers, (*harness.Server).Up) && o.Pause(100*time.Millisecond, 500*time.Millisecond) {
 	}
 
 	longest := o.load.leaderWait / 3 / time.Duration(len(o.Run.Servers)-1)
-	for i, s := range o.shuffled(o.Run.Servers) {
-		if !o.pause(200*time.Millisecond, longest) {
+	for i, s := range o.Shuffled(o.Run.Servers) {
+		if !o.Pause(200*time.Millisecond, longest) {
 			return false
 		}
 		// A stop at the very moment when the quorum forms may count as a crash.
@@ -132,7 +111,7 @@ func (o *operator) restartCluster() bool {
 // interruptStart starts a node and stops it again, usually before it serves.
 func (o *operator) interruptStart(s *harness.Server) bool {
 	o.start(s)
-	if !o.pause(time.Millisecond, time.Second) {
+	if !o.Pause(time.Millisecond, time.Second) {
 		return false
 	}
 	o.stop(s)
@@ -141,9 +120,8 @@ func (o *operator) interruptStart(s *harness.Server) bool {
 
 // stop stops a node, and waits until it has exited.
 func (o *operator) stop(s *harness.Server) {
-	o.Run.NoteFault(s.Name, "an operator stops the node")
-	s.Stop()
-	for s.Up() && o.pause(100*time.Millisecond, 500*time.Millisecond) {
+	o.BeginStop(s)
+	for s.Up() && o.Pause(100*time.Millisecond, 500*time.Millisecond) {
 	}
 }
 
@@ -172,7 +150,7 @@ func (o *operator) reassign() bool {
 
 	p := o.anyPartition()
 	var target []int32
-	for _, s := range o.shuffled(o.Run.BrokerNodes)[:len(p.Replicas)] {
+	for _, s := range o.Shuffled(o.Run.BrokerNodes)[:len(p.Replicas)] {
 		target = append(target, s.ID)
 	}
 	return o.Reassign(p, target) && o.ElectPreferred()
@@ -185,13 +163,13 @@ func (o *operator) anyPartition() *cluster.Partition {
 
 // disturb lets a fault hit a random broker, and ends the fault after a while.
 func (o *operator) disturb(what string, begin, end func(*harness.Server)) bool {
-	s := o.shuffled(o.Run.BrokerNodes)[0]
+	s := o.Shuffled(o.Run.BrokerNodes)[0]
 	length := harness.LogUniform(o.Rand, 500*time.Millisecond, 2*o.load.lagMax)
 	o.Run.NoteFault(s.Name, "is %s for %v", what, length)
 	o.load.expose(length+5*time.Second, func(p *partition) bool { return p.Leader == s.ID || p.Replicas[0] == s.ID })
 	o.soon(func() { begin(s) })
 	defer end(s)
-	return o.pause(length, length)
+	return o.Pause(length, length)
 }
 
 func (o *operator) kill() bool {

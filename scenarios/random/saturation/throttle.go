@@ -25,7 +25,7 @@ const (
 func (o *operator) copyThrottled() bool {
 	for _, f := range o.load.flows {
 		for p := o.load.partitions[f.String()]; p.highWatermark < copyRecords; {
-			if !o.pause(sampleInterval, sampleInterval) {
+			if !o.Pause(sampleInterval, sampleInterval) {
 				return false
 			}
 		}
@@ -36,7 +36,7 @@ func (o *operator) copyThrottled() bool {
 	spare := slices.IndexFunc(o.Run.BrokerNodes, func(s *harness.Server) bool { return !slices.Contains(replicas, s.ID) })
 	target := o.Run.BrokerNodes[spare]
 	throttle := o.DrawThrottle()
-	if !throttle(new(strconv.Itoa(copyRate))) || !o.pause(hearsay, hearsay) {
+	if !throttle(new(strconv.Itoa(copyRate))) || !o.Pause(hearsay, hearsay) {
 		return false
 	}
 

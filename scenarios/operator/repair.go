@@ -1,4 +1,4 @@
-package procedure
+package operator
 
 import (
 	"bytes"
@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
 	"seedlog/checker/logfile"
@@ -28,7 +26,7 @@ func RepairOffline(topic *client.Topic) Procedure {
 		for range 6 {
 			batch := client.Encode(client.NoProducer,
 				slices.Repeat([]client.Record{{Timestamp: o.T.UnixMilli(), Value: make([]byte, o.Rand.IntN(150))}}, 1+o.Rand.IntN(3)))
-			if _, ok := o.callAt(s, client.ProduceRequest(topic, 0, 9, 1, batch)).(*kmsg.ProduceResponse); !ok {
+			if _, ok := o.askAt(s, client.ProduceRequest(topic, 0, 9, 1, batch)); !ok {
 				return false
 			}
 		}

@@ -1,11 +1,14 @@
-package procedure
+package operator
 
 import (
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/meta"
+	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 )
 
@@ -20,7 +23,7 @@ func (o *Operator) RenewController(s *harness.Server) bool {
 	if !o.convertQuorum() {
 		return false
 	}
-	dir, ok := s.DirectoryID(s.Recovery.LogDirs[0])
+	dir, ok := metadataDir(s)
 	if !ok || !o.retry(func() bool { return o.removeVoter(s, dir) }) {
 		return false
 	}
@@ -38,12 +41,9 @@ func (o *Operator) convertQuorum() bool {
 		return true
 	}
 	for _, dryRun := range []bool{true, false} {
-		req := &kmsg.UpdateFeaturesRequest{Version: 2, TimeoutMillis: 1000, ValidateOnly: dryRun,
-			FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "kraft.version", MaxVersionLevel: 1, UpgradeType: 1}}}
-		if !o.retry(func() bool {
-			resp, ok := o.call(req).(*kmsg.UpdateFeaturesResponse)
-			return ok && resp.ErrorCode == 0
-		}) {
+		req := wire.UpdateFeature(2, time.Second, meta.KRaftVersionFeature, 1, featureUp)
+		req.ValidateOnly = dryRun
+		if !o.retry(func() bool { return accepted(o.call(req)) }) {
 			return false
 		}
 	}
@@ -60,12 +60,19 @@ func (o *Operator) convertQuorum() bool {
 	return true
 }
 
+// metadataDir returns the ID of a node's metadata directory, as an operator would read it on the machine. After a disk
+// replacement, DescribeQuorum lists the node with both its old and its new directory, and does not say which is current.
+func metadataDir(s *harness.Server) (id [16]byte, ok bool) {
+	return s.DirectoryID(s.Recovery.LogDirs[0])
+}
+
+// quorumMember is a replica of the metadata log, as the quorum's leader describes it.
+type quorumMember = kmsg.DescribeQuorumResponseTopicPartitionReplicaState
+
 // describeQuorum returns the quorum as its leader sees it, or nil.
 func (o *Operator) describeQuorum() *kmsg.DescribeQuorumResponseTopicPartition {
-	resp, ok := o.call(&kmsg.DescribeQuorumRequest{Version: 2, Topics: []kmsg.DescribeQuorumRequestTopic{
-		{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)},
-	}}).(*kmsg.DescribeQuorumResponse)
-	if !ok || resp.ErrorCode != 0 || resp.Topics[0].Partitions[0].ErrorCode != 0 {
+	resp, ok := o.ask(wire.DescribeQuorum(2))
+	if !ok || !accepted(resp) {
 		return nil
 	}
 	return &resp.Topics[0].Partitions[0]
@@ -77,33 +84,43 @@ func (o *Operator) removeVoter(s *harness.Server, dir [16]byte) bool {
 	switch {
 	case q == nil:
 		return false
-	case !slices.ContainsFunc(q.CurrentVoters, func(v kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool { return v.ReplicaID == s.ID }):
+	case !slices.ContainsFunc(q.CurrentVoters, func(v quorumMember) bool { return v.ReplicaID == s.ID }):
 		return true
 	case len(q.CurrentVoters) < 3:
 		return false
 	}
-	resp, ok := o.call(&kmsg.RemoveRaftVoterRequest{ClusterID: new(harness.ClusterID), VoterID: s.ID, VoterDirectoryID: dir}).(*kmsg.RemoveRaftVoterResponse)
-	if ok && resp.ErrorCode == 0 && o.Run.Monitor != nil {
-		o.Run.Monitor.VoterChanged(s.ID, dir, false)
-	}
-	return ok && resp.ErrorCode == 0
+	return accepted(o.requestVoterChange(&kmsg.RemoveRaftVoterRequest{ClusterID: new(harness.ClusterID), VoterID: s.ID, VoterDirectoryID: dir}))
 }
 
 // addVoter tries to add s to the voters, and reports whether s is now a voter. It does nothing while s's
 // metadata log is behind the high watermark.
 func (o *Operator) addVoter(s *harness.Server, dir [16]byte) bool {
 	q := o.describeQuorum()
-	if q != nil && slices.ContainsFunc(q.Observers, func(v kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool {
+	if q != nil && slices.ContainsFunc(q.Observers, func(v quorumMember) bool {
 		return v.ReplicaID == s.ID && v.LogEndOffset < q.HighWatermark
 	}) {
 		return false
 	}
-	resp, ok := o.call(&kmsg.AddRaftVoterRequest{
-		Version: int16(o.Rand.IntN(2)), ClusterID: new(harness.ClusterID), TimeoutMillis: 2000, VoterID: s.ID, VoterDirectoryID: dir, AckWhenCommitted: true,
-		Listeners: []kmsg.AddRaftVoterRequestListener{{Name: "CONTROLLER", Host: s.Name, Port: 9093}},
-	}).(*kmsg.AddRaftVoterResponse)
-	if ok && resp.ErrorCode == 0 && o.Run.Monitor != nil {
-		o.Run.Monitor.VoterChanged(s.ID, dir, true)
+	req := wire.AddVoter(2*time.Second, s.ID, dir, s.Name, 9093)
+	req.Version = o.Version(0, 1)
+	req.ClusterID = new(harness.ClusterID)
+	return accepted(o.requestVoterChange(req), kerr.DuplicateVoter)
+}
+
+// requestVoterChange sends an AddRaftVoter or a RemoveRaftVoter. It tells the run's monitor if the response says that the
+// change is committed.
+func (o *Operator) requestVoterChange(req kmsg.Request) kmsg.Response {
+	resp := o.call(req)
+	if !accepted(resp) || o.Run.Monitor == nil {
+		return resp
 	}
-	return ok && (resp.ErrorCode == 0 || resp.ErrorCode == kerr.DuplicateVoter.Code)
+	switch r := req.(type) {
+	case *kmsg.RemoveRaftVoterRequest:
+		o.Run.Monitor.VoterChanged(r.VoterID, r.VoterDirectoryID, false)
+	case *kmsg.AddRaftVoterRequest:
+		if r.Version == 0 || r.AckWhenCommitted { // otherwise the leader has only appended the change
+			o.Run.Monitor.VoterChanged(r.VoterID, r.VoterDirectoryID, true)
+		}
+	}
+	return resp
 }

@@ -1,4 +1,4 @@
-package procedure
+package operator
 
 // This file has the steps of planned work, for runs that have no faults and so expect each step to succeed.
 
@@ -16,30 +16,10 @@ import (
 	"seedlog/scenarios/harness"
 )
 
-// AwaitHealth waits until every node serves and every replica is in sync, as `seedlog cluster health` requires.
-func (o *Operator) AwaitHealth() bool {
-	return o.retry(func() bool {
-		starting := func(s *harness.Server) bool { return !s.Ready() }
-		return !slices.ContainsFunc(o.Run.Servers, starting) && len(o.Run.Cluster.UnderReplicated()) == 0
-	})
-}
-
-// Restart stops the nodes together, calls whileDown, and starts them again.
-func (o *Operator) Restart(nodes []*harness.Server, whileDown func() bool) bool {
-	if len(nodes) == 0 {
-		return whileDown()
-	}
-	for _, s := range nodes {
-		o.Run.NoteFault(s.Name, "an operator stops the node")
-		s.Stop()
-	}
-	return o.onceStopped(nodes[0], nodes[0].Incarnation(), func() bool { return o.Restart(nodes[1:], whileDown) })
-}
-
 // ElectPreferred does what `seedlog topic elect-leaders --all-topic-partitions` does.
 func (o *Operator) ElectPreferred() bool {
 	return o.retry(func() bool {
-		resp, ok := o.call(&kmsg.ElectLeadersRequest{Version: 2, TimeoutMillis: int32(o.RequestTimeout.Milliseconds())}).(*kmsg.ElectLeadersResponse)
+		resp, ok := o.ask(&kmsg.ElectLeadersRequest{Version: 2, TimeoutMillis: int32(o.RequestTimeout.Milliseconds())})
 		return ok && resp.ErrorCode == 0
 	})
 }
@@ -52,7 +32,7 @@ func (o *Operator) Reassign(p *cluster.Partition, target []int32) bool {
 // StartReassignment is like Reassign, but does not wait.
 func (o *Operator) StartReassignment(p *cluster.Partition, target []int32) bool {
 	return o.retry(func() bool {
-		resp, ok := o.call(wire.Reassign(o.RequestTimeout, p.Topic, target, p.Index)).(*kmsg.AlterPartitionAssignmentsResponse)
+		resp, ok := o.ask(wire.Reassign(o.RequestTimeout, p.Topic, target, p.Index))
 		return ok && resp.ErrorCode == 0
 	})
 }
@@ -69,9 +49,9 @@ func (o *Operator) Balance() bool {
 // RenewBroker follows "Remove a broker" of docs/moving-replicas.md, calls whileGone, and then follows "Add a broker". A voter
 // keeps its vote, and therefore its disk.
 func (o *Operator) RenewBroker(s *harness.Server, whileGone func() bool) bool {
+
 	unregister := func() bool {
-		resp, ok := o.call(&kmsg.UnregisterBrokerRequest{BrokerID: s.ID}).(*kmsg.UnregisterBrokerResponse)
-		return ok && (resp.ErrorCode == 0 || resp.ErrorCode == kerr.BrokerIDNotRegistered.Code)
+		return accepted(o.call(&kmsg.UnregisterBrokerRequest{BrokerID: s.ID}), kerr.BrokerIDNotRegistered)
 	}
 	renew := func() bool {
 		if !o.retry(unregister) || !whileGone() {
@@ -90,6 +70,6 @@ func (o *Operator) RenewBroker(s *harness.Server, whileGone func() bool) bool {
 // cordonBroker sets or removes the cordon of all of a broker's directories.
 func (o *Operator) cordonBroker(s *harness.Server, value *string) bool {
 	return o.retry(func() bool {
-		return o.setBrokerConfig(o.anyServer(), strconv.Itoa(int(s.ID)), config.CordonedLogDirs, value)
+		return o.setBrokerConfig(o.AnyBroker(), strconv.Itoa(int(s.ID)), config.CordonedLogDirs, value)
 	})
 }

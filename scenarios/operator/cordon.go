@@ -1,14 +1,16 @@
-package procedure
+package operator
 
 import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
 	"seedlog/node/config"
+	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 )
 
@@ -33,10 +35,7 @@ func CordonDirectory(s *harness.Server, dir string) Procedure {
 			return false
 		})
 		return cordoned && o.retry(func() bool {
-			o.call(&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 1000, Topics: []kmsg.CreateTopicsRequestTopic{{
-				Topic: topic, NumPartitions: -1, ReplicationFactor: -1,
-				ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{s.ID}}},
-			}}})
+			o.call(wire.CreateAssigned(7, time.Second, topic, [][]int32{{s.ID}}))
 			return o.checkCordon(s, dir, topic, boots)
 		})
 	}}
@@ -44,7 +43,7 @@ func CordonDirectory(s *harness.Server, dir string) Procedure {
 
 func (o *Operator) describeDirs(s *harness.Server, topic string) []kmsg.DescribeLogDirsResponseDir {
 	req := &kmsg.DescribeLogDirsRequest{Version: 5, Topics: []kmsg.DescribeLogDirsRequestTopic{{Topic: topic, Partitions: []int32{0}}}}
-	if resp, ok := o.callAt(s, req).(*kmsg.DescribeLogDirsResponse); ok {
+	if resp, ok := o.askAt(s, req); ok {
 		return resp.Dirs
 	}
 	return nil
@@ -60,16 +59,14 @@ func (o *Operator) checkCordon(s *harness.Server, cordoned, topic string, boots 
 	if at < 0 || slices.ContainsFunc(dirs, func(d kmsg.DescribeLogDirsResponseDir) bool { return d.ErrorCode != 0 }) {
 		return false
 	}
-	resp, _ := o.callAt(s, &kmsg.AlterReplicaLogDirsRequest{Version: 2, Dirs: []kmsg.AlterReplicaLogDirsRequestDir{
-		{Dir: cordoned, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: topic, Partitions: []int32{0}}}},
-	}}).(*kmsg.AlterReplicaLogDirsResponse)
+	moved := accepted(o.callAt(s, wire.MoveReplica(2, topic, 0, cordoned)))
 	o.Run.Count(checker.Placements, 1)
 	switch {
 	case s.Boots != boots:
 		o.Run.Excuse(checker.Placements, checker.RestartDuringCordon)
 	case dirs[at].Dir == cordoned:
 		o.Rec.Failf(checker.CordonsObeyed, s.Where(cordoned), "is cordoned, but got the new replica %s-0", topic)
-	case resp != nil && resp.Topics[0].Partitions[0].ErrorCode == 0:
+	case moved:
 		o.Rec.Failf(checker.CordonsObeyed, s.Where(cordoned), "is cordoned, but a move of %s-0 to it was accepted", topic)
 	}
 	return true

@@ -1,4 +1,4 @@
-package procedure
+package operator
 
 import (
 	"fmt"
@@ -11,6 +11,7 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/cluster"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 )
 
@@ -18,7 +19,7 @@ import (
 // "Remove a broker" and "Add a broker" of docs/moving-replicas.md describe. The broker restarts with an empty disk,
 // unless it still hosts replicas or may be a voter.
 func (o *Operator) replaceBroker() bool {
-	s := o.anyServer()
+	s := o.AnyBroker()
 	if o.Rand.IntN(2) == 0 {
 		rate := strconv.FormatInt(harness.LogUniform[int64](o.Rand, 20_000, 1<<20), 10)
 		o.throttle(&rate, "leader", "follower")
@@ -33,13 +34,13 @@ func (o *Operator) replaceBroker() bool {
 			if b := o.metadata().Broker(s.ID); b != nil {
 				epoch = b.Epoch
 			}
-			resp, ok := o.call(&kmsg.UnregisterBrokerRequest{BrokerID: s.ID}).(*kmsg.UnregisterBrokerResponse)
+			resp := o.call(&kmsg.UnregisterBrokerRequest{BrokerID: s.ID})
 			// Only a registration with the old epoch is a violation. A delayed request of the stopped process may have
 			// registered the broker again, with a new epoch.
-			if now := o.metadata().Broker(s.ID); ok && resp.ErrorCode == 0 && now != nil && now.Epoch == epoch {
+			if now := o.metadata().Broker(s.ID); accepted(resp) && now != nil && now.Epoch == epoch {
 				o.Rec.Failf(checker.MetadataMatchesLog, s.Name, "is still registered after UnregisterBroker succeeded")
 			}
-			return ok && (resp.ErrorCode == 0 || resp.ErrorCode == kerr.BrokerIDNotRegistered.Code)
+			return accepted(resp, kerr.BrokerIDNotRegistered)
 		})
 		if unregistered && !s.Voter && o.Run.Cluster.Voting != harness.ChangingVoters && len(o.hosted(s)) == 0 {
 			o.onMachine(func() {
@@ -59,14 +60,12 @@ func (o *Operator) hosted(s *harness.Server) []*cluster.Partition {
 // drain requests the reassignment of s's replicas to other brokers, and reports whether s already hosts none.
 func (o *Operator) drain(s *harness.Server) bool {
 	hosted := o.hosted(s)
-	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	req.Version = int16(o.Rand.IntN(2))
-	req.TimeoutMillis = 1000
+	req := &kmsg.AlterPartitionAssignmentsRequest{Version: o.Version(0, 1), TimeoutMillis: 1000, AllowReplicationFactorChange: true}
 	for _, p := range hosted {
 		if slices.Contains(p.Removing, s.ID) {
 			continue
 		}
-		target := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(p.Removing, id) })
+		target := without(p.Replicas, p.Removing)
 		spare := slices.DeleteFunc(slices.Clone(o.Run.BrokerNodes), func(x *harness.Server) bool { return slices.Contains(target, x.ID) })
 		if len(spare) == 0 {
 			continue
@@ -75,12 +74,7 @@ func (o *Operator) drain(s *harness.Server) bool {
 		if log := o.Rec.Index(p.Name()); log >= 0 {
 			o.Rec.Replicate(log, true)
 		}
-		i := slices.IndexFunc(req.Topics, func(t kmsg.AlterPartitionAssignmentsRequestTopic) bool { return t.Topic == p.Topic })
-		if i < 0 {
-			i = len(req.Topics)
-			req.Topics = append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: p.Topic})
-		}
-		req.Topics[i].Partitions = append(req.Topics[i].Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: p.Index, Replicas: target})
+		wire.AddReassignment(req, p.Topic, p.Index, target)
 	}
 	if len(req.Topics) > 0 {
 		o.call(req)
@@ -92,22 +86,16 @@ func (o *Operator) drain(s *harness.Server) bool {
 // if rate is nil. The roles are "leader" and "follower". It reports whether a response has arrived.
 func (o *Operator) throttle(rate *string, roles ...string) bool {
 	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1}
-	add := func(kind kmsg.ConfigResourceType, name, setting string, value *string) {
-		resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name}
-		for _, role := range roles {
-			config := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: role + setting, Value: value}
-			if rate == nil {
-				config.Op = kmsg.IncrementalAlterConfigOpDelete
-				config.Value = nil
-			}
-			resource.Configs = append(resource.Configs, config)
+	var replicas *string
+	if rate != nil {
+		replicas = new("*")
+	}
+	for _, role := range roles {
+		for _, topic := range o.Run.Topics {
+			wire.AddConfigChange(req, kmsg.ConfigResourceTypeTopic, topic.Name, role+".replication.throttled.replicas", replicas)
 		}
-		req.Resources = append(req.Resources, resource)
+		wire.AddConfigChange(req, kmsg.ConfigResourceTypeBroker, "", role+".replication.throttled.rate", rate)
 	}
-	for _, topic := range o.Run.Topics {
-		add(kmsg.ConfigResourceTypeTopic, topic.Name, ".replication.throttled.replicas", new("*"))
-	}
-	add(kmsg.ConfigResourceTypeBroker, "", ".replication.throttled.rate", rate)
 	return o.call(req) != nil
 }
 
@@ -127,7 +115,7 @@ func (o *Operator) electUncleanly() bool {
 			return false
 		}
 		o.Run.Monitor.Replicas.Forced(fmt.Sprint(req.Topics[0].Topic, "-", req.Topics[0].Partitions[0]))
-		resp, ok := o.call(req).(*kmsg.ElectLeadersResponse)
+		resp, ok := o.ask(req)
 		return ok && resp.ErrorCode == 0
 	})
 }

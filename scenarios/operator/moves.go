@@ -1,4 +1,4 @@
-package procedure
+package operator
 
 import (
 	"slices"
@@ -9,6 +9,7 @@ import (
 	"seedlog/checker/cluster"
 	"seedlog/node/config"
 	"seedlog/node/controller/placement"
+	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 )
 
@@ -35,7 +36,7 @@ func Rebalance() Procedure {
 func Decommission(s *harness.Server) Procedure {
 	return Procedure{Name: "decommission", Follow: func(o *Operator) bool {
 		defer o.ThrottleMoves(20_000, 1<<20)()
-		return o.decommission(s) && o.sleep(harness.LogUniform(o.Rand, stepTimeout/100, stepTimeout/3)) && o.cordonBroker(s, nil)
+		return o.decommission(s) && o.Pause(stepTimeout/100, stepTimeout/3) && o.cordonBroker(s, nil)
 	}}
 }
 
@@ -110,17 +111,12 @@ func (o *Operator) startMoves(moves []placement.Move) bool {
 	req := &kmsg.AlterPartitionAssignmentsRequest{Version: 1, TimeoutMillis: 1000}
 	for _, m := range moves {
 		req.AllowReplicationFactorChange = m.Factor > 0
-		i := slices.IndexFunc(req.Topics, func(t kmsg.AlterPartitionAssignmentsRequestTopic) bool { return t.Topic == m.Topic })
-		if i < 0 {
-			i = len(req.Topics)
-			req.Topics = append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: m.Topic})
-		}
-		req.Topics[i].Partitions = append(req.Topics[i].Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: m.Index, Replicas: m.Target})
+		wire.AddReassignment(req, m.Topic, m.Index, m.Target)
 	}
 	if len(moves) == 0 {
 		return true
 	}
-	resp, ok := o.call(req).(*kmsg.AlterPartitionAssignmentsResponse)
+	resp, ok := o.ask(req)
 	return ok && resp.ErrorCode == 0
 }
 
@@ -131,8 +127,8 @@ func (o *Operator) ThrottleMoves(least, most int64) (remove func()) {
 	if o.Rand.IntN(2) == 0 {
 		return func() {}
 	}
-	o.setBrokerConfig(o.anyServer(), "", name, new(strconv.FormatInt(harness.LogUniform(o.Rand, least, most), 10)))
-	return func() { o.setBrokerConfig(o.anyServer(), "", name, nil) }
+	o.setBrokerConfig(o.AnyBroker(), "", name, new(strconv.FormatInt(harness.LogUniform(o.Rand, least, most), 10)))
+	return func() { o.setBrokerConfig(o.AnyBroker(), "", name, nil) }
 }
 
 // DrawThrottle returns a function that limits the copying to new replicas, with one of Kafka's two throttles or with Seedlog's own.
@@ -142,26 +138,14 @@ func (o *Operator) DrawThrottle() func(rate *string) bool {
 	set := func(rate *string) bool { return o.throttle(rate, role) }
 	if o.Rand.IntN(3) == 0 {
 		set = func(rate *string) bool {
-			return o.setBrokerConfig(o.anyServer(), "", "reassignment.throttled.rate", rate)
+			return o.setBrokerConfig(o.AnyBroker(), "", "reassignment.throttled.rate", rate)
 		}
 	}
 	return func(rate *string) bool { return o.retry(func() bool { return set(rate) }) }
 }
 
-// setBrokerConfig sends a [BrokerConfigRequest] to the given server, and reports whether it succeeded.
+// setBrokerConfig asks a server to change one setting of a broker, or the cluster-wide default if broker is "". A nil value
+// removes the setting. It reports whether that succeeded.
 func (o *Operator) setBrokerConfig(at *harness.Server, broker, name string, value *string) bool {
-	resp, ok := o.callAt(at, BrokerConfigRequest(broker, name, value)).(*kmsg.IncrementalAlterConfigsResponse)
-	return ok && resp.Resources[0].ErrorCode == 0
-}
-
-// BrokerConfigRequest returns a request that changes one setting of a broker, or the cluster-wide default if
-// broker is "". A nil value removes the setting.
-func BrokerConfigRequest(broker, name string, value *string) *kmsg.IncrementalAlterConfigsRequest {
-	change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: value}
-	if value == nil {
-		change.Op = kmsg.IncrementalAlterConfigOpDelete
-	}
-	return &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: broker, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{change}},
-	}}
+	return accepted(o.callAt(at, wire.ChangeConfig(1, kmsg.ConfigResourceTypeBroker, broker, name, value)))
 }

@@ -1,4 +1,4 @@
-package procedure
+package operator
 
 import (
 	"errors"
@@ -10,6 +10,7 @@ import (
 
 	"seedlog/checker"
 	"seedlog/disk"
+	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/oracle"
 )
@@ -56,7 +57,7 @@ func hasForeignFiles(s *harness.Server, folder string) (found bool) {
 // replaceDataDisk carries out the procedure "Replace a disk" of docs/disks.md. It replaces a node's second log
 // directory, which does not hold the metadata log.
 func (o *Operator) replaceDataDisk() bool {
-	s := o.anyServer()
+	s := o.AnyBroker()
 	dir := s.Recovery.LogDirs[1]
 	empty := func() {
 		for _, in := range s.Disk.List(dir) {
@@ -92,7 +93,7 @@ func (o *Operator) replaceDataDisk() bool {
 // moveFolder stops a node, and moves a partition's folder to another of the node's log directories, as
 // docs/lost-files.md allows an operator to do.
 func (o *Operator) moveFolder() bool {
-	s := o.anyServer()
+	s := o.AnyBroker()
 	return o.whileStopped(s, func() (moved bool) {
 		o.onMachine(func() {
 			folders := s.Recovery.Dirs()
@@ -144,7 +145,7 @@ func mayMove(r *harness.Run, s *harness.Server, folder string) bool {
 // abandonMove starts a throttled move between log directories, and abandons it as moving-replicas.md describes: it stops
 // the broker and deletes the future replica.
 func (o *Operator) abandonMove() bool {
-	s := o.anyServer()
+	s := o.AnyBroker()
 	folders := s.Recovery.Dirs()
 	if len(o.Run.Topics) == 0 {
 		return false
@@ -154,15 +155,9 @@ func (o *Operator) abandonMove() bool {
 	if i < 0 {
 		return false
 	}
-	limit := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: "replica.alter.log.dirs.io.max.bytes.per.second", Value: new("2000")}
-	o.call(&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeBroker, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{limit}},
-	}})
-	target := otherDir(s, folders[i])
-	o.callAt(s, &kmsg.AlterReplicaLogDirsRequest{Version: 2, Dirs: []kmsg.AlterReplicaLogDirsRequestDir{
-		{Dir: target, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: topic, Partitions: []int32{0}}}},
-	}})
-	return o.sleep(harness.LogUniform(o.Rand, time.Millisecond, time.Second)) && o.whileStopped(s, func() (deleted bool) {
+	o.call(wire.ChangeConfig(0, kmsg.ConfigResourceTypeBroker, "", "replica.alter.log.dirs.io.max.bytes.per.second", new("2000")))
+	o.callAt(s, wire.MoveReplica(2, topic, 0, otherDir(s, folders[i])))
+	return o.Pause(time.Millisecond, time.Second) && o.whileStopped(s, func() (deleted bool) {
 		o.onMachine(func() { deleted = s.Disk.List(folders[i]) != nil && s.DeleteFutureReplica(folders[i]) })
 		return deleted
 	})

@@ -1,4 +1,4 @@
-package procedure
+package operator
 
 import (
 	"slices"
@@ -20,9 +20,9 @@ func AbortOngoing() Procedure {
 }
 
 func (o *Operator) abortOngoing() bool {
-	s := o.anyServer()
+	s := o.AnyBroker()
 	list := &kmsg.ListTransactionsRequest{Version: int16(o.Rand.IntN(3)), StateFilters: []string{"Ongoing"}, DurationFilterMillis: -1}
-	listed, ok := o.callAt(s, list).(*kmsg.ListTransactionsResponse)
+	listed, ok := o.askAt(s, list)
 	if !ok || len(listed.TransactionStates) == 0 {
 		return false
 	}
@@ -31,13 +31,12 @@ func (o *Operator) abortOngoing() bool {
 		o.Rec.Failf(checker.KafkaErrorCodes, s.Name, "ListTransactions for the state Ongoing lists %s, which is in state %s",
 			txn.TransactionalID, txn.TransactionState)
 	}
-	described, ok := o.callAt(s, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{txn.TransactionalID}}).(*kmsg.DescribeTransactionsResponse)
+	described, ok := o.askAt(s, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{txn.TransactionalID}})
 	if !ok || described.TransactionStates[0].State != "Ongoing" {
 		return false
 	}
 	timeout := time.Duration(described.TransactionStates[0].TimeoutMillis) * time.Millisecond
-	resp, ok := o.callAt(s, wire.NewProducer(txn.TransactionalID).Init(4, timeout)).(*kmsg.InitProducerIDResponse)
-	return ok && (resp.ErrorCode == 0 || resp.ErrorCode == kerr.ConcurrentTransactions.Code)
+	return accepted(o.callAt(s, wire.NewProducer(txn.TransactionalID).Init(4, timeout)), kerr.ConcurrentTransactions)
 }
 
 // AbortHanging returns a procedure that opens transactions on a topic without telling any coordinator, and
@@ -59,7 +58,7 @@ func AbortHanging(topic *client.Topic) Procedure {
 
 func (o *Operator) hang(topic *client.Topic) {
 
-	id, ok := o.call(&kmsg.InitProducerIDRequest{}).(*kmsg.InitProducerIDResponse)
+	id, ok := o.ask(&kmsg.InitProducerIDRequest{})
 	if !ok || id.ErrorCode != 0 {
 		return
 	}
@@ -72,7 +71,7 @@ func (o *Operator) hang(topic *client.Topic) {
 }
 
 func (o *Operator) openTransactions(topic *client.Topic) []wire.ActiveProducer {
-	resp, ok := o.callAt(o.leader(topic), wire.DescribeProducers(topic.Name, 0)).(*kmsg.DescribeProducersResponse)
+	resp, ok := o.askAt(o.leader(topic), wire.DescribeProducers(topic.Name, 0))
 	if !ok {
 		return nil
 	}
@@ -82,8 +81,7 @@ func (o *Operator) openTransactions(topic *client.Topic) []wire.ActiveProducer {
 func (o *Operator) abortHanging(topic *client.Topic, p wire.ActiveProducer) bool {
 	s := o.leader(topic)
 	sentAt := o.Run.World.Trace.Count()
-	resp, ok := o.callAt(s, wire.AbortHanging(p, topic.Name, 0)).(*kmsg.WriteTxnMarkersResponse)
-	if !ok || resp.Markers[0].Topics[0].Partitions[0].ErrorCode != 0 {
+	if !accepted(o.callAt(s, wire.AbortHanging(p, topic.Name, 0))) {
 		return false
 	}
 	boots := s.Boots
@@ -107,7 +105,7 @@ func (o *Operator) abortHanging(topic *client.Topic, p wire.ActiveProducer) bool
 func (o *Operator) checkNothingCommitted(topic *client.Topic) {
 	req, _ := wire.Fetch(o.Version(4, 10), topic.Name, topic.ID, 0, 0)
 	req.IsolationLevel = 1
-	resp, ok := o.callAt(o.leader(topic), req).(*kmsg.FetchResponse)
+	resp, ok := o.askAt(o.leader(topic), req)
 	if !ok || resp.ErrorCode != 0 {
 		return
 	}
