@@ -4,29 +4,24 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
 	"seedlog/checker/logfile"
 	"seedlog/checker/remote"
-	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/disk"
 	"seedlog/node/backup/restore"
 	"seedlog/node/config"
 	"seedlog/node/meta"
-	"seedlog/node/peer"
-	"seedlog/node/quorum/offline"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
+	"seedlog/scenarios/world"
 	"seedlog/sim"
-	"seedlog/sim/sched"
-	"seedlog/sim/simdisk"
-	"seedlog/sim/simnet"
 	"seedlog/sim/simstore"
 )
 
@@ -45,15 +40,11 @@ func (restores) Verify(r *harness.Run) {
 	if _, backedUp := r.World.Store.Object("cluster/metadata"); len(logs) == 0 || !backedUp {
 		return
 	}
-	w := sim.New(r.Options.Seed, sched.Calm(), simnet.Calm(), nil)
+	w := world.Enter(r, r.Options.Seed, nil, "a new cluster is restored from the object store")
 	defer w.Close()
-	harness.EnterWorld(r, w, "a new cluster is restored from the object store")
 	defer harness.LeaveWorld(r)
-	for _, key := range r.World.Store.Keys("") {
-		object, _ := r.World.Store.Object(key)
-		w.Store.Set(key, object)
-	}
-	x := restoredNode{r: r, world: w, machine: w.AddMachine("restored", simdisk.Config{}, sched.ClockParams{})}
+	world.Objects(r.World).WriteWith(w.Store.Set)
+	x := restoredNode{r: r, world: w, machine: w.Add("restored")}
 	if err := x.restoreAndRead(logs); err != nil {
 		r.Failf(checker.RestoreComplete, "restore", "%v", err)
 	}
@@ -77,53 +68,38 @@ func partitionOf(log *remote.Log) string {
 
 type restoredNode struct {
 	r       *harness.Run
-	world   *sim.World
+	world   world.World
 	machine *sim.Machine
-	config  *config.Config
-	conn    *peer.Client
+
+	conn world.Conn
 	// bounds holds the start and end offsets that the restore has reported, by partition.
 	bounds map[string][2]int64
 }
 
-// run runs fn as a task in g, and advances the simulation until fn returns. It returns fn's error, or another
-// error if the simulation fails or fn takes over 10 simulated minutes.
-func (x *restoredNode) run(g *task.Group, fn func(t *task.T) error) error {
-	done := false
-	err := errors.New("the restore does not finish")
-	g.Go("restore", func(t *task.T) {
-		err = fn(t)
-		done = true
+func (x *restoredNode) restoreAndRead(logs []*remote.Log) error {
+	const limit = 10 * time.Minute
+	settings := world.Settings(x.machine.Name, 1, true)
+	world.SetQuorum(settings, true, map[int32]string{1: x.machine.Name})
+	maps.Copy(settings, map[string]string{
+		"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:ANONYMOUS", "remote.log.storage.system.enable": "true",
 	})
-	x.world.Run(func() bool { return done }, 10*time.Minute)
-	if x.world.Failure() != nil {
-		return fmt.Errorf("%v", x.world.Failure())
+	cfg, _, err := config.Parse(settings)
+	if err != nil {
+		return err
 	}
-	return err
-}
-
-func (x *restoredNode) restoreAndRead(logs []*remote.Log) (err error) {
-	if x.config, _, err = config.Parse(map[string]string{
-		"node.id": "1", "log.dirs": "/data", "process.roles": "broker,controller", "controller.listener.names": "CONTROLLER",
-		"listeners": "PLAINTEXT://restored:9092,CONTROLLER://restored:9093", "controller.quorum.voters": "1@restored:9093",
-		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
-		"remote.log.storage.system.enable": "true",
+	if err := x.world.Tool(x.machine, limit, func(t *task.T, d disk.Disk) error {
+		return x.restore(t, x.world.RestoreSpec(t, d, cfg, []int32{1}), logs)
 	}); err != nil {
 		return err
 	}
-	tool := x.world.Sched.NewRuntime(x.machine.Name, sched.ClockParams{})
-	if err := x.run(task.NewGroup(tool, "tool"), func(t *task.T) error { return x.restore(t, tool, logs) }); err != nil {
-		return err
-	}
 	x.machine.Disk.Kill()
-	x.machine.Boot(x.config)
+	x.machine.Boot(cfg)
 	if !x.world.Run(x.machine.Ready, time.Minute) {
 		_, err := x.machine.Incarnation().Ended()
 		return fmt.Errorf("the restored node does not start: %v", err)
 	}
-	group, network := x.world.Client("consumer")
-	return x.run(group, func(t *task.T) error {
-		x.conn = peer.NewClient(peer.Env{RT: t.Runtime(), Net: network, ClientID: "consumer"}, "consumer")
-		defer x.conn.Close()
+	return x.world.Do(limit, func(t *task.T, c world.Conn) error {
+		x.conn = c
 		for _, log := range logs {
 			if err := errors.Join(x.checkStart(t, log), x.read(t, log)); err != nil {
 				return fmt.Errorf("%s: %w", partitionOf(log), err)
@@ -133,25 +109,14 @@ func (x *restoredNode) restoreAndRead(logs []*remote.Log) (err error) {
 	})
 }
 
-func (x *restoredNode) restore(t *task.T, rt *sched.Runtime, logs []*remote.Log) error {
-	spec := restore.Spec{
-		Objects: x.world.Store.Attach(rt), Disk: x.machine.Disk.Mount(rt), Rand: rt.Rand("restore"), Config: x.config, Brokers: []int32{1},
-		Format: offline.FormatSpec{
-			LogDirs: x.config.LogDirs, MetadataLogDir: x.config.MetadataLogDir,
-			NodeID: 1, ClusterID: "restored", Voters: offline.NoVoters, Entropy: rt.Entropy("ids"),
-		},
-	}
+func (x *restoredNode) restore(t *task.T, spec restore.Spec, logs []*remote.Log) error {
 	for _, log := range logs { // disable retention, so that no record expires while the logs are read
 		for _, name := range []string{"retention.ms", "retention.bytes"} {
 			unlimited := &meta.ConfigRecord{ResourceType: meta.TopicResource, ResourceName: log.TopicName, Name: name, Value: new("-1")}
 			spec.Format.Records = append(spec.Format.Records, meta.Record{Body: unlimited})
 		}
 	}
-	report, err := restore.Preview(t, spec)
-	if err == nil {
-		spec.From = report.From
-		report, err = restore.Run(t, spec)
-	}
+	report, err := world.Restore(t, &spec)
 	if err != nil {
 		return err
 	}
@@ -267,28 +232,14 @@ func mustServe(b *logfile.Batch, logStart int64) bool {
 }
 
 // fetch returns the batches at offset in log's partition on the restored node. It repeats the Fetch request
-// for up to a minute, until a response has a batch.
-func (x *restoredNode) fetch(t *task.T, log *remote.Log, offset int64) ([]logfile.Batch, error) {
-	req, _ := wire.Fetch(13, "", log.Location.Topic, log.Location.Partition, offset)
-	req.MinBytes = 1
-	req.MaxWaitMillis = 500
-	err := errors.New("the fetch returns no records")
-	for until := t.Now().Add(time.Minute); t.Now() < until; t.Sleep(t.Now().Add(100 * time.Millisecond)) {
-		resp, callErr := x.conn.Do(t, x.machine.Addr(), req, clock.Never)
-		if callErr != nil {
-			return nil, callErr
+// for up to a minute, while the response is empty or has a retriable error.
+func (x *restoredNode) fetch(t *task.T, log *remote.Log, offset int64) (batches []logfile.Batch, err error) {
+	_ = world.Retry(t, func() error { // err has the outcome
+		batches, err = x.conn.Fetch(t, x.machine.Addr(), log.Location.Topic, log.Location.Partition, offset)
+		if errors.Is(err, world.ErrNoBatch) || kerr.IsRetriable(err) {
+			return err
 		}
-		for _, topic := range resp.(*kmsg.FetchResponse).Topics {
-			if batches, _, _ := logfile.Scan(bytes.Clone(topic.Partitions[0].RecordBatches)); len(batches) > 0 {
-				return batches, nil
-			}
-			if code := kerr.ErrorForCode(topic.Partitions[0].ErrorCode); code != nil {
-				err = code
-				if !kerr.IsRetriable(code) {
-					return nil, err
-				}
-			}
-		}
-	}
-	return nil, err
+		return nil
+	})
+	return batches, err
 }

@@ -26,6 +26,7 @@ import (
 	"seedlog/checker/remote"
 	"seedlog/node/event"
 	"seedlog/scenarios/harness"
+	"seedlog/scenarios/world"
 	"seedlog/sim/simdisk"
 	"seedlog/storage"
 )
@@ -46,15 +47,12 @@ type Check struct {
 
 type survivor struct {
 	copyAt int
-	files  files // the survivor's disk; nil until it is copied
+	files  world.Files // the survivor's disk; nil until it is copied
 }
-
-// files are the contents of a disk, by path.
-type files map[string][]byte
 
 // bucket is a copy of the object store, with its remote logs.
 type bucket struct {
-	objects files
+	objects world.Files
 	logs    []remote.Log
 }
 
@@ -107,8 +105,8 @@ func (c *Check) chooseSurvivors() {
 	}
 }
 
-func copyOf(d *simdisk.Disk) files {
-	out := files{}
+func copyOf(d *simdisk.Disk) world.Files {
+	out := world.Files{}
 	d.Walk(func(name string, size int64) {
 		// Leave out the indexes of active segments. They are sparse files of several megabytes, and recovery rebuilds
 		// them anyway.
@@ -121,9 +119,8 @@ func copyOf(d *simdisk.Disk) files {
 }
 
 func copyBucket(r *harness.Run) bucket {
-	b := bucket{objects: files{}}
+	b := bucket{objects: world.Objects(r.World)}
 	for _, key := range r.World.Store.Keys("") {
-		b.objects[key], _ = r.World.Store.Object(key)
 		if at, kind, ok := remote.ParseKey(key); ok && kind == remote.ManifestKind {
 			b.logs = append(b.logs, *r.Bucket.Log(at))
 		}

@@ -1,10 +1,10 @@
 package disaster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -13,10 +13,8 @@ import (
 	"seedlog/node/meta"
 	"seedlog/node/quorum/offline"
 	"seedlog/scenarios/harness"
+	"seedlog/scenarios/world"
 	"seedlog/sim"
-	"seedlog/sim/sched"
-	"seedlog/sim/simdisk"
-	"seedlog/sim/simnet"
 )
 
 // stepTimeout is the simulated time that one step of the quorum recovery may take.
@@ -25,7 +23,7 @@ const stepTimeout = 3 * time.Minute
 // drill is the separate simulation in which the quorum is recovered after a run.
 type drill struct {
 	*Check
-	world                 *sim.World
+	world                 world.World
 	nodes, survived, lost []*machine
 	plan                  *offline.RecoveryPlan
 	// logs holds the records that the partitions must serve after the recovery. kept lists the folders that must
@@ -43,31 +41,26 @@ type machine struct {
 	server *harness.Server
 	config *config.Config
 	// The machine's files as they were before the recovery.
-	before files
+	before world.Files
 }
 
 // newDrill creates the drill's simulation. Its seed differs from the run's, or its nodes would generate the
 // same random IDs again.
 func newDrill(c *Check) *drill {
-	d := &drill{Check: c, world: sim.New(c.rng.Uint64(), sched.Calm(), simnet.Calm(), nil)}
-	harness.EnterWorld(c.r, d.world, "a new cluster starts from copies of the disks")
-	for _, key := range slices.Sorted(maps.Keys(c.bucket.objects)) {
-		d.world.Store.Set(key, c.bucket.objects[key])
-	}
+	d := &drill{Check: c, world: world.Enter(c.r, c.rng.Uint64(), nil, "a new cluster starts from copies of the disks")}
+	c.bucket.objects.WriteWith(d.world.Store.Set)
 	for _, s := range c.r.Servers {
 		name := s.Name
 		if c.moved {
 			name = "moved-" + name
 		}
-		m := &machine{Machine: d.world.AddMachine(name, simdisk.Config{}, sched.ClockParams{}), server: s}
+		m := &machine{Machine: d.world.Add(name), server: s}
 		if x := c.survivors[s.ID]; x != nil {
 			m.before, d.survived = x.files, append(d.survived, m)
 		} else {
 			m.before, d.lost = copyOf(s.Disk), append(d.lost, m)
 		}
-		for _, name := range slices.Sorted(maps.Keys(m.before)) {
-			m.Disk.WriteFile(name, m.before[name])
-		}
+		m.before.WriteWith(m.Disk.WriteFile)
 		d.nodes = append(d.nodes, m)
 	}
 	return d
@@ -109,29 +102,20 @@ func (d *drill) configureAll() (err error) {
 // configure sets m's configuration. If the bool argument is true, the configuration lists static voters.
 // Otherwise it lists the quorum's bootstrap servers.
 func (d *drill) configure(m *machine, static bool) (err error) {
-	props := map[string]string{
-		"node.id": fmt.Sprint(m.server.ID), "log.dirs": strings.Join(m.server.Config.LogDirs, ","), "process.roles": "broker",
-		"listeners": "PLAINTEXT://" + m.Addr(), "controller.listener.names": "CONTROLLER", "controller.quorum.auto.join.enable": "true",
+	props := world.Settings(m.Name, m.server.ID, m.isController())
+	maps.Copy(props, map[string]string{
+		"log.dirs": strings.Join(m.server.Config.LogDirs, ","), "controller.quorum.auto.join.enable": "true",
 		"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:ANONYMOUS", "log.retention.ms": "-1",
 		"broker.heartbeat.interval.ms": "500", "broker.session.timeout.ms": "2000", "replica.fetch.backoff.ms": "200",
 		"remote.log.storage.system.enable": fmt.Sprint(d.r.Tiers != nil), "remote.log.manager.task.interval.ms": "500",
-	}
-	if m.isController() {
-		props["process.roles"] += ",controller"
-		props["listeners"] += ",CONTROLLER://" + m.Name + ":9093"
-	}
-	var voters, servers []string
+	})
+	controllers := map[int32]string{}
 	for _, o := range d.nodes {
 		if o.isController() {
-			voters = append(voters, fmt.Sprintf("%d@%s:9093", o.server.ID, o.Name))
-			servers = append(servers, o.Name+":9093")
+			controllers[o.server.ID] = o.Name
 		}
 	}
-	if static {
-		props["controller.quorum.voters"] = strings.Join(voters, ",")
-	} else {
-		props["controller.quorum.bootstrap.servers"] = strings.Join(servers, ",")
-	}
+	world.SetQuorum(props, static, controllers)
 	maps.Copy(props, d.settings)
 	m.config, _, err = config.Parse(props)
 	return err
@@ -156,19 +140,10 @@ func (d *drill) await(pending func() error) error {
 	}
 }
 
-// do runs work as a client task, and waits for it to return.
-func (d *drill) do(work func(t *task.T, c *conn) error) error {
-	group, network := d.world.Client("client")
-	var result error
-	unfinished := errors.New("a client does not finish")
-	group.Go("client", func(t *task.T) {
-		c := newConn(t, network)
-		defer c.Close()
-		result = work(t, c)
-		unfinished = nil
-	})
-	err := d.await(func() error { return unfinished })
-	return errors.Join(err, result)
+// do runs work as a client task, and waits for it to return. No surviving node may exit meanwhile.
+func (d *drill) do(work func(t *task.T, c world.Conn) error) error {
+	err := d.world.Do(stepTimeout, work)
+	return cmp.Or(d.await(func() error { return nil }), err)
 }
 
 func (d *drill) awaitReady(nodes []*machine) error {
@@ -184,4 +159,4 @@ func (d *drill) awaitReady(nodes []*machine) error {
 }
 
 // image returns the current metadata image of the first surviving node.
-func (d *drill) image() *meta.Image { return d.stats(d.survived[0]).Metadata }
+func (d *drill) image() *meta.Image { return d.world.Stats(d.survived[0].Machine).Metadata }

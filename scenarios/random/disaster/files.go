@@ -10,6 +10,7 @@ import (
 
 	"seedlog/checker/logfile"
 	"seedlog/node/meta"
+	"seedlog/scenarios/world"
 	"seedlog/storage/checkpoint"
 )
 
@@ -36,8 +37,8 @@ func compareFolders(a, b *folder) int {
 	return cmp.Or(cmp.Compare(x.Epoch, y.Epoch), cmp.Compare(x.Last, y.Last))
 }
 
-// folders parses every folder with segments, sorted by path.
-func (fs files) folders() (list []*folder) {
+// foldersIn parses every folder with segments, sorted by path.
+func foldersIn(fs world.Files) (list []*folder) {
 	for _, name := range slices.Sorted(maps.Keys(fs)) {
 		digits, isLog := strings.CutSuffix(path.Base(name), ".log")
 		base, err := strconv.ParseInt(digits, 10, 64)
@@ -46,7 +47,7 @@ func (fs files) folders() (list []*folder) {
 		}
 		if dir := path.Dir(name); len(list) == 0 || list[len(list)-1].path != dir {
 			id, _ := checkpoint.ParsePartitionMetadata(fs[dir+"/partition.metadata"]) // The id is zero if the folder was still being created.
-			list = append(list, &folder{path: dir, topic: id, start: max(base, fs.checkpointedStart(dir))})
+			list = append(list, &folder{path: dir, topic: id, start: max(base, checkpointedStart(fs, dir))})
 		}
 		f := list[len(list)-1]
 		batches, _, _ := logfile.Scan(fs[name])
@@ -55,7 +56,7 @@ func (fs files) folders() (list []*folder) {
 	return list
 }
 
-func (fs files) checkpointedStart(dir string) int64 {
+func checkpointedStart(fs world.Files, dir string) int64 {
 	offsets, _ := checkpoint.ParseOffsets(fs[path.Dir(dir)+"/log-start-offset-checkpoint"]) // the file may be missing
 	for _, o := range offsets {
 		if path.Base(dir) == o.Topic+"-"+strconv.Itoa(int(o.Partition)) {

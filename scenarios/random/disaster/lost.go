@@ -13,20 +13,24 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"seedlog/checker"
 	"seedlog/checker/remote"
 	"seedlog/clock/task"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 	"seedlog/node/quorum/metadir"
+	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/oracle"
+	"seedlog/scenarios/world"
 )
 
 // checkSource requires that the quorum was recovered from the newest metadata log on any surviving machine.
 func (d *drill) checkSource() error {
 	source := d.plan.Survivors[0].Position
 	for _, m := range d.survived {
-		for _, f := range m.before.folders() {
+		for _, f := range foldersIn(m.before) {
 			last := f.last()
 			newer := last.Epoch > source.Epoch || (last.Epoch == source.Epoch && last.Last >= source.EndOffset)
 			if path.Base(f.path) == oracle.MetadataDir && newer {
@@ -61,10 +65,14 @@ func (d *drill) checkNumbers() error {
 		return fmt.Errorf("broker epoch %d is below the old log's end, %d", epoch, used)
 	}
 	var id int64
-	if err := d.do(func(t *task.T, c *conn) error {
-		return retry(t, func() (err error) {
-			id, err = c.producerID(t, d.survived[0].Addr())
-			return err
+	if err := d.do(func(t *task.T, c world.Conn) error {
+		return world.Retry(t, func() error {
+			resp, err := c.Call(t, d.survived[0].Addr(), wire.NewProducer("").Init(4, 0))
+			if err != nil {
+				return err
+			}
+			id = resp.ProducerID
+			return kerr.ErrorForCode(resp.ErrorCode)
 		})
 	}); err != nil {
 		return err
@@ -84,9 +92,9 @@ type keptFolder struct {
 }
 
 // expectKept adds to d.kept the folders on disk whose topics are not in the recovered metadata.
-func (d *drill) expectKept(m *machine, disk files) {
+func (d *drill) expectKept(m *machine, disk world.Files) {
 	image := d.image()
-	for _, f := range disk.folders() {
+	for _, f := range foldersIn(disk) {
 		retired := strings.HasSuffix(f.path, "-delete") || strings.HasSuffix(f.path, "-future")
 		if retired || f.topic == (meta.UUID{}) || f.topic == quorum.ClusterMetadataID() || image.TopicByID(f.topic) != nil {
 			continue
@@ -104,7 +112,7 @@ func (d *drill) checkKept() error {
 	for _, k := range d.kept {
 		d.r.World.Probe("recovery-kept-folder")
 		d.r.Count(checker.QuorumRecoveries, 1)
-		if !slices.ContainsFunc(copyOf(k.on.Disk).folders(), func(f *folder) bool {
+		if !slices.ContainsFunc(foldersIn(copyOf(k.on.Disk)), func(f *folder) bool {
 			return !strings.HasSuffix(f.path, "-delete") && bytes.Equal(f.last().Raw, k.lastBatch)
 		}) {
 			return fmt.Errorf("%s on %s was deleted, but must be kept: the recovered metadata lacks its topic", k.folder, k.on.Name)
@@ -121,7 +129,7 @@ func (d *drill) checkBucket() error {
 		return nil
 	}
 	for _, m := range d.nodes {
-		if err := d.await(func() error { return d.stats(m).ObjectStore.Unusable }); err != nil {
+		if err := d.await(func() error { return d.world.Stats(m.Machine).ObjectStore.Unusable }); err != nil {
 			return fmt.Errorf("%s cannot use the object store: %w", m.Name, err)
 		}
 	}

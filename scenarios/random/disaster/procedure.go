@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"seedlog/checker"
 	"seedlog/checker/remote"
 	"seedlog/clock/task"
@@ -18,27 +20,20 @@ import (
 	"seedlog/node/quorum"
 	"seedlog/node/quorum/offline"
 	"seedlog/scenarios/check/reuse"
+	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/oracle"
+	"seedlog/scenarios/world"
 	"seedlog/storage/checkpoint"
 )
 
-var (
-	errPowerLoss  = errors.New("the power failed")
-	errNoSurvivor = errors.New("all survivors have new disks")
-)
+var errNoSurvivor = errors.New("all survivors have new disks")
 
 // tool runs an offline recovery command on the stopped machine m, and powers the machine off as soon as the
-// command returns. If the time limit passes first, tool powers it off then, and returns errPowerLoss.
+// command returns. If the time limit passes first, tool powers it off then, and returns world.ErrInterrupted.
 func (d *drill) tool(m *machine, limit time.Duration, command func(*task.T, disk.Disk, offline.StoppedNode) error) error {
-	err := errPowerLoss
-	done := false
-	kill := m.StartTool("recover", func(t *task.T, fs disk.Disk) { err = command(t, fs, node.Stopped(m.config)) }, func() { done = true })
-	d.world.Run(func() bool { return done }, limit)
-	result := err
-	kill()
-	m.PowerLoss()
-	return result
+	defer m.PowerLoss()
+	return d.world.Tool(m.Machine, limit, func(t *task.T, fs disk.Disk) error { return command(t, fs, node.Stopped(m.config)) })
 }
 
 func (d *drill) makePlan() error {
@@ -63,15 +58,11 @@ func (d *drill) makePlan() error {
 		return errNoSurvivor
 	}
 	d.rng.Shuffle(len(spec.Exports), func(i, j int) { spec.Exports[i], spec.Exports[j] = spec.Exports[j], spec.Exports[i] })
-	var lost *offline.LostNodesError
-	_, err := offline.PlanRecovery(spec)
-	if errors.As(err, &lost) {
-		spec.Lost = lost.Missing
-	}
-	if d.plan, err = offline.PlanRecovery(spec); err != nil {
-		d.plan = nil
+	plan, err := world.PlanRecovery(spec)
+	if err != nil {
 		return err
 	}
+	d.plan = plan
 	return d.checkSource()
 }
 
@@ -79,8 +70,8 @@ func (d *drill) makePlan() error {
 // then repeated. Afterwards apply checks that the recovery has backed up all files of the old metadata log.
 func (d *drill) apply(m *machine, force bool) error {
 	old := copyOf(m.Disk)
-	err := errPowerLoss
-	for tries := d.rng.IntN(4); errors.Is(err, errPowerLoss); tries-- {
+	err := world.ErrInterrupted
+	for tries := d.rng.IntN(4); errors.Is(err, world.ErrInterrupted); tries-- {
 		limit := stepTimeout
 		if tries > 0 {
 			limit = harness.LogUniform(d.rng, 200*time.Microsecond, 50*time.Millisecond)
@@ -177,7 +168,7 @@ func (d *drill) rejoin() error {
 		} else {
 			old := copyOf(m.Disk)
 			d.expectKept(m, old)
-			d.expectDeletions(old.folders())
+			d.expectDeletions(foldersIn(old))
 			err = errors.Join(err, d.apply(m, true))
 		}
 		if err != nil {
@@ -210,18 +201,6 @@ func (d *drill) replaceVoter() error {
 	}
 	m.Boot(m.config)
 	return d.awaitVoters()
-}
-
-func (d *drill) stats(m *machine) node.Stats {
-	var s node.Stats
-	done := false
-	group, _ := d.world.Client("monitor")
-	group.Go("stats", func(*task.T) {
-		s, _ = m.Incarnation().Node.Stats()
-		done = true
-	})
-	d.world.Run(func() bool { return done }, stepTimeout)
-	return s
 }
 
 // remoteLogDeleted reports whether a partition is tiered in the recovered metadata, but its remote log is
@@ -266,7 +245,22 @@ func (d *drill) awaitVoters() error {
 			want = append(want, p)
 		}
 	}
-	return d.do(func(t *task.T, c *conn) error {
-		return retry(t, func() error { return c.requireVoters(t, d.survived[0].Addr(), want) })
+	return d.do(func(t *task.T, c world.Conn) error {
+		return world.Retry(t, func() error { return requireVoters(t, c, d.survived[0].Addr(), want) })
 	})
+}
+
+func requireVoters(t *task.T, c world.Conn, addr string, want []checkpoint.MetaProperties) error {
+	resp, err := c.Call(t, addr, wire.DescribeQuorum(2))
+	if err != nil || len(resp.Topics) == 0 {
+		return fmt.Errorf("DescribeQuorum fails: %v", err)
+	}
+	for _, node := range want {
+		if !slices.ContainsFunc(resp.Topics[0].Partitions[0].CurrentVoters, func(v kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool {
+			return v.ReplicaID == node.NodeID && v.ReplicaDirectoryID == node.DirectoryID
+		}) {
+			return fmt.Errorf("controller %d has not joined the quorum", node.NodeID)
+		}
+	}
+	return nil
 }

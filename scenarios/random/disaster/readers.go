@@ -11,6 +11,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/meta"
 	"seedlog/scenarios/check/reuse"
+	"seedlog/scenarios/world"
 )
 
 // otherWritesMax bounds the markers and dead letters that the recovered coordinators may write to a partition.
@@ -27,7 +28,7 @@ func (d *drill) addReaders() error {
 	}
 	var old []*folder
 	for _, m := range d.nodes {
-		old = append(old, m.before.folders()...)
+		old = append(old, foldersIn(m.before)...)
 	}
 
 	for _, l := range d.logs {
@@ -59,7 +60,7 @@ func (d *drill) addReaders() error {
 }
 
 // leader returns the way to the partition's current leader.
-func (d *drill) leader(t *task.T, c *conn, l *expectedLog) reuse.Leader {
+func (d *drill) leader(t *task.T, c world.Conn, l *expectedLog) reuse.Leader {
 	return func(req kmsg.Request) kmsg.Response {
 		stats, _ := d.survived[0].Incarnation().Node.Stats()
 		p := stats.Metadata.Partition(l.topic.ID, l.index)

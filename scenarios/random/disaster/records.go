@@ -12,6 +12,7 @@ import (
 	"seedlog/node/meta"
 	"seedlog/scenarios/check/reuse"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/world"
 )
 
 // expectedLog is what a partition must serve after the quorum has been recovered.
@@ -33,7 +34,7 @@ func (l *expectedLog) name() string { return fmt.Sprintf("%s-%d", l.topic.Name, 
 func (d *drill) expectLogs() error {
 	folders := make(map[int32][]*folder)
 	for _, m := range d.survived {
-		folders[m.server.ID] = m.before.folders()
+		folders[m.server.ID] = foldersIn(m.before)
 		d.expectKept(m, m.before)
 	}
 	recovered, err := d.recoveredImage()
@@ -103,7 +104,7 @@ func (l *expectedLog) addRemote(logs []remote.Log) {
 // atLeader calls request with the address of the partition's current leader, and retries until it succeeds or
 // a minute has passed.
 func (d *drill) atLeader(t *task.T, l *expectedLog, request func(addr string) error) error {
-	return retry(t, func() error {
+	return world.Retry(t, func() error {
 		stats, _ := d.survived[0].Incarnation().Node.Stats()
 		p := stats.Metadata.Partition(l.topic.ID, l.index)
 		if p.Leader == meta.NoLeader {
@@ -121,7 +122,7 @@ func (d *drill) readLogs() error {
 		return err
 	}
 	image := d.image()
-	return d.do(func(t *task.T, c *conn) error {
+	return d.do(func(t *task.T, c world.Conn) error {
 		for _, l := range d.logs {
 			if p := image.Partition(l.topic.ID, l.index); len(p.ISR) < len(p.Replicas) {
 				continue
@@ -144,7 +145,7 @@ func (d *drill) hasLeaders() error {
 	return nil
 }
 
-func (d *drill) read(t *task.T, c *conn, l *expectedLog) error {
+func (d *drill) read(t *task.T, c world.Conn, l *expectedLog) error {
 	var fetched []logfile.Batch
 	next := func(offset int64) error {
 		for len(fetched) > 0 && fetched[0].Last < offset {
@@ -154,7 +155,7 @@ func (d *drill) read(t *task.T, c *conn, l *expectedLog) error {
 			return nil
 		}
 		return d.atLeader(t, l, func(addr string) (err error) {
-			fetched, err = c.fetch(t, addr, l.topic.ID, l.index, offset)
+			fetched, err = c.Fetch(t, addr, l.topic.ID, l.index, offset)
 			return err
 		})
 	}
@@ -186,11 +187,11 @@ const afterRecovery = "after the recovery"
 // writeLogs adds a record to each partition. A lost node may have a different record at the same offset, which
 // it must then truncate when it rejoins.
 func (d *drill) writeLogs() error {
-	return d.do(func(t *task.T, c *conn) error {
+	return d.do(func(t *task.T, c world.Conn) error {
 		for _, l := range d.logs {
 			leader := d.leader(t, c, l)
 			l.readers.PollAll(t, leader)
-			if err := retry(t, func() error {
+			if err := world.Retry(t, func() error {
 				offset, ok := l.readers.Write(t, leader, 1, afterRecovery)
 				l.written = offset
 				if !ok {
@@ -210,7 +211,7 @@ func (d *drill) compareReplicas() error {
 	image := d.image()
 	folders := make(map[int32][]*folder)
 	for _, m := range d.nodes {
-		folders[m.server.ID] = copyOf(m.Disk).folders()
+		folders[m.server.ID] = foldersIn(copyOf(m.Disk))
 	}
 	for _, l := range d.logs {
 		seen := make(map[int64][]byte)

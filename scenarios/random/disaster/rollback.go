@@ -13,12 +13,11 @@ import (
 	"seedlog/checker/remote"
 	"seedlog/clock/task"
 	"seedlog/disk"
-	"seedlog/node/backup/restore"
 	"seedlog/node/event"
 	"seedlog/node/quorum/offline"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/harness"
-	"seedlog/sim/sched"
+	"seedlog/scenarios/world"
 	"seedlog/sim/simstore"
 )
 
@@ -183,11 +182,8 @@ func (d *rollbackDrill) start() error {
 // putDisksBack replaces the world with one that has the drill's first disks and its current store. The store keeps
 // its first backup of the metadata, as if that backup lagged, and so cannot reveal that the disks are older.
 func (d *rollbackDrill) putDisksBack() error {
-	objects := files{}
+	objects := world.Objects(d.world.World)
 	settings := d.settings
-	for _, key := range d.world.Store.Keys("") {
-		objects[key], _ = d.world.Store.Object(key)
-	}
 	if old := d.bucket.objects[metadataKey]; old != nil {
 		objects[metadataKey] = old
 	}
@@ -232,23 +228,10 @@ func (d *rollbackDrill) restore() error {
 	}
 	for _, m := range d.nodes {
 		err := errors.Join(d.configure(m, true), d.tool(m, stepTimeout, func(t *task.T, fs disk.Disk, _ offline.StoppedNode) error {
-			rt := t.Runtime().(*sched.Runtime)
-			spec := restore.Spec{
-				Objects: d.world.Store.Attach(rt), Disk: fs, Rand: rt.Rand("restore"), Config: m.config, Brokers: brokers,
-				Format: offline.FormatSpec{
-					LogDirs: m.config.LogDirs, MetadataLogDir: m.config.MetadataLogDir,
-					NodeID: m.server.ID, ClusterID: "restored", Voters: offline.NoVoters, Entropy: rt.Entropy("ids"),
-				},
-			}
-			if from == "" {
-				report, err := restore.Preview(t, spec)
-				if err != nil {
-					return err
-				}
-				from = report.From
-			}
+			spec := d.world.RestoreSpec(t, fs, m.config, brokers)
 			spec.From = from
-			_, err := restore.Run(t, spec)
+			_, err := world.Restore(t, &spec)
+			from = spec.From
 			return err
 		}))
 		if err != nil {

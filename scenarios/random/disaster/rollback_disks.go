@@ -14,6 +14,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/oracle"
+	"seedlog/scenarios/world"
 )
 
 // keepRestored adds to d.partitions the batches that were uploaded and on every replica when the disks and the bucket
@@ -30,7 +31,7 @@ func (d *rollbackDrill) keepRestored(copied bucket) error {
 			restored = append(restored, s.Batches...)
 		}
 		for _, m := range d.nodes {
-			if f := find(m.before.folders(), l.name(), l.topic.ID); f != nil {
+			if f := find(foldersIn(m.before), l.name(), l.topic.ID); f != nil {
 				local := batchSet{}
 				start := max(f.start, copied.logs[i].Start, p.Removals.DeletedBelow)
 				local.add(l.topic.ID, l.index, f.batches)
@@ -48,7 +49,7 @@ func (d *rollbackDrill) loseSoleFiles(state *Check) {
 	for _, s := range state.r.Servers {
 		fs := state.survivors[s.ID].files
 		for _, l := range d.partitions {
-			f := find(fs.folders(), l.name(), l.topic.ID)
+			f := find(foldersIn(fs), l.name(), l.topic.ID)
 			if f == nil || len(state.r.Servers) > 1 || s.Recovery.ReadCheckpoint(path.Dir(f.path) + "/recovery-point-offset-checkpoint")[l.name()] == 0 {
 				continue
 			}
@@ -69,10 +70,10 @@ func (d *rollbackDrill) loseSoleFiles(state *Check) {
 // requireNoReuse requires that no partition in d.usedOffsets acknowledges a record at an offset that it has used.
 func (d *rollbackDrill) requireNoReuse() error {
 	d.world.Run(nil, 5*time.Second)
-	return d.do(func(t *task.T, c *conn) error {
+	return d.do(func(t *task.T, c world.Conn) error {
 		batch := client.Encode(client.NoProducer, []client.Record{{Timestamp: t.UnixMilli()}})
 		for _, l := range d.partitions {
-			if offset, err := c.produce(t, d.nodes[0].Addr(), l.topic.Name, l.index, batch); err == nil && offset < d.usedOffsets[l] {
+			if offset, err := c.Produce(t, d.nodes[0].Addr(), l.topic.Name, l.index, batch); err == nil && offset < d.usedOffsets[l] {
 				return fmt.Errorf("%s: offset %d is assigned again", l.name(), offset)
 			}
 		}

@@ -16,6 +16,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/oracle"
+	"seedlog/scenarios/world"
 )
 
 // committedLogs returns the batches of the tiered partitions with unlimited retention, from the log start on. The
@@ -24,7 +25,7 @@ func committedLogs(state *Check) (logs []*expectedLog) {
 	r := state.r
 	var folders [][]*folder
 	for _, s := range r.Servers {
-		folders = append(folders, state.survivors[s.ID].files.folders())
+		folders = append(folders, foldersIn(state.survivors[s.ID].files))
 	}
 	for _, topic := range r.Topics {
 		settings := r.Rec.TopicConfigs(topic.Name)
@@ -39,7 +40,7 @@ func committedLogs(state *Check) (logs []*expectedLog) {
 			}
 			for j, s := range r.Servers {
 				if f := find(folders[j], l.name(), topic.ID); f != nil {
-					l.start = max(l.start, state.survivors[s.ID].files.checkpointedStart(f.path))
+					l.start = max(l.start, checkpointedStart(state.survivors[s.ID].files, f.path))
 					l.batches = append(l.batches, f.batches...)
 				}
 			}
@@ -88,7 +89,7 @@ func (d *rollbackDrill) inStore(filter func(key string) bool) batchSet {
 func (d *rollbackDrill) onDisks() batchSet {
 	held := batchSet{}
 	for _, m := range d.nodes {
-		held.addFolders(copyOf(m.Disk).folders())
+		held.addFolders(foldersIn(copyOf(m.Disk)))
 	}
 	return held
 }
@@ -144,7 +145,7 @@ func (d *rollbackDrill) requireHeld() error {
 // added to d.partitions, and so must not be erased.
 func (d *rollbackDrill) writeSome() error {
 	image := d.image()
-	return d.do(func(t *task.T, c *conn) error {
+	return d.do(func(t *task.T, c world.Conn) error {
 		for _, l := range d.partitions {
 			p := image.Partition(l.topic.ID, l.index)
 			for _, records := range d.nextBatches(l, t.UnixMilli()) {
@@ -153,11 +154,11 @@ func (d *rollbackDrill) writeSome() error {
 				}
 				addr := d.nodes[p.Leader-1].Addr()
 				batch := client.Encode(client.NoProducer, records)
-				offset, err := c.produce(t, addr, image.TopicByID(l.topic.ID).Name, l.index, batch)
+				offset, err := c.Produce(t, addr, image.TopicByID(l.topic.ID).Name, l.index, batch)
 				if err != nil {
 					break
 				}
-				if got, err := c.fetch(t, addr, l.topic.ID, l.index, offset); err == nil {
+				if got, err := c.Fetch(t, addr, l.topic.ID, l.index, offset); err == nil {
 					l.batches = append(l.batches, got[0])
 				}
 			}
@@ -221,11 +222,11 @@ func (d *rollbackDrill) consume(mayStop func(l *expectedLog, leader *machine) bo
 			continue
 		}
 		var leader *machine
-		if err := d.do(func(t *task.T, c *conn) (err error) {
+		if err := d.do(func(t *task.T, c world.Conn) (err error) {
 			for err == nil && !stopped && offset <= l.batches[len(l.batches)-1].Last {
 				err = d.atLeader(t, l, func(addr string) error {
 					leader = d.nodes[slices.IndexFunc(d.nodes, func(m *machine) bool { return m.Addr() == addr })]
-					got, err := c.fetch(t, addr, l.topic.ID, l.index, offset)
+					got, err := c.Fetch(t, addr, l.topic.ID, l.index, offset)
 					if err == nil {
 						seen.add(l.topic.ID, l.index, got)
 						offset = got[len(got)-1].Last + 1
@@ -242,7 +243,7 @@ func (d *rollbackDrill) consume(mayStop func(l *expectedLog, leader *machine) bo
 		}); err != nil {
 			return fmt.Errorf("%s: a consumer stops at offset %d: %w", l.name(), offset, err)
 		}
-		local := cmp.Or(find(copyOf(leader.Disk).folders(), l.name(), l.topic.ID), new(folder))
+		local := cmp.Or(find(foldersIn(copyOf(leader.Disk)), l.name(), l.topic.ID), new(folder))
 		for _, b := range l.batches {
 			same := func(x logfile.Batch) bool { return bytes.Equal(x.Raw, b.Raw) }
 			if b.Last >= deleted && b.Last < offset && !seen.has(l, b) && (stored.has(l, b) || slices.ContainsFunc(local.batches, same)) {

@@ -11,7 +11,7 @@ import (
 
 // clonedNode starts a clone of each running node in turn, with the same node ID and a copy of its data. Each
 // clone must exit. The cloned nodes include the quorum's leader, the other voters and a broker.
-func clonedNode(w *world) {
+func clonedNode(w *site) {
 	nodes := w.cluster(4)
 	w.create("orders", nodes...)
 	for _, original := range nodes {

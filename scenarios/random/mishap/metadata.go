@@ -13,16 +13,17 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/quorum"
 	"seedlog/node/quorum/offline"
+	"seedlog/scenarios/world"
 )
 
 // loseMajority starts four nodes, creates the topic "orders", and kills all nodes. It then gives two of the
 // three voters (others) empty disks, or backups from before the topic existed. The third voter and a broker
 // (survivors) keep their disks.
-func (w *world) loseMajority() (survivors, others []*machine) {
+func (w *site) loseMajority() (survivors, others []*machine) {
 	n := w.cluster(4)
 	survivors = []*machine{n[0], n[3]}
 	others = n[1:3]
-	old := []files{others[0].copyOf("/data"), others[1].copyOf("/data")}
+	old := []world.Files{others[0].copyOf("/data"), others[1].copyOf("/data")}
 	w.raiseEpoch(n)
 	w.create("orders", survivors...)
 	for _, m := range n {
@@ -39,14 +40,14 @@ func (w *world) loseMajority() (survivors, others []*machine) {
 }
 
 // raiseEpoch restarts the nodes zero to two times, to raise the quorum epoch by a random amount.
-func (w *world) raiseEpoch(nodes []*machine) {
+func (w *site) raiseEpoch(nodes []*machine) {
 	for range w.rng.IntN(3) {
 		w.crash(nodes...)
 		w.start(nodes...)
 	}
 }
 
-func divergedQuorum(w *world) {
+func divergedQuorum(w *site) {
 	survivors, others := w.loseMajority()
 	w.start(others...)
 	w.raiseEpoch(others)
@@ -70,8 +71,7 @@ func divergedQuorum(w *world) {
 	w.must(err == nil, "recovering the survivors: %v", err)
 	w.recovered = true
 	for _, m := range all {
-		delete(m.settings, "controller.quorum.voters")
-		m.settings["controller.quorum.bootstrap.servers"] = "n1:9093,n2:9093,n3:9093"
+		world.SetQuorum(m.settings, false, w.controllers())
 	}
 	w.empty(others...)
 	w.serves("orders", survivors...)
@@ -79,7 +79,7 @@ func divergedQuorum(w *world) {
 	w.keeps("orders", survivors...)
 }
 
-func outvotedSurvivor(w *world) {
+func outvotedSurvivor(w *site) {
 	survivors, others := w.loseMajority()
 	if w.rng.IntN(2) == 0 { // start the surviving voter last, so that at first only the surviving broker knows of the committed metadata
 		w.boot(survivors[1], others[0])
@@ -93,7 +93,7 @@ func outvotedSurvivor(w *world) {
 	w.keeps("orders", survivors...)
 }
 
-func emptiedVoter(w *world) {
+func emptiedVoter(w *site) {
 	n := w.cluster(3)
 	intact := n[0]
 	emptied := n[1]
@@ -131,7 +131,7 @@ func emptiedVoter(w *world) {
 	w.create("later", emptied, lagging)
 }
 
-func wrongMetadataLog(w *world) {
+func wrongMetadataLog(w *site) {
 	w.voters = 1
 	m := w.cluster(1)[0]
 	old := m.copyOf(metadataLog)
@@ -166,7 +166,7 @@ func wrongMetadataLog(w *world) {
 }
 
 // recover runs the steps of "seedlog quorum recover" on stopped nodes, without --force.
-func (w *world) recover(nodes ...*machine) error {
+func (w *site) recover(nodes ...*machine) error {
 	spec := offline.RecoverySpec{Entropy: func(b []byte) { b[0] = 1 }}
 	if err := w.onEach(nodes, func(t *task.T, d disk.Disk, n offline.StoppedNode) error {
 		e, err := offline.ExportNode(t, d, n)
@@ -175,11 +175,7 @@ func (w *world) recover(nodes ...*machine) error {
 	}); err != nil {
 		return err
 	}
-	plan, err := offline.PlanRecovery(spec)
-	if lost, ok := errors.AsType[*offline.LostNodesError](err); ok {
-		spec.Lost = lost.Missing
-		plan, err = offline.PlanRecovery(spec)
-	}
+	plan, err := world.PlanRecovery(spec)
 	if err != nil {
 		return err
 	}
@@ -189,17 +185,13 @@ func (w *world) recover(nodes ...*machine) error {
 	})
 }
 
-func (w *world) onEach(nodes []*machine, command func(*task.T, disk.Disk, offline.StoppedNode) error) error {
+func (w *site) onEach(nodes []*machine, command func(*task.T, disk.Disk, offline.StoppedNode) error) error {
 	for _, m := range nodes {
 		cfg, _, err := config.Parse(m.settings)
 		if err != nil || w.err != nil {
 			return errors.Join(err, w.err)
 		}
-		done := false
-		kill := m.StartTool("recover", func(t *task.T, d disk.Disk) { err = command(t, d, node.Stopped(cfg)) }, func() { done = true })
-		w.await("the command ends", func() bool { return done })
-		kill()
-		if err != nil {
+		if err := w.Tool(m.Machine, time.Minute, func(t *task.T, d disk.Disk) error { return command(t, d, node.Stopped(cfg)) }); err != nil {
 			return err
 		}
 	}
