@@ -56,8 +56,8 @@ func unacknowledgedToNewTopic(r *harness.Run) {
 			}
 			batch := c.Batch(1, 50, 0)
 			c.Post(client.ProduceRequest(topic, topic.Partitions-1, 9, 0, batch))
-			next := c.Produce(topic, topic.Partitions-1, 1, batch)
-			s.Must(next.Base == 1, checker.KafkaErrorCodes, "the record after one with acks=0 gets %+v", next)
+			next, err := c.Plain.Produce(c.T, topic, topic.Partitions-1, 9, 1, batch)
+			s.Must(next.Base == 1, checker.KafkaErrorCodes, "the record after one with acks=0 gets %+v, %v", next, err)
 		})
 		clients.Join()
 	})

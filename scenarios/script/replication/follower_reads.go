@@ -54,7 +54,8 @@ func closestReplica(r *harness.Run) {
 			got = ask(4, 0)
 			return got.PreferredReadReplica == 5
 		})
-		s.Must(got.PreferredReadReplica == 5, checker.FollowersServeReads, "replica 5 is in sync again, but the preferred read replica is %d", got.PreferredReadReplica)
+		s.Must(got.PreferredReadReplica == 5, checker.FollowersServeReads, "replica 5 is in sync again, but the preferred read replica is %d",
+			got.PreferredReadReplica)
 		_, preferred = fetchInSession(s, topic, session, 1)
 		s.Must(preferred == 5, checker.FollowersServeReads, "replica 5 is in sync again, but the session's preferred read replica is %d", preferred)
 	})
