@@ -71,8 +71,9 @@ func (s *Script) Background(addr, what string, timeout time.Duration, fn func(*C
 // StartRequest sends one request to a node in the background. That node may crash before it responds.
 func (s *Script) StartRequest(id int32, what string, timeout time.Duration, request func(*Client) kmsg.Request) (p *Pending) {
 	p = s.Background(s.Node(id).Addr(), what, timeout, func(c *Client) {
-		var resp kmsg.Response
-		if resp, p.Err = c.Try(request(c)); p.Err == nil {
+		resp, err := c.Try(request(c))
+		p.Err = err
+		if err == nil {
 			p.Code = wiretap.FirstError(resp)
 		}
 	})

@@ -15,7 +15,7 @@ import (
 // ActiveController returns the active controller, which must exist.
 func (s *Script) ActiveController() *harness.Server {
 	active := s.Cluster.Controller()
-	s.Must(active != nil, checker.StepsSucceed, "there is no active controller")
+	s.Must(active != nil, checker.Liveness, "there is no active controller")
 	return active
 }
 
