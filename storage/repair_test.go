@@ -505,13 +505,16 @@ func repairWithEachReadFailing(t *testing.T, at int) {
 // A misdirected write has left a batch with another leader epoch, and the start of a second one. If the start took the second for a
 // torn write, and the first for proof that the stored epochs are outdated, it would serve another log's records.
 func TestAPartOfABatchConfirmsNoLeaderEpoch(t *testing.T) {
-	for name, appended := range map[string]int{"below the recovery point": 1, "above the recovery point": 3} {
+	for name, x := range map[string]struct {
+		appended     int
+		foreignEpoch int32
+	}{"below the recovery point": {1, 7}, "above the recovery point": {3, 7}, "in the epoch after the last": {3, 4}} {
 		t.Run(name, func(t *testing.T) {
 			m := newMachine(t, 1)
 			m.boot(func(tk *task.T, env Env) {
 				l, good := newReplica(tk, env, 1), newReplica(tk, env, 2)
 				for _, replica := range []*Log{l, good} {
-					for i := range appended {
+					for i := range x.appended {
 						must(replica.Append(tk, 3, numberedBatch(20+i), Client))
 					}
 					check(replica.Syncer().Flush(tk))
@@ -521,8 +524,8 @@ func TestAPartOfABatchConfirmsNoLeaderEpoch(t *testing.T) {
 				at := l.LogEndOffset() - 2
 				size := len(numberedBatch(0))
 				foreign := slices.Concat(numberedBatch(998), numberedBatch(999))
-				record.Stamp(foreign, at, 7)
-				record.Stamp(foreign[size:], at+1, 7)
+				record.Stamp(foreign, at, x.foreignEpoch)
+				record.Stamp(foreign[size:], at+1, x.foreignEpoch)
 				m.d.AddFlaw(layout.SegmentName(l.Path(), 0, layout.LogSuffix), at*int64(size), foreign[:size+30])
 
 				l = loadReplica(tk, env, 1)

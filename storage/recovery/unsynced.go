@@ -228,7 +228,7 @@ func (u *unsyncedSegment) checkTailHeader(t *task.T, sc *segment.Scanner, b *seg
 			return err
 		}
 		if !confirmed {
-			next.Epoch = epoch.None
+			next.Epoch = listed // not epoch.None, which means that the log ends here, and lets the next higher epoch pass
 		}
 	}
 	if otherEpoch && !decision.CheckpointIsOld(listed, b.LeaderEpoch, next.Epoch) {
