@@ -14,6 +14,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/disk"
 	"seedlog/node/partition"
 	"seedlog/storage"
 )
@@ -140,7 +141,7 @@ func (r *Repairer) attempt(t *task.T, p Replica, s *schedule) {
 	if warn {
 		s.warnFrom = now.Add(warnInterval.In(t.Runtime()))
 	}
-	if errors.Is(err, storage.ErrNoCopy) && !alone {
+	if (errors.Is(err, storage.ErrNoCopy) || errors.Is(err, disk.ErrIO)) && !alone {
 		err = fmt.Errorf("%w. Start all replicas. If another one is intact and in sync, stop this node and move %s out of the log directory. "+
 			"Only if none is, give the offsets up with: seedlog log repair %[2]s", err, p.Log().Path())
 	} else if errors.Is(err, storage.ErrNoCopy) {
