@@ -128,15 +128,24 @@ func (r *Router) Forward(t *task.T, req kmsg.Request, until clock.Instant, local
 		resp, err := r.attempt(t, f)
 		switch {
 		case err == nil, errors.Is(err, ErrTimeout), errors.Is(err, ErrStopping):
-			return resp, err
+			return resp, f.outcome(err)
 		case errors.Is(err, ErrUnsettled) && f.repeatable, errors.Is(err, errTryAgain), errors.Is(err, ErrNotController):
 		default:
 			return nil, err
 		}
 		if err := r.pause(t, seen, pause, until); err != nil {
-			return nil, err
+			return nil, f.outcome(err)
 		}
 	}
+}
+
+// outcome adds ErrUnsettled to the error of a node that stops after it has sent the request. ErrStopping alone would tell the client
+// that nothing has changed.
+func (f *forward) outcome(err error) error {
+	if errors.Is(err, ErrStopping) && f.sequence != nil {
+		return fmt.Errorf("%w: %w", ErrUnsettled, err)
+	}
+	return err
 }
 
 // forward is the state of one request across its attempts.

@@ -331,3 +331,20 @@ func TestCloseWakesAllWaitingRequests(t *testing.T) {
 		g.Wait(tk)
 	})
 }
+
+// NOT_CONTROLLER would tell the client that nothing has changed, which is true only of a request that was never sent.
+func TestANodeThatStopsAfterALostResponseReportsAnUnknownOutcome(t *testing.T) {
+	for failure, unsettled := range map[error]bool{errors.New("connection reset"): true, peer.ErrUnsent: false} {
+		c := &controllers{leader: control.Leader{ID: 1, Epoch: 5, Addr: "one"}}
+		c.route(t, 1, func(tk *task.T, r *control.Router) {
+			c.answer = func(*task.T, string, clock.Instant) (int16, error) {
+				r.Close()
+				return 0, failure
+			}
+			_, _, err := r.Propose(tk, unregister(), tk.Now().Add(time.Minute))
+			if !errors.Is(err, control.ErrStopping) || errors.Is(err, control.ErrUnsettled) != unsettled {
+				t.Errorf("after %v, the error is %v, want an unknown outcome: %t", failure, err, unsettled)
+			}
+		})
+	}
+}

@@ -33,7 +33,7 @@ func (s *server) describe(t *task.T, req *kmsg.DescribeQuorumRequest) *kmsg.Desc
 		q, leads = c.Describe(now)
 		voters = c.Voters()
 	}) {
-		resp.ErrorCode = kerr.BrokerNotAvailable.Code
+		resp.ErrorCode = kerr.NotLeaderForPartition.Code // this node is stopping, so the broker must ask the next leader
 		return resp
 	}
 	if leads {

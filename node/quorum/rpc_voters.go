@@ -115,8 +115,9 @@ func apiVersionsReply(r *kmsg.ApiVersionsResponse) (raft.Reply, []byte, error) {
 // caller passes ok=false if there is no reply because the node is stopping.
 func adminResult(reply raft.Reply, ok bool) (int16, *string) {
 	switch {
-	case !ok:
-		return kerr.BrokerNotAvailable.Code, nil
+	case !ok, reply.Code == kerr.KafkaStorageError.Code:
+		// The node is stopping or has failed. It may have appended the change, and then the next leader may commit it.
+		return kerr.RequestTimedOut.Code, nil
 	case reply.Text == "":
 		return reply.Code, nil
 	}
@@ -128,7 +129,7 @@ func text(s string) *string { return &s }
 func (s *server) raiseVersion(t *task.T, epoch int32, level int16, validateOnly bool) (code int16, why string, err error) {
 	reply, _, ok := s.inbox.request(t, raft.RaiseVersion{Epoch: epoch, Version: level, ValidateOnly: validateOnly}, 0)
 	switch {
-	case !ok:
+	case !ok, reply.Code == kerr.KafkaStorageError.Code:
 		return 0, "", ErrStopping
 	case reply.Code == kerr.NotLeaderForPartition.Code, reply.Code == kerr.FencedLeaderEpoch.Code:
 		return 0, "", ErrNotLeader
