@@ -57,13 +57,14 @@ var move = budget{roundTrips: 20, diskCalls: 20, pauses: 750 * time.Millisecond}
 // stopwatch checks operations against their budgets.
 type stopwatch struct {
 	*day
-	changes changeWindow
-	holds   holdWindows
+	changes  changeWindow
+	holds    holdWindows
+	metadata *ledger.Metadata
 }
 
 // newStopwatch must be called before the run creates its nodes.
 func newStopwatch(d *day, l *ledger.Ledger) *stopwatch {
-	w := &stopwatch{day: d}
+	w := &stopwatch{day: d, metadata: l.Metadata}
 	l.OnMetadata(func(v *ledger.Version) { w.holds.committed(v.Delta) })
 	d.r.OnFact(func(s *harness.Server, fact any) {
 		if f, ok := fact.(quorum.Publishing); ok {
@@ -84,7 +85,7 @@ func (d *day) now() time.Duration { return time.Duration(d.r.World.Now()) }
 // check fails the run if an operation that began at the given time and ends now has exceeded its budget.
 func (w *stopwatch) check(client string, op operation, began time.Duration) {
 	allowed := op.budget
-	if op == leaderWrite && w.holds.mayHold(began) {
+	if op == leaderWrite && (w.holds.mayHold(began) || replacesLeader(w.metadata.Latest().Image)) {
 		allowed = write.budget
 	}
 	when := "in a steady cluster"

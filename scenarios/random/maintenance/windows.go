@@ -86,6 +86,17 @@ func (h holdWindows) published(node int32, offset int64, now time.Duration) {
 	}
 }
 
+// replacesLeader reports whether a reassignment is removing the leader of a partition. That leader begins its hold by itself, when the new
+// replicas have nearly caught up. The scenario "copies" checks that it does not begin earlier.
+func replacesLeader(image *meta.Image) bool {
+	for topic := range image.Topics() {
+		if slices.ContainsFunc(topic.Partitions, func(p *meta.Partition) bool { return slices.Contains(p.RemovingReplicas, p.Leader) }) {
+			return true
+		}
+	}
+	return false
+}
+
 // mayHold reports whether a leader may have held a write that began at the given time.
 func (h holdWindows) mayHold(began time.Duration) bool {
 	return slices.ContainsFunc(h, func(x *hold) bool { return x.readAt != 0 && began < x.readAt+holdMax })
