@@ -19,12 +19,23 @@ func (c *Cluster) ElectEmptyReplicas() {
 		down := func(id int32) bool { return !r.Servers[id-1].Ready() || !c.Unfenced(r.Servers[id-1]) }
 		// A partition that was created during the replacement of a disk waits too, because the metadata places it on the old disk.
 		replaced := func(id int32) bool { return r.Servers[id-1].Replaced }
-		waits := p.Leader < 0 && len(p.ELR) == 0 && slices.ContainsFunc(p.Replicas, replaced) && c.allReplicasEmpty(p)
+		waits := p.Leader < 0 && !c.hasEligibleLog(p) && slices.ContainsFunc(p.Replicas, replaced) && c.allReplicasEmpty(p)
 		if waits && !slices.ContainsFunc(p.Replicas, down) {
 			c.forceElection(p)
 		}
 	}
 	r.World.Sched.At(r.World.Now().Add(time.Second), c.ElectEmptyReplicas)
+}
+
+// hasEligibleLog reports whether the controller could elect a member of the ELR by itself. It cannot if each of them has reported
+// that it has no log, as after a stop before the log's creation.
+func (c *Cluster) hasEligibleLog(p *cluster.Partition) bool {
+	if c.r.BlackBox == nil {
+		return len(p.ELR) > 0
+	}
+	image := c.r.BlackBox.Image
+	state := image.Topic(p.Topic).Partition(p.Index)
+	return state == nil || slices.ContainsFunc(p.ELR, func(id int32) bool { return image.Broker(id) == nil || !state.DirLost(image.Broker(id)) })
 }
 
 // allReplicasEmpty reports whether a partition with a replica on a replaced disk has no record left. The other
