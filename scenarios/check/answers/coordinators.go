@@ -75,6 +75,9 @@ func mayFailToCommit(r *result, t *term) bool {
 	return t == nil || t.refused >= r.Asked || r.waitedForCommit()
 }
 
+// tooLarge is the cause of UNKNOWN_SERVER_ERROR, which a coordinator returns if its log refuses a record for its size.
+func (k shardKind) tooLarge(r *result) bool { return mayBeDefective(r) && k.cannotCommit(r) }
+
 // groupCoordinatorRefuses holds for a marker in __consumer_offsets if the group coordinator, which writes it, could not serve.
 func groupCoordinatorRefuses(r *result) bool {
 	t := r.steadyShard(r.log())
@@ -324,19 +327,20 @@ func transactionChanged(r *result) bool {
 
 // ofTransactions are the errors of the requests that a producer sends within a transaction.
 var ofTransactions = join(transactions.refusals(), denied(kerr.TransactionalIDAuthorizationFailed), defective(kerr.InvalidRequest), refusals{
+	kerr.UnknownServerError:       transactions.tooLarge,
 	kerr.InvalidProducerIDMapping: otherProducer,
 	kerr.InvalidProducerEpoch:     otherProducerEpoch,
 	kerr.ProducerFenced:           otherProducerEpoch,
 	kerr.ConcurrentTransactions:   either(transactionEnding, transactionChanged),
 })
 
-// ofGroups are the errors of all requests to a group's coordinator. A coordinator returns UNKNOWN_SERVER_ERROR for a record that is too large.
+// ofGroups are the errors of all requests to a group's coordinator.
 var ofGroups = join(groups.refusals(), denied(kerr.GroupAuthorizationFailed), defective(kerr.InvalidGroupID), refusals{
-	kerr.UnknownServerError: func(r *result) bool { return mayBeDefective(r) && groups.cannotCommit(r) },
+	kerr.UnknownServerError: groups.tooLarge,
 })
 
 // ofShareState are the errors of all requests to the share coordinator.
 var ofShareState = join(shares.refusals(), denied(kerr.ClusterAuthorizationFailed), defective(kerr.InvalidRequest), refusals{
 	kerr.UnknownTopicOrPartition: unknownTopic,
-	kerr.UnknownServerError:      shares.cannotCommit,
+	kerr.UnknownServerError:      shares.tooLarge,
 })

@@ -3,6 +3,7 @@ package answers
 // This file has the roles and the causes of errors in the APIs that a partition's replicas serve.
 
 import (
+	"encoding/binary"
 	"errors"
 	"slices"
 
@@ -11,6 +12,7 @@ import (
 
 	"seedlog/node/meta"
 	"seedlog/node/partition"
+	"seedlog/node/tagged"
 	"seedlog/scenarios/observers/ledger"
 )
 
@@ -104,6 +106,21 @@ func fetcherOf(req *kmsg.FetchRequest) (id int32, epoch int64) {
 		return req.ReplicaState.ID, req.ReplicaState.Epoch
 	}
 	return req.ReplicaID, -1
+}
+
+// markerOfOtherEpoch holds if a coordinator has bound its marker to a leader epoch, and the partition had another one. The tagged field
+// has a serial number, and then an epoch for each partition.
+func markerOfOtherEpoch(r *result) bool {
+	for _, marker := range r.Request.(*kmsg.WriteTxnMarkersRequest).Markers {
+		for _, t := range marker.Topics {
+			i := slices.Index(t.Partitions, r.Partition)
+			if value := tagged.MarkerAttempt.Value(&t.UnknownTags); t.Topic == r.Topic && i >= 0 && len(value) == 8+4*len(t.Partitions) {
+				bound := int32(binary.BigEndian.Uint32(value[8+4*i:]))
+				return r.partitionEver(func(p *meta.Partition) bool { return p.LeaderEpoch != bound })
+			}
+		}
+	}
+	return false
 }
 
 // storageFailed holds if the node has had a reason not to use the partition's log. A read finds damaged bytes before the node reports them.

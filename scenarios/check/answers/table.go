@@ -75,10 +75,11 @@ var partitionAPIs = map[kmsg.Key]*api{
 		inMemory(kerr.RequestTimedOut))}, // also if the controller changes while it records the deletion
 	kmsg.DescribeProducers: {role: hosts, answersAll: true, refusals: join(ofReplicas, defective(kerr.InvalidTopicException))},
 	kmsg.WriteTxnMarkers: {role: leads, answersAll: true, refusals: join(ofReplicas, denied(kerr.ClusterAuthorizationFailed),
+		defective(kerr.InvalidRequest),
 		inMemory(kerr.InvalidProducerEpoch, kerr.TransactionCoordinatorFenced, kerr.RequestTimedOut),
 		because(tooFewInSync, kerr.NotEnoughReplicas, kerr.NotEnoughReplicasAfterAppend),
 		refusals{
-			kerr.NotLeaderForPartition:   either(notLeader, groupCoordinatorRefuses),
+			kerr.NotLeaderForPartition:   either(notLeader, markerOfOtherEpoch, groupCoordinatorRefuses),
 			kerr.UnknownTopicOrPartition: following, // as in Kafka, also if only other brokers have the partition
 		})},
 }
@@ -270,7 +271,7 @@ var adminAPIs = map[kmsg.Key]*api{
 	kmsg.RenewDelegationToken:  forwarded(ofTokens),
 	kmsg.ExpireDelegationToken: forwarded(ofTokens),
 
-	kmsg.DescribeQuorum:  forwarded(ofController, defective(kerr.UnknownTopicOrPartition), inMemory(kerr.NotLeaderForPartition, kerr.BrokerNotAvailable)),
+	kmsg.DescribeQuorum:  forwarded(ofController, defective(kerr.UnknownTopicOrPartition), inMemory(kerr.NotLeaderForPartition)),
 	kmsg.AddRaftVoter:    forwarded(ofVoterChanges),
 	kmsg.RemoveRaftVoter: forwarded(ofVoterChanges),
 }
