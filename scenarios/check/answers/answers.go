@@ -107,6 +107,7 @@ func (a *answer) check(row *api) {
 
 	for _, part := range a.Results() {
 		r := &result{a, part}
+		r.useQueriedTopic()
 		switch {
 		case r.Code != 0:
 			a.require(checker.Refusals, checker.KafkaErrorCodes, r.Subject, r.checkRefusal(row))

@@ -12,6 +12,7 @@ import (
 
 	"seedlog/node/meta"
 	"seedlog/node/partition"
+	"seedlog/node/replica/producersync"
 	"seedlog/node/tagged"
 	"seedlog/scenarios/observers/ledger"
 )
@@ -36,6 +37,22 @@ func (r *result) log() *ledger.Log {
 		}
 	}
 	return nil
+}
+
+// useQueriedTopic gives the result of a replica's query for producer state the topic ID of that query. Such a query is part of a
+// ListOffsets request, whose topic name may by now belong to another topic.
+func (r *result) useQueriedTopic() {
+	req, ok := r.Request.(*kmsg.ListOffsetsRequest)
+	if !ok {
+		return
+	}
+	for _, t := range req.Topics {
+		for i := range t.Partitions {
+			if query, asked := producersync.Asked(&t.Partitions[i]); asked && t.Topic == r.Topic && t.Partitions[i].Partition == r.Partition {
+				r.TopicID = query.TopicID
+			}
+		}
+	}
 }
 
 // leads requires that the node has led the result's partition.
