@@ -17,9 +17,6 @@ import (
 	"seedlog/scenarios/observers/ledger"
 )
 
-// debuggingReplica is the replica ID of a tool, which may ask a follower for its offsets.
-const debuggingReplica = -2
-
 // ofReplicas are the errors that all these APIs can return.
 var ofReplicas = join(unknownTopics, denied(kerr.TopicAuthorizationFailed), refusals{
 	kerr.NotLeaderForPartition: notLeader,
@@ -81,7 +78,7 @@ func inAskedEpoch(role func(*result) error) func(*result) error {
 	}
 }
 
-// mayListOffsets requires the role that a ListOffsets request needs.
+// mayListOffsets requires the role that a ListOffsets request needs. Only tools and other replicas may ask a follower.
 func mayListOffsets(r *result) error {
 	if r.Request.(*kmsg.ListOffsetsRequest).ReplicaID != consumerReplica {
 		return hosts(r)
