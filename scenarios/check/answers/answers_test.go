@@ -58,11 +58,17 @@ func epochEnd(end int64) kmsg.Response {
 	return &kmsg.OffsetForLeaderEpochResponse{Topics: []kmsg.OffsetForLeaderEpochResponseTopic{{Topic: "orders", Partitions: results}}}
 }
 
+func redirected(to int32) kmsg.Response {
+	results := []kmsg.FetchResponseTopicPartition{{HighWatermark: 10, PreferredReadReplica: to}}
+	return &kmsg.FetchResponse{Version: 11, Topics: []kmsg.FetchResponseTopic{{Topic: "orders", Partitions: results}}}
+}
+
 // Node 1 leads the topic "orders", which has ten committed records, and node 2 follows it. Most forgeries come in pairs, which differ
 // only in the fact that makes the response right.
 func TestAnAnswerMustFitWhatTheBrokerHad(t *testing.T) {
 	latest := wire.ListOffsets(7, "orders", 0, timeLatest)
 	byTime := wire.ListOffsets(7, "orders", 0, 0)
+	fetch, _ := wire.Fetch(11, "orders", [16]byte{}, 0, 0)
 	inEpoch := func(epoch int32) kmsg.Request {
 		req := wire.ListOffsets(7, "orders", 0, timeLatest)
 		req.Topics[0].Partitions[0].CurrentLeaderEpoch = epoch
@@ -90,6 +96,8 @@ func TestAnAnswerMustFitWhatTheBrokerHad(t *testing.T) {
 		{"a lookup finds nothing", 1, byTime, listed("orders", 0, -1), wrongAnswer},
 		{"the epoch ends at the log end", 1, wire.EpochEnds(4, "orders", 0, -1, 0), epochEnd(10), ""},
 		{"the epoch has no end", 1, wire.EpochEnds(4, "orders", 0, -1, 0), epochEnd(-1), wrongAnswer},
+		{"the leader names its follower", 1, fetch, redirected(2), ""},
+		{"a follower names the leader", 2, fetch, redirected(1), wrongAnswer},
 		{"there are no topics", 3, wire.Metadata(12), &kmsg.MetadataResponse{}, wrongAnswer},
 	})
 }

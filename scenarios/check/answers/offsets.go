@@ -43,15 +43,26 @@ func produced(a *answer, req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) {
 	}
 }
 
-// fetched checks that a leader's high watermark does not fall behind what it has shown before.
+// fetched checks that a leader's high watermark does not fall behind what it has shown before, and where it sends its consumers.
 func fetched(a *answer, _ *kmsg.FetchRequest, resp *kmsg.FetchResponse) {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if p.ErrorCode == 0 && p.HighWatermark >= 0 {
 				a.about(t.Topic, t.TopicID, p.Partition).requireHighWatermark(p.HighWatermark)
 			}
+			if p.ErrorCode == 0 && resp.Version >= 11 && p.PreferredReadReplica >= 0 {
+				a.about(t.Topic, t.TopicID, p.Partition).requireRedirection(p.PreferredReadReplica)
+			}
 		}
 	}
+}
+
+// requireRedirection checks that only a leader names a preferred read replica, and only one of its followers (KIP-392). Followers that
+// did so too could pass a consumer back and forth.
+func (r *result) requireRedirection(to int32) {
+	right := r.partitionEver(func(p *meta.Partition) bool { return p.Leader == r.node.ID }) &&
+		to != r.node.ID && r.partitionEver(func(p *meta.Partition) bool { return slices.Contains(p.Replicas, to) })
+	r.requireRight(r.Subject, unless(right, "the node sends a consumer to node %d, but was not the leader of that follower", to))
 }
 
 func (r *result) requireHighWatermark(offset int64) {
