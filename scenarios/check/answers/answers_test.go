@@ -13,6 +13,7 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/coordinator"
 	"seedlog/clock/task"
+	"seedlog/node/event"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
@@ -124,6 +125,36 @@ func TestAStoredMemberIsUnknownOnlyUnderAnotherInstanceID(t *testing.T) {
 			t.Errorf("with the instance ID %q, the member is unknown: %t, want %t", instance, got, want)
 		}
 	}
+}
+
+// The node answers KAFKA_STORAGE_ERROR for such a partition until it has created the log again.
+func TestAReportOfAMissingReplicaExplainsStorageErrorsOfThatPartitionOnly(t *testing.T) {
+	res := harness.Execute(harness.Scenario{Name: "missing", Run: func(r *harness.Run) {
+		l := ledger.New(r)
+		all := watchProcesses(r, l)
+		script.Cluster(r, harness.Shape{Nodes: 1, Voters: 1}, func(s *script.Script) {
+			s.ReplicatedTopic("with-a-dash", []int32{1})
+			s.ReplicatedTopic("other", []int32{1})
+			node := all.of(s.Node(1))
+			all.observe(node, missingReplica("with-a-dash"))
+			if !node.storageFailed(l.Named("with-a-dash", 0)[0]) || node.storageFailed(l.Named("other", 0)[0]) {
+				t.Errorf("the logs that may fail are %v", node.damaged)
+			}
+		})
+	}}, harness.Options{Seed: 1}, false)
+	if !res.OK() {
+		t.Fatal(res.Verdict)
+	}
+}
+
+// missingReplica is the event for partition 0 of a topic.
+type missingReplica string
+
+func (missingReplica) Name() string { return "replica-missing" }
+
+func (topic missingReplica) Fields(f *event.Fields) {
+	f.Str("topic", string(topic))
+	f.Int("partition", 0)
 }
 
 func judgeForgeries(t *testing.T, forgeries []forgery) {

@@ -138,11 +138,12 @@ func markerOfOtherEpoch(r *result) bool {
 }
 
 // storageFailed holds if the node has had a reason not to use the partition's log. A read finds damaged bytes before the node reports them.
-// A node that has restarted without a replica's folder creates none until the controller knows of the loss.
+// A node that has restarted without a replica's folder creates none until the controller knows of the loss, and reports that only if
+// the replica was electable.
 func storageFailed(r *result) bool {
 	log := r.log()
-	lacksFolder := log != nil && r.node.Boots > 1 && (r.node.opened[log] == 0 || r.node.opened[log] >= r.Asked)
-	return r.node.storageFailed(log) || lacksFolder || r.node.DiskLostData() || r.node.Disk.HadFlaws("/")
+	lackedFolder := log != nil && r.node.Boots > 1 && !r.node.loadedAtStart[log]
+	return r.node.storageFailed(log) || lackedFolder || r.node.DiskLostData() || r.node.Disk.HadFlaws("/")
 }
 
 // fetched returns the result's partition in its Fetch request. It returns nil if the request leaves that partition to its fetch session,

@@ -6,6 +6,8 @@ package answers
 import (
 	"cmp"
 	"slices"
+	"strconv"
+	"strings"
 
 	"seedlog/node/coord"
 	"seedlog/node/event"
@@ -37,12 +39,12 @@ type process struct {
 	// impairments counts the current partial failures that make a broker send its clients away. impairedUntil is when the last one ended.
 	impairments   int
 	impairedUntil uint64
-	// lostStorage is set once the node has reported a full or failed log directory, and damaged holds the logs of which it has reported
-	// damage. Other checks judge whether those reports are right.
+	// lostStorage is set once the node has reported a full or failed log directory, and damaged holds the logs that it has reported
+	// as damaged or missing. Other checks judge whether those reports are right.
 	lostStorage bool
 	damaged     map[*ledger.Log]bool
-	// opened holds when the node has last loaded or created each log.
-	opened map[*ledger.Log]uint64
+	// loadedAtStart holds the logs that the node had before it began to serve.
+	loadedAtStart map[*ledger.Log]bool
 }
 
 // term is a leader epoch in which a process leads a partition.
@@ -100,7 +102,7 @@ func (all *processes) now() uint64 { return all.r.World.Trace.Count() }
 func (all *processes) of(s *harness.Server) *process {
 	p := all.latest[s]
 	if p == nil || p.inc != s.Incarnation() {
-		p = &process{Server: s, inc: s.Incarnation(), terms: map[*ledger.Log]*term{}, damaged: map[*ledger.Log]bool{}, opened: map[*ledger.Log]uint64{}}
+		p = &process{Server: s, inc: s.Incarnation(), terms: map[*ledger.Log]*term{}, damaged: map[*ledger.Log]bool{}, loadedAtStart: map[*ledger.Log]bool{}}
 		all.latest[s] = p
 	}
 	return p
@@ -124,13 +126,12 @@ func (all *processes) observe(p *process, e event.Event) {
 	case event.PartitionFailed:
 		all.noteDamage(p, e.Topic, e.Partition)
 	case event.Storage:
-		switch e.Kind {
-		case "log-corrupt", "log-damaged":
+		if e.Kind == "log-corrupt" || e.Kind == "log-damaged" {
 			all.noteDamage(p, e.Topic, e.Partition)
-		case "log-recovered", "log-created":
-			if log, _ := all.l.On(p.Server, e.Topic, e.Partition); log != nil {
-				p.opened[log] = all.now()
-			}
+		}
+		if e.Kind == "log-recovered" && !p.Ready() {
+			log, _ := all.l.On(p.Server, e.Topic, e.Partition)
+			p.loadedAtStart[log] = true
 		}
 	case coord.TxnShardEvent:
 		all.observeShard(p, coord.TxnTopic, e.Event)
@@ -148,6 +149,10 @@ func (all *processes) observe(p *process, e event.Event) {
 		p.impairedUntil = all.now()
 	case "dir-full", "dir-offline":
 		p.lostStorage = true
+	case "replica-missing":
+		topic, index, _ := strings.CutLast(harness.PartitionOf(e), "-")
+		number, _ := strconv.Atoi(index)
+		all.noteDamage(p, topic, int32(number))
 	}
 }
 
