@@ -102,7 +102,9 @@ func (c *Core) onFetchResponse(r Reply, s *step) {
 	case c.role == Follower && r.Code == 0 && fromLeader:
 		c.replicate(r, s)
 	case !moved:
-		c.fetchFailed(s)
+		// The node runs, but knows no other leader yet. Nobody tells an observer of the next one, so a growing pause
+		// would delay the news by as long as the election took.
+		c.fetch.due = s.now.Add(c.cfg.RetryBackoff)
 	}
 }
 
