@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 	"time"
@@ -450,14 +451,16 @@ func TestALostSnapshotIsNotRebuiltFromCachedDamage(t *testing.T) {
 	})
 }
 
-// Records above the recovery point may have been acknowledged. A repair must keep them, whichever of its reads fails once.
+// Records above the recovery point may have been acknowledged. A repair must keep them, whichever of its reads fail.
 func TestARepairLosesNoRecordToATransientReadError(t *testing.T) {
-	t.Run("damaged records", func(t *testing.T) { repairWithEachReadFailing(t, 70) })
-	t.Run("damaged length", func(t *testing.T) { repairWithEachReadFailing(t, 10) })
+	for _, failures := range []int{1, 3, 7} {
+		t.Run(fmt.Sprint("damaged records/", failures), func(t *testing.T) { repairWithEachReadFailing(t, 70, failures) })
+		t.Run(fmt.Sprint("damaged length/", failures), func(t *testing.T) { repairWithEachReadFailing(t, 10, failures) })
+	}
 }
 
-// repairWithEachReadFailing damages the given byte of the last batch below the recovery point.
-func repairWithEachReadFailing(t *testing.T, at int) {
+// repairWithEachReadFailing damages the given byte of the last batch below the recovery point, and fails that many reads in a row.
+func repairWithEachReadFailing(t *testing.T, at, failures int) {
 	// The empty batch before the damaged one makes the repair replace the segment, instead of overwriting the damaged bytes.
 	empty := record.AppendEmptyBatch(nil, record.Header{
 		BaseOffset: 20, LeaderEpoch: 3, MaxTimestamp: record.NoTimestamp,
@@ -482,12 +485,12 @@ func repairWithEachReadFailing(t *testing.T, at int) {
 			m.rot(l, 20, len(empty)+at, 1)
 			check(l.Dir().Close(tk))
 
-			left, flaky := -1, env
-			flaky.Disk = flakyDisk{env.Disk, &left}
+			left, flaky := math.MaxInt, env
+			flaky.Disk = flakyDisk{env.Disk, &left, failures}
 			l = loadReplica(tk, flaky, 1)
 			ensure(l.Integrity().Unloaded(), "the start has not found the damage")
 			left = n
-			for range 2 { // the first attempt may fail
+			for range 1 + failures { // each failed read may end an attempt
 				if l.Integrity().Survey(tk) == nil {
 					_ = l.Integrity().Repair(tk, peersOf(good), 0)
 				}

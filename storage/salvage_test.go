@@ -15,16 +15,17 @@ import (
 	"seedlog/storage/record"
 )
 
-// flakyDisk lets *readsLeft reads of .log files succeed, and fails the next one. Later reads succeed again.
+// flakyDisk lets *readsLeft reads of .log files succeed, and fails the next ones. Later reads succeed again.
 type flakyDisk struct {
 	disk.Disk
 	readsLeft *int
+	failures  int
 }
 
 func (d flakyDisk) Open(t *task.T, path string, mode disk.Mode) (disk.File, error) {
 	f, err := d.Disk.Open(t, path, mode)
 	if err == nil && logtest.IsLog(path) {
-		f = flakyFile{f, d.readsLeft}
+		f = flakyFile{f, d.readsLeft, d.failures}
 	}
 	return f, err
 }
@@ -32,11 +33,12 @@ func (d flakyDisk) Open(t *task.T, path string, mode disk.Mode) (disk.File, erro
 type flakyFile struct {
 	disk.File
 	readsLeft *int
+	failures  int
 }
 
 func (f flakyFile) ReadAt(t *task.T, p []byte, off int64) (int, error) {
 	*f.readsLeft--
-	if *f.readsLeft == -1 {
+	if *f.readsLeft < 0 && *f.readsLeft >= -f.failures {
 		return 0, disk.ErrIO
 	}
 	return f.File.ReadAt(t, p, off)
@@ -50,7 +52,7 @@ func TestSalvageLosesNoRecordToATransientReadError(t *testing.T) {
 			check(l.Dir().CloseClean(tk, 1))
 			m.d.FlipBits(layout.SegmentName(l.Path(), 0, layout.LogSuffix), int64(8*len(numberedBatch(0))+7), 2)
 			left, flaky := n, env
-			flaky.Disk = flakyDisk{env.Disk, &left}
+			flaky.Disk = flakyDisk{env.Disk, &left, 1}
 			if _, err := Salvage(tk, flaky, l.Path(), false); err != nil {
 				ensure(errors.Is(err, disk.ErrIO), "read %d: %v", n, err)
 				must(Salvage(tk, env, l.Path(), false))

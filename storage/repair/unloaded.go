@@ -130,6 +130,10 @@ func (r Repairer) describeMissing(v *logview.Snapshot, h segment.Hole) *segment.
 // writes .cleaned files and installs them by way of .swap files. Call it within Log.Exclusive.
 func (r Repairer) replaceUnloaded(t *task.T, s *segment.Segment, patches []*patch) error {
 	written, err := r.writePatched(t, s, patches)
+	if err == nil && slices.ContainsFunc(patches, func(p *patch) bool { return p.Open && !p.Missing }) {
+		// This comes after the copy, whose success shows that the disk works again if it failed during the survey.
+		err = r.confirmHoles(t, s)
+	}
 	if err != nil {
 		for _, path := range written {
 			_ = r.folder.Disk().Remove(t, path+layout.CleanedSuffix) // if this fails, recovery removes the file
@@ -139,6 +143,26 @@ func (r Repairer) replaceUnloaded(t *task.T, s *segment.Segment, patches []*patc
 	_ = s.Close(t) // s refers to the file that is about to be replaced, so a failure to close it does not matter
 	if err := r.folder.SwapCleaned(t, written); err != nil {
 		return r.host.Fail(t, err)
+	}
+	return nil
+}
+
+// confirmHoles surveys s again, and returns ErrInterrupted if its hole without an end has shrunk. The patch of such a
+// hole replaces the rest of the file. If failed reads had only hidden the end, it would drop intact records above the recovery point.
+func (r Repairer) confirmHoles(t *task.T, s *segment.Segment) error {
+	x, err := r.folder.Extent(s)
+	if err != nil {
+		return err
+	}
+	holes, err := findHoles(t, x, nil)
+	if err != nil {
+		return err
+	}
+	isOpen := func(h segment.Hole) bool { return h.Open }
+	was, is := slices.IndexFunc(x.Holes, isOpen), slices.IndexFunc(holes, isOpen)
+	if was >= 0 && (is < 0 || holes[is].Pos > x.Holes[was].Pos) {
+		s.Damage.ForgetHoles()
+		return fmt.Errorf("%w: more of the segment is readable than the survey found", logview.ErrInterrupted)
 	}
 	return nil
 }
