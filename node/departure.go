@@ -35,6 +35,9 @@ func (b *brokerRole) depart(t *task.T) {
 			moved = b.lifecycle.controlledShutdown(t)
 			draining = !moved && b.replicas.HandOverReport().Draining
 		}
+		if !moved {
+			b.replicas.AwaitAllFollowers(t)
+		}
 	})
 	if !moved || b.env.StopsPromptly {
 		return

@@ -26,13 +26,16 @@ const (
 //
 // The decision can become outdated if several brokers stop together: the one good successor may leave first, or this
 // broker may be elected in its place. So each heartbeat decides anew, and the controller does not act on a heartbeat that
-// predates another broker's departure.
+// predates another broker's departure. If no controller responds, this broker may not even know of that departure; see
+// [drain.awaitAll].
 type drain struct {
 	env         *brokerEnv
 	catalog     *catalog
 	holdsExpire clock.Instant
 	until       task.Int64 // the clock.Instant at which to give up
 	warned      task.Bool
+	needsAll    task.Bool       // one successor is no longer enough
+	awaitedEnds map[int32]int64 // followerEnds when await last returned; only the stopping task uses it
 }
 
 // drainState is the result of a review.
@@ -61,7 +64,7 @@ func (d *drain) review(now clock.Instant) drainState {
 	usable := func(s partition.Successor) bool { return s.InISR && !s.Loses && !avoided(s) }
 	for _, p := range partitions {
 		successors := p.Hold.successors()
-		safe := slices.ContainsFunc(successors, usable)
+		safe := !d.needsAll.Load() && slices.ContainsFunc(successors, usable)
 		if safe && slices.ContainsFunc(successors, avoided) {
 			p.Hold.skipFollowers(losing, now)
 		}
@@ -110,4 +113,30 @@ func (d *drain) await(t *task.T, hasController func() bool) {
 			d.until.Store(int64(t.Now()))
 		}
 	}
+	d.awaitedEnds = d.followerEnds()
+}
+
+// awaitAll ends a stop to which no controller has responded. The successor may have left already, as when its stop took the
+// quorum down, and the next controller may elect any follower. So the drain waits for those that lack acknowledged records.
+//
+// It does not wait if none of them has advanced since await returned. They have usually stopped too, and the wait would
+// only make this stop outlast its grace period.
+func (d *drain) awaitAll(t *task.T) {
+	losing, _, _ := laggards(d.catalog.all())
+	ends := d.followerEnds()
+	if slices.ContainsFunc(losing, func(id int32) bool { return ends[id] > d.awaitedEnds[id] }) {
+		d.needsAll.Store(true)
+		d.await(t, func() bool { return false })
+	}
+}
+
+// followerEnds returns, for each broker, the sum of its log ends in the held partitions.
+func (d *drain) followerEnds() map[int32]int64 {
+	ends := map[int32]int64{}
+	for _, p := range d.catalog.all() {
+		for _, s := range p.Hold.successors() {
+			ends[s.ID] += s.End
+		}
+	}
+	return ends
 }

@@ -164,6 +164,10 @@ func (m *Manager) PrepareStop(t *task.T, hasController func() bool) {
 	m.holds.prepareStop(t, hasController)
 }
 
+// AwaitAllFollowers follows PrepareStop if no controller has moved the leaderships. It waits, for a limited time, for the
+// followers that still copy acknowledged records.
+func (m *Manager) AwaitAllFollowers(t *task.T) { m.holds.drain.Load().awaitAll(t) }
+
 // HandOverReport returns what the next heartbeat must tell the controller about planned leader changes.
 func (m *Manager) HandOverReport() handover.Report { return m.holds.currentReport() }
 
