@@ -41,8 +41,8 @@ type truth struct {
 	trickling bool
 	// throttled is set while a throttle applies. As in Kafka, a few replicas may then use all of it, and the others wait.
 	throttled bool
-	// applied has the metadata offset that each node has acted on.
-	applied map[int32]int64
+	// applied has the metadata that each node has acted on.
+	applied map[int32]*meta.Image
 	// disturbedAt is when a node last did not serve. Without a controller, for example, no ISR can change.
 	disturbedAt time.Duration
 }
@@ -66,17 +66,17 @@ type sample struct {
 // follower has, for each rule, the last time at which that rule demanded nothing.
 type follower struct {
 	mayLeaveAt, mayStayAt, mayStayOutAt, advancedAt, harmlessAt, reportedAt time.Duration
-	// presentAt is when the follower was last in the ISR, or its broker served.
+	// presentAt is when the follower was last in the ISR, even if only in the leader's metadata, or its broker served.
 	presentAt time.Duration
 	// owed is the log end that the replica needs before it has caught up.
 	owed int64
 }
 
 func newTruth(s *setup) *truth {
-	w := &truth{setup: s, partitions: map[string]*partition{}, minInSync: map[string]int{}, applied: map[int32]int64{}}
+	w := &truth{setup: s, partitions: map[string]*partition{}, minInSync: map[string]int{}, applied: map[int32]*meta.Image{}}
 	s.r.OnFact(func(node *harness.Server, fact any) {
 		if published, ok := fact.(quorum.Publishing); ok && published.Done {
-			w.applied[node.ID] = published.Image.Offset
+			w.applied[node.ID] = published.Image
 		} else if ok {
 			w.noteFenced(published.Image)
 		}
@@ -98,6 +98,16 @@ func (w *truth) noteFenced(image *meta.Image) {
 			}
 		}
 	}
+}
+
+// leaderCountsOn reports whether the ISR in the leader's own metadata has a broker. Without a quorum, that can be long after it has left.
+func (w *truth) leaderCountsOn(p *partition, id int32) bool {
+	image := w.applied[p.Leader]
+	if image == nil {
+		return false
+	}
+	known := image.Topic(p.Topic).Partition(0)
+	return known != nil && slices.Contains(known.ISR, id)
 }
 
 func serves(s *harness.Server) bool { return s.Ready() && !s.Stopping() && !s.Paused() }
@@ -195,7 +205,7 @@ func (w *truth) checkLag(p *partition, id int32) {
 	if leavesAnyway || lag > w.lagMax-w.responseTime()-hearsay {
 		f.mayLeaveAt = now
 	}
-	if inISR || serves(s) {
+	if inISR || serves(s) || w.leaderCountsOn(p, id) {
 		f.presentAt = now
 	}
 	if !inISR || lag <= w.lagMax {
@@ -341,7 +351,7 @@ func (w *truth) checkCaughtUp(p *partition, id int32) {
 	case inISR:
 		w.r.Rec.Failf(checker.ISRFollowsLag, p.Name(), "broker %d is in the ISR at offset %d; the others had %d before it returned", id, end, f.owed)
 	case s.Incarnation().Node.CheckInSync() != nil:
-	case w.applied[id] < w.r.BlackBox.Image.Offset: // the broker may not know yet that it was fenced, or that there is a leader
+	case w.applied[id].Offset < w.r.BlackBox.Image.Offset: // the broker may not know yet that it was fenced, or that there is a leader
 		w.r.Count(checker.Electable, 1)
 		w.r.Excuse(checker.Electable, checker.PendingChange)
 	default:
