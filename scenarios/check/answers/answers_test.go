@@ -64,6 +64,14 @@ func redirected(to int32) kmsg.Response {
 	return &kmsg.FetchResponse{Version: 11, Topics: []kmsg.FetchResponseTopic{{Topic: "orders", Partitions: results}}}
 }
 
+func created(topic string) kmsg.Response {
+	return &kmsg.CreateTopicsResponse{Topics: []kmsg.CreateTopicsResponseTopic{{Topic: topic}}}
+}
+
+func describeLog(topic string) kmsg.Request {
+	return &kmsg.DescribeLogDirsRequest{Topics: []kmsg.DescribeLogDirsRequestTopic{{Topic: topic, Partitions: []int32{0}}}}
+}
+
 // Node 1 leads the topic "orders", which has ten committed records, and node 2 follows it. Most forgeries come in pairs, which differ
 // only in the fact that makes the response right.
 func TestAnAnswerMustFitWhatTheBrokerHad(t *testing.T) {
@@ -100,6 +108,11 @@ func TestAnAnswerMustFitWhatTheBrokerHad(t *testing.T) {
 		{"the leader names its follower", 1, fetch, redirected(2), ""},
 		{"a follower names the leader", 2, fetch, redirected(1), wrongAnswer},
 		{"there are no topics", 3, wire.Metadata(12), &kmsg.MetadataResponse{}, wrongAnswer},
+
+		{"a created topic is known", 3, &kmsg.CreateTopicsRequest{}, created("orders"), ""},
+		{"a created topic is not known yet", 3, &kmsg.CreateTopicsRequest{}, created("none"), wrongAnswer},
+		{"another topic has no log", 1, describeLog("none"), &kmsg.DescribeLogDirsResponse{}, ""},
+		{"the leader has no log", 1, describeLog("orders"), &kmsg.DescribeLogDirsResponse{}, wrongAnswer},
 	})
 }
 

@@ -242,23 +242,30 @@ func (a *answer) requireAllOffsets(group string) {
 	a.requireRight(r.Subject, unless(hasAll(r), "the response lacks an offset that was stored throughout the request, or is not the coordinator's"))
 }
 
-// logDirsDescribed checks that a description of all log directories has each partition that the node leads.
+// logDirsDescribed checks that the description has each requested partition that the node leads, and none that was not requested.
 func logDirsDescribed(a *answer, req *kmsg.DescribeLogDirsRequest, resp *kmsg.DescribeLogDirsResponse) {
-	if req.Topics != nil || wiretap.FirstError(resp) != 0 {
+	if wiretap.FirstError(resp) != 0 {
 		return
 	}
+	requested := func(topic string, index int32) bool {
+		return req.Topics == nil || slices.ContainsFunc(req.Topics, func(t kmsg.DescribeLogDirsRequestTopic) bool {
+			return t.Topic == topic && slices.Contains(t.Partitions, index)
+		})
+	}
+
 	listed := map[coordinator.Partition]bool{}
 	for _, dir := range resp.Dirs {
 		for _, t := range dir.Topics {
 			for _, p := range t.Partitions {
 				listed[coordinator.Partition{Topic: t.Topic, Index: p.Partition}] = true
+				a.requireRight(wiretap.Subject{Topic: t.Topic}, unless(requested(t.Topic, p.Partition), "partition %d was not requested", p.Partition))
 			}
 		}
 	}
 
 	for topic := range a.during[0].Topics() {
 		for i := range int32(len(topic.Partitions)) {
-			if a.steadyTerm(a.l.Log(topic.ID, i)) != nil {
+			if requested(topic.Name, i) && a.steadyTerm(a.l.Log(topic.ID, i)) != nil {
 				has := listed[coordinator.Partition{Topic: topic.Name, Index: i}]
 				a.requireRight(a.about(topic.Name, topic.ID, i).Subject, unless(has, "no log directory has the partition, which the node leads"))
 			}
@@ -314,4 +321,41 @@ func configsDescribed(a *answer, req *kmsg.DescribeConfigsRequest, resp *kmsg.De
 			a.requireRight(wiretap.Subject{Topic: topic.ResourceName}, unless(right, "the topic's own settings lack %s", name))
 		}
 	}
+}
+
+// configResourcesListed checks a list of the topics that have settings, which are all topics.
+func configResourcesListed(a *answer, req *kmsg.ListConfigResourcesRequest, resp *kmsg.ListConfigResourcesResponse) {
+	const ofTopics = int8(kmsg.ConfigResourceTypeTopic)
+	if resp.ErrorCode != 0 || req.Version == 0 || (len(req.ResourceTypes) > 0 && !slices.Contains(req.ResourceTypes, ofTopics)) {
+		return
+	}
+	listed := map[string]bool{}
+	for _, r := range resp.ConfigResources {
+		listed[r.Name] = listed[r.Name] || r.Type == ofTopics
+	}
+	a.requireAllTopics(listed)
+}
+
+// quotasDescribed checks that a description of all quotas is that of one version of the metadata.
+func quotasDescribed(a *answer, req *kmsg.DescribeClientQuotasRequest, resp *kmsg.DescribeClientQuotasResponse) {
+	if resp.ErrorCode != 0 || req.Strict || len(req.Components) > 0 {
+		return
+	}
+	had := a.during.ever(func(image *meta.Image) bool {
+		missing := len(slices.Collect(image.Quotas().All()))
+		for _, e := range resp.Entries {
+			var entity []meta.QuotaEntity
+			for _, part := range e.Entity {
+				entity = append(entity, meta.QuotaEntity{Type: part.Type, Name: part.Name})
+			}
+			for _, v := range e.Values {
+				if value, set := image.Quotas().Get(v.Key, entity...); !set || value != v.Value {
+					return false
+				}
+				missing--
+			}
+		}
+		return missing == 0
+	})
+	a.requireRight(wiretap.Subject{}, unless(had, "the node did not have these quotas"))
 }

@@ -32,6 +32,8 @@ type process struct {
 
 	// applied has the offset of each version of the metadata that the node has finished applying.
 	applied rises
+	// published is the offset of the newest version that the node has begun to apply. Its handlers already use that one.
+	published int64
 	// terms holds the latest leadership of each partition, and opening those that are not yet open.
 	terms   map[*ledger.Log]*term
 	opening []*term
@@ -91,6 +93,8 @@ func watchProcesses(r *harness.Run, l *ledger.Ledger) *processes {
 	r.OnFact(func(s *harness.Server, fact any) {
 		if f, ok := fact.(quorum.Publishing); ok && f.Done {
 			all.of(s).finishedApplying(all.now(), f.Image.Offset)
+		} else if ok {
+			all.of(s).published = f.Image.Offset
 		}
 	})
 	return all

@@ -216,14 +216,14 @@ var brokerAPIs = map[kmsg.Key]*api{
 		denied(kerr.GroupAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed), refusals{kerr.CoordinatorNotAvailable: noCoordinator})},
 	kmsg.DescribeConfigs: {content: content(configsDescribed), refusals: join(ofCluster, unknownTopics,
 		denied(kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed), defective(kerr.InvalidTopicException))},
-	kmsg.ListConfigResources: {refusals: ofCluster},
+	kmsg.ListConfigResources: {content: content(configResourcesListed), refusals: ofCluster},
 
 	kmsg.DescribeLogDirs: {content: content(logDirsDescribed), refusals: join(ofCluster, refusals{kerr.KafkaStorageError: storageFailed})},
 	kmsg.AlterReplicaLogDirs: {answersAll: true, refusals: join(ofCluster, unknownTopics, defective(kerr.LogDirNotFound, kerr.InvalidTopicException),
 		inMemory(kerr.InvalidReplicaAssignment), refusals{kerr.ReplicaNotAvailable: following, kerr.KafkaStorageError: storageFailed})},
 
 	kmsg.DescribeACLs:                 {refusals: join(ofCluster, refusals{kerr.SecurityDisabled: withoutAuthorizer})},
-	kmsg.DescribeClientQuotas:         {refusals: ofCluster},
+	kmsg.DescribeClientQuotas:         {content: content(quotasDescribed), refusals: ofCluster},
 	kmsg.DescribeUserSCRAMCredentials: {refusals: join(ofCluster, defective(kerr.DuplicateResource), inMemory(kerr.ResourceNotFound))},
 	kmsg.DescribeDelegationToken:      {refusals: ofTokens},
 }
@@ -246,11 +246,18 @@ var ofVoterChanges = join(ofController, defective(kerr.InconsistentClusterID), i
 // forwarded returns the row of an API that brokers forward to the active controller.
 func forwarded(lists ...refusals) *api { return &api{forwarded: true, refusals: join(lists...)} }
 
+// with adds a check of the response's content to a row.
+func (row *api) with(check func(*answer)) *api {
+	row.content = check
+	return row
+}
+
 var adminAPIs = map[kmsg.Key]*api{
 	kmsg.CreateTopics: forwarded(ofSettings, defective(kerr.InvalidPartitions), inMemory(kerr.InvalidReplicationFactor, kerr.InvalidReplicaAssignment),
-		refusals{kerr.TopicAlreadyExists: topicExists}),
-	kmsg.DeleteTopics:            forwarded(ofTopicChanges, inMemory(kerr.TopicDeletionDisabled)),
-	kmsg.CreatePartitions:        forwarded(ofTopicChanges, inMemory(kerr.InvalidPartitions, kerr.InvalidReplicationFactor, kerr.InvalidReplicaAssignment)),
+		refusals{kerr.TopicAlreadyExists: topicExists}).with(content(topicsCreated)),
+	kmsg.DeleteTopics: forwarded(ofTopicChanges, inMemory(kerr.TopicDeletionDisabled)).with(content(topicsDeleted)),
+	kmsg.CreatePartitions: forwarded(ofTopicChanges,
+		inMemory(kerr.InvalidPartitions, kerr.InvalidReplicationFactor, kerr.InvalidReplicaAssignment)).with(content(partitionsCreated)),
 	kmsg.AlterConfigs:            forwarded(ofSettings),
 	kmsg.IncrementalAlterConfigs: forwarded(ofSettings),
 	kmsg.ElectLeaders: forwarded(ofController, unknownTopics, refusals{kerr.ElectionNotNeeded: electionNotNeeded},
@@ -262,7 +269,7 @@ var adminAPIs = map[kmsg.Key]*api{
 	kmsg.UnregisterBroker:           forwarded(ofController, inMemory(kerr.BrokerIDNotRegistered)),
 	kmsg.UnregisterController:       forwarded(ofController, inMemory(kerr.ControllerIDNotRegistered)),
 
-	kmsg.CreateACLs:        forwarded(ofController, refusals{kerr.SecurityDisabled: withoutAuthorizer}),
+	kmsg.CreateACLs:        forwarded(ofController, refusals{kerr.SecurityDisabled: withoutAuthorizer}).with(content(aclsCreated)),
 	kmsg.DeleteACLs:        forwarded(ofController, refusals{kerr.SecurityDisabled: withoutAuthorizer}),
 	kmsg.AlterClientQuotas: forwarded(ofController),
 	kmsg.AlterUserSCRAMCredentials: forwarded(ofController, inMemory(kerr.ResourceNotFound),

@@ -39,6 +39,8 @@ func aboutBroker(rng *rand.Rand) kmsg.Request {
 		&kmsg.DescribeTopicPartitionsRequest{ResponsePartitionLimit: 2000},
 		&kmsg.DescribeClusterRequest{Version: version(rng, 0, 2), EndpointType: 1},
 		&kmsg.DescribeLogDirsRequest{Version: version(rng, 1, 5)},
+		&kmsg.ListConfigResourcesRequest{Version: 1},
+		&kmsg.DescribeClientQuotasRequest{Version: version(rng, 0, 1)},
 		&kmsg.ListPartitionReassignmentsRequest{TimeoutMillis: 200},
 	)
 }
@@ -46,7 +48,7 @@ func aboutBroker(rng *rand.Rand) kmsg.Request {
 func aboutPartition(rng *rand.Rand, p partition) kmsg.Request {
 	// The leader epoch is the known one, a neighbour of it, or none.
 	current := pick(rng, -1, -1, p.epoch, p.epoch, p.epoch+1, max(p.epoch-1, 0))
-	switch rng.IntN(10) {
+	switch rng.IntN(11) {
 	case 0, 1, 2, 3:
 		const latest, earliest, largest = -1, -2, -3
 		timestamp := pick(rng, latest, latest, earliest, largest, p.timestamp, max(p.timestamp-rng.Int64N(1000), 0))
@@ -63,6 +65,9 @@ func aboutPartition(rng *rand.Rand, p partition) kmsg.Request {
 		return req
 	case 8:
 		return &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: p.topic, Partitions: []int32{p.index}}}}
+	case 9:
+		topics := []kmsg.DescribeLogDirsRequestTopic{{Topic: p.topic, Partitions: []int32{p.index}}}
+		return &kmsg.DescribeLogDirsRequest{Version: version(rng, 1, 5), Topics: topics}
 	}
 	resource := kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: p.topic}
 	return &kmsg.DescribeConfigsRequest{Version: version(rng, 1, 4), Resources: []kmsg.DescribeConfigsRequestResource{resource}}
