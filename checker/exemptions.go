@@ -42,7 +42,6 @@ const (
 	AbandonedRequest
 	StandbyGroupAhead
 	RestartDuringCordon
-	DowngradedCordon
 	MissedTombstone
 	StoppedBackup
 	ShortenedPause
@@ -141,8 +140,6 @@ var exemptions = [numExemptions]struct {
 		"This group has also run on the standby, or the source has moved its offset back. The standby may keep the higher offset if a promotion says so."},
 	RestartDuringCordon: {"restart-during-cordon", OneKey, Placements, "cordoned-directory-chosen",
 		"The broker has restarted since this replica was requested. Its other directories may have been offline then, or an operator may have moved the folder."},
-	DowngradedCordon: {"downgraded-cordon", OneKey, MetadataCommits, "B26-snapshot-lacks-registrations",
-		"After an unsafe downgrade of metadata.version, a snapshot may lack the cordoned directories. The rest of the snapshot is compared."},
 	MissedTombstone: {"missed-tombstone", OneKey, RestoredLogs, "confirmed-log-forgets-producers",
 		"This follower may have missed a tombstone that has expired. It must copy the whole log again, even if its own log matches the leader's."},
 	StoppedBackup: {"stopped-backup", OneRange, Restores, "restore-returns-deleted-segments",

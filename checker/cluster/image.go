@@ -16,9 +16,6 @@ type image struct {
 	topics  map[ID]string
 	open    bool // a metadata transaction is open
 	waiting []any
-	// cordonsInDoubt is set once an unsafe downgrade of metadata.version has met cordoned directories. A snapshot at the
-	// lower level cannot hold them, while a node that keeps running remembers them.
-	cordonsInDoubt bool
 }
 
 func newImage() *image {
@@ -111,9 +108,6 @@ func (m *image) record(rec any) {
 		m.setOrDrop(fmt.Sprintf("config %d/%s/%s", r.kind, r.res, r.name), r.value, r.without)
 	case featureLevel:
 		m.setOrDrop("feature "+r.name, fmt.Sprint(r.level), r.level == 0)
-		if r.name == "metadata.version" && r.level < cordonsSince && m.cordonSum() != 0 {
-			m.cordonsInDoubt = true
-		}
 	case credentialRecord:
 		m.setOrDrop(fmt.Sprintf("credential %d/%s", r.mechanism, r.user), fmt.Sprintf("%x", r.keys), r.removed)
 	case keyedRecord:
@@ -162,24 +156,14 @@ func (m *image) setBroker(b registerBroker) {
 	text := fmt.Sprintf("incarnation %x, epoch %d, migrating %v, listeners and features %x, rack %q %v, fenced %v, shutting down %v, directories %x",
 		b.incarnation, b.epoch, b.migrating, b.lists, b.rack, b.rackless, b.fenced, b.shutting, b.dirs)
 	m.set(fmt.Sprintf("broker %d", b.id), text)
-	m.setOrDrop(cordonsName(b.id), fmt.Sprintf("%x", b.cordoned), b.cordoned == "")
+	m.setOrDrop(cordonsName(b.id), fmt.Sprintf("%x", b.cordoned), b.cordoned == "" || b.cordoned == noDirectories)
 }
 
-// cordonsSince is the first metadata.version with cordoned directories (KIP-1066).
-const cordonsSince = 30
+// noDirectories is an empty list as it is encoded. It means the same as a list that the broker has not reported yet.
+const noDirectories = "\x01"
 
 func cordonsName(broker int32) string {
 	return fmt.Sprintf("cordoned directories of broker %d", broker)
-}
-
-// cordonSum returns the part of m.sum that comes from cordoned directories.
-func (m *image) cordonSum() (sum uint64) {
-	for id, b := range m.brokers { //order: a sum
-		if b.cordoned != "" {
-			sum += entrySum(cordonsName(id), m.entries[cordonsName(id)])
-		}
-	}
-	return sum
 }
 
 // partitionChange applies r to a partition. For an unknown partition it creates an entry without replicas, so

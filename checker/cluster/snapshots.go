@@ -11,9 +11,8 @@ import (
 
 // replayed summarizes the state after replaying the committed log up to an offset.
 type replayed struct {
-	sum            uint64 // without the cordoned directories if cordonsInDoubt is set
-	cordonsInDoubt bool
-	voters         []Voter
+	sum    uint64
+	voters []Voter
 }
 
 // replay applies committed records to the image.
@@ -28,7 +27,7 @@ func (q *Quorum) replay(base int64, records []logfile.Record) {
 // saveState stores the replayed metadata's checksum and voters in q.at[end]. It then checks any pending
 // snapshots that the committed log has now reached.
 func (q *Quorum) saveState(end int64) {
-	q.at[end] = replayed{q.image.comparedSum(q.image.cordonsInDoubt), q.image.cordonsInDoubt, q.voters}
+	q.at[end] = replayed{q.image.sum, q.voters}
 	q.compareSnapshots()
 }
 
@@ -98,19 +97,9 @@ func (q *Quorum) compareSnapshot(s *snapshot) {
 	if dynamic := len(want.voters) > 0 && want.voters[0].Directory != (ID{}); dynamic && !slices.Equal(voters, want.voters) {
 		q.v.Failf(checker.MetadataMatchesLog, s.where, "the snapshot has the voters %v, but the log below offset %d has %v", voters, s.end, want.voters)
 	}
-	if got.comparedSum(want.cordonsInDoubt) != want.sum {
+	if got.sum != want.sum {
 		q.v.Failf(checker.MetadataMatchesLog, s.where, "the snapshot differs from a replay of the log below offset %d%s", s.end, q.diffImage(got, s.end))
-	} else if want.cordonsInDoubt {
-		q.v.Count(checker.MetadataCommits, 1)
-		q.v.Excuse(checker.MetadataCommits, checker.DowngradedCordon)
 	}
-}
-
-func (m *image) comparedSum(withoutCordons bool) uint64 {
-	if withoutCordons {
-		return m.sum - m.cordonSum()
-	}
-	return m.sum
 }
 
 // diffImage describes how the given image differs from a replay of the committed records with offsets < end.

@@ -21,6 +21,19 @@ func cordoned(image *meta.Image, b *meta.Broker) bool {
 	return len(b.CordonedLogDirs) > 0 && image.MetadataVersion() >= meta.MetadataVersion43IV0 && containsDirs(b.CordonedLogDirs, b.LogDirs)
 }
 
+// clearCordons returns the records that must precede a downgrade to a metadata.version without cordons. Snapshots at that level
+// cannot hold them, so they would otherwise remain only on the nodes that keep running.
+func clearCordons(image *meta.Image) (records []meta.Record) {
+	level := image.MetadataVersion()
+	for b := range image.Brokers() {
+		if len(b.CordonedLogDirs) > 0 && level >= meta.MetadataVersion43IV0 {
+			change := &meta.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, CordonedLogDirs: []meta.UUID{}}
+			records = append(records, meta.Record{Version: meta.BrokerRegistrationChangeVersion(level), Body: change})
+		}
+	}
+	return records
+}
+
 func checkCordonScope(broker, name string) *apiError {
 	if name == config.CordonedLogDirs && broker == "" {
 		return failf(kerr.InvalidRequest, "%s can be set only for one broker, not as the default of all.", name)

@@ -111,11 +111,14 @@ func (fc *featureControl) featureRecords(r *kmsg.UpdateFeaturesRequest, in Input
 
 // beforeLevels returns the records that must precede a feature change, because only the current levels can
 // encode them.
-func (fc *featureControl) beforeLevels(proposed map[string]int16) []meta.Record {
+func (fc *featureControl) beforeLevels(proposed map[string]int16) (records []meta.Record) {
 	if fc.settings.elrEnabled() && proposed[meta.ELRVersionFeature] == 0 {
-		return fc.partitions.elrEnds()
+		records = fc.partitions.elrEnds()
 	}
-	return nil
+	if proposed[meta.MetadataVersionFeature] < meta.MetadataVersion43IV0 {
+		records = append(records, clearCordons(fc.image)...)
+	}
+	return records
 }
 
 // afterLevels returns the records that must follow the given feature level records. There are some only if

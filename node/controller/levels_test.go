@@ -121,6 +121,24 @@ func TestCordonedBrokerGetsNoNewReplicas(t *testing.T) {
 	}
 }
 
+// A node that restarts from a snapshot at the lower level has no cordons, so the others must not keep any.
+func TestADowngradeClearsTheCordons(t *testing.T) {
+	w := newWorld(t, nil)
+	w.start(2)
+	w.finalize(upgrade, false, meta.MetadataVersionFeature, 30)
+	w.heartbeat(2, func(r *kmsg.BrokerHeartbeatRequest) { r.CordonedLogDirs = registration(2, 1, -1, "").LogDirs })
+	if len(w.state.Image().Broker(2).CordonedLogDirs) == 0 {
+		t.Fatal("the heartbeat has cordoned nothing")
+	}
+
+	if why := w.finalize(unsafeDowngrade, false, meta.MetadataVersionFeature, 29); why != "" {
+		t.Fatal(why)
+	}
+	if dirs := w.state.Image().Broker(2).CordonedLogDirs; len(dirs) > 0 {
+		t.Errorf("the metadata still has the cordons %v", dirs)
+	}
+}
+
 // kafkaLevels returns the levels with which a node of Kafka registers.
 func kafkaLevels() meta.Levels {
 	levels := meta.SupportedFeatures()
