@@ -40,6 +40,9 @@ func mergeRows(tables ...map[kmsg.Key]*api) map[kmsg.Key]*api {
 	return all
 }
 
+// ofReads are the errors of the APIs that read records, which may be in the object store.
+var ofReads = refusals{kerr.KafkaStorageError: either(storageFailed, storeConfigured)}
+
 var partitionAPIs = map[kmsg.Key]*api{
 	kmsg.Produce: {role: leads, content: content(produced), answersAll: true, refusals: join(ofReplicas,
 		defective(kerr.CorruptMessage, kerr.InvalidRecord, kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidTimestamp, kerr.InvalidRequiredAcks,
@@ -52,7 +55,7 @@ var partitionAPIs = map[kmsg.Key]*api{
 			// Producers retry this error, so it also stands for an unavailable coordinator or a producer whose state is not yet known.
 			kerr.NotEnoughReplicas: either(tooFewInSync, ofProducer),
 		})},
-	kmsg.Fetch: {role: inAskedEpoch(mayServeFetch), content: content(fetched), refusals: join(ofReplicas, ofLeaderEpochs,
+	kmsg.Fetch: {role: inAskedEpoch(mayServeFetch), content: content(fetched), refusals: join(ofReplicas, ofLeaderEpochs, ofReads,
 		because(inSession, kerr.FetchSessionIDNotFound, kerr.InvalidFetchSessionEpoch, kerr.FetchSessionTopicIDError, kerr.InconsistentTopicID),
 		defective(kerr.UnsupportedCompressionType),
 		refusals{
@@ -61,12 +64,11 @@ var partitionAPIs = map[kmsg.Key]*api{
 			kerr.OffsetOutOfRange:           outOfRange,
 			kerr.OffsetNotAvailable:         following,
 			kerr.OffsetMovedToTieredStorage: storeConfigured,
-			kerr.KafkaStorageError:          either(storageFailed, storeConfigured),
 		})},
-	kmsg.ListOffsets: {role: inAskedEpoch(mayListOffsets), content: content(offsetsListed), answersAll: true, refusals: join(ofReplicas, ofLeaderEpochs,
+	kmsg.ListOffsets: {role: inAskedEpoch(mayListOffsets), content: content(offsetsListed), answersAll: true, refusals: join(ofReplicas, ofLeaderEpochs, ofReads,
 		defective(kerr.InvalidRequest, kerr.UnsupportedVersion),
 		because(newLeader, kerr.OffsetNotAvailable, kerr.LeaderNotAvailable),
-		refusals{kerr.RequestTimedOut: storeConfigured, kerr.KafkaStorageError: either(storageFailed, storeConfigured)})},
+		refusals{kerr.RequestTimedOut: storeConfigured})},
 	kmsg.OffsetForLeaderEpoch: {role: inAskedEpoch(leads), content: content(epochsEnded), answersAll: true, refusals: join(ofReplicas, ofLeaderEpochs)},
 	kmsg.DeleteRecords: {role: leads, answersAll: true, refusals: join(ofReplicas,
 		defective(kerr.OffsetOutOfRange, kerr.PolicyViolation, kerr.InvalidTopicException),
@@ -182,7 +184,7 @@ var ofShareWrites = join(ofShareState, shares.decides(kerr.FencedLeaderEpoch, ke
 var shareAPIs = map[kmsg.Key]*api{
 	kmsg.ShareGroupHeartbeat: {role: groups.coordinates, refusals: join(ofHeartbeats, refusals{kerr.GroupIDNotFound: lacksGroup(isShare)})},
 	kmsg.ShareGroupDescribe:  describing(isShare),
-	kmsg.ShareFetch:          {refusals: ofShareSessions},
+	kmsg.ShareFetch:          {refusals: join(ofShareSessions, ofReads)},
 	kmsg.ShareAcknowledge:    {refusals: ofShareSessions},
 
 	kmsg.DescribeShareGroupOffsets: {refusals: ofShareOffsets},
