@@ -20,12 +20,8 @@ import (
 // Create creates a topic and waits until it exists. It is for setting up a run.
 func Create(t *task.T, e *Env, topic *Topic, configs [][2]string) error {
 	e.Rec.noteConfigs(topic.Name, configs)
-	for !t.Stopping() {
-		conn := e.dial(t)
-		if conn == nil {
-			break
-		}
-		done, err := create(t, e, conn, topic, configs)
+	for conn := e.NewLink(""); conn.openAnywhere(t); {
+		done, err := create(t, conn, topic, configs)
 		conn.Close()
 		if done || err != nil {
 			return err
@@ -35,19 +31,18 @@ func Create(t *task.T, e *Env, topic *Topic, configs [][2]string) error {
 	return errors.New("stopped")
 }
 
-func create(t *task.T, e *Env, conn *Conn, topic *Topic, configs [][2]string) (done bool, err error) {
-	req := createRequest(e, topic, configs)
-	resp, err := conn.Call(t, req, e.deadline(t))
-	if err != nil {
+func create(t *task.T, conn *Link, topic *Topic, configs [][2]string) (done bool, err error) {
+	resp, ok := conn.Ask(t, createRequest(conn.Env, topic, configs))
+	if !ok {
 		return false, nil
 	}
-	r := resp.(*kmsg.CreateTopicsResponse).Topics
+	r := resp.Topics
 	if len(r) != 1 {
 		return false, fmt.Errorf("%w: the CreateTopics response has %d topics, want 1", ErrProtocol, len(r))
 	}
 	switch kerr.ErrorForCode(r[0].ErrorCode) {
 	case nil, kerr.TopicAlreadyExists:
-		id, n, ok := e.describe(t, conn, topic.Name)
+		id, n, ok := describe(t, conn, topic.Name)
 		topic.ID = id
 		topic.Partitions = n
 		return ok, nil
@@ -58,7 +53,7 @@ func create(t *task.T, e *Env, conn *Conn, topic *Topic, configs [][2]string) (d
 		}
 		return false, fmt.Errorf("create %s: %s: %s", topic.Name, name(r[0].ErrorCode), msg)
 	}
-	e.Rec.Note(e.ID, "%s for creating %s", name(r[0].ErrorCode), topic.Name)
+	conn.Rec.Note(conn.ID, "%s for creating %s", name(r[0].ErrorCode), topic.Name)
 	return false, nil
 }
 
@@ -71,12 +66,12 @@ func createRequest(e *Env, topic *Topic, configs [][2]string) *kmsg.CreateTopics
 }
 
 // describe returns a topic's id and partition count.
-func (e *Env) describe(t *task.T, conn *Conn, topic string) (id [16]byte, partitions int32, ok bool) {
-	resp, err := conn.Call(t, wire.Metadata(13, topic), e.deadline(t))
-	if err != nil {
+func describe(t *task.T, conn *Link, topic string) (id [16]byte, partitions int32, ok bool) {
+	resp, ok := conn.Ask(t, wire.Metadata(13, topic))
+	if !ok {
 		return id, 0, false
 	}
-	for _, r := range resp.(*kmsg.MetadataResponse).Topics {
+	for _, r := range resp.Topics {
 		if r.Topic != nil && *r.Topic == topic && r.ErrorCode == 0 {
 			return r.TopicID, int32(len(r.Partitions)), true
 		}
@@ -94,27 +89,16 @@ type Churner struct {
 
 // Run operates on random topics of c.Names until c.Ops reaches 0, the fault phase ends, or the task stops.
 func (c *Churner) Run(t *task.T) {
-	var conn *Conn
-	for ; c.Ops > 0 && !c.Enough() && !t.Stopping(); c.Ops-- {
-		if conn == nil {
-			conn = c.dial(t)
-			if conn == nil {
-				break
-			}
-		}
-		if !c.step(t, conn) {
-			conn.Close()
-			conn = nil
-		}
+	conn := c.NewLink("")
+	defer conn.Close()
+	for ; c.Ops > 0 && !c.Enough() && !t.Stopping() && conn.openAnywhere(t); c.Ops-- {
+		c.step(t, conn)
 		t.Sleep(t.Now().Add(time.Duration(c.Rand.IntN(300)) * time.Millisecond))
-	}
-	if conn != nil {
-		conn.Close()
 	}
 }
 
-// step sends one request for one or two topics, and reports whether there was a response.
-func (c *Churner) step(t *task.T, conn *Conn) bool {
+// step sends one request for one or two topics.
+func (c *Churner) step(t *task.T, conn *Link) {
 	op := linear.TopicOp{Client: c.ID, Invoke: int64(c.Rec.Stamp()), Unknown: true}
 	timeout := int32(c.RequestTimeout.Milliseconds())
 	create := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: timeout}
@@ -140,13 +124,12 @@ func (c *Churner) step(t *task.T, conn *Conn) bool {
 		}
 		ops = append(ops, op)
 	}
-	resp, err := conn.Call(t, req, c.deadline(t))
+	resp := conn.Call(t, req)
 	for _, op := range ops {
 		op.Return = int64(c.Rec.Stamp())
 		setTopicOutcome(&op, resp)
 		c.Rec.Topic(op)
 	}
-	return err == nil
 }
 
 // setTopicOutcome fills in the outcome of op, if the response shows it.
@@ -192,7 +175,9 @@ type Trimmer struct {
 
 // Run deletes records until c.Ops reaches 0, the fault phase ends, or the task stops.
 func (c *Trimmer) Run(t *task.T) {
-	var conn *Conn
+	defer c.CloseRoutes()
+	conn := c.NewLink("")
+	defer conn.Close()
 	for ; c.Ops > 0 && !c.Enough() && !t.Stopping(); c.Ops-- {
 		t.Sleep(t.Now().Add(time.Duration(c.Rand.Int64N(int64(cmp.Or(c.MaxPause, 2*time.Second))))))
 		topic := c.Topics[c.Rand.IntN(len(c.Topics))]
@@ -204,32 +189,20 @@ func (c *Trimmer) Run(t *task.T) {
 				continue
 			}
 		}
-		if conn == nil {
-			conn = c.dial(t)
-			if conn == nil {
-				break
-			}
+		// Wait for a broker, so that the deletions are not used up while all brokers are down.
+		if !conn.openAnywhere(t) {
+			break
 		}
 		if c.Routes != nil {
 			conn.Close()
-			addr, _ := c.Find(t, topic, index)
-			if addr == "" {
-				conn = nil
-				continue
-			}
-			conn = c.connect(t, addr)
-			if conn == nil {
+			conn.Addr, _ = c.Find(t, topic, index)
+			if conn.Addr == "" || !conn.openLeader(t) {
 				continue
 			}
 		}
-		if err := c.trim(t, conn, topic, index, chosen); err != nil {
+		if c.trim(t, conn.Conn, topic, index, chosen) != nil {
 			conn.Close()
-			conn = nil
 		}
-	}
-	c.CloseRoutes()
-	if conn != nil {
-		conn.Close()
 	}
 }
 

@@ -22,7 +22,6 @@ var ErrProtocol = errors.New("protocol violation")
 // Conn is one connection of a client. It is used by one task.
 type Conn struct {
 	c    net.Conn
-	addr string
 	form *kmsg.RequestFormatter
 	corr int32
 	out  []byte
@@ -44,7 +43,7 @@ func Dial(t *task.T, n net.Network, addr, id string, until clock.Instant) (*Conn
 	if err != nil {
 		return nil, err
 	}
-	return &Conn{c: c, addr: addr, form: kmsg.NewRequestFormatter(kmsg.FormatterClientID(id))}, nil
+	return &Conn{c: c, form: kmsg.NewRequestFormatter(kmsg.FormatterClientID(id))}, nil
 }
 
 // Close ends the connection.

@@ -87,26 +87,22 @@ func (c *Consumer) Run(t *task.T) {
 		if src == nil {
 			continue
 		}
-		if src.conn == nil {
-			src.conn = c.connect(t, src.addr)
-			if src.conn == nil {
+		if !src.Connected() {
+			if !src.openLeader(t) {
 				c.dropPreferred(src)
 				continue
 			}
 			c.resetSession(src)
 		}
 		if err := c.poll(t, src); err != nil {
-			src.conn.Close()
-			src.conn = nil
+			src.Close()
 			c.Outdated()
 			c.dropPreferred(src)
 			c.pause(t)
 		}
 	}
 	for _, src := range c.sources {
-		if src.conn != nil {
-			src.conn.Close()
-		}
+		src.Close()
 	}
 	c.CloseRoutes()
 }
@@ -155,7 +151,7 @@ func (c *Consumer) poll(t *task.T, src *source) error {
 	}
 	c.invoked = c.Rec.Stamp()
 	req := c.request(src)
-	resp, err := src.conn.Call(t, req, t.Now().Add(c.MaxWait+c.RequestTimeout))
+	resp, err := src.Conn.Call(t, req, t.Now().Add(c.MaxWait+c.RequestTimeout))
 	if err != nil {
 		return err
 	}
@@ -165,7 +161,7 @@ func (c *Consumer) poll(t *task.T, src *source) error {
 // locate requests the log's bounds, and moves the position to the start or to a random offset.
 func (c *Consumer) locate(t *task.T, src *source, p *position) error {
 	losses := c.Rec.PowerLosses()
-	start, end, err := Bounds(t, &c.Env, src.conn, p.topic, p.index)
+	start, end, err := Bounds(t, &c.Env, src.Conn, p.topic, p.index)
 	if err != nil || start < 0 {
 		p.unset = true
 		if err == nil {
@@ -218,7 +214,7 @@ func (c *Consumer) request(src *source) *kmsg.FetchRequest {
 		}
 		p.sent = p.next
 		p.epoch = epoch
-		if leader == src.addr && !c.Unfenced {
+		if leader == src.Addr && !c.Unfenced {
 			p.ledIn = epoch
 		}
 		part := wire.AddFetch(req, p.topic.Name, p.topic.ID, p.index, p.next)
@@ -292,7 +288,7 @@ func (c *Consumer) checkProgress(src *source, resp *kmsg.FetchResponse) {
 		c.Rec.Failf(checker.FetchesComplete, c.Name, "client %d fetched %d bytes without one complete batch", c.ID, bytes)
 	}
 	for _, p := range src.positions(c) {
-		if bytes == 0 && p.requested && p.sessionHigh > p.fetchOffset && !c.Rec.ExcuseDownload(c.Rec.Name(p.log), src.addr, p.fetchOffset) {
+		if bytes == 0 && p.requested && p.sessionHigh > p.fetchOffset && !c.Rec.ExcuseDownload(c.Rec.Name(p.log), src.Addr, p.fetchOffset) {
 			c.checkEmptyResponse(p)
 		}
 	}
@@ -344,7 +340,7 @@ func (c *Consumer) handlePartition(t *task.T, src *source, p *position, r *kmsg.
 		p.sent = -1
 		p.preferred = ""
 		c.Rec.Note(c.ID, "%s for offset %d of %s", name(r.ErrorCode), p.fetchOffset, where)
-		c.updateLeader(p, r)
+		c.refused(Partition{p.topic, p.index}, r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch)
 		c.pause(t)
 		return nil
 	case c.Routes != nil && r.DivergingEpoch.EndOffset >= 0:
@@ -366,16 +362,16 @@ func (c *Consumer) handlePartition(t *task.T, src *source, p *position, r *kmsg.
 	c.Rec.Poll(history.Poll{
 		Client: c.ID, Partition: p.log, Invoke: c.invoked, Return: returned, From: p.fetchOffset, HighWatermark: r.HighWatermark,
 		LogStart: start, Records: seen, Next: next, Seek: p.seek, Synced: p.topic.Synced,
-		LeaderEpoch: c.epochOf(p), Follower: p.ledIn != p.epoch, Node: src.addr,
+		LeaderEpoch: c.epochOf(p), Follower: p.ledIn != p.epoch, Node: src.Addr,
 	})
 	p.seek = false
 	if next > p.fetchOffset {
 		p.next = next
 		p.lastEpoch = epoch
 		if c.epochOf(p) < 0 && c.Rec.LedIn != nil {
-			p.servedIn = c.Rec.LedIn(p.log, src.addr, returned)
+			p.servedIn = c.Rec.LedIn(p.log, src.Addr, returned)
 		}
-		c.Rec.countRemoteRead(where, src.addr, p.fetchOffset)
+		c.Rec.countRemoteRead(where, src.Addr, p.fetchOffset)
 	}
 	if next > p.fetchOffset && p.next > r.HighWatermark && r.HighWatermark >= 0 {
 		c.Rec.Failf(checker.ReadRecordsStay, where, "client %d read up to offset %d, above the high watermark %d of the same response",
@@ -409,7 +405,7 @@ func seenFrom(b []byte, from int64) (out []history.Seen, next int64, epoch int32
 func (c *Consumer) outOfRange(t *task.T, src *source, p *position) error {
 	asked := c.invoked
 	from := p.fetchOffset
-	start, end, err := Bounds(t, &c.Env, src.conn, p.topic, p.index)
+	start, end, err := Bounds(t, &c.Env, src.Conn, p.topic, p.index)
 	if err != nil || start < 0 {
 		return err
 	}

@@ -31,7 +31,7 @@ func TestAnOldLeaderRespondsAsAFollowerInTheNextEpoch(t *testing.T) {
 	}
 	c.choose(nil)
 	c.request(p.from)
-	if p.from.addr != "b" || p.ledIn != 5 || c.epochOf(p) != 5 {
+	if p.from.Addr != "b" || p.ledIn != 5 || c.epochOf(p) != 5 {
 		t.Errorf("the leader of epoch 5 is asked: %+v", p)
 	}
 }

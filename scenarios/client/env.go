@@ -106,10 +106,10 @@ func (e *Env) partition(topic *Topic, p int32) int {
 }
 
 // open makes one attempt to connect, and returns nil if it fails. A response that violates the protocol fails the run.
-func (e *Env) open(t *task.T, addr string) *Conn { return e.openBy(t, addr, e.deadline(t)) }
+func (e *Env) open(t *task.T, addr string) *Conn { return e.openAs(t, addr, e.Name, e.deadline(t)) }
 
-func (e *Env) openBy(t *task.T, addr string, deadline clock.Instant) *Conn {
-	c, err := Dial(t, e.Net, addr, e.Name, deadline)
+func (e *Env) openAs(t *task.T, addr, clientID string, deadline clock.Instant) *Conn {
+	c, err := Dial(t, e.Net, addr, clientID, deadline)
 	if err != nil {
 		return nil
 	}

@@ -1,9 +1,7 @@
 package client
 
 import (
-	"bytes"
 	"encoding/binary"
-	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -28,10 +26,9 @@ type Member struct {
 	Commits        int // the number of commits left
 	LeaveOdds      int // after each commit, with probability 1/LeaveOdds, the member leaves or lets its session expire
 
-	conn    *Conn
+	link    *Link
 	self    wire.Member
 	highest joined // the highest generation seen
-	moved   bool   // the connected broker is not the coordinator any more, so the member must look it up again
 	era     era    // the era in which the member sent its JoinGroup; generation numbers are unique only within an era
 	owned   []owned
 }
@@ -54,76 +51,50 @@ func (m *Member) Run(t *task.T) {
 	if m.InstanceID != "" {
 		m.self.Instance = &m.InstanceID
 	}
-	for !t.Stopping() && m.Commits > 0 && !m.Enough() {
-		if m.conn == nil {
-			m.conn = m.coordinator(t)
-			if m.conn == nil {
-				continue
-			}
+	m.link = m.NewCoordinatorLink(GroupCoordinator(m.Group))
+	defer m.link.Close()
+	for m.running(t) {
+		if m.link.Open(t) {
+			m.runGeneration(t)
 		}
-		if err := m.runGeneration(t); err != nil || m.moved {
-			m.moved = false
-			m.conn.Close()
-			m.conn = nil
+		if !m.link.Connected() {
 			m.pause(t)
 		}
 	}
-	if m.conn != nil {
-		m.conn.Close()
-	}
 }
 
-// coordinator finds and connects to the group's coordinator.
-func (m *Member) coordinator(t *task.T) *Conn {
-	conn := m.dial(t)
-	if conn == nil {
-		return nil
-	}
-	resp, _ := conn.Call(t, wire.FindCoordinator(int16(m.Rand.IntN(7)), 0, m.Group), m.deadline(t))
-	addr := wire.Coordinator(resp)
-	if addr != "" && m.Routes == nil {
-		return conn
-	}
-	conn.Close()
-	if addr != "" {
-		return m.connect(t, addr)
-	}
-	m.pause(t)
-	return nil
-}
+func (m *Member) running(t *task.T) bool { return m.Commits > 0 && !t.Stopping() && !m.Enough() }
 
-// runGeneration joins the group and works until the member must rejoin. After an error the connection is
-// unusable.
-func (m *Member) runGeneration(t *task.T) error {
-	members, err := m.join(t)
-	if err != nil || m.self.Generation < 0 {
-		return err
+// runGeneration joins the group and works until the member must rejoin. Each step reports whether the member can go on.
+func (m *Member) runGeneration(t *task.T) {
+	members, ok := m.join(t)
+	if !ok || !m.sync(t, members) || !m.load(t) {
+		return
 	}
-	if ok, err := m.sync(t, members); err != nil || !ok {
-		return err
-	}
-	if ok, err := m.load(t); err != nil || !ok {
-		return err
-	}
-	for m.Commits > 0 && !t.Stopping() && !m.Enough() {
+	for m.running(t) {
 		t.Sleep(t.Now().Add(time.Duration(m.Rand.Int64N(int64(m.SessionTimeout) / 4))))
-		if m.Rand.IntN(4) > 0 { // sometimes skip the heartbeat, since the commit below must also keep the session alive
-			if ok, err := m.heartbeat(t); err != nil || !ok {
-				return err
-			}
+		// Sometimes skip the heartbeat, since the commit below must also keep the session alive.
+		if !m.OneIn(4) && !m.heartbeat(t) {
+			return
 		}
 		m.Commits--
-		if ok, err := m.commit(t); err != nil || !ok {
-			return err
+		if !m.commit(t) {
+			return
 		}
-		if m.LeaveOdds > 0 && m.Rand.IntN(m.LeaveOdds) == 0 {
-			return m.leave(t)
+		if m.OneIn(m.LeaveOdds) {
+			m.leave(t)
+			return
 		}
 	}
-	return nil
 }
 
-func (m *Member) join(t *task.T) ([]kmsg.JoinGroupResponseMember, error) {
+// await sends a request whose response waits for the other members, and returns the response or nil.
+func (m *Member) await(t *task.T, req kmsg.Request) kmsg.Response {
+	return m.link.callWithin(t, req, 4*m.SessionTimeout+m.RequestTimeout)
+}
+
+// join sends JoinGroup. It returns the members of the group if this one is the leader.
+func (m *Member) join(t *task.T) (members []kmsg.JoinGroupResponseMember, ok bool) {
 	m.self.Generation = -1
 	if m.self.ID == "" {
 		m.highest = joined{} // an empty group may have been removed, which resets its generation
@@ -135,52 +106,50 @@ func (m *Member) join(t *task.T) ([]kmsg.JoinGroupResponseMember, error) {
 
 	m.era = m.Rec.currentEra(m.Group)
 	asked := m.Rec.Now()
-	resp, err := m.conn.Call(t, req, t.Now().Add(4*m.SessionTimeout+m.RequestTimeout))
-	if err != nil {
-		return nil, err
-	}
-	r := resp.(*kmsg.JoinGroupResponse)
-	switch r.ErrorCode {
-	case 0:
-	case kerr.MemberIDRequired.Code:
+	r, ok := m.await(t, req).(*kmsg.JoinGroupResponse)
+	if ok && r.ErrorCode == kerr.MemberIDRequired.Code {
 		m.self.ID = r.MemberID
-		return nil, nil
-	default:
-		m.handleError(t, r.ErrorCode)
-		return nil, nil
+		return nil, false
+	}
+	if !ok || !m.succeeded(t, r.ErrorCode) {
+		return nil, false
 	}
 	m.self.ID = r.MemberID
 	m.self.Generation = r.Generation
 	m.Rec.Count(checker.Generations, 1)
 	if m.self.Generation < m.highest.generation &&
-		(m.Rec.coordinates(m.Group, m.conn.addr) || !m.Rec.Excuse(checker.Generations, checker.ReplacedLeader)) {
+		(m.Rec.coordinates(m.Group, m.link.Addr) || !m.Rec.Excuse(checker.Generations, checker.ReplacedLeader)) {
 		m.Rec.unlessGroupLost(m.Group, m.highest.asked, checker.GenerationsIncrease, "member %s joined generation %d after generation %d",
 			m.Name, m.self.Generation, m.highest.generation)
 	}
 	m.highest = joined{m.self.Generation, asked}
 	m.Rec.generation(m.Group, m.highest)
 	if r.LeaderID == r.MemberID {
-		return r.Members, nil
+		return r.Members, true
 	}
-	return nil, nil
+	return nil, true
 }
 
-// handleError handles a group error code. It clears the member id if the coordinator no longer accepts it.
-func (m *Member) handleError(t *task.T, code int16) {
+// succeeded reports whether code is 0, and otherwise handles the error. It clears the member id if the coordinator no
+// longer accepts it.
+func (m *Member) succeeded(t *task.T, code int16) bool {
 	switch kerr.ErrorForCode(code) {
+	case nil, kerr.IllegalGeneration, kerr.RebalanceInProgress:
 	case kerr.UnknownMemberID, kerr.FencedInstanceID:
 		m.self.ID = ""
-	case kerr.IllegalGeneration, kerr.RebalanceInProgress:
 	case kerr.NotCoordinator, kerr.CoordinatorNotAvailable:
-		m.moved = m.Routes != nil
 		m.pause(t)
+		if m.Routes != nil {
+			m.link.Reset()
+		}
 	default:
 		m.pause(t)
 	}
+	return code == 0
 }
 
 // sync sends SyncGroup and stores the member's assignment. The leader includes the assignments of all members.
-func (m *Member) sync(t *task.T, members []kmsg.JoinGroupResponseMember) (bool, error) {
+func (m *Member) sync(t *task.T, members []kmsg.JoinGroupResponseMember) bool {
 	req := m.self.Sync(m.Version(3, 5), "turns")
 	shares := make([][]byte, len(members))
 	n := 0
@@ -196,136 +165,37 @@ func (m *Member) sync(t *task.T, members []kmsg.JoinGroupResponseMember) (bool, 
 		m.Rec.recordAssignment(m, o.MemberID, shares[i])
 		wire.AddAssignment(req, o.MemberID, shares[i])
 	}
-	resp, err := m.conn.Call(t, req, t.Now().Add(4*m.SessionTimeout+m.RequestTimeout))
-	if err != nil {
-		return false, err
-	}
-	r := resp.(*kmsg.SyncGroupResponse)
-	if r.ErrorCode != 0 {
-		m.handleError(t, r.ErrorCode)
-		return false, nil
+	r, ok := m.await(t, req).(*kmsg.SyncGroupResponse)
+	if !ok || !m.succeeded(t, r.ErrorCode) {
+		return false
 	}
 	m.owned = nil
 	if !m.Rec.checkAssignment(m, r.MemberAssignment) {
-		return false, nil
+		return false
 	}
 	for b := r.MemberAssignment; len(b) >= 8; b = b[8:] {
 		v := binary.BigEndian.Uint64(b)
 		if v>>32 >= uint64(len(m.Topics)) {
 			m.Rec.Failf(checker.OneOwnerPerPartition, m.Group, "member %s got the assignment %x in generation %d, which no group leader makes",
 				m.Name, b, m.self.Generation)
-			return false, nil
+			return false
 		}
 		o := owned{topic: m.Topics[v>>32], index: int32(uint32(v))}
 		m.owned = append(m.owned, o)
 		m.Rec.checkOwner(m, o)
 	}
-	return true, nil
-}
-
-// era identifies a period in which a group uses no generation number twice. Numbers can repeat after a power
-// loss, which may lose the newest generations, and after the group was empty, since it may then expire and
-// begin again at generation 1.
-type era struct{ powerLosses, emptied int }
-
-// GroupEmptied notes that a coordinator has removed the last member of a group.
-func (r *Recorder) GroupEmptied(group string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.emptied == nil {
-		r.emptied = make(map[string]int)
-	}
-	r.emptied[group]++
-}
-
-func (r *Recorder) currentEra(group string) era {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return era{r.powerLosses, r.emptied[group]}
-}
-
-// generationKey returns a map key for name within m's generation. ok is false if a new era has begun since m
-// sent its JoinGroup, so that the generation is ambiguous.
-func (r *Recorder) generationKey(m *Member, name string) (key string, ok bool) {
-	return fmt.Sprintf("%v/%s/%d/%s", m.era, m.Group, m.self.Generation, name), m.era == era{r.powerLosses, r.emptied[m.Group]}
-}
-
-// recordAssignment records the assignment that the group's leader m gives to a member.
-func (r *Recorder) recordAssignment(m *Member, memberID string, share []byte) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.assignments == nil {
-		r.assignments = make(map[string][]byte)
-	}
-	if key, ok := r.generationKey(m, memberID); ok {
-		r.assignments[key] = share
-	}
-}
-
-// checkAssignment checks that a member receives exactly the assignment that the group's leader sent for it
-// (invariant I25).
-func (r *Recorder) checkAssignment(m *Member, share []byte) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	key, ok := r.generationKey(m, m.self.ID)
-	r.tally.Count(checker.Generations, 1)
-	if !ok {
-		r.tally.Excuse(checker.Generations, checker.RestartedGroup)
-	}
-	want, known := r.assignments[key]
-	if !ok || !known || bytes.Equal(want, share) {
-		return true
-	}
-	r.verdict.Failf(checker.OneOwnerPerPartition, m.Group, "the group leader assigned member %s %x in generation %d, but it received %x",
-		m.Name, want, m.self.Generation, share)
-	return false
-}
-
-// checkOwner checks that a partition has at most one owner in each generation (invariant I25).
-func (r *Recorder) checkOwner(m *Member, o owned) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.owners == nil {
-		r.owners = make(map[string]string)
-	}
-	key, ok := r.generationKey(m, fmt.Sprintf("%s-%d", o.topic.Name, o.index))
-	if !ok {
-		return
-	}
-	// A restarted static member keeps its assignment under a new member id, so compare client names.
-	if other, ok := r.owners[key]; ok && other != m.Name {
-		r.verdict.Failf(checker.OneOwnerPerPartition, m.Group, "%s-%d is owned by %s and by %s in generation %d",
-			o.topic.Name, o.index, other, m.Name, m.self.Generation)
-	}
-	r.owners[key] = m.Name
-}
-
-// generation records a generation that a member received.
-func (r *Recorder) generation(group string, g joined) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.joined == nil {
-		r.joined = make(map[string]joined)
-	}
-	r.joined[group] = g // keep the latest, not the largest: an empty group may be removed, which resets its generation
-}
-
-// newestGeneration returns the generation most recently received by any member of the group.
-func (r *Recorder) newestGeneration(group string) joined {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.joined[group]
+	return true
 }
 
 // load fetches the committed offsets of the member's partitions.
-func (m *Member) load(t *task.T) (bool, error) {
+func (m *Member) load(t *task.T) bool {
 	if len(m.owned) == 0 {
-		return true, nil
+		return true
 	}
 	invoke := int64(m.Rec.Stamp())
 	var replacedAt int64
 	if m.Rec.ReplacedAt != nil {
-		replacedAt = int64(m.Rec.ReplacedAt(m.Group, m.conn.addr))
+		replacedAt = int64(m.Rec.ReplacedAt(m.Group, m.link.Addr))
 	}
 	req := &kmsg.OffsetFetchRequest{Version: int16(1 + m.Rand.IntN(7)), Group: m.Group}
 	for _, o := range m.owned {
@@ -333,20 +203,15 @@ func (m *Member) load(t *task.T) (bool, error) {
 		rt := wire.Entry(&req.Topics, kmsg.OffsetFetchRequestTopic{Topic: o.topic.Name}, sameTopic)
 		rt.Partitions = append(rt.Partitions, o.index)
 	}
-	resp, err := m.conn.Call(t, req, m.deadline(t))
-	if err != nil {
-		return false, err
-	}
-	r := resp.(*kmsg.OffsetFetchResponse)
-	if r.ErrorCode != 0 {
-		m.handleError(t, r.ErrorCode)
-		return false, nil
+	r, ok := m.link.Ask(t, req)
+	if !ok || !m.succeeded(t, r.ErrorCode) {
+		return false
 	}
 	ret := int64(m.Rec.Stamp())
 	for _, rt := range r.Topics {
 		for _, rp := range rt.Partitions {
 			if rp.ErrorCode != 0 {
-				return false, nil
+				return false
 			}
 			for i := range m.owned {
 				if o := &m.owned[i]; o.topic.Name == rt.Topic && o.index == rp.Partition {
@@ -359,25 +224,18 @@ func (m *Member) load(t *task.T) (bool, error) {
 			}
 		}
 	}
-	return true, nil
+	return true
 }
 
-func (m *Member) heartbeat(t *task.T) (bool, error) {
-	resp, err := m.conn.Call(t, m.self.Heartbeat(m.Version(3, 4)), m.deadline(t))
-	if err != nil {
-		return false, err
-	}
-	if code := resp.(*kmsg.HeartbeatResponse).ErrorCode; code != 0 {
-		m.handleError(t, code)
-		return false, nil
-	}
-	return true, nil
+func (m *Member) heartbeat(t *task.T) bool {
+	r, ok := m.link.Ask(t, m.self.Heartbeat(m.Version(3, 4)))
+	return ok && m.succeeded(t, r.ErrorCode)
 }
 
 // commit commits a new, unique offset for one or all of the member's partitions.
-func (m *Member) commit(t *task.T) (bool, error) {
+func (m *Member) commit(t *task.T) bool {
 	if len(m.owned) == 0 {
-		return true, nil
+		return true
 	}
 	moving := m.owned
 	if m.Rand.IntN(2) == 0 {
@@ -397,24 +255,23 @@ func (m *Member) commit(t *task.T) (bool, error) {
 		}
 		wire.AddCommit(req, o.topic.Name, o.index, o.next)
 	}
-	resp, err := m.conn.Call(t, req, m.deadline(t))
-	if err != nil {
+	resp, ok := m.link.Ask(t, req)
+	if !ok {
 		for _, op := range ops {
 			m.Rec.Offset(op)
 		}
-		return false, err
+		return false
 	}
 	ret := int64(m.Rec.Stamp())
 	refused := int16(0)
 	for _, op := range ops {
 		op.Return = ret
-		if code := m.committed(resp.(*kmsg.OffsetCommitResponse), op); code != 0 {
+		if code := m.committed(resp, op); code != 0 {
 			refused = code
 		}
 	}
-	if refused != 0 {
-		m.handleError(t, refused)
-		return false, nil
+	if !m.succeeded(t, refused) {
+		return false
 	}
 	m.Rec.Count(checker.Generations, 1)
 	if newest.generation > m.self.Generation {
@@ -422,7 +279,7 @@ func (m *Member) commit(t *task.T) (bool, error) {
 			"an offset commit of member %s in generation %d was accepted after generation %d had begun",
 			m.Name, m.self.Generation, newest.generation)
 	}
-	return true, nil
+	return true
 }
 
 // committed records the outcome of one partition's commit, and returns its error code.
@@ -448,12 +305,11 @@ func (m *Member) committed(resp *kmsg.OffsetCommitResponse, op linear.OffsetOp) 
 }
 
 // leave sends LeaveGroup, or stays silent until the session expires.
-func (m *Member) leave(t *task.T) error {
+func (m *Member) leave(t *task.T) {
 	if m.Rand.IntN(2) == 0 {
 		t.Sleep(t.Now().Add(m.SessionTimeout + m.SessionTimeout/2))
-		return nil
+		return
 	}
-	_, err := m.conn.Call(t, m.self.Leave(3), m.deadline(t))
+	m.link.Call(t, m.self.Leave(3))
 	m.self.ID = ""
-	return err
 }

@@ -86,7 +86,7 @@ func (p *Producer) Run(t *task.T) {
 	}
 	for !t.Stopping() && ((p.Budget > 0 && !p.Enough()) || p.hasPending()) {
 		l := p.choose(t)
-		if l == nil || (l.conn == nil && !p.connect(t, l)) {
+		if l == nil || !l.openLeader(t) {
 			continue
 		}
 		if p.Idempotent && p.pid < 0 && !p.initProducer(t, l) {
@@ -98,9 +98,7 @@ func (p *Producer) Run(t *task.T) {
 		}
 	}
 	for _, l := range p.conns {
-		if l.conn != nil {
-			l.conn.Close()
-		}
+		l.Close()
 	}
 	p.CloseRoutes()
 }
@@ -122,22 +120,13 @@ func (to *target) drop() {
 	to.ackedBy = ""
 }
 
-func (p *Producer) connect(t *task.T, l *brokerConn) bool {
-	l.conn = p.Env.connect(t, l.addr)
-	return l.conn != nil
-}
-
 func (p *Producer) initProducer(t *task.T, l *brokerConn) bool {
 	req := wire.NewProducer("").Init(p.Env.Version(0, 5), 0)
 	for _, to := range p.targets {
 		to.losses = p.Rec.Losses(to.log)
 	}
-	resp, err := l.conn.Call(t, req, p.deadline(t))
-	if err != nil {
-		return false
-	}
-	r := resp.(*kmsg.InitProducerIDResponse)
-	if r.ErrorCode != 0 {
+	r, ok := l.Ask(t, req)
+	if !ok || r.ErrorCode != 0 {
 		return false
 	}
 	p.pid = r.ProducerID
@@ -151,8 +140,7 @@ func (p *Producer) initProducer(t *task.T, l *brokerConn) bool {
 
 // disconnected handles a lost connection.
 func (p *Producer) disconnected(t *task.T, l *brokerConn) {
-	l.conn.Close()
-	l.conn = nil
+	l.Close()
 	for _, request := range l.inFlight {
 		for _, o := range request {
 			o.inFlight = false
@@ -192,7 +180,7 @@ func (p *Producer) step(t *task.T, l *brokerConn) error {
 		p.pause(t)
 		return nil
 	}
-	_, resp, err := l.conn.Receive(t, p.deadline(t))
+	_, resp, err := l.Conn.Receive(t, p.deadline(t))
 	if err != nil {
 		return err
 	}
@@ -329,7 +317,7 @@ func (p *Producer) send(t *task.T, l *brokerConn, request []*outgoing) error {
 		o.sentAt = t.Now()
 		wire.AddProduce(req, o.to.topic.Name, o.to.topic.ID, o.to.index, o.bytes)
 	}
-	err := l.conn.Send(t, req, p.deadline(t))
+	err := l.Conn.Send(t, req, p.deadline(t))
 	if p.Acks == 0 {
 		for _, o := range request {
 			o.to.queue = nil // acks=0 has no response, so the outcome stays unknown
@@ -391,9 +379,9 @@ func (p *Producer) outcome(t *task.T, l *brokerConn, o *outgoing, code int16, ba
 	switch {
 	case code == 0:
 		o.to.noteOvertaken(o, t.Now())
-		p.recordOutcome(o, history.OK, base, l.addr)
+		p.recordOutcome(o, history.OK, base, l.Addr)
 	case !p.Idempotent && definite(code, p.Acks == -1 || o.to.topic.Synced || base >= 0): // a held write has its offset in the error
-		p.recordOutcome(o, history.Failed, -1, l.addr)
+		p.recordOutcome(o, history.Failed, -1, l.Addr)
 	case !p.Idempotent:
 		o.to.remove(o)
 	case code == kerr.DuplicateSequenceNumber.Code:
@@ -403,7 +391,7 @@ func (p *Producer) outcome(t *task.T, l *brokerConn, o *outgoing, code int16, ba
 			"client %d: the retry of sequence %d of producer %d, one of its last five batches, did not get its original offset", p.ID, o.sequence(), p.pid)
 		o.to.remove(o)
 	case code == kerr.OutOfOrderSequenceNumber.Code && first && !o.to.draining:
-		p.recordOutOfOrder(o, l.addr)
+		p.recordOutOfOrder(o, l.Addr)
 		p.renew(t, l)
 	case code == kerr.InvalidProducerEpoch.Code, code == kerr.UnknownProducerID.Code:
 		if p.Rec.Losses(o.to.log) == o.to.losses {
@@ -475,15 +463,14 @@ func (p *Producer) renew(t *task.T, l *brokerConn) {
 		to.drop()
 	}
 	for _, o := range p.conns { // close the other connections, because their requests in flight carry the old producer id
-		if o != l && o.conn != nil {
-			o.conn.Close()
-			o.conn = nil
+		if o != l {
+			o.Close()
 			o.inFlight = nil
 		}
 	}
 	p.pid = -1
 	p.disconnected(t, l)
-	if p.connect(t, l) && !p.initProducer(t, l) {
+	if l.openLeader(t) && !p.initProducer(t, l) {
 		p.disconnected(t, l)
 	}
 }

@@ -11,13 +11,12 @@ import (
 
 // brokerConn is a producer's connection to one broker, with its requests in flight.
 type brokerConn struct {
-	addr     string
-	conn     *Conn
+	*Link
 	inFlight [][]*outgoing // the batches of each request, oldest first
 }
 
 func (p *Producer) connTo(addr string) *brokerConn {
-	return *wire.Entry(&p.conns, &brokerConn{addr: addr}, func(l *brokerConn) bool { return l.addr == addr })
+	return *wire.Entry(&p.conns, &brokerConn{Link: p.NewLink(addr)}, func(l *brokerConn) bool { return l.Addr == addr })
 }
 
 // choose returns the connection to use next: one with a request in flight, or one to the leader of a partition
@@ -74,12 +73,9 @@ func (p *Producer) targetsFor(l *brokerConn) []*target {
 	if p.Wanted != nil {
 		return slices.DeleteFunc(slices.Clone(p.targets), func(to *target) bool { return !p.Wanted(to.topic.Name, to.index) })
 	}
-	if p.Routes == nil {
-		return p.targets
-	}
 	var out []*target
 	for _, to := range p.targets {
-		if addr, _ := p.Leader(to.topic, to.index); addr == l.addr && (to.lane == l || !to.hasInFlight()) {
+		if addr, _ := p.Leader(to.topic, to.index); addr == l.Addr && (to.lane == l || !to.hasInFlight()) {
 			out = append(out, to)
 		}
 	}
@@ -93,13 +89,9 @@ func (to *target) hasInFlight() bool {
 
 // updateLeader updates the routes from a partition's error code and leader hint.
 func (p *Producer) updateLeader(to *target, code int16, id, epoch int32) {
-	if p.Routes == nil || code == 0 {
-		return
-	}
 	switch kerr.ErrorForCode(code) {
-	case kerr.NotEnoughReplicas, kerr.NotEnoughReplicasAfterAppend, kerr.RequestTimedOut:
+	case nil, kerr.NotEnoughReplicas, kerr.NotEnoughReplicasAfterAppend, kerr.RequestTimedOut:
 	default:
-		p.Outdated()
-		p.Routes.hint(to.topic, to.index, id, epoch)
+		p.refused(Partition{to.topic, to.index}, id, epoch)
 	}
 }

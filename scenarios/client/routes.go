@@ -60,23 +60,19 @@ func (e *Env) anyBroker() string {
 	return r.brokers[n-len(r.Bootstrap)].addr
 }
 
-// optionalDialTimeout is how long a client that is already connected to one broker waits for another.
+// optionalDialTimeout is how long a client that is already connected to one broker waits for another, for a request that
+// any broker can answer. Java and librdkafka send such a request on an open connection, so a broker that is down does not
+// delay them. A simulated client tries a random broker first, in order to see every broker's metadata.
 const optionalDialTimeout = 100 * time.Millisecond
-
-// DialTimeout returns how long to wait for a connection to a random broker, for a request that any broker can
-// answer. Java and librdkafka send such a request on an open connection, so a broker that is down does not delay
-// them. A simulated client tries a random broker first, in order to see every broker's metadata.
-func (e *Env) DialTimeout() time.Duration {
-	if e.Routes.Connected != "" {
-		return optionalDialTimeout
-	}
-	return e.RequestTimeout
-}
 
 // openAny connects to a random broker, or else to the one that the client is already connected to.
 func (e *Env) openAny(t *task.T) *Conn {
 	r := e.Routes
-	conn := e.openBy(t, e.anyBroker(), t.Now().Add(e.DialTimeout()))
+	timeout := e.RequestTimeout
+	if r.Connected != "" {
+		timeout = optionalDialTimeout
+	}
+	conn := e.openAs(t, e.anyBroker(), e.Name, t.Now().Add(timeout))
 	if conn == nil && r.Connected != "" {
 		conn = e.open(t, r.Connected)
 		if conn == nil {
@@ -145,15 +141,16 @@ func (e *Env) Outdated() {
 	}
 }
 
-// hint updates a partition's cached leader from the leader id and epoch in an error response, if that epoch is
-// newer.
-func (r *Routes) hint(topic *Topic, index, id, epoch int32) {
-	if id < 0 || epoch < 0 {
+// refused handles an error for a partition: it marks the metadata as stale, and takes the leader that the response names
+// if its epoch is newer.
+func (e *Env) refused(p Partition, leader, epoch int32) {
+	e.Outdated()
+	r := e.Routes
+	if r == nil || leader < 0 || epoch < 0 {
 		return
 	}
-	k := routeKey(topic, index)
-	if l, ok := r.leaders[k]; ok && l.epoch < epoch && r.addrOf(id) != "" {
-		r.leaders[k] = leaderAndEpoch{id, epoch}
+	if l, ok := r.leaders[p.String()]; ok && l.epoch < epoch && r.addrOf(leader) != "" {
+		r.leaders[p.String()] = leaderAndEpoch{leader, epoch}
 	}
 }
 
@@ -228,17 +225,4 @@ func (e *Env) applyMetadata(m *kmsg.MetadataResponse) {
 			}
 		}
 	}
-}
-
-// connect connects to addr. In a cluster it tries only once, so that the caller can look up the leader again.
-func (e *Env) connect(t *task.T, addr string) *Conn {
-	if e.Routes == nil {
-		return e.dial(t)
-	}
-	c := e.open(t, addr)
-	if c == nil {
-		e.Outdated()
-		e.pause(t)
-	}
-	return c
 }

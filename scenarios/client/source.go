@@ -13,8 +13,7 @@ import (
 
 // source is a consumer's connection to one broker, together with the consumer's fetch session on that broker.
 type source struct {
-	addr      string
-	conn      *Conn
+	*Link
 	sessionID int32
 	epoch     int32
 	// left lists the partitions that are still in the fetch session but are no longer read from this broker.
@@ -22,7 +21,7 @@ type source struct {
 }
 
 func (c *Consumer) source(addr string) *source {
-	return *wire.Entry(&c.sources, &source{addr: addr}, func(s *source) bool { return s.addr == addr })
+	return *wire.Entry(&c.sources, &source{Link: c.NewLink(addr)}, func(s *source) bool { return s.Addr == addr })
 }
 
 // positions returns the positions that are fetched from s. With a single broker that is all of them.
@@ -117,7 +116,7 @@ func (s *source) addForgotten(req *kmsg.FetchRequest) {
 // dropPreferred stops using an unreachable broker as the preferred read replica.
 func (c *Consumer) dropPreferred(src *source) {
 	for _, p := range c.positions {
-		if p.preferred == src.addr {
+		if p.preferred == src.Addr {
 			p.preferred = ""
 		}
 	}
@@ -141,15 +140,6 @@ func (c *Consumer) setPreferred(t *task.T, p *position, replica int32) {
 	}
 }
 
-// updateLeader marks the routes as stale after an error, and applies the response's leader hint.
-func (c *Consumer) updateLeader(p *position, r *kmsg.FetchResponseTopicPartition) {
-	if c.Routes == nil {
-		return
-	}
-	c.Outdated()
-	c.Routes.hint(p.topic, p.index, r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch)
-}
-
 // epochOf returns the leader epoch that the broker validated for this fetch, or -1.
 func (c *Consumer) epochOf(p *position) int32 {
 	if c.Routes == nil || c.Version < 9 {
@@ -168,7 +158,7 @@ func (c *Consumer) validate(t *task.T, src *source, p *position) error {
 	if epoch <= p.checked {
 		return nil
 	}
-	r, err := epochEnds(t, &c.Env, src.conn, p.topic, p.index, epoch, p.lastEpoch)
+	r, err := epochEnds(t, &c.Env, src.Conn, p.topic, p.index, epoch, p.lastEpoch)
 	if r == nil {
 		return err
 	}

@@ -130,7 +130,7 @@ func describeACLs(t *task.T, e *client.Env, addr string) (aclList, bool) {
 // read polls a fetch session at addr as the tenant, and calls DescribeAcls there before and after each poll.
 // If both calls return the same ACLs, the poll must have been authorized according to them.
 func (w *acls) read(t *task.T, e *client.Env, addr string) {
-	s := &watchedSession{link: client.Link{Addr: addr}, version: oneOf[int16](e.Rand, 11, 12, 16)}
+	s := &watchedSession{link: e.NewLink(addr), version: oneOf[int16](e.Rand, 11, 12, 16)}
 	defer s.link.Close()
 	for _, topic := range w.r.Topics {
 		s.parts = append(s.parts, watchedPartition{topic: topic})

@@ -34,7 +34,7 @@ func (w *fetchSessions) Setup(r *harness.Run, c *Clients) {
 		return
 	}
 	for _, server := range r.BrokerNodes {
-		s := &watchedSession{link: client.Link{Addr: server.Addr()}, version: int16(7 + rng.IntN(12)), isolation: int8(rng.IntN(2))}
+		s := &watchedSession{link: &client.Link{Addr: server.Addr()}, version: int16(7 + rng.IntN(12)), isolation: int8(rng.IntN(2))}
 		for _, topic := range r.Topics {
 			for index := range topic.Partitions {
 				s.parts = append(s.parts, watchedPartition{topic: topic, index: index})
@@ -57,7 +57,7 @@ func (w *fetchSessions) Check(r *harness.Run) {
 		r.Do("session-check", 2*sessionAgreesWithin, func(t *task.T, e *client.Env) {
 			defer s.link.Close()
 			for until := t.Now().Add(sessionAgreesWithin); s.poll(t, e); t.Sleep(t.Now().Add(time.Second)) {
-				difference := s.compare(t, e)
+				difference := s.compare(t)
 				if difference == "" {
 					e.Rec.Count(checker.FetchSessions, 1)
 					return
@@ -75,7 +75,7 @@ func (w *fetchSessions) Check(r *harness.Run) {
 type watchedSession struct {
 	version   int16
 	isolation int8
-	link      client.Link
+	link      *client.Link
 	id, epoch int32
 	parts     []watchedPartition
 }
@@ -100,6 +100,7 @@ func stateOf(p *kmsg.FetchResponseTopicPartition) fetchState {
 
 // poll sends the session's next request and reports whether it succeeded.
 func (s *watchedSession) poll(t *task.T, e *client.Env) bool {
+	s.link.Env = e // the final check continues the session as another client
 	req := s.request(s.id, s.epoch)
 	for i := range s.parts {
 		p := &s.parts[i]
@@ -109,10 +110,10 @@ func (s *watchedSession) poll(t *task.T, e *client.Env) bool {
 		}
 		p.reported.Records = false
 	}
-	id, ok := s.call(t, e, req, func(p *watchedPartition, got *kmsg.FetchResponseTopicPartition) {
+	id, ok := s.call(t, req, func(p *watchedPartition, got *kmsg.FetchResponseTopicPartition) {
 		switch {
 		case got.ErrorCode == kerr.OffsetOutOfRange.Code:
-			p.offset = s.latest(t, e, p)
+			p.offset = s.latest(t, p)
 		case got.ErrorCode == 0 && s.isolation == 1:
 			p.offset = got.LastStableOffset
 		case got.ErrorCode == 0:
@@ -129,8 +130,8 @@ func (s *watchedSession) poll(t *task.T, e *client.Env) bool {
 
 // latest returns the partition's latest offset from ListOffsets, or 0 if the session's broker is not its
 // leader.
-func (s *watchedSession) latest(t *task.T, e *client.Env, p *watchedPartition) int64 {
-	if resp, ok := s.link.Ask(t, e, wire.ListOffsets(1, p.topic.Name, p.index, -1)); ok {
+func (s *watchedSession) latest(t *task.T, p *watchedPartition) int64 {
+	if resp, ok := s.link.Ask(t, wire.ListOffsets(1, p.topic.Name, p.index, -1)); ok {
 		return max(resp.Topics[0].Partitions[0].Offset, 0)
 	}
 	return 0
@@ -138,12 +139,12 @@ func (s *watchedSession) latest(t *task.T, e *client.Env, p *watchedPartition) i
 
 // compare sends a Fetch without a session and compares the result with what the session has reported. It
 // returns a description of one difference, or "".
-func (s *watchedSession) compare(t *task.T, e *client.Env) (difference string) {
+func (s *watchedSession) compare(t *task.T) (difference string) {
 	req := s.request(0, -1)
 	for i := range s.parts {
 		s.parts[i].addTo(req)
 	}
-	s.call(t, e, req, func(p *watchedPartition, got *kmsg.FetchResponseTopicPartition) {
+	s.call(t, req, func(p *watchedPartition, got *kmsg.FetchResponseTopicPartition) {
 		if full := stateOf(got); full != p.reported {
 			difference = fmt.Sprintf("%s-%d at offset %d: the session reported %+v, a full fetch %+v", p.topic.Name, p.index, p.sent, p.reported, full)
 		}
@@ -170,10 +171,8 @@ func (p *watchedPartition) addTo(req *kmsg.FetchRequest) {
 
 // call sends a Fetch and passes each partition of the response to visit(). It returns the session ID, or ok =
 // false if the connection failed or the response has a top-level error.
-func (s *watchedSession) call(
-	t *task.T, e *client.Env, req *kmsg.FetchRequest, visit func(*watchedPartition, *kmsg.FetchResponseTopicPartition),
-) (id int32, ok bool) {
-	resp, ok := s.link.Ask(t, e, req)
+func (s *watchedSession) call(t *task.T, req *kmsg.FetchRequest, visit func(*watchedPartition, *kmsg.FetchResponseTopicPartition)) (id int32, ok bool) {
+	resp, ok := s.link.Ask(t, req)
 	if !ok || resp.ErrorCode != 0 {
 		return 0, false
 	}

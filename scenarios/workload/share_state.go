@@ -76,13 +76,13 @@ func (w *shareState) burst(t *task.T, e *client.Env, addr string) {
 	group := e.Rand.IntN(len(w.progress))
 	partition := e.Rand.Int32N(w.topic.Partitions)
 	key := coordinator.ShareKey(stateGroup(group), w.topic.ID, partition)
-	link := client.Link{Addr: wire.Coordinator(e.Once(t, addr, wire.FindCoordinator(6, 2, key)))}
-	if !link.Open(t, e) {
+	link := e.NewLink(wire.Coordinator(e.Once(t, addr, wire.FindCoordinator(6, 2, key))))
+	if !link.Open(t) {
 		return
 	}
 	defer link.Close()
 	for n := 1 + e.Rand.IntN(12); n > 0 && link.Connected(); n-- {
-		link.Call(t, e, w.request(e, group, partition))
+		link.Call(t, w.request(e, group, partition))
 	}
 }
 

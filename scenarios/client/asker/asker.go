@@ -30,33 +30,15 @@ type Asker struct {
 
 // Run asks at the pace of the Env, until the faults end or the budget is spent.
 func (a *Asker) Run(t *task.T) {
-	var conn *client.Conn
-	defer func() {
-		if conn != nil {
-			conn.Close()
-		}
-	}()
+	link := a.NewLink(a.Addr)
+	link.ClientID = ClientID + "-" + a.Name
+	defer link.Close()
 
 	for a.Budget > 0 && !a.Enough() && t.Sleep(t.Now().Add(time.Duration(a.Rand.Int64N(int64(2*a.Pace))))) {
-		if !a.Wanted() {
-			continue
+		if a.Wanted() {
+			a.Budget--
+			a.Known.learn(link.Call(t, a.Known.question(a.Rand)))
 		}
-		a.Budget--
-		until := t.Now().Add(a.RequestTimeout)
-		if conn == nil {
-			conn, _ = client.Dial(t, a.Net, a.Addr, ClientID+"-"+a.Name, until)
-			if conn == nil {
-				continue
-			}
-		}
-
-		resp, err := conn.Call(t, a.Known.question(a.Rand), until)
-		if err != nil {
-			conn.Close()
-			conn = nil
-			continue
-		}
-		a.Known.learn(resp)
 	}
 }
 

@@ -49,8 +49,8 @@ type Group struct {
 // release created has level 0.
 func (g *Group) Create(t *task.T, e *client.Env) {
 	g.History.Group = "mixed" + idSuffix
-	l := link{Env: e, key: g.History.Group}
-	defer l.close()
+	l := groupLink(e, g.History.Group)
+	defer l.Close()
 	upgrade := wire.UpdateFeature(0, 5*time.Second, "group.version", 1, 0)
 	for _, req := range []kmsg.Request{upgrade, commitRequest(wire.Outsider(l.key), 9, 0, partition{Topic: g.Topics[0]})} {
 		for !t.Stopping() && !l.succeeds(t, req) {
@@ -90,12 +90,12 @@ func (g *Group) Check(losses checker.Losses) (v checker.Verdict) {
 // Supervise adds partitions to the topics during the fault phase. Afterwards it waits until the group has
 // converged, and then lets the members exit.
 func (g *Group) Supervise(t *task.T, e *client.Env) {
-	l := link{Env: e, key: g.History.Group}
-	defer l.close()
+	l := groupLink(e, g.History.Group)
+	defer l.Close()
 	for additions := l.Rand.IntN(3); !e.Enough() && !t.Stopping(); l.sleep(t, 2*time.Second) {
 		if additions > 0 && l.OneIn(5) {
 			additions--
-			g.addPartition(t, &l)
+			g.addPartition(t, l)
 		}
 	}
 	for until := t.Now().Add(convergeWithin); g.pending() != "" && !t.Stopping(); l.sleep(t, 200*time.Millisecond) {

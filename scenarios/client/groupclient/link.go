@@ -21,19 +21,21 @@ const idSuffix, twinSuffix = "-Aa", "-BB"
 // unknown is the pseudo error code for a request that may or may not have had an effect.
 const unknown int16 = -2
 
-// link is a connection to the coordinator of a group (kind 0) or of a transactional id (kind 1).
+// link is a connection to the coordinator of a group or of a transactional id.
 type link struct {
-	*client.Env
-	kind int8
-	key  string
-	conn client.Link
+	*client.Link
+	key string
 }
 
-func (l *link) close() { l.conn.Close() }
+func newLink(e *client.Env, to client.Coordinator) *link {
+	return &link{e.NewCoordinatorLink(to), to.Key}
+}
+
+func groupLink(e *client.Env, group string) *link { return newLink(e, client.GroupCoordinator(group)) }
 
 // connect makes one attempt to connect to the coordinator, unless l already has a connection.
 func (l *link) connect(t *task.T) bool {
-	open := l.conn.OpenCoordinator(t, l.Env, l.kind, l.key)
+	open := l.Open(t)
 	if !open {
 		l.sleep(t, time.Second)
 	}
@@ -46,14 +48,14 @@ func (l *link) call(t *task.T, req kmsg.Request) (kmsg.Response, int16) {
 	if !l.connect(t) {
 		return nil, unknown
 	}
-	if resp := l.conn.Call(t, l.Env, req); resp != nil {
+	if resp := l.Call(t, req); resp != nil {
 		code := wiretap.FirstError(resp)
 		l.Rec.Note(l.ID, "%s: %s", kmsg.NameForKey(req.Key()), client.CodeName(code))
 		if !wire.NeedsOtherCoordinator(code) {
 			return resp, code
 		}
 	}
-	l.close()
+	l.Reset()
 	l.sleep(t, 500*time.Millisecond)
 	return nil, unknown
 }

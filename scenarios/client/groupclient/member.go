@@ -36,8 +36,8 @@ type member struct {
 // RunMember runs one consumer that restarts repeatedly. Each restart picks one of the group protocols that g
 // allows.
 func (g *Group) RunMember(t *task.T, e *client.Env) {
-	l := &link{Env: e, key: g.History.Group}
-	defer l.close()
+	l := groupLink(e, g.History.Group)
+	defer l.Close()
 	m := &member{link: l, g: g}
 	g.members = append(g.members, m)
 	m.resubscribe()

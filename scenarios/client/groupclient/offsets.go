@@ -61,7 +61,7 @@ func (c *Committer) Check(lossesOf func(group string) checker.Losses) (v checker
 // session is the Committer's state for one group. Its operation methods return false if the outcome is
 // unknown.
 type session struct {
-	link
+	*link
 	c       *Committer
 	history *offsetHistory
 	since   int64 // the event after which the current operation began
@@ -73,7 +73,7 @@ type session struct {
 	// protocolType is that of a classic member. A coordinator knows the subscriptions only of the type "consumer".
 	protocolType string
 
-	txn      link
+	txn      *link
 	producer *wire.Producer // nil outside a transaction
 	witness  int64          // the offset that the open transaction has sent for partition 1 (see endTxn)
 }
@@ -86,8 +86,8 @@ func (c *Committer) Run(t *task.T, e *client.Env) {
 		if s.run(t) {
 			c.complete = append(c.complete, s.history)
 		}
-		s.close()
-		s.txn.close()
+		s.Close()
+		s.txn.Close()
 		if len(c.complete) > 0 {
 			c.reread(t, e, c.complete[e.Rand.IntN(len(c.complete))])
 		}
@@ -102,13 +102,13 @@ func (c *Committer) ReadAll(t *task.T, e *client.Env) {
 }
 
 func (c *Committer) open(e *client.Env, h *offsetHistory) *session {
-	return &session{link: link{Env: e, key: h.Group}, txn: link{Env: e, kind: 1, key: h.Group}, c: c, history: h, since: int64(e.Rec.Now())}
+	return &session{link: groupLink(e, h.Group), txn: newLink(e, client.TxnCoordinator(h.Group)), c: c, history: h, since: int64(e.Rec.Now())}
 }
 
 func (c *Committer) reread(t *task.T, e *client.Env, h *offsetHistory) {
 	s := c.open(e, h)
 	s.observe(t)
-	s.close()
+	s.Close()
 }
 
 func (s *session) run(t *task.T) bool {

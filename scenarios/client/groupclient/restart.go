@@ -17,12 +17,12 @@ import (
 // local state for half of the tasks, as after a restart, and must be assigned those tasks (KAFKA-20719).
 func (g *Group) RunRestarts(t *task.T, e *client.Env) {
 	for n := 0; n < 3 && !e.Enough() && !t.Stopping(); n++ {
-		g.restart(t, &link{Env: e, key: fmt.Sprint("restarted-", n)})
+		g.restart(t, groupLink(e, fmt.Sprint("restarted-", n)))
 	}
 }
 
 func (g *Group) restart(t *task.T, l *link) {
-	defer l.close()
+	defer l.Close()
 	reports := g.dealState(l.Env)
 	for i, offsets := range reports {
 		th := &thread{member: &member{link: l, g: g, id: fmt.Sprint(l.key, "-", i)}, process: strconv.Itoa(i)}

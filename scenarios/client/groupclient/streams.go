@@ -21,8 +21,8 @@ func (g *Group) CreateStreams(t *task.T, e *client.Env) bool {
 	g.streams = true
 	g.repartitions = e.Rand.IntN(2) == 0
 	g.History.Group = "streams" + idSuffix
-	m := &thread{member: &member{link: &link{Env: e, key: g.History.Group}, g: g, id: "first"}}
-	defer m.close()
+	m := &thread{member: &member{link: groupLink(e, g.History.Group), g: g, id: "first"}}
+	defer m.Close()
 	for !t.Stopping() && !m.succeeds(t, commitRequest(wire.Outsider(m.key), 9, 0, partition{Topic: g.Topics[0]})) {
 		m.sleep(t, time.Second)
 	}

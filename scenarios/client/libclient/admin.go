@@ -23,7 +23,7 @@ type Deleter struct {
 // Delete deletes the records below an offset.
 func (d *Deleter) Delete(t *task.T, below int64) {
 	op := d.begin(contract.Op{Kind: contract.Delete, Partition: d.Partition.String(), Offset: below})
-	_, r := d.call(t, d.leader(&Cursor{Partition: d.Partition}, new(int32)), wire.DeleteRecords(0, d.Env.RequestTimeout, d.Topic.Name, d.Index, below))
+	_, r := d.call(t, d.Partition, wire.DeleteRecords(0, d.Env.RequestTimeout, d.Topic.Name, d.Index, below))
 	if d.end(op, r == succeed) {
 		d.unconfirmed = d.answered
 	}
@@ -45,12 +45,12 @@ func (d *Deleter) ReadFirst(t *task.T) {
 
 // DeleteTopic deletes a topic by its ID.
 func (c *Client) DeleteTopic(t *task.T, topic *client.Topic) {
-	c.call(t, c.anyBroker, wire.DeleteTopicByID(c.Env.RequestTimeout, topic.ID))
+	c.call(t, client.AnyBroker{}, wire.DeleteTopicByID(c.Env.RequestTimeout, topic.ID))
 }
 
 // AddPartition adds a partition to a topic, and returns it.
 func (c *Client) AddPartition(t *task.T, topic *client.Topic) Partition {
-	c.call(t, c.anyBroker, wire.CreatePartitions(0, c.Env.RequestTimeout, topic.Name, topic.Partitions+1))
+	c.call(t, client.AnyBroker{}, wire.CreatePartitions(0, c.Env.RequestTimeout, topic.Name, topic.Partitions+1))
 	topic.Partitions++
 	return Partition{Topic: topic, Index: topic.Partitions - 1}
 }

@@ -1,7 +1,6 @@
 package libclient
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -10,10 +9,8 @@ import (
 
 	"seedlog/checker"
 	"seedlog/checker/contract"
-	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/observers/wiretap"
 )
 
@@ -67,7 +64,7 @@ func (h *History) Ops() (ops []contract.Op) {
 
 // Client is one instance of a simulated client library, such as one producer or consumer.
 type Client struct {
-	Env     client.Env
+	client.Router
 	Library *Library
 	History *History
 	// Reassigned, if set, reports whether the replica that ReadAll reads has left the partition. The leader then supplies the rest.
@@ -87,9 +84,7 @@ type Client struct {
 	// Padding is appended to the value of each record that the client writes.
 	Padding string
 
-	conns        map[string]*client.Conn
-	coordinators map[coordinator]string
-	sessions     map[string]*session
+	sessions map[string]*session
 	// answered is the connection on which the last response arrived, and code is that response's error code.
 	answered *client.Conn
 	code     int16
@@ -108,10 +103,7 @@ func (c *Client) Alive() bool { return !c.closed }
 // Close stops the client at once, as a crash of its application does.
 func (c *Client) Close() {
 	c.closed = true
-	c.Env.CloseRoutes()
-	for _, addr := range slices.Sorted(maps.Keys(c.conns)) {
-		c.conns[addr].Abort()
-	}
+	c.Router.Abort()
 }
 
 func (c *Client) begin(op contract.Op) *contract.Op {
@@ -148,39 +140,14 @@ func (c *Client) die(key kmsg.Key, code int16) {
 	c.record(op)
 }
 
-// destination returns the address of the broker to send a request to, or "" if it is unknown.
-type destination func(*task.T) string
-
-type coordinator struct {
-	kind int8
-	key  string
-}
-
-// anyBroker returns a random broker. If that one is not reachable at once, it prefers an open connection.
-func (c *Client) anyBroker(t *task.T) string {
-	routes := c.Env.Routes
-	addr := routes.Bootstrap[c.Env.Rand.IntN(len(routes.Bootstrap))]
-	if routes.Connected != "" && !c.connect(t, addr, t.Now().Add(c.Env.DialTimeout())) {
-		return routes.Connected
-	}
-	return addr
-}
-
-func (c *Client) groupCoordinator(id string) destination { return c.coordinator(coordinator{0, id}) }
-
-func (c *Client) coordinator(k coordinator) destination {
-	return func(t *task.T) string {
-		if c.coordinators[k] == "" {
-			if resp, r := c.call(t, c.anyBroker, wire.FindCoordinator(0, k.kind, k.key)); r == succeed {
-				c.coordinators[k] = wire.Coordinator(resp)
-			}
-		}
-		return c.coordinators[k]
-	}
+// askAnyBroker implements [client.Router.AskAnyBroker].
+func (c *Client) askAnyBroker(t *task.T, req kmsg.Request) kmsg.Response {
+	resp, _ := c.call(t, client.AnyBroker{}, req)
+	return resp
 }
 
 // call sends a request, and retries it for as long as c.Library treats the error as retriable.
-func (c *Client) call(t *task.T, to destination, req kmsg.Request) (kmsg.Response, reaction) {
+func (c *Client) call(t *task.T, to client.Destination, req kmsg.Request) (kmsg.Response, reaction) {
 	for {
 		if resp, r := c.try(t, to, req); r != retry && r != reroute {
 			return resp, r
@@ -190,14 +157,17 @@ func (c *Client) call(t *task.T, to destination, req kmsg.Request) (kmsg.Respons
 
 // try sends a request once, and returns the response together with c.Library's reaction to it, such as a
 // retry.
-func (c *Client) try(t *task.T, to destination, req kmsg.Request) (kmsg.Response, reaction) {
-	if c.conns == nil {
-		c.conns = map[string]*client.Conn{}
-		c.coordinators = map[coordinator]string{}
+func (c *Client) try(t *task.T, to client.Destination, req kmsg.Request) (kmsg.Response, reaction) {
+	if c.closed {
+		return nil, fatal
 	}
+	// A Client has no constructor, so its router is set up here.
+	c.ClientID = c.Name
+	c.AskAnyBroker = c.askAnyBroker
+
 	key := kmsg.Key(req.Key())
 	req.SetVersion(c.Library.apis[key].version)
-	addr := to(t)
+	addr := to.Locate(t, &c.Router)
 	resp := c.exchange(t, addr, req)
 	if c.closed || t.Stopping() {
 		return nil, fatal
@@ -216,8 +186,7 @@ func (c *Client) try(t *task.T, to destination, req kmsg.Request) (kmsg.Response
 	case fatal:
 		c.die(key, c.code)
 	case reroute:
-		c.Env.Outdated()
-		maps.DeleteFunc(c.coordinators, func(_ coordinator, at string) bool { return at == addr })
+		c.Reroute(addr)
 		fallthrough
 	case retry:
 		t.Sleep(t.Now().Add(backoff))
@@ -243,34 +212,19 @@ func (c *Client) noteOutcome(addr string, key kmsg.Key, code int16) {
 	}
 }
 
-// connect dials addr unless a connection is open, and reports whether there is one now.
-func (c *Client) connect(t *task.T, addr string, until clock.Instant) bool {
-	if addr == "" || c.closed {
-		return false
-	}
-	if c.conns[addr] == nil {
-		conn, err := client.Dial(t, c.Env.Net, addr, c.Name, until)
-		if err != nil {
-			return false
-		}
-		c.conns[addr] = conn
-	}
-	return true
-}
-
 func (c *Client) exchange(t *task.T, addr string, req kmsg.Request) kmsg.Response {
 	until := t.Now().Add(c.Env.RequestTimeout)
-	if !c.connect(t, addr, until) {
+	link := c.LinkTo(addr)
+	if c.closed || !link.OpenBy(t, until) {
 		return nil
 	}
 	if join, ok := req.(*kmsg.JoinGroupRequest); ok {
 		until = until.Add(time.Duration(join.RebalanceTimeoutMillis) * time.Millisecond)
 	}
-	conn := c.conns[addr]
+	conn := link.Conn
 	resp, err := conn.Call(t, req, until)
 	if err != nil {
-		c.abandon(conn, kmsg.Key(req.Key()))
-		delete(c.conns, addr)
+		c.abandon(link, kmsg.Key(req.Key()))
 		if c.Env.Routes.Connected == addr {
 			c.Env.Routes.Connected = ""
 		}
@@ -285,11 +239,11 @@ func (c *Client) exchange(t *task.T, addr string, req kmsg.Request) kmsg.Respons
 // broker at any later time. For some APIs, such as OffsetCommit, the broker could not tell such a late request
 // from a new one, and docs/durability.md promises nothing in that case. For those, abandon also discards the
 // bytes in flight.
-func (c *Client) abandon(conn *client.Conn, key kmsg.Key) {
+func (c *Client) abandon(link *client.Link, key kmsg.Key) {
 	if key == kmsg.OffsetCommit || key == kmsg.InitProducerID || (c.Library.protocol1 && c.fencing.TransactionalID != "") {
-		conn.Abort()
+		link.Abort()
 	} else {
-		conn.Close()
+		link.Close()
 	}
 }
 

@@ -35,16 +35,19 @@ type Cursor struct {
 	preferred string
 }
 
-// leader returns a destination that finds the leader of the cursor's partition, and stores its leader epoch in
-// *epoch. It ignores a leader whose epoch is older than the cursor's.
-func (c *Client) leader(at *Cursor, epoch *int32) destination {
-	return func(t *task.T) (addr string) {
-		addr, *epoch = c.Env.Find(t, at.Topic, at.Index)
-		if *epoch < at.epoch {
-			return ""
-		}
-		return addr
+// leaderOf is the destination of a cursor's requests: the partition's leader, unless its epoch is older than the cursor's.
+type leaderOf struct {
+	at *Cursor
+	// epoch is the request's field for the current leader epoch, which Locate sets.
+	epoch *int32
+}
+
+func (l leaderOf) Locate(t *task.T, r *client.Router) (addr string) {
+	addr, *l.epoch = r.Find(t, l.at.Topic, l.at.Index)
+	if *l.epoch < l.at.epoch {
+		return ""
 	}
+	return addr
 }
 
 func (at *Cursor) isolation() int8 {
@@ -58,7 +61,7 @@ func (at *Cursor) isolation() int8 {
 func (c *Client) Seek(t *task.T, at *Cursor, end int64) bool {
 	req := wire.ListOffsets(0, at.Topic.Name, at.Index, end)
 	req.IsolationLevel = at.isolation()
-	resp, r := c.call(t, c.leader(at, &req.Topics[0].Partitions[0].CurrentLeaderEpoch), req)
+	resp, r := c.call(t, leaderOf{at, &req.Topics[0].Partitions[0].CurrentLeaderEpoch}, req)
 	if r == succeed {
 		found := resp.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
 		at.Offset = found.Offset
@@ -113,7 +116,7 @@ func (c *Client) validate(t *task.T, at *Cursor) reaction {
 	}
 	req := wire.EpochEnds(0, at.Topic.Name, at.Index, -1, at.epoch)
 	current := &req.Topics[0].Partitions[0].CurrentLeaderEpoch
-	resp, r := c.try(t, c.leader(at, current), req)
+	resp, r := c.try(t, leaderOf{at, current}, req)
 	if r != succeed {
 		return r
 	}
@@ -164,12 +167,12 @@ func (c *Client) fetch(t *task.T, at *Cursor, replica string) ([]contract.Record
 	req.IsolationLevel = at.isolation()
 	if replica == "" {
 		req.Rack = c.Rack
-		leader := c.leader(at, &asked.CurrentLeaderEpoch)(t)
+		leader := leaderOf{at, &asked.CurrentLeaderEpoch}.Locate(t, &c.Router)
 		replica = cmp.Or(at.preferred, leader)
 	}
 	s := c.session(replica)
 	s.prepare(req, position{at.Partition, at.Offset, asked.CurrentLeaderEpoch})
-	resp, r := c.try(t, func(*task.T) string { return replica }, req)
+	resp, r := c.try(t, client.Broker(replica), req)
 	fetched, _ := resp.(*kmsg.FetchResponse)
 	s.update(fetched)
 	if r != succeed && at.preferred != "" {

@@ -12,9 +12,8 @@ import (
 // link pipelines a producer's requests to one broker. One task sends while batches are ready, and
 // another receives while requests are in flight.
 type link struct {
+	*client.Link
 	p        *Producer
-	addr     string
-	conn     *client.Conn
 	sending  bool
 	inFlight []request
 }
@@ -32,7 +31,7 @@ func (l *link) ready(now clock.Instant) (batches []*batch) {
 	}
 	for _, q := range p.queues {
 		if b := q.ready(p.Library, p.identity, now); b != nil && (len(batches) == 0 || !p.Library.drains) {
-			if addr, _ := p.Env.Leader(q.Topic, q.Index); addr == l.addr && !q.awaitsOtherBroker(p.Library, addr) {
+			if addr, _ := p.Env.Leader(q.Topic, q.Index); addr == l.Addr && !q.awaitsOtherBroker(p.Library, addr) {
 				batches = append(batches, b)
 			}
 		}
@@ -50,12 +49,11 @@ func (l *link) wake(t *task.T) {
 func (l *link) send(t *task.T) {
 	defer func() { l.sending = false }()
 	for batches := l.ready(t.Now()); batches != nil; batches = l.ready(t.Now()) {
-		conn := l.conn
+		conn := l.Conn
 		until := t.Now().Add(l.p.Env.RequestTimeout)
 		if conn == nil {
-			var err error
-			if l.conn, err = client.Dial(t, l.p.Env.Net, l.addr, l.p.Name, until); err != nil {
-				l.p.noteOutcome(l.addr, kmsg.Produce, noResponse)
+			if !l.OpenBy(t, until) {
+				l.p.noteOutcome(l.Addr, kmsg.Produce, noResponse)
 				l.p.Env.Outdated()
 				return
 			}
@@ -80,12 +78,11 @@ func (l *link) request(batches []*batch) *kmsg.ProduceRequest {
 	for _, b := range batches {
 		q := b.queue
 		q.take(b, p.Library, p.identity)
-		b.sentTo = l.addr
+		b.sentTo = l.Addr
 		spec := client.SpecOf(q.identity, b.sequence)
 		spec.Codec = p.Codec
 		if p.TransactionalID != "" {
 			req.TransactionID = &p.TransactionalID
-
 		}
 		wire.AddProduce(req, q.Topic.Name, q.Topic.ID, q.Index, client.Encode(spec, b.records))
 	}
@@ -93,9 +90,9 @@ func (l *link) request(batches []*batch) *kmsg.ProduceRequest {
 }
 
 func (l *link) receive(t *task.T, conn *client.Conn) {
-	for more := true; more && l.conn == conn; {
+	for more := true; more && l.Conn == conn; {
 		_, resp, err := conn.Receive(t, l.inFlight[0].until)
-		if err != nil || l.conn != conn || !l.p.Alive() {
+		if err != nil || l.Conn != conn || !l.p.Alive() {
 			l.disconnect(t, conn)
 			return
 		}
@@ -125,7 +122,7 @@ func outcome(resp *kmsg.ProduceResponse, of Partition) (code int16, offset int64
 const produceByID = 13
 
 func (l *link) disconnect(t *task.T, conn *client.Conn) {
-	if l.conn != conn {
+	if l.Conn != conn {
 		return
 	}
 	for _, r := range l.inFlight {
@@ -136,7 +133,6 @@ func (l *link) disconnect(t *task.T, conn *client.Conn) {
 	if len(l.inFlight) > 0 && l.p.Library.apis[kmsg.Produce].version < produceByID {
 		l.p.AbandonedByName = true
 	}
-	l.conn = nil
 	l.inFlight = nil
-	l.p.abandon(conn, kmsg.Produce)
+	l.p.abandon(l.Link, kmsg.Produce)
 }

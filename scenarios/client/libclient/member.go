@@ -106,7 +106,7 @@ func (m *Member) joinClassic(t *task.T) bool {
 }
 
 func (m *Member) send(t *task.T, req kmsg.Request) (kmsg.Response, reaction) {
-	resp, r := m.try(t, m.groupCoordinator(m.Group), req)
+	resp, r := m.try(t, client.GroupCoordinator(m.Group), req)
 	if m.code == kerr.UnknownMemberID.Code {
 		m.id = ""
 	}
@@ -160,7 +160,7 @@ func (m *Member) Commit(t *task.T, at *Cursor) bool {
 	op := m.begin(contract.Op{Kind: contract.Commit, Group: m.Group, Partition: at.String(), Offset: at.Offset, Generation: max(0, m.generation)})
 	req := m.self().Commit(0, at.Topic.Name, at.Offset, at.Index)
 	req.Topics[0].Partitions[0].LeaderEpoch = at.epoch
-	_, r := m.call(t, m.groupCoordinator(m.Group), req)
+	_, r := m.call(t, client.GroupCoordinator(m.Group), req)
 	return m.endCommit(op, r == succeed)
 }
 
@@ -182,7 +182,7 @@ func (c *Client) endCommit(op *contract.Op, ok bool) bool {
 // commit but not the group.
 func (c *Client) Committed(t *task.T, group string, p Partition) (at *Cursor, ok bool) {
 	op := contract.Op{Kind: contract.Committed, Call: c.History.Now(), Group: group, Partition: p.String(), Current: c.FaultsOver}
-	resp, r := c.call(t, c.groupCoordinator(group), wire.OffsetFetch(0, group, p.Topic.Name, p.Index, true))
+	resp, r := c.call(t, client.GroupCoordinator(group), wire.OffsetFetch(0, group, p.Topic.Name, p.Index, true))
 	if r != succeed {
 		return nil, false
 	}

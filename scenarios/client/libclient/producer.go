@@ -57,10 +57,9 @@ func (p *Producer) Start(t *task.T) bool {
 func (p *Producer) Close() { p.closed = true }
 
 func (p *Producer) init(t *task.T) bool {
-	to := p.anyBroker
+	var to client.Destination = client.AnyBroker{}
 	if p.TransactionalID != "" {
-
-		to = p.txnCoordinator()
+		to = client.TxnCoordinator(p.TransactionalID)
 	}
 	resp, r := p.call(t, to, p.identity.Init(0, p.TxnTimeout))
 	if r == succeed {
@@ -222,7 +221,7 @@ func (p *Producer) dispatch(t *task.T) {
 	for _, q := range p.queues {
 		if addr, _ := p.Env.Leader(q.Topic, q.Index); addr != "" {
 			if p.links[addr] == nil {
-				p.links[addr] = &link{p: p, addr: addr}
+				p.links[addr] = &link{Link: &client.Link{Env: &p.Env, Addr: addr, ClientID: p.Name}, p: p}
 			}
 			p.links[addr].wake(t)
 		}
@@ -252,7 +251,7 @@ func (c *Client) WriteToLeader(t *task.T, to Partition, r contract.Record) bool 
 	out := client.Record{Timestamp: t.UnixMilli(), Headers: []logfile.Header{{Key: r.ID}}, Value: []byte(r.ID + c.Padding)}
 	wire.AddProduce(req, to.Topic.Name, to.Topic.ID, to.Index, client.Encode(spec, []client.Record{out}))
 
-	resp, reaction := c.try(t, c.leader(&Cursor{Partition: to}, new(int32)), req)
+	resp, reaction := c.try(t, to, req)
 	if reaction == succeed {
 		_, op.Record.Offset = outcome(resp.(*kmsg.ProduceResponse), to)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"seedlog/checker/contract"
 	"seedlog/clock/task"
+	"seedlog/scenarios/client"
 )
 
 // ClockSkew is how much the brokers' clocks may differ. A transaction can time out that much sooner.
@@ -20,10 +21,6 @@ type transaction struct {
 	// started is set if the coordinator may know of the transaction. failed is set if the transaction must be
 	// aborted.
 	started, failed bool
-}
-
-func (p *Producer) txnCoordinator() destination {
-	return p.coordinator(coordinator{1, p.TransactionalID})
 }
 
 // Begin starts a transaction with the given name. It only changes the producer's local state, and sends no
@@ -44,7 +41,7 @@ func (p *Producer) note(r reaction) {
 
 // extend sends a request that adds to the transaction. It returns false if the transaction has failed and must
 // be aborted.
-func (p *Producer) extend(t *task.T, to destination, req kmsg.Request) bool {
+func (p *Producer) extend(t *task.T, to client.Destination, req kmsg.Request) bool {
 	if !p.txn.failed {
 		p.txn.started = true
 		_, r := p.call(t, to, req)
@@ -59,7 +56,7 @@ func (p *Producer) addPartition(t *task.T, to Partition) bool {
 		return !p.txn.failed
 	}
 	p.txn.added = append(p.txn.added, to)
-	return p.extend(t, p.txnCoordinator(), p.identity.AddPartitions(0, to.Topic.Name, to.Index))
+	return p.extend(t, client.TxnCoordinator(p.TransactionalID), p.identity.AddPartitions(0, to.Topic.Name, to.Index))
 }
 
 // SendOffset adds the offset of a consumer that assigns its partitions itself. See SendMemberOffset.
@@ -73,9 +70,9 @@ func (p *Producer) SendMemberOffset(t *task.T, m *Member, of Partition, offset i
 	group := m.Group
 	op := p.begin(contract.Op{Kind: contract.Commit, Group: group, Partition: of.String(), Offset: offset, Txn: p.txn.name, Generation: max(0, m.generation)})
 	if p.Library.protocol1 {
-		p.extend(t, p.txnCoordinator(), p.identity.AddOffsets(0, group))
+		p.extend(t, client.TxnCoordinator(p.TransactionalID), p.identity.AddOffsets(0, group))
 	}
-	return p.endCommit(op, p.extend(t, p.groupCoordinator(group), p.identity.Commit(0, m.self(), of.Topic.Name, [16]byte{}, offset, of.Index)))
+	return p.endCommit(op, p.extend(t, client.GroupCoordinator(group), p.identity.Commit(0, m.self(), of.Topic.Name, [16]byte{}, offset, of.Index)))
 }
 
 // Commit flushes and commits the transaction. If that fails, the application must call Abort.
@@ -104,7 +101,7 @@ func (p *Producer) endTxn(t *task.T, commit bool) bool {
 	if !p.txn.started {
 		return p.Alive()
 	}
-	resp, r := p.call(t, p.txnCoordinator(), p.identity.End(0, commit))
+	resp, r := p.call(t, client.TxnCoordinator(p.TransactionalID), p.identity.End(0, commit))
 	p.note(r)
 	if r == succeed && !p.Library.protocol1 {
 		p.identity.Adopt(resp)

@@ -32,12 +32,12 @@ type Client struct {
 // conn is a connection to one process. After the first error every call fails.
 type conn struct {
 	*Client
-	link client.Link
+	link *client.Link
 }
 
 func (c *Client) dial(addr string) *conn {
-	k := &conn{c, client.Link{Addr: addr}}
-	k.link.Open(c.T, &c.Env)
+	k := &conn{c, c.NewLink(addr)}
+	k.link.Open(c.T)
 	return k
 }
 
@@ -65,10 +65,10 @@ func (c *conn) close() {
 	}
 }
 
-func (c *conn) send(req kmsg.Request) { c.link.Send(c.T, &c.Env, req) }
+func (c *conn) send(req kmsg.Request) { c.link.Send(c.T, req) }
 
 // receive returns the next response, or nil if the connection has failed or the request times out.
-func (c *conn) receive() kmsg.Response { return c.link.Receive(c.T, &c.Env) }
+func (c *conn) receive() kmsg.Response { return c.link.Receive(c.T) }
 
 // call sends req and returns its response, or nil if none arrives.
 func (c *conn) call(req kmsg.Request) kmsg.Response {

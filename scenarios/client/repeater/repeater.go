@@ -3,7 +3,6 @@ package repeater
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"reflect"
 	"slices"
@@ -20,21 +19,17 @@ import (
 
 // Repeater is a client that sends captured requests again. It is not safe for concurrent use.
 type Repeater struct {
-	client.Env
+	client.Router
 	run     *harness.Run
 	capture *Capture
 	sandbox *sandbox
-	conns   map[string]*client.Conn // by listener
 	offered map[string][]kmsg.ApiVersionsResponseApiKey
 }
 
 // New returns a client that repeats what c captures. It rests for about e.Pace between requests.
 func New(c *Capture, e client.Env) *Repeater {
 	c.repeaters = append(c.repeaters, e.Name)
-	return &Repeater{
-		Env: e, run: c.r, capture: c, sandbox: &c.sandbox,
-		conns: map[string]*client.Conn{}, offered: map[string][]kmsg.ApiVersionsResponseApiKey{},
-	}
+	return &Repeater{Env: e, run: c.r, capture: c, sandbox: &c.sandbox, offered: map[string][]kmsg.ApiVersionsResponseApiKey{}}
 }
 
 // Run repeats requests until the faults end.
@@ -47,9 +42,7 @@ func (r *Repeater) Run(t *task.T) {
 			r.repeat(t, o)
 		}
 	}
-	for _, listener := range slices.Sorted(maps.Keys(r.conns)) {
-		r.conns[listener].Close()
-	}
+	r.Close()
 }
 
 // createTopic creates the sandbox topic, to which repeated requests that change state are redirected to keep
@@ -218,20 +211,16 @@ func (r *Repeater) inVersion(o *original, version int16) kmsg.Request {
 
 // connect connects to the listener if necessary, and reports whether there is now a connection.
 func (r *Repeater) connect(t *task.T, listener string) bool {
-	if r.conns[listener] != nil {
+	link := r.LinkTo(listener)
+	if link.Connected() {
 		return true
 	}
-	conn, err := client.Dial(t, r.Net, listener, r.Name, t.Now().Add(r.RequestTimeout))
-	if err != nil {
-		return false
-	}
-	r.conns[listener] = conn
-	if r.offered[listener] == nil {
+	if link.Open(t) && r.offered[listener] == nil {
 		if resp, ok := r.send(t, listener, r.Name, &kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse); ok {
 			r.offered[listener] = resp.ApiKeys
 		}
 	}
-	return r.conns[listener] != nil
+	return link.Connected()
 }
 
 // send returns the response to a request, or nil.
@@ -240,13 +229,12 @@ func (r *Repeater) send(t *task.T, listener, clientID string, req kmsg.Request) 
 		return nil
 	}
 	sentAt := r.run.World.Trace.Count()
-	resp, err := exchange(t, r.conns[listener], clientID, req, r.RequestTimeout)
+	resp, err := exchange(t, r.LinkTo(listener).Conn, clientID, req, r.RequestTimeout)
 	if errors.Is(err, client.ErrProtocol) {
 		r.Rec.Failf(checker.TimelyResponses, listener, "%s: %v", describe(req), err)
 	}
 	if err != nil {
-		r.conns[listener].Close()
-		delete(r.conns, listener)
+		r.LinkTo(listener).Close()
 		return nil
 	}
 	codes := append(outcomes(resp), 0)

@@ -29,10 +29,8 @@ type Admin struct {
 
 // adminGroup is what an Admin knows of one group.
 type adminGroup struct {
-	id  string
-	env *client.Env
-	// coordinator has no address if it must be looked up.
-	coordinator client.Link
+	id          string
+	coordinator *client.Link
 	epochs      [3]int32
 	// starts has the last confirmed start offset of each partition, or noState.
 	starts []int64
@@ -56,7 +54,7 @@ func (a *Admin) Run(t *task.T) {
 		g := &adminGroup{starts: slices.Repeat([]int64{noState}, int(a.Topic.Partitions)), doubtful: make([][]int64, a.Topic.Partitions)}
 		g.setAt = slices.Repeat([]int64{int64(a.Rec.Now())}, len(g.starts))
 		g.id = fmt.Sprintf("%s-%d", a.Name, len(a.groups))
-		g.env = &a.Env
+		g.coordinator = a.NewCoordinatorLink(client.GroupCoordinator(g.id))
 		a.groups = append(a.groups, g)
 		a.use(t, g)
 	}
@@ -93,18 +91,10 @@ func (a *Admin) step(t *task.T, g *adminGroup) {
 	}
 }
 
-// ask sends a request to the group's coordinator. It returns nil if there is no response.
+// ask sends a request to the group's coordinator, on a new connection. It returns nil if there is no response.
 func (g *adminGroup) ask(t *task.T, req kmsg.Request) kmsg.Response {
-	if g.coordinator.Addr == "" && !g.coordinator.OpenCoordinator(t, g.env, 0, g.id) {
-		g.coordinator.Addr = ""
-		return nil
-	}
 	defer g.coordinator.Close()
-	resp := g.coordinator.Call(t, g.env, req)
-	if resp == nil {
-		g.coordinator.Addr = ""
-	}
-	return resp
+	return g.coordinator.Call(t, req)
 }
 
 // refused reports whether code proves that the request had no effect. For any other error, it makes the next
@@ -115,7 +105,7 @@ func (g *adminGroup) refused(code int16) bool {
 	case kerr.NonEmptyGroup, kerr.GroupIDNotFound, kerr.UnknownMemberID, kerr.FencedMemberEpoch:
 		return true
 	default:
-		g.coordinator.Addr = ""
+		g.coordinator.Reset()
 	}
 	return false
 }

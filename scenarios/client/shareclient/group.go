@@ -64,14 +64,6 @@ func (g *Group) noteAssigned(a *kmsg.ShareGroupHeartbeatResponseAssignment) {
 	}
 }
 
-// askCoordinator sends a request to the group's coordinator.
-func (m *Member) askCoordinator(t *task.T, req kmsg.Request) kmsg.Response {
-	if !m.coordinator.OpenCoordinator(t, &m.Env, 0, m.Group.ID) {
-		return nil
-	}
-	return m.coordinator.Call(t, &m.Env, req)
-}
-
 // heartbeat sends a ShareGroupHeartbeat, at most once a second. That keeps the member in the group, and makes
 // the coordinator initialize the partitions' share state. Members also fetch partitions that are assigned to
 // others, which leaders allow, so that all compete for the same records.
@@ -86,14 +78,14 @@ func (m *Member) heartbeat(t *task.T) {
 			req.SubscribedTopicNames = append(req.SubscribedTopicNames, p.Topic.Name)
 		}
 	}
-	if resp, ok := m.askCoordinator(t, req).(*kmsg.ShareGroupHeartbeatResponse); ok && resp.ErrorCode == 0 {
+	if resp, ok := m.coordinator.Ask(t, req); ok && resp.ErrorCode == 0 {
 		m.epoch = resp.MemberEpoch
 		if resp.Assignment != nil {
 			m.Group.noteAssigned(resp.Assignment)
 		}
 		return
 	}
-	m.coordinator.Close()
+	m.coordinator.Reset()
 	m.epoch = 0
 	m.heartbeatAt = t.Now().Add(300 * time.Millisecond)
 }
@@ -101,6 +93,7 @@ func (m *Member) heartbeat(t *task.T) {
 // Drain accepts records until each of the group's start offsets has reached the end offset that its partition
 // had when Drain began, or until the time is up.
 func (m *Member) Drain(t *task.T, within time.Duration) {
+	m.open()
 	defer m.close(t)
 	m.draining = true
 	ends := map[*Partition]int64{}
@@ -132,9 +125,9 @@ func (m *Member) Drain(t *task.T, within time.Duration) {
 
 func (m *Member) readStartOffsets(t *task.T) (ok bool) {
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Version: 1, Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: m.Group.ID}}}
-	resp, ok := m.askCoordinator(t, req).(*kmsg.DescribeShareGroupOffsetsResponse)
+	resp, ok := m.coordinator.Ask(t, req)
 	if !ok || resp.Groups[0].ErrorCode != 0 {
-		m.coordinator.Close()
+		m.coordinator.Reset()
 		return false
 	}
 	for _, topic := range resp.Groups[0].Topics {

@@ -32,7 +32,7 @@ type Member struct {
 	// Think is the longest pause between two rounds. In a round, the member sends one request to each leader.
 	Think time.Duration
 
-	coordinator client.Link
+	coordinator *client.Link
 	epoch       int32
 	heartbeatAt clock.Instant
 	sessions    []*session
@@ -41,6 +41,7 @@ type Member struct {
 
 // Run consumes until the faults end. Half of the members then leave without closing their sessions.
 func (m *Member) Run(t *task.T) {
+	m.open()
 	defer m.close(t)
 	for rounds := 0; rounds < 400 && !m.Enough() && !t.Stopping(); rounds++ {
 		m.heartbeat(t)
@@ -54,6 +55,8 @@ func (m *Member) oneIn(n int) bool { return !m.draining && m.Rand.IntN(n) == 0 }
 func (m *Member) sometimes(operation string, n int) bool {
 	return m.Repertoire.Has(operation) && m.oneIn(n)
 }
+
+func (m *Member) open() { m.coordinator = m.NewCoordinatorLink(client.GroupCoordinator(m.Group.ID)) }
 
 func (m *Member) close(t *task.T) {
 	for _, s := range m.sessions {
@@ -116,7 +119,7 @@ func (m *Member) reactToPoison() {
 }
 
 func (m *Member) sessionAt(addr string) *session {
-	return *wire.Entry(&m.sessions, &session{Member: m, link: client.Link{Addr: addr}}, func(s *session) bool { return s.link.Addr == addr })
+	return *wire.Entry(&m.sessions, &session{Member: m, link: m.NewLink(addr)}, func(s *session) bool { return s.link.Addr == addr })
 }
 
 // decide chooses how to acknowledge the record h. ok is false if the record is not to be acknowledged

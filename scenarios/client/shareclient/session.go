@@ -19,7 +19,7 @@ import (
 // session is a member's share session with one broker.
 type session struct {
 	*Member
-	link               client.Link
+	link               *client.Link
 	id                 int // the session's number in the history
 	epoch              int32
 	wanted, partitions []*Partition // wanted is what the next request should fetch; partitions is what the broker's session has
@@ -154,7 +154,7 @@ func (s *session) acknowledge(t *task.T, closing bool) {
 		topic := wire.Entry(&req.Topics, kmsg.ShareAcknowledgeRequestTopic{TopicID: x.p.Topic.ID}, sameTopic)
 		topic.Partitions = append(topic.Partitions, p)
 	}
-	resp, ok := s.link.Call(t, &s.Env, req).(*kmsg.ShareAcknowledgeResponse)
+	resp, ok := s.link.Ask(t, req)
 	if !ok {
 		resp = &kmsg.ShareAcknowledgeResponse{ErrorCode: kerr.NetworkException.Code}
 	}
@@ -214,7 +214,7 @@ func (s *session) fetch(t *task.T) (delivered bool) {
 	now := s.Group.Now()
 	renewal := len(s.held) > 0 && s.sometimes("renew", 8)
 	all := s.takeAcks(now, renewal)
-	resp, ok := s.link.Call(t, &s.Env, s.fetchRequest(all, renewal)).(*kmsg.ShareFetchResponse)
+	resp, ok := s.link.Ask(t, s.fetchRequest(all, renewal))
 	if !ok {
 		resp = &kmsg.ShareFetchResponse{ErrorCode: kerr.NetworkException.Code}
 	}

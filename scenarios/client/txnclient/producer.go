@@ -94,7 +94,7 @@ func (p *Producer) begin() *transaction.Txn {
 func (p *Producer) init(t *task.T) bool {
 	p.unanswered = false
 	p.repeats.provable = nil
-	resp, code := p.call(t, txnCoordinator(p.TxnID), p.self.Init(p.Version(0, 5), p.Timeout))
+	resp, code := p.call(t, client.TxnCoordinator(p.TxnID), p.self.Init(p.Version(0, 5), p.Timeout))
 	if !p.succeeded(code) {
 		p.self = wire.NewProducer(p.TxnID)
 		p.sleep(t, 10*time.Millisecond, 2*time.Second)
@@ -150,7 +150,7 @@ func (p *Producer) transact(t *task.T) bool {
 
 // send sends req with Client.call, and reports whether it succeeded. With the odds DuplicateOdds, it also
 // delivers a duplicate of the request later.
-func (p *Producer) send(t *task.T, to destination, req kmsg.Request) (kmsg.Response, bool) {
+func (p *Producer) send(t *task.T, to client.Destination, req kmsg.Request) (kmsg.Response, bool) {
 	resp, code := p.call(t, to, req)
 	if p.OneIn(p.DuplicateOdds) {
 		p.sendLate(p.lastAddr, req, 8*p.Pace)
@@ -164,7 +164,7 @@ func (p *Producer) enlist(t *task.T, req kmsg.Request) bool {
 	if p.V2 {
 		return true
 	}
-	_, ok := p.send(t, txnCoordinator(p.TxnID), req)
+	_, ok := p.send(t, client.TxnCoordinator(p.TxnID), req)
 	return ok
 }
 
@@ -196,7 +196,7 @@ func (p *Producer) write(t *task.T, x *transaction.Txn, to Partition) bool {
 	req.TransactionID = &p.TxnID
 	req.TimeoutMillis = int32(p.RequestTimeout.Milliseconds())
 	if p.OneIn(p.CancelOdds) {
-		p.abandon(t, p.find(t, to), req)
+		p.abandon(t, to.Locate(t, &p.Router), req)
 		return false
 	}
 	resp, ok := p.send(t, to, req)
@@ -226,7 +226,7 @@ func (p *Producer) consume(t *task.T, x *transaction.Txn) bool {
 		return false
 	}
 	commit := p.self.Commit(p.version(0, 5, 6), wire.Outsider(p.TxnID), p.Input.Topic.Name, p.Input.Topic.ID, x.To, p.Input.Index)
-	_, ok = p.send(t, groupCoordinator(p.TxnID), commit)
+	_, ok = p.send(t, client.GroupCoordinator(p.TxnID), commit)
 	return ok
 }
 
@@ -236,7 +236,7 @@ func (p *Producer) end(t *task.T, x *transaction.Txn, commit bool, partition Par
 	if commit {
 		x.Outcome = transaction.InDoubt
 	}
-	resp, ok := p.send(t, txnCoordinator(p.TxnID), p.self.End(p.version(0, 5, 5), commit))
+	resp, ok := p.send(t, client.TxnCoordinator(p.TxnID), p.self.End(p.version(0, 5, 5), commit))
 	if ok && commit {
 		x.Outcome = transaction.Committed
 		p.Probe("txn-committed")
@@ -280,7 +280,7 @@ func (p *Producer) plant(t *task.T, stateTopic *client.Topic) {
 	admin := New(p.Env, nil)
 	admin.Name = "__admin_client" // this client id is allowed to write to internal topics
 	defer admin.Close()
-	resp, code := admin.call(t, admin.anyBroker(), &kmsg.InitProducerIDRequest{})
+	resp, code := admin.call(t, client.AnyBroker{}, &kmsg.InitProducerIDRequest{})
 	if code != 0 {
 		return
 	}

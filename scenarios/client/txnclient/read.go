@@ -9,6 +9,7 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/transaction"
 	"seedlog/clock/task"
+	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 )
@@ -40,7 +41,7 @@ func (c *Client) Poll(t *task.T, p Partition, from int64, wait time.Duration) (p
 	var resp kmsg.Response
 	code := kerr.NetworkException.Code
 	if c.OneIn(4) {
-		resp, code = c.once(t, c.anyBroker(), req)
+		resp, code = c.once(t, client.AnyBroker{}, req)
 	}
 	if code != 0 {
 		resp, code = c.call(t, p, req)
@@ -73,10 +74,10 @@ func (c *Client) Poll(t *task.T, p Partition, from int64, wait time.Duration) (p
 // a different partition (the last argument), which succeeds only at an up-to-date coordinator. It then fetches
 // p's offset from that same broker.
 func (c *Client) StableOffset(t *task.T, group string, p, other Partition) (offset int64, ok bool) {
-	if _, code := c.call(t, groupCoordinator(group), wire.Commit(7, group, other.Topic.Name, 0, other.Index)); code != 0 {
+	if _, code := c.call(t, client.GroupCoordinator(group), wire.Commit(7, group, other.Topic.Name, 0, other.Index)); code != 0 {
 		return -1, false
 	}
-	resp, code := c.call(t, broker(c.lastAddr), wire.OffsetFetch(7, group, p.Topic.Name, p.Index, true))
+	resp, code := c.call(t, client.Broker(c.lastAddr), wire.OffsetFetch(7, group, p.Topic.Name, p.Index, true))
 	if code != 0 {
 		return -1, false
 	}
@@ -85,7 +86,7 @@ func (c *Client) StableOffset(t *task.T, group string, p, other Partition) (offs
 
 // Describe returns the coordinator's state of a transactional id.
 func (c *Client) Describe(t *task.T, id string) (s transaction.State, ok bool) {
-	resp, code := c.call(t, txnCoordinator(id), &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}})
+	resp, code := c.call(t, client.TxnCoordinator(id), &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}})
 	if code != 0 {
 		return s, code == kerr.TransactionalIDNotFound.Code
 	}

@@ -8,6 +8,7 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/transaction"
 	"seedlog/clock/task"
+	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/wire"
 )
 
@@ -55,7 +56,7 @@ func (p *Producer) repeatCommit(t *task.T) *Refusal {
 	}
 
 	then := wire.Producer{TxnID: p.TxnID, ID: x.ProducerID, Epoch: x.Epoch}
-	_, code := p.call(t, txnCoordinator(p.TxnID), then.End(p.Version(0, 4), true))
+	_, code := p.call(t, client.TxnCoordinator(p.TxnID), then.End(p.Version(0, 4), true))
 	switch kerr.ErrorForCode(code) {
 	case nil:
 		p.Probe("txn-commit-repeated")
