@@ -68,20 +68,20 @@ func (r *Recorder) checkAssignment(m *Member, share []byte) bool {
 }
 
 // checkOwner checks that a partition has at most one owner in each generation (invariant I25).
-func (r *Recorder) checkOwner(m *Member, o owned) {
+func (r *Recorder) checkOwner(m *Member, p Partition) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.owners == nil {
 		r.owners = make(map[string]string)
 	}
-	key, ok := r.generationKey(m, fmt.Sprintf("%s-%d", o.topic.Name, o.index))
+	key, ok := r.generationKey(m, p.String())
 	if !ok {
 		return
 	}
 	// A restarted static member keeps its assignment under a new member id, so compare client names.
 	if other, ok := r.owners[key]; ok && other != m.Name {
-		r.verdict.Failf(checker.OneOwnerPerPartition, m.Group, "%s-%d is owned by %s and by %s in generation %d",
-			o.topic.Name, o.index, other, m.Name, m.self.Generation)
+		r.verdict.Failf(checker.OneOwnerPerPartition, m.Group, "%v is owned by %s and by %s in generation %d",
+			p, other, m.Name, m.self.Generation)
 	}
 	r.owners[key] = m.Name
 }

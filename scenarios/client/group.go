@@ -17,6 +17,9 @@ import (
 // Member is a member of a classic consumer group. It joins, heartbeats, fetches its committed offsets and
 // commits higher ones. As the group's leader it assigns partitions round-robin. Now and then it leaves and
 // rejoins.
+//
+// Its subscriptions and assignments are not in the format of [Membership], because a coordinator must also pass on bytes
+// that it cannot decode.
 type Member struct {
 	Env
 	Group          string
@@ -40,9 +43,8 @@ type joined struct {
 }
 
 type owned struct {
-	topic *Topic
-	index int32
-	next  int64
+	Partition
+	next int64
 }
 
 // Run acts as a member of the group until m.Commits reaches 0, the fault phase ends, or the task stops.
@@ -107,15 +109,13 @@ func (m *Member) join(t *task.T) (members []kmsg.JoinGroupResponseMember, ok boo
 	m.era = m.Rec.currentEra(m.Group)
 	asked := m.Rec.Now()
 	r, ok := m.await(t, req).(*kmsg.JoinGroupResponse)
-	if ok && r.ErrorCode == kerr.MemberIDRequired.Code {
-		m.self.ID = r.MemberID
+	if !ok {
 		return nil, false
 	}
-	if !ok || !m.succeeded(t, r.ErrorCode) {
+	m.self.Adopt(r)
+	if !m.succeeded(t, r.ErrorCode) {
 		return nil, false
 	}
-	m.self.ID = r.MemberID
-	m.self.Generation = r.Generation
 	m.Rec.Count(checker.Generations, 1)
 	if m.self.Generation < m.highest.generation &&
 		(m.Rec.coordinates(m.Group, m.link.Addr) || !m.Rec.Excuse(checker.Generations, checker.ReplacedLeader)) {
@@ -134,7 +134,7 @@ func (m *Member) join(t *task.T) (members []kmsg.JoinGroupResponseMember, ok boo
 // longer accepts it.
 func (m *Member) succeeded(t *task.T, code int16) bool {
 	switch kerr.ErrorForCode(code) {
-	case nil, kerr.IllegalGeneration, kerr.RebalanceInProgress:
+	case nil, kerr.MemberIDRequired, kerr.IllegalGeneration, kerr.RebalanceInProgress:
 	case kerr.UnknownMemberID, kerr.FencedInstanceID:
 		m.self.ID = ""
 	case kerr.NotCoordinator, kerr.CoordinatorNotAvailable:
@@ -180,9 +180,9 @@ func (m *Member) sync(t *task.T, members []kmsg.JoinGroupResponseMember) bool {
 				m.Name, b, m.self.Generation)
 			return false
 		}
-		o := owned{topic: m.Topics[v>>32], index: int32(uint32(v))}
+		o := owned{Topic: m.Topics[v>>32], Index: int32(uint32(v))}
 		m.owned = append(m.owned, o)
-		m.Rec.checkOwner(m, o)
+		m.Rec.checkOwner(m, o.Partition)
 	}
 	return true
 }
@@ -199,9 +199,9 @@ func (m *Member) load(t *task.T) bool {
 	}
 	req := &kmsg.OffsetFetchRequest{Version: int16(1 + m.Rand.IntN(7)), Group: m.Group}
 	for _, o := range m.owned {
-		sameTopic := func(rt kmsg.OffsetFetchRequestTopic) bool { return rt.Topic == o.topic.Name }
-		rt := wire.Entry(&req.Topics, kmsg.OffsetFetchRequestTopic{Topic: o.topic.Name}, sameTopic)
-		rt.Partitions = append(rt.Partitions, o.index)
+		sameTopic := func(rt kmsg.OffsetFetchRequestTopic) bool { return rt.Topic == o.Topic.Name }
+		rt := wire.Entry(&req.Topics, kmsg.OffsetFetchRequestTopic{Topic: o.Topic.Name}, sameTopic)
+		rt.Partitions = append(rt.Partitions, o.Index)
 	}
 	r, ok := m.link.Ask(t, req)
 	if !ok || !m.succeeded(t, r.ErrorCode) {
@@ -214,7 +214,7 @@ func (m *Member) load(t *task.T) bool {
 				return false
 			}
 			for i := range m.owned {
-				if o := &m.owned[i]; o.topic.Name == rt.Topic && o.index == rp.Partition {
+				if o := &m.owned[i]; o.Topic.Name == rt.Topic && o.Index == rp.Partition {
 					o.next = max(rp.Offset, 0)
 					m.Rec.Offset(linear.OffsetOp{
 						Client: m.ID, Group: m.Group, Topic: rt.Topic, Partition: rp.Partition,
@@ -250,10 +250,10 @@ func (m *Member) commit(t *task.T) bool {
 		o := &moving[i]
 		o.next += int64(1 + m.Rand.IntN(9))
 		ops[i] = linear.OffsetOp{
-			Client: m.ID, Group: m.Group, Topic: o.topic.Name, Partition: o.index,
+			Client: m.ID, Group: m.Group, Topic: o.Topic.Name, Partition: o.Index,
 			Invoke: invoke, Commit: true, Offset: o.next, Unknown: true,
 		}
-		wire.AddCommit(req, o.topic.Name, o.index, o.next)
+		wire.AddCommit(req, o.Topic.Name, o.Index, o.next)
 	}
 	resp, ok := m.link.Ask(t, req)
 	if !ok {

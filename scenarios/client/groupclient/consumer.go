@@ -8,25 +8,24 @@ import (
 
 	"seedlog/checker"
 	"seedlog/clock/task"
-	"seedlog/scenarios/client/wire"
+	"seedlog/scenarios/client"
 )
 
 // runConsumer runs one member with the KIP-848 protocol.
 func (m *member) runConsumer(t *task.T) {
-	var assigned []partition
 	byRegex := m.OneIn(3)
 	slowness := 1 << m.Rand.IntN(5)
 	full := true
 	resubscribeOdds := 2 << m.Rand.IntN(6)
 	assignor := []*string{nil, new("uniform"), new("range")}[m.Rand.IntN(3)]
 	for alive := true; alive; alive = m.step(t) {
-		if revoking := len(m.owned) > len(assigned); m.commit(t) == unknown || (revoking && m.OneIn(2)) {
+		if revoking := len(m.Owned) > len(m.Assigned); m.commit(t) == unknown || (revoking && m.OneIn(2)) {
 			m.audit(t)
 		}
 		if m.Enough() || m.OneIn(slowness) {
-			m.keepOnly(assigned)
+			m.keepOnly(m.Assigned)
 		}
-		if m.instance == nil && m.rarely("resubscribe", resubscribeOdds) {
+		if m.Instance == nil && m.rarely("resubscribe", resubscribeOdds) {
 			m.resubscribe()
 			full = true
 		}
@@ -46,14 +45,9 @@ func (m *member) runConsumer(t *task.T) {
 		}
 		r := resp.(*kmsg.ConsumerGroupHeartbeatResponse)
 		m.sawEpoch(r.MemberEpoch)
-		m.epoch = r.MemberEpoch
 		full = false
-		if r.Assignment != nil {
-			assigned = nil
-			for _, topic := range r.Assignment.Topics {
-				assigned = append(assigned, m.g.resolve("", topic.TopicID, topic.Partitions)...)
-			}
-			m.take(assigned)
+		if m.ReadHeartbeat(r, m.g.partitions()) {
+			m.take()
 			m.fetchOffsets(t)
 		}
 	}
@@ -62,7 +56,7 @@ func (m *member) runConsumer(t *task.T) {
 	}
 	req := m.heartbeat(false, false)
 	req.MemberEpoch = -1
-	if m.instance != nil && m.OneIn(2) {
+	if m.Instance != nil && m.OneIn(2) {
 		req.MemberEpoch = -2
 	}
 	m.send(t, req)
@@ -72,17 +66,12 @@ func (m *member) runConsumer(t *task.T) {
 func (m *member) fetchOffsets(t *task.T) {
 	m.call(t, &kmsg.OffsetFetchRequest{
 		Version: m.Version(9, 10),
-		Groups:  []kmsg.OffsetFetchRequestGroup{{Group: m.key, MemberID: &m.id, MemberEpoch: m.epoch - m.Rand.Int32N(4)/3}},
+		Groups:  []kmsg.OffsetFetchRequestGroup{{Group: m.key, MemberID: &m.ID, MemberEpoch: m.Generation - m.Rand.Int32N(4)/3}},
 	})
 }
 
 func (m *member) heartbeat(full, byRegex bool) *kmsg.ConsumerGroupHeartbeatRequest {
-	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-	req.Version = m.Version(0, 1)
-	req.Group = m.key
-	req.MemberID = m.id
-	req.MemberEpoch = m.epoch
-	req.InstanceID = m.instance
+	req := m.ConsumerHeartbeat(m.Version(0, 1))
 	if full {
 		req.Version = 1
 		req.RebalanceTimeoutMillis = int32(2 * m.g.Session.Milliseconds())
@@ -95,19 +84,14 @@ func (m *member) heartbeat(full, byRegex bool) *kmsg.ConsumerGroupHeartbeatReque
 	} else if m.OneIn(3) {
 		return req
 	}
-	req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-	for _, p := range m.owned {
-		sameTopic := func(t kmsg.ConsumerGroupHeartbeatRequestTopic) bool { return t.TopicID == p.Topic.ID }
-		topic := wire.Entry(&req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: p.Topic.ID}, sameTopic)
-		topic.Partitions = append(topic.Partitions, p.Index)
-	}
+	m.ReportOwned(req, client.ByTopic)
 	return req
 }
 
 // audit sends ConsumerGroupDescribe to check that the coordinator, which may be a new one, knows the member's
 // latest epoch and the partitions that the member still owns.
 func (m *member) audit(t *task.T) {
-	for m.epoch > 0 && m.running(t) {
+	for m.Generation > 0 && m.running(t) {
 		resp, code := m.read(t, m.g.Topics[0], &kmsg.ConsumerGroupDescribeRequest{Version: m.Version(0, 1), Groups: []string{m.key}})
 		if code == unknown {
 			m.inDoubt = true
@@ -118,7 +102,7 @@ func (m *member) audit(t *task.T) {
 			g := resp.(*kmsg.ConsumerGroupDescribeResponse).Groups[0]
 			m.sawEpoch(g.Epoch)
 			for _, other := range g.Members {
-				if other.MemberID == m.id {
+				if other.MemberID == m.ID {
 					m.sawEpoch(other.MemberEpoch)
 					m.sawAssignment(other.Assignment)
 				}
@@ -136,5 +120,5 @@ func (m *member) expect(code int16, allowed ...*kerr.Error) {
 			return
 		}
 	}
-	m.Rec.Failf(checker.TimelyResponses, m.key, "member %s got the unexpected error %v", m.id, kerr.ErrorForCode(code))
+	m.Rec.Failf(checker.TimelyResponses, m.key, "member %s got the unexpected error %v", m.ID, kerr.ErrorForCode(code))
 }

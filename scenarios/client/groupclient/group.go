@@ -118,19 +118,12 @@ func (g *Group) addPartition(t *task.T, l *link) {
 	}
 }
 
-func (g *Group) partitions() (all []partition) {
-	for _, topic := range g.Topics {
-		for i := range topic.Partitions {
-			all = append(all, partition{Topic: topic, Index: i})
-		}
-	}
-	return all
-}
+func (g *Group) partitions() []partition { return client.PartitionsOf(g.Topics...) }
 
 // pending describes why the group has not converged, or returns "".
 func (g *Group) pending() string {
 	for _, m := range g.members {
-		if m.epoch == 0 {
+		if m.Generation == 0 {
 			return m.Name + " is not a member"
 		}
 	}
@@ -141,7 +134,7 @@ func (g *Group) pending() string {
 			if slices.Contains(m.topics, p.Topic.Name) {
 				want = 1
 			}
-			if slices.Contains(m.owned, p) {
+			if slices.Contains(m.Owned, p) {
 				owners++
 			}
 		}
@@ -150,13 +143,4 @@ func (g *Group) pending() string {
 		}
 	}
 	return ""
-}
-
-// resolve finds the topic with the given name or id, and returns its partitions with the given indexes.
-func (g *Group) resolve(name string, id [16]byte, indexes []int32) (ps []partition) {
-	topic := g.Topics[slices.IndexFunc(g.Topics, func(t *client.Topic) bool { return t.Name == name || t.ID == id })]
-	for _, i := range indexes {
-		ps = append(ps, partition{Topic: topic, Index: i})
-	}
-	return ps
 }

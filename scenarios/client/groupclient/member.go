@@ -9,19 +9,16 @@ import (
 	"seedlog/checker/groups"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/client/wire"
 )
 
-// member is one instance of a consumer, from its first join until it leaves, dies or is fenced.
+// member is one instance of a consumer, from its first join until it leaves, dies or is fenced. Its Generation is 0
+// before it has joined.
 type member struct {
 	*link
-	g        *Group
-	id       string
-	instance *string
-	topics   []string
-	epoch    int32 // the member epoch or classic generation; 0 before the member has joined
-	owned    []partition
-	leases   map[partition]*groups.Lease
+	client.Membership
+	g      *Group
+	topics []string
+	leases map[partition]*groups.Lease
 	// inDoubt is set after a request with an unknown outcome. Such a request lists what the member owned when it
 	// was sent. If it arrives late, the coordinator concludes that the member has released any partitions that it
 	// received since. The history therefore does not record the member as the owner of those partitions.
@@ -38,18 +35,18 @@ type member struct {
 func (g *Group) RunMember(t *task.T, e *client.Env) {
 	l := groupLink(e, g.History.Group)
 	defer l.Close()
-	m := &member{link: l, g: g}
+	m := &member{link: l, Group: l.key, g: g}
 	g.members = append(g.members, m)
 	m.resubscribe()
 	if m.OneIn(3) {
-		m.instance = &e.Name
+		m.Instance = &e.Name
 	}
 	maxSteps := 4 << m.Rand.IntN(5)
 	for life := 0; m.running(t); life++ {
 		if !m.connect(t) {
 			continue
 		}
-		m.id = ""
+		m.ID = ""
 		m.leases = map[partition]*groups.Lease{}
 		m.inDoubt = false
 		m.steps = 1 + m.Rand.IntN(maxSteps)
@@ -58,20 +55,17 @@ func (g *Group) RunMember(t *task.T, e *client.Env) {
 		case m.Rand.IntN(100) < g.ClassicPercent:
 			m.runClassic(t)
 		case g.streams:
-			m.id = fmt.Sprintf("%s-%d", e.Name, life)
+			m.ID = fmt.Sprintf("%s-%d", e.Name, life)
 			m.runThread(t)
 		default:
-			m.id = fmt.Sprintf("%s-%d", e.Name, life)
+			m.ID = fmt.Sprintf("%s-%d", e.Name, life)
 			m.runConsumer(t)
 		}
-		m.epoch = 0
-		m.owned = nil
+		m.Generation = 0
+		m.Owned = nil
+		m.Assigned = nil
 		m.sleep(t, 4*g.Interval)
 	}
-}
-
-func (m *member) self() wire.Member {
-	return wire.Member{Group: m.key, ID: m.id, Instance: m.instance, Generation: m.epoch}
 }
 
 func (m *member) running(t *task.T) bool { return !m.g.finished && !t.Stopping() }
@@ -108,14 +102,14 @@ func (m *member) send(t *task.T, req kmsg.Request) (kmsg.Response, int16) {
 	return resp, code
 }
 
-// take starts to consume assigned partitions.
-func (m *member) take(assigned []partition) {
-	for _, p := range assigned {
-		if !slices.Contains(m.owned, p) {
-			m.owned = append(m.owned, p)
+// take starts to consume the assigned partitions.
+func (m *member) take() {
+	for _, p := range m.Assigned {
+		if !slices.Contains(m.Owned, p) {
+			m.Owned = append(m.Owned, p)
 		}
 		if m.leases[p] == nil && !m.inDoubt {
-			m.leases[p] = &groups.Lease{Partition: p.String(), Member: m.id, From: int64(m.Rec.Stamp())}
+			m.leases[p] = &groups.Lease{Partition: p.String(), Member: m.ID, From: int64(m.Rec.Stamp())}
 			m.g.History.Leases = append(m.g.History.Leases, m.leases[p])
 		}
 	}
@@ -123,7 +117,7 @@ func (m *member) take(assigned []partition) {
 
 // keepOnly stops consuming the owned partitions that are not in the given list.
 func (m *member) keepOnly(assigned []partition) {
-	m.owned = slices.DeleteFunc(m.owned, func(p partition) bool {
+	m.Owned = slices.DeleteFunc(m.Owned, func(p partition) bool {
 		if slices.Contains(assigned, p) {
 			return false
 		}
@@ -134,12 +128,12 @@ func (m *member) keepOnly(assigned []partition) {
 
 // commit commits an offset for each owned partition. Success proves that the member was still in the group.
 func (m *member) commit(t *task.T) int16 {
-	if len(m.owned) == 0 {
+	if len(m.Owned) == 0 {
 		return 0
 	}
 	sent := int64(m.Rec.Stamp())
-	_, code := m.send(t, commitRequest(m.self(), m.Version(9, 10), sent, m.owned...))
-	for _, p := range m.owned {
+	_, code := m.send(t, commitRequest(m.Member, m.Version(9, 10), sent, m.Owned...))
+	for _, p := range m.Owned {
 		if lease := m.leases[p]; lease != nil && code == 0 {
 			m.observe(false, func() { lease.Until = sent })
 		}
@@ -148,21 +142,21 @@ func (m *member) commit(t *task.T) int16 {
 }
 
 // sawEpoch records a member epoch that the coordinator reported, for a later check that it is not below
-// m.epoch.
+// m.Generation.
 func (m *member) sawEpoch(later int32) {
-	read := groups.EpochRead{Member: m.id, Told: m.epoch, Later: later}
-	m.observe(later < m.epoch, func() { m.g.History.Epochs = append(m.g.History.Epochs, read) })
+	read := groups.EpochRead{Member: m.ID, Told: m.Generation, Later: later}
+	m.observe(later < m.Generation, func() { m.g.History.Epochs = append(m.g.History.Epochs, read) })
 }
 
 // sawAssignment records what the coordinator believes the member to hold.
 func (m *member) sawAssignment(a kmsg.Assignment) {
-	read := groups.AssignmentRead{Member: m.id}
+	read := groups.AssignmentRead{Member: m.ID}
 	for _, topic := range a.TopicPartitions {
-		for _, p := range m.g.resolve(topic.Topic, topic.TopicID, topic.Partitions) {
+		for _, p := range client.Resolve(m.g.partitions(), topic.Topic, topic.TopicID, topic.Partitions) {
 			read.Described = append(read.Described, p.String())
 		}
 	}
-	for _, p := range m.owned {
+	for _, p := range m.Owned {
 		if m.leases[p] != nil {
 			read.Owned = append(read.Owned, p.String())
 		}

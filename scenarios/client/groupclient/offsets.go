@@ -67,8 +67,7 @@ type session struct {
 	since   int64 // the event after which the current operation began
 	next    int64 // the last offset written
 
-	member  string // the member id, or "" while the group has no member
-	epoch   int32
+	member  wire.Member // an Outsider while the group has no member
 	classic bool
 	// protocolType is that of a classic member. A coordinator knows the subscriptions only of the type "consumer".
 	protocolType string
@@ -102,7 +101,10 @@ func (c *Committer) ReadAll(t *task.T, e *client.Env) {
 }
 
 func (c *Committer) open(e *client.Env, h *offsetHistory) *session {
-	return &session{link: groupLink(e, h.Group), txn: newLink(e, client.TxnCoordinator(h.Group)), c: c, history: h, since: int64(e.Rec.Now())}
+	return &session{
+		link: groupLink(e, h.Group), txn: newLink(e, client.TxnCoordinator(h.Group)),
+		c: c, history: h, since: int64(e.Rec.Now()), member: wire.Outsider(h.Group),
+	}
 }
 
 func (c *Committer) reread(t *task.T, e *client.Env, h *offsetHistory) {
@@ -133,7 +135,7 @@ func (s *session) run(t *task.T) bool {
 		s.observe(t)
 	}
 	s.record(groups.Unsubscribe, 0)
-	s.member = ""
+	s.member = wire.Outsider(s.key)
 	return s.endTxn(t)
 }
 
@@ -161,11 +163,11 @@ func (s *session) observe(t *task.T) {
 	if !ok {
 		return
 	}
-	var probe kmsg.Request = s.heartbeat(s.epoch)
+	probe := s.heartbeat()
 	if s.classic { // use SyncGroup because, unlike Heartbeat, it fails while a coordinator loads
-		probe = s.self().Sync(0, "")
+		probe = s.member.Sync(0, "")
 	}
-	if s.member != "" && !s.succeeds(t, probe) {
+	if s.hasMember() && !s.succeeds(t, probe) {
 		s.record(groups.Unsubscribe, 0)
 	}
 	s.record(kind, offset)
@@ -173,9 +175,9 @@ func (s *session) observe(t *task.T) {
 
 func (s *session) commit(t *task.T) bool {
 	s.next++
-	req := commitRequest(s.self(), 9, s.next, partition{Topic: s.c.Topic})
+	req := commitRequest(s.member, 9, s.next, partition{Topic: s.c.Topic})
 	kind := groups.Commit
-	if (s.member == "" || s.classic) && !s.OneIn(3) {
+	if (!s.hasMember() || s.classic) && !s.OneIn(3) {
 		req.Version = s.Version(2, 4)
 		req.RetentionTimeMillis = s.Rand.Int64N(s.c.Pause.Milliseconds())
 		kind = groups.CommitExpiring
@@ -205,24 +207,20 @@ func (s *session) delete(t *task.T) bool {
 	return false
 }
 
-func (s *session) heartbeat(epoch int32) *kmsg.ConsumerGroupHeartbeatRequest {
-	return &kmsg.ConsumerGroupHeartbeatRequest{
-		Version: 1, Group: s.key, MemberID: s.member, MemberEpoch: epoch, RebalanceTimeoutMillis: 10_000,
-		SubscribedTopicNames: []string{s.c.Topic.Name}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
-	}
+func (s *session) heartbeat() kmsg.Request {
+	req := s.member.ConsumerHeartbeat(1)
+	req.RebalanceTimeoutMillis = 10_000
+	req.SubscribedTopicNames = []string{s.c.Topic.Name}
+	req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	return req
 }
 
-func (s *session) self() wire.Member {
-	if s.member == "" {
-		return wire.Outsider(s.key)
-	}
-	return wire.Member{Group: s.key, ID: s.member, Generation: s.epoch}
-}
+func (s *session) hasMember() bool { return s.member.ID != "" }
 
 // join adds a member with either protocol if the group has none. If the group has a classic member, that
 // member rejoins, and the next call of observe completes the rebalance.
 func (s *session) join(t *task.T) bool {
-	if s.member == "" {
+	if !s.hasMember() {
 		s.classic = s.OneIn(2)
 		s.protocolType = []string{"consumer", "consumer", "connect"}[s.Rand.IntN(3)]
 	} else if !s.classic {
@@ -231,30 +229,24 @@ func (s *session) join(t *task.T) bool {
 	var req kmsg.Request
 	if s.classic {
 		subscription := kmsg.ConsumerMemberMetadata{Topics: []string{s.c.Topic.Name}}
-		join := s.self().Join(s.Version(0, 3), 10*time.Second, 10*time.Second, subscription.AppendTo(nil), "roundrobin")
+		join := s.member.Join(s.Version(0, 3), 10*time.Second, 10*time.Second, subscription.AppendTo(nil), "roundrobin")
 		req = join
 		join.ProtocolType = s.protocolType
 	} else {
-		s.member = s.Name
-		req = s.heartbeat(0)
+		s.member = wire.Member{Group: s.key, ID: s.Name}
+		req = s.heartbeat()
 	}
 	resp, code := s.call(t, req)
-	switch r := resp.(type) {
-	case *kmsg.JoinGroupResponse:
-		s.member = r.MemberID
-		s.epoch = r.Generation
-	case *kmsg.ConsumerGroupHeartbeatResponse:
-		s.epoch = r.MemberEpoch
-	}
+	s.member.Adopt(resp)
 	return code == 0 && s.record(groups.Subscribe, 0)
 }
 
 func (s *session) leave(t *task.T) bool {
-	if s.member == "" {
+	if !s.hasMember() {
 		return true
 	}
-	req := s.self().Leave(0)
-	s.member = ""
+	req := s.member.Leave(0)
+	s.member = wire.Outsider(s.key)
 	return s.record(groups.Unsubscribe, 0) && s.succeeds(t, req)
 }
 

@@ -25,7 +25,7 @@ func (g *Group) restart(t *task.T, l *link) {
 	defer l.Close()
 	reports := g.dealState(l.Env)
 	for i, offsets := range reports {
-		th := &thread{member: &member{link: l, g: g, id: fmt.Sprint(l.key, "-", i)}, process: strconv.Itoa(i)}
+		th := &thread{member: &member{link: l, g: g, ID: fmt.Sprint(l.key, "-", i)}, process: strconv.Itoa(i)}
 		join := th.heartbeat(true)
 		join.TaskOffsets = offsets
 		if resp, code := l.call(t, join); code != 0 || resp.(*kmsg.StreamsGroupHeartbeatResponse).MemberEpoch != 1 {

@@ -21,7 +21,7 @@ func (g *Group) CreateStreams(t *task.T, e *client.Env) bool {
 	g.streams = true
 	g.repartitions = e.Rand.IntN(2) == 0
 	g.History.Group = "streams" + idSuffix
-	m := &thread{member: &member{link: groupLink(e, g.History.Group), g: g, id: "first"}}
+	m := &thread{member: &member{link: groupLink(e, g.History.Group), g: g, ID: "first"}}
 	defer m.Close()
 	for !t.Stopping() && !m.succeeds(t, commitRequest(wire.Outsider(m.key), 9, 0, partition{Topic: g.Topics[0]})) {
 		m.sleep(t, time.Second)
@@ -33,7 +33,7 @@ func (g *Group) CreateStreams(t *task.T, e *client.Env) bool {
 			break
 		}
 		if code == 0 && len(resp.(*kmsg.StreamsGroupHeartbeatResponse).ActiveTasks) > 0 {
-			m.epoch = -1
+			m.Generation = -1
 			m.call(t, m.heartbeat(false))
 			return true
 		}
@@ -42,12 +42,11 @@ func (g *Group) CreateStreams(t *task.T, e *client.Env) bool {
 	return false
 }
 
-// thread is a member of a streams group. It keeps its active tasks in member.owned, where each task is
+// thread is a member of a streams group. It keeps its active tasks in Owned, where each task is
 // represented by the partition that it reads.
 type thread struct {
 	*member
-	process  string
-	assigned []partition
+	process string
 	// standbys are the standby tasks that the thread runs, and assignedStandbys those assigned to it.
 	standbys, assignedStandbys []partition
 	// delayed is a commit request that commitLate has prepared but not sent yet.
@@ -64,15 +63,15 @@ func (m *member) runThread(t *task.T) {
 			th.audit(t)
 		}
 		if m.Enough() || m.OneIn(slowness) {
-			m.keepOnly(th.assigned)
+			m.keepOnly(th.Assigned)
 			th.standbys = th.assignedStandbys
 		}
-		switch resp, code := m.send(t, th.heartbeat(m.epoch == 0 || m.inDoubt || !m.OneIn(3))); {
+		switch resp, code := m.send(t, th.heartbeat(m.Generation == 0 || m.inDoubt || !m.OneIn(3))); {
 		case code == 0:
 			th.receive(resp.(*kmsg.StreamsGroupHeartbeatResponse))
 		case code == unknown:
 			th.audit(t)
-		case code == kerr.InvalidRequest.Code && m.epoch > 0:
+		case code == kerr.InvalidRequest.Code && m.Generation > 0:
 			// A new coordinator with lagging metadata rejects a reported task whose partition it does not know yet.
 			return
 		default:
@@ -81,9 +80,9 @@ func (m *member) runThread(t *task.T) {
 			return
 		}
 	}
-	m.epoch = -1
-	if m.instance != nil && m.OneIn(2) {
-		m.epoch = -2
+	m.Generation = -1
+	if m.Instance != nil && m.OneIn(2) {
+		m.Generation = -2
 	}
 	if !m.OneIn(5) {
 		m.send(t, th.heartbeat(false))
@@ -92,12 +91,12 @@ func (m *member) runThread(t *task.T) {
 
 func (th *thread) receive(r *kmsg.StreamsGroupHeartbeatResponse) {
 	th.sawEpoch(r.MemberEpoch)
-	th.epoch = r.MemberEpoch
+	th.Generation = r.MemberEpoch
 	if r.ActiveTasks != nil {
-		th.assigned = th.partitionsOf(r.ActiveTasks)
+		th.Assigned = th.partitionsOf(r.ActiveTasks)
 		th.assignedStandbys = th.partitionsOf(r.StandbyTasks)
-		th.take(th.assigned)
-		th.standbys = slices.DeleteFunc(slices.Clone(th.standbys), func(p partition) bool { return slices.Contains(th.assigned, p) })
+		th.take()
+		th.standbys = slices.DeleteFunc(slices.Clone(th.standbys), func(p partition) bool { return slices.Contains(th.Assigned, p) })
 	}
 }
 
@@ -106,9 +105,9 @@ func (th *thread) receive(r *kmsg.StreamsGroupHeartbeatResponse) {
 // network.
 func (th *thread) commitLate(t *task.T) {
 	switch {
-	case th.delayed == nil && len(th.owned) > 0:
-		th.delayed = commitRequest(wire.Member{Group: th.key, ID: th.id, Generation: th.epoch}, 9, 0, th.Pick(th.owned...))
-	case th.delayed != nil && th.delayed.Generation != th.epoch:
+	case th.delayed == nil && len(th.Owned) > 0:
+		th.delayed = commitRequest(wire.Member{Group: th.key, ID: th.ID, Generation: th.Generation}, 9, 0, th.Pick(th.Owned...))
+	case th.delayed != nil && th.delayed.Generation != th.Generation:
 		th.call(t, th.delayed)
 		th.delayed = nil
 	}
@@ -118,15 +117,15 @@ func (th *thread) heartbeat(withTasks bool) *kmsg.StreamsGroupHeartbeatRequest {
 	req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	req.Version = th.Version(0, 1)
 	req.Group = th.key
-	req.MemberID = th.id
-	req.MemberEpoch = th.epoch
-	req.InstanceID = th.instance
+	req.MemberID = th.ID
+	req.MemberEpoch = th.Generation
+	req.InstanceID = th.Instance
 	if withTasks {
-		req.ActiveTasks = th.tasksOf(th.owned)
+		req.ActiveTasks = th.tasksOf(th.Owned)
 		req.StandbyTasks = th.tasksOf(th.standbys)
 		req.WarmupTasks = []kmsg.TaskIDs{}
 	}
-	if th.epoch != 0 {
+	if th.Generation != 0 {
 		return req
 	}
 	req.RebalanceTimeoutMillis = int32(2 * th.g.Session.Milliseconds())
@@ -172,7 +171,7 @@ func (th *thread) partitionsOf(tasks []kmsg.TaskIDs) (partitions []partition) {
 
 // audit checks that the coordinator, which may be a new one, has the epoch that the thread received.
 func (th *thread) audit(t *task.T) {
-	if th.epoch <= 0 {
+	if th.Generation <= 0 {
 		return
 	}
 	resp, code := th.read(t, th.g.Topics[0], &kmsg.StreamsGroupDescribeRequest{Version: th.Version(0, 1), Groups: []string{th.key}})
@@ -181,7 +180,7 @@ func (th *thread) audit(t *task.T) {
 	}
 	g := resp.(*kmsg.StreamsGroupDescribeResponse).Groups[0]
 	th.sawEpoch(g.Epoch)
-	if i := slices.IndexFunc(g.Members, func(m kmsg.StreamsGroupDescribeResponseGroupMember) bool { return m.MemberID == th.id }); i >= 0 {
+	if i := slices.IndexFunc(g.Members, func(m kmsg.StreamsGroupDescribeResponseGroupMember) bool { return m.MemberID == th.ID }); i >= 0 {
 		th.sawEpoch(g.Members[i].MemberEpoch)
 	}
 }

@@ -16,24 +16,16 @@ import (
 // Member is a consumer in a group. All members subscribe to the topics of the same Partitions.
 type Member struct {
 	*Client
-	Group      string
+	client.Membership
 	Partitions []Partition
 	Session    time.Duration
 	// ConsumerProtocol selects the protocol of KIP-848 instead of the classic one.
 	ConsumerProtocol bool
 
-	id string
-	// generation is the member epoch in the consumer protocol.
-	generation int32
-	// target is the last assignment, which arrived on the connection joinedOn. The application works on owned.
-	target, owned []Partition
-	joinedOn      *client.Conn
-	// known is set if the coordinator has answered the last heartbeat, and so knows the subscription and owned.
+	// joinedOn is the connection on which the last assignment arrived.
+	joinedOn *client.Conn
+	// known is set if the coordinator has answered the last heartbeat, and so knows the subscription and the owned partitions.
 	known bool
-}
-
-func (m *Member) self() wire.Member {
-	return wire.Member{Group: m.Group, ID: m.id, Generation: m.generation}
 }
 
 func (m *Member) topics() (names []string) {
@@ -45,62 +37,37 @@ func (m *Member) topics() (names []string) {
 	return names
 }
 
-// assign adds partitions of the topic with the given name or ID to m.target.
-func (m *Member) assign(name string, id [16]byte, indexes []int32) {
-	i := slices.IndexFunc(m.Partitions, func(p Partition) bool { return p.Topic.Name == name || p.Topic.ID == id })
-	for _, index := range indexes {
-		m.target = append(m.target, Partition{Topic: m.Partitions[i].Topic, Index: index})
-	}
-}
-
 // Join makes one attempt to join the group, and returns the assignment. The application must have stopped working on
 // its former partitions.
 func (m *Member) Join(t *task.T) (assigned []Partition, ok bool) {
 	if m.ConsumerProtocol {
-		m.known = m.known && slices.Equal(m.owned, m.target)
-		m.owned = m.target
+		m.known = m.known && slices.Equal(m.Owned, m.Assigned)
+		m.Owned = m.Assigned
 		ok = m.Heartbeat(t) && m.known
 	} else {
 		ok = m.joinClassic(t)
 	}
 	m.joinedOn = m.answered
-	return m.target, ok
+	return m.Assigned, ok
 }
 
 func (m *Member) joinClassic(t *task.T) bool {
-	subscription := kmsg.ConsumerMemberMetadata{Topics: m.topics()}
-	resp, r := m.send(t, m.self().Join(0, m.Session, m.Session, subscription.AppendTo(nil), "roundrobin"))
-	joined, _ := resp.(*kmsg.JoinGroupResponse)
-	if r == rejoin && m.code == kerr.MemberIDRequired.Code {
-		m.id = joined.MemberID
-	}
+	resp, r := m.send(t, m.Member.Join(0, m.Session, m.Session, m.Subscription(0, m.topics()...), "roundrobin"))
+	m.Adopt(resp)
 	if r != succeed {
 		return false
 	}
-	m.id = joined.MemberID
-	m.generation = joined.Generation
-	sync := m.self().Sync(0, *joined.Protocol)
-	for i, member := range joined.Members {
-		var share kmsg.ConsumerMemberAssignment
-		for k := i; k < len(m.Partitions); k += len(joined.Members) {
-			p := m.Partitions[k]
-			sameTopic := func(x kmsg.ConsumerMemberAssignmentTopic) bool { return x.Topic == p.Topic.Name }
-			topic := wire.Entry(&share.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: p.Topic.Name}, sameTopic)
-			topic.Partitions = append(topic.Partitions, p.Index)
-		}
-		wire.AddAssignment(sync, member.MemberID, share.AppendTo(nil))
+	joined := resp.(*kmsg.JoinGroupResponse)
+	sync := m.Sync(0, *joined.Protocol)
+	if _, err := client.Assign(sync, joined.Members, m.Partitions, client.ByTopic); err != nil {
+		m.die(kmsg.JoinGroup, kerr.CorruptMessage.Code)
 	}
 	resp, r = m.send(t, sync)
 	if r != succeed {
 		return false
 	}
-	var own kmsg.ConsumerMemberAssignment
-	if own.ReadFrom(resp.(*kmsg.SyncGroupResponse).MemberAssignment) != nil {
+	if m.ReadAssignment(resp.(*kmsg.SyncGroupResponse).MemberAssignment, m.Partitions) != nil {
 		m.die(kmsg.SyncGroup, kerr.CorruptMessage.Code)
-	}
-	m.target = nil
-	for _, topic := range own.Topics {
-		m.assign(topic.Topic, [16]byte{}, topic.Partitions)
 	}
 	return m.Alive()
 }
@@ -108,7 +75,7 @@ func (m *Member) joinClassic(t *task.T) bool {
 func (m *Member) send(t *task.T, req kmsg.Request) (kmsg.Response, reaction) {
 	resp, r := m.try(t, client.GroupCoordinator(m.Group), req)
 	if m.code == kerr.UnknownMemberID.Code {
-		m.id = ""
+		m.ID = ""
 	}
 	return resp, r
 }
@@ -116,49 +83,40 @@ func (m *Member) send(t *task.T, req kmsg.Request) (kmsg.Response, reaction) {
 // Heartbeat sends a heartbeat, and returns false if the member must call Join again or has failed.
 func (m *Member) Heartbeat(t *task.T) bool {
 	if !m.ConsumerProtocol {
-		_, r := m.send(t, m.self().Heartbeat(0))
+		_, r := m.send(t, m.Member.Heartbeat(0))
 		return r != rejoin && r != fatal
 	}
-	m.id = m.Name
-	req := &kmsg.ConsumerGroupHeartbeatRequest{Group: m.Group, MemberID: m.id, MemberEpoch: m.generation, RebalanceTimeoutMillis: -1}
+	m.ID = m.Name
+	req := m.ConsumerHeartbeat(0)
 	if !m.known {
 		req.RebalanceTimeoutMillis = int32(m.Session.Milliseconds())
 		req.SubscribedTopicNames = m.topics()
-		req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-		for _, p := range m.owned {
-			req.Topics = append(req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: p.Topic.ID, Partitions: []int32{p.Index}})
-		}
+		m.ReportOwned(req, client.Singly)
 	}
 	resp, r := m.send(t, req)
 	m.known = r == succeed
 	if r == rejoin {
-		m.generation = 0
-		m.target = nil
-	} else if beat, _ := resp.(*kmsg.ConsumerGroupHeartbeatResponse); m.known {
-		m.generation = beat.MemberEpoch
-		if beat.Assignment != nil {
-			m.target = nil
-			for _, topic := range beat.Assignment.Topics {
-				m.assign("", topic.TopicID, topic.Partitions)
-			}
-		}
+		m.Generation = 0
+		m.Assigned = nil
+	} else if m.known {
+		m.ReadHeartbeat(resp.(*kmsg.ConsumerGroupHeartbeatResponse), m.Partitions)
 	}
-	return r != rejoin && r != fatal && slices.Equal(m.owned, m.target)
+	return r != rejoin && r != fatal && slices.Equal(m.Owned, m.Assigned)
 }
 
 // Resume returns the committed position in a partition that Join has just assigned.
 func (m *Member) Resume(t *task.T, p Partition) (at *Cursor, ok bool) {
 	at, ok = m.Committed(t, m.Group, p)
 	if ok && m.answered == m.joinedOn {
-		m.History.ops[len(m.History.ops)-1].Generation = m.generation // Committed has just recorded this operation
+		m.History.ops[len(m.History.ops)-1].Generation = m.Generation // Committed has just recorded this operation
 	}
 	return at, ok
 }
 
 // Commit commits the cursor's offset for the member's group, and reports whether the commit succeeded.
 func (m *Member) Commit(t *task.T, at *Cursor) bool {
-	op := m.begin(contract.Op{Kind: contract.Commit, Group: m.Group, Partition: at.String(), Offset: at.Offset, Generation: max(0, m.generation)})
-	req := m.self().Commit(0, at.Topic.Name, at.Offset, at.Index)
+	op := m.begin(contract.Op{Kind: contract.Commit, Group: m.Group, Partition: at.String(), Offset: at.Offset, Generation: max(0, m.Generation)})
+	req := m.Member.Commit(0, at.Topic.Name, at.Offset, at.Index)
 	req.Topics[0].Partitions[0].LeaderEpoch = at.epoch
 	_, r := m.call(t, client.GroupCoordinator(m.Group), req)
 	return m.endCommit(op, r == succeed)
@@ -166,7 +124,7 @@ func (m *Member) Commit(t *task.T, at *Cursor) bool {
 
 // CommitOffset commits a position for a consumer that assigns its partitions itself.
 func (c *Client) CommitOffset(t *task.T, group string, at *Cursor) bool {
-	return (&Member{Client: c, Group: group, generation: -1}).Commit(t, at)
+	return (&Member{Client: c, Group: group, Generation: -1}).Commit(t, at)
 }
 
 func (c *Client) endCommit(op *contract.Op, ok bool) bool {

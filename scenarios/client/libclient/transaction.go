@@ -61,18 +61,18 @@ func (p *Producer) addPartition(t *task.T, to Partition) bool {
 
 // SendOffset adds the offset of a consumer that assigns its partitions itself. See SendMemberOffset.
 func (p *Producer) SendOffset(t *task.T, group string, of Partition, offset int64) bool {
-	return p.SendMemberOffset(t, &Member{Group: group, generation: -1}, of, offset)
+	return p.SendMemberOffset(t, &Member{Group: group, Generation: -1}, of, offset)
 }
 
 // SendMemberOffset adds an offset to the transaction, with the member's ID and generation (KIP-447). It returns false
 // if the transaction must be aborted.
 func (p *Producer) SendMemberOffset(t *task.T, m *Member, of Partition, offset int64) bool {
 	group := m.Group
-	op := p.begin(contract.Op{Kind: contract.Commit, Group: group, Partition: of.String(), Offset: offset, Txn: p.txn.name, Generation: max(0, m.generation)})
+	op := p.begin(contract.Op{Kind: contract.Commit, Group: group, Partition: of.String(), Offset: offset, Txn: p.txn.name, Generation: max(0, m.Generation)})
 	if p.Library.protocol1 {
 		p.extend(t, client.TxnCoordinator(p.TransactionalID), p.identity.AddOffsets(0, group))
 	}
-	return p.endCommit(op, p.extend(t, client.GroupCoordinator(group), p.identity.Commit(0, m.self(), of.Topic.Name, [16]byte{}, offset, of.Index)))
+	return p.endCommit(op, p.extend(t, client.GroupCoordinator(group), p.identity.Commit(0, m.Member, of.Topic.Name, [16]byte{}, offset, of.Index)))
 }
 
 // Commit flushes and commits the transaction. If that fails, the application must call Abort.

@@ -3,10 +3,11 @@ package wire
 import (
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Member is a consumer's place in a group, and builds the requests of the classic protocol that carry it.
+// Member is a consumer's place in a group, and builds the requests that carry it.
 type Member struct {
 	Group, ID string
 	// Instance is the group.instance.id of a static member, or nil.
@@ -30,6 +31,24 @@ func (m Member) Join(version int16, session, rebalance time.Duration, metadata [
 	return req
 }
 
+// Adopt takes the member ID and generation from a response to Join, or the member epoch from one to ConsumerHeartbeat.
+// It ignores errors, except that MEMBER_ID_REQUIRED has the ID with which to join again.
+func (m *Member) Adopt(resp kmsg.Response) {
+	switch r := resp.(type) {
+	case *kmsg.JoinGroupResponse:
+		switch r.ErrorCode {
+		case 0:
+			m.ID, m.Generation = r.MemberID, r.Generation
+		case kerr.MemberIDRequired.Code:
+			m.ID = r.MemberID
+		}
+	case *kmsg.ConsumerGroupHeartbeatResponse:
+		if r.ErrorCode == 0 {
+			m.Generation = r.MemberEpoch
+		}
+	}
+}
+
 // Sync asks for the member's assignment. The group's leader adds those of all members with [AddAssignment].
 func (m Member) Sync(version int16, protocol string) *kmsg.SyncGroupRequest {
 	return &kmsg.SyncGroupRequest{
@@ -46,6 +65,13 @@ func AddAssignment(req *kmsg.SyncGroupRequest, member string, assignment []byte)
 // Heartbeat renews the member's session.
 func (m Member) Heartbeat(version int16) *kmsg.HeartbeatRequest {
 	return &kmsg.HeartbeatRequest{Version: version, Group: m.Group, MemberID: m.ID, InstanceID: m.Instance, Generation: m.Generation}
+}
+
+// ConsumerHeartbeat returns a heartbeat of the consumer protocol that reports no change.
+func (m Member) ConsumerHeartbeat(version int16) *kmsg.ConsumerGroupHeartbeatRequest {
+	return &kmsg.ConsumerGroupHeartbeatRequest{
+		Version: version, Group: m.Group, MemberID: m.ID, InstanceID: m.Instance, MemberEpoch: m.Generation, RebalanceTimeoutMillis: -1,
+	}
 }
 
 // Leave removes the member from its group.
