@@ -184,7 +184,7 @@ func (c *Trimmer) Run(t *task.T) {
 		index := c.Rand.Int32N(topic.Partitions)
 		chosen := int64(-1)
 		if c.Choose != nil {
-			chosen = c.Choose(routeKey(topic, index))
+			chosen = c.Choose(Partition{topic, index}.String())
 			if chosen < 0 {
 				continue
 			}

@@ -43,8 +43,7 @@ type Consumer struct {
 const noEpoch = -2
 
 type position struct {
-	topic       *Topic
-	index       int32
+	Partition
 	log         int
 	next        int64
 	seek        bool
@@ -74,13 +73,11 @@ type position struct {
 // Run polls until c.Polls reaches 0, the fault phase ends, or the task stops. With c.ToEnd, it instead polls
 // until it has read every partition to its end or the task stops.
 func (c *Consumer) Run(t *task.T) {
-	for _, topic := range c.Topics {
-		for i := range topic.Partitions {
-			c.positions = append(c.positions, &position{
-				topic: topic, index: i, log: c.partition(topic, i),
-				sent: -1, sessionHigh: -1, unset: true, epoch: -1, lastEpoch: -1, checked: -1,
-			})
-		}
+	for _, part := range PartitionsOf(c.Topics...) {
+		c.positions = append(c.positions, &position{
+			Partition: part, log: c.partition(part.Topic, part.Index),
+			sent: -1, sessionHigh: -1, unset: true, epoch: -1, lastEpoch: -1, checked: -1,
+		})
 	}
 	for !t.Stopping() && !c.done() {
 		src := c.choose(t)
@@ -161,7 +158,7 @@ func (c *Consumer) poll(t *task.T, src *source) error {
 // locate requests the log's bounds, and moves the position to the start or to a random offset.
 func (c *Consumer) locate(t *task.T, src *source, p *position) error {
 	losses := c.Rec.PowerLosses()
-	start, end, err := Bounds(t, &c.Env, src.Conn, p.topic, p.index)
+	start, end, err := Bounds(t, &c.Env, src.Conn, p.Topic, p.Index)
 	if err != nil || start < 0 {
 		p.unset = true
 		if err == nil {
@@ -205,7 +202,7 @@ func (c *Consumer) request(src *source) *kmsg.FetchRequest {
 			continue
 		}
 		p.fetchOffset = p.next
-		leader, epoch := c.Leader(p.topic, p.index)
+		leader, epoch := c.Leader(p.Topic, p.Index)
 		if c.Unfenced {
 			epoch = -1
 		}
@@ -217,7 +214,7 @@ func (c *Consumer) request(src *source) *kmsg.FetchRequest {
 		if leader == src.Addr && !c.Unfenced {
 			p.ledIn = epoch
 		}
-		part := wire.AddFetch(req, p.topic.Name, p.topic.ID, p.index, p.next)
+		part := wire.AddFetch(req, p.Topic.Name, p.Topic.ID, p.Index, p.next)
 		part.PartitionMaxBytes = c.MaxBytes
 		part.CurrentLeaderEpoch = epoch
 		if c.Routes != nil && !c.Unfenced {
@@ -310,12 +307,12 @@ func (c *Consumer) checkEmptyResponse(p *position) {
 		c.Rec.Unless(p.log, p.sessionHigh, checker.FetchesComplete, format, c.ID, p.fetchOffset, p.sessionHigh)
 		return
 	}
-	c.Rec.Failf(checker.FetchesComplete, routeKey(p.topic, p.index), format, c.ID, p.fetchOffset, p.sessionHigh)
+	c.Rec.Failf(checker.FetchesComplete, p.String(), format, c.ID, p.fetchOffset, p.sessionHigh)
 }
 
 func (c *Consumer) find(name string, id [16]byte, index int32) *position {
 	for _, p := range c.positions {
-		if p.index == index && ((name != "" && p.topic.Name == name) || (name == "" && p.topic.ID == id)) {
+		if p.Is(name, id, index) {
 			return p
 		}
 	}
@@ -327,7 +324,7 @@ func (c *Consumer) atEnd(p *position) bool { return p.read && p.next >= max(p.hi
 
 // handlePartition processes one partition of a Fetch response.
 func (c *Consumer) handlePartition(t *task.T, src *source, p *position, r *kmsg.FetchResponseTopicPartition) error {
-	where := routeKey(p.topic, p.index)
+	where := p.String()
 	switch {
 	case r.ErrorCode == kerr.OffsetOutOfRange.Code && p.preferred != "":
 		p.preferred, p.sent = "", -1 // the follower may lag, so return to the leader
@@ -340,7 +337,7 @@ func (c *Consumer) handlePartition(t *task.T, src *source, p *position, r *kmsg.
 		p.sent = -1
 		p.preferred = ""
 		c.Rec.Note(c.ID, "%s for offset %d of %s", name(r.ErrorCode), p.fetchOffset, where)
-		c.refused(Partition{p.topic, p.index}, r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch)
+		c.refused(p.Partition, r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch)
 		c.pause(t)
 		return nil
 	case c.Routes != nil && r.DivergingEpoch.EndOffset >= 0:
@@ -361,7 +358,7 @@ func (c *Consumer) handlePartition(t *task.T, src *source, p *position, r *kmsg.
 	returned := c.Rec.Stamp()
 	c.Rec.Poll(history.Poll{
 		Client: c.ID, Partition: p.log, Invoke: c.invoked, Return: returned, From: p.fetchOffset, HighWatermark: r.HighWatermark,
-		LogStart: start, Records: seen, Next: next, Seek: p.seek, Synced: p.topic.Synced,
+		LogStart: start, Records: seen, Next: next, Seek: p.seek, Synced: p.Topic.Synced,
 		LeaderEpoch: c.epochOf(p), Follower: p.ledIn != p.epoch, Node: src.Addr,
 	})
 	p.seek = false
@@ -405,7 +402,7 @@ func seenFrom(b []byte, from int64) (out []history.Seen, next int64, epoch int32
 func (c *Consumer) outOfRange(t *task.T, src *source, p *position) error {
 	asked := c.invoked
 	from := p.fetchOffset
-	start, end, err := Bounds(t, &c.Env, src.Conn, p.topic, p.index)
+	start, end, err := Bounds(t, &c.Env, src.Conn, p.Topic, p.Index)
 	if err != nil || start < 0 {
 		return err
 	}

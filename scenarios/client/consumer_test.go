@@ -14,7 +14,7 @@ func TestAnOldLeaderRespondsAsAFollowerInTheNextEpoch(t *testing.T) {
 	routes := &Routes{topics: []*Topic{topic}, brokers: []brokerAddr{{1, "a"}, {2, "b"}}, leaders: map[string]leaderAndEpoch{"t-0": {1, 4}}}
 	c := &Consumer{Env: Env{Routes: routes, Rand: rand.New(rand.NewPCG(1, 1))}, Version: 12}
 	old := c.source("a")
-	p := &position{topic: topic, from: old, sent: -1, ledIn: noEpoch}
+	p := &position{Topic: topic, from: old, sent: -1, ledIn: noEpoch}
 	c.positions = []*position{p}
 	c.request(old)
 	if p.ledIn != 4 || c.epochOf(p) != 4 {

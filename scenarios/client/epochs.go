@@ -34,7 +34,7 @@ func (c *Consumer) queryEpochs(t *task.T, src *source, p *position, losses int, 
 		return nil
 	}
 	epoch := c.Rand.Int32N(int32(c.Rec.Boots()) + 1)
-	r, err := epochEnds(t, &c.Env, src.Conn, p.topic, p.index, -1, epoch, epoch+1)
+	r, err := epochEnds(t, &c.Env, src.Conn, p.Topic, p.Index, -1, epoch, epoch+1)
 	if err != nil || len(r) != 2 || r[0].ErrorCode != 0 || r[1].ErrorCode != 0 || r[0].LeaderEpoch < 0 {
 		return err
 	}

@@ -2,6 +2,9 @@ package client
 
 import (
 	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/scenarios/client/wire"
 )
@@ -12,7 +15,7 @@ type Partition struct {
 	Index int32
 }
 
-func (p Partition) String() string { return routeKey(p.Topic, p.Index) }
+func (p Partition) String() string { return p.Topic.Name + "-" + strconv.Itoa(int(p.Index)) }
 
 // isNamed reports whether a response means t. Depending on its version, a response has either a topic's name or its ID.
 func (t *Topic) isNamed(name string, id [16]byte) bool {
@@ -20,6 +23,23 @@ func (t *Topic) isNamed(name string, id [16]byte) bool {
 		return t.Name == name
 	}
 	return t.ID == id
+}
+
+// Is reports whether an entry of a response means p.
+func (p Partition) Is(name string, id [16]byte, index int32) bool {
+	return p.Index == index && p.Topic.isNamed(name, id)
+}
+
+// ResultIn returns the partition's entry in a Produce response, or nil.
+func (p Partition) ResultIn(resp *kmsg.ProduceResponse) *kmsg.ProduceResponseTopicPartition {
+	for _, topic := range resp.Topics {
+		for i, r := range topic.Partitions {
+			if p.Is(topic.Topic, topic.TopicID, r.Partition) {
+				return &topic.Partitions[i]
+			}
+		}
+	}
+	return nil
 }
 
 // PartitionsOf returns all partitions of the topics.

@@ -35,17 +35,15 @@ type Producer struct {
 	// Wanted, if set, says to which partitions a producer without Routes may write now.
 	Wanted func(topic string, index int32) bool
 
-	conns   []*brokerConn
-	pid     int64
-	epoch   int16
-	serial  uint64
-	targets []*target
+	conns    []*brokerConn
+	identity wire.Producer // it has no ID until an idempotent producer has got one
+	serial   uint64
+	targets  []*target
 }
 
 // target is the producer's state for one partition.
 type target struct {
-	topic    *Topic
-	index    int32
+	Partition
 	log      int
 	next     int32 // the next sequence number
 	batches  int   // the number of batches created
@@ -77,19 +75,16 @@ type outgoing struct {
 // Run sends new batches until p.Budget reaches 0 or the fault phase ends. It then waits for the outcomes of
 // the pending batches, and returns. It returns early if the task stops.
 func (p *Producer) Run(t *task.T) {
-	p.pid = -1
-	p.epoch = -1
-	for _, topic := range p.Topics {
-		for i := range topic.Partitions {
-			p.targets = append(p.targets, &target{topic: topic, index: i, log: p.partition(topic, i)})
-		}
+	p.identity = wire.NewProducer("")
+	for _, part := range PartitionsOf(p.Topics...) {
+		p.targets = append(p.targets, &target{Partition: part, log: p.partition(part.Topic, part.Index)})
 	}
 	for !t.Stopping() && ((p.Budget > 0 && !p.Enough()) || p.hasPending()) {
 		l := p.choose(t)
 		if l == nil || !l.openLeader(t) {
 			continue
 		}
-		if p.Idempotent && p.pid < 0 && !p.initProducer(t, l) {
+		if p.Idempotent && p.identity.ID < 0 && !p.initProducer(t, l) {
 			p.disconnected(t, l)
 			continue
 		}
@@ -121,7 +116,7 @@ func (to *target) drop() {
 }
 
 func (p *Producer) initProducer(t *task.T, l *brokerConn) bool {
-	req := wire.NewProducer("").Init(p.Env.Version(0, 5), 0)
+	req := p.identity.Init(p.Env.Version(0, 5), 0)
 	for _, to := range p.targets {
 		to.losses = p.Rec.Losses(to.log)
 	}
@@ -129,9 +124,8 @@ func (p *Producer) initProducer(t *task.T, l *brokerConn) bool {
 	if !ok || r.ErrorCode != 0 {
 		return false
 	}
-	p.pid = r.ProducerID
-	p.epoch = r.ProducerEpoch
-	p.Rec.producerID(p.ID, p.pid)
+	p.identity.Adopt(r)
+	p.Rec.producerID(p.ID, p.identity.ID)
 	for _, to := range p.targets {
 		to.next = 0
 	}
@@ -234,20 +228,19 @@ func (to *target) resend() *outgoing {
 func (p *Producer) newBatch(t *task.T, to *target) *outgoing {
 	p.Budget--
 	n := 1 + p.Rand.IntN(p.MaxRecords)
-	spec := BatchSpec{ProducerID: p.pid, ProducerEpoch: p.epoch, BaseSequence: to.next, Codec: p.Codec}
-	if !p.Idempotent {
-		spec.ProducerID = -1
-		spec.ProducerEpoch = -1
-		spec.BaseSequence = -1
+	spec := NoProducer
+	if p.Idempotent {
+		spec = SpecOf(p.identity, to.next)
 	}
+	spec.Codec = p.Codec
 	o := &outgoing{to: to, n: int32(n), loads: p.Rec.Loads()}
 	records := make([]Record, n)
 	stamp := p.Rec.Stamp()
-	shifted := to.topic.TimestampShift != 0 && p.Rand.IntN(100) >= to.topic.UnshiftedPercent
+	shifted := to.Topic.TimestampShift != 0 && p.Rand.IntN(100) >= to.Topic.UnshiftedPercent
 	for i := range records {
-		records[i] = p.record(t, to.topic.maxPadding(n), to.topic.Keys)
+		records[i] = p.record(t, to.Topic.maxPadding(n), to.Topic.Keys)
 		if shifted {
-			records[i].Timestamp += to.topic.TimestampShift.Milliseconds()
+			records[i].Timestamp += to.Topic.TimestampShift.Milliseconds()
 		}
 		o.sends = append(o.sends, p.Rec.Send(history.Send{
 			Client: p.ID, Partition: to.log, Digest: Digest(records[i].Key, records[i].Value, records[i].Headers),
@@ -306,16 +299,13 @@ func (p *Producer) record(t *task.T, room, keys int) Record {
 }
 
 func (p *Producer) send(t *task.T, l *brokerConn, request []*outgoing) error {
-	req := kmsg.NewPtrProduceRequest()
-	req.Version = p.Version
-	req.Acks = p.Acks
-	req.TimeoutMillis = int32(p.RequestTimeout.Milliseconds() / 2)
+	req := &kmsg.ProduceRequest{Version: p.Version, Acks: p.Acks, TimeoutMillis: int32(p.RequestTimeout.Milliseconds() / 2)}
 	for _, o := range request {
 		o.inFlight = true
 		o.to.lane = l
 		o.last = p.Rec.Loads()
 		o.sentAt = t.Now()
-		wire.AddProduce(req, o.to.topic.Name, o.to.topic.ID, o.to.index, o.bytes)
+		wire.AddProduce(req, o.to.Topic.Name, o.to.Topic.ID, o.to.Index, o.bytes)
 	}
 	err := l.Conn.Send(t, req, p.deadline(t))
 	if p.Acks == 0 {
@@ -329,27 +319,17 @@ func (p *Producer) send(t *task.T, l *brokerConn, request []*outgoing) error {
 }
 
 func (p *Producer) handleResponse(t *task.T, l *brokerConn, request []*outgoing, resp *kmsg.ProduceResponse) {
-	for _, topic := range resp.Topics {
-		for _, r := range topic.Partitions {
-			for i, o := range request {
-				if o != nil && o.to.index == r.Partition && (o.to.topic.Name == topic.Topic || (p.Version >= 13 && o.to.topic.ID == topic.TopicID)) {
-					request[i] = nil
-					o.inFlight = false
-					if o.to.log < 0 {
-						p.checkUnknownTopic(r.ErrorCode)
-						continue
-					}
-					p.updateLeader(o.to, r.ErrorCode, r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch)
-					p.outcome(t, l, o, r.ErrorCode, r.BaseOffset)
-				}
-			}
-		}
-	}
 	for _, o := range request {
-		if o != nil {
-			p.Rec.Failf(checker.TimelyResponses, routeKey(o.to.topic, o.to.index), "the Produce response to client %d lacks its partition", p.ID)
-			o.inFlight = false
+		o.inFlight = false
+		switch r := o.to.ResultIn(resp); {
+		case r == nil:
+			p.Rec.Failf(checker.TimelyResponses, o.to.String(), "the Produce response to client %d lacks its partition", p.ID)
 			o.to.draining = true
+		case o.to.log < 0:
+			p.checkUnknownTopic(r.ErrorCode)
+		default:
+			p.updateLeader(o.to, r.ErrorCode, r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch)
+			p.outcome(t, l, o, r.ErrorCode, r.BaseOffset)
 		}
 	}
 }
@@ -357,7 +337,7 @@ func (p *Producer) handleResponse(t *task.T, l *brokerConn, request []*outgoing,
 // unknownTopicBatch returns a batch for a topic that does not exist, as a producer with stale metadata would
 // send. It must not affect the other batches in its request.
 func unknownTopicBatch(like *outgoing) *outgoing {
-	return &outgoing{to: &target{topic: &Topic{Name: "unheard-of"}, log: -1}, bytes: like.bytes}
+	return &outgoing{to: &target{Topic: &Topic{Name: "unheard-of"}, log: -1}, bytes: like.bytes}
 }
 
 // checkUnknownTopic checks the error code for an unknownTopicBatch.
@@ -380,36 +360,37 @@ func (p *Producer) outcome(t *task.T, l *brokerConn, o *outgoing, code int16, ba
 	case code == 0:
 		o.to.noteOvertaken(o, t.Now())
 		p.recordOutcome(o, history.OK, base, l.Addr)
-	case !p.Idempotent && definite(code, p.Acks == -1 || o.to.topic.Synced || base >= 0): // a held write has its offset in the error
+	case !p.Idempotent && definite(code, p.Acks == -1 || o.to.Topic.Synced || base >= 0): // a held write has its offset in the error
 		p.recordOutcome(o, history.Failed, -1, l.Addr)
 	case !p.Idempotent:
 		o.to.remove(o)
 	case code == kerr.DuplicateSequenceNumber.Code:
 		// The broker must answer a retry with the original offset instead of this code. It must remember a producer's
 		// last five batches, and this producer never has more than five in flight.
-		p.Rec.Failf(checker.ProducerStateMatchesLog, routeKey(o.to.topic, o.to.index),
-			"client %d: the retry of sequence %d of producer %d, one of its last five batches, did not get its original offset", p.ID, o.sequence(), p.pid)
+		p.Rec.Failf(checker.ProducerStateMatchesLog, o.to.String(),
+			"client %d: the retry of sequence %d of producer %d, one of its last five batches, did not get its original offset",
+			p.ID, o.sequence(), p.identity.ID)
 		o.to.remove(o)
 	case code == kerr.OutOfOrderSequenceNumber.Code && first && !o.to.draining:
 		p.recordOutOfOrder(o, l.Addr)
 		p.renew(t, l)
 	case code == kerr.InvalidProducerEpoch.Code, code == kerr.UnknownProducerID.Code:
 		if p.Rec.Losses(o.to.log) == o.to.losses {
-			p.Rec.Failf(checker.ProducerStateMatchesLog, routeKey(o.to.topic, o.to.index),
-				"client %d: %s for sequence %d of producer %d", p.ID, name(code), o.sequence(), p.pid)
+			p.Rec.Failf(checker.ProducerStateMatchesLog, o.to.String(),
+				"client %d: %s for sequence %d of producer %d", p.ID, name(code), o.sequence(), p.identity.ID)
 		} else {
 			p.Rec.Excuse(checker.Rejections, checker.LostRecords)
 		}
 		p.renew(t, l)
 	case code == kerr.MessageTooLarge.Code || code == kerr.InvalidTimestamp.Code || code == kerr.InvalidRecord.Code || code == kerr.CorruptMessage.Code:
-		p.Rec.Failf(checker.KafkaErrorCodes, routeKey(o.to.topic, o.to.index), "client %d: a valid batch was refused with %s", p.ID, name(code))
+		p.Rec.Failf(checker.KafkaErrorCodes, o.to.String(), "client %d: a valid batch was refused with %s", p.ID, name(code))
 		o.to.remove(o)
 	default:
 		if first {
-			p.Rec.Note(p.ID, "%s for sequence %d of %s-%d", name(code), o.sequence(), o.to.topic.Name, o.to.index)
+			p.Rec.Note(p.ID, "%s for sequence %d of %v", name(code), o.sequence(), o.to)
 		}
 		if code == kerr.RequestTimedOut.Code && p.Prompt != nil && p.Prompt() && p.RequestTimeout >= 2*time.Second {
-			p.Rec.Failf(checker.TimelyResponses, routeKey(o.to.topic, o.to.index),
+			p.Rec.Failf(checker.TimelyResponses, o.to.String(),
 				"client %d: sequence %d was not committed within %v, although no fault delays it", p.ID, o.sequence(), p.RequestTimeout/2)
 		}
 		o.to.draining = true
@@ -468,7 +449,7 @@ func (p *Producer) renew(t *task.T, l *brokerConn) {
 			o.inFlight = nil
 		}
 	}
-	p.pid = -1
+	p.identity = wire.NewProducer("")
 	p.disconnected(t, l)
 	if l.openLeader(t) && !p.initProducer(t, l) {
 		p.disconnected(t, l)
@@ -481,7 +462,7 @@ func (p *Producer) recordOutcome(o *outgoing, outcome history.Outcome, base int6
 		if outcome == history.OK && base >= 0 {
 			off = base + int64(i)
 		}
-		p.Rec.Settle(s, outcome, off, o.to.topic.Synced && outcome == history.OK, by)
+		p.Rec.Settle(s, outcome, off, o.to.Topic.Synced && outcome == history.OK, by)
 	}
 	if outcome == history.OK {
 		o.to.ackedBy = by

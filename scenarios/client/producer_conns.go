@@ -42,9 +42,9 @@ func (p *Producer) choose(t *task.T) *brokerConn {
 		p.pause(t)
 		return nil
 	}
-	addr, _ := p.Find(t, to.topic, to.index)
+	addr, _ := p.Find(t, to.Topic, to.Index)
 	if addr == "" {
-		p.Rec.Note(p.ID, "no leader of %s-%d is known", to.topic.Name, to.index)
+		p.Rec.Note(p.ID, "no leader of %v is known", to)
 		p.pause(t)
 		return nil
 	}
@@ -71,11 +71,11 @@ func (p *Producer) pickTarget() *target {
 // targetsFor returns the partitions that l's broker leads and that have no batch in flight to another broker.
 func (p *Producer) targetsFor(l *brokerConn) []*target {
 	if p.Wanted != nil {
-		return slices.DeleteFunc(slices.Clone(p.targets), func(to *target) bool { return !p.Wanted(to.topic.Name, to.index) })
+		return slices.DeleteFunc(slices.Clone(p.targets), func(to *target) bool { return !p.Wanted(to.Topic.Name, to.Index) })
 	}
 	var out []*target
 	for _, to := range p.targets {
-		if addr, _ := p.Leader(to.topic, to.index); addr == l.Addr && (to.lane == l || !to.hasInFlight()) {
+		if addr, _ := p.Leader(to.Topic, to.Index); addr == l.Addr && (to.lane == l || !to.hasInFlight()) {
 			out = append(out, to)
 		}
 	}
@@ -92,6 +92,6 @@ func (p *Producer) updateLeader(to *target, code int16, id, epoch int32) {
 	switch kerr.ErrorForCode(code) {
 	case nil, kerr.NotEnoughReplicas, kerr.NotEnoughReplicasAfterAppend, kerr.RequestTimedOut:
 	default:
-		p.refused(Partition{to.topic, to.index}, id, epoch)
+		p.refused(to.Partition, id, epoch)
 	}
 }

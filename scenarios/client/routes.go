@@ -3,7 +3,6 @@ package client
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -27,7 +26,7 @@ type Routes struct {
 
 	brokers    []brokerAddr
 	topics     []*Topic
-	leaders    map[string]leaderAndEpoch // keyed by routeKey; never iterated, because Go's random map order would make runs irreproducible
+	leaders    map[string]leaderAndEpoch // keyed by Partition.String; never iterated, because Go's random map order would make runs irreproducible
 	stale      bool
 	asked      clock.Instant
 	conn       *Conn
@@ -82,8 +81,6 @@ func (e *Env) openAny(t *task.T) *Conn {
 	return conn
 }
 
-func routeKey(topic *Topic, index int32) string { return topic.Name + "-" + strconv.Itoa(int(index)) }
-
 // addrOf returns a broker's address, or "" if it is unknown.
 func (r *Routes) addrOf(id int32) string {
 	for _, b := range r.brokers {
@@ -109,7 +106,7 @@ func (e *Env) Leader(topic *Topic, index int32) (addr string, epoch int32) {
 	if e.Routes == nil {
 		return e.Addr, -1
 	}
-	l, ok := e.Routes.leaders[routeKey(topic, index)]
+	l, ok := e.Routes.leaders[Partition{topic, index}.String()]
 	if !ok || l.id < 0 {
 		return "", -1
 	}
@@ -213,7 +210,7 @@ func (e *Env) applyMetadata(m *kmsg.MetadataResponse) {
 				continue
 			}
 			for _, p := range rt.Partitions {
-				k := routeKey(topic, p.Partition)
+				k := Partition{topic, p.Partition}.String()
 				if before, ok := r.seenEpochs[k]; ok && p.LeaderEpoch < before {
 					e.Rec.Failf(checker.EpochsMonotonic, k, "client %d: the leader epoch fell from %d to %d on one connection", e.ID, before, p.LeaderEpoch)
 				}

@@ -24,11 +24,8 @@ func (c *Consumer) source(addr string) *source {
 	return *wire.Entry(&c.sources, &source{Link: c.NewLink(addr)}, func(s *source) bool { return s.Addr == addr })
 }
 
-// positions returns the positions that are fetched from s. With a single broker that is all of them.
+// positions returns the positions that are fetched from s.
 func (s *source) positions(c *Consumer) []*position {
-	if c.Routes == nil {
-		return c.positions
-	}
 	var out []*position
 	for _, p := range c.positions {
 		if p.from == s {
@@ -41,15 +38,6 @@ func (s *source) positions(c *Consumer) []*position {
 // choose assigns each of the consumer's partitions to the broker that it should be fetched from. It returns
 // one of those brokers' sources at random, for the next fetch.
 func (c *Consumer) choose(t *task.T) *source {
-	if c.Routes == nil {
-		src := c.source(c.Addr)
-		if len(c.sources) == 1 && c.positions[0].from == nil {
-			for _, p := range c.positions {
-				p.from = src
-			}
-		}
-		return src
-	}
 	var ready []*position
 	for _, p := range c.positions {
 		if c.ToEnd && c.atEnd(p) {
@@ -67,10 +55,10 @@ func (c *Consumer) choose(t *task.T) *source {
 		ledIn := int32(noEpoch)
 		if addr == "" || t.Now() > p.preferredUntil {
 			p.preferred = ""
-			addr, ledIn = c.Find(t, p.topic, p.index)
+			addr, ledIn = c.Find(t, p.Topic, p.Index)
 		}
 		if addr == "" {
-			c.Rec.Note(c.ID, "no leader of %s-%d is known", p.topic.Name, p.index)
+			c.Rec.Note(c.ID, "no leader of %v is known", p)
 			c.move(p, nil)
 			continue
 		}
@@ -106,9 +94,9 @@ func (s *source) addForgotten(req *kmsg.FetchRequest) {
 		if p.from == s {
 			continue // the partition has returned to this source
 		}
-		sameTopic := func(f kmsg.FetchRequestForgottenTopic) bool { return f.TopicID == p.topic.ID }
-		f := wire.Entry(&req.ForgottenTopics, kmsg.FetchRequestForgottenTopic{Topic: p.topic.Name, TopicID: p.topic.ID}, sameTopic)
-		f.Partitions = append(f.Partitions, p.index)
+		sameTopic := func(f kmsg.FetchRequestForgottenTopic) bool { return f.TopicID == p.Topic.ID }
+		f := wire.Entry(&req.ForgottenTopics, kmsg.FetchRequestForgottenTopic{Topic: p.Topic.Name, TopicID: p.Topic.ID}, sameTopic)
+		f.Partitions = append(f.Partitions, p.Index)
 	}
 	s.left = nil
 }
@@ -154,11 +142,11 @@ func (c *Consumer) validate(t *task.T, src *source, p *position) error {
 	if c.Routes == nil || p.unset || p.lastEpoch < 0 || !c.leads(src, p) {
 		return nil
 	}
-	_, epoch := c.Leader(p.topic, p.index)
+	_, epoch := c.Leader(p.Topic, p.Index)
 	if epoch <= p.checked {
 		return nil
 	}
-	r, err := epochEnds(t, &c.Env, src.Conn, p.topic, p.index, epoch, p.lastEpoch)
+	r, err := epochEnds(t, &c.Env, src.Conn, p.Topic, p.Index, epoch, p.lastEpoch)
 	if r == nil {
 		return err
 	}

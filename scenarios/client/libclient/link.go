@@ -108,14 +108,11 @@ func (l *link) receive(t *task.T, conn *client.Conn) {
 }
 
 func outcome(resp *kmsg.ProduceResponse, of Partition) (code int16, offset int64) {
-	for _, topic := range resp.Topics {
-		for _, p := range topic.Partitions {
-			if (topic.Topic == of.Topic.Name || topic.TopicID == of.Topic.ID) && p.Partition == of.Index {
-				return p.ErrorCode, p.BaseOffset
-			}
-		}
+	r := of.ResultIn(resp)
+	if r == nil {
+		panic("libclient: a Produce response omits " + of.String())
 	}
-	panic("libclient: a Produce response omits " + of.String())
+	return r.ErrorCode, r.BaseOffset
 }
 
 // produceByID is the first version of Produce that names a topic by its ID.

@@ -246,10 +246,9 @@ func (p *Producer) purge() {
 func (c *Client) WriteToLeader(t *task.T, to Partition, r contract.Record) bool {
 	r.Offset = -1
 	op := c.begin(contract.Op{Kind: contract.Send, Partition: to.String(), Record: r})
-	spec := client.NoProducer
-	req := &kmsg.ProduceRequest{Acks: 1, TimeoutMillis: int32(c.Env.RequestTimeout.Milliseconds())}
 	out := client.Record{Timestamp: t.UnixMilli(), Headers: []logfile.Header{{Key: r.ID}}, Value: []byte(r.ID + c.Padding)}
-	wire.AddProduce(req, to.Topic.Name, to.Topic.ID, to.Index, client.Encode(spec, []client.Record{out}))
+	req := client.ProduceRequest(to.Topic, to.Index, 0, 1, client.Encode(client.NoProducer, []client.Record{out}))
+	req.TimeoutMillis = int32(c.RequestTimeout.Milliseconds())
 
 	resp, reaction := c.try(t, to, req)
 	if reaction == succeed {
