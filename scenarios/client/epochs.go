@@ -61,9 +61,6 @@ func (r *Recorder) EpochEnd(partition, losses int, e store.EpochEnd) {
 	if losses != r.powerLosses {
 		a.priorLosses = -1
 	}
-	if r.epochs == nil {
-		r.epochs = make(map[int][]epochResponse)
-	}
 	r.epochs[partition] = append(r.epochs[partition], a)
 }
 

@@ -18,9 +18,6 @@ type era struct{ powerLosses, emptied int }
 func (r *Recorder) GroupEmptied(group string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.emptied == nil {
-		r.emptied = make(map[string]int)
-	}
 	r.emptied[group]++
 }
 
@@ -40,9 +37,6 @@ func (r *Recorder) generationKey(m *Member, name string) (key string, ok bool) {
 func (r *Recorder) recordAssignment(m *Member, memberID string, share []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.assignments == nil {
-		r.assignments = make(map[string][]byte)
-	}
 	if key, ok := r.generationKey(m, memberID); ok {
 		r.assignments[key] = share
 	}
@@ -71,9 +65,6 @@ func (r *Recorder) checkAssignment(m *Member, share []byte) bool {
 func (r *Recorder) checkOwner(m *Member, p Partition) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.owners == nil {
-		r.owners = make(map[string]string)
-	}
 	key, ok := r.generationKey(m, p.String())
 	if !ok {
 		return
@@ -90,9 +81,6 @@ func (r *Recorder) checkOwner(m *Member, p Partition) {
 func (r *Recorder) generation(group string, g joined) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.joined == nil {
-		r.joined = make(map[string]joined)
-	}
 	r.joined[group] = g // keep the latest, not the largest: an empty group may be removed, which resets its generation
 }
 

@@ -109,7 +109,13 @@ type Told struct {
 }
 
 // NewRecorder returns an empty recorder.
-func NewRecorder() *Recorder { return &Recorder{index: make(map[history.Partition]int)} }
+func NewRecorder() *Recorder {
+	return &Recorder{
+		index: map[history.Partition]int{}, epochs: map[int][]epochResponse{}, configs: map[string]map[string]string{},
+		owners: map[string]string{}, assignments: map[string][]byte{}, joined: map[string]joined{}, emptied: map[string]int{},
+		given: map[int64]int{}, notes: map[int]string{},
+	}
+}
 
 // Stamp returns a new event number. These numbers increase, and serve as the logical clock of the history.
 func (r *Recorder) Stamp() history.Stamp {
@@ -456,9 +462,6 @@ func PartitionName(p history.Partition) string { return fmt.Sprintf("%s-%d", p.T
 func (r *Recorder) Note(client int, format string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.notes == nil {
-		r.notes = make(map[int]string)
-	}
 	r.notes[client] = fmt.Sprintf(format, args...)
 }
 
@@ -467,9 +470,6 @@ func (r *Recorder) Note(client int, format string, args ...any) {
 func (r *Recorder) producerID(client int, id int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.given == nil {
-		r.given = make(map[int64]int)
-	}
 	if first, twice := r.given[id]; twice {
 		r.verdict.Failf(checker.MetadataMatchesLog, "producer ids", "producer id %d was given to client %d and to client %d", id, first, client)
 	}
@@ -486,9 +486,6 @@ func (r *Recorder) Notes() map[int]string {
 func (r *Recorder) noteConfigs(topic string, configs [][2]string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.configs == nil {
-		r.configs = map[string]map[string]string{}
-	}
 	r.configs[topic] = map[string]string{}
 	for _, kv := range configs {
 		r.configs[topic][kv[0]] = kv[1]
