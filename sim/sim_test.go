@@ -50,9 +50,9 @@ func testSize[T any](quick, full T) T {
 // part of the broker. The models have tests in their own packages.
 var quickScenarios = []string{
 	scenarios.Swarm, scenarios.Cluster, "backup", "mirror", "dense-transactions", "dense-shares", "churn-replication",
-	"reference-experiment", "retention-by-time", "cleaner-scheduling", "self-repair", "failed-fsync", "disk-full", "lost-directory",
-	"idempotence", "error-codes", "fetch-sessions", "rebalances", "coordinator-durability",
-	"high-watermark", "acks-table", "eligible-leaders", "controlled-shutdown", "reassignment", "fast-failover", "voter-changes",
+	"reference-experiment", "retention-by-time", "cleaner-scheduling", "self-repair", "write-error", "disk-full", "without-directory",
+	"idempotence", "error-codes", "fetch-sessions", "rebalances", "uncommitted-offset",
+	"high-watermark", "acks-table", "replaced-last-replica", "controlled-shutdown", "kept-reassignment", "fast-failover", "voter-changes",
 }
 
 // The full run does not use the list, so it would not notice a renamed scenario otherwise.

@@ -61,7 +61,7 @@ func TestARandomHuntTakesNoHintFromThePatch(t *testing.T) {
 		}
 		return names
 	}
-	g, hinted := &hunter{randomOnly: true}, &mutant.Mutant{Swarm: "cluster-tiered", Scenarios: []string{"failed-fsync"}}
+	g, hinted := &hunter{randomOnly: true}, &mutant.Mutant{Swarm: "cluster-tiered", Scenarios: []string{"write-error"}}
 	if got := runs(g, hinted); !slices.Equal(got, runs(g, new(mutant.Mutant))) || !slices.Contains(got, "dense-quorum") {
 		t.Errorf("the hunt ran %v, want the mix", got)
 	}

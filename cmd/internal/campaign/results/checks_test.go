@@ -26,7 +26,7 @@ func TestIdleChecksCountOnlyInLongRandomCampaigns(t *testing.T) {
 		{Plan{Scenarios: []string{scenarios.Swarm}}, 999, nil},
 		{Plan{Scenarios: []string{scenarios.Swarm, scenarios.Cluster}}, 1000, nil},
 		{Plan{Scenarios: []string{scenarios.Swarm}, Ops: 10}, 1000, nil},
-		{Plan{Scenarios: []string{"failed-fsync"}}, 1000, nil},
+		{Plan{Scenarios: []string{"write-error"}}, 1000, nil},
 	} {
 		s := Shard{Plan: c.plan}
 		s.Totals.Add(Totals{Runs: c.runs, Counts: tally.Counts()})
