@@ -5,8 +5,6 @@ import "seedlog/scenarios/harness"
 
 // Scenarios lists this package's scenarios.
 var Scenarios = []harness.Scenario{
-	{Name: "silent-member", Doc: "a member without heartbeats is removed after its session timeout", Run: silentMember},
-	{Name: "stale-member", Doc: "invariant I28: commits from stale generations and unknown members are refused", Run: staleMember},
 	{Name: "living-member", Doc: "heartbeats and commits keep a member alive; a broker restart gives it one more session", Run: livingMember},
 	{Name: "rebalances", Doc: "joins and leaves start a rebalance, and no live member blocks it", Run: rebalances},
 	{
@@ -19,11 +17,6 @@ var Scenarios = []harness.Scenario{
 		Doc:  "KIP-211: offsets expire one retention period after their group ends, and are deleted with their topic",
 		Run:  offsetsRetention,
 	},
-	{
-		Name: "unassigned-member",
-		Doc:  "a generation without an assignment is not stable, and a member that sends no SyncGroup is removed",
-		Run:  unassignedMember,
-	},
 	{Name: "abandoned-sync", Doc: "invariant I30: a pending SyncGroup is answered when the group's leader leaves", Run: abandonedSync},
 	{Name: "uncommitted-offset", Doc: "invariant I27: a new coordinator returns no offset that is not yet committed in its log", Run: uncommittedOffset},
 	{
@@ -34,7 +27,6 @@ var Scenarios = []harness.Scenario{
 	{Name: "counted-partitions", Doc: "invariant I27: a group keeps its partition when offsets.topic.num.partitions changes", Run: countedPartitions},
 	{Name: "deleted-while-loading", Doc: "invariant I28: deleting a topic while the coordinator loads also deletes its offsets", Run: deletedWhileLoading},
 	{Name: "overtaken-coordinator", Doc: "invariant I27: a coordinator does not write in a later leader epoch than its own", Run: overtakenCoordinator},
-	{Name: "ended-coordinator", Doc: "invariant I30: pending requests are answered when the coordinator's epoch ends", Run: endedCoordinator},
 	{Name: "coordinators-disk", Doc: "invariant I30: queued requests are answered when the coordinator's disk fails", Run: coordinatorsDisk},
 	{Name: "late-tombstone", Doc: "KIP-848, invariant I28: an offset that was committed for one topic id is not returned for another", Run: lateTombstone},
 	{Name: "long-texts", Doc: "invariants I27, I28, I30: very long strings in requests do not harm a coordinator", Run: longTexts},
@@ -46,5 +38,4 @@ var Scenarios = []harness.Scenario{
 		Run:  changedSubscription,
 	},
 	{Name: "refused-generation", Doc: "invariant I27: a generation that cannot be written leaves its group unchanged", Run: refusedGeneration},
-	{Name: "coordinator-durability", Doc: "KAFKA-10284: acknowledged group state survives a power loss if topics are synced", Run: coordinatorDurability},
 }

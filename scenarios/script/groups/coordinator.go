@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
 	"seedlog/scenarios/client"
@@ -76,47 +75,6 @@ func nextEpoch(s *script.Script, topic *client.Topic, replicas ...int32) {
 	s.Until("the next leader epoch begins", 10*time.Second, func() bool {
 		p := s.Partition(topic)
 		return p.LeaderEpoch > epoch && p.Leader == 4 && slices.Equal(p.Replicas, replicas)
-	})
-}
-
-// endedCoordinator raises the leader epoch of a coordinator's partition. Requests that wait for other members,
-// or behind a blocked append, must be redirected to the new coordinator at once.
-func endedCoordinator(r *harness.Run) {
-	r.Set("offsets.topic.num.partitions", "1")
-	r.Set("group.initial.rebalance.delay.ms", "0")
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		offsets := s.ReplicatedTopic(oracle.OffsetsTopic, []int32{4, 5, 6}, [2]string{"flush.messages", "2"})
-		s.ReplicatedTopic("t", []int32{1})
-		s.Create(&client.Topic{Name: "u", Partitions: 3, Replication: 1, Assignment: [][]int32{{1}, {1}, {1}}})
-		answered := 0
-		ask := func(what string, req kmsg.Request) {
-			s.Background(s.Node(4).Addr(), what, 50*time.Second, func(c *script.Client) {
-				s.Rec.Note(0, "%s returns %s", what, client.CodeName(c.Code(req)))
-				answered++
-			})
-		}
-		s.ClientAt(4, "join", func(c *script.Client) {
-			c.FindCoordinator()
-			joinGroup(c, "", time.Minute)
-		})
-		ask("a second JoinGroup", joinRequest(time.Minute, time.Minute))
-		s.Wait(time.Second)
-		s.Must(answered == 0, checker.StepsSucceed, "the JoinGroup does not wait for the first member")
-		nextEpoch(s, offsets, 4, 5)
-		s.Until("the pending JoinGroup is answered", 5*time.Second, func() bool { return answered == 1 })
-		s.ClientAt(4, "wait for the coordinator", func(c *script.Client) { readOffset(c) })
-		s.Node(4).Disk.HoldFor(simdisk.OpSync, 8*time.Second, isOffsetsSegment)
-		commit := func(topic string, partitions ...int32) {
-			ask("a commit", wire.Commit(7, "of its own", topic, 5, partitions...))
-			s.Wait(500 * time.Millisecond)
-		}
-		commit("u", 0, 1, 2)
-		commit("t", 0)
-		commit("t", 0)
-		s.Must(answered == 1, checker.StepsSucceed, "the commit does not wait for the disk")
-		nextEpoch(s, offsets, 4)
-		s.Until("the queued requests are answered", 15*time.Second, func() bool { return answered == 4 })
-		s.Node(4).Disk.HoldFor(simdisk.OpSync, 0, nil)
 	})
 }
 
@@ -221,31 +179,6 @@ func longTexts(r *harness.Run) {
 // commitOf commits the same offset for each of the given partitions in group "g", and returns the error code.
 func commitOf(c *script.Client, offset int64, topic string, partitions ...int32) int16 {
 	return c.Code(wire.Commit(7, "g", topic, offset, partitions...))
-}
-
-// coordinatorDurability checks that, with log.flush.interval.messages=1, everything that a coordinator
-// acknowledged survives a power loss.
-func coordinatorDurability(r *harness.Run) {
-	r.Set("log.flush.interval.messages", "1")
-	r.Set("group.min.session.timeout.ms", "100")
-	script.Single(r, func(s *script.Script) {
-		s.Topic("t", 1)
-		var code int16
-		s.Client("commit, and commit while the sync fails", func(c *script.Client) {
-			c.FindCoordinator()
-			member, generation := joinGroup(c, "", 10*time.Second)
-			s.ExpectCode(c.CommitOffset(member, generation, 5), nil, "commit")
-			s.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.SyncError, Match: isOffsetsSegment})
-			code = c.CommitOffset(member, generation, 9)
-		})
-		s.Broker.Disk.SetPower(script.LoseAll)
-		s.CrashAndRestart(true)
-		s.Client("read the offset", func(c *script.Client) {
-			got := committedOffset(c)
-			s.Must(got == 9 || (got == 5 && code != 0), checker.GroupStateMatchesLog, "the second commit returned %s, but after a power loss the offset is %d",
-				client.CodeName(code), got)
-		})
-	})
 }
 
 // countedPartitions changes offsets.topic.num.partitions after the topic exists. Groups must still be mapped

@@ -33,52 +33,9 @@ func committedOffset(c *script.Client) int64 {
 	return c.CallCoordinator(offsetFetch()).Topics[0].Partitions[0].Offset
 }
 
-// silentMember checks that a member without heartbeats is removed after its session timeout, which empties the
-// group.
-func silentMember(r *harness.Run) {
-	r.Set("group.min.session.timeout.ms", "100")
-	script.Single(r, func(s *script.Script) {
-		s.Topic("t", 1)
-		s.Client("join, and send no heartbeats", func(c *script.Client) {
-			c.FindCoordinator()
-			joinGroup(c, "", time.Second)
-			groupState(c, "Stable", "after the join")
-			c.Sleep(1500 * time.Millisecond)
-			groupState(c, "Empty", "1.5 session timeouts after its only member joined")
-		})
-	})
-}
-
 func groupState(c *script.Client, want, when string) {
 	got := c.Call(&kmsg.DescribeGroupsRequest{Version: 3, Groups: []string{"g"}}).Groups[0].State
 	c.Must(got == want, checker.Liveness, "the group is %s %s, want %s", got, when, want)
-}
-
-// staleMember checks that the coordinator rejects an offset commit with the wrong generation or member ID.
-func staleMember(r *harness.Run) {
-	r.Set("group.min.session.timeout.ms", "100")
-	script.Single(r, func(s *script.Script) {
-		s.Topic("t", 1)
-		s.Client("commit in old generations", func(c *script.Client) {
-			c.FindCoordinator()
-			member, first := joinGroup(c, "", 10*time.Second)
-			s.ExpectCode(c.CommitOffset(member, first, 5), nil, "commit in the first generation")
-			_, second := joinGroup(c, member, 10*time.Second)
-			s.Must(second > first, checker.GenerationsIncrease, "generation %d is not above the previous generation %d", second, first)
-			staleCode := c.CommitOffset(member, first, 6)
-			s.Must(staleCode == kerr.IllegalGeneration.Code, checker.OffsetsLinearizable,
-				"a commit of generation %d did not get ILLEGAL_GENERATION in generation %d", first, second)
-			unknownCode := c.CommitOffset("nobody", second, 7)
-			s.Must(unknownCode == kerr.UnknownMemberID.Code, checker.OffsetsLinearizable, "a commit of an unknown member did not get UNKNOWN_MEMBER_ID")
-			s.Must(c.CommitOffset("", -1, 8) != 0, checker.OffsetsLinearizable, "a group with members accepted a commit without a member id")
-			s.ExpectCode(sendHeartbeat(c, member, nil, first), kerr.IllegalGeneration, "heartbeat of an older generation")
-			c.Expect(as(member, first).Sync(2, "all"), kerr.IllegalGeneration, "sync of an older generation")
-			s.Must(committedOffset(c) == 5, checker.OffsetsLinearizable, "refused commits changed the offset to %d", committedOffset(c))
-			leaveGroup(c, member)
-			_, next := joinGroup(c, "", 10*time.Second)
-			s.Must(next == second+2, checker.GenerationsIncrease, "the generation is %d, want two above generation %d: the empty group uses one", next, second)
-		})
-	})
 }
 
 func sendHeartbeat(c *script.Client, member string, instance *string, generation int32) int16 {

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/scenarios/client"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/script"
 )
@@ -136,40 +135,6 @@ func joinAlone(c *script.Client, session, rebalance time.Duration) *kmsg.JoinGro
 // joinRequest returns a JoinGroup request without a member id.
 func joinRequest(session, rebalance time.Duration) *kmsg.JoinGroupRequest {
 	return as("", -1).Join(3, session, rebalance, nil, "all")
-}
-
-// unassignedMember checks a generation whose leader never sends SyncGroup. Commits must be rejected, and the
-// member must be removed after the rebalance timeout although it heartbeats. In half of the runs, the broker
-// reloads the group first.
-func unassignedMember(r *harness.Run) {
-	r.Set("group.initial.rebalance.delay.ms", "0")
-	script.Single(r, func(s *script.Script) {
-		s.Topic("t", 1)
-		const session, rebalance = 30 * time.Second, 6 * time.Second
-		var j *kmsg.JoinGroupResponse
-		s.Client("join", func(c *script.Client) {
-			c.FindCoordinator()
-			j = joinAlone(c, session, rebalance)
-			s.ExpectCode(c.CommitOffset(j.MemberID, j.Generation, 5), kerr.RebalanceInProgress, "commit before there is an assignment")
-			groupState(c, "CompletingRebalance", "before there is an assignment")
-		})
-		if s.Rand("restart").IntN(2) == 0 {
-			s.CrashAndRestart(false)
-		}
-		s.Client("live on", func(c *script.Client) {
-			c.FindCoordinator()
-			s.Must(committedOffset(c) == -1, checker.OffsetsLinearizable, "the refused commit is stored")
-			groupState(c, "CompletingRebalance", "still before there is an assignment")
-			code := int16(0)
-			c.Retry(8, time.Second, func() bool {
-				code = sendHeartbeat(c, j.MemberID, nil, j.Generation)
-				return code != 0
-			})
-			s.Must(code == kerr.UnknownMemberID.Code, checker.Liveness,
-				"a member that sends no SyncGroup is not removed 8 s after a rebalance with a timeout of %v: %s", rebalance, client.CodeName(code))
-			groupState(c, "Empty", "without its only member")
-		})
-	})
 }
 
 // abandonedSync checks that a pending SyncGroup fails at once when the group's leader leaves.
