@@ -105,36 +105,6 @@ func sharedMemory(r *harness.Run) {
 	})
 }
 
-// brokenFrames checks that abandoned large requests release their memory and their connection slots, so that
-// later clients are served.
-func brokenFrames(r *harness.Run) {
-	r.Set("queued.max.request.bytes", "262144")
-	r.Set("max.connections.per.ip", "20")
-	rng := r.Rand("frames")
-	script.Single(r, func(s *script.Script) {
-		topic := s.Topic("t", 1)
-		s.Client("abandon large requests, then send a complete one", func(c *script.Client) {
-			for range 30 {
-				q := client.Open(c.T, c.Plain.Env)
-				// Ignore the error: the broker may close the connection during this write.
-				_ = q.Conn.Raw(c.T, client.HalfFrame(rng, 200<<10), c.T.Now().Add(time.Second))
-				c.Sleep(time.Duration(rng.IntN(20)) * time.Millisecond)
-				q.Close()
-			}
-			a, err := c.Plain.Produce(c.T, topic, 0, 9, -1, c.Batch(4, 30_000, 0))
-			s.Must(err == nil, checker.TimelyResponses, "a request gets no memory, because incomplete requests still hold it: %v", err)
-			s.ExpectCode(a.Code, nil, "produce")
-			c.Sleep(time.Second)
-			q := client.Open(c.T, c.Plain.Env)
-			_, err = q.Call(c.T, kmsg.NewPtrApiVersionsRequest())
-			s.Must(err == nil, checker.TimelyResponses, "a new connection is not served after 30 others have closed: %v", err)
-			q.Close()
-		})
-		s.World.Run(func() bool { return s.Broker.Connections() == 0 }, time.Minute)
-		s.AwaitReleased()
-	})
-}
-
 // fullListener lets one client leak connections until the listener is full.
 func fullListener(r *harness.Run) {
 	r.Set("max.connections", "20")

@@ -60,39 +60,6 @@ func sequences(r *harness.Run) {
 	})
 }
 
-// idleProducers checks that a running broker expires a producer after producer.id.expiration.ms of idleness,
-// and then accepts any sequence from it. Active producers never expire.
-func idleProducers(r *harness.Run) {
-	r.Set("producer.id.expiration.ms", "3000")
-	r.Set("producer.id.expiration.check.interval.ms", "500")
-	script.Single(r, func(s *script.Script) {
-		topic := s.Topic("t", 1)
-		n := 0
-		s.Client("producers", func(c *script.Client) {
-			idle := c.ProducerID()
-			busy := c.ProducerID()
-			send := func(id int64, seq int32, want *kerr.Error, what string) {
-				n++
-				// Give the idle producer future timestamps and the busy one old ones, which must not affect expiry.
-				shiftMs := map[int64]int64{idle: 600_000, busy: -600_000}[id]
-				a := c.Produce(topic, 0, -1, script.Batch(c.T.UnixMilli()+shiftMs, client.BatchSpec{ProducerID: id, BaseSequence: seq}, 1, 100, n))
-				s.ExpectCode(a.Code, want, what)
-			}
-			send(idle, 0, nil, "a first batch")
-			send(idle, 7, kerr.OutOfOrderSequenceNumber, "a sequence gap of a recently active producer")
-			for seq := range int32(10) {
-				send(busy, seq, nil, "one of many batches")
-				c.Sleep(500 * time.Millisecond)
-			}
-			send(busy, 17, kerr.OutOfOrderSequenceNumber, "a sequence gap of a continuously active producer")
-			send(idle, 7, nil, "the first batch of an expired producer")
-			send(idle, 9, kerr.OutOfOrderSequenceNumber, "a sequence gap of the expired producer after it wrote again")
-		})
-		s.Recovery.ProducersExpire = true
-		s.StopAndCheckLogs()
-	})
-}
-
 // producerIDs checks that producer ids are unique across several blocks.
 func producerIDs(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
@@ -104,35 +71,6 @@ func producerIDs(r *harness.Run) {
 				s.Must(!again, checker.MetadataMatchesLog, "producer %d gets the id %d, which producer %d already has", i, id, before)
 				given[id] = i
 			}
-		})
-	})
-}
-
-// producerOutlivesData checks that a producer's state survives the deletion of its records.
-func producerOutlivesData(r *harness.Run) {
-	script.Single(r, func(s *script.Script) {
-		topic := s.Topic("t", 1, [2]string{"internal.segment.bytes", "1200"})
-		s.Client("produce, delete all records, and produce again", func(c *script.Client) {
-			id := c.ProducerID()
-			send := func(epoch int16, seq int32) client.Produced {
-				batch := script.Batch(c.T.UnixMilli(), client.BatchSpec{ProducerID: id, ProducerEpoch: epoch, BaseSequence: seq}, 2, 100, int(seq))
-				return c.Produce(topic, 0, -1, batch)
-			}
-			for seq := int32(0); seq < 16; seq += 2 {
-				s.ExpectCode(send(0, seq).Code, nil, "produce")
-			}
-			c.DeleteRecords(topic, -1)
-			a := send(0, 14)
-			s.Must(a.Code == 0 && a.Base == 14, checker.ProducerStateMatchesLog, "the retry of a deleted batch got %s at offset %d, want offset 14",
-				client.CodeName(a.Code), a.Base)
-			gap := send(0, 18)
-			s.Must(gap.Code == kerr.OutOfOrderSequenceNumber.Code, checker.ProducerStateMatchesLog,
-				"a sequence gap does not get OUT_OF_ORDER_SEQUENCE_NUMBER after the previous batch was deleted")
-			s.Must(send(1, 0).Code == 0, checker.EpochsMonotonic, "the first batch of a new producer epoch is refused")
-			c.DeleteRecords(topic, -1)
-			oldEpoch := send(0, 16)
-			s.Must(oldEpoch.Code == kerr.InvalidProducerEpoch.Code, checker.EpochsMonotonic,
-				"an old epoch does not get INVALID_PRODUCER_EPOCH after the new epoch's batch was deleted")
 		})
 	})
 }

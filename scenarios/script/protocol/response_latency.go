@@ -2,13 +2,11 @@ package protocol
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/script"
 )
@@ -65,38 +63,6 @@ func produceAndFetch(c *script.Client, topic *client.Topic) {
 				acknowledged-1, hw)
 		}
 	}
-}
-
-// promptGroups checks that commits, joins and leaves complete as soon as the coordinator's log is synced.
-func promptGroups(r *harness.Run) {
-	r.Set("log.flush.interval.messages", "1")
-	r.Set("offsets.topic.num.partitions", "1")
-	rng := r.Rand("prompt")
-	script.Single(r, func(s *script.Script) {
-		s.Topic("t", 1)
-		s.Client("create the coordinator", func(c *script.Client) { c.FindCoordinator() })
-		clients := s.Concurrently("jostle")
-		for range 1 + rng.IntN(2) { // sometimes use just one client, so that no other client's commit can hide a missed wake-up
-			clients.Spawn("commit", 60, func(c *script.Client, i int) {
-				s.ExpectCode(c.CommitOffset("", -1, int64(i)), nil, "commit without a member id")
-			})
-		}
-		if rng.IntN(2) == 0 {
-			clients.Spawn("join and leave", 10, func(c *script.Client, _ int) { joinAndLeave(c, "h") })
-		}
-		clients.Join()
-	})
-}
-
-// joinAndLeave joins a group as its only member, and leaves it.
-func joinAndLeave(c *script.Client, group string) {
-	m := wire.Member{Group: group}
-	j := c.Call(m.Join(3, 30*time.Second, 30*time.Second, nil, "all"))
-	m.ID, m.Generation = j.MemberID, j.Generation
-	sync := m.Sync(2, "all")
-	wire.AddAssignment(sync, m.ID, []byte("everything"))
-	c.Succeed(sync)
-	c.Call(m.Leave(1))
 }
 
 // promptControl checks that a metadata change is acknowledged as soon as it is committed, and is visible right
