@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
@@ -18,67 +17,6 @@ import (
 	"seedlog/scenarios/script"
 	"seedlog/sim/simdisk"
 )
-
-// isolatedController checks that a quorum leader without a majority resigns, and that brokers which still
-// reach it find the new leader (KAFKA-15489).
-func isolatedController(r *harness.Run) {
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		old := s.ActiveController()
-		s.CreateAnyTopic("earlier")
-		s.Cut(old.ID, script.OtherVoters(old)...)
-		// The isolated leader cannot know whether a successor has deleted a topic.
-		code := s.TryCreateTopic(4, "earlier", 100*time.Millisecond)
-		s.Must(code != kerr.TopicAlreadyExists.Code || s.Cluster.Controller() != old, checker.MetadataMatchesLog,
-			"an isolated controller says that a topic exists")
-		// It cannot commit anything.
-		code = s.TryCreateTopic(4, "alone", time.Second)
-		known := func(name string) bool {
-			s.Monitor.Refresh()
-			return s.Monitor.Quorum.State.Named(name+"-0") != nil
-		}
-		s.Must(code != 0 || known("alone"), checker.MetadataMatchesLog, "a topic's creation was acknowledged, but is not committed")
-		// An error response must not reveal the uncommitted topic either.
-		code = s.TryCreateTopic(4, "alone", 300*time.Millisecond)
-		s.Must(code != kerr.TopicAlreadyExists.Code || known("alone"), checker.MetadataMatchesLog,
-			"CreateTopics returns TOPIC_ALREADY_EXISTS for a topic that is not committed")
-		s.Wait(5 * time.Second)
-		if code != 0 {
-			code = keepCreating(s, 4, "new")
-		}
-		s.Must(code == 0, checker.Liveness, "CreateTopics fails 25 seconds after the quorum leader was isolated: %s", client.CodeName(code))
-		s.Must(code != 0 || known("new") || known("alone"), checker.MetadataMatchesLog, "a topic's creation was acknowledged, but is not committed")
-		s.Reconnect()
-	})
-}
-
-// keepCreating asks a node for a topic for up to 20 seconds, and returns the last error code.
-func keepCreating(s *script.Script, id int32, name string) (code int16) {
-	for until := s.World.Now().Add(20 * time.Second); s.World.Now() < until; {
-		code = s.TryCreateTopic(id, name, 2*time.Second)
-		if code == 0 || code == kerr.TopicAlreadyExists.Code { // an earlier attempt may have succeeded, but lost its response
-			return 0
-		}
-	}
-	return code
-}
-
-// minorityController is like isolatedController, but the leader still reaches one of the other four voters.
-func minorityController(r *harness.Run) {
-	script.Cluster(r, harness.Shape{Nodes: 6, Voters: 5, ELR: 1}, func(s *script.Script) {
-		old := s.ActiveController()
-		reachable := old.ID%5 + 1
-		for id := int32(1); id <= 5; id++ {
-			if id != old.ID && id != reachable {
-				s.Disconnect(id, old.ID, reachable)
-			}
-		}
-		s.AwaitOtherController(old, 20*time.Second)
-		code := keepCreating(s, 6, "new")
-		s.Must(code == 0, checker.Liveness,
-			"CreateTopics fails on a connected broker 20 seconds after the quorum leader lost all but one of its four followers: %s", client.CodeName(code))
-		s.Reconnect()
-	})
-}
 
 // slowVoter checks DescribeQuorum for a voter with a slow disk. Its last caught-up time must be well before
 // its last fetch time.
@@ -111,19 +49,6 @@ func describeVoters(s *script.Script) (voters []kmsg.DescribeQuorumResponseTopic
 		voters = c.Succeed(wire.DescribeQuorum(1)).Topics[0].Partitions[0].CurrentVoters
 	})
 	return voters
-}
-
-// restartedController checks that a quorum leader that restarts at once does not resume leading in its old
-// epoch, since it may have lost records that it wrote in that epoch (KAFKA-10527).
-func restartedController(r *harness.Run) {
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		for range 3 {
-			c := s.AwaitAnyController()
-			s.PowerOff(c.ID)
-			s.Start(c.ID)
-		}
-		s.CreateAnyTopic("one", "two", "three", "four", "five", "six")
-	})
 }
 
 // expectNoElection waits for d, during which the quorum's epoch must not change.

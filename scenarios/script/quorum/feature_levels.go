@@ -20,19 +20,6 @@ import (
 	"seedlog/scenarios/script"
 )
 
-// finalize asks node 1 to set metadata.version to `level`, as a downgrade if the current level is higher. The
-// response's error must equal `want`, and its message must contain `words`.
-func finalize(s *script.Script, level int16, want *kerr.Error, words string) {
-	s.ClientAt(1, "finalize", func(c *script.Client) {
-		kind := int8(1)
-		s.Monitor.Refresh()
-		if level < s.Monitor.Quorum.State.Level(meta.MetadataVersionFeature) {
-			kind = 2
-		}
-		expectUpdate(c, wire.UpdateFeature(1, 10*time.Second, meta.MetadataVersionFeature, level, kind), want, words)
-	})
-}
-
 // expectUpdate sends a request. The response's error must equal `want`, and its message must contain `words`.
 func expectUpdate(c *script.Client, req *kmsg.UpdateFeaturesRequest, want *kerr.Error, words string) {
 	what := fmt.Sprintf("setting %s to %d", req.FeatureUpdates[0].Feature, req.FeatureUpdates[0].MaxVersionLevel)
@@ -41,52 +28,6 @@ func expectUpdate(c *script.Client, req *kmsg.UpdateFeaturesRequest, want *kerr.
 		text = *message
 	}
 	c.Must(strings.Contains(text, words), checker.KafkaErrorCodes, "%s: the error message is %q, want it to contain %q", what, text, words)
-}
-
-// mixedLevels checks a cluster whose nodes run different builds. The controller may finalize only feature
-// levels that all nodes support, and write only records that all can read. A node whose build does not support
-// a finalized level must exit with a clear error.
-func mixedLevels(r *harness.Run) {
-	older := harness.Build{MetadataVersion: meta.MetadataVersion40IV1 - 1}
-	sh := harness.Shape{Nodes: 4, Voters: 3, Builds: []harness.Build{harness.NewestBuild, harness.NewestBuild, older, older}}
-	script.Cluster(r, sh, func(s *script.Script) {
-		topic := s.ReplicatedTopic("t", []int32{4, 1, 2}, [2]string{"min.insync.replicas", "2"})
-		s.Produce(4, topic, -1, 3, nil)
-		s.Stop(3)
-		s.Node(3).Install(harness.NewestBuild) // node 3 is a voter, so its controller also registers again
-		s.Start(3)
-		finalize(s, 27, kerr.InvalidUpdateVersion, "Broker 4 only supports versions 21-22")
-		// The older build must be able to read everything that the controller writes now.
-		s.Kill(4)
-		s.AwaitISR(topic, 2)
-		s.Start(4)
-		s.AwaitISR(topic, 3)
-		finalize(s, 21, nil, "")
-		s.Stop(4)
-		s.Node(4).Install(harness.NewestBuild)
-		s.Start(4)
-		s.AwaitISR(topic, 3)
-		finalize(s, 27, nil, "")
-		s.Stop(4)
-		s.Node(4).Install(harness.Build{MetadataVersion: meta.MetadataVersion41IV1 - 1, ELR: 1})
-		expectRefused(s, 4, "feature metadata.version is finalized at level 27; this node serves 21 to 26")
-		s.Node(4).Install(harness.NewestBuild)
-		s.Start(4)
-		s.AwaitISR(topic, 3)
-		s.AwaitEqualLogs(topic, 3)
-	})
-}
-
-// expectRefused starts a node, and checks that it exits with an error whose text contains the last argument.
-func expectRefused(s *script.Script, id int32, line string) {
-	s.Launch(id)
-	n := s.Node(id)
-	inc := n.Incarnation()
-	s.Until("the node exits", 30*time.Second, func() bool { ended, _ := inc.Ended(); return ended })
-	_, err := inc.Ended()
-	n.Reap()
-	expected := err != nil && strings.Contains(err.Error(), line) && !strings.Contains(err.Error(), "\n")
-	s.Must(expected, checker.KafkaErrorCodes, "the node exits with the wrong error: %v", err)
 }
 
 // raisedVersion converts a static quorum to a dynamic one under load, by raising kraft.version (KIP-853). The

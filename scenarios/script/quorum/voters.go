@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -10,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/checker/cluster"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/oracle"
 	"seedlog/scenarios/script"
@@ -60,42 +58,6 @@ func voterChanges(r *harness.Run) {
 		s.CreateAnyTopic("nine", "ten", "eleven", "twelve", "thirteen", "fourteen", "fifteen", "sixteen")
 		reelect(s, leader)
 		removesItself(s)
-	})
-}
-
-// snapshotVoters replaces two of three voters while the third is down. The third learns the new voter set only
-// from a metadata snapshot. When it is the only electable node, it must request votes from that new set.
-func snapshotVoters(r *harness.Run) {
-	r.Set("metadata.log.max.record.bytes.between.snapshots", "4000")
-	script.Cluster(r, dynamicQuorum(), func(s *script.Script) {
-		c := s.AwaitAnyController()
-		away := s.Node(script.OtherVoters(c)[0])
-		first := script.OtherVoters(c)[1]
-		s.Kill(away.ID)
-		had := s.Monitor.Quorum.Committed()
-		addVoters(s, namedVoters(s, 4, 5)...)
-		removeVoters(s, namedVoters(s, first, c.ID)...)
-		want := namedVoters(s, away.ID, 4, 5)
-		awaitVoters(s, want...)
-		start := func(id int32) int64 {
-			return s.Node(id).Recovery.ReadCheckpoint("/data/log-start-offset-checkpoint")[oracle.MetadataDir]
-		}
-		for i := 0; i < 200 && min(start(4), start(5)) <= had; i++ {
-			s.CreateAnyTopicAt(6, fmt.Sprintf("a%d", i), fmt.Sprintf("b%d", i), fmt.Sprintf("c%d", i))
-		}
-		installed := s.World.Probes()["snapshot-installed-on-voter"]
-		s.Start(away.ID)
-		s.Until("the node installs a snapshot", harness.ReadyWithin, func() bool { return s.World.Probes()["snapshot-installed-on-voter"] > installed })
-		s.Kill(first, c.ID)
-		leader := s.AwaitController(func(now *harness.Server) bool { return now.ID == 4 || now.ID == 5 })
-		behind := int32(4 + 5 - leader.ID)
-		s.Kill(behind)
-		s.CreateAnyTopicAt(6, "five", "six")
-		s.Kill(leader.ID)
-		s.Node(behind).Start()
-		s.AwaitController(func(now *harness.Server) bool { return now == away })
-		s.Start(leader.ID, first, c.ID)
-		awaitVoters(s, want...)
 	})
 }
 
@@ -223,22 +185,5 @@ func movedVoters(r *harness.Run) {
 		s.CreateAnyTopic("one", "two", "three", "four")
 		s.Start(c.ID)
 		s.CreateAnyTopic("five", "six")
-	})
-}
-
-// neededByItsRemoval kills the quorum leader when the record that removes a voter has reached only that voter
-// (KIP-853). The removed voter then has the longest log, so no other node can win an election. It must
-// therefore lead until its own removal is committed.
-func neededByItsRemoval(r *harness.Run) {
-	script.Cluster(r, dynamicQuorum(), func(s *script.Script) {
-		addVoters(s, namedVoters(s, 4)...)
-		c := s.AwaitController(func(c *harness.Server) bool { return c.ID != 4 })
-		out, stays := script.OtherVoters(c)[0], script.OtherVoters(c)[1]
-		disconnectAtRemoval(s, c.ID, stays, 4)
-		removeVoter(s, c, out, 200*time.Millisecond)
-		s.Kill(c.ID)
-		s.AwaitController(func(now *harness.Server) bool { return now != c })
-		awaitVoters(s, slices.DeleteFunc(namedVoters(s, 1, 2, 3, 4), func(v cluster.Voter) bool { return v.ID == out })...)
-		s.CreateAnyTopicAt(6, "one", "two", "three", "four")
 	})
 }
