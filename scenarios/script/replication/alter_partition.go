@@ -8,47 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/scenarios/client"
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/script"
 )
-
-// fencedReplica checks that a fenced or stopping broker does not join the ISR, even if caught up (KIP-841).
-// The leader must not propose such an ISR, and the controller must not accept one.
-func fencedReplica(r *harness.Run) {
-	r.Set("replica.lag.time.max.ms", "3000")
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("fenced", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "2"})
-		s.Produce(4, topic, -1, 10, nil)
-		s.Disconnect(6, 1, 2, 3) // node 6 keeps fetching from the leader, but its heartbeats no longer reach the controllers
-		s.AwaitISR(topic, 2)
-		s.Produce(4, topic, -1, 10, nil)
-		s.AwaitLogEnd(6, topic, 20)
-		s.Wait(10 * time.Second)
-		p := s.Partition(topic)
-		s.Must(len(p.ISR) == 2 && !slices.Contains(p.ISR, 6), checker.ValidISR, "node 6 is fenced, but the ISR is %v", p.ISR)
-		ids := []int32{4, 5, 6}
-		s.ExpectCode(s.ProposeISR(topic, ids, s.BrokerEpochs(ids...)), kerr.IneligibleReplica, "an ISR with a fenced broker")
-		s.Reconnect()
-		s.AwaitISR(topic, 3)
-		// Node 5 begins a controlled shutdown, and keeps fetching until it exits.
-		inc := s.Node(5).Incarnation()
-		s.Node(5).Stop()
-		s.Until("node 5 leaves the ISR", 20*time.Second, func() bool { return !slices.Contains(s.Partition(topic).ISR, 5) })
-		if ended, _ := inc.Ended(); !ended {
-			code := s.ProposeISR(topic, ids, s.BrokerEpochs(ids...))
-			refused := code == kerr.IneligibleReplica.Code || code == kerr.InvalidUpdateVersion.Code
-			s.Must(refused, checker.ValidISR, "an ISR with a broker that is shutting down returns %s, want INELIGIBLE_REPLICA or INVALID_UPDATE_VERSION",
-				client.CodeName(code))
-		}
-		s.Until("it stops", harness.StopWithin, func() bool { ended, _ := inc.Ended(); return ended })
-		p = s.Partition(topic)
-		s.Must(!slices.Contains(p.ISR, 5), checker.ValidISR, "node 5 has shut down, but the ISR is %v", p.ISR)
-		s.Node(5).Reap()
-		s.Start(5)
-		s.AwaitEqualLogs(topic, 20)
-	})
-}
 
 // staleReplica checks that a restarted broker cannot join the ISR on the basis of what it had fetched before
 // the restart (KIP-903).

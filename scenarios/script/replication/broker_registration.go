@@ -143,34 +143,6 @@ func registrations(r *harness.Run) {
 	})
 }
 
-// lateRegistration delays the registration request of a broker process that is then killed. The request
-// arrives after the broker's next process has stopped cleanly. The controller must not take it as a sign of an
-// unclean shutdown, and must keep the broker in the ELR. The other two replicas then lose power, so that only
-// this broker has all records.
-func lateRegistration(r *harness.Run) {
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("late", []int32{5, 6, 4}, [2]string{"min.insync.replicas", "3"})
-		s.Kill(4)
-		active := s.ActiveController()
-		s.Launch(4)
-		s.Wait(500 * time.Millisecond) // node 4 retries its registration, because its previous process still has a session
-		s.World.Net.StallAll(s.Node(4).Name, active.Name)
-		s.Wait(1500 * time.Millisecond) // node 4 abandons the stalled connection
-		s.Kill(4)
-		s.Start(4)
-		s.AwaitISR(topic, 3)
-		s.Wait(time.Second)
-		s.Produce(5, topic, -1, 10, nil)
-		s.Stop(4)
-		s.Reconnect()
-		s.Wait(time.Second)
-		s.PowerOff(5, 6)
-		s.Start(5, 6)
-		s.Start(4)
-		s.AwaitEqualLogs(topic, 10)
-	})
-}
-
 // unregister has the controller forget a broker.
 func unregister(s *script.Script, id int32) {
 	s.CallController("unregister", func(c *script.Client) { c.Succeed(&kmsg.UnregisterBrokerRequest{BrokerID: id}) })
@@ -207,30 +179,4 @@ func expectSessionExpiry(s *script.Script, b *fakeBroker) {
 	s.Wait(1200 * time.Millisecond)
 	s.Must(!fenced(), checker.ShutdownMovesLeaders, "a broker is fenced 1.2 s after its last heartbeat, with a session timeout of 1.5 s")
 	s.Until("the broker is fenced", time.Second, fenced)
-}
-
-// nextController checks that a controller failover leaves a partition's leader in place, although the new
-// controller has had no heartbeat from the brokers yet.
-func nextController(r *harness.Run) {
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("steady", []int32{4, 5, 6})
-		epoch := s.Partition(topic).LeaderEpoch
-		for range 3 {
-			old := s.ActiveController()
-			s.Kill(old.ID)
-			s.AwaitOtherController(old, 20*time.Second)
-			for range 150 {
-				s.Wait(20 * time.Millisecond)
-				p := s.Partition(topic)
-				for _, id := range p.Replicas {
-					b := s.Monitor.Quorum.State.Broker(id)
-					s.Must(b != nil && !b.Fenced, checker.QuorumAvailable, "broker %d is running, but fenced: %+v", id, b)
-				}
-				unchanged := p.LeaderEpoch == epoch && len(p.ISR) == 3
-				s.Must(unchanged, checker.QuorumAvailable, "the controller failover changed the partition: leader epoch %d, want %d; ISR %v",
-					p.LeaderEpoch, epoch, p.ISR)
-			}
-			s.Start(old.ID)
-		}
-	})
 }

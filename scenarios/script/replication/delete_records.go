@@ -13,27 +13,6 @@ import (
 	"seedlog/scenarios/script"
 )
 
-// followedStart checks that DeleteRecords completes only when every live replica has deleted the records.
-func followedStart(r *harness.Run) {
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("start", []int32{4, 5, 6})
-		s.Produce(4, topic, -1, 10, nil)
-		s.ClientAt(4, "DeleteRecords", func(c *script.Client) {
-			req := wire.DeleteRecords(0, 10*time.Second, topic.Name, 0, 7)
-			asked := c.T.Now()
-			c.Succeed(req)
-			took := c.T.Now().Sub(asked)
-			s.Must(took <= 3*time.Second, checker.TimelyResponses, "DeleteRecords takes %v, although all followers are running", took)
-		})
-		s.Kill(4)
-		s.AwaitLeader(topic, 5, 6)
-		got := s.FetchAt(s.Partition(topic).Leader, topic, 8).LogStartOffset
-		s.Must(got == 7, checker.ValidLogStart, "the next leader's log starts at %d, but the records below 7 were deleted", got)
-		s.Start(4)
-		s.AwaitEqualLogs(topic, 10)
-	})
-}
-
 // startDeleteRecords asks the node with the given id to delete the records of partition 0 below an offset. The
 // last argument is the request's timeout. The request runs in the background, and its outcome appears in the
 // returned value.

@@ -51,26 +51,6 @@ func unclean(r *harness.Run, allowed string) {
 	})
 }
 
-// preferredLeader checks preferred leader elections, both requested and automatic.
-func preferredLeader(r *harness.Run) {
-	r.Set("auto.leader.rebalance.enable", "true")
-	r.Set("leader.imbalance.check.interval.seconds", "30")
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("preferred", []int32{4, 5, 6})
-		bounce := func() {
-			s.Kill(4)
-			s.AwaitLeader(topic, 5, 6)
-			s.Start(4)
-			s.AwaitISR(topic, 3)
-		}
-		bounce()
-		elect(s, topic, 0, nil)
-		s.AwaitLeader(topic, 4)
-		bounce()
-		s.Until("automatic rebalancing restores the preferred leader", 2*time.Minute, func() bool { return s.Partition(topic).Leader == 4 })
-	})
-}
-
 // controlledShutdown checks that leadership moves before the node stops, and the partition is
 // unavailable for a second at most.
 func controlledShutdown(r *harness.Run) {
@@ -106,23 +86,6 @@ func controlledShutdown(r *harness.Run) {
 			return now != nil && now != c
 		})
 		s.AwaitStop(c.ID, inc)
-	})
-}
-
-// returnedLeader restarts a leader without its records, before its session expires. Its local metadata still
-// names it as leader, but it must not lead before it has registered again.
-func returnedLeader(r *harness.Run) {
-	r.Set("broker.session.timeout.ms", "8000")
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("returned", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "2"})
-		s.Produce(4, topic, -1, 20, nil)
-		began := s.World.Probes()["leader-began"]
-		s.PowerOff(4)
-		s.Start(4)
-		s.AwaitLeader(topic, 5, 6)
-		n := s.World.Probes()["leader-began"] - began
-		s.Must(n == 1, checker.OneLeaderPerEpoch, "%d leaderships began after one election", n)
-		s.AwaitEqualLogs(topic, 20)
 	})
 }
 

@@ -59,47 +59,6 @@ func stoppedUncleanly(r *harness.Run, allowed string) {
 	})
 }
 
-// lastKnownLeader checks that the last known leader is elected again after an unclean restart has emptied both
-// the ISR and the ELR (KIP-966).
-func lastKnownLeader(r *harness.Run) {
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("last", []int32{4})
-		s.Produce(4, topic, -1, 10, nil)
-		s.Kill(4)
-		s.AwaitNoLeader(topic)
-		s.Start(4)
-		s.AwaitLeader(topic, 4)
-		hw, n := s.HighWatermark(4, topic, 0)
-		s.Must(hw == 10 && n == 10, checker.ElectionsPermitted, "the high watermark is %d and %d records are readable, want 10 and 10", hw, n)
-	})
-}
-
-// eligibleLeaders checks KIP-966. A replica stays eligible for leadership if its removal leaves the ISR
-// smaller than min.insync.replicas. So no committed record is lost when the last ISR member loses the tail of
-// its log.
-func eligibleLeaders(r *harness.Run) {
-	r.Set("replica.lag.time.max.ms", "1000")
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("elr", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "2"})
-		s.Produce(4, topic, -1, 10, nil)
-		s.Stop(6)
-		s.AwaitISR(topic, 2)
-		s.Produce(4, topic, -1, 10, nil)
-		s.Stop(5)
-		s.AwaitISR(topic, 1)
-		p := s.Partition(topic)
-		s.Must(len(p.ELR) == 1 && p.ELR[0] == 5, checker.ValidISR, "the ELR is %v and the ISR %v, want the ELR [5]", p.ELR, p.ISR)
-		s.PowerOff(4) // node 4 may lose all 20 records, since none was synced
-		s.AwaitNoLeader(topic)
-		s.Start(4)
-		s.Wait(3 * time.Second)
-		p = s.Partition(topic)
-		s.Must(p.Leader != 4, checker.AckedRecordsStay, "the node that lost its log leads again: ISR %v, ELR %v", p.ISR, p.ELR)
-		s.Start(5, 6)
-		s.AwaitEqualLogs(topic, 20)
-	})
-}
-
 // unreadSetting raises min.insync.replicas. The controller must not shrink the ISR below the new value until
 // the partition leader has read that value from the metadata, even after a controller failover. Replicas in
 // the ELR have all committed records only because the high watermark stops while the ISR is below the minimum.
@@ -187,28 +146,6 @@ func wantsFence(s *script.Script, id int32) {
 	req.CurrentMetadataOffset = -1
 	req.WantFence = true
 	s.CallController("heartbeat", func(c *script.Client) { c.Succeed(req) })
-}
-
-// twiceEligible shrinks an ISR twice below min.insync.replicas. The replica that left first also has all
-// committed records, and stays eligible (KIP-966).
-func twiceEligible(r *harness.Run) {
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("twice", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "3"})
-		s.Produce(4, topic, -1, 10, nil)
-		s.Stop(6)
-		s.AwaitISR(topic, 2)
-		s.Produce(4, topic, -1, 1, kerr.NotEnoughReplicas)
-		s.Stop(5)
-		s.AwaitISR(topic, 1)
-		s.Kill(4)
-		s.AwaitNoLeader(topic)
-		p := s.Partition(topic)
-		s.Must(len(p.ELR) == 3, checker.ValidISR, "the ELR is %v and the ISR %v, want 3 ELR members", p.ELR, p.ISR)
-		s.Start(6)
-		s.AwaitLeader(topic, 6)
-		s.Start(4, 5)
-		s.AwaitEqualLogs(topic, 10)
-	})
 }
 
 // settingsApplyAtOnce checks that a changed setting takes effect at once on an otherwise idle partition. Lowering

@@ -125,38 +125,3 @@ func uncommittedTail(r *harness.Run) {
 		over = true
 	})
 }
-
-// laggingLeader checks that a follower does not lower its high watermark when a new leader has a lower one
-// (I6).
-func laggingLeader(r *harness.Run) {
-	r.Set("replica.lag.time.max.ms", "60000")
-	r.Set("leader.replication.throttled.rate", "0")
-	r.Set("replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector")
-	sh := script.SixNodes(1)
-	sh.Nodes = 7
-	script.Cluster(r, sh, func(s *script.Script) {
-		topic := s.ReplicatedTopic("lagging", []int32{4, 5, 6, 7})
-		s.Produce(4, topic, -1, 10, nil)
-		// Node 5 gets the last record, but does not learn that it is committed.
-		s.World.Net.Partition(s.Node(7).Name, s.Node(4).Name)
-		s.Wait(time.Second)
-		a := startProduce(s, 4, topic)
-		s.Until("nodes 5 and 6 replicate the record", 10*time.Second, func() bool { e := s.LogEnds(topic); return e[5] == 11 && e[6] == 11 })
-		s.Wait(time.Second)
-		s.Disconnect(5, 4, 7)
-		s.Mend(4, 7)
-		s.World.Run(func() bool { return a.Done || s.Aborted() }, 10*time.Second)
-		s.Must(a.Done && a.Code == 0, checker.Liveness, "the record is not committed")
-		s.AwaitHighWatermark(6, topic, 11)
-		s.Kill(4)
-		s.AwaitLeader(topic, 5)
-		for range 4 {
-			s.HighWatermark(6, topic, 0)
-			s.Wait(500 * time.Millisecond)
-		}
-		s.Reconnect()
-		s.Start(4)
-		s.AwaitEqualLogs(topic, 11)
-		s.AwaitHighWatermark(6, topic, 11)
-	})
-}

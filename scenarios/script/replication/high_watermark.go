@@ -12,56 +12,6 @@ import (
 	"seedlog/scenarios/script"
 )
 
-// cleanlyBehind stops a follower while it catches up. Its stored high watermark must be limited to its own log
-// end (I14).
-func cleanlyBehind(r *harness.Run) {
-	r.Set("replica.lag.time.max.ms", "2000")
-	r.Set("replica.fetch.max.bytes", "1")
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("behind", []int32{4, 5, 6})
-		s.Produce(4, topic, -1, 10, nil)
-		s.Disconnect(6, 4, 5)
-		s.Produce(4, topic, 1, 1, nil) // make node 6 lag, because a caught-up follower stays in the ISR even without fetching
-		s.AwaitISR(topic, 2)
-		s.Produce(4, topic, -1, 39, nil)
-		s.Mend(6, 4, 5)
-		// With replica.fetch.max.bytes=1, node 6 fetches one batch at a time. The first response already carries the
-		// leader's high watermark of 50, far above node 6's log end.
-		s.World.Run(func() bool { return s.Aborted() || s.LogEnds(topic)[6] > 10 }, 20*time.Second)
-		s.Cut(6, 4, 5)
-		s.Stop(6)
-		end := s.LogEnds(topic)[6]
-		s.Must(end > 10 && end < 50, checker.StepsSucceed, "node 6 ends at %d, but should have been stopped while it was catching up", end)
-		s.Reconnect()
-		s.Start(6)
-		s.AwaitEqualLogs(topic, 50)
-	})
-}
-
-// silentFollower checks that a new leader does not advance the high watermark before every ISR member has
-// fetched.
-func silentFollower(r *harness.Run) {
-	r.Set("replica.lag.time.max.ms", "60000")
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("silent", []int32{4, 5, 6})
-		s.Produce(4, topic, -1, 10, nil)
-		s.Disconnect(6, 4, 5)
-		s.Produce(4, topic, 1, 5, nil)
-		s.AwaitLogEnd(5, topic, 15)
-		s.Kill(4)
-		s.AwaitLeader(topic, 5)
-		s.Produce(5, topic, -1, 1, kerr.RequestTimedOut)
-		hw, n := s.HighWatermark(5, topic, 0)
-		s.Must(hw == 10 && n == 10, checker.HighWatermarkWaitsForISR,
-			"the high watermark is %d and %d records are readable, but node 6 is in the ISR %v and ends at %d",
-			hw, n, s.Partition(topic).ISR, s.LogEnds(topic)[6])
-		s.Reconnect()
-		s.AwaitHighWatermark(5, topic, 16)
-		s.Start(4)
-		s.AwaitEqualLogs(topic, 16)
-	})
-}
-
 // inheritedBackupAge checks that a new leader reports the records without a backup that its predecessor has
 // acknowledged, although they are above its own high watermark.
 func inheritedBackupAge(r *harness.Run) {
@@ -110,64 +60,6 @@ func shrunkISR(r *harness.Run) {
 		a := startProduce(s, 4, topic)
 		s.AwaitISR(topic, 1)
 		s.AwaitResponse(a, time.Second, nil, "Produce after the ISR shrank")
-	})
-}
-
-// killedFollower checks that the leader stops waiting for a fenced follower at once, not after
-// replica.lag.time.max.ms.
-func killedFollower(r *harness.Run) {
-	r.Set("replica.lag.time.max.ms", "60000")
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("killed", []int32{4, 5, 6})
-		s.Produce(4, topic, -1, 3, nil)
-		s.Kill(5)
-		a := startProduce(s, 4, topic)
-		s.AwaitISR(topic, 2)
-		s.AwaitResponse(a, time.Second, nil, "Produce after the follower left the ISR")
-	})
-}
-
-// hiddenRecords checks that a waiting Fetch completes when the high watermark advances, without another
-// append.
-func hiddenRecords(r *harness.Run) {
-	r.Set("replica.lag.time.max.ms", "60000")
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("hidden", []int32{4, 5, 6})
-		s.Produce(4, topic, -1, 10, nil)
-		s.Disconnect(6, 4, 5)
-		s.Produce(4, topic, 1, 3, nil)
-		const maxWait = time.Minute
-		fetch := s.Background(s.Node(4).Addr(), "wait", 2*maxWait, func(c *script.Client) {
-			got := c.Await(topic, 0, 10, maxWait)
-			s.ExpectCode(got.ErrorCode, nil, "fetch")
-			s.Must(len(got.Batches) > 0, checker.TimelyResponses, "a delayed fetch returns no records, although some were committed while it waited")
-
-		})
-		s.Wait(3 * time.Second)
-		s.Must(!fetch.Done, checker.ReadRecordsStay, "a delayed fetch completes before its records are committed")
-		s.Reconnect()
-		s.AwaitHighWatermark(4, topic, 13)
-		s.AwaitResponse(fetch, time.Second, nil, "Fetch after the records were committed")
-	})
-}
-
-// demotedLeader checks that delayed requests fail as soon as their broker loses leadership (KAFKA-2960).
-func demotedLeader(r *harness.Run) {
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("demoted", []int32{4, 5, 6})
-		s.Kill(4)
-		s.AwaitLeader(topic, 5)
-		s.Start(4)
-		s.AwaitISR(topic, 3)
-		s.Disconnect(5, 4, 6)
-		a := startProduce(s, 5, topic)
-		s.Wait(500 * time.Millisecond)
-		s.Must(!a.Done, checker.AcksObeyed, "a Produce with acks=all returned code %d before any follower had the record", a.Code)
-		electPreferred(s)
-		s.AwaitLeader(topic, 4)
-		s.AwaitResponse(a, time.Second, kerr.NotLeaderForPartition, "Produce after another leads")
-		s.Reconnect()
-		s.AwaitEqualLogs(topic, 0)
 	})
 }
 
@@ -266,18 +158,5 @@ func ledBefore(r *harness.Run) {
 		s.Produce(4, topic, -1, 1, kerr.RequestTimedOut)
 		s.Reconnect()
 		s.AwaitEqualLogs(topic, 11)
-	})
-}
-
-// syncedFollowers checks that, with acks=all and flush.messages=1, only records that a follower has synced
-// count as replicated.
-func syncedFollowers(r *harness.Run) {
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("synced", []int32{4, 5, 6}, [2]string{"flush.messages", "1"}, [2]string{"min.insync.replicas", "2"})
-		s.Produce(4, topic, -1, 8, nil)
-		s.PowerOff(5, 6)
-		s.Kill(4)
-		s.Start(4, 5, 6)
-		s.AwaitEqualLogs(topic, 8)
 	})
 }

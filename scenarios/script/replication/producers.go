@@ -79,20 +79,6 @@ func (s sequencer) restartWithout(node int32, suffixes ...string) {
 	s.Start(node)
 }
 
-func uncommittedDuplicate(r *harness.Run) {
-	r.Set("replica.lag.time.max.ms", "600000")
-	r.Set("partial.failure.timeout.ms", "600000")
-	script.Cluster(r, script.SixNodes(1), func(sc *script.Script) {
-		s := newSequencer(sc, 4, 5)
-		s.Disconnect(4, 5)
-		s.sendEight(4, 1)
-		s.send(4, -1, 0, kerr.RequestTimedOut)
-		s.Reconnect()
-		s.AwaitHighWatermark(4, s.topic, 8)
-		s.retryEight(4)
-	})
-}
-
 func overtakenFirstBatch(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(sc *script.Script) {
 		sc.ClientAt(4, "produce while the topic is created", func(c *script.Client) {

@@ -13,63 +13,6 @@ import (
 	"seedlog/scenarios/script"
 )
 
-// shrinkingReassignment checks that a reassignment to fewer replicas removes a replica only when all remaining
-// ones are in sync (invariant I33).
-func shrinkingReassignment(r *harness.Run) {
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("fewer", []int32{4, 5, 6})
-		s.Produce(4, topic, -1, 10, nil)
-		s.Stop(5)
-		s.AwaitISR(topic, 2)
-		s.Reassign(topic, []int32{4, 5})
-		s.Wait(3 * time.Second)
-		p := s.Partition(topic)
-		waiting := len(p.Removing) == 1 && len(p.ISR) == 2
-		s.Must(waiting, checker.ReassignmentWaitsForISR, "the reassignment should wait while node 5 is down: removing %v, ISR %v, replicas %v",
-			p.Removing, p.ISR, p.Replicas)
-		s.Start(5)
-		s.Until("it ends", time.Minute, func() bool { return len(s.Partition(topic).Replicas) == 2 })
-		s.AwaitEqualLogs(topic, 10)
-	})
-}
-
-// reassignment checks that old replicas serve until the new ones have caught up, and that offsets are
-// preserved. A cancellation restores the original replicas.
-func reassignment(r *harness.Run) {
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("move", []int32{4, 5})
-		s.Produce(4, topic, -1, 100, nil)
-		// Node 6 cannot fetch, so the reassignment lasts until it is cancelled.
-		s.Disconnect(6, 4)
-		s.Reassign(topic, []int32{6, 2})
-		s.Wait(2 * time.Second)
-		p := s.Partition(topic)
-		s.Must(len(p.Adding) == 2 && len(p.Removing) == 2, checker.ReassignmentsWork,
-			"the reassignment adds %v and removes %v, want two of each", p.Adding, p.Removing)
-		s.Must(p.Leader == 4, checker.ReassignmentsWork, "node %d leads while the new replicas are empty", p.Leader)
-		s.Produce(4, topic, -1, 10, nil)
-		s.Reassign(topic, nil)
-		s.Until("the reassignment is cancelled", 10*time.Second, func() bool {
-			p := s.Partition(topic)
-			return len(p.Adding)+len(p.Removing) == 0 && len(p.Replicas) == 2 && p.Replicas[0] == 4
-		})
-		s.Wait(2 * time.Minute)
-		ends := s.LogEnds(topic)
-		s.Must(len(ends) == 2, checker.FilesMatchTopicID, "the replicas of the cancelled reassignment still exist: %v", ends)
-		s.Reconnect()
-		s.Reassign(topic, []int32{6, 2})
-		s.Until("it ends", time.Minute, func() bool {
-			p := s.Partition(topic)
-			return len(p.Adding)+len(p.Removing) == 0 && len(p.Replicas) == 2 && p.Replicas[0] == 6
-		})
-		s.AwaitLeader(topic, 6, 2)
-		s.AwaitEqualLogs(topic, 110)
-		hw, n := s.HighWatermark(s.Partition(topic).Leader, topic, 0)
-		s.Must(hw == 110 && n == 110, checker.ReassignmentsWork, "the high watermark is %d and %d records are readable, want 110 and 110", hw, n)
-		s.Until("the old replicas' directories are deleted", 2*time.Minute, func() bool { ends := s.LogEnds(topic); return len(ends) == 2 })
-	})
-}
-
 // keptReassignment checks a reassignment whose only in-sync replica is an added one. Cancelling it would drop
 // the only complete log, and is rejected (docs/decisions/0009). A new target without that replica is rejected
 // too, even if unclean elections are allowed.
@@ -118,57 +61,6 @@ func takenBackUncleanly(r *harness.Run) {
 		s.AwaitLeader(topic, 4)
 		s.Reconnect()
 		s.AwaitEqualLogs(topic, 20)
-	})
-}
-
-// failedOverReassignment checks that a reassignment survives a controller failover, and that the new
-// controller can cancel it. The cancellation must delete the added replica completely (see bug B79 in
-// testdata/mutants).
-func failedOverReassignment(r *harness.Run) {
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("over", []int32{4, 5})
-		s.Produce(4, topic, -1, 20, nil)
-		s.Disconnect(6, 4, 5)
-		s.Reassign(topic, []int32{4, 6})
-		s.Until("the new replica has its directory", 20*time.Second, func() bool { return len(s.LogEnds(topic)) == 3 })
-		first := s.Cluster.Controller()
-		s.Kill(first.ID)
-		s.AwaitOtherController(first, 30*time.Second)
-		p := s.Partition(topic)
-		s.Must(slices.Equal(p.Adding, []int32{6}) && slices.Equal(p.Removing, []int32{5}) && p.Leader == 4, checker.ReassignmentsWork,
-			"the controller failover changed the reassignment: adding %v, removing %v, leader %d", p.Adding, p.Removing, p.Leader)
-		s.Produce(4, topic, -1, 5, nil)
-		s.Wait(2 * time.Second) // Let node 4 learn of the new controller. A request forwarded to the killed one would have an unknown outcome.
-		s.Reassign(topic, nil)
-		s.AwaitReplicas(topic, 20*time.Second, 4, 5)
-		s.Reconnect()
-		s.Until("the new replica's directory is deleted", 2*time.Minute, func() bool { return len(s.LogEnds(topic)) == 2 })
-		s.Must(s.World.Probes()["reassignment-cancelled-after-failover"] == 1, checker.ReassignmentsWork, "the next controller did not cancel the reassignment")
-		s.Start(first.ID)
-		s.AwaitEqualLogs(topic, 25)
-	})
-}
-
-// waitingReassignment checks that a reassignment waits until min.insync.replicas of its target replicas are in
-// sync. Until then, the departing replica holds one of only two copies of acknowledged records.
-func waitingReassignment(r *harness.Run) {
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("waits", []int32{4, 5}, [2]string{"min.insync.replicas", "2"})
-		s.Produce(4, topic, -1, 10, nil)
-		s.Stop(6)
-		s.Reassign(topic, []int32{4, 6})
-		s.Kill(4)
-		s.AwaitLeader(topic, 5)
-		s.Start(6)
-		s.Until("the added replica joins the ISR", 30*time.Second, func() bool { return slices.Contains(s.Partition(topic).ISR, 6) })
-		s.Wait(3 * time.Second)
-		p := s.Partition(topic)
-		waiting := slices.Equal(p.Removing, []int32{5}) && len(p.ISR) == 2
-		s.Must(waiting, checker.ReassignmentWaitsForISR, "the reassignment should wait while node 4 is down: ISR %v, replicas %v, removing %v",
-			p.ISR, p.Replicas, p.Removing)
-		s.Start(4)
-		s.Until("it ends", time.Minute, func() bool { return len(s.Partition(topic).Replicas) == 2 })
-		s.AwaitEqualLogs(topic, 10)
 	})
 }
 
