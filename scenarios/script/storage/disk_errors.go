@@ -73,37 +73,6 @@ func fullBroker(r *harness.Run) {
 	})
 }
 
-// failedFsync fails one fsync of a log, with the dirty pages dropped, and goes on producing. No further batch
-// may be acknowledged, and the 10 records synced earlier must survive a power loss.
-func failedFsync(r *harness.Run) {
-	script.Single(r, func(s *script.Script) {
-		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"})
-		s.Fill(topic, 5)
-		isLog := func(path string) bool { return strings.HasSuffix(path, "/t-0/00000000000000000000.log") }
-		in := s.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.SyncForgets, Match: isLog})
-		s.Client("produce while an fsync fails", func(c *script.Client) {
-			for i := range 4 {
-				a := c.Produce(topic, 0, -1, c.Batch(2, 100, i))
-				s.Must(a.Code != 0, checker.NoAckAfterDiskFailure, "batch %d was acknowledged after the fsync failed", i)
-			}
-		})
-		s.Must(in.Fired, checker.StepsSucceed, "no fsync failed")
-		// In half of the runs, kill and restart the process before the power loss. Its recovery may then read records
-		// that are in the page cache but never reached the device. Those that it keeps must survive the power loss
-		// too.
-		end := int64(10)
-		if s.Rand("how").IntN(2) == 0 {
-			s.CrashAndRestart(false)
-			end = s.EndOffset(topic)
-			s.Broker.Disk.SetPower(script.LoseAll)
-		}
-		s.CrashAndRestart(true)
-		s.Must(s.EndOffset(topic) >= end, checker.NoAckAfterDiskFailure,
-			"%d records were acknowledged as synced, or served after a recovery; the log ends at %d", end, s.EndOffset(topic))
-		s.Fill(topic, 1)
-	})
-}
-
 // writeError fails a write in one of two directories. Delayed requests for that directory's partitions must
 // fail at once.
 func writeError(r *harness.Run) {

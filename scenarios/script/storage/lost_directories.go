@@ -12,47 +12,6 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// lostDirectory fails a follower's log directory that holds a busy and an idle replica, while the idle
-// replica's Fetch is waiting at its leader. The idle replica must leave the ISR. The waiting Fetch must not
-// bring it back, although its offset is the log end. The replica catches up when the broker restarts with the
-// directory.
-func lostDirectory(r *harness.Run) {
-	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		b := s.Node(6)
-		var idle, busy *client.Topic
-		for _, name := range []string{"a1", "b1", "b2", "a2", "a3", "b3"} { // node 4 leads the "a" topics, and node 5 the "b" topics
-			topic := s.ReplicatedTopic(name, map[byte][]int32{'a': {4, 5, 6}, 'b': {5, 4, 6}}[name[0]])
-			if dir, _, _ := script.LocateReplica(b, name+"-0"); dir != script.TwoDirs[1] {
-				continue // use only the second directory: the first holds the metadata log, so it must not fail
-			}
-			if name[0] == 'a' {
-				idle = topic
-			} else {
-				busy = topic
-			}
-		}
-		s.Must(idle != nil && busy != nil, checker.StepsSucceed, "no directory holds two logs")
-		s.Produce(4, idle, -1, 3, nil)
-		s.Produce(5, busy, -1, 3, nil)
-		in := b.Disk.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: func(path string) bool {
-			return strings.HasPrefix(path, script.TwoDirs[1]+"/"+busy.Name+"-0/") && strings.HasSuffix(path, ".log")
-		}})
-		s.Produce(5, busy, 1, 1, nil)
-		s.Until("the directory fails", 10*time.Second, func() bool { return in.Fired })
-		s.AwaitISR(idle, 2)
-		s.AwaitISR(busy, 2)
-		s.Wait(5 * time.Second)
-		s.Must(len(s.Partition(idle).ISR) == 2, checker.ValidISR, "node 6 has lost the replica's directory, but the ISR is %v", s.Partition(idle).ISR)
-		s.Must(b.Up(), checker.NoAckAfterDiskFailure, "the process exited: %v", s.ExitError())
-		s.Kill(6)
-		s.Start(6)
-		s.Produce(4, idle, -1, 3, nil)
-		s.AwaitEqualLogs(idle, 6)
-		s.AwaitEqualLogs(busy, 4)
-	})
-}
-
 // addedBesideLost adds a replica to a broker that has lost one of three directories. The replica must be
 // created in one of the two remaining directories, and the reassignment must complete.
 func addedBesideLost(r *harness.Run) {

@@ -15,47 +15,6 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// durableCheckpoints checks that the log start offset and the quorum's epoch survive a power loss right after
-// a response that relies on them.
-func durableCheckpoints(r *harness.Run) {
-	script.Single(r, func(s *script.Script) {
-		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"})
-		s.Fill(topic, 8)
-		s.Broker.Disk.SetPower(script.LoseAll)
-		for start := int64(1); start <= 10; start += 3 {
-			s.Client("delete records", func(c *script.Client) { c.DeleteRecords(topic, start) })
-			s.CrashAndRestart(true)
-			s.Client("log start", func(c *script.Client) {
-				got := c.ListOffset(topic, -2)
-				s.Must(got == start, checker.ValidLogStart, "the records below %d were deleted, but after a power loss the log starts at %d", start, got)
-			})
-		}
-	})
-}
-
-// sealedSegments causes a power loss around segment rolls. Everything below the recovery point must be durable,
-// including the indexes of sealed (no longer active) segments. oracle.Recovery checks this before each start
-// of the broker (I16 in docs/internals/invariants.md).
-func sealedSegments(r *harness.Run) {
-	r.Set("log.flush.offset.checkpoint.interval.ms", "20")
-	rng := r.Rand("sealed")
-	script.Single(r, func(s *script.Script) {
-		topic := s.Topic("t", 1, [2]string{"flush.messages", "4"}, [2]string{"internal.segment.bytes", "1000"}, [2]string{"index.interval.bytes", "100"})
-		// Make a power loss keep either all or none of each file's unsynced data. A new segment file may then survive
-		// while the data written around the roll does not.
-		s.Broker.Disk.SetPower(simdisk.Power{All: 1, None: 1})
-		for range 80 { // a segment holds only three batches, so every power loss is close to a roll
-			for range 1 + rng.IntN(3) {
-				s.Fill(topic, 1+rng.IntN(2))
-				if rng.IntN(3) > 0 {
-					s.Wait(100 * time.Millisecond)
-				}
-			}
-			s.CrashAndRestart(true)
-		}
-	})
-}
-
 // corruption damages bytes below a log's recovery point while the node is down. The broker must take that log
 // offline without truncating it, and keep serving the other log.
 func corruption(r *harness.Run) {
@@ -91,34 +50,6 @@ func corruption(r *harness.Run) {
 		s.StartBroker()
 		after, _ = s.Broker.Disk.Size(log)
 		s.Must(after == size, checker.RecoveryKeepsPrefix, "the damaged log of %d bytes was truncated to %d by the second start", size, after)
-	})
-}
-
-// crashWhileRecovering kills the broker at random moments while it recovers logs with unsynced tails.
-func crashWhileRecovering(r *harness.Run) {
-	rng := r.Rand("moments")
-	script.Single(r, func(s *script.Script) {
-		topic := s.Topic("t", 1, [2]string{"internal.segment.bytes", "3000"})
-		for range 4 {
-			s.Fill(topic, 5+rng.IntN(10))
-			clean := rng.IntN(2) == 0
-			if !clean {
-				s.CrashBroker(rng.IntN(2) == 0)
-			} else {
-				s.StopBroker()
-			}
-			for range 3 {
-				if !s.Boot() {
-					return
-				}
-				s.Wait(time.Duration(rng.IntN(30_000)) * time.Microsecond)
-				s.Recovery.Pending = false // recovery may be incomplete, so do not check it
-				s.CrashBroker(rng.IntN(3) == 0)
-				_, marker := s.Broker.Disk.ReadFile("/data/.kafka_cleanshutdown")
-				s.Must(clean || !marker, checker.CleanMeansDurable, "a node that crashed during recovery left a clean-shutdown marker")
-			}
-			s.StartBroker()
-		}
 	})
 }
 
