@@ -156,17 +156,8 @@ func (c *Client) Succeed[R kmsg.Response](req wire.Request[R]) R {
 	return c.Expect(req, nil, kmsg.NameForKey(req.Key()))
 }
 
-// CallFresh is like Call, but repeats the request for up to ten seconds while the error shows that the broker's metadata
-// is stale.
-func (c *Client) CallFresh[R kmsg.Response](req wire.Request[R]) (resp R) {
-	c.RetryWhileStale(func() int16 {
-		resp = c.Call(req)
-		return wiretap.FirstError(resp)
-	})
-	return resp
-}
-
-// RetryWhileStale is like CallFresh, for a function that sends a request and returns its error code.
+// RetryWhileStale calls ask, which sends a request and returns its error code. It repeats the call for up to ten seconds
+// while the error shows that the broker's metadata is stale.
 func (c *Client) RetryWhileStale(ask func() int16) {
 	for until := c.T.Now().Add(10 * time.Second); ; c.Sleep(50 * time.Millisecond) {
 		code := ask()

@@ -115,9 +115,3 @@ func (c *Client) Bounds(topic *client.Topic) (start, end int64) {
 	c.NoError(err, "ListOffsets")
 	return start, end
 }
-
-// EpochEnd returns the successful answer of OffsetForLeaderEpoch for an epoch of partition 0.
-func (c *Client) EpochEnd(topic *client.Topic, asked int32) (epoch int32, end int64) {
-	got := c.Succeed(wire.EpochEnds(int16(2+c.Plain.Rand.IntN(3)), topic.Name, 0, -1, asked)).Topics[0].Partitions[0]
-	return got.LeaderEpoch, got.EndOffset
-}
