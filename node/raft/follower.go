@@ -111,8 +111,10 @@ func (c *Core) onFetchResponse(r Reply, s *step) {
 // replicate handles a successful Fetch response from the leader. It checks for divergence first, because the
 // leader's high watermark does not apply to a log that has diverged.
 func (c *Core) replicate(r Reply, s *step) {
-	c.roleDeadline = s.now.Add(c.cfg.FetchTimeout)
-	c.fetch.heard = true
+	if !c.fetch.resigned { // a response can arrive after EndQuorumEpoch, and must not delay the successor's election
+		c.roleDeadline = s.now.Add(c.cfg.FetchTimeout)
+		c.fetch.heard = true
+	}
 	c.fetch.failures = 0
 	switch {
 	case r.Diverging != nil:
