@@ -187,6 +187,8 @@ func (s *originalSearch) backwards(t *task.T, upTo, step, share int64) (below in
 		if err := s.w.folder.Load(t, seg); err != nil {
 			return upTo, err
 		}
+		// An offset gap may follow the segment. Growing steps would spend the budget on crossing it.
+		step = max(step, upTo-seg.LastIndexed())
 		step, err = s.shorten(t, seg, upTo, min(step, upTo-seg.Base))
 		if err != nil {
 			return upTo, err
