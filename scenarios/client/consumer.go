@@ -434,17 +434,7 @@ func Bounds(t *task.T, e *Env, conn *Conn, topic *Topic, index int32) (start, en
 // ListOffset returns the offset for a timestamp, or for -2 (earliest), -1 (latest), -3 (largest timestamp) or
 // -4 (local log start). It returns -1 if there is none, or after a transient error.
 func ListOffset(t *task.T, e *Env, conn *Conn, topic *Topic, index int32, when int64) (int64, error) {
-	offset, _, err := listOffset(t, e, conn, topic, index, when, 1)
-	return offset, err
-}
-
-// OffsetAndEpoch is like ListOffset, and also returns the record's leader epoch.
-func OffsetAndEpoch(t *task.T, e *Env, conn *Conn, topic *Topic, index int32, when int64) (offset int64, epoch int32, err error) {
-	return listOffset(t, e, conn, topic, index, when, 4)
-}
-
-func listOffset(t *task.T, e *Env, conn *Conn, topic *Topic, index int32, when int64, least int16) (offset int64, epoch int32, err error) {
-	req := wire.ListOffsets(max(int16(1+e.Rand.IntN(9)), least), topic.Name, index, when)
+	req := wire.ListOffsets(int16(1+e.Rand.IntN(9)), topic.Name, index, when)
 	if when == -3 {
 		req.Version = max(req.Version, 7)
 	}
@@ -453,16 +443,16 @@ func listOffset(t *task.T, e *Env, conn *Conn, topic *Topic, index int32, when i
 	}
 	resp, err := conn.Call(t, req, e.deadline(t))
 	if err != nil {
-		return -1, -1, err
+		return -1, err
 	}
 	r := resp.(*kmsg.ListOffsetsResponse)
 	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
 		e.Rec.Failf(checker.TimelyResponses, topic.Name, "the ListOffsets response has %d topics, want one topic with one partition", len(r.Topics))
-		return -1, -1, nil
+		return -1, nil
 	}
 	p := r.Topics[0].Partitions[0]
 	if p.ErrorCode != 0 {
-		return -1, -1, nil
+		return -1, nil
 	}
-	return p.Offset, p.LeaderEpoch, nil
+	return p.Offset, nil
 }

@@ -49,7 +49,7 @@ func (r *Rude) act(t *task.T, conn *Conn) {
 		r.write(t, conn, frame[:r.Rand.IntN(len(frame))])
 		return
 	case "large-half-frame": // a large truncated frame, for which the broker has already reserved memory
-		r.write(t, conn, HalfFrame(r.Rand, 200<<10))
+		r.write(t, conn, halfFrame(r.Rand, 200<<10))
 		return
 	case "half-request": // a complete frame with a truncated request
 		frame := r.request()
@@ -89,9 +89,9 @@ func (r *Rude) write(t *task.T, conn *Conn, b []byte) error {
 	return conn.Raw(t, b, r.deadline(t))
 }
 
-// HalfFrame returns the start of a Produce frame. Its declared size is at most n bytes, but too large for the
+// halfFrame returns the start of a Produce frame. Its declared size is at most n bytes, but too large for the
 // broker's per-connection read buffer.
-func HalfFrame(rng *rand.Rand, n int) []byte {
+func halfFrame(rng *rand.Rand, n int) []byte {
 	const room = 8 << 10
 	size := room + rng.IntN(n-room)
 	b := binary.BigEndian.AppendUint32(nil, uint32(size))
