@@ -60,6 +60,8 @@ type brokerLifecycle struct {
 	epoch       task.Int64  // the broker epoch, or -1 before the first registration
 	due         task.Signal // raised to have the next heartbeat sent immediately
 	dirFailed   task.Signal
+	// inTouchAt is when the broker sent the last heartbeat that found it unfenced. Only the task that sends them uses it.
+	inTouchAt clock.Instant
 
 	// Whoever sets the event "registered" or "unfenced" must then raise runState.changed, because startup waits on
 	// that signal and not on the events themselves.
@@ -220,11 +222,9 @@ func (b *brokerLifecycle) controlledShutdown(t *task.T) (moved bool) {
 	b.lastResponse = began
 	b.mu.Unlock()
 	b.due.Raise()
-	cfg := b.env.cfg
-	silence := time.Duration(cfg.ControllerFetchTimeoutMs+2*cfg.ControllerElectionTimeoutMs) * time.Millisecond
 	for {
 		b.mu.Lock()
-		until := min(began.Add(controlledShutdownMax.In(t.Runtime())), b.lastResponse.Add(silence))
+		until := min(began.Add(controlledShutdownMax.In(t.Runtime())), b.lastResponse.Add(b.failoverTime()))
 		b.mu.Unlock()
 		took := int64(time.Duration(t.Now()-began) / time.Millisecond)
 		switch {
@@ -239,6 +239,11 @@ func (b *brokerLifecycle) controlledShutdown(t *task.T) (moved bool) {
 	}
 }
 
+// failoverTime is how long the election of another controller usually takes at most.
+func (b *brokerLifecycle) failoverTime() time.Duration {
+	return millis(b.env.cfg.ControllerFetchTimeoutMs + 2*b.env.cfg.ControllerElectionTimeoutMs)
+}
+
 // hasSession reports whether a controller has accepted a heartbeat within broker.session.timeout.ms.
 func (b *brokerLifecycle) hasSession() bool {
 	b.mu.Lock()
@@ -250,6 +255,15 @@ func (b *brokerLifecycle) hasSession() bool {
 func (b *brokerLifecycle) lastLeaderWait() time.Duration {
 	left := clock.Instant(b.waitEnds.Load()).Sub(b.env.RT.Now())
 	return min(max(left, 0), millis(b.env.cfg.LastLeaderWaitMs))
+}
+
+// waitAgainIfOutOfTouch begins a new wait for last leaders if the broker has been fenced, or without a controller, for longer
+// than a failover takes. Its leaders may have stopped meanwhile, with records that it lacks.
+func (b *brokerLifecycle) waitAgainIfOutOfTouch(now clock.Instant) {
+	limit := max(b.failoverTime(), 2*millis(b.env.cfg.BrokerHeartbeatMs))
+	if b.unfenced.IsSet() && now.Sub(b.inTouchAt) > limit {
+		b.waitEnds.Store(int64(now.Add(millis(b.env.cfg.LastLeaderWaitMs))))
+	}
 }
 
 // requestTimeout bounds one request to the controller. Half a session leaves time for a retry.

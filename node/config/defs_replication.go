@@ -22,7 +22,8 @@ func replicationDefs() []*Def {
 		def(FitInternalTopics, Boolean, "false", "Whether an internal topic without settings of its own is replicated like a user's topic. "+
 			"The container sets this for Bitnami's variables.").internal(),
 		def("last.leader.wait.ms", Long, "18000",
-			"How long after a clean restart this broker leaves a partition to its last leader, which may have more records with acks=1, in milliseconds.").
+			"How long after a clean restart or an outage this broker leaves a partition to its last leader, "+
+				"which may have more records with acks=1, in milliseconds.").
 			atLeast(0),
 		def("leader.imbalance.check.interval.seconds", Long, "300",
 			"How often leadership is checked for balance, in seconds. Unless this is set, a broker that is back in sync is also checked after 10 s.").

@@ -68,7 +68,7 @@ func (bc *brokerControl) expire(now clock.Instant) (records []meta.Record, next 
 
 		// After a restart of the whole cluster, the broker's followers may be down too. Fencing it first would elect
 		// one of them. When the broker returned, it would have to give up the last records that it acknowledged with acks=1.
-		records = bc.partitions.dissolveStaleISRs(b.ID, inISR(b.ID))
+		records = bc.partitions.dissolveStaleISRs(b.ID, false, inISR(b.ID))
 		return append(records, bc.after(records).fence(b)...), now // one broker per call, so that the next decision sees these records
 	}
 	return nil, next

@@ -25,6 +25,8 @@ import (
 // The controller cannot leave the wait out where the last leader has no records of its own, because that leader may have
 // taken writes after the quorum had stopped.
 //
+// A broker that was fenced or cut off from the controllers waits in the same way, because its leaders may have stopped meanwhile.
+//
 // A last leader that returns from a crash has left the ELR, but its log is usually intact. The waiting broker then waits
 // until both have reported their logs, and the last leader is elected if its log continues the other.
 //
@@ -105,14 +107,20 @@ func (pc *partitionControl) endWait(broker int32) []meta.Record {
 //
 // Brokers that stop after the quorum stay in the metadata as leaders and ISR members. The usual election would pass the
 // leadership to a follower that is down too, and forget which replica led last. So if this controller has heard from
-// none of the followers, the whole ISR moves to the ELR. A follower that runs after all is elected at its first heartbeat.
+// none of the followers, the whole ISR moves to the ELR. A follower that runs after all is elected when it does not wait.
+//
+// If the leader is back from a clean stop, and so is about to lead again, followers that wait do not count either. They may
+// have been too slow to catch up before that stop.
 //
 // The usual elections do apply if a running member of the ELR has ended its wait, because no later heartbeat would elect it.
-func (pc *partitionControl) dissolveStaleISRs(leader int32, hasLog func(*meta.Partition) bool) (records []meta.Record) {
+func (pc *partitionControl) dissolveStaleISRs(leader int32, isBack bool, hasLog func(*meta.Partition) bool) (records []meta.Record) {
 	if !pc.sessions.mayHaveStoppedCleanly(leader) {
 		return nil
 	}
-	heardFollower := func(b int32) bool { return b != leader && pc.sessions.of(b) != nil && pc.sessions.of(b).heard }
+	heardFollower := func(b int32) bool {
+		x := pc.sessions.of(b)
+		return b != leader && x != nil && x.heard && (x.established || !isBack)
+	}
 	endedWait := func(b int32) bool { return isActive(pc.image, b) && !pc.sessions.justRestarted(b) }
 
 	for t := range pc.image.Topics() {

@@ -93,6 +93,23 @@ func TestTheWaitForTheLastLeaderEndsWithAWarning(t *testing.T) {
 	}
 }
 
+// Broker 2 has stopped while there was no controller. Broker 3 has kept running, and may be far behind.
+func TestAFollowerThatWasOutOfTouchLeavesThePartitionToALeaderThatIsBack(t *testing.T) {
+	for outOfTouch, want := range map[bool]int32{true: 2, false: 3} {
+		w := newWorld(t, minISR("2"))
+		w.start(3)
+		w.create("t", 2, 3)
+		w.append(w.state.Activate(w.now, nil))
+		w.heartbeat(3, func(r *kmsg.BrokerHeartbeatRequest) {
+			if outOfTouch {
+				justRestarted(r)
+			}
+		})
+		w.restartCleanly(2)
+		w.wantLeader(want)
+	}
+}
+
 func TestAFailoverDoesNotWaitForTheLastLeader(t *testing.T) {
 	w := stoppedWorld(t, minISR("2"), 2)
 	w.heartbeat(2, nil)

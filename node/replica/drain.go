@@ -26,24 +26,22 @@ const (
 //
 // The decision can become outdated if several brokers stop together: the one good successor may leave first, or this
 // broker may be elected in its place. So each heartbeat decides anew, and the controller does not act on a heartbeat that
-// predates another broker's departure. If no controller responds, this broker may not even know of that departure; see
-// [drain.awaitAll].
+// predates another broker's departure.
 type drain struct {
 	env         *brokerEnv
 	catalog     *catalog
 	holdsExpire clock.Instant
 	until       task.Int64 // the clock.Instant at which to give up
 	warned      task.Bool
-	needsAll    task.Bool       // one successor is no longer enough
-	awaitedEnds map[int32]int64 // followerEnds when await last returned; only the stopping task uses it
 }
 
 // drainState is the result of a review.
 type drainState struct {
 	avoid []int32 // the brokers that the controller should elect last
-	// waits is set while some partitions would lose acknowledged records even so. progress is the sum of their followers' log ends.
-	waits    bool
+	// atRisk counts the partitions that would lose acknowledged records even so. progress is the sum of their followers' log ends.
+	atRisk   int
 	progress int64
+	waits    bool // some are at risk, and the drain has not given up
 }
 
 // review adjusts the holds to the followers' progress. It warns if it gives up on a partition.
@@ -56,7 +54,6 @@ func (d *drain) review(now clock.Instant) drainState {
 
 	givesUp := now >= clock.Instant(d.until.Load())
 	state := drainState{avoid: losing}
-	atRisk := 0
 
 	// The heartbeat has one list for all partitions, so a successor must not be losing in any of them.
 	avoided := func(s partition.Successor) bool { return slices.Contains(losing, s.ID) }
@@ -64,7 +61,7 @@ func (d *drain) review(now clock.Instant) drainState {
 	usable := func(s partition.Successor) bool { return s.InISR && !s.Loses && !avoided(s) }
 	for _, p := range partitions {
 		successors := p.Hold.successors()
-		safe := !d.needsAll.Load() && slices.ContainsFunc(successors, usable)
+		safe := slices.ContainsFunc(successors, usable)
 		if safe && slices.ContainsFunc(successors, avoided) {
 			p.Hold.skipFollowers(losing, now)
 		}
@@ -72,7 +69,7 @@ func (d *drain) review(now clock.Instant) drainState {
 			continue
 		}
 
-		atRisk++
+		state.atRisk++
 		for _, s := range successors {
 			state.progress += s.End
 		}
@@ -83,17 +80,19 @@ func (d *drain) review(now clock.Instant) drainState {
 		}
 	}
 
-	if atRisk > 0 && givesUp && !d.warned.Load() {
+	if state.atRisk > 0 && givesUp && !d.warned.Load() {
 		d.warned.Store(true)
-		d.env.emit(followersBehind{partitions: atRisk, brokers: losing})
+		d.env.emit(followersBehind{partitions: state.atRisk, brokers: losing})
 	}
-	state.waits = atRisk > 0 && !givesUp
+	state.waits = state.atRisk > 0 && !givesUp
 	return state
 }
 
-// await waits until no partition is at risk, or the drain gives up. Without a controller, no failed follower is fenced.
-// The drain then gives up if the followers make no progress for a session.
-func (d *drain) await(t *task.T, hasController func() bool) {
+// await waits until no partition is at risk, or the drain gives up.
+//
+// Without a controller, no failed follower is fenced. So await returns false if the followers then make no progress for a
+// session. The broker must stop as the leader, because a controller that returned just then would elect such a follower.
+func (d *drain) await(t *task.T, hasController func() bool) (mayHandOver bool) {
 	// Producers send their next writes as soon as the held ones are released. A write that is under way at the election may
 	// be stored twice, so let those pass first.
 	if state := d.review(t.Now()); len(state.avoid) > 0 {
@@ -109,34 +108,13 @@ func (d *drain) await(t *task.T, hasController func() bool) {
 		}
 
 		stalled := t.Now().Sub(progressAt) >= millis(d.env.config().BrokerSessionTimeoutMs)
-		if (stalled && !hasController()) || !t.Sleep(t.Now().Add(drainPoll)) {
+		if stalled && !hasController() {
+			d.env.emit(followersBehind{partitions: state.atRisk, brokers: state.avoid})
+			return false
+		}
+		if !t.Sleep(t.Now().Add(drainPoll)) {
 			d.until.Store(int64(t.Now()))
 		}
 	}
-	d.awaitedEnds = d.followerEnds()
-}
-
-// awaitAll ends a stop to which no controller has responded. The successor may have left already, as when its stop took the
-// quorum down, and the next controller may elect any follower. So the drain waits for those that lack acknowledged records.
-//
-// It does not wait if none of them has advanced since await returned. They have usually stopped too, and the wait would
-// only make this stop outlast its grace period.
-func (d *drain) awaitAll(t *task.T) {
-	losing, _, _ := laggards(d.catalog.all())
-	ends := d.followerEnds()
-	if slices.ContainsFunc(losing, func(id int32) bool { return ends[id] > d.awaitedEnds[id] }) {
-		d.needsAll.Store(true)
-		d.await(t, func() bool { return false })
-	}
-}
-
-// followerEnds returns, for each broker, the sum of its log ends in the held partitions.
-func (d *drain) followerEnds() map[int32]int64 {
-	ends := map[int32]int64{}
-	for _, p := range d.catalog.all() {
-		for _, s := range p.Hold.successors() {
-			ends[s.ID] += s.End
-		}
-	}
-	return ends
+	return true
 }

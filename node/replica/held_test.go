@@ -128,31 +128,17 @@ func TestAStopWaitsUntilItsSuccessorIsInTheISR(t *testing.T) {
 	})
 }
 
-// Broker 2 has all records, but it has stopped, and without a controller the leader cannot learn that.
-func TestAStopWithoutAControllerWaitsOnlyForFollowersThatStillCopy(t *testing.T) {
-	for _, copies := range []bool{true, false} {
-		inCluster(t, 3, map[string]string{"replica.fetch.max.bytes": "1"}, func(c *cluster) {
-			k := c.create(7, 1, 2, 3)
-			c.publish()
-			c.sleep(time.Second)
-			endOn := func(id int32) int64 { return c.part(id, k).Log().LogEndOffset() }
+// A controller that returned during the stop would elect broker 2, which lacks acknowledged records.
+func TestAStopWithoutAControllerKeepsItsLeadershipsIfTheFollowersStall(t *testing.T) {
+	inCluster(t, 2, nil, func(c *cluster) {
+		k := c.create(7, 1, 2)
+		c.publish()
+		c.sleep(time.Second)
+		c.isolated[2] = true
+		c.part(1, k).leader.AcknowledgesAlone()
+		c.produce(1, k, 10)
 
-			c.isolated[3] = true
-			c.part(1, k).leader.AcknowledgesAlone()
-			c.produce(1, k, 500)
-			c.until("broker 2 has everything", func() bool { return endOn(2) == 500 })
-			c.brokers[1].m.PrepareStop(c.tk, func() bool { return true })
-			c.isolated[2] = true
-
-			if copies {
-				c.isolated[3] = false
-				c.until("broker 3 advances", func() bool { return endOn(3) > 2 })
-				expect("broker 3 is still behind", endOn(3) < 500, true)
-			}
-			began := c.tk.Now()
-			c.brokers[1].m.AwaitAllFollowers(c.tk)
-			expect("broker 3 has everything", endOn(3) == 500, copies)
-			expect("the stop has waited", c.tk.Now() > began, copies)
-		})
-	}
+		expect("the broker may hand over", c.brokers[1].m.PrepareStop(c.tk, func() bool { return false }), false)
+		expect("its heartbeats hold the shutdown back", c.brokers[1].m.HandOverReport().Draining, true)
+	})
 }

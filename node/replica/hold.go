@@ -138,10 +138,9 @@ func (k *holdKeeper) finish(t *task.T, held heldPartitions) {
 }
 
 // prepareStop begins the holds of all leaders, and waits for their followers. A second call only waits again.
-func (k *holdKeeper) prepareStop(t *task.T, hasController func() bool) {
+func (k *holdKeeper) prepareStop(t *task.T, hasController func() bool) (mayHandOver bool) {
 	if d := k.drain.Load(); d != nil {
-		d.await(t, hasController)
-		return
+		return d.await(t, hasController)
 	}
 
 	until := t.Deadline(drainMax)
@@ -158,8 +157,9 @@ func (k *holdKeeper) prepareStop(t *task.T, hasController func() bool) {
 
 	// Healthy followers catch up at once, so first give all of them a chance.
 	k.await(t, partitions, t.Deadline(catchUpMax))
-	d.await(t, hasController)
+	mayHandOver = d.await(t, hasController)
 	k.drain.Store(d)
+	return mayHandOver
 }
 
 // await waits until the holds are ready or the deadline passes. It returns false if t's group stops.

@@ -160,13 +160,10 @@ func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) {
 
 // PrepareStop gets this broker's leaders ready for their replacement. It waits, for a limited time, until each has
 // a successor with all acknowledged records. A wait without progress ends once hasController returns false.
-func (m *Manager) PrepareStop(t *task.T, hasController func() bool) {
-	m.holds.prepareStop(t, hasController)
+// The result is then false, and the broker must stop without asking for a controlled shutdown.
+func (m *Manager) PrepareStop(t *task.T, hasController func() bool) (mayHandOver bool) {
+	return m.holds.prepareStop(t, hasController)
 }
-
-// AwaitAllFollowers follows PrepareStop if no controller has moved the leaderships. It waits, for a limited time, for the
-// followers that still copy acknowledged records.
-func (m *Manager) AwaitAllFollowers(t *task.T) { m.holds.drain.Load().awaitAll(t) }
 
 // HandOverReport returns what the next heartbeat must tell the controller about planned leader changes.
 func (m *Manager) HandOverReport() handover.Report { return m.holds.currentReport() }

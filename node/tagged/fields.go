@@ -31,7 +31,7 @@ const (
 	StoreUsed Bytes = 10004 // BrokerHeartbeat request
 	// HandOverReport says which planned leader changes the broker is ready for. See handover.Report.
 	HandOverReport Bytes = 10005 // BrokerHeartbeat request
-	// JustRestarted says that the broker has just restarted cleanly, and so waits for its partitions' last leaders.
+	// JustRestarted says that the broker has just restarted cleanly or been out of touch, and so waits for its partitions' last leaders.
 	JustRestarted Flag = 10006 // BrokerHeartbeat request
 	// UnfitReplicas lists the broker's full directories and damaged logs, if it has any. See handover.Unfit.
 	UnfitReplicas Bytes = 10007 // BrokerHeartbeat request

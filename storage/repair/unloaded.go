@@ -131,7 +131,7 @@ func (r Repairer) describeMissing(v *logview.Snapshot, h segment.Hole) *segment.
 func (r Repairer) replaceUnloaded(t *task.T, s *segment.Segment, patches []*patch) error {
 	written, err := r.writePatched(t, s, patches)
 	if err == nil && slices.ContainsFunc(patches, func(p *patch) bool { return p.Open && !p.Missing }) {
-		// This comes after the copy, whose success shows that the disk works again if it failed during the survey.
+		// This comes after the copy, by when a disk that failed only during the survey has had time to recover.
 		err = r.confirmHoles(t, s)
 	}
 	if err != nil {

@@ -24,10 +24,13 @@ const (
 	bulkLoad           ailment = "bulk-load"
 	throttledCopy      ailment = "throttled-copy"
 	stopBesideSlow     ailment = "stop-beside-slow-follower"
+	stopBesidePaused   ailment = "stop-beside-paused-follower"
 	lateStart          ailment = "late-start"
 )
 
-var ailments = []ailment{slowFollower, overloadedFollower, distantFollower, tricklingLink, bulkLoad, throttledCopy, stopBesideSlow, lateStart}
+var ailments = []ailment{
+	slowFollower, overloadedFollower, distantFollower, tricklingLink, bulkLoad, throttledCopy, stopBesideSlow, stopBesidePaused, lateStart,
+}
 
 const (
 	// heldMax is how long a stop may delay a write with acks=1 if a successor has everything: the 2 s of
@@ -68,6 +71,8 @@ func (o *operator) ail() bool {
 		return o.perhapsOneDown(victim, func() bool { return o.saturate(victim) })
 	case stopBesideSlow:
 		return o.stopBeside(victim)
+	case stopBesidePaused:
+		return o.stopWhilePaused(victim)
 	}
 	return o.startLate(victim)
 }
@@ -106,6 +111,7 @@ func (o *operator) eachPeer(victim *harness.Server, fn func(peer string)) {
 }
 
 func (o *operator) heal(victim *harness.Server) {
+	o.load.slowed = 0
 	net := o.Run.World.Net
 	o.eachPeer(victim, func(peer string) {
 		net.Limit(victim.Name, peer, 0)
@@ -121,6 +127,7 @@ func (o *operator) heal(victim *harness.Server) {
 
 // slowDown lets the victim receive a third of one partition's load at most.
 func (o *operator) slowDown(victim *harness.Server) {
+	o.load.slowed = victim.ID
 	rate := bytesPerSecond / (3 + o.Rand.Int64N(slowdownMax-2))
 	o.eachPeer(victim, func(peer string) { o.Run.World.Net.Limit(peer, victim.Name, rate) })
 }
@@ -196,6 +203,19 @@ func (o *operator) stopBeside(victim *harness.Server) bool {
 		}
 		return true
 	})
+}
+
+// stopWhilePaused restarts two other brokers while the victim is paused. The victim continues at any point of that, and lacks
+// the records with acks=1 that the others have taken meanwhile.
+func (o *operator) stopWhilePaused(victim *harness.Server) bool {
+	length := harness.LogUniform(o.Rand, 5*time.Second, 20*time.Second)
+	o.Run.NoteFault(victim.Name, "is paused for %v", length)
+	o.load.expose(length+5*time.Second, func(p *partition) bool { return p.Leader == victim.ID || p.Replicas[0] == victim.ID })
+	o.soon(victim.Pause)
+	o.Run.World.Sched.At(o.Run.World.Now().Add(length), victim.Resume)
+
+	others := slices.DeleteFunc(o.Shuffled(o.Run.BrokerNodes), func(s *harness.Server) bool { return s == victim })
+	return o.Pause(500*time.Millisecond, 2*time.Second) && o.Restart(others[:2], func() bool { return true })
 }
 
 // startLate stops the cluster, with the victim last. The victim is then either killed and starts with the others, or it

@@ -39,6 +39,8 @@ type truth struct {
 	allInSync  bool
 	// trickling is set while a broker can hardly reach the others, so that leaders know little about their followers.
 	trickling bool
+	// slowed is the broker whose links are slower than its load, or 0.
+	slowed int32
 	// throttled is set while a throttle applies. As in Kafka, a few replicas may then use all of it, and the others wait.
 	throttled bool
 	// applied has the metadata that each node has acted on.
@@ -211,7 +213,8 @@ func (w *truth) checkLag(p *partition, id int32) {
 	if !inISR || lag <= w.lagMax {
 		f.mayStayAt = now
 	}
-	if inISR || lag > hearsay {
+	// On a full link, a follower can stay a few records behind at each fetch. Kafka would not add it either.
+	if inISR || lag > hearsay || (id == w.slowed && lag > 0) {
 		f.mayStayOutAt = now
 	}
 	if lag == 0 || (w.throttled && !inISR) || p.ago(0).ends[id] != p.ago(sampleInterval).ends[id] {

@@ -121,6 +121,9 @@ func (m *machine) heartbeat(id int32, change func(*kmsg.BrokerHeartbeatRequest))
 	n := m.nodes[id]
 	n.knows = m.image
 	n.heardAt = m.now
+	if m.reports && m.t.OneIn(16, "was out of touch") {
+		n.waitsUntil = m.now.Add(time.Minute)
+	}
 	n.established = m.now >= n.waitsUntil
 	stops := false
 	resp := m.world.heartbeat(id, func(q *kmsg.BrokerHeartbeatRequest) {

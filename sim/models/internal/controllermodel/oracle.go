@@ -57,7 +57,7 @@ type node struct {
 	heardAt clock.Instant
 	// refusedEpoch is the last broker epoch in which the controller has found the broker's port closed.
 	refusedEpoch int64
-	// waitsUntil is when the broker stops waiting for last leaders, after a clean restart.
+	// waitsUntil is when the broker stops waiting for last leaders, after a clean restart or a time out of touch.
 	waitsUntil clock.Instant
 	// established is set if the broker has told the current controller that it does not wait.
 	established bool
