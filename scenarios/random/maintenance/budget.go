@@ -46,6 +46,8 @@ var (
 	transaction      = operation{"a transaction", budget{roundTrips: 18, replications: 8, diskCalls: 10}}
 	// A new consumer connects to a broker for the metadata, to the leader and to the closest replica.
 	firstRead = operation{"a new consumer's first read", budget{roundTrips: 14, diskCalls: 2}}
+	// A new producer has to find the leader, and may first try a broker that has left. So it always gets the budget of a move.
+	firstWrite = operation{"a new producer's first write", write.budget}
 	// A deletion is recorded in the metadata, so it also gets the budget of a move.
 	deletion = operation{"a write and its deletion", budget{roundTrips: 8, replications: 2, diskCalls: 10}}
 )
@@ -89,7 +91,7 @@ func (w *stopwatch) check(client string, op operation, began time.Duration) {
 		allowed = write.budget
 	}
 	when := "in a steady cluster"
-	if !w.changes.closedBefore(began) || w.detours {
+	if !w.changes.closedBefore(began) || w.detours || op == firstWrite {
 		allowed = allowed.plus(move).plus(budget{pauses: w.load})
 		when = "during planned work"
 	} else {

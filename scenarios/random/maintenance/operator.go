@@ -218,6 +218,6 @@ func (o *operator) grow() bool {
 		producer.Send(o.T, p, o.T.UnixMilli(), contract.Record{ID: o.app.name("r")})
 	}
 	producer.Flush(o.T, 0)
-	o.app.check(o.Name, write, began)
+	o.app.check(o.Name, firstWrite, began)
 	return true
 }
