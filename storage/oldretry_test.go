@@ -191,6 +191,30 @@ func TestAnOldRetryIsFoundAmongTheBatchesOfABusyPartition(t *testing.T) {
 	}
 }
 
+// Each gap ends a segment, and each segment is too large for one step of the search. The timestamps do not lead to the original.
+func TestOffsetGapsAfterTheOriginalDoNotEndTheSearch(t *testing.T) {
+	newMachine(t, 1).boot(func(t *task.T, env Env) {
+		l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{}))
+		send := func(sequence int32) (AppendInfo, error) {
+			return l.Append(t, 0, logtest.KeyedBatch(1000, idempotent(7, 0, sequence), "a=1"), Client)
+		}
+		must(send(0))
+		for range 4 {
+			for _, gap := range []int64{1 << 32, 0, 0, 0, 0} {
+				other := logtest.KeyedBatch(500, func(*record.Options) {}, "b="+strings.Repeat("x", 280_000))
+				record.Stamp(other, l.LogEndOffset()+gap, 0)
+				must(l.AppendFollower(t, other))
+			}
+		}
+		for sequence := range int32(5) {
+			must(send(1 + sequence))
+		}
+
+		info, err := send(0)
+		ensure(err == nil && info.Duplicate && info.BaseOffset == 0, "the retry gets %+v, %v", info, err)
+	})
+}
+
 func TestLargeBatchesBeforeTheOriginalDoNotEndTheSearch(t *testing.T) {
 	for _, c := range []struct{ bytes, before, between int }{{900_000, 20, 1}, {100_000, 100, 45}} {
 		newMachine(t, 1).boot(func(t *task.T, env Env) {
