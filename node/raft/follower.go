@@ -111,10 +111,7 @@ func (c *Core) onFetchResponse(r Reply, s *step) {
 // replicate handles a successful Fetch response from the leader. It checks for divergence first, because the
 // leader's high watermark does not apply to a log that has diverged.
 func (c *Core) replicate(r Reply, s *step) {
-	if !c.fetch.resigned { // a response can arrive after EndQuorumEpoch, and must not delay the successor's election
-		c.roleDeadline = s.now.Add(c.cfg.FetchTimeout)
-		c.fetch.heard = true
-	}
+	c.heardLeader(s)
 	c.fetch.failures = 0
 	switch {
 	case r.Diverging != nil:
@@ -128,6 +125,15 @@ func (c *Core) replicate(r Reply, s *step) {
 	default:
 		c.fetch.leaderHW = r.HighWatermark
 		c.commitFetched(s)
+	}
+}
+
+// heardLeader restarts the fetch timeout. A response that EndQuorumEpoch has overtaken does not count, because it would delay the
+// election of the successor.
+func (c *Core) heardLeader(s *step) {
+	if !c.fetch.resigned {
+		c.roleDeadline = s.now.Add(c.cfg.FetchTimeout)
+		c.fetch.heard = true
 	}
 }
 
@@ -194,8 +200,7 @@ func (c *Core) onSnapshotPart(e SnapshotPart, s *step) {
 		return
 	}
 	if e.Reply.Code == 0 && e.Reply.Epoch == c.state.Epoch {
-		c.roleDeadline = s.now.Add(c.cfg.FetchTimeout)
-		c.fetch.heard = true
+		c.heardLeader(s)
 	}
 }
 
