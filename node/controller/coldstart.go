@@ -32,8 +32,8 @@ import (
 //
 // If another replica is elected after all, the last leader sets its records aside; see meta.Partition.TakeoverEpoch.
 //
-// A failover does not wait, because the controller has seen the leader fail, or because the other replicas have been running
-// for longer. Topics that allow unclean elections prefer availability, and never wait.
+// A failover usually does not wait, because the controller has seen the leader fail, or because the other replicas have been in
+// touch for longer. Topics that allow unclean elections prefer availability, and never wait.
 
 // awaitsLastLeader reports whether the given member of the ELR must leave the leadership to the last leader for now.
 func (c *change) awaitsLastLeader(b int32) bool {
