@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/clock"
 	"seedlog/node/group"
 	"seedlog/node/group/grouptest"
 	"seedlog/node/meta"
@@ -32,6 +33,9 @@ type offsets struct {
 	// indexed by producer and partition.
 	committed [2]commit
 	pending   [2][2]commit
+	expiredAt clock.Instant // the time of the last pass of the expiry
+	// owesTombstones is set once the log has refused the tombstones of a deleted topic, until the next failover.
+	owesTombstones bool
 }
 
 // commit is a positive offset and the length of the log after its record. The zero value means no offset.
@@ -52,6 +56,7 @@ func runOffsets(t *model.T) {
 		"marker":     {Weight: 8, Do: m.endTxn},
 		"copy":       {Weight: 4, Do: m.copy},
 		"delete":     {Weight: 2, Do: m.delete},
+		"expire":     {Weight: 1, Do: m.expire},
 		"export":     {Weight: 2, Do: m.export},
 		"failover":   {Weight: 2, Do: m.failOver},
 	}, m.check)
@@ -91,6 +96,7 @@ func (h *host) removeLargeGroup() {
 
 func (m *offsets) failOver() {
 	live := m.shard
+	m.owesTombstones = false
 	m.shard = group.NewShard(m.cfg, m.t.Rand)
 	for _, replay := range m.log {
 		replay()
@@ -103,8 +109,10 @@ func (m *offsets) failOver() {
 
 // write passes the command c to the shard and appends the resulting records to m.log. One time in eight it
 // fails the append instead, and returns false.
-func (m *offsets) write(c group.Command) bool {
-	fx := m.shard.Handle(c, group.Now{})
+func (m *offsets) write(c group.Command) bool { return m.writeAt(c, group.Now{}) }
+
+func (m *offsets) writeAt(c group.Command, now group.Now) bool {
+	fx := m.shard.Handle(c, now)
 	base := int64(len(m.log))
 	id := int64(-1)
 	if len(fx.Records) == 0 {
@@ -208,6 +216,25 @@ func (m *offsets) delete() {
 				m.committed[p] = commit{}
 				m.pending[0][p] = commit{}
 				m.pending[1][p] = commit{}
+			}
+		}
+	} else if how == 1 {
+		m.owesTombstones = true
+	}
+}
+
+// expire runs the expiry long after all commits. An offset stays if an open transaction has a new value for it (KAFKA-19163), or if it is
+// a copy that the mirror keeps up to date.
+func (m *offsets) expire() {
+	if m.owesTombstones {
+		return // the pass would write those too, which removeLargeGroup checks
+	}
+	m.expiredAt = m.expiredAt.Add(2 * time.Duration(m.cfg.OffsetsRetentionCheckMs) * time.Millisecond)
+	now := group.Now{Mono: m.expiredAt, UnixMs: 2 * m.cfg.OffsetsRetentionMs}
+	if m.writeAt(group.Expired{Key: group.TimerKey{Kind: group.TimerRetention}}, now) {
+		for p, c := range m.committed {
+			if m.pending[0][p].offset+m.pending[1][p].offset == 0 && !c.copied {
+				m.committed[p] = commit{}
 			}
 		}
 	}

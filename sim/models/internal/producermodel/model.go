@@ -244,6 +244,10 @@ func (m *machine) verify() {
 		m.verified[pid] = v
 		return
 	}
+	if m.t.OneIn(2, "another request begins a verification") { // that one must not admit this write (KAFKA-14884)
+		_, _ = m.s.StartVerification(pid, v.epoch, 0, m.now)
+	}
+
 	var want error
 	if v.epoch < epoch {
 		want = producer.ErrEpoch

@@ -156,6 +156,8 @@ func (m *cluster) chaos() {
 		m.ifEnabled("report commit", n.reportCommit)
 	case p < 990 && n.core != nil:
 		n.checkDescription()
+	case p < 996 && m.level > 0:
+		m.ifEnabled("fetch from another directory", m.fetchFromTwin)
 	}
 	m.tick()
 }
@@ -183,6 +185,22 @@ func (n *node) reportCommit() {
 	committed := n.m.oracle.committed
 	end := 1 + n.m.rnd.IntN(len(committed))
 	n.step(raft.CommitReported{End: raft.EpochEnd{Epoch: committed[end-1].epoch, EndOffset: int64(end)}}, nil)
+}
+
+// fetchFromTwin sends each leader a Fetch from its log end, in the name of a node that has another directory. That node is no
+// voter (KIP-853), so its Fetch must commit nothing.
+func (m *cluster) fetchFromTwin() {
+	twin := raft.ReplicaKey{ID: m.nodes[m.rnd.IntN(len(m.nodes))].key.ID, Directory: [16]byte{0xff}}
+	for _, n := range m.nodes {
+		if n.core == nil || n.core.Role() != raft.Leader {
+			continue
+		}
+		end, epoch := n.disk.End()
+		body := raft.Fetch{Epoch: n.core.Epoch(), Replica: twin, Offset: end, LastEpoch: epoch}
+		n.nextID++
+		n.pending[n.nextID] = envelope{body: body}
+		n.step(raft.Request{ID: n.nextID, Body: body}, nil)
+	}
 }
 
 func (m *cluster) lost(e envelope) {
