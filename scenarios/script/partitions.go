@@ -19,7 +19,8 @@ func (s *Script) ReplicatedTopic(name string, replicas []int32, configs ...[2]st
 	topic := s.Create(&client.Topic{Name: name, Partitions: 1, Replication: int16(len(replicas)), Assignment: [][]int32{replicas}}, configs...)
 	s.Until(name+" is led by its first replica", 20*time.Second, func() bool {
 		p := s.Partition(topic)
-		return p != nil && p.Leader == replicas[0] && len(p.ISR) == len(replicas) && len(s.LogEnds(topic)) == len(replicas)
+		own := s.Node(replicas[0]).Replica(name, 0)
+		return p != nil && own != nil && own.Leads(p.LeaderEpoch) && p.Leader == replicas[0] && len(p.ISR) == len(replicas) && len(s.LogEnds(topic)) == len(replicas)
 	})
 	return topic
 }
