@@ -112,6 +112,7 @@ func (q *request) drawHeader(t *model.T, codec record.Codec, list []record.Recor
 		func() { q.LastOffsetDelta += step },
 		func() { q.NumRecords, q.LastOffsetDelta = q.NumRecords+step, q.LastOffsetDelta+step },
 		func() { q.Attributes |= model.Pick(t, "attribute", []int16{7, transactional, control, deleteHorizon}) },
+		func() { q.NumRecords, q.LastOffsetDelta = 1<<24, 1<<24-1 },
 		func() { q.Attributes |= appendTime },
 		func() { q.FirstSequence = -1 },
 		func() { q.ProducerEpoch = -1 },
@@ -198,6 +199,9 @@ func (m *machine) validateHeader(q *request, sent []record.Record) {
 	_, err := q.refused(sent)
 	if err != nil || len(q.flaws) > 0 || q.Attributes&7 == 0 {
 		m.t.Fatalf("the header is accepted, despite %v and %v", q.flaws, err)
+	}
+	if int(info.Count) > len(q.bytes) {
+		m.t.Fatalf("a batch of %d bytes takes %d offsets, and nobody has counted its records", len(q.bytes), info.Count)
 	}
 	m.t.Same("the count", info.Count, q.NumRecords)
 	if q.limits.TimestampType == record.CreateTime {

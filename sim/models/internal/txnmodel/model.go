@@ -34,6 +34,7 @@ func run(t *model.T) {
 		Version:        model.Pick(t, "transaction.version", []int16{0, 1, 2, 2}),
 		IDExpirationMs: model.Pick(t, "expiration", []int64{900, 60_000}),
 		PrepareWaitMs:  model.Pick(t, "wait", []int64{20, 500}),
+		MarkersDueMs:   model.Pick(t, "markers due", []int64{0, 0, 800}),
 	}}}
 	for _, name := range []string{"x", "y"}[:model.Range(t, "ids", 1, 2)] {
 		x := &transactionalID{spec: spec{environment: &h.environment, id: name}, granted: []txn.Producer{{ID: h.unusedID()}}}

@@ -195,7 +195,8 @@ func (s *spec) handle(r request) {
 		return
 	}
 	if s.prepared() {
-		r.untilMs = s.monoMs + s.cfg.PrepareWaitMs
+		dueInMs := s.cfg.MarkersDueMs - max(0, s.wallMs-s.updateMs)
+		r.untilMs = s.monoMs + max(s.cfg.PrepareWaitMs, dueInMs)
 		s.waiting = append(s.waiting, r)
 		return
 	}
