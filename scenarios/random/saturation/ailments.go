@@ -51,6 +51,8 @@ func (o *operator) ail() bool {
 		victim = o.Run.Servers[o.anyPartition().Replicas[0]-1]
 	case throttledCopy:
 		return o.copyThrottled()
+	case stopBesidePaused:
+		return o.stopWhilePaused(o.anyPartition().Replicas)
 	}
 	o.Run.NoteFault(victim.Name, "is the victim")
 	defer o.heal(victim)
@@ -71,8 +73,6 @@ func (o *operator) ail() bool {
 		return o.perhapsOneDown(victim, func() bool { return o.saturate(victim) })
 	case stopBesideSlow:
 		return o.stopBeside(victim)
-	case stopBesidePaused:
-		return o.stopWhilePaused(victim)
 	}
 	return o.startLate(victim)
 }
@@ -205,17 +205,26 @@ func (o *operator) stopBeside(victim *harness.Server) bool {
 	})
 }
 
-// stopWhilePaused restarts two other brokers while the victim is paused. The victim continues at any point of that, and lacks
-// the records with acks=1 that the others have taken meanwhile.
-func (o *operator) stopWhilePaused(victim *harness.Server) bool {
-	length := harness.LogUniform(o.Rand, 5*time.Second, 20*time.Second)
-	o.Run.NoteFault(victim.Name, "is paused for %v", length)
+// stopWhilePaused restarts a partition's replicas while its last one is paused. That victim continues shortly before they
+// start at the latest, and lacks the records with acks=1 that they have taken meanwhile.
+func (o *operator) stopWhilePaused(replicas []int32) bool {
+	var others []*harness.Server
+	for _, id := range replicas[:len(replicas)-1] {
+		others = append(others, o.Run.Servers[id-1])
+	}
+	victim := o.Run.Servers[replicas[len(replicas)-1]-1]
+
+	length := harness.LogUniform(o.Rand, 5*time.Second, 40*time.Second)
+	o.Run.NoteFault(victim.Name, "is paused for up to %v", length)
 	o.load.expose(length+5*time.Second, func(p *partition) bool { return p.Leader == victim.ID || p.Replicas[0] == victim.ID })
 	o.soon(victim.Pause)
 	o.Run.World.Sched.At(o.Run.World.Now().Add(length), victim.Resume)
+	resume := func() bool {
+		o.soon(victim.Resume)
+		return o.Pause(100*time.Millisecond, time.Second)
+	}
 
-	others := slices.DeleteFunc(o.Shuffled(o.Run.BrokerNodes), func(s *harness.Server) bool { return s == victim })
-	return o.Pause(500*time.Millisecond, 2*time.Second) && o.Restart(others[:2], func() bool { return true })
+	return o.Pause(500*time.Millisecond, 2*time.Second) && o.Restart(o.Shuffled(others), resume)
 }
 
 // startLate stops the cluster, with the victim last. The victim is then either killed and starts with the others, or it
