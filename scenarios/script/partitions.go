@@ -20,7 +20,8 @@ func (s *Script) ReplicatedTopic(name string, replicas []int32, configs ...[2]st
 	s.Until(name+" is led by its first replica", 20*time.Second, func() bool {
 		p := s.Partition(topic)
 		own := s.Node(replicas[0]).Replica(name, 0)
-		return p != nil && own != nil && own.Leads(p.LeaderEpoch) && p.Leader == replicas[0] && len(p.ISR) == len(replicas) && len(s.LogEnds(topic)) == len(replicas)
+		leads := p != nil && own != nil && p.Leader == replicas[0] && own.Leads(p.LeaderEpoch)
+		return leads && len(p.ISR) == len(replicas) && len(s.LogEnds(topic)) == len(replicas)
 	})
 	return topic
 }
