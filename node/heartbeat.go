@@ -56,7 +56,7 @@ func (b *brokerLifecycle) heartbeat(t *task.T) (pause time.Duration, err error) 
 	case r.IsFenced && !req.WantFence && !b.watchdog.Status().DiskStalled, more:
 		pause = min(pause, urgentInterval)
 	}
-	if tagged.JustRestarted.In(&req.UnknownTags) { // the elections wait for the first heartbeat without the flag
+	if tagged.AwaitsLastLeaders.In(&req.UnknownTags) { // the elections wait for the first heartbeat without the flag
 		pause = min(pause, b.lastLeaderWait())
 	}
 	return pause, nil
@@ -98,7 +98,7 @@ func (b *brokerLifecycle) heartbeatRequest() *kmsg.BrokerHeartbeatRequest {
 	req.WantShutdown = req.WantShutdown && !report.Draining
 
 	if b.lastLeaderWait() > 0 {
-		tagged.JustRestarted.Set(&req.UnknownTags)
+		tagged.AwaitsLastLeaders.Set(&req.UnknownTags)
 	}
 	for _, d := range b.dirs {
 		if d.failedSinceStart() {

@@ -30,9 +30,9 @@ type change struct {
 	acceptable func(broker int32) bool
 	// unfit reports whether a broker's replica is full, damaged or stalled. It is elected only if no other can be.
 	unfit func(broker int32) bool
-	// justRestarted reports whether a broker waits for the last leader, and mayReturn whether the absence of that leader may be
+	// awaitsLastLeaders reports whether a broker waits for the last leader, and mayReturn whether the absence of that leader may be
 	// planned; see coldstart.go.
-	justRestarted, mayReturn func(broker int32) bool
+	awaitsLastLeaders, mayReturn func(broker int32) bool
 	// behind lists brokers that may lack records which were acknowledged with acks=1. Any other replica is elected first.
 	behind []int32
 	// defaultDir returns the ID of the log directory to record for a new replica on the given broker.

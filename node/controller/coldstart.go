@@ -21,7 +21,7 @@ import (
 //	3 starts                                 3       3    2
 //
 // The metadata already names the last leader. The time limit is the waiting broker's last.leader.wait.ms: its heartbeats carry
-// tagged.JustRestarted for that long after a clean restart. A change of controller therefore neither ends nor extends the wait.
+// tagged.AwaitsLastLeaders for that long after a clean restart. A change of controller therefore neither ends nor extends the wait.
 // The controller cannot leave the wait out where the last leader has no records of its own, because that leader may have
 // taken writes after the quorum had stopped.
 //
@@ -43,7 +43,7 @@ func (c *change) awaitsLastLeader(b int32) bool {
 
 	// A last leader whose replica this change removes, as when a reassignment is cancelled, can never lead again.
 	last := c.partition.LastLeader()
-	if b == last || !c.justRestarted(b) || !slices.Contains(c.replicas, last) {
+	if b == last || !c.awaitsLastLeaders(b) || !slices.Contains(c.replicas, last) {
 		return false
 	}
 	if slices.Contains(c.targetELR, last) {
@@ -121,7 +121,7 @@ func (pc *partitionControl) dissolveStaleISRs(leader int32, isBack bool, hasLog 
 		x := pc.sessions.of(b)
 		return b != leader && x != nil && x.heard && (x.established || !isBack)
 	}
-	endedWait := func(b int32) bool { return isActive(pc.image, b) && !pc.sessions.justRestarted(b) }
+	endedWait := func(b int32) bool { return isActive(pc.image, b) && !pc.sessions.awaitsLastLeaders(b) }
 
 	for t := range pc.image.Topics() {
 		for id, p := range t.Partitions {

@@ -11,7 +11,7 @@ import (
 	"seedlog/node/tagged"
 )
 
-func justRestarted(r *kmsg.BrokerHeartbeatRequest) { tagged.JustRestarted.Set(&r.UnknownTags) }
+func awaitsLastLeaders(r *kmsg.BrokerHeartbeatRequest) { tagged.AwaitsLastLeaders.Set(&r.UnknownTags) }
 
 // stoppedWorld has three stopped brokers, of which broker 2 led topic t to the end. The controller knows of the
 // first `recorded` stops.
@@ -30,14 +30,14 @@ func stoppedWorld(t *testing.T, props map[string]string, recorded int) *world {
 
 func (w *world) restartCleanly(id int32) {
 	w.register(id, 2, w.state.image.Broker(id).Epoch, "")
-	w.heartbeat(id, justRestarted)
+	w.heartbeat(id, awaitsLastLeaders)
 }
 
 // expireOthers ends the sessions of all but the given brokers, which have just restarted.
 func (w *world) expireOthers(running ...int32) {
 	w.now = w.now.Add(10 * time.Second)
 	for _, id := range running {
-		w.heartbeat(id, justRestarted)
+		w.heartbeat(id, awaitsLastLeaders)
 	}
 	for range 3 {
 		records, _ := w.state.Expire(w.now)
@@ -102,7 +102,7 @@ func TestAFollowerThatWasOutOfTouchLeavesThePartitionToALeaderThatIsBack(t *test
 		w.append(w.state.Activate(w.now, nil))
 		w.heartbeat(3, func(r *kmsg.BrokerHeartbeatRequest) {
 			if outOfTouch {
-				justRestarted(r)
+				awaitsLastLeaders(r)
 			}
 		})
 		w.restartCleanly(2)
@@ -142,7 +142,7 @@ func (w *world) reportsLog(end int64, waits bool) func(*kmsg.BrokerHeartbeatRequ
 	topic := w.state.image.Topic("t")
 	return func(r *kmsg.BrokerHeartbeatRequest) {
 		if waits {
-			justRestarted(r)
+			awaitsLastLeaders(r)
 		}
 		logreport.Attach(r, []logreport.Report{{Topic: topic.ID, LeaderEpoch: topic.Partitions[0].LeaderEpoch, LogEnd: end}})
 	}

@@ -43,7 +43,7 @@ func (pc *partitionControl) newChange(t *meta.Topic, id int32) *change {
 		tiered:           pc.settings.static.Tiering.Enabled && pc.image.IsTiered(t.Name),
 		acceptable:       func(b int32) bool { return isActive(pc.image, b) && dirOnline(pc.image, p, b) },
 		unfit:            func(b int32) bool { return pc.sessions.unfit(t, id, b) },
-		justRestarted:    pc.sessions.justRestarted,
+		awaitsLastLeaders:    pc.sessions.awaitsLastLeaders,
 		mayReturn:        func(b int32) bool { return pc.sessions.mayHaveStoppedCleanly(b) && dirOnline(pc.image, p, b) },
 		defaultDir:       func(b int32) meta.UUID { return defaultDir(pc.image, b) },
 		sendsNoReports:   pc.sessions.sendsNoReports,

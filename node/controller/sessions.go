@@ -186,9 +186,9 @@ func (st *sessionTable) notingMinISR(d Decision, in Input) Decision {
 	return d
 }
 
-// justRestarted reports whether a broker waits for last leaders. A broker that this controller has not heard from may be down
+// awaitsLastLeaders reports whether a broker waits for last leaders. A broker that this controller has not heard from may be down
 // or may have just restarted, so it waits until its first heartbeat tells.
-func (st *sessionTable) justRestarted(broker int32) bool {
+func (st *sessionTable) awaitsLastLeaders(broker int32) bool {
 	x := st.byBroker[broker]
 	return x != nil && !x.established
 }
@@ -211,7 +211,7 @@ func (x *session) noteRestart(r *kmsg.BrokerHeartbeatRequest, v transition) (wai
 	}
 
 	waited := !x.established
-	x.established = !tagged.JustRestarted.In(&r.UnknownTags)
+	x.established = !tagged.AwaitsLastLeaders.In(&r.UnknownTags)
 	return waited && x.established
 }
 

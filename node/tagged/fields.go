@@ -31,8 +31,8 @@ const (
 	StoreUsed Bytes = 10004 // BrokerHeartbeat request
 	// HandOverReport says which planned leader changes the broker is ready for. See handover.Report.
 	HandOverReport Bytes = 10005 // BrokerHeartbeat request
-	// JustRestarted says that the broker has just restarted cleanly or been out of touch, and so waits for its partitions' last leaders.
-	JustRestarted Flag = 10006 // BrokerHeartbeat request
+	// AwaitsLastLeaders says that the broker has just restarted cleanly or been out of touch, and so waits for its partitions' last leaders.
+	AwaitsLastLeaders Flag = 10006 // BrokerHeartbeat request
 	// UnfitReplicas lists the broker's full directories and damaged logs, if it has any. See handover.Unfit.
 	UnfitReplicas Bytes = 10007 // BrokerHeartbeat request
 	// MetLeaders is sent only by Seedlog 0.9.0, and is ignored.

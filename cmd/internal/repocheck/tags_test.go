@@ -174,7 +174,7 @@ var releasedTags = map[string]uint32{
 	"ChecksStart": 10000, "HandOver": 10000, "Damage": 10000, "DirFull": 10000, "ShareStamp": 10000,
 	"Remote": 10001, "StoreProblem": 10001, "KeepShareState": 10001,
 	"Impairment": 10002, "StreamsUsed": 10003, "StoreUsed": 10004, "HandOverReport": 10005, "LogHistories": 10010, "MetadataEnd": 10010,
-	"JustRestarted": 10006, "UnfitReplicas": 10007, "MetLeaders": 10008, "LastLeaderWait": 10009, "ShortenedLogs": 10011,
+	"AwaitsLastLeaders": 10006, "UnfitReplicas": 10007, "MetLeaders": 10008, "LastLeaderWait": 10009, "ShortenedLogs": 10011,
 	"MarkerAttempt": 10020, "ProducerState": 10021, "ProducerList": 10022, "ProducerExcerpt": 10023, "OpenOnly": 10024,
 	"QuorumProcess": 10030, "CatchingUp": 10031, "Pipelining": 10032,
 	"OwnReport": 10040, "AllReports": 10041, "SetAside": 10042, "CleanupPauses": 10043, "Clients": 10044, "AuthorizerSettings": 10047,

@@ -141,7 +141,7 @@ func (m *machine) heartbeat(id int32, change func(*kmsg.BrokerHeartbeatRequest))
 			unfit.Attach(q)
 		}
 		if !n.established {
-			tagged.JustRestarted.Set(&q.UnknownTags)
+			tagged.AwaitsLastLeaders.Set(&q.UnknownTags)
 		}
 		if change != nil {
 			change(q)
