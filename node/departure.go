@@ -30,7 +30,7 @@ func (b *brokerRole) depart(t *task.T) {
 		b.clients.BeginStop()
 
 		// A successor must have the acknowledged records before it is elected. If it stops first, the broker waits for another.
-		for draining := true; draining && b.replicas.PrepareStop(t, b.lifecycle.hasSession); {
+		for draining := true; draining && b.replicas.PrepareStop(t, b.lifecycle.mayHaveController); {
 			moved = b.lifecycle.controlledShutdown(t)
 			draining = !moved && b.replicas.HandOverReport().Draining
 		}

@@ -43,7 +43,7 @@ func (b *brokerLifecycle) heartbeat(t *task.T) (pause time.Duration, err error) 
 		b.inTouchAt = sent // the response's own time would hide a pause of this process during the request
 	}
 	b.watchdog.ControllerAnswered()
-	pause = millis(b.env.cfg.BrokerHeartbeatMs)
+	pause = b.env.cfg.HeartbeatInterval()
 	switch {
 	case req.WantShutdown && r.ShouldShutdown:
 		b.mayShutDown.Set()

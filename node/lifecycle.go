@@ -224,7 +224,7 @@ func (b *brokerLifecycle) controlledShutdown(t *task.T) (moved bool) {
 	b.due.Raise()
 	for {
 		b.mu.Lock()
-		until := min(began.Add(controlledShutdownMax.In(t.Runtime())), b.lastResponse.Add(b.failoverTime()))
+		until := min(began.Add(controlledShutdownMax.In(t.Runtime())), b.lastResponse.Add(b.env.cfg.FailoverTime()))
 		b.mu.Unlock()
 		took := int64(time.Duration(t.Now()-began) / time.Millisecond)
 		switch {
@@ -239,16 +239,12 @@ func (b *brokerLifecycle) controlledShutdown(t *task.T) (moved bool) {
 	}
 }
 
-// failoverTime is how long the election of another controller usually takes at most.
-func (b *brokerLifecycle) failoverTime() time.Duration {
-	return millis(b.env.cfg.ControllerFetchTimeoutMs + 2*b.env.cfg.ControllerElectionTimeoutMs)
-}
-
-// hasSession reports whether a controller has accepted a heartbeat within broker.session.timeout.ms.
-func (b *brokerLifecycle) hasSession() bool {
+// mayHaveController is false once the quorum has an outage, as far as this broker can tell. The outage may have begun as late as
+// one heartbeat interval after the last response.
+func (b *brokerLifecycle) mayHaveController() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.env.RT.Now().Sub(b.lastResponse) < millis(b.env.cfg.BrokerSessionTimeoutMs)
+	return b.env.RT.Now().Sub(b.lastResponse) < b.env.cfg.HeartbeatInterval()+b.env.cfg.OutageTime()
 }
 
 // lastLeaderWait returns for how much longer the broker waits for the last leaders of its partitions.
@@ -260,7 +256,7 @@ func (b *brokerLifecycle) lastLeaderWait() time.Duration {
 // waitAgainIfOutOfTouch begins a new wait for last leaders if the broker has been fenced, or without a controller, for longer
 // than a failover takes. Its leaders may have stopped meanwhile, with records that it lacks.
 func (b *brokerLifecycle) waitAgainIfOutOfTouch(now clock.Instant) {
-	limit := max(b.failoverTime(), 2*millis(b.env.cfg.BrokerHeartbeatMs))
+	limit := max(b.env.cfg.FailoverTime(), 2*b.env.cfg.HeartbeatInterval())
 	if b.unfenced.IsSet() && now.Sub(b.inTouchAt) > limit {
 		b.waitEnds.Store(int64(now.Add(millis(b.env.cfg.LastLeaderWaitMs))))
 	}

@@ -298,6 +298,9 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 			return err
 		}
 	}
+	if !h.q.FollowedSince(t.Now().Add(-h.cfg.OutageTime())) {
+		h.state.NoteOutage()
+	}
 	h.activate()
 	for {
 		seen := h.arrived.Generation()

@@ -110,6 +110,35 @@ func TestAFollowerThatWasOutOfTouchLeavesThePartitionToALeaderThatIsBack(t *test
 	}
 }
 
+func TestAfterAnOutageAFollowerThatWasOutOfTouchWaitsForItsSilentLeader(t *testing.T) {
+	for name, endSession := range map[string]func(w *world){
+		"the port refuses": func(w *world) {
+			w.state.BrokerRefused(Refusal{Broker: 2, Epoch: w.state.image.Broker(2).Epoch}, w.now)
+		},
+		"the session expires": func(w *world) { w.now = w.now.Add(10 * time.Second) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, minISR("2"))
+			w.start(2)
+			w.start(3)
+			w.create("t", 2, 3)
+			w.append(w.state.Activate(w.now, nil))
+			w.state.NoteOutage()
+
+			endSession(w)
+			w.heartbeat(3, awaitsLastLeaders)
+			for range 2 {
+				records, _ := w.state.Expire(w.now)
+				w.append(records)
+			}
+			w.wantLeader(-1)
+
+			w.heartbeat(3, nil)
+			w.wantLeader(3)
+		})
+	}
+}
+
 func TestAFailoverDoesNotWaitForTheLastLeader(t *testing.T) {
 	w := stoppedWorld(t, minISR("2"), 2)
 	w.heartbeat(2, nil)

@@ -33,6 +33,7 @@ func (st *sessionTable) endRefused(r Refusal, now clock.Instant) {
 		return
 	}
 	x.until = min(x.until, now)
-	x.inService = x.inService || (!x.heard && isActive(st.image, r.Broker)) // the broker has died together with the previous controller
+	diedWithController := !x.heard && !x.silentSinceOutage && isActive(st.image, r.Broker)
+	x.inService = x.inService || diedWithController
 	x.trustedUntil = now.Add(earlyFencingPause)
 }

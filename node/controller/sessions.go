@@ -37,6 +37,8 @@ type session struct {
 	// inService is set if the broker's absence would be a failure: this controller has seen the process run unfenced or
 	// die, and the process has not asked to stop. See coldstart.go.
 	inService bool
+	// silentSinceOutage is set if this controller began after an outage of the quorum, and has not heard from the process since.
+	silentSinceOutage bool
 	// established is set if the broker's last heartbeat has said that it waits for no last leaders.
 	established bool
 	// offset is the metadata offset in the broker's last heartbeat.
@@ -119,6 +121,7 @@ func (st *sessionTable) renew(b *meta.Broker, r *kmsg.BrokerHeartbeatRequest, no
 		x = st.open(b.ID, b.Epoch)
 	}
 	x.heard = true
+	x.silentSinceOutage = false
 	x.until = now.Add(st.timeout())
 	x.offset = r.CurrentMetadataOffset
 	report, listens := handover.DecodeReport(r)

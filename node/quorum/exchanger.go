@@ -85,7 +85,7 @@ func (x *exchanger) roundTrip(t *task.T, c *memberConn, addr string, s *raft.Sen
 		return inbound{}, err
 	}
 	x.guard.checkLeaderID(t, &reply)
-	x.view.reached(t, addr, fetch && reply.Code == 0)
+	x.view.reached(t, addr, sent, fetch && reply.Code == 0)
 	in := inbound{event: raft.Response{Seq: s.Seq, Reply: reply}, records: records}
 	if reply.Snapshot != nil {
 		in.history = &from.history

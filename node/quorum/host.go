@@ -142,6 +142,9 @@ func (h *Host) NamesakeVotes() bool { return h.view.hasVoterWithOtherDirectory()
 // records of all earlier epochs.
 func (h *Host) AwaitTerm(t *task.T, past int32) (Term, error) { return h.term.awaitTerm(t, past) }
 
+// FollowedSince reports whether this node knows that another node has led the quorum at or after the given time.
+func (h *Host) FollowedSince(since clock.Instant) bool { return h.view.followedSince(since) }
+
 // Append queues records as one batch at offset base, if this node still leads in epoch, and returns the
 // batch's last offset. It does not wait for the disk; use WaitCommitted for that.
 //

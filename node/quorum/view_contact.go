@@ -19,11 +19,15 @@ import (
 // contactFailuresMax bounds the addresses whose last error is kept.
 const contactFailuresMax = 16
 
-// contact holds the outcomes of the latest requests to other members. It is used only for diagnostics.
+// contact holds the outcomes of the latest requests to other members.
 type contact struct {
 	// leaderUntil is the time of the leader's last Fetch response plus the fetch timeout.
 	leaderUntil clock.Instant
-	failures    []contactFailure // oldest first
+	// ledAt is when this node sent the last Fetch that a leader has answered, if wasLed is set. The response's own time
+	// would hide a pause of this process during the request.
+	ledAt    clock.Instant
+	wasLed   bool
+	failures []contactFailure // oldest first
 }
 
 type contactFailure struct {
@@ -35,16 +39,25 @@ func (c *contact) forget(addr string) {
 	c.failures = slices.DeleteFunc(c.failures, func(f contactFailure) bool { return f.addr == addr })
 }
 
-// reached records a response from addr. The leads argument is true if only the leader could have sent that
-// response.
-func (w *view) reached(t *task.T, addr string, leads bool) {
+// reached records the response to a request that was sent to addr at the given time. The leads argument is true if only
+// the leader could have sent that response.
+func (w *view) reached(t *task.T, addr string, sent clock.Instant, leads bool) {
 	now := t.Now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.contact.forget(addr)
 	if leads {
 		w.contact.leaderUntil = now.Add(w.fetchTimeout)
+		w.contact.ledAt = sent
+		w.contact.wasLed = true
 	}
+}
+
+// followedSince implements Host.FollowedSince.
+func (w *view) followedSince(since clock.Instant) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.contact.wasLed && w.contact.ledAt >= since
 }
 
 // notReached records that a request to addr got no usable response.

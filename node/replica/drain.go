@@ -90,8 +90,8 @@ func (d *drain) review(now clock.Instant) drainState {
 
 // await waits until no partition is at risk, or the drain gives up.
 //
-// Without a controller, no failed follower is fenced. So await returns false if the followers then make no progress for a
-// session. The broker must stop as the leader, because a controller that returned just then would elect such a follower.
+// Without a controller, no failed follower is fenced. So await returns false if the followers then make no progress either.
+// The broker must stop as the leader, because a controller that returned just then would elect such a follower.
 func (d *drain) await(t *task.T, hasController func() bool) (mayHandOver bool) {
 	// Producers send their next writes as soon as the held ones are released. A write that is under way at the election may
 	// be stored twice, so let those pass first.
@@ -107,7 +107,7 @@ func (d *drain) await(t *task.T, hasController func() bool) (mayHandOver bool) {
 			progressAt = t.Now()
 		}
 
-		stalled := t.Now().Sub(progressAt) >= millis(d.env.config().BrokerSessionTimeoutMs)
+		stalled := t.Now().Sub(progressAt) >= d.env.config().OutageTime()
 		if stalled && !hasController() {
 			d.env.emit(followersBehind{partitions: state.atRisk, brokers: state.avoid})
 			return false

@@ -214,6 +214,12 @@ func (o *operator) stopWhilePaused(replicas []int32) bool {
 	}
 	victim := o.Run.Servers[replicas[len(replicas)-1]-1]
 
+	others = o.Shuffled(others)
+	oneByOne := o.Rand.IntN(2) == 0
+	if oneByOne {
+		o.stop(others[0])
+	}
+
 	length := harness.LogUniform(o.Rand, 5*time.Second, 40*time.Second)
 	o.Run.NoteFault(victim.Name, "is paused for up to %v", length)
 	o.load.expose(length+5*time.Second, func(p *partition) bool { return p.Leader == victim.ID || p.Replicas[0] == victim.ID })
@@ -224,7 +230,21 @@ func (o *operator) stopWhilePaused(replicas []int32) bool {
 		return o.Pause(100*time.Millisecond, time.Second)
 	}
 
-	return o.Pause(500*time.Millisecond, 2*time.Second) && o.Restart(o.Shuffled(others), resume)
+	if !o.Pause(500*time.Millisecond, 2*time.Second) {
+		return false
+	}
+	if !oneByOne {
+		return o.Restart(others, resume)
+	}
+
+	// The node that stopped first may bring the quorum back while the last leader is still down.
+	return o.Restart(others[1:], func() bool {
+		if !resume() {
+			return false
+		}
+		o.start(others[0])
+		return o.Pause(100*time.Millisecond, o.load.leaderWait/2)
+	})
 }
 
 // startLate stops the cluster, with the victim last. The victim is then either killed and starts with the others, or it

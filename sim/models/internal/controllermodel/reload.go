@@ -28,6 +28,9 @@ func (w *world) encoded(records []meta.Record) []meta.Record {
 func (w *world) activate() {
 	w.state = controller.New(clusterID, w.static, w.reload())
 	w.append(w.state.Activate(w.now, nil))
+	if model.Pick(w.t, "after an outage", []bool{false, true}) {
+		w.state.NoteOutage()
+	}
 }
 
 // reload checks that a replay of the metadata log and a replay of a snapshot both give the current image (I31 in
