@@ -59,7 +59,8 @@ func (c *Client) CheckWrites(topic *client.Topic) {
 			w.begin()
 			continue
 		}
-		c.step("write", w.next, w.next, w.next, w.next, w.retry, w.retry, w.reuse, w.gap, w.nextEpoch, w.invalid, w.deleteRecords, w.readBack, w.overtake)
+		c.step("write", w.next, w.next, w.next, w.next, w.retry, w.retry, w.reuse, w.gap, w.nextEpoch, w.invalid,
+			w.deleteRecords, w.readBack, w.overtake, w.burst)
 	}
 }
 
@@ -178,6 +179,23 @@ func (w *writer) overtake() {
 	if len(w.acked) > 5 {
 		w.resend(5)
 	}
+}
+
+// burst sends batches with acks=0, and right behind them a fetch that waits for them. The broker reads while it is still appending.
+// Nothing else is written until the response, so no later append hides a missed wake-up from the node's assertions.
+func (w *writer) burst() {
+	v := &logView{conn: w.connect(), topic: w.topic, epoch: -1}
+	end := v.listOffset(-1, -1)
+	if end.ErrorCode != 0 {
+		return
+	}
+	for range 1 + w.Rand.IntN(2)*w.Rand.IntN(6) {
+		v.send(client.ProduceRequest(w.topic, 0, w.Version(3, 13), 0, w.batch(client.NoProducer, 1)))
+	}
+	req := v.fetchRequest(end.Offset)
+	req.MinBytes = 1
+	req.MaxWaitMillis = 1000
+	v.call(req)
 }
 
 func (w *writer) resend(back int) {

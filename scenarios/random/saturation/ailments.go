@@ -28,8 +28,10 @@ const (
 	lateStart          ailment = "late-start"
 )
 
+// ailments lists those with most variants twice.
 var ailments = []ailment{
-	slowFollower, overloadedFollower, distantFollower, tricklingLink, bulkLoad, throttledCopy, stopBesideSlow, stopBesidePaused, lateStart,
+	slowFollower, overloadedFollower, distantFollower, tricklingLink, tricklingLink, bulkLoad,
+	throttledCopy, stopBesideSlow, stopBesidePaused, stopBesidePaused, lateStart,
 }
 
 const (

@@ -73,6 +73,8 @@ func runAdmin(t *model.T) {
 		"controller":   {Weight: 1, Do: m.changeController},
 		"settings":     {Weight: 4, Do: m.alterSettings},
 		"mirror":       {Weight: 2, Do: m.changeMirror},
+		"policy":       {Weight: 1, Do: m.changeUnderPolicy},
+		"source":       {Weight: 1, Do: m.followOverrides},
 		"failover":     {Weight: 1, Do: m.activate},
 	}, nil)
 	m.reload()

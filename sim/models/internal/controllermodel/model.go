@@ -43,6 +43,7 @@ func run(t *model.T) {
 		"heartbeat":       {Weight: 3, Do: m.beat},
 		"stale-heartbeat": {Weight: 1, Do: m.staleHeartbeat},
 		"producer-ids":    {Weight: 1, Do: m.allocateProducerIDs},
+		"remove":          {Weight: 1, Do: m.remove},
 		"clone":           {Weight: 1, Do: m.registerClone},
 		"late-register":   {Weight: 1, Do: m.registerLate},
 		"want-fence":      {Weight: 1, Do: m.wantFence},

@@ -14,7 +14,6 @@ import (
 
 	"seedlog/sim/model"
 	"seedlog/storage"
-	"seedlog/storage/checkpoint"
 	"seedlog/storage/layout"
 	"seedlog/storage/logtest"
 	"seedlog/storage/record"
@@ -206,6 +205,11 @@ func (d *damagedLog) misdirectSectors(x *misplacement) {
 		other = append(other, twin...)
 	}
 	from := model.Range(t, "sector", 0, (len(other)-1)/sectorBytes) * sectorBytes
+	// The hardest case is a write that begins within a header, because it leaves a valid batch with the log's own offset.
+	splices := func(b placedBatch) bool { return b.file == x.file && b.beginsSector() }
+	if i := slices.IndexFunc(d.batches, splices); i >= 0 && t.OneIn(2, "begins within a header") {
+		from = int(d.batches[i].pos/sectorBytes+1) * sectorBytes
+	}
 	to := min(from+model.Range(t, "sectors", 1, 2)*sectorBytes, len(other))
 	copy(x.content[from:to], other[from:])
 
@@ -230,13 +234,11 @@ func (d *damagedLog) rebuildWrongIndexes(l *storage.Log) {
 // The last lateEpoch batches begin a new leader epoch.
 func (d *damagedLog) fillKeyed(lateEpoch int) {
 	r := d.m.t.Rand
-	dir := d.m.openDir(d.t, d.env, logDir)
-	must(dir.Load(d.t, nil, nil))
-	l := must(dir.Create(d.t, "a", checkpoint.UUID{1}, 0, d.cfg))
+	l := d.create()
+	changesEpochs := d.m.t.OneIn(2, "leader changes")
 	epoch := int32(0)
 	for left := 6 + r.IntN(50); left > 0; left-- {
-		epoch += r.Int32N(12) / 11
-		if left == lateEpoch {
+		if left == lateEpoch || (changesEpochs && r.IntN(12) == 0) {
 			epoch++
 		}
 		b := d.keyedBatch("own", l.LogEndOffset(), epoch)
@@ -247,7 +249,7 @@ func (d *damagedLog) fillKeyed(lateEpoch int) {
 	check(l.Syncer().Flush(d.t))
 	if d.cfg.Compact {
 		must((&storage.Compactor{MapBytes: 1 << 20, MapLoadPPM: 900_000}).Compact(d.t, l, false))
-		check(dir.Checkpoints().WriteCleanerOffsets(d.t))
+		check(l.Dir().Checkpoints().WriteCleanerOffsets(d.t))
 	}
 	for _, s := range l.Segments() {
 		file := layout.SegmentName(logFolder, s.BaseOffset, layout.LogSuffix)

@@ -1,11 +1,13 @@
 package logmodel
 
-// This file has the offline repair of a log whose leader-epoch-checkpoint is an old copy, and which has a damaged batch too.
+// This file has the logs whose leader-epoch-checkpoint is an old copy.
 
 import (
+	"errors"
 	"slices"
 
 	"seedlog/sim/model"
+	"seedlog/storage"
 	"seedlog/storage/checkpoint"
 	"seedlog/storage/logtest"
 )
@@ -13,39 +15,58 @@ import (
 // ownRunBytes is the size above which the offline repair takes batches with an unlisted leader epoch for the log's own.
 const ownRunBytes = 1 << 20
 
-// salvageWithOutdatedEpochs checks that the repair gives up only the damaged batch, and that the log loads afterwards. The old copy
-// lacks the epoch of the last batches. If it is from before a truncation, it lists a higher one for them.
-func (d *damagedLog) salvageWithOutdatedEpochs() {
-	t := d.m.t
-	d.cfg.SegmentBytes = 2 * ownRunBytes
-	dir := d.m.openDir(d.t, d.env, logDir)
-	must(dir.Load(d.t, nil, nil))
-	l := must(dir.Create(d.t, "a", checkpoint.UUID{1}, 0, d.cfg))
-	write := func(batches, valueBytes int, epoch int32) {
-		for range batches {
-			d.append(l, logtest.Batch(1, valueBytes, d.t.UnixMilli()+d.end, nil), epoch, false)
-		}
-	}
+const epochsFile = logFolder + "/" + checkpoint.LeaderEpochFile
 
-	write(model.Range(t, "listed batches", 1, 4), 20, 1)
+// fillListed creates a log with a few batches, and returns a copy of its list of epochs. That copy lacks the epochs of all later
+// batches. If it is from before a truncation, it lists a higher one for them.
+func (d *damagedLog) fillListed() (l *storage.Log, old []byte) {
+	l = d.create()
+	d.write(l, model.Range(d.m.t, "listed batches", 1, 4), 20, 1)
 	listed, listedEnd := len(d.batches), d.end
-	if t.OneIn(2, "copy from before a truncation") {
-		write(1, 20, 9)
+	if d.m.t.OneIn(2, "copy from before a truncation") {
+		d.write(l, 1, 20, 9)
 	}
-	file := logFolder + "/" + checkpoint.LeaderEpochFile
-	old, _ := d.m.d.ReadFile(file)
+	old, _ = d.m.d.ReadFile(epochsFile)
 	old = slices.Clone(old)
+
 	check(l.TruncateTo(d.t, listedEnd))
 	d.batches = d.batches[:listed]
 	d.end = listedEnd
+	return l, old
+}
 
+func (d *damagedLog) write(l *storage.Log, batches, valueBytes int, epoch int32) {
+	for range batches {
+		d.append(l, logtest.Batch(1, valueBytes, d.t.UnixMilli()+d.end, nil), epoch, false)
+	}
+}
+
+// startWithOutdatedEpochs checks that a start keeps consecutive batches above the recovery point that agree on an unlisted epoch.
+func (d *damagedLog) startWithOutdatedEpochs() {
+	t := d.m.t
+	d.cfg.SegmentBytes = ownRunBytes
+	l, old := d.fillListed()
+	check(errors.Join(l.Syncer().Flush(d.t), l.Dir().Checkpoints().WriteRecoveryPoints(d.t)))
+	d.write(l, model.Range(t, "unlisted batches", 2, 5), 20, model.Range[int32](t, "unlisted epoch", 2, 4))
+	check(l.Dir().Close(d.t))
+	d.m.d.WriteFile(epochsFile, old)
+
+	expect("lost batches", len(d.lost(d.open())), 0)
+}
+
+// salvageWithOutdatedEpochs checks that the repair gives up only a damaged batch, and that the log loads afterwards.
+func (d *damagedLog) salvageWithOutdatedEpochs() {
+	t := d.m.t
+	d.cfg.SegmentBytes = 2 * ownRunBytes
+	l, old := d.fillListed()
+	listed := len(d.batches)
 	epoch := model.Range[int32](t, "unlisted epoch", 2, 4)
 	small := model.Range(t, "small batches", 1, 5)
-	write(small, 20, epoch)
-	write(3, ownRunBytes/3, epoch)
+	d.write(l, small, 20, epoch)
+	d.write(l, 3, ownRunBytes/3, epoch)
 	l.SetHighWatermark(d.end)
 	d.close(l)
-	d.m.d.WriteFile(file, old)
+	d.m.d.WriteFile(epochsFile, old)
 
 	// A single batch does not overrule the list, so the damage must not leave the first unlisted batch alone.
 	at := model.Range(t, "batch", 0, listed+small-1)

@@ -63,6 +63,10 @@ func runRepairs(t *model.T) {
 			d.salvageWithOutdatedEpochs()
 			return
 		}
+		if !d.clean && t.OneIn(16, "outdated leader epochs above the recovery point") {
+			d.startWithOutdatedEpochs()
+			return
+		}
 		if t.OneIn(2, "misplaced batches") {
 			d.misplace()
 			return
@@ -79,6 +83,9 @@ func runRepairs(t *model.T) {
 		} else if places == 1 && !d.clean && t.OneIn(2, "last offset") { // no later batch shows that it is wrong
 			first = last
 			kinds = []string{"offset"}
+		} else if t.OneIn(6, "at the log's start") { // a loss there resembles a deletion
+			first = 0
+			kinds = append(kinds, "segment", "segment", "segment")
 		} else if i := slices.IndexFunc(d.batches[:last], placedBatch.hasNested); i >= 0 && places > 1 && t.OneIn(3, "around a value") {
 			// Neither the length before the value nor the neighbors show that the batch in the value is record data.
 			if model.Range(t, "batches before", 0, places-2) > 0 && i > 0 {
@@ -112,6 +119,12 @@ func (d *damagedLog) open() *storage.Log {
 	return must(dir.Load(d.t, func(string, checkpoint.UUID) storage.Config { return d.cfg }, nil))[0]
 }
 
+func (d *damagedLog) create() *storage.Log {
+	dir := d.m.openDir(d.t, d.env, logDir)
+	must(dir.Load(d.t, nil, nil)) // as a node does, although the directory is empty
+	return must(dir.Create(d.t, "a", checkpoint.UUID{1}, 0, d.cfg))
+}
+
 // fill writes the log, makes it durable and closes it.
 func (d *damagedLog) fill() {
 	r := d.m.t.Rand
@@ -121,9 +134,7 @@ func (d *damagedLog) fill() {
 		d.m.dirs.SyncBytes = 2000
 		d.m.dirs.SyncMs = 500
 	}
-	dir := d.m.openDir(d.t, d.env, logDir)
-	must(dir.Load(d.t, nil, nil)) // as a node does, although the directory is empty
-	l := must(dir.Create(d.t, "a", checkpoint.UUID{1}, 0, d.cfg))
+	l := d.create()
 	epoch := int32(0)
 	var last []byte
 	for left := 4 + r.IntN(20); left > 0; left-- {

@@ -194,6 +194,7 @@ func (c *copier) restart() {
 			c.Fatalf("a restart destroys the only copy: %s", reason)
 		}
 	}
+	b.Start = c.Rand.Int64N(b.End + 1) // the mirror follows the source's deletions
 	if reason, refusal := plan.Restart(l, status, []plan.Bounds{b}, false); reason == "" {
 		c.Fatalf("an outdated mirror stays stopped: %s", refusal)
 	}
