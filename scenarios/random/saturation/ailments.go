@@ -51,6 +51,8 @@ func (o *operator) ail() bool {
 		victim = o.Run.Servers[o.anyPartition().Replicas[1]-1]
 	case bulkLoad:
 		victim = o.Run.Servers[o.anyPartition().Replicas[0]-1]
+	case tricklingLink: // usually a leader
+		victim = o.Run.Servers[o.anyPartition().Replicas[o.Rand.IntN(4)/3]-1]
 	case throttledCopy:
 		return o.copyThrottled()
 	case stopBesidePaused:
@@ -217,7 +219,7 @@ func (o *operator) stopWhilePaused(replicas []int32) bool {
 	victim := o.Run.Servers[replicas[len(replicas)-1]-1]
 
 	others = o.Shuffled(others)
-	oneByOne := o.Rand.IntN(2) == 0
+	oneByOne := o.Rand.IntN(3) > 0
 	if oneByOne {
 		o.stop(others[0])
 	}
@@ -245,7 +247,7 @@ func (o *operator) stopWhilePaused(replicas []int32) bool {
 			return false
 		}
 		o.start(others[0])
-		return o.Pause(100*time.Millisecond, o.load.leaderWait/2)
+		return o.Pause(o.load.leaderWait/4, o.load.leaderWait/2)
 	})
 }
 

@@ -93,6 +93,9 @@ func (s *setup) run(rng *rand.Rand) {
 	s.configure(rng)
 	disks := new(diskSpeed)
 	shape := harness.Shape{Nodes: 3 + rng.IntN(2), Voters: 3, Dynamic: rng.IntN(2) == 0, ELR: 1, Strict: true, Latency: disks}
+	if s.ailment == stopBesidePaused && rng.IntN(3) > 0 { // the stop then also ends the quorum
+		shape.Nodes = 3
+	}
 	// A limit on a link between two voters would also delay heartbeats. While a third one is stopped, it would stop the quorum.
 	if rng.IntN(3) == 0 || slices.Contains([]ailment{slowFollower, overloadedFollower, tricklingLink, bulkLoad}, s.ailment) {
 		shape.Controllers = 3

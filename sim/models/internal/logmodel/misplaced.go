@@ -214,7 +214,7 @@ func (d *damagedLog) misdirectSectors(x *misplacement) {
 	copy(x.content[from:to], other[from:])
 
 	// Intact batches must lie on both sides of the write. Where the leader epoch changes, the other log's may pass for the next.
-	const longestBatch = 130
+	const longestBatch = 160
 	oneEpoch := own[0].LeaderEpoch == own[len(own)-1].LeaderEpoch
 	x.evident = !d.cfg.Compact && oneEpoch && (shift != 0 || laterEpochs > 0) && from > 0 && to+2*longestBatch < len(other)
 }
@@ -235,6 +235,7 @@ func (d *damagedLog) rebuildWrongIndexes(l *storage.Log) {
 func (d *damagedLog) fillKeyed(lateEpoch int) {
 	r := d.m.t.Rand
 	l := d.create()
+	d.digits = model.Range(d.m.t, "digits of a value", 4, 14) // so that sectors begin at any place in a batch
 	changesEpochs := d.m.t.OneIn(2, "leader changes")
 	epoch := int32(0)
 	for left := 6 + r.IntN(50); left > 0; left-- {
@@ -270,7 +271,7 @@ func (d *damagedLog) keyedBatch(origin string, offset int64, epoch int32) []byte
 	r := d.m.t.Rand
 	var pairs []string
 	for i := range 1 + int64(r.IntN(4)/3*r.IntN(3)) {
-		pairs = append(pairs, fmt.Sprintf("%04d=%s%04d", (offset+i)*r.Int64N(2), origin, offset+i))
+		pairs = append(pairs, fmt.Sprintf("%04d=%s%0*d", (offset+i)*r.Int64N(2), origin, d.digits, offset+i))
 	}
 	b := logtest.KeyedBatch(d.t.UnixMilli(), nil, pairs...)
 	record.Stamp(b, offset, epoch)

@@ -37,6 +37,7 @@ type damagedLog struct {
 	batches []placedBatch
 	end     int64
 	point   int64 // the recovery point
+	digits  int   // the length of the number in a keyed batch's values
 	// needsPoint is set if only the recovery point shows the damage.
 	needsPoint bool
 	clean      bool // the log was stopped cleanly
