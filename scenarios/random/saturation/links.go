@@ -19,7 +19,7 @@ import (
 // may go on alone before replica.lag.time.max.ms has passed, as in Kafka.
 func (o *operator) trickle(victim *harness.Server) bool {
 	rate := harness.LogUniform[int64](o.Rand, 200, 2*recordBytes)
-	if o.Rand.IntN(2) == 0 { // a probe then passes in time, although a full response does not
+	if o.Rand.IntN(2) == 0 { // a slower link lets no probe pass in time
 		rate = harness.LogUniform[int64](o.Rand, recordBytes, 2*recordBytes)
 	}
 	direction := o.Rand.IntN(3)

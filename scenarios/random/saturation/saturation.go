@@ -146,6 +146,9 @@ func (s *setup) configure(rng *rand.Rand) {
 	network := simnet.Calm()
 	network.LatencyMinNs, network.LatencyMaxNs = int64(s.roundTrip*2/5), int64(s.roundTrip/2)
 	network.Window = 2 * recordBytes // the connections of a link queue behind each other's windows
+	if s.ailment == tricklingLink && rng.IntN(2) == 0 {
+		network.Window = recordBytes / 2 // a probe then passes in time, although a full response does not
+	}
 	r.World.Net.SetConfig(network)
 
 	set := func(name string, value int64) { r.Set(name, strconv.FormatInt(value, 10)) }
