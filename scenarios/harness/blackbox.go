@@ -40,6 +40,8 @@ type BlackBox struct {
 	// withoutLog has the partitions for which a node other than the damaged one has started without a log, as after a
 	// crash before its creation.
 	withoutLog map[string]bool
+	// bornOnDead says for each partition whether it was created with the dead node as its only eligible replica.
+	bornOnDead map[string]bool
 	// operations counts the calls of NoteOperation.
 	operations int
 }

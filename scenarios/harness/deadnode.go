@@ -24,8 +24,10 @@ func (b *BlackBox) KillForGood(s *Server, power bool, replaced func()) {
 	b.dead = s
 	b.crashedEarly = map[string]bool{}
 	s.Gone = true
+	b.bornOnDead = map[string]bool{}
 	var watch func()
 	watch = func() {
+		b.noteNewPartitions(b.partitions())
 		electable := slices.ContainsFunc(b.partitions(), func(p *cluster.Partition) bool { return p.Member(s.ID) })
 		registration := b.Image.Broker(s.ID)
 		getsNewPartitions := registration != nil && !registration.Fenced
@@ -36,6 +38,16 @@ func (b *BlackBox) KillForGood(s *Server, power bool, replaced func()) {
 		}
 	}
 	watch()
+}
+
+// noteNewPartitions records whether each partition that it sees for the first time has no eligible replica but the dead node. As in
+// Kafka, the first ISR has the brokers that are neither fenced nor stopping, and the dead node is fenced only when its session ends.
+func (b *BlackBox) noteNewPartitions(all []*cluster.Partition) {
+	for _, p := range all {
+		if _, seen := b.bornOnDead[p.Name()]; !seen {
+			b.bornOnDead[p.Name()] = slices.Equal(slices.Concat(p.ISR, p.ELR), []int32{b.dead.ID})
+		}
+	}
 }
 
 // noteEarlyCrash records the partitions of s for which the dead node is still eligible, as s ends uncleanly.
@@ -53,7 +65,8 @@ func (b *BlackBox) noteEarlyCrash(s *Server) {
 // mayWaitForDead reports whether the contract lets a partition stay offline until an operator acts. Any other partition
 // must get a leader by itself.
 func (b *BlackBox) mayWaitForDead(p *cluster.Partition) bool {
-	return p.Leader < 0 && slices.Contains(p.Replicas, b.dead.ID) && (b.crashedEarly[p.Name()] || b.withoutLog[p.Name()])
+	name := p.Name()
+	return p.Leader < 0 && slices.Contains(p.Replicas, b.dead.ID) && (b.crashedEarly[name] || b.withoutLog[name] || b.bornOnDead[name])
 }
 
 // operatorPatience is how long the operator watches the running nodes before a decision. They report their logs and
@@ -64,7 +77,8 @@ const operatorPatience = 10 * time.Second
 // lost no data, so the longest of their logs has every acknowledged record, and no loss is excused.
 func (b *BlackBox) electWithoutDead() bool {
 	r := b.r
-	if b.dead == nil || len(b.crashedEarly)+len(b.withoutLog) == 0 {
+	isBornOnDead := func(p *cluster.Partition) bool { return b.bornOnDead[p.Name()] }
+	if b.dead == nil || (len(b.crashedEarly)+len(b.withoutLog) == 0 && !slices.ContainsFunc(b.partitions(), isBornOnDead)) {
 		return true
 	}
 	r.World.Run(r.withRestarts(func() bool { return r.Aborted() || len(r.Cluster.UnderReplicated()) == 0 }), operatorPatience)

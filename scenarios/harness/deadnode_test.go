@@ -30,3 +30,16 @@ func TestTheOperatorElectsOnlyWhereTheContractAsksForIt(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheFirstISROfAPartitionCanLeaveItToTheOperator(t *testing.T) {
+	b := &BlackBox{dead: &Server{Node: &oracle.Node{ID: 2}}, bornOnDead: map[string]bool{}}
+	partition := func(index int32, isr ...int32) *cluster.Partition {
+		return &cluster.Partition{Topic: "t", Index: index, Replicas: []int32{2, 1, 3}, ISR: isr, Leader: -1}
+	}
+	b.noteNewPartitions([]*cluster.Partition{partition(0, 2, 1)})
+	b.noteNewPartitions([]*cluster.Partition{partition(0, 2), partition(1, 2)})
+
+	if shrunk, created := b.mayWaitForDead(partition(0)), b.mayWaitForDead(partition(1)); shrunk || !created {
+		t.Errorf("an ISR that has shrunk may wait: %t; one that was created so may wait: %t", shrunk, created)
+	}
+}
