@@ -96,7 +96,6 @@ So is any node with work that has kept failing for 15 seconds; the cause and a r
 A node whose own SCRAM login is invalid, or whose certificate has expired, is reported at once.
 With the backup of records, the command prints the age of the oldest record without a backup, and fails
 if that age exceeds three backup intervals plus 10 seconds.
-After a restore that lost records, it fails until you accept the loss.
 For an offline partition it names the brokers that the election waits for, or the replicas that wait
 on an empty disk until you accept their loss. Warnings do not change the
 exit code. They name limits that are near but refuse no client, certificates that expire soon,
