@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/internal/cli"
+	"seedlog/cmd/internal/collector"
 	"seedlog/cmd/internal/registry/serde"
 )
 
@@ -178,6 +179,7 @@ func (f *consumeFlags) run(c *cobra.Command, topics []string) error {
 		return err
 	}
 	defer admin.Close()
+	collector.Stream.Keep()
 	ctx, stop := cli.StreamContext(c)
 	defer stop()
 	defer cli.ExitIfBlocked(ctx, c.OutOrStdout())()

@@ -38,9 +38,9 @@ func newExpiry(settings []kadm.Config) *expiry {
 }
 
 // check refuses an expired record. The broker would acknowledge it, and might delete it before any consumer has read it.
-func (e *expiry) check(r *kgo.Record, now time.Time) error {
+func (e *expiry) check(r *kgo.Record) error {
 	hasTimestamp := r.Timestamp.UnixMilli() >= 0
-	if e.retentionMs < 0 || !hasTimestamp || now.UnixMilli()-r.Timestamp.UnixMilli() <= e.retentionMs {
+	if e.retentionMs < 0 || !hasTimestamp || time.Now().UnixMilli()-r.Timestamp.UnixMilli() <= e.retentionMs {
 		return nil
 	}
 	return fmt.Errorf("a record from %s has already expired, because %s has retention.ms=%d: raise that setting, or pass --allow-expired "+

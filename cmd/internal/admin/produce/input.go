@@ -61,6 +61,7 @@ type input struct {
 	valueOnly    bool // the whole line is the value
 	keyOnOneLine bool // a key cannot span lines, so a newline in a parsed key means that its separator is missing
 	parser       *kgo.RecordReader
+	json         jsonParser
 	number       int // the number of the current line or record, starting at 1
 
 	lines        *bufio.Reader // nil if the parser reads the stream itself
@@ -143,7 +144,7 @@ func (in *input) read() (*kgo.Record, error) {
 		case in.fromJSON && len(bytes.TrimSpace(line)) == 0:
 			continue
 		case in.fromJSON:
-			return parseJSONRecord(line)
+			return in.json.parse(line)
 		case in.valueOnly:
 			return &kgo.Record{Value: in.field("v", line)}, nil
 		}

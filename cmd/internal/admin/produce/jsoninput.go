@@ -2,7 +2,8 @@ package produce
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"time"
@@ -11,30 +12,44 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// inputRecord is one line of the input with --input-format json. It has the fields of a consumedRecord.
+// inputRecord is one line of the input with --input-format json. It has the fields that `consume --format json` writes.
 type inputRecord struct {
-	Topic, Offset any // not used: the command names the topic, and the broker assigns the offset
-	Partition     *int32
-	Timestamp     *int64
-	Key, Value    json.RawMessage
-	Headers       []struct {
-		Key   string
-		Value json.RawMessage
-	}
+	// Topic and Offset are not used: the command names the topic, and the broker assigns the offset.
+	Topic     jsontext.Value `json:"topic"`
+	Offset    jsontext.Value `json:"offset"`
+	Partition *int32         `json:"partition"`
+	Timestamp *int64         `json:"timestamp"`
+	Key       jsontext.Value `json:"key"`
+	Value     jsontext.Value `json:"value"`
+	Headers   []struct {
+		Key   string         `json:"key"`
+		Value jsontext.Value `json:"value"`
+	} `json:"headers"`
 
 	KeySchema, ValueSchema any
 	KeyError, ValueError   string
 }
 
-// parseJSONRecord parses a line that `consume --format json` has written. Without a partition, the record's is -1.
-func parseJSONRecord(line []byte) (*kgo.Record, error) {
+// lenient accepts names in any case and repeated names, and replaces half a surrogate pair.
+var lenient = json.JoinOptions(json.MatchCaseInsensitiveNames(true), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+
+var recordOptions = json.JoinOptions(lenient, json.RejectUnknownMembers(true))
+
+// jsonParser parses the lines that `consume --format json` has written. It reuses its buffers.
+type jsonParser struct {
+	line    bytes.Buffer
+	decoder jsontext.Decoder
+}
+
+// parse returns the record of a line. Without a partition, the record's is -1.
+func (p *jsonParser) parse(line []byte) (*kgo.Record, error) {
 	var in inputRecord
-	d := json.NewDecoder(bytes.NewReader(line))
-	d.DisallowUnknownFields()
-	switch err := d.Decode(&in); {
+	p.line = *bytes.NewBuffer(line)
+	p.decoder.Reset(&p.line, recordOptions)
+	switch err := json.UnmarshalDecode(&p.decoder, &in); {
 	case err != nil:
 		return nil, fmt.Errorf(`not a record such as {"key":"k","value":"v"}: %w`, err)
-	case len(bytes.TrimSpace(line[d.InputOffset():])) > 0:
+	case len(bytes.TrimSpace(line[p.decoder.InputOffset():])) > 0:
 		return nil, errors.New("text follows the record: write one JSON object on each line")
 	case !utf8.Valid(line):
 		return nil, errors.New(`not UTF-8: write binary data as {"base64":"..."}`)
@@ -51,7 +66,7 @@ func parseJSONRecord(line []byte) (*kgo.Record, error) {
 		r.Timestamp = time.UnixMilli(*in.Timestamp)
 	}
 	var failed error
-	bytesOf := func(field json.RawMessage) []byte {
+	bytesOf := func(field jsontext.Value) []byte {
 		b, err := parseJSONBytes(field)
 		failed = errors.Join(failed, err)
 		return b
@@ -63,22 +78,23 @@ func parseJSONRecord(line []byte) (*kgo.Record, error) {
 	return r, failed
 }
 
-// parseJSONBytes is the reverse of jsonBytes.MarshalJSON. Any other JSON stands for its own text.
-func parseJSONBytes(field json.RawMessage) ([]byte, error) {
-	if field == nil || string(field) == "null" {
+// parseJSONBytes parses null, a string or {"base64": ...}. Any other JSON stands for its own text.
+func parseJSONBytes(field jsontext.Value) ([]byte, error) {
+	switch {
+	case field == nil, field.Kind() == 'n':
 		return nil, nil
+	case field.Kind() == '"':
+		text, _ := jsontext.AppendUnquote(make([]byte, 0, len(field)), field) // it has replaced the half surrogate pair that it reports
+		return text, nil
 	}
-	var text string
-	if json.Unmarshal(field, &text) == nil {
-		return append([]byte{}, text...), nil
-	}
-	var object map[string]json.RawMessage
-	if json.Unmarshal(field, &object) != nil || len(object) != 1 || object["base64"] == nil {
+
+	var object map[string]jsontext.Value
+	if json.Unmarshal(field, &object, lenient) != nil || len(object) != 1 || object["base64"] == nil {
 		return field, nil
 	}
 	var binary []byte
 	if err := json.Unmarshal(object["base64"], &binary); err != nil || binary == nil {
-		return nil, fmt.Errorf("%.40q is not base64", object["base64"])
+		return nil, fmt.Errorf("%.40q is not base64", []byte(object["base64"]))
 	}
 	return binary, nil
 }

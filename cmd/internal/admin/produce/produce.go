@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/internal/cli"
+	"seedlog/cmd/internal/collector"
 )
 
 type produceFlags struct {
@@ -137,7 +138,7 @@ func (f *produceFlags) run(c *cobra.Command, topic string) error {
 	}
 	typed := len(f.files) == 0 && cli.IsTerminal(c.InOrStdin())
 	p := &producer{produceFlags: f, failed: make(chan error, 1)}
-	p.report = &report{out: c.OutOrStdout(), asJSON: asJSON, sumsUp: !typed && cli.IsTerminal(c.OutOrStdout()), partitions: map[int32]bool{}}
+	p.report = newReport(c.OutOrStdout(), asJSON, !typed && cli.IsTerminal(c.OutOrStdout()))
 	stdin, err := newInput(c.InOrStdin(), f.inputFlags, c.ErrOrStderr())
 	if err != nil {
 		return err
@@ -145,14 +146,15 @@ func (f *produceFlags) run(c *cobra.Command, topic string) error {
 	if p.extraHeaders, err = parseHeaders(f.headers); err != nil {
 		return err
 	}
+	collector.Stream.Keep()
 	ctx, stop := cli.StreamContext(c)
 	defer stop()
 	defer cli.ExitIfBlocked(ctx, c.OutOrStdout())()
 	if p.sender, err = newSender(ctx, &f.ClientFlags, topic, opts); err != nil {
 		return err
 	}
+	defer p.report.finish() // after the close, until which records can still be acknowledged
 	defer p.sender.close()
-	defer p.report.finish()
 	read := make(chan error, 1)
 	go func() { // in a goroutine, because a read of standard input cannot be cancelled
 		if len(f.files) == 0 {
@@ -201,7 +203,8 @@ func (p *producer) sendFiles(ctx context.Context, topic string, warnings io.Writ
 // sendAll sends records until the input ends, a record fails or ctx is cancelled.
 func (p *producer) sendAll(ctx context.Context, in *input, topic string) error {
 	sendCtx := context.WithoutCancel(ctx)
-	in.maxLineBytes = max(in.maxLineBytes, 2*p.sender.limit(ctx, topic)) // a record written in hexadecimal needs twice its size
+	rules := p.sender.rulesOf(ctx, topic)
+	in.maxLineBytes = max(in.maxLineBytes, 2*rules.maxBytes) // a record written in hexadecimal needs twice its size
 	for {
 		r, err := in.next()
 		number := in.number
@@ -225,11 +228,14 @@ func (p *producer) sendAll(ctx context.Context, in *input, topic string) error {
 		if err := p.encoder.encode(r); err != nil {
 			return in.at(number, err)
 		}
-		if err := p.sender.checkExpiry(ctx, r); err != nil && !p.allowExpired {
+		if r.Topic != rules.topic {
+			rules = p.sender.rulesOf(ctx, r.Topic)
+		}
+		if err := rules.expiry.check(r); err != nil && !p.allowExpired {
 			return in.at(number, err)
 		}
 		p.pending.Add(1)
-		p.sender.send(sendCtx, r, func(r *kgo.Record, err error) {
+		p.sender.send(sendCtx, r, rules.maxBytes, func(r *kgo.Record, err error) {
 			defer p.pending.Add(-1)
 			if err == nil {
 				p.noteAcknowledged(r)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strconv"
 	"sync"
-	"time"
 
 	"seedlog/cmd/internal/cli"
 
@@ -30,15 +29,21 @@ const (
 type sender struct {
 	batched, single *kgo.Client
 	admin           *kadm.Client
-	limits          sync.Map // topic name to max.message.bytes
-	expiries        sync.Map // topic name to *expiry
+	rules           sync.Map // topic name to *topicRules
+}
+
+// topicRules is what a topic's settings demand of its records.
+type topicRules struct {
+	topic    string
+	maxBytes int // max.message.bytes
+	expiry   *expiry
 }
 
 func newSender(ctx context.Context, f *cli.ClientFlags, topic string, opts []kgo.Opt) (_ *sender, err error) {
 	s := &sender{}
 	batchBytes := func(topic string) int32 {
-		if limit, ok := s.limits.Load(topic); ok {
-			return int32(min(limit.(int), batchMaxBytes))
+		if rules, ok := s.rules.Load(topic); ok {
+			return int32(min(rules.(*topicRules).maxBytes, batchMaxBytes))
 		}
 		return batchMaxBytes
 	}
@@ -47,7 +52,7 @@ func newSender(ctx context.Context, f *cli.ClientFlags, topic string, opts []kgo
 	}
 	s.admin = kadm.NewClient(s.batched)
 	if err = s.batched.Ping(ctx); err == nil { // fail now if no broker is reachable, because records would otherwise wait silently
-		most := int32(min(max(s.limit(ctx, topic)+batchMaxBytes, requestMaxBytes), cli.ClientMaxBytes))
+		most := int32(min(max(s.rulesOf(ctx, topic).maxBytes+batchMaxBytes, requestMaxBytes), cli.ClientMaxBytes))
 		s.single, err = f.Client(append(opts, kgo.ProducerBatchMaxBytes(most), kgo.BrokerMaxWriteBytes(most), kgo.ProducerLinger(0))...)
 	}
 	if err != nil {
@@ -62,11 +67,11 @@ func (s *sender) close() {
 	s.single.Close()
 }
 
-// limit returns a topic's max.message.bytes, or the broker's default if the topic does not exist yet. If the
-// user is not authorized to read either setting, it returns Kafka's default.
-func (s *sender) limit(ctx context.Context, topic string) int {
-	if limit, ok := s.limits.Load(topic); ok {
-		return limit.(int)
+// rulesOf reads a topic's settings, or the broker's defaults if the topic does not exist yet. If the user is not authorized
+// to read either, records may have Kafka's default size, and never expire.
+func (s *sender) rulesOf(ctx context.Context, topic string) *topicRules {
+	if rules, ok := s.rules.Load(topic); ok {
+		return rules.(*topicRules)
 	}
 	described, _ := s.admin.DescribeTopicConfigs(ctx, topic)
 	// The broker's retention says nothing about a topic that exists, and whose settings are merely hidden.
@@ -76,38 +81,28 @@ func (s *sender) limit(ctx context.Context, topic string) int {
 			described, _ = s.admin.DescribeBrokerConfigs(ctx, m.Brokers[0].NodeID)
 		}
 	}
-	limit := batchMaxBytes
+	rules := &topicRules{topic: topic, maxBytes: batchMaxBytes, expiry: newExpiry(nil)}
 	for _, resource := range described {
 		if retentionKnown {
-			s.expiries.Store(topic, newExpiry(resource.Configs))
+			rules.expiry = newExpiry(resource.Configs)
 		}
 		for _, c := range resource.Configs {
 			if n, err := strconv.Atoi(c.MaybeValue()); err == nil && (c.Key == "max.message.bytes" || c.Key == "message.max.bytes") {
-				limit = n
+				rules.maxBytes = n
 			}
 		}
 	}
-	s.limits.Store(topic, limit)
-	return limit
+	s.rules.Store(topic, rules)
+	return rules
 }
 
-// checkExpiry fails if the retention of r's topic is known, and has passed for r.
-func (s *sender) checkExpiry(ctx context.Context, r *kgo.Record) error {
-	s.limit(ctx, r.Topic) // reads the settings of a topic that the input names for the first time
-	if e, known := s.expiries.Load(r.Topic); known {
-		return e.(*expiry).check(r, time.Now())
-	}
-	return nil
-}
-
-// send produces r, keeping it in order with the records of earlier calls. It passes the result to the callback
-// `done`.
-func (s *sender) send(ctx context.Context, r *kgo.Record, done func(*kgo.Record, error)) {
+// send produces r, keeping it in order with the records of earlier calls. limit is the topic's max.message.bytes.
+// It passes the result to the callback `done`.
+func (s *sender) send(ctx context.Context, r *kgo.Record, limit int, done func(*kgo.Record, error)) {
 	size := len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
 		size += len(h.Key) + len(h.Value) + headerOverhead
 	}
-	limit := s.limit(ctx, r.Topic)
 	if size+recordOverhead <= min(limit, batchMaxBytes) {
 		s.batched.Produce(ctx, r, done)
 		return

@@ -130,7 +130,7 @@ func (f *Flags) serve(log *slog.Logger, setup Setup) error {
 	if cfg, err = fitMemory(cfg, log); err != nil {
 		return settingsFailure(err)
 	}
-	paceCollector()
+	nodePace.Keep()
 	go releaseWhenIdle()
 	raiseDescriptors(log)
 
