@@ -18,7 +18,10 @@ var errNotRegistered = errors.New("the controller no longer has this broker's re
 // heartbeat sends one heartbeat, and returns the pause before the next.
 func (b *brokerLifecycle) heartbeat(t *task.T) (pause time.Duration, err error) {
 	sent := t.Now()
-	b.waitAgainIfOutOfTouch(sent)
+	outOfTouch := b.isOutOfTouch(sent)
+	if outOfTouch {
+		b.waitAgain(sent)
+	}
 	req := b.heartbeatRequest()
 	reports, more := b.logReports(task.Knob(b.env.RT, "log-reports", 1, logreport.MaxPerHeartbeat))
 	logreport.Attach(req, reports)
@@ -39,6 +42,9 @@ func (b *brokerLifecycle) heartbeat(t *task.T) (pause time.Duration, err error) 
 	b.offlineDirs = req.OfflineLogDirs
 	shuttingDown := b.shuttingDown
 	b.mu.Unlock()
+	if outOfTouch { // the leaders can return only now that there is a controller
+		b.waitAgain(t.Now())
+	}
 	if !r.IsFenced {
 		b.inTouchAt = sent // the response's own time would hide a pause of this process during the request
 	}

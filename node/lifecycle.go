@@ -211,7 +211,8 @@ func lostLeader(d *meta.Delta, broker int32) bool {
 }
 
 // controlledShutdown asks the controller to move leadership away, and waits until it has. It gives up
-// if no response arrives within the time that electing another controller would take.
+// if no response arrives within the time that electing another controller would take. If a follower is behind, it holds out until
+// that is an outage, because only its heartbeats keep the controller of a quick failover from electing that follower.
 func (b *brokerLifecycle) controlledShutdown(t *task.T) (moved bool) {
 	if !b.unfenced.IsSet() {
 		return false
@@ -223,8 +224,12 @@ func (b *brokerLifecycle) controlledShutdown(t *task.T) (moved bool) {
 	b.mu.Unlock()
 	b.due.Raise()
 	for {
+		patience := b.env.cfg.FailoverTime()
+		if len(b.handOver().Behind) > 0 {
+			patience = b.env.cfg.OutageTime()
+		}
 		b.mu.Lock()
-		until := min(began.Add(controlledShutdownMax.In(t.Runtime())), b.lastResponse.Add(b.env.cfg.FailoverTime()))
+		until := min(began.Add(controlledShutdownMax.In(t.Runtime())), b.lastResponse.Add(patience))
 		b.mu.Unlock()
 		took := int64(time.Duration(t.Now()-began) / time.Millisecond)
 		switch {
@@ -253,13 +258,15 @@ func (b *brokerLifecycle) lastLeaderWait() time.Duration {
 	return min(max(left, 0), millis(b.env.cfg.LastLeaderWaitMs))
 }
 
-// waitAgainIfOutOfTouch begins a new wait for last leaders if the broker has been fenced, or without a controller, for longer
-// than a failover takes. Its leaders may have stopped meanwhile, with records that it lacks.
-func (b *brokerLifecycle) waitAgainIfOutOfTouch(now clock.Instant) {
-	limit := max(b.env.cfg.FailoverTime(), 2*b.env.cfg.HeartbeatInterval())
-	if b.unfenced.IsSet() && now.Sub(b.inTouchAt) > limit {
-		b.waitEnds.Store(int64(now.Add(millis(b.env.cfg.LastLeaderWaitMs))))
-	}
+// isOutOfTouch reports whether the broker has been fenced, or without a controller, for longer than a failover explains. Its leaders
+// may have stopped meanwhile, with records that it lacks.
+func (b *brokerLifecycle) isOutOfTouch(now clock.Instant) bool {
+	return b.unfenced.IsSet() && now.Sub(b.inTouchAt) > max(b.env.cfg.OutageTime(), 2*b.env.cfg.HeartbeatInterval())
+}
+
+// waitAgain begins a new wait for last leaders.
+func (b *brokerLifecycle) waitAgain(now clock.Instant) {
+	b.waitEnds.Store(int64(now.Add(millis(b.env.cfg.LastLeaderWaitMs))))
 }
 
 // requestTimeout bounds one request to the controller. Half a session leaves time for a retry.

@@ -36,12 +36,8 @@ import (
 // touch for longer. Topics that allow unclean elections prefer availability, and never wait.
 
 // NoteOutage tells a controller that has just been activated that the quorum may have had no leader for longer than a failover
-// takes. Any broker may then have stopped cleanly, without handing its partitions over.
-func (s *State) NoteOutage() {
-	for b := range s.image.Brokers() {
-		s.sessions.of(b.ID).silentSinceOutage = true
-	}
-}
+// takes. A broker whose port is closed may then have stopped cleanly, without handing its partitions over.
+func (s *State) NoteOutage() { s.sessions.afterOutage = true }
 
 // awaitsLastLeader reports whether the given member of the ELR must leave the leadership to the last leader for now.
 func (c *change) awaitsLastLeader(b int32) bool {
@@ -117,8 +113,8 @@ func (pc *partitionControl) endWait(broker int32) []meta.Record {
 // leadership to a follower that is down too, and forget which replica led last. So if this controller has heard from
 // none of the followers, the whole ISR moves to the ELR. A follower that runs after all is elected when it does not wait.
 //
-// Followers that wait do not count either if the leader is back from a clean stop, or may have stopped during an outage of the
-// quorum. They may have been too slow to catch up before that stop.
+// Followers that wait do not count either if the leader is back from a clean stop, or if this controller has never heard from
+// it. They may have been too slow to catch up before its stop. Their wait, unlike a controller's memory, outlasts another failover.
 //
 // The usual elections do apply if a running member of the ELR has ended its wait, because no later heartbeat would elect it.
 func (pc *partitionControl) dissolveStaleISRs(leader int32, isBack bool, hasLog func(*meta.Partition) bool) (records []meta.Record) {
@@ -126,7 +122,7 @@ func (pc *partitionControl) dissolveStaleISRs(leader int32, isBack bool, hasLog 
 		return nil
 	}
 	// Without the ELR feature, a follower that waits could not take over later.
-	followersWait := (isBack || pc.sessions.of(leader).silentSinceOutage) && pc.settings.elrEnabled()
+	followersWait := (isBack || !pc.sessions.of(leader).heard) && pc.settings.elrEnabled()
 	heardFollower := func(b int32) bool {
 		x := pc.sessions.of(b)
 		return b != leader && x != nil && x.heard && (x.established || !followersWait)

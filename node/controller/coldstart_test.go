@@ -113,9 +113,10 @@ func TestAFollowerThatWasOutOfTouchLeavesThePartitionToALeaderThatIsBack(t *test
 func TestAfterAnOutageAFollowerThatWasOutOfTouchWaitsForItsSilentLeader(t *testing.T) {
 	for name, endSession := range map[string]func(w *world){
 		"the port refuses": func(w *world) {
+			w.state.NoteOutage()
 			w.state.BrokerRefused(Refusal{Broker: 2, Epoch: w.state.image.Broker(2).Epoch}, w.now)
 		},
-		"the session expires": func(w *world) { w.now = w.now.Add(10 * time.Second) },
+		"the session expires under a later controller": func(w *world) { w.now = w.now.Add(10 * time.Second) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, minISR("2"))
@@ -123,7 +124,6 @@ func TestAfterAnOutageAFollowerThatWasOutOfTouchWaitsForItsSilentLeader(t *testi
 			w.start(3)
 			w.create("t", 2, 3)
 			w.append(w.state.Activate(w.now, nil))
-			w.state.NoteOutage()
 
 			endSession(w)
 			w.heartbeat(3, awaitsLastLeaders)

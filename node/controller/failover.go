@@ -33,7 +33,7 @@ func (st *sessionTable) endRefused(r Refusal, now clock.Instant) {
 		return
 	}
 	x.until = min(x.until, now)
-	diedWithController := !x.heard && !x.silentSinceOutage && isActive(st.image, r.Broker)
+	diedWithController := !x.heard && !st.afterOutage && isActive(st.image, r.Broker)
 	x.inService = x.inService || diedWithController
 	x.trustedUntil = now.Add(earlyFencingPause)
 }

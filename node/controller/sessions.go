@@ -24,6 +24,8 @@ type sessionTable struct {
 	byBroker map[int32]*session
 	// minISRSetAt is the offset of the last record that may have raised a min.insync.replicas.
 	minISRSetAt int64
+	// afterOutage is set if this controller began after an outage of the quorum; see [State.NoteOutage].
+	afterOutage bool
 }
 
 // session is what the active controller knows of a broker besides its registration. Sessions are not
@@ -37,8 +39,6 @@ type session struct {
 	// inService is set if the broker's absence would be a failure: this controller has seen the process run unfenced or
 	// die, and the process has not asked to stop. See coldstart.go.
 	inService bool
-	// silentSinceOutage is set if this controller began after an outage of the quorum, and has not heard from the process since.
-	silentSinceOutage bool
 	// established is set if the broker's last heartbeat has said that it waits for no last leaders.
 	established bool
 	// offset is the metadata offset in the broker's last heartbeat.
@@ -88,6 +88,7 @@ func (st *sessionTable) at(image *meta.Image) *sessionTable {
 // start gives every registered broker a fresh session, so that each has a whole session timeout to find this controller.
 func (st *sessionTable) start(now clock.Instant) {
 	st.byBroker = make(map[int32]*session)
+	st.afterOutage = false
 	for b := range st.image.Brokers() {
 		x := st.open(b.ID, b.Epoch)
 		x.until = now.Add(st.timeout())
@@ -121,7 +122,6 @@ func (st *sessionTable) renew(b *meta.Broker, r *kmsg.BrokerHeartbeatRequest, no
 		x = st.open(b.ID, b.Epoch)
 	}
 	x.heard = true
-	x.silentSinceOutage = false
 	x.until = now.Add(st.timeout())
 	x.offset = r.CurrentMetadataOffset
 	report, listens := handover.DecodeReport(r)
