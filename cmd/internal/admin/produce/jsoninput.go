@@ -2,6 +2,7 @@ package produce
 
 import (
 	"bytes"
+	jsonv1 "encoding/json"
 	"encoding/json/jsontext"
 	"encoding/json/v2"
 	"errors"
@@ -30,10 +31,11 @@ type inputRecord struct {
 	KeyError, ValueError   string
 }
 
-// lenient accepts names in any case and repeated names, and replaces half a surrogate pair.
-var lenient = json.JoinOptions(json.MatchCaseInsensitiveNames(true), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
-
-var recordOptions = json.JoinOptions(lenient, json.RejectUnknownMembers(true))
+// recordOptions accept names in any case and repeated names, and replace half a surrogate pair. A name such as "_value" is unknown.
+var recordOptions = json.JoinOptions(
+	json.RejectUnknownMembers(true), json.MatchCaseInsensitiveNames(true), jsonv1.MatchCaseSensitiveDelimiter(true),
+	jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true),
+)
 
 // jsonParser parses the lines that `consume --format json` has written. It reuses its buffers.
 type jsonParser struct {
@@ -48,7 +50,7 @@ func (p *jsonParser) parse(line []byte) (*kgo.Record, error) {
 	p.decoder.Reset(&p.line, recordOptions)
 	switch err := json.UnmarshalDecode(&p.decoder, &in); {
 	case err != nil:
-		return nil, fmt.Errorf(`not a record such as {"key":"k","value":"v"}: %w`, err)
+		return nil, fmt.Errorf(`not a record such as {"key":"k","value":"v"}: %w`, inUsersTerms(err))
 	case len(bytes.TrimSpace(line[p.decoder.InputOffset():])) > 0:
 		return nil, errors.New("text follows the record: write one JSON object on each line")
 	case !utf8.Valid(line):
@@ -78,6 +80,20 @@ func (p *jsonParser) parse(line []byte) (*kgo.Record, error) {
 	return r, failed
 }
 
+// inUsersTerms replaces an error that names Go types.
+func inUsersTerms(err error) error {
+	e, ok := errors.AsType[*json.SemanticError](err)
+	switch {
+	case !ok:
+		return err
+	case errors.Is(e, json.ErrUnknownName):
+		return fmt.Errorf("unknown field %q", e.JSONPointer.LastToken())
+	case e.JSONPointer == "":
+		return errors.New("it is no JSON object")
+	}
+	return fmt.Errorf("%q has the wrong type, or is out of range", e.JSONPointer[1:])
+}
+
 // parseJSONBytes parses null, a string or {"base64": ...}. Any other JSON stands for its own text.
 func parseJSONBytes(field jsontext.Value) ([]byte, error) {
 	switch {
@@ -89,11 +105,11 @@ func parseJSONBytes(field jsontext.Value) ([]byte, error) {
 	}
 
 	var object map[string]jsontext.Value
-	if json.Unmarshal(field, &object, lenient) != nil || len(object) != 1 || object["base64"] == nil {
+	if jsonv1.Unmarshal(field, &object) != nil || len(object) != 1 || object["base64"] == nil {
 		return field, nil
 	}
-	var binary []byte
-	if err := json.Unmarshal(object["base64"], &binary); err != nil || binary == nil {
+	var binary []byte // unlike v2, v1 accepts the line breaks that the program base64 writes
+	if err := jsonv1.Unmarshal(object["base64"], &binary); err != nil || binary == nil {
 		return nil, fmt.Errorf("%.40q is not base64", []byte(object["base64"]))
 	}
 	return binary, nil
