@@ -302,7 +302,7 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 		h.state.NoteOutage()
 	}
 	h.activate()
-	for {
+	for lastTurn := t.Now(); ; {
 		seen := h.arrived.Generation()
 		if t.Stopping() {
 			return quorum.ErrStopping
@@ -312,6 +312,10 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 		}
 		now := h.now(t)
 		queue := append(h.deferred.takeDue(h.state, now), h.take()...)
+		if t.Now().Sub(lastTurn) >= h.cfg.OutageTime() { // each heartbeat causes a turn
+			h.state.NoteStall(now)
+		}
+		lastTurn = t.Now()
 		for i, c := range queue {
 			if err := h.decide(t, c); err != nil {
 				for _, rest := range queue[i+1:] {

@@ -65,10 +65,11 @@ func (bc *brokerControl) expire(now clock.Instant) (records []meta.Record, next 
 		}
 		x.shutdownOffset = -1
 		x.troubled = true
+		x.mustRead = bc.image.Offset + 1
 
 		// After a restart of the whole cluster, the broker's followers may be down too. Fencing it first would elect
 		// one of them. When the broker returned, it would have to give up the last records that it acknowledged with acks=1.
-		records = bc.partitions.dissolveStaleISRs(b.ID, false, inISR(b.ID))
+		records = bc.partitions.dissolveStaleISRs(b.ID, inISR(b.ID))
 		return append(records, bc.after(records).fence(b)...), now // one broker per call, so that the next decision sees these records
 	}
 	return nil, next
@@ -139,7 +140,7 @@ func (bc *brokerControl) registerBroker(r *kmsg.BrokerRegistrationRequest, in In
 	}
 	x.heard = true
 	x.until = in.Now.Add(bc.sessions.timeout())
-	x.registered = in.NextOffset + int64(len(records))
+	x.mustRead = in.NextOffset + int64(len(records))
 	records = append(records, meta.Record{Version: meta.RegisterBrokerVersion(bc.image.MetadataVersion()), Body: record})
 	resp.BrokerEpoch = record.BrokerEpoch
 	return Decision{Records: records, Response: resp}

@@ -2,7 +2,9 @@ package controller
 
 import (
 	"slices"
+	"time"
 
+	"seedlog/clock"
 	"seedlog/node/event"
 	"seedlog/node/meta"
 )
@@ -37,7 +39,28 @@ import (
 
 // NoteOutage tells a controller that has just been activated that the quorum may have had no leader for longer than a failover
 // takes. A broker whose port is closed may then have stopped cleanly, without handing its partitions over.
-func (s *State) NoteOutage() { s.sessions.afterOutage = true }
+func (s *State) NoteOutage() {
+	s.sessions.afterOutage = true
+	for _, x := range s.sessions.byBroker { //order: each session changes alone
+		x.mustRead = s.image.Offset
+	}
+}
+
+// backlogTime is how long a controller takes at most to read the heartbeats that have arrived during its stall.
+const backlogTime = time.Second
+
+// NoteStall tells the active controller that it has just hung for as long as an outage. Any broker may have stopped cleanly
+// meanwhile, and the first heartbeats that it reads now are as old as the stall.
+func (s *State) NoteStall(now clock.Instant) {
+	st := s.sessions
+	st.backlogUntil = now.Add(backlogTime)
+	for _, x := range st.byBroker { //order: each session changes alone
+		x.heard = false
+		x.inService = false
+		x.established = false
+		x.trustedUntil = max(x.trustedUntil, now.Add(st.static.OutageTime())) // until then, a follower may not have said that it waits
+	}
+}
 
 // awaitsLastLeader reports whether the given member of the ELR must leave the leadership to the last leader for now.
 func (c *change) awaitsLastLeader(b int32) bool {
@@ -113,16 +136,15 @@ func (pc *partitionControl) endWait(broker int32) []meta.Record {
 // leadership to a follower that is down too, and forget which replica led last. So if this controller has heard from
 // none of the followers, the whole ISR moves to the ELR. A follower that runs after all is elected when it does not wait.
 //
-// Followers that wait do not count either if the leader is back from a clean stop, or if this controller has never heard from
-// it. They may have been too slow to catch up before its stop. Their wait, unlike a controller's memory, outlasts another failover.
+// Followers that wait do not count either, because they may have been too slow to catch up before the leader's stop.
 //
 // The usual elections do apply if a running member of the ELR has ended its wait, because no later heartbeat would elect it.
-func (pc *partitionControl) dissolveStaleISRs(leader int32, isBack bool, hasLog func(*meta.Partition) bool) (records []meta.Record) {
+func (pc *partitionControl) dissolveStaleISRs(leader int32, hasLog func(*meta.Partition) bool) (records []meta.Record) {
 	if !pc.sessions.mayHaveStoppedCleanly(leader) {
 		return nil
 	}
 	// Without the ELR feature, a follower that waits could not take over later.
-	followersWait := (isBack || !pc.sessions.of(leader).heard) && pc.settings.elrEnabled()
+	followersWait := pc.settings.elrEnabled()
 	heardFollower := func(b int32) bool {
 		x := pc.sessions.of(b)
 		return b != leader && x != nil && x.heard && (x.established || !followersWait)

@@ -139,6 +139,49 @@ func TestAfterAnOutageAFollowerThatWasOutOfTouchWaitsForItsSilentLeader(t *testi
 	}
 }
 
+func TestAControllerThatHasHungTakesAnOldHeartbeatForNoSignOfLife(t *testing.T) {
+	for leaderRuns, want := range map[bool]int32{false: -1, true: 3} {
+		w := newWorld(t, minISR("2"))
+		w.start(2)
+		w.start(3)
+		w.create("t", 2, 3)
+		w.state.NoteStall(w.now)
+		w.heartbeat(2, nil)
+		if w.now = w.now.Add(2 * time.Second); leaderRuns {
+			w.heartbeat(2, nil)
+		}
+
+		w.now = w.now.Add(10 * time.Second)
+		w.heartbeat(3, awaitsLastLeaders)
+		for range 2 {
+			records, _ := w.state.Expire(w.now)
+			w.append(records)
+		}
+		w.wantLeader(want)
+	}
+}
+
+func TestAHeartbeatFromBeforeItsBrokerWasFencedEndsNoWait(t *testing.T) {
+	w := newWorld(t, minISR("2"))
+	w.start(2)
+	w.start(3)
+	w.create("t", 2, 3)
+	before := w.state.image.Offset
+	delayed := func(r *kmsg.BrokerHeartbeatRequest) { r.CurrentMetadataOffset = before }
+	w.now = w.now.Add(10 * time.Second)
+	w.expireOthers(2)
+	for range 2 {
+		w.heartbeat(2, func(r *kmsg.BrokerHeartbeatRequest) { r.WantShutdown = true })
+	}
+
+	for _, heartbeat := range []func(*kmsg.BrokerHeartbeatRequest){delayed, awaitsLastLeaders, delayed} {
+		w.heartbeat(3, heartbeat)
+		w.wantLeader(-1)
+	}
+	w.heartbeat(3, nil)
+	w.wantLeader(3)
+}
+
 func TestAFailoverDoesNotWaitForTheLastLeader(t *testing.T) {
 	w := stoppedWorld(t, minISR("2"), 2)
 	w.heartbeat(2, nil)

@@ -58,7 +58,7 @@ func (bc *brokerControl) heartbeat(r *kmsg.BrokerHeartbeatRequest, in Input) Dec
 	next := bc.after(records)
 	b = next.image.Broker(r.BrokerID)
 	v := next.nextTransition(b, x, r)
-	waitEnded := x.noteRestart(r, v)
+	waitEnded := bc.sessions.noteRestart(b, r, v, in.Now)
 	moved := next.transitionRecords(b, v)
 	if waitEnded && v == staysUnfenced {
 		moved = next.partitions.endWait(b.ID)

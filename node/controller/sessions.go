@@ -26,6 +26,8 @@ type sessionTable struct {
 	minISRSetAt int64
 	// afterOutage is set if this controller began after an outage of the quorum; see [State.NoteOutage].
 	afterOutage bool
+	// backlogUntil is until when a heartbeat may be from before a stall of this controller; see [State.NoteStall].
+	backlogUntil clock.Instant
 }
 
 // session is what the active controller knows of a broker besides its registration. Sessions are not
@@ -34,7 +36,7 @@ type session struct {
 	epoch int64
 	// until is when the session expires and the broker is fenced, unless a heartbeat arrives first.
 	until clock.Instant
-	// heard is set once the broker's current process has contacted this controller.
+	// heard is set once the broker's current process has registered with this controller, or sent it a current heartbeat.
 	heard bool
 	// inService is set if the broker's absence would be a failure: this controller has seen the process run unfenced or
 	// die, and the process has not asked to stop. See coldstart.go.
@@ -46,10 +48,10 @@ type session struct {
 	// shutdownOffset is the metadata offset that every active broker must reach before this broker may stop. It is
 	// -1 outside controlled shutdown.
 	shutdownOffset int64
-	// registered is the offset of the broker's latest registration record, if this controller wrote that record.
-	// It normally equals the broker epoch. It is higher if the same process has registered again, because that
-	// writes a new record but keeps the epoch.
-	registered int64
+	// mustRead is the metadata offset that a heartbeat must have reached to count as current, because the network can deliver
+	// one long after its broker has given it up. That is the broker's latest registration, the expiry of its session, or the end
+	// of an outage of the quorum. A process that registers again writes a new record, but keeps its epoch.
+	mustRead int64
 	// Before the time trustedUntil, a report that the broker's port refuses connections (State.BrokerRefused) does
 	// not end the session.
 	trustedUntil clock.Instant
@@ -73,9 +75,9 @@ type session struct {
 	troubled bool
 }
 
-// caughtUp reports whether a broker at this metadata offset has read its own registration.
+// caughtUp reports whether a broker at this metadata offset has read all that it must, to be unfenced.
 func (x *session) caughtUp(b *meta.Broker, offset int64) bool {
-	return offset >= max(b.Epoch, x.registered)
+	return offset >= max(b.Epoch, x.mustRead)
 }
 
 // at returns a copy of st that reads the given image. Both have the same sessions.
@@ -104,7 +106,7 @@ func (st *sessionTable) of(broker int32) *session { return st.byBroker[broker] }
 
 // open replaces a broker's session by a new one for the given broker epoch.
 func (st *sessionTable) open(broker int32, epoch int64) *session {
-	x := &session{epoch: epoch, offset: -1, shutdownOffset: -1, registered: epoch}
+	x := &session{epoch: epoch, offset: -1, shutdownOffset: -1, mustRead: epoch}
 	st.byBroker[broker] = x
 	return x
 }
@@ -121,7 +123,6 @@ func (st *sessionTable) renew(b *meta.Broker, r *kmsg.BrokerHeartbeatRequest, no
 	if x == nil || x.epoch != b.Epoch {
 		x = st.open(b.ID, b.Epoch)
 	}
-	x.heard = true
 	x.until = now.Add(st.timeout())
 	x.offset = r.CurrentMetadataOffset
 	report, listens := handover.DecodeReport(r)
@@ -205,17 +206,22 @@ func (st *sessionTable) mayHaveStoppedCleanly(broker int32) bool {
 
 // noteRestart records what a heartbeat, which causes the transition v, tells about the broker's start or stop. It reports
 // whether the broker has just ceased to wait for last leaders.
-func (x *session) noteRestart(r *kmsg.BrokerHeartbeatRequest, v transition) (waitEnded bool) {
-	switch {
-	case r.WantShutdown:
-		x.inService = false
-	case v == becomesUnfenced, v == staysUnfenced:
-		x.inService = true
+func (st *sessionTable) noteRestart(b *meta.Broker, r *kmsg.BrokerHeartbeatRequest, v transition, now clock.Instant) (waitEnded bool) {
+	x := st.byBroker[b.ID]
+	waits := tagged.AwaitsLastLeaders.In(&r.UnknownTags)
+	x.inService = x.inService && !r.WantShutdown
+	x.established = x.established && !waits
+	if mayBeOld := !x.caughtUp(b, r.CurrentMetadataOffset) || now < st.backlogUntil; mayBeOld {
+		return false // it proves neither that the broker still runs, nor that it has stayed in touch
 	}
 
-	waited := !x.established
-	x.established = !tagged.AwaitsLastLeaders.In(&r.UnknownTags)
-	return waited && x.established
+	x.heard = true
+	if !r.WantShutdown && (v == becomesUnfenced || v == staysUnfenced) {
+		x.inService = true
+	}
+	waitEnded = !x.established && !waits
+	x.established = !waits
+	return waitEnded
 }
 
 // sendsNoReports reports whether a broker does not report its logs to the controller, because it runs Kafka.

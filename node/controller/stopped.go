@@ -24,7 +24,7 @@ func (pc *partitionControl) stopped(r *kmsg.BrokerRegistrationRequest, cleanly b
 
 	// Without the ELR feature, the leader would stay as the only member of the ISR, which it must not do after a crash.
 	mayLeadAgain := func(p *meta.Partition) bool { return intact(p) || (hasLog(p) && pc.settings.elrEnabled()) }
-	if dissolved := pc.dissolveStaleISRs(id, cleanly, mayLeadAgain); len(dissolved) > 0 {
+	if dissolved := pc.dissolveStaleISRs(id, mayLeadAgain); len(dissolved) > 0 {
 		return append(dissolved, pc.after(dissolved).stopped(r, cleanly)...)
 	}
 

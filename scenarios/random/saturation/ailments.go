@@ -209,7 +209,7 @@ func (o *operator) stopBeside(victim *harness.Server) bool {
 	})
 }
 
-// stopWhilePaused restarts a partition's replicas while its last one is paused. That victim continues shortly before they
+// stopWhilePaused restarts a partition's replicas while its last one is paused or cut off. That victim continues shortly before they
 // start at the latest, and lacks the records with acks=1 that they have taken meanwhile.
 func (o *operator) stopWhilePaused(replicas []int32) bool {
 	var others []*harness.Server
@@ -225,12 +225,10 @@ func (o *operator) stopWhilePaused(replicas []int32) bool {
 	}
 
 	length := harness.LogUniform(o.Rand, 5*time.Second, 40*time.Second)
-	o.Run.NoteFault(victim.Name, "is paused for up to %v", length)
 	o.load.expose(length+5*time.Second, func(p *partition) bool { return p.Leader == victim.ID || p.Replicas[0] == victim.ID })
-	o.soon(victim.Pause)
-	o.Run.World.Sched.At(o.Run.World.Now().Add(length), victim.Resume)
+	end := o.detach(victim, length)
 	resume := func() bool {
-		o.soon(victim.Resume)
+		o.soon(end)
 		return o.Pause(100*time.Millisecond, time.Second)
 	}
 
@@ -249,6 +247,31 @@ func (o *operator) stopWhilePaused(replicas []int32) bool {
 		o.start(others[0])
 		return o.Pause(o.load.leaderWait/4, o.load.leaderWait/2)
 	})
+}
+
+// detach pauses the victim, or holds up its traffic with the other nodes, for at most the given time. The scheduler may call the
+// result to end that earlier.
+func (o *operator) detach(victim *harness.Server, length time.Duration) (end func()) {
+	net := o.Run.World.Net
+	bothWays := func(change func(from, to string)) func() {
+		return func() {
+			for _, s := range o.Run.Servers {
+				if s != victim {
+					change(s.Name, victim.Name)
+					change(victim.Name, s.Name)
+				}
+			}
+		}
+	}
+
+	how, begin, end := "paused", victim.Pause, victim.Resume
+	if o.Rand.IntN(2) == 0 {
+		how, begin, end = "cut off", bothWays(net.Partition), bothWays(net.Heal)
+	}
+	o.Run.NoteFault(victim.Name, "is %s for up to %v", how, length)
+	o.soon(begin)
+	o.Run.World.Sched.At(o.Run.World.Now().Add(length), end)
+	return end
 }
 
 // startLate stops the cluster, with the victim last. The victim is then either killed and starts with the others, or it

@@ -81,6 +81,10 @@ func RunDegraded(r *harness.Run) {
 		s.lagMax = 20 * time.Second
 		s.responseRecords = 32
 		r.Set("partial.failure.timeout.ms", "2000")
+	case stopBesidePaused:
+		if rng.IntN(2) == 0 { // a heartbeat can then outlast the outage
+			r.Set("broker.session.timeout.ms", "45000")
+		}
 	case bulkLoad:
 		s.lagMax = 20 * time.Second
 		s.responseRecords = 16
