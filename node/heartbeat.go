@@ -18,18 +18,14 @@ var errNotRegistered = errors.New("the controller no longer has this broker's re
 // heartbeat sends one heartbeat, and returns the pause before the next.
 func (b *brokerLifecycle) heartbeat(t *task.T) (pause time.Duration, err error) {
 	sent := t.Now()
-	until := sent.Add(b.requestTimeout())
-	outOfTouch := sent >= b.outOfTouchAt()
+	outOfTouch := b.isOutOfTouch(sent)
 	if outOfTouch {
 		b.waitAgain(sent)
-	} else {
-		until = min(until, b.outOfTouchAt()) // the router repeats the request, which must not tell a later controller that all is well
 	}
-
 	req := b.heartbeatRequest()
 	reports, more := b.logReports(task.Knob(b.env.RT, "log-reports", 1, logreport.MaxPerHeartbeat))
 	logreport.Attach(req, reports)
-	resp, offset, err := b.router.Propose(t, req, until)
+	resp, offset, err := b.router.Propose(t, req, t.Now().Add(b.requestTimeout()))
 	if err != nil {
 		return 0, err
 	}

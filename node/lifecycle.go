@@ -258,13 +258,10 @@ func (b *brokerLifecycle) lastLeaderWait() time.Duration {
 	return min(max(left, 0), millis(b.env.cfg.LastLeaderWaitMs))
 }
 
-// outOfTouchAt returns when the broker will have been fenced, or without a controller, for longer than a failover explains. Its
-// leaders may stop meanwhile, with records that it lacks.
-func (b *brokerLifecycle) outOfTouchAt() clock.Instant {
-	if !b.unfenced.IsSet() {
-		return clock.Never
-	}
-	return b.inTouchAt.Add(max(b.env.cfg.OutageTime(), 2*b.env.cfg.HeartbeatInterval()))
+// isOutOfTouch reports whether the broker has been fenced, or without a controller, for longer than a failover explains. Its leaders
+// may have stopped meanwhile, with records that it lacks.
+func (b *brokerLifecycle) isOutOfTouch(now clock.Instant) bool {
+	return b.unfenced.IsSet() && now.Sub(b.inTouchAt) > max(b.env.cfg.OutageTime(), 2*b.env.cfg.HeartbeatInterval())
 }
 
 // waitAgain begins a new wait for last leaders.

@@ -224,7 +224,7 @@ func (o *operator) stopWhilePaused(replicas []int32) bool {
 		o.stop(others[0])
 	}
 
-	length := harness.LogUniform(o.Rand, 5*time.Second, 40*time.Second)
+	length := harness.LogUniform(o.Rand, 6*time.Second, 60*time.Second)
 	o.load.expose(length+5*time.Second, func(p *partition) bool { return p.Leader == victim.ID || p.Replicas[0] == victim.ID })
 	end := o.detach(victim, length)
 	resume := func() bool {

@@ -86,6 +86,8 @@ func newLoad(truth *truth, rng *rand.Rand) *load {
 		if l.ailment == bulkLoad && rng.IntN(2) == 0 {
 			assignment = assignment[:2]
 		}
+	case stopBesidePaused:
+		assignment = l.drawReplicas(rng, 3)
 	case throttledCopy:
 		topics = 6 + rng.IntN(5)
 		assignment = l.drawReplicas(rng, 2)
@@ -109,6 +111,8 @@ func newLoad(truth *truth, rng *rand.Rand) *load {
 			f.backlog = 4 + f.backlog/6
 		case tricklingLink, bulkLoad, stopBesideSlow:
 			f.backlog = 40 + rng.Int64N(20)
+		case stopBesidePaused:
+			f.leaderOnly = f.leaderOnly || i == 0
 		case throttledCopy:
 			f.backlog = 4
 		}

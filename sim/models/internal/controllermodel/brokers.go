@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/controller"
+	"seedlog/node/controller/logreport"
 	"seedlog/node/health/insync"
 	"seedlog/node/meta"
 	"seedlog/sim/model"
@@ -27,6 +28,23 @@ func (m *machine) checkSessions(before *meta.Image) {
 		if b.Fenced && !before.Broker(b.ID).Fenced && n.refusedEpoch != b.Epoch && m.now.Sub(max(n.heardAt, m.activatedAt)) < sessionTimeout {
 			m.t.Fatalf("broker %d is fenced within its session", b.ID)
 		}
+	}
+}
+
+// deliverDelayed delivers a heartbeat that the network has held up since its broker had read the given offset. The broker may
+// have stopped or fallen behind since, so the heartbeat must neither unfence it nor get it elected.
+func (m *machine) deliverDelayed(id int32, offset int64) {
+	if m.image.Broker(id).InControlledShutdown { // any heartbeat may complete that
+		return
+	}
+	m.world.heartbeat(id, func(q *kmsg.BrokerHeartbeatRequest) {
+		q.CurrentMetadataOffset = offset
+		if m.reports {
+			logreport.Attach(q, nil)
+		}
+	})
+	if m.written > 0 {
+		m.t.Fatalf("a delayed heartbeat of broker %d writes %d records", id, m.written)
 	}
 }
 

@@ -442,6 +442,11 @@ func (m *machine) expire() {
 		}
 	}
 	m.checkSessions(before)
+	for b := range before.Brokers() {
+		if !b.Fenced && m.image.Broker(b.ID).Fenced && m.t.OneIn(3, "delayed heartbeat") {
+			m.deliverDelayed(b.ID, before.Offset)
+		}
+	}
 }
 
 // failover activates a new controller on the same metadata. The previous one may have left a metadata transaction
@@ -459,6 +464,9 @@ func (m *machine) failover() {
 	m.activate()
 	if m.image.InTransaction() || m.image.Topic(t.Name) == nil {
 		m.t.Fatalf("the open transaction is not aborted")
+	}
+	if id := m.broker(); m.afterOutage && m.image.Broker(id) != nil {
+		m.deliverDelayed(id, m.image.Offset-1)
 	}
 }
 

@@ -169,7 +169,7 @@ func (g *oracle) judge(records []meta.Record) {
 			if old != nil {
 				g.judgeEpochs(k, old, p, changes[k])
 				g.judgeReassignment(k, t.Name, old, p)
-				g.judgeDirectories(k, old, p)
+				g.judgeDirectories(k, old, p, changes[k])
 				g.follow(k, old, p)
 			}
 			g.judgeMembers(k, p)
@@ -228,14 +228,15 @@ func (g *oracle) judgeReassignment(k partitionKey, topic string, old, now *meta.
 
 // judgeDirectories checks the placeholder of a replica whose broker has not reported a directory. It changes exactly
 // when the replica leaves the ISR, because an election does not wait for an unassigned replica outside the ISR.
-func (g *oracle) judgeDirectories(k partitionKey, old, now *meta.Partition) {
+func (g *oracle) judgeDirectories(k partitionKey, old, now *meta.Partition, changes []*meta.PartitionChangeRecord) {
 	if len(now.ISR)+len(now.ELR)+len(now.LastKnownELR) == 0 {
 		return // without any history, the election waits for every replica
 	}
 	for _, b := range within(old.Replicas, now.Replicas) {
 		was, _ := old.Dir(b)
 		is, _ := now.Dir(b)
-		left := slices.Contains(old.ISR, b) && !slices.Contains(now.ISR, b)
+		removes := func(c *meta.PartitionChangeRecord) bool { return c.ISR != nil && !slices.Contains(c.ISR, b) }
+		left := slices.Contains(old.ISR, b) && slices.ContainsFunc(changes, removes) // a later change may have elected it
 		if was == meta.DirUnassigned && meta.ReservedUUID(is) && left == (is == was) {
 			g.t.Fatalf("%v: %d has the wrong placeholder for its directory: %+v after %+v", k, b, *now, *old)
 		}

@@ -28,7 +28,8 @@ func (w *world) encoded(records []meta.Record) []meta.Record {
 func (w *world) activate() {
 	w.state = controller.New(clusterID, w.static, w.reload())
 	w.append(w.state.Activate(w.now, nil))
-	if model.Pick(w.t, "after an outage", []bool{false, true}) {
+	w.afterOutage = w.t.OneIn(2, "after an outage")
+	if w.afterOutage {
 		w.state.NoteOutage()
 	}
 }

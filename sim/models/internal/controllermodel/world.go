@@ -36,6 +36,8 @@ type world struct {
 
 	minISRUnchosen bool // neither the file nor an operator has set the cluster's min.insync.replicas
 
+	afterOutage bool // the active controller began after an outage of the quorum
+
 	request     kmsg.Request // the request that the controller is deciding, or nil
 	caller      acl.Subject
 	ignoresCase bool // whether the file system does
