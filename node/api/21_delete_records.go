@@ -11,7 +11,6 @@ package api
 //	0-1  identical     2  flexible
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 
@@ -47,6 +46,8 @@ type deletePart struct {
 	wanted replica.Deletion   // the response waits until the low watermark reaches wanted.LogStart
 	low    int64
 	code   int16
+
+	interrupted bool // the log changed between the plan of the deletion and its application
 }
 
 func (h *logHandler) deleteRecords(t *task.T, r *conn.Request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
@@ -149,11 +150,20 @@ func (op *deleteOp) pending() (parts []*deletePart) {
 	return parts
 }
 
-// moveStarts applies the recorded deletions. It writes each log directory's checkpoint only once.
+// moveStarts applies the recorded deletions. It begins again for a log that has changed meanwhile, as by a move to another
+// directory. If this broker has ceased to lead that log, the new plan fails.
 func (op *deleteOp) moveStarts(t *task.T, purgatory *replica.Purgatory) {
-	parts := op.pending()
+	for parts := op.pending(); len(parts) > 0; {
+		moveStartsOnce(t, parts, purgatory)
+		parts = slices.DeleteFunc(parts, func(p *deletePart) bool { return !p.interrupted })
+	}
+}
+
+// moveStartsOnce writes each log directory's checkpoint only once.
+func moveStartsOnce(t *task.T, parts []*deletePart, purgatory *replica.Purgatory) {
 	storage.RaiseLogStarts(t, len(parts), func(t *task.T, i int) *storage.StartMove {
 		p := parts[i]
+		p.interrupted = false
 		move, err := p.wanted.Plan(t)
 		if err != nil {
 			p.part = nil
@@ -162,10 +172,14 @@ func (op *deleteOp) moveStarts(t *task.T, purgatory *replica.Purgatory) {
 		return move
 	}, func(t *task.T, i int, stored storage.StoredStart) {
 		p := parts[i]
-		err := stored.Apply(t)
+		err := storage.ErrInterrupted
+		if !task.Buggify(t.Runtime(), "deletion-interrupted") { // as by a move at just this moment
+			err = stored.Apply(t)
+		}
 		purgatory.Check(&p.part.Appended) // wake waiting fetches, so that their sessions report the new log start offset
 		if errors.Is(err, storage.ErrInterrupted) {
-			err = cmp.Or(p.part.Log().Err(), replica.ErrNotLeader)
+			err = p.part.Log().Err()
+			p.interrupted = err == nil
 		}
 		if err != nil {
 			p.part = nil
