@@ -312,7 +312,7 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 		}
 		now := h.now(t)
 		queue := append(h.deferred.takeDue(h.state, now), h.take()...)
-		if t.Now().Sub(lastTurn) >= h.cfg.OutageTime() { // each heartbeat causes a turn
+		if t.Now().Sub(lastTurn) >= h.cfg.OutageTime() {
 			h.state.NoteStall(now)
 		}
 		lastTurn = t.Now()
@@ -340,6 +340,7 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 			return err
 		}
 		expires = min(expires, sweepAt, h.deferred.deadline())
+		expires = min(expires, now.Add(h.cfg.OutageTime())) // the task wakes halfway, so an idle time cannot pass for a stall
 		if len(queue) == 0 && len(records) == 0 {
 			until := h.clock.Idle(t.Now(), expires)
 			t.NoteHalfway(until)

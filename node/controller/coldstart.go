@@ -53,9 +53,9 @@ const backlogTime = time.Second
 // meanwhile, and the first heartbeats that it reads now are as old as the stall.
 func (s *State) NoteStall(now clock.Instant) {
 	st := s.sessions
+	st.afterOutage = true
 	st.backlogUntil = now.Add(backlogTime)
 	for _, x := range st.byBroker { //order: each session changes alone
-		x.heard = false
 		x.inService = false
 		x.established = false
 		x.trustedUntil = max(x.trustedUntil, now.Add(st.static.OutageTime())) // until then, a follower may not have said that it waits

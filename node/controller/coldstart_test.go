@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/controller/logreport"
+	"seedlog/node/meta"
 	"seedlog/node/tagged"
 )
 
@@ -159,6 +160,39 @@ func TestAControllerThatHasHungTakesAnOldHeartbeatForNoSignOfLife(t *testing.T) 
 		}
 		w.wantLeader(want)
 	}
+}
+
+func TestAfterAStallAClosedPortIsNoSignOfACrash(t *testing.T) {
+	w := newWorld(t, minISR("2"))
+	w.start(2)
+	w.start(3)
+	w.create("t", 2, 3)
+	w.append(w.state.Activate(w.now, nil))
+	w.state.NoteStall(w.now)
+
+	w.now = w.now.Add(7 * time.Second)
+	w.heartbeat(3, awaitsLastLeaders)
+	w.state.BrokerRefused(Refusal{Broker: 2, Epoch: w.state.image.Broker(2).Epoch}, w.now)
+	records, _ := w.state.Expire(w.now)
+	w.append(records)
+	w.wantLeader(-1)
+}
+
+func TestWithoutELRAStallDoesNotHideTheFollowers(t *testing.T) {
+	w := newWorld(t, minISR("2"))
+	w.append([]meta.Record{{Body: &meta.FeatureLevelRecord{Name: meta.ELRVersionFeature}}})
+	w.start(2)
+	w.start(3)
+	w.create("t", 2, 3)
+	w.now = w.now.Add(10 * time.Second)
+	w.heartbeat(3, nil)
+
+	w.state.NoteStall(w.now)
+	for range 2 {
+		records, _ := w.state.Expire(w.now)
+		w.append(records)
+	}
+	w.wantLeader(3)
 }
 
 func TestAHeartbeatFromBeforeItsBrokerWasFencedEndsNoWait(t *testing.T) {

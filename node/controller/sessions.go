@@ -24,7 +24,7 @@ type sessionTable struct {
 	byBroker map[int32]*session
 	// minISRSetAt is the offset of the last record that may have raised a min.insync.replicas.
 	minISRSetAt int64
-	// afterOutage is set if this controller began after an outage of the quorum; see [State.NoteOutage].
+	// afterOutage is set if this controller began after an outage of the quorum, or has hung for as long; see [State.NoteOutage].
 	afterOutage bool
 	// backlogUntil is until when a heartbeat may be from before a stall of this controller; see [State.NoteStall].
 	backlogUntil clock.Instant
@@ -136,7 +136,7 @@ func (st *sessionTable) renew(b *meta.Broker, r *kmsg.BrokerHeartbeatRequest, no
 //
 // First, old is in controlled shutdown.
 //
-// Second, old never contacted this controller, and r has old's address and one of its log directories. The
+// Second, this controller has not seen old run since it began or hung, and r has old's address and one of its log directories. The
 // directory lock then proves that the old process is gone. This lets a single node restart without waiting for
 // its old session to expire.
 func (st *sessionTable) alive(old *meta.Broker, r *kmsg.BrokerRegistrationRequest, now clock.Instant) bool {
@@ -151,7 +151,7 @@ func (st *sessionTable) alive(old *meta.Broker, r *kmsg.BrokerRegistrationReques
 		return l.Host == e.Host && l.Port == e.Port
 	})
 	mayBeCopy := !sameAddress && old.ID != st.static.NodeID
-	return x.heard || !holds || mayBeCopy
+	return (x.heard && x.inService) || !holds || mayBeCopy
 }
 
 // lowestActiveOffset returns the lowest metadata offset that an active broker has reported.
