@@ -58,8 +58,9 @@ type input struct {
 	inputFlags
 	name         string // of the file, or empty for standard input
 	verbs        string
-	valueOnly    bool // the whole line is the value
-	keyOnOneLine bool // a key cannot span lines, so a newline in a parsed key means that its separator is missing
+	valueOnly    bool   // the whole line is the value
+	separator    []byte // if it is not empty, a line is a key, this text and a value
+	keyOnOneLine bool   // a key cannot span lines, so a newline in a parsed key means that its separator is missing
 	parser       *kgo.RecordReader
 	json         jsonParser
 	number       int // the number of the current line or record, starting at 1
@@ -83,6 +84,9 @@ func newInput(r io.Reader, f inputFlags, warnings io.Writer) (*input, error) {
 	}
 	in := &input{inputFlags: f, verbs: verbs, terminator: []byte(terminator), maxLineBytes: requestMaxBytes}
 	in.valueOnly = verbs == "v" && text == terminator && !strings.Contains(f.layout, "{")
+	if verbs == "kv" && text == literals[1]+terminator && literals[2] == terminator && !strings.Contains(f.layout, "{") {
+		in.separator = []byte(literals[1])
+	}
 	in.keyOnOneLine = terminator == "\n" && !strings.Contains(verbs, "K") && !strings.Contains(f.layout, "%k{")
 	// The conversion comes before any search for the terminator. In UTF-16, a newline has two bytes, and either can also
 	// be half of another character, so the input would be split in the wrong places.
@@ -147,6 +151,9 @@ func (in *input) read() (*kgo.Record, error) {
 			return in.json.parse(line)
 		case in.valueOnly:
 			return &kgo.Record{Value: in.field("v", line)}, nil
+		}
+		if key, value, found := bytes.Cut(line, in.separator); found && len(in.separator) > 0 { // the parser is several times slower
+			return &kgo.Record{Key: in.field("k", key), Value: in.field("v", value)}, nil
 		}
 		in.current.Reset(append(line, in.terminator...))
 		r, err := in.parse()

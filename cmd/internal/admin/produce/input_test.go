@@ -1,8 +1,11 @@
 package produce
 
 import (
+	"bytes"
 	"fmt"
 	"io"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -109,5 +112,32 @@ func readAll(in *input) (out []string) {
 			return append(out, fmt.Sprint("error@", in.number))
 		}
 		out = append(out, show(r.Key)+"="+show(r.Value))
+	}
+}
+
+func TestAKeyAndAValueAreSplitAsTheParserSplitsThem(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	for range 2000 {
+		var text []byte
+		for range rng.IntN(12) {
+			text = append(text, "a::-;\n"[rng.IntN(6)])
+		}
+		flags := inputFlags{layout: []string{`%k:%v\n`, `%k::%v\n`, `%k:-:%v\n`, `%k:%v;`}[rng.IntN(4)], nullMarker: "-", ignoreError: true}
+		read := func(splits bool) (records []string) {
+			in, err := newInput(bytes.NewReader(text), flags, io.Discard)
+			if err != nil || len(in.separator) == 0 {
+				t.Fatalf("%s has no separator: %v", flags.layout, err)
+			}
+			if !splits {
+				in.separator = nil
+			}
+			for r, err := in.next(); err == nil; r, err = in.next() {
+				records = append(records, fmt.Sprintf("%#v %#v", r.Key, r.Value))
+			}
+			return records
+		}
+		if got, want := read(true), read(false); !slices.Equal(got, want) {
+			t.Fatalf("%q with %s: got %v, want %v", text, flags.layout, got, want)
+		}
 	}
 }
