@@ -75,10 +75,11 @@ func (j *joiner) report(err error) {
 // try requests this node's addition. If a voter has this node's ID and an old directory ID, it first requests that
 // voter's removal. It does not pause between the two, because the smaller quorum looks healthy but tolerates less.
 func (j *joiner) try(t *task.T) error {
-	_, _, addr := j.leaderAddr()
+	id, _, addr := j.leaderAddr()
 	if addr == "" {
 		return nil
 	}
+	j.client.Expect(id) // stale DNS may have led the connection to another node
 	q, err := j.describe(t, addr)
 	if err != nil {
 		return err
