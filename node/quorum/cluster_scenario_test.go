@@ -383,6 +383,25 @@ func TestAVoterThatASnapshotRemovesJoinsAgain(t *testing.T) {
 	c.reached("metadata-snapshot-installed")
 }
 
+func TestANodeJoinsOnceTheLeadersNameResolvesAgain(t *testing.T) {
+	c := newCluster(t, 5, 3, sched.Calm())
+	c.up(3)
+	c.moreAcked(10)
+	leader := c.leader()
+	removed, other := c.members[int(leader.id)%3], c.members[int(leader.id+1)%3]
+	removed.inc.g.Go("joiner", removed.inc.host.AutoJoin)
+
+	c.net.Misresolve(removed.name, leader.name, other.name)
+	if code := c.change(func(t *task.T, h *quorum.Host) int16 { return h.RemoveVoter(t, removing(removed)).ErrorCode }); code != 0 {
+		t.Fatal(kerr.ErrorForCode(code))
+	}
+	c.pass(10 * time.Second)
+	c.reached("quorum-join-failed")
+
+	c.net.HealAll()
+	c.until("three voters", time.Minute, func() bool { return len(c.leader().inc.host.OtherVoters()) == 2 })
+}
+
 // The simulator must check the loop for lost wake-ups however long the log is, but must not blame it for a disk that fills up.
 func TestTheLoopPollsOnlyForAFullDisk(t *testing.T) {
 	c := newCluster(t, 5, 1, sched.Calm())

@@ -16,6 +16,7 @@ import (
 	"seedlog/node/conn"
 	"seedlog/node/event"
 	"seedlog/node/meta"
+	"seedlog/node/peer"
 	"seedlog/node/quorum"
 	"seedlog/node/quorum/offline"
 	"seedlog/node/raft"
@@ -315,6 +316,7 @@ func (inc *incarnation) answer(t *task.T, req kmsg.Request) kmsg.Response {
 		f := kmsg.NewApiVersionsResponseSupportedFeature()
 		f.Name, f.MaxVersion = meta.KRaftVersionFeature, 1
 		resp.SupportedFeatures = append(resp.SupportedFeatures, f)
+		peer.AnswerIdentity(r, resp, inc.m.id, inc.m.cluster)
 		return resp
 	}
 	panic(fmt.Sprintf("%T", req))

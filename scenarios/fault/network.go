@@ -33,13 +33,24 @@ func (p *Plan) disconnectPair(rng *rand.Rand) (fired, effective bool) {
 
 // staleDNS makes one node resolve another's name to a third address, or to its own. Its connections to that
 // node are reset, so that it dials while the name is wrong.
+//
+// In half of the cases, all nodes resolve the active controller's name wrongly instead, and keep their connections. The controller
+// then stays, and only a new connection goes astray, such as that of a node that joins the quorum.
 func (p *Plan) staleDNS(rng *rand.Rand) (fired, effective bool) {
 	a, b := p.two(rng)
 	net := p.Run.World.Net
 	wrong := p.PickServer(rng)
-	net.Misresolve(a.Name, b.Name, wrong.Name)
-	net.ResetAll(a.Name, b.Name)
-	p.After(harness.LogUniform(rng, 50*time.Millisecond, 15*time.Second), func() { net.Misresolve(a.Name, b.Name, b.Name) })
+	misled := []*harness.Server{a}
+	if controller := p.Run.Cluster.Controller(); controller != nil && rng.IntN(2) == 0 {
+		misled, b = p.Run.Servers, controller
+	} else {
+		net.ResetAll(a.Name, b.Name)
+	}
+
+	for _, s := range misled {
+		net.Misresolve(s.Name, b.Name, wrong.Name)
+		p.After(harness.LogUniform(rng, 50*time.Millisecond, 15*time.Second), func() { net.Misresolve(s.Name, b.Name, b.Name) })
+	}
 	return true, a.Up() && wrong != b
 }
 
