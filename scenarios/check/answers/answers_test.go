@@ -14,6 +14,7 @@ import (
 	"seedlog/checker/coordinator"
 	"seedlog/clock/task"
 	"seedlog/node/event"
+	"seedlog/node/meta"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/client/wire"
 	"seedlog/scenarios/harness"
@@ -157,6 +158,14 @@ func TestAReportOfAMissingReplicaExplainsStorageErrorsOfThatPartitionOnly(t *tes
 	}}, harness.Options{Seed: 1}, false)
 	if !res.OK() {
 		t.Fatal(res.Verdict)
+	}
+}
+
+func TestALeaderMayRefuseOnlyUntilItsGapIsRecorded(t *testing.T) {
+	pending := &meta.Partition{Removals: meta.Removals{Loss: meta.Loss{AtMs: 1}}}
+	recorded := &meta.Partition{Removals: meta.Removals{Gap: meta.OffsetGap{From: 74, To: 100_074}}}
+	if !recoversFromLoss(pending) || recoversFromLoss(recorded) {
+		t.Errorf("before the gap: %t; after it: %t", recoversFromLoss(pending), recoversFromLoss(recorded))
 	}
 }
 

@@ -95,9 +95,13 @@ func mayServeFetch(r *result) error {
 }
 
 // notLeader holds unless the node has led the partition steadily. A leader that is elected after a loss takes no writes until the
-// controller has recorded its recovery.
+// controller has recorded its recovery, and then its offset gap.
 func notLeader(r *result) bool {
-	return r.steadyTerm(r.log()) == nil || r.partitionEver(func(p *meta.Partition) bool { return p.LeaderRecoveryState != 0 })
+	return r.steadyTerm(r.log()) == nil || r.partitionEver(recoversFromLoss)
+}
+
+func recoversFromLoss(p *meta.Partition) bool {
+	return p.LeaderRecoveryState != 0 || p.Removals.Loss.Pending()
 }
 
 // notFollower holds if a Fetch names a follower that was not a replica, or had registered again.
