@@ -7,6 +7,8 @@ import (
 	"seedlog/checker/logfile"
 	"seedlog/checker/remote"
 	"seedlog/clock"
+	"seedlog/node/config"
+	"seedlog/sim/simstore"
 )
 
 func TestPaceAllowsDelayedStepsButNoHigherRate(t *testing.T) {
@@ -88,5 +90,17 @@ func TestARequestIsRepeatedOnlyForAReason(t *testing.T) {
 	}
 	if sent(time.Second, time.Second/6, false) > 20 || sent(0, time.Hour, false) > 3 {
 		t.Error("six requests in each period, or a deletion in each hour, keep the bound")
+	}
+}
+
+// A broker of a new cluster lists the empty prefix until another one has claimed it.
+func TestOnlyAListingWithKeysMustBeAsRareAsASweep(t *testing.T) {
+	c, _, err := config.Parse(map[string]string{"log.dirs": "d", "remote.log.sweep.interval.ms": "3600000"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	list := request{simstore.OpList, "topics/"}
+	if empty, filled := list.period(c, 0), list.period(c, 1); empty >= time.Hour || filled != time.Hour {
+		t.Errorf("an empty listing may repeat after %v, and another after %v", empty, filled)
 	}
 }

@@ -59,13 +59,13 @@ func (x *repeats) add(c circumstances, now clock.Instant, period time.Duration, 
 	return x.count <= each*(burst+perPeriod*int64(now.Sub(x.since)/period))
 }
 
-// period returns the interval of the routine work that may repeat a request.
-func (q request) period(c *config.Config) time.Duration {
+// period returns the interval of the routine work that may repeat a request. listed is the number of keys that a listing returns.
+func (q request) period(c *config.Config, listed int) time.Duration {
 	ms := min(c.Tiering.TaskIntervalMs, c.ObjectStore().BackupIntervalMs, c.Tiering.SweepIntervalMs)
 	switch {
 	case q.op == simstore.OpDelete:
 		return 0
-	case q.op == simstore.OpList && (q.key == "topics/" || q.key == "records/packs/"): // these grow with the whole cluster's data
+	case listed > 0 && (q.key == "topics/" || q.key == "records/packs/"): // these grow with the whole cluster's data
 		ms = c.Tiering.SweepIntervalMs
 	case q.op == simstore.OpPut:
 		ms = c.ObjectStore().BackupIntervalMs
@@ -111,16 +111,17 @@ func (w *Watcher) requested(s *harness.Server, q request, objectChanges int64) {
 	if q.op != simstore.OpPut {
 		c.objectChanges = objectChanges
 	}
-	each := int64(1)
+	each, listed := int64(1), 0
 	if store := w.r.World.Store; q.op == simstore.OpList {
-		p.mostKeys = max(p.mostKeys, len(store.Keys(q.key)))
+		listed = len(store.Keys(q.key))
+		p.mostKeys = max(p.mostKeys, listed)
 		each += int64(p.mostKeys / store.Config.PageSize)
 	} else if q.key == ownerKey {
 		each = parallel
 	}
 
 	x := p.requests[q]
-	period := q.period(s.SettingsIn(p.images[len(p.images)-1]))
+	period := q.period(s.SettingsIn(p.images[len(p.images)-1]), listed)
 	now := w.r.World.Now()
 	ok := x.add(c, now, period, each)
 	p.requests[q] = x
