@@ -17,7 +17,7 @@
 //
 //   - Definitions: def.go, status.go, broker_defs.go, defs_*.go, topic_defs.go
 //   - Parsing and describing: config.go, providers.go, check.go, describe.go
-//   - The cluster: cluster.go, roles.go, metadata_log.go, replication.go, throttled.go, rebalance.go, cordon.go
+//   - The cluster: cluster.go, roles.go, metadata_log.go, replication.go, throttled.go, rebalance.go, cordon.go, failover.go
 //   - Topics and logs: topic.go, topic_policy.go, topic_policy_check.go, clientmetrics.go, cleaner.go, integrity.go
 //   - Listeners and limits: listener_settings.go, security.go, memory.go, cores.go, quotas.go
 //   - Coordinators: group*.go, transactions.go

@@ -148,7 +148,8 @@ func TestAControllerThatHasHungTakesAnOldHeartbeatForNoSignOfLife(t *testing.T) 
 		w.create("t", 2, 3)
 		w.state.NoteStall(w.now)
 		w.heartbeat(2, nil)
-		if w.now = w.now.Add(2 * time.Second); leaderRuns {
+		w.now = w.now.Add(2 * time.Second)
+		if leaderRuns {
 			w.heartbeat(2, nil)
 		}
 

@@ -98,7 +98,8 @@ var profiles = []profile{
 	{"dense-quorum", "the metadata quorum, its voters, snapshots and feature levels", []int{3, 3, 4, 5}, h.Profile{
 		Always: features{h.Operators, h.TopicChurn},
 		Maybe:  features{h.Traffic, h.MixedBuilds, h.VoterChanges, h.Snapshots, h.AutoJoin, h.Repeater},
-		Faults: faults(crashes, controllers, controllers, []string{"power-loss-of-several", "wiped-disk", "swapped-addresses", "stale-dns"}), Length: 10 * time.Second,
+		Faults: faults(crashes, controllers, controllers, []string{"power-loss-of-several", "wiped-disk", "swapped-addresses", "stale-dns"}),
+		Length: 10 * time.Second,
 	}},
 	{"dense-moves", "reassignments and planned moves", []int{4, 4, 5}, h.Profile{
 		Always: features{h.Traffic, h.Operators},

@@ -14,13 +14,13 @@ import (
 // products lists each folder of cmd/internal with the others that it may import. A folder comes after those, so the
 // products have no cycle. Tests may import anything.
 var products = []struct{ folder, imports string }{
-	{"backoff", ""}, {"junit", ""}, {"loggap", ""}, {"testsize", ""}, {"repocheck", ""},
+	{"backoff", ""}, {"collector", ""}, {"junit", ""}, {"loggap", ""}, {"testsize", ""}, {"repocheck", ""},
 	{"adapter", "backoff"},
 	{"harness", "adapter backoff"},
 	{"cli", "adapter backoff loggap"},
-	{"server", "adapter backoff cli"},
+	{"server", "adapter backoff cli collector"},
 	{"registry", "adapter backoff cli loggap"},
-	{"admin", "backoff cli registry"},
+	{"admin", "backoff cli collector registry"},
 	{"recovery", "adapter admin backoff cli registry server"},
 	{"testkit", "adapter admin backoff cli harness junit registry"},
 	{"console", "admin backoff cli registry testkit"},

@@ -264,9 +264,11 @@ func (o *operator) detach(victim *harness.Server, length time.Duration) (end fun
 		}
 	}
 
-	how, begin, end := "paused", victim.Pause, victim.Resume
+	how := "paused"
+	begin, end := victim.Pause, victim.Resume
 	if o.Rand.IntN(2) == 0 {
-		how, begin, end = "cut off", bothWays(net.Partition), bothWays(net.Heal)
+		how = "cut off"
+		begin, end = bothWays(net.Partition), bothWays(net.Heal)
 	}
 	o.Run.NoteFault(victim.Name, "is %s for up to %v", how, length)
 	o.soon(begin)

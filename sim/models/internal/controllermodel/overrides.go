@@ -82,7 +82,8 @@ func (m *admin) followOverrides() {
 	c.Own = map[string]string{}
 	want := make([]int, len(names))
 	for i, name := range names {
-		if want[i] = model.Range(m.t, name, 0, 2); want[i] > 0 {
+		want[i] = model.Range(m.t, name, 0, 2)
+		if want[i] > 0 {
 			c.Own[name] = strconv.Itoa(want[i])
 		}
 		if m.override(k, name) == ofOperator {
