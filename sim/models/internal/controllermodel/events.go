@@ -158,10 +158,11 @@ func (r *reported) electionKind(old, now *meta.Partition) string {
 	// afterwards can copy nothing, so the member still counts as the only replica when it reports its new directory.
 	_, reportsDir := r.request.(*kmsg.AssignReplicasToDirsRequest)
 	replicated := len(old.Replicas) > 1 && (len(origin(old)) > 1 || r.elrEnabled() || !reportsDir)
+	_, forced := r.request.(*kmsg.ElectLeadersRequest) // an operator also gives up the lost directory of a sole replica
 	switch {
 	case inSync && doubted(old):
 		return "last-known"
-	case (inSync || inELR) && recovered && replicated && !r.dirOnline(old, now.Leader):
+	case (inSync || inELR) && recovered && (replicated || forced) && !r.dirOnline(old, now.Leader):
 		return "unclean"
 	case inSync && now.Leader == now.Replicas[0] && slices.Contains(now.ISR, old.Leader):
 		return "preferred"
