@@ -48,6 +48,23 @@ func (m *machine) deliverDelayed(id int32, offset int64) {
 	}
 }
 
+// stall lets the controller hang for as long as an outage. The heartbeat that it reads first may be as old as the stall, although
+// no metadata has been written since.
+func (m *machine) stall() {
+	m.state.NoteStall(m.now)
+	for id := int32(1); id <= brokers; id++ {
+		m.nodes[id].established = false
+		m.nodes[id].watched = false
+	}
+	if b := m.image.Broker(m.broker()); b != nil && b.Active() {
+		m.deliverDelayed(b.ID, m.image.Offset)
+		m.nodes[b.ID].heardAt = m.now
+	}
+
+	m.now = m.now.Add(m.static.OutageTime())
+	m.expire()
+}
+
 // staleHeartbeat checks how the controller handles a heartbeat with an earlier broker epoch, and one from a
 // broker that has not yet read its own registration in the metadata log.
 func (m *machine) staleHeartbeat() {

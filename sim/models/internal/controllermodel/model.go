@@ -44,6 +44,7 @@ func run(t *model.T) {
 		"stale-heartbeat": {Weight: 1, Do: m.staleHeartbeat},
 		"producer-ids":    {Weight: 1, Do: m.allocateProducerIDs},
 		"remove":          {Weight: 1, Do: m.remove},
+		"stall":           {Weight: 1, Do: m.stall},
 		"clone":           {Weight: 1, Do: m.registerClone},
 		"late-register":   {Weight: 1, Do: m.registerLate},
 		"want-fence":      {Weight: 1, Do: m.wantFence},
