@@ -21,7 +21,17 @@ from pathlib import Path
 from statistics import median
 
 from servers.background import Program, until
-from world import SEEDLOG, Broker, expect, free_ports, need, production_java, run, tail, wait_for_port
+from world import (
+    SEEDLOG,
+    Broker,
+    expect,
+    free_ports,
+    need,
+    production_java,
+    run,
+    tail,
+    wait_for_port,
+)
 
 # The usual size. Each topic has three partitions, one ACL and one schema, and a fifth of the topics have a group.
 TOPICS, RECORDS = 500, 300_000
