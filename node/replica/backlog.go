@@ -96,21 +96,22 @@ func (b *backlog) close() {
 	b.closed = true
 }
 
-// takeBatch examines the next batch of replicas of the topic at the head of the queue. It returns those that
-// still need a log, and the number that it examined.
+// takeBatch examines the next batch of replicas at the head of the queue. It returns those that still need a log,
+// and the number that it examined. A batch spans several small topics, so that their syncs overlap.
 func (b *backlog) takeBatch(image *meta.Image) (work []assignment, n int) {
 	most := b.batchSize()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(b.turns) == 0 {
-		return nil, 0
-	}
-	first := b.turns[0]
-	n = min(len(first.indexes), most)
-	for _, index := range first.indexes[:n] {
-		if k := (Key{first.topic, index}); b.waiting[k] {
-			delete(b.waiting, k)
-			work = append(work, assignment{topic: image.TopicByID(first.topic), index: index, fresh: true})
+	for _, turn := range b.turns {
+		taken := turn.indexes[:min(len(turn.indexes), most-n)]
+		for _, index := range taken {
+			if k := (Key{turn.topic, index}); b.waiting[k] {
+				delete(b.waiting, k)
+				work = append(work, assignment{topic: image.TopicByID(turn.topic), index: index, fresh: true})
+			}
+		}
+		if n += len(taken); n == most {
+			break
 		}
 	}
 	return work, n
@@ -119,15 +120,18 @@ func (b *backlog) takeBatch(image *meta.Image) (work []assignment, n int) {
 // finishBatch removes the n replicas that takeBatch examined, and wakes the callers of await.
 func (b *backlog) finishBatch(n int) {
 	b.mu.Lock()
-	b.rotate(n)
+	for n > 0 {
+		n -= b.rotate(n)
+	}
 	b.mu.Unlock()
 	b.changed.Raise()
 }
 
-// rotate drops n replicas of the topic at the head of the queue, and moves that topic's remaining replicas to
-// the back.
-func (b *backlog) rotate(n int) {
+// rotate drops some replicas of the topic at the head of the queue, and moves that topic's remaining replicas to
+// the back. It returns how many it dropped.
+func (b *backlog) rotate(most int) (n int) {
 	first := b.turns[0]
+	n = min(len(first.indexes), most)
 	b.turns = b.turns[1:]
 	first.indexes = first.indexes[n:]
 	if len(first.indexes) > 0 {
@@ -137,6 +141,7 @@ func (b *backlog) rotate(n int) {
 		b.turns = nil
 		b.waiting = map[Key]bool{}
 	}
+	return n
 }
 
 func (b *backlog) empty() bool { return !b.has(func(topicQueue) bool { return true }) }

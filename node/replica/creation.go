@@ -71,7 +71,7 @@ func (r *reconciler) finishBacklog(t *task.T) {
 	}
 }
 
-// createBatch creates the next batch of logs of one topic. It returns false if the backlog is empty.
+// createBatch creates the next batch of logs. It returns false if the backlog is empty.
 func (r *reconciler) createBatch(t *task.T) bool {
 	if r.backlog.empty() {
 		return false
