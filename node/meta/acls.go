@@ -34,7 +34,7 @@ func (a *ACLs) From(start AccessControlEntryRecord) iter.Seq[*AccessControlEntry
 		}
 		chunk, at := a.search(&start)
 		for _, c := range a.index.chunks[chunk:] {
-			for _, e := range c[at:] {
+			for _, e := range c.entries[at:] {
 				if !yield(e.key) {
 					return
 				}
@@ -48,9 +48,10 @@ func (a *ACLs) From(start AccessControlEntryRecord) iter.Seq[*AccessControlEntry
 // to the heap.
 func (a *ACLs) search(start *AccessControlEntryRecord) (chunk, at int) {
 	chunks := a.index.chunks
-	chunk = sort.Search(len(chunks), func(i int) bool { return compareACLs(chunks[i][len(chunks[i])-1].key, start) >= 0 })
+	chunk = sort.Search(len(chunks), func(i int) bool { return compareACLs(chunks[i].entries[len(chunks[i].entries)-1].key, start) >= 0 })
 	if chunk < len(chunks) {
-		at = sort.Search(len(chunks[chunk]), func(i int) bool { return compareACLs(chunks[chunk][i].key, start) >= 0 })
+		found := chunks[chunk].entries
+		at = sort.Search(len(found), func(i int) bool { return compareACLs(found[i].key, start) >= 0 })
 	}
 	return chunk, at
 }
@@ -76,31 +77,28 @@ func compareACLs(a, b *AccessControlEntryRecord) int {
 		cmp.Compare(a.Operation, b.Operation), cmp.Compare(a.PermissionType, b.PermissionType), bytes.Compare(a.ID[:], b.ID[:]))
 }
 
-// ownACLs gives the builder private copies of the ACL maps, so that it can change them in place. It copies
-// only once per Apply, because a batch can have thousands of ACL records.
-func (b *builder) ownACLs() {
+// ownACLIndex gives the new image an index of its own, because the old image shares the pointer.
+func (b *builder) ownACLIndex() {
 	switch b.aclIndex {
 	case nil:
-		b.acls = owned(b.acls)
 		b.aclIndex = &ACLs{newSorted[*AccessControlEntryRecord, struct{}](compareACLs)}
 	case b.delta.From.aclIndex:
-		b.acls = owned(b.acls)
-		b.aclIndex = &ACLs{owned(b.aclIndex.index)}
+		b.aclIndex = &ACLs{b.aclIndex.index}
 	}
 }
 
 func (b *builder) addACL(r *AccessControlEntryRecord) {
 	b.removeACL(r.ID)
-	b.ownACLs()
-	b.acls = setOwned(b.acls, r.ID, r)
-	b.aclIndex.index = setOwned(b.aclIndex.index, r, struct{}{})
+	b.ownACLIndex()
+	setKey(b.edit, &b.acls, r.ID, r)
+	setKey(b.edit, &b.aclIndex.index, r, struct{}{})
 }
 
 func (b *builder) removeACL(id UUID) {
 	if r, ok := lookup(&b.acls, id); ok {
-		b.ownACLs()
-		b.acls = deleteOwned(b.acls, id)
-		b.aclIndex.index = deleteOwned(b.aclIndex.index, r)
+		b.ownACLIndex()
+		deleteKey(b.edit, &b.acls, id)
+		deleteKey(b.edit, &b.aclIndex.index, r)
 	}
 	if b.acls.size == 0 {
 		b.aclIndex = nil

@@ -21,7 +21,7 @@ func (i *Image) Apply(records []Record, offset int64, epoch int32) (*Image, *Del
 	next := *i
 	next.Offset, next.Epoch = offset, epoch
 	next.pending = slices.Clip(i.pending) // appending must not modify i.pending
-	b := builder{Image: &next, topics: make(map[UUID]*Topic), touched: make(map[UUID]bool)}
+	b := builder{Image: &next, edit: new(edit), topics: make(map[UUID]*Topic), touched: make(map[UUID]bool)}
 	b.delta = &Delta{From: i, To: &next}
 	for _, r := range records {
 		if err := b.step(r); err != nil {
@@ -36,6 +36,7 @@ func (i *Image) Apply(records []Record, offset int64, epoch int32) (*Image, *Del
 // Apply, so they can be changed in place.
 type builder struct {
 	*Image
+	edit    *edit
 	delta   *Delta
 	topics  map[UUID]*Topic
 	touched map[UUID]bool
@@ -126,9 +127,9 @@ func (b *builder) applyOther(body Body) error {
 		}
 		return b.removals(r.Change)
 	case *RegisterControllerRecord:
-		b.controllers = withKey(b.controllers, r.ControllerID, r)
+		setKey(b.edit, &b.controllers, r.ControllerID, r)
 	case *UnregisterControllerRecord:
-		b.controllers = withoutKey(b.controllers, r.ControllerID)
+		deleteKey(b.edit, &b.controllers, r.ControllerID)
 	case *ClientQuotaRecord:
 		b.quota(r)
 	case *AccessControlEntryRecord:
@@ -136,16 +137,16 @@ func (b *builder) applyOther(body Body) error {
 	case *RemoveAccessControlEntryRecord:
 		b.removeACL(r.ID)
 	case *UserScramCredentialRecord:
-		b.scram = withKey(b.scram, scramKey(r.Mechanism, r.Name), r)
+		setKey(b.edit, &b.scram, scramKey(r.Mechanism, r.Name), r)
 	case *RemoveUserScramCredentialRecord:
-		b.scram = withoutKey(b.scram, scramKey(r.Mechanism, r.Name))
+		deleteKey(b.edit, &b.scram, scramKey(r.Mechanism, r.Name))
 		if b.NumScramCredentials(r.Name) == 0 {
 			b.delta.DeletedUsers = append(b.delta.DeletedUsers, r.Name)
 		}
 	case *DelegationTokenRecord:
-		b.tokens = withKey(b.tokens, r.TokenID, r)
+		setKey(b.edit, &b.tokens, r.TokenID, r)
 	case *RemoveDelegationTokenRecord:
-		b.tokens = withoutKey(b.tokens, r.TokenID)
+		deleteKey(b.edit, &b.tokens, r.TokenID)
 	case *ZkMigrationStateRecord:
 		b.zkMigration = r
 	default:
@@ -180,8 +181,8 @@ func (b *builder) mutableTopic(id UUID) *Topic {
 
 func (b *builder) put(t *Topic) {
 	b.topics[t.ID] = t
-	b.byID = withKey(b.byID, t.ID, t)
-	b.byName = withKey(b.byName, t.Name, t)
+	setKey(b.edit, &b.byID, t.ID, t)
+	setKey(b.edit, &b.byName, t.Name, t)
 	b.touch(t.ID)
 }
 
@@ -308,11 +309,11 @@ func (b *builder) removeTopic(r *RemoveTopicRecord) error {
 	b.touch(t.ID)
 	b.delta.Deleted = append(b.delta.Deleted, t.ID)
 	delete(b.topics, t.ID)
-	b.byID = withoutKey(b.byID, t.ID)
-	b.byName = withoutKey(b.byName, t.Name)
+	deleteKey(b.edit, &b.byID, t.ID)
+	deleteKey(b.edit, &b.byName, t.Name)
 	resource := ConfigResource{TopicResource, t.Name}
 	if _, ok := lookup(&b.configs, resource); ok {
-		b.configs = withoutKey(b.configs, resource)
+		deleteKey(b.edit, &b.configs, resource)
 		b.delta.config(resource)
 	}
 	return nil
@@ -329,24 +330,24 @@ func (b *builder) config(r *ConfigRecord) {
 	}
 	next = next.set(r.Name, r.Value)
 	if len(next) == 0 {
-		b.configs = withoutKey(b.configs, resource)
+		deleteKey(b.edit, &b.configs, resource)
 	} else {
-		b.configs = withKey(b.configs, resource, next)
+		setKey(b.edit, &b.configs, resource, next)
 	}
 	b.delta.config(resource)
 }
 
 func (b *builder) feature(r *FeatureLevelRecord) {
 	if r.FeatureLevel == 0 {
-		b.features = withoutKey(b.features, r.Name)
+		deleteKey(b.edit, &b.features, r.Name)
 	} else {
-		b.features = withKey(b.features, r.Name, r.FeatureLevel)
+		setKey(b.edit, &b.features, r.Name, r.FeatureLevel)
 	}
 	b.delta.Features = true
 }
 
 func (b *builder) registerBroker(r *RegisterBrokerRecord) {
-	b.brokers = withKey(b.brokers, r.BrokerID, &Broker{
+	setKey(b.edit, &b.brokers, r.BrokerID, &Broker{
 		ID: r.BrokerID, Epoch: r.BrokerEpoch, IncarnationID: r.IncarnationID,
 		Endpoints: r.Endpoints, Features: r.Features, Rack: r.Rack, Fenced: r.Fenced,
 		InControlledShutdown: r.InControlledShutdown, LogDirs: r.LogDirs, IsMigratingZkBroker: r.IsMigratingZkBroker,
@@ -360,7 +361,7 @@ func (b *builder) unregisterBroker(r *UnregisterBrokerRecord) error {
 	if old == nil || old.Epoch != r.BrokerEpoch {
 		return fmt.Errorf("%w: no broker %d of epoch %d", ErrInconsistent, r.BrokerID, r.BrokerEpoch)
 	}
-	b.brokers = withoutKey(b.brokers, r.BrokerID)
+	deleteKey(b.edit, &b.brokers, r.BrokerID)
 	b.delta.broker(r.BrokerID)
 	return nil
 }
@@ -372,7 +373,7 @@ func (b *builder) changeBroker(id int32, epoch int64, change func(*Broker)) erro
 	}
 	next := *old
 	change(&next)
-	b.brokers = withKey(b.brokers, id, &next)
+	setKey(b.edit, &b.brokers, id, &next)
 	b.delta.broker(id)
 	return nil
 }

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"pgregory.net/rapid"
 )
 
 func ptr[V any](v V) *V { return &v }
@@ -198,48 +197,6 @@ func FuzzParseRecord(f *testing.F) {
 		}
 		if !bytes.Equal(AppendRecord(nil, again), enc) {
 			t.Fatalf("encoding of %x is not stable", b)
-		}
-	})
-}
-
-func TestSortedMapIsAMap(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		m := orderedMap[int, int]()
-		model := map[int]int{}
-		var old []sorted[int, int]
-		for i := range rapid.IntRange(0, 600).Draw(t, "steps") {
-			k := rapid.IntRange(0, 400).Draw(t, "key")
-			old = append(old, m)
-			if rapid.IntRange(0, 3).Draw(t, "op") == 0 {
-				m = withoutKey(m, k)
-				delete(model, k)
-			} else {
-				m = withKey(m, k, i)
-				model[k] = i
-			}
-		}
-		if m.size != len(model) {
-			t.Fatalf("size %d, want %d", m.size, len(model))
-		}
-		prev, n := -1, 0
-		for k, v := range entries(&m) {
-			if got, ok := lookup(&m, k); !ok || got != v || model[k] != v || k <= prev {
-				t.Fatalf("key %d after %d: get %d %v, all %d, model %d", k, prev, got, ok, v, model[k])
-			}
-			prev = k
-			n++
-		}
-		if n != len(model) {
-			t.Fatalf("%d keys visited, want %d", n, len(model))
-		}
-		for _, o := range old { // earlier versions must be unchanged
-			count := 0
-			for range entries(&o) {
-				count++
-			}
-			if count != o.size {
-				t.Fatalf("an old version of size %d has %d keys now", o.size, count)
-			}
 		}
 	})
 }

@@ -43,7 +43,7 @@ func (q *Quotas) Named(name string) iter.Seq[*ClientQuotaRecord] {
 		}
 		chunk, at, _ := locate(&q.records, QuotaKey(name, nil))
 		for _, c := range q.records.chunks[chunk:] {
-			for _, e := range c[at:] {
+			for _, e := range c.entries[at:] {
 				if e.value.QuotaName != name || !yield(e.value) {
 					return
 				}
@@ -68,13 +68,10 @@ func QuotaKey(name string, entity []QuotaEntity) string {
 }
 
 func (b *builder) quota(r *ClientQuotaRecord) {
-	if b.quotaView == b.delta.From.quotaView {
-		b.quotas = owned(b.quotas)
-	}
 	if key := QuotaKey(r.QuotaName, r.Entity); r.Remove {
-		b.quotas = deleteOwned(b.quotas, key)
+		deleteKey(b.edit, &b.quotas, key)
 	} else {
-		b.quotas = setOwned(b.quotas, key, r)
+		setKey(b.edit, &b.quotas, key, r)
 	}
 	b.quotaView = nil
 	if b.quotas.size > 0 {

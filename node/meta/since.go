@@ -32,15 +32,15 @@ func (i *Image) Since(old *Image) (*Image, *Delta) {
 // shareTopics fills the receiver with the topics of i, reusing the old image's *Topic values where they are
 // unchanged. It returns the IDs of the changed topics.
 func (next *Image) shareTopics(i, old *Image) (touched []UUID) {
-	empty := Empty()
+	empty, e := Empty(), new(edit)
 	next.byID, next.byName = empty.byID, empty.byName
 	for t := range i.Topics() {
 		shared := t.since(old.TopicByID(t.ID))
 		if shared != old.TopicByID(t.ID) {
 			touched = append(touched, t.ID)
 		}
-		next.byID = withKey(next.byID, t.ID, shared)
-		next.byName = withKey(next.byName, t.Name, shared)
+		setKey(e, &next.byID, t.ID, shared)
+		setKey(e, &next.byName, t.Name, shared)
 	}
 	return touched
 }
@@ -88,7 +88,7 @@ func sameBroker(a, b *Broker) bool {
 // share returns a copy of the first map that reuses the old map's values wherever they are equal. It calls
 // changed(k) for each key k that was added, changed or removed.
 func share[K, V any](now, old *sorted[K, V], same func(a, b V) bool, changed func(K)) sorted[K, V] {
-	next := sorted[K, V]{compare: now.compare}
+	next, e := newSorted[K, V](now.compare), new(edit)
 	for k, v := range entries(now) {
 		before, ok := lookup(old, k)
 		if ok && same(v, before) {
@@ -96,7 +96,7 @@ func share[K, V any](now, old *sorted[K, V], same func(a, b V) bool, changed fun
 		} else {
 			changed(k)
 		}
-		next = withKey(next, k, v)
+		setKey(e, &next, k, v)
 	}
 	for k := range entries(old) {
 		if _, ok := lookup(now, k); !ok {

@@ -6,25 +6,35 @@ import (
 	"slices"
 )
 
-// chunkMax is the size at which a chunk is split. A change copies one chunk and the list of chunks, about
-// n/chunkMax + chunkMax words.
+// chunkMax is the size at which a chunk is split. An edit copies the list of chunks and each chunk that it changes, so
+// one change costs about n/chunkMax + chunkMax entries.
 const chunkMax = 128
 
-// sorted is an immutable map in the order of its keys. Setting and deleting return the
-// next map, which shares all chunks but one. The zero value is empty.
+// sorted is a map in the order of its keys. A change of the map does not show in the copies that were made before
+// its [edit] began, although they share all chunks that it has not changed. The zero value is empty.
 //
 // Its operations are functions, because every package that uses an [Image] would compile the methods of each of
 // the image's maps again.
 type sorted[K, V any] struct {
 	compare func(a, b K) int
-	chunks  [][]entry[K, V] // none is empty
+	chunks  []chunk[K, V] // none is empty
 	size    int
+	owner   *edit // the edit that made the list of chunks
+}
+
+type chunk[K, V any] struct {
+	entries []entry[K, V]
+	owner   *edit
 }
 
 type entry[K, V any] struct {
 	key   K
 	value V
 }
+
+// edit identifies a series of changes, such as one call of [Image.Apply]. The series copies a chunk only for its first
+// change there, and makes the others in place. It must therefore end before anything else reads the map.
+type edit struct{ _ byte } // values without a size may share an address
 
 func newSorted[K, V any](compare func(a, b K) int) sorted[K, V] {
 	return sorted[K, V]{compare: compare}
@@ -33,91 +43,75 @@ func newSorted[K, V any](compare func(a, b K) int) sorted[K, V] {
 func orderedMap[K cmp.Ordered, V any]() sorted[K, V] { return newSorted[K, V](cmp.Compare[K]) }
 
 // locate returns the chunk and index at which k belongs, and whether k is present.
-func locate[K, V any](m *sorted[K, V], k K) (chunk, at int, found bool) {
-	chunk, found = slices.BinarySearchFunc(m.chunks, k, func(c []entry[K, V], k K) int { return m.compare(c[0].key, k) })
-	if found {
-		return chunk, 0, true
+func locate[K, V any](m *sorted[K, V], k K) (c, at int, found bool) {
+	c, found = slices.BinarySearchFunc(m.chunks, k, func(c chunk[K, V], k K) int { return m.compare(c.entries[0].key, k) })
+	if found || len(m.chunks) == 0 {
+		return c, 0, found
 	}
-	if chunk > 0 {
-		chunk--
-	}
-	if len(m.chunks) == 0 {
-		return 0, 0, false
-	}
-	at, found = slices.BinarySearchFunc(m.chunks[chunk], k, func(e entry[K, V], k K) int { return m.compare(e.key, k) })
-	return chunk, at, found
+	c = max(c-1, 0)
+	at, found = slices.BinarySearchFunc(m.chunks[c].entries, k, func(e entry[K, V], k K) int { return m.compare(e.key, k) })
+	return c, at, found
 }
 
 func lookup[K, V any](m *sorted[K, V], k K) (v V, ok bool) {
 	c, i, ok := locate(m, k)
 	if ok {
-		v = m.chunks[c][i].value
+		v = m.chunks[c].entries[i].value
 	}
 	return v, ok
 }
 
-// owned returns a copy of the map whose list of chunks is not shared, so that setOwned and deleteOwned may
-// modify it.
-func owned[K, V any](m sorted[K, V]) sorted[K, V] {
-	m.chunks = slices.Clone(m.chunks)
-	return m
+// ownChunk returns chunk c, which e may change in place. So may it the list of chunks.
+func ownChunk[K, V any](e *edit, m *sorted[K, V], c int) *chunk[K, V] {
+	if m.owner != e {
+		m.chunks = slices.Clone(m.chunks)
+		m.owner = e
+	}
+	if old := m.chunks[c]; old.owner != e {
+		m.chunks[c] = chunk[K, V]{append(make([]entry[K, V], 0, len(old.entries)+1), old.entries...), e}
+	}
+	return &m.chunks[c]
 }
 
-func withKey[K, V any](m sorted[K, V], k K, v V) sorted[K, V] { return setOwned(owned(m), k, v) }
-
-// setOwned sets a key in a map that [owned] returned. It changes the list of chunks in place, so only
-// the returned map may be used afterwards.
-func setOwned[K, V any](m sorted[K, V], k K, v V) sorted[K, V] {
-	c, i, found := locate(&m, k)
-	switch {
-	case len(m.chunks) == 0:
-		m.chunks = [][]entry[K, V]{{{k, v}}}
+func setKey[K, V any](e *edit, m *sorted[K, V], k K, v V) {
+	if len(m.chunks) == 0 {
+		m.chunks = []chunk[K, V]{{[]entry[K, V]{{k, v}}, e}}
 		m.size = 1
-		return m
-	case found:
-		m.chunks[c] = slices.Clone(m.chunks[c])
-		m.chunks[c][i].value = v
-		return m
+		m.owner = e
+		return
 	}
-	old := m.chunks[c]
-	next := make([]entry[K, V], 0, len(old)+1)
-	next = append(append(append(next, old[:i]...), entry[K, V]{k, v}), old[i:]...)
+	c, i, found := locate(m, k)
+	own := ownChunk(e, m, c)
+	if found {
+		own.entries[i].value = v
+		return
+	}
+	own.entries = slices.Insert(own.entries, i, entry[K, V]{k, v})
 	m.size++
-	if len(next) <= chunkMax {
-		m.chunks[c] = next
-		return m
+	if all := own.entries; len(all) > chunkMax {
+		own.entries = slices.Clone(all[:chunkMax/2])
+		m.chunks = slices.Insert(m.chunks, c+1, chunk[K, V]{slices.Clone(all[chunkMax/2:]), e})
 	}
-	m.chunks[c] = next[: chunkMax/2 : chunkMax/2]
-	m.chunks = slices.Insert(m.chunks, c+1, next[chunkMax/2:])
-	return m
 }
 
-func withoutKey[K, V any](m sorted[K, V], k K) sorted[K, V] {
-	if _, found := lookup(&m, k); !found {
-		return m
-	}
-	return deleteOwned(owned(m), k)
-}
-
-func deleteOwned[K, V any](m sorted[K, V], k K) sorted[K, V] {
-	c, i, found := locate(&m, k)
+func deleteKey[K, V any](e *edit, m *sorted[K, V], k K) {
+	c, i, found := locate(m, k)
 	if !found {
-		return m
+		return
 	}
+	own := ownChunk(e, m, c)
+	own.entries = slices.Delete(own.entries, i, i+1)
 	m.size--
-	if len(m.chunks[c]) == 1 {
+	if len(own.entries) == 0 {
 		m.chunks = slices.Delete(m.chunks, c, c+1)
-		return m
 	}
-	m.chunks[c] = slices.Concat(m.chunks[c][:i], m.chunks[c][i+1:])
-	return m
 }
 
 // entries visits the entries in the order of keys.
 func entries[K, V any](m *sorted[K, V]) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		for _, c := range m.chunks {
-			for _, e := range c {
+			for _, e := range c.entries {
 				if !yield(e.key, e.value) {
 					return
 				}

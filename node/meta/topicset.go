@@ -3,7 +3,7 @@ package meta
 import "iter"
 
 // TopicSet is the set of an image's topic names. The zero value is empty.
-type TopicSet struct{ chunks [][]entry[string, *Topic] }
+type TopicSet struct{ chunks []chunk[string, *Topic] }
 
 // TopicSet returns the names of the image's topics, without copying them.
 func (i *Image) TopicSet() TopicSet { return TopicSet{i.byName.chunks} }
@@ -40,13 +40,13 @@ func (s TopicSet) Since(old TopicSet) iter.Seq2[string, bool] {
 
 type topicCursor struct {
 	chunk []entry[string, *Topic] // the unread entries of the current chunk
-	rest  [][]entry[string, *Topic]
+	rest  []chunk[string, *Topic]
 }
 
 // fill moves to the next chunk if the current one is used up, and reports whether an entry is left.
 func (c *topicCursor) fill() bool {
 	if len(c.chunk) == 0 && len(c.rest) > 0 {
-		c.chunk = c.rest[0]
+		c.chunk = c.rest[0].entries
 		c.rest = c.rest[1:]
 	}
 	return len(c.chunk) > 0

@@ -11,17 +11,18 @@ import (
 
 func TestSinceYieldsTheCreatedAndDeletedNames(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		names := orderedMap[string, *Topic]()
+		names, e := orderedMap[string, *Topic](), new(edit)
 		for i := range rapid.IntRange(0, 4*chunkMax).Draw(t, "topics") {
-			names = withKey(names, fmt.Sprintf("t%04d", 2*i), nil)
+			setKey(e, &names, fmt.Sprintf("t%04d", 2*i), nil)
 		}
 		old, want := names, map[string]bool{}
+		e = new(edit)
 		for _, i := range rapid.SliceOf(rapid.IntRange(0, 8*chunkMax)).Draw(t, "changes") {
 			name, exists := fmt.Sprintf("t%04d", i), rapid.Bool().Draw(t, "exists")
 			if exists {
-				names = withKey(names, name, nil)
+				setKey(e, &names, name, nil)
 			} else {
-				names = withoutKey(names, name)
+				deleteKey(e, &names, name)
 			}
 			want[name] = exists
 			if _, existed := lookup(&old, name); existed == exists {
