@@ -175,16 +175,14 @@ func (p *process) startTasks() {
 // applySettings applies changes of the dynamic broker settings.
 func (p *process) applySettings(t *task.T, d *meta.Delta) {
 	warnOfRefusedSettings(p.env.Events, d)
-	for _, r := range d.Configs {
-		if r.Type == meta.BrokerResource {
-			old, next := p.env.settings.Load(), p.env.settingsIn(d.To)
-			p.env.settings.Store(next)
-			p.security.authn.Reconfigure(t, next)
-			if p.broker != nil {
-				p.broker.settingsChanged(old, next, d.To)
-			}
-			return
-		}
+	if !d.ChangesBrokerSettings() {
+		return
+	}
+	old, next := p.env.settings.Load(), p.env.settingsIn(d.To)
+	p.env.settings.Store(next)
+	p.security.authn.Reconfigure(t, next)
+	if p.broker != nil {
+		p.broker.settingsChanged(old, next, d.To)
 	}
 }
 

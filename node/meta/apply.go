@@ -21,7 +21,7 @@ func (i *Image) Apply(records []Record, offset int64, epoch int32) (*Image, *Del
 	next := *i
 	next.Offset, next.Epoch = offset, epoch
 	next.pending = slices.Clip(i.pending) // appending must not modify i.pending
-	b := builder{Image: &next, edit: new(edit), topics: make(map[UUID]*Topic), touched: make(map[UUID]bool)}
+	b := builder{Image: &next, edit: new(edit), topics: make(map[UUID]*Topic), touched: make(map[UUID]bool), copiedConfigs: make(map[ConfigResource]bool)}
 	b.delta = &Delta{From: i, To: &next}
 	for _, r := range records {
 		if err := b.step(r); err != nil {
@@ -41,9 +41,8 @@ type builder struct {
 	topics  map[UUID]*Topic
 	touched map[UUID]bool
 	order   []UUID // the keys of touched, in insertion order
-	// If hasCopiedConfig is set, the settings of copiedConfig are such a copy too.
-	copiedConfig    ConfigResource
-	hasCopiedConfig bool
+	// The settings of these resources are such copies too.
+	copiedConfigs map[ConfigResource]bool
 }
 
 // step applies r. If a metadata transaction is open, it instead buffers r until the transaction ends.
@@ -322,11 +321,10 @@ func (b *builder) removeTopic(r *RemoveTopicRecord) error {
 func (b *builder) config(r *ConfigRecord) {
 	resource := ConfigResource{r.ResourceType, r.ResourceName}
 	next, _ := lookup(&b.configs, resource)
-	// Consecutive records of one resource share a copy, because broker -1 may have a setting for each of thousands of deleted topics.
-	if !b.hasCopiedConfig || b.copiedConfig != resource {
+	// The records of one resource share a copy, because broker -1 may have a setting for each of thousands of topics.
+	if !b.copiedConfigs[resource] {
 		next = slices.Clone(next)
-		b.copiedConfig = resource
-		b.hasCopiedConfig = true
+		b.copiedConfigs[resource] = true
 	}
 	next = next.set(r.Name, r.Value)
 	if len(next) == 0 {

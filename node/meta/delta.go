@@ -62,6 +62,12 @@ func (d *Delta) Empty() bool {
 	return len(d.Topics) == 0 && len(d.Brokers) == 0 && len(d.Configs) == 0 && !d.Features && !d.ProducerIDs && !d.Other
 }
 
+// ChangesBrokerSettings reports whether the dynamic settings of a broker or their defaults may have changed, which can affect
+// every partition. The hidden settings do not count, because each deleted topic and each mirror changes them. The first delta always does.
+func (d *Delta) ChangesBrokerSettings() bool {
+	return d.From.Offset < 0 || slices.ContainsFunc(d.Configs, func(r ConfigResource) bool { return r.Type == BrokerResource && r.Name != noBroker })
+}
+
 func (d *Delta) config(r ConfigResource) { d.Configs = append(d.Configs, r) }
 
 func (d *Delta) broker(id int32) { d.Brokers = append(d.Brokers, id) }

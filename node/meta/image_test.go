@@ -270,3 +270,27 @@ func TestClearElrEmptiesOneTopicOrAll(t *testing.T) {
 		t.Errorf("clearing an unknown topic: %v", err)
 	}
 }
+
+func TestOnlyARealBrokersSettingsConcernAllPartitions(t *testing.T) {
+	img, first, err := Empty().Apply([]Record{InstanceIDRecord("id")}, 0, 1)
+	if err != nil || !first.ChangesBrokerSettings() {
+		t.Fatalf("the first delta does not set the brokers up (%v)", err)
+	}
+	setting := func(kind ResourceType, name string) []Record {
+		return []Record{{0, &ConfigRecord{ResourceType: kind, ResourceName: name, Name: "a", Value: new("1")}}}
+	}
+	for name, c := range map[string]struct {
+		records []Record
+		want    bool
+	}{
+		"a default":          {setting(BrokerResource, ""), true},
+		"one broker":         {setting(BrokerResource, "1"), true},
+		"a topic":            {setting(TopicResource, "t"), false},
+		"a topic's deletion": {img.DeletionRecords([]UUID{{0: 1}}, 1, 10), false},
+		"a mirror's note":    {img.AdoptedSettingsRecords("t", "note"), false},
+	} {
+		if _, d, err := img.Apply(c.records, 1, 1); err != nil || d.Empty() || d.ChangesBrokerSettings() != c.want {
+			t.Errorf("%s: the delta is %+v (%v), want ChangesBrokerSettings to be %v", name, d, err, c.want)
+		}
+	}
+}

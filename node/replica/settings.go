@@ -124,7 +124,7 @@ func (r *reconciler) eachReconfigured(d *meta.Delta, fn func(*Partition, *config
 			fn(p, r.settingsOf(r.env.config(), d.To, p.topic, p.key))
 		}
 	}
-	if slices.ContainsFunc(d.Configs, func(r meta.ConfigResource) bool { return r.Type == meta.BrokerResource }) {
+	if d.ChangesBrokerSettings() {
 		for _, p := range r.catalog.all() {
 			reconfigure(p)
 		}

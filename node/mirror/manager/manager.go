@@ -127,14 +127,15 @@ func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) {
 	touched := slices.ContainsFunc(d.Topics, func(x meta.TopicDelta) bool {
 		return link.StateOf(d.From, x.Name) != "" || link.StateOf(d.To, x.Name) != ""
 	})
+	if d.ChangesBrokerSettings() { // mirror patterns are stored in a broker setting, so they may have changed
+		m.redirectBackup(t, d.To.Config(meta.BrokerResource, ""))
+		m.findUndefined(d.To)
+		for _, s := range m.sources {
+			s.topics.wake.Raise()
+		}
+	}
 	for _, r := range d.Configs {
-		if r.Type == meta.BrokerResource { // mirror patterns are stored in a broker setting, so they may have changed
-			m.redirectBackup(t, d.To.Config(meta.BrokerResource, ""))
-			m.findUndefined(d.To)
-			for _, s := range m.sources {
-				s.topics.wake.Raise()
-			}
-		} else if from, to := link.StateOf(d.From, r.Name), link.StateOf(d.To, r.Name); r.Type == meta.TopicResource && from+to != "" {
+		if from, to := link.StateOf(d.From, r.Name), link.StateOf(d.To, r.Name); r.Type == meta.TopicResource && from+to != "" {
 			touched = true
 			if from != to && to != "" && d.From.Offset >= 0 {
 				m.Events.Emit(stateChanged{r.Name, to})

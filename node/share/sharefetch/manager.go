@@ -201,9 +201,8 @@ func (m *Manager) find(group string, k replica.Key) *partition {
 // MetadataChanged implements quorum.Listener. New settings may make records available to waiting fetches.
 func (m *Manager) MetadataChanged(_ *task.T, d *meta.Delta) {
 	groups := map[string]bool{}
-	all := false
+	all := d.ChangesBrokerSettings()
 	for _, r := range d.Configs {
-		all = all || r.Type == meta.BrokerResource
 		if r.Type == meta.GroupResource {
 			groups[r.Name] = true
 		}
