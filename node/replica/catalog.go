@@ -277,6 +277,13 @@ func (c *catalog) everMoved() bool { return c.moved.Load() }
 
 func (c *catalog) noteMove() { c.moved.Store(true) }
 
+// planDirs sets assignment.planned; see dirChooser.plan.
+func (c *catalog) planDirs(dirs []Dir, cfg *config.Config, self int32, work []assignment) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.chooser.plan(dirs, cfg, self, work)
+}
+
 // chooseDir chooses and reserves the directory of a new log; see dirChooser.choose.
 func (c *catalog) chooseDir(dirs []Dir, cfg *config.Config, a assignment, at int) (*storage.Dir, error) {
 	c.mu.Lock()

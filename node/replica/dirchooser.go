@@ -2,6 +2,8 @@ package replica
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"seedlog/node/config"
 	"seedlog/storage"
@@ -29,9 +31,20 @@ func (c *dirChooser) prefer(n partitionName, d *storage.Dir) bool {
 	return true
 }
 
+// plan gives the new replicas in work the directories that they would get one after the other, so that a topic's
+// partitions spread over the disks. The tasks that create the logs call choose in any order.
+func (c *dirChooser) plan(dirs []Dir, cfg *config.Config, self int32, work []assignment) {
+	trial := dirChooser{counts: maps.Clone(c.counts)}
+	for i, a := range work {
+		if at := slices.Index(a.state().Replicas, self); a.fresh && at >= 0 {
+			work[i].planned, _ = trial.choose(dirs, cfg, a, at) // the log's creation reports that no directory is online
+		}
+	}
+}
+
 // choose returns the directory for a new log: the preferred one, or else the one that the metadata assigns, or
-// else the one with the fewest partitions. It adds the log to c.counts at once, because logs are created
-// concurrently. The last argument is this broker's index in the partition's replicas.
+// else the planned one, or else the one with the fewest partitions. It adds the log to c.counts at once, because logs
+// are created concurrently. The last argument is this broker's index in the partition's replicas.
 func (c *dirChooser) choose(dirs []Dir, cfg *config.Config, a assignment, at int) (*storage.Dir, error) {
 	var best *storage.Dir
 	fewest := 0
@@ -53,6 +66,9 @@ func (c *dirChooser) choose(dirs []Dir, cfg *config.Config, a assignment, at int
 			break
 		}
 		n := c.counts[d.Dir]
+		if d.Dir == a.planned {
+			n = -1
+		}
 		if d.Dir.Full() {
 			n += 1 << 29
 		}

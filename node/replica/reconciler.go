@@ -135,6 +135,7 @@ type assignment struct {
 	fresh bool // the change added the replica, so any log in an offline directory is obsolete
 	// atStart is set for the first metadata image after the broker starts.
 	atStart bool
+	planned *storage.Dir // the directory for a fresh replica's log, or nil
 }
 
 func (a assignment) key() Key               { return Key{a.topic.ID, a.index} }
@@ -150,6 +151,7 @@ const (
 func (r *reconciler) assignAll(t *task.T, image *meta.Image, work []assignment) {
 	defer r.logs.forgetStrayStarts(t)
 	defer r.catalog.unlistRemoved()
+	r.catalog.planDirs(r.env.dirs, r.env.config(), r.env.self, work)
 	tasks := assignTasks
 	if len(work) <= task.Knob(r.env.rt, "assign-alone", 1, assignAlone) {
 		tasks = 1
