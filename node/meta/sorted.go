@@ -99,6 +99,10 @@ func deleteKey[K, V any](e *edit, m *sorted[K, V], k K) {
 	if !found {
 		return
 	}
+	if m.size == 1 {
+		*m = newSorted[K, V](m.compare)
+		return
+	}
 	own := ownChunk(e, m, c)
 	own.entries = slices.Delete(own.entries, i, i+1)
 	m.size--
