@@ -67,6 +67,9 @@ public final class Patches {
     // This test restarts the first eligible replica. If that happened to be the last leader, it would miss a listed difference.
     replaceCalls(method("org.apache.kafka.server.EligibleLeaderReplicasIntegrationTest", "testElrMemberShouldBeKickOutWhenUncleanShutdown"), "elr",
         "{ $_ = new java.util.ArrayList($proceed()); $_.removeAll($0.lastKnownElr()); }");
+    // If the next request overtakes the closed connections, its refusal takes all the time that the test allows.
+    replaceCalls(method("kafka.server.ShareFetchAcknowledgeRequestTest", "testShareSessionEvictedOnConnectionDrop"), "closeSockets",
+        "{ $proceed($$); Thread.sleep(1000L); }");
     // An admin client that is closed right after a call can overlook that call, which then times out unsent.
     method("org.apache.kafka.clients.admin.KafkaAdminClient$AdminClientRunnable", "threadShouldExit").insertBefore("drainNewCalls();");
     // Tests set a timeout of 1 ms in order to see it expire, but a broker can be faster.
