@@ -110,7 +110,8 @@ func (b *backlog) takeBatch(image *meta.Image) (work []assignment, n int) {
 				work = append(work, assignment{topic: image.TopicByID(turn.topic), index: index, fresh: true})
 			}
 		}
-		if n += len(taken); n == most {
+		n += len(taken)
+		if n == most {
 			break
 		}
 	}
