@@ -257,6 +257,8 @@ func (p *partitionCore) clusterView() partition.ClusterView {
 
 // notifyWaiters checks both watch lists. The caller must have made its change, and must not hold mu.
 func (p *partitionCore) notifyWaiters() {
-	p.env.purgatory.Check(&p.Committed)
+	// The fetch sessions come first, because they read only the partitions that they were told of. A client could otherwise
+	// get the acknowledgement of a record, and then a Fetch response without it.
 	p.env.purgatory.Check(&p.Appended)
+	p.env.purgatory.Check(&p.Committed)
 }

@@ -578,3 +578,33 @@ func TestISRAndMinISRChangesApplyInASafeOrder(t *testing.T) {
 		})
 	}
 }
+
+// orderWatcher notes which of its roles learns of a change first: that of a fetch session, or that of a waiting write.
+type orderWatcher struct {
+	p     *Partition
+	heard []string
+}
+
+func (w *orderWatcher) Changed() bool {
+	w.heard = append(w.heard, "session")
+	return true
+}
+
+func (w *orderWatcher) Ready() bool   { return w.p.Log().Offsets().HighWatermark > 0 }
+func (w *orderWatcher) Complete(bool) { w.heard = append(w.heard, "write") }
+
+func TestAFetchSessionLearnsOfACommitBeforeTheProducer(t *testing.T) {
+	onDisk(t, t.TempDir(), meta.Empty(), func(h *host) {
+		h.apply(topicOf("orders", 7, 0)...)
+		w := &orderWatcher{p: h.partition(7)}
+		var session Subscription
+		session.Subscribe(&w.p.Appended, w)
+		h.m.Purgatory().Watch(new(Delayed), w, clock.Never, &w.p.Committed)
+
+		h.fill(w.p, 1)
+		session.Cancel()
+		if got := strings.Join(w.heard, ", "); got != "session, write" {
+			t.Errorf("the commit was announced in the order %s", got)
+		}
+	})
+}
