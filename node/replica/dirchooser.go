@@ -34,9 +34,10 @@ func (c *dirChooser) prefer(n partitionName, d *storage.Dir) bool {
 // plan gives the new replicas in work the directories that they would get one after the other, so that a topic's
 // partitions spread over the disks. The tasks that create the logs call choose in any order.
 func (c *dirChooser) plan(dirs []Dir, cfg *config.Config, self int32, work []assignment) {
-	trial := dirChooser{counts: maps.Clone(c.counts)}
+	trial := dirChooser{counts: maps.Clone(c.counts), preferred: map[partitionName]*storage.Dir{}}
 	for i, a := range work {
 		if at := slices.Index(a.state().Replicas, self); a.fresh && at >= 0 {
+			trial.preferred[a.name()] = c.preferred[a.name()]
 			work[i].planned, _ = trial.choose(dirs, cfg, a, at) // the log's creation reports that no directory is online
 		}
 	}

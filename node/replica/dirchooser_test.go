@@ -28,3 +28,21 @@ func TestPlannedTopicsSpreadOverTheDirectoriesInAnyOrder(t *testing.T) {
 		}
 	})
 }
+
+func TestThePlanCountsAPreferredDirectory(t *testing.T) {
+	withDirs(t, [2]string{t.TempDir(), t.TempDir()}, "", meta.Empty(), func(h *host) {
+		here := &meta.Partition{Replicas: []int32{self}}
+		topic := &meta.Topic{Name: "a", Partitions: []*meta.Partition{here, here}}
+		work := []assignment{{topic: topic, index: 0, fresh: true}, {topic: topic, index: 1, fresh: true}}
+		dirs := h.m.Dirs()
+		c := newDirChooser()
+		c.prefer(work[0].name(), dirs[1].Dir)
+		c.plan(dirs, h.cfg, self, work)
+
+		for i, want := range []*storage.Dir{dirs[1].Dir, dirs[0].Dir} {
+			if got := must(c.choose(dirs, h.cfg, work[i], 0)); got != want {
+				t.Errorf("partition %d is in %s, want %s", i, got.Path(), want.Path())
+			}
+		}
+	})
+}
