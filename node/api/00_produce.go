@@ -575,6 +575,8 @@ func (op *produceOp) Complete(expired bool) {
 			p.Code = kerr.RequestTimedOut.Code
 		case code != 0:
 			p.Code = code
+		case p.State.part != nil:
+			p.State.part.Announce(p.State.required)
 		}
 		if moved(p.Code) {
 			op.client.Redirected(redirect.Leader)

@@ -29,6 +29,7 @@ type partitionCore struct {
 	// Purgatory.Check on the list, to wake the operations. [Purgatory] has the overview.
 	Appended, Committed Watchers
 	bytes               task.Int64 // appended since the broker started
+	announced           task.Int64 // the high watermark at the last notifyWaiters that has checked Appended
 
 	// role serializes a follower's log writes with role changes. Leader appends do not take it; see
 	// storage.LeaderEpochs.Fence.
@@ -257,8 +258,18 @@ func (p *partitionCore) clusterView() partition.ClusterView {
 
 // notifyWaiters checks both watch lists. The caller must have made its change, and must not hold mu.
 func (p *partitionCore) notifyWaiters() {
-	// The fetch sessions come first, because they read only the partitions that they were told of. A client could otherwise
-	// get the acknowledgement of a record, and then a Fetch response without it.
+	// Appended comes first, so that the writes which complete below find nothing left to announce.
+	hw := p.log.HighWatermark()
 	p.env.purgatory.Check(&p.Appended)
+	p.announced.Store(hw)
 	p.env.purgatory.Check(&p.Committed)
+}
+
+// Announce makes sure that the fetch sessions know of the committed records below offset. Call it before acknowledging them.
+// A session reads only the partitions that it was told of, and the task that has raised the high watermark may not have told
+// it yet. The client could then get its acknowledgement, and afterwards a Fetch response without the record.
+func (p *partitionCore) Announce(offset int64) {
+	if p.announced.Load() < min(offset, p.log.HighWatermark()) {
+		p.env.purgatory.Check(&p.Appended)
+	}
 }

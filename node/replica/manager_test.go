@@ -608,3 +608,35 @@ func TestAFetchSessionLearnsOfACommitBeforeTheProducer(t *testing.T) {
 		}
 	})
 }
+
+// The task that raises the high watermark may be held up before it notifies the waiters, while another one acknowledges the write.
+func TestAnAcknowledgementAnnouncesItsCommitOnlyIfNobodyHas(t *testing.T) {
+	onDisk(t, t.TempDir(), meta.Empty(), func(h *host) {
+		bodies := topicOf("orders", 7, 0)
+		replicas := bodies[1].(*meta.PartitionRecord)
+		replicas.Replicas, replicas.ISR = []int32{self, 2}, []int32{self, 2}
+		h.apply(bodies...)
+		w := &orderWatcher{p: h.partition(7)}
+		h.fill(w.p, 1)
+		var session Subscription
+		session.Subscribe(&w.p.Appended, w)
+		defer session.Cancel()
+		announces := func() bool {
+			w.heard = nil
+			w.p.Announce(1)
+			return len(w.heard) > 0
+		}
+
+		if announces() {
+			t.Error("a record was announced before its commit")
+		}
+		w.p.Log().SetHighWatermark(1)
+		if !announces() {
+			t.Error("the session has not learned of the commit")
+		}
+		w.p.notifyWaiters()
+		if announces() {
+			t.Error("the commit was announced again")
+		}
+	})
+}
