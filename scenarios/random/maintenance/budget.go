@@ -67,7 +67,13 @@ type stopwatch struct {
 // newStopwatch must be called before the run creates its nodes.
 func newStopwatch(d *day, l *ledger.Ledger) *stopwatch {
 	w := &stopwatch{day: d, metadata: l.Metadata}
-	l.OnMetadata(func(v *ledger.Version) { w.holds.committed(v.Delta) })
+	l.OnMetadata(func(v *ledger.Version) {
+		w.holds.committed(v.Delta)
+		// An election ends its hold's window here, but the leader holds writes until it has applied the change.
+		if len(v.Delta.Topics) > 0 {
+			w.changes.open(w.now())
+		}
+	})
 	d.r.OnFact(func(s *harness.Server, fact any) {
 		if f, ok := fact.(quorum.Publishing); ok {
 			w.changes.open(w.now())

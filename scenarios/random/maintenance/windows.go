@@ -9,8 +9,9 @@ import (
 	"seedlog/node/meta"
 )
 
-// changeWindow opens when a node begins to stop or applies a change of the metadata. An application runs into the change only with
-// its next operation, however late that is. So the window closes once every application has finished one that began afterwards.
+// changeWindow opens when a node begins to stop or applies a change of the metadata, and when a change of a partition is committed.
+// An application runs into the change only with its next operation, however late that is.
+// So the window closes once every application has finished one that began afterwards.
 type changeWindow struct {
 	openedAt time.Duration
 	// closedAt is 0 while the window is open.
