@@ -61,12 +61,13 @@ type stopwatch struct {
 	*day
 	changes  changeWindow
 	holds    holdWindows
+	stale    staleConnections
 	metadata *ledger.Metadata
 }
 
 // newStopwatch must be called before the run creates its nodes.
 func newStopwatch(d *day, l *ledger.Ledger) *stopwatch {
-	w := &stopwatch{day: d, metadata: l.Metadata}
+	w := &stopwatch{day: d, stale: newStaleConnections(), metadata: l.Metadata}
 	l.OnMetadata(func(v *ledger.Version) {
 		w.holds.committed(v.Delta)
 		// An election ends its hold's window here, but the leader holds writes until it has applied the change.
@@ -80,8 +81,12 @@ func newStopwatch(d *day, l *ledger.Ledger) *stopwatch {
 			w.holds.published(s.ID, f.Image.Offset, w.now())
 		}
 	})
-	d.r.Observe(func(_ *harness.Server, e event.Event) {
-		if state, ok := e.(event.NodeState); ok && state.Stage == "stopping" {
+	d.r.Observe(func(s *harness.Server, e event.Event) {
+		state, ok := e.(event.NodeState)
+		if ok {
+			w.stale.stageAt[s.Addr()] = w.now()
+		}
+		if ok && state.Stage == "stopping" {
 			w.changes.open(w.now())
 		}
 	})

@@ -37,6 +37,10 @@ func roleOf(key kmsg.Key) string {
 
 // note implements libclient.History.OnOutcome.
 func (c *redirects) note(client, addr string, key kmsg.Key, answered bool, code int16) {
+	if c.stale.used(connection{client, addr}, answered, c.now()) {
+		c.changes.open(c.now())
+	}
+
 	u := use{client, addr, roleOf(key)}
 	if u.role == "" {
 		return

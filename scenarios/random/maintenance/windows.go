@@ -52,6 +52,31 @@ func (c *changeWindow) finished(application string, began, now time.Duration) {
 // closedBefore reports whether the cluster has been steady since the given time.
 func (c *changeWindow) closedBefore(at time.Duration) bool { return c.closedAt != 0 && c.closedAt < at }
 
+// staleConnections finds the requests that fail because their connection leads to a process that has ended. A client may keep
+// such a connection unused for long after the window of that restart has closed.
+type staleConnections struct {
+	// stageAt has, by address, when a node last started, stopped or reached another stage.
+	stageAt    map[string]time.Duration
+	answeredAt map[connection]time.Duration
+}
+
+type connection struct{ client, addr string }
+
+func newStaleConnections() staleConnections {
+	return staleConnections{map[string]time.Duration{}, map[connection]time.Duration{}}
+}
+
+// used takes the outcome of a request, and reports whether its connection was stale.
+func (s staleConnections) used(c connection, answered bool, now time.Duration) bool {
+	if answered {
+		s.answeredAt[c] = now
+		return false
+	}
+	last, open := s.answeredAt[c]
+	delete(s.answeredAt, c)
+	return open && last < s.stageAt[c.addr]
+}
+
 // holdMax is how long a leader waits for an election that the controller has announced, as in
 // docs/decisions/0127-planned-leader-changes.md. The election never comes if that controller stops first.
 const holdMax = 10 * time.Second

@@ -55,3 +55,18 @@ func TestOnlyAReassignmentThatRemovesTheLeaderMayHoldWrites(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheFirstFailureAfterARestartIsAStaleConnection(t *testing.T) {
+	s := newStaleConnections()
+	restarted, running := connection{"client", "b2"}, connection{"client", "b3"}
+	s.used(restarted, true, 2*time.Second)
+	s.used(running, true, 2*time.Second)
+	s.stageAt["b2"] = 11 * time.Second
+
+	if s.used(running, false, 14*time.Second) {
+		t.Error("a node that kept running may drop a connection")
+	}
+	if !s.used(restarted, false, 14*time.Second) || s.used(restarted, false, 15*time.Second) {
+		t.Error("the restart does not explain exactly one failure")
+	}
+}
