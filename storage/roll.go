@@ -26,8 +26,8 @@ func (w *writer) rollIfDue(t *task.T, first, last, timestamp, size int64, cfg *C
 }
 
 // rollFar starts a segment for the offsets [first, last], which are too far from the active segment's base. That may
-// leave a gap between two segments. Recovery accepts a wide gap even if a crash has lost records before it, so those
-// are synced first. It takes a narrower gap for a lost tail, unless the summary of the segment before it is stored.
+// leave a gap between two segments. Recovery takes a gap for a lost tail, unless the summary of the segment before it is stored.
+// The records before the gap are synced first, because Kafka and earlier releases accept a wide gap even if a crash has lost those.
 func (w *writer) rollFar(t *task.T, first, last int64) error {
 	err := w.syncer.syncAll(t)
 	switch {
