@@ -10,6 +10,13 @@ import (
 	"seedlog/node/meta"
 )
 
+// pendingLoss is a loss for which a partition is still to get its gap.
+type pendingLoss struct {
+	topic     meta.UUID
+	partition int32
+	meta.Loss
+}
+
 // noteGaps takes the gaps from a node's new metadata. It checks that no crash or failover causes one (I51).
 func (s *Node) noteGaps(image *meta.Image) {
 	r := s.r
@@ -23,6 +30,11 @@ func (s *Node) noteGaps(image *meta.Image) {
 			name := fmt.Sprintf("%s-%d", topic.Name, i)
 			_, mirrored := image.Config(meta.TopicResource, topic.Name).Get("mirror.state")
 			erased := slices.ContainsFunc(r.nodes, func(s *Node) bool { return s.Replaced && slices.Contains(p.Replicas, s.ID) })
+			key := pendingLoss{topic.ID, int32(i), loss}
+			if erased && loss.Pending() && !slices.Contains(r.erasures, key) {
+				r.erasures = append(r.erasures, key) // a reassignment may remove the erased replica while the loss is pending
+			}
+			erased = slices.Contains(r.erasures, key)
 			switch {
 			case r.Found:
 			case gap.To > 0 && meta.IsCoordinatorTopic(topic.Name):

@@ -42,6 +42,8 @@ type Oracle struct {
 	gaps map[string][]meta.OffsetGap
 	// uncreatedLogs lists the partitions for which excusesUncreatedLog has returned true.
 	uncreatedLogs []string
+	// erasures lists the losses that an erased replica explains.
+	erasures []pendingLoss
 	// localStarts holds the highest local log start offset that each replica has had. The replica serves lower
 	// offsets from the object store.
 	localStarts map[replicaName]int64
