@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"seedlog/checker"
 	"seedlog/node/meta"
 	"seedlog/scenarios/check/answers"
 	"seedlog/scenarios/check/effort"
@@ -138,6 +137,7 @@ func (c contractRun) runWithoutSettings(rng *rand.Rand, spec apps.Spec) {
 	}
 	spec.ConsumerProtocol = rng.IntN(2) == 0
 	instrument(r)
+	replication := watchDefaultReplication(r)
 	if !c.startCluster(sh) {
 		return
 	}
@@ -156,29 +156,7 @@ func (c contractRun) runWithoutSettings(rng *rand.Rand, spec apps.Spec) {
 		a.StartWith(r.StartClient)
 	}, func() bool { return r.World.Now() > end })
 	judgeContract(r, a)
-	judgeDefaultReplication(r)
-}
-
-// judgeDefaultReplication checks that the topics of a run without settings could have survived the loss of any one disk. The
-// run's own faults seldom take the very disk that has the only copy of a record.
-func judgeDefaultReplication(r *harness.Run) {
-	image := r.BlackBox.Image
-	if len(r.BrokerNodes) == 1 || r.Aborted() {
-		return
-	}
-	for _, created := range r.Topics {
-		topic := image.Topic(created.Name)
-		if topic == nil {
-			continue
-		}
-		minISR, _ := image.Config(meta.BrokerResource, "").Get(meta.MinISRSetting)
-		if own, ok := image.Config(meta.TopicResource, topic.Name).Get(meta.MinISRSetting); ok {
-			minISR = own
-		}
-		if replicas := len(topic.Partitions[0].Replicas); replicas != 3 || minISR != "2" {
-			r.Failf(checker.ReadOnceInOrder, topic.Name, "without settings, it has %d replicas and min.insync.replicas=%s on three brokers", replicas, minISR)
-		}
-	}
+	replication.judge()
 }
 
 // judgeContract heals the faults, lets the applications finish, and judges all that they have seen.
