@@ -51,6 +51,7 @@ func crashCases() []crashCase {
 		{name: "roll after a clean start", setup: "p t x stop start", steps: "| sync"},
 		{name: "roll after a segment point", replica: sole, setup: "p t x checkpoint", steps: "point | sync"},
 		{name: "roll over a wide gap", replica: compact, setup: "p", steps: "p:" + far},
+		{name: "rolls whose offsets add up to a wide gap", replica: compact, setup: "p", steps: "p:0x50000000 | p:0xa0000000 | p"},
 		{name: "roll over a narrow gap", replica: compact, setup: "p sync checkpoint", steps: "p:0x7fffffff"},
 		{name: "roll of an empty segment", replica: compact, setup: "p p:" + far + " truncate:" + far + " sync checkpoint", steps: "p:0x400000000"},
 		{name: "roll of an empty log", replica: compact, setup: "p p | delete:2 sync checkpoint", steps: "p:" + far},

@@ -1,6 +1,8 @@
 package storage
 
 import (
+	"math"
+
 	"seedlog/clock/task"
 	"seedlog/storage/segment"
 )
@@ -26,8 +28,8 @@ func (w *writer) rollIfDue(t *task.T, first, last, timestamp, size int64, cfg *C
 }
 
 // rollFar starts a segment for the offsets [first, last], which are too far from the active segment's base. That may
-// leave a gap between two segments. Recovery takes a gap for a lost tail, unless the summary of the segment before it is stored.
-// The records before the gap are synced first, because Kafka and earlier releases accept a wide gap even if a crash has lost those.
+// leave a gap between two segments. Recovery accepts a wide gap even if a crash has lost records before it, so those
+// are synced first. It takes a narrower gap for a lost tail, unless the summary of the segment before it is stored.
 func (w *writer) rollFar(t *task.T, first, last int64) error {
 	err := w.syncer.syncAll(t)
 	switch {
@@ -123,6 +125,13 @@ func (w *writer) roll(t *task.T, base int64) (err error) {
 			return err
 		}
 	}
+	if w.farFromSynced(base) {
+		// A crash may lose a whole unsynced segment, and keep the next. The two that remain must not be so far apart that
+		// recovery accepts their gap; see rollFar.
+		if err := w.syncer.syncAll(t); err != nil {
+			return err
+		}
+	}
 
 	if err := old.Seal(t); err != nil {
 		return w.failed(t, err)
@@ -156,6 +165,17 @@ func (w *writer) roll(t *task.T, base int64) (err error) {
 	w.observe(Event{Kind: SegmentRolled, Offset: base})
 	w.syncer.flushRolled()
 	return nil
+}
+
+// farFromSynced reports whether the offsets below base do not all fit into the segment of the last synced record.
+func (w *writer) farFromSynced(base int64) bool {
+	synced := w.SyncedEnd()
+	segs := *w.segs.Load()
+	i := len(segs) - 1
+	for i > 0 && segs[i].Base >= synced {
+		i--
+	}
+	return base-1-segs[i].Base > math.MaxInt32
 }
 
 // addSegment publishes a copy of the log's segment list with s appended. The caller holds mu.

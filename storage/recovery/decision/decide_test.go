@@ -219,23 +219,3 @@ func TestWhichJumpsCompactionExplains(t *testing.T) {
 		}
 	}
 }
-
-func TestAWideGapAboveTheRecoveryPointNeedsItsSummary(t *testing.T) {
-	const far = 1 << 32
-	for name, c := range map[string]struct {
-		change change
-		want   Boundary
-	}{
-		"a crash has lost a segment": {unchanged, Torn},
-		"a follower has copied it":   {func(e *Evidence) { e.Summaries[20] = Summary{20, far, 100, 0} }, Continuous},
-		"Kafka has written the log":  {func(e *Evidence) { e.Traces, e.Summaries = Traces{}, nil }, Continuous},
-	} {
-		e := crashed()
-		e.Segments = append(e.Segments, Segment{Base: far})
-		c.change(&e)
-		p := Decide(e)
-		if got := p.BoundaryAfter(2, 30); got != c.want {
-			t.Errorf("%s: the boundary is %d, want %d", name, got, c.want)
-		}
-	}
-}

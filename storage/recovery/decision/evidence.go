@@ -101,8 +101,5 @@ type Traces struct {
 	Claimed bool
 }
 
-// marksGaps reports whether the folder is Seedlog's, which leaves evidence of each offset gap that it writes.
-func (t Traces) marksGaps() bool { return t.Summarized() || t.Claimed }
-
 // Summarized reports whether Seedlog has kept summaries for the folder. Other software may have used it since.
 func (t Traces) Summarized() bool { return t.Summaries || t.NewLog }

@@ -44,9 +44,7 @@ const (
 func (p *Plan) BoundaryAfter(i int, end int64) Boundary {
 	base := p.Segments[i].Base
 	next := p.Segments[i+1].Base
-	// Kafka rolls past a wide gap without a trace, but Seedlog stores a summary first. In its logs, a wide gap without
-	// one is where a crash has lost a whole segment.
-	if (tooWide(base, next) && !p.Traces.marksGaps()) || (end < next && p.MatchesSummary(i)) {
+	if tooWide(base, next) || (end < next && p.MatchesSummary(i)) {
 		return Continuous
 	}
 	// Without Seedlog's files or a cleaner checkpoint, it is unknown which segments Kafka has compacted.

@@ -27,7 +27,7 @@ func (p *Plan) Accepts(j Jump) bool {
 	// releases do not. So a gap is also plausible without the marker, in two cases. Either one of those programs
 	// wrote this log, and the log is compacted. Or the log already has an earlier gap, and the present gap cannot
 	// be the result of one flipped bit in the base offset.
-	otherWriter := !p.Traces.marksGaps()
+	otherWriter := !p.Traces.Summarized() && !p.Traces.Claimed
 	compacted := p.Compact || p.Cleaned > 0
 	anotherGap := j.Again && !oneBitApart(j.Base, j.Expected)
 	unmarked := (otherWriter && compacted) || anotherGap
@@ -39,7 +39,8 @@ func (p *Plan) Accepts(j Jump) bool {
 // recovery point as its last offset, which is also usual for an intact one. So only the unexplained gap shows the damage,
 // and only if the writer of the log marks its gaps.
 func (p *Plan) RaisedByOne(j Jump) bool {
-	return j.Base == j.Expected+1 && j.End == p.Point+1 && p.Point > p.Start && p.Traces.marksGaps() && !p.Accepts(j)
+	marksGaps := p.Traces.Summarized() || p.Traces.Claimed
+	return j.Base == j.Expected+1 && j.End == p.Point+1 && p.Point > p.Start && marksGaps && !p.Accepts(j)
 }
 
 // CheckpointIsOld reports whether to trust a batch's leader epoch ("found") over the different epoch that the
