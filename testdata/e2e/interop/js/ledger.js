@@ -7,7 +7,7 @@ const { version } = require("kafkajs/package.json");
 /** @typedef {import("kafkajs").Message & {chosen?: number}} Message */
 
 const [brokers, topic, transactionalId] = process.argv.slice(2);
-const retry = { retries: 1000, maxRetryTime: 1000 }; // outlasts the restarts of `seedlog dev --chaos`
+const retry = { retries: 1000, maxRetryTime: 1000 }; // outlasts the restarts of `seedlog test`
 const unavailable = /Connection error|Closed connection|not the correct coordinator|coordinator is loading/;
 
 /**

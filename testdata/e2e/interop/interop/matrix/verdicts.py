@@ -1,4 +1,4 @@
-"""Compares the report of `seedlog dev --chaos` with the ledgers of the matrix's clients.
+"""Compares the report of `seedlog test` with the ledgers of the matrix's clients.
 
 As a program, this is the application under test: launch.py matrix.verdicts DIRECTORY MODE CLIENT...
 """
@@ -38,7 +38,7 @@ COVERS = {
 
 
 def case(r: Run) -> None:
-    """The producers of the client matrix send for 30 s under `seedlog dev --chaos`, in the matrix's three modes. In the *plain* modes
+    """The producers of the client matrix send for 30 s under `seedlog test`, in the matrix's three modes. In the *plain* modes
     they run without idempotence. Each producer's ledger is then compared with its topic. A check fails if records were lost or stored twice,
     and the report has neither such a finding for the topic nor lists the case as not checked. It also fails if the report has a finding
     of that kind that the ledger does not confirm.
@@ -48,7 +48,8 @@ def case(r: Run) -> None:
     need(*(name for c in clients for name in c.needs))
     for seed, mode in enumerate([m for m in MODES if m in parts] or MODES, 1):
         names = [c.name for c in clients if MODES[mode][0] in c.modes]
-        chaos = [str(SEEDLOG), "dev", "--chaos", f"--seed={seed}", "--chaos-interval=2s", "--set=min.insync.replicas=2"]
+        chaos = [str(SEEDLOG), "test", f"--seed={seed}", "--chaos-interval=2s", "--set=min.insync.replicas=2", "--set=num.partitions=1"]
+        chaos += ["--strict=false", "--program-faults=none", "--restart-program=false"]  # a killed application would lose its ledgers
         done = subprocess.run([*chaos, "--", *module_command("matrix.verdicts"), str(r.directory), mode, *names], capture_output=True, text=True, check=False)
         ledgers = r.directory / f"{mode}.json"
         expect(ledgers.exists(), f"the application failed: {tail(done.stdout + done.stderr, 20)}")
