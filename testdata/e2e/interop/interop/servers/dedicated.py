@@ -18,6 +18,8 @@ def reads(role: str, name: str) -> bool:
     """Reports whether a setting belongs in the file of a role. Both roles get the settings that only Kafka uses."""
     if name.startswith("listener.name."):
         return role == "broker" or name.startswith("listener.name.controller.")  # brokers connect to the controller listener
+    if name == "log.flush.interval.messages":
+        return True  # a CreateTopics response has the defaults of the controller's file, and Seedlog's own differs from Kafka's
     return SOLE_READER.get(name, role) == role
 
 
