@@ -67,7 +67,11 @@ class Cluster:
             raise Failure(f"seedlog dev ended with {self.process.returncode}: {self.log_tail()}")
 
     def end(self):
-        if self.process.poll() is None:
+        """Waits for the nodes too. After a kill of `seedlog dev`, they would still write while their directory is removed."""
+        self.process.terminate()
+        try:
+            self.process.wait(timeout=60)
+        finally:
             self.process.kill()
             self.process.wait()
 
