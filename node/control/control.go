@@ -329,6 +329,9 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 		// dequeued. A heartbeat that arrived while this task was stalled then still counts.
 		before := h.state.Image()
 		records, expires := h.state.Expire(now)
+		if len(records) > 0 && task.Checked(t.Runtime()) {
+			task.Report(t.Runtime(), TimedAppend{h.term.Epoch, h.next + int64(len(records)) - 1})
+		}
 		if err := h.append(t, records); err != nil {
 			return err
 		}
@@ -352,6 +355,13 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 // TimedDecision is reported to the simulator when a timer, rather than a request, makes the controller append
 // records. From and To are the metadata images before and after those records.
 type TimedDecision struct{ From, To *meta.Image }
+
+// TimedAppend announces the batch of a [TimedDecision], because the quorum may commit that batch before this task runs again.
+// A change of the voters can still move the batch to a later offset.
+type TimedAppend struct {
+	Epoch      int32
+	LastOffset int64
+}
 
 func (h *Host) now(t *task.T) clock.Instant { return h.clock.Progress(t.Now()) }
 

@@ -46,8 +46,11 @@ func watchAudit(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap) {
 	tap.OnRequest(a.requested)
 	tap.OnResponse(a.answered)
 	r.OnFact(func(_ *harness.Server, fact any) {
-		if d, ok := fact.(control.TimedDecision); ok {
-			a.timed[[2]int64{int64(d.To.Epoch), d.To.Offset}] = true
+		switch f := fact.(type) {
+		case control.TimedAppend:
+			a.timed[[2]int64{int64(f.Epoch), f.LastOffset}] = true
+		case control.TimedDecision:
+			a.timed[[2]int64{int64(f.To.Epoch), f.To.Offset}] = true
 		}
 	})
 	r.Observe(a.logged)
