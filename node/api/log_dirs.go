@@ -122,6 +122,7 @@ func (h *logDirHandler) describeLogDirs(t *task.T, r *conn.Request, req *kmsg.De
 	impairment.Attach(&resp.UnknownTags)
 	h.reports.AttachOwn(&resp.UnknownTags)
 	requested := requestedLogs(req)
+	logs := h.logsByDir()
 	for _, d := range h.replicas.Dirs() {
 		dir := kmsg.NewDescribeLogDirsResponseDir()
 		dir.Dir = h.absolutePath(d)
@@ -136,7 +137,7 @@ func (h *logDirHandler) describeLogDirs(t *task.T, r *conn.Request, req *kmsg.De
 			tagged.DirFull.Set(&dir.UnknownTags)
 		}
 		dir.IsCordoned = h.Config().Cordoned(d.Dir.Path())
-		dir.Topics = h.describeLogs(d, requested)
+		dir.Topics = h.describeLogs(logs[d.Dir], requested)
 		if !impairment.DiskStalled { // on a stalled disk, Usage could hang too
 			if usage, err := h.disk.Usage(t, d.Dir.Path()); err == nil {
 				dir.TotalBytes = usage.Total
@@ -204,10 +205,10 @@ func (h *logDirHandler) remoteStatus(p *replica.Partition) (r partition.Remote, 
 	return r, leader == h.NodeID
 }
 
-// describeLogs describes the requested partitions in a directory, sorted by name.
-func (h *logDirHandler) describeLogs(d replica.Dir, requested map[namedLog]bool) []kmsg.DescribeLogDirsResponseDirTopic {
+// describeLogs describes the requested partitions among the logs of a directory.
+func (h *logDirHandler) describeLogs(logs []dirLog, requested map[namedLog]bool) []kmsg.DescribeLogDirsResponseDirTopic {
 	var topics []kmsg.DescribeLogDirsResponseDirTopic
-	for _, stored := range h.logsIn(d) {
+	for _, stored := range logs {
 		p := stored.p
 		index := stored.p.Key().Partition
 		if requested != nil && !requested[namedLog{p.Topic(), index}] {
@@ -250,15 +251,18 @@ type dirLog struct {
 	future bool
 }
 
-func (h *logDirHandler) logsIn(d replica.Dir) []dirLog {
-	var list []dirLog
-	for _, p := range h.replicas.Partitions() {
-		if p.Log().Dir() == d.Dir {
-			list = append(list, dirLog{p, p.Log(), false})
-		} else if f := h.replicas.FutureOf(p); f != nil && f.Dir() == d.Dir {
-			list = append(list, dirLog{p, f, true})
+// logsByDir returns the logs of each directory, sorted by name. It places each partition once, because a replica that moves
+// meanwhile could be missing from separate lists of the directories.
+func (h *logDirHandler) logsByDir() map[*storage.Dir][]dirLog {
+	logs := map[*storage.Dir][]dirLog{}
+	for _, p := range slices.SortedFunc(slices.Values(h.replicas.Partitions()), replica.ByName) {
+		dir := p.Log().Dir()
+		logs[dir] = append(logs[dir], dirLog{p, p.Log(), false})
+		if f := h.replicas.FutureOf(p); f != nil {
+			if target := f.Dir(); target != dir {
+				logs[target] = append(logs[target], dirLog{p, f, true})
+			}
 		}
 	}
-	slices.SortFunc(list, func(a, b dirLog) int { return replica.ByName(a.p, b.p) })
-	return list
+	return logs
 }
