@@ -106,9 +106,9 @@ class Move:
         self.step(*copy, "--dry-run")
         expect(not listed(self.seedlog, "acl") + listed(self.seedlog, "quota"), "the dry run has changed something")
         commands = [shlex.split(line) for line in self.step(*copy).splitlines() if line.startswith("  seedlog user set")]
-        expect_same("users to create", [words[-1] for words in commands], [app.user for app in self.apps])
+        expect_same("users to create", [words[3] for words in commands], [app.user for app in self.apps])
         for words in commands:
-            run([SEEDLOG, *words[1:]], stdin=self.seedlog.password(words[-1]))
+            run([SEEDLOG, *words[1:]], stdin=self.seedlog.password(words[3]))
         expect_same("ACLs", listed(self.seedlog, "acl"), [a for a in listed(self.kafka, "acl") if a["principal"] in principals])
         expect_same("quotas", listed(self.seedlog, "quota"), listed(self.kafka, "quota"))
         again = self.step(*copy)
