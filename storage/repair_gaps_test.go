@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -48,6 +49,45 @@ func TestSegmentBeforeAWideGapIsRepaired(t *testing.T) {
 		check(l.Integrity().Repair(tk, peersOf(good), 0))
 		check(l.Integrity().Survey(tk))
 		ensure(!l.Integrity().NeedsRepair() && slices.Equal(storedOffsets(tk, l), offsets), "offsets %v", storedOffsets(tk, l))
+	})
+}
+
+// In an old compacted log, each segment spans up to 2³¹ offsets.
+func TestAMissingSegmentBetweenDistantOnesIsDamage(t *testing.T) {
+	rapid.Check(t, func(rt *rapid.T) {
+		offsets := []int64{0}
+		for _, step := range rapid.SliceOfN(rapid.SampledFrom([]int64{1, 1 << 30, 1<<31 - 2, 1 << 32}), 3, 8).Draw(rt, "steps") {
+			offsets = append(offsets, offsets[len(offsets)-1]+step)
+		}
+		m := newMachine(rt, 1)
+		var segments []SegmentInfo
+		m.boot(func(tk *task.T, env Env) {
+			check(sparseReplica(tk, env, "/data/1", offsets).Dir().CloseClean(tk, 1))
+			l := sparseReplica(tk, env, lossDir, offsets)
+			segments = l.Segments()
+			check(l.Dir().CloseClean(tk, 1))
+		})
+		if len(segments) < 3 {
+			rt.Skip("no segment lies between two others")
+		}
+		i := rapid.IntRange(1, len(segments)-2).Draw(rt, "segment")
+		m.removeSegment(segments[i].BaseOffset, segmentSuffixes[:rapid.SampledFrom([]int{1, 5}).Draw(rt, "files")]...)
+
+		salvage := rapid.Bool().Draw(rt, "salvage")
+		m.load(replicaConfig, func(_ *task.T, l *Log) { expectOffline(l.Err(), ErrCorrupt) })
+		m.boot(func(tk *task.T, env Env) {
+			if salvage {
+				must(Salvage(tk, env, lossFolder, false))
+				offsets = slices.DeleteFunc(offsets, func(o int64) bool { return segments[i].BaseOffset <= o && o < segments[i+1].BaseOffset })
+				return
+			}
+			l := must(openDir(tk, env, lossDir).Load(tk, func(string, [16]byte) Config { return replicaConfig }, nil))[0]
+			check(errors.Join(l.Integrity().Survey(tk), l.Integrity().Repair(tk, peersOf(loadReplica(tk, env, 1)), 0), l.Integrity().Reload(tk)))
+		})
+		m.load(replicaConfig, func(tk *task.T, l *Log) {
+			check(l.Err())
+			expect("offsets", fmt.Sprint(storedOffsets(tk, l)), fmt.Sprint(offsets))
+		})
 	})
 }
 

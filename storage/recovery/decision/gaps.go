@@ -28,7 +28,7 @@ func (p *Plan) Adjoins(i int, end int64) bool {
 	next := p.Segments[i+1].Base
 	m, ok := p.SummaryOfSize(i)
 	summaryAdjoins := ok && m.End == next
-	return end >= next || tooWide(p.Segments[i].Base, next) || summaryAdjoins
+	return end >= next || summaryAdjoins || p.wideGapAfter(i, end)
 }
 
 // Boundary is what it means that a segment which is not durable does not end where the next one begins.
@@ -44,7 +44,7 @@ const (
 func (p *Plan) BoundaryAfter(i int, end int64) Boundary {
 	base := p.Segments[i].Base
 	next := p.Segments[i+1].Base
-	if tooWide(base, next) || (end < next && p.MatchesSummary(i)) {
+	if p.wideGapAfter(i, end) || (end < next && p.MatchesSummary(i)) {
 		return Continuous
 	}
 	// Without Seedlog's files or a cleaner checkpoint, it is unknown which segments Kafka has compacted.
@@ -54,6 +54,16 @@ func (p *Plan) BoundaryAfter(i int, end int64) Boundary {
 		return Synced
 	}
 	return Torn
+}
+
+// wideGapAfter reports whether segment i could not hold the offsets up to the next segment, which explains a gap between them.
+// The neighbours of a removed segment are often that far apart in an old compacted log, so the summaries must not fill the gap.
+func (p *Plan) wideGapAfter(i int, end int64) bool {
+	if !tooWide(p.Segments[i].Base, p.Segments[i+1].Base) {
+		return false
+	}
+	_, filled := p.summarizedAfter(i, end)
+	return !filled || p.summariesOutdated()
 }
 
 // tooWide reports whether the offsets [base, next) exceed the 32-bit relative offsets of one segment.
