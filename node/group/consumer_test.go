@@ -120,6 +120,25 @@ func TestEachRevocationGetsTheWholeRebalanceTimeout(t *testing.T) {
 	}
 }
 
+func TestOnlyANewSubscriptionAddsToAPendingRevocation(t *testing.T) {
+	revoking := func() *host {
+		h := consumerHost(t)
+		h.Beat(grouptest.BeatOf("a", 0))
+		h.Beat(grouptest.BeatOf("b", 0))
+		h.expectBeat(grouptest.BeatOf("a", 2, 0, 1, 2, 3), "2 [0 1]")
+		return h
+	}
+	unsubscribed := grouptest.BeatOf("a", 2, 0, 1, 2, 3)
+	unsubscribed.SubscribedTopicNames = []string{}
+	revoking().expectBeat(unsubscribed, "2")
+
+	h := revoking()
+	h.Publish(&meta.RemoveTopicRecord{TopicID: grouptest.TopicT})
+	h.expectBeat(grouptest.BeatOf("a", 2, 0, 1, 2, 3), "2 [0 1]")
+	h.expectBeat(grouptest.BeatOf("a", 2, 0, 1), "2")
+	h.expectBeat(grouptest.BeatOf("a", 2), "4")
+}
+
 func TestGroupConfigsApply(t *testing.T) {
 	h := consumerHost(t)
 	for name, value := range map[string]string{"consumer.session.timeout.ms": "55000", "consumer.assignment.interval.ms": "2000"} {

@@ -137,7 +137,8 @@ func (c *Change[M, K]) Reconcile(id string, m Progress[K], r Rules[K]) Progress[
 		// The member must finish a pending revocation first, even if a newer target assigns the partition to it again.
 		// Such a partition stays in Revoking. It is not in Assigned, so it would otherwise count as free, and yet another
 		// target could give it to a second member while this one still reads it.
-		keep, lose := m.Assigned.Split(r.Wanted)
+		// As in Kafka, only a new subscription adds to the revocation. A topic that is deleted meanwhile goes in the next step.
+		keep, lose := m.Assigned.Split(func(k K) bool { return !r.Resubscribed || r.Wanted(k) })
 		return Progress[K]{m.Epoch, m.Epoch, Unrevoked, keep, m.Revoking.With(lose)}
 	}
 
