@@ -195,3 +195,15 @@ func TestKafkaMayCompactALogThatHasSummaries(t *testing.T) {
 	cfg.Compact = true
 	m.load(cfg, func(_ *task.T, l *Log) { check(l.Err()) })
 }
+
+// The segments that are left have their old sizes, so they match the summaries.
+func TestKafkaMayRemoveOnlyWholeSegments(t *testing.T) {
+	m := newMachine(t, 1)
+	cfg := writePlain(m, true)
+	m.removeSegment(10, segmentSuffixes...)
+	m.d.WriteFile(lossDir+"/"+checkpoint.CleanerOffsetFile, checkpoint.EncodeOffsets([]checkpoint.Offset{{Topic: "a", Offset: 20}}))
+	cfg.Compact = true
+	for range 2 { // the first start claims the folder
+		m.load(cfg, func(_ *task.T, l *Log) { check(l.Err()) })
+	}
+}

@@ -187,7 +187,9 @@ func TestWhichGapsAreDamage(t *testing.T) {
 		{"the same on a sole replica", all(compact, sole, traces(Traces{Claimed: true})), Gap{After: 1, End: 15}, "[]"},
 		{"Kafka may have run since", all(compact, traces(Traces{Summaries: true})), Gap{After: 1, End: 15}, "[]"},
 		{"no other software has run", all(compact, traces(Traces{Summaries: true, Claimed: true})), Gap{After: 1, End: 15}, "[15]"},
-		{"the summaries list a segment", all(compact, sole, removed), Gap{End: 10}, "[10]"},
+		{"the summaries list a segment", all(compact, sole, removed, func(e *Evidence) { e.Traces.Claimed = true }), Gap{End: 10}, "[10]"},
+		{"Kafka's cleaner may have removed it", all(compact, removed), Gap{End: 10}, "[]"},
+		{"no cleaner has reached it", all(compact, sole, removed, func(e *Evidence) { e.Cleaned = 10 }), Gap{End: 10}, "[10]"},
 		{"indexes are left", all(compact, sole, removed, traces(Traces{}), func(e *Evidence) { e.Orphans = []int64{10} }), Gap{End: 10}, "[10]"},
 	} {
 		e := crashed()

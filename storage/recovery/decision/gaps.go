@@ -63,7 +63,7 @@ func (p *Plan) wideGapAfter(i int, end int64) bool {
 		return false
 	}
 	_, filled := p.summarizedAfter(i, end)
-	return !filled || p.summariesOutdated()
+	return !filled || p.summariesOutdated(i)
 }
 
 // tooWide reports whether the offsets [base, next) exceed the 32-bit relative offsets of one segment.
@@ -85,7 +85,7 @@ func (p *Plan) MissingIn(g Gap) (bases []int64, dense bool) {
 			bases = append(bases, base)
 		}
 	}
-	if summarized, _ := p.summarizedAfter(g.After, g.End); len(bases) > 0 || !p.summariesOutdated() {
+	if summarized, _ := p.summarizedAfter(g.After, g.End); len(bases) > 0 || !p.summariesOutdated(g.After) {
 		bases = append(bases, summarized...)
 	}
 	slices.Sort(bases)
@@ -128,9 +128,13 @@ func (p *Plan) summarizedAfter(i int, end int64) (bases []int64, all bool) {
 	return bases, ok && len(bases) > 0 && m.Epoch == p.Epochs.EpochFor(next-1)
 }
 
-// summariesOutdated reports whether any durable segment differs from its summary or has none. In that case
-// Kafka may have run on the log, and its cleaner may have removed segments that the summaries still list.
-func (p *Plan) summariesOutdated() bool {
+// summariesOutdated reports whether Kafka's cleaner may have removed segments that the summaries still list after the given one.
+// That is possible if any durable segment differs from its summary or has none. The cleaner may also have kept all of some segments
+// and nothing of the others. Then only its offset shows it, in a folder without the claim that precedes Seedlog's compactions.
+func (p *Plan) summariesOutdated(after int) bool {
+	if !p.Traces.Claimed && p.Segments[after+1].Base <= p.Cleaned {
+		return true
+	}
 	for i, s := range p.Segments {
 		if _, ok := p.SummaryOfSize(i); !ok && p.Durable(i) && s.Bytes > 0 {
 			return true
