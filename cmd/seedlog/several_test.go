@@ -37,6 +37,18 @@ func TestCommandsTakeSeveralNamesOrExpressions(t *testing.T) {
 	s.prints("topic list -i", "__consumer_offsets\n_schemas\n")
 }
 
+// The client repeats a request whose response is lost, and then finds nothing to delete.
+func TestAMatchThatIsGoneCountsAsDeleted(t *testing.T) {
+	t.Parallel()
+	c := seedlogtest.Start(t)
+	s := shell{t, c.Brokers()[0]}
+	s.runAll("topic create log-a", "group seek app-1 --topic log-a --to end")
+	c.DropResponses(seedlogtest.Requests{API: "DeleteGroups", Count: 1})
+	s.prints("group delete --regex app-. --yes", "Deleted group app-1.\n")
+	c.DropResponses(seedlogtest.Requests{API: "DeleteTopics", Count: 1})
+	s.prints("topic delete --regex log-. --yes", "Deleted topic log-a.\n")
+}
+
 func TestATopicNamesItsReadersAndAGroupCopiesAnother(t *testing.T) {
 	t.Parallel()
 	s := shell{t, seedlogtest.Start(t).Brokers()[0]}

@@ -180,7 +180,9 @@ func deleteCommand() *cobra.Command {
 				}
 				for _, group := range names {
 					what, failure := deleteOne(ctx, cl, group, selected)
-					if failure != nil {
+					// A listed group is gone in the response to a retry, or if somebody else was faster.
+					gone := patterns.Enabled && selected == nil && errors.Is(failure, kerr.GroupIDNotFound)
+					if failure != nil && !gone {
 						err = errors.Join(err, fmt.Errorf("group %s: %w", cell(group), failure))
 						continue
 					}

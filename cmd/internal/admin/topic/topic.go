@@ -181,5 +181,8 @@ func (f *deleteFlags) deleteOne(ctx context.Context, cl *kgo.Client, name string
 		return cmp.Or(err, topics.Error())
 	}
 	r, err := kadm.NewClient(cl).DeleteTopic(ctx, name)
+	if f.patterns.Enabled && errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return nil // the topic was listed, so this is the response to a retry, or somebody else was faster
+	}
 	return cli.Detailed(err, r.ErrMessage)
 }
