@@ -63,7 +63,7 @@ func TestMirrorPromotionLetsAGroupContinue(t *testing.T) {
 	}
 	to.expect(1, "", "mirror create -t orders --source old", "TOPIC_ALREADY_EXISTS")
 	to.awaitMirrors("--partitions", "orders 0 1 copying 2 10 10 0 0")
-	to.expect(1, "x\n", "produce orders", "POLICY_VIOLATION")
+	to.expect(1, "x\n", "produce orders", "POLICY_VIOLATION: Request parameters do not satisfy the configured policy. A mirror is read-only")
 	to.expect(1, "", "mirror promote orders absent", "nothing was promoted")
 
 	to.prints("mirror pause orders", "Paused mirror orders.\n")

@@ -240,16 +240,19 @@ func (p *producer) sendAll(ctx context.Context, in *input, topic string) error {
 			if err == nil {
 				p.noteAcknowledged(r)
 			} else if !p.stopped.Swap(true) {
-				p.failed <- in.at(number, blameBatch(err))
+				p.failed <- in.at(number, explainRefusal(r.Topic, err))
 			}
 		})
 	}
 }
 
-// blameBatch adds a hint to the errors with which a broker refuses a whole batch because of one record.
-func blameBatch(err error) error {
-	if errors.Is(err, kerr.InvalidTimestamp) || errors.Is(err, kerr.InvalidRecord) {
+// explainRefusal adds a hint to the errors whose usual text misleads. The client library drops the broker's own message.
+func explainRefusal(topic string, err error) error {
+	switch {
+	case errors.Is(err, kerr.InvalidTimestamp), errors.Is(err, kerr.InvalidRecord):
 		return fmt.Errorf("this record or a later one in its batch is refused: %w", err)
+	case errors.Is(err, kerr.PolicyViolation):
+		return fmt.Errorf("%w A mirror is read-only until it is promoted; `%s` shows whether this topic is one", err, cli.Remedy("mirror status", topic))
 	}
 	return err
 }
