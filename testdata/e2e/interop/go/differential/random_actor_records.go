@@ -184,7 +184,10 @@ func (a *actor) learnProduce(version int16, key producerPartition, b producedBat
 	}
 }
 
-const belowLogStart = "an offset is below the log start"
+const (
+	belowLogStart = "an offset is below the log start"
+	noTimestamp   = "the largest timestamp is that of a record without one"
+)
 
 func (a *actor) listOffsets(req *kmsg.ListOffsetsRequest) outcome {
 	resp := a.send(req)
@@ -192,13 +195,28 @@ func (a *actor) listOffsets(req *kmsg.ListOffsetsRequest) outcome {
 	if r, ok := resp.(*kmsg.ListOffsetsResponse); ok {
 		for _, t := range r.Topics {
 			for _, p := range t.Partitions {
-				if p.ErrorCode == 0 && p.Offset >= 0 && p.Offset < number(a.logOffset("start", variableName(t.Topic), fmt.Sprint(p.Partition))) {
+				switch {
+				case p.ErrorCode != 0 || p.Offset < 0:
+				case p.Offset < number(a.logOffset("start", variableName(t.Topic), fmt.Sprint(p.Partition))):
 					situation = belowLogStart
+				case situation == "" && p.Timestamp == -1 && asksForLargestTimestamp(req, t.Topic, p.Partition):
+					situation = noTimestamp
 				}
 			}
 		}
 	}
 	return outcome{situation, a.flatten(resp)}
+}
+
+func asksForLargestTimestamp(req *kmsg.ListOffsetsRequest, topic string, partition int32) bool {
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			if t.Topic == topic && p.Partition == partition && p.Timestamp == -3 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // nextMillisecond makes sure that the append times of two steps differ on both brokers. A tie on one of them would

@@ -12,6 +12,8 @@ var randomAllowed = []allowance{
 	{"EndTxn v*Commit:true (CompleteCommit, epoch -1)", "ErrorCode: seedlog=NONE kafka=*PRODUCER*", provenCommit},
 	{"ListOffsets v*Timestamp:-3* (" + belowLogStart + ")", "Topics[*].Offset|Timestamp: *", deletedLargestTimestamp},
 	{"ListOffsets v*Timestamp:-3* (" + belowLogStart + ")", "Topics[*].LeaderEpoch: seedlog=-1 kafka=0", deletedLargestTimestamp},
+	{"ListOffsets v*Timestamp:-3* (" + noTimestamp + ")", "Topics[*].Offset|LeaderEpoch: seedlog=-1 kafka=*",
+		"If no record has a timestamp, none has the largest. Kafka takes -1 for a timestamp, and returns the first record."},
 	{"ListOffsets v*IsolationLevel:1*Timestamp:-1* (" + belowLogStart + ")", "Topics[*].Offset: *", stableBelowStart},
 	{"Fetch v* (" + belowLogStart + ")", "Topics[*].LastStableOffset: *", stableBelowStart},
 }
