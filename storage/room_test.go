@@ -82,6 +82,22 @@ func TestCompactionMakesRoomOnAFullDisk(t *testing.T) {
 	})
 }
 
+// An operator turns compaction on because the disk is full.
+func TestCompactionOnAFullDiskClaimsTheFolder(t *testing.T) {
+	onSmallDisk(t, Config{}, func(tk *task.T, m *machine, d *Dir, _ *Log) {
+		l := must(d.Create(tk, "b", [16]byte{2}, 0, Config{SegmentBytes: 1 << 20}))
+		for !d.Full() {
+			_, err := l.Append(tk, 0, logtest.KeyedBatch(1, nil, "k="+strings.Repeat("v", 10_000)), Client)
+			ensure(err == nil || errors.Is(err, ErrFull), "append: %v", err)
+		}
+		l.SetHighWatermark(l.LogEndOffset())
+		l.SetConfig(Config{SegmentBytes: 1 << 20, Compact: true})
+		check(tryCompact(tk, l, nil))
+		_, claimed := m.d.ReadFile(l.Path() + "/" + layout.ClaimFile)
+		expect("the folder is claimed", claimed, true)
+	})
+}
+
 func TestMovedReplicaLeavesSpaceForProducers(t *testing.T) {
 	onSmallDisk(t, Config{}, func(tk *task.T, m *machine, d *Dir, l *Log) {
 		future := must(d.CreateFuture(tk, "b", [16]byte{2}, 0, Config{}))

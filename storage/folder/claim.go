@@ -9,14 +9,15 @@ import (
 
 // Claim creates [layout.ClaimFile], unless the folder has it. Recovery then takes every gap between segments for
 // a loss, except those that the summaries record. So Claim does nothing while the summaries are incomplete for lack of
-// space. It does not sync the folder: compaction does so before it replaces a segment.
+// space. Otherwise it needs no disk block, so a full directory does not stop it. It does not sync the folder: compaction does
+// so before it replaces a segment.
 func (f *Folder) Claim(t *task.T) error {
 	if f.claimed {
 		return nil
 	}
 	f.summarizing.Enter(t)
 	defer f.summarizing.Leave(t)
-	if f.Summaries.owed || f.Space().Full() {
+	if f.Summaries.owed {
 		return nil
 	}
 
