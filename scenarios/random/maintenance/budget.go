@@ -61,13 +61,14 @@ type stopwatch struct {
 	*day
 	changes  changeWindow
 	holds    holdWindows
+	stopping stoppingNodes
 	stale    staleConnections
 	metadata *ledger.Metadata
 }
 
 // newStopwatch must be called before the run creates its nodes.
 func newStopwatch(d *day, l *ledger.Ledger) *stopwatch {
-	w := &stopwatch{day: d, stale: newStaleConnections(), metadata: l.Metadata}
+	w := &stopwatch{day: d, stopping: stoppingNodes{}, stale: newStaleConnections(), metadata: l.Metadata}
 	l.OnMetadata(func(v *ledger.Version) {
 		w.holds.committed(v.Delta)
 		// An election ends its hold's window here, but the leader holds writes until it has applied the change.
@@ -85,6 +86,7 @@ func newStopwatch(d *day, l *ledger.Ledger) *stopwatch {
 		state, ok := e.(event.NodeState)
 		if ok {
 			w.stale.stageAt[s.Addr()] = w.now()
+			w.stopping[s.ID] = state.Stage == "stopping"
 		}
 		if ok && state.Stage == "stopping" {
 			w.changes.open(w.now())
@@ -98,7 +100,7 @@ func (d *day) now() time.Duration { return time.Duration(d.r.World.Now()) }
 // check fails the run if an operation that began at the given time and ends now has exceeded its budget.
 func (w *stopwatch) check(client string, op operation, began time.Duration) {
 	allowed := op.budget
-	if op == leaderWrite && (w.holds.mayHold(began) || replacesLeader(w.metadata.Latest().Image)) {
+	if image := w.metadata.Latest().Image; op == leaderWrite && (w.holds.mayHold(began) || replacesLeader(image) || w.stopping.lead(image)) {
 		allowed = write.budget
 	}
 	when := "in a steady cluster"

@@ -123,6 +123,20 @@ func replacesLeader(image *meta.Image) bool {
 	return false
 }
 
+// stoppingNodes has, by node ID, whether the node is in a clean stop.
+type stoppingNodes map[int32]bool
+
+// lead reports whether a stopping node still leads a partition. It holds writes from the beginning of its stop, which can outlast
+// the change's window if the quorum must first elect a leader.
+func (s stoppingNodes) lead(image *meta.Image) bool {
+	for topic := range image.Topics() {
+		if slices.ContainsFunc(topic.Partitions, func(p *meta.Partition) bool { return s[p.Leader] }) {
+			return true
+		}
+	}
+	return false
+}
+
 // mayHold reports whether a leader may have held a write that began at the given time.
 func (h holdWindows) mayHold(began time.Duration) bool {
 	return slices.ContainsFunc(h, func(x *hold) bool { return x.readAt != 0 && began < x.readAt+holdMax })

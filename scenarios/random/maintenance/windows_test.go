@@ -42,15 +42,29 @@ func TestAHoldWithoutAnElectionLastsTenSeconds(t *testing.T) {
 	}
 }
 
+func imageWith(t *testing.T, p *meta.Partition) *meta.Image {
+	t.Helper()
+	id := meta.UUID{1}
+	image, _, err := meta.Empty().Apply([]meta.Record{{Body: &meta.TopicRecord{Name: "events", TopicID: id}}, {Body: p.Record(id, 0)}}, 1, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return image
+}
+
+func TestOnlyTheStopOfALeaderMayHoldWrites(t *testing.T) {
+	image := imageWith(t, &meta.Partition{Replicas: []int32{1, 2}, ISR: []int32{1, 2}, Leader: 1})
+	for node, want := range map[int32]bool{1: true, 2: false} {
+		if got := (stoppingNodes{node: true}).lead(image); got != want {
+			t.Errorf("while node %d stops, leader 1 may hold writes: %t, want %t", node, got, want)
+		}
+	}
+}
+
 func TestOnlyAReassignmentThatRemovesTheLeaderMayHoldWrites(t *testing.T) {
 	for removed, want := range map[int32]bool{1: true, 2: false} {
-		id := meta.UUID{1}
 		p := &meta.Partition{Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2}, Leader: 1, AddingReplicas: []int32{3}, RemovingReplicas: []int32{removed}}
-		image, _, err := meta.Empty().Apply([]meta.Record{{Body: &meta.TopicRecord{Name: "events", TopicID: id}}, {Body: p.Record(id, 0)}}, 1, 1)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got := replacesLeader(image); got != want {
+		if got := replacesLeader(imageWith(t, p)); got != want {
 			t.Errorf("while replica %d is being removed, leader 1 may hold writes: %t, want %t", removed, got, want)
 		}
 	}
