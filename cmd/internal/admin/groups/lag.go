@@ -202,20 +202,21 @@ func addTimeLag(ctx context.Context, f *cli.ClientFlags, admin *kgo.Client, part
 	defer cl.Close()
 	limited, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
+	now := time.Now()
 	for len(waiting) > 0 && limited.Err() == nil {
 		done := map[string][]int32{}
 		poll, cancel := context.WithTimeout(limited, probeAfter)
 		fetches := cl.PollFetches(poll)
 		cancel()
 		fetches.EachRecord(func(r *kgo.Record) {
-			if k := (topicPartition{r.Topic, r.Partition}); waiting[k] != nil && waiting[k].setTimeLag(r) {
+			if k := (topicPartition{r.Topic, r.Partition}); waiting[k] != nil && waiting[k].setTimeLag(r, now) {
 				delete(waiting, k)
 				done[r.Topic] = append(done[r.Topic], r.Partition)
 			}
 		})
 		cl.PauseFetchPartitions(done)
 		if fetches.NumRecords() == 0 {
-			probeTimeLags(limited, admin, cl, waiting)
+			probeTimeLags(limited, admin, cl, waiting, now)
 		}
 	}
 	return ctx.Err()
@@ -223,7 +224,7 @@ func addTimeLag(ctx context.Context, f *cli.ClientFlags, admin *kgo.Client, part
 
 // probeTimeLags finds the waiting partitions that have no unread record, and removes them. A partition can end in an empty batch,
 // which the consumer does not deliver. It returns early once the consumer has records. After an error, the next call tries again.
-func probeTimeLags(ctx context.Context, admin, consumer *kgo.Client, waiting map[topicPartition]*Progress) {
+func probeTimeLags(ctx context.Context, admin, consumer *kgo.Client, waiting map[topicPartition]*Progress, now time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, probeWait)
 	defer cancel()
 	var names kadm.TopicsSet
@@ -239,7 +240,7 @@ func probeTimeLags(ctx context.Context, admin, consumer *kgo.Client, waiting map
 		if ctx.Err() != nil || consumer.BufferedFetchRecords() > 0 {
 			return
 		}
-		p.fetchTimeLag(ctx, admin, topics[k.topic], 0)
+		p.fetchTimeLag(ctx, admin, topics[k.topic], 0, now)
 		if p.TimeLagMs != nil {
 			delete(waiting, k)
 		}
@@ -247,7 +248,7 @@ func probeTimeLags(ctx context.Context, admin, consumer *kgo.Client, waiting map
 }
 
 // fetchTimeLag moves p.unread past markers and empty batches, and sets p.TimeLagMs if the leader answers that far.
-func (p *Progress) fetchTimeLag(ctx context.Context, cl *kgo.Client, topic kadm.TopicDetail, maxWait time.Duration) {
+func (p *Progress) fetchTimeLag(ctx context.Context, cl *kgo.Client, topic kadm.TopicDetail, maxWait time.Duration, now time.Time) {
 	decompressor := cli.HeaderLimiter{Decompressor: cl.OptValue(kgo.WithDecompressor).(kgo.Decompressor)}
 	for p.unread < *p.End {
 		raw, resume, err := cli.Fetch{Topic: topic, Partition: p.Partition, Offset: p.unread, MaxBytes: 16 << 10, MaxWait: maxWait}.Send(ctx, cl)
@@ -260,7 +261,7 @@ func (p *Progress) fetchTimeLag(ctx context.Context, cl *kgo.Client, topic kadm.
 		opts := kgo.ProcessFetchPartitionOpts{Topic: p.Topic, Partition: p.Partition, Offset: p.unread}
 		fetched, next := kgo.ProcessFetchPartition(opts, raw, decompressor, nil)
 		if len(fetched.Records) > 0 {
-			p.setTimeLag(fetched.Records[0])
+			p.setTimeLag(fetched.Records[0], now)
 			return
 		}
 		next = max(next, resume)
@@ -309,11 +310,12 @@ func FetchTimeLags(ctx context.Context, cl *kgo.Client, partitions []*Progress) 
 		return
 	}
 
+	now := time.Now() // one reading for all, or a later fetch would make its record look older
 	inParallel(len(distinct), fetchersMax, func(i int) {
 		p := distinct[i]
 		same := sharers[position{topicPartition{p.Topic, p.Partition}, p.unread}] // before the fetch moves p.unread
 		if ctx.Err() == nil {
-			p.fetchTimeLag(ctx, cl, topics[p.Topic], tieredWait)
+			p.fetchTimeLag(ctx, cl, topics[p.Topic], tieredWait, now)
 		}
 		for _, other := range same {
 			other.TimeLagMs = p.TimeLagMs
@@ -324,14 +326,14 @@ func FetchTimeLags(ctx context.Context, cl *kgo.Client, partitions []*Progress) 
 // setTimeLag sets p.TimeLagMs to the age of the unread record r. It returns false if r is a transaction marker
 // and the next record must be tried. A marker at the log end gives a lag of 0, because a consumer that has
 // read all data often commits the offset of that marker rather than the log end.
-func (p *Progress) setTimeLag(r *kgo.Record) bool {
+func (p *Progress) setTimeLag(r *kgo.Record, now time.Time) bool {
 	switch {
 	case r.Attrs.IsControl() && r.Offset+1 < *p.End:
 		return false
 	case r.Attrs.IsControl():
 		p.TimeLagMs = new(int64)
 	case r.Timestamp.UnixMilli() >= 0:
-		p.TimeLagMs = new(max(time.Since(r.Timestamp).Milliseconds(), 0))
+		p.TimeLagMs = new(max(now.Sub(r.Timestamp).Milliseconds(), 0))
 	}
 	return true
 }
