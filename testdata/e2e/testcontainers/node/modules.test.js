@@ -4,7 +4,6 @@ const assert = require("node:assert/strict");
 const fs = require("node:fs");
 const { test } = require("node:test");
 const { KafkaContainer } = require("@testcontainers/kafka");
-const { Wait } = require("testcontainers");
 const { Kafka, Partitioners, logLevel } = require("kafkajs");
 
 /**
@@ -12,9 +11,11 @@ const { Kafka, Partitioners, logLevel } = require("kafkajs");
  * @param {KafkaContainer} container
  * @param {number} port
  * @param {Partial<import("kafkajs").KafkaConfig>} [settings]
+ * @param {string[]} [wait] a command that runs in the container before the client connects
  */
-async function writesTo(container, port, settings) {
+async function writesTo(container, port, settings, wait) {
   const started = await container.withEnvironment({ KAFKA_CREATE_TOPICS: "orders:3:1" }).start();
+  if (wait) await started.exec(wait);
   const brokers = [`${started.getHost()}:${started.getMappedPort(port)}`];
   const kafka = new Kafka({ brokers, logLevel: logLevel.NOTHING, ...settings });
   const producer = kafka.producer({
@@ -36,10 +37,10 @@ test("with ZooKeeper", () => writesTo(new KafkaContainer("seedlog-test:0.11.0"),
 
 test("with KRaft", () => writesTo(new KafkaContainer("seedlog-test:8.0.0"), 9093));
 
-// By default, this version of the module does not wait for the broker, and leaves that to the client's retries.
-test("with the health check", () => {
-  const container = new KafkaContainer("seedlog-test:0.11.0").withWaitStrategy(Wait.forHealthCheck());
-  return writesTo(container, 9093, { retry: { retries: 0 } });
+// This version of the module does not wait for the broker, and leaves that to the client's retries.
+test("with the manual's wait", () => {
+  const wait = ["sh", "-c", "until test -S /tmp/seedlog-testcontainer.sock; do sleep 0.1; done"];
+  return writesTo(new KafkaContainer("seedlog-test:0.11.0"), 9093, { retry: { retries: 0 } }, wait);
 });
 
 test("with TLS and a SCRAM user", () => {
