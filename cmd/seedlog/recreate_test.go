@@ -65,7 +65,9 @@ func TestRecreatedTopicsLeaveNothing(t *testing.T) {
 			return
 		}
 	}
-	t.Errorf("left behind: %q", left)
+	// A topic that still exists points to the controller or to a repeated request, and not to a leak in a broker.
+	listed, _ := d.run("", "topic", "list")
+	t.Errorf("left behind: %q; the cluster's topics: %q", left, listed)
 }
 
 // recreator repeatedly creates and deletes a topic.
