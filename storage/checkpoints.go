@@ -22,7 +22,7 @@ type Checkpoints struct {
 
 	// These two fields are constant once the directory is open.
 	pointsLost bool // the recovery point checkpoint was missing or had no entries
-	startsLost bool // the log start offset checkpoint was missing or damaged
+	startsLost bool // the log start offset checkpoint was missing, damaged or empty
 
 	startsDirty task.Bool  // true if a log was emptied and now starts above its checkpointed start offset
 	calls       task.Int64 // numbers the calls of writeOffsets
@@ -104,11 +104,10 @@ func (c *Checkpoints) readOffsets(t *task.T, file string) (map[string]int64, err
 }
 
 // readCheckpoint reads a checkpoint file into a map keyed by log name. The boolean result is true if the file
-// is missing or damaged. Package recovery then infers the offsets from each log's files.
+// is missing, damaged or empty. Package recovery then infers the offsets from each log's files.
 func (c *Checkpoints) readCheckpoint(t *task.T, file string) (offsets map[string]int64, lost bool, err error) {
 	list, err := checkpoint.ReadOffsets(t, c.dir.env.Disk, c.dir.path+"/"+file)
-	lost = errors.Is(err, disk.ErrNotExist) || errors.Is(err, checkpoint.ErrDamaged)
-	if err != nil && !lost {
+	if err != nil && !errors.Is(err, disk.ErrNotExist) && !errors.Is(err, checkpoint.ErrDamaged) {
 		return nil, false, err
 	}
 	out := make(map[string]int64, len(list))
@@ -117,7 +116,7 @@ func (c *Checkpoints) readCheckpoint(t *task.T, file string) (offsets map[string
 		out[name] = o.Offset
 		c.markStale(name)
 	}
-	return out, lost, nil
+	return out, list == nil, nil
 }
 
 // WriteRecoveryPoints writes the recovery points of all logs.

@@ -49,14 +49,32 @@ func TestAnAcceptedLossIsNoDamageAfterACrash(t *testing.T) {
 
 func TestACleanStopCountsOnlyWithItsRecoveryPoints(t *testing.T) {
 	const file = lossDir + "/recovery-point-offset-checkpoint"
-	for points, want := range map[string]int64{"0\n1\na 0 2\n": 1, "0\n1\na 0 1\n": -1, "": -1} {
+	for points, want := range map[string]int64{"0\n1\na 0 2\n": 1, "0\n1\na 0 1\n": -1, "": -1, "missing": -1} {
 		m := withOldFolder(t, Config{}, func(t *task.T, l *Log) { sealKeyed(t, l, "a=1", "b=1") }, func(*task.T, *Log) {})
 		m.d.WriteFile(file, []byte(points))
-		if points == "" {
+		if points == "missing" {
 			m.d.RemoveFile(file)
 		}
 		m.load(Config{}, func(_ *task.T, l *Log) { expect("the epoch with "+points, l.Dir().PreviousBrokerEpoch(), want) })
 	}
+}
+
+// The leader epochs keep the record below the log start, so only the checkpoint could show that offset 0 was not deleted.
+func TestAnEmptiedCheckpointDoesNotClaimADeletedRecord(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(t *task.T, env Env) {
+		l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{}))
+		sealKeyed(t, l, "a=1")
+		sealKeyed(t, l, "b=1")
+		must(l.Cleanup().DeleteRecords(t, 1))
+		check(l.Dir().CloseClean(t, 1))
+	})
+
+	m.d.WriteFile(lossDir+"/log-start-offset-checkpoint", nil)
+	m.load(Config{}, func(_ *task.T, l *Log) {
+		check(l.Err())
+		expect("log start", l.LogStartOffset(), int64(1))
+	})
 }
 
 func TestACleanStopDoesNotHideALostTail(t *testing.T) {

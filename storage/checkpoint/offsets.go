@@ -74,7 +74,8 @@ func ParseOffsets(b []byte) ([]Offset, error) {
 	return offsets, nil
 }
 
-// ReadOffsets reads a checkpoint file, or returns disk.ErrNotExist.
+// ReadOffsets reads a checkpoint file, or returns disk.ErrNotExist. The list is nil after an error, and for a file of
+// zero bytes, which says nothing about any log. A checkpoint without entries gives a list that is empty but not nil.
 func ReadOffsets(t *task.T, d disk.Disk, name string) ([]Offset, error) {
 	return parseFile(t, d, name, maxListBytes, ParseOffsets)
 }
