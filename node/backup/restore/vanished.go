@@ -5,6 +5,7 @@ package restore
 
 import (
 	"cmp"
+	"strings"
 
 	"seedlog/clock/task"
 	"seedlog/node/backup/catalog"
@@ -26,7 +27,7 @@ func (b *recordBackup) findVanished(t *task.T, c *cluster, logs *remoteLogs, ver
 		cut = cmp.Or(found.Newest, cut)
 	}
 
-	entries := c.entriesInCut(cut)
+	entries := c.entriesInCut(cut, verifies)
 	for _, p := range c.tieredPartitions() {
 		var had salvage.Range
 		if entry := entries[p.topic]; entry != nil && int(p.index) < len(entry.Partitions) {
@@ -48,11 +49,14 @@ func (b *recordBackup) findVanished(t *task.T, c *cluster, logs *remoteLogs, ver
 	return nil
 }
 
-// entriesInCut returns the entries whose log starts belong to the catalog's cut. If only some topics may enable the
-// backup, the entries of the others may be from long before, and their tiered records have rightly expired.
-func (c *cluster) entriesInCut(cut *catalog.Catalog) map[*topic]*catalog.Topic {
-	defaults := c.image.Config(meta.BrokerResource, "").Map()
-	all := !bucket.TopicOptsIn(c.image) || defaults[config.BackupRecords] == "true"
+// entriesInCut returns the entries whose log starts belong to the catalog's cut. If only some topics enable the
+// backup, the entries of the others are from long before, and their tiered records have rightly expired.
+//
+// The bucket does not show whether the brokers' files enable it for all topics. A restore assumes that they do, because
+// it must not hide a loss. A verification assumes the opposite, because it would otherwise fail forever.
+func (c *cluster) entriesInCut(cut *catalog.Catalog, verifies bool) map[*topic]*catalog.Topic {
+	enabled, known := c.image.Config(meta.BrokerResource, "").Get(config.BackupRecords)
+	all := !bucket.TopicOptsIn(c.image) || strings.EqualFold(strings.TrimSpace(enabled), "true") || (!known && !verifies)
 
 	entries := map[*topic]*catalog.Topic{}
 	for i, entry := range cut.Topics {
