@@ -9,8 +9,8 @@ import (
 
 // Claim creates [layout.ClaimFile], unless the folder has it. Recovery then takes every gap between segments for
 // a loss, except those that the summaries record. So Claim does nothing while the summaries are incomplete for lack of
-// space. Otherwise it needs no disk block, so a full directory does not stop it. It does not sync the folder: compaction does
-// so before it replaces a segment.
+// space. Otherwise it tries even in a full directory, because an empty file usually fits. It does not sync the folder: compaction
+// does so before it replaces a segment.
 func (f *Folder) Claim(t *task.T) error {
 	if f.claimed {
 		return nil
@@ -21,13 +21,11 @@ func (f *Folder) Claim(t *task.T) error {
 		return nil
 	}
 
-	noRoom, err := f.Space().WriteOptional(t, func(d disk.Disk) error {
-		// The claim vouches for the summaries, which an earlier process may have failed to sync.
-		if err := files.Renew(t, d, f.path+"/"+layout.SummariesFile); err != nil {
-			return err
-		}
-		return files.Touch(t, d, f.path+"/"+layout.ClaimFile)
-	})
+	// The claim vouches for the summaries, which an earlier process may have failed to sync.
+	if err := f.Summaries.renew(t); err != nil || f.Summaries.owed {
+		return err
+	}
+	noRoom, err := f.Space().WriteOptional(t, func(d disk.Disk) error { return files.Touch(t, d, f.path+"/"+layout.ClaimFile) })
 	f.claimed = err == nil && !noRoom
 	return err
 }

@@ -236,6 +236,11 @@ func appendSummaries(t *task.T, d disk.Disk, path string, b []byte) (size int64,
 func (sm *Summaries) Renew(t *task.T) error {
 	sm.gate.Enter(t)
 	defer sm.gate.Leave(t)
+	return sm.renew(t)
+}
+
+// renew is Renew for a caller that holds the gate.
+func (sm *Summaries) renew(t *task.T) error {
 	noRoom, err := sm.folder.Space().WriteOptional(t, func(d disk.Disk) error { return files.Renew(t, d, sm.folder.path+"/"+layout.SummariesFile) })
 	sm.owed = sm.owed || noRoom // the file's sync may have failed, so nothing may be appended to it
 	return err
