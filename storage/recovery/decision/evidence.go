@@ -29,7 +29,7 @@ type Evidence struct {
 	// Epochs is the log's leader epoch cache, which recovery corrects as it reads batches.
 	Epochs     *epoch.Cache
 	EpochsFile bool // the leader epoch checkpoint exists
-	EpochsLost bool // it is missing or damaged, so the epochs are to be rebuilt from all segments
+	EpochsLost bool // it is missing, empty or damaged, so the epochs are to be rebuilt from all segments
 
 	Traces       Traces
 	Eviction     Eviction

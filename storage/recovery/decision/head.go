@@ -79,13 +79,13 @@ func (p *Plan) lostAboveEviction() (base int64, lost bool) {
 	return base, p.HasPeers && evictionInForce && base < p.Segments[0].Base
 }
 
-// startsAboveCheckpoint reports whether a log without a leader epoch checkpoint must ask its peers about the
+// startsAboveCheckpoint reports whether a log that has lost its leader epochs must ask its peers about the
 // offsets between its checkpointed start and its first segment. The local files cannot show whether those
 // offsets are missing, because Kafka does not checkpoint a log start that equals a segment's base offset.
 func (p *Plan) startsAboveCheckpoint() bool {
 	first := p.Segments[0].Base
 	checkpointsShowGap := !p.StartsLost && p.RecoveryPoint > first && !tooWide(p.Start, first)
-	return !p.EpochsFile && p.HasPeers && checkpointsShowGap
+	return p.EpochsLost && p.HasPeers && checkpointsShowGap
 }
 
 // formerSegments returns the base offsets of missing segments in [from, to) whose indexes or summaries still
