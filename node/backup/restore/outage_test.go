@@ -223,25 +223,31 @@ func TestTieredRecordsThatVanishAfterTheCutAreLost(t *testing.T) {
 }
 
 // The topic "plain" enables its own backup. That of "orders" has either ended long ago, or the brokers' files enable it.
-func TestANewerCatalogShowsThatRecordsVanishedAfterTheCut(t *testing.T) {
-	optIn := &meta.ConfigRecord{ResourceType: meta.TopicResource, ResourceName: "plain", Name: "remote.storage.backup.records.enable", Value: new("true")}
-	for followed, want := range map[bool]string{true: "[{orders 0 5 20}]", false: "[]"} {
-		w := newWorld(t, 1, optIn).backUp()
-		startAt := func(offset int64) {
-			w.editCatalog(func(c *catalog.Catalog) {
-				c.CutMs = 1
-				c.Topics[1].Partitions[0].Start = offset
-			})
-		}
-		startAt(5) // the store has only the offsets from 20 on
-		w.store.OnCall(func(_ string, _ simstore.Op, key string) {
-			if o, ok := remotelog.ParseKey(key); ok && o.Kind == remotelog.SegmentObject && followed {
-				startAt(20)
-			}
+func TestAnotherTopicsOptInHidesNoVanishedRecords(t *testing.T) {
+	const enable, lost, century = "remote.storage.backup.records.enable", "[{orders 0 5 20}]", 100 * 365 * 24 * time.Hour
+	optIn := &meta.ConfigRecord{ResourceType: meta.TopicResource, ResourceName: "plain", Name: enable, Value: new("true")}
+	for _, c := range []struct {
+		brokerDefault *string
+		keep          time.Duration
+		want          string
+	}{
+		{nil, 0, lost},
+		{nil, century, "[]"},
+		{new("TRUE"), century, lost},
+		{new("false"), 0, "[]"},
+	} {
+		w := newWorld(t, 1, optIn, &meta.ConfigRecord{ResourceType: meta.BrokerResource, Name: enable, Value: c.brokerDefault}).backUp()
+		w.editCatalog(func(x *catalog.Catalog) {
+			x.CutMs = 1
+			x.KeepMs = c.keep.Milliseconds()
+			x.Topics[1].Partitions[0].Start = 5 // the store has only the offsets from 20 on
 		})
 
-		if r, err := w.preview(); err != nil || fmt.Sprint(r.Lost) != want {
-			t.Errorf("followed=%v: %+v, %v", followed, r, err)
+		if r, err := w.preview(); err != nil || fmt.Sprint(r.Lost) != c.want {
+			t.Errorf("%+v: a dry run reports %+v, %v", c, r, err)
+		}
+		if r, err := w.preview(verify); err != nil || fmt.Sprint(r.Lost) != c.want {
+			t.Errorf("%+v: a verification reports %+v, %v", c, r, err)
 		}
 	}
 }

@@ -18,19 +18,16 @@ import (
 
 // findVanished adds to each tiered partition's losses the offsets that it had at that moment, but starts after.
 func (b *recordBackup) findVanished(t *task.T, c *cluster, logs *remoteLogs, verifies bool) error {
-	cut, newest := b.Catalog, b.Catalog
-	if (verifies || bucket.TopicOptsIn(c.image)) && len(c.tieredPartitions()) > 0 {
+	cut := b.Catalog
+	if verifies && len(c.tieredPartitions()) > 0 { // a verification judges the backup as it is by now
 		found, err := records.ReadCatalogs(t, logs.store)
 		if err != nil {
 			return err
 		}
-		newest = cmp.Or(found.Newest, newest)
-	}
-	if verifies { // a verification judges the backup as it is by now
-		cut = newest
+		cut = cmp.Or(found.Newest, cut)
 	}
 
-	entries := c.entriesInCut(cut, newest)
+	entries := c.entriesInCut(cut, t.UnixMilli())
 	for _, p := range c.tieredPartitions() {
 		var had salvage.Range
 		if entry := entries[p.topic]; entry != nil && int(p.index) < len(entry.Partitions) {
@@ -53,36 +50,23 @@ func (b *recordBackup) findVanished(t *task.T, c *cluster, logs *remoteLogs, ver
 }
 
 // entriesInCut returns the entries whose log starts belong to the catalog's cut. If only some topics may enable the
-// backup, the entries of the others may be from long before, and their tiered records have rightly expired. The bucket
-// does not have the brokers' files, which may enable it for all. But only an entry that the backup still follows gets
-// new log starts, so a newer catalog shows the case that matters: records were deleted after the cut.
-func (c *cluster) entriesInCut(cut, newest *catalog.Catalog) map[*topic]*catalog.Topic {
-	defaults := c.image.Config(meta.BrokerResource, "").Map()
-	all := !bucket.TopicOptsIn(c.image) || strings.EqualFold(strings.TrimSpace(defaults[config.BackupRecords]), "true")
-	later := map[meta.UUID][]catalog.Partition{}
-	for _, entry := range newest.Topics {
-		if entry.Current() {
-			later[entry.ID] = entry.Partitions
-		}
-	}
+// backup, the entries of the others may be from long before, and their tiered records have rightly expired.
+//
+// The bucket does not show whether the brokers' files enable the backup for all topics. That does not matter until the
+// cut is KeepMs old, because no record that was deleted after it can have left the store. From then on, the
+// restore assumes that they do, so that it hides no loss.
+func (c *cluster) entriesInCut(cut *catalog.Catalog, nowMs int64) map[*topic]*catalog.Topic {
+	enabled, known := c.image.Config(meta.BrokerResource, "").Get(config.BackupRecords)
+	mayHaveVanished := max(nowMs-cut.CutMs, 0) >= cut.KeepMs
+	all := !bucket.TopicOptsIn(c.image) || strings.EqualFold(strings.TrimSpace(enabled), "true") || (!known && mayHaveVanished)
 
 	entries := map[*topic]*catalog.Topic{}
 	for i, entry := range cut.Topics {
 		x := c.byID[entry.ID]
 		chosen := x != nil && x.backup != nil && x.backup.Version == entry.Version && entry.LostMs == 0
-		if chosen && cut.CutMs != 0 && (all || x.former[config.BackupRecords] != "" || startsLater(later[entry.ID], entry.Partitions)) {
+		if chosen && cut.CutMs != 0 && (all || x.former[config.BackupRecords] != "") {
 			entries[x] = &cut.Topics[i]
 		}
 	}
 	return entries
-}
-
-// startsLater reports whether any partition has a higher log start offset in after than in before.
-func startsLater(after, before []catalog.Partition) bool {
-	for i := range min(len(after), len(before)) {
-		if after[i].Start > before[i].Start {
-			return true
-		}
-	}
-	return false
 }
