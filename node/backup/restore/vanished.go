@@ -53,8 +53,8 @@ func (b *recordBackup) findVanished(t *task.T, c *cluster, logs *remoteLogs, ver
 // backup, the entries of the others may be from long before, and their tiered records have rightly expired.
 //
 // The bucket does not show whether the brokers' files enable the backup for all topics. That does not matter until the
-// cut is KeepMs old, because no record that was deleted after it can have left the store. From then on, the
-// restore assumes that they do, so that it hides no loss.
+// cut is KeepMs old, because no record that was deleted after it can have left the store, unless that setting
+// was lowered since. From then on, the restore assumes that they do, so that it hides no loss.
 func (c *cluster) entriesInCut(cut *catalog.Catalog, nowMs int64) map[*topic]*catalog.Topic {
 	enabled, known := c.image.Config(meta.BrokerResource, "").Get(config.BackupRecords)
 	mayHaveVanished := max(nowMs-cut.CutMs, 0) >= cut.KeepMs
