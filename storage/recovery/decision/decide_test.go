@@ -128,7 +128,8 @@ func TestDecide(t *testing.T) {
 
 		{"a removed first segment", noHead, 30, "start=0 point=25 damaged=[0,10)"},
 		{"the same with emptied leader epochs and no summaries",
-			all(noHead, func(e *Evidence) { e.Epochs, e.EpochsLost, e.Summaries = new(epoch.Cache), true, nil }), 30, "start=0 point=25 damaged=[0,10)"},
+			all(noHead, func(e *Evidence) { e.Epochs, e.EpochsLost = new(epoch.Cache), true }, func(e *Evidence) { e.Summaries = nil }),
+			30, "start=0 point=25 damaged=[0,10)"},
 		{"a removed segment before an empty one", all(emptied, func(e *Evidence) { e.Snapshots = []int64{20} }), 20, "start=0 point=0 damaged=[0,20)"},
 		{"an interrupted truncation of the whole log", emptied, 20, "start=0 point=0"},
 		{"a deleted first segment", all(noHead, func(e *Evidence) { e.LogStart, e.Epochs = 10, epochsFrom(9) }), 30, "start=10 point=25"},
