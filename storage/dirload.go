@@ -215,7 +215,10 @@ func (r *dirLoad) done(logs, segments int) {
 func (d *Dir) loadLog(t *task.T, l *Log, opts recovery.Log) error {
 	name := l.Name()
 	s := d.checkpoints.stored(name, d.clean)
-	s.Clean = s.Clean && !l.integrity.Unloaded()
+	if l.integrity.Unloaded() {
+		s.Clean = false
+		s.Cleaned = logView{l}.Snapshot().CleanerOffset // a repair has lowered it
+	}
 
 	got, err := l.load(t, s, opts)
 	if err == nil && s.Clean && got.End > s.RecoveryPoint { // after a clean shutdown the recovery point equals the log end, so this checkpoint is outdated

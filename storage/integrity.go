@@ -183,7 +183,7 @@ func (ig *Integrity) Reload(t *task.T) error {
 		return d.fault(t, err)
 	}
 	ig.mu.Lock()
-	l.cleanup.resetCleanerOffset() // the repair may have brought back records that compaction had removed
+	l.cleanup.resetCleanerOffset() // recovery may have truncated the log below it
 	ig.mu.Unlock()
 	if err := errors.Join(d.checkpoints.WriteHighWatermarks(t), d.checkpoints.WriteCleanerOffsets(t)); err != nil {
 		return err

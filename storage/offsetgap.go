@@ -55,7 +55,7 @@ func (w *writer) fillGap(t *task.T, leaderEpoch int32, to int64, cfg *Config) er
 	return nil
 }
 
-// Shortening is the note with which an offline repair asks for a gap after a log that has lost its last records. The note is
+// Shortening is the note with which a repair asks for a gap after a log that has lost its last records. The note is
 // the file layout.ShortenedFile, which holds the three numbers of a [Shortened] in decimal.
 type Shortening struct {
 	log          *Log
@@ -100,6 +100,13 @@ func ChooseGap(t *task.T, env Env, folder string, offsets int64) (shortened bool
 
 // Shortening returns the log's note, whether or not it exists.
 func (l *Log) Shortening() *Shortening { return &l.shortening }
+
+// note durably creates the note of an unloaded log. It keeps the content of an earlier one.
+func (s *Shortening) note(t *task.T) error {
+	f := &s.log.folder
+	earlier, _ := readShortened(t, f.Disk(), f.HeldPath())
+	return earlier.store(t, f.Disk(), f.HeldPath())
+}
 
 // Noted reports whether the note exists. It needs no I/O.
 func (s *Shortening) Noted() bool {

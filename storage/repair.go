@@ -124,6 +124,27 @@ func (v repairView) Uncompact(t *task.T, from int64) error {
 	return w.cleanup.invalidate(t, w, from)
 }
 
+// BeforePatch must finish before the patch is written. Once the damage is gone, no start would know of the repair.
+func (v repairView) BeforePatch(t *task.T, from int64, losesTail bool) error {
+	l := v.l
+	// A sole replica cannot fetch the lost records again, and readers may have seen their offsets.
+	if losesTail && l.integrity.sole.Is && !l.Dir().WasClean() {
+		if err := l.shortening.note(t); err != nil {
+			return l.failed(t, err)
+		}
+	}
+
+	// The patch may bring back records that compaction has removed.
+	l.mu.Lock()
+	cleaned := l.cleanup.progress.CleanerOffset
+	l.cleanup.progress.CleanerOffset = min(cleaned, from)
+	l.mu.Unlock()
+	if cleaned <= from {
+		return nil
+	}
+	return l.Dir().checkpoints.WriteCleanerOffsets(t)
+}
+
 func (v repairView) ForgetPositions() {
 	l := v.l
 	l.mu.Lock()

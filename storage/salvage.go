@@ -200,8 +200,7 @@ func (ig *Integrity) noteLostTail(t *task.T, seg *segment.Segment, recoveryPoint
 	if err != nil || !slices.ContainsFunc(lost, atEnd) {
 		return err
 	}
-	earlier, _ := readShortened(t, l.Dir().env.Disk, l.Path())
-	return earlier.store(t, l.Dir().env.Disk, l.Path())
+	return l.shortening.note(t)
 }
 
 // skipLostSegments gives up the offsets of a log that has lost all its segments, so that it continues at its recovery

@@ -229,7 +229,7 @@ func (a adoption) replace(t *task.T, s *segment.Segment, p *patch, unloaded bool
 	switch {
 	case err != nil:
 	case unloaded:
-		err = a.whileUnchanged(t, s, invalidations, func() error { return a.replaceUnloaded(t, s, []*patch{p}) })
+		err = a.whileUnchanged(t, s, invalidations, func() error { return a.patchUnloaded(t, s, []*patch{p}) })
 	default:
 		// Compaction resumes as soon as the log has no damage, so it may have advanced the cleaner offset during the
 		// copy. Lower that offset again, so that the copied records get compacted.

@@ -43,6 +43,8 @@ type patch struct {
 	peers  []Peer
 	// fits reports whether the segment can hold an offset. A hole reaches further if a wide gap follows the segment.
 	fits func(offset int64) bool
+	// segmentEnd is the offset at which the segment ends, or math.MaxInt64 if that is unknown.
+	segmentEnd int64
 	// deletedBelow is the offset below which records are deleted, and need not be restored.
 	deletedBelow int64
 	// compacted is set if the peers' batches take more bytes than the hole. That suggests that this replica had
@@ -70,7 +72,26 @@ type patch struct {
 }
 
 func newPatch(x *segment.Extent, h segment.Hole, deletedBelow int64, peers []Peer) *patch {
-	return &patch{Hole: h, epochs: x.Epochs, peers: peers, fits: x.Segment.Fits, deletedBelow: deletedBelow, anchor: x.Point, maxEpoch: math.MaxInt32}
+	return &patch{
+		Hole: h, epochs: x.Epochs, peers: peers, fits: x.Segment.Fits, segmentEnd: x.End, deletedBelow: deletedBelow, anchor: x.Point, maxEpoch: math.MaxInt32,
+	}
+}
+
+// losesTail reports whether the patch stops before the segment's end. Recovery then truncates the log after the patch.
+func (p *patch) losesTail() bool { return p.Open && p.To < p.segmentEnd }
+
+// planToSegmentEnd is like planPatch, but continues a hole without an end beyond the recovery point, if the peers have all
+// offsets up to the next segment. Otherwise recovery would take the rest for a torn write, and remove the later segments too.
+func planToSegmentEnd(t *task.T, x *segment.Extent, h segment.Hole, logStart int64, peers []Peer) (*patch, error) {
+	p, err := planPatch(t, x, h, logStart, peers)
+	if err != nil || !p.losesTail() || x.End == math.MaxInt64 {
+		return p, err
+	}
+	h.To = x.End
+	if whole, err := planPatch(t, x, h, logStart, peers); err == nil {
+		return whole, nil
+	}
+	return p, nil
 }
 
 // planPatch tries each peer as the first choice, and returns the patch closest in size to the hole.

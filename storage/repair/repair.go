@@ -45,7 +45,7 @@ func (r Repairer) repairSegment(t *task.T, s *segment.Segment, peers []Peer, exp
 	var patches []*patch
 	holes := x.Holes
 	if source != nil {
-		p, err := planPatch(t, &x, part, v.LogStart, append([]Peer{source}, peers...))
+		p, err := planToSegmentEnd(t, &x, part, v.LogStart, append([]Peer{source}, peers...))
 		if err != nil {
 			return err
 		}
@@ -57,7 +57,7 @@ func (r Repairer) repairSegment(t *task.T, s *segment.Segment, peers []Peer, exp
 
 	var failed error
 	for _, h := range holes {
-		p, err := planPatch(t, &x, h, v.LogStart, peers)
+		p, err := planToSegmentEnd(t, &x, h, v.LogStart, peers)
 		if errors.Is(err, ErrNoCopy) && h.Missing {
 			// The local epoch cache may be lost or outdated too, so retry with the peers that match the batch after the hole.
 			p, err = planPatch(t, &x, h, v.LogStart, r.peersByNextBatch(t, h, peers))
@@ -80,7 +80,7 @@ func (r Repairer) repairSegment(t *task.T, s *segment.Segment, peers []Peer, exp
 	}
 	slices.SortFunc(patches, func(a, b *patch) int { return cmp.Compare(a.From, b.From) })
 	if r.log.Snapshot().Unloaded {
-		err = r.whileUnchanged(t, s, invalidations, func() error { return r.replaceUnloaded(t, s, patches) })
+		err = r.whileUnchanged(t, s, invalidations, func() error { return r.patchUnloaded(t, s, patches) })
 	} else {
 		err = r.replaceSegment(t, s, patches)
 	}
@@ -104,13 +104,17 @@ func (r Repairer) overwrite(t *task.T, s *segment.Segment, invalidations int64, 
 		_ = r.flush(t) // sync most data now, because the sync below blocks appends
 	}
 	w := files.Chunk{At: p.Pos}
-	flush := func() error {
+	prepare := func() error {
+		if !online {
+			return r.host.BeforePatch(t, s.Base, p.losesTail())
+		}
 		// Wait for other syncs. The kernel reports a write error to only one sync, so of two concurrent syncs one
 		// could wrongly succeed.
-		if online {
-			if err := r.host.SyncIdle(t); err != nil {
-				return err
-			}
+		return r.host.SyncIdle(t)
+	}
+	flush := func() error {
+		if err := prepare(); err != nil {
+			return err
 		}
 		end := w.At + int64(len(w.Buf))
 		err := s.WithLog(t, func(f disk.File) error { return w.Flush(t, f) })

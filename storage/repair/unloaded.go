@@ -126,6 +126,14 @@ func (r Repairer) describeMissing(v *logview.Snapshot, h segment.Hole) *segment.
 	return s
 }
 
+// patchUnloaded is replaceUnloaded for patches with a peer's batches.
+func (r Repairer) patchUnloaded(t *task.T, s *segment.Segment, patches []*patch) error {
+	if err := r.host.BeforePatch(t, s.Base, slices.ContainsFunc(patches, (*patch).losesTail)); err != nil {
+		return err
+	}
+	return r.replaceUnloaded(t, s, patches)
+}
+
 // replaceUnloaded replaces a segment of a log that failed to load with a patched copy. Like compaction, it
 // writes .cleaned files and installs them by way of .swap files. Call it within Log.Exclusive.
 func (r Repairer) replaceUnloaded(t *task.T, s *segment.Segment, patches []*patch) error {
