@@ -91,6 +91,14 @@ func (c *Cleanup) advance(v *logview.Snapshot, offset, horizonMs int64) {
 	c.progress.HorizonMs = horizonMs
 }
 
+// loadCleanerOffset takes the cleaner offset that the start has read, unless a repair may have lowered it since. Recovery itself
+// always uses the former, which may be the only sign that Kafka's cleaner has left a gap. The caller holds mu.
+func (c *Cleanup) loadCleanerOffset(stored int64) {
+	if !c.log.integrity.unloaded {
+		c.progress.CleanerOffset = stored
+	}
+}
+
 // resetCleanerOffset makes the next compaction begin at the log start. The caller holds mu.
 func (c *Cleanup) resetCleanerOffset() { c.progress.CleanerOffset = 0 }
 

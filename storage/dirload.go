@@ -215,10 +215,7 @@ func (r *dirLoad) done(logs, segments int) {
 func (d *Dir) loadLog(t *task.T, l *Log, opts recovery.Log) error {
 	name := l.Name()
 	s := d.checkpoints.stored(name, d.clean)
-	if l.integrity.Unloaded() {
-		s.Clean = false
-		s.Cleaned = logView{l}.Snapshot().CleanerOffset // a repair has lowered it
-	}
+	s.Clean = s.Clean && !l.integrity.Unloaded()
 
 	got, err := l.load(t, s, opts)
 	if err == nil && s.Clean && got.End > s.RecoveryPoint { // after a clean shutdown the recovery point equals the log end, so this checkpoint is outdated
@@ -236,7 +233,7 @@ func (d *Dir) loadLog(t *task.T, l *Log, opts recovery.Log) error {
 	l.mu.Lock()
 	l.start = got.Start
 	l.syncer.synced = got.Point
-	l.cleanup.progress.CleanerOffset = s.Cleaned
+	l.cleanup.loadCleanerOffset(s.Cleaned)
 	l.integrity.unloaded = true
 	l.integrity.noteSuspicion()
 	l.mu.Unlock()
@@ -272,7 +269,7 @@ func (l *Log) load(t *task.T, s recovery.Stored, opts recovery.Log) (recovery.Lo
 		l.writer.loadedPoint = got.Point
 		l.writer.gaps = gapMarker{got.MayHaveGaps, got.End}
 		l.integrity.lostTail = replaced || got.LostTail
-		l.cleanup.progress.CleanerOffset = s.Cleaned
+		l.cleanup.loadCleanerOffset(s.Cleaned)
 		l.cleanup.progress.Unconfirmed = s.Cleaned > 0
 		l.start = got.Start
 		l.leo = position{got.End, last.Base, last.Size()}

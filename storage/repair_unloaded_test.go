@@ -8,7 +8,9 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/storage/checkpoint"
+	"seedlog/storage/files"
 	"seedlog/storage/layout"
+	"seedlog/storage/logtest"
 )
 
 // crashAboveThePoint returns the folder of a crashed replica with the recovery point 19, and an intact peer. Both have a first
@@ -22,7 +24,7 @@ func (m *machine) crashAboveThePoint(t *task.T, env Env, rolled bool) (peer *Log
 			if i == 25 {
 				check(replica.Roll(t))
 			}
-			must(replica.Append(t, 3, numberedBatch(i), Client))
+			must(replica.Append(t, 3, logtest.Batch(1, files.ChunkBytes/2, 1, nil), Client)) // so that a repair needs several writes
 		}
 		check(replica.Syncer().Flush(t))
 	}
@@ -41,17 +43,31 @@ func loadSoleReplica(t *task.T, env Env) *Log {
 	return must(d.Load(t, func(string, [16]byte) Config { return replicaConfig }, nil))[0]
 }
 
+// The first attempt meets an outage from its n-th fetch on.
 func TestARepairContinuesToTheNextSegment(t *testing.T) {
-	m := newMachine(t, 1)
-	m.boot(func(tk *task.T, env Env) {
-		peer := m.crashAboveThePoint(tk, env, true)
-		l := loadSoleReplica(tk, env)
-		ensure(l.Integrity().Unloaded(), "the start has not found the damage")
-		check(errors.Join(l.Integrity().Survey(tk), l.Integrity().Repair(tk, peersOf(peer), 0), l.Integrity().Reload(tk)))
-		got := storedOffsets(tk, l)
-		ensure(slices.Equal(got, storedOffsets(tk, peer)), "offsets %v", got)
-		ensure(!l.Shortening().Noted(), "a log that has lost nothing asks for a gap")
-	})
+	for n, interrupted := 0, true; interrupted; n++ {
+		m := newMachine(t, 1)
+		m.boot(func(tk *task.T, env Env) {
+			peer := m.crashAboveThePoint(tk, env, true)
+			left := n
+			failing := func(tk *task.T, offset int64) PeerData {
+				left--
+				if left < 0 {
+					return PeerData{}
+				}
+				return peersOf(peer)[0](tk, offset)
+			}
+			l := loadSoleReplica(tk, env)
+			ig := l.Integrity()
+			ensure(ig.Unloaded(), "the start has not found the damage")
+			interrupted = errors.Join(ig.Survey(tk), ig.Repair(tk, []Peer{failing}, 0)) != nil
+			check(errors.Join(ig.Survey(tk), ig.Repair(tk, peersOf(peer), 0), ig.Reload(tk)))
+
+			got := storedOffsets(tk, l)
+			ensure(slices.Equal(got, storedOffsets(tk, peer)), "after an outage from fetch %d on: offsets %v", n, got)
+			ensure(!l.Shortening().Noted(), "a log that has lost nothing asks for a gap")
+		})
+	}
 }
 
 func TestASoleReplicaThatARepairShortensAsksForAGap(t *testing.T) {
@@ -96,5 +112,33 @@ func TestRecordsThatARepairBringsBackAreCompactedAfterACrash(t *testing.T) {
 		compact(l)
 		got := storedOffsets(tk, l)
 		ensure(slices.Equal(got, want), "offsets %v, want %v", got, want)
+	})
+}
+
+// Only the cleaner offset shows that the gap above the recovery point is no torn write.
+func TestARepairKeepsAGapOfKafkasCleaner(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		l, peer := newReplica(tk, env, 1), newReplica(tk, env, 2)
+		for i := 20; i < 35; i++ {
+			if i%5 == 0 {
+				check(l.Roll(tk))
+			}
+			must(l.Append(tk, 3, numberedBatch(i), Client))
+		}
+		check(errors.Join(l.Syncer().Flush(tk), l.Dir().Close(tk)))
+		m.removeIndexesAndSummaries(tk, env, l.Path())
+		removeDeleted(m, l.Path())
+		size := len(numberedBatch(0))
+		m.editSegment(l.Path(), 0, func(data []byte) []byte { return data[:15*size+30] })
+		m.editSegment(l.Path(), 20, func(data []byte) []byte { return data[:2*size] })
+		m.d.WriteFile("/data/1/"+checkpoint.RecoveryPointFile, []byte("0\n1\na 0 20\n"))
+		m.d.WriteFile("/data/1/"+checkpoint.CleanerOffsetFile, []byte("0\n1\na 0 30\n"))
+
+		l = loadSoleReplica(tk, env)
+		ig := l.Integrity()
+		ensure(ig.Unloaded(), "the start has not found the damage")
+		check(errors.Join(ig.Survey(tk), ig.Repair(tk, peersOf(peer), 0), ig.Reload(tk)))
+		ensure(l.LogEndOffset() == 35, "the log ends at %d", l.LogEndOffset())
 	})
 }

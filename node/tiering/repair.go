@@ -37,7 +37,8 @@ func (p *Partition) RepairPeer() storage.Peer {
 	}
 }
 
-// repairSource holds the chunk that a repair last asked for. It gives up at the first error.
+// repairSource holds the chunk that a repair last asked for. It gives up at the first error, so that the whole
+// attempt fails. Otherwise the repair would take an outage for the end of the remote log, and drop the records after it.
 type repairSource struct {
 	p       *Partition
 	view    view

@@ -68,7 +68,8 @@ func (r Repairer) repairSegment(t *task.T, s *segment.Segment, peers []Peer, exp
 		switch {
 		case err != nil:
 		// If batches differ, the holes stay until those are replaced too. Nothing else would show the damage after a failure.
-		case p.identical && h.Writable() && source == nil:
+		// Nor would anything show that a write beyond the recovery point is unfinished.
+		case p.identical && h.Writable() && source == nil && p.To == h.To:
 			err = r.overwrite(t, s, invalidations, p)
 		default:
 			patches = append(patches, p)

@@ -74,7 +74,7 @@ func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dr
 	if destroy.Check(s.Base, x.End, destroy.Operator{Confirmed: !dryRun}) != nil {
 		return done, nil
 	}
-	err = r.replaceUnloaded(t, s, patches)
+	err = r.replaceUnloaded(t, s, patches, func() error { return nil })
 	reader.failed = nil // forget the failed reads, because the file that they concern has been replaced
 	return done, err
 }

@@ -128,19 +128,20 @@ func (r Repairer) describeMissing(v *logview.Snapshot, h segment.Hole) *segment.
 
 // patchUnloaded is replaceUnloaded for patches with a peer's batches.
 func (r Repairer) patchUnloaded(t *task.T, s *segment.Segment, patches []*patch) error {
-	if err := r.host.BeforePatch(t, s.Base, slices.ContainsFunc(patches, (*patch).losesTail)); err != nil {
-		return err
-	}
-	return r.replaceUnloaded(t, s, patches)
+	return r.replaceUnloaded(t, s, patches, func() error { return r.host.BeforePatch(t, s.Base, slices.ContainsFunc(patches, (*patch).losesTail)) })
 }
 
 // replaceUnloaded replaces a segment of a log that failed to load with a patched copy. Like compaction, it
-// writes .cleaned files and installs them by way of .swap files. Call it within Log.Exclusive.
-func (r Repairer) replaceUnloaded(t *task.T, s *segment.Segment, patches []*patch) error {
+// writes .cleaned files and installs them by way of .swap files. It calls beforeSwap once nothing else can
+// abandon the repair. Call it within Log.Exclusive.
+func (r Repairer) replaceUnloaded(t *task.T, s *segment.Segment, patches []*patch, beforeSwap func() error) error {
 	written, err := r.writePatched(t, s, patches)
 	if err == nil && slices.ContainsFunc(patches, func(p *patch) bool { return p.Open && !p.Missing }) {
 		// This comes after the copy, by when a disk that failed only during the survey has had time to recover.
 		err = r.confirmHoles(t, s)
+	}
+	if err == nil {
+		err = beforeSwap()
 	}
 	if err != nil {
 		for _, path := range written {
