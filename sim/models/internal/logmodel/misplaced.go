@@ -216,12 +216,16 @@ func (d *damagedLog) misdirectSectors(x *misplacement) {
 	// Intact batches must lie on both sides of the write. Where the leader epoch changes, the other log's may pass for the next.
 	const longestBatch = 160
 	oneEpoch := own[0].LeaderEpoch == own[len(own)-1].LeaderEpoch
-	// Higher offsets overlap no intact ones if the batch that the write's end damages had more offsets than the shift. The
-	// bytes are then those of a restored log with a gap, after a flipped bit in a later batch.
-	absorbs := func(b placedBatch) bool {
-		return b.file == x.file && b.pos+crcStart < int64(to) && int64(to) < b.pos+int64(len(b.Bytes)) && shift < int64(b.Count)
+	// Shifted offsets overlap no intact ones if the write damages a batch on that side which had more offsets than the shift.
+	// The bytes are then those of a restored log with a gap, after a flipped bit in a nearby batch.
+	side := int64(to)
+	if shift < 0 {
+		side = int64(from)
 	}
-	overlaps := shift < 0 || (shift > 0 && !slices.ContainsFunc(d.batches, absorbs))
+	absorbs := func(b placedBatch) bool {
+		return b.file == x.file && b.pos+crcStart < side && side < b.pos+int64(len(b.Bytes)) && max(shift, -shift) < int64(b.Count)
+	}
+	overlaps := shift != 0 && !slices.ContainsFunc(d.batches, absorbs)
 	x.evident = !d.cfg.Compact && oneEpoch && (overlaps || laterEpochs > 0) && from > 0 && to+2*longestBatch < len(other)
 }
 
