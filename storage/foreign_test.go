@@ -12,6 +12,7 @@ import (
 	"seedlog/storage/layout"
 	"seedlog/storage/logtest"
 	"seedlog/storage/record"
+	"seedlog/storage/segment"
 )
 
 // topicBatches returns n batches of one size, whose values name a topic of five letters.
@@ -186,4 +187,49 @@ func TestSalvageKeepsNoLeaderEpochsThatDescend(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The write ends after the offset of batch k, which keeps its records, its leader epoch and a valid CRC.
+func TestSalvageKeepsNoBatchWithTheOffsetOfAnotherLog(t *testing.T) {
+	own, other := topicBatches("order", 200, 0, 0), topicBatches("other", 200, 0, -5)
+	for _, b := range other {
+		record.Stamp(b, segment.BaseOffsetOf(b), 1)
+	}
+	size := len(own[0])
+	k := 20
+	for k*size%512 < 512-15 || k*size%512 > 512-8 {
+		k++
+	}
+	to := (k*size/512 + 1) * 512
+
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		folder := storeSegments(tk, env, true, own)
+		m.editSegment(folder, 0, func(b []byte) []byte {
+			copy(b[to-512:to], slices.Concat(other...)[to-512:])
+			return b
+		})
+		done := must(Salvage(tk, env, folder, false))
+		ensure(len(done) == 1 && done[0].To == int64(k+1), "found %+v, want a loss up to offset %d", done, k)
+		for it := record.NewBatches(readAll(tk, loadUncompacted(tk, env), ToLogEnd)); it.Next(); {
+			h := it.Header()
+			ensure(h.Count == 0 || bytes.Equal(it.Bytes(), own[h.BaseOffset]), "offset %d has another batch", h.BaseOffset)
+		}
+	})
+}
+
+// A copy of the batches 17 and 18 is written over 18 and 19. The first 17 then looks like a damaged 16, which compaction has removed.
+func TestARepairRestoresTheOverwrittenEndOfASegment(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		own := slices.Delete(topicBatches("order", 20, 0, 0), 16, 17)
+		l := sealedReplica(tk, env, "/data/1", own)
+		size := len(own[0])
+		m.d.AddFlaw(layout.SegmentName(l.Path(), 0, layout.LogSuffix), int64((len(own)-2)*size), slices.Concat(own[len(own)-3:len(own)-1]...))
+		peer := sealedReplica(tk, env, "/data/2", own)
+		ensure(len(findDamage(tk, l)) > 0, "the damage is not found")
+		check(l.Integrity().Repair(tk, peersOf(peer), 0))
+		got := storedOffsets(tk, l)
+		ensure(slices.Equal(got, storedOffsets(tk, peer)), "offsets %v", got)
+	})
 }

@@ -122,9 +122,26 @@ func (c *comparison) run(t *task.T) error {
 		pos = h.End
 	}
 	c.rest.Open = c.End > c.Point
+	c.differs = c.differs || c.peerHasMore(t)
 	c.reached = max(c.reached, durableEnd(c.Extent))
 	c.closeAt(c.Size, c.reached)
 	return nil
+}
+
+// peerHasMore reports whether the peer has records between the last local batch and the segment's end. A misdirected write may
+// have replaced those with batches that have lower offsets.
+func (c *comparison) peerHasMore(t *task.T) bool {
+	from := max(c.reached, c.from)
+	if c.rest.Open || from >= c.End || !c.Segment.Fits(c.End-1) {
+		return false
+	}
+	theirs, ok := c.peerBatch(t, from)
+	return ok && theirs.NextOffset() <= c.End && c.sameHistory(&theirs)
+}
+
+// sameHistory reports whether a batch of the peer has the leader epoch that this log lists for it.
+func (c *comparison) sameHistory(theirs *segment.Batch) bool {
+	return theirs.LeaderEpoch == epoch.None || theirs.LeaderEpoch == c.Epochs.EpochFor(theirs.LastOffset())
 }
 
 // compare compares the next local batch, and reports whether the comparison can go on.
@@ -137,10 +154,9 @@ func (c *comparison) compare(t *task.T, b *segment.Batch, own []byte) bool {
 		// The peer's batch must be the next after the previous local one. A gap here may hide overwritten batches.
 		theirs, ok := c.peerBatch(t, max(c.reached, c.from))
 		same := ok && bytes.Equal(own, c.data[:theirs.Bytes])
-		sameHistory := theirs.LeaderEpoch == epoch.None || theirs.LeaderEpoch == c.Epochs.EpochFor(theirs.LastOffset())
 		switch {
 		case same || b.NextOffset() <= c.from: // the fetch may have shown that the batch is deleted
-		case ok && sameHistory && b.BaseOffset < c.Point:
+		case ok && c.sameHistory(&theirs) && b.BaseOffset < c.Point:
 			c.differs = true
 			c.reached = b.NextOffset()
 			return true

@@ -269,12 +269,17 @@ func (s selection) evidence(disputed []*piece, rivals int) int {
 
 // withoutSplices returns the pieces to keep. A write that begins in a batch's header leaves the log's own offset with
 // another batch's records, and a valid CRC. So the batch before misplaced ones goes too if a sector begins in its header.
+// A write that ends there leaves the other log's offset, so the same holds for a single batch that continues misplaced ones.
 func (s selection) withoutSplices() (kept []piece) {
 	for i, p := range s.pieces {
 		misplacedFollow := i+1 < len(s.pieces) && s.pieces[i+1].doubt != nil && s.touches(i+1) && !s.lone(i+1)
 		if misplacedFollow && p.last.Pos%sectorBytes >= sectorBytes-uncheckedBytes {
 			p.end = p.last.Pos
 			p.To = p.last.BaseOffset
+		}
+		continuesMisplaced := i > 0 && s.pieces[i-1].doubt != nil && s.touches(i) && !s.lone(i-1) && s.pieces[i-1].To == p.From
+		if continuesMisplaced && p.single() && p.To < durableEnd(s.Extent) && p.pos%sectorBytes >= sectorBytes-uncheckedBytes {
+			continue
 		}
 		if p.doubt == nil && p.end > p.pos {
 			kept = append(kept, p)
