@@ -128,20 +128,23 @@ func (c *comparison) run(t *task.T) error {
 	return nil
 }
 
-// peerHasMore reports whether the peer has records between the last local batch and the segment's end. A misdirected write may
-// have replaced those with batches that have lower offsets.
+// peerHasMore reports whether the peer has records between the last local one and the segment's end, and can supply that whole
+// part. The write that caused the last hole may have replaced them with batches that have lower offsets. If that hole is too far
+// away, compaction has removed them.
 func (c *comparison) peerHasMore(t *task.T) bool {
 	from := max(c.reached, c.from)
-	if c.rest.Open || from >= c.End || !c.Segment.Fits(c.End-1) {
+	nearHole := c.Size-c.Holes[len(c.Holes)-1].End <= misdirectedBytes
+	if !nearHole || c.rest.Open || from >= c.End || !c.Segment.Fits(c.End-1) {
 		return false
 	}
 	theirs, ok := c.peerBatch(t, from)
-	return ok && theirs.NextOffset() <= c.End && c.sameHistory(&theirs)
-}
-
-// sameHistory reports whether a batch of the peer has the leader epoch that this log lists for it.
-func (c *comparison) sameHistory(theirs *segment.Batch) bool {
-	return theirs.LeaderEpoch == epoch.None || theirs.LeaderEpoch == c.Epochs.EpochFor(theirs.LastOffset())
+	if !ok || theirs.NextOffset() > c.End {
+		return false
+	}
+	tail := c.rest
+	tail.End, tail.To = c.Size, c.End
+	_, err := planPatch(t, c.Extent, tail, c.from, []Peer{c.peer})
+	return err == nil
 }
 
 // compare compares the next local batch, and reports whether the comparison can go on.
@@ -154,9 +157,10 @@ func (c *comparison) compare(t *task.T, b *segment.Batch, own []byte) bool {
 		// The peer's batch must be the next after the previous local one. A gap here may hide overwritten batches.
 		theirs, ok := c.peerBatch(t, max(c.reached, c.from))
 		same := ok && bytes.Equal(own, c.data[:theirs.Bytes])
+		sameHistory := theirs.LeaderEpoch == epoch.None || theirs.LeaderEpoch == c.Epochs.EpochFor(theirs.LastOffset())
 		switch {
 		case same || b.NextOffset() <= c.from: // the fetch may have shown that the batch is deleted
-		case ok && c.sameHistory(&theirs) && b.BaseOffset < c.Point:
+		case ok && sameHistory && b.BaseOffset < c.Point:
 			c.differs = true
 			c.reached = b.NextOffset()
 			return true
