@@ -158,12 +158,21 @@ func (d *damagedLog) salvageMisplaced(x *misplacement) {
 	}
 	for i, b := range d.batches {
 		if !slices.ContainsFunc(result, func(r logtest.Parsed) bool { return bytes.Equal(r.Bytes, b.Bytes) }) {
-			reports := func(s storage.Salvaged) bool { return s.From <= b.BaseOffset && b.NextOffset() <= s.To }
-			ensure(misled || slices.ContainsFunc(done, reports), "the loss of the batch at %d is not reported", b.BaseOffset)
+			ensure(misled || reportsAll(done, b.BaseOffset, b.NextOffset()), "the loss of the batch at %d is not reported", b.BaseOffset)
 			ensure(b.file == x.file && d.mayLose(x, i), "the intact batch at %d is lost", b.BaseOffset)
 		}
 	}
 	t.Reach("misplaced batches removed")
+}
+
+// reportsAll reports whether each offset of [from, to) is in some finding. One lost batch may span two of them.
+func reportsAll(done []storage.Salvaged, from, to int64) bool {
+	for offset := from; offset < to; offset++ {
+		if !slices.ContainsFunc(done, func(s storage.Salvaged) bool { return s.From <= offset && offset < s.To }) {
+			return false
+		}
+	}
+	return true
 }
 
 // mayLose reports whether the offline repair may give up batch i, which is in the damaged segment.
