@@ -38,6 +38,11 @@ func (s *State) checkPartition(p *Partition, at int64) {
 	}
 }
 
+// HasEligibleLog reports whether a member of p's ELR still has the log directory of its replica.
+func (s *State) HasEligibleLog(p *Partition) bool {
+	return slices.ContainsFunc(p.ELR, func(id int32) bool { return s.Broker(id) == nil || !p.lost(s.Broker(id)) })
+}
+
 // lost reports whether the broker's replica is assigned to a directory that the broker did not register, or
 // has since reported as failed. Directory ids below 100 are reserved, and 2 means LOST.
 func (p *Partition) lost(b *Broker) bool {

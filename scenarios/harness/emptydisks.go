@@ -31,7 +31,7 @@ func (c *Cluster) ElectEmptyReplicas() {
 // that it has no log, as after a stop before the log's creation.
 func (c *Cluster) hasEligibleLog(p *cluster.Partition) bool {
 	if c.r.BlackBox == nil {
-		return len(p.ELR) > 0
+		return c.r.Monitor.Quorum.State.HasEligibleLog(p)
 	}
 	image := c.r.BlackBox.Image
 	state := image.Topic(p.Topic).Partition(p.Index)
