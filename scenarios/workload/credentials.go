@@ -153,6 +153,7 @@ func (w *credentials) tryLogin(t *task.T, e *client.Env, addr string) {
 // it should reject, or grants the wrong session lifetime.
 func (w *credentials) login(t *task.T, e *client.Env, conn *client.Conn, addr string, index int) error {
 	change := w.changes[index]
+	newest := w.newest[addr] // read first, because the broker's answer may arrive after a later password's
 	lifetimeMs, err := conn.Login(t, w.mechanism, change.login(), t.Now().Add(e.RequestTimeout))
 	if err != nil {
 		return err
@@ -161,8 +162,8 @@ func (w *credentials) login(t *task.T, e *client.Env, conn *client.Conn, addr st
 	switch {
 	case change.deletion:
 		w.r.Failf(checker.CredentialsEnforced, addr, "accepted a password that was never set")
-	case change.acknowledged && index < w.newest[addr]:
-		w.r.Failf(checker.CredentialsEnforced, addr, "accepted password %d after password %d had replaced it", index, w.newest[addr])
+	case change.acknowledged && index < newest:
+		w.r.Failf(checker.CredentialsEnforced, addr, "accepted password %d after password %d had replaced it", index, newest)
 	case lifetimeMs != w.sessionMax.Milliseconds():
 		w.r.Failf(checker.CredentialsEnforced, addr, "the session lasts %d ms, want %v", lifetimeMs, w.sessionMax)
 	}
