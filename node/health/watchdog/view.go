@@ -53,12 +53,17 @@ type peerPath struct {
 	arrived   int64 // bytes since the last useful progress
 	receiving int   // the number of those responses
 	trickling int   // ticks since the last useful progress
+
+	// held keeps a report that began while a response was trickling. A nearly dead link still delivers a batch or a probe's answer
+	// every few seconds. If that ended the report, it would rarely last until the controller acts.
+	held bool
 }
 
 func (l *peerPath) progressed() {
 	l.silent = 0
 	l.arrived = 0
 	l.trickling = 0
+	l.held = false
 }
 
 // view computes a Status from the observed progress of heartbeats, disk calls and requests to other brokers.
@@ -112,7 +117,7 @@ func (v *view) fetchEnded(broker int32, began bool, o outcome) {
 		return
 	}
 
-	v.ended(broker, o)
+	v.ended(broker, o) // first, because it must see whether this response has trickled
 	l.arrived = 0
 	l.trickling = 0
 }
@@ -123,6 +128,7 @@ func (v *view) ended(broker int32, o outcome) {
 	l.last = o
 	if o < refused {
 		l.silent = 0
+		l.held = l.held && l.trickling > 0
 	}
 	v.fenced = v.fenced || o == answeredFenced
 }
@@ -136,6 +142,7 @@ func (v *view) controllerAnswered() {
 			l := v.link(p.ID)
 			l.silent = min(l.silent, suspectTicks)
 			l.trickling = 0
+			l.held = false
 		}
 	}
 	v.controllerSilent = 0
@@ -173,6 +180,7 @@ func (v *view) tick(peers []partition.Member, diskProgress bool) {
 		}
 		if l.receiving > 0 {
 			l.trickling++
+			l.held = l.held || l.silent > timeoutTicks
 		}
 	}
 }
@@ -181,18 +189,22 @@ func (v *view) tick(peers []partition.Member, diskProgress bool) {
 // from a slow fetch, and detects the recovery of a link that no fetcher uses any more.
 func (v *view) needsProbe(broker int32) bool {
 	l := v.link(broker)
-	return l.epoch >= 0 && (l.silent >= suspectTicks || v.missesController())
+	return l.epoch >= 0 && (l.silent >= suspectTicks || l.held || v.missesController())
 }
 
 func (v *view) status() (s Status) {
 	unanswered := false
+	allFail := true
 	for _, p := range v.peers {
-		if l := v.link(p.ID); l.silent > timeoutTicks || l.trickling > trickleTicks {
+		l := v.link(p.ID)
+		fails := l.silent > timeoutTicks || l.trickling > trickleTicks
+		if fails || l.held {
 			s.Unreachable = append(s.Unreachable, p)
-			unanswered = unanswered || l.last != refused
 		}
+		unanswered = unanswered || l.last != refused
+		allFail = allFail && fails
 	}
-	alone := unanswered && len(s.Unreachable) == len(v.peers)
+	alone := unanswered && allFail
 	s.Isolated = v.controllerSilent > v.sessionTicks && (alone || v.fenced)
 	s.DiskStalled = v.diskHold > 0
 	s.SelfFenced = s.Isolated || (v.diskBusy >= timeoutTicks && len(v.peers) > 0)

@@ -104,8 +104,39 @@ func TestAResponseThatTricklesServesNobody(t *testing.T) {
 		}
 
 		v.fetchEnded(2, true, answered)
+		v.began(2) // the next response needs two reads, but is fast
+		v.responseBegan(2)
+		v.fetchEnded(2, true, answered)
 		if s := v.pass(1, true, probes, answered); s.Any() {
-			t.Errorf("after the response: %+v", s)
+			t.Errorf("after a fast response: %+v", s)
+		}
+	}
+}
+
+func TestAReportLastsWhileResponsesTrickle(t *testing.T) {
+	ends := map[string]func(v *view){
+		"useful progress":             func(v *view) { v.heard(2, 1000) },
+		"a probe after the responses": func(v *view) { v.fetchEnded(2, true, answered) },
+	}
+	for name, end := range ends {
+		v := newView()
+		v.tick(others, true)
+		v.began(2)
+		v.responseBegan(2)
+		v.pass(timeoutTicks+1, true, failed, answered)
+		for range 3 {
+			v.heard(2, 10)
+			v.fetchEnded(2, true, answered)
+			v.began(2)
+			v.responseBegan(2)
+			if s := v.pass(timeoutTicks, true, answered, answered); len(s.Unreachable) != 1 {
+				t.Fatalf("after a slow response, and answers to probes: %+v", s)
+			}
+		}
+
+		end(v)
+		if s := v.pass(1, true, answered, answered); s.Any() || v.needsProbe(2) {
+			t.Errorf("after %s: %+v", name, s)
 		}
 	}
 }
