@@ -19,6 +19,7 @@ func quorumConfig(c *config.Config) quorum.Config {
 		Features: c.Features, Observer: !c.IsController, Bootstrap: c.BootstrapServers,
 		ElectionTimeout: millis(c.ControllerElectionTimeoutMs), ElectionBackoffMax: millis(c.ControllerElectionBackoffMs),
 		FetchTimeout: millis(c.ControllerFetchTimeoutMs), RequestTimeout: millis(c.ControllerRequestTimeoutMs),
+		OutageTime:   c.OutageTime(),
 		EnforcesACLs: c.Authorizer.Enabled,
 		FastFailover: c.FastFailover,
 		RetryBackoff: millis(c.ControllerRetryBackoffMs),

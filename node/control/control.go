@@ -298,7 +298,8 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 			return err
 		}
 	}
-	if !h.q.FollowedSince(t.Now().Add(-h.cfg.OutageTime())) {
+	// A controller needs up to a session to fence the brokers that stopped during an outage. If it leads for less, this one must do so.
+	if h.q.FollowedFor(t.Now()) < time.Duration(h.cfg.BrokerSessionTimeoutMs)*time.Millisecond {
 		h.state.NoteOutage()
 	}
 	h.activate()

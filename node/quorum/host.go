@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"errors"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -142,8 +143,9 @@ func (h *Host) NamesakeVotes() bool { return h.view.hasVoterWithOtherDirectory()
 // records of all earlier epochs.
 func (h *Host) AwaitTerm(t *task.T, past int32) (Term, error) { return h.term.awaitTerm(t, past) }
 
-// FollowedSince reports whether this node knows that another node has led the quorum at or after the given time.
-func (h *Host) FollowedSince(since clock.Instant) bool { return h.view.followedSince(since) }
+// FollowedFor returns for how long this node has seen other nodes lead the quorum, with no gap longer than
+// Config.OutageTime. It returns 0 during such a gap.
+func (h *Host) FollowedFor(now clock.Instant) time.Duration { return h.view.followedFor(now) }
 
 // Append queues records as one batch at offset base, if this node still leads in epoch, and returns the
 // batch's last offset. It does not wait for the disk; use WaitCommitted for that.

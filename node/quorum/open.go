@@ -58,7 +58,7 @@ func assemble(t *task.T, env *Env, cfg *Config, l *loader, core *raft.Core) *Hos
 	inbox := &inbox{rt: env.RT, mu: shared, work: signal(), room: signal()}
 	term := &termState{mu: shared, work: inbox.work, changed: signal(), committedTo: l.replay.next}
 	view := &view{
-		self: self, bootstrap: cfg.Bootstrap, fetchTimeout: cfg.FetchTimeout, leaderMoved: env.LeaderMoved,
+		self: self, bootstrap: cfg.Bootstrap, fetchTimeout: cfg.FetchTimeout, outageTime: cfg.OutageTime, leaderMoved: env.LeaderMoved,
 		mu: shared, leader: raft.Follow{Epoch: core.Epoch(), LeaderID: raft.None},
 	}
 	publisher := newPublisher(env.RT, shared, &l.history.files)

@@ -15,6 +15,7 @@ type view struct {
 	self         *localNode
 	bootstrap    []string // the addresses in controller.quorum.bootstrap.servers
 	fetchTimeout time.Duration
+	outageTime   time.Duration
 	leaderMoved  func() // called, if set, when the known leader has changed
 
 	logStatus   task.Int64 // a logStatus: the reason, if any, why this node's log keeps it from taking full part in elections

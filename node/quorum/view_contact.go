@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -25,14 +26,20 @@ type contact struct {
 	leaderUntil clock.Instant
 	// ledAt is when this node sent the last Fetch that a leader has answered, if wasLed is set. The response's own time
 	// would hide a pause of this process during the request.
-	ledAt    clock.Instant
-	wasLed   bool
+	ledAt  clock.Instant
+	wasLed bool
+	// ledFrom is the first ledAt since the start of this process, or since the last outage.
+	ledFrom  clock.Instant
 	failures []contactFailure // oldest first
 }
 
 type contactFailure struct {
 	addr string
 	err  error
+}
+
+func (c *contact) inOutage(now clock.Instant, outageTime time.Duration) bool {
+	return !c.wasLed || now.Sub(c.ledAt) > outageTime
 }
 
 func (c *contact) forget(addr string) {
@@ -48,16 +55,22 @@ func (w *view) reached(t *task.T, addr string, sent clock.Instant, leads bool) {
 	w.contact.forget(addr)
 	if leads {
 		w.contact.leaderUntil = now.Add(w.fetchTimeout)
+		if w.contact.inOutage(sent, w.outageTime) {
+			w.contact.ledFrom = sent
+		}
 		w.contact.ledAt = sent
 		w.contact.wasLed = true
 	}
 }
 
-// followedSince implements Host.FollowedSince.
-func (w *view) followedSince(since clock.Instant) bool {
+// followedFor implements Host.FollowedFor.
+func (w *view) followedFor(now clock.Instant) time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.contact.wasLed && w.contact.ledAt >= since
+	if w.contact.inOutage(now, w.outageTime) {
+		return 0
+	}
+	return w.contact.ledAt.Sub(w.contact.ledFrom)
 }
 
 // notReached records that a request to addr got no usable response.

@@ -3,6 +3,7 @@ package quorum
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"seedlog/clock/task"
 	"seedlog/node/raft"
@@ -51,6 +52,26 @@ func TestLeaderDiscoverySkipsTheUnresponsiveLeader(t *testing.T) {
 		w.destination(leader)
 		if got := w.destination(anyone); got != "c1:9093" {
 			t.Errorf("asked %q instead of the only server", got)
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestAnOutageEndsTheTimeForWhichANodeHasFollowed(t *testing.T) {
+	err := sched.Main(1, func(tk *task.T) {
+		w := &view{outageTime: 6 * time.Second, mu: task.NewMutex(tk.Runtime(), lockClass)}
+		for i, step := range []struct {
+			pause    int
+			answered bool
+			want     int
+		}{{10, false, 0}, {1, true, 0}, {5, true, 5}, {5, false, 5}, {2, false, 0}, {1, true, 0}, {1, true, 1}} {
+			tk.Sleep(tk.Now().Add(time.Duration(step.pause) * time.Second))
+			w.reached(tk, "b1:9093", tk.Now(), step.answered)
+			if got := w.followedFor(tk.Now()).Round(time.Second); got != time.Duration(step.want)*time.Second {
+				t.Errorf("step %d: followed for %v, not %d s", i, got, step.want)
+			}
 		}
 	})
 	if err != nil {
