@@ -234,6 +234,9 @@ type OffsetSnapshot struct {
 	EpochEnd int64
 	// LocalStart is the result of [Log.LocalStartOffset].
 	LocalStart int64
+	// Rewrites counts how often the log was emptied, or a repair replaced one of its segments, since it was opened. The log
+	// can then have other records at the same offsets and leader epochs. Compaction does not count.
+	Rewrites int64
 
 	generation int64
 }
@@ -242,7 +245,7 @@ type OffsetSnapshot struct {
 func (l *Log) OffsetSnapshot(e int32) OffsetSnapshot {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := OffsetSnapshot{Offsets: l.offsets(), LocalStart: l.tier.localStart(), generation: l.truncations}
+	s := OffsetSnapshot{Offsets: l.offsets(), LocalStart: l.tier.localStart(), Rewrites: l.rewrites, generation: l.truncations}
 	s.Epoch, s.EpochEnd = l.epochs.cache.EndOffsetFor(e, l.leo.offset)
 	return s
 }

@@ -27,11 +27,21 @@ type replacement struct {
 	old           []*segment.Segment
 	draft         *segment.Draft
 	seg           *segment.Segment // the new segment; nil until retire publishes it to readers
+	repairs       bool             // the new segment may have batches of another replica
 	swapping      bool             // set once the swap has begun, after which the new files must not be removed as temporary
 }
 
 func (v logView) Replace(t *task.T, old []*segment.Segment, invalidations int64) (logview.Replacement, error) {
-	l := v.l
+	return beginReplacement(t, &replacement{l: v.l, invalidations: invalidations, old: old})
+}
+
+func (v repairView) Replace(t *task.T, old []*segment.Segment, invalidations int64) (logview.Replacement, error) {
+	return beginReplacement(t, &replacement{l: v.l, invalidations: invalidations, old: old, repairs: true})
+}
+
+// beginReplacement creates the files of r's new segment, and returns r.
+func beginReplacement(t *task.T, r *replacement) (logview.Replacement, error) {
+	l, old := r.l, r.old
 	last := old[len(old)-1]
 	// The old segments must have left sealedDirty. The syncer would otherwise sync files that the swap has discarded.
 	if err := l.syncer.awaitSealed(t, last); err != nil {
@@ -42,7 +52,7 @@ func (v logView) Replace(t *task.T, old []*segment.Segment, invalidations int64)
 	}
 
 	l.cleanup.replacing.Enter(t)
-	r := &replacement{l: l, dir: l.Path(), invalidations: invalidations, old: old}
+	r.dir = l.Path()
 	cfg := l.Config()
 	r.draft = segment.NewDraft(l.env.RT, r.dir, old, cfg.SegmentIndexBytes, cfg.IndexIntervalBytes, l.folder.AdmitTemporary)
 	if err := r.create(t, r.draft.Create); err != nil {
@@ -181,6 +191,9 @@ func (r *replacement) retire(t *task.T) error {
 	l.segs.Store(&list)
 	// The batches have moved within the files, so reads in progress must start over, and cached positions are void.
 	l.truncations++
+	if r.repairs {
+		l.rewrites++
+	}
 	l.recent.reset()
 	l.lso = unresolved(-1)
 	if l.hw.base <= last {

@@ -35,6 +35,7 @@ type offsetState struct {
 	recent      recentPositions
 	laggards    read.Laggards
 	truncations int64 // the log's "generation"; a read or sync is retried if this count changes while it runs
+	rewrites    int64 // see OffsetSnapshot.Rewrites
 	truncating  bool  // the Gate's holder is removing or shortening segments that readers still see
 	audited     int64 // truncations+1 as of Audit's last StateRestored report, so that Audit reports once per generation
 }

@@ -365,6 +365,7 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	list := []*segment.Segment{s}
 	w.segs.Store(&list)
 	w.truncations++
+	w.rewrites++
 	w.recent.reset()
 	w.leo = position{offset, offset, 0}
 	w.hw = w.leo

@@ -127,6 +127,21 @@ func Reconcile(log Original, copied Copied, epochs EpochCache) MoveDecision {
 	return MoveDecision{Step: MoveSwap}
 }
 
+// CopyOrigin says which content of the log a copy was taken from. A repair, or a follower that fetches its log again, replaces
+// records without changing any leader epoch, so [Reconcile] cannot notice it. For example, the copy has a key's value, and
+// a repair then takes the records of a replica that has removed both the value and its expired tombstone. A copy that
+// continued would bring the key back.
+type CopyOrigin struct {
+	Rewrites int64 // how often the log's records had been replaced in this process when the copy began
+	Resumed  bool  // the copy began in an earlier process
+}
+
+// Outdated reports whether a copy that ends at copyEnd must begin again. Replicas may have removed tombstones and markers below
+// expiredBelow. The log may have lost those of a resumed copy, in a repair just before a crash or while the copy's directory was offline.
+func (o CopyOrigin) Outdated(copyEnd, rewrites, expiredBelow int64) bool {
+	return rewrites != o.Rewrites || (o.Resumed && copyEnd < expiredBelow)
+}
+
 // Held describes a log for [Newer]. A crash during a move can leave a replica with two logs: one in the source
 // directory and one in the target directory.
 type Held struct {

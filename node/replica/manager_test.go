@@ -15,6 +15,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk/osfs"
 	"seedlog/node/config"
+	"seedlog/node/event"
 	"seedlog/node/meta"
 	"seedlog/node/meta/metatest"
 	"seedlog/node/partition"
@@ -35,6 +36,16 @@ type host struct {
 
 	mu       sync.Mutex
 	reported []meta.UUID // the directories reported to the controller
+	diverged int         // the number of CopyDiverged events
+}
+
+// Emit implements event.Sink.
+func (h *host) Emit(e event.Event) {
+	if _, ok := e.(CopyDiverged); ok {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.diverged++
+	}
 }
 
 // reportDir implements Env.Placed by recording the replica's directory.
@@ -106,6 +117,7 @@ func (h *host) run(env Env, fn func(h *host)) {
 	cfg := h.cfg
 	env.RT = h.tk.Runtime()
 	env.Self = self
+	env.Events = h
 	env.Config = func() *config.Config { return cfg }
 	h.m = NewManager(env)
 	h.m.Adopt()

@@ -447,6 +447,30 @@ func TestACopyFollowsATruncation(t *testing.T) {
 	})
 }
 
+// The log may have lost a tombstone whose value the copy has, so a resumed copy begins again unless it is past all expired ones.
+func TestAResumedCopyMissesNoTombstone(t *testing.T) {
+	for expiredBelow, restarts := range map[int64]int{3: 0, 4: 1} {
+		paths := [2]string{t.TempDir(), t.TempDir()}
+		topic := placedTopic("a", 7, meta.UUID{1})
+		withDirs(t, paths, "", metatest.Image(topic...), func(h *host) {
+			h.fill(h.partition(7), 3)
+			if err := h.m.MoveTo(h.tk, "a", 0, paths[1]); err != nil {
+				t.Error(err)
+			}
+			h.until("told", func() bool { return h.lastReported() == meta.UUID{2} })
+		})
+		topic[1].(*meta.PartitionRecord).Removals.ExpiredBelow = expiredBelow
+		withDirs(t, paths, "", metatest.Image(topic...), func(h *host) {
+			h.until("told", func() bool { return h.lastReported() == meta.UUID{2} })
+			h.mu.Lock()
+			defer h.mu.Unlock()
+			if h.diverged != restarts {
+				t.Errorf("with tombstones expired below %d, the copy of 3 records began again %d times", expiredBelow, h.diverged)
+			}
+		})
+	}
+}
+
 // The throttle limits a move's rate, except in the last step, which blocks appends.
 func TestACopyIsThrottled(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}

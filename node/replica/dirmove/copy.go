@@ -41,7 +41,11 @@ func (x *move) positions(t *task.T) (storage.OffsetSnapshot, partition.Copied) {
 	o := x.future.Offsets()
 	local := x.future.LocalStartOffset()
 	s := x.r.log.OffsetSnapshot(o.LatestEpoch)
-	if o.LogEnd < s.LocalStart || local > s.LocalStart || x.epochlessTailDiffers(t, o) {
+	if x.future.Size() == 0 {
+		x.origin = partition.CopyOrigin{Rewrites: s.Rewrites}
+	}
+	outdated := x.origin.Outdated(o.LogEnd, s.Rewrites, x.r.expiredBelow())
+	if outdated || o.LogEnd < s.LocalStart || local > s.LocalStart || x.epochlessTailDiffers(t, o) {
 		return s, partition.Copied{LogStart: -1, LogEnd: -1, LatestEpoch: -1} // -1 makes the caller restart the copy
 	}
 	return s, partition.Copied{LogStart: o.LogStart, LogEnd: o.LogEnd, LatestEpoch: o.LatestEpoch}

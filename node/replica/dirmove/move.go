@@ -35,6 +35,7 @@ type move struct {
 	resendAt     clock.Instant // when to resend the assignment
 	buf          []byte
 	listSchedule producer.CensusSchedule
+	origin       partition.CopyOrigin
 }
 
 // step takes the move's next step, and returns the time at which another is due.

@@ -121,7 +121,7 @@ func (r *Replica) Resume(t *task.T, future *storage.Log, state *meta.Partition) 
 	future.SetConfig(r.log.Config())
 	for _, d := range r.m.env.Dirs {
 		if d.Dir == future.Dir() {
-			x := &move{r: r, target: d, future: future}
+			x := &move{r: r, target: d, future: future, origin: partition.CopyOrigin{Resumed: true}}
 			if is, _ := AssignedTo(state, r.m.env.Self, d.ID); is {
 				x.state = partition.Resumed()
 			}
@@ -235,6 +235,14 @@ func (r *Replica) setAnnounced(is bool) {
 // metadata returns the partition in the newest image, or nil.
 func (r *Replica) metadata() *meta.Partition {
 	return r.m.env.Image().Partition(r.log.TopicID(), r.log.Partition())
+}
+
+// expiredBelow returns the offset below which replicas may have removed expired tombstones and markers.
+func (r *Replica) expiredBelow() int64 {
+	if state := r.metadata(); state != nil {
+		return state.Removals.ExpiredBelow
+	}
+	return 0
 }
 
 // AssignedTo reports whether p assigns broker's replica to dir. known is false if p records no directory for
