@@ -1,12 +1,15 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
 
 	"seedlog/clock/task"
 	"seedlog/storage/layout"
+	"seedlog/storage/logtest"
+	"seedlog/storage/record"
 )
 
 // Both replicas get a value for the key "a" in their first segment, and that key's tombstone in their second.
@@ -61,6 +64,45 @@ func TestRepairBringsNoDeletedKeyBack(t *testing.T) {
 				got := contents(tk, l)
 				ensure(got == "1:b=1 3:c=1" || got == "0:a=1 1:b=1 2:a= 3:c=1", "the repaired log has %s", got)
 			})
+		})
+	}
+}
+
+// The damaged replica has compacted an aborted transaction away, and so no longer lists it. The peer has the records, but not
+// yet the marker.
+func TestRepairBringsNoAbortedRecordBack(t *testing.T) {
+	for _, expiredBelow := range []int64{0, 3} {
+		m := newMachine(t, 4)
+		m.boot(func(tk *task.T, env Env) {
+			var logs []*Log
+			for i := range 2 {
+				l := must(openDir(tk, env, fmt.Sprint("/data/", i)).Create(tk, "a", [16]byte{1}, 0, Config{Compact: true, DeleteRetentionMs: 1000}))
+				must(l.Append(tk, 0, logtest.KeyedBatch(1, nil, "a=1"), Client))
+				must(l.Append(tk, 0, logtest.KeyedBatch(1, func(o *record.Options) {
+					o.ProducerID = 7
+					o.ProducerEpoch = 0
+					o.BaseSequence = 0
+					o.Transactional = true
+				}, "b=aborted"), Client))
+				sealKeyed(tk, l, "c=1")
+				logs = append(logs, l)
+			}
+			abort := func(l *Log) {
+				must(l.Append(tk, 0, record.AppendEndTxnBatch(nil, 7, 0, record.EndTxnMarker{Type: record.Abort}, 1), Coordinator))
+				sealKeyed(tk, l, "d=1")
+			}
+			l, peer := logs[0], logs[1]
+			abort(l)
+			compactNow(tk, l)
+			check(l.Syncer().Flush(tk))
+			m.d.AddFlaw(layout.SegmentName(l.Path(), 0, layout.LogSuffix), 30, make([]byte, 80))
+			ensure(len(findDamage(tk, l)) == 1, "damage %v", l.Integrity().Damage())
+
+			err := l.Integrity().Repair(tk, peersOf(peer), expiredBelow)
+			ensure(errors.Is(err, ErrNoCopy), "a repair from a peer without the marker: %v", err)
+			abort(peer)
+			check(l.Integrity().Repair(tk, peersOf(peer), expiredBelow))
+			expect("repaired", contents(tk, l), "0:a=1 2:c=1 4:d=1")
 		})
 	}
 }

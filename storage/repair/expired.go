@@ -124,6 +124,7 @@ func (a adoption) plan(t *task.T, peer Peer) (map[*segment.Segment]*patch, error
 			return nil, err
 		}
 		p := newPatch(&x, part, a.log.Snapshot().LogStart, []Peer{peer})
+		p.expired = true
 		err = p.copy(t, func(one []byte) error {
 			b, err := segment.ParseBatch(one)
 			digest(theirs, &b)

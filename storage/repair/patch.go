@@ -22,6 +22,9 @@ type PeerData struct {
 	Batches  []byte
 	Aborted  []AbortedTxn
 	LogStart int64
+	// Lags is set if the replica may lack committed records. Aborted is then complete only below the offset LastStable.
+	Lags       bool
+	LastStable int64
 	// sameHistory is set if the peer's log is already known to agree with this one. Its batches are then accepted
 	// without comparing their epochs with the local leader epoch cache.
 	sameHistory bool
@@ -50,6 +53,8 @@ type patch struct {
 	// compacted is set if the peers' batches take more bytes than the hole. That suggests that this replica had
 	// already compacted the damaged range.
 	compacted bool
+	// expired is set by RepairExpired, whose range has been compacted on some replica.
+	expired bool
 	// markers is the segment's index of aborted transactions. The repaired segment must have an abort marker for
 	// each entry, or consumers would never see that transaction end.
 	markers []index.Txn
@@ -159,7 +164,7 @@ func (p *patch) take(data PeerData, at int64, emit func([]byte) error) (int64, e
 		if b.BaseOffset >= p.To && b.LeaderEpoch >= p.epochs.EpochFor(p.To-1) {
 			return p.To, nil // the peer has no more batches within the hole, because it has compacted them away
 		}
-		if !p.accepts(&b, data.sameHistory) {
+		if !p.accepts(&b, data.sameHistory) || p.mayBeAborted(&b, &data) {
 			break
 		}
 		if err := p.skipTo(b.BaseOffset, emit); err != nil {
@@ -198,6 +203,14 @@ func (p *patch) accepts(b *segment.Batch, sameHistory bool) bool {
 	follows := b.BaseOffset >= p.next || legacyAtStart
 	endsInHole := b.NextOffset() <= p.To || p.Open
 	return sameHistory && follows && endsInHole
+}
+
+// mayBeAborted reports whether a batch may belong to an aborted transaction that neither replica lists. This replica forgets
+// an abort when it compacts the records away, and a peer that lags may not have the marker yet. Consumers would see such records as
+// committed. The last segment is never compacted.
+func (p *patch) mayBeAborted(b *segment.Batch, data *PeerData) bool {
+	undecided := data.Lags && b.IsTransactional() && !b.IsControl() && b.LastOffset() >= data.LastStable
+	return undecided && (p.compacted || p.expired) && p.segmentEnd != math.MaxInt64
 }
 
 // skipTo advances p.next to the given offset without emitting data batches. It emits only the required

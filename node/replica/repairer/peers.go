@@ -67,7 +67,10 @@ func (r *Repairer) peer(p Replica, broker int32) storage.Peer {
 		for _, a := range got.AbortedTransactions {
 			data.Aborted = append(data.Aborted, storage.AbortedTxn{ProducerID: a.ProducerID, FirstOffset: a.FirstOffset})
 		}
-		if broker == p.Registration().Leader { // only the leader's log start offset is authoritative
+		reg := p.Registration()
+		data.Lags = !slices.Contains(reg.ISR, broker)
+		data.LastStable = got.LastStableOffset
+		if broker == reg.Leader { // only the leader's log start offset is authoritative
 			data.LogStart = max(data.LogStart, got.LogStartOffset)
 		}
 		return data
