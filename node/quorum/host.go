@@ -143,8 +143,8 @@ func (h *Host) NamesakeVotes() bool { return h.view.hasVoterWithOtherDirectory()
 // records of all earlier epochs.
 func (h *Host) AwaitTerm(t *task.T, past int32) (Term, error) { return h.term.awaitTerm(t, past) }
 
-// FollowedFor returns for how long this node has seen other nodes lead the quorum, with no gap longer than
-// Config.OutageTime. It returns 0 during such a gap.
+// FollowedFor returns the longest time for which this node has followed one leader, since it was last without any for
+// Config.OutageTime. It returns 0 during such an outage.
 func (h *Host) FollowedFor(now clock.Instant) time.Duration { return h.view.followedFor(now) }
 
 // Append queues records as one batch at offset base, if this node still leads in epoch, and returns the

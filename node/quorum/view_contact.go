@@ -28,8 +28,10 @@ type contact struct {
 	// would hide a pause of this process during the request.
 	ledAt  clock.Instant
 	wasLed bool
-	// ledFrom is the first ledAt since the start of this process, or since the last outage.
+	// ledFrom is the first ledAt in the leader epoch ledEpoch, or after an outage. longest is the most time between the two since that outage.
 	ledFrom  clock.Instant
+	ledEpoch int32
+	longest  time.Duration
 	failures []contactFailure // oldest first
 }
 
@@ -40,6 +42,21 @@ type contactFailure struct {
 
 func (c *contact) inOutage(now clock.Instant, outageTime time.Duration) bool {
 	return !c.wasLed || now.Sub(c.ledAt) > outageTime
+}
+
+// noteLed records that the leader of an epoch has answered a Fetch that was sent at the given time.
+func (c *contact) noteLed(sent clock.Instant, epoch int32, outageTime time.Duration) {
+	outage := c.inOutage(sent, outageTime)
+	if outage {
+		c.longest = 0
+	}
+	if outage || epoch != c.ledEpoch {
+		c.ledFrom = sent
+		c.ledEpoch = epoch
+	}
+	c.longest = max(c.longest, sent.Sub(c.ledFrom))
+	c.ledAt = sent
+	c.wasLed = true
 }
 
 func (c *contact) forget(addr string) {
@@ -55,11 +72,7 @@ func (w *view) reached(t *task.T, addr string, sent clock.Instant, leads bool) {
 	w.contact.forget(addr)
 	if leads {
 		w.contact.leaderUntil = now.Add(w.fetchTimeout)
-		if w.contact.inOutage(sent, w.outageTime) {
-			w.contact.ledFrom = sent
-		}
-		w.contact.ledAt = sent
-		w.contact.wasLed = true
+		w.contact.noteLed(sent, w.leader.Epoch, w.outageTime)
 	}
 }
 
@@ -70,7 +83,7 @@ func (w *view) followedFor(now clock.Instant) time.Duration {
 	if w.contact.inOutage(now, w.outageTime) {
 		return 0
 	}
-	return w.contact.ledAt.Sub(w.contact.ledFrom)
+	return w.contact.longest
 }
 
 // notReached records that a request to addr got no usable response.

@@ -63,12 +63,13 @@ func TestAnOutageEndsTheTimeForWhichANodeHasFollowed(t *testing.T) {
 	err := sched.Main(1, func(tk *task.T) {
 		w := &view{outageTime: 6 * time.Second, mu: task.NewMutex(tk.Runtime(), lockClass)}
 		for i, step := range []struct {
-			pause    int
-			answered bool
-			want     int
-		}{{10, false, 0}, {1, true, 0}, {5, true, 5}, {5, false, 5}, {2, false, 0}, {1, true, 0}, {1, true, 1}} {
+			pause int
+			epoch int32 // of the leader that answers, or 0 if none does
+			want  int
+		}{{10, 0, 0}, {1, 1, 0}, {5, 1, 5}, {5, 0, 5}, {2, 0, 0}, {1, 1, 0}, {2, 1, 2}, {4, 2, 2}, {1, 2, 2}, {2, 2, 3}} {
+			w.leader.Epoch = step.epoch
 			tk.Sleep(tk.Now().Add(time.Duration(step.pause) * time.Second))
-			w.reached(tk, "b1:9093", tk.Now(), step.answered)
+			w.reached(tk, "b1:9093", tk.Now(), step.epoch > 0)
 			if got := w.followedFor(tk.Now()).Round(time.Second); got != time.Duration(step.want)*time.Second {
 				t.Errorf("step %d: followed for %v, not %d s", i, got, step.want)
 			}
