@@ -234,7 +234,7 @@ type OffsetSnapshot struct {
 	EpochEnd int64
 	// LocalStart is the result of [Log.LocalStartOffset].
 	LocalStart int64
-	// Rewrites counts how often the log was emptied, or a repair replaced one of its segments, since it was opened. The log
+	// Rewrites counts how often the log was emptied, or a repair may have replaced valid batches, since it was opened. The log
 	// can then have other records at the same offsets and leader epochs. Compaction does not count.
 	Rewrites int64
 

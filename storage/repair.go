@@ -18,24 +18,19 @@ type PeerData struct {
 	Batches  []byte
 	Aborted  []AbortedTxn
 	LogStart int64
-	// Lags is set if the replica may lack committed records. Aborted is then complete only below the offset LastStable.
-	Lags       bool
-	LastStable int64
+	// Lags is set if the replica may lack committed records. Aborted then misses the transactions whose markers it lacks.
+	Lags bool
 }
 
 // ReadForRepair is like Read, but serves another replica's Repair. It returns only verified batches, which may
 // be above the high watermark. It also works on a log that damage has kept from loading. An empty result means
-// that the log does not have the offset. The last stable offset is -1 if the log is not loaded.
+// that the log does not have the offset.
 func (ig *Integrity) ReadForRepair(t *task.T, offset int64, maxBytes int32, f *Fetched) error {
 	l := ig.log
 	f.Release()
 	f.Aborted = f.Aborted[:0]
 	if err := ig.repairable(); err != nil {
 		return err
-	}
-	f.LastStableOffset = -1
-	if !ig.Unloaded() { // before the snapshot, whose segments must have the markers of all stable transactions
-		f.LastStableOffset = l.Offsets().LastStable
 	}
 	now := logView{l}.Snapshot()
 	v := newReadView(l, now.Segments, now.Generation)
@@ -82,7 +77,7 @@ func repairPeers(peers []Peer) (out []repair.Peer) {
 	for _, p := range peers {
 		out = append(out, func(t *task.T, offset int64) repair.PeerData {
 			got := p(t, offset)
-			data := repair.PeerData{Batches: got.Batches, LogStart: got.LogStart, Lags: got.Lags, LastStable: got.LastStable}
+			data := repair.PeerData{Batches: got.Batches, LogStart: got.LogStart, Lags: got.Lags}
 			for _, a := range got.Aborted {
 				data.Aborted = append(data.Aborted, repair.AbortedTxn(a))
 			}

@@ -68,6 +68,54 @@ func TestRepairBringsNoDeletedKeyBack(t *testing.T) {
 	}
 }
 
+func beginTxn(t *task.T, l *Log, pair string) {
+	must(l.Append(t, 0, logtest.KeyedBatch(1, func(o *record.Options) {
+		o.ProducerID = 7
+		o.ProducerEpoch = 0
+		o.BaseSequence = 0
+		o.Transactional = true
+	}, pair), Client))
+}
+
+// endTxn ends the transaction of beginTxn, and seals the segment after one more record, "d=1".
+func endTxn(t *task.T, l *Log, outcome record.ControlType) {
+	must(l.Append(t, 0, record.AppendEndTxnBatch(nil, 7, 0, record.EndTxnMarker{Type: outcome}, 1), Coordinator))
+	sealKeyed(t, l, "d=1")
+}
+
+// The peer has the damaged offsets, with a value whose tombstone has expired here. The repair must take the tombstone too,
+// and so wait until the peer has the marker of a transaction in the same range.
+func TestRepairOfExpiredRecordsWaitsForAMarker(t *testing.T) {
+	m := newMachine(t, 4)
+	m.boot(func(tk *task.T, env Env) {
+		var logs []*Log
+		for i := range 2 {
+			l := must(openDir(tk, env, fmt.Sprint("/data/", i)).Create(tk, "a", [16]byte{1}, 0, Config{Compact: true}))
+			sealKeyed(tk, l, "a=1", "b=1")
+			sealKeyed(tk, l, "a=")
+			beginTxn(tk, l, "t=1")
+			sealKeyed(tk, l, "c=1")
+			logs = append(logs, l)
+		}
+		l, peer := logs[0], logs[1]
+		endTxn(tk, l, record.Commit)
+		l.SetConfig(Config{Compact: true, DeleteRetentionMs: 1000, SegmentBytes: 100})
+		compactNow(tk, l)
+		tk.Sleep(tk.Now().Add(time.Minute))
+		compactNow(tk, l)
+		expect("compacted", contents(tk, l), "1:b=1 3:t=1 4:c=1 6:d=1")
+		check(l.Syncer().Flush(tk))
+		m.d.AddFlaw(layout.SegmentName(l.Path(), 0, layout.LogSuffix), 30, make([]byte, 40))
+		ensure(len(findDamage(tk, l)) == 1, "damage %v", l.Integrity().Damage())
+
+		err := l.Integrity().Repair(tk, peersOf(peer), 5)
+		ensure(errors.Is(err, ErrNoCopy), "a repair from a peer without the marker: %v", err)
+		endTxn(tk, peer, record.Commit)
+		check(l.Integrity().Repair(tk, peersOf(peer), 5))
+		expect("repaired", contents(tk, l), "0:a=1 1:b=1 2:a= 3:t=1 4:c=1 6:d=1")
+	})
+}
+
 // The damaged replica has compacted an aborted transaction away, and so no longer lists it. The peer has the records, but not
 // yet the marker.
 func TestRepairBringsNoAbortedRecordBack(t *testing.T) {
@@ -78,29 +126,20 @@ func TestRepairBringsNoAbortedRecordBack(t *testing.T) {
 			for i := range 2 {
 				l := must(openDir(tk, env, fmt.Sprint("/data/", i)).Create(tk, "a", [16]byte{1}, 0, Config{Compact: true, DeleteRetentionMs: 1000}))
 				must(l.Append(tk, 0, logtest.KeyedBatch(1, nil, "a=1"), Client))
-				must(l.Append(tk, 0, logtest.KeyedBatch(1, func(o *record.Options) {
-					o.ProducerID = 7
-					o.ProducerEpoch = 0
-					o.BaseSequence = 0
-					o.Transactional = true
-				}, "b=aborted"), Client))
+				beginTxn(tk, l, "b=aborted")
 				sealKeyed(tk, l, "c=1")
 				logs = append(logs, l)
 			}
-			abort := func(l *Log) {
-				must(l.Append(tk, 0, record.AppendEndTxnBatch(nil, 7, 0, record.EndTxnMarker{Type: record.Abort}, 1), Coordinator))
-				sealKeyed(tk, l, "d=1")
-			}
 			l, peer := logs[0], logs[1]
-			abort(l)
+			endTxn(tk, l, record.Abort)
 			compactNow(tk, l)
 			check(l.Syncer().Flush(tk))
 			m.d.AddFlaw(layout.SegmentName(l.Path(), 0, layout.LogSuffix), 30, make([]byte, 80))
 			ensure(len(findDamage(tk, l)) == 1, "damage %v", l.Integrity().Damage())
 
 			err := l.Integrity().Repair(tk, peersOf(peer), expiredBelow)
-			ensure(errors.Is(err, ErrNoCopy), "a repair from a peer without the marker: %v", err)
-			abort(peer)
+			ensure(errors.Is(err, ErrNoCopy) && l.Integrity().NeedsRepair(), "a repair from a peer without the marker: %v", err)
+			endTxn(tk, peer, record.Abort)
 			check(l.Integrity().Repair(tk, peersOf(peer), expiredBelow))
 			expect("repaired", contents(tk, l), "0:a=1 2:c=1 4:d=1")
 		})

@@ -57,7 +57,7 @@ func peersOf(logs ...*Log) (peers []Peer) {
 			}
 			b := make([]byte, 0, f.Size)
 			check(f.copyTo(t, &b))
-			return PeerData{Batches: b, Aborted: f.Aborted, Lags: true, LastStable: f.LastStableOffset}
+			return PeerData{Batches: b, Aborted: f.Aborted, Lags: true}
 		})
 	}
 	return peers

@@ -27,7 +27,7 @@ type replacement struct {
 	old           []*segment.Segment
 	draft         *segment.Draft
 	seg           *segment.Segment // the new segment; nil until retire publishes it to readers
-	repairs       bool             // the new segment may have batches of another replica
+	rewrites      bool             // see OffsetSnapshot.Rewrites
 	swapping      bool             // set once the swap has begun, after which the new files must not be removed as temporary
 }
 
@@ -35,8 +35,8 @@ func (v logView) Replace(t *task.T, old []*segment.Segment, invalidations int64)
 	return beginReplacement(t, &replacement{l: v.l, invalidations: invalidations, old: old})
 }
 
-func (v repairView) Replace(t *task.T, old []*segment.Segment, invalidations int64) (logview.Replacement, error) {
-	return beginReplacement(t, &replacement{l: v.l, invalidations: invalidations, old: old, repairs: true})
+func (v repairView) ReplaceForRepair(t *task.T, s *segment.Segment, invalidations int64, rewrites bool) (logview.Replacement, error) {
+	return beginReplacement(t, &replacement{l: v.l, invalidations: invalidations, old: []*segment.Segment{s}, rewrites: rewrites})
 }
 
 // beginReplacement creates the files of r's new segment, and returns r.
@@ -191,7 +191,7 @@ func (r *replacement) retire(t *task.T) error {
 	l.segs.Store(&list)
 	// The batches have moved within the files, so reads in progress must start over, and cached positions are void.
 	l.truncations++
-	if r.repairs {
+	if r.rewrites {
 		l.rewrites++
 	}
 	l.recent.reset()

@@ -187,7 +187,7 @@ func (op *fetchOp) forRepair(target *fetchsession.Target) bool {
 func readForRepair(t *task.T, target *fetchsession.Target, result *wire.FetchResult, left int64) int16 {
 	err := target.Replica.Log().Integrity().ReadForRepair(t, target.Request.Offset, int32(min(int64(target.Request.MaxBytes), left)), &result.Data)
 	result.HighWatermark = -1
-	result.LastStable = result.Data.LastStableOffset
+	result.LastStable = -1
 	result.LogStart = result.Data.LogStartOffset
 	result.ListsAborted = true
 	return errorCode(err)

@@ -447,6 +447,30 @@ func TestACopyFollowsATruncation(t *testing.T) {
 	})
 }
 
+// A follower that has missed a tombstone empties its log, and fetches other records with the same offsets and leader epoch.
+func TestACopyBeginsAgainWithTheLog(t *testing.T) {
+	paths := [2]string{t.TempDir(), t.TempDir()}
+	withDirs(t, paths, "", metatest.Image(placedTopic("a", 7, meta.UUID{1})...), func(h *host) {
+		p := h.partition(7)
+		h.fill(p, 3)
+		if err := h.m.MoveTo(h.tk, "a", 0, paths[1]); err != nil {
+			t.Error(err)
+		}
+		h.until("told", func() bool { return h.lastReported() == meta.UUID{2} })
+		if err := p.Log().TruncateFullyAt(h.tk, 0); err != nil {
+			t.Error(err)
+		}
+		h.fill(p, 3)
+		h.assign(7, meta.UUID{2})
+		h.until("moved", func() bool { return h.in(p, paths[1]) })
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		if h.diverged == 0 {
+			t.Error("the copy has kept the earlier records")
+		}
+	})
+}
+
 // The log may have lost a tombstone whose value the copy has, so a resumed copy begins again unless it is past all expired ones.
 func TestAResumedCopyMissesNoTombstone(t *testing.T) {
 	for expiredBelow, restarts := range map[int64]int{3: 0, 4: 1} {

@@ -53,8 +53,12 @@ func (r Repairer) RepairExpired(t *task.T, below int64, peers []Peer) error {
 
 	// Replicas compact independently, so one can have a value whose tombstone another has removed. A mix of their
 	// records could bring a deleted key back, which is why each attempt uses one peer.
+	var wait error
 	for _, peer := range slices.Concat(peers, peers) { // try twice, because a read fails while the peer swaps a segment
 		patches, err := a.plan(t, a.despiteLostEpochs(t, peer))
+		if errors.Is(err, errUndecided) { // Repair would mix that peer's records with these, although it only has to catch up
+			wait = err
+		}
 		if errors.Is(err, ErrNoCopy) {
 			continue
 		}
@@ -63,7 +67,7 @@ func (r Repairer) RepairExpired(t *task.T, below int64, peers []Peer) error {
 		}
 		return err
 	}
-	return nil
+	return wait
 }
 
 // despiteLostEpochs wraps peer so that its batches are not compared with the local leader epochs, up to the end

@@ -22,9 +22,8 @@ type PeerData struct {
 	Batches  []byte
 	Aborted  []AbortedTxn
 	LogStart int64
-	// Lags is set if the replica may lack committed records. Aborted is then complete only below the offset LastStable.
-	Lags       bool
-	LastStable int64
+	// Lags is set if the replica may lack committed records. Aborted then misses the transactions whose markers it lacks.
+	Lags bool
 	// sameHistory is set if the peer's log is already known to agree with this one. Its batches are then accepted
 	// without comparing their epochs with the local leader epoch cache.
 	sameHistory bool
@@ -127,8 +126,15 @@ func (p *patch) copy(t *task.T, emit func(one []byte) error) error {
 	for at := p.From; at < p.To; {
 		from := at
 		deleted := p.deletedBelow
+		cause := ErrNoCopy
 		for i := 0; i < len(p.peers) && at == from; i++ {
 			data := p.peers[i](t, from)
+			if data.Lags && (p.compacted || p.expired) {
+				var undecided bool
+				if data, undecided = decidedPart(t, p.peers[i], from, data); undecided {
+					cause = errUndecided
+				}
+			}
 			deleted = max(deleted, data.LogStart)
 			var err error
 			if at, err = p.take(data, from, emit); err != nil {
@@ -138,7 +144,7 @@ func (p *patch) copy(t *task.T, emit func(one []byte) error) error {
 		if at == from {
 			at = deleted
 			if at <= from {
-				return fmt.Errorf("%w of offsets %d to %d", ErrNoCopy, from, p.To-1)
+				return fmt.Errorf("%w of offsets %d to %d", cause, from, p.To-1)
 			}
 		}
 	}
@@ -164,7 +170,7 @@ func (p *patch) take(data PeerData, at int64, emit func([]byte) error) (int64, e
 		if b.BaseOffset >= p.To && b.LeaderEpoch >= p.epochs.EpochFor(p.To-1) {
 			return p.To, nil // the peer has no more batches within the hole, because it has compacted them away
 		}
-		if !p.accepts(&b, data.sameHistory) || p.mayBeAborted(&b, &data) {
+		if !p.accepts(&b, data.sameHistory) {
 			break
 		}
 		if err := p.skipTo(b.BaseOffset, emit); err != nil {
@@ -203,14 +209,6 @@ func (p *patch) accepts(b *segment.Batch, sameHistory bool) bool {
 	follows := b.BaseOffset >= p.next || legacyAtStart
 	endsInHole := b.NextOffset() <= p.To || p.Open
 	return sameHistory && follows && endsInHole
-}
-
-// mayBeAborted reports whether a batch may belong to an aborted transaction that neither replica lists. This replica forgets
-// an abort when it compacts the records away, and a peer that lags may not have the marker yet. Consumers would see such records as
-// committed. The last segment is never compacted.
-func (p *patch) mayBeAborted(b *segment.Batch, data *PeerData) bool {
-	undecided := data.Lags && b.IsTransactional() && !b.IsControl() && b.LastOffset() >= data.LastStable
-	return undecided && (p.compacted || p.expired) && p.segmentEnd != math.MaxInt64
 }
 
 // skipTo advances p.next to the given offset without emitting data batches. It emits only the required

@@ -174,7 +174,7 @@ func (r Repairer) replaceSegment(t *task.T, s *segment.Segment, patches []*patch
 	if !stillFit(patches, &x) {
 		return logview.ErrInterrupted // the log was truncated meanwhile
 	}
-	out, err := r.log.Replace(t, []*segment.Segment{s}, invalidations)
+	out, err := r.host.ReplaceForRepair(t, s, invalidations, slices.ContainsFunc(patches, func(p *patch) bool { return p.adopted }))
 	if err != nil {
 		return err
 	}

@@ -29,6 +29,8 @@ type InPlace interface {
 	StoreRecoveryPoint(t *task.T) error
 	// Uncompact interrupts the log's retention and compaction, and lowers its cleaner offset to the given offset.
 	Uncompact(t *task.T, from int64) error
+	// ReplaceForRepair is Log.Replace for one segment. rewrites says that the repair replaces valid batches too, and not only damage.
+	ReplaceForRepair(t *task.T, s *segment.Segment, invalidations int64, rewrites bool) (logview.Replacement, error)
 	// BeforePatch is called within Log.Exclusive before a peer's batches are written to an unloaded log. It lowers the cleaner
 	// offset to the given offset. losesTail says that the patch ends at the recovery point, and that any later records are lost.
 	BeforePatch(t *task.T, from int64, losesTail bool) error

@@ -69,7 +69,6 @@ func (r *Repairer) peer(p Replica, broker int32) storage.Peer {
 		}
 		reg := p.Registration()
 		data.Lags = !slices.Contains(reg.ISR, broker)
-		data.LastStable = got.LastStableOffset
 		if broker == reg.Leader { // only the leader's log start offset is authoritative
 			data.LogStart = max(data.LogStart, got.LogStartOffset)
 		}
