@@ -56,7 +56,8 @@ func (r Repairer) RepairExpired(t *task.T, below int64, peers []Peer) error {
 	var wait error
 	for _, peer := range slices.Concat(peers, peers) { // try twice, because a read fails while the peer swaps a segment
 		patches, err := a.plan(t, a.despiteLostEpochs(t, peer))
-		if errors.Is(err, errUndecided) { // Repair would mix that peer's records with these, although it only has to catch up
+		// A peer that has the whole range only has to catch up. Repair would mix its records with the local ones.
+		if errors.Is(err, errUndecided) && len(peer(t, a.below-1).Batches) > 0 {
 			wait = err
 		}
 		if errors.Is(err, ErrNoCopy) {

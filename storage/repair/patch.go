@@ -123,6 +123,11 @@ func (p *patch) copy(t *task.T, emit func(one []byte) error) error {
 	p.bytes = 0
 	p.identical = true
 	p.lastEpoch = p.Epoch
+	var searches []markerSearch
+	for _, peer := range p.peers {
+		searches = append(searches, markerSearch{peer: peer, last: map[int64]int64{}})
+	}
+
 	for at := p.From; at < p.To; {
 		from := at
 		deleted := p.deletedBelow
@@ -131,7 +136,8 @@ func (p *patch) copy(t *task.T, emit func(one []byte) error) error {
 			data := p.peers[i](t, from)
 			if data.Lags && (p.compacted || p.expired) {
 				var undecided bool
-				if data, undecided = decidedPart(t, p.peers[i], from, data); undecided {
+				data, undecided = searches[i].decidedPart(t, data, from, p.To)
+				if undecided {
 					cause = errUndecided
 				}
 			}

@@ -5,8 +5,7 @@ package repair
 
 import (
 	"fmt"
-	"maps"
-	"slices"
+	"iter"
 
 	"seedlog/clock/task"
 	"seedlog/storage/segment"
@@ -14,55 +13,73 @@ import (
 
 var errUndecided = fmt.Errorf("%w with the transaction markers", ErrNoCopy)
 
-// decidedPart returns the peer's batches from the offset on, up to the first whose transaction has no marker on that peer.
-// first is the peer's response for that offset. undecided is true if the result is empty because of such a batch.
-func decidedPart(t *task.T, peer Peer, offset int64, first PeerData) (data PeerData, undecided bool) {
-	open := map[int64]int64{} // the first offset of each producer's transaction, until its marker is found
-	end, transactional := followTxns(first.Batches, offset, open, true)
-	if !transactional {
+// markerSearch reads ahead in a peer's log, to learn which transactions have ended there. It reads each offset once.
+type markerSearch struct {
+	peer Peer
+	last map[int64]int64 // the offset of each producer's last marker below end
+	end  int64
+}
+
+// decidedPart returns the peer's batches from the offset "from" on, up to the first below "to" whose transaction has no marker on
+// that peer. first is the peer's response for that offset. undecided is true if the result is empty because of such a batch.
+func (m *markerSearch) decidedPart(t *task.T, first PeerData, from, to int64) (data PeerData, undecided bool) {
+	var transactional []segment.Batch
+	end := from
+	for b := range wholeBatches(first.Batches) {
+		end = b.NextOffset()
+		if b.IsTransactional() && !b.IsControl() && b.Count > 0 && b.BaseOffset < to {
+			transactional = append(transactional, b)
+		}
+	}
+	if len(transactional) == 0 {
 		return first, false
 	}
-	for at := end; len(open) > 0; {
-		next, _ := followTxns(peer(t, at).Batches, at, open, false)
-		if next == at {
-			end = slices.Min(slices.Collect(maps.Values(open)))
+	for _, b := range transactional {
+		if !m.hasMarker(t, &b) {
+			end = b.BaseOffset
 			break
 		}
-		at = next
 	}
 
 	// Fetch again, because the first response may be older than a marker, and would then not list its abort.
-	data = peer(t, offset)
+	data = m.peer(t, from)
 	size := int64(0)
-	for b, ok := batchAt(data.Batches, 0); ok && b.NextOffset() <= end; b, ok = batchAt(data.Batches, size) {
-		size += b.Bytes
+	for b := range wholeBatches(data.Batches) {
+		if b.NextOffset() <= end {
+			size += b.Bytes
+		}
 	}
 	data.Batches = data.Batches[:size]
 	return data, size == 0
 }
 
-// followTxns removes from open the producers that have a marker among the batches. If begins is set, it also adds the transactions
-// that begin there, and reports whether it has found any. next is the offset after the batches, or the given offset if there are none.
-func followTxns(batches []byte, offset int64, open map[int64]int64, begins bool) (next int64, found bool) {
-	next = offset
-	pos := int64(0)
-	for b, ok := batchAt(batches, 0); ok; b, ok = batchAt(batches, pos) {
-		pos += b.Bytes
-		next = max(next, b.NextOffset())
-		_, known := open[b.ProducerID]
-		switch {
-		case b.IsControl():
-			delete(open, b.ProducerID)
-		case begins && b.IsTransactional() && b.Count > 0 && !known:
-			open[b.ProducerID] = b.BaseOffset
-			found = true
+// hasMarker reports whether the peer has a marker of the batch's producer after that batch. Calls must come in the order of the offsets.
+func (m *markerSearch) hasMarker(t *task.T, of *segment.Batch) bool {
+	m.end = max(m.end, of.NextOffset())
+	for m.last[of.ProducerID] < of.NextOffset() {
+		before := m.end
+		for b := range wholeBatches(m.peer(t, before).Batches) {
+			m.end = max(m.end, b.NextOffset())
+			if b.IsControl() {
+				m.last[b.ProducerID] = b.BaseOffset
+			}
+		}
+		if m.end == before {
+			return false
 		}
 	}
-	return next, found
+	return true
 }
 
-// batchAt parses the batch at a byte position. ok is false unless the whole batch is there.
-func batchAt(batches []byte, pos int64) (b segment.Batch, ok bool) {
-	b, _, err := segment.FirstStored(batches[pos:])
-	return b, err == nil
+// wholeBatches yields the batches of a response, up to the first that is incomplete.
+func wholeBatches(rest []byte) iter.Seq[segment.Batch] {
+	return func(yield func(segment.Batch) bool) {
+		for {
+			b, one, err := segment.FirstStored(rest)
+			if err != nil || !yield(b) {
+				return
+			}
+			rest = rest[len(one):]
+		}
+	}
 }
