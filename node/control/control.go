@@ -298,9 +298,10 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 			return err
 		}
 	}
-	// A controller needs up to a session to fence the brokers that stopped during an outage. If it leads for less, this one must do so.
-	if h.q.FollowedFor(t.Now()) < time.Duration(h.cfg.BrokerSessionTimeoutMs)*time.Millisecond {
+	if followed, inOutage := h.q.FollowedFor(t.Now()); inOutage {
 		h.state.NoteOutage()
+	} else {
+		h.state.NoteFailover(followed)
 	}
 	h.activate()
 	for lastTurn := t.Now(); ; {

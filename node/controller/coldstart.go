@@ -46,6 +46,17 @@ func (s *State) NoteOutage() {
 	}
 }
 
+// NoteFailover tells a controller that has just been activated that it follows another without an outage. followed is the longest
+// term that this node has seen since its start or the last outage. A controller needs up to a session to fence the brokers that stopped
+// during an outage, so after shorter terms this one must still expect them.
+//
+// That is only a suspicion. Without the ELR feature, it would keep the partitions of a crashed leader offline until that broker returns.
+func (s *State) NoteFailover(followed time.Duration) {
+	if followed < s.sessions.timeout() && s.settings.elrEnabled() {
+		s.NoteOutage()
+	}
+}
+
 // backlogTime is how long a controller takes at most to read the heartbeats that have arrived during its stall.
 const backlogTime = time.Second
 

@@ -144,8 +144,10 @@ func (h *Host) NamesakeVotes() bool { return h.view.hasVoterWithOtherDirectory()
 func (h *Host) AwaitTerm(t *task.T, past int32) (Term, error) { return h.term.awaitTerm(t, past) }
 
 // FollowedFor returns the longest time for which this node has followed one leader, since it was last without any for
-// Config.OutageTime. It returns 0 during such an outage.
-func (h *Host) FollowedFor(now clock.Instant) time.Duration { return h.view.followedFor(now) }
+// Config.OutageTime. inOutage is true if it is in that state now.
+func (h *Host) FollowedFor(now clock.Instant) (longest time.Duration, inOutage bool) {
+	return h.view.followedFor(now)
+}
 
 // Append queues records as one batch at offset base, if this node still leads in epoch, and returns the
 // batch's last offset. It does not wait for the disk; use WaitCommitted for that.

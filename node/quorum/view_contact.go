@@ -77,13 +77,10 @@ func (w *view) reached(t *task.T, addr string, sent clock.Instant, leads bool) {
 }
 
 // followedFor implements Host.FollowedFor.
-func (w *view) followedFor(now clock.Instant) time.Duration {
+func (w *view) followedFor(now clock.Instant) (longest time.Duration, inOutage bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.contact.inOutage(now, w.outageTime) {
-		return 0
-	}
-	return w.contact.longest
+	return w.contact.longest, w.contact.inOutage(now, w.outageTime)
 }
 
 // notReached records that a request to addr got no usable response.

@@ -65,12 +65,16 @@ func TestAnOutageEndsTheTimeForWhichANodeHasFollowed(t *testing.T) {
 		for i, step := range []struct {
 			pause int
 			epoch int32 // of the leader that answers, or 0 if none does
-			want  int
-		}{{10, 0, 0}, {1, 1, 0}, {5, 1, 5}, {5, 0, 5}, {2, 0, 0}, {1, 1, 0}, {2, 1, 2}, {4, 2, 2}, {1, 2, 2}, {2, 2, 3}} {
+			want  int   // seconds, or -1 for an outage
+		}{{10, 0, -1}, {1, 1, 0}, {5, 1, 5}, {5, 0, 5}, {2, 0, -1}, {1, 1, 0}, {2, 1, 2}, {4, 2, 2}, {1, 2, 2}, {2, 2, 3}} {
 			w.leader.Epoch = step.epoch
 			tk.Sleep(tk.Now().Add(time.Duration(step.pause) * time.Second))
 			w.reached(tk, "b1:9093", tk.Now(), step.epoch > 0)
-			if got := w.followedFor(tk.Now()).Round(time.Second); got != time.Duration(step.want)*time.Second {
+			got, inOutage := w.followedFor(tk.Now())
+			if inOutage {
+				got = -time.Second
+			}
+			if got.Round(time.Second) != time.Duration(step.want)*time.Second {
 				t.Errorf("step %d: followed for %v, not %d s", i, got, step.want)
 			}
 		}
