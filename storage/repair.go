@@ -2,6 +2,7 @@ package storage
 
 import (
 	"seedlog/clock/task"
+	"seedlog/storage/logview"
 	"seedlog/storage/repair"
 	"seedlog/storage/segment"
 )
@@ -26,13 +27,23 @@ type PeerData struct {
 // be above the high watermark. It also works on a log that damage has kept from loading. An empty result means
 // that the log does not have the offset.
 func (ig *Integrity) ReadForRepair(t *task.T, offset int64, maxBytes int32, f *Fetched) error {
-	l := ig.log
-	f.Release()
-	f.Aborted = f.Aborted[:0]
-	if err := ig.repairable(); err != nil {
-		return err
+	for {
+		f.Release()
+		f.Aborted = f.Aborted[:0]
+		if err := ig.repairable(); err != nil {
+			return err
+		}
+		now := logView{ig.log}.Snapshot()
+		err := ig.readVerified(t, &now, offset, maxBytes, f)
+		if err == nil || !ig.log.overtaken(t, now.Generation) {
+			return err
+		}
 	}
-	now := logView{l}.Snapshot()
+}
+
+// readVerified is one attempt of ReadForRepair, on a snapshot of the log.
+func (ig *Integrity) readVerified(t *task.T, now *logview.Snapshot, offset int64, maxBytes int32, f *Fetched) error {
+	l := ig.log
 	v := newReadView(l, now.Segments, now.Generation)
 	v.bound = unresolved(max(now.LogEnd, now.SyncedEnd))
 	f.LogStartOffset = now.LogStart

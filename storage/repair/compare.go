@@ -34,7 +34,7 @@ func (r Repairer) difference(t *task.T, x *segment.Extent, from int64, peers []P
 	for _, peer := range peers {
 		c := comparison{Extent: x, peer: peer, from: from}
 		intact, err := c.withIntactPeer(t, v.HighWatermark)
-		if err == nil && !intact { // a read fails while the peer swaps a segment
+		if err == nil && !intact { // one failed read does not show that the peer is damaged
 			c = comparison{Extent: x, peer: peer, from: from}
 			intact, err = c.withIntactPeer(t, v.HighWatermark)
 		}

@@ -54,7 +54,7 @@ func (r Repairer) RepairExpired(t *task.T, below int64, peers []Peer) error {
 	// Replicas compact independently, so one can have a value whose tombstone another has removed. A mix of their
 	// records could bring a deleted key back, which is why each attempt uses one peer.
 	var wait error
-	for _, peer := range slices.Concat(peers, peers) { // try twice, because a read fails while the peer swaps a segment
+	for _, peer := range slices.Concat(peers, peers) { // try twice, because one failed read does not show that the peer lacks the records
 		patches, err := a.plan(t, a.despiteLostEpochs(t, peer))
 		// A peer that has the whole range only has to catch up. Repair would mix its records with the local ones.
 		if errors.Is(err, errUndecided) && len(peer(t, a.below-1).Batches) > 0 {
