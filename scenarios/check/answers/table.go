@@ -129,7 +129,7 @@ var groupAPIs = map[kmsg.Key]*api{
 	kmsg.DeleteGroups: {role: groups.coordinates, refusals: join(ofGroups,
 		refusals{kerr.NonEmptyGroup: mayHaveMembers, kerr.GroupIDNotFound: lacksGroup(exists)},
 		// As in Kafka, the deletion of a share group passes on the error of the share coordinator.
-		because(groupEver(func(_ *result, g coordinator.Group) bool { return isShare(g) }), kerr.CoordinatorNotAvailable))},
+		because(either(groups.cannotCommit, groupEver(func(_ *result, g coordinator.Group) bool { return isShare(g) })), kerr.CoordinatorNotAvailable))},
 	kmsg.ListGroups: {content: content(groupsListed), refusals: groups.listRefusals()},
 	kmsg.DescribeGroups: {role: groups.coordinates, content: content(groupsDescribed),
 		refusals: join(ofGroups, refusals{kerr.GroupIDNotFound: lacksGroup(isClassic)})},
