@@ -214,6 +214,8 @@ func (g *oracle) judgeReassignment(k partitionKey, topic string, old, now *meta.
 		g.t.Fatalf("%v: reassignment of %v (adding %v, removing %v) ended with ISR %v after %v: %s",
 			k, old.Replicas, old.AddingReplicas, old.RemovingReplicas, now.ISR, old.ISR, why)
 	}
+	// The end of a move from two replicas to more also removes the topic's override of 1, which was in force until then.
+	minISR := min(g.minISR(topic), view{g.before, g.staticMinISR}.minISR(topic))
 	switch {
 	case !slices.Equal(now.Replicas, target(old)):
 		fail(fmt.Sprintf("with replicas %v", now.Replicas))
@@ -221,7 +223,7 @@ func (g *oracle) judgeReassignment(k partitionKey, topic string, old, now *meta.
 		fail("an added replica is not in sync")
 	case len(old.RemovingReplicas) > len(old.AddingReplicas) && !containsAll(now.ISR, target(old)):
 		fail("there are fewer copies")
-	case len(now.ISR) < min(g.minISR(topic), len(now.Replicas)) && len(within(slices.Concat(old.ISR, old.ELR), old.RemovingReplicas)) > 0:
+	case len(now.ISR) < min(minISR, len(now.Replicas)) && len(within(slices.Concat(old.ISR, old.ELR), old.RemovingReplicas)) > 0:
 		fail("below min.insync.replicas")
 	}
 }
