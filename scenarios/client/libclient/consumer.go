@@ -132,7 +132,7 @@ func (c *Client) validate(t *task.T, at *Cursor) reaction {
 
 // ReadAll reads a partition from one replica, up to the leader's high watermark. It begins with the
 // replica's own first offset. That can be above the leader's, if the replica deleted records as an earlier leader.
-// No request returns it, so ReadAll tries each offset, and the checkers decide whether those records may be absent.
+// No request returns it, so ReadAll searches for it, and the checkers decide whether those records may be absent.
 func (c *Client) ReadAll(t *task.T, p Partition, replica string) []contract.Record {
 	op := contract.Op{Kind: contract.FinalRead, Call: c.History.Now(), Partition: p.String()}
 	at := &Cursor{Partition: p, ReadCommitted: true}
@@ -149,7 +149,7 @@ func (c *Client) ReadAll(t *task.T, p Partition, replica string) []contract.Reco
 		}
 		refused := at.Offset
 		if c.Seek(t, at, Earliest) && at.Offset <= refused && len(op.Records) == 0 {
-			at.Offset = refused + 1
+			at.Offset = c.lastRefused(t, p, replica, refused, end.Offset) + 1
 		} else {
 			at.Offset = max(at.Offset, refused)
 			t.Sleep(t.Now().Add(backoff))
@@ -157,6 +157,18 @@ func (c *Client) ReadAll(t *task.T, p Partition, replica string) []contract.Reco
 	}
 	c.record(op)
 	return op.Records
+}
+
+// lastRefused returns an offset below end, and at or above the refused one, that is still out of the replica's range. Its steps
+// double, because the replica may begin after a gap of millions of offsets.
+func (c *Client) lastRefused(t *task.T, p Partition, replica string, refused, end int64) int64 {
+	for step := int64(1); refused+step < end; step *= 2 {
+		if _, r := c.fetch(t, &Cursor{Partition: p, Offset: refused + step}, replica); r != reset {
+			break
+		}
+		refused += step
+	}
+	return refused
 }
 
 // fetch sends one Fetch to the broker whose address is replica, or to the leader if replica is "".
