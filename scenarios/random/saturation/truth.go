@@ -256,11 +256,12 @@ func (w *truth) suffices(p *partition, id int32, percent int) bool {
 }
 
 // outpacedFromAfar reports whether the ISR would be large enough with the other followers that lag only by their distance. Under
-// a steady load such a follower never has the log end, so it never looks idle.
+// a steady load such a follower never has the log end, so it never looks idle. It is at most two round trips behind. The responses
+// of a follower with more lag do not reach the log end, for which Kafka removes it too.
 func (w *truth) outpacedFromAfar(p *partition, id int32) bool {
 	distance := w.roundTrip + sampleInterval
 	fast := slices.DeleteFunc(slices.Clone(p.ISR), func(b int32) bool { return b == id || b == p.Leader || p.lag(b) > distance })
-	return len(fast) > 0 && 1+len(fast) >= w.minInSync[p.Name()] && p.lag(id) > 3*distance
+	return len(fast) > 0 && 1+len(fast) >= w.minInSync[p.Name()] && p.lag(id) > 2*distance
 }
 
 // checkSlow judges a member of the ISR that is behind, by whether the partition would do better without it.
