@@ -2,6 +2,7 @@ package controllermodel
 
 import (
 	"slices"
+	"time"
 
 	"seedlog/node/controller"
 	"seedlog/node/meta"
@@ -31,7 +32,13 @@ func (w *world) activate() {
 	w.afterOutage = w.t.OneIn(2, "after an outage")
 	if w.afterOutage {
 		w.state.NoteOutage()
+		return
 	}
+
+	// Terms shorter than a session may not have fenced the brokers that stopped during an earlier outage.
+	followed := model.Pick(w.t, "longest term", []time.Duration{time.Hour, sessionTimeout, sessionTimeout - time.Millisecond})
+	w.state.NoteFailover(followed)
+	w.afterOutage = followed < sessionTimeout && w.elrEnabled()
 }
 
 // reload checks that a replay of the metadata log and a replay of a snapshot both give the current image (I31 in

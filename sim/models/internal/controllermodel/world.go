@@ -36,7 +36,7 @@ type world struct {
 
 	minISRUnchosen bool // neither the file nor an operator has set the cluster's min.insync.replicas
 
-	afterOutage bool // the active controller began after an outage of the quorum
+	afterOutage bool // the active controller began after an outage of the quorum, or must suspect one
 
 	request     kmsg.Request // the request that the controller is deciding, or nil
 	caller      acl.Subject

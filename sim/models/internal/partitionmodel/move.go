@@ -118,6 +118,7 @@ func runMove(t *model.T) {
 			}
 			checkNewer(t, log, epoch)
 		}},
+		"expire": {Weight: 1, Do: func() { checkExpiry(t) }},
 		"follow": {Weight: 1, Do: func() { checkFollower(t, log, copied, epoch) }},
 		"step": {Weight: 1, Do: func() {
 			before := m.Announced()
