@@ -139,6 +139,21 @@ func TestRepairBringsNoAbortedRecordBack(t *testing.T) {
 
 			err := l.Integrity().Repair(tk, peersOf(peer), expiredBelow)
 			ensure(errors.Is(err, ErrNoCopy) && l.Integrity().NeedsRepair(), "a repair from a peer without the marker: %v", err)
+
+			// The peer has a marker in a diverged tail, and truncates it just after the repair has seen it.
+			losing := func(t *task.T, offset int64) PeerData {
+				data := peersOf(peer)[0](t, offset)
+				for it := record.NewBatches(data.Batches); it.Next(); {
+					if h := it.Header(); offset > 1 && h.IsControl() {
+						check(peer.TruncateTo(t, 3))
+					}
+				}
+				return data
+			}
+			must(peer.Append(tk, 0, record.AppendEndTxnBatch(nil, 7, 0, record.EndTxnMarker{Type: record.Abort}, 1), Coordinator))
+			err = l.Integrity().Repair(tk, []Peer{losing}, expiredBelow)
+			ensure(errors.Is(err, ErrNoCopy) && l.Integrity().NeedsRepair(), "a repair from a peer that loses the marker: %v", err)
+
 			endTxn(tk, peer, record.Abort)
 			check(l.Integrity().Repair(tk, peersOf(peer), expiredBelow))
 			expect("repaired", contents(tk, l), "0:a=1 2:c=1 4:d=1")

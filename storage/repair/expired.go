@@ -31,7 +31,8 @@ type adoption struct {
 // damaged. Call it before Repair if tombstones or markers in the range may have expired on some replica.
 //
 // It leaves the damage to Repair, and returns nil, in two cases: the peers have exactly the lost bytes and agree on
-// the rest of those segments, or no single peer has the whole range.
+// the rest of those segments, or no single peer has the whole range. It returns ErrNoCopy if a peer has the range, but lacks a
+// transaction's marker.
 func (r Repairer) RepairExpired(t *task.T, below int64, peers []Peer) error {
 	a := adoption{Repairer: r, below: below}
 	for _, s := range r.folder.Segments() {

@@ -154,6 +154,9 @@ func (p *patch) copy(t *task.T, emit func(one []byte) error) error {
 			}
 		}
 	}
+	if slices.ContainsFunc(searches, func(m markerSearch) bool { return !m.stillValid(t) }) {
+		return fmt.Errorf("%w of offsets %d to %d", errUndecided, p.From, p.To-1)
+	}
 	if err := p.skipTo(p.To, emit); err != nil {
 		return err
 	}

@@ -18,6 +18,8 @@ type markerSearch struct {
 	peer Peer
 	last map[int64]int64 // the offset of each producer's last marker below end
 	end  int64
+	// newest is the last of those markers, if there is one.
+	newest segment.Batch
 }
 
 // decidedPart returns the peer's batches from the offset "from" on, up to the first below "to" whose transaction has no marker on
@@ -53,7 +55,8 @@ func (m *markerSearch) decidedPart(t *task.T, first PeerData, from, to int64) (d
 	return data, size == 0
 }
 
-// hasMarker reports whether the peer has a marker of the batch's producer after that batch. Calls must come in the order of the offsets.
+// hasMarker reports whether the peer has a marker of the batch's producer after that batch. The first calls for
+// the batches must come in the order of their offsets.
 func (m *markerSearch) hasMarker(t *task.T, of *segment.Batch) bool {
 	m.end = max(m.end, of.NextOffset())
 	for m.last[of.ProducerID] < of.NextOffset() {
@@ -62,6 +65,7 @@ func (m *markerSearch) hasMarker(t *task.T, of *segment.Batch) bool {
 			m.end = max(m.end, b.NextOffset())
 			if b.IsControl() {
 				m.last[b.ProducerID] = b.BaseOffset
+				m.newest = b
 			}
 		}
 		if m.end == before {
@@ -69,6 +73,16 @@ func (m *markerSearch) hasMarker(t *task.T, of *segment.Batch) bool {
 		}
 	}
 	return true
+}
+
+// stillValid reports whether the peer still has the markers that were found. They may have been in a diverged tail. Once the peer
+// has truncated that, its responses no longer list those aborts.
+func (m *markerSearch) stillValid(t *task.T) bool {
+	if len(m.last) == 0 {
+		return true
+	}
+	b, _, err := segment.FirstStored(m.peer(t, m.newest.BaseOffset).Batches)
+	return err == nil && b.BaseOffset == m.newest.BaseOffset && b.LeaderEpoch == m.newest.LeaderEpoch
 }
 
 // wholeBatches yields the batches of a response, up to the first that is incomplete.
