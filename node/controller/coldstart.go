@@ -47,7 +47,7 @@ func (s *State) NoteOutage() {
 }
 
 // NoteFailover tells a controller that has just been activated that it follows another without an outage. followed is the longest
-// term that this node has seen since its start or the last outage. A controller needs up to a session to fence the brokers that stopped
+// term that this node has seen since the last outage. A controller needs up to a session to fence the brokers that stopped
 // during an outage, so after shorter terms this one must still expect them.
 //
 // That is only a suspicion. Without the ELR feature, it would keep the partitions of a crashed leader offline until that broker returns.

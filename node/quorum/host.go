@@ -143,8 +143,8 @@ func (h *Host) NamesakeVotes() bool { return h.view.hasVoterWithOtherDirectory()
 // records of all earlier epochs.
 func (h *Host) AwaitTerm(t *task.T, past int32) (Term, error) { return h.term.awaitTerm(t, past) }
 
-// FollowedFor returns the longest time for which this node has followed one leader, since it was last without any for
-// Config.OutageTime. inOutage is true if it is in that state now.
+// FollowedFor returns the longest time for which this node has followed one leader, since it last saw the quorum without any for
+// Config.OutageTime. That is math.MaxInt64 if it has seen no such outage. inOutage is true if it has followed no leader for that long, or never.
 func (h *Host) FollowedFor(now clock.Instant) (longest time.Duration, inOutage bool) {
 	return h.view.followedFor(now)
 }

@@ -59,7 +59,7 @@ func assemble(t *task.T, env *Env, cfg *Config, l *loader, core *raft.Core) *Hos
 	term := &termState{mu: shared, work: inbox.work, changed: signal(), committedTo: l.replay.next}
 	view := &view{
 		self: self, bootstrap: cfg.Bootstrap, fetchTimeout: cfg.FetchTimeout, outageTime: cfg.OutageTime, leaderMoved: env.LeaderMoved,
-		mu: shared, leader: raft.Follow{Epoch: core.Epoch(), LeaderID: raft.None},
+		rt: env.RT, contact: newContact(env.RT.Now()), mu: shared, leader: raft.Follow{Epoch: core.Epoch(), LeaderID: raft.None},
 	}
 	publisher := newPublisher(env.RT, shared, &l.history.files)
 

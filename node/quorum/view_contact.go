@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -28,7 +29,10 @@ type contact struct {
 	// would hide a pause of this process during the request.
 	ledAt  clock.Instant
 	wasLed bool
-	// ledFrom is the first ledAt in the leader epoch ledEpoch, or after an outage. longest is the most time between the two since that outage.
+	// leaderSeenAt is when this node last knew of a working leader, which may have been itself. It begins as the time of the start.
+	leaderSeenAt clock.Instant
+	// ledFrom is the first ledAt in the leader epoch ledEpoch, or after an outage. longest is the most time between the two since that
+	// outage. It is math.MaxInt64 if this node has seen none.
 	ledFrom  clock.Instant
 	ledEpoch int32
 	longest  time.Duration
@@ -40,13 +44,12 @@ type contactFailure struct {
 	err  error
 }
 
-func (c *contact) inOutage(now clock.Instant, outageTime time.Duration) bool {
-	return !c.wasLed || now.Sub(c.ledAt) > outageTime
-}
+// newContact returns the state of a node that starts now. A start is no sign of an outage, because it is usually part of a rolling restart.
+func newContact(now clock.Instant) contact { return contact{leaderSeenAt: now, longest: math.MaxInt64} }
 
 // noteLed records that the leader of an epoch has answered a Fetch that was sent at the given time.
 func (c *contact) noteLed(sent clock.Instant, epoch int32, outageTime time.Duration) {
-	outage := c.inOutage(sent, outageTime)
+	outage := sent.Sub(c.leaderSeenAt) > outageTime
 	if outage {
 		c.longest = 0
 	}
@@ -56,6 +59,7 @@ func (c *contact) noteLed(sent clock.Instant, epoch int32, outageTime time.Durat
 	}
 	c.longest = max(c.longest, sent.Sub(c.ledFrom))
 	c.ledAt = sent
+	c.leaderSeenAt = max(c.leaderSeenAt, sent)
 	c.wasLed = true
 }
 
@@ -80,7 +84,7 @@ func (w *view) reached(t *task.T, addr string, sent clock.Instant, leads bool) {
 func (w *view) followedFor(now clock.Instant) (longest time.Duration, inOutage bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.contact.longest, w.contact.inOutage(now, w.outageTime)
+	return w.contact.longest, !w.contact.wasLed || now.Sub(w.contact.ledAt) > w.outageTime
 }
 
 // notReached records that a request to addr got no usable response.

@@ -61,7 +61,7 @@ func TestLeaderDiscoverySkipsTheUnresponsiveLeader(t *testing.T) {
 
 func TestAnOutageEndsTheTimeForWhichANodeHasFollowed(t *testing.T) {
 	err := sched.Main(1, func(tk *task.T) {
-		w := &view{outageTime: 6 * time.Second, mu: task.NewMutex(tk.Runtime(), lockClass)}
+		w := &view{outageTime: 6 * time.Second, contact: newContact(tk.Now()), mu: task.NewMutex(tk.Runtime(), lockClass)}
 		for i, step := range []struct {
 			pause int
 			epoch int32 // of the leader that answers, or 0 if none does
@@ -77,6 +77,27 @@ func TestAnOutageEndsTheTimeForWhichANodeHasFollowed(t *testing.T) {
 			if got.Round(time.Second) != time.Duration(step.want)*time.Second {
 				t.Errorf("step %d: followed for %v, not %d s", i, got, step.want)
 			}
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Otherwise a crash of the controller soon after a rolling restart would make its partitions wait for it.
+func TestNeitherAStartNorAnOwnTermIsAnOutage(t *testing.T) {
+	err := sched.Main(1, func(tk *task.T) {
+		w := &view{rt: tk.Runtime(), fetchTimeout: 2 * time.Second, outageTime: 6 * time.Second, contact: newContact(tk.Now())}
+		w.mu = task.NewMutex(tk.Runtime(), lockClass)
+		for _, after := range []string{"the start", "an own term"} {
+			tk.Sleep(tk.Now().Add(time.Second))
+			w.reached(tk, "b1:9093", tk.Now(), true)
+			if got, inOutage := w.followedFor(tk.Now()); inOutage || got < time.Hour {
+				t.Errorf("after %s: followed for %v, in an outage: %v", after, got, inOutage)
+			}
+			w.setLeader(raft.Follow{}, true)
+			tk.Sleep(tk.Now().Add(time.Minute))
+			w.setLeader(raft.Follow{}, false)
 		}
 	})
 	if err != nil {
