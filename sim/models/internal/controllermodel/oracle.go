@@ -302,7 +302,8 @@ func (g *oracle) judgeColdStart(k partitionKey, old, now *meta.Partition) {
 	last := old.LastKnownELR[0]
 	unchanged := g.before.Broker(last) == g.image.Broker(last) && slices.Equal(old.Directories, now.Directories)
 	stoppedCleanly := slices.Contains(old.ELR, last) && !g.nodes[last].watched
-	longer := g.truth(k).leo[last] > g.truth(k).leo[now.Leader]
+	// The controller cannot know that the elected broker has crashed since its report. The logs are compared again when it registers.
+	longer := g.truth(k).leo[last] > g.truth(k).leo[now.Leader] && !g.nodes[now.Leader].lossy
 	returned := g.active(last) && g.serves(old, last) && longer && slices.Contains(old.ELR, now.Leader) && !slices.Contains(old.ELR, last)
 	if unchanged && slices.Contains(now.Replicas, last) && g.dirOnline(old, last) && (stoppedCleanly || returned) {
 		g.t.Fatalf("%v: %d does not wait for the last leader: %+v", k, now.Leader, *old)
