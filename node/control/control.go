@@ -298,11 +298,14 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 			return err
 		}
 	}
-	if followed, inOutage := h.q.FollowedFor(t.Now()); inOutage {
+	switch h.q.Outage(t.Now()) {
+	case quorum.InOutage:
 		h.state.NoteOutage()
-	} else {
-		h.state.NoteFailover(followed)
+	case quorum.UnsettledOutage:
+		h.state.InheritOutage()
+	case quorum.NoOutage:
 	}
+	settled := false
 	h.activate()
 	for lastTurn := t.Now(); ; {
 		seen := h.arrived.Generation()
@@ -344,6 +347,7 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 		if err := h.append(t, removals); err != nil {
 			return err
 		}
+		settled = h.reportOutage(settled)
 		expires = min(expires, sweepAt, h.deferred.deadline())
 		expires = min(expires, now.Add(h.cfg.OutageTime())) // the task wakes halfway, so an idle time cannot pass for a stall
 		if len(queue) == 0 && len(records) == 0 {
@@ -352,6 +356,19 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 			h.arrived.Wait(t, seen, until)
 		}
 	}
+}
+
+// reportOutage tells the quorum when the controller has dealt with an outage, or has had another. It returns whether none is unsettled.
+// The caller must have appended all decisions, because a successor can rely only on those that are committed.
+func (h *Host) reportOutage(wasSettled bool) (settled bool) {
+	settled = h.state.OutageSettled()
+	switch {
+	case settled && !wasSettled:
+		h.q.SettleOutage(h.term.Epoch, h.next)
+	case wasSettled && !settled:
+		h.q.SettleOutage(h.term.Epoch, math.MaxInt64)
+	}
+	return settled
 }
 
 // TimedDecision is reported to the simulator when a timer, rather than a request, makes the controller append

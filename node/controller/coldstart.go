@@ -46,15 +46,29 @@ func (s *State) NoteOutage() {
 	}
 }
 
-// NoteFailover tells a controller that has just been activated that it follows another without an outage. followed is the longest
-// term that this node has seen since the last outage. A controller needs up to a session to fence the brokers that stopped
-// during an outage, so after shorter terms this one must still expect them.
+// InheritOutage tells a controller that has just been activated that its predecessor may not have settled an outage; see
+// [State.OutageSettled]. This one must then expect the brokers that stopped during it.
 //
-// That is only a suspicion. Without the ELR feature, it would keep the partitions of a crashed leader offline until that broker returns.
-func (s *State) NoteFailover(followed time.Duration) {
-	if followed < s.sessions.timeout() && s.settings.elrEnabled() {
+// A predecessor with a very short term reports that even without an outage. Without the ELR feature, such a false alarm would keep
+// the partitions of a crashed leader offline until that broker returns, so the report is ignored.
+func (s *State) InheritOutage() {
+	if s.settings.elrEnabled() {
 		s.NoteOutage()
 	}
+}
+
+// OutageSettled reports whether the metadata shows every broker that stopped during an outage. That takes up to a session: each
+// active broker must either send a heartbeat or be fenced.
+func (s *State) OutageSettled() bool {
+	if !s.sessions.afterOutage {
+		return true
+	}
+	for b := range s.image.Brokers() {
+		if b.Active() && s.sessions.mayHaveStoppedCleanly(b.ID) {
+			return false
+		}
+	}
+	return true
 }
 
 // backlogTime is how long a controller takes at most to read the heartbeats that have arrived during its stall.

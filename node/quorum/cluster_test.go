@@ -226,7 +226,7 @@ func (inc *incarnation) start(t *task.T) error {
 	}
 	cfg := quorum.Config{
 		NodeID: m.id, Identity: found.IDs["/data"], SnapshotBytes: c.snapshotBytes, ReplayMaxBytes: c.replayBytes, Observer: m.observer, Listener: "CONTROLLER",
-		Endpoints: []raft.Endpoint{{Name: "CONTROLLER", Host: m.name, Port: uint16(m.port)}},
+		Endpoints: []raft.Endpoint{{Name: "CONTROLLER", Host: m.name, Port: uint16(m.port)}}, OutageTime: 6 * time.Second,
 	}
 	if c.configure != nil {
 		c.configure(&cfg)

@@ -89,7 +89,7 @@ type Config struct {
 	// These are controller.quorum.{election.timeout, election.backoff.max, fetch.timeout, request.timeout,
 	// retry.backoff}.ms. Zero selects Kafka's default.
 	ElectionTimeout, ElectionBackoffMax, FetchTimeout, RequestTimeout, RetryBackoff time.Duration
-	// OutageTime is how long the quorum must have no leader before that counts as an outage; see [Host.FollowedFor].
+	// OutageTime is how long the quorum must have no leader before that counts as an outage; see [Host.Outage].
 	OutageTime time.Duration
 	// FastFailover starts a pre-vote as soon as the leader's port refuses connections.
 	FastFailover bool

@@ -10,6 +10,7 @@ import (
 	"seedlog/node/health/stuck"
 	"seedlog/node/peer"
 	"seedlog/node/raft"
+	"seedlog/node/tagged"
 )
 
 // exchanger performs round trips to other quorum members, and turns each outcome into an event for the Raft
@@ -19,6 +20,7 @@ type exchanger struct {
 	dialer         dialer
 	inbox          *inbox
 	view           *view
+	outage         *outageTracker
 	filter         *peerFilter
 	guard          *joinGuard
 	events         event.Sink
@@ -85,7 +87,11 @@ func (x *exchanger) roundTrip(t *task.T, c *memberConn, addr string, s *raft.Sen
 		return inbound{}, err
 	}
 	x.guard.checkLeaderID(t, &reply)
-	x.view.reached(t, addr, sent, fetch && reply.Code == 0)
+	leads := fetch && reply.Code == 0
+	x.view.reached(t, addr, leads)
+	if leads {
+		x.outage.noteLed(sent, tagged.UnsettledOutage.In(tagsOf(resp)))
+	}
 	in := inbound{event: raft.Response{Seq: s.Seq, Reply: reply}, records: records}
 	if reply.Snapshot != nil {
 		in.history = &from.history

@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"errors"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -44,6 +43,7 @@ type Host struct {
 	inbox     *inbox
 	term      *termState
 	view      *view
+	outage    *outageTracker
 	publisher *publisher
 	filter    *peerFilter
 	server    *server
@@ -143,11 +143,12 @@ func (h *Host) NamesakeVotes() bool { return h.view.hasVoterWithOtherDirectory()
 // records of all earlier epochs.
 func (h *Host) AwaitTerm(t *task.T, past int32) (Term, error) { return h.term.awaitTerm(t, past) }
 
-// FollowedFor returns the longest time for which this node has followed one leader, since it last saw the quorum without any for
-// Config.OutageTime. That is math.MaxInt64 if it has seen no such outage. inOutage is true if it has followed no leader for that long, or never.
-func (h *Host) FollowedFor(now clock.Instant) (longest time.Duration, inOutage bool) {
-	return h.view.followedFor(now)
-}
+// Outage returns what this node has learned about outages of the quorum as a follower.
+func (h *Host) Outage(now clock.Instant) Outage { return h.outage.known(now) }
+
+// SettleOutage tells this leader's followers that its controller has dealt with every outage, as soon as the records below the given
+// offset are committed. Until then, and before the first call in an epoch, a successor gets [UnsettledOutage]. math.MaxInt64 revokes the call.
+func (h *Host) SettleOutage(epoch int32, below int64) { h.outage.settle(epoch, below) }
 
 // Append queues records as one batch at offset base, if this node still leads in epoch, and returns the
 // batch's last offset. It does not wait for the disk; use WaitCommitted for that.

@@ -58,9 +58,10 @@ func assemble(t *task.T, env *Env, cfg *Config, l *loader, core *raft.Core) *Hos
 	inbox := &inbox{rt: env.RT, mu: shared, work: signal(), room: signal()}
 	term := &termState{mu: shared, work: inbox.work, changed: signal(), committedTo: l.replay.next}
 	view := &view{
-		self: self, bootstrap: cfg.Bootstrap, fetchTimeout: cfg.FetchTimeout, outageTime: cfg.OutageTime, leaderMoved: env.LeaderMoved,
-		rt: env.RT, contact: newContact(env.RT.Now()), mu: shared, leader: raft.Follow{Epoch: core.Epoch(), LeaderID: raft.None},
+		self: self, bootstrap: cfg.Bootstrap, fetchTimeout: cfg.FetchTimeout, leaderMoved: env.LeaderMoved,
+		mu: shared, leader: raft.Follow{Epoch: core.Epoch(), LeaderID: raft.None},
 	}
+	outage := &outageTracker{outageTime: cfg.OutageTime, mu: shared}
 	publisher := newPublisher(env.RT, shared, &l.history.files)
 
 	codec := &codec{self: self, tagFetch: env.TagFetch}
@@ -78,7 +79,7 @@ func assemble(t *task.T, env *Env, cfg *Config, l *loader, core *raft.Core) *Hos
 	}
 	filter.init(t, env, cfg.FetchTimeout)
 	exchanger := &exchanger{
-		codec: codec, dialer: dialer, inbox: inbox, view: view, filter: filter, guard: guard, events: events,
+		codec: codec, dialer: dialer, inbox: inbox, view: view, outage: outage, filter: filter, guard: guard, events: events,
 		fetchLimit: newSharedLimit(env.RT, cfg, cfg.FetchMaxBytes), requestTimeout: cfg.RequestTimeout, fastFailover: cfg.FastFailover,
 	}
 	transport := &transport{
@@ -105,8 +106,8 @@ func assemble(t *task.T, env *Env, cfg *Config, l *loader, core *raft.Core) *Hos
 		meter: meter{Quorum: env.Metrics},
 	}
 	return &Host{
-		self: self, bootstrap: l.bootstrap, loop: loop, inbox: inbox, term: term, view: view, publisher: publisher, filter: filter,
-		server: &server{self: self, inbox: inbox, filter: filter, snapshots: l.snapshots},
+		self: self, bootstrap: l.bootstrap, loop: loop, inbox: inbox, term: term, view: view, outage: outage, publisher: publisher, filter: filter,
+		server: &server{self: self, inbox: inbox, filter: filter, snapshots: l.snapshots, outage: outage},
 		joiner: joiner{
 			self: self, view: view, dialer: dialer, events: events, changed: term.changed,
 			leaderAddr: filter.trustedLeader, kraftVersion: publisher.kraftVersion,

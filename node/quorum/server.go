@@ -14,6 +14,7 @@ type server struct {
 	inbox     *inbox
 	filter    *peerFilter
 	snapshots *snapshotStore
+	outage    *outageTracker
 }
 
 // fetchMaxBytes limits the size of a leader's response. A single batch that is larger is still sent whole.

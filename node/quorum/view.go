@@ -12,11 +12,9 @@ import (
 // Raft loop copies the leader and the voters from raft.Core. The tasks that send requests record which
 // addresses respond. Any task may read the view without waiting for the loop.
 type view struct {
-	rt           task.Runtime
 	self         *localNode
 	bootstrap    []string // the addresses in controller.quorum.bootstrap.servers
 	fetchTimeout time.Duration
-	outageTime   time.Duration
 	leaderMoved  func() // called, if set, when the known leader has changed
 
 	logStatus   task.Int64 // a logStatus: the reason, if any, why this node's log keeps it from taking full part in elections
@@ -33,7 +31,6 @@ type view struct {
 
 func (w *view) setLeader(f raft.Follow, leading bool) {
 	w.mu.Lock()
-	w.noteOwnTermLocked()
 	w.leader = f
 	w.leading = leading
 	w.mu.Unlock()
@@ -42,19 +39,10 @@ func (w *view) setLeader(f raft.Follow, leading bool) {
 
 // stepDownLocked clears the leader if it has this node's ID. The caller must call notify afterwards.
 func (w *view) stepDownLocked() {
-	w.noteOwnTermLocked()
 	w.leading = false
 	if w.leader.LeaderID == w.self.key.ID {
 		w.leader.LeaderID = raft.None
 		w.leader.Endpoints = nil
-	}
-}
-
-// noteOwnTermLocked records that the quorum has had a leader, if that is this node. A leader notices the loss of its majority only after
-// one and a half fetch timeouts, so that time does not count.
-func (w *view) noteOwnTermLocked() {
-	if w.leading {
-		w.contact.leaderSeenAt = max(w.contact.leaderSeenAt, w.rt.Now().Add(-w.fetchTimeout*3/2))
 	}
 }
 

@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -25,18 +23,7 @@ const contactFailuresMax = 16
 type contact struct {
 	// leaderUntil is the time of the leader's last Fetch response plus the fetch timeout.
 	leaderUntil clock.Instant
-	// ledAt is when this node sent the last Fetch that a leader has answered, if wasLed is set. The response's own time
-	// would hide a pause of this process during the request.
-	ledAt  clock.Instant
-	wasLed bool
-	// leaderSeenAt is when this node last knew of a working leader, which may have been itself. It begins as the time of the start.
-	leaderSeenAt clock.Instant
-	// ledFrom is the first ledAt in the leader epoch ledEpoch, or after an outage. longest is the most time between the two since that
-	// outage. It is math.MaxInt64 if this node has seen none.
-	ledFrom  clock.Instant
-	ledEpoch int32
-	longest  time.Duration
-	failures []contactFailure // oldest first
+	failures    []contactFailure // oldest first
 }
 
 type contactFailure struct {
@@ -44,47 +31,19 @@ type contactFailure struct {
 	err  error
 }
 
-// newContact returns the state of a node that starts now. A start is no sign of an outage, because it is usually part of a rolling restart.
-func newContact(now clock.Instant) contact { return contact{leaderSeenAt: now, longest: math.MaxInt64} }
-
-// noteLed records that the leader of an epoch has answered a Fetch that was sent at the given time.
-func (c *contact) noteLed(sent clock.Instant, epoch int32, outageTime time.Duration) {
-	outage := sent.Sub(c.leaderSeenAt) > outageTime
-	if outage {
-		c.longest = 0
-	}
-	if outage || epoch != c.ledEpoch {
-		c.ledFrom = sent
-		c.ledEpoch = epoch
-	}
-	c.longest = max(c.longest, sent.Sub(c.ledFrom))
-	c.ledAt = sent
-	c.leaderSeenAt = max(c.leaderSeenAt, sent)
-	c.wasLed = true
-}
-
 func (c *contact) forget(addr string) {
 	c.failures = slices.DeleteFunc(c.failures, func(f contactFailure) bool { return f.addr == addr })
 }
 
-// reached records the response to a request that was sent to addr at the given time. The leads argument is true if only
-// the leader could have sent that response.
-func (w *view) reached(t *task.T, addr string, sent clock.Instant, leads bool) {
+// reached records a response from addr. The leads argument is true if only the leader could have sent it.
+func (w *view) reached(t *task.T, addr string, leads bool) {
 	now := t.Now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.contact.forget(addr)
 	if leads {
 		w.contact.leaderUntil = now.Add(w.fetchTimeout)
-		w.contact.noteLed(sent, w.leader.Epoch, w.outageTime)
 	}
-}
-
-// followedFor implements Host.FollowedFor.
-func (w *view) followedFor(now clock.Instant) (longest time.Duration, inOutage bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.contact.longest, !w.contact.wasLed || now.Sub(w.contact.ledAt) > w.outageTime
 }
 
 // notReached records that a request to addr got no usable response.

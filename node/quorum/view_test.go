@@ -3,7 +3,6 @@ package quorum
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"seedlog/clock/task"
 	"seedlog/node/raft"
@@ -52,52 +51,6 @@ func TestLeaderDiscoverySkipsTheUnresponsiveLeader(t *testing.T) {
 		w.destination(leader)
 		if got := w.destination(anyone); got != "c1:9093" {
 			t.Errorf("asked %q instead of the only server", got)
-		}
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func TestAnOutageEndsTheTimeForWhichANodeHasFollowed(t *testing.T) {
-	err := sched.Main(1, func(tk *task.T) {
-		w := &view{outageTime: 6 * time.Second, contact: newContact(tk.Now()), mu: task.NewMutex(tk.Runtime(), lockClass)}
-		for i, step := range []struct {
-			pause int
-			epoch int32 // of the leader that answers, or 0 if none does
-			want  int   // seconds, or -1 for an outage
-		}{{10, 0, -1}, {1, 1, 0}, {5, 1, 5}, {5, 0, 5}, {2, 0, -1}, {1, 1, 0}, {2, 1, 2}, {4, 2, 2}, {1, 2, 2}, {2, 2, 3}} {
-			w.leader.Epoch = step.epoch
-			tk.Sleep(tk.Now().Add(time.Duration(step.pause) * time.Second))
-			w.reached(tk, "b1:9093", tk.Now(), step.epoch > 0)
-			got, inOutage := w.followedFor(tk.Now())
-			if inOutage {
-				got = -time.Second
-			}
-			if got.Round(time.Second) != time.Duration(step.want)*time.Second {
-				t.Errorf("step %d: followed for %v, not %d s", i, got, step.want)
-			}
-		}
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// Otherwise a crash of the controller soon after a rolling restart would make its partitions wait for it.
-func TestNeitherAStartNorAnOwnTermIsAnOutage(t *testing.T) {
-	err := sched.Main(1, func(tk *task.T) {
-		w := &view{rt: tk.Runtime(), fetchTimeout: 2 * time.Second, outageTime: 6 * time.Second, contact: newContact(tk.Now())}
-		w.mu = task.NewMutex(tk.Runtime(), lockClass)
-		for _, after := range []string{"the start", "an own term"} {
-			tk.Sleep(tk.Now().Add(time.Second))
-			w.reached(tk, "b1:9093", tk.Now(), true)
-			if got, inOutage := w.followedFor(tk.Now()); inOutage || got < time.Hour {
-				t.Errorf("after %s: followed for %v, in an outage: %v", after, got, inOutage)
-			}
-			w.setLeader(raft.Follow{}, true)
-			tk.Sleep(tk.Now().Add(time.Minute))
-			w.setLeader(raft.Follow{}, false)
 		}
 	})
 	if err != nil {

@@ -63,6 +63,8 @@ const (
 	CatchingUp Flag = 10031 // Fetch request, Vote response
 	// Pipelining lets a follower keep several requests in flight. See package pipelining.
 	Pipelining Bytes = 10032 // Fetch request/response
+	// UnsettledOutage says that the controller may not yet have found every broker that stopped during an outage of the quorum.
+	UnsettledOutage Flag = 10033 // Fetch response
 	// OwnReport holds the sender's health report.
 	OwnReport JSON = 10040 // Fetch request, DescribeLogDirs response
 	// AllReports holds the health reports of all nodes.

@@ -176,7 +176,7 @@ var releasedTags = map[string]uint32{
 	"Impairment": 10002, "StreamsUsed": 10003, "StoreUsed": 10004, "HandOverReport": 10005, "LogHistories": 10010, "MetadataEnd": 10010,
 	"AwaitsLastLeaders": 10006, "UnfitReplicas": 10007, "MetLeaders": 10008, "LastLeaderWait": 10009, "ShortenedLogs": 10011,
 	"MarkerAttempt": 10020, "ProducerState": 10021, "ProducerList": 10022, "ProducerExcerpt": 10023, "OpenOnly": 10024,
-	"QuorumProcess": 10030, "CatchingUp": 10031, "Pipelining": 10032,
+	"QuorumProcess": 10030, "CatchingUp": 10031, "Pipelining": 10032, "UnsettledOutage": 10033,
 	"OwnReport": 10040, "AllReports": 10041, "SetAside": 10042, "CleanupPauses": 10043, "Clients": 10044, "AuthorizerSettings": 10047,
 	"GapStarts": 10051, "Losses": 10052, "AsksGaps": 10053, "LastGap": 10053,
 	"Removals": 10050, "WritableMoves": 10050, "MirrorCommand": 10070, "MirrorChanges": 10071, "MirrorQuery": 10072,

@@ -31,6 +31,19 @@ func (m *machine) checkSessions(before *meta.Image) {
 	}
 }
 
+// checkOutage checks what the controller tells its successor. After an outage, an active broker that it has not seen run may have stopped cleanly.
+func (m *machine) checkOutage() {
+	settled := m.state.OutageSettled()
+	if !settled && !m.afterOutage {
+		m.t.Fatalf("the controller reports an outage, but has had none")
+	}
+	for b := range m.image.Brokers() {
+		if settled && m.afterOutage && b.Active() && !m.nodes[b.ID].watched {
+			m.t.Fatalf("the outage is settled, but broker %d may have stopped during it", b.ID)
+		}
+	}
+}
+
 // deliverDelayed delivers a heartbeat that the network has held up since its broker had read the given offset. The broker may
 // have stopped or fallen behind since, so the heartbeat must neither unfence it nor get it elected.
 func (m *machine) deliverDelayed(id int32, offset int64) {
@@ -52,6 +65,7 @@ func (m *machine) deliverDelayed(id int32, offset int64) {
 // no metadata has been written since.
 func (m *machine) stall() {
 	m.state.NoteStall(m.now)
+	m.afterOutage = true
 	for id := int32(1); id <= brokers; id++ {
 		m.nodes[id].established = false
 		m.nodes[id].watched = false

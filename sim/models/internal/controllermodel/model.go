@@ -443,6 +443,7 @@ func (m *machine) expire() {
 		}
 	}
 	m.checkSessions(before)
+	m.checkOutage()
 	for b := range before.Brokers() {
 		if !b.Fenced && m.image.Broker(b.ID).Fenced && m.t.OneIn(3, "delayed heartbeat") {
 			m.deliverDelayed(b.ID, before.Offset)

@@ -2,7 +2,6 @@ package controllermodel
 
 import (
 	"slices"
-	"time"
 
 	"seedlog/node/controller"
 	"seedlog/node/meta"
@@ -35,10 +34,10 @@ func (w *world) activate() {
 		return
 	}
 
-	// Terms shorter than a session may not have fenced the brokers that stopped during an earlier outage.
-	followed := model.Pick(w.t, "longest term", []time.Duration{time.Hour, sessionTimeout, sessionTimeout - time.Millisecond})
-	w.state.NoteFailover(followed)
-	w.afterOutage = followed < sessionTimeout && w.elrEnabled()
+	if w.t.OneIn(3, "predecessor has not settled an outage") {
+		w.state.InheritOutage()
+		w.afterOutage = w.elrEnabled()
+	}
 }
 
 // reload checks that a replay of the metadata log and a replay of a snapshot both give the current image (I31 in
