@@ -33,7 +33,7 @@
 //   - Snapshots: snapshotter.go, snapshotstore.go, downloader.go
 //   - Serving requests: server.go, rpc_*.go, responselimit.go
 //   - Sending requests: transport.go, exchanger.go, codec.go, endpoints.go, tags.go
-//   - Members: view*.go, autojoin.go, catchup.go
+//   - Members: view*.go, autojoin.go, catchup.go, outage.go
 //   - Diverged logs and clones: history*.go, peerfilter.go, joinguard.go, conflicts.go
 //   - Quorum recovery: generation.go
 package quorum
