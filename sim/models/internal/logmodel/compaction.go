@@ -18,7 +18,7 @@ import (
 // Compaction is a seeded test that compares a compacted log with its expected contents, across crashes.
 var Compaction = model.Model{
 	Name: "compaction", Doc: "compaction keeps the newest committed value of each key across crashes", Run: runCompaction, Cases: 1,
-	Probes: []string{"operation failed", "call failed, operation done"},
+	Probes: []string{"operation failed", "call failed, operation done", "repair waits for the peer"},
 }
 
 func runCompaction(t *model.T) {
@@ -28,6 +28,13 @@ func runCompaction(t *model.T) {
 		mapBytes: model.Pick(t, "map bytes", []int64{1 << 20, 100, 0}),
 	}
 	defer k.m.s.Close()
+	if t.OneIn(4, "repair from a lagging peer") {
+		k.m.failing = false
+		k.cfg.DeleteRetentionMs = time.Hour.Milliseconds()
+		k.boot(0, false, func(s *session, _ *int) { s.repairFromLaggingPeer(drawWrites(t, -3, 6)) })
+		k.boot(0, false, func(*session, *int) {})
+		return
+	}
 	rounds := make([]keyedRound, model.Range(t, "rounds", 1, 5))
 	for i := range rounds {
 		rounds[i] = keyedRound{Writes: drawWrites(t, -3, 6), PowerLoss: t.Sometimes(2, "power loss")}
