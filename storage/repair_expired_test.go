@@ -116,47 +116,80 @@ func TestRepairOfExpiredRecordsWaitsForAMarker(t *testing.T) {
 	})
 }
 
-// The damaged replica has compacted an aborted transaction away, and so no longer lists it. The peer has the records, but not
-// yet the marker.
+// forgottenAbort returns a log whose first segment is damaged, and a peer that ends after that segment. The segment has an aborted batch
+// of the producer 7 and a committed one of the producer 8. The log has compacted the first away, and so no longer lists its abort.
+func forgottenAbort(t *task.T, m *machine, env Env) (l, peer *Log) {
+	var logs []*Log
+	for i := range 2 {
+		l := must(openDir(t, env, fmt.Sprint("/data/", i)).Create(t, "a", [16]byte{1}, 0, Config{Compact: true, DeleteRetentionMs: 1000}))
+		for id, pair := range []string{7: "b=aborted", 8: "e=committed"} {
+			if pair == "" {
+				continue
+			}
+			must(l.Append(t, 0, logtest.KeyedBatch(1, nil, fmt.Sprint("a", id, "=1")), Client))
+			must(l.Append(t, 0, logtest.KeyedBatch(1, func(o *record.Options) {
+				o.ProducerID, o.ProducerEpoch = int64(id), 0
+				o.BaseSequence, o.Transactional = 0, true
+			}, pair), Client))
+		}
+		sealKeyed(t, l, "c=1")
+		logs = append(logs, l)
+	}
+	l, peer = logs[0], logs[1]
+	commitInNewEpoch(t, l)
+	appendMarker(t, l, 1, 7, record.Abort)
+	sealKeyed(t, l)
+	compactNow(t, l)
+	expect("aborts that the log lists", len(peersOf(l)[0](t, 0).Aborted), 0)
+
+	check(l.Syncer().Flush(t))
+	m.d.AddFlaw(layout.SegmentName(l.Path(), 0, layout.LogSuffix), 30, make([]byte, 170))
+	ensure(len(findDamage(t, l)) == 1, "damage %v", l.Integrity().Damage())
+	return l, peer
+}
+
+// appendMarker ends a transaction with a new producer epoch, so that compaction keeps no empty batch for the producer.
+func appendMarker(t *task.T, l *Log, leaderEpoch int32, producer int64, kind record.ControlType) {
+	must(l.Append(t, leaderEpoch, record.AppendEndTxnBatch(nil, producer, 1, record.EndTxnMarker{Type: kind}, 1), Coordinator))
+}
+
+// commitInNewEpoch appends the offsets 5 and 6 of the history of forgottenAbort.
+func commitInNewEpoch(t *task.T, l *Log) {
+	must(l.Append(t, 1, logtest.KeyedBatch(1, nil, "d=1"), Client))
+	appendMarker(t, l, 1, 8, record.Commit)
+}
+
+// The peer has both markers in a diverged tail. It rejoins its leader after any number of reads, and then has only the commit.
 func TestRepairBringsNoAbortedRecordBack(t *testing.T) {
-	for _, expiredBelow := range []int64{0, 3} {
-		m := newMachine(t, 4)
-		m.boot(func(tk *task.T, env Env) {
-			var logs []*Log
-			for i := range 2 {
-				l := must(openDir(tk, env, fmt.Sprint("/data/", i)).Create(tk, "a", [16]byte{1}, 0, Config{Compact: true, DeleteRetentionMs: 1000}))
-				must(l.Append(tk, 0, logtest.KeyedBatch(1, nil, "a=1"), Client))
-				beginTxn(tk, l, "b=aborted")
-				sealKeyed(tk, l, "c=1")
-				logs = append(logs, l)
-			}
-			l, peer := logs[0], logs[1]
-			endTxn(tk, l, record.Abort)
-			compactNow(tk, l)
-			check(l.Syncer().Flush(tk))
-			m.d.AddFlaw(layout.SegmentName(l.Path(), 0, layout.LogSuffix), 30, make([]byte, 80))
-			ensure(len(findDamage(tk, l)) == 1, "damage %v", l.Integrity().Damage())
+	for _, expiredBelow := range []int64{0, 5} {
+		for readsBefore := range 45 {
+			m := newMachine(t, 4)
+			m.boot(func(tk *task.T, env Env) {
+				l, peer := forgottenAbort(tk, m, env)
+				err := l.Integrity().Repair(tk, peersOf(peer), expiredBelow)
+				ensure(errors.Is(err, ErrNoCopy) && l.Integrity().NeedsRepair(), "a repair from a peer without the markers: %v", err)
 
-			err := l.Integrity().Repair(tk, peersOf(peer), expiredBelow)
-			ensure(errors.Is(err, ErrNoCopy) && l.Integrity().NeedsRepair(), "a repair from a peer without the marker: %v", err)
-
-			// The peer has a marker in a diverged tail, and truncates it just after the repair has seen it.
-			losing := func(t *task.T, offset int64) PeerData {
-				data := peersOf(peer)[0](t, offset)
-				for it := record.NewBatches(data.Batches); it.Next(); {
-					if h := it.Header(); offset > 1 && h.IsControl() {
-						check(peer.TruncateTo(t, 3))
+				appendMarker(tk, peer, 0, 7, record.Abort)
+				appendMarker(tk, peer, 0, 8, record.Commit)
+				readsLeft := readsBefore
+				rejoining := func(t *task.T, offset int64) PeerData {
+					if readsLeft--; readsLeft == -1 {
+						check(peer.TruncateTo(t, 5))
+						commitInNewEpoch(t, peer)
 					}
+					data := peersOf(peer)[0](t, offset)
+					if it := record.NewBatches(data.Batches); offset >= 5 && it.Next() { // the search must read each marker separately
+						data.Batches = it.Bytes()
+					}
+					return data
 				}
-				return data
-			}
-			must(peer.Append(tk, 0, record.AppendEndTxnBatch(nil, 7, 0, record.EndTxnMarker{Type: record.Abort}, 1), Coordinator))
-			err = l.Integrity().Repair(tk, []Peer{losing}, expiredBelow)
-			ensure(errors.Is(err, ErrNoCopy) && l.Integrity().NeedsRepair(), "a repair from a peer that loses the marker: %v", err)
-
-			endTxn(tk, peer, record.Abort)
-			check(l.Integrity().Repair(tk, peersOf(peer), expiredBelow))
-			expect("repaired", contents(tk, l), "0:a=1 2:c=1 4:d=1")
-		})
+				if err := l.Integrity().Repair(tk, []Peer{rejoining}, expiredBelow); err != nil {
+					ensure(errors.Is(err, ErrNoCopy), "a repair from a peer that loses a marker: %v", err)
+					appendMarker(tk, peer, 1, 7, record.Abort)
+					check(l.Integrity().Repair(tk, peersOf(peer), expiredBelow))
+				}
+				expect("repaired", contents(tk, l), "0:a7=1 2:a8=1 3:e=committed 4:c=1 5:d=1")
+			})
+		}
 	}
 }

@@ -6,6 +6,7 @@ package repair
 import (
 	"fmt"
 	"iter"
+	"slices"
 
 	"seedlog/clock/task"
 	"seedlog/storage/segment"
@@ -18,8 +19,9 @@ type markerSearch struct {
 	peer Peer
 	last map[int64]int64 // the offset of each producer's last marker below end
 	end  int64
-	// newest is the last of those markers, if there is one.
-	newest segment.Batch
+	// newest has the last of those markers in each leader epoch. One is not enough, because the search may go on in the peer's
+	// new records after a truncation has removed the markers that it found first.
+	newest []segment.Batch
 }
 
 // decidedPart returns the peer's batches from the offset "from" on, up to the first below "to" whose transaction has no marker on
@@ -65,7 +67,7 @@ func (m *markerSearch) hasMarker(t *task.T, of *segment.Batch) bool {
 			m.end = max(m.end, b.NextOffset())
 			if b.IsControl() {
 				m.last[b.ProducerID] = b.BaseOffset
-				m.newest = b
+				m.newest = append(slices.DeleteFunc(m.newest, func(x segment.Batch) bool { return x.LeaderEpoch == b.LeaderEpoch }), b)
 			}
 		}
 		if m.end == before {
@@ -78,11 +80,13 @@ func (m *markerSearch) hasMarker(t *task.T, of *segment.Batch) bool {
 // stillValid reports whether the peer still has the markers that were found. They may have been in a diverged tail. Once the peer
 // has truncated that, its responses no longer list those aborts.
 func (m *markerSearch) stillValid(t *task.T) bool {
-	if len(m.last) == 0 {
-		return true
+	for _, marker := range m.newest {
+		b, _, err := segment.FirstStored(m.peer(t, marker.BaseOffset).Batches)
+		if err != nil || b.BaseOffset != marker.BaseOffset || b.LeaderEpoch != marker.LeaderEpoch {
+			return false
+		}
 	}
-	b, _, err := segment.FirstStored(m.peer(t, m.newest.BaseOffset).Batches)
-	return err == nil && b.BaseOffset == m.newest.BaseOffset && b.LeaderEpoch == m.newest.LeaderEpoch
+	return true
 }
 
 // wholeBatches yields the batches of a response, up to the first that is incomplete.
