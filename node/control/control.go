@@ -305,7 +305,7 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 		h.state.InheritOutage()
 	case quorum.NoOutage:
 	}
-	settled := false
+	settled := quorum.Settlement{Epoch: term.Epoch, Below: math.MaxInt64}
 	h.activate()
 	for lastTurn := t.Now(); ; {
 		seen := h.arrived.Generation()
@@ -347,7 +347,7 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 		if err := h.append(t, removals); err != nil {
 			return err
 		}
-		settled = h.reportOutage(settled)
+		h.reportOutage(&settled, lastTurn)
 		expires = min(expires, sweepAt, h.deferred.deadline())
 		expires = min(expires, now.Add(h.cfg.OutageTime())) // the task wakes halfway, so an idle time cannot pass for a stall
 		if len(queue) == 0 && len(records) == 0 {
@@ -358,17 +358,16 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 	}
 }
 
-// reportOutage tells the quorum when the controller has dealt with an outage, or has had another. It returns whether none is unsettled.
-// The caller must have appended all decisions, because a successor can rely only on those that are committed.
-func (h *Host) reportOutage(wasSettled bool) (settled bool) {
-	settled = h.state.OutageSettled()
-	switch {
-	case settled && !wasSettled:
-		h.q.SettleOutage(h.term.Epoch, h.next)
-	case wasSettled && !settled:
-		h.q.SettleOutage(h.term.Epoch, math.MaxInt64)
+// reportOutage updates s in the turn that began at the given time, and passes it to the quorum. The caller must have appended the
+// turn's decisions, because a successor can rely only on those that are committed.
+func (h *Host) reportOutage(s *quorum.Settlement, turn clock.Instant) {
+	s.At = turn
+	if h.state.OutageSettled() {
+		s.Below = min(s.Below, h.next)
+	} else {
+		s.Below = math.MaxInt64
 	}
-	return settled
+	h.q.SettleOutage(*s)
 }
 
 // TimedDecision is reported to the simulator when a timer, rather than a request, makes the controller append

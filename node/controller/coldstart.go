@@ -57,8 +57,8 @@ func (s *State) InheritOutage() {
 	}
 }
 
-// OutageSettled reports whether the metadata shows every broker that stopped during an outage. That takes up to a session: each
-// active broker must either send a heartbeat or be fenced.
+// OutageSettled reports whether the metadata shows every broker that stopped during an outage. That usually takes up to a session:
+// each active broker must be fenced, or send a heartbeat after it has read the end of the outage.
 func (s *State) OutageSettled() bool {
 	if !s.sessions.afterOutage {
 		return true

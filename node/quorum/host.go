@@ -146,9 +146,8 @@ func (h *Host) AwaitTerm(t *task.T, past int32) (Term, error) { return h.term.aw
 // Outage returns what this node has learned about outages of the quorum as a follower.
 func (h *Host) Outage(now clock.Instant) Outage { return h.outage.known(now) }
 
-// SettleOutage tells this leader's followers that its controller has dealt with every outage, as soon as the records below the given
-// offset are committed. Until then, and before the first call in an epoch, a successor gets [UnsettledOutage]. math.MaxInt64 revokes the call.
-func (h *Host) SettleOutage(epoch int32, below int64) { h.outage.settle(epoch, below) }
+// SettleOutage passes the controller's report on to this leader's followers. While no report holds, a successor gets [UnsettledOutage].
+func (h *Host) SettleOutage(s Settlement) { h.outage.settle(s) }
 
 // Append queues records as one batch at offset base, if this node still leads in epoch, and returns the
 // batch's last offset. It does not wait for the disk; use WaitCommitted for that.

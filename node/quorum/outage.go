@@ -30,9 +30,17 @@ type outageTracker struct {
 	// would hide a pause of this process during the request. unsettled is the flag of that response.
 	ledAt             clock.Instant
 	wasLed, unsettled bool
-	// In this node's term settledEpoch, no outage is unsettled once the records below settledBelow are committed.
-	settledEpoch int32
-	settledBelow int64
+	// settled is the latest report of this node's own controller.
+	settled Settlement
+}
+
+// Settlement is a controller's report that it has dealt with every outage.
+type Settlement struct {
+	Epoch int32
+	// Below is the offset below which the records must be committed for the report to hold, or math.MaxInt64 if an outage is unsettled.
+	Below int64
+	// At is when the controller last worked. The report lapses after Config.OutageTime, because a controller that hangs is an outage too.
+	At clock.Instant
 }
 
 // noteLed records that a leader has answered a Fetch that was sent at the given time.
@@ -58,17 +66,16 @@ func (o *outageTracker) known(now clock.Instant) Outage {
 }
 
 // settle implements Host.SettleOutage.
-func (o *outageTracker) settle(epoch int32, below int64) {
+func (o *outageTracker) settle(s Settlement) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.settledEpoch = epoch
-	o.settledBelow = below
+	o.settled = s
 }
 
 // isUnsettled returns the flag for a Fetch response of this leader. Each term begins unsettled, because followers get
 // responses before the controller is active. No leader has the epoch 0.
-func (o *outageTracker) isUnsettled(epoch int32, highWatermark int64) bool {
+func (o *outageTracker) isUnsettled(now clock.Instant, epoch int32, highWatermark int64) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return epoch != o.settledEpoch || highWatermark < o.settledBelow
+	return epoch != o.settled.Epoch || highWatermark < o.settled.Below || now.Sub(o.settled.At) >= o.outageTime
 }

@@ -31,7 +31,9 @@ func TestAFollowerLearnsWhetherItsLeaderHasSettledAnOutage(t *testing.T) {
 		})
 	}
 	settle := func(epoch int32, below int64) {
-		c.runOn(leader, func(_ *task.T, h *quorum.Host) { h.SettleOutage(epoch, below) })
+		c.runOn(leader, func(tk *task.T, h *quorum.Host) {
+			h.SettleOutage(quorum.Settlement{Epoch: epoch, Below: below, At: tk.Now()})
+		})
 	}
 	restart := func() {
 		follower.kill(false)
@@ -48,7 +50,10 @@ func TestAFollowerLearnsWhetherItsLeaderHasSettledAnOutage(t *testing.T) {
 	settle(epoch, leader.inc.host.HighWatermark())
 	expect("after they are committed", quorum.NoOutage)
 	restart()
+	settle(epoch, 0)
 	expect("after a restart of the follower", quorum.NoOutage)
+	c.pass(3 * time.Second)
+	expect("while the controller hangs", quorum.UnsettledOutage)
 	c.isolate(follower)
 	c.pass(5 * time.Second)
 	expect("without a leader", quorum.InOutage)

@@ -122,7 +122,7 @@ func (s *server) fetch(t *task.T, req *kmsg.FetchRequest, listener string) *kmsg
 		return resp
 	}
 	s.filter.refresh(&resp.UnknownTags, reply.Snapshot != nil)
-	if reply.Code == 0 && s.outage.isUnsettled(reply.Epoch, reply.HighWatermark) {
+	if reply.Code == 0 && s.outage.isUnsettled(t.Now(), reply.Epoch, reply.HighWatermark) {
 		tagged.UnsettledOutage.Set(&resp.UnknownTags)
 	}
 	fillFetchResponse(resp, req.Version, listener, &reply, records)
