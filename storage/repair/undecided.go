@@ -27,11 +27,12 @@ type markerSearch struct {
 // decidedPart returns the peer's batches from the offset "from" on, up to the first below "to" whose transaction has no marker on
 // that peer. first is the peer's response for that offset. undecided is true if the result is empty because of such a batch.
 func (m *markerSearch) decidedPart(t *task.T, first PeerData, from, to int64) (data PeerData, undecided bool) {
+	needsMarker := func(b *segment.Batch) bool { return b.IsTransactional() && !b.IsControl() && b.Count > 0 && b.BaseOffset < to }
 	var transactional []segment.Batch
 	end := from
 	for b := range wholeBatches(first.Batches) {
 		end = b.NextOffset()
-		if b.IsTransactional() && !b.IsControl() && b.Count > 0 && b.BaseOffset < to {
+		if needsMarker(&b) {
 			transactional = append(transactional, b)
 		}
 	}
@@ -45,13 +46,15 @@ func (m *markerSearch) decidedPart(t *task.T, first PeerData, from, to int64) (d
 		}
 	}
 
-	// Fetch again, because the first response may be older than a marker, and would then not list its abort.
+	// Fetch again, because the first response may be older than a marker, and would then not list its abort. The peer may have
+	// replaced a diverged tail meanwhile, so the second response can have other batches.
 	data = m.peer(t, from)
 	size := int64(0)
 	for b := range wholeBatches(data.Batches) {
-		if b.NextOffset() <= end {
-			size += b.Bytes
+		if b.NextOffset() > end || (needsMarker(&b) && m.last[b.ProducerID] < b.NextOffset()) {
+			break
 		}
+		size += b.Bytes
 	}
 	data.Batches = data.Batches[:size]
 	return data, size == 0

@@ -57,6 +57,7 @@ func (r *Repairer) peer(p Replica, broker int32) storage.Peer {
 		req.ReplicaState.ID = r.env.Self
 		req.ReplicaState.Epoch = r.env.BrokerEpoch()
 		req.Topics = []kmsg.FetchRequestTopic{{TopicID: p.Log().TopicID(), Partitions: []kmsg.FetchRequestTopicPartition{part}}}
+		wasInSync := slices.Contains(p.Registration().ISR, broker) // the peer may join the ISR while its response is on the way
 		resp, _ := r.ask(t, broker, req).(*kmsg.FetchResponse)
 		reachable = resp != nil && len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1
 		if !reachable {
@@ -68,7 +69,7 @@ func (r *Repairer) peer(p Replica, broker int32) storage.Peer {
 			data.Aborted = append(data.Aborted, storage.AbortedTxn{ProducerID: a.ProducerID, FirstOffset: a.FirstOffset})
 		}
 		reg := p.Registration()
-		data.Lags = !slices.Contains(reg.ISR, broker)
+		data.Lags = !wasInSync || !slices.Contains(reg.ISR, broker)
 		if broker == reg.Leader { // only the leader's log start offset is authoritative
 			data.LogStart = max(data.LogStart, got.LogStartOffset)
 		}
