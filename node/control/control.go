@@ -321,6 +321,7 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 			h.state.NoteStall(now)
 		}
 		lastTurn = t.Now()
+		h.reportOutage(&settled, lastTurn) // after NoteStall, which this report must include
 		for i, c := range queue {
 			if err := h.decide(t, c); err != nil {
 				for _, rest := range queue[i+1:] {
@@ -347,7 +348,6 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 		if err := h.append(t, removals); err != nil {
 			return err
 		}
-		h.reportOutage(&settled, lastTurn)
 		expires = min(expires, sweepAt, h.deferred.deadline())
 		expires = min(expires, now.Add(h.cfg.OutageTime())) // the task wakes halfway, so an idle time cannot pass for a stall
 		if len(queue) == 0 && len(records) == 0 {
@@ -358,8 +358,8 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 	}
 }
 
-// reportOutage updates s in the turn that began at the given time, and passes it to the quorum. The caller must have appended the
-// turn's decisions, because a successor can rely only on those that are committed.
+// reportOutage updates s at the beginning of a turn, and passes it to the quorum. The caller must have appended all earlier
+// decisions, because a successor can rely only on those that are committed.
 func (h *Host) reportOutage(s *quorum.Settlement, turn clock.Instant) {
 	s.At = turn
 	if h.state.OutageSettled() {
