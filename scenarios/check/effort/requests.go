@@ -69,6 +69,8 @@ func (q request) period(c *config.Config, listed int) time.Duration {
 		ms = c.Tiering.SweepIntervalMs
 	case q.op == simstore.OpPut:
 		ms = c.ObjectStore().BackupIntervalMs
+	case strings.HasSuffix(q.key, "/"+remote.ManifestKind): // a follower with a growing log reads it whenever local retention waits for an upload
+		ms = min(ms, c.RetentionCheckMs)
 	}
 	return time.Duration(min(ms, 1<<40)) * time.Millisecond
 }
