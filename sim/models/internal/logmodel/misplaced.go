@@ -232,7 +232,8 @@ func (d *damagedLog) misdirectSectors(x *misplacement) {
 		side = int64(from)
 	}
 	absorbs := func(b placedBatch) bool {
-		return b.file == x.file && b.pos+crcStart < side && side < b.pos+int64(len(b.Bytes)) && max(shift, -shift) < int64(b.Count)
+		crcField := b.pos + crcStart - 4 // a write that splits this field damages the batch too
+		return b.file == x.file && crcField < side && side < b.pos+int64(len(b.Bytes)) && max(shift, -shift) < int64(b.Count)
 	}
 	overlaps := shift != 0 && !slices.ContainsFunc(d.batches, absorbs)
 	x.evident = !d.cfg.Compact && oneEpoch && (overlaps || laterEpochs > 0) && from > 0 && to+2*longestBatch < len(other)
