@@ -464,11 +464,11 @@ func (op *produceOp) finish() {
 	op.handler.replicas.Purgatory().Watch(&op.delayed, op, op.deadline(op.timer.appendedAt), op.watch...)
 }
 
-// deadline returns until when the request may wait. The request's timeout does not apply to a hold, because Kafka
-// would not time such a write out.
-func (op *produceOp) deadline(now clock.Instant) clock.Instant {
-	until := now
-	timeout := now.Add(millis(int64(max(op.TimeoutMs, 0))))
+// deadline returns until when the request may wait, if its timeout begins at the given time. That timeout does not
+// apply to a hold, because Kafka would not time such a write out.
+func (op *produceOp) deadline(from clock.Instant) clock.Instant {
+	until := from
+	timeout := from.Add(millis(int64(max(op.TimeoutMs, 0))))
 	for i := range op.Parts {
 		state := &op.Parts[i].State
 		if op.Acks == acksAll || state.mustSync {
@@ -562,7 +562,18 @@ func produceOutcome(p *producePart) (code int16, _ writeStage) {
 }
 
 // Complete implements replica.Operation. It sends the response.
+//
+// Kafka reads a request only after it has answered the previous one, so the time behind earlier requests does not count towards
+// the timeout. Here it does not count either, unless they time out too: the producer then learns of all failures at once.
 func (op *produceOp) Complete(expired bool) {
+	if expired {
+		if until := op.deadline(op.reply.LastProgress()); until > op.handler.RT.Now() {
+			op.handler.replicas.Purgatory().Watch(&op.delayed, op, until, op.watch...)
+			return
+		}
+		op.reply.NoteTimeout()
+	}
+
 	for i := range op.Parts {
 		p := &op.Parts[i]
 		code, stage := produceOutcome(p)

@@ -57,7 +57,8 @@ type Conn struct {
 	waiting  *task.T // the reading task, while it waits for queued replies to be written; otherwise nil
 	writer   *task.T // the writing task
 
-	holdTimer holdTimer // guarded by mu too
+	holdTimer  holdTimer     // guarded by mu too
+	progressAt clock.Instant // see Reply.LastProgress; guarded by mu too
 
 	// Only the reading task writes the next two fields, and it holds mu to do so.
 	deletableUser string // the user of a session whose mechanism has Mechanism.Exists; otherwise ""

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/net"
 )
@@ -33,6 +34,7 @@ type Reply struct {
 	budget      *Budget
 	owner       string
 	written     bool // the task that completes the reply writes it too
+	timedOut    bool // see NoteTimeout
 
 	// Conn.mu guards the following fields. A reply can be written once it is complete and Serve has returned.
 	state  int
@@ -98,6 +100,18 @@ func (r *Reply) Close(reason string) {
 	r.closeReason = reason
 	r.complete(replyClose)
 }
+
+// LastProgress returns when the connection last wrote a response that was no timeout. Responses are written in order, so that
+// belonged to an earlier request. It may be called until the reply is completed.
+func (r *Reply) LastProgress() clock.Instant {
+	c := r.req.Conn
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.progressAt
+}
+
+// NoteTimeout keeps the response from counting for [Reply.LastProgress]. Call it before completing the reply.
+func (r *Reply) NoteTimeout() { r.timedOut = true }
 
 // ReleaseBody frees the request's Body, so that a waiting request does not hold the memory of its frame. Only
 // the task that runs Serve may call it, before Serve returns.

@@ -39,7 +39,9 @@ func (c *Conn) flush(t *task.T) error {
 		err := c.writeBatch(t)
 		now := t.Now()
 		c.measureBatch(now)
+		progress := false
 		for i, r := range c.batch {
+			progress = progress || !r.timedOut
 			c.retire(r)
 			c.batch[i] = nil
 		}
@@ -53,6 +55,9 @@ func (c *Conn) flush(t *task.T) error {
 		c.mu.Lock()
 		c.writing = false
 		c.active = now
+		if progress {
+			c.progressAt = now
+		}
 		c.mu.Unlock()
 		if err != nil {
 			return err
@@ -163,6 +168,7 @@ func (c *Conn) retire(r *Reply) {
 	releaseParts(r.parts)
 	c.releaseFrame(&r.frame)
 	r.req.Body = nil
+	r.timedOut = false
 	if r.large {
 		r.large = false
 		r.budget.unread.remove(c, r)

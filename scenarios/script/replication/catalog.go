@@ -85,6 +85,7 @@ var Scenarios = []harness.Scenario{
 	{Name: "led-before", Doc: "KIP-320: a re-elected leader ignores follower positions from its earlier epoch", Run: ledBefore},
 	{Name: "uncommitted-tail", Doc: "KAFKA-14704, KIP-392: a follower serves no uncommitted records", Run: uncommittedTail},
 	{Name: "deaf-controller", Doc: "invariant I7: a follower counts for the high watermark until the controller confirms its removal", Run: deafController},
+	{Name: "pipelined-timeouts", Doc: "the timeout of a Produce does not run while earlier requests make progress", Run: pipelinedTimeouts},
 	{Name: "spread-replicas", Doc: "a partition's replicas are on different brokers and racks, and leaders are balanced", Run: spreadReplicas},
 	{Name: "grown-topic", Doc: "partitions that are added to a topic have as many replicas as the others", Run: grownTopic},
 	{Name: "elected-by-hand", Doc: "KIP-460: a partition resumes after an operator elects a surviving replica", Run: electedByHand},
