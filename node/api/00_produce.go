@@ -571,7 +571,6 @@ func (op *produceOp) Complete(expired bool) {
 			op.handler.replicas.Purgatory().Watch(&op.delayed, op, until, op.watch...)
 			return
 		}
-		op.reply.NoteTimeout()
 	}
 
 	for i := range op.Parts {
@@ -584,6 +583,7 @@ func (op *produceOp) Complete(expired bool) {
 			// The batch is in the log, but a change of leader or a crash may still remove it, so it must not be
 			// acknowledged.
 			p.Code = kerr.RequestTimedOut.Code
+			op.reply.NoteTimeout()
 		case code != 0:
 			p.Code = code
 		case p.State.part != nil:

@@ -101,8 +101,8 @@ func (r *Reply) Close(reason string) {
 	r.complete(replyClose)
 }
 
-// LastProgress returns when the connection last wrote a response that was no timeout. Responses are written in order, so that
-// belonged to an earlier request. It may be called until the reply is completed.
+// LastProgress returns when the connection last wrote responses without a timeout among them. Responses are written in order, so
+// those belonged to earlier requests. It may be called until the reply is completed.
 func (r *Reply) LastProgress() clock.Instant {
 	c := r.req.Conn
 	c.mu.Lock()

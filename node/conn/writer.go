@@ -39,9 +39,9 @@ func (c *Conn) flush(t *task.T) error {
 		err := c.writeBatch(t)
 		now := t.Now()
 		c.measureBatch(now)
-		progress := false
+		progress := true // not if a reply has timed out, because those after it have only waited for their turn
 		for i, r := range c.batch {
-			progress = progress || !r.timedOut
+			progress = progress && !r.timedOut
 			c.retire(r)
 			c.batch[i] = nil
 		}

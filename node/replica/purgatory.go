@@ -12,8 +12,8 @@ type Operation interface {
 	// called with the lock of a watch list held, and by several tasks at once. It may lock a partition or a log, and
 	// must not wait.
 	Ready() bool
-	// Complete is called exactly once, with no lock held, and must not wait. expired is set if the deadline passed
-	// before the operation was ready.
+	// Complete is called exactly once for each Watch, with no lock held. It must not wait, but may call Watch again.
+	// expired is set if the deadline passed before the operation was ready.
 	Complete(expired bool)
 }
 
@@ -66,7 +66,7 @@ func (w *Watchers) Init(rt task.Runtime) { w.mu.Init(rt, "replica.Watchers") }
 //
 // # Invariant
 //
-// Each operation is completed exactly once, and no wake-up is lost: an operation that has become ready does not wait for
+// Each wait is completed exactly once, and no wake-up is lost: an operation that has become ready does not wait for
 // a further change or for its deadline.
 //
 // This needs one rule from the rest of the broker. Code that changes a partition's offsets or role must afterwards call
