@@ -128,8 +128,10 @@ func forgottenAbort(t *task.T, m *machine, env Env) (l, peer *Log) {
 			}
 			must(l.Append(t, 0, logtest.KeyedBatch(1, nil, fmt.Sprint("a", id, "=1")), Client))
 			must(l.Append(t, 0, logtest.KeyedBatch(1, func(o *record.Options) {
-				o.ProducerID, o.ProducerEpoch = int64(id), 0
-				o.BaseSequence, o.Transactional = 0, true
+				o.ProducerID = int64(id)
+				o.ProducerEpoch = 0
+				o.BaseSequence = 0
+				o.Transactional = true
 			}, pair), Client))
 		}
 		sealKeyed(t, l, "c=1")
@@ -173,7 +175,8 @@ func TestRepairBringsNoAbortedRecordBack(t *testing.T) {
 				appendMarker(tk, peer, 0, 8, record.Commit)
 				readsLeft := readsBefore
 				rejoining := func(t *task.T, offset int64) PeerData {
-					if readsLeft--; readsLeft == -1 {
+					readsLeft--
+					if readsLeft == -1 {
 						check(peer.TruncateTo(t, 5))
 						commitInNewEpoch(t, peer)
 					}
