@@ -27,7 +27,9 @@ type markerSearch struct {
 // decidedPart returns the peer's batches from the offset "from" on, up to the first below "to" whose transaction has no marker on
 // that peer. first is the peer's response for that offset. undecided is true if the result is empty because of such a batch.
 func (m *markerSearch) decidedPart(t *task.T, first PeerData, from, to int64) (data PeerData, undecided bool) {
-	needsMarker := func(b *segment.Batch) bool { return b.IsTransactional() && !b.IsControl() && b.Count > 0 && b.BaseOffset < to }
+	needsMarker := func(b *segment.Batch) bool {
+		return b.IsTransactional() && !b.IsControl() && b.Count > 0 && b.BaseOffset < to
+	}
 	var transactional []segment.Batch
 	end := from
 	for b := range wholeBatches(first.Batches) {
