@@ -131,10 +131,12 @@ func (c *Copy) checkCopied(r *record) {
 }
 
 // skipTo advances c.end to the given offset. The mirror has no records in between, so skipTo checks that
-// deletion or compaction in the source justifies each skipped offset.
+// deletion, compaction or an offset gap in the source justifies each skipped offset.
 func (c *Copy) skipTo(offset int64) {
 	for ; c.end < offset; c.end++ {
 		switch at := c.source.at[c.end]; {
+		case len(at) == 0 && c.source.firstUsed(c.end) > c.end:
+			c.end = min(c.source.firstUsed(c.end), offset) - 1
 		case c.end < c.source.DeletedBelow:
 		case len(at) == 0 || !c.source.Compacted:
 			c.fail(checker.CopiesEqual, "the mirror skips offset %d, which no cleanup has removed", c.end)

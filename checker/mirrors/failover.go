@@ -8,7 +8,8 @@ import (
 
 // lacks returns a record that the source had committed before the given time, and that a failover would lose.
 func (c *Copy) lacks(before time.Duration) *record {
-	for offset := max(c.end, c.source.DeletedBelow); c.source.at[offset] != nil; offset++ {
+	from := c.source.firstUsed(max(c.end, c.source.DeletedBelow))
+	for offset := from; c.source.at[offset] != nil; offset = c.source.firstUsed(offset + 1) {
 		if r := c.source.at[offset][0]; r.at < before && r.visible() && r.Value != nil && !(c.source.Compacted && r.superseded()) {
 			return r
 		}

@@ -41,7 +41,7 @@ func New(v *checker.Verdict) *Checker {
 func (c *Checker) Source(topic string, partition int32) *Source {
 	name := fmt.Sprintf("%s-%d", topic, partition)
 	if c.sources[name] == nil {
-		c.sources[name] = &Source{name: name, now: &c.Now, logs: map[[16]byte]*sourceLog{}, at: map[int64][]*record{}}
+		c.sources[name] = &Source{name: name, now: &c.Now, logs: map[[16]byte]*sourceLog{}, at: map[int64][]*record{}, gaps: map[int64]int64{}}
 	}
 	return c.sources[name]
 }

@@ -139,11 +139,31 @@ func TestPromotionsAreChecked(t *testing.T) {
 	check(t, "colliding producer", checker.PromotedTopicsWork, upTo(7), func(f fixture) { f.Commit(entry{producer: 101}.at(7, 2)) })
 }
 
-func TestOnlyAForcedPromotionMayLeaveAGap(t *testing.T) {
-	gap := func(from int64) logfile.Batch {
-		raw := (&kmsg.RecordBatch{Magic: 2}).AppendTo(nil)
-		return logfile.Batch{Base: from, Last: 99, Epoch: 2, MaxTs: -1, ProducerID: -1, Raw: raw}
+// gap returns a batch that leaves the offsets [from, 100) unused.
+func gap(from int64) logfile.Batch {
+	raw := (&kmsg.RecordBatch{Magic: 2}).AppendTo(nil)
+	return logfile.Batch{Base: from, Last: 99, Epoch: 2, MaxTs: -1, ProducerID: -1, Raw: raw}
+}
+
+func TestAMirrorFollowsAGapOfItsSource(t *testing.T) {
+	first, second := put("c", "3"), put("d", "4")
+	first.producer = 101
+	second.producer = 101
+	afterGap := func(then func(fixture)) func(fixture) {
+		return func(f fixture) {
+			for _, b := range []logfile.Batch{gap(7), put("c", "3").at(100, 8), put("d", "4").at(101, 8)} {
+				f.must(f.source.Commit(topicID, b))
+			}
+			then(f)
+		}
 	}
+	check(t, "copied", "", upTo(7), afterGap(func(f fixture) { f.Commit(first.at(100, 0)); f.Commit(second.at(101, 0)); f.CheckAge(1) }))
+	check(t, "skipped after it", checker.CopiesEqual, upTo(7), afterGap(func(f fixture) { f.Commit(second.at(101, 0)) }))
+	check(t, "skipped before it", checker.CopiesEqual, upTo(5), afterGap(func(f fixture) { f.Commit(first.at(100, 0)) }))
+	check(t, "stuck at it", checker.MirrorsCatchUp, upTo(7), afterGap(func(f fixture) { f.CheckAge(1) }))
+}
+
+func TestOnlyAForcedPromotionMayLeaveAGap(t *testing.T) {
 	local := put("c", "3")
 	check(t, "forced", "", upTo(7), func(f fixture) { f.Forced = true; f.Commit(gap(7)); f.Commit(local.at(100, 2)) })
 	check(t, "planned", checker.CopiesEqual, upTo(7), func(f fixture) { f.Commit(gap(7)) })

@@ -1,7 +1,10 @@
 package mirrors
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"time"
 
@@ -107,34 +110,44 @@ type Source struct {
 	now  *time.Duration
 	logs map[[16]byte]*sourceLog // by topic ID
 	at   map[int64][]*record
+	// gaps maps the first offset of each offset gap to the offset after it.
+	gaps map[int64]int64
 }
 
 type sourceLog struct {
-	records   []*record // indexed by offset
+	records   []*record // in the order of their offsets
+	end       int64
 	open      transactions
 	lifetimes *lifetime.Log
 }
 
-// Commit adds a batch that the topic with the given ID has committed. Batches must come without gaps, and may be
-// repeated. A batch with other records than before replaces the log from its offset on.
+// Commit adds a batch that the topic with the given ID has committed. Batches must cover all offsets, and may be
+// repeated. A batch with other records than before replaces the log from its offset on. A leader that has lost the
+// partition leaves an offset gap, which is a batch without records.
 func (s *Source) Commit(topic [16]byte, b logfile.Batch) error {
 	if s.logs[topic] == nil {
 		s.logs[topic] = &sourceLog{open: transactions{}, lifetimes: lifetime.NewLog()}
 	}
 	l := s.logs[topic]
+	if b.IsGap() && b.Base <= l.end {
+		s.gaps[b.Base] = b.Last + 1
+		l.end = max(l.end, b.Last+1)
+	}
 	records, err := decode(b)
 	for _, r := range records {
-		switch end := int64(len(l.records)); {
-		case r.Offset > end:
-			return fmt.Errorf("the source commits offset %d before offset %d", r.Offset, end)
-		case r.Offset < end && l.records[r.Offset].content == r.content:
+		i, known := slices.BinarySearchFunc(l.records, r.Offset, func(o *record, offset int64) int { return cmp.Compare(o.Offset, offset) })
+		switch {
+		case r.Offset > l.end:
+			return fmt.Errorf("the source commits offset %d before offset %d", r.Offset, l.end)
+		case known && l.records[i].content == r.content:
 			continue
-		case r.Offset > 0:
-			r.previous = l.records[r.Offset-1]
+		case i > 0:
+			r.previous = l.records[i-1]
 		}
 		r.at = *s.now
 		r.ended = *s.now
-		l.records = append(l.records[:r.Offset], r)
+		l.records = append(l.records[:i], r)
+		l.end = r.Offset + 1
 		s.at[r.Offset] = append(s.at[r.Offset], r)
 		r.addTo(l.lifetimes)
 		l.open.apply(r)
@@ -150,6 +163,16 @@ func (s *Source) Expire(topic [16]byte, below, retentionMs, nowMs int64) {
 		l.lifetimes.Decide(s.DeletedBelow)
 		s.DeletedBelow = max(s.DeletedBelow, min(below, l.lifetimes.During(nowMs, nowMs).DeletableBelow))
 	}
+}
+
+// firstUsed returns the first offset at or after the given one that is not in an offset gap.
+func (s *Source) firstUsed(offset int64) int64 {
+	for _, from := range slices.Sorted(maps.Keys(s.gaps)) {
+		if from <= offset && s.at[offset] == nil {
+			offset = max(offset, s.gaps[from])
+		}
+	}
+	return offset
 }
 
 func (s *Source) records(topic [16]byte) []*record {
