@@ -227,12 +227,25 @@ func (k *keyedModel) playLoss(r lossRound) {
 func (k *keyedModel) expectUnchanged(before, after served) {
 	expect("log start", after.start, before.start)
 	expect("newest timestamp", after.newestMs, before.newestMs)
-	// Once all batches of an open transaction are deleted, only the producer snapshots record the transaction. If
-	// the snapshots are lost too, the log forgets the transaction, and the last stable offset may rise.
-	if after.stable != before.stable && (before.stable > before.start || after.stable < before.stable) {
+	// Once the first batches of an open transaction are deleted, only the producer snapshots record where it began. A
+	// log that loads without such a snapshot forgets that, and its last stable offset rises above the log start. If a
+	// later snapshot is intact, another load can use that one, and the offset is right again.
+	forgot := before.stable == before.start && after.stable > before.stable
+	remembered := after.stable == after.start && k.openBelow(after.start)
+	if after.stable != before.stable && !forgot && !remembered {
 		failf("the last stable offset went from %d to %d", before.stable, after.stable)
 	}
-	k.expectCommitted(after, before.committed)
+	k.expectCommitted(after, slices.DeleteFunc(before.committed, func(r keyed) bool { return r.offset >= after.stable }))
+}
+
+// openBelow reports whether an open transaction began below the offset.
+func (k *keyedModel) openBelow(offset int64) bool {
+	for _, records := range k.open {
+		if len(records) > 0 && records[0].offset < offset {
+			return true
+		}
+	}
+	return false
 }
 
 func (k *keyedModel) adoptSequences(l *storage.Log) {
