@@ -29,7 +29,7 @@ const (
 //   - A follower whose lag is far beyond replica.lag.time.max.ms leaves the ISR.
 //   - So does a follower that stays well behind while another follower is mostly idle, if the ISR may shrink.
 //   - Any other follower stays. If it is the only one and stays well behind, its leader reports it.
-//   - Any other follower that keeps up with the log end joins the ISR.
+//   - Any other follower that keeps up with the log end, and reaches the high watermark, joins the ISR.
 //   - A broker that has been down is in the ISR, and ready, only when it has what all other replicas got meanwhile.
 //   - A follower that lacks records receives some.
 type truth struct {
@@ -70,6 +70,8 @@ type follower struct {
 	mayLeaveAt, mayStayAt, mayStayOutAt, advancedAt, harmlessAt, reportedAt time.Duration
 	// presentAt is when the follower was last in the ISR, even if only in the leader's metadata, or its broker served.
 	presentAt time.Duration
+	// reachedAt is when the follower last had all records below the high watermark.
+	reachedAt time.Duration
 	// owed is the log end that the replica needs before it has caught up.
 	owed int64
 }
@@ -213,8 +215,12 @@ func (w *truth) checkLag(p *partition, id int32) {
 	if !inISR || lag <= w.lagMax {
 		f.mayStayAt = now
 	}
-	// On a full link, a follower can stay a few records behind at each fetch. Kafka would not add it either.
-	if inISR || lag > hearsay || (id == w.slowed && lag > 0) {
+	if p.ago(0).ends[id] >= p.highWatermark {
+		f.reachedAt = now
+	}
+	// A follower whose disk or link is only as fast as the load can stay a few records behind at each fetch. It lacks
+	// committed records then, so Kafka would not add it either.
+	if inISR || lag > hearsay || now-f.reachedAt > hearsay || (id == w.slowed && lag > 0) {
 		f.mayStayOutAt = now
 	}
 	if lag == 0 || (w.throttled && !inISR) || p.ago(0).ends[id] != p.ago(sampleInterval).ends[id] {
