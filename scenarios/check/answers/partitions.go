@@ -95,9 +95,10 @@ func mayServeFetch(r *result) error {
 }
 
 // notLeader holds unless the node has led the partition steadily. A leader that is elected after a loss takes no writes until the
-// controller has recorded its recovery, and then its offset gap.
+// controller has recorded its recovery, and then its offset gap. After an offline repair, only the log's folder shows the loss.
 func notLeader(r *result) bool {
-	return r.steadyTerm(r.log()) == nil || r.partitionEver(recoversFromLoss)
+	t := r.steadyTerm(r.log())
+	return t == nil || t.gapOpened >= r.Asked || r.partitionEver(recoversFromLoss)
 }
 
 func recoversFromLoss(p *meta.Partition) bool {

@@ -5,6 +5,7 @@ package answers
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"seedlog/scenarios/harness"
 	"seedlog/scenarios/observers/ledger"
 	"seedlog/sim"
+	"seedlog/storage/layout"
 )
 
 // processes holds the latest process of each server.
@@ -55,6 +57,9 @@ type term struct {
 	start int64 // the log end when the epoch began
 	// open is when the node had finished the change of the metadata in which it began to lead.
 	open uint64
+	// gapOpened is when the node reported the offset gap after a loss. If the log's folder has the note of a loss, it is the
+	// largest time until that report.
+	gapOpened uint64
 	// committed has the offsets below which the node has told a client that all records are committed.
 	committed rises
 
@@ -123,8 +128,11 @@ func (p *process) finishedApplying(now uint64, offset int64) {
 func (all *processes) observe(p *process, e event.Event) {
 	switch e := e.(type) {
 	case event.LeaderBegan:
-		if log, _ := all.l.On(p.Server, e.Topic, e.Partition); log != nil {
+		if log, folder := all.l.On(p.Server, e.Topic, e.Partition); log != nil {
 			p.terms[log] = &term{epoch: e.LeaderEpoch, start: e.Offset}
+			if _, noted := p.Disk.Size(folder + "/" + layout.ShortenedFile); noted && !meta.IsCoordinatorTopic(e.Topic) {
+				p.terms[log].gapOpened = math.MaxUint64
+			}
 			p.opening = append(p.opening, p.terms[log])
 		}
 	case event.PartitionFailed:
@@ -154,10 +162,20 @@ func (all *processes) observe(p *process, e event.Event) {
 	case "dir-full", "dir-offline":
 		p.lostStorage = true
 	case "replica-missing":
-		topic, index, _ := strings.CutLast(harness.PartitionOf(e), "-")
-		number, _ := strconv.Atoi(index)
-		all.noteDamage(p, topic, int32(number))
+		topic, index := partitionOf(e)
+		all.noteDamage(p, topic, index)
+	case "offset-gap":
+		topic, index := partitionOf(e)
+		if log, _ := all.l.On(p.Server, topic, index); p.terms[log] != nil {
+			p.terms[log].gapOpened = all.now()
+		}
 	}
+}
+
+func partitionOf(e event.Event) (topic string, index int32) {
+	topic, text, _ := strings.CutLast(harness.PartitionOf(e), "-")
+	number, _ := strconv.Atoi(text)
+	return topic, int32(number)
 }
 
 func (all *processes) noteDamage(p *process, topic string, index int32) {
