@@ -18,8 +18,7 @@ var errNotRegistered = errors.New("the controller no longer has this broker's re
 // heartbeat sends one heartbeat, and returns the pause before the next.
 func (b *brokerLifecycle) heartbeat(t *task.T) (pause time.Duration, err error) {
 	sent := t.Now()
-	outOfTouch := b.isOutOfTouch(sent)
-	if outOfTouch {
+	if b.isOutOfTouch(sent) {
 		b.waitAgain(sent)
 	}
 	req := b.heartbeatRequest()
@@ -42,7 +41,9 @@ func (b *brokerLifecycle) heartbeat(t *task.T) (pause time.Duration, err error) 
 	b.offlineDirs = req.OfflineLogDirs
 	shuttingDown := b.shuttingDown
 	b.mu.Unlock()
-	if outOfTouch { // the leaders can return only now that there is a controller
+	// The request may have waited for a controller, and that time counts too, so this check must precede the change of inTouchAt.
+	// A wait that has already begun starts over, because the leaders can return only now.
+	if b.isOutOfTouch(t.Now()) {
 		b.waitAgain(t.Now())
 	}
 	if !r.IsFenced {
