@@ -20,7 +20,11 @@ var errFetched = errors.New("invalid records from the quorum leader")
 func (l *raftLoop) appendFetched(t *task.T) error {
 	batches, controls, err := l.checkFetched(l.fetched)
 	if err != nil {
-		emit(l.events, BadRecords{Leader: l.view.currentLeader().LeaderID, Err: err})
+		leader := l.view.currentLeader().LeaderID
+		emit(l.events, BadRecords{Leader: leader, Err: err})
+		if errors.Is(err, errOtherHistory) {
+			l.conflicts.divergedPeer(t, leader)
+		}
 		l.followUps = append(l.followUps, raft.AppendFailed{})
 		return nil
 	}
@@ -58,6 +62,9 @@ func (l *raftLoop) checkFetched(b []byte) (batches []byte, controls []controlRec
 	for it.Next() {
 		head := it.Header()
 		switch {
+		case head.BaseOffset < next && next < head.NextOffset() && n == 0:
+			// Two quorums have used the same epoch. The histories do not show that if this node's side has committed nothing.
+			err = fmt.Errorf("%w: this log ends at offset %d, inside its batch from %d: %w", errFetched, next, head.BaseOffset, errOtherHistory)
 		case head.BaseOffset != next || head.LastOffsetDelta < 0:
 			err = fmt.Errorf("%w: offset %d where %d is next", errFetched, head.BaseOffset, next)
 		case head.LeaderEpoch < latest || head.LeaderEpoch > l.core.Epoch():

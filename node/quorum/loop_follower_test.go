@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 	"testing"
 
@@ -46,7 +47,8 @@ func TestFetchedRecordsAreChecked(t *testing.T) {
 			{"cut in the first batch", good[:70], 0, 0},
 			{"nothing", nil, 0, 0},
 			{"damaged", damaged, 0, 0},
-			{"from before the end", batchAt(t, 2, 2, 2), 0, 0},
+			{"from before the end", batchAt(t, 1, 2, 2), 0, 0},
+			{"across the end", batchAt(t, 2, 2, 2), 0, 0},
 			{"a gap", batchAt(t, 4, 2, 2), 0, 0},
 			{"an old epoch", batchAt(t, 3, 1, 2), 0, 0},
 			{"a later leader's", batchAt(t, 3, 5, 2), 0, 0},
@@ -54,7 +56,8 @@ func TestFetchedRecordsAreChecked(t *testing.T) {
 			{"garbage", bytes.Repeat([]byte{0x5a}, 500), 0, 0},
 		} {
 			got, controls, err := h.loop.checkFetched(c.b)
-			if len(got) != c.whole || len(controls) != c.controls || (err == nil) != (c.whole > 0) {
+			if len(got) != c.whole || len(controls) != c.controls || (err == nil) != (c.whole > 0) ||
+				errors.Is(err, errOtherHistory) != (c.name == "across the end") {
 				t.Errorf("%s: %d bytes, %d controls, %v", c.name, len(got), len(controls), err)
 			}
 		}

@@ -134,7 +134,7 @@ func (b *BlackBox) handleEvent(s *Server, e event.Event) {
 		if e.Name() == "replica-missing" && s != b.damaged {
 			b.withoutLog[PartitionOf(e)] = true
 		}
-		b.diverged = b.diverged || b.showsSecondQuorum(s, e)
+		b.diverged = b.diverged || e.Name() == "metadata-diverged"
 		if e.Name() == "dir-full" {
 			s.TimesFull++
 		}

@@ -10,8 +10,6 @@ import (
 
 	"seedlog/checker"
 	"seedlog/disk"
-	"seedlog/node/event"
-	"seedlog/node/health"
 	"seedlog/node/meta"
 	"seedlog/scenarios/oracle"
 )
@@ -58,15 +56,6 @@ func (v *emptyVoters) noteLeader(s *Server) {
 	if slices.Contains(v.strangers, s) {
 		v.led = append(v.led, s)
 	}
-}
-
-// showsSecondQuorum reports whether an event of s tells the operator that there are two quorums. If the other quorum has
-// committed nothing, there are no histories to compare, and its records show only because they do not fit the leader's.
-func (v *emptyVoters) showsSecondQuorum(s *Server, e event.Event) bool {
-	if e.Name() == "node-stuck" && len(v.led) > 0 && slices.Contains(v.strangers, s) {
-		return slices.ContainsFunc(s.Incarnation().Node.Stuck(), func(c health.Condition) bool { return c.Kind == "quorum-bad-records" })
-	}
-	return e.Name() == "metadata-diverged"
 }
 
 // hasFetched reports whether the files of a folder show a log that ends above offset 0.
