@@ -93,6 +93,10 @@ func (l *Leader) FollowerFetched(x FollowerFetch) (assigned, startMoved bool) {
 		f.refusals = 0
 	}
 
+	if x.Offset > f.furthest || x.BrokerEpoch != f.brokerEpoch {
+		f.furthest = x.Offset
+	}
+
 	startMoved = f.logStart != x.LogStart
 	f.endOffset = x.Offset
 	f.logStart = x.LogStart

@@ -23,8 +23,8 @@ type hold struct {
 	start int64
 	// mark is the log end at the beginning. The records below it may have been acknowledged without waiting.
 	mark int64
-	// replicated is the offset below which writes may be acknowledged. A follower is below it only if the leader has
-	// stopped waiting for that follower, or if the follower is outside the ISR.
+	// replicated is the offset below which writes may be acknowledged. A follower has never reached it only if the
+	// leader has stopped waiting for that follower, or if the follower is outside the ISR.
 	replicated int64
 }
 
@@ -50,7 +50,11 @@ func (l *Leader) AdvanceHold(ownEnd int64, w ClusterView) (changed bool) {
 	for i := range l.followers {
 		f := &l.followers[i]
 		counts := l.electable(f, w.Brokers) || l.awaited(f, ownEnd, w)
-		if end := l.heldEnd(f); counts && (end >= l.hold.replicated || l.aboutToJoin(f, ownEnd, w)) {
+		// A follower that has never had the released records was skipped. One whose end has only gone back was not, because a
+		// fetch on its old connection can arrive after a later one.
+		end := l.heldEnd(f)
+		skipped := max(end, f.furthest) < l.hold.replicated
+		if counts && (!skipped || l.aboutToJoin(f, ownEnd, w)) {
 			least = min(least, end)
 		}
 	}

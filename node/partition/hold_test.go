@@ -54,6 +54,21 @@ func TestAHoldReleasesWhatAllFollowersHave(t *testing.T) {
 	}
 }
 
+func TestAnOvertakenFetchDoesNotEndTheWaitForItsFollower(t *testing.T) {
+	l := newHeldLeader(1, 2, 3)
+	l.fetch(3, 100)
+	l.fetch(3, 95)
+	l.end = 101
+	l.fetch(2, 101)
+	if l.Released(101) {
+		t.Fatal("a write is released that broker 3 lacks")
+	}
+	l.fetch(3, 101)
+	if !l.Released(101) {
+		t.Fatal("the write is not released")
+	}
+}
+
 func TestASkippedFollowerDelaysNoWrite(t *testing.T) {
 	l := newHeldLeader(1, 2, 3)
 	if behind := l.SkipLaggards(); !slices.Equal(behind, []int32{3}) || !l.HoldReady() {

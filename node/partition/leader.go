@@ -115,6 +115,7 @@ type Leader struct {
 type follower struct {
 	id          int32
 	endOffset   int64
+	furthest    int64 // the highest endOffset in this brokerEpoch
 	logStart    int64 // -1 while it is not known
 	brokerEpoch int64 // the broker epoch in the follower's last fetch; -1 if the follower was not registered
 	known       bool
