@@ -35,7 +35,6 @@ func (st *sessionTable) noteImpairment(x *session, r *kmsg.BrokerHeartbeatReques
 	if x.heartbeatAt > 0 && now.Sub(x.heartbeatAt) >= st.partialFailureTimeout() && st.reportedSince(r.BrokerID, x.heartbeatAt) {
 		x.resumedAt = now
 	}
-	x.heartbeatAt = now
 	i := partition.ReadImpairment(&r.UnknownTags)
 	sameDisks := i.DiskStalled == x.impairment.DiskStalled && slices.Equal(unfit.BlockedDirs, x.unfit.BlockedDirs)
 	if !sameDisks || !slices.Equal(i.Unreachable, x.impairment.Unreachable) {
@@ -43,6 +42,12 @@ func (st *sessionTable) noteImpairment(x *session, r *kmsg.BrokerHeartbeatReques
 	}
 	x.impairment = i
 	x.unfit = unfit
+
+	// The network can deliver a heartbeat long after its broker has stopped. So one with old metadata shows that the broker
+	// runs only if it reports a failure, such as a disk that keeps it from reading more.
+	if r.CurrentMetadataOffset >= x.mustRead || x.impaired() {
+		x.heartbeatAt = now
+	}
 	return x.impaired()
 }
 

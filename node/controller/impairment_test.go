@@ -89,6 +89,21 @@ func TestPartialFailuresAreBypassed(t *testing.T) {
 	}
 }
 
+func TestALateHeartbeatOfAStoppedLeaderAllowsNoBypass(t *testing.T) {
+	w := impairedWorld(t, "2", 1, 2, 3)
+	beforeOutage := w.state.image.Offset
+	w.create("later", 4)
+	w.state.NoteOutage()
+	f := failures{unreachable: map[int32][]int32{2: {1}, 3: {1}}, dead: []int32{1}}
+	w.now = w.now.Add(time.Millisecond)
+	w.runImpaired(f, 1)
+	w.heartbeat(1, func(r *kmsg.BrokerHeartbeatRequest) { r.CurrentMetadataOffset = beforeOutage })
+	w.runImpaired(f, 6)
+	if p := w.partition("t"); p.Leader != 1 {
+		t.Errorf("broker %d has taken over, although the last leader may have stopped with more records", p.Leader)
+	}
+}
+
 func TestAPausedLeaderGetsTimeToBeReachedAgain(t *testing.T) {
 	partitioned := failures{unreachable: map[int32][]int32{2: {1}, 3: {1}}}
 	for _, c := range []struct {
