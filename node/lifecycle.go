@@ -69,6 +69,7 @@ type brokerLifecycle struct {
 	unfenced   task.Event // set when the broker is first unfenced; stays set if it is fenced again
 
 	mayShutDown task.Event // the controller has moved leadership away
+	left        task.Bool  // see leave
 
 	mu           task.Mutex    // guards the fields below
 	ready        bool          // the partitions are loaded
@@ -121,7 +122,7 @@ func (b *brokerLifecycle) run(t *task.T) {
 	b.env.state.changed.Raise()
 	backoff := clock.Backoff{Min: urgentInterval, Max: retryMax}
 	failures := 0
-	for {
+	for !b.left.Load() {
 		seen := b.due.Generation()
 		pause, err := b.heartbeat(t)
 		b.noteOutcome(err)
@@ -152,6 +153,10 @@ func (b *brokerLifecycle) fail(t *task.T, err error) {
 		b.env.state.fail(err)
 	}
 }
+
+// leave ends the heartbeats of a broker that is about to close its listeners. A controller that returns just then would
+// otherwise elect the broker again, take its exit for a crash, and refuse its next process for a whole session.
+func (b *brokerLifecycle) leave() { b.left.Store(true) }
 
 func (b *brokerLifecycle) heartbeatNow() { b.due.Raise() }
 
