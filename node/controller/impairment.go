@@ -43,9 +43,9 @@ func (st *sessionTable) noteImpairment(x *session, r *kmsg.BrokerHeartbeatReques
 	x.impairment = i
 	x.unfit = unfit
 
-	// The network can deliver a heartbeat long after its broker has stopped. So one with old metadata shows that the broker
-	// runs only if it reports a failure, such as a disk that keeps it from reading more.
-	if r.CurrentMetadataOffset >= x.mustRead || x.impaired() {
+	// A heartbeat can arrive long after its broker has stopped, so only a current one shows that the broker runs. A broker whose
+	// disk has failed cannot read more metadata, and its own report is reason enough to replace it.
+	if st.isCurrent(x, r, now) || i.DiskStalled || len(unfit.BlockedDirs) > 0 {
 		x.heartbeatAt = now
 	}
 	return x.impaired()

@@ -97,7 +97,10 @@ func TestALateHeartbeatOfAStoppedLeaderAllowsNoBypass(t *testing.T) {
 	f := failures{unreachable: map[int32][]int32{2: {1}, 3: {1}}, dead: []int32{1}}
 	w.now = w.now.Add(time.Millisecond)
 	w.runImpaired(f, 1)
-	w.heartbeat(1, func(r *kmsg.BrokerHeartbeatRequest) { r.CurrentMetadataOffset = beforeOutage })
+	w.heartbeat(1, func(r *kmsg.BrokerHeartbeatRequest) {
+		r.CurrentMetadataOffset = beforeOutage
+		partition.Impairment{Isolated: true}.Attach(&r.UnknownTags)
+	})
 	w.runImpaired(f, 6)
 	if p := w.partition("t"); p.Leader != 1 {
 		t.Errorf("broker %d has taken over, although the last leader may have stopped with more records", p.Leader)

@@ -204,6 +204,11 @@ func (st *sessionTable) mayHaveStoppedCleanly(broker int32) bool {
 	return x != nil && !x.inService
 }
 
+// isCurrent reports whether a heartbeat cannot be from before the broker's last absence, or before a stall of this controller.
+func (st *sessionTable) isCurrent(x *session, r *kmsg.BrokerHeartbeatRequest, now clock.Instant) bool {
+	return x.caughtUp(st.image.Broker(r.BrokerID), r.CurrentMetadataOffset) && now >= st.backlogUntil
+}
+
 // noteRestart records what a heartbeat, which causes the transition v, tells about the broker's start or stop. It reports
 // whether the broker has just ceased to wait for last leaders.
 func (st *sessionTable) noteRestart(b *meta.Broker, r *kmsg.BrokerHeartbeatRequest, v transition, now clock.Instant) (waitEnded bool) {
@@ -211,7 +216,7 @@ func (st *sessionTable) noteRestart(b *meta.Broker, r *kmsg.BrokerHeartbeatReque
 	waits := tagged.AwaitsLastLeaders.In(&r.UnknownTags)
 	x.inService = x.inService && !r.WantShutdown
 	x.established = x.established && !waits
-	if mayBeOld := !x.caughtUp(b, r.CurrentMetadataOffset) || now < st.backlogUntil; mayBeOld {
+	if !st.isCurrent(x, r, now) {
 		return false // it proves neither that the broker still runs, nor that it has stayed in touch
 	}
 
