@@ -61,7 +61,9 @@ func (l *raftLoop) checkFetched(b []byte) (batches []byte, controls []controlRec
 	n := 0
 	for it.Next() {
 		head := it.Header()
+		err = record.CheckCRC(it.Bytes())
 		switch {
+		case err != nil: // a damaged header proves nothing
 		case head.BaseOffset < next && next < head.NextOffset() && n == 0:
 			// Two quorums have used the same epoch. The histories do not show that if this node's side has committed nothing.
 			err = fmt.Errorf("%w: this log ends at offset %d, inside its batch from %d: %w", errFetched, next, head.BaseOffset, errOtherHistory)
@@ -69,8 +71,6 @@ func (l *raftLoop) checkFetched(b []byte) (batches []byte, controls []controlRec
 			err = fmt.Errorf("%w: offset %d where %d is next", errFetched, head.BaseOffset, next)
 		case head.LeaderEpoch < latest || head.LeaderEpoch > l.core.Epoch():
 			err = fmt.Errorf("%w: epoch %d at offset %d, after %d and in epoch %d", errFetched, head.LeaderEpoch, next, latest, l.core.Epoch())
-		default:
-			err = record.CheckCRC(it.Bytes())
 		}
 		if err == nil && head.IsControl() {
 			err = metadir.EachControl(it.Bytes(), func(offset int64, v record.ControlValue) error {
