@@ -34,6 +34,9 @@ func (b *brokerRole) depart(t *task.T) {
 			moved = b.lifecycle.controlledShutdown(t)
 			draining = !moved && b.replicas.HandOverReport().Draining
 		}
+		if !moved {
+			b.lifecycle.leave()
+		}
 	})
 	if !moved || b.env.StopsPromptly {
 		return

@@ -154,8 +154,8 @@ func (b *brokerLifecycle) fail(t *task.T, err error) {
 	}
 }
 
-// leave ends the heartbeats of a broker that is about to close its listeners. A controller that returns just then would
-// otherwise elect the broker again, take its exit for a crash, and refuse its next process for a whole session.
+// leave ends the heartbeats of a broker that stops without having moved its leaderships. A controller that returns just then
+// would otherwise elect the broker again, take its exit for a crash, and refuse its next process for a whole session.
 func (b *brokerLifecycle) leave() { b.left.Store(true) }
 
 func (b *brokerLifecycle) heartbeatNow() { b.due.Raise() }

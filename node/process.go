@@ -221,7 +221,6 @@ func (p *process) stop(t *task.T, clean bool) error {
 	cleanBroker := clean && p.broker != nil
 	if cleanBroker {
 		p.broker.depart(t)
-		p.broker.lifecycle.leave()
 	}
 	p.listeners.close(brokerListener)
 	if p.broker != nil {
