@@ -60,6 +60,8 @@ type brokerLifecycle struct {
 	epoch       task.Int64  // the broker epoch, or -1 before the first registration
 	due         task.Signal // raised to have the next heartbeat sent immediately
 	dirFailed   task.Signal
+	// quorumEpoch is the latest epoch of the quorum, and electionAt the clock.Instant at which this node learned of it.
+	quorumEpoch, electionAt task.Int64
 	// inTouchAt is when the broker sent the last heartbeat that found it unfenced. Only the task that sends them uses it.
 	inTouchAt clock.Instant
 
@@ -229,13 +231,13 @@ func (b *brokerLifecycle) controlledShutdown(t *task.T) (moved bool) {
 	b.mu.Unlock()
 	b.due.Raise()
 	for {
-		patience := b.env.cfg.FailoverTime()
-		if len(b.handOver().Behind) > 0 {
-			patience = b.env.cfg.OutageTime()
-		}
 		b.mu.Lock()
-		until := min(began.Add(controlledShutdownMax.In(t.Runtime())), b.lastResponse.Add(patience))
+		until := b.lastResponse.Add(b.env.cfg.FailoverTime())
 		b.mu.Unlock()
+		if len(b.handOver().Behind) > 0 {
+			until = b.lastSignOfController().Add(b.env.cfg.OutageTime())
+		}
+		until = min(until, began.Add(controlledShutdownMax.In(t.Runtime())))
 		took := int64(time.Duration(t.Now()-began) / time.Millisecond)
 		switch {
 		case b.mayShutDown.IsSet():
@@ -249,12 +251,25 @@ func (b *brokerLifecycle) controlledShutdown(t *task.T) (moved bool) {
 	}
 }
 
-// mayHaveController is false once the quorum has an outage, as far as this broker can tell. The outage may have begun as late as
-// one heartbeat interval after the last response.
-func (b *brokerLifecycle) mayHaveController() bool {
+// noteLeaderMoved records the time of a new election in the quorum. Its winner may be gone before a heartbeat reaches it, but the
+// next controller counts an outage only from that term.
+func (b *brokerLifecycle) noteLeaderMoved() {
+	if _, epoch := b.quorum.Leader(); int64(epoch) > b.quorumEpoch.Load() {
+		b.quorumEpoch.Store(int64(epoch))
+		b.electionAt.Store(int64(b.env.RT.Now()))
+	}
+}
+
+// lastSignOfController returns the later of the last response and the last election.
+func (b *brokerLifecycle) lastSignOfController() clock.Instant {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.env.RT.Now().Sub(b.lastResponse) < b.env.cfg.HeartbeatInterval()+b.env.cfg.OutageTime()
+	return max(b.lastResponse, clock.Instant(b.electionAt.Load()))
+}
+
+// mayHaveController is false once every broker must have noticed an outage of the quorum, as far as this one can tell.
+func (b *brokerLifecycle) mayHaveController() bool {
+	return b.env.RT.Now().Sub(b.lastSignOfController()) < b.env.cfg.AbandonTime()
 }
 
 // lastLeaderWait returns for how much longer the broker waits for the last leaders of its partitions.
@@ -266,7 +281,7 @@ func (b *brokerLifecycle) lastLeaderWait() time.Duration {
 // isOutOfTouch reports whether the broker has been fenced, or without a controller, for longer than a failover explains. Its leaders
 // may have stopped meanwhile, with records that it lacks.
 func (b *brokerLifecycle) isOutOfTouch(now clock.Instant) bool {
-	return b.unfenced.IsSet() && now.Sub(b.inTouchAt) > max(b.env.cfg.OutageTime(), 2*b.env.cfg.HeartbeatInterval())
+	return b.unfenced.IsSet() && now.Sub(b.inTouchAt) > b.env.cfg.OutOfTouchTime()
 }
 
 // waitAgain begins a new wait for last leaders.

@@ -212,6 +212,9 @@ func (p *process) leaderMoved() {
 	if p.routers != nil {
 		p.routers.leaderMoved()
 	}
+	if p.broker != nil {
+		p.broker.lifecycle.noteLeaderMoved()
+	}
 	p.env.state.changed.Raise()
 }
 

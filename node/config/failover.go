@@ -11,6 +11,17 @@ func (c *Config) FailoverTime() time.Duration {
 // abandons followers that lack records only during an outage, so only then must the next controller expect such a stop.
 func (c *Config) OutageTime() time.Duration { return c.FailoverTime() + c.HeartbeatInterval() }
 
+// OutOfTouchTime is how long a broker must be fenced or without a controller before it waits for the last leaders of its partitions.
+func (c *Config) OutOfTouchTime() time.Duration { return max(c.OutageTime(), 2*c.HeartbeatInterval()) }
+
+// AbandonTime is how long after its last heartbeat a stopping leader may abandon a follower that lacks acknowledged records. That follower
+// must be out of touch by then. The quorum may have failed up to one heartbeat interval later, and a controller that has lost
+// its majority goes on answering the follower until its check-quorum fails.
+func (c *Config) AbandonTime() time.Duration {
+	checkQuorum := time.Duration(c.ControllerFetchTimeoutMs) * time.Millisecond * 3 / 2
+	return c.HeartbeatInterval() + checkQuorum + c.OutOfTouchTime()
+}
+
 // HeartbeatInterval returns broker.heartbeat.interval.ms.
 func (c *Config) HeartbeatInterval() time.Duration {
 	return time.Duration(c.BrokerHeartbeatMs) * time.Millisecond

@@ -227,7 +227,7 @@ func (o *operator) stopWhilePaused(replicas []int32) bool {
 	length := harness.LogUniform(o.Rand, 6*time.Second, 60*time.Second)
 	delay := 2 * time.Second
 	if o.Rand.IntN(2) == 0 { // the victim returns at about the time when the last leader gives up on it
-		length = harness.LogUniform(o.Rand, 7*time.Second, 10*time.Second)
+		length = harness.LogUniform(o.Rand, 7*time.Second, 13*time.Second)
 		delay = 700 * time.Millisecond
 	}
 	o.load.expose(length+5*time.Second, func(p *partition) bool { return p.Leader == victim.ID || p.Replicas[0] == victim.ID })
