@@ -220,6 +220,7 @@ func lostLeader(d *meta.Delta, broker int32) bool {
 // controlledShutdown asks the controller to move leadership away, and waits until it has. It gives up
 // if no response arrives within the time that electing another controller would take. If a follower is behind, it holds out until
 // that is an outage, because only its heartbeats keep the controller of a quick failover from electing that follower.
+// If the follower lacks acknowledged records, it must have noticed the outage too.
 func (b *brokerLifecycle) controlledShutdown(t *task.T) (moved bool) {
 	if !b.unfenced.IsSet() {
 		return false
@@ -234,7 +235,10 @@ func (b *brokerLifecycle) controlledShutdown(t *task.T) (moved bool) {
 		b.mu.Lock()
 		until := b.lastResponse.Add(b.env.cfg.FailoverTime())
 		b.mu.Unlock()
-		if len(b.handOver().Behind) > 0 {
+		switch report := b.handOver(); {
+		case report.Losing:
+			until = b.lastSignOfController().Add(b.env.cfg.AbandonTime())
+		case len(report.Behind) > 0:
 			until = b.lastSignOfController().Add(b.env.cfg.OutageTime())
 		}
 		until = min(until, began.Add(controlledShutdownMax.In(t.Runtime())))

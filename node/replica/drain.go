@@ -37,7 +37,8 @@ type drain struct {
 
 // drainState is the result of a review.
 type drainState struct {
-	avoid []int32 // the brokers that the controller should elect last
+	avoid  []int32 // the brokers that the controller should elect last
+	losing bool    // they may lack acknowledged records
 	// atRisk counts the partitions that would lose acknowledged records even so. progress is the sum of their followers' log ends.
 	atRisk   int
 	progress int64
@@ -53,7 +54,7 @@ func (d *drain) review(now clock.Instant) drainState {
 	}
 
 	givesUp := now >= clock.Instant(d.until.Load())
-	state := drainState{avoid: losing}
+	state := drainState{avoid: losing, losing: true}
 
 	// The heartbeat has one list for all partitions, so a successor must not be losing in any of them.
 	avoided := func(s partition.Successor) bool { return slices.Contains(losing, s.ID) }

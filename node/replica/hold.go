@@ -224,6 +224,7 @@ func (k *holdKeeper) currentReport() handover.Report {
 		state := d.review(k.env.rt.Now())
 		report.Behind = state.avoid
 		report.Draining = state.waits
+		report.Losing = state.losing
 	}
 	return report
 }

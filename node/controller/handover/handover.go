@@ -48,6 +48,8 @@ type Report struct {
 	Behind []int32
 	// Draining is not sent. It means that a stopping broker must not ask for its controlled shutdown in this heartbeat.
 	Draining bool
+	// Losing is not sent either. It means that the followers in Behind may lack acknowledged records of a stopping broker.
+	Losing bool
 }
 
 // Attach adds the report to a heartbeat.
