@@ -1,6 +1,7 @@
 package maintenance
 
 import (
+	"slices"
 	"time"
 
 	"seedlog/checker"
@@ -103,8 +104,10 @@ func (w *stopwatch) check(client string, op operation, began time.Duration) {
 	if image := w.metadata.Latest().Image; op == leaderWrite && (w.holds.mayHold(began) || replacesLeader(image) || w.stopping.lead(image)) {
 		allowed = write.budget
 	}
+	// A new consumer's bootstrap list has the stopped brokers too, and it pauses after each that it tries.
+	triesStopped := op == firstRead && slices.ContainsFunc(w.r.BrokerNodes, func(s *harness.Server) bool { return !s.Ready() })
 	when := "in a steady cluster"
-	if !w.changes.closedBefore(began) || w.detours || op == firstWrite {
+	if !w.changes.closedBefore(began) || w.detours || op == firstWrite || triesStopped {
 		allowed = allowed.plus(move).plus(budget{pauses: w.load})
 		when = "during planned work"
 	} else {
