@@ -101,13 +101,14 @@ func TestOffsetFetchDoesNotVisitOtherTransactions(t *testing.T) {
 	})
 }
 
+// The group has the same size in both runs, because the one visit costs more in a larger group.
 func TestLeaveGroupVisitsTheMembersOnce(t *testing.T) {
-	expectSimilarCost(t, 1000, 30_000, func(members int) func() {
+	expectSimilarCost(t, 1, 500, func(leaving int) func() {
 		v := kmsg.GroupMetadataValue{Version: 3, ProtocolType: "other", Protocol: new("p"), Leader: new("0")}
 		req := &kmsg.LeaveGroupRequest{Version: 3, Group: "g"}
-		for i := range members {
+		for i := range 30_000 {
 			v.Members = append(v.Members, kmsg.GroupMetadataValueMember{MemberID: fmt.Sprint(i)})
-			if i < 999 {
+			if i < leaving {
 				req.Members = append(req.Members, kmsg.LeaveGroupRequestMember{MemberID: fmt.Sprint(i)})
 			}
 		}
