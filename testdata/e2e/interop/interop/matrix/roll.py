@@ -90,6 +90,7 @@ def case(r: Run) -> None:
     |---|---|
     | failed | Sends or transactions that reported an error, after which the producer recovered |
     | stopped, hung | Producers that still fail 30 s after the cluster is healthy, or have had no answer for a minute |
+    | stopped by a moved coordinator | KafkaJS producers that did not retry a commit after their coordinator moved. It is compared like `failed`. |
     | lost, duplicated, reordered, aborted but visible, partly committed | Wrong records, as a `read_committed` consumer finds them |
     | errors, read again, unread | The errors that the group's members got, and the records that they read twice or never |
     | longest wait | The longest send or transaction of a producer that recovered. For a group, the longest time from an acknowledgement to the delivery. |

@@ -6,13 +6,15 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from matrix.application import VALUES, Group, Producer
-from matrix.judge import Promises, Stored, wrong_records
+from matrix.application import VALUES, Attempt, Group, Producer
+from matrix.judge import MOVED, Promises, Stored, wrong_records
 
 # These counts fail the check even if Kafka has them too, unless the producer's settings allow them.
 WRONG = ("lost", "duplicated", "reordered", "aborted but visible", "partly committed", "never sent", "unread")
 # These are numbers of producers.
 OUT_OF_ACTION = ("hung", "stopped")
+# KafkaJS does not retry a commit, so it stops on any broker if its coordinator moves during a transaction. Chance decides in which roll that happens.
+STOPPED_BY_MOVE = "stopped by a moved coordinator"
 
 
 class Fault(NamedTuple):
@@ -48,8 +50,7 @@ def tally_producers(producers: Iterable[Producer], stored: Sequence[Stored], sin
         attempts = [a for a in p.attempts if a.ended is None or a.ended > since]
         recovered = max((i + 1 for i, a in enumerate(attempts) if a.ended and not a.errors), default=0)
         if rest := attempts[recovered:]:
-            kind = "stopped" if rest[-1].ended else "hung"
-            tally.faults[kind].append(Fault(rest[0].began, f"{p.name}: {'; '.join(rest[0].errors) or 'no answer'}"))
+            tally.faults[_kind_of_end(rest)].append(Fault(rest[0].began, f"{p.name}: {'; '.join(rest[0].errors) or 'no answer'}"))
 
         tally.total += recovered
         for a in attempts[:recovered]:
@@ -57,6 +58,14 @@ def tally_producers(producers: Iterable[Producer], stored: Sequence[Stored], sin
             if a.errors:
                 tally.faults["failed"].append(Fault(a.began, f"{p.name}: {'; '.join(a.errors)}"))
     return tally
+
+
+def _kind_of_end(failures: Sequence[Attempt]) -> str:
+    """Names the fault of a producer that ended with these attempts."""
+    if not failures[-1].ended:
+        return "hung"
+    cause = failures[0].errors[0]
+    return STOPPED_BY_MOVE if cause.startswith("commit:") and any(text in cause for text in MOVED) else "stopped"
 
 
 def tally_group(group: Group, producers: Iterable[Producer], stored: Sequence[Stored], since: float) -> Tally:

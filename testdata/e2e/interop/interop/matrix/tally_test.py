@@ -4,17 +4,18 @@ import unittest
 
 from matrix.application import VALUES, Attempt, Group, Producer
 from matrix.judge import Stored
-from matrix.tally import Fault, Tally, tally_group, tally_producers, worse_counts
+from matrix.tally import STOPPED_BY_MOVE, Fault, Tally, tally_group, tally_producers, worse_counts
 
 SINCE = 10  # the time at which the roll begins
+MOVED = '"KafkaJSProtocolError: This is not the correct coordinator for this group"'
 
 
 def sent(value: int, began: float = 20, ended: float = 21) -> Attempt:
     return Attempt([[value]], acked={value: (-1, -1)}, began=began, ended=ended)
 
 
-def failed(value: int, ended: float = 21) -> Attempt:
-    return Attempt([[value]], errors=["timeout"], began=ended - 1, ended=ended)
+def failed(value: int, ended: float = 21, error: str = "timeout") -> Attempt:
+    return Attempt([[value]], errors=[error], began=ended - 1, ended=ended)
 
 
 def unanswered(value: int) -> Attempt:
@@ -46,6 +47,9 @@ class TallyTest(unittest.TestCase):
             ([failed(1), failed(2), sent(3)], [2, 3], {"failed": 2}),
             ([failed(1, ended=SINCE - 1), sent(2)], [2], {}),
             ([failed(1), sent(2), failed(3), failed(4)], [2], {"failed": 1, "stopped": 1}),
+            ([failed(1, error=f"commit: {MOVED}"), failed(2)], [], {STOPPED_BY_MOVE: 1}),
+            ([failed(1, error=f"send: {MOVED}"), failed(2)], [], {"stopped": 1}),
+            ([failed(1), failed(2, error=f"commit: {MOVED}")], [], {"stopped": 1}),
             ([sent(1), unanswered(2)], [1, 2], {"hung": 1}),
             ([failed(1), unanswered(2)], [], {"hung": 1}),
         ]
@@ -77,6 +81,9 @@ class TallyTest(unittest.TestCase):
             (having(duplicated=9), having(), ["duplicated"], ["duplicated"]),
             (having(hung=1), having(failed=50), [], ["hung"]),
             (having(hung=1), having(stopped=1), [], []),
+            (having(**{STOPPED_BY_MOVE: 1}), having(), [], []),
+            (having(**{STOPPED_BY_MOVE: 5}), having(), [], [STOPPED_BY_MOVE]),
+            (having(stopped=1), having(**{STOPPED_BY_MOVE: 1}), [], ["stopped"]),
             (having(failed=4), having(), [], []),
             (having(failed=5), having(), [], ["failed"]),
             (having(failed=60), having(failed=50), [], []),
