@@ -4,7 +4,14 @@ import unittest
 
 from matrix.application import VALUES, Attempt, Group, Producer
 from matrix.judge import Stored
-from matrix.tally import STOPPED_BY_MOVE, Fault, Tally, tally_group, tally_producers, worse_counts
+from matrix.tally import (
+    STOPPED_BY_MOVE,
+    Fault,
+    Tally,
+    tally_group,
+    tally_producers,
+    worse_counts,
+)
 
 SINCE = 10  # the time at which the roll begins
 MOVED = '"KafkaJSProtocolError: This is not the correct coordinator for this group"'
