@@ -36,7 +36,8 @@ controllers:
 
 # Settings for all nodes, such as `num.partitions: 6`. With three or more brokers, the chart's defaults are a
 # replication factor of 3 and min.insync.replicas=2. Only a new cluster takes min.insync.replicas from here; later,
-# use `seedlog config alter`.
+# use `seedlog config alter`. With separate controllers, the role that does not read a setting may log that it has no
+# effect there.
 settings: {}
 # Settings that a starting pod reads from Secrets, such as `delegation.token.secret.key: {name: tokens, key: key}`.
 secretSettings: {}

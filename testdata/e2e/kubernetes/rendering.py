@@ -3,6 +3,7 @@
 import base64
 import json
 import os
+import re
 import shutil
 import subprocess
 import tempfile
@@ -19,6 +20,7 @@ import yaml
 HERE = Path(__file__).resolve().parent
 ROOT, CHART = HERE.parents[2], "deploy/helm/seedlog"
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
+BROKER_ONLY = re.compile(r"^(offsets\.topic|transaction\.state\.log|share\.coordinator\.state\.topic|remote\.storage\.backup)\..*\n", re.MULTILINE)
 
 
 def render(file: str = "", values: str = "", root: Path = ROOT, flags: Sequence[str] = ()) -> list[Any]:
@@ -185,6 +187,11 @@ class Rendering(unittest.TestCase):
         self.assertEqual(peers("auth.enabled=true,monitoring.podMonitor=true"), [own, {"namespaceSelector": {}, "podSelector": {"matchExpressions": [names]}}])
         self.assertEqual(peers("auth.enabled=true,networkPolicy.metricsFrom[0].ipBlock.cidr=10.0.0.0/8"), [{"ipBlock": {"cidr": "10.0.0.0/8"}}])
 
+    def test_only_brokers_get_the_settings_of_brokers(self) -> None:
+        files = {name: text for o in render("options.yaml") if o["kind"] == "ConfigMap" for name, text in o["data"].items()}
+        self.assertEqual(len(BROKER_ONLY.findall(files["seedlog-0.properties"])), 6)
+        self.assertEqual(BROKER_ONLY.findall(files["seedlog-controller-0.properties"]), [])
+
     def test_bad_values_are_refused(self) -> None:
         outside = "external.enabled=true,external.allowAnonymous=true,external.host=k{id}.test,external.tls."
         for values, reason in {
@@ -200,9 +207,12 @@ class Rendering(unittest.TestCase):
                 render(values=values)
 
     def test_upgrades_keep_immutable_fields_and_settings(self) -> None:
+        def in_effect(o: Any) -> dict[str, str]:
+            return {name: BROKER_ONLY.sub("", text) if "-controller-" in name else text for name, text in o.get("data", {}).items()}
+
         def kept(objects: list[Any]) -> list[Any]:
             fields = ("selector", "podSelector", "volumeClaimTemplates", "serviceName", "podManagementPolicy", "minReadySeconds")
-            return [(o["kind"], o["metadata"]["name"], o.get("data"), [o.get("spec", {}).get(f) for f in fields]) for o in objects]
+            return [(o["kind"], o["metadata"]["name"], in_effect(o), [o.get("spec", {}).get(f) for f in fields]) for o in objects]
 
         work = Path(self.enterContext(tempfile.TemporaryDirectory()))
         released, reused = work / "released", work / "reused"

@@ -322,7 +322,7 @@ def registry(r: Release) -> None:
         assert schema("shop", r.password("user-shop"), "get", "--id", 1).strip() == '"string"'
     with refused("needs Write"):
         schema("shop", r.password("user-shop"), "register", "other", file)
-    with refused("needs a valid login"):
+    with refused("refuses the credentials"):
         schema("shop", "wrong", "list")
 
 
@@ -350,6 +350,12 @@ def bad_values(r: Release) -> None:
             r.helm("template", "--set", values)
 
 
+def setting_warnings(log: Path) -> list[str]:
+    """Returns a pod's complaints about its settings. One setting of options.yaml goes to all nodes, and a controller rightly says that it ignores it."""
+    warnings = [line for line in log.read_text().splitlines() if any(text in line for text in ("unknown setting", "has no effect", "listener-warning"))]
+    return [line for line in warnings if not ("-controller-" in log.name and '"auto.create.topics.enable"' in line)]
+
+
 def main() -> None:
     if os.getppid() != 1 or not HOST:
         sys.exit("This program changes mounts and network devices. Start it with ./run.")
@@ -363,7 +369,7 @@ def main() -> None:
         scenarios[name](Release(plane, pods, binary, "seedlog-" + name.replace("_", "-")))
         assert not pods.crashes, pods.crashes
         for log in work.glob("logs/pod-*"):
-            assert not any(warning in log.read_text() for warning in ("unknown setting", "has no effect", "listener-warning")), log
+            assert not setting_warnings(log), (log, setting_warnings(log))
         run("kubectl", "delete", "statefulsets,deployments,jobs", "--all")
         wait("stopped pods", lambda: not pods.by_name)
     step("passed")

@@ -180,6 +180,16 @@ mirror.source.{{ $name }}.ssl.keystore.location: /etc/seedlog-secrets/mirror-{{ 
 {{- toYaml $all }}
 {{- end }}
 
+{{/* The chart's own settings that a separate controller would report as having no effect. */}}
+{{- define "seedlog.brokerOnlySettings" }}
+- offsets.topic.replication.factor
+- remote.storage.backup.records.enable
+- share.coordinator.state.topic.min.isr
+- share.coordinator.state.topic.replication.factor
+- transaction.state.log.min.isr
+- transaction.state.log.replication.factor
+{{- end }}
+
 {{/* A node's properties file. The arguments are the root context and an entry of seedlog.nodes. */}}
 {{- define "seedlog.serverProperties" }}
 {{- $ := first . }}
@@ -190,6 +200,9 @@ mirror.source.{{ $name }}.ssl.keystore.location: /etc/seedlog-secrets/mirror-{{ 
   {{- $_ := set $given $name (printf "${dir:/etc/seedlog-secrets:%s}" $name) }}
 {{- end }}
 {{- $all := include "seedlog.defaultSettings" $ | fromYaml | merge (deepCopy $fixed) }}
+{{- if not (last .).broker }}
+  {{- range include "seedlog.brokerOnlySettings" $ | fromYamlArray }}{{ $_ := unset $all . }}{{ end }}
+{{- end }}
 {{- range $name, $value := $given }}
   {{- if or (hasKey $fixed $name) (has $name (list "broker.id" "controller.quorum.voters" "log.dir" "metadata.log.dir")) }}
     {{- fail (printf "the chart controls the setting %s: remove it, and see values.yaml for the matching option" $name) }}
